@@ -182,12 +182,23 @@ func (p *processes) status(i int) (s control.Status) {
 	return s
 }
 
+// awaitLevel waits until all replicas apply the log by a level.
+func (p *processes) awaitLevel(want paxos.Level) {
+	p.t.Helper()
+	for i := range p.replicas {
+		await(p.t, fmt.Sprintf("replica %d is at level %v", i+1, want), func() bool {
+			return p.status(i).Learners[0].Level == want
+		})
+	}
+}
+
 // Three replicas are upgraded one after the other while clients write. Nothing changes for clients
 // before all have the next version. Then the level rises, at the same write on every replica. A
 // replica that goes back to the old version serves nobody, and says what to do.
 func TestLongUpgrade(t *testing.T) {
 	next := buildNext(t)
 	p := startProcesses(t)
+	p.awaitLevel(level) // a new cluster begins at level 0
 	w := startWriters(p)
 	w.more(0, 1, 2)
 	for i := range p.replicas {
@@ -199,12 +210,7 @@ func TestLongUpgrade(t *testing.T) {
 		p.await(i)
 		w.more(0, 1, 2)
 	}
-	want := paxos.Level{Library: level.Library + 1, Application: level.Application + 1}
-	for i := range p.replicas {
-		await(t, fmt.Sprintf("replica %d is at level %v", i+1, want), func() bool {
-			return p.status(i).Learners[0].Level == want
-		})
-	}
+	p.awaitLevel(paxos.Level{Library: level.Library + 1, Application: level.Application + 1})
 	w.more(0, 1, 2)
 	letters := w.check()
 	p.expect(letters, "after the upgrade")
