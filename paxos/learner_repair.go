@@ -40,8 +40,9 @@ func (r *repair) reach() Instance {
 	return min(r.ahead, max(1, Instance(repairAhead*weightUnit/r.weight)))
 }
 
+// deadline returns when tickRepair is due. A learner that is behind repairs nothing.
 func (r *repair) deadline(l *Learner) Time {
-	if l.next >= l.high {
+	if l.next >= l.high || l.Behind() {
 		return never
 	}
 	return r.since + r.wait(l)

@@ -59,21 +59,17 @@ func (m *machine) watchGaps(s *node.Stepped) {
 	if s.Role != cluster.Proposer {
 		return
 	}
-	for _, p := range rolesOf[*paxos.Proposer](m) {
-		if p.id != s.Node {
-			continue
-		}
-		_, leads := p.role.Leading()
-		if !leads && m.inFlight[p.id] > 0 && slices.ContainsFunc(s.In, func(in paxos.Message) bool {
-			return in.Kind == paxos.KindHi && in.Flags&paxos.FlagGap != 0
-		}) && slices.ContainsFunc(s.Out.Now, func(out paxos.Message) bool {
-			return out.Kind == paxos.KindPrepare
-		}) {
-			m.w.features[gapsInFlight]++
-		}
-		if m.inFlight[p.id] = 0; leads {
-			m.inFlight[p.id] = p.role.Next() - p.role.ChosenBelow()
-			m.w.suite.Counted(p.id, p.role.ChosenBelow())
-		}
+	p := roleOf[*paxos.Proposer](m, s.Node)
+	_, leads := p.Leading()
+	if !leads && m.inFlight[s.Node] > 0 && slices.ContainsFunc(s.In, func(in paxos.Message) bool {
+		return in.Kind == paxos.KindHi && in.Flags&paxos.FlagGap != 0
+	}) && slices.ContainsFunc(s.Out.Now, func(out paxos.Message) bool {
+		return out.Kind == paxos.KindPrepare
+	}) {
+		m.w.features[gapsInFlight]++
+	}
+	if m.inFlight[s.Node] = 0; leads {
+		m.inFlight[s.Node] = p.Next() - p.ChosenBelow()
+		m.w.suite.Counted(s.Node, p.ChosenBelow())
 	}
 }

@@ -17,10 +17,11 @@ func (d digests) has(frame []byte) bool { _, ok := d[xxhash.Sum64(frame)]; retur
 // judge knows which frames for its nodes a process must drop that has keys: those that nobody sent,
 // those that came before, and those of an earlier start of their sender than others that came.
 type judge struct {
-	m      *machine
-	came   digests
-	starts [paxos.MaxNodes]paxos.Incarnation
-	wrong  uint64 // frames to drop that the process received in this turn
+	m       *machine
+	came    digests
+	starts  [paxos.MaxNodes]paxos.Incarnation
+	wrong   uint64 // frames to drop that the process received in this turn
+	dropped uint64 // frames and messages, before this turn
 }
 
 // see takes a frame that the process receives.
@@ -39,19 +40,15 @@ func (j *judge) see(frame []byte) {
 	}
 }
 
-// dropped returns how many frames or messages the process has dropped.
-func (m *machine) dropped() (n uint64) {
-	for _, k := range m.node.Counters.Dropped {
-		n += k
-	}
-	return n
-}
-
 // checkDropped checks that the process dropped as many frames in its turn as it had to.
-func (m *machine) checkDropped(before uint64) {
-	if n := m.dropped() - before; n < m.port.judge.wrong {
-		m.w.suite.Fail("seal", "%s dropped %d frames, and got %d that were forged, altered or old",
-			m.name, n, m.port.judge.wrong)
+func (m *machine) checkDropped() {
+	j, dropped := m.port.judge, uint64(0)
+	for _, n := range &m.node.Counters.Dropped {
+		dropped += n
 	}
-	m.port.judge.wrong = 0
+	if n := dropped - j.dropped; n < j.wrong {
+		m.w.suite.Fail("seal", "%s dropped %d frames, and got %d that were forged, altered or old",
+			m.name, n, j.wrong)
+	}
+	j.wrong, j.dropped = 0, dropped
 }

@@ -18,9 +18,9 @@ type leases struct {
 	arrived [paxos.MaxNodes]int64             // when the first unread Hi arrived; 0: none is
 }
 
-// watchLeases sees every frame, and records renewals that arrive at a machine that hangs.
-func (w *world) watchLeases(e simwire.TapEvent) {
-	if e.Kind != simwire.Delivered || e.Forged || w.machines[e.To].pausedUntil <= w.now {
+// watchLeases sees each frame that arrives, and records renewals for a machine that hangs.
+func (w *world) watchLeases(e *simwire.TapEvent) {
+	if e.Forged || w.machines[e.To].pausedUntil <= w.now {
 		return
 	}
 	h, rest, drop := w.parse(e.Data)
@@ -38,11 +38,13 @@ func (w *world) watchLeases(e simwire.TapEvent) {
 // read records the renewals that a proposer reads in a step. While one incarnation of a learner has
 // a lease, the Hi of another renews nothing unless it answers the proposer's question.
 func (l *leases) read(s *node.Stepped, now int64) {
+	if s.Role != cluster.Proposer {
+		return
+	}
 	for i := range s.In {
 		m := &s.In[i]
 		of := l.of[m.From]
 		switch {
-		case s.Role != cluster.Proposer:
 		case m.Kind == paxos.KindHi && (of == 0 || of == m.FromIncarnation || m.Question != 0):
 			l.readAt[m.From], l.of[m.From] = now, m.FromIncarnation
 		case m.Kind == paxos.KindDelete && of == m.FromIncarnation:

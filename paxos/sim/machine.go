@@ -43,6 +43,7 @@ type machine struct {
 	source   *source // the load of its client; nil without a client, or if host has it
 	host     *host   // of a replica; nil: there is none
 	sessions sessionFile
+	roles    []running[any]
 	actors   []*check.Actor
 	writes   []*node.StateWrite // not yet on disk
 	leases   leases
@@ -51,22 +52,16 @@ type machine struct {
 	parts    parts
 	inFlight inFlight
 
-	wakeAt      int64  // when it takes its next turn, or never
-	awake       func() // takes the turn, unless it was moved
-	busyUntil   int64  // with its last turn
+	busyUntil   int64 // with its last turn
 	pausedUntil int64
+	restless    int // see checkRest
 }
 
 const stateDir = "state"
 
 func newMachine(w *world, index int, e cluster.Endpoint, r *random) *machine {
 	m := &machine{w: w, file: w.plan.file, name: e.Key, index: index, nic: index, endpoint: e,
-		random: random{state: r.next()}, disk: newDisk(), slowdown: 1, wakeAt: never}
-	m.awake = func() {
-		if m.wakeAt <= w.now {
-			m.turn()
-		}
-	}
+		random: random{state: r.next()}, disk: newDisk(), slowdown: 1}
 	for _, n := range e.Nodes {
 		m.ids = append(m.ids, n.ID)
 		if n.Identity != 0 { // as `wirepaxos acceptor init` does
@@ -131,7 +126,10 @@ func (m *machine) start() bool {
 		w.trace.event(m, "does not start: %v", err)
 		return false
 	}
-	m.node, m.port = n, port
+	m.node, m.port, m.roles = n, port, nil
+	n.Roles(func(id paxos.NodeID, role any) {
+		m.roles = append(m.roles, running[any]{m, id, role})
+	})
 	m.openLogs()
 	m.reportStart()
 	m.diskLost = false
@@ -176,7 +174,8 @@ func (m *machine) crash() {
 	m.sessions, m.leases = sessionFile{}, leases{}
 	m.disk.crash(&m.random)
 	m.port.Close()
-	m.node, m.loop, m.port, m.host, m.wakeAt = nil, nil, nil, nil, never
+	m.node, m.loop, m.port, m.host = nil, nil, nil, nil
+	m.w.turnAt[m.index] = never
 	m.fragile, m.parts, m.inFlight = fragile{}, parts{}, inFlight{}
 	if m.source != nil {
 		m.source.open = nil
@@ -221,27 +220,22 @@ func (m *machine) wake(at int64) {
 	if !m.up() {
 		return
 	}
-	at = max(at, m.busyUntil, m.pausedUntil)
-	if at < m.wakeAt {
-		m.wakeAt = at
-		m.w.events.Add(at, m.awake)
-	}
+	m.w.turnAt[m.index] = min(m.w.turnAt[m.index], max(at, m.busyUntil, m.pausedUntil))
 }
 
 // turn runs the loop once. The next turn comes when a frame arrives, at the node's deadline, or at
 // once if there is more to do.
 func (m *machine) turn() {
 	w := m.w
-	m.wakeAt = never
+	w.turnAt[m.index] = never
 	if m.pausedUntil > w.now {
 		m.wake(m.pausedUntil)
 		return
 	}
 	w.turns++
-	dropped := m.dropped()
 	work := m.loop.Turn(m.clock.local(w.now))
 	if m.port.judge != nil {
-		m.checkDropped(dropped)
+		m.checkDropped()
 	}
 	m.busyUntil = w.now + (w.plan.turnNs+int64(work)*w.plan.workNs)*m.slowdown
 	if !m.port.Arm() {
@@ -249,7 +243,9 @@ func (m *machine) turn() {
 		return
 	}
 	clear(m.leases.arrived[:]) // everything that arrived was read
-	m.wake(m.clock.world(m.node.Deadline()))
+	due := m.clock.world(m.node.Deadline())
+	m.checkRest(work, due)
+	m.wake(due)
 }
 
 // pause stops the machine for a while, as SIGSTOP does.
@@ -271,13 +267,23 @@ func rolesOf[T any](machines ...*machine) (list []running[T]) {
 		if !m.up() {
 			continue
 		}
-		m.node.Roles(func(id paxos.NodeID, role any) {
-			if r, ok := role.(T); ok {
-				list = append(list, running[T]{m, id, r})
+		for _, r := range m.roles {
+			if role, ok := r.role.(T); ok {
+				list = append(list, running[T]{m, r.id, role})
 			}
-		})
+		}
 	}
 	return list
+}
+
+// roleOf returns the role of type T that a node of a running process has.
+func roleOf[T any](m *machine, id paxos.NodeID) T {
+	for i := range m.roles {
+		if role, ok := m.roles[i].role.(T); ok && m.roles[i].id == id {
+			return role
+		}
+	}
+	panic(fmt.Sprintf("sim: node %d of %s lacks a role", id, m.name))
 }
 
 // leads reports whether a proposer of the machine leads, by its own account.
@@ -292,93 +298,4 @@ func (m *machine) actor(id paxos.NodeID, role cluster.Roles) *check.Actor {
 		}
 	}
 	panic(fmt.Sprintf("sim: %s runs no %v %d", m.name, role, id))
-}
-
-// The callbacks of the node.
-
-func (m *machine) onDeliver(id paxos.NodeID, d *paxos.Delivery) {
-	if m.up() { // else it starts, and its journal delivers again what it delivered before
-		m.w.trace.delivered(m, id, d)
-		m.w.suite.Delivered(m.actor(id, cluster.Learner), d)
-		m.w.countDelivered(d)
-	}
-	if op, known := m.w.registry.deliver(id, d); known && m.host != nil {
-		m.host.deliver(op, d)
-	}
-}
-
-func (m *machine) onStep(s node.Stepped) {
-	m.leases.read(&s, m.w.now)
-	if m.w.profile.backNs > 0 {
-		m.noteWords(&s)
-	}
-	m.watchParts(&s)
-	m.watchGaps(&s)
-	a := m.actor(s.Node, s.Role)
-	m.readSeat(a)
-	m.w.suite.Stepped(a, s.In, s.Out, s.Held)
-}
-
-// readSeat notes which seat an acceptor has, and which membership it knows.
-func (m *machine) readSeat(a *check.Actor) {
-	if a.Role != cluster.Acceptor {
-		return
-	}
-	for _, r := range rolesOf[*paxos.Acceptor](m) {
-		if r.id == a.Node {
-			a.Seat, a.Epoch = r.role.Seat(), r.role.Members().Epoch
-			m.fragile.rewrite = m.fragile.rewrite || r.role.Rewriting()
-			a.Asks = r.role.Asks()
-		}
-	}
-}
-
-// onLeft is told of promises and votes that waited for an acceptor's log.
-func (m *machine) onLeft(id paxos.NodeID, list []paxos.Message) {
-	m.w.faults.withLog |= paxos.SetOf(id)
-	m.w.suite.Left(m.actor(id, cluster.Acceptor), list)
-}
-
-func (m *machine) onNotice(n node.Notice) {
-	w := m.w
-	if n.Event.Kind == paxos.EventLeading {
-		w.leaders++
-		w.faults.onElection()
-		for _, p := range rolesOf[*paxos.Proposer](m) {
-			if p.id != n.Node {
-				continue
-			}
-			switch p.role.Leadership().Cause {
-			case paxos.CauseAsked:
-				w.features[handoversDone]++
-			case paxos.CauseGap:
-				w.gaps++
-				w.features[gapsTold]++
-			}
-		}
-	}
-	if n.Event.Kind == paxos.EventRestored {
-		m.fragile.restoredUntil = w.now + 20*ms
-		if w.plan.gaps {
-			w.features[learnersTaken]++
-		}
-	}
-	if n.Event.Kind == paxos.EventForgotten ||
-		n.Event.Kind == paxos.EventWentBack && w.profile.backNs == 0 {
-		w.suite.Fail("amnesia", "%s: %v %d %v, but no disk went back, or too few", m.name, n.Role,
-			n.Node, n.Event)
-	}
-	if n.Event.Kind == paxos.EventChanging {
-		w.faults.onChange(n.Event.Node)
-	}
-	if n.Event.Kind == paxos.EventLeaseExpired && n.Role == cluster.Proposer {
-		m.checkExpiry(n.Node, n.Event.Node)
-	}
-	if n.Event.Kind == paxos.EventOutdated {
-		m.upgrade()
-	}
-	if name := eventFeature[n.Event.Kind]; name != "" {
-		w.features[name]++
-	}
-	w.trace.event(m, "%v %d %v", n.Role, n.Node, n.Event)
 }

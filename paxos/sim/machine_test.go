@@ -102,7 +102,7 @@ func TestCrashAndStart(t *testing.T) {
 		}
 		before := m.node.Incarnation()
 		m.crash()
-		if m.up() || m.wakeAt != never {
+		if m.up() || w.turnAt[m.index] != never {
 			t.Fatal("a crashed machine is up")
 		}
 		if !m.start() || m.node.Incarnation() == before || m.starts != 2 {

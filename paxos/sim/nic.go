@@ -77,15 +77,12 @@ func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.P
 	return port, ways, groupPeer
 }
 
-// watchMulticast sees every frame, and checks and counts those for several nodes. A frame to the
+// watchMulticast checks and counts frames that are sent to several nodes. A frame to the
 // group is seen once for each member; it counts at the NIC of the first node that it names.
 //
 // A frame between machines behind one NIC must be for nodes of the receiver only: otherwise it
 // would be forwarded back and forth for ever.
-func (w *world) watchMulticast(e simwire.TapEvent) {
-	if e.Kind != simwire.Sent {
-		return
-	}
+func (w *world) watchMulticast(e *simwire.TapEvent) {
 	h, _, drop := w.parse(e.Data)
 	if drop != paxos.DropNone {
 		w.suite.Fail("frame", "%s sends %s a frame that no node accepts: %v", w.net.Name(e.From),

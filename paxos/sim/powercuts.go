@@ -21,16 +21,16 @@ func (f *faults) onWritten(m *machine, l *wal.Log) {
 	if f.ended || !f.mayCrash(m) {
 		return
 	}
-	waits := l.Stats(0).Waiting > 0
+	waits := m.fragile.rewrite && l.Stats(0).Waiting > 0
 	goesOn := slices.ContainsFunc(rolesOf[*paxos.Acceptor](m),
 		func(a running[*paxos.Acceptor]) bool { return a.role.Rewriting() })
-	if m.fragile.rewrite && !goesOn && waits && f.aimed.percent(50) {
+	if waits && !goesOn && f.aimed.percent(50) {
 		f.tally["power cuts after a rewrite"]++
 		f.crash(m)
 		f.restart(m)
 		return
 	}
-	m.fragile.rewrite = goesOn || m.fragile.rewrite && waits
+	m.fragile.rewrite = goesOn || waits
 	if start := m.starts; m.fragile.restoredUntil > f.w.now && f.aimed.percent(30) {
 		f.after(f.aimed.below(200*us), func() {
 			if m.up() && m.starts == start {

@@ -26,7 +26,7 @@ func (t *trace) word(x uint64) { t.hash = (bits.RotateLeft64(t.hash, 29) ^ x) * 
 
 // frame sees every event of the network. The frame's own checksum stands for its content, unless it
 // was corrupted.
-func (t *trace) frame(e simwire.TapEvent) {
+func (t *trace) frame(e *simwire.TapEvent) {
 	t.word(uint64(e.Now))
 	t.word(uint64(e.From)<<32 | uint64(e.To)<<16 | uint64(e.Kind))
 	if e.Kind == simwire.Corrupted || len(e.Data) < paxos.FrameHeaderSize {

@@ -21,6 +21,7 @@ type world struct {
 	home     [paxos.MaxNodes]simwire.Address // of each node
 	words    [paxos.MaxNodes]uint64          // of an acceptor that others heard: see noteWords
 	events   simwire.Timeline[func()]
+	turnAt   []int64 // by machine: when it takes its next turn, or never
 	suite    *check.Suite
 	trace    trace
 	registry registry
@@ -72,20 +73,16 @@ func newWorld(cfg *Config) *world {
 		Now: func() int64 { return w.now },
 	})
 	w.registry = newRegistry(w)
-	w.net.Tap(w.trace.frame)
-	w.net.Tap(w.watchLeases)
+	w.net.Tap(w.onFrame)
 	random := newRandom(cfg.Seed, "machines")
 	for i, e := range p.file.Endpoints() {
 		m := newMachine(w, i, e, &random)
 		m.policy = p.policies[i]
-		w.machines = append(w.machines, m)
+		w.machines, w.turnAt = append(w.machines, m), append(w.turnAt, never)
 		address := w.net.Address(m.name) // given in the order of machines
 		for _, id := range m.ids {
 			w.home[id] = address
 		}
-	}
-	if p.file.Multicast {
-		w.net.Tap(w.watchMulticast)
 	}
 	if p.shared {
 		w.shareNIC(firstAcceptor+1, firstAcceptor)
@@ -105,6 +102,17 @@ func newWorld(cfg *Config) *world {
 		w.events.Add(random.below(5*ms), func() { m.start() })
 	}
 	return w
+}
+
+// onFrame sees every event of the network.
+func (w *world) onFrame(e simwire.TapEvent) {
+	w.trace.frame(&e)
+	switch {
+	case e.Kind == simwire.Delivered:
+		w.watchLeases(&e)
+	case e.Kind == simwire.Sent && w.plan.file.Multicast:
+		w.watchMulticast(&e)
+	}
 }
 
 // shareNIC puts the machine of one node behind the NIC of another's, which forwards its frames. It
@@ -136,9 +144,9 @@ func (w *world) run(until int64, stop func() bool) {
 		if !ok {
 			due = never
 		}
-		next := due
-		if arrival, ok := w.net.Next(); ok && arrival <= due {
-			next = arrival
+		next := min(due, slices.Min(w.turnAt))
+		if arrival, ok := w.net.Next(); ok {
+			next = min(next, arrival)
 		}
 		if next > until {
 			w.advance(until)
@@ -147,6 +155,8 @@ func (w *world) run(until int64, stop func() bool) {
 		w.advance(next)
 		if due == next {
 			w.events.Take()()
+		} else if i := slices.IndexFunc(w.turnAt, func(at int64) bool { return at <= w.now }); i >= 0 {
+			w.machines[i].turn()
 		}
 		if w.turns > maxTurns {
 			w.failure = fmt.Sprintf("after %d turns of loops the run is no further than %d ns",

@@ -83,15 +83,12 @@ type Violation struct {
 func (v *Violation) String() string { return v.Rule + ": " + v.Text }
 
 // checker receives what happens. Arguments are valid only during the call.
+//
+// Steps and messages are so many that Stepped and Left call those checkers by name that want them.
 type checker interface {
 	onStart(a *Actor)
 	onEvent(a *Actor, e *paxos.Event)
-	// onStep is called for each step, after onEvent for its events and before onSent for its
-	// messages.
-	onStep(a *Actor, in []paxos.Message, out *paxos.Outbox)
-	// onSent is called for each message that a role sends, whether or not the network loses it.
-	onSent(a *Actor, m *paxos.Message)
-	// onDelivered is called before onStep for the step that delivers.
+	// onDelivered is called before Stepped for the step that delivers.
 	onDelivered(a *Actor, d *paxos.Delivery)
 	onSubmitted(s *Submitted)
 	onOutcome(o *Outcome)
@@ -101,20 +98,28 @@ type checker interface {
 // ignore is embedded by checkers for the methods that they do not need.
 type ignore struct{}
 
-func (ignore) onStart(*Actor)                                {}
-func (ignore) onEvent(*Actor, *paxos.Event)                  {}
-func (ignore) onStep(*Actor, []paxos.Message, *paxos.Outbox) {}
-func (ignore) onSent(*Actor, *paxos.Message)                 {}
-func (ignore) onDelivered(*Actor, *paxos.Delivery)           {}
-func (ignore) onSubmitted(*Submitted)                        {}
-func (ignore) onOutcome(*Outcome)                            {}
-func (ignore) onEnd(*End)                                    {}
+func (ignore) onStart(*Actor)                      {}
+func (ignore) onEvent(*Actor, *paxos.Event)        {}
+func (ignore) onDelivered(*Actor, *paxos.Delivery) {}
+func (ignore) onSubmitted(*Submitted)              {}
+func (ignore) onOutcome(*Outcome)                  {}
+func (ignore) onEnd(*End)                          {}
 
 // Suite runs all checkers.
 type Suite struct {
-	checkers  []checker
-	ledger    *ledger
-	reads     *reads
+	checkers     []checker
+	ledger       *ledger
+	acceptors    *acceptors
+	persistence  *persistence
+	ballots      *ballots
+	choice       *choice
+	registration *registration
+	leadership   *leadership
+	trim         *trim
+	order        *order
+	reads        *reads
+	sessions     *sessions // nil: they are not checked
+
 	violation *Violation
 	counted   paxos.Instance // everything below is chosen: see Counted
 }
@@ -124,18 +129,19 @@ type Suite struct {
 func NewSuite(c Cluster) *Suite {
 	s := &Suite{reads: &reads{}, counted: c.Members.First}
 	l := newLedger(s, c) // first: the others ask it what was proposed and chosen
-	s.ledger = l
+	s.ledger, s.acceptors, s.persistence = l, newAcceptors(s, c, l), &persistence{suite: s}
+	s.ballots, s.choice, s.registration = newBallots(s), newChoice(s, c, l), newRegistration(s, c)
+	s.leadership, s.trim, s.order = newLeadership(s, c, l), newTrim(s, c, l), newOrder(s, c, l)
 	s.checkers = []checker{
-		l, newAcceptors(s, c, l), &persistence{suite: s}, newBallots(s), newChoice(s, c, l),
-		newRegistration(s, c), newLeadership(s, c, l), newTrim(s, c, l), newOrder(s, c, l),
-		s.reads, newClock(s, c), &levels{suite: s, ledger: l},
+		l, s.acceptors, s.persistence, s.ballots, s.choice, s.registration, s.leadership, s.trim,
+		s.order, s.reads, newClock(s, c), &levels{suite: s, ledger: l},
 	}
 	if c.Sessions == 0 {
 		s.checkers = append(s.checkers, newValues(s, nil))
 		return s
 	}
-	t := newSessions(s, c, l)
-	s.checkers = append(s.checkers, newValues(s, t), t)
+	s.sessions = newSessions(s, c, l)
+	s.checkers = append(s.checkers, newValues(s, s.sessions), s.sessions)
 	return s
 }
 
@@ -188,20 +194,32 @@ func (s *Suite) Stepped(a *Actor, in []paxos.Message, out *paxos.Outbox, held bo
 			c.onEvent(a, &out.Events[i])
 		}
 	}
-	for _, c := range s.checkers {
-		c.onStep(a, in, out)
-	}
+	s.ledger.onStep(a, in, out)
+	s.acceptors.onStep(a, in, out)
+	s.persistence.onStep(a, in, out)
+	s.choice.onStep(a, in, out)
+	s.registration.onStep(a, in, out)
+	s.leadership.onStep(a, in, out)
+	s.order.onStep(a, in, out)
 	s.Left(a, out.Now)
 	if !held {
 		s.Left(a, out.After)
 	}
 }
 
-// Left reports messages that a role sends.
+// Left reports messages that a role sends, whether or not the network loses them.
 func (s *Suite) Left(a *Actor, list []paxos.Message) {
 	for i := range list {
-		for _, c := range s.checkers {
-			c.onSent(a, &list[i])
+		m := &list[i]
+		s.ledger.onSent(a, m)
+		s.acceptors.onSent(a, m)
+		s.ballots.onSent(a, m)
+		s.choice.onSent(a, m)
+		s.registration.onSent(a, m)
+		s.leadership.onSent(a, m)
+		s.trim.onSent(a, m)
+		if s.sessions != nil {
+			s.sessions.onSent(a, m)
 		}
 	}
 }

@@ -1,0 +1,88 @@
+package sim
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/sim/check"
+)
+
+// What a node tells its machine goes to the trace, the checkers and the faults that aim.
+
+func (m *machine) onDeliver(id paxos.NodeID, d *paxos.Delivery) {
+	if m.up() { // else it starts, and its journal delivers again what it delivered before
+		m.w.trace.delivered(m, id, d)
+		m.w.suite.Delivered(m.actor(id, cluster.Learner), d)
+		m.w.countDelivered(d)
+	}
+	if op, known := m.w.registry.deliver(id, d); known && m.host != nil {
+		m.host.deliver(op, d)
+	}
+}
+
+func (m *machine) onStep(s node.Stepped) {
+	m.leases.read(&s, m.w.now)
+	if m.w.profile.backNs > 0 {
+		m.noteWords(&s)
+	}
+	m.watchParts(&s)
+	m.watchGaps(&s)
+	a := m.actor(s.Node, s.Role)
+	m.readSeat(a)
+	m.w.suite.Stepped(a, s.In, s.Out, s.Held)
+}
+
+// readSeat notes which seat an acceptor has, and which membership it knows.
+func (m *machine) readSeat(a *check.Actor) {
+	if a.Role != cluster.Acceptor {
+		return
+	}
+	r := roleOf[*paxos.Acceptor](m, a.Node)
+	a.Seat, a.Epoch, a.Asks = r.Seat(), r.Members().Epoch, r.Asks()
+	m.fragile.rewrite = m.fragile.rewrite || r.Rewriting()
+}
+
+// onLeft is told of promises and votes that waited for an acceptor's log.
+func (m *machine) onLeft(id paxos.NodeID, list []paxos.Message) {
+	m.w.faults.withLog |= paxos.SetOf(id)
+	m.w.suite.Left(m.actor(id, cluster.Acceptor), list)
+}
+
+func (m *machine) onNotice(n node.Notice) {
+	w := m.w
+	if n.Event.Kind == paxos.EventLeading {
+		w.leaders++
+		w.faults.onElection()
+		switch roleOf[*paxos.Proposer](m, n.Node).Leadership().Cause {
+		case paxos.CauseAsked:
+			w.features[handoversDone]++
+		case paxos.CauseGap:
+			w.gaps++
+			w.features[gapsTold]++
+		}
+	}
+	if n.Event.Kind == paxos.EventRestored {
+		m.fragile.restoredUntil = w.now + 20*ms
+		if w.plan.gaps {
+			w.features[learnersTaken]++
+		}
+	}
+	if n.Event.Kind == paxos.EventForgotten ||
+		n.Event.Kind == paxos.EventWentBack && w.profile.backNs == 0 {
+		w.suite.Fail("amnesia", "%s: %v %d %v, but no disk went back, or too few", m.name, n.Role,
+			n.Node, n.Event)
+	}
+	if n.Event.Kind == paxos.EventChanging {
+		w.faults.onChange(n.Event.Node)
+	}
+	if n.Event.Kind == paxos.EventLeaseExpired && n.Role == cluster.Proposer {
+		m.checkExpiry(n.Node, n.Event.Node)
+	}
+	if n.Event.Kind == paxos.EventOutdated {
+		m.upgrade()
+	}
+	if name := eventFeature[n.Event.Kind]; name != "" {
+		w.features[name]++
+	}
+	w.trace.event(m, "%v %d %v", n.Role, n.Node, n.Event)
+}
