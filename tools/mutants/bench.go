@@ -14,6 +14,9 @@ import (
 	"time"
 )
 
+// simulator is the program that is built of each mutant.
+const simulator = "./tools/mutants/seeds"
+
 // bench builds mutants and runs them in the simulator.
 type bench struct {
 	dir     string // for all files that it writes
@@ -54,7 +57,7 @@ func (b *bench) runUnchanged(ctx context.Context, all []mutant, workers int) err
 		}
 	}
 	binary := filepath.Join(b.dir, "wirepaxos")
-	if err := build(ctx, "-o", binary, "./cmd/wirepaxos"); err != nil {
+	if err := build(ctx, "-o", binary, simulator); err != nil {
 		return err
 	}
 	return parallel(workers, len(profiles), func(i int) error {
@@ -78,7 +81,7 @@ func (b *bench) runMutant(ctx context.Context, m *mutant) (total outcome, err er
 	}
 	binary := filepath.Join(b.dir, m.name, "wirepaxos")
 	defer os.Remove(binary) // 70 of them would fill the disk
-	if err := build(ctx, "-overlay", overlay, "-o", binary, "./cmd/wirepaxos"); err != nil {
+	if err := build(ctx, "-overlay", overlay, "-o", binary, simulator); err != nil {
 		return total, fmt.Errorf("mutant %s: %w", m.name, err)
 	}
 	for _, profile := range m.profiles {
@@ -136,7 +139,7 @@ func (b *bench) writeOverlay(m *mutant) (list string, err error) {
 }
 
 func build(ctx context.Context, args ...string) error {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"build"}, args...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-ldflags=-w"}, args...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, text)
@@ -151,8 +154,9 @@ func (b *bench) simulate(ctx context.Context, binary, profile string,
 	limited, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	report := binary + "-" + profile + ".json"
-	cmd := exec.CommandContext(limited, binary, "sim", "--profile", profile,
-		"--seeds", fmt.Sprint(seeds), "--workers", "1", "--json", report)
+	cmd := exec.CommandContext(limited, binary, "--profile", profile, "--seeds", fmt.Sprint(seeds),
+		"--json", report)
+	cmd.Env = append(os.Environ(), "GOGC=400")
 	text, failure := cmd.CombinedOutput()
 	o = outcome{profile: profile, took: time.Since(start)}
 	switch {
