@@ -207,7 +207,7 @@ func Serve(ctx context.Context, name string) error {
 		return err
 	}
 	defer func() { _ = lab.Close() }() // it started no processes
-	if lab.direct {
+	if !lab.switched() {
 		return fmt.Errorf("lab %s: %w", name, ErrNoSwitch)
 	}
 	if err := lab.becomeServer(); err != nil {

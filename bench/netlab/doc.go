@@ -22,7 +22,8 @@
 // On a kernel that cannot delay, duplicate, cut or steer, the lab works without that; a call that
 // asks for it returns an error.
 //
-// Two hosts with one queue each and no faults share one veth pair, without a switch.
+// Two hosts with one queue each and no faults share one veth pair, without a switch. With
+// Spec.Bridge a bridge of the kernel takes the place of the switch.
 //
 // # Who keeps a lab
 //
@@ -44,7 +45,7 @@
 // milliseconds or more. Give a lab no more spinning loops than the machine has cores.
 //
 // With a switch the kernel does checksums and segmentation in software, since XDP would lose a
-// checksum that is left to the NIC. A direct pair keeps its offloads. IPv6 is off. Programs in a
-// lab should ask netlink for their interface: sysfs shows the namespace of the process that mounted
-// it. /run/netns stays mounted on itself, as `ip netns add` leaves it.
+// checksum that is left to the NIC. A direct pair and the links of a bridge keep their offloads.
+// IPv6 is off. Programs in a lab should ask netlink for their interface: sysfs shows the namespace
+// of the process that mounted it. /run/netns stays mounted on itself, as `ip netns add` leaves it.
 package netlab

@@ -110,7 +110,7 @@ func (l *Lab) Counters() (all []Counters, err error) {
 
 // use calls fn with the switch's tables and keeps them open until it returns.
 func (l *Lab) use(fn func(*tables) error) error {
-	if l.direct {
+	if !l.switched() {
 		return fmt.Errorf("lab %s: %w", l.name, ErrNoSwitch)
 	}
 	l.using.RLock()

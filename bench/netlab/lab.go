@@ -15,9 +15,10 @@ type Lab struct {
 	name   string
 	hosts  []Host
 	direct bool
+	bridge bool
 
 	using  sync.RWMutex // protects tables: read-locked to use them, locked to close them
-	tables *tables      // nil for a direct pair and after Close
+	tables *tables      // nil without a switch and after Close
 
 	mu        sync.Mutex
 	owner     bool // the handle is from Up and was not detached
@@ -45,9 +46,9 @@ func Open(name string) (*Lab, error) {
 	if s.Phase != PhaseUp && s.Phase != PhaseDetached {
 		return nil, fmt.Errorf("lab %s: another process is %s it: try again later", name, s.Phase)
 	}
-	lab := &Lab{name: name, hosts: s.Hosts, direct: s.Direct,
+	lab := &Lab{name: name, hosts: s.Hosts, direct: s.Direct, bridge: s.Bridge,
 		processes: make(map[*Process]struct{})}
-	if !s.Direct {
+	if lab.switched() {
 		if lab.tables, err = openSwitch(name); err != nil {
 			return nil, fmt.Errorf("lab %s: %w", name, err)
 		}
@@ -72,6 +73,9 @@ func (l *Lab) Host(name string) (Host, error) {
 
 // Direct reports whether the lab is one veth pair without a switch.
 func (l *Lab) Direct() bool { return l.direct }
+
+// switched reports whether the lab has the switch of XDP programs.
+func (l *Lab) switched() bool { return !l.direct && !l.bridge }
 
 // slot returns a host's index in the switch's tables.
 func (l *Lab) slot(host string) (int, error) {

@@ -170,6 +170,36 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// A bridge leaves the links their offloads, and has no faults.
+func TestBridge(t *testing.T) {
+	spec := Spec{Hosts: hostsNamed("a", "b", "c"), Bridge: true}
+	lab := up(t, spec)
+	for namespace, end := range map[string]string{"a": Interface, switchName: endName(0)} {
+		err := inNamespace(namespaceOf(lab.Name(), namespace), func() error {
+			tool, err := ethtool.NewEthtool()
+			if err != nil {
+				return err
+			}
+			defer tool.Close()
+			on, err := tool.Features(end)
+			if !on["tx-tcp-segmentation"] || !on["tx-udp-segmentation"] {
+				t.Errorf("%s has %v", end, on)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	if err := lab.Cut("a", "b"); !errors.Is(err, ErrNoSwitch) {
+		t.Errorf("a way is cut: %v", err)
+	}
+	spec.Name, spec.Faults.DropPPM = "lossy", 1
+	if err := spec.validate(); err == nil || !strings.Contains(err.Error(), "a bridge has no") {
+		t.Errorf("a bridge that drops frames: %v", err)
+	}
+}
+
 func TestDirectOrSwitch(t *testing.T) {
 	cases := map[string]struct {
 		spec   Spec

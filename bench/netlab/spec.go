@@ -42,8 +42,9 @@ var (
 	hostName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,23}$`)
 )
 
-// ErrNoSwitch is returned by methods that need a switch if the lab is a direct pair.
-var ErrNoSwitch = errors.New("two hosts joined directly have no switch: set Spec.ForceSwitch")
+// ErrNoSwitch is returned by methods that need a switch if the lab is a pair or has a bridge.
+var ErrNoSwitch = errors.New(
+	"hosts joined directly or by a bridge have no switch: set Spec.ForceSwitch, and no Spec.Bridge")
 
 // Spec describes a lab.
 type Spec struct {
@@ -53,6 +54,9 @@ type Spec struct {
 	MTU         int        // bytes behind the Ethernet header, for all links; 0 is DefaultMTU
 	Faults      Faults
 	ForceSwitch bool // build a switch for two hosts too, say to set faults later
+	// A bridge of the kernel takes the place of the switch. The links keep their offloads; there
+	// are no faults, and each host has one queue.
+	Bridge bool
 }
 
 // HostSpec is one host.
@@ -150,6 +154,10 @@ func (s *Spec) validate() error {
 		}
 		if err := h.validate(); err != nil {
 			return fmt.Errorf("lab %s: %w", s.Name, err)
+		}
+		if s.Bridge && (h.Queues > 1 || h.Hears || !s.Faults.none()) {
+			return fmt.Errorf("lab %s: a bridge has no faults, queues or host that hears all",
+				s.Name)
 		}
 		if seen[h.Name] {
 			return fmt.Errorf("lab %s: host %s is there twice", s.Name, h.Name)

@@ -39,6 +39,7 @@ type state struct {
 	Owner     identity   `json:"owner"`  // zero when detached
 	Server    identity   `json:"server"` // the process that serves delays; zero: none
 	Direct    bool       `json:"direct"` // one pair, no switch
+	Bridge    bool       `json:"bridge,omitempty"`
 	MTU       int        `json:"mtu"`
 	Hosts     []Host     `json:"hosts"`
 	Processes []recorded `json:"processes"`

@@ -21,6 +21,7 @@ func TestUDP(t *testing.T) {
 	for name, spec := range map[string]Spec{
 		"direct":     {Hosts: hostsNamed("a", "b")},
 		"redirect":   {Hosts: three},
+		"bridge":     {Hosts: three, MTU: MaxMTU, Bridge: true},
 		"duplicate":  {Hosts: three, Faults: Faults{DuplicatePPM: million}},
 		"delay":      {Hosts: three, Faults: Faults{DelayPPM: million, Delay: time.Millisecond}},
 		"queues":     {Hosts: queues},

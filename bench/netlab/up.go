@@ -27,12 +27,12 @@ func Up(ctx context.Context, spec Spec) (*Lab, error) {
 	}
 	s := &state{
 		Name: spec.Name, Phase: PhaseBuilding, Created: time.Now(), Owner: self(),
-		Direct: spec.direct(), MTU: spec.MTU, Hosts: spec.hosts(),
+		Direct: spec.direct(), Bridge: spec.Bridge, MTU: spec.MTU, Hosts: spec.hosts(),
 	}
 	if err := claim(s); err != nil {
 		return nil, err
 	}
-	lab := &Lab{name: s.Name, hosts: s.Hosts, direct: s.Direct, owner: true,
+	lab := &Lab{name: s.Name, hosts: s.Hosts, direct: s.Direct, bridge: s.Bridge, owner: true,
 		processes: make(map[*Process]struct{})}
 	whole := false
 	defer func() {
@@ -44,7 +44,7 @@ func Up(ctx context.Context, spec Spec) (*Lab, error) {
 	if err == nil {
 		err = update(s.Name, func(s *state) error {
 			s.Phase = PhaseUp
-			if !s.Direct {
+			if lab.switched() {
 				s.Server = s.Owner
 			}
 			return nil
@@ -101,7 +101,7 @@ func (l *Lab) build(ctx context.Context, spec *Spec) error {
 		return err
 	}
 	for _, h := range l.hosts {
-		configure := func() error { return configureHost(h, l.hosts, !l.direct) }
+		configure := func() error { return configureHost(h, l.hosts, l.switched()) }
 		if err := inNamespace(h.Namespace, configure); err != nil {
 			return fmt.Errorf("host %s: %w", h.Name, err)
 		}
@@ -123,7 +123,7 @@ func (l *Lab) build(ctx context.Context, spec *Spec) error {
 		}
 		return nil
 	}
-	if err := inNamespace(namespaceOf(l.name, switchName), waitEnds); err != nil {
+	if err := inNamespace(namespaceOf(l.name, switchName), waitEnds); err != nil || l.bridge {
 		return err
 	}
 	l.server, err = serveDelays(l.name, l.tables, len(l.hosts))
@@ -148,11 +148,19 @@ func (l *Lab) joinBySwitch(spec *Spec) error {
 			if err := pair.add(); err != nil {
 				return err
 			}
+			if l.bridge {
+				continue
+			}
 			if err := plainFrames(endName(slot)); err != nil {
 				return err
 			}
 		}
-		if l.tables, err = buildSwitch(spec, l.hosts); err != nil {
+		if l.bridge {
+			err = buildBridge(len(l.hosts))
+		} else {
+			l.tables, err = buildSwitch(spec, l.hosts)
+		}
+		if err != nil {
 			return err
 		}
 		for slot := range l.hosts {
