@@ -125,8 +125,8 @@ func (p *Plan) Build(ctx context.Context) (_ *Cluster, err error) {
 		}
 	default:
 		name := fmt.Sprintf("rig%d_%d", os.Getpid(), clusters.Add(1))
-		c.Lab, err = netlab.Up(ctx, netlab.Spec{Name: name, Hosts: p.hosts,
-			Faults: p.Config.Faults()})
+		c.Lab, err = netlab.Up(ctx, netlab.Spec{Name: name, Hosts: p.hosts, MTU: p.Config.MTU,
+			Bridge: p.Config.Bridge, Faults: p.Config.Faults()})
 		if err != nil {
 			return nil, err
 		}

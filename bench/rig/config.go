@@ -32,6 +32,9 @@ const (
 const layouts = LayoutAuto + ", " + LayoutReplicas + ", " + LayoutPacked + ", " +
 	LayoutProposersApart + ", " + LayoutProcessPerRole + ", " + LayoutSharedNIC
 
+// LeastMTU is the least Config.MTU: every IPv4 host takes such packets.
+const LeastMTU = 576
+
 // Config is a cluster on this machine and its load. NewConfig returns the defaults.
 type Config struct {
 	Transport cluster.Transport
@@ -56,6 +59,12 @@ type Config struct {
 
 	Drop, Duplicate float64 // rates of the frames that the lab's switch drops and sends twice
 	Stranger        int     // hostile frames a second, of a host in the lab that was given nothing
+
+	// MTU is that of the lab's links, and the cluster file asks for frames that fill them. 0: the
+	// links have Ethernet's, and the file names none.
+	MTU    int
+	Bridge bool  // more than two hosts are joined by the kernel's bridge, as in netlab.Spec
+	Cores  []int // that loops may be pinned to; nil: all that this process may use
 
 	ClientApart bool // the client has a process and a host of its own in every layout
 	Loopback    bool // over UDP: on 127.0.0.1, also where a lab can be built
@@ -120,6 +129,8 @@ func (c *Config) check() error {
 	case c.LeaderTimeout <= 0 || c.Heartbeat <= 0:
 		return fmt.Errorf("leader-timeout %v, heartbeat %v: want positive times", c.LeaderTimeout,
 			c.Heartbeat)
+	case c.MTU != 0 && (c.MTU < LeastMTU || c.MTU > netlab.MaxMTU):
+		return fmt.Errorf("mtu %d: want %d to %d", c.MTU, LeastMTU, netlab.MaxMTU)
 	case c.Nice < -20 || c.Nice > 19:
 		return fmt.Errorf("nice %d: want -20 to 19", c.Nice)
 	case c.Drop < 0 || c.Drop >= 1 || c.Duplicate < 0 || c.Duplicate >= 1 || c.Drop+c.Duplicate > 1:
@@ -149,6 +160,15 @@ func (c *Config) NeedsLab() string {
 // Faults are those of the lab's switch.
 func (c *Config) Faults() netlab.Faults {
 	return netlab.Faults{DropPPM: uint32(c.Drop * 1e6), DuplicatePPM: uint32(c.Duplicate * 1e6)}
+}
+
+// frameBytes returns the mtu of the cluster file.
+func (c *Config) frameBytes() int {
+	const ipAndUDP = 20 + 8
+	if c.MTU == 0 || c.Transport == cluster.TransportAFXDP && c.Link == cluster.LinkEthernet {
+		return c.MTU
+	}
+	return c.MTU - ipAndUDP
 }
 
 // Load is what a client submits.

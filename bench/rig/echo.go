@@ -21,7 +21,6 @@ import (
 	"wirepaxos/dataplane/udp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/node"
 )
 
 // EchoResult is what an echo measured, and over which kind of port.
@@ -87,7 +86,7 @@ const echoPort = 7471
 
 func (p *Plan) echo(ctx context.Context, c bench.EchoConfig) (r *EchoResult, err error) {
 	far := EchoEnd{Transport: p.File.Transport, Link: p.File.LinkLayer(), Mode: p.File.Mode,
-		MTU: node.MTU(p.File), Core: p.procs[0].core, Idle: p.File.Idle, Nice: p.Config.Nice,
+		MTU: p.File.MTU, Core: p.procs[0].core, Idle: p.File.Idle, Nice: p.Config.Nice,
 		Reflects: true}
 	near := far
 	near.Core, near.FarCore = p.procs[len(p.procs)-1].core, far.Core
@@ -109,7 +108,8 @@ func (p *Plan) echo(ctx context.Context, c bench.EchoConfig) (r *EchoResult, err
 	for i := range max(2, len(p.hosts)) {
 		hosts = append(hosts, netlab.HostSpec{Name: fmt.Sprintf("h%d", i+1)})
 	}
-	lab, err := netlab.Up(ctx, netlab.Spec{Name: fmt.Sprintf("echo%d", os.Getpid()), Hosts: hosts})
+	lab, err := netlab.Up(ctx, netlab.Spec{Name: fmt.Sprintf("echo%d", os.Getpid()), Hosts: hosts,
+		MTU: p.Config.MTU, Bridge: p.Config.Bridge})
 	if err != nil {
 		return nil, err
 	}
@@ -216,10 +216,11 @@ func (e *EchoEnd) open() (dataplane.Port, error) {
 	if e.Transport == cluster.TransportUDP {
 		const frames = 4096 // as the node opens it
 		return udp.Open(udp.Config{Listen: e.Local, Peers: []netip.AddrPort{e.Peer},
-			Frames: frames})
+			Frames: frames, MTU: e.MTU})
 	}
 	peer := afxdp.PeerAddr{MAC: e.PeerMAC}
-	c := afxdp.Config{Interface: e.Interface, Mode: string(e.Mode), Link: string(e.Link)}
+	c := afxdp.Config{Interface: e.Interface, Mode: string(e.Mode), Link: string(e.Link),
+		MTU: e.MTU}
 	if e.Link == cluster.LinkUDP4 {
 		c.UDPPort, c.LocalIP = e.Local.Port(), e.Local.Addr()
 		peer.IP, peer.UDPPort = e.Peer.Addr(), e.Peer.Port()

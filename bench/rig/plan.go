@@ -55,7 +55,7 @@ func (c Config) Plan() (*Plan, error) {
 		return nil, err
 	}
 	f := cluster.New()
-	f.Name = "demo"
+	f.Name, f.MTU = "demo", c.frameBytes()
 	f.Transport, f.Batch, f.Idle, f.Storage = c.Transport, c.Batch, c.Idle, c.Storage
 	f.Timing.LeaderTimeout, f.Timing.Heartbeat = c.LeaderTimeout, c.Heartbeat
 	if err := f.SetMulticast(c.Multicast); err != nil {
@@ -247,6 +247,9 @@ func steerTo(link cluster.Link, node uint16, queue int) netlab.Rule {
 // nothing to do.
 func (p *Plan) pin() {
 	set, err := dataplane.Cores()
+	if p.Config.Cores != nil {
+		set.Allowed, err = p.Config.Cores, nil
+	}
 	groups := len(p.File.AllGroups())
 	busy := groups * len(p.procs)
 	if p.File.Storage == cluster.StorageWAL {
