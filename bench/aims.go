@@ -1,5 +1,7 @@
 package bench
 
+import "cmp"
+
 // Aim is a figure that shall keep a bound.
 type Aim struct {
 	What     string  `json:"what"`
@@ -7,10 +9,17 @@ type Aim struct {
 	Bound    float64 `json:"bound"`
 	IsLeast  bool    `json:"is_least"` // the bound is the least, not the most
 
+	// Of a comparison with other systems, where Measured is over AF_XDP.
+	UDP  *Spread `json:"udp,omitempty"`  // the same figure over kernel UDP
+	Peer string  `json:"peer,omitempty"` // the system that the figure is a ratio to
+
 	format func(float64) string // nil: decimals
 }
 
 func (a *Aim) verdict() string {
+	if a.Measured.N == 0 {
+		return "not measured"
+	}
 	if a.Measured.Median != a.Bound && a.Measured.Median > a.Bound != a.IsLeast {
 		return "missed"
 	}
@@ -27,9 +36,16 @@ func (a *Aim) text() string {
 // ownAimRows has the aims that the scenario brought with it.
 func (s *Scenario) ownAimRows() [][]string {
 	rows := [][]string{{"", "measured", "aim", ""}}
+	if len(s.Aims) > 0 && s.Aims[0].UDP != nil {
+		rows[0] = []string{"", "best other", "kernel UDP", "AF_XDP", "aim", ""}
+	}
 	for _, a := range s.Aims {
 		a.format = decimals
-		rows = append(rows, []string{a.What, a.Measured.text(a.format), a.text(), a.verdict()})
+		row := []string{a.What}
+		if len(rows[0]) > 4 {
+			row = append(row, a.Peer, cmp.Or(a.UDP, &Spread{}).text(a.format))
+		}
+		rows = append(rows, append(row, a.Measured.text(a.format), a.text(), a.verdict()))
 	}
 	return rows
 }

@@ -65,7 +65,7 @@ func (s *Scenario) columns(points []*Point) []column {
 	default:
 		columns = append(columns, rate, p50, p99, p999)
 	}
-	return append(columns, occasionalColumns(points)...)
+	return append(columns, occasionalColumns(points, name != "peers")...)
 }
 
 // Rate returns the values/s of a run.
@@ -86,19 +86,24 @@ func perMedianUs(r *Run) float64 { return 1 / medianUs(r) }
 // round: what slows the machine down for a while slows both.
 func versusPeers(head string, points []*Point, figure func(*Run) float64) column {
 	return column{head: head, cell: func(p *Point) string {
-		var best *Point
-		for _, q := range points {
-			if p.Config.isOurs() && !q.Config.isOurs() &&
-				q.Config.Outstanding == p.Config.Outstanding &&
-				(best == nil || q.Over(figure).Median > best.Over(figure).Median) {
-				best = q
-			}
-		}
+		best := bestPeer(p, points, figure)
 		if best == nil {
 			return ""
 		}
 		return Ratio(p, best, figure).text(decimals)
 	}}
+}
+
+// bestPeer returns the other system with the highest figure under the load of our point p, or nil.
+func bestPeer(p *Point, points []*Point, figure func(*Run) float64) (best *Point) {
+	for _, q := range points {
+		if p.Config.isOurs() && !q.Config.isOurs() &&
+			q.Config.Outstanding == p.Config.Outstanding &&
+			(best == nil || q.Over(figure).Median > best.Over(figure).Median) {
+			best = q
+		}
+	}
+	return best
 }
 
 // Ratio returns the spread of a's figure over b's, in the rounds that both have.
@@ -156,7 +161,7 @@ func stageColumns(points []*Point) (columns []column) {
 }
 
 // occasionalColumns are there only if a run has something for them.
-func occasionalColumns(points []*Point) (columns []column) {
+func occasionalColumns(points []*Point, floor bool) (columns []column) {
 	add := func(isThere func(*Run) bool, more ...column) {
 		if slices.ContainsFunc(points, func(p *Point) bool {
 			return slices.ContainsFunc(p.Runs, func(r Run) bool { return isThere(&r) })
@@ -164,7 +169,7 @@ func occasionalColumns(points []*Point) (columns []column) {
 			columns = append(columns, more...)
 		}
 	}
-	add(func(r *Run) bool { return r.Wire != nil },
+	add(func(r *Run) bool { return floor && r.Wire != nil },
 		median("floor µs", decimals, func(r *Run) float64 { return r.wire().FloorUs }),
 		median("ratio", decimals, func(r *Run) float64 { return r.wire().RatioFloor }))
 	add(func(r *Run) bool { return r.Behind > 0 },

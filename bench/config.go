@@ -55,5 +55,8 @@ func (c *Config) sockets() string {
 	if c.Driver != "" {
 		text += " on " + c.Driver
 	}
+	if c.MTU != 0 {
+		text += fmt.Sprintf(" (joined %s, MTU %d)", c.Joined, c.MTU)
+	}
 	return text
 }

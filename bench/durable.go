@@ -40,12 +40,14 @@ func aimsOf(p, memory *Point) []Aim {
 	n, write := float64(p.Config.Outstanding), p.Over(diskWriteUs).Median
 	if n == 1 {
 		most := memory.Over(medianUs).Median + aimWrites*write
-		return []Aim{{"p50 µs", p.Over(medianUs), most, false, decimals}}
+		return []Aim{{What: "p50 µs", Measured: p.Over(medianUs), Bound: most, format: decimals}}
 	}
 	least := aimShare * min(n/write*1e6, memory.Over((*Run).Rate).Median)
-	aims := []Aim{{"values/s", p.Over((*Run).Rate), least, true, grouped}}
+	aims := []Aim{{What: "values/s", Measured: p.Over((*Run).Rate), Bound: least, IsLeast: true,
+		format: grouped}}
 	if n >= aimLoggedFor {
-		aims = append(aims, Aim{"disk bytes", p.logged(), aimLogged, false, decimals})
+		aims = append(aims, Aim{What: "disk bytes", Measured: p.logged(), Bound: aimLogged,
+			format: decimals})
 	}
 	return aims
 }

@@ -48,17 +48,19 @@ func (s *Scenario) Conditions() []string {
 	var sockets, loops []string
 	for i := range s.Points {
 		p := &s.Points[i]
-		if len(p.Runs) == 0 || p.Config.Idle == "" { // not ours
+		if len(p.Runs) == 0 {
 			continue
 		}
-		sockets = addNew(sockets, p.Config.sockets())
+		if sockets = addNew(sockets, p.Config.sockets()); p.Config.Idle == "" { // not ours
+			continue
+		}
 		cores := "a core for each loop"
 		if slices.ContainsFunc(p.Cores, func(u CoreUse) bool { return u.Core < 0 }) {
 			cores = "no cores of their own"
 		}
 		loops = addNew(loops, fmt.Sprintf("%s: idle %s, %s", p.Config.Layout, p.Config.Idle, cores))
 	}
-	if len(sockets) > 0 {
+	if len(loops) > 0 {
 		lines = append(lines, strings.Join(sockets, ", "), strings.Join(loops, "; "))
 	}
 	return lines

@@ -74,6 +74,12 @@ func LesserMode(a, b string) string {
 // MulticastOn is what Config.Multicast and Report.Multicast say of multicast.
 const MulticastOn = "on"
 
+// What Config.Joined says.
+const (
+	JoinedByBridge = "by a kernel bridge"
+	JoinedDirectly = "as one pair"
+)
+
 // Config is what was asked for, and the mode that the sockets got.
 type Config struct {
 	// "wirepaxos", or a peer with its version: "etcd/raft v3.7.0"
@@ -110,6 +116,9 @@ type Config struct {
 	WireHops float64 `json:"wire_hops"`
 	// of the interfaces: "veth" in a lab, "loopback" outside, or ""
 	Driver string `json:"driver"`
+	// In a comparison with other systems: the MTU of the lab's links, and what joins them.
+	MTU    int    `json:"mtu,omitempty"`
+	Joined string `json:"joined,omitempty"`
 	// busy processes beside the cluster, one on each core
 	Neighbours int `json:"neighbours,omitempty"`
 }

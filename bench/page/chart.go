@@ -34,7 +34,7 @@ var plotStyle string
 // markers tell lines apart where colours do not: SVG paths around 0, 0.
 var markers = []string{
 	"M-4 0a4 4 0 1 0 8 0a4 4 0 1 0 -8 0z", "M-4-4h8v8h-8z", "M0-5L5 4H-5z", "M0-6L6 0L0 6L-6 0z",
-	"M0 5L-5-4H5z", "M-2-5h4v3h3v4h-3v3h-4v-3h-3v-4h3z",
+	"M0 5L-5-4H5z", "M-2-5h4v3h3v4h-3v3h-4v-3h-3v-4h3z", "M-5-5L5 0L-5 5z", "M5-5L-5 0L5 5z",
 }
 
 // Places in a drawing, in points.

@@ -27,8 +27,8 @@ var dealtBy = []string{"value_size", "batch", "layout"}
 func plotsOf(sc *bench.Scenario) (plots []*chart, err error) {
 	panels := [][]series{seriesOf(sc)}
 	names := []string{""}
-	for _, field := range dealtBy {
-		if len(panels[0]) > mostLines {
+	for _, field := range dealtBy { // but other systems stay beside ours
+		if len(panels[0]) > mostLines && !strings.HasPrefix(sc.Name, "peers") {
 			panels, names = deal(panels[0], field)
 		}
 	}

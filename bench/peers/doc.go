@@ -8,14 +8,13 @@
 //
 // The life of a run:
 //
-//  1. The runner (cluster.go) starts three copies of this program as nodes, each with an address on
-//     127.0.0.1 and a directory if the library writes files. It sends commands to a node's standard
-//     input and reads answers from its standard output, one JSON object a line. A node ends when
-//     its input is closed, and the kernel kills it when the runner dies.
-//  2. Each node (node.go) runs one replica. The runner waits until all three agree on a leader.
-//  3. The leader's node runs the load (load.go): a closed loop that calls the library directly. No
-//     hop between client and leader is in its latency, which favours the peers. A value counts when
-//     the leader's state machine has applied it: by then two of the three nodes have committed it.
-//  4. All nodes report their resource usage at the begin and the end of the measurement. The runner
-//     writes a bench.Point with one Run to its standard output.
+//  1. The runner (cluster.go) starts four copies of this program, three nodes and a client. Each is
+//     on a host of a lab, or on 127.0.0.1 (network.go). The runner sends commands to their standard
+//     input and reads answers from their standard output, one JSON object a line.
+//  2. Each node (node.go) runs one replica. The first campaigns at once. The runner waits until all
+//     three agree on a leader.
+//  3. The client (load.go) sends values to the leader's front end (front.go), in a closed loop over
+//     one TCP connection. The leader answers a value when its state machine has applied it.
+//  4. All four report their resource usage at the begin and the end of the measurement. The runner
+//     kills them, and writes a bench.Point with one Run to its standard output.
 package main

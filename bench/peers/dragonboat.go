@@ -1,10 +1,8 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/lni/dragonboat/v3"
@@ -16,52 +14,61 @@ import (
 
 var dragonboatPeer = peer{
 	name: "dragonboat", title: "dragonboat", module: "github.com/lni/dragonboat/v3",
-	memory:  "its log in files on tmpfs, as it always writes",
+	memory:  "its log in files of 16 MiB on tmpfs, as it always writes",
 	durable: "its log in files on a disk, fdatasync", files: true,
 	unlike: "a concurrent state machine, sessions without deduplication",
 	start:  startDragonboat,
 }
 
-// Timeouts are in round trips of 20 ms: an election after a second, heartbeats every 100 ms.
+// Timeouts are in round trips of 20 ms: an election after a second, heartbeats every 40 ms. The
+// first node campaigns sooner.
 const (
 	dragonboatGroup        = 1
 	dragonboatRTTMs        = 20
 	dragonboatElectionRTT  = 50
-	dragonboatHeartbeatRTT = 5
+	dragonboatFirstRTT     = 5
+	dragonboatHeartbeatRTT = 2
+	dragonboatRetryPause   = 200 * time.Microsecond
 	dragonboatTimeout      = 20 * time.Second
 )
 
 type dragonboatNode struct {
 	host    *dragonboat.NodeHost
 	session *client.Session
-	machine *dragonboatMachine
 }
 
-func startDragonboat(cfg nodeConfig) (replica, error) {
+func startDragonboat(cfg nodeConfig, f *front) (replica, error) {
 	for _, name := range []string{"config", "dragonboat", "logdb", "pebblekv", "raft", "raftpb",
 		"rsm", "server", "settings", "transport"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
+	// Each new file of the log is allocated whole. On tmpfs the default of 128 MiB stops a node for
+	// up to a second.
+	logDB := config.GetSmallMemLogDBConfig()
+	if cfg.Durable {
+		logDB = config.GetDefaultLogDBConfig()
+	}
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
 		WALDir: cfg.Dir, NodeHostDir: cfg.Dir, RTTMillisecond: dragonboatRTTMs,
-		RaftAddress: cfg.address(),
+		RaftAddress: cfg.address(), Expert: config.ExpertConfig{LogDB: logDB},
 	})
 	if err != nil {
 		return nil, err
 	}
-	n := &dragonboatNode{host: host, session: host.GetNoOPSession(dragonboatGroup),
-		machine: &dragonboatMachine{}}
+	n := &dragonboatNode{host: host, session: host.GetNoOPSession(dragonboatGroup)}
 	members := map[uint64]dragonboat.Target{}
 	for i, address := range cfg.Addresses {
 		members[uint64(i+1)] = address
 	}
+	c := config.Config{NodeID: uint64(cfg.ID), ClusterID: dragonboatGroup,
+		ElectionRTT: dragonboatElectionRTT, HeartbeatRTT: dragonboatHeartbeatRTT}
+	if cfg.ID == 1 {
+		c.ElectionRTT = dragonboatFirstRTT
+	}
 	err = host.StartConcurrentCluster(members, false,
-		func(_, _ uint64) statemachine.IConcurrentStateMachine { return n.machine }, config.Config{
-			NodeID: uint64(cfg.ID), ClusterID: dragonboatGroup, CheckQuorum: true,
-			ElectionRTT: dragonboatElectionRTT, HeartbeatRTT: dragonboatHeartbeatRTT,
-		})
+		func(_, _ uint64) statemachine.IConcurrentStateMachine { return &dragonboatMachine{f} }, c)
 	if err != nil {
-		return nil, errors.Join(err, n.close())
+		return nil, err
 	}
 	return n, nil
 }
@@ -74,28 +81,23 @@ func (n *dragonboatNode) standing() standing {
 	return standing{Leader: int(id)}
 }
 
-func (n *dragonboatNode) carry(l *load) {
-	n.machine.load.Store(l)
-	carryEach(l, func(value []byte) bool {
-		// the state machine learns the outcome
-		_, err := n.host.Propose(n.session, value, dragonboatTimeout)
-		return err == nil
-	})
-}
-
-func (n *dragonboatNode) close() error {
-	n.host.Stop()
-	return nil
+// propose tries each value until the library takes it. The state machine learns the outcome.
+func (n *dragonboatNode) propose(values [][]byte) {
+	for len(values) > 0 {
+		if _, err := n.host.Propose(n.session, values[0], dragonboatTimeout); err != nil {
+			time.Sleep(dragonboatRetryPause)
+			continue
+		}
+		values = values[1:]
+	}
 }
 
 // dragonboatMachine is a state machine without state.
-type dragonboatMachine struct{ load atomic.Pointer[load] }
+type dragonboatMachine struct{ front *front }
 
 // Update gets the committed values.
 func (m *dragonboatMachine) Update(entries []statemachine.Entry) ([]statemachine.Entry, error) {
-	if l := m.load.Load(); l != nil {
-		l.applied(len(entries), func(i int) []byte { return entries[i].Cmd })
-	}
+	m.front.applied(len(entries), func(i int) []byte { return entries[i].Cmd })
 	return entries, nil
 }
 

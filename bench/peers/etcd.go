@@ -3,20 +3,21 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 )
 
 var etcdPeer = peer{
 	name: "etcd", title: "etcd/raft", module: "go.etcd.io/raft/v3",
 	memory: "memory", durable: "etcd's wal, fdatasync before messages that depend on it",
 	unlike: "one RawNode in a loop, which batches proposals and messages; " +
-		"the leader sends before it has written",
+		"the leader sends before it has written, and tells of a commit with its next message",
 	start: startEtcd,
 }
 
@@ -26,7 +27,8 @@ const (
 	etcdElectionTicks = 10
 	etcdInflight      = 4096
 	etcdMessageBytes  = 1 << 20
-	etcdCompactAfter  = 100_000 // applied entries; the last 100,000 stay for a follower that lags
+	etcdCompactBytes  = 16 << 20 // of applied entries
+	etcdEntryBytes    = 128      // that an entry takes besides its value
 )
 
 // etcdNode is a RawNode that one goroutine owns: it receives, steps, proposes, writes, sends and
@@ -37,22 +39,16 @@ type etcdNode struct {
 	log     etcdLog
 	wire    *etcdWire
 	inbox   []*pb.Message // of the round
+	id      uint64
 
-	load     atomic.Pointer[load]
-	due      [][]byte
-	data     [][]byte // of the round's committed entries
+	front    *front
 	standsAs atomic.Pointer[standing]
-	compact  uint64 // the index that is compacted next
-
-	stop chan struct{}
-	done sync.WaitGroup
-	err  error // of the loop; read after done
+	applied  int // bytes since the log was compacted
 }
 
 // startEtcd begins with a snapshot that holds the configuration of three voters.
-func startEtcd(cfg nodeConfig) (replica, error) {
-	n := &etcdNode{storage: raft.NewMemoryStorage(), stop: make(chan struct{}),
-		compact: 2 * etcdCompactAfter}
+func startEtcd(cfg nodeConfig, f *front) (replica, error) {
+	n := &etcdNode{storage: raft.NewMemoryStorage(), front: f, id: uint64(cfg.ID)}
 	n.standsAs.Store(&standing{})
 	state := &pb.ConfState{}
 	for i := range cfg.Addresses {
@@ -77,50 +73,45 @@ func startEtcd(cfg nodeConfig) (replica, error) {
 		PreVote: true, Logger: silent{},
 	})
 	if err != nil {
-		return nil, errors.Join(err, n.log.close())
+		return nil, err
 	}
 	n.raw = raw
 	if n.wire, err = openEtcdWire(cfg); err != nil {
-		return nil, errors.Join(err, n.log.close())
+		return nil, err
 	}
-	n.done.Go(func() {
-		if n.err = n.run(cfg.ID == 1); n.err != nil {
-			n.standsAs.Store(&standing{})
-		}
-	})
+	go func() { log.Fatal(n.run(cfg.ID == 1)) }()
 	return n, nil
 }
 
 func (n *etcdNode) standing() standing { return *n.standsAs.Load() }
 
-func (n *etcdNode) carry(l *load) {
-	n.load.Store(l)
-	n.wire.knock()
+// propose hands the values to the loop as one proposal.
+func (n *etcdNode) propose(values [][]byte) {
+	entries := make([]pb.Entry, len(values))
+	m := &pb.Message{Type: pb.MsgProp.Enum(), From: &n.id, Entries: make([]*pb.Entry, len(values))}
+	for i, v := range values {
+		entries[i].Data = v
+		m.Entries[i] = &entries[i]
+	}
+	n.wire.hand([]*pb.Message{m})
 }
 
-func (n *etcdNode) close() error {
-	close(n.stop)
-	n.done.Wait()
-	return errors.Join(n.err, n.wire.close(), n.log.close())
-}
-
-// run is the loop. The first node starts an election when it is connected to the others.
+// run is the loop, which ends only with an error. The first node starts an election when it is
+// connected to the others.
 func (n *etcdNode) run(first bool) error {
 	tick := time.NewTicker(etcdTick)
 	defer tick.Stop()
 	for {
 		select {
-		case <-n.stop:
-			return nil
 		case <-tick.C:
 			n.raw.Tick()
-			if first && n.wire.connected() {
-				first = false
-				if err := n.raw.Campaign(); err != nil {
-					return fmt.Errorf("campaign: %w", err)
-				}
-			}
 		case <-n.wire.arrived:
+		}
+		if first && n.wire.connected() {
+			first = false
+			if err := n.raw.Campaign(); err != nil {
+				return fmt.Errorf("campaign: %w", err)
+			}
 		}
 		if err := n.round(); err != nil {
 			return err
@@ -136,39 +127,12 @@ func (n *etcdNode) round() error {
 			return fmt.Errorf("step %v: %w", m.GetType(), err)
 		}
 	}
-	for {
-		if err := n.propose(); err != nil {
-			return err
-		}
-		if !n.raw.HasReady() {
-			return n.wire.flush()
-		}
+	for n.raw.HasReady() {
 		if err := n.ready(); err != nil {
 			return err
 		}
 	}
-}
-
-// propose proposes all values that are due at once.
-func (n *etcdNode) propose() error {
-	l := n.load.Load()
-	if l == nil {
-		return nil
-	}
-	if n.due = l.due(n.due[:0]); len(n.due) == 0 {
-		return nil
-	}
-	entries := make([]pb.Entry, len(n.due))
-	m := &pb.Message{Type: pb.MsgProp.Enum(), From: new(n.raw.BasicStatus().ID),
-		Entries: make([]*pb.Entry, len(n.due))}
-	for i, v := range n.due {
-		entries[i].Data = v
-		m.Entries[i] = &entries[i]
-	}
-	if err := n.raw.Step(m); err != nil {
-		return fmt.Errorf("propose %d values: %w", len(n.due), err)
-	}
-	return nil
+	return n.wire.flush()
 }
 
 // ready handles a Ready in the order of the library's documentation. A leader sends its appends
@@ -205,32 +169,30 @@ func (n *etcdNode) ready() error {
 			n.wire.send(m)
 		}
 	}
-	if err := n.apply(rd.CommittedEntries); err != nil {
-		return err
-	}
+	applied := rd.CommittedEntries
+	n.front.applied(len(applied), func(i int) []byte { return applied[i].GetData() })
 	n.raw.Advance(rd)
-	return nil
+	return n.compact(applied)
 }
 
-// apply is the state machine.
-func (n *etcdNode) apply(entries []*pb.Entry) error {
-	if len(entries) == 0 {
+// compact keeps the log short, so that its memory is used again. A leader keeps what a follower
+// lacks.
+func (n *etcdNode) compact(applied []*pb.Entry) error {
+	for _, e := range applied {
+		n.applied += etcdEntryBytes + len(e.GetData())
+	}
+	if n.applied < etcdCompactBytes {
 		return nil
 	}
-	if l := n.load.Load(); l != nil {
-		n.data = n.data[:0]
-		for _, e := range entries {
-			if len(e.GetData()) > 0 { // a leader begins with an empty one
-				n.data = append(n.data, e.GetData())
-			}
-		}
-		l.applied(len(n.data), func(i int) []byte { return n.data[i] })
+	n.applied = 0
+	last := applied[len(applied)-1].GetIndex()
+	if n.standing().Leader == int(n.id) {
+		n.raw.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+			last = min(last, p.Match)
+		})
 	}
-	if last := entries[len(entries)-1].GetIndex(); last >= n.compact {
-		if err := n.storage.Compact(last - etcdCompactAfter); err != nil {
-			return err
-		}
-		n.compact = last + etcdCompactAfter
+	if err := n.storage.Compact(last); !errors.Is(err, raft.ErrCompacted) {
+		return err
 	}
 	return nil
 }

@@ -14,7 +14,6 @@ type etcdLog interface {
 	// save returns when state and entries are stored, with one fdatasync for all.
 	save(state *pb.HardState, entries []*pb.Entry) error
 	slow() bool // save waits for a disk
-	close() error
 }
 
 // noLog stores nothing.
@@ -22,7 +21,6 @@ type noLog struct{}
 
 func (noLog) save(*pb.HardState, []*pb.Entry) error { return nil }
 func (noLog) slow() bool                            { return false }
-func (noLog) close() error                          { return nil }
 
 // diskLog is the log of the etcd server.
 type diskLog struct{ wal *wal.WAL }
@@ -47,5 +45,4 @@ func (l diskLog) save(state *pb.HardState, entries []*pb.Entry) error {
 	return l.wal.Save(state, entries)
 }
 
-func (l diskLog) slow() bool   { return true }
-func (l diskLog) close() error { return l.wal.Close() }
+func (l diskLog) slow() bool { return true }

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,18 +19,12 @@ import (
 // goroutine in between would cost a wake-up. Readers never wait for the loop, so that two loops
 // that write to each other cannot block.
 type etcdWire struct {
-	id       int
-	listener net.Listener
-	to       []etcdLine    // by id-1; our own is unused
-	arrived  chan struct{} // holds a token when there are messages to take
-	up       atomic.Int32
+	to      []etcdLine    // by id-1; our own is unused
+	arrived chan struct{} // holds a token when there are messages to take
+	up      atomic.Int32
 
 	mu    sync.Mutex
 	inbox []*pb.Message
-	conns []net.Conn // to be closed
-	shut  bool
-
-	done sync.WaitGroup
 }
 
 // etcdLine is the connection to one node.
@@ -39,12 +32,13 @@ type etcdLine struct {
 	conn   net.Conn // owned by the loop; nil until connected
 	opened chan net.Conn
 	buffer []byte // length, message, length, message
+	due    bool   // the buffer has more than news of what was committed
 }
 
 const (
 	lengthBytes   = 4
 	largestFrame  = 64 << 20
-	dialPause     = 10 * time.Millisecond
+	dialPause     = 5 * time.Millisecond
 	readerBuffer  = 256 << 10
 	messagesAhead = 64 // of a reader's largest burst
 )
@@ -54,16 +48,16 @@ func openEtcdWire(cfg nodeConfig) (*etcdWire, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &etcdWire{id: cfg.ID, listener: listener, to: make([]etcdLine, len(cfg.Addresses)),
+	w := &etcdWire{to: make([]etcdLine, len(cfg.Addresses)),
 		arrived: make(chan struct{}, 1)}
 	for i, address := range cfg.Addresses {
 		if i+1 == cfg.ID {
 			continue
 		}
 		w.to[i].opened = make(chan net.Conn, 1)
-		w.done.Go(func() { w.dial(&w.to[i], address) })
+		go w.dial(&w.to[i], address)
 	}
-	w.done.Go(w.accept)
+	go w.accept(listener)
 	return w, nil
 }
 
@@ -71,54 +65,30 @@ func openEtcdWire(cfg nodeConfig) (*etcdWire, error) {
 func (w *etcdWire) dial(line *etcdLine, address string) {
 	for {
 		conn, err := net.Dial("tcp", address) // TCP_NODELAY is Go's default
-		if err != nil {
-			if w.closed() {
-				return
-			}
-			time.Sleep(dialPause)
-			continue
-		}
-		if w.keep(conn) {
+		if err == nil {
 			line.opened <- conn
 			w.up.Add(1)
 			w.knock()
+			return
 		}
-		return
+		time.Sleep(dialPause)
 	}
 }
 
-func (w *etcdWire) accept() {
+func (w *etcdWire) accept(listener net.Listener) {
 	for {
-		conn, err := w.listener.Accept()
+		conn, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		if w.keep(conn) {
-			w.done.Go(func() { w.read(conn) })
-		}
+		w.up.Add(1)
+		w.knock()
+		go w.read(conn)
 	}
 }
 
-// keep remembers a connection for close, or closes it now.
-func (w *etcdWire) keep(conn net.Conn) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.shut {
-		conn.Close()
-		return false
-	}
-	w.conns = append(w.conns, conn)
-	return true
-}
-
-func (w *etcdWire) closed() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.shut
-}
-
-// connected reports whether there is a connection to every other node.
-func (w *etcdWire) connected() bool { return int(w.up.Load()) == len(w.to)-1 }
+// connected reports whether there is a connection to and from every other node.
+func (w *etcdWire) connected() bool { return int(w.up.Load()) == 2*(len(w.to)-1) }
 
 // read forwards the messages of a connection to the loop, in bursts.
 func (w *etcdWire) read(conn net.Conn) {
@@ -188,6 +158,7 @@ func (w *etcdWire) send(m *pb.Message) {
 			return
 		}
 	}
+	line.due = line.due || m.GetType() != pb.MsgApp || len(m.GetEntries()) > 0
 	at := len(line.buffer)
 	line.buffer = append(line.buffer, make([]byte, lengthBytes)...)
 	var err error
@@ -197,30 +168,19 @@ func (w *etcdWire) send(m *pb.Message) {
 	binary.LittleEndian.PutUint32(line.buffer[at:], uint32(len(line.buffer)-at-lengthBytes))
 }
 
-// flush writes the buffers, one write a node.
+// flush writes the buffers, one write a node. News of what was committed waits for the next append
+// or heartbeat, since no client waits for it.
 func (w *etcdWire) flush() error {
 	for i := range w.to {
 		line := &w.to[i]
-		if len(line.buffer) == 0 {
+		if !line.due {
 			continue
 		}
 		_, err := line.conn.Write(line.buffer)
-		line.buffer = line.buffer[:0]
-		if err != nil && !w.closed() {
+		line.buffer, line.due = line.buffer[:0], false
+		if err != nil {
 			return fmt.Errorf("node %d cannot be reached any more: %w", i+1, err)
 		}
 	}
 	return nil
-}
-
-func (w *etcdWire) close() error {
-	w.mu.Lock()
-	w.shut = true
-	err := w.listener.Close()
-	for _, conn := range w.conns {
-		err = errors.Join(err, conn.Close())
-	}
-	w.mu.Unlock()
-	w.done.Wait()
-	return err
 }

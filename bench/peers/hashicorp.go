@@ -1,11 +1,9 @@
 package main
 
 import (
-	"errors"
 	"io"
 	"net"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,21 +27,18 @@ const (
 )
 
 type hashicorpNode struct {
-	raft      *raft.Raft
-	transport *raft.NetworkTransport
-	machine   *hashicorpMachine
-	files     io.Closer // nil in memory
-	names     map[raft.ServerID]int
+	raft  *raft.Raft
+	names map[raft.ServerID]int
 }
 
-func startHashicorp(cfg nodeConfig) (replica, error) {
-	n := &hashicorpNode{machine: &hashicorpMachine{}, names: map[raft.ServerID]int{}}
+func startHashicorp(cfg nodeConfig, f *front) (replica, error) {
+	n := &hashicorpNode{names: map[raft.ServerID]int{}}
 	address, err := net.ResolveTCPAddr("tcp", cfg.address())
 	if err != nil {
 		return nil, err
 	}
 	quiet := hclog.NewNullLogger()
-	n.transport, err = raft.NewTCPTransportWithConfig(cfg.address(), address,
+	transport, err := raft.NewTCPTransportWithConfig(cfg.address(), address,
 		&raft.NetworkTransportConfig{
 			MaxPool: hashicorpPool, MaxRPCsInFlight: hashicorpInflight, Timeout: hashicorpIOTimeout,
 			Logger: quiet,
@@ -56,18 +51,18 @@ func startHashicorp(cfg nodeConfig) (replica, error) {
 	if cfg.Durable {
 		w, err := wal.Open(cfg.Dir, wal.WithLogger(quiet))
 		if err != nil {
-			return nil, errors.Join(err, n.transport.Close())
+			return nil, err
 		}
-		logs, stable, n.files = w, w, w
+		logs, stable = w, w
 	}
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(strconv.Itoa(cfg.ID))
 	c.Logger = quiet
 	c.BatchApplyCh, c.MaxAppendEntries = true, hashicorpMostAppend
 	checkpoints := raft.NewDiscardSnapshotStore()
-	n.raft, err = raft.NewRaft(c, n.machine, logs, stable, checkpoints, n.transport)
+	n.raft, err = raft.NewRaft(c, hashicorpMachine{f}, logs, stable, checkpoints, transport)
 	if err != nil {
-		return nil, errors.Join(err, n.transport.Close())
+		return nil, err
 	}
 	var servers raft.Configuration
 	for i, a := range cfg.Addresses {
@@ -76,12 +71,17 @@ func startHashicorp(cfg nodeConfig) (replica, error) {
 		servers.Servers = append(servers.Servers,
 			raft.Server{ID: name, Address: raft.ServerAddress(a)})
 	}
-	if cfg.ID == 1 { // it leads, and the others learn of the cluster from it
-		if err := n.raft.BootstrapCluster(servers).Error(); err != nil {
-			return nil, errors.Join(err, n.close())
-		}
+	if cfg.ID != 1 {
+		return n, nil
 	}
-	return n, nil
+	// The first node leads, and the others learn of the cluster from it.
+	if err := n.raft.BootstrapCluster(servers).Error(); err != nil {
+		return nil, err
+	}
+	// A follower whose timeout is lowered looks at once whether it has a leader.
+	lower := n.raft.ReloadableConfig()
+	lower.HeartbeatTimeout -= time.Millisecond
+	return n, n.raft.ReloadConfig(lower)
 }
 
 func (n *hashicorpNode) standing() standing {
@@ -89,49 +89,35 @@ func (n *hashicorpNode) standing() standing {
 	return standing{Leader: n.names[id], Term: n.raft.CurrentTerm()}
 }
 
-func (n *hashicorpNode) carry(l *load) {
-	n.machine.load.Store(l)
-	carryEach(l, func(value []byte) bool {
-		// blocks while its queue is full; the state machine learns the outcome
-		n.raft.Apply(value, 0)
-		return true
-	})
-}
-
-func (n *hashicorpNode) close() error {
-	err := errors.Join(n.raft.Shutdown().Error(), n.transport.Close())
-	if n.files != nil {
-		err = errors.Join(err, n.files.Close())
+func (n *hashicorpNode) propose(values [][]byte) {
+	for _, v := range values {
+		n.raft.Apply(v, 0) // blocks while its queue is full; the state machine learns the outcome
 	}
-	return err
 }
 
 // hashicorpMachine is a state machine without state.
-type hashicorpMachine struct{ load atomic.Pointer[load] }
+type hashicorpMachine struct{ front *front }
 
 // ApplyBatch gets the committed values and changes of the configuration.
-func (m *hashicorpMachine) ApplyBatch(logs []*raft.Log) []any {
-	if l := m.load.Load(); l != nil {
-		commands := make([][]byte, 0, len(logs))
-		for _, entry := range logs {
-			if entry.Type == raft.LogCommand {
-				commands = append(commands, entry.Data)
-			}
+func (m hashicorpMachine) ApplyBatch(logs []*raft.Log) []any {
+	m.front.applied(len(logs), func(i int) []byte {
+		if logs[i].Type != raft.LogCommand {
+			return nil
 		}
-		l.applied(len(commands), func(i int) []byte { return commands[i] })
-	}
+		return logs[i].Data
+	})
 	return make([]any, len(logs))
 }
 
 // Apply gets one committed value.
-func (m *hashicorpMachine) Apply(entry *raft.Log) any {
+func (m hashicorpMachine) Apply(entry *raft.Log) any {
 	m.ApplyBatch([]*raft.Log{entry})
 	return nil
 }
 
 // Snapshot and Restore are not called in runs as short as these.
-func (m *hashicorpMachine) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
-func (m *hashicorpMachine) Restore(r io.ReadCloser) error       { return r.Close() }
+func (m hashicorpMachine) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
+func (m hashicorpMachine) Restore(r io.ReadCloser) error       { return r.Close() }
 
 type nothing struct{}
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,10 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/bench"
-	"wirepaxos/dataplane"
+	"wirepaxos/bench/rig"
 )
 
 // libpaxos is not linked: its sample programs are run, if they are on PATH. Their client is a
@@ -24,21 +27,22 @@ import (
 const (
 	libpaxosName   = "libpaxos"
 	libpaxosTitle  = "libpaxos (C)"
-	libpaxosUnlike = "over TCP on the loopback, a process a role, with its sample client, which " +
+	libpaxosUnlike = "its sample replica, and its sample client, which is a learner too and " +
 		"tells no percentiles: p50 is the mean, in whole microseconds"
 )
 
-var libpaxosPrograms = []string{"acceptor", "proposer", "learner", "client"}
+var libpaxosPrograms = []string{"replica", "client"}
 
 // libpaxosMissing returns why libpaxos cannot be run; "" if it can. Other programs may have these
 // names, so it also checks the client's flags.
 func libpaxosMissing() string {
 	for _, name := range libpaxosPrograms {
 		if _, err := exec.LookPath(name); err != nil {
-			return fmt.Sprintf("libpaxos' sample program %q is not on PATH", name)
+			return fmt.Sprintf("libpaxos' sample program %q is not on PATH: `wirepaxos bench peers "+
+				"--help` says how to build it", name)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), endBound)
+	ctx, cancel := context.WithTimeout(context.Background(), answerBound)
 	defer cancel()
 	help, _ := exec.CommandContext(ctx, "client", "--help").CombinedOutput() // its exit status is 1
 	if !bytes.Contains(help, []byte("--proposer-id")) {
@@ -54,16 +58,16 @@ func listLibpaxos() listed {
 	}
 }
 
-// measureLibpaxos runs three acceptors, a proposer and the client.
+// measureLibpaxos runs three replicas and the client.
 func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) {
 	if missing := libpaxosMissing(); missing != "" {
-		return nil, fmt.Errorf("%s: build libpaxos and put its folder of samples on PATH", missing)
+		return nil, errors.New(missing)
 	}
 	if cfg.durable {
 		return nil, fmt.Errorf("libpaxos is run in memory only: leave --durable out")
 	}
 	began := bench.ReadCPUTimes()
-	text, err := libpaxosRun(ctx, cfg)
+	text, busy, err := libpaxosRun(ctx, cfg)
 	if err != nil {
 		return nil, failure{err}
 	}
@@ -71,84 +75,85 @@ func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) 
 	if err != nil {
 		return nil, failure{err}
 	}
+	run.Costs.CPUS = busy * run.DurationS
 	run.StealPercent = bench.StealSince(began)
 	return &bench.Point{
 		Name: libpaxosName, Series: libpaxosTitle, Unlike: libpaxosUnlike, Runs: []bench.Run{*run},
-		Config: bench.Config{
-			System: libpaxosTitle, Transport: "tcp", Storage: "memory", Layout: "a process a role",
-			Acceptors: nodes, Proposers: 1, Learners: 1,
-			Groups: 1, Nice: dataplane.Nice(), Clients: 1, Outstanding: cfg.Outstanding,
-			ValueSize: cfg.Size, Driver: "loopback",
-		},
+		Config: cfg.config(libpaxosTitle, "memory"),
 	}, nil
 }
 
-// libpaxosRun runs all programs and returns the client's output, which it writes at its end.
-func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, err error) {
-	dir, err := os.MkdirTemp("", "wirepaxos-peers-")
-	if err != nil {
-		return "", err
+// libpaxosRun runs all programs. It returns the client's output, which that writes at its end, and
+// how many cores all of them kept busy after the warm-up.
+func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64, err error) {
+	c := &cluster{}
+	defer func() { err = errors.Join(err, c.end()) }()
+	if c.network, err = newNetwork(ctx, cfg.mtu); err != nil {
+		return "", 0, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	conf, err := writeLibpaxosConf(dir)
-	if err != nil {
-		return "", err
+	if c.dir, err = os.MkdirTemp("", "wirepaxos-peers-"); err != nil {
+		return "", 0, err
 	}
-	var running []*exec.Cmd
-	defer func() {
-		for _, cmd := range running {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait()
-		}
-	}()
-	launch := func(out *bytes.Buffer, name string, args ...string) (*exec.Cmd, error) {
-		cmd := exec.Command(name, args...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-		return cmd, cmd.Start()
+	conf := filepath.Join(c.dir, "paxos.conf")
+	if err := os.WriteFile(conf, libpaxosConf(c.addresses), 0o600); err != nil {
+		return "", 0, err
 	}
-	for _, role := range [][]string{{"acceptor", "0"}, {"acceptor", "1"}, {"acceptor", "2"},
-		{"proposer", "0"}} {
-		cmd, err := launch(&bytes.Buffer{}, role[0], role[1], conf)
-		if err != nil {
-			return "", err
-		}
-		running = append(running, cmd)
-	}
-	sleep(ctx, time.Second) // they do not report when they listen
 	var out bytes.Buffer
-	client, err := launch(&out, "client", conf, "-o", strconv.Itoa(cfg.Outstanding), "-v",
-		strconv.Itoa(cfg.Size), "-p", "0")
-	if err != nil {
-		return "", err
+	var pids []int
+	var client *rig.Child
+	for id := 1; id <= clientID; id++ {
+		cmd := exec.Command("replica", strconv.Itoa(id-1), conf)
+		if id == clientID {
+			sleep(ctx, libpaxosConnects)
+			cmd = exec.Command("client", conf, "-o", strconv.Itoa(cfg.Outstanding), "-v",
+				strconv.Itoa(cfg.Size), "-p", "0")
+			cmd.Stdout = &out
+		}
+		cmd.Dir = c.dir
+		if client, err = c.network.start(id, cmd); err != nil {
+			return "", 0, err
+		}
+		c.processes = append(c.processes, &process{Child: client})
+		pids = append(pids, cmd.Process.Pid)
 	}
-	seconds := math.Ceil(cfg.Warmup.Seconds()) + math.Ceil(cfg.Duration.Seconds())
-	sleep(ctx, time.Duration(seconds*float64(time.Second))+500*time.Millisecond)
-	_ = client.Process.Signal(os.Interrupt)
-	late := time.AfterFunc(endBound, func() { _ = client.Process.Kill() })
-	defer late.Stop()
-	if err := client.Wait(); err != nil {
-		return "", fmt.Errorf("libpaxos' client: %w: %s", err, out.String())
+	seconds := func(d time.Duration) time.Duration {
+		return (d + time.Second - 1).Truncate(time.Second)
 	}
-	return out.String(), ctx.Err()
+	sleep(ctx, seconds(cfg.Warmup))
+	began, before := time.Now(), cpuTime(pids)
+	sleep(ctx, seconds(cfg.Duration)+time.Second/2)
+	busy = float64(cpuTime(pids)-before) / float64(time.Since(began))
+	for _, p := range c.processes {
+		if p.Ended() {
+			return "", 0, cmp.Or(ctx.Err(), p.Failure())
+		}
+	}
+	client.Signal(syscall.SIGINT)
+	defer time.AfterFunc(answerBound, client.Kill).Stop()
+	<-client.Done()
+	return out.String(), busy, ctx.Err()
 }
 
-func writeLibpaxosConf(dir string) (path string, err error) {
-	addresses, err := freeAddresses(nodes + 1)
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
-	for i, a := range addresses {
-		role, id := "acceptor", i
-		if i == nodes {
-			role, id = "proposer", 0
+// libpaxosConnects is the time for the replicas to find each other, which they do not report.
+const libpaxosConnects = 2500 * time.Millisecond
+
+// cpuTime returns the CPU time of processes, by the clocks of clock_getcpuclockid(3). One that has
+// ended counts nothing.
+func cpuTime(pids []int) (all time.Duration) {
+	for _, pid := range pids {
+		var t unix.Timespec
+		if unix.ClockGettime(int32(^pid<<3|2), &t) == nil {
+			all += time.Duration(t.Nano())
 		}
-		fmt.Fprintf(&b, "%s %d %s\n", role, id, strings.Replace(a, ":", " ", 1))
 	}
-	b.WriteString("verbosity quiet\nstorage-backend memory\ntcp-nodelay yes\n")
-	path = filepath.Join(dir, "paxos.conf")
-	return path, os.WriteFile(path, []byte(b.String()), 0o600)
+	return all
+}
+
+func libpaxosConf(addresses []string) (text []byte) {
+	for id, a := range addresses {
+		text = fmt.Appendf(text, "replica %d %s\n", id, strings.Replace(a, ":", " ", 1))
+	}
+	return append(text, "verbosity quiet\nstorage-backend memory\ntcp-nodelay yes\n"...)
 }
 
 // libpaxosLine matches the client's line of a second.

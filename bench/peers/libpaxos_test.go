@@ -14,11 +14,9 @@ import (
 // fakes stand in for libpaxos' programs: what is tested is how they are run and understood, not
 // they.
 var fakes = map[string]string{
-	"acceptor": "exec sleep 60",
-	"proposer": "exec sleep 60",
-	"learner":  "exec sleep 60",
+	"replica": `grep -q "^replica $1 127.0.0.1 [0-9]*$" "$2" && exec sleep 600`,
 	"client": `[ "$1" = --help ] && { echo "  -p, --proposer-id #"; exit 1; }
-grep -q '^acceptor 2 127.0.0.1 [0-9]*$' "$1" && grep -q '^proposer 0 127.0.0.1 [0-9]*$' "$1" || exit 3
+grep -q '^replica 2 127.0.0.1 [0-9]*$' "$1" || exit 3
 [ "$2 $3 $4 $5" = "-o 64 -v 100" ] || exit 4
 trap 'echo "1000 value/sec, 1.00 Mbps, latency min 5 us max 9 us avg 6 us"
 echo "2000 value/sec, 1.00 Mbps, latency min 4 us max 50 us avg 9 us"
@@ -46,7 +44,7 @@ func TestLibpaxos(t *testing.T) {
 	}
 	r := &p.Runs[0]
 	if r.Values != 3000 || r.ValuesPerS != 1500 || r.LatencyUs.Min != 4 || r.LatencyUs.Max != 50 ||
-		r.LatencyUs.P50 != 0 || r.Costs.CPUS != -1 {
+		r.LatencyUs.P50 != 0 || r.Costs.CPUS <= 0 {
 		t.Errorf("%+v", r)
 	}
 	if want := (2000*9.0 + 1000*13) / 3000; r.LatencyUs.Mean != want {

@@ -2,9 +2,9 @@ package main
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"sync"
+	"io"
+	"net"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -21,35 +21,29 @@ type loadConfig struct {
 	Duration    time.Duration `json:"duration"`
 }
 
-// The bounds of a load. A value begins with its place and its turn.
+// The bounds of a load.
 const (
-	minSize        = 8
+	minSize        = nameBytes
 	maxSize        = 64 << 10
 	maxOutstanding = 1 << 14
-	longestNs      = int64(60e9) // as in the bench: what took longer counts as a minute
+	longestNs      = int64(60e9)      // as in the bench: what took longer counts as a minute
+	drain          = 10 * time.Second // for outstanding values after the measurement
+	writeBytes     = 256 << 10        // of one write, at most: the buffer stays in the cache
 )
 
-// load is a closed loop with a fixed number of places for outstanding values. Each value names its
-// place; the place is free again when the state machine has applied the value.
-//
-// It is safe for concurrent use: the replica takes values by due, its state machine calls applied.
+// load is the client: a closed loop with a fixed number of places for outstanding values. A value
+// begins with its name, which is its place and that place's turn. The answer is the name.
 type load struct {
 	loadConfig
-	free chan struct{} // holds a token when places may be free
-
-	mu         sync.Mutex
 	places     []place
 	idle       []uint32 // free places
+	out        []byte   // room for one write: length, value, length, value
 	begin, end int64    // of the measurement
-	stopped    bool     // no more values are due
-	over       bool     // the result was taken
-	last       int64    // when the last value of the measurement was applied
+	last       int64    // when the last value of the measurement was answered
 	measured   *hdrhistogram.Histogram
-	values     uint64        // applied, of the measurement
-	warmup     uint64        // applied, of the warm-up
-	strays     uint64        // applied without being outstanding, say twice
-	retries    uint64        // proposals that the library refused
-	done       chan struct{} // closed when all values were applied after the end
+	values     uint64 // answered, of the measurement
+	warmup     uint64 // answered, of the warm-up
+	strays     uint64 // answered without being outstanding, say twice
 }
 
 // place is room for one outstanding value.
@@ -60,76 +54,77 @@ type place struct {
 }
 
 func newLoad(cfg loadConfig, now int64) *load {
+	each := lengthBytes + cfg.Size
 	l := &load{
-		loadConfig: cfg, free: make(chan struct{}, 1), places: make([]place, cfg.Outstanding),
-		idle:  make([]uint32, 0, cfg.Outstanding),
+		loadConfig: cfg, places: make([]place, cfg.Outstanding),
+		out:   make([]byte, writeBytes/each*each),
 		begin: now + int64(cfg.Warmup), measured: hdrhistogram.New(1, longestNs, 3),
-		done: make(chan struct{}),
 	}
 	l.end = l.begin + int64(cfg.Duration)
 	for i := range uint32(cfg.Outstanding) {
 		l.idle = append(l.idle, i)
 	}
-	l.free <- struct{}{}
+	for at := 0; at < len(l.out); at += each {
+		binary.LittleEndian.PutUint32(l.out[at:], uint32(cfg.Size))
+		bench.FillPattern(l.out[at+lengthBytes:at+each], 0, uint64(at))
+	}
 	return l
 }
 
-// due appends a value for each free place. The library may keep the bytes.
-func (l *load) due(values [][]byte) [][]byte {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := dataplane.Now()
-	if now >= l.end {
-		l.stop()
+// run returns when all values are answered after the end. One goroutine reads all answers that
+// have come, and writes as many values.
+func (l *load) run(conn net.Conn) error {
+	in, have := make([]byte, l.Outstanding*nameBytes), 0
+	for now := dataplane.Now(); now < l.end || len(l.idle) < len(l.places); {
+		if now < l.end {
+			if err := l.submit(conn, now); err != nil {
+				return err
+			}
+		}
+		n, err := conn.Read(in[have:])
+		if err != nil {
+			return err
+		}
+		now, have = dataplane.Now(), have+n
+		whole := have - have%nameBytes
+		for at := 0; at < whole; at += nameBytes {
+			l.answered(in[at:], now)
+		}
+		have = copy(in, in[whole:have])
 	}
-	if l.stopped || len(l.idle) == 0 {
-		return values
-	}
-	all := make([]byte, len(l.idle)*l.Size)
+	return nil
+}
+
+// submit writes a value for each free place.
+func (l *load) submit(to io.Writer, now int64) error {
+	at := 0
 	for i, id := range l.idle {
 		p := &l.places[id]
 		p.at, p.busy = now, true
 		p.turn++
-		v := all[i*l.Size : (i+1)*l.Size : (i+1)*l.Size]
-		binary.LittleEndian.PutUint32(v, id)
-		binary.LittleEndian.PutUint32(v[4:], p.turn)
-		values = append(values, v)
+		binary.LittleEndian.PutUint32(l.out[at+lengthBytes:], id)
+		binary.LittleEndian.PutUint32(l.out[at+lengthBytes+4:], p.turn)
+		if at += lengthBytes + l.Size; at == len(l.out) || i == len(l.idle)-1 {
+			if _, err := to.Write(l.out[:at]); err != nil {
+				l.idle = l.idle[i+1:]
+				return err
+			}
+			at = 0
+		}
 	}
 	l.idle = l.idle[:0]
-	return values
+	return nil
 }
 
-// applied records n values that this node's state machine has applied.
-func (l *load) applied(n int, value func(i int) []byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := dataplane.Now()
-	for i := range n {
-		v := value(i)
-		if len(v) != l.Size {
-			l.strays++
-			continue
-		}
-		id, turn := binary.LittleEndian.Uint32(v), binary.LittleEndian.Uint32(v[4:])
-		if id >= uint32(len(l.places)) || !l.places[id].busy || l.places[id].turn != turn {
-			l.strays++
-			continue
-		}
-		l.count(&l.places[id], now)
-		l.idle = append(l.idle, id)
-	}
-	if l.stopped {
-		l.stop() // closes done after the last value
+// answered frees the place that an answer names.
+func (l *load) answered(name []byte, now int64) {
+	id, turn := binary.LittleEndian.Uint32(name), binary.LittleEndian.Uint32(name[4:])
+	if id >= uint32(len(l.places)) || !l.places[id].busy || l.places[id].turn != turn {
+		l.strays++
 		return
 	}
-	select {
-	case l.free <- struct{}{}:
-	default:
-	}
-}
-
-func (l *load) count(p *place, now int64) {
-	p.busy = false
+	p := &l.places[id]
+	p.busy, l.idle = false, append(l.idle, id)
 	if p.at < l.begin {
 		l.warmup++
 		return
@@ -141,57 +136,35 @@ func (l *load) count(p *place, now int64) {
 	}
 }
 
-// stop ends the load, and closes done if no value is outstanding.
-func (l *load) stop() {
-	l.stopped = true
-	if len(l.idle) < len(l.places) {
-		return
-	}
-	select {
-	case <-l.done:
-	default:
-		close(l.done)
-	}
-}
-
-// again counts a refused proposal, and reports whether to try once more.
-func (l *load) again() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.retries++
-	return !l.over
-}
-
-// loadResult has the results of a load.
-type loadResult struct {
-	Client  json.RawMessage `json:"client"` // a bench.ClientResult
-	Retries uint64          `json:"retries"`
-	Strays  uint64          `json:"strays"`
-}
-
-// result ends the load and returns its results. Values that are still outstanding count as
-// unanswered.
-func (l *load) result(node int) (*loadResult, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stopped, l.over = true, true
+// result returns the run, without its costs.
+func (l *load) result() (*bench.Run, error) {
 	encoded, err := l.measured.Encode(hdrhistogram.V2CompressedEncodingCookieBase)
 	if err != nil {
 		return nil, fmt.Errorf("the histogram cannot be encoded: %w", err)
 	}
 	open := uint64(len(l.places) - len(l.idle))
-	r := bench.ClientResult{
-		Node: uint16(node), Size: l.Size, Clients: 1, Outstanding: l.Outstanding,
+	c := bench.ClientResult{
+		Size: l.Size, Clients: 1, Outstanding: l.Outstanding,
 		DurationNs: max(l.end, l.last) - l.begin,
 		Submitted:  l.values + open, Values: l.values, Warmup: l.warmup, Unanswered: open,
-		HistogramV2: string(encoded), Retries: l.retries,
+		HistogramV2: string(encoded),
 	}
 	if l.values > 0 {
-		r.IntervalNs = int64(float64(r.DurationNs) * float64(l.Outstanding) / float64(l.values))
+		c.IntervalNs = int64(float64(c.DurationNs) * float64(l.Outstanding) / float64(l.values))
 	}
-	text, err := json.Marshal(&r)
+	run, err := c.Run()
 	if err != nil {
-		return nil, fmt.Errorf("the result cannot be encoded: %w", err)
+		return nil, err
 	}
-	return &loadResult{Client: text, Retries: l.retries, Strays: l.strays}, nil
+	if l.values == 0 {
+		run.Problems = append(run.Problems, "no value was committed in the measurement")
+	}
+	if open > 0 {
+		run.Problems = append(run.Problems, fmt.Sprintf("%d values were not answered", open))
+	}
+	if l.strays > 0 {
+		run.Problems = append(run.Problems,
+			fmt.Sprintf("%d values were answered that were not outstanding", l.strays))
+	}
+	return run, nil
 }

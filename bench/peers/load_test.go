@@ -1,94 +1,99 @@
 package main
 
 import (
-	"encoding/json"
+	"bytes"
+	"io"
+	"net"
+	"slices"
 	"testing"
+	"testing/iotest"
 	"time"
 
-	"wirepaxos/bench"
 	"wirepaxos/dataplane"
 )
 
-func clientResult(t *testing.T, l *load) (*loadResult, *bench.ClientResult) {
+// submitted returns the values of one submission, as a front end reads them.
+func submitted(t *testing.T, l *load, now int64, through func(io.Reader) io.Reader) (all [][]byte) {
 	t.Helper()
-	r, err := l.result(1)
+	var wire bytes.Buffer
+	if err := l.submit(&wire, now); err != nil {
+		t.Fatal(err)
+	}
+	readValues(through(&wire), func(values [][]byte) { all = append(all, values...) })
+	return all
+}
+
+// A value counts once, in the warm-up or in the measurement. What comes twice, from nowhere or not
+// at all is a problem.
+func TestLoadCounts(t *testing.T) {
+	l := newLoad(loadConfig{Outstanding: 4, Size: 16, Warmup: 100, Duration: 100}, 0)
+	warm := submitted(t, l, 0, iotest.OneByteReader)
+	if len(warm) != 4 || len(submitted(t, l, 0, iotest.OneByteReader)) != 0 {
+		t.Fatalf("%d values are due, then more", len(warm))
+	}
+	for _, v := range warm[:3] {
+		l.answered(v, 100)
+	}
+	again := submitted(t, l, 100, iotest.OneByteReader)
+	for _, v := range [][]byte{warm[0], again[0], again[0], again[1], warm[3], {0: 9, 7: 0}} {
+		l.answered(v, 150)
+	}
+	run, err := l.result()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &bench.ClientResult{}
-	if err := json.Unmarshal(r.Client, c); err != nil {
+	if want := []string{"1 values were not answered",
+		"3 values were answered that were not outstanding"}; run.Values != 2 || l.warmup != 4 ||
+		run.LatencyUs.Max != 0.05 || !slices.Equal(run.Problems, want) {
+		t.Errorf("%+v, %d in the warm-up", run, l.warmup)
+	}
+}
+
+// Values cross writes and slabs whole, and a later read changes none that a library keeps.
+func TestFrontKeepsValuesWhole(t *testing.T) {
+	for _, size := range []int{minSize, 1000, maxSize} {
+		l := newLoad(loadConfig{Outstanding: min(maxOutstanding, 3*slabBytes/size), Size: size}, 0)
+		values := submitted(t, l, 0, iotest.HalfReader)
+		each := lengthBytes + size
+		for i, v := range values {
+			l.answered(v, 1)
+			if sent := l.out[i*each%len(l.out):][:each]; !bytes.Equal(v[nameBytes:],
+				sent[lengthBytes+nameBytes:]) {
+				t.Fatalf("%d bytes: value %d has changed", size, i)
+			}
+		}
+		if int(l.values) != l.Outstanding || l.strays != 0 {
+			t.Errorf("%d bytes: %d of %d values, %d strays", size, l.values, l.Outstanding,
+				l.strays)
+		}
+	}
+	readValues(bytes.NewReader(make([]byte, 64)), func([][]byte) { t.Error("an empty value") })
+}
+
+// The load ends with the last answer, and a front end answers none but the client's entries.
+func TestLoadThroughFront(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
 		t.Fatal(err)
 	}
-	return r, c
-}
-
-// A value counts once, in the warm-up or in the measurement; what comes twice or from nowhere is
-// noticed.
-func TestLoadCounts(t *testing.T) {
-	l := newLoad(loadConfig{Outstanding: 4, Size: 16, Duration: time.Hour, Warmup: time.Hour},
-		dataplane.Now())
-	warm := l.due(nil)
-	if len(warm) != 4 || len(l.due(nil)) != 0 {
-		t.Fatalf("%d values are due, then more", len(warm))
+	defer listener.Close()
+	f := &front{}
+	go f.serve(listener, func(values [][]byte) {
+		f.applied(len(values)+1, func(i int) []byte { return append(values, nil)[i] })
+	})
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil || conn.SetDeadline(time.Now().Add(testBound)) != nil {
+		t.Fatal(err)
 	}
-	l.applied(3, func(i int) []byte { return warm[i] })
-	l.begin = dataplane.Now()
-	again := l.due(nil)
-	if len(again) != 3 {
-		t.Fatalf("%d values are due, want 3", len(again))
+	defer conn.Close()
+	l := newLoad(loadConfig{Outstanding: 64, Size: 5000}, 0)
+	for l.values == 0 { // a busy machine may miss the measurement
+		l.end = dataplane.Now() + int64(20*time.Millisecond)
+		if err := l.run(conn); err != nil {
+			t.Fatal(err)
+		}
 	}
-	l.applied(1, func(int) []byte { return warm[0] }) // its place holds the next one by now
-	if l.strays != 1 || l.values != 0 {
-		t.Errorf("%d strays, %d values, want the old value to be a stray", l.strays, l.values)
+	if run, err := l.result(); err != nil || len(run.Problems) > 0 {
+		t.Errorf("%+v, %v", run, err)
 	}
-	l.applied(4, func(i int) []byte { return append(again[:3:3], warm[3])[i] })
-	l.applied(4,
-		func(i int) []byte {
-			return [][]byte{warm[0], again[0], make([]byte, 15),
-				{9: 9, 15: 0}}[i]
-		})
-	l.end = dataplane.Now()
-	if len(l.due(nil)) != 0 {
-		t.Error("values are due when it is over")
-	}
-	select {
-	case <-l.done:
-	default:
-		t.Error("it is not done though everything came back")
-	}
-	r, c := clientResult(t, l)
-	if c.Values != 3 || c.Warmup != 4 || c.Unanswered != 0 || r.Strays != 5 ||
-		l.measured.TotalCount() != 3 {
-		t.Errorf("%+v, %d strays, %d in the histogram", c, r.Strays, l.measured.TotalCount())
-	}
-	if got := problems(c, r, standing{1, 2}, standing{1, 2}); len(got) != 1 {
-		t.Errorf("problems %q", got)
-	}
-	if got := problems(&bench.ClientResult{Unanswered: 1}, &loadResult{}, standing{1, 2},
-		standing{2, 3}); len(got) != 3 {
-		t.Errorf("problems %q", got)
-	}
-}
-
-// It is done with the last value that was under way, and not before; a result before that tells
-// what is missing.
-func TestLoadWaitsForTheLast(t *testing.T) {
-	l := newLoad(loadConfig{Outstanding: 2, Size: 8, Duration: time.Hour}, dataplane.Now())
-	values := l.due(nil)
-	l.end = dataplane.Now()
-	l.due(nil)
-	l.applied(1, func(int) []byte { return values[1] })
-	select {
-	case <-l.done:
-		t.Fatal("it is done with a value under way")
-	default:
-	}
-	if _, c := clientResult(t, l); c.Unanswered != 1 || c.Values != 1 {
-		t.Errorf("%+v", c)
-	}
-	if l.again() {
-		t.Error("a value is offered once more though the result was taken")
-	}
-	l.applied(1, func(int) []byte { return values[0] })
-	<-l.done
 }

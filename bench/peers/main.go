@@ -75,6 +75,8 @@ func newFlags(cfg *runConfig, out io.Writer) *flag.FlagSet {
 	flags.IntVar(&cfg.Size, "size", 64, "bytes of a value")
 	flags.DurationVar(&cfg.Duration, "duration", 2*time.Second, "length of the measurement")
 	flags.DurationVar(&cfg.Warmup, "warmup", 500*time.Millisecond, "length of the load before it")
+	flags.IntVar(&cfg.mtu, "mtu", 0,
+		"run in network namespaces, over links with this MTU; needs root (default: on the loopback)")
 	flags.BoolVar(&cfg.durable, "durable", false, "write what is promised to a disk")
 	flags.StringVar(&cfg.dir, "dir", "",
 		"parent of the nodes' directories (default: /dev/shm; with --durable $TMPDIR or /tmp)")

@@ -15,6 +15,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/bench"
+	"wirepaxos/bench/rig"
 )
 
 // asProgram in the environment makes this test binary the program; as a node it is one whoever
@@ -33,7 +34,7 @@ func TestMain(m *testing.M) {
 }
 
 // Every value comes back, all of them are in the histogram, and nothing is left behind: with each
-// peer, in memory and on a disk.
+// peer, in memory in a lab, and on a disk on the loopback.
 func TestLongPeers(t *testing.T) {
 	for i := range libraries {
 		for _, durable := range []bool{false, true} {
@@ -41,17 +42,22 @@ func TestLongPeers(t *testing.T) {
 			t.Run(p.name+map[bool]string{true: "-durable"}[durable], func(t *testing.T) {
 				dir := t.TempDir()
 				var out, complaints bytes.Buffer
+				mtu := "0"
+				if !durable && rig.NoLab() == nil {
+					mtu = "9000"
+				}
 				status := run([]string{
 					p.name, "--outstanding", "8", "--size", "100", "--warmup", "50ms", "--duration",
-					"300ms", "--dir", dir,
+					"300ms", "--dir", dir, "--mtu", mtu,
 					"--durable=" + strconv.FormatBool(durable),
 				}, nil, &out, &complaints)
 				if status != 0 {
 					t.Fatalf("exit status %d: %s", status, complaints.String())
 				}
 				checkPoint(t, p, out.Bytes(), durable)
-				if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-					t.Errorf("left behind: %v, %v", left, err)
+				hosts, _ := filepath.Glob("/run/netns/wp-peers" + strconv.Itoa(os.Getpid()) + "-*")
+				if left, err := os.ReadDir(dir); err != nil || len(left)+len(hosts) != 0 {
+					t.Errorf("left behind: %v, %v, %v", left, hosts, err)
 				}
 			})
 		}
@@ -149,7 +155,7 @@ func began(t *testing.T, dir string) (cmd *exec.Cmd, nodes []int, complaints *by
 	}
 	t.Cleanup(func() { cmd.Process.Kill() })
 	for bound := time.Now().Add(testBound); ; time.Sleep(10 * time.Millisecond) {
-		if nodes = children(t, cmd.Process.Pid); len(nodes) == 3 {
+		if nodes = children(t, cmd.Process.Pid); len(nodes) == clientID {
 			return cmd, nodes, complaints
 		}
 		if time.Now().After(bound) {
@@ -237,7 +243,7 @@ func TestNodeDies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := status(t, cmd); got != 1 || !strings.Contains(complaints.String(), "node ") {
+	if got := status(t, cmd); got != 1 || !strings.Contains(complaints.String(), "has ended") {
 		t.Errorf("exit status %d: %s", got, complaints.String())
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {

@@ -1,137 +1,119 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"runtime"
 	"runtime/debug"
-	"sync"
 	"time"
 
+	"wirepaxos/bench"
 	"wirepaxos/dataplane"
 )
 
-// command is a line of JSON on a node's standard input.
+// command is a line of JSON on a node's standard input. Each has one answer.
 type command struct {
-	Do   string      `json:"do"` // "standing", "usage", "load"
-	Load *loadConfig `json:"load,omitempty"`
+	Start *nodeConfig `json:"start,omitempty"` // run a replica
+	Load  *loadConfig `json:"load,omitempty"`  // be the client of Front
+	Front string      `json:"front,omitempty"`
+	Wait  bool        `json:"wait,omitempty"` // for the end of the load
 }
 
 // answer is a line of JSON on a node's standard output.
 type answer struct {
-	// "up", "standing", "usage", "error"; of a load "begin", "end", "result"
-	Event    string      `json:"event"`
-	Standing standing    `json:"standing"`
-	Usage    usage       `json:"usage"`
-	Result   *loadResult `json:"result,omitempty"`
-	Error    string      `json:"error,omitempty"`
+	Standing standing   `json:"standing"`
+	Usage    usage      `json:"usage"`
+	Begin    int64      `json:"begin"` // of the load's measurement, by dataplane.Now
+	Run      *bench.Run `json:"run,omitempty"`
 }
 
 // gcPercent lets a node's heap grow to five times its live part between two GC cycles.
 const gcPercent = 400
 
-// drain is how long a node waits for outstanding values after the measurement.
-const drain = 10 * time.Second
-
-// node is the process of one replica.
+// node is the process of one replica, or of the client.
 type node struct {
-	nodeConfig
 	replica replica
-	mu      sync.Mutex
-	out     *json.Encoder
+	load    *load
+	loaded  chan error // gets how the load ended
 }
 
-// runNode runs a replica and executes the commands from in until that is closed. The first line is
-// the node's configuration.
-func runNode(in io.Reader, out io.Writer) (err error) {
+// runNode executes the commands from in until that is closed. It closes nothing: the process ends,
+// and the runner removes its files.
+func runNode(in io.Reader, out io.Writer) error {
 	debug.SetGCPercent(gcPercent)
-	lines := json.NewDecoder(bufio.NewReader(in))
-	n := &node{out: json.NewEncoder(out)}
-	if err := lines.Decode(&n.nodeConfig); err != nil {
-		return fmt.Errorf(
-			"read the node's configuration from standard input: %w: only the runner starts nodes",
-			err)
-	}
-	p := findLibrary(n.Peer)
-	if p == nil || n.ID < 1 || n.ID > len(n.Addresses) {
-		return fmt.Errorf("no peer %q with a node %d of %d", n.Peer, n.ID, len(n.Addresses))
-	}
-	if n.replica, err = p.start(n.nodeConfig); err != nil {
-		return fmt.Errorf("%s does not start: %w", p.title, err)
-	}
-	defer func() { err = errors.Join(err, n.replica.close()) }()
-	n.say(&answer{Event: "up"})
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	for {
+	commands, answers := json.NewDecoder(in), json.NewEncoder(out)
+	n := &node{loaded: make(chan error, 1)}
+	for first := true; ; first = false {
 		var c command
-		if err := lines.Decode(&c); errors.Is(err, io.EOF) {
+		if err := commands.Decode(&c); errors.Is(err, io.EOF) && !first {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("a command cannot be read: %w", err)
+			return fmt.Errorf("read a command from standard input: %w: only the runner starts nodes",
+				err)
 		}
-		n.execute(ctx, &c)
+		a, err := n.execute(&c)
+		if err == nil {
+			err = answers.Encode(a)
+		}
+		if err != nil {
+			return err
+		}
 	}
 }
 
-func (n *node) say(a *answer) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	_ = n.out.Encode(a) // if the runner is gone, our input ends too
-}
-
-func (n *node) execute(ctx context.Context, c *command) {
+func (n *node) execute(c *command) (a answer, err error) {
 	switch {
-	case c.Do == "standing":
-		n.say(&answer{Event: c.Do, Standing: n.replica.standing()})
-	case c.Do == "usage":
-		n.tellUsage(c.Do)
-	case c.Do == "load" && c.Load != nil:
-		go n.load(ctx, *c.Load)
-	default:
-		n.say(&answer{Event: "error", Error: fmt.Sprintf("no command %q", c.Do)})
+	case c.Start != nil:
+		err = n.start(c.Start)
+	case c.Load != nil:
+		a.Begin, err = n.submit(*c.Load, c.Front)
+	case c.Wait:
+		broke := <-n.loaded
+		if a.Run, err = n.load.result(); err == nil && broke != nil {
+			a.Run.Problems = append(a.Run.Problems, "the client: "+broke.Error())
+		}
 	}
-}
-
-func (n *node) tellUsage(event string) {
-	u, err := readUsage()
 	if err != nil {
-		n.say(&answer{Event: "error", Error: err.Error()})
-		return
+		return a, err
 	}
-	n.say(&answer{Event: event, Usage: u})
+	if n.replica != nil {
+		a.Standing = n.replica.standing()
+	}
+	a.Usage, err = readUsage()
+	return a, err
 }
 
-// load runs a load. It answers at the begin and the end of the measurement, and with the result.
-func (n *node) load(ctx context.Context, cfg loadConfig) {
-	l := newLoad(cfg, dataplane.Now())
-	n.replica.carry(l)
-	sleep(ctx, cfg.Warmup)
-	n.tellUsage("begin")
-	sleep(ctx, time.Duration(l.end-dataplane.Now()))
-	n.tellUsage("end")
-	late := time.NewTimer(drain)
-	defer late.Stop()
-	select {
-	case <-l.done:
-	case <-late.C:
-	case <-ctx.Done():
-		return
+func (n *node) start(cfg *nodeConfig) error {
+	p := findLibrary(cfg.Peer)
+	if p == nil || cfg.ID < 1 || cfg.ID > len(cfg.Addresses) {
+		return fmt.Errorf("no peer %q with a node %d of %d", cfg.Peer, cfg.ID, len(cfg.Addresses))
 	}
-	r, err := l.result(n.ID)
+	listener, err := net.Listen("tcp", cfg.Front)
 	if err != nil {
-		n.say(&answer{Event: "error", Error: err.Error()})
-		return
+		return err
 	}
-	n.say(&answer{Event: "result", Result: r, Standing: n.replica.standing()})
+	f := &front{}
+	if n.replica, err = p.start(*cfg, f); err != nil {
+		return fmt.Errorf("%s does not start: %w", p.title, err)
+	}
+	go f.serve(listener, n.replica.propose)
+	return nil
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+// submit starts the load, and returns when its measurement begins.
+func (n *node) submit(cfg loadConfig, front string) (begin int64, err error) {
+	runtime.GOMAXPROCS(1) // no second thread is woken to look for work
+	conn, err := net.DialTimeout("tcp", front, answerBound)
+	if err != nil {
+		return 0, err
 	}
+	if err := conn.SetDeadline(time.Now().Add(cfg.Warmup + cfg.Duration + drain)); err != nil {
+		return 0, err
+	}
+	n.load = newLoad(cfg, dataplane.Now())
+	go func() { n.loaded <- n.load.run(conn) }()
+	return n.load.begin, nil
 }

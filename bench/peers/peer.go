@@ -3,7 +3,6 @@ package main
 import (
 	"runtime/debug"
 	"slices"
-	"time"
 )
 
 // nodes is the size of each cluster: a quorum is two.
@@ -18,12 +17,11 @@ type peer struct {
 	durable string // its storage with --durable
 	unlike  string // how its set-up differs from ours, besides unlikeAll
 	files   bool   // it writes files also without --durable
-	start   func(nodeConfig) (replica, error)
+	start   func(nodeConfig, *front) (replica, error)
 }
 
 // unlikeAll is how the set-up of every library differs from our own.
-const unlikeAll = "over TCP on the loopback; loaded from within the leader's process, " +
-	"so that latency has no hop of a client; GOGC=400"
+const unlikeAll = "one TCP connection from the client to a front end in the leader; GOGC=400"
 
 var libraries = []peer{etcdPeer, hashicorpPeer, dragonboatPeer}
 
@@ -60,6 +58,7 @@ type nodeConfig struct {
 	Peer      string   `json:"peer"`
 	ID        int      `json:"id"`        // from 1
 	Addresses []string `json:"addresses"` // of all nodes, by id
+	Front     string   `json:"front"`     // where it listens for the client
 	Dir       string   `json:"dir"`       // its own, empty at the start; "" if it writes no files
 	Durable   bool     `json:"durable"`
 }
@@ -76,33 +75,7 @@ type standing struct {
 type replica interface {
 	standing() standing
 
-	// carry proposes the values of a load until that is done. It returns at once. The replica is
-	// the leader.
-	carry(l *load)
-
-	close() error
-}
-
-// retryPause is the time between two attempts to propose a value.
-const retryPause = 200 * time.Microsecond
-
-// carryEach proposes values one by one, in a goroutine of its own. propose may block. It returns
-// false if the library refused the value; carryEach then tries again.
-func carryEach(l *load, propose func(value []byte) bool) {
-	go func() {
-		var values [][]byte
-		for {
-			select {
-			case <-l.done:
-				return
-			case <-l.free:
-			}
-			values = l.due(values[:0])
-			for _, v := range values {
-				for !propose(v) && l.again() {
-					time.Sleep(retryPause)
-				}
-			}
-		}
-	}()
+	// propose proposes values to the replica, which is the leader, and may block. The replica keeps
+	// the values, but not their list. Its state machine tells the front end of each.
+	propose(values [][]byte)
 }

@@ -52,13 +52,13 @@ func unknownCosts(values uint64) bench.Costs {
 	}
 }
 
-// costs returns what all nodes used during the measurement.
-func costs(begin, end []usage, values, retries uint64) bench.Costs {
+// costs returns what all processes used during the measurement.
+func costs(begin, end []*answer, values uint64) bench.Costs {
 	c := unknownCosts(values)
-	c.CPUS, c.Voluntary, c.Involuntary, c.Allocations, c.AllocatedBytes, c.GCCycles, c.Retries = 0,
-		0, 0, 0, 0, 0, int64(retries)
+	c.CPUS, c.Voluntary, c.Involuntary = 0, 0, 0
+	c.Allocations, c.AllocatedBytes, c.GCCycles = 0, 0, 0
 	for i := range begin {
-		b, e := &begin[i], &end[i]
+		b, e := &begin[i].Usage, &end[i].Usage
 		c.CPUS += e.CPUS - b.CPUS
 		c.Voluntary += e.Voluntary - b.Voluntary
 		c.Involuntary += e.Involuntary - b.Involuntary

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,7 +13,11 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -21,8 +26,9 @@ import (
 type PeersOptions struct {
 	Quick, Durable   bool
 	Peers            []string // nil: every one that can be run
-	Outstanding      []int    // values under way at once; over 256, ours are of several clients
+	Outstanding      []int    // values under way at once, as far as PeersMostBytes allows
 	Sizes            []int    // bytes of a value
+	MTU              int      // of the links; 0: the largest that this kernel carries
 	Rounds           int      // each with one run of everything
 	Duration, Warmup time.Duration
 	JSON, Out        string    // as in Options
@@ -34,13 +40,17 @@ type PeersOptions struct {
 // What is measured where the options do not say.
 const (
 	PeersRounds, PeersQuickRounds     = 5, 3
-	PeersDuration, PeersQuickDuration = 2 * time.Second, time.Second
+	PeersDuration, PeersQuickDuration = 2 * time.Second, 500 * time.Millisecond
 	PeersWarmup, PeersQuickWarmup     = 500 * time.Millisecond, 300 * time.Millisecond
 
+	// PeersMostBytes bounds the bytes of all outstanding values, for every system.
+	PeersMostBytes = 4 << 20
+
 	peersMostRounds    = 100
-	peersLeastSize     = 8    // the peers' values begin with a number
-	peersMostSize      = 1352 // what fits one of our frames
-	ownMostOutstanding = 256  // of one client; more are spread over several
+	peersLeastSize     = 8 // the peers' values begin with a number
+	peersMostSize      = paxos.MaxValueBytes
+	leastPeersMTU      = netlab.DefaultMTU
+	ownMostOutstanding = 256 // of one client; more are spread over several
 	ownMostClients     = 64
 )
 
@@ -50,15 +60,15 @@ func (o *PeersOptions) check() error {
 	fill(&o.Warmup, o.Quick, PeersWarmup, PeersQuickWarmup)
 	fill(&o.Rounds, o.Quick, PeersRounds, PeersQuickRounds)
 	if len(o.Sizes) == 0 {
-		if o.Sizes = []int{64, 1000}; o.Quick {
-			o.Sizes = []int{64}
-		}
+		o.Sizes = []int{64, 1000, 4096, 65536}
 	}
 	switch {
 	case o.Rounds < 1 || o.Rounds > peersMostRounds:
 		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, peersMostRounds)
 	case o.Duration <= 0 || o.Warmup < 0:
 		return fmt.Errorf("duration %v, --warmup %v: want positive times", o.Duration, o.Warmup)
+	case o.MTU != 0 && (o.MTU < leastPeersMTU || o.MTU > netlab.MaxMTU):
+		return fmt.Errorf("mtu %d: want %d to %d", o.MTU, leastPeersMTU, netlab.MaxMTU)
 	case len(o.Outstanding) == 0:
 		return fmt.Errorf("outstanding is empty: name some, say 1,64")
 	case o.Durable && cluster.Volatile(os.TempDir()):
@@ -90,6 +100,28 @@ func spreadOver(outstanding int) (clients, each int, ok bool) {
 		clients <= ownMostClients
 }
 
+// outstandingOf returns the loads for values of a size: those asked for, cut to PeersMostBytes.
+func (o *PeersOptions) outstandingOf(size int) (list []int) {
+	most := PeersMostBytes / size
+	if most > ownMostOutstanding {
+		most -= most % ownMostOutstanding
+	}
+	for _, n := range o.Outstanding {
+		if n = min(n, most); !slices.Contains(list, n) {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// usualMTU returns the largest MTU that every system can use on a kernel.
+func usualMTU(release string) int {
+	if dataplane.OlderThan(release, afxdp.LongSince) {
+		return netlab.DefaultMTU
+	}
+	return netlab.MaxMTU
+}
+
 // Peers runs wirepaxos and other systems in turn, round by round, and writes about them. The error
 // is a bench.Failure if a run failed or cannot be believed.
 func Peers(ctx context.Context, o PeersOptions) error {
@@ -104,6 +136,12 @@ func Peers(ctx context.Context, o PeersOptions) error {
 	if err != nil {
 		return err
 	}
+	cores, err := coreSets()
+	if err != nil {
+		return err
+	}
+	machine := bench.ReadMachine()
+	o.MTU = cmp.Or(o.MTU, usualMTU(machine.Kernel))
 	contest := &contest{PeersOptions: &o, lab: rig.NoLab(), began: time.Now().UTC()}
 	if err := contest.enter(program, list); err != nil {
 		return err
@@ -118,15 +156,15 @@ func Peers(ctx context.Context, o PeersOptions) error {
 	cpu := bench.ReadCPUTimes()
 	suite := &bench.Suite{
 		Schema: bench.SuiteSchema, Command: o.Command, Quick: o.Quick, Began: contest.began,
-		Machine: bench.ReadMachine(),
+		Machine: machine,
 	}
-	contest.opening()
-	for _, size := range o.Sizes {
-		s, err := contest.scenario(ctx, size)
+	contest.opening(len(cores))
+	for _, set := range cores {
+		scenarios, err := contest.on(ctx, set)
 		if err != nil {
 			return err
 		}
-		suite.Scenarios = append(suite.Scenarios, *s)
+		suite.Scenarios = append(suite.Scenarios, scenarios...)
 	}
 	suite.TookS, suite.StealPercent = time.Since(contest.began).Seconds(), bench.StealSince(cpu)
 	for i := range suite.Scenarios {
@@ -174,19 +212,30 @@ type contest struct {
 	notes    []string
 	lab      error // why no lab can be built here; nil: it can
 	began    time.Time
-	made     int // runs
+	cores    coreSet // that all systems run on now
+	made, of int     // runs
 	failures int
 }
 
+const linksNote = "Every process has a network namespace and a veth pair of its own, with " +
+	"offloads on, and TCP without pacing. A kernel bridge joins three replicas and their " +
+	"client; the two processes of packed share one pair. CPU time is that of all processes, the " +
+	"client included."
+
 // enter puts together who takes part. What cannot be run is told, unless it was asked for by name.
 func (c *contest) enter(program string, list []listedPeer) error {
-	switch {
-	case c.lab != nil:
-		c.notes = append(c.notes, fmt.Sprintf("no AF_XDP here: %v", c.lab))
-		c.entrants = append(c.entrants, c.own("udp", false), c.own("udp", true))
-	default:
-		c.entrants = append(c.entrants, c.own("afxdp", false), c.own("afxdp", true),
-			c.own("udp", false))
+	transports := []string{"afxdp", "udp"}
+	if c.lab != nil {
+		transports = transports[1:]
+		c.notes = append(c.notes, fmt.Sprintf("no AF_XDP here, and all systems are on the loopback, "+
+			"where TCP has segments of 64 KiB and wirepaxos packets of %d bytes: %v", c.MTU, c.lab))
+	} else {
+		c.notes = append(c.notes, linksNote)
+	}
+	for _, layout := range []string{rig.LayoutReplicas, rig.LayoutPacked} {
+		for _, transport := range transports {
+			c.entrants = append(c.entrants, c.own(transport, layout))
+		}
 	}
 	for _, name := range c.Peers {
 		if !slices.ContainsFunc(list, func(p listedPeer) bool { return p.Name == name }) {
@@ -218,7 +267,11 @@ func (c *contest) enter(program string, list []listedPeer) error {
 	return nil
 }
 
-func (c *contest) opening() {
+// opening counts the runs on so many sets of cores, and says what is about to happen.
+func (c *contest) opening(sets int) {
+	for _, size := range c.Sizes {
+		c.of += sets * c.Rounds * len(c.entrants) * len(c.outstandingOf(size))
+	}
 	var names []string
 	for i := range c.entrants {
 		names = append(names, c.entrants[i].series)
@@ -228,7 +281,7 @@ func (c *contest) opening() {
 	}
 	fmt.Fprintf(c.Output,
 		"%s, in turn: %d rounds of %v after %v to warm up, %s outstanding, values of %s bytes.\n",
-		strings.Join(names, ", "), c.Rounds,
+		strings.Join(names, "; "), c.Rounds,
 		c.Duration, c.Warmup, joined(c.Outstanding), joined(c.Sizes))
 }
 

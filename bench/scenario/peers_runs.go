@@ -3,7 +3,9 @@ package scenario
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,12 +15,37 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
+// on runs everyone on a set of cores. It returns a scenario for each size, and one with the aims.
+func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, err error) {
+	restore, err := set.confine()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, restore()) }()
+	c.cores = set
+	aims := bench.Scenario{Name: "peers-aims" + set.name, Command: c.Command,
+		Title: "wirepaxos over the best other system at each point" + set.title,
+		Notes: []string{bench.PeerAimsNote}}
+	for _, size := range c.Sizes {
+		s, err := c.scenario(ctx, size)
+		if err != nil {
+			return nil, err
+		}
+		list, aims.TookS = append(list, *s), aims.TookS+s.TookS
+	}
+	if aims.Aims = bench.PeerAims(list); len(aims.Aims) > 0 && !c.Durable {
+		list = append(list, aims)
+	}
+	return list, nil
+}
+
 // scenario runs everyone with values of one size, round by round.
 func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, error) {
 	s := &bench.Scenario{
 		Name: "peers", X: "outstanding",
 		Title:   fmt.Sprintf("wirepaxos and others in turn, %d-byte values, closed loop", size),
-		Command: fmt.Sprintf("wirepaxos bench peers --size %d", size), Notes: c.notes,
+		Command: fmt.Sprintf("wirepaxos bench peers --size %d --mtu %d", size, c.MTU),
+		Notes:   c.notes,
 	}
 	if size != c.Sizes[0] {
 		s.Name = fmt.Sprintf("peers-%d", size)
@@ -27,9 +54,15 @@ func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, erro
 		s.Name += "-durable"
 		s.Command += " --durable"
 	}
+	s.Name, s.Title = s.Name+c.cores.name, s.Title+c.cores.title
+	loads := c.outstandingOf(size)
+	if !slices.Equal(loads, c.Outstanding) {
+		s.Notes = append(slices.Clone(s.Notes),
+			fmt.Sprintf("At most %d MiB of values are outstanding.", PeersMostBytes>>20))
+	}
 	began := time.Now()
 	for e := range c.entrants {
-		for _, outstanding := range c.Outstanding {
+		for _, outstanding := range loads {
 			s.Points = append(s.Points, bench.Point{
 				Name:   fmt.Sprintf("%s-%d", c.entrants[e].name, outstanding),
 				Series: c.entrants[e].series, Config: bench.Config{Outstanding: outstanding,
@@ -38,9 +71,9 @@ func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, erro
 		}
 	}
 	for round := 1; round <= c.Rounds; round++ {
-		for k, outstanding := range c.Outstanding {
+		for k, outstanding := range loads {
 			for e := range c.entrants {
-				p := &s.Points[e*len(c.Outstanding)+k]
+				p := &s.Points[e*len(loads)+k]
 				c.turn(ctx, &c.entrants[e], p, round)
 				if err := context.Cause(ctx); err != nil {
 					return nil, err
@@ -73,8 +106,7 @@ func (c *contest) turn(ctx context.Context, e *entrant, p *bench.Point, round in
 
 // tellRun is the line of progress.
 func (c *contest) tellRun(p *bench.Point, round, outstanding int) {
-	total := c.Rounds * len(c.Outstanding) * len(c.entrants) * len(c.Sizes)
-	left := time.Duration(float64(time.Since(c.began)) / float64(c.made) * float64(total-c.made))
+	left := time.Duration(float64(time.Since(c.began)) / float64(c.made) * float64(c.of-c.made))
 	what := "failed: " + p.Failed
 	if n := len(p.Runs); n > 0 && p.Runs[n-1].Round == round {
 		r := &p.Runs[n-1]
@@ -83,25 +115,32 @@ func (c *contest) tellRun(p *bench.Point, round, outstanding int) {
 			what += "; not to be believed: " + strings.Join(r.Problems, "; ")
 		}
 	}
-	fmt.Fprintf(c.Output, "%3d of %d, %4.0f s left  round %d  %-14s %5d outstanding  %s\n",
-		c.made, total,
-		left.Seconds(), round, p.Series, outstanding, what)
+	fmt.Fprintf(c.Output, "%3d of %d, %4.0f s left  round %d  %5d B  %-20s %5d outstanding  %s\n",
+		c.made, c.of, left.Seconds(), round, p.Config.ValueSize, p.Series, outstanding, what)
 }
 
-// own is wirepaxos on a transport, in the packed layout.
-func (c *contest) own(transport string, multicast bool) entrant {
-	e := entrant{name: transport, series: titles[transport] + ", " + rig.LayoutPacked}
-	if multicast {
-		e.name, e.series = e.name+multicastName, e.series+multicastTitle
+// ownTrial is a run of wirepaxos. Its cluster file has the defaults, besides the mtu and max_value
+// that links and values call for.
+func (c *contest) ownTrial(transport, layout string, outstanding, size int) trial {
+	o := Options{Duration: c.Duration, Warmup: c.Warmup, Layout: layout}
+	t := o.usual(transport)
+	t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
+	t.Load.Size, t.MTU, t.Bridge, t.Cores = size, c.MTU, true, c.cores.cores
+	if c.Durable {
+		t.Storage = cluster.StorageWAL
+	}
+	t.floor = !c.Durable && bench.HasEchoAim(layout, outstanding, size)
+	return t
+}
+
+// own is wirepaxos on a transport, in a layout.
+func (c *contest) own(transport, layout string) entrant {
+	e := entrant{name: transport, series: titles[transport] + ", " + layout}
+	if layout != rig.LayoutPacked { // whose points have the names that `bench compare` knows
+		e.name += "-" + layout
 	}
 	e.run = func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
-		o := Options{Duration: c.Duration, Warmup: c.Warmup}
-		t := o.usual(transport)
-		t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
-		t.Load.Size, t.Multicast = size, strconv.FormatBool(multicast)
-		if c.Durable {
-			t.Storage = cluster.StorageWAL
-		}
+		t := c.ownTrial(transport, layout, outstanding, size)
 		r, err := t.try(ctx)
 		if err != nil {
 			return nil, err
@@ -119,6 +158,9 @@ func (c *contest) other(program string, p listedPeer) entrant {
 			args := []string{
 				p.Name, "--outstanding", strconv.Itoa(outstanding), "--size", strconv.Itoa(size),
 				"--duration", c.Duration.String(), "--warmup", c.Warmup.String(),
+			}
+			if c.lab == nil {
+				args = append(args, "--mtu", strconv.Itoa(c.MTU))
 			}
 			if c.Durable {
 				args = append(args, "--durable")

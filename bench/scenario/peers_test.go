@@ -1,6 +1,15 @@
 package scenario
 
-import "testing"
+import (
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"wirepaxos/bench/rig"
+)
 
 func TestSpreadOver(t *testing.T) {
 	for outstanding, want := range map[int][2]int{1: {1, 1}, 256: {1, 256}, 512: {2, 256},
@@ -14,5 +23,74 @@ func TestSpreadOver(t *testing.T) {
 		if _, _, ok := spreadOver(outstanding); ok {
 			t.Errorf("%d is taken", outstanding)
 		}
+	}
+}
+
+func TestBytesInFlightAreBounded(t *testing.T) {
+	o := PeersOptions{Outstanding: []int{1, 64, 1024}}
+	for size, want := range map[int][]int{64: {1, 64, 1024}, 4096: {1, 64, 1024},
+		5000: {1, 64, 768}, 65536: {1, 64}} {
+		if got := o.outstandingOf(size); !slices.Equal(got, want) {
+			t.Errorf("%d bytes: %v outstanding, want %v", size, got, want)
+		}
+	}
+}
+
+func TestUsualMTU(t *testing.T) {
+	if old, young := usualMTU("6.1.0-28-amd64"), usualMTU("6.12.9"); old != 1500 || young != 9000 {
+		t.Errorf("%d and %d", old, young)
+	}
+}
+
+// With four cores or more, replicas and client have one each, and then share two.
+func TestPlansByCores(t *testing.T) {
+	cores := []int{2, 3, 8, 9, 10, 11}
+	for n, want := range map[int][]string{2: {""}, 3: {""}, 4: {"2389", ""}, 6: {"2389", ""}} {
+		var got []string
+		for i, set := range coreSetsOf(cores[:n]) {
+			c := contest{PeersOptions: &PeersOptions{Duration: time.Second, MTU: 9000}, cores: set}
+			plan, err := c.ownTrial("udp", rig.LayoutReplicas, 64, 65536).Plan()
+			if err != nil {
+				t.Fatal(err)
+			}
+			pinned := ""
+			for line := range strings.Lines(plan.String()) {
+				_, core, _ := strings.Cut(line, "on core ")
+				pinned += strings.TrimSpace(core)
+			}
+			got = append(got, pinned)
+			if f := plan.File; f.MTU != 8972 || f.MaxValue != 65536 ||
+				i > 0 && !slices.Equal(set.cores, cores[:2]) {
+				t.Errorf("%d cores: on %v, mtu %d, max_value %d", n, set.cores, f.MTU, f.MaxValue)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%d cores: loops are on %q, want %q", n, got, want)
+		}
+	}
+}
+
+func TestChildrenAreConfined(t *testing.T) {
+	sets, err := coreSets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	allowed := func() string {
+		out, err := exec.Command("grep", "Cpus_allowed_list", "/proc/self/status").Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(out))[1]
+	}
+	before, one := allowed(), coreSet{cores: sets[0].cores[:1]}
+	restore, err := one.confine()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := allowed(); got != strconv.Itoa(one.cores[0]) {
+		t.Errorf("a child may use cores %s, want %v", got, one.cores)
+	}
+	if err := restore(); err != nil || allowed() != before {
+		t.Errorf("afterwards %s, want %s: %v", allowed(), before, err)
 	}
 }

@@ -137,6 +137,11 @@ func (t *trial) check(ctx context.Context, clusters []*rig.Cluster,
 	}
 	r := &result{config: t.config()}
 	r.config.Driver = clusters[0].Driver()
+	if lab := clusters[0].Lab; lab != nil && t.Bridge {
+		if r.config.MTU, r.config.Joined = t.MTU, bench.JoinedByBridge; lab.Direct() {
+			r.config.Joined = bench.JoinedDirectly
+		}
+	}
 	var runs []bench.Run
 	for i, report := range reports {
 		if echo != nil {

@@ -15,23 +15,30 @@ func newBenchPeers() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "peers",
 		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos on this machine",
-		Long: `Runs wirepaxos, over AF_XDP where that works and over kernel UDP, and other systems that replicate
-values among three nodes, one after the other, round by round (A B A B). Each is under the same closed
-loop with as many values of the same size under way. It ends with a table of values/s and median latency,
-each as the median over the rounds with the least and the most, and with our ratio to the best of the
-others.
+		Long: `Runs wirepaxos and other systems that replicate values among three nodes, one after the other, round by
+round (A B A B). Each has three processes, and a client process with the same closed loop. wirepaxos
+runs over AF_XDP and over kernel UDP, as three replicas and in the layout packed. At most 4 MiB of values
+are outstanding. It ends with a table for each size: values/s, median latency and CPU time a value, as
+medians over the rounds. The last table has our ratios to the best other system, and their aims.
 
-The others are a program of their own, wirepaxos-peers. Each system is set up as its documentation
-recommends for speed, as three processes on the loopback address. What is unlike our own set-up is written
-below the table. The program is looked for beside this one (make peers builds it); where there are only
-its sources and go is on PATH, it is built in the user's cache directory. libpaxos is run if its sample
-programs are on PATH.
+As root every process has a network namespace of its own, on veth links with the same MTU and offloads.
+Otherwise all are on the loopback, without AF_XDP. On a machine with four cores or more everything runs
+twice: on all cores, where each of our loops has one, and on two.
+
+The others are a program of their own, wirepaxos-peers. How each is set up is written below the tables.
+The program is looked for beside this one (make peers builds it); where there are only its sources and
+go is on PATH, it is built in the user's cache directory. libpaxos takes part if its sample programs
+"replica" and "client" are on PATH. It needs cmake, libevent and msgpack:
+
+  git clone https://bitbucket.org/sciascid/libpaxos.git
+  mkdir libpaxos/build && cd libpaxos/build && cmake -DCMAKE_BUILD_TYPE=Release .. && make
+  export PATH=$PWD/sample:$PATH
 
 With --durable every system has what it promises on a disk first, in the temporary directory. Exit
 status 1 if a run failed or cannot be believed; a ratio that misses the aim is reported, and no failure.`,
 		Example: `  wirepaxos bench peers --quick
   wirepaxos bench peers --out peers && wirepaxos bench report peers
-  wirepaxos bench peers --peers etcd,dragonboat --outstanding 1,64 --size 1000 --rounds 3`,
+  wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --mtu 1500 --rounds 3`,
 		Args: cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
 			return flaggedRun(scenario.Peers(ctx, o))
@@ -39,13 +46,14 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	}
 	f := c.Flags()
 	f.BoolVar(&o.Quick, "quick", false,
-		"short runs: enough to see that everything works, not to quote; under 5 minutes")
+		"short runs, and fewer rounds: some six minutes on two cores")
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
-	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 256, 1024},
+	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 1024},
 		"values under way at once; over 256, ours are of several clients")
 	f.IntSliceVarP(&o.Sizes, "size", "v", nil,
-		"bytes of a value (default: 64 and 1000; with --quick 64)")
+		"bytes of a value (default: 64,1000,4096,65536)")
+	f.IntVar(&o.MTU, "mtu", 0, "MTU of the links, 1500 to 9000 (default: 9000; before Linux 6.6, 1500)")
 	f.IntVar(&o.Rounds, "rounds", 0, "rounds, each with one run of everything "+
 		usually(scenario.PeersRounds, scenario.PeersQuickRounds))
 	f.DurationVar(&o.Duration, "duration", 0, "how long a run measures "+

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,8 +47,9 @@ func TestBenchPeersRefuses(t *testing.T) {
 	fake := writeFake(t, fakePeers)
 	for words, want := range map[string]string{
 		"--rounds 101":                            "want 1 to 100",
-		"--size 7":                                "want 8 to 1352",
-		"--size 64,1353":                          "want 8 to 1352",
+		"--size 7":                                "want 8 to 65536",
+		"--size 64,65537":                         "want 8 to 65536",
+		"--mtu 9001":                              "--mtu 9001: want 1500 to 9000",
 		"--outstanding 0":                         "want 1 to 256",
 		"--outstanding 300":                       "a multiple of 256",
 		"--duration -1s":                          "positive times",
@@ -70,23 +72,33 @@ func TestBenchPeersInTurn(t *testing.T) {
 	json := filepath.Join(shortDir(t), "suite.json")
 	p := newProgram(t, "bench", "peers", "--binary", writeFake(t, fakePeers), "--outstanding", "1",
 		"--size", "64", "--rounds", "2", "--duration", "500ms",
-		"--warmup", "50ms", "--json", json)
+		"--warmup", "50ms", "--mtu", "3000", "--json", json)
 	p.cmd.Dir = shortDir(t)
 	p.start()
 	if got := p.status(); got != 1 || !strings.Contains(p.stderr.String(), " runs failed") {
 		t.Errorf("exit status %d: %s", got, p.stderr.String())
 	}
 	p.leavesNothing()
-	out := p.stdout.String()
-	own, series := 2, []string{"kernel UDP, packed", "kernel UDP, packed, multicast"}
+	out, sets := strings.Join(strings.Fields(p.stdout.String()), " "), 1
+	if runtime.NumCPU() >= 4 {
+		sets = 2
+	}
+	own, series := 2, []string{"kernel UDP, replicas", "kernel UDP, packed"}
+	over := "all systems are on the loopback"
 	if netlab.Supported() == nil {
-		own, series = 3, []string{"AF_XDP, packed", "AF_XDP, packed, multicast",
+		own, series = 4, []string{"AF_XDP, replicas", "kernel UDP, replicas", "AF_XDP, packed",
 			"kernel UDP, packed"}
+		over = "udp on veth (joined by a kernel bridge, MTU 3000)"
+		runs, _ := os.ReadFile(filepath.Join(p.cmd.Dir, "runs"))
+		if !strings.Contains(string(runs), "--mtu 3000") {
+			t.Errorf("the peer is not told of the links: %s", runs)
+		}
 	}
 	for _, want := range []string{
 		"Away is not in the comparison: it is not here", "it broke",
 		"* Good: the sky; all of it",
-		fmt.Sprintf("%d of %d", 2*(own+2), 2*(own+2)),
+		fmt.Sprintf("%d of %d", sets*2*(own+2), sets*2*(own+2)), over,
+		"replicas, 64 B, 1 outstanding: p50, ratio", "the echo",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it does not say %q:\n%s", want, out)
@@ -97,10 +109,17 @@ func TestBenchPeersInTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	points := s.Scenarios[0].Points
-	if len(s.Scenarios) != 1 || s.Scenarios[0].Name != "peers" ||
+	if len(s.Scenarios) != 2*sets || s.Scenarios[0].Name != "peers" ||
 		s.Scenarios[0].X != "outstanding" || len(points) != own+2 {
 		t.Fatalf("%+v", s.Scenarios)
 	}
+	checkEntrants(t, points, series)
+}
+
+// checkEntrants checks the points of our series, and of the fake's two peers.
+func checkEntrants(t *testing.T, points []bench.Point, series []string) {
+	t.Helper()
+	own := len(series)
 	for i, name := range append(series, "Good", "Poor") {
 		q := &points[i]
 		if q.Series != name || (name == "Poor") != (q.Failed != "") ||
@@ -133,7 +152,7 @@ func TestBenchPeersInterrupted(t *testing.T) {
 	fake := writeFake(t, strings.Replace(fakePeers, "good) [",
 		"good) echo $$ > pid; exec sleep 60; [", 1))
 	p := newProgram(t, "bench", "peers", "--binary", fake, "--peers", "good",
-		"--outstanding", "1", "--quick", "--duration", "100ms")
+		"--outstanding", "1", "--size", "64", "--quick", "--duration", "100ms")
 	p.cmd.Dir = shortDir(t)
 	p.start()
 	var pid int
@@ -187,7 +206,7 @@ func TestLongBenchPeersBuilds(t *testing.T) {
 	}
 	cache := t.TempDir()
 	p := newProgram(t, "bench", "peers", "--peers", "etcd", "--outstanding", "8",
-		"--rounds", "1", "--quick", "--duration", "200ms")
+		"--size", "64", "--rounds", "1", "--quick", "--duration", "200ms")
 	p.cmd.Env = append(p.cmd.Env, "XDG_CACHE_HOME="+cache, "GOPROXY=off",
 		"GOCACHE="+goEnvironment(t, "GOCACHE"))
 	p.start()

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+
+	"wirepaxos/bench"
+	"wirepaxos/bench/netlab"
+	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane"
+)
+
+// network is where the nodes and the client run: each on a host of a lab, or all on the loopback.
+type network struct {
+	lab *netlab.Lab // nil: the loopback
+	// of each node: where the others reach it, and where the client does
+	addresses, fronts []string
+}
+
+// clientID is the number of the client's host. Those of the nodes begin with 1.
+const clientID = nodes + 1
+
+// newNetwork builds the lab that rig does for three replicas, or none if mtu is 0.
+func newNetwork(ctx context.Context, mtu int) (*network, error) {
+	if mtu == 0 {
+		free, err := freeAddresses(2 * nodes)
+		if err != nil {
+			return nil, err
+		}
+		return &network{addresses: free[:nodes], fronts: free[nodes:]}, nil
+	}
+	spec := netlab.Spec{Name: fmt.Sprintf("peers%d", os.Getpid()), MTU: mtu, Bridge: true}
+	for id := 1; id <= clientID; id++ {
+		spec.Hosts = append(spec.Hosts, netlab.HostSpec{Name: hostName(id)})
+	}
+	lab, err := netlab.Up(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	n := &network{lab: lab}
+	for _, h := range lab.Hosts()[:nodes] {
+		n.addresses = append(n.addresses, h.IP.String()+":7471")
+		n.fronts = append(n.fronts, h.IP.String()+":7472")
+	}
+	for _, h := range lab.Hosts() {
+		if err := lab.Do(h.Name, unpaced); err != nil {
+			return nil, errors.Join(err, lab.Down())
+		}
+	}
+	return n, nil
+}
+
+// unpaced chooses Reno in the thread's namespace, which every kernel allows. These links lose
+// nothing, and where the machine's default is BBR, its pacing would slow TCP down.
+func unpaced() error {
+	return os.WriteFile("/proc/sys/net/ipv4/tcp_congestion_control", []byte("reno"), 0)
+}
+
+func hostName(id int) string { return fmt.Sprintf("h%d", id) }
+
+// freeAddresses are ports of 127.0.0.1 that nobody listens on at the moment.
+func freeAddresses(n int) (addresses []string, err error) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close() // only when all were found, or the same would be found again
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses, nil
+}
+
+// start starts a program on a host. The kernel kills it if this process dies.
+func (n *network) start(id int, cmd *exec.Cmd) (*rig.Child, error) {
+	c := &rig.Child{Name: fmt.Sprintf("node %d", id)}
+	if id == clientID {
+		c.Name = "the client"
+	}
+	return c, c.Start(cmd, n.lab, hostName(id))
+}
+
+func (n *network) close() error {
+	if n.lab == nil {
+		return nil
+	}
+	return n.lab.Down()
+}
+
+// config describes a run of a system.
+func (c *runConfig) config(system, storage string) bench.Config {
+	config := bench.Config{
+		System: system, Transport: "tcp", Storage: storage, Layout: rig.LayoutReplicas,
+		Nice: dataplane.Nice(), Acceptors: nodes, Proposers: nodes, Learners: nodes, Groups: 1,
+		Clients: 1, Outstanding: c.Outstanding, ValueSize: c.Size, Driver: "loopback", WireHops: 4,
+	}
+	if c.mtu != 0 {
+		config.Driver, config.Joined, config.MTU = "veth", bench.JoinedByBridge, c.mtu
+	}
+	return config
+}
