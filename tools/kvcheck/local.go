@@ -62,7 +62,7 @@ func (l *local) ask(args [][]byte) (answer reply, err error) {
 	info := store.Lookup(args[0])
 	l.request.Atomic = info != nil && info.Flags&store.Blocks != 0 // as on Redis: see talk
 	command := replica.Command{Data: l.request.Append(nil), Position: l.position,
-		Time: now.Sub(started)}
+		Time: now.Sub(started), Level: store.Level}
 	result := l.replicas[0].Apply(command)
 	if !bytes.Equal(result, l.replicas[1].Apply(command)) {
 		return reply{kind: '-', text: "the replicas reply differently"}, nil

@@ -79,7 +79,7 @@ func (r *redis) run(s session) ([]reply, error) {
 		command := store.Lookup(c.args[0])
 		blocks := command != nil && command.Flags&store.Blocks != 0
 		switch {
-		case string(c.args[0]) == checkpoint:
+		case string(c.args[0]) == checkpoint, isCutOff(c.args):
 			r.send([][]byte{[]byte("ping")})
 		case !blocks && !scans(c.args) && !sorts(c.args):
 			r.send(c.args)

@@ -32,6 +32,9 @@ var scriptWords = map[string]string{
 		MATCH ATOM "," PATTERN ["," ATOM] ")"|"string.format(" FORMAT "," ATOM ")"`,
 	"EXPRESSION": `TERM|"(" TERM ")" OP "(" TERM ")"|ONE "(" TERM ")"|"{" TERM "," TERM "}"|
 		MANY "(" TERM "," TERM "," ATOM ")"|"{" TERM "," TERM "," ATOM "}"`,
+	// These return about n values.
+	"RESULTS": `"unpack({},1,n)"|"unpack(cjson.decode('['..('1,'):rep(n-1)..'1]'))"|"s:byte(1,n)"|
+		"cmsgpack.unpack(s)"|"struct.unpack(('b'):rep(n),s)"|"struct.unpack(('b'):rep(n),s,1)"`,
 	// No value between others becomes nil: how long such a table is, Lua leaves open.
 	"STATEMENT": `"for i=1,3 do t[i]=" TERM " or i end "|
 		"for k,v in ipairs(" ATOM ") do t[k]=v end "|
@@ -48,6 +51,9 @@ var scriptSamples = []sample{
 	{`eval {"redis.setresp(3) return " TERM} 1 KEY VALUE`, compiled(exact)},
 	{`eval "redis.setresp(3) return redis.call('hgetall',KEYS[1])" 1 KEY`, compiled(pairs)},
 	{`eval "redis.setresp(3) return redis.call('smembers',KEYS[1])" 1 KEY`, compiled(unordered)},
+	{`eval {"local n=" (7990|7991|7997|7998|7999|8000) " local s=string.rep('a',n) "
+		"local ok,n=pcall(function() return select('#'," RESULTS ") end) return ok and n"} 0`,
+		compiled(exact)},
 	{`script (exists a|load "return 7"|flush [async|sync]|kill)`, compiled(exact)},
 	{`(evalsha|evalsha_ro) 2d3c8d0b3ba6e9c7aac2a3a4e4c5cb5a2a0f2c3e 0`, compiled(exact)},
 }
@@ -69,6 +75,17 @@ func (r reply) withoutDetails() reply {
 		r.items[i] = item.withoutDetails()
 	}
 	return r
+}
+
+// cutOff is a script that calls a command and then takes too much memory. The store has to take the
+// command back, so Redis does not get it at all.
+const cutOff = "redis.pcall(unpack(ARGV)) return ('x'):rep(2^30)"
+
+func isCutOff(args [][]byte) bool { return len(args) > 1 && string(args[1]) == cutOff }
+
+func inCutOffScript(args [][]byte) command {
+	return command{append([][]byte{[]byte("eval"), []byte(cutOff), []byte("0")}, args...),
+		func(_, b reply) bool { return strings.Contains(b.text, "the script ran for too long") }}
 }
 
 // inScript lets a script call a command. Servers scan in different steps, so nothing is scanned.

@@ -4,7 +4,7 @@ import "strconv"
 
 var sortedSetWords = map[string]string{
 	"MEMBER":  `a|b|c|d|1|2|VALUE`,
-	"SCORE":   `0|1|1|2|2|3|-1|0.5|3.3|1e3|inf|-inf`,
+	"SCORE":   `0|1|1|2|2|3|-1|0.5|3.3|1e3|inf|-inf|TINY`,
 	"BOUND":   `SCORE|{"(" SCORE}|-inf|"+inf"`,
 	"BOUNDS":  `BOUND BOUND|-inf inf|0 "+inf"|-inf BOUND|inf -inf|BOUND 0`,
 	"RANKS":   `INDEX INDEX|0 -1|1 -1|0 2`,
@@ -15,7 +15,7 @@ var sortedSetWords = map[string]string{
 	"SAME":    `same1|same2`, // keys whose members all have one score
 	"WORD":    `{("["|"(") (a|b|c|1|2|"")}`,
 	"WORDS":   `WORD WORD|"-" "+"|"+" "-"|"-" WORD|WORD "+"|WORD "-"`,
-	"TIMEOUT": `0|0|1.5|-1|1e16|x`,
+	"TIMEOUT": `0|0|1.5|-1|1e16|x|-0`,
 }
 
 // Most commands find something only if others have added enough.

@@ -44,7 +44,8 @@ var tables = []table{
 var words = map[string]string{
 	"VALUE":   `INT|FLOAT|a|b|abc|"hello world"|""|"\xff\x00\x80"|ohmytext|mynewtext`,
 	"INT":     `0|1|1|2|3|5|7|10|-1|-2|-3|-7|100|9223372036854775807|"-9223372036854775808"`,
-	"FLOAT":   `0.5|-1.5|3.0e3|1e400|inf|-inf|nan|1.`,
+	"FLOAT":   `0.5|-1.5|3.0e3|1e400|inf|-inf|nan|1.|TINY`,
+	"TINY":    `{["-"] (0|0.0|0.024390243902439025|1e-30|1e-320|1e-400|1e-4940|1e-5000)}`,
 	"INDEX":   `0|0|1|2|3|5|8|-1|-2|-3|-5|-100|100|9223372036854775807|-9223372036854775808`,
 	"COUNT":   `0|1|1|2|2|3|5|-1|-3|100`,
 	"LETTERS": `{((a|b|c)+)+}`,
@@ -109,8 +110,11 @@ func (d *drawer) command() command {
 	if d.random.IntN(12) == 0 {
 		args = d.spoil(args)
 	}
-	if d.random.IntN(12) == 0 {
+	switch d.random.IntN(12) {
+	case 0:
 		args = inScript(d.random, args)
+	case 1:
+		return inCutOffScript(args)
 	}
 	return command{args, k.same}
 }

@@ -166,7 +166,7 @@ func luaUnpack(c Call) []Value {
 	if first > last {
 		return nil
 	}
-	if last-first >= maxValues {
+	if last-first >= c.mostResults(len(c.Args)) {
 		c.Fail("too many results to unpack")
 	}
 	c.Spend((last - first) / 2)

@@ -135,7 +135,7 @@ func (c Call) unpackFrom(limit, offset int) []Value {
 func (c Call) unpackMany(limit, offset int) (results []Value, end int) {
 	r := msgpackReader{c, c.string(1)[offset:], 0}
 	for ; limit > 0 && r.data != ""; limit-- {
-		if len(results) >= maxValues {
+		if len(results) >= c.mostResults(1) {
 			c.Fail("too many results to unpack")
 		}
 		results = append(results, r.value())

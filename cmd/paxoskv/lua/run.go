@@ -11,6 +11,8 @@ type Run struct {
 	Host any
 	// Random returns the source of math.random.
 	Random func() *rand.Rand
+	// Level is that of the store: what a script does must not change within one.
+	Level uint32
 
 	env   *Environment
 	left  int     // steps; fewer than 0: the script ends
@@ -51,7 +53,8 @@ type site struct {
 const (
 	maxStack    = 64 << 20 // bytes
 	maxDepth    = 200      // as LUAI_MAXCCALLS
-	maxValues   = 7990     // of a call, as LUAI_MAXCSTACK allows
+	maxValues   = 8000     // arguments and results of a native function, as LUAI_MAXCSTACK
+	maxResults  = 7990     // of a native function, at level 0
 	chunkValues = 4096     // of Run.free
 )
 
@@ -72,6 +75,9 @@ func (e *Error) Error() string {
 	return typeName(e.Value)
 }
 
+// CutOff reports whether the script was ended from outside, by an error that it could not catch.
+func (e *Error) CutOff() bool { return e.final }
+
 // Do calls a function and hands its results to use, which may spend steps and raise errors, too.
 // Together they may take so many steps: one is some nanoseconds, or 4 bytes.
 func (r *Run) Do(f *Function, steps int, use func(results []Value)) (err *Error) {
@@ -79,8 +85,8 @@ func (r *Run) Do(f *Function, steps int, use func(results []Value)) (err *Error)
 	if free == nil {
 		free = make([]Value, chunkValues)
 	}
-	*r = Run{Host: r.Host, Random: r.Random, env: r.env, left: steps, free: free, least: len(free),
-		json: newJSON()}
+	*r = Run{Host: r.Host, Random: r.Random, Level: r.Level, env: r.env, left: steps, free: free,
+		least: len(free), json: newJSON()}
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.caught(p)
@@ -127,6 +133,15 @@ func (r *Run) take(n int) []Value {
 	r.free = r.free[n:]
 	r.least = min(r.least, len(r.free))
 	return values
+}
+
+// mostResults returns how many values a native function may return, if Redis's has so many others
+// on its stack.
+func (r *Run) mostResults(others int) int {
+	if r.Level < 1 {
+		return maxResults
+	}
+	return maxValues - others
 }
 
 // one returns a single result.

@@ -57,7 +57,7 @@ func stringSub(c Call) []Value {
 func stringByte(c Call) []Value {
 	s := c.string(1)
 	from, to := c.slice(s, 2, 1, c.longOr(2, 1))
-	if to-from > maxValues {
+	if to-from > c.mostResults(len(c.Args)) {
 		c.Fail("string slice too long")
 	}
 	values := c.take(to - from)

@@ -196,7 +196,7 @@ func structUnpack(c Call) []Value {
 		if next.size < 0 || at+next.size > len(data) {
 			c.failArgument(2, "data string too short")
 		}
-		if len(values) >= maxValues {
+		if len(values) >= c.mostResults(len(c.Args)+1) {
 			c.Fail("too many results to unpack")
 		}
 		piece := data[at : at+next.size]

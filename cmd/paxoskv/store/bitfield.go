@@ -105,6 +105,9 @@ func bitField(c *call) error {
 		if err != nil {
 			return err
 		}
+		for _, o := range operations {
+			c.undo.keep(changed, int(o.offset/8), int(o.offset+int64(o.bits)+7)/8)
+		}
 		changed.extend(int(end+7) / 8)
 		t = changed.bytes
 	}

@@ -54,6 +54,7 @@ func setBit(c *call) error {
 	}
 	t, err := edit(c, c.args[1], newEmptyText)
 	if err == nil {
+		c.undo.keep(t, int(at/8), int(at/8)+1)
 		t.extend(int(at/8) + 1)
 		mask := byte(1) << (7 - at%8)
 		c.out.Bool(t.bytes[at/8]&mask != 0)

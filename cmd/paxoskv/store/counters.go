@@ -24,6 +24,7 @@ func (c *call) add(n int64) error {
 	}
 	t, err = edit(c, c.args[1], newEmptyText)
 	if err == nil {
+		c.undo.keep(t, 0, len(t.bytes))
 		t.bytes = strconv.AppendInt(t.bytes[:0], sum, 10)
 		c.out.Int(sum)
 	}
@@ -57,20 +58,21 @@ func incrementByFloat(c *call) error {
 	if old == nil {
 		old = []byte("0")
 	}
-	a, err := parseExtended(old)
+	a, err := c.parseExtended(old)
 	if err != nil {
 		return err
 	}
-	b, err := parseExtended(c.args[2])
+	b, err := c.parseExtended(c.args[2])
 	if err != nil {
 		return err
 	}
-	sum, err := addExtended(a, b)
+	sum, err := c.addExtended(a, b)
 	if err != nil {
 		return err
 	}
 	t, err := edit(c, c.args[1], newEmptyText)
 	if err == nil {
+		c.undo.keep(t, 0, len(t.bytes))
 		t.bytes = sum
 		c.out.Bulk(sum)
 	}

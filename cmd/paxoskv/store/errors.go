@@ -16,8 +16,9 @@ var (
 	errOverflow = errors.New("ERR increment or decrement would overflow")
 	errInfinite = errors.New("ERR increment would produce NaN or Infinity")
 	errTooLong  = errors.New("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
-	errReplies  = errors.New("ERR the replies to one burst of commands would take more than 512 MB")
-	errMemory   = redisError("OOM command not allowed when used memory > 'maxmemory'.")
+	errReplies  = limitError{errors.New(
+		"ERR the replies to one burst of commands would take more than 512 MB")}
+	errMemory = limitError{redisError("OOM command not allowed when used memory > 'maxmemory'.")}
 )
 
 // redisError is an error that ends with a full stop, which errors.New must not.

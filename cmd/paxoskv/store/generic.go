@@ -187,7 +187,10 @@ func swapDatabases(c *call) error {
 		swapped[i] = n
 	}
 	a, b := &c.databases[swapped[0]], &c.databases[swapped[1]]
-	*a, *b = *b, *a
+	swap := func() { *a, *b = *b, *a }
+	if swap(); c.undo.number != 0 {
+		c.undo.add(swap)
+	}
 	for _, database := range swapped {
 		c.databases[database].keys.each(func(key string, e *entry) bool {
 			c.tellReady(database, key, e)
@@ -240,7 +243,9 @@ func (s *Store) flush(i int) {
 	if d.keys.len() == 0 {
 		return
 	}
+	s.keepDatabase(d)
 	*d = newDatabase()
+	d.made = s.undo.number
 	s.changes++
 	d.removed = new([removedSize]uint64)
 	for i := range d.removed {

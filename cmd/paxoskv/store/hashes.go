@@ -209,7 +209,7 @@ func incrementField(c *call) error {
 }
 
 func incrementFieldByFloat(c *call) error {
-	n, err := parseExtended(c.args[3])
+	n, err := c.parseExtended(c.args[3])
 	if err != nil {
 		return err
 	}
@@ -224,11 +224,11 @@ func incrementFieldByFloat(c *call) error {
 	if !ok {
 		value = "0"
 	}
-	old, err := parseExtended([]byte(value))
+	old, err := c.parseExtended([]byte(value))
 	if err != nil {
 		return errors.New("ERR hash value is not a float")
 	}
-	sum, err := addExtended(old, n)
+	sum, err := c.addExtended(old, n)
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos/replica"
@@ -108,5 +110,59 @@ func TestLevelIsRestored(t *testing.T) {
 	want, _ := before.Read(&read)
 	if got, _ := after.Read(&read); !bytes.Equal(got, want) || string(want[1:]) != ":3\r\n" {
 		t.Errorf("before the restart %q, and after it %q", want, got)
+	}
+}
+
+// What level 1 has changed of single commands. The replies at level 1 are those of Redis 7.0.15.
+func TestRepliesByLevel(t *testing.T) {
+	const (
+		noFloat = "-ERR value is not a valid float"
+		tooMany = "-ERR user_script:1: too many results to unpack"
+		count   = "EVAL return(select('#',"
+	)
+	for _, test := range []struct{ before, line, old, now string }{
+		{"INCRBYFLOAT f 0.024390243902439025", "INCRBYFLOAT f -0.024390243902439025", "$2 -0", "$1 0"},
+		{"HSET h f 0", "HINCRBYFLOAT h f -1e-30", "$2 -0", "$1 0"},
+		{"SET f 1", "INCRBYFLOAT f 1e-5000", "$1 1", noFloat},
+		{"SET f 1", "INCRBYFLOAT f 1e-4940", "$1 1", "$1 1"},
+		{"DEL z", "ZADD z 1e-400 a", ":1", noFloat},
+		{"DEL z", "ZADD z -0.0e-400 a 0x0p9 b", ":2", ":2"},
+		{"DEL z", "ZUNION 1 z WEIGHTS 1e-400", "*0", "-ERR weight value is not a float"},
+		{"RPUSH l 1e-400", "SORT l", "*1", "-ERR One or more scores"},
+		{"DEL z", count + "unpack({},1,7990))) 0", ":7990", ":7990"},
+		{"DEL z", count + "unpack({},1,7991))) 0", tooMany, ":7991"},
+		{"DEL z", count + "unpack({},1,7998))) 0", tooMany, tooMany},
+		{"DEL z", count + "unpack({('1'):rep(7997):byte(1,-1)}))) 0", "-ERR", ":7997"},
+		{"DEL z", count + "unpack({cmsgpack.unpack(('1'):rep(7999))}))) 0", tooMany, ":7999"},
+		{"DEL z", count + "struct.unpack(('b'):rep(7997),('1'):rep(7997)))) 0", tooMany, ":7998"},
+	} {
+		for level, want := range []string{test.old, test.now} {
+			c := atLevel(t, uint32(level))
+			c.do(test.before)
+			if got := c.do(test.line); !strings.HasPrefix(got, want) {
+				t.Errorf("level %d, %s: got %q, want %q", level, test.line, got, want)
+			}
+		}
+	}
+}
+
+// A note reaches the server from level 1 on, with the counts of the request's messages. Neither a
+// client nor a script can send one.
+func TestNotes(t *testing.T) {
+	for level, want := range []string{":7 :0 -ERR unknown command", `:7 :0 noted ["a" "b"] [7]`} {
+		c, noted := atLevel(t, uint32(level)), ""
+		c.Store.Publish = func(bool, []byte, []byte) int { return 7 }
+		c.Noted = func(words [][]byte, heard []int) {
+			noted += fmt.Sprintf(" noted %q %v", words, heard)
+		}
+		c.do("EVAL redis.pcall('" + noteCommand + "','x') 0")
+		got := c.request(Request{Protocol: 2, Commands: [][][]byte{words("PUBLISH a b"),
+			words("EVAL return(redis.call('publish','a','b')) 0"), Note(words("a b")...)}})
+		if !strings.HasPrefix(got+noted, want) {
+			t.Errorf("level %d: %s", level, got+noted)
+		}
+	}
+	if _, err := Check(Note()); err == nil {
+		t.Error("the server would take a note from a client")
 	}
 }

@@ -35,6 +35,26 @@ func parseFloat(b []byte) (float64, error) {
 	return f, nil
 }
 
+// parseScore is parseFloat for a score or a weight. From level 1 on it refuses a number that is too
+// small to be told from 0, as Redis does.
+func (c *call) parseScore(b []byte) (float64, error) {
+	f, err := parseFloat(b)
+	if err == nil && f == 0 && c.level >= 1 && !isZero(floatText(b)) {
+		return 0, errFloat
+	}
+	return f, err
+}
+
+// isZero reports whether a number from floatText has no digit but 0 before its exponent.
+func isZero(text string) bool {
+	exponent := "e"
+	if strings.Contains(text, "x") {
+		exponent = "p"
+	}
+	digits, _, _ := strings.Cut(text, exponent)
+	return strings.Trim(digits, "+-.0x") == ""
+}
+
 // floatText turns a number of C's into one of Go's: hexadecimal ones need an exponent, and
 // underscores are not allowed.
 func floatText(b []byte) string {
@@ -53,11 +73,12 @@ func floatText(b []byte) string {
 const (
 	extendedBits  = 64
 	extendedLimit = 16384
+	extendedLeast = -16445 // the exponent below which a number becomes 0
 	readingBits   = 512
 )
 
 // parseExtended reads a number for addExtended.
-func parseExtended(b []byte) (*big.Float, error) {
+func (c *call) parseExtended(b []byte) (*big.Float, error) {
 	text := floatText(b)
 	if f, err := strconv.ParseFloat(text, 64); errors.Is(err, strconv.ErrSyntax) || math.IsNaN(f) {
 		return nil, errFloat
@@ -66,11 +87,14 @@ func parseExtended(b []byte) (*big.Float, error) {
 	if err != nil || !f.IsInf() && f.MantExp(nil) > extendedLimit {
 		return nil, errFloat
 	}
+	if c.level >= 1 && (f.MantExp(nil) < extendedLeast || f.Sign() == 0 && !isZero(text)) {
+		return nil, errFloat
+	}
 	return f.SetPrec(extendedBits), nil
 }
 
 // addExtended returns the sum of two numbers as Redis writes it.
-func addExtended(a, b *big.Float) ([]byte, error) {
+func (c *call) addExtended(a, b *big.Float) ([]byte, error) {
 	if a.IsInf() || b.IsInf() {
 		return nil, errInfinite
 	}
@@ -78,8 +102,11 @@ func addExtended(a, b *big.Float) ([]byte, error) {
 	if sum.MantExp(nil) > extendedLimit {
 		return nil, errInfinite
 	}
-	text := strings.TrimRight(sum.Text('f', 17), "0")
-	return []byte(strings.TrimSuffix(text, ".")), nil
+	text := strings.TrimSuffix(strings.TrimRight(sum.Text('f', 17), "0"), ".")
+	if text == "-0" && c.level >= 1 {
+		text = "0"
+	}
+	return []byte(text), nil
 }
 
 // isReversed reports whether first and last, which count from the end, are in the wrong order. It

@@ -6,18 +6,55 @@ var publishCommands = []Command{
 	{"spublish", 3, Fast, 1, 1, 1, func(c *call) error { return c.publish(true) }},
 }
 
-// publish replies with the number of subscribers of the client's replica. A script gets 0: it has
-// to do the same on all of them.
+type message struct {
+	sharded       bool
+	channel, text []byte
+	reply         int // where its reply begins among those of the request; 0: a script sent it
+}
+
+// publish replies with the number of subscribers of the client's replica: the server adds those of
+// the others. A script gets 0: it has to do the same on all of them.
 func (c *call) publish(sharded bool) error {
-	heard := 0
-	if c.Publish != nil {
-		heard = c.Publish(sharded, c.args[1], c.args[2])
+	m := message{sharded: sharded, channel: c.args[1], text: c.args[2]}
+	if !c.inScript {
+		m.reply = len(c.out.Buffer)
 	}
-	if c.inScript {
-		heard = 0
+	before, heard := len(c.out.Buffer), 0
+	if c.undo.number != 0 {
+		c.undo.held = append(c.undo.held, m)
+	} else {
+		heard = c.send(m)
 	}
-	before := len(c.out.Buffer)
 	c.out.Int(int64(heard))
 	c.uncounted += len(c.out.Buffer) - before
 	return nil
+}
+
+// send hands a message to the subscribers of this replica, and returns the number for its reply.
+func (c *call) send(m message) (heard int) {
+	if c.Publish != nil {
+		heard = c.Publish(m.sharded, m.channel, m.text)
+	}
+	if m.reply == 0 {
+		return 0
+	}
+	c.heard = append(c.heard, heard)
+	return heard
+}
+
+// release sends the messages of a script or a transaction that has ended. It corrects the replies
+// of a transaction, which say 0 until then.
+func (c *call) release(held []message) {
+	var corrected Replies
+	copied := 0
+	for _, m := range held {
+		if heard := c.send(m); heard > 0 {
+			corrected.Buffer = append(corrected.Buffer, c.out.Buffer[copied:m.reply]...)
+			corrected.Int(int64(heard))
+			copied = m.reply + len(":0\r\n")
+		}
+	}
+	if copied > 0 {
+		c.out.Buffer = append(corrected.Buffer, c.out.Buffer[copied:]...)
+	}
 }

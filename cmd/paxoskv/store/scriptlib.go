@@ -86,11 +86,12 @@ func callCommand(c lua.Call) lua.Value {
 	if err != nil {
 		return errorTable(err.Error())
 	}
-	reply, err := c.Host.(*scriptCall).command(args)
+	s := c.Host.(*scriptCall)
+	reply, err := s.command(args)
 	if err != nil {
 		return commandError(err.Error())
 	}
-	c.Spend(commandSteps + argumentSteps*len(args) + len(reply)/4)
+	s.pay(c.Run, len(args), len(reply))
 	r := scriptReader{c, reply}
 	return r.value()
 }

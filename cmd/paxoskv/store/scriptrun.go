@@ -8,8 +8,13 @@ import (
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
-// scriptSteps is how much a script may do. It bounds how long and how much memory it takes.
-const scriptSteps = 50_000_000
+// How much a script may do. That bounds how long and how much memory it takes. From level 1 on,
+// what its commands cost besides their bytes counts apart: it makes the script itself no larger.
+const (
+	scriptStepsBefore = 50_000_000 // at level 0, for both
+	scriptSteps       = 100_000_000
+	commandsSteps     = 400_000_000
+)
 
 // maxScratch is how much room for replies to scripts is kept.
 const maxScratch = 1 << 20
@@ -19,9 +24,23 @@ type scriptCall struct {
 	*call
 	protocol int // of the replies that the script sees
 	readOnly bool
+	spent    int // of commandsSteps
 }
 
-// runScript runs a script and writes what it returns. What the script did before an error stays.
+// pay charges the script for a command.
+func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
+	steps := commandSteps + argumentSteps*args
+	if s.level >= 1 {
+		s.spent += steps
+		if steps = 0; s.spent > commandsSteps {
+			steps = scriptSteps + 1
+		}
+	}
+	run.Spend(steps + replyBytes/4)
+}
+
+// runScript runs a script and writes what it returns. What the script did before an error stays,
+// unless that is a limitError.
 func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool) error {
 	s, outer := &scriptCall{call: c, protocol: 2, readOnly: readOnly}, *c
 	defer func() {
@@ -35,8 +54,12 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 	env, run := c.scripts.env, c.scripts.run
 	env.Set("KEYS", luaStrings(keys))
 	env.Set("ARGV", luaStrings(args))
-	run.Host, run.Random = s, c.rand
-	failed := run.Do(script.function, scriptSteps, func(results []lua.Value) {
+	run.Host, run.Random, run.Level = s, c.rand, c.level
+	steps := scriptSteps
+	if c.level < 1 {
+		steps = scriptStepsBefore
+	}
+	failed := run.Do(script.function, steps, func(results []lua.Value) {
 		var first lua.Value
 		if len(results) > 0 {
 			first = results[0]
@@ -47,8 +70,13 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 	if failed == nil {
 		return nil
 	}
-	return redisError(fmt.Sprintf("%s script: %s, on %s:%d.", singleLine(errorText(failed)),
-		script.hash, failed.Source, failed.Line))
+	text := errorText(failed)
+	err := redisError(fmt.Sprintf("%s script: %s, on %s:%d.", singleLine(text), script.hash,
+		failed.Source, failed.Line))
+	if failed.CutOff() || text == errMemory.Error() || text == errReplies.Error() {
+		return limitError{err}
+	}
+	return err
 }
 
 // errorText returns the text of a script's error as a reply has it.

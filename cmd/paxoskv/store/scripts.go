@@ -120,7 +120,9 @@ func (c *call) eval(byHash, readOnly bool) error {
 	if err != nil {
 		return err
 	}
-	return c.runScript(script, args[:keys], args[keys:], readOnly)
+	return c.allOrNothing(func() error {
+		return c.runScript(script, args[:keys], args[keys:], readOnly)
+	})
 }
 
 // scriptArities has the numbers of arguments of SCRIPT with its subcommands; -n: n or more.
@@ -159,6 +161,9 @@ func manageScripts(c *call) error {
 		}
 		if len(c.args) > 3 || mode != "sync" && mode != "async" {
 			return errors.New("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+		}
+		if old := c.scripts; c.undo.number != 0 {
+			c.undo.add(func() { c.scripts = old })
 		}
 		c.scripts = newScripts()
 		c.out.Simple("OK")

@@ -159,7 +159,7 @@ func (c *call) sort(elements []string, o sortOptions) error {
 		e := compared{followed: c.follow(o.by, element), element: element}
 		if !o.alphabetic && e.found {
 			var err error
-			if e.number, err = parseSortedNumber(e.text); err != nil {
+			if e.number, err = c.parseSortedNumber(e.text); err != nil {
 				return err
 			}
 			e.followed = followed{}
@@ -187,11 +187,11 @@ func (c *call) sort(elements []string, o sortOptions) error {
 
 // parseSortedNumber is less strict than parseFloat: a zero byte ends the text, nothing is 0, and
 // there may be spaces in front.
-func parseSortedNumber(text string) (float64, error) {
+func (c *call) parseSortedNumber(text string) (float64, error) {
 	if text, _, _ = strings.Cut(text, "\x00"); text == "" {
 		return 0, nil
 	}
-	n, err := parseFloat([]byte(strings.TrimLeft(text, " \t\n\v\f\r")))
+	n, err := c.parseScore([]byte(strings.TrimLeft(text, " \t\n\v\f\r")))
 	if err != nil {
 		return 0, errors.New("ERR One or more scores can't be converted into double")
 	}

@@ -109,10 +109,11 @@ func (c *call) parseCombination(args [][]byte) (o combination, err error) {
 		o.sources = append(o.sources, s)
 	}
 	o.aggregate = aggregates["sum"]
-	return o, o.parse(args[n:], c.command)
+	return o, o.parse(c, args[n:])
 }
 
-func (o *combination) parse(args [][]byte, command *Command) (err error) {
+func (o *combination) parse(c *call, args [][]byte) (err error) {
+	command := c.command
 	if command.Name == "zintercard" {
 		o.limit, err = parseLimit(args)
 		return err
@@ -124,7 +125,7 @@ func (o *combination) parse(args [][]byte, command *Command) (err error) {
 		switch {
 		case option == "weights" && !isDiff && len(args) >= len(o.sources):
 			for i := range o.sources {
-				if o.sources[i].weight, err = parseFloat(args[i]); err != nil {
+				if o.sources[i].weight, err = c.parseScore(args[i]); err != nil {
 					return errors.New("ERR weight value is not a float")
 				}
 			}

@@ -18,9 +18,14 @@ type client struct {
 	time     time.Duration
 	database int
 	protocol int
+	applies  uint32 // the level
 }
 
-func newClient(t *testing.T) *client { return &client{Store: New(), t: t, protocol: 2} }
+func newClient(t *testing.T) *client { return atLevel(t, Level) }
+
+func atLevel(t *testing.T, level uint32) *client {
+	return &client{Store: New(), t: t, protocol: 2, applies: level}
+}
 
 // do runs a command, whose words are split at spaces, and returns the reply as it is on the wire
 // with "\r\n" shown as a space.
@@ -34,7 +39,8 @@ func words(line string) [][]byte { return bytes.Fields([]byte(line)) }
 func (c *client) request(r Request) string {
 	c.t.Helper()
 	r.Database = c.database
-	result := c.Apply(replica.Command{Data: r.Append(nil), Position: c.position, Time: c.time})
+	result := c.Apply(replica.Command{Data: r.Append(nil), Position: c.position, Time: c.time,
+		Level: c.applies})
 	c.position++
 	c.database = int(result[0])
 	return strings.TrimSpace(strings.ReplaceAll(string(result[1:]), "\r\n", " "))

@@ -158,6 +158,7 @@ func appendString(c *call) error {
 	}
 	t, err := edit(c, key, newEmptyText)
 	if err == nil {
+		c.undo.keep(t, 0, 0)
 		t.bytes = append(t.bytes, more...)
 		c.out.Int(int64(len(t.bytes)))
 	}
@@ -207,6 +208,7 @@ func setRange(c *call) error {
 	}
 	t, err := edit(c, key, newEmptyText)
 	if err == nil {
+		c.undo.keep(t, int(offset), int(offset)+len(part))
 		t.extend(int(offset) + len(part))
 		copy(t.bytes[offset:], part)
 		c.out.Int(int64(len(t.bytes)))

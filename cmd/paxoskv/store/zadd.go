@@ -69,7 +69,7 @@ func (c *call) addScored(o addOptions, args [][]byte) error {
 	scores := make([]float64, len(args)/2)
 	for i := range scores {
 		var err error
-		if scores[i], err = parseFloat(args[2*i]); err != nil {
+		if scores[i], err = c.parseScore(args[2*i]); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,123 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+)
+
+// limitError says that a limit of this store has stopped a command. Redis stops no script and no
+// transaction halfway for such a reason, so from level 1 on neither leaves a trace.
+type limitError struct{ error }
+
+func isLimit(err error) bool { return errors.As(err, new(limitError)) }
+
+// undo records how to take back a script or a transaction while that runs.
+//
+// An entry that is older than the recording never changes: own replaces it by a copy. The copy of a
+// tree costs little. A long string is shared instead, and keep records the bytes that change.
+type undo struct {
+	// number is that of the recording; 0: there is none. Entries and databases that are made
+	// meanwhile carry it, and changes of those need no record.
+	number uint64
+	steps  []func()       // to run from last to first
+	shared map[*text]bool // strings that older entries have too
+	held   []message      // subscribers get them at the end
+}
+
+// longText is the length from which on a string is shared.
+const longText = 1 << 10
+
+// allOrNothing calls run. If that returns a limitError, the keys are as they were, and nothing was
+// published. Within another call, the outer one takes everything back.
+func (c *call) allOrNothing(run func() error) error {
+	if c.level < 1 || c.undo.number != 0 {
+		return run()
+	}
+	c.recordings++
+	c.undo.number = c.recordings
+	changes, database := c.changes, c.database
+	err := run()
+	u := c.undo
+	c.undo = undo{}
+	if err == nil || !isLimit(err) {
+		c.release(u.held)
+		return err
+	}
+	for _, step := range slices.Backward(u.steps) {
+		step()
+	}
+	c.changes, c.database = changes, database
+	return err
+}
+
+// records reports whether a change of something that carries the number made needs a record.
+func (u *undo) records(made uint64) bool { return u.number != 0 && made != u.number }
+
+func (u *undo) add(step func()) { u.steps = append(u.steps, step) }
+
+// keepEntry records that a key had an entry, or none if old is nil.
+func (s *Store) keepEntry(database int, key string, old *entry) {
+	d := &s.databases[database]
+	if !s.undo.records(d.made) || old != nil && !s.undo.records(old.made) {
+		return
+	}
+	s.undo.add(func() {
+		if e, ok := d.keys.remove(key); ok {
+			d.forget(key, e)
+		}
+		if old != nil {
+			d.add(key, old)
+		}
+	})
+}
+
+// keepRemoval records what noteRemoval is about to change.
+func (s *Store) keepRemoval(d *database, key string) {
+	switch {
+	case !s.undo.records(d.made):
+	case d.removed == nil:
+		s.undo.add(func() { d.removed = nil })
+	default:
+		place := &d.removed[hashOf(key)%removedSize]
+		version := *place
+		s.undo.add(func() { *place = version })
+	}
+}
+
+// keepDatabase records a database that is about to be replaced.
+func (s *Store) keepDatabase(d *database) {
+	if s.undo.records(d.made) {
+		old := *d
+		s.undo.add(func() { *d = old })
+	}
+}
+
+// share reports whether the copy of an entry may have the same value.
+func (u *undo) share(v value) bool {
+	t, ok := v.(*text)
+	if !ok || len(t.bytes) < longText {
+		return false
+	}
+	if u.shared == nil {
+		u.shared = map[*text]bool{}
+	}
+	u.shared[t] = true
+	return true
+}
+
+// keep records the length of a string and its bytes in [from, to). A command calls it before it
+// changes a string in place.
+func (u *undo) keep(t *text, from, to int) {
+	if !u.shared[t] {
+		return
+	}
+	length := len(t.bytes)
+	from = min(from, length)
+	old := bytes.Clone(t.bytes[from:min(to, length)])
+	u.add(func() {
+		t.extend(length)
+		t.bytes = t.bytes[:length]
+		copy(t.bytes[from:], old)
+	})
+}
