@@ -86,14 +86,15 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 	r.node.startWrite = func(w *wal.Work) {
 		w.Tell(func(format string, args ...any) { fmt.Fprintf(&told, format+"\n", args...) })
 	}
-	p.GrantRounds(1, 1) // there are none
+	p.GrantRounds(1, 1)                                  // there are none
+	grace := int64(r.spec.File.Timing.LeaderTimeout) / 2 // for a leader, after this loop was away
 	step := func(after paxos.Time) {
 		r.now += after
 		r.node.now = r.now
 		r.node.stepRole(r.now, s)
 	}
 	step(10e9)
-	step(2 * int64(r.spec.File.Timing.Heartbeat))
+	step(grace)
 	if _, want := p.WantRounds(); !want || disk.tries != 1 {
 		t.Fatalf("wants rounds: %v, after %d tries", want, disk.tries)
 	}
@@ -115,7 +116,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		t.Errorf("told %q, want %q", told.String(), want)
 	}
 	step(10e9)
-	step(2 * int64(r.spec.File.Timing.Heartbeat))
+	step(grace)
 	r.node.flush()
 	if r.kinds("a")[paxos.KindProbe] == 0 {
 		t.Error("with rounds it does not try to lead")
