@@ -61,6 +61,8 @@ var formats = [numKinds]format{
 	KindReadMark:       {fixed: 16},
 	KindRecall:         {fixed: 0},
 	KindWord:           {fixed: 24},
+	KindPath:           {fixed: 8, data: true},
+	KindPiece:          {fixed: 16, data: true},
 }
 
 // AcceptOverhead is what a frame with one Accept holds besides the batch: frame header, message
@@ -165,6 +167,8 @@ func encodeFixed(b []byte, m *Message) {
 		put3(b, uint64(m.Instance), m.Token, m.Sequence)
 	case KindRead, KindReadMark, KindWord:
 		encodeRead(b, m)
+	case KindPath, KindPiece:
+		encodePath(b, m)
 	}
 }
 
@@ -315,6 +319,8 @@ func decodeFixed(b []byte, m *Message) bool {
 		return decodeState(b, m)
 	case KindRead, KindReadMark, KindWord:
 		return decodeRead(b, m)
+	case KindPath, KindPiece:
+		decodePath(b, m)
 	}
 	return true
 }

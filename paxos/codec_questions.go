@@ -1,6 +1,6 @@
 package paxos
 
-// The fixed fields of questions that are named by a token, and of their answers.
+// The fixed fields of questions that are named by a token, of their answers, and of paths.
 
 func encodeRead(b []byte, m *Message) {
 	switch m.Kind {
@@ -23,4 +23,16 @@ func decodeRead(b []byte, m *Message) bool {
 		return le.Uint32(b[20:]) == 0
 	}
 	return true
+}
+
+func encodePath(b []byte, m *Message) {
+	if le.PutUint64(b, m.Sequence); m.Kind == KindPiece {
+		putPair(b[8:], m.Offset, m.Total)
+	}
+}
+
+func decodePath(b []byte, m *Message) {
+	if m.Sequence = le.Uint64(b); m.Kind == KindPiece {
+		m.Offset, m.Total = le.Uint32(b[8:]), le.Uint32(b[12:])
+	}
 }

@@ -53,6 +53,8 @@ func samples() []Message {
 		{Kind: KindReadMark, High: 5, Token: 7},
 		{Kind: KindRecall},
 		{Kind: KindWord, Token: 7, Sequence: 5, Generation: 1},
+		{Kind: KindPath, Sequence: 9000, Data: []byte{0, 0}},
+		{Kind: KindPiece, Sequence: 5, Offset: 1384, Total: 1389, Data: []byte("bytes")},
 	}
 }
 

@@ -50,6 +50,10 @@ const (
 
 	KindRecall // acceptor → all: what did you hear of me before this start?
 	KindWord   // proposer, learner, acceptor → acceptor: the answer
+
+	// between processes: no role sends or takes these
+	KindPath  // does a frame of this length arrive? Or the answer
+	KindPiece // a part of a message that is too long for the path
 	numKinds
 )
 
@@ -57,7 +61,7 @@ var kindNames = [numKinds]string{
 	"?", "submit", "busy", "prepare", "promise", "preempted", "accept", "accepted", "heartbeat",
 	"reply", "hi", "ok", "delete", "repeat", "stored", "trimmed", "refused", "checkpoint-ask",
 	"checkpoint-page", "heard", "probe", "probed", "handover", "submit-part", "session", "members",
-	"state-ask", "state-part", "read", "read-mark", "recall", "word",
+	"state-ask", "state-part", "read", "read-mark", "recall", "word", "path", "piece",
 }
 
 func (k Kind) String() string {
@@ -99,7 +103,7 @@ type Message struct {
 	Client   ClientID
 	// of a value of Client; Session: of its next value; State…: of the first byte; Promise,
 	// Accepted, Heard, Word: the group up to which the acceptor's log is on disk; Hi: the Level in
-	// force
+	// force; Path: the length of the question's frame; Piece: the number of its message
 	Sequence uint64
 
 	Sent     Time   // when a Heartbeat or Probe left, by its sender's clock; the answer repeats it

@@ -4,6 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/paths"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -116,6 +117,8 @@ func New(c Config) (*Node, error) {
 		settings:    paxos.Settings(c.File.Settings()),
 		incarnation: paxos.Incarnation(c.Draw()),
 		mtu:         c.MTU,
+		paths:       paths.NewTable(c.MTU, paxos.Time(c.File.Timing.Retry)),
+		pieces:      paths.NewPieces(c.MTU),
 		oneMessage:  c.File.Batch == cluster.BatchOff,
 		voteDelay:   c.VoteDelay,
 		now:         c.Now,
@@ -173,8 +176,13 @@ func (n *Node) fillRoutes(c *Config) {
 				r.lane.forwarders |= 1 << way.Peer
 			}
 		}
+		var nodes paxos.NodeSet
 		for _, node := range e.Nodes {
 			n.roles[node.ID], n.routes[node.ID] = node.Roles, r
+			nodes |= paxos.SetOf(paxos.NodeID(node.ID))
+		}
+		if r.lane != nil && !r.ring {
+			n.paths.Watch(nodes)
 		}
 	}
 }

@@ -36,6 +36,10 @@ func (n *Node) admit(l *lane, from dataplane.Peer, h *paxos.FrameHeader) paxos.D
 	if s.differs = h.Settings != n.settings; s.differs {
 		return paxos.DropSettings
 	}
+	if s.incarnation != h.Incarnation {
+		*s = sender{incarnation: h.Incarnation}
+		n.paths.Started(h.Sender)
+	}
 	s.count(h, uint32(n.process))
 	return paxos.DropNone
 }
@@ -49,9 +53,6 @@ func (n *Node) comesFrom(l *lane, from dataplane.Peer, id paxos.NodeID) bool {
 
 // count counts a frame and the gap before it. An overtaken frame counts as lost until it arrives.
 func (s *sender) count(h *paxos.FrameHeader, here uint32) {
-	if s.incarnation != h.Incarnation {
-		*s = sender{incarnation: h.Incarnation}
-	}
 	next := &s.next[0]
 	switch h.Stream {
 	case here:
@@ -77,7 +78,7 @@ func (n *Node) senderStatus() (list []control.SenderStatus) {
 	for id := range n.senders {
 		if s := &n.senders[id]; s.frames > 0 || s.differs {
 			list = append(list, control.SenderStatus{Node: paxos.NodeID(id), Frames: s.frames,
-				Lost: s.lost, Differs: s.differs})
+				Lost: s.lost, Differs: s.differs, Narrow: n.paths.Narrow(paxos.NodeID(id))})
 		}
 	}
 	return list

@@ -1,6 +1,9 @@
 package sim
 
-import "wirepaxos/dataplane/simwire"
+import (
+	"wirepaxos/dataplane/simwire"
+	"wirepaxos/paxos/paths"
+)
 
 // spoilLinks makes the link between two machines, in one direction, or all links much worse for a
 // while.
@@ -34,6 +37,17 @@ func (f *faults) spoilLinks() {
 	f.w.net.SetFaults(from, to, bad)
 	f.w.trace.event(a, "has a bad link to %s", b.name)
 	f.after(length, func() { f.w.net.SetFaults(from, to, f.link) })
+}
+
+// narrow makes all links drop long frames, in half of the runs also after the faults have ended.
+func (f *faults) narrow(r *random) {
+	f.tally["paths that shrank"]++
+	f.link.Longest = int(r.between(paths.ShortMTU, int64(f.w.plan.file.MTU)-1))
+	if r.percent(50) {
+		f.calm.Longest = f.link.Longest
+	}
+	f.w.net.SetAllFaults(f.link)
+	f.w.trace.text("all links drop frames of more than %d bytes", f.link.Longest)
 }
 
 // partition cuts links for a while: all of one machine, in one direction or both; all between two

@@ -3,6 +3,7 @@ package sim
 import (
 	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/paths"
 )
 
 // faults causes the faults of the profile until end, which repairs everything. Each group of faults
@@ -70,6 +71,9 @@ func newFaults(w *world, seed uint64) faults {
 func (f *faults) begin() {
 	f.w.net.SetAllFaults(f.link)
 	p := f.w.profile
+	if r := newRandom(f.seed, "narrow"); p.badLinkNs > 0 && f.w.plan.file.MTU > paths.ShortMTU {
+		f.after(r.below(f.w.plan.runNs), func() { f.narrow(&r) })
+	}
 	f.repeat(p.badLinkNs, &f.wires, f.spoilLinks)
 	f.repeat(p.partitionNs, &f.cuts, f.partition)
 	f.repeat(p.pauseNs, &f.machines, f.pause)

@@ -81,7 +81,8 @@ func TestSameSeedSameTrace(t *testing.T) {
 // Every kind of fault of a profile happens in some seed.
 func TestFaultsHappen(t *testing.T) {
 	for name, want := range map[string][]string{
-		"lossy":     {"frames dropped", "frames duplicated", "frames corrupted", "bad links"},
+		"lossy": {"frames dropped", "frames duplicated", "frames corrupted", "bad links",
+			"paths that shrank"},
 		"partition": {"frames cut-off", "partitions", "one-way partitions"},
 		"crash": {"crashes", "acceptors without a vote", "failed starts", "pauses",
 			"frames no-port", "proposers gone for good",

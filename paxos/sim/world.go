@@ -155,7 +155,7 @@ func (w *world) run(until int64, stop func() bool) {
 		w.advance(next)
 		if due == next {
 			w.events.Take()()
-		} else if i := slices.IndexFunc(w.turnAt, func(at int64) bool { return at <= w.now }); i >= 0 {
+		} else if i := slices.IndexFunc(w.turnAt, w.hasCome); i >= 0 {
 			w.machines[i].turn()
 		}
 		if w.turns > maxTurns {
@@ -164,6 +164,8 @@ func (w *world) run(until int64, stop func() bool) {
 		}
 	}
 }
+
+func (w *world) hasCome(at int64) bool { return at <= w.now }
 
 // over reports whether a promise is broken or the run cannot go on.
 func (w *world) over() bool { return w.failure != "" || w.suite.Violation() != nil }

@@ -60,6 +60,8 @@ local kinds = {
 	{"read-mark", "token:8 high:8"},
 	{"recall", ""},
 	{"word", "token:8 sequence:8 generation:4 zero:4"},
+	{"path", "sequence:8", "bytes"},
+	{"piece", "sequence:8 offset:4 total:4", "bytes"},
 }
 
 local entries = {

@@ -1,0 +1,165 @@
+// Package paths finds out to which processes the network carries long frames, and gets long
+// messages through to the others. A switch may drop what both ends take. PROTOCOL.md, "Paths".
+//
+// The life of a path:
+//
+//  1. It is unproven when a process starts. Its frames are short where the messages allow it.
+//  2. The sender asks twice, in a frame of full length and in a short one. An answer to the first
+//     proves the path. It asks again after each retry time in which it sent long frames.
+//  3. If only short questions are answered, the path is narrow. A long message then leaves in
+//     pieces, and the receiver joins them (pieces.go).
+//
+// The roles know nothing of this. They repeat what a path lost before it was found narrow. Like
+// them, the package has no I/O and no clock, and belongs to one loop.
+package paths
+
+import "wirepaxos/paxos"
+
+const (
+	// ShortMTU is the length of frames that need no proof: a UDP datagram on any Ethernet.
+	ShortMTU = 1472
+
+	ethernetMTU = 1500 // frames of up to this length are not worth a question
+	misses      = 4    // questions without an answer, until earlier answers no longer count
+	slower      = 16   // retry times between two questions after that
+	never       = paxos.Time(1<<63 - 1)
+)
+
+// Table is what a process knows of the paths to the others.
+type Table struct {
+	mtu   int
+	retry paxos.Time
+	paths []path
+
+	watched  paxos.NodeSet // nodes whose paths need a proof
+	unproven paxos.NodeSet
+	heard    paxos.NodeSet // they answered lately, so they run and can join pieces
+	wanted   paxos.NodeSet // to be asked when their time comes
+	due      paxos.Time    // of the next question
+}
+
+// path leads to one process.
+type path struct {
+	nodes       paxos.NodeSet
+	askedAt     paxos.Time
+	long, short int // questions in a row without an answer
+}
+
+// NewTable returns a table without paths, for frames of up to mtu bytes.
+func NewTable(mtu int, retry paxos.Time) Table { return Table{mtu: mtu, retry: retry, due: never} }
+
+// Watch adds the path to the nodes of a process.
+func (t *Table) Watch(nodes paxos.NodeSet) {
+	if t.mtu > ethernetMTU {
+		t.paths = append(t.paths, path{nodes: nodes})
+		t.watched, t.unproven = t.watched|nodes, t.unproven|nodes
+	}
+}
+
+// Room returns how long a frame to some nodes may be that begins with m. With 0, m has to leave in
+// pieces. Nodes that answer nothing may be of a version without pieces: they get m as it is.
+func (t *Table) Room(nodes paxos.NodeSet, m *paxos.Message) int {
+	if nodes&t.unproven == 0 {
+		return t.mtu
+	}
+	need := paxos.FrameHeaderSize + paxos.EncodedSize(m)
+	if need > ShortMTU && need <= t.mtu && nodes&t.unproven&t.heard != 0 {
+		return 0
+	}
+	return min(max(ShortMTU, need), t.mtu)
+}
+
+// Want notes that nodes got a long frame, or would have had use for one.
+func (t *Table) Want(nodes paxos.NodeSet) {
+	if nodes &= t.watched &^ t.wanted; nodes != 0 {
+		t.wanted, t.due = t.wanted|nodes, 0
+	}
+}
+
+// Started notes that the process of a node has started. It may be of another version now.
+func (t *Table) Started(id paxos.NodeID) {
+	if p := t.of(id); p != nil {
+		p.long, p.short = 0, 0
+		t.unproven, t.heard, t.wanted = t.unproven|p.nodes, t.heard&^p.nodes, t.wanted&^p.nodes
+		t.Want(paxos.SetOf(id))
+	}
+}
+
+func (t *Table) of(id paxos.NodeID) *path {
+	for i := range t.paths {
+		if t.paths[i].nodes.Has(id) {
+			return &t.paths[i]
+		}
+	}
+	return nil
+}
+
+// Deadline returns when Next is due.
+func (t *Table) Deadline() paxos.Time { return t.due }
+
+// Next returns a node that has to be asked now, or 0. The caller sends it the two Questions, and
+// then calls Asked.
+func (t *Table) Next(now paxos.Time) paxos.NodeID {
+	t.due = never
+	for i := range t.paths {
+		p := &t.paths[i]
+		at := p.askedAt + t.retry
+		if p.long > misses {
+			at = p.askedAt + slower*t.retry
+		}
+		switch {
+		case p.nodes&t.wanted == 0:
+		case now < at:
+			t.due = min(t.due, at)
+		default:
+			t.due = now
+			return (p.nodes & t.wanted).Least()
+		}
+	}
+	return 0
+}
+
+// Asked notes that a node was asked. It is asked again until it answers, or has missed too many.
+func (t *Table) Asked(now paxos.Time, id paxos.NodeID) {
+	p := t.of(id)
+	p.askedAt = now
+	if p.short++; p.short > misses {
+		t.heard &^= p.nodes
+	}
+	if p.long++; p.long > misses {
+		t.unproven, t.wanted = t.unproven|p.nodes, t.wanted&^p.nodes
+	}
+}
+
+var padding [paxos.MaxMTU]byte
+
+// Questions returns a question that fills a frame, and a short one.
+func (t *Table) Questions() (long, short paxos.Message) {
+	short = paxos.Message{Kind: paxos.KindPath}
+	long = paxos.Message{Kind: paxos.KindPath, Sequence: uint64(t.mtu),
+		Data: padding[:t.mtu-paxos.FrameHeaderSize-paxos.EncodedSize(&short)]}
+	return long, short
+}
+
+// Take takes a Path message. If that is a question which this process would answer, it makes m the
+// answer and reports true. A process answers no frame that is longer than its own.
+func (t *Table) Take(m *paxos.Message) (answer bool) {
+	if m.Flags&paxos.FlagLast == 0 {
+		m.Flags, m.Data = paxos.FlagLast, nil
+		return m.Sequence <= uint64(t.mtu)
+	}
+	if p := t.of(m.From); p != nil {
+		p.short, t.heard = 0, t.heard|p.nodes
+		if m.Sequence == uint64(t.mtu) {
+			p.long, t.unproven, t.wanted = 0, t.unproven&^p.nodes, t.wanted&^p.nodes
+		}
+	}
+	return false
+}
+
+// Narrow reports whether the process of a node answers short frames, and has missed all long ones
+// for a while.
+func (t *Table) Narrow(id paxos.NodeID) bool {
+	p := t.of(id)
+	return p != nil && p.long > misses && t.heard.Has(id)
+}
