@@ -44,6 +44,16 @@ func newPipe(t *testing.T) (readEnd, writeEnd int) {
 }
 
 func TestBlockSleepsUntilAPortHasSomething(t *testing.T) {
+	sleepsUntil(t, func(c *LoopConfig, fd int) { c.Ports = []Port{&pipePort{fd: fd}} })
+}
+
+func TestBlockSleepsUntilADescriptorIsReadable(t *testing.T) {
+	sleepsUntil(t, func(c *LoopConfig, fd int) { c.FDs = []int{fd} })
+}
+
+// sleepsUntil checks that a loop sleeps, and wakes up for a pipe that give has told it of.
+func sleepsUntil(t *testing.T, give func(c *LoopConfig, fd int)) {
+	t.Helper()
 	readEnd, writeEnd := newPipe(t)
 	arrived := make(chan struct{}, 1)
 	var buf [1]byte
@@ -52,10 +62,9 @@ func TestBlockSleepsUntilAPortHasSomething(t *testing.T) {
 			arrived <- struct{}{}
 		}
 	}}
-	loop := startLoop(t, LoopConfig{
-		Core: NoCore, Idle: IdleBlock, MaxNapNs: int64(time.Hour),
-		Ports: []Port{&pipePort{fd: readEnd}},
-	}, task)
+	c := LoopConfig{Core: NoCore, Idle: IdleBlock, MaxNapNs: int64(time.Hour)}
+	give(&c, readEnd)
+	loop := startLoop(t, c, task)
 	task.awaitFirst(t)
 	for range 10 {
 		if _, err := unix.Write(writeEnd, []byte{1}); err != nil {

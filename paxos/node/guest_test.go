@@ -1,0 +1,52 @@
+package node
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/client"
+)
+
+// lodger is a Guest, and the Source of its values.
+type lodger struct {
+	idleSource
+	fd, work, fills int
+	due             int64
+}
+
+func (g *lodger) FD() int                         { return g.fd }
+func (g *lodger) Cycle(int64) int                 { return g.work }
+func (g *lodger) Deadline() int64                 { return g.due }
+func (g *lodger) Fill(paxos.Time, *client.Client) { g.fills++ }
+
+// What a guest has read is submitted in the same cycle, and only then does the client step.
+func TestGuest(t *testing.T) {
+	g := &lodger{fd: 1, due: math.MaxInt64}
+	r := newRig(t, rigFile(t), "m", func(s *Spec) { s.Guest, s.Client.Source = g, g })
+	for r.loop.Turn(r.now) > 0 {
+	}
+	for _, g.work = range []int{0, 1, 0} {
+		g.fills = 0
+		if work := r.loop.Turn(r.now); work != g.work || g.fills != g.work {
+			t.Errorf("the guest has %d to do, the loop %d, and Fill is called %d times", g.work,
+				work, g.fills)
+		}
+	}
+	if n := testing.AllocsPerRun(100, func() { r.loop.Turn(r.now) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+	both := withGuest{r.node, g}
+	if both.Deadline() != r.node.Deadline() {
+		t.Error("the roles' deadline is lost")
+	}
+	if g.due = 7; both.Deadline() != 7 {
+		t.Error("the guest's deadline is lost")
+	}
+	s := r.spec
+	s.Guest, s.StateDir = &lodger{fd: -1}, t.TempDir()
+	if _, err := Open(s); err == nil || !strings.Contains(err.Error(), "descriptor -1") {
+		t.Errorf("with a closed descriptor: %v", err)
+	}
+}
