@@ -29,6 +29,11 @@ type session struct {
 // errRefused says that a command was not applied. After any other error nobody knows.
 var errRefused = errors.New("not applied")
 
+// isRefusal reports whether a reply says that the replica has no quorum, or has just started.
+func isRefusal(reply string) bool {
+	return strings.HasPrefix(reply, "-CLUSTERDOWN ") || strings.HasPrefix(reply, "-LOADING ")
+}
+
 // do sends lines in one burst and returns the reply to the last.
 func (s *session) do(lines string) (reply string, err error) {
 	if s.conn == nil {
@@ -50,7 +55,7 @@ func (s *session) do(lines string) (reply string, err error) {
 		}
 		s.conn.Close()
 		s.conn = nil
-	case strings.HasPrefix(reply, "-CLUSTERDOWN "):
+	case isRefusal(reply):
 		err = errRefused
 	case strings.HasPrefix(reply, "-"):
 		s.t.Errorf("%q: %s", lines, reply)

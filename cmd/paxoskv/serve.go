@@ -56,8 +56,12 @@ func newServe() *cobra.Command {
 	f.Uint16Var(&o.Node, "id", 0, `node to run; its roles are ["replica", "client"]`)
 	f.StringVar(&o.StateDir, "state-dir", "/var/lib/paxoskv", "directory of what must survive a restart")
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:6379", "address for clients")
+	f.StringVar(&o.SentinelListen, "sentinel-listen", "",
+		"address on which the replica is only a Sentinel, and asks for no password, such as :26379")
+	f.StringVar(&o.ReadOnlyListen, "read-only-listen", "",
+		"address on which it refuses writes: Sentinels list it for clients that want to read from a replica")
 	f.StringVar(&o.Announce, "announce", "",
-		"address that the other replicas tell clients with Sentinel support, if it is not that of --listen")
+		"address that Sentinels tell clients, if it is not that of --listen; its host counts for all ports")
 	f.StringVar(&o.PasswordFile, "password-file", "",
 		"file with the password for clients; without it only those on this machine are served")
 	f.StringVar(&o.KeyFile, "key", "",

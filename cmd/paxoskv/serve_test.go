@@ -111,7 +111,7 @@ func TestServe(t *testing.T) {
 	if got := do("AUTH secret"); got != "+OK" {
 		t.Errorf("AUTH: %s", got)
 	}
-	for strings.HasPrefix(do("SET a "+strings.Repeat("x", 2000)), "-CLUSTERDOWN ") {
+	for isRefusal(do("SET a " + strings.Repeat("x", 2000))) {
 		time.Sleep(10 * time.Millisecond) // it has just started
 	}
 	if got := do("SET b 1"); !strings.HasPrefix(got, "-OOM ") {

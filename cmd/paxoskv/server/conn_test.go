@@ -46,13 +46,14 @@ func TestExpiry(t *testing.T) {
 func TestConnection(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)
+	id := c.do("CLIENT ID")[1:]
 	c.expect(`
 		AUTH x => -ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?
 		HELLO 4 => -NOPROTO unsupported protocol version
-		HELLO 3 SETNAME me => %7 $6 server $5 redis $7 version $6 7.0.15 $5 proto :3 $2 id :1 $4 mode $10 standalone $4 role $6 master $7 modules *0
+		HELLO 3 SETNAME me => %7 $6 server $5 redis $7 version $6 7.0.15 $5 proto :3 $2 id :` + id + ` $4 mode $10 standalone $4 role $6 master $7 modules *0
 		GET a => _
 		CLIENT GETNAME => $2 me
-		CLIENT ID => :1
+		CLIENT ID => :` + id + `
 		CLIENT SETNAME "a b" => -ERR Client names cannot contain spaces, newlines or special characters.
 		CLIENT FOO => -ERR unknown subcommand 'FOO'. Try CLIENT HELP.
 		WAIT 1 0 => :1
@@ -73,11 +74,11 @@ func TestConnection(t *testing.T) {
 		!strings.Contains(got, " loading:0 ") {
 		t.Errorf("INFO returned %s", got)
 	}
-	if got := c.do("CLIENT LIST"); !strings.Contains(got, "id=1 addr="+c.LocalAddr().String()) {
+	if got := c.do("CLIENT LIST"); !strings.Contains(got, "id="+id+" addr="+c.LocalAddr().String()) {
 		t.Errorf("CLIENT LIST returned %s", got)
 	}
 	other := all.dial(0)
-	other.expect("PING => +PONG\nCLIENT KILL ID 1 => :1")
+	other.expect("PING => +PONG\nCLIENT KILL ID " + id + " => :1")
 	if got := c.reply(); got != "closed" {
 		t.Errorf("a killed client got %s", got)
 	}

@@ -51,6 +51,8 @@ func ping(c *conn, args [][]byte) error {
 	switch {
 	case len(args) > 2:
 		return errors.New("ERR wrong number of arguments for 'ping' command")
+	case c.loading():
+		return errDown{errLoading}
 	case c.out.Protocol == 2 && c.subscribed() > 0:
 		c.out.Array(2)
 		c.out.Text("pong")
@@ -164,9 +166,9 @@ func hello(c *conn, args [][]byte) error {
 	out.Text("id")
 	out.Int(int64(c.id))
 	out.Text("mode")
-	out.Text("standalone")
+	out.Text(c.mode())
 	out.Text("role")
-	out.Text("master")
+	out.Text(c.helloRole())
 	out.Text("modules")
 	out.Array(0)
 	return nil

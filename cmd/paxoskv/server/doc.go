@@ -14,6 +14,11 @@
 // there is one (block.go). Messages go through the log, and each replica hands them to its
 // subscribers (hub.go), through a buffer of each (outbox.go).
 //
+// To clients with Sentinel support each replica is a Sentinel (sentinel.go). The replicas tell each
+// other their addresses through the log (peers.go), watch each other (heartbeat.go), and agree on
+// one that all of them name as the master (primary.go). A replica may have two more ports, on which
+// it is only a Sentinel or only a read-only copy (ports.go).
+//
 // While the replica reaches no quorum, clients are told so at once. If the quorum is lost while a
 // request is under way, nobody may know whether it was applied: then the connection closes.
 package server

@@ -3,9 +3,11 @@ package server
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,81 +18,117 @@ import (
 
 var infoCommands = []command{
 	row("info", -1, 0, info),
-	row("role", 1, 0, func(c *conn, _ [][]byte) error {
+	row("role", 1, 0, role),
+}
+
+func role(c *conn, _ [][]byte) error {
+	switch {
+	case c.isSentinel():
+		c.out.Array(2)
+		c.out.Text("sentinel")
+		c.out.Array(1)
+		c.out.Text(c.Primary)
+	case c.isReadOnly():
+		host, port := c.primaryAddress()
+		number, _ := strconv.ParseInt(port, 10, 64)
+		c.out.Array(5)
+		c.out.Text("slave")
+		c.out.Text(host)
+		c.out.Int(number)
+		c.out.Text("connected")
+		c.out.Int(0)
+	default:
 		c.out.Array(3)
 		c.out.Text("master")
 		c.out.Int(0)
 		c.out.Array(0)
-		return nil
-	}),
+	}
+	return nil
 }
 
 // section is a part of what INFO tells: lines of the form "name:value". Only what is measured is
 // there.
 type section struct {
 	name  string
-	write func(s *Server, line func(name string, value any))
+	write func(c *conn, line func(name string, value any))
 }
 
 var sections = []section{
-	{"Server", func(s *Server, line func(string, any)) {
-		uptime := int(time.Since(s.started).Seconds())
+	{"Server", func(c *conn, line func(string, any)) {
+		uptime := int(time.Since(c.started).Seconds())
 		line("redis_version", redisVersion)
-		line("paxoskv_version", s.Version)
-		line("redis_mode", "standalone")
+		line("paxoskv_version", c.Version)
+		line("redis_mode", c.mode())
 		line("os", "Linux "+kernel()+" "+runtime.GOARCH)
 		line("arch_bits", 64)
 		line("process_id", os.Getpid())
-		line("run_id", s.runID())
-		line("tcp_port", s.port())
+		line("run_id", c.monitored().runID())
+		line("tcp_port", c.ownPort())
 		line("server_time_usec", time.Now().UnixMicro())
 		line("uptime_in_seconds", uptime)
 		line("uptime_in_days", uptime/86400)
 	}},
-	{"Clients", func(s *Server, line func(string, any)) {
-		line("connected_clients", s.clients.count())
+	{"Clients", func(c *conn, line func(string, any)) {
+		line("connected_clients", c.clients.count())
 		line("maxclients", mostClients)
-		line("blocked_clients", s.waiters.count.Load())
+		line("blocked_clients", c.waiters.count.Load())
 	}},
-	{"Memory", func(s *Server, line func(string, any)) {
+	{"Memory", func(c *conn, line func(string, any)) {
 		resident := residentBytes()
-		line("used_memory", s.keyBytes())
-		line("used_memory_human", human(s.keyBytes()))
+		line("used_memory", c.keyBytes())
+		line("used_memory_human", human(c.keyBytes()))
 		line("used_memory_rss", resident)
 		line("used_memory_rss_human", human(resident))
-		line("maxmemory", s.MaxMemory)
-		line("maxmemory_human", human(int(s.MaxMemory)))
+		line("maxmemory", c.MaxMemory)
+		line("maxmemory_human", human(int(c.MaxMemory)))
 		line("maxmemory_policy", "noeviction")
 	}},
-	{"Persistence", func(_ *Server, line func(string, any)) { line("loading", 0) }},
-	{"Stats", func(s *Server, line func(string, any)) {
-		line("total_connections_received", s.connections.Load())
-		line("total_commands_processed", s.commands.Load())
-		line("rejected_connections", s.refused.Load())
-		line("pubsub_channels", len(s.hub.channels(ordinary, "")))
-		line("pubsub_patterns", len(s.hub.channels(pattern, "")))
-		line("pubsubshard_channels", len(s.hub.channels(sharded, "")))
+	{"Persistence", func(c *conn, line func(string, any)) {
+		if c.loading() {
+			line("loading", 1)
+		} else {
+			line("loading", 0)
+		}
 	}},
-	{"Replication", func(s *Server, line func(string, any)) {
-		line("role", "master")
+	{"Stats", func(c *conn, line func(string, any)) {
+		line("total_connections_received", c.connections.Load())
+		line("total_commands_processed", c.commands.Load())
+		line("rejected_connections", c.refused.Load())
+		line("pubsub_channels", len(c.hub.channels(ordinary, "")))
+		line("pubsub_patterns", len(c.hub.channels(pattern, "")))
+		line("pubsubshard_channels", len(c.hub.channels(sharded, "")))
+	}},
+	{"Replication", func(c *conn, line func(string, any)) {
+		if c.isReadOnly() {
+			host, port := c.primaryAddress()
+			line("role", "slave")
+			line("master_host", host)
+			line("master_port", port)
+			line("master_link_status", "up")
+			line("slave_read_only", 1)
+		} else {
+			line("role", "master")
+		}
 		line("connected_slaves", 0)
-		line("paxoskv_node", s.Node)
-		line("paxoskv_leads", yesNo(s.replica.Leads()))
-		line("paxoskv_quorum", yesNo(s.quorum.lost() == nil))
-		line("paxoskv_peers", strings.Join(s.peers.list(), ","))
+		line("paxoskv_node", c.Node)
+		line("paxoskv_leads", yesNo(c.replica.Leads()))
+		line("paxoskv_quorum", yesNo(c.quorum.lost() == nil))
+		agreed, _ := c.primary.get()
+		line("paxoskv_master", agreed.Address)
+		line("paxoskv_peers", strings.Join(c.peers.list(), ","))
 	}},
-	{"CPU", func(_ *Server, line func(string, any)) {
+	{"CPU", func(_ *conn, line func(string, any)) {
 		var u unix.Rusage
 		_ = unix.Getrusage(unix.RUSAGE_SELF, &u)
 		line("used_cpu_sys", fmt.Sprintf("%d.%06d", u.Stime.Sec, u.Stime.Usec))
 		line("used_cpu_user", fmt.Sprintf("%d.%06d", u.Utime.Sec, u.Utime.Usec))
 	}},
-	{"Cluster", func(_ *Server, line func(string, any)) { line("cluster_enabled", 0) }},
-	{"Keyspace", func(s *Server, line func(string, any)) {
+	{"Cluster", func(_ *conn, line func(string, any)) { line("cluster_enabled", 0) }},
+	{"Keyspace", func(c *conn, line func(string, any)) {
 		var all, expiring [store.Databases]int
-		s.replica.Peek(func() {
+		c.replica.Peek(func() {
 			for i := range all {
-				all[i], expiring[i] = s.Store.Keys(i)
+				all[i], expiring[i] = c.Store.Keys(i)
 			}
 		})
 		for i, n := range all {
@@ -99,6 +137,22 @@ var sections = []section{
 					fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n, expiring[i]))
 			}
 		}
+	}},
+}
+
+// sentinelSections are those of a Sentinel's port.
+var sentinelSections = []section{sections[0], sections[1],
+	{"Sentinel", func(c *conn, line func(string, any)) {
+		named, _ := c.monitored().named()
+		status := "ok"
+		if named.health == down {
+			status = "sdown"
+		}
+		host, port := c.split(named.address)
+		line("sentinel_masters", 1)
+		line("sentinel_tilt", 0)
+		line("master0", fmt.Sprintf("name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d",
+			c.Primary, status, host, port, len(c.readOnlyPeers()), len(c.sentinelPeers())+1))
 	}},
 }
 
@@ -111,7 +165,11 @@ func info(c *conn, args [][]byte) error {
 		wanted = append(wanted, w)
 	}
 	var b strings.Builder
-	for _, s := range sections {
+	has := sections
+	if c.isSentinel() {
+		has = sentinelSections
+	}
+	for _, s := range has {
 		if !all && !slices.Contains(wanted, strings.ToLower(s.name)) {
 			continue
 		}
@@ -119,7 +177,7 @@ func info(c *conn, args [][]byte) error {
 			b.WriteString("\r\n")
 		}
 		fmt.Fprintf(&b, "# %s\r\n", s.name)
-		s.write(c.Server, func(name string, value any) {
+		s.write(c, func(name string, value any) {
 			fmt.Fprintf(&b, "%s:%v\r\n", name, value)
 		})
 	}
@@ -135,6 +193,18 @@ func yesNo(yes bool) string {
 }
 
 func (s *Server) port() string { return s.Address[strings.LastIndexByte(s.Address, ':')+1:] }
+
+// ownPort returns the port that this client uses.
+func (c *conn) ownPort() string {
+	address := c.Address
+	if c.isSentinel() {
+		address = c.SentinelAddress
+	} else if c.isReadOnly() {
+		address = c.ReadOnlyAddress
+	}
+	_, port, _ := net.SplitHostPort(address)
+	return port
+}
 
 func (s *Server) keyBytes() (n int) {
 	s.replica.Peek(func() { n = s.Store.Bytes() })

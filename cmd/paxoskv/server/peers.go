@@ -1,10 +1,7 @@
 package server
 
 import (
-	"bufio"
 	"cmp"
-	"context"
-	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -19,10 +16,18 @@ import (
 // peers knows where clients reach the other replicas. Each of them tells so through the log, as a
 // message on a channel that no client hears.
 type peers struct {
-	mu      sync.Mutex
-	all     map[uint16]string // address by node
-	primary string            // a peer that has a quorum while this replica has none, or ""
-	asked   chan struct{}     // a replica that starts wants to know this one
+	mu    sync.Mutex
+	all   map[uint16]*peer
+	asked chan struct{} // a replica that starts wants to know this one
+}
+
+// peer is a replica as this one knows it.
+type peer struct {
+	node               uint16
+	runID              string
+	address            string // for clients
+	sentinel, readOnly string // its other addresses; "": it has none
+	health             health
 }
 
 const helloChannel = "__paxoskv__:hello"
@@ -30,18 +35,34 @@ const helloChannel = "__paxoskv__:hello"
 // introducePause is how often a replica tells its address, in case that somebody missed it.
 const introducePause = time.Minute
 
-// introduce tells the others this replica's address. The first time it asks for theirs.
+// self returns this replica as its peers know it.
+func (s *Server) self() peer {
+	return peer{s.Node, s.runID(), s.Address, s.SentinelAddress, s.ReadOnlyAddress, s.health()}
+}
+
+// hasHost reports whether this replica knows an address that it can tell the others.
+func (s *Server) hasHost() bool {
+	host, _, _ := net.SplitHostPort(s.Address)
+	return host != ""
+}
+
+// introduce tells the others this replica's addresses. The first time it asks for theirs.
 func (s *Server) introduce() {
-	if host, _, _ := net.SplitHostPort(s.Address); host == "" {
+	if !s.hasHost() {
 		return
+	}
+	publish := func(format string, args ...any) [][]byte {
+		return [][]byte{[]byte("publish"), []byte(helloChannel), fmt.Appendf(nil, format, args...)}
 	}
 	question := "?"
 	for s.ended.Err() == nil {
-		hello := fmt.Appendf(nil, "%d %s %s", s.Node, s.Address, question)
-		_, err := s.run(&store.Request{Protocol: 2,
-			Commands: [][][]byte{{[]byte("publish"), []byte(helloChannel), hello}}}, writes)
+		// Older replicas ignore a message that does not begin with a number.
+		_, err := s.run(&store.Request{Protocol: 2, Commands: [][][]byte{
+			publish("%d %s %s", s.Node, s.Address, question),
+			publish("ports %d %s %q %q", s.Node, s.runID(), s.SentinelAddress, s.ReadOnlyAddress),
+		}}, writes)
 		if err != nil {
-			s.sleep(probePause)
+			s.awaitQuorum()
 			continue
 		}
 		question = ""
@@ -53,101 +74,74 @@ func (s *Server) introduce() {
 	}
 }
 
-const longestHello = 300
+// A client can publish a hello too, so these are bounded.
+const (
+	longestHello = 1024
+	mostPeers    = 256
+)
 
 // hear takes what another replica says. It runs between two requests.
 func (s *Server) hear(hello string) {
-	if len(hello) > longestHello { // a client can publish it too
-		return
-	}
-	var node uint16
-	var address, question string
-	if n, _ := fmt.Sscan(hello, &node, &address, &question); n < 2 || node == s.Node {
+	if len(hello) > longestHello {
 		return
 	}
 	s.peers.mu.Lock()
 	defer s.peers.mu.Unlock()
-	s.peers.all[node] = address
-	if question != "" {
-		select {
-		case s.peers.asked <- struct{}{}:
-		default:
+	var said peer
+	if strings.HasPrefix(hello, "ports ") {
+		_, err := fmt.Sscanf(hello, "ports %d %s %q %q", &said.node, &said.runID, &said.sentinel,
+			&said.readOnly)
+		if p := s.peers.all[said.node]; p != nil && err == nil {
+			p.runID, p.sentinel, p.readOnly = said.runID, said.sentinel, said.readOnly
 		}
+		return
 	}
+	var question string
+	n, _ := fmt.Sscan(hello, &said.node, &said.address, &question)
+	p := s.peers.all[said.node]
+	if n < 2 || said.node == s.Node || p == nil && len(s.peers.all) >= mostPeers {
+		return
+	}
+	if p == nil {
+		p = &said
+		s.peers.all[p.node] = p
+		wake(s.primary.changed)
+	}
+	p.address = said.address
+	if question != "" {
+		wake(s.peers.asked)
+	}
+}
+
+// wake signals on a channel with room for one, unless a signal waits there.
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// known returns the other replicas, by node.
+func (p *peers) known() (all []peer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, node := range slices.Sorted(maps.Keys(p.all)) {
+		all = append(all, *p.all[node])
+	}
+	return all
+}
+
+// get returns another replica. One that has not introduced itself is down.
+func (p *peers) get(node uint16) peer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return *cmp.Or(p.all[node], &peer{node: node, health: down})
 }
 
 // list returns the addresses of the other replicas.
 func (p *peers) list() (addresses []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, node := range slices.Sorted(maps.Keys(p.all)) {
-		addresses = append(addresses, p.all[node])
+	for _, other := range p.known() {
+		addresses = append(addresses, other.address)
 	}
 	return addresses
-}
-
-// choosePrimary chooses the replica that Sentinel clients are sent to: this one, unless it has lost
-// its quorum and another one has not. Clients that have subscribed to it hear of a change.
-func (s *Server) choosePrimary() {
-	chosen := ""
-	if s.quorum.lost() != nil {
-		chosen = s.findQuorum()
-	}
-	s.peers.mu.Lock()
-	before := s.peers.primary
-	s.peers.primary = chosen
-	s.peers.mu.Unlock()
-	if before != chosen {
-		s.hub.publish(ordinary, []byte("+switch-master"), fmt.Appendf(nil, "%s %s %s", s.Primary,
-			spaced(cmp.Or(before, s.Address)), spaced(cmp.Or(chosen, s.Address))))
-	}
-}
-
-// spaced returns the host and port of an address as Sentinel writes them.
-func spaced(address string) string {
-	host, port, _ := net.SplitHostPort(address)
-	return host + " " + port
-}
-
-// peerPatience is how long another replica may take to say whether it has a quorum.
-const peerPatience = 300 * time.Millisecond
-
-// findQuorum returns the address of another replica that has a quorum, or "".
-func (s *Server) findQuorum() string {
-	ctx, cancel := context.WithTimeout(s.ended, peerPatience)
-	defer cancel()
-	addresses := s.peers.list()
-	answers := make(chan string, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			if !s.hasQuorum(ctx, address) {
-				address = ""
-			}
-			answers <- address
-		}()
-	}
-	for range addresses {
-		if address := <-answers; address != "" {
-			return address
-		}
-	}
-	return ""
-}
-
-func (s *Server) hasQuorum(ctx context.Context, address string) bool {
-	dial := (&net.Dialer{}).DialContext
-	if s.TLS {
-		// It learns nothing secret, and says nothing that is.
-		dial = (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext
-	}
-	c, err := dial(ctx, "tcp", address)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	deadline, _ := ctx.Deadline()
-	_ = c.SetDeadline(deadline)
-	fmt.Fprintf(c, "SENTINEL CKQUORUM %s\r\n", s.Primary)
-	answer, _ := bufio.NewReader(c).ReadString('\n')
-	return strings.HasPrefix(answer, "+OK")
 }

@@ -60,7 +60,7 @@ func start(t *testing.T, change func(c *Config)) *trio {
 		}
 	})
 	for _, s := range all.servers {
-		all.await(func() bool { return s.quorum.lost() == nil })
+		all.await(func() bool { return s.quorum.lost() == nil && s.watches(2) })
 	}
 	return all
 }

@@ -1,0 +1,131 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"wirepaxos/paxos/cluster"
+)
+
+// listenAll opens all ports for clients, and writes into c where clients find them.
+func (o *Options) listenAll(c *Config) (all []net.Listener, err error) {
+	var config *tls.Config
+	if o.Cert != "" || o.Key != "" {
+		pair, err := tls.LoadX509KeyPair(o.Cert, o.Key)
+		if err != nil {
+			return nil, fmt.Errorf("--tls-cert, --tls-key: %w: name a certificate and its key as PEM "+
+				"files", err)
+		}
+		config = &tls.Config{Certificates: []tls.Certificate{pair}}
+	}
+	if _, _, err := net.SplitHostPort(o.Announce); o.Announce != "" && err != nil {
+		return nil, fmt.Errorf("--announce %s: %w: write an address such as 10.0.0.1:6379", o.Announce,
+			err)
+	}
+	for i, p := range []struct {
+		flag, listen string
+		address      *string
+		as           func(net.Listener) net.Listener
+	}{
+		{"--listen", o.Listen, &c.Address, func(l net.Listener) net.Listener { return l }},
+		{"--sentinel-listen", o.SentinelListen, &c.SentinelAddress,
+			func(l net.Listener) net.Listener { return sentinelListener{l} }},
+		{"--read-only-listen", o.ReadOnlyListen, &c.ReadOnlyAddress,
+			func(l net.Listener) net.Listener { return readOnlyListener{l} }},
+	} {
+		if i > 0 && p.listen == "" {
+			continue
+		}
+		listeners, port, err := o.listen(p.listen)
+		if err != nil {
+			closeListeners(all)
+			return nil, fmt.Errorf("%s %s: %w", p.flag, p.listen, err)
+		}
+		*p.address = net.JoinHostPort(o.host(p.listen), port)
+		for _, l := range listeners {
+			if config != nil {
+				l = tls.NewListener(l, config)
+			}
+			all = append(all, p.as(l))
+		}
+	}
+	c.Address, c.Alone = cmp.Or(o.Announce, c.Address), o.isAlone()
+	return all, nil
+}
+
+// listen opens an address for clients, and returns its port. Without a password it has to be of
+// this machine.
+func (o *Options) listen(address string) (all []net.Listener, port string, err error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, "", fmt.Errorf("%w: write an address such as :6379", err)
+	}
+	hosts := []string{host}
+	if o.PasswordFile == "" {
+		if host == "" {
+			hosts = []string{"127.0.0.1", "::1"}
+		} else if !isLoopback(host) {
+			return nil, "", fmt.Errorf("without a password only clients on this machine are served: "+
+				"add --password-file, or listen on 127.0.0.1:%s", port)
+		}
+	}
+	for i, host := range hosts {
+		l, err := net.Listen("tcp", net.JoinHostPort(host, port))
+		switch {
+		case errors.Is(err, syscall.EADDRINUSE):
+			err = fmt.Errorf("port %s is in use: end the process that has it, or choose another port",
+				port)
+		case err != nil && i > 0:
+			continue // this machine has no IPv6
+		}
+		if err != nil {
+			closeListeners(all)
+			return nil, "", err
+		}
+		all, port = append(all, l), strconv.Itoa(l.Addr().(*net.TCPAddr).Port) // it may have been 0
+	}
+	return all, port, nil
+}
+
+func closeListeners(all []net.Listener) {
+	for _, l := range all {
+		l.Close()
+	}
+}
+
+func isLoopback(host string) bool {
+	ip, err := net.ResolveIPAddr("ip", host)
+	return err == nil && ip.IP.IsLoopback()
+}
+
+// host returns the host at which clients find an address that this replica listens on, or "" if its
+// options do not say.
+func (o *Options) host(listen string) string {
+	host, _, _ := net.SplitHostPort(cmp.Or(o.Announce, listen))
+	if ip, err := netip.ParseAddr(host); host != "" && (err != nil || !ip.IsUnspecified()) {
+		return host
+	}
+	if o.PasswordFile == "" {
+		return "127.0.0.1"
+	}
+	if n, err := o.File.Node(o.Node); err == nil && n.IP.IsValid() {
+		return n.IP.String()
+	}
+	return ""
+}
+
+// isAlone reports whether this replica serves only its own machine, and others run elsewhere.
+func (o *Options) isAlone() bool {
+	own, err := o.File.Node(o.Node)
+	return err == nil && o.Announce == "" && isLoopback(o.host(o.Listen)) &&
+		slices.ContainsFunc(o.File.Nodes, func(n cluster.Node) bool {
+			return n.IP.IsValid() && !n.IP.IsLoopback() && n.IP != own.IP
+		})
+}

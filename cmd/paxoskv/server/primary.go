@@ -1,0 +1,201 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// primary knows which replica this one names as the master: see store.Primary.
+type primary struct {
+	changed chan struct{} // there may be a reason to claim, or a new peer
+	settled chan struct{} // closed once a replica is named
+
+	mu      sync.Mutex
+	agreed  store.Primary // as of the latest claim that this replica has applied
+	ends    time.Time     // of its grace, by this machine's clock
+	node    uint16        // of the replica that is named
+	address string        // of that one; "": none is yet
+	down    bool          // it may be the wrong one: this replica has no quorum, and finds no primary
+}
+
+func (p *primary) get() (agreed store.Primary, ends time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.agreed, p.ends
+}
+
+// claimed takes the outcome of a claim. It runs within a request.
+func (s *Server) claimed(agreed store.Primary, left time.Duration) {
+	if s.Alone {
+		return
+	}
+	s.primary.mu.Lock()
+	s.primary.agreed, s.primary.ends = agreed, time.Now().Add(left)
+	s.primary.mu.Unlock()
+	s.choosePrimary()
+}
+
+// The pause after a claim. It doubles while claims have no effect, which is so below level 1.
+const (
+	shortestClaimPause = 20 * time.Millisecond
+	longestClaimPause  = 30 * time.Second
+)
+
+// keepPrimary watches the peers, and claims whenever there is a reason, until the server ends.
+func (s *Server) keepPrimary() {
+	if s.Alone || !s.hasHost() {
+		s.settle()
+		return
+	}
+	defer time.AfterFunc(probeTimeout, s.settle).Stop()
+	watched := map[uint16]bool{}
+	for pause := shortestClaimPause; s.ended.Err() == nil; {
+		for _, p := range s.peers.known() {
+			if !watched[p.node] {
+				watched[p.node] = true
+				s.running.Go(func() { s.watchPeer(p.node) })
+			}
+		}
+		var later <-chan time.Time
+		switch agreed, ends := s.primary.get(); {
+		case !s.wantsClaim(agreed):
+		case agreed.Node != s.Node && time.Now().Before(ends):
+			later = time.After(time.Until(ends) + shortestClaimPause)
+		default:
+			// The next round sees what became of it.
+			_, err := s.run(store.Claim(agreed.Epoch, s.Node, s.Address), writes)
+			if err != nil {
+				s.sleep(probePause)
+			}
+			later, pause = time.After(pause), min(2*pause, longestClaimPause)
+			if agreed.Epoch != 0 {
+				pause = shortestClaimPause
+				s.sleep(pause)
+				wake(s.primary.changed)
+			}
+		}
+		select {
+		case <-later:
+		case <-s.primary.changed:
+		case <-s.ended.Done():
+		}
+	}
+}
+
+// wantsClaim reports whether this replica has a reason to claim.
+func (s *Server) wantsClaim(agreed store.Primary) bool {
+	switch {
+	case s.quorum.lost() != nil:
+		return false
+	case agreed.Epoch == 0:
+		return true
+	case agreed.Node == s.Node:
+		return agreed.Ends != 0 || agreed.Address != s.Address
+	}
+	return s.peers.get(agreed.Node).health == down
+}
+
+// settle ends the wait for a primary after the start: it names the last known one, or this replica.
+func (s *Server) settle() {
+	p := &s.primary
+	p.mu.Lock()
+	if p.address == "" {
+		s.name(cmp.Or(p.agreed.Node, s.Node), cmp.Or(p.agreed.Address, s.Address))
+	}
+	p.mu.Unlock()
+	s.choosePrimary()
+}
+
+// choosePrimary names a replica after anything has changed. With a quorum it is the agreed one, or
+// this one while older replicas keep the cluster from agreeing. Without a quorum the log may be
+// out of date here, and heartbeats tell.
+func (s *Server) choosePrimary() {
+	p := &s.primary
+	defer wake(p.changed)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	agrees, lost := p.agreed.Epoch != 0, s.quorum.lost() != nil
+	p.down = lost && agrees
+	switch {
+	case !lost && agrees:
+		s.name(p.agreed.Node, p.agreed.Address)
+	case !lost && p.address != "":
+		s.name(s.Node, s.Address)
+	case lost:
+		var best peer
+		for _, other := range s.peers.known() {
+			if other.health == isPrimary || other.health == up && !agrees && best.address == "" {
+				best = other
+			}
+		}
+		if best.address == "" {
+			return
+		}
+		deposed := agrees && p.address != "" && p.node == s.Node
+		s.name(best.node, best.address)
+		if p.down = false; deposed {
+			s.dismissClients()
+		}
+	}
+}
+
+// name names a replica, and tells subscribers of a change. The caller holds primary.mu.
+func (s *Server) name(node uint16, address string) {
+	p := &s.primary
+	before := p.address
+	p.node, p.address = node, address
+	if before == "" {
+		close(p.settled)
+	} else if before != address {
+		message := fmt.Appendf(nil, "%s %s %s", s.Primary, spaced(before), spaced(address))
+		for _, port := range []*Server{s, s.sentinel} {
+			port.hub.publish(ordinary, []byte("+switch-master"), message)
+		}
+	}
+}
+
+// dismissClients closes the connections of all clients but subscribers. Many clients ask a Sentinel
+// only when they connect, and would stay with a master that has no quorum.
+func (s *Server) dismissClients() {
+	for _, c := range s.clients.list() {
+		c.shown.mu.Lock()
+		subscribes := c.kind() == "pubsub"
+		c.shown.mu.Unlock()
+		if !subscribes {
+			go c.Conn.Close() // with TLS it may wait for the client
+		}
+	}
+}
+
+// named returns the replica that clients are sent to, and the epoch. Just after the start it waits
+// until that is known: some clients ask once, and then only listen for changes.
+func (s *Server) named() (named peer, epoch uint64) {
+	p := &s.primary
+	select {
+	case <-p.settled:
+	case <-s.ended.Done():
+		s.settle()
+	}
+	named = s.self()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.node != s.Node {
+		named = s.peers.get(p.node)
+	}
+	// A master that only this replica misses is not down.
+	if named.address, named.health = p.address, up; p.down {
+		named.health = down
+	}
+	return named, p.agreed.Epoch
+}
+
+// spaced returns the host and port of an address as Sentinel writes them.
+func spaced(address string) string {
+	host, port, _ := net.SplitHostPort(address)
+	return host + " " + port
+}
