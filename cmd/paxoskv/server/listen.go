@@ -26,8 +26,8 @@ func (o *Options) listenAll(c *Config) (all []net.Listener, err error) {
 		config = &tls.Config{Certificates: []tls.Certificate{pair}}
 	}
 	if _, _, err := net.SplitHostPort(o.Announce); o.Announce != "" && err != nil {
-		return nil, fmt.Errorf("--announce %s: %w: write an address such as 10.0.0.1:6379", o.Announce,
-			err)
+		return nil, fmt.Errorf("--announce %s: %w: write an address such as 10.0.0.1:6379",
+			o.Announce, err)
 	}
 	for i, p := range []struct {
 		flag, listen string

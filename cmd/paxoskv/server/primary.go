@@ -20,7 +20,7 @@ type primary struct {
 	ends    time.Time     // of its grace, by this machine's clock
 	node    uint16        // of the replica that is named
 	address string        // of that one; "": none is yet
-	down    bool          // it may be the wrong one: this replica has no quorum, and finds no primary
+	down    bool          // this replica has no quorum, and finds no primary
 }
 
 func (p *primary) get() (agreed store.Primary, ends time.Time) {

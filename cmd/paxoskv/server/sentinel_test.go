@@ -104,7 +104,7 @@ func TestSwitch(t *testing.T) {
 			}
 		}
 	}
-	s.claimed(store.Primary{Epoch: 1, Node: 2, Address: "b:2"}, 0) // long ago: the log is read again
+	s.claimed(store.Primary{Epoch: 1, Node: 2, Address: "b:2"}, 0) // from the old log
 	s.claimed(store.Primary{Epoch: 2, Node: 3, Address: "c:3"}, 0)
 	s.quorum.find()
 	s.choosePrimary()
@@ -283,7 +283,8 @@ func TestAlone(t *testing.T) {
 		{"127.0.0.2", Options{Listen: ":6379"}, false},
 	} {
 		c.o.Node, c.o.File = 1, &cluster.File{Nodes: []cluster.Node{
-			{ID: 1, IP: netip.MustParseAddr("192.0.2.1")}, {ID: 2, IP: netip.MustParseAddr(c.other)}}}
+			{ID: 1, IP: netip.MustParseAddr("192.0.2.1")},
+			{ID: 2, IP: netip.MustParseAddr(c.other)}}}
 		if c.o.isAlone() != c.want {
 			t.Errorf("beside %s with %+v it is alone: %v", c.other, c.o, !c.want)
 		}

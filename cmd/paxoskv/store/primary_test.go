@@ -69,7 +69,8 @@ func TestClientsCannotClaim(t *testing.T) {
 	}
 	s := New()
 	s.Claimed = func(p Primary, _ time.Duration) { t.Errorf("a script has claimed: %v", p) }
-	args := append(words("EVAL return(redis.call(unpack(ARGV))) 0"), Claim(0, 1, "a").Commands[0]...)
+	claim := Claim(0, 1, "a").Commands[0]
+	args := append(words("EVAL return(redis.call(unpack(ARGV))) 0"), claim...)
 	r := Request{Protocol: 2, Commands: [][][]byte{args}}
 	result := s.Apply(replica.Command{Data: r.Append(nil), Level: 1})
 	if !strings.Contains(string(result), "Unknown Redis command") {
