@@ -349,6 +349,21 @@ func TestLoadAllocatesNothing(t *testing.T) {
 	}
 }
 
+// Learners of one version check the values of another's clients.
+func TestPatternIsOneSequence(t *testing.T) {
+	b := make([]byte, 125)
+	FillPattern(b, 77, 1)
+	x := patternSeed(77, 1)
+	for i, got := range b {
+		if got != byte(x>>(i%8*8)) {
+			t.Fatalf("byte %d differs", i)
+		}
+		if i%8 == 7 {
+			x = x*patternFactor + patternStep
+		}
+	}
+}
+
 func TestPattern(t *testing.T) {
 	for size := 1; size <= 40; size++ {
 		b, other := make([]byte, size), make([]byte, size)
