@@ -77,6 +77,19 @@ func TestReportHasEveryScenario(t *testing.T) {
 	}
 }
 
+// Eight systems share one plot, each with a colour of its own.
+func TestPeersShareOnePlot(t *testing.T) {
+	s := small("peers", 1, 2, 3, 4, 5, 6, 7, 8)
+	for i := range s.Scenarios[0].Points {
+		p := &s.Scenarios[0].Points[i]
+		p.Series, p.Config.Layout = string(rune('a'+i)), []string{"replicas", "packed"}[i%2]
+	}
+	plot := report(t, s)["plots/peers-median.svg"]
+	if !strings.Contains(plot, `<g class="c7">`) || !strings.Contains(plot, ".c7{") {
+		t.Errorf("no eighth line in %q", plot)
+	}
+}
+
 // wellFormed reads a page as XML does, with the elements that HTML never closes.
 func wellFormed(t *testing.T, name, text string) {
 	t.Helper()
