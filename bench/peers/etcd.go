@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +18,8 @@ var etcdPeer = peer{
 	name: "etcd", title: "etcd/raft", module: "go.etcd.io/raft/v3",
 	memory: "memory", durable: "etcd's wal, fdatasync before messages that depend on it",
 	unlike: "one RawNode in a loop, which batches proposals and messages; " +
-		"the leader sends before it has written, and tells of a commit with its next message",
+		"the leader sends before it has written, and tells of a commit with its next message; " +
+		"one thread where processes share cores",
 	start: startEtcd,
 }
 
@@ -50,6 +52,9 @@ type etcdNode struct {
 func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 	n := &etcdNode{storage: raft.NewMemoryStorage(), front: f, id: uint64(cfg.ID)}
 	n.standsAs.Store(&standing{})
+	if runtime.NumCPU() < clientID { // processes share cores: a second thread only adds wake-ups
+		runtime.GOMAXPROCS(1)
+	}
 	state := &pb.ConfState{}
 	for i := range cfg.Addresses {
 		state.Voters = append(state.Voters, uint64(i+1))

@@ -46,7 +46,7 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	}
 	f := c.Flags()
 	f.BoolVar(&o.Quick, "quick", false,
-		"short runs, and fewer rounds: some six minutes on two cores")
+		"short runs, not to quote; some six minutes on two cores, in place of twenty")
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
 	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 1024},
