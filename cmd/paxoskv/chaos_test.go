@@ -20,7 +20,8 @@ type processes struct {
 	port     int
 	state    string
 	replicas [3]rig.Child
-	programs [3]string // that they run; "": this one
+	programs [3]string   // that they run; "": this one
+	flags    [3][]string // that they have besides
 }
 
 func startProcesses(t *testing.T) *processes {
@@ -52,6 +53,7 @@ func (p *processes) start(i int) {
 	c := command("serve", "--config", filepath.Join(p.state, "cluster.toml"), "--id",
 		fmt.Sprint(i+1), "--listen", p.address(i), "--control", p.control(i), "--state-dir",
 		filepath.Join(p.state, fmt.Sprint("replica", i+1)))
+	c.Args = append(c.Args, p.flags[i]...)
 	if p.programs[i] != "" {
 		c.Path = p.programs[i]
 	}

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,10 @@ func newLocal() *cobra.Command {
 		Use:   "local",
 		Short: "Run three replicas on this machine, and restart those that die",
 		Long: `Runs three replicas, a process each, on three ports in a row. Clients may use any
-of them. A replica that dies is started again. Ctrl-C ends all of them.
+of them. A replica that dies or cannot start is started again, while the others
+go on. Ctrl-C ends all of them.
+
+Each replica is a Sentinel too, on its port and on one for nothing else.
 
 The data stays in the state directory, and the next start goes on with it.
 
@@ -45,8 +49,8 @@ With --background the command returns as soon as the replicas take commands.`,
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM,
 				syscall.SIGHUP)
 			defer stop()
-			return local.Run(ctx, o, func(pids []int) {
-				tellLocal(o, pids)
+			return local.Run(ctx, o, func(serving []local.Replica) {
+				tellLocal(o, serving)
 				if c.Flags().Changed("background") { // runBehind waits for the end of the output
 					leaveTerminal()
 				}
@@ -55,6 +59,8 @@ With --background the command returns as soon as the replicas take commands.`,
 	}
 	f := c.Flags()
 	f.IntVar(&o.Port, "port", 7001, "port of the first replica")
+	f.IntVar(&o.SentinelPort, "sentinel-port", 0,
+		"port of the first Sentinel (default: 10000 above --port, or any that is free)")
 	f.BoolVar(&background, "background", false, "return when the replicas take commands, and let them run")
 	f.StringVar(&o.JSON, "json", "", "file that always says which replicas run where, for programs")
 	f.StringVar(&o.StateDir, "state-dir", "", "directory for the data (default: one for each port, in "+
@@ -113,18 +119,28 @@ func defaultState(port int, memory bool) (string, error) {
 }
 
 // tellLocal says what to do with the replicas.
-func tellLocal(o local.Config, pids []int) {
-	fmt.Printf(`Three replicas run here, and any of them takes any command:
-
-  redis-cli -p %d SET greeting hello
-  redis-cli -p %d GET greeting
-
-Kill one, and the others go on. It comes back by itself:
+func tellLocal(o local.Config, serving []local.Replica) {
+	var sentinels []string
+	for _, r := range serving {
+		sentinels = append(sentinels, r.Sentinel)
+	}
+	port := func(i int) int { return o.Port + serving[i%len(serving)].ID - 1 }
+	some, try := "Two of three", ""
+	if len(serving) == local.Replicas {
+		some, try = "Three", fmt.Sprintf(`Kill one, and the others go on. It comes back by itself:
 
   kill -9 %d
   redis-cli -p %d GET greeting
 
-Clients with Sentinel support find them at the same ports, as "mymaster".
+`, serving[0].PID, port(2))
+	}
+	fmt.Printf(`%s replicas run here, and any of them takes any command:
+
+  redis-cli -p %d SET greeting hello
+  redis-cli -p %d GET greeting
+
+%sClients with Sentinel support ask for "mymaster" at these ports, or at
+%s.
 The data is in %s. Ctrl-C or `+"`kill %d`"+` ends the replicas.
-`, o.Port, o.Port+1, pids[0], o.Port+2, o.StateDir, os.Getpid())
+`, some, port(0), port(1), try, strings.Join(sentinels, ", "), o.StateDir, os.Getpid())
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/cmd/paxoskv/local"
 )
 
 // patience bounds every wait. Machines are noisy.
@@ -102,10 +104,7 @@ func (l *three) end() {
 }
 
 type listed struct {
-	Replicas []struct {
-		ID, PID int
-		Addr    string
-	}
+	Replicas []local.Replica
 }
 
 func (l *three) list() (all listed) {
@@ -324,6 +323,11 @@ roles = ["client"]
 		{"serve --id 2", `node 2 is client, and a replica is a learner and a client too`},
 		{"serve --id 1 --listen " + used, "is in use: end the process that has it, or choose another"},
 		{"serve --id 1 --listen 10.0.0.1:6379", "add --password-file, or listen on 127.0.0.1:6379"},
+		{"serve --id 1 --sentinel-listen " + used, "--sentinel-listen " + used + ": port "},
+		{"serve --id 1 --sentinel-listen 10.0.0.1:26379", "add --password-file"},
+		{"serve --id 1 --read-only-listen 6380", "--read-only-listen 6380: "},
+		{"serve --id 1 --announce host", "--announce host: "},
+		{"local --sentinel-port 65535", "--sentinel-port 65535: choose one from 1 to"},
 		{"serve --id 1 --listen 6379", "write an address such as :6379"},
 		{"serve --id 1 --max-memory 4x", "write one such as 512mb or 4gb"},
 		{"serve --id 1 --tls-cert nosuch", "name a certificate and its key"},

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// output passes on what a replica says, in whole lines. At first it keeps them: what a replica says
-// before it refuses to start becomes the error of all.
+// output passes on what a replica says, in whole lines. At first it keeps them: why a replica
+// refuses to start is told once, however often it is tried.
 type output struct {
 	to   io.Writer
 	mu   sync.Mutex

@@ -5,33 +5,69 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 )
 
-// awaitQuorum returns when each replica reaches a quorum of them. It reports false if ctx ends
-// before.
-func (l *local) awaitQuorum(ctx context.Context) bool {
-	for i := range l.replicas {
-		for !reachesQuorum(l.replicas[i].Addr) {
-			select {
-			case <-time.After(20 * time.Millisecond):
-			case <-ctx.Done():
-				return false
+// awaitReady returns the replicas that take commands, once all do that can run. It returns nil if
+// ctx ends before.
+func (l *local) awaitReady(ctx context.Context) []Replica {
+	for {
+		if serving := l.serving(); serving != nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.ready = true
+			for _, r := range l.replicas {
+				serves := slices.ContainsFunc(serving, func(s Replica) bool { return s.ID == r.ID })
+				if !serves && r.refusal != nil {
+					l.tellRefusal(&r)
+				}
 			}
+			return serving
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return nil
 		}
 	}
-	return true
 }
 
-func reachesQuorum(address string) bool {
+// serving returns the replicas that reach a quorum, or nil if there is something to wait for.
+func (l *local) serving() (serving []Replica) {
+	for _, r := range l.list() {
+		if r.Running && strings.HasPrefix(ask(r.Addr, "SENTINEL CKQUORUM mymaster", 1), "+OK") {
+			serving = append(serving, r)
+		} else if r.refusal == nil {
+			return nil
+		}
+	}
+	if len(serving) < Replicas {
+		return serving // a new cluster agrees on a master only when all have run
+	}
+	var named []string
+	for _, r := range serving {
+		named = append(named, ask(r.Addr, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", 5))
+	}
+	if named[0] == "" || len(slices.Compact(named)) > 1 {
+		return nil
+	}
+	return serving
+}
+
+// ask returns the last of so many lines of a reply, or "".
+func ask(address, command string, lines int) (line string) {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(time.Second))
-	fmt.Fprint(c, "SENTINEL CKQUORUM mymaster\r\n")
-	answer, _ := bufio.NewReader(c).ReadString('\n')
-	return strings.HasPrefix(answer, "+OK")
+	fmt.Fprint(c, command+"\r\n")
+	in := bufio.NewReader(c)
+	for range lines {
+		line, _ = in.ReadString('\n')
+	}
+	return line
 }

@@ -1,0 +1,184 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"wirepaxos/paxos/child"
+)
+
+// Replica is what the JSON file says of one.
+type Replica struct {
+	ID       int    `json:"id"`
+	Addr     string `json:"addr"`
+	Sentinel string `json:"sentinel"`      // address of the port on which it is only a Sentinel
+	PID      int    `json:"pid,omitempty"` // of its latest process
+	Running  bool   `json:"running"`       // that process has not ended
+
+	refusal error // why it did not start the last time that it ended, or nil
+}
+
+// placeReplicas chooses the addresses. A Sentinel whose usual port is taken gets any other: those
+// who do not use it must not be stopped by it.
+func (l *local) placeReplicas() error {
+	for i := range l.replicas {
+		r := &l.replicas[i]
+		*r = Replica{ID: i + 1, Addr: loopback(l.Port + i),
+			Sentinel: loopback(cmp.Or(l.SentinelPort, l.Port+toLogPort) + i)}
+		if l.SentinelPort != 0 {
+			continue
+		}
+		free, err := net.Listen("tcp", r.Sentinel)
+		if err != nil {
+			if free, err = net.Listen("tcp", loopback(0)); err != nil {
+				return fmt.Errorf("a port for a Sentinel: %w", err)
+			}
+		}
+		defer free.Close()
+		r.Sentinel = free.Addr().String()
+	}
+	return nil
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+const (
+	longestPause = 5 * time.Second
+	// A replica that lived this long did not die from its start.
+	healthyAfter = 10 * time.Second
+)
+
+// keep starts a replica again and again until ctx ends. It returns an error if all have to end.
+func (l *local) keep(ctx context.Context, i int) error {
+	for pause := time.Duration(0); ; pause = min(2*pause+100*time.Millisecond, longestPause) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil
+		}
+		began := time.Now()
+		refusal := l.runOnce(ctx, i)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err := l.ended(i, refusal); err != nil {
+			return err
+		}
+		if time.Since(began) > healthyAfter {
+			pause = 0
+		}
+	}
+}
+
+// refused is the exit status of a replica that cannot run.
+const refused = 1
+
+// runOnce runs a replica until it ends, or ctx does. An error says why it cannot run.
+func (l *local) runOnce(ctx context.Context, i int) error {
+	r, said := l.list()[i], &output{to: l.Out}
+	// Clients find the read-only port through the Sentinels, so any will do.
+	cmd := exec.Command(l.Program, "serve", "--config", l.file, "--id", strconv.Itoa(r.ID),
+		"--listen", r.Addr, "--sentinel-listen", r.Sentinel, "--read-only-listen", loopback(0),
+		"--state-dir", l.directory(i))
+	cmd.ExtraFiles = []*os.File{l.held}
+	defer time.AfterFunc(time.Second, said.pass).Stop()
+	var process child.Process
+	if err := process.Begin(fmt.Sprint("replica ", r.ID), said, cmd, nil); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	l.replicas[i].PID, l.replicas[i].Running = cmd.Process.Pid, true
+	l.note()
+	l.mu.Unlock()
+	select {
+	case <-process.Done():
+	case <-ctx.Done():
+		child.End(&process)
+		return nil
+	}
+	if cmd.ProcessState.ExitCode() == refused {
+		lines := strings.Split(process.Said(), "\n")
+		return errors.New(strings.TrimPrefix(lines[len(lines)-1], "paxoskv: "))
+	}
+	said.pass()
+	return nil
+}
+
+// ended notes the end of a replica's process. The others go on without one that cannot run. Only
+// before they are ready it is an error if most cannot, or if another program has one of the ports
+// that clients are about to be given.
+func (l *local) ended(i int, refusal error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := &l.replicas[i]
+	before := r.refusal
+	r.Running, r.refusal = false, refusal
+	l.note()
+	if refusal == nil {
+		return nil
+	}
+	others := slices.ContainsFunc(l.replicas[:], func(o Replica) bool {
+		return o.ID != r.ID && o.refusal != nil
+	})
+	if !l.ready && (others || strings.Contains(refusal.Error(), "-listen 127.0.0.1:")) {
+		return refusal
+	}
+	if l.ready && (before == nil || before.Error() != refusal.Error()) {
+		l.tellRefusal(r)
+	}
+	return nil
+}
+
+func (l *local) tellRefusal(r *Replica) {
+	fmt.Fprintf(l.Out, "paxoskv: replica %d cannot run, and is tried again: %v\n", r.ID, r.refusal)
+}
+
+// note writes the JSON file, once each replica has been started or has failed to. If the disk is
+// full it tries again later. The caller holds mu.
+func (l *local) note() {
+	if l.JSON == "" || slices.ContainsFunc(l.replicas[:], func(r Replica) bool {
+		return r.PID == 0 && r.refusal == nil
+	}) {
+		return
+	}
+	text, err := json.Marshal(map[string]any{"replicas": l.replicas})
+	if err == nil {
+		err = replaceFile(l.JSON, append(text, '\n'), 0o644)
+	}
+	if err != nil && !l.outdated {
+		fmt.Fprintf(l.Out, "paxoskv: --json: %v: it is tried again\n", err)
+	}
+	l.outdated = err != nil
+}
+
+// keepNoting writes the JSON file again while it is out of date, until ctx ends.
+func (l *local) keepNoting(ctx context.Context) {
+	for l.JSON != "" {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return
+		}
+		l.mu.Lock()
+		if l.outdated {
+			l.note()
+		}
+		l.mu.Unlock()
+	}
+}
+
+func (l *local) list() [Replicas]Replica {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.replicas
+}

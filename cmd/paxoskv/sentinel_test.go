@@ -1,0 +1,96 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/local"
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// named returns the address that a Sentinel gives as that of the master, or "".
+func named(t *testing.T, sentinel string) string {
+	s := &session{t: t, address: sentinel}
+	reply, err := s.do("SENTINEL get-master-addr-by-name mymaster")
+	if err != nil {
+		return ""
+	}
+	s.conn.Close()
+	return strings.Join(strings.Fields(reply), ":")
+}
+
+// agreed waits until both ports of some replicas name one of them, and returns its place.
+func agreed(t *testing.T, all []local.Replica) (at int) {
+	await(t, "all name one master", func() bool {
+		first := named(t, all[0].Addr)
+		at = slices.IndexFunc(all, func(r local.Replica) bool { return r.Addr == first })
+		return at >= 0 && !slices.ContainsFunc(all, func(r local.Replica) bool {
+			return named(t, r.Addr) != first || named(t, r.Sentinel) != first
+		})
+	})
+	if t.Failed() {
+		t.FailNow()
+	}
+	return at
+}
+
+// All replicas name one master. When it hangs, the others agree on the next after its grace, and
+// tell their subscribers. The old one names that too when it is back.
+func TestOneNamed(t *testing.T) {
+	l := startThree(t, freePorts(t), t.TempDir())
+	defer l.end()
+	all := l.list().Replicas
+	at := agreed(t, all)
+	old, others := all[at], slices.Delete(slices.Clone(all), at, at+1)
+	var subscribers []*session
+	for _, r := range others {
+		for _, address := range []string{r.Addr, r.Sentinel} {
+			s := &session{t: t, address: address}
+			_, err := s.do("SUBSCRIBE +switch-master")
+			must(t, err)
+			defer s.conn.Close()
+			subscribers = append(subscribers, s)
+		}
+	}
+	stopped := time.Now()
+	must(t, syscall.Kill(old.PID, syscall.SIGSTOP))
+	defer syscall.Kill(old.PID, syscall.SIGCONT)
+	next := others[agreed(t, others)]
+	t.Logf("the master changed after %v; its grace is %v", time.Since(stopped), store.Grace)
+	want := strings.ReplaceAll("mymaster "+old.Addr+" "+next.Addr, ":", " ")
+	for _, s := range subscribers {
+		if got, err := readReply(s.in); !strings.Contains(got, want) {
+			t.Errorf("a subscriber of %s heard %q (%v), want %q", s.address, got, err, want)
+		}
+	}
+	must(t, syscall.Kill(old.PID, syscall.SIGCONT))
+	if now := all[agreed(t, all)]; now != next {
+		t.Errorf("the master was %s, and is %s now that the old one is back", next.Addr, now.Addr)
+	}
+}
+
+// A master stays while it can write to the log, although no other replica reaches its address. That
+// may be so behind a NAT.
+func TestLongUnreachableAddress(t *testing.T) {
+	p := &processes{t: t, port: freePorts(t), state: t.TempDir()}
+	startThree(t, p.port, p.state).end()
+	for i := range p.replicas {
+		// The address of another replica is of no use to watch this one.
+		p.flags[i] = []string{"--announce", p.address((i + 1) % 3)}
+		p.start(i)
+		t.Cleanup(p.replicas[i].Kill)
+	}
+	// A busy machine may hold up a master for too long. One that ended no doubt would not
+	// outlast two graces.
+	name, since := "", time.Now()
+	await(t, "a master stays", func() bool {
+		time.Sleep(100 * time.Millisecond)
+		if now := named(t, p.address(0)); now != name || now != named(t, p.address(1)) {
+			name, since = now, time.Now()
+		}
+		return name != "" && time.Since(since) > 2*store.Grace
+	})
+}
