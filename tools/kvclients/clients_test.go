@@ -20,8 +20,9 @@ const patience = 5 * time.Minute
 
 // store is `paxoskv local`.
 type store struct {
-	t    *testing.T // the test that runs
-	json string
+	t     *testing.T // the test that runs
+	json  string
+	state string // its directory
 }
 
 func startStore(t *testing.T) *store {
@@ -34,8 +35,12 @@ func startStore(t *testing.T) *store {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	s := &store{t: t, json: filepath.Join(dir, "replicas.json")}
+	if s.state, err = os.MkdirTemp("/dev/shm", "kvclients"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(s.state) })
 	cmd := exec.Command(program, "local", "--memory", "--port", fmt.Sprint(freePorts(t)), "--json",
-		s.json)
+		s.json, "--state-dir", s.state)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	said, err := cmd.StdoutPipe()
@@ -82,8 +87,9 @@ func freePorts(t *testing.T) int {
 }
 
 type replica struct {
-	ID, PID int // PID 0: it does not run
-	Addr    string
+	ID, PID        int
+	Addr, Sentinel string
+	Running        bool
 }
 
 func (s *store) replicas() []replica {
@@ -103,8 +109,9 @@ func (s *store) replicas() []replica {
 func (s *store) pid(id int) (pid int) {
 	s.t.Helper()
 	s.await("a process for the replica", func() bool {
-		pid = s.replicas()[id-1].PID
-		return pid != 0
+		r := s.replicas()[id-1]
+		pid = r.PID
+		return r.Running
 	})
 	return pid
 }

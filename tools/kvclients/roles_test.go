@@ -1,0 +1,238 @@
+package kvclients
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// library runs clients of one library side by side. It gets two lists of Sentinels: their own
+// ports, and those that they share with the store. Again and again each client runs a command, and
+// says "NAME NODE" with the replica that it uses, or "NAME error WHY".
+type library struct {
+	name    string
+	clients []string
+	// A program in testdata: prepare returns its command, or skips the test.
+	prepare func(t *testing.T, dir string) []string
+	// Or a function that speaks like a library which is in neither Debian nor npm.
+	imitate func(ctx context.Context, sentinels []string, say func(line string))
+}
+
+var libraries = []library{
+	{name: "ioredis", clients: []string{"ioredis", "ioredis-shared", "ioredis-replica"},
+		prepare: func(t *testing.T, dir string) []string {
+			need(t, dir, "node 20 and npm", []string{"npm", "ci", "--ignore-scripts", "--no-audit",
+				"--engine-strict", "--prefer-offline", "--no-update-notifier"})
+			return []string{"node", "ioredis.js"}
+		}},
+	{name: "Predis", clients: []string{"predis", "predis-replica"},
+		prepare: func(t *testing.T, dir string) []string {
+			need(t, dir, "php-cli and php-predis",
+				[]string{"php", "-r", "require 'Predis/Autoloader.php';"})
+			return []string{"php", "predis.php"}
+		}},
+	{name: "redis-py", clients: []string{"redis-py", "redis-py-shared", "redis-py-replica"},
+		prepare: func(t *testing.T, dir string) []string {
+			return []string{need(t, dir, "python3-redis", []string{"python3", "-c", "import redis"},
+				[]string{"/usr/bin/python3", "-c", "import redis"}), "redis_py.py"}
+		}},
+	{name: "like Jedis", clients: []string{"jedis"}, imitate: likeJedis},
+	{name: "like StackExchange.Redis", clients: []string{"stackexchange", "stackexchange-replica"},
+		imitate: likeStackExchange},
+}
+
+// need returns the program of the first command that succeeds, or skips the test.
+func need(t *testing.T, dir, what string, commands ...[]string) string {
+	var why string
+	for _, args := range commands {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		c := exec.CommandContext(ctx, args[0], args[1:]...)
+		c.Dir, c.WaitDelay = dir, time.Second
+		out, err := c.CombinedOutput()
+		if cancel(); err == nil {
+			return args[0]
+		}
+		first, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+		why = fmt.Sprintf("%s: %v %s", args[0], err, first)
+	}
+	t.Skipf("needs %s: %s", what, why)
+	return ""
+}
+
+// crowd is the clients of all libraries.
+type crowd struct {
+	mu      sync.Mutex
+	clients map[string]*progress
+}
+
+// progress is what a client has said.
+type progress struct {
+	node     int
+	answers  int    // in a row, from that node
+	troubles string // the latest
+}
+
+func (c *crowd) hear(line string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	name, rest, _ := strings.Cut(line, " ")
+	p := c.clients[name]
+	node, err := strconv.Atoi(rest)
+	switch {
+	case p == nil:
+		fmt.Fprintln(os.Stderr, line)
+	case err != nil:
+		p.answers, p.troubles = 0, rest
+	case node != p.node:
+		p.node, p.answers = node, 1
+	default:
+		p.answers++
+	}
+}
+
+// await returns the replica that each client uses, once all get new answers from others than gone.
+func (c *crowd) await(t *testing.T, gone int) (uses map[string]int) {
+	t.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.clients {
+		p.answers = 0
+	}
+	for end := time.Now().Add(patience); ; {
+		uses = map[string]int{}
+		var stuck []string
+		for name, p := range c.clients {
+			if uses[name] = p.node; p.answers < 3 || p.node == gone {
+				stuck = append(stuck, fmt.Sprintf("%s, at replica %d: %s", name, p.node, p.troubles))
+			}
+		}
+		if stuck == nil {
+			return uses
+		}
+		if time.Now().After(end) {
+			t.Fatalf("these do not go on:\n%s", strings.Join(stuck, "\n"))
+		}
+		c.mu.Unlock()
+		time.Sleep(20 * time.Millisecond)
+		c.mu.Lock()
+	}
+}
+
+// start runs the clients of a library until the test ends, unless this machine cannot.
+func (c *crowd) start(t *testing.T, l library, dir string, own, shared []string) {
+	var args []string
+	if l.prepare != nil {
+		if t.Run(l.name, func(t *testing.T) { args = l.prepare(t, dir) }); args == nil {
+			return
+		}
+	}
+	c.mu.Lock()
+	for _, name := range l.clients {
+		c.clients[name] = &progress{}
+	}
+	c.mu.Unlock()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	if l.imitate != nil {
+		running.Go(func() { l.imitate(t.Context(), own, c.hear) })
+		return
+	}
+	cmd := exec.CommandContext(t.Context(), args[0], args[1], strings.Join(own, ","),
+		strings.Join(shared, ","))
+	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	said, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	running.Go(func() {
+		for lines := bufio.NewScanner(said); lines.Scan(); {
+			c.hear(lines.Text())
+		}
+		if err := cmd.Wait(); t.Context().Err() == nil {
+			t.Errorf("%s has ended: %v", l.name, err)
+		}
+	})
+}
+
+// Clients that rely on +switch-master and on roles go on when their replica is killed and stays
+// dead, and when the master hangs.
+func TestLongRoles(t *testing.T) {
+	s, dir := startStore(t), t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
+		t.Fatal(err)
+	}
+	var own, shared []string
+	for _, r := range s.replicas() {
+		own, shared = append(own, r.Sentinel), append(shared, r.Addr)
+	}
+	c := &crowd{clients: map[string]*progress{}}
+	for _, l := range libraries {
+		c.start(t, l, dir, own, shared)
+	}
+	without := func(id int, how string, remove func(id int) (restore func())) (hit []string) {
+		uses := c.await(t, 0)
+		maps.DeleteFunc(uses, func(_ string, node int) bool { return node != id })
+		hit = slices.Sorted(maps.Keys(uses))
+		restore, began := remove(id), time.Now()
+		defer restore()
+		c.await(t, id)
+		t.Logf("replica %d %s: within %.1f s these went on: %s", id, how,
+			time.Since(began).Seconds(), strings.Join(hit, ", "))
+		return hit
+	}
+	for spared := slices.Sorted(maps.Keys(c.clients)); len(spared) > 0; {
+		hit := without(c.await(t, 0)[spared[0]], "is killed", s.bury)
+		spared = slices.DeleteFunc(spared, func(name string) bool {
+			return slices.Contains(hit, name)
+		})
+	}
+	without(c.await(t, 0)["jedis"], "hangs", s.hang)
+}
+
+// hang stops a replica's process.
+func (s *store) hang(id int) (resume func()) {
+	pid := s.pid(id)
+	s.must(syscall.Kill(pid, syscall.SIGSTOP))
+	return func() { _ = syscall.Kill(pid, syscall.SIGCONT) }
+}
+
+// bury kills a replica and keeps it from starting: a file is in its directory's place. revive
+// returns when it is back.
+func (s *store) bury(id int) (revive func()) {
+	dir, pid := filepath.Join(s.state, fmt.Sprint("replica", id)), s.pid(id)
+	s.hang(id)
+	s.must(os.Rename(dir, dir+".away"))
+	s.must(os.WriteFile(dir, nil, 0o600))
+	s.must(syscall.Kill(pid, syscall.SIGKILL))
+	return func() {
+		s.must(os.Remove(dir))
+		s.must(os.Rename(dir+".away", dir))
+		client := dial(s.replicas()[id-1].Addr)
+		defer client.Close()
+		s.await("the replica is back", func() bool {
+			return client.Exists(s.t.Context(), "key").Err() == nil
+		})
+	}
+}
+
+func (s *store) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
