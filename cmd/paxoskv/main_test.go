@@ -280,6 +280,16 @@ func benchmark(t *testing.T, port int) {
 	}
 }
 
+// lockedDirectory returns a directory that is locked as `paxoskv local` locks its own.
+func lockedDirectory(t *testing.T) string {
+	dir := t.TempDir()
+	held, err := os.Open(dir)
+	must(t, err)
+	t.Cleanup(func() { held.Close() })
+	must(t, unix.Flock(int(held.Fd()), unix.LOCK_EX))
+	return dir
+}
+
 // Bad input gets one line that says what to do.
 func TestRefusals(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -296,18 +306,7 @@ func TestRefusals(t *testing.T) {
 		}
 		return path
 	}
-	locked := filepath.Join(dir, "locked")
-	if err := os.Mkdir(locked, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	held, err := os.Open(locked)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer held.Close()
-	if err := unix.Flock(int(held.Fd()), unix.LOCK_EX); err != nil {
-		t.Fatal(err)
-	}
+	locked := lockedDirectory(t)
 	file := write("cluster.toml", `cluster = "0x0123456789abcdef"
 transport = "mem"
 [[node]]

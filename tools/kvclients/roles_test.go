@@ -114,7 +114,7 @@ func (c *crowd) await(t *testing.T, gone int) (uses map[string]int) {
 		var stuck []string
 		for name, p := range c.clients {
 			if uses[name] = p.node; p.answers < 3 || p.node == gone {
-				stuck = append(stuck, fmt.Sprintf("%s, at replica %d: %s", name, p.node, p.troubles))
+				stuck = append(stuck, fmt.Sprintf("%s at %d: %s", name, p.node, p.troubles))
 			}
 		}
 		if stuck == nil {
