@@ -211,10 +211,9 @@ func (c *conn) listen() (gone chan struct{}, stop func()) {
 	}
 }
 
-func unblock(c *conn, args [][]byte) error {
-	id, err := strconv.ParseUint(string(args[2]), 10, 64)
-	if err != nil {
-		return errNotInteger
+func unblockHere(s *Server, _ *conn, args [][]byte) ([]string, error) {
+	if len(args) > 4 {
+		return nil, errSubcommand(args)
 	}
 	how := asTimeout
 	if len(args) == 4 {
@@ -223,18 +222,20 @@ func unblock(c *conn, args [][]byte) error {
 		case "error":
 			how = asError
 		default:
-			return errors.New("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+			return nil, errors.New("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		}
 	}
-	other := c.clients.get(id)
+	id, err := strconv.ParseInt(string(args[2]), 10, 64)
+	if err != nil {
+		return nil, errNotInteger
+	}
+	other := s.clients.get(uint64(id))
 	if other == nil || !other.blocked.Load() {
-		c.out.Int(0)
-		return nil
+		return []string{"0"}, nil
 	}
 	select {
 	case other.unblocked <- how:
 	default:
 	}
-	c.out.Int(1)
-	return nil
+	return []string{"1"}, nil
 }

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
@@ -35,19 +37,17 @@ var clientCommands = []command{
 	row("client|setinfo", 4, 0, setInfo),
 	row("client|info", 2, 0, func(c *conn, _ [][]byte) error {
 		c.show()
-		c.out.Text(c.String() + "\n")
+		c.out.Verbatim(c.String() + "\n")
 		return nil
 	}),
-	row("client|list", -2, 0, listClients),
-	row("client|kill", -3, 0, kill),
+	everywhere("client|list", -2, writeClients),
+	everywhere("client|kill", -3, writeKilled),
 	row("client|reply", 3, 0, setReply),
-	row("client|unblock", -3, 0, unblock),
-	row("client|pause", -3, 0, setPause),
-	row("client|unpause", 2, 0, func(c *conn, _ [][]byte) error {
-		c.setPause(nil)
-		c.out.Simple("OK")
-		return nil
+	everywhere("client|unblock", -3, func(out *store.Replies, _ [][]byte, answers [][]string) {
+		out.Int(sums(answers)[0])
 	}),
+	everywhere("client|pause", -3, writeOK),
+	everywhere("client|unpause", 2, writeOK),
 	row("client|no-evict", 3, 0, func(c *conn, args [][]byte) error {
 		if w := word(args[2]); w != "on" && w != "off" {
 			return errSyntax
@@ -90,50 +90,55 @@ func byKind(kind string) (filter, error) {
 	return nil, fmt.Errorf("ERR Unknown client type '%s'", kind)
 }
 
-func listClients(c *conn, args [][]byte) error {
-	c.show()
-	all := c.clients.list()
-	if len(args) > 2 {
-		var chosen filter
-		var err error
-		switch {
-		case len(args) == 4 && word(args[2]) == "type":
-			chosen, err = byKind(word(args[3]))
-		case len(args) > 3 && word(args[2]) == "id":
-			var ids []uint64
-			for _, arg := range args[3:] {
-				id, wrong := strconv.ParseUint(string(arg), 10, 64)
-				if wrong != nil || id == 0 {
-					return errors.New("ERR Invalid client ID")
-				}
-				ids = append(ids, id)
+func writeOK(out *store.Replies, _ [][]byte, _ [][]string) { ok(out) }
+
+func listHere(s *Server, asker *conn, args [][]byte) (lines []string, err error) {
+	chosen := func(*conn) bool { return true }
+	switch {
+	case len(args) == 2:
+	case len(args) == 4 && word(args[2]) == "type":
+		if chosen, err = byKind(word(args[3])); err != nil {
+			return nil, err
+		}
+	case len(args) > 3 && word(args[2]) == "id":
+		ids := map[uint64]bool{}
+		for _, arg := range args[3:] {
+			id, err := strconv.ParseInt(string(arg), 10, 64)
+			if err != nil {
+				return nil, errors.New("ERR Invalid client ID")
 			}
-			chosen = func(c *conn) bool { return slices.Contains(ids, c.id) }
-		default:
-			err = errSyntax
+			ids[uint64(id)] = true
 		}
-		if err != nil {
-			return err
-		}
-		all = slices.DeleteFunc(all, func(c *conn) bool { return !chosen(c) })
+		chosen = func(c *conn) bool { return ids[c.id] }
+	default:
+		return nil, errSyntax
 	}
-	c.out.Bulk(lines(all))
-	return nil
+	if asker != nil {
+		asker.show()
+	}
+	for _, c := range s.clients.list() {
+		if chosen(c) { // CLIENT INFO lacks the replica: go-redis takes no unknown field there
+			lines = append(lines, fmt.Sprintf("%v replica=%d\n", c, s.Node))
+		}
+	}
+	return lines, nil
 }
 
-func kill(c *conn, args [][]byte) error {
-	if len(args) == 3 {
-		for _, other := range c.clients.list() {
-			if other.RemoteAddr().String() == string(args[2]) {
-				c.hangUpOn(other)
-				c.out.Simple("OK")
-				return nil
-			}
-		}
-		return errors.New("ERR No such client")
+// writeClients writes the lines by id. Each begins with it.
+func writeClients(out *store.Replies, _ [][]byte, answers [][]string) {
+	lines := slices.Concat(answers...)
+	slices.SortFunc(lines, func(a, b string) int {
+		return cmp.Or(strings.IndexByte(a, ' ')-strings.IndexByte(b, ' '), cmp.Compare(a, b))
+	})
+	out.Verbatim(strings.Join(lines, ""))
+}
+
+func killHere(s *Server, asker *conn, args [][]byte) ([]string, error) {
+	if len(args) == 3 { // the old form
+		args = [][]byte{args[0], args[1], []byte("addr"), args[2], []byte("skipme"), []byte("no")}
 	}
 	if len(args)%2 != 0 {
-		return errSyntax
+		return nil, errSyntax
 	}
 	skipMe, filters := true, []filter(nil)
 	for i := 2; i < len(args); i += 2 {
@@ -143,7 +148,7 @@ func kill(c *conn, args [][]byte) error {
 		case "id":
 			id, err := strconv.ParseUint(value, 10, 64)
 			if err != nil || id == 0 {
-				return errors.New("ERR client-id should be greater than 0")
+				return nil, errors.New("ERR client-id should be greater than 0")
 			}
 			f = func(c *conn) bool { return c.id == id }
 		case "addr":
@@ -153,43 +158,48 @@ func kill(c *conn, args [][]byte) error {
 		case "type":
 			var err error
 			if f, err = byKind(word(args[i+1])); err != nil {
-				return err
+				return nil, err
 			}
 		case "user":
 			if value != "default" {
-				return fmt.Errorf("ERR No such user '%s'", value)
+				return nil, fmt.Errorf("ERR No such user '%s'", value)
 			}
 			continue
 		case "skipme":
 			if w := word(args[i+1]); w != "yes" && w != "no" {
-				return errSyntax
+				return nil, errSyntax
 			}
 			skipMe = word(args[i+1]) == "yes"
 			continue
 		default:
-			return errSyntax
+			return nil, errSyntax
 		}
 		filters = append(filters, f)
 	}
 	killed := 0
-	for _, other := range c.clients.list() {
+	for _, other := range s.clients.list() {
 		spares := func(f filter) bool { return !f(other) }
-		if other == c && skipMe || slices.ContainsFunc(filters, spares) {
+		switch {
+		case other == asker && skipMe || slices.ContainsFunc(filters, spares):
 			continue
+		case other == asker: // it gets its reply before
+			asker.closing = true
+		default:
+			other.Conn.Close()
 		}
-		c.hangUpOn(other)
 		killed++
 	}
-	c.out.Int(int64(killed))
-	return nil
+	return []string{strconv.Itoa(killed)}, nil
 }
 
-// hangUpOn closes a connection. The client itself gets its reply before.
-func (c *conn) hangUpOn(other *conn) {
-	if other == c {
-		c.closing = true
-	} else {
-		other.Conn.Close()
+func writeKilled(out *store.Replies, args [][]byte, answers [][]string) {
+	switch killed := sums(answers)[0]; {
+	case len(args) > 3:
+		out.Int(killed)
+	case killed > 0:
+		ok(out)
+	default:
+		out.Error("ERR No such client")
 	}
 }
 
@@ -201,7 +211,7 @@ func setReply(c *conn, args [][]byte) error {
 	case "off":
 		c.mute = silent
 	case "skip":
-		if c.mute == talks {
+		if c.mute != silent {
 			c.mute = skipsNext
 		}
 	default:
@@ -217,26 +227,30 @@ type pause struct {
 	over       chan struct{} // closed when there is another pause, or none
 }
 
-func setPause(c *conn, args [][]byte) error {
+func pauseHere(s *Server, _ *conn, args [][]byte) ([]string, error) {
 	ms, err := strconv.ParseInt(string(args[2]), 10, 32)
 	switch {
 	case err != nil:
-		return errors.New("ERR timeout is not an integer or out of range")
+		return nil, errors.New("ERR timeout is not an integer or out of range")
 	case ms < 0:
-		return errors.New("ERR timeout is negative")
+		return nil, errors.New("ERR timeout is negative")
 	}
 	p := &pause{until: time.Now().Add(time.Duration(ms) * time.Millisecond),
 		over: make(chan struct{})}
 	if len(args) > 3 {
 		w := word(args[3])
 		if w != "write" && w != "all" || len(args) > 4 {
-			return errors.New("ERR CLIENT PAUSE mode must be WRITE or ALL")
+			return nil, errors.New("ERR CLIENT PAUSE mode must be WRITE or ALL")
 		}
 		p.onlyWrites = w == "write"
 	}
-	c.setPause(p)
-	c.out.Simple("OK")
-	return nil
+	s.setPause(p)
+	return nil, nil
+}
+
+func unpauseHere(s *Server, _ *conn, _ [][]byte) ([]string, error) {
+	s.setPause(nil)
+	return nil, nil
 }
 
 func (s *Server) setPause(p *pause) {

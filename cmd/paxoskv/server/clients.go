@@ -1,34 +1,43 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 // clients has all connections.
 type clients struct {
 	mu   sync.Mutex
-	last uint64
+	last int64 // see add
 	all  map[uint64]*conn
 }
 
+// idEpoch is when the numbers in ids begin, in milliseconds since 1970.
+const idEpoch = 1_767_225_600_000
+
+// add gives a connection an id that no other has, on any replica or before a restart: a number that
+// keeps up with the hundredths of a second, and the node in the low 16 bits. For 43 years that is
+// below 2^53, as JavaScript needs.
 func (s *clients) add(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all == nil {
 		s.all = map[uint64]*conn{}
 	}
-	s.last++
-	c.id, s.all[s.last] = s.last, c
+	s.last = max(s.last+1, (time.Now().UnixMilli()-idEpoch)/10)
+	c.id = uint64(s.last)<<16 | uint64(c.Node)
+	s.all[c.id] = c
 	c.connections.Add(1)
 	c.shown.since = time.Now()
-	c.shown.seen = c.shown.since
+	c.shown.seen, c.shown.queued, c.shown.protocol = c.shown.since, -1, 2
 }
 
 func (s *clients) remove(c *conn) {
@@ -73,6 +82,12 @@ type shown struct {
 	protocol      int
 	queued        int // commands of a transaction; -1: none has begun
 	subscriptions [3]int
+	stale         bool
+	command       string // the latest; "": none that is known
+
+	// Bytes:
+	unread, input int // in the buffer for commands, and that buffer
+	transaction   int
 }
 
 func (s *shown) setName(name string) {
@@ -87,25 +102,65 @@ func (c *conn) show() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen, s.database, s.protocol, s.queued = time.Now(), c.database, c.out.Protocol, -1
+	s.stale, s.unread, s.input, s.transaction = c.stale, c.in.end-c.in.start, len(c.in.buffer), 0
 	if c.transaction != nil {
-		s.queued = len(c.transaction.queued)
+		s.queued, s.transaction = len(c.transaction.queued), c.transaction.bytes
+	}
+	if c.last != nil {
+		s.command, c.last = commandName(c.last), nil
 	}
 	for kind := range s.subscriptions {
 		s.subscriptions[kind] = len(c.subscriptions[kind])
 	}
 }
 
-// String returns the connection as CLIENT LIST shows it. What the server does not know is left out.
+// commandName returns the name of a command with that of its subcommand, or "" if it is unknown.
+func commandName(args [][]byte) string {
+	if own, _ := lookup(args); own != nil {
+		return own.Name
+	}
+	switch command := store.Lookup(args[0]); {
+	case command == nil:
+		return ""
+	case (command.Name == "script" || command.Name == "object") && len(args) > 1 &&
+		len(args[1]) < 16 && checkName(args[1]) == nil:
+		return command.Name + "|" + word(args[1])
+	default:
+		return command.Name
+	}
+}
+
+// String returns the connection as CLIENT INFO shows it, with all fields of Redis: clients insist
+// on them. Those of buffers that this server does not have are 0.
 func (c *conn) String() string {
+	output, events := c.outbox.size(), "r"
+	if output > 0 {
+		events = "rw"
+	}
 	s := &c.shown
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	age, idle := int(time.Since(s.since).Seconds()), int(time.Since(s.seen).Seconds())
-	return fmt.Sprintf("id=%d addr=%v laddr=%v name=%s age=%d idle=%d flags=%s db=%d "+
-		"sub=%d psub=%d ssub=%d multi=%d user=default lib-name=%s lib-ver=%s resp=%d",
-		c.id, c.RemoteAddr(), c.LocalAddr(), s.name, age, idle, c.letters(), s.database,
-		s.subscriptions[ordinary], s.subscriptions[pattern], s.subscriptions[sharded], s.queued,
-		s.library[0], s.library[1], s.protocol)
+	return fmt.Sprintf("id=%d addr=%v laddr=%v fd=%d name=%s age=%d idle=%d flags=%s db=%d "+
+		"sub=%d psub=%d ssub=%d multi=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 "+
+		"obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=default redir=-1 resp=%d "+
+		"lib-name=%s lib-ver=%s",
+		c.id, c.RemoteAddr(), c.LocalAddr(), c.descriptor(), s.name, age, idle, c.letters(),
+		s.database, s.subscriptions[ordinary], s.subscriptions[pattern], s.subscriptions[sharded],
+		s.queued, s.unread, s.input-s.unread, s.transaction, min(output, 1), output,
+		s.input+s.transaction+output, events, cmp.Or(s.command, "NULL"), s.protocol, s.library[0],
+		s.library[1])
+}
+
+// descriptor returns the file descriptor of the connection, or -1 once it is closed.
+func (c *conn) descriptor() int {
+	fd := -1
+	if socket, ok := c.socket().(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(n uintptr) { fd = int(n) })
+		}
+	}
+	return fd
 }
 
 // letters are the flags of CLIENT LIST. The caller holds shown.mu.
@@ -119,6 +174,9 @@ func (c *conn) letters() (letters string) {
 	if c.blocked.Load() {
 		letters += "b"
 	}
+	if c.shown.stale {
+		letters += "r"
+	}
 	return cmp.Or(letters, "N")
 }
 
@@ -128,15 +186,6 @@ func (c *conn) kind() string {
 		return "pubsub"
 	}
 	return "normal"
-}
-
-func lines(clients []*conn) []byte {
-	var b bytes.Buffer
-	for _, c := range clients {
-		b.WriteString(c.String())
-		b.WriteByte('\n')
-	}
-	return b.Bytes()
 }
 
 func word(b []byte) string { return strings.ToLower(string(b)) }

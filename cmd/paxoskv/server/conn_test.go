@@ -46,14 +46,14 @@ func TestExpiry(t *testing.T) {
 func TestConnection(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)
-	id := c.do("CLIENT ID")[1:]
+	id := c.id()
 	c.expect(`
 		AUTH x => -ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?
 		HELLO 4 => -NOPROTO unsupported protocol version
-		HELLO 3 SETNAME me => %7 $6 server $5 redis $7 version $6 7.0.15 $5 proto :3 $2 id :` + id + ` $4 mode $10 standalone $4 role $6 master $7 modules *0
+		HELLO 3 SETNAME me => %7 $6 server $5 redis $7 version $6 7.0.15 $5 proto :3 $2 id :` +
+		id + ` $4 mode $10 standalone $4 role $6 master $7 modules *0
 		GET a => _
 		CLIENT GETNAME => $2 me
-		CLIENT ID => :` + id + `
 		CLIENT SETNAME "a b" => -ERR Client names cannot contain spaces, newlines or special characters.
 		CLIENT FOO => -ERR unknown subcommand 'FOO'. Try CLIENT HELP.
 		WAIT 1 0 => :1
@@ -74,7 +74,8 @@ func TestConnection(t *testing.T) {
 		!strings.Contains(got, " loading:0 ") {
 		t.Errorf("INFO returned %s", got)
 	}
-	if got := c.do("CLIENT LIST"); !strings.Contains(got, "id="+id+" addr="+c.LocalAddr().String()) {
+	want := "id=" + id + " addr=" + c.LocalAddr().String()
+	if got := c.do("CLIENT LIST"); !strings.Contains(got, want) {
 		t.Errorf("CLIENT LIST returned %s", got)
 	}
 	other := all.dial(0)

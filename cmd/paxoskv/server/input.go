@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 
 	"github.com/tidwall/redcon"
@@ -18,6 +19,9 @@ const (
 	// largestFrame leaves room for what a request has besides its commands.
 	largestFrame = replica.MaxCommand - 1<<20
 	mostArgs     = 1 << 20
+	// Up to these limits of Redis, a larger command is dropped and the connection goes on.
+	largestDropped = 512 << 20 // bytes of an argument
+	mostDropped    = math.MaxInt32
 
 	// Clients get no more than this before they have given the password.
 	mostArgsBefore   = 10
@@ -35,9 +39,14 @@ type input struct {
 	args       [][]byte // room for the arguments of the burst
 
 	// Of the frame that begins at start:
-	checked int // bytes
-	missing int // arguments, once their number is known
+	checked  int  // bytes, some of which may still have to come if it is dropped
+	missing  int  // arguments, once their number is known
+	dropping bool // it is too large
 }
+
+// errTooLarge is the one error of next after which more can be read.
+var errTooLarge = fmt.Errorf("ERR the command is too large: a command may have %d arguments and %d "+
+	"bytes", mostArgs, largestFrame)
 
 // protocolError is an error after which nothing more can be read.
 func protocolError(format string, args ...any) error {
@@ -49,6 +58,9 @@ func protocolError(format string, args ...any) error {
 func (in *input) next() ([][]byte, error) {
 	for in.start < in.end {
 		whole, err := in.check(in.buffer[in.start:in.end])
+		if in.dropping && err == nil {
+			return nil, in.drop(whole)
+		}
 		if !whole || err != nil {
 			return nil, err
 		}
@@ -60,6 +72,16 @@ func (in *input) next() ([][]byte, error) {
 		}
 	}
 	return nil, nil
+}
+
+// drop forgets what was checked of a frame that is too large. It returns errTooLarge at its end.
+func (in *input) drop(whole bool) error {
+	n := min(in.checked, in.end-in.start)
+	in.start, in.checked = in.start+n, in.checked-n
+	if in.dropping = !whole; whole {
+		return errTooLarge
+	}
+	return nil
 }
 
 // cut returns the arguments in a whole frame.
@@ -87,7 +109,7 @@ func (in *input) cut(frame []byte) ([][]byte, error) {
 
 // check goes on with the frame that begins with b, and reports whether it is whole.
 func (in *input) check(b []byte) (whole bool, err error) {
-	if b[0] != '*' {
+	if b[0] != '*' && !in.dropping {
 		n := bytes.IndexByte(b[in.checked:], '\n')
 		if n < 0 {
 			if in.checked = len(b); in.checked > largestLine {
@@ -98,31 +120,32 @@ func (in *input) check(b []byte) (whole bool, err error) {
 		in.checked += n + 1
 		return true, nil
 	}
-	if in.checked == 0 {
-		n, size, err := in.length(b, "multibulk", mostArgs, mostArgsBefore)
+	if in.checked == 0 && !in.dropping {
+		n, size, err := in.length(b, "multibulk", mostDropped, mostArgsBefore)
 		if size == 0 {
 			return false, err
 		}
-		in.checked, in.missing = size, n
+		in.checked, in.missing, in.dropping = size, n, n > mostArgs
 	}
 	for ; in.missing > 0; in.missing-- {
-		rest := b[in.checked:]
+		rest := b[min(in.checked, len(b)):]
 		if len(rest) > 0 && rest[0] != '$' {
 			return false, protocolError("expected '$', got '%c'", rest[0])
 		}
-		n, size, err := in.length(rest, "bulk", largestFrame-in.checked, largestArgBefore)
+		n, size, err := in.length(rest, "bulk", largestDropped, largestArgBefore)
 		if size == 0 {
 			return false, err
 		}
 		if n < 0 {
 			return false, protocolError("invalid bulk length")
 		}
-		if size += n + len("\r\n"); size > len(rest) {
+		in.dropping = in.dropping || n > largestFrame-in.checked
+		if size += n + len("\r\n"); size > len(rest) && !in.dropping {
 			return false, nil
 		}
 		in.checked += size
 	}
-	return true, nil
+	return in.checked <= len(b), nil
 }
 
 // length reads a line with a length. Its size is 0 if it has not arrived, or on an error.

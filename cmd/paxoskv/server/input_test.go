@@ -30,6 +30,8 @@ func readAll(data []byte, size func() int) (commands []string) {
 	for {
 		args, err := in.next()
 		switch {
+		case err == errTooLarge:
+			commands = append(commands, "too large")
 		case err != nil:
 			return append(commands, err.Error())
 		case args != nil:
@@ -54,8 +56,8 @@ func TestInput(t *testing.T) {
 		{"*1\r\n$-2\r\n", protocol + "invalid bulk length"},
 		{"*1\r\n$9223372036854775807\r\n", protocol + "invalid bulk length: a command may have " +
 			"1048576 arguments and 66060288 bytes"},
-		{"*1048577\r\n", protocol + "invalid multibulk length: a command may have 1048576 arguments " +
-			"and 66060288 bytes"},
+		{"*2147483648\r\n", protocol + "invalid multibulk length: a command may have 1048576 " +
+			"arguments and 66060288 bytes"},
 		{strings.Repeat("x", largestLine+1), protocol + "too big inline request"},
 		{"*" + strings.Repeat("1", largestLine), protocol + "too big multibulk count string"},
 	} {
@@ -66,6 +68,28 @@ func TestInput(t *testing.T) {
 			got := strings.Join(readAll([]byte(c.data), func() int { return most }), " ")
 			if got != c.want {
 				t.Errorf("%.60q, %d bytes at a time: got %s, want %s", c.data, most, got, c.want)
+			}
+		}
+	}
+}
+
+// A command that is too large is dropped as it comes, and the next one is read.
+func TestInputDrops(t *testing.T) {
+	many := fmt.Sprintf("*%d\r\n%s", mostArgs+1, strings.Repeat("$1\r\n*\r\n", mostArgs+1))
+	long := fmt.Sprintf("*3\r\n$1\r\na\r\n$%d\r\n%s\r\n$1\r\nb\r\n", largestFrame,
+		make([]byte, largestFrame))
+	for _, frame := range []string{many, long} {
+		data := []byte("PING\r\n" + frame + "ECHO x\r\n")
+		for _, most := range []int{1001, 1 << 20} {
+			got := fmt.Sprint(readAll(data, func() int { return most }))
+			if want := `[["PING"] too large ["ECHO" "x"]]`; got != want {
+				t.Errorf("%.20q, %d bytes at a time: got %.200s, want %s", frame, most, got, want)
+			}
+		}
+		in := input{from: strings.NewReader(frame), trusted: true}
+		for in.fill() == nil {
+			if _, _ = in.next(); len(in.buffer) > 2*largestBurst {
+				t.Fatalf("%.20q takes %d bytes", frame, len(in.buffer))
 			}
 		}
 	}

@@ -80,6 +80,13 @@ func (o *outbox) write(c *conn, ended chan struct{}) {
 	}
 }
 
+// size returns how many bytes wait.
+func (o *outbox) size() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.waiting) + len(o.held)
+}
+
 // finish waits until all is written.
 func (o *outbox) finish() {
 	o.mu.Lock()

@@ -5,12 +5,15 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/replica"
 )
 
@@ -22,11 +25,34 @@ type trio struct {
 	t       *testing.T
 	servers []*Server
 	ended   []chan error
+
+	rise, applied atomic.Uint64 // positions in the log
 }
 
+// machine is a store that applies the log by level 1 from the trio's rise on.
+type machine struct {
+	*store.Store
+	all *trio
+}
+
+func (m machine) Apply(c replica.Command) []byte {
+	if c.Position >= m.all.rise.Load() {
+		c.Level = 1
+	}
+	m.all.applied.Store(max(m.all.applied.Load(), c.Position))
+	return m.Store.Apply(c)
+}
+
+// start starts a trio at level 0.
 func start(t *testing.T, change func(c *Config)) *trio {
 	t.Helper()
+	return startRising(t, math.MaxUint64, change)
+}
+
+func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
+	t.Helper()
 	all := &trio{t: t}
+	all.rise.Store(rise)
 	var listeners []net.Listener
 	for i := range 3 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -44,7 +70,7 @@ func start(t *testing.T, change func(c *Config)) *trio {
 	next := 0
 	replicas, err := replica.Local(3, func() replica.Machine {
 		next++
-		return all.servers[next-1].Store
+		return machine{all.servers[next-1].Store, all}
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +147,11 @@ func (c *client) do(line string) string {
 	c.t.Helper()
 	c.send(line)
 	return c.reply()
+}
+
+func (c *client) id() string {
+	c.t.Helper()
+	return strings.TrimPrefix(c.do("CLIENT ID"), ":")
 }
 
 // reply returns the next reply, or "closed".

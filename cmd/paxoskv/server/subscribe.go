@@ -3,7 +3,10 @@ package server
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 var subscriptionCommands = []command{
@@ -14,13 +17,12 @@ var subscriptionCommands = []command{
 	row("punsubscribe", -1, whileSubscribed, unsubscribe(pattern)),
 	row("sunsubscribe", -1, whileSubscribed, unsubscribe(sharded)),
 	row("pubsub", -2, parent, nil),
-	row("pubsub|channels", -2, 0, channels(ordinary)),
-	row("pubsub|shardchannels", -2, 0, channels(sharded)),
-	row("pubsub|numsub", -2, 0, subscribers(ordinary)),
-	row("pubsub|shardnumsub", -2, 0, subscribers(sharded)),
-	row("pubsub|numpat", 2, 0, func(c *conn, _ [][]byte) error {
-		c.out.Int(int64(len(c.hub.channels(pattern, ""))))
-		return nil
+	everywhere("pubsub|channels", -2, writeChannels),
+	everywhere("pubsub|shardchannels", -2, writeChannels),
+	everywhere("pubsub|numsub", -2, writeSubscribers),
+	everywhere("pubsub|shardnumsub", -2, writeSubscribers),
+	everywhere("pubsub|numpat", 2, func(out *store.Replies, _ [][]byte, answers [][]string) {
+		out.Int(int64(len(union(answers))))
 	}),
 }
 
@@ -31,6 +33,7 @@ func errSubscribed(command []byte) error {
 
 func subscribe(kind int) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error {
+		c.callRoll()
 		for _, name := range args[1:] {
 			c.hub.subscribe(c, kind, string(name))
 			c.notice(args[0], name, kind)
@@ -58,8 +61,11 @@ func unsubscribe(kind int) func(*conn, [][]byte) error {
 	}
 }
 
-// notice tells a client how many subscriptions it has now.
+// notice tells a client how many subscriptions it has now, also one that wants no replies.
 func (c *conn) notice(command, name []byte, kind int) {
+	if before := len(c.out.Buffer); c.muted() {
+		defer func() { c.notices = append(c.notices, c.out.Buffer[before:]...) }()
+	}
 	c.out.Push(3)
 	c.out.Text(word(command))
 	if name == nil {
@@ -74,39 +80,53 @@ func (c *conn) notice(command, name []byte, kind int) {
 	}
 }
 
-func channels(kind int) func(*conn, [][]byte) error {
-	return func(c *conn, args [][]byte) error {
-		like := ""
-		switch len(args) {
-		case 2:
-		case 3:
-			like = string(args[2])
-		default:
-			return errSyntax
+func channelsHere(kind int) part {
+	return func(s *Server, _ *conn, args [][]byte) ([]string, error) {
+		if len(args) > 3 {
+			return nil, errSubcommand(args)
 		}
-		names := c.hub.channels(kind, like)
-		c.out.Array(len(names))
-		for _, name := range names {
-			c.out.Text(name)
-		}
-		return nil
+		return slices.DeleteFunc(s.hub.channels(kind, ""), func(name string) bool {
+			return len(args) == 3 && !store.Match(args[2], []byte(name))
+		}), nil
 	}
 }
 
-func subscribers(kind int) func(*conn, [][]byte) error {
-	return func(c *conn, args [][]byte) error {
-		c.out.Array(2 * len(args[2:]))
-		for name := range slices.Values(args[2:]) {
-			c.out.Bulk(name)
-			c.out.Int(int64(c.hub.subscribers(kind, string(name))))
+// union returns the items of all answers in order, each once.
+func union(answers [][]string) []string {
+	all := slices.Concat(answers...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func writeChannels(out *store.Replies, _ [][]byte, answers [][]string) {
+	names := union(answers)
+	out.Array(len(names))
+	for _, name := range names {
+		out.Text(name)
+	}
+}
+
+func subscribersHere(kind int) part {
+	return func(s *Server, _ *conn, args [][]byte) (counts []string, _ error) {
+		for _, name := range args[2:] {
+			counts = append(counts, strconv.Itoa(s.hub.subscribers(kind, string(name))))
 		}
-		return nil
+		return counts, nil
+	}
+}
+
+func writeSubscribers(out *store.Replies, args [][]byte, answers [][]string) {
+	counts := sums(answers)
+	out.Array(2 * len(args[2:]))
+	for i, name := range args[2:] {
+		out.Bulk(name)
+		out.Int(counts[i])
 	}
 }
 
 // published hands a message of the log to the clients of this replica. It runs within a request.
 func (s *Server) published(toShard bool, channel, message []byte) int {
-	if string(channel) == helloChannel {
+	if string(channel) == helloChannel && !s.Store.FromClient() {
 		s.hear(string(message))
 		return 0
 	}

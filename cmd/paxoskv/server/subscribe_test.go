@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+// Below level 1 the counts are those of one replica.
 func TestSubscriptions(t *testing.T) {
 	all := start(t, nil)
 	old, modern, writer := all.dial(0), all.dial(1), all.dial(2)

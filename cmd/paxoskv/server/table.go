@@ -75,6 +75,12 @@ func lookup(args [][]byte) (*command, error) {
 	return own, nil
 }
 
+// errSubcommand is Redis's error for a subcommand with too many arguments.
+func errSubcommand(args [][]byte) error {
+	return redisError(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. "+
+		"Try %s HELP.", args[1], strings.ToUpper(string(args[0]))))
+}
+
 func lower(to, name []byte) []byte {
 	for _, b := range name {
 		if 'A' <= b && b <= 'Z' {

@@ -1,0 +1,300 @@
+package server
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/cluster"
+)
+
+// startAsking starts a trio at level 1 whose replicas wait for each other as long as the test does.
+func startAsking(t *testing.T) *trio {
+	t.Helper()
+	all := startRising(t, 0, nil)
+	all.expectEachOther()
+	return all
+}
+
+func (c *trio) expectEachOther() {
+	f := cluster.New()
+	for _, s := range c.servers {
+		f.Nodes = append(f.Nodes, cluster.NewNode(s.Node, cluster.Replica|cluster.Client))
+	}
+	for i, s := range c.servers {
+		c.setPatience(i, patience)
+		s.callRoll()
+		s.others.mu.Lock()
+		s.expectOthers(f)
+		s.others.mu.Unlock()
+	}
+}
+
+func (c *trio) setPatience(i int, d time.Duration) {
+	o := &c.servers[i].others
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.patience = d
+}
+
+// awaited returns the nodes that a server waits for.
+func (c *trio) awaited(i int) string {
+	o := &c.servers[i].others
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return fmt.Sprint(slices.Sorted(maps.Keys(o.living)))
+}
+
+// subscriber returns a new client that has run a command to subscribe.
+func (c *trio) subscriber(i int, line string) *client {
+	c.t.Helper()
+	s := c.dial(i)
+	s.expect(line + " => *3…")
+	return s
+}
+
+// stall keeps a replica from applying the log, until the result is called.
+func (c *trio) stall(i int) (resume func()) {
+	stalled, over := make(chan struct{}), make(chan struct{})
+	go c.servers[i].replica.Peek(func() {
+		close(stalled)
+		<-over
+	})
+	<-stalled
+	return func() { close(over) }
+}
+
+func TestSubscribersOfAllReplicas(t *testing.T) {
+	all := startAsking(t)
+	for i := range 3 {
+		all.subscriber(i, "SUBSCRIBE news")
+	}
+	all.subscriber(1, "SUBSCRIBE sport")
+	all.subscriber(1, "PSUBSCRIBE n*")
+	all.subscriber(2, "PSUBSCRIBE n*")
+	all.subscriber(2, "PSUBSCRIBE x*")
+	all.subscriber(2, "SSUBSCRIBE shard")
+	for i := range 3 {
+		all.dial(i).expect(`
+			PUBLISH news hi => :5
+			publish sport hi => :1
+			PUBLISH other hi => :0
+			SPUBLISH shard hi => :1
+			PUBLISH news => -ERR wrong number of arguments for 'publish' command
+			PUBSUB CHANNELS => *2 $4 news $5 sport
+			PUBSUB CHANNELS s* => *1 $5 sport
+			PUBSUB CHANNELS "" => *0
+			PUBSUB CHANNELS a b => -ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP.
+			PUBSUB NUMSUB sport x news => *6 $5 sport :1 $1 x :0 $4 news :3
+			PUBSUB NUMSUB => *0
+			PUBSUB NUMPAT => :2
+			PUBSUB SHARDCHANNELS => *1 $5 shard
+			PUBSUB SHARDNUMSUB shard => *2 $5 shard :1
+			MULTI => +OK
+			PUBLISH sport hi => +QUEUED
+			EVAL "return redis.call('publish', 'news', 'hi')" 0 => +QUEUED
+			PUBSUB NUMPAT => +QUEUED
+			MGET a b => +QUEUED
+			PUBLISH news hi => +QUEUED
+			EXEC => *5 :1 :0 :2 *2 $-1 $-1 :5
+			WATCH a => +OK
+			SET a 1 => +OK
+			DEL a => :1
+			MULTI => +OK
+			PUBLISH news hi => +QUEUED
+			EXEC => *-1
+		`)
+	}
+}
+
+// A burst of PUBLISH takes one question, and each reply has its own count.
+func TestPipelinedPublish(t *testing.T) {
+	all := startAsking(t)
+	all.subscriber(1, "SUBSCRIBE a")
+	all.subscriber(2, "PSUBSCRIBE [ab]")
+	const rounds = 1000
+	c, before := all.dial(0), all.applied.Load()
+	fmt.Fprint(c, strings.Repeat("PUBLISH a x\r\nINCR n\r\nPUBLISH b x\r\nPUBLISH c x\r\n", rounds))
+	for i := range rounds {
+		got := fmt.Sprint(c.reply(), c.reply(), c.reply(), c.reply())
+		if want := fmt.Sprintf(":2:%d:1:0", i+1); got != want {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+	if entries := all.applied.Load() - before; entries > rounds/2 {
+		t.Errorf("%d commands took %d entries of the log", 4*rounds, entries)
+	}
+}
+
+// A replica that does not answer is waited for once. It counts again when it is back.
+func TestSilentReplica(t *testing.T) {
+	all := startAsking(t)
+	all.subscriber(0, "SUBSCRIBE news")
+	all.subscriber(2, "SUBSCRIBE news")
+	c, resume := all.dial(0), all.stall(2)
+	all.setPatience(0, 50*time.Millisecond)
+	c.expect("PUBLISH news hi => :1")
+	if awaited := all.awaited(0); strings.Contains(awaited, "3") {
+		t.Fatalf("it still waits for %s", awaited)
+	}
+	all.setPatience(0, 2*patience) // the client would give up before
+	c.expect("PUBLISH news hi => :1\nPUBSUB NUMSUB news => *2 $4 news :1")
+	resume()
+	all.await(func() bool { return all.awaited(0) == "[2 3]" })
+	c.expect("PUBLISH news hi => :2")
+}
+
+// A late answer does not show that its replica is quick enough to be waited for. A roll call does.
+func TestLateAnswer(t *testing.T) {
+	s := New(Config{Node: 1})
+	all := trio{servers: []*Server{s}}
+	q, _ := s.newQuestion()
+	s.others.forget(q)
+	s.takeAnswer(2, q.number-uint64(answerPatience), nil)
+	if all.awaited(0) != "[]" || len(s.others.doubt) != 1 {
+		t.Errorf("after a late answer it waits for %s, with %d doubts", all.awaited(0),
+			len(s.others.doubt))
+	}
+	s.takeQuestion(3, 1, [][]byte{[]byte(rollCall)}, nil)
+	if all.awaited(0) != "[3]" {
+		t.Errorf("after a roll call it waits for %s", all.awaited(0))
+	}
+}
+
+// A replica that finds its quorum again has told the others before it confirms a subscription.
+func TestRollCall(t *testing.T) {
+	all := startAsking(t)
+	back, o := all.servers[2], &all.servers[0].others
+	all.dial(0).expect("PUBSUB NUMPAT => :0") // all earlier answers have come
+	o.mu.Lock()
+	o.giveUpOn(3)
+	o.mu.Unlock()
+	back.quorum.find()
+	all.subscriber(2, "SUBSCRIBE news")
+	all.dial(0).expect("PUBLISH news hi => :1")
+}
+
+// A replica that catches up does not do what others asked while it was away.
+func TestOldQuestions(t *testing.T) {
+	s := New(Config{Node: 1})
+	s.noted(store.Note([]byte(noteAsk), decimal(2), decimal(1), []byte("client"), []byte("kill"),
+		[]byte("type"), []byte("normal"))[1:], nil)
+	if len(s.others.asked) != 0 {
+		t.Error("it takes a question before it has a quorum")
+	}
+}
+
+func TestWithoutQuorumAnswersAreLocal(t *testing.T) {
+	all := startAsking(t)
+	all.subscriber(0, "SUBSCRIBE here")
+	all.subscriber(1, "SUBSCRIBE there")
+	all.stop(1)
+	all.stop(2)
+	all.dial(0).expect("PUBSUB CHANNELS => *1 $4 here")
+}
+
+func TestClientsOfAllReplicas(t *testing.T) {
+	all := startAsking(t)
+	c, waits, idle, listens := all.dial(0), all.dial(1), all.dial(2), all.dial(2)
+	ids := []string{c.id(), waits.id(), idle.id(), listens.id()}
+	listens.expect("SUBSCRIBE news => *3…")
+	list := c.do("CLIENT LIST")
+	for i, node := range []int{1, 2, 3, 3} {
+		_, line, _ := strings.Cut(list, "id="+ids[i]+" ")
+		line, _, _ = strings.Cut(line, "\n")
+		if !strings.HasSuffix(line, fmt.Sprint(" replica=", node)) {
+			t.Errorf("client %s is not on replica %d: %s", ids[i], node, list)
+		}
+	}
+	for filter, want := range map[string]int{"": 4, "TYPE pubsub": 1, "ID 0": 0,
+		"ID " + ids[0] + " " + ids[1]: 2} {
+		if got := c.do("CLIENT LIST " + filter); strings.Count(got, "\n") != want {
+			t.Errorf("CLIENT LIST %s: %s", filter, got)
+		}
+	}
+	waits.send("BLPOP q 0")
+	all.awaitBlocked(1, 1)
+	c.expect("CLIENT UNBLOCK " + ids[2] + " => :0\nCLIENT UNBLOCK " + ids[1] + " ERROR => :1")
+	if got := waits.reply(); !strings.HasPrefix(got, "-UNBLOCKED") {
+		t.Errorf("the client that waited got %s", got)
+	}
+	c.expect(`
+		CLIENT KILL ID ` + ids[1] + ` => :1
+		CLIENT KILL TYPE pubsub => :1
+		CLIENT KILL ` + idle.LocalAddr().String() + ` => +OK
+		CLIENT KILL 127.0.0.1:1 => -ERR No such client
+		CLIENT KILL ID ` + ids[0] + ` => :0
+		CLIENT KILL ` + c.LocalAddr().String() + ` => +OK
+	`)
+	for i, killed := range []*client{c, waits, idle, listens} {
+		if got := killed.reply(); got != "closed" {
+			t.Errorf("client %d got %s", i, got)
+		}
+	}
+}
+
+func TestPauseOfAllReplicas(t *testing.T) {
+	all := startAsking(t)
+	c := all.dial(0)
+	for _, step := range []struct {
+		line   string
+		paused bool
+	}{{"CLIENT PAUSE 600000", true}, {"CLIENT UNPAUSE", false}} {
+		c.expect(step.line + " => +OK")
+		for _, s := range all.servers {
+			if paused := s.pause.Load() != nil; paused != step.paused {
+				t.Errorf("after %s replica %d is paused: %v", step.line, s.Node, paused)
+			}
+		}
+	}
+}
+
+// An id is not given twice, by two replicas or by one that has started again.
+func TestClientIDs(t *testing.T) {
+	seen := map[uint64]bool{}
+	for range 2 {
+		for node := range uint16(3) {
+			c := &conn{Server: New(Config{Node: node + 1})}
+			if c.clients.add(c); seen[c.id] || c.id >= 1<<53 {
+				t.Errorf("replica %d gives id %d after %v", node+1, c.id, seen)
+			}
+			seen[c.id] = true
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// Until the level has risen, answers cover one replica. The first one after that covers all.
+func TestAnswersByLevel(t *testing.T) {
+	for _, test := range [][3]string{{"PUBLISH news hi", ":0", ":1"},
+		{"PUBSUB CHANNELS", "*0", "*1 $4 news"}} {
+		all := start(t, nil)
+		all.expectEachOther()
+		all.subscriber(1, "SUBSCRIBE news")
+		c := all.dial(0)
+		c.expect(test[0] + " => " + test[1] + "\nPING => +PONG")
+		for i := range 3 {
+			all.dial(i).expect("GET a => $-1") // each has applied all
+		}
+		all.rise.Store(0)
+		c.expect(test[0] + " => " + test[2])
+	}
+}
+
+// What a client publishes on the channel of the replicas' addresses is a message as any other.
+func TestClientsCannotSayHello(t *testing.T) {
+	for _, all := range []*trio{start(t, nil), startAsking(t)} {
+		all.dial(0).expect(`
+			PUBLISH ` + helloChannel + ` "8 127.0.0.1:1" => :0
+			EVAL "return redis.call('publish', ARGV[1], ARGV[2])" 0 ` + helloChannel + ` "9 127.0.0.1:1" => :0
+			paxoskv:note ask 9 1 roll => -ERR unknown command…
+		`)
+		if known := all.servers[0].peers.list(); slices.Contains(known, "127.0.0.1:1") {
+			t.Errorf("the replicas are %v", known)
+		}
+	}
+}
