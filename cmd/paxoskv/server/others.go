@@ -200,7 +200,7 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 		wake(q.changed)
 	}
 	if q != nil || now-number < uint64(o.patience) {
-		o.living[node] = now
+		o.living[node] = max(o.living[node], number)
 	} else if _, ok := o.living[node]; !ok {
 		wake(o.doubt)
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -65,7 +66,9 @@ func (c *trio) stall(i int) (resume func()) {
 		<-over
 	})
 	<-stalled
-	return func() { close(over) }
+	resume = sync.OnceFunc(func() { close(over) })
+	c.t.Cleanup(resume)
+	return resume
 }
 
 func TestSubscribersOfAllReplicas(t *testing.T) {
@@ -135,12 +138,14 @@ func TestSilentReplica(t *testing.T) {
 	all := startAsking(t)
 	all.subscriber(0, "SUBSCRIBE news")
 	all.subscriber(2, "SUBSCRIBE news")
-	c, resume := all.dial(0), all.stall(2)
+	c := all.dial(0)
+	c.expect("PUBLISH news hi => :2")
+	resume := all.stall(2)
 	all.setPatience(0, 50*time.Millisecond)
-	c.expect("PUBLISH news hi => :1")
-	if awaited := all.awaited(0); strings.Contains(awaited, "3") {
-		t.Fatalf("it still waits for %s", awaited)
-	}
+	all.await(func() bool { // a roll call of its own may be under way
+		c.expect("PUBLISH news hi => :1")
+		return !strings.Contains(all.awaited(0), "3")
+	})
 	all.setPatience(0, 2*patience) // the client would give up before
 	c.expect("PUBLISH news hi => :1\nPUBSUB NUMSUB news => *2 $4 news :1")
 	resume()
