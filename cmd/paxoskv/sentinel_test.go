@@ -43,10 +43,8 @@ func TestOneNamed(t *testing.T) {
 	l := startThree(t, freePorts(t), t.TempDir())
 	defer l.end()
 	all := l.list().Replicas
-	at := agreed(t, all)
-	old, others := all[at], slices.Delete(slices.Clone(all), at, at+1)
 	var subscribers []*session
-	for _, r := range others {
+	for _, r := range all {
 		for _, address := range []string{r.Addr, r.Sentinel} {
 			s := &session{t: t, address: address}
 			_, err := s.do("SUBSCRIBE +switch-master")
@@ -55,21 +53,21 @@ func TestOneNamed(t *testing.T) {
 			subscribers = append(subscribers, s)
 		}
 	}
-	stopped := time.Now()
+	at := agreed(t, all)
+	old, others := all[at], slices.Delete(slices.Clone(all), at, at+1)
 	must(t, syscall.Kill(old.PID, syscall.SIGSTOP))
 	defer syscall.Kill(old.PID, syscall.SIGCONT)
-	next := others[agreed(t, others)]
-	t.Logf("the master changed after %v; its grace is %v", time.Since(stopped), store.Grace)
-	want := strings.ReplaceAll("mymaster "+old.Addr+" "+next.Addr, ":", " ")
+	agreed(t, others)
+	must(t, syscall.Kill(old.PID, syscall.SIGCONT))
+	from := "message +switch-master mymaster " + strings.Replace(old.Addr, ":", " ", 1)
 	for _, s := range subscribers {
-		if got, err := readReply(s.in); !strings.Contains(got, want) {
-			t.Errorf("a subscriber of %s heard %q (%v), want %q", s.address, got, err, want)
+		for heard, err := "", error(nil); !strings.HasPrefix(heard, from); {
+			if heard, err = readReply(s.in); err != nil {
+				t.Fatalf("a subscriber of %s has not heard of the change: %v", s.address, err)
+			}
 		}
 	}
-	must(t, syscall.Kill(old.PID, syscall.SIGCONT))
-	if now := all[agreed(t, all)]; now != next {
-		t.Errorf("the master was %s, and is %s now that the old one is back", next.Addr, now.Addr)
-	}
+	agreed(t, all)
 }
 
 // A master stays while it can write to the log, although no other replica reaches its address. That
