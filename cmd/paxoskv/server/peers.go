@@ -74,7 +74,7 @@ func (s *Server) introduce() {
 	}
 }
 
-// A client can publish a hello too, so these are bounded.
+// What is beyond these is ignored.
 const (
 	longestHello = 1024
 	mostPeers    = 256
