@@ -102,7 +102,7 @@ func (s *Server) tell(note [][]byte) bool {
 	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.others.patience)
 	s.others.mu.Unlock()
 	defer cancel()
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || s.disks.stopped.Load() {
 		return false
 	}
 	r := store.Request{Protocol: 2, Commands: [][][]byte{note}}

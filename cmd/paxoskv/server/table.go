@@ -29,7 +29,8 @@ const (
 
 // tables has the commands by topic.
 var tables = [][]command{connectionCommands, clientCommands, transactionCommands,
-	subscriptionCommands, sentinelCommands, infoCommands, commandCommands, otherCommands}
+	subscriptionCommands, sentinelCommands, infoCommands, commandCommands, diskCommands,
+	otherCommands}
 
 var commands = map[string]*command{}
 

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane/disktest"
+)
+
+// ownDisk starts a replica again, with its state on a small file system. It returns the directory
+// of that, which ends with the test's process at the latest.
+func (p *processes) ownDisk(i int) (dir string) {
+	at := p.t.TempDir()
+	if err := unix.Mount("tmpfs", at, "tmpfs", 0, "size=256m"); err != nil {
+		p.t.Skipf("needs to mount a tmpfs: %v", err)
+	}
+	root, err := os.Open(at)
+	if err := errors.Join(err, unix.Unmount(at, unix.MNT_DETACH)); err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { root.Close() })
+	dir = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+	rig.End(&p.replicas[i])
+	state := filepath.Join(dir, "state")
+	err = os.CopyFS(state, os.DirFS(filepath.Join(p.state, fmt.Sprint("replica", i+1))))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.flags[i] = []string{"--state-dir", state}
+	p.start(i)
+	p.await(i)
+	return dir
+}
+
+// When the disks of two replicas are full, the clients of all three are told so. They go on when
+// there is room again.
+func TestLongFullDisks(t *testing.T) {
+	p := startProcesses(t)
+	fills := []string{filepath.Join(p.ownDisk(0), "fill"), filepath.Join(p.ownDisk(1), "fill")}
+	for _, path := range fills {
+		disktest.Fill(t, path)
+	}
+	for i := range p.replicas {
+		said := ""
+		await(t, fmt.Sprintf("replica %d says that a disk is full", i+1), func() bool {
+			said = ask(p.address(i), "SET a "+strings.Repeat("x", 60_000))
+			return strings.HasPrefix(said, "-MISCONF ")
+		})
+		if !strings.Contains(said, "is full") || !strings.Contains(said, "free some space") {
+			t.Errorf("replica %d says %s", i+1, said)
+		}
+	}
+	rig.End(&p.replicas[1])
+	rig.End(&p.replicas[2])
+	await(t, "without a quorum the disk is named too", func() bool {
+		said := ask(p.address(0), "SET a 1")
+		return strings.HasPrefix(said, "-CLUSTERDOWN ") && strings.Contains(said, "no space left")
+	})
+	p.start(2)
+	for _, path := range fills {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.start(1)
+	for i := range p.replicas {
+		await(t, "writes are taken again", func() bool {
+			return ask(p.address(i), "SET a 1") == "+OK"
+		})
+	}
+}

@@ -1,0 +1,30 @@
+package server
+
+import (
+	"errors"
+	"testing"
+)
+
+// A client that hears of a full window hears of the full disk too, and reads go on beside one.
+func TestErrorsNameTheFullDisk(t *testing.T) {
+	s, full := New(Config{}), "the disk of replica 2 is full: "+freeSpace
+	s.disks.full.Store(&full)
+	s.disks.stopped.Store(true)
+	for why, want := range map[string]string{
+		"window full":               "CLUSTERDOWN window full; " + full,
+		"window full; " + freeSpace: "CLUSTERDOWN window full; " + freeSpace,
+	} {
+		_, err := s.runWatched(writes, func() ([]byte, error) {
+			return nil, errDown{errors.New(why)}
+		})
+		if err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+	s.quorum.find()
+	for how, want := range map[access]error{reads: nil, writes: errFullDisk{full}} {
+		if _, err := s.runWatched(how, func() ([]byte, error) { return nil, nil }); err != want {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
