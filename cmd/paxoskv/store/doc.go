@@ -13,6 +13,8 @@
 //  3. After each command, settle counts the memory of what it changed and drops empty values.
 //  4. The replies, in the client's version of RESP (reply.go), are the result of Apply.
 //
+// A script or a transaction that a limit of the store stops halfway is taken back (undo.go).
+//
 // A request of commands that only read can skip the log: see Store.Read.
 //
 // What a command does depends on nothing but the state, the request and the level (level.go). Time
