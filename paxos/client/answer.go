@@ -62,16 +62,19 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 		return
 	}
 	c.noteAnswer(p, status)
-	if p.sends == 1 && p.length <= paxos.MaxValue(c.cfg.MTU) {
-		c.flights.answered(c.now, p.sent)
+	if c.answeredAt = c.now; p.sends == 1 {
+		c.overtaken = max(c.overtaken, p.sent)
+		if p.length <= c.oneFrame {
+			c.flights.answered(c.now, p.sent)
+		}
 	}
 	c.finish(s, p, status)
 }
 
 // finish frees the entry of a value and tells its outcome.
 func (c *Client) finish(s int, p *pendingValue, status paxos.Status) {
-	c.leaveFlight(p)
 	e := &c.sessions[s]
+	c.leaveFlight(e, p)
 	o := &c.outcome // field by field: a literal would be copied
 	o.Session, o.Sequence, o.Status, o.Submitted, o.Sends = s, p.sequence, status,
 		p.submitted, p.sends

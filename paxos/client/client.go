@@ -66,11 +66,12 @@ type Counters struct {
 
 // Client submits the values of a number of sessions. It belongs to one loop.
 type Client struct {
-	cfg  Config
-	now  paxos.Time
-	out  *paxos.Outbox
-	full bool // out had no room in this step
-	seed uint64
+	cfg      Config
+	now      paxos.Time
+	out      *paxos.Outbox
+	full     bool // out had no room in this step
+	seed     uint64
+	oneFrame int // bytes of the largest value that needs no fragments
 
 	sessions     []session
 	byID         map[paxos.ClientID]int
@@ -109,10 +110,12 @@ type Client struct {
 
 	// Retries.
 	flights      flights
-	large        large
+	window       window
 	nextScan     paxos.Time
 	resendAt     paxos.Time // when to resend what was sent up to refusedAt
 	noReplySince paxos.Time // the last reply, or when the first unanswered value was submitted
+	answeredAt   paxos.Time // when a value was answered last
+	overtaken    paxos.Time // what was sent up to then should have been answered
 	latency      paxos.Time // of values, smoothed
 	nextSwitch   paxos.Time // no other proposer or learner is tried before
 	turns        int        // how often others were tried
@@ -135,6 +138,9 @@ type session struct {
 	shift      uint64 // added to a sequence it gives the entry in the ring
 	firstCell  int    // of its ring in Client.values
 	own        ownership
+
+	waiting      int    // values, for room in flight
+	firstWaiting uint64 // none of them has a lower sequence
 }
 
 // pendingValue is an unanswered value.
@@ -144,7 +150,8 @@ type pendingValue struct {
 	sent      paxos.Time // last
 	length    int
 	sends     int
-	waits     bool // a large value that waits for room in flight
+	waits     bool // for room in flight
+	flies     bool // it has that room
 }
 
 const never paxos.Time = 1<<63 - 1
@@ -197,7 +204,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 		byID:     make(map[paxos.ClientID]int, cfg.Sessions),
 		flights:  newFlights(cfg.Sessions * ring), resendAt: never, noReplySince: now,
 		redirected: now - cfg.Retry, learnerSilent: now, now: now, seed: cfg.Seed,
-		renewAt: paxos.MaxInstance,
+		renewAt: paxos.MaxInstance, oneFrame: paxos.MaxValue(cfg.MTU),
 	}
 	c.cfg.SessionIdle = cmp.Or(cfg.SessionIdle, paxos.SessionIdle)
 	for i := range c.sessions {

@@ -8,7 +8,7 @@
 //
 //  1. Submit copies it into the ring of its session and into the open batch. The batch leaves in
 //     one Submit message, when it is full or the step ends, to the proposer that is believed to
-//     lead.
+//     lead. Beyond a megabyte in flight, values wait for answers first (window.go).
 //  2. Without an answer the value is sent again under the same sequence: soon where later values
 //     are answered (lost.go), else after the retry time (retry.go). Every learner delivers it once,
 //     however many instances it ends up in.

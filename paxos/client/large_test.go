@@ -64,9 +64,9 @@ func TestLargeValueLeavesInFragments(t *testing.T) {
 	}
 	r.reply(learnerA, 1, 4, paxos.StatusDelivered)
 	r.step()
-	if r.c.large.inFlight != 0 || r.c.Submit(0, make([]byte, paxos.MaxValueBytes+1)) {
+	if r.c.window.inFlight != 0 || r.c.Submit(0, make([]byte, paxos.MaxValueBytes+1)) {
 		t.Errorf("%d frames in flight with nothing open, or a value over the limit was taken",
-			r.c.large.inFlight)
+			r.c.window.inFlight)
 	}
 }
 
@@ -121,9 +121,9 @@ func TestLargeValuesInFlightAreBounded(t *testing.T) {
 	answered, sent := uint64(0), map[uint64]bool{}
 	for range 100 {
 		values, frames := r.parts()
-		if frames > mostInFlight || r.c.large.inFlight > mostInFlight {
-			t.Fatalf("%d frames in one step, %d in flight, want at most %d", frames,
-				r.c.large.inFlight, mostInFlight)
+		if frames > mostFragments || r.c.window.inFlight > mostBytes {
+			t.Fatalf("%d frames in one step, want at most %d; %d bytes in flight", frames,
+				mostFragments, r.c.window.inFlight)
 		}
 		for sequence, value := range values {
 			if sent[sequence] || len(value) != paxos.MaxValueBytes || value[0] != byte(sequence-1) {
@@ -138,8 +138,8 @@ func TestLargeValuesInFlightAreBounded(t *testing.T) {
 		}
 		r.step()
 	}
-	if len(sent) != 40 || r.c.Counters.Delivered != 40 || r.c.large != (large{}) {
-		t.Errorf("%d values sent, %d delivered, %+v", len(sent), r.c.Counters.Delivered, r.c.large)
+	if len(sent) != 40 || r.c.Counters.Delivered != 40 || r.c.window != (window{}) {
+		t.Errorf("%d values sent, %d delivered, %+v", len(sent), r.c.Counters.Delivered, r.c.window)
 	}
 }
 

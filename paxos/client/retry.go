@@ -70,6 +70,16 @@ func (c *Client) retryAfter() paxos.Time {
 	return min(max(c.cfg.Retry, 2*c.latency), c.cfg.Retry<<mostDoublings)
 }
 
+// overdue returns the time up to which unanswered values were sent that have to be sent again. While
+// answers come, a value that no later one has overtaken is only queued (RFC 6298, section 5.3).
+func (c *Client) overdue() paxos.Time {
+	until := c.now - c.retryAfter()
+	if c.answeredAt > until {
+		return min(until, c.overtaken-1)
+	}
+	return until
+}
+
 // mostDoublings bounds the time between two sends to 32 retry times.
 const mostDoublings = 5
 
@@ -105,7 +115,7 @@ func (c *Client) tick() {
 		}
 	} else if c.now >= c.nextScan {
 		c.nextScan = c.now + c.cfg.Retry/4
-		if c.scan(c.now-c.retryAfter(), most) {
+		if c.scan(c.overdue(), most) {
 			c.nextScan = c.now + again
 		}
 	}

@@ -52,10 +52,13 @@ func (c *Client) cell(e *session, sequence uint64) []byte {
 	return c.values[at : at+c.cfg.MaxValue]
 }
 
-// send sends a value: in the open batch, or in fragments if it is large.
+// send sends a value, unless it has to wait: in the open batch, or in fragments if it is large.
 func (c *Client) send(e *session, p *pendingValue) {
+	if !p.flies && !c.admit(e, p) {
+		return
+	}
 	p.sent = c.now
-	if p.length > paxos.MaxValue(c.cfg.MTU) {
+	if p.length > c.oneFrame {
 		c.sendLarge(e, p)
 		return
 	}
@@ -95,8 +98,7 @@ func (c *Client) appendValue(v *paxos.Value) {
 		v.Oldest, v.Generation, v.Kind
 }
 
-// unsend marks a value as not sent, since the outbox is full: scan sends it in one of the next
-// cycles.
+// unsend marks a value as not sent, since the outbox is full: one of the next steps sends it.
 func (c *Client) unsend(v *paxos.Value) {
 	c.full = true
 	e := &c.sessions[c.byID[v.Client]]
@@ -106,7 +108,9 @@ func (c *Client) unsend(v *paxos.Value) {
 	case paxos.ValueData:
 		p := e.at(v.Sequence)
 		p.sent = 0
-		p.sends--
+		if p.sends--; p.sends == 0 {
+			c.putBack(e, p)
+		}
 	}
 }
 

@@ -16,6 +16,8 @@ const (
 	inFlightInstances = 512  // an instance fills a frame; a larger value counts as its frames
 	inFlightFrame     = 2048 // instances share frames
 	inFlightOff       = 256  // each instance has a frame
+
+	inFlightBytes = 1 << 21 // of instances that fill long frames
 )
 
 // acceptorRole is an acceptor and its log.
@@ -163,7 +165,7 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 	}
 	switch f.Batch {
 	case cluster.BatchInstance:
-		pc.Batch, pc.InFlight = paxos.BatchInstance, inFlightInstances
+		pc.Batch, pc.InFlight = paxos.BatchInstance, min(inFlightInstances, inFlightBytes/n.mtu)
 	case cluster.BatchFrame:
 		pc.Batch, pc.InFlight = paxos.BatchFrame, inFlightFrame
 	default:
