@@ -154,10 +154,30 @@ func (r *byteRing) reclaimEach(position positionOf) {
 // No record is overwritten before it moves: records only move down, and all that lies between the
 // tail and the old head is no longer than the buffer. Padding moves no record up: one that fitted
 // before the end of the buffer also fits at any lower position before that end.
-func (r *byteRing) compact(position positionOf) {
-	head := r.head
-	r.head, r.ordered = r.tail, r.tail
-	for from := r.tail; from < head; {
+func (r *byteRing) compact(position positionOf) { r.moveTo(r.tail, position) }
+
+// warmBytes is how much of a ring stays in a core's cache.
+const warmBytes = 1 << 18
+
+// rewind begins at the start of the buffer again if few records live, and moves those there. A ring
+// whose values die young then uses the same warm memory over and over, and never touches the rest.
+// No message may show values of the ring.
+func (r *byteRing) rewind(low Instance, position positionOf) {
+	if r.head < r.next {
+		return
+	}
+	r.reclaim(low, position)
+	if offset := r.tail & r.mask; r.used() <= min(offset/8, uint64(len(r.buf))-offset) {
+		r.moveTo(r.tail-offset+uint64(len(r.buf)), position)
+	}
+	r.next = r.head + min(warmBytes, uint64(len(r.buf))/8)
+}
+
+// moveTo puts the living records together at a position, which becomes the tail.
+func (r *byteRing) moveTo(tail uint64, position positionOf) {
+	from, head := r.tail, r.head
+	r.tail, r.head, r.ordered = tail, tail, tail
+	for from < head {
 		instance, length := r.record(from)
 		if instance == padRecord {
 			from += length

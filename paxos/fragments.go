@@ -1,5 +1,7 @@
 package paxos
 
+import "math/bits"
+
 // A batch too large for a frame travels in fragments: messages that each carry a part of its bytes,
 // the part's offset and the batch's length. PROTOCOL.md, "Fragments".
 //
@@ -238,12 +240,18 @@ func (f *fragments) begin(now Time, name fragmentName, total uint32) int {
 
 // mark notes that bytes have come and returns how many of them are new.
 func (s *fragmentSet) mark(offset, length uint32) (fresh uint32) {
-	for unit := offset / FragmentUnit; unit*FragmentUnit < offset+length; unit++ {
-		word, bit := &s.units[unit/64], uint64(1)<<(unit%64)
-		if *word&bit == 0 {
-			*word |= bit
-			fresh += min(FragmentUnit, s.total-unit*FragmentUnit)
-		}
+	unit, end := offset/FragmentUnit, (offset+length+FragmentUnit-1)/FragmentUnit
+	last := end - 1
+	isLastNew := s.units[last/64]>>(last%64)&1 == 0
+	for unit < end {
+		n := min(64-unit%64, end-unit)
+		word, mask := &s.units[unit/64], (uint64(1)<<n-1)<<(unit%64)
+		fresh += FragmentUnit * uint32(bits.OnesCount64(mask&^*word))
+		*word |= mask
+		unit += n
+	}
+	if isLastNew { // it may be short
+		fresh -= end*FragmentUnit - (offset + length)
 	}
 	return fresh
 }

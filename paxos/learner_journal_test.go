@@ -149,3 +149,29 @@ func TestNoRoomIsNoGap(t *testing.T) {
 		t.Error("it delivered without room")
 	}
 }
+
+// A learner that keeps up uses the beginning of its ring alone. Values that wait there for their
+// votes move along.
+func TestLearnerKeepsItsRingWarm(t *testing.T) {
+	const waiting, size = 20, 300
+	j := newJournaled()
+	openSession(j.Learner, 9)
+	batch := func(i Instance) []byte { return batchOf(uint64(i)+1, size, byte('a'+i%26)) }
+	for i := range Instance(1000) {
+		j.step(1<<16, chosen(i, batch(i))[0])
+		if i >= waiting {
+			j.step(1<<16, chosen(i-waiting, nil)[1:]...)
+		}
+	}
+	if len(j.records) != 1000-waiting {
+		t.Fatalf("%d instances were delivered", len(j.records))
+	}
+	for i, r := range j.records {
+		if !bytes.Equal(r.Data, batch(Instance(i))) {
+			t.Fatalf("instance %d has %q", i, r.Data)
+		}
+	}
+	if rest := j.values.buf[len(j.values.buf)/4:]; slices.Max(rest) != 0 {
+		t.Error("it has used more than a quarter of its ring")
+	}
+}

@@ -37,11 +37,12 @@ func (l *Learner) hold(now Time, m *Message) bool {
 // delivery waits for it drops all other values if need be: repair brings them back, and nothing
 // else would ever make room.
 func (l *Learner) makeRoom(i Instance, length int) bool {
+	l.values.rewind(l.next, l.position) // no message of a learner shows values
 	if l.values.fits(length) {
 		return true
 	}
 	l.values.reclaim(l.next, l.position)
-	l.values.release() // no message of a learner shows values
+	l.values.release()
 	if !l.values.fits(length) && i == l.next {
 		l.forget()
 	}
