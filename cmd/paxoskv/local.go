@@ -49,7 +49,7 @@ With --background the command returns as soon as the replicas take commands.`,
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM,
 				syscall.SIGHUP)
 			defer stop()
-			return local.Run(ctx, o, func(serving []local.Replica) {
+			return local.Serve(ctx, o, func(serving []local.Replica) {
 				tellLocal(o, serving)
 				if c.Flags().Changed("background") { // runBehind waits for the end of the output
 					leaveTerminal()

@@ -42,8 +42,19 @@ type local struct {
 	outdated bool // the JSON file is
 }
 
-// Run runs the replicas until ctx ends. It calls ready once those that can run take commands.
-func Run(ctx context.Context, c Config, ready func(serving []Replica)) error {
+// Run is Serve for callers that want the process ids alone.
+func Run(ctx context.Context, c Config, ready func(pids []int)) error {
+	return Serve(ctx, c, func(serving []Replica) {
+		pids := make([]int, Replicas) // 0: that replica cannot start
+		for _, r := range serving {
+			pids[r.ID-1] = r.PID
+		}
+		ready(pids)
+	})
+}
+
+// Serve runs the replicas until ctx ends. It calls ready once those that can run take commands.
+func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 	if most := math.MaxUint16 - toLogPort - Replicas; c.Port < 1 || c.Port > most {
 		return fmt.Errorf("--port %d: choose one from 1 to %d", c.Port, most)
 	}
