@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -358,17 +359,13 @@ func TestOpeningResetsTheLink(t *testing.T) {
 	ca, cb := ends(LinkEthernet)
 	told := &lines{}
 	ca.Tell = told.tell
-	const away = 300 * time.Millisecond
-	a, took := openResetting(t, ca, away)
+	a := openResetting(t, ca)
 	told.expect(t, a, "the driver reset the link, which is back after")
-	if took < away {
-		t.Errorf("open after %v; the link was away for %v", took, away)
-	}
 	exchange(t, a, openPort(t, cb))
 	must(t, a.Close())
 
 	ca.LinkWait = 50 * time.Millisecond
-	a, _ = openResetting(t, ca, untilOpen)
+	a = openResetting(t, ca)
 	told.expect(t, a, "which is not back after", "the link is down", "the link is back")
 	must(t, a.Close())
 
@@ -385,13 +382,10 @@ func TestOpeningResetsTheLink(t *testing.T) {
 	must(t, a.Close())
 }
 
-// untilOpen keeps a link away until Open has returned.
-const untilOpen time.Duration = -1
-
 // openResetting opens a port on an interface whose link is reset when the program is attached. It
-// simulates that driver by setting the other end down for a while, and holds the queue until then,
-// so that Open cannot be faster.
-func openResetting(t *testing.T, c Config, away time.Duration) (p *Port, took time.Duration) {
+// simulates that driver by setting the other end down, and holds the queue until then, so that Open
+// cannot be faster. The link is back once Open says that it waits, or has returned.
+func openResetting(t *testing.T, c Config) *Port {
 	t.Helper()
 	full, err := c.withDefaults()
 	must(t, err)
@@ -409,25 +403,27 @@ func openResetting(t *testing.T, c Config, away time.Duration) (p *Port, took ti
 	}
 	here, err := netns.Get()
 	must(t, err)
-	done, back := make(chan error, 1), make(chan struct{})
+	done, back, tell := make(chan error, 1), make(chan struct{}), c.Tell
+	comeBack := sync.OnceFunc(func() { close(back) })
+	c.Tell = func(line string) {
+		if strings.Contains(line, "waiting for it") {
+			comeBack()
+			return
+		}
+		tell(line)
+	}
 	go func() {
 		runtime.LockOSThread() // and it ends with the goroutine
 		defer here.Close()
-		done <- resetLink(here, n, holder, func() {
-			if time.Sleep(away); away == untilOpen {
-				<-back
-			}
-		})
+		done <- resetLink(here, n, holder, func() { <-back })
 	}()
-	start := time.Now()
-	p, err = Open(c)
-	took = time.Since(start)
-	close(back)
+	p, err := Open(c)
+	comeBack()
 	if err != nil {
 		t.Fatal(err, <-done)
 	}
 	must(t, <-done)
-	return p, took
+	return p
 }
 
 // resetLink waits for the program, sets the other end down and frees the queue. It sets the other
