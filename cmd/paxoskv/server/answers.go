@@ -53,6 +53,7 @@ func (s *Server) takeQuestion(asker uint16, number uint64, words [][]byte, heard
 	case rollCall:
 		s.others.mu.Lock()
 		s.others.living[asker] = s.nextNumber()
+		s.others.rolled[asker], s.others.quiet[asker] = number, false
 		s.others.mu.Unlock()
 	case heardQuestion:
 		for len(heard) > 0 && heard[len(heard)-1] == 0 {
@@ -88,8 +89,24 @@ func (s *Server) answerOthers() {
 				return
 			}
 		}
-		s.tell(note)
+		s.tell(append(note, s.sayQuiet()...))
 	}
+}
+
+// sayQuiet returns the words by which this replica says that it has no subscriber, if that is so.
+func (s *Server) sayQuiet() [][]byte {
+	o := &s.others
+	if !o.calling.TryLock() { // it says the opposite just now
+		return nil
+	}
+	defer o.calling.Unlock()
+	if !s.hub.isEmpty() {
+		return nil
+	}
+	o.called = nil
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return [][]byte{decimal(0), decimal(s.nextNumber()), decimal(0)}
 }
 
 // answer returns the words of the answer to a question.

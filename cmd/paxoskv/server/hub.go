@@ -121,6 +121,12 @@ func (h *hub) subscribers(kind int, name string) int {
 	return len(h.names[kind][name])
 }
 
+func (h *hub) isEmpty() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.names[ordinary])+len(h.names[pattern])+len(h.names[sharded]) == 0
+}
+
 // setProtocol chooses the version of RESP for replies and messages.
 func (c *conn) setProtocol(protocol int) {
 	c.hub.mu.Lock()

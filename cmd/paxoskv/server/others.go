@@ -19,6 +19,9 @@ import (
 //
 // The asker waits for the replicas that it takes for living. One that lets it wait for too long is
 // no longer among them, until it answers in time or calls the roll.
+//
+// An answer to asker 0 says that its replica has no subscriber, as of NUMBER. PUBLISH does not wait
+// for that one until it calls the roll, which it does before it confirms a subscription.
 const (
 	noteAsk    = "ask"
 	noteAnswer = "answer"
@@ -38,6 +41,8 @@ type others struct {
 	living   map[uint16]uint64    // by node: when it last showed that, as a question's number
 	open     map[uint64]*question // by number
 	last     uint64               // the latest number
+	quiet    map[uint16]bool      // by node: it has no subscriber
+	rolled   map[uint16]uint64    // by node: the number of its latest roll call
 
 	calling sync.Mutex
 	called  *reach // the quorum in which this replica last called the roll
@@ -46,6 +51,7 @@ type others struct {
 // question is one of this replica.
 type question struct {
 	number  uint64 // when it was asked, in nanoseconds since 1970
+	heard   bool   // it is heardQuestion
 	answers map[uint16][]string
 	changed chan struct{} // fewer answers may be missing
 }
@@ -55,6 +61,7 @@ func (s *Server) hearOthers() {
 	o := &s.others
 	o.asked, o.doubt = make(chan request, mostAsked), make(chan struct{}, 1)
 	o.patience, o.living, o.open = answerPatience, map[uint16]uint64{}, map[uint64]*question{}
+	o.quiet, o.rolled = map[uint16]bool{}, map[uint16]uint64{}
 	s.Store.Noted = s.noted
 }
 
@@ -77,7 +84,8 @@ func (s *Server) nextNumber() uint64 {
 func (s *Server) newQuestion(words ...[]byte) (q *question, note [][]byte) {
 	s.others.mu.Lock()
 	defer s.others.mu.Unlock()
-	q = &question{s.nextNumber(), map[uint16][]string{}, make(chan struct{}, 1)}
+	q = &question{s.nextNumber(), string(words[0]) == heardQuestion, map[uint16][]string{},
+		make(chan struct{}, 1)}
 	s.others.open[q.number] = q
 	return q, append(store.Note([]byte(noteAsk), decimal(s.Node), decimal(q.number)), words...)
 }
@@ -150,7 +158,7 @@ func (s *Server) awaitAnswers(q *question) (answers [][]string) {
 // missing returns the living replicas that have not answered. The caller holds mu.
 func (o *others) missing(q *question) (nodes []uint16) {
 	for node := range o.living {
-		if _, ok := q.answers[node]; !ok {
+		if _, ok := q.answers[node]; !ok && !(q.heard && o.quiet[node]) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -176,13 +184,20 @@ func (s *Server) noted(words [][]byte, heard []int) {
 	case noteAsk:
 		s.takeQuestion(node, number(words[2]), words[3:], heard)
 	case noteAnswer:
+		quietAt := uint64(0)
 		for rest := words[2:]; len(rest) >= 3 && number(rest[2]) <= uint64(len(rest)-3); {
 			items := rest[3:][:number(rest[2])]
-			if uint16(number(rest[0])) == s.Node {
+			switch uint16(number(rest[0])) {
+			case 0:
+				quietAt = number(rest[1])
+			case s.Node:
 				s.takeAnswer(node, number(rest[1]), items)
 			}
 			rest = rest[3+len(items):]
 		}
+		s.others.mu.Lock()
+		s.others.quiet[node] = quietAt > s.others.rolled[node]
+		s.others.mu.Unlock()
 	}
 }
 
@@ -209,8 +224,8 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 // rollCall is the question without an answer's items. It shows the others that the asker lives.
 const rollCall = "roll"
 
-// callRoll tells the others that this replica is there, once for each time that it finds a quorum.
-// They count its subscribers from then on.
+// callRoll tells the others that this replica is there, once for each time that it has found a
+// quorum or has said that it is quiet. They count its subscribers from then on.
 func (s *Server) callRoll() {
 	o := &s.others
 	o.calling.Lock()

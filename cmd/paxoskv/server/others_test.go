@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -153,11 +154,48 @@ func TestSilentReplica(t *testing.T) {
 	c.expect("PUBLISH news hi => :2")
 }
 
+// A replica without subscribers says so, and PUBLISH counts its first one.
+func TestQuietReplica(t *testing.T) {
+	all := startAsking(t)
+	c, o := all.dial(0), &all.servers[0].others
+	for range 3 {
+		all.await(func() bool {
+			c.expect("PUBLISH news hi => :0")
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			return o.quiet[3]
+		})
+		s := all.subscriber(2, "SUBSCRIBE news")
+		c.expect("PUBLISH news hi => :1")
+		s.Close()
+		all.await(all.servers[2].hub.isEmpty)
+	}
+}
+
+// Only PUBLISH does not wait for a quiet replica. What that has said before its roll call does not
+// count, however late it comes.
+func TestOvertakenQuiet(t *testing.T) {
+	s := New(Config{Node: 1})
+	s.others.living[2] = 0
+	heard, _ := s.newQuestion([]byte(heardQuestion))
+	list, _ := s.newQuestion([]byte("client"), []byte("list"))
+	for _, step := range []struct {
+		note  string
+		quiet bool
+	}{{"answer 2 0 5 0", true}, {"ask 2 7 roll", false}, {"answer 2 0 6 0", false},
+		{"answer 2 0 8 0", true}, {"answer 2 3 9 0", false}} {
+		s.noted(bytes.Fields([]byte(step.note)), nil)
+		if (s.others.missing(heard) == nil) != step.quiet || s.others.missing(list) == nil {
+			t.Errorf("after %s it is quiet: %v", step.note, !step.quiet)
+		}
+	}
+}
+
 // A late answer does not show that its replica is quick enough to be waited for. A roll call does.
 func TestLateAnswer(t *testing.T) {
 	s := New(Config{Node: 1})
 	all := trio{servers: []*Server{s}}
-	q, _ := s.newQuestion()
+	q, _ := s.newQuestion([]byte(rollCall))
 	s.others.forget(q)
 	s.takeAnswer(2, q.number-uint64(answerPatience), nil)
 	if all.awaited(0) != "[]" || len(s.others.doubt) != 1 {

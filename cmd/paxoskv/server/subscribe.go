@@ -33,11 +33,11 @@ func errSubscribed(command []byte) error {
 
 func subscribe(kind int) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error {
-		c.callRoll()
 		for _, name := range args[1:] {
 			c.hub.subscribe(c, kind, string(name))
 			c.notice(args[0], name, kind)
 		}
+		c.callRoll()
 		return nil
 	}
 }
