@@ -70,8 +70,8 @@ func (c *Client) retryAfter() paxos.Time {
 	return min(max(c.cfg.Retry, 2*c.latency), c.cfg.Retry<<mostDoublings)
 }
 
-// overdue returns the time up to which unanswered values were sent that have to be sent again. While
-// answers come, a value that no later one has overtaken is only queued (RFC 6298, section 5.3).
+// overdue returns the latest sending that has to be repeated now. While answers come, a value that
+// no later one has overtaken is only queued (RFC 6298, section 5.3).
 func (c *Client) overdue() paxos.Time {
 	until := c.now - c.retryAfter()
 	if c.answeredAt > until {
