@@ -1,0 +1,50 @@
+package dataplane
+
+import "testing"
+
+func TestLinger(t *testing.T) {
+	var g linger
+	now := int64(1)
+	// pause lets time pass without work, and returns for how long the loop polled.
+	pause := func(ns int64) (polled int64) {
+		for polled < ns && g.stays(now+polled) {
+			polled += 1000
+		}
+		now += ns
+		g.worked(now)
+		return polled
+	}
+	for _, c := range []struct {
+		what        string
+		offer       int64
+		pause, want int64
+	}{
+		{"at first", 0, 20_000, 0},
+		{"after a short pause", 0, 20_000, 20_000},
+		{"in a long pause", 0, 1e6, lingerNs},
+		{"after a long pause", 0, 20_000, 0},
+		{"after a quick offer", lostNs - 1, 20_000, 20_000},
+		{"beside a busy thread", lostNs, 20_000, 0},
+		{"while it is shy", 0, shyNs, 0},
+		{"then", 0, 20_000, 0},
+		{"and later", 0, 20_000, 20_000},
+	} {
+		g.offered(now-c.offer, now)
+		if got := pause(c.pause); got != c.want {
+			t.Errorf("%s it polls for %d ns, want %d", c.what, got, c.want)
+		}
+	}
+}
+
+// A loop offers its core only if the runtime does not need its P, and does not arm ports for that.
+func TestBlockLingers(t *testing.T) {
+	for _, pinned := range []bool{true, false} {
+		port := &pipePort{fd: -1, pending: true}
+		i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: []Port{port}}, -1)
+		i.linger.brisk = true
+		i.rest(Now(), &countingTask{}, pinned)
+		if (i.yields == 1) != pinned || (port.arms == 0) != pinned {
+			t.Errorf("pinned: %v; %d yields, armed %d times", pinned, i.yields, port.arms)
+		}
+	}
+}
