@@ -62,8 +62,8 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 		return
 	}
 	c.noteAnswer(p, status)
-	if c.answeredAt = c.now; p.sends == 1 {
-		c.overtaken = max(c.overtaken, p.sent)
+	if p.sends == 1 {
+		c.answeredAt, c.overtaken = c.now, max(c.overtaken, p.sent)
 		if p.length <= c.oneFrame {
 			c.flights.answered(c.now, p.sent)
 		}

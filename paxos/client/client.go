@@ -114,7 +114,7 @@ type Client struct {
 	nextScan     paxos.Time
 	resendAt     paxos.Time // when to resend what was sent up to refusedAt
 	noReplySince paxos.Time // the last reply, or when the first unanswered value was submitted
-	answeredAt   paxos.Time // when a value was answered last
+	answeredAt   paxos.Time // when a value that was sent once was answered last
 	overtaken    paxos.Time // what was sent up to then should have been answered
 	latency      paxos.Time // of values, smoothed
 	nextSwitch   paxos.Time // no other proposer or learner is tried before
