@@ -4,10 +4,12 @@ const (
 	// lingerNs is how long a loop of IdleBlock polls before it sleeps, while work comes briskly.
 	lingerNs = 50_000
 
-	// After an offer of the core that took lostNs, a loop only sleeps for shyNs. A busy thread
-	// keeps an offered core for its whole time slice, but gives way to one that wakes up.
-	lostNs = 1_000_000
-	shyNs  = 100 * lostNs
+	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
+	// up. So after an offer that took lostNs, a loop only sleeps for a while: leastShyNs, and twice
+	// as long each time that the next offers fare no better.
+	lostNs     = 1_000_000
+	leastShyNs = 32 * lostNs
+	mostShyNs  = 32 * leastShyNs
 )
 
 // linger decides whether a loop without work polls on for a moment, and offers its core between two
@@ -17,6 +19,7 @@ type linger struct {
 	since    int64 // the first cycle without work; 0: the last one had work
 	brisk    bool  // the last pause was short
 	shyUntil int64
+	shyNs    int64 // the last time
 }
 
 // worked follows a cycle with work. A pause that the loop slept through includes waking up, so it
@@ -37,7 +40,12 @@ func (g *linger) stays(now int64) bool {
 
 // offered notes how long an offer of the core took.
 func (g *linger) offered(from, to int64) {
-	if to-from >= lostNs {
-		g.shyUntil = to + shyNs
+	if to-from < lostNs {
+		return
 	}
+	if from-g.shyUntil > leastShyNs {
+		g.shyNs = 0
+	}
+	g.shyNs = min(max(leastShyNs, 2*g.shyNs), mostShyNs)
+	g.shyUntil = to + g.shyNs
 }

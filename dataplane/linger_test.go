@@ -25,13 +25,24 @@ func TestLinger(t *testing.T) {
 		{"after a long pause", 0, 20_000, 0},
 		{"after a quick offer", lostNs - 1, 20_000, 20_000},
 		{"beside a busy thread", lostNs, 20_000, 0},
-		{"while it is shy", 0, shyNs, 0},
+		{"while it is shy", 0, leastShyNs, 0},
 		{"then", 0, 20_000, 0},
 		{"and later", 0, 20_000, 20_000},
 	} {
 		g.offered(now-c.offer, now)
 		if got := pause(c.pause); got != c.want {
 			t.Errorf("%s it polls for %d ns, want %d", c.what, got, c.want)
+		}
+	}
+}
+
+func TestLingerBesideBusyThreads(t *testing.T) {
+	var g linger
+	for i, c := range []struct{ after, want int64 }{{1e9, 1}, {0, 2}, {0, 4}, {0, 8}, {0, 16},
+		{0, 32}, {0, 32}, {2 * leastShyNs, 1}} {
+		from := g.shyUntil + c.after
+		if g.offered(from, from+lostNs); g.shyUntil != from+lostNs+c.want*leastShyNs {
+			t.Errorf("after loss %d it is shy for %d ns", i+1, g.shyUntil-from-lostNs)
 		}
 	}
 }
