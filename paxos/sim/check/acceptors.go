@@ -15,6 +15,7 @@ import (
 //	amnesia    with storage "memory" it has lost its seat after a restart, if it promised or voted before;
 //	           with a log it remembers every promise and vote that it has sent
 //	preempted  a refusal names the higher ballot that it promised
+//	clock      a Promise has the clock of the highest ballot whose heartbeat it answered (T2)
 //	window     it votes only from its low watermark to the end of its window, and trims no further than its leader said
 //
 // A step only shows all messages received and all sent. Which one answers which is not always
@@ -39,6 +40,7 @@ type acceptor struct {
 	unsure      []vote
 
 	latest paxos.Ballot // the highest that it received
+	clock  paxos.Ballot // the highest whose heartbeat it answered
 	// Low watermarks that it received: minLow with a ballot that it surely followed, maxLow with
 	// one that it may have followed.
 	minLow, maxLow paxos.Instance
@@ -133,8 +135,15 @@ func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 		c.suite.Fail("preempted", "%v refuses ballot %v because it promised %v, which is no higher",
 			a, m.Ballot, m.Promised)
 	}
+	e := &c.nodes[a.Node]
+	if m.Kind == paxos.KindHeard {
+		e.clock = max(e.clock, m.Ballot)
+	} else if m.Kind == paxos.KindPromise && m.Promised < e.clock {
+		c.suite.Fail("clock", "%v reports the clock of ballot %v, and has answered a heartbeat of %v",
+			a, m.Promised, e.clock)
+	}
 	if c.durable {
-		c.nodes[a.Node].told.add(m)
+		e.told.add(m)
 	}
 }
 
