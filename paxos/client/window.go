@@ -23,7 +23,7 @@ type window struct {
 // weight returns how much of mostBytes a value takes.
 func (c *Client) weight(p *pendingValue) int {
 	if p.length <= c.oneFrame {
-		return paxos.ValueOverhead + p.length
+		return p.length
 	}
 	return paxos.SubmitFrames(c.cfg.MTU, p.length) * max(c.cfg.MTU, mostBytes/mostFragments)
 }
