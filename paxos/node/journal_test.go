@@ -1,7 +1,10 @@
 package node
 
 import (
+	"errors"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos"
@@ -53,4 +56,27 @@ func TestDeliversWithoutItsDisk(t *testing.T) {
 		}
 	}
 	t.Error("it does not come back")
+}
+
+func TestStatusNamesACheckpointThatFails(t *testing.T) {
+	x := newExchange(t, cluster.StorageWAL)
+	j, failure := x.roleOf(7).journal, errors.New("no space left on device")
+	j.beginCheckpoint(x.learner(7))
+	j.write = func(io.Writer) error { return failure }
+	told := func() bool {
+		for range 2000 { // longer than the pause between two tries
+			x.pass(7)
+		}
+		s, err := x.learners[7].statusHere()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(strings.Join(s.Trouble, "\n"), "cannot shorten its journal")
+	}
+	if !told() {
+		t.Error("the status does not say so")
+	}
+	if failure = nil; told() {
+		t.Error("the status says so after the checkpoint was written")
+	}
 }

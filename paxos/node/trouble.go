@@ -67,9 +67,16 @@ func rebornTrouble(role string, id paxos.NodeID, votes uint64) (t troubles) {
 func logTrouble(r *localRole) troubles {
 	s := r.logged.log.Health(dataplane.Now())
 	t := diskTrouble(r, &s)
-	if l, ok := r.role.(*learnerRole); ok && l.journal.lost != nil {
+	l, ok := r.role.(*learnerRole)
+	if !ok {
+		return t
+	}
+	if l.journal.lost != nil {
 		t.add("learner %d started without a part of its state, and takes that of another learner: %v",
 			r.node, l.journal.lost)
+	}
+	if text := l.journal.save.Trouble(); text != "" {
+		t = append(t, text)
 	}
 	return t
 }
