@@ -150,8 +150,9 @@ type pendingValue struct {
 	sent      paxos.Time // last
 	length    int
 	sends     int
-	waits     bool // for room in flight
-	flies     bool // it has that room
+	waits     bool  // for room in flight
+	flies     bool  // it has that room
+	weight    int32 // so much of it
 }
 
 const never paxos.Time = 1<<63 - 1

@@ -54,7 +54,7 @@ func (c *Client) cell(e *session, sequence uint64) []byte {
 
 // send sends a value, unless it has to wait: in the open batch, or in fragments if it is large.
 func (c *Client) send(e *session, p *pendingValue) {
-	if !p.flies && !c.admit(e, p) {
+	if !p.flies && !c.admitAtOnce(p) && !c.admit(e, p) {
 		return
 	}
 	p.sent = c.now

@@ -37,9 +37,22 @@ func (c *Client) admit(e *session, p *pendingValue) bool {
 		return false
 	}
 	c.endWaiting(e, p)
-	w.inFlight += weight
-	p.flies = true
+	w.take(p, weight)
 	return true
+}
+
+// admitAtOnce is the usual case of admit, short enough to be inlined.
+func (c *Client) admitAtOnce(p *pendingValue) bool {
+	if p.length > c.oneFrame || c.window.waiting > 0 || c.window.inFlight+p.length > mostBytes {
+		return false
+	}
+	c.window.take(p, p.length)
+	return true
+}
+
+func (w *window) take(p *pendingValue, weight int) {
+	w.inFlight += weight
+	p.flies, p.weight = true, int32(weight)
 }
 
 func (c *Client) deferSend(e *session, p *pendingValue) {
@@ -70,10 +83,9 @@ func (c *Client) putBack(e *session, p *pendingValue) {
 
 // leaveFlight frees the room that a value has or waits for.
 func (c *Client) leaveFlight(e *session, p *pendingValue) {
-	if c.endWaiting(e, p); p.flies {
-		p.flies = false
-		c.window.inFlight -= c.weight(p)
-	}
+	c.endWaiting(e, p)
+	c.window.inFlight -= int(p.weight)
+	p.flies, p.weight = false, 0
 }
 
 // sendWaiting sends waiting values while there is room in flight: the oldest of each session in
