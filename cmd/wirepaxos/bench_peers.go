@@ -46,10 +46,10 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	}
 	f := c.Flags()
 	f.BoolVar(&o.Quick, "quick", false,
-		"short runs, not to quote; some six minutes on two cores, in place of twenty")
+		"short runs, not to quote; some seven minutes on two cores, in place of 25")
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
-	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 1024},
+	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 256, 1024},
 		"values under way at once; over 256, ours are of several clients")
 	f.IntSliceVarP(&o.Sizes, "size", "v", nil,
 		"bytes of a value (default: 64,1000,4096,65536)")
