@@ -299,7 +299,9 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 			// No holder of a reported value sends it. The value may not have been chosen: another
 			// quorum will tell.
 			p.prepare(now, reason{cause: CauseRecovery, lasted: recoveryRetries * p.cfg.Retry}, out)
-			return
+			if p.phase != leading { // else it has no round yet, and tries again at the next scan
+				return
+			}
 		}
 		p.recoverMore(now, out)
 	}

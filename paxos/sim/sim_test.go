@@ -48,6 +48,14 @@ func runSeeds(t *testing.T, choose func(usual uint64) (from, to uint64)) {
 	}
 }
 
+// A leader gives up a recovery while its disk has not reserved another round yet. It must sleep.
+func TestLeaderWithoutARoundRests(t *testing.T) {
+	p, _ := FindProfile("duel")
+	if r := outcome(p, 247); r.Violation != nil {
+		t.Error(r.Violation)
+	}
+}
+
 // outcomes are of seeds that several tests look at.
 var outcomes sync.Map
 
