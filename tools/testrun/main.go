@@ -7,7 +7,7 @@
 //	        counts; and vet and staticcheck for all modules                (`make test-long`)
 //
 // A quick test is one that does not skip itself under -short. What this machine cannot do is
-// skipped. The output ends with what was skipped and why, and with the line
+// skipped. The output ends with what was skipped and why, the last lines of what failed, and
 //
 //	N passed, N failed, N skipped
 //

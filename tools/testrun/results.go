@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ type results struct {
 	passed, failed, skipped int
 	out                     io.Writer
 	skips                   []skip
+	failures                []failure
 }
 
 // skip is a reason and what was skipped for it.
@@ -35,8 +37,46 @@ func (r *results) skip(name, reason string) {
 	r.skips[i].names = append(r.skips[i].names, name)
 }
 
-func (r *results) fail(name string, err error) {
+// failure is a test or a check that failed, with its last lines.
+type failure struct {
+	name string
+	last tail
+}
+
+// The end of the output repeats so much of the failures.
+const mostRepeated, tailLines, tailColumns = 5, 15, 240
+
+// tail is the last lines of an output. Of a panic it is the first: stacks follow them.
+type tail []string
+
+var (
+	progress = regexp.MustCompile(`^\s*(=== |--- |FAIL\b|$)`)
+	crash    = regexp.MustCompile(`^(panic|fatal error): `)
+)
+
+func (t *tail) add(text string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		if progress.MatchString(line) {
+			continue
+		}
+		if len(*t) == tailLines {
+			if crash.MatchString((*t)[0]) {
+				return
+			}
+			*t = (*t)[1:]
+		}
+		*t = append(*t, fmt.Sprintf("%.*s", tailColumns, line))
+	}
+}
+
+// count counts a failure.
+func (r *results) count(name string, last tail) {
 	r.failed++
+	r.failures = append(r.failures, failure{name, last})
+}
+
+func (r *results) fail(name string, err error, last ...string) {
+	r.count(name, append(last, err.Error()))
 	fmt.Fprintf(r.out, "FAIL\t%s: %v\n", name, err)
 }
 
@@ -53,6 +93,7 @@ func (r *results) beside(jobs ...func(r *results)) {
 	for i := range all {
 		r.passed += all[i].passed
 		r.failed += all[i].failed
+		r.failures = append(r.failures, all[i].failures...)
 		for _, s := range all[i].skips {
 			for _, name := range s.names {
 				r.skip(name, s.reason)
@@ -73,7 +114,8 @@ func (w *sharedWriter) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-// summarize prints what was skipped and the counts.
+// summarize prints what was skipped, what failed, and the counts. Failures are repeated for those
+// who see only the end of the output; .ci/run finds them by the mark "! ".
 func (r *results) summarize() {
 	if r.skipped > 0 {
 		fmt.Fprintln(r.out, "\nskipped:")
@@ -81,24 +123,40 @@ func (r *results) summarize() {
 	for _, s := range r.skips {
 		fmt.Fprintf(r.out, "  %s: %s\n", strings.Join(s.names, ", "), s.reason)
 	}
+	if r.failed > 0 {
+		fmt.Fprintln(r.out, "\nfailed:")
+	}
+	// A test whose subtest has failed has nothing to add.
+	told := slices.DeleteFunc(slices.Clone(r.failures), func(f failure) bool {
+		return len(f.last) == 0 && slices.ContainsFunc(r.failures, func(sub failure) bool {
+			return strings.HasPrefix(sub.name, f.name+"/")
+		})
+	})
+	for _, f := range told[:min(len(told), mostRepeated)] {
+		fmt.Fprintf(r.out, "! %s\n", strings.Join(append([]string{f.name}, f.last...), "\n!   "))
+	}
+	if more := len(told) - mostRepeated; more > 0 {
+		fmt.Fprintf(r.out, "! and %d more\n", more)
+	}
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 }
 
 // check runs a command that counts as one test and prints what it says. The command skips a part of
 // its work by the line "skipped: PART: REASON", and all of it if that is its last line.
 func (r *results) check(name, program string, args ...string) {
-	isSkipped := false
+	isSkipped, last := false, tail{}
 	err := follow(exec.Command(program, args...), func(line string) {
 		var reason string
 		if reason, isSkipped = strings.CutPrefix(line, "skipped: "); isSkipped {
 			r.skip(name, reason)
 		} else {
+			last.add(line)
 			fmt.Fprintln(r.out, line)
 		}
 	})
 	switch {
 	case err != nil:
-		r.fail(name, err)
+		r.fail(name, err, last...)
 	case !isSkipped:
 		r.passed++
 		fmt.Fprintf(r.out, "ok  \t%s\n", name)
@@ -130,11 +188,18 @@ func follow(cmd *exec.Cmd, handle func(line string)) error {
 type event struct {
 	Action, Package, Test, Output string
 	Elapsed                       float64 // seconds
+	ImportPath                    string  // of what the compiler speaks of
+	FailedBuild                   string  // the ImportPath that kept the package from running
+}
+
+func (e *event) name() string {
+	return strings.TrimSpace(strings.TrimPrefix(e.Package, "wirepaxos/") + " " + e.Test)
 }
 
 // packageRun is a package whose tests run. Several do at a time.
 type packageRun struct {
 	logs   map[string]string // output of tests that have not ended
+	last   tail              // of the output of no test
 	failed bool
 }
 
@@ -150,10 +215,11 @@ func (r *results) test(module string, args ...string) {
 			fmt.Fprintln(r.out, line)
 			return
 		}
-		p := running[e.Package]
+		key := cmp.Or(e.ImportPath, e.FailedBuild, e.Package)
+		p := running[key]
 		if p == nil {
 			p = &packageRun{logs: map[string]string{}}
-			running[e.Package] = p
+			running[key] = p
 		}
 		r.handle(&e, p)
 	})
@@ -170,15 +236,17 @@ func (r *results) handle(e *event, p *packageRun) {
 		p.failed = p.failed || e.Action == "fail"
 		delete(p.logs, e.Test)
 	case isResult: // of the package
-		if e.Action == "fail" && !p.failed {
-			r.failed++ // it did not build, panicked, or ran out of time
-		}
 		for _, log := range p.logs {
+			p.last.add(log)
 			fmt.Fprint(r.out, log)
+		}
+		if e.Action == "fail" && !p.failed {
+			r.count(e.name(), p.last) // it did not build, panicked, or ran out of time
 		}
 	case e.Test != "":
 		p.logs[e.Test] += e.Output
 	case e.Output != "PASS\n" && e.Output != "FAIL\n":
+		p.last.add(e.Output)
 		fmt.Fprint(r.out, e.Output)
 	}
 }
@@ -194,10 +262,12 @@ func (r *results) endTest(e *event, log string) {
 			fmt.Fprintf(r.out, "    \t%s\t%.0fs\n", e.Test, e.Elapsed)
 		}
 	case "fail":
-		r.failed++
+		var last tail
+		last.add(log)
+		r.count(e.name(), last)
 		fmt.Fprint(r.out, log)
 	case "skip":
-		r.skip(strings.TrimPrefix(e.Package, "wirepaxos/")+" "+e.Test, skipReason(log))
+		r.skip(e.name(), skipReason(log))
 	}
 }
 

@@ -77,6 +77,10 @@ func TestResults(t *testing.T) {
 					t.Errorf("it does not say %q:\n%s", part, text)
 				}
 			}
+			_, end, _ := strings.Cut(text, "\nfailed:\n")
+			if c.folder != "none" && !strings.Contains(end, c.says[0]) {
+				t.Errorf("the end does not repeat %q:\n%s", c.says[0], text)
+			}
 		})
 	}
 }
@@ -89,7 +93,8 @@ func TestChecks(t *testing.T) {
 		{"echo 'skipped: no root'",
 			"\nskipped:\n  check: no root\n\n0 passed, 0 failed, 1 skipped\n"},
 		{"echo why >&2; exit 1",
-			"why\nFAIL\tcheck: exit status 1\n\n0 passed, 1 failed, 0 skipped\n"},
+			"why\nFAIL\tcheck: exit status 1\n\nfailed:\n! check\n!   why\n!   exit status 1\n" +
+				"\n0 passed, 1 failed, 0 skipped\n"},
 	} {
 		var out strings.Builder
 		r := &results{out: &out}
@@ -116,8 +121,25 @@ func TestBeside(t *testing.T) {
 	})
 	r.summarize()
 	text := out.String()
-	if !strings.HasSuffix(text, "no root\n\n2 passed, 1 failed, 2 skipped\n") ||
+	if !strings.HasSuffix(text, "no root\n\nfailed:\n! second\n!   file does not exist\n"+
+		"\n2 passed, 1 failed, 2 skipped\n") ||
 		!strings.Contains(text, "one line\n") || !strings.Contains(text, "FAIL\tsecond") {
+		t.Error(text)
+	}
+}
+
+func TestRepeatsAreBounded(t *testing.T) {
+	var out strings.Builder
+	r := &results{out: &out}
+	log := strings.Repeat(strings.Repeat("x", 1000)+"\n", 100) + "the reason\n"
+	for range 20 {
+		r.endTest(&event{Action: "fail", Package: "p", Test: "TestA/b"}, log)
+	}
+	r.endTest(&event{Action: "fail", Package: "p", Test: "TestA"}, "--- FAIL: TestA\n")
+	out.Reset()
+	r.summarize()
+	if text := out.String(); len(text) > 20_000 || !strings.Contains(text, "! and 15 more\n") ||
+		strings.Count(text, "!   the reason\n") != mostRepeated {
 		t.Error(text)
 	}
 }
