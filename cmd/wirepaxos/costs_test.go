@@ -1,23 +1,81 @@
 package main
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/pprof"
 	"strings"
 	"testing"
 
 	"wirepaxos/bench/netlab"
 )
 
-// In the steady state of spinning loops nothing is allocated, nothing is collected, and no loop
-// ever waits. What is left is of those that ask for the readings: it does not grow with the values.
+// heapProfiles in the environment is a folder. Each process of the program leaves a file there,
+// with the stack of every object that it has allocated.
+const heapProfiles = "WIREPAXOS_HEAP_PROFILES"
+
+func profileHeap() (write func()) {
+	dir := os.Getenv(heapProfiles)
+	if dir == "" {
+		return func() {}
+	}
+	runtime.MemProfileRate = 1
+	return func() {
+		runtime.MemProfileRate = 0
+		runtime.GC() // a profile ends with the last collection
+		var text bytes.Buffer
+		_ = pprof.Lookup("allocs").WriteTo(&text, 1)
+		_ = os.WriteFile(filepath.Join(dir, fmt.Sprint(os.Getpid())), text.Bytes(), 0o600)
+	}
+}
+
+// checkHeapProfiles fails for each object that a cycle has allocated, and for each goroutine that
+// seems to allocate for values or frames.
+func checkHeapProfiles(t *testing.T, dir string) {
+	const many = 5000 // more than any goroutine needs to start
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	loops := 0
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, records, _ := strings.Cut(string(text), "\n") // behind the sums
+		for record := range strings.SplitSeq(records, "\n\n") {
+			var objects, other int
+			_, _ = fmt.Sscanf(record, "%d: %d [%d:", &other, &other, &objects)
+			has := func(function string) bool { return strings.Contains(record, function) }
+			switch onLoop := has("dataplane.(*Loop).cycle"); {
+			case has("dataplane.(*inspection).run") && onLoop:
+				loops++
+			case has("node.(*Node).markVoter"): // once in an acceptor's life
+			case onLoop && objects > 0:
+				t.Errorf("a loop has allocated %d objects:\n%s", objects, record)
+			case has("cmd/wirepaxos.run+") || has("paxos/control."): // set-up, and questions
+			case objects > many:
+				t.Errorf("a goroutine has allocated %d objects:\n%s", objects, record)
+			}
+		}
+	}
+	if loops == 0 {
+		t.Errorf("%d profiles do not even show the readings of a loop", len(paths))
+	}
+}
+
+// Spinning loops allocate nothing, nothing is collected, and no loop ever waits. The report's count
+// of objects cannot show it: the runtime adds a block of objects when the block is full, so a
+// reading may be charged with hundreds from the start of the process.
 func TestCostsOfTheSteadyState(t *testing.T) {
 	for _, transport := range []string{"mem", "udp", "afxdp"} {
 		t.Run(transport, func(t *testing.T) {
 			if transport == "afxdp" {
 				netlab.Need(t)
 			}
-			path := filepath.Join(t.TempDir(), "r.json")
+			path, profiles := filepath.Join(t.TempDir(), "r.json"), t.TempDir()
+			t.Setenv(heapProfiles, profiles)
 			status, stdout, stderr := runProgram(t, "demo", "--transport", transport, "--idle",
 				"spin", "--layout", "packed", "--outstanding", "32",
 				"--duration", "2s", "--warmup", "300ms", "--progress=false", "--json", path)
@@ -41,11 +99,10 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 			if (c.Syscalls == 0) != (transport == "mem") {
 				t.Errorf("%d system calls", c.Syscalls)
 			}
-			const few = 400 // objects that some answers on control sockets may take
-			if c.Allocations > few || c.GCCycles > 0 || c.LoopVoluntary > 20 {
-				t.Errorf("%d objects, %d GC cycles, loops waited %d times", c.Allocations,
-					c.GCCycles, c.LoopVoluntary)
+			if c.GCCycles > 0 || c.LoopVoluntary > 20 {
+				t.Errorf("%d GC cycles, loops waited %d times", c.GCCycles, c.LoopVoluntary)
 			}
+			checkHeapProfiles(t, profiles)
 		})
 	}
 }

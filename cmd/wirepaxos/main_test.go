@@ -24,7 +24,10 @@ const testBound = 5 * time.Minute
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
-		os.Exit(run(os.Args[1:]))
+		writeProfile := profileHeap()
+		status := run(os.Args[1:])
+		writeProfile()
+		os.Exit(status)
 	}
 	os.Setenv(asProgram, "1")
 	os.Exit(m.Run())
