@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // library runs clients of one library side by side. It gets two lists of Sentinels: their own
@@ -201,6 +203,10 @@ func TestLongRoles(t *testing.T) {
 			return slices.Contains(hit, name)
 		})
 	}
+	// The master will tell nobody that it hangs. The others do, after a restart of each.
+	for _, step := range []int{0, 1} {
+		without((c.await(t, 0)["jedis"]+step)%len(own)+1, "is killed", s.bury)
+	}
 	without(c.await(t, 0)["jedis"], "hangs", s.hang)
 }
 
@@ -215,13 +221,16 @@ func (s *store) hang(id int) (resume func()) {
 // returns when it is back.
 func (s *store) bury(id int) (revive func()) {
 	dir, pid := filepath.Join(s.state, fmt.Sprint("replica", id)), s.pid(id)
+	s.must(os.WriteFile(dir+".away", nil, 0o600))
+	exchange := func() { // in one step, or a replica that starts would make a new directory
+		s.must(unix.Renameat2(unix.AT_FDCWD, dir, unix.AT_FDCWD, dir+".away", unix.RENAME_EXCHANGE))
+	}
 	s.hang(id)
-	s.must(os.Rename(dir, dir+".away"))
-	s.must(os.WriteFile(dir, nil, 0o600))
+	exchange()
 	s.must(syscall.Kill(pid, syscall.SIGKILL))
 	return func() {
-		s.must(os.Remove(dir))
-		s.must(os.Rename(dir+".away", dir))
+		exchange()
+		s.must(os.Remove(dir + ".away"))
 		client := dial(s.replicas()[id-1].Addr)
 		defer client.Close()
 		s.await("the replica is back", func() bool {

@@ -21,7 +21,7 @@ for (;; usleep(100000)) {
             preg_match('/role:(\w+).*paxoskv_node:(\d+)/s', $info, $found);
             $wanted = $name === 'predis' ? 'master' : 'slave';
             echo $found[1] === $wanted ? "$name $found[2]\n" : "$name error it uses a $found[1]\n";
-        } catch (Predis\PredisException $e) {
+        } catch (Throwable $e) {
             echo "$name error {$e->getMessage()}\n";
             unset($clients[$name]); // a client tries each Sentinel once in its life
         }
