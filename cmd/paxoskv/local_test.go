@@ -8,17 +8,23 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // spoil keeps a replica from starting, until mend is called: a file is in its directory's place.
 func spoil(t *testing.T, state string, id int) (mend func()) {
 	t.Helper()
 	dir := filepath.Join(state, fmt.Sprint("replica", id))
-	must(t, os.Rename(dir, dir+".away"))
-	must(t, os.WriteFile(dir, nil, 0o600))
+	must(t, os.WriteFile(dir+".away", nil, 0o600))
+	exchange := func() { // in one step, or a replica that starts would make a new directory
+		must(t,
+			unix.Renameat2(unix.AT_FDCWD, dir, unix.AT_FDCWD, dir+".away", unix.RENAME_EXCHANGE))
+	}
+	exchange()
 	return func() {
-		must(t, os.Remove(dir))
-		must(t, os.Rename(dir+".away", dir))
+		exchange()
+		must(t, os.Remove(dir+".away"))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/paxoskv/local"
 )
 
@@ -35,25 +36,15 @@ func command(args ...string) *exec.Cmd {
 	return c
 }
 
-// freePorts returns the first of three TCP ports in a row that are free, as those for the log are.
+// freePorts returns the first of three ports that are the test's own, as those for the log are.
 func freePorts(t *testing.T) int {
 	t.Helper()
-	for port := 20_000 + os.Getpid()%20_000; port < 50_000; port += 3 {
-		free := true
-		for i := range 3 {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+i))
-			if err != nil {
-				free = false
-				break
-			}
-			l.Close()
-		}
-		if free {
-			return port
-		}
+	port, release, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no three ports in a row are free")
-	return 0
+	t.Cleanup(release)
+	return port
 }
 
 // three is `paxoskv local` in a process of its own.

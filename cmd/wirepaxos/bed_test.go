@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -299,26 +298,4 @@ func programPath(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-// freePorts finds n UDP ports in a row that nobody has.
-func freePorts(t *testing.T, n int) uint16 {
-	t.Helper()
-	for base := 33000 + os.Getpid()%8000; base < 60000; base += n {
-		free := true
-		for i := range n {
-			c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1),
-				Port: base + i})
-			if err != nil {
-				free = false
-				break
-			}
-			defer c.Close()
-		}
-		if free {
-			return uint16(base)
-		}
-	}
-	t.Fatal("no UDP ports are free on 127.0.0.1")
-	return 0
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
 
@@ -80,7 +81,11 @@ func (c *confCluster) warned(p *program, words ...string) {
 
 // A libpaxos paxos.conf as it is: UDP sockets; it names no learner and no client, so the flags do.
 func TestLibpaxosConf(t *testing.T) {
-	base := int(freePorts(t, 6))
+	first, err := cluster.FreePorts(6)
+	if err != nil {
+		t.Fatal(err)
+	}
+	base := int(first)
 	text :=
 		"# a comment\nverbosity info\ntcp-nodelay no\nstorage-backend memory\nacceptor-trash-files yes\n"
 	for i := range 3 {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/tools/debian"
@@ -54,7 +55,12 @@ func startPrometheus(t *testing.T, tree *debian.Tree, exporter string) (query fu
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, server := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
+	port, release, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	dir, server := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", port)
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, fmt.Appendf(nil, `
 global: {scrape_interval: 1s, evaluation_interval: 1s}

@@ -5,7 +5,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"wirepaxos/bench/ports"
 )
 
 // patience bounds every wait. Machines are noisy.
@@ -67,23 +68,15 @@ func startStore(t *testing.T) *store {
 	return nil
 }
 
-// freePorts returns the first of three TCP ports in a row that are free.
+// freePorts returns the first of three ports that are the test's own, as those for the log are.
 func freePorts(t *testing.T) int {
 	t.Helper()
-	for port := 20_000 + os.Getpid()%20_000; port < 50_000; port += 3 {
-		free := 0
-		for i := range 3 {
-			if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+i)); err == nil {
-				l.Close()
-				free++
-			}
-		}
-		if free == 3 {
-			return port
-		}
+	port, release, err := ports.Reserve()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no three ports in a row are free")
-	return 0
+	t.Cleanup(release)
+	return port
 }
 
 type replica struct {
