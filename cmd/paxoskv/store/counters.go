@@ -8,13 +8,14 @@ import (
 
 // add adds to the integer in a string.
 func (c *call) add(n int64) error {
-	t, err := find[*text](c, c.args[1])
+	s := c.slot(c.args[1])
+	t, err := textOf(s)
 	if err != nil {
 		return err
 	}
 	var old int64
 	if t != nil {
-		if old, err = parseInt(t.bytes); err != nil {
+		if old, err = parseInt(t); err != nil {
 			return err
 		}
 	}
@@ -22,13 +23,18 @@ func (c *call) add(n int64) error {
 	if err != nil {
 		return err
 	}
-	t, err = edit(c, c.args[1], newEmptyText)
-	if err == nil {
-		c.undo.keep(t, 0, len(t.bytes))
-		t.bytes = strconv.AppendInt(t.bytes[:0], sum, 10)
-		c.out.Int(sum)
+	c.setNumber(s, strconv.AppendInt(make([]byte, 0, 20), sum, 10))
+	c.out.Int(sum)
+	return nil
+}
+
+// setNumber sets the command's key, whose slot is old. The expiry stays.
+func (c *call) setNumber(old slot, number []byte) {
+	var ends expiry
+	if old.exists() {
+		ends = old.expiry()
 	}
-	return err
+	c.setText(c.args[1], number, ends)
 }
 
 func incrementBy(c *call) error {
@@ -51,7 +57,8 @@ func decrementBy(c *call) error {
 }
 
 func incrementByFloat(c *call) error {
-	old, err := c.findText(c.args[1])
+	s := c.slot(c.args[1])
+	old, err := textOf(s)
 	if err != nil {
 		return err
 	}
@@ -70,11 +77,7 @@ func incrementByFloat(c *call) error {
 	if err != nil {
 		return err
 	}
-	t, err := edit(c, c.args[1], newEmptyText)
-	if err == nil {
-		c.undo.keep(t, 0, len(t.bytes))
-		t.bytes = sum
-		c.out.Bulk(sum)
-	}
-	return err
+	c.setNumber(s, sum)
+	c.out.Bulk(sum)
+	return nil
 }

@@ -20,4 +20,22 @@
 // What a command does depends on nothing but the state, the request and the level (level.go). Time
 // is the log's clock, and random numbers are drawn from the request's position. A file for each
 // type of value has its commands: strings.go, hashes.go, and so on.
+//
+// # Keys
+//
+// A database finds its keys in a hash table of small segments (keytable.go). A key with a small
+// string is one object without pointers (slot.go), and SET overwrites it in place. Any other key
+// has an entry with a value. Only deadlines and the elements of values are in trees.
+//
+// Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
+// That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.
+//
+// Freezing: Checkpoint copies the root of each table. From then on nothing that exists changes in
+// place. The first change of a key copies the key and its value, and one segment with the way to
+// it. The copy of a tree costs as little; that of a string takes its length. The store need not
+// know when a frozen state is done with: the garbage collector frees what only that state had. It
+// also frees what DEL and FLUSHALL drop, so their time does not depend on its size.
+//
+// Taking back: while a script or a transaction runs, keys that are older than it do not change in
+// place either. A record of each slot that was replaced is enough to put it back.
 package store

@@ -48,7 +48,7 @@ func deleteKeys(c *call) error {
 func countExisting(c *call) error {
 	found := int64(0)
 	for _, key := range c.args[1:] {
-		if c.entry(key) != nil {
+		if c.slot(key).exists() {
 			found++
 		}
 	}
@@ -94,10 +94,7 @@ func (c *call) put(database int, key []byte, e *entry) {
 }
 
 // has reports whether a database has a key.
-func (c *call) has(database int, key []byte) bool {
-	e, ok := c.databases[database].keys.get(string(key))
-	return ok && c.alive(e)
-}
+func (c *call) has(database int, key []byte) bool { return c.slotIn(database, key).exists() }
 
 func moveKey(c *call) error {
 	key := c.args[1]
@@ -192,8 +189,8 @@ func swapDatabases(c *call) error {
 		c.undo.add(swap)
 	}
 	for _, database := range swapped {
-		c.databases[database].keys.each(func(key string, e *entry) bool {
-			c.tellReady(database, key, e)
+		c.databases[database].keys.each(func(s slot) bool {
+			c.tellReady(database, s)
 			return c.Ready != nil
 		})
 	}
@@ -254,16 +251,16 @@ func (s *Store) flush(i int) {
 }
 
 func randomKey(c *call) error {
-	keys := c.databases[c.database].keys
+	keys := &c.databases[c.database].keys
 	found := false
-	reply := func(key string, e *entry) bool {
-		if found = c.alive(e); found {
-			c.out.Text(key)
+	reply := func(s slot) bool {
+		if found = c.alive(s); found {
+			c.out.Text(s.key())
 		}
 		return !found
 	}
 	for tries := 0; tries < 100 && !found && keys.len() > 0; tries++ {
-		reply(keys.random(c.rand()))
+		reply(keys.at(c.rand().IntN(keys.len())))
 	}
 	if !found { // hardly any key is alive
 		keys.each(reply)

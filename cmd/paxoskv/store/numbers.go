@@ -11,7 +11,7 @@ import (
 // parseInt reads an integer as strictly as Redis does: no sign but a minus, no leading zeros.
 func parseInt(b []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(b), 10, 64)
-	if err != nil || strconv.FormatInt(n, 10) != string(b) {
+	if err != nil || string(strconv.AppendInt(make([]byte, 0, 20), n, 10)) != string(b) {
 		return 0, errInteger
 	}
 	return n, nil

@@ -87,12 +87,12 @@ func scanKeys(c *call) (err error) {
 		return err
 	}
 	var found []string
-	hasKind := func(e *entry) bool {
-		return o.kind == nil || strings.EqualFold(string(o.kind), e.value.kind())
+	hasKind := func(s slot) bool {
+		return o.kind == nil || strings.EqualFold(string(o.kind), s.kind())
 	}
-	next := c.databases[c.database].keys.scan(o.cursor, o.count, func(key string, e *entry) {
-		if o.matches(key) && hasKind(e) && c.alive(e) {
-			found = append(found, key)
+	next := c.databases[c.database].keys.scan(o.cursor, o.count, func(s slot) {
+		if o.matches(s.key()) && hasKind(s) && c.alive(s) {
+			found = append(found, s.key())
 		}
 	})
 	c.out.replyScan(next, found)
@@ -101,9 +101,9 @@ func scanKeys(c *call) (err error) {
 
 func findKeys(c *call) error {
 	var found []string
-	c.databases[c.database].keys.each(func(key string, e *entry) bool {
-		if Match(c.args[1], []byte(key)) && c.alive(e) {
-			found = append(found, key)
+	c.databases[c.database].keys.each(func(s slot) bool {
+		if Match(c.args[1], []byte(s.key())) && c.alive(s) {
+			found = append(found, s.key())
 		}
 		return true
 	})

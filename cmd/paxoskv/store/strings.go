@@ -52,25 +52,16 @@ func (t *text) extend(length int) {
 	}
 }
 
-// findText returns the bytes of a string, or nil if there is none.
-func (c *call) findText(key []byte) ([]byte, error) {
-	t, err := find[*text](c, key)
-	if t == nil {
-		return nil, err
-	}
-	return t.bytes, nil
-}
-
 // replyText writes the string that a key has, or null.
 func (c *call) replyText(key []byte) error {
-	t, err := find[*text](c, key)
+	t, err := c.findText(key)
 	switch {
 	case err != nil:
 		return err
 	case t == nil:
 		c.out.Null()
 	default:
-		c.out.Bulk(t.bytes)
+		c.out.Bulk(t)
 	}
 	return nil
 }
@@ -98,15 +89,15 @@ func getAndDelete(c *call) error {
 func getAndSet(c *call) error {
 	err := c.replyText(c.args[1])
 	if err == nil {
-		c.set(c.args[1], newText(c.args[2]))
+		c.setText(c.args[1], c.args[2], expiry{})
 	}
 	return err
 }
 
 func setNewString(c *call) error {
-	isNew := c.entry(c.args[1]) == nil
+	isNew := !c.slot(c.args[1]).exists()
 	if isNew {
-		c.set(c.args[1], newText(c.args[2]))
+		c.setText(c.args[1], c.args[2], expiry{})
 	}
 	c.out.Bool(isNew)
 	return nil
@@ -117,7 +108,7 @@ func setStrings(c *call) error {
 		return errArity(c.command.Name)
 	}
 	for i := 1; i < len(c.args); i += 2 {
-		c.set(c.args[i], newText(c.args[i+1]))
+		c.setText(c.args[i], c.args[i+1], expiry{})
 	}
 	c.out.Simple("OK")
 	return nil
@@ -128,13 +119,13 @@ func setNewStrings(c *call) error {
 		return errArity(c.command.Name)
 	}
 	for i := 1; i < len(c.args); i += 2 {
-		if c.entry(c.args[i]) != nil {
+		if c.slot(c.args[i]).exists() {
 			c.out.Bool(false)
 			return nil
 		}
 	}
 	for i := 1; i < len(c.args); i += 2 {
-		c.set(c.args[i], newText(c.args[i+1]))
+		c.setText(c.args[i], c.args[i+1], expiry{})
 	}
 	c.out.Bool(true)
 	return nil

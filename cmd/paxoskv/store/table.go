@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"strings"
+	"unicode/utf8"
 )
 
 // Command describes a command. The first seven fields are what COMMAND INFO tells.
@@ -52,11 +53,20 @@ func init() {
 func Commands() iter.Seq[*Command] { return maps.Values(commands) }
 
 // Lookup returns a command by its name in any case, or nil.
-func Lookup(name []byte) *Command {
-	if c := commands[string(name)]; c != nil {
-		return c
+func Lookup(name []byte) *Command { return inAnyCase(commands, name) }
+
+// inAnyCase looks a word up in lower case. It allocates nothing for a short word in ASCII.
+func inAnyCase[V any](words map[string]V, word []byte) V {
+	var lower [32]byte
+	for i, b := range word {
+		if i == len(lower) || b >= utf8.RuneSelf { // the lower case of some of these is in ASCII
+			return words[strings.ToLower(string(word))]
+		}
+		if lower[i] = b; 'A' <= b && b <= 'Z' {
+			lower[i] += 'a' - 'A'
+		}
 	}
-	return commands[strings.ToLower(string(name))]
+	return words[string(lower[:len(word)])]
 }
 
 // Check returns the command that args call, or Redis's error if there is none or the number of

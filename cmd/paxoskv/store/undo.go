@@ -14,12 +14,14 @@ func isLimit(err error) bool { return errors.As(err, new(limitError)) }
 
 // undo records how to take back a script or a transaction while that runs.
 //
-// An entry that is older than the recording never changes: own replaces it by a copy. The copy of a
-// tree costs little. A long string is shared instead, and keep records the bytes that change.
+// An entry or a packed string that is older than the recording never changes: a copy replaces it.
+// The copy of a tree costs little. A long string is shared instead, and keep records the bytes that
+// change.
 type undo struct {
 	// number is that of the recording; 0: there is none. Entries and databases that are made
 	// meanwhile carry it, and changes of those need no record.
 	number uint64
+	since  uint64         // the latest version when the recording began
 	steps  []func()       // to run from last to first
 	shared map[*text]bool // strings that older entries have too
 	held   []message      // subscribers get them at the end
@@ -35,8 +37,8 @@ func (c *call) allOrNothing(run func() error) error {
 		return run()
 	}
 	c.recordings++
-	c.undo.number = c.recordings
-	changes, database := c.changes, c.database
+	c.undo.number, c.undo.since = c.recordings, c.changes
+	database := c.database
 	err := run()
 	u := c.undo
 	c.undo = undo{}
@@ -47,27 +49,34 @@ func (c *call) allOrNothing(run func() error) error {
 	for _, step := range slices.Backward(u.steps) {
 		step()
 	}
-	c.changes, c.database = changes, database
+	c.changes, c.database = u.since, database
 	return err
 }
 
 // records reports whether a change of something that carries the number made needs a record.
 func (u *undo) records(made uint64) bool { return u.number != 0 && made != u.number }
 
+// recordsSlot reports whether a change of a key needs a record.
+func (u *undo) recordsSlot(s slot) bool {
+	if e := s.entry(); e != nil {
+		return u.records(e.made)
+	}
+	return u.number != 0 && s.version() <= u.since
+}
+
 func (u *undo) add(step func()) { u.steps = append(u.steps, step) }
 
-// keepEntry records that a key had an entry, or none if old is nil.
-func (s *Store) keepEntry(database int, key string, old *entry) {
+// keepKey records the slot that a key had, which may not exist. It keeps key.
+func (s *Store) keepKey(database int, key string, old slot) {
 	d := &s.databases[database]
-	if !s.undo.records(d.made) || old != nil && !s.undo.records(old.made) {
+	if !s.undo.records(d.made) || old.exists() && !s.undo.recordsSlot(old) {
 		return
 	}
 	s.undo.add(func() {
-		if e, ok := d.keys.remove(key); ok {
-			d.forget(key, e)
-		}
-		if old != nil {
-			d.add(key, old)
+		if old.exists() {
+			d.put(old)
+		} else {
+			d.take(key)
 		}
 	})
 }

@@ -15,11 +15,10 @@ const cutOff = " return ('x'):rep(2^30)"
 func (c *client) state() string {
 	c.t.Helper()
 	var b bytes.Buffer
-	epoch := c.epoch
-	if err := c.Checkpoint()(&b); err != nil {
+	// After a Checkpoint, commands would change nothing in place.
+	if err := c.Store.state().write(&b); err != nil {
 		c.t.Fatal(err)
 	}
-	c.epoch = epoch // else commands would change nothing in place
 	for _, d := range c.databases {
 		fmt.Fprint(&b, d.bytes, d.deadlines.Items())
 	}
@@ -206,8 +205,7 @@ func TestLongStringsAreShared(t *testing.T) {
 	c := atLevel(t, 1)
 	c.do("SETBIT a 1000000 1")
 	first := func() *byte {
-		e, _ := c.databases[0].keys.get("a")
-		return &e.value.(*text).bytes[0]
+		return &c.databases[0].keys.get("a").entry().value.(*text).bytes[0]
 	}
 	before := first()
 	if c.eval("redis.call('setbit', 'a', 7, 1)", "0"); first() != before {

@@ -1,0 +1,71 @@
+package store
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+)
+
+func written(t *testing.T, write func(io.Writer) error) string {
+	var b strings.Builder
+	if err := write(&b); err != nil {
+		t.Error(err)
+	}
+	return b.String()
+}
+
+// Several frozen states are read, each by two goroutines, while their keys change.
+func TestFrozenStatesBesideCommands(t *testing.T) {
+	c := newClient(t)
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	large := "SET key " + strings.Repeat("v", mostPacked)
+	for _, line := range []string{"SET key 1", "INCR key", "SET key 3 EX 9", "APPEND key 4", large,
+		large + "w", "DEL key", "SET key 5", "FLUSHALL ASYNC"} {
+		write := c.Checkpoint()
+		want := written(t, write)
+		check := func() {
+			if written(t, write) != want {
+				t.Errorf("the state before %.20s has changed", line)
+			}
+		}
+		readers.Go(check)
+		readers.Go(check)
+		defer check()
+		if line == "FLUSHALL ASYNC" {
+			c.do(line)
+		} else {
+			c.eachKey(600, line)
+		}
+	}
+}
+
+// Another program may have written a checkpoint, with any versions.
+func TestVersionFromTheFuture(t *testing.T) {
+	c := newClient(t)
+	c.do("SET a 1")
+	c.changes = 0
+	if err := c.Restore(strings.NewReader(written(t, c.Checkpoint()))); err != nil {
+		t.Fatal(err)
+	}
+	write := c.Checkpoint()
+	want := written(t, write)
+	if c.do("SET a 2"); written(t, write) != want {
+		t.Error("the frozen state has changed")
+	}
+}
+
+func TestCheckpointWithBrokenKey(t *testing.T) {
+	c := newClient(t)
+	c.do("SET a value")
+	whole := []byte(written(t, c.Checkpoint()))
+	for _, edit := range [][2]string{{"\x05value", "\x06value"}, {"string", "strong"},
+		{"\x01a", "\x7fa"}} {
+		broken := bytes.Replace(whole, []byte(edit[0]), []byte(edit[1]), 1)
+		if err := c.Restore(bytes.NewReader(broken)); err == nil {
+			t.Errorf("it loads with %q", edit[1])
+		}
+	}
+}

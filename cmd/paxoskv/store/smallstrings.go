@@ -1,0 +1,104 @@
+package store
+
+// Small strings are packed (slot.go). Commands that ask for an entry do not notice: call.entry
+// shows a packed string as a view, own makes a real entry of that, and settle packs it again.
+// findText and setText take the short way, and allocate nothing for a key that is there.
+
+// view shows a packed string as an entry, until the end of the command.
+type view struct {
+	entry
+	text text
+}
+
+// view returns a slot's entry, or one that shows its packed string.
+func (c *call) view(s slot) *entry {
+	p := s.packed()
+	if p == nil {
+		return s.entry()
+	}
+	var v *view
+	if c.viewed < len(c.views) {
+		v = &c.views[c.viewed]
+		c.viewed++
+	} else {
+		v = new(view)
+	}
+	v.text.bytes = p.content()
+	v.entry = entry{key: p.key(), value: &v.text, expiry: p.expiry(), version: p.version(),
+		counted: p.counted(), isView: true}
+	return &v.entry
+}
+
+// findText returns the bytes of a string, or nil if there is none. They may only be read, and are
+// valid until the key changes.
+func (c *call) findText(key []byte) ([]byte, error) { return textOf(c.slot(key)) }
+
+func textOf(s slot) ([]byte, error) {
+	if !s.exists() {
+		return nil, nil
+	}
+	if p := s.packed(); p != nil {
+		return p.content(), nil
+	}
+	if t, ok := s.entry().value.(*text); ok {
+		return t.bytes, nil
+	}
+	return nil, errType
+}
+
+// setText gives a key a string and an expiry. It copies content.
+func (c *call) setText(key, content []byte, ends expiry) {
+	d, name := &c.databases[c.database], borrow(key)
+	s, size := d.keys.get(name), packedSize(name, content, ends)
+	switch {
+	case s.exists() && c.overwrite(d, s, size, content, ends):
+	case size == 0:
+		c.setExpiry(key, c.set(key, newText(content)), ends)
+		return
+	default:
+		s = newPacked(name, content, ends, 0)
+		c.keepKey(c.database, s.key(), d.put(s))
+	}
+	c.changed = append(c.changed, place{slot: s, database: c.database})
+}
+
+// overwrite changes a string in place. It reports false if a checkpoint or a recording may need the
+// old one, or if the new one does not suit its memory. size is the new one's packedSize.
+//
+// The version is 0 from then on until settle. So a key that one command sets twice gets a new slot,
+// and settle counts one change.
+func (c *call) overwrite(d *database, s slot, size int, content []byte, ends expiry) bool {
+	if s.version() <= c.sealed || c.undo.recordsSlot(s) {
+		return false
+	}
+	old := s.expiry()
+	if p := s.packed(); p != nil {
+		if !suits(size, len(p)) {
+			return false
+		}
+		d.bytes += len(content) - len(p.content())
+		p.fill(content, ends)
+		p.setVersion(0)
+	} else {
+		e := s.entry()
+		t, ok := e.value.(*text)
+		if !ok || size != 0 || e.epoch != c.epoch || c.undo.shared[t] ||
+			!suits(len(content), cap(t.bytes)) {
+			return false
+		}
+		t.bytes, e.expiry, e.version = append(t.bytes[:0], content...), ends, 0
+	}
+	d.moveDeadline(s.key(), old, ends)
+	return true
+}
+
+// suits reports whether so many bytes fit a capacity, and use more than half of it.
+func suits(size, capacity int) bool { return size <= capacity && size > capacity/2 }
+
+// pack replaces a settled entry by a packed string, if it is a small string.
+func (d *database) pack(s slot) {
+	e := s.entry()
+	if t, ok := e.value.(*text); ok && packedSize(e.key, t.bytes, e.expiry) != 0 && d.keys.has(s) {
+		d.put(newPacked(e.key, t.bytes, e.expiry, e.version))
+	}
+}
