@@ -26,6 +26,8 @@ type Options struct {
 	Layout           string        // as rig has them; "": packed
 	Points           string        // a regular expression: only the points whose name has a match
 	StateDir         string        // where logs are kept meanwhile; "": the temporary directory
+	Rows             []string      // of StoreRows, to measure; none: all
+	Keys             int           // the size of the store's heavy rows
 
 	JSON string // write the suite to this file
 	Out  string // write the suite and the latencies of each point into this directory
@@ -75,6 +77,9 @@ func (o *Options) check() (err error) {
 		if _, err := o.cluster(t).Plan(); err != nil {
 			return err
 		}
+	}
+	if err := o.checkStore(); err != nil {
+		return err
 	}
 	return CheckFiles(o.JSON, o.Out)
 }

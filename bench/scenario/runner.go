@@ -21,6 +21,7 @@ type Scenario struct {
 	rounds int    // 0: usualRounds
 	// its points compare layouts, whatever the options say
 	layouts bool
+	rows    bool // see HasRows
 	// in the order in which a round runs them; nil: run has no points
 	points func(o *Options) []*point
 	notes  func(s *bench.Scenario) []string
@@ -44,7 +45,10 @@ func (s *Scenario) HasClusters() bool { return s.points != nil }
 func (s *Scenario) HasLayout() bool { return s.HasClusters() && !s.layouts }
 
 // HasLogs reports whether the scenario writes logs, and so heeds where they shall be.
-func (s *Scenario) HasLogs() bool { return s.bars != nil }
+func (s *Scenario) HasLogs() bool { return s.bars != nil || s.rows }
+
+// HasRows reports whether the scenario heeds Options.Rows and Options.Keys.
+func (s *Scenario) HasRows() bool { return s.rows }
 
 // barred returns why nothing of the scenario can be measured, or nil.
 func (s *Scenario) barred(o *Options) error {

@@ -1,11 +1,13 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,59 +20,80 @@ func store() *Scenario {
 		Name:  "store",
 		Title: "paxoskv with three local replicas beside Redis, and what its parts cost",
 		Short: "The replicated store paxoskv beside Redis with two replicas, and beside Redis alone",
-		Long: `Starts three replicas of paxoskv with their data in memory, a Redis server with two replicas, and a
-Redis server alone, one after the other, round by round. Each is loaded by clients that send bursts of
-commands with values of 64 bytes. To Redis with replicas each burst ends with WAIT 1, since without it
-an answered write may be on one machine only. Then the leading replica of paxoskv is killed with -9 some
-times. It ends with the figures against the aims, each the median over the rounds.
+		Long: `Starts three replicas of paxoskv, a Redis server with two replicas, and a Redis server alone, one after
+the other, round by round. Values have 64 bytes. To Redis with replicas each burst of commands ends with
+WAIT 1, since without it an answered write may be on one machine only. It ends with the figures against
+the aims, each the median over the rounds. --rows chooses among these:
+
+  set, get     50 clients and one, with bursts of 1 and 16 commands
+  machine      what a state machine costs a cluster over memory
+  kill, idle   the leading replica is killed with -9; replicas that nobody asks
+  durable      SET with the data in --state-dir, beside Redis with appendfsync always
+  keys         --keys keys: the time to write them, their memory, the restart of a replica
+  delete       the memory after those keys are deleted
+  checkpoints  the longest wait at 20,000 SET/s, with a fifth of --keys and with twice as many
+  large        a value of 16 MB, and the longest wait of other clients meanwhile
+
+The aims of the last four are for --keys 1000000. With fewer keys their times and the large value shrink
+in proportion.
 
 It needs the program paxoskv beside this one, or the sources and go to build it. Without redis-server the
 comparison is left out, and it says so.`,
-		Example: "  wirepaxos bench store --json store.json\n  wirepaxos bench store --quick",
-		takes: func(o *Options) float64 {
+		Example: "  wirepaxos bench store --json store.json\n  wirepaxos bench store --rows set,get\n" +
+			"  wirepaxos bench store --rows keys,delete,large --keys 1000000 --rounds 1",
+		rows: true,
+		takes: func(o *Options) (takes float64) {
 			if !o.only.MatchString("store") {
 				return 0
 			}
-			return float64(o.roundsOf(&Scenario{})) * o.storeTakes()
+			for _, turn := range o.storeTurns() {
+				takes += storeStartTakes
+				for _, step := range turn.steps {
+					takes += step.takes.Seconds()
+				}
+			}
+			if o.hasRow("machine") {
+				takes += 2 * o.takes(&point{})
+			}
+			return float64(o.roundsOf(&Scenario{})) * takes
 		},
 		run: runStore,
 	}
 }
 
-// The loads. The median latency is measured with one client.
-var (
-	storeSet     = storeLoad{"set", "set", 50, 1, storeValue}
-	storeSetMany = storeLoad{"set-16", "set", 50, 16, storeValue}
-	storeSetOne  = storeLoad{"set-alone", "set", 1, 1, storeValue}
-	storeGetMany = storeLoad{"get-16", "get", 50, 16, ""}
-)
-
-const (
-	storeKills     = 3 // in each round
-	storeKillTakes = 1.5
-	storeIdle      = 2 * time.Second
-)
-
-// storeTakes returns how long a round takes, in seconds.
-func (o *Options) storeTakes() float64 {
-	const loads, starts = 8, 3 * 1.5
-	return loads*(o.Duration+o.Warmup).Seconds() + starts + storeIdle.Seconds() +
-		storeKills*storeKillTakes
-}
+const storeStartTakes = 1.5 // seconds
 
 // storeSystem is a store that takes part.
 type storeSystem struct {
-	name, series, system string
-	loads                []storeLoad
-	copies               int // more servers that must have a write: see storeLoad.run
-	start                func(ctx context.Context) (*storeServers, error)
-	own                  bool
+	name, series string
+	system       string // "paxoskv" or "Redis"
+	storage      string // "memory", or how it is durable
+	copies       int    // more servers that must have a write: see storeLoad.run
 }
 
-// storeFigures are what is measured besides loads, one for each round or kill.
-type storeFigures struct {
-	cpuPercent, residentMB, killMs []float64
-	leaderTimeout                  time.Duration
+var (
+	ownInMemory  = &storeSystem{"paxoskv", "paxoskv", "paxoskv", "memory", 0}
+	ownDurable   = &storeSystem{"paxoskv-durable", "paxoskv on disk", "paxoskv", "wal", 0}
+	redisAlone   = &storeSystem{"redis", "Redis alone", "Redis", "memory", 0}
+	redisCopied  = &storeSystem{"redis-wait", "Redis and 2 replicas, WAIT 1", "Redis", "memory", 1}
+	redisDurable = &storeSystem{"redis-durable", "Redis on disk and 2 replicas, WAIT 1", "Redis",
+		"appendfsync always", 1}
+)
+
+func (y *storeSystem) durable() bool { return y.storage != "memory" }
+
+// storeTurn is one life of a system, and what is measured in it.
+type storeTurn struct {
+	system *storeSystem
+	steps  []storeStep
+}
+
+// storeStep is a load, whose runs make a point, or else a function that notes figures.
+type storeStep struct {
+	row     string
+	takes   time.Duration // about
+	load    *storeLoad
+	measure func(*storeTrial) error
 }
 
 // findPaxoskv returns the program beside this one, or builds it in dir from its sources.
@@ -108,54 +131,70 @@ func runStore(ctx context.Context, r *runner, s *bench.Scenario) error {
 		r.tell("store", "skipped: %v", err)
 		return nil
 	}
-	systems := []storeSystem{{
-		name: "paxoskv", series: "paxoskv", system: "paxoskv", own: true,
-		loads: []storeLoad{storeSet, storeSetMany, storeSetOne, storeGetMany},
-		start: func(ctx context.Context) (*storeServers, error) {
-			return startPaxoskv(ctx, program)
-		},
-	}}
-	if redis, err := exec.LookPath("redis-server"); err != nil {
-		s.Notes = append(s.Notes, "Redis is not in the comparison: there is no redis-server on PATH "+
-			"(on Debian: apt-get install redis-server).")
-	} else {
-		systems = append(systems, redisSystems(redis)...)
-	}
-	for _, system := range systems {
-		for _, l := range system.loads {
-			s.Points = append(s.Points, bench.Point{Name: system.name + "-" + l.name,
-				Series: system.series + ", " + l.title(), Config: system.config(&l)})
+	programs := map[string]string{"paxoskv": program}
+	turns := r.possibleTurns(programs, s)
+	for _, turn := range turns {
+		for _, step := range turn.steps {
+			if y, l := turn.system, step.load; l != nil {
+				s.Points = append(s.Points, bench.Point{Name: y.name + "-" + l.name,
+					Series: y.series + ", " + l.title(), Config: y.config(l)})
+			}
 		}
 	}
-	var f storeFigures
+	figures := storeFigures{}
 	rounds := r.roundsOf(&Scenario{})
 	for round := 1; round <= rounds; round++ {
-		for _, system := range systems {
-			if err := r.storeTurn(ctx, &system, s, round, &f); err != nil {
-				return err
+		for _, turn := range turns {
+			t := &storeTrial{runner: r, ctx: ctx, system: turn.system, round: round,
+				figures: figures}
+			if err := t.run(programs[turn.system.system], turn.steps, s); err != nil {
+				return fmt.Errorf("%s: %w", turn.system.series, err)
 			}
+		}
+		if !r.hasRow("machine") {
+			continue
 		}
 		if err := r.machineRound(ctx, s, round, rounds); err != nil {
 			return err
 		}
-		r.passed(r.storeTakes())
 	}
-	s.Aims = storeAims(s, &f)
+	s.Aims = r.storeAims(s, figures)
+	if r.Keys != boundKeys && slices.ContainsFunc(heavyRows, r.hasRow) {
+		s.Notes = append(s.Notes, fmt.Sprintf("The aims of the rows %s are for --keys %d.",
+			strings.Join(heavyRows, ", "), boundKeys))
+	}
 	return nil
 }
 
-func redisSystems(program string) []storeSystem {
-	start := func(copies int) func(ctx context.Context) (*storeServers, error) {
-		return func(ctx context.Context) (*storeServers, error) {
-			return startRedis(ctx, program, copies)
+// possibleTurns returns the turns that this machine can make, and notes why others are left out. It
+// adds Redis to the programs.
+func (r *runner) possibleTurns(programs map[string]string, s *bench.Scenario) []storeTurn {
+	turns := r.storeTurns()
+	leaveOut := func(note string, which func(*storeSystem) bool) {
+		all := len(turns)
+		turns = slices.DeleteFunc(turns, func(t storeTurn) bool { return which(t.system) })
+		if len(turns) < all {
+			s.Notes = append(s.Notes, note)
+			r.tell("store", "%s", note)
 		}
 	}
-	return []storeSystem{
-		{name: "redis-wait", series: "Redis and 2 replicas, WAIT 1", system: "Redis", copies: 1,
-			loads: []storeLoad{storeSet, storeSetMany, storeSetOne}, start: start(2)},
-		{name: "redis", series: "Redis alone", system: "Redis", loads: []storeLoad{storeGetMany},
-			start: start(0)},
+	var err error
+	if programs["Redis"], err = exec.LookPath("redis-server"); err != nil {
+		leaveOut("Redis is not in the comparison: there is no redis-server on PATH (on Debian: "+
+			"apt-get install redis-server).", func(y *storeSystem) bool { return y.system == "Redis" })
 	}
+	if err := checkDisk(r.disk()); err != nil {
+		leaveOut(fmt.Sprintf("The row durable is left out: --%v.", err), (*storeSystem).durable)
+	}
+	return turns
+}
+
+// pointOf returns the point of a name, or nil.
+func pointOf(s *bench.Scenario, name string) *bench.Point {
+	if i := slices.IndexFunc(s.Points, func(p bench.Point) bool { return p.Name == name }); i >= 0 {
+		return &s.Points[i]
+	}
+	return nil
 }
 
 // title describes a load for people: clients × commands in a burst.
@@ -164,129 +203,53 @@ func (l *storeLoad) title() string {
 }
 
 func (y *storeSystem) config(l *storeLoad) bench.Config {
-	return bench.Config{System: y.system, Transport: "tcp", Storage: "memory", Clients: l.clients,
+	return bench.Config{System: y.system, Transport: "tcp", Storage: y.storage, Clients: l.clients,
 		Outstanding: l.clients * l.burst, ValueSize: storeValueSize, Learners: y.copies + 1}
 }
 
-// storeTurn starts a system, measures it, and ends it. A load that fails is told, and the others go
-// on.
-func (r *runner) storeTurn(ctx context.Context, y *storeSystem, s *bench.Scenario, round int,
-	f *storeFigures) (err error) {
-	servers, err := y.start(ctx)
-	if err != nil {
-		return fmt.Errorf("%s: %w", y.series, err)
+// run starts the system, measures it, and ends it. A step that fails is told, and the others go on.
+func (t *storeTrial) run(program string, steps []storeStep, s *bench.Scenario) (err error) {
+	if t.servers, err = t.system.start(t.ctx, program, t.disk()); err != nil {
+		return err
 	}
-	defer func() {
-		if stopped := servers.stop(); err == nil {
-			err = stopped
-		}
-	}()
-	if err := servers.fill(); err != nil {
-		return fmt.Errorf("%s: %w", y.series, err)
-	}
-	if y.own {
-		if err := f.idle(ctx, servers); err != nil {
+	defer func() { err = cmp.Or(err, t.servers.stop()) }()
+	// Loads read and overwrite these keys, and idle replicas have them.
+	needsKeys := func(s storeStep) bool { return s.load != nil || s.row == "idle" }
+	if slices.ContainsFunc(steps, needsKeys) {
+		if err := t.each(&storeFill, storeKeys); err != nil {
 			return err
 		}
 	}
-	for _, l := range y.loads {
-		run, err := l.run(ctx, servers.addresses[0], y.copies, r.Warmup, r.Duration)
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+	t.passed(storeStartTakes)
+	for _, step := range steps {
+		t.passed(step.takes.Seconds())
+		name := t.system.name + " " + step.row
+		if step.load != nil {
+			name = t.system.name + "-" + step.load.name
+			err = t.load(step.load, pointOf(s, name))
+		} else {
+			err = step.measure(t)
 		}
-		name := y.name + "-" + l.name
-		where := fmt.Sprintf("store %d %s", round, name)
-		for i := range s.Points {
-			if p := &s.Points[i]; p.Name != name {
-				continue
-			} else if err != nil {
-				p.Failed = fmt.Sprintf("round %d: %v", round, err)
-				r.failed = append(r.failed, fmt.Sprintf("store, %s, %s", name, p.Failed))
-				r.tell(where, "FAILED: %v", err)
-			} else {
-				run.Round = round
-				p.Runs = append(p.Runs, *run)
-				r.tell(where, "%s", run.Line())
-			}
+		if t.ctx.Err() != nil {
+			return context.Cause(t.ctx)
 		}
-	}
-	if y.own {
-		return f.kills(ctx, r, servers, round)
-	}
-	return nil
-}
-
-// idle measures the replicas while nobody asks anything.
-func (f *storeFigures) idle(ctx context.Context, servers *storeServers) error {
-	before, _, err := servers.usage()
-	if err != nil {
-		return err
-	}
-	begun := time.Now()
-	select {
-	case <-time.After(storeIdle):
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	after, resident, err := servers.usage()
-	if err != nil {
-		return err
-	}
-	f.cpuPercent = append(f.cpuPercent, 100*(after-before)/time.Since(begun).Seconds())
-	f.residentMB = append(f.residentMB, resident/1e6)
-	return nil
-}
-
-func (f *storeFigures) kills(ctx context.Context, r *runner, servers *storeServers,
-	round int) (err error) {
-	if f.leaderTimeout, err = servers.leaderTimeout(); err != nil {
-		return err
-	}
-	for range storeKills {
-		took, err := servers.killLeader(ctx)
 		if err != nil {
-			return err
+			t.failed = append(t.failed, fmt.Sprintf("store, %s, round %d: %v", name, t.round, err))
+			t.tell(fmt.Sprintf("store %d %s", t.round, name), "FAILED: %v", err)
 		}
-		f.killMs = append(f.killMs, float64(took)/float64(time.Millisecond))
-		r.tell(fmt.Sprintf("store %d paxoskv, leader killed", round), "next SET after %.0f ms",
-			float64(took)/float64(time.Millisecond))
 	}
 	return nil
 }
 
-// storeAims holds what was measured against what the store is built for.
-func storeAims(s *bench.Scenario, f *storeFigures) (aims []bench.Aim) {
-	ratio := func(what, own, other string, bound float64, isLeast bool,
-		figure func(*bench.Run) float64) {
-		var points [2]bench.Point
-		for i, name := range []string{own, other} {
-			for k := range s.Points {
-				if s.Points[k].Name == name {
-					points[i] = *s.Points[k].Sound()
-				}
-			}
-		}
-		if measured := bench.Ratio(&points[0], &points[1], figure); measured.N > 0 {
-			aims = append(aims, bench.Aim{What: what, Measured: measured, Bound: bound,
-				IsLeast: isLeast})
-		}
+// load adds a run to a point.
+func (t *storeTrial) load(l *storeLoad, p *bench.Point) error {
+	run, err := l.run(t.ctx, t.servers.addresses[0], t.system.copies, t.Warmup, t.Duration)
+	if err != nil {
+		p.Failed = fmt.Sprintf("round %d: %v", t.round, err)
+		return err
 	}
-	median := func(r *bench.Run) float64 { return r.LatencyUs.P50 }
-	ratio("SET, 50 clients, 1 a burst: values/s / Redis with WAIT 1", "paxoskv-set",
-		"redis-wait-set", 1, true, (*bench.Run).Rate)
-	ratio("SET, 50 clients, 16 a burst: values/s / Redis with WAIT 1", "paxoskv-set-16",
-		"redis-wait-set-16", 1.2, true, (*bench.Run).Rate)
-	ratio("SET, 1 client: median latency / Redis with WAIT 1", "paxoskv-set-alone",
-		"redis-wait-set-alone", 2, false, median)
-	ratio("GET, 50 clients, 16 a burst: values/s / Redis alone", "paxoskv-get-16",
-		"redis-get-16", 0.5, true, (*bench.Run).Rate)
-	ratio("over memory, a machine that counts: values/s / without", "mem-counter", "mem-without",
-		0.8, true, (*bench.Run).Rate)
-	return append(aims,
-		bench.Aim{What: "leading replica killed with -9: ms to the next SET elsewhere",
-			Measured: bench.SpreadOf(f.killMs), Bound: 2 * float64(f.leaderTimeout.Milliseconds())},
-		bench.Aim{What: "three idle replicas: % of a core", Measured: bench.SpreadOf(f.cpuPercent),
-			Bound: 10},
-		bench.Aim{What: "largest idle replica: MB", Measured: bench.SpreadOf(f.residentMB),
-			Bound: 100})
+	run.Round = t.round
+	p.Runs = append(p.Runs, *run)
+	t.tell(fmt.Sprintf("store %d %s", t.round, p.Name), "%s", run.Line())
+	return nil
 }

@@ -2,16 +2,17 @@ package scenario
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -24,7 +25,7 @@ import (
 // commands, and the next one once it has all replies.
 type storeLoad struct {
 	name    string
-	command string // "set", "get" or "xadd"
+	command string // "set", "get", "del" or "xadd"
 	clients int
 	burst   int // commands in a burst
 	value   string
@@ -46,7 +47,7 @@ type storeClient struct {
 	net.Conn
 	in       *bufio.Reader
 	out      []byte
-	measured *hdrhistogram.Histogram
+	measured *hdrhistogram.Histogram // by a storeLoad
 }
 
 func dialStore(address string) (*storeClient, error) {
@@ -54,8 +55,7 @@ func dialStore(address string) (*storeClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &storeClient{Conn: conn, in: bufio.NewReader(conn),
-		measured: hdrhistogram.New(1, storeLongestNs, 3)}, nil
+	return &storeClient{Conn: conn, in: bufio.NewReader(conn)}, nil
 }
 
 // add appends a command to the burst.
@@ -92,33 +92,120 @@ func (c *storeClient) reply() (string, error) {
 	return string(text[:size]), err
 }
 
-// fill sets all keys.
-func (c *storeClient) fill() error {
-	const together = 100
-	for i := range storeKeys {
-		c.add("set", storeKey(i), storeValue)
-		if i%together != together-1 {
-			continue
-		}
-		if err := c.flush(); err != nil {
-			return err
-		}
-		for range together {
-			if _, err := c.reply(); err != nil {
-				return err
-			}
-		}
+// exchange sends a burst of so many commands, and reads their replies. copies is how many more
+// servers have to have its writes.
+func (c *storeClient) exchange(commands, copies int) error {
+	if copies > 0 {
+		c.add("wait", strconv.Itoa(copies), "0")
+		commands++
 	}
-	return nil
+	err := c.flush()
+	for ; commands > 0 && err == nil; commands-- {
+		_, err = c.reply()
+	}
+	return err
+}
+
+// patiently is an exchange that fails after storeBound.
+func (c *storeClient) patiently(commands, copies int) error {
+	_ = c.SetDeadline(time.Now().Add(storeBound))
+	return c.exchange(commands, copies)
 }
 
 // do runs one command.
 func (c *storeClient) do(args ...string) (string, error) {
+	_ = c.SetDeadline(time.Now().Add(storeBound))
 	c.add(args...)
 	if err := c.flush(); err != nil {
 		return "", err
 	}
 	return c.reply()
+}
+
+// askStore runs one command over a new connection.
+func askStore(address string, args ...string) (string, error) {
+	c, err := dialStore(address)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	return c.do(args...)
+}
+
+// eachClient runs n clients side by side. The first error ends all of them, as ctx does.
+func eachClient(ctx context.Context, address string, n int,
+	run func(i int, c *storeClient) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var running sync.WaitGroup
+	for i := range n {
+		running.Go(func() {
+			c, err := dialStore(address)
+			if err == nil {
+				defer c.Close()
+				defer context.AfterFunc(ctx, func() { c.Close() })()
+				err = run(i, c)
+			}
+			if err != nil {
+				fail(err)
+			}
+		})
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
+
+// eachKey runs the command once on each key below a number.
+func (l *storeLoad) eachKey(ctx context.Context, address string, copies, keys int) error {
+	return eachClient(ctx, address, l.clients, func(i int, c *storeClient) (err error) {
+		for first := i * l.burst; first < keys && err == nil; first += l.clients * l.burst {
+			n := min(l.burst, keys-first)
+			for k := range n {
+				l.add(c, first+k)
+			}
+			err = c.patiently(n, copies)
+		}
+		return err
+	})
+}
+
+// longestWait sets random keys at a steady rate while a function runs. It returns the longest time
+// from when a command was due until its reply. A client that was held up sends all that is due.
+func longestWait(ctx context.Context, address string, keys, rate int,
+	during func(context.Context) error) (time.Duration, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	clients, gap := storeSet.clients, time.Second/time.Duration(rate)
+	longest := make([]time.Duration, clients)
+	begun := time.Now().Add(usualWarmup) // the clients connect meanwhile
+	var over atomic.Bool
+	var running sync.WaitGroup
+	running.Go(func() {
+		err := eachClient(ctx, address, clients, func(i int, c *storeClient) (err error) {
+			due := begun.Add(time.Duration(i) * gap)
+			for last := false; !last && err == nil; {
+				time.Sleep(time.Until(due))
+				first, n := due, 0
+				for last = over.Load(); !due.After(time.Now()); n++ {
+					c.add("set", storeKey(rand.IntN(keys)), storeValue)
+					due = due.Add(time.Duration(clients) * gap)
+				}
+				err = c.patiently(n, 0)
+				longest[i] = max(longest[i], time.Since(first))
+			}
+			return err
+		})
+		if err != nil {
+			fail(err)
+		}
+	})
+	time.Sleep(time.Until(begun))
+	if err := during(ctx); err != nil {
+		fail(err)
+	}
+	over.Store(true)
+	running.Wait()
+	return slices.Max(longest), context.Cause(ctx)
 }
 
 // run loads a server. copies is how many more servers have to have each write before it counts.
@@ -139,55 +226,44 @@ func (l *storeLoad) measure(ctx context.Context, address string, copies int,
 	warmup, duration time.Duration) (*bench.ClientResult, error) {
 	begin := dataplane.Now() + int64(warmup)
 	end := begin + int64(duration)
-	clients, faults := make([]*storeClient, l.clients), make([]error, l.clients)
-	var running sync.WaitGroup
-	for i := range clients {
-		running.Go(func() {
-			c, err := dialStore(address)
-			if err != nil {
-				faults[i] = err
-				return
-			}
-			defer c.Close()
-			clients[i] = c
-			for err == nil && dataplane.Now() < end && ctx.Err() == nil {
-				err = l.round(c, copies, begin, end)
-			}
-			faults[i] = err
-		})
-	}
-	running.Wait()
-	if err := cmp.Or(faults...); err != nil { // mostly, all have the same
+	clients := make([]*storeClient, l.clients)
+	err := eachClient(ctx, address, l.clients, func(i int, c *storeClient) (err error) {
+		clients[i], c.measured = c, hdrhistogram.New(1, storeLongestNs, 3)
+		_ = c.SetDeadline(time.Now().Add(warmup + duration + storeBound))
+		for err == nil && dataplane.Now() < end {
+			err = l.round(c, copies, begin, end)
+		}
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	return l.result(clients, begin, end)
 }
 
+// add appends the command for a key to a client's burst.
+func (l *storeLoad) add(c *storeClient, key int) {
+	switch l.command {
+	case "set":
+		c.add("set", storeKey(key), l.value)
+	case "xadd": // to the relay
+		c.add("xadd", "log", "*", "v", l.value)
+	default:
+		c.add(l.command, storeKey(key))
+	}
+}
+
 // round sends a burst and waits for its replies.
 func (l *storeLoad) round(c *storeClient, copies int, begin, end int64) error {
-	replies := l.burst
 	for range l.burst {
-		switch key := storeKey(rand.IntN(storeKeys)); l.command {
-		case "get":
-			c.add("get", key)
-		case "set":
-			c.add("set", key, l.value)
-		case "xadd": // to the relay
-			c.add("xadd", "log", "*", "v", l.value)
-		}
+		l.add(c, rand.IntN(storeKeys))
 	}
-	if copies > 0 && l.command == "set" {
-		c.add("wait", strconv.Itoa(copies), "0")
-		replies++
+	if l.command != "set" {
+		copies = 0
 	}
 	sent := dataplane.Now()
-	if err := c.flush(); err != nil {
+	if err := c.exchange(l.burst, copies); err != nil {
 		return err
-	}
-	for range replies {
-		if _, err := c.reply(); err != nil {
-			return err
-		}
 	}
 	now := dataplane.Now()
 	if sent < begin || now > end {

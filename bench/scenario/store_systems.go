@@ -1,12 +1,11 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
-	"wirepaxos/paxos/cluster"
 )
 
 // storeServers are the processes of a store that runs.
@@ -24,10 +23,13 @@ type storeServers struct {
 	dir       string
 	children  []*rig.Child
 	addresses []string // the first is loaded
+	port      int      // of the first
+	release   func()   // the ports
 }
 
 func (s *storeServers) stop() error {
 	rig.End(s.children...)
+	s.release()
 	return os.RemoveAll(s.dir)
 }
 
@@ -65,36 +67,15 @@ func (s *storeServers) await(ctx context.Context, what string, try func() error)
 
 // set sets a key at an address, over a new connection.
 func (s *storeServers) set(address string) error {
-	c, err := dialStore(address)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(storeBound))
-	_, err = c.do("set", "ready", "yes")
+	_, err := askStore(address, "set", "ready", "yes")
 	return err
 }
 
-// fill sets all keys that are read later.
-func (s *storeServers) fill() error {
-	c, err := dialStore(s.addresses[0])
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return c.fill()
-}
-
-// usage returns the processor time of all replicas of paxoskv in seconds, and the memory of the
-// largest in bytes.
+// usage returns the processor time of all servers in seconds, and the memory of the largest in
+// bytes.
 func (s *storeServers) usage() (cpuS, resident float64, err error) {
 	for _, address := range s.addresses {
-		c, err := dialStore(address)
-		if err != nil {
-			return 0, 0, err
-		}
-		text, err := c.do("info", "cpu", "memory")
-		c.Close()
+		text, err := askStore(address, "info", "cpu", "memory")
 		if err != nil {
 			return 0, 0, err
 		}
@@ -112,89 +93,87 @@ func (s *storeServers) usage() (cpuS, resident float64, err error) {
 	return cpuS, resident, nil
 }
 
-// freePorts returns the first of three free ports in a row. Replicas talk to each other over UDP,
-// 10,000 ports above.
-func freePorts() (int, error) {
-	const first, last, up = 20_000, 50_000, 10_000
-	for range 100 {
-		port, free := first+rand.IntN(last-first), true
-		for i := range 3 {
-			t, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+i))
-			if err == nil {
-				t.Close()
-			}
-			u, err2 := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port+i+up))
-			if err2 == nil {
-				u.Close()
-			}
-			free = free && err == nil && err2 == nil
-		}
-		if free {
-			return port, nil
-		}
-	}
-	return 0, errors.New("no three ports in a row are free on 127.0.0.1")
-}
-
-// newStoreServers returns a store without processes, in a new folder below parent.
-func newStoreServers(parent string) (s *storeServers, port int, err error) {
-	if port, err = freePorts(); err != nil {
-		return nil, 0, err
-	}
-	s = &storeServers{}
-	if s.dir, err = os.MkdirTemp(parent, "wirepaxos-store-"); err != nil {
-		return nil, 0, err
-	}
-	for i := range 3 {
-		s.addresses = append(s.addresses, fmt.Sprintf("127.0.0.1:%d", port+i))
-	}
-	return s, port, nil
-}
-
-// startPaxoskv starts three replicas with their data in memory.
-func startPaxoskv(ctx context.Context, program string) (*storeServers, error) {
-	s, port, err := newStoreServers("/dev/shm")
-	if err != nil {
+// start starts the servers of a system. If they are durable, their data is below disk.
+func (y *storeSystem) start(ctx context.Context, program, disk string) (*storeServers, error) {
+	s := &storeServers{}
+	var err error
+	if s.port, s.release, err = ports.Reserve(); err != nil {
 		return nil, err
 	}
-	if err = s.start("paxoskv local", program, "local", "--memory", "--port", strconv.Itoa(port),
-		"--state-dir", filepath.Join(s.dir, "state"), "--json", s.list()); err != nil {
+	if !y.durable() {
+		disk = "/dev/shm"
+	}
+	if s.dir, err = os.MkdirTemp(disk, "wirepaxos-store-"); err != nil {
+		s.release()
+		return nil, err
+	}
+	for i := range ports.InRow {
+		s.addresses = append(s.addresses, fmt.Sprintf("127.0.0.1:%d", s.port+i))
+	}
+	if y.system == "Redis" {
+		s.addresses = s.addresses[:1+2*y.copies] // a majority has each write
+		err = s.startRedis(ctx, program, y.durable())
+	} else {
+		err = s.startPaxoskv(ctx, program, y.durable())
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.stop())
 	}
+	return s, nil
+}
+
+func (s *storeServers) startPaxoskv(ctx context.Context, program string, durable bool) error {
+	args := []string{"local", "--port", strconv.Itoa(s.port), "--state-dir",
+		filepath.Join(s.dir, "state"), "--json", s.list()}
+	if !durable {
+		args = append(args, "--memory")
+	}
+	err := s.start("paxoskv local", program, args...)
 	for _, address := range s.addresses {
-		err = errors.Join(err, s.await(ctx, "the start of paxoskv", func() error {
-			return s.set(address)
-		}))
+		if err == nil {
+			err = s.await(ctx, "the start of paxoskv", func() error { return s.set(address) })
+		}
 	}
-	if err != nil {
-		return nil, errors.Join(err, s.stop())
-	}
-	return s, nil
+	return err
 }
 
-// startRedis starts a Redis server with some replicas.
-func startRedis(ctx context.Context, program string, copies int) (*storeServers, error) {
-	s, port, err := newStoreServers("")
-	if err != nil {
-		return nil, err
-	}
-	for i := range 1 + copies {
-		args := []string{"--port", strconv.Itoa(port + i), "--bind", "127.0.0.1", "--dir", s.dir,
-			"--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0"}
+// startRedis starts a Redis server, and a replica of it at each further address.
+func (s *storeServers) startRedis(ctx context.Context, program string, durable bool) error {
+	for i := range s.addresses {
+		dir := filepath.Join(s.dir, strconv.Itoa(i))
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+		args := []string{"--port", strconv.Itoa(s.port + i), "--bind", "127.0.0.1", "--dir", dir,
+			"--save", "", "--repl-diskless-sync-delay", "0"}
+		if durable {
+			args = append(args, "--appendonly", "yes", "--appendfsync", "always")
+		}
 		if i > 0 {
-			args = append(args, "--replicaof", "127.0.0.1 "+strconv.Itoa(port))
+			args = append(args, "--replicaof", "127.0.0.1 "+strconv.Itoa(s.port))
 		}
-		if err == nil {
-			err = s.start("redis-server", program, args...)
+		if err := s.start("redis-server", program, args...); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		err = s.await(ctx, "the start of Redis", func() error { return s.copied(copies) })
+	return s.await(ctx, "the start of Redis", func() error {
+		return cmp.Or(s.copied(len(s.addresses)-1), s.logsAreOpen())
+	})
+}
+
+// logsAreOpen reports an error while a replica of Redis still writes its first log.
+func (s *storeServers) logsAreOpen() error {
+	for _, address := range s.addresses {
+		text, err := askStore(address, "info", "persistence")
+		if err != nil {
+			return err
+		}
+		if strings.Contains(text, "aof_rewrite_in_progress:1") ||
+			strings.Contains(text, "aof_rewrite_scheduled:1") {
+			return fmt.Errorf("%s rewrites its log", address)
+		}
 	}
-	if err != nil {
-		return nil, errors.Join(err, s.stop())
-	}
-	return s, nil
+	return nil
 }
 
 // copied reports an error unless so many replicas of Redis follow.
@@ -217,41 +196,46 @@ func (s *storeServers) copied(copies int) error {
 // list returns the file that says which replicas of paxoskv run.
 func (s *storeServers) list() string { return filepath.Join(s.dir, "replicas.json") }
 
-// pids returns the processes of the replicas; 0: one does not run.
-func (s *storeServers) pids() (pids []int, err error) {
+// pid returns the latest process of the replica at a place.
+func (s *storeServers) pid(at int) (int, error) {
 	text, err := os.ReadFile(s.list())
-	if err != nil {
-		return nil, err
-	}
-	var list struct{ Replicas []struct{ PID int } }
-	if err := json.Unmarshal(text, &list); err != nil {
-		return nil, err
-	}
-	for _, r := range list.Replicas {
-		pids = append(pids, r.PID)
-	}
-	return pids, nil
-}
-
-// leaderTimeout returns the one of the replicas' cluster.
-func (s *storeServers) leaderTimeout() (time.Duration, error) {
-	f, _, err := cluster.Load(filepath.Join(s.dir, "state", "cluster.toml"))
 	if err != nil {
 		return 0, err
 	}
-	return f.Timing.LeaderTimeout, nil
+	var list struct{ Replicas []struct{ PID int } }
+	if err := json.Unmarshal(text, &list); err != nil {
+		return 0, err
+	}
+	if at >= len(list.Replicas) || list.Replicas[at].PID <= 0 {
+		return 0, fmt.Errorf("%s has no process for replica %d", s.list(), at+1)
+	}
+	return list.Replicas[at].PID, nil
+}
+
+func kill(at, pid int) error {
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		return fmt.Errorf("kill replica %d: %w", at+1, err)
+	}
+	return nil
+}
+
+// checkpointTime returns when the replica at a place wrote its checkpoint; zero: it has none.
+func (s *storeServers) checkpointTime(at int) (written time.Time) {
+	dir := filepath.Join(s.dir, "state", fmt.Sprint("replica", at+1))
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if info, err := f.Info(); err == nil && filepath.Ext(f.Name()) == ".checkpoint" {
+			written = info.ModTime()
+		}
+	}
+	return written
 }
 
 // leader returns the place of the replica that leads.
 func (s *storeServers) leader(ctx context.Context) (at int, err error) {
 	err = s.await(ctx, "a leader", func() error {
 		for i, address := range s.addresses {
-			c, err := dialStore(address)
-			if err != nil {
-				return err
-			}
-			text, err := c.do("info", "replication")
-			c.Close()
+			text, err := askStore(address, "info", "replication")
 			if err != nil {
 				return err
 			}
@@ -271,7 +255,7 @@ func (s *storeServers) killLeader(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	pids, err := s.pids()
+	pid, err := s.pid(at)
 	if err != nil {
 		return 0, err
 	}
@@ -280,8 +264,8 @@ func (s *storeServers) killLeader(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	killed := time.Now()
-	if err := syscall.Kill(pids[at], syscall.SIGKILL); err != nil {
-		return 0, fmt.Errorf("kill replica %d: %w", at+1, err)
+	if err := kill(at, pid); err != nil {
+		return 0, err
 	}
 	if err := s.await(ctx, "the next SET", func() error { return s.set(other) }); err != nil {
 		return 0, err

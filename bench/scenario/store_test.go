@@ -2,7 +2,12 @@ package scenario
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"net"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +25,10 @@ func fakeRedis(t *testing.T, answers map[string]string) (address string, served 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+	return l.Addr().String(), serveFake(l, answers)
+}
+
+func serveFake(l net.Listener, answers map[string]string) (served *atomic.Int64) {
 	served = new(atomic.Int64)
 	go func() {
 		for {
@@ -41,7 +50,7 @@ func fakeRedis(t *testing.T, answers map[string]string) (address string, served 
 			}()
 		}
 	}()
-	return l.Addr().String(), served
+	return served
 }
 
 func TestStoreLoad(t *testing.T) {
@@ -81,11 +90,90 @@ func TestStoreAims(t *testing.T) {
 	}
 	s := &bench.Scenario{Points: []bench.Point{point("paxoskv-set", 300),
 		point("redis-wait-set", 200), point("mem-counter", 9), point("mem-without", 10)}}
-	aims := storeAims(s, &storeFigures{killMs: []float64{7, 9, 8},
-		leaderTimeout: 4 * time.Millisecond})
-	if len(aims) != 5 || aims[0].Measured.Median != 1.5 || aims[1].Measured.Median != 0.9 ||
-		aims[2].Measured.Median != 8 || aims[2].Bound != 8 {
+	aims := (&Options{Keys: 1000}).storeAims(s, storeFigures{
+		"paxoskv kill":  {{1, 7}, {1, 9}, {1, 8}},
+		"paxoskv write": {{1, 6}, {2, 100}}, "redis-wait write": {{1, 3}}, // a round has failed
+		"paxoskv large": {{1, 5}}}) // without Redis
+	if len(aims) != 4 || aims[0].Measured.Median != 1.5 || aims[1].Measured.Median != 0.9 ||
+		aims[2].Measured.Median != 8 || aims[2].Bound != 150 || aims[3].Measured.Max != 2 {
 		t.Errorf("%+v", aims)
+	}
+}
+
+func TestStoreRows(t *testing.T) {
+	for _, row := range StoreRows {
+		turns := (&Options{Rows: []string{row}}).storeTurns()
+		if (len(turns) == 0) != (row == "machine") {
+			t.Errorf("%s has %d turns", row, len(turns))
+		}
+		for _, turn := range turns {
+			if slices.ContainsFunc(turn.steps, func(s storeStep) bool { return s.row != row }) {
+				t.Errorf("%s has the steps %+v", row, turn.steps)
+			}
+		}
+	}
+}
+
+func TestEachKey(t *testing.T) {
+	const keys = 1003
+	answers := map[string]string{}
+	for i := range keys + 100 {
+		if answers[storeKey(i)] = ":1\r\n"; i >= keys {
+			answers[storeKey(i)] = "-ERR one too many\r\n"
+		}
+	}
+	address, served := fakeRedis(t, answers)
+	err := storeDelete.eachKey(t.Context(), address, 0, keys)
+	if err != nil || served.Load() != keys {
+		t.Errorf("%d commands: %v", served.Load(), err)
+	}
+}
+
+func TestCountCheckpoints(t *testing.T) {
+	s := &storeServers{dir: t.TempDir(), addresses: make([]string, 2)}
+	write := func(replica string, second int64) {
+		dir := filepath.Join(s.dir, "state", replica)
+		file, at := filepath.Join(dir, "learner.checkpoint"), time.Unix(second, 0)
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(file, nil, 0o600),
+			os.Chtimes(file, at, at)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("replica1", 1)
+	count := s.countCheckpoints()
+	for i, want := range []int{0, 1, 1, 2} {
+		write([]string{"replica1", "replica2"}[i%2], int64(2+i))
+		if got := count(); got != want {
+			t.Errorf("after %d files: %d on each replica, want %d", i+1, got, want)
+		}
+	}
+}
+
+// A server that begins to answer only after the function has returned has held its clients up.
+func TestLongestWait(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	const stall = 200 * time.Millisecond
+	var served *atomic.Int64
+	answers := map[string]string{"set": "+OK\r\n"}
+	longest, err := longestWait(t.Context(), l.Addr().String(), 10, 1000,
+		func(context.Context) error {
+			time.Sleep(stall)
+			served = serveFake(l, answers)
+			return nil
+		})
+	if err != nil || longest < stall || served.Load() < 200 {
+		t.Errorf("%d commands waited at most %v: %v", served.Load(), longest, err)
+	}
+
+	address, _ := fakeRedis(t, map[string]string{"set": "-CLUSTERDOWN no quorum\r\n"})
+	_, err = longestWait(t.Context(), address, 10, 1000,
+		func(ctx context.Context) error { return pause(ctx, time.Hour) })
+	if err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN") {
+		t.Errorf("error %v", err)
 	}
 }
 

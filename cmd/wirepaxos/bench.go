@@ -57,6 +57,12 @@ func addScenario(f *pflag.FlagSet, o *scenario.Options, list ...*scenario.Scenar
 		f.StringVar(&o.StateDir, "state-dir", "",
 			"directory on the disk for logs, which are removed again (default: the temporary one)")
 	}
+	if slices.ContainsFunc(list, (*scenario.Scenario).HasRows) {
+		f.StringSliceVar(&o.Rows, "rows", nil, "only these rows of the store, with commas: "+
+			strings.Join(scenario.StoreRows, ", "))
+		f.IntVar(&o.Keys, "keys", 0, "size of the store's rows keys, delete, checkpoints and large, "+
+			"whose aims are for 1000000 (default 50000; quick: 5000)")
+	}
 	if !slices.ContainsFunc(list, (*scenario.Scenario).HasClusters) {
 		return
 	}
@@ -89,6 +95,7 @@ func commandFor(f *pflag.FlagSet, name string) string {
 	f.Visit(func(f *pflag.Flag) {
 		switch {
 		case f.Name == "json" || f.Name == "out" || f.Name == "only":
+		case (f.Name == "rows" || f.Name == "keys") && name != "store":
 		case f.Value.Type() == "bool":
 			w = append(w, "--"+f.Name)
 		default:
@@ -121,6 +128,8 @@ func runScenarios(ctx context.Context, f *pflag.FlagSet, o scenario.Options,
 		return errors.New("--rounds 0: want 1 to 1000")
 	case f.Changed("duration") && o.Duration == 0:
 		return errors.New("--duration 0s: want a positive time")
+	case f.Changed("keys") && o.Keys == 0:
+		return errors.New("--keys 0: want 100 or more")
 	}
 	return flaggedRun(scenario.Run(ctx, o, list))
 }

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
+
+	"wirepaxos/paxos/cluster"
 )
 
 func TestLongBenchStore(t *testing.T) {
@@ -15,20 +18,35 @@ func TestLongBenchStore(t *testing.T) {
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	s, _ := benched(t, "store", "--rounds", "1", "--duration", "300ms")
+	disk := t.TempDir()
+	s, _ := benched(t, "store", "--rounds", "1", "--duration", "300ms", "--keys", "2000",
+		"--state-dir", disk)
 	sc := &s.Scenarios[0]
-	aims := 8
+	notes, aims := strings.Join(sc.Notes, " "), 18
 	if _, err := exec.LookPath("redis-server"); err != nil {
-		if aims = 4; !strings.Contains(strings.Join(sc.Notes, " "), "redis-server") {
+		if aims = 11; !strings.Contains(notes, "redis-server") {
 			t.Errorf("notes %q", sc.Notes)
 		}
+	} else if cluster.Volatile(disk) {
+		aims--
 	}
-	if sc.Skipped != "" || len(sc.Aims) != aims {
+	if sc.Skipped != "" || len(sc.Aims) != aims || !strings.Contains(notes, "--keys 1000000") {
 		t.Fatalf("scenario %+v", sc)
 	}
 	for _, a := range sc.Aims {
-		if a.Measured.N == 0 || a.Measured.Median <= 0 {
+		if a.Measured.Median <= 0 && !strings.Contains(a.What, "deleted") {
 			t.Errorf("%+v", a)
 		}
+	}
+	if left, err := os.ReadDir(disk); err != nil || len(left) > 0 {
+		t.Errorf("left on the disk: %v, %v", left, err)
+	}
+
+	s, _ = benched(t, "store", "--rounds", "1", "--rows", "delete,durable", "--keys", "100",
+		"--duration", "100ms", "--state-dir", "/dev/shm")
+	sc = &s.Scenarios[0]
+	if len(sc.Points) != 0 || len(sc.Aims) != 1 || !strings.Contains(sc.Aims[0].What, "deleted") ||
+		!strings.Contains(strings.Join(sc.Notes, " "), "/dev/shm is in memory") {
+		t.Errorf("scenario %+v", sc)
 	}
 }

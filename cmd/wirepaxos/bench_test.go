@@ -37,6 +37,9 @@ func TestBenchRefuses(t *testing.T) {
 		{"bench sizes --out /proc/nothing", []string{"--out /proc/nothing"}},
 		{"bench all --only latency,nonsense", []string{"--only nonsense does not exist",
 			"latency, peak"}},
+		{"bench store --rows set,fast", []string{"--rows fast", "checkpoints"}},
+		{"bench store --keys 0", []string{"--keys 0", "100"}},
+		{"bench store --keys -5", []string{"--keys -5", "100"}},
 		{"bench micro --points nothing-like-it", []string{"--points nothing-like-it", "no point"}},
 		{"bench durable --state-dir /nonexistent", []string{"--state-dir /nonexistent", "no such"}},
 		{"bench latency --state-dir /tmp", []string{"unknown flag: --state-dir"}},
@@ -53,7 +56,7 @@ var brief = []string{"--duration", "200ms", "--idle", "block", "--warmup", "50ms
 
 // starved is what a run says that had no core all the time; on a busy machine that is no fault of
 // the program.
-const starved = "no value was delivered"
+var starved = regexp.MustCompile("no (value was delivered|command was answered)")
 
 // benched runs a bench command that must end well, and is the suite that it wrote and what it said.
 func benched(t *testing.T, args ...string) (*bench.Suite, string) {
@@ -61,7 +64,7 @@ func benched(t *testing.T, args ...string) (*bench.Suite, string) {
 	path := filepath.Join(t.TempDir(), "suite.json")
 	args = append(args, "--json", path)
 	status, stdout, stderr := runProgram(t, append([]string{"bench"}, args...)...)
-	for tries := 1; tries < 4 && strings.Contains(stderr, starved); tries++ {
+	for tries := 1; tries < 4 && starved.MatchString(stderr); tries++ {
 		status, stdout, stderr = runProgram(t, append([]string{"bench"}, args...)...)
 	}
 	if status != 0 || stderr != "" {
@@ -259,7 +262,7 @@ func TestBenchWithoutLab(t *testing.T) {
 		"--json", path}, brief...)...)
 	p.start()
 	if status := p.status(); status != 0 {
-		if strings.Contains(p.stderr.String(), starved) {
+		if starved.MatchString(p.stderr.String()) {
 			t.Skipf("needs a core for its processes: %s", p.stderr.String())
 		}
 		t.Fatalf("status %d\n%s\n%s", status, p.stdout.String(), p.stderr.String())

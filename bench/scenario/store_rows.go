@@ -1,0 +1,183 @@
+package scenario
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"wirepaxos/bench"
+)
+
+// StoreRows are the parts of the scenario "store".
+var StoreRows = []string{"set", "get", "machine", "kill", "idle", "durable", "keys", "delete",
+	"checkpoints", "large"}
+
+// heavyRows grow with Options.Keys.
+var heavyRows = []string{"keys", "delete", "checkpoints", "large"}
+
+// The bounds of the heavy rows are for boundKeys. Fewer keep a run short.
+const (
+	boundKeys, usualKeys, quickKeys = 1_000_000, 50_000, 5_000
+	fewestKeys, mostKeys            = 100, 100_000_000
+)
+
+// checkStore is check for the options of the scenario "store".
+func (o *Options) checkStore() error {
+	for _, row := range o.Rows {
+		if !slices.Contains(StoreRows, row) {
+			return fmt.Errorf("rows %s does not exist: %s", row, strings.Join(StoreRows, ", "))
+		}
+	}
+	if fill(&o.Keys, o.Quick, usualKeys, quickKeys); o.Keys < fewestKeys || o.Keys > mostKeys {
+		return fmt.Errorf("keys %d: want %d to %d", o.Keys, fewestKeys, mostKeys)
+	}
+	return nil
+}
+
+func (o *Options) hasRow(row string) bool {
+	return len(o.Rows) == 0 || slices.Contains(o.Rows, row)
+}
+
+// scaled returns the time for o.Keys that is d for boundKeys. It is at least that of a run.
+func (o *Options) scaled(d time.Duration) time.Duration {
+	return max(o.Duration, d/boundKeys*time.Duration(o.Keys))
+}
+
+// largeSize returns the bytes of the value of the row "large".
+func (o *Options) largeSize() int { return storeLargeSize * min(o.Keys, boundKeys) / boundKeys }
+
+// checkpointKeys returns the two sizes of the row "checkpoints".
+func (o *Options) checkpointKeys() (few, many int) { return o.Keys / 5, 2 * o.Keys }
+
+// The loads. The median latency is measured with one client.
+var (
+	storeSet     = storeLoad{"set", "set", 50, 1, storeValue}
+	storeSetMany = storeLoad{"set-16", "set", 50, 16, storeValue}
+	storeSetOne  = storeLoad{"set-alone", "set", 1, 1, storeValue}
+	storeGetMany = storeLoad{"get-16", "get", 50, 16, ""}
+	storeFill    = storeLoad{"fill", "set", 1, 100, storeValue}
+	storeDelete  = storeLoad{"delete", "del", 50, 16, ""}
+)
+
+// storeTurns returns the turns of a round, with the steps of the rows that were asked for.
+func (o *Options) storeTurns() (turns []storeTurn) {
+	turn := func(y *storeSystem, steps ...storeStep) {
+		steps = slices.DeleteFunc(steps, func(s storeStep) bool { return !o.hasRow(s.row) })
+		if len(steps) > 0 {
+			turns = append(turns, storeTurn{y, steps})
+		}
+	}
+	load := func(row string, l *storeLoad) storeStep {
+		return storeStep{row: row, load: l, takes: o.Duration + o.Warmup}
+	}
+	step := func(row string, takes time.Duration, measure func(*storeTrial) error) storeStep {
+		return storeStep{row: row, takes: takes, measure: measure}
+	}
+	writing := func(keys int) time.Duration { return time.Duration(keys) * 20 * time.Microsecond }
+
+	turn(ownInMemory, step("idle", storeIdle, (*storeTrial).idle), load("set", &storeSet),
+		load("set", &storeSetMany), load("set", &storeSetOne), load("get", &storeGetMany),
+		step("kill", storeKills*1500*time.Millisecond, (*storeTrial).kills))
+	turn(redisCopied, load("set", &storeSet), load("set", &storeSetMany), load("set", &storeSetOne))
+	turn(redisAlone, load("get", &storeGetMany))
+	for _, y := range []*storeSystem{ownDurable, redisDurable} {
+		turn(y, load("durable", &storeSet))
+	}
+	manyKeys := step("keys", writing(o.Keys), (*storeTrial).manyKeys)
+	turn(ownInMemory, manyKeys, step("keys", time.Second, (*storeTrial).restart),
+		step("delete", writing(o.Keys)+o.scaled(storeShrinks), (*storeTrial).deleteKeys))
+	turn(redisCopied, manyKeys)
+	few, many := o.checkpointKeys()
+	for _, keys := range []int{few, many} {
+		turn(ownInMemory, step("checkpoints", writing(keys)+o.scaled(storeSteady),
+			func(t *storeTrial) error { return t.checkpoints(keys) }))
+	}
+	for _, y := range []*storeSystem{ownInMemory, redisCopied} {
+		turn(y, step("large", 2*time.Second, (*storeTrial).largeValues))
+	}
+	return turns
+}
+
+// storeFigures are what is measured besides loads, by the name of the system and their own.
+type storeFigures map[string][]storeFigure
+
+type storeFigure struct {
+	round int
+	value float64
+}
+
+func (f storeFigures) spread(name string) bench.Spread {
+	var values []float64
+	for _, figure := range f[name] {
+		values = append(values, figure.value)
+	}
+	return bench.SpreadOf(values)
+}
+
+// ratio divides the figures of the same round.
+func (f storeFigures) ratio(name, other string) bench.Spread {
+	var ratios []float64
+	for _, a := range f[name] {
+		for _, b := range f[other] {
+			if a.round == b.round && b.value > 0 {
+				ratios = append(ratios, a.value/b.value)
+			}
+		}
+	}
+	return bench.SpreadOf(ratios)
+}
+
+// storeAims holds what was measured against what the store is built for.
+func (o *Options) storeAims(s *bench.Scenario, f storeFigures) (aims []bench.Aim) {
+	most := func(bound float64, measured bench.Spread, what string) {
+		aims = append(aims, bench.Aim{What: what, Measured: measured, Bound: bound})
+	}
+	sound := func(name string) *bench.Point {
+		return cmp.Or(pointOf(s, name), &bench.Point{}).Sound()
+	}
+	faster := func(bound float64, own, other, what string) {
+		aims = append(aims, bench.Aim{What: what, Bound: bound, IsLeast: true,
+			Measured: bench.Ratio(sound(own), sound(other), (*bench.Run).Rate)})
+	}
+	faster(1.5, "paxoskv-set", "redis-wait-set",
+		"SET, 50 clients, 1 a burst: values/s / Redis with WAIT 1")
+	faster(1.5, "paxoskv-set-16", "redis-wait-set-16",
+		"SET, 50 clients, 16 a burst: values/s / Redis with WAIT 1")
+	most(0.8, bench.Ratio(sound("paxoskv-set-alone"), sound("redis-wait-set-alone"),
+		func(r *bench.Run) float64 { return r.LatencyUs.P50 }),
+		"SET, 1 client: median latency / Redis with WAIT 1")
+	faster(0.9, "paxoskv-get-16", "redis-get-16",
+		"GET, 50 clients, 16 a burst: values/s / Redis alone")
+	faster(0.8, "mem-counter", "mem-without",
+		"over memory, a machine that counts: values/s / without")
+	most(150, f.spread("paxoskv kill"),
+		"leading replica killed with -9: ms to the next SET elsewhere")
+	most(3, f.spread("paxoskv idle cpu"), "three idle replicas: % of a core")
+	most(60, f.spread("paxoskv idle memory"), "largest idle replica: MB")
+	faster(1.5, "paxoskv-durable-set", "redis-durable-set",
+		"durable SET, 50 clients: values/s / Redis with fsync, WAIT 1")
+
+	keys := fmt.Sprint(o.Keys, " keys")
+	most(1, f.ratio("paxoskv write", "redis-wait write"),
+		keys+": time to write / Redis with WAIT 1")
+	most(250, f.spread("paxoskv memory"), keys+": MB of the largest replica")
+	most(3, f.spread("paxoskv restart"), keys+": seconds to restart a replica")
+	most(storeBack, f.spread("paxoskv kept"), fmt.Sprintf("%s deleted: %% of their memory kept, "+
+		"within %.3g s", keys, o.scaled(storeShrinks).Seconds()))
+
+	few, many := o.checkpointKeys()
+	wait := func(keys int) string { return fmt.Sprint("paxoskv wait ", keys) }
+	for _, keys := range []int{few, many} {
+		most(50, f.spread(wait(keys)), fmt.Sprintf("%d keys, %d SET/s, checkpoints %.0f: longest "+
+			"wait, ms", keys, storeRate, f.spread(fmt.Sprint("paxoskv checkpoints ", keys)).Min))
+	}
+	most(1, f.ratio(wait(many), wait(few)),
+		fmt.Sprintf("longest wait with %d keys / with %d", many, few))
+
+	large := fmt.Sprintf("SET of %.3g MB", float64(o.largeSize())/(1<<20))
+	most(3, f.ratio("paxoskv large", "redis-wait large"), large+": time / Redis with WAIT 1")
+	most(50, f.spread("paxoskv beside large"), large+": longest wait of other clients, ms")
+	return slices.DeleteFunc(aims, func(a bench.Aim) bool { return a.Measured.N == 0 })
+}
