@@ -3,7 +3,7 @@ package main
 var keyWords = map[string]string{
 	"DATABASE":  `0|0|1|1|1|2`,
 	"CONDITION": `nx|xx|gt|lt`,
-	"SCANNED":   `(match PATTERN|count COUNT|type (string|list|set|zset|hash|other))`,
+	"SCANNED":   `(match PATTERN|count COUNT|type (string|list|set|zset|hash|stream|other))`,
 	"PATTERN":   `"*"|{"*" DIGIT}|{"s" PIECE+}|{PIECE+}|{PIECE+ PIECE+}|{"[" PIECE+ "]" (PIECE|DIGIT)}`,
 	"PIECE":     `"*"|"?"|"["|"]"|"^"|"-"|"\\"|a|z|s|DIGIT`,
 	"DIGIT":     `0|1|2|3|4`,

@@ -98,6 +98,11 @@ func TestComparisons(t *testing.T) {
 		{"unordered", unordered, "*2 :1 :2", "*2 :1 :1", false},
 		{"pairs", pairs, "%2 :1 :2 :3 :4", "%2 :3 :4 :1 :2", true},
 		{"pairs", pairs, "*4 :1 :2 :3 :4", "*4 :1 :4 :3 :2", false},
+		{"timesIn", timesIn, "*4 +1-0 +a :7 :1", "*4 +1-0 +a :900 :1", true},
+		{"timesIn", timesIn, "*4 +1-0 +a :7 :1", "*4 +1-0 +a :5000007 :1", false},
+		{"timesIn", timesIn, "*4 +1-0 +a :7 :1", "*4 +1-0 +a :7 :2", false},
+		{"timesIn", timesIn, "%2 +idle :1 +pending :1", "%2 +idle :2 +pending :1", true},
+		{"timesIn", timesIn, "%2 +pending :1 +idle :1", "%2 +pending :2 +idle :1", false},
 		{"compiled", compiled(exact), "*2 $4 -nan :1", "*2 $3 nan :1", true},
 		{"compiled", compiled(exact), "*2 $4 -nan :1", "*2 :1 $3 nan", false},
 		{"compiled", compiled(unordered), "*2 $4 -nan :1", "*2 :1 $3 nan", true},
@@ -161,8 +166,11 @@ func TestCommandsAreDescribedAsInRedis(t *testing.T) {
 		for _, flag := range info[2].items {
 			want.Flags |= flags[flag.text]
 		}
-		if want.Flags&(store.Reads|store.Writes) == 0 { // Redis does not say so of SELECT
-			want.Flags |= c.Flags & store.Reads
+		if want.Flags&(store.Reads|store.Writes) == 0 { // Redis does not say so of SELECT or XGROUP
+			want.Flags |= c.Flags & (store.Reads | store.Writes)
+		}
+		if c.Name == "xadd" || strings.HasSuffix(c.Name, "claim") { // their cost has no bound
+			want.Flags &^= store.Fast
 		}
 		for at, n := range []*int{1: &want.Arity, 3: &want.First, 4: &want.Last, 5: &want.Step} {
 			if n != nil {

@@ -72,7 +72,9 @@ type comparison func(a, b reply) bool
 // similar reports whether two replies have the same kinds and lengths, and same says so of their
 // texts.
 func similar(a, b reply, same func(a, b string) bool) bool {
-	if a.kind != b.kind || len(a.items) != len(b.items) || !same(a.text, b.text) {
+	const unknown = "Unknown Redis command called from script" // the store adds its name
+	if a.kind != b.kind || len(a.items) != len(b.items) || !same(a.text, b.text) &&
+		!(strings.Contains(a.text, unknown) && strings.Contains(b.text, unknown)) {
 		return false
 	}
 	for i := range a.items {

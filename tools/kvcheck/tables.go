@@ -33,6 +33,8 @@ var tables = []table{
 	{"m", 30, setSamples, setWords},
 	{"z", 60, sortedSetSamples, sortedSetWords},
 	{"z", 30, sortedSetFills, sortedSetWords},
+	{"x", 60, streamSamples, streamWords},
+	{"x", 50, streamFills, streamWords},
 	{"", 20, keySamples, keyWords},
 	{"", 15, sortSamples, sortWords},
 	{"", 1, storeSamples, keyWords},

@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +18,13 @@ import (
 type waiters struct {
 	count atomic.Int64
 	mu    sync.Mutex
-	keys  map[place][]*waiter
+	keys  map[queue][]*waiter
+}
+
+// queue is where clients wait. Those that read a stream have one of their own.
+type queue struct {
+	place
+	forStream bool
 }
 
 type place struct {
@@ -28,8 +33,9 @@ type place struct {
 }
 
 type waiter struct {
-	places []place
+	places []queue
 	kind   string        // of values that it can take from
+	group  *string       // the consumer group as which it reads; nil: none
 	called bool          // wake was sent
 	wake   chan struct{} // one of the keys has an element
 }
@@ -38,7 +44,7 @@ func (s *waiters) add(w *waiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.keys == nil {
-		s.keys = map[place][]*waiter{}
+		s.keys = map[queue][]*waiter{}
 	}
 	for _, p := range w.places {
 		s.keys[p] = append(s.keys[p], w)
@@ -58,18 +64,37 @@ func (s *waiters) remove(w *waiter) (others bool) {
 		others = others || len(rest) > 0
 	}
 	s.count.Add(-1)
-	return others && w.called
+	return others && w.called && (w.kind != "stream" || w.group != nil) // XREAD takes nothing
 }
 
-// ready wakes as many clients as a key has elements. It runs between two requests.
+// ready wakes the clients for which a key has something. It runs on the store's goroutine.
 func (s *Server) ready(database int, key string) {
 	if s.waiters.count.Load() == 0 {
 		return
 	}
 	s.waiters.mu.Lock()
 	defer s.waiters.mu.Unlock()
-	kind, elements := s.Store.Elements(database, key)
-	for _, w := range s.waiters.keys[place{database, key}] {
+	s.readyElements(place{database, key})
+	s.readyStream(place{database, key})
+}
+
+// allReady is ready for all keys of a database.
+func (s *Server) allReady(database int) {
+	s.waiters.mu.Lock()
+	defer s.waiters.mu.Unlock()
+	for q := range s.waiters.keys {
+		if q.database == database && q.forStream {
+			s.readyStream(q.place)
+		} else if q.database == database {
+			s.readyElements(q.place)
+		}
+	}
+}
+
+// readyElements wakes as many clients as a key has elements.
+func (s *Server) readyElements(p place) {
+	kind, elements := s.Store.Elements(p.database, p.key)
+	for _, w := range s.waiters.keys[queue{p, false}] {
 		if elements == 0 {
 			return
 		}
@@ -77,11 +102,38 @@ func (s *Server) ready(database int, key string) {
 			continue
 		}
 		elements--
-		w.called = true
-		select {
-		case w.wake <- struct{}{}:
-		default: // it looks soon
+		w.call()
+	}
+}
+
+// readyStream wakes all clients that wait in XREAD, and of each group as many as it has new
+// entries.
+func (s *Server) readyStream(p place) {
+	kind, _ := s.Store.Elements(p.database, p.key)
+	readers := s.waiters.keys[queue{p, true}]
+	unread := map[string]int{} // by group
+	for _, w := range readers {
+		if w.group == nil {
+			if kind == w.kind {
+				w.call()
+			}
+			continue
 		}
+		n, known := unread[*w.group]
+		if !known {
+			n = s.Store.Unread(p.database, p.key, *w.group, len(readers))
+		}
+		if unread[*w.group] = n - 1; n > 0 {
+			w.call()
+		}
+	}
+}
+
+func (w *waiter) call() {
+	w.called = true
+	select {
+	case w.wake <- struct{}{}:
+	default: // it looks soon
 	}
 }
 
@@ -92,12 +144,15 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 	for i := range args {
 		args[i] = bytes.Clone(args[i]) // more is read meanwhile
 	}
-	w := &waiter{kind: "list", wake: make(chan struct{}, 1)}
-	if strings.HasPrefix(command.Name, "bz") {
-		w.kind = "zset"
+	if err := c.pin(command, args); err != nil {
+		c.reply(func() { c.out.Error(err.Error()) })
+		return
 	}
+	w := &waiter{wake: make(chan struct{}, 1)}
+	w.kind, w.group = command.Awaited(args)
 	for _, key := range command.Keys(args) {
-		if p := (place{c.database, string(key)}); !slices.Contains(w.places, p) {
+		p := queue{place{c.database, string(key)}, w.kind == "stream"}
+		if !slices.Contains(w.places, p) {
 			w.places = append(w.places, p)
 		}
 	}
@@ -112,11 +167,12 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		}
 	}()
 	r := store.Request{Commands: [][][]byte{args}}
-	result, err := c.request(&r, false)
+	run := func() ([]byte, error) { return c.request(&r, command.Flags&store.Reads != 0) }
+	result, err := run()
 	if err == nil && isNull(result) {
 		timeout, _ := command.Timeout(args)
 		r.Waited = true
-		result, err = c.await(w, timeout, result, &r)
+		result, err = c.await(w, timeout, result, run)
 	}
 	c.reply(func() {
 		if err != nil {
@@ -124,6 +180,20 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		}
 		c.out.Buffer = append(c.out.Buffer, result...)
 	})
+}
+
+// pin replaces the ids "$" of XREAD by what they stand for now.
+func (c *conn) pin(command *store.Command, args [][]byte) error {
+	isLast := func(arg []byte) bool { return string(arg) == "$" }
+	if command.Name != "xread" || !slices.ContainsFunc(args, isLast) {
+		return nil
+	}
+	pin := func() { c.Store.Pin(c.database, args) }
+	if c.stale && !c.loading() {
+		c.replica.Peek(pin)
+		return nil
+	}
+	return c.read(pin)
 }
 
 // isNull reports whether a reply says that there is nothing.
@@ -146,7 +216,7 @@ const (
 // await runs a request each time that a key has an element, until it finds one. It returns nothing
 // if the time is over.
 func (c *conn) await(w *waiter, timeout time.Duration, nothing []byte,
-	r *store.Request) ([]byte, error) {
+	run func() ([]byte, error)) ([]byte, error) {
 	if c.write() != nil { // what came before in the burst
 		c.closing = true
 		return nil, nil
@@ -183,7 +253,7 @@ func (c *conn) await(w *waiter, timeout time.Duration, nothing []byte,
 			continue
 		default:
 		}
-		if result, err := c.request(r, false); err != nil || !isNull(result) {
+		if result, err := run(); err != nil || !isNull(result) {
 			return result, err
 		}
 	}

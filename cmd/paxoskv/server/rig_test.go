@@ -29,7 +29,7 @@ type trio struct {
 	rise, applied atomic.Uint64 // positions in the log
 }
 
-// machine is a store that applies the log by level 1 from the trio's rise on.
+// machine is a store that applies the log by its highest level from the trio's rise on.
 type machine struct {
 	*store.Store
 	all *trio
@@ -37,7 +37,7 @@ type machine struct {
 
 func (m machine) Apply(c replica.Command) []byte {
 	if c.Position >= m.all.rise.Load() {
-		c.Level = 1
+		c.Level = store.Level
 	}
 	m.all.applied.Store(max(m.all.applied.Load(), c.Position))
 	return m.Store.Apply(c)

@@ -17,8 +17,85 @@ var (
 	errNegativeTimeout = errors.New("ERR timeout is negative")
 )
 
+// Waits reports whether a command may wait with these arguments.
+func (command *Command) Waits(args [][]byte) bool {
+	if command.Flags&Blocks == 0 || !command.readsStreams() {
+		return command.Flags&Blocks != 0
+	}
+	o, err := parseStreamRead(args, false)
+	return err == nil && o.timeout != nil
+}
+
+func (command *Command) readsStreams() bool { return strings.HasPrefix(command.Name, "xread") }
+
+// Awaited returns the type of values that a blocking command waits for. group is the consumer group
+// of XREADGROUP, else nil.
+func (command *Command) Awaited(args [][]byte) (kind string, group *string) {
+	switch {
+	case strings.HasPrefix(command.Name, "bz"):
+		return "zset", nil
+	case !command.readsStreams():
+		return "list", nil
+	}
+	if o, _ := parseStreamRead(args, false); o.hasGroup {
+		group = &o.group
+	}
+	return "stream", group
+}
+
+// Pin replaces each "$" among the ids of XREAD by the last id of its stream. So the command waits
+// for the same entries each time that it runs.
+func (s *Store) Pin(database int, args [][]byte) {
+	o, _ := parseStreamRead(args, false)
+	for i, id := range o.ids {
+		if string(id) != "$" {
+			continue
+		}
+		var last streamID
+		if found := s.stream(database, string(o.keys[i])); found != nil {
+			last = found.lastID
+		}
+		o.ids[i] = last.append(nil)
+	}
+}
+
+// Unread returns how many new entries a stream has for a group, up to most. It returns most if the
+// group is gone: all who wait get an error then.
+func (s *Store) Unread(database int, key, group string, most int) int {
+	found := s.stream(database, key)
+	if found == nil || found.group(group) == nil {
+		return most
+	}
+	return found.unread(found.group(group).lastID, most)
+}
+
+// stream returns the stream of a key, or nil.
+func (s *Store) stream(database int, key string) (found *stream) {
+	if e := s.databases[database].keys.get(key).entry(); e != nil {
+		found, _ = e.value.(*stream)
+	}
+	return found
+}
+
+// wake tells the clients that wait for a key to look at it.
+func (s *Store) wake(database int, key string) {
+	if s.Ready != nil {
+		s.Ready(database, key)
+	}
+}
+
+func (s *Store) wakeAll(database int) {
+	if s.AllReady != nil {
+		s.AllReady(database)
+	}
+}
+
 // Timeout returns how long a blocking command waits; 0: for ever.
 func (command *Command) Timeout(args [][]byte) (time.Duration, error) {
+	if command.readsStreams() {
+		o, _ := parseStreamRead(args, false)
+		return parseMilliseconds(o.timeout)
+	}
 	if command.Flags&Movable != 0 {
 		return parseTimeout(args[1])
 	}
@@ -40,6 +117,17 @@ func parseTimeout(arg []byte) (time.Duration, error) {
 	}
 }
 
+func parseMilliseconds(arg []byte) (time.Duration, error) {
+	switch ms, err := parseInt(arg); {
+	case err != nil:
+		return 0, errors.New("ERR timeout is not an integer or out of range")
+	case ms < 0:
+		return 0, errNegativeTimeout
+	default:
+		return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond, nil
+	}
+}
+
 // keyCounts has the place of the argument that says how many keys follow it.
 var keyCounts = map[string]int{
 	"blmpop": 2, "bzmpop": 2, "lmpop": 1, "zmpop": 1, "sintercard": 1, "zintercard": 1,
@@ -49,6 +137,10 @@ var keyCounts = map[string]int{
 
 // Keys returns the keys among the arguments of a command, as far as these are in order.
 func (command *Command) Keys(args [][]byte) (keys [][]byte) {
+	if command.readsStreams() {
+		o, _ := parseStreamRead(args, false)
+		return o.keys
+	}
 	if command.First > 0 {
 		last := command.Last
 		if last < 0 {
@@ -63,6 +155,9 @@ func (command *Command) Keys(args [][]byte) (keys [][]byte) {
 			following := args[at+1:]
 			keys = append(keys, following[:min(n, len(following))]...)
 		}
+	}
+	if (command.Name == "xgroup" || command.Name == "xinfo") && len(args) > 2 {
+		keys = append(keys, args[2])
 	}
 	if command.Name == "sort" {
 		for i := 2; i+1 < len(args); i++ {

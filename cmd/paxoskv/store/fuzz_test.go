@@ -20,6 +20,8 @@ func FuzzCommands(f *testing.F) {
 	f.Add("LPOS l a RANK -1 COUNT 0\nLMPOP 2 l m LEFT COUNT 2\nSMOVE s t 1\nSINTERCARD 2 s t LIMIT 1")
 	f.Add("ZADD z GT CH 1 a 2 b\nZRANGE z (1 +inf BYSCORE LIMIT 0 1 WITHSCORES\nZINTER 2 z y WEIGHTS 1 2")
 	f.Add("HSET h f 1\nHRANDFIELD h -3 WITHVALUES\nHINCRBYFLOAT h f 0.1\nZRANGESTORE y z [a (c BYLEX REV")
+	f.Add("XADD x MAXLEN ~ 1 LIMIT 5 1-* a b\nXGROUP CREATE x g 0\nXREADGROUP GROUP g c STREAMS x >\n" +
+		"XDEL x 1\nXAUTOCLAIM x g d 0 - COUNT 1\nXCLAIM x g c 0 1 FORCE\nXINFO STREAM x FULL")
 	f.Fuzz(func(t *testing.T, script string) {
 		if large.MatchString(script) {
 			t.Skip("takes too much memory")
@@ -29,7 +31,7 @@ func FuzzCommands(f *testing.F) {
 		for line := range strings.Lines(script) {
 			if args := words(line); len(args) > 0 {
 				r.Commands = [][][]byte{args}
-				if len(s.Apply(replica.Command{Data: r.Append(nil)})) < 2 {
+				if len(s.Apply(replica.Command{Data: r.Append(nil), Level: Level})) < 2 {
 					t.Errorf("%s: no reply", line)
 				}
 			}

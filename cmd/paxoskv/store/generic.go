@@ -188,12 +188,8 @@ func swapDatabases(c *call) error {
 	if swap(); c.undo.number != 0 {
 		c.undo.add(swap)
 	}
-	for _, database := range swapped {
-		c.databases[database].keys.each(func(s slot) bool {
-			c.tellReady(database, s)
-			return c.Ready != nil
-		})
-	}
+	c.wakeAll(swapped[0])
+	c.wakeAll(swapped[1])
 	c.out.Simple("OK")
 	return nil
 }
@@ -248,6 +244,7 @@ func (s *Store) flush(i int) {
 	for i := range d.removed {
 		d.removed[i] = s.changes
 	}
+	s.wakeAll(i)
 }
 
 func randomKey(c *call) error {

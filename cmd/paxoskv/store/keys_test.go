@@ -77,18 +77,6 @@ func TestVersionsAfterFlushAndSwap(t *testing.T) {
 	}
 }
 
-// Clients that wait for elements of a key learn that it has come from elsewhere.
-func TestReadyAfterSwap(t *testing.T) {
-	c := newClient(t)
-	c.do("RPUSH l 1")
-	var ready []string
-	c.Ready = func(database int, key string) { ready = append(ready, fmt.Sprint(database, key)) }
-	c.do("SWAPDB 0 1")
-	if fmt.Sprint(ready) != "[1l]" {
-		t.Errorf("ready: %v", ready)
-	}
-}
-
 // A short SORT can ask for a large string again and again, also to store it.
 func TestSortIsBounded(t *testing.T) {
 	c := newClient(t)

@@ -8,6 +8,12 @@ const Level = 2
 // lack it.
 var since = map[string]uint32{}
 
+func init() {
+	for _, command := range streamCommands {
+		since[command.Name] = 2
+	}
+}
+
 // lookup is Lookup for a request that all replicas run.
 func (s *Store) lookup(name []byte) *Command {
 	command := Lookup(name)

@@ -60,6 +60,8 @@ func encoding(v value) string {
 			return "embstr"
 		}
 		return "raw"
+	case kind == "stream":
+		return kind
 	case kind == "list":
 		return "quicklist"
 	case isSmall && kind != "set":

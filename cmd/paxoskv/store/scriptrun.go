@@ -148,7 +148,7 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 		if strings.Contains(notInScripts, " "+strings.ToLower(string(args[0]))+" ") {
 			return nil, errScriptRefused
 		}
-		return nil, errScriptUnknown
+		return nil, s.errUnknown(string(args[0]))
 	case !command.takes(len(args)):
 		return nil, errScriptArity
 	case command.Flags&NoScript != 0:
@@ -163,9 +163,17 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 		name := command.Name + "|" + strings.ToLower(string(args[1]))
 		if text := err.Error(); text == errArity(name).Error() {
 			err = errScriptArity
-		} else if strings.HasPrefix(text, "ERR unknown subcommand ") {
-			err = errScriptUnknown
+		} else if strings.HasPrefix(text, "ERR unknown subcommand '") {
+			err = s.errUnknown(string(args[0]) + " " + string(args[1]))
 		}
 	}
 	return s.out.Buffer, err
+}
+
+// errUnknown names the command, from level 2 on. Redis does not.
+func (s *scriptCall) errUnknown(name string) error {
+	if s.level < 2 {
+		return errScriptUnknown
+	}
+	return fmt.Errorf("%w: '%.128s'", errScriptUnknown, name)
 }

@@ -45,12 +45,12 @@ func TestClientScripts(t *testing.T) {
 		{"return redis.call('time')", "0", "*2 $10 1234567890 $6 123000"},
 		{"return {1, 2.9, 'x', true, false, {ok = 'fine'}, nil, 3}", "0", "*6 :1 :2 $1 x :1 $-1 +fine"},
 		{"redis.call('set', KEYS[1], 1) redis.call('nosuch')", "1 half",
-			"-ERR Unknown Redis command called from script script: " +
+			"-ERR Unknown Redis command called from script: 'nosuch' script: " +
 				"e3e975ae59c34fac30d7306bc9829f15a2cca5b8, on @user_script:1."},
 		{"return redis.call('get', 'half')", "0", "$1 1"}, // what was done before an error stays
 		{"redis.call('select', 3) redis.call('set', 'x', 1)", "0", "$-1"},
 		{"return redis.call('exists', 'x')", "0", ":0"}, // each begins in its client's database
-		{"return redis.pcall('nosuch')", "0", "-ERR Unknown Redis command called from script"},
+		{"return redis.pcall('nosuch')", "0", "-ERR Unknown Redis command called from script: 'nosuch'"},
 		{"return cjson.encode(redis.pcall('get'))", "0", `$101 {"ignore_error_stats_update":true,` +
 			`"err":"ERR Wrong number of args calling Redis command from script"}`},
 		{"return cjson.encode(redis.pcall({}))", "0",

@@ -57,7 +57,7 @@ func (c *call) setText(key, content []byte, ends expiry) {
 		return
 	default:
 		s = newPacked(name, content, ends, 0)
-		c.keepKey(c.database, s.key(), d.put(s))
+		c.replaced(c.database, s.key(), d.put(s))
 	}
 	c.changed = append(c.changed, place{slot: s, database: c.database})
 }

@@ -16,6 +16,7 @@ type client struct {
 	t        *testing.T
 	position uint64
 	time     time.Duration
+	wall     time.Duration // by the clock of its replica
 	database int
 	protocol int
 	applies  uint32 // the level
@@ -38,7 +39,7 @@ func words(line string) [][]byte { return bytes.Fields([]byte(line)) }
 
 func (c *client) request(r Request) string {
 	c.t.Helper()
-	r.Database = c.database
+	r.Database, r.Wall = c.database, max(r.Wall, c.wall)
 	result := c.Apply(replica.Command{Data: r.Append(nil), Position: c.position, Time: c.time,
 		Level: c.applies})
 	c.position++

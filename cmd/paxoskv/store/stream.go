@@ -119,6 +119,9 @@ func (s *stream) blockOf(id streamID) (found block, ok bool) {
 // begins with the last if reversed.
 func (s *stream) each(first, last streamID, reversed bool, fn func(streamEntry) bool) {
 	visit := func(b block) bool {
+		if b.last.less(first) {
+			return !reversed
+		}
 		return b.each(reversed, func(e streamEntry) bool {
 			switch {
 			case e.id.less(first):

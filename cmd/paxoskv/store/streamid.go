@@ -113,3 +113,11 @@ func parseIDs(args [][]byte) (ids []streamID, err error) {
 	}
 	return ids, nil
 }
+
+// parseIDRange reads both ends of a range.
+func parseIDRange(from, to []byte) (first, last streamID, err error) {
+	if first, err = parseStart(from); err == nil {
+		last, err = parseEnd(to)
+	}
+	return first, last, err
+}

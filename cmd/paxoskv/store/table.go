@@ -40,7 +40,7 @@ var commands = map[string]*Command{}
 func init() {
 	for _, table := range [][]Command{
 		stringCommands, bitmapCommands, keyCommands, expiryCommands, sortCommands,
-		hashCommands, listCommands, setCommands, sortedSetCommands,
+		hashCommands, listCommands, setCommands, sortedSetCommands, streamCommands,
 		publishCommands, scriptCommands,
 	} {
 		for i := range table {

@@ -1,0 +1,130 @@
+package store
+
+import "errors"
+
+// trimming says which of the oldest entries XADD or XTRIM removes.
+type trimming struct {
+	byLength, byID bool
+	length         int64    // MAXLEN: how many stay
+	id             streamID // MINID: the lowest that stays
+	roughly        bool     // "~": only whole blocks go
+	limit          int64    // how many go at most; 0: any number
+	hasLimit       bool
+}
+
+// parse reads the option at the beginning of args, and returns how many arguments it has: 0 if it
+// is none about trimming.
+func (t *trimming) parse(args [][]byte) (taken int, err error) {
+	if len(args) < 2 {
+		return 0, nil
+	}
+	byLength := isWord(args[0], "maxlen")
+	switch {
+	case isWord(args[0], "limit"):
+		if t.limit, err = parseInt(args[1]); t.limit < 0 {
+			err = redisError("ERR The LIMIT argument must be >= 0.")
+		}
+		t.hasLimit = true
+		return 2, err
+	case !byLength && !isWord(args[0], "minid"):
+		return 0, nil
+	case t.byLength || t.byID:
+		return 0, errors.New(
+			"ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
+	}
+	taken = 2
+	if len(args) > 2 && (string(args[1]) == "~" || string(args[1]) == "=") {
+		t.roughly, taken = args[1][0] == '~', 3
+	}
+	if t.byLength, t.byID = byLength, !byLength; t.byID {
+		t.id, err = parseID(args[taken-1])
+	} else if t.length, err = parseInt(args[taken-1]); t.length < 0 {
+		err = redisError("ERR The MAXLEN argument must be >= 0.")
+	}
+	return taken, err
+}
+
+// check checks the options as a whole, and sets the limit that "~" has by default.
+func (t *trimming) check(isNeeded bool) error {
+	switch trims := t.byLength || t.byID; {
+	case !trims && t.limit != 0:
+		return errors.New(
+			"ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
+	case !trims && isNeeded:
+		return errors.New("ERR syntax error, XTRIM must be called with a trimming strategy")
+	case t.hasLimit && !t.roughly:
+		return errors.New("ERR syntax error, LIMIT cannot be used without the special ~ option")
+	case t.roughly && !t.hasLimit:
+		t.limit = 100 * blockEntries
+	}
+	return nil
+}
+
+// removes reports whether the oldest n of so many entries have to go. last is the id of the last
+// of them.
+func (t *trimming) removes(n, length int, last streamID) bool {
+	return t.byLength && int64(length-n) >= t.length || t.byID && last.less(t.id)
+}
+
+// trim removes the oldest entries, and returns how many.
+func (s *stream) trim(t *trimming) (removed int64) {
+	for s.length > 0 && (t.byLength || t.byID) {
+		b, _ := s.blocks.Min()
+		if t.limit != 0 && removed+int64(b.length) > t.limit {
+			break
+		}
+		if !t.removes(b.length, s.length, b.last) {
+			if !t.roughly {
+				removed += int64(s.trimBlock(b, t))
+			}
+			break
+		}
+		removed += int64(b.length)
+		s.put(block{base: b.base})
+	}
+	return removed
+}
+
+// trimBlock removes the oldest entries of the first block, and returns how many.
+func (s *stream) trimBlock(b block, t *trimming) (removed int) {
+	offset := 0
+	for offset < len(b.data) {
+		e, next := b.at(offset)
+		if !t.removes(removed+1, s.length, e.id) {
+			break
+		}
+		offset, removed = next, removed+1
+	}
+	if removed > 0 {
+		b.data, b.length = b.data[offset:], b.length-removed
+		s.put(b)
+	}
+	return removed
+}
+
+func trimStream(c *call) error {
+	var t trimming
+	for args := c.args[2:]; len(args) > 0; {
+		taken, err := t.parse(args)
+		if err != nil {
+			return err
+		} else if taken == 0 {
+			return errSyntax
+		}
+		args = args[taken:]
+	}
+	if err := t.check(true); err != nil {
+		return err
+	}
+	s, err := edit[*stream](c, c.args[1], nil)
+	if s == nil {
+		c.out.Int(0)
+		return err
+	}
+	removed := s.trim(&t)
+	if removed == 0 {
+		c.unchanged()
+	}
+	c.out.Int(removed)
+	return nil
+}
