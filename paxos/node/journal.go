@@ -215,7 +215,7 @@ func (n *Node) journalStep(r *learnerRole, s *localRole) {
 		j.beginCheckpoint(l)
 	}
 	if j.saving && j.save.Poll(n.now, n.startWrite) {
-		j.saving = false
+		j.saving, j.write = false, nil // the frozen state may hold much memory
 		j.log.RewriteEnded()
 		l.Saved(j.learner.Instance)
 		j.covered = j.covers

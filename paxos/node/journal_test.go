@@ -79,4 +79,7 @@ func TestStatusNamesACheckpointThatFails(t *testing.T) {
 	if failure = nil; told() {
 		t.Error("the status says so after the checkpoint was written")
 	}
+	if j.write != nil {
+		t.Error("the frozen state stays in memory")
+	}
 }
