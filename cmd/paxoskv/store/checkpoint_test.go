@@ -44,16 +44,18 @@ func TestFrozenStatesBesideCommands(t *testing.T) {
 
 // Another program may have written a checkpoint, with any versions.
 func TestVersionFromTheFuture(t *testing.T) {
-	c := newClient(t)
-	c.do("SET a 1")
-	c.changes = 0
-	if err := c.Restore(strings.NewReader(written(t, c.Checkpoint()))); err != nil {
-		t.Fatal(err)
-	}
-	write := c.Checkpoint()
-	want := written(t, write)
-	if c.do("SET a 2"); written(t, write) != want {
-		t.Error("the frozen state has changed")
+	for _, set := range []string{"SET a ", "SET a " + strings.Repeat("v", mostPacked)} {
+		c := newClient(t)
+		c.do(set + "1")
+		c.changes = 0
+		if err := c.Restore(strings.NewReader(written(t, c.Checkpoint()))); err != nil {
+			t.Fatal(err)
+		}
+		write := c.Checkpoint()
+		want := written(t, write)
+		if c.do(set + "2"); written(t, write) != want {
+			t.Errorf("%.10s: the frozen state has changed", set)
+		}
 	}
 }
 

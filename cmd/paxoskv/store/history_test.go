@@ -112,6 +112,18 @@ func (h *history) step() {
 	}
 }
 
+// A command that sets a key twice makes one version of it, and the later place decides which.
+func TestKeySetTwice(t *testing.T) {
+	for _, v := range []string{"v", strings.Repeat("v", 2000)} {
+		c := newClient(t)
+		c.do("SET a " + v)
+		c.do("MSET a " + v + " b 1 a " + v)
+		if a, b := c.Version(0, []byte("a")), c.Version(0, []byte("b")); a != 3 || b != 2 {
+			t.Errorf("with %d bytes the versions are %d and %d", len(v), a, b)
+		}
+	}
+}
+
 // Replies, versions, counted bytes and checkpoints are rules of the log. The digests are those of
 // commit 5a861ae8, which kept all keys in a tree.
 func TestRecordedHistories(t *testing.T) {

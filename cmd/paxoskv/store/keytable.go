@@ -142,7 +142,7 @@ func (s *segment) own(epoch uint64) {
 
 // withRoom returns a copy that has room for some more slots. append would leave too many unused.
 func withRoom(slots []slot) []slot {
-	return append(slices.Grow([]slot(nil), len(slots)+len(slots)/8+2), slots...)
+	return append(slices.Grow([]slot(nil), len(slots)+len(slots)/4+2), slots...)
 }
 
 func (s *segment) split(bits int) {
