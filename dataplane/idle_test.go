@@ -181,27 +181,13 @@ func TestSpinNeverLeavesTheCore(t *testing.T) {
 	}
 }
 
-// The runtime may know of a sleep if the loop's P could be the only one, and once nothing has come
-// for a whole sleep. Work ends that.
+// The runtime knows of a sleep only if the loop's P could be the only one.
 func TestWhichSleepsAreHidden(t *testing.T) {
 	i := newIdler(&LoopConfig{Idle: IdleBlock}, -1)
-	i.hidden = firstNapNs
 	task := &countingTask{deadline: func() int64 { return Now() + 10*firstNapNs }}
-	for round := range 2 {
-		if got := i.rest(Now(), task, false); got != known {
-			t.Errorf("round %d: without a P of its own: %v", round, got)
+	for pinned, want := range map[bool]pause{false: known, true: hidden} {
+		if got := i.rest(Now(), task, pinned); got != want {
+			t.Errorf("with a P of its own: %v; the pause is %v", pinned, got)
 		}
-		if got := i.rest(Now(), task, true); got != hidden {
-			t.Errorf("round %d: the first sleep: %v", round, got)
-		}
-		for n := 0; i.rest(Now(), task, true) != known; n++ { // a signal may have ended some
-			if n == 10_000 {
-				t.Fatalf("round %d: every sleep is hidden", round)
-			}
-		}
-		if got := i.rest(Now(), task, true); got != known {
-			t.Errorf("round %d: after one that was known: %v", round, got)
-		}
-		i.reset()
 	}
 }

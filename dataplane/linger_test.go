@@ -60,14 +60,11 @@ func TestBlockLingers(t *testing.T) {
 	}
 }
 
-// Only a sleep that the runtime does not know of makes an idler lazy.
 func TestWakerHidesNoSleep(t *testing.T) {
-	task := &countingTask{}
-	loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleBlock, MaxNapNs: hiddenNapNs,
-		Wakes: true}, task)
-	task.awaitCycles(t, 10)
-	var lazy bool
-	if err := loop.Inspect(func() { lazy = loop.idle.lazy }); err != nil || lazy {
-		t.Errorf("it has slept without the runtime's knowledge: %v (%v)", lazy, err)
+	for _, c := range []LoopConfig{{}, {Wakes: true}, {Preemptible: true},
+		{Preemptible: true, Wakes: true}} {
+		if l := (Loop{cfg: c, pinned: !c.Preemptible}); l.hides() == c.Wakes {
+			t.Errorf("%+v: it hides its sleeps: %v", c, l.hides())
+		}
 	}
 }

@@ -62,15 +62,14 @@ func TestGarbageCollectionBesideSpinningLoops(t *testing.T) {
 
 // A stop-the-world ends a sleep that the runtime does not know of.
 func TestGarbageCollectionBesideSleepingLoops(t *testing.T) {
-	for _, idle := range []IdleKind{IdleBackoff, IdleBlock} {
-		t.Run(idle.String(), func(t *testing.T) {
+	for name, c := range map[string]LoopConfig{"backoff": {Idle: IdleBackoff},
+		"block": {Idle: IdleBlock}, "preemptible": {Idle: IdleBlock, Preemptible: true}} {
+		t.Run(name, func(t *testing.T) {
 			task := &countingTask{}
-			loop := startLoop(t, LoopConfig{Core: NoCore, Idle: idle, MaxNapNs: int64(time.Hour)},
-				task)
+			c.Core, c.MaxNapNs = NoCore, int64(time.Hour)
+			loop := startLoop(t, c, task)
 			task.awaitFirst(t)
-			if err := loop.Inspect(func() {
-				loop.idle.hidden, loop.idle.nextNap = int64(time.Hour), int64(time.Hour)
-			}); err != nil {
+			if err := loop.Inspect(func() { loop.idle.nextNap = int64(time.Hour) }); err != nil {
 				t.Fatal(err)
 			}
 			done := make(chan struct{})

@@ -47,11 +47,9 @@ func pinnedSafepoint(contended bool) {
 	procPin()
 }
 
-// hiddenPoll is ppoll(2) without the runtime's knowledge: see idler.sleep. It reports whether all
-// of timeout passed without an event.
-func hiddenPoll(fds []unix.PollFd, timeout *unix.Timespec) (passed bool) {
-	ready, _, errno := syscall.RawSyscall6(unix.SYS_PPOLL,
+// hiddenPoll is ppoll(2) without the runtime's knowledge: see idler.sleep.
+func hiddenPoll(fds []unix.PollFd, timeout *unix.Timespec) {
+	_, _, _ = syscall.RawSyscall6(unix.SYS_PPOLL,
 		uintptr(unsafe.Pointer(unsafe.SliceData(fds))), uintptr(len(fds)),
 		uintptr(unsafe.Pointer(timeout)), 0, 0, 0)
-	return ready == 0 && errno == 0
 }
