@@ -21,6 +21,7 @@ func (c *core) init(f *cluster.File, m Machine) {
 // begin is called when the node is open. prompt has its loop ask for requests.
 func (c *core) begin(prompt func()) {
 	c.applier.live = true
+	c.applier.wakeUp.Store(&prompt)
 	c.queue.prompt, c.reads.prompt = prompt, prompt
 	c.queue.jumped.Store(true)
 }

@@ -28,6 +28,17 @@
 // With storage "wal" a replica goes on after a restart from its state directory. One that was away
 // for long, or is new, takes the machine's state from another replica while the cluster goes on.
 //
+// # On the loop
+//
+// Waking the goroutine takes longer than most commands do. So a ShortMachine says which commands
+// the loop may apply itself (share.go). Such a loop may allocate and lock, and Go may preempt it.
+// The machine has one owner at a time. A long command goes to the goroutine: the loop goes on
+// voting, and what is delivered meanwhile waits in the ring.
+//
+// Submit still wakes two threads. Config.Guest serves clients on the loop, and submits and reads by
+// Jobs (guest.go). Then a command runs to completion on one thread. The jobs of a cycle share their
+// frames and their write to the log.
+//
 // # Upgrades
 //
 // Replicas are upgraded one after the other. Meanwhile old and new programs apply the same

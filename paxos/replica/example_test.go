@@ -19,6 +19,9 @@ func (c *counter) Apply(command replica.Command) []byte {
 	return binary.AppendVarint(nil, c.sum)
 }
 
+// IsShort is optional: the loop applies these commands itself, and no other thread has to wake up.
+func (c *counter) IsShort([]byte) bool { return true }
+
 func (c *counter) Checkpoint() func(io.Writer) error {
 	frozen := c.sum
 	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, frozen) }

@@ -39,7 +39,10 @@ func Follow(m Machine) *Follower {
 
 // Deliver takes a value from the learner. Takes must have reported that there is room for it. They
 // are for node.Spec.
-func (f *Follower) Deliver(_ paxos.NodeID, d *paxos.Delivery) { f.put(notOurs, d.Data) }
+func (f *Follower) Deliver(_ paxos.NodeID, d *paxos.Delivery) {
+	f.put(notOurs, d.Data)
+	f.rouse()
+}
 
 // Takes reports whether there is room for the values of a batch of n bytes.
 func (f *Follower) Takes(n int) bool { return f.takes(n) }

@@ -12,6 +12,12 @@ import (
 // and no privilege. newMachine makes the machine of each replica. The cluster forgets everything
 // when most replicas are closed.
 func Local(n int, newMachine func() Machine) (all []*Replica, err error) {
+	return LocalWith(n, func(c *Config) { c.Machine = newMachine() })
+}
+
+// LocalWith is Local for replicas that need more than a Machine. complete gets the Config of each,
+// with File, Node and StateDir.
+func LocalWith(n int, complete func(c *Config)) (all []*Replica, err error) {
 	f, dirs := cluster.New(), make([]string, n)
 	f.Transport = cluster.TransportMem
 	defer func() {
@@ -44,8 +50,9 @@ func Local(n int, newMachine func() Machine) (all []*Replica, err error) {
 		return nil, err
 	}
 	for i, dir := range dirs {
-		r, err := open(Config{File: f, Node: uint16(i + 1), StateDir: dir, Machine: newMachine()},
-			node.Spec{Links: links[i]})
+		c := Config{File: f, Node: uint16(i + 1), StateDir: dir}
+		complete(&c)
+		r, err := open(c, node.Spec{Links: links[i]})
 		if err != nil {
 			return all, fmt.Errorf("replica %d: %w", i+1, err)
 		}

@@ -43,7 +43,7 @@ func (p *Passive) Deliver(d *paxos.Delivery) { p.deliver(0, d) }
 func (p *Passive) Apply() bool { return p.applier.take(p.applier.apply) }
 
 // Pending reports whether Apply has anything to do.
-func (p *Passive) Pending() bool { return p.applier.taken.Load() != p.applier.published.Load() }
+func (p *Passive) Pending() bool { return p.applier.pending() }
 
 // Checkpoint implements node.State.
 func (p *Passive) Checkpoint() (write func(io.Writer) error) {

@@ -38,10 +38,9 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		return never
 	}
 	if readable := l.Readable(); w.first.number <= readable {
-		if !w.applier.takes(0) {
-			return now + fillAgainNs
+		if w.apply(readable); w.first != nil && w.first.number <= readable {
+			return now + fillAgainNs // the ring is full
 		}
-		w.apply(readable)
 	}
 	due = never
 	for w.first != nil && now-w.first.since >= w.patience {
@@ -60,9 +59,13 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 // delivered so far.
 func (w *reads) apply(number uint64) {
 	var all *request
-	for w.first != nil && w.first.number <= number {
+	for w.first != nil && w.first.number <= number && w.applier.takes(0) {
 		r := w.first
-		if w.drop(); r.state.CompareAndSwap(waiting, sent) {
+		switch w.drop(); {
+		case !r.state.CompareAndSwap(waiting, sent):
+		case r.job != nil:
+			w.applier.add(&task{fn: r.runReads, short: true})
+		default:
 			r.also, all = all, r
 		}
 	}

@@ -12,13 +12,18 @@ type waitlist struct {
 
 // add adds a request. Only the one that finds the list empty has to wake the loop.
 func (w *waitlist) add(r *request) {
+	if w.push(r) {
+		w.prompt()
+	}
+}
+
+// push is add for the loop. It reports whether the list was empty.
+func (w *waitlist) push(r *request) (first bool) {
 	older := w.arrived.Load()
 	for r.next = older; !w.arrived.CompareAndSwap(older, r); r.next = older {
 		older = w.arrived.Load()
 	}
-	if older == nil {
-		w.prompt()
-	}
+	return older == nil
 }
 
 // collect moves what has arrived to the end of the requests that wait, and returns its first.

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"math"
+
+	"wirepaxos/paxos/node"
+)
+
+// Job is a command or a read of Config.Guest. It belongs to the loop. Once Done has been called it
+// can be started again, with the memory that it has.
+type Job struct {
+	// Done gets what Submit or Read would return. It runs on the loop, between two cycles of the
+	// guest. result is valid until it returns.
+	Done func(result []byte, err error)
+
+	request
+	abandoned bool
+}
+
+// keptResult is how many bytes a Job keeps for its next result.
+const keptResult = 64 << 10
+
+// LargestJob returns the size of the largest command that Start takes.
+func (r *Replica) LargestJob() int { return r.largest }
+
+// Start is Submit for the guest: it returns at once. It panics if command is larger than
+// LargestJob.
+func (r *Replica) Start(j *Job, command []byte) {
+	if len(command) > r.largest {
+		panic("replica: the command of a job is larger than LargestJob")
+	}
+	r.queue.push(j.begin(&r.applier, kindCommand, command))
+}
+
+// StartRead is Read for the guest: it returns at once. fn has to be as short as a short command. It
+// may run on another goroutine, beside the guest.
+func (r *Replica) StartRead(j *Job, fn func()) {
+	q := j.begin(&r.applier, kindRead, nil)
+	q.read = fn
+	r.reads.push(q)
+}
+
+func (j *Job) begin(a *applier, kind byte, data []byte) *request {
+	if cap(j.result) > keptResult {
+		j.result = nil
+	}
+	j.request = request{value: append(append(j.value[:0], kind), data...), result: j.result[:0],
+		job: j, settled: &a.settled}
+	return &j.request
+}
+
+// GiveUp ends a job as the end of its context ends Submit or Read. After ErrNotApplied or
+// ErrUnknown, Done is not called, and the Job cannot be used again. nil says that the function of a
+// read has begun: Done follows.
+func (j *Job) GiveUp() error {
+	fate := j.giveUp()
+	j.abandoned = fate != nil
+	return fate
+}
+
+// resident is what a replica does on the loop beside the roles. It implements node.Guest.
+type resident struct {
+	*applier
+	guest node.Guest // of the application; may be nil
+}
+
+func (r resident) Cycle(now int64) (work int) {
+	work = r.turn(now)
+	for r.settled.collect(); r.settled.first != nil; work++ {
+		q := r.settled.first
+		if r.settled.drop(); !q.job.abandoned {
+			q.job.Done(q.result, q.err)
+		}
+	}
+	if r.guest != nil {
+		work += r.guest.Cycle(now)
+	}
+	return work
+}
+
+func (r resident) Deadline() int64 {
+	switch {
+	case r.due() || r.settled.arrived.Load() != nil:
+		return 0
+	case r.guest != nil:
+		return r.guest.Deadline()
+	}
+	return math.MaxInt64
+}
+
+func (r resident) FD() int {
+	if r.guest == nil {
+		return -1
+	}
+	return r.guest.FD()
+}
