@@ -97,11 +97,13 @@ func (s *shown) setName(name string) {
 }
 
 // show tells other clients what this one does.
-func (c *conn) show() {
+func (c *conn) show() { c.showAt(time.Now()) }
+
+func (c *conn) showAt(now time.Time) {
 	s := &c.shown
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seen, s.database, s.protocol, s.queued = time.Now(), c.database, c.out.Protocol, -1
+	s.seen, s.database, s.protocol, s.queued = now, c.database, c.out.Protocol, -1
 	s.stale, s.unread, s.input, s.transaction = c.stale, c.in.end-c.in.start, len(c.in.buffer), 0
 	if c.transaction != nil {
 		s.queued, s.transaction = len(c.transaction.queued), c.transaction.bytes
@@ -116,10 +118,14 @@ func (c *conn) show() {
 
 // commandName returns the name of a command with that of its subcommand, or "" if it is unknown.
 func commandName(args [][]byte) string {
+	command := store.Lookup(args[0])
+	if command != nil && command.IsCommon() {
+		return command.Name
+	}
 	if own, _ := lookup(args); own != nil {
 		return own.Name
 	}
-	switch command := store.Lookup(args[0]); {
+	switch {
 	case command == nil:
 		return ""
 	case (command.Name == "script" || command.Name == "object") && len(args) > 1 &&
@@ -154,6 +160,9 @@ func (c *conn) String() string {
 
 // descriptor returns the file descriptor of the connection, or -1 once it is closed.
 func (c *conn) descriptor() int {
+	if c.plain != nil {
+		return c.plain.descriptor()
+	}
 	fd := -1
 	if socket, ok := c.socket().(syscall.Conn); ok {
 		if raw, err := socket.SyscallConn(); err == nil {

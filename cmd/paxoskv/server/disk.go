@@ -23,6 +23,15 @@ type disks struct {
 	stopped atomic.Bool            // the log takes nothing, and a disk is full
 }
 
+// begin counts a request that waits, until end is called with the result.
+func (d *disks) begin() (turn uint32) {
+	turn = d.turn.Load() % 2
+	d.waiting[turn].Add(1)
+	return turn
+}
+
+func (d *disks) end(turn uint32) { d.waiting[turn].Add(-1) }
+
 // diskPause is the length of a turn, and how long the log may take for an empty request.
 const diskPause = time.Second
 
@@ -49,10 +58,9 @@ func (s *Server) runWatched(how access, run func() ([]byte, error)) ([]byte, err
 		s.quorum.lost() == nil {
 		return nil, errFullDisk{*full}
 	}
-	waiting := &d.waiting[d.turn.Load()%2]
-	waiting.Add(1)
+	turn := d.begin()
 	result, err := run()
-	waiting.Add(-1)
+	d.end(turn)
 	if down, is := err.(errDown); is && down.why != errLoading {
 		if full := d.full.Load(); full != nil && !strings.Contains(down.Error(), freeSpace) {
 			err = errDown{fmt.Errorf("%w; %s", down.why, *full)}

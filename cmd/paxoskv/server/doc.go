@@ -10,6 +10,16 @@
 //  4. The replies are written in one go. Then the connection reads again: its commands take effect
 //     in their order.
 //
+// A plain TCP connection that keeps sending common commands (store.Command.IsCommon) moves to the
+// loop of the replica (lodge.go, socket.go). The loop then does all four steps, and no other thread
+// wakes up (front.go, front_reads.go). It gives the connection back to its goroutine for anything
+// else: another command, a large one, an error, or replies that the socket does not take at once.
+//
+// So no client holds the loop. A cycle reads 256 KB from 128 sockets at most, never waits for one,
+// and applies commands for half a millisecond. A request runs there only if its values come to less
+// than 256 KB; for the elements of a collection it is their mean that counts. Any other request runs
+// on the replica's goroutine, while the loop goes on voting.
+//
 // A command that has to wait for an element runs in the log, finds nothing, and runs again when
 // there is one (block.go). Messages go through the log, and each replica hands them to its
 // subscribers (hub.go), through a buffer of each (outbox.go). Answers about clients and subscribers

@@ -93,6 +93,7 @@ var sections = []section{
 	{"Stats", func(c *conn, line func(string, any)) {
 		line("total_connections_received", c.connections.Load())
 		line("total_commands_processed", c.commands.Load())
+		line("paxoskv_commands_on_loop", c.onLoop.Load())
 		line("rejected_connections", c.refused.Load())
 		line("pubsub_channels", len(c.hub.channels(ordinary, "")))
 		line("pubsub_patterns", len(c.hub.channels(pattern, "")))

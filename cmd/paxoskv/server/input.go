@@ -37,6 +37,7 @@ type input struct {
 	buffer     []byte
 	start, end int      // of what next has not returned yet
 	args       [][]byte // room for the arguments of the burst
+	filled     bool     // the last read got all that it asked for
 
 	// Of the frame that begins at start:
 	checked  int  // bytes, some of which may still have to come if it is dropped
@@ -72,6 +73,14 @@ func (in *input) next() ([][]byte, error) {
 		}
 	}
 	return nil, nil
+}
+
+// isSmall reports whether the command that is incomplete, if any, is small so far.
+func (in *input) isSmall() bool { return !in.dropping && in.end-in.start < largestBurst/2 }
+
+// rewind makes next begin again where it was. That was at a command, and since the last fill.
+func (in *input) rewind(start int) {
+	in.start, in.checked, in.missing, in.dropping = start, 0, 0, false
 }
 
 // drop forgets what was checked of a frame that is too large. It returns errTooLarge at its end.
@@ -190,8 +199,9 @@ func (in *input) fill() error {
 		in.args = nil
 	}
 	in.start, in.end = 0, len(rest)
-	n, err := in.from.Read(in.buffer[in.end:min(size, in.end+largestBurst)])
-	in.end += n
+	room := in.buffer[in.end:min(size, in.end+largestBurst)]
+	n, err := in.from.Read(room)
+	in.end, in.filled = in.end+n, n == len(room)
 	if n > 0 {
 		return nil
 	}

@@ -67,10 +67,13 @@ func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 		}
 		all.servers = append(all.servers, New(c))
 	}
-	next := 0
-	replicas, err := replica.Local(3, func() replica.Machine {
-		next++
-		return machine{all.servers[next-1].Store, all}
+	replicas, err := replica.LocalWith(3, func(c *replica.Config) {
+		s := all.servers[c.Node-1]
+		front, err := s.openFront()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Machine, c.Guest = machine{s.Store, all}, front
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,8 @@
 //
 // A script or a transaction that a limit of the store stops halfway is taken back (undo.go).
 //
-// A request of commands that only read can skip the log: see Store.Read.
+// A request of commands that only read can skip the log: see Store.Read. One whose cost is bounded
+// may run on the replica's loop (short.go).
 //
 // What a command does depends on nothing but the state, the request and the level (level.go). Time
 // is the log's clock, and random numbers are drawn from the request's position. A file for each

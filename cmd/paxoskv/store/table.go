@@ -47,6 +47,7 @@ func init() {
 			commands[table[i].Name] = &table[i]
 		}
 	}
+	noteCosts()
 }
 
 // Commands returns all commands, in no order.

@@ -1,0 +1,130 @@
+package server
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// socket is a TCP connection that can leave Go's poller and come back. While it is there, each
+// arrival wakes a thread, whether or not a goroutine waits for it.
+//
+// Any goroutine may call Close, descriptor and what returns addresses. All else is for the owner
+// of the connection.
+type socket struct {
+	local, remote net.Addr
+
+	mu     sync.Mutex
+	polled polled // nil while the loop has it
+	fd     int    // then
+	closed bool
+}
+
+// polled is a *net.TCPConn or an *os.File.
+type polled interface {
+	io.ReadWriteCloser
+	syscall.Conn
+	SetDeadline(time.Time) error
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
+}
+
+func newSocket(c *net.TCPConn) *socket {
+	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), polled: c}
+}
+
+// detach takes the socket out of Go's poller, and reports whether it could. The poller lets go of a
+// descriptor only when that is closed, so the socket gets another one.
+func (s *socket) detach() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var err error
+	if !s.control(func(fd int) { s.fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) }) ||
+		err != nil {
+		return false
+	}
+	s.polled.Close()
+	s.polled = nil
+	return true
+}
+
+// attach undoes detach.
+func (s *socket) attach() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.polled = os.NewFile(uintptr(s.fd), "client"); s.closed {
+		s.polled.Close()
+	}
+}
+
+// control calls fn with the descriptor, unless the socket is closed. The caller holds mu.
+func (s *socket) control(fn func(fd int)) bool {
+	switch {
+	case s.closed:
+		return false
+	case s.polled == nil:
+		fn(s.fd)
+		return true
+	}
+	raw, err := s.polled.SyscallConn()
+	return err == nil && raw.Control(func(fd uintptr) { fn(int(fd)) }) == nil
+}
+
+// descriptor returns the file descriptor, or -1 once the socket is closed.
+func (s *socket) descriptor() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	number := -1
+	s.control(func(fd int) { number = fd })
+	return number
+}
+
+// Read does not wait while the socket is detached.
+func (s *socket) Read(b []byte) (int, error) {
+	if s.polled != nil {
+		return s.polled.Read(b)
+	}
+	n, err := receive(s.fd, b)
+	if n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write may take only a part of b while the socket is detached.
+func (s *socket) Write(b []byte) (int, error) {
+	if s.polled != nil {
+		return s.polled.Write(b)
+	}
+	return send(s.fd, b)
+}
+
+// Close ends the connection at once. The descriptor of a detached socket stays until attach: the
+// loop may be using it, and finds the end there.
+func (s *socket) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed = true; s.polled != nil {
+		return s.polled.Close()
+	}
+	return unix.Shutdown(s.fd, unix.SHUT_RDWR)
+}
+
+// CloseWrite is that of a TCPConn.
+func (s *socket) CloseWrite() (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.control(func(fd int) { err = unix.Shutdown(fd, unix.SHUT_WR) })
+	return err
+}
+
+func (s *socket) LocalAddr() net.Addr                { return s.local }
+func (s *socket) RemoteAddr() net.Addr               { return s.remote }
+func (s *socket) SetDeadline(t time.Time) error      { return s.polled.SetDeadline(t) }
+func (s *socket) SetReadDeadline(t time.Time) error  { return s.polled.SetReadDeadline(t) }
+func (s *socket) SetWriteDeadline(t time.Time) error { return s.polled.SetWriteDeadline(t) }

@@ -1,0 +1,74 @@
+package store
+
+import (
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/replica"
+)
+
+func requestOf(lines string) *Request {
+	r := &Request{Protocol: 2}
+	for line := range strings.SplitSeq(lines, ";") {
+		r.Commands = append(r.Commands, words(line))
+	}
+	return r
+}
+
+func TestCostsAreOfCommands(t *testing.T) {
+	for cost, names := range costs {
+		for name := range strings.FieldsSeq(names) {
+			c := commands[name]
+			if c == nil || c.Flags&(Blocks|Movable) != 0 || cost != costsNothing && c.Step != 1 {
+				t.Errorf("%s: %+v", name, c)
+			}
+		}
+	}
+}
+
+func TestWhatIsShort(t *testing.T) {
+	c := newClient(t)
+	c.do("SET small 1")
+	c.do("SETRANGE large 300000 x")
+	c.do("SETRANGE medium 100000 x")
+	c.do("RPUSH few a b c")
+	c.do("RPUSH many" + strings.Repeat(" element", 10_000))
+	c.do("RPUSH heavy " + strings.Repeat("x", 300_000))
+	for lines, want := range map[string]bool{
+		"GET small; SET small 2; INCR small; GET none": true, "SET large x": true, "DEL large": true,
+		"LRANGE few 0 -1": true, "LPOP many": true, "RPUSH many a b": true, "LPOP few 2": true,
+		"GET medium": true,
+
+		"GET large": false, "SET large x GET": false, "APPEND large x": false, "LPOP heavy": false,
+		"MGET small large": false, "MGET medium medium medium": false, "LPOP many 9999": false,
+		"GET medium; GET medium; GET medium": false, "LRANGE many 0 -1": false, "KEYS *": false,
+		"SETRANGE small 9999999 x": false, "EVAL return 0": false, "FLUSHALL": false, "GET": false,
+		"RENAME large small; GET small": false, "SELECT 1": false, "PUBLISH a b": false, "NO": false,
+	} {
+		if got := c.IsShort(requestOf(lines).Append(nil)); got != want {
+			t.Errorf("%s is short: %v", lines, got)
+		}
+	}
+	for lines, want := range map[string]Outcome{"GET small": Answered, "GET large": TooLong,
+		"GET small; GET ends": NeedsLog} {
+		c.do("SET ends 1 EX 100")
+		got, outcome := c.ReadShort([]byte("before "), requestOf(lines))
+		if outcome != want || string(got) != "before "+map[Outcome]string{Answered: "$1\r\n1\r\n"}[want] {
+			t.Errorf("%s: %q, %v", lines, got, outcome)
+		}
+	}
+}
+
+// Results share allocations, and stay as they are.
+func TestResultsStay(t *testing.T) {
+	s := New()
+	command := replica.Command{Data: requestOf("INCR n").Append(nil)}
+	first := append(s.Apply(command), "more"...)
+	second := s.Apply(command)
+	if n := testing.AllocsPerRun(5000, func() { s.Apply(command) }); n > 0 {
+		t.Errorf("a request allocates %v times", n)
+	}
+	if got := string(first) + string(second); got != "\x00:1\r\nmore\x00:2\r\n" {
+		t.Errorf("%q", got)
+	}
+}
