@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -12,6 +14,8 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
 )
 
 // processes are three replicas that the test starts itself, as `paxoskv local` does.
@@ -26,9 +30,15 @@ type processes struct {
 
 func startProcesses(t *testing.T) *processes {
 	t.Helper()
-	p := &processes{t: t, port: freePorts(t), state: t.TempDir()}
+	return startProcessesIn(t, t.TempDir())
+}
+
+func startProcessesIn(t *testing.T, state string, flags ...string) *processes {
+	t.Helper()
+	p := &processes{t: t, port: freePorts(t), state: state}
 	startThree(t, p.port, p.state).end() // it has made the cluster
 	for i := range p.replicas {
+		p.flags[i] = flags
 		p.start(i)
 		t.Cleanup(p.replicas[i].Kill)
 	}
@@ -123,18 +133,53 @@ func (p *processes) trouble(i int, turn *sync.Mutex) {
 
 // Replicas are killed and stopped at random, often several at once, while clients use all of them.
 // One Redis could have given the same answers, also those after further restarts.
-func TestChaos(t *testing.T) {
-	p := startProcesses(t)
+func TestChaos(t *testing.T) { chaos(t, startProcesses(t)) }
+
+// The same holds with logs and rings in memory.
+func TestLongChaosInMemory(t *testing.T) {
+	state, err := os.MkdirTemp("/dev/shm", "chaos")
+	must(t, err)
+	t.Cleanup(func() {
+		if f, _, err := cluster.Load(filepath.Join(state, "cluster.toml")); err == nil {
+			_ = node.RemoveRings(f.Cluster)
+		}
+		os.RemoveAll(state)
+	})
+	chaos(t, startProcessesIn(t, state, "--shared-memory"))
+}
+
+// rough sends bursts and half a command. Then it goes away, with or without the replies.
+func rough(address string) {
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	for range rand.N(8) {
+		fmt.Fprint(c, strings.Repeat("INCR rough\r\nGET a\r\n", 1+rand.N(20)))
+		time.Sleep(rand.N(4 * time.Millisecond))
+	}
+	fmt.Fprint(c, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nnev")
+	time.Sleep(rand.N(40 * time.Millisecond))
+}
+
+func chaos(t *testing.T, p *processes) {
 	h := &history{t: t, begun: time.Now(), counted: map[string]bool{}}
 	var done atomic.Bool
 	var clients, troubles sync.WaitGroup
 	for c := range 2 * len(p.replicas) {
 		clients.Go(func() {
-			for s := p.client(c % len(p.replicas)); !done.Load(); h.step(s) {
+			s := p.client(c % len(p.replicas))
+			for s.plain = c%2 == 0; !done.Load(); h.step(s) {
 				time.Sleep(rand.N(4 * time.Millisecond))
 			}
 		})
 	}
+	clients.Go(func() {
+		for ; !done.Load(); time.Sleep(10 * time.Millisecond) {
+			rough(p.address(rand.N(len(p.replicas))))
+		}
+	})
 	var turn sync.Mutex
 	for i := range p.replicas {
 		troubles.Go(func() { p.trouble(i, &turn) })

@@ -24,6 +24,7 @@ type session struct {
 	address string
 	conn    net.Conn // nil: none yet, or it was lost
 	in      *bufio.Reader
+	plain   bool // its steps are mostly common commands, so the loop serves it for longer
 }
 
 // errRefused says that a command was not applied. After any other error nobody knows.
@@ -126,7 +127,11 @@ func (h *history) now() time.Duration { return time.Since(h.begun) }
 
 // step does something at random.
 func (h *history) step(s *session) {
-	switch n := rand.N(8); n {
+	n := rand.N(8)
+	if s.plain && rand.N(8) > 0 {
+		n = []int{0, 1, 3, 4, 6}[rand.N(5)]
+	}
+	switch n {
 	case 0, 1, 2:
 		h.read(s, n)
 	case 3, 4, 5:

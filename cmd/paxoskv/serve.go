@@ -21,6 +21,7 @@ func newServe() *cobra.Command {
 	}}
 	o.Version, _ = host.ReadBuild()
 	var config, memory, log string
+	var rings bool
 	c := &cobra.Command{
 		Use:   "serve --id N [flags]",
 		Short: "Run a replica and serve Redis clients",
@@ -44,7 +45,9 @@ func newServe() *cobra.Command {
 			for _, w := range warnings {
 				o.Warn("%v", w)
 			}
-			o.File = f
+			if o.File = f; rings {
+				f.Transport = cluster.TransportMem
+			}
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
 			return server.Run(ctx, o)
@@ -53,6 +56,8 @@ func newServe() *cobra.Command {
 	f := c.Flags()
 	f.StringVarP(&config, "config", "f", "cluster.toml",
 		`cluster file, the same on all machines: see "wirepaxos cluster"`)
+	f.BoolVar(&rings, "shared-memory", false,
+		"all replicas run on this machine with this flag, and talk through rings in /dev/shm")
 	f.Uint16Var(&o.Node, "id", 0, `node to run; its roles are ["replica", "client"]`)
 	f.StringVar(&o.StateDir, "state-dir", "/var/lib/paxoskv", "directory of what must survive a restart")
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:6379", "address for clients")

@@ -33,8 +33,9 @@ type Config struct {
 // local is the replicas that run.
 type local struct {
 	Config
-	file string   // of the cluster
-	held *os.File // see lock
+	file  string     // of the cluster
+	held  []*os.File // see lock and claimRings
+	rings bool       // the replicas talk through shared memory
 
 	mu       sync.Mutex
 	replicas [Replicas]Replica
@@ -81,11 +82,16 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 		}
 		defer c.forget()
 	}
-	path, err := c.clusterFile()
+	path, id, err := c.clusterFile()
 	if err != nil {
 		return err
 	}
-	return (&local{Config: c, file: path, held: held}).run(ctx, ready)
+	l := &local{Config: c, file: path, held: []*os.File{held}}
+	if rings := claimRings(id); rings != nil {
+		defer releaseRings(id, rings)
+		l.held, l.rings = append(l.held, rings), true
+	}
+	return l.run(ctx, ready)
 }
 
 func (l *local) run(ctx context.Context, ready func(serving []Replica)) error {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -90,7 +89,10 @@ func (l *local) runOnce(ctx context.Context, i int) error {
 	cmd := exec.Command(l.Program, "serve", "--config", l.file, "--id", strconv.Itoa(r.ID),
 		"--listen", r.Addr, "--sentinel-listen", r.Sentinel, "--read-only-listen", loopback(0),
 		"--state-dir", l.directory(i))
-	cmd.ExtraFiles = []*os.File{l.held}
+	if l.rings {
+		cmd.Args = append(cmd.Args, "--shared-memory")
+	}
+	cmd.ExtraFiles = l.held
 	defer time.AfterFunc(time.Second, said.pass).Stop()
 	var process child.Process
 	if err := process.Begin(fmt.Sprint("replica ", r.ID), said, cmd, nil); err != nil {

@@ -1,0 +1,64 @@
+package local
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane/mem"
+	"wirepaxos/paxos/node"
+)
+
+// The replicas talk through rings in shared memory, which are named after their cluster. Who runs
+// them holds the lock of a file beside the rings. node.RemoveRings removes that one too.
+const ringLock = "wirepaxos-%016x-local"
+
+// ringRoom is what shared memory must have free. The rings take 50 MB, and leave most to others.
+const ringRoom = 200 << 20
+
+// claimRings returns the lock of a cluster's rings. It returns nil if they cannot be had: shared
+// memory is scarce, or a copy of the state directory runs. Then the replicas use UDP.
+func claimRings(cluster uint64) *os.File {
+	removeOrphans()
+	var disk unix.Statfs_t
+	if unix.Statfs(mem.DefaultDir, &disk) != nil || disk.Bavail*uint64(disk.Bsize) < ringRoom {
+		return nil
+	}
+	return tryLock(filepath.Join(mem.DefaultDir, fmt.Sprintf(ringLock, cluster)), os.O_CREATE)
+}
+
+// removeOrphans removes the rings that killed runs have left.
+func removeOrphans() {
+	paths, _ := filepath.Glob(filepath.Join(mem.DefaultDir, "wirepaxos-*-local"))
+	for _, path := range paths {
+		var cluster uint64
+		if _, err := fmt.Sscanf(filepath.Base(path), ringLock, &cluster); err != nil {
+			continue
+		}
+		if held := tryLock(path, 0); held != nil {
+			releaseRings(cluster, held)
+		}
+	}
+}
+
+func releaseRings(cluster uint64, held *os.File) {
+	_ = node.RemoveRings(cluster) // what stays is an orphan
+	held.Close()
+}
+
+// tryLock returns a locked file of this user that is still at its path, or nil.
+func tryLock(path string, flags int) *os.File {
+	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|flags, 0o600)
+	if err != nil {
+		return nil
+	}
+	var st unix.Stat_t
+	if fd := int(file.Fd()); unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) != nil ||
+		unix.Fstat(fd, &st) != nil || st.Nlink == 0 || int(st.Uid) != os.Geteuid() {
+		file.Close()
+		return nil
+	}
+	return file
+}
