@@ -97,7 +97,8 @@ func (i inn) chain(t *testing.T, name string, commands int, done func()) {
 		i.Start(&write, []byte(line))
 	}
 	write.Done = func(result []byte, err error) {
-		if _, unread := fmt.Sscan(string(result), &place); err != nil || unread != nil || !isOnLoop() {
+		_, unread := fmt.Sscan(string(result), &place)
+		if err != nil || unread != nil || !isOnLoop() {
 			t.Errorf("%s: %q, %v; on the loop: %v", line, result, err, isOnLoop())
 		}
 		i.StartRead(&read, func() { seen = slices.Index(i.machine.lines, line) })

@@ -44,8 +44,8 @@ func (s *socket) detach() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
-	if !s.control(func(fd int) { s.fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) }) ||
-		err != nil {
+	duplicate := func(fd int) { s.fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) }
+	if !s.control(duplicate) || err != nil {
 		return false
 	}
 	s.polled.Close()

@@ -35,15 +35,16 @@ func TestWhatIsShort(t *testing.T) {
 	c.do("RPUSH many" + strings.Repeat(" element", 10_000))
 	c.do("RPUSH heavy " + strings.Repeat("x", 300_000))
 	for lines, want := range map[string]bool{
-		"GET small; SET small 2; INCR small; GET none": true, "SET large x": true, "DEL large": true,
+		"GET small; SET small 2; INCR small; GET none": true, "SET large x": true,
 		"LRANGE few 0 -1": true, "LPOP many": true, "RPUSH many a b": true, "LPOP few 2": true,
-		"GET medium": true,
+		"GET medium": true, "DEL large": true,
 
 		"GET large": false, "SET large x GET": false, "APPEND large x": false, "LPOP heavy": false,
 		"MGET small large": false, "MGET medium medium medium": false, "LPOP many 9999": false,
 		"GET medium; GET medium; GET medium": false, "LRANGE many 0 -1": false, "KEYS *": false,
 		"SETRANGE small 9999999 x": false, "EVAL return 0": false, "FLUSHALL": false, "GET": false,
-		"RENAME large small; GET small": false, "SELECT 1": false, "PUBLISH a b": false, "NO": false,
+		"RENAME large small; GET small": false, "SELECT 1": false,
+		"PUBLISH a b": false, "NO": false,
 	} {
 		if got := c.IsShort(requestOf(lines).Append(nil)); got != want {
 			t.Errorf("%s is short: %v", lines, got)
@@ -53,7 +54,8 @@ func TestWhatIsShort(t *testing.T) {
 		"GET small; GET ends": NeedsLog} {
 		c.do("SET ends 1 EX 100")
 		got, outcome := c.ReadShort([]byte("before "), requestOf(lines))
-		if outcome != want || string(got) != "before "+map[Outcome]string{Answered: "$1\r\n1\r\n"}[want] {
+		replies := map[Outcome]string{Answered: "$1\r\n1\r\n"}[want]
+		if outcome != want || string(got) != "before "+replies {
 			t.Errorf("%s: %q, %v", lines, got, outcome)
 		}
 	}
