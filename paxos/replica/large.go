@@ -35,18 +35,30 @@ type assembly struct {
 	have    int
 	last    uint64 // when its last part came: see parts.values
 	parts   []part // in the order in which they came
+
+	// joined has the parts at their places, once so many have come that its memory is justified. So
+	// the last part takes no longer than the others.
+	joined []byte
+	frozen bool // a checkpoint may read joined
 }
 
+// joinFrom is the share of a command, as a divisor, from which on its parts are joined.
+const joinFrom = 8
+
 type part struct {
-	at    uint64 // when it came
-	value []byte
+	at     uint64 // when it came
+	header [partHeader]byte
+	data   []byte
 }
+
+func (q *part) offset() int { return int(binary.LittleEndian.Uint32(q.header[kindSize+12:])) }
 
 // parts is the unfinished commands, in the order in which they began.
 type parts struct {
 	values uint64 // commands and parts that came
 	open   []*assembly
 	bytes  int
+	shared bool // a checkpoint may read the command that add has returned last
 }
 
 // add keeps a part, and returns the command if nothing of it is missing. It drops others if they
@@ -76,27 +88,35 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	a := p.open[i]
 	a.have += len(value) - partHeader
 	a.last = p.values
-	a.parts = append(a.parts, part{p.values, slices.Clone(value)})
+	a.add(part{p.values, [partHeader]byte(value), value[partHeader:]})
 	if p.bytes += len(value); a.have < a.size {
 		return nil, false
 	}
 	p.drop(i)
-	return a.join(), a.have == a.size
+	p.shared = a.frozen
+	return a.joined, a.have == a.size
 }
 
-func (a *assembly) join() []byte {
-	command := make([]byte, a.size)
-	for _, p := range a.parts {
-		if at := int(binary.LittleEndian.Uint32(p.value[kindSize+12:])); at < a.size {
-			copy(command[at:], p.value[partHeader:])
+// add copies a part.
+func (a *assembly) add(q part) {
+	if a.joined == nil && a.have >= a.size/joinFrom {
+		a.joined = make([]byte, a.size)
+		for _, earlier := range a.parts {
+			copy(a.joined[min(earlier.offset(), a.size):], earlier.data)
 		}
 	}
-	return command
+	place := a.joined[min(q.offset(), len(a.joined)):]
+	if n := copy(place, q.data); n == len(q.data) {
+		q.data = place[:n]
+	} else {
+		q.data = slices.Clone(q.data)
+	}
+	a.parts = append(a.parts, q)
 }
 
 func (p *parts) drop(i int) {
 	for _, q := range p.open[i].parts {
-		p.bytes -= len(q.value)
+		p.bytes -= partHeader + len(q.data)
 	}
 	p.open = slices.Delete(p.open, i, i+1)
 }
@@ -105,19 +125,18 @@ func (p *parts) drop(i int) {
 func (p *parts) freeze() func(w io.Writer) error {
 	values, open := p.values, [][]part{}
 	for _, a := range p.open {
-		open = append(open, a.parts[:len(a.parts):len(a.parts)])
+		open, a.frozen = append(open, slices.Clip(a.parts)), true
 	}
 	return func(w io.Writer) error {
 		var header [12]byte
 		for _, list := range open {
 			for _, q := range list {
 				binary.LittleEndian.PutUint64(header[:], q.at)
-				binary.LittleEndian.PutUint32(header[8:], uint32(len(q.value)))
-				if _, err := w.Write(header[:]); err != nil {
-					return err
-				}
-				if _, err := w.Write(q.value); err != nil {
-					return err
+				binary.LittleEndian.PutUint32(header[8:], uint32(partHeader+len(q.data)))
+				for _, b := range [][]byte{header[:], q.header[:], q.data} {
+					if _, err := w.Write(b); err != nil {
+						return err
+					}
 				}
 			}
 		}
@@ -169,11 +188,11 @@ type submission struct {
 func (s *submission) next() *request {
 	for s.at < len(s.command) && len(s.waiting) < partWindow {
 		n := min(s.room, len(s.command)-s.at)
-		value := make([]byte, partHeader-kindSize, partHeader-kindSize+n)
-		binary.LittleEndian.PutUint64(value, s.key)
-		binary.LittleEndian.PutUint32(value[8:], uint32(len(s.command)))
-		binary.LittleEndian.PutUint32(value[12:], uint32(s.at))
-		q := newRequest(kindPart, append(value, s.command[s.at:s.at+n]...))
+		value := append(make([]byte, 0, partHeader+n), kindPart)
+		value = binary.LittleEndian.AppendUint64(value, s.key)
+		value = binary.LittleEndian.AppendUint32(value, uint32(len(s.command)))
+		value = binary.LittleEndian.AppendUint32(value, uint32(s.at))
+		q := &request{value: append(value, s.command[s.at:s.at+n]...), done: make(chan struct{})}
 		s.queue.add(q)
 		s.waiting, s.at = append(s.waiting, q), s.at+n
 	}

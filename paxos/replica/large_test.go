@@ -176,3 +176,23 @@ func TestPartsDropped(t *testing.T) {
 		t.Error("a single command takes more than the room for all")
 	}
 }
+
+// The machine may change a command that it is given. So it is given none that a checkpoint reads.
+func TestFrozenPartsAreNotGiven(t *testing.T) {
+	for _, frozen := range []bool{false, true} {
+		var p parts
+		s := submission{queue: &queue{waitlist: waitlist{prompt: func() {}}},
+			command: bytes.Repeat([]byte("0123456789"), 60), room: 13}
+		s.next()
+		var command []byte
+		for i, q := range s.waiting {
+			if frozen && i == 30 {
+				p.freeze()
+			}
+			command, _ = p.add(q.value)
+		}
+		if !bytes.Equal(command, s.command) || p.shared != frozen {
+			t.Errorf("frozen: %v, shared: %v: %q", frozen, p.shared, command)
+		}
+	}
+}

@@ -1,5 +1,7 @@
 package store
 
+import "slices"
+
 // Small strings are packed (slot.go). Commands that ask for an entry do not notice: call.entry
 // shows a packed string as a view, own makes a real entry of that, and settle packs it again.
 // findText and setText take the short way, and allocate nothing for a key that is there.
@@ -53,13 +55,23 @@ func (c *call) setText(key, content []byte, ends expiry) {
 	switch {
 	case s.exists() && c.overwrite(d, s, size, content, ends):
 	case size == 0:
-		c.setExpiry(key, c.set(key, newText(content)), ends)
+		c.setExpiry(key, c.set(key, c.textFrom(content)), ends)
 		return
 	default:
 		s = newPacked(name, content, ends, 0)
 		c.replaced(c.database, s.key(), d.put(s))
 	}
 	c.changed = append(c.changed, place{slot: s, database: c.database})
+}
+
+// textFrom is newText without the copy, if content is an argument and most of a given request.
+func (c *call) textFrom(content []byte) *text {
+	same := func(arg []byte) bool { return len(arg) == len(content) && &arg[0] == &content[0] }
+	most := c.given > 0 && len(content) > c.given/8*7
+	if most && !c.inScript && slices.ContainsFunc(c.args, same) {
+		return &text{content}
+	}
+	return newText(content)
 }
 
 // overwrite changes a string in place. It reports false if a checkpoint or a recording may need the
