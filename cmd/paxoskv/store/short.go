@@ -13,15 +13,15 @@ const (
 
 var costs = map[Flags]string{
 	costsNothing: "dbsize del exists expiretime hlen llen mset msetnx pexpiretime psetex pttl scard " +
-		"setex setnx strlen touch ttl type unlink zcard",
+		"setex setnx strlen touch ttl type unlink xack xlen zcard",
 	costsElement: "append decr decrby expire expireat get getbit getdel getex getrange getset hdel " +
 		"hexists hget hincrby hincrbyfloat hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat " +
 		"lindex lpush lpushx lset mget persist pexpire pexpireat rpush rpushx sadd set sismember " +
 		"smismember srem substr zadd zcount zincrby zlexcount zmscore zrank zrem zrevrank zscore",
 	costsElement | counts: "lpop rpop spop zpopmax zpopmin",
-	costsValue: "bitcount bitpos hgetall hkeys hvals linsert lpos lrange lrem ltrim smembers zrange " +
-		"zrangebylex zrangebyscore zremrangebylex zremrangebyrank zremrangebyscore zrevrange " +
-		"zrevrangebylex zrevrangebyscore",
+	costsValue: "bitcount bitpos hgetall hkeys hvals linsert lpos lrange lrem ltrim smembers xadd " +
+		"xdel xrange xrevrange zrange zrangebylex zrangebyscore zremrangebylex zremrangebyrank " +
+		"zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore",
 }
 
 // noteCosts completes the table of commands.
@@ -54,7 +54,7 @@ func (s *Store) isShort(r *Request) bool {
 		if c == nil || !c.IsCommon() || !c.takes(len(args)) {
 			return false
 		}
-		if c.Flags&costsNothing != 0 || len(args) == 3 && c.Name == "set" {
+		if c.Flags&costsNothing != 0 || onlyAdds(c, args) {
 			continue
 		}
 		whole, last := c.Flags&costsValue != 0 || c.Flags&counts != 0 && len(args) > 2, c.Last
@@ -73,6 +73,11 @@ func (s *Store) isShort(r *Request) bool {
 		}
 	}
 	return true
+}
+
+// onlyAdds reports whether a command lacks the options by which it would read or trim a value.
+func onlyAdds(c *Command, args [][]byte) bool {
+	return c.Name == "set" && len(args) == 3 || c.Name == "xadd" && string(args[2]) == "*"
 }
 
 // measure returns the size of a key's value, and how many elements it has.

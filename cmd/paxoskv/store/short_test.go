@@ -61,6 +61,19 @@ func TestWhatIsShort(t *testing.T) {
 	}
 }
 
+// A large string stays in the memory of a request that was given, and in no other.
+func TestGivenRequest(t *testing.T) {
+	value := strings.Repeat("v", 5000)
+	for _, given := range []bool{false, true} {
+		c, data := newClient(t), requestOf("SET a "+value).Append(nil)
+		c.Apply(replica.Command{Data: data, Given: given})
+		data[len(data)-1] = 'w'
+		if kept := c.do("GETRANGE a -1 -1") == "$1 w"; kept != given {
+			t.Errorf("given: %v, kept: %v", given, kept)
+		}
+	}
+}
+
 // Results share allocations, and stay as they are.
 func TestResultsStay(t *testing.T) {
 	s := New()
