@@ -15,6 +15,9 @@ import (
 	"wirepaxos/paxos/node"
 )
 
+// ringFrames is enough for the values that a leader has in flight, and costs a replica 16 MB.
+const ringFrames = 1024
+
 func newServe() *cobra.Command {
 	o := server.Options{Warn: func(format string, args ...any) {
 		slog.Warn(fmt.Sprintf(format, args...))
@@ -46,7 +49,7 @@ func newServe() *cobra.Command {
 				o.Warn("%v", w)
 			}
 			if o.File = f; rings {
-				f.Transport = cluster.TransportMem
+				f.Transport, f.RingFrames = cluster.TransportMem, ringFrames
 			}
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()

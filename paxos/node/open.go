@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -233,7 +234,7 @@ func openRing(s *Spec, local, other cluster.Endpoint, mtu int) (dataplane.Port, 
 	}
 	return mem.OpenShared(mem.Config{
 		Name: ringPrefix(s.File.Cluster) + fmt.Sprintf("%d-%d-%d", s.File.Group, low, high),
-		Side: side, MTU: mtu, Frames: 2048,
+		Side: side, MTU: mtu, Frames: cmp.Or(s.File.RingFrames, 2048),
 	})
 }
 

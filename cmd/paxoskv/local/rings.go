@@ -15,7 +15,7 @@ import (
 // them holds the lock of a file beside the rings. node.RemoveRings removes that one too.
 const ringLock = "wirepaxos-%016x-local"
 
-// ringRoom is what shared memory must have free. The rings take 50 MB, and leave most to others.
+// ringRoom is what shared memory must have free. The rings take 25 MB, and leave most to others.
 const ringRoom = 200 << 20
 
 // claimRings returns the lock of a cluster's rings. It returns nil if they cannot be had: shared
