@@ -1,0 +1,152 @@
+// Package rdb reads and writes Redis's format for data: the files of SAVE, which a replica gets
+// too, and the payloads of DUMP and RESTORE.
+//
+// A file is a header, keys with their values (read.go, write.go), and a checksum. A payload is one
+// value, a version and a checksum (payload.go). A value has one of several forms (value.go). Small
+// ones are packed into a string (packed.go), and so are the entries of a stream (stream.go).
+//
+// The package reads what Redis 2.6 to 8.8 and Valkey 7 to 9 write. It writes the plain forms, in
+// the oldest version that has them: that of Redis 5, or that of Redis 7.0 for streams.
+//
+// No input is trusted: a length gets memory only as its bytes arrive. What Dump and Undump return
+// is part of the store's log, so a change of either takes the store's next level.
+package rdb
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc64"
+)
+
+// Key is a key of a file.
+type Key struct {
+	Database int
+	Name     string
+	Deadline int64 // in milliseconds since 1970; 0: none
+	Value
+}
+
+// Where names the key for people.
+func (k *Key) Where() string {
+	if k.Database == 0 {
+		return fmt.Sprintf("key %.200q", k.Name)
+	}
+	return fmt.Sprintf("key %.200q of database %d", k.Name, k.Database)
+}
+
+// Value is the value of a key.
+type Value struct {
+	Kind     string    // as TYPE calls it: string, list, set, zset, hash or stream
+	Text     []byte    // of a string
+	Elements []string  // of a list, set or zset; of a hash, fields and values in turn
+	Scores   []float64 // of a zset, one for each element
+	Stream   *Stream
+}
+
+// Stream is the value of a stream. Times are in milliseconds since 1970.
+type Stream struct {
+	Entries          []Entry // in the order of their ids
+	Last, MaxDeleted ID
+	Added            uint64 // entries, ever
+	Groups           []Group
+}
+
+// ID is the id of a stream's entry.
+type ID struct{ Ms, Seq uint64 }
+
+func (a ID) String() string { return fmt.Sprintf("%d-%d", a.Ms, a.Seq) }
+
+func (a ID) compare(b ID) int { return cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.Seq, b.Seq)) }
+
+// Entry is an entry of a stream.
+type Entry struct {
+	ID     ID
+	Fields []string // names and values in turn
+}
+
+// Group is a consumer group.
+type Group struct {
+	Name      string
+	Last      ID        // that was delivered
+	Read      int64     // entries; -1: unknown
+	Pending   []Pending // in the order of their ids
+	Consumers []Consumer
+}
+
+// Pending is an entry that was delivered and not acknowledged.
+type Pending struct {
+	ID         ID
+	Consumer   int // its place in the group's Consumers
+	Delivered  int64
+	Deliveries uint64
+}
+
+// Consumer is a member of a group.
+type Consumer struct {
+	Name string
+	Seen int64
+}
+
+// Unsupported is the error for sound data that no Value can hold, such as that of a module.
+type Unsupported struct{ What string }
+
+func (u Unsupported) Error() string { return "paxoskv has no " + u.What }
+
+// Versions of the format.
+const (
+	plainVersion  = 9  // Redis 5
+	streamVersion = 10 // Redis 7.0
+	newestVersion = 14 // Redis 8.8
+	valkeyVersion = 80 // Valkey 9, whose forms from 22 on are its own
+)
+
+func isKnown(version int) bool { return version <= newestVersion || version == valkeyVersion }
+
+// The forms of values.
+const (
+	formString       = 0
+	formList         = 1
+	formSet          = 2
+	formZsetText     = 3
+	formHash         = 4
+	formZset         = 5
+	formModule       = 7
+	formListZiplist  = 10
+	formIntset       = 11
+	formZsetZiplist  = 12
+	formHashZiplist  = 13
+	formZiplists     = 14
+	formStream1      = 15
+	formHashListpack = 16
+	formZsetListpack = 17
+	formListpacks    = 18
+	formStream2      = 19 // has counters
+	formSetListpack  = 20
+	formStream3      = 21 // has a second time for each consumer
+	formValkeyHash   = 22
+	formTimedHash    = 24
+	formTimedPack    = 25
+	formStream4      = 26 // has the ids of idempotent producers
+	formStream5      = 27 // has pending entries without a consumer
+)
+
+// What a file has between its keys.
+const (
+	lowestOp     = 243 // unknown here, and not the same to Redis and Valkey
+	opSlot       = 244
+	opFunctions  = 245
+	opModule     = 247
+	opIdle       = 248
+	opFrequency  = 249
+	opAux        = 250
+	opSizes      = 251
+	opDeadlineMs = 252
+	opDeadline   = 253
+	opDatabase   = 254
+	opEnd        = 255
+)
+
+var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
+
+// checksum continues a CRC-64 with the Jones polynomial. Go inverts the sum, and Redis does not.
+func checksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }
