@@ -6,7 +6,7 @@ const Level = 2
 
 // since has the levels of new commands. Before, a command is as unknown as it is to the stores that
 // lack it.
-var since = map[string]uint32{}
+var since = map[string]uint32{"dump": 2, "restore": 2}
 
 func init() {
 	for _, command := range streamCommands {
