@@ -14,22 +14,28 @@ import (
 	"wirepaxos/dataplane/disktest"
 )
 
-// ownDisk starts a replica again, with its state on a small file system. It returns the directory
-// of that, which ends with the test's process at the latest.
-func (p *processes) ownDisk(i int) (dir string) {
-	at := p.t.TempDir()
-	if err := unix.Mount("tmpfs", at, "tmpfs", 0, "size=256m"); err != nil {
-		p.t.Skipf("needs to mount a tmpfs: %v", err)
+// smallDisk returns the directory of a new file system, which ends with the test's process at the
+// latest.
+func smallDisk(t *testing.T, size string) (dir string) {
+	at := t.TempDir()
+	if err := unix.Mount("tmpfs", at, "tmpfs", 0, "size="+size); err != nil {
+		t.Skipf("needs to mount a tmpfs: %v", err)
 	}
 	root, err := os.Open(at)
 	if err := errors.Join(err, unix.Unmount(at, unix.MNT_DETACH)); err != nil {
-		p.t.Fatal(err)
+		t.Fatal(err)
 	}
-	p.t.Cleanup(func() { root.Close() })
-	dir = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+	t.Cleanup(func() { root.Close() })
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+}
+
+// ownDisk starts a replica again, with its state on a small file system, whose directory it
+// returns.
+func (p *processes) ownDisk(i int) (dir string) {
+	dir = smallDisk(p.t, "256m")
 	rig.End(&p.replicas[i])
 	state := filepath.Join(dir, "state")
-	err = os.CopyFS(state, os.DirFS(filepath.Join(p.state, fmt.Sprint("replica", i+1))))
+	err := os.CopyFS(state, os.DirFS(filepath.Join(p.state, fmt.Sprint("replica", i+1))))
 	if err != nil {
 		p.t.Fatal(err)
 	}

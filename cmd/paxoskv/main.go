@@ -6,6 +6,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 
@@ -19,6 +20,8 @@ func main() { os.Exit(run(os.Args[1:])) }
 
 // programName begins warnings and errors.
 const programName = "paxoskv"
+
+func warn(format string, args ...any) { slog.Warn(fmt.Sprintf(format, args...)) }
 
 func run(args []string) int {
 	_ = node.SetLog(programName, node.LogText) // the form is known
@@ -41,9 +44,11 @@ func newRoot() *cobra.Command {
 		Long: `paxoskv keeps what Redis clients write on several replicas. A write is answered
 once a majority of them has it. Clients may use any replica.
 
-  paxoskv local     three replicas on this machine`,
+  paxoskv local     three replicas on this machine
+  paxoskv import    data from a Redis or its files
+  paxoskv export    a backup, which Redis loads too`,
 	}
-	root.AddCommand(newServe(), newLocal())
+	root.AddCommand(newServe(), newLocal(), newImport(), newExport())
 	usage.Complete(root)
 	return root
 }

@@ -19,9 +19,7 @@ import (
 const ringFrames = 1024
 
 func newServe() *cobra.Command {
-	o := server.Options{Warn: func(format string, args ...any) {
-		slog.Warn(fmt.Sprintf(format, args...))
-	}}
+	o := server.Options{Warn: warn}
 	o.Version, _ = host.ReadBuild()
 	var config, memory, log string
 	var rings bool

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"wirepaxos/cmd/paxoskv/redistest"
+)
+
+// manual runs the lines of a page in a folder, with the test's servers in the place of the page's.
+type manual struct {
+	t      *testing.T
+	folder string
+	here   *strings.Replacer
+	store  string
+}
+
+// lines returns the commands below a heading, up to the next one.
+func (m *manual) lines(page, heading string, want int) (lines []string) {
+	m.t.Helper()
+	_, section, _ := strings.Cut(string(read(m.t, page)), heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for line := range strings.Lines(section) {
+		if strings.HasPrefix(line, "    ") {
+			lines = append(lines, m.here.Replace(strings.TrimSpace(line)))
+		}
+	}
+	if len(lines) != want {
+		m.t.Fatalf("%s has %d commands below %q, and this test knows %d", page, len(lines), heading,
+			want)
+	}
+	return lines
+}
+
+var places = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+:\d+| /[a-z]+/[^ ']*`)
+
+// start starts a line. One that would reach beyond the test is not run.
+func (m *manual) start(line string) *moving {
+	m.t.Helper()
+	for _, place := range places.FindAllString(line, -1) {
+		if place = strings.TrimSpace(place); !strings.HasPrefix(place, m.folder) &&
+			place != "/dev/null" && place != m.store && !strings.Contains(line, "redis://"+place) {
+			m.t.Fatalf("%s: %s is not the test's", line, place)
+		}
+	}
+	if rest, ok := strings.CutPrefix(line, "paxoskv "); ok {
+		if !strings.Contains(line, m.store) {
+			m.t.Fatalf("%s names no store", line)
+		}
+		line = `exec "$0" ` + rest
+	}
+	program, err := os.Executable()
+	must(m.t, err)
+	c := exec.Command("sh", "-c", line, program)
+	c.Dir, c.Env = m.folder, append(command().Env, "LC_ALL=C")
+	return startMoving(m.t, c)
+}
+
+// follow runs a line that imports from a server, as the page says.
+func (m *manual) follow(line string, source *redistest.Server) {
+	m.t.Helper()
+	if !strings.Contains(line, "redis://"+source.Address) {
+		m.t.Fatalf("%s names another source", line)
+	}
+	running := m.start(line)
+	running.awaitInStep()
+	source.Must("INCR last")
+	running.signal(os.Interrupt)
+	running.succeeds("switch the clients over")
+}
+
+func TestReadmeMoves(t *testing.T) {
+	address, _ := startAlone(t)
+	source := redistest.Start(t, "--appendonly", "yes")
+	source.Must("HSET h f 1", "XADD s 1-1 f v", "SET a 1 EX 90000")
+	m := &manual{t, source.Dir, strings.NewReplacer("127.0.0.1:6379", source.Address,
+		"127.0.0.1:7001", address), address}
+	lines := m.lines("README.md", "## Moving in, moving out, backups", 5)
+	m.follow(lines[0], source)
+	source.Save()
+	want, store := source.Describe(), redistest.Dial(t, address)
+	for _, line := range lines[1:4] {
+		store.Has(want)
+		m.start(line).succeeds("done: ")
+	}
+	flags := strings.Fields(strings.TrimPrefix(lines[4], "redis-server"))
+	redistest.Start(t, append(flags, "--dir", m.folder)...).Has(want)
+}
+
+func TestRunbookMoves(t *testing.T) {
+	const page = "../../tools/package/RUNBOOK.md"
+	secret := writeFile(t, "paxoskv.password", "new\n")
+	folder := filepath.Dir(secret)
+	must(t, os.WriteFile(folder+"/redis.password", []byte("old\n"), 0o600))
+	source := redistest.Start(t)
+	source.Must("HSET h f 1", "SET a 1 EX 90000", "CONFIG SET requirepass old")
+	newStore := func() *manual {
+		address, _ := startAlone(t, "--password-file", secret)
+		return &manual{t, folder, strings.NewReplacer("10.0.0.9:6379", source.Address, "10.0.0.1:6379",
+			address, "/etc/wirepaxos", folder, "/etc/cron.d", folder, "/var/backups", folder+"/backups"),
+			address}
+	}
+	m := newStore()
+	m.follow(m.lines(page, "### Moving in", 1)[0], source)
+	for _, line := range m.lines(page, "### A backup every night", 2) {
+		m.start(line).succeeds()
+	}
+	_, job, _ := strings.Cut(strings.TrimSpace(string(read(t, folder+"/paxoskv"))), " root ")
+	if strings.Count(job, "%") != strings.Count(job, `\%`) {
+		t.Errorf("cron would end %s at a %%", job)
+	}
+	if night := m.start(strings.ReplaceAll(job, `\%`, "%")).succeeds(); night.out != "" {
+		t.Errorf("cron would mail %s", night.out)
+	}
+	files, _ := filepath.Glob(folder + "/backups/paxoskv/[MTWFS][a-z][a-z].rdb")
+	if len(files) != 1 {
+		t.Fatalf("the backups are %q", files)
+	}
+	must(t, os.Rename(files[0], folder+"/backups/paxoskv/Mon.rdb"))
+	m = newStore()
+	m.start(m.lines(page, "### Beginning anew from a backup", 1)[0]).succeeds("done: ")
+	m.start(m.lines(page, "### Moving out", 1)[0]).succeeds("done: ")
+	redistest.Load(t, folder+"/dump.rdb").Has(source.Describe())
+}

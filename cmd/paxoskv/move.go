@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"wirepaxos/cmd/paxoskv/move"
+)
+
+const aboutAddresses = `An address is host:port, redis://[user:password@]host[:port], the same with
+rediss:// for TLS, or unix:///path.`
+
+func newExport() *cobra.Command {
+	e := move.Export{Out: os.Stdout, Warn: warn}
+	c := &cobra.Command{
+		Use:   "export FILE",
+		Short: "Write all keys to an RDB file: a backup, which Redis loads too",
+		Long: `Writes the keys of all databases as they are at one moment, with every write that
+was answered before. Clients go on meanwhile. FILE is replaced only by a whole
+file, which was checked and is on the disk.
+
+Redis loads the file from version 5 on, or from 7.0 on if it has streams.
+"paxoskv import" loads it too.
+
+` + aboutAddresses,
+		Example: `  paxoskv export dump.rdb --from 10.0.0.1:6379 --password-file secret`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			e.File = args[0]
+			return untilSignal(c.Context(), e.Run)
+		},
+	}
+	storeFlags(c.Flags(), "from", &e.From)
+	c.Flags().BoolVar(&e.Stale, "stale", false,
+		"take what this replica has, also without a quorum; it may lack the latest writes")
+	return c
+}
+
+func newImport() *cobra.Command {
+	i := move.Import{Source: move.Server{Flags: "--source-"}, Out: os.Stdout, Warn: warn}
+	c := &cobra.Command{
+		Use:   "import SOURCE",
+		Short: "Fill an empty store from a running Redis, an RDB file or an append-only file",
+		Long: `Copies the keys of all databases, with their deadlines, into a store that runs.
+Keep the store's clients away until the command says "done". SOURCE is one of:
+
+  dump.rdb         an RDB file of Redis, Valkey or "paxoskv export"
+  appendonlydir    the append-only files of Redis 7 and later, or their manifest
+  appendonly.aof   an append-only file of an older Redis
+  redis://host     a running server
+
+Files are checked before the store gets anything of them.
+
+A server is copied as its replica would copy it, and then its writes are followed.
+When the command says "in step", stop the server's clients and press Ctrl-C. It
+takes the last writes and says when to switch the clients over. No key of the
+store expires before that.
+
+` + aboutAddresses,
+		Example: `  paxoskv import dump.rdb --to 127.0.0.1:7001
+  paxoskv import redis://10.0.0.9:6379 --source-password-file old --password-file secret`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			i.Source.Address = args[0]
+			return untilSignal(c.Context(), i.Run)
+		},
+	}
+	f := c.Flags()
+	storeFlags(f, "to", &i.To)
+	f.StringVar(&i.Source.PasswordFile, "source-password-file", "", "file with the source's password")
+	f.StringVar(&i.Source.CAFile, "source-tls-ca", "", "like --tls-ca, for the source")
+	f.BoolVar(&i.Flush, "flush", false, "delete all keys of the store first")
+	f.BoolVar(&i.Skip, "skip", false,
+		"leave out keys and commands that the store cannot take, and name each")
+	f.BoolVar(&i.Once, "once", false, "end by itself when the copy of a server has caught up")
+	return c
+}
+
+// storeFlags adds the flags that say how to reach the store.
+func storeFlags(f *pflag.FlagSet, name string, s *move.Server) {
+	s.Flags = "--"
+	f.StringVar(&s.Address, name, "127.0.0.1:6379", "address of any replica of the store")
+	f.StringVar(&s.PasswordFile, "password-file", "", "file with the store's password")
+	f.StringVar(&s.CAFile, "tls-ca", "",
+		"PEM file with the certificates to trust for rediss:// (default: those of the system)")
+}
+
+// untilSignal calls run with a context that ends at a signal. A second one ends the process.
+func untilSignal(ctx context.Context, run func(context.Context) error) error {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, signals...)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+	return run(ctx)
+}

@@ -1,0 +1,171 @@
+package move
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"wirepaxos/cmd/paxoskv/rdb"
+)
+
+// Export says what to export.
+type Export struct {
+	From  Server
+	File  string
+	Stale bool      // take the state of that replica, which needs no quorum and may be old
+	Out   io.Writer // for the progress
+	Warn  func(format string, args ...any)
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// Run writes the file. After an error, which is one line, the file is as it was before.
+func (e Export) Run(ctx context.Context) error {
+	p := newProgress(e.Out)
+	path := e.File
+	if _, err := os.Readlink(path); err == nil { // the link stays
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return fmt.Errorf("%s is a link to no file: name one, such as dump.rdb", e.File)
+		}
+	}
+	if old, err := os.Stat(path); err == nil && !old.Mode().IsRegular() {
+		return fmt.Errorf("%s is no regular file: name one, such as dump.rdb", e.File)
+	}
+	var keys, size int64
+	err := replace(path, func(out io.Writer) (err error) {
+		keys, size, err = e.fetch(ctx, out, &p)
+		return err
+	})
+	if failed := (*fs.PathError)(nil); errors.As(err, &failed) && failed.Op != "open" {
+		err = failed.Err // its path is that of a file which is gone
+	}
+	if err != nil && ctx.Err() != nil {
+		err = errInterrupted
+	}
+	if err != nil {
+		return fmt.Errorf("%s was not written: %w", e.File, err)
+	}
+	if err := syncDirectory(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("%s was written, but may not survive a power failure: %w", e.File, err)
+	}
+	p.tell("done: %s has %s in %s, after %s", e.File, count(keys, "key"), megabytes(size), p.took())
+	return nil
+}
+
+// replace writes a file under another name, and renames it once it is on the disk.
+func replace(path string, write func(io.Writer) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".partial-")
+	if err != nil {
+		return fmt.Errorf("%s: %w", filepath.Dir(path), errors.Unwrap(err))
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	out := bufio.NewWriterSize(f, batchBytes)
+	if err := write(out); err != nil {
+		return err
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}
+
+func syncDirectory(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}
+
+// fetch asks for the state as redis-cli --rdb does, and reads each key while it copies the file.
+func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, size int64, _ error) {
+	l, err := e.From.dial(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer l.Close()
+	defer context.AfterFunc(ctx, func() { l.Close() })()
+	end, err := e.ask(l)
+	if err != nil {
+		return 0, 0, err
+	}
+	copied := &tee{from: l.in, to: out}
+	r, err := rdb.NewReader(copied)
+	for err == nil && copied.err == nil {
+		var k rdb.Key
+		if k, err = r.Next(); err == nil || errors.As(err, new(rdb.Unsupported)) {
+			keys, err = keys+1, nil
+			e.warnOf(&k)
+		}
+		if keys%1024 == 0 && p.isDue() {
+			p.tell("%s, %s", count(keys, "key"), megabytes(r.Offset()))
+		}
+	}
+	switch {
+	case copied.err != nil:
+		return 0, 0, copied.err
+	case err != io.EOF:
+		return 0, 0, l.lostIn(err)
+	}
+	return keys, r.Offset(), end(r.Offset())
+}
+
+func (e Export) warnOf(k *rdb.Key) {
+	if k.Stream == nil {
+		return
+	}
+	if id, found := k.Stream.Disputed(); found {
+		e.Warn("%s: entry %v has a field of a length that Redis 8.8 and Valkey 9 misread in files "+
+			"of Redis 7.0, and in this one: delete the entry before you move there", k.Where(), id)
+	}
+}
+
+func (e Export) ask(l *link) (end func(size int64) error, err error) {
+	if e.Stale {
+		if _, err := l.do("READONLY"); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := l.do("REPLCONF", "capa", "eof", "rdb-only", "1"); err != nil {
+		return nil, err
+	}
+	if err := l.send("SYNC"); err != nil {
+		return nil, err
+	}
+	if end, err = l.receive(); says(err, "CLUSTERDOWN") {
+		err = fmt.Errorf("%w; --stale takes what this replica has", err)
+	}
+	return end, err
+}
+
+// lostIn says what an error of an rdb.Reader on the connection means.
+func (l *link) lostIn(err error) error {
+	if errors.Is(err, rdb.ErrCutOff) {
+		return fmt.Errorf("%s has closed the connection: %w", l.name, err)
+	}
+	return fmt.Errorf("%s: %w", l.name, err)
+}
+
+// tee writes what it reads. io.ReadFull would drop the errors of an io.TeeReader's writer.
+type tee struct {
+	from io.Reader
+	to   io.Writer
+	err  error // of to
+}
+
+func (t *tee) Read(b []byte) (n int, err error) {
+	if n, err = t.from.Read(b); t.err == nil {
+		_, t.err = t.to.Write(b[:n])
+	}
+	return n, err
+}

@@ -1,0 +1,269 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/rdb"
+)
+
+// follower is a replica to a server. Offsets count the bytes of all commands that the server has
+// ever passed on.
+type follower struct {
+	*importer
+	source  *link
+	control *link // for questions; nil: to be dialled
+	steps   chan step
+	applied int64 // the offset up to which the store has all
+}
+
+// step is some whole commands and transactions.
+type step struct {
+	commands [][]string
+	offset   int64 // behind them
+	err      error // behind them: the source is lost
+}
+
+// fromServer copies a server's keys, and follows its writes until ctx ends.
+func (i *importer) fromServer(ctx context.Context) (err error) {
+	if err := i.open(ctx); err != nil {
+		return err
+	}
+	f := &follower{importer: i, steps: make(chan step, 2)}
+	if f.source, err = i.Source.dial(ctx); err != nil {
+		return err
+	}
+	running, end := context.WithCancel(context.Background())
+	defer end()
+	defer f.close()
+	keep := context.AfterFunc(ctx, func() { f.source.Close() })
+	err = f.copy(ctx, running)
+	if !keep() {
+		return errInterrupted
+	} else if err != nil {
+		return err
+	}
+	go f.read(running, f.applied-f.source.in.Offset)
+	lost, err := f.follow(ctx)
+	if err != nil {
+		return err
+	}
+	summary, err := i.finish()
+	switch {
+	case err != nil:
+		return err
+	case lost != nil:
+		return errWhole{fmt.Errorf("%w (its log says why; if it is the limit of an output buffer, "+
+			"raise client-output-buffer-limit for replicas); %s: all up to some moment, but perhaps "+
+			"not the last writes", lost, summary)}
+	case i.Once:
+		i.tell("done: %s", summary)
+	case f.stillWrites():
+		return errWhole{fmt.Errorf("clients still write to %s; %s, but not those writes: stop the "+
+			"clients, and import again with --flush", f.source.name, summary)}
+	default:
+		i.tell("done: %s; switch the clients over now", summary)
+	}
+	return nil
+}
+
+func (f *follower) close() {
+	if f.source.Close(); f.control != nil {
+		f.control.Close()
+	}
+}
+
+// copy asks for all keys, and puts them. It keeps the connection alive until running ends.
+func (f *follower) copy(ctx, running context.Context) error {
+	if err := f.ask(); err != nil {
+		return err
+	}
+	go func() { // a source drops a replica that is silent for a minute
+		for ticks := time.Tick(time.Second); running.Err() == nil; <-ticks {
+			_, _ = f.source.Write([]byte("\n")) // reading shows an error
+		}
+	}()
+	end, err := f.source.receive()
+	if err != nil {
+		return err
+	}
+	r, err := rdb.NewReader(f.source.in)
+	if err != nil {
+		return f.source.lostIn(err)
+	}
+	if err := f.begin(); err != nil {
+		return err
+	}
+	f.holding = true
+	if err := f.putAll(ctx, r, f.source.lostIn); err != nil {
+		return err
+	}
+	if err := cmp.Or(end(r.Offset()), f.flush()); err != nil {
+		return err
+	}
+	f.database = r.Selected
+	f.tell("copied %s, %s, in %s", count(f.keys, "key"), megabytes(r.Offset()), f.took())
+	return nil
+}
+
+// ask asks the source to take a new replica.
+func (f *follower) ask() error {
+	name := f.source.name
+	info, err := f.source.info("server")
+	if err != nil {
+		return err
+	}
+	if _, ok := info["paxoskv_version"]; ok {
+		return fmt.Errorf("%s is a paxoskv: export it, and import the file", name)
+	}
+	switch cmp.Or(info["redis_mode"], info["server_mode"]) {
+	case "cluster":
+		return fmt.Errorf("%s is a node of a cluster, and has only some of its keys: move the keys "+
+			"of all nodes into one Redis first", name)
+	case "sentinel":
+		return fmt.Errorf("%s is a Sentinel: name the server that it watches", name)
+	}
+	if _, err := f.source.do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
+		return err
+	}
+	// Valkey 9 sends its newer forms only to a replica that can read them. Others refuse this.
+	if _, err := f.source.do("REPLCONF", "version", "9.0.0"); err != nil && !says(err, "") {
+		return err
+	}
+	if err := f.source.send("PSYNC", "?", "-1"); err != nil {
+		return err
+	}
+	f.tell("waiting for %s to save its keys", name)
+	line, err := f.source.answer()
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Sscanf(line, "+FULLRESYNC %s %d", new(string), &f.applied); err != nil {
+		return fmt.Errorf("%s answers PSYNC with %.80q", name, line)
+	}
+	return nil
+}
+
+// read makes steps of what the source sends. base turns the reader's offsets into the source's.
+func (f *follower) read(running context.Context, base int64) {
+	in := &f.source.in
+	for s := (step{offset: base + in.Offset}); s.err == nil; {
+		s.commands = nil
+		for from := in.Offset; ; {
+			if s.commands, s.err = readWhole(in, s.commands); s.err != nil {
+				break
+			}
+			if s.offset = base + in.Offset; in.Buffered() == 0 || in.Offset-from >= batchBytes {
+				break
+			}
+		}
+		select {
+		case f.steps <- s:
+		case <-running.Done():
+			return
+		}
+	}
+}
+
+// follow applies steps. When ctx ends it asks for the source's offset, and returns once it is
+// there. lost says that the source has gone before.
+func (f *follower) follow(ctx context.Context) (lost, err error) {
+	ticks := time.NewTicker(tick)
+	defer ticks.Stop()
+	var w watch
+	for ending := false; !ending || f.applied < w.goal; {
+		select {
+		case s := <-f.steps:
+			if err := f.replay(s.commands); err != nil {
+				return nil, err
+			}
+			if err := f.flush(); err != nil || s.err != nil {
+				return f.source.lost(s.err), err
+			}
+			f.applied = s.offset
+		case <-ticks.C:
+			// The first of these makes some sources begin. Reading shows an error.
+			_ = f.source.send("REPLCONF", "ACK", strconv.FormatInt(f.applied, 10))
+			wanted := ctx.Err() != nil || f.Once // before the question, or its answer is too old
+			switch offset, err := f.offset(); {
+			case err != nil:
+				if f.isDue() {
+					f.tell("the source does not say how far it is: %v", err)
+				}
+			case wanted && !ending:
+				ending, w.goal = true, offset
+				f.tell("taking the last writes: the store is not ready before \"done\"")
+			default:
+				f.report(&w, offset, ending)
+			}
+		}
+	}
+	return nil, nil
+}
+
+// watch is what the follower has found out about its lag.
+type watch struct {
+	goal   int64 // an offset of the source
+	asked  time.Time
+	inStep bool
+	told   int64 // commands
+}
+
+// mostLag is how long a write may take to reach the store while the two count as in step.
+const mostLag = time.Second
+
+// report tells people whether the store is in step with a source that is at some offset.
+func (f *follower) report(w *watch, offset int64, ending bool) {
+	reached, late := f.applied >= w.goal, time.Since(w.asked) > mostLag
+	switch {
+	case !ending && !w.inStep && (f.applied >= offset || reached && !late):
+		w.inStep = true
+		f.tell("in step with %s: stop its clients, then press Ctrl-C here", f.source.name)
+	case !f.isDue():
+	case ending || late && f.applied < offset:
+		w.inStep = false
+		f.tell("%s behind %s", megabytes(max(offset-f.applied, 0)), f.source.name)
+	case f.commands > w.told:
+		f.tell("in step: %s since the last line", count(f.commands-w.told, "write"))
+		w.told = f.commands
+	}
+	if reached && !ending {
+		w.goal, w.asked = offset, time.Now()
+	}
+}
+
+// offset asks the source how far it is.
+func (f *follower) offset() (offset int64, err error) {
+	if f.control == nil {
+		if f.control, err = f.Source.dial(context.Background()); err != nil {
+			return 0, err
+		}
+	}
+	info, err := f.control.info("replication")
+	if err != nil {
+		f.control.Close()
+		f.control = nil
+		return 0, err
+	}
+	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
+}
+
+// stillWrites reports whether the source has taken writes that the store lacks. Deletions do not
+// count: the source passes on one for each key that expires.
+func (f *follower) stillWrites() bool {
+	for goal, _ := f.offset(); f.applied < goal; {
+		s := <-f.steps
+		for _, args := range s.commands {
+			if isWrite(args) && args[0] != "DEL" && args[0] != "UNLINK" {
+				return true
+			}
+		}
+		if f.applied = s.offset; s.err != nil {
+			break
+		}
+	}
+	return false
+}

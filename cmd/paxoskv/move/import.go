@@ -1,0 +1,271 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/rdb"
+	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// Import says what to import.
+type Import struct {
+	Source Server // an Address without "://" is the path of a file or a directory
+	To     Server
+	Flush  bool      // delete the store's keys first; else it must have none
+	Skip   bool      // leave out what the store cannot take, and go on
+	Once   bool      // do not follow a server beyond the end of the copy
+	Out    io.Writer // for the progress
+	Warn   func(format string, args ...any)
+}
+
+// importer sends commands to the store.
+type importer struct {
+	Import
+	progress
+	target   *link
+	largest  int  // bytes of a command
+	checking bool // nothing is sent
+	changed  bool // the store may have been
+	holding  bool // see deadlines.go
+	holds    bool // some deadline
+
+	batch    []byte
+	sent     []origin // of each command in batch
+	selected int      // the store's database after batch
+	database int      // of the source's next command
+
+	keys, expired, commands, skipped int64
+	warned                           map[string]bool
+}
+
+// origin names a command in errors.
+type origin struct {
+	command  string
+	database int
+	key      string
+}
+
+func (o origin) String() string {
+	return fmt.Sprintf("%.40s of %s", strings.ToUpper(o.command),
+		(&rdb.Key{Database: o.database, Name: o.key}).Where())
+}
+
+// batchBytes is about how much is read or sent at once.
+const batchBytes = 1 << 20
+
+// Run imports. The end of ctx interrupts it, but once it follows a server it finishes in good
+// order. An error is one line that says what the store has.
+func (o Import) Run(ctx context.Context) error {
+	i := &importer{Import: o, progress: newProgress(o.Out), warned: map[string]bool{}}
+	from := i.fromFiles
+	if strings.Contains(o.Source.Address, "://") {
+		from = i.fromServer
+	}
+	err := from(ctx)
+	if i.target != nil {
+		i.target.Close()
+	}
+	switch {
+	case err == nil, errors.As(err, new(errWhole)):
+		return err
+	case !i.changed && ctx.Err() != nil:
+		return errors.New("interrupted; nothing was imported")
+	case !i.changed:
+		return fmt.Errorf("%w; nothing was imported", err)
+	}
+	return fmt.Errorf("%w; the store has only a part: import again with --flush", err)
+}
+
+// errWhole is an error after which the store has a whole state of the source, and says so.
+type errWhole struct{ error }
+
+// open connects to the store and checks that it can take an import.
+func (i *importer) open(ctx context.Context) (err error) {
+	if i.target, err = i.To.dial(ctx); err != nil {
+		return err
+	}
+	// Redis has the same port, and --flush must never hit the source.
+	if info, err := i.target.info("server"); err != nil {
+		return err
+	} else if _, ok := info["paxoskv_version"]; !ok {
+		return fmt.Errorf("%s is no paxoskv: name a replica of the store with --to", i.target.name)
+	}
+	reply, err := i.target.do("CONFIG", "GET", "proto-max-bulk-len")
+	if pair, _ := reply.([]any); len(pair) == 2 {
+		i.largest, err = strconv.Atoi(fmt.Sprint(pair[1]))
+	}
+	if err != nil {
+		return err
+	}
+	if n, err := i.size(); err != nil {
+		return err
+	} else if n > 0 && !i.Flush {
+		return fmt.Errorf("the store at %s has %s: --flush deletes all of them first",
+			i.target.name, count(n, "key"))
+	}
+	return i.awaitLevel(ctx)
+}
+
+// levelTime is how long a store that has just started gets to raise its level.
+const levelTime = time.Minute
+
+// awaitLevel returns when the store knows RESTORE.
+func (i *importer) awaitLevel(ctx context.Context) error {
+	for end := time.Now().Add(levelTime); ctx.Err() == nil; time.Sleep(tick) {
+		_, err := i.target.do("RESTORE", "", "-1", "", "REPLACE") // changes nothing
+		switch {
+		case says(err, "ERR Invalid TTL"), says(err, "OOM"):
+			return nil
+		case !says(err, "ERR unknown command"):
+			return err
+		case time.Now().After(end):
+			return fmt.Errorf("the store at %s has no RESTORE yet: start all of its replicas, "+
+				"with this version", i.target.name)
+		case i.isDue():
+			i.tell("waiting until all replicas run, with this version")
+		}
+	}
+	return errInterrupted
+}
+
+// eachDatabase calls fn with each database of the store selected.
+func (i *importer) eachDatabase(fn func() error) error {
+	for i.selected = store.Databases - 1; ; i.selected-- {
+		if _, err := i.target.do("SELECT", strconv.Itoa(i.selected)); err != nil {
+			return err
+		}
+		if err := fn(); err != nil || i.selected == 0 {
+			return err
+		}
+	}
+}
+
+// size returns how many keys the store has.
+func (i *importer) size() (sum int64, err error) {
+	err = i.eachDatabase(func() error {
+		reply, err := i.target.do("DBSIZE")
+		n, _ := reply.(int64)
+		sum += n
+		return err
+	})
+	return sum, err
+}
+
+// begin is called when the source is known to deliver.
+func (i *importer) begin() (err error) {
+	if i.Flush {
+		i.changed = true
+		_, err = i.target.do("FLUSHALL")
+	}
+	return err
+}
+
+// add adds commands to the batch: all of them, or none if the store cannot take one.
+func (i *importer) add(from origin, commands ...[]string) error {
+	if from.database < 0 || from.database >= store.Databases {
+		return i.skip(fmt.Errorf("%v: paxoskv has only the databases 0 to %d", from,
+			store.Databases-1))
+	}
+	for _, args := range commands {
+		size := 0
+		for _, arg := range args {
+			size += len(arg) + len("$12345678\r\n\r\n")
+		}
+		if size > i.largest {
+			return i.skip(fmt.Errorf("%v is too large: it has %s in one piece, and paxoskv takes %s",
+				from, megabytes(int64(size)), megabytes(int64(i.largest))))
+		}
+	}
+	if i.checking {
+		return nil
+	}
+	if from.database != i.selected {
+		i.selected = from.database
+		commands = append([][]string{{"SELECT", strconv.Itoa(i.selected)}}, commands...)
+	}
+	for _, args := range commands {
+		i.batch, i.sent = resp.Append(i.batch, args...), append(i.sent, from)
+		if len(i.batch) >= batchBytes {
+			if err := i.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// flush sends the batch and reads the replies.
+func (i *importer) flush() error {
+	if len(i.sent) == 0 {
+		return nil
+	}
+	i.changed = true
+	written := make(chan struct{})
+	go func() { // the store reads no more while nobody takes its replies
+		defer close(written)
+		_, _ = i.target.Write(i.batch) // the replies show an error
+	}()
+	for _, from := range i.sent {
+		reply, err := i.target.in.Reply()
+		if refusal, ok := reply.(resp.Error); ok {
+			if err = fmt.Errorf("the store refuses %v: %w", from, refusal); says(err, "ERR") ||
+				says(err, "WRONGTYPE") || says(err, "NOGROUP") {
+				err = i.skip(err)
+			}
+		} else if err != nil {
+			err = fmt.Errorf("%w, at %v", i.target.lost(err), from)
+		}
+		if err != nil {
+			return err // Run closes the connection, which ends the goroutine
+		}
+	}
+	<-written
+	clear(i.sent)
+	i.batch, i.sent = i.batch[:0], i.sent[:0]
+	return nil
+}
+
+// mostWarned bounds how many warnings are remembered, so that each is given once.
+const mostWarned = 1 << 16
+
+// skip takes the reason why the store cannot have something. It returns nil if the import goes on.
+func (i *importer) skip(why error) error {
+	switch {
+	case !i.Skip:
+		return fmt.Errorf("%w (--skip leaves it out)", why)
+	case i.checking:
+		return nil
+	case !i.warned[why.Error()]:
+		i.Warn("left out: %v", why)
+	}
+	if i.skipped++; len(i.warned) < mostWarned {
+		i.warned[why.Error()] = true
+	}
+	return nil
+}
+
+// finish sends the rest and returns what the store has, for people.
+func (i *importer) finish() (summary string, err error) {
+	if err := i.flush(); err != nil {
+		return "", err
+	}
+	if err := i.release(); err != nil {
+		return "", err
+	}
+	n, err := i.size()
+	summary = fmt.Sprintf("the store has %s after %s", count(n, "key"), i.took())
+	if i.expired > 0 {
+		summary += fmt.Sprintf(", without %d that had expired", i.expired)
+	}
+	if i.skipped > 0 {
+		summary += fmt.Sprintf("; left out: %d", i.skipped)
+	}
+	return summary, err
+}

@@ -1,0 +1,224 @@
+package move
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/resp"
+)
+
+// Server says how to reach a store or a Redis.
+type Server struct {
+	// Address is host:port, redis://[user:password@]host[:port], the same with rediss:// for TLS,
+	// or unix:///path.
+	Address      string
+	PasswordFile string // "": the password is in Address, or there is none
+	CAFile       string // with the certificates to trust; "": those of the system
+	Flags        string // what the flags for these two files begin with, for errors
+}
+
+// patience is how long a server may be silent. Redis pings its replicas every ten seconds.
+const patience = 2 * time.Minute
+
+// link is a connection to a server.
+type link struct {
+	net.Conn
+	name string // the address without a password
+	in   resp.Reader
+}
+
+func (l *link) Read(b []byte) (int, error) {
+	_ = l.SetReadDeadline(time.Now().Add(patience))
+	return l.Conn.Read(b)
+}
+
+// parse reads the address. Its errors do not show it, since it may have a password.
+func (s Server) parse() (*url.URL, error) {
+	address := s.Address
+	if !strings.Contains(address, "://") {
+		address = "redis://" + address
+	}
+	u, err := url.Parse(address)
+	switch {
+	case err == nil && u.Scheme == "unix" && u.Path != "":
+		return u, nil
+	case err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "":
+		return nil, errors.New("an address is malformed: write host:port, " +
+			"redis://[user:password@]host[:port], rediss://… for TLS, or unix:///path")
+	case u.Path != "" && u.Path != "/" && u.Path != "/0":
+		return nil, errors.New("an address names a database, but all are copied: leave it out")
+	}
+	u.Host, u.Path = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379")), ""
+	return u, nil
+}
+
+// dial connects and gives the password.
+func (s Server) dial(ctx context.Context) (*link, error) {
+	u, err := s.parse()
+	if err != nil {
+		return nil, err
+	}
+	password, _ := u.User.Password()
+	if s.PasswordFile != "" {
+		text, err := os.ReadFile(s.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("%spassword-file: %w", s.Flags, err)
+		}
+		password = strings.TrimRight(string(text), "\r\n")
+	}
+	l := &link{name: u.Host + u.Path}
+	if l.Conn, err = s.connect(ctx, u); err != nil {
+		return nil, fmt.Errorf("cannot reach %s: %w", l.name, err)
+	}
+	l.in.Reader = bufio.NewReaderSize(l, batchBytes)
+	defer context.AfterFunc(ctx, func() { l.Close() })()
+	if err := s.greet(l, u.User.Username(), password); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+func (s Server) connect(ctx context.Context, u *url.URL) (net.Conn, error) {
+	d := net.Dialer{Timeout: patience}
+	switch {
+	case u.Scheme != "rediss" && s.CAFile != "":
+		return nil, fmt.Errorf("%stls-ca is for an address that begins with rediss://", s.Flags)
+	case u.Scheme == "unix":
+		return d.DialContext(ctx, "unix", u.Path)
+	case u.Scheme == "redis":
+		return d.DialContext(ctx, "tcp", u.Host)
+	}
+	secure := tls.Dialer{NetDialer: &d, Config: &tls.Config{}}
+	if s.CAFile != "" {
+		text, err := os.ReadFile(s.CAFile)
+		if secure.Config.RootCAs = x509.NewCertPool(); err != nil {
+			return nil, fmt.Errorf("%stls-ca: %w", s.Flags, err)
+		} else if !secure.Config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%stls-ca: %s has no certificate in PEM", s.Flags, s.CAFile)
+		}
+	}
+	c, err := secure.DialContext(ctx, "tcp", u.Host)
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		err = fmt.Errorf("%w: name its authority's certificate with %stls-ca", err, s.Flags)
+	}
+	return c, err
+}
+
+// greet gives the password, and waits while the server loads its data.
+func (s Server) greet(l *link, user, password string) (err error) {
+	switch {
+	case password != "" && user != "":
+		_, err = l.do("AUTH", user, password)
+	case password != "":
+		_, err = l.do("AUTH", password)
+	}
+	for end := time.Now().Add(patience); err == nil; time.Sleep(tick) {
+		if _, err = l.do("PING"); !says(err, "LOADING") || time.Now().After(end) {
+			break
+		}
+		err = nil
+	}
+	switch {
+	case says(err, "NOAUTH"):
+		return fmt.Errorf("%s wants a password: name a file that has it with %spassword-file",
+			l.name, s.Flags)
+	case says(err, "WRONGPASS"):
+		return fmt.Errorf("%s refuses the password: check it, and the name of the user", l.name)
+	}
+	return err
+}
+
+// says reports whether an error is a reply that begins with some words.
+func says(err error, words string) bool {
+	var reply resp.Error
+	return errors.As(err, &reply) && strings.HasPrefix(string(reply), words)
+}
+
+func (l *link) send(args ...string) error {
+	_, err := l.Write(resp.Append(nil, args...))
+	return l.lost(err)
+}
+
+// do runs a command. A reply that is an error is returned as one.
+func (l *link) do(args ...string) (any, error) {
+	if err := l.send(args...); err != nil {
+		return nil, err
+	}
+	reply, err := l.in.Reply()
+	if refusal, ok := reply.(resp.Error); ok {
+		return nil, fmt.Errorf("%s refuses %s: %w", l.name, args[0], refusal)
+	}
+	return reply, l.lost(err)
+}
+
+// lost says what an error of the connection means.
+func (l *link) lost(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Errorf("%s has been silent for %v", l.name, patience)
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
+		errors.As(err, new(*net.OpError)):
+		return fmt.Errorf("%s has closed the connection", l.name)
+	}
+	return fmt.Errorf("%s: %w", l.name, err)
+}
+
+// info returns the fields of a section of INFO.
+func (l *link) info(section string) (map[string]string, error) {
+	reply, err := l.do("INFO", section)
+	text, _ := reply.(string)
+	fields := map[string]string{}
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		fields[name] = value
+	}
+	return fields, err
+}
+
+// answer reads a line of the answer to SYNC or PSYNC. A server sends empty ones while it saves.
+func (l *link) answer() (line string, err error) {
+	for line == "" && err == nil {
+		line, err = l.in.Line()
+	}
+	if refusal, ok := strings.CutPrefix(line, "-"); ok {
+		return "", fmt.Errorf("%s gives no copy of its data: %w", l.name, resp.Error(refusal))
+	}
+	return line, l.lost(err)
+}
+
+// receive reads what comes before an RDB file: its size, or a mark that follows it. The caller
+// reads the file and calls end with its size.
+func (l *link) receive() (end func(size int64) error, err error) {
+	line, err := l.answer()
+	if err == nil && line[0] != '$' {
+		err = fmt.Errorf("%s sends %.40q and no RDB file", l.name, line)
+	}
+	return func(size int64) error {
+		got := fmt.Sprint("$", size)
+		if mark, ok := strings.CutPrefix(line, "$EOF:"); ok {
+			behind := make([]byte, len(mark))
+			if _, err := io.ReadFull(l.in, behind); err != nil {
+				return l.lost(err)
+			}
+			got = "$EOF:" + string(behind)
+		}
+		if got != line {
+			return fmt.Errorf("the RDB file of %s does not end where it should", l.name)
+		}
+		return nil
+	}, err
+}

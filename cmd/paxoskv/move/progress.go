@@ -1,0 +1,40 @@
+package move
+
+import (
+	"fmt"
+	"io"
+	"time"
+)
+
+const (
+	tick         = 200 * time.Millisecond // between two questions to a server that is waited for
+	progressTime = 5 * time.Second        // between two lines about the progress
+)
+
+// progress tells people how far the work is.
+type progress struct {
+	out         io.Writer
+	began, told time.Time
+}
+
+func newProgress(out io.Writer) progress { return progress{out, time.Now(), time.Now()} }
+
+func (p *progress) tell(format string, args ...any) {
+	fmt.Fprintf(p.out, format+"\n", args...)
+	p.told = time.Now()
+}
+
+// isDue reports whether it is time for another line.
+func (p *progress) isDue() bool { return time.Since(p.told) >= progressTime }
+
+func (p *progress) took() string { return fmt.Sprintf("%.1f s", time.Since(p.began).Seconds()) }
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/(1<<20)) }
+
+// count returns "1 key" or "2 keys".
+func count(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

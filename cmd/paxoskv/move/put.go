@@ -1,0 +1,144 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/rdb"
+)
+
+// putAll puts the keys of an RDB file. explain adds the source to errors of the file.
+func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error) error) error {
+	for {
+		k, err := r.Next()
+		switch {
+		case ctx.Err() != nil:
+			return errInterrupted
+		case err == io.EOF:
+			if len(r.Modules) > 0 && !i.checking {
+				i.Warn("paxoskv has no modules: what %q keep outside of keys is left out",
+					r.Modules)
+			}
+			return nil
+		case errors.As(err, new(rdb.Unsupported)):
+			err = i.skip(err)
+		case err != nil:
+			return explain(err)
+		default:
+			err = i.put(&k)
+		}
+		if err != nil {
+			return err
+		}
+		if i.keys++; i.keys%64 == 0 && i.isDue() {
+			i.tell("%s %s, %s", i.verb(), count(i.keys, "key"), megabytes(r.Offset()))
+		}
+	}
+}
+
+func (i *importer) verb() string {
+	if i.checking {
+		return "checked"
+	}
+	return "copied"
+}
+
+// put gives a key its value and its deadline.
+func (i *importer) put(k *rdb.Key) error {
+	if k.Deadline != 0 && !i.holding && k.Deadline <= time.Now().UnixMilli() {
+		i.expired++
+		return nil
+	}
+	first, more := split(k.Name, k.Value)
+	restore := []string{"RESTORE", k.Name, "0", string(rdb.Dump(&first)), "REPLACE", "ABSTTL"}
+	switch {
+	case k.Deadline == 0:
+	case len(more) == 0:
+		restore[2] = i.deadline(k.Deadline)
+	default: // last, or the key might end between two commands
+		more = append(more, []string{"PEXPIREAT", k.Name, i.deadline(k.Deadline)})
+	}
+	return i.add(origin{"RESTORE", k.Database, k.Name}, append([][]string{restore}, more...)...)
+}
+
+// pieceBytes is about how much of a value one command has. A store takes no command as large as its
+// largest value, and serves nobody else while it applies one.
+const pieceBytes = 256 << 10
+
+// split returns the beginning of a value, and commands that add the rest to it.
+func split(key string, v rdb.Value) (first rdb.Value, more [][]string) {
+	switch v.Kind {
+	case "string":
+		n := min(len(v.Text), pieceBytes)
+		for piece := range slices.Chunk(v.Text[n:], pieceBytes) {
+			more = append(more, []string{"APPEND", key, string(piece)})
+		}
+		v.Text = v.Text[:n]
+		return v, more
+	case "stream":
+		v.Stream, more = splitStream(key, *v.Stream)
+		return v, more
+	}
+	step := 1
+	if v.Kind == "hash" {
+		step = 2
+	}
+	n := piece(v.Elements, step)
+	for from := n; from < len(v.Elements); {
+		args := []string{adders[v.Kind], key}
+		for to := from + piece(v.Elements[from:], step); from < to; from++ {
+			if v.Kind == "zset" {
+				args = append(args, strconv.FormatFloat(v.Scores[from], 'g', -1, 64))
+			}
+			args = append(args, v.Elements[from])
+		}
+		more = append(more, args)
+	}
+	v.Elements = v.Elements[:n]
+	return v, more
+}
+
+var adders = map[string]string{"list": "RPUSH", "set": "SADD", "hash": "HSET", "zset": "ZADD"}
+
+// piece returns how many elements make the next piece: a multiple of step, and not 0.
+func piece(elements []string, step int) (n int) {
+	for size := 0; n < len(elements); n += step {
+		if size += weight(elements[n : n+step]); size > pieceBytes && n > 0 {
+			break
+		}
+	}
+	return n
+}
+
+// weight returns about how many bytes some elements take in a command.
+func weight(elements []string) (sum int) {
+	for _, element := range elements {
+		sum += len(element) + 16
+	}
+	return sum
+}
+
+// splitStream leaves all groups in the beginning, since no command can make an entry pending that
+// the stream has lost.
+func splitStream(key string, s rdb.Stream) (first *rdb.Stream, more [][]string) {
+	n := 0
+	for size := 0; n < len(s.Entries); n++ {
+		if size += weight(s.Entries[n].Fields); size > pieceBytes && n > 0 {
+			break
+		}
+	}
+	if n == len(s.Entries) {
+		return &s, nil
+	}
+	for _, e := range s.Entries[n:] {
+		more = append(more, append([]string{"XADD", key, e.ID.String()}, e.Fields...))
+	}
+	more = append(more, []string{"XSETID", key, s.Last.String(),
+		"ENTRIESADDED", strconv.FormatUint(s.Added, 10), "MAXDELETEDID", s.MaxDeleted.String()})
+	return &rdb.Stream{Entries: s.Entries[:n], Last: s.Entries[n-1].ID, Added: uint64(n),
+		Groups: s.Groups}, more
+}

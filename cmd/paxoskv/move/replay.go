@@ -1,0 +1,188 @@
+package move
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/rdb"
+	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// readWhole appends the next command, or those of the next transaction: half of one is never taken.
+// Their names are in capitals.
+func readWhole(in *resp.Reader, to [][]string) ([][]string, error) {
+	before := len(to)
+	for open := false; ; {
+		args, err := in.Command()
+		if err == io.EOF && open {
+			err = io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return to[:before], err
+		}
+		if args[0] = strings.ToUpper(args[0]); args[0] == "MULTI" || args[0] == "EXEC" {
+			open = args[0] == "MULTI"
+		} else {
+			to = append(to, args)
+		}
+		if !open {
+			return to, nil
+		}
+	}
+}
+
+// isWrite reports whether a command that a server has passed on is about its keys.
+func isWrite(args []string) bool {
+	return !slices.Contains([]string{"PING", "REPLCONF", "SELECT", "PUBLISH", "SPUBLISH"}, args[0])
+}
+
+// replay does to the store what commands have done to the source.
+func (i *importer) replay(commands [][]string) (err error) {
+	for _, args := range commands {
+		if args[0] == "SELECT" && len(args) == 2 {
+			if i.database, err = strconv.Atoi(args[1]); err != nil {
+				return fmt.Errorf("the source selects the database %.40q", args[1])
+			}
+		} else if isWrite(args) {
+			if err := i.write(args); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (i *importer) write(args []string) error {
+	i.commands++
+	// Redis 8 passes on HINCRBYFLOAT so. No field has a deadline here.
+	if len(args) > 5 && args[0] == "HSETEX" && strings.EqualFold(args[2]+args[3], "KEEPTTLFIELDS") {
+		args = append([]string{"HSET", args[1]}, args[5:]...)
+	}
+	from := origin{command: args[0], database: i.database}
+	command, err := store.Check(shape(args))
+	if command != nil && command.First > 1 && command.First < len(args) {
+		from.key = args[command.First]
+	} else if len(args) > 1 {
+		from.key = args[1]
+	}
+	switch {
+	case store.Lookup([]byte(args[0])) == nil:
+		return i.skip(fmt.Errorf("%v: paxoskv has no such command", from))
+	case err != nil:
+		return i.skip(fmt.Errorf("%v: %w", from, err))
+	case args[0] == "RESTORE":
+		return i.restore(from, args)
+	}
+	return i.add(from, i.translate(args))
+}
+
+// shape returns a command with the same name and as many arguments.
+func shape(args []string) [][]byte {
+	same := make([][]byte, len(args))
+	same[0] = []byte(args[0])
+	return same
+}
+
+// restore takes the value out of a RESTORE, which may be too large for one command.
+func (i *importer) restore(from origin, args []string) (err error) {
+	k := rdb.Key{Database: from.database, Name: from.key}
+	if k.Value, err = rdb.Undump([]byte(args[3]), math.MaxInt64); err != nil {
+		return i.skip(fmt.Errorf("%v: %w", from, err))
+	}
+	unit := "PX"
+	for _, option := range args[4:] {
+		if strings.EqualFold(option, "ABSTTL") {
+			unit = "PXAT"
+		}
+	}
+	if args[2] != "0" {
+		k.Deadline, _ = absolute(unit, args[2])
+	}
+	return i.put(&k)
+}
+
+// units has the option of SET that counts time as a command does.
+var units = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT",
+	"PEXPIREAT": "PXAT", "SETEX": "EX", "PSETEX": "PX"}
+
+// absolute returns the time that an option of SET means, in milliseconds since 1970. Only servers
+// before Redis 7 pass on times that count from now.
+func absolute(option, number string) (at int64, ok bool) {
+	at, err := strconv.ParseInt(number, 10, 64)
+	switch strings.ToUpper(option) {
+	case "EX":
+		at = at*1000 + time.Now().UnixMilli()
+	case "PX":
+		at += time.Now().UnixMilli()
+	case "EXAT":
+		at *= 1000
+	case "PXAT":
+	default:
+		return 0, false
+	}
+	return at, err == nil
+}
+
+// translate returns a command as the store needs it. A server passes on only commands that had an
+// effect, so their conditions can go.
+func (i *importer) translate(args []string) []string {
+	switch name := args[0]; name {
+	case "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT":
+		if at, ok := absolute(units[name], args[2]); ok {
+			return []string{"PEXPIREAT", args[1], i.deadline(at)}
+		}
+	case "SETEX", "PSETEX":
+		return i.translateSet([]string{"SET", args[1], args[3], units[name], args[2]})
+	case "SET":
+		return i.translateSet(args)
+	case "XADD", "XTRIM":
+		return withoutLimit(args)
+	}
+	return args
+}
+
+func (i *importer) translateSet(args []string) []string {
+	set := args[:3:3]
+	for n := 3; n < len(args); n++ {
+		option := strings.ToUpper(args[n])
+		if option == "KEEPTTL" {
+			set = append(set, option)
+		} else if n+1 == len(args) {
+			break
+		} else if at, ok := absolute(option, args[n+1]); ok {
+			set = append(set, "PXAT", i.deadline(at))
+		} else if strings.HasPrefix(option, "IF") { // as IFEQ: a value follows
+			n++
+		}
+	}
+	return set
+}
+
+// withoutLimit drops the option LIMIT. A server passes on "~" as "=" with what it has trimmed to,
+// and leaves LIMIT, which only a replica takes then. KEEPREF of Redis 8 names what always happens.
+func withoutLimit(args []string) []string {
+	for n := 2; n < len(args); {
+		switch strings.ToUpper(args[n]) {
+		case "LIMIT":
+			args = slices.Delete(args, n, min(n+2, len(args)))
+		case "KEEPREF":
+			args = slices.Delete(args, n, n+1)
+		case "NOMKSTREAM":
+			n++
+		case "MAXLEN", "MINID":
+			if n++; n < len(args) && (args[n] == "=" || args[n] == "~") {
+				n++
+			}
+			n++
+		default:
+			return args
+		}
+	}
+	return args
+}

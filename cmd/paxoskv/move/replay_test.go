@@ -1,0 +1,41 @@
+package move
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Commands as servers of various versions pass them on.
+func TestTranslate(t *testing.T) {
+	i := &importer{holding: true}
+	for line, want := range map[string]string{
+		"SET k v PXAT 5":                    "SET k v PXAT 7000000000000005",
+		"SET k v nx exat 5 GET":             "SET k v PXAT 7000000000005000",
+		"SET k v XX KEEPTTL":                "SET k v KEEPTTL",
+		"SET k v IFEQ keepttl":              "SET k v",
+		"PEXPIREAT k -5 GT":                 "PEXPIREAT k 7000000000000000",
+		"EXPIREAT k 5":                      "PEXPIREAT k 7000000000005000",
+		"PEXPIREAT k 100000000000000":       "PEXPIREAT k 100000000000000",
+		"PEXPIREAT k 7000000000000005":      "PEXPIREAT k 7100000000000000",
+		"XADD k MAXLEN = 5 LIMIT 9 1-1 a b": "XADD k MAXLEN = 5 1-1 a b",
+		"XADD k NOMKSTREAM KEEPREF 1-1 a b": "XADD k NOMKSTREAM 1-1 a b",
+		"XADD k MINID 5 1-1 LIMIT 9":        "XADD k MINID 5 1-1 LIMIT 9",
+		"XTRIM k MINID = 5 limit 9 KEEPREF": "XTRIM k MINID = 5",
+		"XTRIM k MAXLEN":                    "XTRIM k MAXLEN",
+	} {
+		if got := strings.Join(i.translate(strings.Fields(line)), " "); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
+	for _, line := range []string{"SETEX k 5 v", "PSETEX k 5000 v", "SET k v EX 5", "SET k v PX 5000",
+		"EXPIRE k 5", "PEXPIRE k 5000"} {
+		before := time.Now().UnixMilli()
+		args := i.translate(strings.Fields(line))
+		at, _ := strconv.ParseInt(args[len(args)-1], 10, 64)
+		if at -= heldBy + 5000; at < before || at > time.Now().UnixMilli() {
+			t.Errorf("%s: got %s at %d", line, args, before)
+		}
+	}
+}
