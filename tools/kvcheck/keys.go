@@ -22,6 +22,7 @@ var keySamples = []sample{
 	{`(expiretime|ttl) KEY`, seconds},
 	{`(pexpiretime|pttl) KEY`, milliseconds},
 	{`keys PATTERN`, unordered},
+	{`memory usage KEY [samples COUNT]`, shape},
 	{`move KEY DATABASE`, exact},
 	{`object (encoding|idletime|refcount) KEY`, shape},
 	{`object freq KEY`, exact},

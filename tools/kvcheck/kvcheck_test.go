@@ -162,7 +162,9 @@ func TestCommandsAreDescribedAsInRedis(t *testing.T) {
 			continue
 		}
 		want := *c
-		want.Flags = 0
+		for _, named := range flags { // the others are the store's own
+			want.Flags &^= named
+		}
 		for _, flag := range info[2].items {
 			want.Flags |= flags[flag.text]
 		}

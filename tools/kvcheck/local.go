@@ -24,16 +24,23 @@ type local struct {
 	again    func(io.Writer) error // writes it once more, whatever has changed since
 	request  store.Request
 	position uint64
+	heard    []reply // see events
 }
 
 func (l *local) run(s session) (replies []reply, err error) {
 	*l = local{replicas: [2]*store.Store{store.New(), store.New()},
 		request: store.Request{Protocol: s.protocol}}
+	l.replicas[1].Publish = func(_ bool, channel, message []byte) int {
+		l.heard = append(l.heard, heard(string(channel), string(message)))
+		return 0
+	}
 	for _, c := range s.commands {
 		var answer reply
 		switch {
 		case string(c.args[0]) == checkpoint:
 			answer = l.checkpoint()
+		case string(c.args[0]) == events:
+			answer = reply{kind: '*', items: l.heard}
 		case scans(c.args):
 			answer, err = scan(c.args, l.ask)
 		default:

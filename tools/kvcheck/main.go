@@ -3,8 +3,9 @@
 //
 // Each type of value has a file with the forms of its commands: strings.go, and so on. A session is
 // some hundred commands from an empty store on. If the replies differ, the session is shortened to
-// the commands that matter, and printed. Without redis-server the command says how to get it and
-// succeeds. The exit status is 1 if replies differed.
+// the commands that matter, and printed. The keyspace notifications of a session are compared too.
+// Without redis-server the command says how to get it and succeeds. The exit status is 1 if replies
+// differed.
 package main
 
 import (

@@ -24,6 +24,8 @@ type redis struct {
 	in   *bufio.Reader
 	out  []byte // requests that were not sent yet
 	stop func()
+
+	subscriber *redis // see events
 }
 
 var errMissing = errors.New("not found: redis-server (on Debian: apt-get install redis-server)")
@@ -65,12 +67,16 @@ func startRedis(ctx context.Context) (*redis, error) {
 
 // run sends many commands before it reads their replies.
 func (r *redis) run(s session) ([]reply, error) {
-	begin := []string{"flushall", "script flush", "select 0", "hello " + strconv.Itoa(s.protocol)}
+	begin := []string{"flushall", "script flush", "select 0", "hello " + strconv.Itoa(s.protocol),
+		"config set notify-keyspace-events d"}
 	for _, line := range begin {
 		r.send(bytes.Fields([]byte(line)))
 	}
 	replies, err := r.receive(nil, len(begin))
 	if err != nil {
+		return nil, err
+	}
+	if _, err := r.events(); err != nil { // of the session before
 		return nil, err
 	}
 	replies = replies[:0]
@@ -81,7 +87,7 @@ func (r *redis) run(s session) ([]reply, error) {
 		switch {
 		case string(c.args[0]) == checkpoint, isCutOff(c.args):
 			r.send([][]byte{[]byte("ping")})
-		case !blocks && !scans(c.args) && !sorts(c.args):
+		case !blocks && !scans(c.args) && !sorts(c.args) && string(c.args[0]) != events:
 			r.send(c.args)
 		default:
 			if replies, err = r.receive(replies, sent); err != nil {
@@ -113,6 +119,8 @@ func sorts(args [][]byte) bool {
 func (r *redis) talk(args [][]byte) (reply, error) {
 	if scans(args) {
 		return scan(args, r.ask)
+	} else if string(args[0]) == events {
+		return r.events()
 	}
 	r.send(bytes.Fields([]byte("multi")))
 	r.send(bytes.Fields([]byte("config set maxmemory 0")))

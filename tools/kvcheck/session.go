@@ -59,11 +59,12 @@ const sessionLength = 400
 func (d *drawer) drawSession(seed uint64) session {
 	d.random = rand.New(rand.NewPCG(seed, 0))
 	s := session{protocol: 2 + int(seed%2)}
-	for range sessionLength - 1 {
+	s.commands = append(s.commands, command{parse(eventsForm, nil)(d.random, nil), exact})
+	for range sessionLength - 3 {
 		s.commands = append(s.commands, d.command())
 	}
-	last := command{[][]byte{[]byte(checkpoint)}, shape}
-	s.commands = append(s.commands, last)
+	s.commands = append(s.commands, command{[][]byte{[]byte(events)}, sameEvents},
+		command{[][]byte{[]byte(checkpoint)}, shape})
 	return s
 }
 

@@ -36,7 +36,7 @@ const fillAhead = `"redis.call('del',KEYS[1]) redis.call('xadd',KEYS[1],ARGV[1],
 var streamFills = []sample{
 	{`xadd BUSY {(1|1|1|2) "-*"} FIELDS`, exact},
 	{`xadd BUSY [nomkstream] NEW FIELDS`, exact},
-	{`eval {` + fillBlocks + `} 1 BUSY (1|2|3)`, exact},
+	{`eval {` + fillBlocks + `} 1 BUSY (1|2|3)`, compiled(exact)},
 	{`xgroup create BUSY GROUP (0|0|0|"$"|ID) mkstream`, exact},
 	{`xreadgroup group GROUP CONSUMER count (1|2|5) streams BUSY ">"`, exact},
 }
@@ -44,7 +44,7 @@ var streamFills = []sample{
 var streamSamples = []sample{
 	{`xadd KEY [nomkstream] TRIM* NEW FIELDS`, exact},
 	{`xadd BUSY TRIM NEW FIELDS`, exact},
-	{`eval {` + fillAhead + `} 1 x4 {9999999999999 "-" (0|18446744073709551615)}`, exact},
+	{`eval {` + fillAhead + `} 1 x4 {9999999999999 "-" (0|18446744073709551615)}`, compiled(exact)},
 	{`xtrim BUSY (TRIM|TRIM|TRIM|limit LENGTH|TRIM limit 1)`, exact},
 	{`xdel BUSY ID+`, exact},
 	{`xlen KEY`, exact},

@@ -233,6 +233,7 @@ func (f *front) answer(c *conn, replies []byte) {
 	written := 0
 	if len(replies) <= cycleBytes {
 		written, _ = c.plain.Write(replies) // the goroutine gets an error again
+		f.sent.Add(int64(written))
 	}
 	if written < len(replies) {
 		c.out.Buffer, c.leaving = append([]byte(nil), replies[written:]...), true

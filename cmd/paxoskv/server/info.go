@@ -18,6 +18,10 @@ import (
 
 var infoCommands = []command{
 	row("info", -1, 0, info),
+	row("lastsave", 1, 0, func(c *conn, _ [][]byte) error {
+		c.out.Int(c.lastSave())
+		return nil
+	}),
 	row("role", 1, 0, role),
 }
 
@@ -75,13 +79,18 @@ var sections = []section{
 	}},
 	{"Memory", func(c *conn, line func(string, any)) {
 		resident := residentBytes()
-		line("used_memory", c.keyBytes())
-		line("used_memory_human", human(c.keyBytes()))
+		used, most := c.memory()
+		line("used_memory", used)
+		line("used_memory_human", human(used))
 		line("used_memory_rss", resident)
 		line("used_memory_rss_human", human(resident))
-		line("maxmemory", c.MaxMemory)
-		line("maxmemory_human", human(int(c.MaxMemory)))
+		line("used_memory_peak", c.peak.Load())
+		line("used_memory_peak_human", human(int(c.peak.Load())))
+		line("maxmemory", most)
+		line("maxmemory_human", human(int(most)))
 		line("maxmemory_policy", "noeviction")
+		ratio := float64(resident) / float64(max(used, 1))
+		line("mem_fragmentation_ratio", fmt.Sprintf("%.2f", ratio))
 	}},
 	{"Persistence", func(c *conn, line func(string, any)) {
 		if c.loading() {
@@ -89,12 +98,22 @@ var sections = []section{
 		} else {
 			line("loading", 0)
 		}
+		line("rdb_last_save_time", c.lastSave())
 	}},
 	{"Stats", func(c *conn, line func(string, any)) {
 		line("total_connections_received", c.connections.Load())
 		line("total_commands_processed", c.commands.Load())
 		line("paxoskv_commands_on_loop", c.onLoop.Load())
+		line("instantaneous_ops_per_sec", c.rate.Load())
+		line("total_net_input_bytes", c.received.Load())
+		line("total_net_output_bytes", c.sent.Load())
 		line("rejected_connections", c.refused.Load())
+		var counts store.Counts
+		c.replica.Peek(func() { counts = c.Store.Counts })
+		line("expired_keys", counts.Expired)
+		line("evicted_keys", 0)
+		line("keyspace_hits", counts.Hits)
+		line("keyspace_misses", counts.Misses)
 		line("pubsub_channels", len(c.hub.channels(ordinary, "")))
 		line("pubsub_patterns", len(c.hub.channels(pattern, "")))
 		line("pubsubshard_channels", len(c.hub.channels(sharded, "")))
@@ -205,11 +224,6 @@ func (c *conn) ownPort() string {
 	}
 	_, port, _ := net.SplitHostPort(address)
 	return port
-}
-
-func (s *Server) keyBytes() (n int) {
-	s.replica.Peek(func() { n = s.Store.Bytes() })
-	return n
 }
 
 func kernel() string {

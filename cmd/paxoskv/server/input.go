@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/tidwall/redcon"
 
@@ -34,6 +35,7 @@ type input struct {
 	from    io.Reader
 	trusted bool // the client has given the password
 
+	count      *atomic.Int64 // of the bytes that were read; may be nil
 	buffer     []byte
 	start, end int      // of what next has not returned yet
 	args       [][]byte // room for the arguments of the burst
@@ -203,6 +205,9 @@ func (in *input) fill() error {
 	n, err := in.from.Read(room)
 	in.end, in.filled = in.end+n, n == len(room)
 	if n > 0 {
+		if in.count != nil {
+			in.count.Add(int64(n))
+		}
 		return nil
 	}
 	return err

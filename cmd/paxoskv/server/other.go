@@ -1,27 +1,12 @@
 package server
 
-import (
-	"strconv"
-
-	"wirepaxos/cmd/paxoskv/store"
-)
+import "wirepaxos/cmd/paxoskv/store"
 
 // noCluster is what a Redis without cluster mode says. Clients ask to find out.
 var noCluster = refuse("This instance has cluster support disabled")
 
 // otherCommands answer what tools ask, and say why the rest is not there.
 var otherCommands = []command{
-	row("config", -2, parent, nil),
-	row("config|get", -3, 0, configGet),
-	row("config|set", -4, 0, refuse("settings are flags of `paxoskv serve`: restart the replicas one "+
-		"by one with others")),
-	row("config|resetstat", 2, 0, func(c *conn, _ [][]byte) error {
-		c.connections.Store(0)
-		c.commands.Store(0)
-		c.refused.Store(0)
-		c.out.Simple("OK")
-		return nil
-	}),
 	row("config|rewrite", 2, 0, refuse("The server is running without a config file")),
 	row("cluster", -2, 0, noCluster),
 	row("asking", 1, 0, noCluster),
@@ -55,35 +40,3 @@ var (
 
 func noneOfMany(out *store.Replies) { out.Array(0) }
 func zero(out *store.Replies)       { out.Int(0) }
-
-// settings are the parameters of CONFIG GET that clients and tools look at.
-func (s *Server) settings() [][2]string {
-	return [][2]string{
-		{"appendonly", "yes"}, // redis-benchmark shows it
-		{"bind", s.Address},
-		{"cluster-enabled", "no"},
-		{"databases", strconv.Itoa(store.Databases)},
-		{"maxclients", strconv.Itoa(mostClients)},
-		{"maxmemory", strconv.FormatUint(s.MaxMemory, 10)},
-		{"maxmemory-policy", "noeviction"},
-		{"notify-keyspace-events", ""},
-		{"port", s.port()},
-		{"proto-max-bulk-len", strconv.Itoa(largestFrame)},
-		{"save", ""},
-		{"timeout", "0"},
-	}
-}
-
-func configGet(c *conn, args [][]byte) error {
-	var found []string
-	for _, setting := range c.settings() {
-		for _, like := range args[2:] {
-			if store.Match(lower(nil, like), []byte(setting[0])) {
-				found = append(found, setting[0], setting[1])
-				break
-			}
-		}
-	}
-	c.fields(found...)
-	return nil
-}

@@ -74,6 +74,7 @@ func (o *outbox) write(c *conn, ended chan struct{}) {
 		if len(b) == 0 {
 			return
 		}
+		c.sent.Add(int64(len(b)))
 		if _, err := c.Write(b); err != nil {
 			c.Conn.Close() // later writes fail too
 		}

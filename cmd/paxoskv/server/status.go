@@ -27,12 +27,10 @@ func (s *Server) status(to *control.Status) {
 		to.Application["quorum"] = 0
 		to.Trouble = append(to.Trouble, fmt.Sprintf("clients get no answer: %v", why))
 	}
-	if s.MaxMemory > 0 {
-		to.Application["most_bytes"] = float64(s.MaxMemory)
-	}
 	var keys, bytes int
+	var settings store.Settings
 	if !s.peek(func() {
-		bytes = s.Store.Bytes()
+		bytes, settings = s.Store.Bytes(), s.Store.Settings()
 		for i := range store.Databases {
 			n, _ := s.Store.Keys(i)
 			keys += n
@@ -41,10 +39,17 @@ func (s *Server) status(to *control.Status) {
 		return
 	}
 	to.Application["keys"], to.Application["bytes"] = float64(keys), float64(bytes)
-	if s.MaxMemory > 0 && uint64(bytes) >= s.MaxMemory {
+	most, limit := settings.MaxMemory(s.MaxMemory), "--max-memory"
+	if most != s.MaxMemory {
+		limit = "the maxmemory of CONFIG SET"
+	}
+	if most > 0 {
+		to.Application["most_bytes"] = float64(most)
+	}
+	if most > 0 && uint64(bytes) >= most {
 		to.Trouble = append(to.Trouble, fmt.Sprintf("the store is full: all keys have %s, and "+
-			"--max-memory is %s: commands that add to them are refused", human(bytes),
-			human(int(s.MaxMemory))))
+			"%s is %s: commands that add to them are refused", human(bytes), limit,
+			human(int(most))))
 	}
 }
 

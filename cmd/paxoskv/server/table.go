@@ -30,7 +30,7 @@ const (
 // tables has the commands by topic.
 var tables = [][]command{connectionCommands, clientCommands, transactionCommands,
 	subscriptionCommands, sentinelCommands, infoCommands, commandCommands, diskCommands,
-	exportCommands, otherCommands}
+	configCommands, exportCommands, otherCommands}
 
 var commands = map[string]*command{}
 

@@ -100,6 +100,7 @@ func bitField(c *call) error {
 	if err != nil {
 		return err
 	}
+	grows, differs := int(end+7)/8 > len(t), false
 	if end > 0 {
 		changed, err := edit(c, c.args[1], newEmptyText)
 		if err != nil {
@@ -113,16 +114,22 @@ func bitField(c *call) error {
 	}
 	c.out.Array(len(operations))
 	for _, o := range operations {
-		o.run(c, t)
+		old := o.load(t)
+		if o.run(c, t, old) && (grows || o.load(t) != old) {
+			differs = true
+		}
+	}
+	if end > 0 {
+		c.announceIf(differs)
 	}
 	return nil
 }
 
-func (o *fieldOperation) run(c *call, t []byte) {
-	old := o.load(t)
+// run reports whether it has written the field, which had the number old.
+func (o *fieldOperation) run(c *call, t []byte, old int64) bool {
 	if o.name == "get" {
 		c.out.Int(old)
-		return
+		return false
 	}
 	from := int64(0)
 	if o.name == "incrby" {
@@ -132,13 +139,14 @@ func (o *fieldOperation) run(c *call, t []byte) {
 	switch {
 	case !fits && o.overflow == "fail":
 		c.out.Null()
-		return
+		return false
 	case o.name == "set":
 		c.out.Int(old)
 	default:
 		c.out.Int(n)
 	}
 	o.store(t, n)
+	return true
 }
 
 // add adds the operand to a number, and reports whether the field has room for the sum. Otherwise

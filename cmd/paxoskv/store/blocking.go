@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -156,7 +157,7 @@ func (command *Command) Keys(args [][]byte) (keys [][]byte) {
 			keys = append(keys, following[:min(n, len(following))]...)
 		}
 	}
-	if (command.Name == "xgroup" || command.Name == "xinfo") && len(args) > 2 {
+	if slices.Contains([]string{"memory", "xgroup", "xinfo"}, command.Name) && len(args) > 2 {
 		keys = append(keys, args[2])
 	}
 	if command.Name == "sort" {

@@ -90,6 +90,9 @@ func renameKey(c *call) error {
 func (c *call) put(database int, key []byte, e *entry) {
 	defer func(own int) { c.database = own }(c.database)
 	c.database = database
+	if c.settings.Events != 0 && c.slot(key).exists() { // to Redis the key is new all the same
+		c.tell(event{ofNewKeys, "new"}, database, borrow(key))
+	}
 	c.setExpiry(key, c.set(key, e.value), e.expiry)
 }
 

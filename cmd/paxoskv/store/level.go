@@ -1,5 +1,7 @@
 package store
 
+import "slices"
+
 // Level is the highest level that this store can apply: see "Upgrades" in package replica. A new
 // command takes the next one, and so does a change of what a command does.
 const Level = 2
@@ -9,7 +11,7 @@ const Level = 2
 var since = map[string]uint32{"dump": 2, "restore": 2}
 
 func init() {
-	for _, command := range streamCommands {
+	for _, command := range slices.Concat(streamCommands, settingCommands) {
 		since[command.Name] = 2
 	}
 }
@@ -22,3 +24,6 @@ func (s *Store) lookup(name []byte) *Command {
 	}
 	return command
 }
+
+// Knows reports whether a command is there at the store's present level.
+func (s *Store) Knows(command *Command) bool { return since[command.Name] <= s.level }

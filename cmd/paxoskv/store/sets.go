@@ -157,7 +157,7 @@ func moveMember(c *call) error {
 			return err
 		}
 		from.remove(member)
-		to.add(member)
+		c.announceIf(to.add(member))
 	}
 	c.out.Bool(moves)
 	return nil

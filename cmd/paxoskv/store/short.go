@@ -39,9 +39,10 @@ func (c *Command) IsCommon() bool { return c.Flags&(costsNothing|costsElement|co
 // shortBytes is how many bytes of values a short request may touch, by value.size.
 const shortBytes = 256 << 10
 
-// IsShort implements replica.ShortMachine.
+// IsShort implements replica.ShortMachine. Keyspace notifications cost as much as PUBLISH.
 func (s *Store) IsShort(request []byte) bool {
-	return len(request) <= shortBytes && s.decode(request) == nil && s.isShort(&s.request)
+	return s.settings.Events&(toKeyspace|toKeyevent) == 0 && len(request) <= shortBytes &&
+		s.decode(request) == nil && s.isShort(&s.request)
 }
 
 func (s *Store) isShort(r *Request) bool {
@@ -54,7 +55,8 @@ func (s *Store) isShort(r *Request) bool {
 		if c == nil || !c.IsCommon() || !c.takes(len(args)) {
 			return false
 		}
-		if c.Flags&costsNothing != 0 || onlyAdds(c, args) {
+		if c.Flags&costsNothing != 0 || onlyAdds(c, args) ||
+			c.Name == "xadd" && s.trimsLittle(r.Database, args) {
 			continue
 		}
 		whole, last := c.Flags&costsValue != 0 || c.Flags&counts != 0 && len(args) > 2, c.Last

@@ -34,7 +34,12 @@ func TestWhatIsShort(t *testing.T) {
 	c.do("RPUSH few a b c")
 	c.do("RPUSH many" + strings.Repeat(" element", 10_000))
 	c.do("RPUSH heavy " + strings.Repeat("x", 300_000))
+	c.eval("for i = 1, 1000 do redis.call('xadd', 's', i, 'a', ('x'):rep(300)) end", "0")
 	for lines, want := range map[string]bool{
+		"XADD s * a 1; XLEN s; XACK s g 1": true, "XADD s MAXLEN 990 * a 1": true,
+		"XADD s MINID ~ 5 * a 1": true, "XADD s MAXLEN 0 * a 1": false,
+		"XADD s MINID 900 * a 1": false, "XRANGE s - +": false,
+
 		"GET small; SET small 2; INCR small; GET none": true, "SET large x": true,
 		"LRANGE few 0 -1": true, "LPOP many": true, "RPUSH many a b": true, "LPOP few 2": true,
 		"GET medium": true, "DEL large": true,

@@ -60,7 +60,9 @@ func (c *call) editGroup(key []byte, g *group) (*stream, *group) {
 
 // see notes that a consumer was seen now.
 func (c *call) see(key []byte, g *group, name string) {
-	g.see(name, c.wall())
+	if g.see(name, c.wall()) {
+		c.notify("xgroup-createconsumer", key)
+	}
 }
 
 func createGroup(c *call) error {
@@ -94,6 +96,7 @@ func createGroup(c *call) error {
 	}
 	s.addGroup(name, id, read)
 	c.recount(key)
+	c.notify("xgroup-create", key)
 	c.out.Simple("OK")
 	return nil
 }
@@ -118,6 +121,7 @@ func setGroupID(c *call) error {
 	}
 	_, g = c.editGroup(c.args[2], g)
 	g.lastID, g.read = id, read
+	c.notify("xgroup-setid", c.args[2])
 	c.wake(c.database, string(c.args[2]))
 	c.out.Simple("OK")
 	return nil
@@ -130,6 +134,7 @@ func destroyGroup(c *call) error {
 	}
 	if g != nil {
 		c.editQuietly(c.args[2]).removeGroup(g)
+		c.notify("xgroup-destroy", c.args[2])
 		c.recount(c.args[2])
 		c.wake(c.database, string(c.args[2]))
 	}
@@ -162,6 +167,7 @@ func deleteConsumer(c *call) error {
 	if had {
 		_, g = c.editGroup(c.args[2], g)
 		g.removeConsumer(gone.name)
+		c.notify("xgroup-delconsumer", c.args[2])
 		c.recount(c.args[2])
 	}
 	c.out.Int(int64(gone.pending))

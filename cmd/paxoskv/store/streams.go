@@ -122,7 +122,9 @@ func addEntry(c *call) error {
 		return err
 	}
 	s.add(id, fields)
-	s.trim(&t)
+	if c.notify("xadd", key); s.trim(&t) > 0 {
+		c.notify("xtrim", key)
+	}
 	c.out.id(id)
 	return nil
 }
@@ -156,6 +158,8 @@ func deleteEntries(c *call) error {
 	}
 	if deleted == 0 {
 		c.unchanged()
+	} else {
+		c.notify("xdel", c.args[1])
 	}
 	c.out.Int(deleted)
 	return nil
@@ -257,6 +261,7 @@ func setLastID(c *call) error {
 	if maxDeleted != (streamID{}) {
 		s.maxDeleted = maxDeleted
 	}
+	c.notify("xsetid", c.args[1])
 	c.out.Simple("OK")
 	return nil
 }

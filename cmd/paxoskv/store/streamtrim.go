@@ -124,7 +124,20 @@ func trimStream(c *call) error {
 	removed := s.trim(&t)
 	if removed == 0 {
 		c.unchanged()
+	} else {
+		c.notify("xtrim", c.args[1])
 	}
 	c.out.Int(removed)
 	return nil
+}
+
+// trimsLittle reports whether an XADD removes few entries of its stream, however long that is.
+func (s *Store) trimsLittle(database int, args [][]byte) bool {
+	t, _, _, _, _ := parseAdd(args[2:])
+	found := s.stream(database, borrow(args[1]))
+	if found == nil || !t.byLength && !t.byID {
+		return true
+	}
+	third, ok := found.blocks.GetAt(2)
+	return !ok || !t.removes(2*blockEntries, found.length, third.last)
 }

@@ -41,7 +41,7 @@ func init() {
 	for _, table := range [][]Command{
 		stringCommands, bitmapCommands, keyCommands, expiryCommands, sortCommands,
 		hashCommands, listCommands, setCommands, sortedSetCommands, streamCommands,
-		publishCommands, scriptCommands, dumpCommands,
+		publishCommands, scriptCommands, dumpCommands, settingCommands,
 	} {
 		for i := range table {
 			commands[table[i].Name] = &table[i]

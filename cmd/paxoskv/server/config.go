@@ -1,0 +1,121 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+var configCommands = []command{
+	row("config", -2, parent, nil),
+	row("config|get", -3, 0, configGet),
+	row("config|set", -4, 0, configSet),
+	row("config|resetstat", 2, 0, resetStatistics),
+}
+
+// settings returns the parameters of CONFIG GET that clients and tools look at. Without a quorum
+// they are those that this replica knows.
+func (s *Server) settings() [][2]string {
+	var changed store.Settings
+	get := func() { changed = s.Store.Settings() }
+	if s.read(get) != nil {
+		s.replica.Peek(get)
+	}
+	return [][2]string{
+		{"appendonly", "yes"}, // redis-benchmark shows it
+		{"bind", s.Address},
+		{"cluster-enabled", "no"},
+		{"databases", strconv.Itoa(store.Databases)},
+		{"maxclients", strconv.Itoa(mostClients)},
+		{"maxmemory", strconv.FormatUint(changed.MaxMemory(s.MaxMemory), 10)},
+		{"maxmemory-policy", "noeviction"},
+		{"notify-keyspace-events", changed.Events.String()},
+		{"port", s.port()},
+		{"proto-max-bulk-len", strconv.Itoa(largestFrame)},
+		{"save", ""},
+		{"timeout", "0"},
+	}
+}
+
+func configGet(c *conn, args [][]byte) error {
+	var found []string
+	for _, setting := range c.settings() {
+		for _, like := range args[2:] {
+			if store.Match(lower(nil, like), []byte(setting[0])) {
+				found = append(found, setting[0], setting[1])
+				break
+			}
+		}
+	}
+	c.fields(found...)
+	return nil
+}
+
+// configSet changes settings of all replicas, through the log. One that cannot change may be set
+// to what it is.
+func configSet(c *conn, args [][]byte) error {
+	if len(args)%2 != 0 {
+		return errSyntax
+	}
+	all, change := c.settings(), args[:2:2]
+	for pair := range slices.Chunk(args[2:], 2) {
+		name := string(lower(nil, pair[0]))
+		switch at := slices.IndexFunc(all, func(s [2]string) bool { return s[0] == name }); {
+		case at < 0:
+			return fmt.Errorf("ERR Unknown option or number of arguments for CONFIG SET - '%.128s'",
+				pair[0])
+		case store.CanSet(name):
+			change = append(change, pair...)
+		case all[at][1] != string(lower(nil, pair[1])):
+			return store.ErrSetting(pair[0], errors.New("can't set immutable config"))
+		}
+	}
+	if len(change) == 2 {
+		c.out.Simple("OK")
+		return nil
+	}
+	if c.isReadOnly() {
+		return redisError("READONLY You can't write against a read only replica.")
+	}
+	result, err := c.request(&store.Request{Commands: [][][]byte{change}}, false)
+	if bytes.HasPrefix(result, []byte("-ERR unknown command")) {
+		return errors.New("ERR CONFIG SET needs the store's level 2: upgrade all replicas")
+	}
+	c.out.Buffer = append(c.out.Buffer, result...)
+	return err
+}
+
+// How often expireKeys looks, while subscribers hear of keys that expire and while they do not.
+const (
+	expiryPause = 100 * time.Millisecond
+	expiryOff   = time.Second
+)
+
+// expireKeys moves the log's clock when subscribers are due to hear that a key has expired. Else
+// they would only hear it with the next write. The leader does it for all.
+func (s *Server) expireKeys() {
+	var before time.Duration // the log's clock
+	var since time.Time      // when it was first seen
+	for s.ended.Err() == nil {
+		var now, at time.Duration
+		var isOn bool
+		if s.replica.Peek(func() { now, at, isOn = s.Store.NextExpiry() }); !isOn {
+			s.sleep(expiryOff)
+			continue
+		}
+		if now != before || since.IsZero() {
+			before, since = now, time.Now()
+		}
+		if at-now <= time.Since(since) && s.replica.Leads() {
+			if _, err := s.run(&store.Request{Protocol: 2}, writes); err == nil && at <= now {
+				continue // one request removes only so many
+			}
+		}
+		s.sleep(expiryPause)
+	}
+}

@@ -1,0 +1,220 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Keyspace notifications are messages about what commands do to keys. Each replica makes the same
+// from the log, for its own subscribers. Commands on streams call notify. For all others announce
+// reads the events from what the command has changed, so they do nothing while events are off.
+
+// Events is a set of classes of events, and of the two kinds of channels.
+type Events uint16
+
+// eventLetters has the letter of each bit of Events, as notify-keyspace-events takes it. Nothing is
+// evicted and there are no modules, so e and d have no events.
+const eventLetters = "g$lshzxetdnKE"
+
+const (
+	ofKeys Events = 1 << iota
+	ofStrings
+	ofLists
+	ofSets
+	ofHashes
+	ofSortedSets
+	ofExpiry
+	_
+	ofStreams
+	_
+	ofNewKeys
+	toKeyspace
+	toKeyevent
+
+	allEvents = ofNewKeys - 1 // the letter A
+)
+
+func parseEvents(letters []byte) (all Events, err error) {
+	for _, letter := range letters {
+		switch bit := strings.IndexByte(eventLetters, letter); {
+		case letter == 'A':
+			all |= allEvents
+		case letter == 'm':
+			return 0, redisError("There are no key-miss events: reads do not reach all replicas.")
+		case bit < 0:
+			return 0, redisError("Invalid event class character. Use 'Ag$lshzxeKEtdn'.")
+		default:
+			all |= 1 << bit
+		}
+	}
+	return all, nil
+}
+
+// String returns the letters.
+func (e Events) String() (letters string) {
+	if e&allEvents == allEvents {
+		letters, e = "A", e&^allEvents
+	}
+	for bit, letter := range eventLetters {
+		if e&(1<<bit) != 0 {
+			letters += string(letter)
+		}
+	}
+	return letters
+}
+
+// event is what a message says.
+type event struct {
+	class Events
+	name  string
+}
+
+// tell publishes an event, if its class is on. Scripts and transactions hold it until their end.
+func (s *Store) tell(e event, database int, key string) {
+	on := s.settings.Events
+	if on&e.class == 0 || s.Publish == nil {
+		return
+	}
+	publish := func(kind, name, text string) {
+		m := message{channel: fmt.Appendf(nil, "__%s@%d__:%s", kind, database, name),
+			text: []byte(text)}
+		if s.undo.number != 0 {
+			s.undo.held = append(s.undo.held, m)
+		} else {
+			s.Publish(false, m.channel, m.text)
+		}
+	}
+	if on&toKeyspace != 0 {
+		publish("keyspace", key, e.name)
+	}
+	if on&toKeyevent != 0 {
+		publish("keyevent", e.name, key)
+	}
+}
+
+// notify is tell for a command on a stream.
+func (c *call) notify(name string, key []byte) {
+	c.tell(event{ofStreams, name}, c.database, borrow(key))
+}
+
+// tellLife tells that a key has ended by its time, or is new. old is its slot before a change.
+func (s *Store) tellLife(database int, key string, old slot) {
+	if old.exists() {
+		if deadline := old.expiry().deadline; deadline == 0 || deadline > s.now.Milliseconds() {
+			return
+		}
+		s.tell(event{ofExpiry, "expired"}, database, key)
+	}
+	if s.databases[database].keys.get(key).exists() {
+		s.tell(event{ofNewKeys, "new"}, database, key)
+	}
+}
+
+// eventOf has the event for each key that a command changes, where the command's name tells it.
+var eventOf = map[string]event{}
+
+func init() {
+	// "a=b": the command a has the event b. The others have their own name.
+	for class, list := range map[Events]string{
+		ofKeys: "copy=copy_to expire expireat=expire persist pexpire=expire pexpireat=expire restore",
+		ofStrings: "append bitfield=setbit bitop=set decr=incrby decrby=incrby getset=set incr=incrby " +
+			"incrby incrbyfloat mset=set msetnx=set psetex=set set setbit setex=set setnx=set setrange",
+		ofLists: "blpop=lpop brpop=rpop linsert lpop lpush lpushx=lpush lrem lset ltrim rpop rpush " +
+			"rpushx=rpush sort=sortstore",
+		ofSets:   "sadd sdiffstore sinterstore spop srem sunionstore",
+		ofHashes: "hdel hincrby hincrbyfloat hmset=hset hset hsetnx=hset",
+		ofSortedSets: "bzpopmax=zpopmax bzpopmin=zpopmin zadd zdiffstore zincrby=zincr zinterstore " +
+			"zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore " +
+			"zunionstore",
+	} {
+		for word := range strings.FieldsSeq(list) {
+			command, name, differs := strings.Cut(word, "=")
+			if !differs {
+				name = command
+			}
+			eventOf[command] = event{class, name}
+		}
+	}
+}
+
+// announce tells the events of a command that has run and is not settled.
+func (c *call) announce() {
+	gone := c.gone
+	c.gone = gone[:0]
+	name := strings.TrimSuffix(c.command.Name, "nx")
+	if len(gone) > 0 && (name == "move" || name == "rename") {
+		to := c.changed[len(c.changed)-1]
+		c.tell(event{ofKeys, name + "_from"}, c.database, gone[0])
+		c.tell(event{ofKeys, name + "_to"}, to.database, to.key())
+		return
+	}
+	for i, p := range c.changed {
+		e, ok := c.eventAt(i)
+		if !ok || p.silent {
+			continue
+		}
+		c.tell(e, p.database, p.key())
+		if e.name == "set" && c.setsExpiry() {
+			c.tell(event{ofKeys, "expire"}, p.database, p.key())
+		}
+		if entry := p.entry(); entry != nil && entry.value.len() == 0 {
+			c.tell(event{ofKeys, "del"}, p.database, p.key())
+		}
+	}
+	for _, key := range gone {
+		c.tell(event{ofKeys, "del"}, c.database, key)
+	}
+}
+
+// announceIf says whether the value that the command edited last has an event. WATCH notices the
+// edit either way.
+func (c *call) announceIf(differs bool) { c.changed[len(c.changed)-1].silent = !differs }
+
+// eventAt returns the event for one of the command's changes, if that has one.
+func (c *call) eventAt(i int) (e event, ok bool) {
+	either := func(first bool, a, b string) string {
+		if first {
+			return a
+		}
+		return b
+	}
+	switch c.command.Name {
+	case "lpop", "rpop", "spop", "zpopmax", "zpopmin":
+		if len(c.args) == 3 && string(c.args[2]) == "0" {
+			return e, false
+		}
+	case "getex":
+		return event{ofKeys, either(c.changed[i].expiry().deadline == 0, "persist", "expire")}, true
+	case "rpoplpush", "brpoplpush":
+		return event{ofLists, either(i == 0, "lpush", "rpop")}, true
+	case "lmove", "blmove": // they edit the target first
+		end := either(isWord(c.args[4-i], "left"), "l", "r")
+		return event{ofLists, end + either(i == 0, "push", "pop")}, true
+	case "lmpop", "blmpop":
+		o, _ := c.parseMultiPop()
+		return event{ofLists, either(o.fromEnd, "rpop", "lpop")}, true
+	case "zmpop", "bzmpop":
+		o, _ := c.parseMultiPop()
+		return event{ofSortedSets, either(o.fromEnd, "zpopmax", "zpopmin")}, true
+	case "smove":
+		return event{ofSets, either(c.changed[i].key() == string(c.args[1]), "srem", "sadd")}, true
+	case "zadd":
+		isScore := func(arg []byte) bool { _, err := parseFloat(arg); return err == nil }
+		if rest := c.args[2:]; hasWord(rest[:slices.IndexFunc(rest, isScore)], "incr") {
+			return eventOf["zincrby"], true
+		}
+	}
+	e, ok = eventOf[c.command.Name]
+	return e, ok
+}
+
+func hasWord(args [][]byte, word string) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool { return isWord(arg, word) })
+}
+
+// setsExpiry reports whether a command that has set a string gave it a time.
+func (c *call) setsExpiry() bool {
+	return c.changed[0].expiry().deadline != 0 &&
+		(c.command.Name != "set" || !hasWord(c.args[3:], "keepttl"))
+}

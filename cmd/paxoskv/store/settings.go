@@ -1,0 +1,138 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The server answers CONFIG. It submits a CONFIG SET with the settings that can change, so they
+// hold for all replicas.
+var settingCommands = []Command{
+	{"config", -2, 0, 0, 0, 0, configure},
+	{"memory", -2, Reads, 0, 0, 0, subcommands{sub("usage", -3, 0, memoryUsage,
+		"<key> [SAMPLES <n>]: the bytes that a key counts towards maxmemory.")}.run},
+}
+
+// Settings are what CONFIG SET has changed.
+type Settings struct {
+	Events       Events // notify-keyspace-events
+	maxMemory    uint64
+	hasMaxMemory bool
+}
+
+// Settings returns the present ones.
+func (s *Store) Settings() Settings { return s.settings }
+
+// MaxMemory returns the limit that holds, given that of a Request.
+func (s *Settings) MaxMemory(ofRequest uint64) uint64 {
+	if s.hasMaxMemory {
+		return s.maxMemory
+	}
+	return ofRequest
+}
+
+// CanSet reports whether CONFIG SET can change a setting, named in lower case.
+func CanSet(name string) bool { return name == "maxmemory" || name == "notify-keyspace-events" }
+
+// ErrSetting is Redis's error for a setting that was not changed.
+func ErrSetting(name []byte, why error) error {
+	return fmt.Errorf("ERR CONFIG SET failed (possibly related to argument '%.128s') - %w",
+		name, why)
+}
+
+// configure changes all settings or none.
+func configure(c *call) (err error) {
+	if c.inScript {
+		return errScriptRefused
+	}
+	if len(c.args)%2 != 0 || !isWord(c.args[1], "set") {
+		return errSyntax
+	}
+	new := c.settings
+	for rest := c.args[2:]; len(rest) > 0; rest = rest[2:] {
+		switch {
+		case isWord(rest[0], "maxmemory"):
+			new.hasMaxMemory = true
+			new.maxMemory, err = parseMemory(string(rest[1]))
+		case isWord(rest[0], "notify-keyspace-events"):
+			new.Events, err = parseEvents(rest[1])
+		default:
+			err = errSyntax
+		}
+		if err != nil {
+			return ErrSetting(rest[0], err)
+		}
+	}
+	c.settings = new
+	c.out.Simple("OK")
+	return nil
+}
+
+var memoryUnits = map[string]uint64{"": 1, "b": 1, "k": 1e3, "kb": 1 << 10, "m": 1e6, "mb": 1 << 20,
+	"g": 1e9, "gb": 1 << 30}
+
+func parseMemory(text string) (uint64, error) {
+	unit := strings.TrimLeft(text, "0123456789")
+	n, err := strconv.ParseUint(strings.TrimSuffix(text, unit), 10, 64)
+	scale := memoryUnits[strings.ToLower(unit)]
+	if err != nil || scale == 0 || n > math.MaxInt64/scale {
+		return 0, errors.New("argument must be a memory value")
+	}
+	return n * scale, nil
+}
+
+func (s *Settings) save(w *encoder) {
+	w.number(uint64(s.Events))
+	if s.hasMaxMemory {
+		w.number(s.maxMemory + 1)
+	} else {
+		w.number(0)
+	}
+}
+
+func loadSettings(d *decoder) (s Settings) {
+	s.Events = Events(d.number())
+	if n := d.number(); n > 0 {
+		s.maxMemory, s.hasMaxMemory = n-1, true
+	}
+	return s
+}
+
+// NextExpiry returns the log's clock, and at which time of it subscribers are due the next event
+// "expired". A request has to move the clock for that. isOn says whether they get such events.
+func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
+	const far = math.MaxInt64 / int64(time.Millisecond)
+	first := far
+	for i := range s.databases {
+		if next, ok := s.databases[i].deadlines.Min(); ok {
+			first = min(first, next.deadline)
+		}
+	}
+	on := s.settings.Events
+	return s.now, time.Duration(first) * time.Millisecond,
+		on&ofExpiry != 0 && on&(toKeyspace|toKeyevent) != 0
+}
+
+// memoryUsage needs no samples: each key is counted as it changes.
+func memoryUsage(c *call) error {
+	for rest := c.args[3:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) < 2 || !isWord(rest[0], "samples") {
+			return errSyntax
+		}
+		if n, err := parseInt(rest[1]); err != nil {
+			return err
+		} else if n < 0 {
+			return errSyntax
+		}
+	}
+	if s := c.slot(c.args[2]); s.exists() {
+		c.out.Int(int64(s.counted()))
+	} else {
+		c.out.Null()
+	}
+	return nil
+}

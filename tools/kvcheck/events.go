@@ -1,0 +1,52 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"net"
+	"slices"
+	"strings"
+)
+
+// events is a command of our own. Its reply has the keyspace notifications of the session so far.
+const events = "events"
+
+// eventsForm begins a session. It leaves out x: when a key's time is over differs between servers.
+const eventsForm = `config set notify-keyspace-events
+	(""|"KEg$lshztn"|"Eg$lshztn"|"Kg$lshzt"|{("K"|"E") (g|"$"|l|s|h|z|t|n)+})`
+
+func heard(channel, message string) reply { return reply{kind: '+', text: channel + " " + message} }
+
+// events returns the messages since its last call.
+func (r *redis) events() (all reply, err error) {
+	if r.subscriber == nil {
+		conn, err := net.Dial("unix", r.RemoteAddr().String())
+		if err != nil {
+			return all, err
+		}
+		r.subscriber = &redis{Conn: conn, in: bufio.NewReader(conn)} // it ends with the server
+		if _, err := r.subscriber.ask(bytes.Fields([]byte("psubscribe *"))); err != nil {
+			return all, err
+		}
+	}
+	all.kind = '*'
+	m, err := r.subscriber.ask([][]byte{[]byte("ping")})
+	for ; err == nil && m.items[0].text != "pong"; m, err = readReply(r.subscriber.in) {
+		all.items = append(all.items, heard(m.items[2].text, m.items[3].text))
+	}
+	return all, err
+}
+
+// sameEvents compares the events "new" apart from the others: the store tells them before all
+// other events of their command.
+func sameEvents(a, b reply) bool {
+	isNew := func(r reply) bool {
+		return strings.HasSuffix(r.text, " new") || strings.Contains(r.text, "__:new ")
+	}
+	for _, r := range []*reply{&a, &b} {
+		others := slices.DeleteFunc(slices.Clone(r.items), isNew)
+		r.items = append(others, slices.DeleteFunc(slices.Clone(r.items),
+			func(r reply) bool { return !isNew(r) })...)
+	}
+	return exact(a, b)
+}
