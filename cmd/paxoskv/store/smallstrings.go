@@ -69,7 +69,7 @@ func (c *call) textFrom(content []byte) *text {
 	same := func(arg []byte) bool { return len(arg) == len(content) && &arg[0] == &content[0] }
 	most := c.given > 0 && len(content) > c.given/8*7
 	if most && !c.inScript && slices.ContainsFunc(c.args, same) {
-		return &text{content}
+		return &text{c.args[slices.IndexFunc(c.args, same)]} // content may stay on a stack
 	}
 	return newText(content)
 }
