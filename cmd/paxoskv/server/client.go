@@ -56,7 +56,7 @@ var clientCommands = []command{
 		return nil
 	}),
 	row("client|getredir", 2, 0, say(func(out *store.Replies) { out.Int(-1) })),
-	row("client|tracking", -3, 0, refuse("this server does not track keys for client-side caches")),
+	refusal("client|tracking", -3, 0, "this server does not track keys for client-side caches"),
 }
 
 func setInfo(c *conn, args [][]byte) error {

@@ -37,18 +37,21 @@ var commandCommands = []command{
 	row("command|getkeys", -3, 0, getKeys),
 }
 
-// find returns a command of the server or the store, or nil.
+// find returns a command of the server or the store that works, or nil.
 func find(name []byte) *store.Command {
-	if own := commands[word(name)]; own != nil {
+	switch own := commands[word(name)]; {
+	case own == nil:
+		return store.Lookup(name)
+	case own.flags&(attacks|refuses) == 0:
 		return &own.Command
 	}
-	return store.Lookup(name)
+	return nil
 }
 
-// allCommands returns the commands of server and store by name, without subcommands.
+// allCommands returns the commands that work by name, without subcommands.
 func allCommands() (all []*store.Command) {
 	for name, own := range commands {
-		if own.flags&attacks == 0 && !strings.Contains(name, "|") {
+		if own.flags&(attacks|refuses) == 0 && !strings.Contains(name, "|") {
 			all = append(all, &own.Command)
 		}
 	}

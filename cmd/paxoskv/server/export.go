@@ -14,11 +14,10 @@ import (
 var exportCommands = []command{
 	row("replconf", -1, 0, replconf),
 	row("sync", 1, direct, export),
-	row("psync", -3, direct, func(*conn, [][]byte) error { return errNoReplica }),
+	refusal("psync", -3, direct, noReplica),
 }
 
-var errNoReplica = errors.New("ERR no Redis can follow this store: copy its keys with " +
-	"`paxoskv export` or `redis-cli --rdb`")
+const noReplica = "no Redis can follow this store: copy its keys with `paxoskv export` or `redis-cli --rdb`"
 
 // exporting is what a client has said with REPLCONF.
 type exporting struct {
@@ -55,7 +54,7 @@ const (
 func export(c *conn, _ [][]byte) (err error) {
 	switch {
 	case !c.exporting.onlyFile || !c.exporting.takesMark:
-		return errNoReplica
+		return errors.New("ERR " + noReplica)
 	case c.transaction != nil || c.outbox.open:
 		return errors.New("ERR SYNC needs a connection without a transaction or subscriptions")
 	}

@@ -49,7 +49,7 @@ var sentinelCommands = []command{
 				"reached", c.Quorum))
 		})(c, args)
 	}),
-	row("sentinel|failover", 3, 0, refuse("there is nothing to fail over: each replica takes writes")),
+	refusal("sentinel|failover", 3, 0, "there is nothing to fail over: each replica takes writes"),
 }
 
 // byName returns a command about the master that its argument names.

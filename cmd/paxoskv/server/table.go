@@ -25,6 +25,7 @@ const (
 	direct                            // after MULTI it runs at once
 	parent                            // it has subcommands
 	attacks                           // no command: the connection closes
+	refuses                           // it only says why there is no such command
 )
 
 // tables has the commands by topic.
@@ -92,9 +93,10 @@ func lower(to, name []byte) []byte {
 	return to
 }
 
-// refuse returns a command that says why it does nothing.
-func refuse(why string) func(*conn, [][]byte) error {
-	return func(*conn, [][]byte) error { return errors.New("ERR " + why) }
+// refusal returns a command that says why it does nothing.
+func refusal(name string, arity int, f flags, why string) command {
+	err := errors.New("ERR " + why)
+	return row(name, arity, f|refuses, func(*conn, [][]byte) error { return err })
 }
 
 // reply returns a command that always says the same.

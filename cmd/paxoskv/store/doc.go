@@ -20,7 +20,8 @@
 //
 // What a command does depends on nothing but the state, the request and the level (level.go). Time
 // is the log's clock, and random numbers are drawn from the request's position. A file for each
-// type of value has its commands: strings.go, hashes.go, and so on.
+// type of value has its commands: strings.go, hashes.go, and so on. Keyspace notifications
+// are made from what a command has changed (events.go).
 //
 // # Keys
 //

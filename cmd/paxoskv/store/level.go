@@ -20,10 +20,8 @@ func init() {
 func (s *Store) lookup(name []byte) *Command {
 	command := Lookup(name)
 	if command != nil && since[command.Name] > s.level {
+		s.call.volatile = true // the level may have risen since the last request: the log knows
 		return nil
 	}
 	return command
 }
-
-// Knows reports whether a command is there at the store's present level.
-func (s *Store) Knows(command *Command) bool { return since[command.Name] <= s.level }

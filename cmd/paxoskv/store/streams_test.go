@@ -41,6 +41,9 @@ func TestStreamsByLevel(t *testing.T) {
 		}
 	}
 	c.expect("EVAL return(redis.pcall('xlen','s')) 0 => -" + errScriptUnknown.Error())
+	if _, ok := c.Read(requestOf("XLEN s")); ok {
+		t.Error("a read is unknown by a level that may be over")
+	}
 	c.applies = 2
 	c.expect("EVAL return(redis.pcall('xlen','s')) 0 => :0\n" +
 		"EVAL return(redis.pcall('xinfo','no')) 0 => -" + errScriptUnknown.Error() + ": 'xinfo no'")

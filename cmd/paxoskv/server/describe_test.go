@@ -1,0 +1,77 @@
+package server
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// topics says what the README calls commands of Redis that the tables lack, by patterns.
+var topics = [][2]string{
+	{"geo", "geo*"}, {"HyperLogLog", "pf*"}, {"functions", "function* fcall*"},
+	{"modules", "module|*"}, {"ACLs", "acl|*"}, {"cluster mode", "cluster* asking restore-asking"},
+	{"client caching", "client|tracking* client|caching"}, {"MIGRATE", "migrate"},
+	{"administration", "*save bgrewriteaof config|rewrite replicaof slaveof psync failover debug " +
+		"latency|* memory|* monitor shutdown lolwut command|getkeysandflags *|help"},
+}
+
+// works reports whether the tables have a command or a subcommand, such as "client|id".
+func works(c *client, name string) bool {
+	args := strings.Split(name, "|")
+	own := commands[args[0]]
+	switch {
+	case len(args) == 1 || own != nil && own.flags&(parent|refuses) != 0:
+		return find([]byte(name)) != nil
+	case find([]byte(args[0])) == nil:
+		return false
+	}
+	return !strings.HasPrefix(c.do(strings.Join(args, " ")), "-ERR unknown subcommand '")
+}
+
+// The README's line of what is missing is made from the commands of a real Redis that do not work.
+func TestWhatIsMissing(t *testing.T) {
+	names := redistest.Dial(t, redistest.Start(t).Address).Must("COMMAND LIST").([]any)
+	c, lacks := startRising(t, 0, nil).dial(0), make([]bool, len(topics))
+	for _, name := range names {
+		name := fmt.Sprint(name)
+		if works(c, name) {
+			continue
+		}
+		at := slices.IndexFunc(topics, func(topic [2]string) bool {
+			return slices.ContainsFunc(words(topic[1]),
+				func(like []byte) bool { return store.Match(like, []byte(name)) })
+		})
+		if at < 0 {
+			t.Errorf("%s is missing, and belongs to none of the topics", name)
+		} else {
+			lacks[at] = true
+		}
+	}
+	var line []string
+	for i, topic := range topics {
+		if lacks[i] {
+			line = append(line, topic[0])
+		}
+	}
+	want := "It lacks:\n" + strings.Join(line, ", ") + ".\n"
+	if text, err := os.ReadFile("../README.md"); !strings.Contains(string(text), want) {
+		t.Errorf("the README does not say (%v):\n%s", err, want)
+	}
+}
+
+func words(line string) [][]byte { return bytes.Fields([]byte(line)) }
+
+func TestCommandListsWhatWorks(t *testing.T) {
+	start(t, nil).dial(0).expect(`
+		COMMAND LIST FILTERBY PATTERN *save => *1 $8 lastsave
+		COMMAND LIST FILTERBY PATTERN config => *1 $6 config
+		COMMAND INFO monitor => *1 $-1
+		MONITOR => -ERR this server has no MONITOR
+	`)
+}
