@@ -28,27 +28,31 @@ func (i *importer) deadline(at int64) string {
 	return strconv.FormatInt(at, 10)
 }
 
+// releasedAtOnce is about how many keys one call of releaseScript looks at.
+const releasedAtOnce = 4000
+
 // releaseScript gives some keys their deadlines, and returns the cursor for the next ones.
-var releaseScript = fmt.Sprintf(`local found = redis.call('SCAN', ARGV[1], 'COUNT', 4000)
+var releaseScript = fmt.Sprintf(`local found = redis.call('SCAN', ARGV[1], 'COUNT', %d)
 for _, key in ipairs(found[2]) do
 	local at = redis.call('PEXPIRETIME', key) - %d
 	if at >= 0 and at < %d then redis.call('PEXPIREAT', key, at) end
 end
-return found[1]`, heldBy, farAway)
+return found[1]`, releasedAtOnce, heldBy, farAway)
 
 // release lets keys expire again.
 func (i *importer) release() error {
 	if !i.holds {
 		return nil
 	}
+	seen := 0
 	return i.eachDatabase(func() error {
 		for cursor := "0"; ; {
 			reply, err := i.target.do("EVAL", releaseScript, "0", cursor)
 			if cursor = fmt.Sprint(reply); err != nil || cursor == "0" {
 				return err
 			}
-			if i.isDue() {
-				i.tell("giving the keys their deadlines")
+			if seen += releasedAtOnce; i.isDue() {
+				i.tell("%d keys have their deadlines back", seen)
 			}
 		}
 	})
