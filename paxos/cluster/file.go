@@ -43,7 +43,7 @@ type File struct {
 	BusyPoll   BusyPoll `toml:"busy_poll"`
 	Multicast  bool     // one frame to the group's address replaces one for each process
 	Casting    Casting  `toml:"-"`
-	RingFrames int      `toml:"-"` // of a ring between two processes of a host, alike in both; 0: 2,048
+	RingFrames int      `toml:"-"` // of a ring between two processes, alike in both; 0: 2,048
 	Batch      Batch
 	Storage    Storage
 	Idle       Idle

@@ -118,14 +118,13 @@ func (c *conn) showAt(now time.Time) {
 
 // commandName returns the name of a command with that of its subcommand, or "" if it is unknown.
 func commandName(args [][]byte) string {
-	command := store.Lookup(args[0])
-	if command != nil && command.IsCommon() {
+	if command := store.Common(args); command != nil {
 		return command.Name
 	}
 	if own, _ := lookup(args); own != nil {
 		return own.Name
 	}
-	switch {
+	switch command := store.Lookup(args[0]); {
 	case command == nil:
 		return ""
 	case (command.Name == "script" || command.Name == "object") && len(args) > 1 &&

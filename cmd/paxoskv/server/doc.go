@@ -10,7 +10,7 @@
 //  4. The replies are written in one go. Then the connection reads again: its commands take effect
 //     in their order.
 //
-// A plain TCP connection that keeps sending common commands (store.Command.IsCommon) moves to the
+// A plain TCP connection that keeps sending common commands (store.Common) moves to the
 // loop of the replica (lodge.go, socket.go). The loop then does all four steps, and no other thread
 // wakes up (front.go, front_reads.go). It gives the connection back to its goroutine for anything
 // else: another command, a large one, an error, or replies that the socket does not take at once.

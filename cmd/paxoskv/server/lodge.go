@@ -92,9 +92,9 @@ func (c *conn) parse() bool {
 		}
 		var command *store.Command
 		if args != nil {
-			command, _ = store.Check(args)
+			command = store.Common(args)
 		}
-		if command == nil || !command.IsCommon() {
+		if command == nil {
 			c.in.rewind(start)
 			return false
 		}

@@ -2,39 +2,57 @@ package store
 
 import "strings"
 
-// What the time of a command grows with, besides its own length. These flags have no names. A
-// command with none of them may take long, or bring another value under a key of its request.
+// cost is what the time of a common command grows with, besides its own length.
+type cost int
+
 const (
-	costsNothing Flags = 1 << (15 - iota)
-	costsElement       // a string, or an element for each argument
-	costsValue         // the whole values of its keys
-	counts             // a second argument is a number of elements
+	costsNothing cost = iota
+	costsElement      // a string, or an element for each argument
+	costsCount        // likewise, unless a second argument is a number of elements
+	costsValue        // the whole values of its keys
 )
 
-var costs = map[Flags]string{
-	costsNothing: "dbsize del exists expiretime hlen llen mset msetnx pexpiretime psetex pttl scard " +
-		"setex setnx strlen touch ttl type unlink xack xlen zcard",
-	costsElement: "append decr decrby expire expireat get getbit getdel getex getrange getset hdel " +
-		"hexists hget hincrby hincrbyfloat hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat " +
-		"lindex lpush lpushx lset mget persist pexpire pexpireat rpush rpushx sadd set sismember " +
-		"smismember srem substr zadd zcount zincrby zlexcount zmscore zrank zrem zrevrank zscore",
-	costsElement | counts: "lpop rpop spop zpopmax zpopmin",
-	costsValue: "bitcount bitpos hgetall hkeys hvals linsert lpos lrange lrem ltrim smembers xadd " +
-		"xdel xrange xrevrange zrange zrangebylex zrangebyscore zremrangebylex zremrangebyrank " +
-		"zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore",
+// costs lists the common commands. Others may take long, or bring another value under a key of
+// their request.
+var costs = [...]string{
+	costsNothing: `dbsize del exists expiretime hlen llen mset msetnx pexpiretime psetex pttl scard
+		setex setnx strlen touch ttl type unlink xack xlen zcard`,
+	costsElement: `append decr decrby expire expireat get getbit getdel getex getrange getset hdel
+		hexists hget hincrby hincrbyfloat hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat
+		lindex lpush lpushx lset mget persist pexpire pexpireat rpush rpushx sadd set sismember
+		smismember srem substr zadd zcount zincrby zlexcount zmscore zrank zrem zrevrank zscore`,
+	costsCount: `lpop rpop spop zpopmax zpopmin`,
+	costsValue: `bitcount bitpos hgetall hkeys hvals linsert lpos lrange lrem ltrim smembers xadd
+		xdel xrange xrevrange zrange zrangebylex zrangebyscore zremrangebylex zremrangebyrank
+		zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore`,
 }
 
-// noteCosts completes the table of commands.
+type commonCommand struct {
+	*Command
+	cost cost
+}
+
+// common has the common commands by name.
+var common = map[string]commonCommand{}
+
 func noteCosts() {
-	for cost, names := range costs {
+	for c, names := range costs {
 		for name := range strings.FieldsSeq(names) {
-			commands[name].Flags |= cost
+			common[name] = commonCommand{commands[name], cost(c)}
 		}
 	}
 }
 
-// IsCommon reports whether the command is short, unless its keys have large values.
-func (c *Command) IsCommon() bool { return c.Flags&(costsNothing|costsElement|costsValue) != 0 }
+// Common returns the command that args call, if it is short unless its keys have large values.
+// Else it returns nil, also if the number of arguments is wrong.
+func Common(args [][]byte) *Command { return findCommon(args).Command }
+
+func findCommon(args [][]byte) commonCommand {
+	if c := inAnyCase(common, args[0]); c.Command != nil && c.takes(len(args)) {
+		return c
+	}
+	return commonCommand{}
+}
 
 // shortBytes is how many bytes of values a short request may touch, by value.size.
 const shortBytes = 256 << 10
@@ -51,15 +69,15 @@ func (s *Store) isShort(r *Request) bool {
 	}
 	bytes := 0
 	for _, args := range r.Commands {
-		c := Lookup(args[0])
-		if c == nil || !c.IsCommon() || !c.takes(len(args)) {
+		c := findCommon(args)
+		if c.Command == nil {
 			return false
 		}
-		if c.Flags&costsNothing != 0 || onlyAdds(c, args) ||
+		if c.cost == costsNothing || onlyAdds(c.Command, args) ||
 			c.Name == "xadd" && s.trimsLittle(r.Database, args) {
 			continue
 		}
-		whole, last := c.Flags&costsValue != 0 || c.Flags&counts != 0 && len(args) > 2, c.Last
+		whole, last := c.cost == costsValue || c.cost == costsCount && len(args) > 2, c.Last
 		if last < 0 {
 			last += len(args)
 		}

@@ -16,12 +16,10 @@ func requestOf(lines string) *Request {
 }
 
 func TestCostsAreOfCommands(t *testing.T) {
-	for cost, names := range costs {
-		for name := range strings.FieldsSeq(names) {
-			c := commands[name]
-			if c == nil || c.Flags&(Blocks|Movable) != 0 || cost != costsNothing && c.Step != 1 {
-				t.Errorf("%s: %+v", name, c)
-			}
+	for name, c := range common {
+		if c.Command == nil || c.Flags&(Blocks|Movable) != 0 ||
+			c.cost != costsNothing && c.Step != 1 {
+			t.Errorf("%s: %+v", name, c.Command)
 		}
 	}
 }
@@ -63,6 +61,10 @@ func TestWhatIsShort(t *testing.T) {
 		if outcome != want || string(got) != "before "+replies {
 			t.Errorf("%s: %q, %v", lines, got, outcome)
 		}
+	}
+	c.expect("CONFIG SET notify-keyspace-events KEA => +OK")
+	if c.IsShort(requestOf("SET small 1").Append(nil)) {
+		t.Error("a command that notifies subscribers is short")
 	}
 }
 
