@@ -30,7 +30,8 @@ var streamWords = map[string]string{
 const fillBlocks = `"for i=1," (3|5|5|130|250) " do redis.call('xadd',KEYS[1],ARGV[1]..'-*','a',i) end"`
 
 // fillAhead lets a new stream choose an id while its last one is in the year 2286.
-const fillAhead = `"redis.call('del',KEYS[1]) redis.call('xadd',KEYS[1],ARGV[1],'a',1) "
+const fillAhead = `"redis.call('del',KEYS[1]) "
+	"redis.call('xadd',KEYS[1],'9999999999999-" (0|18446744073709551615) "','a',1) "
 	"return redis.call('xadd',KEYS[1],'*','a',2)"`
 
 var streamFills = []sample{
@@ -44,7 +45,7 @@ var streamFills = []sample{
 var streamSamples = []sample{
 	{`xadd KEY [nomkstream] TRIM* NEW FIELDS`, exact},
 	{`xadd BUSY TRIM NEW FIELDS`, exact},
-	{`eval {` + fillAhead + `} 1 x4 {9999999999999 "-" (0|18446744073709551615)}`, compiled(exact)},
+	{`eval {` + fillAhead + `} 1 x4`, compiled(exact)},
 	{`xtrim BUSY (TRIM|TRIM|TRIM|limit LENGTH|TRIM limit 1)`, exact},
 	{`xdel BUSY ID+`, exact},
 	{`xlen KEY`, exact},
@@ -72,8 +73,8 @@ var streamSamples = []sample{
 // timesIn compares replies that have times at the places of XPENDING and XINFO. How many nodes
 // Redis's tree has is left out.
 func timesIn(a, b reply) bool {
-	if a.kind != b.kind || a.text != b.text || len(a.items) != len(b.items) {
-		return false
+	if len(a.items) == 0 || a.kind != b.kind || len(a.items) != len(b.items) {
+		return exact(a, b)
 	}
 	for i, item := range a.items {
 		name := ""

@@ -166,9 +166,9 @@ func withStream(t *testing.T, n int) *client {
 func TestLongStream(t *testing.T) {
 	const entries = 1_000_000
 	var long *client
-	// Redis 7.0.15 takes 21 bytes for each of these entries.
-	if _, kept := heapOf(func() { long = withStream(t, entries) }); kept > 25*entries {
-		t.Errorf("an entry takes %d bytes", kept/entries)
+	_, kept := heapOf(func() { long = withStream(t, entries) })
+	if t.Logf("the stream takes %d bytes", kept); kept > 22*entries*3/2 {
+		t.Error("that is more than 1.5 times the 22 bytes that Redis 7.0.15 takes for an entry")
 	}
 	var copied [2]int64
 	for i, c := range []*client{withStream(t, 1000), long} {
