@@ -67,7 +67,7 @@ func (s *waiters) remove(w *waiter) (others bool) {
 	return others && w.called && (w.kind != "stream" || w.group != nil) // XREAD takes nothing
 }
 
-// ready wakes the clients for which a key has something. It runs on the store's goroutine.
+// ready wakes the clients for which a key has something. Its caller has the store.
 func (s *Server) ready(database int, key string) {
 	if s.waiters.count.Load() == 0 {
 		return

@@ -32,7 +32,8 @@ for (const part of [queue, worker, events]) {
 
 async function main() {
   const accepted = [];
-  for (let n = 0, afterwards = 0; afterwards < 20; n++) {
+  for (let afterwards = 0; afterwards < 20; ) {
+    const n = accepted.length;
     if (n === 200) await back;
     try {
       accepted.push(await queue.add("double", { n }));

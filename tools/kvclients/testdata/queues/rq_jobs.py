@@ -22,8 +22,9 @@ def double(n):
 
 
 def produce():
-    queue, accepted, n, afterwards = Queue(connection=Redis(host, int(port))), [], 0, 0
+    queue, accepted, afterwards = Queue(connection=Redis(host, int(port))), [], 0
     while afterwards < 20:
+        n = len(accepted)
         if n == 200:
             back.wait()
         try:
@@ -31,7 +32,6 @@ def produce():
             afterwards += back.is_set()
         except RedisError as error:
             print(error, file=sys.stderr)
-        n += 1
         time.sleep(0.01)
     for job in accepted:
         while job.get_status() in ("queued", "started"):
