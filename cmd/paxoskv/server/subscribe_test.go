@@ -118,7 +118,7 @@ func TestSlowSubscriber(t *testing.T) {
 func TestRepliesWait(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
-	c := &conn{Conn: there}
+	c := &conn{Server: new(Server), Conn: there}
 	const replies, size = 10, 1 << 20
 	go func() {
 		for range replies {
