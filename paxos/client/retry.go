@@ -163,6 +163,15 @@ func (c *Client) switchLearner() {
 	c.Counters.Switches++
 }
 
+// UseFirstLearner returns to the first of Config.Learners. It is for a caller that knows that this
+// one delivers again.
+func (c *Client) UseFirstLearner() {
+	if c.learner != 0 {
+		c.learner = len(c.cfg.Learners) - 1
+		c.switchLearner()
+	}
+}
+
 // sendHi sends a registration to the learner in use.
 func (c *Client) sendHi() *paxos.Message {
 	m := c.out.Send(paxos.KindHi, c.cfg.Learners[c.learner])

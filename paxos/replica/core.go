@@ -14,6 +14,7 @@ type core struct {
 
 func (c *core) init(f *cluster.File, m Machine) {
 	c.applier.init(m, &c.queue)
+	c.queue.retry = int64(f.Timing.ClientRetry)
 	c.reads = reads{applier: &c.applier, queue: &c.queue, patience: int64(f.Timing.ClientRetry),
 		outdated: make(chan struct{})}
 }

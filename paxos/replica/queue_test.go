@@ -181,3 +181,23 @@ func TestGiveUpRead(t *testing.T) {
 	over.Store(true)
 	running.Wait()
 }
+
+// A client that has turned to another learner comes back once this replica delivers in time.
+func TestClientReturnsToOwnLearner(t *testing.T) {
+	f := newFeed(t)
+	id := f.open(1)
+	f.q.retry = 16e6
+	f.q.add(newRequest(kindCommand, nil))
+	for f.c.Learner() == 1 { // which answers nothing
+		f.step()
+	}
+	f.deliver(id, 1)
+	f.q.add(newRequest(kindCommand, nil))
+	if f.step(); f.c.Learner() != 2 {
+		t.Error("it has returned to a learner that delivers late")
+	}
+	f.deliver(id, 2)
+	if f.step(); f.c.Learner() != 1 {
+		t.Error("it stays with the other learner")
+	}
+}
