@@ -3,44 +3,53 @@ package server
 import (
 	"context"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"time"
 )
 
-// leastGarbage is how much garbage may always gather, if there is as much live memory.
+// Go lets garbage grow to the size of the heap. That is too much for a heap of strings, which costs
+// little to collect. A lower GOGC is no remedy: near its goal the collector makes whoever allocates
+// work for it, and after a freeze that held the loop for a second. So the goal stays far, and the
+// server starts collections itself.
+
+// leastGarbage is how much garbage may always gather.
 const leastGarbage = 32 << 20
 
-// garbagePercent returns the GOGC for a heap with so many live bytes, of which a collection has to
-// scan some. Go lets garbage grow to the size of the heap. That is too much for a heap of strings,
-// which costs little to collect. The result has few values, since each change stops the world.
-func garbagePercent(live, scanned uint64) int {
-	room := max(leastGarbage, live/6, scanned)
-	return int(min(20*room/max(live, 1), 20) * 5)
-}
+// garbageRoom returns how much garbage may gather beside so many live bytes, of which a collection
+// has to scan some.
+func garbageRoom(live, scanned uint64) uint64 { return max(leastGarbage, live/6, scanned) }
 
-// paceCollector sets GOGC after each collection until ctx ends. It does nothing if the environment
-// has GOGC or GOMEMLIMIT.
-func paceCollector(ctx context.Context, set func(percent int) int) {
+// How often collectEarly looks at a heap that is small or rests, and at one that grows.
+const (
+	restingPause = time.Second
+	growingPause = 100 * time.Millisecond
+)
+
+// collectEarly calls collect whenever the garbage has used up its room, until ctx ends. It returns
+// at once if the environment has GOGC or GOMEMLIMIT.
+func collectEarly(ctx context.Context, collect func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
-	var pace func(last int)
-	pace = func(last int) {
-		if ctx.Err() != nil {
-			return
-		}
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}}
+	for before := uint64(0); ctx.Err() == nil; {
 		metrics.Read(heap)
-		percent := garbagePercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
-		if percent != last {
-			set(percent)
+		live, all := heap[0].Value.Uint64(), heap[2].Value.Uint64()
+		room, pause := garbageRoom(live, heap[1].Value.Uint64()), restingPause
+		if room < live && all > before+leastGarbage/100 {
+			pause = growingPause
 		}
-		runtime.AddCleanup(new(*byte), pace, percent) // the next collection frees it
+		if before = all; room < live && all > live+room {
+			collect()
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
 	}
-	pace(100)
 }
 
 // An idle process collects garbage only every two minutes, and returns memory slowly then. So the

@@ -2,50 +2,44 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"runtime"
 	"runtime/metrics"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-func TestGarbagePercent(t *testing.T) {
-	for _, test := range []struct {
-		live, scanned uint64 // MB
-		want          int
-	}{
-		{0, 0, 100}, {20, 1, 100}, {80, 1, 40}, {200, 20, 15}, {8000, 100, 15}, // strings
-		{1000, 500, 50}, {1000, 1000, 100}, // trees
+func TestGarbageRoom(t *testing.T) {
+	for _, test := range []struct{ live, scanned, want uint64 }{ // MB
+		{0, 0, 32}, {80, 1, 32}, {300, 20, 50}, {6000, 100, 1000}, // strings
+		{1000, 500, 500}, {1000, 1000, 1000}, // trees
 	} {
-		if got := garbagePercent(test.live<<20, test.scanned<<20); got != test.want {
+		if got := garbageRoom(test.live<<20, test.scanned<<20) >> 20; got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}
 	}
 }
 
-// The pace follows the heap, unless the operator has set one.
-func TestPaceOfCollector(t *testing.T) {
-	pace := func(gogc, limit string) *atomic.Int64 {
-		t.Setenv("GOGC", gogc)
-		t.Setenv("GOMEMLIMIT", limit)
-		percent := new(atomic.Int64)
-		paceCollector(t.Context(), func(n int) int { return int(percent.Swap(int64(n))) })
-		return percent
-	}
-	byPercent, byLimit, own := pace("200", ""), pace("", "1GiB"), pace("", "")
+// Garbage is collected long before Go would, unless the operator has set a pace.
+func TestCollectsEarly(t *testing.T) {
 	strings := make([]byte, 512<<20) // never touched, so not resident
-	for end := time.Now().Add(patience); own.Load() == 0 || own.Load() > 20; runtime.GC() {
-		if time.Now().After(end) {
-			t.Fatalf("GOGC is %d", own.Load())
+	runtime.GC()
+	more := make([]byte, 200<<20)
+	for _, test := range [][2]string{{"200", ""}, {"", "8GiB"}, {"", ""}} {
+		t.Setenv("GOGC", test[0])
+		t.Setenv("GOMEMLIMIT", test[1])
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		collectEarly(ctx, cancel)
+		if collected := ctx.Err() == context.Canceled; collected != (test == [2]string{}) {
+			t.Errorf("GOGC and GOMEMLIMIT %q: collected: %v", test, collected)
 		}
+		cancel()
 	}
 	runtime.KeepAlive(strings)
-	if byPercent.Load() != 0 || byLimit.Load() != 0 {
-		t.Error("the operator's setting was changed")
-	}
+	runtime.KeepAlive(more)
 }
 
 func TestWhenToCollect(t *testing.T) {
