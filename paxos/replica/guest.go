@@ -10,7 +10,7 @@ import (
 // can be started again, with the memory that it has.
 type Job struct {
 	// Done gets what Submit or Read would return. It runs on the loop, between two cycles of the
-	// guest. result is valid until it returns.
+	// guest. result is valid until the Job is started again.
 	Done func(result []byte, err error)
 
 	request

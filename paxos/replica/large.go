@@ -88,6 +88,10 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	a := p.open[i]
 	a.have += len(value) - partHeader
 	a.last = p.values
+	if a.joined == nil && (a.have >= a.size ||
+		a.have >= a.size/joinFrom && p.joinedBytes()+a.size <= partsRoom) {
+		a.join()
+	}
 	a.add(part{p.values, [partHeader]byte(value), value[partHeader:]})
 	if p.bytes += len(value); a.have < a.size {
 		return nil, false
@@ -97,14 +101,22 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	return a.joined, a.have == a.size
 }
 
+func (p *parts) joinedBytes() (sum int) {
+	for _, a := range p.open {
+		sum += len(a.joined)
+	}
+	return sum
+}
+
+func (a *assembly) join() {
+	a.joined = make([]byte, a.size)
+	for _, q := range a.parts {
+		copy(a.joined[min(q.offset(), a.size):], q.data)
+	}
+}
+
 // add copies a part.
 func (a *assembly) add(q part) {
-	if a.joined == nil && a.have >= a.size/joinFrom {
-		a.joined = make([]byte, a.size)
-		for _, earlier := range a.parts {
-			copy(a.joined[min(earlier.offset(), a.size):], earlier.data)
-		}
-	}
 	place := a.joined[min(q.offset(), len(a.joined)):]
 	if n := copy(place, q.data); n == len(q.data) {
 		q.data = place[:n]

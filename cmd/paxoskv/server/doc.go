@@ -16,9 +16,8 @@
 // else: another command, a large one, an error, or replies that the socket does not take at once.
 //
 // So no client holds the loop. A cycle reads 256 KB from 128 sockets at most, never waits for one,
-// and applies commands for half a millisecond. A request runs there only if its values come to less
-// than 256 KB; for the elements of a collection it is their mean that counts. Any other request
-// runs on the replica's goroutine, while the loop goes on voting.
+// and applies commands for half a millisecond. A request runs there only if what it touches of
+// values is less than 256 KB. Any other runs on the replica's goroutine, while the loop votes on.
 //
 // A command that has to wait for an element runs in the log, finds nothing, and runs again when
 // there is one (block.go). Messages go through the log, and each replica hands them to its

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,8 +60,9 @@ func (s *Server) openFront() (*front, error) {
 // watch reports each arrival at a descriptor once: a client that sends while it waits for replies
 // must not keep the loop awake.
 func (f *front) watch(fd int) error {
+	const events = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLRDHUP | unix.EPOLLET
 	return unix.EpollCtl(f.set, unix.EPOLL_CTL_ADD, fd,
-		&unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(fd)})
+		&unix.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
 // close gives all connections back. The loop has ended.
@@ -117,7 +119,7 @@ func (f *front) Cycle(int64) (work int) {
 		if int(e.Fd) == f.bell {
 			f.welcome()
 		} else if c := f.lodgers[e.Fd]; c != nil {
-			c.readable, c.hungUp = true, c.hungUp || e.Events&^unix.EPOLLIN != 0
+			c.readable, c.marked = true, c.marked || e.Events&^unix.EPOLLIN != 0
 			f.list(c)
 		}
 	}
@@ -152,7 +154,7 @@ func (f *front) welcome() {
 	f.mu.Unlock()
 	for _, c := range arrived {
 		fd := c.plain.fd
-		c.readable, c.hungUp, c.leaving = false, false, false
+		c.readable, c.marked, c.leaving = false, false, false
 		if f.watch(fd) != nil { // else an event follows if something has come already
 			c.back <- struct{}{}
 			continue
@@ -184,7 +186,7 @@ func (f *front) receive(c *conn) (bytes int) {
 		c.readable = false
 		return 0
 	}
-	bytes, c.readable = c.in.end-rest, c.hungUp || c.in.filled
+	bytes, c.readable = c.in.end-rest, c.marked || c.in.filled
 	common := err == nil && c.parse()
 	f.commands.Add(int64(len(c.waiting)))
 	switch {
@@ -214,6 +216,9 @@ func (f *front) submit(c *conn) {
 	}
 	if c.job == nil {
 		c.job = &replica.Job{Done: func(result []byte, err error) {
+			if len(result) > largestBurst {
+				c.job = nil // its memory is not kept, and answer may pass it on
+			}
 			if err != nil {
 				f.fail(c, err)
 			} else {
@@ -225,18 +230,19 @@ func (f *front) submit(c *conn) {
 	f.replica.Start(c.job, f.encoded)
 }
 
-// answer writes replies. What the socket does not take at once is for the goroutine.
+// answer writes replies. What the socket does not take at once is for the goroutine. The caller
+// gives up the memory of more than cycleBytes.
 func (f *front) answer(c *conn, replies []byte) {
 	f.quorum.answered.Add(1)
 	f.onLoop.Add(int64(len(c.waiting)))
 	c.clearWaiting()
-	written := 0
 	if len(replies) <= cycleBytes {
-		written, _ = c.plain.Write(replies) // the goroutine gets an error again
+		written, _ := c.plain.Write(replies) // the goroutine gets an error again
 		f.sent.Add(int64(written))
+		replies = slices.Clone(replies[written:])
 	}
-	if written < len(replies) {
-		c.out.Buffer, c.leaving = append([]byte(nil), replies[written:]...), true
+	if len(replies) > 0 {
+		c.out.Buffer, c.leaving = slices.Clip(replies), true
 	}
 	f.end(c)
 }

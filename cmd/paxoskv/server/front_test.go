@@ -46,6 +46,7 @@ func TestBothWaysInOrder(t *testing.T) {
 				{"LPUSH n 1", "-WRONGTYPE"}, {"PING", "+PONG"}, {"GET", "-ERR wrong number"},
 				{`EVAL "return tonumber(redis.call('GET', 'n'))" 0`, fmt.Sprint(":", n)},
 				{"GET large", fmt.Sprint("$", len(large), " x")},
+				{"GETEX large PERSIST", fmt.Sprint("$", len(large), " x")},
 				{"SET wide " + large[:5000], "+OK"}}
 			k := r.IntN(4)
 			if r.IntN(12) == 0 {

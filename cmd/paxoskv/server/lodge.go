@@ -21,7 +21,7 @@ type lodger struct {
 	// While it is on the loop.
 	bursts   int    // that it has sent there
 	readable bool   // the socket may have more
-	hungUp   bool   // the client will send no more: behind the bytes, a read finds the end
+	marked   bool   // its end or an urgent byte has come, at which a read stops early
 	listed   bool   // in front.ready
 	busy     bool   // a request is under way
 	leaving  bool   // it goes back after that

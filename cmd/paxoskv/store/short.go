@@ -6,25 +6,27 @@ import "strings"
 type cost int
 
 const (
-	costsNothing cost = iota
-	costsElement      // a string, or an element for each argument
-	costsCount        // likewise, unless a second argument is a number of elements
-	costsValue        // the whole values of its keys
+	costsNothing cost = iota // but the depth of a tree
+	costsString              // the values of its keys that are strings
+	costsFields              // the fields of a hash that it names
+	costsEnds                // the first and last element of a list; with a count, all
+	costsValue               // the whole values of its keys
 )
 
 // costs lists the common commands. Others may take long, or bring another value under a key of
-// their request.
+// their request. INCRBYFLOAT takes milliseconds for a tiny number.
 var costs = [...]string{
-	costsNothing: `dbsize del exists expiretime hlen llen mset msetnx pexpiretime psetex pttl scard
-		setex setnx strlen touch ttl type unlink xack xlen zcard`,
-	costsElement: `append decr decrby expire expireat get getbit getdel getex getrange getset hdel
-		hexists hget hincrby hincrbyfloat hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat
-		lindex lpush lpushx lset mget persist pexpire pexpireat rpush rpushx sadd set sismember
-		smismember srem substr zadd zcount zincrby zlexcount zmscore zrank zrem zrevrank zscore`,
-	costsCount: `lpop rpop spop zpopmax zpopmin`,
-	costsValue: `bitcount bitpos hgetall hkeys hvals linsert lpos lrange lrem ltrim smembers xadd
-		xdel xrange xrevrange zrange zrangebylex zrangebyscore zremrangebylex zremrangebyrank
-		zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore`,
+	costsNothing: `dbsize del exists expiretime hdel hexists hlen hmset hset hsetnx hstrlen llen
+		lpush lpushx lset mset msetnx pexpiretime psetex pttl rpush rpushx sadd scard setex setnx
+		sismember smismember srem strlen touch ttl type unlink xack xlen zadd zcard zcount zincrby
+		zlexcount zmscore zrank zrem zrevrank zscore`,
+	costsString: `append decr decrby expire expireat get getbit getdel getex getrange getset incr
+		incrby mget persist pexpire pexpireat set substr`,
+	costsFields: `hget hincrby hmget`,
+	costsEnds:   `lpop rpop`,
+	costsValue: `bitcount bitpos hgetall hkeys hvals lindex linsert lpos lrange lrem ltrim smembers
+		spop xadd xdel xrange xrevrange zpopmax zpopmin zrange zrangebylex zrangebyscore
+		zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore`,
 }
 
 type commonCommand struct {
@@ -67,46 +69,70 @@ func (s *Store) isShort(r *Request) bool {
 	if r.Atomic { // undo may copy
 		return false
 	}
-	bytes := 0
+	// A command may also reply with what those before it have added, once for each argument.
+	bytes, added, repeated := 0, 0, 0
+	popped := false // so the ends of a list may be others
 	for _, args := range r.Commands {
 		c := findCommon(args)
 		if c.Command == nil {
 			return false
 		}
-		if c.cost == costsNothing || onlyAdds(c.Command, args) ||
-			c.Name == "xadd" && s.trimsLittle(r.Database, args) {
-			continue
+		if c.cost == costsEnds && (popped || len(args) > 2) {
+			c.cost = costsValue
 		}
-		whole, last := c.cost == costsValue || c.cost == costsCount && len(args) > 2, c.Last
-		if last < 0 {
-			last += len(args)
+		if !s.readsNoValue(r.Database, c, args) {
+			bytes += s.measure(r.Database, c, args)
+			repeated += added * (len(args) - 1)
 		}
-		for _, key := range args[c.First : last+1] {
-			size, elements := s.measure(r.Database, key)
-			if !whole && elements > len(args) {
-				size = size / elements * len(args)
+		if c.Flags&Writes != 0 {
+			popped = popped || c.cost >= costsEnds
+			for _, arg := range args {
+				added += len(arg)
 			}
-			// Commands before it in the request add to the value, which is cheap.
-			if bytes += size; bytes > shortBytes {
-				return false
-			}
+		}
+		if bytes > shortBytes || repeated > 16*shortBytes {
+			return false
 		}
 	}
 	return true
 }
 
-// onlyAdds reports whether a command lacks the options by which it would read or trim a value.
-func onlyAdds(c *Command, args [][]byte) bool {
-	return c.Name == "set" && len(args) == 3 || c.Name == "xadd" && string(args[2]) == "*"
+// readsNoValue reports whether a command's time is that of its own length, with these arguments.
+func (s *Store) readsNoValue(database int, c commonCommand, args [][]byte) bool {
+	return c.cost == costsNothing || c.Name == "set" && len(args) == 3 ||
+		c.Name == "xadd" && (string(args[2]) == "*" || s.trimsLittle(database, args))
 }
 
-// measure returns the size of a key's value, and how many elements it has.
-func (s *Store) measure(database int, key []byte) (size, elements int) {
-	found := s.databases[database].keys.get(borrow(key))
-	if e := found.entry(); e != nil {
-		return e.value.size(), e.value.len()
+// measure returns how many bytes of values a command may touch.
+func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int) {
+	last := c.Last
+	if last < 0 {
+		last += len(args)
 	}
-	return found.capacity(), 1
+	for _, key := range args[c.First : last+1] {
+		found := s.databases[database].keys.get(borrow(key))
+		e := found.entry()
+		if e == nil {
+			bytes += found.capacity()
+			continue
+		}
+		h, isHash := e.value.(*hash)
+		l, isList := e.value.(*list)
+		switch _, isText := e.value.(*text); {
+		case isText || c.cost == costsValue:
+			bytes += e.value.size()
+		case isHash && c.cost == costsFields:
+			for _, field := range args[2:] {
+				value, _ := h.fields.get(borrow(field))
+				bytes += len(value)
+			}
+		case isList && c.cost == costsEnds:
+			first, _ := l.elements.Min()
+			final, _ := l.elements.Max()
+			bytes += max(len(first.text), len(final.text))
+		}
+	}
+	return bytes
 }
 
 // Outcome says what ReadShort made of a request.

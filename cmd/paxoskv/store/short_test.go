@@ -33,7 +33,12 @@ func TestWhatIsShort(t *testing.T) {
 	c.do("RPUSH many" + strings.Repeat(" element", 10_000))
 	c.do("RPUSH heavy " + strings.Repeat("x", 300_000))
 	c.eval("for i = 1, 1000 do redis.call('xadd', 's', i, 'a', ('x'):rep(300)) end", "0")
+	c.do("HSET fields small 1 large " + strings.Repeat("x", 200_000))
+	repeated := "SET new " + strings.Repeat("x", 8000) + "; MGET" + strings.Repeat(" new", 2000)
 	for lines, want := range map[string]bool{
+		"HMGET fields small small large": true, "HMGET fields large large": false, repeated: false,
+		"LPOP many; LPOP many": false, "INCRBYFLOAT small 1e-4900": false,
+
 		"XADD s * a 1; XLEN s; XACK s g 1": true, "XADD s MAXLEN 990 * a 1": true,
 		"XADD s MINID ~ 5 * a 1": true, "XADD s MAXLEN 0 * a 1": false,
 		"XADD s MINID 900 * a 1": false, "XRANGE s - +": false,
