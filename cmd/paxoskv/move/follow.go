@@ -61,12 +61,23 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 			"not the last writes", lost, summary)}
 	case i.Once:
 		i.tell("done: %s", summary)
-	case f.stillWrites():
+	default:
+		return f.lastCheck(summary)
+	}
+	return nil
+}
+
+// lastCheck says to switch over only if the source has taken no write since the last one here.
+func (f *follower) lastCheck(summary string) error {
+	switch writes, err := f.stillWrites(); {
+	case err != nil:
+		return errWhole{fmt.Errorf("cannot ask %s for later writes: %w; %s, which is all if its "+
+			"clients were stopped before Ctrl-C", f.source.name, err, summary)}
+	case writes:
 		return errWhole{fmt.Errorf("clients still write to %s; %s, but not those writes: stop the "+
 			"clients, and import again with --flush", f.source.name, summary)}
-	default:
-		i.tell("done: %s; switch the clients over now", summary)
 	}
+	f.tell("done: %s; switch the clients over now", summary)
 	return nil
 }
 
@@ -253,17 +264,21 @@ func (f *follower) offset() (offset int64, err error) {
 
 // stillWrites reports whether the source has taken writes that the store lacks. Deletions do not
 // count: the source passes on one for each key that expires.
-func (f *follower) stillWrites() bool {
-	for goal, _ := f.offset(); f.applied < goal; {
+func (f *follower) stillWrites() (bool, error) {
+	goal, err := f.offset()
+	if err != nil { // the source may have closed a link that was idle
+		goal, err = f.offset()
+	}
+	for err == nil && f.applied < goal {
 		s := <-f.steps
 		for _, args := range s.commands {
 			if isWrite(args) && args[0] != "DEL" && args[0] != "UNLINK" {
-				return true
+				return true, nil
 			}
 		}
-		if f.applied = s.offset; s.err != nil {
-			break
+		if f.applied = s.offset; f.applied < goal {
+			err = s.err
 		}
 	}
-	return false
+	return false, err
 }

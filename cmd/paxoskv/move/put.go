@@ -138,7 +138,7 @@ func splitStream(key string, s rdb.Stream) (first *rdb.Stream, more [][]string) 
 		more = append(more, append([]string{"XADD", key, e.ID.String()}, e.Fields...))
 	}
 	more = append(more, []string{"XSETID", key, s.Last.String(),
-		"ENTRIESADDED", strconv.FormatUint(s.Added, 10), "MAXDELETEDID", s.MaxDeleted.String()})
+		"ENTRIESADDED", strconv.FormatUint(s.Added, 10)})
 	return &rdb.Stream{Entries: s.Entries[:n], Last: s.Entries[n-1].ID, Added: uint64(n),
-		Groups: s.Groups}, more
+		MaxDeleted: s.MaxDeleted, Groups: s.Groups}, more
 }
