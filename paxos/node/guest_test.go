@@ -45,8 +45,8 @@ func TestGuest(t *testing.T) {
 		t.Error("the guest's deadline is lost")
 	}
 	s := r.spec
-	s.Guest, s.StateDir = &lodger{fd: -1}, t.TempDir()
-	if _, err := Open(s); err == nil || !strings.Contains(err.Error(), "descriptor -1") {
+	s.Guest, s.StateDir = &lodger{fd: 1 << 20}, t.TempDir()
+	if _, err := Open(s); err == nil || !strings.Contains(err.Error(), "descriptor 1048576") {
 		t.Errorf("with a closed descriptor: %v", err)
 	}
 }
