@@ -45,6 +45,7 @@ func (d *decoder) stream(form byte) *Stream {
 	d.expect(length == uint64(len(s.Entries)) && s.top().compare(s.Last) <= 0, malformedStream)
 	names := map[string]bool{}
 	d.repeat(func() {
+		d.spend(groupBytes)
 		g := d.group(form)
 		d.expect(!names[g.Name], malformedGroup)
 		s.Groups, names[g.Name] = append(s.Groups, g), true
@@ -54,6 +55,9 @@ func (d *decoder) stream(form byte) *Stream {
 	}
 	return s
 }
+
+// groupBytes is about what an empty group takes in a store.
+const groupBytes = 600
 
 // top returns the id of the last entry, or 0-0.
 func (s *Stream) top() ID {

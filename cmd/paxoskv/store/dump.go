@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	"wirepaxos/cmd/paxoskv/rdb"
@@ -101,6 +102,11 @@ func checkUsage(option string, arg []byte) error {
 	return nil
 }
 
+func hasLongName(g rdb.Group) bool {
+	isLong := func(c rdb.Consumer) bool { return len(c.Name) > longestName }
+	return len(g.Name) > longestName || slices.ContainsFunc(g.Consumers, isLong)
+}
+
 // undump returns the value in a payload, or the reply.
 func undump(payload []byte) (value, error) {
 	v, err := rdb.Undump(payload, mostRestored)
@@ -113,6 +119,9 @@ func undump(payload []byte) (value, error) {
 		return nil, errors.New("ERR " + err.Error())
 	case err != nil:
 		return nil, errFormat
+	}
+	if v.Stream != nil && slices.ContainsFunc(v.Stream.Groups, hasLongName) {
+		return nil, errName
 	}
 	if made, ok := imported(&v); ok {
 		return made, nil

@@ -109,12 +109,18 @@ func exportedStream(s *stream) *rdb.Stream {
 	out := &rdb.Stream{Entries: make([]rdb.Entry, 0, s.length), Last: exportedID(s.lastID),
 		MaxDeleted: exportedID(s.maxDeleted), Added: uint64(s.added)}
 	var fields [][]byte
+	var before []string // entries mostly have the same names, and keep them once
 	s.each(streamID{}, highestID, false, func(e streamEntry) bool {
 		fields = e.fields(fields[:0])
 		texts := make([]string, len(fields))
 		for i, field := range fields {
-			texts[i] = string(field)
+			if i < len(before) && before[i] == string(field) {
+				texts[i] = before[i]
+			} else {
+				texts[i] = string(field)
+			}
 		}
+		before = texts
 		out.Entries = append(out.Entries, rdb.Entry{ID: exportedID(e.id), Fields: texts})
 		return true
 	})

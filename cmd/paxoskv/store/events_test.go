@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -108,4 +109,24 @@ func TestCounts(t *testing.T) {
 	if c.do("DEL b"); c.Counts != (Counts{Expired: 1, Hits: 2, Misses: 2}) {
 		t.Errorf("%+v", c.Counts)
 	}
+}
+
+// SET tells of a key that has ended but is still there, also where it could overwrite it.
+func TestEventsOfADeadKey(t *testing.T) {
+	c := newClient(t)
+	heard := c.listen("Exn")
+	c.do("SET k 1 PX 5")
+	for i := range expireAtOnce {
+		c.do(fmt.Sprint("SET early", i, " 1 PX 1"))
+	}
+	heard()
+	c.time += time.Second
+	c.do("SET k 2 EX 100")
+	if got := heard(); !strings.HasSuffix(got, "event@0__:expired k, event@0__:new k") {
+		t.Errorf("the last events: %s", got[max(0, len(got)-80):])
+	}
+}
+
+func TestOnlyTheServerConfigures(t *testing.T) {
+	newClient(t).expect("CONFİG SET maxmemory 1 => -ERR syntax error")
 }

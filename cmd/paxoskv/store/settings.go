@@ -49,7 +49,8 @@ func configure(c *call) (err error) {
 	if c.inScript {
 		return errScriptRefused
 	}
-	if len(c.args)%2 != 0 || !isWord(c.args[1], "set") {
+	// A client's CONFİG is this command too, but has not passed the server's checks.
+	if len(c.args)%2 != 0 || !isWord(c.args[0], "config") || !isWord(c.args[1], "set") {
 		return errSyntax
 	}
 	new := c.settings

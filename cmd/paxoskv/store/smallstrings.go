@@ -80,7 +80,7 @@ func (c *call) textFrom(content []byte) *text {
 // The version is 0 from then on until settle. So a key that one command sets twice gets a new slot,
 // and settle counts one change.
 func (c *call) overwrite(d *database, s slot, size int, content []byte, ends expiry) bool {
-	if s.version() <= c.sealed || c.undo.recordsSlot(s) {
+	if s.version() <= c.sealed || c.undo.recordsSlot(s) || !c.alive(s) {
 		return false
 	}
 	old := s.expiry()

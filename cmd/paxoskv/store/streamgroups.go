@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -65,10 +66,23 @@ func (c *call) see(key []byte, g *group, name string) {
 	}
 }
 
+// longestName bounds the names of groups and consumers. A command copies or compares one for each
+// of its ids.
+const longestName = 1024
+
+var errName = errors.New("ERR the name of a group or a consumer may have 1024 bytes")
+
+func checkName[T string | []byte](name T) error {
+	if len(name) > longestName {
+		return errName
+	}
+	return nil
+}
+
 func createGroup(c *call) error {
 	key, name := c.args[2], string(c.args[3])
 	makes, read, err := c.parseGroupOptions(true)
-	if err != nil {
+	if err = cmp.Or(err, checkName(name)); err != nil {
 		return err
 	}
 	s, err := find[*stream](c, key)
@@ -144,7 +158,7 @@ func destroyGroup(c *call) error {
 
 func createConsumer(c *call) error {
 	_, g, err := c.namedGroup(errNoStream)
-	if err != nil {
+	if err = cmp.Or(err, checkName(c.args[4])); err != nil {
 		return err
 	}
 	name := string(c.args[4])

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -180,7 +181,7 @@ func (c *call) parseClaim() (o claiming, ids []streamID, err error) {
 	if o.delivered < 0 || o.delivered > c.wall() {
 		o.delivered = c.wall()
 	}
-	return o, ids, err
+	return o, ids, cmp.Or(err, checkName(c.args[3]))
 }
 
 // take gives an entry to the consumer that the command names, and writes it.
@@ -259,7 +260,7 @@ func (c *call) parseAutoClaim() (o claiming, first streamID, count int64, err er
 // claimIdle is XAUTOCLAIM. It looks at ten pending entries for each that it may take.
 func claimIdle(c *call) error {
 	o, first, count, err := c.parseAutoClaim()
-	if err != nil {
+	if err = cmp.Or(err, checkName(c.args[3])); err != nil {
 		return err
 	}
 	g, err := c.findGroup()

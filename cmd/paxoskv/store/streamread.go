@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -54,7 +55,7 @@ func parseStreamRead(args [][]byte, inScript bool) (o streamRead, err error) {
 	if o.count <= 0 {
 		o.count = math.MaxInt64
 	}
-	return o, err
+	return o, cmp.Or(err, checkName(o.group), checkName(o.consumer))
 }
 
 // readsAfter checks one of the streams and returns the id behind which it is read. For the new

@@ -2,11 +2,13 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/paxos/replica"
 )
 
@@ -216,5 +218,20 @@ func BenchmarkStream(b *testing.B) {
 				b.Fatal(reply)
 			}
 		})
+	}
+}
+
+func TestNamesAreBounded(t *testing.T) {
+	c, name := newClient(t), strings.Repeat("n", longestName+1)
+	c.do("XADD s 1-1 f v")
+	c.expect("XGROUP CREATE s g 0 => +OK \n XGROUP CREATECONSUMER s g " + name[1:] + " => :1")
+	for _, form := range []string{"XGROUP CREATE s %s 0", "XGROUP CREATECONSUMER s g %s",
+		"XREADGROUP GROUP g %s STREAMS s >", "XREADGROUP GROUP %s c STREAMS s >",
+		"XCLAIM s g %s 0 1-1 FORCE", "XAUTOCLAIM s g %s 0 0"} {
+		c.expect(fmt.Sprintf(form, name) + " => -" + errName.Error())
+	}
+	v := rdb.Value{Kind: "stream", Stream: &rdb.Stream{Groups: []rdb.Group{{Name: name}}}}
+	if _, err := undump(rdb.Dump(&v)); err != errName {
+		t.Errorf("a payload with such a group: %v", err)
 	}
 }
