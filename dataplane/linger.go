@@ -4,6 +4,10 @@ const (
 	// lingerNs is how long a loop of IdleBlock polls before it sleeps, while work comes briskly.
 	lingerNs = 50_000
 
+	// hostBriskNs is the longest short pause of a loop that serves an application's sockets. Its
+	// pauses include a client's round trip. They are long while all sleep, and short once all poll.
+	hostBriskNs = 500_000
+
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
 	// up. So after an offer that took lostNs, a loop only sleeps for a while: leastShyNs, and twice
 	// as long each time that the next offers fare no better.
@@ -16,6 +20,7 @@ const (
 // cycles. If the next frame comes meanwhile, its sender has nobody to wake, and no core has gone
 // idle. A loop lingers only after a pause that was short, so an idle one never does.
 type linger struct {
+	briskNs  int64 // the longest short pause; 0: twice lingerNs
 	since    int64 // the first cycle without work; 0: the last one had work
 	brisk    bool  // the last pause was short
 	shyUntil int64
@@ -26,7 +31,7 @@ type linger struct {
 // counts as short up to twice lingerNs.
 func (g *linger) worked(now int64) {
 	if g.since != 0 {
-		g.brisk, g.since = now-g.since < 2*lingerNs, 0
+		g.brisk, g.since = now-g.since < max(g.briskNs, 2*lingerNs), 0
 	}
 }
 

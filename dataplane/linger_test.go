@@ -68,3 +68,14 @@ func TestWakerHidesNoSleep(t *testing.T) {
 		}
 	}
 }
+
+func TestLingersForClients(t *testing.T) {
+	for _, fds := range [][]int{nil, {0}} {
+		i := newIdler(&LoopConfig{Idle: IdleBlock, FDs: fds}, -1)
+		i.linger.stays(1)
+		i.linger.worked(hostBriskNs / 2)
+		if stays := i.linger.stays(hostBriskNs); stays != (fds != nil) {
+			t.Errorf("with descriptors %v it polls on: %v", fds, stays)
+		}
+	}
+}
