@@ -118,7 +118,7 @@ func (c *conn) showAt(now time.Time) {
 
 // commandName returns the name of a command with that of its subcommand, or "" if it is unknown.
 func commandName(args [][]byte) string {
-	if command := store.Common(args); command != nil {
+	if command, _ := store.Common(args); command != nil {
 		return command.Name
 	}
 	if own, _ := lookup(args); own != nil {

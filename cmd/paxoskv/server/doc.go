@@ -12,8 +12,9 @@
 //
 // A plain TCP connection that keeps sending common commands (store.Common) moves to the
 // loop of the replica (lodge.go, socket.go). The loop then does all four steps, and no other thread
-// wakes up (front.go, front_reads.go). It gives the connection back to its goroutine for anything
-// else: another command, a large one, an error, or replies that the socket does not take at once.
+// wakes up (front.go). The clients of a cycle share one read round (front_reads.go) and one request
+// (front_writes.go). The loop gives a connection back to its goroutine for anything else: another
+// command, a large one, an error, or replies that the socket does not take at once.
 //
 // So no client holds the loop. A cycle reads 256 KB from 128 sockets at most, never waits for one,
 // and applies commands for half a millisecond. A request runs there only if what it touches of

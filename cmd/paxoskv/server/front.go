@@ -30,8 +30,8 @@ type front struct {
 	ready   []*conn // that may have more to read
 	events  [mostEvents]unix.EpollEvent
 	wall    time.Time // of this cycle
-	encoded []byte
 	rounds
+	groups
 }
 
 // Bounds of a cycle.
@@ -131,10 +131,10 @@ func (f *front) Cycle(int64) (work int) {
 		context.AfterFunc(f.reach, f.ring)
 	}
 	f.wall = time.Now()
-	open := f.reach.Err() == nil && f.takesCommon()
+	serves := f.reach.Err() == nil && f.takesCommon()
 	for bytes := 0; work < min(len(f.ready), mostEvents) && bytes < cycleBytes; work++ {
 		c := f.ready[work]
-		if c.listed = false; open && !c.leaving {
+		if c.listed = false; serves && !c.leaving {
 			bytes += f.receive(c)
 		} else {
 			f.release(c)
@@ -144,6 +144,7 @@ func (f *front) Cycle(int64) (work int) {
 	clear(f.ready[left:])
 	f.ready = f.ready[:left]
 	f.startReads()
+	f.startWrites()
 	return work
 }
 
@@ -207,29 +208,6 @@ func (f *front) receive(c *conn) (bytes int) {
 	return bytes
 }
 
-// submit sends the commands of a busy connection through the log.
-func (f *front) submit(c *conn) {
-	r := c.newRequest(f.wall)
-	if f.encoded = r.Append(f.encoded[:0]); len(f.encoded) > f.replica.LargestJob() {
-		f.decline(c)
-		return
-	}
-	if c.job == nil {
-		c.job = &replica.Job{Done: func(result []byte, err error) {
-			if len(result) > largestBurst {
-				c.job = nil // its memory is not kept, and answer may pass it on
-			}
-			if err != nil {
-				f.fail(c, err)
-			} else {
-				f.answer(c, result[1:]) // the database is the same
-			}
-		}}
-	}
-	c.logged = true
-	f.replica.Start(c.job, f.encoded)
-}
-
 // answer writes replies. What the socket does not take at once is for the goroutine. The caller
 // gives up the memory of more than cycleBytes.
 func (f *front) answer(c *conn, replies []byte) {
@@ -263,7 +241,7 @@ func (f *front) decline(c *conn) {
 }
 
 func (f *front) end(c *conn) {
-	c.busy, c.logged = false, false
+	c.busy = false
 	f.disks.end(c.turn)
 	f.list(c)
 }
@@ -271,12 +249,6 @@ func (f *front) end(c *conn) {
 // giveUp ends the requests that are under way when the quorum is lost.
 func (f *front) giveUp() {
 	f.reach = nil
-	for _, c := range f.lodgers {
-		if c != nil && c.busy && c.logged {
-			fate := c.job.GiveUp()
-			c.job = nil
-			f.fail(c, fate)
-		}
-	}
+	f.giveUpWrites()
 	f.giveUpReads()
 }

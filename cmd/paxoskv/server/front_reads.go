@@ -78,6 +78,7 @@ func (f *front) endRound(r *round) {
 		}
 		start = q.end
 	}
+	f.startWrites()
 	clear(r.reads)
 	r.reads, r.replies = r.reads[:0], r.replies[:0]
 	f.asked = slices.DeleteFunc(f.asked, func(other *round) bool { return other == r })

@@ -68,6 +68,37 @@ func TestBothWaysInOrder(t *testing.T) {
 	}
 }
 
+// Clients whose bursts wait for the same cycle share requests. Each gets its own replies, from its
+// own database and in its own protocol.
+func TestLodgersShareRequests(t *testing.T) {
+	const clients, rounds = 24, 30
+	all := start(t, nil)
+	var lodgers []*client
+	for i := range clients {
+		c := all.dial(0)
+		c.do(fmt.Sprint("SELECT ", i/6%2))
+		c.do(fmt.Sprint("HELLO ", 2+i/12))
+		c.do(fmt.Sprintf("SET n%d %d000", i, i+1))
+		all.lodge(0, c)
+		lodgers = append(lodgers, c)
+	}
+	before := all.applied.Load()
+	for round := range rounds {
+		for i, c := range lodgers {
+			c.send(fmt.Sprintf("INCR n%d\r\nZMSCORE none a b\r\nLPUSH n%[1]d x\r\nSET pad %s", i,
+				strings.Repeat("x", 1+i%5*100)))
+		}
+		for i, c := range lodgers {
+			want := fmt.Sprint(":", (i+1)*1000+round+1, []string{"*2 $-1 $-1", "*2 _ _"}[i/12])
+			got, refusal := c.reply()+c.reply(), c.reply()
+			if got != want || !strings.HasPrefix(refusal, "-WRONGTYPE") || c.reply() != "+OK" {
+				t.Fatalf("client %d: got %s and %s, want %s", i, got, refusal, want)
+			}
+		}
+	}
+	t.Logf("%d bursts in %d requests", clients*rounds, all.applied.Load()-before)
+}
+
 // The loop uses the database and the protocol of each connection.
 func TestLodgersKeepTheirSettings(t *testing.T) {
 	all := start(t, nil)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
-	"wirepaxos/paxos/replica"
 )
 
 // lodger is the part of a connection that lets it move between its goroutine and the loop. One of
@@ -25,9 +24,8 @@ type lodger struct {
 	listed   bool   // in front.ready
 	busy     bool   // a request is under way
 	leaving  bool   // it goes back after that
-	logged   bool   // job has that request
+	wordy    bool   // the replies to the commands that wait may be large
 	turn     uint32 // see disks
-	job      *replica.Job
 }
 
 // A move costs some system calls. So a connection moves after leastStreak common bursts, and after
@@ -91,14 +89,15 @@ func (c *conn) parse() bool {
 			return true
 		}
 		var command *store.Command
+		terse := false
 		if args != nil {
-			command = store.Common(args)
+			command, terse = store.Common(args)
 		}
 		if command == nil {
 			c.in.rewind(start)
 			return false
 		}
 		c.wait(command, args)
-		c.last = args
+		c.last, c.wordy = args, c.wordy || !terse
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
+	"strings"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -120,6 +121,9 @@ func exec(c *conn, _ [][]byte) error {
 // replySize returns the size of the first reply in b.
 func replySize(b []byte) int {
 	line := bytes.IndexByte(b, '\n') + 1
+	if strings.IndexByte("$=%|*~>", b[0]) < 0 { // it has no length, and Atoi's error would allocate
+		return line
+	}
 	n, _ := strconv.Atoi(string(b[1 : line-2]))
 	switch b[0] {
 	case '$', '=':

@@ -1,6 +1,9 @@
 package store
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // cost is what the time of a common command grows with, besides its own length.
 type cost int
@@ -31,8 +34,12 @@ var costs = [...]string{
 
 type commonCommand struct {
 	*Command
-	cost cost
+	cost  cost
+	terse bool
 }
+
+var terseWrites = strings.Fields(`append decr decrby expire expireat hincrby incr incrby persist
+	pexpire pexpireat set xadd`)
 
 // common has the common commands by name.
 var common = map[string]commonCommand{}
@@ -40,14 +47,19 @@ var common = map[string]commonCommand{}
 func noteCosts() {
 	for c, names := range costs {
 		for name := range strings.FieldsSeq(names) {
-			common[name] = commonCommand{commands[name], cost(c)}
+			common[name] = commonCommand{commands[name], cost(c),
+				cost(c) == costsNothing || slices.Contains(terseWrites, name)}
 		}
 	}
 }
 
 // Common returns the command that args call, if it is short unless its keys have large values.
-// Else it returns nil, also if the number of arguments is wrong.
-func Common(args [][]byte) *Command { return findCommon(args).Command }
+// Else it returns nil, also if the number of arguments is wrong. terse says that the reply has no
+// value of a key.
+func Common(args [][]byte) (command *Command, terse bool) {
+	c := findCommon(args)
+	return c.Command, c.terse && (c.Name != "set" || !hasWord(args[3:], "get"))
+}
 
 func findCommon(args [][]byte) commonCommand {
 	if c := inAnyCase(common, args[0]); c.Command != nil && c.takes(len(args)) {

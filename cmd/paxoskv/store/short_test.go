@@ -24,6 +24,15 @@ func TestCostsAreOfCommands(t *testing.T) {
 	}
 }
 
+func TestWhatIsTerse(t *testing.T) {
+	for line, want := range map[string]bool{"SET a 1 EX 5": true, "INCR a": true, "SADD s a": true,
+		"SET a 1 get": false, "GET a": false, "LPOP l": false, "SET a": false, "KEYS *": false} {
+		if _, terse := Common(words(line)); terse != want {
+			t.Errorf("%s is terse: %v", line, terse)
+		}
+	}
+}
+
 func TestWhatIsShort(t *testing.T) {
 	c := newClient(t)
 	c.do("SET small 1")
