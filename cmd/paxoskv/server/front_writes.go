@@ -8,8 +8,8 @@ import (
 )
 
 // groups has the requests of the front that go through the log. The bursts of one cycle share a
-// request, as if one client had sent them all. So the log has nothing new, and any build applies it.
-// A burst whose replies may be large has a request of its own: the limit for replies is per request.
+// request, as if one client had sent them all. So the log has nothing new, and any build applies
+// it. A burst whose replies may be large stays alone: the limit for replies is per request.
 type groups struct {
 	open    *group // takes further bursts
 	encoded []byte // its request
