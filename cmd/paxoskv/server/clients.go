@@ -164,9 +164,7 @@ func (c *conn) descriptor() int {
 	}
 	fd := -1
 	if socket, ok := c.socket().(syscall.Conn); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(n uintptr) { fd = int(n) })
-		}
+		withDescriptor(socket, func(n int) { fd = n })
 	}
 	return fd
 }

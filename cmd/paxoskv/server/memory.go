@@ -87,8 +87,7 @@ func (s *Server) returnMemory() {
 	}
 	var sizes shrinkage
 	for ; s.ended.Err() == nil; s.sleep(shrinkPause) {
-		var bytes int
-		if s.replica.Peek(func() { bytes = s.Store.Bytes() }); sizes.look(bytes) {
+		if bytes, _ := s.memory(); sizes.look(bytes) {
 			debug.FreeOSMemory()
 		}
 	}

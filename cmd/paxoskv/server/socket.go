@@ -71,7 +71,12 @@ func (s *socket) control(fn func(fd int)) bool {
 		fn(s.fd)
 		return true
 	}
-	raw, err := s.polled.SyscallConn()
+	return withDescriptor(s.polled, fn)
+}
+
+// withDescriptor calls fn with the descriptor of a connection, and reports whether that is open.
+func withDescriptor(c syscall.Conn, fn func(fd int)) bool {
+	raw, err := c.SyscallConn()
 	return err == nil && raw.Control(func(fd uintptr) { fn(int(fd)) }) == nil
 }
 
