@@ -12,6 +12,9 @@ const (
 	_ = uint(64*pieceSize - paxos.MaxMTU) // a bit for each piece
 )
 
+// Frames returns in how many pieces a message leaves that fills a frame of mtu bytes.
+func Frames(mtu int) int { return (mtu - paxos.FrameHeaderSize + pieceSize - 1) / pieceSize }
+
 // Pieces cuts messages into pieces, and joins those of others. A message of which a piece is lost
 // is lost: the oldest incomplete one gives way to the next.
 type Pieces struct {

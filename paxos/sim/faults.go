@@ -3,7 +3,6 @@ package sim
 import (
 	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/paths"
 )
 
 // faults causes the faults of the profile until end, which repairs everything. Each group of faults
@@ -71,7 +70,7 @@ func newFaults(w *world, seed uint64) faults {
 func (f *faults) begin() {
 	f.w.net.SetAllFaults(f.link)
 	p := f.w.profile
-	if r := newRandom(f.seed, "narrow"); p.badLinkNs > 0 && f.w.plan.file.MTU > paths.ShortMTU {
+	if r := newRandom(f.seed, "narrow"); f.w.plan.narrows(p) {
 		f.after(r.below(f.w.plan.runNs), func() { f.narrow(&r) })
 	}
 	f.repeat(p.badLinkNs, &f.wires, f.spoilLinks)

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/paths"
 )
 
 // plan is a cluster and its load, drawn from the seed.
@@ -68,9 +69,7 @@ func newPlan(seed uint64, p *Profile) *plan {
 	c.place(n, layout)
 	multicast := newRandom(seed, "multicast")
 	c.drawMulticast(&multicast)
-	if c.shared && c.file.MaxValue > 0 { // one NIC receives for several machines
-		c.queue = max(c.queue, 4*paxos.AcceptFrames(c.file.MTU, c.maxValue))
-	}
+	c.fitQueue(p)
 	if p.durable {
 		logs := newRandom(seed, "logs")
 		c.drawLogs(&logs)
@@ -189,11 +188,29 @@ func (c *plan) setLargeValues(size int64, nodes int) {
 	c.sizes.ProposerBytes = max(c.sizes.ProposerBytes, int(room))
 	f.ValueBytes = max(f.ValueBytes, 1<<17, room)
 	frames := paxos.AcceptFrames(f.MTU, c.maxValue)
-	c.queue = max(c.queue, 2*frames) // with less, retries alone fill it
 	c.sizes.Inbox = max(c.sizes.Inbox, 2*frames)
 	c.sizes.Outbox = max(c.sizes.Outbox, 2*nodes*frames)
 	c.sizes.Arena = max(c.sizes.Arena, 4*c.maxValue)
 }
+
+// fitQueue gives a port's queue room for two values in fragments: with less, retries alone fill it.
+// On a path that shrank each fragment is several frames, and is lost with any of them.
+func (c *plan) fitQueue(p *Profile) {
+	if c.file.MaxValue == 0 {
+		return
+	}
+	frames := paxos.AcceptFrames(c.file.MTU, c.maxValue)
+	if c.narrows(p) {
+		frames *= paths.Frames(c.file.MTU)
+	}
+	if c.shared { // one NIC receives for several machines
+		frames *= 2
+	}
+	c.queue = max(c.queue, 2*frames)
+}
+
+// narrows reports whether all paths shrink in the course of the run.
+func (c *plan) narrows(p *Profile) bool { return p.badLinkNs > 0 && c.file.MTU > paths.ShortMTU }
 
 // setLongSessions gives sessions more values than their bitmap has bits. Some clients have up to a
 // whole bitmap of unanswered values after a pause.

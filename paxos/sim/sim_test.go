@@ -56,6 +56,16 @@ func TestLeaderWithoutARoundRests(t *testing.T) {
 	}
 }
 
+// Values of 64 KiB get through a path that stays narrow, in pieces, where queues are smallest.
+func TestLargeValuesOnANarrowPath(t *testing.T) {
+	p, _ := FindProfile("chaos")
+	r := outcome(p, 7002069)
+	shrank := slices.ContainsFunc(r.Faults, func(c Count) bool { return c.Name == "paths that shrank" })
+	if r.Violation != nil || !shrank {
+		t.Errorf("%v, with the faults %v", r.Violation, r.Faults)
+	}
+}
+
 // outcomes are of seeds that several tests look at.
 var outcomes sync.Map
 
