@@ -200,10 +200,12 @@ func (l *Log) needed(superseded uint64) uint64 {
 // sizeAt returns the size of the record at a position.
 func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
 
-// compose makes the next group of the records that wait, as many as fit.
+// compose makes the next group of the records that wait, as many as fit. It ends after half of the
+// ring, so that records wait for a second group in the simulator's small logs as in real ones.
 func (l *Log) compose(appended uint64) {
 	from, most := l.taken.Load(), min(l.space(), len(l.buf))-headerSize
 	h, s, end := &l.next, &l.live[len(l.live)-1], from
+	appended = min(appended, from+uint64(len(l.ring)/2))
 	for end < appended && int(end-from)+l.sizeAt(end) <= most {
 		if ballot := paxos.Ballot(l.get(end + offBallot)); ballot > h.state.Promised {
 			h.state.Promised = ballot
