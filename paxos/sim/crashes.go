@@ -22,15 +22,26 @@ func (f *faults) slowDown() {
 }
 
 // hangLeader stops the leader for longer than a lease: its learners renew in time, but it reads
-// that only later.
+// that only later. It still leads then only if the hang is shorter than four leader timeouts and
+// nobody took over. Where the timers allow that, the other proposers hang with it.
 func (f *faults) hangLeader() {
 	i := slices.IndexFunc(f.w.machines, (*machine).leads)
 	if i < 0 {
 		return
 	}
 	f.tally["leaders that hung"]++
-	lease := int64(f.w.plan.file.Timing.Lease)
-	f.w.machines[i].pause(lease + f.aimed.below(lease))
+	t := f.w.plan.file.Timing
+	lease, resigns := int64(t.Lease), int64(4*t.LeaderTimeout-2*t.Heartbeat)
+	length, all := lease+f.aimed.below(lease), lease < resigns
+	if all {
+		length = f.aimed.between(lease, resigns)
+	}
+	f.w.machines[i].port.singly = all // a renewal seldom waits behind a whole burst
+	for k, m := range f.w.machines {
+		if k == i || all && m.has(cluster.Proposer) {
+			m.pause(length)
+		}
+	}
 }
 
 // crashAny crashes a machine and starts it again later, sometimes with an empty disk.

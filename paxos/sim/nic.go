@@ -15,11 +15,16 @@ type nicPort struct {
 	*simwire.Port
 	visible []dataplane.Peer // by sending peer: the peer with the link address that it sends from
 	judge   *judge           // nil: the process has no keys
+	singly  bool             // the frames that wait come one by one, until none is left
 }
 
 // RxBurst receives frames whose Peer is what the link address says.
 func (p *nicPort) RxBurst(frames []dataplane.Frame) int {
+	if p.singly {
+		frames = frames[:1]
+	}
 	n := p.Port.RxBurst(frames)
+	p.singly = p.singly && n > 0
 	for i := range frames[:n] {
 		frames[i].Peer = p.visible[frames[i].Peer]
 		if p.judge != nil {
