@@ -61,6 +61,8 @@ var (
 // 20 ms after its last socket was closed, and after seconds on a machine under load.
 const DefaultBusyRetry = 10 * time.Second
 
+const busyPause = 5 * time.Millisecond // between two tries
+
 // DefaultLinkWait is how long Open waits for a link that the driver resets while the port opens.
 // Drivers of 10 Gbit/s and more need one to four seconds.
 const DefaultLinkWait = 10 * time.Second

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -38,6 +39,21 @@ func mapHugepages(size int) ([]byte, error) {
 	sizeFlag := bits.TrailingZeros(HugepageSize) << unix.MAP_HUGE_SHIFT // not the machine's default
 	return unix.Mmap(-1, 0, hugepagesOf(size)*HugepageSize, unix.PROT_READ|unix.PROT_WRITE,
 		flags|sizeFlag)
+}
+
+// awaitHugepages takes the hugepages of a UMEM. If c insists on them and enough are reserved, it
+// tries for c.BusyRetry: the kernel gives back those of a closed socket as late as its queue.
+func awaitHugepages(c *Config, take func(size int) ([]byte, error)) ([]byte, error) {
+	size := c.Cells * c.CellSize
+	for start := time.Now(); ; time.Sleep(busyPause) {
+		memory, err := take(size)
+		if err == nil || c.Hugepages != HugepagesOn || time.Since(start)+busyPause > c.BusyRetry {
+			return memory, err
+		}
+		if total, _, _ := reservedHugepages(hugepagesDir); total < hugepagesOf(size) {
+			return nil, err
+		}
+	}
 }
 
 // hugepagesOf returns how many hugepages size bytes need.

@@ -91,7 +91,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 	if c.Hugepages == HugepagesOff || c.Hugepages == HugepagesAuto && size < HugepageSize {
 		return ordinary()
 	}
-	memory, err := mapHugepages(size)
+	memory, err := awaitHugepages(c, mapHugepages)
 	if err != nil {
 		if c.Hugepages == HugepagesOn {
 			return nil, explainHugepages(err, c)
@@ -118,8 +118,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 // for some time after its end.
 func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 	bind func() (*bound, error)) (*socket, *Error) {
-	const pause = 5 * time.Millisecond
-	for start := time.Now(); ; time.Sleep(pause) {
+	for start := time.Now(); ; time.Sleep(busyPause) {
 		b, err := bind()
 		if err == nil {
 			s := &socket{bound: *b}
@@ -130,7 +129,7 @@ func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 			return s, nil
 		}
 		wait := errors.Is(err, unix.EBUSY) || errors.Is(err, unix.ENOBUFS) && mayLock(c)
-		if !wait || time.Since(start)+pause > c.BusyRetry {
+		if !wait || time.Since(start)+busyPause > c.BusyRetry {
 			return nil, explainBind(err, n, c)
 		}
 	}

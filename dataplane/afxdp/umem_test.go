@@ -175,6 +175,34 @@ func TestHugepageAdvice(t *testing.T) {
 	}
 }
 
+// "on" waits for pages that are reserved and not yet given back, and for no others.
+func TestWaitsForHugepages(t *testing.T) {
+	home := hugepagesDir
+	defer func() { hugepagesDir = home }()
+	for _, f := range []struct {
+		pages, total string
+		retry        time.Duration
+		tries        int
+	}{
+		{HugepagesOn, "4", patience, 3}, {HugepagesOn, "3", patience, 1},
+		{HugepagesOn, "4", -1, 1}, {HugepagesAuto, "4", patience, 1},
+	} {
+		hugepagesDir = t.TempDir()
+		must(t, os.WriteFile(filepath.Join(hugepagesDir, "nr_hugepages"), []byte(f.total), 0o600))
+		c := &Config{Cells: 4096, CellSize: SmallCell, Hugepages: f.pages, BusyRetry: f.retry}
+		tries := 0
+		_, err := awaitHugepages(c, func(int) ([]byte, error) {
+			if tries++; tries < 3 {
+				return nil, unix.ENOMEM
+			}
+			return nil, nil
+		})
+		if tries != f.tries || (err == nil) != (tries == 3) {
+			t.Errorf("%+v: %d tries, %v", f, tries, err)
+		}
+	}
+}
+
 // hugeMappings returns how many mappings of hugepages this process has.
 func hugeMappings(t testing.TB) int {
 	t.Helper()
