@@ -32,7 +32,7 @@ func (f *frozen) export(out io.Writer) error {
 
 // eachAlive calls fn for the keys whose time is not over, until fn returns false.
 func (f *frozen) eachAlive(fn func(database int, s slot) bool) {
-	now, more := f.now.Milliseconds(), true
+	now, more := over(f.now, f.level), true
 	for i := 0; i < Databases && more; i++ {
 		f.databases[i].keys.each(func(s slot) bool {
 			deadline := s.expiry().deadline

@@ -101,7 +101,7 @@ func (c *call) notify(name string, key []byte) {
 // tellLife tells that a key has ended by its time, or is new. old is its slot before a change.
 func (s *Store) tellLife(database int, key string, old slot) {
 	if old.exists() {
-		if deadline := old.expiry().deadline; deadline == 0 || deadline > s.now.Milliseconds() {
+		if ends := old.expiry().deadline; ends == 0 || ends > over(s.now, s.level) {
 			return
 		}
 		s.tell(event{ofExpiry, "expired"}, database, key)

@@ -24,10 +24,10 @@ func TestExpiry(t *testing.T) {
 		EXPIRE b 1 GT => :0
 		EXPIRE b 1 LT => :1
 	`)
-	c.time += time.Second - 1
+	c.time += time.Second
 	c.expect("GET b => $1 1\nPTTL b => :0")
-	c.time++
-	c.expect("GET b => $-1\nDBSIZE => :1\nPTTL a => :2000")
+	c.time += time.Millisecond
+	c.expect("GET b => $-1\nDBSIZE => :1\nPTTL a => :1999")
 	c.time += 2 * time.Second
 	c.expect("EXISTS a => :0\nDBSIZE => :0")
 }

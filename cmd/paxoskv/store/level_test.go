@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"wirepaxos/paxos/replica"
 )
@@ -164,5 +165,21 @@ func TestNotes(t *testing.T) {
 	}
 	if _, err := Check(Note()); err == nil {
 		t.Error("the server would take a note from a client")
+	}
+}
+
+// The log's clock may show 500 ms more after 499.1 ms. A lock of 500 ms holds until it shows 501.
+func TestNoKeyEndsEarly(t *testing.T) {
+	for level, at500 := range []string{":0", ":0", ":0", ":1"} {
+		c := atLevel(t, uint32(level))
+		c.time = 7 * time.Millisecond
+		c.do("SET lock me PX 500")
+		for _, want := range []string{at500, ":0"} {
+			c.time = max(c.time+time.Millisecond, 507*time.Millisecond)
+			if got, size := c.do("EXISTS lock"), c.do("DBSIZE"); got != want || size != want {
+				t.Errorf("level %d at %v: EXISTS %s and DBSIZE %s, want %s", level, c.time, got,
+					size, want)
+			}
+		}
 	}
 }

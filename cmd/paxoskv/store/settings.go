@@ -110,7 +110,7 @@ func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 	first := far
 	for i := range s.databases {
 		if next, ok := s.databases[i].deadlines.Min(); ok {
-			first = min(first, next.deadline)
+			first = min(first-1, next.deadline) + 1 // see over
 		}
 	}
 	on := s.settings.Events
