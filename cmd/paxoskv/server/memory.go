@@ -53,7 +53,8 @@ func collectEarly(ctx context.Context, collect func()) {
 }
 
 // An idle process collects garbage only every two minutes, and returns memory slowly then. So the
-// server looks at the store's size now and then, and collects when much was deleted.
+// server looks at the store's size now and then. It collects when much was deleted, and when the
+// store has grown by much and stopped: its garbage would stay for minutes.
 const (
 	shrinkPause = 2 * time.Second
 	leastShrink = 8 << 20 // bytes, and a quarter of the store at least
@@ -67,6 +68,8 @@ var collectAfter = []int{1, 6, 20}
 type shrinkage struct {
 	most  int // bytes since the last shrink
 	looks int // since the last shrink, that one included; 0: there was none
+	last  int // bytes at the last look
+	kept  int // bytes at the last collection
 }
 
 // look reports whether to collect now.
@@ -77,7 +80,12 @@ func (s *shrinkage) look(bytes int) bool {
 	} else if s.looks > 0 {
 		s.looks++
 	}
-	return slices.Contains(collectAfter, s.looks)
+	rests := bytes == s.last && bytes-s.kept >= max(leastShrink, s.kept/4)
+	collect := rests || slices.Contains(collectAfter, s.looks)
+	if s.last = bytes; collect {
+		s.kept = bytes
+	}
+	return collect
 }
 
 // returnMemory gives the memory of deleted keys back to the system, until the server ends.

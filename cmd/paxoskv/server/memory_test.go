@@ -45,7 +45,9 @@ func TestCollectsEarly(t *testing.T) {
 func TestWhenToCollect(t *testing.T) {
 	for _, test := range []struct{ sizes, want []int }{ // MB, and looks from 0
 		{[]int{0}, nil},
-		{[]int{100, 200, 160, 200, 151}, nil},
+		{[]int{100, 200, 160, 200, 151}, []int{5}},
+		{[]int{7}, nil},
+		{[]int{10, 20, 40, 40, 49, 49, 50}, []int{3, 7}},
 		{[]int{7, 0}, nil},
 		{[]int{200, 0}, []int{1, 6, 20}},
 		{[]int{200, 180, 160, 140, 120, 100}, []int{3, 5, 10, 24}},
