@@ -98,6 +98,17 @@ func TestJournalWithAGap(t *testing.T) {
 	}
 }
 
+// While delivery waits for room nothing is missing, however near the acceptors are: it sleeps.
+func TestLearnerRestsWithoutRoom(t *testing.T) {
+	j := newJournaled()
+	openSession(j.Learner, 9)
+	j.register.trip = 1
+	j.step(0, append(chosen(0, batchOf(1, 3, 'x')), chosen(1, batchOf(2, 3, 'x'))...)...)
+	if wait := j.Deadline() - j.now; wait != journalRetry {
+		t.Errorf("it sleeps for %d ns, want %d", wait, journalRetry)
+	}
+}
+
 // Others hear of a delivered instance only when it is on disk. Delivery waits while the journal has
 // no room, and goes on by itself.
 func TestLearnerReportsWhatIsOnDisk(t *testing.T) {

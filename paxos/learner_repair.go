@@ -40,9 +40,10 @@ func (r *repair) reach() Instance {
 	return min(r.ahead, max(1, Instance(repairAhead*weightUnit/r.weight)))
 }
 
-// deadline returns when tickRepair is due. A learner that is behind repairs nothing.
+// deadline returns when tickRepair is due. A learner that is behind repairs nothing, nor does one
+// whose delivery waits for room: that has a timer of its own.
 func (r *repair) deadline(l *Learner) Time {
-	if l.next >= l.high || l.Behind() {
+	if l.next >= l.high || l.Behind() || l.deliverAt != never {
 		return never
 	}
 	return r.since + r.wait(l)
