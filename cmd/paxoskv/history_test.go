@@ -211,7 +211,9 @@ func (h *history) lock(s *session) {
 	time.Sleep(rand.N(5 * time.Millisecond))
 	held := span{from, min(h.now(), begun+lease)}
 	h.mu.Lock()
-	h.held = append(h.held, held)
+	if held.from < held.to { // else the answer came after the lease
+		h.held = append(h.held, held)
+	}
 	h.mu.Unlock()
 	_, _ = s.do(fmt.Sprintf(`EVAL "return redis.call('GET',KEYS[1])==ARGV[1] and `+
 		`redis.call('DEL',KEYS[1])" 1 lock %d`, token))

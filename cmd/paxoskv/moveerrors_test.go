@@ -183,7 +183,8 @@ func TestBrokenImports(t *testing.T) {
 	source.Must("SET b 1")
 	await(t, "the source hears that the store has all", func() bool {
 		role := source.Must("ROLE").([]any)
-		return fmt.Sprint(role[1]) == role[2].([]any)[0].([]any)[2]
+		online := role[2].([]any)
+		return len(online) > 0 && fmt.Sprint(role[1]) == online[0].([]any)[2]
 	})
 	must(t, process.Signal(unix.SIGSTOP))
 	awaitStop(t, process.Pid)

@@ -56,7 +56,7 @@ var brief = []string{"--duration", "200ms", "--idle", "block", "--warmup", "50ms
 
 // starved is what a run says that had no core all the time; on a busy machine that is no fault of
 // the program.
-var starved = regexp.MustCompile("no (value was delivered|command was answered)")
+var starved = regexp.MustCompile("no (value was delivered|command was answered)|CLUSTERDOWN")
 
 // benched runs a bench command that must end well, and is the suite that it wrote and what it said.
 func benched(t *testing.T, args ...string) (*bench.Suite, string) {

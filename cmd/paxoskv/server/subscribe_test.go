@@ -91,7 +91,9 @@ func TestReplyFirst(t *testing.T) {
 			case <-done:
 				return
 			default:
-				all.servers[0].hub.publish(ordinary, []byte("news"), []byte("x"))
+				if all.servers[0].hub.publish(ordinary, []byte("news"), []byte("x")) > 0 {
+					time.Sleep(50 * time.Microsecond) // or the subscriber is cut off as slow
+				}
 			}
 		}
 	}()
