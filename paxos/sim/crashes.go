@@ -135,7 +135,9 @@ func (f *faults) loseVotes(m *machine) {
 		}
 		f.restarts[id] = m.starts
 		f.withLog &^= paxos.SetOf(id)
-		f.w.words[id] = 0
+		for _, o := range f.w.machines {
+			o.words[id] = 0
+		}
 	}
 }
 

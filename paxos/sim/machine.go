@@ -49,6 +49,7 @@ type machine struct {
 	leases   leases
 	logs     []*logWriter // of its acceptors and learners
 	fragile  fragile
+	words    [paxos.MaxNodes]uint64 // of acceptors elsewhere, as this process has heard them
 	parts    parts
 	inFlight inFlight
 
@@ -172,6 +173,7 @@ func (m *machine) crash() {
 	m.tearLogs()
 	m.addCounters()
 	m.sessions, m.leases = sessionFile{}, leases{}
+	clear(m.words[:])
 	m.disk.crash(&m.random)
 	m.port.Close()
 	m.node, m.loop, m.port, m.host = nil, nil, nil, nil

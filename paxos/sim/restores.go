@@ -23,8 +23,10 @@ func (f *faults) goBack() {
 	}
 	f.after(f.disks.between(5*ms, 200*ms), func() {
 		others := !slices.ContainsFunc(f.w.machines, func(o *machine) bool { return !o.up() })
-		unheard := slices.ContainsFunc(m.acceptors(),
-			func(id paxos.NodeID) bool { return f.w.words[id] <= newest })
+		unheard := slices.ContainsFunc(m.acceptors(), func(id paxos.NodeID) bool {
+			return !slices.ContainsFunc(f.w.machines,
+				func(o *machine) bool { return o.words[id] > newest })
+		})
 		if !others || unheard || m.starts != start || !f.remembered() || !f.mayLoseVotes(m) ||
 			m.has(cluster.Learner) && !f.otherLearner(m) {
 			return
@@ -39,18 +41,18 @@ func (f *faults) goBack() {
 }
 
 // remembered reports whether the acceptors of the machine whose disk went back last have asked the
-// others what they heard.
+// others what they heard, or never will.
 func (f *faults) remembered() bool {
-	return f.restored == nil || f.restored.up() && !slices.ContainsFunc(
+	return f.restored == nil || f.restored.isGone || f.restored.up() && !slices.ContainsFunc(
 		rolesOf[*paxos.Acceptor](f.restored),
 		func(a running[*paxos.Acceptor]) bool { return a.role.Asks() })
 }
 
-// noteWords notes how much others have heard of the logs of acceptors.
+// noteWords notes how much a machine has heard of the logs of acceptors.
 func (m *machine) noteWords(s *node.Stepped) {
 	for i := range s.In {
 		if q := &s.In[i]; q.Kind == paxos.KindAccepted && int(m.w.home[q.From]) != m.index {
-			m.w.words[q.From] = max(m.w.words[q.From], q.Sequence)
+			m.words[q.From] = max(m.words[q.From], q.Sequence)
 		}
 	}
 }

@@ -19,7 +19,6 @@ type world struct {
 	net      *simwire.Net
 	machines []*machine                      // by network address
 	home     [paxos.MaxNodes]simwire.Address // of each node
-	words    [paxos.MaxNodes]uint64          // of an acceptor that others heard: see noteWords
 	events   simwire.Timeline[func()]
 	turnAt   []int64 // by machine: when it takes its next turn, or never
 	suite    *check.Suite
