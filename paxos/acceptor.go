@@ -74,6 +74,7 @@ type Acceptor struct {
 	restored    bool // from its log, and no step came since
 	rewriting   bool
 	rewriteNext Instance // to log anew
+	rewriteLess int      // bytes by which a step's share is below rewriteBytes
 	recall      recall
 	begun       Incarnation // of this start
 	wentBack    bool        // which cost it its seat in this start

@@ -105,6 +105,10 @@ func (a *Acceptor) greet(now Time) {
 // before. It takes several steps; Rewriting reports whether it goes on.
 func (a *Acceptor) Rewrite() { a.rewriting, a.rewriteNext = true, a.low }
 
+// LimitRewrite says about how many bytes a rewrite may log in a step from now on. If it filled the
+// log, there would be no room for votes until it has ended.
+func (a *Acceptor) LimitRewrite(bytes int) { a.rewriteLess = max(0, rewriteBytes-bytes) }
+
 // Rewriting reports whether a rewrite is under way.
 func (a *Acceptor) Rewriting() bool { return a.rewriting }
 
@@ -119,7 +123,7 @@ func (a *Acceptor) RewriteDue(now Time) Time {
 // rewrite logs the next instances. Those above high are logged already: their votes came after
 // Rewrite.
 func (a *Acceptor) rewrite(out *Outbox) {
-	i, end := max(a.rewriteNext, a.low), out.Room-rewriteBytes
+	i, end := max(a.rewriteNext, a.low), out.Room-(rewriteBytes-a.rewriteLess)
 	for ; i < a.high && out.Room > end; i++ {
 		s := a.slot(i)
 		if s == nil {

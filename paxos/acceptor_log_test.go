@@ -113,6 +113,26 @@ func TestAcceptorComesBackFromItsLog(t *testing.T) {
 	}
 }
 
+// A rewrite logs no more in a step than it may, and loses nothing by waiting.
+func TestRewriteKeepsToItsShare(t *testing.T) {
+	d := newDurable()
+	for i := range Instance(6) {
+		d.step(1<<20, Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
+			Ballot: MakeBallot(1, 4), Instance: i, Total: 3, Data: []byte("abc")})
+	}
+	d.Rewrite()
+	for _, c := range []struct{ share, records int }{
+		{-5, 0}, {1, 1}, {2 * LogSize(3), 2}, {1 << 30, 3},
+	} {
+		before := len(d.records)
+		d.LimitRewrite(c.share)
+		if d.step(1 << 20); len(d.records)-before != c.records || d.Rewriting() == (c.records == 3) {
+			t.Errorf("%d records for a share of %d bytes, want %d", len(d.records)-before, c.share,
+				c.records)
+		}
+	}
+}
+
 // Without room in the log an acceptor changes nothing and answers nothing. The reserve is for
 // promises and the instance at the low watermark.
 func TestFullLogIsALostMessage(t *testing.T) {

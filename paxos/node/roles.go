@@ -34,6 +34,9 @@ func (r *acceptorRole) before(n *Node, s *localRole) bool {
 	}
 	if r.durable != nil {
 		s.out.Room = r.durable.log.Room()
+		if r.durable.rewriting {
+			r.LimitRewrite(r.durable.log.RewriteRoom())
+		}
 	}
 	return true
 }

@@ -208,3 +208,13 @@ func BenchmarkChaos(b *testing.B) {
 		Run(Config{Seed: uint64(i + 1), Profile: p})
 	}
 }
+
+// A dead learner holds the low watermark, so all acceptors rewrite their logs. Values go on.
+func TestVotesDuringARewrite(t *testing.T) {
+	p, _ := FindProfile("restored")
+	for _, seed := range []uint64{8000425, 8001040} {
+		if r := outcome(p, seed); r.Violation != nil {
+			t.Error(r.Violation)
+		}
+	}
+}

@@ -193,6 +193,13 @@ func (l *Log) WantsRewrite() bool {
 	return l.inUse.Load() >= r.dueAt
 }
 
+// RewriteRoom returns how many bytes a rewrite may add now. It leaves the reserve alone, and a
+// quarter of the rest to votes.
+func (l *Log) RewriteRoom() int {
+	share := max(1, (len(l.ring)-paxos.LogReserve(l.cfg.Largest))/4*3)
+	return share - int(l.head-l.taken.Load())
+}
+
 // RewriteBegins notes that the acceptor logs all that it holds from the next Append on.
 func (l *Log) RewriteBegins() { l.rewrite.running, l.rewrite.begin = true, l.head }
 
