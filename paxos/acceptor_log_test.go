@@ -126,9 +126,9 @@ func TestRewriteKeepsToItsShare(t *testing.T) {
 	} {
 		before := len(d.records)
 		d.LimitRewrite(c.share)
-		if d.step(1 << 20); len(d.records)-before != c.records || d.Rewriting() == (c.records == 3) {
-			t.Errorf("%d records for a share of %d bytes, want %d", len(d.records)-before, c.share,
-				c.records)
+		d.step(1 << 20)
+		if n := len(d.records) - before; n != c.records || d.Rewriting() == (n == 3) {
+			t.Errorf("%d records for a share of %d bytes, want %d", n, c.share, c.records)
 		}
 	}
 }
