@@ -99,7 +99,8 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 			if (c.Syscalls == 0) != (transport == "mem") {
 				t.Errorf("%d system calls", c.Syscalls)
 			}
-			if c.GCCycles > 0 || c.LoopVoluntary > 20 {
+			// A busy machine makes a few dozen waits; the runtime's preemption would make 400.
+			if c.GCCycles > 0 || c.LoopVoluntary > 100 {
 				t.Errorf("%d GC cycles, loops waited %d times", c.GCCycles, c.LoopVoluntary)
 			}
 			checkHeapProfiles(t, profiles)
