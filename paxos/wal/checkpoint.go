@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Wri
 	}
 	if application != nil {
 		buffer := bufio.NewWriterSize(p, pieceSize)
-		if err := errors.Join(application(buffer), buffer.Flush()); err != nil {
+		if err := cmp.Or(application(buffer), buffer.Flush()); err != nil {
 			return err
 		}
 	}
