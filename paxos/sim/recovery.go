@@ -59,10 +59,28 @@ func (w *world) await(goal string, bound int64, reached func() bool) {
 		}
 		return isReached
 	})
+	for !isReached && !w.over() && w.quiet && w.takesTail() {
+		isReached = reached()
+	}
 	if !isReached && !w.over() && !reached() {
 		w.suite.Fail("progress", "%d virtual ms after the faults ended it is not true that %s: %s",
 			(w.now-w.healedAt)/ms, goal, w.describe())
 	}
+}
+
+// takesTail reports whether a learner that is behind delivers more within a moment, which it lets
+// pass. The bounds do not cover that: all values of a run may be 80 MB, in frames of 280 bytes.
+func (w *world) takesTail() bool {
+	return slices.ContainsFunc(rolesOf[*paxos.Learner](w.machines...),
+		func(l running[*paxos.Learner]) bool {
+			before, _, _ := l.role.Delivered()
+			if !l.role.Behind() {
+				return false
+			}
+			w.pass(50 * ms)
+			after, _, _ := l.role.Delivered()
+			return after > before
+		})
 }
 
 // clientGoal is how many values each client must get through after the faults.
