@@ -60,8 +60,8 @@ func TestLeaderWithoutARoundRests(t *testing.T) {
 func TestLargeValuesOnANarrowPath(t *testing.T) {
 	p, _ := FindProfile("chaos")
 	r := outcome(p, 7002069)
-	shrank := slices.ContainsFunc(r.Faults, func(c Count) bool { return c.Name == "paths that shrank" })
-	if r.Violation != nil || !shrank {
+	shrank := func(c Count) bool { return c.Name == "paths that shrank" }
+	if r.Violation != nil || !slices.ContainsFunc(r.Faults, shrank) {
 		t.Errorf("%v, with the faults %v", r.Violation, r.Faults)
 	}
 }
