@@ -23,7 +23,11 @@ func (c *Client) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox) {
 
 // Deadline returns when the next Step is due if nothing arrives.
 func (c *Client) Deadline() paxos.Time {
-	return min(c.nextHi, c.nextScan, c.resendAt, c.flights.due)
+	due := min(c.nextHi, c.resendAt, c.flights.due)
+	if c.unanswered+c.opensPending == 0 { // a scan would find nothing
+		return due
+	}
+	return min(due, c.nextScan)
 }
 
 // onReply handles the outcomes that a learner reports. Those of another generation are not about

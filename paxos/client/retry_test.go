@@ -291,3 +291,17 @@ func TestOneValueAsksForALeader(t *testing.T) {
 		t.Errorf("sent after the answer: %v, want values 2 and 3", rest)
 	}
 }
+
+// A client that waits for nothing lets its loop sleep until the next renewal.
+func TestIdleClientDoesNotScan(t *testing.T) {
+	r := newRig(t, nil)
+	r.step("one")
+	if due := r.c.Deadline(); due > r.c.now+rigRetry/4 {
+		t.Errorf("with a value under way it sleeps for %d ns", due-r.c.now)
+	}
+	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
+	r.after(rigRetry)
+	if due := r.c.Deadline(); due != r.c.renewal {
+		t.Errorf("it sleeps until %d, want %d", due, r.c.renewal)
+	}
+}
