@@ -29,7 +29,12 @@ func (l *Lengths) add(ns int64) {
 type gapTracker struct {
 	sleeps  bool // the idle strategy sleeps, so time off the core proves nothing
 	last    threadSample
+	latest  *Lengths // the cause that was found last
+	tracks  bool     // between open and close
 	atStart unix.Rusage
+
+	// Context switches of the threads that it tracked before.
+	voluntary, involuntary uint64
 
 	// The thread's time in the run queue (Documentation/scheduler/sched-stats.rst); -1 if the
 	// kernel does not tell.
@@ -49,11 +54,17 @@ type threadSample struct {
 	waits   int64 // times that it waited for something else
 }
 
-const sampleIntervalNs = 100_000_000
+const (
+	sampleIntervalNs = 100_000_000
+
+	// A sample takes three system calls, and a loop that shares its core under load has a short gap
+	// in most cycles. So for sharedSampleNs after a sample, such gaps count as the last one did.
+	sharedSampleNs = 5_000_000
+)
 
 // open begins to track the calling thread.
-func (g *gapTracker) open(idle IdleKind) {
-	g.sleeps = idle != IdleSpin
+func (g *gapTracker) open() {
+	g.tracks = true
 	var err error
 	g.schedstat, err = unix.Open("/proc/thread-self/schedstat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -63,13 +74,19 @@ func (g *gapTracker) open(idle IdleKind) {
 	g.atStart = g.usage
 }
 
-// switches returns the thread's context switches since open.
+// switches returns the context switches of all threads while they were tracked.
 func (g *gapTracker) switches() (voluntary, involuntary uint64) {
+	if !g.tracks {
+		return g.voluntary, g.involuntary
+	}
 	_ = unix.Getrusage(unix.RUSAGE_THREAD, &g.usage) // it cannot fail for the calling thread
-	return uint64(g.usage.Nvcsw - g.atStart.Nvcsw), uint64(g.usage.Nivcsw - g.atStart.Nivcsw)
+	return g.voluntary + uint64(g.usage.Nvcsw-g.atStart.Nvcsw),
+		g.involuntary + uint64(g.usage.Nivcsw-g.atStart.Nivcsw)
 }
 
 func (g *gapTracker) close() {
+	g.voluntary, g.involuntary = g.switches()
+	g.tracks = false
 	if g.schedstat >= 0 {
 		_ = unix.Close(g.schedstat) // it was only read
 	}
@@ -77,7 +94,7 @@ func (g *gapTracker) close() {
 
 // refresh replaces a sample that has grown old.
 func (g *gapTracker) refresh(now int64) {
-	if now-g.last.at >= sampleIntervalNs {
+	if g.tracks && now-g.last.at >= sampleIntervalNs {
 		g.last = g.sample(now)
 	}
 }
@@ -110,6 +127,17 @@ func secondNumber(text []byte) (n int64) {
 
 // cause returns the counts in away that a gap of gapNs, which ended now, belongs to.
 func (g *gapTracker) cause(away *Away, now, gapNs int64) *Lengths {
+	if !g.tracks {
+		return &away.Cycle
+	}
+	if g.sleeps && gapNs < safepointNs && now-g.last.at < sharedSampleNs && g.latest != nil {
+		return g.latest
+	}
+	g.latest = g.findCause(away, now, gapNs)
+	return g.latest
+}
+
+func (g *gapTracker) findCause(away *Away, now, gapNs int64) *Lengths {
 	before := g.last
 	g.last = g.sample(now)
 	ready := g.last.readyNs - before.readyNs

@@ -75,3 +75,26 @@ func TestCauseOfGaps(t *testing.T) {
 		})
 	}
 }
+
+func TestShortGapsShareASample(t *testing.T) {
+	var thread ownThread
+	thread.take()
+	defer thread.leave()
+	g := &thread.gaps
+	for _, c := range []struct {
+		sleeps, samples bool
+		after, gap      int64
+	}{
+		{true, true, 1, leastAwayNs},
+		{true, false, sharedSampleNs - 1, leastAwayNs},
+		{true, true, sharedSampleNs, leastAwayNs},
+		{true, true, 1, safepointNs},
+		{false, true, 1, leastAwayNs},
+	} {
+		now := g.last.at + c.after
+		g.sleeps = c.sleeps
+		if g.cause(&Away{}, now, c.gap); (g.last.at == now) != c.samples {
+			t.Errorf("%+v: it took a sample: %v", c, !c.samples)
+		}
+	}
+}

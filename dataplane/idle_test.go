@@ -152,7 +152,7 @@ func TestBackoffSpinsThenYieldsThenSleepsLonger(t *testing.T) {
 			}
 			naps = i.naps
 		}
-		i.reset() // work: it starts over
+		i.reset(Now()) // work: it starts over
 	}
 }
 

@@ -4,35 +4,46 @@ const (
 	// lingerNs is how long a loop of IdleBlock polls before it sleeps, while work comes briskly.
 	lingerNs = 50_000
 
-	// hostBriskNs is the longest short pause of a loop that serves an application's sockets. Its
-	// pauses include a client's round trip. They are long while all sleep, and short once all poll.
-	hostBriskNs = 500_000
+	// hostLingerNs is that for a loop that serves an application's sockets. Its pauses include a
+	// client's round trip, also when the client talks to another replica.
+	hostLingerNs = 250_000
+
+	// briskPauses is how many short pauses in a row make work brisk. A heartbeat and its answers
+	// make fewer.
+	briskPauses = 3
 
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
-	// up. So after an offer that took lostNs, a loop only sleeps for a while: leastShyNs, and twice
-	// as long each time that the next offers fare no better.
+	// up. So after two offers within againNs that took lostNs, a loop only sleeps for a while:
+	// leastShyNs, and twice as long each time that the next offers fare no better. One such offer
+	// proves nothing: any thread of the machine runs for a millisecond now and then.
 	lostNs     = 1_000_000
+	againNs    = 8 * lostNs
 	leastShyNs = 32 * lostNs
 	mostShyNs  = 32 * leastShyNs
 )
 
 // linger decides whether a loop without work polls on for a moment, and offers its core between two
 // cycles. If the next frame comes meanwhile, its sender has nobody to wake, and no core has gone
-// idle. A loop lingers only after a pause that was short, so an idle one never does.
+// idle. A loop lingers only after pauses that were short, so an idle one never does.
 type linger struct {
-	briskNs  int64 // the longest short pause; 0: twice lingerNs
+	ns       int64 // for how long it polls on
 	since    int64 // the first cycle without work; 0: the last one had work
-	brisk    bool  // the last pause was short
+	short    int   // pauses in a row, up to briskPauses
+	lostAt   int64 // when the last offer ended that took lostNs
 	shyUntil int64
 	shyNs    int64 // the last time
 }
 
 // worked follows a cycle with work. A pause that the loop slept through includes waking up, so it
-// counts as short up to twice lingerNs.
+// counts as short up to twice as long as the loop polls.
 func (g *linger) worked(now int64) {
-	if g.since != 0 {
-		g.brisk, g.since = now-g.since < max(g.briskNs, 2*lingerNs), 0
+	if g.since == 0 {
+		return
 	}
+	if g.short = min(g.short+1, briskPauses); now-g.since >= 2*g.ns {
+		g.short = 0
+	}
+	g.since = 0
 }
 
 // stays follows a cycle without work, and reports whether the loop polls on.
@@ -40,7 +51,7 @@ func (g *linger) stays(now int64) bool {
 	if g.since == 0 {
 		g.since = now
 	}
-	return g.brisk && now-g.since < lingerNs && now >= g.shyUntil
+	return g.short == briskPauses && now-g.since < g.ns && now >= g.shyUntil
 }
 
 // offered notes how long an offer of the core took.
@@ -50,6 +61,10 @@ func (g *linger) offered(from, to int64) {
 	}
 	if from-g.shyUntil > leastShyNs {
 		g.shyNs = 0
+	}
+	single := g.shyNs == 0 && from-g.lostAt > againNs
+	if g.lostAt = to; single {
+		return
 	}
 	g.shyNs = min(max(leastShyNs, 2*g.shyNs), mostShyNs)
 	g.shyUntil = to + g.shyNs

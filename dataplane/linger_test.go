@@ -3,8 +3,8 @@ package dataplane
 import "testing"
 
 func TestLinger(t *testing.T) {
-	var g linger
-	now := int64(1)
+	g := linger{ns: lingerNs}
+	now := int64(1e9)
 	// pause lets time pass without work, and returns for how long the loop polled.
 	pause := func(ns int64) (polled int64) {
 		for polled < ns && g.stays(now+polled) {
@@ -20,13 +20,21 @@ func TestLinger(t *testing.T) {
 		pause, want int64
 	}{
 		{"at first", 0, 20_000, 0},
-		{"after a short pause", 0, 20_000, 20_000},
+		{"after a short pause", 0, 20_000, 0},
+		{"after two", 0, 20_000, 0},
+		{"after three", 0, 20_000, 20_000},
 		{"in a long pause", 0, 1e6, lingerNs},
 		{"after a long pause", 0, 20_000, 0},
+		{"and a short one", 0, 20_000, 0},
+		{"and another", 0, 20_000, 0},
 		{"after a quick offer", lostNs - 1, 20_000, 20_000},
+		{"after one slow offer", lostNs, 20_000, 20_000},
 		{"beside a busy thread", lostNs, 20_000, 0},
-		{"while it is shy", 0, leastShyNs, 0},
+		{"while it is shy", 0, 20_000, 0},
+		{"until that ends", 0, leastShyNs, 0},
 		{"then", 0, 20_000, 0},
+		{"after one pause", 0, 20_000, 0},
+		{"after two pauses", 0, 20_000, 0},
 		{"and later", 0, 20_000, 20_000},
 	} {
 		g.offered(now-c.offer, now)
@@ -38,11 +46,12 @@ func TestLinger(t *testing.T) {
 
 func TestLingerBesideBusyThreads(t *testing.T) {
 	var g linger
-	for i, c := range []struct{ after, want int64 }{{1e9, 1}, {0, 2}, {0, 4}, {0, 8}, {0, 16},
-		{0, 32}, {0, 32}, {2 * leastShyNs, 1}} {
-		from := g.shyUntil + c.after
-		if g.offered(from, from+lostNs); g.shyUntil != from+lostNs+c.want*leastShyNs {
-			t.Errorf("after loss %d it is shy for %d ns", i+1, g.shyUntil-from-lostNs)
+	for i, c := range []struct{ after, want int64 }{{1e9, 0}, {againNs + 1, 0}, {againNs, 1}, {0, 2},
+		{0, 4}, {0, 8}, {0, 16}, {0, 32}, {0, 32}, {2 * leastShyNs, 0}, {0, 1}} {
+		from := max(g.shyUntil, g.lostAt) + c.after
+		g.offered(from, from+lostNs)
+		if shy := max(0, g.shyUntil-from-lostNs); shy != c.want*leastShyNs {
+			t.Errorf("after loss %d it is shy for %d ns", i+1, shy)
 		}
 	}
 }
@@ -52,7 +61,7 @@ func TestBlockLingers(t *testing.T) {
 	for _, pinned := range []bool{true, false} {
 		port := &pipePort{fd: -1, pending: true}
 		i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: []Port{port}}, -1)
-		i.linger.brisk = true
+		i.linger.short = briskPauses
 		i.rest(Now(), &countingTask{}, pinned)
 		if (i.yields == 1) != pinned || (port.arms == 0) != pinned {
 			t.Errorf("pinned: %v; %d yields, armed %d times", pinned, i.yields, port.arms)
@@ -72,9 +81,14 @@ func TestWakerHidesNoSleep(t *testing.T) {
 func TestLingersForClients(t *testing.T) {
 	for _, fds := range [][]int{nil, {0}} {
 		i := newIdler(&LoopConfig{Idle: IdleBlock, FDs: fds}, -1)
-		i.linger.stays(1)
-		i.linger.worked(hostBriskNs / 2)
-		if stays := i.linger.stays(hostBriskNs); stays != (fds != nil) {
+		now := int64(1)
+		for range briskPauses {
+			i.linger.stays(now)
+			now += hostLingerNs
+			i.linger.worked(now)
+		}
+		i.linger.stays(now)
+		if stays := i.linger.stays(now + hostLingerNs/2); stays != (fds != nil) {
 			t.Errorf("with descriptors %v it polls on: %v", fds, stays)
 		}
 	}

@@ -237,7 +237,7 @@ func idleCycles(tb testing.TB, kind IdleKind) (cycles func(n int), left *int) {
 	return func(n int) {
 		*left = n
 		loop.stopping.Store(false)
-		loop.idle.reset()
+		loop.idle.reset(Now())
 		loop.pin()
 		loop.cycle()
 		loop.unpin()

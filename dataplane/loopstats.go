@@ -16,6 +16,7 @@ type LoopStats struct {
 	Inspections uint64 // before this one
 	InspectedNs int64  // for which they held the loop
 
+	// A Preemptible loop counts no switches while it has no thread of its own.
 	VoluntarySwitches   uint64 // of the loop's thread: it waited for something
 	InvoluntarySwitches uint64 // of the loop's thread: the kernel gave its core to another
 	GCCycles            uint64 // of the whole process
@@ -54,7 +55,7 @@ func (l *Loop) ReadStats() LoopStats {
 func (l *Loop) readStats() LoopStats {
 	stats := l.stats
 	stats.Yields, stats.Naps = l.idle.yields, l.idle.naps
-	stats.VoluntarySwitches, stats.InvoluntarySwitches = l.gaps.switches()
+	stats.VoluntarySwitches, stats.InvoluntarySwitches = l.thread.gaps.switches()
 	stats.GCCycles = readGCCycles() - l.gcAtStart
 	stats.Nice, _ = readNice(0) // it cannot fail for the calling thread
 	if l.fifo != nil {

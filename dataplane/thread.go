@@ -9,6 +9,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// ownThread is the thread of a loop, while it has one.
+type ownThread struct {
+	gaps         gapTracker
+	restoreSlack func()
+}
+
+// take locks the calling goroutine to its thread.
+func (t *ownThread) take() {
+	runtime.LockOSThread()
+	t.restoreSlack = narrowTimerSlack()
+	t.gaps.open()
+}
+
+// leave undoes take.
+func (t *ownThread) leave() {
+	t.gaps.close()
+	t.restoreSlack()
+	runtime.UnlockOSThread()
+}
+
 // pinThread pins the calling thread, which must be locked to its goroutine, to one core. restore
 // gives it its former cores back.
 func pinThread(core int) (restore func(), err error) {

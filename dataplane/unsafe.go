@@ -53,3 +53,19 @@ func hiddenPoll(fds []unix.PollFd, timeout *unix.Timespec) {
 		uintptr(unsafe.Pointer(unsafe.SliceData(fds))), uintptr(len(fds)),
 		uintptr(unsafe.Pointer(timeout)), 0, 0, 0)
 }
+
+// setTimer makes a timerfd readable after a time, and not before. Like hasEvent it does not wait,
+// and a call that the runtime knows of would wake its monitor. The kernel keeps neither pointer.
+func setTimer(timer int, after *unix.Timespec) {
+	spec := unix.ItimerSpec{Value: *after}
+	_, _, _ = syscall.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(timer), 0,
+		uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+}
+
+// hasEvent reports whether a descriptor of an epoll set is ready.
+func hasEvent(set int) bool {
+	var event unix.EpollEvent
+	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(set),
+		uintptr(unsafe.Pointer(&event)), 1, 0, 0, 0)
+	return n != 0
+}

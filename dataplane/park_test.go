@@ -1,0 +1,117 @@
+package dataplane
+
+import (
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestParksOnlyWhileCalm(t *testing.T) {
+	var thread ownThread
+	thread.take()
+	defer thread.leave()
+	p := &parking{thread: &thread}
+	defer p.close()
+	readEnd, _ := newPipe(t)
+	fds := []unix.PollFd{{Fd: int32(readEnd)}}
+	now := int64(1e9)
+	for _, c := range []struct {
+		what   string
+		cycles int
+		passes int64
+		want   bool
+	}{
+		{"at first", 0, 0, true},
+		{"after some work", calmCycles - 1, calmNs, true},
+		{"after some more", calmCycles - 1, calmNs, true},
+		{"under load", calmCycles, 0, false},
+		{"soon after", 0, calmNs - 1, false},
+		{"later", 0, 1, true},
+	} {
+		for range c.cycles {
+			p.worked(now)
+		}
+		now += c.passes
+		got := p.sleep(now, fds, &unix.Timespec{Nsec: 1000})
+		if got != c.want || thread.gaps.tracks == c.want {
+			t.Errorf("%s it parks: %v, and has a thread: %v", c.what, got, thread.gaps.tracks)
+		}
+	}
+}
+
+// Go's poller reports only changes. What came before the sleep must end it too.
+func TestParkingSeesWhatHasCome(t *testing.T) {
+	readEnd, writeEnd := newPipe(t)
+	if _, err := unix.Write(writeEnd, []byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	woke := make(chan bool, 3)
+	go func() {
+		p := &parking{thread: &ownThread{}}
+		p.thread.take()
+		defer p.thread.leave()
+		defer p.close()
+		for range cap(woke) {
+			woke <- p.sleep(Now(), []unix.PollFd{{Fd: int32(readEnd)}}, &unix.Timespec{Sec: 3600})
+		}
+	}()
+	for range cap(woke) {
+		if !within(t, woke) {
+			t.Error("it did not park")
+		}
+	}
+}
+
+func TestParkedLoopSleepsUntilWoken(t *testing.T) {
+	sleepsUntil(t, func(c *LoopConfig, fd int) {
+		c.Preemptible, c.Ports = true, []Port{&pipePort{fd: fd}}
+	})
+	sleepsUntil(t, func(c *LoopConfig, fd int) { c.Preemptible, c.FDs = true, []int{fd} })
+}
+
+// busyTask has work while it is told to.
+type busyTask struct{ busy atomic.Bool }
+
+func (b *busyTask) Deadline() int64 { return Now() + 1e6 }
+
+func (b *busyTask) Cycle(int64) int {
+	if b.busy.Load() {
+		return 1
+	}
+	return 0
+}
+
+func TestLoopParksAgainAndAgain(t *testing.T) {
+	open := func() int {
+		all, _ := os.ReadDir("/proc/self/fd")
+		return len(all)
+	}
+	before := open()
+	t.Run("loop", func(t *testing.T) {
+		task := &busyTask{}
+		loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleBlock, Preemptible: true}, task)
+		var switches uint64
+		for _, busy := range []bool{false, true, false, true, false} {
+			task.busy.Store(busy)
+			for parked, begun := busy, time.Now(); parked == busy; time.Sleep(time.Millisecond) {
+				err := loop.Inspect(func() {
+					parked = loop.idle.parking.set != nil
+					now := loop.ReadStats().VoluntarySwitches
+					if now < switches {
+						t.Errorf("switches fell from %d to %d", switches, now)
+					}
+					switches = now
+				})
+				if err != nil || time.Since(begun) > time.Minute {
+					t.Fatalf("busy: %v, parked: %v, %v", busy, parked, err)
+				}
+			}
+		}
+	})
+	if after := open(); after > before {
+		t.Errorf("%d descriptors were open before, and %d after", before, after)
+	}
+}
