@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,10 +24,12 @@ type front struct {
 	mu      sync.Mutex
 	arrived []*conn
 	closed  bool
+	rung    atomic.Bool // bell is readable; it changes under mu
 
 	// These belong to the loop.
 	reach   *reach  // in which all present requests began
 	lodgers []*conn // by descriptor
+	lodged  int     // how many there are
 	ready   []*conn // that may have more to read
 	events  [mostEvents]unix.EpollEvent
 	wall    time.Time // of this cycle
@@ -95,6 +98,7 @@ func (f *front) ring() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {
+		f.rung.Store(true)
 		_, _ = unix.Write(f.bell, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // nobody needs the sum
 	}
 }
@@ -114,6 +118,9 @@ func (f *front) Deadline() int64 {
 func (f *front) Cycle(int64) (work int) {
 	if f.reach != nil && f.reach.Err() != nil {
 		f.giveUp()
+	}
+	if f.lodged == 0 && !f.rung.Load() { // a replica without clients saves the system call
+		return 0
 	}
 	for _, e := range readyEvents(f.set, f.events[:]) {
 		if int(e.Fd) == f.bell {
@@ -152,6 +159,9 @@ func (f *front) welcome() {
 	f.mu.Lock()
 	arrived := f.arrived
 	f.arrived = nil
+	var rings [8]byte
+	_, _ = unix.Read(f.bell, rings[:]) // so the set has no event left that rung does not tell of
+	f.rung.Store(false)
 	f.mu.Unlock()
 	for _, c := range arrived {
 		fd := c.plain.fd
@@ -162,6 +172,7 @@ func (f *front) welcome() {
 		}
 		f.lodgers = append(f.lodgers, make([]*conn, max(0, fd+1-len(f.lodgers)))...)
 		f.lodgers[fd] = c
+		f.lodged++
 	}
 }
 
@@ -176,6 +187,7 @@ func (f *front) list(c *conn) {
 func (f *front) release(c *conn) {
 	_ = unix.EpollCtl(f.set, unix.EPOLL_CTL_DEL, c.plain.fd, nil)
 	f.lodgers[c.plain.fd] = nil
+	f.lodged--
 	c.back <- struct{}{}
 }
 

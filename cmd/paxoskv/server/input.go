@@ -29,7 +29,7 @@ const (
 	largestArgBefore = 16 << 10
 )
 
-// input reads commands. Redcon takes the frames apart. It believes what they say about their
+// input reads commands. Redcon takes unusual frames apart. It believes what they say about their
 // lengths, and some would end the process or take all memory. So each frame is checked before.
 type input struct {
 	from    io.Reader
@@ -60,6 +60,11 @@ func protocolError(format string, args ...any) error {
 // until fill is called.
 func (in *input) next() ([][]byte, error) {
 	for in.start < in.end {
+		if in.trusted && in.checked == 0 && !in.dropping {
+			if args := in.usual(); args != nil {
+				return args, nil
+			}
+		}
 		whole, err := in.check(in.buffer[in.start:in.end])
 		if in.dropping && err == nil {
 			return nil, in.drop(whole)
@@ -103,16 +108,11 @@ func (in *input) cut(frame []byte) ([][]byte, error) {
 	case frame[0] == '*' && frame[1] == '-': // no command, as *0
 		return nil, nil
 	}
-	const usualArgs = 16
-	used := len(in.args)
-	if cap(in.args)-used < usualArgs { // commands before keep the old room
-		in.args, used = make([][]byte, 0, 2*used+usualArgs), 0
-	}
-	_, args, _, _, err := redcon.ReadNextCommand(frame, in.args[used:])
+	_, args, _, _, err := redcon.ReadNextCommand(frame, in.argsRoom())
 	if err != nil {
 		return nil, fmt.Errorf("ERR %w", err)
 	}
-	if used+len(args) <= cap(in.args) {
+	if used := len(in.args); used+len(args) <= cap(in.args) {
 		in.args = in.args[:used+len(args)]
 	}
 	return args[:len(args):len(args)], nil

@@ -140,3 +140,26 @@ func FuzzInput(f *testing.F) {
 		}
 	})
 }
+
+// In pieces of one byte no frame is usual. So the two ways to read are compared here, for frames
+// with one byte changed, added or missing.
+func TestUsualFramesAreReadAlike(t *testing.T) {
+	const frame = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$10\r\n01234\r\n789\r\n"
+	in := input{buffer: []byte(frame), end: len(frame)}
+	if got := fmt.Sprintf("%q", in.usual()); got != `["SET" "" "01234\r\n789"]` || in.start != in.end {
+		t.Fatalf("the frame is not usual: %s", got)
+	}
+	all := []string{"*17\r\n" + strings.Repeat("$1\r\na\r\n", 17), "*1\r\n$000001\r\na\r\n"}
+	for i := range len(frame) {
+		for _, other := range strings.Split(",0,9,/,:,-,+,*,$,\r,\n,x", ",") {
+			all = append(all, frame[:i]+other+frame[i:], frame[:i]+other+frame[i+1:])
+		}
+	}
+	for _, text := range all {
+		data := []byte(frame + text + frame)
+		whole := readAll(data, func() int { return len(data) })
+		if cut := readAll(data, func() int { return 1 }); fmt.Sprint(whole) != fmt.Sprint(cut) {
+			t.Errorf("%q: %v whole, %v in pieces", text, whole, cut)
+		}
+	}
+}
