@@ -50,11 +50,16 @@ func (t *keyTable) get(key string) slot { return t.find(hashOf(key), key) }
 // has reports whether the table still has a slot.
 func (t *keyTable) has(s slot) bool { return t.find(s.hash(), s.key()) == s }
 
-func (t *keyTable) find(hash uint64, key string) slot {
-	s, bits := &t.root, hashBits
-	for ; s.parts != nil; bits -= fanoutBits {
+// leaf returns the segment that has the slots for a hash, and in how many bits their hashes differ.
+func (t *keyTable) leaf(hash uint64) (s *segment, bits int) {
+	for s, bits = &t.root, hashBits; s.parts != nil; bits -= fanoutBits {
 		s = &s.parts[partOf(hash, bits)]
 	}
+	return s, bits
+}
+
+func (t *keyTable) find(hash uint64, key string) slot {
+	s, bits := t.leaf(hash)
 	if i, found := s.search(hash, key, bits); found {
 		return s.slots[i]
 	}
@@ -69,19 +74,28 @@ func (s *segment) search(hash uint64, key string, bits int) (i int, found bool) 
 			return cmp.Or(cmp.Compare(at.hash(), hash), strings.Compare(at.key(), key))
 		})
 	}
-	i = int(hash % (1 << bits) * uint64(n) >> bits) // hashes are spread evenly
-	for i > 0 && s.slots[i-1].hash() >= hash {
-		i--
-	}
-	for i < n && s.slots[i].hash() < hash {
-		i++
-	}
-	for ; i < n && s.slots[i].hash() == hash; i++ {
+	for i = nearest(s.slots, hash, s.guess(hash, bits)); i < n && s.slots[i].hash() == hash; i++ {
 		if order := strings.Compare(s.slots[i].key(), key); order >= 0 {
 			return i, order == 0
 		}
 	}
 	return i, false
+}
+
+// guess returns about where a hash is among at most mostSlots slots: hashes are spread evenly.
+func (s *segment) guess(hash uint64, bits int) int {
+	return int(hash & (1<<bits - 1) * uint64(len(s.slots)) >> bits)
+}
+
+// nearest returns the place of the first slot whose hash is not lower. It walks there from place i.
+func nearest(slots []slot, hash uint64, i int) int {
+	for i > 0 && slots[i-1].hash() >= hash {
+		i--
+	}
+	for i < len(slots) && slots[i].hash() < hash {
+		i++
+	}
+	return i
 }
 
 // put adds a slot. It returns the one that the key had.

@@ -32,7 +32,7 @@ func over(now time.Duration, level uint32) int64 {
 // lookup is Lookup for a request that all replicas run.
 func (s *Store) lookup(name []byte) *Command {
 	command := Lookup(name)
-	if command != nil && since[command.Name] > s.level {
+	if command != nil && s.level < Level && since[command.Name] > s.level {
 		s.call.volatile = true // the level may have risen since the last request: the log knows
 		return nil
 	}

@@ -49,6 +49,7 @@ func noteCosts() {
 		for name := range strings.FieldsSeq(names) {
 			common[name] = commonCommand{commands[name], cost(c),
 				cost(c) == costsNothing || slices.Contains(terseWrites, name)}
+			noteLetters(common[name])
 		}
 	}
 }
@@ -62,7 +63,11 @@ func Common(args [][]byte) (command *Command, terse bool) {
 }
 
 func findCommon(args [][]byte) commonCommand {
-	if c := inAnyCase(common, args[0]); c.Command != nil && c.takes(len(args)) {
+	c := quickly(args[0])
+	if c.Command == nil {
+		c = inAnyCase(common, args[0])
+	}
+	if c.Command != nil && c.takes(len(args)) {
 		return c
 	}
 	return commonCommand{}
@@ -81,6 +86,7 @@ func (s *Store) isShort(r *Request) bool {
 	if r.Atomic { // undo may copy
 		return false
 	}
+	s.warmed += s.databases[r.Database].keys.warm(r.Commands)
 	// A command may also reply with what those before it have added, once for each argument.
 	bytes, added, repeated := 0, 0, 0
 	popped := false // so the ends of a list may be others

@@ -54,7 +54,12 @@ func init() {
 func Commands() iter.Seq[*Command] { return maps.Values(commands) }
 
 // Lookup returns a command by its name in any case, or nil.
-func Lookup(name []byte) *Command { return inAnyCase(commands, name) }
+func Lookup(name []byte) *Command {
+	if c := quickly(name); c.Command != nil {
+		return c.Command
+	}
+	return inAnyCase(commands, name)
+}
 
 // inAnyCase looks a word up in lower case. It allocates nothing for a short word in ASCII.
 func inAnyCase[V any](words map[string]V, word []byte) V {
