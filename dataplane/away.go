@@ -127,8 +127,8 @@ func secondNumber(text []byte) (n int64) {
 
 // cause returns the counts in away that a gap of gapNs, which ended now, belongs to.
 func (g *gapTracker) cause(away *Away, now, gapNs int64) *Lengths {
-	if !g.tracks {
-		return &away.Cycle
+	if !g.tracks { // nothing tells, but a calm loop has little to do in a cycle
+		return &away.Others
 	}
 	if g.sleeps && gapNs < safepointNs && now-g.last.at < sharedSampleNs && g.latest != nil {
 		return g.latest

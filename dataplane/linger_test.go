@@ -46,8 +46,8 @@ func TestLinger(t *testing.T) {
 
 func TestLingerBesideBusyThreads(t *testing.T) {
 	var g linger
-	for i, c := range []struct{ after, want int64 }{{1e9, 0}, {againNs + 1, 0}, {againNs, 1}, {0, 2},
-		{0, 4}, {0, 8}, {0, 16}, {0, 32}, {0, 32}, {2 * leastShyNs, 0}, {0, 1}} {
+	for i, c := range []struct{ after, want int64 }{{1e9, 0}, {againNs + 1, 0}, {againNs, 1},
+		{0, 2}, {0, 4}, {0, 8}, {0, 16}, {0, 32}, {0, 32}, {2 * leastShyNs, 0}, {0, 1}} {
 		from := max(g.shyUntil, g.lostAt) + c.after
 		g.offered(from, from+lostNs)
 		if shy := max(0, g.shyUntil-from-lostNs); shy != c.want*leastShyNs {

@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"errors"
 	"os"
 	"syscall"
 
@@ -20,6 +21,9 @@ const (
 // The poller hears of every frame while the descriptors are in the set, so the set exists only
 // while the loop is calm. For that time the loop leaves its thread: else the poller would have to
 // wake a second one. The timeout is a timerfd, since each of Go's own timers wakes the monitor.
+//
+// The price: while the poller's thread runs another goroutine, the loop may wait for that one, up
+// to the monitor's next look.
 type parking struct {
 	thread *ownThread
 
@@ -27,6 +31,7 @@ type parking struct {
 	since  int64 // since then
 
 	set   *os.File // epoll: what the loop sleeps on, and timer; nil: it is closed
+	setFD int
 	conn  syscall.RawConn
 	timer int
 	ready func(fd uintptr) bool
@@ -51,7 +56,7 @@ func (p *parking) sleep(now int64, fds []unix.PollFd, nap *unix.Timespec) bool {
 		return false
 	}
 	if now-p.since >= calmNs {
-		if p.since, p.cycles = now, 0; p.set == nil && p.open(fds) != nil {
+		if p.since, p.cycles = now, 0; p.set == nil && p.open() != nil || p.watch(fds) != nil {
 			p.close()
 		}
 	}
@@ -63,24 +68,33 @@ func (p *parking) sleep(now int64, fds []unix.PollFd, nap *unix.Timespec) bool {
 	return p.conn.Read(p.ready) == nil
 }
 
-func (p *parking) open(fds []unix.PollFd) (err error) {
+// watch adds the descriptors that the set lacks. A port that opens anew has another socket under
+// the same number, and the old one has left the set.
+func (p *parking) watch(fds []unix.PollFd) error {
+	for _, fd := range fds {
+		if err := p.add(int(fd.Fd)); err != nil && err != unix.EEXIST {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *parking) add(fd int) error {
+	return unix.EpollCtl(p.setFD, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN})
+}
+
+func (p *parking) open() (err error) {
 	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC); err != nil {
 		return err
 	}
-	set, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
-	if err != nil {
+	if p.setFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		_ = unix.Close(p.timer)
 		return err
 	}
-	err = unix.SetNonblock(set, true) // else NewFile keeps it from the poller
-	for _, fd := range append([]unix.PollFd{{Fd: int32(p.timer)}}, fds...) {
-		if err == nil {
-			err = unix.EpollCtl(set, unix.EPOLL_CTL_ADD, int(fd.Fd),
-				&unix.EpollEvent{Events: unix.EPOLLIN})
-		}
-	}
+	// NewFile gives the poller only a descriptor that does not block.
+	err = errors.Join(unix.SetNonblock(p.setFD, true), p.add(p.timer))
 	p.thread.leave()
-	if p.set = os.NewFile(uintptr(set), "parking"); err != nil {
+	if p.set = os.NewFile(uintptr(p.setFD), "parking"); err != nil {
 		return err
 	}
 	// The poller reports only what happens after the first call.

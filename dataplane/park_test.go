@@ -65,6 +65,25 @@ func TestParkingSeesWhatHasCome(t *testing.T) {
 	}
 }
 
+func TestParkingFollowsANewSocket(t *testing.T) {
+	readEnd, _ := newPipe(t)
+	other, writeEnd := newPipe(t)
+	p := &parking{thread: &ownThread{}}
+	p.thread.take()
+	defer p.thread.leave()
+	defer p.close()
+	fds := []unix.PollFd{{Fd: int32(readEnd)}}
+	p.sleep(calmNs, fds, &unix.Timespec{Nsec: 1000})
+	_, err := unix.Write(writeEnd, []byte{1})
+	if err != nil || unix.Dup3(other, readEnd, unix.O_CLOEXEC) != nil {
+		t.Fatal("the pipe cannot be replaced", err)
+	}
+	p.sleep(2*calmNs, fds, &unix.Timespec{Nsec: 1000})
+	if setTimer(p.timer, &unix.Timespec{Sec: 3600}); !hasEvent(p.setFD) {
+		t.Error("the set does not have the new pipe")
+	}
+}
+
 func TestParkedLoopSleepsUntilWoken(t *testing.T) {
 	sleepsUntil(t, func(c *LoopConfig, fd int) {
 		c.Preemptible, c.Ports = true, []Port{&pipePort{fd: fd}}

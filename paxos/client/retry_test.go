@@ -300,6 +300,7 @@ func TestIdleClientDoesNotScan(t *testing.T) {
 		t.Errorf("with a value under way it sleeps for %d ns", due-r.c.now)
 	}
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
+	r.ok(learnerA)
 	r.after(rigRetry)
 	if due := r.c.Deadline(); due != r.c.renewal {
 		t.Errorf("it sleeps until %d, want %d", due, r.c.renewal)

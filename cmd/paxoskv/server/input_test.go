@@ -146,7 +146,8 @@ func FuzzInput(f *testing.F) {
 func TestUsualFramesAreReadAlike(t *testing.T) {
 	const frame = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$10\r\n01234\r\n789\r\n"
 	in := input{buffer: []byte(frame), end: len(frame)}
-	if got := fmt.Sprintf("%q", in.usual()); got != `["SET" "" "01234\r\n789"]` || in.start != in.end {
+	got := fmt.Sprintf("%q", in.usual())
+	if got != `["SET" "" "01234\r\n789"]` || in.start != in.end {
 		t.Fatalf("the frame is not usual: %s", got)
 	}
 	all := []string{"*17\r\n" + strings.Repeat("$1\r\na\r\n", 17), "*1\r\n$000001\r\na\r\n"}
