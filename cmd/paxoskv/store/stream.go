@@ -16,6 +16,7 @@ type stream struct {
 	added      int64    // entries that it ever had
 
 	blocks *btree.BTreeG[block]
+	hint   btree.PathHint        // to the block that was put last: mostly the next one too
 	groups *btree.BTreeG[*group] // by name
 	bytes  int                   // of the blocks
 	// borrows says that another stream may append to the bytes of the last block.
@@ -78,7 +79,7 @@ func (s *stream) put(b block) {
 		old, had = s.blocks.Delete(b)
 		s.borrows = true // another block may be the last now
 	} else {
-		old, had = s.blocks.Set(b)
+		old, had = s.blocks.SetHint(b, &s.hint)
 		s.length, s.bytes = s.length+b.length, s.bytes+b.size()
 	}
 	if had {
