@@ -92,6 +92,7 @@ func TestGuessGivesWayToTheLearner(t *testing.T) {
 			t.Fatal("it never tries another proposer")
 		}
 		r.now += 1e6
+		r.ok(learnerA) // it lives
 		r.step()
 	}
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)

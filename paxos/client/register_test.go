@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -72,6 +73,19 @@ func TestRegistersAgainInSilence(t *testing.T) {
 	}
 }
 
+// A learner that dies with the leader makes the longest outage.
+func TestDeadLearnerIsLeftAfterThreeRetries(t *testing.T) {
+	r := newRig(t, nil)
+	r.ok(learnerA)
+	r.step("one")
+	if r.after(3*rigRetry - rigRetry/8); r.c.Learner() != learnerA {
+		t.Error("it left its learner before")
+	}
+	if r.after(rigRetry / 4); r.c.Learner() == learnerA {
+		t.Error("it has not left its learner")
+	}
+}
+
 func TestNewLearnerIsToldFirst(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Proposers = c.Proposers[:1] })
 	r.step()
@@ -80,20 +94,16 @@ func TestNewLearnerIsToldFirst(t *testing.T) {
 	for r.c.Learner() == learnerA && r.now < 2e9 {
 		r.after(250e3)
 	}
-	told := false
-	for range 4 {
-		r.after(250e3)
-		for _, m := range r.out.Now {
-			told = told || m.Kind == paxos.KindHi && m.To == learnerB
-			if m.Kind == paxos.KindSubmit {
-				if !told {
-					t.Error("the value was sent again before the new learner knew where replies go")
-				}
-				return
-			}
-		}
+	told := slices.ContainsFunc(r.sent(paxos.KindHi), func(m paxos.Message) bool {
+		return m.To == learnerB
+	})
+	if !told {
+		t.Error("the new learner was not told at once where replies go")
 	}
-	t.Error("the value was not sent again for the new learner")
+	r.ok(learnerB)
+	if again := r.after(250e3); len(again) != 1 {
+		t.Errorf("sent again for the new learner: %v", sequences(again))
+	}
 }
 
 func TestLeave(t *testing.T) {

@@ -142,7 +142,7 @@ func (c *Client) onOK(m *paxos.Message) {
 }
 
 // watchLearner registers again with the learner in use if nothing was answered for a retry time. A
-// living learner answers that at once. If it does not within three retry times, another takes its
+// living learner answers that at once. If it does not within two retry times, another takes its
 // place.
 func (c *Client) watchLearner() {
 	if c.unanswered+c.opensPending == 0 || c.now-c.noReplySince < c.cfg.Retry {
@@ -151,7 +151,7 @@ func (c *Client) watchLearner() {
 	switch silent := c.now - c.learnerSilent; {
 	case c.registered && silent >= c.cfg.Retry:
 		c.registered, c.nextHi, c.learnerSilent = false, c.now, c.now
-	case !c.registered && silent >= 3*c.cfg.Retry && len(c.cfg.Learners) > 1:
+	case !c.registered && silent >= 2*c.cfg.Retry && len(c.cfg.Learners) > 1:
 		c.switchLearner()
 	}
 }
