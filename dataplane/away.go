@@ -65,11 +65,7 @@ const (
 // open begins to track the calling thread.
 func (g *gapTracker) open() {
 	g.tracks = true
-	var err error
-	g.schedstat, err = unix.Open("/proc/thread-self/schedstat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		g.schedstat = -1
-	}
+	g.schedstat = openSchedstat()
 	g.last = g.sample(Now())
 	g.atStart = g.usage
 }

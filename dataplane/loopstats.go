@@ -16,7 +16,7 @@ type LoopStats struct {
 	Inspections uint64 // before this one
 	InspectedNs int64  // for which they held the loop
 
-	// A Preemptible loop counts no switches while it has no thread of its own.
+	// A loop counts no switches while it parks: see LoopConfig.Parks.
 	VoluntarySwitches   uint64 // of the loop's thread: it waited for something
 	InvoluntarySwitches uint64 // of the loop's thread: the kernel gave its core to another
 	GCCycles            uint64 // of the whole process

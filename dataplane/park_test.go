@@ -9,14 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// parkingOn returns the parking of a loop on the calling goroutine that sleeps on a descriptor.
+func parkingOn(fd int) (p *parking, end func()) {
+	l := &Loop{cfg: LoopConfig{Preemptible: true}}
+	l.thread.take()
+	p = newParking(l, []unix.PollFd{{Fd: int32(fd)}})
+	return p, func() {
+		p.close()
+		l.thread.leave()
+	}
+}
+
 func TestParksOnlyWhileCalm(t *testing.T) {
-	var thread ownThread
-	thread.take()
-	defer thread.leave()
-	p := &parking{thread: &thread}
-	defer p.close()
 	readEnd, _ := newPipe(t)
-	fds := []unix.PollFd{{Fd: int32(readEnd)}}
+	p, end := parkingOn(readEnd)
+	defer end()
 	now := int64(1e9)
 	for _, c := range []struct {
 		what   string
@@ -35,10 +42,17 @@ func TestParksOnlyWhileCalm(t *testing.T) {
 			p.worked(now)
 		}
 		now += c.passes
-		got := p.sleep(now, fds, &unix.Timespec{Nsec: 1000})
-		if got != c.want || thread.gaps.tracks == c.want {
-			t.Errorf("%s it parks: %v, and has a thread: %v", c.what, got, thread.gaps.tracks)
+		got := p.sleep(now, &unix.Timespec{Nsec: 1000})
+		if held := p.loop.thread.held; got != c.want || held == c.want {
+			t.Errorf("%s it parks: %v, and has a thread: %v", c.what, got, held)
 		}
+	}
+	if n := testing.AllocsPerRun(10, func() {
+		now += calmNs
+		p.sleep(now, &unix.Timespec{Nsec: 1000})
+		p.end()
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
 	}
 }
 
@@ -50,12 +64,10 @@ func TestParkingSeesWhatHasCome(t *testing.T) {
 	}
 	woke := make(chan bool, 3)
 	go func() {
-		p := &parking{thread: &ownThread{}}
-		p.thread.take()
-		defer p.thread.leave()
-		defer p.close()
+		p, end := parkingOn(readEnd)
+		defer end()
 		for range cap(woke) {
-			woke <- p.sleep(Now(), []unix.PollFd{{Fd: int32(readEnd)}}, &unix.Timespec{Sec: 3600})
+			woke <- p.sleep(Now(), &unix.Timespec{Sec: 3600})
 		}
 	}()
 	for range cap(woke) {
@@ -68,17 +80,14 @@ func TestParkingSeesWhatHasCome(t *testing.T) {
 func TestParkingFollowsANewSocket(t *testing.T) {
 	readEnd, _ := newPipe(t)
 	other, writeEnd := newPipe(t)
-	p := &parking{thread: &ownThread{}}
-	p.thread.take()
-	defer p.thread.leave()
-	defer p.close()
-	fds := []unix.PollFd{{Fd: int32(readEnd)}}
-	p.sleep(calmNs, fds, &unix.Timespec{Nsec: 1000})
+	p, end := parkingOn(readEnd)
+	defer end()
+	p.sleep(calmNs, &unix.Timespec{Nsec: 1000})
 	_, err := unix.Write(writeEnd, []byte{1})
 	if err != nil || unix.Dup3(other, readEnd, unix.O_CLOEXEC) != nil {
 		t.Fatal("the pipe cannot be replaced", err)
 	}
-	p.sleep(2*calmNs, fds, &unix.Timespec{Nsec: 1000})
+	p.sleep(2*calmNs, &unix.Timespec{Nsec: 1000})
 	if setTimer(p.timer, &unix.Timespec{Sec: 3600}); !hasEvent(p.setFD) {
 		t.Error("the set does not have the new pipe")
 	}
@@ -86,9 +95,9 @@ func TestParkingFollowsANewSocket(t *testing.T) {
 
 func TestParkedLoopSleepsUntilWoken(t *testing.T) {
 	sleepsUntil(t, func(c *LoopConfig, fd int) {
-		c.Preemptible, c.Ports = true, []Port{&pipePort{fd: fd}}
+		c.Parks, c.Ports = true, []Port{&pipePort{fd: fd}}
 	})
-	sleepsUntil(t, func(c *LoopConfig, fd int) { c.Preemptible, c.FDs = true, []int{fd} })
+	sleepsUntil(t, func(c *LoopConfig, fd int) { c.Parks, c.FDs = true, []int{fd} })
 }
 
 // busyTask has work while it is told to.
@@ -111,13 +120,13 @@ func TestLoopParksAgainAndAgain(t *testing.T) {
 	before := open()
 	t.Run("loop", func(t *testing.T) {
 		task := &busyTask{}
-		loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleBlock, Preemptible: true}, task)
+		loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleBlock, Parks: true}, task)
 		var switches uint64
 		for _, busy := range []bool{false, true, false, true, false} {
 			task.busy.Store(busy)
 			for parked, begun := busy, time.Now(); parked == busy; time.Sleep(time.Millisecond) {
 				err := loop.Inspect(func() {
-					parked = loop.idle.parking.set != nil
+					parked = loop.idle.parking.calm
 					now := loop.ReadStats().VoluntarySwitches
 					if now < switches {
 						t.Errorf("switches fell from %d to %d", switches, now)

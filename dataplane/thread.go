@@ -11,21 +11,23 @@ import (
 
 // ownThread is the thread of a loop, while it has one.
 type ownThread struct {
-	gaps         gapTracker
-	restoreSlack func()
+	held  bool
+	gaps  gapTracker
+	slack int // of its timers before take, in ns
 }
 
 // take locks the calling goroutine to its thread.
 func (t *ownThread) take() {
 	runtime.LockOSThread()
-	t.restoreSlack = narrowTimerSlack()
+	t.held, t.slack = true, swapTimerSlack(1)
 	t.gaps.open()
 }
 
 // leave undoes take.
 func (t *ownThread) leave() {
 	t.gaps.close()
-	t.restoreSlack()
+	t.held = false
+	swapTimerSlack(t.slack)
 	runtime.UnlockOSThread()
 }
 
@@ -76,12 +78,11 @@ func ReleaseProc() { procsHeld.Add(-1) }
 // spareProc reports whether a P is left for other goroutines.
 func spareProc() bool { return runtime.GOMAXPROCS(0) > int(procsHeld.Load()) }
 
-// narrowTimerSlack makes the calling thread's sleeps as short as asked for. By default the kernel
-// lengthens them by up to 50 µs, and still does if it refuses this.
-func narrowTimerSlack() (restore func()) {
-	former, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0) != nil {
-		return func() {}
-	}
-	return func() { _ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(former), 0, 0, 0) }
+// swapTimerSlack sets by how many nanoseconds the kernel may lengthen the calling thread's sleeps,
+// and returns the former number. 0 stands for the default of 50 µs, which also stays if the kernel
+// refuses.
+func swapTimerSlack(ns int) (former int) {
+	former, _ = unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(ns), 0, 0, 0)
+	return former
 }

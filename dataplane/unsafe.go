@@ -69,3 +69,13 @@ func hasEvent(set int) bool {
 		uintptr(unsafe.Pointer(&event)), 1, 0, 0, 0)
 	return n != 0
 }
+
+// openSchedstat opens the calling thread's statistics, or returns -1. unix.Open would allocate the
+// path. A constant with its NUL never moves, and the kernel only reads it.
+func openSchedstat() int {
+	const path = "/proc/thread-self/schedstat\x00"
+	here := unix.AT_FDCWD
+	fd, _, _ := syscall.Syscall(unix.SYS_OPENAT, uintptr(here),
+		uintptr(unsafe.Pointer(unsafe.StringData(path))), unix.O_RDONLY|unix.O_CLOEXEC)
+	return int(fd)
+}

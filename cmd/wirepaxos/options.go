@@ -214,7 +214,8 @@ func (o *nodeFlags) spec(f *cluster.File, several bool) node.Spec {
 	if several {
 		group = fmt.Sprintf("group %d: ", f.Group)
 	}
-	s := node.Spec{StateDir: o.state, KeyFile: o.key, Core: node.CoreOfFile, Hold: o.hold.spec()}
+	s := node.Spec{StateDir: o.state, KeyFile: o.key, Core: node.CoreOfFile, Hold: o.hold.spec(),
+		Parks: true}
 	s.Warn = func(format string, args ...any) {
 		warn(group+format, args...)
 	}
