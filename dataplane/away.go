@@ -33,7 +33,7 @@ type gapTracker struct {
 	tracks  bool     // between open and close
 	atStart unix.Rusage
 
-	// Context switches of the threads that it tracked before.
+	// Context switches of the threads that it tracked before, and of the time without one.
 	voluntary, involuntary uint64
 
 	// The thread's time in the run queue (Documentation/scheduler/sched-stats.rst); -1 if the

@@ -16,7 +16,7 @@ type LoopStats struct {
 	Inspections uint64 // before this one
 	InspectedNs int64  // for which they held the loop
 
-	// A loop counts no switches while it parks: see LoopConfig.Parks.
+	// While a loop parks, each sleep counts as a voluntary switch, and each gap as Away.Others.
 	VoluntarySwitches   uint64 // of the loop's thread: it waited for something
 	InvoluntarySwitches uint64 // of the loop's thread: the kernel gave its core to another
 	GCCycles            uint64 // of the whole process

@@ -3,6 +3,7 @@ package dataplane
 import (
 	"errors"
 	"os"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -92,6 +93,7 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 	}
 	setTimer(p.timer, nap)
 	p.woken = false
+	p.loop.thread.gaps.voluntary++
 	return p.conn.Read(p.ready) == nil
 }
 
@@ -121,6 +123,9 @@ func (p *parking) end() {
 		_ = unix.EpollCtl(p.setFD, unix.EPOLL_CTL_DEL, int(fd.Fd), nil) // it may have left
 	}
 	p.calm = false
+	// This thread may be the one that waited in the poller, and for Go's timers. Gosched starts
+	// another one for that. Beside a pinned loop nothing else would.
+	runtime.Gosched()
 	p.loop.thread.take()
 	p.loop.pin()
 }
@@ -128,6 +133,7 @@ func (p *parking) end() {
 func (p *parking) close() {
 	if p != nil {
 		p.end()
+		p.loop.unpin() // Close may wait
 		_, _ = p.set.Close(), unix.Close(p.timer)
 	}
 }

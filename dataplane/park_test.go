@@ -1,7 +1,9 @@
 package dataplane
 
 import (
+	"math"
 	"os"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -110,6 +112,52 @@ func (b *busyTask) Cycle(int64) int {
 		return 1
 	}
 	return 0
+}
+
+// alarmTask has work once a timerfd has fired. When the loop has a thread again, it waits there for
+// fired, a minute at most, and stops the loop.
+type alarmTask struct {
+	loop  *Loop
+	timer []unix.PollFd
+	fired atomic.Bool
+	saw   bool
+}
+
+func (*alarmTask) Deadline() int64 { return math.MaxInt64 }
+
+func (a *alarmTask) Cycle(now int64) int {
+	if hiddenPoll(a.timer, &unix.Timespec{}); a.timer[0].Revents == 0 {
+		return 0
+	}
+	if a.loop.thread.held {
+		for !a.saw && Now()-now < int64(time.Minute) {
+			a.saw = a.fired.Load()
+		}
+		a.loop.Stop()
+	}
+	return 1
+}
+
+// The thread that wakes a parked loop is the one that waited for Go's timers. If the loop keeps it,
+// another one has to take that over.
+func TestTimersGoOnAfterParking(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would wait for the task
+	timer, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(timer)
+	task := &alarmTask{timer: []unix.PollFd{{Fd: int32(timer), Events: unix.POLLIN}}}
+	task.loop, err = NewLoop(LoopConfig{Core: NoCore, Idle: IdleBlock, Parks: true,
+		FDs: []int{timer}}, task)
+	if err != nil {
+		t.Fatal(err)
+	}
+	setTimer(timer, &unix.Timespec{Nsec: calmNs / 2})
+	time.AfterFunc(3*calmNs, func() { task.fired.Store(true) })
+	if err := task.loop.Run(); err != nil || !task.saw {
+		t.Errorf("a timer did not fire beside the loop (%v)", err)
+	}
 }
 
 func TestLoopParksAgainAndAgain(t *testing.T) {
