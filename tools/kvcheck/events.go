@@ -20,7 +20,7 @@ func heard(channel, message string) reply { return reply{kind: '+', text: channe
 // events returns the messages since its last call.
 func (r *redis) events() (all reply, err error) {
 	if r.subscriber == nil {
-		conn, err := net.Dial("unix", r.RemoteAddr().String())
+		conn, err := net.Dial(r.RemoteAddr().Network(), r.RemoteAddr().String())
 		if err != nil {
 			return all, err
 		}

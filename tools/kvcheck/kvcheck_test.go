@@ -26,6 +26,20 @@ func TestStoreAnswersAsRedisDoes(t *testing.T) {
 	}
 }
 
+func TestLongReplicasAnswerAsRedisDoes(t *testing.T) {
+	for _, storage := range []string{"memory", "disk"} {
+		var told strings.Builder
+		err := check(t.Context(), options{commands: 2000, seed: 1, differences: 1, out: &told,
+			replicas: storage})
+		if errors.Is(err, errMissing) {
+			t.Skip(err)
+		}
+		if err != nil || strings.Contains(told.String(), "the loop answered 0") {
+			t.Errorf("%s: %v\n%s", storage, err, &told)
+		}
+	}
+}
+
 // fake answers by how often SET came so far.
 type fake struct{ most int }
 

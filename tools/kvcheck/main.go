@@ -4,6 +4,7 @@
 // Each type of value has a file with the forms of its commands: strings.go, and so on. A session is
 // some hundred commands from an empty store on. If the replies differ, the session is shortened to
 // the commands that matter, and printed. The keyspace notifications of a session are compared too.
+// With -replicas the commands go to running replicas, on their loop or on a goroutine at random.
 // Without redis-server the command says how to get it and succeeds. The exit status is 1 if replies
 // differed.
 package main
@@ -25,6 +26,8 @@ func main() {
 	flag.IntVar(&o.commands, "commands", 100_000, "how many commands to compare")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix())*1000, "of the first session; -commands 1 runs no other")
 	flag.IntVar(&o.differences, "differences", 1, "how many commands may differ before it ends")
+	flag.StringVar(&o.replicas, "replicas", "",
+		"memory or disk: ask three running replicas, in place of the store alone")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -40,6 +43,7 @@ type options struct {
 	commands    int
 	seed        uint64
 	differences int
+	replicas    string
 	out         io.Writer
 }
 
@@ -52,6 +56,14 @@ func check(ctx context.Context, o options) error {
 	}
 	defer r.stop()
 	servers, d := [2]server{r, &local{}}, newDrawer()
+	var replica *redis
+	if o.replicas != "" {
+		if replica, err = startReplicas(ctx, o.replicas, o.seed); err != nil {
+			return err
+		}
+		defer replica.stop()
+		servers[1] = replica
+	}
 	begun, found, done := time.Now(), map[string]bool{}, 0
 	fmt.Fprintf(o.out, "the first session has seed %d\n", o.seed)
 	for seed := o.seed; done < o.commands && len(found) < o.differences; seed++ {
@@ -82,5 +94,10 @@ func check(ctx context.Context, o options) error {
 	if len(found) > 0 {
 		return fmt.Errorf("the replies to %d commands differ", len(found))
 	}
-	return nil
+	if replica != nil {
+		var n int
+		n, err = replica.onLoop()
+		fmt.Fprintf(o.out, "the loop answered %d commands, fillers included\n", n)
+	}
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -18,14 +19,15 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// redis is a connection to a redis-server of our own.
+// redis is a connection to a redis-server of our own, or to a replica.
 type redis struct {
 	net.Conn
 	in   *bufio.Reader
 	out  []byte // requests that were not sent yet
 	stop func()
 
-	subscriber *redis // see events
+	subscriber *redis     // see events
+	mix        *rand.Rand // see changeWay; nil for Redis
 }
 
 var errMissing = errors.New("not found: redis-server (on Debian: apt-get install redis-server)")
@@ -82,12 +84,16 @@ func (r *redis) run(s session) ([]reply, error) {
 	replies = replies[:0]
 	sent := 0
 	for _, c := range s.commands {
+		if replies, err = r.changeWay(replies, &sent); err != nil {
+			return nil, err
+		}
 		command := store.Lookup(c.args[0])
 		blocks := command != nil && command.Flags&store.Blocks != 0
 		switch {
-		case string(c.args[0]) == checkpoint, isCutOff(c.args):
+		case string(c.args[0]) == checkpoint, isCutOff(c.args) && r.mix == nil:
 			r.send([][]byte{[]byte("ping")})
-		case !blocks && !scans(c.args) && !sorts(c.args) && string(c.args[0]) != events:
+		case isCutOff(c.args),
+			!blocks && !scans(c.args) && !sorts(c.args) && string(c.args[0]) != events:
 			r.send(c.args)
 		default:
 			if replies, err = r.receive(replies, sent); err != nil {
