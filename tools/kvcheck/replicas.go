@@ -88,14 +88,14 @@ func dialReplica(port int) *redis {
 // stay count as a good one: see lodge.go of the server.
 const lodgeBursts = 12
 
-// changeWay makes the next command begin a burst now and then, mostly on the loop. It stays there
+// changeWay makes the next command begin a burst now and then, often on the loop. It stays there
 // if it is common. The replies that were due are appended.
 func (r *redis) changeWay(replies []reply, due *int) (_ []reply, err error) {
 	if r.mix == nil || r.mix.IntN(3) == 0 {
 		return replies, nil
 	}
 	replies, err = r.receive(replies, *due)
-	if *due = 0; r.mix.IntN(2) == 0 {
+	if *due = 0; r.mix.IntN(6) == 0 {
 		for i := 0; i < lodgeBursts && err == nil; i++ {
 			_, err = r.ask([][]byte{[]byte("dbsize")})
 		}
