@@ -13,9 +13,9 @@ const (
 	briskPauses = 3
 
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
-	// up. So after two offers within againNs that took lostNs, a loop only sleeps for a while:
-	// leastShyNs, and twice as long each time that the next offers fare no better. One such offer
-	// proves nothing: any thread of the machine runs for a millisecond now and then.
+	// up. So after an offer that took lostNs, a loop only sleeps for a while: leastShyNs, and twice
+	// as long each time that the next offers fare no better. A loop that serves sockets waits for a
+	// second such offer within againNs: its clients run for a millisecond now and then.
 	lostNs     = 1_000_000
 	againNs    = 8 * lostNs
 	leastShyNs = 32 * lostNs
@@ -62,7 +62,7 @@ func (g *linger) offered(from, to int64) {
 	if from-g.shyUntil > leastShyNs {
 		g.shyNs = 0
 	}
-	single := g.shyNs == 0 && from-g.lostAt > againNs
+	single := g.ns == hostLingerNs && g.shyNs == 0 && from-g.lostAt > againNs
 	if g.lostAt = to; single {
 		return
 	}

@@ -28,7 +28,6 @@ func TestLinger(t *testing.T) {
 		{"and a short one", 0, 20_000, 0},
 		{"and another", 0, 20_000, 0},
 		{"after a quick offer", lostNs - 1, 20_000, 20_000},
-		{"after one slow offer", lostNs, 20_000, 20_000},
 		{"beside a busy thread", lostNs, 20_000, 0},
 		{"while it is shy", 0, 20_000, 0},
 		{"until that ends", 0, leastShyNs, 0},
@@ -45,7 +44,7 @@ func TestLinger(t *testing.T) {
 }
 
 func TestLingerBesideBusyThreads(t *testing.T) {
-	var g linger
+	g := linger{ns: hostLingerNs}
 	for i, c := range []struct{ after, want int64 }{{1e9, 0}, {againNs + 1, 0}, {againNs, 1},
 		{0, 2}, {0, 4}, {0, 8}, {0, 16}, {0, 32}, {0, 32}, {2 * leastShyNs, 0}, {0, 1}} {
 		from := max(g.shyUntil, g.lostAt) + c.after
