@@ -28,7 +28,6 @@ type parking struct {
 
 	cycles int   // with work,
 	since  int64 // since then
-	calm   bool  // the loop has left its thread
 
 	set   *os.File // epoll: timer, and fds while the loop is calm
 	setFD int
@@ -68,6 +67,9 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 	return p
 }
 
+// calm reports whether the loop has left its thread.
+func (p *parking) calm() bool { return !p.loop.thread.held }
+
 // worked follows a cycle with work.
 func (p *parking) worked(now int64) {
 	if p == nil {
@@ -88,7 +90,7 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 		p.since, p.cycles = now, 0
 		p.begin()
 	}
-	if !p.calm {
+	if !p.calm() {
 		return false
 	}
 	setTimer(p.timer, nap)
@@ -100,8 +102,7 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 // begin is called again and again while the loop is calm: a port that opens anew has another socket
 // under the same number, and the old one has left the set.
 func (p *parking) begin() {
-	if !p.calm {
-		p.calm = true
+	if !p.calm() {
 		p.loop.unpin()
 		p.loop.thread.leave()
 	}
@@ -116,13 +117,12 @@ func (p *parking) begin() {
 
 // end gives the loop a thread again.
 func (p *parking) end() {
-	if !p.calm {
+	if !p.calm() {
 		return
 	}
 	for _, fd := range p.fds {
 		_ = unix.EpollCtl(p.setFD, unix.EPOLL_CTL_DEL, int(fd.Fd), nil) // it may have left
 	}
-	p.calm = false
 	// This thread may be the one that waited in the poller, and for Go's timers. Gosched starts
 	// another one for that. Beside a pinned loop nothing else would.
 	runtime.Gosched()

@@ -174,7 +174,7 @@ func TestLoopParksAgainAndAgain(t *testing.T) {
 			task.busy.Store(busy)
 			for parked, begun := busy, time.Now(); parked == busy; time.Sleep(time.Millisecond) {
 				err := loop.Inspect(func() {
-					parked = loop.idle.parking.calm
+					parked = loop.idle.parking.calm()
 					now := loop.ReadStats().VoluntarySwitches
 					if now < switches {
 						t.Errorf("switches fell from %d to %d", switches, now)
