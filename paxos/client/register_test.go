@@ -94,11 +94,16 @@ func TestNewLearnerIsToldFirst(t *testing.T) {
 	for r.c.Learner() == learnerA && r.now < 2e9 {
 		r.after(250e3)
 	}
-	told := slices.ContainsFunc(r.sent(paxos.KindHi), func(m paxos.Message) bool {
-		return m.To == learnerB
+	told := slices.IndexFunc(r.out.Now, func(m paxos.Message) bool {
+		return m.Kind == paxos.KindHi && m.To == learnerB
 	})
-	if !told {
-		t.Error("the new learner was not told at once where replies go")
+	if told < 0 {
+		t.Fatal("the new learner was not told at once where replies go")
+	}
+	for _, m := range r.out.Now[:told] {
+		if m.Kind == paxos.KindSubmit {
+			t.Error("the value was sent again before the new learner knew where replies go")
+		}
 	}
 	r.ok(learnerB)
 	if again := r.after(250e3); len(again) != 1 {
