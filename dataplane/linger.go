@@ -13,13 +13,17 @@ const (
 	briskPauses = 3
 
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
-	// up. So after an offer that took lostNs, a loop only sleeps for a while: leastShyNs, and twice
-	// as long each time that the next offers fare no better. A loop that serves sockets waits for a
-	// second such offer within againNs: its clients run for a millisecond now and then.
-	lostNs     = 1_000_000
-	againNs    = 8 * lostNs
-	leastShyNs = 32 * lostNs
-	mostShyNs  = 32 * leastShyNs
+	// up. So a loop keeps an account of its offers. One that takes slowLingers times as long as the
+	// loop polls costs its time. Any other earns about what a wake-up costs, up to mostCreditNs.
+	slowLingers  = 4
+	earnedNs     = 4_000
+	mostCreditNs = 4_000_000
+
+	// A loop in debt only sleeps for a while: leastShyNs, and shyGrowth times as long each time
+	// that it gets into debt again before its account was full.
+	leastShyNs = 32_000_000
+	shyGrowth  = 4
+	mostShyNs  = 64 * leastShyNs
 )
 
 // linger decides whether a loop without work polls on for a moment, and offers its core between two
@@ -29,7 +33,7 @@ type linger struct {
 	ns       int64 // for how long it polls on
 	since    int64 // the first cycle without work; 0: the last one had work
 	short    int   // pauses in a row, up to briskPauses
-	lostAt   int64 // when the last offer ended that took lostNs
+	creditNs int64
 	shyUntil int64
 	shyNs    int64 // the last time
 }
@@ -56,16 +60,14 @@ func (g *linger) stays(now int64) bool {
 
 // offered notes how long an offer of the core took.
 func (g *linger) offered(from, to int64) {
-	if to-from < lostNs {
+	if to-from < slowLingers*g.ns {
+		if g.creditNs += earnedNs; g.creditNs >= mostCreditNs {
+			g.creditNs, g.shyNs = mostCreditNs, 0
+		}
 		return
 	}
-	if from-g.shyUntil > leastShyNs {
-		g.shyNs = 0
+	if g.creditNs -= to - from; g.creditNs < 0 {
+		g.shyNs = min(max(leastShyNs, shyGrowth*g.shyNs), mostShyNs)
+		g.creditNs, g.shyUntil = 0, to+g.shyNs
 	}
-	single := g.ns == hostLingerNs && g.shyNs == 0 && from-g.lostAt > againNs
-	if g.lostAt = to; single {
-		return
-	}
-	g.shyNs = min(max(leastShyNs, 2*g.shyNs), mostShyNs)
-	g.shyUntil = to + g.shyNs
 }

@@ -27,8 +27,8 @@ func TestLinger(t *testing.T) {
 		{"after a long pause", 0, 20_000, 0},
 		{"and a short one", 0, 20_000, 0},
 		{"and another", 0, 20_000, 0},
-		{"after a quick offer", lostNs - 1, 20_000, 20_000},
-		{"beside a busy thread", lostNs, 20_000, 0},
+		{"after a quick offer", slowLingers*lingerNs - 1, 20_000, 20_000},
+		{"beside a busy thread", 1e6, 20_000, 0},
 		{"while it is shy", 0, 20_000, 0},
 		{"until that ends", 0, leastShyNs, 0},
 		{"then", 0, 20_000, 0},
@@ -43,14 +43,21 @@ func TestLinger(t *testing.T) {
 	}
 }
 
-func TestLingerBesideBusyThreads(t *testing.T) {
-	g := linger{ns: hostLingerNs}
-	for i, c := range []struct{ after, want int64 }{{1e9, 0}, {againNs + 1, 0}, {againNs, 1},
-		{0, 2}, {0, 4}, {0, 8}, {0, 16}, {0, 32}, {0, 32}, {2 * leastShyNs, 0}, {0, 1}} {
-		from := max(g.shyUntil, g.lostAt) + c.after
-		g.offered(from, from+lostNs)
-		if shy := max(0, g.shyUntil-from-lostNs); shy != c.want*leastShyNs {
-			t.Errorf("after loss %d it is shy for %d ns", i+1, shy)
+func TestLingerKeepsAnAccount(t *testing.T) {
+	const slow, full = slowLingers * lingerNs, mostCreditNs / earnedNs
+	g, now := linger{ns: lingerNs}, int64(1e9)
+	for i, c := range []struct{ quick, slowNs, want int64 }{
+		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
+		{0, slow, 64}, {full - 1, mostCreditNs, 64},
+		{full, mostCreditNs, 0}, {0, slow, 1}, {2 * full, mostCreditNs + 1, 1},
+	} {
+		now = max(now, g.shyUntil)
+		for range c.quick {
+			g.offered(now, now+slow-1)
+		}
+		g.offered(now, now+c.slowNs)
+		if now += c.slowNs; max(0, g.shyUntil-now) != c.want*leastShyNs {
+			t.Errorf("after slow offer %d it is shy for %d ns", i+1, g.shyUntil-now)
 		}
 	}
 }

@@ -14,12 +14,21 @@ type ownThread struct {
 	held  bool
 	gaps  gapTracker
 	slack int // of its timers before take, in ns
+
+	sliceNs uint64         // the time slice to ask for; while held, the former one; 0: none
+	attr    unix.SchedAttr // here, so that take allocates nothing
 }
+
+// shortSliceNs is the shortest time slice that Linux grants. From 6.12 on, a thread that wakes up
+// takes the core from one with a longer slice, and gets no larger share of it. That needs no
+// privilege. Older kernels ignore it.
+const shortSliceNs = 100_000
 
 // take locks the calling goroutine to its thread.
 func (t *ownThread) take() {
 	runtime.LockOSThread()
 	t.held, t.slack = true, swapTimerSlack(1)
+	t.swapSlice()
 	t.gaps.open()
 }
 
@@ -28,7 +37,19 @@ func (t *ownThread) leave() {
 	t.gaps.close()
 	t.held = false
 	swapTimerSlack(t.slack)
+	t.swapSlice()
 	runtime.UnlockOSThread()
+}
+
+// swapSlice swaps sliceNs with the calling thread's slice. If the kernel refuses, both stay.
+func (t *ownThread) swapSlice() {
+	if t.sliceNs == 0 || !readSchedAttr(&t.attr) || t.attr.Policy != unix.SCHED_NORMAL {
+		return
+	}
+	former := t.attr.Runtime
+	if t.attr.Runtime = t.sliceNs; unix.SchedSetAttr(0, &t.attr, 0) == nil {
+		t.sliceNs = former
+	}
 }
 
 // pinThread pins the calling thread, which must be locked to its goroutine, to one core. restore

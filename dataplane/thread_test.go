@@ -1,0 +1,41 @@
+package dataplane
+
+import (
+	"runtime"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestSliceOfALoop(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	read := func() unix.SchedAttr {
+		var attr unix.SchedAttr
+		if !readSchedAttr(&attr) || attr.Policy != unix.SCHED_NORMAL || attr.Runtime == 0 {
+			t.Skip("this thread has no time slice of its own: that needs Linux 6.12")
+		}
+		return attr
+	}
+	before := read()
+	for _, c := range []struct {
+		cfg  LoopConfig
+		want uint64
+	}{
+		{LoopConfig{Idle: IdleBlock}, shortSliceNs},
+		{LoopConfig{Idle: IdleBlock, FDs: []int{0}}, before.Runtime},
+		{LoopConfig{Idle: IdleSpin}, before.Runtime},
+	} {
+		c.cfg.Core, c.cfg.Preemptible = NoCore, true
+		restore, err := (&Loop{cfg: c.cfg}).setUpThread()
+		if err != nil {
+			t.Fatal(err)
+		}
+		during := read()
+		restore()
+		after := read()
+		if during.Runtime != c.want || during.Nice != before.Nice || after != before {
+			t.Errorf("%+v: %+v, and then %+v", c.cfg, during, after)
+		}
+	}
+}
