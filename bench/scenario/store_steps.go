@@ -17,8 +17,8 @@ const (
 	// take storeShrinks.
 	storeBack, storeShrinks = 20, time.Minute
 
-	// A replica writes a checkpoint for each 64 MB of its journal. At storeRate commands a second,
-	// storeSteady is enough for two.
+	// With 2 million keys a replica writes a checkpoint for each 90 MB of its journal. At storeRate
+	// commands a second, storeSteady is enough for two.
 	storeRate, storeSteady = 20_000, 90 * time.Second
 
 	storeLargeSize, storeLargeTimes = 16 << 20, 3

@@ -35,6 +35,7 @@ type journal struct {
 	saving  bool
 	learner paxos.LearnerState // that is being saved
 	write   func(io.Writer) error
+	saved   counted
 
 	// Times that something was delivered which is not in the journal, and those of them that a
 	// checkpoint has. Until it has the last one, the journal has a gap.
@@ -51,6 +52,17 @@ type journal struct {
 	// What may wait for the disk before others have to wait: half of what acceptors keep.
 	most      paxos.Instance
 	mostBytes uint64
+}
+
+// counted counts what is written.
+type counted struct {
+	w     io.Writer
+	bytes int64
+}
+
+func (c *counted) Write(b []byte) (int, error) {
+	c.bytes += int64(len(b))
+	return c.w.Write(b)
 }
 
 // mark says which instances are on disk once the journal is at a position.
@@ -80,7 +92,8 @@ func (n *Node) openJournal(c *Config, id uint16, l *paxos.Learner, state State, 
 	j.save = wal.NewWork(fmt.Sprintf("learner %d", id), "cannot shorten its journal",
 		func() error {
 			return s.Replace(checkpointFile, func(w io.Writer) error {
-				return wal.WriteCheckpoint(w, &j.learner, j.write)
+				j.saved = counted{w: w}
+				return wal.WriteCheckpoint(&j.saved, &j.learner, j.write)
 			})
 		})
 	same, err := s.SameSessions(c.File)
@@ -216,7 +229,7 @@ func (n *Node) journalStep(r *learnerRole, s *localRole) {
 	}
 	if j.saving && j.save.Poll(n.now, n.startWrite) {
 		j.saving, j.write = false, nil // the frozen state may hold much memory
-		j.log.RewriteEnded()
+		j.log.Replaced(j.saved.bytes)
 		l.Saved(j.learner.Instance)
 		j.covered = j.covers
 		j.note(l)

@@ -83,3 +83,22 @@ func TestStatusNamesACheckpointThatFails(t *testing.T) {
 		t.Error("the frozen state stays in memory")
 	}
 }
+
+// The size of a checkpoint decides when the next one is due.
+func TestCheckpointIsMeasured(t *testing.T) {
+	x := newExchange(t, cluster.StorageWAL)
+	j := x.roleOf(7).journal
+	for _, size := range []int64{300_000, 1000} {
+		j.beginCheckpoint(x.learner(7))
+		j.write = func(w io.Writer) error {
+			_, err := w.Write(make([]byte, size))
+			return err
+		}
+		for i := 0; j.saving && i < 2000; i++ {
+			x.pass(7)
+		}
+		if got := j.saved.bytes; j.saving || got < size || got > size+1000 {
+			t.Errorf("%d bytes are counted of a state of %d; under way: %v", got, size, j.saving)
+		}
+	}
+}

@@ -80,6 +80,7 @@ type Log struct {
 	most    atomic.Int64  // bytes that may wait now
 	onDisk  atomic.Int64  // bytes of all segments
 	inUse   atomic.Int64  // bytes of those that are not free
+	heeded  atomic.Uint64 // the superseded that inUse accounts for
 
 	next        header    // of the next group; at and previous are its place and the one before
 	live        []segment // that a recovery needs, the oldest first; the last takes the next group
@@ -106,6 +107,7 @@ type rewrite struct {
 	running    bool
 	ended      bool // and shall be on disk before it counts
 	begin, end uint64
+	outside    int64 // bytes of the checkpoint that stands for it
 	dueAt      int64 // bytes in use at which the next one is due
 }
 
@@ -187,10 +189,10 @@ func (l *Log) WantsRewrite() bool {
 	}
 	if r.ended {
 		r.ended = false
-		r.dueAt = leastRewrite*int64(l.cfg.Segment) + 2*int64(r.end-r.begin)
+		r.dueAt = max(leastRewrite*int64(l.cfg.Segment), r.outside/2) + 2*int64(r.end-r.begin)
 		l.superseded.Store(r.begin + 1)
 	}
-	return l.inUse.Load() >= r.dueAt
+	return l.heeded.Load() == l.superseded.Load() && l.inUse.Load() >= r.dueAt
 }
 
 // RewriteRoom returns how many bytes a rewrite may add now. It leaves the reserve alone, and a
@@ -206,6 +208,14 @@ func (l *Log) RewriteBegins() { l.rewrite.running, l.rewrite.begin = true, l.hea
 // RewriteEnded notes that the last Append has completed that.
 func (l *Log) RewriteEnded() {
 	l.rewrite.running, l.rewrite.ended, l.rewrite.end = false, true, l.head
+}
+
+// Replaced is RewriteEnded for a journal: a checkpoint of so many bytes has all that came before
+// RewriteBegins. The next one is not due before the journal has half of that size, so checkpoints
+// write about twice what the journal does, at most.
+func (l *Log) Replaced(checkpoint int64) {
+	l.rewrite.outside = checkpoint
+	l.RewriteEnded()
 }
 
 // Op is an operation of the writer on the store.

@@ -62,3 +62,41 @@ func writeNext(t *testing.T, l *Log, s Store, now int64) {
 	}
 	l.Done(now, op.Do(s))
 }
+
+// grow writes votes until a rewrite is due, and returns how many segments are in use then.
+func grow(t *testing.T, l *Log, s Store) int {
+	t.Helper()
+	for !l.WantsRewrite() {
+		l.Append(vote(0, make([]byte, 900)), 0)
+		for op, ok := l.Next(0); ok; op, ok = l.Next(0) {
+			l.Done(0, op.Do(s))
+		}
+		if len(l.live) > 100 {
+			t.Fatal("no rewrite is due")
+		}
+	}
+	return len(l.live)
+}
+
+// The segments that a rewrite frees do not make the next one due, although the writer still has
+// them. A large checkpoint puts the next one off.
+func TestWhenTheNextRewriteIsDue(t *testing.T) {
+	cfg := smallConfig(1000)
+	disk := newMemory(cfg.Segment)
+	l, err := New(disk, cfg, paxos.LogState{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	grow(t, l, disk)
+	for _, c := range []struct{ checkpoint, want int }{{0, 4}, {8, 4}, {40, 20}, {1, 4}} {
+		l.RewriteBegins()
+		l.Replaced(int64(c.checkpoint * cfg.Segment))
+		if l.WantsRewrite() {
+			t.Fatalf("a checkpoint of %d segments is followed by another at once", c.checkpoint)
+		}
+		if got := grow(t, l, disk); got != c.want {
+			t.Errorf("after a checkpoint of %d segments the next is due at %d, want %d",
+				c.checkpoint, got, c.want)
+		}
+	}
+}

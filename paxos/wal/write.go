@@ -48,6 +48,9 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 	l.next.first = l.needed(superseded)
 	waits, lacks := appended != l.taken.Load() && now >= l.pausedUntil, l.lacksSegment()
 	frees := l.next.first != l.live[0].first
+	if !frees {
+		l.heeded.Store(superseded)
+	}
 	switch {
 	case lacks && !frees && now >= l.createAt:
 		l.op = Op{segment: l.next.made + 1}
