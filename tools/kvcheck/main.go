@@ -66,12 +66,16 @@ func check(ctx context.Context, o options) error {
 	}
 	begun, found, done := time.Now(), map[string]bool{}, 0
 	fmt.Fprintf(o.out, "the first session has seed %d\n", o.seed)
+	progress := time.NewTicker(30 * time.Second)
+	defer progress.Stop()
 	for seed := o.seed; done < o.commands && len(found) < o.differences; seed++ {
 		differs, err := compare(servers, d.drawSession(seed))
 		if err != nil {
 			return err
 		}
-		done += sessionLength
+		if done += sessionLength; isDue(progress) {
+			fmt.Fprintf(o.out, "%d of %d commands\n", done, o.commands)
+		}
 		if differs == nil {
 			continue
 		}
@@ -95,9 +99,16 @@ func check(ctx context.Context, o options) error {
 		return fmt.Errorf("the replies to %d commands differ", len(found))
 	}
 	if replica != nil {
-		var n int
-		n, err = replica.onLoop()
-		fmt.Fprintf(o.out, "the loop answered %d commands, fillers included\n", n)
+		return replica.mix.tell(o.out, done)
 	}
-	return err
+	return nil
+}
+
+func isDue(t *time.Ticker) bool {
+	select {
+	case <-t.C:
+		return true
+	default:
+		return false
+	}
 }

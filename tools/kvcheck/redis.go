@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -26,8 +25,8 @@ type redis struct {
 	out  []byte // requests that were not sent yet
 	stop func()
 
-	subscriber *redis     // see events
-	mix        *rand.Rand // see changeWay; nil for Redis
+	subscriber *redis // see events
+	mix        *ways  // nil for Redis
 }
 
 var errMissing = errors.New("not found: redis-server (on Debian: apt-get install redis-server)")
@@ -84,7 +83,7 @@ func (r *redis) run(s session) ([]reply, error) {
 	replies = replies[:0]
 	sent := 0
 	for _, c := range s.commands {
-		if replies, err = r.changeWay(replies, &sent); err != nil {
+		if replies, err = r.changeWay(c.args, replies, &sent); err != nil {
 			return nil, err
 		}
 		command := store.Lookup(c.args[0])

@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -16,6 +18,7 @@ import (
 
 	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 // startReplicas builds paxoskv, and connects to the first of three local replicas. storage is
@@ -59,9 +62,12 @@ func startReplicas(ctx context.Context, storage string, seed uint64) (_ *redis, 
 		return nil, err
 	}
 	children = append(children, local)
+	var watcher *redis
 	for end := time.Now().Add(time.Minute); time.Now().Before(end) && !local.Ended(); {
-		if r := dialReplica(port); r != nil {
-			r.stop, r.mix = stop, rand.New(rand.NewPCG(seed, 1))
+		if watcher == nil {
+			watcher = dialReplica(port) // it ends with the server
+		} else if r := dialReplica(port); r != nil {
+			r.stop, r.mix = stop, &ways{random: rand.New(rand.NewPCG(seed, 1)), watcher: watcher}
 			context.AfterFunc(ctx, func() { r.Close() })
 			return r, nil
 		}
@@ -84,31 +90,70 @@ func dialReplica(port int) *redis {
 	return r
 }
 
-// lodgeBursts is how many common commands bring a connection to the replica's loop, and make the
-// stay count as a good one: see lodge.go of the server.
-const lodgeBursts = 12
+// ways sends the commands of a connection both ways: by the replica's loop and by a goroutine.
+type ways struct {
+	random  *rand.Rand
+	watcher *redis // another connection, for INFO
+	fillers int    // that the loop has answered
+}
 
-// changeWay makes the next command begin a burst now and then, often on the loop. It stays there
-// if it is common. The replies that were due are appended.
-func (r *redis) changeWay(replies []reply, due *int) (_ []reply, err error) {
-	if r.mix == nil || r.mix.IntN(3) == 0 {
+// goodStay is how many bursts on the loop make the server trust a connection: see its lodge.go.
+const goodStay = 8
+
+// changeWay makes the next command begin a burst now and then, often on the loop. The replies that
+// were due are appended.
+func (r *redis) changeWay(next [][]byte, replies []reply, due *int) (_ []reply, err error) {
+	if r.mix == nil || r.mix.random.IntN(3) == 0 {
 		return replies, nil
 	}
 	replies, err = r.receive(replies, *due)
-	if *due = 0; r.mix.IntN(6) == 0 {
-		for i := 0; i < lodgeBursts && err == nil; i++ {
-			_, err = r.ask([][]byte{[]byte("dbsize")})
-		}
+	*due = 0
+	if common, _ := store.Common(next); err == nil && common != nil && r.mix.random.IntN(2) == 0 {
+		err = r.lodge()
 	}
 	return replies, err
 }
 
-// onLoop returns how many commands the replica's loop has answered, those of changeWay included.
-func (r *redis) onLoop() (int, error) {
-	info, err := r.ask([][]byte{[]byte("info")})
-	found := regexp.MustCompile(`paxoskv_commands_on_loop:(\d+)`).FindStringSubmatch(info.text)
+// lodge sends fillers until the loop has answered some.
+func (r *redis) lodge() error {
+	before, err := r.mix.onLoop()
+	now := before
+	for end := time.Now().Add(time.Minute); err == nil && now-before < goodStay; {
+		if time.Now().After(end) {
+			return errors.New("the replica's loop does not take the connection")
+		}
+		for i := 0; i < goodStay+3 && err == nil; i++ {
+			_, err = r.ask([][]byte{[]byte("dbsize")})
+		}
+		if err == nil {
+			now, err = r.mix.onLoop()
+		}
+	}
+	r.mix.fillers += now - before
+	return err
+}
+
+var onLoopLine = regexp.MustCompile(`paxoskv_commands_on_loop:(\d+)`)
+
+// onLoop returns how many commands the replica's loop has answered, fillers included.
+func (w *ways) onLoop() (int, error) {
+	info, err := w.watcher.ask([][]byte{[]byte("info"), []byte("stats")})
+	found := onLoopLine.FindStringSubmatch(info.text)
 	if found == nil {
 		return 0, fmt.Errorf("INFO has no paxoskv_commands_on_loop (%v)", err)
 	}
 	return strconv.Atoi(found[1])
+}
+
+// tell says how many of the compared commands the loop has answered. It fails for less than 1 %.
+func (w *ways) tell(out io.Writer, commands int) error {
+	n, err := w.onLoop()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "the loop answered %d of them\n", n-w.fillers)
+	if n-w.fillers < commands/100 {
+		return errors.New("too few commands ran on the loop")
+	}
+	return nil
 }

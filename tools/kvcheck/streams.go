@@ -71,7 +71,8 @@ var streamSamples = []sample{
 }
 
 // timesIn compares replies that have times at the places of XPENDING and XINFO. How many nodes
-// Redis's tree has is left out.
+// Redis's tree has is left out. It may have one more key: Redis keeps a block that XTRIM empties
+// if its last entry was deleted before. a is Redis's reply.
 func timesIn(a, b reply) bool {
 	if len(a.items) == 0 || a.kind != b.kind || len(a.items) != len(b.items) {
 		return exact(a, b)
@@ -83,6 +84,9 @@ func timesIn(a, b reply) bool {
 		}
 		isTime := name == "idle" || name == "seen-time" ||
 			i == len(a.items)-2 && !slices.ContainsFunc(a.items[i:], isNoInteger) // a pending entry
+		if name == "radix-tree-keys" && isOneMore(item, b.items[i]) {
+			continue
+		}
 		if name != "radix-tree-nodes" && !timesIn(item, b.items[i]) &&
 			!(isTime && isAbout(item, b.items[i])) {
 			return false
@@ -92,6 +96,11 @@ func timesIn(a, b reply) bool {
 }
 
 func isNoInteger(r reply) bool { return r.kind != ':' }
+
+func isOneMore(a, b reply) bool {
+	n, err := strconv.Atoi(b.text)
+	return err == nil && a.kind == b.kind && a.text == strconv.Itoa(n+1)
+}
 
 // isAbout reports whether two integers are milliseconds that differ by less than a minute.
 func isAbout(a, b reply) bool {
