@@ -2,11 +2,17 @@ package server
 
 import (
 	"context"
+	"io"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/replica"
 )
 
 // Go lets garbage grow to the size of the heap. That is too much for a heap of strings, which costs
@@ -27,9 +33,43 @@ const (
 	growingPause = 100 * time.Millisecond
 )
 
+// chores is the store as a replica's machine. It keeps collections and checkpoints apart: where the
+// process has two Ps, the two together take a part of the loop's, and clients waited for 600 ms.
+// Little is lost, since a checkpoint keeps most of the garbage alive.
+type chores struct {
+	*store.Store
+	collecting sync.Mutex
+	writing    atomic.Int32 // checkpoints
+}
+
+var _ replica.ShortMachine = (*chores)(nil)
+
+// Checkpoint implements replica.Machine. A write waits for the collection that is under way.
+func (c *chores) Checkpoint() func(io.Writer) error {
+	write := c.Store.Checkpoint()
+	return func(w io.Writer) error {
+		c.collecting.Lock()
+		c.writing.Add(1)
+		c.collecting.Unlock()
+		defer c.writing.Add(-1)
+		return write(w)
+	}
+}
+
+// try calls collect and reports true, unless a checkpoint is being written and that can wait.
+func (c *chores) try(collect func(), urgent bool) bool {
+	c.collecting.Lock()
+	defer c.collecting.Unlock()
+	if c.writing.Load() > 0 && !urgent {
+		return false
+	}
+	collect()
+	return true
+}
+
 // collectEarly calls collect whenever the garbage has used up its room, until ctx ends. It returns
 // at once if the environment has GOGC or GOMEMLIMIT.
-func collectEarly(ctx context.Context, collect func()) {
+func (c *chores) collectEarly(ctx context.Context, collect func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
@@ -43,7 +83,7 @@ func collectEarly(ctx context.Context, collect func()) {
 			pause = growingPause
 		}
 		if before = all; room < live && all > live+room {
-			collect()
+			c.try(collect, all > live+live/4*3) // before Go begins to
 		}
 		select {
 		case <-time.After(pause):
@@ -94,9 +134,9 @@ func (s *Server) returnMemory() {
 		return
 	}
 	var sizes shrinkage
-	for ; s.ended.Err() == nil; s.sleep(shrinkPause) {
-		if bytes, _ := s.memory(); sizes.look(bytes) {
-			debug.FreeOSMemory()
+	for due := false; s.ended.Err() == nil; s.sleep(shrinkPause) {
+		if bytes, _ := s.memory(); sizes.look(bytes) || due {
+			due = !s.chores.try(debug.FreeOSMemory, false)
 		}
 	}
 }

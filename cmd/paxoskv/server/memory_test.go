@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +33,7 @@ func TestCollectsEarly(t *testing.T) {
 		t.Setenv("GOGC", test[0])
 		t.Setenv("GOMEMLIMIT", test[1])
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		collectEarly(ctx, cancel)
+		new(chores).collectEarly(ctx, cancel)
 		if collected := ctx.Err() == context.Canceled; collected != (test == [2]string{}) {
 			t.Errorf("GOGC and GOMEMLIMIT %q: collected: %v", test, collected)
 		}
@@ -40,6 +41,43 @@ func TestCollectsEarly(t *testing.T) {
 	}
 	runtime.KeepAlive(strings)
 	runtime.KeepAlive(more)
+}
+
+// calling is a file that calls a function for each write.
+type calling func()
+
+func (c calling) Write(b []byte) (int, error) {
+	c()
+	return len(b), nil
+}
+
+func TestCollectionsAndCheckpointsTakeTurns(t *testing.T) {
+	c, collections := &chores{Store: store.New()}, 0
+	collect := func() { collections++ }
+	err := c.Checkpoint()(calling(func() {
+		if c.try(collect, false) || collections != 0 {
+			t.Error("it collects beside a checkpoint")
+		}
+		if !c.try(collect, true) || collections != 1 {
+			t.Error("an urgent collection waits")
+		}
+	}))
+	var collected atomic.Bool
+	written := make(chan error, 1)
+	tried := c.try(func() {
+		go func() {
+			written <- c.Checkpoint()(calling(func() {
+				if !collected.Load() {
+					t.Error("a checkpoint is written beside a collection")
+				}
+			}))
+		}()
+		time.Sleep(50 * time.Millisecond)
+		collected.Store(true)
+	}, false)
+	if err != nil || !tried || <-written != nil {
+		t.Errorf("it collects after a checkpoint: %v (%v)", tried, err)
+	}
 }
 
 func TestWhenToCollect(t *testing.T) {

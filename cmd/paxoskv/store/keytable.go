@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -182,7 +183,22 @@ func (s *segment) join() {
 }
 
 // each calls fn for all slots in their order, until fn returns false. fn may not change the table.
-func (t *keyTable) each(fn func(slot) bool) { t.root.ascend(0, hashBits, fn) }
+func (t *keyTable) each(fn func(slot) bool) { t.root.each(fn) }
+
+func (s *segment) each(fn func(slot) bool) bool {
+	runtime.KeepAlive(warmSlots(s.slots))
+	for _, at := range s.slots {
+		if !fn(at) {
+			return false
+		}
+	}
+	for i := 0; s.parts != nil && i < fanout; i++ {
+		if !s.parts[i].each(fn) {
+			return false
+		}
+	}
+	return true
+}
 
 // ascend calls fn for the slots from a hash on. It returns false as soon as fn does.
 func (s *segment) ascend(from uint64, bits int, fn func(slot) bool) bool {

@@ -42,7 +42,12 @@ func (t *keyTable) warm(commands [][][]byte) (sum uint64) {
 			found[i] = k.slots[at]
 		}
 	}
-	for _, s := range found[:n] {
+	return sum + warmSlots(found[:n])
+}
+
+// warmSlots loads the keys of slots, which need not exist.
+func warmSlots(slots []slot) (sum uint64) {
+	for _, s := range slots {
 		if p := s.packed(); p != nil {
 			sum += uint64(p[0] + p[len(p)-1])
 		} else if s.exists() {
