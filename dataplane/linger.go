@@ -17,57 +17,79 @@ const (
 	// loop polls costs its time. Any other earns about what a wake-up costs, up to mostCreditNs.
 	slowLingers  = 4
 	earnedNs     = 4_000
-	mostCreditNs = 4_000_000
+	mostCreditNs = 8_000_000
+
+	// Loops with sockets that share a core under load hand it to each other by slow offers. If
+	// they slept instead, they would wake up on their client's core, and be a fifth slower. So
+	// their work earns workFactor times what it takes beyond lingerNs, up to mostEarnedNs. Other
+	// loops gained nothing by that, and lost a tenth beside busy threads.
+	workFactor   = 16
+	mostEarnedNs = 2_000_000
 
 	// A loop in debt only sleeps for a while: leastShyNs, and shyGrowth times as long each time
 	// that it gets into debt again before its account was full.
 	leastShyNs = 32_000_000
 	shyGrowth  = 4
-	mostShyNs  = 64 * leastShyNs
+	mostShyNs  = 32 * leastShyNs
 )
 
 // linger decides whether a loop without work polls on for a moment, and offers its core between two
 // cycles. If the next frame comes meanwhile, its sender has nobody to wake, and no core has gone
 // idle. A loop lingers only after pauses that were short, so an idle one never does.
 type linger struct {
+	host     bool  // the loop serves sockets
 	ns       int64 // for how long it polls on
 	since    int64 // the first cycle without work; 0: the last one had work
 	short    int   // pauses in a row, up to briskPauses
+	began    int64 // the first cycle with work after the last pause
+	lentNs   int64 // of a host's pause: what that work has earned, and offers that others took
 	creditNs int64
 	shyUntil int64
 	shyNs    int64 // the last time
 }
 
 // worked follows a cycle with work. A pause that the loop slept through includes waking up, so it
-// counts as short up to twice as long as the loop polls.
+// counts as short up to twice as long as the loop polls, beside lentNs.
 func (g *linger) worked(now int64) {
 	if g.since == 0 {
 		return
 	}
-	if g.short = min(g.short+1, briskPauses); now-g.since >= 2*g.ns {
+	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*g.ns {
 		g.short = 0
 	}
-	g.since = 0
+	g.since, g.began = 0, now
 }
 
 // stays follows a cycle without work, and reports whether the loop polls on.
 func (g *linger) stays(now int64) bool {
 	if g.since == 0 {
-		g.since = now
+		if g.since = now; g.host {
+			g.lentNs = min(workFactor*max(0, now-g.began-lingerNs), mostEarnedNs)
+		}
+		if g.short == briskPauses && now >= g.shyUntil {
+			g.earn(g.lentNs)
+		}
 	}
 	return g.short == briskPauses && now-g.since < g.ns && now >= g.shyUntil
 }
 
 // offered notes how long an offer of the core took.
 func (g *linger) offered(from, to int64) {
+	if g.host && to-from >= g.ns {
+		g.lentNs += to - from
+	}
 	if to-from < slowLingers*g.ns {
-		if g.creditNs += earnedNs; g.creditNs >= mostCreditNs {
-			g.creditNs, g.shyNs = mostCreditNs, 0
-		}
+		g.earn(earnedNs)
 		return
 	}
 	if g.creditNs -= to - from; g.creditNs < 0 {
 		g.shyNs = min(max(leastShyNs, shyGrowth*g.shyNs), mostShyNs)
 		g.creditNs, g.shyUntil = 0, to+g.shyNs
+	}
+}
+
+func (g *linger) earn(ns int64) {
+	if g.creditNs += ns; g.creditNs >= mostCreditNs {
+		g.creditNs, g.shyNs = mostCreditNs, 0
 	}
 }

@@ -48,7 +48,7 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 	g, now := linger{ns: lingerNs}, int64(1e9)
 	for i, c := range []struct{ quick, slowNs, want int64 }{
 		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
-		{0, slow, 64}, {full - 1, mostCreditNs, 64},
+		{0, slow, 32}, {full - 1, mostCreditNs, 32},
 		{full, mostCreditNs, 0}, {0, slow, 1}, {2 * full, mostCreditNs + 1, 1},
 	} {
 		now = max(now, g.shyUntil)
@@ -58,6 +58,33 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 		g.offered(now, now+c.slowNs)
 		if now += c.slowNs; max(0, g.shyUntil-now) != c.want*leastShyNs {
 			t.Errorf("after slow offer %d it is shy for %d ns", i+1, g.shyUntil-now)
+		}
+	}
+}
+
+// A follower under load waits long for its core, or for its next frame, and polls on. One with
+// little work does not, nor one that is nearly idle.
+func TestLingersUnderLoad(t *testing.T) {
+	for _, c := range []struct {
+		workNs, offerNs, restNs int64
+		want                    bool
+	}{
+		{150_000, 1_400_000, 0, true}, {150_000, 0, 1e6, true}, {20_000, 800_000, 0, true},
+		{20_000, 1_400_000, 0, false}, {20_000, 0, 1e6, false},
+		{150_000, 3e6, 0, false}, {1e6, 0, 10e6, false},
+	} {
+		g := linger{host: true, ns: hostLingerNs, short: briskPauses, creditNs: mostCreditNs}
+		now, polls := int64(1e9), true
+		g.began = now
+		for range 100 {
+			now += c.workNs
+			polls = polls && g.stays(now)
+			g.offered(now, now+c.offerNs)
+			now += c.offerNs + c.restNs
+			g.worked(now)
+		}
+		if polls != c.want {
+			t.Errorf("%+v: it polls on: %v", c, polls)
 		}
 	}
 }
@@ -94,7 +121,8 @@ func TestLingersForClients(t *testing.T) {
 			i.linger.worked(now)
 		}
 		i.linger.stays(now)
-		if stays := i.linger.stays(now + hostLingerNs/2); stays != (fds != nil) {
+		stays := i.linger.stays(now + hostLingerNs/2)
+		if stays != (fds != nil) || i.linger.host != stays {
 			t.Errorf("with descriptors %v it polls on: %v", fds, stays)
 		}
 	}
