@@ -17,14 +17,15 @@ const (
 	// loop polls costs its time. Any other earns about what a wake-up costs, up to mostCreditNs.
 	slowLingers  = 4
 	earnedNs     = 4_000
-	mostCreditNs = 8_000_000
+	mostCreditNs = 16_000_000
 
 	// Loops with sockets that share a core under load hand it to each other by slow offers. If
 	// they slept instead, they would wake up on their client's core, and be a fifth slower. So
-	// their work earns workFactor times what it takes beyond lingerNs, up to mostEarnedNs. Other
-	// loops gained nothing by that, and lost a tenth beside busy threads.
+	// their work earns workFactor times what it takes beyond lightWorkNs, up to mostEarnedNs.
+	// Other loops gained nothing by that, and lost a tenth beside busy threads.
 	workFactor   = 16
-	mostEarnedNs = 2_000_000
+	lightWorkNs  = 30_000
+	mostEarnedNs = 3_000_000
 
 	// A loop in debt only sleeps for a while: leastShyNs, and shyGrowth times as long each time
 	// that it gets into debt again before its account was full.
@@ -64,7 +65,7 @@ func (g *linger) worked(now int64) {
 func (g *linger) stays(now int64) bool {
 	if g.since == 0 {
 		if g.since = now; g.host {
-			g.lentNs = min(workFactor*max(0, now-g.began-lingerNs), mostEarnedNs)
+			g.lentNs = min(workFactor*max(0, now-g.began-lightWorkNs), mostEarnedNs)
 		}
 		if g.short == briskPauses && now >= g.shyUntil {
 			g.earn(g.lentNs)
