@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -16,6 +17,10 @@ type logged struct {
 	store wal.Store
 	news  bool // the log got records in this cycle
 
+	// The loop ends the pauses of a journal in memory: a timer for each would wake another thread.
+	timed bool
+	ended paxos.Time // the last one
+
 	told ailment // what people know of the disk; it belongs to Process.tell
 }
 
@@ -23,6 +28,14 @@ type logged struct {
 func (l *logged) append(records []paxos.Record, low paxos.Instance) {
 	l.log.Append(records, low)
 	l.news = l.news || len(records) > 0
+}
+
+// due returns when the loop has to tell the writer that a pause is over.
+func (l *logged) due() paxos.Time {
+	if end := l.log.PauseEnds(); l.timed && end > l.ended && l.log.Written() != l.log.Appended() {
+		return end
+	}
+	return math.MaxInt64
 }
 
 // durable is the log of an acceptor, and the messages that wait for it.
@@ -173,9 +186,12 @@ func (n *Node) sendHeld() (sent int) {
 	return sent
 }
 
-// startWriting wakes the writers of the logs that got records in this cycle.
+// startWriting wakes the writers of logs that got records in this cycle, or whose pause is over.
 func (n *Node) startWriting() {
 	for _, s := range n.loggers {
+		if due := s.logged.due(); due <= n.now {
+			s.logged.news, s.logged.ended = true, due
+		}
 		if s.logged.news {
 			s.logged.news = false
 			n.logWaits(s.logged.log)

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/wal"
 )
 
 // A learner whose disk hangs delivers on, also when its journal has no room left, and nobody waits
@@ -99,6 +100,35 @@ func TestCheckpointIsMeasured(t *testing.T) {
 		}
 		if got := j.saved.bytes; j.saving || got < size || got > size+1000 {
 			t.Errorf("%d bytes are counted of a state of %d; under way: %v", got, size, j.saving)
+		}
+	}
+}
+
+// The loop tells the writer of a journal in memory when its pause is over, once.
+func TestLoopEndsThePauseOfAJournal(t *testing.T) {
+	for _, inMemory := range []bool{true, false} {
+		x := newExchange(t, cluster.StorageWAL)
+		n, j := x.learners[7].node, x.roleOf(7).journal
+		j.timed = inMemory
+		x.choose(0, 7)
+		for range 100 {
+			if x.pass(7); j.log.PauseEnds() > x.now {
+				break
+			}
+		}
+		x.hangs = 7
+		x.choose(0, 7)
+		x.pass(7)
+		told, end := 0, j.log.PauseEnds()
+		n.logWaits = func(*wal.Log) { told++ }
+		if due := n.Deadline(); inMemory && due > end {
+			t.Errorf("it sleeps until %d, and the pause ends at %d", due, end)
+		}
+		for range 100 {
+			x.pass(7)
+		}
+		if told > 1 || (told == 1) != inMemory {
+			t.Errorf("in memory: %v; the writer is told %d times", inMemory, told)
 		}
 	}
 }

@@ -80,6 +80,7 @@ type Log struct {
 	most    atomic.Int64  // bytes that may wait now
 	onDisk  atomic.Int64  // bytes of all segments
 	inUse   atomic.Int64  // bytes of those that are not free
+	resumes atomic.Int64  // pausedUntil
 	heeded  atomic.Uint64 // the superseded that inUse accounts for
 
 	next        header    // of the next group; at and previous are its place and the one before
@@ -170,6 +171,9 @@ func (l *Log) Appended() uint64 { return l.head }
 
 // Written returns the position up to which all records are on disk.
 func (l *Log) Written() uint64 { return l.written.Load() }
+
+// PauseEnds returns when the writer's latest pause ends: see Config.PauseNs.
+func (l *Log) PauseEnds() int64 { return l.resumes.Load() }
 
 // Newest returns the sequence of the last group with records that is on disk. It is read after
 // Written, and covers what that does. A recovery of this log never ends before that group.

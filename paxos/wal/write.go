@@ -105,6 +105,7 @@ func (l *Log) Done(now int64, err error) {
 		l.againAt = 0
 		l.advance()
 		l.closeAt, l.pausedUntil = now+closeAfterNs, now+l.cfg.PauseNs
+		l.resumes.Store(l.pausedUntil)
 	}
 	l.publish()
 }
