@@ -149,6 +149,9 @@ func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
 		return
 	}
 	question := a.leases.renew(now, m, out)
+	if m.Flags&FlagUpdate != 0 && question == 0 {
+		return // a report to the leader, whose node this is
+	}
 	ok := out.send(KindOK, m.From)
 	ok.Low, ok.High, ok.Question = a.low, a.high, question
 }

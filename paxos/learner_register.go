@@ -18,6 +18,7 @@ type registration struct {
 	ledAt    Time                  // when one was heard last
 	deaf     bool                  // there is one, and this learner does not hear it
 	asked    Time                  // when the last Hi that wants an answer left
+	timed    NodeSet               // the nodes that have not answered that one yet
 	away     uint8                 // FlagAway while nobody shall wait for this learner
 	noticed  bool                  // the leader has answered since away changed
 	trips    [MaxAcceptors]Time    // round trip to each acceptor; 0: not measured yet
@@ -69,11 +70,12 @@ func (l *Learner) tickRegistration(now Time, out *Outbox) {
 		r.renewal = now + l.cfg.Lease/8
 		r.reported, r.bytes, r.speak = l.reported(), 0, now+l.cfg.Retry
 	}
-	r.asked = now
+	r.asked, r.timed = now, 0
 	waiting := false
 	for _, id := range r.nodes[:r.n] {
 		if all || r.answered[id] == 0 {
 			l.hi(id, 0, out)
+			r.timed |= SetOf(id)
 		}
 		waiting = waiting || r.answered[id] == 0
 	}
@@ -143,7 +145,8 @@ func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 	} else {
 		l.hi(m.From, 0, out).Question = m.Question
 	}
-	if k := l.acceptor.of(m.From); k >= 0 {
+	if k := l.acceptor.of(m.From); k >= 0 && l.register.timed.Has(m.From) {
+		l.register.timed &^= SetOf(m.From) // a further OK is a copy, or answers another Hi
 		l.register.measure(k, now)
 	}
 	l.high = max(l.high, m.High)
