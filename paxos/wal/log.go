@@ -80,22 +80,21 @@ type Log struct {
 	most    atomic.Int64  // bytes that may wait now
 	onDisk  atomic.Int64  // bytes of all segments
 	inUse   atomic.Int64  // bytes of those that are not free
-	resumes atomic.Int64  // pausedUntil
+	resumes atomic.Int64  // when the pause ends: see Config.PauseNs
 	heeded  atomic.Uint64 // the superseded that inUse accounts for
 
-	next        header    // of the next group; at and previous are its place and the one before
-	live        []segment // that a recovery needs, the oldest first; the last takes the next group
-	free        []uint32  // the other segments
-	op          Op        // under way, if busy
-	busy        bool
-	unclosed    bool   // the last group has records, and is not known to be on disk by a later one
-	closeAt     int64  // when an empty group shall follow it
-	createAt    int64  // when a segment that could not be made is tried again; 0: there is none
-	againAt     int64  // when op, a group for which the disk had no room, is tried again; 0: none
-	pausedUntil int64  // see Config.PauseNs
-	buf         []byte // the group that is being written
-	records     uint64 // ever written
-	stalls      func() // of tests; nil: none
+	next     header    // of the next group; at and previous are its place and the one before
+	live     []segment // that a recovery needs, the oldest first; the last takes the next group
+	free     []uint32  // the other segments
+	op       Op        // under way, if busy
+	busy     bool
+	unclosed bool   // the last group has records, and is not known to be on disk by a later one
+	closeAt  int64  // when an empty group shall follow it
+	createAt int64  // when a segment that could not be made is tried again; 0: there is none
+	againAt  int64  // when op, a group for which the disk had no room, is tried again; 0: none
+	buf      []byte // the group that is being written
+	records  uint64 // ever written
+	stalls   func() // of tests; nil: none
 
 	mu    sync.Mutex // guards what follows
 	stats Stats

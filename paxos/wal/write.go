@@ -46,7 +46,7 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 		l.next.state.Members = s.Members
 	}
 	l.next.first = l.needed(superseded)
-	waits, lacks := appended != l.taken.Load() && now >= l.pausedUntil, l.lacksSegment()
+	waits, lacks := appended != l.taken.Load() && now >= l.PauseEnds(), l.lacksSegment()
 	frees := l.next.first != l.live[0].first
 	if !frees {
 		l.heeded.Store(superseded)
@@ -104,8 +104,8 @@ func (l *Log) Done(now int64, err error) {
 	default:
 		l.againAt = 0
 		l.advance()
-		l.closeAt, l.pausedUntil = now+closeAfterNs, now+l.cfg.PauseNs
-		l.resumes.Store(l.pausedUntil)
+		l.closeAt = now + closeAfterNs
+		l.resumes.Store(now + l.cfg.PauseNs)
 	}
 	l.publish()
 }
@@ -148,7 +148,7 @@ func (l *Log) IdleAt() int64 {
 	case l.againAt != 0:
 		return l.againAt
 	case l.pauses():
-		return l.pausedUntil
+		return l.PauseEnds()
 	case l.lacksSegment():
 		return l.createAt
 	case l.unclosed && l.appended.Load() == l.taken.Load():

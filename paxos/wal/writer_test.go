@@ -84,7 +84,8 @@ func TestWriterRestsForAPause(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.pausedUntil, l.closeAt = 5, 7
+	l.resumes.Store(5)
+	l.closeAt = 7
 	w, over := &Writer{log: l}, make(chan struct{})
 	appends := sync.WaitGroup{}
 	appends.Go(func() {
@@ -103,7 +104,7 @@ func TestWriterRestsForAPause(t *testing.T) {
 		if l.unclosed = i%2 == 0; i%1000 == 0 {
 			runtime.Gosched()
 		}
-		if until, state := w.plan(); state == resting && until != l.pausedUntil {
+		if until, state := w.plan(); state == resting && until != l.PauseEnds() {
 			t.Errorf("it rests until %d", until)
 			break
 		}
