@@ -39,7 +39,6 @@ const (
 // idle. A loop lingers only after pauses that were short, so an idle one never does.
 type linger struct {
 	host     bool  // the loop serves sockets
-	ns       int64 // for how long it polls on
 	since    int64 // the first cycle without work; 0: the last one had work
 	short    int   // pauses in a row, up to briskPauses
 	began    int64 // the first cycle with work after the last pause
@@ -49,13 +48,21 @@ type linger struct {
 	shyNs    int64 // the last time
 }
 
+// ns returns for how long the loop polls on.
+func (g *linger) ns() int64 {
+	if g.host {
+		return hostLingerNs
+	}
+	return lingerNs
+}
+
 // worked follows a cycle with work. A pause that the loop slept through includes waking up, so it
 // counts as short up to twice as long as the loop polls, beside lentNs.
 func (g *linger) worked(now int64) {
 	if g.since == 0 {
 		return
 	}
-	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*g.ns {
+	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*g.ns() {
 		g.short = 0
 	}
 	g.since, g.began = 0, now
@@ -71,15 +78,15 @@ func (g *linger) stays(now int64) bool {
 			g.earn(g.lentNs)
 		}
 	}
-	return g.short == briskPauses && now-g.since < g.ns && now >= g.shyUntil
+	return g.short == briskPauses && now-g.since < g.ns() && now >= g.shyUntil
 }
 
 // offered notes how long an offer of the core took.
 func (g *linger) offered(from, to int64) {
-	if g.host && to-from >= g.ns {
+	if g.host && to-from >= g.ns() {
 		g.lentNs += to - from
 	}
-	if to-from < slowLingers*g.ns {
+	if to-from < slowLingers*g.ns() {
 		g.earn(earnedNs)
 		return
 	}

@@ -3,7 +3,7 @@ package dataplane
 import "testing"
 
 func TestLinger(t *testing.T) {
-	g := linger{ns: lingerNs}
+	g := linger{}
 	now := int64(1e9)
 	// pause lets time pass without work, and returns for how long the loop polled.
 	pause := func(ns int64) (polled int64) {
@@ -45,7 +45,7 @@ func TestLinger(t *testing.T) {
 
 func TestLingerKeepsAnAccount(t *testing.T) {
 	const slow, full = slowLingers * lingerNs, mostCreditNs / earnedNs
-	g, now := linger{ns: lingerNs}, int64(1e9)
+	g, now := linger{}, int64(1e9)
 	for i, c := range []struct{ quick, slowNs, want int64 }{
 		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
 		{0, slow, 32}, {full - 1, mostCreditNs, 32},
@@ -73,7 +73,7 @@ func TestLingersUnderLoad(t *testing.T) {
 		{20_000, 1_400_000, 0, false}, {20_000, 0, 1e6, false},
 		{150_000, 3e6, 0, false}, {1e6, 0, 10e6, false},
 	} {
-		g := linger{host: true, ns: hostLingerNs, short: briskPauses, creditNs: mostCreditNs}
+		g := linger{host: true, short: briskPauses, creditNs: mostCreditNs}
 		now, polls := int64(1e9), true
 		g.began = now
 		for range 100 {
