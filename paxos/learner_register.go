@@ -22,7 +22,7 @@ type registration struct {
 	away     uint8                 // FlagAway while nobody shall wait for this learner
 	noticed  bool                  // the leader has answered since away changed
 	trips    [MaxAcceptors]Time    // round trip to each acceptor; 0: not measured yet
-	trip     Time                  // the longest of them
+	trip     Time                  // within which a majority of the measured ones answers
 }
 
 func newRegistration(m Members, now Time) registration {
@@ -48,7 +48,10 @@ func (r *registration) measure(k int, now Time) {
 		trip = old + (trip-old)/8
 	}
 	r.trips[k] = trip
-	r.trip = slices.Max(r.trips[:])
+	sorted := r.trips
+	slices.Sort(sorted[:])
+	unmeasured, _ := slices.BinarySearch(sorted[:], 1)
+	r.trip = sorted[(unmeasured+len(sorted))/2]
 }
 
 // tickRegistration sends the reports and renewals that are due.
