@@ -68,9 +68,9 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 	c.noteAnswer(p, status)
 	if p.sends == 1 {
 		c.answeredAt, c.overtaken = c.now, max(c.overtaken, p.sent)
-		if p.length <= c.oneFrame {
-			c.flights.answered(c.now, p.sent)
-		}
+	}
+	if p.length <= c.oneFrame {
+		c.flights.answered(c.now, p)
 	}
 	c.finish(s, p, status)
 }

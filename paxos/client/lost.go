@@ -51,14 +51,17 @@ func (f *flights) add(sent paxos.Time, session int32, sequence uint64) {
 	f.head++
 }
 
-// answered takes the round trip of a value that was sent once.
-func (f *flights) answered(now, sent paxos.Time) {
-	if f.roundTrip == 0 {
-		f.roundTrip = now - sent
-	}
-	f.roundTrip += (now - sent - f.roundTrip) / 8
-	f.newest = max(f.newest, sent)
+// answered takes an answer. It tells a round trip only if the value was sent once.
+func (f *flights) answered(now paxos.Time, p *pendingValue) {
 	f.allowed++
+	if p.sends != 1 {
+		return
+	}
+	if f.roundTrip == 0 {
+		f.roundTrip = now - p.sent
+	}
+	f.roundTrip += (now - p.sent - f.roundTrip) / 8
+	f.newest = max(f.newest, p.sent)
 }
 
 // oldestFlight returns the unanswered value that was sent first, or nil.

@@ -102,21 +102,56 @@ func TestRefusedValuesAreNotProbedFor(t *testing.T) {
 // Each answer allows one value to be resent. Answers of a slow cluster come in bursts, and values
 // whose answers are still on their way are not all sent again.
 func TestAnswersBoundWhatIsResent(t *testing.T) {
-	const values = 32
+	r := lostBurst(t, 32)
+	if _, what := r.resent(4 * rigTrip); len(what) > 4 {
+		t.Errorf("after 2 answers %d values were sent again: %v", len(what), what)
+	}
+}
+
+// lostBurst returns a rig that has sent values 2 to values+1 in vain. A later one is answered.
+func lostBurst(t *testing.T, values int) *rig {
+	t.Helper()
 	r := newRig(t, func(c *Config) { c.Outstanding = 2 * values })
 	r.step("first")
 	r.now += rigTrip
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
 	r.step()
 	for range values {
-		r.step("slow")
+		r.step("lost")
 	}
 	r.now += 10e3
 	r.step("last")
 	r.now += rigTrip
-	r.reply(learnerA, values+2, 1, paxos.StatusDelivered)
+	r.reply(learnerA, uint64(values+2), 1, paxos.StatusDelivered)
 	r.step()
-	if _, what := r.resent(4 * rigTrip); len(what) > 4 {
-		t.Errorf("after 2 answers %d values were sent again: %v", len(what), what)
+	return r
+}
+
+// The answers to resent values allow further ones, so a lost burst needs no probes.
+func TestAnswersToResentValuesAllowMore(t *testing.T) {
+	r := lostBurst(t, 8)
+	if _, what := r.resent(rigTrip); !slices.Equal(what, []uint64{2, 3}) {
+		t.Fatalf("sent again: %v, want values 2 and 3", what)
+	}
+	r.reply(learnerA, 2, 2, paxos.StatusDelivered)
+	if _, what := r.resent(rigTrip); !slices.Equal(what, []uint64{4, 5}) {
+		t.Errorf("after their answers: %v, want values 4 and 5", what)
+	}
+}
+
+// The wait for a lost value does not put off retries. That for a slow cluster does.
+func TestOnlySlowValuesPutOffRetries(t *testing.T) {
+	lost, slow := lostBurst(t, 8), measured(t)
+	slow.step("slow")
+	for _, r := range []*rig{lost, slow} {
+		r.resent(10 * rigRetry)
+		r.reply(r.c.Learner(), 2, 1, paxos.StatusDelivered)
+		r.step()
+	}
+	if got := lost.c.retryAfter(); got != rigRetry {
+		t.Errorf("after a lost value it waits %d ns, want %v", got, rigRetry)
+	}
+	if got := slow.c.retryAfter(); got < 2*rigRetry {
+		t.Errorf("after a slow value it waits %d ns, want at least %v", got, 2*rigRetry)
 	}
 }

@@ -42,9 +42,12 @@ func (c *Client) onLeader(m *paxos.Message) {
 	}
 }
 
-// noteAnswer updates the latency, and forgets an earlier refusal.
+// noteAnswer updates the latency, and forgets an earlier refusal. A resent value that a later one
+// has overtaken was lost, not slow. If its wait counted, each retry would put off the next.
 func (c *Client) noteAnswer(p *pendingValue, status paxos.Status) {
-	c.latency += (c.now - p.submitted - c.latency) / 8
+	if p.sends == 1 || p.submitted >= c.overtaken {
+		c.latency += (c.now - p.submitted - c.latency) / 8
+	}
 	if status != paxos.StatusDelivered {
 		return
 	}
