@@ -13,6 +13,7 @@ type LearnerConfig struct {
 	Lease      Time
 	Retry      Time // between two tries to register
 	Repair     Time // without progress after which the learner asks for a gap
+	Patience   Time // for which a leader may hold back an Accept to this learner
 	// LeaderTimeout is that of the proposers. A learner that hears no leader for several of them
 	// says that nobody shall wait for it; 0: it never does.
 	LeaderTimeout Time

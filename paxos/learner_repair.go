@@ -60,11 +60,25 @@ func (r *repair) wait(l *Learner) Time {
 		return min(trip/4, l.cfg.Repair)
 	}
 	if quick {
-		if wait := max(tripsPerRepair*trip, LeastProbe) << r.quick; wait < l.cfg.Repair {
+		if wait := max(tripsPerRepair*trip, LeastProbe)<<r.quick + l.heldUp(); wait < l.cfg.Repair {
 			return wait
 		}
 	}
 	return l.cfg.Repair << min(r.vain, repairSlow)
+}
+
+// heldUp returns by how much the next instance may be late although nothing was lost. A leader
+// holds back Accepts that nobody waits for, and durable acceptors vote after a sync.
+func (l *Learner) heldUp() Time {
+	s := &l.slots[l.next&l.mask]
+	known := s.instance == l.next
+	switch {
+	case l.cfg.Members.Durable && (!known || s.chosen == 0):
+		return l.cfg.Repair
+	case l.newest <= l.next && (!known || s.ballot == 0):
+		return l.cfg.Patience
+	}
+	return 0
 }
 
 // overtaken reports whether votes or a value came for a later instance than the one that delivery

@@ -42,8 +42,8 @@ func (c *Client) onLeader(m *paxos.Message) {
 	}
 }
 
-// noteAnswer updates the latency, and forgets an earlier refusal. A resent value that a later one
-// has overtaken was lost, not slow. If its wait counted, each retry would put off the next.
+// noteAnswer updates the latency, and forgets an earlier refusal. A resent value does not count if
+// a later one got through at once: the cluster is not slow, and each retry would put off the next.
 func (c *Client) noteAnswer(p *pendingValue, status paxos.Status) {
 	if p.sends == 1 || p.submitted >= c.overtaken {
 		c.latency += (c.now - p.submitted - c.latency) / 8

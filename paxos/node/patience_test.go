@@ -3,6 +3,7 @@ package node
 import (
 	"testing"
 
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -111,5 +112,21 @@ func TestPatienceEnds(t *testing.T) {
 	r.node.Leave()
 	if n := r.kinds("c")[paxos.KindAccept]; n != 1 {
 		t.Errorf("%d proposals left at the end, want 1", n)
+	}
+}
+
+// A learner may hear of an instance whose Accept the leader holds back. That is no loss.
+func TestLearnerWaitsForWhatIsHeldBack(t *testing.T) {
+	r := newReplicaRig(t)
+	r.now = dataplane.Now() // the learner's first Hi is due
+	r.cycle()
+	r.hear(2, paxos.Message{Kind: paxos.KindOK}) // it tells a round trip
+	r.hear(2, paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 2), High: 1})
+	for _, asks := range []bool{false, true} {
+		r.now += sleeperPatience * 3 / 4
+		r.cycle()
+		if n := r.kinds("b")[paxos.KindRepeat]; (n > 0) != asks {
+			t.Errorf("it asked %d times; should it have: %v", n, asks)
+		}
 	}
 }
