@@ -102,7 +102,7 @@ func (b *bed) host(id uint16) netlab.Host {
 func (b *bed) takeDown() {
 	if b.t.Failed() {
 		for _, k := range b.Processes {
-			b.t.Logf("%s told:\n%s", k.Name, b.told[k].String())
+			b.t.Logf("%s (ended: %v, %v) told:\n%s", k.Name, k.Ended(), k.Err(), b.told[k].String())
 		}
 	}
 	if err := b.Stop(); err != nil {

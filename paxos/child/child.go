@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -49,11 +50,24 @@ func (c *Process) Begin(name string, to io.Writer, cmd *exec.Cmd,
 		}
 		return err
 	}
+	started := make(chan error)
+	go c.keep(cmd, started)
+	return <-started
+}
+
+// keep starts cmd, and keeps its thread until cmd has ended. The kernel sends Pdeathsig when that
+// thread ends, and any other goroutine could end it by returning while locked to it.
+func (c *Process) keep(cmd *exec.Cmd, started chan<- error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", name, err)
+		started <- fmt.Errorf("start %s: %w", c.name, err)
+		return
 	}
-	c.Follow(name, command{cmd})
-	return nil
+	c.Follow(c.name, command{cmd})
+	done := c.done
+	started <- nil
+	<-done
 }
 
 // Follow notes how a program ends that was started otherwise.
@@ -166,6 +180,8 @@ func Run(ctx context.Context, dir, name string, args ...string) ([]byte, error) 
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }
 	c.WaitDelay = runGrace
+	runtime.LockOSThread() // see keep
+	defer runtime.UnlockOSThread()
 	err := c.Run()
 	if ctx.Err() != nil {
 		return out.Bytes(), context.Cause(ctx)
