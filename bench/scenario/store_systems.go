@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,7 +37,11 @@ func (s *storeServers) stop() error {
 // start starts a process of the store.
 func (s *storeServers) start(name, program string, args ...string) error {
 	c := &rig.Child{Name: name}
-	if err := c.Start(exec.Command(program, args...), nil, ""); err != nil {
+	cmd := exec.Command(program, args...)
+	// These variables are flags of the user's own store.
+	cmd.Env = slices.DeleteFunc(os.Environ(),
+		func(v string) bool { return strings.HasPrefix(v, "PAXOSKV_") })
+	if err := c.Start(cmd, nil, ""); err != nil {
 		return err
 	}
 	s.children = append(s.children, c)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/paxoskv/local"
+	"wirepaxos/cmd/usage"
 )
 
 func newLocal() *cobra.Command {
@@ -76,6 +77,7 @@ var errTold = errors.New("")
 // runBehind runs this command again, behind this one, and returns when its replicas are ready.
 func runBehind(program string) error {
 	c := exec.Command(program, append(os.Args[1:], "--background=false")...)
+	c.Env = usage.Environ
 	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setsid: true}
 	out, err := c.StdoutPipe()
 	if err == nil {

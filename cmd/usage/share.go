@@ -73,7 +73,7 @@ func page(c *cobra.Command) string {
 	for _, s := range []struct{ title, text string }{
 		{"SYNOPSIS", synopsis}, {"DESCRIPTION", c.Long}, {"COMMANDS", commands},
 		{"OPTIONS", c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages()},
-		{"EXAMPLES", c.Example},
+		{"ENVIRONMENT", environmentText(c.Root())}, {"EXAMPLES", c.Example},
 	} {
 		if text := strings.Trim(s.text, "\n"); text != "" {
 			fmt.Fprintf(&b, ".SH %s\n.nf\n%s\n.fi\n", s.title, escape(text))

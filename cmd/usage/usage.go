@@ -1,5 +1,6 @@
 // Package usage is what the commands of all programs have in common: they answer wrong arguments
-// with what would be right, and write manual pages and completions.
+// with what would be right, read flags from the environment, and write manual pages and
+// completions.
 package usage
 
 import (
@@ -22,6 +23,8 @@ func Complete(root *cobra.Command) {
 		return fmt.Errorf("%w: `%s --help` lists the flags", err, c.CommandPath())
 	})
 	explainArgs(root)
+	root.PersistentPreRunE = readEnvironment
+	root.SetUsageTemplate(root.UsageTemplate() + "\n" + environmentText(root))
 }
 
 func explainArgs(c *cobra.Command) {

@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/control"
 )
 
@@ -34,6 +35,7 @@ func newLabExec() *cobra.Command {
 				}
 			}
 			cmd := exec.Command(program, args[2:]...)
+			cmd.Env = usage.Environ
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, os.Stdout, os.Stderr
 			signals := make(chan os.Signal, 4)
 			signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
