@@ -35,6 +35,9 @@ func (t *PeerTable) Add(key uint64, peer Peer) {
 	}
 }
 
+// Clear removes all peers.
+func (t *PeerTable) Clear() { clear(t.keys) }
+
 // Find returns the peer of a key, or NoPeer.
 func (t *PeerTable) Find(key uint64) Peer {
 	mask := uint64(len(t.keys) - 1)

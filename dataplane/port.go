@@ -22,8 +22,8 @@ type Frame struct {
 // owns it. Only Close may block.
 type Port interface {
 	// RxBurst fills frames with packets that have arrived and returns how many. The caller owns
-	// frames[:n] until it frees them. Malformed packets and those of unknown senders are dropped
-	// and counted, so a burst of 0 does not mean that nothing is waiting.
+	// frames[:n] until it frees them. Malformed packets and those of unknown senders (see Roamer)
+	// are dropped and counted, so a burst of 0 does not mean that nothing is waiting.
 	RxBurst(frames []Frame) int
 
 	// Alloc fills frames with empty frames to send and returns how many: fewer than asked for while
@@ -74,7 +74,7 @@ type Port interface {
 type Info struct {
 	Transport string // "afxdp", "udp", "mem" or "simwire"
 	Mode      string // AF_XDP: "zerocopy", "copy", or "generic": XDP runs outside the driver
-	Link      string // "ethernet" or "udp4"
+	Link      string // "ethernet", "udp4" or "udp6"
 	Interface string // name of the interface or of the shared ring
 	Queue     int    // of the interface
 	Cell      int    // AF_XDP: bytes of a UMEM cell, which the kernel calls a chunk

@@ -39,10 +39,12 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		}
 		peer := p.peers.Find(key)
 		if peer == dataplane.NoPeer {
-			p.counters.RxStrangers++
-			p.stranger = key
-			p.drop(cell)
-			continue
+			p.stranger, peer = key, dataplane.Peer(len(p.addrs)-1)
+			if !p.acceptsUnknown {
+				p.counters.RxStrangers++
+				p.drop(cell)
+				continue
+			}
 		}
 		last := d.Addr + uint64(end)
 		frames[n] = dataplane.Frame{Data: p.umem[d.Addr+uint64(begin) : last : last], Peer: peer,
@@ -182,11 +184,11 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 }
 
 // sendable reports whether f came from Alloc, still begins at payload, has a length that fits and a
-// peer that exists.
+// peer with an address.
 func (p *Port) sendable(f *dataplane.Frame, payload uint64) bool {
 	return f.Cell < uint64(len(p.cells.state)) && p.cells.state[f.Cell] == empty &&
 		len(f.Data) > 0 && len(f.Data) <= p.mtu && int(f.Peer) < len(p.templates) &&
-		&f.Data[0] == &p.umem[payload]
+		p.templates[f.Peer].Len() != 0 && &f.Data[0] == &p.umem[payload]
 }
 
 // put adds f, whose payload begins at payload in the UMEM, to the TX ring. It pads short packets

@@ -46,8 +46,11 @@ type Port struct {
 	listener int // socket that keeps the NIC's multicast addresses, or -1
 	info     dataplane.Info
 	stranger uint64 // key of the last one; 0: there was none
-	base     driverCounters
-	closed   bool
+
+	addrs          []dataplane.Addr // by peer; the last is for answers to unknown addresses
+	acceptsUnknown bool
+	base           driverCounters
+	closed         bool
 
 	handover handover // from the watch
 	watch    *watch
@@ -169,7 +172,8 @@ func (p *Port) address(n *nic, c *Config) *Error {
 			"run `ip link set dev %s mtu 1500`", n.name)
 	}
 	p.peers = dataplane.NewPeerTable(len(c.Peers))
-	p.templates = make([]header.Template, len(c.Peers))
+	p.templates = make([]header.Template, len(c.Peers)+1)
+	p.addrs = make([]dataplane.Addr, len(c.Peers)+1)
 	for i := range c.Peers {
 		if err := p.addPeer(n, dataplane.Peer(i), &c.Peers[i]); err != nil {
 			return err
@@ -179,6 +183,9 @@ func (p *Port) address(n *nic, c *Config) *Error {
 }
 
 func (p *Port) addPeer(n *nic, peer dataplane.Peer, a *PeerAddr) *Error {
+	if a.MAC == nil && !a.IP.IsValid() {
+		return nil // until SetPeerAddr
+	}
 	addr := header.Addr{IP: a.IP, Port: a.UDPPort}
 	if addr.Port == 0 {
 		addr.Port = p.link.Port
@@ -199,6 +206,10 @@ func (p *Port) addPeer(n *nic, peer dataplane.Peer, a *PeerAddr) *Error {
 			"give its MAC, and on a udp4 link its IPv4 address")
 	}
 	p.peers.Add(p.link.Key(addr), peer)
+	p.addrs[peer].MAC = addr.MAC
+	if p.link.Kind == header.UDP4 {
+		p.addrs[peer].IP = netip.AddrPortFrom(addr.IP, addr.Port)
+	}
 	return nil
 }
 

@@ -75,6 +75,7 @@ var linkChecks = []check{
 	{"lengths", checkLengths},
 	{"long", checkLong},
 	{"strangers", checkStrangers},
+	{"roaming", checkRoaming},
 	{"malformed", checkMalformed},
 	{"counters", checkCounters},
 }

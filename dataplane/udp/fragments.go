@@ -19,13 +19,12 @@ type fragments struct {
 	linkMTU     int    // the largest payload that the interface takes
 }
 
-func newFragments(fd, peers, interfaceMTU int) fragments {
+func newFragments(fd, peers, linkMTU int) fragments {
 	mode, err := unix.GetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER)
 	if err != nil {
 		mode = unix.IP_PMTUDISC_WANT
 	}
-	return fragments{forbidden: make([]bool, peers), defaultMode: mode,
-		linkMTU: interfaceMTU - headerBytes}
+	return fragments{forbidden: make([]bool, peers), defaultMode: mode, linkMTU: linkMTU}
 }
 
 // SetFragmenting says whether the kernel may fragment datagrams to a peer, as it does by default.
@@ -52,4 +51,8 @@ func (p *Port) switchMode() {
 	}
 	p.counters.TxSyscalls++
 	_ = setOption(p.fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, mode)
+	if p.local.Addr().Is6() { // the modes have the same numbers
+		p.counters.TxSyscalls++
+		_ = setOption(p.fd, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, mode)
+	}
 }

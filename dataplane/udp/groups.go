@@ -65,7 +65,7 @@ func (p *Port) fillMessages() {
 			return
 		}
 		p.tx.begin(&p.peers.names[f.peer], data)
-		first, room, bytes = f, maxGroup-1, MaxMTU-length
+		first, room, bytes = f, maxGroup-1, MaxMTU-ipv6Extra-length
 		if !p.Segmenting() || p.counters.TxFrames <= p.groups.after[f.peer] {
 			room = 0
 		}
@@ -106,7 +106,7 @@ func (p *Port) groupNote() string {
 	for peer, after := range p.groups.after {
 		if after > p.counters.TxFrames {
 			return fmt.Sprintf("frames to %v leave one by one: the kernel refused a group: %v",
-				addressOf(&p.peers.names[dataplane.Peer(peer)]), p.groups.refusal)
+				p.PeerAddr(dataplane.Peer(peer)), p.groups.refusal)
 		}
 	}
 	return ""

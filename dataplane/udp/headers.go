@@ -8,12 +8,17 @@ import (
 )
 
 // Headers makes up the link headers of a frame for a capture: the kernel keeps those that were on
-// the wire. Addresses and ports are right, and each MAC is made of its IPv4 address.
+// the wire. Addresses and ports are right, and each MAC is made of its IPv4 address. The headers
+// are those of IPv4: an IPv6 address appears as its last four bytes.
 func (p *Port) Headers(f *dataplane.Frame, sent bool) []byte {
 	if int(f.Peer) >= len(p.peers.names) {
 		return nil // TxBurst has dropped it
 	}
-	from, to := p.local, addressOf(&p.peers.names[f.Peer])
+	peer := p.PeerAddr(f.Peer)
+	if !sent {
+		peer = p.Source(f)
+	}
+	from, to := asIPv4(p.local), asIPv4(peer.IP)
 	if !sent {
 		from, to = to, from
 	}
@@ -24,6 +29,11 @@ func (p *Port) Headers(f *dataplane.Frame, sent bool) []byte {
 	}
 	t.Put(p.headers[:], len(f.Data))
 	return p.headers[:t.Len()]
+}
+
+func asIPv4(a netip.AddrPort) netip.AddrPort {
+	ip := a.Addr().As16()
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), a.Port())
 }
 
 // madeUp is a locally administered MAC.

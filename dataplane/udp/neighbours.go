@@ -41,7 +41,7 @@ func (p *Port) renewCredit(peer dataplane.Peer, now int64) bool {
 	n := &p.neighbours[peer]
 	if !n.unresolved || now >= n.checkAt {
 		p.counters.TxSyscalls++
-		n.unresolved, n.checkAt = p.arp.unresolved(p.fd, &p.peers.names[peer]), now+recheckNs
+		n.unresolved, n.checkAt = p.isUnresolved(peer), now+recheckNs
 	}
 	if !n.unresolved {
 		n.credit = p.share
@@ -55,12 +55,22 @@ func (p *Port) renewCredit(peer dataplane.Peer, now int64) bool {
 	return true
 }
 
+// isUnresolved reports whether frames to a peer wait for its MAC. IPv6 has no ioctl for that, so
+// there a send buffer that is half full counts as the sign.
+func (p *Port) isUnresolved(peer dataplane.Peer) bool {
+	host := p.PeerAddr(peer).IP.Addr()
+	if host.Is4() {
+		return p.arp.unresolved(p.fd, host.As4())
+	}
+	return unsentBytes(p.fd) >= p.share*(len(p.neighbours)-1)
+}
+
 // neighbourNote names the first peer whose frames are dropped; "" if there is none.
 func (p *Port) neighbourNote() string {
 	for peer := range p.neighbours {
 		if n := &p.neighbours[peer]; n.unresolved {
 			return fmt.Sprintf("frames to %v are dropped: its host does not answer ARP",
-				addressOf(&p.peers.names[peer]))
+				p.PeerAddr(dataplane.Peer(peer)))
 		}
 	}
 	return ""

@@ -93,6 +93,9 @@ func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 		}
 		a.done += size
 		p.owned[cell] = true
+		if a.peer == p.peers.unknown {
+			p.sources[cell] = p.stranger
+		}
 		p.counters.RxBytes += uint64(size)
 		at := int(cell) * p.stride
 		frames[n] = dataplane.Frame{Data: p.cells[at : at+size : at+p.mtu], Peer: a.peer,
@@ -121,9 +124,11 @@ func (p *Port) inspect(i int) bool {
 	}
 	a.length, a.segment, a.peer = length, segment, p.peers.find(&p.rx.names[i])
 	if a.peer == dataplane.NoPeer {
-		p.counters.RxStrangers += uint64((length + segment - 1) / segment)
-		p.stranger = addressOf(&p.rx.names[i])
-		return false
+		p.stranger, a.peer = p.rx.names[i].addrPort(), p.peers.unknown
+		if a.peer == dataplane.NoPeer {
+			p.counters.RxStrangers += uint64((length + segment - 1) / segment)
+			return false
+		}
 	}
 	p.neighbours[a.peer] = neighbour{credit: p.share}
 	return true

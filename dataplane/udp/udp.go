@@ -22,14 +22,13 @@
 //
 // Where the kernel refuses groups, frames leave and arrive one by one, and Info.Note says so.
 //
-// Peers are told apart by source address and port. Only IPv4 is supported.
+// Peers are told apart by source address and port. A socket on :: serves IPv4 and IPv6.
 package udp
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -48,14 +47,15 @@ const (
 
 	maxFrames   = 1 << 20
 	headerBytes = 28   // IPv4 without options, and UDP
+	ipv6Extra   = 20   // bytes that its header has more
 	maxVector   = 1024 // UIO_MAXIOV: most datagrams in one system call
 	rxVector    = 32   // most datagrams or groups in one RxBurst
 )
 
 // Config says what to open.
 type Config struct {
-	Listen netip.AddrPort   // this end as the peers know it; with port 0 the kernel chooses one
-	Peers  []netip.AddrPort // Peers[n] is Peer n
+	Listen netip.AddrPort   // may be 0.0.0.0 or ::; with port 0 the kernel chooses one
+	Peers  []netip.AddrPort // Peers[n] is Peer n; a zero one has no address until SetPeerAddr
 	MTU    int              // largest payload in bytes, at most MaxMTU; DefaultMTU by default
 	Frames int              // cells in each direction, a power of two; DefaultFrames by default
 
@@ -93,6 +93,7 @@ type Port struct {
 	local     netip.AddrPort
 	dropsSeen uint32              // the socket's drop counter, as last reported
 	stranger  netip.AddrPort      // the last one
+	sources   []netip.AddrPort    // by cell, of frames from unknown addresses
 	headers   [header.MaxLen]byte // of the frame that Headers was asked for last
 
 	neighbours []neighbour // by Peer
@@ -107,11 +108,15 @@ func Open(c Config) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	peers, err := newPeerTable(c.Peers)
+	peers, err := newPeerTable(c.Listen.Addr(), c.Peers)
 	if err != nil {
 		return nil, err
 	}
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	family := unix.AF_INET
+	if c.Listen.Addr().Is6() {
+		family = unix.AF_INET6
+	}
+	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("udp: open a socket for %v: %w", c.Listen, err)
 	}
@@ -130,10 +135,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.Listen = netip.AddrPortFrom(c.Listen.Addr().Unmap(), c.Listen.Port())
 	wrong := ""
 	switch {
-	case !c.Listen.Addr().Is4():
-		wrong = "not an IPv4 address: give one as 10.0.0.1:7000"
-	case c.Listen.Addr().IsUnspecified():
-		wrong = "give the address that the peers send to, not 0.0.0.0: they know this end by it"
+	case !c.Listen.IsValid():
+		wrong = "not an IP address: give one as 10.0.0.1:7000"
 	case c.MTU < 1 || c.MTU > MaxMTU:
 		wrong = fmt.Sprintf("MTU %d: give 1 to %d", c.MTU, MaxMTU)
 	case c.Frames < 2*rxVector || c.Frames > maxFrames || c.Frames&(c.Frames-1) != 0:
@@ -149,17 +152,17 @@ func (c Config) withDefaults() (Config, error) {
 
 // newPort binds fd and builds the port around it.
 func newPort(fd int, c Config, peers peerTable) (*Port, error) {
-	name, mtu, err := interfaceOf(c.Listen.Addr())
+	name, mtu, err := interfaceOf(c.Listen.Addr(), c.Peers)
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Bind(fd, &unix.SockaddrInet4{Port: int(c.Listen.Port()),
-		Addr: c.Listen.Addr().As4()}); err != nil {
+	port, err := bind(fd, c.Listen)
+	if err != nil {
 		return nil, bindError(err, name, c.Listen)
 	}
-	sa, err := unix.Getsockname(fd)
-	if err != nil {
-		return nil, fmt.Errorf("udp: %s: name of the socket on %v: %w", name, c.Listen, err)
+	link, payload := "udp4", mtu-headerBytes
+	if c.Listen.Addr().Is6() && !c.Listen.Addr().IsUnspecified() {
+		link, payload = "udp6", payload-ipv6Extra
 	}
 	note := sizeBuffers(fd, c.SocketBytes)
 	if note == "" && mtu < c.MTU+headerBytes {
@@ -171,13 +174,13 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	}
 	p := &Port{
 		fd: fd, mtu: c.MTU, stride: (c.MTU + 63) &^ 63, frames: uint64(c.Frames),
-		owned:  make([]bool, 2*c.Frames),
-		rxFree: newStack(0, c.Frames),
-		txFree: newStack(c.Frames, c.Frames),
-		peers:  peers,
-		info:   dataplane.Info{Transport: "udp", Link: "udp4", Interface: name, Note: note},
-		local: netip.AddrPortFrom(c.Listen.Addr(),
-			uint16(sa.(*unix.SockaddrInet4).Port)),
+		owned:   make([]bool, 2*c.Frames),
+		rxFree:  newStack(0, c.Frames),
+		txFree:  newStack(c.Frames, c.Frames),
+		peers:   peers,
+		info:    dataplane.Info{Transport: "udp", Link: link, Interface: name, Note: note},
+		local:   netip.AddrPortFrom(c.Listen.Addr(), port),
+		sources: make([]netip.AddrPort, c.Frames),
 	}
 	p.cells = make([]byte, 2*c.Frames*p.stride)
 	for i := 0; i < len(p.cells); i += unix.Getpagesize() {
@@ -185,17 +188,38 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	}
 	p.rx.init(c.MTU)
 	p.tx.init(min(c.Frames, maxVector))
-	p.queue = newQueue(min(c.Frames, maxVector), len(c.Peers))
-	p.groups.after = make([]uint64, len(c.Peers))
+	p.queue = newQueue(min(c.Frames, maxVector), len(peers.names))
+	p.groups.after = make([]uint64, len(peers.names))
 	p.groups.disabled = c.NoSegments
 	p.groups.enable(fd, setOption)
-	p.fragments = newFragments(fd, len(c.Peers), mtu)
+	p.fragments = newFragments(fd, len(peers.names), payload)
 	p.rxCapacity = max(bufferSize(fd, unix.SO_RCVBUF)/bufferBytes(c.MTU), 1)
 	p.share = bufferSize(fd, unix.SO_SNDBUF) / 2 / max(len(c.Peers), 1)
-	p.neighbours = slices.Repeat([]neighbour{{credit: p.share}}, len(c.Peers))
+	p.neighbours = slices.Repeat([]neighbour{{credit: p.share}}, len(peers.names))
 	copy(p.arp.device[:], name)
 	p.refill()
 	return p, nil
+}
+
+// bind binds fd and returns its port.
+func bind(fd int, at netip.AddrPort) (uint16, error) {
+	var name unix.Sockaddr = &unix.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()}
+	if at.Addr().Is4() {
+		name = &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
+	} else {
+		_ = setOption(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // which is the default
+	}
+	err := unix.Bind(fd, name)
+	if err == nil {
+		name, err = unix.Getsockname(fd)
+	}
+	switch name := name.(type) {
+	case *unix.SockaddrInet4:
+		return uint16(name.Port), err
+	case *unix.SockaddrInet6:
+		return uint16(name.Port), err
+	}
+	return 0, err
 }
 
 // bindError adds to a failed bind what to do about it.
@@ -206,7 +230,7 @@ func bindError(err error, name string, at netip.AddrPort) error {
 		advice = fmt.Sprintf("another socket has UDP port %d: stop its process (ss -ulpn shows it) "+
 			"or choose another port", at.Port())
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		advice = "this host does not have the address: ip -4 addr lists those that it has"
+		advice = "this host does not have the address: ip addr lists those that it has"
 	case errors.Is(err, unix.EACCES):
 		advice = "ports below 1024 need root: choose a higher one"
 	}
@@ -245,30 +269,6 @@ func bufferSize(fd, option int) int {
 		return 212992
 	}
 	return size
-}
-
-// interfaceOf returns the interface that has the address. The loopback interface has all of
-// 127.0.0.0/8.
-func interfaceOf(addr netip.Addr) (name string, mtu int, err error) {
-	links, err := net.Interfaces()
-	if err != nil {
-		return "", 0, fmt.Errorf("udp: list the interfaces to find %v: %w", addr, err)
-	}
-	for _, link := range links {
-		addrs, err := link.Addrs()
-		if err != nil {
-			continue // the interface went away between the two calls
-		}
-		for _, a := range addrs {
-			prefix, err := netip.ParsePrefix(a.String())
-			if err == nil && (prefix.Addr() == addr || link.Flags&net.FlagLoopback != 0 &&
-				prefix.Contains(addr)) {
-				return link.Name, link.MTU, nil
-			}
-		}
-	}
-	return "", 0, fmt.Errorf("udp: listen on %v: no interface of this host has the address: "+
-		"ip -4 addr lists those that it has", addr)
 }
 
 // LocalAddr returns the bound address, with the port that the kernel chose if Config.Listen had

@@ -19,7 +19,7 @@ type mmsghdr struct {
 }
 
 const (
-	nameBytes = unix.SizeofSockaddrInet4
+	nameBytes = unix.SizeofSockaddrInet6 // the kernel takes that for IPv4, too
 	// Room for SO_RXQ_OVFL and UDP_GRO, or for UDP_SEGMENT: CmsgSpace is at most 24 for each.
 	controlBytes = 48
 	groupBytes   = 1 << 16 // no group that arrives is longer: GRO_LEGACY_MAX_SIZE in the kernel
@@ -30,7 +30,7 @@ const (
 type rxVectors struct {
 	hdrs     [rxVector]mmsghdr
 	iovs     [rxVector][2]unix.Iovec
-	names    [rxVector]unix.RawSockaddrInet4
+	names    [rxVector]sockaddr
 	controls [rxVector][controlBytes]byte
 	cells    [rxVector]uint32
 	groups   []byte
@@ -46,7 +46,7 @@ func (v *rxVectors) init(mtu int) {
 		v.iovs[i][1].Base = &rest[0]
 		v.iovs[i][1].SetLen(len(rest))
 		h := &v.hdrs[i].hdr
-		h.Name = (*byte)(unsafe.Pointer(&v.names[i]))
+		h.Name = &v.names[i][0]
 		h.Iov = &v.iovs[i][0]
 		h.SetIovlen(2)
 		h.Control = &v.controls[i][0]
@@ -135,9 +135,9 @@ func (v *txVectors) init(size int) {
 func (v *txVectors) clear() { v.messages, v.frames = 0, 0 }
 
 // begin adds a message with one frame.
-func (v *txVectors) begin(to *unix.RawSockaddrInet4, data []byte) {
+func (v *txVectors) begin(to *sockaddr, data []byte) {
 	h := &v.hdrs[v.messages].hdr
-	h.Name = (*byte)(unsafe.Pointer(to))
+	h.Name = &to[0]
 	h.Iov = &v.iovs[v.frames]
 	h.SetIovlen(0)
 	h.SetControllen(0)
@@ -180,6 +180,14 @@ func (v *txVectors) send(fd int) (int, unix.Errno) {
 	return min(int(n), v.messages), 0
 }
 
+// unsentBytes returns how much of the socket's send buffer is in use. The call does not block.
+func unsentBytes(fd int) int {
+	var n int32
+	_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ,
+		uintptr(unsafe.Pointer(&n)))
+	return int(n)
+}
+
 // arpRequest is struct arpreq of arp(7).
 type arpRequest struct {
 	address  unix.RawSockaddrInet4
@@ -191,9 +199,9 @@ type arpRequest struct {
 
 // unresolved reports whether the device's ARP table has an entry for a host, and no MAC in it. It
 // has no entry for a host behind a router, nor for this one. The call does not block.
-func (r *arpRequest) unresolved(fd int, host *unix.RawSockaddrInet4) bool {
+func (r *arpRequest) unresolved(fd int, host [4]byte) bool {
 	const complete = 0x02 // ATF_COM
-	r.address, r.flags = *host, 0
+	r.address, r.flags = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: host}, 0
 	_, _, errno := unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCGARP,
 		uintptr(unsafe.Pointer(r)))
 	return errno == 0 && r.flags&complete == 0
