@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -15,6 +16,7 @@ import (
 // Nodes share an endpoint if they have the same MAC and queue (AF_XDP with LinkEthernet), the same
 // IP and queue (AF_XDP with LinkUDP4), the same IP and port (UDP), or the same endpoint name
 // (memory). A node takes from the others what it leaves out. Validate refuses contradictions.
+// A client without an address has an endpoint of its own.
 //
 // Endpoints of one host talk through shared memory: a switch does not send a frame back to the port
 // that it came from.
@@ -25,6 +27,8 @@ type Endpoint struct {
 	Queue     int        // AF_XDP
 	MAC       MAC        // zero: not given
 	IP        netip.Addr // invalid: not given
+	Address   string     // host name; "": not given, or IP is
+	Bind      string     // as in Node
 	Port      uint16     // of the nodes, or the file's UDPPort
 	Core      int        // or dataplane.NoCore
 	Host      string     // its name, or else an address; the same for all endpoints of a machine
@@ -62,7 +66,7 @@ func (f *File) endpoints() ([]Endpoint, error) {
 	var ends []Endpoint
 	var fault error
 	for _, n := range f.having(0) {
-		key := f.endpointKey(n)
+		key := f.endpointKey(n.normalized())
 		i := slices.IndexFunc(ends, func(e Endpoint) bool { return e.Key == key })
 		if i < 0 {
 			i = len(ends)
@@ -93,8 +97,10 @@ func (f *File) endpointKey(n Node) string {
 			return strconv.Itoa(int(n.ID))
 		}
 		return n.Endpoint
+	case n.isUnlisted():
+		return fmt.Sprintf("client %d", n.ID)
 	case f.Transport == TransportUDP:
-		return netip.AddrPortFrom(n.IP, f.portOf(n)).String()
+		return hostPort(n.Advertised(), f.portOf(n))
 	case f.Link == LinkUDP4:
 		return fmt.Sprintf("%s/%d", n.IP, n.Queue)
 	}
@@ -119,7 +125,10 @@ func (e *Endpoint) join(f *File, n Node) (contradicts string) {
 	}
 	adopt(&e.Interface, n.Interface, "", "interface", &contradicts)
 	adopt(&e.MAC, n.MAC, MAC{}, "mac", &contradicts)
+	n = n.normalized()
 	adopt(&e.IP, n.IP, netip.Addr{}, "ip", &contradicts)
+	adopt(&e.Address, n.Address, "", "ip", &contradicts)
+	adopt(&e.Bind, n.Bind, "", "bind", &contradicts)
 	if f.LinkLayer() == LinkUDP4 {
 		adopt(&e.Port, f.portOf(n), 0, "port", &contradicts)
 	}
@@ -171,7 +180,8 @@ func (f *File) nameHosts(ends []Endpoint) error {
 // shareMachine reports whether two endpoints share a name or an address.
 func (f *File) shareMachine(a, b *Endpoint) bool {
 	return f.Transport == TransportMem || a.Host != "" && a.Host == b.Host ||
-		!a.MAC.IsZero() && a.MAC == b.MAC || a.IP.IsValid() && a.IP == b.IP
+		!a.MAC.IsZero() && a.MAC == b.MAC ||
+		a.Advertised() != "" && a.Advertised() == b.Advertised()
 }
 
 // merge makes the machines of endpoints i and j one.
@@ -192,7 +202,7 @@ func (f *File) unnamedHost(e *Endpoint) string {
 	case !e.MAC.IsZero():
 		return e.MAC.String()
 	}
-	return e.IP.String()
+	return cmp.Or(e.Advertised(), e.Key)
 }
 
 // GroupMAC returns the multicast address of the group: locally administered, and most likely not

@@ -87,6 +87,8 @@ type Node struct {
 	Queue     int    // AF_XDP: of the interface
 	MAC       MAC    // AF_XDP: with LinkUDP4 the kernel's neighbour table can tell it instead
 	IP        netip.Addr
+	Address   string `toml:"-"` // a host name, or an IP address as text; IP takes precedence
+	Bind      string // UDP: where the socket listens, as IP, IP:PORT or :PORT; "": at its address
 	Port      uint16 // 0: the file's UDPPort
 	Core      int    // the loop is pinned to it, or dataplane.NoCore
 	Host      string // name of the machine; "": equal addresses tell (SameHost)

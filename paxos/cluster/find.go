@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +70,7 @@ func ParseIDs(text string) (ids []uint16, err error) {
 	return ids, nil
 }
 
-// ParseNode parses a node for AddNode, as ROLE@MAC, ROLE@IP or ROLE@IP:PORT.
+// ParseNode parses a node for AddNode, as ROLE@MAC, ROLE@HOST or ROLE@HOST:PORT.
 func ParseNode(text string) (n Node, err error) {
 	name, address, ok := strings.Cut(text, "@")
 	if !ok {
@@ -82,14 +81,11 @@ func ParseNode(text string) (n Node, err error) {
 		return n, err
 	}
 	n = NewNode(0, role)
-	if mac, err := ParseMAC(address); err == nil {
+	mac, err := ParseMAC(address)
+	if err == nil {
 		n.MAC = mac
-	} else if ip, err := netip.ParseAddr(address); err == nil {
-		n.IP = ip
-	} else if both, err := netip.ParseAddrPort(address); err == nil {
-		n.IP, n.Port = both.Addr(), both.Port()
-	} else {
-		return n, fmt.Errorf("%q is neither a MAC nor an IPv4 address", address)
+	} else if n.SetAddress(address) != nil {
+		return n, fmt.Errorf("%q is neither a MAC, an IP address nor a host name", address)
 	}
 	return n, nil
 }

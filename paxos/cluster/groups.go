@@ -88,6 +88,7 @@ func (f *File) view(i int) *File {
 		n := &v.Nodes[k]
 		n.Queue = forGroup(i, n.Queue, n.Queues, -1)
 		n.Port = forGroup(i, n.Port, n.Ports, 0)
+		n.Bind = shiftBind(n.Bind, f.portOf(f.Nodes[k]), v.portOf(*n))
 		n.Core = forGroup(i, n.Core, n.Cores, dataplane.NoCore)
 		n.Queues, n.Ports, n.Cores = nil, nil, nil
 	}
@@ -197,8 +198,8 @@ func (f *File) checkShared() error {
 			if f.Transport != TransportAFXDP {
 				queue = ""
 			}
-			if f.LinkLayer() == LinkUDP4 {
-				port = fmt.Sprintf("%s:%d", e.IP, e.Port)
+			if f.LinkLayer() == LinkUDP4 && e.Advertised() != "" {
+				port = hostPort(e.Advertised(), e.Port)
 			}
 			for _, use := range []struct{ key, what string }{{"queue", queue}, {"port", port}} {
 				other, taken := users[use.what]
@@ -217,6 +218,9 @@ func (f *File) checkShared() error {
 
 // nic names the NIC of an AF_XDP endpoint.
 func (e *Endpoint) nic() string {
+	if !e.Listed() {
+		return e.Key
+	}
 	if e.MAC.IsZero() {
 		return "ip " + e.IP.String()
 	}

@@ -103,10 +103,12 @@ func parseIP(s string) (netip.Addr, error) {
 
 // checkIP returns why ip cannot be the address of a node.
 func checkIP(ip netip.Addr) error {
-	if !ip.Is4() || ip.IsUnspecified() || ip.IsMulticast() ||
+	if ip.IsUnspecified() || ip.IsMulticast() ||
 		ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
-		return fmt.Errorf(
-			"ip %s is not the IPv4 address of one host: write that of the interface", ip)
+		return fmt.Errorf("ip %s is not the address of one host: write that of the interface", ip)
+	}
+	if ip.Is6() && ip.IsLinkLocalUnicast() || ip.Zone() != "" {
+		return fmt.Errorf("ip %s is link-local: write a global or a unique local address", ip)
 	}
 	return nil
 }

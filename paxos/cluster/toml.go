@@ -216,7 +216,8 @@ func (t *nodeTable) read(f *File, at string) (n Node, err error) {
 		}
 	}
 	if t.IP != "" {
-		if n.IP, err = parseIP(t.IP); err != nil {
+		n.IP, n.Address, err = parseHost(t.IP)
+		if err != nil {
 			return n, f.NodeError(n, "ip", "%v", err)
 		}
 	}

@@ -168,33 +168,6 @@ func (f *File) checkNode(n Node) (key string, err error) {
 	return f.checkAddress(n)
 }
 
-// checkAddress checks that a node has the addresses that the transport needs.
-func (f *File) checkAddress(n Node) (key string, err error) {
-	switch {
-	case !n.MAC.IsZero():
-		if err := n.MAC.check(); err != nil {
-			return "mac", err
-		}
-	case f.LinkLayer() == LinkEthernet:
-		return "mac", errors.New("mac is missing: write the address of its interface, " +
-			"raw Ethernet needs it")
-	}
-	switch {
-	case n.IP.IsValid():
-		if err := checkIP(n.IP); err != nil {
-			return "ip", err
-		}
-	case f.LinkLayer() == LinkUDP4:
-		return "ip", errors.New("ip is missing: write the IPv4 address of its interface, " +
-			"UDP needs it")
-	}
-	if n.IP.IsLoopback() && f.Transport == TransportAFXDP && f.Link == LinkUDP4 {
-		return "ip", fmt.Errorf("ip %s does not leave the host: write the address of a NIC, "+
-			"or transport = \"udp\"", n.IP)
-	}
-	return "", nil
-}
-
 func (f *File) checkCounts() error {
 	for _, limit := range []struct {
 		role Roles

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/mem"
-	"wirepaxos/dataplane/udp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/link"
@@ -25,6 +23,7 @@ type wiring struct {
 	ways      map[string]Way         // by Endpoint.Key
 	multicast map[int]dataplane.Peer // as in Config
 	mtu       int
+	names     *resolver // nil: the transport has no host names
 }
 
 // wire opens the ports that reach all other endpoints. On an error it leaves nothing open.
@@ -112,17 +111,6 @@ func (w *wiring) openNIC(s *Spec, local cluster.Endpoint, far []cluster.Endpoint
 	return nil
 }
 
-func (w *wiring) openUDP(s *Spec, local cluster.Endpoint,
-	far []cluster.Endpoint) (dataplane.Port, error) {
-	c := udp.Config{Listen: netip.AddrPortFrom(local.IP, local.Port), MTU: s.File.MTU, Frames: 4096,
-		NoSegments: s.File.UDPSegment == cluster.UDPSegmentOff}
-	for _, e := range far {
-		w.ways[e.Key] = Way{Peer: dataplane.Peer(len(c.Peers))}
-		c.Peers = append(c.Peers, netip.AddrPortFrom(e.IP, e.Port))
-	}
-	return udp.Open(c)
-}
-
 // openAFXDP opens the local queue. Endpoints behind one MAC and IP are one peer: their NIC chooses
 // the queue, and the process there forwards what is for another.
 func (w *wiring) openAFXDP(s *Spec, local cluster.Endpoint,
@@ -148,7 +136,7 @@ func (w *wiring) openAFXDP(s *Spec, local cluster.Endpoint,
 		if !e.MAC.IsZero() {
 			p.MAC = slices.Clone(e.MAC[:])
 		}
-		if f.LinkLayer() == cluster.LinkUDP4 {
+		if f.LinkLayer() == cluster.LinkUDP4 && e.Listed() {
 			p.IP, p.UDPPort = e.IP, e.Port
 		}
 		w.ways[e.Key] = Way{Peer: addPeer(&c.Peers, p), Multicast: listensToMulticast(f, e)}
@@ -189,7 +177,7 @@ func listensToMulticast(f *cluster.File, e cluster.Endpoint) bool {
 func addPeer(peers *[]afxdp.PeerAddr, p afxdp.PeerAddr) dataplane.Peer {
 	for i, q := range *peers {
 		if net.HardwareAddr(q.MAC).String() == p.MAC.String() && q.IP == p.IP &&
-			q.UDPPort == p.UDPPort {
+			q.UDPPort == p.UDPPort && (p.MAC != nil || p.IP.IsValid()) {
 			return dataplane.Peer(i)
 		}
 	}

@@ -1,0 +1,209 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/udp"
+	"wirepaxos/paxos/cluster"
+)
+
+// Host names: they are looked up when the socket is opened, and again off the loop while their
+// peer is not heard.
+
+const (
+	firstLookupTimeout = time.Second // that a start waits for names
+	lookupTimeout      = 10 * time.Second
+	minLookupPause     = 100 * time.Millisecond // doubles while a peer stays silent
+	maxLookupPause     = time.Second
+)
+
+// lookupHost returns the addresses of a name. Tests replace it.
+var lookupHost = func(ctx context.Context, name string) ([]netip.Addr, error) {
+	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+}
+
+// resolver has the peers of a UDP port that the cluster file lists by name.
+type resolver struct {
+	hosts  []*namedHost
+	listen netip.Addr // of the socket
+	warn   func(format string, args ...any)
+}
+
+type namedHost struct {
+	peer   dataplane.Peer
+	name   string
+	port   uint16
+	addr   netip.Addr // of the last lookup that had one
+	failed bool       // the last lookup did, and people were told
+}
+
+// addresses returns the usable addresses of a name, in the order that all nodes prefer: IPv4 first.
+func addresses(ctx context.Context, name string, timeout time.Duration) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	found, err := lookupHost(ctx, name)
+	var list []netip.Addr
+	for _, a := range found {
+		a = a.Unmap()
+		if a.IsGlobalUnicast() || a.IsLoopback() || a.Is4() && a.IsLinkLocalUnicast() {
+			list = append(list, a)
+		}
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
+	return list, err
+}
+
+// reachable returns the first address that a socket on listen can send to, or none.
+func reachable(list []netip.Addr, listen netip.Addr) netip.Addr {
+	for _, a := range list {
+		if a.Is4() == listen.Is4() || listen == netip.IPv6Unspecified() {
+			return a
+		}
+	}
+	return netip.Addr{}
+}
+
+// openUDP opens the socket. A peer whose name does not resolve has no address yet.
+func (w *wiring) openUDP(s *Spec, local cluster.Endpoint,
+	far []cluster.Endpoint) (dataplane.Port, error) {
+	found := make([][]netip.Addr, 1+len(far))
+	var lookups sync.WaitGroup
+	for i, e := range append([]cluster.Endpoint{local}, far...) {
+		if e.IP.IsValid() {
+			found[i] = []netip.Addr{e.IP}
+		} else if e.Address != "" {
+			lookups.Go(func() { // resolver.run reports errors
+				found[i], _ = addresses(context.Background(), e.Address, firstLookupTimeout)
+			})
+		}
+	}
+	lookups.Wait()
+	var port *udp.Port
+	var err error
+	for _, listen := range listenOn(local, found[0], slices.Concat(found[1:]...)) {
+		port, err = udp.Open(w.configUDP(s, listen, far, found[1:]))
+		if !errors.Is(err, unix.EADDRNOTAVAIL) && !errors.Is(err, unix.EAFNOSUPPORT) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if local.Bind == "" && local.IP.IsValid() && port.LocalAddr().Addr() != local.IP {
+		s.warn("this machine does not have the address %v of node %d, so it listens on %v: if that "+
+			"is a published address, say so with --bind; else check --id", local.IP,
+			local.Nodes[0].ID, port.LocalAddr())
+	}
+	return port, nil
+}
+
+// listenOn returns where an endpoint tries to listen, in order: at its own address, so that frames
+// leave from there, and else on all. own and peers are the addresses that are known now.
+func listenOn(local cluster.Endpoint, own, peers []netip.Addr) (list []netip.AddrPort) {
+	ip, port := local.BindAddr()
+	if port == 0 && (local.Listed() || local.Nodes[0].Port != 0) {
+		port = local.Port
+	}
+	if ip.IsValid() {
+		return []netip.AddrPort{netip.AddrPortFrom(ip, port)}
+	}
+	// Many machines map their own name to a loopback address, which other machines cannot reach.
+	if local.Address != "" && !slices.ContainsFunc(peers, netip.Addr.IsLoopback) {
+		own = slices.DeleteFunc(own, netip.Addr.IsLoopback)
+	}
+	for _, a := range append(own, netip.IPv6Unspecified(), netip.IPv4Unspecified()) {
+		list = append(list, netip.AddrPortFrom(a, port))
+	}
+	return list
+}
+
+// configUDP describes a socket on listen, and sets the ways and the names. found has the addresses
+// of far.
+func (w *wiring) configUDP(s *Spec, listen netip.AddrPort, far []cluster.Endpoint,
+	found [][]netip.Addr) udp.Config {
+	c := udp.Config{Listen: listen, MTU: s.File.MTU, Frames: 4096,
+		NoSegments: s.File.UDPSegment == cluster.UDPSegmentOff}
+	w.names = &resolver{listen: listen.Addr(), warn: s.warn}
+	for i, e := range far {
+		w.ways[e.Key] = Way{Peer: dataplane.Peer(i)}
+		at := netip.AddrPortFrom(e.IP, e.Port)
+		if e.Address != "" {
+			at = netip.AddrPortFrom(reachable(found[i], listen.Addr()), e.Port)
+			w.names.hosts = append(w.names.hosts,
+				&namedHost{peer: dataplane.Peer(i), name: e.Address, port: e.Port, addr: at.Addr()})
+			if slices.Contains(c.Peers, at) { // a stale record: a later lookup decides
+				at = netip.AddrPort{}
+			}
+		}
+		c.Peers = append(c.Peers, at)
+	}
+	return c
+}
+
+// run looks up the name of each peer while silent reports true of it, and passes the address to
+// found, until ctx ends. It calls both on a goroutine for each name. r may be nil.
+func (r *resolver) run(ctx context.Context, silent func(dataplane.Peer) bool,
+	found func(dataplane.Peer, dataplane.Addr)) {
+	if r == nil {
+		return
+	}
+	var all sync.WaitGroup
+	for _, h := range r.hosts {
+		all.Go(func() {
+			for pause := minLookupPause; ; {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(pause):
+				}
+				if !silent(h.peer) {
+					pause = minLookupPause
+					continue
+				}
+				pause = min(2*pause, maxLookupPause)
+				if r.lookup(ctx, h) {
+					found(h.peer, dataplane.Addr{IP: netip.AddrPortFrom(h.addr, h.port)})
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// lookup reports whether a name has an address now. It warns once if not.
+func (r *resolver) lookup(ctx context.Context, h *namedHost) bool {
+	list, err := addresses(ctx, h.name, lookupTimeout)
+	addr := reachable(list, r.listen)
+	if !addr.IsValid() && !h.failed && ctx.Err() == nil {
+		if err == nil {
+			err = errors.New("it has no address that a socket on " + r.listen.String() + " can reach")
+		}
+		r.warn("%s does not resolve, and is looked up again until it does: %v", h.name, err)
+	}
+	h.failed = !addr.IsValid()
+	if !h.failed {
+		h.addr = addr
+	}
+	return !h.failed
+}
+
+// followNames keeps the addresses of named peers up to date, until ctx ends.
+func (p *Process) followNames(ctx context.Context) {
+	n := p.node
+	p.names.run(ctx, func(at dataplane.Peer) (silent bool) {
+		// A loop that does not answer is asked again.
+		_ = p.loop.Inspect(func() { silent = n.isUnheard(n.peerAt(at), dataplane.Now()) })
+		return silent
+	}, func(at dataplane.Peer, a dataplane.Addr) {
+		_ = p.loop.Inspect(func() { n.setListed(n.peerAt(at), a, dataplane.Now()) })
+	})
+}

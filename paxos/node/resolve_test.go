@@ -1,0 +1,139 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+)
+
+// fakeDNS replaces the lookups of a test.
+type fakeDNS struct{ records sync.Map }
+
+func newFakeDNS(t *testing.T) *fakeDNS {
+	d, before := &fakeDNS{}, lookupHost
+	lookupHost = func(_ context.Context, name string) ([]netip.Addr, error) {
+		addr, ok := d.records.Load(name)
+		if !ok {
+			return nil, errors.New("no such host")
+		}
+		return []netip.Addr{addr.(netip.Addr)}, nil
+	}
+	t.Cleanup(func() { lookupHost = before })
+	return d
+}
+
+// move gives a name a random address of the loopback network.
+func (d *fakeDNS) move(name string) netip.Addr {
+	addr := netip.AddrFrom4([4]byte{127, byte(16 + rand.IntN(200)), byte(rand.IntN(256)),
+		byte(1 + rand.IntN(250))})
+	d.records.Store(name, addr)
+	return addr
+}
+
+// runProcess runs a node until the test ends or stop is called.
+func runProcess(t *testing.T, s Spec) (p *Process, stop func()) {
+	t.Helper()
+	s.Core = dataplane.NoCore
+	p, err := Open(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run() })
+	stop = func() { p.Stop(); running.Wait(); p.Close() }
+	t.Cleanup(stop)
+	return p, stop
+}
+
+func awaitStatus(t *testing.T, p *Process, what string, ok func(s *control.Status) bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		s, err := p.Status()
+		if err == nil && ok(s) {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%s: still not so: %v %+v", what, err, s)
+		}
+	}
+}
+
+// A name that does not resolve is a silent peer. One that moves is found again, without a key. The
+// replica there has an empty disk, and gets a vote again.
+func TestNamesAreLookedUpAgain(t *testing.T) {
+	dns, f, dir := newFakeDNS(t), cluster.New(), t.TempDir()
+	f.Transport, f.Window, f.ValueBytes = cluster.TransportUDP, 1<<10, 1<<20
+	f.Storage, f.UDPPort = cluster.StorageWAL, uint16(20000+rand.IntN(10000))
+	for id := range uint16(3) {
+		n := cluster.NewNode(id+1, cluster.Replica)
+		n.Address, n.Identity = fmt.Sprintf("kv%d.test", id+1), uint64(id+1)
+		f.Nodes = append(f.Nodes, n)
+	}
+	if err := errors.Join(f.Validate(), f.KeepIdentities(dir)); err != nil {
+		t.Fatal(err)
+	}
+	start := func(id uint16, dir string) (*Process, func()) {
+		return runProcess(t, Spec{File: f, Nodes: []uint16{id}, StateDir: dir, AllowGaps: true})
+	}
+	dns.move("kv1.test")
+	dns.move("kv2.test")
+	first, _ := start(1, dir)
+	start(2, dir)
+	dns.move("kv3.test")
+	_, stop := start(3, dir)
+	awaitStatus(t, first, "node 3 is heard", func(s *control.Status) bool {
+		return s.Peers[1].Heard
+	})
+	stop()
+	dns.move("kv3.test")
+	third, _ := start(3, t.TempDir())
+	awaitStatus(t, third, "node 3 votes again", func(s *control.Status) bool {
+		return s.Acceptors[0].Votes && s.Acceptors[0].Seat > 1
+	})
+}
+
+func TestWhereANodeListens(t *testing.T) {
+	ips := func(list ...string) (all []netip.Addr) {
+		for _, text := range list {
+			all = append(all, netip.MustParseAddr(text))
+		}
+		return all
+	}
+	named := cluster.Endpoint{Address: "kv1", Port: 7, Nodes: make([]cluster.Node, 1)}
+	bound, port, client := named, named, named
+	bound.Bind, port.Bind, client.Address = "10.0.0.9", ":8", ""
+	for name, c := range map[string]struct {
+		local      cluster.Endpoint
+		own, peers []netip.Addr
+		want       []string
+	}{
+		"resolved": {named, ips("10.0.0.1"), nil,
+			[]string{"10.0.0.1:7", "[::]:7", "0.0.0.0:7"}},
+		"not resolved": {named, nil, nil, []string{"[::]:7", "0.0.0.0:7"}},
+		"own name in /etc/hosts": {named, ips("127.0.1.1"), ips("10.0.0.2"),
+			[]string{"[::]:7", "0.0.0.0:7"}},
+		"all on loopback": {named, ips("127.0.0.1"), ips("127.0.0.2"),
+			[]string{"127.0.0.1:7", "[::]:7", "0.0.0.0:7"}},
+		"bind":            {bound, ips("10.0.0.1"), nil, []string{"10.0.0.9:7"}},
+		"bind a port":     {port, nil, nil, []string{"[::]:8", "0.0.0.0:8"}},
+		"unlisted client": {client, nil, nil, []string{"[::]:0", "0.0.0.0:0"}},
+	} {
+		var got []string
+		for _, at := range listenOn(c.local, c.own, c.peers) {
+			got = append(got, at.String())
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
