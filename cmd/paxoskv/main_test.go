@@ -377,6 +377,7 @@ roles = ["client"]
 		{"serve --id 1 --listen 6379", "write an address such as :6379"},
 		{"serve --id 1 --max-memory 4x", "write one such as 512mb or 4gb"},
 		{"serve --id 1 --tls-cert nosuch", "name a certificate and its key"},
+		{"serve --id 1 --password-file " + write("mark", "\ufeff\n"), "write the password into it"},
 		{"serve --id 1 --password-file " + write("empty", "\n"), "write the password into it"},
 		{"local --port 70000", "choose one from 1 to"},
 		{"local --background --port 70000", "choose one from 1 to"},

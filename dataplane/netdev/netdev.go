@@ -19,6 +19,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
 )
 
 // Numbers from include/uapi/linux/netdev.h.

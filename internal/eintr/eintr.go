@@ -5,7 +5,11 @@
 // FUSE and network file systems. Package os repeats its calls; package unix does not.
 package eintr
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
+)
 
 // Retry calls call until it returns something other than EINTR.
 func Retry(call func() error) error {

@@ -79,6 +79,18 @@ func TestSettingsCoverStorage(t *testing.T) {
 	}
 }
 
+// Editors on Windows put a byte order mark before the first line.
+func TestByteOrderMark(t *testing.T) {
+	const conf = "acceptor 0 127.0.0.1 8800\nproposer 0 127.0.0.1 5550\n"
+	want := parsed(t, "paxos.conf", conf)
+	for _, text := range []string{conf, string(want.Encode())} {
+		got := parsed(t, "cluster", "\ufeff"+text)
+		if got.Cluster != want.Cluster || ids(got.Nodes) != ids(want.Nodes) {
+			t.Errorf("%q became\n%s", text, got.Encode())
+		}
+	}
+}
+
 func TestDefaults(t *testing.T) {
 	f := parsed(t, "cluster.toml", `cluster = "0x0000000000000001"
 [[node]]

@@ -42,6 +42,7 @@ func Parse(name string, data []byte) (*File, []Warning, error) {
 			Text: fmt.Sprintf("longer than %d bytes: give the path of a cluster file",
 				MaxFileBytes)}
 	}
+	data = bytes.TrimPrefix(data, []byte("\ufeff")) // a byte order mark
 	if isTOML(name, data) {
 		f, err := parseTOML(name, data)
 		return f, nil, err

@@ -23,6 +23,10 @@ const (
 	maxBytes = 4096 // of a key file
 )
 
+// secretMode is the mode of a Kubernetes Secret, which root owns and the pod's group reads. No
+// usual umask gives a file this mode by accident.
+const secretMode = 0o440
+
 // Load reads a key file. An error is one line that says what to do.
 func Load(path string) (Keys, error) {
 	file, err := os.Open(path)
@@ -38,9 +42,11 @@ func Load(path string) (Keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+	mode := info.Mode().Perm()
+	if mode&0o077 != 0 && mode != secretMode {
 		return nil, fmt.Errorf("key file %s: others than its owner may read it (mode %04o): "+
-			"run `chmod 600 %s`, and draw a new key if somebody has", path, mode, path)
+			"run `chmod 600 %s` (for a Kubernetes Secret set defaultMode: 0440), and draw a new "+
+			"key if somebody has", path, mode, path)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
 	if err != nil {
@@ -60,7 +66,7 @@ func Load(path string) (Keys, error) {
 // Parse reads the text of a key file. Empty lines and those that begin with # say nothing.
 func Parse(text string) (keys Keys, err error) {
 	var send, take Keys
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) { // a byte order mark
 		words := strings.Fields(line)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue

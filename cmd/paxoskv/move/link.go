@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/password"
 	"wirepaxos/cmd/paxoskv/resp"
 )
 
@@ -69,13 +70,13 @@ func (s Server) dial(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	password, _ := u.User.Password()
+	inAddress, _ := u.User.Password()
+	passwords := []string{inAddress}
 	if s.PasswordFile != "" {
-		text, err := os.ReadFile(s.PasswordFile)
+		passwords, err = password.Read(s.PasswordFile)
 		if err != nil {
 			return nil, fmt.Errorf("%spassword-file: %w", s.Flags, err)
 		}
-		password = strings.TrimRight(string(text), "\r\n")
 	}
 	l := &link{name: u.Host + u.Path}
 	if l.Conn, err = s.connect(ctx, u); err != nil {
@@ -83,7 +84,8 @@ func (s Server) dial(ctx context.Context) (*link, error) {
 	}
 	l.in.Reader = bufio.NewReaderSize(l, batchBytes)
 	defer context.AfterFunc(ctx, func() { l.Close() })()
-	if err := s.greet(l, u.User.Username(), password); err != nil {
+	err = s.greet(l, u.User.Username(), passwords)
+	if err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -117,12 +119,18 @@ func (s Server) connect(ctx context.Context, u *url.URL) (net.Conn, error) {
 }
 
 // greet gives the password, and waits while the server loads its data or runs a long script.
-func (s Server) greet(l *link, user, password string) (err error) {
-	switch {
-	case password != "" && user != "":
-		_, err = l.do("AUTH", user, password)
-	case password != "":
-		_, err = l.do("AUTH", password)
+// It tries the readings of a password file in turn.
+func (s Server) greet(l *link, user string, passwords []string) (err error) {
+	for _, p := range passwords {
+		switch {
+		case p != "" && user != "":
+			_, err = l.do("AUTH", user, p)
+		case p != "":
+			_, err = l.do("AUTH", p)
+		}
+		if !says(err, "WRONGPASS") && !says(err, "ERR invalid password") { // before Redis 6
+			break
+		}
 	}
 	for end := time.Now().Add(patience); err == nil; time.Sleep(tick) {
 		_, err = l.do("PING")

@@ -111,6 +111,9 @@ func auth(c *conn, args [][]byte) error {
 
 func (c *conn) authenticate(user string, password []byte) error {
 	right := c.Password == "" || subtle.ConstantTimeCompare(password, []byte(c.Password)) == 1
+	for _, other := range c.otherPasswords {
+		right = subtle.ConstantTimeCompare(password, []byte(other)) == 1 || right
+	}
 	if user != "default" || !right {
 		return redisError("WRONGPASS invalid username-password pair or user is disabled.")
 	}
