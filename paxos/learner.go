@@ -99,6 +99,7 @@ type Learner struct {
 	register     registration
 	repair       repair
 	catchUp      catchUp
+	fresh        freshness
 	state        lack
 	reads        reads
 	levels       levels
@@ -366,5 +367,6 @@ func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
 	l.high = max(l.high, m.High)
 	if m.Ballot == l.leaderBallot {
 		l.catchUpBy(now, m)
+		l.fresh.note(now, m, l.next)
 	}
 }

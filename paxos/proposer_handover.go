@@ -33,6 +33,31 @@ func (p *Proposer) Handover(now Time, to NodeID) error {
 	return nil
 }
 
+// Successor returns the proposer that a leader should hand over to before some nodes leave, except
+// those that it has tried. It prefers the node whose learner has delivered most. It returns 0 if
+// no proposer is fit, or if no quorum would remain.
+func (p *Proposer) Successor(now Time, leaving, tried NodeSet) (best NodeID) {
+	remaining := 0
+	for k, id := range p.cfg.Members.Acceptors {
+		if !leaving.Has(id) && p.current[k] != 0 && !p.lost(k) && p.answers(now, k) {
+			remaining++
+		}
+	}
+	if remaining < p.quorumNow {
+		return 0
+	}
+	for _, id := range p.cfg.Members.Proposers {
+		k, lease := p.acceptor.of(id), &p.leases.of[id]
+		silent := k >= 0 && !p.answers(now, k)
+		behind := p.learner.of(id) >= 0 && (!lease.live || lease.letGo || lease.lagging)
+		if !(leaving | tried).Has(id) && !silent && !behind &&
+			(best == 0 || lease.delivered > p.leases.of[best].delivered) {
+			best = id
+		}
+	}
+	return best
+}
+
 // notLeading is the error of a request that only the leader can fulfil.
 func (p *Proposer) notLeading() error {
 	if p.leader != 0 && p.leader != p.cfg.ID {

@@ -308,3 +308,8 @@ func (p *Proposer) Leading() (Ballot, bool) { return p.ballot, p.phase == leadin
 
 // Leader returns the node that leads as far as this proposer knows; 0: unknown.
 func (e *election) Leader() NodeID { return e.leader }
+
+// HasLeader reports whether this proposer leads, or has heard a leader within some time.
+func (p *Proposer) HasLeader(now, within Time) bool {
+	return p.phase == leading || p.highest != 0 && now-p.heardAt < within
+}

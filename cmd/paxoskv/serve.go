@@ -3,9 +3,6 @@ package main
 import (
 	"fmt"
 	"log/slog"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,9 +47,7 @@ func newServe() *cobra.Command {
 			if o.File = f; rings {
 				f.Transport, f.RingFrames = cluster.TransportMem, ringFrames
 			}
-			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
-			defer stop()
-			return server.Run(ctx, o)
+			return server.Run(c.Context(), o)
 		},
 	}
 	f := c.Flags()
@@ -84,5 +79,5 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.Primary, "master-name", "mymaster", "name by which clients ask a Sentinel for the store")
 	f.StringVar(&log, "log", node.LogText,
 		"form of what is told on standard error: text, or json: a record a line, also of events and dropped frames")
-	return c
+	return asService(c, &o)
 }

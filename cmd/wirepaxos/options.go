@@ -16,7 +16,7 @@ import (
 // nodeFlags are the flags that every command has that runs nodes.
 type nodeFlags struct {
 	config, state, control string
-	key                    string
+	key, http              string
 	ids                    string
 	iface, idle            string
 	transport, link, batch string
@@ -56,6 +56,8 @@ func (o *nodeFlags) add(flags *pflag.FlagSet) {
 		"key file, to seal the frames to and from other machines: see \"wirepaxos key\"")
 	flags.StringVar(&o.control, "control", "",
 		"Unix socket to answer \"wirepaxos status\" and \"wirepaxos admin\" on")
+	flags.StringVar(&o.http, "http", "",
+		"address to answer /readyz, /healthz and /metrics on, such as :9464")
 	flags.StringVarP(&o.iface, "interface", "i", "",
 		"interface to bind a queue of, in place of the file's")
 	flags.Uint16Var(&o.group, "group", 0,

@@ -1,17 +1,22 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/host"
 	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/watch"
 )
 
 // restartText says what a restart costs. It stands wherever a restart is promised.
@@ -64,7 +69,8 @@ address in the cluster file run in one process: --id 1,2 names them all, one of
 this role first. If the file has several groups, the process runs all of them,
 each on a loop with its own queue, UDP port and core; --group runs one alone.
 
-Ctrl-C or SIGTERM ends the process in good order, a second one ends it at once.`,
+On Ctrl-C or SIGTERM a leader hands over, and the process ends in good order. A
+second signal ends it at once.`,
 		Example: "  wirepaxos " + name + " --config cluster.toml --id 1",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -99,6 +105,8 @@ Ctrl-C or SIGTERM ends the process in good order, a second one ends it at once.`
 // running is the loops of a process: a host.Host, or one that measures.
 type running interface {
 	Run() error
+	StepDown(context.Context)
+	Status() ([]*control.Status, error)
 	Stop()
 	Close()
 	Listen(socket string) error
@@ -110,6 +118,10 @@ type running interface {
 func (o *nodeFlags) start(role cluster.Roles,
 	open func(files []*cluster.File, ids []uint16) (running, error)) (h running, stop func(),
 	err error) {
+	checks, err := watch.Listen(o.http) // first: the start may take long
+	if err != nil {
+		return nil, nil, fmt.Errorf("--http: %w", err)
+	}
 	files, ids, err := o.prepare(role)
 	if err != nil {
 		return nil, nil, err
@@ -124,7 +136,8 @@ func (o *nodeFlags) start(role cluster.Roles,
 			return nil, nil, err
 		}
 	}
-	forget := stopOnSignal(h) // first: whoever reads the lines may send one
+	checks.Attach(h.Status)
+	forget := stopOnSignal(h, checks) // first: whoever reads the lines may send one
 	if !o.quiet {
 		for _, line := range h.Describe() {
 			slog.Info(line)
@@ -132,6 +145,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 	}
 	return h, func() {
 		forget()
+		checks.Close()
 		h.Close()
 	}, nil
 }
@@ -194,16 +208,25 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 	return files, ids, takeNice(o.hold.nice, o.flags)
 }
 
-// stopOnSignal stops the host on the first signal and ends the process on the second, until forget
-// is called.
-func stopOnSignal(h running) (forget func()) {
+// stepDownBound is how long a leader that stops waits for its successor.
+const stepDownBound = 2 * time.Second
+
+// stopOnSignal hands over and stops the host on the first signal, and ends the process on the
+// second, until forget is called.
+func stopOnSignal(h running, checks *watch.Service) (forget func()) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	done := make(chan struct{})
 	go func() {
 		select {
 		case <-signals:
-			h.Stop()
+			checks.Stopping()
+			go func() {
+				ctx, cancel := context.WithTimeout(context.Background(), stepDownBound)
+				defer cancel()
+				h.StepDown(ctx)
+				h.Stop()
+			}()
 		case <-done:
 			return
 		}

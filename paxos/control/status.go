@@ -53,6 +53,10 @@ type Status struct {
 	Stalled *StallStatus `json:"stalled,omitempty"`
 
 	Trouble []string `json:"trouble,omitempty"` // what does not work, why, and what to do
+
+	// Unready says why the process cannot serve. While it is empty on all processes, a cluster of
+	// three or more replicas keeps its quorum when one is restarted.
+	Unready []string `json:"unready,omitempty"`
 }
 
 // StallStatus names a command that a replica has been applying for over a second.

@@ -7,6 +7,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -96,6 +97,27 @@ func (h *Host) Serve() error {
 		}
 	}()
 	return h.Run()
+}
+
+// StepDown hands the leadership of all groups to other processes: see node.Process.StepDown.
+func (h *Host) StepDown(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, l := range h.loops {
+		all.Go(func() { l.Process.StepDown(ctx) })
+	}
+	all.Wait()
+}
+
+// Status returns the status of each loop.
+func (h *Host) Status() (all []*control.Status, err error) {
+	for _, l := range h.loops {
+		s, err := l.status()
+		if err != nil {
+			return nil, fmt.Errorf("%s%w", h.prefix(l), err)
+		}
+		all = append(all, s)
+	}
+	return all, nil
 }
 
 // Stop ends all loops. Any goroutine may call it.

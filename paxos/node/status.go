@@ -80,6 +80,7 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		s.Trouble = append(s.Trouble, r.stateTrouble()...)
 		p.readRole(s, r, now)
 	}
+	s.Unready = p.unready(s, now)
 }
 
 // explain says what the numbers of a status mean.

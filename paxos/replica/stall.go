@@ -201,7 +201,7 @@ func (w *watchdog) bareStatus() *control.Status {
 func (w *watchdog) complete(to *control.Status) *control.Status {
 	if s := w.stall.Load(); s != nil {
 		to.Stalled = &control.StallStatus{Instance: s.instance, ForS: time.Since(s.since).Seconds()}
-		to.Trouble = append(to.Trouble, s.Error())
+		to.Trouble, to.Unready = append(to.Trouble, s.Error()), append(to.Unready, s.Error())
 	}
 	if w.config.Status != nil {
 		w.config.Status(to)

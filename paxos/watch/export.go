@@ -48,6 +48,17 @@ func (e *Exporter) Serve(ctx context.Context, address string, ready func(net.Add
 	if err != nil {
 		return fmt.Errorf("%w: choose another address with --listen", err)
 	}
+	server := &http.Server{Handler: e.pages(), ReadHeaderTimeout: patience}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	ready(l.Addr())
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// pages answers MetricsPath and StatusPath.
+func (e *Exporter) pages() *http.ServeMux {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(e)
 	pages := http.NewServeMux()
@@ -57,13 +68,7 @@ func (e *Exporter) Serve(ctx context.Context, address string, ready func(net.Add
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(e.sources.Ask(r.Context())) // it fails if the asker has gone
 	})
-	server := &http.Server{Handler: pages, ReadHeaderTimeout: patience}
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	ready(l.Addr())
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
+	return pages
 }
 
 // Describe implements prometheus.Collector. It describes nothing: what there is depends on the

@@ -19,6 +19,7 @@ import (
 type Sources struct {
 	patterns []string
 	patience time.Duration // how long Ask waits
+	get      func(name string) []control.ProcessAnswer
 
 	mu    sync.Mutex
 	found map[string]*question // the last one to each path or address; nil: none yet
@@ -43,7 +44,8 @@ func NewSources(names []string) (*Sources, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return &Sources{patterns: names, patience: patience, found: map[string]*question{}}, nil
+	return &Sources{patterns: names, patience: patience, get: askSource,
+		found: map[string]*question{}}, nil
 }
 
 // Ask asks all sources at the same time. There is an answer for each group of a process, and one
@@ -77,7 +79,7 @@ func (s *Sources) begin() (names []string, open []*question) {
 	for _, name := range names {
 		q := s.found[name]
 		if q == nil || q.isAnswered() {
-			q = ask(name)
+			q = s.ask(name)
 			s.found[name] = q
 		}
 		open = append(open, q)
@@ -105,20 +107,25 @@ func isAddress(name string) bool {
 }
 
 // ask sends a question.
-func ask(name string) *question {
+func (s *Sources) ask(name string) *question {
 	q := &question{answered: make(chan struct{})}
 	go func() {
 		defer close(q.answered)
-		if !isAddress(name) {
-			q.answers = control.AskProcesses([]string{name}, 0)
-			return
-		}
-		var err error
-		if q.answers, err = askExporter(name); err != nil {
-			q.answers = []control.ProcessAnswer{{Socket: name, Error: err.Error()}}
-		}
+		q.answers = s.get(name)
 	}()
 	return q
+}
+
+// askSource asks a control socket or an exporter.
+func askSource(name string) []control.ProcessAnswer {
+	if !isAddress(name) {
+		return control.AskProcesses([]string{name}, 0)
+	}
+	answers, err := askExporter(name)
+	if err != nil {
+		return []control.ProcessAnswer{{Socket: name, Error: err.Error()}}
+	}
+	return answers
 }
 
 func (q *question) isAnswered() bool {

@@ -22,14 +22,14 @@ const (
 type health string
 
 const (
-	down      health = "down" // it has no quorum, or does not answer
+	down      health = "down" // it has no quorum, is stopping, or does not answer
 	up        health = "up"
 	isPrimary health = "primary" // it is up, and the primary
 )
 
 func (s *Server) health() health {
 	switch agreed, _ := s.primary.get(); {
-	case s.quorum.lost() != nil:
+	case s.quorum.lost() != nil || s.stopping.Load():
 		return down
 	case agreed.Epoch != 0 && agreed.Node == s.Node:
 		return isPrimary

@@ -75,7 +75,7 @@ func (c *conn) isOrdinary() bool {
 // takesCommon reports whether nothing keeps requests from running.
 func (s *Server) takesCommon() bool {
 	p := s.pause.Load()
-	return s.quorum.state.Load().Err() == nil && !s.disks.stopped.Load() &&
+	return s.quorum.state.Load().Err() == nil && !s.disks.stopped.Load() && !s.draining.Load() &&
 		(p == nil || time.Now().After(p.until))
 }
 

@@ -90,7 +90,7 @@ func (s *Server) keepPrimary() {
 // wantsClaim reports whether this replica has a reason to claim.
 func (s *Server) wantsClaim(agreed store.Primary) bool {
 	switch {
-	case s.quorum.lost() != nil:
+	case s.quorum.lost() != nil || s.stopping.Load():
 		return false
 	case agreed.Epoch == 0:
 		return true

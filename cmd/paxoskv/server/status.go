@@ -16,7 +16,8 @@ func (s *Server) status(to *control.Status) {
 	select {
 	case <-s.serving:
 	default:
-		return // it has just started
+		to.Unready = append(to.Unready, errLoading.Error())
+		return
 	}
 	to.Application = map[string]float64{
 		"quorum": 1, "commands_total": float64(s.commands.Load()),
@@ -25,7 +26,8 @@ func (s *Server) status(to *control.Status) {
 	}
 	if why := s.quorum.lost(); why != nil {
 		to.Application["quorum"] = 0
-		to.Trouble = append(to.Trouble, fmt.Sprintf("clients get no answer: %v", why))
+		text := fmt.Sprintf("clients get no answer: %v", why)
+		to.Trouble, to.Unready = append(to.Trouble, text), append(to.Unready, text)
 	}
 	var keys, bytes int
 	var settings store.Settings

@@ -9,6 +9,7 @@ import "time"
 //   - A claim of another replica puts the primary in doubt.
 //   - A claim of the primary ends the doubt.
 //   - Once the doubt has lasted for Grace, a claim of another replica makes that one the primary.
+//   - From level 5 on, a primary that stops hands over: its successor needs no Grace.
 //
 // So a primary stays while it can write to the log, and nothing is written while nobody doubts.
 type Primary struct {
@@ -28,8 +29,18 @@ const claimCommand = "paxoskv:claim"
 // Claim returns the request by which a replica claims to be the primary. epoch is that of the
 // primary which it knows: a claim that another change has overtaken does nothing.
 func Claim(epoch uint64, node uint16, address string) *Request {
+	return (&Primary{Epoch: epoch, Node: node, Address: address}).request()
+}
+
+// HandOver returns the request by which the primary of an epoch names its successor. It is a claim
+// with Ends set. Below level 5 it is the successor's own claim, so Grace begins.
+func HandOver(epoch uint64, successor uint16, address string) *Request {
+	return (&Primary{Epoch: epoch, Node: successor, Address: address, Ends: 1}).request()
+}
+
+func (p *Primary) request() *Request {
 	var w encoder
-	(&Primary{Epoch: epoch, Node: node, Address: address}).save(&w)
+	p.save(&w)
 	return &Request{Protocol: 2, Commands: [][][]byte{{[]byte(claimCommand), w.data}}}
 }
 
@@ -45,7 +56,8 @@ func (s *Store) claim() bool {
 	case d.failed || claim.Epoch != p.Epoch:
 	case p.Epoch != 0 && claim.Node == p.Node && claim.Address == p.Address:
 		p.Ends = 0
-	case p.Epoch == 0 || claim.Node == p.Node || p.Ends != 0 && s.now >= p.Ends:
+	case p.Epoch == 0 || claim.Node == p.Node || p.Ends != 0 && s.now >= p.Ends ||
+		claim.Ends != 0 && s.level >= 5:
 		p = Primary{Epoch: p.Epoch + 1, Node: claim.Node, Address: claim.Address}
 	case p.Ends == 0:
 		p.Ends = s.now + Grace

@@ -77,3 +77,24 @@ func TestClientsCannotClaim(t *testing.T) {
 		t.Errorf("the script got %q", result)
 	}
 }
+
+// From level 5 on a successor needs no grace, unless another change has overtaken the hand-over.
+func TestHandOver(t *testing.T) {
+	for _, test := range []struct {
+		level uint32
+		epoch uint64
+		want  Primary
+	}{
+		{4, 1, Primary{1, 1, "a", Grace}},
+		{5, 1, Primary{2, 2, "b", 0}},
+		{5, 0, Primary{1, 1, "a", 0}},
+	} {
+		s := New()
+		for _, r := range []*Request{Claim(0, 1, "a"), HandOver(test.epoch, 2, "b")} {
+			s.Apply(replica.Command{Level: test.level, Data: r.Append(nil)})
+		}
+		if s.primary != test.want {
+			t.Errorf("%+v: got %v", test, s.primary)
+		}
+	}
+}

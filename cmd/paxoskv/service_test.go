@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
+)
+
+// services are processes with --http. Their leader timeout is so long that a busy machine causes
+// no election.
+type services struct {
+	*processes
+	http int // port of the first
+}
+
+func startServices(t *testing.T, leaderTimeout time.Duration) *services {
+	t.Helper()
+	s := &services{&processes{t: t, port: freePorts(t), state: t.TempDir()}, freePorts(t)}
+	startThree(t, s.port, s.state).end() // it has made the cluster
+	path := filepath.Join(s.state, "cluster.toml")
+	f, _, err := cluster.Load(path)
+	must(t, err)
+	f.Timing.LeaderTimeout = leaderTimeout
+	must(t, os.WriteFile(path, f.Encode(), 0o600))
+	for i := range s.replicas {
+		s.flags[i] = []string{"--http", fmt.Sprint("127.0.0.1:", s.http+i)}
+		s.start(i)
+		t.Cleanup(s.replicas[i].Kill)
+	}
+	s.awaitReady()
+	return s
+}
+
+// get returns the status code and body of a replica's page, or "".
+func (s *services) get(i int, path string) string {
+	reply, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d%s", s.http+i, path))
+	if err != nil {
+		return ""
+	}
+	defer reply.Body.Close()
+	body, _ := io.ReadAll(reply.Body)
+	return fmt.Sprint(reply.StatusCode, " ", string(body))
+}
+
+func (s *services) awaitReady() {
+	for i := range s.replicas {
+		await(s.t, fmt.Sprintf("replica %d is ready", i+1),
+			func() bool { return s.get(i, "/readyz") == "200 ok\n" })
+	}
+}
+
+// primary returns the replica that replica i names as the master, or -1.
+func (s *services) primary(i int) int {
+	c := s.client(i)
+	reply, err := c.do("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+	if err != nil {
+		return -1
+	}
+	c.conn.Close()
+	return slices.IndexFunc([]int{0, 1, 2},
+		func(k int) bool { return strings.Contains(reply, fmt.Sprint(s.port+k)) })
+}
+
+func (s *services) leader() (at int) {
+	await(s.t, "a replica leads", func() bool {
+		at = slices.IndexFunc([]int{0, 1, 2},
+			func(i int) bool { return s.status(i).Proposers[0].Leads })
+		return at >= 0
+	})
+	return at
+}
+
+// When a replica has ended on SIGTERM, another one leads and is the master already.
+func TestSignalHandsOver(t *testing.T) {
+	s := startServices(t, time.Second)
+	s.awaitLevel(level)
+	restart := func(i int, check func(other int)) {
+		s.replicas[i].Signal(syscall.SIGTERM)
+		<-s.replicas[i].Done()
+		for _, other := range []int{(i + 1) % 3, (i + 2) % 3} {
+			insist(t, s.address(other), "INCR n") // it has applied what came before
+			check(other)
+		}
+		s.start(i)
+		s.awaitReady()
+	}
+	await(t, "all name one master, and it hears the others", func() bool {
+		at := s.primary(0)
+		if at < 0 || at != s.primary(1) || at != s.primary(2) {
+			return false
+		}
+		others, _ := s.client(at).do("SENTINEL SENTINELS mymaster")
+		return strings.Count(others, "runid") == 2 && !strings.Contains(others, "s_down")
+	})
+	primary := s.primary(0)
+	restart(primary, func(other int) {
+		if s.primary(other) == primary {
+			t.Errorf("replica %d still names the master that has ended", other+1)
+		}
+	})
+	leader, elections := s.leader(), [3]uint64{}
+	for i := range elections {
+		elections[i] = s.status(i).Proposers[0].Causes["silence"]
+	}
+	restart(leader, func(other int) {
+		if p := s.status(other).Proposers[0]; p.Causes["silence"] != elections[other] {
+			t.Errorf("replica %d has waited for a leader timeout: %+v", other+1, p.Changes)
+		}
+	})
+}
+
+// Each replica in turn loses its disk as soon as all are ready. That would stop the cluster for
+// good if one were ready before it is a voter again. Without a quorum none is ready.
+func TestReadiness(t *testing.T) {
+	s := startServices(t, leaderTimeout)
+	for i := range s.replicas {
+		insist(t, s.address(i), fmt.Sprintf("SET %d x", i))
+		rig.End(&s.replicas[i])
+		must(t, os.RemoveAll(filepath.Join(s.state, fmt.Sprint("replica", i+1))))
+		s.start(i)
+		s.awaitReady()
+		status := s.status(i)
+		a := status.Acceptors[0]
+		if !a.Votes || a.Seat <= 1 || a.Low < status.Proposers[0].Members.From {
+			t.Fatalf("replica %d is ready, and not readmitted: %+v", i+1, a)
+		}
+	}
+	if keys := insist(t, s.address(0), "EXISTS 0 1 2"); keys != ":3" {
+		t.Errorf("of three keys there are %s", keys)
+	}
+	metrics := s.get(0, "/metrics")
+	for _, want := range []string{"wirepaxos_up{", "wirepaxos_application_keys{"} {
+		if !strings.Contains(metrics, want) {
+			t.Errorf("/metrics has no %s: %.200s", want, metrics)
+		}
+	}
+	rig.End(&s.replicas[1], &s.replicas[2])
+	await(t, "a replica without a quorum says so", func() bool {
+		body := s.get(0, "/readyz")
+		return strings.HasPrefix(body, "503 ") && strings.Contains(body, "clients get no answer") &&
+			strings.Contains(body, "proposer 1 knows no leader")
+	})
+	// A restart would not help, and Sentinel clients and `export --stale` begin with PING.
+	health, ping := s.get(0, "/healthz"), ask(s.address(0), "PING")
+	if health != "200 ok\n" || ping != "+PONG" {
+		t.Errorf("without a quorum /healthz says %q, and PING %q", health, ping)
+	}
+}

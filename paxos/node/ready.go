@@ -1,0 +1,73 @@
+package node
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+)
+
+// minLeaderSilence is how long a node may be without a leader and still be ready, at least.
+const minLeaderSilence = 2e9
+
+// unready says why the roles of this process cannot serve. It runs on the loop.
+//
+// Operators restart the next node once all are ready. So an acceptor is ready only if it can take
+// the place of any other one in a quorum.
+func (p *Process) unready(s *control.Status, now paxos.Time) (t troubles) {
+	silence := max(minLeaderSilence, 4*p.spec.File.Timing.LeaderTimeout.Nanoseconds())
+	for _, local := range p.node.localRoles {
+		id := local.node
+		switch r := local.role.(type) {
+		case *acceptorRole:
+			hasOtherRoles := len(s.Proposers)+len(s.Learners) > 0
+			m := r.Members()
+			if m.Has(id) || !hasOtherRoles { // a spare replica serves without a vote
+				t = append(t, acceptorUnready(local, r, r.HeardFor(now) < silence)...)
+			}
+		case *proposerRole:
+			if !r.HasLeader(now, silence) {
+				t.add("proposer %d knows no leader: most acceptors must run and vote", id)
+			}
+		case *learnerRole:
+			t = append(t, learnerUnready(id, r, now)...)
+		case *clientRole:
+			text := r.Trouble(now)
+			if text != "" && len(s.Learners) == 0 { // a learner tells better
+				t.add("client %d: %s", id, text)
+			}
+		}
+	}
+	return t
+}
+
+func acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t troubles) {
+	id, m := local.node, r.Members()
+	switch why := r.whyNoVote(&m, id); {
+	case why != "":
+		t.add("acceptor %d does not vote: %s", id, why)
+	case !hearsLeader:
+		t.add("acceptor %d hears no leader", id)
+	case r.Low() < m.From: // until then a quorum of the earlier acceptors is needed too
+		t.add("acceptor %d waits for epoch %d of the membership: %d instances to go", id, m.Epoch,
+			m.From-r.Low())
+	}
+	return append(t, local.stateTrouble()...)
+}
+
+func learnerUnready(id paxos.NodeID, r *learnerRole, now paxos.Time) troubles {
+	t := verifyTrouble(id, r)
+	watermark, _, _ := r.Delivered()
+	switch {
+	case r.Outdated() != nil:
+		t.add("learner %d: %v", id, r.Outdated())
+	case r.Stuck():
+		t.add("learner %d has stopped delivering: `wirepaxos status` says why", id)
+	case r.Behind():
+		t.add("learner %d waits for a snapshot", id)
+	case r.Fresh(now):
+	case watermark < r.High():
+		t.add("learner %d is %d instances behind", id, r.High()-watermark)
+	default:
+		t.add("learner %d hears no leader", id)
+	}
+	return t
+}
