@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/paxos/watch"
+)
+
+// asService adds flags for operators to a command, and wraps its RunE. Health checks are answered
+// from the start on. The first signal ends the command's context, the second one the process.
+func asService(c *cobra.Command, o *server.Options) *cobra.Command {
+	address := c.Flags().String("http", "",
+		"address to answer /readyz, /healthz and /metrics on, such as :9464")
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		checks, err := watch.Listen(*address)
+		if err != nil {
+			return fmt.Errorf("--http: %w", err)
+		}
+		defer checks.Close()
+		o.Opened = checks.Attach
+		ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(ctx, func() {
+			stop()
+			checks.Stopping()
+		})
+		c.SetContext(ctx)
+		return run(c, args)
+	}
+	return c
+}
