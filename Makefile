@@ -5,6 +5,7 @@ FUZZTIME ?= 10s
 MEASURED ?= out/measured
 SEEDS    ?= 2000
 PREFIX   ?= /usr/local
+IMAGE    ?= localhost/wirepaxos:devel
 
 BINARY := bin/wirepaxos
 STORE  := bin/paxoskv
@@ -70,6 +71,10 @@ lazydisk: ## build bin/lazydisk, a directory that loses what was not synced
 .PHONY: package
 package: build ## pack a .deb and an .rpm with units for systemd into out/package
 	@$(GO) -C tools/package run .
+
+.PHONY: image
+image: ## write an OCI image named IMAGE, for amd64 and arm64, into out/image
+	@$(GO) -C tools/package run . -image $(IMAGE) -out ../../out/image
 
 .PHONY: lint
 lint: ## run go vet, staticcheck and this project's own rules
