@@ -48,7 +48,7 @@ once a majority of them has it. Clients may use any replica.
   paxoskv import    data from a Redis or its files
   paxoskv export    a backup, which Redis loads too`,
 	}
-	root.AddCommand(newServe(), newLocal(), newImport(), newExport())
+	root.AddCommand(newServe(), newLocal(), newImport(), newExport(), newWait())
 	usage.Complete(root)
 	return root
 }

@@ -36,7 +36,7 @@ func ProgramOf(ctx context.Context, name, program string,
 			return t.Command(ctx, program, "--version").Run() == nil
 		},
 		Fill: func(ctx context.Context, folder string) error {
-			return fetchProgram(ctx, name, folder)
+			return Fetch(ctx, folder, name, name)
 		}}
 	folder, err := c.Obtain(ctx)
 	if err != nil {
@@ -45,8 +45,8 @@ func ProgramOf(ctx context.Context, name, program string,
 	return &Tree{folder}, nil
 }
 
-// fetchProgram unpacks a package and its missing libraries into folder/name.
-func fetchProgram(ctx context.Context, name, folder string) error {
+// Fetch unpacks packages and their missing libraries into folder/name, as a Cached's Fill.
+func Fetch(ctx context.Context, folder, name string, wanted ...string) error {
 	a, err := NewApt(folder, "")
 	if err != nil {
 		return err
@@ -54,9 +54,10 @@ func fetchProgram(ctx context.Context, name, folder string) error {
 	if err := a.Update(ctx); err != nil {
 		return err
 	}
-	if output, err := a.Run(ctx, "apt-get", "-qq", "-y", "--reinstall", "--download-only",
-		"install", name); err != nil {
-		return missing("%s cannot be fetched: %s", name, LastLine(output))
+	args := append([]string{"-qq", "-y", "--reinstall", "--download-only", "install"}, wanted...)
+	output, err := a.Run(ctx, "apt-get", args...)
+	if err != nil {
+		return missing("%s cannot be fetched: %s", strings.Join(wanted, ", "), LastLine(output))
 	}
 	packages, err := a.Packages()
 	if err != nil {
