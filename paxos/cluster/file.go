@@ -63,6 +63,10 @@ type File struct {
 	Timing      Timing
 	Nodes       []Node `toml:"-"` // in the order of the file
 
+	// Charter is what a running node answers to nodes that ask for the cluster. Only node.Found
+	// sets it.
+	Charter []byte `toml:"-"`
+
 	lines map[string]int      // by key: "window", "timing.lease", "node[2]", "node[2].mac"
 	names map[confName]uint16 // of a paxos.conf; nil for a cluster.toml
 }

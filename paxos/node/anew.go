@@ -23,7 +23,8 @@ import (
 //  4. All learners that are there get that one state in the new cluster, which begins behind it
 //     (cluster.File.First). The other learners take it from them.
 //
-// The files of the old cluster stay as they are.
+// The files of the old cluster stay as they are. Only where Found has pinned it, the new cluster is
+// pinned in its place (found_anew.go).
 
 // BeginAnew makes f the file of a new cluster. Without directories that begins with nothing.
 // Otherwise it begins with what the old cluster has left in these state directories, and writes to
@@ -57,13 +58,15 @@ type StateDirs struct {
 	// Housekeeping reports whether replicas submitted a value for themselves, so that no client was
 	// answered for it. It may be nil.
 	Housekeeping func(value []byte) bool
+
+	onHostDisk bool // the directories are not simulated
 }
 
 // HostDirs returns directories of the machine's file system.
 func HostDirs(names []string) *StateDirs { return hostDirs(names, UsualSizes()) }
 
 func hostDirs(names []string, sizes Sizes) *StateDirs {
-	return &StateDirs{Names: names, Sizes: sizes, Draw: draw,
+	return &StateDirs{Names: names, Sizes: sizes, Draw: draw, onHostDisk: true,
 		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
 		Logs:    cluster.Logs, State: cluster.OpenState,
 		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
@@ -111,7 +114,17 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, people io.Writer) (his
 		n := &anew.Nodes[i]
 		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters[n.ID]
 	}
-	fmt.Fprintf(people, anewText, f.Cluster)
+	text := anewText
+	if d.onHostDisk {
+		repinned, err := repin(&anew, d.Names)
+		if err != nil {
+			return nil, err
+		}
+		if repinned {
+			text = repinnedText
+		}
+	}
+	fmt.Fprintf(people, text, f.Cluster)
 	*f = anew
 	return histories, nil
 }

@@ -134,6 +134,7 @@ func New(c Config) (*Node, error) {
 		observe:       c.Observe,
 		logWaits:      c.LogWaits,
 		onLeft:        c.Left,
+		charter:       c.File.Charter,
 	}
 	if c.Scratch == nil {
 		c.Scratch = func() (transfer.Scratch, error) { return transfer.OpenScratch("") }

@@ -1,0 +1,156 @@
+package found
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"wirepaxos/paxos"
+)
+
+// Server is a replica of a list.
+type Server struct {
+	ID       uint16
+	Identity uint64 // of a founder; 0: it is a spare, or the identities are not known yet
+	Address  string // as the list spells it; it has no blanks
+}
+
+// Charter is what the founders agree on. With Cluster 0 it is only a list and its settings.
+type Charter struct {
+	Cluster  uint64
+	Settings []string // "key=value", without blanks
+	Servers  []Server // by id
+}
+
+// Status is what a server answers, and what it keeps on disk.
+type Status struct {
+	Phase    Phase
+	ID       uint16
+	Identity uint64 // that this state directory generated
+	Charter
+}
+
+const (
+	headFormat   = "founding version=1 phase=%d node=%d identity=%016x cluster=%016x"
+	serverFormat = "%d %016x %s"
+)
+
+// Encode returns the status as text: a head line, a line of settings, and a line for each server.
+func (s Status) Encode() []byte {
+	b := fmt.Appendf(nil, headFormat+"\n%s\n", s.Phase, s.ID, s.Identity, s.Cluster,
+		strings.Join(s.Settings, " "))
+	for _, n := range s.Servers {
+		b = fmt.Appendf(b, serverFormat+"\n", n.ID, n.Identity, n.Address)
+	}
+	return b
+}
+
+var errMalformed = errors.New("it is damaged, or of a later version")
+
+// Parse is the reverse of Encode. It takes any bytes.
+func Parse(text []byte) (s Status, err error) {
+	lines := strings.Split(string(text), "\n")
+	if len(lines) < 3 {
+		return s, errMalformed
+	}
+	// What does not scan is encoded differently below.
+	_, _ = fmt.Sscanf(lines[0], headFormat, &s.Phase, &s.ID, &s.Identity, &s.Cluster)
+	s.Settings = strings.Fields(lines[1])
+	last := uint16(0)
+	for _, line := range lines[2 : len(lines)-1] {
+		var n Server
+		_, _ = fmt.Sscanf(line, serverFormat, &n.ID, &n.Identity, &n.Address)
+		if n.ID <= last || n.ID >= paxos.MaxNodes || s.At(n.Address).ID != 0 {
+			return s, errMalformed
+		}
+		s.Servers, last = append(s.Servers, n), n.ID
+	}
+	if !bytes.Equal(s.Encode(), text) || s.Phase > Begun || s.Identity == 0 ||
+		s.Node(s.ID).ID == 0 || (s.Phase == Listed) != (s.Cluster == 0) {
+		return s, errMalformed
+	}
+	return s, nil
+}
+
+// At returns the server with an address, or the zero Server.
+func (c Charter) At(address string) Server {
+	return c.find(func(n Server) bool { return n.Address == address })
+}
+
+// Node returns the server with an id, or the zero Server.
+func (c Charter) Node(id uint16) Server {
+	return c.find(func(n Server) bool { return n.ID == id })
+}
+
+func (c Charter) find(is func(Server) bool) Server {
+	i := slices.IndexFunc(c.Servers, is)
+	if i < 0 {
+		return Server{}
+	}
+	return c.Servers[i]
+}
+
+// founders returns the servers that have an identity.
+func (c Charter) founders() []Server {
+	return slices.DeleteFunc(slices.Clone(c.Servers),
+		func(n Server) bool { return n.Identity == 0 })
+}
+
+// digest returns the cluster id of a charter that has none yet. It is never 0.
+func (c Charter) digest() uint64 {
+	sum := sha256.Sum256(Status{Charter: c}.Encode())
+	return max(1, binary.BigEndian.Uint64(sum[:]))
+}
+
+// extend returns the charter with the addresses of a later list. A known address keeps its id. A
+// new one gets the id that the list gives it, unless another listed address has that. Then it gets
+// the lowest id that was never used.
+func (c Charter) extend(list Charter) Charter {
+	c.Servers = slices.Clone(c.Servers)
+	var displaced []Server
+	for _, n := range list.Servers {
+		i := slices.IndexFunc(c.Servers, func(o Server) bool { return o.ID == n.ID })
+		switch {
+		case c.At(n.Address).ID != 0:
+		case i < 0:
+			c.Servers = append(c.Servers, n)
+		case list.At(c.Servers[i].Address).ID == 0:
+			c.Servers[i].Address = n.Address
+		default:
+			displaced = append(displaced, n)
+		}
+	}
+	for _, n := range displaced {
+		for n.ID = 1; c.Node(n.ID).ID != 0; n.ID++ {
+		}
+		c.Servers = append(c.Servers, n)
+	}
+	slices.SortFunc(c.Servers, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
+	return c
+}
+
+// difference names the first setting or node in which another list differs, or returns "".
+func (c Charter) difference(other Charter) string {
+	for id := range uint16(paxos.MaxNodes) {
+		here, there := c.Node(id).Address, other.Node(id).Address
+		if here != there {
+			return fmt.Sprintf("node %d is %s there, and %s here", id, cmp.Or(there, "not listed"),
+				cmp.Or(here, "not listed"))
+		}
+	}
+	if slices.Equal(c.Settings, other.Settings) {
+		return ""
+	}
+	return fmt.Sprintf("it has %s, and this node has %s", other.Beyond(c), c.Beyond(other))
+}
+
+// Beyond returns the settings that the other charter does not have, or "".
+func (c Charter) Beyond(other Charter) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(c.Settings),
+		func(s string) bool { return slices.Contains(other.Settings, s) }), " ")
+}

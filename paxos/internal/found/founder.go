@@ -1,0 +1,264 @@
+// Package found is the rule by which the servers of a list found a cluster, and by which empty
+// nodes and clients learn of it. PROTOCOL.md, "Founding", has the rules F1 to F6 and their proof.
+//
+// The package is pure. Its caller makes a Founder, and repeats these steps until it has Begun:
+//
+//  1. It writes Kept to disk, if that has changed.
+//  2. It asks the other servers of the list with Nonce, and answers their questions with Status.
+//  3. It gives each answer to Take.
+package found
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Phase is how far a node has come.
+type Phase uint8
+
+// The phases. Only Proposed can be revoked.
+const (
+	Listed   Phase = iota // it knows only its own identity
+	Proposed              // it has heard the identities of all founders
+	Pinned                // it will never take another charter
+	Begun                 // all founders have pinned the charter, so the cluster may run
+)
+
+// Config describes one start of a node.
+type Config struct {
+	List    Charter       // without cluster id and identities
+	Address string        // of this node in the list; "": it is a client
+	NoFound bool          // it proposes nothing
+	Draw    func() uint64 // returns random bits, never 0
+}
+
+// Founder is a node that waits for its cluster. It is not safe for concurrent use.
+type Founder struct {
+	Config
+	status  Status
+	nonce   uint64
+	answers []*Status // to nonce, by index in the list; nil: none has come
+}
+
+// New returns a node that goes on from what it kept on disk; nil: its directory is empty.
+func New(c Config, kept *Status) (*Founder, error) {
+	f := &Founder{Config: c}
+	f.status = Status{ID: c.List.At(c.Address).ID, Identity: c.Draw(), Charter: c.List}
+	if kept != nil {
+		f.status.Identity = kept.Identity
+	}
+	if kept != nil && kept.Phase >= Pinned {
+		f.pin(kept.Charter)
+		if f.status.ID != kept.ID {
+			return nil, fmt.Errorf("it belongs to node %d (%s), and the list makes %s node %d",
+				kept.ID, kept.Node(kept.ID).Address, c.Address, f.status.ID)
+		}
+		f.status.Phase = kept.Phase
+	}
+	f.newRound()
+	f.step()
+	return f, nil
+}
+
+// Status returns what the node answers. Kept must be on disk before.
+func (f *Founder) Status() Status { return f.status }
+
+// Kept returns what must survive a restart. A proposal need not.
+func (f *Founder) Kept() Status {
+	s := f.status
+	if s.Phase == Proposed {
+		s.Phase, s.Charter = Listed, f.List
+	}
+	return s
+}
+
+// Nonce returns the number that questions carry now.
+func (f *Founder) Nonce() uint64 { return f.nonce }
+
+// newRound forgets all answers, and makes those stale that are still under way (F2).
+func (f *Founder) newRound() {
+	f.nonce, f.answers = f.Draw(), make([]*Status, len(f.List.Servers))
+}
+
+// Take takes the answer to a question that went to server i of the list.
+func (f *Founder) Take(i int, nonce uint64, answer Status) {
+	if nonce != f.nonce || i < 0 || i >= len(f.answers) {
+		return
+	}
+	f.answers[i] = &answer
+	f.step()
+}
+
+func (f *Founder) step() {
+	if f.status.Phase < Pinned && !f.adopt() && f.Address != "" && !f.NoFound {
+		f.propose()
+	}
+	if f.status.Phase == Pinned && f.mayBegin() {
+		f.status.Phase = Begun
+	}
+}
+
+// heard returns the answer of server i, unless another server gave it. A client may spell
+// addresses in its own way.
+func (f *Founder) heard(i int) *Status {
+	a := f.answers[i]
+	if a == nil || f.Address != "" && a.Node(a.ID).Address != f.List.Servers[i].Address {
+		return nil
+	}
+	return a
+}
+
+// all reports whether all other servers of the list have given an answer that is ok.
+func (f *Founder) all(ok func(a *Status) bool) bool {
+	for i, n := range f.List.Servers {
+		a := f.heard(i)
+		if n.Address != f.Address && (a == nil || !ok(a)) {
+			return false
+		}
+	}
+	return true
+}
+
+// count returns how many different servers have given an answer that is ok.
+func (f *Founder) count(ok func(a *Status) bool) int {
+	ids := map[uint16]bool{}
+	for i := range f.answers {
+		a := f.heard(i)
+		if a != nil && ok(a) {
+			ids[a.ID] = true
+		}
+	}
+	return len(ids)
+}
+
+// propose proposes the identities of all founders (F3), and pins them once all have (F4).
+func (f *Founder) propose() {
+	agrees := func(a *Status) bool { return a.Phase < Pinned && f.List.difference(a.Charter) == "" }
+	if !f.all(agrees) {
+		return
+	}
+	c := f.List
+	c.Servers = slices.Clone(c.Servers)
+	for i, n := range c.Servers {
+		c.Servers[i].Identity = f.status.Identity
+		if n.Address != f.Address {
+			c.Servers[i].Identity = f.answers[i].Identity
+		}
+	}
+	c.Cluster = c.digest()
+	if c.Cluster != f.status.Cluster {
+		f.status.Phase, f.status.Charter = Proposed, c
+		f.newRound()
+	}
+	if f.all(func(a *Status) bool { return a.Cluster == c.Cluster }) {
+		f.pin(c)
+	}
+}
+
+// adopt pins a charter that others have pinned, and reports whether it did (F5).
+func (f *Founder) adopt() bool {
+	for i := range f.answers {
+		a := f.heard(i)
+		if a != nil && a.Phase >= Pinned && f.believes(a) {
+			f.pin(a.Charter)
+			return true
+		}
+	}
+	return false
+}
+
+// believes reports whether enough servers vouch for the pinned charter of an answer.
+func (f *Founder) believes(a *Status) bool {
+	me := a.At(f.Address)
+	same := func(b *Status) bool {
+		return b.Phase >= Pinned && b.Cluster == a.Cluster && b.At(f.Address).ID == me.ID &&
+			(f.Address != "" || b.Phase == Begun)
+	}
+	majority := 2*f.count(same) > min(len(a.founders()), len(f.List.Servers))
+	if f.Address == "" {
+		return majority
+	}
+	return me.ID != 0 && (me.Identity == f.status.Identity || majority ||
+		f.all(func(b *Status) bool { return b.Phase < Pinned || same(b) }))
+}
+
+func (f *Founder) pin(c Charter) {
+	if f.Address == "" {
+		f.status.Phase, f.status.Charter = Begun, c
+		return
+	}
+	f.status.Phase, f.status.Charter = Pinned, c.extend(f.List)
+	f.status.ID = f.status.At(f.Address).ID
+}
+
+// mayBegin reports whether all founders have pinned the charter, or a server knows that (F6).
+func (f *Founder) mayBegin() bool {
+	s := &f.status
+	if f.count(func(a *Status) bool { return a.Cluster == s.Cluster && a.Phase == Begun }) > 0 {
+		return true
+	}
+	return !slices.ContainsFunc(s.founders(), func(n Server) bool {
+		return n.ID != s.ID && f.count(func(a *Status) bool {
+			return a.ID == n.ID && a.Cluster == s.Cluster && a.Phase == Pinned
+		}) == 0
+	})
+}
+
+// Conflict returns an error if this node can only found a cluster, and another founder was started
+// with another list or other settings.
+func (f *Founder) Conflict() error {
+	if f.status.Phase >= Pinned || f.Address == "" || f.NoFound || slices.ContainsFunc(f.answers,
+		func(a *Status) bool { return a != nil && a.Phase >= Pinned }) {
+		return nil
+	}
+	for i, a := range f.answers {
+		if a != nil && f.List.difference(a.Charter) != "" {
+			return fmt.Errorf("%s would found another cluster: %s: start all founders with the same "+
+				"list and settings", f.List.Servers[i].Address, f.List.difference(a.Charter))
+		}
+	}
+	return nil
+}
+
+// Waits says what the node waits for, and how each other server stands.
+func (f *Founder) Waits() string {
+	goal := "waiting to found the cluster, which takes all listed nodes, or to join it"
+	switch {
+	case f.Address == "":
+		goal = "waiting for a majority of the cluster"
+	case f.status.Phase == Pinned:
+		goal = fmt.Sprintf("waiting until all founders have pinned cluster 0x%016x",
+			f.status.Cluster)
+	case f.NoFound:
+		goal = "waiting to join the cluster, since --no-found forbids founding one"
+	}
+	var others []string
+	for i, n := range f.List.Servers {
+		why := f.standing(i)
+		if n.Address != f.Address && why != "" {
+			others = append(others, fmt.Sprintf("node %d (%s) %s",
+				cmp.Or(f.status.At(n.Address).ID, n.ID), n.Address, why))
+		}
+	}
+	return goal + ": " + cmp.Or(strings.Join(others, "; "), "no other node is listed")
+}
+
+// standing says how server i stands, or returns "" if it has done its part.
+func (f *Founder) standing(i int) string {
+	switch a := f.answers[i]; {
+	case a == nil:
+		return "does not answer"
+	case f.heard(i) == nil:
+		return "answers as " + a.Node(a.ID).Address
+	case a.Cluster != 0 && a.Cluster == f.status.Cluster && a.Phase >= f.status.Phase:
+		return ""
+	case a.Phase < Pinned:
+		return "waits too"
+	case f.Address != "" && a.At(f.Address).ID == 0:
+		return "does not list this node: restart it with this list"
+	default:
+		return fmt.Sprintf("has pinned cluster 0x%016x", a.Cluster)
+	}
+}

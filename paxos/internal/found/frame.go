@@ -1,0 +1,90 @@
+package found
+
+import (
+	"encoding/binary"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/crc32c"
+	"wirepaxos/paxos/seal"
+)
+
+const (
+	// FrameKind is byte 3 of a founding frame.
+	FrameKind = 8
+	// FrameSize is the length of a question. No answer is longer, so none amplifies a forged one.
+	FrameSize = 1200
+	// MaxStatus is the length of the longest encoded Status that an answer holds.
+	MaxStatus = FrameSize - paxos.FrameHeaderSize
+)
+
+// Offsets in the header, which has the layout of any frame. PROTOCOL.md, "Founding frames".
+const (
+	offKind, offCheck, offCovered = 3, 4, 20
+	offNonce, offAnswer, offIndex = 32, 40, 48
+	offOwner, offGroup, offSender = 52, 56, 58
+	offLength                     = 62
+)
+
+var le = binary.LittleEndian
+
+// Header is that of a question, or of its answer.
+type Header struct {
+	Answer   bool
+	Nonce    uint64
+	Index    uint8        // of the server in the asker's list
+	Owner    paxos.NodeID // the client that asks, by whose key both frames are signed; 0: a server
+	Group    paxos.Group
+	From, To paxos.NodeID // by the asker's list, only for switches that steer by them
+}
+
+// Reply returns the header of the answer to a question.
+func (h Header) Reply() Header {
+	h.Answer, h.From, h.To = true, h.To, h.From
+	return h
+}
+
+// Is reports whether bytes claim to be a founding frame.
+func Is(frame []byte) bool {
+	return len(frame) >= paxos.FrameHeaderSize && frame[offKind] == FrameKind &&
+		le.Uint16(frame) == paxos.Magic && frame[2] == paxos.Version
+}
+
+// Write writes a frame into buf, which has a capacity of FrameSize, and returns it. A question has
+// no status. The guard is nil on a node without keys.
+func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
+	buf = buf[:FrameSize]
+	clear(buf)
+	var w paxos.FrameWriter
+	w.Start(buf, paxos.FrameHeader{Incarnation: paxos.Incarnation(h.Nonce), Group: h.Group,
+		Sender: h.From, Destination: h.To, Stream: uint32(h.Index)})
+	buf[offKind], buf[offOwner] = FrameKind, uint8(h.Owner)
+	if h.Answer {
+		buf[offAnswer] = 1
+		buf = buf[:paxos.FrameHeaderSize+copy(buf[paxos.FrameHeaderSize:], status)]
+	}
+	le.PutUint16(buf[offLength:], uint16(len(buf)-paxos.FrameHeaderSize))
+	if !g.Sign(buf[offCheck:offCovered], buf[offCovered:], h.Owner) {
+		le.PutUint32(buf[offCheck:], crc32c.Update(0, buf[offCovered:]))
+	}
+	return buf
+}
+
+// Read checks a frame for which Is holds. It returns the header and the status, a view of frame.
+func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos.Drop) {
+	h := Header{Answer: frame[offAnswer] != 0, Nonce: le.Uint64(frame[offNonce:]),
+		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
+		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
+		To: paxos.NodeID(frame[paxos.DestinationOffset])}
+	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
+	switch {
+	case h.Group != group:
+		return h, nil, paxos.DropGroup
+	case end > len(frame), !h.Answer && end != FrameSize:
+		return h, nil, paxos.DropShort
+	case h.Owner >= paxos.MaxNodes:
+		return h, nil, paxos.DropSender
+	}
+	check, covered := frame[offCheck:offCovered], frame[offCovered:end]
+	plain := le.Uint64(check) == uint64(crc32c.Update(0, covered)) && le.Uint64(check[8:]) == 0
+	return h, frame[paxos.FrameHeaderSize:end], g.Verify(check, covered, h.Owner, plain)
+}

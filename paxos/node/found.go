@@ -1,0 +1,282 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/seal"
+)
+
+// Times of a node that waits for its cluster.
+const (
+	askPause      = 50 * time.Millisecond
+	firstReport   = time.Second      // until it says for whom it waits, and between two news
+	reportPause   = 30 * time.Second // until it says the same again
+	conflictGrace = time.Second      // in which the other founder learns of a conflict too
+)
+
+// Found completes a Spec whose File has no cluster id and no identities, for Open. It returns any
+// other Spec as it is. Nodes names one node, by the id that File gives it.
+//
+// At its first start a replica founds the cluster with all other replicas of the file, or learns
+// the cluster that they have founded and joins it as a new member. With noFound it only joins.
+// Later starts need no other node. A client learns the cluster from a majority at each start. Found
+// waits until that is done or ctx ends, and tells Warn or Log for whom it waits. PROTOCOL.md,
+// "Founding", has the rules.
+//
+// The result has a copy of File with all its groups, and the node's pinned id in Nodes. That id
+// differs from the given one if the list was reordered. Open the node soon: the other founders may
+// still need its answer.
+func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
+	if s.File.Cluster != 0 {
+		return s, nil
+	}
+	if len(s.Nodes) != 1 {
+		return s, errors.New("a process without a cluster id runs one node: name one")
+	}
+	me, err := s.File.Node(s.Nodes[0])
+	if err != nil {
+		return s, err
+	}
+	w := &founding{spec: s, id: paxos.NodeID(me.ID)}
+	c := found.Config{NoFound: noFound, Draw: draw}
+	c.List, err = listOf(s.File)
+	if err != nil {
+		return s, err
+	}
+	var kept *found.Status
+	if me.Roles == cluster.Client {
+		w.owner = w.id
+	} else {
+		c.Address = c.List.Node(me.ID).Address
+		w.pin, kept, err = openPin(s.StateDir)
+		if err != nil {
+			return s, err
+		}
+		defer w.pin.Close()
+	}
+	w.Founder, err = found.New(c, kept)
+	if err != nil {
+		return s, fmt.Errorf("state directory %s: %w: start each node with its own directory",
+			s.StateDir, err)
+	}
+	err = w.wait(ctx)
+	if err != nil {
+		return s, err
+	}
+	return w.result()
+}
+
+// founding is the port, the clock and the disk of a found.Founder.
+type founding struct {
+	*found.Founder
+	spec      Spec
+	id, owner paxos.NodeID // as in found.Header
+	pin       *pin         // nil: the node is a client
+	guard     *seal.Guard  // nil: it has no keys
+	lane      *lane
+	peers     []dataplane.Peer // by index in the list; NoPeer: this node
+	refused   paxos.Drop       // why a founding frame was dropped last
+
+	askedNonce            uint64
+	asked, told, peaceful time.Time
+	toldText              string
+}
+
+// wait asks and answers until the cluster has begun.
+func (w *founding) wait(ctx context.Context) error {
+	err := w.pin.keep(w.Kept())
+	if err != nil || w.Status().Phase == found.Begun {
+		return err
+	}
+	err = w.open()
+	if err != nil {
+		return err
+	}
+	defer w.lane.port.Close()
+	w.told, w.peaceful = time.Now(), time.Now()
+	for w.Status().Phase != found.Begun {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w while %s", context.Cause(ctx), w.waits())
+		}
+		w.ask()
+		err = errors.Join(w.receive(), w.report())
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open opens the port of the first group, with the other replicas as its peers.
+func (w *founding) open() error {
+	s := w.spec
+	s.File = s.File.Split()[0]
+	local, err := s.endpoint()
+	if err != nil {
+		return err
+	}
+	keys, err := s.loadKeys(local)
+	if err != nil {
+		return err
+	}
+	if keys != nil {
+		w.guard = seal.New(seal.Config{Keys: keys})
+	}
+	far := slices.DeleteFunc(s.File.Endpoints(), func(e cluster.Endpoint) bool {
+		return e.Key == local.Key || w.List.Node(e.Nodes[0].ID).ID == 0
+	})
+	wires := &wiring{ways: map[string]Way{}, multicast: map[int]dataplane.Peer{}}
+	err = wires.openNIC(&s, local, far)
+	if err == nil && (len(wires.ports) == 0 || wires.ports[0].MTU() < found.FrameSize) {
+		err = fmt.Errorf("%s: founding needs a network with frames of %d bytes: raise mtu, or write "+
+			"a cluster file with identities", s.File.Name, found.FrameSize)
+	}
+	if err != nil {
+		wires.close()
+		return err
+	}
+	w.lane = newLane(wires.ports[0], found.FrameSize)
+	for _, n := range w.List.Servers {
+		peer := dataplane.NoPeer
+		for _, e := range far {
+			if e.Has(n.ID) {
+				peer = wires.ways[e.Key].Peer
+			}
+		}
+		w.peers = append(w.peers, peer)
+	}
+	return nil
+}
+
+// ask asks all other replicas: at once in a new round, and then after each pause.
+func (w *founding) ask() {
+	if w.Nonce() == w.askedNonce && time.Since(w.asked) < askPause {
+		return
+	}
+	w.asked, w.askedNonce = time.Now(), w.Nonce()
+	for i, peer := range w.peers {
+		if peer != dataplane.NoPeer {
+			w.lane.sendFounding(peer, found.Header{Nonce: w.Nonce(), Index: uint8(i),
+				Owner: w.owner, Group: paxos.Group(w.spec.File.Group), From: w.id,
+				To: paxos.NodeID(w.List.Servers[i].ID)}, nil, w.guard)
+		}
+	}
+}
+
+// receive handles a burst of frames, or sleeps until one comes.
+func (w *founding) receive() error {
+	port := w.lane.port
+	port.Flush()
+	frames := w.lane.rx[:port.RxBurst(w.lane.rx)]
+	defer port.Free(frames)
+	if len(frames) == 0 && port.Arm() {
+		fds := []unix.PollFd{{Fd: int32(port.FD()), Events: unix.POLLIN}}
+		_, _ = unix.Poll(fds, int(askPause.Milliseconds())) // a signal only shortens the sleep
+	}
+	for i := range frames {
+		f := &frames[i]
+		if !found.Is(f.Data) {
+			continue
+		}
+		h, text, drop := found.Read(f.Data, paxos.Group(w.spec.File.Group), w.guard)
+		switch {
+		case drop != paxos.DropNone:
+			w.refused = drop
+		case !h.Answer && w.pin != nil:
+			w.lane.sendFounding(f.Peer, h.Reply(), w.Status().Encode(), w.guard)
+		case h.Answer && h.Owner == w.owner: // a client's key must not speak to a replica
+			answer, err := found.Parse(text)
+			if err != nil {
+				w.refused = paxos.DropMessage
+				continue
+			}
+			w.Take(int(h.Index), h.Nonce, answer)
+			err = w.pin.keep(w.Kept())
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// report tells people for whom the node waits. It returns a conflict that lasts.
+func (w *founding) report() error {
+	conflict := w.Conflict()
+	if conflict == nil {
+		w.peaceful = time.Now()
+	} else if time.Since(w.peaceful) > conflictGrace {
+		return conflict
+	}
+	since := time.Since(w.told)
+	if since > firstReport && w.Status().Phase != found.Begun &&
+		(since > reportPause || w.waits() != w.toldText) {
+		w.told, w.toldText = time.Now(), w.waits()
+		w.spec.warn("%s", w.toldText)
+	}
+	return nil
+}
+
+func (w *founding) waits() string {
+	if w.refused == paxos.DropNone {
+		return w.Waits()
+	}
+	return fmt.Sprintf("%s; frames were dropped (%v): give all nodes the same key and release",
+		w.Waits(), w.refused)
+}
+
+// result returns the Spec of the cluster that has begun.
+func (w *founding) result() (Spec, error) {
+	s, status := w.spec, w.Status()
+	f, err := complete(s.File, w.List, status.Charter, w.pin == nil)
+	if err != nil {
+		return s, err
+	}
+	s.File = f
+	if w.pin == nil {
+		return s, nil
+	}
+	ignored := w.List.Beyond(status.Charter)
+	if ignored != "" {
+		s.warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(w.List))
+	}
+	f.Charter, s.Nodes = status.Encode(), []uint16{status.ID}
+	err = w.pin.replace("toml", f.Encode())
+	if err != nil {
+		s.warn("the copy of the cluster file is out of date: %v", err)
+	}
+	return s, nil
+}
+
+// sendFounding queues a founding frame. If the port has no room, the asker's next try makes up for
+// it.
+func (l *lane) sendFounding(to dataplane.Peer, h found.Header, status []byte, g *seal.Guard) {
+	one := l.founding[:]
+	if l.port.MTU() < found.FrameSize || l.port.Alloc(one) == 0 {
+		return
+	}
+	one[0].Peer, one[0].Data = to, found.Write(one[0].Data, h, status, g)
+	if l.port.TxBurst(one) == 0 {
+		l.port.Free(one)
+	}
+}
+
+// answerFounding answers a node that asks for the cluster. It runs on the loop.
+func (n *Node) answerFounding(l *lane, f *dataplane.Frame) {
+	h, _, drop := found.Read(f.Data, n.group, n.guard)
+	if drop != paxos.DropNone {
+		n.drop(l, f.Peer, drop)
+	} else if !h.Answer { // an answer is a late one to this node's own questions
+		l.sendFounding(f.Peer, h.Reply(), n.charter, n.guard)
+	}
+}
