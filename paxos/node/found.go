@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -84,6 +85,8 @@ type founding struct {
 	pin       *pin         // nil: the node is a client
 	guard     *seal.Guard  // nil: it has no keys
 	lane      *lane
+	owning    sync.Mutex // its holder may use the port
+	names     *resolver
 	peers     []dataplane.Peer // by index in the list; NoPeer: this node
 	refused   paxos.Drop       // why a founding frame was dropped last
 
@@ -103,13 +106,21 @@ func (w *founding) wait(ctx context.Context) error {
 		return err
 	}
 	defer w.lane.port.Close()
+	defer w.followNames(ctx)()
 	w.told, w.peaceful = time.Now(), time.Now()
 	for w.Status().Phase != found.Begun {
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w while %s", context.Cause(ctx), w.waits())
 		}
+		w.owning.Lock()
 		w.ask()
-		err = errors.Join(w.receive(), w.report())
+		idle, err := w.receive()
+		w.owning.Unlock()
+		if idle {
+			fds := []unix.PollFd{{Fd: int32(w.lane.port.FD()), Events: unix.POLLIN}}
+			_, _ = unix.Poll(fds, int(askPause.Milliseconds())) // a signal only shortens the sleep
+		}
+		err = errors.Join(err, w.report())
 		if err != nil {
 			return err
 		}
@@ -145,7 +156,8 @@ func (w *founding) open() error {
 		wires.close()
 		return err
 	}
-	w.lane = newLane(wires.ports[0], found.FrameSize)
+	w.lane, w.names = newLane(wires.ports[0], found.FrameSize), wires.names
+	w.lane.roamer.AcceptUnknown()
 	for _, n := range w.List.Servers {
 		peer := dataplane.NoPeer
 		for _, e := range far {
@@ -156,6 +168,24 @@ func (w *founding) open() error {
 		w.peers = append(w.peers, peer)
 	}
 	return nil
+}
+
+// followNames looks up the names of the other replicas again and again, until stop is called.
+func (w *founding) followNames(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var lookups sync.WaitGroup
+	lookups.Go(func() {
+		w.names.run(ctx, func(dataplane.Peer) bool { return true },
+			func(peer dataplane.Peer, a dataplane.Addr) {
+				w.owning.Lock()
+				defer w.owning.Unlock()
+				w.lane.roamer.SetPeerAddr(peer, a)
+			})
+	})
+	return func() {
+		cancel()
+		lookups.Wait()
+	}
 }
 
 // ask asks all other replicas: at once in a new round, and then after each pause.
@@ -173,27 +203,23 @@ func (w *founding) ask() {
 	}
 }
 
-// receive handles a burst of frames, or sleeps until one comes.
-func (w *founding) receive() error {
+// receive handles a burst of frames. It reports whether the caller may sleep on the port.
+func (w *founding) receive() (idle bool, err error) {
 	port := w.lane.port
 	port.Flush()
 	frames := w.lane.rx[:port.RxBurst(w.lane.rx)]
 	defer port.Free(frames)
-	if len(frames) == 0 && port.Arm() {
-		fds := []unix.PollFd{{Fd: int32(port.FD()), Events: unix.POLLIN}}
-		_, _ = unix.Poll(fds, int(askPause.Milliseconds())) // a signal only shortens the sleep
-	}
 	for i := range frames {
 		f := &frames[i]
 		if !found.Is(f.Data) {
 			continue
 		}
-		h, text, drop := found.Read(f.Data, paxos.Group(w.spec.File.Group), w.guard)
+		h, text, drop := w.lane.readFounding(f, paxos.Group(w.spec.File.Group), w.guard)
 		switch {
 		case drop != paxos.DropNone:
 			w.refused = drop
 		case !h.Answer && w.pin != nil:
-			w.lane.sendFounding(f.Peer, h.Reply(), w.Status().Encode(), w.guard)
+			w.lane.replyFounding(f, h, w.Status().Encode(), w.guard)
 		case h.Answer && h.Owner == w.owner: // a client's key must not speak to a replica
 			answer, err := found.Parse(text)
 			if err != nil {
@@ -203,11 +229,11 @@ func (w *founding) receive() error {
 			w.Take(int(h.Index), h.Nonce, answer)
 			err = w.pin.keep(w.Kept())
 			if err != nil {
-				return err
+				return false, err
 			}
 		}
 	}
-	return nil
+	return len(frames) == 0 && port.Arm(), nil
 }
 
 // report tells people for whom the node waits. It returns a conflict that lasts.
@@ -256,27 +282,4 @@ func (w *founding) result() (Spec, error) {
 		s.warn("the copy of the cluster file is out of date: %v", err)
 	}
 	return s, nil
-}
-
-// sendFounding queues a founding frame. If the port has no room, the asker's next try makes up for
-// it.
-func (l *lane) sendFounding(to dataplane.Peer, h found.Header, status []byte, g *seal.Guard) {
-	one := l.founding[:]
-	if l.port.MTU() < found.FrameSize || l.port.Alloc(one) == 0 {
-		return
-	}
-	one[0].Peer, one[0].Data = to, found.Write(one[0].Data, h, status, g)
-	if l.port.TxBurst(one) == 0 {
-		l.port.Free(one)
-	}
-}
-
-// answerFounding answers a node that asks for the cluster. It runs on the loop.
-func (n *Node) answerFounding(l *lane, f *dataplane.Frame) {
-	h, _, drop := found.Read(f.Data, n.group, n.guard)
-	if drop != paxos.DropNone {
-		n.drop(l, f.Peer, drop)
-	} else if !h.Answer { // an answer is a late one to this node's own questions
-		l.sendFounding(f.Peer, h.Reply(), n.charter, n.guard)
-	}
 }

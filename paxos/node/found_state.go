@@ -2,12 +2,13 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/netip"
+	"net"
 	"strings"
 
 	"wirepaxos/paxos/cluster"
@@ -61,10 +62,7 @@ func addressOf(f *cluster.File, n cluster.Node) string {
 	if f.LinkLayer() == cluster.LinkEthernet {
 		return n.MAC.String()
 	}
-	if n.Port == 0 {
-		n.Port = f.UDPPort
-	}
-	return netip.AddrPortFrom(n.IP, n.Port).String()
+	return net.JoinHostPort(n.Advertised(), fmt.Sprint(cmp.Or(n.Port, f.UDPPort)))
 }
 
 // complete returns a copy of the file with cluster id, settings, ids and identities of a charter.
