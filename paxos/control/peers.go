@@ -15,6 +15,12 @@ type PeerStatus struct {
 	Silent bool         `json:"silent"`  // it does not answer, and gets only probes
 	Acks   bool         `json:"acks"`    // it acknowledges frames
 
+	Address string `json:"address,omitempty"` // to which frames go now; "": none is known
+	Moves   uint64 `json:"moves"`             // how often that has changed
+	// Duplicate says that a second process answers in its name, at SecondAddress.
+	Duplicate     bool   `json:"duplicate"`
+	SecondAddress string `json:"second_address,omitempty"`
+
 	RTTNs    int64 `json:"rtt_ns"`          // smoothed round trip; 0: not measured
 	MinRTTNs int64 `json:"min_rtt_ns"`      // without queues
 	Window   int   `json:"window_bytes"`    // congestion window; 0: no limit
@@ -60,6 +66,11 @@ func (p *PeerStatus) Fault() (word, text string) {
 // has ended, so only a role that is stuck names those.
 func peerTrouble(s *Status) (t troubles) {
 	for _, p := range s.Peers {
+		if p.Duplicate {
+			t.add("node %d answers at two addresses, %s and %s, and the second is ignored: two "+
+				"processes run under its id; end one, and empty its state directory", p.Node,
+				p.Address, p.SecondAddress)
+		}
 		_, fault := p.Fault()
 		switch {
 		case p.Silent:

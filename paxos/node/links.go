@@ -19,6 +19,7 @@ type peer struct {
 	roles     cluster.Roles // of all of them
 	builder   *builder      // from the first local node to the peer's first
 	fragments bool          // the kernel may cut its datagrams into IP fragments
+	roaming
 }
 
 // udpPort is what a port on the kernel's UDP sockets can do beside sending.
@@ -245,6 +246,9 @@ func (n *Node) addAck(b *builder) {
 func (n *Node) serveLinks() {
 	due := paxos.Time(math.MaxInt64)
 	for _, p := range n.peers {
+		if p.roamed && p.Silent {
+			n.returnToListed(p, n.now)
+		}
 		n.sendProbes(p)
 		if p.builder.open && p.MustAck() {
 			n.closeFrame(p.builder)

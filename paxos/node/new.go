@@ -129,6 +129,7 @@ func New(c Config) (*Node, error) {
 		leaderTimeout: paxos.Time(c.File.Timing.LeaderTimeout),
 		linksDue:      math.MaxInt64,
 		probe:         make([]byte, c.MTU),
+		draw:          c.Draw,
 		startWrite:    c.WriteState,
 		notice:        c.Notice,
 		observe:       c.Observe,
@@ -158,6 +159,7 @@ func New(c Config) (*Node, error) {
 	n.patience = newPatience(&c, n.here, &n.links)
 	n.fillRoutes(&c) // the incarnation is final now
 	n.makeBuilders(c.File)
+	n.initRoaming(c.File.LinkLayer() == cluster.LinkEthernet)
 	for index, id := range c.Nodes {
 		if err := n.addRoles(&c, index, id, states[index]); err != nil {
 			return nil, err

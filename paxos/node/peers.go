@@ -17,6 +17,12 @@ func (n *Node) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 		RTTNs: p.RTT, MinRTTNs: p.MinRTT(), Window: p.Window, InFlight: p.InFlight,
 		Queued: p.Queued, Sent: c.Sent, Lost: c.Lost, Repeated: c.Repeated, QueueFull: c.QueueFull,
 		Loss: health.Loss, Blocked: health.Blocked, OneWay: health.OneWay}
+	if p.builder.lane.roamer != nil {
+		s.Address, s.Moves = p.addr().String(), p.moves
+	}
+	if p.hasDuplicate(now) {
+		s.Duplicate, s.SecondAddress = true, p.duplicate.String()
+	}
 	if at, ok := p.HeardAt(); ok {
 		s.Heard, s.HeardS = true, seconds(now-at)
 	}

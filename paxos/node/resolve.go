@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/udp"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -199,11 +200,18 @@ func (r *resolver) lookup(ctx context.Context, h *namedHost) bool {
 // followNames keeps the addresses of named peers up to date, until ctx ends.
 func (p *Process) followNames(ctx context.Context) {
 	n := p.node
+	linkOf := func(at dataplane.Peer) *peer { return n.peerAt(n.ports[0], at, nil) } // the socket
 	p.names.run(ctx, func(at dataplane.Peer) (silent bool) {
 		// A loop that does not answer is asked again.
-		_ = p.loop.Inspect(func() { silent = n.isUnheard(n.peerAt(at), dataplane.Now()) })
+		_ = p.loop.Inspect(func() { silent = n.isUnheard(linkOf(at), dataplane.Now()) })
 		return silent
 	}, func(at dataplane.Peer, a dataplane.Addr) {
-		_ = p.loop.Inspect(func() { n.setListed(n.peerAt(at), a, dataplane.Now()) })
+		_ = p.loop.Inspect(func() { n.setListed(linkOf(at), a, dataplane.Now()) })
 	})
+}
+
+// setListed takes the address that a peer's name has now.
+func (n *Node) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
+	p.listed, p.roamed = a, a != p.addr()
+	n.returnToListed(p, now)
 }

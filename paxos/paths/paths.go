@@ -141,12 +141,16 @@ func (t *Table) Questions() (long, short paxos.Message) {
 	return long, short
 }
 
+// Challenge is the least sequence of a Path that validates an address. Release 0.2.0 takes that for
+// a length, and gives no answer.
+const Challenge = 1 << 63
+
 // Take takes a Path message. If that is a question which this process would answer, it makes m the
 // answer and reports true. A process answers no frame that is longer than its own.
 func (t *Table) Take(m *paxos.Message) (answer bool) {
 	if m.Flags&paxos.FlagLast == 0 {
 		m.Flags, m.Data = paxos.FlagLast, nil
-		return m.Sequence <= uint64(t.mtu)
+		return m.Sequence <= uint64(t.mtu) || m.Sequence >= Challenge
 	}
 	if p := t.of(m.From); p != nil {
 		p.short, t.heard = 0, t.heard|p.nodes

@@ -34,6 +34,9 @@ type peer struct {
 	opening []opening // of that start
 	by      int       // the key of the last frame, from 1; 0: none since the keys changed
 	counts  Counts
+
+	otherStart paxos.Incarnation // that Authentic saw last; 0: none since the keys changed
+	other      opening           // of that start
 }
 
 // Counts count the frames that were dropped and name a node as their sender.
@@ -66,7 +69,7 @@ func (g *Guard) SetKeys(keys Keys) {
 	clear(g.sealing[:])
 	clear(g.makers[:])
 	for i := range g.peers {
-		g.peers[i].by, g.peers[i].opening = 0, nil
+		g.peers[i].by, g.peers[i].opening, g.peers[i].otherStart = 0, nil, 0
 	}
 }
 
@@ -152,10 +155,7 @@ func (g *Guard) compare(p *peer, frame []byte, h *paxos.FrameHeader) int {
 			}
 		}
 	}
-	o := opening{owner: owner}
-	for i := range g.cfg.Keys {
-		o.by[i] = g.cipherOf(i, owner, &sender{h.Cluster, h.Group, h.Sender, h.Incarnation})
-	}
+	o := g.newOpening(owner, h)
 	by := o.compare(frame)
 	if by >= 0 && h.Incarnation != p.start {
 		p.start, p.opening = h.Incarnation, p.opening[:0]
@@ -169,6 +169,14 @@ func (g *Guard) compare(p *peer, frame []byte, h *paxos.FrameHeader) int {
 		p.opening = append(p.opening, o)
 	}
 	return by
+}
+
+func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
+	o := opening{owner: owner}
+	for i := range g.cfg.Keys {
+		o.by[i] = g.cipherOf(i, owner, &sender{h.Cluster, h.Group, h.Sender, h.Incarnation})
+	}
+	return o
 }
 
 // compare tries the key first that fitted last.
