@@ -33,6 +33,8 @@ type LearnerConfig struct {
 	Distance Instance
 
 	Level Level // the highest that this learner and its application can apply
+	// HoldLevel keeps the level in force from rising: the learner claims to apply no higher one.
+	HoldLevel bool
 
 	// Deliver gets every value once, in the same order on every learner. It must not block. d and
 	// its Data are valid until it returns.

@@ -58,6 +58,22 @@ func (l *Learner) raise(to Level, i Instance, out *Outbox) {
 // Level returns the level that is in force in the next instance.
 func (l *Learner) Level() Level { return l.levels.level }
 
+// claimedLevel returns the level that this learner tells proposers it can apply (U4). AnyLevel
+// stays: it marks a learner without an application.
+func (l *Learner) claimedLevel() Level {
+	if !l.cfg.HoldLevel {
+		return l.cfg.Level
+	}
+	held := l.levels.level
+	if l.cfg.Level.Application == AnyLevel {
+		held.Application = AnyLevel
+	}
+	return held
+}
+
+// HoldsLevel reports whether only HoldLevel keeps this learner from offering a higher level.
+func (l *Learner) HoldsLevel() bool { return !l.claimedLevel().covers(l.cfg.Level) }
+
 // Outdated returns why delivery has ended, if that is because of the level.
 func (l *Learner) Outdated() error {
 	if l.levels.needs == (Level{}) {

@@ -143,7 +143,7 @@ func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {
 	}
 	m.Flags, m.Instance, m.LeaseMs = flags|l.register.away, l.reported(), uint32(l.cfg.Lease/1e6)
 	m.Epoch = l.seats.members.Epoch
-	m.Token, m.Sequence = l.cfg.Level.bits(), l.levels.level.bits()
+	m.Token, m.Sequence = l.claimedLevel().bits(), l.levels.level.bits()
 	return m
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -60,6 +61,11 @@ With --background the command returns as soon as the replicas take commands.`,
 	}
 	f := c.Flags()
 	f.IntVar(&o.Port, "port", 7001, "port of the first replica")
+	f.StringVar(&o.Host, "host", "127.0.0.1",
+		"address that clients' ports listen on, such as 0.0.0.0; beyond the loopback it needs --password-file")
+	f.StringVar(&o.Announce, "announce-host", "",
+		"host that Sentinels tell clients (default: --host; for 0.0.0.0 the address of this machine)")
+	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password for clients")
 	f.IntVar(&o.SentinelPort, "sentinel-port", 0,
 		"port of the first Sentinel (default: 10000 above --port, or any that is free)")
 	f.BoolVar(&background, "background", false, "return when the replicas take commands, and let them run")
@@ -126,23 +132,33 @@ func tellLocal(o local.Config, serving []local.Replica) {
 	for _, r := range serving {
 		sentinels = append(sentinels, r.Sentinel)
 	}
-	port := func(i int) int { return o.Port + serving[i%len(serving)].ID - 1 }
+	cli := func(i int) string {
+		host, port, _ := net.SplitHostPort(serving[i%len(serving)].Addr)
+		line := "redis-cli"
+		if host != "127.0.0.1" {
+			line += " -h " + host
+		}
+		if o.PasswordFile != "" {
+			line += " --askpass"
+		}
+		return line + " -p " + port
+	}
 	some, try := "Two of three", ""
 	if len(serving) == local.Replicas {
 		some, try = "Three", fmt.Sprintf(`Kill one, and the others go on. It comes back by itself:
 
   kill -9 %d
-  redis-cli -p %d GET greeting
+  %s GET greeting
 
-`, serving[0].PID, port(2))
+`, serving[0].PID, cli(2))
 	}
 	fmt.Printf(`%s replicas run here, and any of them takes any command:
 
-  redis-cli -p %d SET greeting hello
-  redis-cli -p %d GET greeting
+  %s SET greeting hello
+  %s GET greeting
 
 %sClients with Sentinel support ask for "mymaster" at these ports, or at
 %s.
 The data is in %s. Ctrl-C or `+"`kill %d`"+` ends the replicas.
-`, some, port(0), port(1), try, strings.Join(sentinels, ", "), o.StateDir, os.Getpid())
+`, some, cli(0), cli(1), try, strings.Join(sentinels, ", "), o.StateDir, os.Getpid())
 }

@@ -56,11 +56,11 @@ type three struct {
 	cmd  *exec.Cmd
 }
 
-func startThree(t *testing.T, port int, state string) *three {
+func startThree(t *testing.T, port int, state string, flags ...string) *three {
 	t.Helper()
 	l := &three{t: t, json: filepath.Join(t.TempDir(), "replicas.json")}
 	l.cmd = command("local", "--port", fmt.Sprint(port), "--state-dir", state, "--json", l.json)
-	l.cmd.Stderr = os.Stderr
+	l.cmd.Args, l.cmd.Stderr = append(l.cmd.Args, flags...), os.Stderr
 	out, err := l.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -384,6 +384,9 @@ roles = ["client"]
 		{"local --json /nosuch/x --state-dir " + dir + "/l", "--json: "},
 		{"local --memory --state-dir /proc", "--memory: /proc is not in memory"},
 		{"local --state-dir " + locked, "another `paxoskv local` has its data in " + locked},
+		{"local --host 0.0.0.0", "add --password-file"},
+		{"local --host x", "write an IP address"},
+		{"serve --id 1 --http " + used, "--http: "},
 		{"local x", `unknown command "x"`},
 		{"nosuch", `unknown command "nosuch"`},
 	} {

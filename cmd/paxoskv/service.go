@@ -18,6 +18,8 @@ import (
 func asService(c *cobra.Command, o *server.Options) *cobra.Command {
 	address := c.Flags().String("http", "",
 		"address to answer /readyz, /healthz and /metrics on, such as :9464")
+	c.Flags().BoolVar(&o.HoldLevel, "hold-level", false,
+		"during an upgrade, keep the cluster version from rising, so that you can go back; not for a new cluster")
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		checks, err := watch.Listen(*address)

@@ -13,29 +13,42 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/releasetest"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
 
-// services are processes with --http. Their leader timeout is so long that a busy machine causes
-// no election.
+// services are processes with --http.
 type services struct {
 	*processes
 	http int // port of the first
 }
 
+// newCluster makes a cluster that has never run. The last release can read its file.
+func newCluster(t *testing.T, leaderTimeout time.Duration) *processes {
+	t.Helper()
+	p := &processes{t: t, port: freePorts(t), state: t.TempDir()}
+	text := fmt.Sprintf("cluster = \"0x%016x\"\ntransport = \"udp\"\nstorage = \"wal\"\n"+
+		"window = 4096\n[timing]\nheartbeat = \"30ms\"\nleader_timeout = %q\n", p.port,
+		leaderTimeout)
+	for i := range p.replicas {
+		identity, err := cluster.DrawIdentity(filepath.Join(p.state, fmt.Sprint("replica", i+1)))
+		must(t, err)
+		text += fmt.Sprintf("[[node]]\nid = %d\nroles = [\"replica\", \"client\"]\n"+
+			"ip = \"127.0.0.1\"\nport = %d\nidentity = \"0x%016x\"\n", i+1,
+			p.port+i+10000, identity)
+		t.Cleanup(p.replicas[i].Kill)
+	}
+	must(t, os.WriteFile(filepath.Join(p.state, "cluster.toml"), []byte(text), 0o600))
+	return p
+}
+
 func startServices(t *testing.T, leaderTimeout time.Duration) *services {
 	t.Helper()
-	s := &services{&processes{t: t, port: freePorts(t), state: t.TempDir()}, freePorts(t)}
-	startThree(t, s.port, s.state).end() // it has made the cluster
-	path := filepath.Join(s.state, "cluster.toml")
-	f, _, err := cluster.Load(path)
-	must(t, err)
-	f.Timing.LeaderTimeout = leaderTimeout
-	must(t, os.WriteFile(path, f.Encode(), 0o600))
+	s := &services{newCluster(t, leaderTimeout), freePorts(t)}
 	for i := range s.replicas {
 		s.flags[i] = []string{"--http", fmt.Sprint("127.0.0.1:", s.http+i)}
 		s.start(i)
-		t.Cleanup(s.replicas[i].Kill)
 	}
 	s.awaitReady()
 	return s
@@ -80,7 +93,8 @@ func (s *services) leader() (at int) {
 	return at
 }
 
-// When a replica has ended on SIGTERM, another one leads and is the master already.
+// When a replica has ended on SIGTERM, another one leads and is the master already. The leader
+// timeout is so long that a busy machine causes no election.
 func TestSignalHandsOver(t *testing.T) {
 	s := startServices(t, time.Second)
 	s.awaitLevel(level)
@@ -155,4 +169,44 @@ func TestReadiness(t *testing.T) {
 	if health != "200 ok\n" || ping != "+PONG" {
 		t.Errorf("without a quorum /healthz says %q, and PING %q", health, ping)
 	}
+}
+
+// With --hold-level all replicas are upgraded, and go back to the last release with their data.
+// Without it the level rises.
+func TestLongHoldLevel(t *testing.T) {
+	release, p := releasetest.Build(t, "paxoskv"), newCluster(t, leaderTimeout)
+	old, writes := paxos.Level{Application: 3}, 0
+	install := func(program string, flags ...string) {
+		for i := range p.replicas {
+			rig.End(&p.replicas[i])
+			p.programs[i], p.flags[i] = program, flags
+			p.start(i)
+			p.await(i)
+			writes++
+			insist(t, p.address(i), fmt.Sprintf("SET %d x", writes))
+		}
+	}
+	for i := range p.replicas {
+		p.programs[i] = release
+		p.start(i)
+	}
+	for i := range p.replicas {
+		p.await(i)
+	}
+	p.awaitLevel(old)
+	install("", "--hold-level")
+	for i := range p.replicas { // ready replicas have heard heartbeats, with which a level rises
+		await(t, "it is ready", func() bool { return len(p.status(i).Unready) == 0 })
+		s := p.status(i)
+		saysSo := strings.Contains(fmt.Sprint(s.Trouble), "holds the level")
+		if s.Learners[0].Level != old || !saysSo {
+			t.Fatalf("replica %d is at level %v, and says %q", i+1, s.Learners[0].Level, s.Trouble)
+		}
+	}
+	install(release)
+	if keys := insist(t, p.address(0), "DBSIZE"); keys != fmt.Sprint(":", writes) {
+		t.Errorf("of %d keys the release has %s", writes, keys)
+	}
+	install("")
+	p.awaitLevel(level)
 }

@@ -231,6 +231,10 @@ func TestLongUpgrade(t *testing.T) {
 	if !strings.HasPrefix(reply, "-CLUSTERDOWN ") || !strings.Contains(reply, tooOld) {
 		t.Errorf("the old version answers %s", reply)
 	}
+	unready := fmt.Sprint(ask(p.address(0), "PING"), p.status(0).Unready)
+	if !strings.HasPrefix(unready, "-CLUSTERDOWN ") || !strings.Contains(unready, "[learner 1: ") {
+		t.Errorf("the old version answers PING, or is ready: %s", unready)
+	}
 	if reply = ask(p.address(1), "SHOUT letters"); reply != fmt.Sprint(":", len(letters)+1) {
 		t.Errorf("beside the old version another replica answers %q", reply)
 	}

@@ -26,6 +26,8 @@ type doctorFlags struct {
 	hold         holdFlags
 	rings        queueFlags
 	flags        *pflag.FlagSet
+
+	identities []doctor.Line // of acceptors that lack theirs; need sets it
 }
 
 func newDoctor() *cobra.Command {
@@ -40,7 +42,7 @@ line that is not green stands what to do, mostly a command. doctor changes nothi
 With --config the page is about what the nodes of a cluster file need. --id chooses the nodes;
 without it they are those whose MAC or IP this machine has. --interface adds an interface. With
 neither, the page is about the machine in general. Give the flags that a role would get
-(--lock-memory, --mode and so on): the page is then about what they need.
+(--state-dir, --lock-memory, --mode and so on): the page is then about what they need.
 
 --json prints one object. New fields may be added:
   grade                 the worst of the lines: "green", "yellow" or "red"
@@ -78,6 +80,7 @@ func (o *doctorFlags) run() error {
 		return err
 	}
 	page := doctor.Examine(need, doctor.ThisMachine())
+	page.Lines = append(o.identities, page.Lines...)
 	if o.strict {
 		page.Harden()
 	}
@@ -124,12 +127,15 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 		need = o.hold.need()
 		need.LogDir = logDir(f, o.state)
 		files := f.Split()
-		for _, f := range files {
+		for i, f := range files {
 			ends, err := o.endpoints(f)
 			if err != nil {
 				return nil, err
 			}
 			host.AddNeed(need, f, ends, len(files))
+			if i == 0 { // an identity counts for all groups
+				o.identities = identityLines(f, ends, o.state)
+			}
 		}
 	case o.ids != "" || o.group != 0:
 		return nil, fmt.Errorf("--id %s, --group %d: name their cluster file with --config", o.ids,

@@ -63,7 +63,7 @@ func (w *ward) do(line string) string {
 func (w *ward) page(args ...string) (p doctorPage) {
 	w.t.Helper()
 	if len(args) == 0 {
-		args = []string{"--config", rig.FileIn(w.Dir)}
+		args = []string{"--config", rig.FileIn(w.Dir), "--state-dir", w.state()}
 	}
 	out, err := w.Lab.Output(w.t.Context(), w.host, programPath(w.t),
 		append([]string{"doctor", "--json"}, args...)...)

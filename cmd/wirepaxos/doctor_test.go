@@ -122,13 +122,36 @@ func TestDoctorFindsItsNodes(t *testing.T) {
 		"no node has a MAC or an IP of this machine", "--id")
 }
 
+func TestDoctorMissesAnIdentity(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "cluster.toml")
+	f := cluster.New()
+	f.Transport = cluster.TransportMem
+	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica)}
+	good := t.TempDir()
+	err := f.KeepIdentities(good)
+	if err == nil {
+		err = os.WriteFile(path, f.Encode(), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]string{good: "", t.TempDir(): "red", good + "/none": "red"} {
+		_, p := examine(t, "--config", path, "--id", "1", "--state-dir", dir)
+		grade, text := p.line("node 1 identity")
+		if grade != want {
+			t.Errorf("with %s the identity is %q, want %q: %s", dir, grade, want, text)
+		}
+	}
+}
+
 // The page is about the interface that the nodes bind.
 func TestDoctorInLab(t *testing.T) {
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	ask := func(args ...string) (status int, p doctorPage) {
 		t.Helper()
 		out, err := b.Lab.Output(t.Context(), b.Hosts()[0].Name, programPath(t),
-			append([]string{"doctor", "--json", "--config", rig.FileIn(b.Dir)}, args...)...)
+			append([]string{"doctor", "--json", "--config", rig.FileIn(b.Dir), "--state-dir",
+				b.state()}, args...)...)
 		if json.Unmarshal(out, &p) != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -32,7 +32,7 @@ type nodeFlags struct {
 	hold                   holdFlags
 	rings                  queueFlags
 	gc                     string
-	strict                 bool
+	strict, holdLevel      bool
 	ring                   delivery.Config
 	flags                  *pflag.FlagSet
 }
@@ -220,7 +220,7 @@ func (o *nodeFlags) spec(f *cluster.File, several bool) node.Spec {
 		group = fmt.Sprintf("group %d: ", f.Group)
 	}
 	s := node.Spec{StateDir: o.state, KeyFile: o.key, Core: node.CoreOfFile, Hold: o.hold.spec(),
-		Parks: true}
+		Parks: true, HoldLevel: o.holdLevel}
 	s.Warn = func(format string, args ...any) {
 		warn(group+format, args...)
 	}

@@ -97,6 +97,8 @@ second signal ends it at once.`,
 	c.Flags().Lookup("snapshot-padding").Hidden = true
 	if role.Has(cluster.Learner) {
 		addRing(c.Flags(), &o.ring)
+		c.Flags().BoolVar(&o.holdLevel, "hold-level", false,
+			"during an upgrade, keep the cluster version from rising, so that you can go back")
 		c.MarkFlagsMutuallyExclusive("ring", "check")
 	}
 	return c

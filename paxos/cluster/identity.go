@@ -3,7 +3,9 @@ package cluster
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -177,6 +179,31 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 		"If it is lost, so are the acceptor's promises: %s. "+
 		"If this cluster has never run, %s and write the line that it prints into the file",
 		s.dir, n.Identity, f.Name, n.ID, back, initialise), nil
+}
+
+// MissingIdentity returns what to do if acceptor n has never run in a state directory, and needs an
+// identity that is not there; else "". It changes nothing.
+func (f *File) MissingIdentity(dir string, n Node) string {
+	founds, oneProgram := f.Cluster == 0, f.Transport == TransportMem && n.Identity == 0
+	if !n.Roles.Has(Acceptor) || n.Spare || founds || oneProgram {
+		return ""
+	}
+	s := NewState(hostDisk{}, dir, f.Cluster, f.Group, n.ID)
+	names, err := s.disk.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Sprintf("mount the disk, or name the directory with --state-dir; if this cluster "+
+			"has never run, run `wirepaxos acceptor init --state-dir %s`, and write the line that it "+
+			"prints into %s", dir, f.Name)
+	}
+	marked, _ := s.Marked() // Objection returns the error
+	if marked || slices.ContainsFunc(names, s.isLog) {
+		return "" // it may have been readmitted under another identity
+	}
+	objection, err := s.Objection(f, n)
+	if err != nil {
+		return err.Error()
+	}
+	return objection
 }
 
 // LocalState returns the state directory that `wirepaxos cluster new --local` makes beside a

@@ -69,6 +69,7 @@ type Config struct {
 	AllowGaps bool                         // as in Spec
 
 	Level        paxos.Level // the highest that learners and their application can apply
+	HoldLevel    bool        // as in Spec
 	MissingAfter paxos.Time  // as in paxos.ProposerConfig
 
 	onHostDisk bool // the state directories are those of this machine, not simulated ones

@@ -211,7 +211,7 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) {
 	lc := learnerConfig(c.File, id, n.mtu)
 	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.patience.ns
-	lc.Links = &n.links
+	lc.Links, lc.HoldLevel = &n.links, c.HoldLevel
 	var state State
 	if c.States != nil {
 		state = c.States(paxos.NodeID(id))

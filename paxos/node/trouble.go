@@ -50,6 +50,10 @@ func learnerTrouble(id paxos.NodeID, r *paxos.Learner) (t troubles) {
 	if err := r.Outdated(); err != nil {
 		t.add("learner %d: %v", id, err)
 	}
+	if r.HoldsLevel() {
+		t.add("learner %d holds the level at %v, so newer features are off: to end the upgrade, "+
+			"start it without --hold-level", id, r.Level())
+	}
 	return append(t, rebornTrouble("learner", id, r.Counters.Reborn)...)
 }
 

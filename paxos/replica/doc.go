@@ -68,7 +68,7 @@
 // change. The cluster raises Command.Level once all replicas can apply a higher one. A replica that
 // has been missing for ten minutes does not count. If it comes back with the old program, it
 // applies nothing, and says so. `wirepaxos status` shows the level, and who holds it back: see
-// Config.Control.
+// Config.Control. Config.HoldLevel keeps it from rising, so that an upgrade can be undone.
 //
 // Two more things wait until a machine has applied a command of the new level: submitting commands
 // that old programs do not know, and writing a Checkpoint that they cannot read. A machine whose

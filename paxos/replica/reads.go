@@ -17,7 +17,8 @@ type reads struct {
 
 	retry       paxos.Time   // the configured client_retry
 	pathTimeout atomic.Int64 // the learner's
-	measureAt   paxos.Time   // when to read that again
+	quorum      atomic.Int64 // of the learner's membership
+	measureAt   paxos.Time   // when to read those again
 
 	verified verify.Machine // nil: the machine has no digest
 	ended    bool           // the learner has stopped for good
@@ -31,6 +32,8 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 	if now >= w.measureAt {
 		w.measureAt = now + w.retry
 		w.follow(l.PathTimeout())
+		members := l.Members()
+		w.quorum.Store(int64(paxos.Quorum(members.Size())))
 	}
 	if l.Ended() && !w.ended {
 		w.ended = true

@@ -24,6 +24,9 @@ type Config struct {
 	Program      string // paxoskv
 	Port         int    // for clients, of the first replica; the others have the next ones
 	SentinelPort int    // likewise; 0: 10,000 higher, or any that is free
+	Host         string // that clients' ports are bound to; "": 127.0.0.1
+	Announce     string // host that Sentinels tell clients; "": Host, or this machine's address
+	PasswordFile string // "": clients need none, and Host must be the loopback
 	StateDir     string
 	Forget       bool      // the data goes at the end
 	JSON         string    // file that tells which replicas run; "": none
@@ -61,6 +64,10 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 	}
 	if most := math.MaxUint16 + 1 - Replicas; c.SentinelPort < 0 || c.SentinelPort > most {
 		return fmt.Errorf("--sentinel-port %d: choose one from 1 to %d", c.SentinelPort, most)
+	}
+	err := c.chooseHosts()
+	if err != nil {
+		return err
 	}
 	if err := os.MkdirAll(c.StateDir, 0o700); err != nil {
 		return fmt.Errorf("--state-dir: %w", err)

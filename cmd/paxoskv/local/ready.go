@@ -37,7 +37,7 @@ func (l *local) awaitReady(ctx context.Context) []Replica {
 // serving returns the replicas that reach a quorum, or nil if there is something to wait for.
 func (l *local) serving() (serving []Replica) {
 	for _, r := range l.list() {
-		if r.Running && strings.HasPrefix(ask(r.Addr, "SENTINEL CKQUORUM mymaster", 1), "+OK") {
+		if r.Running && strings.HasPrefix(l.ask(r, "SENTINEL CKQUORUM mymaster", 1), "+OK") {
 			serving = append(serving, r)
 		} else if r.refusal == nil {
 			return nil
@@ -48,7 +48,7 @@ func (l *local) serving() (serving []Replica) {
 	}
 	var named []string
 	for _, r := range serving {
-		named = append(named, ask(r.Addr, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", 5))
+		named = append(named, l.ask(r, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", 5))
 	}
 	if named[0] == "" || len(slices.Compact(named)) > 1 {
 		return nil
@@ -56,9 +56,10 @@ func (l *local) serving() (serving []Replica) {
 	return serving
 }
 
-// ask returns the last of so many lines of a reply, or "".
-func ask(address, command string, lines int) (line string) {
-	c, err := net.DialTimeout("tcp", address, time.Second)
+// ask asks a replica's Sentinel, which needs no password. It returns the last of so many lines of
+// the reply, or "".
+func (l *local) ask(r Replica, command string, lines int) (line string) {
+	c, err := net.DialTimeout("tcp", l.bound(r.Sentinel), time.Second)
 	if err != nil {
 		return ""
 	}

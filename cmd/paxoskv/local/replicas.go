@@ -32,24 +32,22 @@ type Replica struct {
 func (l *local) placeReplicas() error {
 	for i := range l.replicas {
 		r := &l.replicas[i]
-		*r = Replica{ID: i + 1, Addr: loopback(l.Port + i),
-			Sentinel: loopback(cmp.Or(l.SentinelPort, l.Port+toLogPort) + i)}
+		*r = Replica{ID: i + 1, Addr: l.address(l.Port + i),
+			Sentinel: l.address(cmp.Or(l.SentinelPort, l.Port+toLogPort) + i)}
 		if l.SentinelPort != 0 {
 			continue
 		}
-		free, err := net.Listen("tcp", r.Sentinel)
+		free, err := net.Listen("tcp", l.bound(r.Sentinel))
 		if err != nil {
-			if free, err = net.Listen("tcp", loopback(0)); err != nil {
+			if free, err = net.Listen("tcp", net.JoinHostPort(l.Host, "0")); err != nil {
 				return fmt.Errorf("a port for a Sentinel: %w", err)
 			}
 		}
 		defer free.Close()
-		r.Sentinel = free.Addr().String()
+		r.Sentinel = l.address(free.Addr().(*net.TCPAddr).Port)
 	}
 	return nil
 }
-
-func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 const (
 	longestPause = 5 * time.Second
@@ -87,8 +85,14 @@ func (l *local) runOnce(ctx context.Context, i int) error {
 	r, said := l.list()[i], &output{to: l.Out}
 	// Clients find the read-only port through the Sentinels, so any will do.
 	cmd := exec.Command(l.Program, "serve", "--config", l.file, "--id", strconv.Itoa(r.ID),
-		"--listen", r.Addr, "--sentinel-listen", r.Sentinel, "--read-only-listen", loopback(0),
-		"--state-dir", l.directory(i))
+		"--listen", l.bound(r.Addr), "--sentinel-listen", l.bound(r.Sentinel),
+		"--read-only-listen", net.JoinHostPort(l.Host, "0"), "--state-dir", l.directory(i))
+	if l.Announce != l.Host {
+		cmd.Args = append(cmd.Args, "--announce", r.Addr)
+	}
+	if l.PasswordFile != "" {
+		cmd.Args = append(cmd.Args, "--password-file", l.PasswordFile)
+	}
 	if l.rings {
 		cmd.Args = append(cmd.Args, "--shared-memory")
 	}
@@ -132,7 +136,7 @@ func (l *local) ended(i int, refusal error) error {
 	others := slices.ContainsFunc(l.replicas[:], func(o Replica) bool {
 		return o.ID != r.ID && o.refusal != nil
 	})
-	if !l.ready && (others || strings.Contains(refusal.Error(), "-listen 127.0.0.1:")) {
+	if !l.ready && (others || strings.Contains(refusal.Error(), "-listen ")) {
 		return refusal
 	}
 	if l.ready && (before == nil || before.Error() != refusal.Error()) {

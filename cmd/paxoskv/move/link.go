@@ -140,6 +140,8 @@ func (s Server) greet(l *link, user string, passwords []string) (err error) {
 		err = nil
 	}
 	switch {
+	case says(err, "CLUSTERDOWN"): // `export --stale` can go on, and other commands get it again
+		return nil
 	case says(err, "NOAUTH"):
 		return fmt.Errorf("%s wants a password: name a file that has it with %spassword-file",
 			l.name, s.Flags)

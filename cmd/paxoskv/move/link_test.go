@@ -16,7 +16,7 @@ func TestGreetWaits(t *testing.T) {
 	replies := strings.NewReader("-LOADING data\r\n-BUSY a script\r\n+PONG\r\n")
 	l := &link{Conn: ours}
 	l.in.Reader = bufio.NewReader(replies)
-	if err := (Server{}).greet(l, "", ""); err != nil {
+	if err := (Server{}).greet(l, "", nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -60,6 +60,10 @@ func ping(c *conn, args [][]byte) error {
 		c.out.Array(2)
 		c.out.Text("pong")
 		c.out.Bulk(bytes.Join(args[1:], nil))
+	case c.replica != nil && c.replica.Refusal() != nil:
+		// A lost quorum is no such error: clients that begin with PING can still ask SENTINEL, and
+		// read after READONLY.
+		return errDown{c.replica.Refusal()}
 	case len(args) == 2:
 		c.out.Bulk(args[1])
 	default:
@@ -86,7 +90,7 @@ func wait(c *conn, args [][]byte) error {
 	case timeout < 0:
 		return errors.New("ERR timeout is negative")
 	}
-	c.out.Int(int64(c.Quorum - 1))
+	c.out.Int(int64(c.quorumSize() - 1))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"wirepaxos/cmd/paxoskv/internal/hostip"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -105,8 +106,8 @@ func isLoopback(host string) bool {
 	return err == nil && ip.IP.IsLoopback()
 }
 
-// host returns the host at which clients find an address that this replica listens on, or "" if its
-// options do not say.
+// host returns the host at which clients find an address that this replica listens on, or "" if
+// this machine has no address.
 func (o *Options) host(listen string) string {
 	host, _, _ := net.SplitHostPort(cmp.Or(o.Announce, listen))
 	if ip, err := netip.ParseAddr(host); host != "" && (err != nil || !ip.IsUnspecified()) {
@@ -115,17 +116,22 @@ func (o *Options) host(listen string) string {
 	if o.PasswordFile == "" {
 		return "127.0.0.1"
 	}
-	if n, err := o.File.Node(o.Node); err == nil && n.IP.IsValid() {
-		return n.IP.String()
+	n, err := o.File.Node(o.Node)
+	if err == nil && n.Advertised() != "" {
+		return n.Advertised()
 	}
-	return ""
+	return hostip.Find() // replicas talk over raw Ethernet
 }
 
 // isAlone reports whether this replica serves only its own machine, and others run elsewhere.
 func (o *Options) isAlone() bool {
 	own, err := o.File.Node(o.Node)
-	return err == nil && o.Announce == "" && isLoopback(o.host(o.Listen)) &&
-		slices.ContainsFunc(o.File.Nodes, func(n cluster.Node) bool {
-			return n.IP.IsValid() && !n.IP.IsLoopback() && n.IP != own.IP
-		})
+	elsewhere := func(n cluster.Node) bool {
+		at := n.Advertised()
+		return at != "" && at != own.Advertised() && at != "localhost" && !n.IP.IsLoopback()
+	}
+	host := o.host(o.Listen)
+	ownName := !own.IP.IsValid() && host == own.Address // it need not resolve yet
+	return err == nil && o.Announce == "" && slices.ContainsFunc(o.File.Nodes, elsewhere) &&
+		!ownName && isLoopback(host)
 }

@@ -46,7 +46,7 @@ var sentinelCommands = []command{
 		}
 		return byName(func(c *conn) {
 			c.out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be "+
-				"reached", c.Quorum))
+				"reached", c.monitored().quorumSize()))
 		})(c, args)
 	}),
 	refusal("sentinel|failover", 3, 0, "there is nothing to fail over: each replica takes writes"),
@@ -111,7 +111,8 @@ func (c *conn) describePrimary() {
 		"role-reported-time", "0", "config-epoch", strconv.FormatUint(epoch, 10),
 		"num-slaves", strconv.Itoa(len(c.readOnlyPeers())),
 		"num-other-sentinels", strconv.Itoa(len(c.sentinelPeers())),
-		"quorum", strconv.Itoa(c.Quorum), "failover-timeout", "0", "parallel-syncs", "1")
+		"quorum", strconv.Itoa(c.monitored().quorumSize()), "failover-timeout", "0",
+		"parallel-syncs", "1")
 }
 
 func (c *conn) describeReplicas() {

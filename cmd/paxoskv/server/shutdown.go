@@ -11,14 +11,11 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// Each of the three steps of a shutdown gives up after shutdownStep, or later on a far path.
-const (
-	shutdownStep = time.Second
-	shutdownPoll = time.Millisecond
-)
+// shutdownPoll is the time between two looks at a step of a shutdown.
+const shutdownPoll = time.Millisecond
 
 // shutDown ends Serve without an outage. The replica hands over its roles while it still serves,
-// and then answers the commands that it has begun.
+// and then answers the commands that it has begun. Each step gives up after the timeout of a probe.
 func (s *Server) shutDown() {
 	defer s.Close()
 	s.stopping.Store(true)
@@ -27,8 +24,9 @@ func (s *Server) shutDown() {
 	case <-s.ended.Done():
 		return
 	}
+	bound := s.quorum.atLeast(time.Duration(s.quorum.timeout.Load()))
 	for _, step := range []func(context.Context){s.replica.StepDown, s.handOverPrimary, s.drain} {
-		ctx, cancel := context.WithTimeout(s.ended, s.quorum.atLeast(shutdownStep))
+		ctx, cancel := context.WithTimeout(s.ended, bound)
 		step(ctx)
 		cancel()
 	}

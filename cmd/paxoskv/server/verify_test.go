@@ -102,7 +102,7 @@ func TestDisputeStopsReads(t *testing.T) {
 		all.awaitReply(i, "GET k", "-CLUSTERDOWN")
 		c := all.dial(i)
 		c.do("READONLY")
-		for _, line := range []string{"GET k", "SET k v"} {
+		for _, line := range []string{"GET k", "SET k v", "PING"} {
 			if reply := c.do(line); !strings.Contains(reply, "verify --keep NODE") {
 				t.Errorf("replica %d, %s: %s", i+1, line, reply)
 			}
