@@ -72,6 +72,16 @@ var runs = []run{
 	breaks("membership", "DISTANCE=1", "KEEP_LEADING"),
 	breaks("membership", "DISTANCE=1 EPOCHS=3", "CHANGE_UNAWAITED"),
 	breaks("membership", "DISTANCE=1", "NEVER_DONE"),
+
+	holds("founding", "NODES=2 WIPES=3", ""),
+	holds("founding", "NODES=3 WIPES=1 CRASHES=0", ""),
+	breaks("founding", "NODES=2 WIPES=2", "PIN_IN_MEMORY"),
+	breaks("founding", "NODES=2 WIPES=2", "OLD_ANSWERS"),
+	breaks("founding", "NODES=2 WIPES=2", "WITHOUT_ONE"),
+	breaks("founding", "NODES=2 WIPES=2", "PROPOSE_ONCE"),
+	breaks("founding", "NODES=2 WIPES=2", "PIN_UNCONFIRMED"),
+	breaks("founding", "NODES=2 WIPES=2", "BEGIN_ALONE"),
+	breaks("founding", "NODES=2 WIPES=2", "NEVER_DONE"),
 }
 
 // largeRuns take minutes.
