@@ -60,6 +60,10 @@ less is missing. The command says what may be. It changes no file of the old
 cluster. All learners in these directories get one state, and others take it
 from them.
 
+For a cluster that was started with --peers, name founded.toml of a state
+directory as the file. The command then pins the new cluster in each --state
+directory. Start those nodes as before, and all others with empty directories.
+
 Directories that were restored from snapshots may hold different histories. The
 command then says where they fork and what each has since. If only one has
 values of clients since, that one goes on. Otherwise it changes nothing until

@@ -34,10 +34,11 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n5.sessions by which session settings a durable learner delivers
 //	c9f3c…-g1-n3.starts   how often a node with a key has started
 //	82ab0….identity       an acceptor's right to vote, in any cluster (identity.go)
+//	founded.*             what node.Found keeps (founded.go)
 //
-// All but the lock and the log are one line of text with a CRC-32C, and are replaced atomically. A
-// node whose rounds or marker alone were deleted has forgotten its promises, and does not know it:
-// delete its identity too.
+// All but the lock, the log and the last are one line of text with a CRC-32C, and are replaced
+// atomically. A node whose rounds or marker alone were deleted has forgotten its promises, and does
+// not know it: delete its identity too.
 type State struct {
 	disk   Disk
 	dir    string

@@ -3,7 +3,8 @@
 // A program describes its nodes in a Spec and opens a Process. Open checks the Spec and opens ports
 // and state directory. Run runs the loop on the calling goroutine until another one calls Stop.
 // Learners and clients then leave the cluster. Close releases everything. A Process is one loop and
-// one group: a program that runs several groups opens one for each.
+// one group: a program that runs several groups opens one for each. If the cluster file has no
+// cluster id, Found completes the Spec before Open.
 //
 // The application of a learner is Spec.Deliver, which gets every value once, in the same order on
 // every learner. A Source submits values. A Reader learns when the application shows all that was

@@ -157,7 +157,6 @@ func (w *founding) open() error {
 		return err
 	}
 	w.lane, w.names = newLane(wires.ports[0], found.FrameSize), wires.names
-	w.lane.roamer.AcceptUnknown()
 	for _, n := range w.List.Servers {
 		peer := dataplane.NoPeer
 		for _, e := range far {
@@ -272,9 +271,12 @@ func (w *founding) result() (Spec, error) {
 	if w.pin == nil {
 		return s, nil
 	}
-	ignored := w.List.Beyond(status.Charter)
+	given := *w.spec.File
+	given.First, given.Firsts = f.First, f.Firsts // a recovery sets them, not people
+	asked := found.Charter{Settings: settingsOf(&given)}
+	ignored := asked.Beyond(status.Charter)
 	if ignored != "" {
-		s.warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(w.List))
+		s.warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(asked))
 	}
 	f.Charter, s.Nodes = status.Encode(), []uint16{status.ID}
 	err = w.pin.replace("toml", f.Encode())

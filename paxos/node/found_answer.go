@@ -21,7 +21,7 @@ func (n *Node) answerFounding(l *lane, f *dataplane.Frame) {
 // the Internet may have sent the frame.
 func (l *lane) readFounding(f *dataplane.Frame, group paxos.Group,
 	g *seal.Guard) (found.Header, []byte, paxos.Drop) {
-	if g == nil && l.isUnknown(f) && l.roamer.Source(f).IP.IsValid() {
+	if g == nil && f.Peer == l.unknown && l.roamer.Source(f).IP.IsValid() {
 		return found.Header{}, nil, paxos.DropSource
 	}
 	return found.Read(f.Data, group, g)
@@ -30,14 +30,9 @@ func (l *lane) readFounding(f *dataplane.Frame, group paxos.Group,
 // replyFounding answers a question at the address that it came from, and remembers nothing.
 func (l *lane) replyFounding(question *dataplane.Frame, h found.Header, status []byte,
 	g *seal.Guard) {
-	if !l.isUnknown(question) || l.roamer.SetPeerAddr(question.Peer, l.roamer.Source(question)) {
+	if question.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(question)) {
 		l.sendFounding(question.Peer, h.Reply(), status, g)
 	}
-}
-
-// isUnknown reports whether a frame came from an address that no peer has.
-func (l *lane) isUnknown(f *dataplane.Frame) bool {
-	return l.roamer != nil && f.Peer == l.roamer.AcceptUnknown()
 }
 
 // sendFounding sends a founding frame at once. If the port has no room, the next question makes up

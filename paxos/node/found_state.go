@@ -25,8 +25,8 @@ type pinnedSetting struct {
 func pinnedSettings(f *cluster.File) []pinnedSetting {
 	return []pinnedSetting{{"storage", &f.Storage}, {"window", &f.Window},
 		{"distance", &f.Distance}, {"max_value", &f.MaxValue}, {"sessions", &f.Sessions},
-		{"session_idle", &f.SessionIdle}, {"groups", &f.Groups}, {"first", &f.First},
-		{"firsts", &f.Firsts}}
+		{"session_idle", &f.SessionIdle}, {"group", &f.Group}, {"groups", &f.Groups},
+		{"first", &f.First}, {"firsts", &f.Firsts}}
 }
 
 func settingsOf(f *cluster.File) (settings []string) {

@@ -304,6 +304,9 @@ func TestFoundedClusterIsRecovered(t *testing.T) {
 	for _, m := range s.foundThree() {
 		s.until("old and new values count",
 			func() bool { return s.status(m).Learners[0].Delivered == 6 })
+		if said := m.said.Load().(string); strings.Contains(said, "no effect") {
+			t.Error(said)
+		}
 		if m.spec.File.Cluster != 77 || m.spec.File.Settings() != f.Settings() {
 			t.Errorf("a node runs\n%s\nand the recovery printed\n%s", m.spec.File.Encode(),
 				f.Encode())

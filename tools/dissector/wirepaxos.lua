@@ -295,6 +295,12 @@ function wirepaxos.dissector(tvb, pinfo, root)
 	pinfo.cols.protocol = "wirepaxos"
 	local tree = root:add(wirepaxos, tvb())
 	if lacks(tvb, tree, 0, 64, tvb:reported_len()) then return end
+	if tvb(3, 1):uint() == 8 then -- a founding frame has text or padding, and no messages
+		show(tvb, tree, "", layouts.sealed, 0)
+		pinfo.cols.info = string.format("%d > %s: founding %s", tvb(58, 1):uint(), destinations(tvb),
+			tvb(40, 1):uint() == 0 and "question" or "answer")
+		return
+	end
 	local offset = show(tvb, tree, "", layouts[tvb(3, 1):uint() == 2 and "sealed" or "frame"], 0)
 	local limit, names = offset + tvb(62, 2):le_uint(), {}
 	if limit > tvb:reported_len() then
