@@ -74,6 +74,25 @@ func TestTwoEmptyNodesNeverFound(t *testing.T) {
 	}
 }
 
+func TestLatePinOfAWipedFounder(t *testing.T) {
+	list := listOf("a", "b")
+	a, b := start(t, list, "a", false), start(t, list, "b", false)
+	meet := func() { // both propose, and b pins
+		a.Take(1, a.Nonce(), b.Status())
+		b.Take(0, b.Nonce(), a.Status())
+		b.Take(0, b.Nonce(), a.Status())
+		want(t, b, Pinned, "")
+	}
+	meet()
+	nonce, late := a.Nonce(), b.Status()
+	b = start(t, list, "b", false)
+	meet()
+	a.Take(1, nonce, late)
+	want(t, a, Proposed, "")
+	talk(a, b)
+	want(t, a, Begun, "")
+}
+
 func TestClustersOfOneListDiffer(t *testing.T) {
 	a, b, c := three(t)
 	talk(a, b, c)
