@@ -145,3 +145,19 @@ func TestFoundSeveralGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestClientTakesTheServersOfTheCharter(t *testing.T) {
+	s := newSite(t)
+	given := s.spec(siteClient, 1).File
+	list, _ := listOf(given)
+	c := found.Charter{Cluster: 9, Servers: []found.Server{{ID: 1, Identity: 5,
+		Address: list.Servers[0].Address}}}
+	for i, proposers := range []int{2, 3, 4, 5, 6, 7, 1} { // in the end some must have left
+		c.Servers = append(c.Servers,
+			found.Server{ID: uint16(10 + i), Address: fmt.Sprint("kv", i)})
+		f, err := complete(given, list, c, true)
+		if err != nil || len(f.Proposers()) != proposers {
+			t.Fatalf("%d servers: %v in\n%s", len(c.Servers), err, f.Encode())
+		}
+	}
+}

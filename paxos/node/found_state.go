@@ -67,7 +67,7 @@ func addressOf(f *cluster.File, n cluster.Node) string {
 
 // complete returns a copy of the file with cluster id, settings, ids and identities of a charter.
 // A founder that has left the list stays an acceptor, since the first membership names it. A client
-// takes all servers of the charter.
+// takes all servers of the charter, also those that its list lacks, if a file can have so many.
 func complete(given *cluster.File, list, c found.Charter, client bool) (*cluster.File, error) {
 	f := *given
 	f.Cluster, f.Groups, f.Firsts, f.Nodes = c.Cluster, nil, nil, nil
@@ -87,7 +87,7 @@ func complete(given *cluster.File, list, c found.Charter, client bool) (*cluster
 				return nil, fmt.Errorf("node %d of the cluster: %w", server.ID, err)
 			}
 			n.Roles |= cluster.Client
-			if !client {
+			if !client || len(c.Servers) > cluster.MaxAcceptors {
 				n.Roles = cluster.Acceptor
 			}
 		}
