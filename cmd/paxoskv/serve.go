@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/paxoskv/server"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
@@ -19,12 +22,14 @@ const ringFrames = 1024
 func newServe() *cobra.Command {
 	o := server.Options{Warn: warn}
 	o.Version, _ = host.ReadBuild()
-	var config, memory, log string
+	var place placeFlags
+	var memory, log string
 	var rings bool
 	c := &cobra.Command{
-		Use:   "serve --id N [flags]",
+		Use:   "serve --peers LIST|--id N [flags]",
 		Short: "Run a replica and serve Redis clients",
-		Example: `  wirepaxos cluster new > cluster.toml
+		Long:  "Runs a replica and serves Redis clients.\n\n" + peers.Help,
+		Example: `  paxoskv serve --peers kv1.example,kv2.example,kv3.example --key cluster.key
   paxoskv serve --config cluster.toml --id 1 --listen :6379 --password-file secret`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
@@ -37,22 +42,21 @@ func newServe() *cobra.Command {
 			if o.MaxMemory, err = parseBytes(memory); err != nil {
 				return fmt.Errorf("--max-memory: %w", err)
 			}
-			f, warnings, err := cluster.Load(config)
+			err = place.load(c, &o)
+			if errors.Is(err, context.Canceled) { // by a signal, while it waited for its cluster
+				return nil
+			}
 			if err != nil {
 				return err
 			}
-			for _, w := range warnings {
-				o.Warn("%v", w)
-			}
-			if o.File = f; rings {
-				f.Transport, f.RingFrames = cluster.TransportMem, ringFrames
+			if rings {
+				o.File.Transport, o.File.RingFrames = cluster.TransportMem, ringFrames
 			}
 			return server.Run(c.Context(), o)
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&config, "config", "f", "cluster.toml",
-		`cluster file, the same on all machines: see "wirepaxos cluster"`)
+	place.add(c)
 	f.BoolVar(&rings, "shared-memory", false,
 		"all replicas run on this machine with this flag, and talk through rings in /dev/shm")
 	f.Uint16Var(&o.Node, "id", 0, `node to run; its roles are ["replica", "client"]`)

@@ -12,16 +12,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-func newClient() *cobra.Command {
-	var o nodeFlags
-	var l loadFlags
-	c := rig.ClientConfig{Load: rig.NewLoad()}
-	var check bool
-	var via string
-	command := &cobra.Command{
-		Use:   "client --id N|--via relay [flags]",
-		Short: "Load a cluster and measure: values/s and a latency histogram",
-		Long: `A client submits values to the leader, and counts a value when a learner answers
+const clientText = `A client submits values to the leader, and counts a value when a learner answers
 that it was delivered. It is a closed loop: --clients sessions have
 --outstanding values each in flight. It prints a line a second, and a report
 with a latency histogram at the end. A value without an answer is sent again,
@@ -36,6 +27,11 @@ With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and shuts out any other client
 that still uses them.
 
+With --peers the client learns the cluster from a majority of the replicas. Each
+client that runs needs an --id of its own, from 1 to 9. Client 4 is node 54 in
+the status and for "wirepaxos key client", so no replica ever has its id. Over
+UDP it needs the cluster's --key.
+
 --id 6,4,5 runs nodes 4 and 5 on the same loop as client 6, if the cluster file
 gives them the same address.
 
@@ -44,9 +40,21 @@ same load each. --group loads one alone. Each group has a session file of its
 own: its name ends in -g and the group.
 
 --via relay measures what programs get that submit through "wirepaxos relay",
-with a connection for each value in flight. It needs no cluster file.`,
+with a connection for each value in flight. It needs no cluster file.`
+
+func newClient() *cobra.Command {
+	var o nodeFlags
+	var l loadFlags
+	c := rig.ClientConfig{Load: rig.NewLoad()}
+	var check bool
+	var via string
+	command := &cobra.Command{
+		Use:   "client --id N|--via relay [flags]",
+		Short: "Load a cluster and measure: values/s and a latency histogram",
+		Long:  clientText,
 		Example: `  wirepaxos client --id 6 --outstanding 64 --duration 10s --json result.json
   wirepaxos client --id 6 --rate 200000 --duration 30s --csv latency.csv
+  wirepaxos client --interface eth1 --peers MAC1,MAC2,MAC3 --id 4
   wirepaxos client --via 127.0.0.1:6380 --clients 50`,
 		Args: cobra.NoArgs,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -63,7 +71,7 @@ with a connection for each value in flight. It needs no cluster file.`,
 	}
 	f := command.Flags()
 	f.StringVar(&via, "via", "", "address of a \"wirepaxos relay\" to load; relay: the usual one")
-	o.add(f)
+	o.add(command)
 	l.add(f, &c.Load)
 	f.Uint16VarP(&c.Proposer, "proposer", "p", 0, "node id of the proposer to try first")
 	f.BoolVar(&check, "check", false, "learners of this process keep an account of every delivery")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -45,6 +46,11 @@ AF_XDP the same mac (link = "udp4": ip) and queue.`,
 
 const newClusterText = `Prints a cluster.toml to fill in: 3 replicas and a client over AF_XDP. Each
 replica needs an identity: run "wirepaxos replica init" on its machine.
+
+With --peers it prints the file that is equivalent to that flag of the other
+commands, with only what differs from the defaults. It needs no identities: the
+replicas found the cluster at their first start. Add to it what flags cannot
+say. A cluster may change between the flag and this file at any restart.
 
 With --local N it prints a complete file instead: N replicas and a client on
 this machine, over UDP on the loopback. It needs no root and no NIC. The
@@ -85,12 +91,14 @@ func newClusterNew() *cobra.Command {
 	var from string
 	dirs := node.HostDirs(nil)
 	var groups, local int
+	var source peers.Flags
 	c := &cobra.Command{
 		Use:   "new",
 		Short: "Print a cluster file with a freshly drawn cluster id",
 		Long:  newClusterText,
 		Example: `  wirepaxos cluster new --local 3 > cluster.toml
   wirepaxos cluster new > cluster.toml
+  wirepaxos cluster new --peers kv1,kv2,kv3 --set lease=1s > cluster.toml
   wirepaxos cluster new --groups 4 > cluster.toml
   wirepaxos cluster new --from cluster.toml > anew.toml
   wirepaxos cluster new --from cluster.toml --state /var/lib/wirepaxos > anew.toml`,
@@ -108,17 +116,9 @@ func newClusterNew() *cobra.Command {
 				}
 				return printLocal(local)
 			}
-			f := cluster.New()
-			f.Nodes = cluster.Replicas(3)
-			for i := range f.Nodes {
-				f.Nodes[i].Interface = "eth1"
-				f.Nodes[i].MAC = cluster.MAC{2, 0, 0, 0, 0, byte(i + 1)}
-			}
-			if from != "" {
-				var err error
-				if f, err = recoverCluster(from, f.Cluster, dirs); err != nil {
-					return err
-				}
+			f, err := newFile(&source, from, dirs)
+			if err != nil {
+				return err
 			}
 			if groups < 0 || groups > cluster.MaxGroups || groups > 1 && len(f.Groups) > 0 {
 				return fmt.Errorf("--groups %d: want 1 to %d, and a file that has one so far",
@@ -127,7 +127,7 @@ func newClusterNew() *cobra.Command {
 			if groups > 1 {
 				f.SetGroups(cluster.GroupsFrom(f.Group, groups)...)
 			}
-			_, err := os.Stdout.Write(f.Encode())
+			_, err = os.Stdout.Write(f.Encode())
 			return err
 		},
 	}
@@ -135,7 +135,29 @@ func newClusterNew() *cobra.Command {
 	c.Flags().IntVar(&groups, "groups", 0, "number of groups in the file")
 	c.Flags().StringVar(&from, "from", "", "cluster file whose nodes and settings to keep")
 	addRecoveryFlags(c, dirs)
+	source.AddList(c)
+	for _, name := range []string{"peers", "storage", "set"} {
+		c.MarkFlagsMutuallyExclusive(name, "from")
+		c.MarkFlagsMutuallyExclusive(name, "local")
+	}
 	return c
+}
+
+// newFile returns the file of --peers, that of --from, or one to fill in.
+func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.File, error) {
+	f := cluster.New()
+	if from != "" {
+		return recoverCluster(from, f.Cluster, dirs)
+	}
+	if source.List != "" {
+		return source.Load(warn)
+	}
+	f.Nodes = cluster.Replicas(3)
+	for i := range f.Nodes {
+		f.Nodes[i].Interface = "eth1"
+		f.Nodes[i].MAC = cluster.MAC{2, 0, 0, 0, 0, byte(i + 1)}
+	}
+	return f, source.Apply(f)
 }
 
 func newClusterConvert() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -18,13 +19,15 @@ import (
 
 // doctorFlags are the flags of "wirepaxos doctor".
 type doctorFlags struct {
-	config, ids  string
+	source       peers.Flags
+	ids          string
 	state        string
 	group        uint16
 	interfaces   []string
 	json, strict bool
 	hold         holdFlags
 	rings        queueFlags
+	command      *cobra.Command
 	flags        *pflag.FlagSet
 
 	identities []doctor.Line // of acceptors that lack theirs; need sets it
@@ -33,13 +36,13 @@ type doctorFlags struct {
 func newDoctor() *cobra.Command {
 	var o doctorFlags
 	c := &cobra.Command{
-		Use:   "doctor [--config FILE [--id N]] [--interface IF]",
+		Use:   "doctor [--config FILE|--peers LIST] [--id N] [--interface IF]",
 		Short: "Find out what keeps roles from running, or from running well, and what to do",
 		Long: `Examines kernel, privileges, memory, cores and NICs, and prints a line for each finding: green is
 good, yellow runs slower or less evenly than it could, red does not start or does not work. Below a
 line that is not green stands what to do, mostly a command. doctor changes nothing.
 
-With --config the page is about what the nodes of a cluster file need. --id chooses the nodes;
+With --config or --peers the page is about what the nodes of a cluster need. --id chooses the nodes;
 without it they are those whose MAC or IP this machine has. --interface adds an interface. With
 neither, the page is about the machine in general. Give the flags that a role would get
 (--state-dir, --lock-memory, --mode and so on): the page is then about what they need.
@@ -61,14 +64,14 @@ if all lines about it are green.`,
 		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}
 	flags := c.Flags()
-	flags.StringVarP(&o.config, "config", "f", "", "cluster file")
+	o.source.Add(c, "", "cluster file")
 	flags.StringVar(&o.ids, "id", "", "nodes of the cluster file: 1,2,3 (default: this machine's)")
 	addState(flags, &o.state)
 	flags.Uint16Var(&o.group, "group", 0, "group of the cluster file; 0: all")
 	flags.StringArrayVarP(&o.interfaces, "interface", "i", nil, "interface; may be repeated")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.BoolVar(&o.strict, "strict", false, "make yellow red")
-	o.flags = flags
+	o.command, o.flags = c, flags
 	o.hold.add(flags)
 	o.rings.add(flags)
 	return c
@@ -112,8 +115,8 @@ func onTerminal(f *os.File) bool {
 func (o *doctorFlags) need() (*doctor.Need, error) {
 	var need *doctor.Need
 	switch {
-	case o.config != "":
-		f, err := loadFile(o.config)
+	case o.source.Config != "" || o.source.List != "":
+		f, err := o.load()
 		if err != nil {
 			return nil, err
 		}

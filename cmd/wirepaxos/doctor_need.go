@@ -37,7 +37,11 @@ func (o *nodeFlags) checkStrict(files []*cluster.File, ids []uint16) error {
 	}
 	page := doctor.Examine(need, doctor.ThisMachine())
 	if bad := page.Count(doctor.Red) + page.Count(doctor.Yellow); bad > 0 {
-		all := fmt.Sprintf("wirepaxos doctor --config %s --id %s", o.config,
+		source := "--config " + o.source.Config
+		if o.source.List != "" {
+			source = "--peers " + o.source.List
+		}
+		all := fmt.Sprintf("wirepaxos doctor %s --id %s", source,
 			strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ","))
 		if o.group != 0 {
 			all += fmt.Sprintf(" --group %d", o.group)

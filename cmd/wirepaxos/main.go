@@ -51,7 +51,7 @@ queue of a NIC and is pinned to a core.
 
   wirepaxos demo                    a whole cluster on this machine, measured
   wirepaxos cluster new --local 3   a cluster to start by hand on this machine
-  wirepaxos cluster new             a file to fill in for machines with a NIC`,
+  wirepaxos replica --peers A,B,C   a cluster of three machines: run it on each`,
 	}
 	root.AddCommand(
 		newRole("acceptor"), newRole("proposer"), newRole("learner"),

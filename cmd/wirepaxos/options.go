@@ -6,8 +6,10 @@ import (
 	"os"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
 	"wirepaxos/paxos/node"
@@ -15,8 +17,10 @@ import (
 
 // nodeFlags are the flags that every command has that runs nodes.
 type nodeFlags struct {
-	config, state, control string
-	key, http              string
+	source                 peers.Flags
+	noFound                bool
+	state, control         string
+	key, http, bind        string
 	ids                    string
 	iface, idle            string
 	transport, link, batch string
@@ -34,6 +38,7 @@ type nodeFlags struct {
 	gc                     string
 	strict, holdLevel      bool
 	ring                   delivery.Config
+	command                *cobra.Command
 	flags                  *pflag.FlagSet
 }
 
@@ -45,10 +50,13 @@ func addState(flags *pflag.FlagSet, dir *string) {
 		"directory of what must survive a restart: proposer rounds, acceptor identities (\"wirepaxos acceptor init\") and logs")
 }
 
-func (o *nodeFlags) add(flags *pflag.FlagSet) {
-	o.flags = flags
-	flags.StringVarP(&o.config, "config", "f", "cluster.toml",
+func (o *nodeFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	o.command, o.flags = c, flags
+	o.source.Add(c, "cluster.toml",
 		"cluster file: cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos")
+	peers.AddNoFound(c, &o.noFound)
+	peers.AddBind(c, &o.bind)
 	flags.StringVar(&o.ids, "id", "",
 		"node to run, or several of one endpoint: 1,2,3 (in a paxos.conf: the role's number)")
 	addState(flags, &o.state)
@@ -100,7 +108,7 @@ func (o *nodeFlags) add(flags *pflag.FlagSet) {
 
 // load reads the cluster file and applies the flags that were given.
 func (o *nodeFlags) load() (*cluster.File, error) {
-	f, err := loadFile(o.config)
+	f, err := o.source.Load(warn)
 	if err != nil {
 		return nil, err
 	}
@@ -131,10 +139,7 @@ func (o *nodeFlags) load() (*cluster.File, error) {
 	o.rings.apply(f, given)
 	given("heartbeat", func() { f.Timing.Heartbeat = o.heartbeat })
 	given("leader-timeout", func() { f.Timing.LeaderTimeout = o.timeout })
-	if err := f.Validate(); err != nil {
-		return nil, err
-	}
-	return chooseGroup(f, o.group)
+	return f, f.Validate()
 }
 
 // addMulticast adds the flag of how what is for several nodes leaves.
@@ -171,6 +176,9 @@ func (o *nodeFlags) place(f *cluster.File, ids []uint16) error {
 			}
 			if o.flags.Changed("interface") {
 				n.Interface = o.iface
+			}
+			if o.bind != "" {
+				n.Bind = o.bind
 			}
 			if o.flags.Changed("queue") {
 				n.Queue, n.Queues = eachOr(o.queues)

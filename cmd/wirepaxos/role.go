@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -60,9 +62,9 @@ func newRole(name string) *cobra.Command {
 		panic(err)
 	}
 	c := &cobra.Command{
-		Use:   name + " --id N [flags]",
+		Use:   name + " --peers LIST|--id N [flags]",
 		Short: roleTexts[name].short,
-		Long: roleTexts[name].long + `
+		Long: roleTexts[name].long + "\n\n" + peers.Help + `
 
 The processes of a cluster may be started in any order. Nodes with the same
 address in the cluster file run in one process: --id 1,2 names them all, one of
@@ -71,14 +73,18 @@ each on a loop with its own queue, UDP port and core; --group runs one alone.
 
 On Ctrl-C or SIGTERM a leader hands over, and the process ends in good order. A
 second signal ends it at once.`,
-		Example: "  wirepaxos " + name + " --config cluster.toml --id 1",
-		Args:    cobra.NoArgs,
+		Example: "  wirepaxos " + name + " --config cluster.toml --id 1\n" +
+			"  wirepaxos replica --peers node1.example,node2.example,node3.example --key cluster.key",
+		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			open := o.open
 			if check || o.stages > 0 {
 				open = o.measured(check, nil)
 			}
 			h, stop, err := o.start(role, open)
+			if errors.Is(err, context.Canceled) { // by a signal, while it waited for its cluster
+				return nil
+			}
 			if err != nil {
 				return err
 			}
@@ -89,7 +95,7 @@ second signal ends it at once.`,
 	if role.Has(cluster.Acceptor) {
 		c.AddCommand(newInit(name))
 	}
-	o.add(c.Flags())
+	o.add(c)
 	c.Flags().BoolVar(&check, "check", false,
 		"learners record every delivery, to be compared by \"wirepaxos demo\" and tests")
 	c.Flags().UintVar(&o.padding, "snapshot-padding", 0,
@@ -194,7 +200,15 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 	if err != nil {
 		return nil, nil, err
 	}
-	if ids, err = o.find(f, role); err != nil {
+	if f.Cluster == 0 {
+		f, ids, err = o.found(f, role)
+	} else {
+		ids, err = o.find(f, role)
+	}
+	if err == nil {
+		f, err = chooseGroup(f, o.group)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	if err = o.place(f, ids); err != nil {

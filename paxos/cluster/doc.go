@@ -4,7 +4,7 @@
 // The life of a configuration:
 //
 //  1. New draws a cluster id, the operator adds nodes, and Encode writes cluster.toml. All machines
-//     get the same file.
+//     get the same file. Or each machine calls FromPeers, and node.Found completes the result.
 //  2. Load reads and validates it. An error is one line with the file, the line number, and what to
 //     write instead.
 //  3. A command applies its flags and calls Validate again. Errors still have line numbers.

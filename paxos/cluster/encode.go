@@ -9,10 +9,24 @@ import (
 
 // Encode returns the file as a cluster.toml: every setting with a comment, and of each node what is
 // not its default. Parse returns the same configuration again. For a file that was a paxos.conf, a
-// comment tells the old name of each node.
+// comment tells the old name of each node. A file of FromPeers has only what is not the default.
 func (f *File) Encode() []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%-11s = \"0x%016x\" # frames of other clusters are ignored\n", "cluster",
+	if f.Cluster == 0 && f.founds {
+		b.Write(f.encodeShort())
+	} else {
+		f.encodeSettings(&b)
+	}
+	for _, n := range f.Nodes {
+		if !f.isReserved(n) {
+			f.encodeNode(&b, n)
+		}
+	}
+	return b.Bytes()
+}
+
+func (f *File) encodeSettings(b *bytes.Buffer) {
+	fmt.Fprintf(b, "%-11s = \"0x%016x\" # frames of other clusters are ignored\n", "cluster",
 		f.Cluster)
 	for _, s := range f.settings() {
 		if s.key == "udp_segment" && f.UDPSegment == "" {
@@ -22,17 +36,13 @@ func (f *File) Encode() []byte {
 		if s.meaning != "" {
 			comment = s.meaning + ": " + comment
 		}
-		fmt.Fprintf(&b, "%-11s = %s # %s\n", s.key, s.value, comment)
+		fmt.Fprintf(b, "%-11s = %s # %s\n", s.key, s.value, comment)
 	}
-	fmt.Fprintln(&b, "\n[timing]")
+	fmt.Fprintln(b, "\n[timing]")
 	b.WriteString("# Lower bounds: on far or congested links, timers follow the measured round trip.\n")
 	for _, t := range f.Timing.fields() {
-		fmt.Fprintf(&b, "%-14s = \"%s\"\n", t.key, *t.value)
+		fmt.Fprintf(b, "%-14s = \"%s\"\n", t.key, *t.value)
 	}
-	for _, n := range f.Nodes {
-		f.encodeNode(&b, n)
-	}
-	return b.Bytes()
 }
 
 func (f *File) encodeNode(b *bytes.Buffer, n Node) {
@@ -71,7 +81,7 @@ func (f *File) encodeNode(b *bytes.Buffer, n Node) {
 			fmt.Fprintf(b, "%-9s = %s\n", k.key, k.value)
 		}
 	}
-	if n.Identity == 0 && n.Roles.Has(Acceptor) && !n.Spare {
+	if n.Identity == 0 && n.Roles.Has(Acceptor) && !n.Spare && !f.founds {
 		b.WriteString("# identity = \"0x…\" # without it this acceptor does not vote: " +
 			"run `wirepaxos acceptor init` on its machine\n")
 	}

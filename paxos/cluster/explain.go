@@ -32,6 +32,9 @@ func explainGroup(w io.Writer, f *File, steer bool) {
 		f.Group, f.Transport, f.Batch, f.Storage)
 	ends := f.Endpoints()
 	for _, e := range ends {
+		if f.isReserved(e.Nodes[0]) {
+			continue
+		}
 		core := ""
 		if e.Core != dataplane.NoCore {
 			core = fmt.Sprintf(", core %d", e.Core)
@@ -59,6 +62,10 @@ func explainGroup(w io.Writer, f *File, steer bool) {
 
 // explainIdentities prints which acceptors will not vote, and what to do about it.
 func explainIdentities(w io.Writer, f *File) {
+	if f.Cluster == 0 {
+		fmt.Fprintln(w, "the replicas draw their identities and the cluster id at their first start")
+		return
+	}
 	if !f.NamesIdentities() {
 		fmt.Fprintln(w, "a paxos.conf cannot name identities: run `wirepaxos acceptor init` once on each "+
 			"acceptor's machine before the first start, or `wirepaxos cluster convert` the file")

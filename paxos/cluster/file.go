@@ -19,7 +19,7 @@ const (
 // cluster.toml is its tag, or else its name in lower case; document (toml.go) has the exceptions.
 type File struct {
 	Name    string `toml:"-"` // path of the file, for error messages
-	Cluster uint64 // frames of other clusters are dropped; never 0
+	Cluster uint64 // frames of other clusters are dropped; 0: see FromPeers
 	Group   uint16 // several groups may share a NIC; never 0
 	// Groups are all groups of the file, Group the first of them; nil if there is one (groups.go).
 	Groups []uint16
@@ -69,6 +69,8 @@ type File struct {
 
 	lines map[string]int      // by key: "window", "timing.lease", "node[2]", "node[2].mac"
 	names map[confName]uint16 // of a paxos.conf; nil for a cluster.toml
+
+	founds bool // Cluster may be 0: the replicas found the cluster (peers.go)
 }
 
 // Timing holds the periods and time limits of the protocol.

@@ -27,6 +27,9 @@ func (f *File) Find(roles Roles, number uint16) (Node, error) {
 	if id, ok := f.names[confName{roles, number}]; ok {
 		return f.Node(id)
 	}
+	if f.Cluster == 0 && roles == Client {
+		return f.findClient(number)
+	}
 	known := f.having(roles)
 	for _, n := range known {
 		if _, named := f.confNameOf(n); n.ID == number && !named {

@@ -118,7 +118,7 @@ func oneLine(err error) string {
 // read moves the document's own fields into the File.
 func (d *document) read() (err error) {
 	f := d.File
-	if d.Cluster != "" {
+	if d.Cluster != "" && d.Cluster != autoID {
 		if f.Cluster, err = parseID(d.Cluster); err != nil {
 			return f.fault("cluster", "cluster %v", err)
 		}
@@ -154,6 +154,9 @@ func (d *document) read() (err error) {
 			return err
 		}
 		f.Nodes = append(f.Nodes, n)
+	}
+	if d.Cluster == autoID {
+		f.reserveClients()
 	}
 	return nil
 }

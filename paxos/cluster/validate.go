@@ -12,7 +12,7 @@ import (
 // Validate returns the first fault of the file. A file from Load, Parse or AddNode is valid; call
 // it again after changing a field.
 func (f *File) Validate() error {
-	if f.Cluster == 0 {
+	if f.Cluster == 0 && !f.founds {
 		return f.fault("cluster",
 			`cluster is missing: write cluster = and the id that "wirepaxos cluster new" draws`)
 	}

@@ -2,6 +2,7 @@
 //
 // A program implements Machine and opens a Replica. Any replica takes commands. All machines apply
 // the same commands in the same order, and Submit returns what the local one made of its command.
+// The cluster is a file (cluster.Load), or just the replicas' addresses (cluster.FromPeers).
 //
 // The life of a command:
 //

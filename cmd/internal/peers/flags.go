@@ -1,0 +1,117 @@
+// Package peers has the flags by which the commands of both programs name their cluster: a file, or
+// a list of peers.
+package peers
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"wirepaxos/paxos/cluster"
+)
+
+// Help explains --peers, for the description of a command.
+const Help = `With --peers a cluster needs no file. Run the same line on every machine and at
+every start. MACs mean raw Ethernet over AF_XDP. Host names and IP addresses,
+each with an optional port, mean UDP. Ids count from 1; ID=ADDRESS sets one. A
+node finds itself by its MAC, its address or its host name, and needs --id where
+none is in the list. Storage is "wal" unless --storage says otherwise.
+
+The cluster begins once all peers have started. A node that later starts with an
+empty state directory is let in as a new member. If all directories are empty at
+once, a new and empty cluster begins: --no-found forbids that.`
+
+// Flags name a cluster.
+type Flags struct {
+	Config, List string
+	storage      string
+	settings     []string
+}
+
+// AddList adds --peers and the flags for settings.
+func (o *Flags) AddList(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&o.List, "peers", "",
+		"all replicas, in place of a cluster file: MAC,MAC,MAC or HOST[:PORT],HOST,HOST")
+	f.StringVar(&o.storage, "storage", "",
+		"wal or memory; the same on all nodes (default: the file's, or wal with --peers)")
+	f.StringArrayVar(&o.settings, "set", nil,
+		"`KEY=VALUE` of any setting that \"wirepaxos cluster new\" prints, such as lease=1s; repeat it")
+}
+
+// Add adds all flags. config is the default cluster file.
+func (o *Flags) Add(c *cobra.Command, config, usage string) {
+	o.AddList(c)
+	c.Flags().StringVarP(&o.Config, "config", "f", config, usage)
+	c.MarkFlagsMutuallyExclusive("peers", "config")
+}
+
+// AddNoFound adds --no-found.
+func AddNoFound(c *cobra.Command, noFound *bool) {
+	c.Flags().BoolVar(noFound, "no-found", false,
+		"with --peers, never begin a new cluster: with an empty state directory, wait for the others")
+}
+
+// AddBind adds --bind.
+func AddBind(c *cobra.Command, bind *string) {
+	c.Flags().StringVar(bind, "bind", "",
+		"UDP: IP, IP:PORT or :PORT to listen on, if the others reach the node at another address")
+}
+
+// Load returns the cluster. warn gets each line of a file that has no effect.
+func (o *Flags) Load(warn func(format string, args ...any)) (*cluster.File, error) {
+	if o.List != "" {
+		return cluster.FromPeers(o.List, o.allSettings()...)
+	}
+	f, warnings, err := cluster.Load(o.Config)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range warnings {
+		warn("%v", w)
+	}
+	return f, o.Apply(f)
+}
+
+// Apply changes the settings of a file as the flags say.
+func (o *Flags) Apply(f *cluster.File) error {
+	for _, s := range o.allSettings() {
+		err := f.Set(s)
+		if err != nil {
+			return err
+		}
+	}
+	return f.Validate()
+}
+
+func (o *Flags) allSettings() []string {
+	if o.storage == "" {
+		return o.settings
+	}
+	return append([]string{"storage=" + o.storage}, o.settings...)
+}
+
+// StateDir returns the state directory of a cluster that founds itself. dir is the value of
+// --state-dir. Only root can make its default, so other users get one in their home, unless the
+// default exists. One in the home that exists wins: a node must not lose it to an installation.
+func StateDir(c *cobra.Command, dir string) string {
+	home, err := os.UserHomeDir()
+	if c.Flags().Changed("state-dir") || os.Geteuid() == 0 || err != nil {
+		return dir
+	}
+	return userStateDir(home, dir)
+}
+
+func userStateDir(home, dir string) string {
+	own := filepath.Join(home, ".local", "state", filepath.Base(dir))
+	if exists(dir) && !exists(own) {
+		return dir
+	}
+	return own
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"wirepaxos/cmd/internal/peers"
+	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/host"
+	"wirepaxos/paxos/node"
+)
+
+// placeFlags name the cluster of a replica, and say where on this machine it runs.
+type placeFlags struct {
+	source      peers.Flags
+	noFound     bool
+	iface, bind string
+	queue, core int
+}
+
+func (p *placeFlags) add(c *cobra.Command) {
+	p.source.Add(c, "cluster.toml", `cluster file, the same on all machines: see "wirepaxos cluster"`)
+	peers.AddNoFound(c, &p.noFound)
+	peers.AddBind(c, &p.bind)
+	f := c.Flags()
+	f.StringVarP(&p.iface, "interface", "i", "", "AF_XDP: interface, in place of the file's")
+	f.IntVar(&p.queue, "queue", 0, "AF_XDP: queue of the interface, in place of the file's")
+	f.IntVar(&p.core, "core", dataplane.NoCore,
+		"core to pin the loop to, in place of the file's; it then spins")
+}
+
+// load sets File, Node and StateDir. With --peers it waits until the cluster has begun.
+func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
+	f, err := p.source.Load(o.Warn)
+	if err != nil {
+		return err
+	}
+	if f.Cluster == 0 {
+		if c.Flags().Changed("shared-memory") {
+			return errors.New("--shared-memory needs a file: see `wirepaxos cluster new --local 3`")
+		}
+		o.StateDir = peers.StateDir(c, o.StateDir)
+		o.Node, err = host.Locate(c.Context(), f, o.Node, p.iface)
+		if err == nil {
+			_, err = f.Find(cluster.Replica, o.Node)
+		}
+	}
+	if err == nil {
+		err = p.place(c, f, o.Node)
+	}
+	if err != nil {
+		return err
+	}
+	s, err := node.Found(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
+		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log},
+		p.noFound)
+	o.File, o.Node = s.File, s.Nodes[0]
+	return err
+}
+
+// place applies the flags to a node of the file.
+func (p *placeFlags) place(c *cobra.Command, f *cluster.File, id uint16) error {
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		if n.ID != id {
+			continue
+		}
+		n.Interface, n.Bind = cmp.Or(p.iface, n.Interface), cmp.Or(p.bind, n.Bind)
+		if c.Flags().Changed("queue") {
+			n.Queue, n.Queues = p.queue, nil
+		}
+		if c.Flags().Changed("core") {
+			n.Core, n.Cores = p.core, nil
+		}
+	}
+	return f.Validate()
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"wirepaxos/cmd/internal/peers"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/host"
+	"wirepaxos/paxos/node"
+)
+
+// found finds this process's node in a cluster without an id, and waits until the cluster has
+// begun. It returns the complete file and the node's id there.
+func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, []uint16, error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	o.state = peers.StateDir(o.command, o.state)
+	ids, err := []uint16{0}, error(nil)
+	if o.ids != "" || role == cluster.Client {
+		ids, err = o.find(f, role)
+	}
+	if err == nil {
+		ids[0], err = host.Locate(ctx, f, ids[0], o.iface)
+	}
+	if err == nil {
+		err = errors.Join(o.checkFounding(f, ids[0]), o.place(f, ids))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	s := o.spec(f, false)
+	s.File, s.Nodes = f, ids
+	s, err = node.Found(ctx, s, o.noFound)
+	return s.File, s.Nodes, err
+}
+
+// checkFounding refuses a node that would wait for ever, or run only a part of its cluster.
+func (o *nodeFlags) checkFounding(f *cluster.File, id uint16) error {
+	e, err := f.EndpointOf(id)
+	switch {
+	case err != nil:
+		return err
+	case e.Listed() && o.group != 0:
+		return fmt.Errorf("--group %d: a replica of %s runs all groups: leave it out", o.group,
+			f.Name)
+	case e.Listed():
+		return nil
+	case f.LinkLayer() != cluster.LinkEthernet && o.key == "":
+		return errors.New("over UDP replicas answer a client that they do not list only if it " +
+			"has their key: give all nodes --key (see `wirepaxos key`)")
+	case f.Transport != cluster.TransportAFXDP:
+		return nil
+	case o.iface == "":
+		return errors.New("--interface is missing: name the NIC that reaches the replicas")
+	}
+	replica, err := host.Locate(context.Background(), f, 0, o.iface)
+	if err == nil {
+		return fmt.Errorf("%s is the NIC of replica %d, and a switch sends no frame back to it: run "+
+			"the client on another machine", o.iface, replica)
+	}
+	return nil
+}
+
+// load returns the cluster to examine. In one without an id it finds this machine's replica.
+func (o *doctorFlags) load() (*cluster.File, error) {
+	f, err := o.source.Load(warn)
+	if err != nil || f.Cluster != 0 {
+		return f, err
+	}
+	o.state = peers.StateDir(o.command, o.state)
+	ids, iface := []uint16{0}, ""
+	if o.ids != "" {
+		ids, err = cluster.ParseIDs(o.ids)
+		if err != nil {
+			return nil, fmt.Errorf("--id %w", err)
+		}
+	}
+	if len(o.interfaces) == 1 {
+		iface = o.interfaces[0]
+	}
+	id, err := host.Locate(o.command.Context(), f, ids[0], iface)
+	o.ids = cmp.Or(o.ids, fmt.Sprint(id))
+	return f, err
+}

@@ -1,0 +1,129 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"wirepaxos/paxos/cluster"
+)
+
+// lookupTimeout limits the lookup of one name.
+const lookupTimeout = 5 * time.Second
+
+// Locate returns the id of this machine's node in a file of cluster.FromPeers. With AF_XDP it also
+// sets that node's interface. id and iface are what the user has said, or 0 and "".
+//
+// The node is the one with a MAC or an IP address of this machine, or of iface. Otherwise it is the
+// one with this machine's host name: "kv-0" is "kv-0.kv.example", even if that does not resolve
+// yet. Otherwise it is the one whose name resolves to an address of this machine.
+func Locate(ctx context.Context, f *cluster.File, id uint16, iface string) (uint16, error) {
+	m, err := thisMachine(iface)
+	if err == nil && id == 0 {
+		id, err = m.find(ctx, f)
+	}
+	if err != nil {
+		return 0, err
+	}
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		if n.ID == id && n.Interface == "" && f.Transport == cluster.TransportAFXDP {
+			n.Interface = iface
+			if iface == "" {
+				n.Interface = m.interfaceOf(*n)
+			}
+		}
+	}
+	return id, nil
+}
+
+// machine has the names and addresses by which a node finds itself.
+type machine struct {
+	name       string
+	interfaces map[string]string // by MAC and by IP address
+	lookup     func(ctx context.Context, network, name string) ([]netip.Addr, error)
+}
+
+// thisMachine returns this machine with all its interfaces, or with the named one.
+func thisMachine(only string) (*machine, error) {
+	all, err := net.Interfaces()
+	if err != nil {
+		return nil, fmt.Errorf("list the interfaces of this machine: %w", err)
+	}
+	m := &machine{interfaces: map[string]string{}, lookup: net.DefaultResolver.LookupNetIP}
+	m.name, _ = os.Hostname() // without it, addresses decide
+	// A VLAN has the MAC of its NIC, and comes later in the list.
+	for _, i := range slices.Backward(all) {
+		if only != "" && i.Name != only {
+			continue
+		}
+		m.interfaces[i.HardwareAddr.String()] = i.Name
+		addresses, _ := i.Addrs() // one that is going away has none
+		for _, a := range addresses {
+			ip, _, _ := strings.Cut(a.String(), "/")
+			m.interfaces[ip] = i.Name
+		}
+	}
+	if only != "" && len(m.interfaces) == 0 {
+		return nil, fmt.Errorf("--interface %s does not exist: see `wirepaxos nic list`", only)
+	}
+	return m, nil
+}
+
+// interfaceOf returns the interface with the MAC or the IP address of a node, or "".
+func (m *machine) interfaceOf(n cluster.Node) string {
+	if !n.MAC.IsZero() && m.interfaces[n.MAC.String()] != "" {
+		return m.interfaces[n.MAC.String()]
+	}
+	return m.interfaces[n.IP.String()]
+}
+
+// find returns the only node of this machine.
+func (m *machine) find(ctx context.Context, f *cluster.File) (uint16, error) {
+	named := func(n cluster.Node) bool {
+		a, b := n.Address+".", strings.ToLower(m.name)+"."
+		return n.Address != "" && m.name != "" &&
+			(strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+	}
+	var several []uint16
+	for _, isHere := range []func(cluster.Node) bool{
+		func(n cluster.Node) bool { return m.interfaceOf(n) != "" }, named,
+		func(n cluster.Node) bool { return n.Address != "" && m.resolvesHere(ctx, n.Address) },
+	} {
+		var ids []uint16
+		for _, n := range f.Nodes {
+			if n.Roles != cluster.Client && isHere(n) {
+				ids = append(ids, n.ID)
+			}
+		}
+		if len(ids) == 1 {
+			return ids[0], nil
+		}
+		if len(ids) > 1 {
+			several = ids
+		}
+	}
+	if several != nil {
+		return 0, fmt.Errorf("%s: nodes %v are all on this machine: choose one with --id", f.Name,
+			several)
+	}
+	if f.LinkLayer() == cluster.LinkEthernet {
+		return 0, fmt.Errorf("%s: no MAC is that of this machine or its --interface: list the one "+
+			"that `wirepaxos nic list` shows", f.Name)
+	}
+	return 0, fmt.Errorf("%s: no peer has an address of this machine or its name %q: give its "+
+		"place in the list with --id", f.Name, m.name)
+}
+
+func (m *machine) resolvesHere(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	ips, _ := m.lookup(ctx, "ip", name) // a name that does not resolve is another machine's
+	return slices.ContainsFunc(ips,
+		func(ip netip.Addr) bool { return m.interfaces[ip.Unmap().String()] != "" })
+}

@@ -1,0 +1,49 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/cluster"
+)
+
+func TestNodeFindsItself(t *testing.T) {
+	names := map[string]string{"here.example": "10.0.0.2", "stale.example": "10.0.0.2",
+		"kv.b.example": "::ffff:10.0.0.2", "kv.a.example": "10.0.0.1"}
+	lookup := func(_ context.Context, _, name string) ([]netip.Addr, error) {
+		if names[name] == "" {
+			return nil, errors.New("no such host")
+		}
+		return []netip.Addr{netip.MustParseAddr(names[name])}, nil
+	}
+	for _, c := range []struct{ host, list, want string }{
+		{"x", "02:00:00:00:00:01,02:00:00:00:00:02", "2"},
+		{"x", "10.0.0.1,10.0.0.3,10.0.0.2:9", "3"},
+		{"x", "fd00::1,fd00::2", "2"},
+		{"x", "gone.example,here.example", "2"},
+		{"kv-1", "kv-10.kv.ns.svc,kv-1.kv.ns.svc", "2"},
+		{"kv-1", "stale.example,kv-1.kv.ns.svc", "2"}, // the address was another pod's
+		{"KV1.example", "kv,kv1", "2"},
+		{"kv", "kv.a.example,kv.b.example", "2"},
+		{"x", "10.0.0.2:1,10.0.0.2:2", "nodes [1 2] are all on this machine: choose one with --id"},
+		{"x", "a,b", `no peer has an address of this machine or its name "x"`},
+		{"", "a.,b", "no peer has"},
+		{"x", "02:00:00:00:00:01", "no MAC is that of this machine"},
+	} {
+		f, err := cluster.FromPeers(c.list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := &machine{name: c.host, lookup: lookup, interfaces: map[string]string{
+			"02:00:00:00:00:02": "eth1", "10.0.0.2": "eth1", "fd00::2": "eth1", "": "lo"}}
+		id, err := m.find(t.Context(), f)
+		if err == nil && fmt.Sprint(id) != c.want ||
+			err != nil && (len(c.want) == 1 || !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%s in %s: node %d, %v; want %s", c.host, c.list, id, err, c.want)
+		}
+	}
+}
