@@ -156,8 +156,8 @@ func TestNextStep(t *testing.T) {
 	}
 	t.Setenv("PATH", machine+":"+os.Getenv("PATH"))
 	for _, c := range []struct{ args, want string }{
-		{"configure", "wirepaxos replica init"}, {"configure 0.1.0", "An upgrade"},
-		{"1", "wirepaxos replica init"}, {"2", "An upgrade"},
+		{"configure", "First install"}, {"configure 0.1.0", "An upgrade"},
+		{"1", "First install"}, {"2", "An upgrade"},
 	} {
 		out := run(t, "sh", append([]string{"scripts/install.sh"}, strings.Fields(c.args)...)...)
 		if !strings.Contains(out, c.want) {

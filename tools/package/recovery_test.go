@@ -53,7 +53,7 @@ func (s *store) start(ids ...int) {
 		must(s.t, os.MkdirAll(fmt.Sprintf("%s/run/wirepaxos/paxoskv-%d", s.folder, id), 0o755))
 		s.launch(fmt.Sprint("paxoskv@", id), strings.NewReplacer("\\\n", " ", "%i", fmt.Sprint(id),
 			"/usr/bin/paxoskv", s.paxoskv, "$OPTIONS", "--state-dir /var/lib/paxoskv --listen "+
-				s.addresses[id]).Replace(string(command.FindSubmatch(text)[1])))
+				s.addresses[id]).Replace(startLine(text)))
 	}
 }
 

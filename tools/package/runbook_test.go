@@ -90,13 +90,21 @@ func (s *site) do(line string) string {
 
 var command = regexp.MustCompile(`(?m)^ExecStart=((?:.*\\\n)*.*)$`)
 
+var configOfUnit = regexp.MustCompile(`(?m)^Environment=\w+_CONFIG=(.*)$`)
+
+// startLine returns the command of a unit. It has the file as a flag, which older releases need.
+func startLine(unit []byte) string {
+	return fmt.Sprintf("%s --config %s", command.FindSubmatch(unit)[1],
+		configOfUnit.FindSubmatch(unit)[1])
+}
+
 // start starts a node by the command of its unit, and waits until it says that it is ready.
 func (s *site) start(name string) {
 	s.t.Helper()
 	_, id, _ := strings.Cut(name, "@")
 	text, err := os.ReadFile("systemd/wirepaxos@.service")
 	must(s.t, err)
-	line := string(command.FindSubmatch(text)[1])
+	line := startLine(text)
 	options := "--state-dir /var/lib/wirepaxos"
 	if _, err := os.Stat(s.folder + "/etc/wirepaxos/cluster.key"); err == nil {
 		options += " --key /etc/wirepaxos/cluster.key"

@@ -11,7 +11,7 @@ manual=/usr/share/doc/wirepaxos/RUNBOOK.md
 case "$1 $2" in
 "configure " | "1 ") # the first installation, of Debian and of RPM
 	echo "wirepaxos is installed. \`wirepaxos demo\` tries it on this machine. A cluster begins with"
-	echo "\`sudo -u wirepaxos wirepaxos replica init\`: \"First install\" in $manual has all steps."
+	echo "a list of peers in /etc/wirepaxos/node-1.env: \"First install\" in $manual has all steps."
 	;;
 *)
 	echo "Nodes run the old wirepaxos until they restart: see \"An upgrade\" in $manual"

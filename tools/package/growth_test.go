@@ -1,0 +1,130 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"wirepaxos/bench/netlab"
+)
+
+const nodeSocket = "/run/wirepaxos/node-1/control"
+
+// do runs lines of the runbook on a machine, and does what systemd would do.
+func (m *machines) do(id int, lines ...string) {
+	m.t.Helper()
+	for _, line := range lines {
+		line = forNode(line, id)
+		words := strings.Fields(line)
+		unit := words[len(words)-1]
+		switch {
+		case words[0] == "apt", strings.HasPrefix(unit, "wirepaxos-"): // nodes are root here
+		case words[0] != "systemctl":
+			m.sh(id, line)
+		case words[1] == "disable":
+			must(m.t, m.end(unit, syscall.SIGTERM))
+		default:
+			must(m.t, m.end(unit, syscall.SIGTERM))
+			m.startUnit(id, unit)
+		}
+	}
+}
+
+// install follows "First install" on three machines, and returns the line of a client.
+func (m *machines) install() string {
+	lines := manualLines(m.t, "RUNBOOK.md", "## First install", 9)
+	for id := 1; id <= 3; id++ {
+		m.do(id, lines[:5]...)
+	}
+	m.vote(nodeSocket, 1, 2, 3)
+	return lines[8]
+}
+
+// A cluster is installed, grows and shrinks as the runbook says, while client 4 submits values.
+func TestLongGrowAndShrink(t *testing.T) {
+	m := newMachines(t, "grow", 7, netlab.HostSpec{})
+	client := m.install()
+	m.start(7, "", client+" --duration 1h --rate 200 --control /run/client")
+	goesOn := func() {
+		t.Helper()
+		delivered := func() uint64 {
+			if all := m.status(7, "/run/client").Clients; len(all) > 0 {
+				return all[0].Counters.Delivered
+			}
+			return 0
+		}
+		from := delivered()
+		m.eventually("values go on", func() bool { return delivered() > from+20 })
+	}
+	copyFlags := func(to int) {
+		flags, err := os.ReadFile(m.path(1, "etc/wirepaxos/node-1.env"))
+		must(t, err)
+		must(t, os.WriteFile(m.path(to, forNode("etc/wirepaxos/node-1.env", to)), flags, 0o644))
+	}
+	// atLeader repeats a change of the members, since the leader may change meanwhile.
+	atLeader := func(line string, voting ...int) {
+		t.Helper()
+		m.eventually(line, func() bool {
+			leader := m.leader(nodeSocket, 1, 2, 3, 4, 5)
+			_, err := m.try(max(1, leader), forNode(line, leader))
+			return err == nil
+		})
+		m.vote(nodeSocket, voting...)
+		goesOn()
+	}
+	goesOn()
+
+	grow := manualLines(t, "RUNBOOK.md", "## Growing from three to five", 6)
+	for id := 1; id <= 3; id++ {
+		m.do(id, grow[:3]...)
+		m.vote(nodeSocket, 1, 2, 3)
+	}
+	for id := 4; id <= 5; id++ {
+		copyFlags(id)
+		m.do(id, strings.Replace(grow[3], "@4", "@1", 1))
+	}
+	atLeader(grow[4], 1, 2, 3, 4)
+	atLeader(grow[5], 1, 2, 3, 4, 5)
+	m.do(1, "systemctl disable wirepaxos@1")
+	m.do(3, "systemctl disable wirepaxos@1") // a majority needs both new nodes
+	goesOn()
+	m.do(1, grow[2])
+	m.do(3, grow[2])
+	m.vote(nodeSocket, 1, 2, 3, 4, 5)
+
+	remove := manualLines(t, "RUNBOOK.md", "## Removing a node", 4)
+	atLeader(remove[0], 1, 3, 4, 5)
+	m.do(2, remove[1])
+	for _, id := range []int{1, 3, 4, 5} {
+		m.do(id, remove[2:]...)
+		m.vote(nodeSocket, 1, 3, 4, 5)
+	}
+	goesOn()
+	m.sh(6, "wirepaxos client --interface eth1 --peers MAC1,3=MAC3,MAC4,MAC5 --id 5")
+}
+
+// A store is refused on the queue of a node, and runs beside it as the runbook says. A cluster
+// changes from its list to the equivalent file.
+func TestLongTwoServicesAndAFile(t *testing.T) {
+	m := newMachines(t, "share", 3, netlab.HostSpec{Queues: 2,
+		Steer: []netlab.Rule{{Offset: 12, Bytes: []byte{0x88, 0xB6}, Queue: 1}}})
+	m.install()
+	out, err := m.try(1, "paxoskv serve --peers MAC1,MAC2,MAC3")
+	if err == nil || !strings.Contains(out, "queue 0") {
+		t.Errorf("a store on the queue of a node: %v\n%s", err, out)
+	}
+	lines := manualLines(t, "RUNBOOK.md", "## Two services on one NIC", 5)
+	for id := 1; id <= 3; id++ {
+		m.do(id, lines[1:]...) // the lab's switch steers, as a veth has no rules
+	}
+	m.expect(1, "SET k v", "+OK")
+
+	cluster := m.status(1, nodeSocket).Cluster
+	m.do(1, manualLines(t, "RUNBOOK.md", "### A cluster file", 4)[0],
+		"sed -i /_PEERS=/d /etc/wirepaxos/node-1.env", "systemctl restart wirepaxos@1")
+	m.vote(nodeSocket, 1, 2, 3)
+	if now := m.status(1, nodeSocket).Cluster; now != cluster {
+		t.Errorf("with the file node 1 is in cluster %v, not %v", now, cluster)
+	}
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"wirepaxos/bench/netlab"
+)
+
+// The README's lines for raw Ethernet found a cluster. It outlasts a power cut and a lost disk.
+func TestReadmeOverEthernet(t *testing.T) {
+	lines := manualLines(t, "../../README.md", "## Run a cluster", 5)
+	replica, status, client := lines[0], lines[1], lines[2]
+	const socket = "/run/wp.sock"
+	m := newMachines(t, "eth", 4, netlab.HostSpec{})
+	t.Parallel()
+	m.says(m.start(1, "", replica), "node 3 ("+m.words.Replace("MAC3")+") does not answer")
+	must(t, m.end("wirepaxos@1", syscall.SIGTERM)) // a node that waits ends in good order
+	startAll := func() {
+		for id := 1; id <= 3; id++ {
+			m.start(id, "", replica)
+		}
+		m.vote(socket, 1, 2, 3)
+	}
+	startAll()
+	if out := m.sh(1, status); !strings.Contains(out, "leads by ballot") {
+		t.Errorf("%s:\n%s", status, out)
+	}
+	m.sh(4, client)
+	if out, _ := m.try(1, client); !strings.Contains(out, "run the client on another machine") {
+		t.Errorf("a client on the NIC of a replica:\n%s", out)
+	}
+	before := m.status(1, socket)
+	has := func(id int) {
+		m.eventually(fmt.Sprint("node ", id, " has the log"), func() bool {
+			s := m.status(id, socket)
+			return len(s.Learners) == 1 && s.Cluster == before.Cluster &&
+				s.Learners[0].Delivered >= max(1, before.Learners[0].Delivered)
+		})
+	}
+	for id := 1; id <= 3; id++ {
+		_ = m.end(fmt.Sprint("wirepaxos@", id), syscall.SIGKILL)
+	}
+	startAll()
+	has(1)
+
+	_ = m.end("wirepaxos@2", syscall.SIGKILL)
+	must(t, os.RemoveAll(m.path(2, "var/lib/wirepaxos")))
+	m.start(2, "", replica)
+	m.vote(socket, 1, 2, 3)
+	has(2)
+	_ = m.end("wirepaxos@3", syscall.SIGKILL) // values need the vote of node 2 now
+	m.sh(4, client)
+}
+
+// The README's lines for host names start a store. After a restart, the line of the store's own
+// README serves the same data.
+func TestReadmeOverNames(t *testing.T) {
+	lines := manualLines(t, "../../README.md", "## Run a cluster", 5)[3:]
+	own := manualLines(t, "../../cmd/paxoskv/README.md", "## On three machines", 3)
+	m := newMachines(t, "names", 4, netlab.HostSpec{})
+	t.Parallel()
+	m.sh(1, own[0]+"\n"+own[1])
+	m.sh(1, lines[0])
+	for id := 2; id <= 4; id++ {
+		run(t, "cp", "-a", m.path(1, "home"), m.path(id, ""))
+	}
+	secret, err := os.ReadFile(m.path(1, "home/secret"))
+	must(t, err)
+	auth := "AUTH " + string(secret)
+	for id := 1; id <= 3; id++ {
+		m.start(id, "", lines[1])
+	}
+	m.expect(1, "SET k four", "+OK")
+	const client = "wirepaxos client --peers kv1.example,kv2.example,kv3.example --id 4"
+	if out, _ := m.try(4, client); !strings.Contains(out, "give all nodes --key") {
+		t.Errorf("a client without a key:\n%s", out)
+	}
+
+	for id := 1; id <= 3; id++ {
+		_ = m.end(fmt.Sprint("paxoskv@", id), syscall.SIGKILL)
+	}
+	const socket, setUp = "/run/kv.sock", "export PAXOSKV_CONTROL=/run/kv.sock"
+	for id := 1; id <= 3; id++ {
+		m.start(id, setUp, own[2])
+	}
+	m.expect(2, auth+"STRLEN k", ":4")
+
+	_ = m.end("paxoskv@1", syscall.SIGKILL)
+	must(t, os.RemoveAll(m.path(1, "var/lib/paxoskv")))
+	m.start(1, setUp, own[2])
+	m.vote(socket, 1, 2, 3)
+	_ = m.end("paxoskv@3", syscall.SIGKILL) // commands need the vote of node 1 now
+	m.expect(1, auth+"SET other 1", "+OK")
+	m.expect(1, auth+"STRLEN k", ":4")
+}
