@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -209,4 +210,29 @@ func TestLongHoldLevel(t *testing.T) {
 	}
 	install("")
 	p.awaitLevel(level)
+}
+
+// A replica that waits for a paused write ends by the second signal. It does not wait for long, so
+// a busy machine may need another try.
+func TestSecondSignal(t *testing.T) {
+	for range 10 {
+		c, _, address := serveAlone(t)
+		must(t, c.Start())
+		insist(t, address, "CLIENT PAUSE 600000 WRITE")
+		writer, err := net.Dial("tcp", address)
+		must(t, err)
+		fmt.Fprint(writer, "SET a 1\r\n")
+		insist(t, address, "GET a")
+		go func() {
+			for c.Process.Signal(syscall.SIGTERM) == nil {
+				time.Sleep(50 * time.Millisecond)
+			}
+		}()
+		_ = c.Wait()
+		writer.Close()
+		if c.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
+			return
+		}
+	}
+	t.Error("further signals are ignored")
 }
