@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 // Times of a node that waits for its cluster.
 const (
 	askPause      = 50 * time.Millisecond
-	firstReport   = time.Second      // until it says for whom it waits, and between two news
+	firstReport   = time.Second      // that it waits for the same nodes before it says so
 	reportPause   = 30 * time.Second // until it says the same again
 	conflictGrace = time.Second      // in which the other founder learns of a conflict too
 )
@@ -88,11 +89,12 @@ type founding struct {
 	owning    sync.Mutex // its holder may use the port
 	names     *resolver
 	peers     []dataplane.Peer // by index in the list; NoPeer: this node
-	refused   paxos.Drop       // why a founding frame was dropped last
+	refused   paxos.Drop       // the first reason for which a frame was dropped
 
-	askedNonce            uint64
-	asked, told, peaceful time.Time
-	toldText              string
+	askedNonce      uint64
+	asked, peaceful time.Time
+	text            string // for whom it waits
+	reportDue       time.Time
 }
 
 // wait asks and answers until the cluster has begun.
@@ -107,7 +109,7 @@ func (w *founding) wait(ctx context.Context) error {
 	}
 	defer w.lane.port.Close()
 	defer w.followNames(ctx)()
-	w.told, w.peaceful = time.Now(), time.Now()
+	w.peaceful = time.Now()
 	for w.Status().Phase != found.Begun {
 		if ctx.Err() != nil {
 			return fmt.Errorf("%w while %s", context.Cause(ctx), w.waits())
@@ -216,13 +218,13 @@ func (w *founding) receive() (idle bool, err error) {
 		h, text, drop := w.lane.readFounding(f, paxos.Group(w.spec.File.Group), w.guard)
 		switch {
 		case drop != paxos.DropNone:
-			w.refused = drop
+			w.refused = cmp.Or(w.refused, drop)
 		case !h.Answer && w.pin != nil:
 			w.lane.replyFounding(f, h, w.Status().Encode(), w.guard)
 		case h.Answer && h.Owner == w.owner: // a client's key must not speak to a replica
 			answer, err := found.Parse(text)
 			if err != nil {
-				w.refused = paxos.DropMessage
+				w.refused = cmp.Or(w.refused, paxos.DropMessage)
 				continue
 			}
 			w.Take(int(h.Index), h.Nonce, answer)
@@ -243,11 +245,12 @@ func (w *founding) report() error {
 	} else if time.Since(w.peaceful) > conflictGrace {
 		return conflict
 	}
-	since := time.Since(w.told)
-	if since > firstReport && w.Status().Phase != found.Begun &&
-		(since > reportPause || w.waits() != w.toldText) {
-		w.told, w.toldText = time.Now(), w.waits()
-		w.spec.warn("%s", w.toldText)
+	text := w.waits()
+	if text != w.text {
+		w.text, w.reportDue = text, time.Now().Add(firstReport)
+	} else if time.Now().After(w.reportDue) {
+		w.reportDue = time.Now().Add(reportPause)
+		w.spec.warn("%s", text)
 	}
 	return nil
 }
