@@ -50,6 +50,9 @@ func (n *Node) SetAddress(text string) error {
 	if err != nil {
 		return err
 	}
+	if port == 0 && strings.HasSuffix(text, ":0") && !strings.Contains(host, ":") {
+		return fmt.Errorf("port 0 of %s is not allowed: write 1 to 65535", text)
+	}
 	n.Port = port
 	n.IP, n.Address, err = parseHost(host)
 	return err

@@ -41,6 +41,9 @@ func (p *Process) logDrops(inspect func(read func()) error) {
 			}
 		} else {
 			address, peers := p.nodesAt(d.lane, d.from)
+			if d.from == d.lane.unknown {
+				address = d.port.Stranger
+			}
 			fields = append(fields, "address", address, "peers", peers)
 		}
 		p.spec.Log.Warn("frames were dropped", fields...)
