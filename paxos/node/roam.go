@@ -134,8 +134,12 @@ func (n *Node) takeCandidate(p *peer, from dataplane.Addr, owner *peer, start pa
 			return
 		}
 	}
-	if n.now >= c.due {
-		n.challenge(p, owner)
+	if n.now < c.due {
+		return
+	}
+	n.challenge(p, owner)
+	if c.answeredAt == 0 { // it may receive at its listed address alone
+		n.returnToListed(p, n.now)
 	}
 }
 
@@ -245,11 +249,10 @@ func (n *Node) isUnheard(p *peer, now paxos.Time) bool {
 }
 
 // returnToListed gives a peer its listed address, unless it or that address's owner still answers.
-// With a key it takes silence: a name may be stale, and a peer that has moved says so by itself.
+// With a key it must have left: a name may be stale, and a peer that has moved says so by itself.
 func (n *Node) returnToListed(p *peer, now paxos.Time) {
 	lost := func(p *peer) bool {
-		return p.Silent || p.addr() == dataplane.Addr{} ||
-			n.guard == nil && n.isUnheard(p, now) && p.addr() != p.listed
+		return n.hasLeft(p) || n.guard == nil && n.isUnheard(p, now) && p.addr() != p.listed
 	}
 	if p.listed == (dataplane.Addr{}) || p.listed == p.addr() || !lost(p) {
 		return

@@ -68,6 +68,24 @@ func TestRoamingSendsWhereAPeerReceives(t *testing.T) {
 	})
 }
 
+// A peer that had roamed is back at its listed address, behind such a NAT. It is served before the
+// link falls silent.
+func TestRoamingAsksAtTheListedAddress(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkUDP4)
+	h := w.startAll()
+	h[3].at, h[3].source = w.addr(13), w.addr(13)
+	w.awaitValues(h[1:4]...)
+	w.stop(h[3])
+	h[3] = w.start(w.copyOf(h[3]), 3)
+	h[3].source = w.addr(23)
+	w.await("node 3 is heard", func() bool {
+		if w.link(h[1], 3).Silent {
+			t.Fatal("node 3 is silent")
+		}
+		return h[1].stepped[h[3].node.incarnation]
+	})
+}
+
 func TestRoamingReadmitsAReplacedMachine(t *testing.T) {
 	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
 		w.stop(h[3])

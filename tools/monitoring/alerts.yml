@@ -118,6 +118,13 @@ groups:
           summary: The process behind {{ $labels.socket }} hears node {{ $labels.peer }}, but its frames do not get there.
           runbook: RUNBOOK.md#wirepaxosbrokenpath
 
+      - alert: WirepaxosDuplicateNode
+        expr: wirepaxos_peer_duplicate > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.peer }} answers {{ $labels.socket }} at two addresses.
+          runbook: RUNBOOK.md#wirepaxosduplicatenode
+
       - alert: WirepaxosLoopOffCore
         # A leader that is away for its timeout is replaced.
         expr: |
