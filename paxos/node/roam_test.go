@@ -184,6 +184,7 @@ func TestRoamingNeedsAFreshAuthenticAnswer(t *testing.T) {
 		h[3].at, h[3].source = w.addr(13), w.addr(13) // so there are answers among them
 		w.await("node 3 has moved", func() bool { return w.link(h[1], 3).Moves == 1 })
 		w.stop(h[3])
+		w.await("node 3 has its listed address", func() bool { return w.link(h[1], 3).Moves == 2 })
 		w.run(1000)
 		for range 3 {
 			for _, frame := range recorded {
@@ -218,8 +219,8 @@ func TestRoamingIgnoresFramesForOthers(t *testing.T) {
 	}
 }
 
-// Release 0.2.0 answers no challenge. It keeps its address by answering a short Path, and gets it
-// back when the address that its node had roamed to is silent.
+// Release 0.2.0 answers no challenge. It gets its listed address back when its node has left the
+// one that it had roamed to.
 func TestRoamingWithoutAnswersToChallenges(t *testing.T) {
 	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
 		w.stop(h[3])
