@@ -102,6 +102,7 @@ func (p *Peer) resolve(now int64) {
 		}
 		switch {
 		case arrived && r.content == Data:
+			p.Reached = r.sentAt
 			p.grow(now, r)
 		case !arrived && r.content <= Data:
 			p.Counters.Lost++
@@ -125,7 +126,8 @@ func (p *Peer) release(lost bool) {
 	}
 	for i, count := range r.kept {
 		for range count {
-			if m := p.queues[i].oldest(); lost && m != nil {
+			m := p.queues[i].oldest()
+			if lost && m != nil {
 				p.Counters.Repeated += uint64(copy(p.push(lostData, len(m)), m))
 			}
 			p.queues[i].release()

@@ -29,11 +29,13 @@ func (p *Peer) sampleHealth(now int64) {
 	if now-h.sampledAt < max(p.cfg.Interval, p.PTO) {
 		return
 	}
-	if h.stale++; f.acked.next != h.acked || h.sent <= h.acked {
+	h.stale++
+	if f.acked.next != h.acked || h.sent <= h.acked {
 		h.stale = 0
 	}
 	h.sampledAt, h.sent, h.acked = now, f.next, f.acked.next
-	if frames := f.oldest - h.resolved; frames >= lossFrames {
+	frames := f.oldest - h.resolved
+	if frames >= lossFrames {
 		h.loss += (float64(p.Counters.Lost-h.lost)/float64(frames) - h.loss) / lossWeight
 		h.resolved, h.lost = f.oldest, p.Counters.Lost
 	}

@@ -34,7 +34,8 @@ func (p *Peer) Next(now int64) []byte {
 }
 
 func (p *Peer) serving() int {
-	if q := &p.queues[lostData]; q.unsent != q.head {
+	q := &p.queues[lostData]
+	if q.unsent != q.head {
 		return lostData
 	}
 	return newData

@@ -16,6 +16,8 @@ type State struct {
 
 	QueueDelay int64 // the part of RTT above the minimum round trip
 
+	Reached int64 // when the newest acknowledged data left: the peer has heard this process since
+
 	Window   int // bytes of data that may be in flight; 0: no limit
 	InFlight int // bytes of data that were sent and are not acknowledged
 	Queued   int // bytes of data that wait for the window
@@ -57,7 +59,7 @@ func (s *State) Timeout() int64 {
 // and for a round trip under 1 ms. A process that stalled once does not raise it.
 func (s *State) FarPTO() int64 {
 	rtt := cmp.Or(s.Recent, s.RTT)
-	if s.Silent || rtt < 1e6 {
+	if s.Silent || rtt < farRTT {
 		return 0
 	}
 	return min(s.PTO, 2*rtt)

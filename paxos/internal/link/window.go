@@ -1,13 +1,15 @@
 package link
 
+import "math"
+
 // The congestion window. A loss costs what was lost. If the round trip shows a queue, it also cuts
 // the window once a round trip, by as much as empties that queue and at most as CUBIC does. So
 // random loss is cheap, and a shallow queue does not leave the link idle.
 
 // Windows, in frames of up to ethernetFrame bytes.
 const (
-	initialFrames = 16 // also the least that loss without a queue leaves
-	minFrames     = 4
+	initialFrames = 16 // also the least that loss leaves on a near path without a queue
+	minFrames     = 1  // many links may share one short queue
 	burstFrames   = 10 // that the pacer lets go at once
 
 	ethernetFrame = 1500
@@ -22,6 +24,9 @@ const (
 	// roundsPerFrame makes linear growth slower than Reno's: a leader has a flow to each follower,
 	// and these back off less than TCP does.
 	roundsPerFrame = 6
+	// cubicC is C of RFC 9438, in frames/s³. Behind a deep queue rounds are long, and the cubic
+	// term makes nearly all of the growth.
+	cubicC = 0.4
 
 	quietRounds = 16                 // without loss, after which the window looks for free capacity
 	lossyFor    = 1000 * millisecond // after a loss
@@ -29,11 +34,15 @@ const (
 
 type congestion struct {
 	threshold int   // slow start ends here
-	acked     int   // bytes towards the next step of linear growth
+	acked     int   // bytes towards the next frame of growth
 	lostAt    int64 // when the last loss was found
 	cutAt     int64 // losses of frames sent before belong to the same event
 	lossy     bool
 	paceAt    int64 // the next frame may leave from then on
+
+	age       float64 // t - K of RFC 9438: seconds of use since the window was back at its peak
+	steepness float64 // C of this curve
+	keptRate  float64 // bytes/ns that the window keeps up with until the next loss
 }
 
 // unit returns the bytes that a frame counts in the constants above.
@@ -61,16 +70,23 @@ func (p *Peer) grow(now int64, f *frame) {
 		return
 	}
 	queue := p.loadedRTT()-p.rtt.min > max(farRTT, p.rtt.min/16)
+	if queue && c.threshold == Unlimited {
+		c.keptRate = maxCut * float64(p.InFlight) / float64(p.RTT)
+	}
 	if queue {
 		c.threshold = min(c.threshold, p.Window)
 	}
 	switch {
 	case p.Window < c.threshold:
 		p.Window += size
+	case float64(p.Window) < c.keptRate*float64(p.RTT): // the queue is another flow's
+		p.Window += size
 	case !queue && now-c.lostAt > quietRounds*p.RTT:
 		p.Window += size / 16
 	default:
-		c.acked += size
+		round := float64(p.RTT) / 1e9
+		c.age += round * float64(size) / float64(p.Window)
+		c.acked += size + int(float64(size)*roundsPerFrame*round*3*c.steepness*c.age*c.age)
 		if c.acked >= roundsPerFrame*p.Window {
 			p.Window, c.acked = p.Window+p.unit(), 0
 		}
@@ -78,14 +94,19 @@ func (p *Peer) grow(now int64, f *frame) {
 	p.Window = min(p.Window, p.maxWindow())
 }
 
-// shrink takes a frame that was lost.
+// shrink takes a frame that was lost. On a far path that data keeps full, a control frame counts
+// too: heartbeats need room in the same queue.
 func (p *Peer) shrink(now int64, f *frame) {
-	if f.content != Data {
+	far := p.rtt.min >= farRTT
+	if f.content != Data && (!far || p.Queued == 0) {
 		return
 	}
 	c := &p.control
-	c.lostAt, c.lossy = now, true
+	c.lostAt, c.lossy, c.keptRate = now, true, 0
 	window, floor := p.Window-int(f.length)-frameOverhead, min(p.Window, initialFrames*p.unit())
+	if far { // a queue of under farRTT may be the cause
+		floor = minFrames * p.unit()
+	}
 	if f.sentAt > c.cutAt {
 		c.cutAt, c.threshold = now, p.Window/2
 		free := p.rtt.min + farRTT
@@ -93,8 +114,16 @@ func (p *Peer) shrink(now int64, f *frame) {
 			cut := max(float64(free)/float64(p.loadedRTT()), maxCut)
 			window, floor = int(float64(p.Window)*cut), minFrames*p.unit()
 		}
+		c.beginCurve(p.Window/p.unit(), 1-float64(window)/float64(p.Window))
 	}
 	p.Window = max(window, floor)
+}
+
+// beginCurve begins the cubic growth after a window of so many frames was cut by a share. It is back
+// when CUBIC's would be, so a smaller cut takes no more of the link from other flows.
+func (c *congestion) beginCurve(frames int, share float64) {
+	c.age = -math.Cbrt((1 - maxCut) * float64(frames) / cubicC)
+	c.steepness = cubicC * share / (1 - maxCut)
 }
 
 // classify decides who repeats lost data. On a near path without a queue roles are quicker, and no

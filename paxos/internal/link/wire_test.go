@@ -27,7 +27,7 @@ type end struct {
 	due    int64
 	number uint64
 	out    []packet // on their way to the other end, by time of arrival
-	freeAt int64    // of its line
+	freeAt *int64   // of its line, which other flows may share
 	got    map[uint64]int
 	frames [4]int // sent, by content
 }
@@ -53,7 +53,7 @@ func newWire(t *testing.T, rtt int64, adjust ...func(*Config)) *wire {
 		for _, f := range adjust {
 			f(&c)
 		}
-		e.Peer, e.due, e.got = NewPeer(c), never, map[uint64]int{}
+		e.Peer, e.due, e.got, e.freeAt = NewPeer(c), never, map[uint64]int{}, new(int64)
 		e.Restart(uint64(2 - i))
 	}
 	return w
@@ -82,12 +82,12 @@ func (w *wire) send(e *end, p packet) {
 	e.number++
 	e.frames[p.content]++
 	if e == &w.a {
-		if w.lose != nil && w.lose(&p) || w.nsAByte > 0 && e.freeAt-w.now > w.queueNs {
+		if w.lose != nil && w.lose(&p) || w.nsAByte > 0 && *e.freeAt-w.now > w.queueNs {
 			w.dropped++
 			return
 		}
-		e.freeAt = max(e.freeAt, w.now) + int64(p.length)*w.nsAByte
-		p.arrives += e.freeAt - w.now
+		*e.freeAt = max(*e.freeAt, w.now) + int64(p.length)*w.nsAByte
+		p.arrives += *e.freeAt - w.now
 	}
 	at := len(e.out)
 	for at > 0 && e.out[at-1].arrives > p.arrives {
