@@ -22,7 +22,8 @@ func (l *Learner) catchUpBy(now Time, m *Message) {
 	if c.on {
 		c.chosen = max(c.chosen, m.Low, l.next)
 		for ; c.chosen < min(m.High, l.next+l.mask+1); c.chosen++ {
-			if s := l.slot(c.chosen); !l.ready(c.chosen) && s.chosen < m.Ballot {
+			s := l.slot(c.chosen)
+			if !l.ready(c.chosen) && s.chosen < m.Ballot {
 				s.chosen = m.Ballot
 			}
 		}

@@ -109,7 +109,8 @@ func (l *Learner) nextSource() {
 	best, lowest := 0, 3
 	for n := range acceptors {
 		k, cost := (r.turn+1+n)%len(acceptors), 0
-		switch id := acceptors[k]; {
+		id := acceptors[k]
+		switch {
 		case !choosy:
 		case id == l.cfg.ID || l.link(id).Silent || !l.seats.votes(k):
 			cost = 2
@@ -209,7 +210,8 @@ func (l *Learner) ask(out *Outbox) {
 	paced, most := l.paced(), Instance(repairRange)
 	limit := min(l.next+r.reach(paced), r.end, l.next+l.mask+1)
 	if paced {
-		if most = repeatScanned; limit < r.end && r.asked-l.next > (limit-l.next)/4*3 {
+		most = repeatScanned
+		if limit < r.end && r.asked-l.next > (limit-l.next)/4*3 {
 			return // each Repeat costs answers from all acceptors
 		}
 	}

@@ -295,11 +295,16 @@ func (p *Proposer) contact() Time {
 
 // supported reports whether a quorum of acceptors has heard this leader lately. Each acceptor has
 // its own bound: the farthest one may be needed at any moment, and a queue may grow faster than the
-// link measures it.
+// link measures it. On a far or congested link acknowledged data counts too: heartbeats leave in a
+// burst, and a short queue that data keeps full drops the same ones each time.
 func (p *Proposer) supported(now Time) bool {
 	n := 0
-	for k, seat := range p.current {
-		if seat != 0 && now-p.heardOf[k] <= contactTimeouts*max(p.cfg.LeaderTimeout, p.lag[k]) {
+	for k, id := range p.cfg.Members.Acceptors {
+		l, heard := p.link(id), p.heardOf[k]
+		if l.Repeats && !p.lost(k) {
+			heard = max(heard, l.Reached)
+		}
+		if p.current[k] != 0 && now-heard <= contactTimeouts*max(p.cfg.LeaderTimeout, p.lag[k]) {
 			n++
 		}
 	}

@@ -50,7 +50,8 @@ func (p *Proposer) track(now Time, out *Outbox) {
 	p.findStalled(now)
 	paused := p.lagging &^ voters
 	for _, spare := range [...]NodeSet{p.lagging, p.draining, 0} {
-		if able := voters &^ (spare | p.stalled | silent); able.Len() >= quorum {
+		able := voters &^ (spare | p.stalled | silent)
+		if able.Len() >= quorum {
 			paused, voters = paused|spare, able
 			break
 		}
@@ -156,7 +157,8 @@ func (p *Proposer) setPaused(now Time, paused NodeSet, out *Outbox) {
 			continue
 		}
 		for i := max(p.chosen, p.pausedAt[k]); i < p.next && len(out.Now) < cap(out.Now)/2; i++ {
-			if s := p.slot(i); s != nil && s.state == slotProposed {
+			s := p.slot(i)
+			if s != nil && s.state == slotProposed {
 				s.sendAgain(now)
 				p.accept(p.cfg.Members.Acceptors[k:k+1], s, out)
 				p.budget -= int(s.length)

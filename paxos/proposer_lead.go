@@ -141,7 +141,8 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 	}
 	p.nextScan = now + p.cfg.Retry
 	for k, id := range p.cfg.Members.Acceptors {
-		if r := &p.views[k].promise; !r.done && now-r.activeAt >= farPTO(p.cfg.Links, id) {
+		r := &p.views[k].promise
+		if !r.done && now-r.activeAt >= farPTO(p.cfg.Links, id) {
 			p.askPromise(now, k, out)
 		}
 	}

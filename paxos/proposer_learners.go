@@ -110,7 +110,8 @@ func (p *Proposer) aim() {
 	}
 	p.learning = len(p.dests)
 	for _, id := range p.leases.list[:p.leases.n] {
-		if k := p.acceptor.of(id); (k < 0 || !p.votes(k)) && !p.paused.Has(id) {
+		k := p.acceptor.of(id)
+		if (k < 0 || !p.votes(k)) && !p.paused.Has(id) {
 			p.dests = append(p.dests, id)
 		}
 	}

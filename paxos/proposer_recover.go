@@ -68,7 +68,8 @@ func (p *Proposer) recoverMore(now Time, out *Outbox) {
 func (p *Proposer) fetch(now Time, s *proposerSlot, out *Outbox) {
 	holders := s.holders
 	for k, id := range p.cfg.Members.Acceptors {
-		if rest := holders &^ (1 << k); s.sent == 0 && rest != 0 && farPTO(p.cfg.Links, id) > 0 {
+		rest := holders &^ (1 << k)
+		if s.sent == 0 && rest != 0 && farPTO(p.cfg.Links, id) > 0 {
 			holders = rest
 		}
 	}

@@ -14,6 +14,7 @@ type window struct {
 	extra    int      // frames that their values take to an acceptor beyond one each
 	logBytes uint64   // of the values from low on, as acceptors store them
 	movedAt  Time     // when chosen last rose by votes
+	padUntil Instance // clients wait until no-ops have filled the instances below
 	full     Instance // low + 1 when an acceptor last had no room; 0: never
 
 	slots  []proposerSlot
@@ -47,6 +48,7 @@ type proposerSlot struct {
 	found    Ballot // the highest ballot reported
 	digest   uint64 // of the reported value
 	at       uint64 // position of the value in the ring
+	taken    uint64 // queue.taken before the value was proposed
 	sent     Time
 	first    Time // when it was sent for the first time, if again
 }
@@ -112,10 +114,12 @@ func (w *window) advance() {
 	}
 }
 
-// pump proposes queued values while the window has room.
+// pump proposes queued values while the window has room. A change of the membership holds a window
+// later, so no-ops take the room that is left. On a full link none is left: there each frame of a
+// large value earns one no-op.
 func (p *Proposer) pump(now Time, out *Outbox) {
 	p.clock.tick(now)
-	for !p.queue.empty() && p.canPropose(out) {
+	for !p.queue.empty() && p.next >= p.padUntil && p.canPropose(out) {
 		batch := p.queue.peek(p.room-p.clock.size(), p.cfg.Batch == BatchInstance)
 		value := p.clock.put(p.ballot, batch)
 		if !p.outboxFits(len(value), out) || !p.propose(now, p.next, value, out) {
@@ -126,10 +130,11 @@ func (p *Proposer) pump(now Time, out *Outbox) {
 			p.recent.proposed(batch, p.next)
 		}
 		p.queue.remove(len(batch))
+		p.padUntil = min(p.next+Instance(p.frames(len(value))), p.members.From)
 		p.next++
 	}
 	for p.next < p.members.From && p.canPropose(out) && p.propose(now, p.next, nil, out) {
-		p.Counters.Noops++ // so that a change of the membership holds soon
+		p.Counters.Noops++
 		p.next++
 	}
 }
@@ -172,7 +177,7 @@ func (p *Proposer) propose(now Time, i Instance, value []byte, out *Outbox) bool
 	s := &p.slots[i&p.mask]
 	*s = proposerSlot{} // and field by field: a literal would be made elsewhere and copied
 	s.instance, s.ballot, s.state, s.sent = i, p.ballot, slotProposed, now
-	s.length, s.at = uint32(len(value)), p.values.put(i, value)
+	s.length, s.at, s.taken = uint32(len(value)), p.values.put(i, value), p.queue.taken()
 	if i >= p.next {
 		p.unchosen++ // the instances below were counted when the recovery began
 	}
@@ -279,7 +284,8 @@ func (p *Proposer) setLow(low Instance) {
 	}
 	if p.phase == leading {
 		for i := p.low; i < min(low, p.next); i++ {
-			if s := p.slot(i); s != nil && s.state >= slotProposed {
+			s := p.slot(i)
+			if s != nil && s.state >= slotProposed {
 				p.logBytes -= recordSize(int(s.length))
 			}
 		}
@@ -316,7 +322,7 @@ func (p *Proposer) settle(i Instance) {
 	}
 	p.unchosen--
 	s := &p.slots[i&p.mask]
-	s.instance, s.ballot, s.state = i, p.ballot, slotChosen
+	s.instance, s.ballot, s.state, s.taken = i, p.ballot, slotChosen, p.queue.taken()
 }
 
 // resend repeats what was not chosen in time, the oldest first, and no more frames than may be in

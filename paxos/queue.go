@@ -45,8 +45,8 @@ func (q *queue) put(batch []byte) bool {
 	return true
 }
 
-// holds reports whether the batch that was put when added was at still waits as a whole.
-func (q *queue) holds(at uint64) bool { return q.added-at <= uint64(q.head-q.tail) }
+// taken returns how many of the bytes that were added have left the queue.
+func (q *queue) taken() uint64 { return q.added - uint64(q.head-q.tail) }
 
 // peek returns a view of the oldest value, and if several is set, of as many more as fit in limit
 // bytes with it.

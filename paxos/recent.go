@@ -31,7 +31,8 @@ func (r *recent) place(name fragmentName) *recentName {
 func (name fragmentName) place() uint64 { return (name[0]*hashPrime>>32 + name[1]) % recentSize }
 
 func (r *recent) find(name fragmentName) *recentName {
-	if e := r.place(name); e.name == name {
+	e := r.place(name)
+	if e.name == name {
 		return e
 	}
 	return nil
@@ -108,14 +109,21 @@ func (c *clients) noteWaiting(batch []byte) {
 	}
 }
 
-// allWait reports whether each value of a valid batch is in the queue already.
-func (c *clients) allWait(batch []byte) bool {
+// allWait reports whether each value of a valid batch is in the queue already, or in an instance
+// that no learner has delivered.
+func (p *Proposer) allWait(batch []byte) bool {
+	oldest := p.queue.taken()
+	first := max(p.furthest.instance, p.low)
+	s := p.slot(first)
+	if first < p.next && s != nil && s.state >= slotProposed {
+		oldest = s.taken
+	}
 	var v Value
 	for len(batch) > 0 {
 		batch, _ = NextValue(batch, &v)
 		name := submitName(v.Node, v.Client, v.Sequence, v.Generation)
-		e := &c.waiting[name.place()]
-		if v.Kind != ValueData || e.name != name || !c.queue.holds(e.at) {
+		e := &p.waiting[name.place()]
+		if v.Kind != ValueData || e.name != name || int64(e.at-oldest) < 0 {
 			return false
 		}
 	}

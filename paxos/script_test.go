@@ -156,10 +156,13 @@ func (s *script) link(t *testing.T, d *datadriven.TestData) {
 	d.MaybeScanArgs(t, "recent-us", &recentUs)
 	for _, id := range to {
 		l := &link.State{RTT: ms * 1e6, PTO: (ms + 1) * 1e6, Recent: recentUs * 1e3,
-			Silent: d.HasArg("silent"), Repeats: d.HasArg("repeats"), PeerRepeats: d.HasArg("repeats")}
+			Silent: d.HasArg("silent"), Repeats: d.HasArg("repeats")}
+		l.PeerRepeats = l.Repeats
 		d.MaybeScanArgs(t, "window", &l.Window)
 		d.MaybeScanArgs(t, "in-flight", &l.InFlight)
 		d.MaybeScanArgs(t, "queued", &l.Queued)
+		d.MaybeScanArgs(t, "reached", &l.Reached)
+		l.Reached *= 1e6
 		s.links[id] = l
 	}
 }

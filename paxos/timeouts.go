@@ -22,7 +22,8 @@ func (s *seats) ptos(links *link.Table, acceptors []NodeID) (quorum, farthest Ti
 	var all [MaxAcceptors]Time
 	list := all[:0]
 	for k, id := range acceptors {
-		if l := links.Of(uint16(id)); s.votes(k) && !l.Silent {
+		l := links.Of(uint16(id))
+		if s.votes(k) && !l.Silent {
 			list = append(list, l.FarPTO())
 		}
 	}

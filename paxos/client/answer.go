@@ -56,7 +56,8 @@ func (c *Client) onReply(m *paxos.Message) {
 			c.answer(s, sequence, r.Status)
 		}
 	}
-	if s := &c.sample; s.weight >= 0 {
+	s := &c.sample
+	if s.weight >= 0 {
 		c.timeouts.sample(c.now - s.sent)
 		c.window.adapt(c.now-s.sent, s)
 	}

@@ -103,7 +103,8 @@ func (c *Client) tick() {
 	}
 	if c.now >= c.resendAt {
 		c.resendAt = never
-		if _, more := c.scan(c.refusedAt, most); more {
+		_, more := c.scan(c.refusedAt, most)
+		if more {
 			c.resendAt = c.now + again
 		}
 	} else if c.now >= c.nextScan {

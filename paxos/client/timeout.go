@@ -53,7 +53,8 @@ func (c *Client) link(to paxos.NodeID) *link.State { return c.cfg.Links.Of(uint1
 func (c *Client) quorumLink() *link.State {
 	answering := make([]*link.State, 0, paxos.MaxNodes)
 	for _, id := range c.cfg.Proposers {
-		if l := c.link(id); !l.Silent {
+		l := c.link(id)
+		if !l.Silent {
 			answering = append(answering, l)
 		}
 	}
@@ -110,7 +111,8 @@ func (c *Client) expire() {
 // learnerTimeout returns how long the learner in use may take to answer a registration. Without a
 // measured round trip, it doubles each time that all learners were tried in vain.
 func (c *Client) learnerTimeout() paxos.Time {
-	if l := c.link(c.Learner()); l.RTT > 0 {
+	l := c.link(c.Learner())
+	if l.RTT > 0 {
 		return max(c.cfg.Retry, c.timeouts.plausible(l.FarPTO(), c.timeouts.backoff))
 	}
 	return c.cfg.Retry << min(c.unanswering/len(c.cfg.Learners), mostDoublings)

@@ -37,7 +37,8 @@ type window struct {
 // usual: the link drops what it must, and retries lead to another proposer.
 func (c *Client) readBudget() {
 	c.window.budget = link.Unlimited
-	if l := c.link(c.Proposer()); !l.Silent {
+	l := c.link(c.Proposer())
+	if !l.Silent {
 		c.window.budget = l.Budget()
 	}
 }

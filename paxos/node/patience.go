@@ -96,7 +96,8 @@ func (p *patience) hurry(now paxos.Time) paxos.NodeSet {
 	}
 	nearest := paxos.Time(math.MaxInt64)
 	for rest := p.replicas; rest != 0; rest &= rest - 1 {
-		if l := p.links.Of(uint16(rest.Least())); !l.Silent {
+		l := p.links.Of(uint16(rest.Least()))
+		if !l.Silent {
 			nearest = min(nearest, l.RTT)
 		}
 	}

@@ -26,7 +26,8 @@ func (n *Node) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 	if at, ok := p.HeardAt(); ok {
 		s.Heard, s.HeardS = true, seconds(now-at)
 	}
-	if s.Narrow = n.isNarrow(s.Node); s.Acks {
+	s.Narrow = n.isNarrow(s.Node)
+	if s.Acks {
 		s.MTU = p.MTU()
 	} else if s.Narrow {
 		s.MTU = paths.ShortMTU
@@ -36,7 +37,8 @@ func (n *Node) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 
 // isNarrow reports whether full frames do not reach a node.
 func (n *Node) isNarrow(id paxos.NodeID) bool {
-	if p := n.routes[id].link; p != nil && p.Acks() {
+	p := n.routes[id].link
+	if p != nil && p.Acks() {
 		return p.Narrow()
 	}
 	return n.paths.Narrow(id)

@@ -92,7 +92,8 @@ func (t *intake) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Time)
 		t.window = min(t.window, maxWindow)
 		return
 	}
-	if t.arrived += n; now-t.periodAt >= l.RTT+slack {
+	t.arrived += n
+	if now-t.periodAt >= l.RTT+slack {
 		t.window, t.arrived, t.periodAt = min(t.window, 2*t.arrived), 0, now
 	}
 	t.window = min(max(t.window, minLinkedWindow), maxLinkedWindow)

@@ -291,7 +291,8 @@ func (t *taker) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 		t.stage = abandoning
 		return
 	}
-	if bytes := t.request(in.have, l, out); again {
+	bytes := t.request(in.have, l, out)
+	if again {
 		t.twice = bytes
 	}
 }
