@@ -83,7 +83,7 @@ func (p *Peer) grow(now int64, f *frame) {
 		p.Window += size
 	case !queue && now-c.lostAt > quietRounds*p.RTT:
 		p.Window += size / 16
-	default:
+	case !queue || p.InFlight+p.Queued >= p.Window*3/4: // else a slower flow needs the room
 		round := float64(p.RTT) / 1e9
 		c.age += round * float64(size) / float64(p.Window)
 		c.acked += size + int(float64(size)*roundsPerFrame*round*3*c.steepness*c.age*c.age)
@@ -119,8 +119,8 @@ func (p *Peer) shrink(now int64, f *frame) {
 	p.Window = max(window, floor)
 }
 
-// beginCurve begins the cubic growth after a window of so many frames was cut by a share. It is back
-// when CUBIC's would be, so a smaller cut takes no more of the link from other flows.
+// beginCurve begins the cubic growth after a window of so many frames was cut by a share. It is
+// back when CUBIC's would be, so a smaller cut takes no more of the link from other flows.
 func (c *congestion) beginCurve(frames int, share float64) {
 	c.age = -math.Cbrt((1 - maxCut) * float64(frames) / cubicC)
 	c.steepness = cubicC * share / (1 - maxCut)
