@@ -229,11 +229,14 @@ func TestDoctorWithoutPrivileges(t *testing.T) {
 
 // A role with --strict starts only if the page is green. It holds what its flags say.
 func TestRoleHoldsItsMachine(t *testing.T) {
-	dir, good := shortDir(t), loopbackFile(t)
+	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
+	dir, good := shortDir(t), file(t, "cluster.toml", string(b.File.Encode()))
 	socket := filepath.Join(dir, "c")
 	args := []string{"acceptor", "--config", good, "--id", "1", "--state-dir", dir, "--control",
 		socket, "--gc", "off"}
-	if status, _ := examine(t, "--config", good, "--id", "1", "--strict"); status == 0 {
+	// The bed's directory has the identity. A role starts without it, to be readmitted.
+	status, _ := examine(t, "--config", good, "--id", "1", "--state-dir", b.state(), "--strict")
+	if status == 0 {
 		args = append(args, "--strict")
 	} else {
 		refused(t, append(args, "--strict"), "--strict", "doctor --config")

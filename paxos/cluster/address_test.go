@@ -53,7 +53,9 @@ func TestEndpointsOfNames(t *testing.T) {
 func TestAddressesThatAreRefused(t *testing.T) {
 	for want, change := range map[string]func(f *File){
 		`bind "kv1" is not allowed`: func(f *File) { f.Nodes[0].Bind = "kv1" },
-		"bind is for the kernel's":  func(f *File) { f.Transport, f.Link = TransportAFXDP, LinkUDP4 },
+		"bind is for the kernel's": func(f *File) {
+			f.Transport, f.Link = TransportAFXDP, LinkUDP4
+		},
 		"kv1 is not an IPv4 address, which AF_XDP needs": func(f *File) {
 			f.Transport, f.Link, f.Nodes[0].Bind = TransportAFXDP, LinkUDP4, ""
 		},

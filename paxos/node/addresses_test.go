@@ -46,7 +46,8 @@ func (c *udpCluster) file(addresses ...string) *cluster.File {
 		text += fmt.Sprintf("[[node]]\nid = %d\nroles = [\"replica\"]\nidentity = \"0x%016[1]x\"\n"+
 			"ip = %q\n%s\n", i+1, ip, more)
 	}
-	f, _, err := cluster.Parse("cluster.toml", []byte(text+"[[node]]\nid = 4\nroles = [\"client\"]"))
+	text += "[[node]]\nid = 4\nroles = [\"client\"]"
+	f, _, err := cluster.Parse("cluster.toml", []byte(text))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -174,7 +175,9 @@ func publish(t *testing.T, at, to netip.AddrPort) {
 				}
 				backs[sender] = back
 				all.Go(func() {
-					pump(back, func(b []byte, _ netip.AddrPort) { front.WriteToUDPAddrPort(b, sender) })
+					pump(back, func(b []byte, _ netip.AddrPort) {
+						front.WriteToUDPAddrPort(b, sender)
+					})
 				})
 			}
 			backs[sender].Write(b)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
 )
 
 // Find returns an address of the interface with the default route, or else of any other one. It
