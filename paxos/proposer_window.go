@@ -345,6 +345,8 @@ func (p *Proposer) resend(now Time, out *Outbox) {
 			n++
 		case p.reliable && now-p.movedAt < wait && !p.overtaken(s):
 			// It is behind instances that are still being chosen (RFC 6298, section 5.3).
+		case p.reliable && p.full == p.low+1 && i > p.chosen:
+			// A full acceptor would refuse it, and its link would have no room for the oldest.
 		case p.repeat(now, s, out):
 			n++
 		}

@@ -74,7 +74,7 @@ func newPeerTable(listen netip.Addr, peers []netip.AddrPort) (peerTable, error) 
 		name, ok := t.nameOf(at)
 		if !ok {
 			return peerTable{}, fmt.Errorf("udp: peer %d is %v, which a socket on %v cannot reach: "+
-				"give an address of the same family and a port, or listen on ::", i, at, listen)
+				"give an address of the same family and a port, or listen on [::]", i, at, listen)
 		}
 		if other := t.find(&name); other != dataplane.NoPeer {
 			return peerTable{}, fmt.Errorf(
