@@ -46,10 +46,9 @@ func (c *plan) recoveryBoundNs() int64 {
 //   - If values have fragments: three times the longest back-off of a client.
 //   - If the machine led: two leader timeouts until another leads.
 //   - If its vote had completed a quorum, and learners have to report the gap: 32 retry times.
-//   - If a learner needs a repair: the backlog of its link, which leaves first.
 func (c *plan) gapBoundNs(led, gap bool) int64 {
 	t := c.timing(1)
-	bound := 16*int64(t.ClientRetry) + 6*int64(t.Retry) + c.lines.noticeNs() + c.backlogNs()
+	bound := 16*int64(t.ClientRetry) + 6*int64(t.Retry) + c.lines.noticeNs()
 	if led {
 		bound += 2 * int64(t.LeaderTimeout)
 	}
@@ -60,18 +59,6 @@ func (c *plan) gapBoundNs(led, gap bool) int64 {
 		bound += 3 * 32 * int64(t.ClientRetry)
 	}
 	return bound
-}
-
-// backlogNs is how long the slowest line takes for the backlog that a follower may have before it
-// is paused (PROTOCOL.md, "Followers"), or for all that clients have outstanding if that is less.
-// The headers of small values take as long again.
-func (c *plan) backlogNs() int64 {
-	if c.lines.bitsPerSecond == 0 {
-		return 0
-	}
-	values := len(c.file.Clients()) * c.sessions * c.outstanding
-	bytes := min(256<<10, values*(c.maxValue+64))
-	return 2 * 8 * int64(bytes) * s / c.lines.bitsPerSecond
 }
 
 // halfAliveBoundNs is how long the cluster may deliver nothing after one machine became half alive:
