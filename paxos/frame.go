@@ -48,6 +48,9 @@ const (
 
 	// FrameSealed is the same with a seal in place of the check.
 	FrameSealed uint8 = 2
+
+	// FrameEncrypted is a sealed frame whose messages are encrypted.
+	FrameEncrypted uint8 = 3
 )
 
 var le = binary.LittleEndian
@@ -136,8 +139,12 @@ func ParseFrame(data []byte, cluster Cluster, group Group) (
 }
 
 // ParseSealed is ParseFrame for a sealed frame. The caller must compare the seal: see package seal.
+// That also decrypts the messages, if they are encrypted.
 func ParseSealed(data []byte, cluster Cluster, group Group) (
 	h FrameHeader, messages []byte, drop Drop) {
+	if len(data) >= FrameHeaderSize && IsEncrypted(data) {
+		return parseFrame(data, cluster, group, FrameEncrypted)
+	}
 	return parseFrame(data, cluster, group, FrameSealed)
 }
 
@@ -190,11 +197,14 @@ func parseFrame(data []byte, cluster Cluster, group Group, kind uint8) (
 }
 
 // IsSealed reports whether a valid frame has a seal.
-func IsSealed(frame []byte) bool { return frame[offFrameKind] == FrameSealed }
+func IsSealed(frame []byte) bool { return frame[offFrameKind] == FrameSealed || IsEncrypted(frame) }
+
+// IsEncrypted reports whether a valid frame was sent with encrypted messages.
+func IsEncrypted(frame []byte) bool { return frame[offFrameKind] == FrameEncrypted }
 
 // SealParts returns the parts of a sealed frame, without what the link layer added: the place of
 // its seal, the number that no other frame of the same key has, and all that the seal covers.
-// Magic, version and kind are the same in all sealed frames.
+// Magic and version are the same in all sealed frames, and the kind decides how the seal is made.
 func SealParts(frame []byte) (seal, number, covered []byte) {
 	end := FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	return frame[offCheck:offSeat:offSeat], frame[offNumber:offSettings], frame[offSeat:end]
@@ -275,3 +285,6 @@ func (w *FrameWriter) FinishSealed() int {
 	le.PutUint16(w.buf[offLength:], uint16(w.n-FrameHeaderSize))
 	return w.n
 }
+
+// MarkEncrypted follows FinishSealed if the caller encrypts the messages too.
+func (w *FrameWriter) MarkEncrypted() { w.buf[offFrameKind] = FrameEncrypted }

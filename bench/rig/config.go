@@ -49,6 +49,7 @@ type Config struct {
 	Acceptors, Proposers, Learners int
 	Spares                         int  // more acceptors, without a vote until they are let in
 	Sealed                         bool // frames between processes have seals, by keys for this run
+	Encrypted                      bool // as Sealed, and they are encrypted too
 	Groups                         int  // every process runs all of them, each on a loop of its own
 
 	Storage  cluster.Storage // of the acceptors
@@ -139,7 +140,7 @@ func (c *Config) check() error {
 		return fmt.Errorf("nice %d: want -20 to 19", c.Nice)
 	case c.Drop < 0 || c.Drop >= 1 || c.Duplicate < 0 || c.Duplicate >= 1 || c.Drop+c.Duplicate > 1:
 		return fmt.Errorf("drop %v, dup %v: want rates from 0 to below 1", c.Drop, c.Duplicate)
-	case overMemory && c.Sealed:
+	case overMemory && c.keyed():
 		return errors.New("sealed: frames through memory have no seals: use transport afxdp or udp")
 	case overMemory && c.lossy():
 		return errors.New("drop: memory has no switch that could lose frames: use transport " +

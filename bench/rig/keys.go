@@ -49,3 +49,5 @@ func KeyFlag(dir string, clientAlone bool) string {
 	}
 	return ""
 }
+
+func (c *Config) keyed() bool { return c.Sealed || c.Encrypted }

@@ -55,7 +55,7 @@ func (c Config) Plan() (*Plan, error) {
 		return nil, err
 	}
 	f := cluster.New()
-	f.Name, f.MTU = "demo", c.frameBytes()
+	f.Name, f.MTU, f.Encrypt = "demo", c.frameBytes(), c.Encrypted
 	f.Transport, f.Batch, f.Idle, f.Storage = c.Transport, c.Batch, c.Idle, c.Storage
 	f.Timing.LeaderTimeout, f.Timing.Heartbeat = c.LeaderTimeout, c.Heartbeat
 	if err := f.SetMulticast(c.Multicast); err != nil {
@@ -335,7 +335,7 @@ func (p *Plan) write(dir string) error {
 	if err := p.File.KeepIdentities(p.stateIn(dir)); err != nil {
 		return err
 	}
-	if p.Config.Sealed {
+	if p.Config.keyed() {
 		if err := p.WriteKeys(dir, seal.Keys{seal.NewKey()}); err != nil {
 			return err
 		}

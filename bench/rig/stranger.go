@@ -240,7 +240,7 @@ func (c *Cluster) lost(ctx context.Context, why string, all []*control.Status) e
 			frames = h.String()
 		}
 	}
-	if !c.Config.Sealed {
+	if !c.Config.keyed() {
 		hint = ": --sealed keeps it out"
 	}
 	return ended(ctx, bench.Failed("the stranger won: %s: %s%s", why, frames, hint))

@@ -21,7 +21,8 @@ func newCapture() *cobra.Command {
 		Short: "Record the packets of a running process for Wireshark: tcpdump sees none of AF_XDP",
 		Long: `Asks the process that was started with --control SOCKET for the packets that its
 ports send and receive, and writes them as pcapng. Wireshark and tshark show all
-fields with tools/dissector/wirepaxos.lua. Ctrl-C ends it early.
+fields with tools/dissector/wirepaxos.lua. Ctrl-C ends it early. Packets are
+recorded as they are on the wire: of an encrypted one only the header is shown.
 
 What finds no room on the way is dropped and counted: values come first.`,
 		Example: `  wirepaxos capture /run/wirepaxos/node4.sock --out node4.pcapng

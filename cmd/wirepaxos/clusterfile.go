@@ -152,7 +152,7 @@ func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.F
 	if source.List != "" {
 		return source.Load(warn)
 	}
-	f.Nodes = cluster.Replicas(3)
+	f.Nodes, f.Encrypt = cluster.Replicas(3), true
 	for i := range f.Nodes {
 		f.Nodes[i].Interface = "eth1"
 		f.Nodes[i].MAC = cluster.MAC{2, 0, 0, 0, 0, byte(i + 1)}

@@ -24,6 +24,7 @@ func addCluster(f *pflag.FlagSet, c *rig.Config) {
 	f.IntVar(&c.Learners, "learners", c.Learners,
 		"number of learners; each replica is one, others run apart")
 	f.BoolVar(&c.Sealed, "sealed", false, "seal all frames between processes, by a new key")
+	f.BoolVar(&c.Encrypted, "encrypted", false, "as --sealed, and encrypt the frames too")
 }
 
 func addLayout(f *pflag.FlagSet, layout *string) {

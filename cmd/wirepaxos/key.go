@@ -36,7 +36,11 @@ func newKey() *cobra.Command {
 what strangers forge, alter or repeat. The file has a line "send KEY" and up to
 two lines "take KEY". KEY may be the word plain. To change keys, also to or from
 plain, change the files on all machines and reload them, three times: take the
-new key too; send by it, and take the old one; drop the old one.`,
+new key too; send by it, and take the old one; drop the old one.
+
+A key also encrypts the frames if the cluster file says encrypt = true, as new
+ones and --peers do. In an older cluster, upgrade all nodes and clients beyond
+0.2.0. Then add the line "encrypt" to each key file and reload it.`,
 		Example: `  wirepaxos key new cluster.key
   wirepaxos key client --id 6 cluster.key > client6.key`,
 	}
@@ -61,6 +65,7 @@ new key too; send by it, and take the old one; drop the old one.`,
 			for _, s := range sockets {
 				err = errors.Join(err, control.Ask(s, "reload", new(any)))
 			}
+			warnOfOldPeers(sockets)
 			return err
 		},
 	}, &cobra.Command{
@@ -74,4 +79,16 @@ new key too; send by it, and take the old one; drop the old one.`,
 		},
 	})
 	return c
+}
+
+// warnOfOldPeers warns of nodes that cannot decrypt the frames of these processes.
+func warnOfOldPeers(sockets []string) {
+	for _, a := range control.AskProcesses(sockets, 0) {
+		if a.Status == nil {
+			continue
+		}
+		for _, text := range a.Status.EncryptedTooEarly() {
+			warn("%s: %s", a.Socket, text)
+		}
+	}
 }

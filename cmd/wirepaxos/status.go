@@ -16,7 +16,8 @@ object: what each role knows (who leads and by which ballot, watermarks, whether
 an acceptor votes, how much state a learner has taken from another one), what
 each port got and counted, how its interface is, what was dropped and why, and
 under "trouble" why something does not move. "peers" has the link to each
-process on another host: round trip, window, loss and MTU.
+process on another host: round trip, window, loss and MTU. "encrypted" says
+whether this process encrypts its frames, and under "peers" whether each does.
 
 A process with several groups answers with an array of such objects. --group
 picks one.`,

@@ -25,7 +25,7 @@ func LocalFile(replicas int) (*File, error) {
 		return nil, err
 	}
 	f := New()
-	f.Transport = TransportUDP
+	f.Transport, f.Encrypt = TransportUDP, true
 	f.Nodes = Replicas(replicas)
 	for i := range f.Nodes {
 		f.Nodes[i].IP, f.Nodes[i].Port = netip.AddrFrom4([4]byte{127, 0, 0, 1}), port+uint16(i)

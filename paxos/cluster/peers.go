@@ -19,7 +19,8 @@ const clientBase, reservedClients = 50, 9
 const autoID = "auto"
 
 // FromPeers returns the configuration of a cluster that its replicas found at their first start,
-// for node.Found. It has no cluster id and no identities. Its storage is StorageWAL.
+// for node.Found. It has no cluster id and no identities. Its storage is StorageWAL, and a key
+// encrypts its frames.
 //
 // The list has the replicas' addresses, separated by commas. MACs mean raw Ethernet over AF_XDP.
 // Host names and IP addresses, each with an optional port, mean UDP. An id is that of the previous
@@ -27,7 +28,7 @@ const autoID = "auto"
 // are clients without an address. Each setting is as in Set.
 func FromPeers(list string, settings ...string) (*File, error) {
 	f := defaults()
-	f.Name, f.Storage, f.SlowLearner = "--peers", StorageWAL, SlowAuto
+	f.Name, f.Storage, f.SlowLearner, f.Encrypt = "--peers", StorageWAL, SlowAuto, true
 	var last Node
 	for item := range strings.SplitSeq(list, ",") {
 		n, err := f.parsePeer(strings.TrimSpace(item), last.ID+1)

@@ -85,6 +85,7 @@ func TestFileOfPeersIsShortAndEquivalent(t *testing.T) {
 	const want = `cluster = "auto" # the replicas found it at their first start
 groups = 2
 transport = "udp"
+encrypt = true
 storage = "wal"
 idle = "block"
 max_value = 8192
@@ -130,7 +131,7 @@ func TestSetOnAFile(t *testing.T) {
 	}
 	f.Storage = "none"
 	err = f.Validate()
-	if err == nil || !strings.HasPrefix(err.Error(), "c.toml:5: storage") {
+	if err == nil || !strings.HasPrefix(err.Error(), "c.toml:6: storage") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -40,6 +40,8 @@ func (f *File) settings() []setting {
 		oneOf("udp_segment", cmp.Or(f.UDPSegment, UDPSegmentAuto),
 			"whether UDP sends frames in groups", UDPSegmentAuto, UDPSegmentOff),
 		f.multicastSetting(),
+		{"encrypt", fmt.Sprint(f.Encrypt), true, "true or false",
+			"whether nodes with a key (--key) encrypt their frames"},
 		oneOf("batch", f.Batch, "", BatchInstance, BatchFrame, BatchOff),
 		{"storage", fmt.Sprintf("%q", f.Storage),
 			f.Storage == StorageMemory || f.Storage == StorageWAL,

@@ -22,6 +22,11 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 			fmt.Fprintf(w, "%s%s\thas no key file\n", group(&a), a.Socket)
 			continue
 		}
+		sends := "unencrypted"
+		if a.Status.Encrypted {
+			sends = "encrypted"
+		}
+		fmt.Fprintf(w, "%s%s\tsends\t%s\n", group(&a), a.Socket, sends)
 		used := map[string]bool{}
 		for _, s := range a.Status.Seals {
 			line := s.Key
@@ -44,4 +49,37 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 	}
 	w.Flush()
 	return all
+}
+
+// recentS is how long an unencrypted frame is reported. Its sender may be a client that has ended.
+const recentS = 60
+
+// lagsInEncryption reports whether this process encrypts, and a peer lately did not.
+func (s *Status) lagsInEncryption(p *PeerStatus) bool {
+	return s.Encrypted && p.Heard && !p.Encrypted && p.HeardS < recentS
+}
+
+// EncryptedTooEarly returns a warning for each peer that seems unable to decrypt the frames of this
+// process. Every release that acknowledges frames can decrypt them.
+func (s *Status) EncryptedTooEarly() []string {
+	var t troubles
+	for _, p := range s.Peers {
+		if s.lagsInEncryption(&p) && !p.Acks {
+			t.add("node %d seems to run release 0.2.0 or earlier, which drops the encrypted frames "+
+				"of this process: upgrade it, or until then take \"encrypt\" out of the key file "+
+				"(and reload) and the cluster file (and restart)", p.Node)
+		}
+	}
+	return t
+}
+
+// encryptionTrouble names the peers that could encrypt as this process does.
+func encryptionTrouble(s *Status) (t troubles) {
+	for _, p := range s.Peers {
+		if s.lagsInEncryption(&p) && p.Acks {
+			t.add("node %d does not encrypt, so its values can be read on the network: add the line "+
+				"\"encrypt\" to its key file and run `wirepaxos key reload`", p.Node)
+		}
+	}
+	return t
 }

@@ -15,6 +15,8 @@ type PeerStatus struct {
 	Silent bool         `json:"silent"`  // it does not answer, and gets only probes
 	Acks   bool         `json:"acks"`    // it acknowledges frames
 
+	Encrypted bool `json:"encrypted"` // its last frame was
+
 	Address string `json:"address,omitempty"` // to which frames go now; "": none is known
 	Moves   uint64 `json:"moves"`             // how often that has changed
 	// Duplicate says that a second process answers in its name, at SecondAddress.

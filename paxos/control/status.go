@@ -21,6 +21,7 @@ type Status struct {
 	Transport   string  `json:"transport"`
 	Batch       string  `json:"batch"`
 	Multicast   bool    `json:"multicast"` // whether it sends multicast; it always receives it
+	Encrypted   bool    `json:"encrypted"` // whether it encrypts its frames to other hosts
 
 	Casting cluster.Casting `json:"casting,omitempty"` // how it decides on that
 	Reached []paxos.NodeID  `json:"reached,omitempty"` // with "auto": nodes that multicast reaches

@@ -15,7 +15,8 @@ import (
 func Trouble(f *cluster.File, keyFile string, s *Status) []string {
 	return slices.Concat(portTrouble(s.Ports), borderTrouble(&s.Border),
 		senderTrouble(f, s), peerTrouble(s), groupTrouble(f, s.Proposers),
-		copiesTrouble(f, s.Proposers), loopTrouble(&s.Loop, s.Core), sealTrouble(s, keyFile))
+		copiesTrouble(f, s.Proposers), loopTrouble(&s.Loop, s.Core), sealTrouble(s, keyFile),
+		s.EncryptedTooEarly(), encryptionTrouble(s))
 }
 
 // troubles are lines for people: what does not work, why, and what to do.

@@ -28,7 +28,7 @@ func (n *Node) addGuard(c *Config, states []*cluster.State) error {
 		}
 	}
 	n.guard = seal.New(seal.Config{Cluster: n.cluster, Group: n.group, Incarnation: n.incarnation,
-		Clients: n.confined, Keys: c.Keys})
+		Clients: n.confined, Keys: c.Keys, Encrypt: c.File.Encrypt})
 	return nil
 }
 
@@ -53,7 +53,12 @@ func (n *Node) checkSeal(l *lane, f *dataplane.Frame, h *paxos.FrameHeader, mess
 		n.forward(l, f, h, paxos.FrameHeaderSize+len(messages))
 		return nil, drop
 	}
-	return messages, n.guard.Open(f.Data, h)
+	drop = n.guard.Open(f.Data, h)
+	p := n.routes[h.Sender].link
+	if drop == paxos.DropNone && p != nil {
+		p.encrypted = paxos.IsEncrypted(f.Data)
+	}
+	return messages, drop
 }
 
 // checkResumed returns an error if a client with a key of its own is to resume a session that
@@ -101,7 +106,20 @@ func (p *Process) ReloadKeys() error {
 	if err != nil {
 		return fmt.Errorf("the old keys stay: %w", err)
 	}
-	p.Inspect(func() { p.node.SetKeys(keys) })
+	var s control.Status
+	var encrypted bool
+	p.Inspect(func() {
+		encrypted = p.node.guard.Encrypts()
+		p.node.SetKeys(keys)
+		p.node.readPeers(&s, p.node.now)
+	})
+	if encrypted && !s.Encrypted {
+		p.spec.warn(`frames are no longer encrypted: if they should be, give %s the lines `+
+			`"send KEY" and "encrypt", and reload it`, p.spec.KeyFile)
+	}
+	for _, text := range s.EncryptedTooEarly() {
+		p.spec.warn("%s", text)
+	}
 	return nil
 }
 

@@ -20,6 +20,7 @@ type peer struct {
 	builder   *builder      // from the first local node to the peer's first
 	fragments bool          // the kernel may cut its datagrams into IP fragments
 	roaming
+	encrypted bool // the last frame that was taken from it
 }
 
 // udpPort is what a port on the kernel's UDP sockets can do beside sending.

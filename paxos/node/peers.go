@@ -27,6 +27,7 @@ func (n *Node) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 		s.Heard, s.HeardS = true, seconds(now-at)
 	}
 	s.Narrow = n.isNarrow(s.Node)
+	s.Encrypted = p.encrypted
 	if s.Acks {
 		s.MTU = p.MTU()
 	} else if s.Narrow {
@@ -64,4 +65,12 @@ func (p *Process) WithLinkFaults(now paxos.Time, text string) string {
 		return text + all
 	}
 	return text + " (" + all + ")"
+}
+
+// readPeers adds the links to other hosts to a status.
+func (n *Node) readPeers(s *control.Status, now paxos.Time) {
+	s.Encrypted = n.guard != nil && n.guard.Encrypts()
+	for _, p := range n.peers {
+		s.Peers = append(s.Peers, n.peerStatus(p, now))
+	}
 }

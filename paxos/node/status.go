@@ -64,9 +64,7 @@ func (p *Process) Status() (*control.Status, error) {
 // readStatus runs on the loop, which polls nothing meanwhile: what can wait is left to explain.
 func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, now paxos.Time) {
 	s.Border, s.Senders = p.node.Counters, p.node.senderStatus()
-	for _, peer := range p.node.peers {
-		s.Peers = append(s.Peers, p.node.peerStatus(peer, now))
-	}
+	p.node.readPeers(s, now)
 	for rest := p.node.reach.nodes; p.node.reach.auto && rest != 0; rest &= rest - 1 {
 		s.Reached = append(s.Reached, rest.Least())
 	}

@@ -13,14 +13,16 @@ import (
 )
 
 // Keys are the keys of a process. The first one seals what it sends, and frames by any of them are
-// taken. In a key file the first one has the word "send" before it, the others "take".
+// taken. In a key file the first one has the word "send" before it, the others "take". With a line
+// "encrypt" the first one also encrypts.
 type Keys []Key
 
 const (
-	mostKeys = 3
-	sendWord = "send"
-	takeWord = "take"
-	maxBytes = 4096 // of a key file
+	mostKeys    = 3
+	sendWord    = "send"
+	takeWord    = "take"
+	encryptWord = "encrypt"
+	maxBytes    = 4096 // of a key file
 )
 
 // secretMode is the mode of a Kubernetes Secret, which root owns and the pod's group reads. No
@@ -66,14 +68,20 @@ func Load(path string) (Keys, error) {
 // Parse reads the text of a key file. Empty lines and those that begin with # say nothing.
 func Parse(text string) (keys Keys, err error) {
 	var send, take Keys
+	encrypt := false
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) { // a byte order mark
 		words := strings.Fields(line)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
+		if len(words) == 1 && words[0] == encryptWord {
+			encrypt = true
+			continue
+		}
 		if len(words) != 2 || words[0] != sendWord && words[0] != takeWord {
 			// the line may have a secret
-			return nil, fmt.Errorf(`a line is neither "send KEY" nor "take KEY": correct it`)
+			return nil, errors.New(`a line is neither "send KEY" nor "take KEY" nor "encrypt": ` +
+				`correct it`)
 		}
 		k, err := parseKey(words[1])
 		if err != nil {
@@ -93,7 +101,11 @@ func Parse(text string) (keys Keys, err error) {
 			`before the other key`, len(send))
 	case len(keys) > mostKeys:
 		return nil, fmt.Errorf(`it has %d lines that begin with "take": keep two`, len(take))
+	case encrypt && keys[0] == Plain:
+		return nil, errors.New(`it says "encrypt" and "send plain": send by a key first, or ` +
+			`delete the line "encrypt"`)
 	}
+	keys[0].encrypt = encrypt
 	for _, k := range keys {
 		if c := keys.Client(); k != Plain && k.client != c {
 			return nil, fmt.Errorf("its keys are of several owners: keep those of one node")
@@ -122,6 +134,9 @@ func (k Keys) String() string {
 			word = sendWord
 		}
 		fmt.Fprintf(&b, "%s %v\n", word, key)
+	}
+	if len(k) > 0 && k[0].encrypt {
+		fmt.Fprintln(&b, encryptWord)
 	}
 	return b.String()
 }

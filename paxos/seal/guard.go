@@ -14,6 +14,7 @@ type Config struct {
 	Incarnation paxos.Incarnation // later starts of a node have higher ones
 	Clients     paxos.NodeSet     // the nodes that are nothing but clients
 	Keys        Keys
+	Encrypt     bool // also if the key file does not say so
 }
 
 // Guard seals the frames of a process and checks those that it gets. It belongs to one loop.
@@ -25,6 +26,7 @@ type Guard struct {
 	// by sender and owner; nil: not made yet
 	sealing [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
 	makers  [mostKeys][paxos.MaxNodes]*maker // by key and owner; nil: not made yet, or impossible
+	scratch scratch
 }
 
 // peer is a node from which frames come.
@@ -111,12 +113,15 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 	if *c == nil {
 		*c = g.cipherOf(0, owner, &sender{g.cfg.Cluster, g.cfg.Group, from, g.cfg.Incarnation})
 	}
-	tag, number, covered := paxos.SealParts(buf[:n])
-	(*c).Seal(tag[:0], number, nil, covered)
+	if g.Encrypts() {
+		w.MarkEncrypted()
+	}
+	g.scratch.seal(*c, buf[:n])
 	return n
 }
 
-// Open returns the reason to drop a valid frame with the header h, or DropNone.
+// Open returns the reason to drop a valid frame with the header h, or DropNone. It decrypts in
+// place, so a frame can be opened only once, and must not be forwarded afterwards.
 func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 	p := &g.peers[h.Sender]
 	if !paxos.IsSealed(frame) {
@@ -151,12 +156,12 @@ func (g *Guard) compare(p *peer, frame []byte, h *paxos.FrameHeader) int {
 	if h.Incarnation == p.start {
 		for i := range p.opening {
 			if o := &p.opening[i]; o.owner == owner {
-				return o.compare(frame)
+				return o.compare(frame, &g.scratch)
 			}
 		}
 	}
 	o := g.newOpening(owner, h)
-	by := o.compare(frame)
+	by := o.compare(frame, &g.scratch)
 	if by >= 0 && h.Incarnation != p.start {
 		p.start, p.opening = h.Incarnation, p.opening[:0]
 		for _, w := range p.windows {
@@ -180,14 +185,13 @@ func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
 }
 
 // compare tries the key first that fitted last.
-func (o *opening) compare(frame []byte) int {
-	tag, number, covered := paxos.SealParts(frame)
+func (o *opening) compare(frame []byte, s *scratch) int {
 	for i := range o.by {
 		k := (o.last + i) % mostKeys
 		if o.by[k] == nil {
 			continue
 		}
-		if _, err := o.by[k].Open(nil, number, tag, covered); err == nil {
+		if s.open(o.by[k], frame) {
 			o.last = k
 			return k
 		}

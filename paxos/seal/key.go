@@ -19,8 +19,9 @@ import (
 
 // Key is a cluster's key, or one that speaks for a single client. The zero Key is Plain.
 type Key struct {
-	client paxos.NodeID // 0: the cluster's
-	secret [32]byte
+	client  paxos.NodeID // 0: the cluster's
+	secret  [32]byte
+	encrypt bool // it is the key that sends, and its file has the line "encrypt"
 }
 
 // Plain in the place of a key stands for frames without a seal.
@@ -38,7 +39,7 @@ func (k Key) ForClient(id paxos.NodeID) Key {
 	if k == Plain {
 		return k
 	}
-	derived := Key{client: id}
+	derived := Key{client: id, encrypt: k.encrypt}
 	copy(derived.secret[:], k.derive(fmt.Sprintf("wirepaxos client %d", id), len(derived.secret)))
 	return derived
 }

@@ -21,6 +21,10 @@ type hostile struct {
 	step     int      // of the changes of keys, that all machines have made
 	corrupt  *machine // whose client's key the stranger has; may be nil
 	ahead    int      // machines that have made the next one too
+
+	encryptAt int              // the step from which key files say "encrypt"
+	reader    *seal.Guard      // decrypts frames for checkers and the trace; nil: there are no keys
+	nonces    map[nonce]uint64 // the digest of the frame that used each
 }
 
 func newHostile(w *world, seed uint64) (h hostile) {
@@ -35,6 +39,7 @@ func newHostile(w *world, seed uint64) (h hostile) {
 		// what others forward stays within their host, and may be forged
 		if h, _, _ := w.parse(e.Data); e.Kind == simwire.Sent && w.home[h.Sender] == e.From {
 			w.faults.hostile.sent.add(e.Data)
+			w.checkSealed(&h, e.Data)
 			s.Hear(e.Data)
 		}
 	})
@@ -63,7 +68,11 @@ func (f *faults) keysAt(step int) seal.Keys {
 		return fmt.Sprintf("cluster:%016x%016x%016x%016x", r.next(), r.next(), r.next(), r.next())
 	}
 	last, next := key(step/3), key(step/3+1)
-	keys, err := seal.Parse([]string{"send " + last, "send " + last + "\ntake " + next,
+	encrypt := ""
+	if step >= f.hostile.encryptAt {
+		encrypt = "encrypt\n"
+	}
+	keys, err := seal.Parse(encrypt + []string{"send " + last, "send " + last + "\ntake " + next,
 		"send " + next + "\ntake " + last}[step%3])
 	if err != nil {
 		panic(fmt.Sprintf("sim: %v", err))
@@ -77,12 +86,16 @@ func (f *faults) changeKeys() {
 	m := f.w.machines[h.ahead]
 	m.keys = f.keysAt(h.step + 1)
 	m.reloadKeys()
+	if h.step+1 == h.encryptAt && m.up() {
+		f.tally["switches to encryption"]++
+	}
 	if m == h.corrupt {
 		f.corruptClient()
 	}
 	if h.ahead++; h.ahead == len(f.w.machines) {
 		h.ahead, h.step = 0, h.step+1
 		f.tally["steps of key changes"]++
+		f.updateReader()
 	}
 }
 
@@ -91,6 +104,7 @@ func (f *faults) startKeys() {
 	if f.w.profile.keysNs == 0 {
 		return
 	}
+	f.drawEncryption()
 	for _, m := range f.w.machines {
 		m.keys = f.keysAt(0)
 	}

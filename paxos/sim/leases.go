@@ -23,7 +23,7 @@ func (w *world) watchLeases(e *simwire.TapEvent) {
 	if e.Forged || w.machines[e.To].pausedUntil <= w.now {
 		return
 	}
-	h, rest, drop := w.parse(e.Data)
+	h, rest, drop := w.read(e.Data)
 	for len(rest) > 0 && drop == paxos.DropNone {
 		var m paxos.Message
 		rest, drop = paxos.Decode(rest, &m)

@@ -86,7 +86,7 @@ func (w *world) parse(frame []byte) (h paxos.FrameHeader, messages []byte, drop 
 
 // messages describes the messages of a frame.
 func (t *trace) messages(data []byte) (text string) {
-	h, rest, drop := t.w.parse(data)
+	h, rest, drop := t.w.read(data)
 	if drop != paxos.DropNone {
 		return fmt.Sprintf(" %d bytes, damaged: %v", len(data), drop)
 	}

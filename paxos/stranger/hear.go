@@ -39,6 +39,9 @@ func (s *Stranger) Hear(frame []byte) {
 		s.nodes[h.Destination].stream = h.Stream
 	}
 	s.keep(frame, &h)
+	if paxos.IsEncrypted(frame) {
+		return
+	}
 	m := paxos.Message{From: h.Sender}
 	for drop := paxos.DropNone; len(rest) > 0; {
 		if rest, drop = paxos.Decode(rest, &m); drop != paxos.DropNone {
@@ -48,7 +51,7 @@ func (s *Stranger) Hear(frame []byte) {
 	}
 }
 
-// read parses a frame of any cluster. A seal hides nothing.
+// read parses a frame of any cluster.
 func read(frame []byte) (h paxos.FrameHeader, messages []byte, ok bool) {
 	if len(frame) < paxos.FrameHeaderSize {
 		return h, nil, false

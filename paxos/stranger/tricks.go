@@ -137,9 +137,12 @@ func (s *Stranger) reuse(buf []byte, trick Trick) (f Frame, ok bool) {
 	return f, true
 }
 
-// alter changes the frame's number, or any byte behind its check. It leaves some seals as they are.
+// alter changes the frame's number, any byte behind its check, or whether it claims to be
+// encrypted. It leaves some seals as they are.
 func (s *Stranger) alter(frame []byte) {
-	if s.below(2) == 0 {
+	if paxos.IsEncrypted(frame) && s.below(4) == 0 {
+		frame[offKind] = paxos.FrameSealed
+	} else if s.below(2) == 0 {
 		number := binary.LittleEndian.Uint64(frame[offNumber:])
 		binary.LittleEndian.PutUint64(frame[offNumber:], number+1+s.draw()%1000)
 	} else {

@@ -15,7 +15,7 @@ local addresses = "seat:4 cluster:8 incarnation:8 number:8 stream:4 settings:4 g
 
 local layouts = {
 	frame = "magic:2 version:1 frame_kind:1 check:4 zeros:12 " .. addresses,
-	sealed = "magic:2 version:1 frame_kind:1 seal:16 " .. addresses, -- frame kind 2
+	sealed = "magic:2 version:1 frame_kind:1 seal:16 " .. addresses, -- frame kinds 2 and 3
 	message = "kind:1 flags:1 size:2 leader:2 reason:1 zero:1",
 	message_epoch = "kind:1 flags:1 size:2 epoch:4",
 	value = "length:3 place:1 generation:4 client:8 sequence:6 behind:2",
@@ -94,8 +94,8 @@ for number, kind in ipairs(kinds) do kind_names[number] = kind[1] end
 
 local wirepaxos = Proto("wirepaxos", "wirepaxos")
 local fields = {}
-local texts = {frame_kind = {"messages", "sealed messages"}, kind = kind_names, reason = reasons,
-	status = statuses, ["reply.status"] = statuses}
+local texts = {frame_kind = {"messages", "sealed messages", "encrypted messages"},
+	kind = kind_names, reason = reasons, status = statuses, ["reply.status"] = statuses}
 local hexadecimal = {magic = true, check = true, cluster = true, incarnation = true, also = true,
 	settings = true, flags = true, client = true, token = true, hash = true, identity = true,
 	digest = true}
@@ -301,12 +301,14 @@ function wirepaxos.dissector(tvb, pinfo, root)
 			tvb(40, 1):uint() == 0 and "question" or "answer")
 		return
 	end
-	local offset = show(tvb, tree, "", layouts[tvb(3, 1):uint() == 2 and "sealed" or "frame"], 0)
+	local kind = tvb(3, 1):uint()
+	local offset = show(tvb, tree, "", layouts[(kind == 2 or kind == 3) and "sealed" or "frame"], 0)
 	local limit, names = offset + tvb(62, 2):le_uint(), {}
 	if limit > tvb:reported_len() then
 		tree:add_proto_expert_info(malformed)
 		return
 	end
+	if kind == 3 then offset, names = limit, {(limit - offset) .. " encrypted bytes"} end
 	while offset and offset < limit do
 		offset, names[#names + 1] = show_message(tvb, tree, offset, limit)
 	end

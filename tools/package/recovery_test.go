@@ -129,8 +129,9 @@ func (s *store) awaitSaved(ids ...int) {
 // end on SIGTERM, and the runbook's steps bring the store back with all that came before.
 func TestLongCommandThatNeverEnds(t *testing.T) {
 	s := newStore(t)
-	// The release does not know "auto".
+	// The release does not know "auto" and "encrypt".
 	s.sh(`sed -i 's/^slow_learner .*/slow_learner = "hold"/' /etc/wirepaxos/paxoskv.toml`)
+	s.sh(`sed -i /^encrypt/d /etc/wirepaxos/paxoskv.toml`)
 	installed := s.paxoskv
 	s.paxoskv = releasetest.Build(t, "paxoskv")
 	s.start(1, 2, 3)

@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/cespare/xxhash/v2"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/seal"
+)
+
+// drawEncryption lets a quarter of the clusters encrypt by their cluster file. In half of them the
+// operator switches it on, during any step of a change of keys.
+func (f *faults) drawEncryption() {
+	h, r := &f.hostile, newRandom(f.seed, "encryption")
+	h.encryptAt, h.nonces = math.MaxInt, map[nonce]uint64{}
+	if r.percent(50) {
+		h.encryptAt = int(r.between(1, 9))
+	} else {
+		f.w.plan.file.Encrypt = r.percent(50)
+	}
+	f.updateReader()
+}
+
+// updateReader gives the reader the present key, the last one and the next one.
+func (f *faults) updateReader() {
+	h := &f.hostile
+	c := seal.Config{Keys: seal.Keys{f.keysAt(h.step)[0], f.keysAt(max(0, h.step-3))[0],
+		f.keysAt(h.step + 3)[0]}}
+	for _, m := range f.w.machines {
+		if m.isClient() {
+			c.Clients |= paxos.SetOf(paxos.NodeID(m.ids[0]))
+		}
+	}
+	h.reader = seal.New(c)
+}
+
+// read is parse for callers that need the messages. It decrypts a copy of the frame.
+func (w *world) read(frame []byte) (h paxos.FrameHeader, messages []byte, drop paxos.Drop) {
+	h, messages, drop = w.parse(frame)
+	if drop != paxos.DropNone || !paxos.IsEncrypted(frame) {
+		return h, messages, drop
+	}
+	frame = bytes.Clone(frame)
+	reader := w.faults.hostile.reader
+	if reader == nil || !reader.Authentic(frame, &h) {
+		return h, nil, paxos.DropSeal
+	}
+	return w.parse(frame)
+}
+
+// nonce names the cipher of a frame and its nonce, whichever key the cipher was made from.
+type nonce struct {
+	sender paxos.NodeID
+	stream uint32
+	start  paxos.Incarnation
+	number uint64
+}
+
+// checkSealed checks a frame as it leaves its sender: no other frame had its nonce, and it is
+// encrypted exactly if the operator has said so. A multicast frame is seen once for each member.
+func (w *world) checkSealed(h *paxos.FrameHeader, frame []byte) {
+	m, hostile := w.machines[w.home[h.Sender]], &w.faults.hostile
+	if m.keys == nil {
+		return
+	}
+	n, digest := nonce{h.Sender, h.Stream, h.Incarnation, h.Number}, xxhash.Sum64(frame)
+	earlier, used := hostile.nonces[n]
+	if used && earlier != digest {
+		w.suite.Fail("nonce", "%s seals two frames with one nonce: %+v", m.name, n)
+	}
+	hostile.nonces[n] = digest
+	step := hostile.step
+	if m.index < hostile.ahead {
+		step++
+	}
+	want := w.plan.file.Encrypt || step >= hostile.encryptAt
+	if paxos.IsEncrypted(frame) != want {
+		w.suite.Fail("encryption", "%s encrypts: %v, want %v", m.name, !want, want)
+	}
+}
