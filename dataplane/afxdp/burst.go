@@ -152,6 +152,9 @@ func (p *Port) Alloc(frames []dataplane.Frame) int {
 // TxBurst writes the headers in front of the payloads and puts the packets into the TX ring. Flush
 // publishes them.
 func (p *Port) TxBurst(frames []dataplane.Frame) int {
+	if p.neighbours.fresh.Load() != nil {
+		p.takeMACs()
+	}
 	first, parts := p.tx.next, p.cells.parts
 	last := p.tx.room(len(frames)*parts) - parts // room is left for a frame up to this descriptor
 	queued, bytes := 0, uint64(0)

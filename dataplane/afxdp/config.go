@@ -72,7 +72,8 @@ const DefaultLinkWait = 10 * time.Second
 //
 // On an ethernet link MAC is required and identifies the sender of a received frame. If two peers
 // share a MAC, the first one counts as the sender. On a udp4 link IP is required, and IP and
-// UDPPort identify the sender; a nil MAC is looked up in the kernel's neighbour table.
+// UDPPort identify the sender; with a nil MAC the kernel resolves the next hop, and the port
+// follows its changes. Until the first answer, frames to that peer count as TxErrors.
 type PeerAddr struct {
 	MAC     net.HardwareAddr
 	IP      netip.Addr
@@ -117,8 +118,8 @@ type Config struct {
 	Pins string
 
 	// Tell, unless nil, gets a line of text when the interface goes down or away or comes back,
-	// when its MTU becomes too small, and when busy polling fails. It is not called on the loop's
-	// goroutine and may block.
+	// when its MTU becomes too small, when busy polling fails, and when a next hop does not answer
+	// ARP. It is not called on the loop's goroutine, may be called concurrently, and may block.
 	Tell func(line string) `json:"-"`
 
 	// MTU is the largest payload that the port must carry, if one of CellSize is too small for it.

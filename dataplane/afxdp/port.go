@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -41,6 +42,8 @@ type Port struct {
 	stall     stall
 	counters  dataplane.Counters
 	gathered  gathered
+
+	neighbours neighbours
 
 	steering *steering
 	listener int // socket that keeps the NIC's multicast addresses, or -1
@@ -174,41 +177,38 @@ func (p *Port) address(n *nic, c *Config) *Error {
 	p.peers = dataplane.NewPeerTable(len(c.Peers))
 	p.templates = make([]header.Template, len(c.Peers)+1)
 	p.addrs = make([]dataplane.Addr, len(c.Peers)+1)
+	p.neighbours.wanted = make([]atomic.Uint32, len(c.Peers))
+	p.neighbours.static = map[netip.AddrPort]header.MAC{}
 	for i := range c.Peers {
-		if err := p.addPeer(n, dataplane.Peer(i), &c.Peers[i]); err != nil {
-			return err
+		wrong := p.addPeer(i, &c.Peers[i])
+		if wrong != nil {
+			return fault(ErrConfig, fmt.Errorf("peer %d: %w", i, wrong),
+				"give its MAC, and on a udp4 link its IPv4 address")
 		}
 	}
-	return nil
+	return p.checkRoutes(n.name)
 }
 
-func (p *Port) addPeer(n *nic, peer dataplane.Peer, a *PeerAddr) *Error {
+func (p *Port) addPeer(peer int, a *PeerAddr) (err error) {
 	if a.MAC == nil && !a.IP.IsValid() {
 		return nil // until SetPeerAddr
 	}
-	addr := header.Addr{IP: a.IP, Port: a.UDPPort}
-	if addr.Port == 0 {
-		addr.Port = p.link.Port
-	}
-	mac := a.MAC
-	if mac == nil && p.link.Kind == header.UDP4 && a.IP.Is4() {
-		var err *Error
-		if mac, err = n.neighbour(a.IP); err != nil {
+	addr := header.Addr{IP: a.IP, Port: cmp.Or(a.UDPPort, p.link.Port)}
+	if a.MAC != nil || p.link.Kind != header.UDP4 || !a.IP.Is4() {
+		addr.MAC, err = header.ParseMAC(a.MAC)
+		if err == nil {
+			p.templates[peer], err = p.link.Template(addr)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	var wrong error
-	if addr.MAC, wrong = header.ParseMAC(mac); wrong == nil {
-		p.templates[peer], wrong = p.link.Template(addr)
-	}
-	if wrong != nil {
-		return fault(ErrConfig, fmt.Errorf("peer %d: %w", peer, wrong),
-			"give its MAC, and on a udp4 link its IPv4 address")
-	}
-	p.peers.Add(p.link.Key(addr), peer)
+	p.peers.Add(p.link.Key(addr), dataplane.Peer(peer))
 	p.addrs[peer].MAC = addr.MAC
 	if p.link.Kind == header.UDP4 {
 		p.addrs[peer].IP = netip.AddrPortFrom(addr.IP, addr.Port)
+		p.neighbours.static[p.addrs[peer].IP] = addr.MAC
+		p.neighbours.want(peer, addr)
 	}
 	return nil
 }

@@ -153,42 +153,6 @@ func TestAutoBecomesCopy(t *testing.T) {
 	}
 }
 
-// A peer's MAC is that of its neighbour entry, or of its gateway's.
-func TestNeighbours(t *testing.T) {
-	newNet(t, 1)
-	giveAddress(t, nameA, ipA)
-	ca, cb := ends(LinkUDP4)
-	ca.LocalIP = netip.Addr{} // the interface's own
-	ca.Peers[0].MAC = nil
-	_, err := Open(ca)
-	if kind(t, err) != ErrNoNeighbour || !contains(err.Error(), "ping it once") {
-		t.Fatal(err)
-	}
-	t.Log(err)
-	index := byName(t, nameA).Attrs().Index
-	must(t, netlink.NeighAdd(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT,
-		IP: ipB.AsSlice(), HardwareAddr: macB[:]}))
-	far, network := netip.MustParseAddr("10.77.0.1"), net.IPv4(10, 77, 0, 0)
-	must(t, netlink.RouteAdd(&netlink.Route{LinkIndex: index, Gw: ipB.AsSlice(),
-		Dst: &net.IPNet{IP: network, Mask: net.CIDRMask(24, 32)}}))
-	ca.Peers = append(ca.Peers, PeerAddr{IP: far})
-	a, b := openPort(t, ca), openPort(t, cb)
-	exchange(t, a, b)
-	var one [1]dataplane.Frame
-	a.Alloc(one[:])
-	one[0].Data, one[0].Peer = one[0].Data[:10], 1
-	a.TxBurst(one[:])
-	a.Flush()
-	// This goes to the gateway's MAC with the peer's address. No port takes it.
-	packet := a.umem[one[0].Cell<<a.cells.shift+payloadAt-uint64(a.headerLen):]
-	if got := header.Ethernet(packet).Dst(); got != macB {
-		t.Fatalf("to %v", got)
-	}
-	if got := header.IPv4(packet[header.EthernetLen:]).Dst(); got != far.As4() {
-		t.Fatalf("to %v", got)
-	}
-}
-
 // Two peers on one host are told apart by their UDP ports.
 func TestPeersOfOneHost(t *testing.T) {
 	newNet(t, 1)

@@ -38,6 +38,8 @@ type watch struct {
 	stop    atomic.Bool
 	done    chan struct{}
 
+	resolver *resolver // nil: the link is not udp4
+
 	mu       sync.Mutex
 	program  *steering // that of the port; nil while the interface is away
 	before   uint64    // packets that were unsteered under earlier programs
@@ -73,6 +75,9 @@ func (p *Port) attend(config Config) *Error {
 		p.watch.since = dataplane.Now()
 		err = p.watch.start()
 	}
+	if err == nil && c.Link == LinkUDP4 {
+		err = p.watch.startResolver()
+	}
 	if err != nil {
 		_ = p.Close() // keep the original error
 		return fault(ErrSocket, err, "")
@@ -80,19 +85,27 @@ func (p *Port) attend(config Config) *Error {
 	return nil
 }
 
-// start runs the watch. The calling thread must be in the interface's network namespace.
-func (w *watch) start() error {
+// subscribe returns a socket that receives the events of rtnetlink groups.
+func subscribe(groups uint32) (*os.File, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK,
 		unix.NETLINK_ROUTE)
 	if err != nil {
-		close(w.done)
-		return fmt.Errorf("open a netlink socket: %w", err)
+		return nil, fmt.Errorf("open a netlink socket: %w", err)
 	}
-	w.events = os.NewFile(uintptr(fd), "netlink")
-	group := &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.RTNLGRP_LINK - 1)}
-	if err := unix.Bind(fd, group); err != nil {
+	err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups})
+	if err != nil {
+		_ = unix.Close(fd) // keep the original error
+		return nil, fmt.Errorf("subscribe to changes of the network: %w", err)
+	}
+	return os.NewFile(uintptr(fd), "netlink"), nil
+}
+
+// start runs the watch. The calling thread must be in the interface's network namespace.
+func (w *watch) start() (err error) {
+	w.events, err = subscribe(unix.RTMGRP_LINK)
+	if err != nil {
 		close(w.done)
-		return fmt.Errorf("subscribe to changes of interfaces: %w", err)
+		return err
 	}
 	w.netns, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -111,6 +124,9 @@ func (w *watch) end() {
 		_ = w.events.Close() // ends the wait
 	}
 	<-w.done
+	if w.resolver != nil {
+		w.resolver.end()
+	}
 	w.setProgram(nil)
 	if w.netns >= 0 {
 		_ = unix.Close(w.netns)

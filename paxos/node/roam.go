@@ -150,9 +150,6 @@ func (n *Node) takeAnswer(p, owner *peer) bool {
 	c := &p.candidate
 	same := c.incarnation == n.senders[p.nodes.Least()].incarnation
 	if (same || n.hasLeft(p)) && (owner == nil || !owner.pinned && n.hasLeft(owner)) {
-		if p.listed.IP.IsValid() && p.listed.IP == p.addr().IP {
-			p.listed = p.addr() // with the MAC that the port has learned for it
-		}
 		n.move(p, c.addr)
 		p.Heard(n.now)
 		return true
@@ -239,7 +236,8 @@ func (n *Node) move(p *peer, to dataplane.Addr) {
 		p.moves++
 	}
 	p.builder.lane.roamer.SetPeerAddr(p.builder.peer, to)
-	p.roamed, p.source, p.candidate, p.unanswered = to != p.listed, dataplane.Addr{}, candidate{}, 0
+	p.roamed = p.addr() != p.listed // to may have a MAC that the port does not keep
+	p.source, p.candidate, p.unanswered = dataplane.Addr{}, candidate{}, 0
 }
 
 // isUnheard reports whether no frame of a peer has arrived for a leader timeout.

@@ -1,0 +1,204 @@
+package afxdp
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane/header"
+)
+
+// On a udp4 link the kernel resolves the MAC of each peer's next hop. It sees none of our packets,
+// so by itself it would neither make a neighbour entry nor verify one. The resolver makes it do
+// both, follows its routes and entries, and passes the MACs to the loop. A peer keeps its last MAC
+// until another is known: the kernel also deletes entries of hosts that are up.
+
+// resolvePause is the time between two requests to the kernel. Tests shorten it.
+var resolvePause = time.Second
+
+// macTable has the MAC of the next hop, by the IP address of a peer.
+type macTable map[netip.Addr]header.MAC
+
+// neighbours is what the loop knows of MACs. The resolver uses only the atomic fields.
+type neighbours struct {
+	fresh    atomic.Pointer[macTable] // for the loop to take; never changed afterwards
+	wanted   []atomic.Uint32          // by peer: the IP address to resolve, or 0
+	moved    atomic.Bool              // wanted has changed
+	resolved macTable
+	static   map[netip.AddrPort]header.MAC // from Config.Peers
+}
+
+// want tells the resolver a peer's address. One that has a MAC is not resolved.
+func (n *neighbours) want(peer int, a header.Addr) {
+	var ip [4]byte
+	if a.IP.Is4() && a.MAC == (header.MAC{}) {
+		ip = a.IP.As4()
+	}
+	n.wanted[peer].Store(binary.BigEndian.Uint32(ip[:]))
+	n.moved.Store(true)
+}
+
+// wantedIPs returns the addresses to resolve.
+func (n *neighbours) wantedIPs() (ips []netip.Addr) {
+	for i := range n.wanted {
+		var ip [4]byte
+		binary.BigEndian.PutUint32(ip[:], n.wanted[i].Load())
+		if ip != [4]byte{} {
+			ips = append(ips, netip.AddrFrom4(ip))
+		}
+	}
+	return ips
+}
+
+// takeMACs puts the resolver's fresh MACs into the headers. Only the owning loop calls it.
+func (p *Port) takeMACs() {
+	n := &p.neighbours
+	n.resolved = *n.fresh.Swap(nil)
+	for peer, a := range p.addrs[:len(n.wanted)] {
+		mac, ok := n.resolved[a.IP.Addr()]
+		if ok && a.MAC == (header.MAC{}) {
+			a.MAC = mac
+			p.setTemplate(peer, a)
+		}
+	}
+}
+
+// resolver runs beside the watch of a udp4 port. It allocates only after a change, or while a
+// next hop is not verified.
+type resolver struct {
+	watch   *watch
+	shared  *neighbours
+	events  *os.File
+	message [256]byte // the beginning of the last event
+	running sync.WaitGroup
+
+	macs macTable            // as last passed to the loop
+	hops map[netip.Addr]bool // the next hops; true: reported as silent
+	due  bool                // look again after the pause
+}
+
+// startResolver passes the MACs that the kernel has already to the loop, and starts the resolver.
+// The calling thread must be in the interface's network namespace.
+func (w *watch) startResolver() error {
+	events, err := subscribe(unix.RTMGRP_NEIGH | unix.RTMGRP_IPV4_ROUTE)
+	if err != nil {
+		return err
+	}
+	r := &resolver{watch: w, shared: &w.port.neighbours, events: events}
+	w.resolver = r
+	r.look(true)
+	entered := make(chan error, 1)
+	r.running.Go(func() {
+		leave, err := enterNetns(w.netns)
+		entered <- err
+		if err == nil {
+			defer leave()
+			r.run()
+		}
+	})
+	return <-entered
+}
+
+func (r *resolver) end() {
+	_ = r.events.Close() // ends the wait
+	r.running.Wait()
+}
+
+// run follows the entries of next hops at once. All else waits for the end of a pause, which
+// bounds the work on a machine whose routes change all the time.
+func (r *resolver) run() {
+	for r.events.SetReadDeadline(time.Now().Add(resolvePause)) == nil {
+		for r.takeEvent() {
+		}
+		if !r.watch.stop.Load() && (r.shared.moved.Swap(false) || r.due) {
+			r.look(true)
+		}
+	}
+}
+
+// takeEvent waits for an event. It returns false when the pause is over or the port is closed.
+func (r *resolver) takeEvent() bool {
+	// The first attribute of an entry is its address (neigh_fill_info in net/core/neighbour.c).
+	const typeAt, addressAt = 4, unix.SizeofNlMsghdr + unix.SizeofNdMsg + unix.SizeofRtAttr
+	_, err := r.events.Read(r.message[:])
+	if errors.Is(err, os.ErrDeadlineExceeded) || r.watch.stop.Load() {
+		return false
+	}
+	kind := binary.NativeEndian.Uint16(r.message[typeAt:])
+	_, isHop := r.hops[netip.AddrFrom4([4]byte(r.message[addressAt:]))]
+	switch {
+	case err != nil, kind == unix.RTM_NEWROUTE, kind == unix.RTM_DELROUTE: // err: some were lost
+		r.due = true
+	case isHop:
+		r.look(false)
+	}
+	return true
+}
+
+// look reads the kernel's tables. With ask it has the kernel resolve what is missing or stale.
+func (r *resolver) look(ask bool) {
+	ips := r.shared.wantedIPs()
+	r.due = false
+	if len(ips) == 0 {
+		return
+	}
+	table, err := readARPTable(r.watch.config.Interface, r.watch.port.link.IP)
+	if err != nil {
+		r.due = true // the interface is away, or the table changed while it was read
+		return
+	}
+	macs, hops := macTable{}, map[netip.Addr]bool{}
+	for _, ip := range ips {
+		hop, err := table.nextHop(ip)
+		if err != nil {
+			r.due = true
+			continue
+		}
+		hops[hop] = r.hops[hop]
+		mac, ok := table.mac(hop)
+		if ok {
+			macs[ip], hops[hop] = mac, false
+		}
+	}
+	if !maps.Equal(macs, r.macs) {
+		r.shared.fresh.Store(&macs)
+	}
+	first := r.hops == nil // a failure in the table is then older than our request
+	r.macs, r.hops = macs, hops
+	for hop := range hops {
+		r.verify(table, hop, ask, first)
+	}
+}
+
+// verify asks for a next hop whose entry needs it, and reports once that it does not answer.
+func (r *resolver) verify(table *arpTable, hop netip.Addr, ask, quiet bool) {
+	var err error
+	switch table.entries[hop].State {
+	case netlink.NUD_FAILED:
+		err = errors.New("it does not answer ARP")
+	case netlink.NUD_NONE, netlink.NUD_STALE:
+	default:
+		return // it is verified, or the kernel is at it
+	}
+	r.due = true
+	if ask {
+		refused := table.solicit(hop)
+		if refused != nil {
+			err = fmt.Errorf("cannot send to its UDP port %d: %w", discardPort, refused)
+		}
+	}
+	_, known := table.mac(hop)
+	if err != nil && !known && !quiet && !r.hops[hop] {
+		r.hops[hop] = true
+		r.watch.tell("%v does not resolve, and is asked again until it does: %v", hop, err)
+	}
+}
