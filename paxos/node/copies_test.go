@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -24,7 +23,6 @@ func TestHiTellsWhatALearnerHolds(t *testing.T) {
 		"a replica": {func(s *Spec) { s.Deliver, s.States = deliver, states }, paxos.FlagValues},
 	} {
 		r := newRig(t, rigFile(t), "l", c.change)
-		r.now = dataplane.Now() // after its start
 		r.cycle()
 		var hi paxos.Message
 		_, rest, _ := paxos.ParseFrame(r.ports["p"].sent[0], r.node.cluster, r.node.group)

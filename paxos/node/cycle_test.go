@@ -64,7 +64,7 @@ func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding 
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &packed{t: t, source: &steady{}, now: dataplane.Now()}
+	p := &packed{t: t, source: &steady{}}
 	ends := f.Endpoints() // b, then a
 	for _, s := range []Spec{
 		{Nodes: []uint16{1, 2, 3}, Links: map[string]dataplane.Port{ends[1].Key: b}},
@@ -83,7 +83,7 @@ func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding 
 		}
 		process.node.startWrite = atOnce
 		t.Cleanup(process.Close)
-		p.processes = append(p.processes, process)
+		p.processes, p.now = append(p.processes, process), process.node.now
 	}
 	return p
 }

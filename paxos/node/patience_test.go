@@ -3,7 +3,6 @@ package node
 import (
 	"testing"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/link"
@@ -125,7 +124,6 @@ func TestPatienceEnds(t *testing.T) {
 // A learner may hear of an instance whose Accept the leader holds back. That is no loss.
 func TestLearnerWaitsForWhatIsHeldBack(t *testing.T) {
 	r := newReplicaRig(t)
-	r.now = dataplane.Now() // the learner's first Hi is due
 	r.cycle()
 	r.hear(2, paxos.Message{Kind: paxos.KindOK}) // it tells a round trip
 	r.hear(2, paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 2), High: 1})

@@ -116,7 +116,7 @@ type rig struct {
 // newRig opens the process of an endpoint of f, with fake ports to all others.
 func newRig(t *testing.T, f *cluster.File, endpoint string, change func(*Spec)) *rig {
 	t.Helper()
-	r := &rig{t: t, ports: map[string]*fakePort{}, now: dataplane.Now()}
+	r := &rig{t: t, ports: map[string]*fakePort{}}
 	s := Spec{File: f, StateDir: t.TempDir(), Core: CoreOfFile, Idle: cluster.IdleYield,
 		Links: map[string]dataplane.Port{}}
 	for _, e := range f.Endpoints() {
@@ -146,7 +146,7 @@ func newRig(t *testing.T, f *cluster.File, endpoint string, change func(*Spec)) 
 	}
 	t.Cleanup(p.Close)
 	p.node.startWrite = atOnce
-	r.Process = p
+	r.Process, r.now = p, p.node.now // the roles' start, however long Open took
 	return r
 }
 
