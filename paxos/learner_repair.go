@@ -79,8 +79,11 @@ func (l *Learner) link(id NodeID) *link.State { return l.cfg.Links.Of(uint16(id)
 // leader, to a quorum and to the acceptor that was asked. It is 0 unless they are far or congested.
 func (l *Learner) linkWait() Time {
 	acceptors := l.cfg.Members.Acceptors
-	wait := max(lateBy(l.link(l.leader)),
-		lateBy(rank(l.cfg.Links, setOfAll(acceptors), l.seats.quorumNow, lateBy)))
+	var byDelay ranking
+	for _, id := range acceptors {
+		byDelay.add(id, lateBy(l.link(id)))
+	}
+	wait := max(lateBy(l.link(l.leader)), lateBy(l.link(byDelay.nth(l.seats.quorumNow))))
 	if l.repair.active {
 		wait = max(wait, lateBy(l.link(acceptors[l.repair.turn])))
 	}

@@ -57,6 +57,7 @@ func (p *Proposer) track(now Time, out *Outbox) {
 		}
 	}
 	p.readLinks(now, voters, quorum)
+	p.budget = p.learnerBudget(p.budget)
 	if paused != p.paused {
 		p.setPaused(now, paused, out)
 	}
@@ -96,21 +97,42 @@ func (p *Proposer) findStalled(now Time) {
 // readLinks takes the figures of the links that complete a quorum among the voters: the one with
 // the most budget, and the one that answers first.
 func (p *Proposer) readLinks(now Time, voters NodeSet, quorum int) {
-	roomy := rank(p.cfg.Links, voters, quorum, func(l *link.State) Time {
-		return -Time(l.Budget())
-	})
+	var byBudget, byTimeout ranking
+	for rest := voters; rest != 0; rest &= rest - 1 {
+		id := rest.Least()
+		l, timeout := p.link(id), Time(maxCost)
+		if !l.Silent {
+			timeout = l.Timeout()
+		}
+		byBudget.add(id, -Time(l.Budget()))
+		byTimeout.add(id, timeout)
+	}
+	roomy, quick := p.link(byBudget.nth(quorum)), p.link(byTimeout.nth(quorum))
 	p.budget, p.onLinks = roomy.Budget(), roomy.InFlight/(p.frameBytes+acceptOverhead)
 	if roomy.QueueDelay >= sharedQueue {
 		p.shareBottleneck(now, voters, roomy)
 	}
-	quick := rank(p.cfg.Links, voters, quorum, func(l *link.State) Time {
-		if l.Silent {
-			return never
-		}
-		return l.Timeout()
-	})
 	p.reliable = quick.Repeats
 	p.pace.link = max(p.pace.link, quick.Timeout())
+}
+
+// learnerBudget lowers a budget to that of the best link to a learner that gets Accepts. Nobody
+// would deliver further values, and repair would wait behind them in the links' queues.
+func (p *Proposer) learnerBudget(budget int) int {
+	best, found := 0, false
+	for _, id := range p.leases.list[:p.leases.n] {
+		if p.lagging.Has(id) {
+			continue
+		}
+		best, found = max(best, p.link(id).Budget()), true
+		if best >= budget {
+			return budget
+		}
+	}
+	if !found {
+		return budget
+	}
+	return best
 }
 
 // shareBottleneck takes the budget away while a follower has a backlog that is due to the others.
@@ -128,21 +150,26 @@ func (p *Proposer) shareBottleneck(now Time, voters NodeSet, quorum *link.State)
 // acceptOverhead is the least that an Accept takes on a link besides its value.
 const acceptOverhead = 40
 
-// rank returns the link with the n-th lowest cost among those to some acceptors, or the highest if
-// there are fewer.
-func rank(t *link.Table, nodes NodeSet, n int, cost func(*link.State) Time) *link.State {
-	found := t.Of(0)
-	for ; n > 0 && nodes != 0; n-- {
-		best, lowest := nodes.Least(), never
-		for rest := nodes; rest != 0; rest &= rest - 1 {
-			c := cost(t.Of(uint16(rest.Least())))
-			if c < lowest {
-				best, lowest = rest.Least(), c
-			}
-		}
-		found, nodes = t.Of(uint16(best)), nodes&^SetOf(best)
+// ranking sorts acceptors by a cost.
+type ranking struct {
+	keys [MaxAcceptors]Time // cost * MaxNodes + id, ascending
+	n    int
+}
+
+const maxCost = 1 << 56
+
+func (r *ranking) add(id NodeID, cost Time) {
+	key := cost*MaxNodes + Time(id)
+	for i, other := range r.keys[:r.n] {
+		r.keys[i], key = min(key, other), max(key, other)
 	}
-	return found
+	r.keys[r.n] = key
+	r.n++
+}
+
+// nth returns the acceptor with the n-th lowest cost, or the highest if there are fewer; 0: none.
+func (r *ranking) nth(n int) NodeID {
+	return NodeID(r.keys[max(min(n, r.n), 1)-1] & (MaxNodes - 1))
 }
 
 // setPaused changes who is paused. An acceptor that resumes gets the instances that it missed and
