@@ -117,6 +117,13 @@ func (s *State) Barred(f *File) (string, error) {
 }
 
 func (s *State) beginAnew(f *File) string {
+	switch {
+	case f.founds && f.Storage == StorageWAL:
+		return "begin anew with `wirepaxos cluster new --from DIR/founded.toml --state DIR`, " +
+			"where DIR is a state directory that has survived"
+	case f.founds:
+		return "empty all state directories, and start the replicas without --no-found"
+	}
 	state := ""
 	if f.Storage == StorageWAL {
 		state = " --state " + s.dir
@@ -162,6 +169,9 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 			"lost: %s", s.path("marker"), back), nil
 	case n.Identity != 0 && held[n.Identity], !f.NamesIdentities() && len(held) > 0:
 		return "", nil
+	case f.founds:
+		return fmt.Sprintf("%s is not the state directory with which node %d founded the cluster: "+
+			"if that is lost, %s", s.dir, n.ID, back), nil
 	case !f.NamesIdentities():
 		return fmt.Sprintf("%s has no identity: mount its disk; or, if this cluster has never run, %s",
 			s.dir, initialise), nil

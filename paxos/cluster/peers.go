@@ -68,6 +68,10 @@ func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 	if err != nil {
 		return n, fmt.Errorf("%w: write a list like kv1,kv2,kv3", err)
 	}
+	_, notMAC := ParseMAC(strings.ReplaceAll(n.Address, "-", ":"))
+	if notMAC == nil {
+		return n, fmt.Errorf("%s would be a host name: write a MAC with colons", address)
+	}
 	n.ID, n.Roles = uint16(parsed), Replica|Client
 	for _, other := range f.Nodes {
 		if other.ID == n.ID {

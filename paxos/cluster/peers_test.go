@@ -36,6 +36,7 @@ func TestFromPeersRefuses(t *testing.T) {
 		"a,b,":                  `--peers: "" is neither a MAC`,
 		"10.0.0.256":            "is neither a MAC",
 		"02:00:00:00:01":        "is neither a MAC",
+		"02-00-00-00-00-01":     "write a MAC with colons",
 		"a,b,A:7471":            "an address is there twice",
 		"a,1=b":                 "b has id 1, which is taken",
 		"2=a,1=b,c":             "c has id 2, which is taken: write ID=c",
@@ -133,5 +134,21 @@ func TestSetOnAFile(t *testing.T) {
 	err = f.Validate()
 	if err == nil || !strings.HasPrefix(err.Error(), "c.toml:6: storage") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A founded cluster has no file that people could edit, or name with --from.
+func TestAdviceWithoutAFile(t *testing.T) {
+	for storage, want := range map[string]string{"wal": "--from DIR/founded.toml --state DIR",
+		"memory": "empty all state directories"} {
+		f, err := FromPeers("a,b,c", "storage="+storage)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Cluster, f.Nodes[0].Identity = 1, 7
+		text, err := NewState(hostDisk{}, t.TempDir(), 1, 1, 1).Objection(f, f.Nodes[0])
+		if err != nil || !strings.Contains(text, want) || strings.Contains(text, "acceptor init") {
+			t.Errorf("%s: %q, %v", storage, text, err)
+		}
 	}
 }
