@@ -71,7 +71,10 @@ func TestReadmeOverNames(t *testing.T) {
 	secret, err := os.ReadFile(m.path(1, "home/secret"))
 	must(t, err)
 	auth := "AUTH " + string(secret)
-	for id := 1; id <= 3; id++ {
+	waiting := m.start(1, "", lines[1])
+	m.says(waiting, "does not answer")
+	m.running[waiting].Signal(syscall.SIGHUP) // asks for the key file, and ends nothing
+	for id := 2; id <= 3; id++ {
 		m.start(id, "", lines[1])
 	}
 	m.expect(1, "SET k four", "+OK")
