@@ -143,7 +143,7 @@ func (w *founding) open() error {
 		return err
 	}
 	if keys != nil {
-		w.guard = seal.New(seal.Config{Keys: keys})
+		w.guard, w.Roams = seal.New(seal.Config{Keys: keys}), true
 	}
 	far := slices.DeleteFunc(s.File.Endpoints(), func(e cluster.Endpoint) bool {
 		return e.Key == local.Key || w.List.Node(e.Nodes[0].ID).ID == 0

@@ -107,7 +107,7 @@ func complete(given *cluster.File, list, c found.Charter, client bool) (*cluster
 // pin is the file founded.pin of a state directory: an encoded found.Status and its checksum.
 type pin struct {
 	*cluster.State
-	empty bool // the directory has no identity yet
+	identity uint64 // that the directory has; 0: none yet
 }
 
 const pinSum = "crc32c=0x%08x\n"
@@ -124,7 +124,9 @@ func openPin(dir string) (*pin, *found.Status, error) {
 		p.Close()
 		return nil, nil, fmt.Errorf("state directory %s: %w", dir, err)
 	}
-	p.empty = kept == nil
+	if kept != nil {
+		p.identity = kept.Identity
+	}
 	return p, kept, nil
 }
 
@@ -160,12 +162,12 @@ func (p *pin) keep(s found.Status) error {
 		return fmt.Errorf("the addresses of the replicas are %d bytes too long for a frame: use "+
 			"shorter names", len(text)-found.MaxStatus)
 	}
-	if p.empty {
+	if p.identity != s.Identity {
 		err := p.KeepIdentity(s.Identity)
 		if err != nil {
 			return err
 		}
-		p.empty = false
+		p.identity = s.Identity
 	}
 	return p.replace("pin", fmt.Appendf(text, pinSum, crc32c.Update(0, text)))
 }

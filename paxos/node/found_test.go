@@ -206,6 +206,31 @@ func TestFoundWaitsForAllAndReadmits(t *testing.T) {
 	s.serves(s.start(spec, false))
 }
 
+// Machines are cloned from one whose node has waited for them.
+func TestFoundFromCopiesOfAWaitingNode(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.start(s.spec(1, 1, 2, 3), false).stop()
+	for machine := 2; machine <= 3; machine++ {
+		err := os.CopyFS(s.dir(machine), os.DirFS(s.dir(1)))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.foundThree()
+}
+
+// Only the new machine lists its address. The others keep running.
+func TestFoundReplacementAtANewAddress(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.writeKey(seal.Keys{seal.NewKey()})
+	s.foundThree()[1].stop()
+	m := s.start(s.spec(4, 1, 4, 3), true)
+	s.serves(m)
+	s.until("it is let in", func() bool { return s.seat(m) > paxos.FirstEpoch })
+}
+
 func TestFoundRestartsAlone(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -128,3 +128,26 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 		t.Errorf("with the file node 1 is in cluster %v, not %v", now, cluster)
 	}
 }
+
+// Machine 4 takes the name of machine 2, as the runbook says. There is no key, and no restart.
+func TestLongReplacedMachine(t *testing.T) {
+	line := manualLines(t, "RUNBOOK.md", "## A replaced machine", 1)[0]
+	m := newMachines(t, "swap", 4, netlab.HostSpec{})
+	t.Parallel()
+	const list = "echo WIREPAXOS_PEERS=kv1.example,kv2.example,kv3.example > /etc/wirepaxos/node-1.env"
+	for id := 1; id <= 3; id++ {
+		m.do(id, list, "systemctl start wirepaxos@1")
+	}
+	m.vote(nodeSocket, 1, 2, 3)
+	before := m.status(2, nodeSocket)
+	_ = m.end("wirepaxos@2", syscall.SIGKILL)
+	for id := 1; id <= 4; id++ {
+		m.sh(id, "sed -i '/kv2/d; s/kv4/kv2/' /etc/hosts")
+	}
+	m.do(4, forNode(list, 2), line)
+	m.eventually("the new machine votes", func() bool {
+		s := m.status(4, forNode(nodeSocket, 2))
+		return s.Cluster == before.Cluster && s.Acceptors[0].Why == "" &&
+			s.Acceptors[0].Seat > before.Acceptors[0].Seat
+	})
+}

@@ -201,6 +201,23 @@ func TestSpareJoins(t *testing.T) {
 	}
 }
 
+func TestNewAddressReplacesAnOldOne(t *testing.T) {
+	a, b, c := three(t)
+	talk(a, b, c)
+	d := start(t, listOf("a", "d", "c"), "d", true)
+	talk(d, a, c)
+	want(t, d, Listed, "(a) does not list this node")
+	d.Roams = true
+	talk(d, a, c)
+	if s := d.Status(); s.Phase != Begun || s.ID != 2 || s.Node(2).Identity != b.Status().Identity {
+		t.Errorf("the replacement has %+v", s)
+	}
+	e := start(t, listOf("a", "e", "b", "c"), "e", true) // it replaces nobody
+	e.Roams = true
+	talk(e, a, b, c)
+	want(t, e, Listed, "(a) does not list this node")
+}
+
 func FuzzParse(f *testing.F) {
 	good := Status{Phase: Pinned, ID: 2, Identity: 7, Charter: listOf("a", "[::1]:7471")}
 	good.Cluster = 9

@@ -31,6 +31,7 @@ type Config struct {
 	List    Charter       // without cluster id and identities
 	Address string        // of this node in the list; "": it is a client
 	NoFound bool          // it proposes nothing
+	Roams   bool          // the others follow it to an address that they do not list
 	Draw    func() uint64 // returns random bits, never 0
 }
 
@@ -46,7 +47,8 @@ type Founder struct {
 func New(c Config, kept *Status) (*Founder, error) {
 	f := &Founder{Config: c}
 	f.status = Status{ID: c.List.At(c.Address).ID, Identity: c.Draw(), Charter: c.List}
-	if kept != nil {
+	// Before its pin, a directory under another address may be a copy of another founder's (F1).
+	if kept != nil && (kept.Phase >= Pinned || kept.Node(kept.ID).Address == c.Address) {
 		f.status.Identity = kept.Identity
 	}
 	if kept != nil && kept.Phase >= Pinned {
@@ -171,9 +173,9 @@ func (f *Founder) adopt() bool {
 
 // believes reports whether enough servers vouch for the pinned charter of an answer.
 func (f *Founder) believes(a *Status) bool {
-	me := a.At(f.Address)
+	me := f.placeIn(a.Charter)
 	same := func(b *Status) bool {
-		return b.Phase >= Pinned && b.Cluster == a.Cluster && b.At(f.Address).ID == me.ID &&
+		return b.Phase >= Pinned && b.Cluster == a.Cluster && f.placeIn(b.Charter).ID == me.ID &&
 			(f.Address != "" || b.Phase == Begun)
 	}
 	majority := 2*f.count(same) > min(len(a.founders()), len(f.List.Servers))
@@ -182,6 +184,14 @@ func (f *Founder) believes(a *Status) bool {
 	}
 	return me.ID != 0 && (me.Identity == f.status.Identity || majority ||
 		f.all(func(b *Status) bool { return b.Phase < Pinned || same(b) }))
+}
+
+// placeIn returns the server of a charter that this node is or replaces, or the zero Server.
+func (f *Founder) placeIn(c Charter) Server {
+	if !f.Roams {
+		return c.At(f.Address)
+	}
+	return c.Node(c.extend(f.List).At(f.Address).ID)
 }
 
 func (f *Founder) pin(c Charter) {
@@ -256,7 +266,7 @@ func (f *Founder) standing(i int) string {
 		return ""
 	case a.Phase < Pinned:
 		return "waits too"
-	case f.Address != "" && a.At(f.Address).ID == 0:
+	case f.Address != "" && f.placeIn(a.Charter).ID == 0:
 		return "does not list this node: restart it with this list"
 	default:
 		return fmt.Sprintf("has pinned cluster 0x%016x", a.Cluster)
