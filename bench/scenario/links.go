@@ -50,8 +50,8 @@ func Links(ctx context.Context, o Options, peers string) error {
 	if err := rig.NoLab(); err != nil {
 		return fmt.Errorf("transport: only a lab has links: %w", err)
 	}
-	notes := []string{"The first table's values/s include the wait for the last answers. The shares " +
-		"of a link count the values of the measured time."}
+	notes := []string{"The first table's values/s include the wait for the last answers. The " +
+		"percentages count the values of the measured time."}
 	if peers, err = builtPeers(peers); err != nil {
 		return err
 	}
@@ -207,6 +207,8 @@ func (o *Options) troubleCases() []linkCase {
 
 func (o *Options) outstandingCases() (cases []linkCase) {
 	loads := []int{16, 64, 256, 1024}
+	// All runs measure equally long. Their Rate includes a last wait that grows with the load.
+	values := func(r *bench.Run) float64 { return float64(r.Values) }
 	for i, n := range loads {
 		k := linkCase{name: fmt.Sprint("outstanding-", n), size: 4096, outstanding: n,
 			etcd: !o.Quick}
@@ -214,11 +216,11 @@ func (o *Options) outstandingCases() (cases []linkCase) {
 			best := 0.0
 			for _, fewer := range loads[:i] {
 				p := t.point(fmt.Sprintf("outstanding-%d-%s", fewer, t.transport))
-				best = max(best, p.Over((*bench.Run).Rate).Median)
+				best = max(best, p.Over(values).Median)
 			}
 			if best > 0 {
 				t.atLeast("% of the best rate with fewer", 90,
-					func(r *bench.Run) float64 { return 100 * r.Rate() / best })
+					func(r *bench.Run) float64 { return 100 * values(r) / best })
 				t.aims[len(t.aims)-1].Other = nil // best is ours
 			}
 		}
