@@ -38,6 +38,10 @@ func (p *Proposer) link(id NodeID) *link.State { return p.cfg.Links.Of(uint16(id
 
 // track decides who gets Accepts in this step, and how many.
 func (p *Proposer) track(now Time, out *Outbox) {
+	p.findStalled(now)
+	if p.trackLightLoad() {
+		return
+	}
 	seats, quorum := &p.current, p.quorum(p.chosen)
 	if p.chosen < p.members.From {
 		seats = &p.before
@@ -47,7 +51,6 @@ func (p *Proposer) track(now Time, out *Outbox) {
 		voters, silent = voters.with(id, seats[k] != 0), silent.with(id, p.link(id).Silent)
 	}
 	p.findLagging(voters | p.copies.all)
-	p.findStalled(now)
 	paused := p.lagging &^ voters
 	for _, spare := range [...]NodeSet{p.lagging, p.draining, 0} {
 		able := voters &^ (spare | p.stalled | silent)
@@ -61,6 +64,27 @@ func (p *Proposer) track(now Time, out *Outbox) {
 	if paused != p.paused {
 		p.setPaused(now, paused, out)
 	}
+}
+
+// trackLightLoad is track without a ranking of the links, for the case in which latency counts. It
+// reports false unless little is in flight or waits, and every link is near and has room for that.
+func (p *Proposer) trackLightLoad() bool {
+	waiting := p.queue.head - p.queue.tail
+	if p.lagging|p.stalled|p.paused != 0 || waiting > p.room ||
+		p.unchosen+p.extra >= p.pace.flight/2 {
+		return false
+	}
+	budget := link.Unlimited
+	for rest := setOfAll(p.cfg.Members.Acceptors) | p.copies.all; rest != 0; rest &= rest - 1 {
+		id := rest.Least()
+		l := p.link(id)
+		budget = min(budget, l.Budget())
+		if budget <= waiting || l.Repeats || l.PTO > p.cfg.Retry || p.leases.of[id].lagging {
+			return false
+		}
+	}
+	p.budget, p.onLinks, p.reliable = budget, 0, false
+	return true
 }
 
 func (p *Proposer) findLagging(nodes NodeSet) {

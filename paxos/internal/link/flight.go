@@ -124,6 +124,9 @@ func (p *Peer) release(lost bool) {
 		size := int(r.length) + frameOverhead
 		p.InFlight, f.requested = p.InFlight-size, max(f.requested-size, 0)
 	}
+	if r.kept == [2]int32{} {
+		return
+	}
 	for i, count := range r.kept {
 		for range count {
 			m := p.queues[i].oldest()
