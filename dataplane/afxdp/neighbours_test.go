@@ -231,3 +231,28 @@ func TestNeighbourIsTakenWithoutAllocating(t *testing.T) {
 		t.Errorf("%v allocations, and frames go to %v", allocs, sentTo(t, a, 0))
 	}
 }
+
+// Roles of the systemd units have only CAP_NET_RAW.
+func TestNeighbourNeedsNoAdministrator(t *testing.T) {
+	host, _ := newARPNet(t)
+	host.answerFor(t, ipB)
+	thread := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var all [2]unix.CapUserData
+	must(t, unix.Capget(&thread, &all[0]))
+	few := all
+	few[0].Effective, few[1].Effective = 1<<unix.CAP_NET_RAW, 0
+	must(t, unix.Capset(&thread, &few[0]))
+	defer func() { must(t, unix.Capset(&thread, &all[0])) }()
+	events, err := subscribe(unix.RTMGRP_NEIGH | unix.RTMGRP_IPV4_ROUTE)
+	must(t, err)
+	defer events.Close()
+	eventually(t, "the entry", func() bool {
+		table, err := readARPTable(nameA, ipA)
+		must(t, err)
+		hop, err := table.nextHop(ipB)
+		must(t, err)
+		must(t, table.solicit(hop))
+		mac, _ := table.mac(hop)
+		return mac == macB
+	})
+}
