@@ -209,6 +209,14 @@ func TestDissector(t *testing.T) {
 	}
 }
 
+// Of an encrypted frame it shows the header, and takes nothing behind that for a message.
+func TestDissectorEncrypted(t *testing.T) {
+	frames, headers, _ := randomFrames(t)
+	frames[0][offFrameKind] = FrameEncrypted
+	packets := dissector.Read(t, record(t, frames[:1], MaxMTU))
+	compareFrame(t, &packets[0], frames[0], &headers[0], nil)
+}
+
 // A frame that the capture cut short is not called malformed, and one that is damaged is no trouble
 // for the dissector: Read fails if its script does.
 func TestDissectorDamage(t *testing.T) {
@@ -249,7 +257,7 @@ func compareFrame(t *testing.T, packet *dissector.Field, frame []byte, h *FrameH
 	want["magic"], want["version"] = uint64(Magic), uint64(Version)
 	want["frame_kind"], want["length"] = uint64(frame[offFrameKind]),
 		uint64(len(frame)-FrameHeaderSize)
-	if frame[offFrameKind] == sealedKind {
+	if IsSealed(frame) {
 		compareBytes(t, own[0], "wirepaxos.seal", frame[offCheck:offSeat])
 		delete(got, "seal") // it may look like a number
 	} else {

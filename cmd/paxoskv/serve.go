@@ -71,7 +71,7 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.PasswordFile, "password-file", "",
 		"file with the password for clients; without it only those on this machine are served")
 	f.StringVar(&o.KeyFile, "key", "",
-		"key file that seals the frames between replicas, read again on SIGHUP: see \"wirepaxos key\"")
+		"key file to seal and encrypt the replicas' frames, read again on SIGHUP: see \"wirepaxos key\"")
 	f.StringVar(&o.Control, "control", "",
 		"Unix socket to answer \"wirepaxos status\", \"top\", \"metrics\", \"capture\" and \"admin\" on")
 	f.StringVar(&o.Cert, "tls-cert", "", "PEM file with the certificate to serve clients over TLS")

@@ -25,11 +25,11 @@ func (b *bed) setKeys(keys ...seal.Key) {
 	}
 }
 
-// Seals are turned on, their key is changed, and they are turned off again, under load. Each
+// Encryption is turned on, its key is changed, and it is turned off again, under load. Each
 // process changes alone. The client has the key that speaks for it, and the proposer restarts.
 func TestKeysUnderLoad(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Sealed: true, Learners: 2})
+	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Encrypted: true, Learners: 2})
 	if err := b.WriteKeys(b.Dir, seal.Keys{seal.Plain}); err != nil {
 		t.Fatal(err)
 	}
@@ -49,6 +49,9 @@ func TestKeysUnderLoad(t *testing.T) {
 		b.start(proposer)
 		b.goesOn("a restart of the proposer")
 		for _, n := range b.File.Nodes {
+			if b.status(n.ID).Encrypted != (step[0] != seal.Plain) {
+				t.Errorf("keys %d: node %d is wrong about encryption", i, n.ID)
+			}
 			for _, s := range b.status(n.ID).Seals {
 				if s.Key != "" && s.Key != (seal.Keys(step)).Line(0) || s.Forged+s.Plain > 0 {
 					t.Errorf("node %d: %+v", n.ID, s)
@@ -110,5 +113,19 @@ func TestKeyFaults(t *testing.T) {
 	status, stdout, stderr := runProgram(t, "key", "status", b.nodes[1].Socket)
 	if status != 0 || !strings.Contains(stdout, "send") {
 		t.Errorf("status %d: %q %q", status, stdout, stderr)
+	}
+}
+
+// New cluster files encrypt. One that is made from an old file stays readable for its release.
+func TestNewClustersEncrypt(t *testing.T) {
+	t.Parallel()
+	const old = "../../paxos/cluster/testdata/released/cluster.toml"
+	for flags, want := range map[string]bool{"": true, "--peers a,b,c": true,
+		"--set encrypt=false": false, "--from " + old: false} {
+		_, text, stderr := runProgram(t, strings.Fields("cluster new "+flags)...)
+		f, _, err := cluster.Parse("cluster.toml", []byte(text))
+		if err != nil || f.Encrypt != want || strings.Contains(text, "\nencrypt") != want {
+			t.Errorf("cluster new %s: %v %s\n%s", flags, err, stderr, text)
+		}
 	}
 }

@@ -61,7 +61,7 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"node to run, or several of one endpoint: 1,2,3 (in a paxos.conf: the role's number)")
 	addState(flags, &o.state)
 	flags.StringVar(&o.key, "key", "",
-		"key file, to seal the frames to and from other machines: see \"wirepaxos key\"")
+		"key file, to seal and encrypt frames between machines: see \"wirepaxos key\"")
 	flags.StringVar(&o.control, "control", "",
 		"Unix socket to answer \"wirepaxos status\" and \"wirepaxos admin\" on")
 	flags.StringVar(&o.http, "http", "",

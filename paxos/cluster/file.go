@@ -45,7 +45,7 @@ type File struct {
 	Multicast  bool       // one frame to the group's address replaces one for each process
 	Casting    Casting    `toml:"-"`
 	RingFrames int        `toml:"-"` // of a ring between two processes, alike in both; 0: 2,048
-	Encrypt    bool       // a node that sends by a key encrypts its frames; release 0.2.0 drops those
+	Encrypt    bool       // nodes with a key encrypt their frames; release 0.2.0 drops those
 	Batch      Batch
 	Storage    Storage
 	Idle       Idle

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
 )
 
@@ -28,6 +29,28 @@ func TestWhichKeysMayGo(t *testing.T) {
 		if !PrintKeys(&text, []ProcessAnswer{{Status: s}}) ||
 			!strings.Contains(text.String(), c.says) {
 			t.Errorf("heard by %q: it says\n%swant %q", c.heard, text.String(), c.says)
+		}
+	}
+}
+
+// A process that encrypts names the peers that do not, and tells an old release from a new one.
+func TestEncryptionTrouble(t *testing.T) {
+	for _, c := range []struct {
+		encrypts bool
+		peer     PeerStatus
+		says     string
+	}{
+		{true, PeerStatus{Heard: true}, "release 0.2.0"},
+		{true, PeerStatus{Heard: true, Acks: true}, "does not encrypt"},
+		{true, PeerStatus{Heard: true, Encrypted: true}, ""},
+		{true, PeerStatus{Heard: true, HeardS: recentS}, ""},
+		{true, PeerStatus{}, ""},
+		{false, PeerStatus{Heard: true}, ""},
+	} {
+		s := &Status{Encrypted: c.encrypts, Peers: []PeerStatus{c.peer}}
+		got := Trouble(cluster.New(), "", s)
+		if len(got) != min(1, len(c.says)) || !strings.Contains(strings.Join(got, ""), c.says) {
+			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }

@@ -29,9 +29,9 @@ func newSealedRig(t *testing.T, endpoint string, id uint64) *nodeRig {
 	})
 }
 
-// sealedFrame is frame with the seal of node 9.
+// sealedFrame is frame sealed and encrypted by node 9.
 func (m *nodeRig) sealedFrame(number uint64, set paxos.NodeSet) []byte {
-	return m.sealedBy(seal.Config{Incarnation: 1 << 32, Keys: testKeys}, number, set)
+	return m.sealedBy(seal.Config{Incarnation: 1 << 32, Keys: testKeys, Encrypt: true}, number, set)
 }
 
 // sealedBy is sealedFrame for some start and keys.

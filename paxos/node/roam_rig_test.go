@@ -65,7 +65,7 @@ func newInternet(t *testing.T, seed uint64, keyed bool, link cluster.Link) *inte
 		t.Fatal(err)
 	}
 	if keyed {
-		w.keys = seal.Keys{seal.NewKey()}
+		w.keys, w.file.Encrypt = seal.Keys{seal.NewKey()}, seed%4 < 2
 	}
 	return w
 }

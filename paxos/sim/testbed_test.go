@@ -65,6 +65,9 @@ type sample struct {
 // marker is every byte of a value. Counting it finds values in frames of any format.
 const marker = 0xA5
 
+// stateMarker fills a snapshot.
+const stateMarker = 0x5A
+
 func newTestbed(t *testing.T, c setup) *testbed {
 	b := &testbed{setup: c, t: t, value: bytes.Repeat([]byte{marker}, c.valueSize)}
 	cfg := Config{Seed: *bedSeed, Profile: &Profile{Name: "testbed", fixed: b.fillPlan}}
@@ -325,7 +328,7 @@ func (a *bedApp) Checkpoint() (write func(io.Writer) error) {
 	frozen := a.state
 	return func(w io.Writer) error {
 		err := binary.Write(w, binary.LittleEndian, frozen)
-		_, padErr := w.Write(make([]byte, a.b.stateBytes))
+		_, padErr := w.Write(bytes.Repeat([]byte{stateMarker}, int(a.b.stateBytes)))
 		return errors.Join(err, padErr)
 	}
 }

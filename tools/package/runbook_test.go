@@ -231,7 +231,8 @@ func TestLongRunbook(t *testing.T) {
 	buildPrograms(t)
 	program, err := filepath.Abs("../../bin/wirepaxos")
 	must(t, err)
-	s := newSite(t, releasetest.Build(t, "wirepaxos"))
+	release := releasetest.Build(t, "wirepaxos")
+	s := newSite(t, release)
 	s.sh(`sed -i 's/^max_value .*/max_value = 8192/' /etc/wirepaxos/cluster.toml`)
 	for id := 1; id <= 3; id++ {
 		s.start(fmt.Sprintf("wirepaxos@%d", id))
@@ -280,6 +281,7 @@ func TestLongRunbook(t *testing.T) {
 	})
 
 	s.changeKey()
+	s.encrypt(release, goesOn)
 	s.askMetrics()
 
 	for id := 1; id <= 3; id++ {
@@ -305,6 +307,29 @@ func (s *site) changeKey() {
 			s.t.Errorf("node %d has the keys %q", id, keys)
 		}
 	}
+}
+
+// encrypt switches encryption on while a client of the last release runs, and then upgrades that.
+func (s *site) encrypt(release string, goesOn func()) {
+	s.t.Helper()
+	const client = " client --config /etc/wirepaxos/cluster.toml --id 4 --duration 1h --key " +
+		"/etc/wirepaxos/cluster.key --state-dir /var/lib/wirepaxos --control " +
+		"/run/wirepaxos/client/control"
+	s.launch("client", release+client)
+	goesOn()
+	s.follow("## Encryption")
+	said := s.sh("wirepaxos key reload /run/wirepaxos/node-*/control 2>&1")
+	if !strings.Contains(said, "node 4 seems to run release 0.2.0") {
+		s.t.Errorf("no warning of the old client: %q", said)
+	}
+	s.stop("client")
+	s.launch("client", "wirepaxos"+client)
+	goesOn()
+	said = s.sh("wirepaxos key status /run/wirepaxos/*/control")
+	if strings.Count(said, " encrypted") != 4 {
+		s.t.Errorf("not all encrypt:\n%s", said)
+	}
+	s.stop("client")
 }
 
 // askMetrics checks that the unit for metrics finds all nodes.
