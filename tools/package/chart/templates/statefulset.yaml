@@ -1,0 +1,120 @@
+{{- $name := include "paxoskv.name" . }}
+{{- $peers := include "paxoskv.peers" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "paxoskv.labels" . | nindent 4 }}
+  annotations:
+    wirepaxos/peers: {{ splitList "," $peers | len | quote }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel # no pod is ready alone
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector:
+    matchLabels: {{- include "paxoskv.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "paxoskv.selector" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "paxoskv.pod" . | nindent 6 }}
+      {{- if .Values.afxdp.macs }}
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "paxoskv.selector" . | nindent 18 }}
+          {{- end }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ . }}
+                labelSelector:
+                  matchLabels: {{- include "paxoskv.selector" $ | nindent 20 }}
+            {{- end }}
+      containers:
+        - name: paxoskv
+          {{- include "paxoskv.container" . | nindent 10 }}
+          args:
+            - serve
+            - --peers={{ $peers }}
+            - --state-dir=/var/lib/paxoskv
+            - --key=/etc/paxoskv/cluster.key
+            - --password-file=/etc/paxoskv/password
+            - --listen=:6379
+            - --read-only-listen=:6380
+            - --sentinel-listen=:26379
+            - --announce=$(POD_NAME).{{ include "paxoskv.domain" . }}:6379
+            - --http=:9464
+            - --control=/run/wirepaxos/control
+            - --max-memory={{ include "paxoskv.maxMemory" . }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: PAXOSKV_NO_FOUND # see founded.yaml
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}-founded, key: founded, optional: true}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: read-only, containerPort: 6380}
+            - {name: sentinel, containerPort: 26379}
+            - {name: http, containerPort: 9464}
+            {{- if not .Values.afxdp.macs }}
+            - {name: paxos, containerPort: 7471, protocol: UDP}
+            {{- end }}
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 1
+            timeoutSeconds: 2
+          livenessProbe: # passes during a long start, so there is no startup probe
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 10
+          lifecycle:
+            preStop: # until the Service sends no new connections here
+              sleep: {seconds: 2}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/paxoskv}
+            - {name: secret, mountPath: /etc/paxoskv, readOnly: true}
+            - {name: run, mountPath: /run/wirepaxos}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - name: secret
+          secret:
+            secretName: {{ include "paxoskv.secret" . | quote }}
+            defaultMode: 288 # 0440
+        - name: run
+          emptyDir: {medium: Memory}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

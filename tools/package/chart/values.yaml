@@ -1,0 +1,76 @@
+# The image of `make image`.
+image:
+  repository: localhost/wirepaxos
+  tag: devel
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The name of the StatefulSet, the client Service and the Secret. Default: RELEASE-paxoskv.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# The number of pods, and of those in --peers (0: the same). README.md says how to change them.
+replicas: 3
+peers: 0
+
+# A Secret of yours with `password` and `cluster.key`. Default: the chart generates one.
+existingSecret: ""
+
+# A volume needs three times --max-memory, and 300 MB.
+storage:
+  size: 4Gi
+  className: "" # the cluster's default
+
+# Set no CPU limit: a leader that is throttled gets replaced.
+resources:
+  requests:
+    cpu: 250m
+  limits:
+    memory: 2Gi
+# --max-memory, as a share of the memory limit. The rest is for garbage, checkpoints and replies.
+maxMemoryPercent: 33
+
+# More flags of `paxoskv serve`, such as --hold-level. They win over the chart's.
+extraArgs: []
+# For files that those flags name, such as a certificate.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The wait between two pods of a rollout. Keep it at the time for which the cluster's DNS caches an
+# address, or more: two restarted pods cannot find each other by their old addresses.
+minReadySeconds: 30
+
+# preferred: pods share a node if they must. required: they never do.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+# These pass the Pod Security Standard "restricted".
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# Both need the Prometheus Operator. The labels are those that your Prometheus selects.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+alerts:
+  enabled: false
+  labels: {}
+
+# See values-afxdp.yaml.
+afxdp:
+  macs: []

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/seal"
+)
+
+// These tests need no Kubernetes. `make kube` covers the hooks, and all that the chart looks up.
+
+const (
+	monitored = " --set serviceMonitor.enabled=true,alerts.enabled=true"
+	pod       = "StatefulSet kv-paxoskv spec template spec "
+)
+
+func helm(t *testing.T, line string) (string, error) {
+	t.Helper()
+	_, err := exec.LookPath("helm")
+	if err != nil {
+		t.Skip("needs helm, such as conda-forge's kubernetes-helm")
+	}
+	var complaint strings.Builder
+	cmd := exec.Command("helm", strings.Fields(line+" --kube-version 1.30.0")...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "KUBECONFIG="+os.DevNull), &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("helm %s: %w\n%s%s", line, err, out, &complaint)
+	}
+	return string(out), err
+}
+
+// render returns the objects of a release by kind and name.
+func render(t *testing.T, flags string) map[string]any {
+	t.Helper()
+	out, err := helm(t, "template kv chart --namespace shop "+flags)
+	must(t, err)
+	kinds := map[string]any{}
+	for document := range strings.SplitSeq(out, "\n---\n") {
+		var object any
+		must(t, yaml.Unmarshal([]byte(document), &object))
+		kind := fmt.Sprint(field(object, "kind"))
+		if kinds[kind] == nil {
+			kinds[kind] = map[string]any{}
+		}
+		kinds[kind].(map[string]any)[fmt.Sprint(field(object, "metadata name"))] = object
+	}
+	return kinds
+}
+
+// field follows keys and indexes. It returns nil for a key that is missing.
+func field(v any, path string) any {
+	for _, key := range strings.Fields(path) {
+		switch parent := v.(type) {
+		case map[string]any:
+			v = parent[key]
+		case []any:
+			i, _ := strconv.Atoi(key)
+			v = parent[i]
+		}
+	}
+	return v
+}
+
+func serveFlag(release any, name string) string {
+	for _, arg := range field(release, pod+"containers 0 args").([]any) {
+		value, found := strings.CutPrefix(arg.(string), name+"=")
+		if found {
+			return value
+		}
+	}
+	return ""
+}
+
+func same(t *testing.T, what string, got, want any) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func TestChartLint(t *testing.T) {
+	for _, flags := range []string{"", "-f chart/values-afxdp.yaml" + monitored} {
+		_, err := helm(t, "lint --strict chart "+flags)
+		must(t, err)
+	}
+}
+
+func TestChartDefaults(t *testing.T) {
+	release := render(t, "")
+	f, err := cluster.FromPeers(serveFlag(release, "--peers"))
+	must(t, err)
+	same(t, "node 3", f.Nodes[2].Address, "kv-paxoskv-2.kv-paxoskv-peers")
+	labels := field(release, "StatefulSet kv-paxoskv spec template metadata labels")
+	for path, want := range map[string]any{
+		"Service kv-paxoskv spec selector":                         labels,
+		"Service kv-paxoskv-peers spec selector":                   labels,
+		"Service kv-paxoskv-peers spec publishNotReadyAddresses":   true,
+		"PodDisruptionBudget kv-paxoskv spec selector matchLabels": labels,
+		"ServiceMonitor": nil, "PrometheusRule": nil, pod + "hostNetwork": nil,
+	} {
+		same(t, path, field(release, path), want)
+	}
+}
+
+func TestChartSecret(t *testing.T) {
+	const data = "Secret kv-paxoskv data "
+	one, other := render(t, ""), render(t, "")
+	for _, name := range []string{"password", "cluster.key"} {
+		if field(one, data+name) == field(other, data+name) {
+			t.Errorf("two installations have the same %s", name)
+		}
+	}
+	key, err := base64.StdEncoding.DecodeString(field(one, data+"cluster.key").(string))
+	must(t, err)
+	path := filepath.Join(t.TempDir(), "cluster.key")
+	must(t, os.WriteFile(path, key, 0o600))
+	must(t, os.Chmod(path, os.FileMode(field(one, pod+"volumes 0 secret defaultMode").(int))))
+	_, err = seal.Load(path)
+	must(t, err)
+
+	own := render(t, "--set existingSecret=mine")
+	same(t, "generated Secret", own["Secret"], nil)
+	same(t, "mounted Secret", field(own, pod+"volumes 0 secret secretName"), "mine")
+}
+
+func TestChartMaxMemory(t *testing.T) {
+	for limit, want := range map[string]int64{`"1.5Gi"`: 768 << 20, `"500M"`: 250e6,
+		"64000000000": 32e9, "null": 0} {
+		release := render(t, "--set maxMemoryPercent=50 --set-json resources.limits.memory="+limit)
+		same(t, limit, serveFlag(release, "--max-memory"), fmt.Sprint(want))
+	}
+}
+
+func TestChartMonitoring(t *testing.T) {
+	text, err := os.ReadFile("../monitoring/alerts.yml")
+	must(t, err)
+	var alerts any
+	must(t, yaml.Unmarshal(text, &alerts))
+	release := render(t, monitored)
+	same(t, "rules", field(release, "PrometheusRule kv-paxoskv spec groups 0"),
+		field(alerts, "groups 0"))
+	same(t, "scraped", field(release, "ServiceMonitor kv-paxoskv spec selector matchLabels"),
+		field(release, "Service kv-paxoskv-peers metadata labels"))
+}
+
+func TestChartAFXDP(t *testing.T) {
+	release := render(t, "-f chart/values-afxdp.yaml")
+	f, err := cluster.FromPeers(serveFlag(release, "--peers"))
+	must(t, err)
+	same(t, "transport", f.Transport, cluster.TransportAFXDP)
+	same(t, "hostNetwork", field(release, pod+"hostNetwork"), true)
+}
+
+func TestChartRefusals(t *testing.T) {
+	for values, want := range map[string]string{
+		"resources.limits.memory=4gb": "is no size",
+		"replicas=8":                  "replicas",
+		"peers=2":                     "only 2 peers",
+		"peers=5":                     "once all 5 peers run",
+	} {
+		_, err := helm(t, "template kv chart --set "+values)
+		_, complaint, _ := strings.Cut(fmt.Sprint(err), "Error: ")
+		if !strings.Contains(complaint, want) {
+			t.Errorf("%s: got %v, want %q", values, err, want)
+		}
+	}
+}
