@@ -76,6 +76,10 @@ package: build ## pack a .deb and an .rpm with units for systemd into out/packag
 image: ## write an OCI image named IMAGE, for amd64 and arm64, into out/image
 	@$(GO) -C tools/package run . -image $(IMAGE) -out ../../out/image
 
+.PHONY: kube
+kube: ## test the Helm chart on a real Kubernetes, as root (keeps 1 GB of programs)
+	@$(GO) -C tools/package run ./kube $(KUBEFLAGS)
+
 .PHONY: lint
 lint: ## run go vet, staticcheck and this project's own rules
 	$(GO) vet ./...

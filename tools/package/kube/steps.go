@@ -1,0 +1,273 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"wirepaxos/paxos/control"
+)
+
+const (
+	service  = "kv-paxoskv.default.svc.cluster.local"
+	domain   = ".kv-paxoskv-peers.default.svc.cluster.local"
+	objects  = api + "/api/v1/namespaces/default/"
+	rollout  = "kubectl rollout status statefulset/kv-paxoskv"
+	pauseAim = 100 * time.Millisecond
+)
+
+var (
+	pods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2"} // nodes 1 to 3
+	// The pods fit on a small machine, and a rollout waits no longer than this DNS needs.
+	release = fmt.Sprintf(" kv ./chart --set minReadySeconds=%d,resources.requests.memory=64Mi",
+		dnsSeconds)
+)
+
+// trial is a release of the chart under clients.
+type trial struct {
+	clients
+	addresses map[string]string // by pod
+}
+
+func runSteps() error {
+	t := &trial{clients: clients{answered: map[string]int64{}}, addresses: map[string]string{}}
+	for _, part := range []func() error{t.install, t.restarts, loseAllVolumes, t.installAFXDP} {
+		err := part()
+		if err != nil {
+			state, _ := output("kubectl describe statefulsets,jobs,pods") // err tells more
+			return errors.Join(err, write("/var/log/describe.log", state))
+		}
+	}
+	say("passed")
+	return nil
+}
+
+func (t *trial) install() error {
+	err := run("kubectl run unrestricted --image localhost/pause:1 --dry-run=server")
+	if err == nil || !strings.Contains(err.Error(), `violates PodSecurity "restricted`) {
+		return fmt.Errorf("the namespace does not enforce Pod Security: %v", err)
+	}
+	say(`helm install, under Pod Security "restricted"`)
+	err = run("helm install"+release, "kubectl get configmap kv-paxoskv-founded")
+	if err == nil { // only now: a later step fails if it changes the Secret
+		t.password, err = output(
+			"kubectl get secret kv-paxoskv -o go-template={{.data.password|base64decode}}")
+	}
+	return err
+}
+
+// restarts runs the steps that the store must outlast. Each returns the pods that it replaces.
+func (t *trial) restarts() error {
+	ctx, stop := context.WithCancel(running)
+	defer stop()
+	t.reset()
+	go t.watchMachine(ctx)
+	go t.count(ctx, service)
+	for _, pod := range pods {
+		go t.count(ctx, pod+domain)
+	}
+	err := t.settle(pods)
+	if err != nil {
+		return err
+	}
+	var longest time.Duration
+	for _, step := range []struct {
+		name    string
+		planned bool
+		do      func() ([]string, error)
+	}{
+		{"no change", false, rest},
+		{"delete the leader's pod", true, deleteLeader},
+		{"rollout restart", true, restartAll},
+		{"delete one volume", false, deleteVolume},
+		{"helm upgrade", true, t.upgrade},
+	} {
+		seen, err := t.step(step.do)
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
+		}
+		pause, net := seen.pauses()
+		say("%-24s longest pause %3d ms at %s; %3d ms without the machine's stalls", step.name,
+			pause.length().Milliseconds(), pause.from.Format("15:04:05.000"), net.Milliseconds())
+		if step.planned {
+			longest = max(longest, pause.length())
+		}
+	}
+	say("%d answered writes, none lost or doubled; each new pod had a new address",
+		len(t.answeredSoFar()))
+	verdict := "met"
+	if longest > pauseAim {
+		verdict = "MISSED"
+	}
+	say("longest pause in planned restarts: %d ms; the aim of %d ms is %s", longest.Milliseconds(),
+		pauseAim.Milliseconds(), verdict)
+	return nil
+}
+
+// step makes a change, waits for its end, and checks the clients and the list of each pod.
+func (t *trial) step(do func() ([]string, error)) (tally, error) {
+	t.reset()
+	replaced, err := do()
+	if err == nil {
+		err = t.settle(replaced)
+	}
+	seen, answered := t.reset(), t.answeredSoFar()
+	if err != nil {
+		return seen, err
+	}
+	for _, pod := range pods {
+		list, err := t.ask(pod+domain, "LRANGE", "numbers", "0", "-1")
+		if err == nil {
+			err = compare(list, answered)
+		}
+		n := seen.broken[pod+domain]
+		if n > 1 || n == 1 && !slices.Contains(replaced, pod) {
+			err = errors.Join(err, errors.New("it refused or dropped its client while it ran"))
+		}
+		if err != nil {
+			return seen, fmt.Errorf("%s: %w", pod, err)
+		}
+	}
+	return seen, nil
+}
+
+func (t *trial) answeredSoFar() map[string]int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.answered)
+}
+
+// settle waits until all clients write, and checks that just the replaced pods have new addresses.
+func (t *trial) settle(replaced []string) error {
+	err := eventually(func() error {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if len(t.writes) <= len(pods) || slices.Min(slices.Collect(maps.Values(t.writes))) < 100 {
+			return fmt.Errorf("not all clients get answers: %v", t.writes)
+		}
+		return nil
+	})
+	if err == nil {
+		err = run(rollout)
+	}
+	if err != nil {
+		return err
+	}
+	for _, pod := range pods {
+		var p struct {
+			Status struct {
+				PodIP             string
+				ContainerStatuses [1]struct{ RestartCount int }
+			}
+		}
+		err := eventually(func() error { return getJSON(objects+"pods/"+pod, &p) })
+		old, now := t.addresses[pod], p.Status.PodIP
+		switch {
+		case err != nil:
+			return err
+		case p.Status.ContainerStatuses[0].RestartCount > 0:
+			return fmt.Errorf("%s has crashed", pod)
+		case (now != old) != slices.Contains(replaced, pod):
+			return fmt.Errorf("%s went from %s to %s; replaced: %v", pod, old, now, replaced)
+		}
+		t.addresses[pod] = now
+	}
+	return nil
+}
+
+// rest shows the pauses that this machine causes anyway.
+func rest() ([]string, error) {
+	time.Sleep(10 * time.Second)
+	return nil, nil
+}
+
+func deleteLeader() ([]string, error) {
+	var leader string
+	err := eventually(func() error {
+		var all [1]control.ProcessAnswer
+		err := getJSON("http://"+pods[0]+domain+":9464/status", &all)
+		if all[0].Status == nil || all[0].Status.Proposers[0].Leader == 0 {
+			return errors.Join(err, errors.New("nobody leads"))
+		}
+		leader = pods[all[0].Status.Proposers[0].Leader-1]
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return []string{leader}, run("kubectl delete pod " + leader)
+}
+
+func restartAll() ([]string, error) {
+	return pods, run("kubectl rollout restart statefulset/kv-paxoskv", rollout)
+}
+
+// deleteVolume takes that of the pod which a rollout restarts last, so the next one needs its vote.
+func deleteVolume() ([]string, error) {
+	return pods[:1], run("kubectl delete pvc/data-" + pods[0] + " pod/" + pods[0])
+}
+
+func (t *trial) upgrade() ([]string, error) {
+	err := run("helm upgrade" + release + ",replicas=5")
+	if err == nil || !strings.Contains(err.Error(), "cannot change at once") {
+		return nil, fmt.Errorf("the chart adds pods that the others do not list: %v", err)
+	}
+	err = run("helm upgrade"+release+",resources.limits.memory=1G", rollout)
+	if err != nil {
+		return nil, err
+	}
+	setting, err := t.ask(service, "CONFIG", "GET", "maxmemory")
+	if err == nil && !slices.Contains(setting, "330000000") {
+		err = fmt.Errorf("%v is not 33%% of the new memory limit", setting)
+	}
+	return pods, err
+}
+
+// loseAllVolumes checks that the installation has set --no-found.
+func loseAllVolumes() error {
+	say("delete all volumes: no empty store may begin")
+	err := run("kubectl delete pvc,pods --all")
+	if err != nil {
+		return err
+	}
+	return eventually(func() error {
+		log, err := output("kubectl logs " + pods[0])
+		if err == nil && !strings.Contains(log, "--no-found") {
+			err = fmt.Errorf("%s does not say that it may not found a store:\n%s", pods[0], log)
+		}
+		return err
+	})
+}
+
+// installAFXDP founds a new store under the old name. One node has room for one such replica.
+func (t *trial) installAFXDP() error {
+	say("helm uninstall, and install one replica with values-afxdp.yaml")
+	nic := netlink.NewVeth(netlink.NewLinkAttrs())
+	nic.Name, nic.PeerName, nic.HardwareAddr = "eth1", "switch", net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	err := errors.Join(netlink.LinkAdd(nic), netlink.LinkSetUp(nic),
+		netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: nic.PeerName}}))
+	if err != nil {
+		return err
+	}
+	err = run("helm uninstall kv", "kubectl delete pvc --all",
+		"kubectl label node node1 wirepaxos/nic=true",
+		"kubectl label namespace default --overwrite pod-security.kubernetes.io/enforce=privileged",
+		"helm install"+release+",resources.requests.cpu=0,replicas=1,afxdp.macs={"+
+			nic.HardwareAddr.String()+"} -f chart/values-afxdp.yaml")
+	if err != nil {
+		return err
+	}
+	link, err := netlink.LinkByName(nic.Name)
+	if err != nil || link.Attrs().Xdp == nil || !link.Attrs().Xdp.Attached {
+		return errors.Join(err, errors.New("the NIC has no XDP program"))
+	}
+	_, err = t.ask(service, "SET", "over", "afxdp")
+	return err
+}
