@@ -87,11 +87,11 @@ func writeVolumes() error {
 	return errors.Join(err, write("/run/volumes.yaml", all))
 }
 
-// command splits a line at its blanks. All but containerd and its pods get a lower priority: in a
-// real cluster they have other machines, or cgroups keep them from taking the pods' cores.
+// command splits a line at its blanks. All but containerd and its pods go back to the caller's
+// priority: in a real cluster they have other machines, or cgroups keep them off the pods' cores.
 func command(ctx context.Context, line string) *exec.Cmd {
 	if !strings.HasPrefix(line, "containerd ") {
-		line = "nice -n 5 " + line
+		line = "nice -n 10 " + line
 	}
 	words := strings.Fields(line)
 	return exec.CommandContext(ctx, words[0], words[1:]...)

@@ -36,7 +36,7 @@ func main() {
 	root := flag.String("root", "../..", "folder of the repository")
 	flag.Parse()
 	var err error
-	if filepath.Base(os.Args[0]) == insideName {
+	if filepath.Base(os.Args[0]) == insideName && os.Getppid() == 1 {
 		err = inside(flag.Args())
 	} else {
 		err = outside(*root, flag.Args())
@@ -73,9 +73,10 @@ func outside(root string, command []string) error {
 	if err != nil {
 		return err
 	}
-	// The first process must reap orphans, such as containerd's shims.
+	// The first process must reap orphans, such as containerd's shims. Pods and clients get the
+	// priority that the systemd units allow, so that other work causes fewer pauses.
 	cmd := exec.CommandContext(ctx, filepath.Join(work, "debian", catatonit),
-		append([]string{"--", "./" + insideName, "--"}, command...)...)
+		append([]string{"--", "nice", "-n", "-10", "./" + insideName, "--"}, command...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = work, os.Stdout, os.Stderr
 	if len(command) > 0 {
 		cmd.Stdin = os.Stdin
