@@ -107,7 +107,11 @@ func TestChartDefaults(t *testing.T) {
 		"Service kv-paxoskv-peers spec selector":                   labels,
 		"Service kv-paxoskv-peers spec publishNotReadyAddresses":   true,
 		"PodDisruptionBudget kv-paxoskv spec selector matchLabels": labels,
-		"ServiceMonitor": nil, "PrometheusRule": nil, pod + "hostNetwork": nil,
+		pod + "containers 0 lifecycle preStop sleep seconds":       30,
+		pod + "terminationGracePeriodSeconds":                      60,
+		pod + "hostNetwork":                                        nil,
+		"ServiceMonitor":                                           nil,
+		"PrometheusRule":                                           nil,
 	} {
 		same(t, path, field(release, path), want)
 	}

@@ -36,9 +36,10 @@ extraArgs: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# The wait between two pods of a rollout. Keep it at the time for which the cluster's DNS caches an
-# address, or more: two restarted pods cannot find each other by their old addresses.
-minReadySeconds: 30
+# How long a deleted pod goes on serving and voting, while the Service sends new clients elsewhere.
+# Keep it at the time for which the cluster's DNS caches an address, or more: until then two pods
+# that were restarted before this one may not have found each other.
+stopDelaySeconds: 30
 
 # preferred: pods share a node if they must. required: they never do.
 antiAffinity: preferred

@@ -26,7 +26,7 @@ const (
 var (
 	pods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2"} // nodes 1 to 3
 	// The pods fit on a small machine, and a rollout waits no longer than this DNS needs.
-	release = fmt.Sprintf(" kv ./chart --set minReadySeconds=%d,resources.requests.memory=64Mi",
+	release = fmt.Sprintf(" kv ./chart --set stopDelaySeconds=%d,resources.requests.memory=64Mi",
 		dnsSeconds)
 )
 

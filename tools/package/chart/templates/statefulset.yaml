@@ -12,7 +12,6 @@ spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel # no pod is ready alone
-  minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "paxoskv.selector" . | nindent 6 }}
   template:
@@ -27,6 +26,7 @@ spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
+      terminationGracePeriodSeconds: {{ add .Values.stopDelaySeconds 30 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -85,8 +85,8 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 10
           lifecycle:
-            preStop: # until the Service sends no new connections here
-              sleep: {seconds: 2}
+            preStop: # unlike minReadySeconds this also spaces drains, and rollouts before 1.34
+              sleep: {seconds: {{ .Values.stopDelaySeconds }}}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/paxoskv}
