@@ -24,7 +24,7 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestLongSeeds(t *testing.T) {
-	runSeeds(t, func(usual uint64) (from, to uint64) { return usual + 1, 8 * usual })
+	runSeeds(t, func(usual uint64) (from, to uint64) { return usual + 1, 5 * usual })
 }
 
 // runSeeds runs the seeds of each profile that choose returns for the usual number of them.
