@@ -54,7 +54,7 @@ func TestServeLogJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer time.AfterFunc(patience, func() { c.Process.Kill() }).Stop()
-	warned, leads := false, false
+	warned, leads, signalled := false, false, false
 	for lines := bufio.NewScanner(told); lines.Scan(); {
 		var r struct{ Time, Level, Msg, Event string }
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil || r.Time == "" {
@@ -62,7 +62,8 @@ func TestServeLogJSON(t *testing.T) {
 		}
 		warned = warned || r.Level == "WARN" && strings.Contains(r.Msg, `write storage = "wal"`)
 		leads = leads || r.Level == "INFO" && r.Event == "leading"
-		if warned && leads {
+		if warned && leads && !signalled { // a second signal would end it at once
+			signalled = true
 			_ = c.Process.Signal(syscall.SIGTERM)
 		}
 	}
