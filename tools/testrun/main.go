@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	// It ends what hangs and prints the stacks, before CI ends the run.
-	packageTimeout = "-timeout=15m"
+	// It ends what hangs and prints the stacks. A package shares the cores with all others, so on a
+	// slow machine it may last as long as the whole run.
+	packageTimeout = "-timeout=30m"
 
 	// Tests wait far more than they compute, so two cores have time for four packages, and for four
 	// tests that run beside each other in a package.
