@@ -100,6 +100,7 @@ type Client struct {
 	trying     bool         // it is a guess, and has not taken a value yet
 	refusedAt  paxos.Time   // its last refusal
 	lastReason paxos.Reason // of that, until a value is delivered
+	lastLeader paxos.NodeID // that it named
 	stopped    bool         // it said that the cluster has stopped
 	stoppedAt  paxos.Time
 	redirected paxos.Time // when it was chosen because of a redirect

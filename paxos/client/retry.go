@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"slices"
 
 	"wirepaxos/paxos"
@@ -13,7 +14,7 @@ func (c *Client) onBusy(m *paxos.Message) {
 	if m.From != c.Proposer() {
 		return
 	}
-	c.lastReason, c.refusedAt = m.Reason, c.now
+	c.lastReason, c.lastLeader, c.refusedAt = m.Reason, m.Leader, c.now
 	if c.stopped = m.Reason == paxos.ReasonStopped; c.stopped {
 		c.stoppedAt = c.now
 	}
@@ -276,6 +277,10 @@ func (c *Client) Trouble(now paxos.Time) string {
 		return ""
 	case c.lastReason == paxos.ReasonStopped:
 		return "the proposer refuses: cluster stopped: " + c.whyStopped()
+	case c.lastReason == paxos.ReasonNotLeader && c.lastLeader != 0 &&
+		!slices.Contains(c.cfg.Proposers, c.lastLeader):
+		return fmt.Sprintf("node %d leads, and this client does not know it: restart the client "+
+			"with a list or cluster file that has all replicas", c.lastLeader)
 	case c.lastReason != paxos.ReasonNone:
 		return "the proposer refuses: " + c.lastReason.String()
 	case !c.registered && now-c.learnerSilent >= c.learnerTimeout():

@@ -44,8 +44,8 @@ func (m *machines) install() string {
 // A cluster is installed, grows and shrinks as the runbook says, while client 4 submits values.
 func TestLongGrowAndShrink(t *testing.T) {
 	m := newMachines(t, "grow", 7, netlab.HostSpec{})
-	client := m.install()
-	m.start(7, "", client+" --duration 1h --rate 200 --control /run/client")
+	client := m.install() + " --duration 1h --rate 200 --control /run/client"
+	m.start(7, "", client)
 	goesOn := func() {
 		t.Helper()
 		delivered := func() uint64 {
@@ -80,12 +80,21 @@ func TestLongGrowAndShrink(t *testing.T) {
 		m.do(id, grow[:3]...)
 		m.vote(nodeSocket, 1, 2, 3)
 	}
+	goesOn()
+	_ = m.end("wirepaxos@7", syscall.SIGTERM) // an interrupted client says so by its status
+	m.start(7, "", strings.Replace(client, "MAC3", "MAC3,MAC4,MAC5", 1))
+	goesOn()
 	for id := 4; id <= 5; id++ {
 		copyFlags(id)
 		m.do(id, strings.Replace(grow[3], "@4", "@1", 1))
 	}
 	atLeader(grow[4], 1, 2, 3, 4)
 	atLeader(grow[5], 1, 2, 3, 4, 5)
+	m.eventually("a new node leads", func() bool {
+		leader := max(1, m.leader(nodeSocket, 1, 2, 3, 4, 5))
+		_, _ = m.try(leader, "wirepaxos admin handover "+forNode(nodeSocket, leader)+" 5")
+		return leader == 5
+	})
 	m.do(1, "systemctl disable wirepaxos@1")
 	m.do(3, "systemctl disable wirepaxos@1") // a majority needs both new nodes
 	goesOn()
