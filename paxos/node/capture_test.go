@@ -66,42 +66,57 @@ func (r *rig) untapped() {
 // A capture has the frames of all ports, and ends early if its asker does not want to wait.
 func TestCapture(t *testing.T) {
 	r, socket := captured(t)
-	file := filepath.Join(t.TempDir(), "f")
-	for _, length := range []time.Duration{300 * time.Millisecond, time.Hour} {
-		ctx, cancel := context.WithTimeout(t.Context(), 600*time.Millisecond)
-		total, err := Capture(ctx, socket, file, length, everything)
-		cancel()
-		if err != nil || total.Kept == 0 || total.Kept != total.Packets {
-			t.Fatalf("for %v: %+v, %v", length, total, err)
-		}
-		f, err := os.Open(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		in, err := pcapgo.NewNgReader(f, pcapgo.DefaultNgReaderOptions)
-		if err != nil {
-			t.Fatal(err)
-		}
-		frames, ports := uint64(0), map[int]bool{}
-		for {
-			data, info, err := in.ReadPacketData()
-			if err != nil {
-				break
+	for _, early := range []bool{false, true} {
+		// On a busy machine the loop may not run at all during a short capture.
+		for wait := 300 * time.Millisecond; r.capturePorts(socket, wait, early) < 2; wait *= 2 {
+			if wait > time.Minute {
+				t.Fatalf("fewer than two ports have frames in %v", wait)
 			}
-			if _, _, drop := paxos.ParseFrame(data, r.node.cluster, r.node.group); drop != 0 ||
-				time.Since(info.Timestamp).Abs() > time.Minute {
-				t.Errorf("a frame of %v: %v", info.Timestamp, drop)
-			}
-			frames++
-			ports[info.InterfaceIndex] = true
 		}
-		if frames != total.Kept || len(ports) < 2 || in.NInterfaces() != len(r.Process.ports) {
-			t.Errorf("%d frames of %d, on ports %v of %d", frames, total.Kept, ports,
-				in.NInterfaces())
-		}
-		r.untapped()
 	}
+}
+
+// capturePorts captures for a time, checks the file, and returns how many ports have frames in it.
+// With early it asks for an hour, and stops waiting.
+func (r *rig) capturePorts(socket string, wait time.Duration, early bool) int {
+	t, length, timeout := r.t, wait, time.Hour
+	if early {
+		length, timeout = time.Hour, 2*wait
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	file, began := filepath.Join(t.TempDir(), "f"), time.Now()
+	total, err := Capture(ctx, socket, file, length, everything)
+	if err != nil || total.Kept != total.Packets {
+		t.Fatalf("for %v: %+v, %v", length, total, err)
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	in, err := pcapgo.NewNgReader(f, pcapgo.DefaultNgReaderOptions)
+	if err != nil {
+		t.Fatal(err)
+	}
+	frames, ports := uint64(0), map[int]bool{}
+	for {
+		data, info, err := in.ReadPacketData()
+		if err != nil {
+			break
+		}
+		_, _, drop := paxos.ParseFrame(data, r.node.cluster, r.node.group)
+		if drop != 0 || info.Timestamp.Sub(began).Abs() > time.Minute {
+			t.Errorf("a frame of %v: %v", info.Timestamp, drop)
+		}
+		frames++
+		ports[info.InterfaceIndex] = true
+	}
+	if frames != total.Kept || in.NInterfaces() != len(r.Process.ports) {
+		t.Errorf("%d frames of %d, on ports %v of %d", frames, total.Kept, ports, in.NInterfaces())
+	}
+	r.untapped()
+	return len(ports)
 }
 
 // Bad requests are one line that says what to do, and leave the ports alone.

@@ -140,6 +140,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 		return len(all) == 1 && all[0].Level.Application == 3
 	})
 	s.expect(1, `EVAL "for i=1,20000 do redis.call('SET','user:'..i,i) end return 1" 0`, ":1")
+	filled := s.status("paxoskv-1").Learners[0].Watermark
 	// The script is longer than a value, so it goes in parts, in several instances.
 	defer s.send(1, `EVAL "while #redis.call('KEYS','job:*')==0 do end" 0 `+
 		strings.Repeat("x", 30000)).Close()
@@ -158,8 +159,10 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 	s.start(1, 2, 3)
 	var instance string
 	for id := 1; id <= 3; id++ {
-		s.eventually("PING gets BUSY", func() bool {
-			return strings.HasPrefix(s.ask(id, "PING"), "-BUSY a command of instance")
+		s.eventually("PING gets BUSY", func() bool { // on a slow machine for the first script too
+			var at uint64
+			_, err := fmt.Sscanf(s.ask(id, "PING"), "-BUSY a command of instance %d", &at)
+			return err == nil && at >= uint64(filled)
 		})
 		status := s.do(forNode(commands(t, "### WirepaxosApplyStalled")[0], id))
 		named := regexp.MustCompile(`--before (\d+)`).FindStringSubmatch(status)
