@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -39,6 +40,17 @@ func (m *machines) install() string {
 	}
 	m.vote(nodeSocket, 1, 2, 3)
 	return lines[8]
+}
+
+// handOver makes a node the leader.
+func (m *machines) handOver(to int) {
+	m.t.Helper()
+	m.eventually(fmt.Sprintf("node %d leads", to), func() bool {
+		leader := max(1, m.leader(nodeSocket, 1, 2, 3, 4, 5))
+		_, _ = m.try(leader, fmt.Sprintf("wirepaxos admin handover %s %d",
+			forNode(nodeSocket, leader), to))
+		return leader == to
+	})
 }
 
 // A cluster is installed, grows and shrinks as the runbook says, while client 4 submits values.
@@ -90,11 +102,7 @@ func TestLongGrowAndShrink(t *testing.T) {
 	}
 	atLeader(grow[4], 1, 2, 3, 4)
 	atLeader(grow[5], 1, 2, 3, 4, 5)
-	m.eventually("a new node leads", func() bool {
-		leader := max(1, m.leader(nodeSocket, 1, 2, 3, 4, 5))
-		_, _ = m.try(leader, "wirepaxos admin handover "+forNode(nodeSocket, leader)+" 5")
-		return leader == 5
-	})
+	m.handOver(5)
 	m.do(1, "systemctl disable wirepaxos@1")
 	m.do(3, "systemctl disable wirepaxos@1") // a majority needs both new nodes
 	goesOn()
