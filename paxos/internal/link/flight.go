@@ -155,7 +155,8 @@ func (p *Peer) tailDeadline() int64 {
 	if p.InFlight == 0 || !kept && p.Budget() > 0 {
 		return never
 	}
-	wait := p.PTO
+	// A stall of the peer may have raised the PTO, and only an answer lowers it again.
+	wait := min(p.PTO, max(p.cfg.Interval, staleFactor*p.rtt.min))
 	if wait == 0 {
 		wait = p.cfg.Interval
 	}

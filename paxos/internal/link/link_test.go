@@ -99,6 +99,19 @@ func TestStallOfThePeerIsSoonForgotten(t *testing.T) {
 	}
 }
 
+func TestStallOfThePeerDoesNotPutOffTheTailProbe(t *testing.T) {
+	w := newWire(t, 20*microsecond).connect()
+	w.a.sample(w.now, 2000*millisecond, 0)
+	w.lose = func(*packet) bool { return true }
+	w.saturate()
+	w.run(millisecond, nil)
+	w.lose = nil
+	w.run(2*interval, nil)
+	if w.a.Budget() <= 0 {
+		t.Errorf("two leader timeouts after a whole window was lost: %+v", w.a.State)
+	}
+}
+
 func TestOverstatedDelayDoesNotLowerTheMinimum(t *testing.T) {
 	w := newWire(t, 20*millisecond).connect()
 	w.write(100)
