@@ -218,9 +218,16 @@ func (l *Log) Wait(ctx context.Context, position uint64) error {
 	if ready() {
 		return ctx.Err()
 	}
-	defer context.AfterFunc(ctx, l.arrived.wake)()
+	woken := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		l.arrived.wake()
+		close(woken)
+	})
 	for !ready() {
 		l.arrived.sleep(ready, 0)
+	}
+	if !stop() {
+		<-woken // the caller may unmap the log next
 	}
 	return ctx.Err()
 }

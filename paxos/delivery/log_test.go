@@ -312,3 +312,35 @@ func BenchmarkRead(b *testing.B) {
 		}
 	}
 }
+
+// cancelsWhenWatched is a context that ends just as somebody begins to wait for that.
+type cancelsWhenWatched struct {
+	context.Context
+	cancel func()
+}
+
+func (c cancelsWhenWatched) Done() <-chan struct{} {
+	c.cancel()
+	return c.Context.Done()
+}
+
+// Close unmaps the log, so nothing may touch it once Wait has returned.
+func TestCloseAfterCancelledWait(t *testing.T) {
+	dir := t.TempDir()
+	defer newWriter(t, dir, 1024).die(t)
+	for range 100 {
+		l, err := Open(dir, "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		before := l.arrived.beat.Load()
+		err = l.Wait(cancelsWhenWatched{ctx, cancel}, 0)
+		if !errors.Is(err, context.Canceled) || l.arrived.beat.Load() == before {
+			t.Fatalf("Wait returned %v, and must not do so before its wake-up has run", err)
+		}
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
