@@ -10,7 +10,7 @@ type promise struct {
 	pages int      // that arrived since the last Prepare
 	done  bool     // all pages have arrived
 	keeps bool     // the acceptor has also answered a heartbeat, so it keeps the log's clock
-	early [promisePages]pageRange
+	early [maxExtraPrepares + 1]pageRange
 	n     int // of early
 
 	ahead    Instance // where the next Prepare begins
@@ -24,33 +24,24 @@ type pageRange struct {
 	last        bool
 }
 
-// cover notes a page. An early page for which there is no room is dropped and asked for again.
+// cover notes a page. Early pages that touch are kept as one range. One that finds no free range is
+// dropped and asked for again.
 func (r *promise) cover(from, until Instance, last bool) {
 	r.pages++
-	if from > r.next {
-		if r.n < len(r.early) {
-			r.early[r.n] = pageRange{from, until, last}
-			r.n++
+	kept := r.early[:0]
+	for _, e := range r.early[:r.n] {
+		if e.from > until || e.until < from {
+			kept = append(kept, e)
+		} else {
+			from, until, last = min(from, e.from), max(until, e.until), last || e.last
 		}
-		return
 	}
-	r.advance(until, last)
-	for i := 0; i < r.n && !r.done; {
-		e := r.early[i]
-		if e.from > r.next {
-			i++
-			continue
-		}
-		r.n--
-		r.early[i] = r.early[r.n]
-		r.advance(e.until, e.last)
-		i = 0
+	if from <= r.next {
+		r.next, r.done = max(r.next, until), r.done || last
+	} else if len(kept) < len(r.early) {
+		kept = append(kept, pageRange{from, until, last})
 	}
-}
-
-func (r *promise) advance(until Instance, last bool) {
-	r.next = max(r.next, until)
-	r.done = r.done || last
+	r.n = len(kept)
 }
 
 func (r *promise) isDone() bool { return r.done }

@@ -140,10 +140,27 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 		return
 	}
 	p.nextScan = now + p.cfg.Retry
+	paging := false
 	for k, id := range p.cfg.Members.Acceptors {
 		r := &p.views[k].promise
+		paging = paging || !r.done && r.next > p.from
 		if !r.done && now-r.activeAt >= farPTO(p.cfg.Links, id) {
 			p.askPromise(now, k, out)
+		}
+	}
+	if paging {
+		p.keepPromised(out)
+	}
+}
+
+// keepPromised asks the acceptors whose promise is complete for a page past its end. They count
+// that as a heartbeat, and so grant no pre-vote while a slower acceptor still sends pages.
+func (p *Proposer) keepPromised(out *Outbox) {
+	for k, id := range p.cfg.Members.Acceptors {
+		if r := &p.views[k].promise; r.done {
+			r.next++
+			m := out.send(KindPrepare, id)
+			m.Ballot, m.Instance, m.Epoch = p.ballot, r.next, p.members.Epoch
 		}
 	}
 }
