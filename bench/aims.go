@@ -12,9 +12,11 @@ type Aim struct {
 	Bound    float64 `json:"bound"`
 	IsLeast  bool    `json:"is_least"` // the bound is the least, not the most
 
-	// Of a comparison with other systems, where Measured is over AF_XDP.
-	UDP  *Spread `json:"udp,omitempty"`  // the same figure over kernel UDP
-	Peer string  `json:"peer,omitempty"` // the system that the figure is a ratio to
+	// Of a comparison with other systems. Measured is over AF_XDP unless Row says otherwise.
+	Row       string  `json:"row,omitempty"` // of a table with a column for each ValueSize
+	ValueSize int     `json:"value_size,omitempty"`
+	UDP       *Spread `json:"udp,omitempty"`  // the same figure over kernel UDP
+	Peer      string  `json:"peer,omitempty"` // the system that the figure is a ratio to
 
 	Other *Spread `json:"other,omitempty"` // of `bench links`: the same figure of etcd/raft
 
@@ -40,6 +42,9 @@ func (a *Aim) text() string {
 
 // ownAimRows has the aims that the scenario brought with it.
 func (s *Scenario) ownAimRows() [][]string {
+	if len(s.Aims) > 0 && s.Aims[0].Row != "" {
+		return aimGrid(s.Aims)
+	}
 	rows := [][]string{{"", "measured", "aim", ""}}
 	if len(s.Aims) > 0 && s.Aims[0].UDP != nil {
 		rows[0] = []string{"", "best other", "kernel UDP", "AF_XDP", "aim", ""}

@@ -34,6 +34,7 @@ func (s *Scenario) columns(points []*Point) []column {
 	case "peers":
 		columns = append(columns, rate, p50, cpuColumn)
 		for _, c := range []column{
+			ofFloor(points),
 			versusPeers("rate / best peer", points, (*Run).Rate),
 			versusPeers("best peer's p50 / p50", points, perMedianUs),
 		} {
@@ -94,10 +95,25 @@ func versusPeers(head string, points []*Point, figure func(*Run) float64) column
 	}}
 }
 
+// ofFloor has our values/s as a share of the floor's over the same transport, round by round.
+func ofFloor(points []*Point) column {
+	return column{head: "of floor", cell: func(p *Point) string {
+		for _, q := range points {
+			a, b := &p.Config, &q.Config
+			if a.isOurs() && b.System == FloorSystem && a.Transport == b.Transport &&
+				a.Outstanding == b.Outstanding {
+				s := Ratio(p, q, (*Run).Rate)
+				return Spread{Median: s.Median, N: min(1, s.N)}.text(percent)
+			}
+		}
+		return ""
+	}}
+}
+
 // bestPeer returns the other system with the highest figure under the load of our point p, or nil.
 func bestPeer(p *Point, points []*Point, figure func(*Run) float64) (best *Point) {
 	for _, q := range points {
-		if p.Config.isOurs() && !q.Config.isOurs() &&
+		if p.Config.isOurs() && !q.Config.isOurs() && q.Config.System != FloorSystem &&
 			q.Config.Outstanding == p.Config.Outstanding &&
 			(best == nil || q.Over(figure).Median > best.Over(figure).Median) {
 			best = q

@@ -20,6 +20,7 @@ type LoadConfig struct {
 	WarmupNs    int64  // values submitted, or due, in it are not measured
 	ReadyNs     int64  // bounds the wait for the first session, before the warm-up; 0: UsualReadyNs
 	DrainNs     int64  // bounds the wait for the last answers; 0: defaultDrainNs
+	Sampled     bool   // write one value in SampleEvery; the others repeat its bytes
 
 	// Of an open loop.
 	Rate     float64 // values a second that are due, of all sessions together; 0: a closed loop
@@ -221,7 +222,9 @@ func (l *Load) submit(now paxos.Time, s int32) {
 // measurement are not part of it.
 func (l *Load) submitOne(now, began paxos.Time, s int32) bool {
 	e := &l.sessions[s]
-	FillPattern(l.value, uint64(e.id.Client), e.next)
+	if !l.cfg.Sampled || e.next%SampleEvery == 0 {
+		FillPattern(l.value, uint64(e.id.Client), e.next)
+	}
 	if !l.client.Submit(int(s), l.value) {
 		return false
 	}

@@ -64,3 +64,5 @@ func fine(x float64) string {
 }
 
 func whole(x float64) string { return strconv.FormatFloat(x, 'f', 0, 64) }
+
+func percent(share float64) string { return whole(100*share) + " %" }

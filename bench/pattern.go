@@ -4,6 +4,9 @@ import "encoding/binary"
 
 // The bytes of a value are computed from its client and sequence, so that a learner can check them.
 
+// SampleEvery is the distance between the sequences that have the pattern in a sampled load.
+const SampleEvery = 16
+
 const (
 	// a linear congruential generator of period 2^64 (Knuth, MMIX)
 	patternFactor = 6364136223846793005

@@ -6,33 +6,62 @@ import (
 )
 
 // PeerAimsNote explains the figures of PeerAims, for people.
-const PeerAimsNote = "A ratio is wirepaxos' figure over that of the best other system in the " +
-	"same round. The aims are for AF_XDP on two cores. The echo sends frames as long as an " +
-	"Accept over as many hops, with no protocol."
+const PeerAimsNote = "Each cell has the median of the rounds' ratios, its aim, and whether that " +
+	"is held. A row begins with the outstanding values; \"better\" is the better transport. The " +
+	"aims are for three replicas on two cores."
 
-// peerAims bound our figure over that of the best other system: the median latency from above with
-// one value outstanding, else values/s from below.
-var peerAims = []struct {
-	layout      string
+// etcdSeries is the series of the system that aims refer to.
+const etcdSeries = "etcd/raft"
+
+// peerAim bounds the ratio of a figure of three replicas to that of another system: the median
+// latency from above with one value outstanding, else values/s from below.
+type peerAim struct {
+	what        string
 	outstanding int
-	bounds      [3]float64 // for 64 bytes, for 1,000, and from 4,096 on
-}{
-	{"replicas", 1, [3]float64{0.5, 0.5, 0.7}},
-	{"replicas", 64, [3]float64{3, 2, 1.5}},
-	{"replicas", 1024, [3]float64{3, 2, 1.5}},
-	{"packed", 64, [3]float64{9, 4, 3}},
-	{"packed", 1024, [3]float64{12, 4, 3}},
+	transport   string // "": the better one
+	versus      string
+	bounds      map[int]float64 // by the size of a value
 }
 
-// The aims of the median latency where HasEchoAim says so.
-const (
-	aimPackedUs   = 7.5
-	aimPackedEcho = 1.7
-)
+var peerAims = []peerAim{
+	{"p50 / etcd/raft, AF_XDP", 1, "afxdp", etcdSeries,
+		map[int]float64{64: 0.2, 1000: 0.22, 4096: 0.35, 65536: 0.8}},
+	{"rate / floor, AF_XDP", 64, "afxdp", FloorSystem,
+		map[int]float64{1000: 0.65, 4096: 0.75, 65536: 0.75}},
+	{"rate / floor, UDP", 64, "udp", FloorSystem,
+		map[int]float64{1000: 0.6, 4096: 0.55, 65536: 0.55}},
+	{"rate / etcd/raft, better", 64, "", etcdSeries,
+		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8, 65536: 1.1}},
+	{"rate / etcd/raft, better", 1024, "", etcdSeries, // so many of 64 KiB are never outstanding
+		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8}},
+}
 
-// HasEchoAim reports whether the aims of a point need the floor of an echo.
+// HasEchoAim reports whether a comparison measures an echo before a point, for Run.Wire.
 func HasEchoAim(layout string, outstanding, size int) bool {
 	return layout == "packed" && outstanding == 1 && size == 64
+}
+
+// InPeerAims reports whether PeerAims needs the point.
+func (p *Point) InPeerAims() bool {
+	return slices.ContainsFunc(peerAims, func(a peerAim) bool { return a.needs(p) })
+}
+
+// covers reports whether there is a bound for the load.
+func (a *peerAim) covers(c *Config) bool {
+	return c.Outstanding == a.outstanding && a.bounds[c.ValueSize] != 0
+}
+
+func (a *peerAim) needs(p *Point) bool {
+	c := &p.Config
+	switch {
+	case !a.covers(c):
+		return false
+	case c.isOurs():
+		return c.Layout == "replicas" && (a.transport == "" || c.Transport == a.transport)
+	case c.System == FloorSystem:
+		return a.versus == FloorSystem && c.Transport == a.transport
+	}
+	return p.Series == a.versus
 }
 
 // PeerAims returns the aims of comparisons with other systems, each of values of one size.
@@ -40,65 +69,71 @@ func PeerAims(scenarios []Scenario) (aims []Aim) {
 	for _, row := range peerAims {
 		for i := range scenarios {
 			s := &scenarios[i]
+			if !slices.ContainsFunc(s.Points, func(p Point) bool { return row.covers(&p.Config) }) {
+				continue
+			}
 			size := s.Points[0].Config.ValueSize
-			column := slices.Index([]int{64, 1000, 4096}, min(size, 4096))
-			if column < 0 {
-				continue
-			}
-			what, figure, best := "values/s", (*Run).Rate, (*Run).Rate
-			if row.outstanding == 1 {
-				what, figure, best = "p50", medianUs, perMedianUs
-			}
-			ours := &Point{Config: Config{Outstanding: row.outstanding}}
-			peer := bestPeer(ours, s.soundPoints(), best)
-			if peer == nil {
-				continue
-			}
-			a := Aim{What: what + ", ratio", Peer: peer.Series, Bound: row.bounds[column],
-				IsLeast: row.outstanding > 1}
-			aims = append(aims, s.aimOver(a, row.layout, row.outstanding,
-				func(p *Point) Spread { return Ratio(p, peer, figure) }))
+			a := Aim{Row: grouped(float64(row.outstanding)) + ": " + row.what, ValueSize: size,
+				Peer: row.versus, Bound: row.bounds[size], IsLeast: row.outstanding > 1}
+			a.What = fmt.Sprintf("%d B, outstanding %s", size, a.Row)
+			row.measure(&a, s.soundPoints())
+			aims = append(aims, a)
 		}
-	}
-	for i := range scenarios {
-		s := &scenarios[i]
-		if !slices.ContainsFunc(s.Points, func(p Point) bool {
-			return HasEchoAim(p.Config.Layout, p.Config.Outstanding, p.Config.ValueSize)
-		}) {
-			continue
-		}
-		aims = append(aims, s.aimOver(Aim{What: "p50, µs", Bound: aimPackedUs}, "packed", 1,
-			func(p *Point) Spread { return p.Over(medianUs) }),
-			s.aimOver(Aim{What: "p50, ratio", Peer: "the echo", Bound: aimPackedEcho}, "packed", 1,
-				overEcho))
 	}
 	return aims
 }
 
-// overEcho returns the median latency over the floor, of the runs that have one.
-func overEcho(p *Point) Spread {
-	var ratios []float64
-	for i := range p.Runs {
-		if wire := p.Runs[i].Wire; wire != nil {
-			ratios = append(ratios, wire.RatioFloor)
+// measure fills in the ratios, if both sides have runs.
+func (a *peerAim) measure(aim *Aim, points []*Point) {
+	figure := (*Run).Rate
+	if !aim.IsLeast {
+		figure = medianUs
+	}
+	points = slices.DeleteFunc(points, func(p *Point) bool { return !a.needs(p) })
+	other := slices.IndexFunc(points, func(p *Point) bool { return !p.Config.isOurs() })
+	aim.UDP = &Spread{}
+	for _, p := range points {
+		if other < 0 || !p.Config.isOurs() {
+			continue
+		}
+		ratio := Ratio(p, points[other], figure)
+		if p.Config.Transport == "udp" {
+			*aim.UDP = ratio
+		}
+		if ratio.Median > aim.Measured.Median {
+			aim.Measured = ratio
 		}
 	}
-	return SpreadOf(ratios)
 }
 
-// aimOver completes an aim with a figure of our points in a layout, over both transports.
-func (s *Scenario) aimOver(a Aim, layout string, outstanding int, figure func(*Point) Spread) Aim {
-	a.What = fmt.Sprintf("%s, %s B, %s outstanding: %s", layout,
-		grouped(float64(s.Points[0].Config.ValueSize)), grouped(float64(outstanding)), a.What)
-	a.UDP = &Spread{}
-	for _, p := range s.soundPoints() {
-		switch c := &p.Config; {
-		case !c.isOurs() || c.Layout != layout || c.Outstanding != outstanding:
-		case c.Transport == "udp":
-			*a.UDP = figure(p)
-		default:
-			a.Measured = figure(p)
-		}
+// aimGrid returns aims as a table with a column for each size.
+func aimGrid(aims []Aim) [][]string {
+	var sizes []int
+	for _, a := range aims {
+		sizes = append(sizes, a.ValueSize)
 	}
-	return a
+	slices.Sort(sizes)
+	sizes = slices.Compact(sizes)
+	rows := [][]string{{"outstanding: ratio"}}
+	for _, size := range sizes {
+		rows[0] = append(rows[0], grouped(float64(size))+" B")
+	}
+	for _, a := range aims {
+		if a.Row != rows[len(rows)-1][0] {
+			rows = append(rows, append([]string{a.Row}, make([]string, len(sizes))...))
+		}
+		format, sign, cell := decimals, "≤", a.verdict()
+		if a.Peer == FloorSystem {
+			format = percent
+		}
+		if a.IsLeast {
+			sign = "≥"
+		}
+		if a.Measured.N > 0 {
+			cell = fmt.Sprintf("%s (%s %s) %s", format(a.Measured.Median), sign,
+				format(a.Bound), cell)
+		}
+		rows[len(rows)-1][1+slices.Index(sizes, a.ValueSize)] = cell
+	}
+	return rows
 }

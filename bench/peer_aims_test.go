@@ -2,58 +2,74 @@ package bench
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// The table is read back from JSON, as the page does.
-func TestPeerAims(t *testing.T) {
-	point := func(system, transport, layout string, outstanding int, rate, p50 float64) Point {
-		return Point{Series: system, Config: Config{System: system, Transport: transport,
-			Layout: layout, Outstanding: outstanding},
-			Runs: []Run{{Round: 1, ValuesPerS: rate, LatencyUs: Latency{P50: p50},
-				Wire: &Wire{RatioFloor: 2}}}}
+func comparison(size int) Scenario {
+	s := Scenario{Name: "peers"}
+	add := func(system, transport, layout string, outstanding int, rate, p50 float64) {
+		s.Points = append(s.Points, Point{Series: system, Config: Config{System: system,
+			Transport: transport, Layout: layout, Outstanding: outstanding, ValueSize: size},
+			Runs: []Run{{Round: 1, ValuesPerS: rate, LatencyUs: Latency{P50: p50}}}})
 	}
-	sized := func(size int) Scenario {
-		points := []Point{
-			point("wirepaxos", "afxdp", "replicas", 1, 1, 60),
-			point("wirepaxos", "udp", "replicas", 1, 1, 80),
-			point("wirepaxos", "afxdp", "packed", 1, 1, 7),
-			point("wirepaxos", "afxdp", "replicas", 64, 200, 1),
-			point("wirepaxos", "udp", "packed", 64, 900, 1),
-			point("quick", "tcp", "replicas", 1, 1, 100),
-			point("fast", "tcp", "replicas", 1, 9, 200),
-			point("quick", "tcp", "replicas", 64, 50, 1),
-			point("fast", "tcp", "replicas", 64, 100, 9),
-			point("broken", "tcp", "replicas", 64, 1e9, 1),
-		}
-		points[len(points)-1].Runs[0].Problems = []string{"it lost values"}
-		for i := range points {
-			points[i].Config.ValueSize = size
-		}
-		return Scenario{Points: points}
-	}
-	aims := PeerAims([]Scenario{sized(64), sized(100), sized(65536)})
-	text, err := json.Marshal(Scenario{Aims: aims})
+	add("wirepaxos", "afxdp", "replicas", 64, 200, 1)
+	add("wirepaxos", "udp", "replicas", 64, 300, 1)
+	add("wirepaxos", "udp", "packed", 64, 900, 1)
+	add("wirepaxos", "afxdp", "replicas", 1, 1, 60)
+	add("wirepaxos", "udp", "replicas", 1, 1, 80)
+	add("wirepaxos", "udp", "replicas", 1024, 1, 80)
+	add(FloorSystem, "afxdp", "replicas", 64, 250, 1)
+	add(FloorSystem, "udp", "replicas", 64, 600, 1)
+	add("fast", "tcp", "replicas", 64, 200, 1)
+	add(etcdSeries, "tcp", "replicas", 1, 1, 100)
+	add(etcdSeries, "tcp", "replicas", 64, 100, 9)
+	add(etcdSeries, "tcp", "replicas", 1024, 1, 1)
+	s.Points[len(s.Points)-1].Runs[0].Problems = []string{"it lost values"}
+	return s
+}
+
+// wantTable reads a scenario from JSON, as the page does, and compares the top of its first table.
+func wantTable(t *testing.T, scenario any, want string) {
+	t.Helper()
+	text, err := json.Marshal(scenario)
 	var s Scenario
 	if err != nil || json.Unmarshal(text, &s) != nil {
 		t.Fatal(err)
 	}
-	var got []string
-	for _, row := range s.Tables(0)[0][1:] {
-		got = append(got, strings.Join(row, "|"))
+	got := ""
+	for _, row := range s.Tables(0)[0] {
+		got += "\n" + strings.Join(row, "|")
 	}
-	if want := []string{
-		"replicas, 64 B, 1 outstanding: p50, ratio|quick|0.80|0.60|at most 0.50|missed",
-		"replicas, 65,536 B, 1 outstanding: p50, ratio|quick|0.80|0.60|at most 0.70|held",
-		"replicas, 64 B, 64 outstanding: values/s, ratio|fast|-|2.00|at least 3.00|missed",
-		"replicas, 65,536 B, 64 outstanding: values/s, ratio|fast|-|2.00|at least 1.50|held",
-		"packed, 64 B, 64 outstanding: values/s, ratio|fast|9.00|-|at least 9.00|not measured",
-		"packed, 65,536 B, 64 outstanding: values/s, ratio|fast|9.00|-|at least 3.00|not measured",
-		"packed, 64 B, 1 outstanding: p50, µs||-|7.00|at most 7.50|held",
-		"packed, 64 B, 1 outstanding: p50, ratio|the echo|-|2.00|at most 1.70|missed",
-	}; !slices.Equal(got, want) {
-		t.Errorf("got\n%s", strings.Join(got, "\n"))
+	if !strings.HasPrefix(got, want) {
+		t.Errorf("got%s", got)
 	}
+}
+
+func TestPeerAims(t *testing.T) {
+	aims := PeerAims([]Scenario{comparison(65536), comparison(100), comparison(64)})
+	wantTable(t, Scenario{Aims: aims}, `
+outstanding: ratio|64 B|65,536 B
+1: p50 / etcd/raft, AF_XDP|0.60 (≤ 0.20) missed|0.60 (≤ 0.80) held
+64: rate / floor, AF_XDP||80 % (≥ 75 %) held
+64: rate / floor, UDP||50 % (≥ 55 %) missed
+64: rate / etcd/raft, better|3.00 (≥ 4.00) missed|3.00 (≥ 1.10) held
+1,024: rate / etcd/raft, better|not measured|`)
+}
+
+func TestAimsOfEarlierReleases(t *testing.T) {
+	wantTable(t, json.RawMessage(`{"aims": [{"what": "p50", "measured": {"median": 0.6, "n": 1},
+		"bound": 0.5, "udp": {"median": 0.8, "n": 1}, "peer": "quick"}]}`), `
+|best other|kernel UDP|AF_XDP|aim|
+p50|quick|0.80|0.60|at most 0.50|missed`)
+}
+
+// Each row is a share of its transport's floor, and the floor is no peer.
+func TestShareOfTheFloor(t *testing.T) {
+	wantTable(t, comparison(64), `
+|values/s|p50 µs|CPU µs/value|of floor|rate / best peer|best peer's p50 / p50
+wirepaxos|200|1.00|-|80 %|1.00|1.00
+wirepaxos|300|1.00|-|50 %|1.50|1.00
+wirepaxos|900|1.00|-|150 %|4.50|1.00
+wirepaxos|1|60.0|-||1.00|1.67`)
 }

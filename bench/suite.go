@@ -82,7 +82,7 @@ const (
 
 // Config is what was asked for, and the mode that the sockets got.
 type Config struct {
-	// "wirepaxos", or a peer with its version: "etcd/raft v3.7.0"
+	// "wirepaxos", FloorSystem, or a peer with its version: "etcd/raft v3.7.0"
 	System    string `json:"system"`
 	Transport string `json:"transport"` // "afxdp", "udp", "mem", "tcp"
 	Mode      string `json:"mode"`      // as in Report

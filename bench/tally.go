@@ -31,6 +31,7 @@ type Tally struct {
 	overflow   uint64
 	corrupt    uint64
 	check      bool
+	sampled    bool
 	earlier    uint64        // states that the learner took before its process started
 	transfers  func() uint64 // taken since then; nil: none
 
@@ -77,6 +78,9 @@ func NewTally(maxClients int) (*Tally, error) {
 // only if all clients are loads.
 func (t *Tally) CheckValues() { t.check = true }
 
+// CheckSamples is CheckValues for loads with LoadConfig.Sampled.
+func (t *Tally) CheckSamples() { t.check, t.sampled = true, true }
+
 // CountTransfers takes a function that returns how many states the learner has taken since its
 // process started. Checkpoint calls it, since the learner's count is lost at a restart.
 func (t *Tally) CountTransfers(transfers func() uint64) { t.transfers = transfers }
@@ -86,7 +90,8 @@ func (t *Tally) Deliver(d *paxos.Delivery) {
 	t.order(d)
 	t.values++
 	t.bytes += uint64(len(d.Data))
-	if t.check && !IsPattern(d.Data, uint64(d.Client), d.Sequence) {
+	if t.check && (!t.sampled || d.Sequence%SampleEvery == 0) &&
+		!IsPattern(d.Data, uint64(d.Client), d.Sequence) {
 		t.corrupt++
 	}
 	e := t.entry(uint64(d.Client), d.Sequence)

@@ -209,6 +209,16 @@ func TestTallyChecksBytes(t *testing.T) {
 	f.want(t, func(r *TallyReport) bool { return r.Corrupt == 1 })
 }
 
+func TestTallyChecksSamples(t *testing.T) {
+	f := newFeed(t, 1)
+	f.tally.CheckSamples()
+	f.d.Data = make([]byte, 64)
+	for sequence := range uint64(3 * SampleEvery) {
+		f.deliver(1, sequence+1)
+	}
+	f.want(t, func(r *TallyReport) bool { return r.Corrupt == 3 })
+}
+
 func TestTallyRefusesNonsense(t *testing.T) {
 	for _, n := range []int{0, -1, paxos.MaxSessions + 1} {
 		if _, err := NewTally(n); err == nil || !strings.Contains(err.Error(), "want 1 to 16384") {

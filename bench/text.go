@@ -160,10 +160,14 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-func (r *Report) amounts(b *strings.Builder) {
+func (r *Report) throughput(b *strings.Builder) {
 	fmt.Fprintf(b, "values     %14s   in %.2f s\n", grouped(float64(r.Values)), r.DurationS)
 	fmt.Fprintf(b, "throughput %14s   values/s, %.1f Mbit/s of values\n",
 		grouped(r.ValuesPerS), r.MbitPerS)
+}
+
+func (r *Report) amounts(b *strings.Builder) {
+	r.throughput(b)
 	if r.NoSession > 0 {
 		fmt.Fprintf(b, "sessions   %14s   %d of %s had none: raise sessions\n",
 			grouped(float64(r.Clients-r.NoSession)), r.NoSession, count(r.Clients, "client"))

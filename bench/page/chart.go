@@ -31,10 +31,14 @@ type mark struct {
 //go:embed plot.css
 var plotStyle string
 
+// colours is how many plot.css has.
+const colours = 8
+
 // markers tell lines apart where colours do not: SVG paths around 0, 0.
 var markers = []string{
 	"M-4 0a4 4 0 1 0 8 0a4 4 0 1 0 -8 0z", "M-4-4h8v8h-8z", "M0-5L5 4H-5z", "M0-6L6 0L0 6L-6 0z",
 	"M0 5L-5-4H5z", "M-2-5h4v3h3v4h-3v3h-4v-3h-3v-4h3z", "M-5-5L5 0L-5 5z", "M5-5L-5 0L5 5z",
+	"M-6-2h12v4h-12z", "M-2-6h4v12h-4z",
 }
 
 // Places in a drawing, in points.
@@ -86,7 +90,7 @@ func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
 		fmt.Fprintf(b, `<path transform="translate(%.1f %.1f)" d="%s"><title>%s</title></path>`,
 			atX, atY, markers[look], html.EscapeString(tip))
 	}
-	fmt.Fprintf(b, `<g class="c%d"><path class="line" d="M`, look)
+	fmt.Fprintf(b, `<g class="c%d"><path class="line" d="M`, look%colours)
 	for _, m := range l.marks {
 		fmt.Fprintf(b, "%.1f %.1f ", x.at(m.x.Median), y.at(m.y.Median))
 	}

@@ -12,12 +12,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
-	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -253,6 +251,9 @@ func (p *Process) command() {
 	if config.Stages > 0 {
 		p.Args = append(p.Args, "--stages", strconv.FormatUint(uint64(config.Stages), 10))
 	}
+	if config.Load.Sampled {
+		p.Args = append(p.Args, "--sampled")
+	}
 	if config.Padding > 0 && !p.IsClient {
 		p.Args = append(p.Args, "--snapshot-padding", fmt.Sprint(config.Padding))
 	}
@@ -289,48 +290,6 @@ func (p *Process) Start() error {
 		cmd.Stdout = c.Config.Output
 	}
 	return p.Child.Start(cmd, c.Lab, p.Host)
-}
-
-// here is this process in the place of a child.
-type here struct{ host *Host }
-
-func (h here) Signal(syscall.Signal) { h.host.Stop() }
-
-func (h here) Wait() error {
-	err := h.host.Run()
-	h.host.Close()
-	return err
-}
-
-// startHere runs all nodes on goroutines of this process.
-func (p *Process) startHere() error {
-	c := p.cluster
-	if err := dataplane.SetNice(c.Config.Nice); err != nil && !errors.Is(err, os.ErrPermission) {
-		return err
-	}
-	host, err := OpenHost(HostConfig{
-		Files: c.File.Split(), Nodes: p.Nodes, Check: true, Stages: c.Config.Stages,
-		Client:  &ClientConfig{Load: c.Config.Load, Progress: c.Config.Output, Linger: true},
-		Machine: c.Config.Machine,
-		Spec: func(*cluster.File) node.Spec {
-			s := node.Spec{StateDir: c.stateIn(c.Dir), Core: node.CoreOfFile}
-			if c.Config.Verbose != nil {
-				s.Notice = func(n node.Notice) {
-					fmt.Fprintf(c.Config.Verbose, "%v %d: %v\n", n.Role, n.Node, n.Event)
-				}
-			}
-			return s
-		},
-	})
-	if err != nil {
-		return err
-	}
-	if err := host.Listen(p.Socket); err != nil {
-		host.Close()
-		return err
-	}
-	p.Follow(p.Name, here{host})
-	return nil
 }
 
 // readyBound is how long a process has to answer for the first time.

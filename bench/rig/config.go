@@ -183,9 +183,10 @@ func (c *Config) frameBytes() int {
 
 // Load is what a client submits.
 type Load struct {
-	Size        int // bytes of a value
-	Outstanding int // values under way at once, of each session; of an open loop at most
-	Clients     int // sessions
+	Size        int  // bytes of a value
+	Outstanding int  // values under way at once, of each session; of an open loop at most
+	Clients     int  // sessions
+	Sampled     bool // as in bench.LoadConfig
 
 	Rate     float64 // values/s that are due, answered or not: an open loop; 0: a closed one
 	Arrivals string  // of an open loop: bench.ArrivalsPoisson or bench.ArrivalsConstant
@@ -229,13 +230,19 @@ func (l *Load) Check() error {
 	return nil
 }
 
+// config returns the load as a closed loop.
+func (l *Load) config() bench.LoadConfig {
+	return bench.LoadConfig{
+		Sessions: l.Clients, Outstanding: l.Outstanding, Size: l.Size, Values: l.Values,
+		DurationNs: int64(l.Duration), WarmupNs: int64(l.Warmup), ReadyNs: int64(l.Ready),
+		Sampled: l.Sampled,
+	}
+}
+
 // start returns the load of one client. The seed is that of an open loop's times: the clients of
 // one run differ in it.
 func (l *Load) start(seed uint64) (*bench.Load, error) {
-	c := bench.LoadConfig{
-		Sessions: l.Clients, Outstanding: l.Outstanding, Size: l.Size, Values: l.Values,
-		DurationNs: int64(l.Duration), WarmupNs: int64(l.Warmup), ReadyNs: int64(l.Ready),
-	}
+	c := l.config()
 	if l.Rate != 0 {
 		c.Rate, c.Arrivals, c.Seed = l.Rate, l.Arrivals, seed
 	}

@@ -187,7 +187,7 @@ func (e *EchoEnd) Run() (*EchoResult, error) {
 	if !e.Reflects {
 		return e.send(port)
 	}
-	loop, err := e.loop("reflector", e.Core, port, bench.NewReflector(port))
+	loop, err := newLoop("reflector", e.Idle, e.Core, port, bench.NewReflector(port))
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func (e *EchoEnd) runInMemory() (*EchoResult, error) {
 	}
 	defer near.Close()
 	defer far.Close()
-	reflector, err := e.loop("reflector", e.FarCore, far, bench.NewReflector(far))
+	reflector, err := newLoop("reflector", e.Idle, e.FarCore, far, bench.NewReflector(far))
 	if err != nil {
 		return nil, err
 	}
@@ -229,10 +229,9 @@ func (e *EchoEnd) open() (dataplane.Port, error) {
 	return afxdp.Open(c)
 }
 
-// loop runs a task over a port as a node's loop would.
-func (e *EchoEnd) loop(name string, core int, port dataplane.Port,
+// newLoop runs a task over a port as a node's loop would.
+func newLoop(name string, idle cluster.Idle, core int, port dataplane.Port,
 	task dataplane.Task) (*dataplane.Loop, error) {
-	idle := e.Idle
 	if idle == cluster.IdleAuto {
 		if idle = cluster.IdleBlock; core != dataplane.NoCore {
 			idle = cluster.IdleSpin
@@ -252,7 +251,7 @@ func (e *EchoEnd) send(port dataplane.Port) (*EchoResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if loop, err = e.loop("echo", e.Core, port, echo); err != nil {
+	if loop, err = newLoop("echo", e.Idle, e.Core, port, echo); err != nil {
 		return nil, err
 	}
 	if err := loop.Run(); err != nil {

@@ -23,9 +23,10 @@ type HostConfig struct {
 	Spec func(*cluster.File) node.Spec
 	// Check says that this is a trial: learners keep an account of every delivery, for
 	// Cluster.Check, and the disk can be made to hang.
-	Check  bool
-	Stages uint          // note when one value in so many passes the roles; 0: none
-	Client *ClientConfig // what the client among Nodes does; nil: there is none
+	Check   bool
+	Sampled bool          // the accounts are of loads with Load.Sampled
+	Stages  uint          // note when one value in so many passes the roles; 0: none
+	Client  *ClientConfig // what the client among Nodes does; nil: there is none
 	// Ring is where the first learner of Nodes publishes its log; without a name nowhere. Those of
 	// several groups have -g and the group behind the name. Others submit through the client among
 	// Nodes.
@@ -118,7 +119,7 @@ func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 	if c.Check {
 		l.brake = &brake{}
 		s.Disk = func(files wal.Store) wal.Store { return braked{files, l.brake} }
-		if l.tallies, err = newTallies(f, s.Nodes); err != nil {
+		if l.tallies, err = newTallies(f, s.Nodes, c.Sampled); err != nil {
 			return err
 		}
 	}
@@ -172,7 +173,8 @@ func (l *hostLoop) follow(m replica.Machine, s *node.Spec) {
 }
 
 // newTallies makes an account for each learner among the nodes.
-func newTallies(f *cluster.File, ids []uint16) (map[paxos.NodeID]*bench.Tally, error) {
+func newTallies(f *cluster.File, ids []uint16,
+	sampled bool) (map[paxos.NodeID]*bench.Tally, error) {
 	all := map[paxos.NodeID]*bench.Tally{}
 	for _, id := range ids {
 		if n, err := f.Node(id); err != nil || !n.Roles.Has(cluster.Learner) {
@@ -182,7 +184,11 @@ func newTallies(f *cluster.File, ids []uint16) (map[paxos.NodeID]*bench.Tally, e
 		if err != nil {
 			return nil, err
 		}
-		tally.CheckValues()
+		if sampled {
+			tally.CheckSamples()
+		} else {
+			tally.CheckValues()
+		}
 		all[paxos.NodeID(id)] = tally
 	}
 	return all, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -25,6 +26,8 @@ import (
 // usual.
 type PeersOptions struct {
 	Quick, Durable   bool
+	Aims             bool     // only the points that the aims need
+	Points           string   // as in Options
 	Peers            []string // nil: every one that can be run
 	Outstanding      []int    // values under way at once, as far as PeersMostBytes allows
 	Sizes            []int    // bytes of a value
@@ -35,6 +38,8 @@ type PeersOptions struct {
 	Binary           string    // the program wirepaxos-peers; "": found or built
 	Command          string    // that was given, for the suite
 	Output           io.Writer // gets a line of each run, and tables at the end
+
+	only *regexp.Regexp
 }
 
 // What is measured where the options do not say.
@@ -42,6 +47,8 @@ const (
 	PeersRounds, PeersQuickRounds     = 5, 3
 	PeersDuration, PeersQuickDuration = 2 * time.Second, 500 * time.Millisecond
 	PeersWarmup, PeersQuickWarmup     = 500 * time.Millisecond, 300 * time.Millisecond
+
+	aimsDuration = 800 * time.Millisecond
 
 	// PeersMostBytes bounds the bytes of all outstanding values, for every system.
 	PeersMostBytes = 4 << 20
@@ -55,7 +62,14 @@ const (
 )
 
 // check refuses what cannot be measured, and fills in what was not given.
-func (o *PeersOptions) check() error {
+func (o *PeersOptions) check() (err error) {
+	o.only, err = regexp.Compile(o.Points)
+	if err != nil {
+		return fmt.Errorf("points %s is no regular expression: %w", o.Points, err)
+	}
+	if o.Aims && !o.Quick {
+		o.Duration, o.Warmup = cmp.Or(o.Duration, aimsDuration), cmp.Or(o.Warmup, PeersQuickWarmup)
+	}
 	fill(&o.Duration, o.Quick, PeersDuration, PeersQuickDuration)
 	fill(&o.Warmup, o.Quick, PeersWarmup, PeersQuickWarmup)
 	fill(&o.Rounds, o.Quick, PeersRounds, PeersQuickRounds)
@@ -71,6 +85,8 @@ func (o *PeersOptions) check() error {
 		return fmt.Errorf("mtu %d: want %d to %d", o.MTU, leastPeersMTU, netlab.MaxMTU)
 	case len(o.Outstanding) == 0:
 		return fmt.Errorf("outstanding is empty: name some, say 1,64")
+	case o.Durable && o.Aims:
+		return fmt.Errorf("aims: they are for runs in memory: leave out --durable")
 	case o.Durable && cluster.Volatile(os.TempDir()):
 		return fmt.Errorf("durable: %s is in memory, where nothing is durable: set TMPDIR to a "+
 			"directory on a disk", os.TempDir())
@@ -158,7 +174,9 @@ func Peers(ctx context.Context, o PeersOptions) error {
 		Schema: bench.SuiteSchema, Command: o.Command, Quick: o.Quick, Began: contest.began,
 		Machine: machine,
 	}
-	contest.opening(len(cores))
+	if err := contest.opening(len(cores)); err != nil {
+		return err
+	}
 	for _, set := range cores {
 		scenarios, err := contest.on(ctx, set)
 		if err != nil {
@@ -201,6 +219,7 @@ func readLoad() (load float64) {
 type entrant struct {
 	name   string // short, for points and files
 	series string
+	config bench.Config // system, transport and layout
 	// run makes a point with one run.
 	run func(ctx context.Context, outstanding, size int) (*bench.Point, error)
 }
@@ -222,6 +241,12 @@ const linksNote = "Every process has a network namespace and a veth pair of its 
 	"client; the two processes of packed share one pair. CPU time is that of all processes, the " +
 	"client included."
 
+const floorNote = "The floor is a fan-out of the same bytes with no protocol, over the ports " +
+	"and links of three replicas. Packed sends fewer bytes, and can exceed it."
+
+var sampledNote = fmt.Sprintf("wirepaxos writes and checks the bytes of one value in %d, and "+
+	"checks the order of all. Other systems and the floor check no bytes.", bench.SampleEvery)
+
 // enter puts together who takes part. What cannot be run is told, unless it was asked for by name.
 func (c *contest) enter(program string, list []listedPeer) error {
 	transports := []string{"afxdp", "udp"}
@@ -235,6 +260,13 @@ func (c *contest) enter(program string, list []listedPeer) error {
 	for _, layout := range []string{rig.LayoutReplicas, rig.LayoutPacked} {
 		for _, transport := range transports {
 			c.entrants = append(c.entrants, c.own(transport, layout))
+		}
+	}
+	c.notes = append(c.notes, sampledNote)
+	if !c.Durable {
+		c.notes = append(c.notes, floorNote)
+		for _, transport := range transports {
+			c.entrants = append(c.entrants, c.floor(transport))
 		}
 	}
 	for _, name := range c.Peers {
@@ -268,21 +300,35 @@ func (c *contest) enter(program string, list []listedPeer) error {
 }
 
 // opening counts the runs on so many sets of cores, and says what is about to happen.
-func (c *contest) opening(sets int) {
-	for _, size := range c.Sizes {
-		c.of += sets * c.Rounds * len(c.entrants) * len(c.outstandingOf(size))
-	}
+func (c *contest) opening(sets int) error {
 	var names []string
-	for i := range c.entrants {
-		names = append(names, c.entrants[i].series)
+	var loads []int
+	for _, size := range c.Sizes {
+		points, _ := c.points(size)
+		c.of += sets * c.Rounds * len(points)
+		for _, p := range points {
+			loads = append(loads, p.Config.Outstanding)
+			if !slices.Contains(names, p.Series) {
+				names = append(names, p.Series)
+			}
+		}
+	}
+	slices.Sort(loads)
+	switch {
+	case c.of == 0 && c.Points != "":
+		return fmt.Errorf("points %s: no point has such a name: they are like udp-replicas-64, "+
+			"udp-floor-64 and etcd-64", c.Points)
+	case c.of == 0:
+		return fmt.Errorf("aims: there is none for this --size and --outstanding: leave them out")
 	}
 	for _, note := range c.notes {
 		fmt.Fprintln(c.Output, "note: "+note)
 	}
 	fmt.Fprintf(c.Output,
-		"%s, in turn: %d rounds of %v after %v to warm up, %s outstanding, values of %s bytes.\n",
+		"%s: %d shuffled rounds of %v after %v to warm up, %s outstanding, values of %s bytes.\n",
 		strings.Join(names, "; "), c.Rounds,
-		c.Duration, c.Warmup, joined(c.Outstanding), joined(c.Sizes))
+		c.Duration, c.Warmup, joined(slices.Compact(loads)), joined(c.Sizes))
+	return nil
 }
 
 func joined(numbers []int) string {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,14 +25,16 @@ func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, e
 	defer func() { err = errors.Join(err, restore()) }()
 	c.cores = set
 	aims := bench.Scenario{Name: "peers-aims" + set.name, Command: c.Command,
-		Title: "wirepaxos over the best other system at each point" + set.title,
+		Title: "three replicas against etcd/raft and the floor" + set.title,
 		Notes: []string{bench.PeerAimsNote}}
 	for _, size := range c.Sizes {
 		s, err := c.scenario(ctx, size)
 		if err != nil {
 			return nil, err
 		}
-		list, aims.TookS = append(list, *s), aims.TookS+s.TookS
+		if len(s.Points) > 0 {
+			list, aims.TookS = append(list, *s), aims.TookS+s.TookS
+		}
 	}
 	if aims.Aims = bench.PeerAims(list); len(aims.Aims) > 0 && !c.Durable {
 		list = append(list, aims)
@@ -54,6 +57,9 @@ func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, erro
 		s.Name += "-durable"
 		s.Command += " --durable"
 	}
+	if c.Aims {
+		s.Command += " --aims"
+	}
 	s.Name, s.Title = s.Name+c.cores.name, s.Title+c.cores.title
 	loads := c.outstandingOf(size)
 	if !slices.Equal(loads, c.Outstanding) {
@@ -61,29 +67,45 @@ func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, erro
 			fmt.Sprintf("At most %d MiB of values are outstanding.", PeersMostBytes>>20))
 	}
 	began := time.Now()
-	for e := range c.entrants {
-		for _, outstanding := range loads {
-			s.Points = append(s.Points, bench.Point{
-				Name:   fmt.Sprintf("%s-%d", c.entrants[e].name, outstanding),
-				Series: c.entrants[e].series, Config: bench.Config{Outstanding: outstanding,
-					ValueSize: size},
-			})
+	points, entrants := c.points(size)
+	for round := 1; round <= c.Rounds; round++ {
+		for _, i := range shuffled(points) {
+			c.turn(ctx, entrants[i], &points[i], round)
+			if err := context.Cause(ctx); err != nil {
+				return nil, err
+			}
+			c.tellRun(&points[i], round)
 		}
 	}
-	for round := 1; round <= c.Rounds; round++ {
-		for k, outstanding := range loads {
-			for e := range c.entrants {
-				p := &s.Points[e*len(loads)+k]
-				c.turn(ctx, &c.entrants[e], p, round)
-				if err := context.Cause(ctx); err != nil {
-					return nil, err
-				}
-				c.tellRun(p, round, outstanding)
+	s.Points = points
+	s.TookS = time.Since(began).Seconds()
+	return s, nil
+}
+
+// points returns the points to measure with values of one size, and the entrant of each.
+func (c *contest) points(size int) (points []bench.Point, entrants []*entrant) {
+	for i := range c.entrants {
+		e := &c.entrants[i]
+		for _, outstanding := range c.outstandingOf(size) {
+			p := bench.Point{Name: fmt.Sprintf("%s-%d", e.name, outstanding), Series: e.series,
+				Config: e.config}
+			p.Config.Outstanding, p.Config.ValueSize = outstanding, size
+			if c.only.MatchString(p.Name) && (!c.Aims || p.InPeerAims()) {
+				points, entrants = append(points, p), append(entrants, e)
 			}
 		}
 	}
-	s.TookS = time.Since(began).Seconds()
-	return s, nil
+	return points, entrants
+}
+
+// shuffled returns a random order for a round. Points of one load stay together, since ratios are
+// taken between them.
+func shuffled(points []bench.Point) []int {
+	order := rand.Perm(len(points))
+	slices.SortStableFunc(order, func(a, b int) int {
+		return points[a].Config.Outstanding - points[b].Config.Outstanding
+	})
+	return order
 }
 
 // turn makes one run and adds it to its point, or why there is none.
@@ -105,7 +127,7 @@ func (c *contest) turn(ctx context.Context, e *entrant, p *bench.Point, round in
 }
 
 // tellRun is the line of progress.
-func (c *contest) tellRun(p *bench.Point, round, outstanding int) {
+func (c *contest) tellRun(p *bench.Point, round int) {
 	left := time.Duration(float64(time.Since(c.began)) / float64(c.made) * float64(c.of-c.made))
 	what := "failed: " + p.Failed
 	if n := len(p.Runs); n > 0 && p.Runs[n-1].Round == round {
@@ -116,7 +138,8 @@ func (c *contest) tellRun(p *bench.Point, round, outstanding int) {
 		}
 	}
 	fmt.Fprintf(c.Output, "%3d of %d, %4.0f s left  round %d  %5d B  %-20s %5d outstanding  %s\n",
-		c.made, c.of, left.Seconds(), round, p.Config.ValueSize, p.Series, outstanding, what)
+		c.made, c.of, left.Seconds(), round, p.Config.ValueSize, p.Series, p.Config.Outstanding,
+		what)
 }
 
 // ownTrial is a run of wirepaxos. Its cluster file has the defaults, besides the mtu and max_value
@@ -126,6 +149,7 @@ func (c *contest) ownTrial(transport, layout string, outstanding, size int) tria
 	t := o.usual(transport)
 	t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
 	t.Load.Size, t.MTU, t.Bridge, t.Cores = size, c.MTU, true, c.cores.cores
+	t.Load.Sampled = true
 	if c.Durable {
 		t.Storage = cluster.StorageWAL
 	}
@@ -135,7 +159,8 @@ func (c *contest) ownTrial(transport, layout string, outstanding, size int) tria
 
 // own is wirepaxos on a transport, in a layout.
 func (c *contest) own(transport, layout string) entrant {
-	e := entrant{name: transport, series: titles[transport] + ", " + layout}
+	e := entrant{name: transport, series: titles[transport] + ", " + layout,
+		config: bench.Config{System: "wirepaxos", Transport: transport, Layout: layout}}
 	if layout != rig.LayoutPacked { // whose points have the names that `bench compare` knows
 		e.name += "-" + layout
 	}
@@ -151,9 +176,33 @@ func (c *contest) own(transport, layout string) entrant {
 	return e
 }
 
+// floor is the fan-out with no protocol on a transport.
+func (c *contest) floor(transport string) entrant {
+	e := entrant{name: transport + "-floor", series: titles[transport] + ", floor",
+		config: bench.Config{System: bench.FloorSystem, Transport: transport}}
+	e.run = func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
+		plan, err := c.ownTrial(transport, rig.LayoutReplicas, outstanding, size).Plan()
+		if err != nil {
+			return nil, err
+		}
+		cpu := bench.ReadCPUTimes()
+		p, err := plan.Floor(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p.Config.Layout, p.Config.Driver = plan.Layout, plan.Driver()
+		p.Runs[0].StealPercent = bench.StealSince(cpu)
+		if c.lab == nil {
+			p.Config.MTU, p.Config.Joined = c.MTU, bench.JoinedByBridge
+		}
+		return p, nil
+	}
+	return e
+}
+
 // other is a peer.
 func (c *contest) other(program string, p listedPeer) entrant {
-	return entrant{name: p.Name, series: p.Title,
+	return entrant{name: p.Name, series: p.Title, config: bench.Config{System: p.System},
 		run: func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
 			args := []string{
 				p.Name, "--outstanding", strconv.Itoa(outstanding), "--size", strconv.Itoa(size),

@@ -1,6 +1,8 @@
 package scenario
 
 import (
+	"errors"
+	"io"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -33,6 +35,42 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 		if got := o.outstandingOf(size); !slices.Equal(got, want) {
 			t.Errorf("%d bytes: %v outstanding, want %v", size, got, want)
 		}
+	}
+}
+
+func TestPointsOfTheAims(t *testing.T) {
+	for only, want := range map[string]string{
+		"": "afxdp-replicas-1 afxdp-replicas-64 udp-replicas-64 afxdp-floor-64 udp-floor-64 " +
+			"etcd-1 etcd-64",
+		"udp": "udp-replicas-64 udp-floor-64",
+	} {
+		c := contest{PeersOptions: &PeersOptions{Aims: true, Points: only, Output: io.Discard,
+			Outstanding: []int{1, 64, 256}}}
+		err := errors.Join(c.check(), c.enter("", []listedPeer{
+			{Name: "etcd", Title: "etcd/raft", System: "etcd/raft v3"}, {Name: "b", System: "b"}}))
+		points, _ := c.points(1000)
+		var names []string
+		for _, p := range points {
+			names = append(names, p.Name)
+		}
+		if err != nil || strings.Join(names, " ") != want {
+			t.Errorf("%q: %v, %v", only, names, err)
+		}
+		first := map[int]bool{}
+		for range 100 {
+			first[shuffled(points)[0]] = true
+		}
+		if len(first) != 2 { // the two with the least load
+			t.Errorf("%q: rounds begin with %v", only, first)
+		}
+	}
+}
+
+func TestOnlyPeersSample(t *testing.T) {
+	c := contest{PeersOptions: &PeersOptions{}}
+	if !c.ownTrial("udp", rig.LayoutPacked, 1, 64).Load.Sampled ||
+		new(Options).usual("udp").Load.Sampled {
+		t.Error("bench peers checks all bytes, or other runs do not")
 	}
 }
 

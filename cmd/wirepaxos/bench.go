@@ -22,8 +22,9 @@ func newBench() *cobra.Command {
 		Use:   "bench",
 		Short: "Measure one property of a cluster on this machine, or all",
 	}
-	c.AddCommand(newBenchAll(), newBenchFailover(), newBenchEcho(), newBenchPeers(),
-		newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(), newNeighbour())
+	c.AddCommand(newBenchAll(), newBenchFailover(), newBenchEcho(), newBenchFloor(),
+		newBenchPeers(), newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(),
+		newNeighbour())
 	for _, s := range scenario.All() {
 		if s.Short != "" { // else it has a command with flags of its own
 			c.AddCommand(newScenario(s))

@@ -15,11 +15,14 @@ func newBenchPeers() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "peers",
 		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos on this machine",
-		Long: `Runs wirepaxos and other systems that replicate values among three nodes, one after the other, round by
-round (A B A B). Each has three processes, and a client process with the same closed loop. wirepaxos
-runs over AF_XDP and over kernel UDP, as three replicas and in the layout packed. At most 4 MiB of values
-are outstanding. It ends with a table for each size: values/s, median latency and CPU time a value, as
-medians over the rounds. The last table has our ratios to the best other system, and their aims.
+		Long: `Runs wirepaxos and other systems that replicate values among three nodes, one after the other, in shuffled
+rounds. Each has three processes, and a client process with the same closed loop. wirepaxos runs over
+AF_XDP and over kernel UDP, as three replicas and in the layout packed. It writes and checks the bytes of
+one value in 16. The floor of each transport runs too: a fan-out of the same bytes with no protocol.
+
+At most 4 MiB of values are outstanding. It ends with a table for each size: values/s, median latency,
+CPU time a value and our share of the floor, as medians over the rounds. The last table has our ratios to
+etcd/raft and to the floor, each with its aim. --aims runs only what that table needs.
 
 As root every process has a network namespace of its own, on veth links with the same MTU and offloads.
 Otherwise all are on the loopback, without AF_XDP. On a machine with four cores or more everything runs
@@ -36,7 +39,8 @@ go is on PATH, it is built in the user's cache directory. libpaxos takes part if
 
 With --durable every system has what it promises on a disk first, in the temporary directory. Exit
 status 1 if a run failed or cannot be believed; a ratio that misses the aim is reported, and no failure.`,
-		Example: `  wirepaxos bench peers --quick
+		Example: `  wirepaxos bench peers --aims
+  wirepaxos bench peers --aims --size 4096 --outstanding 64 --points udp
   wirepaxos bench peers --out peers && wirepaxos bench report peers
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --mtu 1500 --rounds 3`,
 		Args: cobra.NoArgs,
@@ -46,7 +50,11 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	}
 	f := c.Flags()
 	f.BoolVar(&o.Quick, "quick", false,
-		"short runs, not to quote; some seven minutes on two cores, in place of 25")
+		"short runs, not to quote; some ten minutes on two cores, in place of 40")
+	f.BoolVar(&o.Aims, "aims", false,
+		"only what the table of aims needs, in runs of 800ms after 300ms; some five minutes")
+	f.StringVar(&o.Points, "points", "",
+		"only the points whose name has a match of this regular expression: udp-(replicas|floor)-64")
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
 	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 256, 1024},

@@ -46,6 +46,10 @@ func TestBenchPeersRefuses(t *testing.T) {
 	t.Parallel()
 	fake := writeFake(t, fakePeers)
 	for words, want := range map[string]string{
+		"--points (":                              "no regular expression",
+		"--aims --durable":                        "leave out --durable",
+		"--aims --size 99 --binary " + fake:       "there is none",
+		"--points none --binary " + fake:          "no point has such a name",
 		"--rounds 101":                            "want 1 to 100",
 		"--size 7":                                "want 8 to 65536",
 		"--size 64,65537":                         "want 8 to 65536",
@@ -83,11 +87,11 @@ func TestBenchPeersInTurn(t *testing.T) {
 	if runtime.NumCPU() >= 4 {
 		sets = 2
 	}
-	own, series := 2, []string{"kernel UDP, replicas", "kernel UDP, packed"}
+	own, series := 3, []string{"kernel UDP, replicas", "kernel UDP, packed", "kernel UDP, floor"}
 	over := "all systems are on the loopback"
 	if netlab.Supported() == nil {
-		own, series = 4, []string{"AF_XDP, replicas", "kernel UDP, replicas", "AF_XDP, packed",
-			"kernel UDP, packed"}
+		own, series = 6, []string{"AF_XDP, replicas", "kernel UDP, replicas", "AF_XDP, packed",
+			"kernel UDP, packed", "AF_XDP, floor", "kernel UDP, floor"}
 		over = "udp on veth (joined by a kernel bridge, MTU 3000)"
 		runs, _ := os.ReadFile(filepath.Join(p.cmd.Dir, "runs"))
 		if !strings.Contains(string(runs), "--mtu 3000") {
@@ -98,7 +102,7 @@ func TestBenchPeersInTurn(t *testing.T) {
 		"Away is not in the comparison: it is not here", "it broke",
 		"* Good: the sky; all of it",
 		fmt.Sprintf("%d of %d", sets*2*(own+2), sets*2*(own+2)), over,
-		"replicas, 64 B, 1 outstanding: p50, ratio", "the echo",
+		"1: p50 / etcd/raft, AF_XDP not measured", "of floor", "the bytes of one value in 16",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it does not say %q:\n%s", want, out)
@@ -127,7 +131,8 @@ func checkEntrants(t *testing.T, points []bench.Point, series []string) {
 			t.Errorf("point %d: %+v", i, q)
 		}
 		for k, r := range q.Runs {
-			if r.Round != k+1 || r.ValuesPerS <= 0 || r.LatencyUs.P50 <= 0 {
+			if r.Round != k+1 || r.ValuesPerS <= 0 || r.LatencyUs.P50 <= 0 || len(r.Problems) > 0 ||
+				q.Config.System == bench.FloorSystem && r.Costs.CPUS <= 0 {
 				t.Errorf("%s: %+v", name, r)
 			}
 		}

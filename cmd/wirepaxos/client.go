@@ -90,7 +90,7 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 	if c.TakeOver && c.SessionFile == "" {
 		return errors.New("--take-over: name the sessions to resume with --session-file")
 	}
-	c.AllowMore = !l.flags.Changed("clients")
+	c.AllowMore, c.Load.Sampled = !l.flags.Changed("clients"), o.sampled
 	if l.progress {
 		c.Progress = os.Stdout
 	}

@@ -80,15 +80,23 @@ func (o *loadFlags) finish(r *bench.Report, err error) error {
 	if err := r.Text(os.Stdout); err != nil {
 		return err
 	}
+	if err := o.write(r, r.WriteJSON); err != nil {
+		return err
+	}
+	return r.Conclude(os.Stdout)
+}
+
+// write writes the files that were asked for.
+func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) error {
 	for _, f := range []struct {
 		path  string
 		write func(string) error
-	}{{o.hgrm, r.WriteHgrm}, {o.csv, r.WriteCSV}, {o.json, r.WriteJSON}} {
+	}{{o.hgrm, r.WriteHgrm}, {o.csv, r.WriteCSV}, {o.json, writeJSON}} {
 		if f.path != "" {
 			if err := f.write(f.path); err != nil {
 				return err
 			}
 		}
 	}
-	return r.Conclude(os.Stdout)
+	return nil
 }

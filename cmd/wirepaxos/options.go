@@ -30,7 +30,7 @@ type nodeFlags struct {
 	multicast, udpSegment  string
 	heartbeat, timeout     time.Duration
 	extra                  []string
-	quiet                  bool
+	quiet, sampled         bool
 	log                    string
 	stages, padding        uint
 	hold                   holdFlags
@@ -95,6 +95,9 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"a node that the file does not name, as ROLE@MAC, ROLE@IP or ROLE@IP:PORT; repeat it, the same on all nodes")
 	flags.UintVar(&o.stages, "stages", 0,
 		"note when one value in so many passes the roles of this process, for \"wirepaxos demo --stages\"; 0: none")
+	flags.BoolVar(&o.sampled, "sampled", false,
+		"write and check the bytes of one value in 16, for \"wirepaxos bench peers\"")
+	flags.Lookup("sampled").Hidden = true
 	o.hold.add(flags)
 	o.rings.add(flags)
 	flags.StringVar(&o.gc, "gc", gcBounded,

@@ -1,0 +1,212 @@
+package bench
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"wirepaxos/dataplane"
+)
+
+// FloorSystem is the Config.System of the floor.
+const FloorSystem = "floor"
+
+// maxFloorLoss is the share of its bytes that a run may lose. Lost bytes count as delivered.
+const maxFloorLoss = 0.01
+
+// FloorClient loads the floor in a closed loop. It implements dataplane.Task.
+type FloorClient struct {
+	cfg      LoadConfig
+	port     floorPort
+	peers    []dataplane.Peer
+	replicas []floorProgress // as peers
+	stream   floorStream
+	window   int64 // bytes in flight that no receive ring drops
+	done     func()
+
+	awaited        uint32 // the kind of frame; 0: the run is over
+	heard, retryAt int64  // the last progress; the next query or probe
+	from, until    int64  // of the measurement
+	cpuNs          int64  // of this process
+
+	sent                int64   // bytes
+	submitted, finished int64   // values
+	times               []int64 // ring: when each outstanding value was submitted
+	last                int64   // when the last value finished
+	measured            *hdrhistogram.Histogram
+}
+
+type floorProgress struct {
+	answer                 uint32 // the kind of the last one
+	acked, received, cpuNs int64
+}
+
+// NewFloorClient makes the client of two replicas or more, the leader first. cfg is a valid closed
+// loop with a duration; its ReadyNs bounds every wait. At the end it calls done, on the loop.
+func NewFloorClient(cfg LoadConfig, port dataplane.Port, replicas []dataplane.Peer,
+	done func()) *FloorClient {
+	c := &FloorClient{
+		cfg: cfg, port: floorPort{Port: port, run: rand.Uint32() | 1}, peers: replicas, done: done,
+		replicas: make([]floorProgress, len(replicas)), stream: floorStream{peer: replicas[0]},
+		times: make([]int64, cfg.Sessions*cfg.Outstanding), measured: newHistogram(),
+		awaited: floorAnswer, window: math.MaxInt32,
+	}
+	if p, ok := port.(interface{ RxCapacity() int }); ok { // the replicas' is probably alike
+		c.window = max(int64(p.RxCapacity()/2)*c.port.maxPayload(), int64(cfg.Size))
+	}
+	return c
+}
+
+// Cycle receives acknowledgements and sends new values.
+func (c *FloorClient) Cycle(now int64) (work int) {
+	if c.heard == 0 {
+		c.heard = now
+	}
+	work = c.receive()
+	switch c.awaited {
+	case floorAck:
+		work += c.load(now)
+	case floorAnswer, floorLastAnswer:
+		c.query(now)
+	}
+	if now-c.heard > c.cfg.ReadyNs {
+		c.done()
+	}
+	c.port.Flush()
+	return work
+}
+
+// Deadline returns when the next cycle is due even if nothing arrives.
+func (c *FloorClient) Deadline() int64 {
+	if c.stream.unsent > 0 {
+		return 0
+	}
+	return c.retryAt
+}
+
+func (c *FloorClient) receive() int {
+	frames := c.port.rx[:c.port.RxBurst(c.port.rx[:])]
+	for i := range frames {
+		h, at := readFloorHeader(frames[i].Data), slices.Index(c.peers, frames[i].Peer)
+		if at < 0 || h.run != c.port.run || h.kind != c.awaited {
+			continue
+		}
+		r := &c.replicas[at]
+		switch {
+		case h.kind == floorAck:
+			r.acked = max(r.acked, h.offset)
+		case h.kind == floorAnswer:
+			r.answer, r.cpuNs = h.kind, h.extra
+		case r.answer != floorLastAnswer:
+			r.answer, r.cpuNs, r.received = h.kind, h.extra-r.cpuNs, h.offset
+		}
+	}
+	c.port.Free(frames)
+	return len(frames)
+}
+
+// query asks the replicas until all have answered, and then begins or ends the run.
+func (c *FloorClient) query(now int64) {
+	silent := func(r floorProgress) bool { return r.answer != c.awaited }
+	switch {
+	case slices.ContainsFunc(c.replicas, silent):
+		if now < c.retryAt {
+			return
+		}
+		c.retryAt = now + floorRetryNs
+		for _, peer := range c.peers {
+			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // each query precedes its answer
+		}
+	case c.awaited == floorAnswer:
+		c.awaited, c.cpuNs, c.heard = floorAck, processCPUNs(), now
+		c.from, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
+	default:
+		c.awaited, c.cpuNs = 0, processCPUNs()-c.cpuNs
+		c.done()
+	}
+}
+
+// load records the values that all followers have, and submits others in their place. If a stall
+// covers the whole measurement, that lasts until a value is measured.
+func (c *FloorClient) load(now int64) (work int) {
+	size, places, acked := int64(c.cfg.Size), int64(len(c.times)), c.sent
+	for _, r := range c.replicas[1:] {
+		acked = min(acked, r.acked)
+	}
+	for ; (c.finished+1)*size <= acked; c.finished++ {
+		began := c.times[c.finished%places]
+		if began >= c.from {
+			record(c.measured, min(now-began, highestNs), 1)
+		}
+		c.last, c.heard, c.retryAt = now, now, now+floorRetryNs
+	}
+	if now < c.until || c.measured.TotalCount() == 0 {
+		for ; c.submitted-c.finished < places; c.submitted++ {
+			c.times[c.submitted%places] = now
+		}
+	}
+	if c.finished == c.submitted {
+		c.awaited, c.retryAt = floorLastAnswer, now
+		return 0
+	}
+	if now >= c.retryAt {
+		c.stream.probe, c.retryAt = true, now+floorRetryNs
+	}
+	end := min(c.submitted*size, acked+c.window)
+	c.stream.unsent, c.sent = c.stream.unsent+end-c.sent, end
+	return c.port.push(&c.stream, end, size)
+}
+
+// Report returns the figures, after the loop's end. names are those of the replicas, for errors.
+// The CPU time is that of all processes, and includes the warm-up.
+func (c *FloorClient) Report(names []string) (*Report, error) {
+	cpuNs, received := c.cpuNs, c.sent
+	for i, r := range c.replicas {
+		switch {
+		case c.awaited == floorAck && i > 0 && r.acked < c.sent:
+			return nil, Failed("values do not get through %s to %s: check that both still run, "+
+				"with the same list of replicas and no other client", names[0], names[i])
+		case c.awaited != floorAck && r.answer < c.awaited:
+			return nil, Failed("%s does not answer: run `wirepaxos bench floor replica` there",
+				names[i])
+		}
+		cpuNs, received = cpuNs+r.cpuNs, min(received, r.received)
+	}
+	values := c.measured.TotalCount()
+	m := Merged{Size: c.cfg.Size, Clients: c.cfg.Sessions, Outstanding: c.cfg.Outstanding,
+		DurationNs: c.last - c.from, Values: uint64(values), Measured: c.measured,
+		Bytes: uint64(values) * uint64(c.cfg.Size), Corrected: newHistogram()}
+	m.IntervalNs = m.DurationNs * int64(len(c.times)) / max(values, 1)
+	correct(m.Corrected, m.Measured, m.IntervalNs)
+	info := c.port.Info()
+	r := &Report{Transport: info.Transport, Mode: info.Mode, Link: info.Link, Equal: true,
+		Acceptors: len(c.replicas), WireHops: 3}
+	r.TakeClients(&m)
+	costs := r.counted()
+	costs.Values, costs.CPUS = uint64(c.finished), float64(cpuNs)/1e9
+	costs.Frames, costs.Syscalls, costs.Drops = -1, -1, -1
+	r.Costs = &costs
+	lost := 1 - float64(received)/float64(c.sent)
+	if lost > maxFloorLoss {
+		r.Problems = []string{fmt.Sprintf("%.1f %% of the bytes were lost: lower --outstanding, "+
+			"or --mtu to that of the path", 100*lost)}
+	}
+	return r, nil
+}
+
+// FloorText returns the report of a FloorClient for people.
+func (r *Report) FloorText() string {
+	var b strings.Builder
+	list(&b, "the floor over "+r.Transport, named("mode", r.Mode), count(r.Acceptors, "replica"),
+		fmt.Sprintf("%d outstanding, %d-byte values", r.Clients*r.Outstanding, r.ValueSize))
+	r.throughput(&b)
+	fmt.Fprintf(&b, "CPU time   %14s   µs a value, of all processes\n\n",
+		fine(r.Costs.PerMillion(r.Costs.CPUS)))
+	r.latencies(&b)
+	plot(&b, "measured", r.measured)
+	return b.String()
+}

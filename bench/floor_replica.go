@@ -1,0 +1,110 @@
+package bench
+
+import (
+	"math"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+)
+
+// FloorReplica is a replica of the floor. It serves the client that queried it last. It implements
+// dataplane.Task.
+type FloorReplica struct {
+	port      floorPort
+	followers []floorStream
+	roamer    dataplane.Roamer // nil: the port lists all clients
+	unknown   dataplane.Peer
+	done      func()
+	doneAt    int64
+
+	client              dataplane.Peer
+	size, end, received int64 // bytes
+	ackDue              bool
+}
+
+// NewFloorReplica makes the leader, or without followers a follower. With unlisted it also serves
+// clients that are no peers of the port. It calls done on the loop after each complete run.
+func NewFloorReplica(port dataplane.Port, followers []dataplane.Peer, unlisted bool,
+	done func()) *FloorReplica {
+	r := &FloorReplica{port: floorPort{Port: port}, done: done, doneAt: math.MaxInt64,
+		client: dataplane.NoPeer}
+	for _, peer := range followers {
+		r.followers = append(r.followers, floorStream{peer: peer})
+	}
+	if roamer, ok := port.(dataplane.Roamer); ok && unlisted {
+		r.roamer, r.unknown = roamer, roamer.AcceptUnknown()
+	}
+	return r
+}
+
+// Cycle receives a burst, and forwards or acknowledges it.
+func (r *FloorReplica) Cycle(now int64) (work int) {
+	frames := r.port.rx[:r.port.RxBurst(r.port.rx[:])]
+	for i := range frames {
+		h := readFloorHeader(frames[i].Data)
+		switch {
+		case h.kind == floorQuery || h.kind == floorLastQuery:
+			r.answer(now, &frames[i], h)
+		case h.kind == floorData && h.run == r.port.run && h.extra > 0:
+			r.take(h)
+		}
+	}
+	r.port.Free(frames)
+	for i := range r.followers {
+		work += r.port.push(&r.followers[i], r.end, r.size)
+	}
+	if r.ackDue {
+		r.ackDue = !r.port.send(r.client, floorHeader{kind: floorAck, offset: r.end})
+	}
+	r.port.Flush()
+	if now >= r.doneAt {
+		r.doneAt = math.MaxInt64
+		r.done()
+	}
+	return work + len(frames)
+}
+
+func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
+	if r.roamer != nil && f.Peer == r.unknown {
+		r.roamer.SetPeerAddr(f.Peer, r.roamer.Source(f))
+	}
+	if h.run != r.port.run {
+		r.port.run, r.client, r.end, r.received = h.run, f.Peer, 0, 0
+		for i := range r.followers {
+			r.followers[i].unsent = 0
+		}
+	}
+	kind := floorAnswer
+	if h.kind == floorLastQuery {
+		kind, r.doneAt = floorLastAnswer, now+10*floorRetryNs // the answer may get lost
+	}
+	r.port.send(f.Peer, floorHeader{kind: kind, offset: r.received, extra: processCPUNs()})
+}
+
+func (r *FloorReplica) take(h floorHeader) {
+	if len(r.followers) == 0 && (h.length == 0 || h.offset/h.extra > r.end/h.extra) {
+		r.ackDue = true
+	}
+	r.size, r.end, r.received = h.extra, max(r.end, h.offset), r.received+h.length
+	for i := range r.followers {
+		s := &r.followers[i]
+		s.unsent, s.probe = s.unsent+h.length, s.probe || h.length == 0
+	}
+}
+
+// Deadline returns when the next cycle is due even if nothing arrives.
+func (r *FloorReplica) Deadline() int64 {
+	for _, s := range r.followers {
+		if s.unsent > 0 {
+			return 0
+		}
+	}
+	return r.doneAt
+}
+
+func processCPUNs() int64 {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // every Linux has this clock
+	return t.Nano()
+}

@@ -1,0 +1,142 @@
+package rig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"wirepaxos/bench"
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
+)
+
+// Floor measures a fan-out of the load's bytes with no protocol, on the network and the cores of a
+// plan in LayoutReplicas. The point has one run.
+func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
+	c, err := p.Build(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, c.Stop()) }()
+	result, l := filepath.Join(c.Dir, "floor.json"), &p.Config.Load
+	exits := make(chan *Process, len(c.Processes))
+	for _, q := range c.Processes {
+		q.Args = []string{"bench", "floor", q.Args[0], "--config", FileIn(c.Dir),
+			"--id", fmt.Sprint(q.Nodes[0]), "--nice", fmt.Sprint(p.Config.Nice)}
+		if q.IsClient {
+			q.Args = slices.Concat(q.Args, l.flags(), []string{"--json", result})
+		}
+		if err := q.Start(); err != nil {
+			return nil, ended(ctx, err)
+		}
+		go func() {
+			<-q.Done()
+			exits <- q
+		}()
+	}
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case q := <-exits:
+		text, err := os.ReadFile(result)
+		if err != nil {
+			return nil, ended(ctx, q.Failure())
+		}
+		point = &bench.Point{}
+		return point, json.Unmarshal(text, point)
+	}
+}
+
+// FloorEnd is one process of the floor. Each endpoint with a voting acceptor is a replica.
+type FloorEnd struct {
+	local    cluster.Endpoint
+	port     dataplane.Port
+	loop     *dataplane.Loop
+	replicas []dataplane.Peer // the other ones
+	names    []string         // as replicas
+	place    int              // of this one among all replicas; -1: it is none
+	unlisted bool             // the file has clients without an address
+}
+
+// OpenFloor opens the port of the Spec's nodes. The caller closes the result.
+func OpenFloor(s node.Spec) (*FloorEnd, error) {
+	local, err := s.File.EndpointOf(s.Nodes[0])
+	if err != nil {
+		return nil, err
+	}
+	e := &FloorEnd{local: local, place: -1}
+	var replicas, others []cluster.Endpoint
+	for _, end := range s.File.Endpoints() {
+		votes := slices.ContainsFunc(s.File.FirstAcceptors(),
+			func(n cluster.Node) bool { return end.Has(n.ID) })
+		switch {
+		case end.Key == local.Key:
+			if votes {
+				e.place = len(replicas)
+			}
+		case votes && s.File.Transport == cluster.TransportAFXDP && cluster.SameHost(local, end):
+			return nil, fmt.Errorf("%s: nodes %d and %d are on one machine: over AF_XDP the floor "+
+				"needs one for each", s.File.Name, s.Nodes[0], end.Nodes[0].ID)
+		case votes:
+			replicas = append(replicas, end)
+			e.names = append(e.names, fmt.Sprintf("node %d (%s)", end.Nodes[0].ID, end.Key))
+		case end.Listed():
+			others = append(others, end)
+		default:
+			e.unlisted = true
+		}
+	}
+	if len(replicas) == 0 || len(replicas) == 1 && e.place < 0 {
+		return nil, fmt.Errorf("%s: the floor needs acceptors at two addresses or more",
+			s.File.Name)
+	}
+	port, peers, err := node.OpenPort(s, slices.Concat(replicas, others))
+	if err != nil {
+		return nil, err
+	}
+	e.port, e.replicas = port, peers[:len(replicas)]
+	return e, nil
+}
+
+// Close releases the port.
+func (e *FloorEnd) Close() { e.port.Close() }
+
+// Serve runs a replica until ctx ends, or with once until a client has made a run.
+func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
+	var followers []dataplane.Peer
+	if e.place == 0 {
+		followers = e.replicas
+	}
+	return e.run(ctx, bench.NewFloorReplica(e.port, followers, e.unlisted, func() {
+		if once {
+			e.loop.Stop()
+		}
+	}))
+}
+
+// Measure runs the client, with a closed loop that has a duration.
+func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) {
+	if e.place >= 0 {
+		return nil, fmt.Errorf("%s is the address of an acceptor too: the floor needs a client "+
+			"with its own", e.local.Key)
+	}
+	client := bench.NewFloorClient(l.config(), e.port, e.replicas, func() { e.loop.Stop() })
+	if err := errors.Join(e.run(ctx, client), context.Cause(ctx)); err != nil {
+		return nil, err
+	}
+	return client.Report(e.names)
+}
+
+func (e *FloorEnd) run(ctx context.Context, task dataplane.Task) (err error) {
+	e.loop, err = newLoop("floor", e.local.Idle, e.local.Core, e.port, task)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, e.loop.Stop)()
+	return e.loop.Run()
+}

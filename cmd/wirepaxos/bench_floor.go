@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"wirepaxos/bench"
+	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/host"
+)
+
+const floorText = `The floor is a fan-out of a load's bytes with no protocol. The client sends them
+to the first replica, which sends as many to each other one. Those acknowledge
+to the client. Nothing is ordered, stored, checked, encrypted or sent again.
+
+Run "bench floor replica" in place of each replica, and "bench floor client" in
+place of the client. They take the cluster file or --peers line of the roles,
+and open the same ports, those of one group. Flags of the roles that are not
+listed have no effect, such as --key: use it on a network that you trust.`
+
+func newBenchFloor() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "floor",
+		Short: "The limit between real machines: a fan-out of the same bytes, with no protocol",
+		Long:  floorText,
+	}
+	c.AddCommand(newFloorReplica(), newFloorClient())
+	return c
+}
+
+func newFloorReplica() *cobra.Command {
+	var o nodeFlags
+	var once bool
+	c := &cobra.Command{
+		Use:     "replica --peers LIST|--id N [flags]",
+		Short:   "Forward or acknowledge the bytes of one client at a time",
+		Long:    floorText,
+		Example: "  wirepaxos bench floor replica --interface eth1 --peers MAC1,MAC2,MAC3 --core 2",
+		Args:    cobra.NoArgs,
+		RunE: interruptible(func(ctx context.Context) error {
+			e, err := o.openFloor(ctx, cluster.Acceptor)
+			if err != nil {
+				return err
+			}
+			defer e.Close()
+			fmt.Println("Waiting for `wirepaxos bench floor client`.")
+			err = e.Serve(ctx, once)
+			if err == nil && once {
+				return context.Cause(ctx)
+			}
+			return err
+		}),
+	}
+	o.add(c)
+	c.Flags().BoolVar(&once, "once", false, "end after one complete run of a client")
+	hideFromFloor(c)
+	return c
+}
+
+func newFloorClient() *cobra.Command {
+	var o nodeFlags
+	var l loadFlags
+	load := rig.NewLoad()
+	c := &cobra.Command{
+		Use:     "client --id N [flags]",
+		Short:   "Load the floor and measure: values/s, CPU time and a latency histogram",
+		Long:    floorText,
+		Example: "  wirepaxos bench floor client --interface eth1 --peers MAC1,MAC2,MAC3 --id 4 -o 64",
+		Args:    cobra.NoArgs,
+		RunE: interruptible(func(ctx context.Context) error {
+			if load.Rate != 0 || load.Values != 0 {
+				return errors.New("--rate, --values: the floor is a closed loop that ends by " +
+					"time: use --outstanding and --duration")
+			}
+			if err := l.complete(&load); err != nil {
+				return err
+			}
+			e, err := o.openFloor(ctx, cluster.Client)
+			if err != nil {
+				return err
+			}
+			defer e.Close()
+			r, err := e.Measure(ctx, &load)
+			if err != nil {
+				return err
+			}
+			return l.finishFloor(r)
+		}),
+	}
+	o.add(c)
+	l.add(c.Flags(), &load)
+	hideFromFloor(c)
+	return c
+}
+
+// hideFromFloor hides the flags that the floor takes only so that a role's line can be pasted.
+func hideFromFloor(c *cobra.Command) {
+	for name := range strings.FieldsSeq(`no-found state-dir key control http batch multicast
+		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
+		rate arrivals values progress`) {
+		_ = c.Flags().MarkHidden(name) // a replica has no flags of a load
+	}
+}
+
+// openFloor opens the port of the node that the flags name. It founds no cluster.
+func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.FloorEnd, error) {
+	f, err := o.load()
+	if err != nil {
+		return nil, err
+	}
+	ids := []uint16{0}
+	if o.ids != "" || role == cluster.Client || f.Cluster != 0 {
+		ids, err = o.find(f, role)
+	}
+	if err == nil && f.Cluster == 0 {
+		ids[0], err = host.Locate(ctx, f, ids[0], o.iface)
+	}
+	if err == nil {
+		f, err = chooseGroup(f, o.group)
+	}
+	if err == nil {
+		err = errors.Join(o.place(f, ids), takeNice(o.hold.nice, o.flags))
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := o.spec(f, false)
+	s.File, s.Nodes = f.Split()[0], ids
+	return rig.OpenFloor(s)
+}
+
+// finishFloor prints a report of the floor and writes the files. Its JSON is a bench.Point.
+func (o *loadFlags) finishFloor(r *bench.Report) error {
+	fmt.Print(r.FloorText())
+	run, err := r.Run(1)
+	if err != nil {
+		return err
+	}
+	p := bench.Point{Name: bench.FloorSystem, Series: bench.FloorSystem, Runs: []bench.Run{run},
+		Config: bench.Config{System: bench.FloorSystem, Clients: r.Clients,
+			Outstanding: r.Clients * r.Outstanding}}
+	r.Config(&p.Config)
+	err = o.write(r, func(path string) error { return bench.WriteJSON(path, p) })
+	if err == nil && len(run.Problems) > 0 {
+		return bench.Failed("%s", run.Problems[0])
+	}
+	return err
+}
