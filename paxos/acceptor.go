@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/pool"
 )
 
 // AcceptorConfig configures an acceptor.
@@ -27,6 +28,7 @@ type AcceptorConfig struct {
 	Identity Incarnation
 
 	Links *link.Table // to the other nodes; nil: links have no limits
+	Pool  *pool.Pool  // of the loop; nil: all values are copied
 }
 
 // Acceptor is one acceptor of a group.
@@ -126,14 +128,14 @@ func NewAcceptor(cfg AcceptorConfig) *Acceptor {
 		high:     cfg.Members.First,
 		mask:     Instance(cfg.Window - 1),
 		slots:    make([]acceptorSlot, cfg.Window),
-		values:   newByteRing(cfg.ValueBytes),
+		values:   newByteRing(cfg.ValueBytes).withPool(cfg.Pool),
 		leases:   newLeases(),
 		largest:  recordSize(largest),
 		spare:    max(2*recordSize(largest), uint64(cfg.ValueBytes)/8),
 		learner:  placesOf(cfg.Members.Learners),
 		proposer: placesOf(cfg.Members.Proposers),
 		votes:    newVotes(cfg.MTU, cfg.Aggregate),
-		pieces:   newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest),
+		pieces:   newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest).withPool(cfg.Pool),
 		owed:     make([]owed, 0, maxOwed),
 		durable:  cfg.Members.Durable,
 		reserve:  LogReserve(largest),

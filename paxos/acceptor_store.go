@@ -85,6 +85,10 @@ func (a *Acceptor) fits(i Instance, length int) bool {
 
 // makeRoom begins a step: no message shows a stored value any more.
 func (a *Acceptor) makeRoom() {
+	if a.values.holdsAny() || a.pieces.pooled != 0 {
+		a.values.evict(a.position)
+		a.pieces.evict()
+	}
 	if a.values.crowded() || a.noRoom {
 		a.values.reclaim(a.low, a.position)
 	}

@@ -1,5 +1,7 @@
 package paxos
 
+import "wirepaxos/paxos/internal/pool"
+
 // byteRing holds the values of a window back to back, each in a record behind a small header. Its
 // owner appends records at the head and keeps their positions. Records die in any order, but only
 // the room of the oldest ones can be freed: reclaim moves the tail up to the first that lives.
@@ -17,12 +19,15 @@ type byteRing struct {
 
 	newest  Instance // of the record that was appended last
 	ordered uint64   // from this position on, each record has a higher instance than the one before
+
+	pooled
 }
 
-// A record's header: instance u64 (padRecord: filler up to the end of the buffer), length u32, 0
-// u32. Records begin at multiples of 16.
+// A record's header: instance u64 (padRecord: filler up to the end of the buffer), length u32,
+// pool.Ref u32. Records begin at multiples of 16.
 const (
 	recordHeader = 16
+	offRecordRef = 12
 	padRecord    = ^uint64(0)
 )
 
@@ -60,6 +65,14 @@ func (r *byteRing) untilEnd() uint64 { return uint64(len(r.buf)) - r.head&r.mask
 
 // put appends a record and returns its position. The caller has checked that it fits.
 func (r *byteRing) put(instance Instance, data []byte) (at uint64) {
+	if r.pool.Takes(len(data)) {
+		return r.add(instance, data, r.hold(instance, data))
+	}
+	return r.add(instance, data, 0)
+}
+
+// add appends a record for data. With a reference it takes only the length of data.
+func (r *byteRing) add(instance Instance, data []byte, ref pool.Ref) (at uint64) {
 	size := recordSize(len(data))
 	if end := r.untilEnd(); size > end {
 		put2(r.buf[r.head&r.mask:], padRecord, end)
@@ -72,14 +85,24 @@ func (r *byteRing) put(instance Instance, data []byte) (at uint64) {
 	r.newest = instance
 	pos := at & r.mask
 	record := r.buf[pos : pos+size]
-	put2(record, uint64(instance), uint64(len(data)))
-	copy(record[recordHeader:], data)
+	put2(record, uint64(instance), uint64(len(data))|uint64(ref)<<32)
+	if ref == 0 {
+		copy(record[recordHeader:], data)
+	}
 	r.head = at + size
 	return at
 }
 
 // get returns a view of the value at a position. It is good until the record is freed and released.
 func (r *byteRing) get(at uint64, length uint32) []byte {
+	if ref := r.refAt(at); ref != 0 {
+		return r.pool.View(ref, int(length))
+	}
+	return r.room(at, length)
+}
+
+// room returns the bytes behind the header at a position.
+func (r *byteRing) room(at uint64, length uint32) []byte {
 	pos := at&r.mask + recordHeader
 	return r.buf[pos : pos+uint64(length) : pos+uint64(length)]
 }
@@ -87,7 +110,7 @@ func (r *byteRing) get(at uint64, length uint32) []byte {
 // record reads the header at a position.
 func (r *byteRing) record(at uint64) (instance, length uint64) {
 	pos := at & r.mask
-	return le.Uint64(r.buf[pos:]), le.Uint64(r.buf[pos+8:])
+	return le.Uint64(r.buf[pos:]), uint64(le.Uint32(r.buf[pos+8:]))
 }
 
 // release lets put overwrite what was freed. The caller knows that no message shows it any more: a
@@ -95,7 +118,12 @@ func (r *byteRing) record(at uint64) (instance, length uint64) {
 func (r *byteRing) release() { r.released = r.tail }
 
 // clear frees every record.
-func (r *byteRing) clear() { r.tail = r.head }
+func (r *byteRing) clear() {
+	r.tail = r.head
+	for r.holdsAny() {
+		r.releaseOldest()
+	}
+}
 
 // crowded reports whether it is time to reclaim: when half of the ring is used, and then once for
 // each 256th of it. The tail lies in memory that no cache holds any more, and visiting it rarely is
@@ -184,7 +212,7 @@ func (r *byteRing) moveTo(tail uint64, position positionOf) {
 			continue
 		}
 		if at := position(Instance(instance)); at != nil && *at == from {
-			*at = r.put(Instance(instance), r.get(from, uint32(length)))
+			*at = r.add(Instance(instance), r.room(from, uint32(length)), r.refAt(from))
 		}
 		from += recordSize(int(length))
 	}

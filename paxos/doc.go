@@ -4,23 +4,22 @@
 // The life of a value:
 //
 //  1. A client sends it in the batch of a Submit, or in fragments if it is larger than a frame. The
-//     leading Proposer copies it into its queue; any other proposer answers Busy.
-//  2. When the window has room, the leader gives queued values the next instance. It copies them
-//     into its ring, where they stay until they are chosen, and sends an Accept to every acceptor
-//     and learner.
-//  3. An Acceptor copies the value into its own ring and votes: once a burst, in ranges of
-//     instances, to the leader and the learners. It keeps the value until the low watermark has
-//     passed it.
-//  4. A Learner copies the value too, counts votes, and delivers in order what a quorum accepted at
+//     leading Proposer queues it; any other proposer answers Busy.
+//  2. When the window has room, the leader gives queued values the next instance. It keeps them
+//     until they are chosen, and sends an Accept to every acceptor and learner.
+//  3. An Acceptor stores the value and votes: once a burst, in ranges of instances, to the leader
+//     and the learners. It keeps the value until the low watermark has passed it.
+//  4. A Learner keeps the value too, counts votes, and delivers in order what a quorum accepted at
 //     the ballot that the value came with. Deliver gets a view that is valid during the call.
 //  5. Learners report how far they have delivered. The least of these is the low watermark: below
 //     it everyone frees instances.
 //
-// Each role owns its memory. Data of a received message is a view of the frame, valid for one step:
-// a role copies what it keeps. Data of a message in an Outbox is a view of the role's own memory,
-// valid until its next step. A role reads no clock, draws no random numbers and does no I/O: time
-// and seed are arguments. It allocates when it is made and never later. No role is safe for
-// concurrent use.
+// Data of a received message is a view, valid for one step. A role copies what it keeps into a ring
+// of its own, unless that lies in the buffer pool which the roles of a loop share. Data of a
+// message in an Outbox is valid until the role's next step.
+//
+// A role reads no clock, draws no random numbers and does no I/O: time and seed are arguments. It
+// allocates when it is made and never later. No role is safe for concurrent use.
 //
 // PROTOCOL.md describes the format and argues why the protocol is safe.
 //

@@ -1,6 +1,10 @@
 package paxos
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"wirepaxos/paxos/internal/pool"
+)
 
 // A batch too large for a frame travels in fragments: messages that each carry a part of its bytes,
 // the part's offset and the batch's length. PROTOCOL.md, "Fragments".
@@ -125,6 +129,8 @@ type fragments struct {
 	bytes   []byte // largest bytes for each set
 	largest int
 	last    int // the set that was added to last
+	pool    *pool.Pool
+	pooled  uint64 // bit k: the fragments of set k lie side by side in the pool
 
 	obsolete [2]uint64 // a set whose name has a lower first or second number is no longer needed
 
@@ -148,6 +154,7 @@ type fragmentSet struct {
 	gained  Time                         // when the last new fragment came
 	total   uint32                       // length of the value; 0: the set is free
 	missing uint32                       // bytes still to come
+	ref     pool.Ref                     // to the value; 0: it is joined in the set's cell
 	units   [(maxUnits + 63) / 64]uint64 // bit k: unit k came
 }
 
@@ -163,8 +170,14 @@ func newFragments(mtu, largest int) fragments {
 	}
 }
 
+// withPool returns f with a pool, which may be nil.
+func (f fragments) withPool(p *pool.Pool) fragments {
+	f.pool = p
+	return f
+}
+
 // add takes a fragment of the named value. With the last missing one it returns the value, which is
-// good until the next add.
+// good until the next add, or lies in the pool.
 func (f *fragments) add(now Time, name fragmentName, m *Message) (value []byte, done bool) {
 	if !f.valid(m) {
 		f.Counters.Malformed++
@@ -189,15 +202,57 @@ func (f *fragments) add(now Time, name fragmentName, m *Message) (value []byte, 
 		f.Counters.Doubled++
 		return nil, false
 	}
-	cell := f.bytes[at*f.largest:]
-	copy(cell[m.Offset:], m.Data)
+	value = f.keep(at, m)
 	s.gained = now
 	if s.missing -= fresh; s.missing > 0 {
 		return nil, false
 	}
 	f.Counters.Assembled++
+	f.release(at)
 	s.total = 0
-	return cell[:m.Total:m.Total], true
+	return value, true
+}
+
+// keep keeps a new fragment of a set, and returns the place of its value.
+func (f *fragments) keep(at int, m *Message) []byte {
+	s, value := &f.sets[at], f.pool.Enclosing(m.Data, int(m.Offset), int(m.Total))
+	if value != nil && s.missing == s.total {
+		s.ref = f.pool.Hold(value)
+		f.pooled |= 1 << at
+	}
+	if s.ref != 0 {
+		if value != nil && &value[0] == &f.pool.View(s.ref, 1)[0] {
+			return value
+		}
+		f.moveToCell(at)
+	}
+	value = f.bytes[at*f.largest:][:m.Total:m.Total]
+	copy(value[m.Offset:], m.Data)
+	return value
+}
+
+// moveToCell copies an incomplete value out of the pool, with whatever lies in its gaps.
+func (f *fragments) moveToCell(at int) {
+	copy(f.bytes[at*f.largest:], f.pool.View(f.sets[at].ref, int(f.sets[at].total)))
+	f.release(at)
+}
+
+// release ends a set's use of the pool.
+func (f *fragments) release(at int) {
+	if f.sets[at].ref != 0 {
+		f.pool.Release(f.sets[at].ref)
+		f.sets[at].ref = 0
+		f.pooled &^= 1 << at
+	}
+}
+
+// evict moves the incomplete values that are stale out of the pool.
+func (f *fragments) evict() {
+	for rest := f.pooled; rest != 0; rest &= rest - 1 {
+		if at := bits.TrailingZeros64(rest); f.pool.Stale(f.sets[at].ref) {
+			f.moveToCell(at)
+		}
+	}
 }
 
 // valid reports whether m can be a fragment: it lies within its value, begins at a multiple of
@@ -235,12 +290,16 @@ func (f *fragments) begin(now Time, name fragmentName, total uint32) int {
 		if rest > longest {
 			best, longest = at, rest
 		}
+		if rest == never {
+			break
+		}
 	}
 	if longest < fragmentRestNs {
 		return -1
 	}
 	if f.sets[best].total != 0 {
 		f.Counters.Displaced++
+		f.release(best)
 	}
 	f.names[best] = name
 	f.sets[best] = fragmentSet{gained: now, total: total, missing: total}
@@ -273,6 +332,7 @@ func (f *fragments) setObsolete(i Instance, b Ballot) {
 // clear drops all incomplete values.
 func (f *fragments) clear() {
 	for at := range f.sets {
+		f.release(at)
 		f.sets[at].total = 0
 	}
 }

@@ -230,6 +230,7 @@ type FrameWriter struct {
 	buf      []byte
 	n        int
 	Messages int // appended since Start
+	tail     tailMessage
 }
 
 // Start begins a frame in buf, which has at least FrameHeaderSize bytes. Bytes past MaxMTU are not
@@ -250,7 +251,7 @@ func (w *FrameWriter) Start(buf []byte, h FrameHeader) {
 	le.PutUint32(buf[offStream:], h.Stream)
 	le.PutUint64(buf[offNumber:], h.Number)
 	clear(buf[offCheck+4 : offSeat])
-	w.buf, w.n, w.Messages = buf, FrameHeaderSize, 0
+	w.buf, w.n, w.Messages, w.tail.size = buf, FrameHeaderSize, 0, 0
 }
 
 // Append adds m to the frame. If there is no room, it writes nothing and reports false.
@@ -266,7 +267,7 @@ func (w *FrameWriter) Append(m *Message) bool {
 }
 
 // Len returns the length of the frame so far.
-func (w *FrameWriter) Len() int { return w.n }
+func (w *FrameWriter) Len() int { return w.n + w.tail.size }
 
 // SetNumber sets the frame's number in its stream. Frames are numbered as they leave, not as they
 // were begun.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/pool"
 )
 
 // LearnerConfig configures a learner. Times are nanoseconds.
@@ -54,6 +55,7 @@ type LearnerConfig struct {
 	Plain bool
 
 	Links *link.Table // to the other nodes; nil: links have no limits
+	Pool  *pool.Pool  // of the loop; nil: all values are copied
 }
 
 // Delivery is a delivered value.
@@ -157,8 +159,8 @@ func NewLearner(cfg LearnerConfig, now Time) *Learner {
 		cfg:       cfg,
 		mask:      Instance(cfg.Window - 1),
 		slots:     make([]learnerSlot, cfg.Window),
-		values:    newByteRing(cfg.ValueBytes),
-		pieces:    newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest),
+		values:    newByteRing(cfg.ValueBytes).withPool(cfg.Pool),
+		pieces:    newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest).withPool(cfg.Pool),
 		sessions:  newSessions(cfg.Sessions, cfg.SessionIdle),
 		acceptor:  placesOf(cfg.Members.Acceptors),
 		voters:    voters{durable: cfg.Members.Durable},
@@ -219,6 +221,10 @@ func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 		}
 	}
 	l.deliver(out)
+	if l.values.holdsAny() || l.pieces.pooled != 0 {
+		l.values.evict(l.position)
+		l.pieces.evict()
+	}
 	if l.deliverAt = never; l.ready(l.next) {
 		l.deliverAt = now + journalRetry
 	}

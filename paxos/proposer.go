@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/pool"
 )
 
 // BatchMode says how many values share an instance and how many messages share a frame.
@@ -47,6 +48,7 @@ type ProposerConfig struct {
 	MissingAfter Time
 
 	Links *link.Table // to the other nodes; nil: links have no limits
+	Pool  *pool.Pool  // of the loop; nil: all values are copied
 }
 
 // probeInterval returns the time between two questions of a follower. An answer counts for several
@@ -163,14 +165,14 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 			low: cfg.Members.First, chosen: cfg.Members.First, next: cfg.Members.First,
 			slots:  make([]proposerSlot, cfg.Window),
 			mask:   Instance(cfg.Window - 1),
-			values: newByteRing(cfg.ValueBytes),
+			values: newByteRing(cfg.ValueBytes).withPool(cfg.Pool),
 			pace:   newPace(cfg.InFlight),
 			mtu:    cfg.MTU,
 			room:   room(KindAccept, cfg.MTU),
 		},
 		clients: clients{
 			queue:   newQueue(cfg.QueueBytes),
-			submits: newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest),
+			submits: newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest).withPool(cfg.Pool),
 			recent:  newRecent(),
 			waiting: make([]waitingName, recentSize),
 		},
@@ -192,7 +194,7 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		m := &in[i]
 		switch m.Kind {
 		case KindSubmit:
-			p.onSubmit(m.From, m.Data, out)
+			p.onSubmit(m.From, m.Data, p.cfg.Pool.Takes(len(m.Data)), out)
 		case KindSubmitPart:
 			p.onSubmitPart(now, m, out)
 		case KindAccepted:
@@ -230,6 +232,7 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		}
 	}
 	p.tick(now, out)
+	p.queue.copyBorrowed()
 }
 
 // begin notes the time since the last step, and frees room for values: no message of the last step
@@ -238,6 +241,10 @@ func (p *Proposer) begin(now Time) {
 	p.gap, p.stepped, p.backlog = now-p.stepped, now, !p.queue.empty()
 	if p.wasAway() {
 		p.leases.away(p.gap)
+	}
+	if p.values.holdsAny() || p.submits.pooled != 0 {
+		p.values.evict(p.position)
+		p.submits.evict()
 	}
 	p.values.rewind(p.chosen, p.position)
 	if p.cramped {

@@ -11,8 +11,9 @@ type clients struct {
 	waiting []waitingName // small values that were queued behind a backlog, placed as in recent
 }
 
-// onSubmit queues all values of a batch or none. It answers Busy if it queues none.
-func (p *Proposer) onSubmit(from NodeID, batch []byte, out *Outbox) (queued bool) {
+// onSubmit queues all values of a batch or none. It answers Busy if it queues none. With borrow,
+// the batch is long and stays valid during this step.
+func (p *Proposer) onSubmit(from NodeID, batch []byte, borrow bool, out *Outbox) (queued bool) {
 	values, ok := countValues(batch, from, LargestValue(p.cfg.MTU, p.cfg.MaxValue))
 	reason := ReasonNone
 	switch {
@@ -27,7 +28,7 @@ func (p *Proposer) onSubmit(from NodeID, batch []byte, out *Outbox) (queued bool
 	case p.backlog && p.allWait(batch):
 		p.Counters.Copies += uint64(values)
 		return false
-	case !p.queue.put(batch):
+	case borrow && !p.queue.borrow(batch), !borrow && !p.queue.put(batch):
 		reason = ReasonWindowFull
 	}
 	if reason != ReasonNone {
@@ -105,7 +106,7 @@ func (p *Proposer) onSubmitPart(now Time, m *Message, out *Outbox) {
 		p.busy(m.From, &first, ReasonMalformed, out)
 		return
 	}
-	if p.onSubmit(m.From, batch, out) && len(batch) > p.room {
+	if p.onSubmit(m.From, batch, p.cfg.Pool.Contains(batch), out) && len(batch) > p.room {
 		p.recent.queued(name)
 	}
 }
@@ -122,6 +123,7 @@ func (e *election) whyNotLeading() Reason {
 func (p *Proposer) refuseQueued(out *Outbox) {
 	var told NodeSet
 	var v Value
+	p.queue.copyBorrowed()
 	for rest := p.queue.buf[p.queue.tail:p.queue.head]; len(rest) > 0; {
 		var ok bool
 		if rest, ok = NextValue(rest, &v); !ok {

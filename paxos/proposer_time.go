@@ -52,13 +52,22 @@ func (c *logClock) size() int {
 	return timeSize
 }
 
-// put returns a batch of ballot b behind the time, unless the log has that.
-func (c *logClock) put(b Ballot, batch []byte) []byte {
-	if c.chosen {
-		return batch
+// stamp returns a batch behind the time, unless the log has that. A long one goes into the pool.
+func (p *Proposer) stamp(batch []byte) (value []byte) {
+	c := &p.clock
+	if p.cfg.Pool.Takes(len(batch)) {
+		value = p.cfg.Pool.Prepend(c.size(), batch)
 	}
-	putTime(c.batch, c.ticks, b)
-	return c.batch[:timeSize+copy(c.batch[timeSize:], batch)]
+	switch {
+	case value == nil && c.chosen:
+		return batch
+	case value == nil:
+		value = c.batch[:timeSize+copy(c.batch[timeSize:], batch)]
+	}
+	if !c.chosen {
+		putTime(value, c.ticks, p.ballot)
+	}
+	return value
 }
 
 // keepsClock notes that the acceptor at place k has answered a heartbeat: it keeps this clock. Once

@@ -121,7 +121,7 @@ func (p *Proposer) pump(now Time, out *Outbox) {
 	p.clock.tick(now)
 	for !p.queue.empty() && p.next >= p.padUntil && p.canPropose(out) {
 		batch := p.queue.peek(p.room-p.clock.size(), p.cfg.Batch == BatchInstance)
-		value := p.clock.put(p.ballot, batch)
+		value := p.stamp(batch)
 		if !p.outboxFits(len(value), out) || !p.propose(now, p.next, value, out) {
 			return
 		}

@@ -97,6 +97,9 @@ func (c *Client) finish(s int, p *pendingValue, status paxos.Status) {
 	o.Session, o.Sequence, o.Status, o.Submitted, o.Sends = s, p.sequence, status,
 		p.submitted, p.sends
 	p.sequence = 0
+	if p.ref != 0 {
+		c.cfg.Pool.Release(p.ref)
+	}
 	e.unanswered--
 	c.unanswered--
 	for e.oldest < e.next && e.at(e.oldest).sequence == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/pool"
 )
 
 // Config describes a client. Times are nanoseconds.
@@ -40,6 +41,7 @@ type Config struct {
 	Done func(now paxos.Time, o *Outcome)
 
 	Links *link.Table // to the other nodes; nil: links have no limits
+	Pool  *pool.Pool  // of the loop; nil: all values are copied
 }
 
 // Outcome is the outcome of a value. With StatusUnknown and StatusFenced the session was lost while
@@ -85,9 +87,11 @@ type Client struct {
 	changes      uint64 // of sessions
 
 	// The open batch.
-	batch     []byte // in the outbox
+	batch     []byte // in the outbox or the pool
 	batchSize int
 	lastValue paxos.Value // in the batch, without its data
+
+	submitting []byte // the value that submitLong is sending
 
 	// These are kept to allocate nothing.
 	scratch paxos.Value // that is being sent
@@ -157,9 +161,10 @@ type pendingValue struct {
 	sent      paxos.Time // last
 	length    int
 	sends     int
-	waits     bool  // for room in flight
-	flies     bool  // it has that room
-	weight    int32 // so much of it
+	waits     bool     // for room in flight
+	flies     bool     // it has that room
+	weight    int32    // so much of it
+	ref       pool.Ref // to its bytes; 0: they are in its cell
 }
 
 const never paxos.Time = 1<<63 - 1

@@ -6,7 +6,7 @@
 //
 // The life of a value:
 //
-//  1. Submit copies it into the ring of its session and into the open batch. The batch leaves in
+//  1. Submit keeps a copy (values.go) and adds it to the open batch. The batch leaves in
 //     one Submit message, when it is full or the step ends, to the proposer that is believed to
 //     lead. Values wait while the link or the leader has enough of them (window.go).
 //  2. Without an answer the value is sent again under the same sequence: soon where later values

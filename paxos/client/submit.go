@@ -25,13 +25,17 @@ func (c *Client) Submit(s int, value []byte) bool {
 	}
 	p := e.at(e.next)
 	*p = pendingValue{sequence: e.next, submitted: c.now, length: len(value)}
-	copy(c.cell(e, e.next), value)
 	e.next++
 	e.unanswered++
 	if c.unanswered++; c.unanswered == 1 {
 		c.noReplySince = c.now
 	}
 	c.Counters.Submitted++
+	if c.cfg.Pool.Takes(len(value)) && c.cfg.Pool.HasSpare() && e.generation != 0 {
+		c.submitLong(e, p, value)
+		return true
+	}
+	copy(c.cell(e, p.sequence), value)
 	if e.generation != 0 {
 		c.send(e, p)
 	}
@@ -46,11 +50,6 @@ func (e *session) at(sequence uint64) *pendingValue { return &e.ring[e.slotOf(se
 
 func (e *session) slotOf(sequence uint64) int {
 	return int((sequence + e.shift) & uint64(len(e.ring)-1))
-}
-
-func (c *Client) cell(e *session, sequence uint64) []byte {
-	at := (e.firstCell + e.slotOf(sequence)) * c.cfg.MaxValue
-	return c.values[at : at+c.cfg.MaxValue]
 }
 
 // send sends a value, unless it has to wait: in the open batch, or in fragments if it is large.
@@ -70,6 +69,9 @@ func (c *Client) send(e *session, p *pendingValue) {
 	v.Client, v.Sequence, v.Oldest, v.Generation, v.Node = e.id, p.sequence, e.oldest,
 		e.generation, c.cfg.Node
 	v.Data = c.cell(e, p.sequence)[:p.length]
+	if c.cfg.Pool.Takes(p.length) {
+		v.Data = c.value(e, p)
+	}
 	c.appendValue(v)
 }
 
@@ -85,11 +87,12 @@ func (c *Client) appendValue(v *paxos.Value) {
 	}
 	if len(c.batch)-c.batchSize < need {
 		c.sendBatch()
-		most := c.cfg.MTU - paxos.AcceptOverhead
+		most := c.oneFrame + paxos.ValueOverhead // with a time before it, it fits an Accept
 		if c.cfg.OneValue {
 			most = need
 		}
-		if c.batch = c.out.Bytes(most); c.batch == nil {
+		c.batch = c.newBatch(most, len(v.Data))
+		if c.batch == nil {
 			c.unsend(v)
 			return
 		}

@@ -171,7 +171,7 @@ func (c *Client) sendWaiting() {
 // sendLarge sends a value in fragments. If the outbox has no room, a new value waits, and one that
 // was sent before is left to the retry.
 func (c *Client) sendLarge(e *session, p *pendingValue) {
-	batch := c.out.Bytes(paxos.ValueOverhead + p.length)
+	batch := c.largeBatch(p)
 	if batch == nil {
 		if p.sends == 0 {
 			c.putBack(e, p)
@@ -180,7 +180,7 @@ func (c *Client) sendLarge(e *session, p *pendingValue) {
 	}
 	v := paxos.Value{
 		Client: e.id, Sequence: p.sequence, Oldest: e.oldest, Generation: e.generation,
-		Node: c.cfg.Node, Data: c.cell(e, p.sequence)[:p.length],
+		Node: c.cfg.Node, Data: c.value(e, p),
 	}
 	paxos.PutValue(batch, 0, &v)
 	before := len(c.out.Now)

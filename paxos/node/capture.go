@@ -134,7 +134,7 @@ func (r *recording) tap() {
 		p.Inspect(func() {
 			for _, l := range p.node.ports {
 				t := r.rings[i].Tap(l.port, len(r.taps))
-				l.port, r.taps = t, append(r.taps, t)
+				l.port, l.tapped, r.taps = t, true, append(r.taps, t)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func (r *recording) untap() (counts []capture.Count) {
 		p.Inspect(func() {
 			for _, l := range p.node.ports {
 				t := r.taps[len(counts)]
-				l.port, counts = t.Port, append(counts, t.Count())
+				l.port, l.tapped, counts = t.Port, false, append(counts, t.Count())
 			}
 		})
 	}

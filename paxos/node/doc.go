@@ -30,6 +30,10 @@
 // role that sent it until that steps again. Every inbox is emptied in each pass over the roles, so
 // no message outlives its data.
 //
+// A value or batch of 512 bytes or more is copied once, from its frames into the loop's buffer pool
+// (gather.go). All roles use it there, and frames that carry it on point to it. Frames with an
+// authentication tag alone, and messages that wait in a link's queue, have a copy.
+//
 // # Routes
 //
 // The way to each node is chosen at the start. Nodes of this loop have inboxes. Other processes of

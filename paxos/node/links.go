@@ -188,7 +188,7 @@ func (n *Node) drain(p *peer) {
 			n.closeFrame(filling)
 		case b == nil:
 			p.Skip()
-		case b.open && b.w.Len()+paxos.EncodedSize(&m) <= p.MTU() && b.w.Append(&m):
+		case b.open && b.w.Len()+paxos.EncodedSize(&m) <= p.MTU() && n.write(b, &m):
 			n.written(b, &m)
 			p.Take()
 			filling = b

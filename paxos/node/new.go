@@ -63,6 +63,8 @@ type Config struct {
 	Observe func(s Stepped) // gets every step of every role
 	// Left gets the promises and votes that leave after their step: see Stepped.Held.
 	Left func(id paxos.NodeID, list []paxos.Message)
+	// BlockFreed gets each block of the buffer pool that is freed, and may overwrite it.
+	BlockFreed func(block []byte)
 
 	States    func(id paxos.NodeID) State  // as in Spec
 	Readers   func(id paxos.NodeID) Reader // as in Spec
@@ -106,12 +108,14 @@ type Sizes struct {
 	Rounds        uint64 // reserved at once; each phase 1 uses one
 	LogMemory     int    // bytes of records that may wait for an acceptor's disk, a power of two
 	LogSegment    int    // bytes of a file of its log
+	Pool          int    // bytes of the buffer pool in which roles and ports share values; 0: none
 }
 
 // UsualSizes returns the sizes for a process.
 func UsualSizes() Sizes {
 	return Sizes{Inbox: 1 << 13, Outbox: paxos.OutboxSize, Arena: paxos.ArenaSize, Queue: 1 << 22,
-		ProposerBytes: 1 << 23, Rounds: 1 << 12, LogMemory: 1 << 21, LogSegment: 1 << 24}
+		ProposerBytes: 1 << 23, Rounds: 1 << 12, LogMemory: 1 << 21, LogSegment: 1 << 24,
+		Pool: 1 << 23}
 }
 
 // New builds a node for a loop to run. On an error the caller still owns the ports.
@@ -157,6 +161,7 @@ func New(c Config) (*Node, error) {
 			return nil, err
 		}
 	}
+	n.addPool(&c)
 	n.patience = newPatience(&c, n.here, &n.links)
 	n.fillRoutes(&c) // the incarnation is final now
 	n.makeBuilders(c.File)

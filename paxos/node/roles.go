@@ -148,7 +148,7 @@ func (n *Node) newAcceptor(c *Config, id uint16, s *cluster.State) (role, error)
 	}
 	ac := paxos.AcceptorConfig{
 		ID: paxos.NodeID(id), Members: f.Members(), Window: int(f.Window),
-		ValueBytes: int(f.ValueBytes), MTU: n.mtu,
+		ValueBytes: int(f.ValueBytes), MTU: n.mtu, Pool: n.pool,
 		MaxValue: maxValue(f, n.mtu), Aggregate: f.Batch != cluster.BatchOff, Links: &n.links,
 	}
 	r := &acceptorRole{}
@@ -185,7 +185,7 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 		Heartbeat: int64(f.Timing.Heartbeat), Retry: int64(f.Timing.Retry),
 		LeaderTimeout: int64(f.Timing.LeaderTimeout),
 		Lease:         int64(f.Timing.Lease), Seed: c.Draw(), Confined: n.confined,
-		MissingAfter: c.MissingAfter, Links: &n.links,
+		MissingAfter: c.MissingAfter, Links: &n.links, Pool: n.pool,
 	}
 	if f.SlowLearner != cluster.SlowHold {
 		pc.MaxLag = int(f.ValueBytes / 4 * 3) // acceptors are full at seven eighths
@@ -211,7 +211,7 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) {
 	lc := learnerConfig(c.File, id, n.mtu)
 	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.patience.ns
-	lc.Links, lc.HoldLevel = &n.links, c.HoldLevel
+	lc.Links, lc.Pool, lc.HoldLevel = &n.links, n.pool, c.HoldLevel
 	var state State
 	if c.States != nil {
 		state = c.States(paxos.NodeID(id))
@@ -297,7 +297,7 @@ func (n *Node) newClient(c *Config, id uint16) (role, error) {
 		Lease: int64(f.Timing.Lease), Seed: c.Draw(), Done: spec.Source.Done,
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
 		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
-		Links: &n.links,
+		Links: &n.links, Pool: n.pool,
 	}, c.Now)
 	if err != nil {
 		return nil, err

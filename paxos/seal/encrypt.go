@@ -10,17 +10,18 @@ import (
 // the ciphertext, and a frame has it in its header, so that encryption does not change its length.
 type scratch [paxos.MaxMTU]byte
 
-// seal writes the tag of a frame, and encrypts its messages if its kind says so.
-func (s *scratch) seal(c cipher.AEAD, frame []byte) {
-	tag, number, covered := paxos.SealParts(frame)
-	if !paxos.IsEncrypted(frame) {
-		c.Seal(tag[:0], number, nil, covered)
-		return
+// encrypt writes the encrypted messages and the tag of the frame that begins buf. It needs the
+// scratch only if buf has no room for a tag behind the frame.
+func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
+	tag, number, covered := paxos.SealParts(buf)
+	messages := buf[paxos.FrameHeaderSize:]
+	to := messages
+	if len(messages) < len(plaintext)+len(tag) {
+		to = s[:]
 	}
-	header, messages := covered[:coveredHeader], covered[coveredHeader:]
-	sealed := c.Seal(s[:0], number, messages, header)
-	copy(messages, sealed)
-	copy(tag, sealed[len(messages):])
+	sealed := c.Seal(to[:0], number, plaintext, covered[:coveredHeader])
+	copy(messages, sealed[:len(plaintext)]) // onto itself costs nothing
+	copy(tag, sealed[len(plaintext):])
 }
 
 // coveredHeader is how many bytes of a header follow the tag.

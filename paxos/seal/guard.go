@@ -105,7 +105,28 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 	if g.sendsPlain {
 		return w.Finish()
 	}
-	n, owner := w.FinishSealed(), g.owner(from, to)
+	if g.Encrypts() {
+		return g.Encrypt(w, buf, buf[paxos.FrameHeaderSize:w.Len()], from, to)
+	}
+	n := w.FinishSealed()
+	tag, number, covered := paxos.SealParts(buf)
+	g.sealer(from, to).Seal(tag[:0], number, nil, covered)
+	return n
+}
+
+// Encrypt is Finish for a guard that Encrypts. It reads the frame's messages from plaintext, which
+// is their place in buf or lies outside buf.
+func (g *Guard) Encrypt(w *paxos.FrameWriter, buf, plaintext []byte, from paxos.NodeID,
+	to paxos.NodeSet) int {
+	n := w.FinishSealed()
+	w.MarkEncrypted()
+	g.scratch.encrypt(g.sealer(from, to), buf, plaintext)
+	return n
+}
+
+// sealer returns the cipher for frames from a node of this process.
+func (g *Guard) sealer(from paxos.NodeID, to paxos.NodeSet) cipher.AEAD {
+	owner := g.owner(from, to)
 	if g.sealing[from] == nil {
 		g.sealing[from] = new([paxos.MaxNodes]cipher.AEAD)
 	}
@@ -113,11 +134,7 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 	if *c == nil {
 		*c = g.cipherOf(0, owner, &sender{g.cfg.Cluster, g.cfg.Group, from, g.cfg.Incarnation})
 	}
-	if g.Encrypts() {
-		w.MarkEncrypted()
-	}
-	g.scratch.seal(*c, buf[:n])
-	return n
+	return *c
 }
 
 // Open returns the reason to drop a valid frame with the header h, or DropNone. It decrypts in

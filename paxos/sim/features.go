@@ -35,6 +35,8 @@ const (
 	framesToGroup    = "frames to a group"
 	framesToHost     = "frames for several nodes of a host"
 	framesForwarded  = "frames forwarded"
+	framesGathered   = "frames gathered"
+	blocksFreed      = "pool blocks freed"
 	singleCrash      = "one crash while all is well"
 	quorumLost       = "quorum lost in the end"
 	statesTaken      = "states taken from another learner"

@@ -104,7 +104,7 @@ func (m *machine) start() bool {
 		LogStore: m.logStore, LogWaits: m.writeLog, Left: m.onLeft, Scratch: m.disk.scratch,
 		Sizes: w.plan.sizes, VoteDelay: w.plan.voteDelay, Patience: w.plan.patience,
 		Deliver: m.onDeliver, AllowGaps: w.plan.gaps || m.isPlain(),
-		Notice: m.onNotice, Observe: m.onStep,
+		Notice: m.onNotice, Observe: m.onStep, BlockFreed: m.onBlockFreed,
 		States:  func(id paxos.NodeID) node.State { return w.registry.learners[id] },
 		Readers: m.newReader, Level: m.level, MissingAfter: w.missingAfter,
 	}

@@ -17,6 +17,7 @@ type nicPort struct {
 	visible []dataplane.Peer // by sending peer: the peer with the link address that it sends from
 	judge   *judge           // nil: the process has no keys
 	singly  bool             // the frames that wait come one by one, until none is left
+	gathering
 }
 
 // RxBurst receives frames whose Peer is what the link address says.

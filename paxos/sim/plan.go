@@ -34,6 +34,8 @@ type plan struct {
 	turnNs   int64 // duration of a turn of a loop
 	workNs   int64 // and of each frame or message in it
 
+	completeAfter int // flushes for which a port holds a tail
+
 	sessions, outstanding int             // of each client; outstanding values of each session
 	paceNs                int64           // between two values of a client; 0: no pause
 	maxValue              int             // bytes
@@ -91,6 +93,8 @@ func newPlan(seed uint64, p *Profile) *plan {
 	if p.fixed != nil {
 		p.fixed(c)
 	}
+	pool := newRandom(seed, "pool")
+	c.drawPool(&pool)
 	gaps := newRandom(seed, "gaps")
 	c.gaps = gaps.percent(30) && !p.replicas && !p.plain
 	c.policies = make([]sessionPolicy, len(c.file.Nodes))

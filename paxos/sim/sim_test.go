@@ -169,6 +169,7 @@ func TestFeaturesHappen(t *testing.T) {
 		heldBack, handoversAsked, handoversRefused, handoversDone, framesToGroup, framesToHost,
 		framesForwarded, singleCrash, quorumLost, readsRun, replicaCommands, replicaReads,
 		replicaUnknown, statesTaken, learnersTaken, levelsRaised, learnersOutdated,
+		framesGathered, blocksFreed,
 	}, features, "crash", "chaos")
 	lacks = append(lacks, lacking(t, []string{valuesTorn, valuesTornAlike, gapsInFlight}, features,
 		"duel")...)

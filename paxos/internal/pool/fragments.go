@@ -1,0 +1,74 @@
+package pool
+
+// Fragments that arrive in order are placed side by side, so a role finds their value in one piece.
+// The pool does not know which value a fragment is of. Roles do, and they use a piece only if each
+// fragment of their value lay at its place there.
+
+const maxSenders = 64
+
+// joining is the value whose fragments a sender is sending.
+type joining struct {
+	ref           Ref // 0: there is none
+	total, filled int
+}
+
+// Place returns a copy in the pool of data, the part at offset of a value of total bytes. It
+// returns data itself if that is there already, does not continue its sender's last part, or finds
+// no room.
+func (p *Pool) Place(sender int, data []byte, offset, total int) []byte {
+	if p.Contains(data) || offset+len(data) > total {
+		return data
+	}
+	j := &p.joining[sender]
+	if offset == 0 {
+		value := p.Alloc(total)
+		if value == nil {
+			return data
+		}
+		if len(data) == total {
+			return value[:copy(value, data)]
+		}
+		p.endJoin(j)
+		*j = joining{ref: p.Hold(value), total: total}
+	}
+	if j.ref == 0 || j.total != total || j.filled != offset {
+		return data
+	}
+	j.filled += len(data)
+	part := p.View(j.ref, j.filled)[offset:]
+	copy(part, data)
+	if j.filled == total {
+		p.endJoin(j)
+	}
+	return part
+}
+
+func (p *Pool) endJoin(j *joining) {
+	if j.ref != 0 {
+		p.Release(j.ref)
+		j.ref = 0
+	}
+}
+
+func (p *Pool) dropStaleJoins() {
+	for i := range p.joining {
+		j := &p.joining[i]
+		if j.ref != 0 && p.Stale(j.ref) {
+			p.endJoin(j)
+		}
+	}
+}
+
+// Enclosing returns the total bytes of which part begins at offset, or nil if they do not lie in
+// one block.
+func (p *Pool) Enclosing(part []byte, offset, total int) []byte {
+	at, here := p.offsetOf(part)
+	if !here {
+		return nil
+	}
+	inBlock := int(uint32(at)%p.blockSize) - offset
+	if inBlock <= 0 || inBlock+total > int(p.blockSize) {
+		return nil
+	}
+	return p.memory[at-offset:][:total:total]
+}
