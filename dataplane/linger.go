@@ -9,7 +9,7 @@ const (
 	hostLingerNs = 250_000
 
 	// briskPauses is how many short pauses in a row make work brisk. A heartbeat and its answers
-	// make fewer.
+	// make fewer, so an idle cluster does not spin after each heartbeat.
 	briskPauses = 3
 
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
@@ -18,14 +18,6 @@ const (
 	slowLingers  = 4
 	earnedNs     = 4_000
 	mostCreditNs = 16_000_000
-
-	// Loops with sockets that share a core under load hand it to each other by slow offers. If
-	// they slept instead, they would wake up on their client's core, and be a fifth slower. So
-	// their work earns workFactor times what it takes beyond lightWorkNs, up to mostEarnedNs.
-	// Other loops gained nothing by that, and lost a tenth beside busy threads.
-	workFactor   = 16
-	lightWorkNs  = 30_000
-	mostEarnedNs = 3_000_000
 
 	// A loop in debt only sleeps for a while: leastShyNs, and shyGrowth times as long each time
 	// that it gets into debt again before its account was full.
@@ -41,8 +33,7 @@ type linger struct {
 	host     bool  // the loop serves sockets
 	since    int64 // the first cycle without work; 0: the last one had work
 	short    int   // pauses in a row, up to briskPauses
-	began    int64 // the first cycle with work after the last pause
-	lentNs   int64 // of a host's pause: what that work has earned, and offers that others took
+	lentNs   int64 // of a host's pause: offers that others took
 	creditNs int64
 	shyUntil int64
 	shyNs    int64 // the last time
@@ -65,18 +56,13 @@ func (g *linger) worked(now int64) {
 	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*g.ns() {
 		g.short = 0
 	}
-	g.since, g.began = 0, now
+	g.since = 0
 }
 
 // stays follows a cycle without work, and reports whether the loop polls on.
 func (g *linger) stays(now int64) bool {
 	if g.since == 0 {
-		if g.since = now; g.host {
-			g.lentNs = min(workFactor*max(0, now-g.began-lightWorkNs), mostEarnedNs)
-		}
-		if g.short == briskPauses && now >= g.shyUntil {
-			g.earn(g.lentNs)
-		}
+		g.since, g.lentNs = now, 0
 	}
 	return g.short == briskPauses && now-g.since < g.ns() && now >= g.shyUntil
 }

@@ -62,22 +62,16 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 	}
 }
 
-// A follower under load waits long for its core, or for its next frame, and polls on. One with
-// little work does not, nor one that is nearly idle.
+// A follower under load waits long for its core, and polls on. One beside a busy thread does not,
+// nor one that waits long for its next frame.
 func TestLingersUnderLoad(t *testing.T) {
 	for _, c := range []struct {
-		workNs, offerNs, restNs int64
-		want                    bool
-	}{
-		{150_000, 1_400_000, 0, true}, {150_000, 0, 1e6, true}, {20_000, 800_000, 0, true},
-		{20_000, 1_400_000, 0, false}, {20_000, 0, 1e6, false},
-		{150_000, 3e6, 0, false}, {1e6, 0, 10e6, false},
-	} {
+		offerNs, restNs int64
+		want            bool
+	}{{800_000, 0, true}, {1_400_000, 0, false}, {0, 1e6, false}} {
 		g := linger{host: true, short: briskPauses, creditNs: mostCreditNs}
 		now, polls := int64(1e9), true
-		g.began = now
 		for range 100 {
-			now += c.workNs
 			polls = polls && g.stays(now)
 			g.offered(now, now+c.offerNs)
 			now += c.offerNs + c.restNs

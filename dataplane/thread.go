@@ -24,7 +24,8 @@ type ownThread struct {
 // privilege. Older kernels ignore it.
 const shortSliceNs = 100_000
 
-// take locks the calling goroutine to its thread.
+// take locks the calling goroutine to its thread. It turns timer slack off, which would delay
+// every deadline of a sleeping loop by up to 50 µs: paced frames, retries, an open loop's values.
 func (t *ownThread) take() {
 	runtime.LockOSThread()
 	t.held, t.slack = true, swapTimerSlack(1)

@@ -39,3 +39,17 @@ func TestSliceOfALoop(t *testing.T) {
 		}
 	}
 }
+
+func TestALoopHasNoTimerSlack(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	former := swapTimerSlack(70_000)
+	var thread ownThread
+	thread.take()
+	during := swapTimerSlack(1)
+	thread.leave()
+	after := swapTimerSlack(former)
+	if during != 1 || after != 70_000 {
+		t.Errorf("%d ns, and then %d", during, after)
+	}
+}
