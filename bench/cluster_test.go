@@ -321,3 +321,15 @@ func TestTheCheckFindsABrokenLearner(t *testing.T) {
 		t.Errorf("a value delivered twice: %v", &v)
 	}
 }
+
+// A tally of all bytes finds those values damaged that a sampled load did not write.
+func TestASampledLoadWritesFewValues(t *testing.T) {
+	f := newField(t, 1, LoadConfig{Sessions: 1, Outstanding: 8, Size: 64, Values: 160,
+		Sampled: true})
+	f.tallies[fieldLastLearner].CheckSamples()
+	f.verdict()
+	all, samples := f.tallies[fieldLearner].corrupt, f.tallies[fieldLastLearner].corrupt
+	if all != 150 || samples != 0 {
+		t.Errorf("%d values and %d samples are not the pattern, want 150 and 0", all, samples)
+	}
+}
