@@ -9,7 +9,7 @@ const (
 	hostLingerNs = 250_000
 
 	// briskPauses is how many short pauses in a row make work brisk. A heartbeat and its answers
-	// make fewer, so an idle cluster does not spin after each heartbeat.
+	// make fewer, as does a single value: under a light load a loop does not spin after each.
 	briskPauses = 3
 
 	// A busy thread keeps an offered core for its whole time slice, but gives way to one that wakes
