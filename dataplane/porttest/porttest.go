@@ -10,6 +10,15 @@
 // The suite checks counts and contents, never durations. Every wait has a deadline, so a port that
 // loses frames fails instead of hanging. Rules that cannot apply to a link are skipped, with the
 // reason.
+//
+// # Who owns what
+//
+//   - A received frame is the caller's from RxBurst until Free, in any order. It does not change,
+//     also if it shares a buffer with frames that were freed.
+//   - A frame from Alloc is the caller's until TxBurst takes it or Free gets it.
+//   - The memory that tails lie in is always the caller's. The port may read a tail from Attach
+//     until it calls done: once for each Attach, whether the frame is sent, dropped or freed.
+//   - A frame that TxBurst does not take keeps its tail.
 package porttest
 
 import (
@@ -35,6 +44,9 @@ type Pair struct {
 
 	// Pad is the length to which the link may pad a shorter payload; 0 if it keeps all lengths.
 	Pad int
+
+	// Tails says that A must take tails (dataplane.Gatherer). They are checked whenever it does.
+	Tails bool
 
 	// Slow says that the ports are on an emulated machine. The suite then waits longer for frames
 	// and repeats its checks less often.
@@ -74,6 +86,7 @@ var linkChecks = []check{
 	{"bursts", checkBursts},
 	{"lengths", checkLengths},
 	{"long", checkLong},
+	{"tails", checkTails},
 	{"strangers", checkStrangers},
 	{"roaming", checkRoaming},
 	{"malformed", checkMalformed},

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/porttest"
 )
 
 // BenchmarkBurst measures frames between two sockets of the loopback interface, on one thread: the
@@ -43,4 +44,12 @@ func benchmarkBurst(b *testing.B, size, burst int) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*burst), "ns/frame")
 	b.ReportMetric(float64(syscalls()-before)/float64(b.N), "syscalls/burst")
+}
+
+func BenchmarkTails(b *testing.B) {
+	addrA, addrB := freshAddr(), freshAddr()
+	porttest.BenchTails(b, &porttest.Pair{
+		A: mustOpen(b, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}, MTU: 8972}),
+		B: mustOpen(b, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}, MTU: 8972}),
+	}, 256, 512, 1000, 2048, 4096, 8800)
 }

@@ -51,9 +51,10 @@ func (p *Port) fillMessages() {
 	room, bytes := 0, 0
 	for _, f := range p.queue.frames {
 		at, length := int(f.cell)*p.stride, int(f.length)
-		data := p.cells[at : at+length]
+		tail := p.tailOf(uint64(f.cell))
+		data := p.cells[at : at+length-len(tail)]
 		if room > 0 && f.peer == first.peer && f.length <= first.length && length <= bytes {
-			p.tx.join(data, int(first.length))
+			p.tx.join(data, tail, int(first.length))
 			room--
 			bytes -= length
 			if f.length < first.length {
@@ -64,7 +65,7 @@ func (p *Port) fillMessages() {
 		if !p.fragments.fits(f) {
 			return
 		}
-		p.tx.begin(&p.peers.names[f.peer], data)
+		p.tx.begin(&p.peers.names[f.peer], data, tail)
 		first, room, bytes = f, maxGroup-1, MaxMTU-ipv6Extra-length
 		if !p.Segmenting() || p.counters.TxFrames <= p.groups.after[f.peer] {
 			room = 0

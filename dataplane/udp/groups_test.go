@@ -108,16 +108,18 @@ func TestGroupInParts(t *testing.T) {
 	addrA, addrB := freshAddr(), freshAddr()
 	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}})
 	b := mustOpen(t, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}, Frames: 2 * rxVector})
-	lengths := slices.Repeat([]int{100}, 60)
+	lengths := slices.Repeat([]int{100}, 120)
 	queueFrames(t, a, 1, lengths...)
 	a.Flush()
 	expectFrames(t, b, 7, 0, 1, lengths[:7]...)
 	if b.Arm() {
 		t.Error("Arm allows a sleep while frames are waiting")
 	}
-	// The other cells wait for datagrams.
-	held, free := make([]dataplane.Frame, 60), 2*rxVector-(rxVector-1)
-	n := b.RxBurst(held)
+	held, free := make([]dataplane.Frame, 120), 2*rxVector
+	n := 0
+	for start := time.Now(); n < free && time.Since(start) < 5*time.Minute; {
+		n += b.RxBurst(held[n:])
+	}
 	if n != free {
 		t.Fatalf("%d frames, want one for each of %d free cells", n, free)
 	}

@@ -27,7 +27,7 @@ func (p *Port) Headers(f *dataplane.Frame, sent bool) []byte {
 	if err != nil {
 		return nil // no peer has such an address
 	}
-	t.Put(p.headers[:], len(f.Data))
+	t.Put(p.headers[:], len(f.Data)+len(p.tailOf(f.Cell)))
 	return p.headers[:t.Len()]
 }
 

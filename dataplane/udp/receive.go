@@ -34,13 +34,6 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		}
 		p.arrived.entry++
 	}
-	if p.arrived.empty() {
-		// Backwards: without free cells, replace moves the last filled entry to i, and that must
-		// not be one that still has to be replaced.
-		for i := p.arrived.end - 1; i >= 0; i-- {
-			p.replace(i)
-		}
-	}
 	if n > 0 {
 		p.counters.RxBursts++
 		p.counters.RxFrames += uint64(n)
@@ -55,11 +48,11 @@ func (p *Port) receive(most int) bool {
 		p.drained = false
 		return false
 	}
-	p.refill()
-	want := min(most, p.rx.filled)
+	want := min(most, rxVector, len(p.rxFree))
 	if want == 0 {
 		return false
 	}
+	p.prepare(p.arrived.end)
 	p.counters.RxSyscalls++
 	got, errno := p.rx.receive(p.fd, want)
 	if errno == unix.ECONNREFUSED {
@@ -87,9 +80,13 @@ func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 		if n == len(frames) {
 			return n, false
 		}
-		cell := p.cellFor(a, size)
-		if cell == noCell {
+		cell, ok := p.rxFree.pop()
+		if !ok {
 			return n, false
+		}
+		data := p.buffers.at(a.entry)[a.done:][:size]
+		if !p.buffers.lend(a.entry, cell) {
+			data = append(p.cells[int(cell)*p.stride:][:0], data...)
 		}
 		a.done += size
 		p.owned[cell] = true
@@ -97,9 +94,7 @@ func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 			p.sources[cell] = p.stranger
 		}
 		p.counters.RxBytes += uint64(size)
-		at := int(cell) * p.stride
-		frames[n] = dataplane.Frame{Data: p.cells[at : at+size : at+p.mtu], Peer: a.peer,
-			Cell: uint64(cell)}
+		frames[n] = dataplane.Frame{Data: data[:size:size], Peer: a.peer, Cell: uint64(cell)}
 		n++
 	}
 	a.done = 0
@@ -134,52 +129,9 @@ func (p *Port) inspect(i int) bool {
 	return true
 }
 
-// cellFor returns the cell that holds the next frame, of size bytes; noCell if none is free. The
-// first frame lies in the entry's own cell. The others are copied to cells of theirs.
-func (p *Port) cellFor(a *arrived, size int) uint32 {
-	if a.done > 0 {
-		cell, ok := p.rxFree.pop()
-		if ok {
-			copy(p.cells[int(cell)*p.stride:], p.rx.group(a.entry)[a.done:a.done+size])
-		}
-		return cell
-	}
-	cell := p.rx.cells[a.entry]
-	p.rx.cells[a.entry] = noCell
-	if a.length > size { // the cell has the beginning of the next frames, too
-		at := int(cell) * p.stride
-		copy(p.rx.group(a.entry)[size:], p.cells[at+size:at+min(a.length, p.mtu)])
-	}
-	return cell
-}
-
-// replace prepares entry i for the next datagram, with a new cell if the caller got the old one.
-func (p *Port) replace(i int) {
-	if p.rx.cells[i] == noCell {
-		cell, ok := p.rxFree.pop()
-		if !ok {
-			p.rx.filled--
-			last := p.rx.filled
-			cell = p.rx.cells[last]
-			p.rx.cells[last] = noCell
-			if i == last {
-				return
-			}
-		}
-		p.rx.place(i, cell, p.cells[int(cell)*p.stride:])
-	}
-	p.rx.reset(i)
-}
-
-// refill gives cells to entries that have none.
-func (p *Port) refill() {
-	for p.rx.filled < rxVector {
-		cell, ok := p.rxFree.pop()
-		if !ok {
-			return
-		}
-		p.rx.place(p.rx.filled, cell, p.cells[int(cell)*p.stride:])
-		p.rx.reset(p.rx.filled)
-		p.rx.filled++
+// prepare makes the first n entries ready for the next system call.
+func (p *Port) prepare(n int) {
+	for i := range n {
+		p.rx.reset(i, p.buffers.writable(i))
 	}
 }

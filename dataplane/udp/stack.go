@@ -1,6 +1,6 @@
 package udp
 
-// noCell marks an entry of the receiving vector that has no cell.
+// noCell stands for no cell or no buffer.
 const noCell = ^uint32(0)
 
 // stack holds free cells. The one pushed last, the warmest in the caches, goes out first.

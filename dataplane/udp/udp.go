@@ -3,22 +3,21 @@
 //
 // The life of a port:
 //
-//  1. Open binds a socket and allocates everything: cells to receive into, cells to send from, and
-//     the vectors for recvmmsg(2) and sendmmsg(2).
-//  2. RxBurst is one recvmmsg. Each datagram that goes to the caller takes its cell with it, and an
-//     empty cell takes its place. While the caller owns all cells, datagrams wait in the socket's
-//     buffer. When that is full the kernel drops them (RxDropped).
+//  1. Open binds a socket and allocates everything: buffers to receive into, cells for both
+//     directions, and the vectors for recvmmsg(2) and sendmmsg(2).
+//  2. RxBurst is one recvmmsg. Each frame that goes to the caller takes a cell. While the caller
+//     owns all cells, datagrams wait in the socket's buffer. When that is full the kernel drops
+//     them (RxDropped).
 //  3. Alloc hands out empty cells, TxBurst queues them, and Flush is one sendmmsg. The kernel
 //     copies the payload, so the cells are free again when the call returns. What the kernel has no
-//     buffers for stays queued, in order.
+//     buffers for stays queued, in order. A tail (dataplane.Gatherer) is a second iovec.
 //
 // A datagram is one frame. The way through the kernel costs more than the bytes, so frames take it
 // in groups: Flush passes the frames of one length to one peer as one message (UDP_SEGMENT), and
 // the kernel or the NIC makes datagrams of them. The receiving kernel joins them again (UDP_GRO).
 //
-// RxBurst copies the frames of a group to cells of their own, all but the first. So single
-// datagrams need no copy, and a frame that the caller holds keeps only its own cell. Copying 1,000
-// bytes takes some 50 ns, a tenth of what the frame costs in all.
+// A received frame stays in the buffer that the kernel wrote its datagram or group to. Only while
+// the caller holds frames in 32 buffers does RxBurst copy further ones to their cells.
 //
 // Where the kernel refuses groups, frames leave and arrive one by one, and Info.Note says so.
 //
@@ -80,6 +79,9 @@ type Port struct {
 	owned     []bool // the caller has the cell
 	rxFree    stack
 	txFree    stack
+	tails     [][]byte // by cell to send from
+	tailDone  func(tail []byte)
+	buffers   buffers
 	rx        rxVectors
 	arrived   arrived
 	drained   bool // the last system call found less than there was room for
@@ -177,16 +179,18 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 		owned:   make([]bool, 2*c.Frames),
 		rxFree:  newStack(0, c.Frames),
 		txFree:  newStack(c.Frames, c.Frames),
+		tails:   make([][]byte, c.Frames),
+		buffers: newBuffers(c.Frames),
 		peers:   peers,
 		info:    dataplane.Info{Transport: "udp", Link: link, Interface: name, Note: note},
 		local:   netip.AddrPortFrom(c.Listen.Addr(), port),
 		sources: make([]netip.AddrPort, c.Frames),
 	}
 	p.cells = make([]byte, 2*c.Frames*p.stride)
-	for i := 0; i < len(p.cells); i += unix.Getpagesize() {
-		p.cells[i] = 0 // page faults now, not on the hot path
+	for i := c.Frames * p.stride; i < len(p.cells); i += unix.Getpagesize() {
+		p.cells[i] = 0 // page faults now, not on the hot path; the first half is rarely used
 	}
-	p.rx.init(c.MTU)
+	p.rx.init()
 	p.tx.init(min(c.Frames, maxVector))
 	p.queue = newQueue(min(c.Frames, maxVector), len(peers.names))
 	p.groups.after = make([]uint64, len(peers.names))
@@ -197,7 +201,7 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	p.share = bufferSize(fd, unix.SO_SNDBUF) / 2 / max(len(c.Peers), 1)
 	p.neighbours = slices.Repeat([]neighbour{{credit: p.share}}, len(peers.names))
 	copy(p.arp.device[:], name)
-	p.refill()
+	p.prepare(rxVector)
 	return p, nil
 }
 

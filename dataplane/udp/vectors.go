@@ -25,45 +25,28 @@ const (
 	groupBytes   = 1 << 16 // no group that arrives is longer: GRO_LEGACY_MAX_SIZE in the kernel
 )
 
-// rxVectors are the headers that recvmmsg fills. The first filled entries have a cell. What does
-// not fit the cell goes to the entry's part of groups, where the byte n of a datagram is byte n.
+// rxVectors are the headers that recvmmsg fills.
 type rxVectors struct {
 	hdrs     [rxVector]mmsghdr
-	iovs     [rxVector][2]unix.Iovec
+	iovs     [rxVector]unix.Iovec
 	names    [rxVector]sockaddr
 	controls [rxVector][controlBytes]byte
-	cells    [rxVector]uint32
-	groups   []byte
-	filled   int
 }
 
-func (v *rxVectors) init(mtu int) {
-	// The pages are touched only when a group comes that is as long: mostly, few are.
-	v.groups = make([]byte, rxVector*groupBytes)
+func (v *rxVectors) init() {
 	for i := range v.hdrs {
-		rest := v.group(i)[mtu:]
-		v.iovs[i][0].SetLen(mtu)
-		v.iovs[i][1].Base = &rest[0]
-		v.iovs[i][1].SetLen(len(rest))
 		h := &v.hdrs[i].hdr
 		h.Name = &v.names[i][0]
-		h.Iov = &v.iovs[i][0]
-		h.SetIovlen(2)
+		h.Iov = &v.iovs[i]
+		h.SetIovlen(1)
 		h.Control = &v.controls[i][0]
-		v.cells[i] = noCell
 	}
 }
 
-func (v *rxVectors) group(i int) []byte { return v.groups[i*groupBytes:][:groupBytes] }
-
-// place gives entry i a cell.
-func (v *rxVectors) place(i int, cell uint32, memory []byte) {
-	v.cells[i] = cell
-	v.iovs[i][0].Base = &memory[0]
-}
-
-// reset restores the lengths that the kernel overwrote in entry i.
-func (v *rxVectors) reset(i int) {
+// reset gives entry i a buffer and restores the lengths that the kernel overwrote.
+func (v *rxVectors) reset(i int, buffer []byte) {
+	v.iovs[i].Base = &buffer[0]
+	v.iovs[i].SetLen(len(buffer))
 	h := &v.hdrs[i].hdr
 	h.Namelen = nameBytes
 	h.SetControllen(controlBytes)
@@ -113,14 +96,16 @@ func (v *rxVectors) notes(i int) (drops uint32, segment int) {
 // txVectors are the headers that sendmmsg reads: a message for each frame or group.
 type txVectors struct {
 	hdrs     []mmsghdr
-	iovs     []unix.Iovec // one for each frame
+	iovs     []unix.Iovec // one for each frame, and one for each tail
+	frames   []int        // by message
 	controls [][controlBytes]byte
 	messages int
-	frames   int
+	parts    int // iovs in use
 }
 
 func (v *txVectors) init(size int) {
-	v.hdrs, v.iovs = make([]mmsghdr, size), make([]unix.Iovec, size)
+	v.hdrs, v.iovs = make([]mmsghdr, size), make([]unix.Iovec, 2*size)
+	v.frames = make([]int, size)
 	v.controls = make([][controlBytes]byte, size)
 	for i := range v.hdrs {
 		v.hdrs[i].hdr.Namelen = nameBytes
@@ -132,30 +117,39 @@ func (v *txVectors) init(size int) {
 	}
 }
 
-func (v *txVectors) clear() { v.messages, v.frames = 0, 0 }
+func (v *txVectors) clear() { v.messages, v.parts = 0, 0 }
 
 // begin adds a message with one frame.
-func (v *txVectors) begin(to *sockaddr, data []byte) {
+func (v *txVectors) begin(to *sockaddr, data, tail []byte) {
 	h := &v.hdrs[v.messages].hdr
 	h.Name = &to[0]
-	h.Iov = &v.iovs[v.frames]
+	h.Iov = &v.iovs[v.parts]
 	h.SetIovlen(0)
 	h.SetControllen(0)
+	v.frames[v.messages] = 0
 	v.messages++
-	v.add(data)
+	v.add(data, tail)
 }
 
 // join adds a frame to the last message, which is then a group of frames of size bytes.
-func (v *txVectors) join(data []byte, size int) {
+func (v *txVectors) join(data, tail []byte, size int) {
 	binary.NativeEndian.PutUint16(v.controls[v.messages-1][unix.SizeofCmsghdr:], uint16(size))
 	v.hdrs[v.messages-1].hdr.SetControllen(unix.CmsgSpace(2))
-	v.add(data)
+	v.add(data, tail)
 }
 
-func (v *txVectors) add(data []byte) {
-	v.iovs[v.frames].Base = &data[0]
-	v.iovs[v.frames].SetLen(len(data))
-	v.frames++
+func (v *txVectors) add(data, tail []byte) {
+	v.frames[v.messages-1]++
+	v.addPart(data)
+	if len(tail) > 0 {
+		v.addPart(tail)
+	}
+}
+
+func (v *txVectors) addPart(part []byte) {
+	v.iovs[v.parts].Base = &part[0]
+	v.iovs[v.parts].SetLen(len(part))
+	v.parts++
 	h := &v.hdrs[v.messages-1].hdr
 	h.SetIovlen(int(h.Iovlen) + 1)
 }
@@ -164,7 +158,7 @@ func (v *txVectors) add(data []byte) {
 func (v *txVectors) framesIn(n int) int {
 	frames := 0
 	for i := range n {
-		frames += int(v.hdrs[i].hdr.Iovlen)
+		frames += v.frames[i]
 	}
 	return frames
 }

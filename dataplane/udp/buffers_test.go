@@ -1,0 +1,68 @@
+package udp
+
+import (
+	"bytes"
+	"net/netip"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+)
+
+// Frames stay where the kernel wrote them until the caller holds too many buffers. One frame keeps
+// its group's buffer from being used again.
+func TestFramesStayInTheirBuffer(t *testing.T) {
+	addrA, addrB := freshAddr(), freshAddr()
+	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}})
+	b := mustOpen(t, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}})
+	for range 3 {
+		var held []dataplane.Frame
+		for i := range 2 * maxLent {
+			length := 100 + i
+			queueFrames(t, a, 1, length, length, length)
+			a.Flush()
+			var three [3]dataplane.Frame
+			for b.RxBurst(three[:]) == 0 {
+				n, _ := unix.Poll([]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLIN}}, 300_000)
+				if n == 0 {
+					t.Fatal("no group came")
+				}
+			}
+			if stayed := &three[2].Data[0] == &b.buffers.at(0)[2*length]; stayed != (i < maxLent) {
+				t.Fatalf("group %d stayed in its buffer: %t", i, stayed)
+			}
+			b.Free(three[:2])
+			held = append(held, three[2])
+		}
+		for i, f := range held {
+			if !bytes.Equal(f.Data, bytes.Repeat([]byte{2}, 100+i)) {
+				t.Fatalf("the frame of group %d changed", i)
+			}
+		}
+		b.Free(held)
+	}
+}
+
+// Frames with tails join a group by their whole length. One that is too long with its tail is
+// dropped.
+func TestTailsInGroups(t *testing.T) {
+	addrA, addrB := freshAddr(), freshAddr()
+	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}, MTU: 1000})
+	b := mustOpen(t, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}})
+	done := 0
+	a.Gather(func([]byte) { done++ })
+	var frames [4]dataplane.Frame
+	a.Alloc(frames[:])
+	for i, length := range []int{1000, 1000, 1000, 1001} {
+		whole := bytes.Repeat([]byte{byte(i)}, length)
+		frames[i].Peer, frames[i].Data = 0, append(frames[i].Data, whole[:10+i]...)
+		a.Attach(&frames[i], whole[10+i:])
+	}
+	a.TxBurst(frames[:])
+	a.Flush()
+	if a.tx.messages != 1 || done != 4 || a.counters.TxErrors != 1 {
+		t.Errorf("%d messages, %d tails done, %+v", a.tx.messages, done, a.counters)
+	}
+	expectFrames(t, b, 8, 0, 1, 1000, 1000, 1000)
+}
