@@ -5,7 +5,7 @@ import "wirepaxos/dataplane"
 var _ dataplane.Gatherer = (*Port)(nil)
 
 // minTail is the length from which a second iovec costs no more than a copy (BenchmarkTails).
-const minTail = 1024
+const minTail = 768
 
 // Gather implements dataplane.Gatherer. Tails may lie anywhere: the kernel reads them in Flush.
 func (p *Port) Gather(done func(tail []byte)) ([]byte, int) {

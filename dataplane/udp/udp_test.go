@@ -50,7 +50,8 @@ func openPair(t *testing.T) *porttest.Pair {
 	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{freshAddr(), addrB},
 		Frames: 256})
 	configB := Config{Listen: addrB, Peers: []netip.AddrPort{addrA}, Frames: 256}
-	pair := &porttest.Pair{A: a, B: mustOpen(t, configB), AtoB: 1, BtoA: 0, Lossy: true, Tails: true,
+	pair := &porttest.Pair{A: a, B: mustOpen(t, configB), AtoB: 1, BtoA: 0, Lossy: true,
+		Tails:    true,
 		Stranger: sendFrom(t, addrB)}
 	long := make([]byte, DefaultMTU+1)
 	pair.Malformed = func() error {
