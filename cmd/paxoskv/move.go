@@ -12,7 +12,7 @@ import (
 	"wirepaxos/cmd/paxoskv/move"
 )
 
-const aboutAddresses = `An address is host:port, redis://[user:password@]host[:port], the same with
+const aboutAddresses = `An address is host:port, redis://[[user:]password@]host[:port], the same with
 rediss:// for TLS, or unix:///path.`
 
 func newExport() *cobra.Command {
@@ -22,16 +22,21 @@ func newExport() *cobra.Command {
 		Short: "Write all keys to an RDB file: a backup, which Redis loads too",
 		Long: `Writes the keys of all databases as they are at one moment, with every write that
 was answered before. Clients go on meanwhile. FILE is replaced only by a whole
-file, which was checked and is on the disk.
+file, which was checked and is on the disk. With - for FILE the keys go to
+standard output, and the progress to standard error.
 
 Redis loads the file from version 5 on, or from 7.0 on if it has streams.
 "paxoskv import" loads it too.
 
 ` + aboutAddresses,
-		Example: `  paxoskv export dump.rdb --from 10.0.0.1:6379 --password-file secret`,
-		Args:    cobra.ExactArgs(1),
+		Example: `  paxoskv export dump.rdb --from 10.0.0.1:6379 --password-file secret
+  paxoskv export - | zstd > dump.rdb.zst`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			e.File = args[0]
+			if e.File == "-" {
+				e.Out = os.Stderr
+			}
 			return untilSignal(c.Context(), e.Run)
 		},
 	}
@@ -52,14 +57,21 @@ Keep the store's clients away until the command says "done". SOURCE is one of:
   dump.rdb         an RDB file of Redis, Valkey or "paxoskv export"
   appendonlydir    the append-only files of Redis 7 and later, or their manifest
   appendonly.aof   an append-only file of an older Redis
+  /var/lib/redis   a data directory that has one of these
+  -                standard input
   redis://host     a running server
 
-Files are checked before the store gets anything of them.
+Files may be compressed with gzip or zstd. They are checked before the store gets
+anything of them, and --flush deletes nothing before the source is known to be
+whole. For that a pipe's data or a server's keys are kept in $TMPDIR.
 
 A server is copied as its replica would copy it, and then its writes are followed.
 When the command says "in step", stop the server's clients and press Ctrl-C. It
 takes the last writes and says when to switch the clients over. No key of the
 store expires before that.
+
+A server that refuses PSYNC, as hosted ones do, is copied with SCAN and DUMP. That
+follows no writes: stop its clients first.
 
 ` + aboutAddresses,
 		Example: `  paxoskv import dump.rdb --to 127.0.0.1:7001
@@ -74,7 +86,10 @@ store expires before that.
 	storeFlags(f, "to", &i.To)
 	f.StringVar(&i.Source.PasswordFile, "source-password-file", "", "file with the source's password")
 	f.StringVar(&i.Source.CAFile, "source-tls-ca", "", "like --tls-ca, for the source")
-	f.BoolVar(&i.Flush, "flush", false, "delete all keys of the store first")
+	f.StringVar(&i.Source.CertFile, "source-tls-cert", "", "PEM file with a client certificate")
+	f.StringVar(&i.Source.KeyFile, "source-tls-key", "",
+		"PEM file with its private key (default: the same file)")
+	f.BoolVar(&i.Flush, "flush", false, "delete all keys of the store, once the source is checked")
 	f.BoolVar(&i.Skip, "skip", false,
 		"leave out keys and commands that the store cannot take, and name each")
 	f.BoolVar(&i.Once, "once", false, "end by itself when the copy of a server has caught up")

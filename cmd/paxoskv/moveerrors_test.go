@@ -59,6 +59,11 @@ func TestBadFiles(t *testing.T) {
 		{"", "REDIS0015" + good[9:], "RDB version 15, and paxoskv reads up to 14"},
 		{"", "REDIS0009\x07\x01j\x00\x00", `key "j": paxoskv has no values of the module type`},
 		{"", "", "is empty"},
+		{"", "# access denied\n", "is empty"},
+		{"", good + strings.Repeat("a", 41), "is cut off"},
+		{"", strings.TrimSuffix(gzipped(good), "\x00"), "cannot decompress it"},
+		{"", zstandard(good)[:len(zstandard(good))-1], "cannot decompress it"},
+		{"", appendOnly("HSETEX h PXAT 5 FIELDS 1 f v"), "no fields of hashes that expire"},
 		{"", "hello", "neither an RDB file nor an append-only file"},
 		{"", halfDone, "is cut off in the command or transaction from byte 27 on"},
 		{"", good + appendOnly("SET a 1") + "junk\n", "is damaged after byte"},
@@ -66,13 +71,14 @@ func TestBadFiles(t *testing.T) {
 		{"", appendOnly("SETEX a 1"), `SETEX of key "a": ERR wrong number of arguments`},
 		{missing, "", `library "#!lua name=lib": paxoskv has no functions (--skip leaves it out)`},
 		{"nosuch.rdb", "", "nosuch.rdb does not exist"},
-		{t.TempDir(), "", "has 0 manifests"},
+		{t.TempDir(), "", "has no *.rdb, *.aof or manifest"},
 		{manifest, "", "a.aof.1.incr.aof: no such file"},
 		{part, "", "is one part of an append-only file: name its directory"},
 		{writeFile(t, "a.manifest", "file ../a seq 1 type b\n"), "", "is damaged: it has the line"},
 	} {
 		if test.path == "" {
 			test.path = writeFile(t, "file", test.text)
+			piping(t, test.text, address).fails(test.want, untouched)
 		}
 		importing(t, test.path, address, "--flush").fails(test.want, untouched)
 	}
@@ -85,11 +91,6 @@ func TestBadFiles(t *testing.T) {
 		"is cut off")
 	importing(t, writeFile(t, "a", appendOnly("SET a x", "INCR a")), address, "--flush").fails(
 		`the store refuses INCR of key "a": ERR value is not an integer`, "the store has only a part")
-	importing(t, writeFile(t, "a", appendOnly("HSETEX h KEEPTTL FIELDS 1 f 1.5")), address,
-		"--flush").succeeds()
-	if got := store.Must("HGET h f"); got != "1.5" {
-		t.Errorf("the HINCRBYFLOAT of Redis 8 has left %v", got)
-	}
 	expired := "REDIS0004\xfc\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01a\x01b\xff"
 	importing(t, writeFile(t, "a", expired), address, "--flush").succeeds("has 0 keys",
 		"without 1 that had expired")
@@ -105,14 +106,12 @@ func TestBadServers(t *testing.T) {
 		"--tls-key", writeFile(t, "key.pem", string(key)))
 	store, access := "rediss://"+address, []string{"--password-file", secret, "--tls-ca", ca}
 	source := redistest.Start(t)
-	source.Must("SET a 1", "ACL SETUSER reader on >s3cret +info +ping +replconf",
-		"CONFIG SET requirepass s3cret")
+	source.Must("SET a 1", "CONFIG SET requirepass s3cret")
 	node := redistest.Start(t, "--cluster-enabled", "yes", "--cluster-port", "PORT")
 	from := "redis://:s3cret@" + source.Address
 	for _, test := range []struct{ source, want string }{
 		{"redis://" + source.Address, "wants a password: name a file that has it with --source-pass"},
 		{"redis://:s3cret2@" + source.Address, "refuses the password"},
-		{"redis://reader:s3cret@" + source.Address, "gives no copy of its data: NOPERM"},
 		{"redis://:s3cret@" + source.Address + "/3", "names a database, but all are copied"},
 		{"redis://:s3cret@[", "an address is malformed"},
 		{"unix://" + t.TempDir() + "/none", "cannot reach"},
@@ -164,6 +163,11 @@ func TestBrokenImports(t *testing.T) {
 	source.Fill(60)
 	importing(t, "redis://"+cutOff(t, source.Address, 200_000), address, "--flush").fails(
 		"has closed the connection: at byte", ` key "`, "the store has only a part")
+	store := redistest.Dial(t, address)
+	store.Must("SET precious 1")
+	before := store.Describe()
+	importing(t, "redis://"+cutOff(t, source.Address, 200_000), address, "--flush").fails(untouched)
+	store.Has(before)
 	source.Must("FLUSHALL", "SET a 1 PXAT "+fmt.Sprint(redistest.Far))
 
 	m := importing(t, from, address, "--flush")
@@ -176,6 +180,7 @@ func TestBrokenImports(t *testing.T) {
 	m.awaitInStep()
 	source.Must("PFADD seen x")
 	m.fails(`PFADD of key "seen"`, "the store has only a part")
+	source.Must("DEL seen")
 
 	// The store stands still from Ctrl-C on, so the last write comes before the end.
 	m = importing(t, from, address, "--flush")

@@ -16,7 +16,7 @@ import (
 // Export says what to export.
 type Export struct {
 	From  Server
-	File  string
+	File  string    // "-": standard output
 	Stale bool      // take the state of that replica, which needs no quorum and may be old
 	Out   io.Writer // for the progress
 	Warn  func(format string, args ...any)
@@ -27,6 +27,9 @@ var errInterrupted = errors.New("interrupted")
 // Run writes the file. After an error, which is one line, the file is as it was before.
 func (e Export) Run(ctx context.Context) error {
 	p := newProgress(e.Out)
+	if e.File == "-" {
+		return e.toStdout(ctx, &p)
+	}
 	path := e.File
 	if _, err := os.Readlink(path); err == nil { // the link stays
 		if path, err = filepath.EvalSymlinks(path); err != nil {
@@ -34,7 +37,7 @@ func (e Export) Run(ctx context.Context) error {
 		}
 	}
 	if old, err := os.Stat(path); err == nil && !old.Mode().IsRegular() {
-		return fmt.Errorf("%s is no regular file: name one, such as dump.rdb", e.File)
+		return fmt.Errorf("%s is no regular file: name one, or - for standard output", e.File)
 	}
 	var keys, size int64
 	err := replace(path, func(out io.Writer) (err error) {
@@ -54,6 +57,24 @@ func (e Export) Run(ctx context.Context) error {
 		return fmt.Errorf("%s was written, but may not survive a power failure: %w", e.File, err)
 	}
 	p.tell("done: %s has %s in %s, after %s", e.File, count(keys, "key"), megabytes(size), p.took())
+	return nil
+}
+
+func (e Export) toStdout(ctx context.Context, p *progress) error {
+	if isTerminal(os.Stdout) {
+		return errors.New("standard output is a terminal: redirect it, or name a file")
+	}
+	out := bufio.NewWriterSize(os.Stdout, batchBytes)
+	keys, size, err := e.fetch(ctx, out, p)
+	if err == nil {
+		err = out.Flush()
+	} else if ctx.Err() != nil {
+		err = errInterrupted
+	}
+	if err != nil {
+		return fmt.Errorf("standard output has no whole file: %w", err)
+	}
+	p.tell("done: %s in %s, after %s", count(keys, "key"), megabytes(size), p.took())
 	return nil
 }
 

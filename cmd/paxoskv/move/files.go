@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,29 +21,41 @@ import (
 // file is an RDB file, an append-only file, or the first followed by the second.
 type file struct {
 	*os.File
+	name string
 	size int64 // when it was opened, since a server may still append; -1: it is a pipe
 }
 
-// fromFiles reads the files twice, so that the store gets nothing of a bad one.
 func (i *importer) fromFiles(ctx context.Context) error {
 	files, err := openAll(i.Source.Address)
-	for _, f := range files {
-		defer f.Close()
-	}
+	defer func() {
+		for _, f := range files {
+			f.Close()
+		}
+	}()
 	if err != nil {
 		return err
 	}
 	if err := i.open(ctx); err != nil {
 		return err
 	}
-	if i.holding = true; !slices.ContainsFunc(files, func(f file) bool { return f.size < 0 }) {
-		i.checking = true
-		if err := i.readAll(ctx, files); err != nil {
-			return err
+	for n := range files {
+		if files[n].size < 0 {
+			if err := files[n].spoolPipe(ctx); err != nil {
+				return err
+			}
 		}
-		i.checking, i.holding, i.holds = false, i.commands > 0, false
-		i.keys, i.commands = 0, 0
 	}
+	return i.load(ctx, files)
+}
+
+// load reads the files twice, so that the store gets nothing of a bad one, and loses nothing.
+func (i *importer) load(ctx context.Context, files []file) error {
+	i.checking, i.holding = true, true
+	if err := i.readAll(ctx, files); err != nil {
+		return err
+	}
+	i.checking, i.holding, i.holds = false, i.commands > 0, false
+	i.keys, i.commands = 0, 0
 	if err := i.begin(); err != nil {
 		return err
 	}
@@ -58,43 +71,63 @@ func (i *importer) fromFiles(ctx context.Context) error {
 
 func (i *importer) readAll(ctx context.Context, files []file) error {
 	for _, f := range files {
-		var from io.Reader = f
-		if f.size >= 0 {
-			from = io.NewSectionReader(f, 0, f.size)
-		}
-		in := &resp.Reader{Reader: bufio.NewReaderSize(from, batchBytes)}
-		explain := func(err error) error { return fmt.Errorf("%s: %w", f.Name(), err) }
-		switch first, err := in.Peek(len("VALKEY")); {
-		case err != nil && err != io.EOF:
+		in, err := i.readKeys(ctx, f)
+		if err != nil {
 			return err
-		case rdb.Begins(first):
-			r, err := rdb.NewReader(in)
-			if err != nil {
-				return explain(err)
-			}
-			if err := i.putAll(ctx, r, explain); err != nil {
-				return err
-			}
-			in.Offset = r.Offset()
-		case len(first) == 0 && len(files) == 1:
-			return fmt.Errorf("%s is empty", f.Name())
-		case len(first) > 0 && first[0] != '*' && first[0] != '#':
-			return fmt.Errorf("%s is neither an RDB file nor an append-only file", f.Name())
 		}
-		if err := i.replayAll(ctx, in, f.Name()); err != nil {
+		if err := i.replayAll(ctx, in, f.name, len(files) == 1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// replayAll replays the commands of an append-only file.
-func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string) error {
+// endMark matches the mark that ends a transfer. `redis-cli --rdb -` leaves it behind the file.
+var endMark = regexp.MustCompile(`^[[:alnum:]]{40}$`)
+
+// readKeys puts the keys with which a file may begin, and returns the rest of it.
+func (i *importer) readKeys(ctx context.Context, f file) (*resp.Reader, error) {
+	explain := func(err error) error { return fmt.Errorf("%s: %w", f.name, err) }
+	from, err := f.content()
+	if err != nil {
+		return nil, explain(err)
+	}
+	in := &resp.Reader{Reader: bufio.NewReaderSize(from, batchBytes)}
+	first, err := in.Peek(len("VALKEY"))
+	switch {
+	case err != nil && err != io.EOF:
+		return nil, explain(err)
+	case len(first) == 0 || first[0] == '*' || first[0] == '#':
+		return in, nil
+	case !rdb.Begins(first):
+		return nil, fmt.Errorf("%s is neither an RDB file nor an append-only file, plain or "+
+			"compressed with gzip or zstd", f.name)
+	}
+	r, err := rdb.NewReader(in)
+	if err != nil {
+		return nil, explain(err)
+	}
+	if err := i.putAll(ctx, r, explain); err != nil {
+		return nil, err
+	}
+	in.Offset = r.Offset()
+	if rest, err := in.Peek(in.Size()); err != nil && err != io.EOF {
+		return nil, explain(err)
+	} else if endMark.Match(rest) {
+		_, _ = in.Discard(len(rest)) // it is in the buffer
+	}
+	return in, nil
+}
+
+// replayAll replays the commands of an append-only file. One that is alone must not be empty.
+func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string, alone bool) error {
 	i.database = 0
 	for ctx.Err() == nil {
 		whole := in.Offset
 		commands, err := readWhole(in, nil)
 		switch {
+		case alone && whole == 0 && (err == io.EOF || err == io.ErrUnexpectedEOF):
+			return fmt.Errorf("%s is empty, or ends before its first command does", name)
 		case err == io.EOF:
 			return nil
 		case err == io.ErrUnexpectedEOF:
@@ -115,6 +148,9 @@ func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string) 
 
 // openAll opens the files that a path stands for, in their order.
 func openAll(path string) (files []file, err error) {
+	if path == "-" {
+		return []file{{os.Stdin, "standard input", -1}}, nil
+	}
 	paths, err := partsOf(path)
 	if err != nil {
 		return nil, err
@@ -124,7 +160,7 @@ func openAll(path string) (files []file, err error) {
 		if err != nil {
 			return files, err
 		}
-		files = append(files, file{f, -1})
+		files = append(files, file{f, path, -1})
 		if stat, err := f.Stat(); err == nil && stat.Mode().IsRegular() {
 			files[len(files)-1].size = stat.Size()
 		}
@@ -137,8 +173,7 @@ var part = regexp.MustCompile(`\.\d+\.(base|incr)\.(rdb|aof)$`)
 
 const manifestSuffix = ".manifest"
 
-// partsOf returns the files of a manifest, or of the directory that has it. Another file stands for
-// itself.
+// partsOf returns the files of a manifest or of a directory. Another file stands for itself.
 func partsOf(path string) ([]string, error) {
 	stat, err := os.Stat(path)
 	switch {
@@ -150,17 +185,7 @@ func partsOf(path string) ([]string, error) {
 	case strings.HasSuffix(path, manifestSuffix):
 		return readManifest(path)
 	case stat.IsDir():
-		entries, err := os.ReadDir(path)
-		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-			return !strings.HasSuffix(e.Name(), manifestSuffix)
-		})
-		if err != nil {
-			return nil, err
-		} else if len(entries) != 1 {
-			return nil, fmt.Errorf("%s has %s: name an RDB file, an append-only file or a manifest",
-				path, count(int64(len(entries)), "manifest"))
-		}
-		return readManifest(filepath.Join(path, entries[0].Name()))
+		return partsIn(path)
 	case part.MatchString(path):
 		if _, err := os.Stat(part.ReplaceAllString(path, manifestSuffix)); err == nil {
 			return nil, fmt.Errorf("%s is one part of an append-only file: name its directory",
@@ -168,6 +193,32 @@ func partsOf(path string) ([]string, error) {
 		}
 	}
 	return []string{path}, nil
+}
+
+// partsIn returns the files of an appendonlydir, or of a server's data directory. It does not
+// choose among several: only the server's settings say which one is stale.
+func partsIn(dir string) ([]string, error) {
+	if _, err := os.ReadDir(dir); err != nil { // Glob hides errors
+		return nil, err
+	}
+	found, _ := fs.Glob(os.DirFS(dir), "*"+manifestSuffix)
+	if len(found) == 0 {
+		for _, pattern := range []string{"*/*" + manifestSuffix, "*.aof", "*.rdb"} {
+			names, _ := fs.Glob(os.DirFS(dir), pattern)
+			found = append(found, names...)
+		}
+	}
+	found = slices.DeleteFunc(found, func(name string) bool {
+		return strings.HasPrefix(filepath.Base(name), "temp-") || part.MatchString(name)
+	})
+	switch len(found) {
+	case 0:
+		return nil, fmt.Errorf("%s has no *.rdb, *.aof or manifest: name the file", dir)
+	case 1:
+		return partsOf(filepath.Join(dir, found[0]))
+	}
+	return nil, fmt.Errorf("%s has %.300s: name one (with `appendonly yes` Redis loads the "+
+		"append-only file or its manifest, else the RDB file)", dir, strings.Join(found, " and "))
 }
 
 // manifestLine matches a file's name, which is quoted if it has spaces, and its type.

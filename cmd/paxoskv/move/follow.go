@@ -1,9 +1,12 @@
 package move
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 
@@ -43,6 +46,10 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 	err = f.copy(ctx, running)
 	if !keep() {
 		return errInterrupted
+	} else if errors.As(err, new(errNoReplica)) {
+		i.Warn("%v; copying with SCAN and DUMP, which follows no writes: its writers must be stopped",
+			err)
+		return i.fromScan(ctx)
 	} else if err != nil {
 		return err
 	}
@@ -87,9 +94,17 @@ func (f *follower) close() {
 	}
 }
 
+// errNoReplica says that a server lacks or forbids the commands of a replica.
+type errNoReplica struct{ error }
+
 // copy asks for all keys, and puts them. It keeps the connection alive until running ends.
 func (f *follower) copy(ctx, running context.Context) error {
-	if err := f.ask(); err != nil {
+	if err := f.checkSource(); err != nil {
+		return err
+	}
+	if err := f.ask(); says(err, "ERR") || says(err, "NOPERM") {
+		return errNoReplica{err}
+	} else if err != nil {
 		return err
 	}
 	go func() { // a source drops a replica that is silent for a minute
@@ -101,14 +116,33 @@ func (f *follower) copy(ctx, running context.Context) error {
 	if err != nil {
 		return err
 	}
-	r, err := rdb.NewReader(f.source.in)
-	if err != nil {
-		return f.source.lostIn(err)
+	f.holding = true
+	var from io.Reader = f.source.in
+	if f.replaces {
+		f.checking = true
+		checked, err := spool(f.source.name, func(out io.Writer) error {
+			return f.putFile(ctx, io.TeeReader(from, out), end)
+		})
+		if err != nil {
+			return err
+		}
+		defer checked.Close()
+		f.checking, f.keys = false, 0
+		from = bufio.NewReaderSize(io.NewSectionReader(checked, 0, checked.size), batchBytes)
+		end = func(int64) error { return nil }
 	}
 	if err := f.begin(); err != nil {
 		return err
 	}
-	f.holding = true
+	return f.putFile(ctx, from, end)
+}
+
+// putFile puts the keys of the source's RDB file. See link.receive for end.
+func (f *follower) putFile(ctx context.Context, from io.Reader, end func(int64) error) error {
+	r, err := rdb.NewReader(from)
+	if err != nil {
+		return f.source.lostIn(err)
+	}
 	if err := f.putAll(ctx, r, f.source.lostIn); err != nil {
 		return err
 	}
@@ -116,12 +150,12 @@ func (f *follower) copy(ctx, running context.Context) error {
 		return err
 	}
 	f.database = r.Selected
-	f.tell("copied %s, %s, in %s", count(f.keys, "key"), megabytes(r.Offset()), f.took())
+	f.tell("%s %s, %s, in %s", f.verb(), count(f.keys, "key"), megabytes(r.Offset()), f.took())
 	return nil
 }
 
-// ask asks the source to take a new replica.
-func (f *follower) ask() error {
+// checkSource refuses a server that does not have all keys, or that is a store.
+func (f *follower) checkSource() error {
 	name := f.source.name
 	info, err := f.source.info("server")
 	if err != nil {
@@ -137,6 +171,12 @@ func (f *follower) ask() error {
 	case "sentinel":
 		return fmt.Errorf("%s is a Sentinel: name the server that it watches", name)
 	}
+	return nil
+}
+
+// ask asks the source to take a new replica.
+func (f *follower) ask() error {
+	name := f.source.name
 	if _, err := f.source.do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return err
 	}

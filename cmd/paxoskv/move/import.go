@@ -16,7 +16,7 @@ import (
 
 // Import says what to import.
 type Import struct {
-	Source Server // an Address without "://" is the path of a file or a directory
+	Source Server // an Address without "://" is the path of a file or a directory, or "-"
 	To     Server
 	Flush  bool      // delete the store's keys first; else it must have none
 	Skip   bool      // leave out what the store cannot take, and go on
@@ -31,6 +31,7 @@ type importer struct {
 	progress
 	target   *link
 	largest  int  // bytes of a command
+	replaces bool // the store had keys
 	checking bool // nothing is sent
 	changed  bool // the store may have been
 	holding  bool // see deadlines.go
@@ -41,8 +42,8 @@ type importer struct {
 	selected int      // the store's database after batch
 	database int      // of the source's next command
 
-	keys, expired, commands, skipped int64
-	warned                           map[string]bool
+	keys, expired, commands, skipped, hyperLogLogs int64
+	warned                                         map[string]bool
 }
 
 // origin names a command in errors.
@@ -104,7 +105,9 @@ func (i *importer) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n, err := i.size(); err != nil {
+	n, err := i.size()
+	i.replaces = n > 0
+	if err != nil {
 		return err
 	} else if n > 0 && !i.Flush {
 		return fmt.Errorf("the store at %s has %s: --flush deletes all of them first",
@@ -158,7 +161,7 @@ func (i *importer) size() (sum int64, err error) {
 	return sum, err
 }
 
-// begin is called when the source is known to deliver.
+// begin is called when the source is known to be whole, or the store has nothing to lose.
 func (i *importer) begin() (err error) {
 	if i.Flush {
 		i.changed = true
@@ -263,6 +266,9 @@ func (i *importer) finish() (summary string, err error) {
 	summary = fmt.Sprintf("the store has %s after %s", count(n, "key"), i.took())
 	if i.expired > 0 {
 		summary += fmt.Sprintf(", without %d that had expired", i.expired)
+	}
+	if i.hyperLogLogs > 0 {
+		summary += " (no command here reads " + count(i.hyperLogLogs, "HyperLogLog") + ")"
 	}
 	if i.skipped > 0 {
 		summary += fmt.Sprintf("; left out: %d", i.skipped)

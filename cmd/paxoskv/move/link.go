@@ -21,12 +21,14 @@ import (
 
 // Server says how to reach a store or a Redis.
 type Server struct {
-	// Address is host:port, redis://[user:password@]host[:port], the same with rediss:// for TLS,
-	// or unix:///path.
+	// Address is host:port, redis://[[user:]password@]host[:port], the same with rediss:// for
+	// TLS, or unix:///path. With a PasswordFile a single word before the @ is the user.
 	Address      string
 	PasswordFile string // "": the password is in Address, or there is none
 	CAFile       string // with the certificates to trust; "": those of the system
-	Flags        string // what the flags for these two files begin with, for errors
+	Flags        string // what the flags for these files begin with, for errors
+	CertFile     string // with the client's certificate; "": none
+	KeyFile      string // with its private key; "": CertFile has it
 }
 
 // patience is how long a server may be silent. Redis pings its replicas every ten seconds.
@@ -37,6 +39,8 @@ type link struct {
 	net.Conn
 	name string // the address without a password
 	in   resp.Reader
+
+	wantsCertificate bool // the server has asked for one
 }
 
 func (l *link) Read(b []byte) (int, error) {
@@ -56,7 +60,7 @@ func (s Server) parse() (*url.URL, error) {
 		return u, nil
 	case err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "":
 		return nil, errors.New("an address is malformed: write host:port, " +
-			"redis://[user:password@]host[:port], rediss://… for TLS, or unix:///path")
+			"redis://[[user:]password@]host[:port], rediss://… for TLS, or unix:///path")
 	case u.Path != "" && u.Path != "/" && u.Path != "/0":
 		return nil, errors.New("an address names a database, but all are copied: leave it out")
 	}
@@ -70,7 +74,11 @@ func (s Server) dial(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	inAddress, _ := u.User.Password()
+	user := u.User.Username()
+	inAddress, hasBoth := u.User.Password()
+	if !hasBoth && s.PasswordFile == "" { // as redis-cli reads it
+		user, inAddress = "", user
+	}
 	passwords := []string{inAddress}
 	if s.PasswordFile != "" {
 		passwords, err = password.Read(s.PasswordFile)
@@ -79,24 +87,42 @@ func (s Server) dial(ctx context.Context) (*link, error) {
 		}
 	}
 	l := &link{name: u.Host + u.Path}
-	if l.Conn, err = s.connect(ctx, u); err != nil {
-		return nil, fmt.Errorf("cannot reach %s: %w", l.name, err)
+	l.Conn, err = s.connect(ctx, u, l)
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach %s: %w", l.name, s.explain(l, err))
 	}
 	l.in.Reader = bufio.NewReaderSize(l, batchBytes)
 	defer context.AfterFunc(ctx, func() { l.Close() })()
-	err = s.greet(l, u.User.Username(), passwords)
+	err = s.greet(l, user, passwords)
 	if err != nil {
 		l.Close()
-		return nil, err
+		return nil, s.explain(l, err)
 	}
 	return l, nil
 }
 
-func (s Server) connect(ctx context.Context, u *url.URL) (net.Conn, error) {
+// explain adds advice about certificates to an error of a new connection. With TLS 1.3 a server
+// refuses a client after the handshake, and a reset may overtake its alert.
+func (s Server) explain(l *link, err error) error {
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w: name its authority's certificate with %stls-ca", err, s.Flags)
+	case !l.wantsCertificate || l.in.Offset > 0:
+		return err
+	case s.Flags == "--": // no replica asks for one, so there is no flag
+		return fmt.Errorf("%w: it wants a client certificate: name a replica of the store", err)
+	}
+	return fmt.Errorf("%w: it wants a client certificate from an authority that it trusts: name "+
+		"one with %stls-cert and %[2]stls-key", err, s.Flags)
+}
+
+func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, error) {
 	d := net.Dialer{Timeout: patience}
 	switch {
-	case u.Scheme != "rediss" && s.CAFile != "":
-		return nil, fmt.Errorf("%stls-ca is for an address that begins with rediss://", s.Flags)
+	case u.Scheme != "rediss" && s.CAFile+s.CertFile+s.KeyFile != "":
+		return nil, fmt.Errorf("%stls-* is for an address that begins with rediss://", s.Flags)
+	case s.KeyFile != "" && s.CertFile == "":
+		return nil, fmt.Errorf("%stls-key needs %[1]stls-cert", s.Flags)
 	case u.Scheme == "unix":
 		return d.DialContext(ctx, "unix", u.Path)
 	case u.Scheme == "redis":
@@ -111,11 +137,20 @@ func (s Server) connect(ctx context.Context, u *url.URL) (net.Conn, error) {
 			return nil, fmt.Errorf("%stls-ca: %s has no certificate in PEM", s.Flags, s.CAFile)
 		}
 	}
-	c, err := secure.DialContext(ctx, "tcp", u.Host)
-	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		err = fmt.Errorf("%w: name its authority's certificate with %stls-ca", err, s.Flags)
+	own := new(tls.Certificate)
+	if s.CertFile != "" {
+		pair, err := tls.LoadX509KeyPair(s.CertFile, cmp.Or(s.KeyFile, s.CertFile))
+		if err != nil {
+			return nil, fmt.Errorf("%stls-cert and %[1]stls-key: %w", s.Flags, err)
+		}
+		own = &pair
 	}
-	return c, err
+	secure.Config.GetClientCertificate = func(*tls.CertificateRequestInfo) (
+		*tls.Certificate, error) {
+		l.wantsCertificate = true
+		return own, nil
+	}
+	return secure.DialContext(ctx, "tcp", u.Host)
 }
 
 // greet gives the password, and waits while the server loads its data or runs a long script.
@@ -167,9 +202,14 @@ func (l *link) do(args ...string) (any, error) {
 	if err := l.send(args...); err != nil {
 		return nil, err
 	}
+	return l.reply(args[0])
+}
+
+// reply reads the reply to a command that was sent.
+func (l *link) reply(command string) (any, error) {
 	reply, err := l.in.Reply()
 	if refusal, ok := reply.(resp.Error); ok {
-		return nil, fmt.Errorf("%s refuses %s: %w", l.name, args[0], refusal)
+		return nil, fmt.Errorf("%s refuses %s: %w", l.name, command, refusal)
 	}
 	return reply, l.lost(err)
 }

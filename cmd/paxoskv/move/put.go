@@ -53,6 +53,7 @@ func (i *importer) put(k *rdb.Key) error {
 		i.expired++
 		return nil
 	}
+	i.warnOfHyperLogLog(k, string(k.Text[:min(len(k.Text), hyperLogLogHeader)]))
 	first, more := split(k.Name, k.Value)
 	restore := []string{"RESTORE", k.Name, "0", string(rdb.Dump(&first)), "REPLACE", "ABSTTL"}
 	switch {
@@ -63,6 +64,21 @@ func (i *importer) put(k *rdb.Key) error {
 		more = append(more, []string{"PEXPIREAT", k.Name, i.deadline(k.Deadline)})
 	}
 	return i.add(origin{"RESTORE", k.Database, k.Name}, append([][]string{restore}, more...)...)
+}
+
+// hyperLogLogHeader is the size of "HYLL", an encoding of 0 or 1, padding and a cached count.
+const hyperLogLogHeader = 16
+
+// warnOfHyperLogLog warns of the first string that is a HyperLogLog, and counts the others.
+func (i *importer) warnOfHyperLogLog(k *rdb.Key, text string) {
+	if i.checking || len(text) < hyperLogLogHeader || text[:4] != "HYLL" || text[4] > 1 {
+		return
+	}
+	i.hyperLogLogs++
+	if i.hyperLogLogs == 1 {
+		i.Warn("%s is a HyperLogLog: paxoskv keeps and exports such keys as strings, but has no "+
+			"PFCOUNT or PFADD", k.Where())
+	}
 }
 
 // pieceBytes is about how much of a value one command has. A store takes no command as large as its

@@ -50,34 +50,39 @@ func (i *importer) replay(commands [][]string) (err error) {
 				return fmt.Errorf("the source selects the database %.40q", args[1])
 			}
 		} else if isWrite(args) {
-			if err := i.write(args); err != nil {
-				return err
+			i.commands++
+			for _, older := range downgrade(args) {
+				if err := i.write(args[0], older); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
 }
 
-func (i *importer) write(args []string) error {
-	i.commands++
-	// Redis 8 passes on HINCRBYFLOAT so. No field has a deadline here.
-	if len(args) > 5 && args[0] == "HSETEX" && strings.EqualFold(args[2]+args[3], "KEEPTTLFIELDS") {
-		args = append([]string{"HSET", args[1]}, args[5:]...)
-	}
-	from := origin{command: args[0], database: i.database}
+// write sends a command that stands for the source's command of some name.
+func (i *importer) write(name string, args []string) error {
+	from := origin{command: name, database: i.database}
 	command, err := store.Check(shape(args))
 	if command != nil && command.First > 1 && command.First < len(args) {
 		from.key = args[command.First]
+	} else if args[0] == "EVAL" && len(args) > 3 {
+		from.key = args[3]
 	} else if len(args) > 1 {
 		from.key = args[1]
 	}
 	switch {
+	case args[0] == "HSETEX":
+		return i.skip(fmt.Errorf("%v: paxoskv has no fields of hashes that expire", from))
 	case store.Lookup([]byte(args[0])) == nil:
 		return i.skip(fmt.Errorf("%v: paxoskv has no such command", from))
 	case err != nil:
 		return i.skip(fmt.Errorf("%v: %w", from, err))
 	case args[0] == "RESTORE":
 		return i.restore(from, args)
+	case args[0] == "SET":
+		i.warnOfHyperLogLog(&rdb.Key{Database: from.database, Name: from.key}, args[2])
 	}
 	return i.add(from, i.translate(args))
 }
@@ -141,8 +146,6 @@ func (i *importer) translate(args []string) []string {
 		return i.translateSet([]string{"SET", args[1], args[3], units[name], args[2]})
 	case "SET":
 		return i.translateSet(args)
-	case "XADD", "XTRIM":
-		return withoutLimit(args)
 	}
 	return args
 }
@@ -162,27 +165,4 @@ func (i *importer) translateSet(args []string) []string {
 		}
 	}
 	return set
-}
-
-// withoutLimit drops the option LIMIT. A server passes on "~" as "=" with what it has trimmed to,
-// and leaves LIMIT, which only a replica takes then. KEEPREF of Redis 8 names what always happens.
-func withoutLimit(args []string) []string {
-	for n := 2; n < len(args); {
-		switch strings.ToUpper(args[n]) {
-		case "LIMIT":
-			args = slices.Delete(args, n, min(n+2, len(args)))
-		case "KEEPREF":
-			args = slices.Delete(args, n, n+1)
-		case "NOMKSTREAM":
-			n++
-		case "MAXLEN", "MINID":
-			if n++; n < len(args) && (args[n] == "=" || args[n] == "~") {
-				n++
-			}
-			n++
-		default:
-			return args
-		}
-	}
-	return args
 }

@@ -24,8 +24,20 @@ func TestTranslate(t *testing.T) {
 		"XADD k MINID 5 1-1 LIMIT 9":        "XADD k MINID 5 1-1 LIMIT 9",
 		"XTRIM k MINID = 5 limit 9 KEEPREF": "XTRIM k MINID = 5",
 		"XTRIM k MAXLEN":                    "XTRIM k MAXLEN",
+		"XADD k ACKED 1-1 a b":              "XADD k 1-1 a b",
+		"MSETEX 2 a 1 b 2 XX KEEPTTL":       "SET a 1 KEEPTTL; SET b 2 KEEPTTL",
+		"MSETEX 1 a 1 NX PXAT 5":            "SET a 1 PXAT 7000000000000005",
+		"MSETEX 2 a 1":                      "MSETEX 2 a 1",
+		"HSETEX h fnx fields 1 f v KEEPTTL": "HSET h f v",
+		"HSETEX h FIELDS 1 f v PXAT 5":      "HSETEX h FIELDS 1 f v PXAT 5",
+		"HGETDEL fields FIELDS 2 f g":       "HDEL fields f g",
+		"XACKDEL k g IDS":                   "XACKDEL k g IDS",
 	} {
-		if got := strings.Join(i.translate(strings.Fields(line)), " "); got != want {
+		var all []string
+		for _, args := range downgrade(strings.Fields(line)) {
+			all = append(all, strings.Join(i.translate(args), " "))
+		}
+		if got := strings.Join(all, "; "); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}

@@ -136,6 +136,26 @@ func (p *packed) ziplistElement() string {
 	return ""
 }
 
+// zipmap returns the fields and values of a small hash of Redis 2.4 and before.
+func (d *decoder) zipmap() (all []string) {
+	const big = 254 // as a length: four bytes follow; as the count: unknown
+	p := packed{d, d.bytes()}
+	length := func() int {
+		if n := p.byte(); n < big {
+			return int(n)
+		}
+		return p.uint32()
+	}
+	count := int(p.byte())
+	for len(p.rest) > 1 && d.ok() {
+		field, size, unused := p.text(length()), length(), p.byte()
+		all = append(all, field, p.text(size))
+		p.take(int(unused))
+	}
+	d.expect(p.byte() == endOfPack && (count == big || 2*count == len(all)), malformedPack)
+	return all
+}
+
 // intset returns the members of a set of integers.
 func (d *decoder) intset() (members []string) {
 	p := packed{d, d.bytes()}

@@ -5,7 +5,7 @@
 // value, a version and a checksum (payload.go). A value has one of several forms (value.go). Small
 // ones are packed into a string (packed.go), and so are the entries of a stream (stream.go).
 //
-// The package reads what Redis 2.6 to 8.8 and Valkey 7 to 9 write. It writes the plain forms, in
+// The package reads what Redis up to 8.8 and Valkey 7 to 9 write. It writes the plain forms, in
 // the oldest version that has them: that of Redis 5, or that of Redis 7.0 for streams.
 //
 // No input is trusted: a length gets memory only as its bytes arrive. What Dump and Undump return
@@ -111,6 +111,7 @@ const (
 	formHash         = 4
 	formZset         = 5
 	formModule       = 7
+	formZipmap       = 9
 	formListZiplist  = 10
 	formIntset       = 11
 	formZsetZiplist  = 12

@@ -184,6 +184,23 @@ func TestForms(t *testing.T) {
 	}
 }
 
+// Files may have zipmaps. RESTORE refuses them on every version of the store.
+func TestZipmap(t *testing.T) {
+	for body, want := range map[string]string{
+		"\x02\x01a\x01\x02b..\x01c\x00\x00\xff":  "hash [] [a b c ]",
+		"\xfe\x01a\xfe\x01\x00\x00\x00\x00b\xff": "hash [] [a b]",
+		"\x02\x01a\x01\x00b\xff":                 malformedPack,
+		"\x01\x01a\x01\x09b\xff":                 malformedPack,
+	} {
+		body = string(rune(len(body))) + body
+		got := fmt.Sprint(readAll([]byte("REDIS0003\x09\x01h" + body + "\xff")))
+		_, err := Undump(seal(6, "\x09"+body), 1<<20)
+		if err == nil || !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s; as a payload: %v", body, got, want, err)
+		}
+	}
+}
+
 // An element of 16,383 bytes ends in one of two ways, as the server's version has it.
 func TestDisputedLength(t *testing.T) {
 	field := strings.Repeat("x", 16378)

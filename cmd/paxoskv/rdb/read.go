@@ -119,7 +119,12 @@ func (r *Reader) key(form byte, k *Key) error {
 	}
 	r.last = *k
 	r.keys++
-	switch k.Value = d.value(form); {
+	if form == formZipmap { // older than DUMP, so no payload has it
+		k.Value = Value{Kind: "hash", Elements: d.zipmap()}
+	} else {
+		k.Value = d.value(form)
+	}
+	switch {
 	case !d.ok():
 		return fmt.Errorf("at byte %d, in %s: %w", d.offset, k.Where(), d.err)
 	case d.lacks != "":
