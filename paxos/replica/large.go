@@ -229,8 +229,8 @@ func (s *submission) failed(err error) error {
 	for _, q := range s.waiting[1:] {
 		unsent = errors.Is(q.giveUp(), ErrNotApplied) || unsent
 	}
-	if f, ok := err.(*failure); ok && unsent {
-		return &failure{ErrNotApplied, f.why}
+	if f, ok := err.(*Error); ok && unsent {
+		return &Error{ErrNotApplied, f.Cause, f.Diagnosis, f.FullDisk}
 	}
 	return err
 }

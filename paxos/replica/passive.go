@@ -129,5 +129,5 @@ func (c Call) GiveUp() error {
 		return c.request.giveUp()
 	}
 	fate := c.parts.waiting[0].giveUp()
-	return c.parts.failed(&failure{fate, errors.New("its caller has gone")})
+	return c.parts.failed(&Error{Outcome: fate, Cause: errors.New("its caller has gone")})
 }

@@ -76,7 +76,7 @@ func (w *waitlist) fail(why error) {
 		if r.internal {
 			w.append(r, r)
 		} else if r.state.CompareAndSwap(waiting, state) {
-			r.finish(nil, &failure{ErrNotApplied, why})
+			r.finish(nil, &Error{Outcome: ErrNotApplied, Cause: why})
 		}
 		r = next
 	}

@@ -76,7 +76,7 @@ func (s *Server) takeQuestion(asker uint16, number uint64, words [][]byte, heard
 
 // answerOthers answers questions until the server ends. Those that wait share a note.
 func (s *Server) answerOthers() {
-	s.running.Go(s.keepRoll)
+	s.running.Go(s.announce)
 	for {
 		note, size := store.Note([]byte(noteAnswer), decimal(s.Node)), 0
 		for size == 0 || size < largestBurst && len(s.others.asked) > 0 {

@@ -52,7 +52,7 @@ func configGet(c *conn, args [][]byte) error {
 			}
 		}
 	}
-	c.fields(found...)
+	c.out.Fields(found...)
 	return nil
 }
 

@@ -188,10 +188,10 @@ func (p pipes) Accept() (net.Conn, error) { return <-p.made, nil }
 func TestTooManyClients(t *testing.T) {
 	s := New(Config{})
 	for range mostClients {
-		s.clients.add(&conn{Server: s})
+		s.clients.add(&conn{Server: s, endpoint: &s.endpoint})
 	}
 	l := pipes{made: make(chan net.Conn)}
-	go s.accept(l)
+	go s.accept(l, &s.endpoint)
 	var clients [2]net.Conn
 	for i := range clients {
 		var server net.Conn
@@ -201,15 +201,5 @@ func TestTooManyClients(t *testing.T) {
 	_ = clients[1].SetDeadline(time.Now().Add(patience))
 	if text, err := io.ReadAll(clients[1]); !strings.HasPrefix(string(text), "-ERR max number") {
 		t.Errorf("the client got %q, %v", text, err)
-	}
-}
-
-// What clients publish as if they were replicas takes little memory.
-func TestHelloThatIsTooLong(t *testing.T) {
-	s := New(Config{})
-	s.hear("2 " + strings.Repeat("x", longestHello))
-	s.hear("3 127.0.0.1:1")
-	if got := s.peers.list(); len(got) != 1 {
-		t.Errorf("%d replicas were heard", len(got))
 	}
 }

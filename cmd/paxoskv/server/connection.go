@@ -48,19 +48,19 @@ var (
 )
 
 func ping(c *conn, args [][]byte) error {
-	stall := c.stalled()
+	stall, hasKeys := c.stalled(), !c.isSentinel()
 	switch {
 	case len(args) > 2:
 		return errors.New("ERR wrong number of arguments for 'ping' command")
-	case stall != nil: // also after a start: LOADING would promise that it ends
+	case hasKeys && stall != nil: // also after a start: LOADING would promise that it ends
 		return fmt.Errorf("BUSY %w", stall)
-	case c.loading():
+	case hasKeys && c.loading():
 		return errDown{errLoading}
 	case c.out.Protocol == 2 && c.subscribed() > 0:
 		c.out.Array(2)
 		c.out.Text("pong")
 		c.out.Bulk(bytes.Join(args[1:], nil))
-	case c.replica != nil && c.replica.Refusal() != nil:
+	case hasKeys && c.replica != nil && c.replica.Refusal() != nil:
 		// A lost quorum is no such error: clients that begin with PING can still ask SENTINEL, and
 		// read after READONLY.
 		return errDown{c.replica.Refusal()}

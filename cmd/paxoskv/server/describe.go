@@ -100,8 +100,8 @@ func documents(c *conn, args [][]byte) error {
 	c.out.Map(len(all))
 	for _, command := range all {
 		c.out.Text(command.Name)
-		c.fields("summary", "see redis.io/commands/"+strings.ToLower(command.Name), "since", "1.0.0",
-			"group", "generic")
+		c.out.Fields("summary", "see redis.io/commands/"+strings.ToLower(command.Name),
+			"since", "1.0.0", "group", "generic")
 	}
 	return nil
 }

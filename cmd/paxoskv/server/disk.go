@@ -1,11 +1,9 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -38,13 +36,18 @@ const diskPause = time.Second
 // diskCommands has the question of other replicas. They have no password, so it tells no path.
 var diskCommands = []command{
 	row("sentinel|disk", 2, beforeAuth, func(c *conn, _ [][]byte) error {
-		c.out.Bool(c.monitored().replica.FullDisk() != "")
+		c.out.Bool(c.replica.FullDisk() != "")
 		return nil
 	}),
 }
 
 // freeSpace is what every text about a full disk advises.
 const freeSpace = "free some space on that disk"
+
+// fullDisk is a cause that says which disk is full.
+type fullDisk string
+
+func (d fullDisk) Error() string { return string(d) }
 
 // errFullDisk has the code by which Redis refuses writes while it cannot write its log.
 type errFullDisk struct{ disk string }
@@ -62,7 +65,7 @@ func (s *Server) runWatched(how access, run func() ([]byte, error)) ([]byte, err
 	result, err := run()
 	d.end(turn)
 	if down, is := err.(errDown); is && down.why != errLoading {
-		if full := d.full.Load(); full != nil && !strings.Contains(down.Error(), freeSpace) {
+		if full := d.full.Load(); full != nil && !errors.As(down.why, new(fullDisk)) {
 			err = errDown{fmt.Errorf("%w; %s", down.why, *full)}
 		}
 	}
@@ -95,7 +98,7 @@ func (s *Server) watchDisks() {
 			if s.peek(func() {}) { // else the store works on a long request
 				d.stopped.Store(true)
 				if slow {
-					s.endWaits(errors.New(full))
+					s.endWaits(fullDisk(full))
 				}
 			}
 		case <-s.ended.Done():
@@ -129,23 +132,8 @@ func (s *Server) findFullDisk() string {
 	if own := s.replica.FullDisk(); own != "" {
 		return fmt.Sprintf("the disk of replica %d is full: %s", s.Node, own)
 	}
-	for _, p := range s.peers.known() {
-		if s.hasFullDisk(p.address) {
-			return fmt.Sprintf("the disk of replica %d is full: %s", p.node, freeSpace)
-		}
+	if node := s.sentinel.FullDisk(); node != 0 {
+		return fmt.Sprintf("the disk of replica %d is full: %s", node, freeSpace)
 	}
 	return ""
-}
-
-func (s *Server) hasFullDisk(address string) bool {
-	c, err := s.dialPeer(address)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	defer context.AfterFunc(s.ended, func() { c.Close() })()
-	_ = c.SetDeadline(time.Now().Add(heartbeatTimeout))
-	fmt.Fprint(c, "SENTINEL DISK\r\n")
-	answer, _ := bufio.NewReaderSize(c, 16).ReadSlice('\n')
-	return string(answer) == ":1\r\n"
 }

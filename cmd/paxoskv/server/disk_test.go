@@ -1,8 +1,10 @@
 package server
 
 import (
-	"errors"
+	"context"
 	"testing"
+
+	"wirepaxos/paxos/replica"
 )
 
 // A client that hears of a full window hears of the full disk too, and reads go on beside one.
@@ -10,12 +12,11 @@ func TestErrorsNameTheFullDisk(t *testing.T) {
 	s, full := New(Config{}), "the disk of replica 2 is full: "+freeSpace
 	s.disks.full.Store(&full)
 	s.disks.stopped.Store(true)
-	for why, want := range map[string]string{
-		"window full":               "CLUSTERDOWN window full; " + full,
-		"window full; " + freeSpace: "CLUSTERDOWN window full; " + freeSpace,
-	} {
+	for own, named := range map[string]string{"": full, "its own": "its own"} {
+		want := "CLUSTERDOWN this replica gets no answer from the cluster: window full; " + named
+		why := &replica.Error{Cause: context.Canceled, Diagnosis: "window full", FullDisk: own}
 		_, err := s.runWatched(writes, func() ([]byte, error) {
-			return nil, errDown{errors.New(why)}
+			return nil, errDown{reason(why)}
 		})
 		if err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)

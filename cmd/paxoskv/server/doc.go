@@ -23,13 +23,11 @@
 // A command that has to wait for an element runs in the log, finds nothing, and runs again when
 // there is one (block.go). Messages go through the log, and each replica hands them to its
 // subscribers (hub.go), through a buffer of each (outbox.go). Answers about clients and subscribers
-// cover all replicas (others.go), and so does the search for a full disk (disk.go). An export is
+// cover all replicas (notes.go), and so does the search for a full disk (disk.go). An export is
 // written from a frozen state, by the goroutine of its connection (export.go).
 //
-// To clients with Sentinel support each replica is a Sentinel (sentinel.go). The replicas tell each
-// other their addresses through the log (peers.go), watch each other (heartbeat.go), and agree on
-// one that all of them name as the master (primary.go). A replica may have two more ports, on which
-// it is only a Sentinel or only a read-only copy (ports.go).
+// To clients with Sentinel support each replica is a Sentinel (package sentinel). A replica may
+// have two more ports, on which it is only a Sentinel or only a read-only copy (ports.go).
 //
 // While the replica reaches no quorum, clients are told so at once. If the quorum is lost while a
 // request is under way, nobody may know whether it was applied: then the connection closes.

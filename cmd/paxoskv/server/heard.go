@@ -24,9 +24,11 @@ const heardQuestion = "heard"
 // subscribers of all replicas. One question serves all of them.
 func (s *Server) runCounting(r store.Request) ([]byte, error) {
 	commands := r.Commands
-	// An empty note finds out whether the level has risen.
-	if !slices.ContainsFunc(commands, isPublish) ||
-		!s.others.inForce.Load() && !s.tell(store.Note([]byte(noteAnswer))) {
+	publishes := slices.ContainsFunc(commands, isPublish)
+	if publishes && !s.others.inForce.Load() {
+		s.tell(store.Note([]byte(noteAnswer))) // finds out whether the level has risen
+	}
+	if !publishes || !s.others.inForce.Load() {
 		return s.run(&r, writes)
 	}
 	q, note := s.newQuestion([]byte(heardQuestion))

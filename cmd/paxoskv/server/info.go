@@ -33,7 +33,7 @@ func role(c *conn, _ [][]byte) error {
 		c.out.Array(1)
 		c.out.Text(c.Primary)
 	case c.isReadOnly():
-		host, port := c.primaryAddress()
+		host, port := c.view().PrimaryAddress()
 		number, _ := strconv.ParseInt(port, 10, 64)
 		c.out.Array(5)
 		c.out.Text("slave")
@@ -66,7 +66,7 @@ var sections = []section{
 		line("os", "Linux "+kernel()+" "+runtime.GOARCH)
 		line("arch_bits", 64)
 		line("process_id", os.Getpid())
-		line("run_id", c.monitored().runID())
+		line("run_id", c.sentinel.RunID)
 		line("tcp_port", c.ownPort())
 		line("server_time_usec", time.Now().UnixMicro())
 		line("uptime_in_seconds", uptime)
@@ -75,7 +75,11 @@ var sections = []section{
 	{"Clients", func(c *conn, line func(string, any)) {
 		line("connected_clients", c.clients.count())
 		line("maxclients", mostClients)
-		line("blocked_clients", c.waiters.count.Load())
+		blocked := c.waiters.count.Load()
+		if c.isSentinel() {
+			blocked = 0
+		}
+		line("blocked_clients", blocked)
 	}},
 	{"Memory", func(c *conn, line func(string, any)) {
 		resident := residentBytes()
@@ -120,7 +124,7 @@ var sections = []section{
 	}},
 	{"Replication", func(c *conn, line func(string, any)) {
 		if c.isReadOnly() {
-			host, port := c.primaryAddress()
+			host, port := c.view().PrimaryAddress()
 			line("role", "slave")
 			line("master_host", host)
 			line("master_port", port)
@@ -133,9 +137,8 @@ var sections = []section{
 		line("paxoskv_node", c.Node)
 		line("paxoskv_leads", yesNo(c.replica.Leads()))
 		line("paxoskv_quorum", yesNo(c.quorum.lost() == nil))
-		agreed, _ := c.primary.get()
-		line("paxoskv_master", agreed.Address)
-		line("paxoskv_peers", strings.Join(c.peers.list(), ","))
+		line("paxoskv_master", c.sentinel.Agreed())
+		line("paxoskv_peers", strings.Join(c.sentinel.Addresses(), ","))
 	}},
 	{"CPU", func(_ *conn, line func(string, any)) {
 		var u unix.Rusage
@@ -163,16 +166,9 @@ var sections = []section{
 // sentinelSections are those of a Sentinel's port.
 var sentinelSections = []section{sections[0], sections[1],
 	{"Sentinel", func(c *conn, line func(string, any)) {
-		named, _ := c.monitored().named()
-		status := "ok"
-		if named.health == down {
-			status = "sdown"
-		}
-		host, port := c.split(named.address)
 		line("sentinel_masters", 1)
 		line("sentinel_tilt", 0)
-		line("master0", fmt.Sprintf("name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d",
-			c.Primary, status, host, port, len(c.readOnlyPeers()), len(c.sentinelPeers())+1))
+		line("master0", c.view().Summary())
 	}},
 }
 

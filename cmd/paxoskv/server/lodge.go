@@ -69,7 +69,7 @@ func (c *conn) lodge() bool {
 // isOrdinary reports whether the connection's commands go to the store as they are.
 func (c *conn) isOrdinary() bool {
 	return c.trusted && !c.closing && !c.stale && c.mute == talks && c.transaction == nil &&
-		len(c.watches) == 0 && !c.outbox.open && c.in.isSmall()
+		len(c.watches) == 0 && !c.outbox.open && c.in.isSmall() && !c.isSentinel()
 }
 
 // takesCommon reports whether nothing keeps requests from running.

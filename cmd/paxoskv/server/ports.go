@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,16 +13,19 @@ import (
 // Some clients check that a server has the role which a Sentinel gave it. The port for all commands
 // is always a master. So a replica may have a port for each other role.
 
+// endpoint has the clients that see each other and share limits.
+type endpoint struct {
+	clients clients
+	hub     hub
+	statistics
+}
+
 // sentinelListener accepts clients that take this replica for a Sentinel and nothing else. They
-// need no password. A Server of their own has them, which has no replica: they can neither see keys
-// nor hear the messages of other clients, and they take no other client's place.
+// need no password. They have an endpoint of their own, so they hear no messages of other clients
+// and take no other client's place.
 type sentinelListener struct{ net.Listener }
 
-// isSentinel reports whether this is the server of a Sentinel's port.
-func (s *Server) isSentinel() bool { return s.behind != nil }
-
-// monitored returns the server that has the replica.
-func (s *Server) monitored() *Server { return cmp.Or(s.behind, s) }
+func (c *conn) isSentinel() bool { return c.endpoint == &c.sentinelPort }
 
 // ofSentinel has the commands of a Sentinel's port, besides SENTINEL itself.
 var ofSentinel = []string{"auth", "hello", "ping", "quit", "info", "role", "subscribe", "psubscribe",

@@ -98,7 +98,9 @@ func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 		}
 	})
 	for _, s := range all.servers {
-		all.await(func() bool { return s.quorum.lost() == nil && s.watches(2) })
+		all.await(func() bool { // connections for heartbeats are no clients once they are known
+			return s.quorum.lost() == nil && s.heartbeats.Load() >= 2 && s.clients.count() == 0
+		})
 	}
 	return all
 }

@@ -2,13 +2,10 @@ package server
 
 import (
 	"context"
-	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"wirepaxos/cmd/paxoskv/store"
 )
 
 // shutdownPoll is the time between two looks at a step of a shutdown.
@@ -18,56 +15,28 @@ const shutdownPoll = time.Millisecond
 // and then answers the commands that it has begun. Each step gives up after the timeout of a probe.
 func (s *Server) shutDown() {
 	defer s.Close()
-	s.stopping.Store(true)
+	s.sentinel.Stopping.Store(true)
 	select {
 	case <-s.serving:
 	case <-s.ended.Done():
 		return
 	}
 	bound := s.quorum.atLeast(time.Duration(s.quorum.timeout.Load()))
-	for _, step := range []func(context.Context){s.replica.StepDown, s.handOverPrimary, s.drain} {
+	for _, step := range []func(context.Context){s.replica.StepDown, s.sentinel.HandOver, s.drain} {
 		ctx, cancel := context.WithTimeout(s.ended, bound)
 		step(ctx)
 		cancel()
 	}
 }
 
-// handOverPrimary has all replicas name another one as the master, if they name this one.
-func (s *Server) handOverPrimary(ctx context.Context) {
-	successor := func() (peer, bool) {
-		all := s.peers.known()
-		isUp := func(p peer) bool { return p.health == up || p.health == isPrimary } // a moment ago
-		i := slices.IndexFunc(all, isUp)
-		if i < 0 {
-			return peer{}, false
-		}
-		return all[i], true
-	}
-	agreed, _ := s.primary.get()
-	to, found := successor()
-	if agreed.Epoch == 0 || agreed.Node != s.Node || !found {
-		return
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer cancel()
-		// After an error the others replace this master as they do a dead one.
-		_, _ = s.run(store.HandOver(agreed.Epoch, to.node, to.address), writes)
-	}()
-	for ; found && ctx.Err() == nil; time.Sleep(shutdownPoll) {
-		_, found = successor() // the others may be stopping too
-	}
-}
-
 // drain ends each connection once it has the replies to the commands that were read.
 func (s *Server) drain(ctx context.Context) {
-	for _, port := range []*Server{s, s.sentinel} {
-		port.draining.Store(true)
-		for _, c := range port.clients.list() {
-			c.closeRead()
-		}
+	s.draining.Store(true)
+	all := func() []*conn { return append(s.clients.list(), s.sentinelPort.clients.list()...) }
+	for _, c := range all() {
+		c.closeRead()
 	}
-	for s.clients.count()+s.sentinel.clients.count() > 0 && ctx.Err() == nil && s.mayAnswer() {
+	for len(all()) > 0 && ctx.Err() == nil && s.mayAnswer() {
 		time.Sleep(shutdownPoll)
 	}
 }

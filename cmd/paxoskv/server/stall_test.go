@@ -22,7 +22,7 @@ func TestSupervise(t *testing.T) {
 		"stalled in start": {false, stall, stall},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newServer(Config{})
+			s := New(Config{})
 			if s.setStalled(c.stall); c.serves {
 				close(s.serving)
 			}

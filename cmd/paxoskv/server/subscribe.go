@@ -53,7 +53,9 @@ func subscribe(kind int) func(*conn, [][]byte) error {
 			c.hub.subscribe(c, kind, string(name))
 			c.notice(args[0], name, kind)
 		}
-		c.callRoll()
+		if !c.isSentinel() {
+			c.callRoll()
+		}
 		return nil
 	}
 }
@@ -145,8 +147,8 @@ func writeSubscribers(out *store.Replies, args [][]byte, answers [][]string) {
 
 // published hands a message of the log to the clients of this replica. It runs within a request.
 func (s *Server) published(toShard bool, channel, message []byte) int {
-	if string(channel) == helloChannel && !s.Store.FromClient() {
-		s.hear(string(message))
+	if string(channel) == noteHello && !s.Store.FromClient() {
+		s.noted([][]byte{channel, message}, nil)
 		return 0
 	}
 	if toShard {

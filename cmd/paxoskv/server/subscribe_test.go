@@ -120,7 +120,7 @@ func TestSlowSubscriber(t *testing.T) {
 func TestRepliesWait(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
-	c := &conn{Server: new(Server), Conn: there}
+	c := &conn{Server: new(Server), endpoint: new(endpoint), Conn: there}
 	const replies, size = 10, 1 << 20
 	go func() {
 		for range replies {

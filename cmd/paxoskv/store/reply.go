@@ -140,6 +140,14 @@ func (r *Replies) Map(n int) {
 	}
 }
 
+// Fields writes a map of names and values.
+func (r *Replies) Fields(pairs ...string) {
+	r.Map(len(pairs) / 2)
+	for _, text := range pairs {
+		r.Text(text)
+	}
+}
+
 // Pairs begins n pairs in their order. Each begins with Pair. To RESP2 they are an array of 2 × n.
 func (r *Replies) Pairs(n int) {
 	if r.Protocol == 3 {

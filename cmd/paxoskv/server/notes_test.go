@@ -28,7 +28,7 @@ func (c *trio) expectEachOther() {
 		f.Nodes = append(f.Nodes, cluster.NewNode(s.Node, cluster.Replica|cluster.Client))
 	}
 	for i, s := range c.servers {
-		c.setPatience(i, patience)
+		c.setTimeout(i, patience)
 		s.callRoll()
 		s.others.mu.Lock()
 		s.expectOthers(f)
@@ -36,11 +36,11 @@ func (c *trio) expectEachOther() {
 	}
 }
 
-func (c *trio) setPatience(i int, d time.Duration) {
+func (c *trio) setTimeout(i int, d time.Duration) {
 	o := &c.servers[i].others
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.patience = d
+	o.timeout = d
 }
 
 // awaited returns the nodes that a server waits for.
@@ -142,12 +142,12 @@ func TestSilentReplica(t *testing.T) {
 	c := all.dial(0)
 	c.expect("PUBLISH news hi => :2")
 	resume := all.stall(2)
-	all.setPatience(0, 50*time.Millisecond)
+	all.setTimeout(0, 50*time.Millisecond)
 	all.await(func() bool { // a roll call of its own may be under way
 		c.expect("PUBLISH news hi => :1")
 		return !strings.Contains(all.awaited(0), "3")
 	})
-	all.setPatience(0, 2*patience) // the client would give up before
+	all.setTimeout(0, 2*patience) // the client would give up before
 	c.expect("PUBLISH news hi => :1\nPUBSUB NUMSUB news => *2 $4 news :1")
 	resume()
 	all.await(func() bool { return all.awaited(0) == "[2 3]" })
@@ -197,7 +197,7 @@ func TestLateAnswer(t *testing.T) {
 	all := trio{servers: []*Server{s}}
 	q, _ := s.newQuestion([]byte(rollCall))
 	s.others.forget(q)
-	s.takeAnswer(2, q.number-uint64(answerPatience), nil)
+	s.takeAnswer(2, q.number-uint64(answerTimeout), nil)
 	if all.awaited(0) != "[]" || len(s.others.doubt) != 1 {
 		t.Errorf("after a late answer it waits for %s, with %d doubts", all.awaited(0),
 			len(s.others.doubt))
@@ -301,7 +301,7 @@ func TestClientIDs(t *testing.T) {
 	seen := map[uint64]bool{}
 	for range 2 {
 		for node := range uint16(3) {
-			c := &conn{Server: New(Config{Node: node + 1})}
+			c := &conn{Server: New(Config{Node: node + 1}), endpoint: new(endpoint)}
 			if c.clients.add(c); seen[c.id] || c.id >= 1<<53 {
 				t.Errorf("replica %d gives id %d after %v", node+1, c.id, seen)
 			}
@@ -332,11 +332,11 @@ func TestAnswersByLevel(t *testing.T) {
 func TestClientsCannotSayHello(t *testing.T) {
 	for _, all := range []*trio{start(t, nil), startAsking(t)} {
 		all.dial(0).expect(`
-			PUBLISH ` + helloChannel + ` "8 127.0.0.1:1" => :0
-			EVAL "return redis.call('publish', ARGV[1], ARGV[2])" 0 ` + helloChannel + ` "9 127.0.0.1:1" => :0
+			PUBLISH ` + noteHello + ` "8 127.0.0.1:1" => :0
+			EVAL "return redis.call('publish', ARGV[1], ARGV[2])" 0 ` + noteHello + ` "9 127.0.0.1:1" => :0
 			paxoskv:note ask 9 1 roll => -ERR unknown command…
 		`)
-		if known := all.servers[0].peers.list(); slices.Contains(known, "127.0.0.1:1") {
+		if known := all.servers[0].sentinel.Addresses(); slices.Contains(known, "127.0.0.1:1") {
 			t.Errorf("the replicas are %v", known)
 		}
 	}

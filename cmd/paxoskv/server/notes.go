@@ -11,9 +11,10 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Clients and subscriptions belong to one replica, but answers about them cover all. So a replica
-// asks the others, by notes in the log (store.Note), which no client can send:
+// Servers talk to each other by notes in the log, which no client can send: tell sends them, and
+// noted receives them. They announce addresses, and ask about each other's clients:
 //
+//	__paxoskv__:hello TEXT                  see sentinel.Hellos
 //	ask NODE NUMBER WORD...                 a question: see answers.go
 //	answer NODE (ASKER NUMBER N ITEM*N)...  answers to some questions
 //
@@ -25,24 +26,26 @@ import (
 const (
 	noteAsk    = "ask"
 	noteAnswer = "answer"
+	// A hello is encoded as a PUBLISH, not as a store.Note: level 0 and release 0.2.0 need that.
+	noteHello = "__paxoskv__:hello"
 )
 
-// answerPatience is how long a question waits for its answers, at least.
-const answerPatience = time.Second
+// answerTimeout is how long a question waits for its answers, at least.
+const answerTimeout = time.Second
 
 // others is what a replica knows of those that it asks.
 type others struct {
 	inForce atomic.Bool   // the log has reached the level that has notes
 	asked   chan request  // by the others, and not answered yet
-	doubt   chan struct{} // a replica that is not waited for has answered late
+	doubt   chan struct{} // a replica has started, or one that is not waited for has answered late
 
-	mu       sync.Mutex
-	patience time.Duration
-	living   map[uint16]uint64    // by node: when it last showed that, as a question's number
-	open     map[uint64]*question // by number
-	last     uint64               // the latest number
-	quiet    map[uint16]bool      // by node: it has no subscriber
-	rolled   map[uint16]uint64    // by node: the number of its latest roll call
+	mu      sync.Mutex
+	timeout time.Duration
+	living  map[uint16]uint64    // by node: when it last showed that, as a question's number
+	open    map[uint64]*question // by number
+	last    uint64               // the latest number
+	quiet   map[uint16]bool      // by node: it has no subscriber
+	rolled  map[uint16]uint64    // by node: the number of its latest roll call
 
 	calling sync.Mutex
 	called  *reach // the quorum in which this replica last called the roll
@@ -60,7 +63,7 @@ type question struct {
 func (s *Server) hearOthers() {
 	o := &s.others
 	o.asked, o.doubt = make(chan request, mostAsked), make(chan struct{}, 1)
-	o.patience, o.living, o.open = answerPatience, map[uint16]uint64{}, map[uint64]*question{}
+	o.timeout, o.living, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*question{}
 	o.quiet, o.rolled = map[uint16]bool{}, map[uint16]uint64{}
 	s.Store.Noted = s.noted
 }
@@ -104,18 +107,18 @@ func number(b []byte) uint64 {
 	return n
 }
 
-// tell puts a note into the log, and reports whether all replicas take it.
-func (s *Server) tell(note [][]byte) bool {
+// tell puts notes into the log, and reports whether they were applied.
+func (s *Server) tell(notes ...[][]byte) bool {
 	s.others.mu.Lock()
-	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.quorum.atLeast(s.others.patience))
+	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.quorum.atLeast(s.others.timeout))
 	s.others.mu.Unlock()
 	defer cancel()
 	if ctx.Err() != nil || s.disks.stopped.Load() {
 		return false
 	}
-	r := store.Request{Protocol: 2, Commands: [][][]byte{note}}
+	r := store.Request{Protocol: 2, Commands: notes}
 	_, err := s.replica.Submit(ctx, r.Append(nil))
-	return err == nil && s.others.inForce.Load()
+	return err == nil
 }
 
 // ask returns the items of the answers of the other replicas. There are none without a quorum, and
@@ -123,7 +126,7 @@ func (s *Server) tell(note [][]byte) bool {
 func (s *Server) ask(words ...[]byte) [][]string {
 	q, note := s.newQuestion(words...)
 	defer s.others.forget(q)
-	if !s.tell(note) {
+	if !s.tell(note) || !s.others.inForce.Load() {
 		return nil
 	}
 	return s.awaitAnswers(q)
@@ -134,7 +137,7 @@ func (s *Server) awaitAnswers(q *question) (answers [][]string) {
 	o := &s.others
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	ctx, cancel := context.WithTimeout(s.ended, s.quorum.atLeast(o.patience))
+	ctx, cancel := context.WithTimeout(s.ended, s.quorum.atLeast(o.timeout))
 	defer cancel()
 	for len(o.missing(q)) > 0 && ctx.Err() == nil {
 		o.mu.Unlock()
@@ -175,6 +178,12 @@ func (o *others) giveUpOn(node uint16) {
 
 // noted takes a note of any replica. It runs between two requests.
 func (s *Server) noted(words [][]byte, heard []int) {
+	if len(words) == 2 && string(words[0]) == noteHello {
+		if s.sentinel.Hear(string(words[1])) {
+			wake(s.others.doubt)
+		}
+		return
+	}
 	s.others.inForce.Store(true)
 	if len(words) < 3 || uint16(number(words[1])) == s.Node {
 		return
@@ -214,7 +223,7 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 		q.answers[node] = texts
 		wake(q.changed)
 	}
-	if q != nil || now-number < uint64(s.quorum.atLeast(o.patience)) {
+	if q != nil || now-number < uint64(s.quorum.atLeast(o.timeout)) {
 		o.living[node] = max(o.living[node], number)
 	} else if _, ok := o.living[node]; !ok {
 		wake(o.doubt)
@@ -238,23 +247,39 @@ func (s *Server) callRoll() {
 	}
 }
 
-// rollPause is how often a replica without a quorum looks whether it can call the roll.
-const rollPause = 50 * time.Millisecond
+// helloPause is how often a replica repeats its addresses, in case another one has missed them.
+const helloPause = time.Minute
 
-// keepRoll calls the roll when this replica or another one is back, until the server ends.
-func (s *Server) keepRoll() {
-	for s.ended.Err() == nil {
-		now := s.quorum.state.Load()
-		if now.Err() != nil {
-			s.sleep(rollPause)
+// announce sends hellos and calls the roll when this replica or another one is back, until the
+// server ends. The first hello asks for those of the others.
+func (s *Server) announce() {
+	for first := true; s.ended.Err() == nil; {
+		now, hellos := s.quorum.state.Load(), [][][]byte(nil)
+		for _, text := range s.sentinel.Hellos(first) {
+			hellos = append(hellos, [][]byte{[]byte("publish"), []byte(noteHello), []byte(text)})
+		}
+		if !s.tell(hellos...) {
+			s.awaitQuorum()
 			continue
 		}
+		first = false
 		s.callRoll()
 		select {
 		case <-s.others.doubt:
-			s.ask([]byte(rollCall))
+			s.others.calling.Lock()
+			s.others.called = nil
+			s.others.calling.Unlock()
+		case <-time.After(helloPause):
 		case <-now.Done():
 		case <-s.ended.Done():
 		}
+	}
+}
+
+// wake signals on a channel with room for one, unless a signal waits there.
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

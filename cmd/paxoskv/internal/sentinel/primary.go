@@ -1,9 +1,11 @@
-package server
+package sentinel
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,60 +25,73 @@ type primary struct {
 	down    bool          // this replica has no quorum, and finds no primary
 }
 
+func (p *primary) wake() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
+}
+
 func (p *primary) get() (agreed store.Primary, ends time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.agreed, p.ends
 }
 
-// claimed takes the outcome of a claim. It runs within a request.
-func (s *Server) claimed(agreed store.Primary, left time.Duration) {
+// Claimed takes the outcome of a claim. It runs within a request.
+func (s *Sentinel) Claimed(agreed store.Primary, left time.Duration) {
 	if s.Alone {
 		return
 	}
 	s.primary.mu.Lock()
 	s.primary.agreed, s.primary.ends = agreed, time.Now().Add(left)
 	s.primary.mu.Unlock()
-	s.choosePrimary()
+	s.ChoosePrimary()
 }
 
 // The pause after a claim. It doubles while claims have no effect, which is so below level 1.
 const (
-	shortestClaimPause = 20 * time.Millisecond
-	longestClaimPause  = 30 * time.Second
+	minClaimPause    = 20 * time.Millisecond
+	maxClaimPause    = 30 * time.Second
+	failedClaimPause = 400 * time.Millisecond
 )
 
-// keepPrimary watches the peers, and claims whenever there is a reason, until the server ends.
-func (s *Server) keepPrimary() {
-	if s.Alone || !s.hasHost() {
+// settleTimeout is how long clients wait for the log to name a primary after the start.
+const settleTimeout = 1400 * time.Millisecond
+
+// Run watches the peers, and claims whenever there is a reason, until the server ends.
+func (s *Sentinel) Run() {
+	if s.Alone || !s.HasHost() {
 		s.settle()
 		return
 	}
-	defer time.AfterFunc(probeTimeout, s.settle).Stop()
+	defer time.AfterFunc(settleTimeout, s.settle).Stop()
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
 	watched := map[uint16]bool{}
-	for pause := shortestClaimPause; s.ended.Err() == nil; {
+	for pause := minClaimPause; s.ended.Err() == nil; {
 		for _, p := range s.peers.known() {
 			if !watched[p.node] {
 				watched[p.node] = true
-				s.running.Go(func() { s.watchPeer(p.node) })
+				watchers.Go(func() { s.watchPeer(p.node) })
 			}
 		}
 		var later <-chan time.Time
 		switch agreed, ends := s.primary.get(); {
 		case !s.wantsClaim(agreed):
 		case agreed.Node != s.Node && time.Now().Before(ends):
-			later = time.After(time.Until(ends) + shortestClaimPause)
+			later = time.After(time.Until(ends) + minClaimPause)
 		default:
 			// The next round sees what became of it.
-			_, err := s.run(store.Claim(agreed.Epoch, s.Node, s.Address), writes)
+			err := s.Submit(store.Claim(agreed.Epoch, s.Node, s.Address))
 			if err != nil {
-				s.sleep(probePause)
+				s.sleep(failedClaimPause)
 			}
-			later, pause = time.After(pause), min(2*pause, longestClaimPause)
+			later, pause = time.After(pause), min(2*pause, maxClaimPause)
 			if agreed.Epoch != 0 {
-				pause = shortestClaimPause
+				pause = minClaimPause
 				s.sleep(pause)
-				wake(s.primary.changed)
+				s.primary.wake()
 			}
 		}
 		select {
@@ -88,9 +103,9 @@ func (s *Server) keepPrimary() {
 }
 
 // wantsClaim reports whether this replica has a reason to claim.
-func (s *Server) wantsClaim(agreed store.Primary) bool {
+func (s *Sentinel) wantsClaim(agreed store.Primary) bool {
 	switch {
-	case s.quorum.lost() != nil || s.stopping.Load():
+	case s.Lost() != nil || s.Stopping.Load():
 		return false
 	case agreed.Epoch == 0:
 		return true
@@ -101,25 +116,25 @@ func (s *Server) wantsClaim(agreed store.Primary) bool {
 }
 
 // settle ends the wait for a primary after the start: it names the last known one, or this replica.
-func (s *Server) settle() {
+func (s *Sentinel) settle() {
 	p := &s.primary
 	p.mu.Lock()
 	if p.address == "" {
 		s.name(cmp.Or(p.agreed.Node, s.Node), cmp.Or(p.agreed.Address, s.Address))
 	}
 	p.mu.Unlock()
-	s.choosePrimary()
+	s.ChoosePrimary()
 }
 
-// choosePrimary names a replica after anything has changed. With a quorum it is the agreed one, or
+// ChoosePrimary names a replica after anything has changed. With a quorum it is the agreed one, or
 // this one while older replicas keep the cluster from agreeing. Without a quorum the log may be
 // out of date here, and heartbeats tell.
-func (s *Server) choosePrimary() {
+func (s *Sentinel) ChoosePrimary() {
 	p := &s.primary
-	defer wake(p.changed)
+	defer p.wake()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	agrees, lost := p.agreed.Epoch != 0, s.quorum.lost() != nil
+	agrees, lost := p.agreed.Epoch != 0, s.Lost() != nil
 	p.down = lost && agrees
 	switch {
 	case !lost && agrees:
@@ -139,42 +154,26 @@ func (s *Server) choosePrimary() {
 		deposed := agrees && p.address != "" && p.node == s.Node
 		s.name(best.node, best.address)
 		if p.down = false; deposed {
-			s.dismissClients()
+			s.Deposed()
 		}
 	}
 }
 
 // name names a replica, and tells subscribers of a change. The caller holds primary.mu.
-func (s *Server) name(node uint16, address string) {
+func (s *Sentinel) name(node uint16, address string) {
 	p := &s.primary
 	before := p.address
 	p.node, p.address = node, address
 	if before == "" {
 		close(p.settled)
 	} else if before != address {
-		message := fmt.Appendf(nil, "%s %s %s", s.Primary, spaced(before), spaced(address))
-		for _, port := range []*Server{s, s.sentinel} {
-			port.hub.publish(ordinary, []byte("+switch-master"), message)
-		}
-	}
-}
-
-// dismissClients closes the connections of all clients but subscribers. Many clients ask a Sentinel
-// only when they connect, and would stay with a master that has no quorum.
-func (s *Server) dismissClients() {
-	for _, c := range s.clients.list() {
-		c.shown.mu.Lock()
-		subscribes := c.kind() == "pubsub"
-		c.shown.mu.Unlock()
-		if !subscribes {
-			go c.Conn.Close() // with TLS it may wait for the client
-		}
+		s.Switched(fmt.Appendf(nil, "%s %s %s", s.Name, spaced(before), spaced(address)))
 	}
 }
 
 // named returns the replica that clients are sent to, and the epoch. Just after the start it waits
 // until that is known: some clients ask once, and then only listen for changes.
-func (s *Server) named() (named peer, epoch uint64) {
+func (s *Sentinel) named() (named peer, epoch uint64) {
 	p := &s.primary
 	select {
 	case <-p.settled:
@@ -198,4 +197,31 @@ func (s *Server) named() (named peer, epoch uint64) {
 func spaced(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	return host + " " + port
+}
+
+// HandOver has all replicas name another one as the master, if they name this one.
+func (s *Sentinel) HandOver(ctx context.Context) {
+	successor := func() (peer, bool) {
+		all := s.peers.known()
+		isUp := func(p peer) bool { return p.health == up || p.health == isPrimary } // a moment ago
+		i := slices.IndexFunc(all, isUp)
+		if i < 0 {
+			return peer{}, false
+		}
+		return all[i], true
+	}
+	agreed, _ := s.primary.get()
+	to, found := successor()
+	if agreed.Epoch == 0 || agreed.Node != s.Node || !found {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		// After an error the others replace this master as they do a dead one.
+		_ = s.Submit(store.HandOver(agreed.Epoch, to.node, to.address))
+	}()
+	for ; found && ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		_, found = successor() // the others may be stopping too
+	}
 }

@@ -1,0 +1,58 @@
+// Package sentinel makes each replica a Redis Sentinel.
+//
+// The replicas announce their addresses through the log (peers.go), watch each other at these
+// addresses (heartbeat.go), and agree on one that all of them name as the master (primary.go).
+// Clients ask for the outcome (view.go). Their connections belong to package server.
+package sentinel
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// Config describes the replica of a Sentinel. Any goroutine may call its functions.
+type Config struct {
+	Name, RunID string // of the master, and of this process
+	// These are as in server.Config.
+	Node                                      uint16
+	Address, SentinelAddress, ReadOnlyAddress string
+	TLS, Alone                                bool
+
+	Lost     func() error                      // why the replica has no quorum, or nil
+	Quorum   func() int                        // the size of a majority
+	Timeout  func(time.Duration) time.Duration // extends a timeout on a slow path
+	Submit   func(*store.Request) error
+	Switched func(message []byte) // publishes +switch-master
+	Deposed  func()               // this master was cut off, and has been replaced
+}
+
+// Sentinel knows the replicas and their primary. It is safe for concurrent use.
+type Sentinel struct {
+	Config
+	Stopping atomic.Bool // the replica shuts down: it reports itself as down, and claims nothing
+
+	ended   context.Context
+	peers   peers
+	primary primary
+}
+
+// New returns a Sentinel that works until ctx ends. The caller starts Run.
+func New(ctx context.Context, c Config) *Sentinel {
+	return &Sentinel{Config: c, ended: ctx, peers: peers{all: map[uint16]*peer{}},
+		primary: primary{changed: make(chan struct{}, 1), settled: make(chan struct{})}}
+}
+
+// Agreed returns the address of the primary according to the log, or "".
+func (s *Sentinel) Agreed() string {
+	agreed, _ := s.primary.get()
+	return agreed.Address
+}
+
+func (s *Sentinel) sleep(d time.Duration) {
+	ctx, cancel := context.WithTimeout(s.ended, d)
+	defer cancel()
+	<-ctx.Done()
+}

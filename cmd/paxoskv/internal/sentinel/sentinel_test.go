@@ -1,0 +1,156 @@
+package sentinel
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// fake is the Sentinel of node 1, with a quorum and without a replica. It knows nodes 2 and 3.
+type fake struct {
+	*Sentinel
+	t      *testing.T
+	lost   error
+	events []string
+}
+
+func idle(t *testing.T) *fake {
+	s := &fake{t: t}
+	s.Sentinel = New(t.Context(), Config{Node: 1, Name: "mymaster", Address: "a:1",
+		ReadOnlyAddress: "a:21", Lost: func() error { return s.lost },
+		Quorum: func() int { return 2 }, Timeout: func(time.Duration) time.Duration { return 1e12 },
+		Switched: func(message []byte) { s.events = append(s.events, string(message)) },
+		Deposed:  func() { s.events = append(s.events, "deposed") }})
+	for _, hello := range []string{"2 b:2 ", `ports 2 id2 "b:12" "b:22"`, "3 c:3 ?",
+		"4 " + strings.Repeat("x", maxHello)} {
+		s.Hear(hello)
+	}
+	return s
+}
+
+func (s *fake) reply(write func(View), dedicated bool) []string {
+	var out store.Replies
+	write(View{Sentinel: s.Sentinel, Out: &out, Dedicated: dedicated})
+	return strings.Fields(string(out.Buffer))
+}
+
+// expect checks the address and flags of each server in a reply.
+func (s *fake) expect(write func(View), dedicated bool, want ...string) {
+	s.t.Helper()
+	words, got := s.reply(write, dedicated), []string(nil)
+	for i, w := range words {
+		if w == "ip" {
+			got = append(got, fmt.Sprintf("%s:%s %s", words[i+2], words[i+6], words[i+14]))
+		}
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// Each port lists what answers in that role, and says what is down.
+func TestLists(t *testing.T) {
+	s := idle(t)
+	s.Claimed(store.Primary{Epoch: 1, Node: 3, Address: "c:3"}, 0)
+	s.expect(View.DescribeSentinels, false, "b:2 sentinel", "c:3 sentinel")
+	s.expect(View.DescribeSentinels, true, "b:12 sentinel")
+	for node := uint16(3); node > 1; node-- {
+		if got := s.reply(View.CheckQuorum, true); got[1] != fmt.Sprint(node) {
+			t.Errorf("with %d Sentinels: %s", node, got)
+		}
+		s.setHealth(node, down)
+	}
+	s.expect(View.DescribePrimary, false, "c:3 master") // the log says whether the master is down
+	s.expect(View.DescribeReplicas, false, "b:22 s_down,slave", "a:21 slave")
+	s.Claimed(store.Primary{Epoch: 2, Node: 1, Address: "a:1"}, 0)
+	s.expect(View.DescribeReplicas, true, "b:22 s_down,slave")
+}
+
+// Only changes of the master are published. A replica without a quorum follows the heartbeats.
+func TestSwitch(t *testing.T) {
+	s := idle(t)
+	s.lost = io.EOF
+	s.Claimed(store.Primary{Epoch: 1, Node: 2, Address: "b:2"}, 0) // from the old log
+	s.Claimed(store.Primary{Epoch: 2, Node: 3, Address: "c:3"}, 0)
+	s.lost = nil
+	s.ChoosePrimary()
+	s.Claimed(store.Primary{Epoch: 2, Node: 3, Address: "c:3", Ends: time.Hour}, store.Grace)
+	s.Claimed(store.Primary{Epoch: 3, Node: 1, Address: "a:1"}, 0)
+	s.lost = io.EOF
+	s.setHealth(2, up)
+	s.expect(View.DescribePrimary, false, "a:1 s_down,master")
+	s.setHealth(3, isPrimary)
+	s.expect(View.DescribePrimary, false, "c:3 master")
+	if got := fmt.Sprint(s.events); got != "[mymaster c 3 a 1 mymaster a 1 c 3 deposed]" {
+		t.Error(got)
+	}
+}
+
+// Until the cluster can agree, a replica names itself, or one that has a quorum. It finds that out
+// from an older replica too.
+func TestBelowLevel(t *testing.T) {
+	older, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer older.Close()
+	go func() {
+		for _, reply := range []string{"-NOAUTH Authentication required.", "+OK 2 usable"} {
+			if c, err := older.Accept(); err == nil {
+				bufio.NewScanner(c).Scan()
+				fmt.Fprint(c, reply+"\r\n")
+				c.Close()
+			}
+		}
+	}()
+	s := idle(t)
+	s.Hear("3 " + older.Addr().String())
+	s.settle()
+	s.setHealth(2, down)
+	s.setHealth(3, s.readHeartbeats(3))
+	s.expect(View.DescribePrimary, false, "a:1 master")
+	s.lost = io.EOF
+	s.ChoosePrimary()
+	s.expect(View.DescribePrimary, false, older.Addr().String()+" master")
+}
+
+// A replica claims only for a reason, so an idle cluster writes nothing.
+func TestReasonsToClaim(t *testing.T) {
+	s := idle(t)
+	s.setHealth(2, isPrimary)
+	s.setHealth(3, down)
+	s.lost = io.EOF
+	if s.wantsClaim(store.Primary{}) {
+		t.Error("it claims without a quorum")
+	}
+	s.lost = nil
+	for p, want := range map[store.Primary]bool{
+		{}:                                  true,
+		{Epoch: 1, Node: 1, Address: "a:1"}: false,
+		{Epoch: 1, Node: 1, Address: "a:1", Ends: 1}: true,
+		{Epoch: 1, Node: 1, Address: "moved:1"}:      true,
+		{Epoch: 1, Node: 2}:                          false,
+		{Epoch: 1, Node: 2, Ends: 1}:                 false,
+		{Epoch: 1, Node: 3}:                          true,
+		{Epoch: 1, Node: 4}:                          true,
+	} {
+		if s.wantsClaim(p) != want {
+			t.Errorf("with %+v it claims: %v", p, !want)
+		}
+	}
+}
+
+func TestAlone(t *testing.T) {
+	s := idle(t)
+	s.Alone = true
+	s.Run()
+	s.Claimed(store.Primary{Epoch: 1, Node: 2, Address: "b:2"}, 0)
+	s.expect(View.DescribePrimary, false, "a:1 master")
+}

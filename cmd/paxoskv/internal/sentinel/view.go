@@ -1,0 +1,125 @@
+package sentinel
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// View answers one client. The master is the primary, and its replicas are the read-only ports of
+// the others.
+type View struct {
+	*Sentinel
+	Out       *store.Replies
+	Local     net.Addr // that the client has connected to
+	Dedicated bool     // that is the port of SentinelAddress
+}
+
+// split returns the host and port by which this client reaches an address.
+func (v View) split(address string) (host, port string) {
+	host, port, _ = net.SplitHostPort(address)
+	if host == "" { // this replica listens on all addresses: on the one that the client knows
+		host, _, _ = net.SplitHostPort(v.Local.String())
+	}
+	return host, port
+}
+
+// PrimaryAddress returns the address of the master.
+func (v View) PrimaryAddress() (host, port string) {
+	named, _ := v.named()
+	return v.split(named.address)
+}
+
+// readOnlyPeers returns all replicas but the primary that have a read-only port, with its address.
+func (v View) readOnlyPeers() (all []peer) {
+	named, _ := v.named()
+	for _, p := range append(v.peers.known(), v.self()) {
+		if p.address = p.readOnly; p.address != "" && p.node != named.node {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// sentinelPeers returns the other replicas, with their ports of the kind that this client uses.
+func (v View) sentinelPeers() (all []peer) {
+	for _, p := range v.peers.known() {
+		if v.Dedicated {
+			p.address = p.sentinel
+		}
+		if p.address != "" {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// DescribePrimary answers SENTINEL MASTER.
+func (v View) DescribePrimary() {
+	named, epoch := v.named()
+	v.describeInstance(v.Name, named, "master", "info-refresh", "0", "role-reported", "master",
+		"role-reported-time", "0", "config-epoch", strconv.FormatUint(epoch, 10),
+		"num-slaves", strconv.Itoa(len(v.readOnlyPeers())),
+		"num-other-sentinels", strconv.Itoa(len(v.sentinelPeers())),
+		"quorum", strconv.Itoa(v.Quorum()), "failover-timeout", "0",
+		"parallel-syncs", "1")
+}
+
+// DescribeReplicas answers SENTINEL REPLICAS.
+func (v View) DescribeReplicas() {
+	all := v.readOnlyPeers()
+	host, port := v.PrimaryAddress()
+	v.Out.Array(len(all))
+	for _, p := range all {
+		v.describeInstance(p.address, p, "slave", "role-reported", "slave",
+			"master-link-down-time", "0", "master-link-status", "ok", "master-host", host,
+			"master-port", port, "slave-priority", "100", "slave-repl-offset", "0",
+			"replica-announced", "1")
+	}
+}
+
+// DescribeSentinels answers SENTINEL SENTINELS.
+func (v View) DescribeSentinels() {
+	all := v.sentinelPeers()
+	v.Out.Array(len(all))
+	for _, p := range all {
+		v.describeInstance(p.address, p, "sentinel")
+	}
+}
+
+// describeInstance writes what a Sentinel says of a server. Predis finds the first five fields by
+// their places.
+func (v View) describeInstance(name string, p peer, flags string, more ...string) {
+	if p.health == down {
+		flags = "s_down," + flags
+	}
+	host, port := v.split(p.address)
+	v.Out.Fields(append([]string{"name", name, "ip", host, "port", port,
+		"runid", cmp.Or(p.runID, fmt.Sprintf("%040x", p.node)), "flags", flags,
+		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0",
+		"last-ok-ping-reply", "0", "last-ping-reply", "0",
+		"down-after-milliseconds", strconv.FormatInt(store.Grace.Milliseconds(), 10)}, more...)...)
+}
+
+// CheckQuorum answers SENTINEL CKQUORUM of a replica that has one.
+func (v View) CheckQuorum() {
+	others := slices.DeleteFunc(v.peers.known(), func(p peer) bool { return p.health == down })
+	v.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
+		1+len(others)))
+}
+
+// Summary returns the line "master0" of INFO.
+func (v View) Summary() string {
+	named, _ := v.named()
+	status := "ok"
+	if named.health == down {
+		status = "sdown"
+	}
+	host, port := v.split(named.address)
+	return fmt.Sprintf("name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d",
+		v.Name, status, host, port, len(v.readOnlyPeers()), len(v.sentinelPeers())+1)
+}
