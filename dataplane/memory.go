@@ -94,6 +94,13 @@ func LockMemory() error {
 	return nil
 }
 
+// MayLockAll reports whether this process may lock memory without limit.
+func MayLockAll() bool {
+	var limit unix.Rlimit
+	err := unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit)
+	return err == nil && limit.Cur == unix.RLIM_INFINITY || mayLock()
+}
+
 // mayLock reports whether this process has CAP_IPC_LOCK, which lifts the limit.
 func mayLock() bool {
 	var data [2]unix.CapUserData // version 3 has two words of 32 bits

@@ -22,19 +22,20 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	}
 	n := 0
 	bytes := uint64(0)
-	shift := p.cells.shift & 63
 	for i := range k {
 		d := p.rx.at(i)
+		d.Addr = plainAddress(d.Addr)
+		cell := p.cells.receivedIn(d.Addr)
 		if d.Options|p.gathered.parts != 0 { // a part of a long packet
-			if d = p.gather(d); d.Len == 0 {
+			d, cell = p.join(d)
+			if d.Len == 0 {
 				continue
 			}
 		}
-		cell := uint32(d.Addr >> shift)
 		begin, end, key, fault := p.link.Parse(p.umem[d.Addr : d.Addr+uint64(d.Len)])
 		if fault != header.OK {
 			p.counters.RxMalformed++
-			p.drop(cell)
+			p.cells.drop(cell)
 			continue
 		}
 		peer := p.peers.Find(key)
@@ -42,7 +43,7 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 			p.stranger, peer = key, dataplane.Peer(len(p.addrs)-1)
 			if !p.acceptsUnknown {
 				p.counters.RxStrangers++
-				p.drop(cell)
+				p.cells.drop(cell)
 				continue
 			}
 		}
@@ -65,12 +66,6 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		p.counters.RxBursts++
 	}
 	return n
-}
-
-// drop returns the cell of a received packet to the pool.
-func (p *Port) drop(cell uint32) {
-	p.cells.incoming--
-	p.cells.push(cell)
 }
 
 // pollEmpty does the work of an RxBurst that found no packet: it takes over new rings if there are
@@ -102,9 +97,13 @@ func (p *Port) refill() {
 	if n <= 0 {
 		return
 	}
-	shift := p.cells.shift & 63
-	for range n {
-		p.fill.put(uint64(p.cells.pop(&p.cells.pool, inKernel)) << shift)
+	if p.cells.adjacent {
+		n = p.refillAdjacent(n)
+	} else {
+		shift := p.cells.shift & 63
+		for range n {
+			p.fill.put(uint64(p.cells.pop(&p.cells.pool, inKernel)) << shift)
+		}
 	}
 	p.cells.filled += n
 	p.cells.incoming += n
@@ -156,16 +155,20 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 		p.takeMACs()
 	}
 	first, parts := p.tx.next, p.cells.parts
+	if p.tails.count > 0 {
+		parts = tailParts
+	}
 	last := p.tx.room(len(frames)*parts) - parts // room is left for a frame up to this descriptor
 	queued, bytes := 0, uint64(0)
 	shift := p.cells.shift & 63
 	for i := range frames {
 		f := &frames[i]
 		payload := f.Cell<<shift + payloadAt
-		if !p.sendable(f, payload) {
+		length := len(f.Data) + len(p.tails.of(f.Cell))
+		if length > p.mtu || !p.sendable(f, payload) {
 			p.counters.TxErrors++
 			if p.cells.owned(f.Cell) {
-				p.cells.giveBack(f.Cell)
+				p.Free(frames[i : i+1])
 			}
 			continue
 		}
@@ -174,8 +177,12 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 			frames = frames[:i]
 			break
 		}
-		p.put(f, payload)
-		bytes += uint64(len(f.Data))
+		if length > len(f.Data) {
+			p.putWithTail(f, payload)
+		} else {
+			p.put(f, payload)
+		}
+		bytes += uint64(length)
 		queued++
 	}
 	if queued > 0 {
@@ -186,11 +193,11 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 	return len(frames)
 }
 
-// sendable reports whether f came from Alloc, still begins at payload, has a length that fits and a
+// sendable reports whether f came from Alloc, still begins at payload, is not empty and has a
 // peer with an address.
 func (p *Port) sendable(f *dataplane.Frame, payload uint64) bool {
 	return f.Cell < uint64(len(p.cells.state)) && p.cells.state[f.Cell] == empty &&
-		len(f.Data) > 0 && len(f.Data) <= p.mtu && int(f.Peer) < len(p.templates) &&
+		len(f.Data) > 0 && int(f.Peer) < len(p.templates) &&
 		p.templates[f.Peer].Len() != 0 && &f.Data[0] == &p.umem[payload]
 }
 
@@ -214,9 +221,12 @@ func (p *Port) put(f *dataplane.Frame, payload uint64) {
 
 // Flush publishes what TxBurst queued and kicks the driver if it sleeps. A kick may leave packets
 // in the ring: older kernels send 32 a call, and a receiver may be full. The next Flush kicks
-// again.
+// again. Flush also gives back the tails of completed packets.
 func (p *Port) Flush() {
 	if !p.txPending {
+		if p.tails.count > 0 {
+			p.reap()
+		}
 		return
 	}
 	p.tx.publish()
@@ -270,6 +280,9 @@ func (p *Port) reap() {
 func (p *Port) Free(frames []dataplane.Frame) {
 	for i := range frames {
 		p.cells.giveBack(frames[i].Cell)
+		if p.tails.count > 0 {
+			p.tails.release(frames[i].Cell)
+		}
 	}
 }
 

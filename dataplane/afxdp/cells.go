@@ -7,12 +7,13 @@ import (
 
 // States of a cell.
 const (
-	inPool      = iota
-	inKernel    // in the fill ring, the driver or the RX ring; or a packet is gathered in it
-	received    // with the caller, from RxBurst
-	empty       // with the caller, from Alloc
-	sending     // in the TX ring, the driver or the completion ring
-	sendingPart // the same, and the packet goes on in the next cell
+	inPool       = iota
+	inKernel     // in the fill ring, the driver or the RX ring; or a packet is gathered in it
+	received     // with the caller, from RxBurst
+	receivedPart // the same, and the packet begins in an earlier cell
+	empty        // with the caller, from Alloc
+	sending      // in the TX ring, the driver or the completion ring
+	sendingPart  // the same, and the packet goes on in the next cell
 )
 
 // cells tracks every cell of the UMEM.
@@ -24,6 +25,11 @@ type cells struct {
 	long      []uint32 // free long cells, a stack; nil if there are none (long.go)
 	firstLong uint32   // cells from here on belong to long ones
 	parts     int      // descriptors that a packet may take
+
+	// Adjacent cells go to the fill ring in order (adjacent.go). Of pool only the length counts.
+	adjacent bool
+	next     uint32 // the cell whose turn it is
+	refilled int    // filled, when the kernel last got cells
 
 	filled   int // cells inKernel
 	incoming int // cells inKernel or received
@@ -69,6 +75,21 @@ func (c *cells) push(cell uint32) {
 	c.pool = append(c.pool, cell) // never allocates: the pool has room for all cells
 }
 
+// drop returns the cells of a received packet to the pool.
+func (c *cells) drop(cell uint32) {
+	for {
+		c.incoming--
+		c.push(cell)
+		cell++
+		if !c.adjacent || c.state[cell] != receivedPart {
+			return
+		}
+	}
+}
+
+// bytes returns the size of all cells.
+func (c *cells) bytes() int { return len(c.state) << (c.shift & 63) }
+
 // toSend returns the pool of cells for packets to send.
 func (c *cells) toSend() *[]uint32 {
 	if c.long != nil {
@@ -91,8 +112,7 @@ func (c *cells) giveBack(cell uint64) {
 	if cell < uint64(len(c.state)) {
 		switch c.state[cell] {
 		case received:
-			c.incoming--
-			c.push(uint32(cell))
+			c.drop(uint32(cell))
 			return
 		case empty:
 			c.outgoing--
@@ -111,9 +131,10 @@ func (c *cells) owned(cell uint64) bool {
 // reclaim returns all cells to the pool that the caller does not own.
 func (c *cells) reclaim() {
 	c.pool, c.long, c.filled, c.incoming, c.outgoing = c.pool[:0], c.long[:0], 0, 0, 0
+	c.next = 0
 	for i := len(c.state) - 1; i >= 0; i-- {
 		switch {
-		case c.state[i] == received:
+		case c.state[i] == received, c.state[i] == receivedPart:
 			c.incoming++
 		case c.state[i] == empty:
 			c.outgoing++

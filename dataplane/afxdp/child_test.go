@@ -29,6 +29,7 @@ type child struct {
 	Drop      []int // capabilities that it gives up first
 	DropAll   bool
 	LockedKiB uint64 // memory that it may lock without CAP_IPC_LOCK; 0: as before
+	TryTails  bool   // it believes that it may lock memory without limit
 	User      uint32 // runs it, with CAP_NET_RAW alone; 0: root
 }
 
@@ -49,6 +50,9 @@ func (c *child) run() int {
 	if err := c.drop(); err != nil {
 		fmt.Println(err)
 		return 1
+	}
+	if c.TryTails {
+		mayLockAll = func() bool { return true }
 	}
 	p, err := Open(c.Config)
 	if err != nil {

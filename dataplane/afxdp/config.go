@@ -47,6 +47,8 @@ const (
 
 	minRing  = 32 // what the kernel may send at one kick (TX_BATCH_SIZE)
 	minCells = 64
+
+	maxTailBytes = 1 << 30
 )
 
 // These compile only if the constants are powers of two: then each array has length 0.
@@ -126,8 +128,15 @@ type Config struct {
 	// Open then takes large cells, or several for a packet, as far as the kernel has that.
 	MTU int
 
-	memory []byte // an existing UMEM; nil: Open makes one
-	long   bool   // a packet may have several cells
+	// TailBytes is how much memory Gather returns, at most 1 GiB. It is added to the UMEM and takes
+	// no reserved hugepages. The port has none, and takes no tails, unless its packets have several
+	// cells (see MTU), the process may lock memory without limit, and a driver in zero-copy mode
+	// takes five buffers for a packet.
+	TailBytes int
+
+	adjacent bool   // the cells to receive into overlap (adjacent.go)
+	memory   []byte // an existing UMEM; nil: Open makes one
+	long     bool   // a packet may have several cells
 
 	Cells          int    // number of UMEM cells; power of two
 	CellSize       int    // SmallCell (if 0; some NICs get large ones: CellFor) or LargeCell
@@ -185,6 +194,8 @@ func (c *Config) check() error {
 			HugepagesOn, HugepagesOff)
 	case c.CellSize != SmallCell && c.CellSize != LargeCell:
 		return fmt.Errorf("cells of %d bytes: want %d or %d", c.CellSize, SmallCell, LargeCell)
+	case c.TailBytes < 0 || c.TailBytes > maxTailBytes:
+		return fmt.Errorf("%d bytes for tails: want 0 to %d", c.TailBytes, maxTailBytes)
 	case len(c.Peers) > int(dataplane.NoPeer):
 		return fmt.Errorf("%d peers: at most %d", len(c.Peers), dataplane.NoPeer)
 	case c.BusyPoll.Micros < 0 || c.BusyPoll.Budget < 0 || c.BusyPoll.Budget > 0xFFFF:

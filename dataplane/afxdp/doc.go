@@ -27,6 +27,10 @@
 // The payload of a packet to send begins at payloadAt in its cell, behind room for the headers. The
 // kernel writes a received packet XDP_PACKET_HEADROOM bytes into its cell.
 //
+// A port for long packets can send the end of a frame from memory behind the cells (tails.go). In
+// copy mode it receives long packets in one piece (adjacent.go); in zero-copy mode it copies their
+// parts together. layout.go decides both.
+//
 // # Rings and kicks
 //
 // The producer of a ring writes entries and then stores its index; the consumer loads that index

@@ -71,6 +71,7 @@ func (p *Port) exchange(q *Port) {
 	p.info = q.info
 	p.base = driverCounters{rxDropped: p.counters.RxDropped}
 	p.cells.reclaim()
+	p.reclaimTails()
 	p.refill()
 }
 

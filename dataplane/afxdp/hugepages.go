@@ -59,14 +59,14 @@ func awaitHugepages(c *Config, take func(size int) ([]byte, error)) ([]byte, err
 // hugepagesOf returns how many hugepages size bytes need.
 func hugepagesOf(size int) int { return (size + HugepageSize - 1) / HugepageSize }
 
-// bindHugepages binds a socket over hugepages, which it unmaps when the socket is freed.
-func bindHugepages(index int, memory []byte, c *Config, flags uint16) (*bound, error) {
-	b, err := bindOver(index, memory[:c.Cells*c.CellSize], c, flags)
+// bindMapped binds a socket over a mapping, which it unmaps when the socket is freed.
+func bindMapped(index int, memory []byte, c *Config, flags uint16, huge bool) (*bound, error) {
+	b, err := bindOver(index, memory[:c.umemBytes()], c, flags)
 	if err != nil {
 		return nil, err
 	}
 	closeSocket := b.free
-	b.huge, b.free = true, func() error { return errors.Join(closeSocket(), unix.Munmap(memory)) }
+	b.huge, b.free = huge, func() error { return errors.Join(closeSocket(), unix.Munmap(memory)) }
 	return b, nil
 }
 
@@ -85,7 +85,7 @@ func bindOver(index int, memory []byte, c *Config, flags uint16) (*bound, error)
 
 // bind registers the UMEM ("XDP_UMEM_REG setsockopt"), sizes the rings and binds.
 func bind(fd, index int, memory []byte, c *Config, flags uint16) error {
-	err := registerUMEM(fd, memory, c.CellSize)
+	err := registerUMEM(fd, memory, c.CellSize, c.adjacent)
 	switch {
 	case errors.Is(err, unix.EFAULT), errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOMEM):
 		return fmt.Errorf("%w: %w", errNoUMEM, err)

@@ -13,7 +13,8 @@ import (
 // longParts cells in a row.
 //
 // Frames to send lie in long cells, so their payload is in one piece. A received packet that fits a
-// cell is handed out there, as ever. The parts of a longer one are copied to a long cell.
+// cell is handed out there, as ever. The parts of a longer one are copied to a long cell, unless
+// they arrive in one piece (adjacent.go).
 
 // longParts is how many cells a long cell has: enough for the frames that networks call jumbo. The
 // kernel takes 18 parts a packet, and drivers in zero-copy mode fewer.
@@ -72,6 +73,9 @@ type gathered struct {
 	cell   uint32 // where they are copied to
 	length int    // of the packet so far
 	lost   bool   // there was no long cell
+
+	inPlace bool   // nothing was copied: the parts lie in a row from cell on
+	start   uint64 // their address
 }
 
 // gather copies a part of a packet to a long cell and returns its cell to the pool. With the last
@@ -89,7 +93,7 @@ func (p *Port) gather(d descriptor) (whole descriptor) {
 		copy(p.umem[start+uint64(g.length):], p.umem[d.Addr:d.Addr+uint64(d.Len)])
 	}
 	g.length += int(d.Len)
-	p.drop(uint32(d.Addr >> p.cells.shift))
+	p.cells.drop(p.cells.receivedIn(d.Addr))
 	if d.Options&unix.XDP_PKT_CONTD != 0 {
 		return descriptor{}
 	}
@@ -100,7 +104,7 @@ func (p *Port) gather(d descriptor) (whole descriptor) {
 		p.base.rxDropped++
 	case g.length > room:
 		p.counters.RxMalformed++
-		p.drop(g.cell)
+		p.cells.drop(g.cell)
 	default:
 		return descriptor{Addr: start, Len: uint32(g.length)}
 	}
@@ -133,15 +137,27 @@ func (p *Port) putParts(start uint64, length int) {
 	p.tx.put(start, int(end-start))
 }
 
-// reapLong does the work of reap for n completed cells of long ones.
+// reapLong does the work of reap for n completed descriptors of long cells and tails.
 func (p *Port) reapLong(n int) {
+	t := &p.tails
 	for i := range n {
 		cell := uint32(p.comp.at(i) >> p.cells.shift)
-		if p.cells.state[cell] != sending {
+		switch {
+		case int(cell) >= len(p.cells.state):
+			t.ofCell[t.cell].parts--
+		case p.cells.state[cell] == sending:
+			p.cells.state[cell] = sendingPart
+			t.cell = p.cells.begins(cell)
+		default:
 			continue
 		}
-		p.cells.state[cell] = inPool
-		p.cells.push(p.cells.begins(cell))
+		if t.count > 0 {
+			if t.ofCell[t.cell].parts > 0 {
+				continue
+			}
+			t.release(uint64(t.cell))
+		}
+		p.cells.push(t.cell)
 		p.cells.outgoing--
 	}
 	p.comp.release(n)

@@ -42,6 +42,7 @@ type Port struct {
 	stall     stall
 	counters  dataplane.Counters
 	gathered  gathered
+	tails     tails
 
 	neighbours neighbours
 
@@ -75,6 +76,7 @@ func Open(config Config) (*Port, error) {
 		config.Cells = len(p.cells.state)
 		config.FillRing, config.RxRing = int(p.fill.mask)+1, int(p.rx.mask)+1
 		config.long = p.cells.long != nil
+		config.adjacent, config.TailBytes = p.cells.adjacent, len(p.umem)-p.cells.bytes()
 		err = p.attend(config)
 	}
 	if err != nil {
@@ -117,6 +119,7 @@ func open(config Config) (*Port, *Error) {
 		p.steering.closeDescriptors()
 		return nil, err
 	}
+	flags = c.layOut(n, flags)
 	defaultSizes := config.Cells == 0 && config.FillRing == 0 && config.RxRing == 0
 	s, tooSmall, err := openSized(n, &c, defaultSizes, flags, &offsets)
 	if err != nil {
@@ -131,6 +134,7 @@ func open(config Config) (*Port, *Error) {
 		p.cells = newCells(c.Cells, c.CellSize, c.FillRing)
 		if c.long {
 			p.cells.divide()
+			p.cells.adjacent = c.adjacent
 		}
 	}
 	if err := p.start(n, &c, joinNotes(refused, note, tooSmall)); err != nil {

@@ -29,13 +29,14 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-func conformancePair(t *testing.T, link string, cell, mtu int) *porttest.Pair {
+func conformancePair(t testing.TB, link string, cell, mtu int) *porttest.Pair {
 	newNet(t, 1)
 	if mtu != 0 {
 		needLong(t)
 	}
 	ca, cb := ends(link)
 	ca.CellSize, cb.CellSize, ca.MTU, cb.MTU = cell, cell, mtu, mtu
+	ca.TailBytes = porttest.TailBytes
 	open := func(c Config) *Port {
 		p, err := Open(c)
 		if err != nil {
@@ -45,7 +46,7 @@ func conformancePair(t *testing.T, link string, cell, mtu int) *porttest.Pair {
 	}
 	a, b := open(ca), open(cb)
 	send := rawSocket(t, nameA)
-	pair := &porttest.Pair{A: a, B: b, Lossy: true}
+	pair := &porttest.Pair{A: a, B: b, Lossy: true, Tails: mtu == jumbo && mayLockAll()}
 	if link == LinkEthernet {
 		pair.Pad = header.MinPacket - header.EthernetLen
 	}

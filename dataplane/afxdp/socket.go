@@ -9,7 +9,7 @@ import (
 )
 
 // bound is a socket that is bound to its queue, with its UMEM. bindOrdinary (asavie.go) and
-// bindHugepages and bindOver (hugepages.go) make one.
+// bindMapped and bindOver (hugepages.go) make one.
 type bound struct {
 	fd   int
 	umem []byte
@@ -69,6 +69,13 @@ func openSocket(n *nic, c *Config, flags uint16,
 		flags |= unix.XDP_USE_SG
 	}
 	onNode(node, func() { s, refused = bindWithUMEM(n, c, flags, offsets) })
+	if refused != nil && c.memory == nil && c.TailBytes > 0 && refused.Kind != ErrQueueTaken {
+		c.TailBytes = 0 // the kernel or the driver may take the cells alone
+		return openSocket(n, c, flags, offsets)
+	}
+	if refused != nil && refused.Kind == errNoUMEM {
+		refused.Kind = ErrSocket
+	}
 	if refused == nil {
 		s.wantedNode, s.node = node, nodeOfMemory(s.umem)
 	}
@@ -84,14 +91,18 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 			func() (*bound, error) { return bindOver(n.index, c.memory, c, flags) })
 	}
 	ordinary := func() (*socket, *Error) {
-		return bindQueue(n, c, offsets,
-			func() (*bound, error) { return bindOrdinary(n.index, c, flags, offsets) })
+		return bindQueue(n, c, offsets, func() (*bound, error) {
+			if c.adjacent || c.TailBytes > 0 {
+				return bindOwnPages(n.index, c, flags)
+			}
+			return bindOrdinary(n.index, c, flags, offsets)
+		})
 	}
 	size := c.Cells * c.CellSize
 	if c.Hugepages == HugepagesOff || c.Hugepages == HugepagesAuto && size < HugepageSize {
 		return ordinary()
 	}
-	memory, err := awaitHugepages(c, mapHugepages)
+	memory, err := awaitHugepages(c, c.mapCellsInHugepages)
 	if err != nil {
 		if c.Hugepages == HugepagesOn {
 			return nil, explainHugepages(err, c)
@@ -99,7 +110,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 		return ordinary()
 	}
 	s, refused := bindQueue(n, c, offsets,
-		func() (*bound, error) { return bindHugepages(n.index, memory, c, flags) })
+		func() (*bound, error) { return bindMapped(n.index, memory, c, flags, true) })
 	if refused == nil {
 		return s, nil
 	}
@@ -135,10 +146,10 @@ func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 	}
 }
 
-// mayLock reports whether this process alone may lock a UMEM.
+// mayLock reports whether this process alone may lock a UMEM. Nobody waits for one with tails.
 func mayLock(c *Config) bool {
 	var limit unix.Rlimit
-	return unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil &&
+	return c.TailBytes == 0 && unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil &&
 		uint64(c.Cells)*uint64(c.CellSize) <= limit.Cur
 }
 

@@ -84,13 +84,25 @@ func unmapForeign(address uintptr, length int) error {
 	return syscall.Munmap(unsafe.Slice((*byte)(p), length))
 }
 
+// remapOrdinary replaces a part of a mapping by empty ordinary pages.
+//
+// Sound because the part is not on the Go heap, and stays mapped at the same addresses.
+func remapOrdinary(part []byte) error {
+	_, err := unix.MmapPtr(-1, 0, unsafe.Pointer(&part[0]), uintptr(len(part)),
+		unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_FIXED)
+	return err
+}
+
 // registerUMEM makes a mapping the UMEM of fd.
 //
 // Sound because the kernel copies the struct during the call, memory is not on the Go heap and so
 // does not move, and the kernel holds its pages until the socket is closed, also after an unmap.
-func registerUMEM(fd int, memory []byte, cellSize int) error {
+func registerUMEM(fd int, memory []byte, cellSize int, unaligned bool) error {
 	r := unix.XDPUmemReg{Addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))),
 		Len: uint64(len(memory)), Size: uint32(cellSize)}
+	if unaligned {
+		r.Flags = unix.XDP_UMEM_UNALIGNED_CHUNK_FLAG
+	}
 	_, _, errno := unix.Syscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_XDP, unix.XDP_UMEM_REG,
 		uintptr(unsafe.Pointer(&r)), unsafe.Sizeof(r), 0)
 	if errno != 0 {

@@ -76,6 +76,9 @@ func Run(t *testing.T, open func(t *testing.T) *Pair) {
 // port that passes Run.
 func RunLink(t *testing.T, open func(t *testing.T) *Pair) { run(t, open, linkChecks) }
 
+// RunTails checks only the rules of dataplane.Gatherer, on one pair.
+func RunTails(t *testing.T, open func(t *testing.T) *Pair) { checkTails(t, openSettled(t, open)) }
+
 type check struct {
 	name string
 	run  func(t *testing.T, p *Pair)

@@ -111,6 +111,9 @@ func (w *wiring) openNIC(s *Spec, local cluster.Endpoint, far []cluster.Endpoint
 	return nil
 }
 
+// umemTailBytes is the part of the UMEM that the store of values lies in.
+const umemTailBytes = 8 << 20
+
 // openAFXDP opens the local queue. Endpoints behind one MAC and IP are one peer: their NIC chooses
 // the queue, and the process there forwards what is for another.
 func (w *wiring) openAFXDP(s *Spec, local cluster.Endpoint,
@@ -124,7 +127,7 @@ func (w *wiring) openAFXDP(s *Spec, local cluster.Endpoint,
 		Interface: local.Interface, Queue: local.Queue, Mode: string(f.Mode),
 		Link: string(f.LinkLayer()), EtherType: f.EtherType, VLAN: f.VLAN,
 		UDPPort: local.Port, LocalIP: local.IP, Cores: coresOf(s, local),
-		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages),
+		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages), TailBytes: umemTailBytes,
 		BusyPoll: afxdp.BusyPoll{Prefer: f.BusyPoll == cluster.BusyPollPrefer},
 		Tell:     func(line string) { s.warn("%s", line) },
 	}

@@ -41,6 +41,8 @@ func allSteps() []script.Step {
 	queues.Taps = true
 	return append(steps,
 		test(hub, "hugepages", "the UMEM in hugepages, cells of both sizes", "TestHugepages"),
+		test(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
+			"TestTails"),
 		test(hub, "pinned", "a loop on the isolated core", "TestPinned"),
 		test(hub, "busypoll",
 			"busy-polled zero-copy sockets lose nothing, also where the driver stalls",
