@@ -167,7 +167,10 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		}
 	}()
 	r := store.Request{Commands: [][][]byte{args}}
-	run := func() ([]byte, error) { return c.request(&r, command.Flags&store.Reads != 0) }
+	run := func() ([]byte, error) {
+		result, err := c.request(&r, command.Flags&store.Reads != 0)
+		return result.Replies, err
+	}
 	result, err := run()
 	if err == nil && isNull(result) {
 		timeout, _ := command.Timeout(args)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/eventloop"
 	"wirepaxos/cmd/paxoskv/store"
 )
 
@@ -159,13 +159,8 @@ func (c *conn) String() string {
 
 // descriptor returns the file descriptor of the connection, or -1 once it is closed.
 func (c *conn) descriptor() int {
-	if c.plain != nil {
-		return c.plain.descriptor()
-	}
 	fd := -1
-	if socket, ok := c.socket().(syscall.Conn); ok {
-		withDescriptor(socket, func(n int) { fd = n })
-	}
+	eventloop.Control(c.socket(), func(n int) { fd = n })
 	return fd
 }
 

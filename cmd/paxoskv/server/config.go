@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -83,10 +82,10 @@ func configSet(c *conn, args [][]byte) error {
 		return redisError("READONLY You can't write against a read only replica.")
 	}
 	result, err := c.request(&store.Request{Commands: [][][]byte{change}}, false)
-	if bytes.HasPrefix(result, []byte("-ERR unknown command")) {
+	if err == nil && result.Level < 2 {
 		return errors.New("ERR CONFIG SET needs the store's level 2: upgrade all replicas")
 	}
-	c.out.Buffer = append(c.out.Buffer, result...)
+	c.out.Buffer = append(c.out.Buffer, result.Replies...)
 	return err
 }
 

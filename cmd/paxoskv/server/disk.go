@@ -55,11 +55,11 @@ type errFullDisk struct{ disk string }
 func (e errFullDisk) Error() string { return "MISCONF no write is taken: " + e.disk }
 
 // runWatched calls run, which runs a request of a client. An error says so if a disk is full.
-func (s *Server) runWatched(how access, run func() ([]byte, error)) ([]byte, error) {
+func (s *Server) runWatched(how access, run func() (store.Result, error)) (store.Result, error) {
 	d := &s.disks
 	if full := d.full.Load(); how == writes && full != nil && d.stopped.Load() &&
 		s.quorum.lost() == nil {
-		return nil, errFullDisk{*full}
+		return store.Result{}, errFullDisk{*full}
 	}
 	turn := d.begin()
 	result, err := run()

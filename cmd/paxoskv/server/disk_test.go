@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/replica"
 )
 
@@ -15,8 +16,8 @@ func TestErrorsNameTheFullDisk(t *testing.T) {
 	for own, named := range map[string]string{"": full, "its own": "its own"} {
 		want := "CLUSTERDOWN this replica gets no answer from the cluster: window full; " + named
 		why := &replica.Error{Cause: context.Canceled, Diagnosis: "window full", FullDisk: own}
-		_, err := s.runWatched(writes, func() ([]byte, error) {
-			return nil, errDown{reason(why)}
+		_, err := s.runWatched(writes, func() (store.Result, error) {
+			return store.Result{}, errDown{reason(why)}
 		})
 		if err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
@@ -24,7 +25,8 @@ func TestErrorsNameTheFullDisk(t *testing.T) {
 	}
 	s.quorum.find()
 	for how, want := range map[access]error{reads: nil, writes: errFullDisk{full}} {
-		if _, err := s.runWatched(how, func() ([]byte, error) { return nil, nil }); err != want {
+		_, err := s.runWatched(how, func() (store.Result, error) { return store.Result{}, nil })
+		if err != want {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}

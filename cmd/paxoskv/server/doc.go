@@ -10,15 +10,8 @@
 //  4. The replies are written in one go. Then the connection reads again: its commands take effect
 //     in their order.
 //
-// A plain TCP connection that keeps sending common commands (store.Common) moves to the
-// loop of the replica (lodge.go, socket.go). The loop then does all four steps, and no other thread
-// wakes up (front.go). The clients of a cycle share one read round (front_reads.go) and one request
-// (front_writes.go). The loop gives a connection back to its goroutine for anything else: another
-// command, a large one, an error, or replies that the socket does not take at once.
-//
-// So no client holds the loop. A cycle reads 256 KB from 128 sockets at most, never waits for one,
-// and applies commands for half a millisecond. A request runs there only if what it touches of
-// values is less than 256 KB. Any other runs on the replica's goroutine, while the loop votes on.
+// A plain TCP connection that keeps sending common commands moves to the event loop of the
+// replica, which then does all four steps (loop.go, package eventloop).
 //
 // A command that has to wait for an element runs in the log, finds nothing, and runs again when
 // there is one (block.go). Messages go through the log, and each replica hands them to its

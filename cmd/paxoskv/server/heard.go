@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -22,7 +23,7 @@ const heardQuestion = "heard"
 
 // runCounting is run for a request that writes. The replies to its PUBLISH commands count the
 // subscribers of all replicas. One question serves all of them.
-func (s *Server) runCounting(r store.Request) ([]byte, error) {
+func (s *Server) runCounting(r store.Request) (store.Result, error) {
 	commands := r.Commands
 	publishes := slices.ContainsFunc(commands, isPublish)
 	if publishes && !s.others.inForce.Load() {
@@ -35,26 +36,34 @@ func (s *Server) runCounting(r store.Request) ([]byte, error) {
 	defer s.others.forget(q)
 	r.Commands = append(slices.Clip(commands), note)
 	result, err := s.run(&r, writes)
-	if err != nil || r.Atomic && (result[1] != '*' || result[2] == '-') {
+	if err != nil || result.Len() == 0 {
 		return result, err
 	}
 	heard := sums(s.awaitAnswers(q))
-	at := 1 // behind the database
+	total := store.Result{Database: result.Database, Unfinished: result.Unfinished,
+		Level: result.Level, Replies: make([]byte, 0, len(result.Replies)+8*len(heard))}
 	if r.Atomic {
-		at += slices.Index(result[at:], '\n') + 1
+		total.Add(result.Take(1))
 	}
-	out := store.Replies{Buffer: slices.Clone(result[:at])}
-	for i := 0; len(heard) > 0 && i < len(commands); i++ {
-		reply := result[at:][:replySize(result[at:])]
-		at += len(reply)
-		if reply[0] == ':' && isPublish(commands[i]) {
-			out.Int(int64(number(reply[1:len(reply)-2])) + heard[0])
-			heard = heard[1:]
-		} else {
-			out.Buffer = append(out.Buffer, reply...)
+	for _, args := range commands[:result.Len()] {
+		reply := result.Take(1)
+		if len(heard) > 0 && isPublish(args) && reply[0] != '-' {
+			reply, heard = fmt.Appendf(nil, ":%d\r\n", heard[0]), heard[1:]
+		}
+		total.Add(reply)
+	}
+	return total, nil
+}
+
+// countOwn adds this replica's subscribers to the answers, if its question is about them.
+func (s *Server) countOwn(number uint64, heard []int) {
+	s.others.mu.Lock()
+	defer s.others.mu.Unlock()
+	if q := s.others.open[number]; q != nil {
+		for _, n := range heard {
+			q.answers[s.Node] = append(q.answers[s.Node], strconv.Itoa(n))
 		}
 	}
-	return append(out.Buffer, result[at:]...), nil
 }
 
 // sums adds answers that are lists of numbers, place by place.

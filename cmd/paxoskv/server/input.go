@@ -5,32 +5,31 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
-
-	"github.com/tidwall/redcon"
 
 	"wirepaxos/paxos/replica"
 )
 
 const (
-	usualBuffer  = 4 << 10  // bytes that a connection reads into
-	largestBurst = 64 << 10 // bytes that are read at once, unless one command has more
-	largestLine  = 64 << 10 // of a command without lengths, as people type it
+	defaultBuffer = 4 << 10  // bytes that a connection reads into
+	largestBurst  = 64 << 10 // bytes that are read at once, unless one command has more
+	largestLine   = 64 << 10 // of a command without lengths, as people type it
 	// largestFrame leaves room for what a request has besides its commands.
 	largestFrame = replica.MaxCommand - 1<<20
-	mostArgs     = 1 << 20
+	maxArgs      = 1 << 20
 	// Up to these limits of Redis, a larger command is dropped and the connection goes on.
 	largestDropped = 512 << 20 // bytes of an argument
-	mostDropped    = math.MaxInt32
+	maxDroppedArgs = math.MaxInt32
 
 	// Clients get no more than this before they have given the password.
-	mostArgsBefore   = 10
+	maxArgsBefore    = 10
 	largestArgBefore = 16 << 10
 )
 
-// input reads commands. Redcon takes unusual frames apart. It believes what they say about their
-// lengths, and some would end the process or take all memory. So each frame is checked before.
+// input parses commands. It trusts no length that a client sends.
 type input struct {
 	from    io.Reader
 	trusted bool // the client has given the password
@@ -39,7 +38,6 @@ type input struct {
 	buffer     []byte
 	start, end int      // of what next has not returned yet
 	args       [][]byte // room for the arguments of the burst
-	filled     bool     // the last read got all that it asked for
 
 	// Of the frame that begins at start:
 	checked  int  // bytes, some of which may still have to come if it is dropped
@@ -49,7 +47,7 @@ type input struct {
 
 // errTooLarge is the one error of next after which more can be read.
 var errTooLarge = fmt.Errorf("ERR the command is too large: a command may have %d arguments and %d "+
-	"bytes", mostArgs, largestFrame)
+	"bytes", maxArgs, largestFrame)
 
 // protocolError is an error after which nothing more can be read.
 func protocolError(format string, args ...any) error {
@@ -60,23 +58,20 @@ func protocolError(format string, args ...any) error {
 // until fill is called.
 func (in *input) next() ([][]byte, error) {
 	for in.start < in.end {
-		if in.trusted && in.checked == 0 && !in.dropping {
-			if args := in.usual(); args != nil {
-				return args, nil
-			}
-		}
-		whole, err := in.check(in.buffer[in.start:in.end])
+		b, resumed, used := in.buffer[in.start:in.end], in.checked > 0, len(in.args)
+		whole, err := in.parse(b, !resumed)
 		if in.dropping && err == nil {
 			return nil, in.drop(whole)
 		}
 		if !whole || err != nil {
 			return nil, err
 		}
-		frame := in.buffer[in.start : in.start+in.checked]
-		in.start += in.checked
-		in.checked, in.missing = 0, 0
-		if args, err := in.cut(frame); len(args) > 0 || err != nil {
-			return args, err
+		if !resumed { // otherwise the buffer may have moved, and a second pass takes the arguments
+			in.start += in.checked
+		}
+		in.checked = 0
+		if len(in.args) > used {
+			return slices.Clip(in.args[used:]), nil
 		}
 	}
 	return nil, nil
@@ -100,85 +95,139 @@ func (in *input) drop(whole bool) error {
 	return nil
 }
 
-// cut returns the arguments in a whole frame.
-func (in *input) cut(frame []byte) ([][]byte, error) {
-	switch {
-	case frame[0] == '$': // another protocol, to redcon
-		return bytes.Fields(frame), nil
-	case frame[0] == '*' && frame[1] == '-': // no command, as *0
-		return nil, nil
-	}
-	_, args, _, _, err := redcon.ReadNextCommand(frame, in.argsRoom())
-	if err != nil {
-		return nil, fmt.Errorf("ERR %w", err)
-	}
-	if used := len(in.args); used+len(args) <= cap(in.args) {
-		in.args = in.args[:used+len(args)]
-	}
-	return args[:len(args):len(args)], nil
-}
-
-// check goes on with the frame that begins with b, and reports whether it is whole.
-func (in *input) check(b []byte) (whole bool, err error) {
+// parse goes on with the frame that begins with b, and reports whether it is whole. With collect,
+// it appends the arguments to in.args.
+func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 	if b[0] != '*' && !in.dropping {
-		n := bytes.IndexByte(b[in.checked:], '\n')
-		if n < 0 {
-			if in.checked = len(b); in.checked > largestLine {
-				err = protocolError("too big inline request")
-			}
-			return false, err
-		}
-		in.checked += n + 1
-		return true, nil
+		return in.parseInline(b, collect)
 	}
 	if in.checked == 0 && !in.dropping {
-		n, size, err := in.length(b, "multibulk", mostDropped, mostArgsBefore)
-		if size == 0 {
-			return false, err
+		n, size := parseLength(b)
+		if size == 0 || n > maxDroppedArgs || n > maxArgsBefore && !in.trusted {
+			return false, in.lengthError(b, "multibulk")
 		}
-		in.checked, in.missing, in.dropping = size, n, n > mostArgs
+		in.checked, in.missing, in.dropping = size, n, n > maxArgs
 	}
-	for ; in.missing > 0; in.missing-- {
-		rest := b[min(in.checked, len(b)):]
-		if len(rest) > 0 && rest[0] != '$' {
+	for ; in.missing > 0 && in.checked < len(b); in.missing-- {
+		rest := b[in.checked:]
+		if rest[0] != '$' {
 			return false, protocolError("expected '$', got '%c'", rest[0])
 		}
-		n, size, err := in.length(rest, "bulk", largestDropped, largestArgBefore)
-		if size == 0 {
-			return false, err
+		n, size := parseLength(rest)
+		if size == 0 || uint(n) > largestDropped || n > largestArgBefore && !in.trusted {
+			return false, in.lengthError(rest, "bulk")
 		}
-		if n < 0 {
-			return false, protocolError("invalid bulk length")
-		}
-		in.dropping = in.dropping || n > largestFrame-in.checked
-		if size += n + len("\r\n"); size > len(rest) && !in.dropping {
+		end := size + n
+		switch {
+		case in.dropping || n > largestFrame-in.checked:
+			in.dropping = true
+		case end+len("\r\n") > len(rest):
 			return false, nil
+		case !endsLine(rest, end):
+			return false, protocolError("invalid bulk length")
+		case collect:
+			in.args = append(in.args, rest[size:end])
 		}
-		in.checked += size
+		in.checked += end + len("\r\n")
 	}
-	return in.checked <= len(b), nil
+	return in.missing <= 0 && in.checked <= len(b), nil
 }
 
-// length reads a line with a length. Its size is 0 if it has not arrived, or on an error.
-func (in *input) length(b []byte, what string, most, before int) (n, size int, err error) {
-	end := bytes.IndexByte(b[:min(len(b), largestLine)], '\n')
-	if end < 0 {
-		if len(b) >= largestLine {
-			err = protocolError("too big %s count string", what)
-		}
-		return 0, 0, err
+// parseLength parses a line of a type byte and a number. size is 0 if b begins with no such line.
+func parseLength(b []byte) (n, size int) {
+	first, sign := 1, 1
+	if len(b) > 1 && b[1] == '-' {
+		first, sign = 2, -1
 	}
-	n, err = strconv.Atoi(string(bytes.TrimSuffix(b[1:end], []byte("\r"))))
+	end := first
+	for ; end < len(b) && b[end]-'0' <= 9; end++ {
+		n = min(10*n+int(b[end]-'0'), 1<<40) // beyond all limits
+	}
+	if end == first || end+1 >= largestLine || !endsLine(b, end) {
+		return 0, 0
+	}
+	return sign * n, end + len("\r\n")
+}
+
+func endsLine(b []byte, at int) bool { return at+1 < len(b) && b[at] == '\r' && b[at+1] == '\n' }
+
+// lengthError says why the length at the start of b was refused, or is nil if it is incomplete.
+func (in *input) lengthError(b []byte, what string) error {
+	whole := bytes.IndexByte(b[:min(len(b), largestLine)], '\n') >= 0
+	n, _ := parseLength(b)
 	switch {
-	case err != nil:
-		return 0, 0, protocolError("invalid %s length", what)
-	case !in.trusted && n > before:
-		return 0, 0, protocolError("unauthenticated %s length", what)
-	case n > most:
-		return 0, 0, protocolError("invalid %s length: a command may have %d arguments and %d bytes",
-			what, mostArgs, largestFrame)
+	case !whole && len(b) < largestLine:
+		return nil
+	case !whole:
+		return protocolError("too big %s count string", what)
+	case n <= 0:
+		return protocolError("invalid %s length", what)
+	case !in.trusted:
+		return protocolError("unauthenticated %s length", what)
 	}
-	return n, end + 1, nil
+	return protocolError("invalid %s length: a command may have %d arguments and %d bytes", what,
+		maxArgs, largestFrame)
+}
+
+// parseInline is parse for a line of words, as people type it.
+func (in *input) parseInline(b []byte, collect bool) (whole bool, err error) {
+	n := bytes.IndexByte(b[in.checked:], '\n')
+	if n < 0 {
+		in.checked = len(b)
+		if in.checked > largestLine {
+			err = protocolError("too big inline request")
+		}
+		return false, err
+	}
+	in.checked += n + 1
+	line := bytes.TrimSuffix(b[:in.checked-1], []byte("\r"))
+	for line = bytes.TrimLeft(line, " "); collect && len(line) > 0; {
+		arg, rest, ok := cutWord(line)
+		if !ok {
+			return false, protocolError("unbalanced quotes in request")
+		}
+		in.args, line = append(in.args, arg), bytes.TrimLeft(rest, " ")
+	}
+	return true, nil
+}
+
+// cutWord returns the first word of a line. Quotes must enclose a whole word, and allow escapes.
+func cutWord(line []byte) (arg, rest []byte, ok bool) {
+	if line[0] != '"' && line[0] != '\'' {
+		arg, rest, _ = bytes.Cut(line, []byte(" "))
+		return arg, rest, !bytes.ContainsAny(arg, `"'`)
+	}
+	arg = []byte{}
+	for i := 1; i < len(line); i++ {
+		c := line[i]
+		if c == line[0] {
+			return arg, line[i+1:], i+1 == len(line) || line[i+1] == ' '
+		}
+		if c == '\\' && i+1 < len(line) {
+			i++
+			c = line[i]
+			if k := strings.IndexByte("nrt", c); k >= 0 {
+				c = "\n\r\t"[k]
+			}
+		}
+		arg = append(arg, c)
+	}
+	return nil, nil, false
+}
+
+// largeBuffers spares a large command the growth of a new buffer. They have up to maxPooled bytes.
+var largeBuffers sync.Pool
+
+const maxPooled = 4 << 20
+
+// newBuffer returns at least size bytes.
+func (in *input) newBuffer(size int) []byte {
+	if size > largestBurst && in.trusted {
+		if b, ok := largeBuffers.Get().(*[]byte); ok && len(*b) >= size {
+			return *b
+		}
+	}
+	return make([]byte, size)
 }
 
 // fill reads more. It gives the buffer memory only for what has arrived: a length alone gets none.
@@ -186,14 +235,17 @@ func (in *input) fill() error {
 	size, rest := len(in.buffer), in.buffer[in.start:in.end]
 	switch {
 	case len(rest) == size, in.end == size && size < largestBurst: // there may be more
-		size = max(usualBuffer, 2*size)
+		size = max(defaultBuffer, 2*size)
 	case len(rest) == 0 && (size > largestBurst || in.end < size/4):
-		size = usualBuffer
+		size = defaultBuffer
 	}
 	if size != len(in.buffer) {
-		larger := make([]byte, size)
-		copy(larger, rest)
-		in.buffer = larger
+		old := in.buffer
+		in.buffer = in.newBuffer(size)
+		copy(in.buffer, rest)
+		if len(rest) == 0 && len(old) > largestBurst && len(old) <= maxPooled {
+			largeBuffers.Put(&old)
+		}
 	} else {
 		copy(in.buffer, rest)
 	}
@@ -203,7 +255,7 @@ func (in *input) fill() error {
 	in.start, in.end = 0, len(rest)
 	room := in.buffer[in.end:min(size, in.end+largestBurst)]
 	n, err := in.from.Read(room)
-	in.end, in.filled = in.end+n, n == len(room)
+	in.end += n
 	if n > 0 {
 		if in.count != nil {
 			in.count.Add(int64(n))

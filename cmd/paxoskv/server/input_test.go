@@ -51,6 +51,10 @@ func TestInput(t *testing.T) {
 		{"$5 x\r\nPING\r\n", `["$5" "x"] ["PING"]`},
 		{"SET \"a\r\n", protocol + "unbalanced quotes in request"},
 		{"*1\r\nPING\r\n", protocol + "expected '$', got 'P'"},
+		{`"" 'a\'\n\x'  b` + "\n", `["" "a'\nx" "b"]`},
+		{"'a'b\n", protocol + "unbalanced quotes in request"},
+		{"a'b'\n", protocol + "unbalanced quotes in request"},
+		{"*1\r\n$1\r\nab\r\n", protocol + "invalid bulk length"},
 		{"*x\r\n", protocol + "invalid multibulk length"},
 		{"*1\r\n$x\r\n", protocol + "invalid bulk length"},
 		{"*1\r\n$-2\r\n", protocol + "invalid bulk length"},
@@ -75,7 +79,7 @@ func TestInput(t *testing.T) {
 
 // A command that is too large is dropped as it comes, and the next one is read.
 func TestInputDrops(t *testing.T) {
-	many := fmt.Sprintf("*%d\r\n%s", mostArgs+1, strings.Repeat("$1\r\n*\r\n", mostArgs+1))
+	many := fmt.Sprintf("*%d\r\n%s", maxArgs+1, strings.Repeat("$1\r\n*\r\n", maxArgs+1))
 	long := fmt.Sprintf("*3\r\n$1\r\na\r\n$%d\r\n%s\r\n$1\r\nb\r\n", largestFrame,
 		make([]byte, largestFrame))
 	for _, frame := range []string{many, long} {
@@ -103,7 +107,7 @@ func TestInputMemory(t *testing.T) {
 			t.Fatal(args, err)
 		}
 	}
-	if len(in.buffer) > usualBuffer {
+	if len(in.buffer) > defaultBuffer {
 		t.Errorf("a length of 60 MB got %d bytes", len(in.buffer))
 	}
 	large := append([]byte("*1\r\n$1000000\r\n"), make([]byte, 1_000_002)...)
@@ -141,15 +145,9 @@ func FuzzInput(f *testing.F) {
 	})
 }
 
-// In pieces of one byte no frame is usual. So the two ways to read are compared here, for frames
-// with one byte changed, added or missing.
-func TestUsualFramesAreReadAlike(t *testing.T) {
+// A frame with one byte changed, added or missing is parsed alike in one pass and when resumed.
+func TestInputResumes(t *testing.T) {
 	const frame = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$10\r\n01234\r\n789\r\n"
-	in := input{buffer: []byte(frame), end: len(frame)}
-	got := fmt.Sprintf("%q", in.usual())
-	if got != `["SET" "" "01234\r\n789"]` || in.start != in.end {
-		t.Fatalf("the frame is not usual: %s", got)
-	}
 	all := []string{"*17\r\n" + strings.Repeat("$1\r\na\r\n", 17), "*1\r\n$000001\r\na\r\n"}
 	for i := range len(frame) {
 		for _, other := range strings.Split(",0,9,/,:,-,+,*,$,\r,\n,x", ",") {

@@ -185,10 +185,14 @@ func (s *Server) noted(words [][]byte, heard []int) {
 		return
 	}
 	s.others.inForce.Store(true)
-	if len(words) < 3 || uint16(number(words[1])) == s.Node {
+	if len(words) < 3 {
 		return
 	}
 	node := uint16(number(words[1]))
+	if node == s.Node {
+		s.countOwn(number(words[2]), heard)
+		return
+	}
 	switch string(words[0]) {
 	case noteAsk:
 		s.takeQuestion(node, number(words[2]), words[3:], heard)

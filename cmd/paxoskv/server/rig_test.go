@@ -76,11 +76,11 @@ func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 	}
 	replicas, err := replica.LocalWith(3, func(c *replica.Config) {
 		s := all.servers[c.Node-1]
-		front, err := s.openFront()
+		loop, err := s.openLoop()
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Machine, c.Guest = machine{s.Store, all}, front
+		c.Machine, c.Guest = machine{s.Store, all}, loop
 		c.Control = filepath.Join(c.StateDir, "control")
 		all.controls = append(all.controls, c.Control)
 	})

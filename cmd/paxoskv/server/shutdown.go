@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -34,7 +33,7 @@ func (s *Server) drain(ctx context.Context) {
 	s.draining.Store(true)
 	all := func() []*conn { return append(s.clients.list(), s.sentinelPort.clients.list()...) }
 	for _, c := range all() {
-		c.closeRead()
+		c.shutdown(unix.SHUT_RD) // wakes its reader; replies can still be written
 	}
 	for len(all()) > 0 && ctx.Err() == nil && s.mayAnswer() {
 		time.Sleep(shutdownPoll)
@@ -43,15 +42,3 @@ func (s *Server) drain(ctx context.Context) {
 
 // mayAnswer reports whether a command in flight can still get its reply.
 func (s *Server) mayAnswer() bool { return s.stalled() == nil && s.quorum.lost() == nil }
-
-// closeRead wakes whoever waits for the client's next command. Replies can still be written.
-func (c *conn) closeRead() {
-	shut := func(fd int) { _ = unix.Shutdown(fd, unix.SHUT_RD) } // it fails if the client has gone
-	if c.plain != nil {
-		c.plain.mu.Lock()
-		defer c.plain.mu.Unlock()
-		c.plain.control(shut)
-	} else if socket, ok := c.socket().(syscall.Conn); ok {
-		withDescriptor(socket, shut)
-	}
-}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -99,48 +98,22 @@ func exec(c *conn, _ [][]byte) error {
 	if err != nil {
 		return err
 	}
-	header := bytes.IndexByte(result, '\n') + 1
-	if len(r.Commands) == len(t.queued) || result[0] != '*' || result[1] == '-' {
-		c.pass(result)
+	if len(r.Commands) == len(t.queued) || result.Len() == 0 {
+		c.pass(result.Replies)
 		return nil
 	}
-	// The server's commands run between the replies of the store.
-	result = result[header:]
-	c.out.Buffer = slices.Grow(c.out.Buffer, len(result)+len(result)/16) // so that it moves once
+	// The server's commands run between the replies of the store, under another header.
+	result.Take(1)
+	c.out.Buffer = slices.Grow(c.out.Buffer, len(result.Replies)/16*17) // so that it moves once
 	c.out.Array(len(t.queued))
 	for _, q := range t.queued {
 		if q.own != nil {
 			c.runOwn(q.own, q.args)
 			continue
 		}
-		size := replySize(result)
-		c.out.Buffer = append(c.out.Buffer, result[:size]...)
-		result = result[size:]
+		c.out.Buffer = append(c.out.Buffer, result.Take(1)...)
 	}
 	return nil
-}
-
-// replySize returns the size of the first reply in b.
-func replySize(b []byte) int {
-	line := bytes.IndexByte(b, '\n') + 1
-	if strings.IndexByte("$=%|*~>", b[0]) < 0 { // it has no length, and Atoi's error would allocate
-		return line
-	}
-	n, _ := strconv.Atoi(string(b[1 : line-2]))
-	switch b[0] {
-	case '$', '=':
-		if n >= 0 {
-			return line + n + len("\r\n")
-		}
-	case '%', '|':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for range n {
-			line += replySize(b[line:])
-		}
-	}
-	return line
 }
 
 // mostWatched bounds the bytes of the keys that a client watches. Each takes watchSize besides.

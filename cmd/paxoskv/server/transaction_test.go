@@ -53,15 +53,6 @@ func TestTransactions(t *testing.T) {
 	c.expect("MULTI => +OK\nCLIENT INFO => +QUEUED\nEXEC => _")
 }
 
-func TestReplySize(t *testing.T) {
-	for _, reply := range []string{"+OK\r\n", ":1\r\n", "$-1\r\n", "$3\r\na\r\n\r\n", "*-1\r\n",
-		"*2\r\n$1\r\na\r\n*1\r\n:1\r\n", "%1\r\n+a\r\n~1\r\n_\r\n", ",1.5\r\n", "=5\r\ntxt:x\r\n"} {
-		if got := replySize([]byte(reply + "+next\r\n")); got != len(reply) {
-			t.Errorf("%q: %d bytes, want %d", reply, got, len(reply))
-		}
-	}
-}
-
 // A client that watches again and again takes no more memory, and still notices the first change.
 func TestWatchAgain(t *testing.T) {
 	all := start(t, nil)

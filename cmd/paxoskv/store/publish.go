@@ -1,5 +1,7 @@
 package store
 
+import "encoding/binary"
+
 // Messages go through the log, so the subscribers of all replicas hear them in one order.
 var publishCommands = []Command{
 	{"publish", 3, Fast, 0, 0, 0, func(c *call) error { return c.publish(false) }},
@@ -10,6 +12,7 @@ type message struct {
 	sharded       bool
 	channel, text []byte
 	reply         int // where its reply begins among those of the request; 0: a script sent it
+	sizeAt        int // where Store.sizes has the size of that reply
 }
 
 // publish replies with the number of subscribers of the client's replica: the server adds those of
@@ -17,7 +20,7 @@ type message struct {
 func (c *call) publish(sharded bool) error {
 	m := message{sharded: sharded, channel: c.args[1], text: c.args[2]}
 	if !c.inScript {
-		m.reply = len(c.out.Buffer)
+		m.reply, m.sizeAt = len(c.out.Buffer), len(c.sizes)
 	}
 	c.spend(0, recordBytes)
 	before, heard := len(c.out.Buffer), 0
@@ -53,7 +56,9 @@ func (c *call) release(held []message) {
 	for _, m := range held {
 		if heard := c.send(m); heard > 0 {
 			corrected.Buffer = append(corrected.Buffer, c.out.Buffer[copied:m.reply]...)
+			start := len(corrected.Buffer)
 			corrected.Int(int64(heard))
+			binary.LittleEndian.PutUint32(c.sizes[m.sizeAt:], uint32(len(corrected.Buffer)-start))
 			copied = m.reply + len(":0\r\n")
 		}
 	}

@@ -77,6 +77,7 @@ func findCommon(args [][]byte) commonCommand {
 const shortBytes = 256 << 10
 
 // IsShort implements replica.ShortMachine. Keyspace notifications cost as much as PUBLISH.
+// The next Apply of the same memory reuses the decoded request, so that must not change meanwhile.
 func (s *Store) IsShort(request []byte) bool {
 	return s.settings.Events&(toKeyspace|toKeyevent) == 0 && len(request) <= shortBytes &&
 		s.decode(request) == nil && s.isShort(&s.request)

@@ -206,20 +206,3 @@ func TestLodgersPause(t *testing.T) {
 		t.Errorf("after the pause: %s", got)
 	}
 }
-
-// A front without lodgers looks at its set only after a ring. An event that stayed there would keep
-// the loop from sleeping for good.
-func TestFrontLeavesNoRing(t *testing.T) {
-	f, err := New(Config{}).openFront()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.close()
-	for name, answer := range map[string]func(){"in a cycle": func() { f.Cycle(0) },
-		"after the look": f.welcome} {
-		f.ring()
-		if answer(); f.rung.Load() || len(readyEvents(f.set, f.events[:])) > 0 {
-			t.Errorf("a ring %s stays", name)
-		}
-	}
-}

@@ -1,4 +1,4 @@
-package server
+package eventloop
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// rounds has the reads of the front. Those of one cycle share one question to the acceptors.
+// rounds has the reads of the loop. Those of one cycle share one question to the acceptors.
 type rounds struct {
 	next  *round // takes the reads of this cycle
 	asked []*round
@@ -24,7 +24,7 @@ type round struct {
 
 // read belongs to whoever runs the round, which may be another goroutine than the loop.
 type read struct {
-	c       *conn
+	c       *Conn
 	request store.Request
 	outcome store.Outcome
 	end     int // of its replies
@@ -33,22 +33,22 @@ type read struct {
 // roundBytes is how many bytes of replies a round makes, about. Further reads go to goroutines.
 const roundBytes = 1 << 20
 
-func (f *front) addRead(c *conn) {
-	if last := len(f.spare) - 1; f.next == nil && last >= 0 {
-		f.next, f.spare = f.spare[last], f.spare[:last]
-	} else if f.next == nil {
+func (l *Loop) addRead(c *Conn) {
+	if last := len(l.spare) - 1; l.next == nil && last >= 0 {
+		l.next, l.spare = l.spare[last], l.spare[:last]
+	} else if l.next == nil {
 		r := &round{}
-		r.run = func() { r.read(f.Store) }
-		r.job.Done = func(_ []byte, err error) { f.endRound(r, err) }
-		f.next = r
+		r.run = func() { r.read(l.Store) }
+		r.job.Done = func(_ []byte, err error) { l.endRound(r, err) }
+		l.next = r
 	}
-	f.next.reads = append(f.next.reads, read{c: c, request: c.newRequest(f.wall)})
+	l.next.reads = append(l.next.reads, read{c: c, request: c.burst.Request})
 }
 
-func (f *front) startReads() {
-	if r := f.next; r != nil {
-		f.next, f.asked = nil, append(f.asked, r)
-		f.replica.StartRead(&r.job, r.run)
+func (l *Loop) startReads() {
+	if r := l.next; r != nil {
+		l.next, l.asked = nil, append(l.asked, r)
+		l.Replica.StartRead(&r.job, r.run)
 	}
 }
 
@@ -62,40 +62,40 @@ func (r *round) read(s *store.Store) {
 	}
 }
 
-// mostSpare is how many rounds are kept for their memory.
-const mostSpare = 8
+// maxSpare is how many rounds are kept for their memory.
+const maxSpare = 8
 
-func (f *front) endRound(r *round, err error) {
+func (l *Loop) endRound(r *round, err error) {
 	start := 0
 	for _, q := range r.reads {
 		switch {
 		case err != nil: // the replica refuses its clients, and the round has not run
-			f.decline(q.c)
+			l.decline(q.c)
 		case q.outcome == store.Answered:
-			f.answer(q.c, r.replies[start:q.end])
-		case q.outcome == store.NeedsLog && f.reach != nil:
-			f.submit(q.c)
+			l.answer(q.c, len(q.request.Commands), r.replies[start:q.end])
+		case q.outcome == store.NeedsLog && l.quorum != nil:
+			l.submit(q.c)
 		default:
-			f.decline(q.c)
+			l.decline(q.c)
 		}
 		start = q.end
 	}
-	f.startWrites()
+	l.startWrites()
 	clear(r.reads)
 	r.reads, r.replies = r.reads[:0], r.replies[:0]
-	f.asked = slices.DeleteFunc(f.asked, func(other *round) bool { return other == r })
-	if len(f.spare) < mostSpare && cap(r.replies) <= cycleBytes {
-		f.spare = append(f.spare, r)
+	l.asked = slices.DeleteFunc(l.asked, func(other *round) bool { return other == r })
+	if len(l.spare) < maxSpare && cap(r.replies) <= cycleBytes {
+		l.spare = append(l.spare, r)
 	}
 }
 
-func (f *front) giveUpReads() {
-	f.asked = slices.DeleteFunc(f.asked, func(r *round) bool {
+func (l *Loop) giveUpReads() {
+	l.asked = slices.DeleteFunc(l.asked, func(r *round) bool {
 		if r.job.GiveUp() == nil {
 			return false // it runs
 		}
 		for _, q := range r.reads {
-			f.decline(q.c)
+			l.decline(q.c)
 		}
 		return true
 	})

@@ -1,4 +1,4 @@
-package server
+package eventloop
 
 import (
 	"io"
@@ -14,7 +14,7 @@ import (
 // socket is a TCP connection that can leave Go's poller and come back. While it is there, each
 // arrival wakes a thread, whether or not a goroutine waits for it.
 //
-// Any goroutine may call Close, descriptor and what returns addresses. All else is for the owner
+// Any goroutine may call Close, Control and the address methods. All else is for the owner
 // of the connection.
 type socket struct {
 	local, remote net.Addr
@@ -28,14 +28,9 @@ type socket struct {
 // polled is a *net.TCPConn or an *os.File.
 type polled interface {
 	io.ReadWriteCloser
-	syscall.Conn
 	SetDeadline(time.Time) error
 	SetReadDeadline(time.Time) error
 	SetWriteDeadline(time.Time) error
-}
-
-func newSocket(c *net.TCPConn) *socket {
-	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), polled: c}
 }
 
 // detach takes the socket out of Go's poller, and reports whether it could. The poller lets go of a
@@ -57,7 +52,8 @@ func (s *socket) detach() bool {
 func (s *socket) attach() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.polled = os.NewFile(uintptr(s.fd), "client"); s.closed {
+	s.polled = os.NewFile(uintptr(s.fd), "client")
+	if s.closed {
 		s.polled.Close()
 	}
 }
@@ -71,61 +67,35 @@ func (s *socket) control(fn func(fd int)) bool {
 		fn(s.fd)
 		return true
 	}
-	return withDescriptor(s.polled, fn)
+	return Control(s.polled, fn)
 }
 
-// withDescriptor calls fn with the descriptor of a connection, and reports whether that is open.
-func withDescriptor(c syscall.Conn, fn func(fd int)) bool {
-	raw, err := c.SyscallConn()
-	return err == nil && raw.Control(func(fd uintptr) { fn(int(fd)) }) == nil
-}
-
-// descriptor returns the file descriptor, or -1 once the socket is closed.
-func (s *socket) descriptor() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	number := -1
-	s.control(func(fd int) { number = fd })
-	return number
-}
-
-// Read does not wait while the socket is detached.
-func (s *socket) Read(b []byte) (int, error) {
-	if s.polled != nil {
-		return s.polled.Read(b)
+// Control calls fn with the descriptor of any socket or Conn, and reports whether that is open.
+func Control(c io.Closer, fn func(fd int)) bool {
+	switch c := c.(type) {
+	case *Conn:
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.control(fn)
+	case syscall.Conn:
+		raw, err := c.SyscallConn()
+		return err == nil && raw.Control(func(fd uintptr) { fn(int(fd)) }) == nil
 	}
-	n, err := receive(s.fd, b)
-	if n == 0 && err == nil {
-		err = io.EOF
-	}
-	return n, err
+	return false
 }
 
-// Write may take only a part of b while the socket is detached.
-func (s *socket) Write(b []byte) (int, error) {
-	if s.polled != nil {
-		return s.polled.Write(b)
-	}
-	return send(s.fd, b)
-}
+func (s *socket) Write(b []byte) (int, error) { return s.polled.Write(b) }
 
 // Close ends the connection at once. The descriptor of a detached socket stays until attach: the
 // loop may be using it, and finds the end there.
 func (s *socket) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed = true; s.polled != nil {
+	s.closed = true
+	if s.polled != nil {
 		return s.polled.Close()
 	}
 	return unix.Shutdown(s.fd, unix.SHUT_RDWR)
-}
-
-// CloseWrite is that of a TCPConn.
-func (s *socket) CloseWrite() (err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.control(func(fd int) { err = unix.Shutdown(fd, unix.SHUT_WR) })
-	return err
 }
 
 func (s *socket) LocalAddr() net.Addr                { return s.local }

@@ -1,0 +1,100 @@
+package eventloop
+
+import (
+	"slices"
+
+	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/replica"
+)
+
+// groups has the requests of the loop that go through the log. The bursts of one cycle share a
+// request, as if one client had sent them all. So the log has nothing new, and any build applies
+// it. A burst whose replies may be large stays alone: the limit for replies is per request,
+// and only such a burst can be left unfinished.
+type groups struct {
+	open    *group // takes further bursts
+	encoded []byte // its request
+	pending []*group
+	unused  []*group
+}
+
+// group is the bursts of one request.
+type group struct {
+	job   replica.Job
+	conns []*Conn
+}
+
+// submit sends the commands of a busy connection through the log, with the next startWrites at the
+// latest.
+func (l *Loop) submit(c *Conn) {
+	if g := l.open; g != nil {
+		b, first, before := &c.burst, &g.conns[0].burst, len(l.encoded)
+		if b.Terse && b.Database == first.Database && b.Protocol == first.Protocol {
+			l.encoded = store.AppendCommands(l.encoded, b.Commands)
+			if len(l.encoded) <= l.Replica.LargestJob() {
+				g.conns = append(g.conns, c)
+				return
+			}
+		}
+		l.encoded = l.encoded[:before]
+		l.startWrites()
+	}
+	l.encoded = c.burst.Append(l.encoded[:0])
+	if len(l.encoded) > l.Replica.LargestJob() {
+		l.decline(c)
+		return
+	}
+	if last := len(l.unused) - 1; last >= 0 {
+		l.open, l.unused = l.unused[last], l.unused[:last]
+	} else {
+		g := &group{}
+		g.job.Done = func(result []byte, err error) { l.endGroup(g, result, err) }
+		l.open = g
+	}
+	l.open.conns = append(l.open.conns, c)
+	if !c.burst.Terse {
+		l.startWrites()
+	}
+}
+
+func (l *Loop) startWrites() {
+	if g := l.open; g != nil {
+		l.open, l.pending = nil, append(l.pending, g)
+		l.Replica.Start(&g.job, l.encoded)
+	}
+}
+
+// maxSpareGroups is how many groups are kept for their memory.
+const maxSpareGroups = 64
+
+func (l *Loop) endGroup(g *group, result []byte, err error) {
+	var r store.Result
+	if err == nil {
+		r = store.ResultOf(result)
+	}
+	for _, c := range g.conns {
+		if err != nil {
+			l.fail(c, err)
+			continue
+		}
+		n := min(len(c.burst.Commands), r.Len()) // fewer if it is unfinished
+		l.answer(c, n, r.Take(n))
+	}
+	clear(g.conns)
+	g.conns = g.conns[:0]
+	i := slices.Index(l.pending, g) // mostly the first
+	l.pending = slices.Delete(l.pending, i, i+1)
+	if len(l.unused) < maxSpareGroups && len(result) <= cycleBytes/4 { // see answer
+		l.unused = append(l.unused, g)
+	}
+}
+
+func (l *Loop) giveUpWrites() {
+	for _, g := range l.pending {
+		fate := g.job.GiveUp()
+		for _, c := range g.conns {
+			l.fail(c, fate)
+		}
+	}
+	l.pending = nil
+}

@@ -1,0 +1,56 @@
+package store
+
+import "encoding/binary"
+
+// Result is a result of Apply or Read of a Store that is Indexed. Behind its replies such a result
+// has their sizes, the length of these sizes, and the level: each is a little-endian uint32.
+type Result struct {
+	Database   int // of the client afterwards
+	Unfinished bool
+	Level      uint32 // by which the request ran
+	Replies    []byte
+
+	sizes []byte
+}
+
+// ResultOf returns the parts of a result, without a copy.
+func ResultOf(b []byte) Result {
+	end := len(b) - 8
+	start := end - int(binary.LittleEndian.Uint32(b[end:]))
+	return Result{int(b[0] &^ Unfinished), b[0]&Unfinished != 0,
+		binary.LittleEndian.Uint32(b[end+4:]), b[1:start:start], b[start:end:end]}
+}
+
+// Len returns how many commands have a reply. The header of a transaction's array counts as one
+// more. It is 0 if the request has only a reply as a whole, as an aborted transaction does.
+func (r *Result) Len() int { return len(r.sizes) / 4 }
+
+// Take removes the first n replies and returns them.
+func (r *Result) Take(n int) (replies []byte) {
+	size := 0
+	for i := range n {
+		size += int(binary.LittleEndian.Uint32(r.sizes[4*i:]))
+	}
+	replies, r.Replies, r.sizes = r.Replies[:size:size], r.Replies[size:], r.sizes[4*n:]
+	return replies
+}
+
+// Add appends a reply.
+func (r *Result) Add(reply []byte) {
+	r.Replies = append(r.Replies, reply...)
+	r.sizes = binary.LittleEndian.AppendUint32(r.sizes, uint32(len(reply)))
+}
+
+// index records the size of the last reply, which began at start.
+func (c *call) index(start int) {
+	c.sizes = binary.LittleEndian.AppendUint32(c.sizes, uint32(len(c.out.Buffer)-start))
+}
+
+// appendIndex completes a result.
+func (s *Store) appendIndex(b []byte) []byte {
+	if !s.Indexed {
+		return b
+	}
+	b = binary.LittleEndian.AppendUint32(append(b, s.sizes...), uint32(len(s.sizes)))
+	return binary.LittleEndian.AppendUint32(b, s.level)
+}
