@@ -70,6 +70,7 @@ type Report struct {
 	// frames in a row from a value's submission to its reply
 	WireHops     float64 `json:"wire_hops"`
 	WireHopsNote string  `json:"wire_hops_note"`
+	LoopHops     int     `json:"-"` // the same, also over memory
 	// missing if no echo was measured
 	Wire           *Wire   `json:"wire,omitempty"`
 	FramesPerValue float64 `json:"frames_per_value"` // sent by all nodes

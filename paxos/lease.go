@@ -20,6 +20,7 @@ type lease struct {
 	extended    Time     // by how much the lease was extended since then: see away
 	delivered   Instance // the highest delivered watermark reported
 	lagging     bool     // the learner is catching up, and wants neither Accepts nor votes
+	brief       bool     // a client tries this learner or leaves it: that is no event
 
 	// See slow.go.
 	letGo    bool // the low watermark does not wait for it, except until returnBy
@@ -65,6 +66,9 @@ func (l *leases) renew(now Time, m *Message, out *Outbox) (question uint32) {
 		delivered = max(delivered, e.delivered) // a newer Hi may have overtaken this one
 	} else {
 		e.letGo, e.returnBy, e.again = false, 0, 0
+	}
+	brief := m.Flags&(FlagClient|FlagLast) == FlagClient|FlagLast
+	if !brief && (!e.live || !same || e.brief) {
 		out.event(Event{Kind: EventRegistered, Node: m.From})
 	}
 	if !e.live {
@@ -72,7 +76,7 @@ func (l *leases) renew(now Time, m *Message, out *Outbox) (question uint32) {
 	}
 	e.live, e.incarnation, e.delivered, e.until, e.heard, e.extended = true, m.FromIncarnation,
 		delivered, until, now, 0
-	e.lagging = m.Flags&FlagTail != 0
+	e.lagging, e.brief = m.Flags&FlagTail != 0, brief
 	l.next = min(l.next, until)
 	return 0
 }
@@ -135,8 +139,10 @@ func (l *leases) expire(now Time, out *Outbox) {
 		id := l.list[i]
 		if e := &l.of[id]; now >= e.until {
 			// a later Hi registers it again: the learner may only have been cut off
+			if !e.brief {
+				out.event(Event{Kind: EventLeaseExpired, Node: id})
+			}
 			l.drop(id)
-			out.event(Event{Kind: EventLeaseExpired, Node: id})
 		} else {
 			l.next = min(l.next, e.until)
 		}

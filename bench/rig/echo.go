@@ -2,6 +2,7 @@ package rig
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -58,7 +59,7 @@ func (p *Plan) Echo(ctx context.Context, d time.Duration, underWay int) (*EchoRe
 
 // Under writes the floor into the report of the plan's cluster.
 func (e *EchoResult) Under(r *bench.Report, p *Plan) {
-	r.Wire = bench.NewWire(p.Hops(), &e.EchoResult, r.LatencyUs.P50)
+	r.Wire = bench.NewWire(cmp.Or(r.LoopHops, p.Hops()), &e.EchoResult, r.LatencyUs.P50)
 }
 
 // EchoEnd is one end of an echo: a process of its own, which gets this as JSON. Over memory one

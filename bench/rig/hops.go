@@ -1,20 +1,27 @@
 package rig
 
-import "wirepaxos/paxos/cluster"
+import "fmt"
 
-// wireHops is how many hops over the wire a value takes from the client and back to it: to the
-// proposer, to the acceptor that completes a quorum, to the learner, to the client. Hops within a
-// loop or through memory do not count.
-func (p *Plan) wireHops() int {
-	if p.File.Transport == cluster.TransportMem {
-		return 0
+// hops counts the hops of a value by the nodes that the client used last, and names those.
+func (o *outcome) hops() (n int, note string) {
+	note = "of one value, from the client and back to it"
+	for _, s := range o.statuses {
+		if len(s.Clients) > 0 {
+			c := &s.Clients[0]
+			return o.plan.hopsVia(uint16(c.Proposer), uint16(c.Learner)),
+				fmt.Sprintf("%s: node %d leads, %d answers", note, c.Proposer, c.Learner)
+		}
 	}
-	return p.Hops()
+	return o.plan.Hops(), note
 }
 
 // Hops is how many hops from one loop to another a value takes from the client and back to it, over
-// ports of the plan's transport.
-func (p *Plan) Hops() int {
+// ports of the plan's transport, if the first proposer leads and the first learner answers.
+func (p *Plan) Hops() int { return p.hopsVia(p.File.Proposers()[0].ID, p.File.Learners()[0].ID) }
+
+// hopsVia counts the hops to a proposer, to the acceptor that completes a quorum, to a learner, and
+// to the client.
+func (p *Plan) hopsVia(proposer, learner uint16) int {
 	at := map[uint16]int{}
 	for i, q := range p.procs {
 		for _, id := range q.nodes {
@@ -28,7 +35,6 @@ func (p *Plan) Hops() int {
 		}
 		return 1
 	}
-	proposer, learner := p.File.Proposers()[0].ID, p.File.Learners()[0].ID
 	var ways [3]int // how many acceptors are on a way of 0, 1, 2 hops
 	for _, a := range p.File.FirstAcceptors() {
 		ways[hop(proposer, a.ID)+hop(a.ID, learner)]++

@@ -109,8 +109,10 @@ func (o *outcome) report() (*bench.Report, error) {
 	}
 	if o.plan != nil {
 		r.Layout, r.DropRate, r.DupRate = o.plan.Layout, o.plan.Config.Drop, o.plan.Config.Duplicate
-		r.WireHops = float64(o.plan.wireHops())
-		r.WireHopsNote = "of one value, from the client and back to it"
+		r.LoopHops, r.WireHopsNote = o.hops()
+		if o.file.Transport != cluster.TransportMem {
+			r.WireHops = float64(r.LoopHops)
+		}
 	}
 	v := bench.Check(slices.Concat(o.earlier, merged.Acknowledged), o.tallies, learners)
 	r.TakeVerdict(&v, learners)

@@ -208,8 +208,17 @@ func (r *demoRun) checkCounts(t *testing.T, got *bench.Report, raw map[string]an
 			got.Values, got.ValuesPerS, got.DurationS,
 			got.Instances, got.FramesPerValue)
 	}
-	if r.hops >= 0 && got.WireHops != r.hops {
-		t.Errorf("wire_hops is %v, want %v", got.WireHops, r.hops)
+	hops := r.hops
+	var leader, learner int // a short run may end before the client has moved to a follower
+	_, nodes, _ := strings.Cut(got.WireHopsNote, ": ")
+	if _, err := fmt.Sscanf(nodes, "node %d leads, %d answers", &leader, &learner); err != nil {
+		t.Errorf("wire_hops_note is %q: %v", got.WireHopsNote, err)
+	}
+	if hops == 4 && got.Layout == "replicas" && got.Acceptors == 3 && leader != learner {
+		hops = 3
+	}
+	if hops >= 0 && got.WireHops != hops {
+		t.Errorf("wire_hops is %v, want %v", got.WireHops, hops)
 	}
 	if r.unreliable && got.Retries == 0 {
 		t.Error("frames were lost, but no value was ever sent again")

@@ -33,7 +33,7 @@ func (c *Client) Deadline() paxos.Time {
 // onReply handles the outcomes that a learner reports. Those of another generation are not about
 // values of this client.
 func (c *Client) onReply(m *paxos.Message) {
-	c.noReplySince, c.learnerSilent, c.flights.probes = c.now, c.now, 0
+	c.noReplySince, c.learnerSilent = c.now, c.now
 	c.sample.weight, c.sample.total = -1, 0
 	c.onLeader(m)
 	c.watermark = max(c.watermark, m.Instance)
@@ -60,6 +60,7 @@ func (c *Client) onReply(m *paxos.Message) {
 	if s.weight >= 0 {
 		c.timeouts.sample(c.now - s.sent)
 		c.window.adapt(c.now-s.sent, s)
+		c.seekLearner()
 	}
 }
 

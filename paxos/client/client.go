@@ -20,6 +20,10 @@ type Config struct {
 	Lease     paxos.Time     // of the registration with a learner
 	Seed      uint64         // for session ids and tokens: it must be random
 
+	// Replicas are the learners to choose a follower from, if the cluster is three replicas. If it
+	// is empty, the client keeps a learner for as long as that answers.
+	Replicas paxos.NodeSet
+
 	Sessions    int  // each with a sequence of its own
 	Outstanding int  // most unanswered values of a session; 1 to paxos.SessionSpan
 	MaxValue    int  // largest value that is submitted
@@ -118,6 +122,7 @@ type Client struct {
 	learnerSilent paxos.Time   // when it spoke last, or when we began to ask whether it lives
 	nextHi        paxos.Time   // when to register again
 	renewal       paxos.Time   // when to renew the lease
+	search        search
 
 	// Retries.
 	flights      flights

@@ -31,7 +31,7 @@ type flights struct {
 	newest     paxos.Time // when the latest answered value was sent, of those sent once
 	due        paxos.Time // when to look next
 	probed     paxos.Time // the last probe
-	probes     uint       // since the last answer
+	probes     uint       // since the last sample of the round trip
 	allowed    int        // values that may be resent since later ones were answered
 }
 
@@ -61,7 +61,7 @@ func (f *flights) answered(now paxos.Time, p *pendingValue) {
 		f.roundTrip = now - p.sent
 	}
 	f.roundTrip += (now - p.sent - f.roundTrip) / 8
-	f.newest = max(f.newest, p.sent)
+	f.newest, f.probes = max(f.newest, p.sent), 0
 }
 
 // oldestFlight returns the unanswered value that was sent first, or nil.

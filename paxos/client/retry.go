@@ -46,6 +46,7 @@ func (c *Client) onLeader(m *paxos.Message) {
 	if m.Leader != c.announced { // the back-off and the refusal were about the time before
 		elected = c.lastReason == paxos.ReasonNoLeader || c.trying
 		c.timeouts.backoff, c.lastReason, c.trying = 0, paxos.ReasonNone, false
+		c.search.next, c.search.backoff = c.now, 0
 	}
 	c.announced, c.guessed = m.Leader, false
 	if c.switchProposer(m.Leader) || elected {
@@ -124,7 +125,13 @@ func (c *Client) tick() {
 
 // onOK handles the learner's answer to a registration.
 func (c *Client) onOK(m *paxos.Message) {
-	if m.Flags&paxos.FlagClient == 0 || m.From != c.Learner() {
+	if m.Flags&paxos.FlagClient == 0 {
+		return
+	}
+	if m.From != c.Learner() {
+		if c.search.asked.Has(m.From) {
+			c.onCandidate(m)
+		}
 		return
 	}
 	c.watermark, c.learnerSilent = max(c.watermark, m.Low), c.now
@@ -159,10 +166,15 @@ func (c *Client) watchLearner() {
 }
 
 func (c *Client) switchLearner() {
-	c.learner = (c.learner + 1) % len(c.cfg.Learners)
-	c.registered, c.nextHi, c.renewal, c.guessed = false, c.now, c.now, true
-	c.learnerSilent = c.now
+	c.useLearner((c.learner + 1) % len(c.cfg.Learners))
+	c.guessed = true
 	c.unanswering++
+}
+
+// useLearner registers with the learner at a place of Config.Learners.
+func (c *Client) useLearner(place int) {
+	c.learner, c.learnerSilent, c.search.asked = place, c.now, 0
+	c.registered, c.nextHi, c.renewal = false, c.now, c.now
 	c.Counters.Switches++
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
@@ -27,6 +28,8 @@ type acceptorRole struct {
 	objection string   // why it has no seat at its start, and what to do; "": it has one
 	durable   *durable // nil without a log
 	unmarked  bool     // it drops its messages until its state directory is that of a voter
+
+	early []paxos.Message // registrations that arrived until then
 }
 
 func (r *acceptorRole) before(n *Node, s *localRole) bool {
@@ -297,13 +300,22 @@ func (n *Node) newClient(c *Config, id uint16) (role, error) {
 		Lease: int64(f.Timing.Lease), Seed: c.Draw(), Done: spec.Source.Done,
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
 		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
-		Links: &n.links, Pool: n.pool,
+		Links: &n.links, Pool: n.pool, Replicas: n.remoteReplicas(&m),
 	}, c.Now)
 	if err != nil {
 		return nil, err
 	}
 	n.clients = append(n.clients, r)
 	return &clientRole{Client: r, source: spec.Source}, nil
+}
+
+// remoteReplicas returns the replicas if they are three, and this loop has no learner.
+func (n *Node) remoteReplicas(m *paxos.Members) paxos.NodeSet {
+	replicas := n.patience.replicas
+	if len(m.Acceptors) != 3 || replicas.Len() != 3 || slices.ContainsFunc(m.Learners, n.here.Has) {
+		return 0
+	}
+	return replicas
 }
 
 // prefer moves proposer id to the front of ids.

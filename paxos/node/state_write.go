@@ -26,7 +26,7 @@ func (s *localRole) prepareStateWrite(f *cluster.File, block uint64) {
 	switch r := s.role.(type) {
 	case *acceptorRole:
 		if r.objection == "" && (r.durable == nil || !r.durable.marked) {
-			r.unmarked = true
+			r.unmarked, r.early = true, make([]paxos.Message, 0, paxos.MaxNodes)
 			s.stateWrite = wal.NewWork(fmt.Sprintf("acceptor %d", s.node), "does not vote",
 				func() error { return s.state.Mark() })
 		}
@@ -56,9 +56,20 @@ func (n *Node) grantRounds(r *proposerRole, s *localRole) {
 // markVoter reports whether an acceptor's state directory is marked. Until then the acceptor drops
 // its messages, and their senders repeat them. The mark ends the acceptor's right to vote after a
 // restart, so it is written at the first message and not at the start, which may still fail.
+// Registrations are kept: a learner does not repeat one that the proposer of this node answered.
 func (n *Node) markVoter(r *acceptorRole, s *localRole) bool {
 	r.unmarked = len(s.inbox) == 0 || !s.stateWrite.Poll(n.now, n.startWrite)
-	return !r.unmarked
+	if !r.unmarked {
+		s.inbox = append(s.inbox, r.early[:min(len(r.early), cap(s.inbox)-len(s.inbox))]...)
+		return true
+	}
+	for _, m := range s.inbox {
+		if m.Kind == paxos.KindHi && len(r.early) < cap(r.early) {
+			m.Data = nil
+			r.early = append(r.early, m)
+		}
+	}
+	return false
 }
 
 // stateTrouble says what a role does not do because of its state directory, and why.

@@ -1,0 +1,98 @@
+package client
+
+import (
+	"slices"
+
+	"wirepaxos/paxos"
+)
+
+// Among three replicas a follower is the first to know that a value is chosen: the Accept comes
+// with the leader's vote, and its own is the second. So its answer takes three hops, and the
+// leader's four. PROTOCOL.md, "Three hops".
+
+// search is the client's search for a learner that answers sooner.
+type search struct {
+	asked     paxos.NodeSet  // have a brief registration, and have not answered it
+	watermark paxos.Instance // the client's, when they were asked
+	next      paxos.Time     // nobody is asked before
+	backoff   uint           // doublings of the time between two searches
+	least     paxos.Time     // the least latency since the client left the leader; 0: it never did
+}
+
+const (
+	maxSearchBackoff = 13    // 82 s by default
+	rttNoiseNs       = 250e3 // round trips on one LAN differ by this much
+)
+
+// seekLearner runs after each sample of the latency. It asks the followers if the learner in use
+// leads, and the leader if it is a slow follower.
+func (c *Client) seekLearner() {
+	s, leader := &c.search, c.announced
+	s.least = min(s.least, c.timeouts.latency)
+	if c.now < s.next || !c.cfg.Replicas.Has(leader) {
+		return
+	}
+	switch {
+	case c.Learner() == leader:
+		s.asked = c.cfg.Replicas &^ paxos.SetOf(leader)
+	case c.followerIsSlow():
+		s.asked = paxos.SetOf(leader)
+	default:
+		return
+	}
+	if c.now-s.next > max(c.cfg.Retry<<s.backoff, c.cfg.Lease/4) { // the last choice has lasted
+		s.backoff = 0
+	}
+	s.watermark, s.next = c.watermark, c.now+max(c.cfg.Retry<<s.backoff, c.retryAfter())
+	s.backoff = min(s.backoff+1, maxSearchBackoff)
+	for rest := s.asked; rest != 0; rest &= rest - 1 {
+		c.registerBriefly(rest.Least())
+	}
+}
+
+// followerIsSlow reports whether a learner on another host answers much later than before.
+func (c *Client) followerIsSlow() bool {
+	return c.timeouts.latency > 2*c.search.least+c.cfg.Retry && c.link(c.Learner()).RTT > 0
+}
+
+// registerBriefly registers for as long as the values in flight may take. It also ends a longer
+// registration: after a Delete this incarnation could not register there again.
+func (c *Client) registerBriefly(learner paxos.NodeID) *paxos.Message {
+	m := c.out.Send(paxos.KindHi, learner)
+	m.Flags, m.LeaseMs = paxos.FlagClient|paxos.FlagLast, uint32(c.retryAfter()/1e6)+1
+	return m
+}
+
+// onCandidate moves to a learner that was asked, if it is up to date and near enough. Both learners
+// answer for a moment, so no answer is missed.
+func (c *Client) onCandidate(m *paxos.Message) {
+	s := &c.search
+	if m.Question != 0 {
+		c.registerBriefly(m.From).Question = m.Question
+		return
+	}
+	s.asked &^= paxos.SetOf(m.From)
+	place := slices.Index(c.cfg.Learners, m.From)
+	if place < 0 || m.Leader != c.announced || m.Low < s.watermark {
+		return
+	}
+	if m.From != m.Leader {
+		if !c.isNear(m.From) {
+			return
+		}
+		s.least = c.timeouts.latency
+	}
+	c.registerBriefly(c.Learner())
+	c.useLearner(place)
+}
+
+// isNear reports whether a follower is no farther away than the leader, and cannot answer later.
+// The leader's way to it is unknown, but no longer than the way through this client.
+func (c *Client) isNear(follower paxos.NodeID) bool {
+	l, f := c.link(c.announced), c.link(follower)
+	if l.RTT == 0 || f.RTT == 0 {
+		return f == c.link(c.cfg.Node) // it has no link either: it is on this host
+	}
+	toLeader, toFollower := l.RTT-l.QueueDelay, min(f.RTT-f.QueueDelay, f.Recent)
+	return toFollower <= min(toLeader, c.timeouts.latency-toLeader)+toLeader/8+rttNoiseNs
+}
