@@ -11,6 +11,8 @@ package paxos
 type hearing struct {
 	leader Ballot // 0: none yet
 	at     Time
+	idle   bool // it announced a pause
+	due    Time // when it should have answered the first request to wake up; 0: none was sent
 }
 
 // hearPrepare counts a Prepare for further pages as a sign of a leader, so that nobody interrupts a
@@ -52,9 +54,9 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 	if !a.keepClock(now, m, out) {
 		return
 	}
-	a.heard = hearing{leader: m.Ballot, at: now}
+	a.heard = hearing{leader: m.Ballot, at: now, idle: m.Flags&flagIdle != 0}
 	h := out.sendAfter(KindHeard, m.From)
-	h.Ballot, h.Sent, h.Token = m.Ballot, m.Sent, uint64(a.cfg.Identity)
+	h.Ballot, h.Sent, h.Token, h.Flags = m.Ballot, m.Sent, uint64(a.cfg.Identity), flagIdle
 }
 
 // onProbe tells a follower how long ago a leader was heard. It is a duration because the two clocks
@@ -72,6 +74,20 @@ func (a *Acceptor) onProbe(now Time, m *Message, out *Outbox) {
 	p := out.sendAfter(KindProbed, m.From)
 	p.Ballot, p.Promised = a.heard.leader, a.promised
 	p.Sent, p.Age = m.Sent, a.HeardFor(now)
+	if a.heard.idle && a.heard.leader >= a.promised {
+		p.Flags, p.Age = flagWake, a.wakeLeader(now, out)
+	}
+}
+
+// wakeLeader asks a leader to end its pause, and returns for how long its heartbeat is overdue.
+func (a *Acceptor) wakeLeader(now Time, out *Outbox) Time {
+	h := &a.heard
+	if h.due == 0 {
+		h.due = now + farPTO(a.cfg.Links, h.leader.Proposer())
+	}
+	m := out.sendAfter(KindHeard, h.leader.Proposer())
+	m.Ballot, m.Token, m.Flags = h.leader, uint64(a.cfg.Identity), flagWake
+	return max(0, now-h.due)
 }
 
 // Heard returns the ballot of the leader that was heard last, 0 if none.

@@ -162,7 +162,10 @@ func TestFollowerThatHung(t *testing.T) {
 			return m.To == sleepy && b.paused[sleepy] > b.now
 		}
 		b.paused[sleepy] = b.now + 300e6
-		b.pass(400e6)
+		for range 4 {
+			leader.Wake(b.now) // a follower that misses the announcement of a pause has to ask
+			b.pass(100e6)
+		}
 		if b.leader().ballot != led || b.prepares(0) != before {
 			b.fatalf("the follower that hung began phase 1")
 		}
@@ -365,7 +368,7 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 // A leader without news sends fewer heartbeats, and nobody asks for another. It sends them at the
 // usual pace once it has proposed something.
 func TestCalmLeader(t *testing.T) {
-	const timeouts = 20
+	const timeouts = 2 // before it pauses
 	for seed := range int64(5) {
 		b, leader, follower := newFailover(t, seed)
 		b.pass(4 * calmBeats * leader.cfg.Heartbeat)
@@ -374,6 +377,7 @@ func TestCalmLeader(t *testing.T) {
 		if n := leader.calm - before; n < calmPart*timeouts/2 || n > calmPart*timeouts {
 			b.fatalf("%d heartbeats in %d leader timeouts", n, timeouts)
 		}
+		b.pass(20 * benchTimeout)
 		if n := b.proposers[follower].Counters.Asked; n != asked || b.leader() != leader {
 			b.fatalf("a follower asked for a leader %d times", n-asked)
 		}

@@ -6,7 +6,7 @@ func (l *Learner) noteLeader(m *Message) {
 	if m.Ballot < l.leaderBallot {
 		return
 	}
-	l.register.led = true
+	l.register.led, l.register.idle = true, m.Flags&flagIdle != 0
 	l.onLow(m.Low)
 	if m.Ballot == l.leaderBallot {
 		return

@@ -16,6 +16,7 @@ type registration struct {
 	speak    Time                  // when the next report is due even without progress
 	led      bool                  // a leader was heard in this step
 	ledAt    Time                  // when one was heard last
+	idle     bool                  // it announced a pause then
 	deaf     bool                  // there is one, and this learner does not hear it
 	asked    Time                  // when the last Hi that wants an answer left
 	timed    NodeSet               // the nodes that have not answered that one yet
@@ -115,6 +116,9 @@ const (
 // hearsLeader reports whether a leader was heard within so many leader timeouts.
 func (l *Learner) hearsLeader(now, timeouts Time) bool {
 	silence := now - l.register.ledAt
+	if l.register.idle {
+		silence -= IdlePause(l.cfg.LeaderTimeout)
+	}
 	return l.cfg.LeaderTimeout == 0 || silence < timeouts*l.cfg.LeaderTimeout ||
 		silence < timeouts*l.PathTimeout()
 }

@@ -147,6 +147,7 @@ func (m *Message) sameRest(o *Message) bool {
 
 // The flags of messages. In a Hi, FlagLast says that the learner cannot go on from a snapshot. In a
 // Hi or Heartbeat, FlagTail says that the learner is catching up: see PROTOCOL.md, "Followers".
+// Heartbeat, Heard and Probed use FlagAway and FlagGap for pauses: see "An idle cluster" there.
 const (
 	FlagLast   uint8 = 1 << iota // Promise, StatePart: nothing follows; Word: of earlier starts
 	FlagValues                   // Repeat: with values; StateAsk, Hi: with the application's state

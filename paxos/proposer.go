@@ -85,7 +85,7 @@ type Proposer struct {
 
 	phase    phase
 	stepped  Time // when the last step began
-	gap      Time // between the last two steps
+	gap      Time // between the last two steps, without a pause of the leader
 	nextBeat Time // while leading
 	nextScan Time // for what needs a retry
 	giveUp   Time // when phase 1 or the recovery ends unless it makes progress
@@ -102,6 +102,7 @@ type Proposer struct {
 	window    // the instances in flight
 	clients   // the values that wait for an instance
 	clock     logClock
+	idle      idleness
 
 	furthest furthest // what learners have delivered
 	raising  raising  // the level of learners
@@ -194,8 +195,10 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		m := &in[i]
 		switch m.Kind {
 		case KindSubmit:
+			p.doubtPause(now)
 			p.onSubmit(m.From, m.Data, p.cfg.Pool.Takes(len(m.Data)), out)
 		case KindSubmitPart:
+			p.doubtPause(now)
 			p.onSubmitPart(now, m, out)
 		case KindAccepted:
 			p.onAccepted(now, m, out)
@@ -238,7 +241,7 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 // begin notes the time since the last step, and frees room for values: no message of the last step
 // shows them any more.
 func (p *Proposer) begin(now Time) {
-	p.gap, p.stepped, p.backlog = now-p.stepped, now, !p.queue.empty()
+	p.gap, p.stepped, p.backlog = now-max(p.stepped, min(now, p.idle.until)), now, !p.queue.empty()
 	if p.wasAway() {
 		p.leases.away(p.gap)
 	}
@@ -286,7 +289,7 @@ func (p *Proposer) Deadline() Time {
 			return p.asking.next
 		}
 		// often enough for wasAway
-		return min(p.silence, p.stepped+p.cfg.LeaderTimeout/4)
+		return min(p.silence, max(p.stepped, p.idle.until)+p.cfg.LeaderTimeout/4)
 	case preparing:
 		return p.nextScan
 	}
@@ -299,6 +302,9 @@ func (p *Proposer) Deadline() Time {
 func (p *Proposer) tickLeading(now Time, out *Outbox) {
 	p.trim(now)
 	p.track(now, out)
+	if p.idle.on && !p.isIdle(now) {
+		p.wake(now)
+	}
 	if now >= p.nextBeat {
 		if !p.stillLeads(now, out) {
 			return

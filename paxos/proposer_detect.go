@@ -14,7 +14,7 @@ type asking struct {
 	on      bool
 	since   Time
 	next    Time // when to ask again
-	hold    Time // until then another proposer's phase 1 may still succeed
+	hold    Time // until then another proposer's phase 1 may still succeed, or a leader wake up
 	answers [MaxAcceptors]probeAnswer
 }
 
@@ -25,6 +25,7 @@ type probeAnswer struct {
 	came   Time   // when the answer arrived
 	leader Ballot // of the leader heard last; 0: none
 	age    Time   // since then, when the acceptor answered
+	waking bool   // that leader had paused, and the acceptor waits for it to wake up
 }
 
 // tickFollowing asks the acceptors for a leader once the present one has been silent for too long.
@@ -45,12 +46,19 @@ func (p *Proposer) tickFollowing(now Time, out *Outbox) {
 			return
 		}
 		*a = asking{on: true, since: now}
+		if p.idle.on { // its silence counts from about here
+			a.hold = now + p.patience() - p.cfg.longPause()
+			p.idle.end(now)
+		}
 		p.heir, p.grace = 0, false
 		p.Counters.Asked++
 	} else if now < a.next {
 		return
 	}
 	a.next = now + p.cfg.probeInterval()
+	if now < a.hold {
+		a.next = min(a.next, a.hold)
+	}
 	for _, id := range p.cfg.Members.Acceptors {
 		p.members.tell(id, out)
 		m := out.send(KindProbe, id)
@@ -69,7 +77,7 @@ func (p *Proposer) onProbed(now Time, m *Message, out *Outbox) {
 	}
 	p.note(now, k, m, out)
 	if m.Promised > max(p.known, m.Ballot) {
-		p.asking.hold = now + 2*farPTO(p.cfg.Links, m.Promised.Proposer())
+		p.asking.hold = max(p.asking.hold, now+2*farPTO(p.cfg.Links, m.Promised.Proposer()))
 	}
 	p.known = max(p.known, m.Promised, m.Ballot)
 	e := &p.asking.answers[k]
@@ -80,6 +88,7 @@ func (p *Proposer) onProbed(now Time, m *Message, out *Outbox) {
 		e.came = now
 	}
 	e.here, e.seat, e.asked, e.leader, e.age = true, m.FromSeat, m.Sent, m.Ballot, m.Age
+	e.waking = m.Flags&flagWake != 0
 	p.judge(now, out)
 }
 
@@ -123,12 +132,11 @@ func (p *Proposer) tally(now Time) (answered, silent int, heard Ballot) {
 		if !e.here || e.seat != p.current[k] || now-e.came > p.cfg.LeaderTimeout/2 {
 			continue
 		}
-		answered++
 		leader := e.leader.Proposer()
 		if e.leader == 0 || leader == p.cfg.ID || e.age >= p.timeout(leader)/2 {
-			silent++
-		} else {
-			heard = max(heard, e.leader)
+			answered, silent = answered+1, silent+1
+		} else if !e.waking { // else it does not know yet
+			answered, heard = answered+1, max(heard, e.leader)
 		}
 	}
 	return answered, silent, heard
@@ -166,6 +174,7 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	p.asking.on, p.grace = false, false
 	p.follow(now, b, CauseHeard, out)
 	p.silence = now + p.patience()
+	p.hearPause(now, m)
 	p.setLow(p.lowIn(m))
 }
 
@@ -202,9 +211,8 @@ const (
 
 // pause returns the time until the next heartbeat.
 func (p *Proposer) pause() Time {
-	if news := p.next + p.low; news != p.news || p.unchosen > 0 || !p.clock.kept ||
-		p.support.handover.to != 0 {
-		p.news, p.calm = news, 0
+	if p.hasNews() {
+		p.news, p.calm = p.next+p.low, 0
 	}
 	if p.calm++; p.calm <= calmBeats {
 		return p.cfg.Heartbeat
@@ -212,13 +220,19 @@ func (p *Proposer) pause() Time {
 	return p.cfg.longPause()
 }
 
-// longPause is the longest time between two heartbeats of a leader.
+// hasNews reports whether anything has happened since the last heartbeat, or is under way.
+func (p *Proposer) hasNews() bool {
+	return p.next+p.low != p.news || p.unchosen > 0 || !p.clock.kept || p.handover.to != 0
+}
+
+// longPause is the longest time between two heartbeats of a leader that has announced no pause.
 func (c *ProposerConfig) longPause() Time { return max(c.Heartbeat, c.LeaderTimeout/calmPart) }
 
 // beat sends heartbeats: followers learn that the leader lives, learners how far it is. Acceptors
 // answer. A node with several roles gets one message.
 func (p *Proposer) beat(now Time, out *Outbox) {
 	p.nextBeat = now + p.pause()
+	flags := p.announcePause(now)
 	var told NodeSet
 	for _, role := range [...][]NodeID{p.cfg.Members.Proposers, p.leases.list[:p.leases.n],
 		p.cfg.Members.Acceptors} {
@@ -237,9 +251,9 @@ func (p *Proposer) beat(now Time, out *Outbox) {
 			}
 			m := out.send(KindHeartbeat, id)
 			m.Ballot, m.Low, m.High, m.Sent, m.Epoch = p.ballot, p.low, p.next, now, p.members.Epoch
-			m.Age = now + p.clock.ahead
+			m.Age, m.Flags = now+p.clock.ahead, flags
 			if p.lagging.Has(id) { // it gets no votes
-				m.Flags, m.High = FlagTail, p.chosenByBallot()
+				m.Flags, m.High = flags|FlagTail, p.chosenByBallot()
 			}
 		}
 	}
@@ -261,6 +275,11 @@ func (p *Proposer) onHeard(now Time, m *Message, out *Outbox) {
 		!p.voters.admit(k, m, &p.Counters.Reborn) {
 		return
 	}
+	if m.Flags&flagWake != 0 {
+		p.wake(now)
+		return
+	}
+	p.idle.able = p.idle.able.with(m.From, m.Flags&flagIdle != 0)
 	p.views[k].identity = Incarnation(m.Token)
 	p.note(now, k, m, out)
 	if m.FromSeat == p.current[k] && m.Sent > p.heardOf[k] {
@@ -270,6 +289,7 @@ func (p *Proposer) onHeard(now Time, m *Message, out *Outbox) {
 		}
 	}
 	p.keepsClock(k, m)
+	p.tryPause()
 }
 
 // contact returns the last time after which a quorum of acceptors is known to have heard this
@@ -300,7 +320,7 @@ func (p *Proposer) contact() Time {
 func (p *Proposer) supported(now Time) bool {
 	n := 0
 	for k, id := range p.cfg.Members.Acceptors {
-		l, heard := p.link(id), p.heardOf[k]
+		l, heard := p.link(id), p.idle.excuse(p.heardOf[k])
 		if l.Repeats && !p.lost(k) {
 			heard = max(heard, l.Reached)
 		}

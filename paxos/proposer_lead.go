@@ -69,6 +69,7 @@ func (e *election) stockRounds() bool {
 // prepare begins phase 1. It returns false if the proposer has no round for it.
 func (p *Proposer) prepare(now Time, why reason, out *Outbox) bool {
 	p.asking.on = false
+	p.idle.end(now)
 	if !p.haveRounds(out) {
 		p.silence = now + p.cfg.Retry
 		return false
@@ -307,6 +308,7 @@ func (p *Proposer) stop(now Time, heir NodeID, why reason, out *Outbox) {
 	p.phase, p.heir, p.handover.to, p.wanted = following, heir, 0, Change{}
 	p.setLeader(now, 0, p.ballot, why)
 	p.asking.on = false
+	p.idle.end(now)
 	p.refuseQueued(out)
 	p.values.clear()
 }

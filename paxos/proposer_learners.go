@@ -26,6 +26,9 @@ func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
 		renewal.Instance, m = 0, &renewal
 	}
 	p.noteDelivered(now, m, out)
+	if p.leases.of[m.From].incarnation != m.FromIncarnation { // it has yet to hear who leads
+		p.wake(now)
+	}
 	question := p.leases.renew(now, m, out)
 	if question == 0 {
 		p.raising.note(now, m)

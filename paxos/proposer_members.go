@@ -102,7 +102,7 @@ func (p *Proposer) lostVoter(now Time) Change {
 // answers reports whether the acceptor at place k was heard lately.
 func (p *Proposer) answers(now Time, k int) bool {
 	v := &p.views[k]
-	return v.incarnation != 0 && now-v.heard < p.timeout(p.cfg.Members.Acceptors[k])
+	return v.incarnation != 0 && now-p.idle.excuse(v.heard) < p.timeout(p.cfg.Members.Acceptors[k])
 }
 
 // living returns how many acceptors vote now and were heard lately, without one of them.

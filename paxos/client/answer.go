@@ -27,13 +27,13 @@ func (c *Client) Deadline() paxos.Time {
 	if c.unanswered+c.opensPending == 0 { // a scan would find nothing
 		return due
 	}
-	return min(due, c.nextScan)
+	return min(due, c.nextScan, c.wakeDue())
 }
 
 // onReply handles the outcomes that a learner reports. Those of another generation are not about
 // values of this client.
 func (c *Client) onReply(m *paxos.Message) {
-	c.noReplySince, c.learnerSilent = c.now, c.now
+	c.noReplySince, c.learnerSilent, c.nextWake = c.now, c.now, c.now+2*c.cfg.LeaderTimeout
 	c.sample.weight, c.sample.total = -1, 0
 	c.onLeader(m)
 	c.watermark = max(c.watermark, m.Instance)

@@ -20,6 +20,9 @@ type Config struct {
 	Lease     paxos.Time     // of the registration with a learner
 	Seed      uint64         // for session ids and tokens: it must be random
 
+	// LeaderTimeout is that of the proposers; 0: the client never wakes their followers.
+	LeaderTimeout paxos.Time
+
 	// Replicas are the learners to choose a follower from, if the cluster is three replicas. If it
 	// is empty, the client keeps a learner for as long as that answers.
 	Replicas paxos.NodeSet
@@ -134,6 +137,7 @@ type Client struct {
 	answeredAt   paxos.Time // when a value that was sent once was answered last
 	overtaken    paxos.Time // what was sent up to then should have been answered
 	nextSwitch   paxos.Time // no other proposer or learner is tried before
+	nextWake     paxos.Time // followers are not woken before
 	turns        int        // how often others were tried
 
 	// Idle sessions are renewed by the progress of the log.

@@ -92,6 +92,7 @@ func (c *Client) switchProposer(to paxos.NodeID) bool {
 
 // tick sends what is due: retries, and the registration with a learner.
 func (c *Client) tick() {
+	c.wakeFollowers()
 	c.watchLearner()
 	c.register()
 	if c.watermark >= c.renewAt {

@@ -240,9 +240,13 @@ func (n *Node) move(p *peer, to dataplane.Addr) {
 	p.source, p.candidate, p.unanswered = dataplane.Addr{}, candidate{}, 0
 }
 
-// isUnheard reports whether no frame of a peer has arrived for a leader timeout.
+// isUnheard reports whether no frame of a peer has arrived for a leader timeout. If the peer
+// owes no answer, it gets the pause of an idle cluster on top.
 func (n *Node) isUnheard(p *peer, now paxos.Time) bool {
 	heardAt, _ := p.HeardAt()
+	if !p.Doubted() {
+		heardAt += paxos.IdlePause(n.leaderTimeout)
+	}
 	return now-heardAt >= n.leaderTimeout
 }
 

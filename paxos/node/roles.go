@@ -301,6 +301,7 @@ func (n *Node) newClient(c *Config, id uint16) (role, error) {
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
 		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
 		Links: &n.links, Pool: n.pool, Replicas: n.remoteReplicas(&m),
+		LeaderTimeout: n.leaderTimeout,
 	}, c.Now)
 	if err != nil {
 		return nil, err

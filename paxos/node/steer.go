@@ -14,6 +14,16 @@ import (
 
 // What operators ask of a leader: to change the acceptors, or to hand over.
 
+// steer is Inspect for a request to a proposer, whose next step may be a long pause away.
+func (p *Process) steer(fn func()) {
+	p.Inspect(func() {
+		fn()
+		for _, s := range p.node.localRoles {
+			s.due = min(s.due, s.role.Deadline())
+		}
+	})
+}
+
 // AnswerMembers answers "members LEAVES JOINS": the first node shall have no vote, and the second
 // one shall have one. 0 is no node. If the proposer of this process leads, it begins the change
 // unless it is under way or done.
@@ -43,7 +53,7 @@ func (p *Process) AnswerMembers(words []string) (any, error) {
 			"leads, of proposers %v", p.spec.File.Members().Proposers)
 	}
 	a := &control.MembersAnswer{Node: id}
-	p.Inspect(func() {
+	p.steer(func() {
 		now := dataplane.Now()
 		_, a.Leads = r.Leading()
 		a.Leader = r.Leader()
@@ -65,6 +75,8 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 	answers, lost := r.Standing(now, joins)
 	switch {
 	case leaves|joins == 0:
+	case !r.Wake(now):
+		waits = "the leader was idle, and finds out which acceptors answer"
 	case r.Changing():
 		waits = "the leader makes sure that a quorum knows of the last change"
 		if m.From > r.Low() {
@@ -176,7 +188,7 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 	}
 	began := time.Now()
 	var err error
-	p.Inspect(func() { err = r.Handover(dataplane.Now(), to) })
+	p.steer(func() { err = r.Handover(dataplane.Now(), to) })
 	if err != nil {
 		return nil, err
 	}

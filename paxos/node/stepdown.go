@@ -30,7 +30,7 @@ func (p *Process) stepDown(ctx context.Context) {
 	}
 	var to paxos.NodeID
 	for over := r == nil; !over && ctx.Err() == nil; {
-		p.Inspect(func() {
+		p.steer(func() {
 			now := dataplane.Now()
 			_, leads := r.Leading()
 			switch {

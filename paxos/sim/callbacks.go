@@ -27,6 +27,7 @@ func (m *machine) onStep(s node.Stepped) {
 	}
 	m.watchParts(&s)
 	m.watchGaps(&s)
+	m.w.watchPauses(&s)
 	m.checkWithheld(&s)
 	a := m.actor(s.Node, s.Role)
 	m.readSeat(a)

@@ -51,6 +51,10 @@ const (
 	replicaParts     = "commands of replicas in parts"
 	replicaRestored  = "replicas that took a state"
 	replicaCallers   = "replicas that took a state while callers waited"
+	idleHeartbeats   = "pauses announced"
+	idleInFaults     = "pauses announced during faults"
+	leadersWoken     = "requests to end a pause"
+	idleCrash        = "one crash after a lull"
 	levelsRaised     = "levels raised"
 	learnersOutdated = "learners that stop for a higher level"
 )

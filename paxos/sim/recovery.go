@@ -139,6 +139,11 @@ func (w *world) crashOne(r *random) {
 		return // without room for its session a client has nothing to submit
 	}
 	w.pass(2 * int64(w.plan.timing(1).LeaderTimeout)) // proposers know who leads
+	idle := newRandom(w.faults.seed, "lull before a crash")
+	if idle.percent(40) {
+		w.features[idleCrash]++
+		w.lull(&idle)
+	}
 	if w.over() || slices.ContainsFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool { return !l.role.Counts() }) {
 		return // what one takes from another is lost if that dies, and leaders wait for no other

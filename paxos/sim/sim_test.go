@@ -177,6 +177,8 @@ func TestFeaturesHappen(t *testing.T) {
 		features, "behind")...)
 	lacks = append(lacks, lacking(t, []string{statesRepaired, statesDisputed}, features,
 		"diverged")...)
+	lacks = append(lacks, lacking(t, []string{idleHeartbeats, idleInFaults, leadersWoken,
+		idleCrash}, features, "partition", "crash")...)
 	if len(lacks) > 0 {
 		t.Errorf("no seed has %q", lacks)
 	}

@@ -131,10 +131,15 @@ func (w *world) shareNIC(id, owner uint16) {
 	}
 }
 
-// play is the whole run: load and faults, then load alone, then silence.
+// play is the whole run: load and faults, in some runs with a lull, then load alone, then silence.
 func (w *world) play() {
 	w.faults.begin()
 	w.run(w.plan.runNs, func() bool { return false })
+	r := newRandom(w.faults.seed, "lull")
+	if w.profile.fixed == nil && r.percent(20) {
+		w.lull(&r)
+		w.pass(r.between(0, 100*ms))
+	}
 	w.faults.end()
 	w.healedAt, w.leadersInFaults = w.now, w.leaders
 	if w.profile.half {

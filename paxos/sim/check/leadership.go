@@ -42,6 +42,7 @@ type candidate struct {
 	ballot paxos.Ballot // of its heartbeats
 	// when it sent the last heartbeat that each acceptor answered
 	answered [paxos.MaxAcceptors]int64
+	idleAt   int64 // when it last announced a pause
 
 	preparedAt int64
 	behind     int64 // its clock is so far behind virtual time, as of its last heartbeat or Probe
@@ -124,7 +125,9 @@ func (c *leadership) onSent(a *Actor, m *paxos.Message) {
 	isOwn := a.Role == cluster.Proposer && m.Ballot.Proposer() == a.Node
 	switch k := c.index[a.Node]; {
 	case m.Kind == paxos.KindHeard && a.Role == cluster.Acceptor && k >= 0:
-		c.acceptors[k].answer(m.Ballot, c.now(), c.timeout)
+		if m.Flags&paxos.FlagGap == 0 { // else it wakes the leader
+			c.acceptors[k].answer(m.Ballot, c.now(), c.timeout)
+		}
 	case m.Kind == paxos.KindProbe:
 		c.proposers[a.Node].behind = c.now() - m.Sent
 	case m.Kind == paxos.KindHeartbeat && isOwn:
@@ -153,7 +156,7 @@ func (f *following) hears(now, timeout int64) bool { return now-f.last <= timeou
 func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	p, sent := &c.proposers[a.Node], m.Sent
 	if p.ballot != m.Ballot { // its first heartbeat: a quorum has just promised
-		p.ballot, p.slowest = m.Ballot, c.now()-p.preparedAt
+		p.ballot, p.slowest, p.idleAt = m.Ballot, c.now()-p.preparedAt, longAgo
 		for k := range p.answered {
 			p.answered[k] = sent
 		}
@@ -166,7 +169,14 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	}
 	slices.Sort(answered)
 	timeout := max(c.longest, p.slowest)
-	if silence := sent - answered[voters.size-voters.quorum()]; silence > maxSilence*timeout {
+	contact := answered[voters.size-voters.quorum()]
+	if contact <= p.idleAt+1 { // multicast may add 1 to a heartbeat's time
+		contact += paxos.IdlePause(c.timeout)
+	}
+	if m.Flags&paxos.FlagAway != 0 {
+		p.idleAt = sent
+	}
+	if silence := sent - contact; silence > maxSilence*timeout {
 		c.suite.Fail("contact",
 			"%v still leads with ballot %v, although no quorum has answered it for %d µs, %d leader timeouts",
 			a, m.Ballot, silence/1000, silence/timeout)

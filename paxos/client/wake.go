@@ -1,0 +1,27 @@
+package client
+
+import "wirepaxos/paxos"
+
+// An idle leader pauses its heartbeats, so followers would notice its death late. A client that
+// waits tells them by an empty Submit. PROTOCOL.md, "An idle cluster".
+
+// wakeDue returns when to tell the followers. A leader that has got a value through lately is
+// awake.
+func (c *Client) wakeDue() paxos.Time {
+	if c.cfg.LeaderTimeout == 0 || c.unanswered+c.opensPending == 0 {
+		return never
+	}
+	return max(c.noReplySince+c.cfg.Retry, c.nextWake)
+}
+
+func (c *Client) wakeFollowers() {
+	if c.now < c.wakeDue() {
+		return
+	}
+	c.nextWake = c.now + max(c.leastRetry(), min(c.now-c.noReplySince, c.retryAfter()))
+	for _, id := range c.cfg.Proposers {
+		if id != c.Proposer() {
+			c.out.Send(paxos.KindSubmit, id).Leader = c.Learner()
+		}
+	}
+}

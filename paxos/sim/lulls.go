@@ -1,0 +1,41 @@
+package sim
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
+)
+
+// Lulls are times without load, long enough for a leader to pause its heartbeats.
+
+// lullNs draws the length of a lull.
+func (w *world) lullNs(r *random) int64 {
+	t := w.plan.timing(1)
+	return int64(t.Lease/4+16*t.Heartbeat) + r.between(4, 24)*int64(t.LeaderTimeout)
+}
+
+// lull lets some time pass without load.
+func (w *world) lull(r *random) {
+	w.quiet = true
+	w.pass(w.lullNs(r))
+	w.quiet = false
+	w.wakeAll()
+}
+
+// watchPauses counts the pauses that a leader announces, and the requests to end one.
+func (w *world) watchPauses(s *node.Stepped) {
+	if s.Role != cluster.Proposer {
+		return
+	}
+	for i := range s.In {
+		switch m := &s.In[i]; {
+		case m.Kind == paxos.KindHeard && m.Flags&paxos.FlagGap != 0:
+			w.features[leadersWoken]++
+		case m.Kind != paxos.KindHeartbeat || m.Flags&paxos.FlagAway == 0:
+		case w.faults.ended:
+			w.features[idleHeartbeats]++
+		default:
+			w.features[idleInFaults]++
+		}
+	}
+}
