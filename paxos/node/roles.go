@@ -100,6 +100,9 @@ type learnerRole struct {
 }
 
 func (r *learnerRole) before(n *Node, s *localRole) bool {
+	if r.Quarantined() { // it may be so from its start, and the first Hi has to say that
+		r.Away(true, s.out)
+	}
 	if j := r.journal; j != nil {
 		j.tellSaved(r.Learner)
 		if j.watch(n.now); !j.stuck {
