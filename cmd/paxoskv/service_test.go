@@ -172,6 +172,22 @@ func TestReadiness(t *testing.T) {
 	}
 }
 
+// passJob checks that a push at one replica serves a client that waits at another.
+func (p *processes) passJob(from, to int) {
+	info := p.client(to)
+	await(p.t, "a waiting client gets its job", func() bool { // again, if a quorum was lost
+		got := make(chan string, 1)
+		go func() { got <- ask(p.address(to), "BLPOP jobs 0") }()
+		await(p.t, "the client waits", func() bool {
+			reply, _ := info.do("INFO clients")
+			return len(got) > 0 || strings.Contains(reply, "blocked_clients:1")
+		})
+		insist(p.t, p.address(from), "RPUSH jobs a")
+		return <-got == "*2"
+	})
+	insist(p.t, p.address(from), "DEL jobs")
+}
+
 // With --hold-level all replicas are upgraded, and go back to the last release with their data.
 // Without it the level rises.
 func TestLongHoldLevel(t *testing.T) {
@@ -185,6 +201,8 @@ func TestLongHoldLevel(t *testing.T) {
 			p.await(i)
 			writes++
 			insist(t, p.address(i), fmt.Sprintf("SET %d x", writes))
+			p.passJob(i, (i+1)%3)
+			p.passJob((i+1)%3, i)
 		}
 	}
 	for i := range p.replicas {

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
-	"net"
 	"slices"
 	"strings"
 )
@@ -20,11 +18,10 @@ func heard(channel, message string) reply { return reply{kind: '+', text: channe
 // events returns the messages since its last call.
 func (r *redis) events() (all reply, err error) {
 	if r.subscriber == nil {
-		conn, err := net.Dial(r.RemoteAddr().Network(), r.RemoteAddr().String())
+		r.subscriber, err = r.another() // it ends with the server
 		if err != nil {
 			return all, err
 		}
-		r.subscriber = &redis{Conn: conn, in: bufio.NewReader(conn)} // it ends with the server
 		if _, err := r.subscriber.ask(bytes.Fields([]byte("psubscribe *"))); err != nil {
 			return all, err
 		}

@@ -201,3 +201,34 @@ func TestCommandsAreDescribedAsInRedis(t *testing.T) {
 		}
 	}
 }
+
+// Each first line with each kind of script, in a store with room and in a full one.
+func TestScriptFlagsAndFullStore(t *testing.T) {
+	servers := [2]server{newRedis(t), &local{}}
+	for _, first := range []string{"", "#!lua\n", "#!lua flags=\n", "#!lua flags=no-writes\r\n",
+		"#!lua flags=allow-oom\n", "#!lua  flags=allow-stale,no-cluster flags=allow-oom\n",
+		"#!lua flags=allow-cross-slot-keys,no-writes\n", "#!lua flags=x\n", "#!lua name=x\n",
+		"#!lua flags=no-writes,\n", "#!js\n", "#!\n", "#!lua "} {
+		s := session{protocol: 2}
+		add := func(line string) {
+			s.commands = append(s.commands, command{bytes.Split([]byte(line), []byte("|")), exact})
+		}
+		add("rpush|l|a|b")
+		for _, limit := range []string{"1", "0"} {
+			add("config|set|maxmemory|" + limit)
+			for _, body := range []string{"return 1", "return redis.call('llen','l')",
+				"return redis.call('rpush','l',redis.call('lpop','l'))",
+				"redis.call('del','no') return redis.call('incr','n')",
+				"redis.pcall('incr','n') return redis.call('incr','n')",
+				"redis.call('publish','a','b') return redis.call('incr','n')"} {
+				add("eval|" + first + body + "|0")
+				add("incr|n")
+				add("eval_ro|" + first + body + "|0")
+				add("script|load|" + first + body + " ")
+			}
+		}
+		if d, err := compare(servers, s); err != nil || d != nil {
+			t.Errorf("%v, %v", d, err)
+		}
+	}
+}

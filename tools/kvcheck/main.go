@@ -5,6 +5,7 @@
 // some hundred commands from an empty store on. If the replies differ, the session is shortened to
 // the commands that matter, and printed. The keyspace notifications of a session are compared too.
 // With -replicas the commands go to running replicas, on their loop or on a goroutine at random.
+// Before that, several clients block on those replicas (blocking.go).
 // Without redis-server the command says how to get it and succeeds. The exit status is 1 if replies
 // differed.
 package main
@@ -27,7 +28,7 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix())*1000, "of the first session; -commands 1 runs no other")
 	flag.IntVar(&o.differences, "differences", 1, "how many commands may differ before it ends")
 	flag.StringVar(&o.replicas, "replicas", "",
-		"memory or disk: ask three running replicas, in place of the store alone")
+		"memory or disk: ask three running replicas, with blocking clients, in place of the store")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -63,6 +64,9 @@ func check(ctx context.Context, o options) error {
 		}
 		defer replica.stop()
 		servers[1] = replica
+		if err := checkBlocking(r, replica, o); err != nil {
+			return err
+		}
 	}
 	begun, found, done := time.Now(), map[string]bool{}, 0
 	fmt.Fprintf(o.out, "the first session has seed %d\n", o.seed)

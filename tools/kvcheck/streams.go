@@ -65,14 +65,15 @@ var streamSamples = []sample{
 	{`xclaim BUSY GROUP CONSUMER IDLE ID+ [force] [justid] [idle (0|5000000|-1)|time (1|-1)]
 		[retrycount COUNT] [lastid ID]`, exact},
 	{`xautoclaim BUSY GROUP CONSUMER IDLE START [count COUNT] [justid]`, exact},
-	{`xinfo groups BUSY`, exact},
+	{`xinfo groups BUSY`, timesIn},
 	{`xinfo consumers BUSY GROUP`, timesIn},
 	{`xinfo stream BUSY [full [count COUNT]]`, timesIn},
 }
 
 // timesIn compares replies that have times at the places of XPENDING and XINFO. How many nodes
 // Redis's tree has is left out. It may have one more key: Redis keeps a block that XTRIM empties
-// if its last entry was deleted before. a is Redis's reply.
+// if its last entry was deleted before. A group's counts are left out: the store has those of
+// Redis 8, and Redis 7.0 miscounts. a is Redis's reply.
 func timesIn(a, b reply) bool {
 	if len(a.items) == 0 || a.kind != b.kind || len(a.items) != len(b.items) {
 		return exact(a, b)
@@ -84,7 +85,8 @@ func timesIn(a, b reply) bool {
 		}
 		isTime := name == "idle" || name == "seen-time" ||
 			i == len(a.items)-2 && !slices.ContainsFunc(a.items[i:], isNoInteger) // a pending entry
-		if name == "radix-tree-keys" && isOneMore(item, b.items[i]) {
+		if name == "lag" || name == "entries-read" ||
+			name == "radix-tree-keys" && isOneMore(item, b.items[i]) {
 			continue
 		}
 		if name != "radix-tree-nodes" && !timesIn(item, b.items[i]) &&

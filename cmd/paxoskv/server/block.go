@@ -6,139 +6,23 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/replica"
 )
 
-// waiters knows the clients of this replica that wait for an element, by key. The first has waited
-// for the longest time.
-type waiters struct {
-	count atomic.Int64
-	mu    sync.Mutex
-	keys  map[queue][]*waiter
+// blocking is a command of a client that may have to wait: see waiters.
+type blocking struct {
+	*waiter
+	conn    *conn
+	command *store.Command
+	args    [][]byte
+	waited  bool
+	parked  bool // in the store
 }
 
-// queue is where clients wait. Those that read a stream have one of their own.
-type queue struct {
-	place
-	forStream bool
-}
-
-type place struct {
-	database int
-	key      string
-}
-
-type waiter struct {
-	places []queue
-	kind   string        // of values that it can take from
-	group  *string       // the consumer group as which it reads; nil: none
-	called bool          // wake was sent
-	wake   chan struct{} // one of the keys has an element
-}
-
-func (s *waiters) add(w *waiter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.keys == nil {
-		s.keys = map[queue][]*waiter{}
-	}
-	for _, p := range w.places {
-		s.keys[p] = append(s.keys[p], w)
-	}
-	s.count.Add(1)
-}
-
-// remove returns whether others should look: they may wait for an element that w was called for.
-func (s *waiters) remove(w *waiter) (others bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range w.places {
-		rest := slices.DeleteFunc(s.keys[p], func(other *waiter) bool { return other == w })
-		if s.keys[p] = rest; len(rest) == 0 {
-			delete(s.keys, p)
-		}
-		others = others || len(rest) > 0
-	}
-	s.count.Add(-1)
-	return others && w.called && (w.kind != "stream" || w.group != nil) // XREAD takes nothing
-}
-
-// ready wakes the clients for which a key has something. Its caller has the store.
-func (s *Server) ready(database int, key string) {
-	if s.waiters.count.Load() == 0 {
-		return
-	}
-	s.waiters.mu.Lock()
-	defer s.waiters.mu.Unlock()
-	s.readyElements(place{database, key})
-	s.readyStream(place{database, key})
-}
-
-// allReady is ready for all keys of a database.
-func (s *Server) allReady(database int) {
-	s.waiters.mu.Lock()
-	defer s.waiters.mu.Unlock()
-	for q := range s.waiters.keys {
-		if q.database == database && q.forStream {
-			s.readyStream(q.place)
-		} else if q.database == database {
-			s.readyElements(q.place)
-		}
-	}
-}
-
-// readyElements wakes as many clients as a key has elements.
-func (s *Server) readyElements(p place) {
-	kind, elements := s.Store.Elements(p.database, p.key)
-	for _, w := range s.waiters.keys[queue{p, false}] {
-		if elements == 0 {
-			return
-		}
-		if w.kind != kind {
-			continue
-		}
-		elements--
-		w.call()
-	}
-}
-
-// readyStream wakes all clients that wait in XREAD, and of each group as many as it has new
-// entries.
-func (s *Server) readyStream(p place) {
-	kind, _ := s.Store.Elements(p.database, p.key)
-	readers := s.waiters.keys[queue{p, true}]
-	unread := map[string]int{} // by group
-	for _, w := range readers {
-		if w.group == nil {
-			if kind == w.kind {
-				w.call()
-			}
-			continue
-		}
-		n, known := unread[*w.group]
-		if !known {
-			n = s.Store.Unread(p.database, p.key, *w.group, len(readers))
-		}
-		if unread[*w.group] = n - 1; n > 0 {
-			w.call()
-		}
-	}
-}
-
-func (w *waiter) call() {
-	w.called = true
-	select {
-	case w.wake <- struct{}{}:
-	default: // it looks soon
-	}
-}
-
-// block runs a command that waits until a key has an element. In the log it does not wait: it runs
-// again when there is one, while the client is still there.
+// block runs a command that waits until a key has an element.
 func (c *conn) block(command *store.Command, args [][]byte) {
 	args = slices.Clone(args)
 	for i := range args {
@@ -148,38 +32,22 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		c.reply(func() { c.out.Error(err.Error()) })
 		return
 	}
-	w := &waiter{wake: make(chan struct{}, 1)}
-	w.kind, w.group = command.Awaited(args)
-	for _, key := range command.Keys(args) {
-		p := queue{place{c.database, string(key)}, w.kind == "stream"}
-		if !slices.Contains(w.places, p) {
-			w.places = append(w.places, p)
-		}
+	// A client that does not read its earlier replies must not hold up a queue.
+	if c.write() != nil {
+		c.closing = true
+		return
 	}
-	c.waiters.add(w)
-	defer func() {
-		if c.waiters.remove(w) {
-			c.replica.Peek(func() {
-				for _, p := range w.places {
-					c.ready(p.database, p.key)
-				}
-			})
-		}
-	}()
-	r := store.Request{Commands: [][][]byte{args}}
-	run := func() ([]byte, error) {
-		result, err := c.request(&r, command.Flags&store.Reads != 0)
-		return result.Replies, err
-	}
-	result, err := run()
-	if err == nil && isNull(result) {
-		timeout, _ := command.Timeout(args)
-		r.Waited = true
-		result, err = c.await(w, timeout, result, run)
+	b := blocking{waiter: c.waiters.add(command, args), conn: c, command: command, args: args}
+	defer c.waiters.remove(b.waiter)
+	result, err := b.try()
+	if err == nil && len(result) == 0 {
+		result, err = b.await()
 	}
 	c.reply(func() {
 		if err != nil {
 			c.out.Error(err.Error())
+		} else if len(result) == 0 && !c.closing {
+			c.out.NullArray()
 		}
 		c.out.Buffer = append(c.out.Buffer, result...)
 	})
@@ -199,13 +67,80 @@ func (c *conn) pin(command *store.Command, args [][]byte) error {
 	return c.read(pin)
 }
 
-// isNull reports whether a reply says that there is nothing.
-func isNull(reply []byte) bool {
-	switch string(reply) {
-	case "$-1\r\n", "*-1\r\n", "_\r\n":
-		return true
+// try runs the command. Without a reply it is parked or in its queues afterwards.
+func (b *blocking) try() ([]byte, error) {
+	c := b.conn
+	c.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args)) // first, to miss no change
+	drain(b.unparked)
+	r := store.Park(b.ticket, b.args)
+	r.Waited, b.waited = b.waited, true
+	result, err := c.request(r, !b.takes)
+	b.parked = err == nil && len(result.Replies) == 0
+	if b.parked {
+		c.waiters.dequeue(b.waiter)
+		drain(b.ready)
 	}
-	return false
+	if store.IsNull(result.Replies) {
+		return nil, nil
+	}
+	return result.Replies, err
+}
+
+// drain takes what a channel has, and reports whether it had anything or is closed.
+func drain[T any](c chan T) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// collect takes the command out of the store, and returns its reply if it was served.
+func (b *blocking) collect() ([]byte, error) {
+	if !b.parked {
+		return nil, nil
+	}
+	b.parked = false
+	reply, err := b.conn.unpark(store.Collect(b.ticket))
+	if errors.Is(err, replica.ErrUnknown) {
+		b.conn.closing = true
+		b.conn.Conn.Close()
+	}
+	return reply, err
+}
+
+// cancel takes the command out of the store without an effect.
+func (b *blocking) cancel() {
+	if b.parked {
+		_, _ = b.conn.unpark(store.Cancel(b.ticket)) // else cancelAbandoned does it
+	}
+}
+
+// unpark runs a request of store.Collect or store.Cancel. CLIENT PAUSE does not hold it.
+func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
+	r.Wall = time.Duration(time.Now().UnixNano())
+	result, err := s.runWatched(writes, func() (store.Result, error) { return s.run(r, writes) })
+	return result.Replies, err
+}
+
+const (
+	collectTimeout = 1500 * time.Millisecond // for a replica to collect its oldest reply
+	collectPause   = 500 * time.Millisecond  // between two looks at the parked commands
+)
+
+// cancelAbandoned cancels the parked commands of clients and replicas that are gone, until the
+// server ends.
+func (s *Server) cancelAbandoned() {
+	var oldest map[uint16]uncollected
+	for ; s.ended.Err() == nil; s.sleep(collectPause) {
+		var tickets []store.Ticket
+		looks := int(s.quorum.atLeast(collectTimeout) / collectPause)
+		s.replica.Peek(func() { tickets, oldest = s.waiters.abandoned(oldest, looks) })
+		if len(tickets) > 0 {
+			_, _ = s.unpark(store.Cancel(tickets...)) // else the next look finds them again
+		}
+	}
 }
 
 // unblocking is how another client ends the wait of this one.
@@ -216,50 +151,49 @@ const (
 	asError
 )
 
-// await runs a request each time that a key has an element, until it finds one. It returns nothing
-// if the time is over.
-func (c *conn) await(w *waiter, timeout time.Duration, nothing []byte,
-	run func() ([]byte, error)) ([]byte, error) {
-	if c.write() != nil { // what came before in the burst
-		c.closing = true
-		return nil, nil
-	}
+// await waits for the command's reply. It returns none if the time is over or the client has gone.
+func (b *blocking) await() (reply []byte, err error) {
+	c := b.conn
 	c.show()
-	select {
-	case <-c.unblocked: // too late for an earlier wait
-	default:
-	}
+	drain(c.unblocked) // too late for an earlier wait
 	gone, stop := c.listen()
 	defer stop()
 	c.blocked.Store(true)
 	defer c.blocked.Store(false)
+	c.waiters.count.Add(1)
+	defer c.waiters.count.Add(-1)
+	defer b.cancel()
 	var over <-chan time.Time
-	if timeout > 0 {
+	if timeout, _ := b.command.Timeout(b.args); timeout > 0 {
 		over = time.After(timeout)
 	}
-	for {
+	for err == nil && len(reply) == 0 {
+		isOver := false
 		select {
-		case <-gone:
-			c.closing = true
-			return nil, nil
 		case how := <-c.unblocked:
 			if how == asError {
-				return nil, errors.New("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+				err = errors.New("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 			}
-			return nothing, nil
+			return nil, err
 		case <-over:
-			return nothing, nil
-		case <-w.wake:
-		}
-		select {
+			isOver = true
 		case <-gone:
-			continue
-		default:
+		case <-b.ready:
+		case <-b.unparked:
 		}
-		if result, err := run(); err != nil || !isNull(result) {
-			return result, err
+		if drain(gone) {
+			c.closing = true
+			return nil, nil
+		}
+		reply, err = b.collect()
+		if isOver {
+			return reply, nil // what it could not collect is given back
+		}
+		if err == nil && len(reply) == 0 {
+			reply, err = b.try()
 		}
 	}
+	return reply, err
 }
 
 // listen reads what the client sends meanwhile, to learn when it goes. One that sends too much

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -87,34 +86,4 @@ func configSet(c *conn, args [][]byte) error {
 	}
 	c.out.Buffer = append(c.out.Buffer, result.Replies...)
 	return err
-}
-
-// How often expireKeys looks, while subscribers hear of keys that expire and while they do not.
-const (
-	expiryPause = 100 * time.Millisecond
-	expiryOff   = time.Second
-)
-
-// expireKeys moves the log's clock when subscribers are due to hear that a key has expired. Else
-// they would only hear it with the next write. The leader does it for all.
-func (s *Server) expireKeys() {
-	var before time.Duration // the log's clock
-	var since time.Time      // when it was first seen
-	for s.ended.Err() == nil {
-		var now, at time.Duration
-		var isOn bool
-		if s.replica.Peek(func() { now, at, isOn = s.Store.NextExpiry() }); !isOn {
-			s.sleep(expiryOff)
-			continue
-		}
-		if now != before || since.IsZero() {
-			before, since = now, time.Now()
-		}
-		if at-now <= time.Since(since) && s.replica.Leads() {
-			if _, err := s.run(&store.Request{Protocol: 2}, writes); err == nil && at <= now {
-				continue // one request removes only so many
-			}
-		}
-		s.sleep(expiryPause)
-	}
 }

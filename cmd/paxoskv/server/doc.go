@@ -13,8 +13,8 @@
 // A plain TCP connection that keeps sending common commands moves to the event loop of the
 // replica, which then does all four steps (loop.go, package eventloop).
 //
-// A command that has to wait for an element runs in the log, finds nothing, and runs again when
-// there is one (block.go). Messages go through the log, and each replica hands them to its
+// A command that has to wait for an element is parked in the store, and its connection collects
+// the reply (block.go). Messages go through the log, and each replica hands them to its
 // subscribers (hub.go), through a buffer of each (outbox.go). Answers about clients and subscribers
 // cover all replicas (notes.go), and so does the search for a full disk (disk.go). An export is
 // written from a frozen state, by the goroutine of its connection (export.go).

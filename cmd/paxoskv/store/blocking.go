@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A command that Blocks does not wait in the store. It takes what is there, or replies with a null,
-// which is also what Redis replies after the timeout. The server runs the command again when
-// Store.Ready names one of its keys.
+// A command that Blocks takes what is there, or replies with a null, which is also what Redis
+// replies after the timeout. Then the store parks it (handoff.go), or else the server runs it again
+// when Store.Ready names one of its keys.
 
 var (
 	errTimeout         = errors.New("ERR timeout is not a float or out of range")
@@ -28,6 +28,27 @@ func (command *Command) Waits(args [][]byte) bool {
 }
 
 func (command *Command) readsStreams() bool { return strings.HasPrefix(command.Name, "xread") }
+
+func (command *Command) moves() bool {
+	return command.Name == "blmove" || command.Name == "brpoplpush"
+}
+
+// Sources returns the keys that a blocking command waits for. The destination of a move is none.
+func (command *Command) Sources(args [][]byte) [][]byte {
+	if command.moves() {
+		return args[1:2]
+	}
+	return command.Keys(args)
+}
+
+// IsNull reports whether a reply says that there is nothing.
+func IsNull(reply []byte) bool {
+	switch string(reply) {
+	case "$-1\r\n", "*-1\r\n", "_\r\n":
+		return true
+	}
+	return false
+}
 
 // Awaited returns the type of values that a blocking command waits for. group is the consumer group
 // of XREADGROUP, else nil.
@@ -67,7 +88,9 @@ func (s *Store) Unread(database int, key, group string, most int) int {
 	if found == nil || found.group(group) == nil {
 		return most
 	}
-	return found.unread(found.group(group).lastID, most)
+	g := found.group(group)
+	returned, _ := g.consumer(undelivered)
+	return min(found.unread(g.lastID, most)+returned.pending, most)
 }
 
 // stream returns the stream of a key, or nil.
@@ -80,12 +103,14 @@ func (s *Store) stream(database int, key string) (found *stream) {
 
 // wake tells the clients that wait for a key to look at it.
 func (s *Store) wake(database int, key string) {
+	s.waiters.signal(database, key)
 	if s.Ready != nil {
 		s.Ready(database, key)
 	}
 }
 
 func (s *Store) wakeAll(database int) {
+	s.waiters.replaced[database], s.waiters.due = true, true
 	if s.AllReady != nil {
 		s.AllReady(database)
 	}

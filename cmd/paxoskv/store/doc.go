@@ -17,6 +17,9 @@
 // budget or another limit stops halfway is taken back (undo.go). A burst that costs much is left
 // Unfinished, and the server submits the rest.
 //
+// A blocking command waits in the state, and the write that brings its element serves it
+// (handoff.go).
+//
 // A request of commands that only read can skip the log: see Store.Read. One whose cost is bounded
 // may run on the replica's loop (short.go).
 //

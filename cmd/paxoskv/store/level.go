@@ -7,7 +7,7 @@ import (
 
 // Level is the highest level that this store can apply: see "Upgrades" in package replica. A new
 // command takes the next one, and so does a change of what a command does.
-const Level = 5
+const Level = 6
 
 // since has the levels of new commands. Before, a command is as unknown as it is to the stores that
 // lack it.

@@ -75,6 +75,7 @@ func (c *call) move(fromEnd, toEnd bool) error {
 		return err
 	}
 	text := from.pop(fromEnd)
+	c.took(from, scored{member: text}, fromEnd)
 	to.push(toEnd, text)
 	c.out.Text(text)
 	return nil

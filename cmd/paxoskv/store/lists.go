@@ -126,7 +126,11 @@ func (l *list) pop(atEnd bool) string {
 }
 
 // popTo removes the last element, or the first, and writes it.
-func (l *list) popTo(out *Replies, atEnd bool) { out.Text(l.pop(atEnd)) }
+func (l *list) popTo(out *Replies, atEnd bool) scored {
+	text := l.pop(atEnd)
+	out.Text(text)
+	return scored{member: text}
+}
 
 // noList stands for the list of a key that is not there. It is never changed.
 var noList = newList()

@@ -83,8 +83,8 @@ func (c *call) parseMultiPop() (o multiPop, err error) {
 // ended is a value that elements are taken from at its ends: *list or *zset.
 type ended interface {
 	value
-	// popTo removes the last element, or the first, and writes it.
-	popTo(out *Replies, isLast bool)
+	// popTo removes the last element, or the first, writes it and returns it.
+	popTo(out *Replies, isLast bool) scored
 }
 
 // popOrWait is BLPOP, BRPOP, BZPOPMIN and BZPOPMAX.
@@ -107,7 +107,8 @@ func popOrWait[T ended](c *call) error {
 		c.out.Array(2)
 	}
 	c.out.Bulk(key)
-	v.popTo(&c.out, c.command.Name == "brpop" || c.command.Name == "bzpopmax")
+	fromEnd := c.command.Name == "brpop" || c.command.Name == "bzpopmax"
+	c.took(v, v.popTo(&c.out, fromEnd), fromEnd)
 	return nil
 }
 
@@ -135,7 +136,7 @@ func popFromFirst[T ended](c *call) error {
 		if v.kind() == "zset" {
 			c.out.Array(2)
 		}
-		v.popTo(&c.out, o.fromEnd)
+		c.took(v, v.popTo(&c.out, o.fromEnd), o.fromEnd)
 	}
 	return nil
 }

@@ -170,6 +170,9 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 	s.out = Replies{Buffer: s.out.Buffer[:0], Protocol: s.protocol, payer: s.call}
 	err = s.do(command, args)
 	s.settle()
+	if s.level >= 6 && command.Flags&Writes != 0 && err != error(errMemory) {
+		s.mayGrow = true // after its first write a script runs to its end
+	}
 	if err != nil && len(args) > 1 { // a subcommand is a command of its own
 		name := command.Name + "|" + strings.ToLower(shortName(args[1]))
 		if text := err.Error(); text == errArity(name).Error() {

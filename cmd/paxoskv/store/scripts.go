@@ -44,6 +44,7 @@ func (r *round) renew() { *r = round{number: r.number + 1} }
 type knownScript struct {
 	hash, text string
 	function   *lua.Function // nil: to be compiled
+	flags      scriptFlags   // set with function
 	paid       uint64        // the number of the round in which it last paid
 }
 
@@ -82,7 +83,7 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 		}
 		script.paid = s.paid.number
 	}
-	if err := s.compile(script); err != nil {
+	if err := s.compile(script, c.level); err != nil {
 		return nil, err
 	}
 	if !ok {
@@ -97,11 +98,17 @@ func (s *scripts) add(script *knownScript) {
 }
 
 // compile sets a script's function. The oldest one has to go for it.
-func (s *scripts) compile(script *knownScript) (err error) {
+func (s *scripts) compile(script *knownScript, level uint32) error {
 	if script.function != nil {
 		return nil
 	}
-	if script.function, err = s.env.Compile(script.text, "@user_script"); err != nil {
+	flags, body, err := parseShebang(script.text, level)
+	if err != nil {
+		return err
+	}
+	script.flags = flags
+	script.function, err = s.env.Compile(body, "@user_script")
+	if err != nil {
 		return errors.New("ERR Error compiling script (new function): " + err.Error())
 	}
 	if oldest := s.compiled[s.next]; oldest != nil {
@@ -141,15 +148,22 @@ func (c *call) eval(byHash, readOnly bool) error {
 		c.volatile = true // all replicas have to learn the script
 		return nil
 	}
-	if !known && c.isFull() {
+	isFull := c.isFull()
+	if !known && isFull && c.level < 6 {
 		return errMemory
 	}
 	script, err := c.learn(hash, c.args[1])
 	if err != nil {
 		return err
 	}
+	if err := script.flags.refusal(readOnly, isFull); err != nil {
+		return err
+	}
+	// As in Redis, maxmemory stops no script halfway.
+	defer func(outer bool) { c.mayGrow = outer }(c.mayGrow)
+	c.mayGrow = c.level >= 6 && (!isFull || script.flags.allowOOM)
 	return c.allOrNothing(func() error {
-		return c.runScript(script, args[:keys], args[keys:], readOnly)
+		return c.runScript(script, args[:keys], args[keys:], readOnly || script.flags.noWrites)
 	})
 }
 
@@ -168,7 +182,7 @@ func manageScripts(c *call) error {
 	}
 	switch name {
 	case "load":
-		if c.isFull() {
+		if c.level < 6 && c.isFull() {
 			return errMemory
 		}
 		script, err := c.learn(hashScript(c.args[2]), c.args[2])

@@ -91,9 +91,20 @@ func TestScriptCommands(t *testing.T) {
 	`)
 }
 
-// New scripts take memory, too. Old ones run, and get the error where they need more.
+// From level 6 on maxmemory stops no script or transaction that has begun to write.
+func TestFullStoreDrains(t *testing.T) {
+	newClient(t).play(`CONFIG SET maxmemory 1
+multi RPUSH wait a; RPUSH wait b => *2 :1 :2
+EVAL return(redis.call('rpush','run',redis.call('lpop','wait'))) 0 => :1
+EVAL redis.call('del','run') 0; SET a 1 => $-1 -` + errMemory.Error())
+}
+
+// Below level 6 a full store takes no new script, and old ones get the error where they need more.
 func TestScriptsInFullMemory(t *testing.T) {
-	c := newClient(t)
+	c := atLevel(t, 5)
+	if got := c.eval("#!lua\nreturn 1", "0"); !strings.HasPrefix(got, "-ERR Error compiling") {
+		t.Errorf("with a shebang: %s", got)
+	}
 	const write = "redis.call('del', 'a') return redis.pcall('set', 'a', 1)"
 	c.eval(write, "0")
 	for _, script := range []string{write, "return 1"} {

@@ -103,8 +103,8 @@ func loadSettings(d *decoder) (s Settings) {
 	return s
 }
 
-// NextExpiry returns the log's clock, and at which time of it subscribers are due the next event
-// "expired". A request has to move the clock for that. isOn says whether they get such events.
+// NextExpiry returns the log's clock, and at which time of it the next key expires. A request has
+// to move the clock for that. isOn says whether subscribers get the event "expired".
 func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 	const far = math.MaxInt64 / int64(time.Millisecond)
 	first := far

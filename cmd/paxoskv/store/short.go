@@ -96,6 +96,9 @@ func (s *Store) isShort(r *Request) bool {
 		if c.Command == nil {
 			return false
 		}
+		if s.waiters.bytes > 0 && s.waiters.areFedBy(r.Database, c.Name, args) {
+			return false
+		}
 		if c.cost == costsEnds && (popped || len(args) > 2) {
 			c.cost = costsValue
 		}

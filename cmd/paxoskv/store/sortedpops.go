@@ -32,7 +32,7 @@ func popScored(c *call) error {
 }
 
 // popTo removes the member with the highest or the lowest score, and writes both.
-func (z *zset) popTo(out *Replies, isHighest bool) {
+func (z *zset) popTo(out *Replies, isHighest bool) scored {
 	next := z.order.Min
 	if isHighest {
 		next = z.order.Max
@@ -41,4 +41,5 @@ func (z *zset) popTo(out *Replies, isHighest bool) {
 	z.remove(s.member)
 	out.Text(s.member)
 	out.Double(s.score)
+	return s
 }

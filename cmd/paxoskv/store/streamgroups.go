@@ -193,6 +193,9 @@ func deleteConsumer(c *call) error {
 	return nil
 }
 
+// The counts below are those of Redis 7.0 before level 6, and then those of Redis 8. The old ones
+// miss entries that were trimmed or deleted before a group came to them.
+
 // hasGaps reports whether XDEL may have removed entries from an id on.
 func (s *stream) hasGaps(from streamID) bool {
 	return s.length > 0 && s.maxDeleted != streamID{} && !s.maxDeleted.less(from) &&
@@ -216,8 +219,12 @@ func (s *stream) addedUpTo(id streamID) int64 {
 }
 
 // advance lets a group go on behind the entry that follows its last one.
-func (g *group) advance(s *stream, id streamID) {
-	if g.read != unknownCount && !s.hasGaps(id) {
+func (g *group) advance(s *stream, id streamID, level uint32) {
+	skips := s.hasGaps(id)
+	if level >= 6 {
+		skips = g.lastID.less(s.firstID()) || s.hasGaps(g.lastID)
+	}
+	if g.read != unknownCount && !skips {
 		g.read++
 	} else if s.added != 0 {
 		g.read = s.addedUpTo(id)
@@ -226,8 +233,11 @@ func (g *group) advance(s *stream, id streamID) {
 }
 
 // lag returns how many entries a group has yet to read, if that is known.
-func (g *group) lag(s *stream) (n int64, isKnown bool) {
-	read := g.read
+func (g *group) lag(s *stream, level uint32) (n int64, isKnown bool) {
+	first, read := s.firstID(), g.read
+	if level >= 6 && (s.length == 0 || g.lastID.less(first) && s.maxDeleted.less(first)) {
+		return int64(s.length), true
+	}
 	if read == unknownCount || s.added == 0 || s.hasGaps(g.lastID) {
 		read = s.addedUpTo(g.lastID)
 	}

@@ -42,14 +42,14 @@ func describeGroups(c *call) error {
 		c.out.named("name").Text(g.name)
 		c.out.named("consumers").Int(int64(g.consumers.Len()))
 		c.out.named("pending").Int(int64(g.pending.Len()))
-		c.out.progress(s, g)
+		c.out.progress(s, g, c.level)
 		return true
 	})
 	return nil
 }
 
 // progress writes three pairs of a map: how far a group has read.
-func (r *Replies) progress(s *stream, g *group) {
+func (r *Replies) progress(s *stream, g *group, level uint32) {
 	count := func(name string, n int64, isKnown bool) {
 		if r.Text(name); isKnown {
 			r.Int(n)
@@ -59,7 +59,7 @@ func (r *Replies) progress(s *stream, g *group) {
 	}
 	r.named("last-delivered-id").id(g.lastID)
 	count("entries-read", g.read, g.read != unknownCount)
-	lag, isKnown := g.lag(s)
+	lag, isKnown := g.lag(s, level)
 	count("lag", lag, isKnown)
 }
 
@@ -107,7 +107,7 @@ func describeStream(c *call) error {
 		out.named("entries").entries(s, streamID{}, highestID, false, count)
 		out.named("groups").Array(s.groups.Len())
 		s.groups.Scan(func(g *group) bool {
-			out.wholeGroup(s, g, count)
+			out.wholeGroup(s, g, count, c.level)
 			return true
 		})
 		return nil
@@ -124,7 +124,7 @@ func describeStream(c *call) error {
 }
 
 // wholeGroup writes a group for XINFO STREAM FULL.
-func (r *Replies) wholeGroup(s *stream, g *group, count int64) {
+func (r *Replies) wholeGroup(s *stream, g *group, count int64, level uint32) {
 	// list begins a list of pending entries, and returns the function that writes them.
 	list := func(length int, withConsumer bool) func(pending) bool {
 		left := min(int64(length), count)
@@ -147,7 +147,7 @@ func (r *Replies) wholeGroup(s *stream, g *group, count int64) {
 	}
 	r.Map(7)
 	r.named("name").Text(g.name)
-	r.progress(s, g)
+	r.progress(s, g, level)
 	g.pending.Scan(list(g.pending.Len(), true))
 	r.named("consumers").Array(g.consumers.Len())
 	g.consumers.Scan(func(one consumer) bool {

@@ -121,11 +121,9 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 		if s == nil || !c.hasRoom(start) {
 			continue
 		}
-		from, isHistory := after[i], o.hasGroup && after[i] != highestID
-		if o.hasGroup && !isHistory {
-			from = s.group(o.group).lastID
-		}
-		if !isHistory && s.unread(from, 1) == 0 {
+		from := after[i]
+		if !o.hasGroup && s.unread(from, 1) == 0 ||
+			o.hasGroup && from == highestID && !c.hasNew(s, s.group(o.group)) {
 			continue
 		}
 		if served++; c.out.Protocol != 3 {
@@ -177,14 +175,24 @@ func (c *call) readAsGroup(o *streamRead, key []byte, after streamID, start int)
 		return int64(n) < o.count && c.hasRoom(start)
 	}
 	if after == highestID {
-		s.each(g.lastID.next(), highestID, false, func(e streamEntry) bool {
-			if g.advance(s, e.id); !o.noAck {
+		deliver := func(e streamEntry) bool {
+			if !o.noAck {
 				c.payForPending(o.consumer)
 				g.setPending(pending{e.id, o.consumer, c.wall(), 1})
 			}
+			if c.receipt != nil {
+				c.receipt.taken = append(c.receipt.taken, e.id.append(nil))
+			}
 			c.out.entry(e)
 			return goesOn()
-		})
+		}
+		more := o.consumer == undelivered || c.takeUndelivered(s, g, deliver)
+		if more && g.lastID.less(s.lastID) {
+			s.each(g.lastID.next(), highestID, false, func(e streamEntry) bool {
+				g.advance(s, e.id, c.level)
+				return deliver(e)
+			})
+		}
 	} else {
 		var again []pending
 		g.eachHeld(o.consumer, after.next(), func(p pending) bool {

@@ -235,3 +235,25 @@ func TestNamesAreBounded(t *testing.T) {
 		t.Errorf("a payload with such a group: %v", err)
 	}
 }
+
+// A group's lag counts no entry that was removed before the group came to it, from level 6 on.
+func TestLagAfterRemoval(t *testing.T) {
+	const read = "; XREADGROUP GROUP g c STREAMS x >"
+	for then, lags := range map[string][2]string{
+		"XLEN x":                  {":3", ":3"},
+		"XDEL x 3":                {"$-1", "$-1"},
+		"XTRIM x MAXLEN 0":        {":3", ":0"},
+		"XTRIM x MAXLEN 1":        {":3", ":1"},
+		"XTRIM x MAXLEN 1" + read: {":2", ":0"},
+		"XDEL x 2" + read:         {":1", ":0"},
+	} {
+		for i, want := range lags {
+			c := atLevel(t, uint32(5+i))
+			c.play("XADD x 1 f v; XGROUP CREATE x g 0" + read +
+				"; XADD x 2 f v; XADD x 3 f v; XADD x 4 f v;" + then)
+			if got := c.do("XINFO GROUPS x"); !strings.HasSuffix(got, "lag "+want) {
+				t.Errorf("level %d, %s: %s, want %s", 5+i, then, got, want)
+			}
+		}
+	}
+}

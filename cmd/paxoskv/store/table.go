@@ -29,7 +29,7 @@ const (
 	Writes                     // write
 	MayGrow                    // denyoom: it may take more memory
 	Fast                       // fast
-	Blocks                     // blocking: the server may run it again until there is an element
+	Blocks                     // blocking: it may wait until there is an element
 	Movable                    // movablekeys: a count or a keyword says where the keys are
 	NoScript                   // noscript
 )

@@ -1,0 +1,203 @@
+package server
+
+import (
+	"container/list"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// waiters has the blocking commands of this replica's clients. Most are parked in the store, which
+// serves them: see store.Park. The others wait in queues here, and run again when a key has
+// changed: XREAD, which takes nothing, and all commands below level 6.
+type waiters struct {
+	store  *store.Store
+	count  atomic.Int64 // clients that are blocked
+	queued atomic.Int64 // waiters in queues
+
+	mu      sync.Mutex
+	last    store.Ticket
+	tickets map[store.Ticket]*waiter
+	queues  map[place]map[interest]*list.List // of *waiter, the oldest first
+}
+
+type place struct {
+	database int
+	key      string
+}
+
+// interest is what a command wants of its keys.
+type interest struct {
+	kind, group string
+	takes       bool
+}
+
+type waiter struct {
+	interest
+	ticket   store.Ticket
+	places   map[place]*list.Element // nil: it is in no queue
+	ready    chan struct{}           // a key may have something for it
+	unparked chan struct{}           // see store.Store.Unparked
+}
+
+// attach connects the waiters of a node with its store.
+func (s *waiters) attach(to *store.Store, node uint16) {
+	s.store, s.last = to, store.Ticket(rand.Uint64()<<16|uint64(node)) // unlike an earlier run's
+	s.tickets, s.queues = map[store.Ticket]*waiter{}, map[place]map[interest]*list.List{}
+	to.Ready, to.AllReady, to.Unparked = s.ready, s.allReady, s.unparked
+}
+
+// add returns the waiter for a command. The caller has to remove it.
+func (s *waiters) add(command *store.Command, args [][]byte) *waiter {
+	w := &waiter{ready: make(chan struct{}, 1), unparked: make(chan struct{}, 1)}
+	kind, group := command.Awaited(args)
+	w.kind, w.takes = kind, command.Flags&store.Writes != 0
+	if group != nil {
+		w.group = *group
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last += 1 << 16
+	w.ticket, s.tickets[s.last] = s.last, w
+	return w
+}
+
+func (s *waiters) remove(w *waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.tickets, w.ticket)
+	s.unlink(w)
+}
+
+// enqueue puts a waiter at the end of the queues of some keys, unless it is in them.
+func (s *waiters) enqueue(w *waiter, database int, keys [][]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.places != nil {
+		return
+	}
+	s.queued.Add(1)
+	w.places = make(map[place]*list.Element, len(keys))
+	for _, key := range keys {
+		p := place{database, string(key)}
+		if s.queues[p] == nil {
+			s.queues[p] = map[interest]*list.List{}
+		}
+		if s.queues[p][w.interest] == nil {
+			s.queues[p][w.interest] = list.New()
+		}
+		if w.places[p] == nil {
+			w.places[p] = s.queues[p][w.interest].PushBack(w)
+		}
+	}
+}
+
+func (s *waiters) dequeue(w *waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unlink(w)
+}
+
+// unlink takes a waiter out of its queues. The first of a queue wakes the next, since it may have
+// left elements. The caller holds mu.
+func (s *waiters) unlink(w *waiter) {
+	if w.places == nil {
+		return
+	}
+	for p, at := range w.places {
+		queue := s.queues[p][w.interest]
+		if w.takes && at == queue.Front() && at.Next() != nil {
+			wake(at.Next().Value.(*waiter).ready)
+		}
+		queue.Remove(at)
+		if queue.Len() == 0 {
+			delete(s.queues[p], w.interest)
+		}
+		if len(s.queues[p]) == 0 {
+			delete(s.queues, p)
+		}
+	}
+	w.places = nil
+	s.queued.Add(-1)
+}
+
+func (s *waiters) ready(database int, key string) {
+	if s.queued.Load() == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wakeAt(place{database, key})
+}
+
+func (s *waiters) allReady(database int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range s.queues {
+		if p.database == database {
+			s.wakeAt(p)
+		}
+	}
+}
+
+// wakeAt wakes all that only read a key, and the first of each other queue for which the key has
+// something. The caller holds mu, and has the store.
+func (s *waiters) wakeAt(p place) {
+	for wanted, queue := range s.queues[p] {
+		kind, _ := s.store.Elements(p.database, p.key)
+		has := kind == wanted.kind
+		if wanted.takes && wanted.kind == "stream" {
+			has = s.store.Unread(p.database, p.key, wanted.group, 1) > 0
+		}
+		for has && queue.Len() > 0 {
+			first := queue.Front().Value.(*waiter)
+			wake(first.ready)
+			if wanted.takes {
+				break
+			}
+			s.unlink(first) // so further changes cost nothing until it has looked
+		}
+	}
+}
+
+func (s *waiters) unparked(t store.Ticket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w := s.tickets[t]; w != nil {
+		wake(w.unparked)
+	}
+}
+
+// uncollected is the oldest reply that the store keeps for a replica.
+type uncollected struct {
+	ticket store.Ticket
+	order  uint64
+	looks  int // in a row that have seen it
+}
+
+// abandoned returns the parked commands that nobody will collect: those of this replica without a
+// client, and all of a replica whose oldest reply was the same for more than maxLooks calls. Pass
+// oldest to the next call. The caller has the store.
+func (s *waiters) abandoned(before map[uint16]uncollected, maxLooks int) (tickets []store.Ticket,
+	oldest map[uint16]uncollected) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	oldest = map[uint16]uncollected{}
+	for t, order := range s.store.Parked() {
+		if first, ok := oldest[t.Node()]; order != 0 && (!ok || order < first.order) {
+			first = uncollected{t, order, 1}
+			if before[t.Node()].ticket == t {
+				first.looks += before[t.Node()].looks
+			}
+			oldest[t.Node()] = first
+		}
+	}
+	for t := range s.store.Parked() {
+		if oldest[t.Node()].looks > maxLooks || t.Node() == s.last.Node() && s.tickets[t] == nil {
+			tickets = append(tickets, t)
+		}
+	}
+	return tickets, oldest
+}

@@ -1,0 +1,62 @@
+package store
+
+import (
+	"errors"
+	"strings"
+)
+
+// scriptFlags is what the first line of a script declares, from level 6 on: "#!lua flags=a,b".
+type scriptFlags struct {
+	declared bool // the script has such a line
+	noWrites bool
+	allowOOM bool
+}
+
+// parseShebang returns the flags of a script, and its Lua text with the same line numbers.
+func parseShebang(text string, level uint32) (f scriptFlags, body string, err error) {
+	if level < 6 || !strings.HasPrefix(text, "#!") || len(text) > longestScript {
+		return f, text, nil
+	}
+	line, _, ok := strings.Cut(text, "\n")
+	if !ok {
+		return f, "", errors.New("ERR Invalid script shebang")
+	}
+	words := strings.Fields(line)
+	if words[0] != "#!lua" {
+		return f, "", errors.New("ERR Unexpected engine in script shebang: " + words[0])
+	}
+	for _, word := range words[1:] {
+		list, ok := strings.CutPrefix(word, "flags=")
+		if !ok {
+			return f, "", errors.New("ERR Unknown lua shebang option: " + word)
+		}
+		if list == "" {
+			continue
+		}
+		for flag := range strings.SplitSeq(list, ",") {
+			switch flag {
+			case "no-writes":
+				f.noWrites = true
+			case "allow-oom":
+				f.allowOOM = true
+			case "allow-stale", "no-cluster", "allow-cross-slot-keys": // they mean nothing here
+			default:
+				return f, "", errors.New("ERR Unexpected flag in script shebang: " + flag)
+			}
+		}
+	}
+	f.declared = true
+	return f, text[len(line):], nil
+}
+
+// refusal returns why a script may not begin, or nil.
+func (f scriptFlags) refusal(readOnly, isFull bool) error {
+	switch {
+	case !f.declared || f.noWrites:
+	case isFull && !f.allowOOM:
+		return errMemory
+	case readOnly:
+		return redisError("ERR Can not execute a script with write flag using *_ro command.")
+	}
+	return nil
+}
