@@ -69,7 +69,9 @@ func count(ctx context.Context, kept counts, progress func(what string)) (counts
 		now.figures, now.skips = append(now.figures, figures...), append(now.skips, skips...)
 	}
 	countInstructions(ctx, &now, kept, binaries, progress)
-	return now, ctx.Err()
+	progress("bytes copied")
+	err = countCopies(ctx, &now, binaries)
+	return now, errors.Join(err, ctx.Err())
 }
 
 // buildBenchmarks compiles the tests of each package that has benchmarks.

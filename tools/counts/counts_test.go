@@ -244,3 +244,28 @@ func TestStepsAreCounted(t *testing.T) {
 		cancel()
 	}
 }
+
+// The client and each of three replicas have to copy a value once. All else adds less than a copy.
+func TestAtMostFiveCopies(t *testing.T) {
+	b := testBinary{name: copiesPackage, dir: "../../" + copiesPackage,
+		path: filepath.Join(t.TempDir(), "node.test")}
+	output, err := goCommand(t.Context(), "test", "-c", "-o", b.path, b.dir).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	var now counts
+	if err := countCopies(ctx, &now, []testBinary{b}); err != nil {
+		t.Fatal(err)
+	}
+	if len(now.skips) > 0 {
+		t.Skip(now.skips[0].reason)
+	}
+	for _, f := range now.figures {
+		t.Logf("%s copies each byte %.2f times", f.name, f.value)
+		if f.value < 4 || f.value > 5 {
+			t.Error("want 4 to 5")
+		}
+	}
+}

@@ -35,7 +35,27 @@ const (
 )
 
 // steps counts the instructions of a benchmark between the first and the last call of b.Loop.
-func steps(ctx context.Context, b *testBinary, bench string, operations int) (n int, err error) {
+func steps(ctx context.Context, b *testBinary, bench string, operations int) (int, error) {
+	return trace(ctx, b, bench, operations, (*tracee).stepTo)
+}
+
+// copiedBytes counts the bytes that runtime.memmove moves in one operation of a benchmark.
+func copiedBytes(ctx context.Context, b *testBinary, bench string) (int, error) {
+	memmove, err := addressOf(b.path, "runtime.memmove")
+	if err != nil {
+		return 0, err
+	}
+	return trace(ctx, b, bench, 1, func(t *tracee, thread int, end uint64) (int, error) {
+		return t.copiesTo(thread, end, memmove)
+	})
+}
+
+// meter counts something while a thread runs to an address.
+type meter func(t *tracee, thread int, end uint64) (int, error)
+
+// trace runs a meter between a benchmark's first and last call of b.Loop.
+func trace(ctx context.Context, b *testBinary, bench string, operations int,
+	m meter) (n int, err error) {
 	at, err := addressOf(b.path, loopEnd)
 	if err != nil {
 		return 0, err
@@ -67,7 +87,8 @@ func steps(ctx context.Context, b *testBinary, bench string, operations int) (n 
 	defer t.end()
 	stop := context.AfterFunc(ctx, t.kill)
 	defer stop()
-	if n, err = t.count(at); err != nil {
+	n, err = t.count(at, m)
+	if err != nil {
 		text, _ := os.ReadFile(output.Name())
 		return 0, fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(text)))
 	}
@@ -109,8 +130,8 @@ type tracee struct {
 	under   [1]byte      // the byte that the breakpoint replaces
 }
 
-// count runs the process to the first call of b.Loop, and steps from its return to the last call.
-func (t *tracee) count(loop uint64) (int, error) {
+// count runs the process to the first call of b.Loop, and meters from its return to the last call.
+func (t *tracee) count(loop uint64, m meter) (int, error) {
 	if _, err := t.wait(); err != nil {
 		return 0, err
 	}
@@ -136,7 +157,7 @@ func (t *tracee) count(loop uint64) (int, error) {
 	if err := t.stopOthers(thread); err != nil {
 		return 0, err
 	}
-	return t.stepTo(thread, loop)
+	return m(t, thread, loop)
 }
 
 // runTo lets all threads run until one reaches an address, and returns that thread. It has not yet
@@ -205,22 +226,56 @@ func (t *tracee) stopOthers(thread int) error {
 func (t *tracee) stepTo(thread int, at uint64) (n int, err error) {
 	var r syscall.PtraceRegs
 	for n = 0; n < maxSteps; n++ {
-		if err := syscall.PtraceSingleStep(thread); err != nil {
-			return 0, t.ended(err)
-		}
-		for s := (stop{}); s.thread != thread; {
-			if s, err = t.wait(); err != nil {
-				return 0, err
-			}
-		}
-		if err := syscall.PtraceGetRegs(thread, &r); err != nil {
-			return 0, t.ended(err)
+		if err := t.resume(thread, syscall.PtraceSingleStep, &r); err != nil {
+			return 0, err
 		}
 		if r.Rip == at {
 			return n, nil
 		}
 	}
 	return 0, fmt.Errorf("more than %d instructions: use fewer operations", maxSteps)
+}
+
+// resume lets a thread go on by a request, and reads its registers at its next stop.
+func (t *tracee) resume(thread int, request func(int) error, r *syscall.PtraceRegs) (err error) {
+	if err := request(thread); err != nil {
+		return t.ended(err)
+	}
+	for s := (stop{}); s.thread != thread; {
+		s, err = t.wait()
+		if err != nil {
+			return err
+		}
+	}
+	if err := syscall.PtraceGetRegs(thread, r); err != nil {
+		return t.ended(err)
+	}
+	return nil
+}
+
+// copiesTo runs a thread until it reaches end, and sums the lengths with which it calls memmove.
+// Go's register ABI passes destination, source and length in AX, BX and CX.
+func (t *tracee) copiesTo(thread int, end, memmove uint64) (n int, err error) {
+	poke := func(at uint64, b byte) error {
+		_, err := syscall.PtracePokeText(thread, uintptr(at), []byte{b})
+		return err
+	}
+	run := func(thread int) error { return syscall.PtraceCont(thread, 0) }
+	_, err = syscall.PtracePeekText(thread, uintptr(memmove), t.under[:])
+	err = errors.Join(err, poke(end, breakpoint))
+	for r := (syscall.PtraceRegs{}); err == nil && r.Rip != end+1; {
+		err = errors.Join(poke(memmove, breakpoint), t.resume(thread, run, &r))
+		if err != nil || r.Rip != memmove+1 {
+			continue
+		}
+		if r.Rax != r.Rbx {
+			n += int(r.Rcx)
+		}
+		r.Rip = memmove
+		err = errors.Join(poke(memmove, t.under[0]), syscall.PtraceSetRegs(thread, &r),
+			t.resume(thread, syscall.PtraceSingleStep, &r))
+	}
+	return n, err
 }
 
 // stop is a thread that stopped, and why.
