@@ -15,7 +15,7 @@ func TestCheckpointsInARow(t *testing.T) {
 	first := a.Checkpoint()
 	a.put(notOurs, []byte{kindCommand, 'x'})
 	second := a.Checkpoint()
-	a.take(a.apply)
+	a.drain()
 	for want, write := range []func(io.Writer) error{first, second} {
 		var b bytes.Buffer
 		if err := write(&b); err != nil {

@@ -19,7 +19,6 @@ type Passive struct {
 	Reader node.Reader
 	Source node.Source // of one session
 
-	step  assistStep
 	calls int
 }
 
@@ -43,12 +42,46 @@ func (p *Passive) Deliver(d *paxos.Delivery) { p.deliver(0, d) }
 
 // Apply applies what was delivered, and runs the reads that may run. It reports whether there was
 // anything.
-func (p *Passive) Apply() bool { return p.applier.take(p.applier.apply) }
+func (p *Passive) Apply() bool {
+	pending := p.applier.pending()
+	p.applier.drain()
+	return pending
+}
+
+// Share makes p apply commands as a Replica with a Guest does: short ones on the loop, the others
+// on a goroutine. The owner runs the guest that Share returns on the loop, and calls Assist in
+// place of Apply. clock ends the turns of the loop, and wake wakes it.
+func (p *Passive) Share(clock func() int64, wake func()) node.Guest {
+	p.applier.shareWithLoop()
+	p.applier.clock = clock
+	p.applier.wakeUp.Store(&wake)
+	return resident{applier: &p.applier}
+}
+
+// Assist takes the next step of the goroutine of a Passive that is shared. The loop may run between
+// two steps.
+func (p *Passive) Assist() {
+	if p.Pending() {
+		p.applier.step()
+	}
+}
+
+// newCall returns the request of a Submit or Read. If p is shared, every second one is a Job.
+func (p *Passive) newCall(plain *request) *request {
+	p.calls++
+	if !p.applier.shared || p.calls%2 == 0 {
+		return plain
+	}
+	j := &Job{Done: func([]byte, error) { close(plain.done) }}
+	r := j.begin(&p.applier, plain.value[0], plain.value[kindSize:])
+	r.read, r.done = plain.read, plain.done
+	return r
+}
 
 // Pending reports whether Apply has anything to do, or after Share whether Assist has.
 func (p *Passive) Pending() bool {
 	if p.applier.shared {
-		return p.step != sleeping || len(p.applier.wake) > 0
+		return p.applier.phase != sleeping || len(p.applier.wake) > 0
 	}
 	return p.applier.pending()
 }

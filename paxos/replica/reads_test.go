@@ -42,7 +42,7 @@ func (f *feedReads) step(in ...paxos.Message) (due paxos.Time) {
 			f.token = m.Token
 		}
 	}
-	f.applier.take(f.applier.apply)
+	f.applier.drain()
 	return due
 }
 

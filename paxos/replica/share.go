@@ -26,6 +26,10 @@ type share struct {
 	wakeUp  atomic.Pointer[func()]
 	clock   func() int64 // that ends a turn
 	settled waitlist     // jobs that have their result, for the loop
+
+	wake     chan struct{} // of the goroutine
+	phase    phase         // belongs to the goroutine
+	stopping atomic.Bool
 }
 
 // turnNs is for how long the loop applies commands before it looks at its ports again.
@@ -52,7 +56,7 @@ func (a *applier) isShort(slot int, value []byte) bool {
 	case slot == setting:
 		return true
 	}
-	return value[0] == kindCommand && a.short != nil && a.short.IsShort(value[kindSize:])
+	return a.short != nil && value[0] == kindCommand && a.short.IsShort(value[kindSize:])
 }
 
 // due reports whether turn has something to do.
@@ -97,28 +101,68 @@ func (a *applier) handOver() {
 	}
 }
 
-// assist is run for an applier that is shared. It gives the ring back once all that it found there
-// was short. Passive.Assist takes the same steps one at a time.
-func (a *applier) assist() {
-	for range a.wake {
-		stopping := a.stopping.Load()
-		for long := true; long; {
-			a.using.Lock()
-			long = a.applyHanded()
-			a.using.Unlock()
-		}
-		if stopping {
-			return
-		}
-		a.handBack()
+// announce has new records taken. byLoop: it has put them, and may take them itself.
+func (a *applier) announce(byLoop bool) {
+	if !byLoop || !a.shared && !a.handed.Load() {
+		a.handOver()
 	}
 }
 
-// applyHanded applies the records that are in the ring, and reports whether one of them was long.
-func (a *applier) applyHanded() (long bool) {
-	a.take(func(slot int, value []byte) {
+// phase is what the goroutine of an applier does next.
+type phase int
+
+const (
+	sleeping    phase = iota
+	applying          // it holds applier.using
+	handingBack       // its last records were all short
+	stopped
+)
+
+// run is the goroutine. It ends after stop, once it has applied what was in the ring then.
+func (a *applier) run() {
+	defer a.endDigest()
+	for a.phase != stopped {
+		a.step()
+	}
+}
+
+// stop ends run. Nothing may be put into the ring any more.
+func (a *applier) stop() {
+	a.stopping.Store(true)
+	a.handOver()
+}
+
+// step takes one step of the goroutine. The simulator runs the loop between two of them.
+func (a *applier) step() {
+	switch a.phase {
+	case sleeping:
+		<-a.wake
+		a.using.Lock()
+		a.phase = applying
+	case applying:
+		stopping := a.stopping.Load()
+		long := a.drain()
+		a.using.Unlock() // Peek gets its turn
+		switch {
+		case stopping:
+			a.phase = stopped
+		case long:
+			a.using.Lock()
+		default:
+			a.phase = handingBack
+		}
+	case handingBack:
+		a.handBack()
+		a.phase = sleeping
+	}
+}
+
+// drain applies the records that are in the ring, and reports whether one of them was long.
+func (a *applier) drain() (long bool) {
+	a.takeWhile(func(slot int, value []byte) bool {
 		long = long || !a.isShort(slot, value)
 		a.apply(slot, value)
+		return true
 	})
 	return long
 }
@@ -127,7 +171,11 @@ func (a *applier) applyHanded() (long bool) {
 // sees what is left.
 func (a *applier) handBack() {
 	a.handed.Store(false)
-	if a.pending() {
+	switch {
+	case !a.pending():
+	case a.shared:
 		a.wakeLoop()
+	default:
+		a.handOver()
 	}
 }

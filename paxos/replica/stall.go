@@ -44,14 +44,6 @@ func (a *applier) takeWhile(fn func(slot int, value []byte) bool) (any bool) {
 	return any
 }
 
-// take is ring.take, likewise.
-func (a *applier) take(fn func(slot int, value []byte)) (any bool) {
-	defer a.namePanic()
-	any = a.ring.take(fn)
-	a.publish(0)
-	return any
-}
-
 // namePanic finds an instance still published only during a panic, which then goes on.
 func (p *progress) namePanic() {
 	if p.stored != 0 && p.panicked != nil {

@@ -113,14 +113,14 @@ func TestWatchdogSamples(t *testing.T) {
 	deliverAt(a, 5, "quick")
 	a.do(func() { expect(10, 0, "in a task") })
 	deliverAt(a, 6, "quick")
-	a.take(a.apply)
+	a.drain()
 	expect(10, 0, "while idle")
 	for range 3 {
 		deliverAt(a, 7, "wedge")
 	}
 	expect(10, 0, "before the applier runs")
 	var running sync.WaitGroup
-	running.Go(func() { a.take(a.apply) })
+	running.Go(func() { a.drain() })
 	for range 2 {
 		<-m.entered
 		expect(stallSamples, 0, "in a slow command")
@@ -147,7 +147,7 @@ func TestPanicNamesItsInstance(t *testing.T) {
 			t.Errorf("the panic is %v, and the log %q", why, told.log)
 		}
 	}()
-	a.take(a.apply)
+	a.drain()
 }
 
 // Status and log name a command that never ends, whoever applies it. Close does not wait for it.
@@ -240,7 +240,7 @@ func BenchmarkApply(b *testing.B) {
 				for range batch {
 					a.deliver(notOurs, &d)
 				}
-				a.take(a.apply)
+				a.drain()
 				d.Instance++
 			}
 		})
