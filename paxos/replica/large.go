@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"sync"
 )
 
 // MaxCommand is the size of the largest command in bytes.
@@ -44,6 +45,9 @@ type assembly struct {
 
 // joinFrom is the share of a command, as a divisor, from which on its parts are joined.
 const joinFrom = 8
+
+// joinAtOnce is the size of the largest command that is joined from its first part on.
+const joinAtOnce = 1 << 20
 
 type part struct {
 	at     uint64 // when it came
@@ -89,7 +93,8 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	a.have += len(value) - partHeader
 	a.last = p.values
 	if a.joined == nil && (a.have >= a.size ||
-		a.have >= a.size/joinFrom && p.joinedBytes()+a.size <= partsRoom) {
+		(a.size <= joinAtOnce || a.have >= a.size/joinFrom) &&
+			p.joinedBytes()+a.size <= partsRoom) {
 		a.join()
 	}
 	a.add(part{p.values, [partHeader]byte(value), value[partHeader:]})
@@ -196,11 +201,14 @@ type submission struct {
 	whole   bool // the command was applied
 }
 
+// partBuffers has the memory of parts that were applied.
+var partBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // next submits as many parts as may wait, and returns the one to wait for; nil: all have ended.
 func (s *submission) next() *request {
 	for s.at < len(s.command) && len(s.waiting) < partWindow {
 		n := min(s.room, len(s.command)-s.at)
-		value := append(make([]byte, 0, partHeader+n), kindPart)
+		value := append(slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n), kindPart)
 		value = binary.LittleEndian.AppendUint64(value, s.key)
 		value = binary.LittleEndian.AppendUint32(value, uint32(len(s.command)))
 		value = binary.LittleEndian.AppendUint32(value, uint32(s.at))
@@ -254,6 +262,8 @@ func (r *Replica) submitParts(ctx context.Context, command []byte) ([]byte, erro
 			return nil, s.failed(err)
 		}
 		s.answered(answer)
+		value := q.value
+		partBuffers.Put(&value)
 	}
 	return s.end()
 }

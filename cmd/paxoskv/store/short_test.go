@@ -87,6 +87,7 @@ func TestGivenRequest(t *testing.T) {
 	value := strings.Repeat("v", 5000)
 	for _, given := range []bool{false, true} {
 		c, data := newClient(t), requestOf("SET a "+value).Append(nil)
+		c.Apply(replica.Command{Data: data}) // a value that could be overwritten
 		c.Apply(replica.Command{Data: data, Given: given})
 		data[len(data)-1] = 'w'
 		if kept := c.do("GETRANGE a -1 -1") == "$1 w"; kept != given {

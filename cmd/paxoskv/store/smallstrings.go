@@ -57,7 +57,7 @@ func (c *call) setText(key, content []byte, ends expiry) {
 		c.spend(0, recordBytes)
 	}
 	switch {
-	case s.exists() && c.overwrite(d, s, size, content, ends):
+	case s.exists() && !c.mayKeep(content) && c.overwrite(d, s, size, content, ends):
 	case size == 0:
 		c.setExpiry(key, c.install(&entry{key: string(key), value: c.textFrom(content)}), ends)
 		return
@@ -68,11 +68,15 @@ func (c *call) setText(key, content []byte, ends expiry) {
 	c.changed = append(c.changed, place{slot: s, database: c.database})
 }
 
-// textFrom is newText without the copy, if content is an argument and most of a given request.
+// mayKeep reports whether content is as large as most of a given request.
+func (c *call) mayKeep(content []byte) bool {
+	return c.given > 0 && len(content) > c.given/8*7 && !c.inScript
+}
+
+// textFrom is newText without the copy, if content is an argument that the store may keep.
 func (c *call) textFrom(content []byte) *text {
 	same := func(arg []byte) bool { return len(arg) == len(content) && &arg[0] == &content[0] }
-	most := c.given > 0 && len(content) > c.given/8*7
-	if most && !c.inScript && slices.ContainsFunc(c.args, same) {
+	if c.mayKeep(content) && slices.ContainsFunc(c.args, same) {
 		return &text{c.args[slices.IndexFunc(c.args, same)]} // content may stay on a stack
 	}
 	return newText(content)
