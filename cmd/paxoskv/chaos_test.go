@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -83,15 +84,7 @@ func (p *processes) await(i int) {
 	}
 }
 
-// await waits until something holds. It is for any goroutine.
-func await(t *testing.T, what string, holds func() bool) {
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Errorf("it is not so in time: %s", what)
-			return
-		}
-	}
-}
+var await = kvtest.Await
 
 // restart ends replicas as kill -9 does, all at once, and starts them again.
 func (p *processes) restart(replicas ...int) {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -17,6 +16,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 )
 
 // session is a client's connection to one replica.
@@ -48,7 +49,7 @@ func (s *session) do(lines string) (reply string, err error) {
 	_ = s.conn.SetDeadline(time.Now().Add(patience))
 	_, err = fmt.Fprint(s.conn, lines+"\r\n")
 	for i := 0; i <= strings.Count(lines, "\r\n") && err == nil; i++ {
-		reply, err = readReply(s.in)
+		_, reply, err = kvtest.ReadReply(s.in)
 	}
 	switch {
 	case err != nil:
@@ -64,32 +65,6 @@ func (s *session) do(lines string) (reply string, err error) {
 		err = errRefused
 	}
 	return reply, err
-}
-
-// readReply returns the text of a reply: that of an array has its elements in a line, and that of
-// nil is empty.
-func readReply(in *bufio.Reader) (text string, err error) {
-	line, err := in.ReadString('\n')
-	if err != nil {
-		return "", err
-	}
-	line = strings.TrimSpace(line)
-	n, _ := strconv.Atoi(line[1:])
-	switch {
-	case line[0] == '$' && n >= 0:
-		bulk := make([]byte, n+len("\r\n"))
-		_, err = io.ReadFull(in, bulk)
-		text = string(bulk)
-	case line[0] == '*':
-		for ; n > 0 && err == nil; n-- {
-			var element string
-			element, err = readReply(in)
-			text += " " + element
-		}
-	case line[0] != '$':
-		text = line
-	}
-	return strings.TrimSpace(text), err
 }
 
 // registers are written and read as a whole. The last is two keys and a transaction.

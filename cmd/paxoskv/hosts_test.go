@@ -27,21 +27,16 @@ func onOwnMachine(t *testing.T) (passwordFile string) {
 
 // awaitAgreedPrimary waits until a Sentinel names a master at 192.0.2.1 that the log has agreed on.
 func awaitAgreedPrimary(t *testing.T, sentinel string) {
-	s := &session{t: t, address: sentinel}
 	await(t, "the master has the machine's address", func() bool {
-		reply, _ := s.do("SENTINEL MASTER mymaster")
-		return strings.Contains(reply, "192.0.2.1") && !strings.Contains(reply, "config-epoch 0")
+		reply := ask(sentinel, "SENTINEL MASTER mymaster")
+		return strings.Contains(reply, "192.0.2.1") && !strings.Contains(reply, "config-epoch $1 0")
 	})
-	s.conn.Close()
 }
 
 // Neither --listen nor the cluster file has an IP address, so the machine's is announced.
 func TestAnnouncesTheMachine(t *testing.T) {
-	c, _, _ := serveAlone(t, "--password-file", onOwnMachine(t), "--listen", ":6379",
+	startAlone(t, "--password-file", onOwnMachine(t), "--listen", ":6379",
 		"--sentinel-listen", ":26379")
-	must(t, c.Start())
-	defer c.Wait()
-	defer c.Process.Kill()
 	awaitAgreedPrimary(t, "127.0.0.1:26379")
 }
 

@@ -101,7 +101,7 @@ func TestLocalRefuses(t *testing.T) {
 	}
 	defer take(port + 10_000)()
 	l := startThree(t, port, state)
-	if got := ask(l.list().Replicas[0].Sentinel, "ROLE"); got != "*2" {
+	if got := ask(l.list().Replicas[0].Sentinel, "ROLE"); !strings.HasPrefix(got, "*2 ") {
 		t.Errorf("a Sentinel whose usual port is in use answers %q", got)
 	}
 	l.end()

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/ports"
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/internal/stalltest"
 )
 
-// patience bounds every wait. Machines are noisy.
-const patience = 5 * time.Minute
+const patience = kvtest.Timeout
 
 // TestMain runs the program itself if a test starts this binary as paxoskv.
 func TestMain(m *testing.M) {
@@ -53,42 +53,23 @@ func freePorts(t *testing.T) int {
 type three struct {
 	t    *testing.T
 	json string
-	cmd  *exec.Cmd
+	*kvtest.Process
 }
 
 func startThree(t *testing.T, port int, state string, flags ...string) *three {
 	t.Helper()
 	l := &three{t: t, json: filepath.Join(t.TempDir(), "replicas.json")}
-	l.cmd = command("local", "--port", fmt.Sprint(port), "--state-dir", state, "--json", l.json)
-	l.cmd.Args, l.cmd.Stderr = append(l.cmd.Args, flags...), os.Stderr
-	out, err := l.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.cmd.Process.Kill() })
-	ready := make(chan bool, 1)
-	go func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			if strings.Contains(lines.Text(), "Ctrl-C") {
-				ready <- true
-			}
-		}
-	}()
-	select {
-	case <-ready:
-	case <-time.After(patience):
-		t.Fatal("the replicas are not ready in time")
+	l.Process = kvtest.Start(t, command(append([]string{"local", "--port", fmt.Sprint(port),
+		"--state-dir", state, "--json", l.json}, flags...)...))
+	if !l.Prints("Ctrl-C") {
+		t.Fatal("paxoskv local has ended")
 	}
 	return l
 }
 
 func (l *three) end() {
 	l.t.Helper()
-	_ = l.cmd.Process.Signal(syscall.SIGTERM)
-	if err := l.cmd.Wait(); err != nil {
+	if err := l.Stop(); err != nil {
 		l.t.Errorf("paxoskv local: %v", err)
 	}
 	if _, err := os.Stat(l.json); err == nil {
@@ -112,7 +93,7 @@ func (l *three) list() (all listed) {
 	return all
 }
 
-// ask sends a command and returns the first line of the reply, or "" if the connection is lost.
+// ask sends a command and returns the reply as on the wire, or "" if the connection is lost.
 func ask(address, line string) string {
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -121,8 +102,8 @@ func ask(address, line string) string {
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(patience))
 	fmt.Fprint(c, line+"\r\n")
-	reply, _ := bufio.NewReader(c).ReadString('\n')
-	return strings.TrimSpace(reply)
+	reply, _, _ := kvtest.ReadReply(bufio.NewReader(c))
+	return reply
 }
 
 // insist asks until a replica has a quorum, which a busy machine may take from it at any time.
@@ -136,13 +117,8 @@ func insist(t *testing.T, address, command string) (reply string) {
 }
 
 // leads reports whether a replica says that it leads. It asks its event loop for that.
-func leads(t *testing.T, r local.Replica) bool {
-	s := &session{t: t, address: r.Addr}
-	reply, err := s.do("INFO replication")
-	if err == nil {
-		s.conn.Close()
-	}
-	return strings.Contains(reply, "paxoskv_leads:yes")
+func leads(r local.Replica) bool {
+	return strings.Contains(ask(r.Addr, "INFO replication"), "paxoskv_leads:yes")
 }
 
 // The leader timeout of `paxoskv local`, and how many of them a failover may take. An election
@@ -159,22 +135,19 @@ func (l *three) failOver(write string) (killed, other local.Replica) {
 	t.Helper()
 	all, at := l.list().Replicas, -1
 	await(t, "a replica leads", func() bool {
-		at = slices.IndexFunc(all, func(r local.Replica) bool { return leads(t, r) })
+		at = slices.IndexFunc(all, func(r local.Replica) bool { return leads(r) })
 		return at >= 0
 	})
-	if at < 0 {
-		t.FailNow()
-	}
 	killed, others := all[at], slices.Delete(slices.Clone(all), at, at+1)
-	must(t, l.cmd.Process.Signal(syscall.SIGSTOP))
-	defer l.cmd.Process.Signal(syscall.SIGCONT)
-	awaitStop(t, l.cmd.Process.Pid)
+	l.Pause()
+	defer l.Resume()
+	awaitStop(t, l.Cmd.Process.Pid)
 	must(t, syscall.Kill(killed.PID, syscall.SIGKILL))
 
 	// A tick is a leader timeout after which both of the others have run.
 	clock := stalltest.Start(t, leaderTimeout, func() {
-		leads(t, others[0])
-		leads(t, others[1])
+		leads(others[0])
+		leads(others[1])
 	})
 	defer clock.Stop()
 	for !strings.HasPrefix(ask(others[0].Addr, write), ":") {
@@ -217,8 +190,8 @@ func TestKill(t *testing.T) {
 		}
 	}
 	hasAll(killed, "after its restart")
-	_ = l.cmd.Process.Kill() // the replicas die with it
-	_ = l.cmd.Wait()
+	_ = l.Cmd.Process.Kill() // the replicas die with it
+	_ = l.Wait()
 	l = startThree(t, port, state)
 	defer l.end()
 	hasAll(l.list().Replicas[2], "after the death of all")
@@ -244,33 +217,24 @@ func TestBackground(t *testing.T) {
 		}
 	}
 	_ = syscall.Kill(pid, syscall.SIGTERM)
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		if _, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("it does not end in time")
-		}
-	}
+	await(t, "it ends", func() bool {
+		_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+		return err != nil
+	})
 }
 
 // awaitStop returns when all threads of a process have stopped, which is a while after the signal.
 func awaitStop(t *testing.T, pid int) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	await(t, "the process has stopped", func() bool {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
 		running := err != nil || len(threads) == 0
 		for _, path := range threads {
 			text, err := os.ReadFile(path)
 			running = running || err == nil && !strings.Contains(string(text), "State:\tT")
 		}
-		if !running {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("process %d has not stopped in time", pid)
-		}
-	}
+		return !running
+	})
 }
 
 // While two replicas hang, the third says what was not applied, and that stays true.
@@ -287,25 +251,21 @@ func TestNoQuorum(t *testing.T) {
 	}
 	write := func(i int) string { return ask(all[0].Addr, fmt.Sprint("RPUSH list ", i)) }
 	var refused []int
-	for i, end := 0, time.Now().Add(patience); len(refused) < 5; i++ {
+	i := 0
+	await(t, "writes are refused", func() bool {
+		i++
 		switch reply := write(i); {
 		case strings.HasPrefix(reply, "-CLUSTERDOWN "):
 			refused = append(refused, i)
 		case reply != "": // or the connection closes: nobody knows
 			t.Fatalf("write %d was answered with %s", i, reply)
 		}
-		if time.Now().After(end) {
-			t.Fatal("no write was refused in time")
-		}
-	}
+		return len(refused) == 5
+	})
 	for _, r := range all[1:] {
 		_ = syscall.Kill(r.PID, syscall.SIGCONT)
 	}
-	for end := time.Now().Add(patience); !strings.HasPrefix(write(-1), ":"); {
-		if time.Now().After(end) {
-			t.Fatal("no write was answered in the minute after")
-		}
-	}
+	await(t, "a write is answered", func() bool { return strings.HasPrefix(write(-1), ":") })
 	for _, i := range refused {
 		if reply := insist(t, all[2].Addr, fmt.Sprint("LPOS list ", i)); reply != "$-1" {
 			t.Errorf("write %d was refused, and is there: %s", i, reply)
@@ -346,15 +306,8 @@ func TestRefusals(t *testing.T) {
 	defer l.Close()
 	used := l.Addr().String()
 	dir := t.TempDir()
-	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	locked := lockedDirectory(t)
-	file := write("cluster.toml", `cluster = "0x0123456789abcdef"
+	file := writeFile(t, "cluster.toml", `cluster = "0x0123456789abcdef"
 transport = "mem"
 [[node]]
 id = 1
@@ -377,8 +330,8 @@ roles = ["client"]
 		{"serve --id 1 --listen 6379", "write an address such as :6379"},
 		{"serve --id 1 --max-memory 4x", "write one such as 512mb or 4gb"},
 		{"serve --id 1 --tls-cert nosuch", "name a certificate and its key"},
-		{"serve --id 1 --password-file " + write("mark", "\ufeff\n"), "write the password into it"},
-		{"serve --id 1 --password-file " + write("empty", "\n"), "write the password into it"},
+		{"serve --id 1 --password-file " + writeFile(t, "mark", "\ufeff\n"), "write the password into it"},
+		{"serve --id 1 --password-file " + writeFile(t, "empty", "\n"), "write the password into it"},
 		{"local --port 70000", "choose one from 1 to"},
 		{"local --background --port 70000", "choose one from 1 to"},
 		{"local --json /nosuch/x --state-dir " + dir + "/l", "--json: "},

@@ -113,8 +113,9 @@ func TestRunbookMoves(t *testing.T) {
 	if strings.Count(job, "%") != strings.Count(job, `\%`) {
 		t.Errorf("cron would end %s at a %%", job)
 	}
-	if night := m.start(strings.ReplaceAll(job, `\%`, "%")).succeeds(); night.out != "" {
-		t.Errorf("cron would mail %s", night.out)
+	night := m.start(strings.ReplaceAll(job, `\%`, "%")).succeeds()
+	if night.Stdout.String() != "" {
+		t.Errorf("cron would mail %s", night.Stdout.String())
 	}
 	files, _ := filepath.Glob(folder + "/backups/paxoskv/[MTWFS][a-z][a-z].rdb")
 	if len(files) != 1 {

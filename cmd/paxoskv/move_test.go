@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,73 +12,37 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/redistest"
 )
 
 var movedKeys = flag.Int("keys", 1200, "how many keys TestMoveInAndOut moves")
 
-// startAlone starts a store of one replica and returns its address once it listens.
-func startAlone(t *testing.T, flags ...string) (address string, process *os.Process) {
-	t.Helper()
-	c, _, address := serveAlone(t, flags...)
-	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	isReady := underSystemd(t, c)
-	must(t, c.Start())
-	t.Cleanup(func() { _ = c.Process.Kill(); _ = c.Wait() })
-	isReady()
-	return address, c.Process
-}
-
 // moving is an import or an export that runs.
 type moving struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	lines  *bufio.Scanner
-	out    string
-	errors strings.Builder
+	t *testing.T
+	*kvtest.Process
 }
 
 func startMoving(t *testing.T, c *exec.Cmd) *moving {
 	t.Helper()
-	m := &moving{t: t, cmd: c}
-	out, err := c.StdoutPipe()
-	must(t, err)
-	m.lines, c.Stderr = bufio.NewScanner(out), &m.errors
-	must(t, c.Start())
-	limit := time.AfterFunc(2*patience, func() { _ = c.Process.Kill() })
-	t.Cleanup(func() { limit.Stop(); _ = c.Process.Kill() })
-	return m
-}
-
-// await reads the progress until a line begins with some words, and reports whether one did.
-func (m *moving) await(words string) bool {
-	for m.lines.Scan() {
-		if m.out += m.lines.Text() + "\n"; strings.HasPrefix(m.lines.Text(), words) {
-			return true
-		}
-	}
-	return false
+	return &moving{t, kvtest.Start(t, c)}
 }
 
 func (m *moving) awaitInStep() {
 	m.t.Helper()
-	if !m.await("in step with") {
+	if !m.Prints("in step with") {
 		m.succeeds("in step with")
 	}
 }
 
-func (m *moving) signal(s os.Signal) { must(m.t, m.cmd.Process.Signal(s)) }
-
-func (m *moving) wait() error {
-	m.await("\n")
-	return m.cmd.Wait()
-}
+func (m *moving) signal(s os.Signal) { must(m.t, m.Cmd.Process.Signal(s)) }
 
 // succeeds waits for the end, and checks that the output has some words.
 func (m *moving) succeeds(want ...string) *moving {
 	m.t.Helper()
-	if err := m.wait(); err != nil || !hasAll(m.out+m.errors.String(), want) {
-		m.t.Fatalf("%q: %v, want %q, got\n%s%s", m.cmd.Args[1:], err, want, m.out, &m.errors)
+	if err := m.Wait(); err != nil || !hasAll(m.Stdout.String()+m.Said(), want) {
+		m.t.Fatalf("%q: %v, want %q, got\n%s%s", m.Cmd.Args[1:], err, want, &m.Stdout, &m.Stderr)
 	}
 	return m
 }
@@ -87,9 +50,9 @@ func (m *moving) succeeds(want ...string) *moving {
 // fails waits for the end, and checks that the error is one line with some words.
 func (m *moving) fails(want ...string) {
 	m.t.Helper()
-	if err, said := m.wait(), &m.errors; err == nil || strings.Count(said.String(), "\n") != 1 ||
-		!hasAll(said.String(), want) || strings.Contains(m.out, "done:") {
-		m.t.Errorf("%q: %v, want a line with %q, got\n%s%s", m.cmd.Args[1:], err, want, m.out, said)
+	if err, said := m.Wait(), &m.Stderr; err == nil || strings.Count(said.String(), "\n") != 1 ||
+		!hasAll(said.String(), want) || strings.Contains(m.Stdout.String(), "done:") {
+		m.t.Errorf("%q: %v, want a line with %q, got\n%s%s", m.Cmd.Args[1:], err, want, &m.Stdout, said)
 	}
 }
 
@@ -172,7 +135,7 @@ func TestMoveInAndOut(t *testing.T) {
 	replicas := l.list().Replicas
 	m := importing(t, "redis://"+source.Address, replicas[0].Addr)
 	inStep, r, written := make(chan bool), rand.New(rand.NewPCG(1, 2)), 0
-	go func() { m.await("in step with"); close(inStep) }()
+	go func() { m.Prints("in step with"); close(inStep) }()
 	for after := 0; after < 40; time.Sleep(10 * time.Millisecond) {
 		written += write(source.Client, r, *movedKeys)
 		select {
@@ -184,9 +147,10 @@ func TestMoveInAndOut(t *testing.T) {
 	m.signal(os.Interrupt)
 	began := time.Now()
 	m.succeeds("in step with", "switch the clients over now")
-	t.Logf("%d writes meanwhile; %v from Ctrl-C to the end\n%s", written, time.Since(began), m.out)
+	t.Logf("%d writes meanwhile; %v from Ctrl-C to the end\n%s", written, time.Since(began),
+		&m.Stdout)
 	file := filepath.Join(t.TempDir(), "dump.rdb")
-	t.Log(exporting(t, file, replicas[1].Addr).succeeds("done: ").out)
+	t.Log(exporting(t, file, replicas[1].Addr).succeeds("done: ").Stdout.String())
 	want := source.Describe(notPassedOn...)
 	redistest.Load(t, file).Has(want, notPassedOn...)
 	t.Logf("%d keys are the same in both", len(want))
@@ -252,7 +216,7 @@ func TestLateExtension(t *testing.T) {
 	m := importing(t, "unix://"+source.Socket, address)
 	m.awaitInStep()
 	m.signal(syscall.SIGSTOP)
-	awaitStop(t, m.cmd.Process.Pid)
+	awaitStop(t, m.Cmd.Process.Pid)
 	source.Must("MULTI", "SET session 1 PX 50", "SET brief 1 PX 50", "RENAME session renamed",
 		"PEXPIREAT renamed "+fmt.Sprint(redistest.Far), "EXEC")
 	await(t, "the first deadline is over", func() bool { return source.Must("GET brief") == nil })

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/cmd/paxoskv/resp"
 )
@@ -119,8 +117,8 @@ func TestBadServers(t *testing.T) {
 		{store, "name its authority's certificate with --source-tls-ca"},
 	} {
 		m := importing(t, test.source, store, access...)
-		if m.fails(test.want, untouched); strings.Contains(m.errors.String(), "s3cret") {
-			t.Errorf("the password is shown: %s", &m.errors)
+		if m.fails(test.want, untouched); strings.Contains(m.Said(), "s3cret") {
+			t.Errorf("the password is shown: %s", &m.Stderr)
 		}
 	}
 	importing(t, store, store, append(access, "--source-tls-ca", ca, "--source-password-file",
@@ -191,24 +189,24 @@ func TestBrokenImports(t *testing.T) {
 		online := role[2].([]any)
 		return len(online) > 0 && fmt.Sprint(role[1]) == online[0].([]any)[2]
 	})
-	must(t, process.Signal(unix.SIGSTOP))
-	awaitStop(t, process.Pid)
+	process.Pause()
+	awaitStop(t, process.Cmd.Process.Pid)
 	m.signal(os.Interrupt)
-	m.await("taking the last writes")
+	m.Prints("taking the last writes")
 	source.Must("SET c 1")
-	must(t, process.Signal(unix.SIGCONT))
+	process.Resume()
 	m.fails("clients still write to", "but not those writes")
 
 	source.Must("CONFIG SET repl-diskless-sync-delay 3600")
 	m = importing(t, from, address, "--flush")
-	m.await("waiting for")
+	m.Prints("waiting for")
 	m.signal(os.Interrupt)
 	m.fails("interrupted" + untouched)
 	source.Must("CONFIG SET repl-diskless-sync-delay 0")
 
 	m = importing(t, from, address, "--flush")
 	m.awaitInStep()
-	must(t, process.Kill())
+	process.Kill()
 	await(t, "the store is gone", func() bool { return ask(address, "PING") == "" })
 	source.Must("SET d 1")
 	m.fails(address+` has closed the connection, at SET of key "d"`, "the store has only a part")

@@ -85,7 +85,7 @@ func TestSourceWithoutPSYNC(t *testing.T) {
 	importing(t, from, address).succeeds("writers must be stopped", "done: ")
 	refused := func(words string) bool {
 		m := importing(t, from, address, "--flush")
-		return m.wait() != nil && hasAll(m.errors.String(), []string{words, untouched})
+		return m.Wait() != nil && hasAll(m.Said(), []string{words, untouched})
 	}
 	source.Must("ACL SETUSER default -dump")
 	if !refused("refuses DUMP") {

@@ -40,8 +40,7 @@ func TestRings(t *testing.T) {
 	if second.end(); got != ":0" || len(files()) < 3 {
 		t.Errorf("EXISTS in the copy: %s; rings: %s", got, files())
 	}
-	must(t, first.cmd.Process.Kill())
-	_ = first.cmd.Wait()
+	first.Kill()
 	await(t, "another cluster removes the rings", func() bool {
 		startThree(t, freePorts(t), t.TempDir()).end()
 		return files() == nil

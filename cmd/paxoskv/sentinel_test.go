@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -31,9 +32,6 @@ func agreed(t *testing.T, all []local.Replica) (at int) {
 			return named(t, r.Addr) != first || named(t, r.Sentinel) != first
 		})
 	})
-	if t.Failed() {
-		t.FailNow()
-	}
 	return at
 }
 
@@ -62,7 +60,7 @@ func TestOneNamed(t *testing.T) {
 	from := "message +switch-master mymaster " + strings.Replace(old.Addr, ":", " ", 1)
 	for _, s := range subscribers {
 		for heard, err := "", error(nil); !strings.HasPrefix(heard, from); {
-			if heard, err = readReply(s.in); err != nil {
+			if _, heard, err = kvtest.ReadReply(s.in); err != nil {
 				t.Fatalf("a subscriber of %s has not heard of the change: %v", s.address, err)
 			}
 		}

@@ -75,14 +75,8 @@ func (s *services) awaitReady() {
 
 // primary returns the replica that replica i names as the master, or -1.
 func (s *services) primary(i int) int {
-	c := s.client(i)
-	reply, err := c.do("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
-	if err != nil {
-		return -1
-	}
-	c.conn.Close()
-	return slices.IndexFunc([]int{0, 1, 2},
-		func(k int) bool { return strings.Contains(reply, fmt.Sprint(s.port+k)) })
+	return slices.Index([]string{s.address(0), s.address(1), s.address(2)},
+		named(s.t, s.address(i)))
 }
 
 func (s *services) leader() (at int) {
@@ -234,21 +228,20 @@ func TestLongHoldLevel(t *testing.T) {
 // a busy machine may need another try.
 func TestSecondSignal(t *testing.T) {
 	for range 10 {
-		c, _, address := serveAlone(t)
-		must(t, c.Start())
+		address, p := startAlone(t)
 		insist(t, address, "CLIENT PAUSE 600000 WRITE")
 		writer, err := net.Dial("tcp", address)
 		must(t, err)
 		fmt.Fprint(writer, "SET a 1\r\n")
 		insist(t, address, "GET a")
 		go func() {
-			for c.Process.Signal(syscall.SIGTERM) == nil {
+			for p.Cmd.Process.Signal(syscall.SIGTERM) == nil {
 				time.Sleep(50 * time.Millisecond)
 			}
 		}()
-		_ = c.Wait()
+		_ = p.Wait()
 		writer.Close()
-		if c.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
+		if p.Cmd.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
 			return
 		}
 	}

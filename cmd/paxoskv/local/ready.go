@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/resp"
 )
 
 // awaitReady returns the replicas that take commands, once all do that can run. It returns nil if
@@ -37,7 +39,7 @@ func (l *local) awaitReady(ctx context.Context) []Replica {
 // serving returns the replicas that reach a quorum, or nil if there is something to wait for.
 func (l *local) serving() (serving []Replica) {
 	for _, r := range l.list() {
-		if r.Running && strings.HasPrefix(l.ask(r, "SENTINEL CKQUORUM mymaster", 1), "+OK") {
+		if r.Running && strings.HasPrefix(l.ask(r, "SENTINEL CKQUORUM mymaster"), "OK") {
 			serving = append(serving, r)
 		} else if r.refusal == nil {
 			return nil
@@ -48,7 +50,7 @@ func (l *local) serving() (serving []Replica) {
 	}
 	var named []string
 	for _, r := range serving {
-		named = append(named, l.ask(r, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", 5))
+		named = append(named, l.ask(r, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"))
 	}
 	if named[0] == "" || len(slices.Compact(named)) > 1 {
 		return nil
@@ -56,9 +58,8 @@ func (l *local) serving() (serving []Replica) {
 	return serving
 }
 
-// ask asks a replica's Sentinel, which needs no password. It returns the last of so many lines of
-// the reply, or "".
-func (l *local) ask(r Replica, command string, lines int) (line string) {
+// ask asks a replica's Sentinel, which needs no password. It returns the reply, or "".
+func (l *local) ask(r Replica, command string) string {
 	c, err := net.DialTimeout("tcp", l.bound(r.Sentinel), time.Second)
 	if err != nil {
 		return ""
@@ -66,9 +67,9 @@ func (l *local) ask(r Replica, command string, lines int) (line string) {
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(time.Second))
 	fmt.Fprint(c, command+"\r\n")
-	in := bufio.NewReader(c)
-	for range lines {
-		line, _ = in.ReadString('\n')
+	reply, err := (&resp.Reader{Reader: bufio.NewReader(c)}).Reply()
+	if err != nil {
+		return ""
 	}
-	return line
+	return fmt.Sprint(reply)
 }

@@ -11,15 +11,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/resp"
 )
-
-// patience bounds every wait. Machines are noisy.
-const patience = 5 * time.Minute
 
 // Server is a Redis that ends with the test.
 type Server struct {
@@ -28,8 +25,7 @@ type Server struct {
 	Address string // on the loopback
 	Socket  string
 
-	process *os.Process
-	ended   chan struct{}
+	process *kvtest.Process
 }
 
 // Start starts a Redis that saves nothing by itself. It skips the test if there is none. A flag
@@ -46,7 +42,6 @@ func Start(t testing.TB, flags ...string) *Server {
 	}
 	t.Cleanup(func() { os.RemoveAll(s.Dir) })
 	s.Socket = filepath.Join(s.Dir, "socket")
-	var log strings.Builder
 	for range 10 { // another process may take the port first
 		port := freePort(t)
 		s.Address = "127.0.0.1:" + port
@@ -56,12 +51,11 @@ func Start(t testing.TB, flags ...string) *Server {
 		if i := slices.Index(c.Args, "PORT"); i >= 0 {
 			c.Args[i] = freePort(t)
 		}
-		c.Stdout, c.Stderr = &log, &log
 		if s.launch(t, c) {
 			return s
 		}
 	}
-	t.Fatalf("redis-server does not start:\n%s", &log)
+	t.Fatalf("redis-server does not start:\n%s", &s.process.Stdout)
 	return nil
 }
 
@@ -77,20 +71,8 @@ func freePort(t testing.TB) string {
 
 // launch reports whether the server has come up and loaded its data.
 func (s *Server) launch(t testing.TB, c *exec.Cmd) bool {
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	s.process, s.ended = c.Process, ended
-	go func() { _ = c.Wait(); close(ended) }()
-	t.Cleanup(s.Kill)
-	for end := time.Now().Add(patience); time.Now().Before(end); {
-		select {
-		case <-ended:
-			return false
-		case <-time.After(5 * time.Millisecond):
-		}
+	s.process = kvtest.Start(t, c)
+	kvtest.Await(t, "redis-server is up", func() bool {
 		if n, err := net.Dial("unix", s.Socket); err == nil {
 			s.Client = newClient(t, n)
 			_, _ = n.Write(resp.Append(nil, "DBSIZE"))
@@ -99,9 +81,9 @@ func (s *Server) launch(t testing.TB, c *exec.Cmd) bool {
 			}
 			n.Close()
 		}
-	}
-	t.Fatal("redis-server does not come up in time")
-	return false
+		return s.process.Ended()
+	})
+	return !s.process.Ended()
 }
 
 // Load starts a Redis from an RDB file.
@@ -118,14 +100,7 @@ func (s *Server) Save() string {
 }
 
 // Kill ends the server at once, and the child that saves for it.
-func (s *Server) Kill() {
-	select {
-	case <-s.ended:
-	default:
-		_ = syscall.Kill(-s.process.Pid, syscall.SIGKILL)
-		<-s.ended
-	}
-}
+func (s *Server) Kill() { s.process.Kill() }
 
 // Client is a connection whose errors end the test.
 type Client struct {
@@ -156,7 +131,7 @@ func (c *Client) Pipe(commands ...[]string) (replies []any) {
 	for _, args := range commands {
 		all = resp.Append(all, args...)
 	}
-	_ = c.conn.SetDeadline(time.Now().Add(patience))
+	_ = c.conn.SetDeadline(time.Now().Add(kvtest.Timeout))
 	go c.conn.Write(all) // the replies show an error
 	for _, args := range commands {
 		reply, err := c.in.Reply()

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 )
 
 // awaitBlocked waits until n clients of a server wait for elements.
@@ -158,11 +160,11 @@ func TestWorkers(t *testing.T) {
 		go func() {
 			for {
 				fmt.Fprint(c, "BRPOP q q2 0\r\n")
-				b, err := readReply(c.in)
+				b, _, err := kvtest.ReadReply(c.in)
 				if err != nil {
 					return
 				}
-				taken <- string(b)
+				taken <- b
 			}
 		}()
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 )
 
 // A burst that costs too much for one entry takes several. Its client does not notice, whether the
@@ -24,7 +26,7 @@ func TestCostlyBurstTakesSeveralEntries(t *testing.T) {
 		}
 		for range pairs {
 			n++
-			large, err := readReply(c.in)
+			large, _, err := kvtest.ReadReply(c.in)
 			if count := c.reply(); err != nil || len(large) < size || count != fmt.Sprint(":", n) {
 				t.Fatalf("%s: pair %d has %.200q and %q: %v", first, n, large, count, err)
 			}

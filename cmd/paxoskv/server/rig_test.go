@@ -2,24 +2,21 @@ package server
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
-	"io"
 	"math"
 	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/replica"
 )
 
-// patience bounds every wait. Machines are noisy.
-const patience = 5 * time.Minute
+const patience = kvtest.Timeout
 
 // trio is three servers in this process.
 type trio struct {
@@ -143,11 +140,7 @@ func (c *trio) stop(i int) {
 // await waits until something holds.
 func (c *trio) await(holds func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatal("it has not come in time")
-		}
-	}
+	kvtest.Await(c.t, "the condition holds", holds)
 }
 
 // client is a connection that shows replies in one line: "\r\n" as a space.
@@ -190,40 +183,14 @@ func (c *client) id() string {
 func (c *client) reply() string {
 	c.t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(patience))
-	b, err := readReply(c.in)
+	b, _, err := kvtest.ReadReply(c.in)
 	if e, slow := err.(net.Error); slow && e.Timeout() {
 		c.t.Fatal("no reply in time")
 	}
 	if err != nil {
 		return "closed"
 	}
-	return strings.TrimSuffix(strings.ReplaceAll(string(b), "\r\n", " "), " ")
-}
-
-func readReply(in *bufio.Reader) ([]byte, error) {
-	b, err := in.ReadBytes('\n')
-	if err != nil {
-		return b, err
-	}
-	n, _ := strconv.Atoi(string(bytes.TrimSpace(b[1:])))
-	switch b[0] {
-	case '$', '=':
-		if n >= 0 {
-			text := make([]byte, n+2)
-			_, err = io.ReadFull(in, text)
-			b = append(b, text...)
-		}
-	case '%':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for ; n > 0 && err == nil; n-- {
-			var item []byte
-			item, err = readReply(in)
-			b = append(b, item...)
-		}
-	}
-	return b, err
+	return b
 }
 
 // expect runs lines of the form "command => reply". Behind "…" a reply may go on.
