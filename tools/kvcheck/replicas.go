@@ -97,7 +97,7 @@ type ways struct {
 	fillers int    // that the loop has answered
 }
 
-// goodStay is how many bursts on the loop make the server trust a connection: see its lodge.go.
+// goodStay is how many bursts on the loop make the server trust a connection: see eventloop.
 const goodStay = 8
 
 // changeWay makes the next command begin a burst now and then, often on the loop. The replies that

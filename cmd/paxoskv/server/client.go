@@ -31,8 +31,7 @@ var clientCommands = []command{
 			return err
 		}
 		c.shown.setName(string(args[2]))
-		c.out.Simple("OK")
-		return nil
+		return c.replyOK()
 	}),
 	row("client|setinfo", 4, 0, setInfo),
 	row("client|info", 2, 0, func(c *conn, _ [][]byte) error {
@@ -52,8 +51,7 @@ var clientCommands = []command{
 		if w := word(args[2]); w != "on" && w != "off" {
 			return errSyntax
 		}
-		c.out.Simple("OK") // no client is ever evicted
-		return nil
+		return c.replyOK() // no client is ever evicted
 	}),
 	row("client|getredir", 2, 0, say(func(out *store.Replies) { out.Int(-1) })),
 	refusal("client|tracking", -3, 0, "this server does not track keys for client-side caches"),
@@ -71,8 +69,7 @@ func setInfo(c *conn, args [][]byte) error {
 	c.shown.mu.Lock()
 	defer c.shown.mu.Unlock()
 	c.shown.library[at] = string(args[3])
-	c.out.Simple("OK")
-	return nil
+	return c.replyOK()
 }
 
 // filter says whether a connection is meant by CLIENT LIST or CLIENT KILL.

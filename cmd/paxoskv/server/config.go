@@ -74,8 +74,7 @@ func configSet(c *conn, args [][]byte) error {
 		}
 	}
 	if len(change) == 2 {
-		c.out.Simple("OK")
-		return nil
+		return c.replyOK()
 	}
 	if c.isReadOnly() {
 		return redisError("READONLY You can't write against a read only replica.")

@@ -74,8 +74,7 @@ func ping(c *conn, args [][]byte) error {
 
 func (c *conn) setStale(yes bool) error {
 	c.stale = yes
-	c.out.Simple("OK")
-	return nil
+	return c.replyOK()
 }
 
 // wait tells how many other replicas have the client's writes. Every answered write is on a quorum.
@@ -109,8 +108,7 @@ func auth(c *conn, args [][]byte) error {
 	if err := c.authenticate(user, args[len(args)-1]); err != nil {
 		return err
 	}
-	c.out.Simple("OK")
-	return nil
+	return c.replyOK()
 }
 
 func (c *conn) authenticate(user string, password []byte) error {

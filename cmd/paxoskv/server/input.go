@@ -123,7 +123,7 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 			in.dropping = true
 		case end+len("\r\n") > len(rest):
 			return false, nil
-		case !endsLine(rest, end):
+		case rest[end+1] != '\n' || rest[end] != '\r':
 			return false, protocolError("invalid bulk length")
 		case collect:
 			in.args = append(in.args, rest[size:end])
@@ -135,7 +135,16 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 
 // parseLength parses a line of a type byte and a number. size is 0 if b begins with no such line.
 func parseLength(b []byte) (n, size int) {
-	first, sign := 1, 1
+	if len(b) > 4 && b[1]-'0' <= 9 { // nearly all have one or two digits
+		n = int(b[1] - '0')
+		switch {
+		case string(b[2:4]) == "\r\n":
+			return n, 4
+		case b[2]-'0' <= 9 && string(b[3:5]) == "\r\n":
+			return 10*n + int(b[2]-'0'), 5
+		}
+	}
+	n, first, sign := 0, 1, 1
 	if len(b) > 1 && b[1] == '-' {
 		first, sign = 2, -1
 	}
@@ -143,13 +152,11 @@ func parseLength(b []byte) (n, size int) {
 	for ; end < len(b) && b[end]-'0' <= 9; end++ {
 		n = min(10*n+int(b[end]-'0'), 1<<40) // beyond all limits
 	}
-	if end == first || end+1 >= largestLine || !endsLine(b, end) {
+	if end == first || end+1 >= largestLine || !bytes.HasPrefix(b[end:], []byte("\r\n")) {
 		return 0, 0
 	}
 	return sign * n, end + len("\r\n")
 }
-
-func endsLine(b []byte, at int) bool { return at+1 < len(b) && b[at] == '\r' && b[at+1] == '\n' }
 
 // lengthError says why the length at the start of b was refused, or is nil if it is incomplete.
 func (in *input) lengthError(b []byte, what string) error {

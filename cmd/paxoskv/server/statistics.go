@@ -41,8 +41,7 @@ func resetStatistics(c *conn, _ [][]byte) error {
 		n.Store(0)
 	}
 	c.replica.Peek(func() { c.Store.Counts = store.Counts{} })
-	c.out.Simple("OK")
-	return nil
+	return c.replyOK()
 }
 
 // lastSave returns up to when all answered writes are on disks, in seconds since 1970. Without

@@ -108,3 +108,9 @@ func say(write func(out *store.Replies)) func(*conn, [][]byte) error {
 }
 
 func ok(out *store.Replies) { out.Simple("OK") }
+
+// replyOK ends a command that has succeeded.
+func (c *conn) replyOK() error {
+	ok(&c.out)
+	return nil
+}

@@ -15,8 +15,7 @@ var transactionCommands = []command{
 			return errors.New("ERR MULTI calls can not be nested")
 		}
 		c.transaction = &transaction{reading: true}
-		c.out.Simple("OK")
-		return nil
+		return c.replyOK()
 	}),
 	row("exec", 1, direct, exec),
 	row("discard", 1, direct, func(c *conn, _ [][]byte) error {
@@ -24,14 +23,12 @@ var transactionCommands = []command{
 			return errors.New("ERR DISCARD without MULTI")
 		}
 		c.transaction, c.watches = nil, nil
-		c.out.Simple("OK")
-		return nil
+		return c.replyOK()
 	}),
 	row("watch", -2, direct, watch),
 	row("unwatch", 1, 0, func(c *conn, _ [][]byte) error {
 		c.watches = nil
-		c.out.Simple("OK")
-		return nil
+		return c.replyOK()
 	}),
 }
 
@@ -157,6 +154,5 @@ func watch(c *conn, args [][]byte) error {
 		return err
 	}
 	c.watches = append(c.watches, more...)
-	c.out.Simple("OK")
-	return nil
+	return c.replyOK()
 }
