@@ -70,20 +70,27 @@ func (c *conn) pin(command *store.Command, args [][]byte) error {
 // try runs the command. Without a reply it is parked or in its queues afterwards.
 func (b *blocking) try() ([]byte, error) {
 	c := b.conn
-	c.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args)) // first, to miss no change
+	queues := b.waited || !b.takes || !c.waiters.parks.Load()
+	if queues { // before it runs, to miss no change
+		c.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args))
+	}
 	drain(b.unparked)
 	r := store.Park(b.ticket, b.args)
 	r.Waited, b.waited = b.waited, true
 	result, err := c.request(r, !b.takes)
 	b.parked = err == nil && len(result.Replies) == 0
 	if b.parked {
+		c.waiters.parks.Store(true)
 		c.waiters.dequeue(b.waiter)
 		drain(b.ready)
 	}
-	if store.IsNull(result.Replies) {
-		return nil, nil
+	switch {
+	case !store.IsNull(result.Replies):
+		return result.Replies, err
+	case !queues:
+		return b.try()
 	}
-	return result.Replies, err
+	return nil, nil
 }
 
 // drain takes what a channel has, and reports whether it had anything or is closed.

@@ -16,6 +16,7 @@ type waiters struct {
 	store  *store.Store
 	count  atomic.Int64 // clients that are blocked
 	queued atomic.Int64 // waiters in queues
+	parks  atomic.Bool  // the store has parked a command, so it will likely park the next
 
 	mu      sync.Mutex
 	last    store.Ticket

@@ -42,6 +42,7 @@ func TestOneQueueForAllReplicas(t *testing.T) {
 // A command that began to wait below level 6 is served after the level has risen.
 func TestWaitAcrossLevels(t *testing.T) {
 	all := start(t, nil)
+	all.servers[0].waiters.parks.Store(true) // as if the store had no room for them
 	line, writer := all.waitAt("BLPOP q 0", "BLPOP q 0"), all.dial(1)
 	all.rise.Store(all.applied.Load() + 20)
 	for range 20 {
