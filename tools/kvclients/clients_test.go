@@ -132,4 +132,5 @@ func TestClients(t *testing.T) {
 	s := startStore(t)
 	t.Run("redislock", s.testLock)
 	t.Run("sentinel", s.testSentinel)
+	t.Run("rueidis", s.testRueidis)
 }

@@ -53,8 +53,6 @@ var clientCommands = []command{
 		}
 		return c.replyOK() // no client is ever evicted
 	}),
-	row("client|getredir", 2, 0, say(func(out *store.Replies) { out.Int(-1) })),
-	refusal("client|tracking", -3, 0, "this server does not track keys for client-side caches"),
 }
 
 func setInfo(c *conn, args [][]byte) error {

@@ -16,7 +16,7 @@ import (
 var topics = [][2]string{
 	{"geo", "geo*"}, {"HyperLogLog", "pf*"}, {"functions", "function* fcall*"},
 	{"modules", "module|*"}, {"ACLs", "acl|*"}, {"cluster mode", "cluster* asking restore-asking"},
-	{"client caching", "client|tracking* client|caching"}, {"MIGRATE", "migrate"},
+	{"MIGRATE", "migrate"},
 	{"administration", "*save bgrewriteaof config|rewrite replicaof slaveof psync failover debug " +
 		"latency|* memory|* monitor shutdown lolwut command|getkeysandflags *|help"},
 }

@@ -18,6 +18,7 @@
 // subscribers (hub.go), through a buffer of each (outbox.go). Answers about clients and subscribers
 // cover all replicas (notes.go), and so does the search for a full disk (disk.go). An export is
 // written from a frozen state, by the goroutine of its connection (export.go).
+// Each replica invalidates the caches of its own clients (tracking.go, tracker.go).
 //
 // To clients with Sentinel support each replica is a Sentinel (package sentinel). A replica may
 // have two more ports, on which it is only a Sentinel or only a read-only copy (ports.go).

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -28,6 +29,8 @@ func (s *subscriptions) subscribed() int {
 type hub struct {
 	mu    sync.Mutex
 	names [3]map[string]map[*conn]struct{}
+
+	queued atomic.Int64 // bytes in all outboxes: see maxOutboxes
 }
 
 func (h *hub) subscribe(c *conn, kind int, name string) {
@@ -44,6 +47,7 @@ func (h *hub) subscribe(c *conn, kind int, name string) {
 	}
 	h.names[kind][name][c] = struct{}{}
 	c.subscriptions[kind][name] = struct{}{}
+	c.outbox.open = true
 	c.outbox.hold()
 }
 
@@ -90,7 +94,7 @@ func (h *hub) publish(kind int, channel, message []byte) (heard int) {
 }
 
 func (h *hub) send(to map[*conn]struct{}, word string, parts ...[]byte) {
-	var encoded [2][]byte // in RESP2 and RESP3
+	var encoded [2]*parcel // in RESP2 and RESP3
 	for c := range to {
 		b := &encoded[c.protocol-2]
 		if *b == nil {
@@ -100,7 +104,7 @@ func (h *hub) send(to map[*conn]struct{}, word string, parts ...[]byte) {
 			for _, part := range parts {
 				out.Bulk(part)
 			}
-			*b = out.Buffer
+			*b = &parcel{data: out.Buffer}
 		}
 		c.outbox.message(c, *b)
 	}
@@ -129,6 +133,9 @@ func (h *hub) isEmpty() bool {
 
 // setProtocol chooses the version of RESP for replies and messages.
 func (c *conn) setProtocol(protocol int) {
+	if protocol == 2 { // it has no form for an invalidation
+		c.stopTracking()
+	}
 	c.hub.mu.Lock()
 	defer c.hub.mu.Unlock()
 	c.protocol, c.out.Protocol = protocol, protocol

@@ -1,99 +1,184 @@
 package server
 
-import "sync"
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+)
 
-// largestOutbox is how many bytes may wait for a client that is slow to read its messages. One that
-// has more to come is cut off: others must not wait for it.
-const largestOutbox = 32 << 20
+// Nobody waits for a client that is slow to read its messages: above a limit it is disconnected.
+const (
+	maxOutbox   = 32 << 20  // bytes of messages for one client
+	maxOutboxes = 128 << 20 // for all clients; a message for several counts once
 
-// outbox has what is to be written to a client that has subscribed. Messages come from another
+	parcelSize = 64       // bytes of memory of a parcel, besides its data
+	queuedSize = 16       // of a place in a queue
+	joinBytes  = 16 << 10 // small parcels share a write of this size
+)
+
+// parcel is a message that outboxes share, or the replies of a burst.
+type parcel struct {
+	data   []byte
+	queues atomic.Int32 // that have it
+}
+
+// outbox queues the output of a client that subscribes or tracks keys. Messages come from another
 // goroutine, which never waits for the client. The outbox has a goroutine of its own while there is
 // something to write.
 type outbox struct {
 	open bool // belongs to the connection's goroutine: replies go through here too
 
 	mu      sync.Mutex
-	waiting []byte
-	holding bool   // the client has subscribed, and has not got the reply yet
-	held    []byte // messages that came since
-	writer  chan struct{}
+	queue   []*parcel // until they are written
+	reply   *parcel   // the one of these that has replies, or nil
+	holding bool
+	held    []*parcel
+	bytes   int // of messages
 	writing bool
-	taken   sync.Cond // the writer has taken what was waiting
+	closed  bool
+	changed sync.Cond // of reply or writing
 }
 
-// hold keeps messages until the next replies: they must come after the reply to SUBSCRIBE.
+// hold keeps new messages until the next replies: they must follow the reply to a SUBSCRIBE, or to
+// the read that they invalidate.
 func (o *outbox) hold() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.open, o.holding = true, true
+	o.holding = true
 }
 
-func (o *outbox) message(c *conn, b []byte) {
+func (o *outbox) message(c *conn, p *parcel) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.waiting)+len(o.held)+len(b) > largestOutbox {
-		c.Conn.Close()
+	switch {
+	case o.closed:
+	case o.bytes+len(p.data) > maxOutbox:
+		o.drop(c)
+	case o.holding:
+		o.account(c, p, 1)
+		o.held = append(o.held, p)
+	default:
+		o.account(c, p, 1)
+		o.put(c, p)
+	}
+	o.mu.Unlock()
+	if c.hub.queued.Load() > maxOutboxes {
+		c.hub.shed(c.clients.list())
+	}
+}
+
+// shed disconnects the clients with the longest queues. It frees a quarter, so it runs seldom.
+func (h *hub) shed(all []*conn) {
+	sizes := map[*conn]int{}
+	for _, c := range all {
+		sizes[c] = c.outbox.size()
+	}
+	slices.SortFunc(all, func(a, b *conn) int { return sizes[b] - sizes[a] })
+	for _, c := range all {
+		if sizes[c] > 0 && h.queued.Load() > maxOutboxes/4*3 {
+			c.outbox.close(c)
+		}
+	}
+}
+
+// account counts a message that enters (1), or a parcel that leaves (-1).
+func (o *outbox) account(c *conn, p *parcel, sign int) {
+	if p == o.reply {
+		o.reply = nil
+		o.changed.Broadcast()
 		return
 	}
-	if o.holding {
-		o.held = append(o.held, b...)
-	} else {
-		o.put(c, b)
+	o.bytes += sign * len(p.data)
+	size := queuedSize
+	if n := p.queues.Add(int32(sign)); n == 0 || n == 1 && sign == 1 { // the last or the first
+		size += parcelSize + cap(p.data)
 	}
+	c.hub.queued.Add(int64(sign * size))
 }
 
-// replies waits while the client is slow to read, as a write to the connection does.
+// replies takes b, which may be empty, and ends a hold. It waits until the client has taken the
+// replies before, as a write to the connection does.
 func (o *outbox) replies(c *conn, b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.taken.L = &o.mu
-	for len(o.waiting) > largestBurst {
-		o.taken.Wait()
+	o.changed.L = &o.mu
+	for len(b) > 0 && o.reply != nil {
+		o.changed.Wait()
 	}
-	o.put(c, b)
-	o.put(c, o.held)
+	if len(b) > 0 && !o.closed {
+		o.reply = &parcel{data: b}
+		o.put(c, o.reply)
+	}
+	o.put(c, o.held...)
 	o.holding, o.held = false, nil
 }
 
-func (o *outbox) put(c *conn, b []byte) {
-	o.waiting = append(o.waiting, b...)
-	if !o.writing {
-		o.writing, o.writer = true, make(chan struct{})
-		go o.write(c, o.writer)
+func (o *outbox) put(c *conn, parcels ...*parcel) {
+	o.queue = append(o.queue, parcels...)
+	if !o.writing && len(o.queue) > 0 {
+		o.writing = true
+		go o.write(c)
 	}
 }
 
-func (o *outbox) write(c *conn, ended chan struct{}) {
-	defer close(ended)
-	for {
-		o.mu.Lock()
-		b := o.waiting
-		o.waiting, o.writing = nil, len(b) > 0
-		o.taken.Signal()
+func (o *outbox) write(c *conn) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for len(o.queue) > 0 {
+		b, n := slices.Clip(o.queue[0].data), 1
+		for ; n < len(o.queue) && len(b)+len(o.queue[n].data) <= joinBytes; n++ {
+			b = append(b, o.queue[n].data...)
+		}
 		o.mu.Unlock()
-		if len(b) == 0 {
-			return
-		}
 		c.sent.Add(int64(len(b)))
-		if _, err := c.Write(b); err != nil {
-			c.Conn.Close() // later writes fail too
+		_, err := c.Write(b)
+		o.mu.Lock()
+		if err != nil || o.closed {
+			o.drop(c)
+		} else {
+			o.pop(c, n)
 		}
 	}
+	o.queue, o.writing = nil, false
+	o.changed.Broadcast()
 }
 
-// size returns how many bytes wait.
+func (o *outbox) pop(c *conn, n int) {
+	for _, p := range o.queue[:n] {
+		o.account(c, p, -1)
+	}
+	clear(o.queue[:n])
+	o.queue = o.queue[n:]
+}
+
+// close disconnects the client and frees its queue.
+func (o *outbox) close(c *conn) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.drop(c)
+}
+
+// drop is close for a caller that holds mu.
+func (o *outbox) drop(c *conn) {
+	if !o.closed {
+		c.socket().Close() // TLS would wait to write its alert
+	}
+	o.queue, o.held, o.closed = append(o.queue, o.held...), nil, true
+	o.pop(c, len(o.queue))
+}
+
+// size returns how many bytes of messages wait.
 func (o *outbox) size() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.waiting) + len(o.held)
+	return o.bytes
 }
 
 // finish waits until all is written.
 func (o *outbox) finish() {
 	o.mu.Lock()
-	ended := o.writer
-	o.mu.Unlock()
-	if ended != nil {
-		<-ended
+	defer o.mu.Unlock()
+	o.changed.L = &o.mu
+	for o.writing {
+		o.changed.Wait()
 	}
 }

@@ -120,11 +120,7 @@ func union(answers [][]string) []string {
 }
 
 func writeChannels(out *store.Replies, _ [][]byte, answers [][]string) {
-	names := union(answers)
-	out.Array(len(names))
-	for _, name := range names {
-		out.Text(name)
-	}
+	writeTexts(out, out.Array, union(answers))
 }
 
 func subscribersHere(kind int) part {

@@ -116,6 +116,32 @@ func TestSlowSubscriber(t *testing.T) {
 	}
 }
 
+// Subscribers that never read share one bound. A message counts once, and one that reads stays.
+func TestSumOfOutboxes(t *testing.T) {
+	all := start(t, nil)
+	h, reader, text := &all.servers[0].hub, all.dial(0), make([]byte, 1<<20)
+	reader.do("SUBSCRIBE other")
+	const deaf = 20
+	for i := range deaf {
+		all.dial(0).do(fmt.Sprint("SUBSCRIBE all ", i))
+	}
+	for range 16 {
+		if heard := h.publish(ordinary, []byte("all"), text); heard != deaf {
+			t.Fatalf("%d subscribers are left", heard)
+		}
+	}
+	for i := range 8 * deaf {
+		h.publish(ordinary, fmt.Append(nil, i%deaf), text)
+		if sum := h.queued.Load(); sum > maxOutboxes {
+			t.Fatalf("%d bytes wait", sum)
+		}
+	}
+	all.await(func() bool { return h.subscribers(ordinary, "all") < deaf })
+	reader.expect("PING => *2 $4 pong…")
+	all.dial(0).do("CLIENT KILL TYPE pubsub")
+	all.await(func() bool { return h.queued.Load() == 0 })
+}
+
 // Replies to a subscriber wait until it reads, as those to other clients do.
 func TestRepliesWait(t *testing.T) {
 	here, there := net.Pipe()
@@ -129,7 +155,7 @@ func TestRepliesWait(t *testing.T) {
 	}()
 	time.Sleep(20 * time.Millisecond)
 	c.outbox.mu.Lock()
-	waiting := len(c.outbox.waiting)
+	waiting := len(c.outbox.queue) * size
 	c.outbox.mu.Unlock()
 	if waiting > size {
 		t.Errorf("%d bytes wait for a client that does not read", waiting)

@@ -31,7 +31,7 @@ const (
 // tables has the commands by topic.
 var tables = [][]command{connectionCommands, clientCommands, transactionCommands,
 	subscriptionCommands, sentinelCommands, infoCommands, commandCommands, diskCommands,
-	configCommands, exportCommands, otherCommands}
+	configCommands, exportCommands, trackingCommands, otherCommands}
 
 var commands = map[string]*command{}
 

@@ -195,6 +195,7 @@ func swapDatabases(c *call) error {
 	}
 	c.wakeAll(swapped[0])
 	c.wakeAll(swapped[1])
+	c.tellReplaced()
 	c.out.Simple("OK")
 	return nil
 }
@@ -224,10 +225,11 @@ func (c *call) checkFlush(flushed []database) error {
 
 func flushAll(c *call) error {
 	err := c.checkFlush(c.databases[:])
-	for i := range c.databases {
-		if err == nil {
+	if err == nil {
+		for i := range c.databases {
 			c.flush(i)
 		}
+		c.tellReplaced()
 	}
 	return err
 }
@@ -236,6 +238,7 @@ func flushDatabase(c *call) error {
 	err := c.checkFlush(c.databases[c.database:][:1])
 	if err == nil {
 		c.flush(c.database)
+		c.tellReplaced()
 	}
 	return err
 }
