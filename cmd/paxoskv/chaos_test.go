@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
+	"wirepaxos/paxos/child"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -24,7 +24,7 @@ type processes struct {
 	t        *testing.T
 	port     int
 	state    string
-	replicas [3]rig.Child
+	replicas [3]*kvtest.Process
 	programs [3]string   // that they run; "": this one
 	flags    [3][]string // that they have besides
 }
@@ -40,12 +40,8 @@ func startProcessesIn(t *testing.T, state string, flags ...string) *processes {
 	startThree(t, p.port, p.state).end() // it has made the cluster
 	for i := range p.replicas {
 		p.flags[i] = flags
-		p.start(i)
-		t.Cleanup(p.replicas[i].Kill)
 	}
-	for i := range p.replicas {
-		p.await(i)
-	}
+	p.run(0, 1, 2)
 	return p
 }
 
@@ -59,8 +55,6 @@ func (p *processes) control(i int) string {
 func (p *processes) client(i int) *session { return &session{t: p.t, address: p.address(i)} }
 
 func (p *processes) start(i int) {
-	r := &p.replicas[i]
-	r.Name = fmt.Sprint("replica ", i+1)
 	c := command("serve", "--config", filepath.Join(p.state, "cluster.toml"), "--id",
 		fmt.Sprint(i+1), "--listen", p.address(i), "--control", p.control(i), "--state-dir",
 		filepath.Join(p.state, fmt.Sprint("replica", i+1)))
@@ -68,15 +62,30 @@ func (p *processes) start(i int) {
 	if p.programs[i] != "" {
 		c.Path = p.programs[i]
 	}
-	if err := r.Start(c, nil, ""); err != nil {
-		p.t.Error(err)
+	p.replicas[i] = kvtest.Start(p.t, c)
+}
+
+// run starts replicas, and waits until they reach a quorum.
+func (p *processes) run(replicas ...int) {
+	for _, i := range replicas {
+		p.start(i)
+	}
+	for _, i := range replicas {
+		p.await(i)
+	}
+}
+
+// stop ends replicas by SIGTERM, or kills them after some seconds.
+func (p *processes) stop(replicas ...int) {
+	for _, i := range replicas {
+		child.End(&p.replicas[i].Process)
 	}
 }
 
 // await waits until a replica reaches a quorum.
 func (p *processes) await(i int) {
-	r := &p.replicas[i]
-	await(p.t, r.Name+" reaches a quorum", func() bool {
+	r := p.replicas[i]
+	await(p.t, fmt.Sprint("replica ", i+1, " reaches a quorum"), func() bool {
 		return r.Ended() || strings.HasPrefix(ask(p.address(i), "SENTINEL CKQUORUM mymaster"), "+OK")
 	})
 	if r.Ended() {
@@ -89,18 +98,15 @@ var await = kvtest.Await
 // restart ends replicas as kill -9 does, all at once, and starts them again.
 func (p *processes) restart(replicas ...int) {
 	for _, i := range replicas {
-		if r := &p.replicas[i]; r.Ended() {
+		if r := p.replicas[i]; r.Ended() {
 			p.t.Error(r.Failure())
 		}
 		p.replicas[i].Signal(syscall.SIGKILL)
 	}
 	for _, i := range replicas {
 		p.replicas[i].Kill()
-		p.start(i)
 	}
-	for _, i := range replicas {
-		p.await(i)
-	}
+	p.run(replicas...)
 }
 
 // trouble stops and kills a replica ten times, at random moments. It mostly waits for its turn to

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane/disktest"
 )
 
@@ -22,9 +21,7 @@ func smallDisk(t *testing.T, size string) (dir string) {
 		t.Skipf("needs to mount a tmpfs: %v", err)
 	}
 	root, err := os.Open(at)
-	if err := errors.Join(err, unix.Unmount(at, unix.MNT_DETACH)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, unix.Unmount(at, unix.MNT_DETACH)))
 	t.Cleanup(func() { root.Close() })
 	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
 }
@@ -33,15 +30,12 @@ func smallDisk(t *testing.T, size string) (dir string) {
 // returns.
 func (p *processes) ownDisk(i int) (dir string) {
 	dir = smallDisk(p.t, "256m")
-	rig.End(&p.replicas[i])
+	p.stop(i)
 	state := filepath.Join(dir, "state")
 	err := os.CopyFS(state, os.DirFS(filepath.Join(p.state, fmt.Sprint("replica", i+1))))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, err)
 	p.flags[i] = []string{"--state-dir", state}
-	p.start(i)
-	p.await(i)
+	p.run(i)
 	return dir
 }
 
@@ -63,17 +57,15 @@ func TestLongFullDisks(t *testing.T) {
 			t.Errorf("replica %d says %s", i+1, said)
 		}
 	}
-	rig.End(&p.replicas[1])
-	rig.End(&p.replicas[2])
+	p.stop(1)
+	p.stop(2)
 	await(t, "without a quorum the disk is named too", func() bool {
 		said := ask(p.address(0), "SET a 1")
 		return strings.HasPrefix(said, "-CLUSTERDOWN ") && strings.Contains(said, "no space left")
 	})
 	p.start(2)
 	for _, path := range fills {
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Remove(path))
 	}
 	p.start(1)
 	for i := range p.replicas {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/rig"
+	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/dataplane/capture"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/paxos/control"
@@ -29,11 +29,8 @@ func (p *processes) writeKey(i int, more string) string {
 func (p *processes) startWithKeys() {
 	for i := range p.replicas {
 		p.flags[i] = []string{"--key", p.writeKey(i, "")}
-		p.start(i)
 	}
-	for i := range p.replicas {
-		p.await(i)
-	}
+	p.run(0, 1, 2)
 }
 
 // reloadKey gives a running replica's key file the line "encrypt", or an empty one.
@@ -96,10 +93,11 @@ func TestEncryptionIsTheDefaultWithPeers(t *testing.T) {
 	p := newCluster(t, leaderTimeout)
 	peers := p.address(10000) + "," + p.address(10001) + "," + p.address(10002)
 	for i := range p.replicas {
-		must(t, p.replicas[i].Start(command("serve", "--peers", peers, "--id", fmt.Sprint(i+1),
+		p.replicas[i] = kvtest.Start(t, command("serve", "--peers", peers,
+			"--id", fmt.Sprint(i+1),
 			"--key", p.writeKey(i, ""), "--listen", p.address(i), "--control", p.control(i),
 			"--state-dir", filepath.Join(p.state, fmt.Sprint("peer", i+1)), "--set", "window=4096",
-			"--set", fmt.Sprint("leader_timeout=", leaderTimeout)), nil, ""))
+			"--set", fmt.Sprint("leader_timeout=", leaderTimeout)))
 	}
 	for i := range p.replicas {
 		p.await(i)
@@ -119,9 +117,9 @@ func TestLongEncryptionTooEarly(t *testing.T) {
 	p.reloadKey(0, "encrypt")
 	p.awaitTrouble(0, warning, true)
 	p.reloadKey(0, "")
-	rig.End(&p.replicas[1])
+	p.stop(1)
 	insist(t, p.address(2), "INCR n")
-	rig.End(&p.replicas[0])
+	p.stop(0)
 	for _, want := range []string{warning, "frames are no longer encrypted"} {
 		if !strings.Contains(p.replicas[0].Said(), want) {
 			t.Errorf("the log has no %q: %s", want, p.replicas[0].Said())

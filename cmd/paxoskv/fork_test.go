@@ -31,12 +31,7 @@ func restoreMajority(t *testing.T, lost, later int) {
 		}
 		change(0)
 		change(1)
-		for _, i := range replicas {
-			p.start(i)
-		}
-		for _, i := range replicas {
-			p.await(i)
-		}
+		p.run(replicas...)
 	}
 	write := func(i int, key string, n int) {
 		for range n {

@@ -42,9 +42,7 @@ func command(args ...string) *exec.Cmd {
 func freePorts(t *testing.T) int {
 	t.Helper()
 	port, release, err := ports.Reserve()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(release)
 	return port
 }
@@ -87,9 +85,7 @@ func (l *three) list() (all listed) {
 	if err == nil {
 		err = json.Unmarshal(text, &all)
 	}
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	must(l.t, err)
 	return all
 }
 
@@ -243,9 +239,7 @@ func TestNoQuorum(t *testing.T) {
 	defer l.end()
 	all := l.list().Replicas
 	for _, r := range all[1:] {
-		if err := syscall.Kill(r.PID, syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
+		must(t, syscall.Kill(r.PID, syscall.SIGSTOP))
 		defer syscall.Kill(r.PID, syscall.SIGCONT)
 		awaitStop(t, r.PID)
 	}
@@ -300,9 +294,7 @@ func lockedDirectory(t *testing.T) string {
 // Bad input gets one line that says what to do.
 func TestRefusals(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer l.Close()
 	used := l.Addr().String()
 	dir := t.TempDir()

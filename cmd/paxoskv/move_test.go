@@ -52,7 +52,8 @@ func (m *moving) fails(want ...string) {
 	m.t.Helper()
 	if err, said := m.Wait(), &m.Stderr; err == nil || strings.Count(said.String(), "\n") != 1 ||
 		!hasAll(said.String(), want) || strings.Contains(m.Stdout.String(), "done:") {
-		m.t.Errorf("%q: %v, want a line with %q, got\n%s%s", m.Cmd.Args[1:], err, want, &m.Stdout, said)
+		m.t.Errorf("%q: %v, want a line with %q, got\n%s%s", m.Cmd.Args[1:], err, want,
+			&m.Stdout, said)
 	}
 }
 

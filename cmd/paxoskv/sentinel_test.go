@@ -77,7 +77,6 @@ func TestLongUnreachableAddress(t *testing.T) {
 		// The address of another replica is of no use to watch this one.
 		p.flags[i] = []string{"--announce", p.address((i + 1) % 3)}
 		p.start(i)
-		t.Cleanup(p.replicas[i].Kill)
 	}
 	// A busy machine may hold up a master for too long. One that ended no doubt would not
 	// outlast two graces.

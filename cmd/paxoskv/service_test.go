@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/rig"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -38,7 +37,6 @@ func newCluster(t *testing.T, leaderTimeout time.Duration) *processes {
 		text += fmt.Sprintf("[[node]]\nid = %d\nroles = [\"replica\", \"client\"]\n"+
 			"ip = \"127.0.0.1\"\nport = %d\nidentity = \"0x%016x\"\n", i+1,
 			p.port+i+10000, identity)
-		t.Cleanup(p.replicas[i].Kill)
 	}
 	must(t, os.WriteFile(filepath.Join(p.state, "cluster.toml"), []byte(text), 0o600))
 	return p
@@ -134,7 +132,7 @@ func TestReadiness(t *testing.T) {
 	s := startServices(t, leaderTimeout)
 	for i := range s.replicas {
 		insist(t, s.address(i), fmt.Sprintf("SET %d x", i))
-		rig.End(&s.replicas[i])
+		s.stop(i)
 		must(t, os.RemoveAll(filepath.Join(s.state, fmt.Sprint("replica", i+1))))
 		s.start(i)
 		s.awaitReady()
@@ -153,7 +151,7 @@ func TestReadiness(t *testing.T) {
 			t.Errorf("/metrics has no %s: %.200s", want, metrics)
 		}
 	}
-	rig.End(&s.replicas[1], &s.replicas[2])
+	s.stop(1, 2)
 	await(t, "a replica without a quorum says so", func() bool {
 		body := s.get(0, "/readyz")
 		return strings.HasPrefix(body, "503 ") && strings.Contains(body, "clients get no answer") &&
@@ -177,7 +175,7 @@ func (p *processes) passJob(from, to int) {
 			return len(got) > 0 || strings.Contains(reply, "blocked_clients:1")
 		})
 		insist(p.t, p.address(from), "RPUSH jobs a")
-		return <-got == "*2"
+		return strings.HasPrefix(<-got, "*2 ")
 	})
 	insist(p.t, p.address(from), "DEL jobs")
 }
@@ -189,10 +187,9 @@ func TestLongHoldLevel(t *testing.T) {
 	old, writes := paxos.Level{Application: 3}, 0
 	install := func(program string, flags ...string) {
 		for i := range p.replicas {
-			rig.End(&p.replicas[i])
+			p.stop(i)
 			p.programs[i], p.flags[i] = program, flags
-			p.start(i)
-			p.await(i)
+			p.run(i)
 			writes++
 			insist(t, p.address(i), fmt.Sprintf("SET %d x", writes))
 			p.passJob(i, (i+1)%3)
@@ -201,11 +198,8 @@ func TestLongHoldLevel(t *testing.T) {
 	}
 	for i := range p.replicas {
 		p.programs[i] = release
-		p.start(i)
 	}
-	for i := range p.replicas {
-		p.await(i)
-	}
+	p.run(0, 1, 2)
 	p.awaitLevel(old)
 	install("", "--hold-level")
 	for i := range p.replicas { // ready replicas have heard heartbeats, with which a level rises

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
@@ -42,16 +41,7 @@ func buildNext(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	write := func(name string, text []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
+	must(t, err)
 	// The tables of commands are filled before: files are initialized in the order of their names.
 	replace := map[string]string{
 		filepath.Join(root, "cmd/paxoskv/store/zz_next.go"): filepath.Join(root,
@@ -63,16 +53,13 @@ func buildNext(t *testing.T) string {
 		if err != nil || strings.Count(string(text), e.was) != 1 {
 			t.Fatalf("%s has not one %q (%v): nextVersion has to follow it", e.path, e.was, err)
 		}
-		replace[path] = write(strings.ReplaceAll(e.path, "/", "_"),
-			[]byte(strings.Replace(string(text), e.was, e.is, 1)))
+		replace[path] = writeFile(t, "next.go", strings.Replace(string(text), e.was, e.is, 1))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	program := filepath.Join(dir, "paxoskv")
 	out, err := exec.Command("go", "build", "-buildvcs=false", "-overlay",
-		write("overlay.json", overlay), "-o", program, ".").CombinedOutput()
+		writeFile(t, "overlay.json", string(overlay)), "-o", program, ".").CombinedOutput()
 	if err != nil {
 		t.Fatalf("the next version: %v\n%s", err, out)
 	}
@@ -176,9 +163,7 @@ func (w *writers) check() (letters string) {
 // status returns what a replica tells on its control socket.
 func (p *processes) status(i int) (s control.Status) {
 	p.t.Helper()
-	if err := control.Ask(p.control(i), "status", &s); err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, control.Ask(p.control(i), "status", &s))
 	return s
 }
 
@@ -203,11 +188,10 @@ func TestLongUpgrade(t *testing.T) {
 	w.more(0, 1, 2)
 	for i := range p.replicas {
 		p.expectOld(i)
-		rig.End(&p.replicas[i])
+		p.stop(i)
 		w.more((i+1)%3, (i+2)%3)
 		p.programs[i] = next
-		p.start(i)
-		p.await(i)
+		p.run(i)
 		w.more(0, 1, 2)
 	}
 	p.awaitLevel(paxos.Level{Library: level.Library + 1, Application: level.Application + 1})
@@ -217,7 +201,7 @@ func TestLongUpgrade(t *testing.T) {
 	p.restart(0, 1, 2)
 	p.expect(letters, "after a restart")
 
-	rig.End(&p.replicas[0])
+	p.stop(0)
 	p.programs[0] = ""
 	p.start(0)
 	await(t, "the old version says what to do", func() bool {

@@ -37,18 +37,12 @@ func TestBlocking(t *testing.T) {
 	`)
 	// What comes behind a command that waits runs when it is done.
 	fmt.Fprint(c, "SET a 1\r\nBLPOP p q 0\r\nGET a\r\n")
-	if got := c.reply(); got != "+OK" {
-		t.Error(got)
-	}
+	c.expectReply("+OK")
 	all.awaitBlocked(0, 1)
 	c.send("INCR a")
 	// An element of another type is none.
 	writer.expect("ZADD p 1 x => :1\nRPUSH q one two => :2")
-	for _, want := range []string{"*2 $1 q $3 one", "$1 1", ":2"} {
-		if got := c.reply(); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
+	c.expectReply("*2 $1 q $3 one", "$1 1", ":2")
 	writer.expect("LRANGE q 0 -1 => *1 $3 two")
 }
 
@@ -65,15 +59,11 @@ func TestWaitInLine(t *testing.T) {
 	writer := all.dial(2)
 	for i, c := range line[:2] {
 		writer.expect(fmt.Sprintf("RPUSH q %d => :1", i))
-		if got, want := c.reply(), fmt.Sprintf("*2 $1 q $1 %d", i); got != want {
-			t.Errorf("client %d got %s, want %s", i, got, want)
-		}
+		c.expectReply(fmt.Sprintf("*2 $1 q $1 %d", i))
 	}
 	writer.expect("RPUSH q x x x => :3")
-	for i, c := range line[2:] {
-		if got, want := c.reply(), "*2 $1 q $1 x"; got != want {
-			t.Errorf("client %d got %s, want %s", i+2, got, want)
-		}
+	for _, c := range line[2:] {
+		c.expectReply("*2 $1 q $1 x")
 	}
 	all.awaitBlocked(0, 0)
 }
@@ -87,12 +77,8 @@ func TestLeftOver(t *testing.T) {
 	second.send("BLPOP q 0")
 	all.awaitBlocked(0, 2)
 	writer.expect("MULTI => +OK\nRPUSH p 1 => +QUEUED\nRPUSH q 2 => +QUEUED\nEXEC => *2 :1 :1")
-	if got := first.reply(); got != "*2 $1 p $1 1" {
-		t.Errorf("the first got %s", got)
-	}
-	if got := second.reply(); got != "*2 $1 q $1 2" {
-		t.Errorf("the second got %s", got)
-	}
+	first.expectReply("*2 $1 p $1 1")
+	second.expectReply("*2 $1 q $1 2")
 }
 
 // Who waits for another type does not stand in the way. Where to move an element is no key that may
@@ -106,12 +92,8 @@ func TestWaitForTypes(t *testing.T) {
 		all.awaitBlocked(0, int64(i+1))
 	}
 	all.dial(1).expect("SET text 1 => +OK\nRPUSH q x => :1")
-	if got := line[1].reply(); !strings.HasPrefix(got, "-WRONGTYPE ") {
-		t.Errorf("who cannot move the element got %s", got)
-	}
-	if got := line[2].reply(); got != "*2 $1 q $1 x" {
-		t.Errorf("the next one got %s", got)
-	}
+	line[1].expectReply("-WRONGTYPE …")
+	line[2].expectReply("*2 $1 q $1 x")
 }
 
 // A client is noticed to go, whatever it has sent before.
@@ -141,13 +123,9 @@ func TestGoneWaiter(t *testing.T) {
 	all.awaitBlocked(0, 2)
 	writer := all.dial(0)
 	writer.expect("CLIENT UNBLOCK " + id + " ERROR => :1\nCLIENT UNBLOCK 99 => :0")
-	if got := killed.reply(); got != "-UNBLOCKED client unblocked via CLIENT UNBLOCK" {
-		t.Errorf("the second in line got %s", got)
-	}
+	killed.expectReply("-UNBLOCKED client unblocked via CLIENT UNBLOCK")
 	writer.expect("RPUSH q a => :1")
-	if got := second.reply(); got != "*2 $1 q $1 a" {
-		t.Errorf("the last in line got %s", got)
-	}
+	second.expectReply("*2 $1 q $1 a")
 }
 
 // Workers on all replicas share a queue, and each element goes to one of them.

@@ -29,9 +29,7 @@ func TestClientReply(t *testing.T) {
 			}
 		}
 		all.dial(1).do("PUBLISH news hi")
-		if got := c.reply(); got != "*3 $7 message $4 news $2 hi" {
-			t.Errorf("%s: the message is %s", test.lines, got)
-		}
+		c.expectReply("*3 $7 message $4 news $2 hi")
 	}
 }
 

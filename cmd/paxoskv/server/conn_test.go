@@ -28,11 +28,8 @@ func TestBurst(t *testing.T) {
 	fmt.Fprint(c, "SET a 1\r\nGET a\r\nPING\r\nINCR a\r\nNOSUCH\r\nSELECT 3\r\nGET a\r\nECHO x\r\nSET a 7\r\n"+
 		"CLIENT REPLY SKIP\r\nGET a\r\nGET a\r\nSELECT 0\r\nGET a\r\n")
 	const unknown = "-ERR unknown command 'NOSUCH', with args beginning with: "
-	for _, want := range []string{"+OK", "$1 1", "+PONG", ":2", unknown, "+OK", "$-1", "$1 x", "+OK", "$1 7", "+OK", "$1 2"} {
-		if got := c.reply(); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
+	c.expectReply("+OK", "$1 1", "+PONG", ":2", unknown,
+		"+OK", "$-1", "$1 x", "+OK", "$1 7", "+OK", "$1 2")
 }
 
 // The log's clock decides whether a key is still there, also if nobody writes.
@@ -80,13 +77,9 @@ func TestConnection(t *testing.T) {
 	}
 	other := all.dial(0)
 	other.expect("PING => +PONG\nCLIENT KILL ID " + id + " => :1")
-	if got := c.reply(); got != "closed" {
-		t.Errorf("a killed client got %s", got)
-	}
+	c.expectReply("closed")
 	other.expect("QUIT => +OK")
-	if got := other.reply(); got != "closed" {
-		t.Errorf("after QUIT came %s", got)
-	}
+	other.expectReply("closed")
 }
 
 func TestPassword(t *testing.T) {
@@ -132,26 +125,17 @@ func TestPause(t *testing.T) {
 	other.send("SET a 2")
 	time.Sleep(20 * time.Millisecond)
 	c.expect("GET a => $1 1\nCLIENT UNPAUSE => +OK")
-	if got := other.reply(); got != "+OK" {
-		t.Errorf("after the pause came %s", got)
-	}
+	other.expectReply("+OK")
 }
 
 // A request that takes long is no reason to believe that the quorum is lost.
 func TestLongRequest(t *testing.T) {
 	all := start(t, nil)
-	c, working, done := all.dial(0), make(chan struct{}), make(chan struct{})
-	go all.servers[0].replica.Peek(func() {
-		close(working)
-		<-done
-	})
-	<-working
+	c, resume := all.dial(0), all.stall(0)
 	c.send("SET a 1")
 	time.Sleep(probePause + 2*probeTimeout)
-	close(done)
-	if got := c.reply(); got != "+OK" {
-		t.Errorf("a write behind it was answered with %s", got)
-	}
+	resume()
+	c.expectReply("+OK")
 }
 
 // Without a quorum clients are told so, and what they were told is true.

@@ -70,25 +70,25 @@ func TestBothWaysInOrder(t *testing.T) {
 
 // Clients whose bursts wait for the same cycle share requests. Each gets its own replies, from its
 // own database and in its own protocol.
-func TestLodgersShareRequests(t *testing.T) {
+func TestLoopClientsShareRequests(t *testing.T) {
 	const clients, rounds = 24, 30
 	all := start(t, nil)
-	var lodgers []*client
+	var conns []*client
 	for i := range clients {
 		c := all.dial(0)
 		c.do(fmt.Sprint("SELECT ", i/6%2))
 		c.do(fmt.Sprint("HELLO ", 2+i/12))
 		c.do(fmt.Sprintf("SET n%d %d000", i, i+1))
 		all.lodge(0, c)
-		lodgers = append(lodgers, c)
+		conns = append(conns, c)
 	}
 	before := all.applied.Load()
 	for round := range rounds {
-		for i, c := range lodgers {
+		for i, c := range conns {
 			c.send(fmt.Sprintf("INCR n%d\r\nZMSCORE none a b\r\nLPUSH n%[1]d x\r\nSET pad %s", i,
 				strings.Repeat("x", 1+i%5*100)))
 		}
-		for i, c := range lodgers {
+		for i, c := range conns {
 			want := fmt.Sprint(":", (i+1)*1000+round+1, []string{"*2 $-1 $-1", "*2 _ _"}[i/12])
 			got, refusal := c.reply()+c.reply(), c.reply()
 			if got != want || !strings.HasPrefix(refusal, "-WRONGTYPE") || c.reply() != "+OK" {
@@ -100,7 +100,7 @@ func TestLodgersShareRequests(t *testing.T) {
 }
 
 // The loop uses the database and the protocol of each connection.
-func TestLodgersKeepTheirSettings(t *testing.T) {
+func TestLoopClientsKeepTheirSettings(t *testing.T) {
 	all := start(t, nil)
 	a, b := all.lodger(0), all.dial(0)
 	b.expect("SELECT 3 => +OK \n HELLO 3 => %…")
@@ -118,7 +118,7 @@ func TestLodgersKeepTheirSettings(t *testing.T) {
 }
 
 // A client that does not read, and one that has sent half a command, hold nobody up.
-func TestSlowLodgers(t *testing.T) {
+func TestSlowLoopClients(t *testing.T) {
 	const gets = 2000
 	all := start(t, nil)
 	slow, half, other := all.lodger(0), all.lodger(0), all.lodger(0)
@@ -138,8 +138,8 @@ func TestSlowLodgers(t *testing.T) {
 	}
 }
 
-// However a lodger ends, its goroutine does. One that has only stopped sending gets its replies.
-func TestLodgersEnd(t *testing.T) {
+// However such a client ends, its goroutine does. One that only stops sending gets its replies.
+func TestLoopClientsEnd(t *testing.T) {
 	all := start(t, nil)
 	s := all.servers[0]
 	for name, end := range map[string]func(c *client, id string){
@@ -174,13 +174,11 @@ func TestLodgersEnd(t *testing.T) {
 	}
 	c := all.lodger(0)
 	all.stop(0)
-	if got := c.reply(); got != "closed" {
-		t.Errorf("after the server's end: %s", got)
-	}
+	c.expectReply("closed")
 }
 
 // When the quorum is lost, a read is refused, and nobody knows what became of a write.
-func TestLodgersLoseTheQuorum(t *testing.T) {
+func TestLoopClientsLoseTheQuorum(t *testing.T) {
 	all := start(t, nil)
 	reader, writer, late := all.lodger(0), all.lodger(0), all.lodger(0)
 	all.stop(1)
@@ -194,7 +192,7 @@ func TestLodgersLoseTheQuorum(t *testing.T) {
 	late.expect("SET a 2 => -CLUSTERDOWN…")
 }
 
-func TestLodgersPause(t *testing.T) {
+func TestLoopClientsPause(t *testing.T) {
 	all := start(t, nil)
 	c, operator := all.lodger(0), all.dial(0)
 	operator.expect("CLIENT PAUSE 1000000 WRITE => +OK")
@@ -202,7 +200,5 @@ func TestLodgersPause(t *testing.T) {
 	c.send("SET a 1")
 	all.await(func() bool { return all.servers[0].commands.Load() > before })
 	operator.expect("GET a => $-1 \n GET a => $-1 \n CLIENT UNPAUSE => +OK")
-	if got := c.reply(); got != "+OK" {
-		t.Errorf("after the pause: %s", got)
-	}
+	c.expectReply("+OK")
 }

@@ -262,9 +262,7 @@ func TestClientsOfAllReplicas(t *testing.T) {
 	waits.send("BLPOP q 0")
 	all.awaitBlocked(1, 1)
 	c.expect("CLIENT UNBLOCK " + ids[2] + " => :0\nCLIENT UNBLOCK " + ids[1] + " ERROR => :1")
-	if got := waits.reply(); !strings.HasPrefix(got, "-UNBLOCKED") {
-		t.Errorf("the client that waited got %s", got)
-	}
+	waits.expectReply("-UNBLOCKED…")
 	c.expect(`
 		CLIENT KILL ID ` + ids[1] + ` => :1
 		CLIENT KILL TYPE pubsub => :1
@@ -273,10 +271,8 @@ func TestClientsOfAllReplicas(t *testing.T) {
 		CLIENT KILL ID ` + ids[0] + ` => :0
 		CLIENT KILL ` + c.LocalAddr().String() + ` => +OK
 	`)
-	for i, killed := range []*client{c, waits, idle, listens} {
-		if got := killed.reply(); got != "closed" {
-			t.Errorf("client %d got %s", i, got)
-		}
+	for _, killed := range []*client{c, waits, idle, listens} {
+		killed.expectReply("closed")
 	}
 }
 

@@ -201,10 +201,22 @@ func (c *client) expect(script string) {
 		if !found {
 			continue
 		}
-		got := c.do(command)
-		prefix, open := strings.CutSuffix(want, "…")
-		if got != want && !(open && strings.HasPrefix(got, prefix)) {
-			c.t.Errorf("%s: got %q, want %q", command, got, want)
-		}
+		c.check(command, c.do(command), want)
+	}
+}
+
+// expectReply reads the next replies, as expect does.
+func (c *client) expectReply(wants ...string) {
+	c.t.Helper()
+	for _, want := range wants {
+		c.check("the next reply", c.reply(), want)
+	}
+}
+
+func (c *client) check(what, got, want string) {
+	c.t.Helper()
+	prefix, open := strings.CutSuffix(want, "…")
+	if got != want && !(open && strings.HasPrefix(got, prefix)) {
+		c.t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }

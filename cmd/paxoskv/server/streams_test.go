@@ -16,13 +16,6 @@ func (c *trio) waitAt(commands ...string) (line []*client) {
 	return line
 }
 
-func (c *client) expectReply(want string) {
-	c.t.Helper()
-	if got := c.reply(); got != want {
-		c.t.Errorf("got %s, want %s", got, want)
-	}
-}
-
 func entryOf(key string, ms int) string {
 	return fmt.Sprintf("*1 *2 $1 %s *1 *2 $3 %d-0 *2 $1 a $1 1", key, ms)
 }

@@ -26,14 +26,8 @@ func TestSubscriptions(t *testing.T) {
 		GET a => _
 	`)
 	writer.expect("PUBLISH news one => :0\nSPUBLISH news two => :0\nPUBLISH other three => :0")
-	for _, want := range []string{"*3 $7 message $4 news $3 one", "*4 $8 pmessage $2 n* $4 news $3 one"} {
-		if got := old.reply(); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-	if got, want := modern.reply(), ">3 $8 smessage $4 news $3 two"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
+	old.expectReply("*3 $7 message $4 news $3 one", "*4 $8 pmessage $2 n* $4 news $3 one")
+	modern.expectReply(">3 $8 smessage $4 news $3 two")
 	all.dial(0).expect(`
 		PUBSUB CHANNELS => *1 $4 news
 		PUBSUB CHANNELS x* => *0
