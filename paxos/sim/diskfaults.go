@@ -110,6 +110,9 @@ func (f *faults) pickFile(m *machine) {
 		// A majority that runs with another file makes another history, and keeps it on disk.
 		return
 	}
+	if kind == 2 && m.has(cluster.Proposer) && slices.Contains(m.ids, m.file.Nodes[0].ID) {
+		kind = 1 // as the only acceptor of its file it would be a valid cluster of its own
+	}
 	if kind > 0 {
 		f.loseVotes(m) // they do not vote with the right file if they first did with this one
 	}

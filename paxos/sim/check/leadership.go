@@ -158,7 +158,7 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	if p.ballot != m.Ballot { // its first heartbeat: a quorum has just promised
 		p.ballot, p.slowest, p.idleAt = m.Ballot, c.now()-p.preparedAt, longAgo
 		for k := range p.answered {
-			p.answered[k] = sent
+			p.answered[k] = sent - 1 // an answer to this heartbeat is new, and counts for slowest
 		}
 	}
 	voters, answered := c.ledger.ofEpoch(m.Epoch), []int64(nil)
