@@ -151,16 +151,16 @@ func TestPooledValues(t *testing.T) {
 	}
 }
 
-// BenchmarkReplicas delivers 256 values an operation. tools/counts counts the bytes that it copies.
+// BenchmarkReplicas delivers 64 values an operation. tools/counts counts the bytes that it copies.
 func BenchmarkReplicas(b *testing.B) {
 	for _, size := range []int{1000, 4096, paxos.MaxValueBytes} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			r := newMesh(b, size, func(*Config) {})
 			r.run(1024)
 			b.ReportAllocs()
-			b.SetBytes(int64(256 * size))
+			b.SetBytes(int64(64 * size))
 			for b.Loop() {
-				r.run(256)
+				r.run(64)
 			}
 		})
 	}

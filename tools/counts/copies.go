@@ -13,7 +13,7 @@ const (
 	unitCopied      = "copied/byte"
 	copiedTolerance = 0.1 // the kernel decides where a burst ends
 	copiesPackage   = "paxos/node"
-	copiesValues    = 256 // of an operation of BenchmarkReplicas
+	copiesValues    = 64 // of an operation of BenchmarkReplicas
 )
 
 // countCopies adds the figure for each size of values.
