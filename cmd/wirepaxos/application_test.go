@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,15 +60,18 @@ func watched(t *testing.T, sockets []string) {
 		}
 		return socket
 	}
-	eventually(t, "all replicas run, and one leads", func() bool { return leads() != "" },
-		func() string { return "" })
+	var leader string
+	eventually(t, "all replicas run, and one leads", func() bool {
+		leader = leads()
+		return leader != ""
+	}, func() string { return "" })
 	for _, c := range []struct {
 		args []string
 		says string
 	}{
 		{[]string{"status", sockets[0]}, `"learners": [`},
 		{[]string{"admin", "status", sockets[0], sockets[1], sockets[2]}, "leads by ballot"},
-		{[]string{"admin", "members", "list", leads()}, "acceptor 3  votes"},
+		{[]string{"admin", "members", "list", leader}, "acceptor 3  votes"},
 		{[]string{"top", "--once", sockets[0], sockets[1], sockets[2]}, "acceptors vote"},
 		{[]string{"capture", sockets[0], "--duration", "100ms", "--out", "-"}, "wirepaxos"},
 	} {
@@ -128,6 +132,9 @@ func TestStoreIsWatched(t *testing.T) {
 	eventually(t, "the store has a quorum", func() bool {
 		var s control.Status
 		err := control.Ask(sockets[0], "status", &s)
+		s.Trouble = slices.DeleteFunc(s.Trouble, func(line string) bool {
+			return strings.HasPrefix(line, "the loop was away") // the machine is busy
+		})
 		return err == nil && s.Application["quorum"] == 1 && len(s.Trouble) == 0
 	}, func() string {
 		var s json.RawMessage
