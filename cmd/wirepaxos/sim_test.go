@@ -18,8 +18,11 @@ func TestSimRefuses(t *testing.T) {
 	refused(t, []string{"sim", "--seed", "18446744073709551615", "--seeds", "2"}, "2^64-1")
 	refused(t, []string{"sim", "--seed", "x"}, "--help")
 	refused(t, []string{"sim", "7"}, "7")
-	refused(t, []string{"sim", "--profile", "calm", "--json", filepath.Join(t.TempDir(), "no",
-		"f.json")}, "--json")
+	status, _, said := runProgram(t, "sim", "--profile", "calm", "--json",
+		filepath.Join(t.TempDir(), "no", "f.json"))
+	if status != 2 || !strings.Contains(said, "wirepaxos: --json") { // progress may precede it
+		t.Errorf("status %d: %q", status, said)
+	}
 }
 
 // Seeds give the same results one by one and at once, and the file has them.
