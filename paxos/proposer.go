@@ -314,6 +314,9 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 		p.beat(now, out)
 	}
 	if p.recovering() {
+		if p.waitsForLinks() {
+			p.giveUp = now + p.recoveryBound()
+		}
 		if now >= p.giveUp {
 			// No holder of a reported value sends it. The value may not have been chosen: another
 			// quorum will tell.

@@ -20,6 +20,14 @@ const recoveryRetries = 64
 // recovering reports whether an instance below reported is not proposed yet.
 func (r *recovery) recovering() bool { return r.recover < r.reported || r.fetches > 0 }
 
+// waitsForLinks reports whether full links hold up the oldest instance that is not chosen. Until
+// that is chosen, the leader may not even ask again for later values, and a new ballot would only
+// send it once more.
+func (p *Proposer) waitsForLinks() bool {
+	s := p.slot(p.chosen)
+	return p.budget <= 0 && s != nil && s.state == slotProposed
+}
+
 // skippable returns below which instance a new leader proposes nothing again for now. That is what
 // its own learner has delivered, if a lagging learner holds the low watermark back: it might take
 // minutes to send all that to it, and new values would have to wait.
