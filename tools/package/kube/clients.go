@@ -91,7 +91,7 @@ func (c *clients) push(conn *connection, host string) error {
 // watchMachine records when a plain synced write beside the volumes waits for the disk or a core.
 // That tells a busy machine from a pause of the store.
 func (c *clients) watchMachine(ctx context.Context) {
-	f, err := os.Create("/run/work/probe")
+	f, err := os.Create("/run/scratch/probe")
 	defer func() { _ = f.Close() }()
 	for err == nil && ctx.Err() == nil {
 		due := time.Now().Add(writeEvery)

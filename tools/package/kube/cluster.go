@@ -57,8 +57,8 @@ func startKubernetes() error {
 	go daemon("kube-scheduler --leader-elect=false --secure-port 0" + kubeconfig)
 	go daemon("kubelet --config /run/config/kubelet.yaml --node-ip " + nodeIP + kubeconfig)
 	go daemon("kube-proxy --config /run/config/proxy.yaml")
-	return run("ctr -n k8s.io images import /run/work/pause.tar",
-		"ctr -n k8s.io images import /run/work/wirepaxos.tar",
+	return run("ctr -n k8s.io images import /run/scratch/pause.tar",
+		"ctr -n k8s.io images import /run/scratch/wirepaxos.tar",
 		"kubectl apply --server-side -f /run/config/objects.yaml -f /run/volumes.yaml",
 		"kubectl wait --timeout 1h --for create serviceaccount/default",
 		"kubectl wait --timeout 1h --for create node/node1",
@@ -82,7 +82,8 @@ func writeVolumes() error {
 	all := ""
 	for i := range volumes {
 		all += strings.ReplaceAll(string(one), "NUMBER", strconv.Itoa(i))
-		err = errors.Join(err, os.MkdirAll(fmt.Sprintf("/run/work/volume-%d/lost+found", i), 0o755))
+		err = errors.Join(err,
+			os.MkdirAll(fmt.Sprintf("/run/scratch/volume-%d/lost+found", i), 0o755))
 	}
 	return errors.Join(err, write("/run/volumes.yaml", all))
 }

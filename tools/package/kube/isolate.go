@@ -27,7 +27,7 @@ func isolate() error {
 	m.mount("proc", "/proc", "proc", 0, "")
 	// Pods stay in the cgroups of this process.
 	trees := map[string]int{"/sys/fs/cgroup": m.clone("/sys/fs/cgroup", unix.MOUNT_ATTR_RDONLY)}
-	for _, name := range []string{"conda", "debian", "source", "work"} {
+	for _, name := range []string{"conda", "debian", "source", "scratch"} {
 		trees["/run/"+name] = m.clone(name, 0)
 	}
 	trees["/var/log"] = m.clone("logs", 0)

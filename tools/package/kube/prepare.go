@@ -35,7 +35,7 @@ func prepare(ctx context.Context, root, work, logs string) error {
 	}
 	pause, err := os.ReadFile(filepath.Join(packages, catatonit))
 	for name, target := range map[string]string{"conda": conda, "debian": packages, "source": root,
-		"logs": logs, "work": work, insideName: self} {
+		"logs": logs, "scratch": work, insideName: self} {
 		err = errors.Join(err, os.Symlink(target, filepath.Join(work, name)))
 	}
 	tree := filepath.Join(work, "pause")

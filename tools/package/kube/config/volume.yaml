@@ -7,7 +7,7 @@ spec:
   storageClassName: local
   capacity: {storage: 4Gi}
   accessModes: [ReadWriteOnce]
-  local: {path: /run/work/volume-NUMBER}
+  local: {path: /run/scratch/volume-NUMBER}
   nodeAffinity:
     required:
       nodeSelectorTerms:
