@@ -67,11 +67,12 @@ func newFloorClient() *cobra.Command {
 	var l loadFlags
 	load := rig.NewLoad()
 	c := &cobra.Command{
-		Use:     "client --id N [flags]",
-		Short:   "Load the floor and measure: values/s, CPU time and a latency histogram",
-		Long:    floorText,
-		Example: "  wirepaxos bench floor client --interface eth1 --peers MAC1,MAC2,MAC3 --id 4 -o 64",
-		Args:    cobra.NoArgs,
+		Use:   "client --id N [flags]",
+		Short: "Load the floor and measure: values/s, CPU time and a latency histogram",
+		Long:  floorText,
+		Example: "  wirepaxos bench floor client --interface eth1 --peers MAC1,MAC2,MAC3 " +
+			"--id 4 -o 64",
+		Args: cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
 			if load.Rate != 0 || load.Values != 0 {
 				return errors.New("--rate, --values: the floor is a closed loop that ends by " +

@@ -54,7 +54,8 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	f.BoolVar(&o.Aims, "aims", false,
 		"only what the table of aims needs, in runs of 800ms after 300ms; some five minutes")
 	f.StringVar(&o.Points, "points", "",
-		"only the points whose name has a match of this regular expression: udp-(replicas|floor)-64")
+		"only the points whose name has a match of this regular expression: "+
+			"udp-(replicas|floor)-64")
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
 	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 256, 1024},

@@ -47,7 +47,8 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 	if !keep() {
 		return errInterrupted
 	} else if errors.As(err, new(errNoReplica)) {
-		i.Warn("%v; copying with SCAN and DUMP, which follows no writes: its writers must be stopped",
+		i.Warn("%v; copying with SCAN and DUMP, which follows no writes: "+
+			"its writers must be stopped",
 			err)
 		return i.fromScan(ctx)
 	} else if err != nil {

@@ -56,7 +56,8 @@ func export(c *conn, _ [][]byte) (err error) {
 	case !c.exporting.onlyFile || !c.exporting.takesMark:
 		return errors.New("ERR " + noReplica)
 	case c.transaction != nil || c.outbox.open:
-		return errors.New("ERR SYNC needs a connection without a transaction, subscriptions or tracking")
+		return errors.New("ERR SYNC needs a connection without a transaction, " +
+			"subscriptions or tracking")
 	}
 	defer c.exports.Add(-1)
 	if c.exports.Add(1) > mostExports {

@@ -104,7 +104,8 @@ func setTracking(c *conn, args [][]byte) error {
 	case c.out.Protocol != 3:
 		return errors.New("ERR tracking needs RESP3: send HELLO 3 first")
 	case c.cache != nil && o.mode != own.mode:
-		return errors.New("ERR You can't switch BCAST, OPTIN or OPTOUT mode before disabling tracking")
+		return errors.New("ERR You can't switch BCAST, OPTIN or OPTOUT mode " +
+			"before disabling tracking")
 	}
 	if !c.others.inForce.Load() {
 		c.tell(store.Note([]byte(noteAnswer))) // finds out whether the level has risen
@@ -113,7 +114,8 @@ func setTracking(c *conn, args [][]byte) error {
 		if why := c.quorum.lost(); why != nil {
 			return errDown{why}
 		}
-		return errors.New("ERR tracking needs the store's level 1: start all replicas, with this version")
+		return errors.New("ERR tracking needs the store's level 1: " +
+			"start all replicas, with this version")
 	}
 	c.cache, c.outbox.open = own, true
 	c.outbox.hold()
@@ -133,7 +135,8 @@ var cachingWords = map[string]string{"optin": "yes", "optout": "no"}
 
 func setCaching(c *conn, args [][]byte) error {
 	if c.cache == nil || len(args[2]) == 0 || cachingWords[c.cache.mode] != word(args[2]) {
-		return errors.New("ERR CLIENT CACHING takes YES while tracking is in OPTIN mode, and NO in OPTOUT mode")
+		return errors.New("ERR CLIENT CACHING takes YES while tracking is in OPTIN mode, " +
+			"and NO in OPTOUT mode")
 	}
 	c.cache.caching = true
 	return nil

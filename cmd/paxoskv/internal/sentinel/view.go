@@ -108,7 +108,8 @@ func (v View) describeInstance(name string, p peer, flags string, more ...string
 // CheckQuorum answers SENTINEL CKQUORUM of a replica that has one.
 func (v View) CheckQuorum() {
 	others := slices.DeleteFunc(v.peers.known(), func(p peer) bool { return p.health == down })
-	v.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached",
+	v.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover "+
+		"authorization can be reached",
 		1+len(others)))
 }
 
