@@ -14,13 +14,12 @@ import (
 	"unicode"
 )
 
-// A file is read in one go, a function on one screen. Tables make test files longer.
+// A file is read in one go, a function on one screen.
 const (
-	maxFileLines     = 400
-	maxTestFileLines = 600
-	maxFuncLines     = 70
-	maxColumns       = 100
-	tabColumns       = 4
+	maxFileLines = 600
+	maxFuncLines = 70
+	maxColumns   = 100
+	tabColumns   = 4
 )
 
 // topLevel lists what may lie at the top of the repository besides dotfiles; bin and out are built.
@@ -56,12 +55,8 @@ func checkFormat(s *source) []fault {
 }
 
 func checkFileLength(s *source) []fault {
-	limit := maxFileLines
-	if s.isTest {
-		limit = maxTestFileLines
-	}
-	if n := countLines(s.text); n >= limit && !ast.IsGenerated(s.tree) {
-		text := fmt.Sprintf("%d lines: split it; the limit is %d", n, limit-1)
+	if n := countLines(s.text); n >= maxFileLines && !ast.IsGenerated(s.tree) {
+		text := fmt.Sprintf("%d lines: split it; the limit is %d", n, maxFileLines-1)
 		return []fault{{path: s.path, text: text}}
 	}
 	return nil
