@@ -50,7 +50,7 @@ type options struct {
 
 // check compares commands until there are enough, or enough differences. It reports one difference
 // of a command's name.
-func check(ctx context.Context, o options) error {
+func check(ctx context.Context, o options) (err error) {
 	r, err := startRedis(ctx)
 	if err != nil {
 		return err
@@ -63,6 +63,11 @@ func check(ctx context.Context, o options) error {
 			return err
 		}
 		defer replica.stop()
+		defer func() {
+			if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+				err = replica.mix.explain(err)
+			}
+		}()
 		servers[1] = replica
 		if err := checkBlocking(r, replica, o); err != nil {
 			return err

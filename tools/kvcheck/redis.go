@@ -132,8 +132,11 @@ func (r *redis) talk(args [][]byte) (reply, error) {
 	r.send(args)
 	r.send(bytes.Fields([]byte("exec")))
 	replies, err := r.receive(nil, 4)
-	if err != nil || replies[2].isError() {
-		return replies[2], err
+	if err != nil {
+		return reply{}, err
+	}
+	if replies[2].isError() {
+		return replies[2], nil
 	}
 	return replies[3].items[1], nil
 }
@@ -159,8 +162,9 @@ func (r *redis) receive(replies []reply, n int) ([]reply, error) {
 	r.out = r.out[:0]
 	for range n {
 		answer, err := readReply(r.in)
-		if replies = append(replies, answer); err != nil {
-			return replies, err
+		replies = append(replies, answer)
+		if err != nil {
+			return replies, fmt.Errorf("no reply from %v: %w", r.RemoteAddr(), err)
 		}
 	}
 	return replies, nil

@@ -67,7 +67,8 @@ func startReplicas(ctx context.Context, storage string, seed uint64) (_ *redis, 
 		if watcher == nil {
 			watcher = dialReplica(port) // it ends with the server
 		} else if r := dialReplica(port); r != nil {
-			r.stop, r.mix = stop, &ways{random: rand.New(rand.NewPCG(seed, 1)), watcher: watcher}
+			r.stop, r.mix = stop, &ways{random: rand.New(rand.NewPCG(seed, 1)), watcher: watcher,
+				replicas: local}
 			context.AfterFunc(ctx, func() { r.Close() })
 			return r, nil
 		}
@@ -92,9 +93,22 @@ func dialReplica(port int) *redis {
 
 // ways sends the commands of a connection both ways: by the replica's loop and by a goroutine.
 type ways struct {
-	random  *rand.Rand
-	watcher *redis // another connection, for INFO
-	fillers int    // that the loop has answered
+	replicas *rig.Child
+	random   *rand.Rand
+	watcher  *redis // another connection, for INFO
+	fillers  int    // that the loop has answered
+}
+
+// explain adds the replicas' state to an error. A replica closes the connection of a write in
+// flight when it loses its quorum, and a disk or a CPU that stalls for two seconds is enough.
+func (w *ways) explain(err error) error {
+	_ = w.watcher.SetDeadline(time.Now().Add(10 * time.Second))
+	quorum, failure := w.watcher.askf("sentinel ckquorum mymaster")
+	if failure != nil {
+		quorum.text = failure.Error()
+	}
+	return fmt.Errorf("%w\nquorum of the first replica: %s\n%s", err, quorum.text,
+		w.replicas.Said())
 }
 
 // goodStay is how many bursts on the loop make the server trust a connection: see eventloop.
