@@ -3,8 +3,11 @@ package server
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/tidwall/btree"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -29,8 +32,22 @@ func (s *subscriptions) subscribed() int {
 type hub struct {
 	mu    sync.Mutex
 	names [3]map[string]map[*conn]struct{}
+	// patterns indexes names[pattern] by prefixLength, so that publish visits only the patterns
+	// whose literal prefix matches the channel.
+	patterns [maxIndexedPrefix + 1]btree.Set[string]
 
 	queued atomic.Int64 // bytes in all outboxes: see maxOutboxes
+}
+
+const maxIndexedPrefix = 64
+
+// prefixLength returns how many leading bytes of a pattern are literal, up to maxIndexedPrefix.
+func prefixLength(glob string) int {
+	glob = glob[:min(len(glob), maxIndexedPrefix)]
+	if n := strings.IndexAny(glob, `*?[\`); n >= 0 {
+		return n
+	}
+	return len(glob)
 }
 
 func (h *hub) subscribe(c *conn, kind int, name string) {
@@ -41,6 +58,9 @@ func (h *hub) subscribe(c *conn, kind int, name string) {
 	}
 	if h.names[kind][name] == nil {
 		h.names[kind][name] = map[*conn]struct{}{}
+		if kind == pattern {
+			h.patterns[prefixLength(name)].Insert(name)
+		}
 	}
 	if c.subscriptions[kind] == nil {
 		c.subscriptions[kind] = map[string]struct{}{}
@@ -58,6 +78,9 @@ func (h *hub) unsubscribe(c *conn, kind int, name string) {
 	delete(h.names[kind][name], c)
 	if len(h.names[kind][name]) == 0 {
 		delete(h.names[kind], name)
+		if kind == pattern {
+			h.patterns[prefixLength(name)].Delete(name)
+		}
 	}
 }
 
@@ -71,7 +94,7 @@ func (h *hub) leave(c *conn) {
 }
 
 // publish gives a message to its subscribers and returns how many they are.
-func (h *hub) publish(kind int, channel, message []byte) (heard int) {
+func (h *hub) publish(kind int, channel, message []byte, k *cork) (heard int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	heard = len(h.names[kind][string(channel)])
@@ -80,20 +103,25 @@ func (h *hub) publish(kind int, channel, message []byte) (heard int) {
 		if kind == sharded {
 			word = "smessage"
 		}
-		h.send(h.names[kind][string(channel)], word, channel, message)
+		h.send(h.names[kind][string(channel)], k, word, channel, message)
 	}
-	if kind == ordinary {
-		for name, subscribers := range h.names[pattern] {
+	if kind != ordinary || len(h.names[pattern]) == 0 {
+		return heard
+	}
+	start := string(channel[:min(len(channel), maxIndexedPrefix)])
+	for n := range len(start) + 1 {
+		h.patterns[n].Ascend(start[:n], func(name string) bool {
 			if store.Match([]byte(name), channel) {
-				heard += len(subscribers)
-				h.send(subscribers, "pmessage", []byte(name), channel, message)
+				heard += len(h.names[pattern][name])
+				h.send(h.names[pattern][name], k, "pmessage", []byte(name), channel, message)
 			}
-		}
+			return name[:n] == start[:n]
+		})
 	}
 	return heard
 }
 
-func (h *hub) send(to map[*conn]struct{}, word string, parts ...[]byte) {
+func (h *hub) send(to map[*conn]struct{}, k *cork, word string, parts ...[]byte) {
 	var encoded [2]*parcel // in RESP2 and RESP3
 	for c := range to {
 		b := &encoded[c.protocol-2]
@@ -106,7 +134,7 @@ func (h *hub) send(to map[*conn]struct{}, word string, parts ...[]byte) {
 			}
 			*b = &parcel{data: out.Buffer}
 		}
-		c.outbox.message(c, *b)
+		c.outbox.message(c, *b, k)
 	}
 }
 

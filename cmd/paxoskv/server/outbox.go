@@ -47,7 +47,21 @@ func (o *outbox) hold() {
 	o.holding = true
 }
 
-func (o *outbox) message(c *conn, p *parcel) {
+// cork delays small messages until their log entry has been applied, so that all messages of the
+// entry share one write for each client. The store's lock guards it.
+type cork struct{ conns []*conn }
+
+func (k *cork) flush() {
+	for _, c := range k.conns {
+		c.outbox.mu.Lock()
+		c.outbox.put(c)
+		c.outbox.mu.Unlock()
+	}
+	k.conns = nil
+}
+
+// message queues a message. k is nil unless the caller is applying a log entry.
+func (o *outbox) message(c *conn, p *parcel, k *cork) {
 	o.mu.Lock()
 	switch {
 	case o.closed:
@@ -56,6 +70,12 @@ func (o *outbox) message(c *conn, p *parcel) {
 	case o.holding:
 		o.account(c, p, 1)
 		o.held = append(o.held, p)
+	case k != nil && o.bytes+len(p.data) < joinBytes:
+		if len(o.queue) == 0 { // otherwise it is corked already, or its writer is running
+			k.conns = append(k.conns, c)
+		}
+		o.account(c, p, 1)
+		o.queue = append(o.queue, p)
 	default:
 		o.account(c, p, 1)
 		o.put(c, p)
@@ -112,6 +132,7 @@ func (o *outbox) replies(c *conn, b []byte) {
 	o.holding, o.held = false, nil
 }
 
+// put appends to the queue, and starts the writer if there is anything to write.
 func (o *outbox) put(c *conn, parcels ...*parcel) {
 	o.queue = append(o.queue, parcels...)
 	if !o.writing && len(o.queue) > 0 {

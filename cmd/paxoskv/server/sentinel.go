@@ -73,8 +73,8 @@ func (s *Server) newSentinel() *sentinel.Sentinel {
 			return err
 		},
 		Switched: func(message []byte) {
-			s.hub.publish(ordinary, []byte("+switch-master"), message)
-			s.sentinelPort.hub.publish(ordinary, []byte("+switch-master"), message)
+			s.hub.publish(ordinary, []byte("+switch-master"), message, nil)
+			s.sentinelPort.hub.publish(ordinary, []byte("+switch-master"), message, nil)
 		}})
 }
 

@@ -148,7 +148,7 @@ func (s *Server) published(toShard bool, channel, message []byte) int {
 		return 0
 	}
 	if toShard {
-		return s.hub.publish(sharded, channel, message)
+		return s.hub.publish(sharded, channel, message, &s.cork)
 	}
-	return s.hub.publish(ordinary, channel, message)
+	return s.hub.publish(ordinary, channel, message, &s.cork)
 }

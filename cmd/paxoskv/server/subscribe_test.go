@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/replica"
 )
 
 // Below level 1 the counts are those of one replica.
@@ -85,7 +88,7 @@ func TestReplyFirst(t *testing.T) {
 			case <-done:
 				return
 			default:
-				if all.servers[0].hub.publish(ordinary, []byte("news"), []byte("x")) > 0 {
+				if all.servers[0].hub.publish(ordinary, []byte("news"), []byte("x"), nil) > 0 {
 					time.Sleep(50 * time.Microsecond) // or the subscriber is cut off as slow
 				}
 			}
@@ -104,7 +107,7 @@ func TestSlowSubscriber(t *testing.T) {
 	slow := all.dial(0)
 	slow.expect("SUBSCRIBE news => *3 $9 subscribe $4 news :1")
 	all.await(func() bool {
-		return all.servers[0].hub.publish(ordinary, []byte("news"), make([]byte, 1<<20)) == 0
+		return all.servers[0].hub.publish(ordinary, []byte("news"), make([]byte, 1<<20), nil) == 0
 	})
 	for slow.reply() != "closed" {
 	}
@@ -120,12 +123,12 @@ func TestSumOfOutboxes(t *testing.T) {
 		all.dial(0).do(fmt.Sprint("SUBSCRIBE all ", i))
 	}
 	for range 16 {
-		if heard := h.publish(ordinary, []byte("all"), text); heard != deaf {
+		if heard := h.publish(ordinary, []byte("all"), text, nil); heard != deaf {
 			t.Fatalf("%d subscribers are left", heard)
 		}
 	}
 	for i := range 8 * deaf {
-		h.publish(ordinary, fmt.Append(nil, i%deaf), text)
+		h.publish(ordinary, fmt.Append(nil, i%deaf), text, nil)
 		if sum := h.queued.Load(); sum > maxOutboxes {
 			t.Fatalf("%d bytes wait", sum)
 		}
@@ -156,5 +159,57 @@ func TestRepliesWait(t *testing.T) {
 	}
 	if _, err := io.CopyN(io.Discard, here, replies*size); err != nil {
 		t.Error(err)
+	}
+}
+
+// The messages of one log entry share a write, however slowly the entry is applied.
+func TestOneWriteForAnEntry(t *testing.T) {
+	here, there := net.Pipe()
+	defer here.Close()
+	s := New(Config{})
+	c := &conn{Server: s, endpoint: &s.endpoint, Conn: there, protocol: 2}
+	s.hub.subscribe(c, ordinary, "a")
+	c.outbox.replies(c, nil)
+	s.Store.Publish = func(toShard bool, channel, message []byte) int {
+		time.Sleep(time.Millisecond)
+		return s.published(toShard, channel, message)
+	}
+	r := store.Request{Protocol: 2}
+	for range 20 {
+		r.Commands = append(r.Commands, [][]byte{[]byte("publish"), []byte("a"), []byte("m")})
+	}
+	s.Store.Apply(replica.Command{Data: r.Append(nil)})
+	b := make([]byte, joinBytes)
+	_ = here.SetDeadline(time.Now().Add(patience))
+	n, err := here.Read(b)
+	if got := strings.Count(string(b[:n]), "message"); got != len(r.Commands) {
+		t.Errorf("the first write has %d messages: %v", got, err)
+	}
+}
+
+// The index finds the same patterns as a search through all of them.
+func TestPatternIndex(t *testing.T) {
+	c, long := &conn{endpoint: new(endpoint), protocol: 2}, strings.Repeat("a", maxIndexedPrefix)
+	names := []string{"", "*", "a", "ab", "a*", "b*", "a?", "*b", "[ab]b", `a\b`, `a\*`, `a\`,
+		"\xff*", long, long + "*", long + "b*", long + "c"}
+	for _, name := range names {
+		c.hub.subscribe(c, pattern, name)
+	}
+	for i, gone := range names {
+		for _, channel := range names {
+			want := 0
+			for _, name := range names[i:] {
+				if store.Match([]byte(name), []byte(channel)) {
+					want++
+				}
+			}
+			if got := c.hub.publish(ordinary, []byte(channel), nil, nil); got != want {
+				t.Errorf("%q matches %d of %q, want %d", channel, got, names[i:], want)
+			}
+		}
+		c.hub.unsubscribe(c, pattern, gone)
+		if c.hub.patterns[prefixLength(gone)].Contains(gone) {
+			t.Errorf("%q stays in the index", gone)
+		}
 	}
 }

@@ -19,6 +19,8 @@ const (
 // An invalidation must not overtake the reply to a read before it: the client would keep that value
 // for ever. So the client's outbox holds messages from Begin until it has the replies.
 type tracker struct {
+	cork *cork
+
 	mu       sync.Mutex // taken after the store's lock, and before that of an outbox
 	caches   map[uint64]*cache
 	keys     audience
@@ -115,7 +117,7 @@ func (t *tracker) finish(c *cache) {
 	defer t.mu.Unlock()
 	if !c.begun && !c.blocks {
 		c.conn.outbox.hold()
-		c.send(invalidation())
+		c.send(invalidation(), nil)
 	}
 }
 
@@ -147,11 +149,14 @@ func (t *tracker) Read(client uint64, name []byte) {
 	c.keys[key] = struct{}{}
 	t.keys.add(key, c)
 	t.bytes += len(key) + trackedSize
-	for evicted := range t.keys {
+	if t.bytes <= maxTracked {
+		return // even the first step of a range is slow in a map that was once large
+	}
+	for evicted, caches := range t.keys {
+		t.invalidate(caches, 0, evicted, nil)
 		if t.bytes <= maxTracked {
 			break
 		}
-		t.invalidate(t.keys[evicted], 0, evicted)
 	}
 }
 
@@ -159,17 +164,17 @@ func (t *tracker) Read(client uint64, name []byte) {
 func (t *tracker) Changed(client uint64, key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.invalidate(t.keys[key], client, key)
+	t.invalidate(t.keys[key], client, key, t.cork)
 	for n := 0; len(t.prefixes) > 0 && n <= min(len(key), maxPrefix); n++ {
 		if t.lengths[n] > 0 {
-			t.invalidate(t.prefixes[key[:n]], client, key)
+			t.invalidate(t.prefixes[key[:n]], client, key, t.cork)
 		}
 	}
 }
 
 // invalidate tells caches of a key. One that NOLOOP spares goes on tracking it: its write may be
 // undone, or it may keep the value that it wrote.
-func (t *tracker) invalidate(to map[*cache]struct{}, writer uint64, key string) {
+func (t *tracker) invalidate(to map[*cache]struct{}, writer uint64, key string, k *cork) {
 	if len(to) == 0 {
 		return
 	}
@@ -178,7 +183,7 @@ func (t *tracker) invalidate(to map[*cache]struct{}, writer uint64, key string) 
 		if c.noLoop && c.tag == writer {
 			continue
 		}
-		c.send(message)
+		c.send(message, k)
 		if c.mode != "bcast" {
 			t.forget(key, c)
 		}
@@ -193,11 +198,11 @@ func (t *tracker) Replaced() {
 	message := invalidation()
 	for _, c := range t.caches {
 		c.keys = nil
-		c.send(message)
+		c.send(message, nil)
 	}
 }
 
-func (c *cache) send(message *parcel) { c.conn.outbox.message(c.conn, message) }
+func (c *cache) send(message *parcel, k *cork) { c.conn.outbox.message(c.conn, message, k) }
 
 // invalidation returns the message for some keys, or for all if there is none.
 func invalidation(keys ...string) *parcel {

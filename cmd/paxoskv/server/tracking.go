@@ -142,9 +142,9 @@ func setCaching(c *conn, args [][]byte) error {
 	return nil
 }
 
-// endCaching follows each command. CLIENT CACHING holds for one command or transaction.
-func (c *conn) endCaching(args [][]byte) {
-	if c.cache.caching && c.transaction == nil && word(args[0]) != "client" {
+// endCaching ends the effect of CLIENT CACHING, which covers one command or transaction.
+func (c *conn) endCaching() {
+	if c.cache != nil && c.transaction == nil {
 		c.submit()
 		c.cache.caching = false
 	}

@@ -152,3 +152,17 @@ func TestUntrackedReads(t *testing.T) {
 		t.Errorf("%d invalidations, %d bytes", held, s.tracker.bytes)
 	}
 }
+
+// CLIENT CACHING ends with a blocking command, whatever the client sends while it waits.
+func TestCachingEndsAfterBlocking(t *testing.T) {
+	all := startRising(t, 0, nil).heavy()
+	c, s := all.tracking("OPTOUT"), all.servers[0]
+	c.expect("CLIENT CACHING NO => +OK")
+	c.send("BLMOVE q r LEFT LEFT 0")
+	all.await(func() bool { return s.waiters.count.Load() == 1 })
+	before := s.received.Load()
+	c.send("CLIENT TRACKINGINFO")
+	all.await(func() bool { return s.received.Load() > before })
+	all.dial(1).do("RPUSH q x")
+	c.expectReply("$1 x", "%3 $5 flags ~2 …")
+}
