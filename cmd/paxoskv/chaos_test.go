@@ -26,7 +26,7 @@ type processes struct {
 	state    string
 	replicas [3]*kvtest.Process
 	programs [3]string   // that they run; "": this one
-	flags    [3][]string // that they have besides
+	flags    [3][]string // extra flags
 }
 
 func startProcesses(t *testing.T) *processes {
@@ -109,9 +109,9 @@ func (p *processes) restart(replicas ...int) {
 	p.run(replicas...)
 }
 
-// trouble stops and kills a replica ten times, at random moments. It mostly waits for its turn to
-// kill, so that clients have a quorum. Else several replicas may be dead at once.
-func (p *processes) trouble(i int, turn *sync.Mutex) {
+// injectFaults pauses and kills a replica ten times, at random moments. It usually waits for its
+// turn to kill, so that clients keep a quorum. Otherwise several replicas may be down at once.
+func (p *processes) injectFaults(i int, turn *sync.Mutex) {
 	pause := func() { time.Sleep(rand.N(100 * time.Millisecond)) }
 	for n := range 10 {
 		pause()
@@ -130,8 +130,8 @@ func (p *processes) trouble(i int, turn *sync.Mutex) {
 	}
 }
 
-// Replicas are killed and stopped at random, often several at once, while clients use all of them.
-// One Redis could have given the same answers, also those after further restarts.
+// Replicas are killed and paused at random, often several at once, while clients use all of them.
+// The history must be linearizable, including reads after further restarts.
 func TestChaos(t *testing.T) { chaos(t, startProcesses(t)) }
 
 // The same holds with logs and rings in memory.
@@ -147,7 +147,7 @@ func TestLongChaosInMemory(t *testing.T) {
 	chaos(t, startProcessesIn(t, state, "--shared-memory"))
 }
 
-// rough sends bursts and half a command. Then it goes away, with or without the replies.
+// rough sends bursts and half a command, then disconnects with or without reading the replies.
 func rough(address string) {
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -181,7 +181,7 @@ func chaos(t *testing.T, p *processes) {
 	})
 	var turn sync.Mutex
 	for i := range p.replicas {
-		troubles.Go(func() { p.trouble(i, &turn) })
+		troubles.Go(func() { p.injectFaults(i, &turn) })
 	}
 	troubles.Wait()
 	p.replicas[0].Pause()

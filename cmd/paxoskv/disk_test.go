@@ -39,8 +39,8 @@ func (p *processes) ownDisk(i int) (dir string) {
 	return dir
 }
 
-// When the disks of two replicas are full, the clients of all three are told so. They go on when
-// there is room again.
+// When two replicas' disks are full, clients of all three get an error. Writes resume once space is
+// freed.
 func TestLongFullDisks(t *testing.T) {
 	p := startProcesses(t)
 	fills := []string{filepath.Join(p.ownDisk(0), "fill"), filepath.Join(p.ownDisk(1), "fill")}

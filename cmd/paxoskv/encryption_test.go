@@ -17,7 +17,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// writeKey writes a replica's key file, with more lines behind the key, and returns its path.
+// writeKey writes a replica's key file, with extra lines after the key, and returns its path.
 func (p *processes) writeKey(i int, more string) string {
 	path := filepath.Join(p.state, fmt.Sprint("key", i+1))
 	text := "send cluster:" + strings.Repeat("5e", 32) + "\n" + more
@@ -51,7 +51,7 @@ func (p *processes) leaks() bool {
 	conn, packets, err := control.AskStream(p.control(0), "capture 2000 1", new(capture.Start))
 	must(p.t, err)
 	defer conn.Close()
-	must(p.t, conn.SetDeadline(time.Now().Add(patience)))
+	must(p.t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = packets.Read(make([]byte, 1)) // the capture has begun
 	must(p.t, err)
 	done := make(chan []byte, 1)

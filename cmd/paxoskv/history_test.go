@@ -29,7 +29,7 @@ type session struct {
 	plain   bool // its steps are mostly common commands, so the loop serves it for longer
 }
 
-// errRefused says that a command was not applied. After any other error nobody knows.
+// errRefused means that a command was not applied. After any other error the outcome is unknown.
 var errRefused = errors.New("not applied")
 
 // isRefusal reports whether a reply says that the replica has no quorum, or has just started.
@@ -40,13 +40,14 @@ func isRefusal(reply string) bool {
 // do sends lines in one burst and returns the reply to the last.
 func (s *session) do(lines string) (reply string, err error) {
 	if s.conn == nil {
-		if s.conn, err = net.Dial("tcp", s.address); err != nil {
+		s.conn, err = net.Dial("tcp", s.address)
+		if err != nil {
 			s.conn = nil
 			return "", errRefused
 		}
 		s.in = bufio.NewReader(s.conn)
 	}
-	_ = s.conn.SetDeadline(time.Now().Add(patience))
+	_ = s.conn.SetDeadline(time.Now().Add(testTimeout))
 	_, err = fmt.Fprint(s.conn, lines+"\r\n")
 	for i := 0; i <= strings.Count(lines, "\r\n") && err == nil; i++ {
 		_, reply, err = kvtest.ReadReply(s.in)
@@ -94,11 +95,11 @@ type history struct {
 	mu        sync.Mutex
 	calls     [3][]porcupine.Operation // of each register
 	counted   map[string]bool          // replies to INCR
-	uncounted int                      // INCRs of which nobody knows whether they were applied
+	uncounted int                      // INCRs with an unknown outcome
 	held      []span
 }
 
-// span is from when to when a client held the lock.
+// span is an interval in which a client held the lock.
 type span struct{ from, to time.Duration }
 
 func (h *history) now() time.Duration { return time.Since(h.begun) }
@@ -139,14 +140,15 @@ func (h *history) read(s *session, r int) bool {
 	return err == nil
 }
 
-// unanswered is when a call returned whose outcome nobody knows.
+// unanswered is the return time of a call with an unknown outcome.
 const unanswered = -1
 
 func (h *history) write(s *session, r int) {
 	number := h.written.Add(1)
 	op := porcupine.Operation{Input: fmt.Sprintf(registers[r].shows, number), Call: int64(h.now())}
 	_, err := s.do(fmt.Sprintf(registers[r].write, number))
-	if op.Return = int64(h.now()); err != nil {
+	op.Return = int64(h.now())
+	if err != nil {
 		op.Return = unanswered
 	}
 	if err != errRefused {
@@ -197,17 +199,17 @@ func (h *history) lock(s *session) {
 		`redis.call('DEL',KEYS[1])" 1 lock %d`, token))
 }
 
-// check checks that one Redis could have answered like this.
+// check checks that the history is linearizable.
 func (h *history) check(s *session) {
 	reply, err := s.do("GET count")
 	n, _ := strconv.Atoi(reply)
-	if least := len(h.counted); n < least || n > least+h.uncounted {
+	if lowest := len(h.counted); n < lowest || n > lowest+h.uncounted {
 		h.t.Errorf("%d INCRs were answered, perhaps %d more applied, and the count is %q (%v)",
-			least, h.uncounted, reply, err)
+			lowest, h.uncounted, reply, err)
 	}
 	for r, calls := range h.calls {
 		calls = settle(calls)
-		result := porcupine.CheckOperationsTimeout(registerModel, calls, patience)
+		result := porcupine.CheckOperationsTimeout(registerModel, calls, testTimeout)
 		if result != porcupine.Ok {
 			h.t.Errorf("%q: no order was found that explains %d calls: %s", registers[r].read,
 				len(calls), result)

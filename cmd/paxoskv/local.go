@@ -37,14 +37,16 @@ The data stays in the state directory, and the next start goes on with it.
 With --background the command returns as soon as the replicas take commands.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			if o.Program, err = os.Executable(); err != nil {
+			o.Program, err = os.Executable()
+			if err != nil {
 				return err
 			}
 			if background {
-				return runBehind(o.Program)
+				return runInBackground(o.Program)
 			}
 			if o.StateDir == "" {
-				if o.StateDir, err = defaultState(o.Port, o.Forget); err != nil {
+				o.StateDir, err = defaultState(o.Port, o.Forget)
+				if err != nil {
 					return err
 				}
 			}
@@ -52,8 +54,8 @@ With --background the command returns as soon as the replicas take commands.`,
 				syscall.SIGHUP)
 			defer stop()
 			return local.Serve(ctx, o, func(serving []local.Replica) {
-				tellLocal(o, serving)
-				if c.Flags().Changed("background") { // runBehind waits for the end of the output
+				printLocal(o, serving)
+				if c.Flags().Changed("background") { // runInBackground waits for EOF on the output
 					leaveTerminal()
 				}
 			})
@@ -77,11 +79,11 @@ With --background the command returns as soon as the replicas take commands.`,
 	return c
 }
 
-// errTold is the error of a child that has told it.
-var errTold = errors.New("")
+// errReported means that a child process has already printed the error.
+var errReported = errors.New("")
 
-// runBehind runs this command again, behind this one, and returns when its replicas are ready.
-func runBehind(program string) error {
+// runInBackground re-executes this command as a daemon, and returns when its replicas are ready.
+func runInBackground(program string) error {
 	c := exec.Command(program, append(os.Args[1:], "--background=false")...)
 	c.Env = usage.Environ
 	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setsid: true}
@@ -96,10 +98,10 @@ func runBehind(program string) error {
 		return err
 	}
 	_ = c.Wait()
-	return errTold
+	return errReported
 }
 
-// leaveTerminal has this process say nothing more, so that nobody waits for it.
+// leaveTerminal redirects the output to /dev/null, so that the parent stops waiting.
 func leaveTerminal() {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
@@ -111,7 +113,7 @@ func leaveTerminal() {
 	}
 }
 
-// defaultState returns the directory for the replicas from a port on.
+// defaultState returns the default state directory for the replicas with this base port.
 func defaultState(port int, memory bool) (string, error) {
 	if memory {
 		return fmt.Sprintf("/dev/shm/paxoskv-%d-%d", os.Getuid(), port), nil
@@ -126,8 +128,8 @@ func defaultState(port int, memory bool) (string, error) {
 	return filepath.Join(home, ".local/state/paxoskv", strconv.Itoa(port)), nil
 }
 
-// tellLocal says what to do with the replicas.
-func tellLocal(o local.Config, serving []local.Replica) {
+// printLocal prints how to use the replicas.
+func printLocal(o local.Config, serving []local.Replica) {
 	var sentinels []string
 	for _, r := range serving {
 		sentinels = append(sentinels, r.Sentinel)

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spoil keeps a replica from starting, until mend is called: a file is in its directory's place.
-func spoil(t *testing.T, state string, id int) (mend func()) {
+// spoil keeps a replica from starting until fix is called, by replacing its directory with a file.
+func spoil(t *testing.T, state string, id int) (fix func()) {
 	t.Helper()
 	dir := filepath.Join(state, fmt.Sprint("replica", id))
 	must(t, os.WriteFile(dir+".away", nil, 0o600))
@@ -46,17 +46,17 @@ func (l *three) awaitWrite(i int) {
 func TestOneCannotStart(t *testing.T) {
 	port, state := freePorts(t), t.TempDir()
 	startThree(t, port, state).end()
-	mend := spoil(t, state, 1)
+	fix := spoil(t, state, 1)
 	l := startThree(t, port, state)
 	defer l.end()
 	l.awaitWrite(1)
-	mend()
+	fix()
 	l.awaitWrite(0)
 
 	before := l.list().Replicas
 	must(t, syscall.Kill(before[2].PID, syscall.SIGSTOP))
 	awaitStop(t, before[2].PID)
-	mend = spoil(t, state, 3)
+	fix = spoil(t, state, 3)
 	must(t, syscall.Kill(before[2].PID, syscall.SIGKILL))
 	tried := map[int]bool{}
 	await(t, "it is tried again", func() bool {
@@ -69,7 +69,7 @@ func TestOneCannotStart(t *testing.T) {
 	}
 	l.awaitWrite(0)
 	await(t, "the file is blocked", func() bool { return os.Mkdir(l.json+".new", 0o700) == nil })
-	mend()
+	fix()
 	l.awaitWrite(2)
 	must(t, os.Remove(l.json+".new"))
 	await(t, "the file is up to date", func() bool {

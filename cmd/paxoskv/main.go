@@ -31,7 +31,7 @@ func run(args []string) int {
 	if err == nil {
 		return 0
 	}
-	if !errors.Is(err, errTold) {
+	if !errors.Is(err, errReported) {
 		slog.Error(err.Error())
 	}
 	return 1

@@ -22,7 +22,7 @@ import (
 	"wirepaxos/internal/stalltest"
 )
 
-const patience = kvtest.Timeout
+const testTimeout = kvtest.Timeout
 
 // TestMain runs the program itself if a test starts this binary as paxoskv.
 func TestMain(m *testing.M) {
@@ -38,7 +38,7 @@ func command(args ...string) *exec.Cmd {
 	return c
 }
 
-// freePorts returns the first of three ports that are the test's own, as those for the log are.
+// freePorts reserves three client ports and their peer ports, and returns the first.
 func freePorts(t *testing.T) int {
 	t.Helper()
 	port, release, err := ports.Reserve()
@@ -96,13 +96,13 @@ func ask(address, line string) string {
 		return ""
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	fmt.Fprint(c, line+"\r\n")
 	reply, _, _ := kvtest.ReadReply(bufio.NewReader(c))
 	return reply
 }
 
-// insist asks until a replica has a quorum, which a busy machine may take from it at any time.
+// insist retries until a replica has a quorum, which it may lose at any time on a busy machine.
 func insist(t *testing.T, address, command string) (reply string) {
 	t.Helper()
 	await(t, "an answer to "+command, func() bool {
@@ -194,7 +194,7 @@ func TestKill(t *testing.T) {
 	benchmark(t, port)
 }
 
-// `paxoskv local --background` returns when clients may come, and says how to end the replicas.
+// `paxoskv local --background` returns when the replicas are ready, and says how to stop them.
 func TestBackground(t *testing.T) {
 	port := freePorts(t)
 	c := command("local", "--background", "--port", fmt.Sprint(port), "--state-dir", t.TempDir())

@@ -42,7 +42,8 @@ var places = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+:\d+| /[a-z]+/[^ ']*`)
 func (m *manual) start(line string) *moving {
 	m.t.Helper()
 	for _, place := range places.FindAllString(line, -1) {
-		if place = strings.TrimSpace(place); !strings.HasPrefix(place, m.folder) &&
+		place = strings.TrimSpace(place)
+		if !strings.HasPrefix(place, m.folder) &&
 			place != "/dev/null" && place != m.store && !strings.Contains(line, "redis://"+place) {
 			m.t.Fatalf("%s: %s is not the test's", line, place)
 		}

@@ -92,7 +92,7 @@ var writes = [][]string{
 		asConsumer + "redis.call('xautoclaim',KEYS[1],'g','eve',0,0) 1 K"},
 }
 
-// asConsumer begins a script. Redis tells no replica of a consumer that has only asked in vain.
+// asConsumer starts a script. Redis does not replicate a consumer whose reads were all empty.
 const asConsumer = "EVAL redis.call('xgroup','createconsumer',KEYS[1],'g','eve');"
 
 var writesOfAll = []string{"DEL K", "EXPIRE K 9000N", "PERSIST K", "MOVE K 2", "RENAME K K:renamed",
@@ -115,7 +115,8 @@ func write(c *redistest.Client, r *rand.Rand, keys int) (n int) {
 				args[j] = strings.Replace(arg, "N", fmt.Sprint(r.IntN(100)), 1)
 			}
 		}
-		if commands = append(commands, args); i == 44 {
+		commands = append(commands, args)
+		if i == 44 {
 			commands = append(commands, []string{"MULTI"})
 		}
 	}
@@ -123,7 +124,7 @@ func write(c *redistest.Client, r *rand.Rand, keys int) (n int) {
 	return 50
 }
 
-// notPassedOn has what Redis does not tell its replicas or its append-only file of a stream.
+// notPassedOn lists the stream fields that Redis neither replicates nor writes to its AOF.
 var notPassedOn = []string{"seen-time", "active-time", "entries-read", "lag"}
 
 // Keys of every type come in from a Redis that takes writes all the time. Their export from another
@@ -210,7 +211,7 @@ func read(t *testing.T, path string) []byte {
 	return data
 }
 
-// A key that got more time stays, however late the store hears of that.
+// A key whose TTL was extended survives, however late the store receives the extension.
 func TestLateExtension(t *testing.T) {
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--repl-diskless-sync", "no")

@@ -117,7 +117,8 @@ func TestBadServers(t *testing.T) {
 		{store, "name its authority's certificate with --source-tls-ca"},
 	} {
 		m := importing(t, test.source, store, access...)
-		if m.fails(test.want, untouched); strings.Contains(m.Said(), "s3cret") {
+		m.fails(test.want, untouched)
+		if strings.Contains(m.Said(), "s3cret") {
 			t.Errorf("the password is shown: %s", &m.Stderr)
 		}
 	}
@@ -132,7 +133,7 @@ func TestBadServers(t *testing.T) {
 		"OOM", "the store has only a part")
 }
 
-// cutOff returns the address of a way to a server that breaks after n bytes from it.
+// cutOff returns the address of a proxy that disconnects after n bytes from the server.
 func cutOff(t *testing.T, address string, n int64) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -233,7 +234,7 @@ func TestBrokenExports(t *testing.T) {
 	must(t, err)
 	defer silent.Close()
 	m := exporting(t, file, silent.Addr().String())
-	must(t, silent.(*net.TCPListener).SetDeadline(time.Now().Add(patience)))
+	must(t, silent.(*net.TCPListener).SetDeadline(time.Now().Add(testTimeout)))
 	c, err := silent.Accept()
 	must(t, err)
 	defer c.Close()

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The store takes each reading of its password file, and its own tools try each of theirs.
+// The store accepts each interpretation of its password file, and its tools try each of theirs.
 func TestBlanksAroundThePassword(t *testing.T) {
 	for file, passwords := range map[string]map[string]bool{
 		"\ufeff s3cret\t\r\n": {"s3cret": true, " s3cret\t": true, "\ufeff s3cret\t": true,

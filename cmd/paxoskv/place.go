@@ -14,7 +14,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// placeFlags name the cluster of a replica, and say where on this machine it runs.
+// placeFlags select a replica's cluster, node and local resources.
 type placeFlags struct {
 	source      peers.Flags
 	noFound     bool
@@ -33,7 +33,7 @@ func (p *placeFlags) add(c *cobra.Command) {
 		"core to pin the loop to, in place of the file's; it then spins")
 }
 
-// load sets File, Node and StateDir. With --peers it waits until the cluster has begun.
+// load sets File, Node and StateDir. With --peers it waits for the cluster to bootstrap.
 func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 	f, err := p.source.Load(o.Warn)
 	if err != nil {

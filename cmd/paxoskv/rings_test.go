@@ -37,7 +37,8 @@ func TestRings(t *testing.T) {
 		got = ask(second.list().Replicas[0].Addr, "EXISTS a")
 		return !isRefusal(got)
 	})
-	if second.end(); got != ":0" || len(files()) < 3 {
+	second.end()
+	if got != ":0" || len(files()) < 3 {
 		t.Errorf("EXISTS in the copy: %s; rings: %s", got, files())
 	}
 	first.Kill()

@@ -60,7 +60,8 @@ func TestOneNamed(t *testing.T) {
 	from := "message +switch-master mymaster " + strings.Replace(old.Addr, ":", " ", 1)
 	for _, s := range subscribers {
 		for heard, err := "", error(nil); !strings.HasPrefix(heard, from); {
-			if _, heard, err = kvtest.ReadReply(s.in); err != nil {
+			_, heard, err = kvtest.ReadReply(s.in)
+			if err != nil {
 				t.Fatalf("a subscriber of %s has not heard of the change: %v", s.address, err)
 			}
 		}
@@ -78,8 +79,8 @@ func TestLongUnreachableAddress(t *testing.T) {
 		p.flags[i] = []string{"--announce", p.address((i + 1) % 3)}
 		p.start(i)
 	}
-	// A busy machine may hold up a master for too long. One that ended no doubt would not
-	// outlast two graces.
+	// A busy machine may delay a master for too long. One that never answered a challenge would not
+	// outlast two grace periods.
 	name, since := "", time.Now()
 	await(t, "a master stays", func() bool {
 		time.Sleep(100 * time.Millisecond)

@@ -39,7 +39,8 @@ func newServe() *cobra.Command {
 			if log == node.LogJSON {
 				o.Log = slog.Default()
 			}
-			if o.MaxMemory, err = parseBytes(memory); err != nil {
+			o.MaxMemory, err = parseBytes(memory)
+			if err != nil {
 				return fmt.Errorf("--max-memory: %w", err)
 			}
 			err = place.load(c, &o)

@@ -29,7 +29,8 @@ func startAlone(t *testing.T, flags ...string) (address string, p *kvtest.Proces
 	f.Transport = cluster.TransportMem
 	n := cluster.NewNode(1, cluster.Replica|cluster.Client)
 	var err error
-	if n.Identity, err = cluster.DrawIdentity(dir); err != nil {
+	n.Identity, err = cluster.DrawIdentity(dir)
+	if err != nil {
 		t.Fatal(err)
 	}
 	f.Nodes = append(f.Nodes, n)
@@ -40,7 +41,7 @@ func startAlone(t *testing.T, flags ...string) (address string, p *kvtest.Proces
 	defer systemd.Close()
 	c.Env = append(c.Env, "NOTIFY_SOCKET="+systemd.LocalAddr().String())
 	p, message := kvtest.Start(t, c), make([]byte, 64)
-	_ = systemd.SetReadDeadline(time.Now().Add(patience))
+	_ = systemd.SetReadDeadline(time.Now().Add(testTimeout))
 	size, _, err := systemd.ReadFrom(message)
 	if string(message[:size]) != "READY=1" {
 		t.Fatalf("systemd is told %q, %v", message[:size], err)
@@ -48,7 +49,7 @@ func startAlone(t *testing.T, flags ...string) (address string, p *kvtest.Proces
 	return address, p
 }
 
-// With --log json a store tells its events and warnings as records, and nothing else.
+// With --log json a store prints only JSON records.
 func TestServeLogJSON(t *testing.T) {
 	_, p := startAlone(t, "--log", "json")
 	await(t, "it leads", func() bool { return strings.Contains(p.Said(), `"leading"`) })
@@ -78,7 +79,7 @@ func TestServe(t *testing.T) {
 	conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: trusted})
 	must(t, err)
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	replies := bufio.NewReader(conn)
 	do := func(line string) string {
 		fmt.Fprint(conn, line+"\r\n")

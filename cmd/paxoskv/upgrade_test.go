@@ -76,7 +76,7 @@ type writers struct {
 	mu      sync.Mutex
 	places  map[int]byte // of the writes that were answered
 	each    [3]int       // how many of them were a replica's
-	unknown int          // writes of which nobody knows whether they were applied
+	unknown int          // writes with an unknown outcome
 }
 
 func startWriters(p *processes) *writers {
@@ -219,16 +219,17 @@ func TestLongUpgrade(t *testing.T) {
 	if !strings.HasPrefix(unready, "-CLUSTERDOWN ") || !strings.Contains(unready, "[learner 1: ") {
 		t.Errorf("the old version answers PING, or is ready: %s", unready)
 	}
-	if reply = ask(p.address(1), "SHOUT letters"); reply != fmt.Sprint(":", len(letters)+1) {
+	reply = ask(p.address(1), "SHOUT letters")
+	if reply != fmt.Sprint(":", len(letters)+1) {
 		t.Errorf("beside the old version another replica answers %q", reply)
 	}
-	p.expectCalm(0)
+	p.expectIdle(0)
 }
 
 const tooOld = "this program is too old for that: install the one that the others have"
 
-// expectCalm checks that a replica does not try without pause to serve clients. Each try allocates.
-func (p *processes) expectCalm(i int) {
+// expectIdle checks that a replica does not retry in a busy loop. Each retry allocates.
+func (p *processes) expectIdle(i int) {
 	p.t.Helper()
 	begun, before := time.Now(), p.status(i).HeapAllocs
 	time.Sleep(time.Second)
@@ -238,7 +239,7 @@ func (p *processes) expectCalm(i int) {
 	}
 }
 
-// expectOld checks that nothing has changed for clients, while so many replicas are upgraded.
+// expectOld checks that clients see no change while only some replicas are upgraded.
 func (p *processes) expectOld(upgraded int) {
 	p.t.Helper()
 	for i := range p.replicas {

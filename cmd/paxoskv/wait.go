@@ -30,7 +30,7 @@ says why it does not yet. It is for scripts, and for containers without a shell.
 			if err != nil || strings.Contains(args[0], "/") {
 				return fmt.Errorf("%q is no HOST:PORT: name that of a replica's --http", args[0])
 			}
-			// The first process of a container ignores signals that it does not ask for.
+			// PID 1 in a container ignores signals for which it has no handler.
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
 			if timeout > 0 {
@@ -46,7 +46,7 @@ says why it does not yet. It is for scripts, and for containers without a shell.
 
 // awaitReady polls a replica until it is ready. It logs each new reason why it is not.
 func awaitReady(ctx context.Context, address string) error {
-	// No proxy of the environment stands between, and each try looks the name up again.
+	// Bypass any proxy, and resolve the name again on each attempt.
 	client := &http.Client{Timeout: 5 * time.Second,
 		Transport: &http.Transport{DisableKeepAlives: true}}
 	reason := "no answer"

@@ -60,7 +60,7 @@ type crowd struct {
 
 // compareBlocking runs the blocking session of a seed. It returns how many waiters were served.
 func compareBlocking(r *redis, replicas []*redis, seed uint64) (served int, err error) {
-	random, draw := rand.New(rand.NewPCG(seed, 2)), parse(blockingForm, blockingWords)
+	random, generate := rand.New(rand.NewPCG(seed, 2)), parse(blockingForm, blockingWords)
 	c := &crowd{redis: r, replicas: replicas, protocol: 2 + random.IntN(2)}
 	for i := 0; i < len(c.clients) && err == nil; i++ {
 		c.clients[i].replica = (int(seed%3) + i*int(seed%2)) % len(replicas)
@@ -73,7 +73,7 @@ func compareBlocking(r *redis, replicas []*redis, seed uint64) (served int, err 
 	for steps := 0; steps < blockingSteps && err == nil; {
 		switch i := random.IntN(len(c.clients)); {
 		case c.clients[i].due == 0:
-			err = c.step(i, draw(random, nil))
+			err = c.step(i, generate(random, nil))
 			steps++
 		case random.IntN(12) == 0:
 			fmt.Fprintf(&c.story, "    client %d goes\n", i)

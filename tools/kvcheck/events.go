@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// events is a command of our own. Its reply has the keyspace notifications of the session so far.
+// events is a pseudo-command that returns the session's keyspace notifications so far.
 const events = "events"
 
-// eventsForm begins a session. It leaves out x: when a key's time is over differs between servers.
+// eventsForm starts a session. It omits class x, since expiry times differ between servers.
 const eventsForm = `config set notify-keyspace-events
 	(""|"KEg$lshztn"|"Eg$lshztn"|"Kg$lshzt"|{("K"|"E") (g|"$"|l|s|h|z|t|n)+})`
 
@@ -34,8 +34,8 @@ func (r *redis) events() (all reply, err error) {
 	return all, err
 }
 
-// sameEvents compares the events "new" apart from the others: the store tells them before all
-// other events of their command.
+// sameEvents compares "new" events separately, since the store emits them before all other events
+// of their command.
 func sameEvents(a, b reply) bool {
 	isNew := func(r reply) bool {
 		return strings.HasSuffix(r.text, " new") || strings.Contains(r.text, "__:new ")

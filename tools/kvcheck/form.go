@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// A form says how a command may look:
+// A form is the grammar of a command:
 //
 //	get KEY                        a word in capitals stands for the form that words gives it
 //	set KEY VALUE [nx|xx] [get]    options and choices
@@ -18,7 +18,7 @@ import (
 //	echo "" "\x00"                 words that need quotes, as in Go
 //	bitfield KEY get {(u|i) INT}   the words in braces are one argument
 //
-// part draws a part of a command and appends it to the arguments.
+// part generates a random part of a command and appends it to the arguments.
 type part func(r *rand.Rand, args [][]byte) [][]byte
 
 // formTokens matches the words and signs of a form.
@@ -72,8 +72,8 @@ func (p *parser) sequence() part {
 		parts = append(parts, p.repeated())
 	}
 	return func(r *rand.Rand, args [][]byte) [][]byte {
-		for _, draw := range parts {
-			args = draw(r, args)
+		for _, generate := range parts {
+			args = generate(r, args)
 		}
 		return args
 	}
@@ -90,9 +90,9 @@ func (p *parser) repeated() part {
 	return one
 }
 
-func times(one part, least, most int) part {
+func times(one part, minCount, maxCount int) part {
 	return func(r *rand.Rand, args [][]byte) [][]byte {
-		for range least + r.IntN(most-least+1) {
+		for range minCount + r.IntN(maxCount-minCount+1) {
 			args = one(r, args)
 		}
 		return args

@@ -41,7 +41,7 @@ func TestLongReplicasAnswerAsRedisDoes(t *testing.T) {
 }
 
 // fake answers by how often SET came so far.
-type fake struct{ most int }
+type fake struct{ maxCount int }
 
 func (f fake) run(s session) (replies []reply, err error) {
 	sets := 0
@@ -49,13 +49,13 @@ func (f fake) run(s session) (replies []reply, err error) {
 		if string(c.args[0]) == "set" {
 			sets++
 		}
-		replies = append(replies, reply{kind: ':', text: fmt.Sprint(min(sets, f.most))})
+		replies = append(replies, reply{kind: ':', text: fmt.Sprint(min(sets, f.maxCount))})
 	}
 	return replies, nil
 }
 
 func TestShorten(t *testing.T) {
-	servers := [2]server{fake{most: 100}, fake{most: 2}}
+	servers := [2]server{fake{maxCount: 100}, fake{maxCount: 2}}
 	var s session
 	for i := range sessionLength {
 		name := "ping"
@@ -68,26 +68,27 @@ func TestShorten(t *testing.T) {
 	if err != nil || d == nil {
 		t.Fatalf("%v, %v", d, err)
 	}
-	if d, err = shorten(servers, d); err != nil || d == nil || len(d.commands) != 3 {
+	d, err = shorten(servers, d)
+	if err != nil || d == nil || len(d.commands) != 3 {
 		t.Errorf("%v, %v: want three times set", d, err)
 	}
 }
 
 func TestForm(t *testing.T) {
-	draw := parse(`set KEY ("" | "\x00" b)+ [nx|xx] c*`, map[string]string{"KEY": "k1|k2"})
-	drawn := map[string]bool{}
+	generate := parse(`set KEY ("" | "\x00" b)+ [nx|xx] c*`, map[string]string{"KEY": "k1|k2"})
+	generated := map[string]bool{}
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 10_000 {
-		drawn[fmt.Sprintf("%q", draw(random, nil))] = true
+		generated[fmt.Sprintf("%q", generate(random, nil))] = true
 	}
 	for _, want := range []string{`["set" "k1" ""]`,
 		`["set" "k2" "\x00" "b" "" "\x00" "b" "xx" "c" "c" "c"]`} {
-		if !drawn[want] {
+		if !generated[want] {
 			t.Errorf("%s was never drawn", want)
 		}
 	}
-	if want := 2 * (2 + 4 + 8) * 3 * 4; len(drawn) != want {
-		t.Errorf("%d commands, want %d", len(drawn), want)
+	if want := 2 * (2 + 4 + 8) * 3 * 4; len(generated) != want {
+		t.Errorf("%d commands, want %d", len(generated), want)
 	}
 }
 
@@ -128,7 +129,8 @@ func TestComparisons(t *testing.T) {
 		for i, text := range []string{c.a, c.b} {
 			text = strings.ReplaceAll(text, " ", "\r\n") + "\r\n"
 			var err error
-			if replies[i], err = readReply(bufio.NewReader(strings.NewReader(text))); err != nil {
+			replies[i], err = readReply(bufio.NewReader(strings.NewReader(text)))
+			if err != nil {
 				t.Fatalf("%q: %v", text, err)
 			}
 		}
@@ -202,7 +204,7 @@ func TestCommandsAreDescribedAsInRedis(t *testing.T) {
 	}
 }
 
-// Each first line with each kind of script, in a store with room and in a full one.
+// Each shebang with each kind of script, below and above maxmemory.
 func TestScriptFlagsAndFullStore(t *testing.T) {
 	servers := [2]server{newRedis(t), &local{}}
 	for _, first := range []string{"", "#!lua\n", "#!lua flags=\n", "#!lua flags=no-writes\r\n",

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// checkpoint is a command of our own: a replica goes on from a checkpoint of itself.
+// checkpoint is a pseudo-command that restores a replica from its own checkpoint.
 const checkpoint = "checkpoint"
 
 // local has two replicas in this process. They must do the same, although only the first one is
@@ -76,7 +76,8 @@ func (l *local) ask(args [][]byte) (answer reply, err error) {
 	}
 	l.request.Database = int(result[0])
 	rest := bufio.NewReader(bytes.NewReader(result[1:]))
-	if answer, err = readReply(rest); err == nil && rest.Buffered() > 0 {
+	answer, err = readReply(rest)
+	if err == nil && rest.Buffered() > 0 {
 		err = errors.New("there is more than one reply")
 	}
 	if l.request.Atomic && err == nil {
@@ -143,7 +144,8 @@ func scan(args [][]byte, ask func(args [][]byte) (reply, error)) (reply, error) 
 		}
 		further := append([][]byte(nil), args...)
 		further[at] = []byte(next)
-		if answer, err = ask(further); err != nil || answer.isError() {
+		answer, err = ask(further)
+		if err != nil || answer.isError() {
 			return answer, err
 		}
 	}

@@ -1,13 +1,11 @@
 // Command kvcheck is `make kv-check`: it runs random commands on a real redis-server and on the
 // store of paxoskv, and compares their replies one by one.
 //
-// Each type of value has a file with the forms of its commands: strings.go, and so on. A session is
-// some hundred commands from an empty store on. If the replies differ, the session is shortened to
-// the commands that matter, and printed. The keyspace notifications of a session are compared too.
-// With -replicas the commands go to running replicas, on their loop or on a goroutine at random.
-// Before that, several clients block on those replicas (blocking.go).
-// Without redis-server the command says how to get it and succeeds. The exit status is 1 if replies
-// differed.
+// Each data type has a file with the grammar of its commands: strings.go, and so on. A session is a
+// few hundred commands on an empty store. If replies or keyspace notifications differ, the session
+// is minimized and printed. With -replicas, blocking clients are compared first (blocking.go). Then
+// the commands go to running replicas, randomly through the event loop or a goroutine. Without
+// redis-server, kvcheck says how to get it and succeeds. The exit status is 1 if replies differ.
 package main
 
 import (
@@ -48,18 +46,19 @@ type options struct {
 	out         io.Writer
 }
 
-// check compares commands until there are enough, or enough differences. It reports one difference
-// of a command's name.
+// check compares until it reaches the limit of commands or differences. It reports at most one
+// difference for each command name.
 func check(ctx context.Context, o options) (err error) {
 	r, err := startRedis(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.stop()
-	servers, d := [2]server{r, &local{}}, newDrawer()
+	servers, d := [2]server{r, &local{}}, newGenerator()
 	var replica *redis
 	if o.replicas != "" {
-		if replica, err = startReplicas(ctx, o.replicas, o.seed); err != nil {
+		replica, err = startReplicas(ctx, o.replicas, o.seed)
+		if err != nil {
 			return err
 		}
 		defer replica.stop()
@@ -78,11 +77,12 @@ func check(ctx context.Context, o options) (err error) {
 	progress := time.NewTicker(30 * time.Second)
 	defer progress.Stop()
 	for seed := o.seed; done < o.commands && len(found) < o.differences; seed++ {
-		differs, err := compare(servers, d.drawSession(seed))
+		differs, err := compare(servers, d.newSession(seed))
 		if err != nil {
 			return err
 		}
-		if done += sessionLength; isDue(progress) {
+		done += sessionLength
+		if isDue(progress) {
 			fmt.Fprintf(o.out, "%d of %d commands\n", done, o.commands)
 		}
 		if differs == nil {
@@ -93,7 +93,8 @@ func check(ctx context.Context, o options) (err error) {
 		if found[name] {
 			continue
 		}
-		if differs, err = shorten(servers, differs); err != nil {
+		differs, err = shorten(servers, differs)
+		if err != nil {
 			return err
 		}
 		if differs == nil {
@@ -108,7 +109,7 @@ func check(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("the replies to %d commands differ", len(found))
 	}
 	if replica != nil {
-		return replica.mix.tell(o.out, done)
+		return replica.mix.report(o.out, done)
 	}
 	return nil
 }

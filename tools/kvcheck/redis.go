@@ -25,8 +25,8 @@ type redis struct {
 	out  []byte // requests that were not sent yet
 	stop func()
 
-	subscriber *redis // see events
-	mix        *ways  // nil for Redis
+	subscriber *redis   // see events
+	mix        *pathMix // nil for Redis
 }
 
 var errMissing = errors.New("not found: redis-server (on Debian: apt-get install redis-server)")
@@ -83,7 +83,8 @@ func (r *redis) run(s session) ([]reply, error) {
 	replies = replies[:0]
 	sent := 0
 	for _, c := range s.commands {
-		if replies, err = r.changeWay(c.args, replies, &sent); err != nil {
+		replies, err = r.changePath(c.args, replies, &sent)
+		if err != nil {
 			return nil, err
 		}
 		command := store.Lookup(c.args[0])
@@ -95,7 +96,8 @@ func (r *redis) run(s session) ([]reply, error) {
 			!blocks && !scans(c.args) && !sorts(c.args) && string(c.args[0]) != events:
 			r.send(c.args)
 		default:
-			if replies, err = r.receive(replies, sent); err != nil {
+			replies, err = r.receive(replies, sent)
+			if err != nil {
 				return nil, err
 			}
 			sent = 0
@@ -118,9 +120,9 @@ func sorts(args [][]byte) bool {
 	})
 }
 
-// talk runs a command that needs more than one request. One that blocks does not do so in a
-// transaction. SORT fails if any command before it met a number out of range, until CONFIG SET
-// clears errno.
+// talk runs a command that needs several requests. A blocking command runs in a transaction, where
+// it does not block. Redis's SORT fails after any earlier range error, until CONFIG SET clears
+// errno.
 func (r *redis) talk(args [][]byte) (reply, error) {
 	if scans(args) {
 		return scan(args, r.ask)

@@ -67,7 +67,7 @@ func startReplicas(ctx context.Context, storage string, seed uint64) (_ *redis, 
 		if watcher == nil {
 			watcher = dialReplica(port) // it ends with the server
 		} else if r := dialReplica(port); r != nil {
-			r.stop, r.mix = stop, &ways{random: rand.New(rand.NewPCG(seed, 1)), watcher: watcher,
+			r.stop, r.mix = stop, &pathMix{random: rand.New(rand.NewPCG(seed, 1)), watcher: watcher,
 				replicas: local}
 			context.AfterFunc(ctx, func() { r.Close() })
 			return r, nil
@@ -77,7 +77,7 @@ func startReplicas(ctx context.Context, storage string, seed uint64) (_ *redis, 
 	return nil, fmt.Errorf("paxoskv takes no commands on port %d:\n%s", port, local.Said())
 }
 
-// dialReplica returns nil until the replica takes the commands of the latest level.
+// dialReplica returns nil until the replica has reached the latest feature level.
 func dialReplica(port int) *redis {
 	conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
@@ -91,17 +91,17 @@ func dialReplica(port int) *redis {
 	return r
 }
 
-// ways sends the commands of a connection both ways: by the replica's loop and by a goroutine.
-type ways struct {
+// pathMix spreads a connection's commands over both paths: the event loop and a goroutine.
+type pathMix struct {
 	replicas *rig.Child
 	random   *rand.Rand
 	watcher  *redis // another connection, for INFO
-	fillers  int    // that the loop has answered
+	fillers  int    // filler commands answered on the event loop
 }
 
 // explain adds the replicas' state to an error. A replica closes the connection of a write in
 // flight when it loses its quorum, and a disk or a CPU that stalls for two seconds is enough.
-func (w *ways) explain(err error) error {
+func (w *pathMix) explain(err error) error {
 	_ = w.watcher.SetDeadline(time.Now().Add(10 * time.Second))
 	quorum, failure := w.watcher.askf("sentinel ckquorum mymaster")
 	if failure != nil {
@@ -111,25 +111,25 @@ func (w *ways) explain(err error) error {
 		w.replicas.Said())
 }
 
-// goodStay is how many bursts on the loop make the server trust a connection: see eventloop.
+// goodStay is how many bursts on the event loop reset a connection's backoff: see eventloop.
 const goodStay = 8
 
-// changeWay makes the next command begin a burst now and then, often on the loop. The replies that
-// were due are appended.
-func (r *redis) changeWay(next [][]byte, replies []reply, due *int) (_ []reply, err error) {
+// changePath randomly starts a new burst at the next command, often on the event loop. It appends
+// the outstanding replies.
+func (r *redis) changePath(next [][]byte, replies []reply, due *int) (_ []reply, err error) {
 	if r.mix == nil || r.mix.random.IntN(3) == 0 {
 		return replies, nil
 	}
 	replies, err = r.receive(replies, *due)
 	*due = 0
 	if common, _ := store.Common(next); err == nil && common != nil && r.mix.random.IntN(2) == 0 {
-		err = r.lodge()
+		err = r.moveToLoop()
 	}
 	return replies, err
 }
 
-// lodge sends fillers until the loop has answered some.
-func (r *redis) lodge() error {
+// moveToLoop sends filler commands until the event loop serves the connection.
+func (r *redis) moveToLoop() error {
 	before, err := r.mix.onLoop()
 	now := before
 	for end := time.Now().Add(time.Minute); err == nil && now-before < goodStay; {
@@ -150,7 +150,7 @@ func (r *redis) lodge() error {
 var onLoopLine = regexp.MustCompile(`paxoskv_commands_on_loop:(\d+)`)
 
 // onLoop returns how many commands the replica's loop has answered, fillers included.
-func (w *ways) onLoop() (int, error) {
+func (w *pathMix) onLoop() (int, error) {
 	info, err := w.watcher.ask([][]byte{[]byte("info"), []byte("stats")})
 	found := onLoopLine.FindStringSubmatch(info.text)
 	if found == nil {
@@ -159,8 +159,8 @@ func (w *ways) onLoop() (int, error) {
 	return strconv.Atoi(found[1])
 }
 
-// tell says how many of the compared commands the loop has answered. It fails for less than 1 %.
-func (w *ways) tell(out io.Writer, commands int) error {
+// report prints how many of the compared commands ran on the event loop. It fails below 1 %.
+func (w *pathMix) report(out io.Writer, commands int) error {
 	n, err := w.onLoop()
 	if err != nil {
 		return err

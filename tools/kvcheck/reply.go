@@ -66,7 +66,7 @@ func (r reply) String() string {
 	return fmt.Sprintf("%c%v", r.kind, r.items)
 }
 
-// comparison reports whether two replies say the same.
+// comparison reports whether two replies are equivalent.
 type comparison func(a, b reply) bool
 
 // similar reports whether two replies have the same kinds and lengths, and same says so of their
@@ -98,15 +98,15 @@ func shape(a, b reply) bool {
 	return similar(a, b, func(a, b string) bool { return !isError || a == b })
 }
 
-// seconds and milliseconds are for numbers that depend on the present time.
+// seconds and milliseconds are for numbers that depend on the current time.
 func seconds(a, b reply) bool      { return near(a, b, 5) }
 func milliseconds(a, b reply) bool { return near(a, b, 5000) }
 
-func near(a, b reply, most float64) bool {
+func near(a, b reply, maxCount float64) bool {
 	return similar(a, b, func(a, b string) bool {
 		n, err := strconv.ParseFloat(a, 64)
 		m, err2 := strconv.ParseFloat(b, 64)
-		return a == b || err == nil && err2 == nil && n > 0 && m > 0 && math.Abs(n-m) <= most
+		return a == b || err == nil && err2 == nil && n > 0 && m > 0 && math.Abs(n-m) <= maxCount
 	})
 }
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// scriptWords make expressions of Lua. Each level is made of the one before. None prints the sign
-// of what is no number, an address or the order of a table's keys: these differ. -1 is no constant,
-// since Lua 5.1 takes every 0 of a script for -0 if constants make one.
+// scriptWords generate Lua expressions, each level from the one before. None prints the sign of
+// NaN, an address or a table's key order, since these differ. -1 is not a constant, since Lua 5.1
+// turns every 0 of a script into -0 if constant folding produces one.
 var scriptWords = map[string]string{
 	"ATOM": `0|1|2|3|7|10|0.5|"-#KEYS"|1234567.5|"KEYS[1]"|"ARGV[1]"|"#ARGV"|nil|true|false|
 		"'abc'"|"'10'"|"' 2 '"|"'a.b-c'"|"''"|"{}"|
@@ -35,7 +35,7 @@ var scriptWords = map[string]string{
 	// These return about n values.
 	"RESULTS": `"unpack({},1,n)"|"unpack(cjson.decode('['..('1,'):rep(n-1)..'1]'))"|"s:byte(1,n)"|
 		"cmsgpack.unpack(s)"|"struct.unpack(('b'):rep(n),s)"|"struct.unpack(('b'):rep(n),s,1)"`,
-	// No value between others becomes nil: how long such a table is, Lua leaves open.
+	// These make no holes, since Lua leaves the length of such a table undefined.
 	"STATEMENT": `"for i=1,3 do t[i]=" TERM " or i end "|
 		"for k,v in ipairs(" ATOM ") do t[k]=v end "|
 		"if " TERM " then t[1]=" TERM " or 1 end "|"local x=" TERM " t[#t+1]=x "|"t[#t]=" TERM " "|
@@ -58,8 +58,8 @@ var scriptSamples = []sample{
 	{`(evalsha|evalsha_ro) 2d3c8d0b3ba6e9c7aac2a3a4e4c5cb5a2a0f2c3e 0`, compiled(exact)},
 }
 
-// details are what errors of Lua tell more or less exactly: what is wrong with a script's syntax,
-// and the name of a value. The third is the sign of what is no number: processors differ in it.
+// details matches the parts of replies that may differ: syntax error texts, variable names in
+// errors, and the sign of NaN.
 var details = regexp.MustCompile(`(Error compiling script).*|` +
 	`\b[a-z]+ '[^']*' \((a [a-z]+ value)\)|[ -]*(nan)\b`)
 
@@ -77,8 +77,8 @@ func (r reply) withoutDetails() reply {
 	return r
 }
 
-// cutOff is a script that calls a command and then takes too much memory. The store has to take the
-// command back, so Redis does not get it at all.
+// cutOff is a script that calls a command and then exceeds the memory budget. The store must roll
+// the command back, so it is not sent to Redis.
 const cutOff = "redis.pcall(unpack(ARGV)) return ('x'):rep(2^30)"
 
 func isCutOff(args [][]byte) bool { return len(args) > 1 && string(args[1]) == cutOff }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// session is some commands from an empty store on.
+// session is a sequence of commands that starts from an empty store.
 type session struct {
 	protocol int // of the replies: 2 or 3
 	commands []command
@@ -24,7 +24,8 @@ var plain = regexp.MustCompile(`^[!-~]+$`)
 func (c command) String() string {
 	words := make([]string, len(c.args))
 	for i, arg := range c.args {
-		if words[i] = string(arg); !plain.Match(arg) {
+		words[i] = string(arg)
+		if !plain.Match(arg) {
 			words[i] = fmt.Sprintf("%q", arg)
 		}
 	}
@@ -36,7 +37,7 @@ type server interface {
 	run(s session) ([]reply, error)
 }
 
-// difference is where two servers do not say the same: at the last command of a session.
+// difference is a session whose last command gets different replies from two servers.
 type difference struct {
 	session
 	replies [2]reply
@@ -52,11 +53,11 @@ func (d *difference) String() string {
 	return b.String()
 }
 
-// sessionLength is how many commands run from an empty store on.
+// sessionLength is the number of commands in a session.
 const sessionLength = 400
 
-// drawSession draws the session of a seed: always the same.
-func (d *drawer) drawSession(seed uint64) session {
+// newSession generates a session deterministically from a seed.
+func (d *generator) newSession(seed uint64) session {
 	d.random = rand.New(rand.NewPCG(seed, 0))
 	s := session{protocol: 2 + int(seed%2)}
 	s.commands = append(s.commands, command{parse(eventsForm, nil)(d.random, nil), exact})
@@ -73,7 +74,8 @@ func compare(servers [2]server, s session) (*difference, error) {
 	var replies [2][]reply
 	for i, server := range servers {
 		var err error
-		if replies[i], err = server.run(s); err != nil {
+		replies[i], err = server.run(s)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -86,8 +88,8 @@ func compare(servers [2]server, s session) (*difference, error) {
 	return nil, nil
 }
 
-// shorten leaves out commands without which there still is a difference: first many at a time, then
-// one by one. It returns nil if the difference does not come again.
+// shorten minimizes a failing session by removing commands, first in large groups and then singly.
+// It returns nil if the difference does not reproduce.
 func shorten(servers [2]server, d *difference) (*difference, error) {
 	d, err := compare(servers, d.session)
 	for size := sessionLength / 2; size > 0 && d != nil && err == nil; size /= 2 {

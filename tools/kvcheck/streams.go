@@ -26,7 +26,8 @@ var streamWords = map[string]string{
 	"BUSY":     `x1|x1|x1|x2|KEY`, // groups need several commands on one key
 }
 
-// fillBlocks may add more entries than Redis packs together. How many is no argument: see spoil.
+// fillBlocks may fill several stream blocks. The count is not an argument, which spoil could
+// change.
 const fillBlocks = `"for i=1," (3|5|5|130|250) " do redis.call('xadd',KEYS[1],ARGV[1]..'-*','a',i) end"`
 
 // fillAhead lets a new stream choose an id while its last one is in the year 2286.
@@ -70,10 +71,10 @@ var streamSamples = []sample{
 	{`xinfo stream BUSY [full [count COUNT]]`, timesIn},
 }
 
-// timesIn compares replies that have times at the places of XPENDING and XINFO. How many nodes
-// Redis's tree has is left out. It may have one more key: Redis keeps a block that XTRIM empties
-// if its last entry was deleted before. A group's counts are left out: the store has those of
-// Redis 8, and Redis 7.0 miscounts. a is Redis's reply.
+// timesIn compares XPENDING and XINFO replies, with a tolerance for times. a is Redis's reply. It
+// ignores the number of tree nodes, and allows Redis one more tree key: Redis keeps a block emptied
+// by XTRIM if its last entry was deleted earlier. It also ignores group counters, which follow
+// Redis 8 in the store and are wrong in Redis 7.0.
 func timesIn(a, b reply) bool {
 	if len(a.items) == 0 || a.kind != b.kind || len(a.items) != len(b.items) {
 		return exact(a, b)

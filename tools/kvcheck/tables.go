@@ -11,14 +11,14 @@ import (
 
 // sample is a kind of command.
 type sample struct {
-	form string     // how it looks: see part
+	form string     // its grammar: see part
 	same comparison // of its replies
 }
 
 // table has the commands of one type of value.
 type table struct {
 	letter  string // of keys that have values of this type, mostly; "": any
-	weight  int    // how often its commands are drawn, compared with other tables
+	weight  int    // relative frequency of its commands
 	samples []sample
 	words   map[string]string // of its own: see words
 }
@@ -41,7 +41,7 @@ var tables = []table{
 	{"", 10, scriptSamples, scriptWords},
 }
 
-// words has the forms behind the words in capitals. There are two more: KEY is mostly a key of the
+// words defines the upper-case nonterminals. There are two more: KEY is usually a key of the
 // table's type, and ANY is a key of any type.
 var words = map[string]string{
 	"VALUE":   `INT|FLOAT|a|b|abc|"hello world"|""|"\xff\x00\x80"|ohmytext|mynewtext`,
@@ -51,7 +51,7 @@ var words = map[string]string{
 	"INDEX":   `0|0|1|2|3|5|8|-1|-2|-3|-5|-100|100|9223372036854775807|-9223372036854775808`,
 	"COUNT":   `0|1|1|2|2|3|5|-1|-3|100`,
 	"LETTERS": `{((a|b|c)+)+}`,
-	// Times are far away, so that no key ends while commands run.
+	// Deadlines are far away, so that no key expires during a session.
 	"SECONDS":      `1000|2000|100000|9223372036854775|9223372036854776|0`,
 	"MILLISECONDS": `1000000|2000000|9223372036854775807|9000000000000000000|-1`,
 	"SINCE1970":    `4000000000|5000000000`,
@@ -63,21 +63,21 @@ var words = map[string]string{
 const wrong = `""|a|-1|0|1.5|nan|" 1"|"1 "|"+1"|01|-0|0x10|"a\r\nb"|9223372036854775807|
 	9223372036854775808|-9223372036854775809|18446744073709551615|1e30`
 
-// drawer draws commands from all tables.
-type drawer struct {
+// generator generates random commands from all tables.
+type generator struct {
 	random *rand.Rand
 	wrong  part
-	kinds  [][]kind // of a table; one that is drawn more often is there more often
+	kinds  [][]kind // by table; each table is repeated according to its weight
 }
 
-// kind is a sample whose form was read.
+// kind is a sample with its parsed grammar.
 type kind struct {
-	draw part
-	same comparison
+	generate part
+	same     comparison
 }
 
-func newDrawer() *drawer {
-	d := &drawer{wrong: parse(wrong, nil)}
+func newGenerator() *generator {
+	d := &generator{wrong: parse(wrong, nil)}
 	var all []string
 	for _, t := range tables {
 		if t.letter != "" {
@@ -105,10 +105,10 @@ func newDrawer() *drawer {
 
 func keys(letter string) string { return strings.ReplaceAll("?1|?2|?3|?4", "?", letter) }
 
-func (d *drawer) command() command {
+func (d *generator) command() command {
 	kinds := d.kinds[d.random.IntN(len(d.kinds))]
 	k := kinds[d.random.IntN(len(kinds))]
-	args := k.draw(d.random, nil)
+	args := k.generate(d.random, nil)
 	if d.random.IntN(12) == 0 {
 		args = d.spoil(args)
 	}
@@ -121,9 +121,9 @@ func (d *drawer) command() command {
 	return command{args, k.same}
 }
 
-// spoil leaves out an argument, adds one or replaces one, but not the first key: tables choose keys
-// with care. Nor does it replace what SORT sorts by: if that names no keys, a set has any order.
-func (d *drawer) spoil(args [][]byte) [][]byte {
+// spoil drops, adds or replaces an argument. It spares the first key, which tables choose with
+// care, and SORT's BY pattern, without which the order of a set is undefined.
+func (d *generator) spoil(args [][]byte) [][]byte {
 	c := store.Lookup(args[0])
 	switch at := d.random.IntN(len(args)); {
 	case at == 0, c != nil && at == c.First, string(args[at-1]) == "by":

@@ -16,8 +16,8 @@ import (
 	"wirepaxos/bench/ports"
 )
 
-// patience bounds every wait. Machines are noisy.
-const patience = 5 * time.Minute
+// testTimeout bounds every wait. Machines are noisy.
+const testTimeout = 5 * time.Minute
 
 // store is `paxoskv local`.
 type store struct {
@@ -36,7 +36,8 @@ func startStore(t *testing.T) *store {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	s := &store{t: t, json: filepath.Join(dir, "replicas.json")}
-	if s.state, err = os.MkdirTemp("/dev/shm", "kvclients"); err != nil {
+	s.state, err = os.MkdirTemp("/dev/shm", "kvclients")
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(s.state) })
@@ -51,7 +52,7 @@ func startStore(t *testing.T) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	late := time.AfterFunc(patience, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	late := time.AfterFunc(testTimeout, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
@@ -68,7 +69,7 @@ func startStore(t *testing.T) *store {
 	return nil
 }
 
-// freePorts returns the first of three ports that are the test's own, as those for the log are.
+// freePorts reserves three client ports and their peer ports, and returns the first.
 func freePorts(t *testing.T) int {
 	t.Helper()
 	port, release, err := ports.Reserve()
@@ -121,7 +122,7 @@ func (s *store) kill(id int) {
 
 func (s *store) await(what string, holds func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			s.t.Fatalf("not in time: %s", what)
 		}

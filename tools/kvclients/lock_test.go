@@ -17,7 +17,7 @@ import (
 // lease is how long a lock lasts unless its holder refreshes it.
 const lease = 500 * time.Millisecond
 
-// span is from when to when a holder relied on the lock.
+// span is an interval in which a holder relied on the lock.
 type span struct{ from, to time.Time }
 
 // worker takes the lock again and again, and notes when it held it.
@@ -46,7 +46,8 @@ func (w *worker) work(ctx context.Context) {
 		w.t.Errorf("the lock was lost %v before its end", time.Until(ends))
 	}
 	time.Sleep(rand.N(10 * time.Millisecond))
-	if s.to = time.Now(); s.to.After(ends) {
+	s.to = time.Now()
+	if s.to.After(ends) {
 		s.to = ends
 	}
 	_ = lock.Release(ctx) // else it ends by itself
@@ -58,7 +59,7 @@ func (w *worker) work(ctx context.Context) {
 // Whoever takes a lock on any replica holds it alone, while replicas are killed.
 func (s *store) testLock(t *testing.T) {
 	s.t = t
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var workers []*worker
 	var running sync.WaitGroup

@@ -68,11 +68,11 @@ func runRQ(t *testing.T, address string, interrupt func()) int {
 // runProgram runs an application that says "busy" to be interrupted, and goes on at the end of its
 // input. Its last line is "done N".
 func runProgram(t *testing.T, interrupt func(), args ...string) (accepted int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	var troubles strings.Builder
+	var failures strings.Builder
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stderr, cmd.SysProcAttr = &troubles, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr, cmd.SysProcAttr = &failures, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -94,13 +94,13 @@ func runProgram(t *testing.T, interrupt func(), args ...string) (accepted int) {
 	}
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("%v (%v); its last words:\n%s", err, ctx.Err(),
-			troubles.String()[max(troubles.Len()-3000, 0):])
+			failures.String()[max(failures.Len()-3000, 0):])
 	}
 	return accepted
 }
 
 func runAsynq(t *testing.T, address string, interrupt func()) int {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	redis := asynq.RedisClientOpt{Addr: address}
 	busy, back := make(chan struct{}, 1), make(chan struct{})
@@ -154,7 +154,8 @@ func addTasks(ctx context.Context, client *asynq.Client, back chan struct{}) (id
 		}
 		task := asynq.NewTask("count", []byte(strconv.Itoa(n)), asynq.Retention(time.Hour))
 		if info, err := client.Enqueue(task); err == nil {
-			if ids, n = append(ids, info.ID), n+1; isBack {
+			ids, n = append(ids, info.ID), n+1
+			if isBack {
 				afterwards++
 			}
 		}

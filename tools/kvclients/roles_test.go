@@ -58,11 +58,12 @@ var libraries = []library{
 func need(t *testing.T, dir, what string, commands ...[]string) string {
 	var why string
 	for _, args := range commands {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		c := exec.CommandContext(ctx, args[0], args[1:]...)
 		c.Dir, c.WaitDelay = dir, time.Second
 		out, err := c.CombinedOutput()
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return args[0]
 		}
 		first, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
@@ -82,7 +83,7 @@ type crowd struct {
 type progress struct {
 	node     int
 	answers  int    // in a row, from that node
-	troubles string // the latest
+	failures string // the latest
 }
 
 func (c *crowd) hear(line string) {
@@ -95,7 +96,7 @@ func (c *crowd) hear(line string) {
 	case p == nil:
 		fmt.Fprintln(os.Stderr, line)
 	case err != nil:
-		p.answers, p.troubles = 0, rest
+		p.answers, p.failures = 0, rest
 	case node != p.node:
 		p.node, p.answers = node, 1
 	default:
@@ -111,12 +112,13 @@ func (c *crowd) await(t *testing.T, gone int) (uses map[string]int) {
 	for _, p := range c.clients {
 		p.answers = 0
 	}
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(testTimeout); ; {
 		uses = map[string]int{}
 		var stuck []string
 		for name, p := range c.clients {
-			if uses[name] = p.node; p.answers < 3 || p.node == gone {
-				stuck = append(stuck, fmt.Sprintf("%s at %d: %s", name, p.node, p.troubles))
+			uses[name] = p.node
+			if p.answers < 3 || p.node == gone {
+				stuck = append(stuck, fmt.Sprintf("%s at %d: %s", name, p.node, p.failures))
 			}
 		}
 		if stuck == nil {
@@ -135,7 +137,8 @@ func (c *crowd) await(t *testing.T, gone int) (uses map[string]int) {
 func (c *crowd) start(t *testing.T, l library, dir string, own, shared []string) {
 	var args []string
 	if l.prepare != nil {
-		if t.Run(l.name, func(t *testing.T) { args = l.prepare(t, dir) }); args == nil {
+		t.Run(l.name, func(t *testing.T) { args = l.prepare(t, dir) })
+		if args == nil {
 			return
 		}
 	}

@@ -43,7 +43,7 @@ func (s *store) testRueidis(t *testing.T) {
 
 	// The holder of a lock learns by an invalidation that it was taken away.
 	locker, err := rueidislock.NewLocker(rueidislock.LockerOption{ClientOption: at(1),
-		KeyValidity: time.Hour, TryNextAfter: patience})
+		KeyValidity: time.Hour, TryNextAfter: testTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,12 +29,12 @@ func (c *Config) chooseHosts() error {
 	return nil
 }
 
-// address returns the address at which clients find a port.
+// address returns the advertised address of a port.
 func (c *Config) address(port int) string {
 	return net.JoinHostPort(c.Announce, strconv.Itoa(port))
 }
 
-// bound returns the local address behind one that clients use.
+// bound returns the listen address for an advertised address.
 func (c *Config) bound(address string) string {
 	_, port, _ := net.SplitHostPort(address)
 	return net.JoinHostPort(c.Host, port)

@@ -1,5 +1,5 @@
-// Package local runs three replicas of paxoskv on this machine, a process each. It restarts those
-// that die, or cannot start.
+// Package local, which only serves the programs, runs three paxoskv replicas as processes on this
+// machine. It restarts those that crash or fail to start.
 package local
 
 import (
@@ -25,15 +25,15 @@ type Config struct {
 	Port         int    // for clients, of the first replica; the others have the next ones
 	SentinelPort int    // likewise; 0: 10,000 higher, or any that is free
 	Host         string // that clients' ports are bound to; "": 127.0.0.1
-	Announce     string // host that Sentinels tell clients; "": Host, or this machine's address
+	Announce     string // host that Sentinels advertise; "": Host, or this machine's address
 	PasswordFile string // "": clients need none, and Host must be the loopback
 	StateDir     string
-	Forget       bool      // the data goes at the end
+	Forget       bool      // delete the data on exit
 	JSON         string    // file that tells which replicas run; "": none
-	Out          io.Writer // gets what the replicas say
+	Out          io.Writer // receives the replicas' output
 }
 
-// local is the replicas that run.
+// local supervises the running replicas.
 type local struct {
 	Config
 	file  string     // of the cluster
@@ -42,8 +42,8 @@ type local struct {
 
 	mu       sync.Mutex
 	replicas [Replicas]Replica
-	ready    bool // clients have been told to come
-	outdated bool // the JSON file is
+	ready    bool // readiness has been reported
+	outdated bool // the JSON file needs rewriting
 }
 
 // Run is Serve for callers that want the process ids alone.
@@ -59,11 +59,11 @@ func Run(ctx context.Context, c Config, ready func(pids []int)) error {
 
 // Serve runs the replicas until ctx ends. It calls ready once those that can run take commands.
 func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
-	if most := math.MaxUint16 - toLogPort - Replicas; c.Port < 1 || c.Port > most {
-		return fmt.Errorf("--port %d: choose one from 1 to %d", c.Port, most)
+	if limit := math.MaxUint16 - toLogPort - Replicas; c.Port < 1 || c.Port > limit {
+		return fmt.Errorf("--port %d: choose one from 1 to %d", c.Port, limit)
 	}
-	if most := math.MaxUint16 + 1 - Replicas; c.SentinelPort < 0 || c.SentinelPort > most {
-		return fmt.Errorf("--sentinel-port %d: choose one from 1 to %d", c.SentinelPort, most)
+	if limit := math.MaxUint16 + 1 - Replicas; c.SentinelPort < 0 || c.SentinelPort > limit {
+		return fmt.Errorf("--sentinel-port %d: choose one from 1 to %d", c.SentinelPort, limit)
 	}
 	err := c.chooseHosts()
 	if err != nil {
@@ -72,7 +72,7 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 	if err := os.MkdirAll(c.StateDir, 0o700); err != nil {
 		return fmt.Errorf("--state-dir: %w", err)
 	}
-	// Anyone can make a directory in /dev/shm before this does, and would read the data.
+	// Another user could create the directory in /dev/shm first, and then read the data.
 	var st unix.Stat_t
 	if err := unix.Lstat(c.StateDir, &st); err == nil && c.Forget && int(st.Uid) != os.Getuid() {
 		return fmt.Errorf("--memory: %s belongs to another user: choose another --port", c.StateDir)

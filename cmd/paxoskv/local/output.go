@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// output passes on what a replica says, in whole lines. At first it keeps them: why a replica
-// refuses to start is told once, however often it is tried.
+// output forwards a replica's output line by line. It buffers at first, so that a startup error is
+// printed once and not on every retry.
 type output struct {
 	to   io.Writer
 	mu   sync.Mutex
@@ -30,7 +30,7 @@ func (o *output) Write(line []byte) (int, error) {
 	return o.to.Write(line)
 }
 
-// pass passes on what was kept, and everything from now on.
+// pass flushes the buffer and stops buffering.
 func (o *output) pass() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

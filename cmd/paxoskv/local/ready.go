@@ -12,8 +12,8 @@ import (
 	"wirepaxos/cmd/paxoskv/resp"
 )
 
-// awaitReady returns the replicas that take commands, once all do that can run. It returns nil if
-// ctx ends before.
+// awaitReady waits until every replica that can start is serving, and returns those. It returns nil
+// if ctx ends first.
 func (l *local) awaitReady(ctx context.Context) []Replica {
 	for {
 		if serving := l.serving(); serving != nil {
@@ -23,7 +23,7 @@ func (l *local) awaitReady(ctx context.Context) []Replica {
 			for _, r := range l.replicas {
 				serves := slices.ContainsFunc(serving, func(s Replica) bool { return s.ID == r.ID })
 				if !serves && r.refusal != nil {
-					l.tellRefusal(&r)
+					l.printRefusal(&r)
 				}
 			}
 			return serving

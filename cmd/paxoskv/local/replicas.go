@@ -16,7 +16,7 @@ import (
 	"wirepaxos/paxos/child"
 )
 
-// Replica is what the JSON file says of one.
+// Replica is an entry of the JSON file.
 type Replica struct {
 	ID       int    `json:"id"`
 	Addr     string `json:"addr"`
@@ -24,11 +24,11 @@ type Replica struct {
 	PID      int    `json:"pid,omitempty"` // of its latest process
 	Running  bool   `json:"running"`       // that process has not ended
 
-	refusal error // why it did not start the last time that it ended, or nil
+	refusal error // its last startup error, or nil
 }
 
-// placeReplicas chooses the addresses. A Sentinel whose usual port is taken gets any other: those
-// who do not use it must not be stopped by it.
+// placeReplicas chooses the addresses. If a default Sentinel port is taken, any free port is used,
+// so that users who need no Sentinel are not blocked.
 func (l *local) placeReplicas() error {
 	for i := range l.replicas {
 		r := &l.replicas[i]
@@ -39,7 +39,8 @@ func (l *local) placeReplicas() error {
 		}
 		free, err := net.Listen("tcp", l.bound(r.Sentinel))
 		if err != nil {
-			if free, err = net.Listen("tcp", net.JoinHostPort(l.Host, "0")); err != nil {
+			free, err = net.Listen("tcp", net.JoinHostPort(l.Host, "0"))
+			if err != nil {
 				return fmt.Errorf("a port for a Sentinel: %w", err)
 			}
 		}
@@ -50,14 +51,14 @@ func (l *local) placeReplicas() error {
 }
 
 const (
-	longestPause = 5 * time.Second
-	// A replica that lived this long did not die from its start.
+	maxBackoff = 5 * time.Second
+	// A replica that ran this long had started successfully.
 	healthyAfter = 10 * time.Second
 )
 
-// keep starts a replica again and again until ctx ends. It returns an error if all have to end.
+// keep restarts a replica until ctx ends. An error means that all replicas must stop.
 func (l *local) keep(ctx context.Context, i int) error {
-	for pause := time.Duration(0); ; pause = min(2*pause+100*time.Millisecond, longestPause) {
+	for pause := time.Duration(0); ; pause = min(2*pause+100*time.Millisecond, maxBackoff) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -120,9 +121,8 @@ func (l *local) runOnce(ctx context.Context, i int) error {
 	return nil
 }
 
-// ended notes the end of a replica's process. The others go on without one that cannot run. Only
-// before they are ready it is an error if most cannot, or if another program has one of the ports
-// that clients are about to be given.
+// ended records that a replica exited. The others continue without it. Only during startup is it an
+// error if a majority cannot run, or if a client port is in use.
 func (l *local) ended(i int, refusal error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,12 +140,12 @@ func (l *local) ended(i int, refusal error) error {
 		return refusal
 	}
 	if l.ready && (before == nil || before.Error() != refusal.Error()) {
-		l.tellRefusal(r)
+		l.printRefusal(r)
 	}
 	return nil
 }
 
-func (l *local) tellRefusal(r *Replica) {
+func (l *local) printRefusal(r *Replica) {
 	fmt.Fprintf(l.Out, "paxoskv: replica %d cannot run, and is tried again: %v\n", r.ID, r.refusal)
 }
 

@@ -11,19 +11,20 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// The replicas talk through rings in shared memory, which are named after their cluster. Who runs
-// them holds the lock of a file beside the rings. node.RemoveRings removes that one too.
+// The replicas communicate through shared-memory rings named after the cluster. The supervisor
+// holds a lock file next to the rings, which node.RemoveRings also removes.
 const ringLock = "wirepaxos-%016x-local"
 
-// ringRoom is what shared memory must have free. The rings take 25 MB, and leave most to others.
-const ringRoom = 200 << 20
+// minSharedMemory is the free shared memory required. The rings take only 25 MB of it.
+const minSharedMemory = 200 << 20
 
-// claimRings returns the lock of a cluster's rings. It returns nil if they cannot be had: shared
-// memory is scarce, or a copy of the state directory runs. Then the replicas use UDP.
+// claimRings locks a cluster's rings. It returns nil if shared memory is scarce or a copy of the
+// state directory is running. The replicas then use UDP.
 func claimRings(cluster uint64) *os.File {
 	removeOrphans()
 	var disk unix.Statfs_t
-	if unix.Statfs(mem.DefaultDir, &disk) != nil || disk.Bavail*uint64(disk.Bsize) < ringRoom {
+	if unix.Statfs(mem.DefaultDir, &disk) != nil ||
+		disk.Bavail*uint64(disk.Bsize) < minSharedMemory {
 		return nil
 	}
 	return tryLock(filepath.Join(mem.DefaultDir, fmt.Sprintf(ringLock, cluster)), os.O_CREATE)

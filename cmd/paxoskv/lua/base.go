@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// baseFunctions are the globals that are functions. What reads files, or changes the environment of
-// a function, is missing as it is in Redis.
+// baseFunctions are the global functions. As in Redis, there are none that read files or change a
+// function's environment.
 var baseFunctions = map[string]Native{
 	"assert":         luaAssert,
 	"collectgarbage": luaCollect,
@@ -130,7 +130,7 @@ func luaPcall(c Call) []Value {
 	if err == nil {
 		return c.prepend(true, results)
 	}
-	if t, ok := err.Value.(*Table); ok { // Redis tells the text of its own errors
+	if t, ok := err.Value.(*Table); ok { // Redis returns its own errors as strings
 		if text := t.Get("err"); text != nil {
 			return c.all(false, text)
 		}
@@ -177,7 +177,7 @@ func luaUnpack(c Call) []Value {
 	if first > last {
 		return nil
 	}
-	if last-first >= c.mostResults(len(c.Args)) {
+	if last-first >= c.resultLimit(len(c.Args)) {
 		c.Fail("too many results to unpack")
 	}
 	c.Spend((last - first) / 2)
@@ -230,7 +230,7 @@ func luaToString(c Call) []Value {
 	return c.text(typeName(v) + ": " + c.address(v))
 }
 
-// address returns a number for an object, in the order in which scripts ask.
+// address returns a deterministic stand-in for an object's address, numbered by first use.
 func (r *Run) address(v Value) string {
 	n, ok := r.names[v]
 	if !ok {
@@ -261,16 +261,16 @@ func luaLoad(c Call) []Value {
 	}
 	var source strings.Builder
 	for {
-		switch piece := first(c.Call(function)).(type) {
+		switch part := first(c.Call(function)).(type) {
 		case nil:
 			return c.load(source.String(), name)
 		case string:
-			if piece == "" {
+			if part == "" {
 				return c.load(source.String(), name)
 			}
-			c.spendBytes(len(piece))
-			c.chargeWrite(len(piece))
-			source.WriteString(piece)
+			c.spendBytes(len(part))
+			c.chargeWrite(len(part))
+			source.WriteString(part)
 		default:
 			return c.all(nil, "reader function must return a string")
 		}

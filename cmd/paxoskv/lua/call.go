@@ -6,7 +6,7 @@ type Call struct {
 	Args []Value
 }
 
-// Call calls a function for a native one. The results are valid until the next call.
+// Call calls a function from a native function. The results are valid until the next call.
 func (c Call) Call(f Value, args ...Value) []Value {
 	if c.depth >= maxDepth {
 		panic(c.error(1, "C stack overflow"))
@@ -22,7 +22,7 @@ func (c Call) Call(f Value, args ...Value) []Value {
 	return results
 }
 
-// bytesPerCall is what a native function takes of the Go stack, at most.
+// bytesPerCall is an upper bound on a native function's Go stack use.
 const bytesPerCall = 2000
 
 // Fail raises an error that tells where the function was called.
@@ -41,7 +41,8 @@ func (c Call) failArgument(i int, why string) {
 		name = "?"
 	}
 	if at.kind == "method" {
-		if i--; i == 0 {
+		i--
+		if i == 0 {
 			c.Fail("calling '%s' on bad self (%s)", name, why)
 		}
 	}

@@ -40,18 +40,18 @@ const (
 // compiler compiles one function.
 type compiler struct {
 	*Environment
-	source  string
-	chunk   string
-	names   map[string]*local // the innermost variable of each name, in all functions
-	visible []*local
-	slots   int      // in use
-	most    int      // slots
-	outer   []*local // of surrounding functions
-	rest    bool
-	loops   int
-	steps   int // of the present block
-	level   int // of nesting
-	deepest int
+	source   string
+	chunk    string
+	names    map[string]*local // the innermost variable of each name, in all functions
+	visible  []*local
+	slots    int      // in use
+	maxSlots int      // the highest value of slots
+	outer    []*local // of surrounding functions
+	rest     bool
+	loops    int
+	steps    int // of the current block
+	level    int // of nesting
+	deepest  int
 }
 
 // local is a variable.
@@ -64,7 +64,7 @@ type local struct {
 	uses   []use  // by the inner functions that are being compiled, the innermost last
 }
 
-// use is the place of a variable in compiler.outer.
+// use is the index of a variable in compiler.outer.
 type use struct {
 	by    *compiler
 	place int
@@ -73,12 +73,12 @@ type use struct {
 // maxLevel bounds how deeply a source can be nested, and with it the stack that it takes.
 const maxLevel = 1000
 
-// bytesPerLevel is what a level of nesting takes of the Go stack, at most.
+// bytesPerLevel is an upper bound on the Go stack used by one level of nesting.
 const bytesPerLevel = 400
 
 type compileError struct{ error }
 
-// maxText is how long a text may be. The parser takes up to 500 bytes of memory for each of it.
+// maxText bounds the source's length. The parser uses up to 500 bytes of memory for each byte.
 const maxText = 256 << 10
 
 // Compile returns the function of a text. Errors name its source: that is "@" and a name, or any
@@ -106,7 +106,7 @@ func (e *Environment) Compile(text, source string) (f *Function, err error) {
 	return &Function{body: c.body(nil, nodes)}, nil
 }
 
-// chunkName returns how errors call a chunk.
+// chunkName returns a chunk's name for error messages.
 func chunkName(name string) string {
 	if rest, ok := strings.CutPrefix(name, "="); ok {
 		return rest
@@ -121,12 +121,12 @@ func chunkName(name string) string {
 	return `[string "` + line + `"]`
 }
 
-// parserWords has Lua's words for what the parser says.
+// parserWords translates the parser's messages into Lua's.
 var parserWords = strings.NewReplacer(
 	"syntax error", "unexpected symbol", "parse error", "'=' expected",
 	"unterminated multiline", "unfinished long", "unterminated", "unfinished")
 
-// syntaxError tells an error of the parser as Lua does.
+// syntaxError formats a parser error as Lua does.
 func syntaxError(err error, chunk string) error {
 	var e *parse.Error
 	if !errors.As(err, &e) {
@@ -152,8 +152,8 @@ func (c *compiler) body(parameters []string, nodes []ast.Stmt) *body {
 		b.parameters = append(b.parameters, c.declare(name))
 	}
 	b.run = c.block(nodes)
-	b.slots = c.most
-	b.stack = (c.deepest-level+2)*bytesPerLevel + 16*c.most
+	b.slots = c.maxSlots
+	b.stack = (c.deepest-level+2)*bytesPerLevel + 16*c.maxSlots
 	return b
 }
 
@@ -162,7 +162,7 @@ func (c *compiler) function(e *ast.FunctionExpr) expression {
 	inner := &compiler{Environment: c.Environment, source: c.source, chunk: c.chunk, names: c.names,
 		rest: e.ParList.HasVargs, level: c.level}
 	b := inner.body(e.ParList.Names, e.Stmts)
-	from := make([]int32, len(inner.outer)) // a slot, or the complement of a place
+	from := make([]int32, len(inner.outer)) // a slot, or the complement of an upvalue index
 	c.outer = slices.Grow(c.outer, len(inner.outer))
 	for i, l := range inner.outer {
 		l.uses = l.uses[:len(l.uses)-1]
@@ -192,7 +192,7 @@ func (c *compiler) declare(name string) *local {
 	c.names[name] = l
 	c.visible = append(c.visible, l)
 	c.slots++
-	c.most = max(c.most, c.slots)
+	c.maxSlots = max(c.maxSlots, c.slots)
 	return l
 }
 
@@ -208,8 +208,7 @@ func (l *local) set(f *frame, v Value) {
 // lookUp returns the variable that a name means here, or nil if it is a global.
 func (c *compiler) lookUp(name string) *local { return c.names[name] }
 
-// find returns the slot of a variable of this function, or its place among those of the surrounding
-// functions. The other one is -1.
+// find returns a variable's local slot or its upvalue index. The other result is -1.
 func (c *compiler) find(l *local) (slot, place int) {
 	if l.owner == c {
 		return l.slot, -1

@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// What operations cost from strictLevel on, on top of what they spend at every level. A step stands
-// for at most some tens of nanoseconds, or for 4 bytes that stay in use. The prices decide how a
-// script ends, so a change of them needs a new level. Short strings and few arguments cost nothing
-// here: the steps of the statement cover them.
+// Additional costs from strictLevel on. A step is at most some tens of nanoseconds, or 4 retained
+// bytes. Costs decide whether a script completes, so changing them needs a new feature level. Short
+// strings and few arguments are free here, since the statement's steps cover them.
 const (
 	scannedPerStep = 32 // bytes that are compared, hashed or searched
 	parsedPerStep  = 2  // bytes that are read one by one
-	writtenPerStep = 2  // bytes in a buffer that grows: for the copies that it leaves behind
+	writtenPerStep = 2  // bytes appended to a growing buffer, to cover reallocation
 	freeValues     = 8  // arguments or results of a call
-	fractionSteps  = 8  // for writing a number that is no integer
+	fractionSteps  = 8  // for formatting a non-integer
 )
 
 // charge is Spend from strictLevel on.
@@ -110,7 +109,7 @@ func (r *Run) parseNumber(s string) (f float64, ok bool) {
 	return f, ok
 }
 
-// chargeDecimal pays for an exact conversion between a number and so many decimal digits. That
+// chargeDecimal pays for an exact conversion between a number and its decimal digits. That
 // shifts all digits, of which strconv keeps up to 800, by the binary exponent.
 func (r *Run) chargeDecimal(f float64, digits int) {
 	_, exponent := math.Frexp(f)

@@ -85,8 +85,8 @@ func (c *costly) evaluate(text string) (v Value) {
 	return v
 }
 
-// each draws values for an operation, and visits the scripts: all, or a sample of so many. Equal
-// strings in different places do not share their memory, which would make comparing them free.
+// each generates operands for an operation, and visits all scripts or a sample of the given size.
+// Equal strings do not share memory, which would make comparing them free.
 func (c *costly) each(operation string, sample int, visit func(string, *Function)) {
 	var kinds []string
 	body := placeholder.ReplaceAllStringFunc(operation, func(kind string) string {
@@ -155,16 +155,16 @@ func (c *costly) measure(f *Function, steps int) (w work) {
 	return w
 }
 
-// What a step may stand for. Work that allocates nothing has no count. Its unit is a step of an
-// empty loop on the same thread.
+// Upper bounds on the work of one step. Time is measured relative to a step of an empty loop on the
+// same thread.
 const (
 	maxBytesPerStep = 32
 	maxLargePerStep = 16
 	maxLoopsPerStep = 30
 )
 
-// check runs a script with so many steps, and reports work that it did not pay for. The runtime
-// only ever adds to a measurement, so one good attempt is enough.
+// check runs a script with a step budget, and reports uncharged work. Noise only adds to a
+// measurement, so one good attempt is enough.
 func (c *costly) check(name string, f *Function, steps int) (w work) {
 	var loops float64
 	for range 20 {
@@ -181,7 +181,7 @@ func (c *costly) check(name string, f *Function, steps int) (w work) {
 	return w
 }
 
-// repeated calls f, whatever errors it raises, until it has taken so many steps.
+// repeated calls f, ignoring its errors, until it has used the given steps.
 func repeated(f *Function, steps int) *Function {
 	return NewFunction(func(c Call) []Value {
 		for end := c.left - steps; c.left > end; {
@@ -257,8 +257,8 @@ func TestMemoryIsPaidFor(t *testing.T) {
 	}
 }
 
-// TestStepsOfEachLevel has checksums of what the operations cost. Steps are a rule of the log: only
-// a change of testdata/costs.txt alone may change the checksums.
+// TestStepsOfEachLevel pins the costs of operations, which are fixed for each feature level. The
+// checksums may only change together with testdata/costs.txt.
 func TestStepsOfEachLevel(t *testing.T) {
 	for level, want := range map[uint32]uint32{3: 0x7f5b6f4a, 4: 0x8dbf4b5a} {
 		c, sum := newCostly(t, level, small), fnv.New32()

@@ -86,7 +86,8 @@ func (c *compiler) site(node ast.Expr) *site {
 	case *ast.IdentExpr:
 		at.name, at.kind = n.Value, "global"
 		if l := c.lookUp(n.Value); l != nil {
-			if at.kind = "local"; l.owner != c {
+			at.kind = "local"
+			if l.owner != c {
 				at.kind = "upvalue"
 			}
 		}
@@ -112,7 +113,7 @@ func (c *compiler) field(n *ast.AttrGetExpr) expression {
 	}
 }
 
-// values compiles a list of expressions. A first value of its own may come before: see call.
+// values compiles a list of expressions, optionally preceded by first: see call.
 func (c *compiler) values(first expression, nodes []ast.Expr) expressions {
 	var rest expressions
 	if n := len(nodes); n > 0 && isOpen(nodes[n-1]) {
@@ -136,7 +137,7 @@ func (c *compiler) values(first expression, nodes []ast.Expr) expressions {
 		if rest == nil {
 			return values
 		}
-		more := rest(f) // perhaps in the room that take returns next
+		more := rest(f) // may alias the slice that take returns next
 		f.Spend(len(more))
 		joined := f.take(len(all) + len(more))
 		copy(joined[len(all):], more)

@@ -6,8 +6,8 @@ import (
 	"wirepaxos/cmd/paxoskv/lua/internal/libm"
 )
 
-// elementary returns a function of the library "math". Its version from package math gives other
-// bits on other CPUs. It remains for the log entries of the levels before strictLevel.
+// elementary returns a function of the "math" library. The version from Go's package math differs
+// between CPUs, and is kept only for log entries below strictLevel.
 func elementary(portable, before func(x float64) float64) Native {
 	return func(c Call) []Value {
 		x := c.number(1)
@@ -19,7 +19,7 @@ func elementary(portable, before func(x float64) float64) Native {
 	}
 }
 
-// elementarySteps is the price of a function of package libm.
+// elementarySteps is the cost of a function of package libm.
 const elementarySteps = 16
 
 var (

@@ -21,8 +21,8 @@ func buildDigest(t *testing.T, env ...string) string {
 	return program
 }
 
-// checkDigest compares what the command prints with the checksums of level 4. They are a rule of
-// the log: other results need another level.
+// checkDigest compares the command's output with the checksums of level 4. Different results need a
+// new feature level.
 func checkDigest(t *testing.T, command ...string) {
 	t.Helper()
 	want, err := os.ReadFile("testdata/digest/level4.txt")

@@ -20,7 +20,8 @@ func parseDirective(s string) (d directive, rest string, ok bool) {
 	d.width, rest = digits(rest)
 	d.precision = -1
 	if after, dot := strings.CutPrefix(rest, "."); dot {
-		if d.precision, rest = digits(after); d.precision < 0 {
+		d.precision, rest = digits(after)
+		if d.precision < 0 {
 			d.precision = 0
 		}
 	}
@@ -74,7 +75,8 @@ func stringFormat(c Call) []Value {
 			rest = after[1:]
 			continue
 		}
-		if arg++; arg > len(c.Args) {
+		arg++
+		if arg > len(c.Args) {
 			c.failArgument(arg, "no value")
 		}
 		d, letters, ok := parseDirective(after)
@@ -145,7 +147,7 @@ func (d directive) integerFlags(flags string) string {
 	return flags
 }
 
-// EndAtZero returns what C takes for the string.
+// EndAtZero truncates s at its first zero byte, as C does.
 func EndAtZero(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
@@ -153,11 +155,11 @@ func EndAtZero(s string) string {
 
 // pad fills a string up with spaces. It counts bytes.
 func (d directive) pad(s string) string {
-	room := strings.Repeat(" ", max(d.width-len(s), 0))
+	padding := strings.Repeat(" ", max(d.width-len(s), 0))
 	if strings.Contains(d.flags, "-") {
-		return s + room
+		return s + padding
 	}
-	return room + s
+	return padding + s
 }
 
 // quote writes a string as a literal of Lua.

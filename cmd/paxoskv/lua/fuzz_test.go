@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzScript looks for scripts that panic or hang, and for those that do not end twice alike.
+// FuzzScript looks for scripts that panic, hang or are not deterministic.
 func FuzzScript(f *testing.F) {
 	for _, name := range []string{"testdata/scripts.lua", "testdata/hostile.lua"} {
 		data, err := os.ReadFile(name)

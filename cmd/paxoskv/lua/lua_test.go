@@ -126,7 +126,8 @@ func TestTable(t *testing.T) {
 			} else {
 				model[key] = value
 			}
-			if table.Set(key, value); table.Get(key) != value {
+			table.Set(key, value)
+			if table.Get(key) != value {
 				t.Fatalf("%v is %v, want %v", key, table.Get(key), value)
 			}
 		}
@@ -138,7 +139,8 @@ func checkTable(t *testing.T, table *Table, model map[Value]Value) {
 	t.Helper()
 	met := 0
 	for k, v, _, _ := table.next(nil); k != nil; k, v, _, _ = table.next(k) {
-		if met++; model[k] != v || table.Get(k) != v {
+		met++
+		if model[k] != v || table.Get(k) != v {
 			t.Fatalf("%v is %v, want %v", k, v, model[k])
 		}
 		table.Set(k, nil) // which a script may do meanwhile

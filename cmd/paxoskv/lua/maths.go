@@ -85,23 +85,23 @@ func mathModf(c Call) []Value {
 }
 
 func mathMax(c Call) []Value {
-	most := c.number(1)
+	highest := c.number(1)
 	for i := range c.Args {
-		if f := c.number(i + 1); f > most {
-			most = f
+		if f := c.number(i + 1); f > highest {
+			highest = f
 		}
 	}
-	return c.one(number(most))
+	return c.one(number(highest))
 }
 
 func mathMin(c Call) []Value {
-	least := c.number(1)
+	lowest := c.number(1)
 	for i := range c.Args {
-		if f := c.number(i + 1); f < least {
-			least = f
+		if f := c.number(i + 1); f < lowest {
+			lowest = f
 		}
 	}
-	return c.one(number(least))
+	return c.one(number(lowest))
 }
 
 func mathSeed(c Call) []Value {

@@ -2,7 +2,7 @@ package lua
 
 import "math"
 
-// metatable returns what decides about a value's operators, or nil.
+// metatable returns a value's metatable, or nil.
 func (r *Run) metatable(v Value) *Table {
 	switch v := v.(type) {
 	case *Table:
@@ -43,7 +43,7 @@ func first(values []Value) Value {
 // maxLoop bounds a chain of __index or __newindex, as MAXTAGLOOP does.
 const maxLoop = 100
 
-// chainSteps is the price of going from one table of such a chain to the next.
+// chainSteps is the cost of going from one table of such a chain to the next.
 const chainSteps = 3
 
 // index returns the value of a key of any value.
@@ -104,7 +104,7 @@ func (f *frame) setIndex(at *site, o, key, value Value) {
 	panic(f.error(1, "loop in settable"))
 }
 
-// setRaw assigns for a script, which pays for the room. The level is that of an error.
+// setRaw assigns without metamethods, and charges for the memory. level is as in Run.error.
 func (r *Run) setRaw(level int, t *Table, key, value Value) {
 	if t.readonly {
 		panic(r.error(level, "Attempt to modify a readonly table"))
@@ -112,7 +112,7 @@ func (r *Run) setRaw(level int, t *Table, key, value Value) {
 	r.put(t, key, value)
 }
 
-// put assigns and spends what that costs. A new key takes the most.
+// put assigns and charges for it. A new key costs the most.
 func (r *Run) put(t *Table, key, value Value) {
 	size := len(t.pairs)
 	r.set(t, key, value)

@@ -55,8 +55,8 @@ func (c Call) pack(out []byte, v Value, depth int) []byte {
 	return append(out, 0xc0)
 }
 
-// packSize writes a size: in the first byte if it is less than few, else behind it. Without a code
-// for one byte, that is 0.
+// packSize writes a size: within the type byte if it is less than few, otherwise after it. one is 0
+// if the type has no one-byte size.
 func packSize(out []byte, n int, fixed byte, few int, one, two byte) []byte {
 	switch {
 	case n < few:
@@ -118,7 +118,7 @@ func (c Call) packTable(out []byte, t *Table, depth int) []byte {
 	return out
 }
 
-// unpackFrom returns where to go on, or -1 at the end, and then the values.
+// unpackFrom returns the next offset, or -1 at the end, followed by the values.
 func (c Call) unpackFrom(limit, offset int) []Value {
 	size := len(c.string(1))
 	switch {
@@ -137,7 +137,7 @@ func (c Call) unpackFrom(limit, offset int) []Value {
 func (c Call) unpackMany(limit, offset int) (results []Value, end int) {
 	r := msgpackReader{c, c.string(1)[offset:], 0}
 	for ; limit > 0 && r.data != ""; limit-- {
-		if len(results) >= c.mostResults(1) {
+		if len(results) >= c.resultLimit(1) {
 			c.Fail("too many results to unpack")
 		}
 		results = append(results, r.value())
@@ -155,12 +155,12 @@ func (r *msgpackReader) take(n int) string {
 	if n > len(r.data) {
 		r.Fail("Missing bytes in input.")
 	}
-	piece := r.data[:n]
+	part := r.data[:n]
 	r.data = r.data[n:]
-	return piece
+	return part
 }
 
-// integer reads a number of so many bytes.
+// integer reads a number of size bytes.
 func (r *msgpackReader) integer(size int) (n uint64) {
 	for _, b := range []byte(r.take(size)) {
 		n = n<<8 | uint64(b)
@@ -209,7 +209,8 @@ func (r *msgpackReader) value() Value {
 }
 
 func (r *msgpackReader) table(n int, pairs bool) Value {
-	if r.depth++; r.depth > maxUnpacked {
+	r.depth++
+	if r.depth > maxUnpacked {
 		r.Fail("stack overflow (in function mp_decode_to_lua_type)")
 	}
 	r.spendBytes(96)

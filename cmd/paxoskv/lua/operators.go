@@ -61,7 +61,7 @@ var arithmetics = map[string]struct {
 	"u": {func(_ *Run, x, _ float64) float64 { return -x }, "__unm"},
 }
 
-// modulo rounds the product, so that no architecture joins it with the difference.
+// modulo rounds the product, so that no architecture uses a fused multiply-add.
 func modulo(x, y float64) float64 { return x - float64(math.Floor(x/y)*y) }
 
 func (c *compiler) arithmetic(operator string, lhs, rhs ast.Expr) expression {
@@ -83,8 +83,10 @@ func (c *compiler) arithmetic(operator string, lhs, rhs ast.Expr) expression {
 		if ok && too {
 			return number(do(f.Run, a, b))
 		}
-		if a, ok = f.toNumber(x); ok {
-			if b, too = f.toNumber(y); too {
+		a, ok = f.toNumber(x)
+		if ok {
+			b, too = f.toNumber(y)
+			if too {
 				return number(do(f.Run, a, b))
 			}
 		}

@@ -2,8 +2,8 @@ package lua
 
 import "strings"
 
-// matcher matches a pattern of Lua from one place of a text. Every step of its search costs one, so
-// a pattern that would search for ever ends the script.
+// matcher matches a Lua pattern at one position of a text. Each step is charged, so runaway
+// backtracking aborts the script.
 type matcher struct {
 	Call
 	text, pattern string
@@ -26,7 +26,8 @@ const (
 
 // match returns where the rest of the pattern, from p on, ends if it matches at s, or -1.
 func (m *matcher) match(s, p int) int {
-	if m.depth++; m.depth > maxNesting {
+	m.depth++
+	if m.depth > maxNesting {
 		m.Fail("pattern too complex")
 	}
 	defer func() { m.depth-- }()
@@ -141,7 +142,8 @@ func (m *matcher) balanced(s int, open, shut byte) int {
 		m.Spend(1)
 		switch m.text[i] {
 		case shut:
-			if level--; level == 0 {
+			level--
+			if level == 0 {
 				return i + 1
 			}
 		case open:
@@ -216,7 +218,8 @@ func (m *matcher) classEnd(p int) int {
 		}
 		return p + 2
 	case '[':
-		if p++; p < len(m.pattern) && m.pattern[p] == '^' {
+		p++
+		if p < len(m.pattern) && m.pattern[p] == '^' {
 			p++
 		}
 		for n := 0; n == 0 || p >= len(m.pattern) || m.pattern[p] != ']'; n++ {
@@ -226,7 +229,8 @@ func (m *matcher) classEnd(p int) int {
 			if p < len(m.pattern) && m.pattern[p] == '%' {
 				p++
 			}
-			if p++; p > len(m.pattern) {
+			p++
+			if p > len(m.pattern) {
 				m.Fail("malformed pattern (missing ']')")
 			}
 		}
@@ -255,14 +259,16 @@ func (m *matcher) single(s, p, end int) bool {
 func (m *matcher) inSet(c byte, p, end int) bool {
 	m.Spend((end - p) / 8)
 	found := true
-	if p++; m.pattern[p] == '^' {
+	p++
+	if m.pattern[p] == '^' {
 		found = false
 		p++
 	}
 	for ; p < end; p++ {
 		switch {
 		case m.pattern[p] == '%':
-			if p++; inClass(c, m.pattern[p]) {
+			p++
+			if inClass(c, m.pattern[p]) {
 				return found
 			}
 		case p+2 < end && m.pattern[p+1] == '-':
@@ -277,8 +283,8 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return !found
 }
 
-// inClass reports whether c is of the class of a letter such as the d of %d. A capital means the
-// others, and what is no letter of a class means itself.
+// inClass reports whether c is in a class such as %d. An upper-case letter negates the class, and
+// any other character matches itself.
 func inClass(c, class byte) bool {
 	var is bool
 	letter, digit := c|0x20 >= 'a' && c|0x20 <= 'z', c >= '0' && c <= '9'

@@ -6,23 +6,23 @@ import (
 	"strconv"
 )
 
-// Run is a script that runs. One Run serves one script after another.
+// Run is the execution state of a script. It can be reused for one script after another.
 type Run struct {
-	// Host is what native functions need to know of their program.
+	// Host is the embedding program's context for native functions.
 	Host any
 	// Random returns the source of math.random.
 	Random func() *rand.Rand
-	// Level is that of the store: what a script does must not change within one.
+	// Level is the store's feature level. A script's behaviour must not change within a level.
 	Level uint32
 
-	env   *Environment
-	left  int     // steps; fewer than 0: the script ends
-	stack int     // bytes of the Go stack and of slots in use, roughly
-	depth int     // native functions that call functions
-	free  []Value // for slots and arguments
-	least int     // the shortest that free was
-	frame *frame  // of the Lua function that runs; nil: a native function called this one
-	spare *frame  // for the next call
+	env     *Environment
+	left    int     // steps; fewer than 0: the script ends
+	stack   int     // bytes of the Go stack and of slots in use, roughly
+	depth   int     // native functions that call functions
+	free    []Value // for slots and arguments
+	minFree int     // low watermark of len(free)
+	frame   *frame  // of the Lua function that runs; nil: a native function called this one
+	spare   *frame  // for the next call
 
 	names  map[Value]int // numbers of objects that were printed
 	json   jsonOptions
@@ -43,7 +43,7 @@ type frame struct {
 	caller  *frame
 }
 
-// site is a place in a source, with what is called or used there.
+// site is a source position, with the name that is called or used there.
 type site struct {
 	line int
 	kind string // local, upvalue, global, field, method, or "" for an expression without a name
@@ -80,31 +80,31 @@ func (e *Error) Error() string {
 	return typeName(e.Value)
 }
 
-// CutOff reports whether the script was ended from outside, by an error that it could not catch.
+// CutOff reports whether the script was aborted by an error that it could not catch.
 func (e *Error) CutOff() bool { return e.final }
 
-// Do calls a function and hands its results to use, which may spend steps and raise errors, too.
-// Together they may take so many steps: one is some nanoseconds, or 4 bytes.
+// Do calls a function and passes its results to use, which may also spend steps and raise errors.
+// Both share the budget steps. A step is a few nanoseconds, or 4 bytes.
 func (r *Run) Do(f *Function, steps int, use func(results []Value)) (err *Error) {
 	free := r.free
 	if free == nil {
 		free = make([]Value, chunkValues)
 	}
 	*r = Run{Host: r.Host, Random: r.Random, Level: r.Level, env: r.env, left: steps, free: free,
-		least: len(free), json: newJSON()}
+		minFree: len(free), json: newJSON()}
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.caught(p)
 		}
-		clear(free[:len(free)-r.least])
+		clear(free[:len(free)-r.minFree])
 		r.free, r.frame, r.spare = free, nil, nil
 	}()
 	use(r.call(f, nil))
 	return nil
 }
 
-// caught returns the error of a panic. One that is not a script's is a mistake in this package. It
-// is the same on every replica, and ends the script alone.
+// caught converts a panic to an error. Any panic but a script's error is a bug in this package. It
+// occurs on every replica, and aborts only the script.
 func (r *Run) caught(p any) *Error {
 	if e, ok := p.(*Error); ok {
 		return e
@@ -116,7 +116,8 @@ func (r *Run) caught(p any) *Error {
 
 // Spend takes steps from the script. It ends the script if there are none left.
 func (r *Run) Spend(steps int) {
-	if r.left -= steps; r.left < 0 || steps < 0 {
+	r.left -= steps
+	if r.left < 0 || steps < 0 {
 		r.left = -1
 		e := r.error(1, "the script ran for too long")
 		e.final = true
@@ -127,26 +128,26 @@ func (r *Run) Spend(steps int) {
 // Left returns how many steps the script has left, or had at its end. It is -1 after the last.
 func (r *Run) Left() int { return r.left }
 
-// spendBytes is Spend for something new of so many bytes.
+// spendBytes charges for allocating n bytes.
 func (r *Run) spendBytes(n int) { r.Spend(1 + n/4) }
 
-// take returns room for n values, until the caller gives r.free its old value. It is not cleared,
-// since results of the last call may lie there.
+// take allocates n values, valid until the caller restores r.free. They are not cleared, since they
+// may hold the results of the last call.
 func (r *Run) take(n int) []Value {
 	if n > len(r.free) {
 		r.Spend(chunkValues)
 		r.chargeValues(n)
-		r.free, r.least = make([]Value, max(n, chunkValues)), 0
+		r.free, r.minFree = make([]Value, max(n, chunkValues)), 0
 	}
 	values := r.free[:n:n]
 	r.free = r.free[n:]
-	r.least = min(r.least, len(r.free))
+	r.minFree = min(r.minFree, len(r.free))
 	return values
 }
 
-// mostResults returns how many values a native function may return, if Redis's has so many others
-// on its stack.
-func (r *Run) mostResults(others int) int {
+// resultLimit returns how many values a native function may return, given the number of other
+// values on its stack in Redis.
+func (r *Run) resultLimit(others int) int {
 	if r.Level < 1 {
 		return maxResults
 	}
@@ -242,8 +243,8 @@ func (r *Run) site() *site {
 	return r.frame.site
 }
 
-// error returns an error. Level 1 puts the place where it happens before a text, 2 that of the
-// caller, and so on.
+// error returns an error. Level 1 prefixes a string with the current source position, level 2 with
+// the caller's, and so on.
 func (r *Run) error(level int, v Value) *Error {
 	e := &Error{Value: v}
 	if r.frame != nil {
@@ -271,7 +272,7 @@ func (r *Run) fail(at *site, format string, args ...any) {
 	panic(r.error(1, r.sprintf(format, args...)))
 }
 
-// blame raises an error about the value of what is named at a site.
+// blame raises a type error that names the variable at a site.
 func (r *Run) blame(action string, v Value, at *site) {
 	if at.kind != "" {
 		r.fail(at, "attempt to %s %s '%s' (a %s value)", action, at.kind, at.name, typeName(v))

@@ -12,7 +12,7 @@ func (c *compiler) block(nodes []ast.Stmt) statement {
 	return c.sequence(nodes)
 }
 
-// scope ends the scope of what is declared meanwhile when its result is called.
+// scope opens a lexical scope, and returns the function that closes it.
 func (c *compiler) scope() (end func()) {
 	visible, slots := len(c.visible), c.slots
 	return func() {
@@ -23,7 +23,7 @@ func (c *compiler) scope() (end func()) {
 	}
 }
 
-// sequence compiles statements in the present scope.
+// sequence compiles statements in the current scope.
 func (c *compiler) sequence(nodes []ast.Stmt) statement {
 	around := c.steps
 	c.steps = 2

@@ -64,7 +64,7 @@ func stringSub(c Call) []Value {
 func stringByte(c Call) []Value {
 	s := c.string(1)
 	from, to := c.slice(s, 2, 1, c.longOr(2, 1))
-	if to-from > c.mostResults(len(c.Args)) {
+	if to-from > c.resultLimit(len(c.Args)) {
 		c.Fail("string slice too long")
 	}
 	c.chargeValues(to - from)
@@ -108,7 +108,7 @@ func (m *matcher) value(i, start, end int) Value {
 		if i > 0 {
 			m.Fail("invalid capture index")
 		}
-		return m.piece(start, end)
+		return m.substring(start, end)
 	}
 	switch part := m.captures[i]; part.size {
 	case position:
@@ -117,12 +117,12 @@ func (m *matcher) value(i, start, end int) Value {
 		m.Fail("unfinished capture")
 		return nil
 	default:
-		return m.piece(part.start, part.start+part.size)
+		return m.substring(part.start, part.start+part.size)
 	}
 }
 
-// piece returns a part of the text. It keeps the whole text in memory, so it costs no bytes.
-func (m *matcher) piece(start, end int) Value {
+// substring returns a part of the text. It shares the text's memory, so no bytes are charged.
+func (m *matcher) substring(start, end int) Value {
 	m.Spend(3)
 	return m.text[start:end]
 }
@@ -214,7 +214,8 @@ func stringGmatch(c Call) []Value {
 			m.captures = m.captures[:0]
 			from := start
 			end := m.match(from, 0)
-			if start++; end >= 0 {
+			start++
+			if end >= 0 {
 				start = max(end, start)
 				return m.values(from, end)
 			}
@@ -231,12 +232,12 @@ func stringGsub(c Call) []Value {
 	default:
 		c.failArgument(3, "string/function/table expected")
 	}
-	most := c.integerOr(4, len(m.text)+1)
+	limit := c.integerOr(4, len(m.text)+1)
 	pattern, anchored := strings.CutPrefix(m.pattern, "^")
 	first := len(m.pattern) - len(pattern)
 	var out []byte
 	s, count := 0, 0
-	for count < most && s <= len(m.text) {
+	for count < limit && s <= len(m.text) {
 		m.captures = m.captures[:0]
 		end := m.match(s, first)
 		if end >= 0 {
@@ -262,7 +263,7 @@ func stringGsub(c Call) []Value {
 	return c.two(string(out), number(float64(count)))
 }
 
-// add appends to a result, which has to be paid for before it is there.
+// add appends to a result, and charges before it allocates.
 func (m *matcher) add(out []byte, s string) []byte {
 	m.spendBytes(len(s))
 	m.chargeWrite(len(s))

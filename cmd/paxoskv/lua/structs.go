@@ -44,7 +44,8 @@ func (f *structFormat) number(otherwise int) int {
 	}
 	n := 0
 	for _, digit := range f.rest[:digits] {
-		if n = 10*n + int(digit-'0'); n > 1<<30 {
+		n = 10*n + int(digit-'0')
+		if n > 1<<30 {
 			f.Fail("integral size overflow")
 		}
 	}
@@ -52,7 +53,7 @@ func (f *structFormat) number(otherwise int) int {
 	return n
 }
 
-// next returns the next field, for data that has so many bytes already.
+// next returns the next field, aligned for the given offset.
 func (f *structFormat) next(offset int) (next field, more bool) {
 	for f.rest != "" {
 		f.Spend(1)
@@ -144,7 +145,8 @@ func structPack(c Call) []Value {
 			}
 			c.spendBytes(next.size)
 			c.chargeWrite(next.size)
-			if out = append(out, s[:next.size]...); next.letter == 's' {
+			out = append(out, s[:next.size]...)
+			if next.letter == 's' {
 				out = append(out, 0)
 			}
 		case 'f', 'd':
@@ -172,7 +174,7 @@ func structSize(c Call) []Value {
 	}
 }
 
-// structUnpack returns the values, and the place behind them.
+// structUnpack returns the values and the position after them.
 func structUnpack(c Call) []Value {
 	f := newStructFormat(c)
 	data, at := c.string(2), c.longOr(3, 1)-1
@@ -202,10 +204,10 @@ func structUnpack(c Call) []Value {
 		if next.size < 0 || at+next.size > len(data) {
 			c.failArgument(2, "data string too short")
 		}
-		if len(values) >= c.mostResults(len(c.Args)+1) {
+		if len(values) >= c.resultLimit(len(c.Args)+1) {
 			c.Fail("too many results to unpack")
 		}
-		piece := data[at : at+next.size]
+		part := data[at : at+next.size]
 		switch next.letter {
 		case 'x':
 		case 's':
@@ -218,18 +220,18 @@ func structUnpack(c Call) []Value {
 			values = append(values, data[at:at+end])
 			at += end + 1
 		case 'c':
-			values = append(values, piece)
+			values = append(values, part)
 		default:
-			values = append(values, f.read(next.letter, piece))
+			values = append(values, f.read(next.letter, part))
 		}
 		at += next.size
 	}
 }
 
 // read returns the number that some bytes stand for.
-func (f *structFormat) read(letter byte, piece string) Value {
+func (f *structFormat) read(letter byte, part string) Value {
 	var b [maxInteger]byte
-	size := copy(b[:], piece)
+	size := copy(b[:], part)
 	if f.big {
 		slices.Reverse(b[:size])
 	}
@@ -240,7 +242,7 @@ func (f *structFormat) read(letter byte, piece string) Value {
 		return number(float64(math.Float32frombits(uint32(value))))
 	case letter == 'd':
 		return number(math.Float64frombits(value))
-	case letter >= 'a': // small letters have a sign
+	case letter >= 'a': // lower-case letters are signed
 		return number(float64(int64(value<<unused) >> unused))
 	}
 	return number(float64(value))

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Table maps keys to values. Its order is that in which the keys came, after 1, 2, 3 and so on.
+// Table maps keys to values. It iterates over 1, 2, 3 and so on, then in insertion order.
 type Table struct {
 	array  []Value // the values of 1, 2, 3 and so on; the last is not nil
 	pairs  []pair  // the others
@@ -17,7 +17,7 @@ type Table struct {
 	readonly bool  // for scripts
 }
 
-// pair without a value was removed. It stays for those who iterate over the table meanwhile.
+// pair is a key and its value. A removed pair stays as a tombstone for running iterations.
 type pair struct{ key, value Value }
 
 // NewList returns a table with the values of 1, 2, 3 and so on.
@@ -27,10 +27,10 @@ func NewList(values []Value) *Table {
 	return t
 }
 
-// linear is up to how many pairs are searched one by one, without a map.
+// linear is the largest number of pairs that are searched without a map.
 const linear = 8
 
-// arrayIndex returns the place of a key in the array, or -1 if it cannot be there.
+// arrayIndex returns a key's index in the array, or -1 if it cannot be there.
 func arrayIndex(key Value) int {
 	if f, ok := key.(float64); ok && f >= 1 && f <= math.MaxInt32 && f == math.Trunc(f) {
 		return int(f) - 1
@@ -176,7 +176,7 @@ func (t *Table) add(key, value Value) {
 // Redis may find another one. That depends on how the keys collided in its table.
 func (t *Table) Len() int { return len(t.array) }
 
-// next returns the pair after key, or nils at the end, and how many places it looked at. It reports
+// next returns the pair after key, or nils at the end, and the number of slots visited. It reports
 // false if the table does not have the key.
 func (t *Table) next(key Value) (k, v Value, looked int, ok bool) {
 	i := 0

@@ -74,7 +74,7 @@ func formatNumber(f float64) string {
 	return FormatFloat(f, 'g', 14)
 }
 
-// FormatFloat writes a number in C's words for what is infinite or no number.
+// FormatFloat formats a number, with C's spelling of infinity and NaN.
 func FormatFloat(f float64, verb byte, precision int) string {
 	switch {
 	case math.IsNaN(f):
@@ -137,7 +137,7 @@ func toText(v Value) (s string, ok bool) {
 	return ToString(v)
 }
 
-// ToInt converts as C does on x86: what does not fit is the smallest integer.
+// ToInt converts as C does on x86: out-of-range values become the smallest integer.
 func ToInt(f float64) int64 {
 	if f >= -(1<<63) && f < 1<<63 {
 		return int64(f)

@@ -5,10 +5,9 @@ import (
 	"strconv"
 )
 
-// While commands may still come, no key must expire: the next command may be the one that gave it
-// more time, long ago. Redis's replicas wait for a DEL instead. The importer holds deadlines back
-// by adding heldBy to them, and takes that off at the end. So they move with their keys through
-// RENAME, COPY and SWAPDB.
+// No key may expire during replay, since a later command may extend its TTL. Redis replicas wait
+// for a DEL instead. The importer postpones deadlines by adding heldBy, and subtracts it at the
+// end. That way they follow their keys through RENAME, COPY and SWAPDB.
 //
 // Deadlines from farAway on, the year 5138, stay as they are. All sums are exact in Lua.
 const (
@@ -16,13 +15,13 @@ const (
 	farAway = 100_000_000_000_000
 )
 
-// deadline returns what the store is told for a time in milliseconds since 1970.
+// deadline returns the deadline to send to the store for a time in Unix milliseconds.
 func (i *importer) deadline(at int64) string {
 	switch {
 	case !i.holding:
 	case at < farAway:
 		at, i.holds = max(at, 0)+heldBy, true
-	case heldBy <= at && at < heldBy+farAway: // it would seem to be held
+	case heldBy <= at && at < heldBy+farAway: // it would be mistaken for a postponed one
 		at = heldBy + farAway
 	}
 	return strconv.FormatInt(at, 10)
@@ -31,7 +30,7 @@ func (i *importer) deadline(at int64) string {
 // releasedAtOnce is about how many keys one call of releaseScript looks at.
 const releasedAtOnce = 4000
 
-// releaseScript gives some keys their deadlines, and returns the cursor for the next ones.
+// releaseScript restores the deadlines of a batch of keys, and returns the next cursor.
 var releaseScript = fmt.Sprintf(`local found = redis.call('SCAN', ARGV[1], 'COUNT', %d)
 for _, key in ipairs(found[2]) do
 	local at = redis.call('PEXPIRETIME', key) - %d
@@ -48,11 +47,13 @@ func (i *importer) release() error {
 	return i.eachDatabase(func() error {
 		for cursor := "0"; ; {
 			reply, err := i.target.do("EVAL", releaseScript, "0", cursor)
-			if cursor = fmt.Sprint(reply); err != nil || cursor == "0" {
+			cursor = fmt.Sprint(reply)
+			if err != nil || cursor == "0" {
 				return err
 			}
-			if seen += releasedAtOnce; i.isDue() {
-				i.tell("%d keys have their deadlines back", seen)
+			seen += releasedAtOnce
+			if i.isDue() {
+				i.printf("%d keys have their deadlines back", seen)
 			}
 		}
 	})

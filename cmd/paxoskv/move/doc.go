@@ -1,12 +1,13 @@
-// Package move brings data into a running store and out of it. It is a client like any other.
+// Package move, which only serves the paxoskv program, imports data into a running store and
+// exports it, as an ordinary client.
 //
-// Export asks a replica for one frozen state, checks the file as it arrives, and gives it its name
-// when it is whole (export.go).
+// Export requests a snapshot from a replica, validates it as it arrives, and renames the file into
+// place when it is complete (export.go).
 //
-// Import reads keys and then commands: from files (files.go), from a server to which it is a
-// replica (follow.go), or from one that takes no replica (scan.go). It checks the whole source
-// before it deletes a key, if need be in a temporary file (spool.go). A key becomes RESTORE, and a
-// large one some commands more (put.go). Commands go on as they came, but for their deadlines and
-// for those of newer servers (replay.go, deadlines.go, newer.go). Both are sent in batches, and
-// each reply is looked at (import.go).
+// Import reads keys and then commands: from files (files.go), by replicating a server (follow.go),
+// or by scanning one that forbids replication (scan.go). It validates the whole source before it
+// deletes a key, using a temporary file if needed (spool.go). A key becomes a RESTORE, plus more
+// commands if it is large (put.go). Commands are replayed unchanged, except for deadlines and newer
+// commands (replay.go, deadlines.go, downgrade.go). All are sent in batches, and every reply is
+// checked (import.go).
 package move

@@ -32,7 +32,8 @@ func (e Export) Run(ctx context.Context) error {
 	}
 	path := e.File
 	if _, err := os.Readlink(path); err == nil { // the link stays
-		if path, err = filepath.EvalSymlinks(path); err != nil {
+		path, err = filepath.EvalSymlinks(path)
+		if err != nil {
 			return fmt.Errorf("%s is a link to no file: name one, such as dump.rdb", e.File)
 		}
 	}
@@ -45,7 +46,7 @@ func (e Export) Run(ctx context.Context) error {
 		return err
 	})
 	if failed := (*fs.PathError)(nil); errors.As(err, &failed) && failed.Op != "open" {
-		err = failed.Err // its path is that of a file which is gone
+		err = failed.Err // omit the path of the deleted temporary file
 	}
 	if err != nil && ctx.Err() != nil {
 		err = errInterrupted
@@ -56,7 +57,8 @@ func (e Export) Run(ctx context.Context) error {
 	if err := syncDirectory(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("%s was written, but may not survive a power failure: %w", e.File, err)
 	}
-	p.tell("done: %s has %s in %s, after %s", e.File, count(keys, "key"), megabytes(size), p.took())
+	p.printf("done: %s has %s in %s, after %s", e.File, count(keys, "key"), megabytes(size),
+		p.took())
 	return nil
 }
 
@@ -74,7 +76,8 @@ func (e Export) toStdout(ctx context.Context, p *progress) error {
 	if err != nil {
 		return fmt.Errorf("standard output has no whole file: %w", err)
 	}
-	p.tell("done: %s in %s, after %s", count(keys, "key"), megabytes(size), p.took())
+	p.printf("done: %s in %s, after %s", count(keys, "key"), megabytes(size),
+		p.took())
 	return nil
 }
 
@@ -124,12 +127,13 @@ func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, si
 	r, err := rdb.NewReader(copied)
 	for err == nil && copied.err == nil {
 		var k rdb.Key
-		if k, err = r.Next(); err == nil || errors.As(err, new(rdb.Unsupported)) {
+		k, err = r.Next()
+		if err == nil || errors.As(err, new(rdb.Unsupported)) {
 			keys, err = keys+1, nil
 			e.warnOf(&k)
 		}
 		if keys%1024 == 0 && p.isDue() {
-			p.tell("%s, %s", count(keys, "key"), megabytes(r.Offset()))
+			p.printf("%s, %s", count(keys, "key"), megabytes(r.Offset()))
 		}
 	}
 	switch {
@@ -163,13 +167,14 @@ func (e Export) ask(l *link) (end func(size int64) error, err error) {
 	if err := l.send("SYNC"); err != nil {
 		return nil, err
 	}
-	if end, err = l.receive(); says(err, "CLUSTERDOWN") {
+	end, err = l.receive()
+	if says(err, "CLUSTERDOWN") {
 		err = fmt.Errorf("%w; --stale takes what this replica has", err)
 	}
 	return end, err
 }
 
-// lostIn says what an error of an rdb.Reader on the connection means.
+// lostIn explains an error from an rdb.Reader on this connection.
 func (l *link) lostIn(err error) error {
 	if errors.Is(err, rdb.ErrCutOff) {
 		return fmt.Errorf("%s has closed the connection: %w", l.name, err)
@@ -185,7 +190,8 @@ type tee struct {
 }
 
 func (t *tee) Read(b []byte) (n int, err error) {
-	if n, err = t.from.Read(b); t.err == nil {
+	n, err = t.from.Read(b)
+	if t.err == nil {
 		_, t.err = t.to.Write(b[:n])
 	}
 	return n, err

@@ -48,7 +48,7 @@ func (i *importer) fromFiles(ctx context.Context) error {
 	return i.load(ctx, files)
 }
 
-// load reads the files twice, so that the store gets nothing of a bad one, and loses nothing.
+// load reads the files twice, so that a corrupt file leaves the store untouched.
 func (i *importer) load(ctx context.Context, files []file) error {
 	i.checking, i.holding = true, true
 	if err := i.readAll(ctx, files); err != nil {
@@ -64,7 +64,7 @@ func (i *importer) load(ctx context.Context, files []file) error {
 	}
 	summary, err := i.finish()
 	if err == nil {
-		i.tell("done: %s", summary)
+		i.printf("done: %s", summary)
 	}
 	return err
 }
@@ -82,10 +82,10 @@ func (i *importer) readAll(ctx context.Context, files []file) error {
 	return nil
 }
 
-// endMark matches the mark that ends a transfer. `redis-cli --rdb -` leaves it behind the file.
+// endMark matches a transfer's EOF marker, which `redis-cli --rdb -` leaves after the file.
 var endMark = regexp.MustCompile(`^[[:alnum:]]{40}$`)
 
-// readKeys puts the keys with which a file may begin, and returns the rest of it.
+// readKeys imports a file's RDB preamble, if any, and returns the rest of the file.
 func (i *importer) readKeys(ctx context.Context, f file) (*resp.Reader, error) {
 	explain := func(err error) error { return fmt.Errorf("%s: %w", f.name, err) }
 	from, err := f.content()
@@ -140,7 +140,7 @@ func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string, 
 			return err
 		}
 		if i.commands%64 == 0 && i.isDue() {
-			i.tell("%s %s, %s", i.verb(), count(i.commands, "command"), megabytes(in.Offset))
+			i.printf("%s %s, %s", i.verb(), count(i.commands, "command"), megabytes(in.Offset))
 		}
 	}
 	return errInterrupted
@@ -224,15 +224,16 @@ func partsIn(dir string) ([]string, error) {
 // manifestLine matches a file's name, which is quoted if it has spaces, and its type.
 var manifestLine = regexp.MustCompile(`^file ("(?:[^"\\]|\\.)*"|\S+) .*\btype ([bih])\b`)
 
-// readManifest returns the base, and behind it the files that were appended to. Those of type h are
-// history: the base has what they did.
+// readManifest returns the base file followed by the incremental files. It skips history files
+// (type h), which the base already covers.
 func readManifest(path string) (paths []string, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		m := manifestLine.FindStringSubmatch(line)

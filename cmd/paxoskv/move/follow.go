@@ -13,21 +13,21 @@ import (
 	"wirepaxos/cmd/paxoskv/rdb"
 )
 
-// follower is a replica to a server. Offsets count the bytes of all commands that the server has
-// ever passed on.
+// follower acts as a Redis replica of the source. Offsets are byte positions in the replication
+// stream.
 type follower struct {
 	*importer
 	source  *link
-	control *link // for questions; nil: to be dialled
+	control *link // for queries; nil until dialled
 	steps   chan step
-	applied int64 // the offset up to which the store has all
+	applied int64 // the offset applied to the store
 }
 
-// step is some whole commands and transactions.
+// step is a batch of complete commands and transactions.
 type step struct {
 	commands [][]string
-	offset   int64 // behind them
-	err      error // behind them: the source is lost
+	offset   int64 // at the end of the batch
+	err      error // the source was lost after this batch
 }
 
 // fromServer copies a server's keys, and follows its writes until ctx ends.
@@ -36,7 +36,8 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 		return err
 	}
 	f := &follower{importer: i, steps: make(chan step, 2)}
-	if f.source, err = i.Source.dial(ctx); err != nil {
+	f.source, err = i.Source.dial(ctx)
+	if err != nil {
 		return err
 	}
 	running, end := context.WithCancel(context.Background())
@@ -68,14 +69,14 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 			"raise client-output-buffer-limit for replicas); %s: all up to some moment, but perhaps "+
 			"not the last writes", lost, summary)}
 	case i.Once:
-		i.tell("done: %s", summary)
+		i.printf("done: %s", summary)
 	default:
 		return f.lastCheck(summary)
 	}
 	return nil
 }
 
-// lastCheck says to switch over only if the source has taken no write since the last one here.
+// lastCheck advises switching over only if the source has had no further writes.
 func (f *follower) lastCheck(summary string) error {
 	switch writes, err := f.stillWrites(); {
 	case err != nil:
@@ -85,20 +86,21 @@ func (f *follower) lastCheck(summary string) error {
 		return errWhole{fmt.Errorf("clients still write to %s; %s, but not those writes: stop the "+
 			"clients, and import again with --flush", f.source.name, summary)}
 	}
-	f.tell("done: %s; switch the clients over now", summary)
+	f.printf("done: %s; switch the clients over now", summary)
 	return nil
 }
 
 func (f *follower) close() {
-	if f.source.Close(); f.control != nil {
+	f.source.Close()
+	if f.control != nil {
 		f.control.Close()
 	}
 }
 
-// errNoReplica says that a server lacks or forbids the commands of a replica.
+// errNoReplica means that a server does not support or allow the replication commands.
 type errNoReplica struct{ error }
 
-// copy asks for all keys, and puts them. It keeps the connection alive until running ends.
+// copy performs the full sync. It keeps the connection alive until running ends.
 func (f *follower) copy(ctx, running context.Context) error {
 	if err := f.checkSource(); err != nil {
 		return err
@@ -151,7 +153,7 @@ func (f *follower) putFile(ctx context.Context, from io.Reader, end func(int64) 
 		return err
 	}
 	f.database = r.Selected
-	f.tell("%s %s, %s, in %s", f.verb(), count(f.keys, "key"), megabytes(r.Offset()), f.took())
+	f.printf("%s %s, %s, in %s", f.verb(), count(f.keys, "key"), megabytes(r.Offset()), f.took())
 	return nil
 }
 
@@ -175,7 +177,7 @@ func (f *follower) checkSource() error {
 	return nil
 }
 
-// ask asks the source to take a new replica.
+// ask performs the replication handshake.
 func (f *follower) ask() error {
 	name := f.source.name
 	if _, err := f.source.do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
@@ -188,7 +190,7 @@ func (f *follower) ask() error {
 	if err := f.source.send("PSYNC", "?", "-1"); err != nil {
 		return err
 	}
-	f.tell("waiting for %s to save its keys", name)
+	f.printf("waiting for %s to save its keys", name)
 	line, err := f.source.answer()
 	if err != nil {
 		return err
@@ -199,16 +201,18 @@ func (f *follower) ask() error {
 	return nil
 }
 
-// read makes steps of what the source sends. base turns the reader's offsets into the source's.
+// read splits the replication stream into steps. base converts reader offsets to source offsets.
 func (f *follower) read(running context.Context, base int64) {
 	in := &f.source.in
 	for s := (step{offset: base + in.Offset}); s.err == nil; {
 		s.commands = nil
 		for from := in.Offset; ; {
-			if s.commands, s.err = readWhole(in, s.commands); s.err != nil {
+			s.commands, s.err = readWhole(in, s.commands)
+			if s.err != nil {
 				break
 			}
-			if s.offset = base + in.Offset; in.Buffered() == 0 || in.Offset-from >= batchBytes {
+			s.offset = base + in.Offset
+			if in.Buffered() == 0 || in.Offset-from >= batchBytes {
 				break
 			}
 		}
@@ -220,8 +224,8 @@ func (f *follower) read(running context.Context, base int64) {
 	}
 }
 
-// follow applies steps. When ctx ends it asks for the source's offset, and returns once it is
-// there. lost says that the source has gone before.
+// follow applies steps. When ctx ends it fetches the source's offset, and returns once it has
+// caught up. lost is set if the source disconnected first.
 func (f *follower) follow(ctx context.Context) (lost, err error) {
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
@@ -237,17 +241,18 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 			}
 			f.applied = s.offset
 		case <-ticks.C:
-			// The first of these makes some sources begin. Reading shows an error.
+			// Some sources start streaming only after the first ACK. Errors surface on the read
+			// side.
 			_ = f.source.send("REPLCONF", "ACK", strconv.FormatInt(f.applied, 10))
-			wanted := ctx.Err() != nil || f.Once // before the question, or its answer is too old
+			wanted := ctx.Err() != nil || f.Once // check first, or the offset could be stale
 			switch offset, err := f.offset(); {
 			case err != nil:
 				if f.isDue() {
-					f.tell("the source does not say how far it is: %v", err)
+					f.printf("the source does not say how far it is: %v", err)
 				}
 			case wanted && !ending:
 				ending, w.goal = true, offset
-				f.tell("taking the last writes: the store is not ready before \"done\"")
+				f.printf("taking the last writes: the store is not ready before \"done\"")
 			default:
 				f.report(&w, offset, ending)
 			}
@@ -256,41 +261,42 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 	return nil, nil
 }
 
-// watch is what the follower has found out about its lag.
+// watch tracks the replication lag.
 type watch struct {
-	goal   int64 // an offset of the source
-	asked  time.Time
-	inStep bool
-	told   int64 // commands
+	goal    int64 // an offset of the source
+	asked   time.Time
+	inStep  bool
+	printed int64 // commands
 }
 
-// mostLag is how long a write may take to reach the store while the two count as in step.
-const mostLag = time.Second
+// maxLag is the highest replication lag that counts as "in step".
+const maxLag = time.Second
 
-// report tells people whether the store is in step with a source that is at some offset.
+// report prints whether the store has caught up with the source's offset.
 func (f *follower) report(w *watch, offset int64, ending bool) {
-	reached, late := f.applied >= w.goal, time.Since(w.asked) > mostLag
+	reached, late := f.applied >= w.goal, time.Since(w.asked) > maxLag
 	switch {
 	case !ending && !w.inStep && (f.applied >= offset || reached && !late):
 		w.inStep = true
-		f.tell("in step with %s: stop its clients, then press Ctrl-C here", f.source.name)
+		f.printf("in step with %s: stop its clients, then press Ctrl-C here", f.source.name)
 	case !f.isDue():
 	case ending || late && f.applied < offset:
 		w.inStep = false
-		f.tell("%s behind %s", megabytes(max(offset-f.applied, 0)), f.source.name)
-	case f.commands > w.told:
-		f.tell("in step: %s since the last line", count(f.commands-w.told, "write"))
-		w.told = f.commands
+		f.printf("%s behind %s", megabytes(max(offset-f.applied, 0)), f.source.name)
+	case f.commands > w.printed:
+		f.printf("in step: %s since the last line", count(f.commands-w.printed, "write"))
+		w.printed = f.commands
 	}
 	if reached && !ending {
 		w.goal, w.asked = offset, time.Now()
 	}
 }
 
-// offset asks the source how far it is.
+// offset returns the source's replication offset.
 func (f *follower) offset() (offset int64, err error) {
 	if f.control == nil {
-		if f.control, err = f.Source.dial(context.Background()); err != nil {
+		f.control, err = f.Source.dial(context.Background())
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -303,8 +309,8 @@ func (f *follower) offset() (offset int64, err error) {
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
 }
 
-// stillWrites reports whether the source has taken writes that the store lacks. Deletions do not
-// count: the source passes on one for each key that expires.
+// stillWrites reports whether the source has writes that the store is missing. Deletions do not
+// count, since the source replicates one for each expired key.
 func (f *follower) stillWrites() (bool, error) {
 	goal, err := f.offset()
 	if err != nil { // the source may have closed a link that was idle
@@ -317,7 +323,8 @@ func (f *follower) stillWrites() (bool, error) {
 				return true, nil
 			}
 		}
-		if f.applied = s.offset; f.applied < goal {
+		f.applied = s.offset
+		if f.applied < goal {
 			err = s.err
 		}
 	}

@@ -29,13 +29,13 @@ type Import struct {
 type importer struct {
 	Import
 	progress
-	target   *link
-	largest  int  // bytes of a command
-	replaces bool // the store had keys
-	checking bool // nothing is sent
-	changed  bool // the store may have been
-	holding  bool // see deadlines.go
-	holds    bool // some deadline
+	target     *link
+	maxCommand int  // size limit of a command
+	replaces   bool // the store had keys
+	checking   bool // validation pass: nothing is sent
+	changed    bool // the store may have been modified
+	holding    bool // see deadlines.go
+	holds      bool // a deadline has been postponed
 
 	batch    []byte
 	sent     []origin // of each command in batch
@@ -61,8 +61,8 @@ func (o origin) String() string {
 // batchBytes is about how much is read or sent at once.
 const batchBytes = 1 << 20
 
-// Run imports. The end of ctx interrupts it, but once it follows a server it finishes in good
-// order. An error is one line that says what the store has.
+// Run imports. Cancelling ctx aborts it, or finishes it cleanly once it is following a server. An
+// error is one line that describes the state of the store.
 func (o Import) Run(ctx context.Context) error {
 	i := &importer{Import: o, progress: newProgress(o.Out), warned: map[string]bool{}}
 	from := i.fromFiles
@@ -84,12 +84,13 @@ func (o Import) Run(ctx context.Context) error {
 	return fmt.Errorf("%w; the store has only a part: import again with --flush", err)
 }
 
-// errWhole is an error after which the store has a whole state of the source, and says so.
+// errWhole is an error that leaves the store with a consistent copy of the source.
 type errWhole struct{ error }
 
 // open connects to the store and checks that it can take an import.
 func (i *importer) open(ctx context.Context) (err error) {
-	if i.target, err = i.To.dial(ctx); err != nil {
+	i.target, err = i.To.dial(ctx)
+	if err != nil {
 		return err
 	}
 	// Redis has the same port, and --flush must never hit the source.
@@ -100,7 +101,7 @@ func (i *importer) open(ctx context.Context) (err error) {
 	}
 	reply, err := i.target.do("CONFIG", "GET", "proto-max-bulk-len")
 	if pair, _ := reply.([]any); len(pair) == 2 {
-		i.largest, err = strconv.Atoi(fmt.Sprint(pair[1]))
+		i.maxCommand, err = strconv.Atoi(fmt.Sprint(pair[1]))
 	}
 	if err != nil {
 		return err
@@ -116,7 +117,7 @@ func (i *importer) open(ctx context.Context) (err error) {
 	return i.awaitLevel(ctx)
 }
 
-// levelTime is how long a store that has just started gets to raise its level.
+// levelTime is how long a newly started store may take to raise its feature level.
 const levelTime = time.Minute
 
 // awaitLevel returns when the store knows RESTORE.
@@ -132,7 +133,7 @@ func (i *importer) awaitLevel(ctx context.Context) error {
 			return fmt.Errorf("the store at %s has no RESTORE yet: start all of its replicas, "+
 				"with this version", i.target.name)
 		case i.isDue():
-			i.tell("waiting until all replicas run, with this version")
+			i.printf("waiting until all replicas run, with this version")
 		}
 	}
 	return errInterrupted
@@ -161,7 +162,7 @@ func (i *importer) size() (sum int64, err error) {
 	return sum, err
 }
 
-// begin is called when the source is known to be whole, or the store has nothing to lose.
+// begin is called once the source has been validated, or if the store is empty.
 func (i *importer) begin() (err error) {
 	if i.Flush {
 		i.changed = true
@@ -181,9 +182,9 @@ func (i *importer) add(from origin, commands ...[]string) error {
 		for _, arg := range args {
 			size += len(arg) + len("$12345678\r\n\r\n")
 		}
-		if size > i.largest {
+		if size > i.maxCommand {
 			return i.skip(fmt.Errorf("%v is too large: it has %s in one piece, and paxoskv takes %s",
-				from, megabytes(int64(size)), megabytes(int64(i.largest))))
+				from, megabytes(int64(size)), megabytes(int64(i.maxCommand))))
 		}
 	}
 	if i.checking {
@@ -211,7 +212,7 @@ func (i *importer) flush() error {
 	}
 	i.changed = true
 	written := make(chan struct{})
-	go func() { // the store reads no more while nobody takes its replies
+	go func() { // the store stops reading unless its replies are consumed
 		defer close(written)
 		_, _ = i.target.Write(i.batch) // the replies show an error
 	}()
@@ -235,10 +236,10 @@ func (i *importer) flush() error {
 	return nil
 }
 
-// mostWarned bounds how many warnings are remembered, so that each is given once.
-const mostWarned = 1 << 16
+// maxWarned bounds how many warnings are remembered, so that each is given once.
+const maxWarned = 1 << 16
 
-// skip takes the reason why the store cannot have something. It returns nil if the import goes on.
+// skip handles an item that cannot be imported. It returns nil if the import continues.
 func (i *importer) skip(why error) error {
 	switch {
 	case !i.Skip:
@@ -248,13 +249,14 @@ func (i *importer) skip(why error) error {
 	case !i.warned[why.Error()]:
 		i.Warn("left out: %v", why)
 	}
-	if i.skipped++; len(i.warned) < mostWarned {
+	i.skipped++
+	if len(i.warned) < maxWarned {
 		i.warned[why.Error()] = true
 	}
 	return nil
 }
 
-// finish sends the rest and returns what the store has, for people.
+// finish flushes the last batch and returns a summary for the user.
 func (i *importer) finish() (summary string, err error) {
 	if err := i.flush(); err != nil {
 		return "", err

@@ -26,13 +26,13 @@ type Server struct {
 	Address      string
 	PasswordFile string // "": the password is in Address, or there is none
 	CAFile       string // with the certificates to trust; "": those of the system
-	Flags        string // what the flags for these files begin with, for errors
+	Flags        string // prefix of the flags for these files, for error messages
 	CertFile     string // with the client's certificate; "": none
 	KeyFile      string // with its private key; "": CertFile has it
 }
 
-// patience is how long a server may be silent. Redis pings its replicas every ten seconds.
-const patience = 2 * time.Minute
+// idleTimeout is how long a server may be silent. Redis pings its replicas every ten seconds.
+const idleTimeout = 2 * time.Minute
 
 // link is a connection to a server.
 type link struct {
@@ -44,7 +44,7 @@ type link struct {
 }
 
 func (l *link) Read(b []byte) (int, error) {
-	_ = l.SetReadDeadline(time.Now().Add(patience))
+	_ = l.SetReadDeadline(time.Now().Add(idleTimeout))
 	return l.Conn.Read(b)
 }
 
@@ -117,7 +117,7 @@ func (s Server) explain(l *link, err error) error {
 }
 
 func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, error) {
-	d := net.Dialer{Timeout: patience}
+	d := net.Dialer{Timeout: idleTimeout}
 	switch {
 	case u.Scheme != "rediss" && s.CAFile+s.CertFile+s.KeyFile != "":
 		return nil, fmt.Errorf("%stls-* is for an address that begins with rediss://", s.Flags)
@@ -131,7 +131,8 @@ func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, err
 	secure := tls.Dialer{NetDialer: &d, Config: &tls.Config{}}
 	if s.CAFile != "" {
 		text, err := os.ReadFile(s.CAFile)
-		if secure.Config.RootCAs = x509.NewCertPool(); err != nil {
+		secure.Config.RootCAs = x509.NewCertPool()
+		if err != nil {
 			return nil, fmt.Errorf("%stls-ca: %w", s.Flags, err)
 		} else if !secure.Config.RootCAs.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%stls-ca: %s has no certificate in PEM", s.Flags, s.CAFile)
@@ -153,8 +154,8 @@ func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, err
 	return secure.DialContext(ctx, "tcp", u.Host)
 }
 
-// greet gives the password, and waits while the server loads its data or runs a long script.
-// It tries the readings of a password file in turn.
+// greet authenticates, trying each password in turn, and waits while the server is loading or
+// running a long script.
 func (s Server) greet(l *link, user string, passwords []string) (err error) {
 	for _, p := range passwords {
 		switch {
@@ -167,7 +168,7 @@ func (s Server) greet(l *link, user string, passwords []string) (err error) {
 			break
 		}
 	}
-	for end := time.Now().Add(patience); err == nil; time.Sleep(tick) {
+	for end := time.Now().Add(idleTimeout); err == nil; time.Sleep(tick) {
 		_, err = l.do("PING")
 		if !says(err, "LOADING") && !says(err, "BUSY") || time.Now().After(end) {
 			break
@@ -186,7 +187,7 @@ func (s Server) greet(l *link, user string, passwords []string) (err error) {
 	return err
 }
 
-// says reports whether an error is a reply that begins with some words.
+// says reports whether err is an error reply with the given prefix.
 func says(err error, words string) bool {
 	var reply resp.Error
 	return errors.As(err, &reply) && strings.HasPrefix(string(reply), words)
@@ -214,13 +215,13 @@ func (l *link) reply(command string) (any, error) {
 	return reply, l.lost(err)
 }
 
-// lost says what an error of the connection means.
+// lost explains a connection error.
 func (l *link) lost(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s has been silent for %v", l.name, patience)
+		return fmt.Errorf("%s has been silent for %v", l.name, idleTimeout)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.As(err, new(*net.OpError)):
 		return fmt.Errorf("%s has closed the connection", l.name)

@@ -7,25 +7,25 @@ import (
 )
 
 const (
-	tick         = 200 * time.Millisecond // between two questions to a server that is waited for
+	tick         = 200 * time.Millisecond // polling interval
 	progressTime = 5 * time.Second        // between two lines about the progress
 )
 
-// progress tells people how far the work is.
+// progress prints progress lines.
 type progress struct {
-	out         io.Writer
-	began, told time.Time
+	out            io.Writer
+	began, printed time.Time
 }
 
 func newProgress(out io.Writer) progress { return progress{out, time.Now(), time.Now()} }
 
-func (p *progress) tell(format string, args ...any) {
+func (p *progress) printf(format string, args ...any) {
 	fmt.Fprintf(p.out, format+"\n", args...)
-	p.told = time.Now()
+	p.printed = time.Now()
 }
 
 // isDue reports whether it is time for another line.
-func (p *progress) isDue() bool { return time.Since(p.told) >= progressTime }
+func (p *progress) isDue() bool { return time.Since(p.printed) >= progressTime }
 
 func (p *progress) took() string { return fmt.Sprintf("%.1f s", time.Since(p.began).Seconds()) }
 

@@ -11,7 +11,7 @@ import (
 	"wirepaxos/cmd/paxoskv/rdb"
 )
 
-// putAll puts the keys of an RDB file. explain adds the source to errors of the file.
+// putAll imports the keys of an RDB file. explain adds the source to decoding errors.
 func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error) error) error {
 	for {
 		k, err := r.Next()
@@ -34,8 +34,9 @@ func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error
 		if err != nil {
 			return err
 		}
-		if i.keys++; i.keys%64 == 0 && i.isDue() {
-			i.tell("%s %s, %s", i.verb(), count(i.keys, "key"), megabytes(r.Offset()))
+		i.keys++
+		if i.keys%64 == 0 && i.isDue() {
+			i.printf("%s %s, %s", i.verb(), count(i.keys, "key"), megabytes(r.Offset()))
 		}
 	}
 }
@@ -60,7 +61,7 @@ func (i *importer) put(k *rdb.Key) error {
 	case k.Deadline == 0:
 	case len(more) == 0:
 		restore[2] = i.deadline(k.Deadline)
-	default: // last, or the key might end between two commands
+	default: // set it last, or the key might expire between two commands
 		more = append(more, []string{"PEXPIREAT", k.Name, i.deadline(k.Deadline)})
 	}
 	return i.add(origin{"RESTORE", k.Database, k.Name}, append([][]string{restore}, more...)...)
@@ -81,17 +82,17 @@ func (i *importer) warnOfHyperLogLog(k *rdb.Key, text string) {
 	}
 }
 
-// pieceBytes is about how much of a value one command has. A store takes no command as large as its
-// largest value, and serves nobody else while it applies one.
-const pieceBytes = 256 << 10
+// chunkBytes is the approximate size of the chunks of a large value. A value may exceed the store's
+// command size limit, and a large command stalls other clients.
+const chunkBytes = 256 << 10
 
 // split returns the beginning of a value, and commands that add the rest to it.
 func split(key string, v rdb.Value) (first rdb.Value, more [][]string) {
 	switch v.Kind {
 	case "string":
-		n := min(len(v.Text), pieceBytes)
-		for piece := range slices.Chunk(v.Text[n:], pieceBytes) {
-			more = append(more, []string{"APPEND", key, string(piece)})
+		n := min(len(v.Text), chunkBytes)
+		for chunk := range slices.Chunk(v.Text[n:], chunkBytes) {
+			more = append(more, []string{"APPEND", key, string(chunk)})
 		}
 		v.Text = v.Text[:n]
 		return v, more
@@ -103,10 +104,10 @@ func split(key string, v rdb.Value) (first rdb.Value, more [][]string) {
 	if v.Kind == "hash" {
 		step = 2
 	}
-	n := piece(v.Elements, step)
+	n := chunk(v.Elements, step)
 	for from := n; from < len(v.Elements); {
 		args := []string{adders[v.Kind], key}
-		for to := from + piece(v.Elements[from:], step); from < to; from++ {
+		for to := from + chunk(v.Elements[from:], step); from < to; from++ {
 			if v.Kind == "zset" {
 				args = append(args, strconv.FormatFloat(v.Scores[from], 'g', -1, 64))
 			}
@@ -120,10 +121,11 @@ func split(key string, v rdb.Value) (first rdb.Value, more [][]string) {
 
 var adders = map[string]string{"list": "RPUSH", "set": "SADD", "hash": "HSET", "zset": "ZADD"}
 
-// piece returns how many elements make the next piece: a multiple of step, and not 0.
-func piece(elements []string, step int) (n int) {
+// chunk returns the number of elements in the next chunk: a positive multiple of step.
+func chunk(elements []string, step int) (n int) {
 	for size := 0; n < len(elements); n += step {
-		if size += weight(elements[n : n+step]); size > pieceBytes && n > 0 {
+		size += weight(elements[n : n+step])
+		if size > chunkBytes && n > 0 {
 			break
 		}
 	}
@@ -138,12 +140,13 @@ func weight(elements []string) (sum int) {
 	return sum
 }
 
-// splitStream leaves all groups in the beginning, since no command can make an entry pending that
-// the stream has lost.
+// splitStream keeps all groups in the first chunk, since no command can make a deleted entry
+// pending.
 func splitStream(key string, s rdb.Stream) (first *rdb.Stream, more [][]string) {
 	n := 0
 	for size := 0; n < len(s.Entries); n++ {
-		if size += weight(s.Entries[n].Fields); size > pieceBytes && n > 0 {
+		size += weight(s.Entries[n].Fields)
+		if size > chunkBytes && n > 0 {
 			break
 		}
 	}

@@ -14,8 +14,7 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// readWhole appends the next command, or those of the next transaction: half of one is never taken.
-// Their names are in capitals.
+// readWhole appends the next command or complete transaction, with names in upper case.
 func readWhole(in *resp.Reader, to [][]string) ([][]string, error) {
 	before := len(to)
 	for open := false; ; {
@@ -26,7 +25,8 @@ func readWhole(in *resp.Reader, to [][]string) ([][]string, error) {
 		if err != nil {
 			return to[:before], err
 		}
-		if args[0] = strings.ToUpper(args[0]); args[0] == "MULTI" || args[0] == "EXEC" {
+		args[0] = strings.ToUpper(args[0])
+		if args[0] == "MULTI" || args[0] == "EXEC" {
 			open = args[0] == "MULTI"
 		} else {
 			to = append(to, args)
@@ -37,16 +37,17 @@ func readWhole(in *resp.Reader, to [][]string) ([][]string, error) {
 	}
 }
 
-// isWrite reports whether a command that a server has passed on is about its keys.
+// isWrite reports whether a replicated command modifies keys.
 func isWrite(args []string) bool {
 	return !slices.Contains([]string{"PING", "REPLCONF", "SELECT", "PUBLISH", "SPUBLISH"}, args[0])
 }
 
-// replay does to the store what commands have done to the source.
+// replay applies the source's commands to the store.
 func (i *importer) replay(commands [][]string) (err error) {
 	for _, args := range commands {
 		if args[0] == "SELECT" && len(args) == 2 {
-			if i.database, err = strconv.Atoi(args[1]); err != nil {
+			i.database, err = strconv.Atoi(args[1])
+			if err != nil {
 				return fmt.Errorf("the source selects the database %.40q", args[1])
 			}
 		} else if isWrite(args) {
@@ -61,7 +62,7 @@ func (i *importer) replay(commands [][]string) (err error) {
 	return nil
 }
 
-// write sends a command that stands for the source's command of some name.
+// write sends a translated command. name is the original command's name.
 func (i *importer) write(name string, args []string) error {
 	from := origin{command: name, database: i.database}
 	command, err := store.Check(shape(args))
@@ -97,7 +98,8 @@ func shape(args []string) [][]byte {
 // restore takes the value out of a RESTORE, which may be too large for one command.
 func (i *importer) restore(from origin, args []string) (err error) {
 	k := rdb.Key{Database: from.database, Name: from.key}
-	if k.Value, err = rdb.Undump([]byte(args[3]), math.MaxInt64); err != nil {
+	k.Value, err = rdb.Undump([]byte(args[3]), math.MaxInt64)
+	if err != nil {
 		return i.skip(fmt.Errorf("%v: %w", from, err))
 	}
 	unit := "PX"
@@ -112,12 +114,12 @@ func (i *importer) restore(from origin, args []string) (err error) {
 	return i.put(&k)
 }
 
-// units has the option of SET that counts time as a command does.
+// units maps a command to the SET option with the same time unit.
 var units = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT",
 	"PEXPIREAT": "PXAT", "SETEX": "EX", "PSETEX": "PX"}
 
-// absolute returns the time that an option of SET means, in milliseconds since 1970. Only servers
-// before Redis 7 pass on times that count from now.
+// absolute converts a SET time option to Unix milliseconds. Only servers before Redis 7 replicate
+// relative times.
 func absolute(option, number string) (at int64, ok bool) {
 	at, err := strconv.ParseInt(number, 10, 64)
 	switch strings.ToUpper(option) {
@@ -134,8 +136,8 @@ func absolute(option, number string) (at int64, ok bool) {
 	return at, err == nil
 }
 
-// translate returns a command as the store needs it. A server passes on only commands that had an
-// effect, so their conditions can go.
+// translate adapts a command for the store. Only effective commands are replicated, so conditions
+// can be dropped.
 func (i *importer) translate(args []string) []string {
 	switch name := args[0]; name {
 	case "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT":

@@ -46,7 +46,8 @@ func TestTranslate(t *testing.T) {
 		before := time.Now().UnixMilli()
 		args := i.translate(strings.Fields(line))
 		at, _ := strconv.ParseInt(args[len(args)-1], 10, 64)
-		if at -= heldBy + 5000; at < before || at > time.Now().UnixMilli() {
+		at -= heldBy + 5000
+		if at < before || at > time.Now().UnixMilli() {
 			t.Errorf("%s: got %s at %d", line, args, before)
 		}
 	}

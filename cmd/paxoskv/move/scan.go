@@ -22,7 +22,7 @@ type scanner struct {
 	read   int64  // keys
 }
 
-// fromScan copies a server that takes no replica, with SCAN and DUMP.
+// fromScan copies a server that forbids replication, with SCAN and DUMP.
 func (i *importer) fromScan(ctx context.Context) error {
 	source, err := i.Source.dial(ctx)
 	if err != nil {
@@ -95,12 +95,12 @@ func (s *scanner) scan(out io.Writer, database string) error {
 			return err
 		}
 		if s.isDue() {
-			s.tell("read %s", count(s.read, "key"))
+			s.printf("read %s", count(s.read, "key"))
 		}
 	}
 }
 
-// dump writes those of some keys that still exist.
+// dump writes the given keys, skipping those that no longer exist.
 func (s *scanner) dump(out io.Writer, keys []any) error {
 	var b []byte
 	for _, key := range keys {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// ErrCutOff says that the input ends too early.
+// ErrCutOff means that the input is truncated.
 var ErrCutOff = errors.New("the data is cut off")
 
 // ErrTooLarge says that a value would take more memory than it may.
@@ -19,19 +19,19 @@ var ErrTooLarge = errors.New("the value is too large")
 type decoder struct {
 	in      io.Reader
 	version int
-	room    int64 // bytes of memory that values may still take
+	budget  int64 // bytes of memory that values may still take
 
 	allocate func(bytes int) // see UndumpMetered
 	parse    func(score string)
 
-	offset  int64
-	sum     uint64
-	err     error
-	lacks   string // what the present value has that is Unsupported
-	scratch [16]byte
+	offset      int64
+	sum         uint64
+	err         error
+	unsupported string // the Unsupported feature of the current value, if any
+	scratch     [16]byte
 }
 
-// elementSize is about what an element takes in memory besides its bytes.
+// elementSize is the approximate memory overhead of an element.
 const elementSize = 64
 
 func (d *decoder) ok() bool { return d.err == nil }
@@ -42,7 +42,7 @@ func (d *decoder) fail(err error) {
 	}
 }
 
-// expect notes damage unless a condition holds. It reports whether there is no error so far.
+// expect records corruption unless a condition holds. It reports whether there is no error so far.
 func (d *decoder) expect(holds bool, otherwise string) bool {
 	if !holds && d.ok() {
 		d.err = fmt.Errorf("the data is damaged: %s", otherwise)
@@ -50,13 +50,13 @@ func (d *decoder) expect(holds bool, otherwise string) bool {
 	return d.ok()
 }
 
-// spend takes n bytes of the room, and reports whether there is no error so far.
+// spend charges n bytes to the memory budget, and reports whether there is no error so far.
 func (d *decoder) spend(n uint64) bool {
-	if n > uint64(d.room) {
+	if n > uint64(d.budget) {
 		d.fail(ErrTooLarge)
 		return false
 	}
-	d.room -= int64(n)
+	d.budget -= int64(n)
 	if d.allocate != nil {
 		d.allocate(int(n))
 	}
@@ -67,7 +67,8 @@ func (d *decoder) fill(b []byte) {
 	if d.ok() {
 		n, err := io.ReadFull(d.in, b)
 		d.offset, d.sum = d.offset+int64(n), checksum(d.sum, b[:n])
-		if d.err = err; err == io.EOF || err == io.ErrUnexpectedEOF {
+		d.err = err
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			d.err = ErrCutOff
 		}
 	}
@@ -110,7 +111,7 @@ func (d *decoder) numberFrom(first byte) uint64 {
 	return 0
 }
 
-// repeat reads a count, and calls read so often.
+// repeat reads a count, and calls read that many times.
 func (d *decoder) repeat(read func()) {
 	for n := d.number(); n > 0 && d.spend(elementSize); n-- {
 		read()
@@ -146,13 +147,13 @@ func (d *decoder) raw(n uint64) (b []byte) {
 	return b
 }
 
-// mostExpansion bounds what one byte of LZF stands for: three bytes repeat up to 264.
-const mostExpansion = 88
+// maxExpansion is the highest LZF compression ratio: three bytes expand to at most 264.
+const maxExpansion = 88
 
 // expand undoes LZF, which has runs of literal bytes and references to earlier output.
 func (d *decoder) expand(in []byte, size uint64) []byte {
 	const wrong = "a compressed string is malformed"
-	if !d.expect(size <= uint64(len(in))*mostExpansion, wrong) || !d.spend(size) {
+	if !d.expect(size <= uint64(len(in))*maxExpansion, wrong) || !d.spend(size) {
 		return nil
 	}
 	out, p := make([]byte, 0, size), packed{d, in}

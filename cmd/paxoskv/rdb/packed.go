@@ -15,7 +15,7 @@ type packed struct {
 const (
 	malformedPack = "a packed value is malformed"
 	endOfPack     = 0xff
-	manyElements  = math.MaxUint16 // as the count of a pack: count them yourself
+	manyElements  = math.MaxUint16 // header value for an unknown element count
 )
 
 // take returns the next n bytes. If there are fewer, it returns up to 8 zeros.
@@ -90,8 +90,8 @@ func (p *packed) listpackElement() string {
 	return ""
 }
 
-// backSize returns in how many bytes a listpack repeats the size of an element behind it, 7 bits in
-// each, as Redis 7.0 counts them.
+// backSize returns the length of a listpack element's trailing backlen field, at 7 bits a byte, as
+// Redis 7.0 computes it.
 func backSize(size int) int {
 	n := 1
 	for size > 127 && size >= 1<<(7*n)-1 {

@@ -9,26 +9,26 @@ import (
 // ErrPayload says that a payload's checksum is wrong, or that its version is unknown.
 var ErrPayload = errors.New("the payload's version or checksum is wrong")
 
-// Dump returns a value as DUMP does: its form, the value, a version and a checksum.
+// Dump serializes a value as DUMP does: its type byte, the value, a version and a checksum.
 func Dump(v *Value) []byte {
 	var b bytes.Buffer
 	w := encoder{&b}
 	w.byte(plainForms[v.Kind])
 	w.value(v)
-	w.put(binary.LittleEndian.AppendUint16(w.room(), uint16(versionFor(v.Kind == "stream"))))
+	w.put(binary.LittleEndian.AppendUint16(w.budget(), uint16(versionFor(v.Kind == "stream"))))
 	w.int64(int64(checksum(0, b.Bytes())))
 	return b.Bytes()
 }
 
-// Undump returns the value in a payload of DUMP. The value shares no memory with the payload, and
-// may have an element twice. It is ErrTooLarge if it would take more than about most bytes.
-func Undump(payload []byte, most int64) (Value, error) {
-	return UndumpMetered(payload, most, nil, nil)
+// Undump decodes a DUMP payload. The value shares no memory with it, and may contain duplicates.
+// The error is ErrTooLarge if the value would exceed about limit bytes.
+func Undump(payload []byte, limit int64) (Value, error) {
+	return UndumpMetered(payload, limit, nil, nil)
 }
 
-// UndumpMetered is Undump that announces its work. It calls allocate before it takes about so many
-// bytes of memory, and parse before it reads the text of a score. Either may be nil, or panic.
-func UndumpMetered(payload []byte, most int64, allocate func(bytes int),
+// UndumpMetered is Undump with metering callbacks. It calls allocate before allocating, and parse
+// before parsing a score. Either may be nil, or may panic.
+func UndumpMetered(payload []byte, limit int64, allocate func(bytes int),
 	parse func(score string)) (Value, error) {
 	end := len(payload) - 2 - 8
 	if end < 0 {
@@ -39,11 +39,11 @@ func UndumpMetered(payload []byte, most int64, allocate func(bytes int),
 	if !isKnown(version) || checksum(0, payload[:end+2]) != sum {
 		return Value{}, ErrPayload
 	}
-	d := decoder{in: bytes.NewReader(payload[:end]), version: version, room: most,
+	d := decoder{in: bytes.NewReader(payload[:end]), version: version, budget: limit,
 		allocate: allocate, parse: parse}
 	v := d.value(d.byte())
-	if d.lacks != "" {
-		d.fail(Unsupported{d.lacks})
+	if d.unsupported != "" {
+		d.fail(Unsupported{d.unsupported})
 	}
 	d.expect(!v.isEmpty(), "a value is empty")
 	if !d.expect(d.offset == int64(end), "bytes follow the value") {

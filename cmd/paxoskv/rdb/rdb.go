@@ -1,5 +1,5 @@
-// Package rdb reads and writes Redis's format for data: the files of SAVE, which a replica gets
-// too, and the payloads of DUMP and RESTORE.
+// Package rdb, which only serves the programs, reads and writes Redis's RDB format: the files of
+// SAVE and full syncs, and the payloads of DUMP and RESTORE.
 //
 // A file is a header, keys with their values (read.go, write.go), and a checksum. A payload is one
 // value, a version and a checksum (payload.go). A value has one of several forms (value.go). Small
@@ -8,8 +8,8 @@
 // The package reads what Redis up to 8.8 and Valkey 7 to 9 write. It writes the plain forms, in
 // the oldest version that has them: that of Redis 5, or that of Redis 7.0 for streams.
 //
-// No input is trusted: a length gets memory only as its bytes arrive. What Dump and Undump return
-// is part of the store's log, so a change of either takes the store's next level.
+// Input is untrusted: memory is allocated as bytes arrive, never from a declared length. Dump and
+// Undump run in the state machine, so changing their results needs a new feature level.
 package rdb
 
 import (
@@ -26,7 +26,7 @@ type Key struct {
 	Value
 }
 
-// Where names the key for people.
+// Where describes the key for messages.
 func (k *Key) Where() string {
 	if k.Database == 0 {
 		return fmt.Sprintf("key %.200q", k.Name)
@@ -76,7 +76,7 @@ type Group struct {
 // Pending is an entry that was delivered and not acknowledged.
 type Pending struct {
 	ID         ID
-	Consumer   int // its place in the group's Consumers
+	Consumer   int // index into the group's Consumers
 	Delivered  int64
 	Deliveries uint64
 }
@@ -87,7 +87,7 @@ type Consumer struct {
 	Seen int64
 }
 
-// Unsupported is the error for sound data that no Value can hold, such as that of a module.
+// Unsupported is the error for valid data that a Value cannot hold, such as a module's.
 type Unsupported struct{ What string }
 
 func (u Unsupported) Error() string { return "paxoskv has no " + u.What }
@@ -102,7 +102,7 @@ const (
 
 func isKnown(version int) bool { return version <= newestVersion || version == valkeyVersion }
 
-// The forms of values.
+// The type bytes of values.
 const (
 	formString       = 0
 	formList         = 1
@@ -131,7 +131,7 @@ const (
 	formStream5      = 27 // has pending entries without a consumer
 )
 
-// What a file has between its keys.
+// Opcodes between keys.
 const (
 	lowestOp     = 243 // unknown here, and not the same to Redis and Valkey
 	opSlot       = 244

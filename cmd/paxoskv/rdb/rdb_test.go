@@ -32,7 +32,8 @@ func readAll(data []byte) (keys []Key, err error) {
 	r, err := NewReader(bytes.NewReader(data))
 	for err == nil {
 		var k Key
-		if k, err = r.Next(); err == nil {
+		k, err = r.Next()
+		if err == nil {
 			keys = append(keys, k)
 		}
 	}
@@ -84,8 +85,8 @@ func TestWithRedis(t *testing.T) {
 	}
 }
 
-// seal makes a payload of a form and its value.
-func seal(version uint16, body string) []byte {
+// withChecksum makes a payload of a form and its value.
+func withChecksum(version uint16, body string) []byte {
 	b := binary.LittleEndian.AppendUint16([]byte(body), version)
 	return binary.LittleEndian.AppendUint64(b, checksum(0, b))
 }
@@ -171,7 +172,7 @@ const aModule = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03" + "\x02\x07" + "\x05\x01x
 
 func TestForms(t *testing.T) {
 	for _, form := range forms {
-		v, err := Undump(seal(form.version, form.body), 1<<20)
+		v, err := Undump(withChecksum(form.version, form.body), 1<<20)
 		got := fmt.Sprint(v.Kind, " ", v.Elements, " ", v.Scores)
 		if err != nil {
 			got = err.Error()
@@ -194,7 +195,7 @@ func TestZipmap(t *testing.T) {
 	} {
 		body = string(rune(len(body))) + body
 		got := fmt.Sprint(readAll([]byte("REDIS0003\x09\x01h" + body + "\xff")))
-		_, err := Undump(seal(6, "\x09"+body), 1<<20)
+		_, err := Undump(withChecksum(6, "\x09"+body), 1<<20)
 		if err == nil || !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s; as a payload: %v", body, got, want, err)
 		}
@@ -208,7 +209,7 @@ func TestDisputedLength(t *testing.T) {
 		p := packer{[]byte("\xf0\xfa\x3f\x00\x00" + field + end), 1}
 		var body bytes.Buffer
 		encoder{&body}.bytes(p.pack())
-		v, err := Undump(seal(11, "\x14"+body.String()), 1<<20)
+		v, err := Undump(withChecksum(11, "\x14"+body.String()), 1<<20)
 		if err != nil || v.Elements[0] != field {
 			t.Errorf("%q: %v", end, err)
 		}
@@ -221,7 +222,7 @@ func TestDisputedLength(t *testing.T) {
 	}
 }
 
-// A file names the key that it cannot give, and goes on behind what is only unsupported.
+// The reader names the key that it cannot decode, and continues after an unsupported one.
 func TestReaderGoesOn(t *testing.T) {
 	r, err := NewReader(bufio.NewReader(strings.NewReader("REDIS0012" + "\xf7" + aModule +
 		"\xfa\x0erepl-stream-db\xc0\x03" + "\xf5\x0a#!lua a\nxx" + "\xfe\x02\xf4\x01\x02\x03" +
@@ -284,8 +285,8 @@ func checkPayload(t *testing.T, payload []byte) (taken bool) {
 	return true
 }
 
-// Whatever is taken of a payload with wrong bytes and a right checksum, Redis takes as it is
-// written here. So no RESTORE can spoil an export.
+// If a corrupted payload with a valid checksum is accepted, Redis accepts its re-encoding. So no
+// RESTORE can corrupt an export.
 func TestHostilePayloads(t *testing.T) {
 	s, r := redistest.Start(t, "--sanitize-dump-payload", "yes"), rand.New(rand.NewPCG(1, 2))
 	s.Fill(36)
@@ -305,7 +306,7 @@ func TestHostilePayloads(t *testing.T) {
 			wrong := []byte{0, 1, 0x7f, 0x80, 0x81, 0xff, body[at] + 1, byte(r.Uint32())}
 			body[at] = wrong[r.IntN(len(wrong))]
 		}
-		if payload := seal(newestVersion, string(body)); checkPayload(t, payload) {
+		if payload := withChecksum(newestVersion, string(body)); checkPayload(t, payload) {
 			v, _ := Undump(payload, 1<<20)
 			if v.Stream != nil { // others may have an element twice, which is for the caller to see
 				restores = append(restores, []string{"RESTORE", "k", "0", string(Dump(&v)), "REPLACE"},
@@ -313,7 +314,8 @@ func TestHostilePayloads(t *testing.T) {
 			}
 		}
 	}
-	if s.MustPipe(restores...); len(restores) < 400 {
+	s.MustPipe(restores...)
+	if len(restores) < 400 {
 		t.Errorf("only %d streams were taken", len(restores)/2)
 	}
 }
@@ -323,12 +325,12 @@ func FuzzUndump(f *testing.F) {
 		f.Add(form.version, form.body)
 	}
 	f.Fuzz(func(t *testing.T, version uint16, body string) {
-		checkPayload(t, seal(version, body))
+		checkPayload(t, withChecksum(version, body))
 		_, _ = readAll([]byte("REDIS0014" + body))
 	})
 }
 
-// A few bytes that stand for many take no more memory than they may.
+// Highly compressed payloads stay within the memory limit.
 func TestBounds(t *testing.T) {
 	const runs = 100_000 // of 264 bytes
 	var bomb, wide bytes.Buffer
@@ -347,7 +349,8 @@ func TestBounds(t *testing.T) {
 	w.count(len(entries))
 	w.put([]byte("\x02\x00\x00"))
 	many := Dump(&Value{Kind: "list", Elements: make([]string, 100_000)})
-	for i, payload := range [][]byte{seal(9, bomb.String()), seal(9, wide.String()), many} {
+	for i, payload := range [][]byte{withChecksum(9, bomb.String()),
+		withChecksum(9, wide.String()), many} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := Undump(payload, 1<<20)

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// Reader reads the keys of a file. It reads no byte beyond the file's end, so it wants a buffer.
+// Reader reads the keys of a file. It never reads past the file's end, so give it buffered input.
 type Reader struct {
-	// Modules has the modules whose data outside of keys was passed over.
+	// Modules lists the modules whose auxiliary data was skipped.
 	Modules []string
-	// Selected is the database in which the commands behind a replica's file begin.
+	// Selected is the database in which the replication stream after the file begins.
 	Selected int
 
 	d    decoder
@@ -48,12 +48,12 @@ func NewReader(in io.Reader) (*Reader, error) {
 // Offset returns how many bytes were read.
 func (r *Reader) Offset() int64 { return r.d.offset }
 
-// Next returns the next key, or io.EOF once the file has ended and its checksum is right. An error
-// names the key. After one that is Unsupported, Next can go on; after no other.
+// Next returns the next key, or io.EOF after the checksum is verified. An error names the key. Only
+// an Unsupported error is recoverable.
 func (r *Reader) Next() (Key, error) {
 	d, k := &r.d, Key{Database: r.last.Database}
 	for d.ok() {
-		d.room, d.lacks = math.MaxInt64, ""
+		d.budget, d.unsupported = math.MaxInt64, ""
 		switch op := d.byte(); {
 		case !d.ok():
 		case op == opEnd:
@@ -80,7 +80,7 @@ func (r *Reader) Next() (Key, error) {
 	return Key{}, fmt.Errorf("at byte %d, after %s: %w", d.offset, r.last.Where(), d.err)
 }
 
-// between reads what a file says before a key.
+// between reads an opcode that precedes a key.
 func (r *Reader) between(op byte, k *Key) {
 	d := &r.d
 	switch op {
@@ -114,7 +114,8 @@ func (r *Reader) between(op byte, k *Key) {
 // key reads a name and a value. An error within the name is left to the decoder.
 func (r *Reader) key(form byte, k *Key) error {
 	d := &r.d
-	if k.Name = d.text(); !d.ok() {
+	k.Name = d.text()
+	if !d.ok() {
 		return nil
 	}
 	r.last = *k
@@ -127,8 +128,8 @@ func (r *Reader) key(form byte, k *Key) error {
 	switch {
 	case !d.ok():
 		return fmt.Errorf("at byte %d, in %s: %w", d.offset, k.Where(), d.err)
-	case d.lacks != "":
-		return fmt.Errorf("%s: %w", k.Where(), Unsupported{d.lacks})
+	case d.unsupported != "":
+		return fmt.Errorf("%s: %w", k.Where(), Unsupported{d.unsupported})
 	}
 	return nil
 }

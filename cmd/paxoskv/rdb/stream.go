@@ -147,14 +147,14 @@ func (d *decoder) group(form byte) Group {
 	if form >= formStream5 {
 		d.repeat(func() {
 			own(noConsumer)
-			d.lacks = "entries of streams that XNACK has given back"
+			d.unsupported = "entries of streams that XNACK has given back"
 		})
 	}
 	d.expect(unowned == 0, malformedGroup)
 	return g
 }
 
-// producers passes over what XADD with IDMP remembers: two settings, ids, and two counters.
+// producers skips the state of XADD IDMP: two settings, IDs, and two counters.
 func (d *decoder) producers() {
 	d.number()
 	d.number()
@@ -163,7 +163,7 @@ func (d *decoder) producers() {
 		d.repeat(func() {
 			d.bytes()
 			d.id()
-			d.lacks = "idempotent producers of streams"
+			d.unsupported = "idempotent producers of streams"
 		})
 	})
 	d.number()
@@ -181,7 +181,7 @@ func (s *Stream) Disputed() (id ID, found bool) {
 	return ID{}, false
 }
 
-// A node is full with so many entries or bytes, as by Redis's defaults.
+// Node limits, as in Redis's defaults.
 const (
 	nodeEntries = 100
 	nodeBytes   = 4096
@@ -207,7 +207,7 @@ func (w encoder) id(id ID) {
 }
 
 func (w encoder) rawID(id ID) {
-	w.put(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(w.room(), id.Ms), id.Seq))
+	w.put(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(w.budget(), id.Ms), id.Seq))
 }
 
 func (w encoder) stream(s *Stream) {

@@ -30,7 +30,7 @@ func (d *decoder) value(form byte) (v Value) {
 	case formStream1, formStream2, formStream3, formStream4, formStream5:
 		return Value{Kind: "stream", Stream: d.stream(form)}
 	case formModule:
-		d.lacks = "values of the module type " + d.module()
+		d.unsupported = "values of the module type " + d.module()
 	default:
 		d.unknown(form)
 	}
@@ -41,7 +41,7 @@ func (d *decoder) unknown(form byte) {
 	d.fail(fmt.Errorf("paxoskv cannot read values of type %d", form))
 }
 
-// isEmpty reports whether a value lacks the elements without which there is no key.
+// isEmpty reports whether a value is an empty collection, which cannot be a key.
 func (v *Value) isEmpty() bool {
 	return v.Kind != "string" && v.Kind != "stream" && len(v.Elements) == 0
 }
@@ -77,8 +77,9 @@ func (d *decoder) elements(form byte) (all []string) {
 // timedHash reads a hash whose fields may have deadlines.
 func (d *decoder) timedHash(form byte) (all []string) {
 	add := func(field, value string, expires bool) {
-		if all = append(all, field, value); expires {
-			d.lacks = "fields of hashes that expire"
+		all = append(all, field, value)
+		if expires {
+			d.unsupported = "fields of hashes that expire"
 		}
 	}
 	if form == formValkeyHash {
@@ -133,7 +134,7 @@ func (d *decoder) score(text string) float64 {
 	return f
 }
 
-// textScore reads a score as Redis 3 wrote it: behind its length, or as a length alone.
+// textScore reads a Redis 3 score: a length-prefixed string, or a special length alone.
 func (d *decoder) textScore() float64 {
 	switch n := d.byte(); n {
 	case 253:
@@ -147,7 +148,7 @@ func (d *decoder) textScore() float64 {
 	}
 }
 
-// module passes over data of a module and returns the name of its type.
+// module skips a module's data and returns the name of its type.
 func (d *decoder) module() string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte

@@ -28,7 +28,7 @@ func (s *summed) Write(b []byte) (int, error) {
 	return s.to.Write(b)
 }
 
-// NewWriter begins a file. Only one with streams may get keys that are streams: it needs Redis 7.0.
+// NewWriter starts a file. Writing streams requires streams to be set, and Redis 7.0 to load it.
 func NewWriter(out io.Writer, streams bool, now time.Time) *Writer {
 	w := &Writer{out: summed{to: out}, database: -1}
 	w.buffer = bufio.NewWriterSize(&w.out, 1<<16)
@@ -88,22 +88,22 @@ type encoder struct {
 	}
 }
 
-func (w encoder) room() []byte  { return w.to.AvailableBuffer() }
-func (w encoder) put(b []byte)  { _, _ = w.to.Write(b) }
-func (w encoder) byte(b byte)   { w.put(append(w.room(), b)) }
-func (w encoder) int64(n int64) { w.put(binary.LittleEndian.AppendUint64(w.room(), uint64(n))) }
-func (w encoder) count(n int)   { w.number(uint64(n)) }
+func (w encoder) budget() []byte { return w.to.AvailableBuffer() }
+func (w encoder) put(b []byte)   { _, _ = w.to.Write(b) }
+func (w encoder) byte(b byte)    { w.put(append(w.budget(), b)) }
+func (w encoder) int64(n int64)  { w.put(binary.LittleEndian.AppendUint64(w.budget(), uint64(n))) }
+func (w encoder) count(n int)    { w.number(uint64(n)) }
 
 func (w encoder) number(n uint64) {
 	switch {
 	case n < 1<<6:
 		w.byte(byte(n))
 	case n < 1<<14:
-		w.put(binary.BigEndian.AppendUint16(w.room(), 0x4000|uint16(n)))
+		w.put(binary.BigEndian.AppendUint16(w.budget(), 0x4000|uint16(n)))
 	case n <= math.MaxUint32:
-		w.put(binary.BigEndian.AppendUint32(append(w.room(), 0x80), uint32(n)))
+		w.put(binary.BigEndian.AppendUint32(append(w.budget(), 0x80), uint32(n)))
 	default:
-		w.put(binary.BigEndian.AppendUint64(append(w.room(), 0x81), n))
+		w.put(binary.BigEndian.AppendUint64(append(w.budget(), 0x81), n))
 	}
 }
 
@@ -129,7 +129,8 @@ func (w encoder) value(v *Value) {
 		w.count(len(v.Elements))
 	}
 	for i, element := range v.Elements {
-		if w.text(element); v.Kind == "zset" {
+		w.text(element)
+		if v.Kind == "zset" {
 			w.int64(int64(math.Float64bits(v.Scores[i])))
 		}
 	}

@@ -99,7 +99,8 @@ func (c *Client) Has(want Keys, without ...string) {
 	got, wrong := c.Describe(without...), 0
 	for key, value := range want {
 		if got[key] != value {
-			if wrong++; wrong <= 3 {
+			wrong++
+			if wrong <= 3 {
 				c.t.Errorf("key %s:\n got %s\nwant %s", key, got[key], value)
 			}
 		}

@@ -12,7 +12,7 @@ var Kinds = []string{"string", "list", "set", "zset", "hash", "stream"}
 // Far is a deadline that no test reaches: the year 2100, in milliseconds.
 const Far = 4_102_444_800_000
 
-// odd has elements at the edges of the forms in which Redis writes them.
+// odd lists elements at the boundaries of Redis's encodings.
 var odd = []string{"", "0", "-0", "007", "12", "13", "127", "128", "-1", "-128", "4095", "4096",
 	"-4096", "-4097", "32767", "32768", "-32768", "8388607", "8388608", "-8388608", "2147483647",
 	"2147483648", "-2147483648", "9223372036854775807", "-9223372036854775808",
@@ -82,7 +82,7 @@ func edges(r *rand.Rand) [][]string {
 	for i := range 1500 { // more than an importer sends at once
 		many = append(many, fmt.Sprintf("element %0200d", i))
 	}
-	// A listpack has 2 or 5 bytes before these, and their sum behind them.
+	// A listpack adds a header of 2 or 5 bytes to these, and the total length as a trailer.
 	for _, n := range []int{63, 64, 125, 126, 253, 254, 4095, 4096, 16377, 16379, 70_000} {
 		noise := make([]byte, n)
 		for i := range noise {

@@ -37,7 +37,8 @@ func Start(t testing.TB, flags ...string) *Server {
 		t.Skip("needs redis-server (on Debian: apt-get install redis-server)")
 	}
 	s := &Server{}
-	if s.Dir, err = os.MkdirTemp("", "redistest-"); err != nil { // short enough for a socket
+	s.Dir, err = os.MkdirTemp("", "redistest-")
+	if err != nil { // short enough for a socket
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(s.Dir) })

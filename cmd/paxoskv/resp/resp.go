@@ -1,5 +1,5 @@
-// Package resp is a client's side of RESP2, the protocol of Redis: it writes commands and reads
-// replies. Append-only files and what a server sends its replicas are commands in the same form.
+// Package resp, which only serves the programs, is the client side of Redis's protocol RESP2: it
+// writes commands and reads replies. Append-only files and replication streams use the same format.
 package resp
 
 import (
@@ -28,8 +28,8 @@ func appendLength(b []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(b, kind), int64(n), 10), '\r', '\n')
 }
 
-// Reader reads replies and commands. It returns io.EOF only between two of them. A length gets
-// memory only as its bytes arrive.
+// Reader reads replies and commands. It returns io.EOF only between two of them. It allocates as
+// bytes arrive, never from a declared length.
 type Reader struct {
 	*bufio.Reader
 	Offset int64 // bytes that its own methods have read
@@ -57,8 +57,8 @@ func within(err error) error {
 	return err
 }
 
-// deepest bounds how replies may be nested.
-const deepest = 32
+// maxDepth bounds how replies may be nested.
+const maxDepth = 32
 
 // Reply reads a reply: a string, an int64, an Error, nil, or a []any of these.
 func (r *Reader) Reply() (any, error) { return r.reply(0) }
@@ -68,7 +68,7 @@ func (r *Reader) reply(depth int) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if line == "" || depth > deepest {
+	if line == "" || depth > maxDepth {
 		return nil, malformed(line)
 	}
 	switch line[0] {
@@ -117,8 +117,8 @@ func (r *Reader) bulk(n int64) (string, error) {
 	return b.String(), within(err)
 }
 
-// Command reads a command. It passes over the empty lines of a server that is busy, and over the
-// comments of an append-only file.
+// Command reads a command. It skips a busy server's keepalive newlines, and the comments of an
+// append-only file.
 func (r *Reader) Command() (args []string, err error) {
 	for {
 		first, err := r.Peek(1)

@@ -16,14 +16,14 @@ func reader(text string) *Reader {
 func TestReplies(t *testing.T) {
 	for text, want := range map[string]string{
 		"*5\r\n+OK\r\n:-7\r\n$-1\r\n*0\r\n$0\r\n\r\n": `[]interface {}{"OK", -7, interface {}(nil), []interface {}{}, ""}`,
-		"-ERR no\r\n":                       `"ERR no"`,
-		"$999999999999\r\nx":                "unexpected EOF",
-		"*999999999999\r\n":                 "unexpected EOF",
-		"$1\r\nab\r\n":                      "not of Redis's protocol",
-		"\r\n":                              "not of Redis's protocol",
-		"%1\r\n":                            "not of Redis's protocol",
-		"HTTP/1.1 400 Bad Request\r\n":      "not of Redis's protocol",
-		strings.Repeat("*1\r\n", deepest+2): "not of Redis's protocol",
+		"-ERR no\r\n":                        `"ERR no"`,
+		"$999999999999\r\nx":                 "unexpected EOF",
+		"*999999999999\r\n":                  "unexpected EOF",
+		"$1\r\nab\r\n":                       "not of Redis's protocol",
+		"\r\n":                               "not of Redis's protocol",
+		"%1\r\n":                             "not of Redis's protocol",
+		"HTTP/1.1 400 Bad Request\r\n":       "not of Redis's protocol",
+		strings.Repeat("*1\r\n", maxDepth+2): "not of Redis's protocol",
 	} {
 		reply, err := reader(text).Reply()
 		if got := fmt.Sprintf("%#v %v", reply, err); !strings.Contains(got, want) {

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// blocking is a command of a client that may have to wait: see waiters.
+// blocking is a blocking command in progress: see waiters.
 type blocking struct {
 	*waiter
 	conn    *conn
@@ -26,7 +26,7 @@ type blocking struct {
 func (c *conn) block(command *store.Command, args [][]byte) {
 	args = slices.Clone(args)
 	for i := range args {
-		args[i] = bytes.Clone(args[i]) // more is read meanwhile
+		args[i] = bytes.Clone(args[i]) // the input buffer is refilled during the wait
 	}
 	if err := c.pin(command, args); err != nil {
 		c.reply(func() { c.out.Error(err.Error()) })
@@ -37,8 +37,9 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		c.closing = true
 		return
 	}
-	b := blocking{waiter: c.waiters.add(command, args), conn: c, command: command, args: args}
-	defer c.waiters.remove(b.waiter)
+	b := blocking{waiter: c.server.waiters.add(command, args),
+		conn: c, command: command, args: args}
+	defer c.server.waiters.remove(b.waiter)
 	result, err := b.try()
 	if err == nil && len(result) == 0 {
 		result, err = b.await()
@@ -53,26 +54,27 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 	})
 }
 
-// pin replaces the ids "$" of XREAD by what they stand for now.
+// pin resolves each "$" ID of XREAD to the stream's current last ID.
 func (c *conn) pin(command *store.Command, args [][]byte) error {
 	isLast := func(arg []byte) bool { return string(arg) == "$" }
 	if command.Name != "xread" || !slices.ContainsFunc(args, isLast) {
 		return nil
 	}
-	pin := func() { c.Store.Pin(c.database, args) }
-	if c.stale && c.mayReadStale() {
-		c.replica.Peek(pin)
+	pin := func() { c.server.Store.Pin(c.database, args) }
+	if c.stale && c.server.mayReadStale() {
+		c.server.replica.Peek(pin)
 		return nil
 	}
-	return c.read(pin)
+	return c.server.read(pin)
 }
 
-// try runs the command. Without a reply it is parked or in its queues afterwards.
+// try runs the command. If there is no reply, the command is now parked in the store or queued
+// locally.
 func (b *blocking) try() ([]byte, error) {
 	c := b.conn
-	queues := b.waited || !b.takes || !c.waiters.parks.Load()
-	if queues { // before it runs, to miss no change
-		c.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args))
+	queues := b.waited || !b.takes || !c.server.waiters.parks.Load()
+	if queues { // enqueue first, so that no change is missed
+		c.server.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args))
 	}
 	drain(b.unparked)
 	r := store.Park(b.ticket, b.args)
@@ -80,8 +82,8 @@ func (b *blocking) try() ([]byte, error) {
 	result, err := c.request(r, !b.takes)
 	b.parked = err == nil && len(result.Replies) == 0
 	if b.parked {
-		c.waiters.parks.Store(true)
-		c.waiters.dequeue(b.waiter)
+		c.server.waiters.parks.Store(true)
+		c.server.waiters.dequeue(b.waiter)
 		drain(b.ready)
 	}
 	switch {
@@ -93,7 +95,7 @@ func (b *blocking) try() ([]byte, error) {
 	return nil, nil
 }
 
-// drain takes what a channel has, and reports whether it had anything or is closed.
+// drain receives from c without blocking, and reports whether it succeeded.
 func drain[T any](c chan T) bool {
 	select {
 	case <-c:
@@ -103,13 +105,13 @@ func drain[T any](c chan T) bool {
 	}
 }
 
-// collect takes the command out of the store, and returns its reply if it was served.
+// collect removes the parked command from the store, and returns its reply if it was served.
 func (b *blocking) collect() ([]byte, error) {
 	if !b.parked {
 		return nil, nil
 	}
 	b.parked = false
-	reply, err := b.conn.unpark(store.Collect(b.ticket))
+	reply, err := b.conn.server.unpark(store.Collect(b.ticket))
 	if errors.Is(err, replica.ErrUnknown) {
 		b.conn.closing = true
 		b.conn.Conn.Close()
@@ -117,14 +119,14 @@ func (b *blocking) collect() ([]byte, error) {
 	return reply, err
 }
 
-// cancel takes the command out of the store without an effect.
+// cancel removes the parked command from the store and puts back any elements it took.
 func (b *blocking) cancel() {
 	if b.parked {
-		_, _ = b.conn.unpark(store.Cancel(b.ticket)) // else cancelAbandoned does it
+		_, _ = b.conn.server.unpark(store.Cancel(b.ticket)) // on failure cancelAbandoned retries
 	}
 }
 
-// unpark runs a request of store.Collect or store.Cancel. CLIENT PAUSE does not hold it.
+// unpark runs a store.Collect or store.Cancel request, even during CLIENT PAUSE.
 func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
 	r.Wall = time.Duration(time.Now().UnixNano())
 	result, err := s.runWatched(writes, func() (store.Result, error) { return s.run(r, writes) })
@@ -132,25 +134,25 @@ func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
 }
 
 const (
-	collectTimeout = 1500 * time.Millisecond // for a replica to collect its oldest reply
-	collectPause   = 500 * time.Millisecond  // between two looks at the parked commands
+	collectTimeout  = 1500 * time.Millisecond // for a replica to collect its oldest reply
+	collectInterval = 500 * time.Millisecond  // between scans of the parked commands
 )
 
 // cancelAbandoned cancels the parked commands of clients and replicas that are gone, until the
 // server ends.
 func (s *Server) cancelAbandoned() {
 	var oldest map[uint16]uncollected
-	for ; s.ended.Err() == nil; s.sleep(collectPause) {
+	for ; s.ended.Err() == nil; s.sleep(collectInterval) {
 		var tickets []store.Ticket
-		looks := int(s.quorum.atLeast(collectTimeout) / collectPause)
-		s.replica.Peek(func() { tickets, oldest = s.waiters.abandoned(oldest, looks) })
+		polls := int(s.quorum.atLeast(collectTimeout) / collectInterval)
+		s.replica.Peek(func() { tickets, oldest = s.waiters.abandoned(oldest, polls) })
 		if len(tickets) > 0 {
-			_, _ = s.unpark(store.Cancel(tickets...)) // else the next look finds them again
+			_, _ = s.unpark(store.Cancel(tickets...)) // on failure the next scan retries
 		}
 	}
 }
 
-// unblocking is how another client ends the wait of this one.
+// unblocking is the mode of CLIENT UNBLOCK.
 type unblocking int
 
 const (
@@ -158,17 +160,17 @@ const (
 	asError
 )
 
-// await waits for the command's reply. It returns none if the time is over or the client has gone.
+// await waits for the command's reply. It returns nil on timeout or if the client disconnects.
 func (b *blocking) await() (reply []byte, err error) {
 	c := b.conn
-	c.show()
-	drain(c.unblocked) // too late for an earlier wait
+	c.updateInfo()
+	drain(c.unblocked) // left over from an earlier wait
 	gone, stop := c.listen()
 	defer stop()
 	c.blocked.Store(true)
 	defer c.blocked.Store(false)
-	c.waiters.count.Add(1)
-	defer c.waiters.count.Add(-1)
+	c.server.waiters.count.Add(1)
+	defer c.server.waiters.count.Add(-1)
 	defer b.cancel()
 	var over <-chan time.Time
 	if timeout, _ := b.command.Timeout(b.args); timeout > 0 {
@@ -194,7 +196,7 @@ func (b *blocking) await() (reply []byte, err error) {
 		}
 		reply, err = b.collect()
 		if isOver {
-			return reply, nil // what it could not collect is given back
+			return reply, nil // if collect failed, cancelAbandoned puts the elements back
 		}
 		if err == nil && len(reply) == 0 {
 			reply, err = b.try()
@@ -203,13 +205,13 @@ func (b *blocking) await() (reply []byte, err error) {
 	return reply, err
 }
 
-// listen reads what the client sends meanwhile, to learn when it goes. One that sends too much
-// before it has its reply counts as gone. stop ends that.
+// listen reads ahead until stop is called, to detect that a blocked client has disconnected. A
+// client that sends too much while blocked is treated as disconnected.
 func (c *conn) listen() (gone chan struct{}, stop func()) {
 	gone, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		for c.in.end-c.in.start < largestFrame {
+		for c.in.end-c.in.start < maxFrame {
 			if err := c.in.fill(); errors.Is(err, os.ErrDeadlineExceeded) {
 				return
 			} else if err != nil {

@@ -35,18 +35,18 @@ func TestBlocking(t *testing.T) {
 		BLPOP q 0 => +QUEUED
 		EXEC => *1 *-1
 	`)
-	// What comes behind a command that waits runs when it is done.
+	// Commands after a blocking one run when it completes.
 	fmt.Fprint(c, "SET a 1\r\nBLPOP p q 0\r\nGET a\r\n")
 	c.expectReply("+OK")
 	all.awaitBlocked(0, 1)
 	c.send("INCR a")
-	// An element of another type is none.
+	// A key of another type does not wake the client.
 	writer.expect("ZADD p 1 x => :1\nRPUSH q one two => :2")
 	c.expectReply("*2 $1 q $3 one", "$1 1", ":2")
 	writer.expect("LRANGE q 0 -1 => *1 $3 two")
 }
 
-// Who has waited for the longest time comes first, and one command may serve several.
+// Waiters are served in FIFO order, and one command may serve several.
 func TestWaitInLine(t *testing.T) {
 	all := start(t, nil)
 	var line []*client
@@ -68,7 +68,7 @@ func TestWaitInLine(t *testing.T) {
 	all.awaitBlocked(0, 0)
 }
 
-// One who could have had either of two elements leaves the other one to the next.
+// A waiter that could take either of two elements leaves the other to the next waiter.
 func TestLeftOver(t *testing.T) {
 	all := start(t, nil)
 	first, second, writer := all.dial(0), all.dial(0), all.dial(1)
@@ -81,8 +81,8 @@ func TestLeftOver(t *testing.T) {
 	second.expectReply("*2 $1 q $1 2")
 }
 
-// Who waits for another type does not stand in the way. Where to move an element is no key that may
-// change meanwhile: clients hear of its type, as from Redis.
+// A waiter for another type does not block the queue. If a move's destination changes type, the
+// client gets an error, as from Redis.
 func TestWaitForTypes(t *testing.T) {
 	all := start(t, nil)
 	var line []*client
@@ -96,13 +96,13 @@ func TestWaitForTypes(t *testing.T) {
 	line[2].expectReply("*2 $1 q $1 x")
 }
 
-// A client is noticed to go, whatever it has sent before.
+// A disconnect is detected however much the client has sent before.
 func TestGoneAfterMuch(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)
 	c.send("BLPOP q 0")
 	all.awaitBlocked(0, 1)
-	c.send(strings.Repeat("PING\r\n", largestBurst))
+	c.send(strings.Repeat("PING\r\n", maxBurst))
 	c.Close()
 	all.awaitBlocked(0, 0)
 	all.dial(1).expect("RPUSH q x => :1\nLLEN q => :1")
@@ -159,7 +159,7 @@ func TestWorkers(t *testing.T) {
 				t.Errorf("%q was taken twice", job)
 			}
 			seen[job] = true
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatalf("%d of %d jobs were taken in time", len(seen), jobs)
 		}
 	}

@@ -44,14 +44,14 @@ func TestCostlyBurstTakesSeveralEntries(t *testing.T) {
 
 // A subscriber cannot make its replica compare a long pattern at each byte of a channel.
 func TestLongSearchesAreRefused(t *testing.T) {
-	c, long := start(t, nil).dial(0), strings.Repeat("a", longestSearch)
+	c, long := start(t, nil).dial(0), strings.Repeat("a", maxSearchPattern)
 	c.expect("PSUBSCRIBE a* *" + long + "* => -" + errSearch.Error() +
 		"\nPUBSUB CHANNELS *" + long + "* => -" + errSearch.Error() +
 		"\nPUBSUB NUMPAT => :0\nPSUBSCRIBE *" + long + " => *3 $10 psubscribe…")
 }
 
-// The server does not copy a large reply, whatever stands before or behind it in the burst. Only a
-// transaction with commands of the server needs one copy.
+// The server does not copy a large reply, wherever it is in the burst. Only a transaction with
+// server commands needs one copy.
 func TestLargeRepliesAreNotCopied(t *testing.T) {
 	const size = 16 << 20
 	all := start(t, nil).heavy()
@@ -78,8 +78,8 @@ func TestLargeRepliesAreNotCopied(t *testing.T) {
 		if err != nil || string(got) != want {
 			t.Fatalf("%s: %v, %.60q", test.burst, err, got)
 		}
-		most := uint64(len(want)) + test.copies*size + size/2
-		if n := after.TotalAlloc - before.TotalAlloc; n > most {
+		maxBytes := uint64(len(want)) + test.copies*size + size/2
+		if n := after.TotalAlloc - before.TotalAlloc; n > maxBytes {
 			t.Errorf("%s: allocated %d bytes for replies of %d", test.burst, n, len(want))
 		}
 	}

@@ -13,19 +13,19 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// clients has all connections.
+// clients is a set of connections, indexed by client ID.
 type clients struct {
 	mu   sync.Mutex
 	last int64 // see add
 	all  map[uint64]*conn
 }
 
-// idEpoch is when the numbers in ids begin, in milliseconds since 1970.
+// idEpoch is the zero of the timestamp in client IDs, in Unix milliseconds.
 const idEpoch = 1_767_225_600_000
 
-// add gives a connection an id that no other has, on any replica or before a restart: a number that
-// keeps up with the hundredths of a second, and the node in the low 16 bits. For 43 years that is
-// below 2^53, as JavaScript needs.
+// add registers a connection under an ID that is unique across replicas and restarts: a counter
+// that keeps up with the time in 10 ms units, and the node in the low 16 bits. IDs stay below
+// JavaScript's limit of 2^53 for 43 years.
 func (s *clients) add(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,11 +33,11 @@ func (s *clients) add(c *conn) {
 		s.all = map[uint64]*conn{}
 	}
 	s.last = max(s.last+1, (time.Now().UnixMilli()-idEpoch)/10)
-	c.id = uint64(s.last)<<16 | uint64(c.Node)
+	c.id = uint64(s.last)<<16 | uint64(c.server.Node)
 	s.all[c.id] = c
-	c.connections.Add(1)
-	c.shown.since = time.Now()
-	c.shown.seen, c.shown.queued, c.shown.protocol = c.shown.since, -1, 2
+	c.stats.connections.Add(1)
+	c.info.since = time.Now()
+	c.info.seen, c.info.queued, c.info.protocol = c.info.since, -1, 2
 }
 
 func (s *clients) remove(c *conn) {
@@ -72,35 +72,36 @@ func (s *clients) closeAll() {
 	}
 }
 
-// shown is what other clients see of a connection. Its own goroutine updates it after each burst.
-type shown struct {
+// clientInfo is the copy of a connection's state that CLIENT LIST reads. The connection updates it
+// after each burst.
+type clientInfo struct {
 	mu            sync.Mutex
 	since, seen   time.Time
 	name          string
 	library       [2]string // name and version
 	database      int
 	protocol      int
-	queued        int // commands of a transaction; -1: none has begun
+	queued        int // commands queued since MULTI; -1 outside a transaction
 	subscriptions [3]int
 	stale         bool
-	command       string // the latest; "": none that is known
+	command       string // the last command; "" if unknown
 
 	// Bytes:
-	unread, input int // in the buffer for commands, and that buffer
+	unread, input int // unparsed input, and the size of the input buffer
 	transaction   int
 }
 
-func (s *shown) setName(name string) {
+func (s *clientInfo) setName(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.name = name
 }
 
-// show tells other clients what this one does.
-func (c *conn) show() { c.showAt(time.Now()) }
+// updateInfo refreshes the connection's clientInfo.
+func (c *conn) updateInfo() { c.updateInfoAt(time.Now()) }
 
-func (c *conn) showAt(now time.Time) {
-	s := &c.shown
+func (c *conn) updateInfoAt(now time.Time) {
+	s := &c.info
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen, s.database, s.protocol, s.queued = now, c.database, c.out.Protocol, -1
@@ -135,14 +136,14 @@ func commandName(args [][]byte) string {
 	}
 }
 
-// String returns the connection as CLIENT INFO shows it, with all fields of Redis: clients insist
-// on them. Those of buffers that this server does not have are 0.
+// String formats the connection for CLIENT INFO. Clients require all of Redis's fields, so buffers
+// that this server does not have are reported as 0.
 func (c *conn) String() string {
 	output, events := c.outbox.size(), "r"
 	if output > 0 {
 		events = "rw"
 	}
-	s := &c.shown
+	s := &c.info
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	age, idle := int(time.Since(s.since).Seconds()), int(time.Since(s.seen).Seconds())
@@ -164,26 +165,26 @@ func (c *conn) descriptor() int {
 	return fd
 }
 
-// letters are the flags of CLIENT LIST. The caller holds shown.mu.
+// letters returns the flags field of CLIENT LIST. The caller holds info.mu.
 func (c *conn) letters() (letters string) {
 	if c.kind() == "pubsub" {
 		letters += "P"
 	}
-	if c.shown.queued >= 0 {
+	if c.info.queued >= 0 {
 		letters += "x"
 	}
 	if c.blocked.Load() {
 		letters += "b"
 	}
-	if c.shown.stale {
+	if c.info.stale {
 		letters += "r"
 	}
 	return cmp.Or(letters, "N")
 }
 
-// kind is the type of client for CLIENT LIST. The caller holds shown.mu.
+// kind returns the client type for CLIENT LIST. The caller holds info.mu.
 func (c *conn) kind() string {
-	if c.shown.subscriptions != [3]int{} {
+	if c.info.subscriptions != [3]int{} {
 		return "pubsub"
 	}
 	return "normal"

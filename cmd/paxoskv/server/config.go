@@ -16,8 +16,8 @@ var configCommands = []command{
 	row("config|resetstat", 2, 0, resetStatistics),
 }
 
-// settings returns the parameters of CONFIG GET that clients and tools look at. Without a quorum
-// they are those that this replica knows.
+// settings returns the CONFIG GET parameters that clients and tools use. Without a quorum the
+// values may be stale.
 func (s *Server) settings() [][2]string {
 	var changed store.Settings
 	get := func() { changed = s.Store.Settings() }
@@ -29,12 +29,12 @@ func (s *Server) settings() [][2]string {
 		{"bind", s.Address},
 		{"cluster-enabled", "no"},
 		{"databases", strconv.Itoa(store.Databases)},
-		{"maxclients", strconv.Itoa(mostClients)},
+		{"maxclients", strconv.Itoa(maxClients)},
 		{"maxmemory", strconv.FormatUint(changed.MaxMemory(s.MaxMemory), 10)},
 		{"maxmemory-policy", "noeviction"},
 		{"notify-keyspace-events", changed.Events.String()},
 		{"port", s.port()},
-		{"proto-max-bulk-len", strconv.Itoa(largestFrame)},
+		{"proto-max-bulk-len", strconv.Itoa(maxFrame)},
 		{"save", ""},
 		{"timeout", "0"},
 	}
@@ -42,7 +42,7 @@ func (s *Server) settings() [][2]string {
 
 func configGet(c *conn, args [][]byte) error {
 	var found []string
-	for _, setting := range c.settings() {
+	for _, setting := range c.server.settings() {
 		for _, like := range args[2:] {
 			if store.Match(lower(nil, like), []byte(setting[0])) {
 				found = append(found, setting[0], setting[1])
@@ -54,13 +54,13 @@ func configGet(c *conn, args [][]byte) error {
 	return nil
 }
 
-// configSet changes settings of all replicas, through the log. One that cannot change may be set
-// to what it is.
+// configSet changes settings on all replicas through the log. An immutable setting may only be set
+// to its current value.
 func configSet(c *conn, args [][]byte) error {
 	if len(args)%2 != 0 {
 		return errSyntax
 	}
-	all, change := c.settings(), args[:2:2]
+	all, change := c.server.settings(), args[:2:2]
 	for pair := range slices.Chunk(args[2:], 2) {
 		name := string(lower(nil, pair[0]))
 		switch at := slices.IndexFunc(all, func(s [2]string) bool { return s[0] == name }); {

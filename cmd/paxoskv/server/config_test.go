@@ -32,7 +32,7 @@ func TestConfigSet(t *testing.T) {
 	}
 }
 
-// Subscribers of each replica hear an event once, and of a key's end although nobody writes.
+// Subscribers on each replica receive an event once, including expiries in an idle store.
 func TestKeyspaceNotifications(t *testing.T) {
 	all := startRising(t, 0, nil)
 	var subscribers []*client
@@ -64,7 +64,7 @@ func (c *client) info() map[string]int64 {
 
 func TestStatistics(t *testing.T) {
 	all := startRising(t, 0, func(c *Config) { c.Durable = c.Node == 2 })
-	c, large := all.lodger(0), strings.Repeat("x", 5000)
+	c, large := all.loopClient(0), strings.Repeat("x", 5000)
 	c.expect("CONFIG RESETSTAT => +OK\nSET a " + large + " => +OK\nGET a => $5000 …")
 	all.lodge(0, c)
 	c.expect("GET a => $5000 …")

@@ -98,7 +98,7 @@ func TestPassword(t *testing.T) {
 		HELLO 2 AUTH default secret => *14…
 		GET a => $-1
 	`)
-	// Strangers get no memory.
+	// Unauthenticated clients cannot make the server allocate much.
 	c = all.dial(0)
 	if got := c.do("*1\r\n$20000"); got != "-ERR Protocol error: unauthenticated bulk length" {
 		t.Errorf("a large argument without password: %s", got)
@@ -133,7 +133,7 @@ func TestLongRequest(t *testing.T) {
 	all := start(t, nil)
 	c, resume := all.dial(0), all.stall(0)
 	c.send("SET a 1")
-	time.Sleep(probePause + 2*probeTimeout)
+	time.Sleep(probeInterval + 2*probeTimeout)
 	resume()
 	c.expectReply("+OK")
 }
@@ -168,11 +168,11 @@ type pipes struct {
 
 func (p pipes) Accept() (net.Conn, error) { return <-p.made, nil }
 
-// When there are too many clients, each is told so, and none of them has to listen.
+// Each client over the limit gets an error, and one that does not read blocks nobody.
 func TestTooManyClients(t *testing.T) {
 	s := New(Config{})
-	for range mostClients {
-		s.clients.add(&conn{Server: s, endpoint: &s.endpoint})
+	for range maxClients {
+		s.clients.add(&conn{server: s, endpoint: &s.endpoint})
 	}
 	l := pipes{made: make(chan net.Conn)}
 	go s.accept(l, &s.endpoint)
@@ -182,7 +182,7 @@ func TestTooManyClients(t *testing.T) {
 		clients[i], server = net.Pipe()
 		l.made <- server
 	}
-	_ = clients[1].SetDeadline(time.Now().Add(patience))
+	_ = clients[1].SetDeadline(time.Now().Add(testTimeout))
 	if text, err := io.ReadAll(clients[1]); !strings.HasPrefix(string(text), "-ERR max number") {
 		t.Errorf("the client got %q, %v", text, err)
 	}

@@ -37,21 +37,21 @@ var commandCommands = []command{
 	row("command|getkeys", -3, 0, getKeys),
 }
 
-// find returns a command of the server or the store that works, or nil.
+// find returns a supported server or store command, or nil.
 func find(name []byte) *store.Command {
 	switch own := commands[word(name)]; {
 	case own == nil:
 		return store.Lookup(name)
-	case own.flags&(attacks|refuses) == 0:
+	case own.flags&(crossProtocol|refuses) == 0:
 		return &own.Command
 	}
 	return nil
 }
 
-// allCommands returns the commands that work by name, without subcommands.
+// allCommands returns the supported commands sorted by name, without subcommands.
 func allCommands() (all []*store.Command) {
 	for name, own := range commands {
-		if own.flags&(attacks|refuses) == 0 && !strings.Contains(name, "|") {
+		if own.flags&(crossProtocol|refuses) == 0 && !strings.Contains(name, "|") {
 			all = append(all, &own.Command)
 		}
 	}
@@ -64,7 +64,7 @@ func allCommands() (all []*store.Command) {
 	return all
 }
 
-// describe writes what COMMAND INFO tells of a command.
+// describe writes a command's COMMAND INFO entry.
 func (c *conn) describe(command *store.Command) {
 	if command == nil {
 		c.out.Null()
@@ -86,7 +86,7 @@ func (c *conn) describe(command *store.Command) {
 	}
 }
 
-// documents tells the little that the tables know: redis-cli completes names with it.
+// documents writes a minimal COMMAND DOCS reply, which redis-cli uses for completion.
 func documents(c *conn, args [][]byte) error {
 	all := allCommands()
 	if len(args) > 2 {

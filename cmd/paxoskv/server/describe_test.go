@@ -12,7 +12,7 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// topics says what the README calls commands of Redis that the tables lack, by patterns.
+// topics maps patterns of unsupported Redis commands to their names in the README.
 var topics = [][2]string{
 	{"geo", "geo*"}, {"HyperLogLog", "pf*"}, {"functions", "function* fcall*"},
 	{"modules", "module|*"}, {"ACLs", "acl|*"}, {"cluster mode", "cluster* asking restore-asking"},

@@ -10,18 +10,18 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// When disks are full, the log takes nothing more, while reads may go on. To the protocol that is a
-// full window. So a replica whose requests wait looks for a full disk, its own or another
-// replica's, and tells clients.
+// disks detects full disks. These stop writes but not reads, and the protocol sees only
+// backpressure. So a replica with stalled requests checks its own disk and those of its peers, and
+// reports the cause to clients.
 type disks struct {
 	turn    atomic.Uint32
-	waiting [2]atomic.Int64 // requests of clients, by the turn in which they began
+	waiting [2]atomic.Int64 // requests in flight, by the parity of their starting interval
 
-	full    atomic.Pointer[string] // which disk is; nil: none, or nothing waits
-	stopped atomic.Bool            // the log takes nothing, and a disk is full
+	full    atomic.Pointer[string] // describes the full disk; nil if none, or no request is stalled
+	stopped atomic.Bool            // a disk is full and the log accepts no entries
 }
 
-// begin counts a request that waits, until end is called with the result.
+// begin counts a request as in flight. Pass the result to end.
 func (d *disks) begin() (turn uint32) {
 	turn = d.turn.Load() % 2
 	d.waiting[turn].Add(1)
@@ -30,31 +30,31 @@ func (d *disks) begin() (turn uint32) {
 
 func (d *disks) end(turn uint32) { d.waiting[turn].Add(-1) }
 
-// diskPause is the length of a turn, and how long the log may take for an empty request.
-const diskPause = time.Second
+// diskInterval is the time between checks, and the timeout for committing an empty request.
+const diskInterval = time.Second
 
-// diskCommands has the question of other replicas. They have no password, so it tells no path.
+// diskCommands answers the peers' full-disk query. It is unauthenticated, so it reveals no path.
 var diskCommands = []command{
 	row("sentinel|disk", 2, beforeAuth, func(c *conn, _ [][]byte) error {
-		c.out.Bool(c.replica.FullDisk() != "")
+		c.out.Bool(c.server.replica.FullDisk() != "")
 		return nil
 	}),
 }
 
-// freeSpace is what every text about a full disk advises.
+// freeSpace is the advice in every full-disk message.
 const freeSpace = "free some space on that disk"
 
-// fullDisk is a cause that says which disk is full.
+// fullDisk is an error that names the full disk.
 type fullDisk string
 
 func (d fullDisk) Error() string { return string(d) }
 
-// errFullDisk has the code by which Redis refuses writes while it cannot write its log.
+// errFullDisk uses the error code with which Redis rejects writes when it cannot write its log.
 type errFullDisk struct{ disk string }
 
 func (e errFullDisk) Error() string { return "MISCONF no write is taken: " + e.disk }
 
-// runWatched calls run, which runs a request of a client. An error says so if a disk is full.
+// runWatched calls run for a client request. If a disk is full, the error says so.
 func (s *Server) runWatched(how access, run func() (store.Result, error)) (store.Result, error) {
 	d := &s.disks
 	if full := d.full.Load(); how == writes && full != nil && d.stopped.Load() &&
@@ -72,11 +72,11 @@ func (s *Server) runWatched(how access, run func() (store.Result, error)) (store
 	return result, err
 }
 
-// watchDisks looks for a full disk whenever requests wait for long, until the server ends.
+// watchDisks checks for a full disk whenever requests stall, until the server stops.
 func (s *Server) watchDisks() {
 	d := &s.disks
-	var taken chan struct{} // closed once the log has taken an empty request
-	for ; s.ended.Err() == nil; s.sleep(diskPause) {
+	var taken chan struct{} // closed once the empty request completes
+	for ; s.ended.Err() == nil; s.sleep(diskInterval) {
 		slow, full := d.waiting[d.turn.Add(1)%2].Load() > 0, ""
 		if slow || d.stopped.Load() || s.quorum.lost() != nil {
 			full = s.findFullDisk()
@@ -94,8 +94,8 @@ func (s *Server) watchDisks() {
 		case <-taken:
 			taken = nil
 			d.stopped.Store(false)
-		case <-time.After(diskPause):
-			if s.peek(func() {}) { // else the store works on a long request
+		case <-time.After(diskInterval):
+			if s.peek(func() {}) { // otherwise the store is just busy with a long request
 				d.stopped.Store(true)
 				if slow {
 					s.endWaits(fullDisk(full))
@@ -106,7 +106,7 @@ func (s *Server) watchDisks() {
 	}
 }
 
-// tryLog submits an empty request. The result is closed when that has ended.
+// tryLog submits an empty request, and closes the returned channel when it completes.
 func (s *Server) tryLog() chan struct{} {
 	taken := make(chan struct{})
 	s.running.Go(func() {
@@ -116,11 +116,11 @@ func (s *Server) tryLog() chan struct{} {
 	return taken
 }
 
-// endWaits ends the requests that are under way, as a lost quorum would.
+// endWaits fails the requests in flight, as losing the quorum would.
 func (s *Server) endWaits(why error) {
 	ctx, end := context.WithCancelCause(context.Background())
 	before := s.quorum.state.Load()
-	if before.Err() == nil && s.quorum.state.CompareAndSwap(before, &reach{ctx, end}) {
+	if before.Err() == nil && s.quorum.state.CompareAndSwap(before, &quorumContext{ctx, end}) {
 		before.end(why)
 	} else {
 		end(nil)

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// A client that hears of a full window hears of the full disk too, and reads go on beside one.
+// An error about a full window also names the full disk, and reads still work.
 func TestErrorsNameTheFullDisk(t *testing.T) {
 	s, full := New(Config{}), "the disk of replica 2 is full: "+freeSpace
 	s.disks.full.Store(&full)

@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	expiryPause = 100 * time.Millisecond // between two looks at the next deadline
-	expiryGrace = time.Second            // for the leader, which need not be a replica of the store
+	expiryInterval = 100 * time.Millisecond // between checks of the next deadline
+	expiryGrace    = time.Second            // for followers, as the leader may run no store
 )
 
-// expireKeys submits an empty request when a key's deadline has passed and nobody writes. That
-// moves the log's clock, which alone ends keys. The leader does it for all.
+// expireKeys submits an empty request when a key's deadline passes in an idle store. That advances
+// the log's clock, the only clock that expires keys. Normally only the leader does this.
 func (s *Server) expireKeys() {
 	var before time.Duration // the log's clock
 	var since time.Time      // when it was first seen
@@ -26,14 +26,14 @@ func (s *Server) expireKeys() {
 		switch {
 		case removing && at > now:
 			removing = false
-		case removing, // one request removes only so many
+		case removing, // one request removes a limited number of keys
 			late >= 0 && (late >= s.quorum.atLeast(expiryGrace) || s.replica.Leads()):
 			s.waitForPause(true)
 			_, err := s.run(&store.Request{Protocol: 2}, writes)
 			removing = err == nil
 		}
 		if !removing {
-			s.sleep(expiryPause)
+			s.sleep(expiryInterval)
 		}
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// exportCommands hand out one frozen state as an RDB file, to `paxoskv export` and to
-// `redis-cli --rdb`. No writes follow the file, so a Redis that wants to be a replica is refused:
-// it would seem to follow, and fall behind.
+// exportCommands send a snapshot as an RDB file to `paxoskv export` and `redis-cli --rdb`. No
+// replication stream follows, so a Redis replica is rejected: it would silently fall behind.
 var exportCommands = []command{
 	row("replconf", -1, 0, replconf),
 	row("sync", 1, direct, export),
@@ -19,10 +18,10 @@ var exportCommands = []command{
 
 const noReplica = "no Redis can follow this store: copy its keys with `paxoskv export` or `redis-cli --rdb`"
 
-// exporting is what a client has said with REPLCONF.
+// exporting holds a client's REPLCONF options.
 type exporting struct {
-	takesMark bool // it finds the end of a file by a mark, and needs no size
-	onlyFile  bool // it expects no writes behind the file
+	takesMark bool // it accepts an EOF marker instead of a length
+	onlyFile  bool // it expects no replication stream after the file
 }
 
 func replconf(c *conn, args [][]byte) error {
@@ -43,14 +42,14 @@ func replconf(c *conn, args [][]byte) error {
 	return nil
 }
 
-// While a state is frozen, whatever changes takes memory twice. So there are few exports at once,
-// and one whose client takes nothing for exportPatience ends.
+// During an export, modified data is held in memory twice. So concurrent exports are limited, and
+// one whose client stops reading is aborted.
 const (
-	mostExports    = 4
-	exportPatience = time.Minute
+	maxExports    = 4
+	exportTimeout = time.Minute
 )
 
-// export writes the file behind the replies so far, and closes the connection as Redis does.
+// export writes the pending replies and the file, then closes the connection as Redis does.
 func export(c *conn, _ [][]byte) (err error) {
 	switch {
 	case !c.exporting.onlyFile || !c.exporting.takesMark:
@@ -59,36 +58,36 @@ func export(c *conn, _ [][]byte) (err error) {
 		return errors.New("ERR SYNC needs a connection without a transaction, " +
 			"subscriptions or tracking")
 	}
-	defer c.exports.Add(-1)
-	if c.exports.Add(1) > mostExports {
-		return fmt.Errorf("ERR this replica writes %d exports already: try later", mostExports)
+	defer c.server.exports.Add(-1)
+	if c.server.exports.Add(1) > maxExports {
+		return fmt.Errorf("ERR this replica writes %d exports already: try later", maxExports)
 	}
 	var write func(io.Writer) error
-	freeze := func() { write = c.Store.Export() }
-	if c.stale && !c.loading() {
-		c.replica.Peek(freeze)
-	} else if err := c.read(freeze); err != nil {
+	freeze := func() { write = c.server.Store.Export() }
+	if c.stale && !c.server.loading() {
+		c.server.replica.Peek(freeze)
+	} else if err := c.server.read(freeze); err != nil {
 		return err
 	}
 	mark := (rand.Text() + rand.Text())[:40]
-	out := impatient{c}
+	out := deadlineWriter{c}
 	_, err = fmt.Fprintf(out, "%s$EOF:%s\r\n", c.out.Buffer, mark)
 	if err == nil && write(out) == nil {
-		_, _ = io.WriteString(out, mark) // a client that lacks it knows that the file is cut off
+		_, _ = io.WriteString(out, mark) // without it, the client knows that the file is truncated
 	}
 	c.closing = true
 	c.Conn.Close()
 	return nil
 }
 
-// impatient writes to a client that has to keep reading.
-type impatient struct{ c *conn }
+// deadlineWriter fails if the client reads nothing for exportTimeout.
+type deadlineWriter struct{ c *conn }
 
-func (w impatient) Write(b []byte) (n int, err error) {
+func (w deadlineWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
-		_ = w.c.SetWriteDeadline(time.Now().Add(exportPatience))
+		_ = w.c.SetWriteDeadline(time.Now().Add(exportTimeout))
 		var more int
-		more, err = w.c.Conn.Write(b[n:min(len(b), n+largestBurst)])
+		more, err = w.c.Conn.Write(b[n:min(len(b), n+maxBurst)])
 		n += more
 	}
 	return n, err

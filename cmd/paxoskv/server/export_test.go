@@ -22,13 +22,13 @@ func TestExportRefusals(t *testing.T) {
 	`)
 }
 
-// Clients that do not read their export hold up nobody, and there are only so many of them.
+// Stalled exports block nobody, and their number is limited.
 func TestStalledExports(t *testing.T) {
 	all := start(t, nil)
 	writer := all.dial(0)
 	writer.expect("SETRANGE large 67108863 x => :67108864") // more than a socket holds
 	var stalled []*client
-	for range mostExports {
+	for range maxExports {
 		c := all.dial(0)
 		c.expect(askExport)
 		c.send("SYNC")

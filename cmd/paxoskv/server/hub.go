@@ -27,8 +27,8 @@ func (s *subscriptions) subscribed() int {
 	return len(s[ordinary]) + len(s[pattern]) + len(s[sharded])
 }
 
-// hub knows the subscribers of this replica. Their connections change subscriptions and protocol
-// while they hold its mutex.
+// hub indexes this replica's subscribers. Its mutex also guards their conn.subscriptions and
+// conn.protocol.
 type hub struct {
 	mu    sync.Mutex
 	names [3]map[string]map[*conn]struct{}
@@ -93,12 +93,12 @@ func (h *hub) leave(c *conn) {
 	}
 }
 
-// publish gives a message to its subscribers and returns how many they are.
-func (h *hub) publish(kind int, channel, message []byte, k *cork) (heard int) {
+// publish delivers a message and returns the number of receivers. See outbox.message for k.
+func (h *hub) publish(kind int, channel, message []byte, k *cork) (receivers int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	heard = len(h.names[kind][string(channel)])
-	if heard > 0 {
+	receivers = len(h.names[kind][string(channel)])
+	if receivers > 0 {
 		word := "message"
 		if kind == sharded {
 			word = "smessage"
@@ -106,23 +106,23 @@ func (h *hub) publish(kind int, channel, message []byte, k *cork) (heard int) {
 		h.send(h.names[kind][string(channel)], k, word, channel, message)
 	}
 	if kind != ordinary || len(h.names[pattern]) == 0 {
-		return heard
+		return receivers
 	}
 	start := string(channel[:min(len(channel), maxIndexedPrefix)])
 	for n := range len(start) + 1 {
 		h.patterns[n].Ascend(start[:n], func(name string) bool {
 			if store.Match([]byte(name), channel) {
-				heard += len(h.names[pattern][name])
+				receivers += len(h.names[pattern][name])
 				h.send(h.names[pattern][name], k, "pmessage", []byte(name), channel, message)
 			}
 			return name[:n] == start[:n]
 		})
 	}
-	return heard
+	return receivers
 }
 
 func (h *hub) send(to map[*conn]struct{}, k *cork, word string, parts ...[]byte) {
-	var encoded [2]*parcel // in RESP2 and RESP3
+	var encoded [2]*chunk // in RESP2 and RESP3
 	for c := range to {
 		b := &encoded[c.protocol-2]
 		if *b == nil {
@@ -132,7 +132,7 @@ func (h *hub) send(to map[*conn]struct{}, k *cork, word string, parts ...[]byte)
 			for _, part := range parts {
 				out.Bulk(part)
 			}
-			*b = &parcel{data: out.Buffer}
+			*b = &chunk{data: out.Buffer}
 		}
 		c.outbox.message(c, *b, k)
 	}
@@ -161,7 +161,7 @@ func (h *hub) isEmpty() bool {
 
 // setProtocol chooses the version of RESP for replies and messages.
 func (c *conn) setProtocol(protocol int) {
-	if protocol == 2 { // it has no form for an invalidation
+	if protocol == 2 { // RESP2 has no push messages for invalidations
 		c.stopTracking()
 	}
 	c.hub.mu.Lock()

@@ -19,7 +19,7 @@ import (
 var infoCommands = []command{
 	row("info", -1, 0, info),
 	row("lastsave", 1, 0, func(c *conn, _ [][]byte) error {
-		c.out.Int(c.lastSave())
+		c.out.Int(c.server.lastSave())
 		return nil
 	}),
 	row("role", 1, 0, role),
@@ -31,7 +31,7 @@ func role(c *conn, _ [][]byte) error {
 		c.out.Array(2)
 		c.out.Text("sentinel")
 		c.out.Array(1)
-		c.out.Text(c.Primary)
+		c.out.Text(c.server.Primary)
 	case c.isReadOnly():
 		host, port := c.view().PrimaryAddress()
 		number, _ := strconv.ParseInt(port, 10, 64)
@@ -50,8 +50,7 @@ func role(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// section is a part of what INFO tells: lines of the form "name:value". Only what is measured is
-// there.
+// section is a section of INFO, with "name:value" lines. Fields that are not measured are omitted.
 type section struct {
 	name  string
 	write func(c *conn, line func(name string, value any))
@@ -59,14 +58,14 @@ type section struct {
 
 var sections = []section{
 	{"Server", func(c *conn, line func(string, any)) {
-		uptime := int(time.Since(c.started).Seconds())
+		uptime := int(time.Since(c.server.started).Seconds())
 		line("redis_version", redisVersion)
-		line("paxoskv_version", c.Version)
+		line("paxoskv_version", c.server.Version)
 		line("redis_mode", c.mode())
 		line("os", "Linux "+kernel()+" "+runtime.GOARCH)
 		line("arch_bits", 64)
 		line("process_id", os.Getpid())
-		line("run_id", c.sentinel.RunID)
+		line("run_id", c.server.sentinel.RunID)
 		line("tcp_port", c.ownPort())
 		line("server_time_usec", time.Now().UnixMicro())
 		line("uptime_in_seconds", uptime)
@@ -74,8 +73,8 @@ var sections = []section{
 	}},
 	{"Clients", func(c *conn, line func(string, any)) {
 		line("connected_clients", c.clients.count())
-		line("maxclients", mostClients)
-		blocked := c.waiters.count.Load()
+		line("maxclients", maxClients)
+		blocked := c.server.waiters.count.Load()
 		if c.isSentinel() {
 			blocked = 0
 		}
@@ -83,37 +82,37 @@ var sections = []section{
 	}},
 	{"Memory", func(c *conn, line func(string, any)) {
 		resident := residentBytes()
-		used, most := c.memory()
+		used, maxBytes := c.server.memory()
 		line("used_memory", used)
 		line("used_memory_human", human(used))
 		line("used_memory_rss", resident)
 		line("used_memory_rss_human", human(resident))
-		line("used_memory_peak", c.peak.Load())
-		line("used_memory_peak_human", human(int(c.peak.Load())))
-		line("maxmemory", most)
-		line("maxmemory_human", human(int(most)))
+		line("used_memory_peak", c.stats.peak.Load())
+		line("used_memory_peak_human", human(int(c.stats.peak.Load())))
+		line("maxmemory", maxBytes)
+		line("maxmemory_human", human(int(maxBytes)))
 		line("maxmemory_policy", "noeviction")
 		ratio := float64(resident) / float64(max(used, 1))
 		line("mem_fragmentation_ratio", fmt.Sprintf("%.2f", ratio))
 	}},
 	{"Persistence", func(c *conn, line func(string, any)) {
-		if c.loading() {
+		if c.server.loading() {
 			line("loading", 1)
 		} else {
 			line("loading", 0)
 		}
-		line("rdb_last_save_time", c.lastSave())
+		line("rdb_last_save_time", c.server.lastSave())
 	}},
 	{"Stats", func(c *conn, line func(string, any)) {
-		line("total_connections_received", c.connections.Load())
-		line("total_commands_processed", c.commands.Load())
-		line("paxoskv_commands_on_loop", c.onLoop.Load())
-		line("instantaneous_ops_per_sec", c.rate.Load())
-		line("total_net_input_bytes", c.received.Load())
-		line("total_net_output_bytes", c.sent.Load())
-		line("rejected_connections", c.refused.Load())
+		line("total_connections_received", c.stats.connections.Load())
+		line("total_commands_processed", c.stats.commands.Load())
+		line("paxoskv_commands_on_loop", c.server.onLoop.Load())
+		line("instantaneous_ops_per_sec", c.stats.rate.Load())
+		line("total_net_input_bytes", c.stats.received.Load())
+		line("total_net_output_bytes", c.stats.sent.Load())
+		line("rejected_connections", c.stats.refused.Load())
 		var counts store.Counts
-		c.replica.Peek(func() { counts = c.Store.Counts })
+		c.server.replica.Peek(func() { counts = c.server.Store.Counts })
 		line("expired_keys", counts.Expired)
 		line("evicted_keys", 0)
 		line("keyspace_hits", counts.Hits)
@@ -134,11 +133,11 @@ var sections = []section{
 			line("role", "master")
 		}
 		line("connected_slaves", 0)
-		line("paxoskv_node", c.Node)
-		line("paxoskv_leads", yesNo(c.replica.Leads()))
-		line("paxoskv_quorum", yesNo(c.quorum.lost() == nil))
-		line("paxoskv_master", c.sentinel.Agreed())
-		line("paxoskv_peers", strings.Join(c.sentinel.Addresses(), ","))
+		line("paxoskv_node", c.server.Node)
+		line("paxoskv_leads", yesNo(c.server.replica.Leads()))
+		line("paxoskv_quorum", yesNo(c.server.quorum.lost() == nil))
+		line("paxoskv_master", c.server.sentinel.Agreed())
+		line("paxoskv_peers", strings.Join(c.server.sentinel.Addresses(), ","))
 	}},
 	{"CPU", func(_ *conn, line func(string, any)) {
 		var u unix.Rusage
@@ -149,9 +148,9 @@ var sections = []section{
 	{"Cluster", func(_ *conn, line func(string, any)) { line("cluster_enabled", 0) }},
 	{"Keyspace", func(c *conn, line func(string, any)) {
 		var all, expiring [store.Databases]int
-		c.replica.Peek(func() {
+		c.server.replica.Peek(func() {
 			for i := range all {
-				all[i], expiring[i] = c.Store.Keys(i)
+				all[i], expiring[i] = c.server.Store.Keys(i)
 			}
 		})
 		for i, n := range all {
@@ -212,11 +211,11 @@ func (s *Server) port() string { return s.Address[strings.LastIndexByte(s.Addres
 
 // ownPort returns the port that this client uses.
 func (c *conn) ownPort() string {
-	address := c.Address
+	address := c.server.Address
 	if c.isSentinel() {
-		address = c.SentinelAddress
+		address = c.server.SentinelAddress
 	} else if c.isReadOnly() {
-		address = c.ReadOnlyAddress
+		address = c.server.ReadOnlyAddress
 	}
 	_, port, _ := net.SplitHostPort(address)
 	return port
@@ -228,7 +227,7 @@ func kernel() string {
 	return unix.ByteSliceToString(u.Release[:])
 }
 
-// residentBytes returns how much memory the process has.
+// residentBytes returns the resident set size of the process.
 func residentBytes() (bytes int) {
 	f, err := os.Open("/proc/self/statm")
 	if err != nil {

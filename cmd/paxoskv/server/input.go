@@ -15,47 +15,47 @@ import (
 
 const (
 	defaultBuffer = 4 << 10  // bytes that a connection reads into
-	largestBurst  = 64 << 10 // bytes that are read at once, unless one command has more
-	largestLine   = 64 << 10 // of a command without lengths, as people type it
-	// largestFrame leaves room for what a request has besides its commands.
-	largestFrame = replica.MaxCommand - 1<<20
-	maxArgs      = 1 << 20
-	// Up to these limits of Redis, a larger command is dropped and the connection goes on.
-	largestDropped = 512 << 20 // bytes of an argument
+	maxBurst      = 64 << 10 // bytes that are read at once, unless one command has more
+	maxLine       = 64 << 10 // bytes of an inline command
+	// maxFrame bounds a command's size. It leaves space for the request's other fields.
+	maxFrame = replica.MaxCommand - 1<<20
+	maxArgs  = 1 << 20
+	// An oversized command within these Redis limits is discarded, and the connection stays open.
+	maxDroppedLen  = 512 << 20 // bytes of an argument
 	maxDroppedArgs = math.MaxInt32
 
-	// Clients get no more than this before they have given the password.
-	maxArgsBefore    = 10
-	largestArgBefore = 16 << 10
+	// Limits for unauthenticated clients.
+	maxArgsNoAuth = 10
+	maxLenNoAuth  = 16 << 10
 )
 
 // input parses commands. It trusts no length that a client sends.
 type input struct {
-	from    io.Reader
-	trusted bool // the client has given the password
+	from          io.Reader
+	authenticated bool
 
-	count      *atomic.Int64 // of the bytes that were read; may be nil
+	count      *atomic.Int64 // counts bytes read; may be nil
 	buffer     []byte
-	start, end int      // of what next has not returned yet
-	args       [][]byte // room for the arguments of the burst
+	start, end int      // the unparsed part of buffer
+	args       [][]byte // backing array for the arguments of the burst
 
-	// Of the frame that begins at start:
-	checked  int  // bytes, some of which may still have to come if it is dropped
-	missing  int  // arguments, once their number is known
+	// Parser state for the frame at start:
+	checked  int  // bytes validated; may exceed the bytes received while dropping
+	missing  int  // arguments left to parse
 	dropping bool // it is too large
 }
 
-// errTooLarge is the one error of next after which more can be read.
+// errTooLarge is the only recoverable error of next.
 var errTooLarge = fmt.Errorf("ERR the command is too large: a command may have %d arguments and %d "+
-	"bytes", maxArgs, largestFrame)
+	"bytes", maxArgs, maxFrame)
 
-// protocolError is an error after which nothing more can be read.
+// protocolError returns an error that is fatal to the connection.
 func protocolError(format string, args ...any) error {
 	return fmt.Errorf("ERR Protocol error: "+format, args...)
 }
 
-// next returns the next command, or nil if it has not arrived as a whole. The command is valid
-// until fill is called.
+// next returns the next command, or nil if it is incomplete. The command is valid until fill is
+// called.
 func (in *input) next() ([][]byte, error) {
 	for in.start < in.end {
 		b, resumed, used := in.buffer[in.start:in.end], in.checked > 0, len(in.args)
@@ -77,33 +77,34 @@ func (in *input) next() ([][]byte, error) {
 	return nil, nil
 }
 
-// isSmall reports whether the command that is incomplete, if any, is small so far.
-func (in *input) isSmall() bool { return !in.dropping && in.end-in.start < largestBurst/2 }
+// isSmall reports whether the unparsed input is small.
+func (in *input) isSmall() bool { return !in.dropping && in.end-in.start < maxBurst/2 }
 
-// rewind makes next begin again where it was. That was at a command, and since the last fill.
+// rewind moves the parser back to the start of a command read since the last fill.
 func (in *input) rewind(start int) {
 	in.start, in.checked, in.missing, in.dropping = start, 0, 0, false
 }
 
-// drop forgets what was checked of a frame that is too large. It returns errTooLarge at its end.
+// drop discards the validated part of an oversized frame. It returns errTooLarge at its end.
 func (in *input) drop(whole bool) error {
 	n := min(in.checked, in.end-in.start)
 	in.start, in.checked = in.start+n, in.checked-n
-	if in.dropping = !whole; whole {
+	in.dropping = !whole
+	if whole {
 		return errTooLarge
 	}
 	return nil
 }
 
-// parse goes on with the frame that begins with b, and reports whether it is whole. With collect,
-// it appends the arguments to in.args.
+// parse resumes parsing the frame at the start of b, and reports whether it is complete. With
+// collect, it appends the arguments to in.args.
 func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 	if b[0] != '*' && !in.dropping {
 		return in.parseInline(b, collect)
 	}
 	if in.checked == 0 && !in.dropping {
 		n, size := parseLength(b)
-		if size == 0 || n > maxDroppedArgs || n > maxArgsBefore && !in.trusted {
+		if size == 0 || n > maxDroppedArgs || n > maxArgsNoAuth && !in.authenticated {
 			return false, in.lengthError(b, "multibulk")
 		}
 		in.checked, in.missing, in.dropping = size, n, n > maxArgs
@@ -114,12 +115,12 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 			return false, protocolError("expected '$', got '%c'", rest[0])
 		}
 		n, size := parseLength(rest)
-		if size == 0 || uint(n) > largestDropped || n > largestArgBefore && !in.trusted {
+		if size == 0 || uint(n) > maxDroppedLen || n > maxLenNoAuth && !in.authenticated {
 			return false, in.lengthError(rest, "bulk")
 		}
 		end := size + n
 		switch {
-		case in.dropping || n > largestFrame-in.checked:
+		case in.dropping || n > maxFrame-in.checked:
 			in.dropping = true
 		case end+len("\r\n") > len(rest):
 			return false, nil
@@ -152,7 +153,7 @@ func parseLength(b []byte) (n, size int) {
 	for ; end < len(b) && b[end]-'0' <= 9; end++ {
 		n = min(10*n+int(b[end]-'0'), 1<<40) // beyond all limits
 	}
-	if end == first || end+1 >= largestLine || !bytes.HasPrefix(b[end:], []byte("\r\n")) {
+	if end == first || end+1 >= maxLine || !bytes.HasPrefix(b[end:], []byte("\r\n")) {
 		return 0, 0
 	}
 	return sign * n, end + len("\r\n")
@@ -160,28 +161,28 @@ func parseLength(b []byte) (n, size int) {
 
 // lengthError says why the length at the start of b was refused, or is nil if it is incomplete.
 func (in *input) lengthError(b []byte, what string) error {
-	whole := bytes.IndexByte(b[:min(len(b), largestLine)], '\n') >= 0
+	whole := bytes.IndexByte(b[:min(len(b), maxLine)], '\n') >= 0
 	n, _ := parseLength(b)
 	switch {
-	case !whole && len(b) < largestLine:
+	case !whole && len(b) < maxLine:
 		return nil
 	case !whole:
 		return protocolError("too big %s count string", what)
 	case n <= 0:
 		return protocolError("invalid %s length", what)
-	case !in.trusted:
+	case !in.authenticated:
 		return protocolError("unauthenticated %s length", what)
 	}
 	return protocolError("invalid %s length: a command may have %d arguments and %d bytes", what,
-		maxArgs, largestFrame)
+		maxArgs, maxFrame)
 }
 
-// parseInline is parse for a line of words, as people type it.
+// parseInline is parse for an inline command.
 func (in *input) parseInline(b []byte, collect bool) (whole bool, err error) {
 	n := bytes.IndexByte(b[in.checked:], '\n')
 	if n < 0 {
 		in.checked = len(b)
-		if in.checked > largestLine {
+		if in.checked > maxLine {
 			err = protocolError("too big inline request")
 		}
 		return false, err
@@ -222,14 +223,14 @@ func cutWord(line []byte) (arg, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
-// largeBuffers spares a large command the growth of a new buffer. They have up to maxPooled bytes.
+// largeBuffers pools input buffers of up to maxPooled bytes for large commands.
 var largeBuffers sync.Pool
 
 const maxPooled = 4 << 20
 
 // newBuffer returns at least size bytes.
 func (in *input) newBuffer(size int) []byte {
-	if size > largestBurst && in.trusted {
+	if size > maxBurst && in.authenticated {
 		if b, ok := largeBuffers.Get().(*[]byte); ok && len(*b) >= size {
 			return *b
 		}
@@ -237,31 +238,32 @@ func (in *input) newBuffer(size int) []byte {
 	return make([]byte, size)
 }
 
-// fill reads more. It gives the buffer memory only for what has arrived: a length alone gets none.
+// fill reads more input. The buffer grows with the bytes received, never with a declared length.
 func (in *input) fill() error {
 	size, rest := len(in.buffer), in.buffer[in.start:in.end]
 	switch {
-	case len(rest) == size, in.end == size && size < largestBurst: // there may be more
+	case len(rest) == size, in.end == size && size < maxBurst: // there may be more
 		size = max(defaultBuffer, 2*size)
-	case len(rest) == 0 && (size > largestBurst || in.end < size/4):
+	case len(rest) == 0 && (size > maxBurst || in.end < size/4):
 		size = defaultBuffer
 	}
 	if size != len(in.buffer) {
 		old := in.buffer
 		in.buffer = in.newBuffer(size)
 		copy(in.buffer, rest)
-		if len(rest) == 0 && len(old) > largestBurst && len(old) <= maxPooled {
+		if len(rest) == 0 && len(old) > maxBurst && len(old) <= maxPooled {
 			largeBuffers.Put(&old)
 		}
 	} else {
 		copy(in.buffer, rest)
 	}
-	if in.args = in.args[:0]; cap(in.args) > largestBurst/64 {
+	in.args = in.args[:0]
+	if cap(in.args) > maxBurst/64 {
 		in.args = nil
 	}
 	in.start, in.end = 0, len(rest)
-	room := in.buffer[in.end:min(size, in.end+largestBurst)]
-	n, err := in.from.Read(room)
+	free := in.buffer[in.end:min(size, in.end+maxBurst)]
+	n, err := in.from.Read(free)
 	in.end += n
 	if n > 0 {
 		if in.count != nil {

@@ -26,7 +26,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 // readAll returns the commands in data, and the error that ends them.
 func readAll(data []byte, size func() int) (commands []string) {
-	in := input{from: &pieces{data, size}, trusted: true}
+	in := input{from: &pieces{data, size}, authenticated: true}
 	for {
 		args, err := in.next()
 		switch {
@@ -62,16 +62,16 @@ func TestInput(t *testing.T) {
 			"1048576 arguments and 66060288 bytes"},
 		{"*2147483648\r\n", protocol + "invalid multibulk length: a command may have 1048576 " +
 			"arguments and 66060288 bytes"},
-		{strings.Repeat("x", largestLine+1), protocol + "too big inline request"},
-		{"*" + strings.Repeat("1", largestLine), protocol + "too big multibulk count string"},
+		{strings.Repeat("x", maxLine+1), protocol + "too big inline request"},
+		{"*" + strings.Repeat("1", maxLine), protocol + "too big multibulk count string"},
 	} {
-		for _, most := range []int{1, 7, 1 << 20} {
-			if most == 1 && len(c.data) > largestLine {
+		for _, limit := range []int{1, 7, 1 << 20} {
+			if limit == 1 && len(c.data) > maxLine {
 				continue
 			}
-			got := strings.Join(readAll([]byte(c.data), func() int { return most }), " ")
+			got := strings.Join(readAll([]byte(c.data), func() int { return limit }), " ")
 			if got != c.want {
-				t.Errorf("%.60q, %d bytes at a time: got %s, want %s", c.data, most, got, c.want)
+				t.Errorf("%.60q, %d bytes at a time: got %s, want %s", c.data, limit, got, c.want)
 			}
 		}
 	}
@@ -80,19 +80,19 @@ func TestInput(t *testing.T) {
 // A command that is too large is dropped as it comes, and the next one is read.
 func TestInputDrops(t *testing.T) {
 	many := fmt.Sprintf("*%d\r\n%s", maxArgs+1, strings.Repeat("$1\r\n*\r\n", maxArgs+1))
-	long := fmt.Sprintf("*3\r\n$1\r\na\r\n$%d\r\n%s\r\n$1\r\nb\r\n", largestFrame,
-		make([]byte, largestFrame))
+	long := fmt.Sprintf("*3\r\n$1\r\na\r\n$%d\r\n%s\r\n$1\r\nb\r\n", maxFrame,
+		make([]byte, maxFrame))
 	for _, frame := range []string{many, long} {
 		data := []byte("PING\r\n" + frame + "ECHO x\r\n")
-		for _, most := range []int{1001, 1 << 20} {
-			got := fmt.Sprint(readAll(data, func() int { return most }))
+		for _, limit := range []int{1001, 1 << 20} {
+			got := fmt.Sprint(readAll(data, func() int { return limit }))
 			if want := `[["PING"] too large ["ECHO" "x"]]`; got != want {
-				t.Errorf("%.20q, %d bytes at a time: got %.200s, want %s", frame, most, got, want)
+				t.Errorf("%.20q, %d bytes at a time: got %.200s, want %s", frame, limit, got, want)
 			}
 		}
-		in := input{from: strings.NewReader(frame), trusted: true}
+		in := input{from: strings.NewReader(frame), authenticated: true}
 		for in.fill() == nil {
-			if _, _ = in.next(); len(in.buffer) > 2*largestBurst {
+			if _, _ = in.next(); len(in.buffer) > 2*maxBurst {
 				t.Fatalf("%.20q takes %d bytes", frame, len(in.buffer))
 			}
 		}
@@ -101,7 +101,7 @@ func TestInputDrops(t *testing.T) {
 
 // A client gets memory for what it has sent, not for what it says will come.
 func TestInputMemory(t *testing.T) {
-	in := input{from: strings.NewReader("*2\r\n$60000000\r\nx"), trusted: true}
+	in := input{from: strings.NewReader("*2\r\n$60000000\r\nx"), authenticated: true}
 	for in.fill() == nil {
 		if args, err := in.next(); args != nil || err != nil {
 			t.Fatal(args, err)
@@ -113,7 +113,7 @@ func TestInputMemory(t *testing.T) {
 	large := append([]byte("*1\r\n$1000000\r\n"), make([]byte, 1_000_002)...)
 	copy(large[len(large)-2:], "\r\n")
 	in = input{from: io.MultiReader(bytes.NewReader(large), strings.NewReader("PING\r\n")),
-		trusted: true}
+		authenticated: true}
 	for commands := 0; commands < 2; {
 		args, err := in.next()
 		switch {
@@ -125,12 +125,12 @@ func TestInputMemory(t *testing.T) {
 			t.Fatal("a command is missing")
 		}
 	}
-	if len(in.buffer) > largestBurst {
+	if len(in.buffer) > maxBurst {
 		t.Errorf("after a large command %d bytes stay", len(in.buffer))
 	}
 }
 
-// Whatever comes, and in whatever pieces, it is the same commands and ends no process.
+// No input causes a panic, and how it is split into reads does not change the commands.
 func FuzzInput(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nGET\r\n$1\r\na\r\nSET a 'b'\r\n"), uint64(1))
 	f.Add([]byte("*1\r\n$-2\r\n\r\n"), uint64(2))

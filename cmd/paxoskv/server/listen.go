@@ -15,7 +15,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// listenAll opens all ports for clients, and writes into c where clients find them.
+// listenAll opens all client ports, and stores their advertised addresses in c.
 func (o *Options) listenAll(c *Config) (all []net.Listener, err error) {
 	var config *tls.Config
 	if o.Cert != "" || o.Key != "" {
@@ -61,8 +61,7 @@ func (o *Options) listenAll(c *Config) (all []net.Listener, err error) {
 	return all, nil
 }
 
-// listen opens an address for clients, and returns its port. Without a password it has to be of
-// this machine.
+// listen opens a client address and returns its port. Without a password it must be loopback.
 func (o *Options) listen(address string) (all []net.Listener, port string, err error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -106,8 +105,7 @@ func isLoopback(host string) bool {
 	return err == nil && ip.IP.IsLoopback()
 }
 
-// host returns the host at which clients find an address that this replica listens on, or "" if
-// this machine has no address.
+// host returns the host to advertise for a listen address, or "" if this machine has no address.
 func (o *Options) host(listen string) string {
 	host, _, _ := net.SplitHostPort(cmp.Or(o.Announce, listen))
 	if ip, err := netip.ParseAddr(host); host != "" && (err != nil || !ip.IsUnspecified()) {

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// openLoop lets the server serve on the event loop. The result is the replica's Guest.
+// openLoop creates the event-loop hook, to be passed as replica.Config.Guest.
 func (s *Server) openLoop() (_ *eventloop.Loop, err error) {
 	s.loop, err = eventloop.Open()
 	if err == nil {
@@ -18,21 +18,22 @@ func (s *Server) openLoop() (_ *eventloop.Loop, err error) {
 	return s.loop, err
 }
 
-// offerToLoop is called between two bursts. It reports whether the loop has had the connection.
-func (c *conn) offerToLoop() bool {
+// tryLoop may hand the connection to the event loop between two bursts. If it does, it returns true
+// once the connection is back.
+func (c *conn) tryLoop() bool {
 	movable, ok := c.Conn.(*eventloop.Conn)
 	eligible := !c.uncommon && c.isOrdinary()
 	c.uncommon = false
-	return ok && movable.Offer(c.loop, eligible)
+	return ok && movable.Offer(c.server.loop, eligible)
 }
 
-// isOrdinary reports whether the connection's commands go to the store as they are.
+// isOrdinary reports whether the connection has no state that the event loop cannot handle.
 func (c *conn) isOrdinary() bool {
-	return c.trusted && !c.closing && !c.stale && c.mute == talks && c.transaction == nil &&
+	return c.authenticated && !c.closing && !c.stale && c.mute == replyOn && c.transaction == nil &&
 		len(c.watches) == 0 && !c.outbox.open && c.in.isSmall()
 }
 
-// takesCommon reports whether nothing keeps requests from running.
+// takesCommon reports whether the event loop may run requests now.
 func (s *Server) takesCommon() bool {
 	p := s.pause.Load()
 	return s.quorum.state.Load().Err() == nil && !s.disks.stopped.Load() && !s.draining.Load() &&
@@ -43,29 +44,29 @@ func (s *Server) takesCommon() bool {
 func (c *conn) Receive(b *eventloop.Burst, now time.Time) bool {
 	b.Terse = true
 	common := c.in.fill() == nil && c.parse(b)
-	c.commands.Add(int64(len(c.waiting)))
+	c.stats.commands.Add(int64(len(c.waiting)))
 	b.Commands, b.ReadOnly = c.waiting, c.reading
 	if common && len(c.waiting) > 0 {
 		c.complete(&b.Request, now)
-		c.showAt(now)
-		c.turn = c.disks.begin()
+		c.updateInfoAt(now)
+		c.turn = c.server.disks.begin()
 	}
 	return common
 }
 
 func (c *conn) Answered(n, sent int, rest []byte) {
-	c.quorum.answered.Add(1)
-	c.onLoop.Add(int64(n))
-	c.sent.Add(int64(sent))
+	c.server.quorum.answered.Add(1)
+	c.server.onLoop.Add(int64(n))
+	c.stats.sent.Add(int64(sent))
 	c.out.Buffer = rest
 	c.dropWaiting(n)
 }
 
 func (c *conn) Abort() { c.waiting, c.closing = nil, true }
-func (c *conn) End()   { c.disks.end(c.turn) }
+func (c *conn) End()   { c.server.disks.end(c.turn) }
 
-// parse takes all whole commands out of the input. At one that is not common it returns false, and
-// leaves it there.
+// parse queues all complete commands in the input. At a command that the event loop cannot serve,
+// it returns false and leaves that command unconsumed.
 func (c *conn) parse(b *eventloop.Burst) bool {
 	for {
 		start := c.in.start

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// lodger returns a client whose last command the loop has answered. No other client may be busy.
-func (c *trio) lodger(i int) *client {
+// loopClient returns a client that the event loop is serving. No other client may be busy.
+func (c *trio) loopClient(i int) *client {
 	c.t.Helper()
 	client := c.dial(i)
 	c.lodge(i, client)
@@ -26,10 +26,10 @@ func (c *trio) lodge(i int, client *client) {
 	})
 }
 
-// Commands of both ways are mixed, in bursts that are cut anywhere. Each has its reply, in order.
+// Event-loop and goroutine commands are mixed, in bursts split anywhere. Replies stay in order.
 func TestBothWaysInOrder(t *testing.T) {
 	all := start(t, nil)
-	c, r := all.lodger(0), rand.New(rand.NewPCG(1, 2))
+	c, r := all.loopClient(0), rand.New(rand.NewPCG(1, 2))
 	large := strings.Repeat("x", 300<<10)
 	c.Write(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$5\r\nlarge\r\n$%d\r\n%s\r\n", len(large), large))
 	c.reply()
@@ -52,7 +52,8 @@ func TestBothWaysInOrder(t *testing.T) {
 			if r.IntN(12) == 0 {
 				k = r.IntN(len(pairs))
 			}
-			if burst, want = burst+pairs[k][0]+"\r\n", append(want, pairs[k][1]); k == 0 {
+			burst, want = burst+pairs[k][0]+"\r\n", append(want, pairs[k][1])
+			if k == 0 {
 				n++
 			}
 		}
@@ -102,7 +103,7 @@ func TestLoopClientsShareRequests(t *testing.T) {
 // The loop uses the database and the protocol of each connection.
 func TestLoopClientsKeepTheirSettings(t *testing.T) {
 	all := start(t, nil)
-	a, b := all.lodger(0), all.dial(0)
+	a, b := all.loopClient(0), all.dial(0)
 	b.expect("SELECT 3 => +OK \n HELLO 3 => %…")
 	all.lodge(0, b)
 	b.expect("GET k => _ \n SET k b => +OK")
@@ -121,7 +122,7 @@ func TestLoopClientsKeepTheirSettings(t *testing.T) {
 func TestSlowLoopClients(t *testing.T) {
 	const gets = 2000
 	all := start(t, nil)
-	slow, half, other := all.lodger(0), all.lodger(0), all.lodger(0)
+	slow, half, other := all.loopClient(0), all.loopClient(0), all.loopClient(0)
 	value := strings.Repeat("v", 20_000)
 	other.expect("SET big " + value + " => +OK")
 	fmt.Fprint(half, "*3\r\n$3\r\nSET\r\n$4\r\nhalf\r\n$2\r\no")
@@ -172,15 +173,15 @@ func TestLoopClientsEnd(t *testing.T) {
 		t.Log(name)
 		all.await(func() bool { return s.clients.get(number([]byte(id))) == nil })
 	}
-	c := all.lodger(0)
+	c := all.loopClient(0)
 	all.stop(0)
 	c.expectReply("closed")
 }
 
-// When the quorum is lost, a read is refused, and nobody knows what became of a write.
+// When the quorum is lost, a read is rejected, and a write's outcome is unknown.
 func TestLoopClientsLoseTheQuorum(t *testing.T) {
 	all := start(t, nil)
-	reader, writer, late := all.lodger(0), all.lodger(0), all.lodger(0)
+	reader, writer, late := all.loopClient(0), all.loopClient(0), all.loopClient(0)
 	all.stop(1)
 	all.stop(2)
 	writer.send("SET a 1")
@@ -194,11 +195,11 @@ func TestLoopClientsLoseTheQuorum(t *testing.T) {
 
 func TestLoopClientsPause(t *testing.T) {
 	all := start(t, nil)
-	c, operator := all.lodger(0), all.dial(0)
+	c, operator := all.loopClient(0), all.dial(0)
 	operator.expect("CLIENT PAUSE 1000000 WRITE => +OK")
-	before := all.servers[0].commands.Load()
+	before := all.servers[0].stats.commands.Load()
 	c.send("SET a 1")
-	all.await(func() bool { return all.servers[0].commands.Load() > before })
+	all.await(func() bool { return all.servers[0].stats.commands.Load() > before })
 	operator.expect("GET a => $-1 \n GET a => $-1 \n CLIENT UNPAUSE => +OK")
 	c.expectReply("+OK")
 }

@@ -15,43 +15,42 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// Go lets garbage grow to the size of the heap. That is too much for a heap of strings, which costs
-// little to collect. A lower GOGC is no remedy: near its goal the collector makes whoever allocates
-// work for it, and after a freeze that held the loop for a second. So the goal stays far, and the
-// server starts collections itself.
+// By default Go lets garbage grow to the size of the live heap, which is wasteful for strings that
+// are cheap to collect. Lowering GOGC does not help: near the heap goal, GC assists stalled the
+// event loop for a second after a checkpoint began. So the goal stays high, and the server triggers
+// collections itself.
 
-// leastGarbage is how much garbage may always gather.
-const leastGarbage = 32 << 20
+// minGarbage is the amount of garbage that is always tolerated.
+const minGarbage = 32 << 20
 
-// garbageRoom returns how much garbage may gather beside so many live bytes, of which a collection
-// has to scan some.
-func garbageRoom(live, scanned uint64) uint64 { return max(leastGarbage, live/6, scanned) }
+// garbageLimit returns how much garbage to tolerate, given the live and scannable heap bytes.
+func garbageLimit(live, scanned uint64) uint64 { return max(minGarbage, live/6, scanned) }
 
-// How often collectEarly looks at a heap that is small or rests, and at one that grows.
+// Polling intervals of collectEarly for a small or idle heap, and for a growing one.
 const (
-	restingPause = time.Second
-	growingPause = 100 * time.Millisecond
+	idleInterval    = time.Second
+	growingInterval = 100 * time.Millisecond
 )
 
-// chores is the store as a replica's machine. It keeps collections and checkpoints apart: where the
-// process has two Ps, the two together take a part of the loop's, and clients waited for 600 ms.
-// Little is lost, since a checkpoint keeps most of the garbage alive.
-type chores struct {
+// gcScheduler wraps the store's state machine to keep garbage collections and checkpoints from
+// overlapping. With GOMAXPROCS=2 the two together starve the event loop, for up to 600 ms.
+// Deferring a collection costs little, since a checkpoint keeps most of the garbage alive.
+type gcScheduler struct {
 	*store.Store
 	collecting sync.Mutex
 	writing    atomic.Int32 // checkpoints
 }
 
 var (
-	_ replica.ShortMachine    = (*chores)(nil)
-	_ replica.VerifiedMachine = (*chores)(nil)
+	_ replica.ShortMachine    = (*gcScheduler)(nil)
+	_ replica.VerifiedMachine = (*gcScheduler)(nil)
 )
 
-// Digest implements replica.VerifiedMachine. It takes turns with collections, as a checkpoint does.
-func (c *chores) Digest() func(io.Writer) error { return c.Checkpoint() }
+// Digest implements replica.VerifiedMachine. Like a checkpoint, it excludes collections.
+func (c *gcScheduler) Digest() func(io.Writer) error { return c.Checkpoint() }
 
-// Checkpoint implements replica.Machine. A write waits for the collection that is under way.
-func (c *chores) Checkpoint() func(io.Writer) error {
+// Checkpoint implements replica.Machine. Writing waits for a running collection to finish.
+func (c *gcScheduler) Checkpoint() func(io.Writer) error {
 	write := c.Store.Checkpoint()
 	return func(w io.Writer) error {
 		c.collecting.Lock()
@@ -62,8 +61,8 @@ func (c *chores) Checkpoint() func(io.Writer) error {
 	}
 }
 
-// try calls collect and reports true, unless a checkpoint is being written and that can wait.
-func (c *chores) try(collect func(), urgent bool) bool {
+// try calls collect and reports true. During a checkpoint it does so only if urgent is set.
+func (c *gcScheduler) try(collect func(), urgent bool) bool {
 	c.collecting.Lock()
 	defer c.collecting.Unlock()
 	if c.writing.Load() > 0 && !urgent {
@@ -73,9 +72,9 @@ func (c *chores) try(collect func(), urgent bool) bool {
 	return true
 }
 
-// collectEarly calls collect whenever the garbage has used up its room, until ctx ends. It returns
-// at once if the environment has GOGC or GOMEMLIMIT.
-func (c *chores) collectEarly(ctx context.Context, collect func()) {
+// collectEarly calls collect whenever garbage exceeds garbageLimit, until ctx ends. It returns at
+// once if GOGC or GOMEMLIMIT is set.
+func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
@@ -84,12 +83,13 @@ func (c *chores) collectEarly(ctx context.Context, collect func()) {
 	for before := uint64(0); ctx.Err() == nil; {
 		metrics.Read(heap)
 		live, all := heap[0].Value.Uint64(), heap[2].Value.Uint64()
-		room, pause := garbageRoom(live, heap[1].Value.Uint64()), restingPause
-		if room < live && all > before+leastGarbage/100 {
-			pause = growingPause
+		limit, pause := garbageLimit(live, heap[1].Value.Uint64()), idleInterval
+		if limit < live && all > before+minGarbage/100 {
+			pause = growingInterval
 		}
-		if before = all; room < live && all > live+room {
-			c.try(collect, all > live+live/4*3) // before Go begins to
+		before = all
+		if limit < live && all > live+limit {
+			c.try(collect, all > live+live/4*3) // urgent shortly before the runtime would collect
 		}
 		select {
 		case <-time.After(pause):
@@ -98,37 +98,37 @@ func (c *chores) collectEarly(ctx context.Context, collect func()) {
 	}
 }
 
-// An idle process collects garbage only every two minutes, and returns memory slowly then. So the
-// server looks at the store's size now and then. It collects when much was deleted, and when the
-// store has grown by much and stopped: its garbage would stay for minutes.
+// An idle Go process collects only every two minutes, and releases memory slowly. So the server
+// polls the store's size, and collects after a large deletion or when large growth has stopped.
 const (
-	shrinkPause = 2 * time.Second
-	leastShrink = 8 << 20 // bytes, and a quarter of the store at least
+	shrinkInterval = 2 * time.Second
+	minShrink      = 8 << 20 // bytes, and a quarter of the store at least
 )
 
-// collectAfter has the looks after a shrink at which to collect. A checkpoint that is being written
-// still holds the deleted keys at the first.
+// collectAfter lists the polls after a shrink at which to collect. At the first, a running
+// checkpoint may still reference the deleted keys.
 var collectAfter = []int{1, 6, 20}
 
-// shrinkage tells from the sizes of the store when to collect.
+// shrinkage decides from the history of the store's size when to collect.
 type shrinkage struct {
-	most  int // bytes since the last shrink
-	looks int // since the last shrink, that one included; 0: there was none
-	last  int // bytes at the last look
+	peak  int // peak bytes since the last shrink
+	polls int // since the last shrink, inclusive; 0 if there was none
+	last  int // bytes at the last poll
 	kept  int // bytes at the last collection
 }
 
-// look reports whether to collect now.
-func (s *shrinkage) look(bytes int) bool {
-	s.most = max(s.most, bytes)
-	if s.most-bytes >= max(leastShrink, s.most/4) {
-		s.most, s.looks = bytes, 1
-	} else if s.looks > 0 {
-		s.looks++
+// poll reports whether to collect now.
+func (s *shrinkage) poll(bytes int) bool {
+	s.peak = max(s.peak, bytes)
+	if s.peak-bytes >= max(minShrink, s.peak/4) {
+		s.peak, s.polls = bytes, 1
+	} else if s.polls > 0 {
+		s.polls++
 	}
-	rests := bytes == s.last && bytes-s.kept >= max(leastShrink, s.kept/4)
-	collect := rests || slices.Contains(collectAfter, s.looks)
-	if s.last = bytes; collect {
+	rests := bytes == s.last && bytes-s.kept >= max(minShrink, s.kept/4)
+	collect := rests || slices.Contains(collectAfter, s.polls)
+	s.last = bytes
+	if collect {
 		s.kept = bytes
 	}
 	return collect
@@ -140,9 +140,9 @@ func (s *Server) returnMemory() {
 		return
 	}
 	var sizes shrinkage
-	for due := false; s.ended.Err() == nil; s.sleep(shrinkPause) {
-		if bytes, _ := s.memory(); sizes.look(bytes) || due {
-			due = !s.chores.try(debug.FreeOSMemory, false)
+	for due := false; s.ended.Err() == nil; s.sleep(shrinkInterval) {
+		if bytes, _ := s.memory(); sizes.poll(bytes) || due {
+			due = !s.gcScheduler.try(debug.FreeOSMemory, false)
 		}
 	}
 }

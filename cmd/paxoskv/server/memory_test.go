@@ -18,7 +18,7 @@ func TestGarbageRoom(t *testing.T) {
 		{0, 0, 32}, {80, 1, 32}, {300, 20, 50}, {6000, 100, 1000}, // strings
 		{1000, 500, 500}, {1000, 1000, 1000}, // trees
 	} {
-		if got := garbageRoom(test.live<<20, test.scanned<<20) >> 20; got != test.want {
+		if got := garbageLimit(test.live<<20, test.scanned<<20) >> 20; got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}
 	}
@@ -32,8 +32,8 @@ func TestCollectsEarly(t *testing.T) {
 	for _, test := range [][2]string{{"200", ""}, {"", "8GiB"}, {"", ""}} {
 		t.Setenv("GOGC", test[0])
 		t.Setenv("GOMEMLIMIT", test[1])
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		new(chores).collectEarly(ctx, cancel)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		new(gcScheduler).collectEarly(ctx, cancel)
 		if collected := ctx.Err() == context.Canceled; collected != (test == [2]string{}) {
 			t.Errorf("GOGC and GOMEMLIMIT %q: collected: %v", test, collected)
 		}
@@ -43,18 +43,18 @@ func TestCollectsEarly(t *testing.T) {
 	runtime.KeepAlive(more)
 }
 
-// calling is a file that calls a function for each write.
-type calling func()
+// announcing is a file that calls a function for each write.
+type announcing func()
 
-func (c calling) Write(b []byte) (int, error) {
+func (c announcing) Write(b []byte) (int, error) {
 	c()
 	return len(b), nil
 }
 
 func TestCollectionsAndCheckpointsTakeTurns(t *testing.T) {
-	c, collections := &chores{Store: store.New()}, 0
+	c, collections := &gcScheduler{Store: store.New()}, 0
 	collect := func() { collections++ }
-	err := c.Checkpoint()(calling(func() {
+	err := c.Checkpoint()(announcing(func() {
 		if c.try(collect, false) || collections != 0 {
 			t.Error("it collects beside a checkpoint")
 		}
@@ -66,7 +66,7 @@ func TestCollectionsAndCheckpointsTakeTurns(t *testing.T) {
 	written := make(chan error, 1)
 	tried := c.try(func() {
 		go func() {
-			written <- c.Checkpoint()(calling(func() {
+			written <- c.Checkpoint()(announcing(func() {
 				if !collected.Load() {
 					t.Error("a checkpoint is written beside a collection")
 				}
@@ -93,7 +93,7 @@ func TestWhenToCollect(t *testing.T) {
 		var s shrinkage
 		var got []int
 		for i := range 1000 {
-			if s.look(test.sizes[min(i, len(test.sizes)-1)] << 20) {
+			if s.poll(test.sizes[min(i, len(test.sizes)-1)] << 20) {
 				got = append(got, i)
 			}
 		}
@@ -121,7 +121,7 @@ func TestCollectsAfterFlush(t *testing.T) {
 	all.await(func() bool { // until a server has looked at both sizes
 		for _, line := range []string{"SETRANGE a 9000000 x", "FLUSHALL"} {
 			submit(line)
-			time.Sleep(shrinkPause + shrinkPause/10)
+			time.Sleep(shrinkInterval + shrinkInterval/10)
 		}
 		return forced() > before
 	})

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -11,18 +14,18 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Servers talk to each other by notes in the log, which no client can send: tell sends them, and
-// noted receives them. They announce addresses, and ask about each other's clients:
+// Servers exchange control messages, called notes, through the log: broadcast sends them and noted
+// receives them. Clients cannot send notes. They announce addresses and query the peers' clients:
 //
 //	__paxoskv__:hello TEXT                  see sentinel.Hellos
-//	ask NODE NUMBER WORD...                 a question: see answers.go
-//	answer NODE (ASKER NUMBER N ITEM*N)...  answers to some questions
+//	ask NODE NUMBER WORD...                 a query
+//	answer NODE (ASKER NUMBER N ITEM*N)...  answers to a batch of queries
 //
-// The asker waits for the replicas that it takes for living. One that lets it wait for too long is
-// no longer among them, until it answers in time or calls the roll.
+// The asker waits for the replicas that it considers live. A replica that times out is considered
+// dead until it answers in time or sends a livenessQuery.
 //
-// An answer to asker 0 says that its replica has no subscriber, as of NUMBER. PUBLISH does not wait
-// for that one until it calls the roll, which it does before it confirms a subscription.
+// An answer to asker 0 means that its replica is quiet: it has no subscribers as of NUMBER. PUBLISH
+// does not wait for a quiet replica, which sends a livenessQuery before it confirms a subscription.
 const (
 	noteAsk    = "ask"
 	noteAnswer = "answer"
@@ -30,70 +33,70 @@ const (
 	noteHello = "__paxoskv__:hello"
 )
 
-// answerTimeout is how long a question waits for its answers, at least.
+// answerTimeout is the minimum timeout for the answers to a query.
 const answerTimeout = time.Second
 
-// others is what a replica knows of those that it asks.
+// others is the state of the queries to and from other replicas.
 type others struct {
-	inForce atomic.Bool   // the log has reached the level that has notes
-	asked   chan request  // by the others, and not answered yet
-	doubt   chan struct{} // a replica has started, or one that is not waited for has answered late
+	enabled    atomic.Bool   // the cluster's feature level supports notes
+	asked      chan request  // unanswered queries from peers
+	reannounce chan struct{} // a peer has started, or one considered dead has answered late
 
-	mu      sync.Mutex
-	timeout time.Duration
-	living  map[uint16]uint64    // by node: when it last showed that, as a question's number
-	open    map[uint64]*question // by number
-	last    uint64               // the latest number
-	quiet   map[uint16]bool      // by node: it has no subscriber
-	rolled  map[uint16]uint64    // by node: the number of its latest roll call
+	mu          sync.Mutex
+	timeout     time.Duration
+	live        map[uint16]uint64 // by node: the query number at which it was last seen
+	open        map[uint64]*query // by number
+	last        uint64            // the latest number
+	quiet       map[uint16]bool   // by node: it has no subscriber
+	announcedAt map[uint16]uint64 // by node: the number of its last livenessQuery
 
-	calling sync.Mutex
-	called  *reach // the quorum in which this replica last called the roll
+	announcing  sync.Mutex
+	announcedIn *quorumContext // the quorum in which announceLive last ran
 }
 
-// question is one of this replica.
-type question struct {
-	number  uint64 // when it was asked, in nanoseconds since 1970
-	heard   bool   // it is heardQuestion
-	answers map[uint16][]string
-	changed chan struct{} // fewer answers may be missing
+// query is an outstanding query from this replica.
+type query struct {
+	number    uint64 // when it was asked, in nanoseconds since 1970
+	receivers bool   // it is a receiversQuery
+	answers   map[uint16][]string
+	changed   chan struct{} // signalled when an answer arrives or a peer times out
 }
 
-// hearOthers lets the server take notes. The replica is not open yet.
-func (s *Server) hearOthers() {
+// initNotes sets up the handling of notes, before the replica opens.
+func (s *Server) initNotes() {
 	o := &s.others
-	o.asked, o.doubt = make(chan request, mostAsked), make(chan struct{}, 1)
-	o.timeout, o.living, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*question{}
-	o.quiet, o.rolled = map[uint16]bool{}, map[uint16]uint64{}
+	o.asked, o.reannounce = make(chan request, maxQueries), make(chan struct{}, 1)
+	o.timeout, o.live, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*query{}
+	o.quiet, o.announcedAt = map[uint16]bool{}, map[uint16]uint64{}
 	s.Store.Noted = s.noted
 }
 
-// expectOthers takes the replicas of a cluster file for living. The replica is not open yet.
+// expectOthers marks the replicas of a cluster file as live, before the replica opens.
 func (s *Server) expectOthers(f *cluster.File) {
 	for _, n := range f.Learners() {
 		if n.Roles.Has(cluster.Client) && n.ID != s.Node {
-			s.others.living[n.ID] = 0
+			s.others.live[n.ID] = 0
 		}
 	}
 }
 
-// nextNumber returns the time, and never the same one twice. The caller holds others.mu.
+// nextNumber returns a strictly increasing timestamp. The caller holds others.mu.
 func (s *Server) nextNumber() uint64 {
 	s.others.last = max(s.others.last+1, uint64(s.started.UnixNano()+int64(time.Since(s.started))))
 	return s.others.last
 }
 
-// newQuestion returns a question and the note that asks it. The caller has to forget it.
-func (s *Server) newQuestion(words ...[]byte) (q *question, note [][]byte) {
+// newQuery registers a query and returns the note that carries it. The caller must call forget.
+func (s *Server) newQuery(words ...[]byte) (q *query, note [][]byte) {
 	s.others.mu.Lock()
 	defer s.others.mu.Unlock()
-	q = &question{s.nextNumber(), string(words[0]) == heardQuestion, map[uint16][]string{},
+	q = &query{s.nextNumber(), string(words[0]) == receiversQuery, map[uint16][]string{},
 		make(chan struct{}, 1)}
 	s.others.open[q.number] = q
 	return q, append(store.Note([]byte(noteAsk), decimal(s.Node), decimal(q.number)), words...)
 }
 
-func (o *others) forget(q *question) {
+func (o *others) forget(q *query) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.open, q.number)
@@ -107,8 +110,8 @@ func number(b []byte) uint64 {
 	return n
 }
 
-// tell puts notes into the log, and reports whether they were applied.
-func (s *Server) tell(notes ...[][]byte) bool {
+// broadcast submits notes to the log, and reports whether they were applied.
+func (s *Server) broadcast(notes ...[][]byte) bool {
 	s.others.mu.Lock()
 	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.quorum.atLeast(s.others.timeout))
 	s.others.mu.Unlock()
@@ -121,19 +124,19 @@ func (s *Server) tell(notes ...[][]byte) bool {
 	return err == nil
 }
 
-// ask returns the items of the answers of the other replicas. There are none without a quorum, and
-// below the level that has notes.
+// ask queries the other replicas and returns their answers. It returns nil without a quorum, or if
+// the feature level does not support notes.
 func (s *Server) ask(words ...[]byte) [][]string {
-	q, note := s.newQuestion(words...)
+	q, note := s.newQuery(words...)
 	defer s.others.forget(q)
-	if !s.tell(note) || !s.others.inForce.Load() {
+	if !s.broadcast(note) || !s.others.enabled.Load() {
 		return nil
 	}
 	return s.awaitAnswers(q)
 }
 
-// awaitAnswers returns the answers to a question that is in the log.
-func (s *Server) awaitAnswers(q *question) (answers [][]string) {
+// awaitAnswers waits for the answers to a committed query.
+func (s *Server) awaitAnswers(q *query) (answers [][]string) {
 	o := &s.others
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -148,7 +151,7 @@ func (s *Server) awaitAnswers(q *question) (answers [][]string) {
 		o.mu.Lock()
 	}
 	for _, node := range o.missing(q) {
-		if o.living[node] < q.number {
+		if o.live[node] < q.number {
 			o.giveUpOn(node)
 		}
 	}
@@ -158,44 +161,44 @@ func (s *Server) awaitAnswers(q *question) (answers [][]string) {
 	return answers
 }
 
-// missing returns the living replicas that have not answered. The caller holds mu.
-func (o *others) missing(q *question) (nodes []uint16) {
-	for node := range o.living {
-		if _, ok := q.answers[node]; !ok && !(q.heard && o.quiet[node]) {
+// missing returns the live replicas that have not answered. The caller holds mu.
+func (o *others) missing(q *query) (nodes []uint16) {
+	for node := range o.live {
+		if _, ok := q.answers[node]; !ok && !(q.receivers && o.quiet[node]) {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
 }
 
-// giveUpOn ends the wait of all questions for a replica. The caller holds mu.
+// giveUpOn marks a replica as dead, so that no query waits for it. The caller holds mu.
 func (o *others) giveUpOn(node uint16) {
-	delete(o.living, node)
+	delete(o.live, node)
 	for _, q := range o.open {
 		wake(q.changed)
 	}
 }
 
-// noted takes a note of any replica. It runs between two requests.
-func (s *Server) noted(words [][]byte, heard []int) {
+// noted handles a note from any replica. It runs under the store's lock.
+func (s *Server) noted(words [][]byte, receivers []int) {
 	if len(words) == 2 && string(words[0]) == noteHello {
 		if s.sentinel.Hear(string(words[1])) {
-			wake(s.others.doubt)
+			wake(s.others.reannounce)
 		}
 		return
 	}
-	s.others.inForce.Store(true)
+	s.others.enabled.Store(true)
 	if len(words) < 3 {
 		return
 	}
 	node := uint16(number(words[1]))
 	if node == s.Node {
-		s.countOwn(number(words[2]), heard)
+		s.countOwn(number(words[2]), receivers)
 		return
 	}
 	switch string(words[0]) {
 	case noteAsk:
-		s.takeQuestion(node, number(words[2]), words[3:], heard)
+		s.takeQuery(node, number(words[2]), words[3:], receivers)
 	case noteAnswer:
 		quietAt := uint64(0)
 		for rest := words[2:]; len(rest) >= 3 && number(rest[2]) <= uint64(len(rest)-3); {
@@ -209,7 +212,7 @@ func (s *Server) noted(words [][]byte, heard []int) {
 			rest = rest[3+len(items):]
 		}
 		s.others.mu.Lock()
-		s.others.quiet[node] = quietAt > s.others.rolled[node]
+		s.others.quiet[node] = quietAt > s.others.announcedAt[node]
 		s.others.mu.Unlock()
 	}
 }
@@ -228,62 +231,256 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 		wake(q.changed)
 	}
 	if q != nil || now-number < uint64(s.quorum.atLeast(o.timeout)) {
-		o.living[node] = max(o.living[node], number)
-	} else if _, ok := o.living[node]; !ok {
-		wake(o.doubt)
+		o.live[node] = max(o.live[node], number)
+	} else if _, ok := o.live[node]; !ok {
+		wake(o.reannounce)
 	}
 }
 
-// rollCall is the question without an answer's items. It shows the others that the asker lives.
-const rollCall = "roll"
+// livenessQuery announces that its sender is live. The answers are empty.
+const livenessQuery = "roll"
 
-// callRoll tells the others that this replica is there, once for each time that it has found a
-// quorum or has said that it is quiet. They count its subscribers from then on.
-func (s *Server) callRoll() {
+// announceLive sends a livenessQuery, once after each time that this replica has regained its
+// quorum or reported no subscribers. From then on the peers count its subscribers.
+func (s *Server) announceLive() {
 	o := &s.others
-	o.calling.Lock()
-	defer o.calling.Unlock()
-	if now := s.quorum.state.Load(); s.replica != nil && now != o.called && now.Err() == nil {
-		q, note := s.newQuestion([]byte(rollCall))
-		s.tell(note)
-		o.forget(q) // answers in time count all the same
-		o.called = now
+	o.announcing.Lock()
+	defer o.announcing.Unlock()
+	if now := s.quorum.state.Load(); s.replica != nil && now != o.announcedIn && now.Err() == nil {
+		q, note := s.newQuery([]byte(livenessQuery))
+		s.broadcast(note)
+		o.forget(q) // timely answers still mark their senders as live
+		o.announcedIn = now
 	}
 }
 
-// helloPause is how often a replica repeats its addresses, in case another one has missed them.
-const helloPause = time.Minute
+// helloInterval is how often a replica repeats its addresses, in case another one has missed them.
+const helloInterval = time.Minute
 
-// announce sends hellos and calls the roll when this replica or another one is back, until the
-// server ends. The first hello asks for those of the others.
+// announce broadcasts this replica's addresses and liveness whenever it or a peer rejoins, until
+// the server stops. The first hello also requests the peers' addresses.
 func (s *Server) announce() {
 	for first := true; s.ended.Err() == nil; {
 		now, hellos := s.quorum.state.Load(), [][][]byte(nil)
 		for _, text := range s.sentinel.Hellos(first) {
 			hellos = append(hellos, [][]byte{[]byte("publish"), []byte(noteHello), []byte(text)})
 		}
-		if !s.tell(hellos...) {
+		if !s.broadcast(hellos...) {
 			s.awaitQuorum()
 			continue
 		}
 		first = false
-		s.callRoll()
+		s.announceLive()
 		select {
-		case <-s.others.doubt:
-			s.others.calling.Lock()
-			s.others.called = nil
-			s.others.calling.Unlock()
-		case <-time.After(helloPause):
+		case <-s.others.reannounce:
+			s.others.announcing.Lock()
+			s.others.announcedIn = nil
+			s.others.announcing.Unlock()
+		case <-time.After(helloInterval):
 		case <-now.Done():
 		case <-s.ended.Done():
 		}
 	}
 }
 
-// wake signals on a channel with room for one, unless a signal waits there.
+// wake does a non-blocking send on a channel of capacity one.
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// localHandler runs a cluster-wide command on this replica's clients and returns its share of the
+// reply. asker is nil on remote replicas; the originating replica has validated the arguments.
+type localHandler func(s *Server, asker *conn, args [][]byte) ([]string, error)
+
+// localHandlers lists the cluster-wide commands. The query sent to peers is the command itself.
+var localHandlers = map[string]localHandler{
+	"pubsub|channels": channelsHere(ordinary), "pubsub|shardchannels": channelsHere(sharded),
+	"pubsub|numsub": subscribersHere(ordinary), "pubsub|shardnumsub": subscribersHere(sharded),
+	"pubsub|numpat": channelsHere(pattern),
+	"client|list":   listHere, "client|kill": killHere, "client|unblock": unblockHere,
+	"client|pause": pauseHere, "client|unpause": unpauseHere,
+}
+
+// clusterWide returns the table row for a command in localHandlers. write merges the replicas'
+// answers into one reply.
+func clusterWide(name string, arity int,
+	write func(out *store.Replies, args [][]byte, answers [][]string)) command {
+	return row(name, arity, 0, func(c *conn, args [][]byte) error {
+		here, err := localHandlers[name](c.server, c, args)
+		if err == nil {
+			write(&c.out, args, append(c.server.ask(args...), here))
+		}
+		return err
+	})
+}
+
+// request is a query received from another replica.
+type request struct {
+	asker     uint16
+	number    uint64
+	args      [][]byte // a command in localHandlers; if nil, receivers is the answer
+	receivers []int
+}
+
+// maxQueries bounds the queue of unanswered queries. Further ones are dropped.
+const maxQueries = 1 << 14
+
+// takeQuery queues a peer's query. It runs under the store's lock.
+func (s *Server) takeQuery(asker uint16, number uint64, words [][]byte, receivers []int) {
+	if len(words) == 0 {
+		return
+	}
+	r := request{asker: asker, number: number}
+	switch string(words[0]) {
+	case livenessQuery:
+		s.others.mu.Lock()
+		s.others.live[asker] = s.nextNumber()
+		s.others.announcedAt[asker], s.others.quiet[asker] = number, false
+		s.others.mu.Unlock()
+	case receiversQuery:
+		for len(receivers) > 0 && receivers[len(receivers)-1] == 0 {
+			receivers = receivers[:len(receivers)-1]
+		}
+		r.receivers = slices.Clone(receivers)
+	default:
+		for _, word := range words {
+			r.args = append(r.args, bytes.Clone(word))
+		}
+	}
+	// A replica that is catching up replays old queries, which must not affect current clients.
+	if s.quorum.lost() == nil {
+		select {
+		case s.others.asked <- r:
+		default:
+		}
+	}
+}
+
+// answerQueries answers peers until the server stops. Queued answers are batched into one note.
+func (s *Server) answerQueries() {
+	s.running.Go(s.announce)
+	for {
+		note, size := store.Note([]byte(noteAnswer), decimal(s.Node)), 0
+		for size == 0 || size < maxBurst && len(s.others.asked) > 0 {
+			select {
+			case r := <-s.others.asked:
+				for _, word := range s.answer(r) {
+					note, size = append(note, word), size+len(word)+1
+				}
+			case <-s.ended.Done():
+				return
+			}
+		}
+		s.broadcast(append(note, s.sayQuiet()...))
+	}
+}
+
+// sayQuiet returns the fields that announce "no subscribers here", or nil if there are some.
+func (s *Server) sayQuiet() [][]byte {
+	o := &s.others
+	if !o.announcing.TryLock() { // announceLive is announcing the opposite
+		return nil
+	}
+	defer o.announcing.Unlock()
+	if !s.hub.isEmpty() {
+		return nil
+	}
+	o.announcedIn = nil
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return [][]byte{decimal(0), decimal(s.nextNumber()), decimal(0)}
+}
+
+// answer returns the encoded answer to a query.
+func (s *Server) answer(r request) [][]byte {
+	words := [][]byte{decimal(r.asker), decimal(r.number), nil}
+	for _, n := range r.receivers {
+		words = append(words, decimal(n))
+	}
+	if r.args != nil {
+		// A newer version may send an unknown query. It gets an empty answer.
+		if own, err := lookup(r.args); own != nil && err == nil && localHandlers[own.Name] != nil {
+			items, _ := localHandlers[own.Name](s, nil, r.args)
+			for _, item := range items {
+				words = append(words, []byte(item))
+			}
+		}
+	}
+	words[2] = decimal(len(words) - 3)
+	return words
+}
+
+// isPublish reports whether the reply to a command counts subscribers.
+func isPublish(args [][]byte) bool {
+	var name [len("spublish")]byte
+	if len(args[0]) > len(name) {
+		return false
+	}
+	lowered := string(lower(name[:0], args[0]))
+	return lowered == "publish" || lowered == "spublish"
+}
+
+// receiversQuery asks how many subscribers received each message of the enclosing request.
+const receiversQuery = "heard"
+
+// runCounting runs a write request, and corrects its PUBLISH replies to count the subscribers of
+// all replicas. One query covers the whole request.
+func (s *Server) runCounting(r store.Request) (store.Result, error) {
+	commands := r.Commands
+	publishes := slices.ContainsFunc(commands, isPublish)
+	if publishes && !s.others.enabled.Load() {
+		s.broadcast(store.Note([]byte(noteAnswer))) // checks whether the feature level has risen
+	}
+	if !publishes || !s.others.enabled.Load() {
+		return s.run(&r, writes)
+	}
+	q, note := s.newQuery([]byte(receiversQuery))
+	defer s.others.forget(q)
+	r.Commands = append(slices.Clip(commands), note)
+	result, err := s.run(&r, writes)
+	if err != nil || result.Len() == 0 {
+		return result, err
+	}
+	receivers := sums(s.awaitAnswers(q))
+	total := store.Result{Database: result.Database, Unfinished: result.Unfinished,
+		Level: result.Level, Replies: make([]byte, 0, len(result.Replies)+8*len(receivers))}
+	if r.Atomic {
+		total.Add(result.Take(1))
+	}
+	for _, args := range commands[:result.Len()] {
+		reply := result.Take(1)
+		if len(receivers) > 0 && isPublish(args) && reply[0] != '-' {
+			reply, receivers = fmt.Appendf(nil, ":%d\r\n", receivers[0]), receivers[1:]
+		}
+		total.Add(reply)
+	}
+	return total, nil
+}
+
+// countOwn records this replica's receiver counts as an answer to its own query.
+func (s *Server) countOwn(number uint64, receivers []int) {
+	s.others.mu.Lock()
+	defer s.others.mu.Unlock()
+	if q := s.others.open[number]; q != nil {
+		for _, n := range receivers {
+			q.answers[s.Node] = append(q.answers[s.Node], strconv.Itoa(n))
+		}
+	}
+}
+
+// sums adds lists of numbers element by element.
+func sums(answers [][]string) (all []int64) {
+	for _, items := range answers {
+		for i, item := range items {
+			if i == len(all) {
+				all = append(all, 0)
+			}
+			n, _ := strconv.ParseInt(item, 10, 64)
+			all[i] += n
+		}
+	}
+	return all
 }

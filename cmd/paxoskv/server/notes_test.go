@@ -28,8 +28,8 @@ func (c *trio) expectEachOther() {
 		f.Nodes = append(f.Nodes, cluster.NewNode(s.Node, cluster.Replica|cluster.Client))
 	}
 	for i, s := range c.servers {
-		c.setTimeout(i, patience)
-		s.callRoll()
+		c.setTimeout(i, testTimeout)
+		s.announceLive()
 		s.others.mu.Lock()
 		s.expectOthers(f)
 		s.others.mu.Unlock()
@@ -48,7 +48,7 @@ func (c *trio) awaited(i int) string {
 	o := &c.servers[i].others
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return fmt.Sprint(slices.Sorted(maps.Keys(o.living)))
+	return fmt.Sprint(slices.Sorted(maps.Keys(o.live)))
 }
 
 // subscriber returns a new client that has run a command to subscribe.
@@ -115,7 +115,7 @@ func TestSubscribersOfAllReplicas(t *testing.T) {
 	}
 }
 
-// A burst of PUBLISH takes one question, and each reply has its own count.
+// A burst of PUBLISH takes one query, and each reply has its own count.
 func TestPipelinedPublish(t *testing.T) {
 	all := startAsking(t)
 	all.subscriber(1, "SUBSCRIBE a")
@@ -143,11 +143,11 @@ func TestSilentReplica(t *testing.T) {
 	c.expect("PUBLISH news hi => :2")
 	resume := all.stall(2)
 	all.setTimeout(0, 50*time.Millisecond)
-	all.await(func() bool { // a roll call of its own may be under way
+	all.await(func() bool { // its livenessQuery may be in flight
 		c.expect("PUBLISH news hi => :1")
 		return !strings.Contains(all.awaited(0), "3")
 	})
-	all.setTimeout(0, 2*patience) // the client would give up before
+	all.setTimeout(0, 2*testTimeout) // the client would give up before
 	c.expect("PUBLISH news hi => :1\nPUBSUB NUMSUB news => *2 $4 news :1")
 	resume()
 	all.await(func() bool { return all.awaited(0) == "[2 3]" })
@@ -172,37 +172,37 @@ func TestQuietReplica(t *testing.T) {
 	}
 }
 
-// Only PUBLISH does not wait for a quiet replica. What that has said before its roll call does not
-// count, however late it comes.
+// Only PUBLISH skips a replica without subscribers. A report of no subscribers that predates its
+// livenessQuery is ignored, however late it arrives.
 func TestOvertakenQuiet(t *testing.T) {
 	s := New(Config{Node: 1})
-	s.others.living[2] = 0
-	heard, _ := s.newQuestion([]byte(heardQuestion))
-	list, _ := s.newQuestion([]byte("client"), []byte("list"))
+	s.others.live[2] = 0
+	receivers, _ := s.newQuery([]byte(receiversQuery))
+	list, _ := s.newQuery([]byte("client"), []byte("list"))
 	for _, step := range []struct {
 		note  string
 		quiet bool
 	}{{"answer 2 0 5 0", true}, {"ask 2 7 roll", false}, {"answer 2 0 6 0", false},
 		{"answer 2 0 8 0", true}, {"answer 2 3 9 0", false}} {
 		s.noted(bytes.Fields([]byte(step.note)), nil)
-		if (s.others.missing(heard) == nil) != step.quiet || s.others.missing(list) == nil {
+		if (s.others.missing(receivers) == nil) != step.quiet || s.others.missing(list) == nil {
 			t.Errorf("after %s it is quiet: %v", step.note, !step.quiet)
 		}
 	}
 }
 
-// A late answer does not show that its replica is quick enough to be waited for. A roll call does.
+// A late answer does not mark its replica as live. A livenessQuery does.
 func TestLateAnswer(t *testing.T) {
 	s := New(Config{Node: 1})
 	all := trio{servers: []*Server{s}}
-	q, _ := s.newQuestion([]byte(rollCall))
+	q, _ := s.newQuery([]byte(livenessQuery))
 	s.others.forget(q)
 	s.takeAnswer(2, q.number-uint64(answerTimeout), nil)
-	if all.awaited(0) != "[]" || len(s.others.doubt) != 1 {
+	if all.awaited(0) != "[]" || len(s.others.reannounce) != 1 {
 		t.Errorf("after a late answer it waits for %s, with %d doubts", all.awaited(0),
-			len(s.others.doubt))
+			len(s.others.reannounce))
 	}
-	s.takeQuestion(3, 1, [][]byte{[]byte(rollCall)}, nil)
+	s.takeQuery(3, 1, [][]byte{[]byte(livenessQuery)}, nil)
 	if all.awaited(0) != "[3]" {
 		t.Errorf("after a roll call it waits for %s", all.awaited(0))
 	}
@@ -221,7 +221,7 @@ func TestRollCall(t *testing.T) {
 	all.dial(0).expect("PUBLISH news hi => :1")
 }
 
-// A replica that catches up does not do what others asked while it was away.
+// A replica that is catching up ignores old queries.
 func TestOldQuestions(t *testing.T) {
 	s := New(Config{Node: 1})
 	s.noted(store.Note([]byte(noteAsk), decimal(2), decimal(1), []byte("client"), []byte("kill"),
@@ -297,8 +297,9 @@ func TestClientIDs(t *testing.T) {
 	seen := map[uint64]bool{}
 	for range 2 {
 		for node := range uint16(3) {
-			c := &conn{Server: New(Config{Node: node + 1}), endpoint: new(endpoint)}
-			if c.clients.add(c); seen[c.id] || c.id >= 1<<53 {
+			c := &conn{server: New(Config{Node: node + 1}), endpoint: new(endpoint)}
+			c.clients.add(c)
+			if seen[c.id] || c.id >= 1<<53 {
 				t.Errorf("replica %d gives id %d after %v", node+1, c.id, seen)
 			}
 			seen[c.id] = true

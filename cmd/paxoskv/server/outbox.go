@@ -6,41 +6,41 @@ import (
 	"sync/atomic"
 )
 
-// Nobody waits for a client that is slow to read its messages: above a limit it is disconnected.
+// A slow subscriber causes no backpressure: above these limits it is disconnected.
 const (
 	maxOutbox   = 32 << 20  // bytes of messages for one client
 	maxOutboxes = 128 << 20 // for all clients; a message for several counts once
 
-	parcelSize = 64       // bytes of memory of a parcel, besides its data
-	queuedSize = 16       // of a place in a queue
-	joinBytes  = 16 << 10 // small parcels share a write of this size
+	chunkSize  = 64       // memory overhead of a chunk
+	queuedSize = 16       // memory overhead of a queue slot
+	joinBytes  = 16 << 10 // small chunks are coalesced into writes of up to this size
 )
 
-// parcel is a message that outboxes share, or the replies of a burst.
-type parcel struct {
+// chunk is an encoded message shared by several outboxes, or the replies to one burst.
+type chunk struct {
 	data   []byte
-	queues atomic.Int32 // that have it
+	queues atomic.Int32 // reference count
 }
 
 // outbox queues the output of a client that subscribes or tracks keys. Messages come from another
 // goroutine, which never waits for the client. The outbox has a goroutine of its own while there is
 // something to write.
 type outbox struct {
-	open bool // belongs to the connection's goroutine: replies go through here too
+	open bool // replies are queued here too; owned by the connection's goroutine
 
 	mu      sync.Mutex
-	queue   []*parcel // until they are written
-	reply   *parcel   // the one of these that has replies, or nil
+	queue   []*chunk // includes the chunks being written
+	reply   *chunk   // the queued chunk that holds replies, or nil
 	holding bool
-	held    []*parcel
+	held    []*chunk
 	bytes   int // of messages
 	writing bool
 	closed  bool
-	changed sync.Cond // of reply or writing
+	changed sync.Cond // signalled when reply or writing changes
 }
 
-// hold keeps new messages until the next replies: they must follow the reply to a SUBSCRIBE, or to
-// the read that they invalidate.
+// hold delays new messages until the next call of replies: they must follow the reply to a
+// SUBSCRIBE, or to the read that they invalidate.
 func (o *outbox) hold() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -61,7 +61,7 @@ func (k *cork) flush() {
 }
 
 // message queues a message. k is nil unless the caller is applying a log entry.
-func (o *outbox) message(c *conn, p *parcel, k *cork) {
+func (o *outbox) message(c *conn, p *chunk, k *cork) {
 	o.mu.Lock()
 	switch {
 	case o.closed:
@@ -86,7 +86,8 @@ func (o *outbox) message(c *conn, p *parcel, k *cork) {
 	}
 }
 
-// shed disconnects the clients with the longest queues. It frees a quarter, so it runs seldom.
+// shed disconnects the clients with the longest queues. It frees a quarter of maxOutboxes, so it
+// rarely runs.
 func (h *hub) shed(all []*conn) {
 	sizes := map[*conn]int{}
 	for _, c := range all {
@@ -100,8 +101,8 @@ func (h *hub) shed(all []*conn) {
 	}
 }
 
-// account counts a message that enters (1), or a parcel that leaves (-1).
-func (o *outbox) account(c *conn, p *parcel, sign int) {
+// account updates the byte counts when a message is queued (1) or a chunk is removed (-1).
+func (o *outbox) account(c *conn, p *chunk, sign int) {
 	if p == o.reply {
 		o.reply = nil
 		o.changed.Broadcast()
@@ -110,13 +111,13 @@ func (o *outbox) account(c *conn, p *parcel, sign int) {
 	o.bytes += sign * len(p.data)
 	size := queuedSize
 	if n := p.queues.Add(int32(sign)); n == 0 || n == 1 && sign == 1 { // the last or the first
-		size += parcelSize + cap(p.data)
+		size += chunkSize + cap(p.data)
 	}
 	c.hub.queued.Add(int64(sign * size))
 }
 
-// replies takes b, which may be empty, and ends a hold. It waits until the client has taken the
-// replies before, as a write to the connection does.
+// replies queues b, which may be empty, and releases held messages. For backpressure it first waits
+// until the previous replies are written.
 func (o *outbox) replies(c *conn, b []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -125,7 +126,7 @@ func (o *outbox) replies(c *conn, b []byte) {
 		o.changed.Wait()
 	}
 	if len(b) > 0 && !o.closed {
-		o.reply = &parcel{data: b}
+		o.reply = &chunk{data: b}
 		o.put(c, o.reply)
 	}
 	o.put(c, o.held...)
@@ -133,8 +134,8 @@ func (o *outbox) replies(c *conn, b []byte) {
 }
 
 // put appends to the queue, and starts the writer if there is anything to write.
-func (o *outbox) put(c *conn, parcels ...*parcel) {
-	o.queue = append(o.queue, parcels...)
+func (o *outbox) put(c *conn, chunks ...*chunk) {
+	o.queue = append(o.queue, chunks...)
 	if !o.writing && len(o.queue) > 0 {
 		o.writing = true
 		go o.write(c)
@@ -150,7 +151,7 @@ func (o *outbox) write(c *conn) {
 			b = append(b, o.queue[n].data...)
 		}
 		o.mu.Unlock()
-		c.sent.Add(int64(len(b)))
+		c.stats.sent.Add(int64(len(b)))
 		_, err := c.Write(b)
 		o.mu.Lock()
 		if err != nil || o.closed {
@@ -187,14 +188,14 @@ func (o *outbox) drop(c *conn) {
 	o.pop(c, len(o.queue))
 }
 
-// size returns how many bytes of messages wait.
+// size returns the number of queued message bytes.
 func (o *outbox) size() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.bytes
 }
 
-// finish waits until all is written.
+// finish waits until the writer goroutine has drained the queue.
 func (o *outbox) finish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -10,36 +10,36 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// Some clients check that a server has the role which a Sentinel gave it. The port for all commands
-// is always a master. So a replica may have a port for each other role.
+// Some clients verify that a server has the role that a Sentinel reported. The main port always
+// claims to be a master, so a replica may open one more port for each other role.
 
-// endpoint has the clients that see each other and share limits.
+// endpoint is a group of clients that are visible to each other and share limits.
 type endpoint struct {
 	clients clients
 	hub     hub
-	statistics
+	stats   statistics
 }
 
-// sentinelListener accepts clients that take this replica for a Sentinel and nothing else. They
-// need no password. They have an endpoint of their own, so they hear no messages of other clients
-// and take no other client's place.
+// sentinelListener accepts Sentinel-only clients, which need no password. They have a separate
+// endpoint, so they neither receive other clients' messages nor use up their connection limit.
 type sentinelListener struct{ net.Listener }
 
-func (c *conn) isSentinel() bool { return c.endpoint == &c.sentinelPort }
+func (c *conn) isSentinel() bool { return c.endpoint == &c.server.sentinelPort }
 
-// ofSentinel has the commands of a Sentinel's port, besides SENTINEL itself.
-var ofSentinel = []string{"auth", "hello", "ping", "quit", "info", "role", "subscribe", "psubscribe",
+// sentinelAllowed lists the commands allowed on the Sentinel port, besides SENTINEL itself.
+var sentinelAllowed = []string{"auth", "hello", "ping", "quit", "info", "role", "subscribe", "psubscribe",
 	"unsubscribe", "punsubscribe", "client|id", "client|getname", "client|setname", "client|setinfo",
 	"post", "host:"}
 
-// A client of a Sentinel's port is a stranger. A Sentinel has some thirty channels.
+// Limits for the unauthenticated clients of the Sentinel port. Redis Sentinel has about 30
+// channels.
 const (
-	mostSentinelChannels   = 64
-	longestSentinelChannel = 128
+	maxSentinelChannels   = 64
+	maxSentinelChannelLen = 128
 )
 
-// restrict returns an error for a command that this client's port does not take. own and err are
-// what lookup said. On a read-only port it turns a script into one that cannot write.
+// restrict rejects a command that is not allowed on the client's port. own and err are the results
+// of lookup. On the read-only port it rewrites EVAL and EVALSHA to their read-only variants.
 func (c *conn) restrict(own *command, args [][]byte, err error) (*command, error) {
 	if c.isSentinel() {
 		return c.restrictSentinel(own, args, err)
@@ -58,22 +58,22 @@ func (c *conn) restrict(own *command, args [][]byte, err error) (*command, error
 }
 
 func (c *conn) restrictSentinel(own *command, args [][]byte, err error) (*command, error) {
-	c.trusted = true // but its input stays as small as before a password
+	c.authenticated = true // but the parser keeps its limits for unauthenticated clients
 	switch {
 	case own == nil || own.Name == "sentinel|heartbeat" ||
-		!strings.HasPrefix(own.Name, "sentinel") && !slices.Contains(ofSentinel, own.Name):
+		!strings.HasPrefix(own.Name, "sentinel") && !slices.Contains(sentinelAllowed, own.Name):
 		return nil, fmt.Errorf("ERR unknown command '%.128s': this is the port of a Sentinel: ask it "+
-			"SENTINEL get-master-addr-by-name %s", args[0], c.Primary)
+			"SENTINEL get-master-addr-by-name %s", args[0], c.server.Primary)
 	case own.Name != "subscribe" && own.Name != "psubscribe":
-	case c.subscribed()+len(args[1:]) > mostSentinelChannels ||
-		slices.ContainsFunc(args, func(b []byte) bool { return len(b) > longestSentinelChannel }):
+	case c.subscribed()+len(args[1:]) > maxSentinelChannels ||
+		slices.ContainsFunc(args, func(b []byte) bool { return len(b) > maxSentinelChannelLen }):
 		err = errors.New("ERR a Sentinel has no such channels: subscribe to +switch-master")
 	}
 	return own, err
 }
 
-// readOnlyListener accepts clients that take this replica for a read-only copy of the master. They
-// read the same as any other client.
+// readOnlyListener accepts clients that expect a read-only replica. Their reads are as consistent
+// as on the main port.
 type readOnlyListener struct{ net.Listener }
 
 type readOnlyConn struct{ net.Conn }
@@ -88,7 +88,7 @@ func (c *conn) isReadOnly() bool {
 	return is
 }
 
-// mode is what HELLO and INFO call this client's port.
+// mode returns the mode field of HELLO and INFO for the client's port.
 func (c *conn) mode() string {
 	if c.isSentinel() {
 		return "sentinel"
@@ -96,7 +96,7 @@ func (c *conn) mode() string {
 	return "standalone"
 }
 
-// helloRole is the role of this client's port, in the words of HELLO.
+// helloRole returns the role field of HELLO for the client's port.
 func (c *conn) helloRole() string {
 	if c.isReadOnly() {
 		return "replica"

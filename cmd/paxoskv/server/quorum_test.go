@@ -36,7 +36,7 @@ func TestProbe(t *testing.T) {
 				time.Sleep(c.stall - time.Since(began))
 				busy := time.Since(began) < c.busy
 				if busy {
-					time.Sleep(glance) // as peek does
+					time.Sleep(peekTimeout) // as peek does
 				}
 				return !busy
 			})

@@ -16,7 +16,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-const patience = kvtest.Timeout
+const testTimeout = kvtest.Timeout
 
 // trio is three servers in this process.
 type trio struct {
@@ -29,7 +29,7 @@ type trio struct {
 	unfinished    atomic.Uint64 // results of any replica that have store.Unfinished
 }
 
-// machine is a store that applies the log by its highest level from the trio's rise on.
+// machine is a store that uses the highest feature level from log position trio.rise on.
 type machine struct {
 	*store.Store
 	all *trio
@@ -102,11 +102,11 @@ func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 	return all
 }
 
-// heavy prepares for requests that keep the machine busy for seconds. Loops that get no core
-// meanwhile are no lost quorum, and in the end each replica finishes its work: else Close fails.
+// heavy prepares for requests that take seconds. CPU starvation must not look like a lost quorum,
+// and each replica must finish applying before Close.
 func (c *trio) heavy() *trio {
 	for _, s := range c.servers {
-		s.quorum.timeout.Store(int64(patience))
+		s.quorum.timeout.Store(int64(testTimeout))
 	}
 	c.t.Cleanup(c.awaitApplied)
 	return c
@@ -131,7 +131,7 @@ func (c *trio) stop(i int) {
 		if err != nil {
 			c.t.Errorf("server %d: %v", i, err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		c.t.Fatalf("server %d does not end", i)
 	}
 	c.ended[i] = nil
@@ -182,7 +182,7 @@ func (c *client) id() string {
 // reply returns the next reply, or "closed".
 func (c *client) reply() string {
 	c.t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(testTimeout))
 	b, _, err := kvtest.ReadReply(c.in)
 	if e, slow := err.(net.Error); slow && e.Timeout() {
 		c.t.Fatal("no reply in time")
@@ -193,7 +193,7 @@ func (c *client) reply() string {
 	return b
 }
 
-// expect runs lines of the form "command => reply". Behind "…" a reply may go on.
+// expect runs lines of the form "command => reply". A trailing "…" matches any suffix.
 func (c *client) expect(script string) {
 	c.t.Helper()
 	for line := range strings.Lines(script) {

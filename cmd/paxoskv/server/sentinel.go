@@ -12,7 +12,7 @@ import (
 var sentinelCommands = []command{
 	row("sentinel", -2, parent, nil),
 	row("sentinel|get-master-addr-by-name", 3, 0, func(c *conn, args [][]byte) error {
-		if string(args[2]) != c.Primary {
+		if string(args[2]) != c.server.Primary {
 			c.out.NullArray()
 			return nil
 		}
@@ -32,13 +32,13 @@ var sentinelCommands = []command{
 	row("sentinel|slaves", 3, 0, byName(sentinel.View.DescribeReplicas)),
 	row("sentinel|sentinels", 3, 0, byName(sentinel.View.DescribeSentinels)),
 	row("sentinel|myid", 2, 0, func(c *conn, _ [][]byte) error {
-		c.out.Text(c.sentinel.RunID)
+		c.out.Text(c.server.sentinel.RunID)
 		return nil
 	}),
-	// Other replicas ask these two: see package sentinel.
+	// Peers send the next two: see package sentinel.
 	row("sentinel|heartbeat", 2, beforeAuth|direct, sendHeartbeats),
 	row("sentinel|ckquorum", 3, beforeAuth, func(c *conn, args [][]byte) error {
-		if why := c.quorum.lost(); why != nil {
+		if why := c.server.quorum.lost(); why != nil {
 			return fmt.Errorf("NOQUORUM %w", why)
 		}
 		return byName(sentinel.View.CheckQuorum)(c, args)
@@ -46,10 +46,10 @@ var sentinelCommands = []command{
 	refusal("sentinel|failover", 3, 0, "there is nothing to fail over: each replica takes writes"),
 }
 
-// byName returns a command about the master that its argument names.
+// byName wraps a handler whose argument must be the master's name.
 func byName(run func(sentinel.View)) func(*conn, [][]byte) error {
 	return func(c *conn, args [][]byte) error {
-		if string(args[2]) != c.Primary {
+		if string(args[2]) != c.server.Primary {
 			return errors.New("ERR No such master with that name")
 		}
 		run(c.view())
@@ -58,7 +58,7 @@ func byName(run func(sentinel.View)) func(*conn, [][]byte) error {
 }
 
 func (c *conn) view() sentinel.View {
-	return sentinel.View{Sentinel: c.sentinel, Out: &c.out, Local: c.LocalAddr(),
+	return sentinel.View{Sentinel: c.server.sentinel, Out: &c.out, Local: c.LocalAddr(),
 		Dedicated: c.isSentinel()}
 }
 
@@ -82,23 +82,23 @@ func (s *Server) newSentinel() *sentinel.Sentinel {
 // only when they connect, and would stay with a master that has no quorum.
 func (s *Server) dismissClients() {
 	for _, c := range s.clients.list() {
-		c.shown.mu.Lock()
+		c.info.mu.Lock()
 		subscribes := c.kind() == "pubsub"
-		c.shown.mu.Unlock()
+		c.info.mu.Unlock()
 		if !subscribes {
 			go c.Conn.Close() // with TLS it may wait for the client
 		}
 	}
 }
 
-// sendHeartbeats turns the connection into one for heartbeats.
+// sendHeartbeats dedicates the connection to a stream of heartbeats.
 func sendHeartbeats(c *conn, _ [][]byte) error {
 	c.closing = true
-	// Replicas are not listed as clients. Whoever comes beyond their number still counts as one.
-	defer c.heartbeats.Add(-1)
-	if c.heartbeats.Add(1) <= sentinel.MaxPeers {
+	// Peers are not listed as clients. Connections beyond MaxPeers still count as clients.
+	defer c.server.heartbeats.Add(-1)
+	if c.server.heartbeats.Add(1) <= sentinel.MaxPeers {
 		c.clients.remove(c)
 	}
-	c.sentinel.SendHeartbeats(c.Conn)
+	c.server.sentinel.SendHeartbeats(c.Conn)
 	return nil
 }

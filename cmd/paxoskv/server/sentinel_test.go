@@ -39,7 +39,8 @@ func idle(t *testing.T) *Server {
 
 const askAddress = "SENTINEL get-master-addr-by-name mymaster"
 
-// Subscribers of both ports hear of a new master. A deposed one sends its other clients away.
+// Subscribers on both ports are notified of a new master. A deposed one disconnects its other
+// clients.
 func TestSwitch(t *testing.T) {
 	s := idle(t)
 	s.quorum.find()
@@ -65,7 +66,7 @@ func TestSwitch(t *testing.T) {
 	}
 }
 
-// Heartbeats tell of a replica's end, and their connections are no clients.
+// Heartbeats detect a stopped replica, and their connections are not listed as clients.
 func TestHeartbeats(t *testing.T) {
 	all := start(t, func(c *Config) { c.Password = "secret" })
 	s := all.servers[0]
@@ -74,7 +75,7 @@ func TestHeartbeats(t *testing.T) {
 	all.awaitReply(0, "SENTINEL CKQUORUM mymaster", "+OK 2 usable")
 }
 
-// A Sentinel's port needs no password, and gives nothing away that one guards.
+// The Sentinel port needs no password, and exposes nothing that the password protects.
 func TestSentinelPort(t *testing.T) {
 	all := start(t, func(c *Config) { c.Password = "secret" })
 	c := connect(t, all.servers[0], asSentinel)
@@ -100,7 +101,7 @@ func TestSentinelPort(t *testing.T) {
 	all.dial(0).expect(askAddress + ` => -NOAUTH…
 		AUTH secret => +OK
 		PUBLISH news secret => :0`)
-	for i := 1; i < mostSentinelChannels; i++ {
+	for i := 1; i < maxSentinelChannels; i++ {
 		c.expect(fmt.Sprint("SUBSCRIBE ", i, " => >3 $9 subscribe…"))
 	}
 	c.expect("SUBSCRIBE more => -ERR a Sentinel has no such channels…\nAUTH secret => +OK")

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shutdownPoll is the time between two looks at a step of a shutdown.
+// shutdownPoll is the polling interval while connections drain.
 const shutdownPoll = time.Millisecond
 
-// shutDown ends Serve without an outage. The replica hands over its roles while it still serves,
-// and then answers the commands that it has begun. Each step gives up after the timeout of a probe.
+// shutDown stops Serve gracefully. The replica hands over its roles while it still serves, then
+// finishes the commands in flight. Each step is bounded by the probe timeout.
 func (s *Server) shutDown() {
 	defer s.Close()
 	s.sentinel.Stopping.Store(true)
@@ -42,3 +42,41 @@ func (s *Server) drain(ctx context.Context) {
 
 // mayAnswer reports whether a command in flight can still get its reply.
 func (s *Server) mayAnswer() bool { return s.stalled() == nil && s.quorum.lost() == nil }
+
+// setStalled is replica.Config.Stalled.
+func (s *Server) setStalled(why error) { s.stall.Store(&why) }
+
+// stalled returns an error while a command has been applying for over a second.
+func (s *Server) stalled() error {
+	if why := s.stall.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// supervise returns the result of serve. After ctx ends, it abandons serve if the replica is still
+// opening or the store is stalled, since goroutines that wait for the store might never exit.
+func (s *Server) supervise(ctx context.Context, serve func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- serve() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(peekTimeout):
+		}
+		if why := s.stalled(); why != nil {
+			return why
+		}
+		select {
+		case <-s.serving:
+		default:
+			return nil
+		}
+	}
+}

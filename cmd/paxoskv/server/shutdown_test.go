@@ -1,9 +1,13 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"wirepaxos/paxos/control"
 )
@@ -12,7 +16,7 @@ import (
 func TestShutdownAnswersCommandsInFlight(t *testing.T) {
 	all := startAsking(t)
 	s := all.servers[0]
-	s.quorum.timeout.Store(int64(2 * patience))
+	s.quorum.timeout.Store(int64(2 * testTimeout))
 	idle, blocked, writer, other := all.dial(0), all.dial(0), all.dial(0), all.dial(1)
 	for range 10 { // it moves to the loop
 		idle.do("GET n")
@@ -23,9 +27,9 @@ func TestShutdownAnswersCommandsInFlight(t *testing.T) {
 	all.await(func() bool {
 		return other.do("CLIENT PAUSE 600000 WRITE") == "+OK" && s.pause.Load() != nil
 	})
-	before := s.commands.Load()
+	before := s.stats.commands.Load()
 	writer.send("INCR n")
-	all.await(func() bool { return s.commands.Load() > before })
+	all.await(func() bool { return s.stats.commands.Load() > before })
 	go s.shutDown()
 	if a, b := idle.reply(), blocked.reply(); a != "closed" || b != "closed" {
 		t.Errorf("an idle client gets %q, and a blocked one %q", a, b)
@@ -54,4 +58,40 @@ func TestSentinelQuorumFollowsTheMembership(t *testing.T) {
 		})
 	}
 	all.awaitReply(0, "SENTINEL MASTER mymaster", "quorum $1 1")
+}
+
+// After a signal, Run waits for an orderly end, however long that takes. It waits neither for a
+// replay nor for a command that stalls.
+func TestSupervise(t *testing.T) {
+	orderly, stall := errors.New("it has ended"), errors.New("it stalls")
+	for name, c := range map[string]struct {
+		serves      bool
+		stall, want error
+	}{
+		"serving":          {true, nil, orderly},
+		"replaying":        {false, nil, nil},
+		"stalled":          {true, stall, stall},
+		"stalled in start": {false, stall, stall},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := New(Config{})
+			s.setStalled(c.stall)
+			if c.serves {
+				close(s.serving)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			began := time.Now()
+			err := s.supervise(ctx, func() error {
+				time.Sleep(time.Hour)
+				return orderly
+			})
+			took := time.Since(began)
+			if err != c.want || took < time.Minute ||
+				err != orderly && took > time.Minute+peekTimeout {
+				t.Errorf("%s: it ends after %v with %v, want %v", name, took, err, c.want)
+			}
+			time.Sleep(time.Hour)
+		})
+	}
 }

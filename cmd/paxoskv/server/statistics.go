@@ -7,45 +7,46 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// statistics are what INFO tells of this replica, since its start or CONFIG RESETSTAT.
+// statistics are this replica's INFO counters, since startup or CONFIG RESETSTAT.
 type statistics struct {
 	connections, commands, refused atomic.Int64
-	received, sent                 atomic.Int64 // bytes, of clients
-	rate                           atomic.Int64 // commands a second, lately
-	peak                           atomic.Int64 // the most bytes of keys that were seen
+	received, sent                 atomic.Int64 // bytes of client traffic
+	rate                           atomic.Int64 // commands in the last second
+	peak                           atomic.Int64 // the highest memory usage sampled
 }
 
 // sample updates rate and peak each second, until the server ends.
 func (s *Server) sample() {
 	for s.ended.Err() == nil {
-		began, before := time.Now(), s.commands.Load()
+		began, before := time.Now(), s.stats.commands.Load()
 		s.sleep(time.Second)
-		s.rate.Store(int64(float64(max(s.commands.Load()-before, 0)) / time.Since(began).Seconds()))
+		n := max(s.stats.commands.Load()-before, 0)
+		s.stats.rate.Store(int64(float64(n) / time.Since(began).Seconds()))
 		s.memory()
 	}
 }
 
-// memory returns how many bytes the keys take, and their limit. It notes the peak.
-func (s *Server) memory() (bytes int, most uint64) {
+// memory returns the store's memory usage and its limit, and updates the peak.
+func (s *Server) memory() (bytes int, maxBytes uint64) {
 	s.replica.Peek(func() {
 		settings := s.Store.Settings()
-		bytes, most = s.Store.Bytes(), settings.MaxMemory(s.MaxMemory)
-		s.peak.Store(max(s.peak.Load(), int64(bytes)))
+		bytes, maxBytes = s.Store.Bytes(), settings.MaxMemory(s.MaxMemory)
+		s.stats.peak.Store(max(s.stats.peak.Load(), int64(bytes)))
 	})
-	return bytes, most
+	return bytes, maxBytes
 }
 
 func resetStatistics(c *conn, _ [][]byte) error {
-	for _, n := range []*atomic.Int64{&c.connections, &c.commands, &c.refused, &c.received, &c.sent,
-		&c.peak} {
+	for _, n := range []*atomic.Int64{&c.stats.connections, &c.stats.commands, &c.stats.refused,
+		&c.stats.received, &c.stats.sent, &c.stats.peak} {
 		n.Store(0)
 	}
-	c.replica.Peek(func() { c.Store.Counts = store.Counts{} })
+	c.server.replica.Peek(func() { c.server.Store.Counts = store.Counts{} })
 	return c.replyOK()
 }
 
-// lastSave returns up to when all answered writes are on disks, in seconds since 1970. Without
-// disks it is the start, as in a Redis that never saves.
+// lastSave returns the Unix time up to which all acknowledged writes are durable. Without a WAL it
+// is the start time, as in a Redis that never saves.
 func (s *Server) lastSave() int64 {
 	if s.Durable {
 		return time.Now().Unix()

@@ -8,10 +8,10 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// glance is how long a question about the store waits while that works on a request.
-const glance = 100 * time.Millisecond
+// peekTimeout is how long peek waits for a busy store.
+const peekTimeout = 100 * time.Millisecond
 
-// status adds to the replica's status what the store counts, and whether it can answer.
+// status adds the store's metrics and readiness to the replica's status.
 func (s *Server) status(to *control.Status) {
 	select {
 	case <-s.serving:
@@ -20,9 +20,9 @@ func (s *Server) status(to *control.Status) {
 		return
 	}
 	to.Application = map[string]float64{
-		"quorum": 1, "commands_total": float64(s.commands.Load()),
+		"quorum": 1, "commands_total": float64(s.stats.commands.Load()),
 		"clients": float64(s.clients.count()), "blocked_clients": float64(s.waiters.count.Load()),
-		"refused_clients_total": float64(s.refused.Load()),
+		"refused_clients_total": float64(s.stats.refused.Load()),
 	}
 	if why := s.quorum.lost(); why != nil {
 		to.Application["quorum"] = 0
@@ -41,22 +41,22 @@ func (s *Server) status(to *control.Status) {
 		return
 	}
 	to.Application["keys"], to.Application["bytes"] = float64(keys), float64(bytes)
-	most, limit := settings.MaxMemory(s.MaxMemory), "--max-memory"
-	if most != s.MaxMemory {
+	maxBytes, limit := settings.MaxMemory(s.MaxMemory), "--max-memory"
+	if maxBytes != s.MaxMemory {
 		limit = "the maxmemory of CONFIG SET"
 	}
-	if most > 0 {
-		to.Application["most_bytes"] = float64(most)
+	if maxBytes > 0 {
+		to.Application["most_bytes"] = float64(maxBytes)
 	}
-	if most > 0 && uint64(bytes) >= most {
+	if maxBytes > 0 && uint64(bytes) >= maxBytes {
 		to.Trouble = append(to.Trouble, fmt.Sprintf("the store is full: all keys have %s, and "+
 			"%s is %s: commands that add to them are refused", human(bytes), limit,
-			human(int(most))))
+			human(int(maxBytes))))
 	}
 }
 
-// peek runs fn between two requests. It reports false if the store is in the middle of a long one:
-// fn runs later then, and nobody may look at what it writes.
+// peek runs fn under the store's lock. It reports false on timeout: fn still runs later, so the
+// caller must not read what fn writes.
 func (s *Server) peek(fn func()) bool {
 	done := make(chan struct{})
 	go func() {
@@ -66,7 +66,7 @@ func (s *Server) peek(fn func()) bool {
 	select {
 	case <-done:
 		return true
-	case <-time.After(glance):
+	case <-time.After(peekTimeout):
 		return false
 	}
 }

@@ -63,7 +63,7 @@ func TestStreamGroups(t *testing.T) {
 	}
 }
 
-// A consumer that waits hears when its stream goes, in whichever way.
+// A blocked consumer is woken however its stream is deleted.
 func TestStreamGoes(t *testing.T) {
 	all := startRising(t, 0, nil)
 	writer := all.dial(1)

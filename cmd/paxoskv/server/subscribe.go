@@ -19,11 +19,11 @@ var subscriptionCommands = []command{
 	row("punsubscribe", -1, whileSubscribed, unsubscribe(pattern)),
 	row("sunsubscribe", -1, whileSubscribed, unsubscribe(sharded)),
 	row("pubsub", -2, parent, nil),
-	everywhere("pubsub|channels", -2, writeChannels),
-	everywhere("pubsub|shardchannels", -2, writeChannels),
-	everywhere("pubsub|numsub", -2, writeSubscribers),
-	everywhere("pubsub|shardnumsub", -2, writeSubscribers),
-	everywhere("pubsub|numpat", 2, func(out *store.Replies, _ [][]byte, answers [][]string) {
+	clusterWide("pubsub|channels", -2, writeChannels),
+	clusterWide("pubsub|shardchannels", -2, writeChannels),
+	clusterWide("pubsub|numsub", -2, writeSubscribers),
+	clusterWide("pubsub|shardnumsub", -2, writeSubscribers),
+	clusterWide("pubsub|numpat", 2, func(out *store.Replies, _ [][]byte, answers [][]string) {
 		out.Int(int64(len(union(answers))))
 	}),
 }
@@ -33,15 +33,15 @@ func errSubscribed(command []byte) error {
 		"/ RESET are allowed in this context", strings.ToLower(string(command)))
 }
 
-// longestSearch bounds a pattern with several stars. Such a one may be compared at each byte of a
-// message's channel, while the replica applies the log. No budget can count that: only this replica
-// has the pattern.
-const longestSearch = 1024
+// maxSearchPattern bounds the length of a pattern with several stars, which takes quadratic time to
+// match while the log is applied. The work budget cannot cover that, since only this replica knows
+// the pattern.
+const maxSearchPattern = 1024
 
 var errSearch = errors.New("ERR a pattern with more than one * may have 1024 bytes")
 
 func isLongSearch(like []byte) bool {
-	return len(like) > longestSearch && bytes.Count(like, []byte("*")) > 1
+	return len(like) > maxSearchPattern && bytes.Count(like, []byte("*")) > 1
 }
 
 func subscribe(kind int) func(*conn, [][]byte) error {
@@ -54,7 +54,7 @@ func subscribe(kind int) func(*conn, [][]byte) error {
 			c.notice(args[0], name, kind)
 		}
 		if !c.isSentinel() {
-			c.callRoll()
+			c.server.announceLive()
 		}
 		return nil
 	}
@@ -79,7 +79,7 @@ func unsubscribe(kind int) func(*conn, [][]byte) error {
 	}
 }
 
-// notice tells a client how many subscriptions it has now, also one that wants no replies.
+// notice writes a (un)subscribe confirmation, even if the client has turned replies off.
 func (c *conn) notice(command, name []byte, kind int) {
 	if before := len(c.out.Buffer); c.muted() {
 		defer func() { c.notices = append(c.notices, c.out.Buffer[before:]...) }()
@@ -98,7 +98,7 @@ func (c *conn) notice(command, name []byte, kind int) {
 	}
 }
 
-func channelsHere(kind int) part {
+func channelsHere(kind int) localHandler {
 	return func(s *Server, _ *conn, args [][]byte) ([]string, error) {
 		if len(args) > 3 {
 			return nil, errSubcommand(args)
@@ -112,7 +112,7 @@ func channelsHere(kind int) part {
 	}
 }
 
-// union returns the items of all answers in order, each once.
+// union returns the items of all answers, sorted and without duplicates.
 func union(answers [][]string) []string {
 	all := slices.Concat(answers...)
 	slices.Sort(all)
@@ -123,7 +123,7 @@ func writeChannels(out *store.Replies, _ [][]byte, answers [][]string) {
 	writeTexts(out, out.Array, union(answers))
 }
 
-func subscribersHere(kind int) part {
+func subscribersHere(kind int) localHandler {
 	return func(s *Server, _ *conn, args [][]byte) (counts []string, _ error) {
 		for _, name := range args[2:] {
 			counts = append(counts, strconv.Itoa(s.hub.subscribers(kind, string(name))))
@@ -141,7 +141,7 @@ func writeSubscribers(out *store.Replies, args [][]byte, answers [][]string) {
 	}
 }
 
-// published hands a message of the log to the clients of this replica. It runs within a request.
+// published delivers a committed message to this replica's subscribers. It runs within Apply.
 func (s *Server) published(toShard bool, channel, message []byte) int {
 	if string(channel) == noteHello && !s.Store.FromClient() {
 		s.noted([][]byte{channel, message}, nil)

@@ -48,7 +48,7 @@ func TestSubscriptions(t *testing.T) {
 	`)
 }
 
-// The subscribers of all replicas hear messages in one order.
+// Subscribers on all replicas receive messages in the same order.
 func TestOneOrder(t *testing.T) {
 	all := start(t, nil)
 	const each = 100
@@ -66,13 +66,13 @@ func TestOneOrder(t *testing.T) {
 			}
 		}()
 	}
-	var heard [3]strings.Builder
+	var got [3]strings.Builder
 	for i, c := range subscribers {
 		for range 3 * each {
-			heard[i].WriteString(c.reply() + "\n")
+			got[i].WriteString(c.reply() + "\n")
 		}
 	}
-	if heard[0].String() != heard[1].String() || heard[0].String() != heard[2].String() {
+	if got[0].String() != got[1].String() || got[0].String() != got[2].String() {
 		t.Error("the orders differ")
 	}
 }
@@ -123,8 +123,8 @@ func TestSumOfOutboxes(t *testing.T) {
 		all.dial(0).do(fmt.Sprint("SUBSCRIBE all ", i))
 	}
 	for range 16 {
-		if heard := h.publish(ordinary, []byte("all"), text, nil); heard != deaf {
-			t.Fatalf("%d subscribers are left", heard)
+		if receivers := h.publish(ordinary, []byte("all"), text, nil); receivers != deaf {
+			t.Fatalf("%d subscribers are left", receivers)
 		}
 	}
 	for i := range 8 * deaf {
@@ -143,7 +143,7 @@ func TestSumOfOutboxes(t *testing.T) {
 func TestRepliesWait(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
-	c := &conn{Server: new(Server), endpoint: new(endpoint), Conn: there}
+	c := &conn{server: new(Server), endpoint: new(endpoint), Conn: there}
 	const replies, size = 10, 1 << 20
 	go func() {
 		for range replies {
@@ -167,7 +167,7 @@ func TestOneWriteForAnEntry(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
 	s := New(Config{})
-	c := &conn{Server: s, endpoint: &s.endpoint, Conn: there, protocol: 2}
+	c := &conn{server: s, endpoint: &s.endpoint, Conn: there, protocol: 2}
 	s.hub.subscribe(c, ordinary, "a")
 	c.outbox.replies(c, nil)
 	s.Store.Publish = func(toShard bool, channel, message []byte) int {
@@ -180,7 +180,7 @@ func TestOneWriteForAnEntry(t *testing.T) {
 	}
 	s.Store.Apply(replica.Command{Data: r.Append(nil)})
 	b := make([]byte, joinBytes)
-	_ = here.SetDeadline(time.Now().Add(patience))
+	_ = here.SetDeadline(time.Now().Add(testTimeout))
 	n, err := here.Read(b)
 	if got := strings.Count(string(b[:n]), "message"); got != len(r.Commands) {
 		t.Errorf("the first write has %d messages: %v", got, err)

@@ -24,14 +24,14 @@ const (
 	whileSubscribed                   // in RESP2, while the client is subscribed
 	direct                            // after MULTI it runs at once
 	parent                            // it has subcommands
-	attacks                           // no command: the connection closes
-	refuses                           // it only says why there is no such command
+	crossProtocol                     // an HTTP line: close the connection
+	refuses                           // unsupported: it only returns an error
 )
 
 // tables has the commands by topic.
 var tables = [][]command{connectionCommands, clientCommands, transactionCommands,
 	subscriptionCommands, sentinelCommands, infoCommands, commandCommands, diskCommands,
-	configCommands, exportCommands, trackingCommands, otherCommands}
+	configCommands, exportCommands, trackingCommands, stubCommands}
 
 var commands = map[string]*command{}
 
@@ -43,7 +43,7 @@ func init() {
 	}
 }
 
-// redisError is an error that ends with a full stop, which errors.New must not.
+// redisError is for error texts that end with a period, which linters reject in errors.New.
 type redisError string
 
 func (e redisError) Error() string { return string(e) }
@@ -93,13 +93,13 @@ func lower(to, name []byte) []byte {
 	return to
 }
 
-// refusal returns a command that says why it does nothing.
+// refusal returns an unsupported command that replies with the reason.
 func refusal(name string, arity int, f flags, why string) command {
 	err := errors.New("ERR " + why)
 	return row(name, arity, f|refuses, func(*conn, [][]byte) error { return err })
 }
 
-// reply returns a command that always says the same.
+// say returns a handler with a constant reply.
 func say(write func(out *store.Replies)) func(*conn, [][]byte) error {
 	return func(c *conn, _ [][]byte) error {
 		write(&c.out)

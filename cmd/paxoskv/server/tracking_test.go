@@ -100,7 +100,7 @@ func TestInvalidationOrder(t *testing.T) {
 			t.Fatalf("got %.80q, want an invalidation of %s", got, want)
 		}
 	}
-	for _, size := range []int{1, 2 * largestBurst} {
+	for _, size := range []int{1, 2 * maxBurst} {
 		other.do(fmt.Sprint("SETRANGE a ", size, " x"))
 		c.expect(`EVAL "return {redis.call('get','a'), redis.call('del','a')}" 0 => *2…`)
 		hears("*1 $1 a")
@@ -135,10 +135,10 @@ func TestTrackingWithoutQuorum(t *testing.T) {
 	}
 }
 
-// Keys beyond the table's bound are invalidated. So is all after a result from a snapshot.
+// Keys beyond the table's limit are invalidated. So are all keys after an unobserved request.
 func TestUntrackedReads(t *testing.T) {
 	s := New(Config{})
-	c := &cache{conn: &conn{Server: s, endpoint: &s.endpoint}, tag: 1}
+	c := &cache{conn: &conn{server: s, endpoint: &s.endpoint}, tag: 1}
 	r := &store.Request{Atomic: true}
 	s.tracker.add(s.Store, c, trackingOptions{})
 	s.tracker.prepare(c, r)
@@ -160,9 +160,9 @@ func TestCachingEndsAfterBlocking(t *testing.T) {
 	c.expect("CLIENT CACHING NO => +OK")
 	c.send("BLMOVE q r LEFT LEFT 0")
 	all.await(func() bool { return s.waiters.count.Load() == 1 })
-	before := s.received.Load()
+	before := s.stats.received.Load()
 	c.send("CLIENT TRACKINGINFO")
-	all.await(func() bool { return s.received.Load() > before })
+	all.await(func() bool { return s.stats.received.Load() > before })
 	all.dial(1).do("RPUSH q x")
 	c.expectReply("$1 x", "%3 $5 flags ~2 …")
 }

@@ -36,8 +36,8 @@ var transactionCommands = []command{
 type transaction struct {
 	queued  []queued
 	bytes   int
-	reading bool // it changes nothing
-	refused bool // one of its commands was
+	reading bool // all commands are read-only
+	refused bool // a command was rejected, so EXEC aborts
 }
 
 type queued struct {
@@ -45,12 +45,13 @@ type queued struct {
 	args [][]byte
 }
 
-// enqueue takes a command of a transaction. err is what lookup said.
+// enqueue adds a command to the transaction. own and err are the results of lookup.
 func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 	t := c.transaction
 	if own == nil && err == nil {
 		var command *store.Command
-		if command, err = store.Check(args); err == nil {
+		command, err = store.Check(args)
+		if err == nil {
 			t.reading = t.reading && command.Flags&store.Reads != 0
 		}
 	}
@@ -59,9 +60,9 @@ func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 		copied[i] = bytes.Clone(arg)
 		t.bytes += len(arg) + len("$\r\n\r\n")
 	}
-	if err == nil && t.bytes > largestFrame {
+	if err == nil && t.bytes > maxFrame {
 		err = errors.New("ERR the transaction is too large: a transaction may have " +
-			strconv.Itoa(largestFrame) + " bytes")
+			strconv.Itoa(maxFrame) + " bytes")
 	}
 	if err != nil {
 		t.queued, t.refused = nil, true
@@ -90,7 +91,7 @@ func exec(c *conn, _ [][]byte) error {
 			r.Commands = append(r.Commands, q.args)
 		}
 	}
-	// Only the log's clock can tell whether the time of a watched key is over.
+	// Only the log's clock can tell whether a watched key has expired.
 	result, err := c.request(&r, t.reading && len(watches) == 0)
 	if err != nil {
 		return err
@@ -99,9 +100,9 @@ func exec(c *conn, _ [][]byte) error {
 		c.pass(result.Replies)
 		return nil
 	}
-	// The server's commands run between the replies of the store, under another header.
+	// Interleave the server's commands with the store's replies, under a new array header.
 	result.Take(1)
-	c.out.Buffer = slices.Grow(c.out.Buffer, len(result.Replies)/16*17) // so that it moves once
+	c.out.Buffer = slices.Grow(c.out.Buffer, len(result.Replies)/16*17) // reallocate only once
 	c.out.Array(len(t.queued))
 	for _, q := range t.queued {
 		if q.own != nil {
@@ -113,21 +114,22 @@ func exec(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// mostWatched bounds the bytes of the keys that a client watches. Each takes watchSize besides.
+// maxWatched bounds the bytes of a client's watched keys. watchSize is the overhead for each key.
 const (
-	mostWatched = 1 << 20
-	watchSize   = 64
+	maxWatched = 1 << 20
+	watchSize  = 64
 )
 
-// watch notes the versions of keys. The next transaction runs if they are the same then.
+// watch records the versions of keys. The next transaction runs only if they are unchanged.
 func watch(c *conn, args [][]byte) error {
 	if c.transaction != nil {
 		return errors.New("ERR WATCH inside MULTI is not allowed")
 	}
-	watched, size := map[place]bool{}, 0
+	watched, size := map[databaseKey]bool{}, 0
 	note := func(database int, key []byte) (isNew bool) {
-		p := place{database, string(key)}
-		if isNew = !watched[p]; isNew {
+		p := databaseKey{database, string(key)}
+		isNew = !watched[p]
+		if isNew {
 			watched[p] = true
 			size += len(key) + watchSize
 		}
@@ -142,12 +144,12 @@ func watch(c *conn, args [][]byte) error {
 			more = append(more, store.Watch{Database: c.database, Key: bytes.Clone(key)})
 		}
 	}
-	if size > mostWatched {
+	if size > maxWatched {
 		return errors.New("ERR too many keys are watched: forget them with UNWATCH")
 	}
-	err := c.read(func() {
+	err := c.server.read(func() {
 		for i := range more {
-			more[i].Version = c.Store.Version(c.database, more[i].Key)
+			more[i].Version = c.server.Store.Version(c.database, more[i].Key)
 		}
 	})
 	if err != nil {

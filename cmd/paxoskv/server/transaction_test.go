@@ -62,11 +62,11 @@ func TestWatchAgain(t *testing.T) {
 		t.Errorf("%d keys are watched", n)
 	}
 	c.expect("MULTI => +OK\nGET a => +QUEUED\nEXEC => *-1")
-	large := strings.Repeat("x", largestLine/2)
-	for i := range mostWatched / len(large) {
+	large := strings.Repeat("x", maxLine/2)
+	for i := range maxWatched / len(large) {
 		if got := c.do(fmt.Sprint("WATCH ", i, large)); got != "+OK" {
 			want := "-ERR too many keys are watched: forget them with UNWATCH"
-			if got != want || i < mostWatched/len(large)-1 {
+			if got != want || i < maxWatched/len(large)-1 {
 				t.Errorf("key %d: %s", i, got)
 			}
 			return
@@ -75,7 +75,7 @@ func TestWatchAgain(t *testing.T) {
 	t.Error("a client may watch any number of keys")
 }
 
-// A read-only transaction notices that a watched key has ended.
+// A read-only transaction notices that a watched key has expired.
 func TestWatchExpiry(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)

@@ -9,9 +9,9 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// waiters has the blocking commands of this replica's clients. Most are parked in the store, which
-// serves them: see store.Park. The others wait in queues here, and run again when a key has
-// changed: XREAD, which takes nothing, and all commands below level 6.
+// waiters tracks the blocking commands of this replica's clients. Most are parked in the store,
+// which serves them: see store.Park. XREAD, which consumes nothing, and all commands below feature
+// level 6 wait in local queues instead, and are retried when a key changes.
 type waiters struct {
 	store  *store.Store
 	count  atomic.Int64 // clients that are blocked
@@ -21,15 +21,15 @@ type waiters struct {
 	mu      sync.Mutex
 	last    store.Ticket
 	tickets map[store.Ticket]*waiter
-	queues  map[place]map[interest]*list.List // of *waiter, the oldest first
+	queues  map[databaseKey]map[interest]*list.List // of *waiter, the oldest first
 }
 
-type place struct {
+type databaseKey struct {
 	database int
 	key      string
 }
 
-// interest is what a command wants of its keys.
+// interest is the value type and consumer group that a command waits for, and whether it consumes.
 type interest struct {
 	kind, group string
 	takes       bool
@@ -38,15 +38,15 @@ type interest struct {
 type waiter struct {
 	interest
 	ticket   store.Ticket
-	places   map[place]*list.Element // nil: it is in no queue
-	ready    chan struct{}           // a key may have something for it
-	unparked chan struct{}           // see store.Store.Unparked
+	places   map[databaseKey]*list.Element // nil: it is in no queue
+	ready    chan struct{}                 // a key may have something for it
+	unparked chan struct{}                 // see store.Store.Unparked
 }
 
 // attach connects the waiters of a node with its store.
 func (s *waiters) attach(to *store.Store, node uint16) {
-	s.store, s.last = to, store.Ticket(rand.Uint64()<<16|uint64(node)) // unlike an earlier run's
-	s.tickets, s.queues = map[store.Ticket]*waiter{}, map[place]map[interest]*list.List{}
+	s.store, s.last = to, store.Ticket(rand.Uint64()<<16|uint64(node)) // differs after a restart
+	s.tickets, s.queues = map[store.Ticket]*waiter{}, map[databaseKey]map[interest]*list.List{}
 	to.Ready, to.AllReady, to.Unparked = s.ready, s.allReady, s.unparked
 }
 
@@ -80,9 +80,9 @@ func (s *waiters) enqueue(w *waiter, database int, keys [][]byte) {
 		return
 	}
 	s.queued.Add(1)
-	w.places = make(map[place]*list.Element, len(keys))
+	w.places = make(map[databaseKey]*list.Element, len(keys))
 	for _, key := range keys {
-		p := place{database, string(key)}
+		p := databaseKey{database, string(key)}
 		if s.queues[p] == nil {
 			s.queues[p] = map[interest]*list.List{}
 		}
@@ -130,7 +130,7 @@ func (s *waiters) ready(database int, key string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wakeAt(place{database, key})
+	s.wakeAt(databaseKey{database, key})
 }
 
 func (s *waiters) allReady(database int) {
@@ -143,9 +143,9 @@ func (s *waiters) allReady(database int) {
 	}
 }
 
-// wakeAt wakes all that only read a key, and the first of each other queue for which the key has
-// something. The caller holds mu, and has the store.
-func (s *waiters) wakeAt(p place) {
+// wakeAt wakes all waiters that only read a key, and the head of each other queue that the key can
+// serve. The caller holds mu and the store's lock.
+func (s *waiters) wakeAt(p databaseKey) {
 	for wanted, queue := range s.queues[p] {
 		kind, _ := s.store.Elements(p.database, p.key)
 		has := kind == wanted.kind
@@ -158,7 +158,7 @@ func (s *waiters) wakeAt(p place) {
 			if wanted.takes {
 				break
 			}
-			s.unlink(first) // so further changes cost nothing until it has looked
+			s.unlink(first) // further changes cost nothing until it retries
 		}
 	}
 }
@@ -175,13 +175,13 @@ func (s *waiters) unparked(t store.Ticket) {
 type uncollected struct {
 	ticket store.Ticket
 	order  uint64
-	looks  int // in a row that have seen it
+	polls  int // consecutive scans that found it
 }
 
-// abandoned returns the parked commands that nobody will collect: those of this replica without a
-// client, and all of a replica whose oldest reply was the same for more than maxLooks calls. Pass
-// oldest to the next call. The caller has the store.
-func (s *waiters) abandoned(before map[uint16]uncollected, maxLooks int) (tickets []store.Ticket,
+// abandoned returns the parked commands that nobody will collect: local ones without a client, and
+// all commands of a replica whose oldest reply has stayed for more than maxPolls calls. Pass oldest
+// to the next call. The caller holds the store's lock.
+func (s *waiters) abandoned(before map[uint16]uncollected, maxPolls int) (tickets []store.Ticket,
 	oldest map[uint16]uncollected) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,13 +190,13 @@ func (s *waiters) abandoned(before map[uint16]uncollected, maxLooks int) (ticket
 		if first, ok := oldest[t.Node()]; order != 0 && (!ok || order < first.order) {
 			first = uncollected{t, order, 1}
 			if before[t.Node()].ticket == t {
-				first.looks += before[t.Node()].looks
+				first.polls += before[t.Node()].polls
 			}
 			oldest[t.Node()] = first
 		}
 	}
 	for t := range s.store.Parked() {
-		if oldest[t.Node()].looks > maxLooks || t.Node() == s.last.Node() && s.tickets[t] == nil {
+		if oldest[t.Node()].polls > maxPolls || t.Node() == s.last.Node() && s.tickets[t] == nil {
 			tickets = append(tickets, t)
 		}
 	}

@@ -42,7 +42,7 @@ func TestOneQueueForAllReplicas(t *testing.T) {
 // A command that began to wait below level 6 is served after the level has risen.
 func TestWaitAcrossLevels(t *testing.T) {
 	all := start(t, nil)
-	all.servers[0].waiters.parks.Store(true) // as if the store had no room for them
+	all.servers[0].waiters.parks.Store(true) // as if the store were over its limit
 	line, writer := all.waitAt("BLPOP q 0", "BLPOP q 0"), all.dial(1)
 	all.rise.Store(all.applied.Load() + 20)
 	for range 20 {
@@ -62,8 +62,8 @@ func TestWaitersOfDeadReplica(t *testing.T) {
 	if reply, err := all.servers[0].unpark(park); err != nil || len(reply) > 0 {
 		t.Fatalf("%q, %v", reply, err)
 	}
-	living := all.waitAt("BLPOP q 0")[0]
-	// It waits on after another replica has taken it for dead.
+	live := all.waitAt("BLPOP q 0")[0]
+	// It keeps waiting after another replica has presumed it dead.
 	var tickets []store.Ticket
 	s := all.servers[0]
 	s.replica.Peek(func() {
@@ -75,7 +75,7 @@ func TestWaitersOfDeadReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	all.dial(1).expect("RPUSH q a => :1")
-	living.expectReply("*2 $1 q $1 a")
+	live.expectReply("*2 $1 q $1 a")
 
 	// A replica cancels the commands of its earlier run, although they are never served.
 	if _, err := s.unpark(store.Park(store.Ticket(s.Node), park.Commands[0])); err != nil {
@@ -92,7 +92,7 @@ func TestWaitersOfDeadReplica(t *testing.T) {
 	})
 }
 
-// Keys expire although no client writes or subscribes, and consumers hear of it.
+// Keys expire although no client writes or subscribes, and blocked consumers are woken.
 func TestIdleStoreExpires(t *testing.T) {
 	all := startRising(t, 0, nil)
 	c := all.dial(1)

@@ -68,7 +68,7 @@ func (o *fieldOperation) parseType(arg []byte) error {
 	return nil
 }
 
-// parseOffset reads the number of a bit, or behind # that of a field of this size.
+// parseOffset parses a bit offset, or after # an index in units of the field's width.
 func (o *fieldOperation) parseOffset(arg []byte) error {
 	scale := int64(1)
 	if len(arg) > 0 && arg[0] == '#' {
@@ -125,7 +125,7 @@ func bitField(c *call) error {
 	return nil
 }
 
-// run reports whether it has written the field, which had the number old.
+// run executes the operation on a field whose value is old, and reports whether it wrote the field.
 func (o *fieldOperation) run(c *call, t []byte, old int64) bool {
 	if o.name == "get" {
 		c.out.Int(old)
@@ -149,27 +149,27 @@ func (o *fieldOperation) run(c *call, t []byte, old int64) bool {
 	return true
 }
 
-// add adds the operand to a number, and reports whether the field has room for the sum. Otherwise
-// it returns what OVERFLOW says.
+// add adds the operand to a number, and reports whether the sum fits the field. If not, the result
+// follows the OVERFLOW mode.
 func (o *fieldOperation) add(to int64) (sum int64, fits bool) {
-	least, most := int64(0), int64(1)<<(o.bits-1)-1
+	lowest, highest := int64(0), int64(1)<<(o.bits-1)-1
 	if o.signed {
-		least = -most - 1
+		lowest = -highest - 1
 	} else {
-		most = most<<1 | 1
+		highest = highest<<1 | 1
 	}
 	sum = to + o.operand
-	isNegative := o.operand < 0 && (o.signed || o.name != "set") // SET takes u8 -1 for large
+	isNegative := o.operand < 0 && (o.signed || o.name != "set") // SET u8 -1 overflows
 	switch {
-	case isNegative && (sum < least || sum > to):
+	case isNegative && (sum < lowest || sum > to):
 		sum, fits = o.cut(sum), false
 		if o.overflow == "sat" {
-			sum = least
+			sum = lowest
 		}
-	case !isNegative && (sum > most || sum < to):
+	case !isNegative && (sum > highest || sum < to):
 		sum, fits = o.cut(sum), false
 		if o.overflow == "sat" {
-			sum = most
+			sum = highest
 		}
 	default:
 		fits = true
@@ -177,7 +177,7 @@ func (o *fieldOperation) add(to int64) (sum int64, fits bool) {
 	return sum, fits
 }
 
-// cut returns the number that the field's bits of n are.
+// cut truncates n to the field's width.
 func (o *fieldOperation) cut(n int64) int64 {
 	unused := 64 - o.bits
 	if o.signed {
@@ -186,7 +186,7 @@ func (o *fieldOperation) cut(n int64) int64 {
 	return int64(uint64(n) << unused >> unused)
 }
 
-// load reads the field. Zeros follow the string.
+// load reads the field. Bits past the end of the string are zero.
 func (o *fieldOperation) load(t []byte) (n int64) {
 	for at := o.offset; at < o.offset+int64(o.bits); at++ {
 		n <<= 1

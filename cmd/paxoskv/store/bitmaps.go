@@ -22,7 +22,7 @@ var (
 	errBitOffset = errors.New("ERR bit offset is not an integer or out of range")
 )
 
-// parseBitOffset reads the number of a bit. Bit 0 is the highest of the first byte.
+// parseBitOffset parses a bit offset. Bit 0 is the most significant bit of the first byte.
 func parseBitOffset(arg []byte) (int64, error) {
 	at, err := parseInt(arg)
 	if err != nil || at < 0 || at >= maxText*8 {
@@ -74,12 +74,14 @@ func (c *call) bitSpan(args [][]byte, length int) (from, to int64, err error) {
 	}
 	first, last := int64(0), int64(-1)
 	if len(args) > 0 {
-		if first, err = parseInt(args[0]); err != nil {
+		first, err = parseInt(args[0])
+		if err != nil {
 			return 0, 0, err
 		}
 	}
 	if len(args) > 1 {
-		if last, err = parseInt(args[1]); err != nil {
+		last, err = parseInt(args[1])
+		if err != nil {
 			return 0, 0, err
 		}
 	}
@@ -152,14 +154,14 @@ func findBit(c *call) error {
 	if err != nil {
 		return err
 	}
-	const stride = 1 << 10 // bits that it pays for at once
+	const stride = 1 << 10 // bits charged at a time
 	at := int64(-1)
 	for start := from; at < 0 && start < to; start += stride {
 		c.spend(stride/4, 0)
 		at = firstBit(t, byte(bit), start, min(start+stride, to))
 	}
 	if at < 0 && bit == 0 && len(c.args) < 5 && from < to {
-		at = to // zeros follow a string whose end is not given
+		at = to // without an explicit end, the string is padded with zeros
 	}
 	c.out.Int(at)
 	return nil
@@ -228,8 +230,8 @@ func combineBits(c *call) error {
 	return nil
 }
 
-// combine changes result, and returns the part of it that further sources can change. Zeros follow
-// a source that is shorter.
+// combine applies source to result, and returns the part that further sources can still change. A
+// shorter source is padded with zeros.
 func combine(result, source []byte, operation string) (open []byte) {
 	switch operation {
 	case "and":

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A command that Blocks takes what is there, or replies with a null, which is also what Redis
-// replies after the timeout. Then the store parks it (handoff.go), or else the server runs it again
-// when Store.Ready names one of its keys.
+// A blocking command never blocks in the store: without data it replies null, as Redis does on
+// timeout. The store then parks it (handoff.go), or the server retries it when Store.Ready reports
+// one of its keys.
 
 var (
 	errTimeout         = errors.New("ERR timeout is not a float or out of range")
@@ -33,7 +33,7 @@ func (command *Command) moves() bool {
 	return command.Name == "blmove" || command.Name == "brpoplpush"
 }
 
-// Sources returns the keys that a blocking command waits for. The destination of a move is none.
+// Sources returns the keys that a blocking command waits for, which excludes a move's destination.
 func (command *Command) Sources(args [][]byte) [][]byte {
 	if command.moves() {
 		return args[1:2]
@@ -41,7 +41,7 @@ func (command *Command) Sources(args [][]byte) [][]byte {
 	return command.Keys(args)
 }
 
-// IsNull reports whether a reply says that there is nothing.
+// IsNull reports whether a reply is a RESP null.
 func IsNull(reply []byte) bool {
 	switch string(reply) {
 	case "$-1\r\n", "*-1\r\n", "_\r\n":
@@ -81,16 +81,16 @@ func (s *Store) Pin(database int, args [][]byte) {
 	}
 }
 
-// Unread returns how many new entries a stream has for a group, up to most. It returns most if the
-// group is gone: all who wait get an error then.
-func (s *Store) Unread(database int, key, group string, most int) int {
+// Unread returns how many new entries a stream has for a group, up to limit. If the group is gone
+// it returns limit, since all waiters must wake up for an error.
+func (s *Store) Unread(database int, key, group string, limit int) int {
 	found := s.stream(database, key)
 	if found == nil || found.group(group) == nil {
-		return most
+		return limit
 	}
 	g := found.group(group)
 	returned, _ := g.consumer(undelivered)
-	return min(found.unread(g.lastID, most)+returned.pending, most)
+	return min(found.unread(g.lastID, limit)+returned.pending, limit)
 }
 
 // stream returns the stream of a key, or nil.
@@ -101,7 +101,7 @@ func (s *Store) stream(database int, key string) (found *stream) {
 	return found
 }
 
-// wake tells the clients that wait for a key to look at it.
+// wake signals the clients blocked on a key.
 func (s *Store) wake(database int, key string) {
 	s.waiters.signal(database, key)
 	if s.Ready != nil {
@@ -154,14 +154,14 @@ func parseMilliseconds(arg []byte) (time.Duration, error) {
 	}
 }
 
-// keyCounts has the place of the argument that says how many keys follow it.
+// keyCounts maps a command to the index of its numkeys argument.
 var keyCounts = map[string]int{
 	"blmpop": 2, "bzmpop": 2, "lmpop": 1, "zmpop": 1, "sintercard": 1, "zintercard": 1,
 	"zdiff": 1, "zinter": 1, "zunion": 1, "zdiffstore": 2, "zinterstore": 2, "zunionstore": 2,
 	"eval": 2, "evalsha": 2, "eval_ro": 2, "evalsha_ro": 2,
 }
 
-// Keys returns the keys among the arguments of a command, as far as these are in order.
+// Keys returns the key arguments of a command, as far as the arguments are well-formed.
 func (command *Command) Keys(args [][]byte) (keys [][]byte) {
 	if command.readsStreams() {
 		o, _ := parseStreamRead(args, false)

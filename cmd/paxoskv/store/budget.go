@@ -8,12 +8,12 @@ import (
 	"runtime"
 )
 
-// From level 4 on a command, a script or a transaction has a budget, and pays for its work before
-// it does it. Requests that skip the log have one at every level.
+// From feature level 4 on, each command, script or transaction has a work budget, and is charged
+// before it does the work. Local reads have a budget at every level.
 //
-// Prices are rules of the log. They may depend on the request and on the replicated state. They may
-// not depend on capacities, the shape of a tree, list marks, whether a string is packed or frozen,
-// the cache of compiled scripts, subscribers, or the number of comparisons that a sort makes.
+// Costs must be deterministic, so they may depend only on the request and the replicated state.
+// They must not depend on capacities, tree shapes, list marks, whether a string is packed or shared
+// with a snapshot, the script cache, subscribers, or the number of comparisons in a sort.
 
 // work is an amount of time and memory.
 type work struct {
@@ -21,7 +21,7 @@ type work struct {
 	bytes int // of new data, replies, temporary values and undo records; nothing is refunded
 }
 
-// defaultBudget has room for three million small commands. A script's own values take 400 MB more.
+// defaultBudget allows three million small commands. A script's own values may take 400 MB more.
 var defaultBudget = work{steps: 5_000_000_000, bytes: 640 << 20}
 
 var unlimited = work{math.MaxInt, math.MaxInt}
@@ -29,21 +29,21 @@ var unlimited = work{math.MaxInt, math.MaxInt}
 func (w work) plus(o work) work    { return work{w.steps + o.steps, w.bytes + o.bytes} }
 func (w work) exceeds(o work) bool { return w.steps > o.steps || w.bytes > o.bytes }
 
-// little returns the part of a budget up to which an entry has done little.
+// little returns the share of a budget below which a log entry counts as cheap.
 func (w work) little() work { return work{w.steps / 8, w.bytes / 8} }
 
-// Prices in steps.
+// Costs in steps.
 const (
 	argSteps     = 250 // an argument, with one lookup or change for it
 	visitSteps   = 40  // the next element of a value, or the next key
-	keySteps     = 150 // a lookup of a key that is no argument
+	keySteps     = 150 // a lookup of a key that is not an argument
 	entrySteps   = 800 // a lookup of a stream's entry by its id
 	pendingSteps = 700 // a change of a group's pending entry
-	doubleSteps  = 150 // the text of a score
+	doubleSteps  = 150 // formatting a score
 	luaStepSteps = 20  // a step of a script
 )
 
-// Prices in bytes.
+// Costs in bytes.
 const (
 	argBytes    = 48      // an argument that may be stored, besides its length
 	recordBytes = 96      // a small key and its undo record
@@ -58,17 +58,17 @@ var (
 		"transaction: nothing was changed, do it in smaller parts")}
 )
 
-// meter counts the work of a transaction, or of a command outside of one. A script is a command.
+// meter counts the work of a transaction or a standalone command. A script counts as one command.
 type meter struct {
 	spent, limit work
 	before       work  // what was spent when the innermost command began
-	extended     bool  // that command has got its allowance
+	extended     bool  // the limit includes that command's allowance
 	changing     bool  // something has changed
 	refusal      error // why the budget has stopped a command
 }
 
-// overdrawn is the panic that ends a command over its budget.
-type overdrawn struct{}
+// overBudget is the panic that ends a command over its budget.
+type overBudget struct{}
 
 // refill begins a new budget.
 func (c *call) refill() {
@@ -80,23 +80,23 @@ func (c *call) refill() {
 
 func (c *call) isMetered() bool { return c.level >= 4 || c.reading }
 
-// spend pays for work that the command is about to do. Over the budget it does not return.
+// spend charges for work that the command is about to do. Over budget, it panics with overBudget.
 //
-// Outside of allOrNothing a change cannot be undone, so a command that has begun to change keys
-// runs to its end. It has to pay before its first change for all that is not linear in its
-// arguments and its values.
+// Outside allOrNothing there is no rollback, so a command that has modified a key runs to
+// completion. Before its first write it must charge for all work that is not linear in its
+// arguments and values.
 func (c *call) spend(steps, bytes int) {
 	c.spent.steps += steps
 	c.spent.bytes += bytes
 	if c.spent.steps > c.limit.steps || c.spent.bytes > c.limit.bytes {
-		c.overdraw()
+		c.exceedBudget()
 	}
 }
 
 // allocate pays for n new bytes.
 func (c *call) allocate(n int) { c.spend(n/2, n) }
 
-func (c *call) overdraw() {
+func (c *call) exceedBudget() {
 	if !c.isMetered() || c.changing && c.undo.number == 0 {
 		c.limit = unlimited
 		return
@@ -111,22 +111,22 @@ func (c *call) overdraw() {
 	if c.spent.bytes > c.limit.bytes {
 		c.refusal = errSpace
 	}
-	panic(overdrawn{})
+	panic(overBudget{})
 }
 
-// catch turns the end of a command by its budget into an error. It has to be deferred.
+// catch converts an overBudget panic into an error. It must be deferred.
 func (c *call) catch(err *error) {
 	if c.refusal == nil { // any other panic is a bug, and keeps its stack
 		return
 	}
-	if p := recover(); p == (overdrawn{}) {
+	if p := recover(); p == (overBudget{}) {
 		*err, c.gone = c.refusal, c.gone[:0]
 	} else if p != nil {
 		panic(p)
 	}
 }
 
-// perform pays for the arguments of the present command, and runs it.
+// perform pays for the arguments of the current command, and runs it.
 func (c *call) perform() (err error) {
 	defer c.catch(&err)
 	length := 0
@@ -140,7 +140,7 @@ func (c *call) perform() (err error) {
 	c.before = c.spent
 	c.spend(argSteps*len(c.args)+2*length, bytes)
 	err = c.command.run(c)
-	if c.extended && c.refusal == nil { // a little is left for the commands behind it
+	if c.extended && c.refusal == nil { // leave some budget for later commands
 		left := c.spent.plus(c.budget.little())
 		c.extended = false
 		c.limit = work{max(left.steps, c.budget.steps), max(left.bytes, c.budget.bytes)}
@@ -148,19 +148,19 @@ func (c *call) perform() (err error) {
 	return err
 }
 
-// leastWasted is how many bytes a refused command may leave to the garbage collector's own pace.
-const leastWasted = 128 << 20
+// minWasted is the amount of garbage from an aborted command above which a collection is forced.
+const minWasted = 128 << 20
 
-// free collects what a refused command has allocated. Else Go would take it for the size of the
-// heap, and let the client's next tries add as much again. The store is at most some times larger
-// than the waste, so this does not take long.
+// free collects the garbage of an aborted command. Otherwise Go would count it as live heap, and
+// the client's retries could double it. This is quick, since the store is at most a few times
+// larger than the garbage.
 func (c *call) free() {
 	c.out.Buffer = bytes.Clone(c.out.Buffer)
 	runtime.GC()
 }
 
-// allowance returns what a command may spend beyond the budget, if little was spent before it. That
-// is enough for work that is linear in its values, each taken once.
+// allowance returns how far a command may exceed the budget, if little was spent before it. That is
+// enough for one linear pass over each of its values.
 func (c *call) allowance() work {
 	elements, bytes := 0, 0
 	keys := &c.databases[c.database].keys
@@ -185,7 +185,7 @@ func (c *call) allowance() work {
 		switch seen[e] {
 		case 1:
 			elements, bytes = elements+elementsOf(e.value), bytes+e.value.size()
-		case 3: // more often than as source and destination: the command is not linear
+		case 3: // named more often than as source and destination, so the work is not linear
 			return work{}
 		}
 	}
@@ -197,7 +197,7 @@ func isSmallText(v value) bool {
 	return ok && len(t.bytes) < longText
 }
 
-// elementsOf returns about how many elements a pass over a value meets.
+// elementsOf estimates how many elements a pass over a value visits.
 func elementsOf(v value) int {
 	if s, ok := v.(*stream); ok {
 		return s.length + s.owner.bytes/itemSize + s.bytes/itemSize
@@ -205,14 +205,14 @@ func elementsOf(v value) int {
 	return v.len()
 }
 
-// findSteps returns the price of finding a member of so many bytes in a tree of n. To add or remove
-// one costs twice as much.
+// findSteps returns the cost of finding a member of the given length in a tree of n items.
+// Insertion and removal cost twice as much.
 func findSteps(n, length int) int { return 20*(1+bits.Len(uint(n))) + length/4 }
 
-// sortSteps returns the price of sorting n texts, which have so many bytes in all.
+// sortSteps returns the cost of sorting n strings of the given total size.
 func sortSteps(n, bytes int) int { return (25*n + bytes/32) * bits.Len(uint(n)) }
 
-// isEqual pays for an element that a search meets, and compares it.
+// isEqual compares two elements and charges for it.
 func (c *call) isEqual(element, wanted string) bool {
 	c.spend(visitSteps/4+min(len(element), len(wanted))/16, 0)
 	return element == wanted
@@ -231,7 +231,7 @@ func (c *call) payForRecord(old *entry, v value) {
 		return
 	}
 	nodes := nodeBytes(v)
-	first := min(nodes, 2*pathBytes) // the way from the root
+	first := min(nodes, 2*pathBytes) // the path from the root
 	c.spend(keySteps+first/4, entryBytes+treeSize*treesOf(v)+first)
 	c.undo.noteShared(v, nodes-first)
 	if s, ok := v.(*stream); ok {
@@ -252,8 +252,8 @@ func treesOf(v value) int {
 	return 1
 }
 
-// payForGrowth pays for a string that grows from one length to another. When it has to move differs
-// between replicas, so a large one pays for a move twice in each doubling.
+// payForGrowth charges for growing a string. Reallocation differs between replicas, so a large
+// string is charged for two copies each time it doubles.
 func (c *call) payForGrowth(from, to int) {
 	shift := bits.Len(uint(from)) - 2
 	if from >= 64<<10 && to>>shift > from>>shift {
@@ -273,8 +273,8 @@ func nodeBytes(v value) int {
 	return argBytes * v.len()
 }
 
-// unshare pays for n changes anywhere in a value that the command owns. While the undo log has the
-// old value, each copies some nodes, until all are copied.
+// unshare charges for n changes to a writable value. While the undo log shares the value, each
+// change copies some tree nodes, until all are copied.
 func (c *call) unshare(v any, n int) {
 	if c.undo.uncopied == nil {
 		return

@@ -104,7 +104,7 @@ func TestRefusedMemoryIsFreed(t *testing.T) {
 	got := c.eval("for i = 1, 2 do redis.call('setbit', i, i * 2e9, 1) end", "0")
 	var after runtime.MemStats
 	runtime.ReadMemStats(&after)
-	if !strings.HasPrefix(got, "-"+errSpace.Error()) || after.HeapAlloc > before+leastWasted {
+	if !strings.HasPrefix(got, "-"+errSpace.Error()) || after.HeapAlloc > before+minWasted {
 		t.Errorf("the heap has grown from %d to %d bytes: %s", before, after.HeapAlloc, got)
 	}
 }
@@ -121,7 +121,7 @@ func TestLargeArrayIsWhole(t *testing.T) {
 	}
 }
 
-// A string that grows in steps pays for its moves.
+// A string that grows in steps is charged for its reallocations.
 func TestGrowthPaysForMoves(t *testing.T) {
 	c := newClient(t)
 	const grows = "for i = 1, 100 do redis.call('setrange', 'a', i * 1e5, 'x') end"
@@ -142,8 +142,8 @@ func TestUndoneStringShrinks(t *testing.T) {
 	}
 }
 
-// A command that is linear in its values fits, however large they are, and leaves room for small
-// ones behind it. One that takes them again and again does not, nor do many such commands.
+// A command that is linear in its values always fits, and leaves budget for small ones after it.
+// One that reads them repeatedly does not, nor do many such commands.
 func TestLinearCommandsFit(t *testing.T) {
 	l := newLab(t, 3)
 	for _, form := range []string{"keys *", "scan 0 COUNT N", "sort list STORE to", "dump stream",
@@ -156,7 +156,7 @@ func TestLinearCommandsFit(t *testing.T) {
 		c := l.store(form)
 		c.budget = work{20_000, 20_000}
 		r := transaction("SET a 1", "", "SET b 1")
-		r.Commands[1] = l.draw(form)
+		r.Commands[1] = l.sample(form)
 		if got := c.request(r); !strings.HasPrefix(got, "*3 +OK") {
 			t.Errorf("%s: %s", form, got)
 		}
@@ -188,7 +188,7 @@ func TestSmallCommandsFit(t *testing.T) {
 	}
 }
 
-// An entry stops once it has done much, and each of its commands has a whole budget.
+// An expensive log entry stops early, and each of its commands has a full budget.
 func TestBurstsAreCut(t *testing.T) {
 	c := newClient(t)
 	c.eachKey(1000, setSmall)
@@ -216,21 +216,21 @@ func TestReadsHaveBudget(t *testing.T) {
 	}
 }
 
-// How many digits the count of subscribers has does not decide whether a reply fits, and so whether
-// a write behind it runs.
+// The number of digits in a subscriber count must not decide whether a reply fits, and so whether a
+// later write runs.
 func TestSubscribersDecideNothing(t *testing.T) {
-	for most := 30; most < 70; most++ {
+	for limit := 30; limit < 70; limit++ {
 		var states [2]string
-		for i, heard := range []int{1, 1e9} {
+		for i, receivers := range []int{1, 1e9} {
 			c := newClient(t)
-			c.mostReplies = most
-			c.Store.Publish = func(bool, []byte, []byte) int { return heard }
+			c.maxReplies = limit
+			c.Store.Publish = func(bool, []byte, []byte) int { return receivers }
 			c.do("SET a " + strings.Repeat("x", 29))
 			c.request(burst("PUBLISH b c", "GET a", "SET a 1"))
 			states[i] = c.state()
 		}
 		if states[0] != states[1] {
-			t.Fatalf("with a limit of %d bytes the replicas differ", most)
+			t.Fatalf("with a limit of %d bytes the replicas differ", limit)
 		}
 	}
 }

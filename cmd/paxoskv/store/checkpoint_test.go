@@ -21,7 +21,7 @@ func TestFrozenStatesBesideCommands(t *testing.T) {
 	c := newClient(t)
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	large := "SET key " + strings.Repeat("v", mostPacked)
+	large := "SET key " + strings.Repeat("v", maxPacked)
 	for _, line := range []string{"SET key 1", "INCR key", "SET key 3 EX 9", "APPEND key 4", large,
 		large + "w", "DEL key", "SET key 5", "FLUSHALL ASYNC"} {
 		write := c.Checkpoint()
@@ -44,7 +44,7 @@ func TestFrozenStatesBesideCommands(t *testing.T) {
 
 // Another program may have written a checkpoint, with any versions.
 func TestVersionFromTheFuture(t *testing.T) {
-	for _, set := range []string{"SET a ", "SET a " + strings.Repeat("v", mostPacked)} {
+	for _, set := range []string{"SET a ", "SET a " + strings.Repeat("v", maxPacked)} {
 		c := newClient(t)
 		c.do(set + "1")
 		c.changes = 0
@@ -53,7 +53,8 @@ func TestVersionFromTheFuture(t *testing.T) {
 		}
 		write := c.Checkpoint()
 		want := written(t, write)
-		if c.do(set + "2"); written(t, write) != want {
+		c.do(set + "2")
+		if written(t, write) != want {
 			t.Errorf("%.10s: the frozen state has changed", set)
 		}
 	}

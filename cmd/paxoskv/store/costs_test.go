@@ -65,13 +65,13 @@ func TestMemoryOfSmallStrings(t *testing.T) {
 	const keys = 100_000
 	c := newClient(t)
 	empty := memory()
-	check := func(when string, mostBytes, mostObjects float64) {
+	check := func(when string, maxBytes, maxObjects float64) {
 		m := memory()
 		bytes := (float64(m.HeapAlloc) - float64(empty.HeapAlloc)) / keys
 		objects := (float64(m.HeapObjects) - float64(empty.HeapObjects)) / keys
 		t.Logf("%s: %.1f bytes and %.2f objects a key", when, bytes, objects)
-		if bytes > mostBytes || objects > mostObjects {
-			t.Errorf("want at most %v and %v", mostBytes, mostObjects)
+		if bytes > maxBytes || objects > maxObjects {
+			t.Errorf("want at most %v and %v", maxBytes, maxObjects)
 		}
 	}
 	c.eachKey(keys, setSmall)
@@ -92,16 +92,16 @@ func TestMemoryOfSmallStrings(t *testing.T) {
 	runtime.KeepAlive(c)
 }
 
-// Freezing, a change of what is frozen, and a flush take little memory, and so little time.
+// A snapshot, a write after it and a flush each allocate little, and so are fast.
 func TestStepsAreSmall(t *testing.T) {
 	c := newClient(t)
 	c.eachKey(100_000, setSmall)
 	run := c.direct()
 	var write func(io.Writer) error
 	for _, step := range []struct {
-		name string
-		most uint64
-		run  func()
+		name  string
+		limit uint64
+		run   func()
 	}{
 		{"freeze", 16 << 10, func() { write = c.Checkpoint() }},
 		{"change", 16 << 10, func() { run(words("SET key:000000000007 1")) }},
@@ -110,7 +110,7 @@ func TestStepsAreSmall(t *testing.T) {
 	} {
 		before := memory().TotalAlloc
 		step.run()
-		if n := memory().TotalAlloc - before; n > step.most {
+		if n := memory().TotalAlloc - before; n > step.limit {
 			t.Errorf("%s: %d bytes", step.name, n)
 		}
 	}

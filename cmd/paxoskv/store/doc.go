@@ -1,32 +1,32 @@
-// Package store is the state of paxoskv: keys with values of Redis's types, and the commands on
-// them.
+// Package store, which only serves the programs, is the state machine of paxoskv: Redis's data
+// types and their commands.
 //
-// A Store is a replica.Machine: each replica has one, and all of them run the same requests in the
-// same order. A request is what came from a client in one burst: some commands that run without
-// anything in between.
+// A Store is a replica.Machine: each replica has one, and all apply the same requests in the same
+// order. A request is a burst of pipelined commands, which run without interleaving.
 //
 // The life of a request:
 //
 //  1. The server packs the commands into a Request (request.go) and submits it.
-//  2. Apply runs them on every replica (apply.go). It looks each one up in a table (table.go) and
-//     calls its function, which finds values by its call (call.go, keys.go).
+//  2. Apply runs them on every replica (store.go). It looks up each handler in a table (table.go).
+//     Handlers access keys through a call (call.go, keys.go).
 //  3. After each command, settle counts the memory of what it changed and drops empty values.
-//  4. The replies, in the client's version of RESP (reply.go), are the result of Apply.
+//  4. The replies, in the client's RESP version, are the result of Apply (reply.go, result.go).
 //
-// A command pays for its work before it does it (budget.go). A script or a transaction that the
-// budget or another limit stops halfway is taken back (undo.go). A burst that costs much is left
-// Unfinished, and the server submits the rest.
+// Work is charged to a budget in advance (budget.go). A script or transaction that hits the budget
+// or another limit is rolled back (undo.go). An expensive burst is left Unfinished, and the server
+// resubmits the rest.
 //
-// A blocking command waits in the state, and the write that brings its element serves it
-// (handoff.go).
+// Blocked commands are part of the replicated state (waiters.go). The write that adds an element
+// serves them (handoff.go), and the element is put back if the client is gone (giveback.go).
 //
-// A request of commands that only read can skip the log: see Store.Read. One whose cost is bounded
-// may run on the replica's loop (short.go).
+// A read-only request can bypass the log: see Store.Read. A request with bounded cost may run on
+// the replica's event loop (short.go).
 //
-// What a command does depends on nothing but the state, the request and the level (level.go). Time
-// is the log's clock, and random numbers are drawn from the request's position. A file for each
-// type of value has its commands: strings.go, hashes.go, and so on. Keyspace notifications
-// are made from what a command has changed (events.go).
+// Commands are deterministic: they depend only on the state, the request and the cluster's feature
+// level (level.go). Time is the log's clock, and the log position seeds random numbers. Commands
+// are grouped by data type: strings.go, hashes.go, and so on. Keyspace notifications (events.go)
+// and cache invalidations (observe.go) are derived from a command's changes. Servers also use the
+// log for control messages (note.go) and to choose Sentinel's master (primary.go).
 //
 // # Keys
 //
@@ -37,12 +37,12 @@
 // Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
 // That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.
 //
-// Freezing: Checkpoint copies the root of each table. From then on nothing that exists changes in
-// place. The first change of a key copies the key and its value, and one segment with the way to
-// it. The copy of a tree costs as little; that of a string takes its length. The store need not
-// know when a frozen state is done with: the garbage collector frees what only that state had. It
-// also frees what DEL and FLUSHALL drop, so their time does not depend on its size.
+// Snapshots: Checkpoint copies the root of each table, and all existing data becomes copy-on-write.
+// The first write to a key copies the key, its value, and one segment with its path from the root.
+// Copying a tree is as cheap; copying a string is linear in its length. Snapshots need no release,
+// since the garbage collector frees them. It also frees what DEL and FLUSHALL drop, so their time
+// does not depend on the size of the data.
 //
-// Taking back: while a script or a transaction runs, keys that are older than it do not change in
-// place either. A record of each slot that was replaced is enough to put it back.
+// Rollback: during a script or transaction, older keys are also copy-on-write. So the undo log only
+// has to record each replaced slot.
 package store

@@ -15,8 +15,8 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// sealed makes a payload of a version and a value.
-func sealed(version uint16, body string) string {
+// withChecksum makes a payload of a version and a value.
+func withChecksum(version uint16, body string) string {
 	b := binary.LittleEndian.AppendUint16([]byte(body), version)
 	sum := ^crc64.Update(^uint64(0), crc64.MakeTable(0x95ac9329ac4bc9b5), b)
 	return string(binary.LittleEndian.AppendUint64(b, sum))
@@ -35,7 +35,7 @@ func (c *client) restore(line, payload string) string {
 
 // The replies are those of Redis 7.0.15, but for the last four.
 func TestRestore(t *testing.T) {
-	c, text := newClient(t), sealed(9, "\x00\x01v")
+	c, text := newClient(t), withChecksum(9, "\x00\x01v")
 	for _, test := range []struct{ line, payload, want string }{
 		{"DUMP k", "", "$-1"},
 		{"RESTORE k 0 P", text, "+OK"},
@@ -46,11 +46,11 @@ func TestRestore(t *testing.T) {
 		{"RESTORE k 1700 P REPLACE ABSTTL FREQ 255", text, "+OK"},
 		{"PEXPIRETIME k", "", ":1700"},
 		{"RESTORE k 0 P REPLACE", "x" + text, "-ERR DUMP payload version or checksum are wrong"},
-		{"RESTORE k 0 P REPLACE", sealed(15, "\x00\x01v"), "-ERR DUMP payload version"},
-		{"RESTORE k 0 P REPLACE", sealed(9, "\x00\x02v"), "-ERR Bad data format"},
-		{"RESTORE k 0 P REPLACE", sealed(9, "\x02\x02\x01a\x01a"), "-ERR Bad data format"},
-		{"RESTORE k 0 P REPLACE", sealed(9, "\x04\x02\x01a\x00\x01a\x00"), "-ERR Bad data format"},
-		{"RESTORE k 0 P REPLACE", sealed(9, "\x03\x02\x01a\xfe\x01a\xff"), "-ERR Bad data format"},
+		{"RESTORE k 0 P REPLACE", withChecksum(15, "\x00\x01v"), "-ERR DUMP payload version"},
+		{"RESTORE k 0 P REPLACE", withChecksum(9, "\x00\x02v"), "-ERR Bad data format"},
+		{"RESTORE k 0 P REPLACE", withChecksum(9, "\x02\x02\x01a\x01a"), "-ERR Bad data format"},
+		{"RESTORE k 0 P REPLACE", withChecksum(9, "\x04\x02\x01a\x00\x01a\x00"), "-ERR Bad data format"},
+		{"RESTORE k 0 P REPLACE", withChecksum(9, "\x03\x02\x01a\xfe\x01a\xff"), "-ERR Bad data format"},
 		{"GET k", "", "$1 v"},
 		{"RESTORE k 900 P REPLACE ABSTTL", text, "+OK"},
 		{"DBSIZE", "", ":0"},
@@ -61,10 +61,10 @@ func TestRestore(t *testing.T) {
 		{"RESTORE k 0 P FREQ 256", text, "-ERR Invalid FREQ value, must be >= 0 and <= 255"},
 		{"RESTORE k 0 P IDLETIME -1", text, "-ERR Invalid IDLETIME value, must be >= 0"},
 		{"RESTORE k 9223372036854775807 P", text, "-ERR invalid expire time in 'restore' command"},
-		{"RESTORE k 0 P", sealed(9, "\x07\x00\x00"), "-ERR paxoskv has no values of the module"},
-		{"RESTORE k 0 P", sealed(9, "\x00\xc3\x80\x00\x60\x00\x00\x80\x20\x00\x00\x01"+
+		{"RESTORE k 0 P", withChecksum(9, "\x07\x00\x00"), "-ERR paxoskv has no values of the module"},
+		{"RESTORE k 0 P", withChecksum(9, "\x00\xc3\x80\x00\x60\x00\x00\x80\x20\x00\x00\x01"+
 			strings.Repeat("x", 0x600000)), "-ERR the value would take more than 512 MB"},
-		{"RESTORE k 0 P", sealed(80, "\x00\x01v"), "+OK"},
+		{"RESTORE k 0 P", withChecksum(80, "\x00\x01v"), "+OK"},
 	} {
 		if got := c.restore(test.line, test.payload); !strings.HasPrefix(got, test.want) {
 			t.Errorf("%s, %.20q: got %q, want %q", test.line, test.payload, got, test.want)
@@ -78,8 +78,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// What RESTORE makes of a payload, and what DUMP replies, are rules of the log. If this sum
-// changes, replicas of two versions would differ: keep the old way up to level 2.
+// The results of RESTORE and DUMP are fixed for each feature level. If this sum changes, two
+// versions would diverge: keep the old behaviour up to level 2.
 func TestRestoreStaysAsItIs(t *testing.T) {
 	const want = "1163 fccb9015b019b933d86ca6581695a230a7f5b4f2"
 	id := rdb.ID{Ms: 5, Seq: 1}
@@ -99,8 +99,9 @@ func TestRestoreStaysAsItIs(t *testing.T) {
 		"\x1812345678\x01\x00\x01a\x01b", string(stream[:len(stream)-10])}
 	c, sum, taken := newClient(t), sha1.New(), 0
 	try := func(version int, body string) {
-		reply := c.restore("RESTORE k 0 P REPLACE", sealed(uint16(version), body))
-		if fmt.Fprintln(sum, reply, c.do("DUMP k"), c.Bytes()); reply == "+OK" {
+		reply := c.restore("RESTORE k 0 P REPLACE", withChecksum(uint16(version), body))
+		fmt.Fprintln(sum, reply, c.do("DUMP k"), c.Bytes())
+		if reply == "+OK" {
 			taken++
 		}
 	}
@@ -134,7 +135,7 @@ func TestDumpOverflownCounters(t *testing.T) {
 	}
 }
 
-// An export has the keys of its moment whose time is not over, whatever happens to them later.
+// An export has the keys that were unexpired at its start, whatever happens to them later.
 func TestExport(t *testing.T) {
 	c := newClient(t)
 	for i := range expireAtOnce + 1 { // one of them stays in the table
@@ -157,7 +158,8 @@ func TestExport(t *testing.T) {
 	r, err := rdb.NewReader(&file)
 	for err == nil {
 		var k rdb.Key
-		if k, err = r.Next(); err == nil {
+		k, err = r.Next()
+		if err == nil {
 			got += fmt.Sprintf(", %d %s %d %s%s", k.Database, k.Name, k.Deadline, k.Text,
 				k.Elements)
 		}

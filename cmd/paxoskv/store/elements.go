@@ -2,7 +2,7 @@ package store
 
 // What hashes, lists, sets and sorted sets have in common.
 
-// elements is a value that is a pointer: nil if a key has none.
+// elements is a collection value. It is a pointer, which is nil for a missing key.
 type elements interface {
 	comparable
 	value
@@ -10,7 +10,7 @@ type elements interface {
 
 func exists[T elements](v T) bool { return v != *new(T) }
 
-// findOr returns the value of a key as find does, or none if there is none.
+// findOr is like find, but returns none for a missing key.
 func findOr[T elements](c *call, key []byte, none T) (T, error) {
 	v, err := find[T](c, key)
 	if !exists(v) {

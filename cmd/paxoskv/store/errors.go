@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Errors in Redis's words, since clients compare them.
+// These texts match Redis exactly, since clients compare them.
 var (
 	errType     = errors.New("WRONGTYPE Operation against a key holding the wrong kind of value")
 	errSyntax   = errors.New("ERR syntax error")
@@ -21,7 +21,7 @@ var (
 	errMemory = limitError{redisError("OOM command not allowed when used memory > 'maxmemory'.")}
 )
 
-// redisError is an error that ends with a full stop, which errors.New must not.
+// redisError is for error texts that end with a period, which linters reject in errors.New.
 type redisError string
 
 func (e redisError) Error() string { return string(e) }

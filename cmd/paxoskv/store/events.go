@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Keyspace notifications are messages about what commands do to keys. Each replica makes the same
-// from the log, for its own subscribers. Commands on streams call notify. For all others announce
-// reads the events from what the command has changed, so they do nothing while events are off.
+// Each replica derives the same keyspace notifications from the log, for its own subscribers.
+// Stream commands call notify. For other commands, announce infers the events from their changes,
+// so they cost nothing while notifications are off.
 
 // Events is a set of classes of events, and of the two kinds of channels.
 type Events uint16
@@ -64,19 +64,19 @@ func (e Events) String() (letters string) {
 	return letters
 }
 
-// event is what a message says.
+// event is a keyspace notification.
 type event struct {
 	class Events
 	name  string
 }
 
-// tell publishes an event, if its class is on. Scripts and transactions hold it until their end.
-func (s *Store) tell(e event, database int, key string) {
+// emit publishes an event if its class is enabled. Scripts and transactions defer it to their end.
+func (s *Store) emit(e event, database int, key string) {
 	on := s.settings.Events
 	if on&e.class == 0 {
 		return
 	}
-	// The next payment finds out if this is too much: expiry has no command that could end.
+	// The next spend checks the budget: during expiry there is no command to abort.
 	s.call.spent = s.call.spent.plus(work{2 * (argSteps + len(key)), 2 * (recordBytes + len(key))})
 	if s.Publish == nil {
 		return
@@ -98,25 +98,25 @@ func (s *Store) tell(e event, database int, key string) {
 	}
 }
 
-// notify is tell for a command on a stream.
+// notify emits the event of a stream command.
 func (c *call) notify(name string, key []byte) {
-	c.tell(event{ofStreams, name}, c.database, borrow(key))
+	c.emit(event{ofStreams, name}, c.database, borrow(key))
 }
 
-// tellLife tells that a key has ended by its time, or is new. old is its slot before a change.
-func (s *Store) tellLife(database int, key string, old slot) {
+// emitLifecycle emits the events "expired" and "new". old is the key's slot before the change.
+func (s *Store) emitLifecycle(database int, key string, old slot) {
 	if old.exists() {
-		if ends := old.expiry().deadline; ends == 0 || ends > over(s.now, s.level) {
+		if ends := old.expiry().deadline; ends == 0 || ends > lastExpired(s.now, s.level) {
 			return
 		}
-		s.tell(event{ofExpiry, "expired"}, database, key)
+		s.emit(event{ofExpiry, "expired"}, database, key)
 	}
 	if s.databases[database].keys.get(key).exists() {
-		s.tell(event{ofNewKeys, "new"}, database, key)
+		s.emit(event{ofNewKeys, "new"}, database, key)
 	}
 }
 
-// eventOf has the event for each key that a command changes, where the command's name tells it.
+// eventOf maps a command to the event for each key it changes, if the name alone determines that.
 var eventOf = map[string]event{}
 
 func init() {
@@ -143,15 +143,15 @@ func init() {
 	}
 }
 
-// announce tells the events of a command that has run and is not settled.
+// announce emits the events of a command, after it has run and before settle.
 func (c *call) announce() {
 	gone := c.gone
 	c.gone = gone[:0]
 	name := strings.TrimSuffix(c.command.Name, "nx")
 	if len(gone) > 0 && (name == "move" || name == "rename") {
 		to := c.changed[len(c.changed)-1]
-		c.tell(event{ofKeys, name + "_from"}, c.database, gone[0])
-		c.tell(event{ofKeys, name + "_to"}, to.database, to.key())
+		c.emit(event{ofKeys, name + "_from"}, c.database, gone[0])
+		c.emit(event{ofKeys, name + "_to"}, to.database, to.key())
 		return
 	}
 	for i, p := range c.changed {
@@ -159,16 +159,16 @@ func (c *call) announce() {
 		if !ok || p.silent {
 			continue
 		}
-		c.tell(e, p.database, p.key())
+		c.emit(e, p.database, p.key())
 		if e.name == "set" && c.setsExpiry() {
-			c.tell(event{ofKeys, "expire"}, p.database, p.key())
+			c.emit(event{ofKeys, "expire"}, p.database, p.key())
 		}
 		if entry := p.entry(); entry != nil && entry.value.len() == 0 {
-			c.tell(event{ofKeys, "del"}, p.database, p.key())
+			c.emit(event{ofKeys, "del"}, p.database, p.key())
 		}
 	}
 	for _, key := range gone {
-		c.tell(event{ofKeys, "del"}, c.database, key)
+		c.emit(event{ofKeys, "del"}, c.database, key)
 	}
 }
 
@@ -218,7 +218,7 @@ func hasWord(args [][]byte, word string) bool {
 	return slices.ContainsFunc(args, func(arg []byte) bool { return isWord(arg, word) })
 }
 
-// setsExpiry reports whether a command that has set a string gave it a time.
+// setsExpiry reports whether a command that has set a string also set a TTL.
 func (c *call) setsExpiry() bool {
 	return c.changed[0].expiry().deadline != 0 &&
 		(c.command.Name != "set" || !hasWord(c.args[3:], "keepttl"))

@@ -10,8 +10,8 @@ import (
 
 // Which events each command has is compared with Redis by tools/kvcheck.
 
-// listen turns events on. heard returns the messages since its last call.
-func (c *client) listen(classes string) (heard func() string) {
+// listen turns events on. received returns the messages since its last call.
+func (c *client) listen(classes string) (received func() string) {
 	var messages []string
 	c.Store.Publish = func(_ bool, channel, text []byte) int {
 		messages = append(messages, strings.TrimPrefix(string(channel), "__key")+" "+string(text))
@@ -26,7 +26,7 @@ func (c *client) listen(classes string) (heard func() string) {
 
 func TestEvents(t *testing.T) {
 	c := newClient(t)
-	heard := c.listen("KEg$x")
+	received := c.listen("KEg$x")
 	for _, step := range [][2]string{
 		{"SET a 1 PX 5",
 			"space@0__:a set, event@0__:set a, space@0__:a expire, event@0__:expire a"},
@@ -37,7 +37,7 @@ func TestEvents(t *testing.T) {
 	} {
 		c.do(step[0])
 		c.time += 3 * time.Millisecond
-		if got := heard(); got != step[1] {
+		if got := received(); got != step[1] {
 			t.Errorf("%s: heard %q, want %q", step[0], got, step[1])
 		}
 	}
@@ -52,10 +52,10 @@ func TestExpiredKeyIsReplaced(t *testing.T) {
 		c := newClient(t)
 		c.eval("for i = 1, 1000 do redis.call('set', i, 1, 'px', 1) end", "0")
 		c.do("SET last 1 PX 2")
-		heard := c.listen("Exn")
+		received := c.listen("Exn")
 		c.time = time.Second
 		c.do(last)
-		if got := heard(); !strings.HasSuffix(got, "expired last, event@0__:new last") {
+		if got := received(); !strings.HasSuffix(got, "expired last, event@0__:new last") {
 			t.Errorf("%s: heard …%s", last, got[len(got)-50:])
 		}
 	}
@@ -106,23 +106,24 @@ func TestCounts(t *testing.T) {
 		c.do("MGET a a none")
 	}
 	c.time = time.Second
-	if c.do("DEL b"); c.Counts != (Counts{Expired: 1, Hits: 2, Misses: 2}) {
+	c.do("DEL b")
+	if c.Counts != (Counts{Expired: 1, Hits: 2, Misses: 2}) {
 		t.Errorf("%+v", c.Counts)
 	}
 }
 
-// SET tells of a key that has ended but is still there, also where it could overwrite it.
+// SET emits "expired" for a key that awaits deletion, even if it could overwrite it in place.
 func TestEventsOfADeadKey(t *testing.T) {
 	c := newClient(t)
-	heard := c.listen("Exn")
+	received := c.listen("Exn")
 	c.do("SET k 1 PX 5")
 	for i := range expireAtOnce {
 		c.do(fmt.Sprint("SET early", i, " 1 PX 1"))
 	}
-	heard()
+	received()
 	c.time += time.Second
 	c.do("SET k 2 EX 100")
-	if got := heard(); !strings.HasSuffix(got, "event@0__:expired k, event@0__:new k") {
+	if got := received(); !strings.HasSuffix(got, "event@0__:expired k, event@0__:new k") {
 		t.Errorf("the last events: %s", got[max(0, len(got)-80):])
 	}
 }

@@ -46,15 +46,15 @@ func parseExpireConditions(args [][]byte) (o expireConditions, err error) {
 	return o, nil
 }
 
-// hold reports whether a key that ends at old (0: never) may end at new instead.
+// hold reports whether the conditions allow changing a deadline from old (0: none) to new.
 func (o *expireConditions) hold(old, new int64) bool {
 	isSet := old != 0
 	return !(o.none && isSet || o.some && !isSet || o.later && (!isSet || new <= old) ||
 		o.earlier && isSet && new >= old)
 }
 
-// expireIn makes EXPIRE and its variants: the argument counts units of so many milliseconds from
-// now on, or since 1970.
+// expireIn returns the handler for an EXPIRE variant. Its argument counts units of unit
+// milliseconds, from now or from the Unix epoch.
 func expireIn(unit int64, absolute bool) func(c *call) error {
 	return func(c *call) error {
 		key := c.args[1]
@@ -77,7 +77,7 @@ func expireIn(unit int64, absolute bool) func(c *call) error {
 			at += c.wall()
 		}
 		e := c.entry(key)
-		if e == nil || !o.hold(e.told, at) {
+		if e == nil || !o.hold(e.unixMs, at) {
 			c.out.Bool(false)
 			return nil
 		}
@@ -101,7 +101,8 @@ func persist(c *call) error {
 	return nil
 }
 
-// timeLeft makes TTL and its variants. They reply -2 if there is no key, and -1 if it never ends.
+// timeLeft returns the handler for a TTL variant. It replies -2 for a missing key, and -1 for a key
+// without a deadline.
 func timeLeft(unit int64, absolute bool) func(c *call) error {
 	return func(c *call) error {
 		e := c.entry(c.args[1])
@@ -111,7 +112,7 @@ func timeLeft(unit int64, absolute bool) func(c *call) error {
 		case e.deadline == 0:
 			c.out.Int(-1)
 		case absolute:
-			c.out.Int(e.told/unit + e.told%unit*2/unit)
+			c.out.Int(e.unixMs/unit + e.unixMs%unit*2/unit)
 		default:
 			left := max(e.deadline-c.clock(), 0)
 			c.out.Int(left/unit + left%unit*2/unit)

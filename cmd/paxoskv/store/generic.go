@@ -90,8 +90,8 @@ func renameKey(c *call) error {
 func (c *call) put(database int, key []byte, e *entry) {
 	defer func(own int) { c.database = own }(c.database)
 	c.database = database
-	if c.settings.Events != 0 && c.slot(key).exists() { // to Redis the key is new all the same
-		c.tell(event{ofNewKeys, "new"}, database, borrow(key))
+	if c.settings.Events != 0 && c.slot(key).exists() { // Redis still reports the key as new
+		c.emit(event{ofNewKeys, "new"}, database, borrow(key))
 	}
 	c.setExpiry(key, c.set(key, e.value), e.expiry)
 }
@@ -129,7 +129,8 @@ func copyKey(c *call) error {
 			replace = true
 		case option == "db" && i+1 < len(c.args):
 			i++
-			if database, err = parseDatabase(c.args[i]); err != nil {
+			database, err = parseDatabase(c.args[i])
+			if err != nil {
 				return err
 			}
 		default:
@@ -190,12 +191,13 @@ func swapDatabases(c *call) error {
 	c.spend(0, recordBytes)
 	a, b := &c.databases[swapped[0]], &c.databases[swapped[1]]
 	swap := func() { *a, *b = *b, *a }
-	if swap(); c.undo.number != 0 {
+	swap()
+	if c.undo.number != 0 {
 		c.undo.add(swap)
 	}
 	c.wakeAll(swapped[0])
 	c.wakeAll(swapped[1])
-	c.tellReplaced()
+	c.notifyReplaced()
 	c.out.Simple("OK")
 	return nil
 }
@@ -207,7 +209,7 @@ func countKeys(c *call) error {
 	return nil
 }
 
-// checkFlush checks the option of FLUSHALL and FLUSHDB, which makes no difference, and pays.
+// checkFlush validates the ignored option of FLUSHALL and FLUSHDB, and charges for the flush.
 func (c *call) checkFlush(flushed []database) error {
 	options := []string{"", "async", "sync"}
 	if len(c.args) > 2 || len(c.args) == 2 &&
@@ -229,7 +231,7 @@ func flushAll(c *call) error {
 		for i := range c.databases {
 			c.flush(i)
 		}
-		c.tellReplaced()
+		c.notifyReplaced()
 	}
 	return err
 }
@@ -238,7 +240,7 @@ func flushDatabase(c *call) error {
 	err := c.checkFlush(c.databases[c.database:][:1])
 	if err == nil {
 		c.flush(c.database)
-		c.tellReplaced()
+		c.notifyReplaced()
 	}
 	return err
 }
@@ -265,7 +267,8 @@ func randomKey(c *call) error {
 	found := false
 	reply := func(s slot) bool {
 		c.spend(visitSteps, 0)
-		if found = c.alive(s); found {
+		found = c.alive(s)
+		if found {
 			c.out.Text(s.key())
 		}
 		return !found
@@ -273,7 +276,7 @@ func randomKey(c *call) error {
 	for tries := 0; tries < 100 && !found && keys.len() > 0; tries++ {
 		reply(keys.at(c.rand().IntN(keys.len())))
 	}
-	if !found { // hardly any key is alive
+	if !found { // nearly all keys have expired
 		keys.each(reply)
 	}
 	if !found {

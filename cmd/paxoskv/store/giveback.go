@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// took notes an element of a list or a sorted set, if a waiter is being served.
+// took records a popped element in the receipt, if a waiter is being served.
 func (c *call) took(from value, element scored, fromEnd bool) {
 	r := c.receipt
 	if r == nil {
@@ -18,7 +18,7 @@ func (c *call) took(from value, element scored, fromEnd bool) {
 	r.taken, r.fromEnd = append(r.taken, []byte(element.member)), fromEnd
 }
 
-// cancel removes waiters. The last one served gives back first, so lists regain their order.
+// cancel removes waiters. Elements are put back in reverse order, so lists regain their order.
 func (c *call) cancel(tickets []Watch) {
 	var gone []*waiter
 	for _, t := range tickets {
@@ -40,14 +40,14 @@ func (c *call) cancel(tickets []Watch) {
 	c.out, c.database = out, database
 }
 
-// giveBack returns what a waiter took to its key. It does not if the key would have expired, or has
-// another type by now: the elements would have gone with the old value.
+// giveBack puts a waiter's elements back into its key. It drops them if the key would have expired
+// or now has another type, since they would have been deleted with the old value.
 func (c *call) giveBack(w *waiter) {
 	command, key := Lookup(w.args[0]), w.keys[0]
 	kind, _ := command.Awaited(w.args)
 	had := c.slot(key).exists()
 	if had && c.slot(key).kind() != kind ||
-		!had && w.ends.deadline != 0 && w.ends.deadline <= over(c.now, c.level) {
+		!had && w.ends.deadline != 0 && w.ends.deadline <= lastExpired(c.now, c.level) {
 		return
 	}
 	switch {
@@ -83,15 +83,15 @@ func (c *call) unmove(w *waiter) bool {
 	return c.runAside("lrem", w.args[2], []byte(count), w.taken[0]) == ":1\r\n"
 }
 
-// runAside runs a command of the store's own, with its events, and returns the reply.
+// runAside runs an internal command, including its notifications, and returns the reply.
 func (c *call) runAside(name string, key []byte, args ...[]byte) string {
 	c.out.Buffer = nil
 	_ = c.run(append([][]byte{[]byte(name), key}, args...))
 	return string(c.out.Buffer)
 }
 
-// undelivered is the consumer that holds a group's entries after they were given back. The group
-// cannot go back to them, since others may have read on. XREADGROUP takes them before new ones.
+// undelivered is the consumer that holds a group's entries after they are put back. The group's
+// cursor cannot be rewound, since others may have read on. XREADGROUP delivers these entries first.
 const undelivered = "paxoskv:undelivered"
 
 // giveBackEntries leaves out entries that were acknowledged, claimed or read again meanwhile.
@@ -108,7 +108,7 @@ func (c *call) giveBackEntries(w *waiter) {
 		p, isPending := g.pending.Get(pending{id: id})
 		isUntouched := p.consumer == o.consumer && p.deliveries == 1 || o.noAck && !isPending
 		if isUntouched && !g.lastID.less(id) {
-			g.see(undelivered, c.wall())
+			g.touch(undelivered, c.wall())
 			g.setPending(pending{id, undelivered, c.wall(), 0})
 		}
 	}
@@ -129,8 +129,8 @@ func (c *call) hasNew(s *stream, g *group) bool {
 	return found
 }
 
-// takeUndelivered calls deliver for the entries that were given back, until that returns false. It
-// reports whether deliver never did. The command owns the group.
+// takeUndelivered calls deliver for each entry that was put back. It returns false as soon as
+// deliver does. The group must be writable.
 func (c *call) takeUndelivered(s *stream, g *group, deliver func(streamEntry) bool) (more bool) {
 	holder, ok := g.consumer(undelivered)
 	if !ok || c.level < 6 {
@@ -145,7 +145,7 @@ func (c *call) takeUndelivered(s *stream, g *group, deliver func(streamEntry) bo
 		c.spend(entrySteps+pendingSteps, 0)
 		c.unshare(s, 1)
 		g.acknowledge(id)
-		// After XGROUP SETID the group may come to the entry by itself.
+		// After XGROUP SETID, the group's cursor may reach the entry again anyway.
 		if e, ok := s.get(id); ok && !g.lastID.less(id) {
 			more = deliver(e)
 		}

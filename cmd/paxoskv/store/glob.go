@@ -18,7 +18,7 @@ func match(pattern, text string, c *call) bool {
 		switch {
 		case length > len(text):
 			return false
-		case size == len(part): // the last part has one place
+		case size == len(part): // the last part is anchored at the end
 			_, _, ok = matchPart(part, text[len(text)-length:], c)
 			return ok
 		}
@@ -31,7 +31,7 @@ func match(pattern, text string, c *call) bool {
 	return ok && text == ""
 }
 
-// spendAny is spend for work that has no call at times.
+// spendAny is like spend, but c may be nil.
 func (c *call) spendAny(steps int) {
 	if c != nil {
 		c.spend(steps, 0)
@@ -55,10 +55,10 @@ func matchPart(pattern, text string, c *call) (patternRest, textRest string, ok 
 	return pattern[at:], text, ok
 }
 
-// measurePart returns the size of a pattern up to its first star, and the length of a text that
-// matches that. It stops at a length above most.
-func measurePart(pattern string, most int) (size, length int) {
-	for ; size < len(pattern) && pattern[size] != '*' && length <= most; length++ {
+// measurePart returns the size of a pattern up to its first star, and the length of a matching
+// text. It stops once the length exceeds limit.
+func measurePart(pattern string, limit int) (size, length int) {
+	for ; size < len(pattern) && pattern[size] != '*' && length <= limit; length++ {
 		n, _ := matchByte(pattern[size:], 0)
 		size += n
 	}
@@ -78,7 +78,7 @@ func matchByte(pattern string, b byte) (size int, ok bool) {
 	return 1, pattern[0] == b
 }
 
-// matchClass matches a class. One without an end goes to the end of the pattern.
+// matchClass matches a character class. An unterminated one extends to the end of the pattern.
 func matchClass(pattern string, b byte) (size int, ok bool) {
 	at := 1
 	isNegated := at < len(pattern) && pattern[at] == '^'

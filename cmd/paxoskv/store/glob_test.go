@@ -24,7 +24,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// TestMatchEnds matches what takes for ever if each star tries all places for the ones behind it.
+// TestMatchEnds uses patterns that take exponential time with naive backtracking.
 func TestMatchEnds(t *testing.T) {
 	pattern, text := strings.Repeat("a*", 1000), strings.Repeat("a", 10_000)
 	if Match([]byte(pattern+"b"), []byte(text)) || !Match([]byte(pattern), []byte(text)) {
@@ -32,7 +32,7 @@ func TestMatchEnds(t *testing.T) {
 	}
 }
 
-// matchSlowly is what a pattern means.
+// matchSlowly is the reference implementation.
 func matchSlowly(pattern, text string) bool {
 	switch {
 	case pattern == "":
@@ -48,7 +48,7 @@ func matchSlowly(pattern, text string) bool {
 
 func TestMatchRandomly(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	draw := func(letters string) []byte {
+	sample := func(letters string) []byte {
 		text := make([]byte, r.IntN(8))
 		for i := range text {
 			text[i] = letters[r.IntN(len(letters))]
@@ -56,7 +56,7 @@ func TestMatchRandomly(t *testing.T) {
 		return text
 	}
 	for range 200_000 {
-		pattern, text := draw(`aaabb***?[]^-\`), draw(`aaaabbb*]\`)
+		pattern, text := sample(`aaabb***?[]^-\`), sample(`aaaabbb*]\`)
 		if got := Match(pattern, text); got != matchSlowly(string(pattern), string(text)) {
 			t.Fatalf("Match(%q, %q): %v", pattern, text, got)
 		}

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// From level 6 on a blocking command that takes elements waits in the replicated state:
+// From feature level 6 on, a blocking command that consumes elements waits in the replicated state:
 //
 //  1. A request of Park that finds nothing parks its command, and has no reply.
-//  2. Behind each command, script or transaction, the waiters of the changed keys are served in the
-//     order of their arrival. The store keeps their replies, and calls Store.Unparked.
+//  2. After each command, script or transaction, the waiters on the changed keys are served in FIFO
+//     order. The store keeps their replies, and calls Store.Unparked.
 //  3. The client's replica fetches the reply with Collect, and only then answers.
 //  4. If the client or its replica is gone, Cancel gives back what was taken (giveback.go).
 //
 // So nobody can take an element from a waiter, and a waiter that has died loses none.
 //
-// Tickets travel as the Watches of a request that is no transaction. Lower levels ignore those. The
-// two names below are in no table, so neither clients nor scripts can call them.
+// Tickets are encoded as the Watches of a non-atomic request, which lower levels ignore. The two
+// names below are not in the command table, so clients and scripts cannot call them.
 const (
 	collectCommand = "paxoskv:collect"
 	cancelCommand  = "paxoskv:cancel"
@@ -35,8 +35,8 @@ func Park(t Ticket, args [][]byte) *Request { return ticketed(args, t) }
 // the command was not served.
 func Collect(t Ticket) *Request { return ticketed([][]byte{[]byte(collectCommand)}, t) }
 
-// Cancel returns the request that ends parked commands, and gives back what they have taken. It has
-// no reply. It is safe for those of living clients too: their replicas run them again.
+// Cancel returns the request that removes parked commands and puts back their elements. It has no
+// reply. Cancelling a live client's command is safe, since its replica retries it.
 func Cancel(all ...Ticket) *Request { return ticketed([][]byte{[]byte(cancelCommand)}, all...) }
 
 func ticketed(args [][]byte, tickets ...Ticket) *Request {
@@ -98,13 +98,14 @@ func (c *call) park(ticket Ticket) bool {
 }
 
 // serveWaiters serves the waiters of the keys that have changed. It runs between two commands, and
-// leaves the present request as it is.
+// leaves the current request unchanged.
 func (s *Store) serveWaiters(wall time.Duration) {
 	outer, request, c, q := s.call, s.request, &s.call, &s.waiters
 	s.request, s.call = Request{Waited: true, Wall: wall}, call{Store: s, mayGrow: true}
 	for database, replaced := range q.replaced {
 		if replaced {
-			q.turns.Ascend(turn{databaseKey: databaseKey{database: database}}, func(t turn) bool {
+			first := queueEntry{databaseKey: databaseKey{database: database}}
+			q.queues.Ascend(first, func(t queueEntry) bool {
 				if t.database == database {
 					q.spent.steps += entrySteps
 					q.signal(database, t.key)
@@ -121,11 +122,11 @@ func (s *Store) serveWaiters(wall time.Duration) {
 	s.call, s.request = outer, request
 }
 
-// serveKey serves each queue of a key while the key has something for it. Once the entry has done
-// much, or the replies take much memory, it releases waiters instead: each runs again by itself.
+// serveKey serves each queue of a key while the key has data for it. Once the log entry exceeds its
+// work or memory limit, the remaining waiters are released instead, and retry individually.
 func (c *call) serveKey(at databaseKey) {
 	q := &c.waiters
-	for t, ok := q.next(turn{databaseKey: at}); ok; t, ok = q.next(t) {
+	for t, ok := q.next(queueEntry{databaseKey: at}); ok; t, ok = q.next(t) {
 		switch {
 		case q.spent.exceeds(c.budget.little()) || q.bytes > 2*c.maxParked:
 			q.remove(t.ticket)
@@ -141,7 +142,7 @@ func (c *call) serveKey(at databaseKey) {
 }
 
 // canServe reports whether a waiter would get a reply from a key. That may be an error.
-func (c *call) canServe(t turn) bool {
+func (c *call) canServe(t queueEntry) bool {
 	c.meter = meter{limit: unlimited, spent: work{steps: entrySteps + len(t.key)}}
 	found := c.databases[t.database].keys.get(t.key)
 	fits := found.exists() && c.alive(found) && found.kind() == t.kind
@@ -176,8 +177,8 @@ func (s *Store) unparked(t Ticket) {
 	}
 }
 
-// tellRestored tells waiting clients of a new state. before has the waiters of the old one.
-func (s *Store) tellRestored(before []Ticket) {
+// notifyRestored wakes blocked clients after Restore. before lists the old state's waiters.
+func (s *Store) notifyRestored(before []Ticket) {
 	for _, t := range before {
 		if w, ok := s.waiters.all.Get(t); !ok || w.isServed() {
 			s.unparked(t)

@@ -135,7 +135,7 @@ func TestNothingIsParkedBelowLevel6(t *testing.T) {
 	atLevel(t, 5).play("park 1 BLPOP q 0 => *-1\nRPUSH q a; LLEN q => :1 :1")
 }
 
-// Any entry of the log ends keys, also one that runs no command.
+// Any log entry expires keys, even one without commands.
 func TestWaitersOfExpiredKeys(t *testing.T) {
 	c := newClient(t)
 	c.play(`XGROUP CREATE s g 0 MKSTREAM; PEXPIRE s 5
@@ -189,7 +189,7 @@ func TestCostOfServing(t *testing.T) {
 	}
 }
 
-// A replica that installs a snapshot hears of the waiters that were served or cancelled in it.
+// Installing a snapshot wakes the waiters that were served or cancelled in it.
 func TestSnapshotUnparks(t *testing.T) {
 	const parks = "park 1 BLPOP q 0\npark 2 BLPOP q 0\npark 3 BLPOP q 0"
 	ahead, behind, unparked := newClient(t), newClient(t), []Ticket{}
@@ -210,14 +210,14 @@ func TestWaitersAreAlikeOnAllReplicas(t *testing.T) {
 		"park # XREADGROUP GROUP g c? BLOCK 0 STREAMS s0 s1 > >,XREADGROUP GROUP g c STREAMS s? >,"+
 		"multi XGROUP CREATECONSUMER s0 g ##; XADD s1 * f v; XADD s0 * f v", ",")
 	random, a, b := rand.New(rand.NewPCG(1, 1)), newClient(t), newClient(t)
-	draw := func(r rune) rune {
+	sample := func(r rune) rune {
 		if n := map[rune]int32{'?': 2, '#': 10}[r]; n > 0 {
 			return '0' + random.Int32N(n)
 		}
 		return r
 	}
 	for i := range 5000 {
-		line := strings.Map(draw, forms[random.IntN(len(forms))])
+		line := strings.Map(sample, forms[random.IntN(len(forms))])
 		a.time, b.time = a.time+time.Millisecond, b.time+time.Millisecond
 		if x, y := a.request(stepOf(line)), b.request(stepOf(line)); x != y {
 			t.Fatalf("%s: %q and %q", line, x, y)

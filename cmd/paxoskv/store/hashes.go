@@ -176,7 +176,8 @@ func setNewField(c *call) error {
 	}
 	_, exists := h.fields.get(field)
 	if !exists {
-		if h, err = edit(c, c.args[1], newHash); err != nil {
+		h, err = edit(c, c.args[1], newHash)
+		if err != nil {
 			return err
 		}
 		h.set(field, string(c.args[3]))
@@ -196,7 +197,8 @@ func incrementField(c *call) error {
 	}
 	var old int64
 	if value, ok := h.fields.get(string(c.args[2])); ok {
-		if old, err = parseInt([]byte(value[:min(len(value), longestInt+1)])); err != nil {
+		old, err = parseInt([]byte(value[:min(len(value), maxIntLen+1)]))
+		if err != nil {
 			return errors.New("ERR hash value is not an integer")
 		}
 	}
@@ -245,7 +247,7 @@ func (c *call) storeField(value string) error {
 }
 
 func randomFields(c *call) error {
-	d, err := parseDraw(c.args[2:], "withvalues")
+	d, err := parseSample(c.args[2:], "withvalues")
 	if err != nil {
 		return err
 	}
@@ -253,7 +255,7 @@ func randomFields(c *call) error {
 	if err != nil {
 		return err
 	}
-	replyDrawn(c, d, h.fields, c.out.Text, func(value string) int { return len(value) })
+	replySample(c, d, h.fields, c.out.Text, func(value string) int { return len(value) })
 	return nil
 }
 

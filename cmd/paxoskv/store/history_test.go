@@ -23,7 +23,7 @@ var historyForms = strings.Split("SET K V;SET K V;SET K N;SET K V PX N;SET K V K
 	"SPOP K;SMOVE K K N;ZADD K N N;ZPOPMIN K;DBSIZE;RANDOMKEY;RANDOMKEY;KEYS k1?;SCAN 0 COUNT N;"+
 	"SCAN 4503599627370496 COUNT N TYPE string;SCAN 9007199254740992;SCAN -1", ";")
 
-// history makes random requests, and digests all that a replica can tell of their effects.
+// history generates random requests, and hashes all their observable effects.
 type history struct {
 	*client
 	random *rand.Rand
@@ -71,8 +71,8 @@ func (h *history) script() [][]byte {
 	return args
 }
 
-// many returns commands on so many keys that segments split and join, and that keys which have
-// ended wait for their removal.
+// many returns commands on enough keys that segments split and merge, and expired keys await
+// deletion.
 func (h *history) many() (commands [][][]byte) {
 	form := []string{"SET k%d 1", "SET k%d 2 PX 50", "DEL k%d", "DEL k%d"}[h.random.IntN(4)]
 	for i := range 5000 {
@@ -124,8 +124,8 @@ func TestKeySetTwice(t *testing.T) {
 	}
 }
 
-// Replies, versions, counted bytes and checkpoints are rules of the log. The digests are those of
-// commit 5a861ae8, which kept all keys in a tree.
+// Replies, versions, memory counts and checkpoints must not change within a feature level. The
+// digests were recorded at commit 5a861ae8, which kept all keys in a tree.
 func TestRecordedHistories(t *testing.T) {
 	for level, want := range []string{"547e1b9cf361cbd0", "b9e10c93e2b04c5a"} {
 		digest := sha256.New()

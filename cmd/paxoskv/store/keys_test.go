@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The log's clock decides when a key ends, and clients are told the time that they asked for.
+// The log's clock decides when a key expires, and clients see the time that they asked for.
 func TestExpiry(t *testing.T) {
 	c := newClient(t)
 	c.time = time.Hour
@@ -46,7 +46,7 @@ func TestReadsThatNeedTheClock(t *testing.T) {
 	}
 }
 
-// A key that has ended is gone even if there were too many to remove at once.
+// An expired key is invisible even if there were too many to delete at once.
 func TestManyKeysEndAtOnce(t *testing.T) {
 	c := newClient(t)
 	for i := range 2*expireAtOnce + 10 {
@@ -80,7 +80,7 @@ func TestVersionsAfterFlushAndSwap(t *testing.T) {
 // A short SORT can ask for a large string again and again, also to store it.
 func TestSortIsBounded(t *testing.T) {
 	c := newClient(t)
-	c.mostReplies = 1000
+	c.maxReplies = 1000
 	c.do("SET s1 " + strings.Repeat("x", 300))
 	c.do("RPUSH l 1 1")
 	c.expect("SORT l BY s* ALPHA => *2 $1 1 $1 1")

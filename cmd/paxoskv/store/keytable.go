@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// keyTable is the hash table of a database's keys. The top bits of a key's hash lead to a segment,
-// and the next bits say about where its slot is in there. So the keys have the order of a dict.
+// keyTable is a hash trie of a database's keys. The top bits of a hash select a segment, and the
+// next bits estimate the position within it. So keys are in hash order, as in a dict.
 //
-// A full segment splits, and nearly empty ones join. No change moves or copies more than one
-// segment and the way to it, however many keys there are. The zero value is an empty table.
+// A full segment splits, and nearly empty ones merge. No change moves or copies more than one
+// segment and its path from the root. The zero value is an empty table.
 type keyTable struct {
 	root  segment
 	epoch uint64 // counts calls of freeze
@@ -22,18 +22,18 @@ type segment struct {
 	slots []slot // ordered by hash, then by key
 	parts *[fanout]segment
 	count int // of keys
-	// epoch is the table's if slots and parts may change. Else a frozen table may have them too.
+	// epoch equals the table's if the segment is writable. Otherwise a snapshot may share it.
 	epoch uint64
 }
 
 const (
 	fanoutBits = 4
 	fanout     = 1 << fanoutBits
-	// mostSlots is how many keys make a segment split. One that has used up the bits of the hash
-	// grows on: only keys that were made to collide come there.
-	mostSlots = 256
-	// leastInParts is how many keys the parts of a segment have at least. With fewer they join.
-	leastInParts = mostSlots / 4
+	// maxSlots is the size at which a segment splits. One with no hash bits left keeps growing,
+	// which only happens with deliberate collisions.
+	maxSlots = 256
+	// minInParts is the number of keys below which a segment's parts are merged.
+	minInParts = maxSlots / 4
 )
 
 // partOf returns the part for a hash, in a segment whose hashes differ in their last bits.
@@ -41,8 +41,8 @@ func partOf(hash uint64, bits int) uint64 { return hash >> (bits - fanoutBits) %
 
 func (t *keyTable) len() int { return t.root.count }
 
-// freeze makes all copies of t stay as they are, to be read on any goroutine. They share the
-// entries and packed strings with t.
+// freeze makes existing copies of t immutable and safe to read concurrently. They share entries and
+// packed strings with t.
 func (t *keyTable) freeze() { t.epoch++ }
 
 // get returns the slot of a key, which may not exist.
@@ -70,7 +70,7 @@ func (t *keyTable) find(hash uint64, key string) slot {
 // search returns where the slot of a key is, or where it belongs.
 func (s *segment) search(hash uint64, key string, bits int) (i int, found bool) {
 	n := len(s.slots)
-	if n > mostSlots {
+	if n > maxSlots {
 		return slices.BinarySearchFunc(s.slots, hash, func(at slot, hash uint64) int {
 			return cmp.Or(cmp.Compare(at.hash(), hash), strings.Compare(at.key(), key))
 		})
@@ -83,12 +83,12 @@ func (s *segment) search(hash uint64, key string, bits int) (i int, found bool) 
 	return i, false
 }
 
-// guess returns about where a hash is among at most mostSlots slots: hashes are spread evenly.
+// guess interpolates the index of a hash among at most maxSlots slots.
 func (s *segment) guess(hash uint64, bits int) int {
 	return int(hash & (1<<bits - 1) * uint64(len(s.slots)) >> bits)
 }
 
-// nearest returns the place of the first slot whose hash is not lower. It walks there from place i.
+// nearest returns the index of the first slot whose hash is not lower, searching from index i.
 func nearest(slots []slot, hash uint64, i int) int {
 	for i > 0 && slots[i-1].hash() >= hash {
 		i--
@@ -104,7 +104,7 @@ func (t *keyTable) put(new slot) (old slot) { return t.root.put(new, hashBits, t
 
 func (s *segment) put(new slot, bits int, epoch uint64) (old slot) {
 	s.own(epoch)
-	if len(s.slots) >= mostSlots && bits >= fanoutBits {
+	if len(s.slots) >= maxSlots && bits >= fanoutBits {
 		s.split(bits)
 	}
 	if s.parts != nil {
@@ -113,7 +113,7 @@ func (s *segment) put(new slot, bits int, epoch uint64) (old slot) {
 		old, s.slots[i] = s.slots[i], new
 	} else {
 		if len(s.slots) == cap(s.slots) {
-			s.slots = withRoom(s.slots)
+			s.slots = withSpare(s.slots)
 		}
 		s.slots = slices.Insert(s.slots, i, new)
 	}
@@ -131,18 +131,19 @@ func (s *segment) remove(old slot, bits int, epoch uint64) {
 	s.count--
 	if s.parts != nil {
 		s.parts[partOf(old.hash(), bits)].remove(old, bits-fanoutBits, epoch)
-		if s.count < leastInParts {
+		if s.count < minInParts {
 			s.join()
 		}
 		return
 	}
 	i, _ := s.search(old.hash(), old.key(), bits)
-	if s.slots = slices.Delete(s.slots, i, i+1); len(s.slots) < cap(s.slots)/2-1 {
-		s.slots = withRoom(s.slots)
+	s.slots = slices.Delete(s.slots, i, i+1)
+	if len(s.slots) < cap(s.slots)/2-1 {
+		s.slots = withSpare(s.slots)
 	}
 }
 
-// own copies what a frozen table may have too.
+// own makes the segment writable, copying it if a snapshot may share it.
 func (s *segment) own(epoch uint64) {
 	switch {
 	case s.epoch == epoch:
@@ -150,13 +151,13 @@ func (s *segment) own(epoch uint64) {
 	case s.parts != nil:
 		s.parts = new(*s.parts)
 	default:
-		s.slots = withRoom(s.slots)
+		s.slots = withSpare(s.slots)
 	}
 	s.epoch = epoch
 }
 
-// withRoom returns a copy that has room for some more slots. append would leave too many unused.
-func withRoom(slots []slot) []slot {
+// withSpare returns a copy with some spare capacity. append would over-allocate.
+func withSpare(slots []slot) []slot {
 	return append(slices.Grow([]slot(nil), len(slots)+len(slots)/4+2), slots...)
 }
 
@@ -167,7 +168,7 @@ func (s *segment) split(bits int) {
 		for n < len(s.slots) && partOf(s.slots[n].hash(), bits) == uint64(i) {
 			n++
 		}
-		s.parts[i] = segment{slots: withRoom(s.slots[:n]), count: n, epoch: s.epoch}
+		s.parts[i] = segment{slots: withSpare(s.slots[:n]), count: n, epoch: s.epoch}
 		s.slots = s.slots[n:]
 	}
 	s.slots = nil
@@ -218,7 +219,7 @@ func (s *segment) ascend(from uint64, bits int, fn func(slot) bool) bool {
 	return true
 }
 
-// at returns the slot at a place from 0 on.
+// at returns the slot at a zero-based index.
 func (t *keyTable) at(place int) slot {
 	s := &t.root
 	for s.parts != nil {
@@ -239,7 +240,7 @@ func (t *keyTable) scan(cursor uint64, count int, fn func(slot)) (next uint64) {
 	met := 0
 	var last uint64
 	t.root.ascend(cursor, hashBits, func(at slot) bool {
-		if met >= count && at.hash() != last { // slots of one hash come together
+		if met >= count && at.hash() != last { // never split slots with the same hash
 			next = at.hash()
 			return false
 		}

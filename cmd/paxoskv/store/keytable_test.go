@@ -33,8 +33,8 @@ func checkTable(t *testing.T, table *keyTable, model map[string]slot) {
 
 func checkShape(t *testing.T, s *segment, bits int) {
 	t.Helper()
-	if len(s.slots) > mostSlots && bits >= fanoutBits || cap(s.slots) > 2*len(s.slots)+3 ||
-		s.parts != nil && s.count < leastInParts {
+	if len(s.slots) > maxSlots && bits >= fanoutBits || cap(s.slots) > 2*len(s.slots)+3 ||
+		s.parts != nil && s.count < minInParts {
 		t.Fatalf("a segment has %d keys, and %d of %d slots", s.count, len(s.slots), cap(s.slots))
 	}
 	for i := 0; s.parts != nil && i < fanout; i++ {
@@ -58,7 +58,8 @@ func TestKeyTable(t *testing.T) {
 					t.Fatalf("%s has a wrong slot", s.key())
 				}
 				if r.IntN(100) < adds {
-					if model[s.key()] = s; table.put(s) != old {
+					model[s.key()] = s
+					if table.put(s) != old {
 						t.Fatalf("%s had a wrong slot", s.key())
 					}
 				} else if old.exists() {

@@ -14,7 +14,7 @@ type lcsOptions struct {
 	shortest                     int64
 }
 
-// commonRange is where two strings have the same bytes: from a and b on.
+// commonRange is a common substring, at offsets a and b.
 type commonRange struct{ a, b, length int }
 
 func parseLCSOptions(args [][]byte) (o lcsOptions, err error) {
@@ -28,7 +28,8 @@ func parseLCSOptions(args [][]byte) (o lcsOptions, err error) {
 			o.rangeLengths = true
 		case option == "minmatchlen" && i+1 < len(args):
 			i++
-			if o.shortest, err = parseInt(args[i]); err != nil {
+			o.shortest, err = parseInt(args[i])
+			if err != nil {
 				return o, err
 			}
 		default:

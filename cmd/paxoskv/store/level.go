@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Level is the highest level that this store can apply: see "Upgrades" in package replica. A new
-// command takes the next one, and so does a change of what a command does.
+// Level is the highest feature level that this store can apply: see "Upgrades" in package replica.
+// Adding a command or changing its effect needs a new level.
 const Level = 6
 
-// since has the levels of new commands. Before, a command is as unknown as it is to the stores that
-// lack it.
+// since maps a command to the feature level that introduced it. Below that level it is unknown, as
+// it is to older versions.
 var since = map[string]uint32{"dump": 2, "restore": 2}
 
 func init() {
@@ -19,10 +19,10 @@ func init() {
 	}
 }
 
-// over returns the latest deadline that has passed when the log's clock shows now. That clock
-// counts whole milliseconds, so a time is sure to have passed only when it shows more. Before level
-// 3 keys ended when it showed as much: up to a millisecond early.
-func over(now time.Duration, level uint32) int64 {
+// lastExpired returns the latest deadline that has passed at log time now. The clock counts whole
+// milliseconds, so it must be strictly past the deadline. Below level 3 equality was enough, and
+// keys expired up to a millisecond early.
+func lastExpired(now time.Duration, level uint32) int64 {
 	if level < 3 {
 		return now.Milliseconds()
 	}
@@ -33,7 +33,7 @@ func over(now time.Duration, level uint32) int64 {
 func (s *Store) lookup(name []byte) *Command {
 	command := Lookup(name)
 	if command != nil && s.level < Level && since[command.Name] > s.level {
-		s.call.volatile = true // the level may have risen since the last request: the log knows
+		s.call.volatile = true // the level may have risen since the last request
 		return nil
 	}
 	return command

@@ -153,8 +153,8 @@ func TestNotes(t *testing.T) {
 	for level, want := range []string{":7 :0 -ERR unknown command", `:7 :0 noted ["a" "b"] [7]`} {
 		c, noted := atLevel(t, uint32(level)), ""
 		c.Store.Publish = func(bool, []byte, []byte) int { return 7 }
-		c.Noted = func(words [][]byte, heard []int) {
-			noted += fmt.Sprintf(" noted %q %v", words, heard)
+		c.Noted = func(words [][]byte, receivers []int) {
+			noted += fmt.Sprintf(" noted %q %v", words, receivers)
 		}
 		c.do("EVAL redis.pcall('" + noteCommand + "','x') 0")
 		got := c.request(Request{Protocol: 2, Commands: [][][]byte{words("PUBLISH a b"),

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -37,8 +38,7 @@ type list struct {
 	bytes    int // of the elements
 }
 
-// element is a part of a list. Its mark, which no client sees, is higher than that of the one
-// before.
+// element is a list item. Its mark is an internal sort key.
 type element struct {
 	mark int64
 	text string
@@ -72,7 +72,7 @@ func loadList(d *decoder) value {
 	return l
 }
 
-// insert adds an element at a place, before the one that is there.
+// insert inserts an element before the given index.
 func (l *list) insert(place int, text string) {
 	before, hasBefore := l.elements.GetAt(place - 1)
 	after, hasAfter := l.elements.GetAt(place)
@@ -94,7 +94,7 @@ func (l *list) insert(place int, text string) {
 	l.bytes += len(text)
 }
 
-// spread gives the elements new marks, since no other fits in between somewhere.
+// spread renumbers all marks once a gap is exhausted.
 func (l *list) spread() {
 	spread, mark := newList(), int64(0)
 	l.elements.Scan(func(e element) bool {
@@ -173,7 +173,7 @@ func getElements(c *call) error {
 	return nil
 }
 
-// place returns the place that index means: from the end if it is negative.
+// place resolves an index, which counts from the end if it is negative.
 func (l *list) place(index int64) (place int, ok bool) {
 	if index < 0 {
 		index += int64(l.len())
@@ -216,7 +216,8 @@ func setElement(c *call) error {
 	if !ok {
 		return errIndex
 	}
-	if l, err = edit[*list](c, c.args[1], nil); err != nil {
+	l, err = edit[*list](c, c.args[1], nil)
+	if err != nil {
 		return err
 	}
 	c.unshare(l, 1)
@@ -249,9 +250,10 @@ func insertElement(c *call) error {
 		c.out.Int(-1)
 		return nil
 	}
-	// Which insertion spreads the marks differs between replicas. About one in 20 may.
+	// Amortized: about one insertion in 20 may renumber, and which one differs between replicas.
 	c.spend(l.len()*findSteps(l.len(), 0)/16, l.len()*argBytes/16)
-	if l, err = edit[*list](c, c.args[1], nil); err != nil {
+	l, err = edit[*list](c, c.args[1], nil)
+	if err != nil {
 		return err
 	}
 	c.unshare(l, 1)
@@ -260,7 +262,7 @@ func insertElement(c *call) error {
 	return nil
 }
 
-// search returns the place of the first element that is text, or -1.
+// search returns the index of the first element equal to text, or -1.
 func (l *list) search(c *call, text string) int {
 	place, found := -1, false
 	l.elements.Scan(func(e element) bool {
@@ -317,8 +319,7 @@ func removeEqual(c *call) error {
 	return nil
 }
 
-// remove removes elements that are text: the first count ones, the last ones if count is negative,
-// or all if it is 0.
+// remove removes elements equal to text: the first count, the last -count, or all if count is 0.
 func (l *list) remove(c *call, text string, count int64) (removed int) {
 	var found []element
 	visit(l.elements, 0, l.len(), count < 0, func(e element) bool {
@@ -335,4 +336,172 @@ func (l *list) remove(c *call, text string, count int64) (removed int) {
 		l.bytes -= len(text)
 	}
 	return len(found)
+}
+
+// popElements is LPOP and RPOP.
+func popElements(c *call) error {
+	if len(c.args) > 3 {
+		return errArity(c.command.Name)
+	}
+	count, err := parseCount(c.args[2:])
+	if err != nil {
+		return err
+	}
+	l, err := edit[*list](c, c.args[1], nil)
+	fromEnd := c.command.Name == "rpop"
+	switch {
+	case err != nil:
+		return err
+	case l == nil && len(c.args) == 3:
+		c.out.NullArray()
+	case l == nil:
+		c.out.Null()
+	case len(c.args) == 3:
+		n := int(min(count, int64(l.len())))
+		c.payForRemoval(l, n)
+		c.out.Array(n)
+		for range n {
+			l.popTo(&c.out, fromEnd)
+		}
+	default:
+		l.popTo(&c.out, fromEnd)
+	}
+	return nil
+}
+
+// moveElement is LMOVE and BLMOVE.
+func moveElement(c *call) error {
+	from, to := strings.ToLower(string(c.args[3])), strings.ToLower(string(c.args[4]))
+	if from != "left" && from != "right" || to != "left" && to != "right" {
+		return errSyntax
+	}
+	return c.move(from == "right", to == "right")
+}
+
+// moveLastElement is RPOPLPUSH and BRPOPLPUSH.
+func moveLastElement(c *call) error { return c.move(true, false) }
+
+func (c *call) move(fromEnd, toEnd bool) error {
+	blocks := c.command.Flags&Blocks != 0
+	if blocks {
+		c.spend(floatSteps(borrow(c.args[len(c.args)-1])), 0)
+		if _, err := c.command.Timeout(c.args); err != nil {
+			return err
+		}
+	}
+	from, err := find[*list](c, c.args[1])
+	if c.request.Waited {
+		err = nil
+	}
+	switch {
+	case err != nil:
+		return err
+	case from == nil && blocks && !c.request.Atomic: // as after the timeout
+		c.out.NullArray()
+		return nil
+	case from == nil:
+		c.out.Null()
+		return nil
+	}
+	to, err := edit(c, c.args[2], newList)
+	if err != nil {
+		return err
+	}
+	from, err = edit[*list](c, c.args[1], nil)
+	if err != nil {
+		return err
+	}
+	text := from.pop(fromEnd)
+	c.took(from, scored{member: text}, fromEnd)
+	to.push(toEnd, text)
+	c.out.Text(text)
+	return nil
+}
+
+// searchOptions are the options of LPOS.
+type searchOptions struct {
+	rank      int64 // of the first match to return; 1 is the first of all
+	fromEnd   bool
+	count     int64 // of matches to return; 0: all
+	hasCount  bool
+	maxLength int64 // elements to look at; 0: all
+}
+
+func parseSearchOptions(args [][]byte) (o searchOptions, err error) {
+	for ; len(args) > 0; args = args[2:] {
+		if len(args) < 2 {
+			return o, errSyntax
+		}
+		option := strings.ToLower(string(args[0]))
+		if option != "rank" && option != "count" && option != "maxlen" {
+			return o, errSyntax
+		}
+		n, err := parseInt(args[1])
+		switch {
+		case option != "rank" && (err != nil || n < 0):
+			return o, errors.New("ERR " + strings.ToUpper(option) + " can't be negative")
+		case err != nil:
+			return o, err
+		case option == "rank" && n == 0:
+			return o, errors.New("ERR RANK can't be zero: use 1 to start from the first match, " +
+				"2 from the second ... or use negative to start from the end of the list")
+		case option == "rank":
+			o.fromEnd, o.rank = n < 0, max(n, -n)
+		case option == "count":
+			o.hasCount, o.count = true, n
+		default:
+			o.maxLength = n
+		}
+	}
+	return o, nil
+}
+
+func findElement(c *call) error {
+	o, err := parseSearchOptions(c.args[3:])
+	if err != nil {
+		return err
+	}
+	l, err := findOr(c, c.args[1], noList)
+	if err != nil {
+		return err
+	}
+	found := l.find(c, borrow(c.args[2]), o)
+	switch {
+	case o.hasCount:
+		c.out.Array(len(found))
+		for _, place := range found {
+			c.out.Int(int64(place))
+		}
+	case len(found) > 0:
+		c.out.Int(int64(found[0]))
+	default:
+		c.out.Null()
+	}
+	return nil
+}
+
+// find returns the indexes of the elements equal to text.
+func (l *list) find(c *call, text string, o searchOptions) (found []int) {
+	limit := o.count
+	if !o.hasCount {
+		limit = 1
+	}
+	seen := 0
+	visit(l.elements, 0, l.len(), o.fromEnd, func(e element) bool {
+		place := seen
+		seen++
+		if o.fromEnd {
+			place = l.len() - seen
+		}
+		if c.isEqual(e.text, text) {
+			if o.rank > 1 {
+				o.rank--
+			} else {
+				c.spend(visitSteps, argBytes)
+				found = append(found, place)
+			}
+		}
+		return int64(seen) != o.maxLength && (limit == 0 || int64(len(found)) < limit)
+	})
+	return found
 }

@@ -61,7 +61,7 @@ func TestMovedElements(t *testing.T) {
 	}
 }
 
-// However many elements are inserted at one place, there is room for the next.
+// Any number of elements can be inserted at one position.
 func TestInsertedElements(t *testing.T) {
 	c := newClient(t)
 	c.do("RPUSH l first last")
@@ -75,7 +75,7 @@ func TestInsertedElements(t *testing.T) {
 	}
 }
 
-// A list whose marks come to an end goes on with new ones.
+// A list is renumbered when its marks would overflow.
 func TestMarksEnd(t *testing.T) {
 	for _, atEnd := range []bool{true, false} {
 		l := newList()

@@ -1,10 +1,10 @@
 package store
 
-// Each replica looks up the name of a command twice, and the server once more. With a map that took
-// as long as a SET's own work. So common commands of up to eight letters are found by a number.
+// A command's name is looked up twice by each replica and once by the server, and with a map that
+// costs as much as a SET. So common names of up to eight letters are looked up as integers.
 
-// letters returns a word of ASCII letters in lower case, a byte each, or 0 if it is too long.
-// Any other word gives no result of such a word.
+// letters packs an ASCII name into an integer in lower case, or returns 0 if it is too long. A name
+// with other characters never collides with one of letters.
 func letters(word []byte) (n uint64) {
 	if len(word) > 8 {
 		return 0
@@ -21,8 +21,8 @@ var byLetters [1 << 8]struct {
 	command commonCommand
 }
 
-// placeOf returns where a word is in byLetters, or else a free place.
-func placeOf(letters uint64) uint8 {
+// bucketOf returns the index of a name in byLetters, or of a free bucket.
+func bucketOf(letters uint64) uint8 {
 	at := uint8(letters * 0x9e3779b97f4a7c15 >> 56)
 	for byLetters[at].letters != letters && byLetters[at].letters != 0 {
 		at++
@@ -33,10 +33,10 @@ func placeOf(letters uint64) uint8 {
 // noteLetters adds a command whose name has only letters.
 func noteLetters(c commonCommand) {
 	if n := letters([]byte(c.Name)); n != 0 {
-		entry := &byLetters[placeOf(n)]
+		entry := &byLetters[bucketOf(n)]
 		entry.letters, entry.command = n, c
 	}
 }
 
-// quickly returns the command of a name in any case. If it returns none, a map may have one.
-func quickly(name []byte) commonCommand { return byLetters[placeOf(letters(name))].command }
+// fastLookup finds a common command, ignoring case. On a miss the caller must try the map.
+func fastLookup(name []byte) commonCommand { return byLetters[bucketOf(letters(name))].command }

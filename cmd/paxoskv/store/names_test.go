@@ -11,7 +11,7 @@ func TestQuickNames(t *testing.T) {
 		t.Errorf("%d commands are too many for %d places", len(common), len(byLetters))
 	}
 	check := func(word string) {
-		got, want := quickly([]byte(word)), inAnyCase(common, []byte(word))
+		got, want := fastLookup([]byte(word)), inAnyCase(common, []byte(word))
 		if isASCII := len([]rune(word)) == len(word); got != want && (got.Command != nil ||
 			isASCII && len(word) <= 8) {
 			t.Fatalf("%q is %+v, want %+v", word, got.Command, want.Command)

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// longestInt is the length of the longest integer.
-const longestInt = len("-9223372036854775808")
+// maxIntLen is the length of the longest integer.
+const maxIntLen = len("-9223372036854775808")
 
 // parseInt reads an integer as strictly as Redis does: no sign but a minus, no leading zeros.
 func parseInt(b []byte) (int64, error) {
-	if len(b) > longestInt {
+	if len(b) > maxIntLen {
 		return 0, errInteger
 	}
 	n, err := strconv.ParseInt(string(b), 10, 64)
@@ -23,7 +23,7 @@ func parseInt(b []byte) (int64, error) {
 	return n, nil
 }
 
-// add returns the sum of two integers, if it is one.
+// add returns a+b, or an error on overflow.
 func add(a, b int64) (int64, error) {
 	sum := a + b
 	if b != 0 && (b > 0) != (sum > a) {
@@ -32,7 +32,7 @@ func add(a, b int64) (int64, error) {
 	return sum, nil
 }
 
-// parseFloat reads a number as C does. Infinity is one, NaN is not.
+// parseFloat parses a number as C does. It accepts infinity and rejects NaN.
 func parseFloat(b []byte) (float64, error) {
 	f, err := strconv.ParseFloat(floatText(b), 64)
 	if err != nil || math.IsNaN(f) {
@@ -41,7 +41,7 @@ func parseFloat(b []byte) (float64, error) {
 	return f, nil
 }
 
-// floatSteps returns the price of reading a number. One with many digits or a large exponent may
+// floatSteps returns the cost of reading a number. One with many digits or a large exponent may
 // take strconv's slow path.
 func floatSteps(number string) int {
 	steps := 4 * len(number)
@@ -55,8 +55,8 @@ func floatSteps(number string) int {
 	return steps
 }
 
-// parseScore is parseFloat for a score or a weight. From level 1 on it refuses a number that is too
-// small to be told from 0, as Redis does.
+// parseScore is parseFloat for a score or a weight. From level 1 on it rejects a number that
+// underflows to 0, as Redis does.
 func (c *call) parseScore(b []byte) (float64, error) {
 	c.spend(floatSteps(borrow(b)), 0)
 	f, err := parseFloat(b)
@@ -94,7 +94,7 @@ func floatText(b []byte) string {
 const (
 	extendedBits  = 64
 	extendedLimit = 16384
-	extendedLeast = -16445 // the exponent below which a number becomes 0
+	extendedMin   = -16445 // the exponent below which a number becomes 0
 	readingBits   = 512
 )
 
@@ -110,7 +110,7 @@ func (c *call) parseExtended(b []byte) (*big.Float, error) {
 	if err != nil || !f.IsInf() && f.MantExp(nil) > extendedLimit {
 		return nil, errFloat
 	}
-	if c.level >= 1 && (f.MantExp(nil) < extendedLeast || f.Sign() == 0 && !isZero(text)) {
+	if c.level >= 1 && (f.MantExp(nil) < extendedMin || f.Sign() == 0 && !isZero(text)) {
 		return nil, errFloat
 	}
 	return f.SetPrec(extendedBits), nil
@@ -138,8 +138,8 @@ func (c *call) addExtended(a, b *big.Float) ([]byte, error) {
 // matters only if both are before the beginning: there span takes them for the first element.
 func isReversed(first, last int64) bool { return first < 0 && last < 0 && first > last }
 
-// span returns the part of length elements that is meant by first and last, which count from the
-// end if they are negative: [from, to), empty if there is none.
+// span converts the inclusive indexes first and last, which count from the end if negative, into a
+// possibly empty range [from, to) within length.
 func span(first, last, length int64) (from, to int64) {
 	if first < 0 {
 		first = max(first+length, 0)
@@ -147,7 +147,8 @@ func span(first, last, length int64) (from, to int64) {
 	if last < 0 {
 		last = max(last+length, 0)
 	}
-	if last = min(last, length-1); first > last {
+	last = min(last, length-1)
+	if first > last {
 		return 0, 0
 	}
 	return first, last + 1

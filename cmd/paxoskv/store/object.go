@@ -47,7 +47,7 @@ func describeValue(c *call) error {
 	return nil
 }
 
-// encoding returns how Redis would keep a value, by its size: clients show it to people.
+// encoding returns the encoding that Redis would use for a value of this size. Tools display it.
 func encoding(v value) string {
 	isSmall := v.len() <= 128 && v.size() <= 8192
 	switch kind := v.kind(); {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Observer learns of reads and changes of keys, for the caches of one replica's clients. It has no
-// effect on the store. client is the Request.Client, or 0 for an expiry. No key may be kept.
+// Observer is notified of key reads and changes, for client-side caching. It cannot affect the
+// store, and must not retain keys. client is Request.Client, or 0 for an expiry.
 type Observer interface {
 	// Begin precedes the commands of a request that has a Client.
 	Begin(client uint64)
@@ -18,7 +18,7 @@ type Observer interface {
 	Replaced()
 }
 
-// clientWord and a Request.Client are the last two words of a note. Older servers ignore them.
+// clientWord and Request.Client are the last two arguments of a note. Older servers ignore them.
 const clientWord = "client"
 
 // withClient returns the request's commands with its Client in the note.
@@ -31,7 +31,7 @@ func (r *Request) withClient() [][][]byte {
 	return append(slices.Clip(all), note)
 }
 
-// clientOf returns the Request.Client in the words of a note, or 0.
+// clientOf returns the Request.Client in a note's arguments, or 0.
 func clientOf(words [][]byte) uint64 {
 	if n := len(words); n >= 2 && string(words[n-2]) == clientWord && len(words[n-1]) == 8 {
 		return binary.BigEndian.Uint64(words[n-1])
@@ -39,7 +39,7 @@ func clientOf(words [][]byte) uint64 {
 	return 0
 }
 
-func (s *Store) tellReplaced() {
+func (s *Store) notifyReplaced() {
 	if s.Observer != nil {
 		s.Observer.Replaced()
 	}

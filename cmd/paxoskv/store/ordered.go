@@ -2,14 +2,14 @@ package store
 
 import "github.com/tidwall/btree"
 
-// Lists and sorted sets are trees in the order of their elements, whose places are 0, 1, and so on.
+// Lists and sorted sets are B-trees that can be indexed by position.
 
 func newOrdered[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
-// visit calls fn for the elements at the places [from, to), until fn returns false. It begins with
-// the last of them if reversed.
+// visit calls fn for the elements at indexes [from, to), backwards if reversed, until fn returns
+// false.
 func visit[T any](tree *btree.BTreeG[T], from, to int, reversed bool, fn func(T) bool) {
 	if from >= to {
 		return
@@ -28,8 +28,8 @@ func visit[T any](tree *btree.BTreeG[T], from, to int, reversed bool, fn func(T)
 	}
 }
 
-// window returns the places [from, to) that are meant by first and last, which count from the end
-// if they are negative. Other than for strings, a last one before the beginning means nothing.
+// window is like span for collections. Unlike for strings, the range is empty if last is before the
+// start.
 func window(first, last int64, length int) (from, to int) {
 	if last < -int64(length) {
 		return 0, 0
@@ -40,7 +40,8 @@ func window(first, last int64, length int) (from, to int) {
 
 // parseWindow reads two numbers for window.
 func parseWindow(args [][]byte) (first, last int64, err error) {
-	if first, err = parseInt(args[0]); err == nil {
+	first, err = parseInt(args[0])
+	if err == nil {
 		last, err = parseInt(args[1])
 	}
 	return first, last, err

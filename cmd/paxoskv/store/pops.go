@@ -25,14 +25,15 @@ func editFirst[T value](c *call, keys [][]byte) (key []byte, v T, err error) {
 		if c.entry(key) == nil {
 			continue
 		}
-		if v, err = edit[T](c, key, nil); err == nil || !c.request.Waited {
+		v, err = edit[T](c, key, nil)
+		if err == nil || !c.request.Waited {
 			return key, v, err
 		}
 	}
 	return nil, v, nil
 }
 
-// multiPop is what LMPOP, ZMPOP and their blocking forms are asked for.
+// multiPop holds the arguments of LMPOP, ZMPOP and their blocking forms.
 type multiPop struct {
 	keys    [][]byte
 	fromEnd bool
@@ -66,7 +67,8 @@ func (c *call) parseMultiPop() (o multiPop, err error) {
 	}
 	args, o.count = args[1:], 1
 	if len(args) > 1 && strings.EqualFold(string(args[0]), "count") {
-		if o.count, err = parseInt(args[1]); err != nil || o.count <= 0 {
+		o.count, err = parseInt(args[1])
+		if err != nil || o.count <= 0 {
 			return o, errors.New("ERR count should be greater than 0")
 		}
 		args = args[2:]
@@ -80,15 +82,15 @@ func (c *call) parseMultiPop() (o multiPop, err error) {
 	return o, err
 }
 
-// ended is a value that elements are taken from at its ends: *list or *zset.
-type ended interface {
+// deque is a value that can be popped at both ends: *list or *zset.
+type deque interface {
 	value
 	// popTo removes the last element, or the first, writes it and returns it.
 	popTo(out *Replies, isLast bool) scored
 }
 
 // popOrWait is BLPOP, BRPOP, BZPOPMIN and BZPOPMAX.
-func popOrWait[T ended](c *call) error {
+func popOrWait[T deque](c *call) error {
 	last := len(c.args) - 1
 	c.spend(floatSteps(borrow(c.args[last])), 0)
 	if _, err := parseTimeout(c.args[last]); err != nil {
@@ -113,7 +115,7 @@ func popOrWait[T ended](c *call) error {
 }
 
 // popFromFirst is LMPOP, BLMPOP, ZMPOP and BZMPOP.
-func popFromFirst[T ended](c *call) error {
+func popFromFirst[T deque](c *call) error {
 	c.spend(floatSteps(borrow(c.args[1])), 0) // it may be a timeout
 	o, err := c.parseMultiPop()
 	if err != nil {

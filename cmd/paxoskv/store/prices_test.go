@@ -81,7 +81,7 @@ restore to 0 @stream; script load --LONG; script exists (#); script flush
 eval redis.call('sunionstore','to',KEYS[1]) 1 set; eval_ro redis.call('keys','none') 0
 evalsha SHA 0 (#); evalsha_ro SHA 0 (#)`
 
-// lab draws commands, and makes stores with large values for them.
+// lab generates commands, and stores with large values for them.
 type lab struct {
 	t      *testing.T
 	random *rand.Rand
@@ -96,7 +96,7 @@ func newLab(t *testing.T, seed uint64) *lab {
 	l.size = 1500 + l.random.IntN(500)
 	c, each := l.values, func(form string) {
 		for i := 1; i <= l.size; i++ {
-			l.values.run(l.draw(strings.ReplaceAll(form, "#", fmt.Sprint(i))))
+			l.values.run(l.sample(strings.ReplaceAll(form, "#", fmt.Sprint(i))))
 		}
 	}
 	for _, form := range []string{"RPUSH list #", "RPUSH blanks BLANK", "SADD set #",
@@ -107,7 +107,7 @@ func newLab(t *testing.T, seed uint64) *lab {
 		"SETRANGE word2 700 y", "HSET hash long LONG", "SADD longset 1LONG 2LONG 3LONG",
 		"XGROUP CREATE stream g 0", "XGROUP CREATE stream fresh 0",
 		"XREADGROUP GROUP g c STREAMS stream >"} {
-		c.run(l.draw(line))
+		c.run(l.sample(line))
 	}
 	each("XGROUP CREATECONSUMER stream g idle#")
 	return l
@@ -117,8 +117,8 @@ func (c *client) run(args [][]byte) string {
 	return c.request(Request{Protocol: 2, Commands: [][][]byte{args}})
 }
 
-// draw returns a command of a form.
-func (l *lab) draw(form string) (args [][]byte) {
+// sample returns a command of a form.
+func (l *lab) sample(form string) (args [][]byte) {
 	for word := range strings.FieldsSeq(form) {
 		switch word[0] {
 		case '(':
@@ -177,11 +177,11 @@ func (l *lab) store(form string) *client {
 	return c
 }
 
-// eachForm calls fn for each costly form, with a command drawn from it.
+// eachForm calls fn for each costly form, with a command generated from it.
 func (l *lab) eachForm(fn func(form string, args [][]byte)) {
 	for form := range strings.SplitSeq(strings.ReplaceAll(costlyForms[1:], "\n", ";"), ";") {
 		form = strings.TrimSpace(form)
-		fn(form, l.draw(form))
+		fn(form, l.sample(form))
 	}
 }
 
@@ -316,7 +316,8 @@ func TestBudgetIsAllOrNothing(t *testing.T) {
 		}
 		spent := full.call.spent
 		short.budget = work{1 + l.random.IntN(spent.steps), 1 + l.random.IntN(2*spent.bytes+1)}
-		if r.Atomic = l.random.IntN(2) == 0; r.Atomic && short.budget.steps > 1000 {
+		r.Atomic = l.random.IntN(2) == 0
+		if r.Atomic && short.budget.steps > 1000 {
 			// After this one the command gets no allowance.
 			first := fmt.Sprint("EXISTS ", strings.Repeat("k", short.budget.steps/15))
 			r.Commands = [][][]byte{words(first), args}

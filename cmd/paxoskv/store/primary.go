@@ -2,32 +2,32 @@ package store
 
 import "time"
 
-// Primary is the replica that all of them name when a client asks a Sentinel for the master. It has
-// no other privilege. Replicas agree on it by claims in the log, from level 1 on:
+// Primary is the replica that all Sentinels advertise as the master. It has no other privilege.
+// From feature level 1 on, replicas agree on it by writing claims to the log:
 //
 //   - The first claim makes its replica the primary.
-//   - A claim of another replica puts the primary in doubt.
-//   - A claim of the primary ends the doubt.
-//   - Once the doubt has lasted for Grace, a claim of another replica makes that one the primary.
+//   - A claim by another replica challenges the primary.
+//   - A claim by the primary ends the challenge.
+//   - Once a challenge has lasted for Grace, a claim by another replica makes it the primary.
 //   - From level 5 on, a primary that stops hands over: its successor needs no Grace.
 //
-// So a primary stays while it can write to the log, and nothing is written while nobody doubts.
+// So a primary keeps its role while it can write to the log, and a healthy cluster writes nothing.
 type Primary struct {
 	Epoch   uint64 // counts the changes of Node and Address; 0: there is no primary
 	Node    uint16
 	Address string        // for clients, as host:port
-	Ends    time.Duration // when it may be replaced, by the log's clock; 0: nobody doubts it
+	Ends    time.Duration // log time from which it may be replaced; 0: unchallenged
 }
 
-// Grace is how long a primary has to end a doubt. It is a rule of the log: see Level.
+// Grace is how long a primary has to answer a challenge. Changing it needs a new Level.
 const Grace = 3 * time.Second
 
 // claimCommand is in no table, so neither clients nor scripts can call it. To a store below level 1
 // it is an unknown command.
 const claimCommand = "paxoskv:claim"
 
-// Claim returns the request by which a replica claims to be the primary. epoch is that of the
-// primary which it knows: a claim that another change has overtaken does nothing.
+// Claim returns the request by which a replica claims to be the primary. It has no effect unless
+// epoch is still the current one.
 func Claim(epoch uint64, node uint16, address string) *Request {
 	return (&Primary{Epoch: epoch, Node: node, Address: address}).request()
 }
@@ -44,7 +44,7 @@ func (p *Primary) request() *Request {
 	return &Request{Protocol: 2, Commands: [][][]byte{{[]byte(claimCommand), w.data}}}
 }
 
-// claim applies the present request if it is a claim, and reports whether it is one.
+// claim applies the current request if it is a claim, and reports whether it is one.
 func (s *Store) claim() bool {
 	all := s.request.Commands
 	if s.level < 1 || len(all) != 1 || len(all[0]) != 2 || string(all[0][0]) != claimCommand {
@@ -67,7 +67,8 @@ func (s *Store) claim() bool {
 }
 
 func (s *Store) setPrimary(p Primary) {
-	if s.primary = p; s.Claimed != nil {
+	s.primary = p
+	if s.Claimed != nil {
 		s.Claimed(p, max(p.Ends-s.now, 0))
 	}
 }

@@ -2,7 +2,7 @@ package store
 
 import "encoding/binary"
 
-// Messages go through the log, so the subscribers of all replicas hear them in one order.
+// Messages go through the log, so subscribers on all replicas receive them in the same order.
 var publishCommands = []Command{
 	{"publish", 3, Fast, 0, 0, 0, func(c *call) error { return c.publish(false) }},
 	{"spublish", 3, Fast, 1, 1, 1, func(c *call) error { return c.publish(true) }},
@@ -15,21 +15,21 @@ type message struct {
 	sizeAt        int // where Store.sizes has the size of that reply
 }
 
-// publish replies with the number of subscribers of the client's replica: the server adds those of
-// the others. A script gets 0: it has to do the same on all of them.
+// publish replies with the number of local receivers, and the server adds those of other replicas.
+// A script gets 0, since it must be deterministic.
 func (c *call) publish(sharded bool) error {
 	m := message{sharded: sharded, channel: c.args[1], text: c.args[2]}
 	if !c.inScript {
 		m.reply, m.sizeAt = len(c.out.Buffer), len(c.sizes)
 	}
 	c.spend(0, recordBytes)
-	before, heard := len(c.out.Buffer), 0
+	before, receivers := len(c.out.Buffer), 0
 	if c.undo.number != 0 {
 		c.undo.held = append(c.undo.held, m)
 	} else {
-		heard = c.send(m)
+		receivers = c.send(m)
 	}
-	c.out.Int(int64(heard))
+	c.out.Int(int64(receivers))
 	if !c.inScript || c.level < 4 {
 		c.uncounted += len(c.out.Buffer) - before
 	}
@@ -37,15 +37,15 @@ func (c *call) publish(sharded bool) error {
 }
 
 // send hands a message to the subscribers of this replica, and returns the number for its reply.
-func (c *call) send(m message) (heard int) {
+func (c *call) send(m message) (receivers int) {
 	if c.Publish != nil {
-		heard = c.Publish(m.sharded, m.channel, m.text)
+		receivers = c.Publish(m.sharded, m.channel, m.text)
 	}
 	if m.reply == 0 {
 		return 0
 	}
-	c.heard = append(c.heard, heard)
-	return heard
+	c.receivers = append(c.receivers, receivers)
+	return receivers
 }
 
 // release sends the messages of a script or a transaction that has ended. It corrects the replies
@@ -54,10 +54,10 @@ func (c *call) release(held []message) {
 	var corrected Replies
 	copied := 0
 	for _, m := range held {
-		if heard := c.send(m); heard > 0 {
+		if receivers := c.send(m); receivers > 0 {
 			corrected.Buffer = append(corrected.Buffer, c.out.Buffer[copied:m.reply]...)
 			start := len(corrected.Buffer)
-			corrected.Int(int64(heard))
+			corrected.Int(int64(receivers))
 			binary.LittleEndian.PutUint32(c.sizes[m.sizeAt:], uint32(len(corrected.Buffer)-start))
 			copied = m.reply + len(":0\r\n")
 		}

@@ -11,18 +11,18 @@ type Replies struct {
 	Buffer   []byte
 	Protocol int // 2 or 3
 
-	most   int   // length of Buffer beyond which texts are left out; 0: any
-	isFull bool  // one was left out
-	payer  *call // for each text; nil: nobody
+	limit  int   // size of Buffer beyond which strings are omitted; 0: no limit
+	isFull bool  // a string was omitted
+	payer  *call // charged for each string; may be nil
 }
 
-// holds reports whether there is room for so many bytes.
+// holds reports whether length more bytes fit within the limit.
 func (r *Replies) holds(length int) bool {
-	r.isFull = r.isFull || r.most > 0 && len(r.Buffer)+length > r.most
+	r.isFull = r.isFull || r.limit > 0 && len(r.Buffer)+length > r.limit
 	return !r.isFull
 }
 
-// fits reports whether there is room for a text, and pays for it.
+// fits reports whether a string fits within the limit, and charges for it.
 func (r *Replies) fits(length int) bool {
 	if !r.holds(length) {
 		r.payer.spendAny(visitSteps)
@@ -39,8 +39,8 @@ func (r *Replies) fits(length int) bool {
 
 const largeReply = 1 << 20 // bytes
 
-// grow makes room in a large buffer. On its way to the limit of replies, append would allocate five
-// times as much.
+// grow enlarges a large buffer. Growing to the reply limit with append would allocate five times as
+// much.
 func (r *Replies) grow(needed int) {
 	const limit = maxText + 2<<20
 	size := 2 * len(r.Buffer)
@@ -53,8 +53,8 @@ func (r *Replies) grow(needed int) {
 // Simple writes a status, such as OK.
 func (r *Replies) Simple(text string) { r.line('+', text) }
 
-// Error writes an error. Its text begins with a code in capitals. A client's words may be in it,
-// and with them line breaks, which would end the reply.
+// Error writes an error, which starts with an upper-case code. It replaces line breaks, since the
+// text may quote client input.
 func (r *Replies) Error(text string) {
 	r.line('-', lineBreaks.Replace(strings.Trim(text, "\r\n")))
 }
@@ -76,7 +76,7 @@ func (r *Replies) number(kind byte, n int64) {
 // Int writes an integer.
 func (r *Replies) Int(n int64) { r.number(':', n) }
 
-// Bool writes 1 or 0, as most commands say yes or no.
+// Bool writes the integer 1 or 0.
 func (r *Replies) Bool(yes bool) {
 	if yes {
 		r.Int(1)
@@ -101,7 +101,7 @@ func (r *Replies) Text(s string) {
 	}
 }
 
-// Null writes the value that is not there.
+// Null writes a null bulk string.
 func (r *Replies) Null() {
 	if r.Protocol == 3 {
 		r.Buffer = append(r.Buffer, "_\r\n"...)
@@ -110,7 +110,7 @@ func (r *Replies) Null() {
 	}
 }
 
-// NullArray writes the array that is not there.
+// NullArray writes a null array.
 func (r *Replies) NullArray() {
 	if r.Protocol == 3 {
 		r.Null()
@@ -194,7 +194,7 @@ func formatDouble(f float64) string {
 	return strconv.FormatFloat(f, 'g', 17, 64)
 }
 
-// Verbatim writes a text for people. To RESP2 it is a byte string.
+// Verbatim writes a verbatim string, which is a bulk string in RESP2.
 func (r *Replies) Verbatim(text string) {
 	if r.Protocol == 3 {
 		r.number('=', int64(len("txt:")+len(text)))

@@ -2,12 +2,12 @@ package store
 
 import "encoding/binary"
 
-// Result is a result of Apply or Read of a Store that is Indexed. Behind its replies such a result
-// has their sizes, the length of these sizes, and the level: each is a little-endian uint32.
+// Result is a decoded result of Apply or Read on an Indexed store. In the encoding, the replies are
+// followed by their sizes, the byte length of the sizes and the level, all as little-endian uint32.
 type Result struct {
-	Database   int // of the client afterwards
+	Database   int // selected after the request
 	Unfinished bool
-	Level      uint32 // by which the request ran
+	Level      uint32 // feature level at which the request ran
 	Replies    []byte
 
 	sizes []byte

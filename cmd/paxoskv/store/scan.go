@@ -9,7 +9,7 @@ import (
 // scanOptions are the arguments of SCAN, HSCAN, SSCAN and ZSCAN.
 type scanOptions struct {
 	cursor  uint64
-	count   int    // how many elements to look at, about
+	count   int    // roughly how many elements to visit
 	pattern []byte // of the elements to return; nil: all
 	kind    []byte // of values, if SCAN asks for one; nil: all
 }
@@ -31,7 +31,7 @@ func parseCursor(arg []byte) (uint64, error) {
 	return n, nil
 }
 
-// parse reads the options behind the cursor.
+// parse parses the options after the cursor.
 func (o *scanOptions) parse(args [][]byte, hasKind bool) error {
 	o.count = 10
 	for ; len(args) > 1; args = args[2:] {
@@ -69,7 +69,7 @@ func (o *scanOptions) matches(c *call, element string) bool {
 	return true
 }
 
-// replyScan writes where to go on and what was found.
+// replyScan writes the next cursor and the elements found.
 func (r *Replies) replyScan(next uint64, found []string) {
 	r.Array(2)
 	r.Text(strconv.FormatUint(next, 10))
@@ -85,7 +85,8 @@ func (r *Replies) texts(all []string) {
 
 func scanKeys(c *call) (err error) {
 	var o scanOptions
-	if o.cursor, err = parseCursor(c.args[1]); err != nil {
+	o.cursor, err = parseCursor(c.args[1])
+	if err != nil {
 		return err
 	}
 	if err = o.parse(c.args[2:], true); err != nil {
@@ -117,11 +118,12 @@ func findKeys(c *call) error {
 	return nil
 }
 
-// scanElements is HSCAN, SSCAN and ZSCAN. items returns the elements of a value, and text what is
-// shown of each besides its name, if it is not nil.
+// scanElements implements HSCAN, SSCAN and ZSCAN. items returns a value's elements. text, if not
+// nil, formats the value or score that follows each name.
 func scanElements[T value, V any](c *call, items func(T) dict[V], text func(V) string) (err error) {
 	var o scanOptions
-	if o.cursor, err = parseCursor(c.args[2]); err != nil {
+	o.cursor, err = parseCursor(c.args[2])
+	if err != nil {
 		return err
 	}
 	v, err := find[T](c, c.args[1])
@@ -138,7 +140,8 @@ func scanElements[T value, V any](c *call, items func(T) dict[V], text func(V) s
 	var found []string
 	next := items(v).scan(o.cursor, o.count, func(name string, value V) {
 		if o.matches(c, name) {
-			if found = append(found, name); text != nil {
+			found = append(found, name)
+			if text != nil {
 				c.spend(doubleSteps, argBytes)
 				found = append(found, text(value))
 			}

@@ -14,7 +14,7 @@ type scriptFlags struct {
 
 // parseShebang returns the flags of a script, and its Lua text with the same line numbers.
 func parseShebang(text string, level uint32) (f scriptFlags, body string, err error) {
-	if level < 6 || !strings.HasPrefix(text, "#!") || len(text) > longestScript {
+	if level < 6 || !strings.HasPrefix(text, "#!") || len(text) > maxScriptLen {
 		return f, text, nil
 	}
 	line, _, ok := strings.Cut(text, "\n")

@@ -31,7 +31,7 @@ var redisFunctions = map[string]lua.Native{
 	"debug":         func(lua.Call) []lua.Value { return nil },
 	"error_reply":   errorReply,
 	"log":           logLine,
-	// All that a script does is replicated by running it everywhere.
+	// Scripts are replicated by running them on every replica.
 	"replicate_commands": func(lua.Call) []lua.Value { return []lua.Value{true} },
 	"set_repl":           setReplication,
 	"setresp":            setProtocol,
@@ -143,7 +143,8 @@ func firstNumber(c lua.Call) (number float64, ok bool) {
 	return lua.ToNumber(c.Arg(1))
 }
 
-// logLine checks its arguments. Replicas have no log that would be worth a line from each of them.
+// logLine implements redis.log. It only validates its arguments, since every replica would log the
+// same line.
 func logLine(c lua.Call) []lua.Value {
 	level, ok := firstNumber(c)
 	switch {

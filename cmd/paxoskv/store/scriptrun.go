@@ -8,15 +8,15 @@ import (
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
-// How much a script may do. That bounds how long and how much memory it takes. From level 1 on,
-// what its commands cost besides their bytes counts apart: it makes the script itself no larger.
+// Step limits, which bound a script's time and memory. From level 1 on, the fixed cost of its
+// commands has a separate limit, since it does not add to the script's own memory.
 const (
 	scriptStepsBefore = 50_000_000 // at level 0, for both
 	scriptSteps       = 100_000_000
 	commandsSteps     = 400_000_000
 )
 
-// maxScratch is how much room for replies to scripts is kept.
+// maxScratch is the largest reply buffer for scripts that is kept for reuse.
 const maxScratch = 1 << 20
 
 // scriptCall is a script that runs for a call.
@@ -32,22 +32,23 @@ func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
 	steps := commandSteps + argumentSteps*args
 	if s.level >= 1 {
 		s.spent += steps
-		if steps = 0; s.spent > commandsSteps {
+		steps = 0
+		if s.spent > commandsSteps {
 			steps = scriptSteps + 1
 		}
 	}
 	run.Spend(steps + replyBytes/4)
 }
 
-// charge takes steps from a script for work that was free before level 4.
+// charge charges a script for work that is free below level 4.
 func charge(run *lua.Run, steps int) {
 	if run.Level >= 4 {
 		run.Spend(steps)
 	}
 }
 
-// runScript runs a script and writes what it returns. What the script did before an error stays,
-// unless that is a limitError.
+// runScript runs a script and writes its result. Writes before an error are kept, unless it is a
+// limitError.
 func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool) error {
 	s, outer := &scriptCall{call: c, protocol: 2, readOnly: readOnly}, *c
 	defer func() {
@@ -74,7 +75,7 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 		w := scriptReply{&outer.out, run, s.protocol, 0}
 		w.value(first)
 	})
-	c.spent.steps += luaStepSteps * (steps - run.Left()) // for the commands behind it
+	c.spent.steps += luaStepSteps * (steps - run.Left()) // counts against later commands
 	if failed == nil {
 		return nil
 	}
@@ -112,7 +113,7 @@ func luaStrings(args [][]byte) *lua.Table {
 	return lua.NewList(values)
 }
 
-// scriptErrors are raised or returned by redis.call and redis.pcall, in Redis's words.
+// These errors of redis.call and redis.pcall match Redis's texts.
 var (
 	errScriptEmpty   = errors.New("ERR Please specify at least one argument for this redis lib call")
 	errScriptArgs    = errors.New("ERR Lua redis lib command arguments must be strings or integers")
@@ -127,14 +128,15 @@ const notInScripts = " acl auth bgrewriteaof bgsave client cluster config debug 
 	" hello latency module monitor multi psubscribe psync punsubscribe quit replicaof reset role save" +
 	" shutdown slaveof ssubscribe subscribe sunsubscribe sync unsubscribe unwatch wait watch "
 
-// onlyInScripts are commands that else the server answers.
+// onlyInScripts are commands that the server answers when they are not called from a script.
 var onlyInScripts = map[string]*Command{
 	"echo": {"echo", 2, Reads | Fast, 0, 0, 0, func(c *call) error {
 		c.out.Bulk(c.args[1])
 		return nil
 	}},
 	"ping": {"ping", -1, Reads | Fast, 0, 0, 0, func(c *call) error {
-		if c.out.Simple("PONG"); len(c.args) > 1 {
+		c.out.Simple("PONG")
+		if len(c.args) > 1 {
 			c.out.Buffer = c.out.Buffer[:0]
 			c.out.Bulk(c.args[1])
 		}
@@ -184,7 +186,7 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 	return s.out.Buffer, err
 }
 
-// shortName cuts a name far behind the longest that is known or quoted, so copies of it are cheap.
+// shortName truncates a name so that it is cheap to copy. Known and quoted names are far shorter.
 func shortName(arg []byte) string { return string(arg[:min(len(arg), 2048)]) }
 
 // errUnknown names the command, from level 2 on. Redis does not.

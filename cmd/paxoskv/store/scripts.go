@@ -28,12 +28,12 @@ type scripts struct {
 	// compiled has the scripts whose function is kept, in a ring. next is the oldest.
 	compiled [maxCompiled]*knownScript
 	next     int
-	scratch  []byte // for what commands reply to scripts
+	scratch  []byte // buffer for the replies to a script's commands
 	paid     round
 }
 
-// round is a part of a request in which each script pays once for its compilation. Which scripts
-// are compiled already differs between replicas, so a script pays also if it is.
+// round is a part of a request in which each script is charged once for compilation. The cache
+// differs between replicas, so a cached script is charged too.
 type round struct {
 	number  uint64 // it differs between replicas: only equality counts
 	scripts int    // that have paid
@@ -52,9 +52,9 @@ const maxCompiled = 256
 
 // What each byte of a script costs when it is compiled. Package lua refuses a longer script unread.
 const (
-	compileSteps  = 400
-	compileBytes  = 32
-	longestScript = 256 << 10
+	compileSteps = 400
+	compileBytes = 32
+	maxScriptLen = 256 << 10
 )
 
 func newScripts() scripts {
@@ -75,10 +75,10 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 		script = &knownScript{hash: hash, text: string(text)}
 	}
 	if !ok || script.paid != s.paid.number {
-		length := min(len(script.text), longestScript)
+		length := min(len(script.text), maxScriptLen)
 		c.spend(compileSteps*(100+length), compileBytes*length)
 		s.paid.scripts++
-		if s.paid.scripts > maxCompiled/2 { // before the ring drops one again
+		if s.paid.scripts > maxCompiled/2 { // before the cache evicts one of them
 			s.paid.renew()
 		}
 		script.paid = s.paid.number
@@ -97,7 +97,7 @@ func (s *scripts) add(script *knownScript) {
 	s.bytes += len(script.text) + entrySize
 }
 
-// compile sets a script's function. The oldest one has to go for it.
+// compile compiles and caches a script, evicting the oldest.
 func (s *scripts) compile(script *knownScript, level uint32) error {
 	if script.function != nil {
 		return nil

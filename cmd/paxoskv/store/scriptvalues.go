@@ -22,7 +22,7 @@ func (r *scriptReader) line() string {
 	return string(line)
 }
 
-// text takes a byte string of so many bytes.
+// text consumes a bulk string of the given size.
 func (r *scriptReader) text(size int) string {
 	text := string(r.data[:size])
 	r.data = r.data[size+len("\r\n"):]
@@ -107,7 +107,8 @@ func (w *scriptReply) value(v lua.Value) {
 	case bool:
 		w.bool(v)
 	case *lua.Table:
-		if w.depth++; w.depth > maxReplyDepth {
+		w.depth++
+		if w.depth > maxReplyDepth {
 			w.Error("ERR reached lua stack limit")
 		} else {
 			w.table(v)
@@ -131,7 +132,7 @@ func (w *scriptReply) bool(yes bool) {
 	}
 }
 
-// field returns a text of a table, and pays for it: a reply can have one table many times.
+// field returns a string field of a table. It charges each time, since a reply may repeat a table.
 func (w *scriptReply) field(t *lua.Table, name string) (text string, ok bool) {
 	text, ok = t.Get(name).(string)
 	charge(w.run, 1+len(text)/4)

@@ -1,6 +1,11 @@
 package store
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+)
 
 var setCommands = []Command{
 	{"sadd", -3, Writes | MayGrow | Fast, 1, 1, 1, addMembers},
@@ -149,7 +154,8 @@ func moveMember(c *call) error {
 	}
 	moves := from.has(member)
 	if moves && !bytes.Equal(c.args[1], c.args[2]) {
-		if from, err = edit[*set](c, c.args[1], nil); err != nil {
+		from, err = edit[*set](c, c.args[1], nil)
+		if err != nil {
 			return err
 		}
 		to, err := edit(c, c.args[2], newSet)
@@ -178,7 +184,7 @@ func popMembers(c *call) error {
 	if s == nil {
 		s = noSet
 	}
-	places := c.draw(draw{count: count}, s.len())
+	places := c.sample(sample{count: count}, s.len())
 	c.payForRemoval(s, len(places))
 	popped := make([]string, len(places))
 	for i, place := range places {
@@ -198,7 +204,7 @@ func popMembers(c *call) error {
 }
 
 func randomMembers(c *call) error {
-	d, err := parseDraw(c.args[2:], "")
+	d, err := parseSample(c.args[2:], "")
 	if err != nil {
 		return err
 	}
@@ -206,10 +212,134 @@ func randomMembers(c *call) error {
 	if err != nil {
 		return err
 	}
-	replyDrawn(c, d, s.members, nil, nil)
+	replySample(c, d, s.members, nil, nil)
 	return nil
 }
 
 func scanMembers(c *call) error {
 	return scanElements(c, func(s *set) dict[struct{}] { return s.members }, nil)
+}
+
+// findSets returns the sets of some keys, to be read.
+func (c *call) findSets(keys [][]byte) ([]*set, error) {
+	sets := make([]*set, len(keys))
+	for i, key := range keys {
+		var err error
+		sets[i], err = findOr(c, key, noSet)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return sets, nil
+}
+
+// combine computes the result of SUNION, SINTER, SDIFF and their STORE forms.
+func (c *call) combine(keys [][]byte) (*set, error) {
+	sets, err := c.findSets(keys)
+	if err != nil {
+		return nil, err
+	}
+	result := newSet()
+	add := func(member string) bool {
+		c.spend(2*findSteps(result.len(), len(member)), 0)
+		if result.add(member) {
+			c.spend(0, argBytes+len(member))
+		}
+		return true
+	}
+	switch strings.TrimSuffix(c.command.Name, "store") {
+	case "sunion":
+		for _, s := range sets {
+			s.each(add)
+		}
+	case "sinter":
+		c.eachCommon(sets, add)
+	default:
+		sets[0].each(func(member string) bool {
+			has := func(s *set) bool { return c.isMember(s, member) }
+			return slices.ContainsFunc(sets[1:], has) || add(member)
+		})
+	}
+	return result, nil
+}
+
+// isMember pays for a lookup, and reports whether a set has a member.
+func (c *call) isMember(s *set, member string) bool {
+	c.spend(findSteps(s.len(), len(member)), 0)
+	return s.has(member)
+}
+
+// eachCommon calls fn for the members that all sets have, until fn returns false.
+func (c *call) eachCommon(sets []*set, fn func(member string) bool) {
+	smallest := slices.MinFunc(sets, func(a, b *set) int { return a.len() - b.len() })
+	smallest.each(func(member string) bool {
+		missing := slices.ContainsFunc(sets, func(s *set) bool { return !c.isMember(s, member) })
+		return missing || fn(member)
+	})
+}
+
+func combineSets(c *call) error {
+	s, err := c.combine(c.args[1:])
+	if err == nil {
+		c.replyMembers(s)
+	}
+	return err
+}
+
+func storeCombinedSets(c *call) error {
+	s, err := c.combine(c.args[2:])
+	if err == nil {
+		c.store(c.args[1], s)
+	}
+	return err
+}
+
+// store sets a key and replies with the value's length. An empty value deletes the key.
+func (c *call) store(key []byte, v value) {
+	if v.len() > 0 {
+		c.set(key, v)
+	} else {
+		c.delete(key)
+	}
+	c.out.Int(int64(v.len()))
+}
+
+func countCommonMembers(c *call) error {
+	n, err := parseInt(c.args[1])
+	if err != nil || n <= 0 {
+		return errors.New("ERR numkeys should be greater than 0")
+	}
+	args := c.args[2:]
+	if n > int64(len(args)) {
+		return errors.New("ERR Number of keys can't be greater than number of args")
+	}
+	limit, err := parseLimit(args[n:])
+	if err != nil {
+		return err
+	}
+	sets, err := c.findSets(args[:n])
+	if err != nil {
+		return err
+	}
+	count := int64(0)
+	c.eachCommon(sets, func(string) bool {
+		count++
+		return count != limit
+	})
+	c.out.Int(count)
+	return nil
+}
+
+// parseLimit reads the option LIMIT of SINTERCARD and ZINTERCARD. 0 is no limit.
+func parseLimit(args [][]byte) (limit int64, err error) {
+	for ; len(args) > 0; args = args[2:] {
+		if len(args) < 2 || !strings.EqualFold(string(args[0]), "limit") {
+			return 0, errSyntax
+		}
+		limit, err = parseInt(args[1])
+		if err != nil || limit < 0 {
+			return 0, errors.New("ERR LIMIT can't be negative")
+		}
+	}
+	return limit, nil
 }

@@ -24,10 +24,10 @@ type Settings struct {
 	hasMaxMemory bool
 }
 
-// Settings returns the present ones.
+// Settings returns the current settings.
 func (s *Store) Settings() Settings { return s.settings }
 
-// MaxMemory returns the limit that holds, given that of a Request.
+// MaxMemory returns the effective limit. CONFIG SET overrides Request.MaxMemory.
 func (s *Settings) MaxMemory(ofRequest uint64) uint64 {
 	if s.hasMaxMemory {
 		return s.maxMemory
@@ -103,14 +103,14 @@ func loadSettings(d *decoder) (s Settings) {
 	return s
 }
 
-// NextExpiry returns the log's clock, and at which time of it the next key expires. A request has
-// to move the clock for that. isOn says whether subscribers get the event "expired".
+// NextExpiry returns the log's clock and the log time at which the next key expires. Only a request
+// advances that clock. isOn reports whether the "expired" notification is enabled.
 func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 	const far = math.MaxInt64 / int64(time.Millisecond)
 	first := far
 	for i := range s.databases {
 		if next, ok := s.databases[i].deadlines.Min(); ok {
-			first = min(first-1, next.deadline) + 1 // see over
+			first = min(first-1, next.deadline) + 1 // see lastExpired
 		}
 	}
 	on := s.settings.Events

@@ -5,19 +5,19 @@ import (
 	"strings"
 )
 
-// cost is what the time of a common command grows with, besides its own length.
+// cost classifies what a common command's running time depends on, besides its own size.
 type cost int
 
 const (
-	costsNothing cost = iota // but the depth of a tree
+	costsNothing cost = iota // only the depth of a tree
 	costsString              // the values of its keys that are strings
 	costsFields              // the fields of a hash that it names
 	costsEnds                // the first and last element of a list; with a count, all
 	costsValue               // the whole values of its keys
 )
 
-// costs lists the common commands. Others may take long, or bring another value under a key of
-// their request. INCRBYFLOAT takes milliseconds for a tiny number.
+// costs lists the common commands: those that may run on the event loop. Others may be slow, or may
+// move another value into a key of their request. INCRBYFLOAT takes milliseconds for a tiny number.
 var costs = [...]string{
 	costsNothing: `dbsize del exists expiretime hdel hexists hlen hmset hset hsetnx hstrlen llen
 		lpush lpushx lset mset msetnx pexpiretime psetex pttl rpush rpushx sadd scard setex setnx
@@ -54,16 +54,16 @@ func noteCosts() {
 	}
 }
 
-// Common returns the command that args call, if it is short unless its keys have large values.
-// Else it returns nil, also if the number of arguments is wrong. terse says that the reply has no
-// value of a key.
+// Common returns the command for args if it may run on the event loop, where it is fast unless its
+// keys have large values. It returns nil for other commands and for a wrong arity. terse means that
+// the reply contains no stored value.
 func Common(args [][]byte) (command *Command, terse bool) {
 	c := findCommon(args)
 	return c.Command, c.terse && (c.Name != "set" || !hasWord(args[3:], "get"))
 }
 
 func findCommon(args [][]byte) commonCommand {
-	c := quickly(args[0])
+	c := fastLookup(args[0])
 	if c.Command == nil {
 		c = inAnyCase(common, args[0])
 	}
@@ -90,7 +90,7 @@ func (s *Store) isShort(r *Request) bool {
 	s.warmed += s.databases[r.Database].keys.warm(r.Commands)
 	// A command may also reply with what those before it have added, once for each argument.
 	bytes, added, repeated := 0, 0, 0
-	popped := false // so the ends of a list may be others
+	popped := false // the ends of a list may have changed
 	for _, args := range r.Commands {
 		c := findCommon(args)
 		if c.Command == nil {
@@ -119,7 +119,7 @@ func (s *Store) isShort(r *Request) bool {
 	return true
 }
 
-// readsNoValue reports whether a command's time is that of its own length, with these arguments.
+// readsNoValue reports whether a command's running time depends only on the size of its arguments.
 func (s *Store) readsNoValue(database int, c commonCommand, args [][]byte) bool {
 	return c.cost == costsNothing || c.Name == "set" && len(args) == 3 ||
 		c.Name == "xadd" && (string(args[2]) == "*" || s.trimsLittle(database, args))
@@ -157,18 +157,18 @@ func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int
 	return bytes
 }
 
-// Outcome says what ReadShort made of a request.
+// Outcome is the status returned by ReadShort.
 type Outcome int
 
 // Only the first has replies.
 const (
 	Answered Outcome = iota
-	NeedsLog         // as where Read reports false
+	NeedsLog         // Read would report false
 	TooLong          // it may take long, and did not run
 )
 
-// ReadShort is Read for the loop. It appends the replies to a buffer, without the database: a short
-// request selects none.
+// ReadShort is Read for the event loop. It appends the replies without the leading database byte,
+// since a short request contains no SELECT.
 func (s *Store) ReadShort(to []byte, r *Request) ([]byte, Outcome) {
 	if !s.isShort(r) {
 		return to, TooLong

@@ -82,7 +82,7 @@ func TestWhatIsShort(t *testing.T) {
 	}
 }
 
-// A large string stays in the memory of a request that was given, and in no other.
+// A large string aliases the request's buffer only if Command.Given is set.
 func TestGivenRequest(t *testing.T) {
 	value := strings.Repeat("v", 5000)
 	for _, given := range []bool{false, true} {

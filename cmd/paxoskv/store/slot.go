@@ -8,7 +8,7 @@ import (
 // slot is a key in a keyTable. It points to a packed string or to an entry. The zero slot is no
 // key. Only slotOf and newPacked make slots, so the capacity always tells the pointer's type.
 type slot struct {
-	word    uint64 // the key's hash above the capacity of a packed string, or above 0 for an entry
+	word    uint64 // high bits: key hash; low bits: packed capacity, or 0 for an entry
 	pointer unsafe.Pointer
 }
 
@@ -87,9 +87,9 @@ const (
 	expirySize = 16
 	hasExpiry  = 1 << 15
 
-	mostPackedKey = 1<<8 - 1
-	mostPacked    = 1 << 10 // bytes in all
-	_             = uint(1<<capacityBits - 1 - mostPacked)
+	maxPackedKey = 1<<8 - 1
+	maxPacked    = 1 << 10 // bytes in all
+	_            = uint(1<<capacityBits - 1 - maxPacked)
 )
 
 // packedSize returns the capacity for a packed string, or 0 if it is too large. It rounds up as the
@@ -99,7 +99,7 @@ func packedSize(key string, content []byte, ends expiry) int {
 	if ends != (expiry{}) {
 		size += expirySize
 	}
-	if size > mostPacked || len(key) > mostPackedKey {
+	if size > maxPacked || len(key) > maxPackedKey {
 		return 0
 	}
 	return (size + 15) &^ 15
@@ -120,7 +120,7 @@ func (p packed) fill(content []byte, ends expiry) {
 	if ends != (expiry{}) {
 		length |= hasExpiry
 		binary.LittleEndian.PutUint64(p[len(p)-16:], uint64(ends.deadline))
-		binary.LittleEndian.PutUint64(p[len(p)-8:], uint64(ends.told))
+		binary.LittleEndian.PutUint64(p[len(p)-8:], uint64(ends.unixMs))
 	}
 	binary.LittleEndian.PutUint16(p[9:], length)
 }

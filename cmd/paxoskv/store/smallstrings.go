@@ -2,9 +2,9 @@ package store
 
 import "slices"
 
-// Small strings are packed (slot.go). Commands that ask for an entry do not notice: call.entry
-// shows a packed string as a view, own makes a real entry of that, and settle packs it again.
-// findText and setText take the short way, and allocate nothing for a key that is there.
+// Small strings are packed (slot.go), transparently to commands: call.entry returns a view of a
+// packed string, own unpacks it, and settle packs it again. findText and setText are the fast path,
+// and do not allocate for an existing key.
 
 // view shows a packed string as an entry, until the end of the command.
 type view struct {
@@ -68,7 +68,7 @@ func (c *call) setText(key, content []byte, ends expiry) {
 	c.changed = append(c.changed, place{slot: s, database: c.database})
 }
 
-// mayKeep reports whether content is as large as most of a given request.
+// mayKeep reports whether the store may retain the request's buffer, and content fills most of it.
 func (c *call) mayKeep(content []byte) bool {
 	return c.given > 0 && len(content) > c.given/8*7 && !c.inScript
 }
@@ -82,13 +82,13 @@ func (c *call) textFrom(content []byte) *text {
 	return newText(content)
 }
 
-// overwrite changes a string in place. It reports false if a checkpoint or a recording may need the
-// old one, or if the new one does not suit its memory. size is the new one's packedSize.
+// overwrite changes a string in place. It reports false if a checkpoint or the undo log may need
+// the old value, or if the new one does not suit the capacity. size is the new packedSize.
 //
 // The version is 0 from then on until settle. So a key that one command sets twice gets a new slot,
 // and settle counts one change.
 func (c *call) overwrite(d *database, s slot, size int, content []byte, ends expiry) bool {
-	if s.version() <= c.sealed || c.undo.recordsSlot(s) || !c.alive(s) {
+	if s.version() <= c.frozenVersion || c.undo.recordsSlot(s) || !c.alive(s) {
 		return false
 	}
 	old := s.expiry()
@@ -112,7 +112,7 @@ func (c *call) overwrite(d *database, s slot, size int, content []byte, ends exp
 	return true
 }
 
-// suits reports whether so many bytes fit a capacity, and use more than half of it.
+// suits reports whether size fits in capacity and uses more than half of it.
 func suits(size, capacity int) bool { return size <= capacity && size > capacity/2 }
 
 // pack replaces a settled entry by a packed string, if it is a small string.

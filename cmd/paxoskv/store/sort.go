@@ -12,7 +12,7 @@ var sortCommands = []Command{
 	{"sort_ro", -2, Reads | Movable, 1, 1, 1, sortElements},
 }
 
-// sortOptions are the arguments of SORT behind the key.
+// sortOptions are the arguments of SORT after the key.
 type sortOptions struct {
 	by            string   // pattern of the strings to compare; "#": the elements
 	get           []string // patterns of the strings to return; none: the elements
@@ -22,15 +22,14 @@ type sortOptions struct {
 	store         []byte // the key that gets the result; nil: it is the reply
 }
 
-// followed is the string that a pattern means for an element, if there is one.
+// followed is the result of resolving a BY or GET pattern for an element.
 type followed struct {
 	text     string
 	found    bool
-	borrowed bool // text shows the bytes of a string, which a later command may change
+	borrowed bool // text aliases a stored string, which a later command may change
 }
 
-// compared is an element with what it is compared by: a number, or a text. Without a text it comes
-// first.
+// compared is an element with its sort key, a number or a string. A missing string sorts first.
 type compared struct {
 	followed
 	element string
@@ -47,7 +46,8 @@ func parseSortOptions(args [][]byte, mayStore bool) (o sortOptions, err error) {
 		case option == "alpha":
 			o.alphabetic, taken = true, 1
 		case option == "limit" && following >= 2:
-			if o.offset, err = parseInt(args[1]); err == nil {
+			o.offset, err = parseInt(args[1])
+			if err == nil {
 				o.count, err = parseInt(args[2])
 			}
 			taken = 3
@@ -83,7 +83,8 @@ func sortElements(c *call) error {
 		return err
 	}
 	from := min(max(o.offset, 0), int64(len(elements)))
-	if elements = elements[from:]; o.count >= 0 {
+	elements = elements[from:]
+	if o.count >= 0 {
 		elements = elements[:min(o.count, int64(len(elements)))]
 	}
 	results, err := c.followAll(o.get, elements)
@@ -181,7 +182,8 @@ func (c *call) sort(elements []string, o sortOptions) error {
 		e := compared{followed: c.follow(o.by, element), element: element}
 		if !o.alphabetic && e.found {
 			var err error
-			if e.number, err = c.parseSortedNumber(e.text); err != nil {
+			e.number, err = c.parseSortedNumber(e.text)
+			if err != nil {
 				return err
 			}
 			e.followed = followed{}
@@ -212,11 +214,12 @@ func (c *call) sort(elements []string, o sortOptions) error {
 	return nil
 }
 
-// parseSortedNumber is less strict than parseFloat: a zero byte ends the text, nothing is 0, and
-// there may be spaces in front.
+// parseSortedNumber is more lenient than parseFloat: a zero byte ends the text, an empty text is 0,
+// and leading spaces are allowed.
 func (c *call) parseSortedNumber(text string) (float64, error) {
 	c.spend(len(text), 0)
-	if text, _, _ = strings.Cut(text, "\x00"); text == "" {
+	text, _, _ = strings.Cut(text, "\x00")
+	if text == "" {
 		return 0, nil
 	}
 	n, err := c.parseScore([]byte(strings.TrimLeft(text, " \t\n\v\f\r")))
@@ -226,8 +229,8 @@ func (c *call) parseSortedNumber(text string) (float64, error) {
 	return n, nil
 }
 
-// followAll follows all patterns for each element; without any, the elements are the result. A few
-// bytes can ask for the same large string again and again: that is refused.
+// followAll resolves all patterns for each element, or returns the elements if there are none. It
+// rejects an oversized result, since a small request can name a large string many times.
 func (c *call) followAll(patterns, elements []string) (results []followed, err error) {
 	if len(patterns) == 0 {
 		patterns = []string{"#"}
@@ -236,7 +239,8 @@ func (c *call) followAll(patterns, elements []string) (results []followed, err e
 	for _, element := range elements {
 		for _, pattern := range patterns {
 			r := c.follow(pattern, element)
-			if size += len(r.text) + itemSize; size > c.mostReplies {
+			size += len(r.text) + itemSize
+			if size > c.maxReplies {
 				return nil, errReplies
 			}
 			c.spend(visitSteps, argBytes)
@@ -246,8 +250,8 @@ func (c *call) followAll(patterns, elements []string) (results []followed, err e
 	return results, nil
 }
 
-// follow returns what a pattern of BY or GET means for an element: # is the element itself, * in a
-// key stands for it, and key->field is a field of a hash.
+// follow resolves a BY or GET pattern: # is the element itself, * in a key is replaced by the
+// element, and key->field is a hash field.
 func (c *call) follow(pattern, element string) (r followed) {
 	if pattern == "#" {
 		return followed{text: element, found: true}

@@ -39,7 +39,7 @@ func (s source) len() int {
 	return s.sorted.len()
 }
 
-// score pays for a lookup, and returns the weighted score of a member, which may not be a number.
+// score returns a member's weighted score, which may be NaN, and charges for the lookup.
 func (s source) score(c *call, member string) (score float64, ok bool) {
 	c.spend(findSteps(s.len(), len(member)), 0)
 	if s.plain != nil {
@@ -60,7 +60,7 @@ func (s source) each(fn func(member string, score float64) bool) {
 	})
 }
 
-// number returns f, or 0 if that is not a number: infinity times 0, for example.
+// number returns f, or 0 if f is NaN.
 func number(f float64) float64 {
 	if math.IsNaN(f) {
 		return 0
@@ -68,7 +68,7 @@ func number(f float64) float64 {
 	return f
 }
 
-// aggregates make one score of two.
+// aggregates are the functions of the AGGREGATE option.
 var aggregates = map[string]func(a, b float64) float64{
 	"sum": func(a, b float64) float64 { return number(a + b) },
 	"min": func(a, b float64) float64 {
@@ -85,7 +85,7 @@ var aggregates = map[string]func(a, b float64) float64{
 	},
 }
 
-// combination is what a command makes of some sources.
+// combination holds the arguments of ZUNION, ZINTER, ZDIFF and their variants.
 type combination struct {
 	sources    []source
 	aggregate  func(a, b float64) float64
@@ -96,7 +96,8 @@ type combination struct {
 // parseCombination reads "numkeys key ... [options]".
 func (c *call) parseCombination(args [][]byte) (o combination, err error) {
 	n, err := parseInt(args[0])
-	switch args = args[1:]; {
+	args = args[1:]
+	switch {
 	case err != nil:
 		return o, err
 	case n < 1:
@@ -128,7 +129,8 @@ func (o *combination) parse(c *call, args [][]byte) (err error) {
 		switch {
 		case option == "weights" && !isDiff && len(args) >= len(o.sources):
 			for i := range o.sources {
-				if o.sources[i].weight, err = c.parseScore(args[i]); err != nil {
+				o.sources[i].weight, err = c.parseScore(args[i])
+				if err != nil {
 					return errors.New("ERR weight value is not a float")
 				}
 			}
@@ -167,7 +169,8 @@ func combineSortedSets(c *call) error {
 		o.difference(c, result)
 	default:
 		o.eachCommon(c, func(member string, score float64) bool {
-			if count++; name == "zinter" {
+			count++
+			if name == "zinter" {
 				c.collect(result, member, score)
 			}
 			return count != o.limit

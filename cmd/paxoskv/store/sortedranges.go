@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// order is what a range goes by.
+// order selects a range by rank, score or member.
 type order int
 
 const (
@@ -15,7 +15,7 @@ const (
 	byMember // for members that have the same score
 )
 
-// rangeForm is what the name of a command says about its range.
+// rangeForm holds the range options implied by a command's name.
 type rangeForm struct {
 	by       order
 	reversed bool
@@ -38,8 +38,8 @@ var rangeForms = map[string]rangeForm{
 type scoredRange struct {
 	rangeForm
 	withScores    bool
-	offset, limit int64 // of what is between the bounds; a negative limit is none
-	// between returns the places between the bounds: [from, to).
+	offset, limit int64 // LIMIT; a negative limit means all
+	// between returns the ranks [from, to) within the bounds.
 	between func(z *zset) (from, to int)
 }
 
@@ -52,7 +52,8 @@ func (c *call) parseRange(args [][]byte) (r scoredRange, err error) {
 		case option == "withscores" && c.command.Flags&Reads != 0:
 			r.withScores = true
 		case option == "limit" && len(args) > 2:
-			if r.offset, r.limit, err = parseWindow(args[1:]); err != nil {
+			r.offset, r.limit, err = parseWindow(args[1:])
+			if err != nil {
 				return r, err
 			}
 			args = args[2:]
@@ -79,7 +80,7 @@ func (c *call) parseRange(args [][]byte) (r scoredRange, err error) {
 	return r, err
 }
 
-// parseBounds returns a function that finds the places between two bounds: [from, to).
+// parseBounds returns a function that finds the ranks [from, to) within two bounds.
 func (c *call) parseBounds(by order, low, high []byte) (func(z *zset) (from, to int), error) {
 	if by == byRank {
 		first, last, err := parseWindow([][]byte{low, high})
@@ -102,11 +103,11 @@ func (c *call) parseBounds(by order, low, high []byte) (func(z *zset) (from, to 
 	}, err
 }
 
-// parseScoreBound reads where a range begins or ends: at "1.5", or at "(1.5" without the elements
-// that have this score. The result reports whether an element comes before that.
+// parseScoreBound parses an inclusive ("1.5") or exclusive ("(1.5") bound. The returned function
+// reports whether an element precedes it.
 func parseScoreBound(arg []byte, isEnd bool) (func(s scored) bool, error) {
 	text, isOpen := bytes.CutPrefix(arg, []byte("("))
-	// Redis allows blanks before the number, and takes nothing for 0.
+	// Redis allows leading spaces, and reads an empty string as 0.
 	bound, err := parseFloat(bytes.TrimLeft(text, " "))
 	if err != nil && len(text) > 0 {
 		return nil, errors.New("ERR min or max is not a float")
@@ -116,8 +117,8 @@ func parseScoreBound(arg []byte, isEnd bool) (func(s scored) bool, error) {
 	}, nil
 }
 
-// parseMemberBound does the same for members: "[a" is with a and "(a" without it, "-" is before all
-// members and "+" behind them.
+// parseMemberBound is parseScoreBound for members: "[a" is inclusive, "(a" exclusive, and "-" and
+// "+" are infinite.
 func parseMemberBound(arg []byte, isEnd bool) (func(s scored) bool, error) {
 	switch {
 	case string(arg) == "-", string(arg) == "+":
@@ -131,7 +132,7 @@ func parseMemberBound(arg []byte, isEnd bool) (func(s scored) bool, error) {
 	}, nil
 }
 
-// places returns the places of a range: [from, to).
+// places returns the ranks [from, to) of a range.
 func (r *scoredRange) places(z *zset) (from, to int) {
 	from, to = r.between(z)
 	if r.by == byRank {
@@ -156,7 +157,7 @@ func (r *scoredRange) places(z *zset) (from, to int) {
 	return from, from + int(count)
 }
 
-// getScoredRange is ZRANGE and all commands that came before it.
+// getScoredRange implements ZRANGE and the older commands that it replaces.
 func getScoredRange(c *call) error {
 	r, err := c.parseRange(c.args[2:])
 	if err != nil {
@@ -171,7 +172,7 @@ func getScoredRange(c *call) error {
 	return nil
 }
 
-// replyScored writes the elements at the places [from, to).
+// replyScored writes the elements with ranks [from, to).
 func (c *call) replyScored(z *zset, from, to int, reversed, withScores bool) {
 	if withScores {
 		c.out.Pairs(to - from)

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"errors"
 	"math"
 	"sort"
+	"strings"
 
 	"github.com/tidwall/btree"
 )
@@ -113,7 +115,7 @@ func (z *zset) remove(member string) bool {
 	return removed
 }
 
-// search returns the first place whose element is not before something, or the length.
+// search returns the first rank for which isBefore is false, or the length.
 func (z *zset) search(isBefore func(s scored) bool) int {
 	return sort.Search(z.len(), func(place int) bool {
 		s, _ := z.order.GetAt(place)
@@ -173,7 +175,7 @@ func getRank(c *call) error {
 }
 
 func randomScored(c *call) error {
-	d, err := parseDraw(c.args[2:], "withscores")
+	d, err := parseSample(c.args[2:], "withscores")
 	if err != nil {
 		return err
 	}
@@ -181,10 +183,181 @@ func randomScored(c *call) error {
 	if err != nil {
 		return err
 	}
-	replyDrawn(c, d, z.scores, c.out.Double, func(float64) int { return 1 })
+	replySample(c, d, z.scores, c.out.Double, func(float64) int { return 1 })
 	return nil
 }
 
 func scanScores(c *call) error {
 	return scanElements(c, func(z *zset) dict[float64] { return z.scores }, formatDouble)
+}
+
+// addOptions are the options of ZADD.
+type addOptions struct {
+	onlyNew, onlyOld        bool // NX and XX
+	onlyGreater, onlyLower  bool // GT and LT
+	countChanged, increment bool // CH and INCR
+}
+
+// take reports whether word is an option.
+func (o *addOptions) take(word string) bool {
+	switch strings.ToLower(word) {
+	case "nx":
+		o.onlyNew = true
+	case "xx":
+		o.onlyOld = true
+	case "gt":
+		o.onlyGreater = true
+	case "lt":
+		o.onlyLower = true
+	case "ch":
+		o.countChanged = true
+	case "incr":
+		o.increment = true
+	default:
+		return false
+	}
+	return true
+}
+
+func (o *addOptions) check() error {
+	switch {
+	case o.onlyNew && o.onlyOld:
+		return errors.New("ERR XX and NX options at the same time are not compatible")
+	case (o.onlyGreater || o.onlyLower) && o.onlyNew, o.onlyGreater && o.onlyLower:
+		return errors.New("ERR GT, LT, and/or NX options at the same time are not compatible")
+	}
+	return nil
+}
+
+func addScored(c *call) error {
+	var o addOptions
+	args := c.args[2:]
+	for len(args) > 0 && o.take(string(args[0])) {
+		args = args[1:]
+	}
+	if len(args) == 0 || len(args)%2 != 0 {
+		return errSyntax
+	}
+	if err := o.check(); err != nil {
+		return err
+	}
+	if o.increment && len(args) > 2 {
+		return errors.New("ERR INCR option supports a single increment-element pair")
+	}
+	return c.addScored(o, args)
+}
+
+func incrementScore(c *call) error { return c.addScored(addOptions{increment: true}, c.args[2:]) }
+
+// addScored adds score-member pairs.
+func (c *call) addScored(o addOptions, args [][]byte) error {
+	scores := make([]float64, len(args)/2)
+	for i := range scores {
+		var err error
+		scores[i], err = c.parseScore(args[2*i])
+		if err != nil {
+			return err
+		}
+	}
+	create := newZset
+	if o.onlyOld {
+		create = nil
+	}
+	z, err := edit(c, c.args[1], create)
+	if err != nil {
+		return err
+	}
+	var added, updated int
+	var now float64
+	isSet := false
+	for i, score := range scores {
+		if z == nil {
+			break
+		}
+		member := string(args[2*i+1])
+		old, exists := z.scores.get(member)
+		if exists && o.increment && !o.onlyNew {
+			score += old
+			if math.IsNaN(score) {
+				c.unchanged()
+				return errors.New("ERR resulting score is not a number (NaN)")
+			}
+		}
+		if !o.allow(exists, old, score) {
+			continue
+		}
+		now, isSet = score, true
+		if !exists {
+			added++
+		} else if score != old {
+			updated++
+		}
+		z.set(member, score)
+	}
+	if z != nil && added+updated == 0 {
+		c.unchanged()
+	}
+	switch {
+	case o.increment && isSet:
+		c.out.Double(now)
+	case o.increment:
+		c.out.Null()
+	case o.countChanged:
+		c.out.Int(int64(added + updated))
+	default:
+		c.out.Int(int64(added))
+	}
+	return nil
+}
+
+// allow reports whether a member may get a score.
+func (o *addOptions) allow(exists bool, old, score float64) bool {
+	if !exists {
+		return !o.onlyOld
+	}
+	return !o.onlyNew && (!o.onlyGreater || score > old) && (!o.onlyLower || score < old)
+}
+
+// popScored is ZPOPMIN and ZPOPMAX.
+func popScored(c *call) error {
+	if len(c.args) > 3 {
+		return errSyntax
+	}
+	count, err := parseCount(c.args[2:])
+	if err != nil {
+		return err
+	}
+	z, err := edit[*zset](c, c.args[1], nil)
+	switch {
+	case err != nil:
+		return err
+	case z == nil || count == 0:
+		c.out.Array(0)
+	case len(c.args) == 3:
+		n := int(min(count, int64(z.len())))
+		c.payForRemoval(z, n)
+		c.out.Pairs(n)
+		for range n {
+			c.out.Pair()
+			z.popTo(&c.out, c.command.Name == "zpopmax")
+		}
+	default:
+		c.unshare(z, 1)
+		c.out.Array(2)
+		z.popTo(&c.out, c.command.Name == "zpopmax")
+	}
+	return nil
+}
+
+// popTo removes the member with the highest or the lowest score, and writes both.
+func (z *zset) popTo(out *Replies, isHighest bool) scored {
+	next := z.order.Min
+	if isHighest {
+		next = z.order.Max
+	}
+	s, _ := next()
+	z.remove(s.member)
+	out.Text(s.member)
+	out.Double(s.score)
+	return s
 }

@@ -96,7 +96,7 @@ func TestCheckpoint(t *testing.T) {
 // Replies take a bounded amount of memory, however often a client asks for a large value.
 func TestManyLargeReplies(t *testing.T) {
 	c := newClient(t)
-	c.mostReplies = 100
+	c.maxReplies = 100
 	const tooLarge = "-ERR the replies to one burst of commands would take more than 512 MB"
 	c.do("HSET h f " + strings.Repeat("x", 30))
 	c.expect("HMGET h f f f f => " + tooLarge + "\nHSTRLEN h f => :30")
@@ -139,23 +139,23 @@ func TestEmptyTransaction(t *testing.T) {
 func TestPublish(t *testing.T) {
 	c := newClient(t)
 	c.expect("PUBLISH news hello => :0")
-	var heard []string
+	var receivers []string
 	c.Store.Publish = func(sharded bool, channel, message []byte) int {
-		heard = append(heard, fmt.Sprintf("%v %s %s", sharded, channel, message))
+		receivers = append(receivers, fmt.Sprintf("%v %s %s", sharded, channel, message))
 		return 7
 	}
 	c.expect("PUBLISH news hello => :7\nSPUBLISH news hello => :7")
-	if want := "[false news hello true news hello]"; fmt.Sprint(heard) != want {
-		t.Errorf("heard %v, want %s", heard, want)
+	if want := "[false news hello true news hello]"; fmt.Sprint(receivers) != want {
+		t.Errorf("heard %v, want %s", receivers, want)
 	}
 }
 
-// How many subscribers a replica has does not decide about what comes behind the message.
+// A replica's number of subscribers does not affect the commands after a PUBLISH.
 func TestPublishInFullReply(t *testing.T) {
-	for _, heard := range []int{1, 1e9} {
+	for _, receivers := range []int{1, 1e9} {
 		c := newClient(t)
-		c.mostReplies = 40
-		c.Store.Publish = func(bool, []byte, []byte) int { return heard }
+		c.maxReplies = 40
+		c.Store.Publish = func(bool, []byte, []byte) int { return receivers }
 		c.do("SET a " + strings.Repeat("x", 29))
 		c.request(Request{Protocol: 2, Commands: [][][]byte{words("GET a"), words("PUBLISH b c"),
 			words("SET a 1")}})
@@ -163,7 +163,7 @@ func TestPublishInFullReply(t *testing.T) {
 	}
 }
 
-// A value that no replica has submitted ends none of them.
+// A malformed log entry does not crash a replica.
 func TestMalformedRequest(t *testing.T) {
 	c := newClient(t)
 	for _, r := range []Request{{Database: -1}, {Database: Databases},

@@ -42,9 +42,10 @@ func (m *streamModel) change(r *rand.Rand) {
 		m.removeGroup(g)
 	default:
 		name, id := fmt.Sprint(r.IntN(3)), streamID{r.Uint64N(9), 0}
-		g.see(name, r.Int64())
+		g.touch(name, r.Int64())
 		g.setPending(pending{id, name, r.Int64(), 1})
-		if g.acknowledge(streamID{r.Uint64N(30), 0}); r.IntN(10) == 0 {
+		g.acknowledge(streamID{r.Uint64N(30), 0})
+		if r.IntN(10) == 0 {
 			g.removeConsumer(name)
 		}
 	}

@@ -2,13 +2,12 @@ package store
 
 import "github.com/tidwall/btree"
 
-// group is a consumer group: it hands each entry of its stream to one of its consumers, and knows
-// the entry as pending until that one acknowledges it. Only a group from addGroup or editGroup may
-// be changed.
+// group is a consumer group. It delivers each entry to one consumer, and keeps it pending until it
+// is acknowledged. Only a group returned by addGroup or editGroup is writable.
 type group struct {
 	name   string
 	lastID streamID // of the last entry that it has handed out
-	read   int64    // how many entries the stream ever had up to that one, or unknownCount
+	read   int64    // entries ever added up to lastID, or unknownCount
 
 	consumers *btree.BTreeG[consumer] // by name
 	pending   *btree.BTreeG[pending]  // by id
@@ -31,11 +30,11 @@ type consumer struct {
 	pending int   // how many entries it holds
 }
 
-// pending is an entry that a consumer got and has not acknowledged. The stream may have lost it.
+// pending is a delivered, unacknowledged entry. It may have been deleted from the stream.
 type pending struct {
 	id         streamID
 	consumer   string
-	delivered  int64 // for the last time, in milliseconds since 1970
+	delivered  int64 // time of the last delivery, in Unix milliseconds
 	deliveries int64
 }
 
@@ -50,7 +49,7 @@ func (s *stream) group(name string) *group {
 	return g
 }
 
-// ownGroups makes sure that the stream has an owner of its own.
+// ownGroups gives the stream an unshared groupOwner.
 func (s *stream) ownGroups() {
 	if s.owner.shared {
 		s.owner = &groupOwner{bytes: s.owner.bytes}
@@ -98,8 +97,8 @@ func (g *group) consumer(name string) (consumer, bool) {
 	return g.consumers.Get(consumer{name: name})
 }
 
-// see notes when a consumer was seen. It adds one that is new, and reports that.
-func (g *group) see(name string, at int64) (isNew bool) {
+// touch updates a consumer's seen time, and reports whether it had to create the consumer.
+func (g *group) touch(name string, at int64) (isNew bool) {
 	c, had := g.consumer(name)
 	if !had {
 		c.name = name
@@ -124,14 +123,14 @@ func (g *group) removeConsumer(name string) {
 	g.grow(-len(name) - itemSize)
 }
 
-// setPending adds or replaces a pending entry. The group has its consumer: see see.
+// setPending adds or replaces a pending entry. Its consumer must exist: see touch.
 func (g *group) setPending(p pending) {
 	c, _ := g.consumer(p.consumer)
 	p.consumer = c.name // all share its bytes
 	if old, had := g.pending.Set(p); had && old.consumer == c.name {
 		return
 	} else if had {
-		g.letGo(old)
+		g.unassign(old)
 	}
 	c.pending++
 	g.consumers.Set(c)
@@ -143,13 +142,13 @@ func (g *group) setPending(p pending) {
 func (g *group) acknowledge(id streamID) bool {
 	p, had := g.pending.Delete(pending{id: id})
 	if had {
-		g.letGo(p)
+		g.unassign(p)
 	}
 	return had
 }
 
-// letGo takes a pending entry from its consumer.
-func (g *group) letGo(p pending) {
+// unassign removes a pending entry from its consumer.
+func (g *group) unassign(p pending) {
 	c, _ := g.consumer(p.consumer)
 	c.pending--
 	g.consumers.Set(c)
@@ -188,7 +187,7 @@ func (s *stream) loadGroup(d *decoder) {
 	g := s.addGroup(string(d.bytes()), d.id(), int64(d.number()))
 	for n := d.number(); n > 0 && !d.failed; n-- {
 		name := string(d.bytes())
-		g.see(name, int64(d.number()))
+		g.touch(name, int64(d.number()))
 		for n := d.number(); n > 0 && !d.failed; n-- {
 			g.setPending(pending{d.id(), name, int64(d.number()), int64(d.number())})
 		}

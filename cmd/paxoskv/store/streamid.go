@@ -17,7 +17,8 @@ func (a streamID) less(b streamID) bool { return a.ms < b.ms || a.ms == b.ms && 
 
 // next returns the following id. After the highest comes 0-0.
 func (a streamID) next() streamID {
-	if a.seq++; a.seq == 0 {
+	a.seq++
+	if a.seq == 0 {
 		a.ms++
 	}
 	return a
@@ -25,7 +26,8 @@ func (a streamID) next() streamID {
 
 // previous is the opposite of next.
 func (a streamID) previous() streamID {
-	if a.seq--; a.seq == math.MaxUint64 {
+	a.seq--
+	if a.seq == math.MaxUint64 {
 		a.ms--
 	}
 	return a
@@ -48,11 +50,12 @@ var errStreamID = errors.New("ERR Invalid stream ID specified as stream command 
 // parseID reads "ms-seq", or "ms", which stands for "ms-0".
 func parseID(arg []byte) (streamID, error) { return parseIDOr(arg, 0) }
 
-// parseIDOr is parseID with the number that "ms" lacks.
+// parseIDOr is like parseID, with seq as the default sequence number.
 func parseIDOr(arg []byte, seq uint64) (id streamID, err error) {
 	before, after, hasBoth := bytes.Cut(arg, []byte("-"))
 	id.seq = seq
-	if id.ms, err = parseIDPart(before); err == nil && hasBoth {
+	id.ms, err = parseIDPart(before)
+	if err == nil && hasBoth {
 		id.seq, err = parseIDPart(after)
 	}
 	if err != nil || len(arg) > 127 {
@@ -78,7 +81,7 @@ func parseEdge(arg []byte, seq uint64) (streamID, error) {
 	return parseIDOr(arg, seq)
 }
 
-// parseStart reads the first id of a range. Behind "(" is the one before it.
+// parseStart parses the first ID of a range. A leading "(" makes it exclusive.
 func parseStart(arg []byte) (streamID, error) {
 	if len(arg) < 2 || arg[0] != '(' {
 		return parseEdge(arg, 0)
@@ -90,7 +93,7 @@ func parseStart(arg []byte) (streamID, error) {
 	return id.next(), err
 }
 
-// parseEnd reads the last id of a range. Behind "(" is the one after it.
+// parseEnd parses the last ID of a range. A leading "(" makes it exclusive.
 func parseEnd(arg []byte) (streamID, error) {
 	if len(arg) < 2 || arg[0] != '(' {
 		return parseEdge(arg, math.MaxUint64)
@@ -116,7 +119,8 @@ func parseIDs(args [][]byte) (ids []streamID, err error) {
 
 // parseIDRange reads both ends of a range.
 func parseIDRange(from, to []byte) (first, last streamID, err error) {
-	if first, err = parseStart(from); err == nil {
+	first, err = parseStart(from)
+	if err == nil {
 		last, err = parseEnd(to)
 	}
 	return first, last, err

@@ -51,7 +51,8 @@ func describeGroups(c *call) error {
 // progress writes three pairs of a map: how far a group has read.
 func (r *Replies) progress(s *stream, g *group, level uint32) {
 	count := func(name string, n int64, isKnown bool) {
-		if r.Text(name); isKnown {
+		r.Text(name)
+		if isKnown {
 			r.Int(n)
 		} else {
 			r.Null()
@@ -73,7 +74,8 @@ func (c *call) parseFull() (isFull bool, count int64, err error) {
 	case len(options) != 3 || !isWord(options[0], "full") || !isWord(options[1], "count"):
 		return false, 0, c.errOptions()
 	}
-	if count, err = parseInt(c.args[5]); count < 0 {
+	count, err = parseInt(c.args[5])
+	if count < 0 {
 		count = 10
 	} else if count == 0 {
 		count = math.MaxInt64

@@ -20,7 +20,7 @@ func (c *call) findGroup() (g *group, err error) {
 	return g, err
 }
 
-// idle returns the milliseconds since a time. It may be by the clock of a replica that is ahead.
+// idle returns the milliseconds since a time, or 0 if another replica's clock was ahead.
 func (c *call) idle(since int64) int64 { return max(c.wall()-since, 0) }
 
 func acknowledgeEntries(c *call) error {
@@ -56,10 +56,12 @@ func listPending(c *call) (err error) {
 	}
 	var minIdle int64
 	if isWord(args[0], "idle") {
-		if minIdle, err = parseInt(args[1]); err != nil {
+		minIdle, err = parseInt(args[1])
+		if err != nil {
 			return err
 		}
-		if args = args[2:]; len(args) < 3 {
+		args = args[2:]
+		if len(args) < 3 {
 			return errSyntax
 		}
 	}
@@ -133,11 +135,11 @@ func sumUpPending(c *call) error {
 	return nil
 }
 
-// claiming is how XCLAIM or XAUTOCLAIM gives pending entries to a consumer.
+// claiming holds the options of XCLAIM and XAUTOCLAIM.
 type claiming struct {
 	minIdle    int64
-	delivered  int64 // what the entries get
-	deliveries int64 // likewise; negative: they count
+	delivered  int64 // new delivery time
+	deliveries int64 // new delivery count; negative: keep counting
 	justID     bool
 	force      bool // it takes entries that are not pending
 	lastID     streamID
@@ -200,7 +202,7 @@ func (c *call) take(o *claiming, g *group, p pending, e streamEntry) {
 		p.deliveries++
 	}
 	c.payForPending(p.consumer)
-	c.see(c.args[1], g, p.consumer)
+	c.touch(c.args[1], g, p.consumer)
 	g.setPending(p)
 	if o.justID {
 		c.out.id(e.id)
@@ -234,7 +236,7 @@ func claimEntries(c *call) error {
 		switch {
 		case !exists:
 			g.acknowledge(id)
-		case !c.hasRoom(start):
+		case !c.replyMayGrow(start):
 		case isPending && c.idle(p.delivered) >= o.minIdle, !isPending && o.force:
 			c.take(&o, g, p, e)
 			n++
@@ -247,7 +249,8 @@ func claimEntries(c *call) error {
 // parseAutoClaim reads the arguments of XAUTOCLAIM from the idle time on.
 func (c *call) parseAutoClaim() (o claiming, first streamID, count int64, err error) {
 	o, count = claiming{delivered: c.wall(), deliveries: -1}, 100
-	if o.minIdle, err = parseOption(c.args[4], "min-idle-time", "XAUTOCLAIM"); err == nil {
+	o.minIdle, err = parseOption(c.args[4], "min-idle-time", "XAUTOCLAIM")
+	if err == nil {
 		first, err = parseStart(c.args[5])
 	}
 	for rest := c.args[6:]; len(rest) > 0 && err == nil; rest = rest[1:] {
@@ -256,7 +259,8 @@ func (c *call) parseAutoClaim() (o claiming, first streamID, count int64, err er
 			o.justID = true
 		case len(rest) > 1 && isWord(rest[0], "count"):
 			rest = rest[1:]
-			if count, _ = parseInt(rest[0]); count < 1 || count > math.MaxInt64/16 {
+			count, _ = parseInt(rest[0])
+			if count < 1 || count > math.MaxInt64/16 {
 				err = errors.New("ERR COUNT must be > 0")
 			}
 		default:
@@ -281,7 +285,7 @@ func claimIdle(c *call) error {
 	start, n := len(c.out.Buffer), 0
 	var lost []streamID
 	p, more := g.pendingFrom(first)
-	for tries := 10 * count; more && tries > 0 && count > 0 && c.hasRoom(start); tries-- {
+	for tries := 10 * count; more && tries > 0 && count > 0 && c.replyMayGrow(start); tries-- {
 		c.spend(entrySteps+pendingSteps, 16)
 		c.unshare(s, 1)
 		if e, exists := s.get(p.id); !exists {

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// streamRead is what XREAD or XREADGROUP is asked for.
+// streamRead holds the arguments of XREAD and XREADGROUP.
 type streamRead struct {
 	keys, ids       [][]byte
 	count           int64  // of entries from each stream
@@ -16,8 +16,8 @@ type streamRead struct {
 	hasGroup, noAck bool
 }
 
-// parseStreamRead reads the arguments of XREAD or XREADGROUP, but for the ids. The ids are a part
-// of args.
+// parseStreamRead parses the arguments of XREAD or XREADGROUP. The IDs stay unparsed and alias
+// args.
 func parseStreamRead(args [][]byte, inScript bool) (o streamRead, err error) {
 	const onlyGroups = "ERR The %s option is only supported by XREADGROUP. You called XREAD instead."
 	asGroup := isWord(args[0], "xreadgroup")
@@ -58,8 +58,8 @@ func parseStreamRead(args [][]byte, inScript bool) (o streamRead, err error) {
 	return o, cmp.Or(err, checkName(o.group), checkName(o.consumer))
 }
 
-// readsAfter checks one of the streams and returns the id behind which it is read. For the new
-// entries of a group that is highestID.
+// readsAfter validates one stream and returns the ID after which to read. For a group's new entries
+// it returns highestID.
 func (c *call) readsAfter(o *streamRead, key, id []byte) (streamID, error) {
 	s, err := find[*stream](c, key)
 	switch waited := c.request.Waited; {
@@ -94,7 +94,7 @@ func readStreams(c *call) error {
 	if err != nil {
 		return err
 	}
-	// A group may name one stream again and again. Only the undo log lets the budget stop that.
+	// XREADGROUP may name one stream many times. The budget can abort that only with an undo log.
 	if o.hasGroup && len(o.keys) > fewStreams && c.isMetered() {
 		return c.serveStreamsUndoably(o, after)
 	}
@@ -118,7 +118,7 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 	start, served := len(c.out.Buffer), 0
 	for i, key := range o.keys {
 		s, _ := find[*stream](c, key)
-		if s == nil || !c.hasRoom(start) {
+		if s == nil || !c.replyMayGrow(start) {
 			continue
 		}
 		from := after[i]
@@ -126,7 +126,8 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 			o.hasGroup && from == highestID && !c.hasNew(s, s.group(o.group)) {
 			continue
 		}
-		if served++; c.out.Protocol != 3 {
+		served++
+		if c.out.Protocol != 3 {
 			c.out.Array(2)
 		}
 		c.out.Bulk(key)
@@ -146,18 +147,18 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 	}
 }
 
-// hasRoom reports whether a reply that began at start may grow. A command that hands out entries
-// ends early if not: a few bytes can ask for the same large entry again and again.
-func (c *call) hasRoom(start int) bool {
-	return !c.out.isFull && len(c.out.Buffer)-start <= c.mostReplies
+// replyMayGrow reports whether the reply that began at start is within the limit. Delivery stops
+// early otherwise, since a small request can ask for a large entry many times.
+func (c *call) replyMayGrow(start int) bool {
+	return !c.out.isFull && len(c.out.Buffer)-start <= c.maxReplies
 }
 
 // unread returns how many entries follow an id, up to most.
-func (s *stream) unread(after streamID, most int) (n int) {
+func (s *stream) unread(after streamID, limit int) (n int) {
 	if after.less(s.lastID) {
 		s.each(after.next(), highestID, false, func(streamEntry) bool {
 			n++
-			return n < most
+			return n < limit
 		})
 	}
 	return n
@@ -168,11 +169,11 @@ func (c *call) readAsGroup(o *streamRead, key []byte, after streamID, start int)
 	s := c.editQuietly(key)
 	defer c.recount(key)
 	g := s.editGroup(o.group)
-	c.see(key, g, o.consumer)
+	c.touch(key, g, o.consumer)
 	begin, n := len(c.out.Buffer), 0
 	goesOn := func() bool {
 		n++
-		return int64(n) < o.count && c.hasRoom(start)
+		return int64(n) < o.count && c.replyMayGrow(start)
 	}
 	if after == highestID {
 		deliver := func(e streamEntry) bool {

@@ -7,13 +7,13 @@ type trimming struct {
 	byLength, byID bool
 	length         int64    // MAXLEN: how many stay
 	id             streamID // MINID: the lowest that stays
-	roughly        bool     // "~": only whole blocks go
-	limit          int64    // how many go at most; 0: any number
+	roughly        bool     // "~": remove only whole blocks
+	limit          int64    // maximum entries to remove; 0: no limit
 	hasLimit       bool
 }
 
-// parse reads the option at the beginning of args, and returns how many arguments it has: 0 if it
-// is none about trimming.
+// parse parses a trimming option at the start of args, and returns the number of arguments
+// consumed, or 0 for any other option.
 func (t *trimming) parse(args [][]byte) (taken int, err error) {
 	if len(args) < 2 {
 		return 0, nil
@@ -21,7 +21,8 @@ func (t *trimming) parse(args [][]byte) (taken int, err error) {
 	byLength := isWord(args[0], "maxlen")
 	switch {
 	case isWord(args[0], "limit"):
-		if t.limit, err = parseInt(args[1]); t.limit < 0 {
+		t.limit, err = parseInt(args[1])
+		if t.limit < 0 {
 			err = redisError("ERR The LIMIT argument must be >= 0.")
 		}
 		t.hasLimit = true
@@ -36,9 +37,13 @@ func (t *trimming) parse(args [][]byte) (taken int, err error) {
 	if len(args) > 2 && (string(args[1]) == "~" || string(args[1]) == "=") {
 		t.roughly, taken = args[1][0] == '~', 3
 	}
-	if t.byLength, t.byID = byLength, !byLength; t.byID {
+	t.byLength, t.byID = byLength, !byLength
+	if t.byID {
 		t.id, err = parseID(args[taken-1])
-	} else if t.length, err = parseInt(args[taken-1]); t.length < 0 {
+		return taken, err
+	}
+	t.length, err = parseInt(args[taken-1])
+	if t.length < 0 {
 		err = redisError("ERR The MAXLEN argument must be >= 0.")
 	}
 	return taken, err
@@ -60,8 +65,7 @@ func (t *trimming) check(isNeeded bool) error {
 	return nil
 }
 
-// removes reports whether the oldest n of so many entries have to go. last is the id of the last
-// of them.
+// removes reports whether the oldest n of length entries, ending at ID last, must be trimmed.
 func (t *trimming) removes(n, length int, last streamID) bool {
 	return t.byLength && int64(length-n) >= t.length || t.byID && last.less(t.id)
 }
@@ -85,7 +89,7 @@ func (s *stream) trim(t *trimming) (removed int64) {
 	return removed
 }
 
-// trim is stream.trim that pays. It pays afterwards: a block goes only once.
+// trim calls stream.trim and charges afterwards, which is safe since a block is removed only once.
 func (c *call) trim(s *stream, t *trimming) (removed int64) {
 	blocks := s.blocks.Len()
 	removed = s.trim(t)

@@ -8,13 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// Command describes a command. The first seven fields are what COMMAND INFO tells.
+// Command describes a command. COMMAND INFO reports the exported fields.
 type Command struct {
 	Name  string // in lower case
 	Arity int    // arguments, the name included; -n: n or more
 	Flags Flags
-	// First and Last are the places of keys among the arguments, Step the distance between two. A
-	// negative Last counts from the end. All are 0 if no key has a place of its own: see Keys.
+	// First and Last are the argument indexes of the keys, and Step is their stride. A negative
+	// Last counts from the end. All are 0 if no key has a fixed position: see Keys.
 	First, Last, Step int
 
 	run func(c *call) error // an error is the reply, and nothing may have changed
@@ -55,7 +55,7 @@ func Commands() iter.Seq[*Command] { return maps.Values(commands) }
 
 // Lookup returns a command by its name in any case, or nil.
 func Lookup(name []byte) *Command {
-	if c := quickly(name); c.Command != nil {
+	if c := fastLookup(name); c.Command != nil {
 		return c.Command
 	}
 	return inAnyCase(commands, name)
@@ -68,7 +68,8 @@ func inAnyCase[V any](words map[string]V, word []byte) V {
 		if i == len(lower) || b >= utf8.RuneSelf { // the lower case of some of these is in ASCII
 			return words[strings.ToLower(string(word))]
 		}
-		if lower[i] = b; 'A' <= b && b <= 'Z' {
+		lower[i] = b
+		if 'A' <= b && b <= 'Z' {
 			lower[i] += 'a' - 'A'
 		}
 	}
@@ -89,7 +90,7 @@ func check(command *Command, args [][]byte) (*Command, error) {
 	return command, nil
 }
 
-// takes reports whether the command can have so many arguments, its name included.
+// takes reports whether the command accepts n arguments, including its name.
 func (c *Command) takes(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
 
 // errUnknown shows the first arguments, as Redis does.

@@ -6,22 +6,21 @@ import (
 	"slices"
 )
 
-// limitError says that a limit of this store has stopped a command. Redis stops no script and no
-// transaction halfway for such a reason, so from level 1 on neither leaves a trace.
+// limitError means that a limit specific to this store aborted a command. Redis has no such partial
+// failures, so from level 1 on the enclosing script or transaction is rolled back.
 type limitError struct{ error }
 
 func isLimit(err error) bool { return errors.As(err, new(limitError)) }
 
-// undo records how to take back a script or a transaction while that runs.
+// undo is the undo log of the running script or transaction.
 //
-// An entry or a packed string that is older than the recording never changes: a copy replaces it.
-// The copy of a tree costs little. A long string is shared instead, and keep records the bytes that
-// change.
+// Entries and packed strings older than the undo log are copy-on-write, which is cheap for trees. A
+// long string is shared instead, and keep records the overwritten bytes.
 type undo struct {
-	// number is that of the recording; 0: there is none. Entries and databases that are made
-	// meanwhile carry it, and changes of those need no record.
+	// number identifies the active undo log, or is 0. Entries and databases created meanwhile carry
+	// it, and their changes need no undo record.
 	number uint64
-	since  uint64         // the latest version when the recording began
+	since  uint64         // the latest version when the undo log began
 	steps  []func()       // to run from last to first
 	shared map[*text]bool // strings that older entries have too
 	held   []message      // subscribers get them at the end
@@ -29,11 +28,11 @@ type undo struct {
 	uncopied map[any]int
 }
 
-// longText is the length from which on a string is shared.
+// longText is the minimum length of a string that is shared instead of copied.
 const longText = 1 << 10
 
-// allOrNothing calls run. If that returns a limitError, the keys are as they were, and nothing was
-// published. Within another call, the outer one takes everything back.
+// allOrNothing calls run, and rolls back its writes and messages if it returns a limitError. In
+// nested calls the outermost one rolls back.
 func (c *call) allOrNothing(run func() error) error {
 	if c.level < 1 || c.undo.number != 0 {
 		return run()
@@ -55,7 +54,7 @@ func (c *call) allOrNothing(run func() error) error {
 	return err
 }
 
-// records reports whether a change of something that carries the number made needs a record.
+// records reports whether changing an object created under undo log made needs an undo record.
 func (u *undo) records(made uint64) bool { return u.number != 0 && made != u.number }
 
 // recordsSlot reports whether a change of a key needs a record.
@@ -117,7 +116,7 @@ func (u *undo) share(v value) bool {
 	return true
 }
 
-// noteShared notes that the copy of a value shares so many bytes with it: see call.unshare.
+// noteShared records how many bytes a copied value shares with its original: see call.unshare.
 func (u *undo) noteShared(v any, bytes int) {
 	if bytes <= 0 {
 		return
@@ -141,7 +140,7 @@ func (u *undo) keep(t *text, from, to int) {
 		t.extend(length)
 		t.bytes = t.bytes[:length]
 		if cap(t.bytes) > 2*length {
-			t.bytes = bytes.Clone(t.bytes) // nothing would count the memory that it grew to
+			t.bytes = bytes.Clone(t.bytes) // drop the grown capacity, which is not accounted for
 		}
 		copy(t.bytes[from:], old)
 	})

@@ -82,14 +82,15 @@ func TestScriptsAreAllOrNothing(t *testing.T) {
 			plain.position++
 			c.eval(run, lines)
 			plain.eval(run, lines)
-			if plain.Store.level = 1; c.state() != plain.state() {
+			plain.Store.level = 1
+			if c.state() != plain.state() {
 				t.Fatalf("seed %d: the levels differ after %.2000s", seed, lines)
 			}
 		}
 	}
 }
 
-// Each limit that stops a script halfway takes its writes and messages back, from level 1 on.
+// From level 1 on, each limit that aborts a script rolls back its writes and messages.
 func TestLimitsOfScripts(t *testing.T) {
 	const begin = "redis.call('set', 'a', 1) redis.call('publish', 'news', 'hi') "
 	for _, test := range []struct {
@@ -105,7 +106,7 @@ func TestLimitsOfScripts(t *testing.T) {
 	} {
 		for level := range uint32(2) {
 			c, sent := atLevel(t, level), 0
-			c.mostReplies = 1000
+			c.maxReplies = 1000
 			c.Store.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
 			got := c.request(Request{Protocol: 2, MaxMemory: 10_000,
 				Commands: [][][]byte{{[]byte("eval"), []byte(begin + test.end), []byte("0")}}})
@@ -128,7 +129,7 @@ func TestLimitsOfTransactions(t *testing.T) {
 	} {
 		for level := range uint32(2) {
 			c, sent := atLevel(t, level), 0
-			c.mostReplies = 1000
+			c.maxReplies = 1000
 			c.Store.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
 			known := "EVALSHA " + hashScript([]byte("return(ARGV[1])")) + " 0 "
 			c.do("EVAL return(ARGV[1]) 0 x")
@@ -139,7 +140,8 @@ func TestLimitsOfTransactions(t *testing.T) {
 			}
 			got := c.request(r)
 			if level == 0 {
-				if c.expect("EXISTS a s => :2"); got[0] != '*' || sent != 1 {
+				c.expect("EXISTS a s => :2")
+				if got[0] != '*' || sent != 1 {
 					t.Errorf("level 0, %s: %s; %d messages", test.last, got, sent)
 				}
 				continue
@@ -152,7 +154,7 @@ func TestLimitsOfTransactions(t *testing.T) {
 	}
 }
 
-// A transaction's messages are sent at its end, in their order, and its replies count the hearers.
+// A transaction's messages are sent in order at its end, and its replies count the received.
 func TestMessagesOfTransactions(t *testing.T) {
 	c, sent := atLevel(t, 1), ""
 	c.Store.Publish = func(_ bool, channel, _ []byte) int {
@@ -170,8 +172,7 @@ func TestMessagesOfTransactions(t *testing.T) {
 const pushes = "for i = 1, ARGV[1] + 0 do redis.call('rpush', KEYS[1], i) end " +
 	"return redis.call('llen', KEYS[1])"
 
-// A million commands in a script are ordinary from level 1 on. The numbers of commands after which
-// a script is cut off are rules of the log.
+// From level 1 on a script may run a million commands. The exact limit is fixed for each level.
 func TestLongMillionCommands(t *testing.T) {
 	c := atLevel(t, 0)
 	c.eval(pushes, "1 l 1000000")
@@ -186,15 +187,15 @@ func TestLongMillionCommands(t *testing.T) {
 	}
 }
 
-// Of each level the steps are a rule.
+// Step counts are fixed for each feature level.
 func TestSteps(t *testing.T) {
 	const spends = "local s = ('x'):rep(1e6) for i = 1, ARGV[1] + 0 do redis.pcall('no', s) end"
-	for level, most := range []int{198, 398} {
+	for level, limit := range []int{198, 398} {
 		c := atLevel(t, uint32(level))
-		if got := c.eval(spends, fmt.Sprint("0 ", most)); got != "$-1" {
+		if got := c.eval(spends, fmt.Sprint("0 ", limit)); got != "$-1" {
 			t.Errorf("level %d: %s", level, got)
 		}
-		if got := c.eval(spends, fmt.Sprint("0 ", most+1)); !strings.Contains(got, "too long") {
+		if got := c.eval(spends, fmt.Sprint("0 ", limit+1)); !strings.Contains(got, "too long") {
 			t.Errorf("level %d, beyond the limit: %s", level, got)
 		}
 	}
@@ -208,7 +209,8 @@ func TestLargeStringsAreShared(t *testing.T) {
 		return &c.databases[0].keys.get("a").entry().value.(*text).bytes[0]
 	}
 	before := first()
-	if c.eval("redis.call('setbit', 'a', 7, 1)", "0"); first() != before {
+	c.eval("redis.call('setbit', 'a', 7, 1)", "0")
+	if first() != before {
 		t.Error("it was copied")
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Ticket names a blocking command among those of all replicas. Its low 16 bits are the node of the
+// Ticket identifies a blocking command across the cluster. Its low 16 bits are the node ID of the
 // client's replica.
 type Ticket uint64
 
@@ -30,7 +30,7 @@ type waiter struct {
 	receipt
 }
 
-// receipt is what a served command has taken, so that it can be given back.
+// receipt records the elements that a served command consumed, so that they can be put back.
 type receipt struct {
 	taken   [][]byte // elements of a list, scores and members in turn, or ids of a stream
 	fromEnd bool
@@ -39,7 +39,7 @@ type receipt struct {
 
 func (w *waiter) isServed() bool { return len(w.reply) > 0 }
 
-// size is what a waiter counts towards maxParked. It is a rule of the log.
+// size returns the bytes counted towards maxParked. Changing it needs a new feature level.
 func (w *waiter) size() int {
 	size := treeSize + len(w.reply) + itemSize*len(w.keys)
 	for _, texts := range [][][]byte{w.keys, w.args, w.taken} {
@@ -55,15 +55,15 @@ type databaseKey struct {
 	key      string
 }
 
-// turn is a waiter's position in a queue. A key has a queue for each type and consumer group.
-type turn struct {
+// queueEntry is a waiter's position in a queue. A key has a queue for each type and consumer group.
+type queueEntry struct {
 	databaseKey
 	kind, group string
 	order       uint64
 	ticket      Ticket
 }
 
-func (a turn) less(b turn) bool {
+func (a queueEntry) less(b queueEntry) bool {
 	if a.databaseKey != b.databaseKey {
 		return a.database < b.database || a.database == b.database && a.key < b.key
 	}
@@ -71,13 +71,13 @@ func (a turn) less(b turn) bool {
 		cmp.Compare(a.order, b.order)) < 0
 }
 
-// eachTurn calls fn for the waiter's turn at each key. A served waiter has none.
-func (w *waiter) eachTurn(fn func(turn) (turn, bool)) {
+// eachEntry calls fn for the waiter's queue entry at each key. A served waiter has none.
+func (w *waiter) eachEntry(fn func(queueEntry) (queueEntry, bool)) {
 	if w.isServed() {
 		return
 	}
 	kind, group := Lookup(w.args[0]).Awaited(w.args)
-	t := turn{kind: kind, order: w.order, ticket: w.ticket}
+	t := queueEntry{kind: kind, order: w.order, ticket: w.ticket}
 	if group != nil {
 		t.group = *group
 	}
@@ -89,10 +89,10 @@ func (w *waiter) eachTurn(fn func(turn) (turn, bool)) {
 
 // waiters has the blocking commands of all replicas.
 type waiters struct {
-	all   *btree.Map[Ticket, *waiter]
-	turns *btree.BTreeG[turn]
-	last  uint64 // the latest order; 0 while there are no waiters
-	bytes int
+	all    *btree.Map[Ticket, *waiter]
+	queues *btree.BTreeG[queueEntry]
+	last   uint64 // the latest order; 0 while there are no waiters
+	bytes  int
 
 	// These last for one entry of the log.
 	due      bool          // ready or replaced has something
@@ -103,11 +103,11 @@ type waiters struct {
 }
 
 func newWaiters() waiters {
-	return waiters{all: new(btree.Map[Ticket, *waiter]), turns: newOrdered(turn.less),
+	return waiters{all: new(btree.Map[Ticket, *waiter]), queues: newOrdered(queueEntry.less),
 		isReady: map[databaseKey]bool{}}
 }
 
-// add adds a waiter behind all others.
+// add adds a waiter at the tail of its queues.
 func (q *waiters) add(w *waiter) {
 	q.last++
 	w.order = q.last
@@ -117,7 +117,7 @@ func (q *waiters) add(w *waiter) {
 func (q *waiters) insert(w *waiter) {
 	q.all.Set(w.ticket, w)
 	q.bytes += w.size()
-	w.eachTurn(q.turns.Set)
+	w.eachEntry(q.queues.Set)
 }
 
 // remove returns the waiter of a ticket, or nil if there is none.
@@ -125,17 +125,17 @@ func (q *waiters) remove(t Ticket) *waiter {
 	w, ok := q.all.Delete(t)
 	if ok {
 		q.bytes -= w.size()
-		w.eachTurn(q.turns.Delete)
+		w.eachEntry(q.queues.Delete)
 	}
 	if q.all.Len() == 0 {
-		q.last = 0 // only the records of waiters have it in a checkpoint
+		q.last = 0 // checkpoints store it only in waiter records
 	}
 	return w
 }
 
-// next returns the first turn at the same key from a turn on.
-func (q *waiters) next(from turn) (found turn, ok bool) {
-	q.turns.Ascend(from, func(t turn) bool {
+// next returns the first queue entry of the same key at or after from.
+func (q *waiters) next(from queueEntry) (found queueEntry, ok bool) {
+	q.queues.Ascend(from, func(t queueEntry) bool {
 		found, ok = t, t.databaseKey == from.databaseKey
 		return false
 	})
@@ -144,10 +144,10 @@ func (q *waiters) next(from turn) (found turn, ok bool) {
 
 // signal notes that a key has changed. All replicas have to call it for the same changes.
 func (q *waiters) signal(database int, key string) {
-	if q.turns.Len() == 0 {
+	if q.queues.Len() == 0 {
 		return
 	}
-	t, ok := q.next(turn{databaseKey: databaseKey{database, key}})
+	t, ok := q.next(queueEntry{databaseKey: databaseKey{database, key}})
 	if ok && !q.isReady[t.databaseKey] {
 		q.ready, q.isReady[t.databaseKey], q.due = append(q.ready, t.databaseKey), true, true
 	}
@@ -157,13 +157,13 @@ func (q *waiters) signal(database int, key string) {
 func (q *waiters) areFedBy(database int, name string, args [][]byte) (fed bool) {
 	switch name {
 	case "lpush", "rpush", "xadd", "zadd", "zincrby":
-		_, fed = q.next(turn{databaseKey: databaseKey{database, borrow(args[1])}})
+		_, fed = q.next(queueEntry{databaseKey: databaseKey{database, borrow(args[1])}})
 	}
 	return fed
 }
 
-// Parked returns the tickets of all parked commands. The number is 0 while a command waits. Those
-// that have been served have rising numbers.
+// Parked yields each parked command's ticket and sequence number. The number is 0 for a waiting
+// command, and increases in the order of serving.
 func (s *Store) Parked() iter.Seq2[Ticket, uint64] {
 	return func(yield func(Ticket, uint64) bool) {
 		s.waiters.all.Scan(func(t Ticket, w *waiter) bool {
@@ -182,7 +182,7 @@ func (w *waiter) save(out *encoder, last uint64) {
 	}
 	for _, n := range []uint64{last, uint64(w.ticket), w.order, uint64(w.database),
 		uint64(w.protocol), uint64(w.keyAt), fromEnd, uint64(w.ends.deadline),
-		uint64(w.ends.told)} {
+		uint64(w.ends.unixMs)} {
 		out.number(n)
 	}
 	out.bytes(w.reply)

@@ -1,33 +1,33 @@
 package store
 
-// Most of a short command's time goes to two loads that miss the caches: its slot, and the key
-// behind that. The processor waits for many loads at once if nothing depends on them. So the store
-// loads the slots of a request's keys in one go, then the keys, before it runs the commands.
+// A short command spends most of its time on two cache misses: its slot, and the key it points to.
+// The CPU overlaps independent loads, so the store prefetches all slots of a request and then all
+// keys, before it runs the commands.
 
-// The commands of a request for which that pays, and whose memory stays in the first cache.
+// Prefetching pays off from minWarmed commands on, and maxWarmed of them fit in the L1 cache.
 const (
-	leastWarmed = 4
-	mostWarmed  = 64
+	minWarmed = 4
+	maxWarmed = 64
 )
 
-// warm loads what the commands will probably read: their first argument is mostly a key. It changes
-// nothing. The caller keeps the result, or the compiler would drop the loads.
+// warm prefetches each command's first argument as a key. The caller must keep the result, or the
+// compiler would drop the loads.
 func (t *keyTable) warm(commands [][][]byte) (sum uint64) {
-	if len(commands) < leastWarmed {
+	if len(commands) < minWarmed {
 		return 0
 	}
-	var keys [mostWarmed]struct {
+	var keys [maxWarmed]struct {
 		hash  uint64
 		slots []slot
 		at    int
 	}
 	n := 0
-	for _, args := range commands[:min(len(commands), mostWarmed)] {
-		if len(args) < 2 || len(args[1]) > mostPackedKey {
+	for _, args := range commands[:min(len(commands), maxWarmed)] {
+		if len(args) < 2 || len(args[1]) > maxPackedKey {
 			continue
 		}
 		hash := hashOf(borrow(args[1]))
-		if s, bits := t.leaf(hash); len(s.slots) > 0 && len(s.slots) <= mostSlots {
+		if s, bits := t.leaf(hash); len(s.slots) > 0 && len(s.slots) <= maxSlots {
 			keys[n].hash, keys[n].slots, keys[n].at = hash, s.slots, s.guess(hash, bits)
 			n++
 		}
@@ -36,7 +36,7 @@ func (t *keyTable) warm(commands [][][]byte) (sum uint64) {
 		const line = 4 // slots in a cache line
 		sum += k.slots[max(k.at-line/2, 0)].word + k.slots[min(k.at+line/2, len(k.slots)-1)].word
 	}
-	var found [mostWarmed]slot
+	var found [maxWarmed]slot
 	for i, k := range keys[:n] {
 		if at := nearest(k.slots, k.hash, k.at); at < len(k.slots) && k.slots[at].hash() == k.hash {
 			found[i] = k.slots[at]

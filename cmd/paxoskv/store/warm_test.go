@@ -9,7 +9,7 @@ import (
 func TestWarmReachesTheKeys(t *testing.T) {
 	var table keyTable
 	commands := [][][]byte{words("DBSIZE"), words("GET " + strings.Repeat("k", 300))}
-	for i := range 2 * mostWarmed {
+	for i := range 2 * maxWarmed {
 		commands = append(commands, words(fmt.Sprint("GET key", i)))
 	}
 	if sum := table.warm(commands); sum != 0 {
@@ -21,7 +21,7 @@ func TestWarmReachesTheKeys(t *testing.T) {
 	table.put(slotOf(&entry{key: "key7"}))
 	before := table.warm(commands)
 	table.get("key7").entry().version++
-	for _, i := range []int{0, mostWarmed - 3, mostWarmed - 2} { // the last is beyond its reach
+	for _, i := range []int{0, maxWarmed - 3, maxWarmed - 2} { // the last is beyond its reach
 		table.get(fmt.Sprint("key", i)).packed().setVersion(1)
 	}
 	if more := table.warm(commands) - before; more != 3 {

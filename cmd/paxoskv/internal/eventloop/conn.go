@@ -34,19 +34,19 @@ type Burst struct {
 type Conn struct {
 	socket
 	client  Client
-	back    chan struct{} // the loop has given it back
+	back    chan struct{} // signalled when the loop releases the connection
 	streak  int           // bursts in a row that the loop could have served
-	backoff uint          // stays in a row that were too short to pay
+	backoff uint          // consecutive stays on the loop that were shorter than goodStay
 
 	// While it is on the loop.
 	burst    Burst
 	received int  // bytes of the last read
-	bursts   int  // that it has sent there
+	bursts   int  // served during this stay
 	readable bool // the socket may have more
-	marked   bool // its end or an urgent byte has come, at which a read stops early
+	marked   bool // EOF or urgent data has arrived, so a short read may leave data behind
 	listed   bool // in Loop.ready
-	busy     bool // a request is under way
-	leaving  bool // it goes back after that
+	busy     bool // a request is in flight
+	leaving  bool // release it after that request
 }
 
 // NewConn wraps the connection of a client.
@@ -55,17 +55,16 @@ func NewConn(tcp *net.TCPConn, client Client) *Conn {
 		client: client, back: make(chan struct{}, 1)}
 }
 
-// A move costs some system calls. So a connection moves after minStreak common bursts, and after
-// twice as many for each stay of fewer than goodStay bursts.
+// Moving to the loop costs several system calls. So a connection moves only after minStreak
+// eligible bursts, and the threshold doubles after each stay of fewer than goodStay bursts.
 const (
 	minStreak  = 2
 	goodStay   = 8
 	maxBackoff = 9
 )
 
-// Offer is called between two bursts. eligible says that the loop could have served the last one.
-// After a streak of these, Offer leaves the connection to the loop, and returns true once it is
-// back.
+// Offer hands the connection to the loop after a streak of eligible bursts, and returns true once
+// it is back. Call it between bursts. eligible says that the loop could have served the last one.
 func (c *Conn) Offer(l *Loop, eligible bool) bool {
 	c.streak++
 	if !eligible {

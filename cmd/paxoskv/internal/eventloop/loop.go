@@ -6,9 +6,9 @@
 // one read round (reads.go) and one request (writes.go). A connection returns to its goroutine for
 // anything else: another command, a large one, an error, or replies that fill the socket.
 //
-// So no client holds the loop. A cycle reads 256 KB from 128 sockets at most, never waits for one,
-// and applies commands for half a millisecond. A request runs there only if it touches less than
-// 256 KB of values. Any other runs on the replica's goroutine, while the loop votes on.
+// So no client can stall the loop. A cycle reads at most 256 KB from 128 sockets, never blocks, and
+// applies commands for half a millisecond. A request runs there only if it touches less than 256 KB
+// of values. Others run on the replica's goroutine, while the loop continues with consensus.
 package eventloop
 
 import (
@@ -33,20 +33,20 @@ type Loop struct {
 	Store   *store.Store // Indexed
 	Replica *replica.Replica
 	Quorum  func() context.Context // ends when the quorum is lost
-	Serves  func() bool            // nothing keeps requests from running
+	Serves  func() bool            // reports whether requests may run now
 
-	set  int // epoll: the sockets of the conns, and bell
-	bell int // eventfd: there are arrivals, or the quorum is lost
+	epollFD int // watches the connections and wakeFD
+	wakeFD  int // eventfd, signalled on new connections and on quorum loss
 
 	mu      sync.Mutex
 	arrived []*Conn
 	closed  bool
-	rung    atomic.Bool // bell is readable; it changes under mu
+	woken   atomic.Bool // wakeFD is readable; written under mu
 
 	// These belong to the loop.
-	quorum context.Context // in which all present requests began
+	quorum context.Context // the context of all requests in flight
 	conns  []*Conn         // by descriptor
-	count  int             // how many there are
+	count  int             // non-nil entries of conns
 	ready  []*Conn         // that may have more to read
 	events [maxEvents]unix.EpollEvent
 	rounds
@@ -56,16 +56,18 @@ type Loop struct {
 // Bounds of a cycle.
 const (
 	maxEvents  = 128       // sockets that are read
-	cycleBytes = 256 << 10 // that are read, about
+	cycleBytes = 256 << 10 // approximate bytes read
 )
 
 // Open returns a loop without connections.
 func Open() (*Loop, error) {
-	l := &Loop{bell: -1}
+	l := &Loop{wakeFD: -1}
 	var err error
-	if l.set, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err == nil {
-		if l.bell, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC); err == nil {
-			err = l.watch(l.bell)
+	l.epollFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err == nil {
+		l.wakeFD, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+		if err == nil {
+			err = l.watch(l.wakeFD)
 		}
 	}
 	if err != nil {
@@ -75,15 +77,15 @@ func Open() (*Loop, error) {
 	return l, nil
 }
 
-// watch reports each arrival at a descriptor once: a client that sends while it waits for replies
+// watch adds a descriptor in edge-triggered mode: a client that sends while it waits for replies
 // must not keep the loop awake.
 func (l *Loop) watch(fd int) error {
 	const events = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLRDHUP | unix.EPOLLET
-	return unix.EpollCtl(l.set, unix.EPOLL_CTL_ADD, fd,
+	return unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_ADD, fd,
 		&unix.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
-// Close gives all connections back. The loop has ended.
+// Close releases all connections. The event loop must have stopped.
 func (l *Loop) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,7 +96,7 @@ func (l *Loop) Close() {
 			c.back <- struct{}{}
 		}
 	}
-	_, _ = unix.Close(l.set), unix.Close(l.bell)
+	_, _ = unix.Close(l.epollFD), unix.Close(l.wakeFD)
 }
 
 // admit gives the loop a connection whose socket is detached, unless the loop has ended.
@@ -105,22 +107,22 @@ func (l *Loop) admit(c *Conn) bool {
 		l.arrived = append(l.arrived, c)
 	}
 	l.mu.Unlock()
-	l.ring()
+	l.wake()
 	return open
 }
 
-// ring wakes the loop. A lost quorum may call it after Close, when bell may be another file.
-func (l *Loop) ring() {
+// wake wakes the loop. Quorum loss may call it after Close, when wakeFD may have been reused.
+func (l *Loop) wake() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed {
-		l.rung.Store(true)
-		_, _ = unix.Write(l.bell, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // nobody needs the sum
+		l.woken.Store(true)
+		_, _ = unix.Write(l.wakeFD, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // the count is unused
 	}
 }
 
 // FD implements node.Guest.
-func (l *Loop) FD() int { return l.set }
+func (l *Loop) FD() int { return l.epollFD }
 
 // Deadline implements node.Guest.
 func (l *Loop) Deadline() int64 {
@@ -135,11 +137,11 @@ func (l *Loop) Cycle(int64) (work int) {
 	if l.quorum != nil && l.quorum.Err() != nil {
 		l.giveUp()
 	}
-	if l.count == 0 && !l.rung.Load() { // a replica without clients saves the system call
+	if l.count == 0 && !l.woken.Load() { // a replica without clients saves the system call
 		return 0
 	}
-	for _, e := range readyEvents(l.set, l.events[:]) {
-		if int(e.Fd) == l.bell {
+	for _, e := range readyEvents(l.epollFD, l.events[:]) {
+		if int(e.Fd) == l.wakeFD {
 			l.register()
 		} else if c := l.conns[e.Fd]; c != nil {
 			c.readable, c.marked = true, c.marked || e.Events&^unix.EPOLLIN != 0
@@ -151,7 +153,7 @@ func (l *Loop) Cycle(int64) (work int) {
 	}
 	if l.quorum == nil {
 		l.quorum = l.Quorum()
-		context.AfterFunc(l.quorum, l.ring)
+		context.AfterFunc(l.quorum, l.wake)
 	}
 	now := time.Now()
 	serves := l.quorum.Err() == nil && l.Serves()
@@ -176,14 +178,14 @@ func (l *Loop) register() {
 	l.mu.Lock()
 	arrived := l.arrived
 	l.arrived = nil
-	var rings [8]byte
-	_, _ = unix.Read(l.bell, rings[:]) // so the set has no event left that rung does not tell of
-	l.rung.Store(false)
+	var count [8]byte
+	_, _ = unix.Read(l.wakeFD, count[:]) // reset it together with woken
+	l.woken.Store(false)
 	l.mu.Unlock()
 	for _, c := range arrived {
 		fd := c.fd
 		c.readable, c.marked, c.leaving = false, false, false
-		if l.watch(fd) != nil { // else an event follows if something has come already
+		if l.watch(fd) != nil { // on success, epoll also reports data that is already there
 			c.back <- struct{}{}
 			continue
 		}
@@ -193,7 +195,7 @@ func (l *Loop) register() {
 	}
 }
 
-// list has a connection looked at, if it can go on.
+// list adds a connection to the ready list if it can make progress.
 func (l *Loop) list(c *Conn) {
 	if !c.listed && !c.busy && (c.readable || c.leaving) {
 		c.listed, l.ready = true, append(l.ready, c)
@@ -202,7 +204,7 @@ func (l *Loop) list(c *Conn) {
 
 // release gives a connection back to its goroutine. It is neither busy nor listed.
 func (l *Loop) release(c *Conn) {
-	_ = unix.EpollCtl(l.set, unix.EPOLL_CTL_DEL, c.fd, nil)
+	_ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, c.fd, nil)
 	l.conns[c.fd] = nil
 	l.count--
 	c.back <- struct{}{}
@@ -227,8 +229,8 @@ func (l *Loop) receive(c *Conn, now time.Time) (bytes int) {
 	return c.received
 }
 
-// answer writes the replies to n commands. The goroutine gets the other commands, and the bytes
-// that the socket does not take at once. The caller gives up the memory of more than cycleBytes.
+// answer writes the replies to n commands. Remaining commands and unsent bytes are left to the
+// connection's goroutine. answer takes ownership of replies longer than cycleBytes.
 func (l *Loop) answer(c *Conn, n int, replies []byte) {
 	sent := 0
 	if len(replies) <= cycleBytes {
@@ -240,7 +242,7 @@ func (l *Loop) answer(c *Conn, n int, replies []byte) {
 	l.end(c)
 }
 
-// fail ends a request after an error. One that was not applied is the goroutine's to try.
+// fail ends a request after an error. If it was not applied, the goroutine retries it.
 func (l *Loop) fail(c *Conn, err error) {
 	if !errors.Is(err, replica.ErrNotApplied) {
 		c.client.Abort()
@@ -261,7 +263,7 @@ func (l *Loop) end(c *Conn) {
 	l.list(c)
 }
 
-// giveUp ends the requests that are under way when the quorum is lost.
+// giveUp fails the requests in flight when the quorum is lost.
 func (l *Loop) giveUp() {
 	l.quorum = nil
 	l.giveUpWrites()

@@ -2,8 +2,8 @@ package eventloop
 
 import "testing"
 
-// A loop without conns looks at its set only after a ring. An event that stayed there would keep
-// the loop from sleeping for good.
+// A loop without connections polls only after a wakeup. An event left in the epoll set would keep
+// it from ever sleeping.
 func TestLeavesNoRing(t *testing.T) {
 	l, err := Open()
 	if err != nil {
@@ -12,8 +12,9 @@ func TestLeavesNoRing(t *testing.T) {
 	defer l.Close()
 	for name, answer := range map[string]func(){"in a cycle": func() { l.Cycle(0) },
 		"after the look": l.register} {
-		l.ring()
-		if answer(); l.rung.Load() || len(readyEvents(l.set, l.events[:])) > 0 {
+		l.wake()
+		answer()
+		if l.woken.Load() || len(readyEvents(l.epollFD, l.events[:])) > 0 {
 			t.Errorf("a ring %s stays", name)
 		}
 	}
@@ -28,9 +29,9 @@ func TestRingAfterClose(t *testing.T) {
 	}
 	defer other.Close()
 	l.Close()
-	l.bell = other.bell
-	l.ring()
-	if len(readyEvents(other.set, other.events[:])) > 0 {
+	l.wakeFD = other.wakeFD
+	l.wake()
+	if len(readyEvents(other.epollFD, other.events[:])) > 0 {
 		t.Error("it writes to a descriptor that it has closed")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// rounds has the reads of the loop. Those of one cycle share one question to the acceptors.
+// rounds holds the loop's reads. The reads of one cycle share one read-index request.
 type rounds struct {
 	next  *round // takes the reads of this cycle
 	asked []*round
@@ -19,10 +19,10 @@ type round struct {
 	job     replica.Job
 	run     func()
 	reads   []read
-	replies []byte // of all
+	replies []byte // concatenated
 }
 
-// read belongs to whoever runs the round, which may be another goroutine than the loop.
+// read is one burst of a round. The goroutine that runs the round owns it, and may not be the loop.
 type read struct {
 	c       *Conn
 	request store.Request
@@ -30,7 +30,7 @@ type read struct {
 	end     int // of its replies
 }
 
-// roundBytes is how many bytes of replies a round makes, about. Further reads go to goroutines.
+// roundBytes is a soft limit on a round's replies. Further reads fall back to their goroutines.
 const roundBytes = 1 << 20
 
 func (l *Loop) addRead(c *Conn) {
@@ -55,14 +55,15 @@ func (l *Loop) startReads() {
 func (r *round) read(s *store.Store) {
 	for i := range r.reads {
 		q := &r.reads[i]
-		if q.outcome = store.TooLong; len(r.replies) < roundBytes {
+		q.outcome = store.TooLong
+		if len(r.replies) < roundBytes {
 			r.replies, q.outcome = s.ReadShort(r.replies, &q.request)
 		}
 		q.end = len(r.replies)
 	}
 }
 
-// maxSpare is how many rounds are kept for their memory.
+// maxSpare is how many rounds are kept for reuse.
 const maxSpare = 8
 
 func (l *Loop) endRound(r *round, err error) {
@@ -92,7 +93,7 @@ func (l *Loop) endRound(r *round, err error) {
 func (l *Loop) giveUpReads() {
 	l.asked = slices.DeleteFunc(l.asked, func(r *round) bool {
 		if r.job.GiveUp() == nil {
-			return false // it runs
+			return false // already running
 		}
 		for _, q := range r.reads {
 			l.decline(q.c)

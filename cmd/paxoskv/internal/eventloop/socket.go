@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket is a TCP connection that can leave Go's poller and come back. While it is there, each
-// arrival wakes a thread, whether or not a goroutine waits for it.
+// socket is a TCP connection that can be detached from Go's netpoller, where each packet wakes a
+// thread even if no goroutine is waiting.
 //
 // Any goroutine may call Close, Control and the address methods. All else is for the owner
 // of the connection.
@@ -21,7 +21,7 @@ type socket struct {
 
 	mu     sync.Mutex
 	polled polled // nil while the loop has it
-	fd     int    // then
+	fd     int    // valid while polled is nil
 	closed bool
 }
 
@@ -33,8 +33,8 @@ type polled interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// detach takes the socket out of Go's poller, and reports whether it could. The poller lets go of a
-// descriptor only when that is closed, so the socket gets another one.
+// detach removes the socket from the netpoller, and reports whether it succeeded. The netpoller
+// only forgets closed descriptors, so detach keeps a duplicate.
 func (s *socket) detach() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +86,8 @@ func Control(c io.Closer, fn func(fd int)) bool {
 
 func (s *socket) Write(b []byte) (int, error) { return s.polled.Write(b) }
 
-// Close ends the connection at once. The descriptor of a detached socket stays until attach: the
-// loop may be using it, and finds the end there.
+// Close ends the connection at once. A detached descriptor stays open until attach, since the loop
+// may be using it. The loop then reads EOF.
 func (s *socket) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The system calls of the loop. None of them waits, so Go's runtime need not know of them. The
-// kernel uses each buffer only during the call, and within its length.
+// The loop's system calls never block, so they bypass Go's scheduler. The kernel uses each buffer
+// only during the call, and within its length.
 
 func receive(fd int, b []byte) (int, error) {
 	return result(unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd),
@@ -20,11 +20,11 @@ func send(fd int, b []byte) (int, error) {
 		unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0))
 }
 
-// readyEvents returns the events that an epoll set has, as far as there is room.
-func readyEvents(set int, room []unix.EpollEvent) []unix.EpollEvent {
-	n, _ := result(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(set),
-		uintptr(unsafe.Pointer(unsafe.SliceData(room))), uintptr(len(room)), 0, 0, 0))
-	return room[:n]
+// readyEvents polls an epoll set without blocking, and returns the filled part of buffer.
+func readyEvents(epollFD int, buffer []unix.EpollEvent) []unix.EpollEvent {
+	n, _ := result(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epollFD),
+		uintptr(unsafe.Pointer(unsafe.SliceData(buffer))), uintptr(len(buffer)), 0, 0, 0))
+	return buffer[:n]
 }
 
 func result(n, _ uintptr, errno unix.Errno) (int, error) {

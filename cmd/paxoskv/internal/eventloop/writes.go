@@ -7,10 +7,9 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// groups has the requests of the loop that go through the log. The bursts of one cycle share a
-// request, as if one client had sent them all. So the log has nothing new, and any build applies
-// it. A burst whose replies may be large stays alone: the limit for replies is per request,
-// and only such a burst can be left unfinished.
+// groups batches the loop's writes for group commit. The bursts of one cycle share a request, as if
+// one client had sent them all, so the log format is unchanged. A burst that may have large replies
+// is submitted alone: the reply limit is per request, and only such a burst can be left unfinished.
 type groups struct {
 	open    *group // takes further bursts
 	encoded []byte // its request
@@ -64,7 +63,7 @@ func (l *Loop) startWrites() {
 	}
 }
 
-// maxSpareGroups is how many groups are kept for their memory.
+// maxSpareGroups is how many groups are kept for reuse.
 const maxSpareGroups = 64
 
 func (l *Loop) endGroup(g *group, result []byte, err error) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Read returns the distinct readings of a password file: its text without the line ends behind it,
-// that without a byte order mark, and that without blanks around it. Editors add marks and blanks
-// unseen, but clients may have been given them. There is at least one reading, and none is empty.
+// Read returns the distinct interpretations of a password file: without trailing newlines, also
+// without a byte order mark, and also without surrounding whitespace. Editors add these invisibly,
+// but clients may have been configured with them. There is at least one, and none is empty.
 func Read(path string) ([]string, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

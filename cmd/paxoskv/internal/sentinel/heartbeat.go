@@ -16,8 +16,8 @@ import (
 // gets a line a second there: "+NODE HEALTH". So it sees what a client would, and an idle cluster
 // writes nothing to its log. Heartbeats are only hints: the log decides who is the primary.
 const (
-	heartbeatPause   = time.Second
-	heartbeatTimeout = 2 * time.Second
+	heartbeatInterval = time.Second
+	heartbeatTimeout  = 2 * time.Second
 )
 
 // health is what a replica can do for clients. It is empty until the first heartbeat.
@@ -41,7 +41,7 @@ func (s *Sentinel) health() health {
 
 // SendHeartbeats answers SENTINEL HEARTBEAT, until the connection or the server ends.
 func (s *Sentinel) SendHeartbeats(c net.Conn) {
-	for ; s.ended.Err() == nil; s.sleep(heartbeatPause) {
+	for ; s.ended.Err() == nil; s.sleep(heartbeatInterval) {
 		_ = c.SetDeadline(time.Now().Add(heartbeatTimeout))
 		if _, err := fmt.Fprintf(c, "+%d %s\r\n", s.Node, s.health()); err != nil {
 			return
@@ -49,14 +49,14 @@ func (s *Sentinel) SendHeartbeats(c net.Conn) {
 	}
 }
 
-// watchPeer notes the health of another replica until the server ends.
+// watchPeer tracks a peer's health until the server stops.
 func (s *Sentinel) watchPeer(node uint16) {
-	for ; s.ended.Err() == nil; s.sleep(heartbeatPause) {
+	for ; s.ended.Err() == nil; s.sleep(heartbeatInterval) {
 		s.setHealth(node, s.readHeartbeats(node))
 	}
 }
 
-// readHeartbeats notes the heartbeats of one connection. It returns the peer's health after that.
+// readHeartbeats records heartbeats until the connection ends, and returns the peer's health then.
 func (s *Sentinel) readHeartbeats(node uint16) health {
 	address, prefix := s.peers.get(node).address, fmt.Sprintf("+%d ", node)
 	last := s.ask(address, "HEARTBEAT", func(line string) bool {
@@ -66,14 +66,14 @@ func (s *Sentinel) readHeartbeats(node uint16) health {
 		}
 		return ok
 	})
-	isOlder := strings.HasPrefix(last, "-") // it has no heartbeats
+	isOlder := strings.HasPrefix(last, "-") // an older version without heartbeats
 	if isOlder && strings.HasPrefix(s.ask(address, "CKQUORUM "+s.Name, nil), "+OK") {
 		return up
 	}
 	return down
 }
 
-// FullDisk returns a peer whose disk is full, or 0. The log cannot carry that question.
+// FullDisk returns a peer whose disk is full, or 0. It asks over TCP, since the log is blocked.
 func (s *Sentinel) FullDisk() (node uint16) {
 	for _, p := range s.peers.known() {
 		if s.ask(p.address, "DISK", nil) == ":1" {
@@ -106,7 +106,7 @@ func (s *Sentinel) dialPeer(address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ended, s.Timeout(heartbeatTimeout))
 	defer cancel()
 	if s.TLS {
-		// It learns nothing secret, and says nothing that is.
+		// No secrets are exchanged, so the certificate is not verified.
 		d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 		return d.DialContext(ctx, "tcp", address)
 	}

@@ -30,14 +30,14 @@ func (s *Sentinel) self() peer {
 	return peer{s.Node, s.RunID, s.Address, s.SentinelAddress, s.ReadOnlyAddress, s.health()}
 }
 
-// HasHost reports whether this replica knows an address that it can tell the others.
+// HasHost reports whether this replica has an address to advertise.
 func (s *Sentinel) HasHost() bool {
 	host, _, _ := net.SplitHostPort(s.Address)
 	return host != ""
 }
 
-// Hellos returns the messages that announce this replica's addresses to Hear of the others. With
-// asks, they also request theirs.
+// Hellos returns the messages that announce this replica's addresses. Peers pass them to Hear. With
+// asks, they also request the peers' addresses.
 func (s *Sentinel) Hellos(asks bool) []string {
 	if !s.HasHost() {
 		return nil
@@ -51,13 +51,13 @@ func (s *Sentinel) Hellos(asks bool) []string {
 		fmt.Sprintf("ports %d %s %q %q", s.Node, s.RunID, s.SentinelAddress, s.ReadOnlyAddress)}
 }
 
-// What is beyond these is ignored.
+// Longer hellos and further peers are ignored.
 const (
 	maxHello = 1024
 	MaxPeers = 256
 )
 
-// Hear takes one of the Hellos of a replica, and reports whether it asks for ours.
+// Hear handles a peer's hello, and reports whether it requests ours.
 func (s *Sentinel) Hear(hello string) (asks bool) {
 	if len(hello) > maxHello {
 		return false

@@ -12,16 +12,16 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// primary knows which replica this one names as the master: see store.Primary.
+// primary tracks which replica this one advertises as the master: see store.Primary.
 type primary struct {
 	changed chan struct{} // there may be a reason to claim, or a new peer
-	settled chan struct{} // closed once a replica is named
+	settled chan struct{} // closed once a master is advertised
 
 	mu      sync.Mutex
 	agreed  store.Primary // as of the latest claim that this replica has applied
-	ends    time.Time     // of its grace, by this machine's clock
-	node    uint16        // of the replica that is named
-	address string        // of that one; "": none is yet
+	ends    time.Time     // end of its grace period, by the local clock
+	node    uint16        // the advertised master
+	address string        // its address; "" until there is one
 	down    bool          // this replica has no quorum, and finds no primary
 }
 
@@ -38,7 +38,7 @@ func (p *primary) get() (agreed store.Primary, ends time.Time) {
 	return p.agreed, p.ends
 }
 
-// Claimed takes the outcome of a claim. It runs within a request.
+// Claimed records the outcome of a claim to be the master. It runs under the store's lock.
 func (s *Sentinel) Claimed(agreed store.Primary, left time.Duration) {
 	if s.Alone {
 		return
@@ -49,7 +49,7 @@ func (s *Sentinel) Claimed(agreed store.Primary, left time.Duration) {
 	s.ChoosePrimary()
 }
 
-// The pause after a claim. It doubles while claims have no effect, which is so below level 1.
+// Delays after a claim. They back off while claims have no effect, as below feature level 1.
 const (
 	minClaimPause    = 20 * time.Millisecond
 	maxClaimPause    = 30 * time.Second
@@ -59,7 +59,7 @@ const (
 // settleTimeout is how long clients wait for the log to name a primary after the start.
 const settleTimeout = 1400 * time.Millisecond
 
-// Run watches the peers, and claims whenever there is a reason, until the server ends.
+// Run monitors the peers and claims the master role when needed, until the server stops.
 func (s *Sentinel) Run() {
 	if s.Alone || !s.HasHost() {
 		s.settle()
@@ -82,7 +82,7 @@ func (s *Sentinel) Run() {
 		case agreed.Node != s.Node && time.Now().Before(ends):
 			later = time.After(time.Until(ends) + minClaimPause)
 		default:
-			// The next round sees what became of it.
+			// The next iteration sees the outcome.
 			err := s.Submit(store.Claim(agreed.Epoch, s.Node, s.Address))
 			if err != nil {
 				s.sleep(failedClaimPause)
@@ -115,7 +115,7 @@ func (s *Sentinel) wantsClaim(agreed store.Primary) bool {
 	return s.peers.get(agreed.Node).health == down
 }
 
-// settle ends the wait for a primary after the start: it names the last known one, or this replica.
+// settle ends the wait for a primary at startup. It advertises the last known one, or this replica.
 func (s *Sentinel) settle() {
 	p := &s.primary
 	p.mu.Lock()
@@ -126,9 +126,9 @@ func (s *Sentinel) settle() {
 	s.ChoosePrimary()
 }
 
-// ChoosePrimary names a replica after anything has changed. With a quorum it is the agreed one, or
-// this one while older replicas keep the cluster from agreeing. Without a quorum the log may be
-// out of date here, and heartbeats tell.
+// ChoosePrimary recomputes the advertised master. With a quorum it is the agreed one, or this
+// replica while older versions prevent agreement. Without a quorum the local log may be stale, so
+// heartbeats decide.
 func (s *Sentinel) ChoosePrimary() {
 	p := &s.primary
 	defer p.wake()
@@ -153,13 +153,14 @@ func (s *Sentinel) ChoosePrimary() {
 		}
 		deposed := agrees && p.address != "" && p.node == s.Node
 		s.name(best.node, best.address)
-		if p.down = false; deposed {
+		p.down = false
+		if deposed {
 			s.Deposed()
 		}
 	}
 }
 
-// name names a replica, and tells subscribers of a change. The caller holds primary.mu.
+// name advertises a master, and notifies subscribers of a change. The caller holds primary.mu.
 func (s *Sentinel) name(node uint16, address string) {
 	p := &s.primary
 	before := p.address
@@ -186,8 +187,9 @@ func (s *Sentinel) named() (named peer, epoch uint64) {
 	if p.node != s.Node {
 		named = s.peers.get(p.node)
 	}
-	// A master that only this replica misses is not down.
-	if named.address, named.health = p.address, up; p.down {
+	// The master is not reported down just because this replica cannot reach it.
+	named.address, named.health = p.address, up
+	if p.down {
 		named.health = down
 	}
 	return named, p.agreed.Epoch
@@ -199,7 +201,7 @@ func spaced(address string) string {
 	return host + " " + port
 }
 
-// HandOver has all replicas name another one as the master, if they name this one.
+// HandOver transfers the master role to another replica, if this one has it.
 func (s *Sentinel) HandOver(ctx context.Context) {
 	successor := func() (peer, bool) {
 		all := s.peers.known()

@@ -26,7 +26,7 @@ type Config struct {
 	Timeout  func(time.Duration) time.Duration // extends a timeout on a slow path
 	Submit   func(*store.Request) error
 	Switched func(message []byte) // publishes +switch-master
-	Deposed  func()               // this master was cut off, and has been replaced
+	Deposed  func()               // this master was partitioned, and has been replaced
 }
 
 // Sentinel knows the replicas and their primary. It is safe for concurrent use.

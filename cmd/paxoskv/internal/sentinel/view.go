@@ -16,13 +16,13 @@ type View struct {
 	*Sentinel
 	Out       *store.Replies
 	Local     net.Addr // that the client has connected to
-	Dedicated bool     // that is the port of SentinelAddress
+	Dedicated bool     // Local is the Sentinel-only port
 }
 
 // split returns the host and port by which this client reaches an address.
 func (v View) split(address string) (host, port string) {
 	host, port, _ = net.SplitHostPort(address)
-	if host == "" { // this replica listens on all addresses: on the one that the client knows
+	if host == "" { // a wildcard listener: use the address that the client connected to
 		host, _, _ = net.SplitHostPort(v.Local.String())
 	}
 	return host, port
@@ -38,7 +38,8 @@ func (v View) PrimaryAddress() (host, port string) {
 func (v View) readOnlyPeers() (all []peer) {
 	named, _ := v.named()
 	for _, p := range append(v.peers.known(), v.self()) {
-		if p.address = p.readOnly; p.address != "" && p.node != named.node {
+		p.address = p.readOnly
+		if p.address != "" && p.node != named.node {
 			all = append(all, p)
 		}
 	}
@@ -91,8 +92,8 @@ func (v View) DescribeSentinels() {
 	}
 }
 
-// describeInstance writes what a Sentinel says of a server. Predis finds the first five fields by
-// their places.
+// describeInstance writes Sentinel's description of a server. Predis reads the first five fields by
+// position.
 func (v View) describeInstance(name string, p peer, flags string, more ...string) {
 	if p.health == down {
 		flags = "s_down," + flags
@@ -105,7 +106,7 @@ func (v View) describeInstance(name string, p peer, flags string, more ...string
 		"down-after-milliseconds", strconv.FormatInt(store.Grace.Milliseconds(), 10)}, more...)...)
 }
 
-// CheckQuorum answers SENTINEL CKQUORUM of a replica that has one.
+// CheckQuorum answers SENTINEL CKQUORUM when there is a quorum.
 func (v View) CheckQuorum() {
 	others := slices.DeleteFunc(v.peers.known(), func(p peer) bool { return p.health == down })
 	v.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover "+

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The reference computes with math/big, to so many bits. Reducing 2^1023 by π takes more.
+// Precision of the math/big reference, in bits. Reducing 2^1023 by π takes more.
 const (
 	precision   = 200
 	piPrecision = 1400

@@ -15,7 +15,7 @@ var (
 	cosSeries = newSeries(12, func(i int) (int, int) { return -1, 2 * i * (2*i - 1) })
 )
 
-// twoOverPi is 2/π in binary. The point is behind the first word.
+// twoOverPi is 2/π in binary. The binary point follows the first word.
 var twoOverPi = [...]uint64{
 	0x0000000000000000, 0xa2f9836e4e441529, 0xfc2757d1f534ddc0, 0xdb6295993c439041,
 	0xfe5163abdebbc561, 0xb7246e3a424dd2e0, 0x06492eea09d1921c, 0xfe1deb1cb129a73e,

@@ -43,7 +43,7 @@ func tableConcat(c Call) []Value {
 	return c.one(b.String())
 }
 
-// nativeCallSteps is the price of a call by a native function. If it calls another native one, no
+// nativeCallSteps is the cost of a call by a native function. If it calls another native one, no
 // statement pays for that.
 const nativeCallSteps = 4
 
@@ -128,14 +128,14 @@ func tableRemove(c Call) []Value {
 
 func tableMaxn(c Call) []Value {
 	t := c.table(1)
-	most := float64(t.Len())
+	highest := float64(t.Len())
 	c.Spend(len(t.pairs) / 4)
 	for _, p := range t.pairs {
 		if n, ok := p.key.(float64); ok && p.value != nil {
-			most = math.Max(most, n)
+			highest = math.Max(highest, n)
 		}
 	}
-	return c.one(number(most))
+	return c.one(number(highest))
 }
 
 func tableSort(c Call) []Value {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Other than in Redis XADD, XCLAIM and XAUTOCLAIM are not Fast: nothing in their arguments bounds
-// how many entries the first trims, or how large those of the others are.
+// Unlike in Redis, XADD, XCLAIM and XAUTOCLAIM are not Fast: their arguments bound neither the
+// number of entries trimmed nor the size of those claimed.
 var streamCommands = []Command{
 	{"xack", -4, Writes | Fast, 1, 1, 1, acknowledgeEntries},
 	{"xadd", -5, Writes | MayGrow, 1, 1, 1, addEntry},
@@ -33,7 +33,7 @@ func isWord(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }
 
-// newID is the id that XADD is asked for: "*", "ms-*" or a whole one.
+// newID is the ID argument of XADD: "*", "ms-*" or explicit.
 type newID struct {
 	streamID
 	hasMs, hasSeq bool
@@ -52,8 +52,8 @@ func parseNewID(arg []byte) (id newID, err error) {
 	return id, err
 }
 
-// after returns the id for a stream with a last id. An id that the stream chooses never runs back,
-// even if now does.
+// after resolves the ID for a stream whose last ID is last. Generated IDs increase even if the
+// clock goes backwards.
 func (id newID) after(last streamID, now int64) (streamID, error) {
 	if !id.hasMs {
 		id.ms = uint64(max(now, 0))
@@ -75,7 +75,8 @@ func (id newID) after(last streamID, now int64) (streamID, error) {
 func parseAdd(args [][]byte) (t trimming, mayMake bool, id newID, fields [][]byte, err error) {
 	for mayMake = true; len(args) > 0; {
 		var taken int
-		if taken, err = t.parse(args); err != nil {
+		taken, err = t.parse(args)
+		if err != nil {
 			return
 		}
 		if taken == 0 && isWord(args[0], "nomkstream") {
@@ -116,7 +117,7 @@ func addEntry(c *call) error {
 		c.out.Null()
 		return err
 	}
-	id, err := wanted.after(s.lastID, c.wall()) // which a new stream never refuses
+	id, err := wanted.after(s.lastID, c.wall()) // never fails for a new stream
 	if err != nil {
 		c.unchanged()
 		return err
@@ -219,7 +220,7 @@ func (r *Replies) entry(e streamEntry) {
 	}
 }
 
-// insert puts the beginning of an array or a map, up to 80 bytes, before its n replies at start.
+// insert inserts an array or map header of up to 80 bytes before the n replies at start.
 func (r *Replies) insert(start int, begin func(*Replies, int), n int) {
 	end := len(r.Buffer)
 	begin(r, n)
@@ -234,11 +235,13 @@ func setLastID(c *call) error {
 	for rest := c.args[3:]; len(rest) > 0 && err == nil; rest = rest[2:] {
 		switch {
 		case len(rest) > 1 && isWord(rest[0], "entriesadded"):
-			if added, err = parseInt(rest[1]); added < 0 {
+			added, err = parseInt(rest[1])
+			if added < 0 {
 				err = errors.New("ERR entries_added must be positive")
 			}
 		case len(rest) > 1 && isWord(rest[0], "maxdeletedid"):
-			if maxDeleted, err = parseID(rest[1]); err == nil && id.less(maxDeleted) {
+			maxDeleted, err = parseID(rest[1])
+			if err == nil && id.less(maxDeleted) {
 				err = errors.New("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
 			}
 		default:
@@ -258,7 +261,8 @@ func setLastID(c *call) error {
 		return errors.New("ERR The entries_added specified in XSETID is smaller than the target stream length")
 	}
 	s = c.editQuietly(c.args[1])
-	if s.lastID = id; added != unknownCount {
+	s.lastID = id
+	if added != unknownCount {
 		s.added = added
 	}
 	if maxDeleted != (streamID{}) {
@@ -269,7 +273,7 @@ func setLastID(c *call) error {
 	return nil
 }
 
-// findStream is find for a stream that has to be there.
+// findStream is like find, but a missing key is an error.
 func findStream(c *call, key []byte) (*stream, error) {
 	s, err := find[*stream](c, key)
 	if s == nil && err == nil {
@@ -278,9 +282,9 @@ func findStream(c *call, key []byte) (*stream, error) {
 	return s, err
 }
 
-// editQuietly returns a stream that is there, for a change of anything but its entries. As in
-// Redis, WATCH does not notice: a client may watch a stream, read as a group, and then acknowledge.
-// A command that changes its size calls recount.
+// editQuietly returns an existing stream for changing anything but its entries. As in Redis, this
+// does not trigger WATCH, so a client may watch a stream, read as a group and then acknowledge.
+// Call recount if the size changes.
 func (c *call) editQuietly(key []byte) *stream {
 	s, _ := edit[*stream](c, key, nil)
 	c.unchanged()

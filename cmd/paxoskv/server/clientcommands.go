@@ -19,10 +19,10 @@ var clientCommands = []command{
 		return nil
 	}),
 	row("client|getname", 2, 0, func(c *conn, _ [][]byte) error {
-		if c.shown.name == "" {
+		if c.info.name == "" {
 			c.out.Null()
 		} else {
-			c.out.Text(c.shown.name)
+			c.out.Text(c.info.name)
 		}
 		return nil
 	}),
@@ -30,23 +30,23 @@ var clientCommands = []command{
 		if err := checkName(args[2]); err != nil {
 			return err
 		}
-		c.shown.setName(string(args[2]))
+		c.info.setName(string(args[2]))
 		return c.replyOK()
 	}),
 	row("client|setinfo", 4, 0, setInfo),
 	row("client|info", 2, 0, func(c *conn, _ [][]byte) error {
-		c.show()
+		c.updateInfo()
 		c.out.Verbatim(c.String() + "\n")
 		return nil
 	}),
-	everywhere("client|list", -2, writeClients),
-	everywhere("client|kill", -3, writeKilled),
+	clusterWide("client|list", -2, writeClients),
+	clusterWide("client|kill", -3, writeKilled),
 	row("client|reply", 3, 0, setReply),
-	everywhere("client|unblock", -3, func(out *store.Replies, _ [][]byte, answers [][]string) {
+	clusterWide("client|unblock", -3, func(out *store.Replies, _ [][]byte, answers [][]string) {
 		out.Int(sums(answers)[0])
 	}),
-	everywhere("client|pause", -3, writeOK),
-	everywhere("client|unpause", 2, writeOK),
+	clusterWide("client|pause", -3, writeOK),
+	clusterWide("client|unpause", 2, writeOK),
 	row("client|no-evict", 3, 0, func(c *conn, args [][]byte) error {
 		if w := word(args[2]); w != "on" && w != "off" {
 			return errSyntax
@@ -64,21 +64,21 @@ func setInfo(c *conn, args [][]byte) error {
 		return redisError("ERR " + word(args[2]) +
 			" cannot contain spaces, newlines or special characters.")
 	}
-	c.shown.mu.Lock()
-	defer c.shown.mu.Unlock()
-	c.shown.library[at] = string(args[3])
+	c.info.mu.Lock()
+	defer c.info.mu.Unlock()
+	c.info.library[at] = string(args[3])
 	return c.replyOK()
 }
 
-// filter says whether a connection is meant by CLIENT LIST or CLIENT KILL.
+// filter selects connections for CLIENT LIST and CLIENT KILL.
 type filter func(c *conn) bool
 
 func byKind(kind string) (filter, error) {
 	switch kind {
 	case "normal", "pubsub", "master", "replica", "slave":
 		return func(c *conn) bool {
-			c.shown.mu.Lock()
-			defer c.shown.mu.Unlock()
+			c.info.mu.Lock()
+			defer c.info.mu.Unlock()
 			return c.kind() == kind
 		}, nil
 	}
@@ -92,7 +92,8 @@ func listHere(s *Server, asker *conn, args [][]byte) (lines []string, err error)
 	switch {
 	case len(args) == 2:
 	case len(args) == 4 && word(args[2]) == "type":
-		if chosen, err = byKind(word(args[3])); err != nil {
+		chosen, err = byKind(word(args[3]))
+		if err != nil {
 			return nil, err
 		}
 	case len(args) > 3 && word(args[2]) == "id":
@@ -109,17 +110,17 @@ func listHere(s *Server, asker *conn, args [][]byte) (lines []string, err error)
 		return nil, errSyntax
 	}
 	if asker != nil {
-		asker.show()
+		asker.updateInfo()
 	}
 	for _, c := range s.clients.list() {
-		if chosen(c) { // CLIENT INFO lacks the replica: go-redis takes no unknown field there
+		if chosen(c) { // replica= is not in CLIENT INFO: go-redis rejects unknown fields there
 			lines = append(lines, fmt.Sprintf("%v replica=%d\n", c, s.Node))
 		}
 	}
 	return lines, nil
 }
 
-// writeClients writes the lines by id. Each begins with it.
+// writeClients writes the lines sorted by their leading client ID.
 func writeClients(out *store.Replies, _ [][]byte, answers [][]string) {
 	lines := slices.Concat(answers...)
 	slices.SortFunc(lines, func(a, b string) int {
@@ -152,7 +153,8 @@ func killHere(s *Server, asker *conn, args [][]byte) ([]string, error) {
 			f = func(c *conn) bool { return c.LocalAddr().String() == value }
 		case "type":
 			var err error
-			if f, err = byKind(word(args[i+1])); err != nil {
+			f, err = byKind(word(args[i+1]))
+			if err != nil {
 				return nil, err
 			}
 		case "user":
@@ -177,7 +179,7 @@ func killHere(s *Server, asker *conn, args [][]byte) ([]string, error) {
 		switch {
 		case other == asker && skipMe || slices.ContainsFunc(filters, spares):
 			continue
-		case other == asker: // it gets its reply before
+		case other == asker: // close it after the reply
 			asker.closing = true
 		default:
 			other.Conn.Close()
@@ -201,12 +203,12 @@ func writeKilled(out *store.Replies, args [][]byte, answers [][]string) {
 func setReply(c *conn, args [][]byte) error {
 	switch word(args[2]) {
 	case "on":
-		c.mute = talks
+		c.mute = replyOn
 		c.out.Simple("OK")
 	case "off":
-		c.mute = silent
+		c.mute = replyOff
 	case "skip":
-		if c.mute != silent {
+		if c.mute != replyOff {
 			c.mute = skipsNext
 		}
 	default:
@@ -215,11 +217,11 @@ func setReply(c *conn, args [][]byte) error {
 	return nil
 }
 
-// pause makes commands wait: see CLIENT PAUSE.
+// pause is the state of CLIENT PAUSE.
 type pause struct {
 	until      time.Time
 	onlyWrites bool
-	over       chan struct{} // closed when there is another pause, or none
+	over       chan struct{} // closed when the pause is replaced or lifted
 }
 
 func pauseHere(s *Server, _ *conn, args [][]byte) ([]string, error) {
@@ -254,7 +256,7 @@ func (s *Server) setPause(p *pause) {
 	}
 }
 
-// waitForPause returns when clients may go on.
+// waitForPause blocks while CLIENT PAUSE applies to the request.
 func (s *Server) waitForPause(writes bool) {
 	for {
 		p := s.pause.Load()

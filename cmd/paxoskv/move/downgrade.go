@@ -10,8 +10,8 @@ import (
 //go:embed references.lua
 var referencesScript string
 
-// downgrade returns commands of Redis 7.0 with the effect of a write of Redis 8 or Valkey 9, or the
-// write itself. A server passes on only writes that had an effect, so their conditions can go.
+// downgrade translates a write of Redis 8 or Valkey 9 into Redis 7.0 commands, and returns other
+// writes unchanged. Only effective writes are replicated, so conditions can be dropped.
 func downgrade(args []string) (commands [][]string) {
 	if len(args) < 4 {
 		return [][]string{args}
@@ -44,8 +44,8 @@ func downgrade(args []string) (commands [][]string) {
 	return commands
 }
 
-// counted finds a word, a count and so many items of some width. The other arguments are options.
-// It returns nil if they are malformed.
+// counted finds a keyword followed by a count and that many items of width arguments. The other
+// arguments are options. It returns nil if they are malformed.
 func counted(args []string, word string, width int) (items, options []string) {
 	at := slices.IndexFunc(args, func(arg string) bool { return strings.EqualFold(arg, word) })
 	if at < 0 || at+2 > len(args) {
@@ -76,8 +76,8 @@ func deleteEntries(args []string, group string, rest []string) [][]string {
 		append([]string{"EVAL", referencesScript, "1", args[1], policy, args[0], group}, ids...)}
 }
 
-// trim translates XADD and XTRIM. It drops LIMIT: a server passes on "~" as "=" with the result of
-// its trim, and leaves LIMIT, which only a replica takes then.
+// trim translates XADD and XTRIM. A server replicates "~" as "=" with the resulting bound but keeps
+// LIMIT, a combination that only replicas accept. So trim drops LIMIT.
 func trim(args []string) (commands [][]string) {
 	head, rest, policy := args[:2:2], args[2:], "KEEPREF"
 	var bound []string

@@ -14,7 +14,7 @@ import (
 
 // What Redis replies to all forms of the commands is compared by tools/kvcheck.
 
-// Ids are those of the clock of the client's replica, unless they would run back.
+// IDs follow the clock of the client's replica, but never decrease.
 func TestStreamIDs(t *testing.T) {
 	c := newClient(t)
 	for _, step := range []struct {
@@ -104,7 +104,7 @@ func TestManyLargeEntries(t *testing.T) {
 	c.do("XADD s 1 a " + strings.Repeat("x", 1000))
 	c.do("XGROUP CREATE s g 0")
 	c.do("XREADGROUP GROUP g c STREAMS s >")
-	c.mostReplies = 2000
+	c.maxReplies = 2000
 	keys, ids := strings.Repeat(" s", 100), strings.Repeat(" 0", 100)
 	for _, line := range []string{"XREAD STREAMS" + keys + ids,
 		"XREADGROUP GROUP g c STREAMS" + keys + ids, "XCLAIM s g c 0" + strings.Repeat(" 1", 100)} {
@@ -114,7 +114,7 @@ func TestManyLargeEntries(t *testing.T) {
 	}
 }
 
-// A replica that takes the state of another one may have got what its clients wait for.
+// Installing a snapshot wakes blocked clients, since it may contain their data.
 func TestRestoreWakes(t *testing.T) {
 	c, woken := newClient(t), 0
 	c.AllReady = func(int) { woken++ }
@@ -169,7 +169,8 @@ func TestLongStream(t *testing.T) {
 	const entries = 1_000_000
 	var long *client
 	_, kept := heapOf(func() { long = withStream(t, entries) })
-	if t.Logf("the stream takes %d bytes", kept); kept > 22*entries*3/2 {
+	t.Logf("the stream takes %d bytes", kept)
+	if kept > 22*entries*3/2 {
 		t.Error("that is more than 1.5 times the 22 bytes that Redis 7.0.15 takes for an entry")
 	}
 	var copied [2]int64
@@ -222,7 +223,7 @@ func BenchmarkStream(b *testing.B) {
 }
 
 func TestNamesAreBounded(t *testing.T) {
-	c, name := newClient(t), strings.Repeat("n", longestName+1)
+	c, name := newClient(t), strings.Repeat("n", maxNameLen+1)
 	c.do("XADD s 1-1 f v")
 	c.expect("XGROUP CREATE s g 0 => +OK \n XGROUP CREATECONSUMER s g " + name[1:] + " => :1")
 	for _, form := range []string{"XGROUP CREATE s %s 0", "XGROUP CREATECONSUMER s g %s",

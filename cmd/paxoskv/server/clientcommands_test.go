@@ -64,18 +64,19 @@ func TestClientInfo(t *testing.T) {
 // Clients write all of a command before they read. The error for one that is too large arrives.
 func TestTooLarge(t *testing.T) {
 	c := start(t, nil).dial(0)
-	value := strings.Repeat("x", largestFrame)
+	value := strings.Repeat("x", maxFrame)
 	send := func(length int) {
 		t.Helper()
 		c.send(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d", length))
 		c.send(value)
 	}
 	c.expect("MULTI => +OK\nSET b 1 => +QUEUED")
-	if send(len(value)); c.reply() != "-"+errTooLarge.Error() {
+	send(len(value))
+	if c.reply() != "-"+errTooLarge.Error() {
 		t.Error("the command is not refused")
 	}
 	c.expect("EXEC => -EXECABORT…\nEXISTS a b => :0")
-	send(largestDropped + 1)
+	send(maxDroppedLen + 1)
 	if got := c.reply(); !strings.HasPrefix(got, "-ERR Protocol error: invalid bulk length") ||
 		c.reply() != "closed" {
 		t.Errorf("beyond the limit of Redis: %s", got)

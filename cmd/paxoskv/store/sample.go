@@ -6,35 +6,37 @@ import (
 	"strings"
 )
 
-// draw is how many random elements a command asks for.
-type draw struct {
-	single bool  // one, as a reply of its own
-	count  int64 // if it is negative, an element may come again
+// sample describes the random elements that a command asks for.
+type sample struct {
+	single bool  // one element, not wrapped in an array
+	count  int64 // if negative, elements may repeat
 	paired bool  // each comes with its value or score
 }
 
-// mostRepeats bounds how many elements a reply has if they may come again. Without this, a few
-// bytes could ask for any amount of memory.
-const mostRepeats = 1 << 20
+// maxRepeats bounds a sample with repetitions. Otherwise a tiny request could allocate any amount
+// of memory.
+const maxRepeats = 1 << 20
 
 var errRange = errors.New("ERR value is out of range")
 
-// parseDraw reads the arguments behind the key: a count and an option, if it has a name.
-func parseDraw(args [][]byte, option string) (d draw, err error) {
+// parseSample parses the arguments after the key: a count, and option if that is not empty.
+func parseSample(args [][]byte, option string) (d sample, err error) {
 	switch {
 	case len(args) == 0:
-		return draw{single: true, count: 1}, nil
+		return sample{single: true, count: 1}, nil
 	case option == "" && len(args) > 1:
 		return d, errSyntax
 	}
-	if d.count, err = parseInt(args[0]); err != nil {
+	d.count, err = parseInt(args[0])
+	if err != nil {
 		return d, err
 	}
 	if d.count == math.MinInt64 {
 		return d, errors.New("ERR value is out of range, " +
 			"value must between -9223372036854775807 and 9223372036854775807")
 	}
-	if d.paired = len(args) > 1; d.paired {
+	d.paired = len(args) > 1
+	if d.paired {
 		if len(args) > 2 || !strings.EqualFold(string(args[1]), option) {
 			return d, errSyntax
 		}
@@ -42,14 +44,14 @@ func parseDraw(args [][]byte, option string) (d draw, err error) {
 			return d, errRange
 		}
 	}
-	if d.count < -mostRepeats {
+	if d.count < -maxRepeats {
 		return d, errRange
 	}
 	return d, nil
 }
 
-// draw returns the places of random elements among length ones.
-func (c *call) draw(d draw, length int) []int {
+// sample returns random indexes below length.
+func (c *call) sample(d sample, length int) []int {
 	if length == 0 {
 		return nil
 	}
@@ -61,7 +63,7 @@ func (c *call) draw(d draw, length int) []int {
 		}
 		return places
 	}
-	// Each round adds one of the places up to last. If that is taken, last itself is free.
+	// Floyd's algorithm: pick an index up to last, or last itself if that index is taken.
 	count := int(min(d.count, int64(length)))
 	c.spend(count*(keySteps+findSteps(length, 0)), count*argBytes)
 	places, taken := make([]int, 0, count), make(map[int]bool, count)
@@ -76,10 +78,10 @@ func (c *call) draw(d draw, length int) []int {
 	return places
 }
 
-// replyDrawn writes random items of a dict. Without any, the reply to a request for a single one is
-// null. If they are paired, write writes a value, which takes size bytes at least.
-func replyDrawn[V any](c *call, d draw, items dict[V], write func(V), size func(V) int) {
-	places, bytes := c.draw(d, items.len()), 0
+// replySample writes random items of a dict, or null for a single item of an empty one. For paired
+// samples, write writes a value, and size is a lower bound on its bytes.
+func replySample[V any](c *call, d sample, items dict[V], write func(V), size func(V) int) {
+	places, bytes := c.sample(d, items.len()), 0
 	for i := 0; d.count < 0 && i < len(places); i++ {
 		name, value := items.at(places[i])
 		bytes += len(name)

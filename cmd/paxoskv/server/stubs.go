@@ -2,24 +2,24 @@ package server
 
 import "wirepaxos/cmd/paxoskv/store"
 
-// noCluster is what a Redis without cluster mode says. Clients ask to find out.
+// noCluster is Redis's error when cluster mode is off. Clients use it to detect the mode.
 const noCluster = "This instance has cluster support disabled"
 
-// otherCommands answer what tools ask, and say why the rest is not there.
-var otherCommands = []command{
+// stubCommands give monitoring tools empty replies, and explain unsupported commands.
+var stubCommands = []command{
 	refusal("config|rewrite", 2, 0, "The server is running without a config file"),
 	refusal("cluster", -2, 0, noCluster),
 	refusal("asking", 1, 0, noCluster),
 	row("latency", -2, parent, nil),
-	row("latency|latest", 2, 0, say(noneOfMany)),
-	row("latency|history", 3, 0, say(noneOfMany)),
+	row("latency|latest", 2, 0, say(emptyArray)),
+	row("latency|history", 3, 0, say(emptyArray)),
 	row("latency|reset", -2, 0, say(zero)),
 	row("slowlog", -2, parent, nil),
-	row("slowlog|get", -2, 0, say(noneOfMany)),
+	row("slowlog|get", -2, 0, say(emptyArray)),
 	row("slowlog|len", 2, 0, say(zero)),
 	row("slowlog|reset", 2, 0, say(ok)),
 	row("module", -2, parent, nil),
-	row("module|list", 2, 0, say(noneOfMany)),
+	row("module|list", 2, 0, say(emptyArray)),
 	row("acl", -2, parent, nil),
 	row("acl|whoami", 2, 0, say(func(out *store.Replies) { out.Text("default") })),
 	refusal("debug", -2, 0, "DEBUG is not allowed: it could make replicas differ"),
@@ -38,5 +38,5 @@ const (
 	noSave      = "replicas save their state by themselves"
 )
 
-func noneOfMany(out *store.Replies) { out.Array(0) }
+func emptyArray(out *store.Replies) { out.Array(0) }
 func zero(out *store.Replies)       { out.Int(0) }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// redisVersion is the version whose commands the store has. Clients choose theirs by it.
+// redisVersion is the Redis version that the store implements. Clients select features by it.
 const redisVersion = "7.0.15"
 
 var connectionCommands = []command{
@@ -37,9 +37,9 @@ var connectionCommands = []command{
 		c.out.Text(strconv.Itoa(now.Nanosecond() / 1000))
 		return nil
 	}),
-	// A browser sends these if a page wants to attack a server on the reader's machine.
-	row("post", -1, attacks, nil),
-	row("host:", -1, attacks, nil),
+	// HTTP lines, as a browser sends them in a cross-protocol attack on a local server.
+	row("post", -1, crossProtocol, nil),
+	row("host:", -1, crossProtocol, nil),
 }
 
 var (
@@ -48,22 +48,22 @@ var (
 )
 
 func ping(c *conn, args [][]byte) error {
-	stall, hasKeys := c.stalled(), !c.isSentinel()
+	stall, hasKeys := c.server.stalled(), !c.isSentinel()
 	switch {
 	case len(args) > 2:
 		return errors.New("ERR wrong number of arguments for 'ping' command")
-	case hasKeys && stall != nil: // also after a start: LOADING would promise that it ends
+	case hasKeys && stall != nil: // even at startup, where LOADING would imply progress
 		return fmt.Errorf("BUSY %w", stall)
-	case hasKeys && c.loading():
+	case hasKeys && c.server.loading():
 		return errDown{errLoading}
 	case c.out.Protocol == 2 && c.subscribed() > 0:
 		c.out.Array(2)
 		c.out.Text("pong")
 		c.out.Bulk(bytes.Join(args[1:], nil))
-	case hasKeys && c.replica != nil && c.replica.Refusal() != nil:
-		// A lost quorum is no such error: clients that begin with PING can still ask SENTINEL, and
-		// read after READONLY.
-		return errDown{c.replica.Refusal()}
+	case hasKeys && c.server.replica != nil && c.server.replica.Refusal() != nil:
+		// PING succeeds if only the quorum is lost, so that clients that start with PING can still
+		// use SENTINEL and READONLY.
+		return errDown{c.server.replica.Refusal()}
 	case len(args) == 2:
 		c.out.Bulk(args[1])
 	default:
@@ -77,8 +77,8 @@ func (c *conn) setStale(yes bool) error {
 	return c.replyOK()
 }
 
-// wait tells how many other replicas have the client's writes. Every answered write is on a quorum.
-// No more than that is known, however long the client would wait.
+// wait reports how many other replicas have the client's writes. Every acknowledged write is on a
+// quorum, and waiting longer would reveal nothing more.
 func wait(c *conn, args [][]byte) error {
 	if _, err := strconv.ParseInt(string(args[1]), 10, 64); err != nil {
 		return errNotInteger
@@ -89,7 +89,7 @@ func wait(c *conn, args [][]byte) error {
 	case timeout < 0:
 		return errors.New("ERR timeout is negative")
 	}
-	c.out.Int(int64(c.quorumSize() - 1))
+	c.out.Int(int64(c.server.quorumSize() - 1))
 	return nil
 }
 
@@ -97,7 +97,7 @@ func auth(c *conn, args [][]byte) error {
 	switch {
 	case len(args) > 3:
 		return errSyntax
-	case len(args) == 2 && c.Password == "":
+	case len(args) == 2 && c.server.Password == "":
 		return errors.New("ERR AUTH <password> called without any password configured for the " +
 			"default user. Are you sure your configuration is correct?")
 	}
@@ -112,14 +112,15 @@ func auth(c *conn, args [][]byte) error {
 }
 
 func (c *conn) authenticate(user string, password []byte) error {
-	right := c.Password == "" || subtle.ConstantTimeCompare(password, []byte(c.Password)) == 1
-	for _, other := range c.otherPasswords {
+	right := c.server.Password == "" ||
+		subtle.ConstantTimeCompare(password, []byte(c.server.Password)) == 1
+	for _, other := range c.server.otherPasswords {
 		right = subtle.ConstantTimeCompare(password, []byte(other)) == 1 || right
 	}
 	if user != "default" || !right {
 		return redisError("WRONGPASS invalid username-password pair or user is disabled.")
 	}
-	c.trust(true)
+	c.setAuthenticated(true)
 	return nil
 }
 
@@ -154,13 +155,13 @@ func hello(c *conn, args [][]byte) error {
 			return err
 		}
 	}
-	if !c.trusted {
+	if !c.authenticated {
 		return errors.New("NOAUTH HELLO must be called with the client already authenticated, " +
 			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the " +
 			"client and select the RESP protocol version at the same time")
 	}
 	if name != nil {
-		c.shown.setName(string(name[0]))
+		c.info.setName(string(name[0]))
 	}
 	c.setProtocol(protocol)
 	out := &c.out
@@ -182,14 +183,14 @@ func hello(c *conn, args [][]byte) error {
 	return nil
 }
 
-// reset makes the connection what it was at first.
+// reset restores the connection's initial state.
 func reset(c *conn, _ [][]byte) error {
 	c.hub.leave(c)
 	c.transaction, c.watches = nil, nil
-	c.database, c.stale, c.mute = 0, false, talks
+	c.database, c.stale, c.mute = 0, false, replyOn
 	c.setProtocol(2)
-	c.shown.setName("")
-	c.trust(c.Password == "")
+	c.info.setName("")
+	c.setAuthenticated(c.server.Password == "")
 	c.out.Simple("RESET")
 	return nil
 }

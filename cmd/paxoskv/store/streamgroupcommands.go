@@ -28,7 +28,8 @@ func (c *call) parseGroupOptions(mayMake bool) (makes bool, read int64, err erro
 			makes = true
 		case len(rest) > 1 && isWord(rest[0], "entriesread"):
 			rest = rest[1:]
-			if read, err = parseInt(rest[0]); read < unknownCount {
+			read, err = parseInt(rest[0])
+			if read < unknownCount {
 				err = errors.New("ERR value for ENTRIESREAD must be positive or -1")
 			}
 		default:
@@ -41,40 +42,42 @@ func (c *call) parseGroupOptions(mayMake bool) (makes bool, read int64, err erro
 // namedGroup returns the stream and the group that follow a subcommand, to be read. ifNoKey is the
 // error if there is no stream.
 func (c *call) namedGroup(ifNoKey error) (s *stream, g *group, err error) {
-	if s, err = find[*stream](c, c.args[2]); err != nil {
+	s, err = find[*stream](c, c.args[2])
+	if err != nil {
 		return nil, nil, err
 	} else if s == nil {
 		return nil, nil, ifNoKey
 	}
-	if g = s.group(string(c.args[3])); g == nil {
+	g = s.group(string(c.args[3]))
+	if g == nil {
 		err = fmt.Errorf("NOGROUP No such consumer group '%s' for key name '%s'", c.args[3],
 			c.args[2])
 	}
 	return s, g, err
 }
 
-// editGroup returns a stream and its group, which are there, to be changed: see editQuietly.
+// editGroup returns an existing stream and group for modification: see editQuietly.
 func (c *call) editGroup(key []byte, g *group) (*stream, *group) {
 	s := c.editQuietly(key)
 	return s, s.editGroup(g.name)
 }
 
-// see notes that a consumer was seen now.
-func (c *call) see(key []byte, g *group, name string) {
-	if g.see(name, c.wall()) {
+// touch sets a consumer's seen time to now.
+func (c *call) touch(key []byte, g *group, name string) {
+	if g.touch(name, c.wall()) {
 		c.spend(0, itemSize+len(name))
 		c.notify("xgroup-createconsumer", key)
 	}
 }
 
-// longestName bounds the names of groups and consumers. A command copies or compares one for each
+// maxNameLen bounds the names of groups and consumers. A command copies or compares one for each
 // of its ids.
-const longestName = 1024
+const maxNameLen = 1024
 
 var errName = errors.New("ERR the name of a group or a consumer may have 1024 bytes")
 
 func checkName[T string | []byte](name T) error {
-	if len(name) > longestName {
+	if len(name) > maxNameLen {
 		return errName
 	}
 	return nil
@@ -167,7 +170,7 @@ func createConsumer(c *call) error {
 	_, had := g.consumer(name)
 	if !had {
 		_, g = c.editGroup(c.args[2], g)
-		c.see(c.args[2], g, name)
+		c.touch(c.args[2], g, name)
 		c.recount(c.args[2])
 	}
 	c.out.Bool(!had)
@@ -202,8 +205,8 @@ func (s *stream) hasGaps(from streamID) bool {
 		!s.maxDeleted.less(s.firstID())
 }
 
-// addedUpTo returns how many entries the stream ever had up to an id, or unknownCount. It knows
-// that at its ends.
+// addedUpTo returns how many entries were ever added up to an ID. That is known only at the ends of
+// the stream; elsewhere it returns unknownCount.
 func (s *stream) addedUpTo(id streamID) int64 {
 	switch first := s.firstID(); {
 	case s.added == 0:
@@ -218,7 +221,7 @@ func (s *stream) addedUpTo(id streamID) int64 {
 	return s.added - int64(s.length)
 }
 
-// advance lets a group go on behind the entry that follows its last one.
+// advance moves a group's cursor to id, the next entry of the stream.
 func (g *group) advance(s *stream, id streamID, level uint32) {
 	skips := s.hasGaps(id)
 	if level >= 6 {
