@@ -4,8 +4,14 @@ import (
 	"bytes"
 	"fmt"
 
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // AcceptorConfig configures an acceptor.
@@ -13,7 +19,7 @@ type AcceptorConfig struct {
 	ID         NodeID
 	Members    Members
 	Window     int // instances kept above the low watermark, a power of two
-	ValueBytes int // bytes kept for their values, a power of two
+	ValueBytes int // ring size for their values, a power of two
 	MTU        int // length of a frame
 	MaxValue   int // largest value, at most MaxValueBytes; 0: what fits a frame
 
@@ -21,14 +27,14 @@ type AcceptorConfig struct {
 	// instance has an Accepted of its own, as in the paper.
 	Aggregate bool
 
-	// Seat is FirstEpoch if the acceptor is in the first membership and remembers all that it ever
-	// promised; else 0: it must not vote until it is let in, by its identity. That is the
-	// incarnation since which it remembers; 0: it may not be let in.
+	// Seat is the join epoch: FirstEpoch if the acceptor is in the first membership and has all its
+	// promises. With 0 it must not vote until a membership change admits its Identity. Identity is
+	// the incarnation since which it has lost no state; with 0 it cannot join.
 	Seat     Epoch
 	Identity Incarnation
 
 	Links *link.Table // to the other nodes; nil: links have no limits
-	Pool  *pool.Pool  // of the loop; nil: all values are copied
+	Pool  *pool.Pool  // the loop's buffer pool; nil: all values are copied
 }
 
 // Acceptor is one acceptor of a group.
@@ -48,44 +54,35 @@ type AcceptorConfig struct {
 //	    delivered it.
 type Acceptor struct {
 	cfg        AcceptorConfig
-	seat       Epoch // by which it votes; 0: it must not
+	joinEpoch  Epoch // epoch that admitted it; 0: it must not vote
 	members    Membership
 	promised   Ballot
-	promisedTo Incarnation // of the ballot's proposer
+	promisedTo Incarnation // incarnation of the ballot's proposer
 	low        Instance    // the low watermark: everything below is trimmed
 	high       Instance    // nothing is accepted at or above
 	mask       Instance
 	slots      []acceptorSlot
-	values     byteRing
+	values     ring.Ring
 	stored     uint64 // instances in [low, high) that hold a value
 	largest    uint64 // bytes that the largest value takes in the ring
 	spare      uint64 // bytes of the ring that values of new instances leave free
-	noRoom     bool   // a value found no room in this step
-	lowNoRoom  bool   // one was of the instance at the low watermark
-	leases     leases
-	learner    places
-	proposer   places
-	heard      hearing
+	full       bool   // a value did not fit in this step
+	fullAtLow  bool   // that value was for the instance at the low watermark
+	leases     tracker.Leases
+	learner    group.Index
+	proposer   group.Index
+	heard      lastLeader
 	paged      paging
-	clock      keptClock
+	clock      logclock.Acceptor
 	votes      votes
-	pieces     fragments
+	fragments  ring.Reassembler
 	repeated   repeats
-	owed       []owed
+	pending    []pendingRepeat
 	readers    readers
-	Counters   AcceptorCounters
+	wal        walState
+	rollback   rollbackCheck
 
-	// Of a durable acceptor (acceptor_log.go).
-	durable     bool
-	reserve     int  // bytes of the log
-	changing    bool // the low watermark has not reached members.From yet
-	restored    bool // from its log, and no step came since
-	rewriting   bool
-	rewriteNext Instance // to log anew
-	rewriteLess int      // bytes by which a step's share is below rewriteBytes
-	recall      recall
-	begun       Incarnation // of this start
-	wentBack    bool        // which cost it its seat in this start
+	Counters AcceptorCounters
 }
 
 type acceptorSlot struct {
@@ -100,18 +97,18 @@ type AcceptorCounters struct {
 	Prepares    uint64 // answered with a Promise
 	Accepts     uint64 // votes for a value that was not stored yet
 	Again       uint64 // votes for a stored value: a retry, or a higher ballot
-	Probes      uint64 // of followers, answered
+	Probes      uint64 // pre-votes answered
 	Preempted   uint64 // refused: a higher ballot is promised
 	BelowLow    uint64 // refused: the instance is trimmed
 	OutOfWindow uint64 // refused: the instance lies beyond the window
-	StoreFull   uint64 // refused: no room for the value
+	StoreFull   uint64 // refused: no space for the value
 	Conflicts   uint64 // refused: another value at an equal ballot
 	TooLarge    uint64 // refused: larger than the cluster's values may be
 	Silent      uint64 // refused: the acceptor has no vote
 	Repeated    uint64 // instances repeated
 	Deferred    uint64 // Repeats cut short by the budget of a step
 	Compactions uint64 // of the ring of values
-	LogFull     uint64 // messages ignored: the log had no room for what they ask
+	LogFull     uint64 // messages ignored because the WAL was full
 }
 
 // NewAcceptor allocates an acceptor. It allocates nothing afterwards.
@@ -119,27 +116,27 @@ func NewAcceptor(cfg AcceptorConfig) *Acceptor {
 	checkWindow(cfg.Window)
 	cfg.MTU = min(cfg.MTU, MaxMTU)
 	checkValueBytes(cfg.ValueBytes, cfg.MTU, cfg.MaxValue)
-	largest := largestBatch(cfg.MTU, cfg.MaxValue)
+	largest := wire.LargestBatch(cfg.MTU, cfg.MaxValue)
 	return &Acceptor{
-		cfg:      cfg,
-		seat:     cfg.Seat,
-		members:  cfg.Members.FirstMembership(),
-		low:      cfg.Members.First,
-		high:     cfg.Members.First,
-		mask:     Instance(cfg.Window - 1),
-		slots:    make([]acceptorSlot, cfg.Window),
-		values:   newByteRing(cfg.ValueBytes).withPool(cfg.Pool),
-		leases:   newLeases(),
-		largest:  recordSize(largest),
-		spare:    max(2*recordSize(largest), uint64(cfg.ValueBytes)/8),
-		learner:  placesOf(cfg.Members.Learners),
-		proposer: placesOf(cfg.Members.Proposers),
-		votes:    newVotes(cfg.MTU, cfg.Aggregate),
-		pieces:   newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest).withPool(cfg.Pool),
-		owed:     make([]owed, 0, maxOwed),
-		durable:  cfg.Members.Durable,
-		reserve:  LogReserve(largest),
-		begun:    cfg.Identity,
+		cfg:       cfg,
+		joinEpoch: cfg.Seat,
+		members:   cfg.Members.FirstMembership(),
+		low:       cfg.Members.First,
+		high:      cfg.Members.First,
+		mask:      Instance(cfg.Window - 1),
+		slots:     make([]acceptorSlot, cfg.Window),
+		values:    ring.New(cfg.ValueBytes).WithPool(cfg.Pool),
+		leases:    tracker.NewLeases(),
+		largest:   ring.RecordSize(largest),
+		spare:     max(2*ring.RecordSize(largest), uint64(cfg.ValueBytes)/8),
+		learner:   group.NewIndex(cfg.Members.Learners),
+		proposer:  group.NewIndex(cfg.Members.Proposers),
+		votes:     newVotes(cfg.MTU, cfg.Aggregate),
+		fragments: ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, cfg.MaxValue),
+			largest).WithPool(cfg.Pool),
+		pending:  make([]pendingRepeat, 0, maxPendingRepeats),
+		wal:      walState{durable: cfg.Members.Durable, reserve: LogReserve(largest)},
+		rollback: rollbackCheck{incarnation: cfg.Identity},
 	}
 }
 
@@ -149,29 +146,29 @@ func checkWindow(n int) {
 	}
 }
 
-// checkValueBytes panics unless a ring of n bytes has room for a few of the largest batches.
+// checkValueBytes panics unless a ring of n bytes holds four of the largest batches.
 func checkValueBytes(n, mtu, maxValue int) {
 	if mtu < MinMTU || mtu > MaxMTU {
 		panic(fmt.Sprintf("paxos: frames of %d bytes, want %d to %d", mtu, MinMTU, MaxMTU))
 	}
-	if least := 4 * largestBatch(mtu, maxValue); n < least || n&(n-1) != 0 {
+	if minimum := 4 * wire.LargestBatch(mtu, maxValue); n < minimum || n&(n-1) != 0 {
 		panic(fmt.Sprintf("paxos: %d bytes for values, want a power of two of at least %d: "+
-			"four of the largest batches", n, least))
+			"four of the largest batches", n, minimum))
 	}
 }
 
 // Step handles a burst of messages.
 func (a *Acceptor) Step(now Time, in []Message, out *Outbox) {
-	a.makeRoom()
+	a.reclaim()
 	a.repeated = repeats{}
-	if a.restored {
-		a.greet(now)
+	if a.wal.restored {
+		a.resume(now)
 	}
-	a.leases.expire(now, out)
-	if a.recall.open() && !a.recallStep(now, in, out) {
+	a.leases.Expire(now, out)
+	if a.rollback.open() && !a.checkRollback(now, in, out) {
 		return
 	}
-	if a.changing && !a.saveMembers(out) {
+	if a.wal.changing && !a.saveMembers(out) {
 		return
 	}
 	for i := range in {
@@ -184,7 +181,7 @@ func (a *Acceptor) Step(now Time, in []Message, out *Outbox) {
 		case KindHeartbeat:
 			a.onHeartbeat(now, m, out)
 		case KindProbe:
-			a.onProbe(now, m, out)
+			a.onPreVote(now, m, out)
 		case KindRepeat:
 			a.onRepeat(m, out)
 		case KindMembers:
@@ -197,32 +194,32 @@ func (a *Acceptor) Step(now Time, in []Message, out *Outbox) {
 			a.onHi(now, m, out)
 		case KindDelete:
 			if m.Flags&FlagClient == 0 {
-				a.leases.remove(m.From, m.FromIncarnation)
+				a.leases.Remove(m.From, m.FromIncarnation)
 			}
 		}
 	}
 	a.votes.flush(a, out)
-	if len(a.owed) > 0 {
-		a.sendOwed(out)
+	if len(a.pending) > 0 {
+		a.sendPending(out)
 	}
 	if a.readers.asked != 0 {
 		a.answerReads(out)
 	}
-	if a.rewriting {
+	if a.wal.rewriting {
 		a.rewrite(out)
 	}
 	a.logClockToo(now, out)
 }
 
-// Tick ends leases when no messages arrive.
-func (a *Acceptor) Tick(now Time, out *Outbox) { a.leases.expire(now, out) }
+// Tick expires leases when no messages arrive.
+func (a *Acceptor) Tick(now Time, out *Outbox) { a.leases.Expire(now, out) }
 
 // onAccept answers phase 2a.
 func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 	switch {
-	case !a.proposer.ownBallot(m):
+	case !a.proposer.OwnBallot(m):
 		return
-	case a.seat == 0:
+	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
 	case a.outdated(m): // P2
@@ -233,7 +230,7 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 	if m.Epoch <= a.members.Epoch { // M3
 		a.trim(m.Low)
 	}
-	a.heard = hearing{leader: m.Ballot, at: now}
+	a.heard = lastLeader{leader: m.Ballot, at: now}
 	switch {
 	case m.Instance < a.low:
 		a.Counters.BelowLow++
@@ -245,28 +242,28 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 		a.Counters.OutOfWindow++
 		a.refuse(m, ReasonOutOfWindow, out)
 		return
-	case recordSize(int(m.Total)) > a.largest, a.pieces.largest == 0 && !whole(m):
+	case ring.RecordSize(int(m.Total)) > a.largest, a.fragments.Disabled() && !wire.IsWhole(m):
 		a.Counters.TooLarge++
 		a.refuse(m, ReasonTooLarge, out)
 		return
 	}
-	if !whole(m) {
+	if !wire.IsWhole(m) {
 		a.onFragment(now, m, out)
 		return
 	}
 	a.accept(m, out)
 }
 
-// onFragment keeps a fragment of a value. The last missing one completes the value, which the
-// acceptor then accepts. Fragments are no votes and no promises. Each is held to P2, so a higher
-// ballot that is promised meanwhile stops the value.
+// onFragment stores a fragment, and accepts the value once it is complete. A fragment alone causes
+// no vote and no promise. P2 is checked for each one, so a higher promise in between stops the
+// value.
 //
-// A fragment of a value that was already accepted by this ballot means that the vote was lost.
+// A fragment of a value that is already accepted at this ballot means that the vote was lost.
 func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 	if s := a.slot(m.Instance); s != nil && s.ballot == m.Ballot {
 		end := int(m.Offset) + len(m.Data)
 		if m.Total != s.length || end > int(s.length) ||
-			!bytes.Equal(a.values.get(s.at, s.length)[m.Offset:end], m.Data) {
+			!bytes.Equal(a.values.Get(s.at, s.length)[m.Offset:end], m.Data) {
 			a.Counters.Conflicts++
 			value := *m
 			value.Offset = 0
@@ -277,8 +274,8 @@ func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 		a.votes.add(a, everyone, m.Ballot, m.Instance, out)
 		return
 	}
-	a.pieces.setObsolete(a.low, a.promised)
-	value, done := a.pieces.add(now, acceptName(m), m)
+	a.fragments.SetObsolete(a.low, a.promised)
+	value, done := a.fragments.Add(now, ring.AcceptKey(m), m)
 	if !done {
 		return
 	}
@@ -289,7 +286,7 @@ func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 
 // accept stores a whole value that P2 allows, and votes for it.
 func (a *Acceptor) accept(m *Message, out *Outbox) {
-	if a.durable && !a.hasRoom(len(m.Data), m.Instance == a.low, out) {
+	if a.wal.durable && !a.logFits(len(m.Data), m.Instance == a.low, out) {
 		return
 	}
 	if reason := a.store(m, out); reason != ReasonNone {
@@ -311,7 +308,7 @@ func (a *Acceptor) preempt(m *Message, out *Outbox) {
 	if m.Offset > 0 {
 		return
 	}
-	p := out.send(KindPreempted, m.From)
+	p := out.Send(KindPreempted, m.From)
 	p.Ballot, p.Promised, p.Instance = m.Ballot, a.promised, m.Instance
 }
 
@@ -320,14 +317,13 @@ func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
 	if m.Offset > 0 {
 		return
 	}
-	r := out.send(KindRefused, m.From)
+	r := out.Send(KindRefused, m.From)
 	r.Ballot, r.Instance, r.Reason = m.Ballot, m.Instance, reason
-	r.Token = uint64(a.cfg.Identity)
+	wire.SetAcceptorIdentity(r, a.cfg.Identity)
 }
 
-// refuseToVote answers for an acceptor without a seat. It may have lost its promises, and to vote
-// could then break P1 and P2: it might promise or accept below what it promised before. The leader
-// lets it in again.
+// refuseToVote answers for an acceptor without a join epoch. It may have lost its promises, so a
+// vote could break P1 and P2. The leader readmits it with a membership change.
 func (a *Acceptor) refuseToVote(m *Message, out *Outbox) {
 	a.Counters.Silent++
 	a.refuse(m, ReasonAmnesia, out)
@@ -354,11 +350,88 @@ func (a *Acceptor) Low() Instance { return a.low }
 // High returns the instance above the highest accepted one.
 func (a *Acceptor) High() Instance { return a.high }
 
-// Seat returns the epoch in which the acceptor was let in; 0: it has no vote.
-func (a *Acceptor) Seat() Epoch { return a.seat }
+// Seat returns the join epoch: that of the membership which admitted the acceptor. It is 0 if the
+// acceptor has no vote.
+func (a *Acceptor) Seat() Epoch { return a.joinEpoch }
 
-// Identity returns the incarnation since which the acceptor remembers; 0: it may not be let in.
+// Identity returns the incarnation since which the acceptor has lost no state; 0: it cannot join.
 func (a *Acceptor) Identity() Incarnation { return a.cfg.Identity }
 
 // Learners returns the number of registered learners.
-func (a *Acceptor) Learners() int { return a.leases.n }
+func (a *Acceptor) Learners() int { return len(a.leases.Live()) }
+
+// Fragments counts the fragments of accepted values.
+func (a *Acceptor) Fragments() FragmentCounters { return a.fragments.Counters }
+
+// votes gathers the votes of a step and sends them as ranges of instances.
+type votes struct {
+	to     NodeID // one node that asked, or everyone
+	ballot Ballot
+	ranges []wire.AcceptedRange
+	single bool // do not aggregate the votes that go to everyone
+}
+
+// everyone stands for the ballot's proposer and all registered learners.
+const everyone NodeID = 0
+
+// maxRange bounds the length of a range, which has 32 bits on the wire.
+const maxRange = 1 << 31
+
+func newVotes(mtu int, aggregate bool) votes {
+	return votes{ranges: make([]wire.AcceptedRange, 0,
+		wire.Capacity(KindAccepted, mtu)/wire.AcceptedEntrySize), single: !aggregate}
+}
+
+// add adds the vote for an instance. It first sends what it holds if that has another receiver or
+// ballot, or fills a frame.
+func (v *votes) add(a *Acceptor, to NodeID, b Ballot, i Instance, out *Outbox) {
+	single := v.single && to == everyone
+	if n := len(v.ranges); n > 0 && v.to == to && v.ballot == b {
+		r := &v.ranges[n-1]
+		switch r.First + Instance(r.Count) {
+		case i + 1:
+			return // each fragment of an accepted value adds the same vote
+		case i:
+			if !single && r.Count < maxRange {
+				r.Count++
+				return
+			}
+		}
+	}
+	if v.to != to || v.ballot != b || single || len(v.ranges) == cap(v.ranges) {
+		v.flush(a, out)
+		v.to, v.ballot = to, b
+	}
+	v.ranges = append(v.ranges, wire.AcceptedRange{First: i, Count: 1})
+}
+
+// flush sends what was gathered. A node that is both proposer and learner gets one message, which
+// it gives to both roles.
+func (v *votes) flush(a *Acceptor, out *Outbox) {
+	if len(v.ranges) == 0 {
+		return
+	}
+	list := out.Bytes(len(v.ranges) * wire.AcceptedEntrySize)
+	if list != nil {
+		for i, r := range v.ranges {
+			wire.PutAcceptedRange(list[i*wire.AcceptedEntrySize:], r)
+		}
+	}
+	v.ranges = v.ranges[:0]
+	if v.to != everyone {
+		v.send(v.to, list, out)
+		return
+	}
+	leader := v.ballot.Proposer()
+	v.send(leader, list, out)
+	for _, id := range a.leases.Live() {
+		if id != leader && !a.leases.Of[id].Lagging {
+			v.send(id, list, out)
+		}
+	}
+}
+
+func (v *votes) send(to NodeID, list []byte, out *Outbox) {
+	m := outbox.SendAfter(out, KindAccepted, to)
+	m.Ballot, m.Data = v.ballot, list
+}

@@ -1,29 +1,33 @@
 package paxos
 
-import "slices"
+import (
+	"slices"
 
-// How an acceptor answers questions about what it accepted: Prepare, Repeat and Hi.
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
 
-// Bounds on the answers, so that no question causes a burst that its sender cannot take.
+// The acceptor's answers to requests about what it accepted: Prepare, Repeat, Hi and Read.
+
+// Limits on answers, so that no request causes a burst that overruns its sender.
 const (
-	promisePages  = 8    // to one Prepare
-	repeatStored  = 64   // values, to one Repeat
+	repeatStored  = 64   // values per Repeat
 	repeatScanned = 4096 // instances that one Repeat looks at
 
 	// Bounds for all Repeats of one step together, so that repair does not hold up votes.
 	repeatFrames     = 256 // of values
 	repeatScannedAll = 4 * repeatScanned
 
-	maxOwed = 1024 // Repeats that wait for their links
+	maxPendingRepeats = 1024 // Repeats that wait for link budget
 )
 
 // onPrepare answers phase 1a with the first pages of a promise. The proposer asks for the next, or
 // for a lost one, by another Prepare of the same ballot.
 func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 	switch {
-	case !a.proposer.ownBallot(m):
+	case !a.proposer.OwnBallot(m):
 		return
-	case a.seat == 0:
+	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
 	case a.outdated(m): // P1
@@ -33,18 +37,19 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 	}
 	a.tellMembers(m, out)
 	if m.Ballot != a.promised {
-		if a.durable && !a.hasRoom(0, true, out) {
+		if a.wal.durable && !a.logFits(0, true, out) {
 			return
 		}
 		a.promised, a.promisedTo = m.Ballot, m.FromIncarnation
-		if a.durable {
-			out.log(Record{Kind: RecordPromise, Ballot: m.Ballot, Incarnation: m.FromIncarnation})
+		if a.wal.durable {
+			outbox.Log(out,
+				Record{Kind: RecordPromise, Ballot: m.Ballot, Incarnation: m.FromIncarnation})
 		}
 	}
 	a.Counters.Prepares++
 	a.hearPrepare(now, m)
 	from := max(m.Instance, a.low)
-	for page := 0; page < promisePages; page++ {
+	for page := 0; page < wire.PromisePages; page++ {
 		next, last := a.promisePage(now, m, from, out)
 		if last || next == from {
 			return // the promise is complete, or the outbox is full
@@ -60,18 +65,18 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 // higher: what lies between is chosen, delivered and trimmed, as the page's Low says.
 func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox) (next Instance,
 	last bool) {
-	list := out.bytes(room(KindPromise, a.cfg.MTU))
+	list := out.Bytes(wire.Capacity(KindPromise, a.cfg.MTU))
 	if list == nil {
 		return from, false
 	}
-	p := out.sendAfter(KindPromise, m.From)
+	p := outbox.SendAfter(out, KindPromise, m.From)
 	n := 0
-	for next = from; next < a.high && n+promiseEntrySize <= len(list); next++ {
+	for next = from; next < a.high && n+wire.PromiseEntrySize <= len(list); next++ {
 		if s := a.slot(next); s != nil {
-			sum := digest(a.values.get(s.at, s.length))
-			putPromised(list[n:], promised{Instance: next, Ballot: s.ballot, Digest: sum,
-				Length: s.length})
-			n += promiseEntrySize
+			sum := wire.Digest(a.values.Get(s.at, s.length))
+			wire.PutPromiseEntry(list[n:],
+				wire.PromiseEntry{Instance: next, Ballot: s.ballot, Digest: sum, Length: s.length})
+			n += wire.PromiseEntrySize
 		}
 	}
 	if next >= a.high {
@@ -79,7 +84,7 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 		p.Flags = FlagLast
 	}
 	p.Ballot, p.Instance, p.Until, p.Low, p.Data = m.Ballot, from, next, a.low, list[:n]
-	p.Epoch, p.Promised, p.Age = a.members.Epoch, a.clock.of, a.clock.read(now)
+	p.Epoch, p.Promised, p.Age = a.members.Epoch, a.clock.Ballot, a.clock.Read(now)
 	if from == max(m.Instance, a.low) {
 		p.Instance = m.Instance
 	}
@@ -95,16 +100,18 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	from := max(m.Instance, a.low)
 	until := min(m.Until, a.high, from+repeatScanned)
 	if m.Flags&FlagValues == 0 { // the learner has turned to another acceptor
-		a.owed = slices.DeleteFunc(a.owed, func(o owed) bool { return o.to == m.From })
+		a.pending = slices.DeleteFunc(a.pending,
+			func(o pendingRepeat) bool { return o.to == m.From })
 	} else if a.cfg.Links.Of(uint16(m.From)).Window > 0 {
-		if len(a.owed) < cap(a.owed) {
-			a.owed = append(a.owed, owed{m.From, from, until})
+		if len(a.pending) < cap(a.pending) {
+			a.pending = append(a.pending, pendingRepeat{m.From, from, until})
 		}
 		return
 	}
 	stored := 0
 	for i := from; i < until; i++ {
-		if a.repeated.scanned++; a.repeated.scanned > repeatScannedAll {
+		a.repeated.scanned++
+		if a.repeated.scanned > repeatScannedAll {
 			a.Counters.Deferred++
 			break
 		}
@@ -117,7 +124,8 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 			a.votes.add(a, m.From, s.ballot, i, out)
 			continue
 		}
-		if stored++; stored > repeatStored {
+		stored++
+		if stored > repeatStored {
 			break
 		}
 		if !a.sendStored(m.From, i, s, out) {
@@ -129,17 +137,17 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	a.votes.flush(a, out)
 }
 
-// owed is the rest of a Repeat for values from a node whose link has a window.
-type owed struct {
+// pendingRepeat is the unsent rest of a Repeat for values, on a link with a congestion window.
+type pendingRepeat struct {
 	to          NodeID
 	from, until Instance
 }
 
-// sendOwed answers Repeats in their order, as far as the links have budget.
-func (a *Acceptor) sendOwed(out *Outbox) {
+// sendPending answers pending Repeats in order, within the budgets of their links.
+func (a *Acceptor) sendPending(out *Outbox) {
 	var sent [MaxNodes]int
-	for k := range a.owed {
-		o := &a.owed[k]
+	for k := range a.pending {
+		o := &a.pending[k]
 		if o.from < a.low {
 			a.tellTrimmed(o.to, out)
 			o.from = a.low
@@ -154,14 +162,15 @@ func (a *Acceptor) sendOwed(out *Outbox) {
 				a.repeated.more = true
 				break
 			}
-			sent[o.to] += int(s.length) + acceptOverhead
+			sent[o.to] += int(s.length) + wire.AcceptHeaderSize
 			a.Counters.Repeated++
 		}
 	}
-	a.owed = slices.DeleteFunc(a.owed, func(o owed) bool { return o.from >= o.until })
+	a.pending = slices.DeleteFunc(a.pending,
+		func(o pendingRepeat) bool { return o.from >= o.until })
 }
 
-// repeats counts what the Repeats of one step have used of their bounds.
+// repeats counts the repair work of one step against its limits.
 type repeats struct {
 	frames, scanned int
 	more            bool // a link has budget for more: the next step is due at once
@@ -171,20 +180,20 @@ type repeats struct {
 // false, and sends nothing, if the value would exceed repeatFrames. The first value of a step is
 // always sent, however large, or it could never be repaired.
 func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbox) bool {
-	n := frameCount(KindStored, a.cfg.MTU, int(s.length))
+	n := wire.FrameCount(KindStored, a.cfg.MTU, int(s.length))
 	if a.repeated.frames > 0 && a.repeated.frames+n > repeatFrames {
 		return false
 	}
 	a.repeated.frames += n
-	value, size, first := a.values.get(s.at, s.length), fragmentSize(KindStored, a.cfg.MTU),
-		firstFragment(n, a.Counters.Repeated)
+	value, size, first := a.values.Get(s.at, s.length), wire.FragmentSize(KindStored, a.cfg.MTU),
+		wire.FirstFragment(n, a.Counters.Repeated)
 	for k := range n {
 		at, end := 0, len(value)
 		if n > 1 {
 			at = (first + k) % n * size
 			end = min(at+size, end)
 		}
-		r := out.sendAfter(KindStored, to)
+		r := outbox.SendAfter(out, KindStored, to)
 		r.Ballot, r.Instance, r.Low = s.ballot, i, a.low
 		r.Offset, r.Total, r.Data = uint32(at), s.length, value[at:end]
 	}
@@ -193,13 +202,40 @@ func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbo
 
 // onHi registers a learner or renews its registration. Learners repeat it until they get the OK.
 func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
-	if a.learner.of(m.From) < 0 || m.Flags&FlagClient != 0 {
+	if a.learner.Of(m.From) < 0 || m.Flags&FlagClient != 0 {
 		return
 	}
-	question := a.leases.renew(now, m, out)
-	if m.Flags&FlagUpdate != 0 && question == 0 {
-		return // a report to the leader, whose node this is
+	challenge := a.leases.Renew(now, m, out)
+	if m.Flags&FlagUpdate != 0 && challenge == 0 {
+		return // a progress report for the leader on this node
 	}
-	ok := out.send(KindOK, m.From)
-	ok.Low, ok.High, ok.Question = a.low, a.high, question
+	ok := out.Send(KindOK, m.From)
+	ok.Low, ok.High, ok.Question = a.low, a.high, challenge
+}
+
+// readers holds each learner's latest read index request of this step. See learner_reads.go.
+type readers struct {
+	asked  NodeSet
+	tokens [MaxNodes]uint64
+}
+
+// onRead records a read index request. An acceptor without a vote may have lost accepted values, so
+// it does not answer.
+func (a *Acceptor) onRead(m *Message) {
+	if a.joinEpoch == 0 || a.learner.Of(m.From) < 0 {
+		return
+	}
+	a.readers.asked |= wire.SetOf(m.From)
+	a.readers.tokens[m.From] = wire.ReadID(m)
+}
+
+// answerReads sends the high watermark to each learner that asked. It need not wait for the WAL: a
+// vote that a restart could lose has never been counted.
+func (a *Acceptor) answerReads(out *Outbox) {
+	for ; a.readers.asked != 0; a.readers.asked &= a.readers.asked - 1 {
+		id := a.readers.asked.Least()
+		m := out.Send(KindReadMark, id)
+		m.High = a.high
+		wire.SetReadID(m, a.readers.tokens[id])
+	}
 }

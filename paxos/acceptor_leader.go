@@ -1,25 +1,31 @@
 package paxos
 
-// How an acceptor answers questions about leaders. It keeps which leader it heard last, and when,
-// but makes no decision by that. Proposers do: a leader resigns when no quorum hears it, and a
-// follower begins no phase 1 while a quorum hears a leader.
-//
-// An acceptor without a vote refuses instead. It is in no quorum, and so proposers learn of it even
-// when they have nothing to propose.
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
 
-// hearing is the leader that the acceptor heard last, by a Heartbeat, an Accept or a long phase 1.
-type hearing struct {
+// The acceptor's part in failure detection. It records which leader it heard last and when; the
+// proposers decide. A leader resigns when no quorum hears it (check quorum), and a follower does
+// not start phase 1 while a quorum hears a leader (pre-vote).
+//
+// An acceptor without a vote answers Refused, so proposers notice it even when they are idle.
+
+// lastLeader is the leader that the acceptor heard last, by a Heartbeat, an Accept or a long phase
+// 1.
+type lastLeader struct {
 	leader Ballot // 0: none yet
 	at     Time
-	idle   bool // it announced a pause
-	due    Time // when it should have answered the first request to wake up; 0: none was sent
+	idle   bool // it announced an idle pause
+	due    Time // when its answer to the first wake-up request is due; 0: none was sent
 }
 
 // hearPrepare counts a Prepare for further pages as a sign of a leader, so that nobody interrupts a
 // long phase 1. A first or repeated Prepare does not count: its sender may get no answers.
 func (a *Acceptor) hearPrepare(now Time, m *Message) {
 	if m.Ballot == a.paged.ballot && m.Instance != a.paged.from {
-		a.heard = hearing{leader: m.Ballot, at: now}
+		a.heard = lastLeader{leader: m.Ballot, at: now}
 	}
 	a.paged = paging{m.Ballot, m.Instance}
 }
@@ -30,17 +36,17 @@ type paging struct {
 	from   Instance
 }
 
-// onHeartbeat answers a leader, or preempts it if a higher ballot is promised. The answer leaves
-// after what came before it is on disk: an acceptor whose disk hangs cannot vote, so it must not
-// keep a leader in office.
+// onHeartbeat acknowledges a leader, or preempts it if a higher ballot is promised. The answer
+// waits for earlier WAL writes: an acceptor whose disk hangs cannot vote, so it must not count for
+// the leader's quorum.
 func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 	switch {
-	case !a.proposer.ownBallot(m):
+	case !a.proposer.OwnBallot(m):
 		return
-	case a.seat == 0:
+	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
-	case m.Epoch > a.members.Epoch: // M7: the answer says that it took the low watermark
+	case m.Epoch > a.members.Epoch: // M7: an answer would acknowledge the low watermark
 		return
 	case m.Ballot < a.promised:
 		a.Counters.Preempted++
@@ -48,55 +54,99 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 		return
 	}
 	a.trim(m.Low)
-	if a.changing && !a.saveMembers(out) { // M7: the answer says that this is on disk
+	if a.wal.changing && !a.saveMembers(out) { // M7: the answer says that this is on disk
 		return
 	}
 	if !a.keepClock(now, m, out) {
 		return
 	}
-	a.heard = hearing{leader: m.Ballot, at: now, idle: m.Flags&flagIdle != 0}
-	h := out.sendAfter(KindHeard, m.From)
-	h.Ballot, h.Sent, h.Token, h.Flags = m.Ballot, m.Sent, uint64(a.cfg.Identity), flagIdle
+	a.heard = lastLeader{leader: m.Ballot, at: now, idle: m.Flags&wire.FlagIdle != 0}
+	h := outbox.SendAfter(out, KindHeard, m.From)
+	h.Ballot, h.Sent, h.Flags = m.Ballot, m.Sent, wire.FlagIdle
+	wire.SetAcceptorIdentity(h, a.cfg.Identity)
 }
 
-// onProbe tells a follower how long ago a leader was heard. It is a duration because the two clocks
-// differ.
-func (a *Acceptor) onProbe(now Time, m *Message, out *Outbox) {
+// onPreVote tells a follower how long ago a leader was heard. It sends a duration because the two
+// clocks differ.
+func (a *Acceptor) onPreVote(now Time, m *Message, out *Outbox) {
 	switch {
-	case a.proposer.of(m.From) < 0:
+	case a.proposer.Of(m.From) < 0:
 		return
-	case a.seat == 0:
+	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
 	}
 	a.tellMembers(m, out)
 	a.Counters.Probes++
-	p := out.sendAfter(KindProbed, m.From)
+	p := outbox.SendAfter(out, KindProbed, m.From)
 	p.Ballot, p.Promised = a.heard.leader, a.promised
 	p.Sent, p.Age = m.Sent, a.HeardFor(now)
 	if a.heard.idle && a.heard.leader >= a.promised {
-		p.Flags, p.Age = flagWake, a.wakeLeader(now, out)
+		p.Flags, p.Age = wire.FlagWake, a.wakeLeader(now, out)
 	}
 }
 
-// wakeLeader asks a leader to end its pause, and returns for how long its heartbeat is overdue.
+// wakeLeader asks an idle leader to resume heartbeats, and returns how overdue they are.
 func (a *Acceptor) wakeLeader(now Time, out *Outbox) Time {
 	h := &a.heard
 	if h.due == 0 {
-		h.due = now + farPTO(a.cfg.Links, h.leader.Proposer())
+		h.due = now + group.FarPTO(a.cfg.Links, h.leader.Proposer())
 	}
-	m := out.sendAfter(KindHeard, h.leader.Proposer())
-	m.Ballot, m.Token, m.Flags = h.leader, uint64(a.cfg.Identity), flagWake
+	m := outbox.SendAfter(out, KindHeard, h.leader.Proposer())
+	m.Ballot, m.Flags = h.leader, wire.FlagWake
+	wire.SetAcceptorIdentity(m, a.cfg.Identity)
 	return max(0, now-h.due)
 }
 
 // Heard returns the ballot of the leader that was heard last, 0 if none.
 func (a *Acceptor) Heard() Ballot { return a.heard.leader }
 
-// HeardFor returns how long ago a leader was heard, for ever if none was.
+// HeardFor returns how long ago a leader was heard, or the maximum Time if none was.
 func (a *Acceptor) HeardFor(now Time) Time {
 	if a.heard.leader == 0 {
-		return never
+		return wire.Never
 	}
 	return max(0, now-a.heard.at)
+}
+
+// clockLogInterval is the minimum time between two records of the same leader's clock.
+const clockLogInterval Time = 1e8
+
+// keepClock adopts the log clock in a heartbeat. It reports false if the WAL has no space for a new
+// leader's clock. The acceptor must then not answer, since the answer promises to keep it (T2).
+func (a *Acceptor) keepClock(now Time, m *Message, out *Outbox) bool {
+	before := a.clock
+	a.clock.Follow(now, m)
+	if a.wal.durable && a.clock.Ballot != before.Ballot && !a.logClock(now, out) {
+		a.clock = before
+		return false
+	}
+	return true
+}
+
+// Leader logs the clock. It reports false if the WAL is full.
+func (a *Acceptor) logClock(now Time, out *Outbox) bool {
+	if !a.logFits(clockRecord, true, out) {
+		return false
+	}
+	b := out.Bytes(clockRecord)
+	if b == nil {
+		return false
+	}
+	wire.Put2(b, uint64(a.clock.Ballot), uint64(a.clock.Read(now)))
+	outbox.Log(out,
+		Record{Kind: RecordClock, Ballot: a.promised, Incarnation: a.promisedTo, Data: b})
+	a.wal.clockLogged = now
+	return true
+}
+
+// clockRecord is the length of the data of a RecordClock.
+const clockRecord = 16
+
+// logClockToo periodically adds the clock to a step that logs anyway, so an idle acceptor writes
+// nothing. After a restart of all acceptors the clock resumes from that record.
+func (a *Acceptor) logClockToo(now Time, out *Outbox) {
+	if len(out.Log) > 0 && now-a.wal.clockLogged >= clockLogInterval && a.clock.Ballot != 0 {
+		a.logClock(now, out)
+	}
 }

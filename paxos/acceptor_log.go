@@ -1,16 +1,22 @@
 package paxos
 
-import "fmt"
+import (
+	"fmt"
 
-// How a durable acceptor keeps what it must remember: Members.Durable says that it is one.
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// The write-ahead log of a durable acceptor (Members.Durable).
 //
-// A step puts a record of each promise and each vote into Outbox.Log, unless the log has it
-// already. Outbox.After waits until that is on disk. A record that the log has no room for is a
-// message that was lost: nothing changes, nobody is answered, and its sender repeats it.
+// A step adds a record to Outbox.Log for each new promise and vote. Outbox.After waits until those
+// are on disk. If the WAL is full, the acceptor treats the message as lost: it changes nothing and
+// does not answer, and the sender retries.
 //
-// Trimming frees the log. It needs a leader, who needs promises, and then learners that deliver the
-// instance at the low watermark. So these may use all of the room, and everything else leaves
-// LogReserve to them.
+// Only trimming frees the WAL. Trimming needs a leader, and delivery of the instance at the low
+// watermark. So promises and that instance may use the whole WAL, and all other records leave
+// LogReserve free.
 
 const (
 	// grantedLease is how long a restarted acceptor sends its votes to learners that it does not
@@ -23,33 +29,45 @@ const (
 
 // LogReserve returns the bytes of a log that only promises and the instance at the low watermark
 // may use. largest is the length of the largest value.
-func LogReserve(largest int) int { return 4 * LogSize(largest) }
+func LogReserve(largest int) int { return 4 * outbox.LogSize(largest) }
+
+// walState is a durable acceptor's bookkeeping for its WAL.
+type walState struct {
+	durable     bool
+	reserve     int  // see LogReserve
+	changing    bool // the low watermark has not reached members.From yet
+	restored    bool // Restore was called, and no step has run since
+	clockLogged Time // when the clock was logged last
+	rewriting   bool
+	rewriteNext Instance // next instance to rewrite
+	rewriteLess int      // a step rewrites this much less than rewriteBytes
+}
 
 // LargestBatch returns the length of the largest value that an acceptor of such a cluster stores.
-func LargestBatch(mtu, maxValue int) int { return largestBatch(min(mtu, MaxMTU), maxValue) }
+func LargestBatch(mtu, maxValue int) int { return wire.LargestBatch(mtu, maxValue) }
 
-// hasRoom reports whether the log takes a record with n bytes of data.
-func (a *Acceptor) hasRoom(n int, mayUseReserve bool, out *Outbox) bool {
-	reserve := a.reserve
+// logFits reports whether the WAL has space for a record with n bytes of data.
+func (a *Acceptor) logFits(n int, mayUseReserve bool, out *Outbox) bool {
+	reserve := a.wal.reserve
 	if mayUseReserve {
 		reserve = 0
 	}
-	if out.takes(n, reserve) {
+	if outbox.LogFits(out, n, reserve) {
 		return true
 	}
 	a.Counters.LogFull++
 	return false
 }
 
-// logAgain adds the record of a vote for a stored value. It leaves out the value, unless a rewrite
-// is still to come to it: the log will then free where the value is.
+// logAgain logs a new vote for a stored value. It omits the value, unless a running rewrite has yet
+// to reach the instance: the WAL will then free the record that holds the value.
 func (a *Acceptor) logAgain(m *Message, s *acceptorSlot, out *Outbox) {
 	r := Record{Kind: RecordAgain, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
 		Instance: m.Instance}
-	if a.rewriting && m.Instance >= a.rewriteNext {
-		r.Kind, r.Data = RecordAccept, a.values.get(s.at, s.length)
+	if a.wal.rewriting && m.Instance >= a.wal.rewriteNext {
+		r.Kind, r.Data = RecordAccept, a.values.Get(s.at, s.length)
 	}
-	out.log(r)
+	outbox.Log(out, r)
 }
 
 // Restore makes a new acceptor continue from its log. Replay follows for each record, and then the
@@ -57,16 +75,16 @@ func (a *Acceptor) logAgain(m *Message, s *acceptorSlot, out *Outbox) {
 func (a *Acceptor) Restore(s LogState) {
 	a.promised, a.promisedTo, a.low = s.Promised, s.PromisedTo, max(a.low, s.Low)
 	a.high = a.low
-	a.seat, a.members, a.cfg.Identity = s.Seat, s.Members, s.Identity
-	a.clock = keptClock{of: s.Clock, ahead: s.Time} // greet makes that relative to now
-	a.restored, a.changing = true, a.low < a.members.From
+	a.joinEpoch, a.members, a.cfg.Identity = s.Seat, s.Members, s.Identity
+	a.clock = logclock.Acceptor{Ballot: s.Clock, Ahead: s.Time} // resume makes it relative
+	a.wal.restored, a.wal.changing = true, a.low < a.members.From
 }
 
-// Replay takes a record from the log. Records come in the order in which they were logged. An error
-// means that the log holds more than this acceptor is configured for.
+// Replay applies a record from the WAL. Records must come in log order. An error means that the WAL
+// holds more than this acceptor is configured for.
 func (a *Acceptor) Replay(r *Record) error {
 	if !r.Kind.IsVote() || r.Instance < a.low {
-		return nil // Restore was told of the others
+		return nil // Restore has the effect of these
 	}
 	if r.Instance-a.low > a.mask {
 		return fmt.Errorf("the log holds instance %d, %d above the low watermark, and window is %d: "+
@@ -80,9 +98,9 @@ func (a *Acceptor) Replay(r *Record) error {
 		s.ballot = r.Ballot
 		return nil
 	}
-	if !a.values.fits(len(r.Data)) {
-		a.values.compact(a.position)
-		if !a.values.fits(len(r.Data)) {
+	if !a.values.Fits(len(r.Data)) {
+		a.values.Compact(a.position)
+		if !a.values.Fits(len(r.Data)) {
 			return fmt.Errorf("the log holds more values than value_bytes, %d, has room for: raise it "+
 				"to what it was", a.cfg.ValueBytes)
 		}
@@ -91,31 +109,31 @@ func (a *Acceptor) Replay(r *Record) error {
 	return nil
 }
 
-// greet sends the votes of a restarted acceptor to all learners, until they have registered again.
-// The log's clock goes on from where the log has it.
-func (a *Acceptor) greet(now Time) {
-	a.restored = false
-	a.clock.ahead -= now
+// resume runs in the first step after Restore. It grants every learner a lease, so that they get
+// votes before they register again, and restarts the log clock at the logged time.
+func (a *Acceptor) resume(now Time) {
+	a.wal.restored = false
+	a.clock.Resume(now)
 	for _, id := range a.cfg.Members.Learners {
-		a.leases.grant(id, now, now+grantedLease)
+		a.leases.Grant(id, now, now+grantedLease)
 	}
 }
 
-// Rewrite begins to log everything anew that the acceptor holds, so that the log can free what came
-// before. It takes several steps; Rewriting reports whether it goes on.
-func (a *Acceptor) Rewrite() { a.rewriting, a.rewriteNext = true, a.low }
+// Rewrite starts a WAL compaction: the acceptor logs all that it holds again, so that older records
+// can be freed. It takes several steps; see Rewriting.
+func (a *Acceptor) Rewrite() { a.wal.rewriting, a.wal.rewriteNext = true, a.low }
 
-// LimitRewrite says about how many bytes a rewrite may log in a step from now on. If it filled the
-// log, there would be no room for votes until it has ended.
-func (a *Acceptor) LimitRewrite(bytes int) { a.rewriteLess = max(0, rewriteBytes-bytes) }
+// LimitRewrite sets roughly how many bytes a rewrite may log per step. A rewrite that filled the
+// WAL would block votes until it ends.
+func (a *Acceptor) LimitRewrite(bytes int) { a.wal.rewriteLess = max(0, rewriteBytes-bytes) }
 
 // Rewriting reports whether a rewrite is under way.
-func (a *Acceptor) Rewriting() bool { return a.rewriting }
+func (a *Acceptor) Rewriting() bool { return a.wal.rewriting }
 
-// RewriteDue returns when the next step of a rewrite is due, for ever if there is none.
+// RewriteDue returns when the next step of a rewrite is due, or the maximum Time if none runs.
 func (a *Acceptor) RewriteDue(now Time) Time {
-	if !a.rewriting {
-		return never
+	if !a.wal.rewriting {
+		return wire.Never
 	}
 	return now + rewritePause
 }
@@ -123,21 +141,21 @@ func (a *Acceptor) RewriteDue(now Time) Time {
 // rewrite logs the next instances. Those above high are logged already: their votes came after
 // Rewrite.
 func (a *Acceptor) rewrite(out *Outbox) {
-	i, end := max(a.rewriteNext, a.low), out.Room-(rewriteBytes-a.rewriteLess)
+	i, end := max(a.wal.rewriteNext, a.low), out.Room-(rewriteBytes-a.wal.rewriteLess)
 	for ; i < a.high && out.Room > end; i++ {
 		s := a.slot(i)
 		if s == nil {
 			continue
 		}
-		if !a.hasRoom(int(s.length), true, out) {
+		if !a.logFits(int(s.length), true, out) {
 			break
 		}
 		r := Record{Kind: RecordAccept, Ballot: s.ballot, Instance: i,
-			Data: a.values.get(s.at, s.length)}
+			Data: a.values.Get(s.at, s.length)}
 		if s.ballot == a.promised {
 			r.Incarnation = a.promisedTo
 		}
-		out.log(r)
+		outbox.Log(out, r)
 	}
-	a.rewriteNext, a.rewriting = i, i < a.high
+	a.wal.rewriteNext, a.wal.rewriting = i, i < a.high
 }

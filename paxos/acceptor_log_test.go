@@ -5,6 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // durable is an acceptor with a log in memory, and what it is configured with.
@@ -41,8 +44,8 @@ func (d *durable) step(room int, in ...Message) {
 func (d *durable) restart(t *testing.T, records []Record) *Acceptor {
 	t.Helper()
 	a := NewAcceptor(d.cfg)
-	a.Restore(LogState{Promised: d.promised, PromisedTo: d.promisedTo, Low: d.low, Seat: d.seat,
-		Members: d.members})
+	a.Restore(LogState{Promised: d.promised, PromisedTo: d.promisedTo, Low: d.low,
+		Seat: d.joinEpoch, Members: d.members})
 	for i := range records {
 		if err := a.Replay(&records[i]); err != nil {
 			t.Fatal(err)
@@ -57,7 +60,7 @@ func (d *durable) same(t *testing.T, a *Acceptor) {
 	for i := d.low; i <= d.low+d.mask; i++ {
 		old, s := d.slot(i), a.slot(i)
 		if (old == nil) != (s == nil) || s != nil && (old.ballot != s.ballot ||
-			!bytes.Equal(d.values.get(old.at, old.length), a.values.get(s.at, s.length))) {
+			!bytes.Equal(d.values.Get(old.at, old.length), a.values.Get(s.at, s.length))) {
 			t.Fatalf("instance %d: %+v after the restart, %+v before", i, s, old)
 		}
 	}
@@ -150,10 +153,10 @@ func TestFullLogIsALostMessage(t *testing.T) {
 	}{
 		{"a promise without room", RecordOverhead - 1,
 			Message{Kind: KindPrepare, From: 4, Ballot: b}, false},
-		{"a vote in the reserve", d.reserve + LogSize(3) - 1, accept(1), false},
+		{"a vote in the reserve", d.wal.reserve + LogSize(3) - 1, accept(1), false},
 		{"the low instance without room", LogSize(3) - 1, accept(0), false},
 		{"the low instance in the reserve", LogSize(3), accept(0), true},
-		{"a vote beside the reserve", d.reserve + LogSize(3), accept(1), true},
+		{"a vote beside the reserve", d.wal.reserve + LogSize(3), accept(1), true},
 		{"a promise in the reserve", RecordOverhead, Message{Kind: KindPrepare, From: 4,
 			Ballot: b + 1<<16}, true},
 	} {
@@ -234,9 +237,10 @@ func TestRestartedBeforeTheFirstPromise(t *testing.T) {
 // that was let in, so it takes the seat again (M6). One that lost its log does not.
 func TestNewcomerTakesItsSeatAfterARestart(t *testing.T) {
 	d := newDurable()
-	next, _ := d.members.after(&Change{Epoch: FirstEpoch + 1, Out: 1, In: 1, Identity: 7}, 0, 8)
+	next, _ := wire.ApplyChange(&d.members,
+		&Change{Epoch: FirstEpoch + 1, Out: 1, In: 1, Identity: 7}, 0, 8)
 	told := NewOutbox()
-	next.tell(d.cfg.ID, told)
+	outbox.SendMembers(&next, d.cfg.ID, told)
 	for _, c := range []struct {
 		log  LogState
 		seat Epoch
@@ -255,15 +259,16 @@ func TestNewcomerTakesItsSeatAfterARestart(t *testing.T) {
 // waits for the record of the membership.
 func TestEndOfAChangeIsLogged(t *testing.T) {
 	d := newDurable()
-	next, ok := d.members.after(&Change{Epoch: FirstEpoch + 1, Out: 3, In: 3, Identity: 7}, 0, 8)
+	next, ok := wire.ApplyChange(&d.members,
+		&Change{Epoch: FirstEpoch + 1, Out: 3, In: 3, Identity: 7}, 0, 8)
 	if !ok {
 		t.Fatal("no change")
 	}
 	told := NewOutbox()
-	next.tell(d.cfg.ID, told)
+	outbox.SendMembers(&next, d.cfg.ID, told)
 	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),
 		Low: next.From, Epoch: next.Epoch}
-	d.clock.of = beat.Ballot // the log has it
+	d.clock.Ballot = beat.Ballot // the log has it
 	d.step(1<<20, told.Now...)
 	if d.members.Epoch != next.Epoch || len(d.out.Log) != 1 {
 		t.Fatalf("epoch %d, log %v", d.members.Epoch, d.out.Log)

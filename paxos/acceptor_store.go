@@ -1,19 +1,24 @@
 package paxos
 
-import "bytes"
+import (
+	"bytes"
 
-// How an acceptor stores values: one for each instance of its window, in a ring whose size is
-// configured apart from the window.
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/ring"
+)
+
+// An acceptor stores one value per instance of its window, in a ring whose size is configured
+// separately.
 //
-// The ring must never fill up with values that cannot be delivered. Learners deliver in order, so
-// they would wait for an earlier instance that found no room; the low watermark would wait for the
-// learners, and room for the low watermark. Two rules in fits prevent that:
+// The ring must never fill with values that cannot be delivered. That would deadlock: learners wait
+// for an earlier instance that did not fit, the low watermark waits for the learners, and free
+// space waits for the low watermark. Two rules in fits prevent it:
 //
-//   - A value of a new instance is stored only if the values of all earlier instances that are
-//     missing here would still fit after it, each as large as a value can be. Half of the ring is
-//     enough for them: an acceptor that was paused has to vote although it missed many.
-//   - Any value that is stored leaves room for the instance at the low watermark, even if a later
-//     ballot replaces that instance's value.
+//   - A value of a new instance must leave space for all earlier instances that are missing here,
+//     each at the maximum size. This reserve is capped at half of the ring: an acceptor that was
+//     paused has to vote although it missed many.
+//   - Every stored value leaves space for the instance at the low watermark, even if a later ballot
+//     replaces that instance's value.
 
 // store makes m's value the accepted one of its instance. If it returns anything but ReasonNone,
 // nothing has changed, and the acceptor must not vote (P4).
@@ -21,14 +26,15 @@ func (a *Acceptor) store(m *Message, out *Outbox) Reason {
 	s := &a.slots[m.Instance&a.mask]
 	again := s.instance == m.Instance && s.ballot != 0
 	if again {
-		same := bytes.Equal(a.values.get(s.at, s.length), m.Data)
+		same := bytes.Equal(a.values.Get(s.at, s.length), m.Data)
 		if m.Ballot == s.ballot && !same {
 			a.Counters.Conflicts++
 			return ReasonConflict
 		}
 		if same { // a retry, or a later leader proposes the value that it found here
 			if m.Ballot != s.ballot {
-				if s.ballot = m.Ballot; a.durable {
+				s.ballot = m.Ballot
+				if a.wal.durable {
 					a.logAgain(m, s, out)
 				}
 			}
@@ -37,15 +43,15 @@ func (a *Acceptor) store(m *Message, out *Outbox) Reason {
 		}
 	}
 	if !a.fits(m.Instance, len(m.Data)) {
-		a.noRoom = true
-		a.lowNoRoom = a.lowNoRoom || m.Instance == a.low
+		a.full = true
+		a.fullAtLow = a.fullAtLow || m.Instance == a.low
 		a.Counters.StoreFull++
 		return ReasonStoreFull
 	}
 	a.keep(s, m)
-	if a.durable {
-		out.log(Record{Kind: RecordAccept, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
-			Instance: m.Instance, Data: a.values.get(s.at, s.length)})
+	if a.wal.durable {
+		outbox.Log(out, Record{Kind: RecordAccept, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
+			Instance: m.Instance, Data: a.values.Get(s.at, s.length)})
 	}
 	a.Counters.Accepts++
 	return ReasonNone
@@ -58,48 +64,44 @@ func (a *Acceptor) keep(s *acceptorSlot, m *Message) {
 	}
 	// Assigning a literal would copy it.
 	s.instance, s.ballot, s.length = m.Instance, m.Ballot, uint32(len(m.Data))
-	s.at = a.values.put(m.Instance, m.Data)
+	s.at = a.values.Put(m.Instance, m.Data)
 	if m.Instance >= a.high {
 		a.high = m.Instance + 1
 	}
 }
 
-// fits reports whether a value may be stored. The counts of largest values leave one for the end of
-// the buffer, where a record may not fit, and spare leaves an eighth of the ring for values that
-// later ballots replace.
+// fits reports whether a value may be stored. Each reserve includes one largest value for the
+// padding at the end of the buffer. spare keeps an eighth of the ring for values that later ballots
+// replace.
 //
-// The instance at the low watermark may use all that the others leave. Once it is delivered, the
-// low watermark rises and frees room for everything else.
+// The instance at the low watermark may use all free space: its delivery frees more.
 func (a *Acceptor) fits(i Instance, length int) bool {
 	switch {
 	case i == a.low:
-		return a.values.fits(length)
+		return a.values.Fits(length)
 	case i >= a.high:
 		missing := uint64(i-a.low) - a.stored
-		reserve := min((missing+1)*a.largest, uint64(len(a.values.buf))/2)
-		return recordSize(length)+reserve+a.spare <= a.values.free()
+		reserve := min((missing+1)*a.largest, a.values.Size()/2)
+		return ring.RecordSize(length)+reserve+a.spare <= a.values.Free()
 	default:
-		return recordSize(length)+3*a.largest <= a.values.free()
+		return ring.RecordSize(length)+3*a.largest <= a.values.Free()
 	}
 }
 
-// makeRoom begins a step: no message shows a stored value any more.
-func (a *Acceptor) makeRoom() {
-	if a.values.holdsAny() || a.pieces.pooled != 0 {
-		a.values.evict(a.position)
-		a.pieces.evict()
+// reclaim frees ring space at the start of a step, when no message references a stored value.
+func (a *Acceptor) reclaim() {
+	ring.EvictStale(&a.values, &a.fragments, a.position)
+	if a.values.ShouldReclaim() || a.full {
+		a.values.Reclaim(a.low, a.position)
 	}
-	if a.values.crowded() || a.noRoom {
-		a.values.reclaim(a.low, a.position)
-	}
-	if a.noRoom {
+	if a.full {
 		a.compact()
-		a.noRoom, a.lowNoRoom = false, false
+		a.full, a.fullAtLow = false, false
 	}
-	a.values.release()
+	a.values.Release()
 }
 
-// position returns where the acceptor keeps the position of an instance's value, or nil.
+// position is the acceptor's ring.PositionFunc.
 func (a *Acceptor) position(i Instance) *uint64 {
 	if s := a.slot(i); s != nil {
 		return &s.at
@@ -107,28 +109,28 @@ func (a *Acceptor) position(i Instance) *uint64 {
 	return nil
 }
 
-// compact frees room between living values, where others were replaced or came late. It takes long,
-// so it runs only after a value found no room, and only if that frees an eighth of the ring, or
-// anything at all for the instance at the low watermark.
+// compact closes the holes that replaced or late values left in the ring. It is slow, so it runs
+// only after a value did not fit, and only if it frees an eighth of the ring, or any space for the
+// instance at the low watermark.
 func (a *Acceptor) compact() {
 	living := uint64(0)
 	for i := a.low; i < a.high; i++ {
 		if s := a.slot(i); s != nil {
-			living += recordSize(int(s.length))
+			living += ring.RecordSize(int(s.length))
 		}
 	}
-	dead := a.values.used() - living
-	if dead == 0 || dead < uint64(len(a.values.buf))/8 && !a.lowNoRoom {
+	dead := a.values.Used() - living
+	if dead == 0 || dead < a.values.Size()/8 && !a.fullAtLow {
 		return
 	}
-	a.values.compact(a.position)
+	a.values.Compact(a.position)
 	a.Counters.Compactions++
 }
 
-// trim raises the low watermark (P5). The caller has checked that the ballot is not outdated: a
-// replaced leader may not know what learners have said since.
+// trim raises the low watermark (P5). The caller has checked the ballot: a deposed leader may have
+// missed later reports of learners.
 func (a *Acceptor) trim(low Instance) {
-	if low <= a.low || a.seat == 0 {
+	if low <= a.low || a.joinEpoch == 0 {
 		return
 	}
 	// Slots below low keep their content. A later instance of the window is told apart by its

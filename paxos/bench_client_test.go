@@ -146,7 +146,7 @@ func (b *bench) settle(n int) {
 		for _, id := range b.members.Learners {
 			l := b.learners[id]
 			b.t.Errorf("learner %d: next %d, high %d, low %d, %d values", id, l.next, l.high,
-				l.state.low, l.count)
+				l.snapshot.low, l.count)
 		}
 		b.fatalf("learners do not settle at %d values", n)
 	}

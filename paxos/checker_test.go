@@ -3,6 +3,8 @@ package paxos
 import (
 	"bytes"
 	"math/bits"
+
+	"wirepaxos/paxos/internal/wire"
 )
 
 // checker checks the promises of consensus on a bench. It sees only messages and deliveries, and
@@ -58,8 +60,8 @@ func (c *checker) sent(from NodeID, m *Message) {
 		}
 		c.promised[from] = m.Ballot
 	case KindAccepted:
-		for list := m.Data; len(list) > 0; list = list[acceptedEntrySize:] {
-			r, _ := acceptedRangeAt(list)
+		for list := m.Data; len(list) > 0; list = list[wire.AcceptedEntrySize:] {
+			r, _ := wire.AcceptedRangeAt(list)
 			for i := range Instance(r.Count) {
 				c.vote(from, ballotAt{m.Ballot, r.First + i})
 			}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"wirepaxos/paxos/internal/election"
 )
 
 var seeds = flag.Int64("seeds", 200, "how many seeds TestLongTrouble tries")
@@ -93,12 +95,13 @@ func (b *bench) any(ids []NodeID) NodeID { return ids[b.rng.Intn(len(ids))] }
 
 // force makes a proposer begin phase 1 for no reason.
 func (b *bench) force(id NodeID) {
-	if b.paused[id] > b.now || b.proposers[id].rounds.limit == 0 {
+	least, want := b.proposers[id].WantRounds()
+	if b.paused[id] > b.now || want && least == 1 { // it was never granted a round
 		return
 	}
 	out := b.outs[id]
 	out.Reset()
-	b.proposers[id].prepare(b.now, reason{cause: CauseFirst}, out)
+	b.proposers[id].prepare(b.now, election.Reason{Cause: CauseFirst}, out)
 	for i := range out.Now {
 		b.check.sent(id, &out.Now[i])
 		b.send(id, &out.Now[i])
@@ -109,7 +112,8 @@ func (b *bench) force(id NodeID) {
 func (b *bench) leader() (leader *Proposer) {
 	for _, id := range b.members.Proposers {
 		p := b.proposers[id]
-		if _, leads := p.Leading(); leads && (leader == nil || p.ballot > leader.ballot) {
+		if _, leads := p.Leading(); leads &&
+			(leader == nil || p.window.Ballot > leader.window.Ballot) {
 			leader = p
 		}
 	}

@@ -3,6 +3,8 @@ package paxos
 import (
 	"strings"
 	"testing"
+
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Which learners are enough to trim, by what their Hi have said. Learners of release 0.2.0 set
@@ -56,17 +58,17 @@ func TestWhoCountsAsACopy(t *testing.T) {
 			learners: []string{plain + raised, plain + raised, plain + raised},
 			have:     []NodeID{1, 2}},
 	} {
-		p := &Proposer{phase: leading}
-		p.cfg.Members.Durable, p.copies.durable = !c.memory, !c.memory
+		cfg := pairProposer(0).cfg
+		cfg.Members.Learners, cfg.Members.Durable =
+			[]NodeID{1, 2, 3, 4, 5}[:len(c.learners)], !c.memory
+		p := NewProposer(cfg, 0)
+		p.phase = leading
 		for k, hi := range c.learners {
-			id := NodeID(k + 1)
-			p.cfg.Members.Learners = append(p.cfg.Members.Learners, id)
-			p.copies.all |= SetOf(id)
 			if hi != silent {
-				p.copies.note(hiOf(t, id, hi), false)
+				p.learners.Note(hiOf(t, NodeID(k+1), hi))
 			}
 		}
-		missing, few := p.copies.missing(setOfAll(c.have)), p.FewHolders()
+		missing, few := p.learners.Copies.Missing(wire.SetOfAll(c.have)), p.FewHolders()
 		if missing != c.missing || few != c.few {
 			t.Errorf("%s: %d are missing, and it warns of %d holders; want %d and %d", c.name,
 				missing, few, c.missing, c.few)

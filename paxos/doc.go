@@ -11,39 +11,34 @@
 //     and the learners. It keeps the value until the low watermark has passed it.
 //  4. A Learner keeps the value too, counts votes, and delivers in order what a quorum accepted at
 //     the ballot that the value came with. Deliver gets a view that is valid during the call.
-//  5. Learners report how far they have delivered. The least of these is the low watermark: below
+//  5. Learners report how far they have delivered. The minimum is the low watermark: below
 //     it everyone frees instances.
 //
 // Data of a received message is a view, valid for one step. A role copies what it keeps into a ring
-// of its own, unless that lies in the buffer pool which the roles of a loop share. Data of a
+// of its own, unless the data is in the buffer pool which the roles of a loop share. Data of a
 // message in an Outbox is valid until the role's next step.
 //
-// A role reads no clock, draws no random numbers and does no I/O: time and seed are arguments. It
-// allocates when it is made and never later. No role is safe for concurrent use.
+// A role reads no clock, has no random source and does no I/O: time and seed are arguments. It
+// allocates when it is created and never later. No role is safe for concurrent use.
 //
 // PROTOCOL.md describes the format and argues why the protocol is safe.
 //
-// The files:
+// This package holds the roles, in files named for role and job. Their parts are in internal
+// packages, listed here from the bottom up. aliases.go re-exports the public names.
 //
-//	types, message             names, limits, the message
-//	frame, codec               frames and messages on the wire
-//	batch, entries, fragments  what lies in them: values, lists, parts of large values
-//	outbox, event              what a step wants done, and what operators should know
-//	proposer                   the steps of a proposer
-//	proposer_clients           values that wait for an instance
-//	proposer_window            phase 2; pace says how much to send, proposer_losses what to repeat
-//	proposer_lead              phase 1; promise joins its pages
-//	proposer_recover           what phase 1 reported
-//	proposer_detect            whether anybody leads; leadership keeps a record for people
-//	proposer_learners          registrations; slow says when a learner no longer counts
-//	acceptor                   votes, promises, repeats
-//	learner                    counting, delivery, repair, state from another learner
-//	learner_reads              reads that see all that was answered; acceptor_reads answers them
-//	session                    client sessions: each value is delivered once
-//	…_time                     the log's clock: who leads it, keeps it and reads it
-//	bytering, queue, lease     rings of values, waiting values, registrations
+//	wire      ids, ballots, messages, frames, batches, memberships, and their encoding
+//	outbox    the output of a step: messages, WAL records, events
+//	ring      values by instance; reassembly of fragments
+//	session   client sessions and replies: exactly-once delivery
+//	intake    the queue of submitted values: batching, duplicates, backpressure
+//	logclock  the replicated clock
+//	group     roles, voters, quorums and timeouts
+//	window    a proposer's instances in flight; congestion control
+//	tracker   followers' progress: leases, flow control, loss recovery, eviction, the trim point
+//	phase1    promises, and the values that a new leader must propose again
+//	election  failure detection, pre-vote, heartbeats, leadership transfer
 //
 // Each rule of the protocol has a script under testdata. bench_test.go runs whole groups on a
-// network that loses, doubles and reorders messages, with a checker that shares no code with the
+// network that loses, duplicates and reorders messages, with a checker that shares no code with the
 // roles.
 package paxos

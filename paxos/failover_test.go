@@ -3,6 +3,10 @@ package paxos
 import (
 	"strings"
 	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Failover in virtual time, on the network of bench_test.go. A message takes up to 1 ms there.
@@ -47,7 +51,8 @@ func TestFailover(t *testing.T) {
 			func() bool { return b.leader() != nil && b.leader() != old }) {
 			b.fatalf("nobody took over within %d ms", (b.now-gone)/1e6)
 		}
-		if _, leads := old.Leading(); leads && b.now-gone > contactTimeouts*benchTimeout+5e6 {
+		if _, leads := old.Leading(); leads &&
+			b.now-gone > election.ContactTimeouts*benchTimeout+5e6 {
 			b.fatalf("a leader that nobody hears claims to lead after %d ms", (b.now-gone)/1e6)
 		}
 		b.pass(200e6)
@@ -63,11 +68,12 @@ func TestFailover(t *testing.T) {
 		if c := b.leader().Leadership().Cause; c != CauseSilence {
 			b.fatalf("the new leader leads because: %v", c)
 		}
-		led := b.leader().ballot
+		led := b.leader().window.Ballot
 		b.cut[id] = false
 		b.pass(300e6)
-		if b.leader().ballot != led || old.Leader() != led.Proposer() {
-			b.fatalf("the old leader disturbs: ballot %v leads, was %v", b.leader().ballot, led)
+		if b.leader().window.Ballot != led || old.Leader() != led.Proposer() {
+			b.fatalf("the old leader disturbs: ballot %v leads, was %v", b.leader().window.Ballot,
+				led)
 		}
 		b.drive(80, 60e9, nil)
 		b.settle(80)
@@ -78,14 +84,14 @@ func TestFailover(t *testing.T) {
 // phase 1.
 func TestDeafFollowerDoesNotDisturb(t *testing.T) {
 	b, leader, deaf := newFailover(t, 1)
-	led, before := leader.ballot, b.prepares(0)
+	led, before := leader.window.Ballot, b.prepares(0)
 	p := b.proposers[deaf]
 	b.drops = func(from NodeID, m *Message) bool { return from == leader.cfg.ID && m.To == deaf }
-	b.pass(2e6)                // until the last heartbeats have arrived
-	p.leader, p.highest = 0, 0 // as if it had never heard a leader
-	p.history.start(b.now)
+	b.pass(2e6)                                  // until the last heartbeats have arrived
+	p.election.Leader, p.election.Highest = 0, 0 // as if it had never heard a leader
+	p.election.History.Start(b.now)
 	b.pass(2e9)
-	if b.leader() != leader || leader.ballot != led || b.prepares(0) != before {
+	if b.leader() != leader || leader.window.Ballot != led || b.prepares(0) != before {
 		b.fatalf("the leader was disturbed: %v leads", b.leader())
 	}
 	if p.Counters.Undisturbed < 10 || p.Leader() != leader.cfg.ID ||
@@ -97,12 +103,12 @@ func TestDeafFollowerDoesNotDisturb(t *testing.T) {
 // A follower that is cut off from a quorum begins no phase 1, however long that lasts.
 func TestCutOffFollowerRaisesNoRounds(t *testing.T) {
 	b, leader, lonely := newFailover(t, 2)
-	led, before := leader.ballot, b.proposers[lonely].Counters.Prepares
+	led, before := leader.window.Ballot, b.proposers[lonely].Counters.Prepares
 	b.drops = func(from NodeID, m *Message) bool {
 		return (from == lonely || m.To == lonely) && from != 1 && m.To != 1
 	}
 	b.pass(2e9)
-	if b.leader() != leader || leader.ballot != led ||
+	if b.leader() != leader || leader.window.Ballot != led ||
 		b.proposers[lonely].Counters.Prepares != before {
 		b.fatalf("it began phase 1")
 	}
@@ -157,7 +163,7 @@ func TestOnlyLeaderThatHung(t *testing.T) {
 func TestFollowerThatHung(t *testing.T) {
 	for seed := range int64(10) {
 		b, leader, sleepy := newFailover(t, seed)
-		led, before := leader.ballot, b.prepares(0)
+		led, before := leader.window.Ballot, b.prepares(0)
 		b.drops = func(_ NodeID, m *Message) bool { // so no heartbeat waits in its port
 			return m.To == sleepy && b.paused[sleepy] > b.now
 		}
@@ -166,7 +172,7 @@ func TestFollowerThatHung(t *testing.T) {
 			leader.Wake(b.now) // a follower that misses the announcement of a pause has to ask
 			b.pass(100e6)
 		}
-		if b.leader().ballot != led || b.prepares(0) != before {
+		if b.leader().window.Ballot != led || b.prepares(0) != before {
 			b.fatalf("the follower that hung began phase 1")
 		}
 		if asked := b.proposers[sleepy].Counters.Asked; asked > 1 {
@@ -178,7 +184,7 @@ func TestFollowerThatHung(t *testing.T) {
 // A proposer reports trouble while leaders do not last, and stops when one does.
 func TestRestlessLeaders(t *testing.T) {
 	b, _, _ := newFailover(t, 1)
-	for range leadershipChanges {
+	for range election.LeadershipChanges {
 		for _, id := range b.members.Proposers {
 			if b.leader() == nil || b.leader().cfg.ID != id {
 				b.force(id)
@@ -191,7 +197,7 @@ func TestRestlessLeaders(t *testing.T) {
 	p := b.leader()
 	if trouble := p.Trouble(b.now); !strings.Contains(trouble,
 		"saw leadership change 16 times within") {
-		b.fatalf("%d changes: %q", p.history.n, trouble)
+		b.fatalf("%d changes: %q", len(p.LeadershipChanges()), trouble)
 	}
 	b.pass(restlessTimeouts * benchTimeout)
 	if trouble := p.Trouble(b.now); trouble != "" {
@@ -228,15 +234,15 @@ func TestHandover(t *testing.T) {
 // The leader gives up a handover to a proposer that does not answer, and leads on.
 func TestHandoverInVain(t *testing.T) {
 	b, leader, to := newFailover(t, 1)
-	led := leader.ballot
+	led := leader.window.Ballot
 	b.cut[to] = true
 	if err := leader.Handover(b.now, to); err != nil {
 		b.fatalf("%v", err)
 	}
-	b.pass(benchTimeout * (handoverTimeouts + 1))
-	if b.leader() != leader || leader.ballot != led || leader.HandoverTo() != 0 ||
+	b.pass(benchTimeout * (election.HandoverTimeouts + 1))
+	if b.leader() != leader || leader.window.Ballot != led || leader.HandoverTo() != 0 ||
 		leader.Counters.HandoversFailed != 1 {
-		b.fatalf("%v leads by %v, %+v", b.leader(), leader.ballot, leader.Counters)
+		b.fatalf("%v leads by %v, %+v", b.leader(), leader.window.Ballot, leader.Counters)
 	}
 }
 
@@ -249,7 +255,7 @@ func TestStuckLeaderGivesUp(t *testing.T) {
 	b.submit(41)
 	// Retries take time, and an election up to two leader timeouts more.
 	b.pass(benchTimeout * (stuckTimeouts + 8))
-	if b.leader() == nil || b.leader() == old || old.history.causes[CauseStuck] != 1 {
+	if b.leader() == nil || b.leader() == old || old.election.History.Causes[CauseStuck] != 1 {
 		b.fatalf("the leader whose accepts are lost leads on: %v", old.Leadership())
 	}
 	b.drive(80, 60e9, nil)
@@ -262,7 +268,7 @@ func TestBackPressureElectsNobody(t *testing.T) {
 			window: 8 << seed, valueBytes: 1 << 13})
 		b.check.longest = 1300
 		b.drive(20, 60e9, nil)
-		led, before := b.leader().ballot, b.prepares(0)
+		led, before := b.leader().window.Ballot, b.prepares(0)
 		slow := b.members.Learners[1]
 		// it renews its lease and delivers nothing
 		b.drops = func(_ NodeID, m *Message) bool { return m.To == slow && m.Kind == KindAccepted }
@@ -270,7 +276,7 @@ func TestBackPressureElectsNobody(t *testing.T) {
 			b.submit(n)
 			b.pass(20e6)
 		}
-		if b.leader() == nil || b.leader().ballot != led || b.prepares(0) != before {
+		if b.leader() == nil || b.leader().window.Ballot != led || b.prepares(0) != before {
 			b.fatalf("%d phases 1 because a learner holds everything back", b.prepares(0)-before)
 		}
 		b.drops = nil
@@ -291,8 +297,8 @@ func TestNoRoomIsNotStuck(t *testing.T) {
 		}, 0)
 		p.GrantRounds(1, 9)
 		out := NewOutbox()
-		p.prepare(0, reason{cause: CauseFirst}, out)
-		in := []Message{{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.ballot,
+		p.prepare(0, election.Reason{Cause: CauseFirst}, out)
+		in := []Message{{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot,
 			Flags: FlagLast},
 			{Kind: KindSubmit, From: 50, Data: benchValue}}
 		for now := Time(1e6); now < 80*benchTimeout; now += 1e6 {
@@ -327,7 +333,7 @@ var benchValue = func() []byte {
 func TestFailoverAllocatesNothing(t *testing.T) {
 	s := newSteady(t, 20, 40, BatchFrame)
 	p, out := s.proposer, NewOutbox()
-	p.peer[9], p.cfg.Members.Proposers = 1, []NodeID{4, 9}
+	p.group.Proposer[9], p.cfg.Members.Proposers = 1, []NodeID{4, 9}
 	in := make([]Message, 2)
 	step := func(d Time, kind Kind, m Message) {
 		out.Reset()
@@ -335,7 +341,7 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 		for k := range in {
 			in[k] = m
 			in[k].Kind, in[k].From, in[k].FromIncarnation, in[k].Ballot = kind, NodeID(k+1),
-				p.voters.first[k], p.ballot
+				p.acceptors.Of[k].Incarnation, p.window.Ballot
 			in[k].FromSeat = FirstEpoch
 		}
 		p.Step(s.now, in, out)
@@ -345,13 +351,14 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 			// its loop was away: it resigns, waits, and asks
 			step(2e9, KindHeard, Message{Sent: s.now})
 		}
-		p.rounds.next = 1
-		p.known = 0
-		for !p.asking.on {
+		p.GrantRounds(1, MaxRound)
+		p.election.Known = 0
+		for !p.election.InPreVote() {
 			step(1e6, KindHeard, Message{})
 		}
-		step(0, KindProbed, Message{Sent: s.now, Age: never})
-		step(0, KindPromise, Message{Instance: p.from, Until: p.from, Low: p.from, Flags: FlagLast})
+		step(0, KindProbed, Message{Sent: s.now, Age: wire.Never})
+		step(0, KindPromise, Message{Instance: p.window.Low, Until: p.window.Low, Low: p.window.Low,
+			Flags: FlagLast})
 		if p.phase != leading {
 			t.Fatalf("phase %d", p.phase)
 		}
@@ -371,10 +378,11 @@ func TestCalmLeader(t *testing.T) {
 	const timeouts = 2 // before it pauses
 	for seed := range int64(5) {
 		b, leader, follower := newFailover(t, seed)
-		b.pass(4 * calmBeats * leader.cfg.Heartbeat)
-		before, asked := leader.calm, b.proposers[follower].Counters.Asked
+		b.pass(4 * election.QuietAfterBeats * leader.cfg.Heartbeat)
+		before, asked := leader.heartbeats.Quiet, b.proposers[follower].Counters.Asked
 		b.pass(timeouts * benchTimeout)
-		if n := leader.calm - before; n < calmPart*timeouts/2 || n > calmPart*timeouts {
+		if n := leader.heartbeats.Quiet - before; n < group.QuietBeatsPerTimeout*timeouts/2 ||
+			n > group.QuietBeatsPerTimeout*timeouts {
 			b.fatalf("%d heartbeats in %d leader timeouts", n, timeouts)
 		}
 		b.pass(20 * benchTimeout)
@@ -382,8 +390,9 @@ func TestCalmLeader(t *testing.T) {
 			b.fatalf("a follower asked for a leader %d times", n-asked)
 		}
 		b.drive(80, 60e9, nil)
-		if leader.calm > calmBeats {
-			b.fatalf("%d heartbeats ago there was news, just after a value", leader.calm)
+		if leader.heartbeats.Quiet > election.QuietAfterBeats {
+			b.fatalf("%d heartbeats ago there was news, just after a value",
+				leader.heartbeats.Quiet)
 		}
 	}
 }

@@ -2,147 +2,11 @@ package paxos
 
 import (
 	"bytes"
-	"math/rand"
 	"testing"
+
+	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/wire"
 )
-
-// pieceOf is bytes [at, at+n) of a batch as a fragment.
-func pieceOf(batch []byte, at, n int) *Message {
-	return &Message{Kind: KindAccept, Offset: uint32(at), Total: uint32(len(batch)),
-		Data: batch[at : at+n]}
-}
-
-// Fragments of many values join to just those values, though they come in random order, twice, and
-// cut at different places.
-func TestFragmentsJoin(t *testing.T) {
-	const largest = 9000
-	rng := rand.New(rand.NewSource(1))
-	f := newFragments(1500, largest)
-	for round := range 200 {
-		type piece struct {
-			name uint64
-			m    *Message
-		}
-		values := map[uint64][]byte{}
-		var all []piece
-		for name := range uint64(fragmentSets) {
-			batch := make([]byte, 1+rng.Intn(largest))
-			rng.Read(batch)
-			values[name] = batch
-			for range 1 + rng.Intn(2) {
-				size := FragmentUnit * (1 + rng.Intn(40))
-				for at := 0; at < len(batch); at += size {
-					all = append(all, piece{name, pieceOf(batch, at, min(size, len(batch)-at))})
-				}
-			}
-		}
-		rng.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
-		done := map[uint64]int{}
-		for _, p := range all {
-			if got, ok := f.add(0, fragmentName{p.name, uint64(round)}, p.m); ok {
-				if done[p.name]++; !bytes.Equal(got, values[p.name]) {
-					t.Fatalf("round %d: value %d of %d bytes is not what was sent", round,
-						p.name, len(got))
-				}
-			}
-		}
-		f.clear() // second copies begin values anew
-		for name := range values {
-			if done[name] == 0 && f.Counters.Displaced == 0 {
-				t.Fatalf("round %d: value %d is not there", round, name)
-			}
-		}
-	}
-}
-
-// Fragments that are invalid, or contradict the length of their value, are counted and dropped.
-func TestMalformedFragmentsAreDropped(t *testing.T) {
-	batch := make([]byte, 5000)
-	f := newFragments(1500, 5000)
-	lie := func(m *Message, offset, total uint32) *Message {
-		m.Offset, m.Total = offset, total
-		return m
-	}
-	f.add(0, fragmentName{1, 1}, pieceOf(batch, 0, 1408))
-	for i, m := range []*Message{
-		lie(pieceOf(batch, 0, 64), 63, 5000), lie(pieceOf(batch, 0, 65), 64, 5000),
-		pieceOf(batch, 64, 0), lie(pieceOf(batch, 0, 64), 4992, 5000),
-		lie(pieceOf(batch, 0, 64), 0, 5001), lie(pieceOf(batch, 0, 64), 0, 4000),
-		lie(pieceOf(batch, 0, 64), ^uint32(63), ^uint32(0)),
-		lie(pieceOf(batch, 0, 64), 0, 0),
-	} {
-		if _, done := f.add(0, fragmentName{1, 1}, m); done || f.Counters.Malformed != uint64(i+1) {
-			t.Errorf("%d: offset %d, %d bytes of %d were taken", i, m.Offset, len(m.Data), m.Total)
-		}
-	}
-	if f.Counters.Fragments != 2 { // the one with another total is malformed only beside the first
-		t.Errorf("%d fragments taken", f.Counters.Fragments)
-	}
-	none := newFragments(1500, room(KindAccept, 1500))
-	if _, done := none.add(0, fragmentName{1, 1}, pieceOf(batch, 0, 64)); done ||
-		none.bytes != nil || none.Counters.Malformed != 1 {
-		t.Error("fragments where every value fits a frame")
-	}
-}
-
-// A new value takes the place of an obsolete one, else of the one that has gained nothing for the
-// longest time, and of none that gained something lately.
-func TestWhichValueLosesItsPlace(t *testing.T) {
-	batch := make([]byte, 5000)
-	f := newFragments(1500, 5000)
-	now := Time(0)
-	begin := func(a, b uint64) { f.add(now, fragmentName{a, b}, pieceOf(batch, 0, 1408)) }
-	for i := range uint64(fragmentSets) {
-		begin(10+i, 5)
-	}
-	now = fragmentRestNs - 1
-	f.add(now, fragmentName{10, 5}, pieceOf(batch, 1408, 1408))
-	f.add(now, fragmentName{11, 5}, pieceOf(batch, 0, 1408)) // nothing new
-	begin(100, 5)
-	if f.find(fragmentName{100, 5}) >= 0 || f.Counters.Crowded != 1 {
-		t.Error("a value gave way though it has not rested for long")
-	}
-	now++
-	begin(100, 5)
-	if f.find(fragmentName{11, 5}) >= 0 || f.find(fragmentName{10, 5}) < 0 {
-		t.Error("not the one that has rested longest")
-	}
-	now = 0
-	f.setObsolete(15, 0)
-	for i := range uint64(4) {
-		begin(101+i, 5)
-	}
-	if f.find(fragmentName{15, 5}) < 0 || f.find(fragmentName{10, 5}) >= 0 ||
-		f.find(fragmentName{12, 5}) >= 0 || f.find(fragmentName{14, 5}) >= 0 {
-		t.Error("not those below the mark")
-	}
-	f.setObsolete(0, 6)
-	begin(111, 6)
-	if f.find(fragmentName{111, 6}) < 0 || f.Counters.Displaced != 6 {
-		t.Errorf("not the lower ballot, or %d gave way", f.Counters.Displaced)
-	}
-}
-
-// If a queue on the way takes only the first eighth of each try, all fragments arrive in the end.
-// The first try begins with the first fragment.
-func TestEveryFragmentBeginsSomeTry(t *testing.T) {
-	for _, n := range []int{1, 2, 3, 7, 35, 47, 64, 373} {
-		if firstFragment(n, 0) != 0 {
-			t.Errorf("%d fragments: the first try begins at %d", n, firstFragment(n, 0))
-		}
-		through := make([]bool, n)
-		for try := range uint64(64) {
-			for i := range (n + 7) / 8 {
-				through[(firstFragment(n, try)+i)%n] = true
-			}
-		}
-		for i, here := range through {
-			if !here {
-				t.Errorf("%d fragments: number %d is never among the first eighth of a try", n, i)
-			}
-		}
-	}
-}
 
 // Learners agree on values of many frames among small ones while frames are lost, doubled and
 // reordered, and nodes restart or are cut off.
@@ -168,7 +32,7 @@ func TestLargeValues(t *testing.T) {
 			case 2:
 				b.restartLearner()
 			case 3:
-				b.proposers[b.any(b.members.Proposers)].silence = b.now
+				b.proposers[b.any(b.members.Proposers)].election.PreVoteAt(b.now)
 			case 4:
 				b.cut[b.any(b.members.Acceptors)] = true
 			case 5:
@@ -209,7 +73,7 @@ func TestRepairHasABudget(t *testing.T) {
 	for _, size := range []int{100, 12_000} {
 		s := newSteady(t, 1, size, BatchInstance)
 		a, out := s.acceptors[0], NewOutbox()
-		frames := frameCount(KindStored, 1500, size+ValueOverhead)
+		frames := wire.FrameCount(KindStored, 1500, size+ValueOverhead)
 		var in []Message
 		for range 30 {
 			in = append(in, Message{Kind: KindRepeat, From: 5, Instance: a.low, Until: a.high,
@@ -217,7 +81,7 @@ func TestRepairHasABudget(t *testing.T) {
 		}
 		batch := make([]byte, 64)
 		in = append(in, Message{Kind: KindAccept, From: 4, FromIncarnation: 1, FromSeat: 1,
-			Ballot: s.proposer.ballot, Instance: a.high, Low: a.low, Total: 64, Data: batch})
+			Ballot: s.proposer.window.Ballot, Instance: a.high, Low: a.low, Total: 64, Data: batch})
 		if a.Step(s.now, in, out); out.Dropped != 0 {
 			t.Fatalf("%d messages dropped", out.Dropped)
 		}
@@ -246,7 +110,7 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: members, Window: 64,
 		ValueBytes: 1 << 19, MTU: mtu, MaxValue: MaxValueBytes})
 	out := NewOutbox()
-	batch, piece := make([]byte, size), fragmentSize(KindAccept, mtu)
+	batch, piece := make([]byte, size), wire.FragmentSize(KindAccept, mtu)
 	for i := range Instance(2) {
 		for at := 0; at < size; at += piece {
 			m := pieceOf(batch, at, min(piece, size-at))
@@ -263,7 +127,7 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 			told++
 		}
 	}
-	if frames := frameCount(KindStored, mtu, size); frames <= repeatFrames || told != frames ||
+	if frames := wire.FrameCount(KindStored, mtu, size); frames <= repeatFrames || told != frames ||
 		len(out.After) != told {
 		t.Errorf("%d messages, %d of the first value, which takes %d", len(out.After), told, frames)
 	}
@@ -285,9 +149,9 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 			PutValue(batch, 0, &Value{Client: 9, Sequence: uint64(i + 1),
 				Oldest: max(1, uint64(i)-500), Node: 50, Data: make([]byte, size)})
 			out.Reset()
-			for at, n := 0, fragmentSize(KindAccept, 1500); at < len(batch); at += n {
+			for at, n := 0, wire.FragmentSize(KindAccept, 1500); at < len(batch); at += n {
 				data := batch[at:min(at+n, len(batch))]
-				if len(batch) <= room(KindAccept, 1500) {
+				if len(batch) <= wire.Capacity(KindAccept, 1500) {
 					data = batch
 				}
 				acceptors[k].Step(0, []Message{{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4),
@@ -348,7 +212,7 @@ func TestRepairKeepsPaceWithAnswers(t *testing.T) {
 
 // One value more than there are sets, with fragments in turn: all are accepted after a second try.
 func TestInterleavedValuesAreAccepted(t *testing.T) {
-	const values, size = fragmentSets + 1, 9000
+	const values, size = ring.FragmentSets + 1, 9000
 	members := Members{Acceptors: []NodeID{1}, Proposers: []NodeID{4}}
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: members, Window: 128,
 		ValueBytes: 1 << 21, MTU: 1500, MaxValue: size})
@@ -369,4 +233,10 @@ func TestInterleavedValuesAreAccepted(t *testing.T) {
 	if n := a.Counters.Accepts; n != values {
 		t.Errorf("%d of %d values were accepted, %+v", n, values, a.Fragments())
 	}
+}
+
+// pieceOf is bytes [at, at+n) of a batch as a fragment.
+func pieceOf(batch []byte, at, n int) *Message {
+	return &Message{Kind: KindAccept, Offset: uint32(at), Total: uint32(len(batch)),
+		Data: batch[at : at+n]}
 }

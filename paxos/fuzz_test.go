@@ -3,14 +3,18 @@ package paxos
 import (
 	"bytes"
 	"testing"
+
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // frameOf returns a frame of the bench's cluster and group.
-func frameOf(from, to NodeID, messages ...Message) []byte {
+func frameOf(from NodeID, to NodeSet, messages ...Message) []byte {
 	var w FrameWriter
 	buf := make([]byte, benchMTU)
-	w.Start(buf, FrameHeader{Cluster: 7, Incarnation: 9, Group: 1, Sender: from, Destination: to,
-		Seat: FirstEpoch})
+	h := FrameHeader{Cluster: 7, Incarnation: 9, Group: 1, Sender: from, Seat: FirstEpoch}
+	h.SetNodes(to)
+	w.Start(buf, h)
 	for i := range messages {
 		if !w.Append(&messages[i]) {
 			panic("the frame is full")
@@ -24,8 +28,8 @@ func samples() []Message {
 	batch, _ := parseBatch("9:1:x,9:2:y")
 	ranges, _ := parseRanges("0+3,5+4294967295,4611686018427387903+4294967295")
 	holds, _ := parseHolds("0@1.4=9:1:x;1@2.5=9:2:y")
-	reply := make([]byte, replyEntrySize)
-	putReplyRange(reply, ReplyRange{Client: 9, First: 1, Count: 2, Generation: 1})
+	reply := make([]byte, wire.ReplyEntrySize)
+	wire.PutReplyRange(reply, ReplyRange{Client: 9, First: 1, Count: 2, Generation: 1})
 	b := MakeBallot(3, 4)
 	return []Message{
 		{Kind: KindSubmit, Data: batch},
@@ -80,14 +84,14 @@ func fragmentSamples() (all []Message) {
 // same bytes again.
 func FuzzFrame(f *testing.F) {
 	for _, m := range samples() {
-		f.Add(frameOf(1, 4, m))
+		f.Add(frameOf(1, SetOf(4), m))
 	}
-	f.Add(frameOf(1, 4, samples()...))
+	f.Add(frameOf(1, SetOf(4), samples()...))
 	for _, m := range fragmentSamples() {
-		f.Add(frameOf(1, 4, m))
+		f.Add(frameOf(1, SetOf(4), m))
 	}
-	for _, nodes := range []NodeSet{setOf(1, 2, 3), setOf(2, 18), setOf(47, 63), setOf(62, 63)} {
-		f.Add(manyFrame(4, nodes, samples()...))
+	for _, nodes := range [][]NodeID{{1, 2, 3}, {2, 18}, {47, 63}, {62, 63}} {
+		f.Add(frameOf(4, wire.SetOfAll(nodes), samples()...))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, rest, drop := ParseFrame(data, 7, 1)
@@ -195,10 +199,11 @@ func FuzzRoles(f *testing.F) {
 					}
 				}
 			}
-			if a.high < a.low || a.high-a.low > a.mask+1 || p.next < p.low || p.unchosen < 0 ||
-				p.extra < 0 || p.fetches < 0 {
+			if a.high < a.low || a.high-a.low > a.mask+1 || p.window.Next < p.window.Low ||
+				p.window.Unchosen < 0 || p.window.ExtraFrames < 0 || p.recovery.Fetches < 0 {
 				t.Fatalf("acceptor [%d, %d); proposer [%d, %d), %d unchosen, %d fetches",
-					a.low, a.high, p.low, p.next, p.unchosen, p.fetches)
+					a.low, a.high, p.window.Low, p.window.Next, p.window.Unchosen,
+					p.recovery.Fetches)
 			}
 		}
 	})
@@ -220,18 +225,18 @@ func FuzzBatch(f *testing.F) {
 		"9:open:7,9.1:open:8,9.2:close:"} {
 		b, _ := parseBatch(text)
 		f.Add(b)
-		f.Add(append(b[:len(b):len(b)], 1, 0, 0, uint8(valueNext)<<6, 'z'))
+		f.Add(append(b[:len(b):len(b)], 1, 0, 0, uint8(wire.ValueNext)<<6, 'z'))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var v Value
 		again := make([]byte, 0, len(data))
 		for rest := data; len(rest) > 0; {
 			var ok bool
-			short := len(rest) >= nextHeaderSize && isNext(rest)
+			short := len(rest) >= wire.ShortHeaderSize && wire.HasShortHeader(rest)
 			if rest, ok = NextValue(rest, &v); !ok {
 				return
 			}
-			if v.Node == 0 || v.Node >= MaxNodes || v.Kind >= numValueKinds {
+			if v.Node == 0 || v.Node >= MaxNodes || v.Kind >= wire.NumValueKinds {
 				t.Fatalf("accepted %+v", v)
 			}
 			if v.Kind == ValueData &&
@@ -260,10 +265,12 @@ func FuzzSessions(f *testing.F) {
 		Learners: []NodeID{6, 7}}
 	l := fuzzLearner(members)
 	f.Add(l.State(nil).Sessions)
-	l.time = logTime{now: 7 * Tick, began: 5 * Tick, of: MakeBallot(3, 4)}
-	l.seats.members = Membership{Epoch: 9, Since: 8, From: 10, n: 2, voters: [mostVoters]Voter{
-		{Node: 3, Seat: 1, Before: true}, {Node: 4, Seat: 9, Identity: 77, Now: true},
-	}}
+	l.time = logclock.Learner{Now: 5 * Tick}
+	l.time.Begin()
+	l.time.Now, l.time.Ballot = 7*Tick, MakeBallot(3, 4)
+	l.voters.Membership = Membership{Epoch: 9, Since: 8, From: 10}
+	wire.AddVoter(&l.voters.Membership, Voter{Node: 3, Seat: 1, Before: true})
+	wire.AddVoter(&l.voters.Membership, Voter{Node: 4, Seat: 9, Identity: 77, Now: true})
 	f.Add(l.State(nil).Sessions)
 	out := NewOutbox()
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -278,8 +285,8 @@ func FuzzSessions(f *testing.F) {
 		}
 		v := Value{Client: 9, Sequence: MaxSequence, Oldest: MaxSequence - SessionSpan + 1,
 			Generation: 1}
-		l.sessions.apply(&v, MaxInstance)
+		l.sessions.Apply(&v, MaxInstance)
 		v = Value{Client: 10, Kind: ValueOpen, Data: make([]byte, TokenSize)}
-		l.sessions.change(&v, MaxInstance)
+		l.sessions.Change(&v, MaxInstance)
 	})
 }

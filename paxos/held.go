@@ -1,34 +1,38 @@
 package paxos
 
-import "math/bits"
+import (
+	"math/bits"
 
-// Held is the messages of a durable acceptor that wait until its log is on disk, the oldest first.
-// It copies what they show: the acceptor's memory changes in its next step. What finds no room is
-// dropped and counted, as the network might have dropped it.
+	"wirepaxos/paxos/internal/ring"
+)
+
+// Held queues the messages of a durable acceptor until their group commit is on disk. It copies
+// their Data, because the acceptor's memory changes in its next step. When it is full it drops and
+// counts messages, as the network might.
 type Held struct {
 	messages []Message
 	waits    []wait // of each message
-	first    int    // of those that did not leave yet
-	data     byteRing
-	Lost     uint64 // messages that found no room
+	first    int    // index of the oldest waiting message
+	data     ring.Ring
+	Lost     uint64 // messages dropped because the queue was full
 }
 
 // wait says when a message may leave, and which bytes it frees.
 type wait struct {
-	position uint64 // of the log
+	position uint64 // WAL position
 	end      uint64 // of its record in Held.data
 }
 
-// NewHeld allocates a Held for a number of messages, with at least size bytes for what they show.
+// NewHeld allocates a queue for a number of messages, with at least size bytes for their Data.
 func NewHeld(messages, size int) *Held {
 	return &Held{messages: make([]Message, 0, messages), waits: make([]wait, 0, messages),
-		data: newByteRing(1 << bits.Len(uint(max(size, 64)-1)))}
+		data: ring.New(1 << bits.Len(uint(max(size, 64)-1)))}
 }
 
 // Len returns the number of messages that wait.
 func (h *Held) Len() int { return len(h.messages) - h.first }
 
-// Position returns where the log must be for the oldest message to leave. There must be one.
+// Position returns the WAL position that the oldest message waits for. The queue must not be empty.
 func (h *Held) Position() uint64 { return h.waits[h.first].position }
 
 // Hold keeps copies of messages until the log is on disk up to a position, which never decreases.
@@ -38,16 +42,16 @@ func (h *Held) Hold(list []Message, position uint64) {
 		copy(h.waits, h.waits[h.first:])
 		h.messages, h.waits, h.first = h.messages[:n], h.waits[:n], 0
 	}
-	var original, kept []byte // of the message before
+	var original, kept []byte // Data of the previous message, and its copy
 	for i := range list {
 		m := &list[i]
 		if !sameMemory(m.Data, original) {
-			if !h.data.fits(len(m.Data)) {
+			if !h.data.Fits(len(m.Data)) {
 				h.Lost++
 				continue
 			}
 			original = m.Data
-			kept = h.data.get(h.data.put(0, m.Data), uint32(len(m.Data)))
+			kept = h.data.Get(h.data.Put(0, m.Data), uint32(len(m.Data)))
 		}
 		k := len(h.messages)
 		if k == cap(h.messages) {
@@ -57,7 +61,7 @@ func (h *Held) Hold(list []Message, position uint64) {
 		h.messages = h.messages[:k+1]
 		h.messages[k] = *m
 		h.messages[k].Data = kept
-		h.waits = append(h.waits, wait{position, h.data.head})
+		h.waits = append(h.waits, wait{position, h.data.End()})
 	}
 }
 
@@ -65,13 +69,13 @@ func sameMemory(a, b []byte) bool {
 	return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
 }
 
-// Take removes and returns the messages that waited for at most this position of the log. They are
-// valid until the next Hold, and what they show until the next Take.
+// Take removes and returns the messages that waited for at most this WAL position. They are valid
+// until the next Hold, and their Data until the next Take.
 func (h *Held) Take(written uint64) []Message {
-	h.data.release()
+	h.data.Release()
 	from := h.first
 	for h.first < len(h.messages) && h.waits[h.first].position <= written {
-		h.data.tail = h.waits[h.first].end
+		h.data.FreeTo(h.waits[h.first].end)
 		h.first++
 	}
 	return h.messages[from:h.first]

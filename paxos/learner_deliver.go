@@ -4,6 +4,9 @@ import (
 	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
+
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // ready reports whether an instance can be delivered as soon as all earlier ones are.
@@ -14,12 +17,12 @@ func (l *Learner) ready(i Instance) bool {
 
 // deliver delivers all instances that are next and ready.
 func (l *Learner) deliver(out *Outbox) {
-	if l.frozen || l.Forked() {
+	if l.snapshot.frozen || l.Forked() {
 		return
 	}
 	for l.ready(l.next) {
 		s := &l.slots[l.next&l.mask]
-		value := l.values.get(s.at, s.length)
+		value := l.values.Get(s.at, s.length)
 		if !l.mayDeliver(l.next, value, out) {
 			break
 		}
@@ -29,7 +32,7 @@ func (l *Learner) deliver(out *Outbox) {
 		l.next++
 		l.Counters.Instances++
 	}
-	l.replies.flush(l.next, out)
+	l.replies.Flush(l.next, out)
 }
 
 // hashPrime mixes the running hash. It is odd, so that the multiplication loses nothing.
@@ -51,13 +54,13 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 	if i%sampleEvery == 0 {
 		l.noteSample(i)
 	}
-	if hasTime(batch) {
-		if !l.time.take(batch) {
+	if wire.HasTime(batch) {
+		if !l.time.Take(batch) {
 			l.Counters.Overtaken++
 			return
 		}
-		batch = batch[timeSize:]
-	} else if level, ok := riseIn(batch); ok {
+		batch = batch[wire.TimeSize:]
+	} else if level, ok := wire.LevelIn(batch); ok {
 		l.raise(level, i, out)
 		return
 	}
@@ -69,10 +72,10 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 	first := l.count
 	run := batch // begins with the first value that is not hashed yet
 	for len(batch) > 0 {
-		rest, ok := NextValue(batch, &v)
+		rest, ok := wire.NextValue(batch, &v)
 		if !ok {
 			l.Counters.Unreadable++
-			out.event(Event{Kind: EventUnreadableBatch, Instance: i})
+			outbox.Emit(out, Event{Kind: EventUnreadableBatch, Instance: i})
 			break
 		}
 		if !l.apply(&v, i, out) {
@@ -82,7 +85,7 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		batch = rest
 	}
 	l.addHash(run[:len(run)-len(batch)])
-	if l.time.of != l.history.terms.ballot || first == 0 {
+	if l.time.Ballot != l.history.terms.ballot || first == 0 {
 		l.beginTerm(first)
 	}
 }
@@ -95,18 +98,18 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 		l.applyChange(v, i, out)
 		return false
 	case ValueTime, ValueLevel:
-		return false // only the first of a batch counts, and one alone in it; that was taken
+		return false // valid only at the start of a batch, where deliverBatch handles them
 	default:
 		l.applySession(v, i, out)
 		return false
 	}
-	fresh, status := l.sessions.apply(v, i)
+	fresh, status := l.sessions.Apply(v, i)
 	switch {
 	case fresh:
 		d := &l.delivery
 		d.Instance, d.Position, d.Client, d.Sequence, d.Node, d.Data, d.Generation = i, l.count,
 			v.Client, v.Sequence, v.Node, v.Data, v.Generation
-		d.Time, d.Level = l.time.now, l.levels.level
+		d.Time, d.Level = l.time.Now, l.levels.level
 		l.count++
 		l.Counters.Delivered++
 		if l.cfg.Deliver != nil {
@@ -117,27 +120,28 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 	default:
 		l.Counters.Rejected++
 	}
-	if l.clients.of[v.Node].live {
-		l.replies.add(v, status, out)
+	if l.clients.Of[v.Node].Live {
+		l.replies.Add(v, status, out)
 	}
 	return fresh
 }
 
 // applySession applies a chosen open or close and answers the client's node.
 func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
-	a := l.sessions.change(v, i)
+	a := l.sessions.Change(v, i)
 	switch {
-	case a.fresh:
+	case a.Fresh:
 		l.Counters.Opened++
-	case a.status != StatusOpened && a.status != StatusClosed:
+	case a.Status != StatusOpened && a.Status != StatusClosed:
 		l.Counters.Rejected++
 	}
-	if !l.clients.of[v.Node].live {
+	if !l.clients.Of[v.Node].Live {
 		return
 	}
-	m := out.send(KindSession, v.Node)
-	m.Client, m.Sequence, m.Token = v.Client, a.next, a.token
-	m.Status, m.Generation = a.status, a.generation
+	m := out.Send(KindSession, v.Node)
+	m.Client, m.Status, m.Generation = v.Client, a.Status, a.Generation
+	wire.SetNextSequence(m, a.Next)
+	wire.SetOpenToken(m, a.Token)
 }
 
 // Delivered returns the delivered watermark, how many values were delivered, and the running hash
@@ -145,3 +149,26 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 func (l *Learner) Delivered() (watermark Instance, values, hash uint64) {
 	return l.next, l.count, l.hash
 }
+
+// applyChange applies a membership change that was chosen in instance i, and sends the result to
+// the leader and to the other roles of this node. All other roles learn memberships from learners,
+// directly or not.
+func (l *Learner) applyChange(v *Value, i Instance, out *Outbox) {
+	c := wire.ChangeOf(v.Data)
+	next, ok := wire.ApplyChange(&l.voters.Membership, &c, i, l.cfg.Distance)
+	if !ok || i < l.cfg.Members.First { // below First it belongs to the previous cluster
+		l.Counters.VoidChanges++
+		return
+	}
+	l.voters.Set(next, &l.acceptor)
+	outbox.SendMembers(&next, l.cfg.ID, out)
+	if l.leader != 0 && l.leader != l.cfg.ID {
+		outbox.SendMembers(&next, l.leader, out)
+	}
+}
+
+// Members returns the latest membership that was delivered.
+func (l *Learner) Members() Membership { return l.voters.Membership }
+
+// Time returns the log's clock as of the delivered watermark.
+func (l *Learner) Time() Time { return l.time.Now }

@@ -3,6 +3,10 @@ package paxos
 import (
 	"slices"
 	"testing"
+
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // branch is a learner that a test feeds a log.
@@ -19,9 +23,9 @@ func (b branch) add(round uint64, fill byte, n int) branch {
 	for range n {
 		var batch []byte
 		if fill != 0 {
-			batch = make([]byte, timeSize+ValueOverhead+1)
-			putTime(batch, 1, MakeBallot(round, 4))
-			PutValue(batch[timeSize:], 0, &Value{Client: 9, Sequence: b.count + 1,
+			batch = make([]byte, wire.TimeSize+ValueOverhead+1)
+			wire.PutTime(batch, 1, MakeBallot(round, 4))
+			PutValue(batch[wire.TimeSize:], 0, &Value{Client: 9, Sequence: b.count + 1,
 				Oldest: b.count + 1, Generation: 1, Node: 50, Data: []byte{fill}})
 		}
 		b.Redeliver(&Record{Instance: b.next, Data: batch}, b.out)
@@ -122,13 +126,13 @@ func TestSnapshotOfAnotherHistory(t *testing.T) {
 // Learners of 0.2.0 take each entry with terms for that of the level.
 func TestTermsInAState(t *testing.T) {
 	b := manyTerms(backup(), 20)
-	b.levels.level = Level{0, 3}
-	entries := slices.Collect(slices.Chunk(b.State(nil).Sessions, sessionEntrySize))
+	b.levels.level = Level{Library: 0, Application: 3}
+	entries := slices.Collect(slices.Chunk(b.State(nil).Sessions, session.EntrySize))
 	if len(entries) != 5 { // the time, 21 terms, a session
 		t.Fatalf("%d entries", len(entries))
 	}
 	for _, entry := range entries[1:4] {
-		_, isTime := loadTime(entry)
+		_, isTime := logclock.Load(entry)
 		level, ok := loadLevel(entry)
 		if le.Uint64(entry) != 0 || isTime || !ok || level != b.Level() {
 			t.Errorf("an entry reads as level %v, %v", level, ok)

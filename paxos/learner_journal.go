@@ -1,43 +1,58 @@
 package paxos
 
-import "errors"
+import (
+	"encoding/binary"
+	"errors"
 
-// How a durable learner keeps what it delivered: Members.Durable says that it is one.
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// The journal and checkpoints of a durable learner (Members.Durable).
 //
-// It puts each instance that it delivers into its journal, through Outbox.Log. No answer waits for
-// the disk. But the low watermark does: a Hi reports only what is on disk, and acceptors keep the
-// rest. Now and then a checkpoint replaces the journal's beginning.
+// The learner appends each delivered instance to its journal through Outbox.Log. Replies do not
+// wait for the disk, but the low watermark does: a Hi reports only what is on disk, and acceptors
+// keep the rest. Checkpoints periodically replace the start of the journal.
 
-// LearnerState is what a learner knows at an instance, without its application's state.
+// LearnerState is a learner's part of a checkpoint or snapshot, without the application's state.
 type LearnerState struct {
 	Instance   Instance // everything below is delivered
 	Values     uint64   // delivered
 	Hash       uint64   // over these values
-	Generation uint32   // the latest given to a session
-	Sessions   []byte   // entries of 168 bytes, as PROTOCOL.md describes them; some are of the head
+	Generation uint32   // the latest session generation issued
+	Sessions   []byte   // 168-byte entries (see PROTOCOL.md): metadata first, then sessions
 }
 
-// journalRetry is the time after which delivery is tried again when the journal had no room.
+// journalState is a learner's bookkeeping for its journal.
+type journalState struct {
+	saved     Instance // everything below is on disk
+	deliverAt Time     // when to retry a delivery that backpressure stopped
+	copied    bool     // deliveries go into Outbox.Log even without durable storage
+}
+
+// journalRetry is the delay before delivery is retried after backpressure.
 const journalRetry Time = 1e6
 
-// mayDeliver adds an instance to the journal before it is delivered. It reports false if there is
-// no room, there or at the application: then delivery waits.
+// mayDeliver appends an instance to the journal before its delivery. It reports false if the
+// journal or the application is full; delivery then waits.
 func (l *Learner) mayDeliver(i Instance, value []byte, out *Outbox) bool {
 	return l.canApply(value) && (l.cfg.Takes == nil || l.cfg.Takes(len(value))) &&
-		(!l.cfg.Members.Durable && !l.copied ||
-			out.log(Record{Kind: RecordAccept, Instance: i, Data: value}))
+		(!l.cfg.Members.Durable && !l.journal.copied ||
+			outbox.Log(out, Record{Kind: RecordAccept, Instance: i, Data: value}))
 }
 
 // Saved notes that everything delivered below an instance is on disk.
-func (l *Learner) Saved(i Instance) { l.saved = max(l.saved, i) }
+func (l *Learner) Saved(i Instance) { l.journal.saved = max(l.journal.saved, i) }
 
 // SavedBelow returns the instance below which everything delivered is on disk.
-func (l *Learner) SavedBelow() Instance { return l.saved }
+func (l *Learner) SavedBelow() Instance { return l.journal.saved }
 
 // reported returns the delivered watermark that others may rely on.
 func (l *Learner) reported() Instance {
 	if l.cfg.Members.Durable {
-		return l.saved
+		return l.journal.saved
 	}
 	return l.next
 }
@@ -48,41 +63,41 @@ func (l *Learner) State(buffer []byte) LearnerState {
 	buffer = append(buffer, make([]byte, l.stateSize())...)
 	l.saveState(buffer[n:])
 	return LearnerState{Instance: l.next, Values: l.count, Hash: l.hash,
-		Generation: l.sessions.opened, Sessions: buffer[n:]}
+		Generation: l.sessions.Opened, Sessions: buffer[n:]}
 }
 
-// Restore makes a new learner continue from a state that is on disk. Redeliver follows for each
-// record of the journal, and then the first step. They do nothing if Outdated is why it fails.
+// Restore loads a checkpoint into a new learner. Call Redeliver for each journal record next, and
+// then Step. If Restore fails with the error of Outdated, those do nothing.
 func (l *Learner) Restore(s *LearnerState) error {
 	head, err := l.readState(s, &l.sessions)
 	if err != nil {
 		return err
 	}
 	l.takeHead(&head, s.Instance)
-	l.next, l.high, l.saved, l.count, l.hash = s.Instance, s.Instance, s.Instance, s.Values, s.Hash
+	l.next, l.high, l.journal.saved, l.count, l.hash =
+		s.Instance, s.Instance, s.Instance, s.Values, s.Hash
 	return nil
 }
 
-// readState reads the sessions of a state into t, and returns what comes before them.
-func (l *Learner) readState(s *LearnerState, t *sessions) (h stateHead, err error) {
+// readState loads the sessions of a checkpoint into t, and returns its metadata.
+func (l *Learner) readState(s *LearnerState, t *session.Table) (h stateHead, err error) {
 	h.members = l.cfg.Members.FirstMembership()
-	t.reset()
-	t.opened = s.Generation
+	t.Reset(s.Generation)
 	b, ok := s.Sessions, true
-	for ; ok && len(b) >= sessionEntrySize && le.Uint64(b) == 0; b = b[sessionEntrySize:] {
-		if time, isTime := loadTime(b); isTime {
+	for ; ok && len(b) >= session.EntrySize && le.Uint64(b) == 0; b = b[session.EntrySize:] {
+		if time, isTime := logclock.Load(b); isTime {
 			h.time = time
 		} else if level, isLevel := loadLevel(b); isLevel {
 			h.level = level
 			h.terms.load(b)
 		} else {
-			h.members, ok = DecodeMembership(b[8:sessionEntrySize])
+			h.members, ok = wire.DecodeMembership(b[8:session.EntrySize])
 		}
 	}
-	if h.terms.n == 0 { // a state of 0.2.0: the present term has begun, at an unknown position
-		h.terms.ballot = h.time.of
+	if h.terms.n == 0 { // from release 0.2.0: the current term began at an unknown position
+		h.terms.ballot = h.time.Ballot
 	}
-	if !ok || !t.load(b) {
+	if !ok || !t.Load(b) {
 		err = errors.New("the checkpoint has more sessions than `sessions` of the cluster file, or " +
 			"damaged ones")
 	} else if !l.reaches(h.level) {
@@ -91,9 +106,9 @@ func (l *Learner) readState(s *LearnerState, t *sessions) (h stateHead, err erro
 	return h, err
 }
 
-// Redeliver delivers an instance of the journal again, to an application that has the state of
-// Restore. It ignores records that are not next: the checkpoint has them, or they follow a gap that
-// was closed by the state of another learner.
+// Redeliver replays an instance of the journal to an application that has loaded the checkpoint. It
+// ignores records that are not next: the checkpoint covers them, or they follow a gap that a
+// snapshot closed.
 func (l *Learner) Redeliver(r *Record, out *Outbox) {
 	if r.Instance != l.next || !l.canApply(r.Data) {
 		return
@@ -104,5 +119,59 @@ func (l *Learner) Redeliver(r *Record, out *Outbox) {
 	}
 	l.deliverBatch(r.Instance, r.Data, out)
 	l.next++
-	l.high, l.saved = max(l.high, l.next), l.next
+	l.high, l.journal.saved = max(l.high, l.next), l.next
 }
+
+// takeHead adopts the metadata of a checkpoint at instance i. It ignores the membership of a
+// previous cluster.
+func (l *Learner) takeHead(h *stateHead, i Instance) {
+	l.time, l.levels.level = h.time, h.level
+	l.history.terms = h.terms
+	if i > l.cfg.Members.First {
+		l.voters.Set(h.members, &l.acceptor)
+	}
+}
+
+// A checkpoint stores time, membership, level and terms before the sessions, in entries of client
+// 0. Those that still have their initial value are omitted.
+
+// stateSize returns the length of a checkpoint's metadata and sessions.
+func (l *Learner) stateSize() int {
+	n := l.sessions.Len * session.EntrySize
+	if l.time != (logclock.Learner{}) {
+		n += session.EntrySize
+	}
+	if l.voters.Membership.Epoch != FirstEpoch {
+		n += session.EntrySize
+	}
+	return n + l.history.terms.entries(l.levels.level)*session.EntrySize
+}
+
+// saveState writes metadata and sessions to b, which has stateSize bytes, and returns their length.
+func (l *Learner) saveState(b []byte) (n int) {
+	if l.time != (logclock.Learner{}) {
+		l.time.Save(b[:session.EntrySize])
+		n = session.EntrySize
+	}
+	if l.voters.Membership.Epoch != FirstEpoch {
+		clear(b[n : n+session.EntrySize])
+		l.voters.Membership.Encode(b[n+8:])
+		n += session.EntrySize
+	}
+	for k := range l.history.terms.entries(l.levels.level) {
+		saveLevel(l.levels.level, b[n:n+session.EntrySize])
+		l.history.terms.save(b[n:], k)
+		n += session.EntrySize
+	}
+	return n + l.sessions.Save(b[n:])
+}
+
+// stateHead is the metadata of a checkpoint.
+type stateHead struct {
+	time    logclock.Learner
+	members Membership
+	level   Level
+	terms   terms
+}
+
+var le = binary.LittleEndian

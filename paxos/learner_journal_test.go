@@ -102,7 +102,7 @@ func TestJournalWithAGap(t *testing.T) {
 func TestLearnerRestsWithoutRoom(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
-	j.register.trip = 1
+	j.register.rtt = 1
 	j.step(0, append(chosen(0, batchOf(1, 3, 'x')), chosen(1, batchOf(2, 3, 'x'))...)...)
 	if wait := j.Deadline() - j.now; wait != journalRetry {
 		t.Errorf("it sleeps for %d ns, want %d", wait, journalRetry)
@@ -182,7 +182,9 @@ func TestLearnerKeepsItsRingWarm(t *testing.T) {
 			t.Fatalf("instance %d has %q", i, r.Data)
 		}
 	}
-	if rest := j.values.buf[len(j.values.buf)/4:]; slices.Max(rest) != 0 {
+	const header = 16 // of a record
+	quarter := j.values.Size() / 4
+	if rest := j.values.Get(quarter-header, uint32(3*quarter)); slices.Max(rest) != 0 {
 		t.Error("it has used more than a quarter of its ring")
 	}
 }

@@ -1,6 +1,10 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/wire"
+)
 
 // A learner that holds the level claims only the one in force, and still shows that it is plain.
 func TestHoldLevel(t *testing.T) {
@@ -8,13 +12,13 @@ func TestHoldLevel(t *testing.T) {
 		hold        bool
 		can, claims Level
 	}{
-		{false, Level{2, 5}, Level{2, 5}},
-		{true, Level{2, 5}, Level{1, 3}},
-		{true, Level{2, AnyLevel}, Level{1, AnyLevel}},
+		{false, Level{Library: 2, Application: 5}, Level{Library: 2, Application: 5}},
+		{true, Level{Library: 2, Application: 5}, Level{Library: 1, Application: 3}},
+		{true, Level{Library: 2, Application: AnyLevel}, Level{Library: 1, Application: AnyLevel}},
 	} {
 		l := &Learner{cfg: LearnerConfig{Level: c.can, HoldLevel: c.hold}}
-		l.levels.level = Level{1, 3}
-		got := levelOf(l.hi(4, 0, &Outbox{Now: make([]Message, 0, 1)}).Token)
+		l.levels.level = Level{Library: 1, Application: 3}
+		got := wire.LevelOf(l.hi(4, 0, &Outbox{Now: make([]Message, 0, 1)}).Token)
 		if got != c.claims || l.HoldsLevel() != c.hold {
 			t.Errorf("%+v: its Hi says %v, and it holds: %v", c, got, l.HoldsLevel())
 		}

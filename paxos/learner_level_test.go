@@ -1,17 +1,23 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // The level is a part of a learner's state, and a restart applies the journal by the rules of then.
 // A program that cannot apply the level delivers up to the rise. It says so once, and leaves.
 func TestLevelOutlivesARestart(t *testing.T) {
-	level := Level{1, 2}
+	level := Level{Library: 1, Application: 2}
 	j := newJournaled()
 	j.cfg.Level = level
 	openSession(j.Learner, 9)
 	before := j.State(nil)
-	var rise [riseSize]byte
-	putRise(rise[:], level)
+	var rise [wire.LevelBatchSize]byte
+	wire.PutLevelBatch(rise[:], level)
 	for i, batch := range [][]byte{batchOf(1, 3, 'x'), rise[:], batchOf(2, 3, 'x')} {
 		j.step(1<<16, chosen(Instance(i), batch)...)
 	}
@@ -41,7 +47,8 @@ func TestLevelOutlivesARestart(t *testing.T) {
 			t.Errorf("an old program delivers up to %d, says %v and sends %v", old.next,
 				old.out.Events, old.out.Now)
 		}
-		if old.step(1 << 16); len(old.out.Events)+len(old.out.Now) > 0 || old.Deadline() != never {
+		if old.step(1 << 16); len(old.out.Events)+len(old.out.Now) > 0 ||
+			old.Deadline() != wire.Never {
 			t.Error("it does not rest")
 		}
 	}
@@ -52,12 +59,12 @@ func TestLevelOutlivesARestart(t *testing.T) {
 func TestLevelInAState(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
-	if s := j.State(nil).Sessions; len(s) != sessionEntrySize || le.Uint64(s) != 9 {
+	if s := j.State(nil).Sessions; len(s) != session.EntrySize || le.Uint64(s) != 9 {
 		t.Errorf("a state of level 0 has %d bytes, and begins with client %d", len(s), le.Uint64(s))
 	}
-	j.levels.level = Level{0, 1}
-	entry := j.State(nil).Sessions[:sessionEntrySize]
-	_, isTime := loadTime(entry)
+	j.levels.level = Level{Library: 0, Application: 1}
+	entry := j.State(nil).Sessions[:session.EntrySize]
+	_, isTime := logclock.Load(entry)
 	_, isMembership := DecodeMembership(entry[8:])
 	if le.Uint64(entry) != 0 || isTime || isMembership {
 		t.Errorf("% x can be read as a time (%v) or a membership (%v)", entry, isTime, isMembership)

@@ -1,155 +1,200 @@
 package paxos
 
-// How a learner finds out when a read shows all that was answered before it began. That takes no
-// leader, lease or clock. (Charapko, Ailijiang, Demirbas, "Linearizable Quorum Reads in Paxos",
-// HotStorage 2019.) PROTOCOL.md, "Reads", has the rule, and why it holds.
+import (
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Linearizable reads by read index, without a leader, lease or clock (Charapko, Ailijiang,
+// Demirbas, "Linearizable Quorum Reads in Paxos", HotStorage 2019). PROTOCOL.md, "Reads", has the
+// rule and its proof.
 //
-// A question asks all acceptors for the instance above the highest that they accepted. Once a
-// quorum has answered, the highest answer is the mark of the reads that the question serves. They
-// may run when everything below the mark is delivered.
+// The learner asks all acceptors for their high watermark. Once a quorum has answered, the highest
+// answer is the read index of all reads that waited for that request. They may run when everything
+// below the read index is delivered.
 
-// reads is what a learner has asked for its reads.
+// reads is the state of a learner's read index requests.
 type reads struct {
-	question uint64              // number of the latest; it serves the reads that waited for it
-	asking   bool                // too few have answered it
-	wanted   bool                // reads wait for the next one
-	epoch    Epoch               // of the membership that was asked
-	seats    [MaxAcceptors]Epoch // by which the acceptors have answered; 0: not yet
-	high     Instance            // the highest answer
-	due      Time                // when to ask again
-	wait     Time                // from then to the next time
+	request    uint64              // number of the latest request
+	asking     bool                // no quorum has answered it yet
+	wanted     bool                // reads wait for the next one
+	epoch      Epoch               // of the membership that was asked
+	joinEpochs [MaxAcceptors]Epoch // of the acceptors that answered; 0: no answer
+	high       Instance            // the highest answer
+	due        Time                // when to ask again
+	wait       Time                // the next retry interval
 
-	marks  [mostMarks]readMark // that may not be delivered; a later question has a higher one
-	n      int
-	served uint64 // reads of this question and of earlier ones may run
+	indexes [maxReadIndexes]readIndex // not yet reached, in ascending order
+	n       int
+	served  uint64 // reads of requests up to this one may run
 }
 
-// readMark is the mark of a question that a quorum has answered.
-type readMark struct {
-	question uint64
-	high     Instance // everything below has to be delivered
+// readIndex is the result of a request that a quorum has answered.
+type readIndex struct {
+	challenge uint64
+	high      Instance // everything below has to be delivered
 }
 
-// mostMarks is how many questions may have a mark that is not delivered. A question beyond that
-// shares its mark with the one before.
-const mostMarks = 8
+// maxReadIndexes limits the pending read indexes. Beyond it, the last two requests share the higher
+// one.
+const maxReadIndexes = 8
 
-// Read begins a read and returns its number. The read may run once Readable returns that or more.
+// Read requests a read index and returns the request's number. The read may run once Readable
+// returns at least that number.
 func (l *Learner) Read(now Time, out *Outbox) uint64 {
 	r := &l.reads
 	if r.asking {
 		r.wanted = true
-		return r.question + 1
+		return r.request + 1
 	}
-	l.askForReads(now, out)
-	return r.question
+	l.requestReadIndex(now, out)
+	return r.request
 }
 
-// Readable returns up to which number reads may run: everything that was answered before they began
-// is delivered. It returns 0 while the state of the application is being replaced.
+// Readable returns the highest request whose read index is delivered. Its reads see every write
+// that completed before they began. It returns 0 while a snapshot is being installed.
 func (l *Learner) Readable() uint64 {
 	r := &l.reads
-	if l.frozen {
+	if l.snapshot.frozen {
 		return 0
 	}
-	for r.n > 0 && r.epoch == l.seats.members.Epoch && r.marks[0].high <= l.next {
-		r.served = r.marks[0].question
-		r.n = copy(r.marks[:], r.marks[1:r.n])
+	for r.n > 0 && r.epoch == l.voters.Membership.Epoch && r.indexes[0].high <= l.next {
+		r.served = r.indexes[0].challenge
+		r.n = copy(r.indexes[:], r.indexes[1:r.n])
 	}
 	return r.served
 }
 
-// askForReads sends the next question, for all reads that wait.
-func (l *Learner) askForReads(now Time, out *Outbox) {
+// requestReadIndex sends a new request on behalf of all waiting reads.
+func (l *Learner) requestReadIndex(now Time, out *Outbox) {
 	r := &l.reads
-	if r.epoch != l.seats.members.Epoch {
-		r.n = 0 // the acceptors that were asked may not know what others have accepted since
+	if r.epoch != l.voters.Membership.Epoch {
+		r.n = 0 // the old voters may not know what the new ones have accepted
 	}
-	r.question++
-	r.asking, r.wanted, r.epoch = true, false, l.seats.members.Epoch
-	r.seats, r.high, r.wait = [MaxAcceptors]Epoch{}, 0, l.cfg.Retry
-	if trip := l.register.trip; trip > 0 {
-		r.wait = min(max(tripsPerRepair*trip, LeastProbe), l.cfg.Retry)
+	r.request++
+	r.asking, r.wanted, r.epoch = true, false, l.voters.Membership.Epoch
+	r.joinEpochs, r.high, r.wait = [MaxAcceptors]Epoch{}, 0, l.cfg.Retry
+	if rtt := l.register.rtt; rtt > 0 {
+		r.wait = min(max(rttsPerRepair*rtt, LeastProbe), l.cfg.Retry)
 	}
-	l.sendQuestion(now, out)
+	l.sendReadRequest(now, out)
 }
 
-func (l *Learner) sendQuestion(now Time, out *Outbox) {
+func (l *Learner) sendReadRequest(now Time, out *Outbox) {
 	r := &l.reads
-	quorum, _ := l.seats.ptos(l.cfg.Links, l.cfg.Members.Acceptors)
+	quorum, _ := l.voters.PTOs(l.cfg.Links, l.cfg.Members.Acceptors)
 	r.due, r.wait = now+max(r.wait, quorum), min(2*r.wait, l.cfg.Retry)
 	for k, id := range l.cfg.Members.Acceptors {
-		if l.seats.votes(k) {
-			out.send(KindRead, id).Token = l.readToken()
+		if l.voters.Votes(k) {
+			wire.SetReadID(out.Send(KindRead, id), l.readID())
 		}
 	}
 }
 
-// readToken names the latest question. No earlier run of this node has used it: late answers to
-// that one must not count.
-func (l *Learner) readToken() uint64 { return l.cfg.Seed + l.reads.question }
+// readID identifies the latest request. It differs between runs of this node, so that late answers
+// to an earlier run do not count.
+func (l *Learner) readID() uint64 { return l.cfg.Seed + l.reads.request }
 
-// onReadMark counts an answer by the seat of its sender, as votes are counted (M4).
+// onReadMark counts an answer under its sender's join epoch, like a vote (M4).
 func (l *Learner) onReadMark(m *Message) {
-	k, r := l.acceptor.of(m.From), &l.reads
-	if k < 0 || !r.asking || m.Token != l.readToken() ||
-		!l.voters.admit(k, m, &l.Counters.Reborn) {
+	k, r := l.acceptor.Of(m.From), &l.reads
+	if k < 0 || !r.asking || wire.ReadID(m) != l.readID() ||
+		!l.ledger.Admit(k, m, &l.Counters.Reborn) {
 		return
 	}
-	if first, until := l.seats.span(k, m.FromSeat); first == until {
+	if first, until := l.voters.Span(k, m.FromSeat); first == until {
 		return
 	}
-	r.seats[k] = max(r.seats[k], m.FromSeat)
+	r.joinEpochs[k] = max(r.joinEpochs[k], m.FromSeat)
 	r.high = max(r.high, m.High)
 	l.high = max(l.high, m.High)
 }
 
-// tickReads ends the question that a quorum has answered, and asks the next one or the same again.
+// tickReads completes a request that a quorum has answered and sends the next, or retries.
 func (l *Learner) tickReads(now Time, out *Outbox) {
 	r := &l.reads
-	if r.epoch != l.seats.members.Epoch {
-		l.askForReads(now, out)
+	if r.epoch != l.voters.Membership.Epoch {
+		l.requestReadIndex(now, out)
 		return
 	}
 	if !r.asking {
 		return
 	}
 	if l.hasReadQuorum() {
-		r.note(readMark{r.question, r.high})
-		r.asking, r.due = false, never
+		r.note(readIndex{r.request, r.high})
+		r.asking, r.due = false, wire.Never
 		if r.wanted {
-			l.askForReads(now, out)
+			l.requestReadIndex(now, out)
 		}
 	} else if now >= r.due {
-		l.sendQuestion(now, out)
+		l.sendReadRequest(now, out)
 	}
 }
 
-// hasReadQuorum reports whether a quorum of each membership has answered that may hold at an
-// instance which is not delivered here.
+// hasReadQuorum reports whether a quorum has answered in each membership that may govern an
+// undelivered instance.
 func (l *Learner) hasReadQuorum() bool {
 	before, now := 0, 0
-	for k, seat := range l.reads.seats {
-		if seat == 0 {
+	for k, joinEpoch := range l.reads.joinEpochs {
+		if joinEpoch == 0 {
 			continue
 		}
-		if l.seats.before[k] == seat {
+		if l.voters.Before[k] == joinEpoch {
 			before++
 		}
-		if l.seats.current[k] == seat {
+		if l.voters.Current[k] == joinEpoch {
 			now++
 		}
 	}
-	return now >= l.seats.quorumNow &&
-		(before >= l.seats.quorumBefore || l.next >= l.seats.members.From)
+	return now >= l.voters.QuorumNow &&
+		(before >= l.voters.QuorumBefore || l.next >= l.voters.Membership.From)
 }
 
-// note adds a mark. It replaces those that are not lower: their reads began earlier, so they may
-// run then too.
-func (r *reads) note(m readMark) {
-	for r.n > 0 && (r.marks[r.n-1].high >= m.high || r.n == mostMarks) {
+// note adds a read index. It replaces those that are not lower: their reads began earlier, so the
+// new index is valid for them too.
+func (r *reads) note(m readIndex) {
+	for r.n > 0 && (r.indexes[r.n-1].high >= m.high || r.n == maxReadIndexes) {
 		r.n--
 	}
-	r.marks[r.n] = m
+	r.indexes[r.n] = m
 	r.n++
+}
+
+// PathTimeout returns three probe timeouts of the path to the leader or to a quorum, whichever is
+// longer. It is 0 on a LAN. A timeout for a read or a write should not be shorter.
+func (l *Learner) PathTimeout() Time {
+	quorum, _ := l.voters.PTOs(l.cfg.Links, l.cfg.Members.Acceptors)
+	return group.PTOsPerTimeout * max(quorum, group.FarPTO(l.cfg.Links, l.leader))
+}
+
+// freshness tracks how stale a learner's state is. Only a leader with a quorum keeps sending
+// heartbeats, and each carries the end of the log. So one measure covers both a lost quorum and a
+// backlog.
+type freshness struct {
+	end    Instance // end of the log in a heartbeat, not yet seen delivered
+	ballot Ballot   // of that heartbeat; 0: none has come
+	heard  Time     // when it came
+
+	known bool // the learner has reached the end that a heartbeat named
+	asOf  Time // when the latest such heartbeat came
+}
+
+// note records a heartbeat of the leader. next is the delivered watermark.
+func (f *freshness) note(now Time, m *Message, next Instance) {
+	reached := f.ballot != 0 && next >= f.end
+	if reached {
+		f.known, f.asOf = true, f.heard
+	}
+	if reached || f.ballot != m.Ballot { // the log of a new leader may be shorter
+		f.end, f.ballot, f.heard = m.High, m.Ballot, now
+	}
+}
+
+// Fresh reports whether the learner has delivered all that a leader had proposed two seconds ago,
+// or four leader timeouts ago if that is longer. It is for health checks and does not make a read
+// linearizable.
+func (l *Learner) Fresh(now Time) bool {
+	return l.fresh.known &&
+		now-l.fresh.asOf < max(election.MaxStaleness, 4*l.cfg.LeaderTimeout, 4*l.PathTimeout())
 }

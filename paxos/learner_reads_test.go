@@ -1,6 +1,10 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/wire"
+)
 
 // readsOf is a learner whose only acceptor answers as the test says.
 type readsOf struct {
@@ -25,7 +29,7 @@ func (r readsOf) ask(high Instance) uint64 {
 // However many questions wait for delivery, no read runs before its mark, and all run in the end.
 func TestManyReadMarks(t *testing.T) {
 	r := newReadsOf()
-	const n = 3 * mostMarks
+	const n = 3 * maxReadIndexes
 	var numbers [n + 1]uint64
 	for high := Instance(1); high <= n; high++ {
 		numbers[high] = r.ask(high)
@@ -74,10 +78,10 @@ func TestNoReadsWhileFrozen(t *testing.T) {
 func TestReadMarksOfAnEarlierMembership(t *testing.T) {
 	r := newReadsOf()
 	number := r.ask(3)
-	var data [changeSize]byte
+	var data [wire.ChangeSize]byte
 	change := Change{Epoch: 2, Out: 1, In: 1, Identity: 7}
-	change.encode(data[:])
-	batch := make([]byte, ValueOverhead+changeSize)
+	wire.EncodeChange(&change, data[:])
+	batch := make([]byte, ValueOverhead+wire.ChangeSize)
 	PutValue(batch, 0, &Value{Data: data[:]})
 	r.CatchUp([]Record{{Instance: 0, Data: batch}, {Instance: 1}, {Instance: 2}}, r.out)
 	later := r.Read(1e6, r.out)

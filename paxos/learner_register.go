@@ -1,6 +1,12 @@
 package paxos
 
-import "slices"
+import (
+	"slices"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // registration keeps acceptors and proposers informed of this learner. Each gets a Hi until it has
 // answered, and another one long before the lease ends. Between these renewals only the leader
@@ -8,26 +14,26 @@ import "slices"
 type registration struct {
 	nodes    [MaxNodes]NodeID // acceptors and proposers
 	n        int
-	answered [MaxNodes]Incarnation // the incarnation of each node that has answered; 0: none yet
+	answered [MaxNodes]Incarnation // the incarnation that answered, by node; 0: none yet
 	next     Time                  // when to send the next Hi that wants an answer
 	renewal  Time                  // when to send it to all nodes again
 	reported Instance              // the delivered watermark of the last report
 	bytes    uint64                // delivered since then
-	speak    Time                  // when the next report is due even without progress
+	reportAt Time                  // when the next report is due even without progress
 	led      bool                  // a leader was heard in this step
 	ledAt    Time                  // when one was heard last
-	idle     bool                  // it announced a pause then
-	deaf     bool                  // there is one, and this learner does not hear it
+	idle     bool                  // it announced an idle pause then
+	isolated bool                  // no leader was heard for isolatedAfter timeouts
 	asked    Time                  // when the last Hi that wants an answer left
 	timed    NodeSet               // the nodes that have not answered that one yet
-	away     uint8                 // FlagAway while nobody shall wait for this learner
+	away     uint8                 // FlagAway while trimming should not wait for this learner
 	noticed  bool                  // the leader has answered since away changed
-	trips    [MaxAcceptors]Time    // round trip to each acceptor; 0: not measured yet
-	trip     Time                  // within which a majority of the measured ones answers
+	rtts     [MaxAcceptors]Time    // round trip to each acceptor; 0: not measured yet
+	rtt      Time                  // round trip to a majority of the measured acceptors
 }
 
 func newRegistration(m Members, now Time) registration {
-	r := registration{next: now, renewal: now, speak: never, ledAt: now}
+	r := registration{next: now, renewal: now, reportAt: wire.Never, ledAt: now}
 	var seen [MaxNodes]bool
 	for _, role := range [][]NodeID{m.Acceptors, m.Proposers} {
 		for _, id := range role {
@@ -41,19 +47,19 @@ func newRegistration(m Members, now Time) registration {
 	return r
 }
 
-// measure updates the round trip to acceptor k when its answer comes. A shorter one counts at once,
-// a longer one only in part: it may be due to a loop that was not running. A far answer
-// may be to an earlier Hi, so the link's probe timeout is a lower bound.
+// measure updates the round trip to acceptor k. A shorter sample counts at once. A longer one is
+// smoothed, since a descheduled loop may have caused it. On a long path the answer may belong to an
+// earlier Hi, so the link's probe timeout, far, is a lower bound.
 func (r *registration) measure(k int, now, far Time) {
-	trip := max(1, now-r.asked, far) // 0 means not measured
-	if old := r.trips[k]; old != 0 && trip > old {
-		trip = old + (trip-old)/8
+	rtt := max(1, now-r.asked, far) // 0 means not measured
+	if old := r.rtts[k]; old != 0 && rtt > old {
+		rtt = old + (rtt-old)/8
 	}
-	r.trips[k] = trip
-	sorted := r.trips
+	r.rtts[k] = rtt
+	sorted := r.rtts
 	slices.Sort(sorted[:])
 	unmeasured, _ := slices.BinarySearch(sorted[:], 1)
-	r.trip = sorted[(unmeasured+len(sorted))/2]
+	r.rtt = sorted[(unmeasured+len(sorted))/2]
 }
 
 // tickRegistration sends the reports and renewals that are due.
@@ -62,13 +68,13 @@ func (l *Learner) tickRegistration(now Time, out *Outbox) {
 	if r.led {
 		r.led, r.ledAt = false, now
 	}
-	wasDeaf := r.deaf
-	r.deaf = !l.hearsLeader(now, deafAfter)
-	if l.leader != 0 && (l.owesReport(now) || wasDeaf && !r.deaf) {
-		r.reported, r.bytes, r.speak = l.reported(), 0, now+l.cfg.Retry
+	wasIsolated := r.isolated
+	r.isolated = !l.hearsLeader(now, isolatedAfter)
+	if l.leader != 0 && (l.owesReport(now) || wasIsolated && !r.isolated) {
+		r.reported, r.bytes, r.reportAt = l.reported(), 0, now+l.cfg.Retry
 		l.hi(l.leader, FlagUpdate, out)
 		own := l.cfg.ID
-		if own != l.leader && l.proposer.of(own) >= 0 && l.next > l.state.low+reportEvery {
+		if own != l.leader && l.proposer.Of(own) >= 0 && l.next > l.snapshot.low+reportEvery {
 			l.hi(own, FlagUpdate, out) // see Proposer.skippable
 		}
 	}
@@ -78,14 +84,14 @@ func (l *Learner) tickRegistration(now Time, out *Outbox) {
 	all := now >= r.renewal
 	if all {
 		r.renewal = now + l.cfg.Lease/8
-		r.reported, r.bytes, r.speak = l.reported(), 0, now+l.cfg.Retry
+		r.reported, r.bytes, r.reportAt = l.reported(), 0, now+l.cfg.Retry
 	}
 	r.asked, r.timed = now, 0
 	waiting := false
 	for _, id := range r.nodes[:r.n] {
 		if all || r.answered[id] == 0 {
 			l.hi(id, 0, out)
-			r.timed |= SetOf(id)
+			r.timed |= wire.SetOf(id)
 		}
 		waiting = waiting || r.answered[id] == 0
 	}
@@ -95,43 +101,43 @@ func (l *Learner) tickRegistration(now Time, out *Outbox) {
 	}
 }
 
-// owesReport reports whether the leader should hear from this learner now. It should after enough
-// progress, and each retry time while something is left to deliver or to report: the leader stops
-// waiting for a learner that is silent. So is one that hears no leader: what it waits for may never
-// reach it.
+// owesReport reports whether a progress report to the leader is due: after enough progress, and
+// every retry time while something is undelivered or unreported. The leader evicts a silent
+// learner. A learner that hears no leader goes silent on purpose, because it may never get what it
+// waits for.
 func (l *Learner) owesReport(now Time) bool {
 	r := &l.register
 	ahead := l.reported() - r.reported
 	return ahead > min(l.mask>>4, reportEvery) || r.bytes > uint64(l.cfg.ValueBytes)>>4 ||
-		(ahead > 0 || l.next < l.high && l.hearsLeader(now, quietAfter)) && now >= r.speak
+		(ahead > 0 || l.next < l.high && l.hearsLeader(now, quietAfter)) && now >= r.reportAt
 }
 
-// Leader timeouts without a leader. After deafAfter of them another one would lead and be heard, so
-// the learner says that nobody shall wait for it.
+// Leader timeouts without a leader. After quietAfter the learner stops its periodic reports. After
+// isolatedAfter a new leader would have been heard, so the learner asks not to be waited for.
 const (
-	quietAfter = 2
-	deafAfter  = 8
+	quietAfter    = 2
+	isolatedAfter = 8
 )
 
 // hearsLeader reports whether a leader was heard within so many leader timeouts.
 func (l *Learner) hearsLeader(now, timeouts Time) bool {
 	silence := now - l.register.ledAt
 	if l.register.idle {
-		silence -= IdlePause(l.cfg.LeaderTimeout)
+		silence -= election.IdlePause(l.cfg.LeaderTimeout)
 	}
 	return l.cfg.LeaderTimeout == 0 || silence < timeouts*l.cfg.LeaderTimeout ||
 		silence < timeouts*l.PathTimeout()
 }
 
-// reportEvery is the most instances that a learner delivers between two reports. After an election,
-// the new leader must first propose again what was not reported as delivered; a few thousand
-// instances of that would take longer than the election.
+// reportEvery is the maximum number of instances between two reports. A new leader must first
+// propose again all that was not reported as delivered, and a few thousand instances would take
+// longer than the election.
 const reportEvery = 256
 
 // hi sends a Hi with the delivered watermark, as far as it is on disk if this learner is durable.
 func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {
-	m := out.send(KindHi, to)
-	if l.register.deaf {
+	m := out.Send(KindHi, to)
+	if l.register.isolated {
 		flags |= FlagAway
 	}
 	if l.catchUp.lagging {
@@ -146,8 +152,9 @@ func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {
 		flags |= FlagValues
 	}
 	m.Flags, m.Instance, m.LeaseMs = flags|l.register.away, l.reported(), uint32(l.cfg.Lease/1e6)
-	m.Epoch = l.seats.members.Epoch
-	m.Token, m.Sequence = l.claimedLevel().bits(), l.levels.level.bits()
+	m.Epoch = l.voters.Membership.Epoch
+	wire.SetSupportedLevel(m, l.claimedLevel())
+	wire.SetLevelInForce(m, l.levels.level)
 	return m
 }
 
@@ -157,13 +164,13 @@ func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
 	if m.Flags&FlagClient == 0 || l.catchUp.lagging && l.link(m.From).RTT > 0 {
 		return
 	}
-	l.okClient(m.From, l.clients.renew(now, m, out), out)
+	l.okClient(m.From, l.clients.Renew(now, m, out), out)
 }
 
 // onOK notes that an acceptor or proposer has registered this learner. Its watermarks show a gap at
 // the very end even while nobody leads. An OK to a client is not for the learner.
 func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
-	if m.Flags&FlagClient != 0 || l.acceptor.of(m.From) < 0 && l.proposer.of(m.From) < 0 {
+	if m.Flags&FlagClient != 0 || l.acceptor.Of(m.From) < 0 && l.proposer.Of(m.From) < 0 {
 		return
 	}
 	if m.Question == 0 {
@@ -172,9 +179,9 @@ func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 	} else {
 		l.hi(m.From, 0, out).Question = m.Question
 	}
-	if k := l.acceptor.of(m.From); k >= 0 && l.register.timed.Has(m.From) {
-		l.register.timed &^= SetOf(m.From) // a further OK is a copy, or answers another Hi
-		l.register.measure(k, now, farPTO(l.cfg.Links, m.From))
+	if k := l.acceptor.Of(m.From); k >= 0 && l.register.timed.Has(m.From) {
+		l.register.timed &^= wire.SetOf(m.From) // a further OK is no sample
+		l.register.measure(k, now, group.FarPTO(l.cfg.Links, m.From))
 	}
 	l.high = max(l.high, m.High)
 	l.onLow(m.Low)
@@ -184,6 +191,39 @@ func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 // end.
 func (l *Learner) Leave(out *Outbox) {
 	for _, id := range l.register.nodes[:l.register.n] {
-		out.send(KindDelete, id)
+		out.Send(KindDelete, id)
 	}
+}
+
+// noteLeader records the proposer with the highest ballot as the leader. It ignores the low
+// watermark of a deposed leader.
+func (l *Learner) noteLeader(m *Message) {
+	if m.Ballot < l.leaderBallot {
+		return
+	}
+	l.register.led, l.register.idle = true, m.Flags&wire.FlagIdle != 0
+	l.onLow(m.Low)
+	if m.Ballot == l.leaderBallot {
+		return
+	}
+	l.leaderBallot = m.Ballot
+	if l.leader != m.From {
+		l.leader, l.announce = m.From, true
+		l.replies.SetLeader(m.From)
+	}
+}
+
+// announceLeader tells all registered clients that the leader has changed. Without it they would
+// wait for a timeout before they send their values again.
+func (l *Learner) announceLeader(out *Outbox) {
+	l.announce = false
+	for _, id := range l.clients.Live() {
+		l.okClient(id, 0, out)
+	}
+}
+
+// okClient acknowledges a client's registration and names the leader.
+func (l *Learner) okClient(id NodeID, challenge uint32, out *Outbox) {
+	ok := out.Send(KindOK, id)
+	ok.Flags, ok.Low, ok.Leader, ok.Question = FlagClient, l.next, l.leader, challenge
 }

@@ -1,41 +1,48 @@
 package paxos
 
-import "wirepaxos/paxos/internal/link"
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
+)
 
-// repair asks acceptors for instances that the network lost. It begins after a time without
-// progress. From then on it asks for further ranges as fast as answers come, until everything known
-// at its beginning is delivered.
+// repair fetches lost instances from the acceptors. A round starts after a time without progress.
+// It asks for further ranges as fast as answers arrive, until everything known at its start is
+// delivered.
 type repair struct {
-	active bool
-	level  bool     // nothing was missing at the last look
-	since  Time     // of the last progress, or of the last beginning
-	next   Instance // the delivered watermark at that time
-	asked  Instance // everything below was asked for
-	end    Instance // of what is repaired
-	turn   int      // the acceptor that is asked for values; the others are asked for votes alone
-	vain   int      // beginnings in a row without progress, after the quick ones
-	quick  int      // beginnings in a row without progress that came sooner than Repair
-	ahead  Instance // how far past the delivered watermark to ask: grows while answers come
-	weight int      // frames of a value, averaged, in units of 1/weightUnit
-	links  Time     // linkWait, as of the last Tick
+	active   bool
+	caughtUp bool     // nothing was missing at the last Tick
+	since    Time     // time of the last progress, or of the round's start
+	next     Instance // the delivered watermark at that time
+	asked    Instance // everything below was asked for
+	end      Instance // end of this round
+	source   int      // the acceptor that is asked for values; the others send only votes
+	failures int      // consecutive rounds without progress, after the quick ones
+	quick    int      // such rounds that timed out sooner than cfg.Repair
+	ahead    Instance // how far past the delivered watermark to ask; grows with answers
+	weight   int      // frames of a value, averaged, in units of 1/weightUnit
+	links    Time     // linkWait, as of the last Tick
+
+	newest     Instance // highest instance for which an Accept arrived
+	fragmented Instance // above every instance whose value arrived in fragments
 }
 
 const (
-	repairRange = repeatStored    // instances asked for at once
-	repairAhead = 4 * repairRange // highest ahead, in instances and in frames
-	repairLeast = 8               // lowest ahead
-	repairVain  = 8               // beginnings in vain after which the leader is told of the gap
-	repairSlow  = 5               // how often the wait doubles, at most
+	repairRange       = repeatStored    // instances asked for at once
+	repairAhead       = 4 * repairRange // maximum of ahead, in instances and in frames
+	repairMinAhead    = 8               // minimum of ahead
+	repairMaxFailures = 8               // failed rounds before the gap is reported to the leader
+	repairMaxBackoff  = 5               // how often the wait doubles, at most
 
-	tripsPerRepair = 4
-	weightUnit     = 16
+	rttsPerRepair = 4
+	weightUnit    = 16
 )
 
-// noteFrames takes into account that a repaired value had so many frames.
+// noteFrames adds the frame count of a repaired value to the average.
 func (r *repair) noteFrames(frames int) { r.weight += (frames*weightUnit - r.weight) / 8 }
 
-// reach returns how far past the delivered watermark to ask, so that answers of about repairAhead
-// frames are under way at most. A paced acceptor sees to that itself.
+// reach returns how far past the delivered watermark to ask, so that at most about repairAhead
+// frames are in flight. An acceptor with a paced link limits that itself.
 func (r *repair) reach(paced bool) Instance {
 	if r.weight <= weightUnit || paced {
 		return r.ahead
@@ -43,49 +50,49 @@ func (r *repair) reach(paced bool) Instance {
 	return min(r.ahead, max(1, Instance(repairAhead*weightUnit/r.weight)))
 }
 
-// deadline returns when tickRepair is due. A learner that is behind repairs nothing, nor does one
-// whose delivery waits for room: that has a timer of its own.
+// deadline returns when tickRepair is due. A learner repairs nothing while it needs a snapshot, or
+// under backpressure, which has its own timer.
 func (r *repair) deadline(l *Learner) Time {
-	if l.next >= l.high || l.Behind() || l.deliverAt != never {
-		return never
+	if l.next >= l.high || l.Behind() || l.journal.deliverAt != wire.Never {
+		return wire.Never
 	}
 	return r.since + r.wait(l)
 }
 
-// wait returns the time without progress after which repair begins, or begins anew: a few round
-// trips. It doubles while that is in vain, so as not to burden an overloaded cluster. Values in
-// fragments take longer than a round trip, and asking too soon fills all queues on the way: they
-// have the configured time. On far or congested links it waits for those.
+// wait returns the time without progress after which a round starts: a few round trips, with
+// exponential backoff to spare an overloaded cluster. Fragmented values get the configured time,
+// because they take longer and early requests fill the queues on the path. On long or congested
+// links it is at least linkWait.
 func (r *repair) wait(l *Learner) Time {
 	if r.links > 0 {
-		return max(r.links, l.cfg.Repair<<min(r.vain, repairSlow))
+		return max(r.links, l.cfg.Repair<<min(r.failures, repairMaxBackoff))
 	}
-	trip := l.register.trip
-	quick := trip > 0 && r.vain == 0 && l.fragmented <= l.next
+	rtt := l.register.rtt
+	quick := rtt > 0 && r.failures == 0 && l.repair.fragmented <= l.next
 	if quick && r.quick == 0 && l.overtaken() {
-		return min(trip/4, l.cfg.Repair)
+		return min(rtt/4, l.cfg.Repair)
 	}
 	if quick {
-		if wait := max(tripsPerRepair*trip, LeastProbe)<<r.quick + l.heldUp(); wait < l.cfg.Repair {
+		if wait := max(rttsPerRepair*rtt, LeastProbe)<<r.quick + l.heldUp(); wait < l.cfg.Repair {
 			return wait
 		}
 	}
-	return l.cfg.Repair << min(r.vain, repairSlow)
+	return l.cfg.Repair << min(r.failures, repairMaxBackoff)
 }
 
 func (l *Learner) link(id NodeID) *link.State { return l.cfg.Links.Of(uint16(id)) }
 
-// linkWait returns how long a value or its votes may be queued or in repetition on the links to the
-// leader, to a quorum and to the acceptor that was asked. It is 0 unless they are far or congested.
+// linkWait returns how long a value or its votes may be queued or in retransmission on the links to
+// the leader, a quorum and the repair source. It is 0 unless those are long or congested.
 func (l *Learner) linkWait() Time {
 	acceptors := l.cfg.Members.Acceptors
-	var byDelay ranking
+	var byDelay group.Ranking
 	for _, id := range acceptors {
-		byDelay.add(id, lateBy(l.link(id)))
+		byDelay.Add(id, lateBy(l.link(id)))
 	}
-	wait := max(lateBy(l.link(l.leader)), lateBy(l.link(byDelay.nth(l.seats.quorumNow))))
+	wait := max(lateBy(l.link(l.leader)), lateBy(l.link(byDelay.Nth(l.voters.QuorumNow))))
 	if l.repair.active {
-		wait = max(wait, lateBy(l.link(acceptors[l.repair.turn])))
+		wait = max(wait, lateBy(l.link(acceptors[l.repair.source])))
 	}
 	return wait
 }
@@ -100,31 +107,31 @@ func lateBy(l *link.State) Time {
 // paced reports whether repair asks far ahead, and leaves the rate to the acceptor's link.
 func (l *Learner) paced() bool {
 	return (l.repair.links > 0 || l.catchUp.on) &&
-		l.link(l.cfg.Members.Acceptors[l.repair.turn]).Window > 0
+		l.link(l.cfg.Members.Acceptors[l.repair.source]).Window > 0
 }
 
-// nextSource chooses the acceptor that is asked for values. A try in vain takes long on far links,
-// so the first tries skip the silent ones and that of this node, which missed the same Accepts. The
-// very first spares the leader's link as well.
+// nextSource chooses the acceptor to fetch values from. A failed round is costly on long links, so
+// the first rounds skip silent acceptors and the local one, which missed the same Accepts. The very
+// first round also avoids the leader's link.
 func (l *Learner) nextSource() {
 	r, acceptors := &l.repair, l.cfg.Members.Acceptors
-	choosy := (r.links > 0 || l.catchUp.on) && r.vain < len(acceptors)
+	selective := (r.links > 0 || l.catchUp.on) && r.failures < len(acceptors)
 	best, lowest := 0, 3
 	for n := range acceptors {
-		k, cost := (r.turn+1+n)%len(acceptors), 0
+		k, cost := (r.source+1+n)%len(acceptors), 0
 		id := acceptors[k]
 		switch {
-		case !choosy:
-		case id == l.cfg.ID || l.link(id).Silent || !l.seats.votes(k):
+		case !selective:
+		case id == l.cfg.ID || l.link(id).Silent || !l.voters.Votes(k):
 			cost = 2
-		case id == l.leader && r.vain == 0:
+		case id == l.leader && r.failures == 0:
 			cost = 1
 		}
 		if cost < lowest {
 			best, lowest = k, cost
 		}
 	}
-	r.turn = best
+	r.source = best
 }
 
 // repairEnd returns up to where a round of repair asks. Accepts past the newest one may be queued.
@@ -132,31 +139,31 @@ func (l *Learner) repairEnd() Instance {
 	switch {
 	case l.catchUp.on && l.catchUp.chosen > l.next:
 		return l.catchUp.chosen
-	case l.repair.links > 0 && l.newest > l.next:
-		return min(l.newest, l.high)
+	case l.repair.links > 0 && l.repair.newest > l.next:
+		return min(l.repair.newest, l.high)
 	}
 	return l.high
 }
 
-// heldUp returns by how much the next instance may be late although nothing was lost. A leader
-// holds back Accepts that nobody waits for, and durable acceptors vote after a sync.
+// heldUp returns how late the next instance may be without any loss: a leader coalesces Accepts
+// that are not urgent, and durable acceptors vote after a sync.
 func (l *Learner) heldUp() Time {
 	s := &l.slots[l.next&l.mask]
 	known := s.instance == l.next
 	switch {
 	case l.cfg.Members.Durable && (!known || s.chosen == 0):
 		return l.cfg.Repair
-	case l.newest <= l.next && (!known || s.ballot == 0):
+	case l.repair.newest <= l.next && (!known || s.ballot == 0):
 		return l.cfg.Patience
 	}
 	return 0
 }
 
-// overtaken reports whether votes or a value came for a later instance than the one that delivery
-// waits for, which lacks them. Frames from one node seldom overtake each other, so they were lost.
+// overtaken reports whether a later instance has the votes or the value that the next one still
+// lacks. Frames from one node are seldom reordered, so that indicates loss.
 func (l *Learner) overtaken() bool {
 	s := &l.slots[l.next&l.mask]
-	return l.ready(l.next+1) || l.newest > l.next && s.instance == l.next && s.chosen != 0 &&
+	return l.ready(l.next+1) || l.repair.newest > l.next && s.instance == l.next && s.chosen != 0 &&
 		s.ballot != s.chosen
 }
 
@@ -164,13 +171,13 @@ func (l *Learner) overtaken() bool {
 func (l *Learner) tickRepair(now Time, out *Outbox) {
 	r := &l.repair
 	if l.next >= l.high {
-		r.active, r.level, r.next, r.vain, r.quick = false, true, l.next, 0, 0
+		r.active, r.caughtUp, r.next, r.failures, r.quick = false, true, l.next, 0, 0
 		return
 	}
 	r.links = l.linkWait()
-	// What is missing may be on its way. What is ready is not missing: delivery waits for room.
-	if r.level || l.next != r.next || l.ready(l.next) {
-		r.level, r.since, r.next, r.vain, r.quick = false, now, l.next, 0, 0
+	// A missing instance may still be in flight. A ready one only waits for backpressure to end.
+	if r.caughtUp || l.next != r.next || l.ready(l.next) {
+		r.caughtUp, r.since, r.next, r.failures, r.quick = false, now, l.next, 0, 0
 		if !r.active {
 			return
 		}
@@ -180,13 +187,17 @@ func (l *Learner) tickRepair(now Time, out *Outbox) {
 		}
 		r.ahead = min(2*r.ahead, limit)
 	} else if wait := r.wait(l); now-r.since >= wait {
-		// Nothing moved: begin anew, with the next acceptor.
+		// No progress: start a new round with the next acceptor.
 		hears := l.register.ledAt > r.since
-		r.active, r.since, r.asked, r.end, r.ahead = true, now, l.next, l.repairEnd(), repairLeast
+		r.active, r.since, r.asked, r.end, r.ahead =
+			true, now, l.next, l.repairEnd(), repairMinAhead
 		l.nextSource()
 		if wait < l.cfg.Repair {
 			r.quick++
-		} else if r.vain++; r.vain >= repairVain && hears {
+		} else {
+			r.failures++
+		}
+		if wait >= l.cfg.Repair && r.failures >= repairMaxFailures && hears {
 			// An acceptor whose vote chose the instance may be gone. The leader has to propose it
 			// again, so that a quorum of the others votes. Each further try tells it again: the
 			// message may be lost, or come before the leader knows that the instance is chosen.
@@ -210,10 +221,10 @@ func (l *Learner) tickRepair(now Time, out *Outbox) {
 func (l *Learner) ask(out *Outbox) {
 	r := &l.repair
 	r.asked = max(r.asked, l.next)
-	paced, most := l.paced(), Instance(repairRange)
+	paced, maximum := l.paced(), Instance(repairRange)
 	limit := min(l.next+r.reach(paced), r.end, l.next+l.mask+1)
 	if paced {
-		most = repeatScanned
+		maximum = repeatScanned
 		if limit < r.end && r.asked-l.next > (limit-l.next)/4*3 {
 			return // each Repeat costs answers from all acceptors
 		}
@@ -224,7 +235,7 @@ func (l *Learner) ask(out *Outbox) {
 			from++
 		}
 		until := from
-		for until < limit && until-from < most && !l.ready(until) {
+		for until < limit && until-from < maximum && !l.ready(until) {
 			until++
 		}
 		r.asked = until
@@ -233,11 +244,50 @@ func (l *Learner) ask(out *Outbox) {
 		}
 		l.Counters.Repeats++
 		for k, id := range l.cfg.Members.Acceptors {
-			m := out.send(KindRepeat, id)
+			m := out.Send(KindRepeat, id)
 			m.Instance, m.Until = from, until
-			if k == r.turn {
+			if k == r.source {
 				m.Flags = FlagValues
 			}
 		}
+	}
+}
+
+// catchUp is the state of a learner whose node the leader may have paused. It fetches values by
+// repair, round after round, and heartbeats take the place of votes. PROTOCOL.md, "Followers".
+type catchUp struct {
+	on      bool     // the last heartbeat had FlagTail
+	ballot  Ballot   // of that heartbeat
+	chosen  Instance // slots below are marked as chosen by ballot
+	lagging bool     // as reported to acceptors and proposers
+	mark    Instance // it is lagging unless it has delivered this much by checkAt
+	checkAt Time
+}
+
+// catchUpBy handles a heartbeat of the leader. With FlagTail, all instances in [Low, High) are
+// chosen at its ballot.
+func (l *Learner) catchUpBy(now Time, m *Message) {
+	c := &l.catchUp
+	c.on = m.Flags&FlagTail != 0
+	if c.ballot != m.Ballot {
+		c.ballot, c.chosen = m.Ballot, 0
+	}
+	if c.on {
+		c.chosen = max(c.chosen, m.Low, l.next)
+		for ; c.chosen < min(m.High, l.next+l.mask+1); c.chosen++ {
+			s := l.slot(c.chosen)
+			if !l.ready(c.chosen) && s.chosen < m.Ballot {
+				s.chosen = m.Ballot
+			}
+		}
+	}
+	if now < c.checkAt {
+		return
+	}
+	// Under a steady load the end of the log is a few round trips ahead of the best repair.
+	lagging := l.link(m.From).Window > 0 && (l.Behind() || c.on && l.next < c.mark)
+	c.mark, c.checkAt = m.High, now+l.cfg.Retry+2*l.linkWait()
+	if lagging != c.lagging {
+		c.lagging, l.register.renewal, l.register.next = lagging, 0, 0
 	}
 }

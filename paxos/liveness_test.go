@@ -1,6 +1,11 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // An instance may be chosen at two ballots. A learner that forgot the value of the first takes it
 // at the second: acceptors repeat a value only with the last ballot at which they accepted it.
@@ -64,7 +69,7 @@ func TestAcceptorKeepsRoomForTheLowWatermark(t *testing.T) {
 	if high < 40 {
 		t.Fatalf("%d small values fill the ring", high)
 	}
-	largest := room(KindAccept, 256)
+	largest := wire.Capacity(KindAccept, 256)
 	for round := uint64(2); low < high; low++ {
 		for i := high - 1; i > low; i-- {
 			accept(round, i, largest)
@@ -72,7 +77,7 @@ func TestAcceptorKeepsRoomForTheLowWatermark(t *testing.T) {
 		for range 8 {
 			if round++; !accept(round, low, largest) {
 				t.Fatalf("round %d: no room for instance %d at the low watermark; %d bytes are used",
-					round, low, a.values.used())
+					round, low, a.values.Used())
 			}
 		}
 	}
@@ -90,7 +95,7 @@ func TestLeaderHasRoundsReady(t *testing.T) {
 		p.Step(now, in, out)
 	}
 	begun := func() bool { return len(out.Now) > 0 && out.Now[0].Kind == KindPrepare }
-	if p.prepare(now, reason{}, out); !begun() {
+	if p.prepare(now, election.Reason{}, out); !begun() {
 		t.Fatal("it has a round but does not begin phase 1")
 	}
 	b := MakeBallot(1, 4)
@@ -137,46 +142,19 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 		parts.Now[i].From = 50
 	}
 	p.GrantRounds(1, 9)
-	p.prepare(now, reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.ballot, Flags: FlagLast},
-		heard(p.ballot, now+1e6))
+	p.prepare(now, election.Reason{}, out)
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot, Flags: FlagLast},
+		heard(p.window.Ballot, now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Fatal("the value was not proposed")
 	}
 	if n := step(parts.Now...); n != 0 {
 		t.Fatalf("%d fragments of a copy of what is in flight", n)
 	}
-	p.prepare(now, reason{cause: CauseGap}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.ballot, Flags: FlagLast},
-		heard(p.ballot, now+1e6))
+	p.prepare(now, election.Reason{Cause: CauseGap}, out)
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot, Flags: FlagLast},
+		heard(p.window.Ballot, now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Error("nobody has the value, but the leader takes no copy")
-	}
-}
-
-// Accepts that acceptors refused for want of room were not lost. Once there is room, they wait no
-// longer than others.
-func TestRefusedForRoomIsNoLoss(t *testing.T) {
-	p := newPace(512)
-	for now := Time(0); p.doubled < mostDoubled; now += 1e9 {
-		p.lost(now, 10e6)
-	}
-	p.trip = 100e6 // it does not double what is long by itself
-	if got := p.wait(10e6); got != 640e6 {
-		t.Errorf("the wait is %d ns, want 64 retry times", got)
-	}
-	p.trip = 0
-	if p.room(); p.wait(10e6) != 10e6 {
-		t.Errorf("there is room again, but the wait is %d ns", p.wait(10e6))
-	}
-
-	l := pairProposer(0)
-	l.full, l.pace.doubled = l.low+1, 3
-	if l.setLow(l.low + 1); l.pace.doubled != 0 {
-		t.Error("the low watermark rose and made room, but the leader waits as long as before")
-	}
-	l.pace.doubled = 3
-	if l.setLow(l.low + 1); l.pace.doubled != 3 {
-		t.Error("nobody lacked room, but the leader waits less")
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"testing"
 
+	"wirepaxos/paxos/internal/election"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // A far acceptor reports a whole window in few round trips, also if pages are lost. With one
@@ -12,7 +14,7 @@ import (
 func TestPhase1TakesFewRoundTrips(t *testing.T) {
 	for _, c := range []struct{ loseEach, maxTrips int }{{1 << 30, 14}, {300, 64}} {
 		trips, pages := longPhase1(t, c.loseEach)
-		const needed = 1 << 16 * promiseEntrySize / 1400
+		const needed = 1 << 16 * wire.PromiseEntrySize / 1400
 		if trips > c.maxTrips || pages > 3*needed {
 			t.Errorf("one page in %d is lost: %d round trips and %d pages, want at most %d and %d",
 				c.loseEach, trips, pages, c.maxTrips, 3*needed)
@@ -36,7 +38,7 @@ func longPhase1(t *testing.T, loseEach int) (trips, pages int) {
 		LeaderTimeout: 50e6, Lease: 2e9, Links: &link.Table{1: {RTT: rtt, PTO: rtt + 1e6}}}, 0)
 	p.GrantRounds(2, 9)
 	out.Reset()
-	p.prepare(0, reason{}, out)
+	p.prepare(0, election.Reason{}, out)
 	now, answers, arriving := Time(0), NewOutbox(), map[Time][]Message{}
 	for ; p.phase == preparing; p.Step(now, arriving[now], out) {
 		for i := range out.Now {
@@ -53,8 +55,8 @@ func longPhase1(t *testing.T, loseEach int) (trips, pages int) {
 		out.Reset()
 		now += 10e6
 	}
-	if p.phase != leading || p.reported != window {
-		t.Fatalf("phase %d with %d instances reported", p.phase, p.reported)
+	if p.phase != leading || p.recovery.Reported != window {
+		t.Fatalf("phase %d with %d instances reported", p.phase, p.recovery.Reported)
 	}
 	return int(now / rtt), pages
 }

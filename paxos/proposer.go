@@ -3,8 +3,17 @@ package paxos
 import (
 	"cmp"
 
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/intake"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/phase1"
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // BatchMode says how many values share an instance and how many messages share a frame.
@@ -26,38 +35,30 @@ type ProposerConfig struct {
 	ID         NodeID
 	Members    Members
 	Window     int // instances above the low watermark: a power of two, at most the acceptors'
-	ValueBytes int // for values in flight: a power of two, at least four frames
-	QueueBytes int // for values that wait: at least two frames and two of the largest values
-	InFlight   int // most frames of unchosen values to each acceptor, beside those on its link
+	ValueBytes int // ring size for values in flight: a power of two, at least four frames
+	QueueBytes int // for queued values: at least two frames and two of the largest values
+	InFlight   int // maximum frames of unchosen values per acceptor, beyond those on its link
 	MTU        int // payload of a frame
 	MaxValue   int // largest value, at most MaxValueBytes; 0: what fits a frame
 	Batch      BatchMode
 
-	Heartbeat     Time // between two heartbeats of a leader
-	Retry         Time // before an unanswered Prepare or Accept is sent again
-	LeaderTimeout Time // silence of the leader before a follower asks the acceptors
-	Lease         Time // of the learners' registrations
-	SlowAfter     Time // before a learner that holds the leader back is reported
-	DropSlow      bool // let such a learner go, until it has caught up
-	MaxLag        int  // bytes of the log at which a slow learner is let go before that; 0: never
+	Heartbeat     Time // heartbeat interval
+	Retry         Time // retransmission timeout of Prepare and Accept
+	LeaderTimeout Time // silence of the leader before a follower starts a pre-vote
+	Lease         Time // length of the learners' leases
+	SlowAfter     Time // time before a learner that stalls the leader is reported
+	DropSlow      bool // evict such a learner until it has caught up
+	MaxLag        int  // log bytes at which a slow learner is evicted earlier; 0: never
 	Seed          uint64
 	Confined      NodeSet // clients that may use only sessions that they opened
 
-	// MissingAfter is for how long a learner may be missing and hold the level back; 0 stands for
-	// ten minutes.
+	// MissingAfter is how long a silent learner blocks a higher feature level; 0 stands for ten
+	// minutes.
 	MissingAfter Time
 
 	Links *link.Table // to the other nodes; nil: links have no limits
-	Pool  *pool.Pool  // of the loop; nil: all values are copied
+	Pool  *pool.Pool  // the loop's buffer pool; nil: all values are copied
 }
-
-// probeInterval returns the time between two questions of a follower. An answer counts for several
-// times as long.
-func (c *ProposerConfig) probeInterval() Time { return max(1, min(c.Retry, c.LeaderTimeout/8)) }
-
-// silentAfter returns how long a learner may say nothing. One that has something to deliver or to
-// report speaks each retry time.
-func (c *ProposerConfig) silentAfter() Time { return max(c.LeaderTimeout, 4*c.Retry) }
 
 type phase uint8
 
@@ -67,45 +68,46 @@ const (
 	leading         // phase 2
 )
 
-// Proposer is one proposer of a group. One at a time leads: the one with the highest ballot.
+// Proposer is one proposer of a group. The one with the highest ballot leads.
 //
-// It proposes in an instance only after every promise page of a quorum has arrived. Then the pages
-// bind it: to the value reported with the highest ballot; where none is reported, to a no-op below
-// the highest reported instance, and to values of clients above. ("Paxos Made Simple", section 2.2,
-// P2c; section 3 for the suffix of instances.)
+// It proposes only after every promise page of a quorum has arrived. In each instance it must then
+// propose the value reported with the highest ballot. Without one it proposes a no-op below the
+// highest reported instance, and client values above. ("Paxos Made Simple", section 2.2, P2c;
+// section 3 for the suffix of instances.)
 //
-// It sends one value per ballot and instance, for ever: the bytes stay in the window's ring until
-// the value is chosen, and a retry sends the same bytes.
+// It sends only one value per ballot and instance: the bytes stay in the window's ring until the
+// value is chosen, and a retry sends the same bytes.
 //
-// Each embedded struct owns its fields and has the methods that need no others. The methods of
-// Proposer are the steps of the protocol that concern several of them.
+// Proposer holds the phase and coordinates parts that own the rest of the state. The parts point to
+// each other, so a Proposer must not be copied.
 type Proposer struct {
-	cfg  ProposerConfig
-	peer places // of the proposers
-
+	cfg      ProposerConfig
 	phase    phase
-	stepped  Time // when the last step began
-	gap      Time // between the last two steps, without a pause of the leader
-	nextBeat Time // while leading
-	nextScan Time // for what needs a retry
-	giveUp   Time // when phase 1 or the recovery ends unless it makes progress
-	deferred bool // a value of its own found no room: see proposeOwn
-	random   random
+	stepped  Time     // when the last step began
+	gap      Time     // time between the last two steps, less an idle pause
+	nextScan Time     // when to look for retransmissions
+	giveUp   Time     // when phase 1 or the recovery times out, unless it makes progress
+	deferred bool     // an entry of its own did not fit: see proposeOwn
+	ringFull bool     // a recovered value did not fit: the next step compacts the ring
+	padUntil Instance // client values wait until no-ops have filled the instances below
+	handed   Ballot   // ballot of the leader whose handover request it accepted last
+	raisedAt Instance // above the instance of the last proposed level increase
+	gapAt    Time     // earliest time at which a gap may restart phase 1
+	gaps     [MaxNodes]reportedGap
 
-	election  // who leads, and when this proposer tries to
-	support   // whether a leader still has a quorum behind it
-	acceptors // who votes, and what each acceptor promised and voted for
-	changing  // the membership
-	learners  // who is registered, and who holds the low watermark back
-	followers // who gets Accepts, and how many
-	recovery  // what phase 1 reported
-	window    // the instances in flight
-	clients   // the values that wait for an instance
-	clock     logClock
-	idle      idleness
+	group      group.View          // roles, voters, quorums and timeouts
+	window     window.Window       // the instances in flight
+	acceptors  tracker.Acceptors   // each acceptor's liveness and right to vote
+	learners   tracker.Learners    // leases, the trim point, eviction
+	followers  tracker.Followers   // flow control and retransmission
+	recovery   phase1.Recovery     // promises, and the values that they reported
+	election   election.Election   // who leads, pre-vote, ballots
+	heartbeats election.Heartbeats // a leader's heartbeats, quorum check and handover
+	clients    clients             // values that wait for an instance
+	change     memberChange        // the membership change under way
+	levels     tracker.Levels      // the learners' feature levels
+	clock      logclock.Leader
 
-	furthest furthest // what learners have delivered
-	raising  raising  // the level of learners
 	Counters ProposerCounters
 }
 
@@ -113,29 +115,29 @@ type Proposer struct {
 type ProposerCounters struct {
 	Submitted  uint64 // values queued for clients
 	Busy       uint64 // submits refused
-	Copies     uint64 // values and fragments ignored because their value was queued or in flight
+	Copies     uint64 // duplicates of queued or in-flight values and fragments, ignored
 	Proposed   uint64 // instances, no-ops included
 	Noops      uint64 // instances without a value, to fill holes
 	Chosen     uint64 // instances
 	Retries    uint64 // accepts sent again
 	Refused    uint64 // accepts refused by an acceptor
-	Prepares   uint64 // phases 1 begun
+	Prepares   uint64 // times that phase 1 began
 	Unpromised uint64 // promise pages that could not be used
 	Fetched    uint64 // reported values that arrived
 
 	Preempted   uint64 // phases ended by a higher ballot
-	Resigned    uint64 // leaderships ended without one: cut off, away or stuck
-	Asked       uint64 // times that it began to ask the acceptors for a leader
-	Undisturbed uint64 // times that they heard one, so that it began no phase 1
-	Reborn      uint64 // promises and votes ignored: of a second incarnation of an acceptor
+	Resigned    uint64 // resignations: no quorum, a stalled loop, or no progress
+	Asked       uint64 // pre-votes begun
+	Undisturbed uint64 // pre-votes lost because acceptors heard a leader
+	Reborn      uint64 // promises and votes ignored because the acceptor had restarted
 
 	HandedOver       uint64
 	HandoversFailed  uint64 // the other proposer did not take over in time
 	HandoversIgnored uint64 // requests that did not come from the leader that it follows
 
 	HeldBack  uint64 // reports of a learner that holds the cluster back
-	LetGo     uint64 // learners that no longer count for the low watermark
-	TakenBack uint64 // such learners that have caught up
+	LetGo     uint64 // learners evicted: trimming no longer waits for them
+	TakenBack uint64 // evicted learners that have caught up
 }
 
 // NewProposer allocates a follower. It allocates nothing later, and cannot lead before GrantRounds.
@@ -143,48 +145,32 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 	checkWindow(cfg.Window)
 	cfg.MTU = min(cfg.MTU, MaxMTU)
 	cfg.MissingAfter = cmp.Or(cfg.MissingAfter, missingAfter)
-	largest := largestBatch(cfg.MTU, cfg.MaxValue)
+	largest := wire.LargestBatch(cfg.MTU, cfg.MaxValue)
 	checkValueBytes(cfg.ValueBytes, cfg.MTU, cfg.MaxValue)
-	checkQueueBytes(cfg.QueueBytes, max(room(KindSubmit, cfg.MTU), largest))
-	p := &Proposer{
-		cfg:     cfg,
-		peer:    placesOf(cfg.Members.Proposers),
-		random:  random(cfg.Seed),
-		stepped: now,
-		acceptors: acceptors{
-			acceptor: placesOf(cfg.Members.Acceptors),
-			voters:   voters{durable: cfg.Members.Durable},
-		},
-		learners: learners{
-			learner: placesOf(cfg.Members.Learners),
-			leases:  newLeases(),
-			copies:  copies{all: setOfAll(cfg.Members.Learners), durable: cfg.Members.Durable},
-			dests:   make([]NodeID, 0, MaxNodes),
-		},
-		recovery: recovery{stored: newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest)},
-		window: window{
-			low: cfg.Members.First, chosen: cfg.Members.First, next: cfg.Members.First,
-			slots:  make([]proposerSlot, cfg.Window),
-			mask:   Instance(cfg.Window - 1),
-			values: newByteRing(cfg.ValueBytes).withPool(cfg.Pool),
-			pace:   newPace(cfg.InFlight),
-			mtu:    cfg.MTU,
-			room:   room(KindAccept, cfg.MTU),
-		},
-		clients: clients{
-			queue:   newQueue(cfg.QueueBytes),
-			submits: newFragments(leastMTU(cfg.MTU, cfg.MaxValue), largest).withPool(cfg.Pool),
-			recent:  newRecent(),
-			waiting: make([]waitingName, recentSize),
-		},
-		clock: logClock{batch: make([]byte, largest)},
+	intake.CheckQueueBytes(cfg.QueueBytes, max(wire.Capacity(KindSubmit, cfg.MTU), largest))
+	p := &Proposer{cfg: cfg, stepped: now, clock: logclock.NewLeader(largest)}
+	g, w, mtu := &p.group, &p.window, wire.MinPeerMTU(cfg.MTU, cfg.MaxValue)
+	p.group = group.NewView(cfg.ID, &cfg.Members, cfg.Links, cfg.Seed, group.Timers{
+		Heartbeat: cfg.Heartbeat, Retry: cfg.Retry, LeaderTimeout: cfg.LeaderTimeout,
+		Lease: cfg.Lease,
+	})
+	p.window = window.New(cfg.Members.First, cfg.Window, cfg.MTU, cfg.InFlight,
+		ring.New(cfg.ValueBytes).WithPool(cfg.Pool))
+	p.acceptors = tracker.NewAcceptors(g, w)
+	p.learners = tracker.NewLearners(g, w, tracker.EvictionPolicy{
+		SlowAfter: cfg.SlowAfter, DropSlow: cfg.DropSlow, MaxLag: cfg.MaxLag,
+		OnEvict: p.onEvict, HeldBack: &p.Counters.HeldBack, TakenBack: &p.Counters.TakenBack,
+	})
+	p.followers = tracker.NewFollowers(&p.acceptors, &p.learners, &p.Counters.Retries)
+	p.recovery = phase1.New(g, w, &p.acceptors, ring.NewReassembler(mtu, largest))
+	p.election = election.New(now, g, &p.learners.Leases.Of[cfg.ID])
+	p.heartbeats = election.NewHeartbeats(&p.election, &p.acceptors)
+	p.levels = tracker.NewLevels(cfg.Members.Learners, cfg.MissingAfter)
+	p.clients = clients{
+		queue:   intake.NewQueue(cfg.QueueBytes),
+		submits: ring.NewReassembler(mtu, largest).WithPool(cfg.Pool),
+		dedup:   intake.NewDedup(),
 	}
-	p.seats = newSeats(&cfg.Members, &p.acceptor)
-	// A present leader is heard within a few heartbeats. Without one there is no reason to wait.
-	p.silence = now + cfg.Heartbeat*Time(4+p.random.below(8))
-	p.heardAt = now
-	p.history.start(now)
-	p.aim()
 	return p
 }
 
@@ -195,10 +181,10 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		m := &in[i]
 		switch m.Kind {
 		case KindSubmit:
-			p.doubtPause(now)
+			p.election.SuspectIdleLeader(now)
 			p.onSubmit(m.From, m.Data, p.cfg.Pool.Takes(len(m.Data)), out)
 		case KindSubmitPart:
-			p.doubtPause(now)
+			p.election.SuspectIdleLeader(now)
 			p.onSubmitPart(now, m, out)
 		case KindAccepted:
 			p.onAccepted(now, m, out)
@@ -213,13 +199,13 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		case KindHeard:
 			p.onHeard(now, m, out)
 		case KindProbed:
-			p.onProbed(now, m, out)
+			p.onPreVoteAnswer(now, m, out)
 		case KindHandover:
 			p.onHandover(now, m, out)
 		case KindRefused:
 			p.onRefused(now, m, out)
 		case KindTrimmed:
-			if p.acceptor.of(m.From) >= 0 {
+			if p.group.Acceptor.Of(m.From) >= 0 {
 				p.setLow(p.lowIn(m))
 			}
 		case KindMembers:
@@ -227,53 +213,54 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		case KindHi:
 			p.onHi(now, m, out)
 		case KindRecall:
-			p.voters.answer(p.acceptor.of(m.From), m, out)
+			p.acceptors.Ledger.Answer(p.group.Acceptor.Of(m.From), m, out)
 		case KindDelete:
 			if m.Flags&FlagClient == 0 {
-				p.leases.remove(m.From, m.FromIncarnation)
+				p.learners.Leases.Remove(m.From, m.FromIncarnation)
 			}
 		}
 	}
 	p.tick(now, out)
-	p.queue.copyBorrowed()
+	p.clients.queue.CopyBorrowed()
 }
 
-// begin notes the time since the last step, and frees room for values: no message of the last step
-// shows them any more.
+// begin measures the time since the last step and frees ring space, which the last step's messages
+// no longer reference.
 func (p *Proposer) begin(now Time) {
-	p.gap, p.stepped, p.backlog = now-max(p.stepped, min(now, p.idle.until)), now, !p.queue.empty()
-	if p.wasAway() {
-		p.leases.away(p.gap)
+	w := &p.window
+	p.gap, p.stepped, p.clients.backlog =
+		now-max(p.stepped, min(now, p.election.Idle.Until)), now, !p.clients.queue.Empty()
+	if p.wasStalled() {
+		p.learners.Leases.Extend(p.gap)
 	}
-	if p.values.holdsAny() || p.submits.pooled != 0 {
-		p.values.evict(p.position)
-		p.submits.evict()
+	ring.EvictStale(&w.Values, &p.clients.submits, w.Position)
+	w.Values.Rewind(w.Chosen, w.Position)
+	if p.ringFull {
+		p.ringFull = false
+		w.Values.Reclaim(w.Chosen, w.Position)
+		// Recovered values arrive in any order, which leaves holes between live records.
+		w.Values.Compact(w.Position)
 	}
-	p.values.rewind(p.chosen, p.position)
-	if p.cramped {
-		p.cramped = false
-		p.values.reclaim(p.chosen, p.position)
-		// Recovered values arrived in any order, so dead ones lie between living ones.
-		p.values.compact(p.position)
-	}
-	p.values.release()
+	w.Values.Release()
 }
 
-// wasAway reports whether this loop did not run for so long that others only seem silent: what they
-// sent may still wait in the port.
-func (p *Proposer) wasAway() bool { return p.gap >= p.cfg.LeaderTimeout/2 }
+// wasStalled reports whether this loop was descheduled for so long that others may only seem
+// silent: their messages may still wait in the port.
+func (p *Proposer) wasStalled() bool { return p.gap >= p.cfg.LeaderTimeout/2 }
 
-// Tick does what is due: heartbeats, retries, elections. Then it proposes what there is room for.
+// Tick runs the timers for heartbeats, retries and elections. Then it proposes queued values.
 func (p *Proposer) Tick(now Time, out *Outbox) {
 	p.begin(now)
 	p.tick(now, out)
 }
 
 func (p *Proposer) tick(now Time, out *Outbox) {
-	p.leases.expire(now, out)
+	p.learners.Leases.Expire(now, out)
 	switch p.phase {
 	case following:
-		p.tickFollowing(now, out)
+		if p.election.Tick(now, p.wasStalled(), out) {
+			p.Counters.Asked++
+		}
 	case preparing:
 		p.tickPreparing(now, out)
 	case leading:
@@ -285,42 +272,39 @@ func (p *Proposer) tick(now Time, out *Outbox) {
 func (p *Proposer) Deadline() Time {
 	switch p.phase {
 	case following:
-		if p.asking.on {
-			return p.asking.next
-		}
-		// often enough for wasAway
-		return min(p.silence, max(p.stepped, p.idle.until)+p.cfg.LeaderTimeout/4)
+		return p.election.Deadline(p.stepped)
 	case preparing:
 		return p.nextScan
 	}
-	if p.unchosen == 0 {
-		return min(p.nextBeat, p.losses.due)
+	if p.window.Unchosen == 0 {
+		return min(p.heartbeats.Next, p.followers.Losses.Due)
 	}
-	return min(p.nextBeat, p.nextScan, p.losses.due)
+	return min(p.heartbeats.Next, p.nextScan, p.followers.Losses.Due)
 }
 
 func (p *Proposer) tickLeading(now Time, out *Outbox) {
 	p.trim(now)
-	p.track(now, out)
-	if p.idle.on && !p.isIdle(now) {
-		p.wake(now)
+	p.followers.Track(now, p.clients.queue.Size(), out)
+	if p.election.Idle.On && !p.isIdle(now) {
+		p.heartbeats.Wake(now, true)
 	}
-	if now >= p.nextBeat {
+	if now >= p.heartbeats.Next {
 		if !p.stillLeads(now, out) {
 			return
 		}
 		p.tickMembers(now, out)
 		p.tickLevel(now, out)
-		p.beat(now, out)
+		p.sendHeartbeats(now, out)
 	}
-	if p.recovering() {
-		if p.waitsForLinks() {
-			p.giveUp = now + p.recoveryBound()
+	if p.recovery.Active() {
+		if p.followers.WaitsForLinks() {
+			p.giveUp = now + p.group.RecoveryTimeout()
 		}
 		if now >= p.giveUp {
 			// No holder of a reported value sends it. The value may not have been chosen: another
 			// quorum will tell.
-			p.prepare(now, reason{cause: CauseRecovery, lasted: p.recoveryBound()}, out)
+			p.prepare(now, election.Reason{Cause: CauseRecovery, Lasted: p.group.RecoveryTimeout()},
+				out)
 			if p.phase != leading { // else it has no round yet, and tries again at the next scan
 				return
 			}
@@ -331,27 +315,23 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 		p.nextScan = now + p.cfg.Retry/2
 		p.resend(now, out)
 	}
-	p.repeatLost(now, out)
+	p.followers.RetransmitLost(now, out)
 	if p.deferred {
 		p.deferred = false
 		p.tickMembers(now, out)
 		p.tickLevel(now, out)
 	}
-	p.pump(now, out)
-	p.watchSlow(now, out)
+	p.proposeQueued(now, out)
+	p.learners.WatchSlow(now, p.followers.Lagging, out)
 }
 
-// random is a splitmix64 generator.
-type random uint64
+// missingAfter is the default of ProposerConfig.MissingAfter.
+const missingAfter Time = 600e9
 
-// below returns a number below n, or 0 if n is 0.
-func (r *random) below(n uint64) uint64 {
-	if n == 0 {
-		return 0
-	}
-	*r += 0x9e3779b97f4a7c15
-	z := uint64(*r)
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return (z ^ z>>31) % n
-}
+// WantRounds reports whether the proposer needs more rounds, and the lowest useful one. The caller
+// reserves them durably, so that no later incarnation reuses them, and calls GrantRounds.
+func (p *Proposer) WantRounds() (atLeast uint64, want bool) { return p.election.WantRounds() }
+
+// GrantRounds gives the proposer the rounds [first, limit). Nobody else has used them or will, nor
+// will another incarnation of this node.
+func (p *Proposer) GrantRounds(first, limit uint64) { p.election.GrantRounds(first, limit) }

@@ -1,73 +1,53 @@
 package paxos
 
-import "fmt"
+import (
+	"fmt"
 
-// clients is the values that clients sent and that wait for an instance.
+	"wirepaxos/paxos/internal/intake"
+	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// clients holds the submitted values that wait for an instance.
 type clients struct {
-	queue   queue
-	submits fragments     // large values that have not arrived as a whole
-	recent  recent        // large values that need no second copy
-	backlog bool          // values were waiting when this step began
-	waiting []waitingName // small values that were queued behind a backlog, placed as in recent
+	queue   intake.Queue
+	submits ring.Reassembler // large values that are still incomplete
+	dedup   intake.Dedup     // values in progress, to drop their retries
+	backlog bool             // values were waiting when this step began
 }
 
 // onSubmit queues all values of a batch or none. It answers Busy if it queues none. With borrow,
 // the batch is long and stays valid during this step.
 func (p *Proposer) onSubmit(from NodeID, batch []byte, borrow bool, out *Outbox) (queued bool) {
-	values, ok := countValues(batch, from, LargestValue(p.cfg.MTU, p.cfg.MaxValue))
+	values, ok := intake.CountValues(batch, from, wire.LargestValue(p.cfg.MTU, p.cfg.MaxValue))
 	reason := ReasonNone
 	switch {
-	case !ok, p.cfg.Confined.Has(from) && !inOwnSessions(batch, from):
+	case !ok, p.cfg.Confined.Has(from) && !intake.InOwnSessions(batch, from):
 		reason = ReasonMalformed
 	case values == 0:
 		return false
-	case p.stopped:
+	case p.acceptors.Stopped:
 		reason = ReasonStopped
 	case p.phase != leading:
-		reason = p.whyNotLeading()
-	case p.backlog && p.allWait(batch):
+		reason = p.election.WhyNotLeading()
+	case p.clients.backlog && p.allPending(batch):
 		p.Counters.Copies += uint64(values)
 		return false
-	case borrow && !p.queue.borrow(batch), !borrow && !p.queue.put(batch):
+	case borrow && !p.clients.queue.Borrow(batch), !borrow && !p.clients.queue.Put(batch):
 		reason = ReasonWindowFull
 	}
 	if reason != ReasonNone {
 		var first Value
-		if _, ok := NextValue(batch, &first); !ok {
+		if _, ok := wire.NextValue(batch, &first); !ok {
 			first = Value{}
 		}
 		p.busy(from, &first, reason, out)
 		return false
 	}
 	p.Counters.Submitted += uint64(values)
-	if p.backlog {
-		p.noteWaiting(batch)
-	}
-	return true
-}
-
-// countValues returns the number of values in a batch, and reports whether all of them can be read,
-// are such as clients may send, have the sender's node for the reply, and have at most the given
-// number of bytes.
-func countValues(batch []byte, from NodeID, most int) (n int, ok bool) {
-	var v Value
-	for ; len(batch) > 0; n++ {
-		if batch, ok = NextValue(batch, &v); !ok || len(v.Data) > most || v.Kind > ValueClose ||
-			v.Node != from {
-			return n, false
-		}
-	}
-	return n, true
-}
-
-// inOwnSessions reports whether the sender opened the sessions of all values in a batch that can be
-// read.
-func inOwnSessions(batch []byte, from NodeID) bool {
-	var v Value
-	for len(batch) > 0 {
-		if batch, _ = NextValue(batch, &v); v.Client.Node() != from {
-			return false
-		}
+	if p.clients.backlog {
+		p.clients.dedup.NoteWaiting(&p.clients.queue, batch)
 	}
 	return true
 }
@@ -76,15 +56,15 @@ func inOwnSessions(batch []byte, from NodeID) bool {
 // is refused, only its first fragment is answered.
 func (p *Proposer) onSubmitPart(now Time, m *Message, out *Outbox) {
 	first := Value{Client: m.Client, Sequence: m.Sequence}
-	name := submitName(m.From, m.Client, m.Sequence, m.Generation)
+	key := ring.SubmitKey(m.From, m.Client, m.Sequence, m.Generation)
 	reason := ReasonNone
 	switch {
-	case int(m.Total) > valueHeaderSize+LargestValue(p.cfg.MTU, p.cfg.MaxValue):
+	case int(m.Total) > wire.ValueHeaderSize+wire.LargestValue(p.cfg.MTU, p.cfg.MaxValue):
 		reason = ReasonMalformed
-	case p.stopped:
+	case p.acceptors.Stopped:
 		reason = ReasonStopped
 	case p.phase != leading:
-		reason = p.whyNotLeading()
+		reason = p.election.WhyNotLeading()
 	}
 	if reason != ReasonNone {
 		if m.Offset == 0 {
@@ -92,56 +72,80 @@ func (p *Proposer) onSubmitPart(now Time, m *Message, out *Outbox) {
 		}
 		return
 	}
-	if p.inProgress(now, m.From, name) {
+	if p.inProgress(now, m.From, key) {
 		p.Counters.Copies++
 		return
 	}
-	batch, done := p.submits.add(now, name, m)
+	batch, done := p.clients.submits.Add(now, key, m)
 	if !done {
 		return
 	}
 	var v Value
-	if rest, ok := NextValue(batch, &v); !ok || len(rest) > 0 ||
-		submitName(v.Node, v.Client, v.Sequence, v.Generation) != name {
+	if rest, ok := wire.NextValue(batch, &v); !ok || len(rest) > 0 ||
+		ring.SubmitKey(v.Node, v.Client, v.Sequence, v.Generation) != key {
 		p.busy(m.From, &first, ReasonMalformed, out)
 		return
 	}
-	if p.onSubmit(m.From, batch, p.cfg.Pool.Contains(batch), out) && len(batch) > p.room {
-		p.recent.queued(name)
+	if p.onSubmit(m.From, batch, p.cfg.Pool.Contains(batch), out) &&
+		len(batch) > p.window.MaxBatch {
+		p.clients.dedup.Queued(key)
 	}
 }
 
-func (e *election) whyNotLeading() Reason {
-	if e.redirect() == 0 {
-		return ReasonNoLeader
-	}
-	return ReasonNotLeader
-}
-
-// refuseQueued empties the queue when the proposer stops leading. It answers Busy once to each node
-// with a value in it, so that none waits in vain.
+// refuseQueued empties the queue when the proposer stops leading. It sends one Busy to each node
+// with a queued value, so that none waits for a timeout.
 func (p *Proposer) refuseQueued(out *Outbox) {
 	var told NodeSet
 	var v Value
-	p.queue.copyBorrowed()
-	for rest := p.queue.buf[p.queue.tail:p.queue.head]; len(rest) > 0; {
+	for rest := p.clients.queue.All(); len(rest) > 0; {
 		var ok bool
-		if rest, ok = NextValue(rest, &v); !ok {
+		rest, ok = wire.NextValue(rest, &v)
+		if !ok {
 			panic(fmt.Sprintf("paxos: proposer %d queued a value that cannot be read", p.cfg.ID))
 		}
 		if !told.Has(v.Node) {
-			told |= SetOf(v.Node)
-			p.busy(v.Node, &v, p.whyNotLeading(), out)
+			told |= wire.SetOf(v.Node)
+			p.busy(v.Node, &v, p.election.WhyNotLeading(), out)
 		}
 	}
-	p.queue.clear()
-	p.recent.clear()
+	p.clients.queue.Clear()
+	p.clients.dedup.Clear()
 }
 
 // busy refuses values; first is the first of them.
 func (p *Proposer) busy(to NodeID, first *Value, reason Reason, out *Outbox) {
 	p.Counters.Busy++
-	b := out.send(KindBusy, to)
-	b.Reason, b.Leader, b.Ballot = reason, p.redirect(), p.known
+	b := out.Send(KindBusy, to)
+	b.Reason, b.Leader, b.Ballot = reason, p.election.Redirect(), p.election.Known
 	b.Client, b.Sequence = first.Client, first.Sequence
+}
+
+// inProgress reports whether a value is queued, in flight, or chosen so recently that its answer
+// may still arrive.
+func (p *Proposer) inProgress(now Time, from NodeID, key ring.Key) bool {
+	w := &p.window
+	const recentGrace = 4 // retry times for which duplicates of a chosen value are ignored
+	i, ok := p.clients.dedup.InstanceOf(key)
+	if !ok {
+		return false
+	}
+	s := &w.Slots[i&w.Mask]
+	if i >= w.Chosen || s.Instance == i &&
+		now-s.Sent < recentGrace*p.cfg.Retry+w.Pacer.SRTT+p.group.Link(from).PTO {
+		return true
+	}
+	p.clients.dedup.Forget(key)
+	return false
+}
+
+// allPending reports whether each value of a valid batch is in the queue already, or in an instance
+// that no learner has delivered.
+func (p *Proposer) allPending(batch []byte) bool {
+	oldest := p.clients.queue.Taken()
+	first := max(p.recovery.Furthest.Instance, p.window.Low)
+	s := p.window.Slot(first)
+	if first < p.window.Next && s != nil && s.State >= window.Proposed {
+		oldest = s.Taken
+	}
+	return p.clients.dedup.QueuedSince(oldest, batch)
 }

@@ -1,51 +1,45 @@
 package paxos
 
-// learners is who is registered with a proposer, and how far each one is.
-type learners struct {
-	learner places
-	leases  leases
-	copies  copies
-	slow    slowness
-	gapAt   Time // from then on a gap may begin phase 1 anew
-	gaps    [MaxNodes]reportedGap
+import (
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/wire"
+)
 
-	// The nodes that accepts go to, as of leases.changes: acceptors first, then the learners that
-	// are no acceptors.
-	dests    []NodeID
-	learning int // the place of those in dests
-	destsAt  uint64
-}
+// What the proposer does with the reports of learners: it registers them, repairs their gaps, trims
+// the log and raises the feature level.
 
 // onHi registers a learner. The delivered watermark in it moves the leader's low watermark.
 func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
-	if p.learner.of(m.From) < 0 || m.Flags&FlagClient != 0 {
+	if p.group.Learner.Of(m.From) < 0 || m.Flags&FlagClient != 0 {
 		return
 	}
-	if m.Epoch > p.members.Epoch { // M3: the lease is renewed, and no more
+	if m.Epoch > p.group.Membership.Epoch { // M3: only renew the lease
 		renewal := *m
 		renewal.Instance, m = 0, &renewal
 	}
 	p.noteDelivered(now, m, out)
-	if p.leases.of[m.From].incarnation != m.FromIncarnation { // it has yet to hear who leads
-		p.wake(now)
+	if p.learners.Leases.Of[m.From].Incarnation != m.FromIncarnation { // it knows no leader
+		p.heartbeats.Wake(now, p.phase == leading)
 	}
-	question := p.leases.renew(now, m, out)
-	if question == 0 {
-		p.raising.note(now, m)
-		p.slow.noSnapshot = p.slow.noSnapshot.with(m.From, m.Flags&FlagLast != 0)
-		p.copies.note(m, m.Instance < p.leases.of[m.From].delivered)
-		p.welcome(now, m, out)
+	challenge := p.learners.Leases.Renew(now, m, out)
+	if challenge == 0 {
+		p.levels.Note(now, m)
+		p.learners.Note(m)
+		if p.phase == leading {
+			p.learners.Review(now, m, out)
+		}
 	}
 	if m.Flags&FlagGap != 0 {
 		p.onGap(now, m, out)
 	}
-	if m.Flags&FlagUpdate != 0 && question == 0 {
+	if m.Flags&FlagUpdate != 0 && challenge == 0 {
 		return
 	}
-	ok := out.send(KindOK, m.From)
-	ok.Low, ok.Question = p.low, question
+	ok := out.Send(KindOK, m.From)
+	ok.Low, ok.Question = p.window.Low, challenge
 	if p.phase == leading {
-		ok.High = p.next
+		ok.High = p.window.Next
 	}
 }
 
@@ -55,26 +49,30 @@ type reportedGap struct {
 	since    Time // of the first report; 0: none
 }
 
-// onGap begins phase 1 anew for a learner that cannot learn a chosen instance, because an acceptor
-// that voted for it is gone. A new quorum votes for the same value by a higher ballot. If all that
-// voted answer, the learner is probably just slow. It gets a lease's time: perhaps one of them is
-// cut off from the learner alone.
+// onGap restarts phase 1 for a learner that cannot learn a chosen instance, because an acceptor
+// that voted for it is gone. A new quorum then accepts the same value at a higher ballot. If all
+// voters answer, the learner is probably just slow, or cut off from one of them, so the leader
+// first waits for the length of a lease.
 func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
-	if p.phase != leading || m.Instance < p.low || m.Instance >= p.chosen {
+	if p.phase != leading || m.Instance < p.window.Low || m.Instance >= p.window.Chosen {
 		return
 	}
-	if m.Instance < p.skipped {
-		p.recoverSkipped(now, m.Instance)
+	if m.Instance < p.recovery.Skipped {
+		if p.recovery.RecoverSkipped(m.Instance) {
+			p.giveUp = now + p.group.RecoveryTimeout()
+		}
 		return
 	}
 	g := &p.gaps[m.From]
 	if g.since == 0 || g.instance != m.Instance {
 		*g = reportedGap{m.Instance, now}
 	}
-	l := p.link(m.From)
-	costly := l.Window > 0 && (p.lagging.Has(m.From) || p.logBytes > backlogBytes)
+	l := p.group.Link(m.From)
+	costly := l.Window > 0 &&
+		(p.followers.Lagging.Has(m.From) || p.window.LogBytes > tracker.BacklogBytes)
 	if costly { // a heartbeat tells the learner what is chosen
-		p.leases.of[m.From].lagging, p.nextBeat = true, now
+		p.learners.MarkLagging(m.From)
+		p.heartbeats.BeatNow(now)
 	}
 	if l.Budget() <= 0 {
 		g.since = now // repair waits for the link
@@ -83,40 +81,79 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 		now-g.since < p.cfg.Lease && (costly || p.votersAnswer(now, m.Instance, m.From)) {
 		return
 	}
-	if p.prepare(now, reason{cause: CauseGap, node: m.From}, out) {
-		p.gapAt = now + p.recoveryBound()
+	if p.prepare(now, election.Reason{Cause: CauseGap, Node: m.From}, out) {
+		p.gapAt = now + p.group.RecoveryTimeout()
 	}
 }
 
-// votersAnswer reports whether all acceptors that chose an instance still have their seats and were
-// heard lately. The node of the learner that asks was just heard.
+// votersAnswer reports whether all acceptors that chose an instance can still vote and were heard
+// recently. The learner's own node counts as heard.
 func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
-	s := p.slot(i)
+	s := p.window.Slot(i)
 	for k, id := range p.cfg.Members.Acceptors {
-		if s == nil || s.votes&(1<<k) != 0 && (p.lost(k) || id != learner && !p.answers(now, k)) {
+		if s == nil || s.Votes&(1<<k) != 0 &&
+			(p.acceptors.LostVote(k) || id != learner && !p.answers(now, k)) {
 			return false
 		}
 	}
 	return true
 }
 
-// aim brings dests up to date.
-func (p *Proposer) aim() {
-	if len(p.dests) > 0 && p.destsAt == p.leases.changes {
+// noteDelivered records a learner's watermark. A leader that has not proposed that far resigns:
+// either a higher ballot has led, or its own quorum has lost values.
+func (p *Proposer) noteDelivered(now Time, m *Message, out *Outbox) {
+	if p.recovery.Furthest.Note(m) && p.phase == leading && m.Instance > p.window.Next {
+		p.resign(now, election.Reason{Cause: CauseForgotten, Node: m.From}, out)
+	}
+}
+
+// keepsClock records that acceptor k has answered a heartbeat, and so keeps this clock. Once a
+// quorum does, the leader may propose values (T4).
+func (p *Proposer) keepsClock(k int, m *Message) {
+	if m.FromSeat != p.acceptors.Of[k].JoinEpoch || m.Sent < p.clock.Since {
 		return
 	}
-	p.dests = p.dests[:0]
-	for k, id := range p.cfg.Members.Acceptors {
-		if p.votes(k) && !p.paused.Has(id) {
-			p.dests = append(p.dests, id)
-		}
+	if !p.clock.Confirmed && p.recovery.AckClock(k) {
+		p.clock.Confirm()
 	}
-	p.learning = len(p.dests)
-	for _, id := range p.leases.list[:p.leases.n] {
-		k := p.acceptor.of(id)
-		if (k < 0 || !p.votes(k)) && !p.paused.Has(id) {
-			p.dests = append(p.dests, id)
-		}
+}
+
+// trim raises the low watermark to what learners have delivered, once a quorum keeps the clock.
+//
+// When the watermark reaches Membership.From, a new leader no longer asks the old voters. So a
+// quorum of them must answer once more first: another leader, unaware of the change, may have
+// proposed the last values below From.
+func (p *Proposer) trim(now Time) {
+	low, ok := p.learners.Leases.Low()
+	if !ok || low <= p.window.Low || !p.clock.Confirmed || p.learners.Shortfall() > 0 {
+		return
 	}
-	p.destsAt = p.leases.changes
+	if from := p.group.Membership.From; p.window.Low < from && from <= low &&
+		!p.clock.Reconfirming {
+		p.clock.Reconfirm(now)
+		p.heartbeats.BeatNow(now)
+		p.recovery.ResetClockAcks()
+		return
+	}
+	p.setLow(low)
+}
+
+// onEvict trims what only an evicted learner was holding back.
+func (p *Proposer) onEvict(now Time) {
+	p.Counters.LetGo++
+	p.trim(now)
+}
+
+// tickLevel proposes a higher feature level if all learners support it and the last increase was
+// delivered.
+func (p *Proposer) tickLevel(now Time, out *Outbox) {
+	r, next := &p.levels, p.levels.Possible(now)
+	if wire.Covers(r.InForce, next) || p.raisedAt > p.window.Low {
+		return
+	}
+	var batch [wire.LevelBatchSize]byte
+	wire.PutLevelBatch(batch[:], wire.MaxLevel(r.InForce, next))
+	if p.proposeOwn(now, batch[:], out) {
+		p.raisedAt = p.window.Next
+	}
 }

@@ -1,6 +1,12 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // People asked a leader to let acceptor 3 in again. Then it hears that another leader has done so.
 // It must not do that once more: acceptor 3 is down and has not told it an identity since, so that
@@ -12,7 +18,7 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 		QueueBytes: 8192, InFlight: 8, MTU: 512, Heartbeat: 1e6, Retry: 1e7, LeaderTimeout: 5e7,
 		Lease: 1e9}, 0), NewOutbox(), Time(5e7)
 	p.GrantRounds(1, 9)
-	p.prepare(now, reason{}, out)
+	p.prepare(now, election.Reason{}, out)
 	steps := func(n int) {
 		for ; n > 0; n-- {
 			kind, flags := KindHeard, uint8(0)
@@ -22,26 +28,28 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 			var in []Message
 			for id := NodeID(1); id <= 2; id++ {
 				in = append(in, Message{Kind: kind, Flags: flags, From: id, FromSeat: FirstEpoch,
-					FromIncarnation: 1, Ballot: p.ballot, Sent: now})
+					FromIncarnation: 1, Ballot: p.window.Ballot, Sent: now})
 			}
 			now += 1e6
 			out.Reset()
 			p.Step(now, in, out)
 			for i := range out.Now {
 				if m := &out.Now[i]; m.Kind == KindAccept {
-					t.Fatalf("it proposes %+v", changeOf(m.Data[valueHeaderSize:]))
+					t.Fatalf("it proposes %+v", wire.ChangeOf(m.Data[wire.ValueHeaderSize:]))
 				}
 			}
 		}
 	}
 	steps(2)
-	p.wanted = Change{Out: 3, In: 3}
-	next, _ := p.members.after(&Change{Epoch: 2, Out: 3, In: 3, Identity: 7}, 0, 0)
+	p.change.wanted = Change{Out: 3, In: 3}
+	next, _ := wire.ApplyChange(&p.group.Membership, &Change{Epoch: 2, Out: 3, In: 3, Identity: 7},
+		0, 0)
 	told := NewOutbox()
-	next.tell(4, told)
+	outbox.SendMembers(&next, 4, told)
 	p.Step(now, told.Now, out)
 	steps(9)
-	if p.members.Epoch != 2 || !p.ended {
-		t.Errorf("it leads by %v, and knows membership %d", p.ballot, p.members.Epoch)
+	if p.group.Membership.Epoch != 2 || !p.change.ended {
+		t.Errorf("it leads by %v, and knows membership %d", p.window.Ballot,
+			p.group.Membership.Epoch)
 	}
 }

@@ -4,102 +4,10 @@ import (
 	"bytes"
 	"math/rand"
 	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/wire"
 )
-
-// A byteRing gives back every living record unchanged, and records shown in a step stay unchanged
-// until the step ends, whatever is freed, appended and compacted.
-func TestByteRingKeepsLivingRecords(t *testing.T) {
-	rng := rand.New(rand.NewSource(1))
-	r := newByteRing(1024)
-	type record struct {
-		at   uint64
-		data []byte
-	}
-	living := map[Instance]*record{}
-	position := func(i Instance) *uint64 {
-		if e := living[i]; e != nil {
-			return &e.at
-		}
-		return nil
-	}
-	next := Instance(0)
-	for range 20000 {
-		r.release()
-		for range rng.Intn(4) {
-			data := make([]byte, rng.Intn(200))
-			rng.Read(data)
-			if !r.fits(len(data)) {
-				break
-			}
-			living[next] = &record{r.put(next, data), data}
-			next++
-		}
-		for i, e := range living {
-			if !bytes.Equal(r.get(e.at, uint32(len(e.data))), e.data) {
-				t.Fatalf("instance %d changed", i)
-			}
-			if rng.Intn(4) == 0 {
-				delete(living, i)
-			}
-		}
-		if rng.Intn(8) == 0 {
-			r.compact(position)
-		}
-		r.reclaimEach(position)
-		if len(living) == 0 && r.used() != 0 {
-			t.Fatalf("%d bytes used by nothing", r.used())
-		}
-	}
-	if next < 10000 {
-		t.Errorf("%d records only", next)
-	}
-}
-
-// reclaimBelow frees exactly what reclaimEach frees, or nothing: with values that came late, were
-// replaced or are missing, and after compaction.
-func TestReclaimBelowFreesWhatReclaimEachFrees(t *testing.T) {
-	rng := rand.New(rand.NewSource(2))
-	atOnce := 0
-	for range 300 {
-		r := newByteRing(1024)
-		living := map[Instance]*uint64{}
-		position := func(i Instance) *uint64 { return living[i] }
-		low, next := Instance(0), Instance(0)
-		disorder := rng.Intn(3) * 4
-		for range 200 {
-			r.release()
-			for range rng.Intn(4) {
-				i := next
-				if rng.Intn(40) < disorder { // late, or in the place of another
-					i = low + Instance(rng.Intn(int(next-low)+1))
-				}
-				if n := rng.Intn(100); r.fits(n) {
-					at := r.put(i, make([]byte, n))
-					living[i] = &at
-				}
-				next = max(next, i+1) // or it is missing
-			}
-			for end := low + Instance(rng.Intn(5)); low < min(end, next); low++ {
-				delete(living, low)
-			}
-			if rng.Intn(20) < disorder/4 {
-				r.compact(position)
-			}
-			each := r
-			each.reclaimEach(position)
-			if r.reclaimBelow(low, position(low)) {
-				atOnce++
-				if r.tail != each.tail {
-					t.Fatalf("tail %d, one by one %d, head %d", r.tail, each.tail, r.head)
-				}
-			}
-			r.tail = each.tail
-		}
-	}
-	if atOnce < 20000 {
-		t.Errorf("at once %d times only", atOnce)
-	}
-}
 
 // An acceptor counts the instances of its window that hold a value, with holes and without, however
 // far it is trimmed at once.
@@ -226,10 +134,11 @@ func TestAcceptIsUnchangedForTheWholeStep(t *testing.T) {
 		p.Step(1e9, in, out)
 	}
 	value := func(n uint64) []byte { return batchOf(n, 120, byte('a'+n)) }
-	p.prepare(1e9, reason{cause: CauseFirst}, out)
+	p.prepare(1e9, election.Reason{Cause: CauseFirst}, out)
 	reported, b := value(1), MakeBallot(1, 4)
-	e := make([]byte, promiseEntrySize)
-	putPromised(e, promised{Ballot: b, Digest: digest(reported), Length: uint32(len(reported))})
+	e := make([]byte, wire.PromiseEntrySize)
+	wire.PutPromiseEntry(e, wire.PromiseEntry{Ballot: b, Digest: wire.Digest(reported),
+		Length: uint32(len(reported))})
 	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: MakeBallot(5, 4), Until: 1,
 		Flags: FlagLast, Data: e}, heard(MakeBallot(5, 4), 1e9))
 	in := []Message{
@@ -254,8 +163,8 @@ func TestAcceptIsUnchangedForTheWholeStep(t *testing.T) {
 	if !shown[0] || len(shown) < 5 || len(shown) > 8 {
 		t.Errorf("shown: %v", shown)
 	}
-	before := p.next
-	if step(); p.next == before {
+	before := p.window.Next
+	if step(); p.window.Next == before {
 		t.Error("the next step does not use the reclaimed room either")
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Most scripts are not about who leads. Unless they say "group failover", the functions here play
@@ -19,12 +21,12 @@ func (s *script) stepRole(r stepper, out *Outbox, in []Message) {
 		s.alone(p)
 	}
 	if ok && !s.group.clock {
-		p.clock.ahead, p.clock.until = -s.now, never
+		p.clock.Ahead, p.clock.Until = -s.now, wire.Never
 	}
 	r.Step(s.now, in, out)
 	s.tell(out)
-	if ok && !s.group.clock && p.phase == leading && !p.clock.kept {
-		p.clock.kept, p.clock.again = true, true // as if a quorum had answered
+	if ok && !s.group.clock && p.phase == leading && !p.clock.Confirmed {
+		p.clock.Confirmed, p.clock.Reconfirming = true, true // as if a quorum had answered
 		s.stepRole(p, out, nil)
 		return
 	}
@@ -35,7 +37,7 @@ func (s *script) stepRole(r stepper, out *Outbox, in []Message) {
 	for i := range out.Now {
 		if m := &out.Now[i]; m.Kind == KindProbe {
 			answers = append(answers, Message{Kind: KindProbed, From: m.To, FromIncarnation: 1,
-				FromSeat: 1, Sent: m.Sent, Age: never})
+				FromSeat: 1, Sent: m.Sent, Age: wire.Never})
 		}
 	}
 	if len(answers) > 0 {
@@ -46,10 +48,10 @@ func (s *script) stepRole(r stepper, out *Outbox, in []Message) {
 // alone makes a proposer believe that all acceptors heard it and that its loop was not away.
 func (s *script) alone(p *Proposer) {
 	p.stepped = s.now
-	for k := range p.heardOf {
-		p.heardOf[k] = s.now
+	for k := range p.heartbeats.Acked {
+		p.heartbeats.Acked[k] = s.now
 	}
-	p.progressAt = s.now
+	p.heartbeats.ProgressAt = s.now
 }
 
 // aside reports whether a message is only about who leads. It clears such fields in other messages.

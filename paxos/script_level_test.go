@@ -1,6 +1,10 @@
 package paxos
 
-import "fmt"
+import (
+	"fmt"
+
+	"wirepaxos/paxos/internal/wire"
+)
 
 // How scripts write levels: testdata/README.md.
 
@@ -15,10 +19,10 @@ func formatLevel(l Level) string { return fmt.Sprintf("%d.%d", l.Library, l.Appl
 // formatLevels writes the levels of a Hi, unless they are 0.
 func formatLevels(m *Message) (text string) {
 	if m.Token != 0 {
-		text += " level=" + formatLevel(levelOf(m.Token))
+		text += " level=" + formatLevel(wire.LevelOf(m.Token))
 	}
 	if m.Sequence != 0 {
-		text += " in-force=" + formatLevel(levelOf(m.Sequence))
+		text += " in-force=" + formatLevel(wire.LevelOf(m.Sequence))
 	}
 	return text
 }

@@ -3,6 +3,8 @@ package paxos
 import (
 	"fmt"
 	"strings"
+
+	"wirepaxos/paxos/internal/wire"
 )
 
 // How scripts write memberships: testdata/README.md.
@@ -14,13 +16,13 @@ func parseChange(parts []string) Value {
 	out, in, _ := strings.Cut(parts[2], "/")
 	in, identity, _ := strings.Cut(in, "#")
 	c.Out, c.In, c.Identity = nodeOf(out), nodeOf(in), Incarnation(nodeOf(identity))
-	v := Value{Data: make([]byte, changeSize)}
-	c.encode(v.Data)
+	v := Value{Data: make([]byte, wire.ChangeSize)}
+	wire.EncodeChange(&c, v.Data)
 	return v
 }
 
 func formatChange(b []byte) string {
-	c := changeOf(b)
+	c := wire.ChangeOf(b)
 	return fmt.Sprintf("%d:change:%d/%d#%d", c.Epoch, c.Out, c.In, c.Identity)
 }
 
@@ -34,14 +36,14 @@ func parseVoters(text string) ([]byte, error) {
 			&v.Identity); n < 2 {
 			return nil, fmt.Errorf("want [+|-]NODE.SEAT[#IDENTITY]: %w", err)
 		}
-		m.add(v)
+		wire.AddVoter(&m, v)
 	}
 	b := make([]byte, MembershipBytes)
-	return b[:m.encodeVoters(b)], nil
+	return b[:wire.EncodeVoters(&m, b)], nil
 }
 
 func formatVoters(m *Message) string {
-	s, _ := membershipIn(m)
+	s, _ := wire.MembershipIn(m)
 	var words []string
 	for _, v := range s.Voters() {
 		word := fmt.Sprintf("%d.%d", v.Node, v.Seat)

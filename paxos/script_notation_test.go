@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Messages in scripts, such as "4#2 accept ballot=1.4 instance=0 batch=9:1:x". testdata/README.md
@@ -28,8 +30,8 @@ func parseMessage(line string) (m Message, err error) {
 	if incarnation != "" {
 		m.FromIncarnation = Incarnation(nodeOf(incarnation))
 	}
-	for k := Kind(1); k < numKinds; k++ {
-		if kindNames[k] == words[1] {
+	for k := Kind(1); k < wire.NumKinds; k++ {
+		if wire.KindNames[k] == words[1] {
 			m.Kind = k
 		}
 	}
@@ -104,9 +106,9 @@ func parseField(m *Message, key, value string) (err error) {
 	case "level", "in-force":
 		level, problem := parseLevel(value)
 		if err = problem; key == "level" {
-			m.Token = level.bits()
+			m.Token = wire.LevelBits(level)
 		} else {
-			m.Sequence = level.bits()
+			m.Sequence = wire.LevelBits(level)
 		}
 	case "low":
 		m.Low = Instance(number())
@@ -119,7 +121,7 @@ func parseField(m *Message, key, value string) (err error) {
 	case "sent":
 		m.Sent = Time(number()) * 1e6
 	case "age":
-		if m.Age = never; value != "never" {
+		if m.Age = wire.Never; value != "never" {
 			m.Age = Time(number()) * 1e6
 		}
 	case "generation":
@@ -127,7 +129,7 @@ func parseField(m *Message, key, value string) (err error) {
 	case "token":
 		m.Token = number()
 	case "reason":
-		r := slices.Index(reasonNames[:], strings.ReplaceAll(value, "-", " "))
+		r := slices.Index(wire.ReasonNames[:], strings.ReplaceAll(value, "-", " "))
 		if r < 0 {
 			return fmt.Errorf("no reason %q", value)
 		}
@@ -184,8 +186,8 @@ func parseBatch(text string) (b []byte, err error) {
 			if err != nil {
 				return nil, err
 			}
-			b = append(b, make([]byte, timeSize)...)
-			putTime(b[len(b)-timeSize:], uint64(nodeOf(parts[2])), of)
+			b = append(b, make([]byte, wire.TimeSize)...)
+			wire.PutTime(b[len(b)-wire.TimeSize:], uint64(nodeOf(parts[2])), of)
 			continue
 		}
 		v := parseValue(parts)
@@ -207,7 +209,7 @@ func parseValue(parts []string) Value {
 		return parseChange(parts)
 	case "level":
 		level, _ := parseLevel(parts[0])
-		return Value{Data: le.AppendUint64(nil, level.bits())}
+		return Value{Data: le.AppendUint64(nil, wire.LevelBits(level))}
 	case "open":
 		v.Kind, v.Data = ValueOpen, le.AppendUint64(nil, uint64(nodeOf(parts[2])))
 		return v
@@ -233,14 +235,14 @@ func parseValue(parts []string) Value {
 // parseRanges parses "0+3,7": instances 0, 1, 2 and 7.
 func parseRanges(text string) (b []byte, err error) {
 	for _, word := range strings.Split(text, ",") {
-		r := acceptedRange{Count: 1}
+		r := wire.AcceptedRange{Count: 1}
 		first, count, found := strings.Cut(word, "+")
 		r.First = Instance(nodeOf(first))
 		if found {
 			r.Count = uint32(nodeOf(count))
 		}
-		b = append(b, make([]byte, acceptedEntrySize)...)
-		putAcceptedRange(b[len(b)-acceptedEntrySize:], r)
+		b = append(b, make([]byte, wire.AcceptedEntrySize)...)
+		wire.PutAcceptedRange(b[len(b)-wire.AcceptedEntrySize:], r)
 	}
 	return b, nil
 }
@@ -254,13 +256,13 @@ func parseHolds(text string) (b []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		e := promised{Instance: Instance(nodeOf(instance)), Digest: digest(value),
+		e := wire.PromiseEntry{Instance: Instance(nodeOf(instance)), Digest: wire.Digest(value),
 			Length: uint32(len(value))}
 		if e.Ballot, err = parseBallot(ballot); err != nil {
 			return nil, err
 		}
-		b = append(b, make([]byte, promiseEntrySize)...)
-		putPromised(b[len(b)-promiseEntrySize:], e)
+		b = append(b, make([]byte, wire.PromiseEntrySize)...)
+		wire.PutPromiseEntry(b[len(b)-wire.PromiseEntrySize:], e)
 	}
 	return b, nil
 }
@@ -284,8 +286,8 @@ func formatMessage(m *Message) string {
 		if m.Promised != 0 {
 			field("promised=%v age=%d", m.Promised, m.Age/1e6)
 		}
-		for list := m.Data; len(list) > 0; list = list[promiseEntrySize:] {
-			e := promisedAt(list)
+		for list := m.Data; len(list) > 0; list = list[wire.PromiseEntrySize:] {
+			e := wire.PromiseEntryAt(list)
 			field("holds=%d@%v (%d bytes)", e.Instance, e.Ballot, e.Length)
 		}
 	case KindPreempted:
@@ -367,7 +369,7 @@ func formatAnswer(m *Message) string {
 	if m.Kind != KindProbed {
 		return text + formatIdentity(m)
 	}
-	if m.Age == never {
+	if m.Age == wire.Never {
 		return fmt.Sprintf("%s age=never promised=%v", text, m.Promised)
 	}
 	return fmt.Sprintf("%s age=%d promised=%v", text, m.Age/1e6, m.Promised)
@@ -399,7 +401,7 @@ func formatBatch(b []byte) string {
 		case ValueChange:
 			words = append(words, formatChange(v.Data))
 		case ValueLevel:
-			words = append(words, formatLevel(levelOf(le.Uint64(v.Data)))+":level:")
+			words = append(words, formatLevel(wire.LevelOf(le.Uint64(v.Data)))+":level:")
 		case ValueTime:
 			words = append(words, fmt.Sprintf("%v:time:%d", Ballot(le.Uint64(v.Data[8:])),
 				le.Uint64(v.Data)))
@@ -415,7 +417,7 @@ func formatBatch(b []byte) string {
 
 // formatValue writes the batch of an Accept or a Stored, or the place of the fragment in it.
 func formatValue(m *Message) string {
-	if whole(m) {
+	if wire.IsWhole(m) {
 		return "batch=" + formatBatch(m.Data)
 	}
 	return fmt.Sprintf("piece=%d+%d/%d", m.Offset, len(m.Data), m.Total)
@@ -439,8 +441,8 @@ func formatClient(c ClientID, generation uint32) string {
 
 func formatRanges(b []byte) string {
 	var words []string
-	for ; len(b) > 0; b = b[acceptedEntrySize:] {
-		r, _ := acceptedRangeAt(b)
+	for ; len(b) > 0; b = b[wire.AcceptedEntrySize:] {
+		r, _ := wire.AcceptedRangeAt(b)
 		words = append(words, fmt.Sprintf("%d+%d", r.First, r.Count))
 	}
 	return strings.Join(words, ",")

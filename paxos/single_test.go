@@ -1,6 +1,10 @@
 package paxos
 
-import "bytes"
+import (
+	"bytes"
+
+	"wirepaxos/paxos/internal/wire"
+)
 
 // Tests of one role alone use the group of acceptor 1, proposer 4 and learner 6, in which one vote
 // is a quorum. Client 9 runs on node 50.
@@ -41,8 +45,8 @@ func acceptOf(b Ballot, i Instance, batch []byte) Message {
 
 // votesOf returns an acceptor's votes for instances [first, first+count).
 func votesOf(from NodeID, b Ballot, first Instance, count uint32) Message {
-	list := make([]byte, acceptedEntrySize)
-	putAcceptedRange(list, acceptedRange{First: first, Count: count})
+	list := make([]byte, wire.AcceptedEntrySize)
+	wire.PutAcceptedRange(list, wire.AcceptedRange{First: first, Count: count})
 	return Message{Kind: KindAccepted, FromSeat: 1, From: from, Ballot: b, Data: list}
 }
 
@@ -55,4 +59,10 @@ func heard(b Ballot, sent Time) Message {
 func chosen(i Instance, batch []byte) []Message {
 	b := MakeBallot(1, 4)
 	return []Message{acceptOf(b, i, batch), votesOf(1, b, i, 1)}
+}
+
+// openSession opens a client's session at a learner, as if that had been chosen long ago.
+func openSession(l *Learner, c ClientID) {
+	v := Value{Client: c, Kind: ValueOpen, Data: make([]byte, TokenSize)}
+	l.sessions.Change(&v, l.next)
 }

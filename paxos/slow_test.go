@@ -18,12 +18,12 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 		return m.To == slow && (m.Kind == KindAccept || m.Kind == KindStored)
 	}
 	leader = b.proposers[b.members.Proposers[0]]
-	until, since, next := b.now+90e6, b.now, leader.next
+	until, since, next := b.now+90e6, b.now, leader.window.Next
 	for n := uint64(21); b.now < until; n++ {
 		b.submit(n)
 		b.run(1e6, func() bool { return false })
-		if leader.next != next {
-			since, next = b.now, leader.next
+		if leader.window.Next != next {
+			since, next = b.now, leader.window.Next
 		}
 		stalled = max(stalled, b.now-since)
 	}
@@ -34,8 +34,8 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 // With "drop" the cluster goes on without a slow learner. That one takes state, and counts again.
 func TestSlowLearnerIsLetGo(t *testing.T) {
 	b, p, _ := loseLearner(t, benchConfig{window: 16, dropSlow: true}, false)
-	if p.Counters.LetGo == 0 || p.Counters.HeldBack == 0 || p.next < 50 {
-		b.fatalf("%+v, next %d", p.Counters, p.next)
+	if p.Counters.LetGo == 0 || p.Counters.HeldBack == 0 || p.window.Next < 50 {
+		b.fatalf("%+v, next %d", p.Counters, p.window.Next)
 	}
 	b.returns(p)
 }
@@ -57,9 +57,10 @@ func TestSlowLearnerHolds(t *testing.T) {
 	b, p, _ := loseLearner(t, benchConfig{window: 16}, false)
 	slow := b.members.Learners[1]
 	node, behind := p.Slow()
-	if p.Counters.LetGo != 0 || p.Counters.HeldBack == 0 || p.next > b.learners[slow].next+16 ||
-		node != slow || behind == 0 {
-		b.fatalf("%+v, next %d, held back by %d, %d behind", p.Counters, p.next, node, behind)
+	if p.Counters.LetGo != 0 || p.Counters.HeldBack == 0 ||
+		p.window.Next > b.learners[slow].next+16 || node != slow || behind == 0 {
+		b.fatalf("%+v, next %d, held back by %d, %d behind", p.Counters, p.window.Next, node,
+			behind)
 	}
 	b.drive(120, 60e9, nil)
 	b.settle(120)
@@ -76,7 +77,8 @@ func TestSlowLearnerHolds(t *testing.T) {
 func TestSilentLearnerIsLetGo(t *testing.T) {
 	for _, c := range []benchConfig{{window: 16}, {window: 1024, valueBytes: 1 << 15}} {
 		b, p, stalled := loseLearner(t, c, true)
-		if limit := p.cfg.silentAfter() + 2*p.cfg.Retry; p.Counters.LetGo == 0 || stalled > limit {
+		if limit := p.group.SilentAfter() + 2*p.cfg.Retry; p.Counters.LetGo == 0 ||
+			stalled > limit {
 			b.fatalf("nothing was proposed for %d ms, want at most %d; %+v", stalled/1e6,
 				limit/1e6, p.Counters)
 		}

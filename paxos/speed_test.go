@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Benchmarks of the work per message and per value, without ports and loops. Those of a receiver
@@ -86,12 +89,12 @@ func speedAccepts(to NodeID, perFrame int) (frames [][]byte) {
 
 // speedDecode decodes a received frame as a node does.
 func speedDecode(b *testing.B, in []Message, frame []byte) []Message {
-	h, rest, drop := ParseFrame(frame, 7, 1)
+	h, rest, drop := wire.ParseFrame(frame, 7, 1)
 	for len(rest) > 0 && drop == DropNone {
 		in = in[:len(in)+1]
 		m := &in[len(in)-1]
 		m.From, m.To, m.FromIncarnation, m.FromSeat = h.Sender, h.Destination, h.Incarnation, h.Seat
-		rest, drop = Decode(rest, m)
+		rest, drop = wire.Decode(rest, m)
 	}
 	if drop != DropNone {
 		b.Fatal(drop)
@@ -125,13 +128,13 @@ func (s *speedWriter) write(b *testing.B, from NodeID, list []Message) {
 	for i := range list {
 		m := &list[i]
 		w := &s.w[m.To]
-		if w.buf != nil && w.Append(m) {
+		if w.Messages != 0 && w.Append(m) {
 			if s.one {
 				s.finish(m.To)
 			}
 			continue
 		}
-		if w.buf != nil {
+		if w.Messages != 0 {
 			s.finish(m.To)
 		}
 		s.open = append(s.open, m.To)
@@ -155,7 +158,7 @@ func (s *speedWriter) finish(to NodeID) {
 
 func (s *speedWriter) flush() {
 	for _, id := range s.open {
-		if s.w[id].buf != nil {
+		if s.w[id].Messages != 0 {
 			s.finish(id)
 		}
 	}
@@ -249,24 +252,25 @@ func BenchmarkLearner(b *testing.B) {
 			out := NewOutbox()
 			l.Step(0, []Message{{Kind: KindHi, From: 6, Flags: FlagClient, FromIncarnation: 1,
 				FromSeat: 1, LeaseMs: 600_000}}, out)
-			fresh, session := *l, *l.sessions.of(9)
+			fresh, session := *l, *l.sessions.Of(9)
 			all := make([]Message, 0, speedRound)
 			for _, f := range speedAccepts(5, 8) {
 				all = speedDecode(b, all, f)
 			}
-			in, votes := make([]Message, 0, burst+3), make([]byte, acceptedEntrySize)
+			in, votes := make([]Message, 0, burst+3), make([]byte, wire.AcceptedEntrySize)
 			n, at := 0, 0
 			b.ReportAllocs()
 			cpu := startCPU()
 			for b.Loop() {
 				if at == len(all) {
 					*l = fresh
-					*l.sessions.of(9) = session
+					*l.sessions.Of(9) = session
 					clear(l.slots)
 					at = 0
 				}
 				in = append(in[:0], all[at:at+burst]...)
-				putAcceptedRange(votes, acceptedRange{First: Instance(at), Count: uint32(burst)})
+				wire.PutAcceptedRange(votes,
+					wire.AcceptedRange{First: Instance(at), Count: uint32(burst)})
 				for _, id := range speedMembers.Acceptors {
 					in = append(in, Message{Kind: KindAccepted, FromSeat: 1, From: id,
 						Ballot: MakeBallot(1, 4), Data: votes})
@@ -297,7 +301,7 @@ func BenchmarkProposer(b *testing.B) {
 				s.inbox[4] = s.inbox[4][:0]
 				s.fill()
 				submit := s.inbox[4][0]
-				votes := make([]byte, acceptedEntrySize)
+				votes := make([]byte, wire.AcceptedEntrySize)
 				out, in := s.outs[4], make([]Message, 0, 8)
 				n := 0
 				b.ReportAllocs()
@@ -305,18 +309,19 @@ func BenchmarkProposer(b *testing.B) {
 				for b.Loop() {
 					s.now++
 					out.Reset()
-					from := s.proposer.next
+					from := s.proposer.window.Next
 					s.proposer.Step(s.now, append(in[:0], submit), out)
-					putAcceptedRange(votes,
-						acceptedRange{First: from, Count: uint32(s.proposer.next - from)})
+					wire.PutAcceptedRange(votes,
+						wire.AcceptedRange{First: from,
+							Count: uint32(s.proposer.window.Next - from)})
 					in = in[:0]
 					for _, id := range s.members.Acceptors {
 						in = append(in, Message{Kind: KindAccepted, From: id, FromIncarnation: 1,
-							FromSeat: 1, Ballot: s.proposer.ballot, Data: votes})
+							FromSeat: 1, Ballot: s.proposer.window.Ballot, Data: votes})
 					}
-					if s.proposer.next-s.proposer.low > 1<<11 {
+					if s.proposer.window.Next-s.proposer.window.Low > 1<<11 {
 						in = append(in, Message{Kind: KindHi, Flags: FlagUpdate, From: 5,
-							FromIncarnation: 1, FromSeat: 1, Instance: s.proposer.chosen,
+							FromIncarnation: 1, FromSeat: 1, Instance: s.proposer.window.Chosen,
 							LeaseMs: 600_000})
 					}
 					out.Reset()
@@ -336,20 +341,20 @@ func BenchmarkProposer(b *testing.B) {
 func BenchmarkApply(b *testing.B) {
 	for _, clients := range []int{1, 64, 4096} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
-			t := newSessions(MaxSessions, SessionIdle)
+			t := session.NewTable(MaxSessions, SessionIdle)
 			token := make([]byte, TokenSize)
 			values := make([]Value, clients)
 			for c := range values {
 				open := Value{Client: ClientID(c)*0x9e3779b97f4a7c15 + 1,
 					Kind: ValueOpen, Data: token}
-				values[c] = Value{Client: open.Client, Generation: t.open(&open, 0).generation}
+				values[c] = Value{Client: open.Client, Generation: t.Change(&open, 0).Generation}
 			}
 			at, i := 0, Instance(0)
 			timed(b, func() {
 				v := &values[at]
 				v.Sequence++
 				v.Oldest = v.Sequence - min(v.Sequence-1, 500)
-				if fresh, status := t.apply(v, i); !fresh {
+				if fresh, status := t.Apply(v, i); !fresh {
 					b.Fatal(status)
 				}
 				i++
@@ -370,15 +375,15 @@ func BenchmarkCodec(b *testing.B) {
 	}{
 		{"accept", Message{Kind: KindAccept, Ballot: ballot, Total: 88, Data: make([]byte, 88)}},
 		{"accepted", Message{Kind: KindAccepted, FromSeat: 1, Ballot: ballot,
-			Data: make([]byte, acceptedEntrySize)}},
+			Data: make([]byte, wire.AcceptedEntrySize)}},
 		{"submit", Message{Kind: KindSubmit, Data: make([]byte, 88)}},
-		{"reply", Message{Kind: KindReply, Data: make([]byte, replyEntrySize)}},
+		{"reply", Message{Kind: KindReply, Data: make([]byte, wire.ReplyEntrySize)}},
 	} {
-		frame := frameOf(4, 1, c.m)
+		frame := frameOf(4, SetOf(1), c.m)
 		b.Run("decode/"+c.name, func(b *testing.B) {
 			var m Message
 			timed(b, func() {
-				if _, drop := Decode(frame[FrameHeaderSize:], &m); drop != DropNone {
+				if _, drop := wire.Decode(frame[FrameHeaderSize:], &m); drop != DropNone {
 					b.Fatal(drop)
 				}
 			})
@@ -386,8 +391,9 @@ func BenchmarkCodec(b *testing.B) {
 		b.Run("append/"+c.name, func(b *testing.B) {
 			var w FrameWriter
 			w.Start(make([]byte, speedMTU), FrameHeader{})
+			empty := w
 			timed(b, func() {
-				w.n = FrameHeaderSize
+				w = empty
 				if !w.Append(&c.m) {
 					b.Fatal("full")
 				}
@@ -420,26 +426,28 @@ func BenchmarkFrame(b *testing.B) {
 	h := FrameHeader{Cluster: 7, Incarnation: 9, Group: 1, Sender: 4, Destination: 1,
 		Seat: FirstEpoch}
 	for _, n := range []int{72, 168, speedMTU} {
-		frame := frameOf(4, 1,
+		frame := frameOf(4, SetOf(1),
 			Message{Kind: KindSubmit,
-				Data: make([]byte, min(n, benchMTU)-FrameHeaderSize-messageHeaderSize)})
+				Data: make([]byte, min(n, benchMTU)-FrameHeaderSize-wire.MessageHeaderSize)})
 		b.Run(fmt.Sprintf("parse/%d", n), func(b *testing.B) {
 			timed(b, func() {
-				if _, _, drop := ParseFrame(frame, 7, 1); drop != DropNone {
+				if _, _, drop := wire.ParseFrame(frame, 7, 1); drop != DropNone {
 					b.Fatal(drop)
 				}
 			})
 		})
 		b.Run(fmt.Sprintf("write/%d", n), func(b *testing.B) {
-			var w FrameWriter
+			var w, full FrameWriter
+			full.Start(frame, h)
+			full.Append(&Message{Kind: KindSubmit,
+				Data: frame[FrameHeaderSize+wire.MessageHeaderSize:]})
 			timed(b, func() {
 				w.Start(frame, h)
-				w.n = n
-				w.Finish()
+				full.Finish()
 			})
 		})
 		b.Run(fmt.Sprintf("check/%d", n), func(b *testing.B) {
-			timed(b, func() { spent += frameCheck(frame) })
+			timed(b, func() { spent += wire.FrameCheck(frame) })
 		})
 	}
 }
@@ -456,7 +464,7 @@ func BenchmarkDigest(b *testing.B) {
 
 // framed is cycle for roles that exchange frames, as processes do.
 func (s *steady) framed(b *testing.B, w *speedWriter) {
-	const room = speedMTU - FrameHeaderSize - messageHeaderSize
+	const room = speedMTU - FrameHeaderSize - wire.MessageHeaderSize
 	const perSubmit = room / (ValueOverhead + speedValue)
 	s.fill()
 	for rest := s.submit; len(rest) > 0; {
@@ -520,4 +528,33 @@ func BenchmarkGroup(b *testing.B) {
 			})
 		}
 	}
+}
+
+// BenchmarkSessions measures a value of one of many sessions, and a new session that replaces an
+// old one in a full table.
+func BenchmarkSessions(b *testing.B) {
+	table := session.NewTable(MaxSessions, SessionIdle)
+	for c := range ClientID(MaxSessions) {
+		table.Change(&Value{Client: c * 0x9e3779b9, Kind: ValueOpen, Data: make([]byte, TokenSize)},
+			0)
+	}
+	b.Run("value", func(b *testing.B) {
+		cpu := startCPU()
+		for i := range b.N {
+			c := ClientID(i % MaxSessions)
+			q := uint64(i/MaxSessions) + 1
+			table.Apply(&Value{Client: c * 0x9e3779b9, Sequence: q, Oldest: q,
+				Generation: uint32(c) + 1}, Instance(i))
+		}
+		cpu.report(b, float64(b.N))
+	})
+	b.Run("newcomer", func(b *testing.B) {
+		cpu := startCPU()
+		for i := range b.N {
+			at := SessionIdle * Instance(1+i)
+			table.Change(&Value{Client: ClientID(i) << 40, Kind: ValueOpen,
+				Data: make([]byte, TokenSize)}, at)
+		}
+		cpu.report(b, float64(b.N))
+	})
 }

@@ -1,6 +1,11 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/session"
+)
 
 // steady is a group in steady state without a network: a client's values flow through one leader,
 // three acceptors and a learner. Benchmarks and tests of allocations run it.
@@ -189,11 +194,29 @@ func TestRareWorkAllocatesNothing(t *testing.T) {
 	noAllocs(t, "phase 1", func() {
 		out.Reset()
 		s.now += 1e9
-		s.proposer.prepare(s.now, reason{}, out)
+		s.proposer.prepare(s.now, election.Reason{}, out)
 		s.proposer.Step(s.now, []Message{{Kind: KindPreempted, FromSeat: 1, From: 1,
-			Ballot: s.proposer.ballot, Promised: s.proposer.ballot + 1<<16}}, out)
+			Ballot: s.proposer.window.Ballot, Promised: s.proposer.window.Ballot + 1<<16}}, out)
 	})
 	if n := s.proposer.Counters.Prepares - before; n < 1000 {
 		t.Errorf("%d phases 1 begun", n)
+	}
+}
+
+// A full table opens, resumes and replaces sessions without allocating.
+func TestSessionsAllocateNothing(t *testing.T) {
+	table := session.NewTable(100, 50)
+	token := make([]byte, TokenSize)
+	i := Instance(0)
+	noAllocs(t, "open and apply", func() {
+		i++
+		le.PutUint64(token, uint64(i))
+		v := Value{Client: ClientID(i % 150), Kind: ValueOpen, Data: token}
+		a := table.Change(&v, i)
+		v = Value{Client: v.Client, Sequence: 1, Oldest: 1, Generation: max(1, a.Generation)}
+		table.Apply(&v, i)
+	})
+	if table.Len != 100 {
+		t.Errorf("%d sessions", table.Len)
 	}
 }

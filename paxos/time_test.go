@@ -1,6 +1,12 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // lastClock returns what the log has of the clock.
 func (d *durable) lastClock() (of Ballot, at Time, n int) {
@@ -19,7 +25,7 @@ func TestClockIsLogged(t *testing.T) {
 	d := newDurable()
 	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),
 		Age: 5000}
-	if d.step(0, beat); len(d.out.After) != 0 || d.clock.of != 0 {
+	if d.step(0, beat); len(d.out.After) != 0 || d.clock.Ballot != 0 {
 		t.Errorf("the log has no room, and the acceptor answers %v", d.out.After)
 	}
 	for range 3 {
@@ -29,18 +35,18 @@ func TestClockIsLogged(t *testing.T) {
 		len(d.out.After) != 1 {
 		t.Errorf("after 3 heartbeats the log has %d clocks, the last %v at %d", n, of, at)
 	}
-	d.now += clockPause
+	d.now += clockLogInterval
 	d.step(1<<20, acceptOf(beat.Ballot, 0, batchOf(1, 1, 'a')))
 	d.step(1<<20, acceptOf(beat.Ballot, 1, batchOf(2, 1, 'b')))
 	of, at, n := d.lastClock()
-	if n != 2 || at != 5000+clockPause+1 {
+	if n != 2 || at != 5000+clockLogInterval+1 {
 		t.Errorf("after a pause the log has %d clocks, the last at %d", n, at)
 	}
 	a, out := NewAcceptor(d.cfg), NewOutbox()
 	a.Restore(LogState{Seat: FirstEpoch, Members: d.members, Clock: of, Time: at})
 	a.Step(7e9, nil, out)
 	a.Step(7e9+10, nil, out)
-	if a.clock.of != of || a.clock.read(7e9+10) != at+10 {
+	if a.clock.Ballot != of || a.clock.Read(7e9+10) != at+10 {
 		t.Errorf("%+v after a restart, the log has %d", a.clock, at)
 	}
 }
@@ -57,7 +63,7 @@ func TestClockOfALateHeartbeat(t *testing.T) {
 		d.step(1<<20, beat)
 	}
 	d.step(1<<20, late)
-	if at := d.clock.read(d.now); at != 8001 || len(d.out.After) != 1 {
+	if at := d.clock.Read(d.now); at != 8001 || len(d.out.After) != 1 {
 		t.Errorf("the clock shows %d, and the acceptor answers %v", at, d.out.After)
 	}
 }
@@ -68,8 +74,8 @@ func TestTimeIsState(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
 	openSession(l, 9)
 	timed := func(ticks uint64, of Ballot, sequence uint64) []byte {
-		b := make([]byte, timeSize)
-		putTime(b, ticks, of)
+		b := make([]byte, wire.TimeSize)
+		wire.PutTime(b, ticks, of)
 		return append(b, batchOf(sequence, 1, 'a')...)
 	}
 	l.Step(0, chosen(0, timed(70, MakeBallot(3, 4), 1)), out)
@@ -90,11 +96,11 @@ func TestTimeIsState(t *testing.T) {
 // The leaders of a new cluster count from 0 again, and its clock goes on from the old one's.
 func TestClockOfANewCluster(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
-	l.time = logTime{now: 500 * Tick, of: MakeBallot(9, 4)}
+	l.time = logclock.Learner{Now: 500 * Tick, Ballot: MakeBallot(9, 4)}
 	l.cfg.Members.First = 2
 	for i, want := range []Time{500, 500, 503} {
-		b := make([]byte, timeSize)
-		putTime(b, 3, MakeBallot(1, 4))
+		b := make([]byte, wire.TimeSize)
+		wire.PutTime(b, 3, MakeBallot(1, 4))
 		l.Step(0, chosen(Instance(i), b), out)
 		if l.Time() != want*Tick {
 			t.Errorf("instance %d: %d ns, want %d ms", i, l.Time(), want)
@@ -112,21 +118,21 @@ func TestClockIsKeptBeforeFrom(t *testing.T) {
 		p.Step(now, in, out)
 	}
 	p.GrantRounds(1, 9)
-	p.prepare(now, reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.ballot, Flags: FlagLast})
-	first := heard(p.ballot, now)
-	p.members.From, p.quorumBefore = 10, 1
-	p.before, p.next, p.chosen = p.current, 20, 20
+	p.prepare(now, election.Reason{}, out)
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot, Flags: FlagLast})
+	first := heard(p.window.Ballot, now)
+	p.group.Membership.From, p.group.QuorumBefore = 10, 1
+	p.group.Before, p.window.Next, p.window.Chosen = p.group.Current, 20, 20
 	hi := Message{Kind: KindHi, From: 6, FromIncarnation: 1, Instance: 20, LeaseMs: 1000}
-	if step(hi); p.low != 0 {
-		t.Errorf("low watermark %d before anybody answered", p.low)
+	if step(hi); p.window.Low != 0 {
+		t.Errorf("low watermark %d before anybody answered", p.window.Low)
 	}
 	step(first)
-	if step(first); p.low != 0 {
-		t.Errorf("low watermark %d by an answer of before", p.low)
+	if step(first); p.window.Low != 0 {
+		t.Errorf("low watermark %d by an answer of before", p.window.Low)
 	}
-	step(heard(p.ballot, now+1e6))
-	if step(); p.low != 20 {
-		t.Errorf("low watermark %d after another answer", p.low)
+	step(heard(p.window.Ballot, now+1e6))
+	if step(); p.window.Low != 20 {
+		t.Errorf("low watermark %d after another answer", p.window.Low)
 	}
 }

@@ -27,11 +27,12 @@ var level = paxos.Level{Library: paxos.LibraryLevel, Application: store.Level}
 var nextVersion = []struct{ path, was, is string }{
 	{"cmd/paxoskv/store/level.go", fmt.Sprint("const Level = ", store.Level),
 		fmt.Sprint("const Level = ", store.Level+1)},
-	{"paxos/level.go", fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel),
+	{"paxos/internal/wire/level.go", fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel),
 		fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel+1)},
-	{"paxos/message.go", "\tnumKinds\n", "\tKindNext\n\tnumKinds\n"},
-	{"paxos/learner_register.go", "\tm := out.send(KindHi, to)\n",
-		"\tout.send(KindNext, to)\n\tm := out.send(KindHi, to)\n"},
+	{"paxos/internal/wire/message.go", "\tNumKinds\n", "\tKindNext\n\tNumKinds\n"},
+	{"paxos/aliases.go", "= wire.KindAck\n", "= wire.KindAck\n\tKindNext = wire.KindNext\n"},
+	{"paxos/learner_register.go", "\tm := out.Send(KindHi, to)\n",
+		"\tout.Send(KindNext, to)\n\tm := out.Send(KindHi, to)\n"},
 	{"paxos/node/local_role.go", "{paxos.KindWord, a | p | l, a},\n",
 		"{paxos.KindWord, a | p | l, a},\n{paxos.KindNext, l, a | p},\n"},
 }

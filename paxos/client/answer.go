@@ -1,6 +1,9 @@
 package client
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // Step begins a step, handles a burst of messages, and sends what is due.
 func (c *Client) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox) {
@@ -37,7 +40,7 @@ func (c *Client) onReply(m *paxos.Message) {
 	c.sample.weight, c.sample.total = -1, 0
 	c.onLeader(m)
 	c.watermark = max(c.watermark, m.Instance)
-	for r, rest, ok := paxos.NextReplyRange(m.Data); ok; r, rest, ok = paxos.NextReplyRange(rest) {
+	for r, rest, ok := wire.NextReplyRange(m.Data); ok; r, rest, ok = wire.NextReplyRange(rest) {
 		s, mine := c.byID[r.Client]
 		if !mine {
 			continue

@@ -1,6 +1,9 @@
 package client
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // Begin begins a step. Values that are submitted until End leave with it.
 func (c *Client) Begin(now paxos.Time, out *paxos.Outbox) {
@@ -81,7 +84,7 @@ func (c *Client) appendValue(v *paxos.Value) {
 	need := paxos.ValueOverhead + len(v.Data)
 	last := &c.lastValue
 	if c.batchSize > 0 && v.Follows(last) && len(c.batch)-c.batchSize >= need {
-		c.batchSize = paxos.PutNext(c.batch, c.batchSize, v.Data)
+		c.batchSize = wire.PutNext(c.batch, c.batchSize, v.Data)
 		last.Sequence++
 		return
 	}
@@ -97,7 +100,7 @@ func (c *Client) appendValue(v *paxos.Value) {
 			return
 		}
 	}
-	c.batchSize = paxos.PutValue(c.batch, c.batchSize, v)
+	c.batchSize = wire.PutValue(c.batch, c.batchSize, v)
 	// field by field: a literal would be copied
 	last.Client, last.Sequence, last.Oldest, last.Generation, last.Kind = v.Client, v.Sequence,
 		v.Oldest, v.Generation, v.Kind

@@ -26,8 +26,8 @@ type wiring struct {
 	names     *resolver // nil: the transport has no host names
 }
 
-// wire opens the ports that reach all other endpoints. On an error it leaves nothing open.
-func wire(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
+// newWiring opens the ports that reach all other endpoints. On an error it leaves nothing open.
+func newWiring(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
 	opening := &wiring{
 		ways: map[string]Way{}, multicast: map[int]dataplane.Peer{}, mtu: MTU(s.File),
 	}

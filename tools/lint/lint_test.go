@@ -68,9 +68,12 @@ var ruleTests = []struct {
 		"paxos/a.go":      "package paxos\n\nimport _ \"sync/atomic\"\nimport _ \"net\"\nimport _ \"timer\"\n",
 		"paxos/a_test.go": "package paxos\n\nimport _ \"time\"\n",
 		"paxos/node/a.go": "package node\n\nimport _ \"time\"\n",
+
+		"paxos/internal/wire/a.go": "package wire\n\nimport _ \"os\"\n",
 	}, []string{
 		"paxos/a.go:3: imports sync/atomic: the protocol is pure, time and seed are its arguments",
 		"paxos/a.go:4: imports net: the protocol is pure, time and seed are its arguments",
+		"paxos/internal/wire/a.go:3: imports os: the protocol is pure, time and seed are its arguments",
 	}},
 	{"unsafe", map[string]string{
 		"dataplane/ring.go":   "package dataplane\n\nimport _ \"unsafe\"\n",

@@ -142,7 +142,11 @@ var layers = []string{"dataplane", "paxos", "bench", "cmd", "tools"}
 var measuring = regexp.MustCompile(
 	`^cmd/wirepaxos/(bench\w*|client|clusterflags|demo|lab\w*|loadflags|measured|sim)\.go$`)
 
-// impure lists what the package paxos does without: time and seed are its arguments, nothing waits.
+// core matches the folders of the protocol: package paxos and its parts.
+var core = regexp.MustCompile(`^paxos(/internal/(election|group|intake|logclock|outbox|phase1|` +
+	`ring|session|tracker|window|wire))?$`)
+
+// impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{
 	"wirepaxos/dataplane", "golang.org/x/sys",
 	"log", "math/rand", "net", "os", "sync", "syscall", "time",
@@ -165,7 +169,7 @@ func checkImports(s *source) []fault {
 		case isWithin(name, "bench") && isWithin(s.folder, "cmd") && !measuring.MatchString(s.path):
 			faults = append(faults, s.faultAt(spec.Pos(),
 				"imports %s: what runs a cluster needs nothing that measures", imported))
-		case s.folder == "paxos" && slices.ContainsFunc(impure, isImpure):
+		case core.MatchString(s.folder) && slices.ContainsFunc(impure, isImpure):
 			faults = append(faults, s.faultAt(spec.Pos(),
 				"imports %s: the protocol is pure, time and seed are its arguments", imported))
 		}

@@ -1,0 +1,205 @@
+package paxos
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Rollback detection. A durable acceptor checks at startup whether its WAL is older than what it
+// has acknowledged: after a restore from a backup or disk snapshot, in a copied state directory, or
+// when the disk lost the tail.
+//
+// Promises and votes carry the acknowledged WAL position, and their receivers keep the highest
+// (group.Ledger). A starting acceptor asks all nodes for it and does not vote until they answer. If
+// an answer is past the end of its WAL, it has lost promises and must rejoin as a new member. That
+// also holds for an answer that arrives after it has stopped waiting. PROTOCOL.md, W5.
+
+// recallRetries is how many retry times an acceptor waits for further answers. After that it is the
+// interval at which the acceptor asks the remaining nodes.
+const recallRetries = 8
+
+// rollbackCheck is the state of the check.
+type rollbackCheck struct {
+	asks     bool    // while set, the acceptor neither promises nor votes
+	waits    NodeSet // nodes that are yet to answer
+	answered NodeSet
+	counting NodeSet // proposers and learners: only they record WAL positions
+	epoch    Epoch   // latest membership heard of
+	members  NodeSet // its acceptors
+	retry    Time
+	next     Time // when to ask again
+	until    Time // when to stop waiting for all nodes; 0 before the first step
+
+	log     uint64            // end of the WAL at startup; 0 after rejoining
+	reached uint64            // current end of the WAL
+	acked   group.WALPosition // highest position in any answer
+	by      NodeID            // sender of that answer
+
+	incarnation Incarnation // this run of the acceptor
+	detected    bool        // it lost its vote in this run
+}
+
+// Recall starts the rollback check: before it promises or votes, the acceptor asks all other nodes
+// which WAL position it has acknowledged. log is the last group commit of its WAL. Call it before
+// the first step.
+func (a *Acceptor) Recall(log uint64, retry Time) {
+	r, m := &a.rollback, &a.cfg.Members
+	r.asks, r.log, r.reached, r.retry = true, log, log, retry
+	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
+	r.waits = (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
+	r.follow(&a.members)
+}
+
+// Logged gives an acceptor the number of its last group commit on disk. After Recall, call it
+// before each step.
+func (a *Acceptor) Logged(group uint64) { a.rollback.reached = group }
+
+// checkRollback sends requests and handles answers, before anything else in a burst. It reports
+// whether the acceptor may promise and vote. If some nodes stay silent, the acceptor waits until it
+// makes a quorum with those that answered: before that nobody needs its vote.
+func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
+	r := &a.rollback
+	if r.until == 0 {
+		r.next, r.until = now, now+recallRetries*r.retry
+	}
+	for i := range in {
+		switch m := &in[i]; m.Kind {
+		case KindWord:
+			a.onWord(now, m)
+		case KindMembers: // the members in its WAL may be gone for good
+			if next, ok := wire.MembershipIn(m); ok {
+				r.follow(&next)
+			}
+		}
+	}
+	if !r.asks || r.waits == 0 || now >= r.until && r.quorate(a.cfg.ID) {
+		if r.asks {
+			r.waits, r.next = r.waits&r.counting, now+recallRetries*r.retry
+		}
+		r.asks = a.joinEpoch != 0 && r.acked.IsAfter(group.WALPosition{JoinEpoch: a.joinEpoch,
+			Group: r.log}) && !a.dropVote(out)
+	}
+	r.ask(now, out)
+	if !r.asks {
+		return true
+	}
+	for i := range in {
+		if in[i].Kind == KindRecall {
+			a.onRecall(&in[i], out)
+		}
+	}
+	return false
+}
+
+// open reports whether an answer is missing, or is yet to be acted on.
+func (r *rollbackCheck) open() bool { return r.asks || r.waits != 0 }
+
+// ask sends Recall to the nodes that have not answered, if that is due.
+func (r *rollbackCheck) ask(now Time, out *Outbox) {
+	if now < r.next {
+		return
+	}
+	r.next = now + r.retry
+	if !r.asks {
+		r.next = now + recallRetries*r.retry
+	}
+	for rest := r.waits; rest != 0; rest &= rest - 1 {
+		out.Send(KindRecall, rest.Least())
+	}
+}
+
+// follow adopts a membership if it is newer.
+func (r *rollbackCheck) follow(m *Membership) {
+	if m.Epoch <= r.epoch {
+		return
+	}
+	r.epoch, r.members = m.Epoch, 0
+	for _, v := range m.Voters() {
+		if v.Now {
+			r.members |= wire.SetOf(v.Node)
+		}
+	}
+}
+
+// quorate reports whether the members that have answered make a quorum with this acceptor.
+func (r *rollbackCheck) quorate(self NodeID) bool {
+	return ((r.answered | wire.SetOf(self)) & r.members).Len() >= wire.Quorum(r.members.Len())
+}
+
+// onWord handles an answer. A late one from release 0.2.0, without FlagLast, may name a position
+// that this run has acknowledged. It proves a rollback only if it is past the current end of the
+// WAL.
+func (a *Acceptor) onWord(now Time, m *Message) {
+	r := &a.rollback
+	if !r.waits.Has(m.From) || wire.Recaller(m) != a.rollback.incarnation {
+		return
+	}
+	r.waits &^= wire.SetOf(m.From)
+	r.answered |= wire.SetOf(m.From)
+	r.until = now + recallRetries*r.retry
+	w := group.WALPosition{JoinEpoch: Epoch(m.Generation), Group: wire.WALPosition(m)}
+	earlier := r.asks || m.Flags&FlagLast != 0 ||
+		w.IsAfter(group.WALPosition{JoinEpoch: a.joinEpoch, Group: r.reached})
+	if earlier && w.IsAfter(r.acked) {
+		r.acked, r.by = w, m.From
+	}
+}
+
+// dropVote discards the acceptor's vote and values, as if it had lost its disk. Its identity
+// becomes the current incarnation, under which it can rejoin (M6). It reports false if the WAL is
+// full.
+func (a *Acceptor) dropVote(out *Outbox) bool {
+	joinEpoch, identity := a.joinEpoch, a.cfg.Identity
+	a.joinEpoch, a.cfg.Identity = 0, a.rollback.incarnation
+	if !a.logMembers(out) {
+		a.joinEpoch, a.cfg.Identity = joinEpoch, identity
+		return false
+	}
+	a.retract(out)
+	clear(a.slots)
+	a.values.Clear()
+	a.high, a.stored = a.low, 0
+	a.rollback.detected = true
+	outbox.Emit(out, Event{Kind: EventWentBack, Node: a.rollback.by})
+	return true
+}
+
+// onRecall answers for a node that has no other role. Acceptors record no WAL positions of others.
+func (a *Acceptor) onRecall(m *Message, out *Outbox) {
+	if a.proposer.Of(a.cfg.ID) < 0 && a.learner.Of(a.cfg.ID) < 0 {
+		(&group.Ledger{}).Answer(-1, m, out)
+	}
+}
+
+// Asks reports whether the rollback check still keeps the acceptor from handling other messages.
+func (a *Acceptor) Asks() bool { return a.rollback.asks }
+
+// Deadline returns when the next Step is due if no message comes.
+func (a *Acceptor) Deadline() Time {
+	if a.repeated.more {
+		return 0
+	}
+	if !a.rollback.open() || a.rollback.until == 0 {
+		return wire.Never
+	}
+	return a.rollback.next
+}
+
+// Silence explains why the rollback check keeps the acceptor from voting, or returns "".
+func (a *Acceptor) Silence() string {
+	switch {
+	case a.rollback.asks:
+		return "it has started, and asks the other nodes what they heard of it before: start them"
+	case a.rollback.detected && a.joinEpoch == 0:
+		return outbox.RollbackText(a.rollback.by)
+	}
+	return ""
+}
+
+// onRecall answers for a node that has no proposer.
+func (l *Learner) onRecall(m *Message, out *Outbox) {
+	if l.proposer.Of(l.cfg.ID) < 0 {
+		l.ledger.Answer(l.acceptor.Of(m.From), m, out)
+	}
+}

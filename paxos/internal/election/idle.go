@@ -1,0 +1,103 @@
+package election
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// An idle leader pauses its heartbeats, so that all nodes can sleep. Other nodes try to wake it
+// before they treat the silence as a failure. PROTOCOL.md, "An idle cluster".
+
+const (
+	idleBeats = QuietAfterBeats + 4*group.QuietBeatsPerTimeout // quiet heartbeats first
+	// pause length in leader timeouts
+	pauseTimeouts = 5
+	maxIdlePause  = MaxStaleness / 4 // learners stay fresh
+)
+
+// IdlePause returns for how long an idle leader pauses its heartbeats.
+func IdlePause(leaderTimeout wire.Time) wire.Time {
+	return min(pauseTimeouts*leaderTimeout, maxIdlePause)
+}
+
+// Idle is a proposer's view of the pauses of the leader, which may be itself.
+type Idle struct {
+	On    bool      // the last heartbeat had FlagIdle
+	Until wire.Time // the end of the last pause; in the future while that lasts
+
+	// Only on the leader.
+	Able      wire.NodeSet // acceptors whose last Heard had FlagIdle
+	announced wire.Time    // when it first announced the next pause; 0: it has not
+	Agreed    wire.Time    // announcement time of the last pause, which every voter acknowledged
+}
+
+// end ends the pause.
+func (i *Idle) end(now wire.Time) { i.On, i.announced, i.Until = false, 0, min(i.Until, now) }
+
+// SilentSince returns when the silence of an acceptor that was last heard at heard begins to count.
+// A pause that it acknowledged is excluded.
+func (i *Idle) SilentSince(heard wire.Time) wire.Time {
+	if heard < i.Agreed {
+		return heard
+	}
+	return max(heard, i.Until)
+}
+
+// AnnouncePause returns the flags of the heartbeat that leaves now.
+func (hb *Heartbeats) AnnouncePause(now wire.Time, idle bool) uint8 {
+	i := &hb.election.Idle
+	if !idle {
+		i.end(now)
+		return 0
+	}
+	if i.announced == 0 {
+		i.announced = now &^ 1 // multicast uses the lowest bit of a heartbeat's time
+	}
+	i.On = true
+	return wire.FlagIdle
+}
+
+// TryPause begins the pause once every voter has answered its announcement.
+func (hb *Heartbeats) TryPause() {
+	i := &hb.election.Idle
+	if i.announced == 0 {
+		return
+	}
+	for k, joinEpoch := range hb.group.Current {
+		if joinEpoch != 0 && hb.Acked[k] < i.announced {
+			return
+		}
+	}
+	i.Until = i.announced + IdlePause(hb.group.LeaderTimeout)
+	i.Agreed, i.announced, hb.Next = i.announced, 0, max(hb.Next, i.Until)
+}
+
+// Wake puts off the next idle pause, and ends the current one if this proposer leads.
+func (hb *Heartbeats) Wake(now wire.Time, leads bool) {
+	hb.Quiet = min(hb.Quiet, QuietAfterBeats)
+	if leads && hb.election.Idle.On {
+		hb.election.Idle.end(now)
+		hb.Next, hb.beatAt = now, [wire.MaxNodes]wire.Time{}
+	}
+}
+
+// hearPause extends the election timer if a heartbeat announces a pause.
+func (el *Election) hearPause(now wire.Time, m *wire.Message) {
+	el.Idle.end(now)
+	if m.Flags&wire.FlagIdle != 0 {
+		el.Idle.On, el.Idle.Until = true, now+IdlePause(el.group.LeaderTimeout)
+		el.timer = el.Idle.Until + GraceBeats*el.group.QuietInterval()
+	}
+}
+
+// SuspectIdleLeader starts a pre-vote at once if the leader is paused. A waiting client triggers
+// it.
+func (el *Election) SuspectIdleLeader(now wire.Time) {
+	if el.Idle.On {
+		el.timer = min(el.timer, now)
+	}
+}
+
+// MaxStaleness is the age at which a learner's state counts as stale, unless timeouts are long. An
+// election or a burst of values takes far less.
+const MaxStaleness wire.Time = 2e9

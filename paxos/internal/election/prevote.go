@@ -1,0 +1,212 @@
+package election
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// The pre-vote. Starting phase 1 is always safe, but it deposes the leader. So a follower that
+// hears no leader asks the acceptors first, and campaigns only if a quorum hears none either. A
+// proposer that is cut off from the leader alone learns that there is one. A proposer that is cut
+// off from a quorum gets too few answers. Neither disturbs the leader.
+//
+// Clocks are never compared: an acceptor answers with a duration, and echoes the request's time.
+
+// preVote is a pre-vote in progress.
+type preVote struct {
+	on      bool
+	since   wire.Time
+	next    wire.Time // when to ask again
+	hold    wire.Time // no campaign before: a rival may still win, or an idle leader wake up
+	answers [wire.MaxAcceptors]preVoteAnswer
+}
+
+type preVoteAnswer struct {
+	valid     bool
+	joinEpoch wire.Epoch  // of the acceptor
+	asked     wire.Time   // when the request was sent
+	came      wire.Time   // when the answer arrived
+	leader    wire.Ballot // of the leader heard last; 0: none
+	age       wire.Time   // how long before its answer the acceptor heard that leader
+	waking    bool        // that leader is idle, and the acceptor is waking it
+}
+
+// PreVoteResult is the outcome of a pre-vote.
+type PreVoteResult uint8
+
+const (
+	PreVotePending PreVoteResult = iota
+	PreVoteWon                   // a quorum hears no leader
+	PreVoteLost                  // too many acceptors hear one
+)
+
+// Tick starts a pre-vote when the election timer expires, and repeats its requests. It reports
+// whether one began. stalled says that this loop was descheduled before this step.
+func (el *Election) Tick(now wire.Time, stalled bool, out *outbox.Outbox) (began bool) {
+	a := &el.preVote
+	if !a.on {
+		if now < el.timer {
+			return false
+		}
+		if stalled && !el.grace {
+			// The leader's heartbeats may still wait in the port. Extend the timer only once, in
+			// case this loop keeps stalling.
+			el.grace, el.timer = true, now+GraceBeats*el.group.QuietInterval()
+			return false
+		}
+		if !el.HaveRounds(out) {
+			el.timer = now + el.group.Retry
+			return false
+		}
+		*a = preVote{on: true, since: now}
+		if el.Idle.On { // an idle leader's silence counts from about now
+			a.hold = now + el.RandomTimeout() - el.group.QuietInterval()
+			el.Idle.end(now)
+		}
+		el.likelyLeader, el.grace = 0, false
+		began = true
+	} else if now < a.next {
+		return false
+	}
+	a.next = now + el.group.PreVoteInterval()
+	if now < a.hold {
+		a.next = min(a.next, a.hold)
+	}
+	for _, id := range el.group.Acceptors {
+		outbox.SendMembers(&el.group.Membership, id, out)
+		m := out.Send(wire.KindProbe, id)
+		m.Ballot, m.Sent, m.Epoch = el.Known, now, el.group.Membership.Epoch
+	}
+	return began
+}
+
+// GraceBeats is how many extra heartbeats a follower waits after its own loop was stalled.
+const GraceBeats = 2
+
+// Awaits reports whether m answers the pre-vote that is under way.
+func (el *Election) Awaits(now wire.Time, m *wire.Message) bool {
+	return el.preVote.on && m.Sent >= el.preVote.since && m.Sent <= now
+}
+
+// InPreVote reports whether a pre-vote is under way.
+func (el *Election) InPreVote() bool { return el.preVote.on }
+
+// TakeAnswer records acceptor k's answer to the pre-vote. It reports false if that is stale.
+func (el *Election) TakeAnswer(now wire.Time, k int, m *wire.Message) bool {
+	if m.Promised > max(el.Known, m.Ballot) {
+		el.preVote.hold = max(el.preVote.hold,
+			now+2*group.FarPTO(el.group.Links, m.Promised.Proposer()))
+	}
+	el.Known = max(el.Known, m.Promised, m.Ballot)
+	e := &el.preVote.answers[k]
+	if m.Sent < e.asked || now-m.Sent > el.answerWithin(now, m.From) {
+		return false
+	}
+	if !e.valid || m.Sent > e.asked { // a duplicate does not renew the answer
+		e.came = now
+	}
+	e.valid, e.joinEpoch, e.asked, e.leader, e.age = true, m.FromSeat, m.Sent, m.Ballot, m.Age
+	e.waking = m.Flags&wire.FlagWake != 0
+	return true
+}
+
+// answerWithin returns how long the answer to a pre-vote may take. A later one is stale: it may
+// have been queued while the leader came back. The limit grows during an undecided pre-vote,
+// because the round trip may be longer than measured.
+func (el *Election) answerWithin(now wire.Time, acceptor wire.NodeID) wire.Time {
+	return max(el.group.Timeout(acceptor)/2, min((now-el.preVote.since)/2, el.group.Lease))
+}
+
+// Decide evaluates the pre-vote. If it is won, the caller starts phase 1 with the returned reason.
+// If it is lost, this proposer follows the leader that the acceptors hear.
+func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Reason) {
+	answered, silent, heard := el.Tally(now)
+	switch {
+	case silent >= el.group.QuorumNow:
+		if now < el.preVote.hold {
+			break
+		}
+		why := Reason{Cause: outbox.CauseSilence, Node: el.Leader, Lasted: now - el.HeardAt}
+		if el.Highest == 0 {
+			why = Reason{Cause: outbox.CauseFirst}
+		} else if el.Leader == 0 {
+			why.Lasted = now - el.History.Last().Since
+		}
+		return PreVoteWon, why
+	case answered-silent > el.group.Membership.Size()-el.group.QuorumNow:
+		el.preVote.on = false
+		el.timer = now + el.RandomTimeout()
+		el.follow(now, heard, outbox.CauseTold, out)
+		return PreVoteLost, Reason{}
+	}
+	return PreVotePending, Reason{}
+}
+
+// Tally counts the fresh answers of acceptors that vote, and those of them that hear no leader. An
+// acceptor hears none if the last one was silent for half a leader timeout, or was this node. heard
+// is the highest ballot of the leaders that are heard.
+func (el *Election) Tally(now wire.Time) (answered, silent int, heard wire.Ballot) {
+	for k := range el.preVote.answers {
+		e := &el.preVote.answers[k]
+		if !e.valid || e.joinEpoch != el.group.Current[k] || now-e.came > el.group.LeaderTimeout/2 {
+			continue
+		}
+		leader := e.leader.Proposer()
+		if e.leader == 0 || leader == el.group.ID || e.age >= el.group.Timeout(leader)/2 {
+			answered, silent = answered+1, silent+1
+		} else if !e.waking { // else it does not know yet
+			answered, heard = answered+1, max(heard, e.leader)
+		}
+	}
+	return answered, silent, heard
+}
+
+// follow records that another proposer leads with ballot b, unless a higher ballot has led.
+func (el *Election) follow(now wire.Time, b wire.Ballot, cause outbox.Cause, out *outbox.Outbox) {
+	leader := b.Proposer()
+	if el.group.Proposer.Of(leader) < 0 || leader == el.group.ID || b < el.Highest {
+		return
+	}
+	el.Known = max(el.Known, b)
+	el.Highest, el.HeardAt, el.likelyLeader, el.failures, el.timedOut = b, now, 0, 0, 0
+	el.requestRounds()
+	if last := el.History.Last(); last.Leader == leader && last.Ballot == b {
+		el.Leader = leader
+		return
+	}
+	if el.Leader != leader {
+		outbox.Emit(out, outbox.Event{Kind: outbox.EventFollowing, Ballot: b})
+	}
+	el.setLeader(now, leader, b, Reason{Cause: cause, Node: leader})
+}
+
+// HearLeader follows the sender of a heartbeat and restarts the election timer.
+func (el *Election) HearLeader(now wire.Time, m *wire.Message, out *outbox.Outbox) {
+	el.preVote.on, el.grace = false, false
+	el.follow(now, m.Ballot, outbox.CauseHeard, out)
+	el.timer = now + el.RandomTimeout()
+	el.hearPause(now, m)
+}
+
+// RandomTimeout returns an election timeout, randomized so that two followers seldom campaign at
+// once. A lagging follower waits longer, since it would have to fetch all that it missed.
+func (el *Election) RandomTimeout() wire.Time {
+	t := el.LeaderTimeout()
+	if el.own.Lagging {
+		t *= 3
+	}
+	return t + wire.Time(el.group.Random.Below(uint64(t/2)+1))
+}
+
+// PreVoteAt sets the election timer.
+func (el *Election) PreVoteAt(t wire.Time) { el.timer = t }
+
+// Deadline returns when a follower's next Tick is due. stepped is the time of its last step.
+func (el *Election) Deadline(stepped wire.Time) wire.Time {
+	if el.preVote.on {
+		return el.preVote.next
+	}
+	// Step often enough to tell a stalled loop from a sleeping one.
+	return min(el.timer, max(stepped, el.Idle.Until)+el.group.LeaderTimeout/4)
+}

@@ -1,0 +1,78 @@
+// Package group answers a role's questions about the other nodes: which roles they have (Index),
+// whose votes make a quorum (Voters), whether a voter has lost its state (Ledger), and how long to
+// wait for them (View). Acceptor k is the k-th of Members.Acceptors.
+package group
+
+import (
+	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Timers are a proposer's configured times: see paxos.ProposerConfig.
+type Timers struct {
+	Heartbeat, Retry, LeaderTimeout, Lease wire.Time
+}
+
+// View is a proposer's view of its group. The proposer updates the voters; its parts share the
+// view, read it, and take random numbers from it.
+type View struct {
+	ID wire.NodeID
+	wire.Members
+	Voters
+	Timers
+	Acceptor, Proposer, Learner Index
+	Links                       *link.Table
+	Random                      Random
+}
+
+// NewView returns the view of proposer id at the first membership. links may be nil.
+func NewView(id wire.NodeID, m *wire.Members, links *link.Table, seed uint64, t Timers) View {
+	g := View{ID: id, Members: *m, Timers: t, Links: links, Random: Random(seed),
+		Acceptor: NewIndex(m.Acceptors), Proposer: NewIndex(m.Proposers),
+		Learner: NewIndex(m.Learners)}
+	g.Voters = NewVoters(m, &g.Acceptor)
+	return g
+}
+
+func (g *View) Link(id wire.NodeID) *link.State { return g.Links.Of(uint16(id)) }
+
+// Random is a splitmix64 generator.
+type Random uint64
+
+// Below returns a number below n, or 0 if n is 0.
+func (r *Random) Below(n uint64) uint64 {
+	if n == 0 {
+		return 0
+	}
+	*r += 0x9e3779b97f4a7c15
+	z := uint64(*r)
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return (z ^ z>>31) % n
+}
+
+// Index maps a node id to its position in a role's list, or to -1.
+type Index [wire.MaxNodes]int8
+
+func NewIndex(ids []wire.NodeID) (p Index) {
+	for i := range p {
+		p[i] = -1
+	}
+	for i, id := range ids {
+		p[id] = int8(i)
+	}
+	return p
+}
+
+// Of returns the position of a node, or -1 if it lacks the role. The id may come from the wire.
+func (p *Index) Of(id wire.NodeID) int {
+	if id >= wire.MaxNodes {
+		return -1
+	}
+	return int(p[id])
+}
+
+// OwnBallot reports whether m is from one of these proposers and carries its own ballot.
+func (p *Index) OwnBallot(m *wire.Message) bool {
+	return p.Of(m.From) >= 0 && m.Ballot.Proposer() == m.From
+}

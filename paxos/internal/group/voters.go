@@ -1,0 +1,68 @@
+package group
+
+import "wirepaxos/paxos/internal/wire"
+
+// Voters is a membership indexed by each acceptor's position in the cluster file. An acceptor that
+// the file does not name counts for the quorum size, but its votes are not seen.
+type Voters struct {
+	Membership wire.Membership
+	Before     [wire.MaxAcceptors]wire.Epoch // join epoch of its votes below From; 0: no vote
+	Current    [wire.MaxAcceptors]wire.Epoch // likewise at and above From
+
+	QuorumBefore, QuorumNow int
+}
+
+// NewVoters returns the first membership. p indexes the acceptors.
+func NewVoters(m *wire.Members, p *Index) (s Voters) {
+	s.Set(m.FirstMembership(), p)
+	return s
+}
+
+// Set replaces the membership.
+func (s *Voters) Set(m wire.Membership, p *Index) {
+	*s = Voters{Membership: m}
+	before, now := 0, 0
+	for _, v := range m.Voters() {
+		k := p.Of(v.Node)
+		if v.Before {
+			before++
+			if k >= 0 {
+				s.Before[k] = v.Seat
+			}
+		}
+		if v.Now {
+			now++
+			if k >= 0 {
+				s.Current[k] = v.Seat
+			}
+		}
+	}
+	s.QuorumBefore, s.QuorumNow = wire.Quorum(before), wire.Quorum(now)
+}
+
+// Quorum returns the quorum size of an instance.
+func (s *Voters) Quorum(i wire.Instance) int {
+	if i < s.Membership.From {
+		return s.QuorumBefore
+	}
+	return s.QuorumNow
+}
+
+// Span returns the instances [from, until) in which acceptor k votes under a join epoch (M4).
+func (s *Voters) Span(k int, joinEpoch wire.Epoch) (from, until wire.Instance) {
+	if s.Current[k] == joinEpoch {
+		until = wire.MaxInstance + 1
+	} else {
+		until = s.Membership.From
+	}
+	if s.Before[k] != joinEpoch {
+		from = s.Membership.From
+	}
+	if joinEpoch == 0 {
+		return 0, 0
+	}
+	return from, until
+}
+
+// Votes reports whether acceptor k votes in any instance.
+func (s *Voters) Votes(k int) bool { return s.Current[k]|s.Before[k] != 0 }

@@ -1,0 +1,247 @@
+package outbox
+
+import (
+	"fmt"
+
+	"wirepaxos/paxos/internal/wire"
+)
+
+// EventKind is the kind of an Event.
+type EventKind uint8
+
+// The events. They are rare; the node prints them.
+const (
+	EventLeading         EventKind = 1 + iota // it leads with Ballot from Instance on
+	EventPreempted                            // it lost Ballot to the higher ballot Other
+	EventFollowing                            // another proposer leads with Ballot
+	EventStopped                              // no quorum is left: Count acceptors lost their votes
+	EventAmnesia                              // acceptor Node has lost its promises
+	EventChanging                             // it replaces acceptor Count with acceptor Node
+	EventMembers                              // membership Count holds from Instance on
+	EventLetIn                                // membership Count admitted this acceptor
+	EventStoreFull                            // acceptor Node has no space for Instance
+	EventConflict                             // acceptor Node has another value at Ballot
+	EventLeaseExpired                         // learner Node did not renew its registration
+	EventRegistered                           // learner or client Node registered
+	EventBehind                               // this learner is below the low watermark Instance
+	EventNoState                              // no reachable learner has a snapshot for Instance
+	EventMissed                               // this learner's application missed Count values
+	EventRestored                             // it installed Node's snapshot at Instance
+	EventRoundsUsedUp                         // it waits for more rounds
+	EventUnreadableBatch                      // the chosen batch of Instance cannot be read
+	EventHeldBack                             // learner Node is Count instances behind
+	EventLetGo                                // the leader evicted learner Node
+	EventTakenBack                            // learner Node has caught up to Instance
+	EventResigned                             // it gave up Ballot: see Leadership
+	EventHandoverFailed                       // Node did not take over; this proposer still leads
+	EventFewLearners                          // it cannot trim without Count more learners
+	EventWentBack                             // Node revealed a rollback of this acceptor's WAL
+	EventForgotten                            // no quorum remembers what learner Node delivered
+	EventLevel                                // Level is in force after Instance
+	EventOutdated                             // the log needs Level, which this learner lacks
+	EventForked                               // learners' logs differ below Instance, as Node shows
+	EventDiverged                             // its state at Instance is not that of the majority
+	EventDisputed                             // states at Instance differ, and none has a majority
+	EventServing                              // it serves again after one of these two
+	EventGroupsLost                           // UDP segmentation to Node loses frames
+	NumEvents
+)
+
+var eventNames = [NumEvents]string{
+	"none", "leading", "preempted", "following", "stopped", "amnesia", "changing", "members",
+	"let-in", "store-full", "conflict", "lease-expired", "registered", "behind", "no-state",
+	"missed", "restored", "rounds-used-up", "unreadable-batch", "held-back", "let-go", "taken-back",
+	"resigned", "handover-failed", "few-learners", "went-back", "forgotten",
+	"level", "outdated", "forked", "diverged", "disputed", "serving", "groups-lost",
+}
+
+func (k EventKind) String() string {
+	if k >= NumEvents {
+		return "?"
+	}
+	return eventNames[k]
+}
+
+// Event is something that operators should know.
+type Event struct {
+	Kind     EventKind
+	Node     wire.NodeID
+	Ballot   wire.Ballot
+	Other    wire.Ballot
+	Instance wire.Instance
+	Count    int
+
+	Leadership Leadership
+	Level      wire.Level
+}
+
+func (e Event) String() string {
+	switch e.Kind {
+	case EventLeading:
+		return fmt.Sprintf("leads by ballot %v from instance %d on", e.Ballot, e.Instance)
+	case EventPreempted:
+		return fmt.Sprintf("no longer leads by ballot %v: ballot %v of node %d is higher", e.Ballot,
+			e.Other, e.Other.Proposer())
+	case EventFollowing:
+		return fmt.Sprintf("follows node %d, which leads by ballot %v",
+			e.Ballot.Proposer(), e.Ballot)
+	case EventStopped:
+		return fmt.Sprintf(
+			"no quorum is left: %d acceptors do not vote; `wirepaxos status` of each says why, and what to do. If they restarted, the cluster "+
+				"has stopped: begin anew with `wirepaxos cluster new --from`", e.Count)
+	case EventAmnesia:
+		return fmt.Sprintf(
+			"acceptor %d does not vote: it restarted without its promises, or has no identity; the leader lets it back in "+
+				"while the others are a majority", e.Node)
+	case EventChanging:
+		return e.change()
+	case EventMembers:
+		return fmt.Sprintf("knows membership %d, which holds from instance %d on", e.Count,
+			e.Instance)
+	case EventLetIn:
+		return fmt.Sprintf("votes: membership %d let it in", e.Count)
+	case EventStoreFull:
+		return fmt.Sprintf("acceptor %d has no room for instance %d: learners hold the low "+
+			"watermark back, value_bytes is too small, or its disk is full", e.Node, e.Instance)
+	case EventConflict:
+		return fmt.Sprintf(
+			"acceptor %d refused instance %d: another value came with the same ballot %v; two nodes run under one id",
+			e.Node, e.Instance, e.Ballot)
+	case EventLeaseExpired:
+		return fmt.Sprintf("node %d is gone: it did not renew its registration", e.Node)
+	case EventRegistered:
+		return fmt.Sprintf("node %d registered", e.Node)
+	case EventBehind:
+		return fmt.Sprintf("is behind the low watermark %d: takes state from another learner",
+			e.Instance)
+	case EventNoState:
+		return fmt.Sprintf(
+			"delivery has stopped: no learner that answers has state for instance %d; start one that has, or begin anew with "+
+				"`wirepaxos cluster new`", e.Instance)
+	case EventMissed:
+		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
+			"got them; begin anew with `wirepaxos cluster new --from`, or see node.Spec.AllowGaps",
+			e.Count)
+	case EventRestored:
+		return fmt.Sprintf("took state up to instance %d from learner %d", e.Instance, e.Node)
+	case EventRoundsUsedUp:
+		return "waits for rounds to be reserved in the state directory"
+	case EventHeldBack, EventFewLearners, EventLetGo, EventTakenBack:
+		return e.slowText()
+	case EventUnreadableBatch:
+		return fmt.Sprintf("the batch chosen in instance %d cannot be read; its values are skipped on "+
+			"every learner alike", e.Instance)
+	case EventResigned:
+		return fmt.Sprintf("no longer leads by ballot %v: %s", e.Ballot, e.Leadership.Why())
+	case EventWentBack, EventForgotten:
+		return e.backText()
+	case EventLevel, EventOutdated:
+		return e.levelText()
+	case EventHandoverFailed:
+		return fmt.Sprintf("leads on by ballot %v: node %d did not take over in time; is it running, "+
+			"and does it follow this node?", e.Ballot, e.Node)
+	}
+	return e.checkText()
+}
+
+// slowText returns the text of an event about learners that hold the leader back.
+func (e Event) slowText() string {
+	switch e.Kind {
+	case EventHeldBack:
+		return fmt.Sprintf("learner %d holds the cluster back: %d instances behind",
+			e.Node, e.Count)
+	case EventFewLearners:
+		return fmt.Sprintf(
+			"the log is full, and learners are missing: %d more must have delivered it before it is trimmed; start those that are down, or wait until they have caught up",
+			e.Count)
+	case EventLetGo:
+		return fmt.Sprintf(
+			"learner %d no longer holds the cluster back: it was let go, %d instances behind",
+			e.Node, e.Count)
+	case EventTakenBack:
+		return fmt.Sprintf("learner %d has caught up to instance %d and counts again",
+			e.Node, e.Instance)
+	}
+	return "?"
+}
+
+// backText returns the text of an event about a disk rollback.
+func (e *Event) backText() string {
+	if e.Kind == EventForgotten {
+		return "does not lead: " + ForgottenText(e.Node, e.Instance)
+	}
+	return "does not vote: " + RollbackText(e.Node)
+}
+
+// levelText returns the text of an event about the level.
+func (e *Event) levelText() string {
+	if e.Kind == EventOutdated {
+		return OutdatedError(e.Level).Error()
+	}
+	return fmt.Sprintf("applies the log at level %v behind instance %d", e.Level, e.Instance)
+}
+
+// checkText returns the text of an event from a consistency or link check.
+func (e *Event) checkText() string {
+	switch e.Kind {
+	case EventForked:
+		return e.forkText()
+	case EventDiverged:
+		return fmt.Sprintf("does not serve: its state at instance %d differs from that of the "+
+			"majority; it installs a snapshot from one of those replicas", e.Instance)
+	case EventDisputed:
+		return fmt.Sprintf("does not serve: the replicas' states at instance %d differ, and none has "+
+			"a majority; start the replicas that are down, or choose one with `wirepaxos admin "+
+			"verify --keep NODE` (RUNBOOK.md, \"WirepaxosReplicasDiffer\")", e.Instance)
+	case EventServing:
+		return "serves again, with the state of the other replicas"
+	case EventGroupsLost:
+		return fmt.Sprintf("turns UDP segmentation off: groups of frames do not reach node %d, and "+
+			"single frames do; write `udp_segment = \"off\"` to start that way", e.Node)
+	}
+	return "?"
+}
+
+// change says what EventChanging changes.
+func (e *Event) change() string {
+	switch {
+	case e.Node == 0:
+		return fmt.Sprintf("takes the vote of acceptor %d", e.Count)
+	case e.Count == 0:
+		return fmt.Sprintf("lets acceptor %d in", e.Node)
+	case int(e.Node) == e.Count:
+		return fmt.Sprintf("lets acceptor %d back in", e.Node)
+	}
+	return fmt.Sprintf("lets acceptor %d in, in place of acceptor %d", e.Node, e.Count)
+}
+
+// RollbackText explains a WAL rollback that a node has revealed.
+func RollbackText(by wire.NodeID) string {
+	return fmt.Sprintf("its log is older than what node %d heard of it, as if a snapshot, a backup or "+
+		"a copy of its state directory had been started; the leader lets it back in while the others "+
+		"are a majority, or else begin anew with `wirepaxos cluster new --from`", by)
+}
+
+// ForgottenText says what to do when a quorum has forgotten what a learner delivered.
+func ForgottenText(learner wire.NodeID, i wire.Instance) string {
+	return fmt.Sprintf("learner %d has delivered everything below instance %d, and a quorum of the "+
+		"acceptors does not remember that, as if snapshots or backups of several machines had been "+
+		"restored; begin anew with `wirepaxos cluster new --from`", learner, i)
+}
+
+// OutdatedError explains that the log needs an unsupported feature level.
+func OutdatedError(needs wire.Level) error {
+	return fmt.Errorf("delivery has stopped: the log goes on at level %v, and this program is too "+
+		"old for that: install the one that the others have, and start it again", needs)
+}
+
+func (e *Event) forkText() string {
+	other := "another learner's snapshot"
+	if e.Node != 0 {
+		other = fmt.Sprintf("learner %d", e.Node)
+	}
+	return fmt.Sprintf("delivery has stopped: the log has forked below instance %d, as %s shows; "+
+		"were backups of a majority restored? Both histories are kept: stop all nodes, and choose "+
+		"one with `wirepaxos cluster new --from` (RUNBOOK.md, \"A lost quorum\")",
+		e.Instance, other)
+}

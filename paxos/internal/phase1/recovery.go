@@ -1,0 +1,140 @@
+package phase1
+
+import (
+	"math/bits"
+
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Recovery collects the promises of phase 1 and fetches the values that they report. The new leader
+// proposes those again before any new value.
+type Recovery struct {
+	group     *group.View
+	window    *window.Window
+	acceptors *tracker.Acceptors
+
+	promises [wire.MaxAcceptors]promise
+	Furthest Furthest
+	from     wire.Instance // phase 1 covers the instances from here on
+	Reported wire.Instance // no acceptor reported this instance or a higher one
+	Next     wire.Instance // every instance below is proposed, or its value requested
+	Skipped  wire.Instance // instances below were delivered, and are not proposed again
+	Fetches  int           // frames of requested values that have not arrived
+	Stored   ring.Reassembler
+}
+
+// New returns a Recovery that fills w. stored reassembles the values that it fetches.
+func New(g *group.View, w *window.Window, a *tracker.Acceptors, stored ring.Reassembler) Recovery {
+	return Recovery{group: g, window: w, acceptors: a, Stored: stored}
+}
+
+// Lead ends phase 1 and begins the recovery. It defers the instances below skip.
+func (rc *Recovery) Lead(skip wire.Instance) {
+	rc.Reported = max(rc.Reported, rc.window.Low)
+	rc.Skipped, rc.Next, rc.Fetches = skip, skip, 0
+	rc.window.Lead(skip, rc.Reported)
+}
+
+// Active reports whether a reported instance is not proposed yet.
+func (rc *Recovery) Active() bool { return rc.Next < rc.Reported || rc.Fetches > 0 }
+
+// RecoverSkipped starts the recovery of the skipped instances at and above from. Their slots still
+// hold what the promises reported, and this ballot has proposed nothing in them. It reports false
+// if a recovery is still active.
+func (rc *Recovery) RecoverSkipped(from wire.Instance) bool {
+	if rc.Active() {
+		return false
+	}
+	rc.window.Reopen(from, rc.Skipped)
+	rc.Next, rc.Reported, rc.Skipped = from, rc.Skipped, from
+	return true
+}
+
+// HasMore reports whether another instance may be recovered now.
+func (rc *Recovery) HasMore() bool {
+	const fetchesInFlight = 128 // frames of values
+	return rc.Next < rc.Reported && rc.Fetches < fetchesInFlight
+}
+
+// Advance moves on to the next instance.
+func (rc *Recovery) Advance() { rc.Next++ }
+
+// BeginFetch asks for a reported value for the first time.
+func (rc *Recovery) BeginFetch(now wire.Time, s *window.Slot, out *outbox.Outbox) {
+	rc.Fetches += rc.window.Frames(int(s.Length))
+	rc.Fetch(now, s, out)
+}
+
+// Fetch requests a value from an acceptor that reported it: a near one first, then any.
+func (rc *Recovery) Fetch(now wire.Time, s *window.Slot, out *outbox.Outbox) {
+	holders := s.Holders
+	for k, id := range rc.group.Acceptors {
+		rest := holders &^ (1 << k)
+		if s.Sent == 0 && rest != 0 && group.FarPTO(rc.group.Links, id) > 0 {
+			holders = rest
+		}
+	}
+	n := int(rc.group.Random.Below(uint64(bits.OnesCount8(holders))))
+	for k, id := range rc.group.Acceptors {
+		if holders&(1<<k) == 0 {
+			continue
+		}
+		if n == 0 {
+			m := out.Send(wire.KindRepeat, id)
+			m.Flags, m.Instance, m.Until = wire.FlagValues, s.Instance, s.Instance+1
+			break
+		}
+		n--
+	}
+	s.Requested(now)
+}
+
+// CancelFetches stops waiting for the values of instances below low.
+func (rc *Recovery) CancelFetches(low wire.Instance) {
+	for i := rc.window.Chosen; i < min(low, rc.window.Next, rc.Next); i++ {
+		if s := rc.window.Slot(i); s != nil && s.State == window.Reported {
+			rc.Fetches -= rc.window.Frames(int(s.Length))
+		}
+	}
+}
+
+// Trimmed skips the instances below a new low watermark.
+func (rc *Recovery) Trimmed() { rc.Next = max(rc.Next, rc.window.Low) }
+
+// TakeValue handles a Stored. It returns the value once that is complete and matches the promise.
+func (rc *Recovery) TakeValue(now wire.Time, m *wire.Message) ([]byte, bool) {
+	if m.Instance < rc.window.Chosen || m.Instance >= rc.Next {
+		return nil, false
+	}
+	s := rc.window.Slot(m.Instance)
+	if s == nil || s.State != window.Reported || s.Found != m.Ballot {
+		return nil, false
+	}
+	value := m.Data
+	if !wire.IsWhole(m) {
+		rc.Stored.SetObsolete(rc.window.Chosen, 0)
+		var done bool
+		value, done = rc.Stored.Add(now, ring.AcceptKey(m), m)
+		if !done {
+			return nil, false
+		}
+	}
+	return value, int(s.Length) == len(value) && s.Digest == wire.Digest(value)
+}
+
+// EndFetch records that a fetched value was proposed.
+func (rc *Recovery) EndFetch(value []byte) { rc.Fetches -= rc.window.Frames(len(value)) }
+
+// ChosenByBallot returns the end of the run of instances, from the low watermark on, that were
+// chosen at this leader's ballot.
+func (rc *Recovery) ChosenByBallot() wire.Instance {
+	if rc.Skipped > rc.window.Low {
+		return rc.window.Low
+	}
+	return rc.window.Chosen
+}

@@ -1,0 +1,44 @@
+package phase1
+
+import (
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// furthest detects that a quorum has lost delivered values: their disks were rolled back, and no
+// running node remembers their acknowledged WAL positions.
+//
+// A learner delivers only what a quorum accepted. So the promises of any quorum must reach every
+// watermark that a learner reported before phase 1 began. PROTOCOL.md, L4.
+
+type Furthest struct {
+	Instance wire.Instance // highest delivered watermark of any learner
+	Learner  wire.NodeID
+	asked    wire.Instance // its value when phase 1 began
+	Missing  wire.Instance // the watermark that a quorum's promises did not reach; 0: none
+}
+
+// Note records the watermark in a Hi, and reports whether it is the highest so far.
+func (f *Furthest) Note(m *wire.Message) bool {
+	if m.Instance <= f.Instance {
+		return false
+	}
+	f.Instance, f.Learner = m.Instance, m.From
+	return true
+}
+
+// Remembers reports whether the promises cover all that learners have delivered. If not, nobody may
+// lead: the acceptors would choose different values for delivered instances.
+func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
+	f := &rc.Furthest
+	if max(rc.Reported, rc.window.Low) >= f.asked {
+		f.Missing = 0
+		return true
+	}
+	if f.Missing != f.asked {
+		f.Missing = f.asked
+		outbox.Emit(out,
+			outbox.Event{Kind: outbox.EventForgotten, Node: f.Learner, Instance: f.asked})
+	}
+	return false
+}

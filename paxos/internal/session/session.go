@@ -1,0 +1,177 @@
+// Package session gives clients exactly-once delivery. The Table is replicated state: every learner
+// applies the same values in the same order, so all of them deliver only the first instance of a
+// value that was chosen twice. Replies batches the outcomes for the clients. PROTOCOL.md,
+// "Sessions".
+package session
+
+import (
+	"encoding/binary"
+
+	"wirepaxos/paxos/internal/wire"
+)
+
+// session is one client's session.
+//
+// A client opens it with a ValueOpen. The answer carries the session's generation, a fencing number
+// that is never reused. Each value carries its generation, and only values of the current one are
+// delivered. So a delayed value cannot reach a session that was reopened, or resumed by another
+// client.
+//
+// bits records which of the last SessionSpan sequences were delivered. That is enough: a client
+// never runs further past its oldest unanswered sequence, and names that one in each value.
+type session struct {
+	client     wire.ClientID
+	token      uint64        // of the open that issued the generation
+	base       uint64        // every sequence below was answered
+	last       wire.Instance // of its last use
+	key        wire.Instance // heap key, a stale copy of last: see Table.oldest
+	generation uint32        // 0: free
+	heapIndex  int32         // in Table.order
+	bits       [sessionWords]uint64
+}
+
+const (
+	sessionWords  = wire.SessionSpan / 64
+	maxGeneration = 1<<32 - 1
+)
+
+// Answer is the answer to an open or a close.
+type Answer struct {
+	Status     wire.Status
+	Fresh      bool   // the client got a new generation
+	Generation uint32 // of the session, 0 if there is none; for a close, the one that it named
+	Next       uint64 // if opened: the sequence above all that were delivered
+	Token      uint64 // of the open
+}
+
+// Apply records a chosen value. fresh reports whether it must be delivered now; status is the
+// answer to its client.
+func (t *Table) Apply(v *wire.Value, i wire.Instance) (fresh bool, status wire.Status) {
+	s := t.Of(v.Client)
+	switch {
+	case s == nil || v.Generation > s.generation:
+		return false, wire.StatusUnknown
+	case v.Generation < s.generation:
+		return false, wire.StatusFenced
+	}
+	s.last = i
+	s.advance(v.Oldest)
+	switch {
+	case v.Sequence < s.base:
+		return false, wire.StatusOld
+	case v.Sequence-s.base >= wire.SessionSpan:
+		return false, wire.StatusOutOfWindow
+	}
+	word, bit := &s.bits[v.Sequence/64%sessionWords], uint64(1)<<(v.Sequence%64)
+	if *word&bit != 0 {
+		return false, wire.StatusDelivered
+	}
+	*word |= bit
+	return true, wire.StatusDelivered
+}
+
+// Change applies a chosen open or close.
+func (t *Table) Change(v *wire.Value, i wire.Instance) Answer {
+	if v.Kind == wire.ValueClose {
+		return t.close(v)
+	}
+	return t.open(v, i)
+}
+
+// open creates a session, or issues a new generation for one that still has the expected
+// generation. An open with the session's own token is a duplicate or a renewal, and gets the same
+// answer as the first.
+func (t *Table) open(v *wire.Value, i wire.Instance) Answer {
+	a := Answer{Token: le.Uint64(v.Data)}
+	s := t.Of(v.Client)
+	switch {
+	case s != nil && s.token == a.Token:
+	case s == nil && v.Generation != 0:
+		a.Status = wire.StatusUnknown
+		return a
+	case s != nil && s.generation != v.Generation:
+		a.Status, a.Generation = wire.StatusTaken, s.generation
+		return a
+	case t.Opened == maxGeneration || s == nil && !t.makeRoom(i):
+		a.Status = wire.StatusNoRoom
+		return a
+	default:
+		if s == nil {
+			s = t.insert(v.Client, i)
+		}
+		t.Opened++
+		s.token, s.generation, a.Fresh = a.Token, t.Opened, true
+	}
+	s.last = i
+	a.Status, a.Generation, a.Next = wire.StatusOpened, s.generation, s.next()
+	return a
+}
+
+// close ends a session if it still has the generation that the client names.
+func (t *Table) close(v *wire.Value) Answer {
+	a := Answer{Status: wire.StatusClosed, Generation: v.Generation}
+	s := t.Of(v.Client)
+	switch {
+	case s == nil || v.Generation > s.generation:
+		a.Status = wire.StatusUnknown
+	case v.Generation < s.generation:
+		a.Status = wire.StatusFenced
+	default:
+		t.remove(s)
+	}
+	return a
+}
+
+// reclaim reports whether another session fits. In a full table it evicts the least recently used
+// one, if that has been unused for t.idle instances.
+func (t *Table) makeRoom(i wire.Instance) bool {
+	if t.Len < len(t.pool) {
+		return true
+	}
+	s := t.oldest()
+	if i < s.last+t.idle {
+		return false
+	}
+	t.remove(s)
+	return true
+}
+
+// expects reports whether a value of the session can still be delivered.
+func (s *session) expects(sequence uint64) bool {
+	return sequence >= s.base && (sequence-s.base >= wire.SessionSpan || // Oldest raises the base
+		s.bits[sequence/64%sessionWords]&(1<<(sequence%64)) == 0)
+}
+
+// next returns the sequence above all that were delivered.
+func (s *session) next() uint64 {
+	for q := s.base + wire.SessionSpan; q > s.base; {
+		q--
+		if s.bits[q/64%sessionWords]&(1<<(q%64)) != 0 {
+			return q + 1
+		}
+	}
+	return s.base
+}
+
+// advance raises the base to the client's oldest unanswered sequence.
+func (s *session) advance(oldest uint64) {
+	if oldest <= s.base {
+		return
+	}
+	if oldest-s.base >= wire.SessionSpan {
+		s.bits = [sessionWords]uint64{}
+		s.base = oldest
+		return
+	}
+	for ; s.base < oldest; s.base++ {
+		s.bits[s.base/64%sessionWords] &^= 1 << (s.base % 64)
+	}
+}
+
+// equals reports whether a checkpoint would have the same entry for both sessions. o may be nil.
+func (s *session) equals(o *session) bool {
+	return o != nil && s.token == o.token && s.base == o.base && s.last == o.last &&
+		s.generation == o.generation && s.bits == o.bits
+}
+
+var le = binary.LittleEndian

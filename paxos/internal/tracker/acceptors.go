@@ -1,0 +1,159 @@
+// Package tracker follows the progress of the other nodes, mostly for a leader: Acceptors their
+// right to vote, Learners their leases and the trim point, Followers their flow control, and Levels
+// their feature levels. Acceptors and learners use Leases too.
+//
+// Other packages read the exported fields, and change them only through methods.
+package tracker
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Acceptors tracks whether each acceptor is alive and still has its vote.
+type Acceptors struct {
+	group   *group.View
+	window  *window.Window
+	Of      [wire.MaxAcceptors]Acceptor
+	Ledger  group.Ledger
+	Stopped bool // too few acceptors can vote for a quorum
+}
+
+// Acceptor is the last known state of one acceptor.
+type Acceptor struct {
+	Incarnation wire.Incarnation // in its last message
+	JoinEpoch   wire.Epoch       // in its last message
+	Identity    wire.Incarnation // in its last Heard or Refused
+	Heard       wire.Time        // when it was heard last
+
+	// The most recently sent Accept that it voted for, retransmissions aside.
+	sent  wire.Time
+	voted wire.Instance
+}
+
+// NewAcceptors returns a tracker that has heard from no acceptor.
+func NewAcceptors(g *group.View, w *window.Window) Acceptors {
+	return Acceptors{group: g, window: w, Ledger: group.Ledger{Durable: g.Durable}}
+}
+
+// NoteVote records a vote for loss detection.
+func (v *Acceptor) NoteVote(s *window.Slot) {
+	if !s.Resent && s.Sent >= v.sent {
+		v.sent, v.voted = s.Sent, s.Instance
+	}
+}
+
+// Note records the join epoch and incarnation in a message of acceptor k. It reports whether the
+// epoch has changed, which makes the acceptor a new voter.
+func (a *Acceptors) Note(now wire.Time, k int, m *wire.Message,
+	out *outbox.Outbox) (newVoter bool) {
+	v := &a.Of[k]
+	v.Heard = now
+	joinEpoch, stale := m.FromSeat, v.JoinEpoch >= m.FromSeat
+	if m.Kind == wire.KindRefused && m.Reason == wire.ReasonAmnesia {
+		// An acceptor may lose its vote while it runs (W5), and a frame of release 0.2.0 may still
+		// carry the old join epoch. The refusal is stale only if its identity was admitted since.
+		joinEpoch, stale = 0, a.admitted(k, v.JoinEpoch)
+	}
+	if v.Incarnation == m.FromIncarnation && stale {
+		return false
+	}
+	wasLost := a.LostVote(k)
+	v.Incarnation = m.FromIncarnation
+	newVoter, v.JoinEpoch = v.JoinEpoch != joinEpoch, joinEpoch
+	if a.LostVote(k) && !wasLost {
+		outbox.Emit(out, outbox.Event{Kind: outbox.EventAmnesia, Node: m.From})
+	}
+	a.CountVoters(out)
+	return newVoter
+}
+
+// Identify records the identity in a Heard or Refused of acceptor k.
+func (a *Acceptors) Identify(k int, m *wire.Message) {
+	a.Of[k].Identity = wire.AcceptorIdentity(m)
+}
+
+// LostVote reports whether acceptor k is a member but has restarted without its promises.
+func (a *Acceptors) LostVote(k int) bool { return a.lostEpoch(k, a.group.Current[k]) }
+
+// lostEpoch reports whether acceptor k can no longer vote under a join epoch. One whose current
+// identity was admitted in that epoch has merely not heard so yet (M6).
+func (a *Acceptors) lostEpoch(k int, joinEpoch wire.Epoch) bool {
+	return a.MissesEpoch(k, joinEpoch) && !a.admitted(k, joinEpoch)
+}
+
+// admitted reports whether a join epoch belongs to the last known identity of acceptor k.
+func (a *Acceptors) admitted(k int, joinEpoch wire.Epoch) bool {
+	for _, v := range a.group.Membership.Voters() {
+		if v.Seat == joinEpoch && v.Identity != 0 && v.Identity == a.Of[k].Identity {
+			return true
+		}
+	}
+	return false
+}
+
+// MissesEpoch reports whether the last message of acceptor k lacked the expected join epoch. An
+// epoch newer than this proposer's membership does not count as missing.
+func (a *Acceptors) MissesEpoch(k int, joinEpoch wire.Epoch) bool {
+	v := &a.Of[k]
+	return joinEpoch != 0 && v.Incarnation != 0 && v.JoinEpoch != joinEpoch &&
+		v.JoinEpoch <= a.group.Membership.Epoch
+}
+
+// CountVoters updates Stopped. Until everything below From is delivered, the old membership needs a
+// quorum too.
+func (a *Acceptors) CountVoters(out *outbox.Outbox) {
+	living, gone := a.livingOf(&a.group.Current)
+	stopped := living < a.group.QuorumNow
+	if !stopped && a.window.Low < a.group.Membership.From {
+		living, gone = a.livingOf(&a.group.Before)
+		stopped = living < a.group.QuorumBefore
+	}
+	if stopped && !a.Stopped {
+		outbox.Emit(out, outbox.Event{Kind: outbox.EventStopped, Count: gone})
+	}
+	a.Stopped = stopped
+}
+
+// Trimmed clears Stopped if the low watermark has passed the old membership, and the new one has a
+// quorum.
+func (a *Acceptors) Trimmed() {
+	if a.Stopped && a.window.Low >= a.group.Membership.From {
+		living, _ := a.livingOf(&a.group.Current)
+		a.Stopped = living < a.group.QuorumNow
+	}
+}
+
+// livingOf returns how many acceptors of a membership can still vote, and how many are known to
+// have lost their vote.
+func (a *Acceptors) livingOf(joinEpochs *[wire.MaxAcceptors]wire.Epoch) (living, gone int) {
+	for k, joinEpoch := range joinEpochs {
+		if a.lostEpoch(k, joinEpoch) {
+			gone++
+		} else if joinEpoch != 0 {
+			living++
+		}
+	}
+	return living, gone
+}
+
+// NoteFull records and reports that an acceptor is out of space: learners may be the cause.
+func (t *Learners) NoteFull(now wire.Time, m *wire.Message, out *outbox.Outbox) {
+	t.Slow.full = now
+	if now >= t.Slow.tellFull { // under load it refuses a hundred times a second
+		t.Slow.tellFull = now + reportSlowEach*t.policy.SlowAfter
+		outbox.Emit(out,
+			outbox.Event{Kind: outbox.EventStoreFull, Node: m.From, Instance: m.Instance})
+	}
+}
+
+// ForgetChanged resets the acceptors whose join epoch a new membership has changed.
+func (a *Acceptors) ForgetChanged(was *[wire.MaxAcceptors]wire.Epoch) {
+	for k, joinEpoch := range a.group.Current {
+		if joinEpoch != was[k] {
+			a.Of[k] = Acceptor{} // it may not know its join epoch yet
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package tracker
+
+import "wirepaxos/paxos/internal/wire"
+
+// Levels tracks the learners' feature levels. A leader raises the level as soon as all learners
+// support a higher one (U4).
+type Levels struct {
+	ids          []wire.NodeID // all learners
+	missingAfter wire.Time
+	of           [wire.MaxNodes]levelReport
+	InForce      wire.Level // the highest that any learner has delivered
+	since        wire.Time  // when this proposer began to lead
+}
+
+// NewLevels returns a tracker in which a learner stops counting after missingAfter without a Hi.
+func NewLevels(learners []wire.NodeID, missingAfter wire.Time) Levels {
+	return Levels{ids: learners, missingAfter: missingAfter}
+}
+
+// Lead restarts the wait for missing learners.
+func (t *Levels) Lead(now wire.Time) { t.since = now }
+
+// levelReport is the level in a learner's last Hi.
+type levelReport struct {
+	level wire.Level // the highest that it supports
+	heard wire.Time
+}
+
+// Note records the levels in a Hi.
+func (t *Levels) Note(now wire.Time, m *wire.Message) {
+	t.of[m.From] = levelReport{wire.SupportedLevel(m), now}
+	t.InForce = wire.MaxLevel(t.InForce, wire.LevelInForce(m))
+}
+
+// counts reports whether a learner was heard recently enough to limit the level.
+func (t *Levels) counts(now wire.Time, id wire.NodeID) bool {
+	return now-max(t.of[id].heard, t.since) < t.missingAfter
+}
+
+// Possible returns the highest level that all learners support, except the missing ones.
+func (t *Levels) Possible(now wire.Time) wire.Level {
+	level := wire.Level{Library: wire.AnyLevel, Application: wire.AnyLevel}
+	for _, id := range t.ids {
+		if t.counts(now, id) {
+			level = wire.MinLevel(level, t.of[id].level)
+		}
+	}
+	return withoutAny(level)
+}
+
+// Laggards returns the learners that support a lower level than others do.
+func (t *Levels) Laggards(now wire.Time) (list []wire.NodeID) {
+	wanted := wire.Level{}
+	for _, id := range t.ids {
+		if t.counts(now, id) {
+			wanted = wire.MaxLevel(wanted, withoutAny(t.of[id].level))
+		}
+	}
+	for _, id := range t.ids {
+		if t.counts(now, id) && !wire.Covers(t.of[id].level, wanted) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// withoutAny replaces the components that are AnyLevel with 0.
+func withoutAny(l wire.Level) wire.Level {
+	if l.Library == wire.AnyLevel {
+		l.Library = 0
+	}
+	if l.Application == wire.AnyLevel {
+		l.Application = 0
+	}
+	return l
+}

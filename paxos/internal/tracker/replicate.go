@@ -1,0 +1,198 @@
+package tracker
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// OutboxFits reports whether all fragments of a value fit the outbox. Only some would be useless.
+func (f *Followers) OutboxFits(length int, out *outbox.Outbox) bool {
+	n := f.window.Frames(length)
+	return n == 1 || len(out.Now)+n*len(f.Dests) <= cap(out.Now)-cap(out.Now)/8
+}
+
+// Replicate sends a new proposal to all followers that are not paused, and charges the budget.
+func (f *Followers) Replicate(s *window.Slot, out *outbox.Outbox) {
+	f.Budget -= int(s.Length) + wire.AcceptHeaderSize
+	f.frameBytes += (min(int(s.Length), f.window.MaxBatch) - f.frameBytes) / 8
+	f.updateDests()
+	f.sendAccept(f.Dests, s, out)
+}
+
+// sendAccept sends the value of a slot to some nodes.
+func (f *Followers) sendAccept(to []wire.NodeID, s *window.Slot, out *outbox.Outbox) {
+	value := f.window.Values.Get(s.At, s.Length)
+	if len(value) > f.window.MaxBatch {
+		f.sendFragments(to, s, value, out)
+		return
+	}
+	for _, id := range to {
+		m := out.Send(wire.KindAccept, id)
+		m.Ballot, m.Instance, m.Low, m.Epoch =
+			f.window.Ballot, s.Instance, f.window.Low, f.group.Membership.Epoch
+		m.Total, m.Data = s.Length, value
+	}
+}
+
+// sendFragments sends a value in fragments. Each fragment goes to all nodes in a row, so that one
+// frame may carry it to several.
+func (f *Followers) sendFragments(to []wire.NodeID, s *window.Slot, value []byte,
+	out *outbox.Outbox) {
+	size, n, first := wire.FragmentSize(wire.KindAccept, f.window.MTU), f.window.Frames(len(value)),
+		0
+	if s.Resent {
+		first = wire.FirstFragment(n, *f.retries)
+	}
+	for i := range n {
+		at := (first + i) % n * size
+		for _, id := range to {
+			m := out.Send(wire.KindAccept, id)
+			m.Ballot, m.Instance, m.Low, m.Epoch =
+				f.window.Ballot, s.Instance, f.window.Low, f.group.Membership.Epoch
+			m.Offset, m.Total, m.Data = uint32(at), s.Length, value[at:min(at+size, len(value))]
+		}
+	}
+}
+
+// updateDests rebuilds Dests if it is out of date.
+func (f *Followers) updateDests() {
+	if len(f.Dests) == 0 || f.destsAt != f.learners.Leases.changes {
+		f.buildDests()
+	}
+}
+
+func (f *Followers) buildDests() {
+	f.Dests = f.Dests[:0]
+	for k, id := range f.group.Acceptors {
+		if f.group.Votes(k) && !f.paused.Has(id) {
+			f.Dests = append(f.Dests, id)
+		}
+	}
+	f.learning = len(f.Dests)
+	for _, id := range f.learners.Leases.Live() {
+		k := f.group.Acceptor.Of(id)
+		if (k < 0 || !f.group.Votes(k)) && !f.paused.Has(id) {
+			f.Dests = append(f.Dests, id)
+		}
+	}
+	f.destsAt = f.learners.Leases.changes
+}
+
+// MembersChanged invalidates the list of destinations.
+func (f *Followers) MembersChanged() { f.Dests = f.Dests[:0] }
+
+// Loss detection before the retransmission timeout:
+//
+//   - Accepts are seldom reordered. An acceptor that voted for a later instance but not for an
+//     earlier one has probably lost that one, and gets it again after a little more than a round
+//     trip (RFC 8985, section 6.2).
+//   - Nothing follows the last Accepts. So the first unchosen instance is sent again after a few
+//     round trips as a tail loss probe, with exponential backoff.
+//
+// Once the backoff reaches the retry time, the proposer's timeout retransmits everything. Only that
+// timeout applies to fragmented values, before the first RTT sample, and on links that retransmit.
+
+const rttsPerProbe = 2
+
+// losses is the state of loss detection.
+type losses struct {
+	Due    wire.Time // when to look next
+	moved  wire.Time // when an instance was chosen last, or a probe was sent
+	probes uint      // sent since an instance was chosen
+}
+
+// ResetProbes restarts the tail loss probe timer when an instance is chosen.
+func (f *Followers) ResetProbes(now wire.Time) {
+	f.Losses.moved, f.Losses.probes = now, 0
+}
+
+// RetransmitLost sends Accepts again that acceptors seem to have lost.
+func (f *Followers) RetransmitLost(now wire.Time, out *outbox.Outbox) {
+	l := &f.Losses
+	l.Due = wire.Never
+	s := &f.window.Slots[f.window.Chosen&f.window.Mask]
+	if f.window.Pacer.SRTT == 0 || f.Reliable || f.window.Chosen == f.window.Next ||
+		f.window.AcceptorFull() || !f.window.InFlight(s) {
+		return
+	}
+	if f.acceptors.Overtaken(s) {
+		rtt := max(f.window.Pacer.SRTT, group.LeastProbe/rttsPerProbe)
+		l.Due = s.Sent + rtt + rtt/4
+		if now < l.Due {
+			return
+		}
+		n := 0
+		for i := f.window.Chosen; i < f.window.Next && n < f.window.Pacer.Flight &&
+			len(out.Now) < cap(out.Now)/2; i++ {
+			if s := &f.window.Slots[i&f.window.Mask]; s.Instance == i && f.window.InFlight(s) &&
+				f.acceptors.Overtaken(s) {
+				f.Retransmit(now, s, out)
+				n++
+			}
+		}
+		f.window.Pacer.Cut(now, rtt)
+		if s.Sent != now {
+			l.Due = now + rtt // its link has a backlog
+		}
+		return
+	}
+	wait := max(rttsPerProbe*f.window.Pacer.SRTT, group.LeastProbe) << l.probes
+	if wait >= f.group.Retry {
+		return
+	}
+	l.Due = max(s.Sent, l.moved) + wait
+	if now >= l.Due {
+		f.Retransmit(now, s, out)
+		l.probes++
+		l.moved, l.Due = now, now+2*wait
+	}
+}
+
+// Overtaken reports whether an acceptor has not voted for s but for a later Accept.
+func (a *Acceptors) Overtaken(s *window.Slot) bool {
+	for k := range a.Of {
+		if v := &a.Of[k]; s.Votes&(1<<k) == 0 &&
+			(v.sent > s.Sent || v.sent == s.Sent && v.voted > s.Instance) {
+			return true
+		}
+	}
+	return false
+}
+
+// Retransmit sends the Accept of an instance again, to the acceptors that have not voted and to the
+// learners. It reports false, and sends nothing, if none of those acceptors may get it yet.
+func (f *Followers) Retransmit(now wire.Time, s *window.Slot, out *outbox.Outbox) bool {
+	to := make([]wire.NodeID, 0, wire.MaxNodes)
+	for k, id := range f.group.Acceptors {
+		if s.Votes&(1<<k) == 0 && f.group.Votes(k) && f.mayRetransmit(now, id, s) {
+			to = append(to, id)
+		}
+	}
+	acceptors := len(to)
+	if acceptors == 0 {
+		return false
+	}
+	f.updateDests()
+	for _, id := range f.Dests[f.learning:] {
+		if f.mayRetransmit(now, id, s) {
+			to = append(to, id)
+		}
+	}
+	s.SendAgain(now)
+	*f.retries++
+	for k := range acceptors {
+		f.sendAccept(to[k:k+1], s, out)
+	}
+	f.sendAccept(to[acceptors:], s, out)
+	return true
+}
+
+// mayRetransmit reports whether a node may get the Accept of a slot again. The first copy may still
+// be in the link's queue, or the link may be retransmitting it.
+func (f *Followers) mayRetransmit(now wire.Time, id wire.NodeID, s *window.Slot) bool {
+	l := f.group.Link(id)
+	return !f.paused.Has(id) && l.Queued <= l.Window &&
+		(!l.Repeats || now-s.ProposedAt() >= l.Timeout())
+}

@@ -1,0 +1,65 @@
+package wire
+
+import "fmt"
+
+// Level is a feature level (cluster version), which selects the rules for applying the log. It has
+// one number for this library and one for the application. PROTOCOL.md, "Level", has the rules U1
+// to U4, and why replicas never differ.
+type Level struct {
+	Library     uint32 `json:"library"`
+	Application uint32 `json:"application"`
+}
+
+// LibraryLevel is the highest feature level of this library. A change in how learners apply an
+// entry takes the next number, and has effect only once Learner.Level has reached it.
+const LibraryLevel = 0
+
+// AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
+// learner that has no application or only forwards values.
+const AnyLevel uint32 = 1<<32 - 1
+
+func (l Level) String() string {
+	return fmt.Sprintf("%d (library), %d (application)", l.Library, l.Application)
+}
+
+// MaxLevel returns the component-wise maximum.
+func MaxLevel(l Level, o Level) Level {
+	return Level{max(l.Library, o.Library), max(l.Application, o.Application)}
+}
+
+// MinLevel returns the component-wise minimum.
+func MinLevel(l Level, o Level) Level {
+	return Level{min(l.Library, o.Library), min(l.Application, o.Application)}
+}
+
+// Covers reports whether l is at least o in both components.
+func Covers(l Level, o Level) bool { return MaxLevel(l, o) == l }
+
+// bits encodes a level for the wire and the disk, with Application in the upper half.
+
+func LevelBits(l Level) uint64 { return uint64(l.Library) | uint64(l.Application)<<32 }
+
+// LevelOf is the inverse of LevelBits.
+func LevelOf(bits uint64) Level { return Level{uint32(bits), uint32(bits >> 32)} }
+
+// LevelBatchSize is the length of a batch that raises the level: one ValueLevel.
+const (
+	levelSize      = 8
+	LevelBatchSize = ValueHeaderSize + levelSize
+)
+
+// PutLevelBatch writes a batch that raises the level to b, which has LevelBatchSize bytes.
+func PutLevelBatch(b []byte, l Level) {
+	var data [levelSize]byte
+	le.PutUint64(data[:], LevelBits(l))
+	PutValue(b, 0, &Value{Data: data[:]})
+}
+
+// LevelIn returns the level that a batch raises to. It reports false if the batch does not.
+func LevelIn(batch []byte) (l Level, ok bool) {
+	if len(batch) != LevelBatchSize || le.Uint64(batch) != levelSize || le.Uint64(batch[8:]) != 0 ||
+		le.Uint64(batch[16:]) != 0 {
+		return l, false
+	}
+	return LevelOf(le.Uint64(batch[ValueHeaderSize:])), true
+}

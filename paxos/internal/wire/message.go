@@ -1,0 +1,277 @@
+package wire
+
+// Kind is the kind of a message. PROTOCOL.md says what each kind is for.
+type Kind uint8
+
+// The kinds of messages.
+const (
+	// the path of a value
+	KindSubmit    Kind = 1 + iota // client → proposer: values to be chosen
+	KindBusy                      // proposer → client: values refused, and who leads
+	KindPrepare                   // proposer → acceptor: phase 1a
+	KindPromise                   // acceptor → proposer: phase 1b, one page
+	KindPreempted                 // acceptor → proposer: it promised a higher ballot
+	KindAccept                    // proposer → acceptor, learner: phase 2a
+	KindAccepted                  // acceptor → learner, proposer: phase 2b, ranges of instances
+	KindHeartbeat                 // leader → acceptor, proposer, learner
+	KindReply                     // learner → client: the outcome of values
+
+	// registration of a learner with acceptors and proposers, or of a client with learners
+	KindHi     // register or renew
+	KindOK     // the answer
+	KindDelete // unregister
+
+	// repair and state
+	KindRepeat  // learner, proposer → acceptor: send again what you accepted
+	KindStored  // acceptor → learner, proposer: a value that it accepted
+	KindTrimmed // acceptor → learner, proposer: that lies below the low watermark
+	KindRefused // acceptor → proposer, learner: it does not vote, and why
+
+	// Deprecated: no role sends or handles this kind. Its number stays reserved.
+	KindCheckpointAsk
+	// Deprecated: likewise.
+	KindCheckpointPage
+
+	// failure detection and elections
+	KindHeard    // acceptor → leader: the answer to a heartbeat
+	KindProbe    // proposer → acceptor: pre-vote request
+	KindProbed   // acceptor → proposer: pre-vote answer
+	KindHandover // leader → proposer: take over
+
+	KindSubmitPart // client → proposer: a fragment of a value
+	KindSession    // learner → client: the outcome of a session's open or close
+	KindMembers    // proposer, acceptor, learner → proposer, acceptor: who votes
+
+	KindStateAsk  // learner → learner: request for snapshot bytes
+	KindStatePart // learner → learner: snapshot bytes
+
+	KindRead     // learner → acceptor: read index request
+	KindReadMark // acceptor → learner: its high watermark
+
+	KindRecall // acceptor → all: rollback check at startup
+	KindWord   // any role → acceptor: its acknowledged WAL position
+
+	// between processes: no role sends or handles these
+	KindPath  // path MTU probe, or its answer
+	KindPiece // path-MTU fragment of a message
+
+	// replicas check each other
+	KindHash   // learner → learner: what it has delivered
+	KindDigest // learner → learner: the digest of its application's state
+
+	KindAck // between processes: which frames arrived
+	NumKinds
+)
+
+var KindNames = [NumKinds]string{
+	"?", "submit", "busy", "prepare", "promise", "preempted", "accept", "accepted", "heartbeat",
+	"reply", "hi", "ok", "delete", "repeat", "stored", "trimmed", "refused", "checkpoint-ask",
+	"checkpoint-page", "heard", "probe", "probed", "handover", "submit-part", "session", "members",
+	"state-ask", "state-part", "read", "read-mark", "recall", "word", "path", "piece", "hash",
+	"digest", "ack",
+}
+
+func (k Kind) String() string {
+	if k >= NumKinds {
+		return "?"
+	}
+	return KindNames[k]
+}
+
+// Message is a decoded message of any kind. PROTOCOL.md lists the fields of each kind, under the
+// same names; the others are zero.
+//
+// Data is a view of the received frame or of the sending role's memory. It is valid during the Step
+// that takes the message.
+type Message struct {
+	Kind       Kind
+	Flags      uint8
+	Reason     Reason // Busy, Refused
+	From       NodeID
+	To         NodeID
+	Leader     NodeID // known leader, 0: none; Submit…: the learner that replies
+	Status     Status // Session
+	Generation uint32 // of the client's session; Word: a join epoch
+
+	FromIncarnation Incarnation
+	FromSeat        Epoch // join epoch of the sender's acceptor; 0: it has no vote
+
+	Epoch    Epoch // the sender's latest membership, in kinds with a watermark
+	Ballot   Ballot
+	Instance Instance // the one that the message is about, or the first of a range
+	Low      Instance // the sender's low watermark
+	Offset   uint32   // of a fragment in its batch
+	Total    uint32   // bytes of the whole batch; StateAsk: how many are wanted
+	Data     []byte
+
+	Until    Instance // the end of the range, exclusive
+	High     Instance // the sender's high watermark: its next instance
+	Promised Ballot   // the acceptor's promised ballot; Promise: ballot of the clock in Age
+	Client   ClientID
+	// Sequence is the sequence of a value of Client. For other kinds see NextSequence, WALPosition,
+	// LevelInForce, SnapshotOffset, PathProbe and PieceOf.
+	Sequence uint64
+
+	Sent     Time   // send time of a Heartbeat or Probe on its sender's clock; the answer echoes it
+	Age      Time   // Probed: time since the acceptor heard a leader; else the log clock
+	Question uint32 // a challenge in an OK, which the next Hi echoes; 0: none
+	LeaseMs  uint32 // Hi: requested length of the lease
+
+	// Token depends on the kind: see OpenToken, AcceptorIdentity, Recaller, SupportedLevel, ReadID
+	// and SnapshotID.
+	Token uint64
+
+	// Deprecated: no kind has these fields.
+	Values, Hash uint64
+	Page, Pages  uint32
+}
+
+// SameContent reports whether m and o differ only in sender and destination. Data is the same if it
+// is the same memory.
+func (m *Message) SameContent(o *Message) bool {
+	return m.Instance == o.Instance && m.Kind == o.Kind && m.Offset == o.Offset &&
+		len(m.Data) == len(o.Data) && (len(m.Data) == 0 || &m.Data[0] == &o.Data[0]) &&
+		m.Ballot == o.Ballot && m.Epoch == o.Epoch && m.Total == o.Total && m.Low == o.Low &&
+		m.Flags == o.Flags && m.Reason == o.Reason && m.Leader == o.Leader &&
+		(m.Kind == KindAccept || m.sameRest(o)) // an Accept has no other fields
+}
+
+func (m *Message) sameRest(o *Message) bool {
+	return m.Until == o.Until && m.High == o.High && m.Promised == o.Promised &&
+		m.Client == o.Client && m.Sequence == o.Sequence && m.Generation == o.Generation &&
+		m.Sent == o.Sent && m.Age == o.Age && m.Question == o.Question &&
+		m.LeaseMs == o.LeaseMs && m.Status == o.Status && m.Token == o.Token
+}
+
+// The flags of messages. In a Hi, FlagLast says that the learner cannot install a snapshot. In a Hi
+// or Heartbeat, FlagTail says that the learner is catching up: see PROTOCOL.md, "Followers".
+// Heartbeat, Heard and Probed reuse two flags as FlagIdle and FlagWake.
+const (
+	FlagLast   uint8 = 1 << iota // Promise, StatePart: nothing follows; Word: of earlier starts
+	FlagValues                   // Repeat: with values; StateAsk, Hi: with the application's state
+	FlagUpdate                   // Hi: a renewal that needs no answer
+	FlagClient                   // Hi, OK, Delete: the registration is of a client with a learner
+	FlagGap                      // Hi: no acceptor that answers has Instance; see Proposer.onGap
+	FlagAway                     // Hi: the low watermark need not wait for this learner
+	FlagTail                     // StateAsk, StatePart: of the tail, not of the checkpoint
+	FlagPlain                    // Hi: this learner cannot send the application's state
+)
+
+// Reason is why a Busy or Refused refuses something.
+type Reason uint8
+
+// The reasons for a refusal.
+const (
+	ReasonNone        Reason = iota
+	ReasonNotLeader          // Busy: proposer Leader leads
+	ReasonNoLeader           // Busy: no proposer leads yet
+	ReasonWindowFull         // Busy: backpressure, the queue is full
+	ReasonStopped            // Busy: too few acceptors can vote for a quorum
+	ReasonMalformed          // Busy: a value cannot be read, or is too large
+	ReasonAmnesia            // Refused: the acceptor lost its promises, so it must not vote
+	ReasonStoreFull          // Refused: the acceptor has no space for the value
+	ReasonConflict           // Refused: the acceptor has another value at this ballot
+	ReasonOutOfWindow        // Refused: the instance lies beyond the window
+	ReasonTooLarge           // Refused: the value is larger than max_value of the cluster file
+	numReasons
+)
+
+var ReasonNames = [numReasons]string{
+	"none", "not the leader", "no leader yet", "window full", "cluster stopped", "malformed values",
+	"restarted without its promises",
+	"store full", "another value at an equal ballot", "instance beyond the window",
+	"value too large for this cluster",
+}
+
+func (r Reason) String() string {
+	if r >= numReasons {
+		return "?"
+	}
+	return ReasonNames[r]
+}
+
+// Status is the outcome of a value (Reply), or of a session's open or close (Session).
+type Status uint16
+
+// The statuses.
+const (
+	StatusDelivered   Status = iota // now, or earlier if this answers a retry
+	StatusNoRoom                    // open: the table is full of sessions in use
+	StatusUnknown                   // no session: never opened, closed, or expired
+	StatusOutOfWindow               // SessionSpan or more past the oldest unanswered sequence
+	StatusOpened                    // open: the client has the session, in this generation
+	StatusTaken                     // open: another client has the session
+	StatusFenced                    // another client resumed the session in a later generation
+	StatusOld                       // the client has already acknowledged this sequence
+	StatusClosed                    // close: the session is removed
+	NumStatuses
+)
+
+var statusNames = [NumStatuses]string{
+	"delivered", "no room for another session", "unknown session", "sequence out of window",
+	"opened", "client id in use by another client",
+	"another client resumed this session", "sequence jumped back", "closed",
+}
+
+func (s Status) String() string {
+	if s >= NumStatuses {
+		return "?"
+	}
+	return statusNames[s]
+}
+
+// The flags for an idle leader's heartbeat pauses. PROTOCOL.md, "An idle cluster".
+const (
+	FlagIdle = FlagAway // Heartbeat: a pause may follow. Heard: this acceptor supports pauses
+	FlagWake = FlagGap  // Heard: end the pause. Probed: the acceptor is waking the leader
+)
+
+// Message.Sequence and Message.Token mean different things in different kinds. Each meaning has an
+// accessor here, except the sequence of a client's value, which the field is named for.
+
+// WALPosition returns the last group commit that the acceptor has on disk, from a Promise,
+// Accepted, Heard or Word. It is 0 if the message did not wait for the disk.
+func WALPosition(m *Message) uint64       { return m.Sequence }
+func SetWALPosition(m *Message, v uint64) { m.Sequence = v }
+
+// NextSequence returns the sequence of the client's next value, from a Session.
+func NextSequence(m *Message) uint64       { return m.Sequence }
+func SetNextSequence(m *Message, v uint64) { m.Sequence = v }
+
+// LevelInForce returns the feature level in force at the learner, from a Hi.
+func LevelInForce(m *Message) Level       { return LevelOf(m.Sequence) }
+func SetLevelInForce(m *Message, v Level) { m.Sequence = LevelBits(v) }
+
+// SnapshotOffset returns the stream offset of the first byte, from a StateAsk or StatePart.
+func SnapshotOffset(m *Message) uint64       { return m.Sequence }
+func SetSnapshotOffset(m *Message, v uint64) { m.Sequence = v }
+
+// PathProbe returns the frame length of an MTU probe, or an address challenge, from a Path.
+func PathProbe(m *Message) uint64 { return m.Sequence }
+
+// PieceOf returns the number of the message that a Piece is a part of.
+func PieceOf(m *Message) uint64 { return m.Sequence }
+
+// AcceptorIdentity returns the sender's identity, from a Heard or Refused.
+func AcceptorIdentity(m *Message) Incarnation       { return Incarnation(m.Token) }
+func SetAcceptorIdentity(m *Message, v Incarnation) { m.Token = uint64(v) }
+
+// Recaller returns the incarnation whose Recall a Word answers.
+func Recaller(m *Message) Incarnation       { return Incarnation(m.Token) }
+func SetRecaller(m *Message, v Incarnation) { m.Token = uint64(v) }
+
+// SupportedLevel returns the highest feature level that the learner can apply, from a Hi.
+func SupportedLevel(m *Message) Level       { return LevelOf(m.Token) }
+func SetSupportedLevel(m *Message, v Level) { m.Token = LevelBits(v) }
+
+// OpenToken returns the token of the ValueOpen that a Session answers.
+func OpenToken(m *Message) uint64       { return m.Token }
+func SetOpenToken(m *Message, v uint64) { m.Token = v }
+
+// ReadID returns the id of a read index request, from a Read or ReadMark.
+func ReadID(m *Message) uint64       { return m.Token }
+func SetReadID(m *Message, v uint64) { m.Token = v }
+
+// SnapshotID returns the id of the snapshot stream, from a StateAsk or StatePart.
+func SnapshotID(m *Message) uint64       { return m.Token }
+func SetSnapshotID(m *Message, v uint64) { m.Token = v }
