@@ -3,6 +3,7 @@
 package monitoring
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,11 +11,13 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"wirepaxos/internal/pagetest"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
 	"wirepaxos/tools/debian"
@@ -37,8 +40,8 @@ func fill(v reflect.Value) {
 	}
 }
 
-// exported returns the names of all metrics.
-func exported(t *testing.T) map[string]bool {
+// exported returns the names of all metrics, and the row of each in the reference.
+func exported(t *testing.T) (names map[string]bool, rows [][]string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	c, err := control.Listen(path, map[string]control.Answer{
@@ -61,14 +64,42 @@ func exported(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := map[string]bool{}
+	names = map[string]bool{}
 	for _, f := range families {
+		var labels []string
+		for _, l := range f.GetMetric()[0].GetLabel() {
+			if !slices.Contains([]string{"cluster", "group", "socket"}, l.GetName()) {
+				labels = append(labels, l.GetName())
+			}
+		}
+		rows = append(rows, []string{"`" + f.GetName() + "`",
+			strings.ToLower(f.GetType().String()), strings.Join(labels, ", ")})
 		names[f.GetName()] = true
 		if f.GetType().String() == "HISTOGRAM" {
 			names[f.GetName()+"_bucket"] = true
 		}
 	}
-	return names
+	return names, rows
+}
+
+// Metrics are named after the fields of control.Status. The reference pins their names, types and
+// labels, so that renaming a field cannot rename a metric unnoticed.
+func TestReference(t *testing.T) {
+	headings := map[string]string{"acceptor": "Acceptor", "proposer": "Proposer",
+		"learner": "Learner", "client": "Client", "peer": "Links", "sender": "Links",
+		"port": "Ports", "loop": "Poll loop"}
+	sections := map[string][][]string{}
+	for _, heading := range headings {
+		sections[heading] = nil
+	}
+	_, rows := exported(t)
+	for _, row := range rows {
+		heading := cmp.Or(headings[strings.Split(row[0], "_")[1]], "Process")
+		sections[heading] = append(sections[heading], row)
+	}
+	for heading, rows := range sections {
+		pagetest.Table(t, "./tools/monitoring", "METRICS.md", heading, rows)
+	}
 }
 
 func read(t *testing.T, name string) string {
@@ -91,7 +122,7 @@ const application = "wirepaxos_application_"
 
 // Alerts and dashboard ask for nothing that is not exported.
 func TestNames(t *testing.T) {
-	names := exported(t)
+	names, _ := exported(t)
 	for _, file := range []string{"alerts.yml", "alerts_test.yml", "dashboard.json"} {
 		found := metric.FindAllString(read(t, file), -1)
 		if len(found) < 10 {
