@@ -136,8 +136,8 @@ func TestRewriteKeepsToItsShare(t *testing.T) {
 	}
 }
 
-// Without room in the log an acceptor changes nothing and answers nothing. The reserve is for
-// promises and the instance at the low watermark.
+// With a full WAL an acceptor changes nothing and does not answer. The reserve is for promises and
+// the instance at the low watermark.
 func TestFullLogIsALostMessage(t *testing.T) {
 	d := newDurable()
 	b := MakeBallot(1, 4)
@@ -233,8 +233,8 @@ func TestRestartedBeforeTheFirstPromise(t *testing.T) {
 	}
 }
 
-// A newcomer restarts after it was let in, and before its seat is on disk. Its log has the identity
-// that was let in, so it takes the seat again (M6). One that lost its log does not.
+// A new member restarts after it was admitted, and before its join epoch is on disk. Its WAL has
+// the admitted identity, so it votes again (M6). One that lost its WAL does not.
 func TestNewcomerTakesItsSeatAfterARestart(t *testing.T) {
 	d := newDurable()
 	next, _ := wire.ApplyChange(&d.members,

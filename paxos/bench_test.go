@@ -213,7 +213,7 @@ func (b *bench) step(id NodeID, s stepper, in []Message) {
 	}
 }
 
-// takeState gives a learner that is behind the state of another one after a while, as nodes do.
+// takeState installs another learner's snapshot in a learner that is behind, after a delay.
 func (b *bench) takeState(id NodeID) {
 	l, from := b.learners[id], b.any(b.members.Learners)
 	if !l.Behind() || b.learners[from].Behind() || b.cut[id] || b.cut[from] ||

@@ -25,10 +25,9 @@ func TestClusterAgrees(t *testing.T) {
 	}
 }
 
-// Learners deliver one order, and the cluster goes on, whatever goes wrong: frames are lost,
-// doubled and reordered, windows and rings are small, a minority of acceptors loses its promises,
-// proposers and learners are killed, nodes are cut off, loops stand still, leaders hand over,
-// followers begin phase 1 for no reason.
+// Learners deliver one order and the cluster stays live under all faults: lost, duplicated and
+// reordered frames, small windows and rings, a minority of acceptors without its promises, killed
+// proposers and learners, partitions, stalled loops, handovers and spurious campaigns.
 func TestTrouble(t *testing.T) { troubles(t, 0, 40) }
 
 func TestLongTrouble(t *testing.T) { troubles(t, 40, *seeds) }
@@ -195,8 +194,7 @@ func TestSmallRings(t *testing.T) {
 	}
 }
 
-// All acceptors lose their promises, one after the other, and the leader lets each of them in
-// again.
+// All acceptors lose their promises in turn, and the leader readmits each.
 func TestAcceptorsComeBackInTurn(t *testing.T) {
 	b := newBench(t, 5, benchConfig{acceptors: 3, proposers: 2, learners: 2, window: 64})
 	values := 50
@@ -220,7 +218,7 @@ func TestAcceptorsComeBackInTurn(t *testing.T) {
 	}
 }
 
-// An acceptor that may take no seat, because its cluster file is wrong, say, is not let in.
+// An acceptor without an identity, for example because of a wrong cluster file, is not admitted.
 func TestAcceptorWithoutAnIdentityStaysOut(t *testing.T) {
 	b := newBench(t, 5, benchConfig{acceptors: 3, proposers: 1, learners: 1, window: 64})
 	b.drive(100, 60e9, nil)

@@ -181,7 +181,7 @@ func TestFollowerThatHung(t *testing.T) {
 	}
 }
 
-// A proposer reports trouble while leaders do not last, and stops when one does.
+// A proposer gives a health warning only while leadership is flapping.
 func TestRestlessLeaders(t *testing.T) {
 	b, _, _ := newFailover(t, 1)
 	for range election.LeadershipChanges {
@@ -285,8 +285,7 @@ func TestBackPressureElectsNobody(t *testing.T) {
 	}
 }
 
-// A leader stops if acceptors do not answer its Accepts. It leads on if they refuse them for want
-// of room, however long that lasts.
+// A leader resigns if acceptors do not answer its Accepts. Backpressure never makes it resign.
 func TestNoRoomIsNotStuck(t *testing.T) {
 	for _, refusal := range []Reason{ReasonStoreFull, ReasonOutOfWindow, ReasonNone} {
 		members := Members{Acceptors: []NodeID{1}, Proposers: []NodeID{4, 5}, Learners: []NodeID{6}}
@@ -329,7 +328,7 @@ var benchValue = func() []byte {
 	return b
 }()
 
-// Asking, electing, handing over and resigning allocate nothing.
+// Pre-vote, election, handover and resignation allocate nothing.
 func TestFailoverAllocatesNothing(t *testing.T) {
 	s := newSteady(t, 20, 40, BatchFrame)
 	p, out := s.proposer, NewOutbox()
@@ -348,7 +347,7 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(20, func() {
 		for range 3 {
-			// its loop was away: it resigns, waits, and asks
+			// Its loop was stalled: it resigns, waits, and starts a pre-vote.
 			step(2e9, KindHeard, Message{Sent: s.now})
 		}
 		p.GrantRounds(1, MaxRound)
@@ -372,8 +371,8 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A leader without news sends fewer heartbeats, and nobody asks for another. It sends them at the
-// usual pace once it has proposed something.
+// An inactive leader sends fewer heartbeats, and no follower starts a pre-vote. A proposal restores
+// the normal interval.
 func TestCalmLeader(t *testing.T) {
 	const timeouts = 2 // before it pauses
 	for seed := range int64(5) {

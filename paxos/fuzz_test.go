@@ -258,8 +258,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// A learner refuses a state that it cannot use. Any other one saves and loads again, and can be
-// used.
+// A learner rejects an invalid snapshot. Any other one is usable, and saves and loads again.
 func FuzzSessions(f *testing.F) {
 	members := Members{Acceptors: []NodeID{1, 2, 3}, Proposers: []NodeID{4},
 		Learners: []NodeID{6, 7}}

@@ -39,7 +39,7 @@ func (j *journaled) step(room int, in ...Message) {
 	}
 }
 
-// restart returns a learner that continues from a state and a journal.
+// restart returns a learner that continues from a checkpoint and a journal.
 func restart(t *testing.T, s *LearnerState, records []Record) *journaled {
 	t.Helper()
 	next := newJournaled()
@@ -84,7 +84,7 @@ func TestLearnerComesBackFromItsJournal(t *testing.T) {
 	}
 }
 
-// A gap in the journal, after the state of another learner, ends what is delivered again.
+// Replay ends at the gap that a snapshot left in the journal.
 func TestJournalWithAGap(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
@@ -98,7 +98,7 @@ func TestJournalWithAGap(t *testing.T) {
 	}
 }
 
-// While delivery waits for room nothing is missing, however near the acceptors are: it sleeps.
+// Under backpressure a learner sleeps, however near the acceptors are.
 func TestLearnerRestsWithoutRoom(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
@@ -109,8 +109,8 @@ func TestLearnerRestsWithoutRoom(t *testing.T) {
 	}
 }
 
-// Others hear of a delivered instance only when it is on disk. Delivery waits while the journal has
-// no room, and goes on by itself.
+// A learner reports an instance only once it is on disk. Delivery waits while the journal is full,
+// and resumes by itself.
 func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
@@ -141,7 +141,7 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 	}
 }
 
-// An instance that only waits for room is not missing: nobody is asked for it, nor told of a gap.
+// Backpressure causes neither repair nor a gap report.
 func TestNoRoomIsNoGap(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)

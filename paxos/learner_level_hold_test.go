@@ -6,7 +6,7 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// A learner that holds the level claims only the one in force, and still shows that it is plain.
+// With HoldLevel a learner advertises only the level in force, and is still recognized as plain.
 func TestHoldLevel(t *testing.T) {
 	for _, c := range []struct {
 		hold        bool

@@ -8,8 +8,9 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// The level is a part of a learner's state, and a restart applies the journal by the rules of then.
-// A program that cannot apply the level delivers up to the rise. It says so once, and leaves.
+// A checkpoint has the feature level, and replay applies each instance at its original level. A
+// program that does not support a level delivers up to the increase, reports it once, and
+// unregisters.
 func TestLevelOutlivesARestart(t *testing.T) {
 	level := Level{Library: 1, Application: 2}
 	j := newJournaled()
@@ -54,8 +55,8 @@ func TestLevelOutlivesARestart(t *testing.T) {
 	}
 }
 
-// A state of level 0 is as it was before there were levels. Programs of then refuse any other: they
-// read an entry of client 0 as a time, or else as a membership.
+// A checkpoint at level 0 has the format from before levels. Older programs reject any other: they
+// read an entry of client 0 as a time or a membership.
 func TestLevelInAState(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)

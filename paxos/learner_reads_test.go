@@ -18,7 +18,7 @@ func newReadsOf() readsOf {
 		NewOutbox()}
 }
 
-// ask begins a read whose mark is high, and returns its number.
+// ask begins a read whose read index is high, and returns its number.
 func (r readsOf) ask(high Instance) uint64 {
 	number := r.Read(1e6, r.out)
 	r.Step(1e6, []Message{{Kind: KindReadMark, From: single.Acceptors[0], FromIncarnation: 1,
@@ -26,7 +26,7 @@ func (r readsOf) ask(high Instance) uint64 {
 	return number
 }
 
-// However many questions wait for delivery, no read runs before its mark, and all run in the end.
+// However many requests are pending, no read runs before its read index, and all run in the end.
 func TestManyReadMarks(t *testing.T) {
 	r := newReadsOf()
 	const n = 3 * maxReadIndexes
@@ -45,8 +45,8 @@ func TestManyReadMarks(t *testing.T) {
 	}
 }
 
-// A later question may have a lower mark: an acceptor that accepted more did not answer it. The
-// reads before need not wait for longer.
+// A later request may get a lower read index, if an acceptor that accepted more did not answer. It
+// is valid for the earlier reads too.
 func TestLowerReadMark(t *testing.T) {
 	r := newReadsOf()
 	r.ask(9)
@@ -56,7 +56,7 @@ func TestLowerReadMark(t *testing.T) {
 	}
 }
 
-// While the application takes the state of another learner, it has none to read.
+// No read runs while the application installs a snapshot.
 func TestNoReadsWhileFrozen(t *testing.T) {
 	r := newReadsOf()
 	number := r.ask(0)
@@ -72,9 +72,9 @@ func TestNoReadsWhileFrozen(t *testing.T) {
 	}
 }
 
-// A learner that takes state may deliver a change of the membership between two steps. A read that
-// begins then must not end the wait of an earlier one: the acceptors that this one asked may not
-// know what others have accepted since.
+// During a snapshot transfer a learner may deliver a membership change between two steps. A read
+// that begins then must not release an earlier one, whose voters may not know what the new ones
+// have accepted.
 func TestReadMarksOfAnEarlierMembership(t *testing.T) {
 	r := newReadsOf()
 	number := r.ask(3)

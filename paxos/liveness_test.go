@@ -83,8 +83,8 @@ func TestAcceptorKeepsRoomForTheLowWatermark(t *testing.T) {
 	}
 }
 
-// A leader asks for rounds before it needs them, so that it can begin phase 1 anew without waiting
-// for the disk. If it has none when a learner tells of a gap, it begins when it is told again.
+// A leader reserves rounds ahead, so that it can restart phase 1 without waiting for the disk. If
+// it has none when a learner reports a gap, it restarts at the next report.
 func TestLeaderHasRoundsReady(t *testing.T) {
 	p := pairProposer(0)
 	p.GrantRounds(1, 2)
@@ -117,8 +117,8 @@ func TestLeaderHasRoundsReady(t *testing.T) {
 	}
 }
 
-// A leader takes no copy of a large value that is in flight. After another phase 1 it does: if no
-// promise reports the value, it is gone. (Found by the simulator: partitions, seed 1629.)
+// A leader drops a duplicate of a large value in flight, but not after another phase 1: a value
+// that no promise reports is lost. (Found by the simulator: partitions, seed 1629.)
 func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 	p := pairProposer(1000)
 	out, now := NewOutbox(), Time(5e7)

@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// People asked a leader to let acceptor 3 in again. Then it hears that another leader has done so.
-// It must not do that once more: acceptor 3 is down and has not told it an identity since, so that
-// change would give the seat to nobody (M6).
+// An operator asks a leader to readmit acceptor 3, which another leader turns out to have done. The
+// request must be dropped: acceptor 3 is down and has sent no identity since, so the change would
+// give the vote to nobody (M6).
 func TestRequestOfAnEarlierMembership(t *testing.T) {
 	members := single
 	members.Acceptors = []NodeID{1, 2, 3}

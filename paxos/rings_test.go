@@ -46,8 +46,8 @@ func TestAcceptorCountsStoredInstances(t *testing.T) {
 	}
 }
 
-// The values that an acceptor's messages show do not change before its next step, though the step
-// trims them and stores others.
+// The values that an acceptor's messages reference do not change before its next step, even if the
+// step trims them and stores others.
 func TestStoredIsUnchangedForTheWholeStep(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: single, Window: 64,
 		ValueBytes: 2048, MTU: 280})
@@ -88,8 +88,8 @@ func TestStoredIsUnchangedForTheWholeStep(t *testing.T) {
 	}
 }
 
-// Values that later ballots replaced take room between living ones. An acceptor without room
-// compacts them away instead of refusing for ever.
+// Replaced values leave holes in the ring. A full acceptor compacts it instead of refusing for
+// ever.
 func TestReplacedValuesAreCompacted(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: single, Window: 8,
 		ValueBytes: 4096, MTU: 280})
@@ -120,8 +120,8 @@ func TestReplacedValuesAreCompacted(t *testing.T) {
 	}
 }
 
-// The values that a proposer's Accepts show do not change before its next step, though the step
-// trims their instances.
+// The values that a proposer's Accepts reference do not change before its next step, even if the
+// step trims their instances.
 func TestAcceptIsUnchangedForTheWholeStep(t *testing.T) {
 	p := NewProposer(ProposerConfig{
 		ID: 4, Members: single, Window: 64, ValueBytes: 1024, QueueBytes: 4096, InFlight: 64,

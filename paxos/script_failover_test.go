@@ -45,7 +45,7 @@ func (s *script) stepRole(r stepper, out *Outbox, in []Message) {
 	}
 }
 
-// alone makes a proposer believe that all acceptors heard it and that its loop was not away.
+// alone makes a proposer believe that all acceptors heard it and that its loop was not stalled.
 func (s *script) alone(p *Proposer) {
 	p.stepped = s.now
 	for k := range p.heartbeats.Acked {

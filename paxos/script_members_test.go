@@ -9,8 +9,7 @@ import (
 
 // How scripts write memberships: testdata/README.md.
 
-// parseChange parses "3:change:2/8#7": with epoch 3 node 2 leaves, and node 8 is let in as
-// identity 7.
+// parseChange parses "3:change:2/8#7": in epoch 3 node 2 leaves, and node 8 joins with identity 7.
 func parseChange(parts []string) Value {
 	c := Change{Epoch: Epoch(nodeOf(parts[0]))}
 	out, in, _ := strings.Cut(parts[2], "/")
@@ -26,8 +25,8 @@ func formatChange(b []byte) string {
 	return fmt.Sprintf("%d:change:%d/%d#%d", c.Epoch, c.Out, c.In, c.Identity)
 }
 
-// parseVoters parses "1.1,-2.1,+2.3#7": node 1 votes by seat 1 in all instances, node 2 by seat 1
-// before the change, and by seat 3 as identity 7 after it.
+// parseVoters parses "1.1,-2.1,+2.3#7": node 1 has join epoch 1 in all instances; node 2 has join
+// epoch 1 before the change, and 3 with identity 7 after it.
 func parseVoters(text string) ([]byte, error) {
 	m := Membership{}
 	for _, word := range strings.Split(text, ",") {

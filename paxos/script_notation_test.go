@@ -355,7 +355,7 @@ func formatRegistration(m *Message) string {
 	return text
 }
 
-// formatAnswer writes the fields of questions to acceptors, and of the answers.
+// formatAnswer writes the fields of requests to acceptors, and of the answers.
 func formatAnswer(m *Message) string {
 	switch m.Kind {
 	case KindRead:

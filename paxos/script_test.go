@@ -167,8 +167,8 @@ func (s *script) link(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-// start makes a role anew: "start acceptor 1 [amnesia] [identity=7] [log=5]", "start proposer 4
-// [rounds=(1,9)]", "start learner 6 [empty] [no-gaps] [level=1.2]".
+// start creates or restarts a role: "start acceptor 1 [amnesia] [identity=7] [log=5]", "start
+// proposer 4 [rounds=(1,9)]", "start learner 6 [empty] [no-gaps] [level=1.2]".
 func (s *script) start(t *testing.T, d *datadriven.TestData) {
 	kind, id := d.CmdArgs[0].Key, nodeOf(d.CmdArgs[1].Key)
 	name, g := kind+" "+d.CmdArgs[1].Key, s.group
@@ -238,8 +238,7 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-// step lets a role hear the messages of the input, a line each, in one burst, and say what it has
-// to say.
+// step gives a role the messages of the input, one per line, as one burst, and prints its output.
 func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	name := d.CmdArgs[0].Key + " " + d.CmdArgs[1].Key
 	r, ok := s.roles[name]
@@ -279,7 +278,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-// take gives a learner the state of another one, as nodes do: "take learner 7 from=6".
+// take installs another learner's snapshot: "take learner 7 from=6".
 func (s *script) take(t *testing.T, d *datadriven.TestData) {
 	name, from := d.CmdArgs[0].Key+" "+d.CmdArgs[1].Key, ""
 	d.ScanArgs(t, "from", &from)

@@ -31,7 +31,7 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 	return b, leader, stalled
 }
 
-// With "drop" the cluster goes on without a slow learner. That one takes state, and counts again.
+// With "drop" the leader evicts a slow learner, which installs a snapshot and counts again.
 func TestSlowLearnerIsLetGo(t *testing.T) {
 	b, p, _ := loseLearner(t, benchConfig{window: 16, dropSlow: true}, false)
 	if p.Counters.LetGo == 0 || p.Counters.HeldBack == 0 || p.window.Next < 50 {
@@ -40,7 +40,7 @@ func TestSlowLearnerIsLetGo(t *testing.T) {
 	b.returns(p)
 }
 
-// returns checks that the second learner takes state and counts again.
+// returns checks that the second learner installs a snapshot and counts again.
 func (b *bench) returns(p *Proposer) {
 	b.t.Helper()
 	b.drive(120, 60e9, nil)
@@ -52,7 +52,7 @@ func (b *bench) returns(p *Proposer) {
 	}
 }
 
-// With "hold" the cluster waits for a slow learner and reports it, and the learner needs no state.
+// With "hold" the cluster waits for a slow learner and reports it. The learner needs no snapshot.
 func TestSlowLearnerHolds(t *testing.T) {
 	b, p, _ := loseLearner(t, benchConfig{window: 16}, false)
 	slow := b.members.Learners[1]
@@ -72,8 +72,8 @@ func TestSlowLearnerHolds(t *testing.T) {
 	}
 }
 
-// A dead learner is let go long before its lease ends, with "hold" too, whether the window fills up
-// or the acceptors' rings do.
+// A dead learner is evicted long before its lease ends, with "hold" too, whether the window fills
+// up or the acceptors' rings do.
 func TestSilentLearnerIsLetGo(t *testing.T) {
 	for _, c := range []benchConfig{{window: 16}, {window: 1024, valueBytes: 1 << 15}} {
 		b, p, stalled := loseLearner(t, c, true)
@@ -86,8 +86,8 @@ func TestSilentLearnerIsLetGo(t *testing.T) {
 	}
 }
 
-// A learner that restarts after the log was trimmed takes state and repairs the rest, while large
-// values are chosen.
+// A learner that restarts after the log was trimmed installs a snapshot and repairs the rest, while
+// large values are chosen.
 func TestLearnerReturnsAmongLargeValues(t *testing.T) {
 	b := newBench(t, 10, benchConfig{acceptors: 3, proposers: 1, learners: 2, window: 64,
 		maxValue: 12_000})

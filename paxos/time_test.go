@@ -68,8 +68,8 @@ func TestClockOfALateHeartbeat(t *testing.T) {
 	}
 }
 
-// A learner that takes the state of another one shows the same time, and knows which leader's
-// batches are outdated. PROTOCOL.md, T6.
+// A snapshot carries the log clock and its ballot, which decides whose batches are outdated.
+// PROTOCOL.md, T6.
 func TestTimeIsState(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
 	openSession(l, 9)
@@ -108,8 +108,8 @@ func TestClockOfANewCluster(t *testing.T) {
 	}
 }
 
-// Before the low watermark reaches the instance from which another membership holds, a quorum has
-// to answer once more: from then on nobody asks the acceptors of before. PROTOCOL.md, T4.
+// Before the low watermark reaches a new membership, a quorum has to answer once more: after that
+// nobody asks the old voters. PROTOCOL.md, T4.
 func TestClockIsKeptBeforeFrom(t *testing.T) {
 	p, out, now := pairProposer(0), NewOutbox(), Time(5e7)
 	step := func(in ...Message) {

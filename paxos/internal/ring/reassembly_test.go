@@ -87,8 +87,8 @@ func TestMalformedFragmentsAreDropped(t *testing.T) {
 	}
 }
 
-// A new value takes the place of an obsolete one, else of the one that has gained nothing for the
-// longest time, and of none that gained something lately.
+// A new value displaces an obsolete one, or else the one that has been stalled longest, but none
+// that made progress recently.
 func TestWhichValueLosesItsPlace(t *testing.T) {
 	batch := make([]byte, 5000)
 	f := NewReassembler(1500, 5000)

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// A Ring gives back every living record unchanged, and records shown in a step stay unchanged
+// A Ring returns every live record unchanged, and a record that was read in a step stays unchanged
 // until the step ends, whatever is freed, appended and compacted.
 func TestByteRingKeepsLivingRecords(t *testing.T) {
 	rng := rand.New(rand.NewSource(1))

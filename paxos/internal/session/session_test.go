@@ -117,8 +117,7 @@ func (m *sessionModel) close(v *wire.Value) Answer {
 	return a
 }
 
-// walk draws the values, opens and closes of clients on a network that delays and repeats them at
-// will.
+// walk generates the values, opens and closes of clients on a network that delays and duplicates.
 type walk struct {
 	rng     *rand.Rand
 	clients int

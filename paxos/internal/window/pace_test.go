@@ -126,8 +126,7 @@ func TestPaceDoesNotBackOffForLossyLargeValues(t *testing.T) {
 	}
 }
 
-// Accepts that acceptors refused for want of room were not lost. Once there is room, they wait no
-// longer than others.
+// Accepts that full acceptors refused were not lost, so the backoff ends when there is space again.
 func TestRefusedForRoomIsNoLoss(t *testing.T) {
 	p := newPacer(512)
 	for now := wire.Time(0); p.backoff < maxBackoff; now += 1e9 {

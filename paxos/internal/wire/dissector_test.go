@@ -160,10 +160,10 @@ func record(t *testing.T, frames [][]byte, snaps ...int) (file string) {
 	return file
 }
 
-// sealedKind is the kind of a frame with a seal of 16 bytes in the place of the check.
+// sealedKind is the kind of a frame with a 16-byte authentication tag instead of the checksum.
 const sealedKind = 2
 
-// randomFrames returns frames with every kind of message, some of them sealed, and what is in them.
+// randomFrames returns frames with every kind of message, some authenticated, and their contents.
 func randomFrames(t *testing.T) (frames [][]byte, headers []FrameHeader, messages [][]Message) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -212,7 +212,7 @@ func TestDissector(t *testing.T) {
 	}
 }
 
-// Of an encrypted frame it shows the header, and takes nothing behind that for a message.
+// The dissector shows only the header of an encrypted frame.
 func TestDissectorEncrypted(t *testing.T) {
 	frames, headers, _ := randomFrames(t)
 	frames[0][offFrameKind] = FrameEncrypted
@@ -220,8 +220,8 @@ func TestDissectorEncrypted(t *testing.T) {
 	compareFrame(t, &packets[0], frames[0], &headers[0], nil)
 }
 
-// A frame that the capture cut short is not called malformed, and one that is damaged is no trouble
-// for the dissector: Read fails if its script does.
+// A frame that the capture truncated is not called malformed, and a damaged one does not crash the
+// dissector: Read fails if its script does.
 func TestDissectorDamage(t *testing.T) {
 	frames, _, _ := randomFrames(t)
 	cut := record(t, frames, 40, 64, 70, 83, 100, 121, 130, 160, 199, 256)

@@ -138,9 +138,8 @@ func TestReaddress(t *testing.T) {
 	}
 }
 
-// Whatever a message says, a message that differs in one field of it says something else; only whom
-// it is from and to does not matter. A field that is added and forgotten in SameContent shows here:
-// two nodes would be told the same where they are not.
+// SameContent compares every field except sender and destination. This catches a new field that it
+// misses, which would send two nodes the same bytes for different messages.
 func TestSameContent(t *testing.T) {
 	data := []byte{1, 2, 3}
 	whole := func() Message {
