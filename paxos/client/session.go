@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // A session begins with an open, a value of its own in the log. The client sends the same open
@@ -134,7 +135,7 @@ func (c *Client) onSession(m *paxos.Message) {
 	}
 	e := &c.sessions[s]
 	h := &e.own
-	if m.Token != h.token || h.lost != 0 {
+	if wire.OpenToken(m) != h.token || h.lost != 0 {
 		return
 	}
 	c.noReplySince = c.now
@@ -175,7 +176,7 @@ const roomPause = 2
 func (c *Client) opened(e *session, m *paxos.Message) {
 	c.openAnswered(e)
 	e.generation = m.Generation
-	ahead := m.Sequence - e.oldest // oldest is 1: nothing was answered
+	ahead := wire.NextSequence(m) - e.oldest // oldest is 1: nothing was answered
 	e.shift -= ahead
 	for i := range e.ring {
 		if p := &e.ring[i]; p.sequence != 0 {

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -151,7 +152,7 @@ func (n *Node) logStep(r *acceptorRole, s *localRole) (held bool) {
 func (d *durable) sign(list []paxos.Message) {
 	newest := d.log.Newest()
 	for i := range list {
-		list[i].Sequence = newest
+		wire.SetWALPosition(&list[i], newest)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/paths"
 )
 
@@ -123,14 +124,15 @@ func (n *Node) takeCandidate(p *peer, from dataplane.Addr, owner *peer, start pa
 	var m paxos.Message
 	for drop := paxos.DropNone; len(messages) > 0; {
 		messages, drop = paxos.Decode(messages, &m)
+		token := wire.PathProbe(&m)
 		switch {
-		case drop != paxos.DropNone || m.Kind != paxos.KindPath || m.Sequence < paths.Challenge:
+		case drop != paxos.DropNone || m.Kind != paxos.KindPath || token < paths.Challenge:
 		case m.Flags&paxos.FlagLast == 0:
-			c.owed = m.Sequence
-		case m.Sequence == c.oldToken:
+			c.owed = token
+		case token == c.oldToken:
 			p.source, *c = from, candidate{}
 			return
-		case m.Sequence == c.token && n.takeAnswer(p, owner):
+		case token == c.token && n.takeAnswer(p, owner):
 			return
 		}
 	}

@@ -13,7 +13,10 @@
 // them, the package has no I/O and no clock, and belongs to one loop.
 package paths
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
+)
 
 const (
 	// ShortMTU is the length of frames that need no proof: a UDP datagram on any Ethernet.
@@ -150,11 +153,11 @@ const Challenge = 1 << 63
 func (t *Table) Take(m *paxos.Message) (answer bool) {
 	if m.Flags&paxos.FlagLast == 0 {
 		m.Flags, m.Data = paxos.FlagLast, nil
-		return m.Sequence <= uint64(t.mtu) || m.Sequence >= Challenge
+		return wire.PathProbe(m) <= uint64(t.mtu) || wire.PathProbe(m) >= Challenge
 	}
 	if p := t.of(m.From); p != nil {
 		p.short, t.heard = 0, t.heard|p.nodes
-		if m.Sequence == uint64(t.mtu) {
+		if wire.PathProbe(m) == uint64(t.mtu) {
 			p.long, t.unproven, t.wanted = 0, t.unproven&^p.nodes, t.wanted&^p.nodes
 		}
 	}

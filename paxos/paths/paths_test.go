@@ -20,8 +20,8 @@ var (
 	alone = paxos.FrameHeaderSize + paxos.EncodedSize(&large) // a frame with it
 )
 
-// wire is a table, and a process behind a path.
-type wire struct {
+// testLink is a table, and a process behind a path.
+type testLink struct {
 	Table
 	other   Table
 	carries int // bytes of a frame; 0: the process answers nothing
@@ -29,8 +29,8 @@ type wire struct {
 	asked   int
 }
 
-func newLink(carries int) *wire {
-	l := &wire{Table: NewTable(mtu, retry), other: NewTable(mtu, retry), carries: carries}
+func newLink(carries int) *testLink {
+	l := &testLink{Table: NewTable(mtu, retry), other: NewTable(mtu, retry), carries: carries}
 	l.now = 1000
 	l.Watch(paxos.SetOf(there))
 	l.Started(there)
@@ -38,7 +38,7 @@ func newLink(carries int) *wire {
 }
 
 // pass lets some retry times pass, with or without use for long frames.
-func (l *wire) pass(retries int, busy bool) {
+func (l *testLink) pass(retries int, busy bool) {
 	for range retries * retry {
 		if l.now++; busy {
 			l.Want(paxos.SetOf(there))
@@ -60,7 +60,7 @@ func (l *wire) pass(retries int, busy bool) {
 	}
 }
 
-func (l *wire) check(t *testing.T, when string, forSmall, forLarge int, narrow bool) {
+func (l *testLink) check(t *testing.T, when string, forSmall, forLarge int, narrow bool) {
 	t.Helper()
 	to := paxos.SetOf(there)
 	if s, g := l.Room(to, &small), l.Room(to, &large); s != forSmall || g != forLarge ||

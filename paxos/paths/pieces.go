@@ -3,6 +3,7 @@ package paths
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
 )
 
 const (
@@ -109,7 +110,7 @@ func (p *Pieces) Join(m *paxos.Message) (message []byte, ok bool) {
 		len(m.Data) != int(min(size, m.Total-m.Offset)) {
 		return nil, false
 	}
-	at := p.find(name{m.From, m.FromIncarnation, m.Sequence, m.Total, size})
+	at := p.find(name{m.From, m.FromIncarnation, wire.PieceOf(m), m.Total, size})
 	bit := uint64(1) << (m.Offset / size)
 	if at < 0 || p.wholes[at].missing&bit == 0 {
 		return nil, true

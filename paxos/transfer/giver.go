@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -94,16 +95,17 @@ func (g *giver) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxo
 	mayFreeze bool) {
 	watermark, _, _ := l.Delivered()
 	whole := m.Flags&paxos.FlagValues != 0
-	if m.Token == 0 && (l.Behind() || l.Frozen() || g.withheld || watermark <= m.Instance ||
+	id := wire.SnapshotID(m)
+	if id == 0 && (l.Behind() || l.Frozen() || g.withheld || watermark <= m.Instance ||
 		whole && g.state == nil) {
 		return // others may have more
 	}
-	if g.offer == nil && m.Token == 0 && mayFreeze && g.store.Idle(x.now) &&
+	if g.offer == nil && id == 0 && mayFreeze && g.store.Idle(x.now) &&
 		g.exchange.Idle(x.now) {
 		g.begin(x, l, watermark, whole)
 	}
 	o := g.offer
-	if o != nil && m.Token == 0 && (o.isLong() || (o.write != nil) != whole) {
+	if o != nil && id == 0 && (o.isLong() || (o.write != nil) != whole) {
 		// A new one is better, once those who take this one are done.
 		if x.now-o.askedAt > g.rest {
 			o.over.Store(true)
@@ -111,14 +113,14 @@ func (g *giver) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxo
 		out.Send(paxos.KindStatePart, m.From)
 		return
 	}
-	if o == nil || o.over.Load() || m.Token != 0 && m.Token != o.token {
-		out.Send(paxos.KindStatePart, m.From).Token = m.Token
+	if o == nil || o.over.Load() || id != 0 && id != o.token {
+		wire.SetSnapshotID(out.Send(paxos.KindStatePart, m.From), id)
 		return
 	}
-	if m.Token != 0 {
+	if id != 0 {
 		o.use(x.now, x.link(m.From))
 	}
-	r := request{to: m.From, flag: m.Flags & paxos.FlagTail, from: m.Sequence,
+	r := request{to: m.From, flag: m.Flags & paxos.FlagTail, from: wire.SnapshotOffset(m),
 		n: int(min(m.Total, burstBytes))}
 	if len(o.requests) < mostRequests && !o.owes(r) {
 		o.requests = append(o.requests, r)

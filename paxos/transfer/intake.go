@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // intake is one file of an offer on its way here. It asks for the bytes of a sliding window. The
@@ -57,7 +58,7 @@ func (p *pieces) clear() { p.extents, p.data = p.extents[:0], p.data[:0] }
 
 // add keeps a part, and reports whether it is new.
 func (t *intake) add(m *paxos.Message) (news bool) {
-	from, w := m.Sequence, &t.waiting
+	from, w := wire.SnapshotOffset(m), &t.waiting
 	to := from + uint64(len(m.Data))
 	if to > t.have && len(m.Data) > 0 {
 		if len(w.data)+len(m.Data) > 2*maxLinkedWindow || to > t.have+2*maxLinkedWindow ||

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -240,8 +241,9 @@ func (o *offer) owes(r request) bool {
 func (o *offer) sendPart(a *answer, size int, out *paxos.Outbox) {
 	n := min(len(a.data), size)
 	m := out.Send(paxos.KindStatePart, a.to)
-	m.Instance, m.Token, m.Sequence, m.Flags, m.Data = o.position, o.token, a.from, a.flag,
-		a.data[:n]
+	wire.SetSnapshotID(m, o.token)
+	wire.SetSnapshotOffset(m, a.from)
+	m.Instance, m.Flags, m.Data = o.position, a.flag, a.data[:n]
 	a.from, a.n, a.data = a.from+uint64(n), a.n-n, a.data[n:]
 	if len(a.data) == 0 {
 		a.n = 0

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -175,7 +176,7 @@ func (t *taker) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		return
 	}
 	if m.Instance == 0 {
-		if m.Token == t.token && from == t.giver {
+		if wire.SnapshotID(m) == t.token && from == t.giver {
 			t.heard, t.vain = now, 0
 			if t.token != 0 && (t.stage == fetching || t.stage == following) {
 				t.stage = abandoning
@@ -183,18 +184,19 @@ func (t *taker) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		}
 		return
 	}
-	if t.token == 0 && t.stage == fetching && m.Flags&paxos.FlagTail == 0 && m.Token != t.bad {
+	if t.token == 0 && t.stage == fetching && m.Flags&paxos.FlagTail == 0 &&
+		wire.SnapshotID(m) != t.bad {
 		watermark := obsolete(l)
 		if l.Frozen() && m.Instance <= watermark {
 			return // the application has no state that the tail could follow
 		}
-		t.token, t.giver = m.Token, from
+		t.token, t.giver = wire.SnapshotID(m), from
 		if m.Instance <= watermark {
 			t.tail(0) // the learner needs no more than that
 			t.askAt = now
 		}
 	}
-	if m.Token != t.token || m.Flags&paxos.FlagTail != t.in.flag {
+	if wire.SnapshotID(m) != t.token || m.Flags&paxos.FlagTail != t.in.flag {
 		return
 	}
 	t.heard, t.vain = now, 0
@@ -242,8 +244,8 @@ func (t *taker) timeout(x *Transfer, l *paxos.Learner) paxos.Time {
 func (t *taker) known(now paxos.Time, m *paxos.Message) {
 	n := uint64(len(m.Data))
 	switch {
-	case m.Sequence+n > t.in.have: // perhaps there was no room for it
-	case n == 0 && m.Sequence == t.in.have: // the giver has not written that yet
+	case wire.SnapshotOffset(m)+n > t.in.have: // perhaps there was no room for it
+	case n == 0 && wire.SnapshotOffset(m) == t.in.have: // the giver has not written that yet
 		t.askAt = min(t.askAt, now+t.retry)
 	case n < t.twice:
 		t.twice -= n
@@ -305,8 +307,9 @@ func (t *taker) request(from uint64, l *paxos.Learner, out *paxos.Outbox) (bytes
 	in.missing(from, func(from, to uint64) {
 		bytes += to - from
 		m := out.Send(paxos.KindStateAsk, t.others[t.giver])
-		m.Instance, m.Token, m.Sequence, m.Total, m.Flags = watermark, t.token, from,
-			uint32(to-from), in.flag
+		wire.SetSnapshotID(m, t.token)
+		wire.SetSnapshotOffset(m, from)
+		m.Instance, m.Total, m.Flags = watermark, uint32(to-from), in.flag
 		if t.state != nil {
 			m.Flags |= paxos.FlagValues
 		}
