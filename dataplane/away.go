@@ -2,16 +2,16 @@ package dataplane
 
 import "golang.org/x/sys/unix"
 
-// Away counts the gaps of at least 100 µs between two cycles of a loop, by cause. Sleeps and
-// inspections are not gaps.
+// Away counts loop stalls by cause. A stall is a gap of at least 100 µs between two cycles,
+// excluding sleeps and inspections.
 type Away struct {
-	Others  Lengths // other threads had its core
-	Runtime Lengths // it waited: Go's runtime stopped the world, or memory was not there
-	Cycle   Lengths // it had its core: a slow kick, an interrupt, or a long cycle
-	Host    Lengths // the machine's host gave the core away
+	Others  Lengths // preempted by other threads
+	Runtime Lengths // blocked by a stop-the-world or a page fault
+	Cycle   Lengths // on the CPU: a slow kick, an interrupt, or a long cycle
+	Host    Lengths // steal time: the hypervisor ran something else
 }
 
-// Lengths counts gaps by length: from 100 µs, 1 ms, 10 ms and 100 ms on.
+// Lengths is a histogram of stall durations. Its buckets start at 100 µs, 1 ms, 10 ms and 100 ms.
 type Lengths [4]uint64
 
 const leastAwayNs = 100_000
@@ -24,8 +24,8 @@ func (l *Lengths) add(ns int64) {
 	l[at]++
 }
 
-// gapTracker finds the cause of a gap. It compares what the kernel counts of the loop's thread
-// after the gap with a sample from shortly before.
+// gapTracker finds the cause of a stall. It compares the thread's scheduler statistics after the
+// stall with a recent sample.
 type gapTracker struct {
 	sleeps  bool // the idle strategy sleeps, so time off the core proves nothing
 	last    threadSample
@@ -33,11 +33,11 @@ type gapTracker struct {
 	tracks  bool     // between open and close
 	atStart unix.Rusage
 
-	// Context switches of the threads that it tracked before, and of the time without one.
+	// Context switches of previously tracked threads, and sleeps while parked.
 	voluntary, involuntary uint64
 
-	// The thread's time in the run queue (Documentation/scheduler/sched-stats.rst); -1 if the
-	// kernel does not tell.
+	// File that reports the thread's run-queue time (Documentation/scheduler/sched-stats.rst), or
+	// -1 if the kernel has none.
 	schedstat int
 
 	// Buffers for the kernel, so that a sample allocates nothing.
@@ -46,19 +46,20 @@ type gapTracker struct {
 	text  [64]byte
 }
 
-// threadSample is what the kernel has counted of a thread by a certain time.
+// threadSample is a snapshot of a thread's scheduler statistics.
 type threadSample struct {
 	at      int64 // on the loop's clock
 	ranNs   int64
 	readyNs int64 // waiting for a core
-	waits   int64 // times that it waited for something else
+	waits   int64 // voluntary context switches
 }
 
 const (
 	sampleIntervalNs = 100_000_000
 
 	// A sample takes three system calls, and a loop that shares its core under load has a short gap
-	// in most cycles. So for sharedSampleNs after a sample, such gaps count as the last one did.
+	// in most cycles. So for sharedSampleNs after a sample, such gaps are attributed to the last
+	// cause found.
 	sharedSampleNs = 5_000_000
 )
 
@@ -121,9 +122,9 @@ func secondNumber(text []byte) (n int64) {
 	return n
 }
 
-// cause returns the counts in away that a gap of gapNs, which ended now, belongs to.
+// cause returns the histogram in away for a stall of gapNs that just ended.
 func (g *gapTracker) cause(away *Away, now, gapNs int64) *Lengths {
-	if !g.tracks { // nothing tells, but a calm loop has little to do in a cycle
+	if !g.tracks { // no statistics, but a parked loop's own cycles are short
 		return &away.Others
 	}
 	if g.sleeps && gapNs < safepointNs && now-g.last.at < sharedSampleNs && g.latest != nil {

@@ -15,17 +15,17 @@ import (
 // NoCore, as LoopConfig.Core, leaves the loop's thread wherever the kernel puts it.
 const NoCore = -1
 
-// maxCores bounds the core numbers in a list: unix.CPUSet has room for so many.
+// maxCores is the capacity of unix.CPUSet, and bounds core numbers.
 const maxCores = 1024
 
-// CoreSet lists the cores that there are for loops, in ascending order.
+// CoreSet lists the cores available to loops, in ascending order.
 type CoreSet struct {
 	Allowed  []int // this process may use them
 	Isolated []int // of those, the ones that the kernel keeps other threads off (isolcpus)
 }
 
-// coresAtStart is read before any loop narrows the cores of a thread: the main thread may become
-// one of them.
+// coresAtStart is read before any loop sets its CPU affinity, because a loop may run on the main
+// thread.
 var coresAtStart, coresAtStartErr = readCores()
 
 // Cores returns the cores that loops of this process can be pinned to.
@@ -64,8 +64,9 @@ func readCores() (CoreSet, error) {
 	return set, nil
 }
 
-// addIsolated adds the isolated cores that can be had. isolcpus takes them out of the affinity that
-// a process starts with, but a thread may still be pinned to one unless a cpuset forbids it.
+// addIsolated adds the isolated cores that the process can use. isolcpus takes them out of the
+// affinity that a process starts with, but a thread may still be pinned to one unless a cpuset
+// forbids it.
 func (s *CoreSet) addIsolated(isolated []int, canPin func(core int) bool) {
 	for _, core := range isolated {
 		if !slices.Contains(s.Allowed, core) {
@@ -79,7 +80,7 @@ func (s *CoreSet) addIsolated(isolated []int, canPin func(core int) bool) {
 	slices.Sort(s.Allowed)
 }
 
-// canPin tries to pin the calling thread to a core, and then restores its former cores.
+// canPin tries to pin the calling thread to a core, and then restores its affinity.
 func canPin(core int, former *unix.CPUSet) bool {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -15,9 +15,9 @@ const (
 	noCopy   = 0x00800000 // FS_NOCOW_FL in linux/fs.h
 )
 
-// CopiesOnWrite returns the name of a directory's file system if that needs free space also to
-// overwrite a file, and what to do about it. For all others it returns "". If the directory is
-// missing, it is about where it would be made.
+// CopiesOnWrite returns the name of dir's file system and advice for the operator if it is
+// copy-on-write, so that even an overwrite needs free space. Otherwise it returns "". If dir does
+// not exist, it checks the nearest existing parent.
 func CopiesOnWrite(dir string) (fileSystem, remedy string) {
 	const keep = "keep some room free there, or take ext4 or XFS"
 	var st unix.Statfs_t

@@ -17,13 +17,13 @@
 // The life of a port: open it, list it in LoopConfig.Ports, use it only in that loop's task, close
 // it after Run has returned.
 //
-// The life of a loop: NewLoop, Run on a goroutine of its own, Stop. Inspect is how other goroutines
-// reach what the loop owns, the ports included. After a cycle without work the idle strategy spins,
-// yields, backs off or blocks.
+// The life of a loop: NewLoop, Run on a goroutine of its own, Stop. Other goroutines access the
+// loop's state, including its ports, through Inspect. After a cycle without work the idle strategy
+// spins, yields, backs off or blocks.
 //
 // A port sends and receives packets as a NIC does. Packets may be lost, and some links reorder or
-// double them: a port never acknowledges, repeats or fragments. Link headers belong to the port; a
-// task sees payloads, and its peers as small numbers. On the hot path a port never blocks,
-// allocates or logs: what goes wrong is counted (Counters). Every port passes the conformance suite
-// in package porttest, and so should one of your own.
+// duplicate them: a port never acknowledges, retransmits or fragments. Link headers belong to the
+// port; a task sees payloads, and its peers as small numbers. On the hot path a port never blocks,
+// allocates or logs: it counts errors (Counters). Every port passes the conformance suite in
+// package porttest, and so should one of your own.
 package dataplane

@@ -10,45 +10,44 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fifo runs a loop's thread under SCHED_FIFO and makes sure that it does not take the machine.
+// fifo runs a loop's thread under SCHED_FIFO and keeps it from starving the rest of the machine.
 //
-// The kernel runs a SCHED_FIFO thread before every thread that is not real-time (sched(7)). A loop
-// that spins keeps its core from all of them, and loops that spin on every core leave nothing of
-// the machine. Three safeguards:
+// The kernel runs a SCHED_FIFO thread ahead of all non-real-time threads (sched(7)). A spinning
+// loop starves them on its core, and a loop on every core locks up the machine. There are three
+// safeguards:
 //
-//   - checkFIFO refuses a loop without a core, a process without another core, and a core of which
-//     the kernel keeps nothing for others (Reserve).
-//   - A watchdog, a thread of the usual policy on the same core, notes when it last ran. The loop
-//     reads that note every millisecond. Once it is older than the bound, the loop leaves
-//     SCHED_FIFO for good. The loop checks, not a third thread, because only the loop is sure to
-//     run.
-//   - A task that hangs within a cycle checks nothing. The kernel still gives others a part of the
-//     core, usually 5 % of each second. In that time the watchdog runs, sees that the loop has not
-//     checked for longer than the bound, and takes SCHED_FIFO away from it.
+//   - checkFIFO rejects an unpinned loop, a process with only one core, and a core on which the
+//     kernel reserves no time for normal threads (Reserve).
+//   - A SCHED_NORMAL watchdog thread on the same core records when it last ran. The loop checks
+//     that timestamp every millisecond, and leaves SCHED_FIFO permanently once it is older than
+//     boundNs. The loop does the check because no other thread is sure to run.
+//   - A task that hangs inside a cycle never reaches that check. The kernel still gives normal
+//     threads a share of the core, usually 5 % of each second. The watchdog then runs, sees that
+//     the loop has not checked for boundNs, and demotes it.
 type fifo struct {
 	boundNs     int64
 	napNs       int64        // the longest sleep of the loop, which is not a hang
 	watchdogRan atomic.Int64 // on the loop's clock
 	checked     atomic.Int64 // when the loop last called check; only the loop writes it
-	thread      int          // the loop's
+	thread      int          // the loop's thread ID
 	setPolicy   func(thread int, realTime bool) error
 	stop        chan struct{}
 	watchdog    sync.WaitGroup
 
-	held      atomic.Bool // whoever clears it must restore the usual policy
+	held      atomic.Bool // whoever clears it must restore SCHED_NORMAL
 	givenBack atomic.Uint64
 }
 
 const (
 	fifoPriority = 1             // the lowest: every real-time thread of the kernel goes first
-	fifoBoundNs  = 3_000_000_000 // the default; the kernel lets others in once a second
+	fifoBoundNs  = 3_000_000_000 // default; the kernel runs normal threads once a second
 
 	// The watchdog runs this often, or fifoNotes times within a shorter bound.
 	fifoNoteNs = 20_000_000
 	fifoNotes  = 20
 )
 
-// checkFIFO returns why a loop may not run under SCHED_FIFO, if it asks for that.
+// checkFIFO returns an error if cfg requests SCHED_FIFO and that is unsafe.
 func checkFIFO(cfg *LoopConfig, allowed []int, root string) error {
 	if !cfg.FIFO {
 		return nil
@@ -99,7 +98,7 @@ func startFIFO(cfg *LoopConfig) (*fifo, error) {
 
 // watch is the watchdog.
 func (f *fifo) watch(core int, pinned chan<- error) {
-	// Never unlocked: the thread is narrowed to the core, and must end with the goroutine.
+	// Never unlocked: the thread is pinned to the core, and must end with the goroutine.
 	runtime.LockOSThread()
 	pause := unix.NsecToTimespec(max(min(f.boundNs/fifoNotes, fifoNoteNs), 1_000_000))
 	hangNs := f.boundNs + f.napNs
@@ -119,13 +118,13 @@ func (f *fifo) watch(core int, pinned chan<- error) {
 		if now-f.checked.Load() > hangNs {
 			f.giveBack()
 		}
-		_ = unix.Nanosleep(&pause, nil) // a signal only makes the next note earlier
+		_ = unix.Nanosleep(&pause, nil) // an early wake-up by a signal is harmless
 	}
 }
 
 // check leaves SCHED_FIFO if the watchdog has not run for longer than the bound. The loop calls it
-// between two cycles. If the loop itself did not run either, because it slept or the host took the
-// machine, the bound begins anew.
+// between two cycles. If the loop itself did not run either, because it slept or the VM was paused,
+// the timeout restarts.
 func (f *fifo) check(now int64) {
 	away := now-f.checked.Load() > f.boundNs/2
 	f.checked.Store(now)
@@ -137,31 +136,31 @@ func (f *fifo) check(now int64) {
 	}
 }
 
-// giveBack leaves SCHED_FIFO because others did not get the core, and counts that.
+// giveBack leaves SCHED_FIFO because other threads starved, and counts the event.
 func (f *fifo) giveBack() {
 	if f.release() {
 		f.givenBack.Add(1)
 	}
 }
 
-// release restores the usual policy and reports whether SCHED_FIFO was still held.
+// release restores SCHED_NORMAL and reports whether SCHED_FIFO was still held.
 func (f *fifo) release() bool {
 	if !f.held.CompareAndSwap(true, false) {
 		return false
 	}
-	_ = f.setPolicy(f.thread, false) // the usual policy is refused to nobody
+	_ = f.setPolicy(f.thread, false) // needs no privilege
 	return true
 }
 
-// end restores the usual policy and ends the watchdog.
+// end restores SCHED_NORMAL and stops the watchdog.
 func (f *fifo) end() {
 	f.release()
 	close(f.stop)
 	f.watchdog.Wait()
 }
 
-// setPolicy puts a thread of this process under SCHED_FIFO or back under the usual policy. Threads
-// that it starts get the usual one in any case.
+// setPolicy switches a thread of this process to SCHED_FIFO or SCHED_NORMAL. Its child threads
+// always get SCHED_NORMAL.
 func setPolicy(thread int, realTime bool) error {
 	nice, err := readNice(thread) // SchedSetAttr sets the nice value too: keep it
 	if err != nil {

@@ -9,11 +9,11 @@ import (
 const (
 	gcPercent = 400 // collect when there is four times as much garbage as live memory
 
-	// GarbageRoom is how much garbage there may be if it is collected as late as possible.
+	// GarbageRoom is the heap headroom, in bytes, that CollectLate(true) allows for garbage.
 	GarbageRoom = 1 << 30
 )
 
-// CollectLate sets the garbage collector of a process that has allocated all its memory. Loops
+// CollectLate tunes the garbage collector of a process that has allocated all its memory. Loops
 // allocate nothing from then on, and the other goroutines little. If latest is true, garbage is
 // collected only when it fills GarbageRoom.
 func CollectLate(latest bool) {

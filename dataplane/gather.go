@@ -1,16 +1,17 @@
 package dataplane
 
-// Gatherer is a Port that can send a frame from two places: its cell, and a tail that lies
-// elsewhere. The same tail may be in any number of frames, and the port copies none of them.
+// Gatherer is a Port with scatter-gather transmit. A frame consists of its own buffer and a tail,
+// an external buffer that any number of frames may share. The port does not copy tails.
 type Gatherer interface {
-	// Gather allows tails. Call it once, before the first Attach.
+	// Gather enables tails. Call it once, before the first Attach.
 	//
-	// Tails must lie in memory, which is the caller's until Close; nil: they may lie anywhere. A
-	// tail shorter than minTail costs more than a copy. With minTail 0 the port takes no tails.
+	// Tails must lie within the returned memory, which the caller owns until Close. If memory is
+	// nil they may lie anywhere. Below minTail bytes, copying is cheaper than a tail. A minTail of
+	// 0 means that the port does not support tails.
 	//
 	// The port calls done exactly once for each Attach, when nothing reads that tail any more: the
-	// frame was sent, dropped or freed. Until then the tail must not change. done runs within any
-	// method of the port but Close, and must call none.
+	// frame was sent, dropped or freed. Until then the tail must not change. Any port method except
+	// Close may call done, which must not call back into the port.
 	Gather(done func(tail []byte)) (memory []byte, minTail int)
 
 	// Attach makes tail follow f.Data on the wire. The caller owns f, which is from Alloc and has

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// inspectBound is how long Inspect waits for a loop that does not answer.
+// inspectBound is the timeout of Inspect.
 const inspectBound = 2 * time.Second
 
 // inspection is a function for the loop to run. Whoever sets taken first decides: the loop runs it,
@@ -50,7 +50,7 @@ func (l *Loop) Inspect(fn func()) error {
 	}
 }
 
-// withdraw takes a request back and returns the cause, unless the loop has begun to run it.
+// withdraw cancels a request and returns the cause, unless the loop has begun to run it.
 func (l *Loop) withdraw(request *inspection, cause error) error {
 	if !request.taken.CompareAndSwap(false, true) {
 		<-request.done

@@ -2,31 +2,31 @@ package dataplane
 
 import "runtime/metrics"
 
-// LoopStats are what a loop counted since Run began.
+// LoopStats are a loop's counters since Run began.
 type LoopStats struct {
 	Cycles     uint64
 	BusyCycles uint64 // cycles that found work
-	Work       uint64 // sum of what the cycles returned
-	Yields     uint64 // times that the idle strategy offered the core to other threads
-	Naps       uint64 // times that it slept
+	Work       uint64 // sum of the cycles' work counts
+	Yields     uint64 // yields by the idle strategy
+	Naps       uint64 // sleeps
 
 	LongestGapNs int64 // longest time between two cycles, sleeps and inspections left out
-	Away         Away  // gaps of at least 100 µs
+	Away         Away  // stalls of at least 100 µs
 
-	Inspections uint64 // before this one
-	InspectedNs int64  // for which they held the loop
+	Inspections uint64 // completed Inspect calls
+	InspectedNs int64  // total time spent in them
 
 	// While a loop parks, each sleep counts as a voluntary switch, and each gap as Away.Others.
-	VoluntarySwitches   uint64 // of the loop's thread: it waited for something
-	InvoluntarySwitches uint64 // of the loop's thread: the kernel gave its core to another
+	VoluntarySwitches   uint64 // context switches because the loop's thread blocked
+	InvoluntarySwitches uint64 // context switches because it was preempted
 	GCCycles            uint64 // of the whole process
 
 	Nice          int    // of the loop's thread
 	FIFO          bool   // the loop's thread runs under SCHED_FIFO
-	FIFOGivenBack uint64 // times that it left SCHED_FIFO because nothing else got its core
+	FIFOGivenBack uint64 // times that it left SCHED_FIFO because other threads starved
 }
 
-// Stats returns the loop's counts: its last ones if it has ended, else by Inspect.
+// Stats returns the loop's counters through Inspect, or their final values if the loop has ended.
 func (l *Loop) Stats() (LoopStats, error) {
 	var stats LoopStats
 	err := l.Inspect(func() { stats = l.readStats() })

@@ -14,14 +14,14 @@ import (
 // 4 KiB.
 const hugePage = 2 << 20
 
-// PopulateMemory makes the kernel put pages under all memory that this process has allocated
-// (madvise(2), MADV_POPULATE_WRITE), huge ones where it can (MADV_HUGEPAGE). Call it once
-// everything is allocated, before it is used. Otherwise each page is made and cleared at its first
-// use, while a frame waits for it.
+// PopulateMemory prefaults all memory that this process has allocated (madvise(2),
+// MADV_POPULATE_WRITE), with huge pages where possible (MADV_HUGEPAGE). Call it once everything is
+// allocated, before it is used. Otherwise the first use of each page causes a page fault on the hot
+// path.
 //
-// It takes some tens of milliseconds, and all allocated memory becomes resident. A kernel that does
-// not know the calls changes nothing, and that is not an error. After an error, the pages that were
-// had stay.
+// It takes some tens of milliseconds, and all allocated memory becomes resident. On a kernel
+// without these calls it does nothing and returns nil. After an error, pages already populated stay
+// resident.
 func PopulateMemory() error {
 	f, err := os.Open("/proc/self/maps")
 	if err != nil {
@@ -48,7 +48,7 @@ func PopulateMemory() error {
 	return nil
 }
 
-// span is memory from one address up to another.
+// span is the address range [from, to).
 type span struct{ from, to uintptr }
 
 // anonymousMemory parses proc_pid_maps(5) and returns the whole huge pages within private, writable
@@ -72,7 +72,7 @@ func anonymousMemory(maps io.Reader) (list []span) {
 }
 
 // LockMemory keeps all pages of this process in memory, present and future ones (mlockall(2)), so
-// that none is written out under pressure. Call it after PopulateMemory.
+// that none is swapped out under pressure. Call it after PopulateMemory.
 //
 // It fails early if the process may not lock without limit: with a limit, the mmap that goes beyond
 // it would end the process later.

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// UsualNice is the nice value for a process whose poll loops share their cores. A busy thread of
-// nice 0 beside such a loop gets a tenth of the core.
+// UsualNice is the default nice value for a process whose poll loops share their cores. A busy
+// thread of nice 0 beside such a loop gets a tenth of the core.
 const UsualNice = -10
 
-// SetNice gives all threads of this process one nice value, and with them all threads and processes
-// that they start. If it fails, the process runs on as it was.
+// SetNice sets the nice value of all threads of this process. New threads and child processes
+// inherit it. On failure the process keeps its priority.
 //
 // With autogroups (sched_autogroup_enabled) a nice value counts only within its session. The
 // session's own value is left alone: at -10 there, threads of other sessions got no time at all on

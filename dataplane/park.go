@@ -9,27 +9,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A loop is calm while fewer than calmCycles cycles in calmNs have work.
+// A loop counts as idle while fewer than idleCycles cycles in idleWindowNs have work.
 const (
 	calmNs     = 100_000_000
 	calmCycles = 64
 )
 
-// parking lets a calm loop sleep as goroutines do, in Go's poller. Then the runtime's monitor
-// sleeps too. Beside a hidden sleep it wakes every 10 ms and signals the loop, which is most of an
-// idle replica's time.
+// parking lets an idle loop sleep in Go's netpoller, so that sysmon sleeps too. During a raw ppoll,
+// sysmon wakes every 10 ms and signals the loop, which dominates an idle replica's CPU time.
 //
-// The poller hears of every frame while the descriptors are in the set, so they are there only
-// while the loop is calm. For that time the loop leaves its thread: else the poller would have to
-// wake a second one. The timeout is a timerfd, since each of Go's own timers wakes the monitor.
+// Every frame wakes the netpoller while the descriptors are in the epoll set, so they are
+// registered only while the loop is idle. The loop also unlocks its thread then, or the netpoller
+// would have to wake a second thread. The timeout is a timerfd because Go's timers wake sysmon.
 type parking struct {
 	loop *Loop
 	fds  []unix.PollFd // what the loop sleeps on
 
-	cycles int   // with work,
-	since  int64 // since then
+	cycles int   // cycles with work in the current window
+	since  int64 // start of that window
 
-	set   *os.File // epoll: timer, and fds while the loop is calm
+	set   *os.File // epoll: timer, and fds while the loop is idle
 	setFD int
 	conn  syscall.RawConn
 	timer int
@@ -38,8 +37,8 @@ type parking struct {
 	woken bool
 }
 
-// newParking returns nil if the process has no descriptors left. The methods that a loop calls take
-// nil, and then it never parks.
+// newParking returns nil if the process has no descriptors left. A nil *parking is valid and never
+// parks.
 func newParking(l *Loop, fds []unix.PollFd) *parking {
 	p := &parking{loop: l, fds: fds, event: unix.EpollEvent{Events: unix.EPOLLIN}}
 	var err error
@@ -50,7 +49,7 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 		_ = unix.Close(p.timer)
 		return nil
 	}
-	// NewFile gives the poller only a descriptor that does not block.
+	// NewFile registers only non-blocking descriptors with the netpoller.
 	failed := errors.Join(unix.SetNonblock(p.setFD, true),
 		unix.EpollCtl(p.setFD, unix.EPOLL_CTL_ADD, p.timer, &p.event))
 	p.set = os.NewFile(uintptr(p.setFD), "parking")
@@ -67,10 +66,10 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 	return p
 }
 
-// calm reports whether the loop has left its thread.
+// parked reports whether the loop has unlocked its thread.
 func (p *parking) calm() bool { return !p.loop.thread.held }
 
-// worked follows a cycle with work.
+// worked is called after a cycle with work.
 func (p *parking) worked(now int64) {
 	if p == nil {
 		return
@@ -81,7 +80,7 @@ func (p *parking) worked(now int64) {
 	}
 }
 
-// sleep is idler.sleep for a calm loop. For any other it returns false at once.
+// sleep replaces idler.sleep for an idle loop. For a busy loop it returns false at once.
 func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 	if p == nil {
 		return false
@@ -99,8 +98,8 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 	return p.conn.Read(p.ready) == nil
 }
 
-// begin is called again and again while the loop is calm: a port that opens anew has another socket
-// under the same number, and the old one has left the set.
+// begin parks the loop. It is repeated while the loop is idle, because a reopened port has a new
+// socket under the same descriptor, which must be added to the epoll set again.
 func (p *parking) begin() {
 	if !p.calm() {
 		p.loop.unpin()
@@ -115,16 +114,16 @@ func (p *parking) begin() {
 	}
 }
 
-// end gives the loop a thread again.
+// end locks the loop to a thread again.
 func (p *parking) end() {
 	if !p.calm() {
 		return
 	}
 	for _, fd := range p.fds {
-		_ = unix.EpollCtl(p.setFD, unix.EPOLL_CTL_DEL, int(fd.Fd), nil) // it may have left
+		_ = unix.EpollCtl(p.setFD, unix.EPOLL_CTL_DEL, int(fd.Fd), nil) // may already be removed
 	}
-	// This thread may be the one that waited in the poller, and for Go's timers. Gosched starts
-	// another one for that. Beside a pinned loop nothing else would.
+	// This thread may have been serving the netpoller and Go's timers. Gosched starts another
+	// thread for that, which would not happen once the loop is pinned.
 	runtime.Gosched()
 	p.loop.thread.take()
 	p.loop.pin()

@@ -7,23 +7,22 @@ import "math/bits"
 //
 // The table uses open addressing, is at most a quarter full, and does not grow.
 type PeerTable struct {
-	keys  []uint64 // 0: an empty place
+	keys  []uint64 // 0: empty slot
 	peers []Peer
 	shift uint // 64 - log2(len(keys))
 }
 
-// NewPeerTable returns a table with room for n peers.
+// NewPeerTable returns a table sized for n peers.
 func NewPeerTable(n int) PeerTable {
 	log := bits.Len(uint(max(4*n, 8) - 1))
 	return PeerTable{keys: make([]uint64, 1<<log), peers: make([]Peer, 1<<log),
 		shift: uint(64 - log)}
 }
 
-// place spreads the keys: it takes the high bits of a product with 2^64 divided by the golden
-// ratio.
+// slot is a Fibonacci hash: the high bits of key times 2^64 divided by the golden ratio.
 func (t *PeerTable) place(key uint64) uint64 { return key * 0x9E3779B97F4A7C15 >> t.shift }
 
-// Add enters a peer, unless its key is there already.
+// Add inserts a peer unless its key is already present.
 func (t *PeerTable) Add(key uint64, peer Peer) {
 	mask := uint64(len(t.keys) - 1)
 	i := t.place(key)

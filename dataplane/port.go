@@ -7,7 +7,7 @@ type Peer uint16
 // NoPeer is the Peer of a frame from Alloc, until the caller sets one.
 const NoPeer Peer = 0xFFFF
 
-// Frame is a view of one cell of a port's memory.
+// Frame is a view of one packet buffer (a cell) in a port's memory.
 //
 // Data is the payload, without link headers. In a received frame it may be longer than what was
 // sent: Ethernet pads short packets. In a frame from Alloc it is empty and has the port's MTU as
@@ -15,7 +15,7 @@ const NoPeer Peer = 0xFFFF
 type Frame struct {
 	Data []byte
 	Peer Peer   // the sender of a received frame, the receiver of one to send
-	Cell uint64 // for the port alone
+	Cell uint64 // buffer handle, private to the port
 }
 
 // Port is one queue of one NIC, or a stand-in for one. It is not safe for concurrent use: one loop
@@ -31,15 +31,17 @@ type Port interface {
 	Alloc(frames []Frame) int
 
 	// TxBurst queues frames from Alloc, in order, and returns how many it took. The port owns
-	// frames[:n] from then on; the caller keeps the rest and must retry or free them.
+	// frames[:n] from then on; the caller keeps the rest and must retry or free them
+	// (backpressure).
 	//
-	// It also takes what cannot be sent, drops it and counts it in TxErrors: a frame without a
-	// payload, with one that is too long or begins elsewhere, to an unknown peer, or not the
-	// caller's to send.
+	// It also consumes invalid frames, drops them and counts them in TxErrors. A frame is invalid
+	// if its payload is empty, too long or moved, if its peer is unknown, or if the caller does not
+	// hold it from Alloc.
 	TxBurst(frames []Frame) int
 
-	// Flush makes the driver send what is queued, with at most one system call. What the driver has
-	// no room for stays queued: call Flush once a cycle, also after one that queued nothing.
+	// Flush makes the driver send what is queued, with at most one system call. Frames that the
+	// driver cannot take yet stay queued: call Flush once a cycle, also after one that queued
+	// nothing.
 	Flush()
 
 	// Free gives frames back, received ones and unused ones from Alloc, in any order. It panics on
@@ -49,10 +51,10 @@ type Port interface {
 	// MTU returns the largest payload of a frame, in bytes.
 	MTU() int
 
-	// Info describes the port as it is, not as it was asked for.
+	// Info returns the port's effective settings, which may differ from the requested ones.
 	Info() Info
 
-	// Counters returns the port's counts since it was opened. They are the owning loop's to read;
+	// Counters returns the port's counts since it was opened. Only the owning loop may read them;
 	// other goroutines use Loop.Inspect.
 	Counters() *Counters
 
@@ -60,9 +62,9 @@ type Port interface {
 	// same while the port is open.
 	FD() int
 
-	// Arm prepares for a sleep on FD and reports whether the caller may sleep: not while one is
-	// queued that only Flush can send, nor while a packet is waiting to be received, unless FD is
-	// readable then. FD becomes readable when the next packet arrives.
+	// Arm prepares for a sleep on FD and reports whether the caller may sleep. It returns false if
+	// a queued packet still needs a Flush, or if a received packet is waiting and FD is not
+	// readable. FD becomes readable when the next packet arrives.
 	Arm() bool
 
 	// Close releases the queue and the memory. The port and its frames must not be used afterwards,
@@ -78,11 +80,11 @@ type Info struct {
 	Interface string // name of the interface or of the shared ring
 	Queue     int    // of the interface
 	Cell      int    // AF_XDP: bytes of a UMEM cell, which the kernel calls a chunk
-	Pages     string // AF_XDP: what the UMEM lies in, "huge" (2 MiB) or "ordinary" pages
+	Pages     string // AF_XDP: the UMEM's backing, "huge" (2 MiB) or "ordinary" pages
 	Node      string // AF_XDP: NUMA node of the UMEM, "several", or "" if the kernel does not say
-	BusyPoll  string // AF_XDP: "off", "prefer", or "stalled" or "without effect": given up
-	Note      string // for people: why the port is not what was asked for
-	Stranger  string // address of the last packet that RxStrangers counted; "": there was none
+	BusyPoll  string // AF_XDP: "off" or "prefer"; after a fallback, "stalled" or "without effect"
+	Note      string // human-readable reason why the settings differ from the request
+	Stranger  string // address of the last unknown sender (see RxStrangers), or ""
 }
 
 // Counters count what a port did. Only the owning loop writes them.
@@ -90,15 +92,15 @@ type Counters struct {
 	RxFrames    uint64 // frames handed to the caller
 	RxBytes     uint64 // their payload
 	RxBursts    uint64 // RxBurst calls that returned frames
-	RxStrangers uint64 // dropped: the sender is not in the table of peers
+	RxStrangers uint64 // dropped: unknown sender
 	RxMalformed uint64 // dropped: wrong link headers or length
-	RxDropped   uint64 // lost before the port saw them (ring or buffer full), if the driver tells
+	RxDropped   uint64 // lost before the port saw them (ring or buffer full), if reported
 	TxFrames    uint64 // frames queued
 	TxBytes     uint64 // their payload
-	TxFull      uint64 // frames that TxBurst did not take, for lack of room
+	TxFull      uint64 // frames that TxBurst refused because the queue was full
 	TxErrors    uint64 // frames taken and dropped: see TxBurst, or refused by the kernel
-	TxStalls    uint64 // AF_XDP: times that no packet was completed for long (see Info.Note)
-	AllocFailed uint64 // frames that Alloc did not have
+	TxStalls    uint64 // AF_XDP: TX completion timeouts (see Info.Note)
+	AllocFailed uint64 // frames that Alloc could not supply
 	RxSyscalls  uint64 // system calls to receive, to refill or to prepare a sleep
 	TxSyscalls  uint64 // system calls to send (kicks)
 	Unsteered   uint64 // AF_XDP: packets for us on queues without a socket, of the whole interface

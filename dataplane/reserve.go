@@ -9,23 +9,23 @@ import (
 	"strings"
 )
 
-// Reserve is the part of a core that the kernel keeps for usual threads, however long a real-time
-// thread wants to run there. It has one of three sources:
+// Reserve is the share of a core that the kernel guarantees to normal threads when a real-time
+// thread is runnable there. One of three mechanisms provides it:
 //
-//   - Linux 6.12 and later have a fair server on each core: usual threads that wait get 50 ms of
+//   - Linux 6.12 and later have a fair server on each core: runnable normal threads get 50 ms of
 //     each second. Its settings are in debugfs, which only root can read, and not on every kernel.
 //     There, sched_rt_runtime_us only limits which real-time threads are admitted, and says nothing
 //     about what others get.
-//   - Earlier kernels stop real-time threads after sched_rt_runtime_us of each period.
+//   - Earlier kernels throttle real-time threads after sched_rt_runtime_us of each period.
 //   - A kernel with CONFIG_RT_GROUP_SCHED does so for each control group
 //     (Documentation/scheduler/sched-rt-group.rst).
 type Reserve struct {
 	Percent float64 // of the core; 0: none
-	By      string  // what keeps it; with none, what would
-	Mend    string  // with none: a command that changes that
+	By      string  // the mechanism that provides it, or why there is none
+	Mend    string  // the fix, as a shell command, if Percent is 0
 }
 
-// String returns the reserve as a sentence without its end.
+// String describes the reserve in a sentence without a final period.
 func (r Reserve) String() string {
 	if r.Percent == 0 {
 		return "the kernel keeps nothing for other threads (" + r.By + ")"
@@ -38,15 +38,15 @@ const (
 	fairServerDir    = "/sys/kernel/debug/sched/fair_server"
 	throttleShare    = "/proc/sys/kernel/sched_rt_runtime_us" // µs of each period; -1: all
 	throttlePeriod   = "/proc/sys/kernel/sched_rt_period_us"
-	groupDir         = "/sys/fs/cgroup/cpu" // of version 1: version 2 has no shares for real-time
+	groupDir         = "/sys/fs/cgroup/cpu" // cgroup v1; v2 has no real-time shares
 	groupShare       = "cpu.rt_runtime_us"  // µs of each period; 0: no real-time threads
 )
 
-// ReserveOf returns what the kernel keeps of a core. Its files are below root, usually "/".
+// ReserveOf returns the reserve of a core. It reads /proc and /sys under root, usually "/".
 func ReserveOf(root string, core int) Reserve {
 	release, _ := os.ReadFile(filepath.Join(root, "/proc/sys/kernel/osrelease"))
 	r := throttled(root)
-	_, err := os.Stat(filepath.Join(root, fairServerDir)) // some earlier kernels got it later
+	_, err := os.Stat(filepath.Join(root, fairServerDir)) // some older kernels have a backport
 	if err == nil || len(release) > 0 && !OlderThan(string(release), fairServerKernel) {
 		r = fairServer(root, core)
 	}
@@ -73,8 +73,8 @@ func fairServer(root string, core int) Reserve {
 	return Reserve{Percent: 100 * float64(runtime) / float64(period), By: "fair server"}
 }
 
-// throttled is about kernels without a fair server. Where the files are missing, the kernel's
-// default holds.
+// throttled returns the reserve from real-time throttling, for kernels without a fair server. It
+// assumes the kernel's defaults if the files are missing.
 func throttled(root string) Reserve {
 	const by = "sched_rt_runtime_us"
 	share, knowsShare := readNumber(filepath.Join(root, throttleShare))
@@ -92,8 +92,8 @@ func throttled(root string) Reserve {
 	return Reserve{Percent: 100 * (1 - float64(share)/float64(period)), By: by}
 }
 
-// groupThrottled returns what the control group of this process leaves to others. A negative
-// sched_rt_runtime_us switches groups' shares off, too.
+// groupThrottled returns the reserve from this process's cgroup. A negative sched_rt_runtime_us
+// disables cgroup throttling too.
 func groupThrottled(root string) Reserve {
 	if all, ok := readNumber(filepath.Join(root, throttleShare)); ok && all < 0 {
 		return Reserve{}
@@ -119,7 +119,7 @@ func groupOf(root string) (dir string) {
 	return groupDir
 }
 
-// whyNoRealTime returns what may have refused SCHED_FIFO, and what to do.
+// whyNoRealTime returns advice for a failure to set SCHED_FIFO.
 func whyNoRealTime(root string) string {
 	dir := groupOf(root)
 	if share, ok := readNumber(filepath.Join(root, dir, groupShare)); ok && share == 0 {

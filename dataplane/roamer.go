@@ -26,9 +26,9 @@ func (a Addr) String() string {
 // Roamer is a Port whose peers may change their addresses. Its methods are for the loop that owns
 // the port, and do not allocate.
 type Roamer interface {
-	// AcceptUnknown makes RxBurst hand out frames from addresses that no peer has, instead of
-	// counting them in RxStrangers. It returns the Peer that those frames have. Frames to that Peer
-	// go to the address that SetPeerAddr gave it last.
+	// AcceptUnknown makes RxBurst return frames from unknown addresses, instead of counting them in
+	// RxStrangers. It returns the Peer that those frames have. Frames to that Peer go to the
+	// address that SetPeerAddr gave it last.
 	AcceptUnknown() Peer
 
 	// Source returns the address from which a received frame came.

@@ -9,23 +9,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownThread is the thread of a loop, while it has one.
+// ownThread is the OS thread that a loop is locked to, unless it is parked.
 type ownThread struct {
 	held  bool
 	gaps  gapTracker
-	slack int // of its timers before take, in ns
+	slack int // timer slack before take, in ns
 
 	sliceNs uint64         // the time slice to ask for; while held, the former one; 0: none
 	attr    unix.SchedAttr // here, so that take allocates nothing
 }
 
 // shortSliceNs is the shortest time slice that Linux grants. From 6.12 on, a thread that wakes up
-// takes the core from one with a longer slice, and gets no larger share of it. That needs no
-// privilege. Older kernels ignore it.
+// preempts one with a longer slice, without getting a larger CPU share. That needs no privilege.
+// Older kernels ignore it.
 const shortSliceNs = 100_000
 
-// take locks the calling goroutine to its thread. It turns timer slack off, which would delay
-// every deadline of a sleeping loop by up to 50 µs: paced frames, retries, an open loop's values.
+// take locks the calling goroutine to its thread. It turns timer slack off, which would delay every
+// deadline of a sleeping loop by up to 50 µs: paced frames, retries, open-loop load.
 func (t *ownThread) take() {
 	runtime.LockOSThread()
 	t.held, t.slack = true, swapTimerSlack(1)
@@ -54,7 +54,7 @@ func (t *ownThread) swapSlice() {
 }
 
 // pinThread pins the calling thread, which must be locked to its goroutine, to one core. restore
-// gives it its former cores back.
+// resets its affinity.
 func pinThread(core int) (restore func(), err error) {
 	if core == NoCore {
 		return func() {}, nil
@@ -74,7 +74,7 @@ func pinThread(core int) (restore func(), err error) {
 }
 
 // procsHeld counts the goroutines that keep a P of the Go runtime: loops, and others that called
-// HoldProc. procsMu orders those that start.
+// HoldProc. procsMu serializes HoldProc.
 var (
 	procsMu   sync.Mutex
 	procsHeld atomic.Int32
@@ -84,8 +84,8 @@ var (
 // Without that one, other goroutines and the garbage collector would never run beside loops that
 // spin. More Ps than cores do no harm: the kernel divides the cores.
 //
-// Every loop calls it. So does a goroutine that waits for a disk again and again: without a P of
-// its own it would continue only once the runtime has taken one from somebody, up to 10 ms later.
+// Every loop calls it. So does a goroutine that often blocks on disk I/O: without a P of its own it
+// would continue only once the runtime has retaken one, up to 10 ms later.
 func HoldProc() {
 	procsMu.Lock()
 	defer procsMu.Unlock()
@@ -100,9 +100,8 @@ func ReleaseProc() { procsHeld.Add(-1) }
 // spareProc reports whether a P is left for other goroutines.
 func spareProc() bool { return runtime.GOMAXPROCS(0) > int(procsHeld.Load()) }
 
-// swapTimerSlack sets by how many nanoseconds the kernel may lengthen the calling thread's sleeps,
-// and returns the former number. 0 stands for the default of 50 µs, which also stays if the kernel
-// refuses.
+// swapTimerSlack sets the calling thread's timer slack in nanoseconds and returns the previous
+// value. 0 means the default of 50 µs, which also applies if the call fails.
 func swapTimerSlack(ns int) (former int) {
 	former, _ = unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(ns), 0, 0, 0)

@@ -28,8 +28,7 @@ func procPin() int
 //go:linkname procUnpin runtime.procUnpin
 func procUnpin()
 
-// pinnedSafepoint lets the runtime in for a moment and, unless the core is contended, offers the
-// core to other threads.
+// pinnedSafepoint passes a GC safepoint and, unless the core is contended, yields.
 //
 // It is sound because it enters a system call: there the runtime hands over the P if a
 // stop-the-world waits, and the garbage collector may scan this stack. Neither this function nor
@@ -47,15 +46,15 @@ func pinnedSafepoint(contended bool) {
 	procPin()
 }
 
-// hiddenPoll is ppoll(2) without the runtime's knowledge: see idler.sleep.
+// hiddenPoll is ppoll(2) as a raw system call: see idler.sleep.
 func hiddenPoll(fds []unix.PollFd, timeout *unix.Timespec) {
 	_, _, _ = syscall.RawSyscall6(unix.SYS_PPOLL,
 		uintptr(unsafe.Pointer(unsafe.SliceData(fds))), uintptr(len(fds)),
 		uintptr(unsafe.Pointer(timeout)), 0, 0, 0)
 }
 
-// setTimer makes a timerfd readable after a time, and not before. Like hasEvent it does not wait,
-// and a call that the runtime knows of would wake its monitor. The kernel keeps neither pointer.
+// setTimer arms a timerfd and clears any earlier expiry. Like hasEvent it never blocks, and uses a
+// raw system call to avoid waking sysmon. The kernel retains neither pointer.
 func setTimer(timer int, after *unix.Timespec) {
 	spec := unix.ItimerSpec{Value: *after}
 	_, _, _ = syscall.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(timer), 0,

@@ -2,10 +2,9 @@ package afxdp
 
 import "golang.org/x/sys/unix"
 
-// With unaligned chunks the kernel writes each part of a packet rxHeadroom behind any address of
-// the fill ring. If these addresses ascend by adjacentStep, each part begins where the one before
-// ends, and a long packet lies in one piece. Parts that do not, as behind the last cell, are
-// copied (long.go).
+// With unaligned chunks the fill ring may hold any address, and the kernel writes each fragment of
+// a multi-buffer packet rxHeadroom bytes past it. If the addresses ascend by adjacentStep, the
+// fragments are contiguous. Those that are not, as at the wrap-around, are copied (long.go).
 //
 // This is for copy mode only. The headroom of a cell is the end of the one before, and drivers in
 // zero-copy mode may write there. The kernel also refuses them an address whose chunk crosses pages
@@ -15,8 +14,8 @@ const adjacentStep = LargeCell - rxHeadroom
 // refillAdjacent puts up to n free cells into the fill ring, in ascending order, and returns how
 // many. It stops at a cell that is not free, unless the kernel runs short of cells.
 //
-// Skipping a cell of the caller's leaves a gap for one round. Skipping the kernel's changes the
-// order, which recovers only if those are fewer than half of the cells.
+// Skipping a cell that the caller holds leaves a gap for one round. Skipping cells that the kernel
+// holds changes the order, which recovers only if they are fewer than half of all cells.
 func (p *Port) refillAdjacent(n int) (put int) {
 	c := &p.cells
 	skipAll := c.filled < c.fillTarget/3
@@ -56,9 +55,9 @@ func (c *cells) receivedIn(addr uint64) uint32 {
 	return uint32(addr >> (c.shift & 63))
 }
 
-// join takes a part of a long packet. With the last part it returns the descriptor of the whole
-// packet and its first cell, else an empty descriptor. It leaves the parts where they are for as
-// long as each follows the one before.
+// join reassembles a multi-buffer packet, one fragment per call. After the last fragment it returns
+// the packet's descriptor and first cell, otherwise an empty descriptor. It copies nothing while
+// the fragments are contiguous.
 func (p *Port) join(d descriptor) (whole descriptor, cell uint32) {
 	g := &p.gathered
 	if g.parts == 0 && p.cells.adjacent {

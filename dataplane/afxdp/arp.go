@@ -47,7 +47,7 @@ func (t *arpTable) nextHop(ip netip.Addr) (netip.Addr, error) {
 	if t.entries[ip].State == netlink.NUD_PERMANENT {
 		return ip, nil
 	}
-	// Rules may choose a table by the source, but the kernel refuses one that it does not have.
+	// Policy routing may depend on the source address, but the kernel rejects a non-local one.
 	hop, err := t.route(ip, t.local)
 	if err != nil {
 		hop, err = t.route(ip, netip.Addr{})

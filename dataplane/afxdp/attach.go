@@ -14,7 +14,7 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// usualMTU works with native XDP on every driver. Some take more, such as veth 3,506.
+// standardMTU works with native XDP on every driver. Some allow more, such as 3,506 on veth.
 const usualMTU = 1500
 
 // attachSteering creates maps and program and attaches the program.
@@ -49,8 +49,8 @@ func (s *steering) load(fragments bool) (*ebpf.Program, error) {
 }
 
 // attachNative attaches the program to the driver. If the driver refuses it, perhaps for the MTU,
-// attachNative tries one that takes packets in several buffers. Either program serves all processes
-// on the interface: the kernel allows no larger MTU while the first one is attached.
+// attachNative tries a multi-buffer program. Either program serves all processes on the interface:
+// the kernel allows no larger MTU while the first one is attached.
 func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, error) {
 	l, refused := link.AttachXDP(options)
 	if refused == nil || isTaken(refused) || n.long || n.mtu <= usualMTU {
@@ -68,7 +68,7 @@ func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, err
 	return l, nil
 }
 
-// attach attaches the program in the driver if that is of use, else in generic mode.
+// attach attaches the program in native mode if that works with AF_XDP, else in generic mode.
 func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 	options := link.XDPOptions{Program: prog, Interface: n.index, Flags: link.XDPDriverMode}
 	if below := netdev.RunsBelow(n.driver); below != "" {
@@ -102,8 +102,8 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 // isTaken reports whether err says that the interface has a program already.
 func isTaken(err error) bool { return errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EEXIST) }
 
-// upperWithProgram returns an interface that stands on this one, such as a VLAN or a bond, and has
-// an XDP program, or "".
+// upperWithProgram returns the name of an upper device, such as a VLAN or a bond, that has an XDP
+// program, or "".
 func (n *nic) upperWithProgram() string {
 	own, err := netlink.LinkByIndex(n.index)
 	if err != nil {
@@ -113,7 +113,7 @@ func (n *nic) upperWithProgram() string {
 	for _, l := range links {
 		a := l.Attrs()
 		stands := a.Index == own.Attrs().MasterIndex ||
-			a.ParentIndex == n.index && l.Type() != "veth" // whose parent is its other end
+			a.ParentIndex == n.index && l.Type() != "veth" // a veth's parent is its peer
 		if stands && a.Xdp != nil && a.Xdp.Attached {
 			return a.Name
 		}
@@ -139,12 +139,12 @@ func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
 	return why
 }
 
-// askWhy tries to attach a native program by netlink. There many drivers say in words why they
-// refuse it, which the kernel does not pass on to who creates a bpf_link.
+// askWhy retries the native attach over netlink to get the driver's error message (extack), which
+// bpf_link creation does not return.
 func (n *nic) askWhy(prog *ebpf.Program, refused error) error {
 	err := setProgram(n.index, prog.FD(),
 		unix.XDP_FLAGS_DRV_MODE|unix.XDP_FLAGS_UPDATE_IF_NOEXIST, none)
-	if err == nil { // the driver has changed its mind: the next role may get a native program
+	if err == nil { // it worked this time, so the next process may get native mode
 		_ = setProgram(n.index, none, unix.XDP_FLAGS_DRV_MODE|unix.XDP_FLAGS_REPLACE, prog.FD())
 	}
 	if !errors.Is(err, refused) {
@@ -156,8 +156,8 @@ func (n *nic) askWhy(prog *ebpf.Program, refused error) error {
 const none = -1 // in place of a program's descriptor
 
 // setProgram attaches a program to an interface by netlink, or detaches it if fd is none. With
-// XDP_FLAGS_REPLACE the kernel does so only if the interface has the expected program. An error has
-// the words of kernel and driver, if they have some.
+// XDP_FLAGS_REPLACE the kernel does so only if the interface has the expected program. An error
+// includes the extack message, if any.
 func setProgram(index, fd int, flags uint32, expected int) error {
 	socket, err := nl.Subscribe(unix.NETLINK_ROUTE)
 	if err != nil {

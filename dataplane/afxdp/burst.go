@@ -26,7 +26,7 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		d := p.rx.at(i)
 		d.Addr = plainAddress(d.Addr)
 		cell := p.cells.receivedIn(d.Addr)
-		if d.Options|p.gathered.parts != 0 { // a part of a long packet
+		if d.Options|p.gathered.parts != 0 { // a fragment of a multi-buffer packet
 			d, cell = p.join(d)
 			if d.Len == 0 {
 				continue
@@ -68,9 +68,8 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// pollEmpty does the work of an RxBurst that found no packet: it takes over new rings if there are
-// any, fills the fill ring and, if the port busy-polls, makes the driver look. It returns how many
-// packets are ready then.
+// pollEmpty runs when RxBurst finds no packet. It switches to new rings if there are any, refills
+// the fill ring and busy-polls the driver if enabled. It returns the number of packets then ready.
 func (p *Port) pollEmpty(limit int) int {
 	if p.linkChanged() {
 		p.takeOver()
@@ -87,7 +86,7 @@ func (p *Port) pollEmpty(limit int) int {
 	return 0
 }
 
-// refill puts cells into the fill ring until the kernel has its share.
+// refill tops up the fill ring until the kernel holds fillTarget cells.
 func (p *Port) refill() {
 	n := p.cells.wanted()
 	if n < p.cells.fillTarget-p.cells.filled && len(p.cells.pool) == n {
@@ -158,7 +157,7 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 	if p.tails.count > 0 {
 		parts = tailParts
 	}
-	last := p.tx.room(len(frames)*parts) - parts // room is left for a frame up to this descriptor
+	last := p.tx.room(len(frames)*parts) - parts // the last descriptor at which a frame fits
 	queued, bytes := 0, uint64(0)
 	shift := p.cells.shift & 63
 	for i := range frames {
@@ -240,7 +239,7 @@ func (p *Port) Flush() {
 // kickSend makes the driver send what is in the TX ring: sendto(2) without a buffer. It never
 // blocks, so a raw system call is safe.
 //
-//   - EBUSY: a packet was dropped, for the receiver is full, and the rest is still in the ring.
+//   - EBUSY: a packet was dropped because the receiver is full, and the rest is still in the ring.
 //   - EAGAIN, ENOBUFS: try again later.
 //   - ENETDOWN, ENXIO: the interface is down or gone. The packets stay in the ring, and no further
 //     kick is made until the interface changes.

@@ -8,7 +8,7 @@ import (
 // States of a cell.
 const (
 	inPool       = iota
-	inKernel     // in the fill ring, the driver or the RX ring; or a packet is gathered in it
+	inKernel     // in the fill ring, the driver or the RX ring; or in reassembly
 	received     // with the caller, from RxBurst
 	receivedPart // the same, and the packet begins in an earlier cell
 	empty        // with the caller, from Alloc
@@ -16,26 +16,26 @@ const (
 	sendingPart  // the same, and the packet goes on in the next cell
 )
 
-// cells tracks every cell of the UMEM.
+// cells tracks the owner of every cell (UMEM chunk).
 type cells struct {
 	pool  []uint32 // free cells, a stack
 	state []uint8
 	shift uint // a cell has 1<<shift bytes; users write &63, which saves the compiler a branch
 
-	long      []uint32 // free long cells, a stack; nil if there are none (long.go)
-	firstLong uint32   // cells from here on belong to long ones
-	parts     int      // descriptors that a packet may take
+	long      []uint32 // stack of free jumbo buffers; nil if unused (long.go)
+	firstLong uint32   // first cell of the jumbo buffers
+	parts     int      // maximum descriptors per packet
 
-	// Adjacent cells go to the fill ring in order (adjacent.go). Of pool only the length counts.
+	// Adjacent cells go to the fill ring in order (adjacent.go). Only len(pool) is used then.
 	adjacent bool
-	next     uint32 // the cell whose turn it is
-	refilled int    // filled, when the kernel last got cells
+	next     uint32 // next cell for the fill ring
+	refilled int    // value of filled after the last refill
 
 	filled   int // cells inKernel
 	incoming int // cells inKernel or received
 	outgoing int // cells empty or sending
 
-	fillTarget  int // cells that the kernel shall have
+	fillTarget  int // target for filled
 	maxIncoming int // the others are reserved for sending
 	maxOutgoing int // the others are reserved for receiving
 }
@@ -72,7 +72,7 @@ func (c *cells) push(cell uint32) {
 		c.long = append(c.long, cell)
 		return
 	}
-	c.pool = append(c.pool, cell) // never allocates: the pool has room for all cells
+	c.pool = append(c.pool, cell) // never allocates: the capacity covers all cells
 }
 
 // drop returns the cells of a received packet to the pool.

@@ -26,9 +26,9 @@ const (
 	LinkUDP4     = "udp4"
 )
 
-// Sizes that Open uses if Config has zero. 4,096 small cells are 8 MiB, the usual limit on locked
-// memory. For a NIC with a long RX ring it takes more cells and a longer fill and RX ring, if all
-// three are zero.
+// Defaults for zero fields of Config. 4,096 small cells are 8 MiB, the usual limit on locked
+// memory. For a NIC with a large RX ring, Open increases Cells, FillRing and RxRing, if all three
+// are zero.
 const (
 	DefaultCells          = 4096
 	DefaultFillRing       = 2048
@@ -36,8 +36,8 @@ const (
 	DefaultRxRing         = 2048
 	DefaultTxRing         = 1024
 
-	// SmallCell and LargeCell are the possible sizes of a UMEM cell, in bytes. A small one is
-	// enough for an MTU of 1,500.
+	// SmallCell and LargeCell are the possible sizes of a cell (UMEM chunk), in bytes. A small one
+	// is enough for an MTU of 1,500.
 	SmallCell = 2048
 	LargeCell = 4096
 
@@ -115,28 +115,29 @@ type Config struct {
 	// an address can only be sent to.
 	Listen []net.HardwareAddr
 
-	// Pins is the bpffs with the pins of our program, PinDir if empty. Those that Pin made for this
-	// process's user are used: Open then needs CAP_NET_RAW only.
+	// Pins is the bpffs mount that holds the pinned XDP program; PinDir if empty. If Pin has pinned
+	// it for this process's user, Open needs only CAP_NET_RAW.
 	Pins string
 
-	// Tell, unless nil, gets a line of text when the interface goes down or away or comes back,
-	// when its MTU becomes too small, when busy polling fails, and when a next hop does not answer
-	// ARP. It is not called on the loop's goroutine, may be called concurrently, and may block.
+	// Tell is an optional log callback. It is called when the interface goes down, disappears or
+	// comes back, when its MTU becomes too small, when busy polling fails, and when a next hop does
+	// not answer ARP. It is not called on the loop's goroutine, may be called concurrently, and may
+	// block.
 	Tell func(line string) `json:"-"`
 
-	// MTU is the largest payload that the port must carry, if one of CellSize is too small for it.
-	// Open then takes large cells, or several for a packet, as far as the kernel has that.
+	// MTU is the largest payload that the port must carry. If that does not fit CellSize, Open uses
+	// large cells or, if the kernel supports them, multi-buffer packets.
 	MTU int
 
-	// TailBytes is how much memory Gather returns, at most 1 GiB. It is added to the UMEM and takes
-	// no reserved hugepages. The port has none, and takes no tails, unless its packets have several
-	// cells (see MTU), the process may lock memory without limit, and a driver in zero-copy mode
-	// takes five buffers for a packet.
+	// TailBytes is the size of the scatter-gather memory that Gather returns, at most 1 GiB. It
+	// extends the UMEM but uses no reserved hugepages. Scatter-gather requires multi-buffer packets
+	// (see MTU), unlimited locked memory and, in zero-copy mode, a driver that accepts five buffers
+	// per packet. Otherwise TailBytes is ignored.
 	TailBytes int
 
-	adjacent bool   // the cells to receive into overlap (adjacent.go)
+	adjacent bool   // RX cells overlap (adjacent.go)
 	memory   []byte // an existing UMEM; nil: Open makes one
-	long     bool   // a packet may have several cells
+	long     bool   // multi-buffer packets are enabled
 
 	Cells          int    // number of UMEM cells; power of two
 	CellSize       int    // SmallCell (if 0; some NICs get large ones: CellFor) or LargeCell
@@ -151,8 +152,8 @@ type Config struct {
 	LinkWait  time.Duration // DefaultLinkWait if 0; negative: do not wait
 }
 
-// withDefaults returns the configuration with defaults in place of zeros, and an error if it is
-// wrong on any machine.
+// withDefaults fills in defaults for zero fields and runs the checks that do not depend on the
+// machine.
 func (c Config) withDefaults() (Config, error) {
 	set := func(field *int, value int) {
 		if *field == 0 {

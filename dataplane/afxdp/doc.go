@@ -9,9 +9,9 @@
 // The kernel detaches the program when the last process that uses it ends, however it ends, unless
 // the program is pinned (pin.go).
 //
-// A port outlives its interface. Its watch (watch.go) reports an interface that goes down or away,
-// and binds the queue again when it is back. The loop takes over the new rings between two bursts
-// (handover.go).
+// A port outlives its interface. A watcher goroutine (watch.go) reports when the interface goes
+// down or disappears, and binds the queue again when it is back. The loop takes over the new rings
+// between two bursts (handover.go).
 //
 // # A frame
 //
@@ -22,14 +22,14 @@
 //	pool ── Alloc ──▶ caller ── TxBurst ──▶ TX ring ──▶ kernel ──▶ completion ring ── reap ──▶ pool
 //
 // The pool is a stack: the cells used last are still in the caches. Both directions share it, and
-// each has a part that the other cannot take (cells.go).
+// each has a reserved share (cells.go).
 //
-// The payload of a packet to send begins at payloadAt in its cell, behind room for the headers. The
-// kernel writes a received packet XDP_PACKET_HEADROOM bytes into its cell.
+// The payload of a packet to send begins at payloadAt in its cell, after headroom for the headers.
+// The kernel writes a received packet XDP_PACKET_HEADROOM bytes into its cell.
 //
-// A port for long packets can send the end of a frame from memory behind the cells (tails.go). In
-// copy mode it receives long packets in one piece (adjacent.go); in zero-copy mode it copies their
-// parts together. layout.go decides both.
+// A multi-buffer port can send the end of a frame from shared memory after the cells
+// (scatter-gather, tails.go). In copy mode it receives a packet's fragments contiguously
+// (adjacent.go); in zero-copy mode it reassembles them by copying. layout.go decides both.
 //
 // # Rings and kicks
 //
@@ -42,12 +42,12 @@
 //
 // # Limits
 //
-//   - A packet has to fit a cell behind the headroom: 1,792 or 3,840 bytes with its headers. With
+//   - A packet has to fit a cell after the headroom: 1,792 or 3,840 bytes with its headers. With
 //     Config.MTU it may have three cells (long.go).
 //   - A NIC that strips VLAN tags hides them from XDP, and one that filters them drops ours. Turn
 //     rx-vlan-offload and rx-vlan-filter off.
 //   - IPv4 packets with options, and fragments, go to the kernel.
-//   - Open looks up the peers' MACs once.
+//   - On a udp4 link the port relies on the kernel to resolve next hops (neighbours.go).
 //   - A socket receives only from its own queue. Our packets on other queues go to the kernel and
 //     are counted (dataplane.Counters.Unsteered). The NIC spreads multicast packets by rules of its
 //     own.

@@ -9,7 +9,7 @@ type fillRing struct {
 	mask uint32
 }
 
-// put adds the cell at an address. There is always room (newCells).
+// put adds the cell at an address. The ring cannot be full (newCells).
 func (r *fillRing) put(addr uint64) {
 	r.addresses[r.next&r.mask] = addr
 	r.next++

@@ -7,24 +7,24 @@ import (
 )
 
 // An interface can go away under a port: its driver is unloaded, the device is unplugged or moved
-// to another network namespace. The kernel then unbinds the socket for good, and the XDP program is
-// gone.
+// to another network namespace. The kernel then unbinds the socket permanently, and the XDP program
+// is gone.
 //
-// The watch (watch.go) notices it and offers the loop rings that nobody serves. Once the loop has
-// taken them, the watch closes what belonged to the old socket. When an interface of that name is
-// back, it opens the queue again and offers the new rings. The loop looks for an offer only when it
-// has received nothing or cannot send, which costs one load.
+// The watcher (watch.go) notices and passes placeholder rings to the loop. Once the loop has
+// switched to them, the watcher releases the old socket. When an interface of that name returns, it
+// reopens the queue and passes the new rings. The loop checks for pending rings only when it has
+// received nothing or cannot send, which costs one load.
 //
 // The UMEM stays: the new socket registers the same memory, so the caller's frames remain valid.
 // The loop takes back the cells that the old socket had. The descriptor keeps its number, for loops
 // that sleep on it.
 
-// handover passes rings from the watch to the loop.
+// handover passes rings from the watcher to the loop.
 type handover struct {
-	changes atomic.Uint32        // of the interface, counted by the watch
-	offered atomic.Pointer[Port] // rings to take; the watch finds the old ones in it afterwards
+	changes atomic.Uint32        // interface changes seen by the watcher
+	offered atomic.Pointer[Port] // new rings; holds the old ones after the swap
 	taken   atomic.Uint32        // value of changes that the loop has handled
-	seen    uint32               // the same, for the loop alone
+	seen    uint32               // the loop's private copy of taken
 }
 
 // linkChanged reports whether the interface has changed since the loop last looked.
@@ -36,8 +36,8 @@ func (p *Port) interfaceAway() bool {
 	return (p.lastKick == unix.ENETDOWN || p.lastKick == unix.ENXIO) && !p.linkChanged()
 }
 
-// takeOver takes the rings that the watch offers, if any, and lets the port kick again. Only the
-// owning loop calls it.
+// takeOver switches to the pending rings, if any, and lets the port kick again. Only the owning
+// loop calls it.
 func (p *Port) takeOver() {
 	h := &p.handover
 	h.seen = h.changes.Load()
@@ -75,8 +75,8 @@ func (p *Port) exchange(q *Port) {
 	p.refill()
 }
 
-// parked returns a port with rings of c's sizes that nobody serves: nothing arrives, and the TX
-// ring is full. It stands in while the interface is away.
+// parked returns a port with placeholder rings of c's sizes, for use while the interface is gone.
+// Its RX ring is always empty and its TX ring always full.
 func parked(c *Config) *Port {
 	size := uint32(c.TxRing)
 	return &Port{listener: -1, socket: socket{

@@ -13,7 +13,7 @@ type Health struct {
 	State    string  `json:"state"`    // LinkUp, LinkDown, LinkNoCarrier, LinkGone or LinkNoProgram
 	ForS     float64 `json:"for_s"`    // seconds since it went up, or ceased to be up
 	Losses   uint64  `json:"losses"`   // times that it ceased to be up
-	AwayS    float64 `json:"away_s"`   // seconds that it was not up, in all
+	AwayS    float64 `json:"away_s"`   // total downtime in seconds
 	Reopened uint64  `json:"reopened"` // times that the port was opened again
 	MTU      int     `json:"mtu"`      // of the interface
 }
@@ -23,7 +23,7 @@ const (
 	LinkUp        = "up"
 	LinkDown      = "down"       // administratively
 	LinkNoCarrier = "no carrier" // the other end of the wire is down
-	LinkGone      = "gone"       // the socket has lost it
+	LinkGone      = "gone"       // removed; the socket is unbound
 	LinkNoProgram = "no program" // our XDP program was detached
 )
 
@@ -43,8 +43,7 @@ func (p *Port) Health() Health {
 	return h
 }
 
-// Trouble returns what is wrong with the interface, a line of text each. It is safe for concurrent
-// use.
+// Trouble returns the interface's health warnings, one per line. It is safe for concurrent use.
 func (p *Port) Trouble() (lines []string) {
 	w := p.watch
 	w.mu.Lock()
@@ -126,7 +125,7 @@ func (w *watch) update(state string, mtu int) {
 	}
 }
 
-// reopened notes and reports that the port is open again.
+// reopened records and logs that the port is open again.
 func (w *watch) reopened(mode string, mtu int) {
 	what := "the interface is back"
 	w.mu.Lock()
@@ -134,7 +133,7 @@ func (w *watch) reopened(mode string, mtu int) {
 		what = "our XDP program is on the interface again"
 	}
 	away := time.Duration(dataplane.Now() - w.since)
-	// Assume that all is well; the next look reports what is not.
+	// Assume a healthy link; the next refresh corrects that.
 	w.health.State, w.health.MTU, w.obstacle.text = LinkUp, max(mtu, w.needs), ""
 	w.health.AwayS += away.Seconds()
 	w.health.Reopened++
@@ -144,8 +143,8 @@ func (w *watch) reopened(mode string, mtu int) {
 		away.Round(time.Millisecond), mode)
 }
 
-// cannotReopen notes why the port cannot be opened again, and reports it once if it lasts. That the
-// interface is still missing was reported before.
+// cannotReopen records why reopening failed, and logs it once if the failure persists. A missing
+// interface has already been logged.
 func (w *watch) cannotReopen(err *Error) {
 	text := ""
 	switch {
@@ -177,7 +176,7 @@ func (w *watch) line(format string, args ...any) string {
 		fmt.Sprintf(format, args...)
 }
 
-// tell reports a line about the port, unless it is closed.
+// tell logs a line through Config.Tell, unless the port is closed.
 func (w *watch) tell(format string, args ...any) {
 	if w.config.Tell != nil && !w.stop.Load() {
 		w.config.Tell(w.line(format, args...))

@@ -14,7 +14,7 @@ import (
 )
 
 // github.com/asavie/xdp allocates the UMEM itself, in ordinary pages. This file binds a socket over
-// memory that we have: hugepages, or the UMEM of a port whose interface was away.
+// existing memory: hugepages, or the UMEM of a port that is being reopened.
 
 // Values of Config.Hugepages. Port.Info says what the port got.
 const (
@@ -41,8 +41,8 @@ func mapHugepages(size int) ([]byte, error) {
 		flags|sizeFlag)
 }
 
-// awaitHugepages takes the hugepages of a UMEM. If c insists on them and enough are reserved, it
-// tries for c.BusyRetry: the kernel gives back those of a closed socket as late as its queue.
+// awaitHugepages maps the hugepages of a UMEM. If c requires them and enough are reserved, it
+// retries for c.BusyRetry: the kernel frees a closed socket's pages asynchronously, like its queue.
 func awaitHugepages(c *Config, take func(size int) ([]byte, error)) ([]byte, error) {
 	size := c.Cells * c.CellSize
 	for start := time.Now(); ; time.Sleep(busyPause) {
@@ -115,8 +115,8 @@ func bind(fd, index int, memory []byte, c *Config, flags uint16) error {
 // hugepagesDir is where the kernel reports hugepages of HugepageSize. Tests replace it.
 var hugepagesDir = fmt.Sprintf("/sys/kernel/mm/hugepages/hugepages-%dkB", HugepageSize>>10)
 
-// reservedHugepages returns how many hugepages are reserved, and how many of them nobody has taken
-// or been promised.
+// reservedHugepages returns how many hugepages are reserved, and how many of them are neither in
+// use nor committed to a mapping.
 func reservedHugepages(dir string) (total, free int, err error) {
 	read := func(name string) int {
 		text, err1 := netdev.ReadText(filepath.Join(dir, name))

@@ -54,7 +54,7 @@ func ProgramOn(index int, pins string) (*Program, error) {
 
 // WaitForLink waits until an interface has its carrier, and reports whether it has. Attaching a
 // program and binding in zero-copy mode make some drivers reset the link, for seconds. report gets
-// a line every two seconds and one at the end, and none if the link was never away.
+// a line every two seconds and one at the end, and none if the link never went down.
 func WaitForLink(index int, timeout time.Duration, report func(line string)) (back bool) {
 	const pause, interval = 10 * time.Millisecond, 2 * time.Second
 	start, last, reset := time.Now(), time.Now(), false

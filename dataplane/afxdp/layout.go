@@ -20,7 +20,7 @@ func (c *Config) layOut(n *nic, flags uint16) uint16 {
 	if c.memory == nil {
 		c.adjacent = c.long && copies
 		c.TailBytes = (c.TailBytes + LargeCell - 1) &^ (LargeCell - 1)
-		// A limit on locked memory is for all ports of a user: tails must not use up another's.
+		// The locked-memory limit is per user, so tails must not use up what other ports need.
 		if !c.long || !gathers || !mayLockAll() {
 			c.TailBytes = 0
 		}

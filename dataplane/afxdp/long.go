@@ -8,26 +8,26 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// A packet that does not fit a cell takes several ("Multi-Buffer Support"). A port whose Config.MTU
-// asks for such packets divides the UMEM in two: cells to receive into, and long cells, which are
-// longParts cells in a row.
+// A packet that does not fit one cell spans several ("Multi-Buffer Support"). If Config.MTU
+// requires that, the port divides the UMEM into RX cells and jumbo buffers. A jumbo buffer ("long
+// cell") is longParts consecutive cells.
 //
-// Frames to send lie in long cells, so their payload is in one piece. A received packet that fits a
-// cell is handed out there, as ever. The parts of a longer one are copied to a long cell, unless
-// they arrive in one piece (adjacent.go).
+// TX frames use jumbo buffers, so their payload is contiguous. A received packet that fits one cell
+// is returned in place. The fragments of a longer one are copied to a jumbo buffer, unless they
+// arrive contiguously (adjacent.go).
 
-// longParts is how many cells a long cell has: enough for the frames that networks call jumbo. The
-// kernel takes 18 parts a packet, and drivers in zero-copy mode fewer.
+// longParts is the number of cells in a jumbo buffer. The kernel allows 18 fragments per packet,
+// and zero-copy drivers fewer.
 const longParts = 3
 
-// LongSince is the first kernel that lets a packet have several cells.
+// LongSince is the first kernel release with multi-buffer AF_XDP.
 const LongSince = "6.6"
 
-// LongRoom returns the largest payload of a port that uses several cells for a packet.
+// LongRoom returns the maximum payload of a multi-buffer port.
 func LongRoom() int { return Room(longParts * LargeCell) }
 
-// LongMTUBy is LargestMTUBy for packets of several cells. segments is how many of them the driver
-// takes for a packet (netdev.XDP).
+// LongMTUBy is LargestMTUBy for multi-buffer packets. segments is the driver's limit on buffers per
+// packet (netdev.XDP).
 func LongMTUBy(step, segments int) int {
 	one := LargestMTUBy(LargeCell, step)
 	if segments < longParts {
@@ -36,8 +36,8 @@ func LongMTUBy(step, segments int) int {
 	return longParts*(one+header.EthernetLen+header.TagLen) - header.EthernetLen - header.TagLen
 }
 
-// divide makes long cells of half of the cells. Each direction has a quarter of them that the other
-// one cannot take.
+// divide turns half of the cells into jumbo buffers, and reserves a quarter of those for each
+// direction.
 func (c *cells) divide() {
 	n := len(c.state)
 	half := n / 2
@@ -53,7 +53,7 @@ func (c *cells) divide() {
 	c.maxIncoming, c.maxOutgoing = len(c.pool)+share, share
 }
 
-// begins returns the first cell of the long cell that a cell belongs to, or the cell itself.
+// begins returns the first cell of the jumbo buffer that a cell belongs to, or the cell itself.
 func (c *cells) begins(cell uint32) uint32 {
 	if cell < c.firstLong {
 		return cell
@@ -61,26 +61,26 @@ func (c *cells) begins(cell uint32) uint32 {
 	return cell - (cell-c.firstLong)%longParts
 }
 
-// mayGather reports whether there is a long cell for a received packet. All other cells are either
+// mayGather reports whether a jumbo buffer is available for reassembly. All other cells are either
 // in the pool or incoming.
 func (c *cells) mayGather() bool {
 	return len(c.long) > 0 && c.incoming+len(c.pool) < c.maxIncoming
 }
 
-// gathered is a long packet of which some parts have arrived.
+// gathered is the reassembly state of a multi-buffer packet.
 type gathered struct {
 	parts  uint32
 	cell   uint32 // where they are copied to
 	length int    // of the packet so far
-	lost   bool   // there was no long cell
+	lost   bool   // no jumbo buffer was free
 
-	inPlace bool   // nothing was copied: the parts lie in a row from cell on
+	inPlace bool   // nothing was copied: the parts are contiguous from cell on
 	start   uint64 // their address
 }
 
-// gather copies a part of a packet to a long cell and returns its cell to the pool. With the last
-// part it returns the descriptor of the whole packet, else an empty one. It drops and counts a
-// packet that is too long, or for which the caller has left no long cell.
+// gather copies a fragment to a jumbo buffer and frees its cell. After the last fragment it returns
+// the packet's descriptor, otherwise an empty one. It drops and counts the packet if it is too long
+// or no jumbo buffer is free.
 func (p *Port) gather(d descriptor) (whole descriptor) {
 	g := &p.gathered
 	if g.parts == 0 {
@@ -111,7 +111,7 @@ func (p *Port) gather(d descriptor) (whole descriptor) {
 	return descriptor{}
 }
 
-// beginGathering takes a long cell if there is one.
+// beginGathering allocates a jumbo buffer if one is free.
 func (p *Port) beginGathering() {
 	if !p.cells.mayGather() {
 		p.reap()
@@ -123,8 +123,8 @@ func (p *Port) beginGathering() {
 	}
 }
 
-// putParts adds a packet in a long cell to the TX ring, a descriptor for each cell that it lies in.
-// The kernel completes them in order: the last one frees the long cell.
+// putParts adds a packet in a jumbo buffer to the TX ring, one descriptor per cell. The kernel
+// completes them in order, and the last one frees the buffer.
 func (p *Port) putParts(start uint64, length int) {
 	cell, end := start>>p.cells.shift, start+uint64(length)
 	for next := (cell + 1) << p.cells.shift; next < end; next += 1 << p.cells.shift {
@@ -137,7 +137,7 @@ func (p *Port) putParts(start uint64, length int) {
 	p.tx.put(start, int(end-start))
 }
 
-// reapLong does the work of reap for n completed descriptors of long cells and tails.
+// reapLong does the work of reap for n completed descriptors of jumbo buffers and tails.
 func (p *Port) reapLong(n int) {
 	t := &p.tails
 	for i := range n {
@@ -163,8 +163,8 @@ func (p *Port) reapLong(n int) {
 	p.comp.release(n)
 }
 
-// fitMTU chooses cells for frames of c.MTU bytes, as far as the interface takes them. If the kernel
-// does not let a packet have several cells, note says so.
+// fitMTU chooses the cell size for frames of c.MTU bytes, capped by the interface's MTU. It returns
+// a note if that needs multi-buffer support and the kernel has none.
 func (c *Config) fitMTU(interfaceMTU int) (note string) {
 	longest := min(c.MTU, interfaceMTU)
 	if longest > Room(c.CellSize) {

@@ -28,7 +28,7 @@ var resolvePause = time.Second
 // macTable has the MAC of the next hop, by the IP address of a peer.
 type macTable map[netip.Addr]header.MAC
 
-// neighbours is what the loop knows of MACs. The resolver uses only the atomic fields.
+// neighbours is the loop's MAC cache. The resolver uses only the atomic fields.
 type neighbours struct {
 	fresh    atomic.Pointer[macTable] // for the loop to take; never changed afterwards
 	wanted   []atomic.Uint32          // by peer: the IP address to resolve, or 0
@@ -72,8 +72,8 @@ func (p *Port) takeMACs() {
 	}
 }
 
-// resolver runs beside the watch of a udp4 port. It allocates only after a change, or while a
-// next hop is not verified.
+// resolver is the goroutine that resolves next hops for a udp4 port. It allocates only after a
+// change, or while a next hop is not verified.
 type resolver struct {
 	watch   *watch
 	shared  *neighbours
@@ -83,7 +83,7 @@ type resolver struct {
 
 	macs macTable            // as last passed to the loop
 	hops map[netip.Addr]bool // the next hops; true: reported as silent
-	due  bool                // look again after the pause
+	due  bool                // refresh after the pause
 }
 
 // startResolver passes the MACs that the kernel has already to the loop, and starts the resolver.
@@ -113,8 +113,8 @@ func (r *resolver) end() {
 	r.running.Wait()
 }
 
-// run follows the entries of next hops at once. All else waits for the end of a pause, which
-// bounds the work on a machine whose routes change all the time.
+// run handles neighbour events for next hops immediately. It batches other changes per
+// resolvePause, which bounds the work when routes change often.
 func (r *resolver) run() {
 	for r.events.SetReadDeadline(time.Now().Add(resolvePause)) == nil {
 		for r.takeEvent() {
@@ -144,7 +144,7 @@ func (r *resolver) takeEvent() bool {
 	return true
 }
 
-// look reads the kernel's tables. With ask it has the kernel resolve what is missing or stale.
+// refresh reads the kernel's tables. If ask is set, it solicits missing and stale entries.
 func (r *resolver) look(ask bool) {
 	ips := r.shared.wantedIPs()
 	r.due = false
@@ -179,7 +179,7 @@ func (r *resolver) look(ask bool) {
 	}
 }
 
-// verify asks for a next hop whose entry needs it, and reports once that it does not answer.
+// verify solicits a next hop whose entry is missing or stale, and logs once if it does not answer.
 func (r *resolver) verify(table *arpTable, hop netip.Addr, ask, quiet bool) {
 	var err error
 	switch table.entries[hop].State {
@@ -187,7 +187,7 @@ func (r *resolver) verify(table *arpTable, hop netip.Addr, ask, quiet bool) {
 		err = errors.New("it does not answer ARP")
 	case netlink.NUD_NONE, netlink.NUD_STALE:
 	default:
-		return // it is verified, or the kernel is at it
+		return // verified, or resolution is in progress
 	}
 	r.due = true
 	if ask {

@@ -16,8 +16,8 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// nic is what Open knows of an interface. It asks netlink and ethtool, which answer for the network
-// namespace of the calling thread.
+// nic holds the properties of an interface, from netlink and ethtool in the calling thread's
+// network namespace.
 type nic struct {
 	name      string
 	index     int
@@ -28,16 +28,16 @@ type nic struct {
 	maxQueues int    // receive queues that the interface can ever have
 	carrier   bool   // the other end of the wire is up
 	pins      string // directory of the program's pins
-	long      bool   // packets may have several cells, also if the MTU does not allow it yet
+	long      bool   // multi-buffer is enabled, even if the MTU does not need it yet
 
-	// Set by readDriver. What driver, device and kernel do not report is zero.
+	// Set by readDriver. Unreported values are zero.
 	driver      string
 	features    netdev.Features
 	hasFeatures bool          // the kernel reports features
 	segments    int           // buffers that the driver takes for a zero-copy packet
 	rxStep      int           // netdev.Sysfs.RxStep; 0: 1
 	rxRing      int           // descriptors of the NIC's RX ring, if it may have zero-copy
-	virtioLacks []string      // what a virtio device lacks for zero-copy, as QEMU calls it
+	virtioLacks []string      // QEMU options that a virtio device is missing for zero-copy
 	numaNode    int           // of the device, or anyNode
 	irqDelay    time.Duration // interrupts are deferred that long for busy polling; or unknownDelay
 }
@@ -89,7 +89,7 @@ func usableQueues(name string, allocated int) (now, all int) {
 
 const unknownDelay = -1
 
-// Tests replace these to have another NIC.
+// Tests replace these to simulate another NIC.
 var (
 	driverOf = (*ethtool.Ethtool).DriverName
 	rxStepOf = (*netdev.Sysfs).RxStep

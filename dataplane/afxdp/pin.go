@@ -19,18 +19,18 @@ import (
 // sysfs hides.
 const PinDir = "/run/wirepaxos/bpf"
 
-// Pins of one interface, in a directory of their own. That of the link keeps the program attached;
-// a process that may open all of them shares the program without further capabilities.
+// Pins of one interface, in their own directory. The link's pin keeps the program attached. A
+// process that can open all pins shares the program without further capabilities.
 const (
 	pinLink    = "link"
 	pinProgram = "program"
 )
 
-// KeepOwner is the owner for Pin that leaves pins to the user who has them.
+// KeepOwner tells Pin not to change the owner of the pins.
 const KeepOwner = -1
 
 // PinFolder returns the directory of an interface's pins below root. Its name has the network
-// namespace of the calling thread, for each namespace numbers its interfaces itself.
+// namespace of the calling thread, because interface indexes are per namespace.
 func PinFolder(root string, index int) string {
 	return filepath.Join(root, fmt.Sprintf("net%d_if%d", netdev.Namespace(), index))
 }
@@ -71,7 +71,7 @@ func Pin(name, folder string, owner int) error {
 	return fmt.Errorf("afxdp: %s: %w", name, err)
 }
 
-// pin creates the pins, that of the link last: the others are complete if it is there.
+// pin creates the pins. The link's pin comes last, so its presence implies the others.
 func (s *steering) pin(n *nic, folder string) error {
 	if err := os.Mkdir(folder, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("create the directory of pins: %w", err)

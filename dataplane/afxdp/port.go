@@ -22,8 +22,8 @@ const (
 	payloadAt  = 320                      // of a payload to send: a cache line behind headers
 )
 
-// Room returns the largest payload that fits a cell of that size. Headers and the interface's MTU
-// may allow less.
+// Room returns the payload capacity of a cell of that size. Headers and the interface's MTU may
+// allow less.
 func Room(cellSize int) int { return cellSize - payloadAt }
 
 // Port is one queue of one interface. It implements dataplane.Port.
@@ -37,7 +37,7 @@ type Port struct {
 	headerLen int
 	mtu       int
 	txPending bool // packets are in the TX ring, published or not
-	busyPoll  bool // an empty RxBurst makes the driver look
+	busyPoll  bool // an empty RxBurst polls the driver
 	lastKick  unix.Errno
 	stall     stall
 	counters  dataplane.Counters
@@ -49,14 +49,14 @@ type Port struct {
 	steering *steering
 	listener int // socket that keeps the NIC's multicast addresses, or -1
 	info     dataplane.Info
-	stranger uint64 // key of the last one; 0: there was none
+	stranger uint64 // key of the last unknown sender, or 0
 
 	addrs          []dataplane.Addr // by peer; the last is for answers to unknown addresses
 	acceptsUnknown bool
 	base           driverCounters
 	closed         bool
 
-	handover handover // from the watch
+	handover handover // from the watcher
 	watch    *watch
 	nic      nic // when the port was opened
 }
@@ -217,8 +217,8 @@ func (p *Port) addPeer(peer int, a *PeerAddr) (err error) {
 	return nil
 }
 
-// start fills the fill ring, lets packets in and describes the port. note, if not empty, is about
-// its mode.
+// start fills the fill ring, enables redirection to the socket and sets Info. note, if not empty,
+// explains the mode.
 func (p *Port) start(n *nic, c *Config, note string) *Error {
 	var refused *Error
 	if p.listener, refused = listen(n, c.Listen); refused != nil {
@@ -315,7 +315,7 @@ func (p *Port) RefreshDriverCounters() error {
 			p.info.Queue, err)
 	}
 	if p.outstanding() > 0 {
-		p.stall.waits++ // a driver that needs no kicks makes nothing else count
+		p.stall.waits++ // nothing else counts waits if the driver needs no kicks
 		p.checkStall()
 	}
 	p.counters.RxDropped = p.base.rxDropped + s.Rx_dropped + s.Rx_ring_full
@@ -325,7 +325,7 @@ func (p *Port) RefreshDriverCounters() error {
 	return nil
 }
 
-// Close frees the queue and the memory and gives up the port's share in the XDP program.
+// Close frees the queue and the memory and drops the port's reference to the XDP program.
 func (p *Port) Close() error {
 	if p.closed {
 		return nil

@@ -109,8 +109,8 @@ func copyHeaders() asm.Instructions {
 
 // loadKey puts the packet's key and queue on the stack. It passes a packet that cannot have a key.
 //
-// R6 is the context, R7 the first byte, R8 the end, R9 the byte behind Ethernet header and tag, R3
-// the EtherType, R5 the VLAN id.
+// R6 is the context, R7 the first byte, R8 the end, R9 the byte after the Ethernet header and tag,
+// R3 the EtherType, R5 the VLAN id.
 func loadKey(fragments bool) asm.Instructions {
 	headers, within := findHeaders(), func(r asm.Register) asm.Instruction {
 		return asm.JGT.Reg(r, asm.R8, "pass")

@@ -27,7 +27,7 @@ func openAgain(config *Config, link *header.Link, memory []byte) (*Port, *Error)
 	c := *config
 	c.Peers = nil // the loop has them, and the neighbour table may have gone with the interface
 	c.LocalIP = link.IP
-	c.BusyRetry = -1 // the watch tries again
+	c.BusyRetry = -1 // the watcher retries
 	c.memory = memory
 	return open(c)
 }
@@ -39,8 +39,8 @@ func isUnbound(fd int) bool {
 	return errno == unix.ENXIO
 }
 
-// replaceByUnbound closes the socket of fd and puts one in its place that was never bound. The
-// kernel answers to it as to one that has lost its interface.
+// replaceByUnbound replaces the socket at fd with an unbound one, which behaves like a socket whose
+// interface is gone.
 func replaceByUnbound(fd int) error {
 	unbound, err := unix.Socket(unix.AF_XDP, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

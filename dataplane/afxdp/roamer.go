@@ -77,7 +77,7 @@ func (p *Port) setTemplate(peer int, a dataplane.Addr) {
 	}
 }
 
-// keyOf returns 0 for an address that the link does not have.
+// keyOf returns 0 for an address that is invalid for the link type.
 func (p *Port) keyOf(a dataplane.Addr) uint64 {
 	if p.link.Kind == header.UDP4 && (!a.IP.Addr().Is4() || a.IP.Port() == 0) {
 		return 0

@@ -25,8 +25,8 @@ type socket struct {
 	rx         rxRing
 	tx         txRing
 	zeroCopy   bool // as XDP_OPTIONS reports it
-	wantedNode int  // NUMA node that the UMEM was to lie on
-	node       int  // NUMA node that it lies on
+	wantedNode int  // requested NUMA node of the UMEM
+	node       int  // actual NUMA node
 }
 
 // probeAFXDP returns the layout of the rings, or why this process cannot have AF_XDP sockets.
@@ -70,7 +70,7 @@ func openSocket(n *nic, c *Config, flags uint16,
 	}
 	onNode(node, func() { s, refused = bindWithUMEM(n, c, flags, offsets) })
 	if refused != nil && c.memory == nil && c.TailBytes > 0 && refused.Kind != ErrQueueTaken {
-		c.TailBytes = 0 // the kernel or the driver may take the cells alone
+		c.TailBytes = 0 // retry without scatter-gather memory
 		return openSocket(n, c, flags, offsets)
 	}
 	if refused != nil && refused.Kind == errNoUMEM {
@@ -124,9 +124,9 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 	return ordinary()
 }
 
-// bindQueue binds a socket and maps its rings. For c.BusyRetry it retries a busy queue, and a UMEM
-// that only others of this user keep from being locked: the kernel counts the memory of a process
-// for some time after its end.
+// bindQueue binds a socket and maps its rings. It retries for c.BusyRetry if the queue is busy or
+// the user's other processes have exhausted the locked-memory limit: the kernel keeps charging a
+// process's memory for a while after it exits.
 func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 	bind func() (*bound, error)) (*socket, *Error) {
 	for start := time.Now(); ; time.Sleep(busyPause) {
@@ -146,7 +146,8 @@ func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 	}
 }
 
-// mayLock reports whether this process alone may lock a UMEM. Nobody waits for one with tails.
+// mayLock reports whether the UMEM alone fits the locked-memory limit, so that a retry may succeed.
+// A UMEM with tails is never retried.
 func mayLock(c *Config) bool {
 	var limit unix.Rlimit
 	return c.TailBytes == 0 && unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil &&

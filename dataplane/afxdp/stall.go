@@ -10,31 +10,31 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// Busy polling fails in two ways, which the port detects while it runs. It then goes on without.
+// Busy polling can fail in two ways. The port detects both at run time and turns it off.
 //
 //   - With SO_PREFER_BUSY_POLL a kick of a zero-copy socket polls the NAPI instance of its receive
 //     queue and wakes nobody. A driver whose transmit queue has another instance (virtio_net) never
-//     hears that packets are waiting: they are never completed. The port counts kicks and missing
-//     cells since the last completion, and reads the clock only when there are many.
+//     hears that packets are waiting: they are never completed. The port counts kicks and failed
+//     allocations since the last completion, and reads the clock only when there are many.
 //   - A driver that does not tell the kernel its NAPI instance (veth since 6.13) is not polled.
 
 // stall detects packets that are never completed.
 type stall struct {
 	waits    uint32 // kicks and failed allocations since a packet was last completed
 	since    int64  // of the first check that found packets waiting (dataplane.Now); 0: none
-	reported bool   // packets are not completed without busy polling either
+	reported bool   // a stall without busy polling has been reported
 
 	hasNAPI  bool   // the kernel knows which NAPI instance to poll
 	rxBefore uint64 // frames that the port had received before this socket
 
-	linkUp       func() bool  // nil: it is
+	linkUp       func() bool  // nil: always up
 	stopBusyPoll func() error // of the socket
 	tell         func(line string)
 }
 
 const (
 	waitsPerCheck = 64
-	stallNs       = 50_000_000 // longer than a switch makes a NIC pause
+	stallNs       = 50_000_000 // longer than an Ethernet flow-control pause
 )
 
 // countWait counts a kick or a failed allocation.
@@ -145,9 +145,8 @@ func (p *Port) setBusyPoll(n *nic, b *BusyPoll) (note string) {
 		"defers them", n.name)
 }
 
-// unpolled returns what becomes of the packets of a port that does not busy-poll while interrupts
-// are deferred (Documentation/networking/napi.rst, "IRQ mitigation"), and what to do. It returns ""
-// if interrupts come at once.
+// unpolled returns a warning for a port that does not busy-poll while interrupts are deferred
+// (Documentation/networking/napi.rst, "IRQ mitigation"), or "" if they are not deferred.
 func (n *nic) unpolled() string {
 	waits := fmt.Sprintf("interrupts are deferred, and packets wait up to %v", n.irqDelay)
 	switch n.irqDelay {

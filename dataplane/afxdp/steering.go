@@ -17,8 +17,8 @@ import (
 //
 // All processes on the interface share one program. The first one attaches it by a bpf_link; the
 // others find the link and open it too. The kernel detaches the program when the last descriptor is
-// closed, also by the death of a process. A pin (pin.go) keeps it like a process that never ends,
-// and lets processes without the right to look for the link join.
+// closed, even after a crash. A pin (pin.go) holds a permanent reference, and admits processes that
+// may not enumerate links.
 type steering struct {
 	link       link.Link
 	sockets    *ebpf.Map
@@ -242,7 +242,7 @@ func (s *steering) countUnsteered() (uint64, error) {
 	return sum, nil
 }
 
-// closeDescriptors gives up our share in the program. The kernel removes a closed socket from the
+// closeDescriptors drops our references to the program. The kernel removes a closed socket from the
 // map itself, and its packets go to the kernel from then on.
 func (s *steering) closeDescriptors() {
 	for _, m := range []*ebpf.Map{s.sockets, s.queues, s.keys, s.unsteered} {

@@ -7,9 +7,10 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// Tails lie behind the cells in the UMEM. A frame with a tail is a packet of several descriptors:
-// those of its long cell, then those of the tail. The kernel completes the descriptors of a packet
-// in a row, so the address of a tail belongs to the cell that was completed before it.
+// Scatter-gather tails lie after the cells in the UMEM. A frame with a tail is a packet of several
+// descriptors: those of its jumbo buffer, then those of the tail. The kernel completes the
+// descriptors of a packet consecutively, so the address of a tail belongs to the cell that was
+// completed before it.
 
 var _ dataplane.Gatherer = (*Port)(nil)
 
@@ -18,14 +19,14 @@ const (
 	// descriptor costs more than copying a shorter tail (BenchmarkTails).
 	minTail = LargeCell - payloadAt
 
-	// tailParts is the most descriptors of a packet with a tail: the cut adds one, and a tail that
-	// begins within a chunk another.
+	// tailParts is the maximum number of descriptors for a packet with a tail: the split adds one,
+	// and a tail that begins within a chunk another.
 	tailParts = longParts + 2
 )
 
-// tails tracks the tails that the port has.
+// tails tracks the scatter-gather buffers attached to frames.
 type tails struct {
-	ofCell []tail // nil: the port takes none
+	ofCell []tail // nil: scatter-gather is off
 	count  int
 	cell   uint32 // of the packet whose completions are being read
 	done   func(tail []byte)
@@ -54,7 +55,7 @@ func (t *tails) release(cell uint64) {
 }
 
 // Gather implements dataplane.Gatherer: see Config.TailBytes. The memory keeps its address and
-// content while the interface is down or away. Tails that were queued then are done once it is
+// content while the interface is down or gone. Tails that were queued then are released once it is
 // back.
 func (p *Port) Gather(done func(tail []byte)) ([]byte, int) {
 	memory := p.umem[p.cells.bytes():len(p.umem):len(p.umem)]
@@ -97,7 +98,7 @@ func (p *Port) putWithTail(f *dataplane.Frame, payload uint64) {
 	at := offsetIn(p.umem, t.bytes)
 	for left := len(t.bytes); left > 0; t.parts++ {
 		n := min(left, LargeCell)
-		if !p.cells.adjacent { // an aligned chunk is the limit of a descriptor
+		if !p.cells.adjacent { // a descriptor cannot cross an aligned chunk
 			n = min(left, LargeCell-int(at%LargeCell))
 		}
 		p.tx.descriptors[(p.tx.next-1)&p.tx.mask].Options = unix.XDP_PKT_CONTD

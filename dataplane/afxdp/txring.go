@@ -11,8 +11,8 @@ type txRing struct {
 	mask      uint32
 }
 
-// room returns how many packets can be put, at most limit. It reads the kernel's index only when
-// the last known one leaves too little room.
+// space returns the number of free entries, at most limit. It reads the kernel's index only when
+// the cached one shows too few.
 func (r *txRing) room(limit int) int {
 	size := r.mask + 1
 	if free := size - (r.next - r.taken); int(free) < limit {
@@ -21,13 +21,13 @@ func (r *txRing) room(limit int) int {
 	return min(int(size-(r.next-r.taken)), limit)
 }
 
-// put adds a packet. There must be room.
+// put adds a packet. The ring must not be full.
 func (r *txRing) put(addr uint64, length int) {
 	r.descriptors[r.next&r.mask] = descriptor{Addr: addr, Len: uint32(length)}
 	r.next++
 }
 
-// putPart adds a part of a packet that goes on in the next entry. There must be room for all parts.
+// putPart adds a fragment that continues in the next entry. The whole packet must fit the ring.
 func (r *txRing) putPart(addr uint64, length int) {
 	r.descriptors[r.next&r.mask] = descriptor{Addr: addr, Len: uint32(length),
 		Options: unix.XDP_PKT_CONTD}

@@ -152,8 +152,8 @@ func getOption[T unix.XDPMmapOffsets | unix.XDPStatistics](fd, option int) (valu
 	return value, nil
 }
 
-// offsetIn returns how far behind the start of memory b begins. That is past the end of memory if b
-// lies elsewhere. Sound because nothing is read through the pointers.
+// offsetIn returns the offset of b in memory. That is past the end of memory if b lies elsewhere.
+// Sound because nothing is read through the pointers.
 func offsetIn(memory, b []byte) uint64 {
 	return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(b))) -
 		uintptr(unsafe.Pointer(unsafe.SliceData(memory))))

@@ -16,17 +16,17 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// watch follows the interface of an open port by rtnetlink(7) events (RTNLGRP_LINK), on a goroutine
-// of its own. Of the port it uses only the handover, the descriptor, and link and nic, which do not
-// change; everything else is the loop's.
+// watch is the watcher: a goroutine that monitors an open port's interface through rtnetlink(7)
+// events (RTNLGRP_LINK). It uses only the port's handover and its immutable fd, link and nic. The
+// loop owns everything else.
 type watch struct {
 	port   *Port
 	config Config // with defaults
 	memory []byte // the UMEM
 	index  int    // of the interface that the socket is, or was, bound to
 	needs  int    // MTU of the interface that the longest frame needs
-	parked bool   // the interface is gone, and the loop has parked rings
-	retry  bool   // look again soon, also without an event
+	parked bool   // the interface is gone, and the loop has placeholder rings
+	retry  bool   // refresh again soon, even without an event
 
 	detached  atomic.Bool   // our program was found detached: the kernel sends no event
 	noCarrier atomic.Bool   // the state is LinkNoCarrier
@@ -41,7 +41,7 @@ type watch struct {
 	resolver *resolver // nil: the link is not udp4
 
 	mu       sync.Mutex
-	program  *steering // that of the port; nil while the interface is away
+	program  *steering // the port's program; nil while the interface is gone
 	before   uint64    // packets that were unsteered under earlier programs
 	health   Health
 	since    int64    // when the interface last went up or ceased to be up
@@ -54,14 +54,14 @@ type watch struct {
 
 const (
 	retryPause    = 200 * time.Millisecond // between two tries to open the port again
-	handoverPause = 2 * time.Millisecond   // between two looks whether the loop took an offer
+	handoverPause = 2 * time.Millisecond   // poll interval while the loop swaps rings
 
-	// An interface that comes back needs a moment to get its settings: an obstacle is reported only
-	// after this time.
+	// An interface that comes back needs a moment to get its settings: a failure to reopen is
+	// reported only after this time.
 	obstacleNs = 500e6
 )
 
-// attend waits for the link of a port that was just opened and starts its watch. If it fails it
+// attend waits for the link of a port that was just opened and starts its watcher. If it fails it
 // closes the port.
 func (p *Port) attend(config Config) *Error {
 	c, err := config.withDefaults()
@@ -100,7 +100,7 @@ func subscribe(groups uint32) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "netlink"), nil
 }
 
-// start runs the watch. The calling thread must be in the interface's network namespace.
+// start runs the watcher. The calling thread must be in the interface's network namespace.
 func (w *watch) start() (err error) {
 	w.events, err = subscribe(unix.RTMGRP_LINK)
 	if err != nil {
@@ -117,7 +117,7 @@ func (w *watch) start() (err error) {
 	return <-entered
 }
 
-// end stops the watch. The loop must have ended: rings that it has not taken are released here.
+// end stops the watcher. The loop must have ended: rings that it has not taken are released here.
 func (w *watch) end() {
 	w.stop.Store(true)
 	if w.events != nil {
@@ -205,7 +205,7 @@ func (w *watch) wait() bool {
 }
 
 // concerns reports whether a message is about the interface that the socket is bound to. Its index
-// is the second word behind the header (rtnetlink(7)).
+// is the second 32-bit word after the header (rtnetlink(7)).
 func (w *watch) concerns(message []byte) bool {
 	const at = unix.SizeofNlMsghdr + 4
 	return len(message) >= at+4 && int(binary.NativeEndian.Uint32(message[at:])) == w.index
@@ -213,7 +213,7 @@ func (w *watch) concerns(message []byte) bool {
 
 // CheckProgram counts the packets for us on queues without a socket, for RefreshDriverCounters. It
 // also checks whether our program is still attached, and has it attached again if not. It is safe
-// for concurrent use until Close, so its system calls need not hold the loop.
+// for concurrent use until Close, so its system calls need not block the loop.
 func (p *Port) CheckProgram() error {
 	w := p.watch
 	w.mu.Lock()
@@ -233,14 +233,14 @@ func (p *Port) CheckProgram() error {
 	return nil
 }
 
-// setProgram says which program CheckProgram looks at: none before the port's is closed.
+// setProgram sets the program that CheckProgram inspects. Set nil before closing the program.
 func (w *watch) setProgram(s *steering) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.program, w.before = s, w.unsteered.Load()
 }
 
-// look reads the state of the interface and acts on it.
+// refresh reads the state of the interface and acts on it.
 func (w *watch) look() {
 	if w.parked {
 		w.reopen()
@@ -271,7 +271,7 @@ func (w *watch) look() {
 	w.port.handover.changes.Add(1) // the loop may kick again
 }
 
-// park gives the loop parked rings and closes the old socket.
+// park gives the loop placeholder rings and closes the old socket.
 func (w *watch) park(state string) {
 	w.update(state, 0)
 	w.setProgram(nil)
@@ -301,7 +301,7 @@ func (w *watch) reopen() {
 	w.index = q.nic.index
 	mode, mtu, program := q.info.Mode, q.nic.mtu, q.steering
 	taken := w.hand(q)
-	q.release() // the parked rings or, if the port was closed, the new ones
+	q.release() // the placeholder rings or, if the port was closed, the new ones
 	if !taken {
 		return
 	}
@@ -311,7 +311,7 @@ func (w *watch) reopen() {
 	w.look()
 }
 
-// hand offers q to the loop and waits until q has the loop's old rings. It returns false if the
+// hand passes q to the loop and waits until q has the loop's old rings. It returns false if the
 // port was closed before.
 func (w *watch) hand(q *Port) bool {
 	h := &w.port.handover

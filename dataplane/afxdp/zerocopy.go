@@ -20,14 +20,15 @@ import (
 // drops what does not fit.
 func LargestMTU(cellSize int) int { return LargestMTUBy(cellSize, 1) }
 
-// LargestMTUBy is LargestMTU for a NIC that uses the room in whole steps (netdev.Sysfs.RxStep).
+// LargestMTUBy is LargestMTU for a NIC that rounds its RX buffer size down to a multiple of step
+// (netdev.Sysfs.RxStep).
 func LargestMTUBy(cellSize, step int) int {
 	room := cellSize - rxHeadroom
 	return room - room%max(step, 1) - header.EthernetLen - header.TagLen
 }
 
-// CellFor returns the size of the cells that Open takes in a mode if size is asked for. It is a
-// large one if packets would fit small ones but for the NIC's step.
+// CellFor returns the cell size that Open uses for a requested size and mode. It returns LargeCell
+// if only the NIC's rounding to step keeps packets from fitting small cells.
 func CellFor(mode string, size, mtu, step int) int {
 	if mode != ModeCopy && mtu <= LargestMTU(size) && mtu > LargestMTUBy(size, step) &&
 		mtu <= LargestMTUBy(LargeCell, step) {
