@@ -126,10 +126,10 @@ func (f *fifo) watch(core int, pinned chan<- error) {
 // between two cycles. If the loop itself did not run either, because it slept or the VM was paused,
 // the timeout restarts.
 func (f *fifo) check(now int64) {
-	away := now-f.checked.Load() > f.boundNs/2
+	stalled := now-f.checked.Load() > f.boundNs/2
 	f.checked.Store(now)
 	switch {
-	case away:
+	case stalled:
 		f.watchdogRan.Store(now)
 	case now-f.watchdogRan.Load() > f.boundNs:
 		f.giveBack()

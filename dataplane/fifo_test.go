@@ -178,7 +178,8 @@ func TestSetPolicy(t *testing.T) {
 			got.Flags&unix.SCHED_FLAG_RESET_ON_FORK == 0 {
 			t.Errorf("%+v, %v", got, err)
 		}
-		if got, err = unix.SchedGetAttr(0, 0); err != nil || got.Policy != unix.SCHED_NORMAL {
+		got, err = unix.SchedGetAttr(0, 0)
+		if err != nil || got.Policy != unix.SCHED_NORMAL {
 			t.Errorf("after restoring the usual policy: %+v, %v", got, err)
 		}
 	}()

@@ -115,7 +115,8 @@ func TestDeadlineEndsASleep(t *testing.T) {
 			}, task)
 			for stats := (LoopStats{}); stats.Naps < 30; time.Sleep(time.Millisecond) {
 				var err error
-				if stats, err = loop.Stats(); err != nil {
+				stats, err = loop.Stats()
+				if err != nil {
 					t.Fatal(err)
 				}
 				if Now()-begun > int64(soon) {

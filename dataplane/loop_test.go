@@ -216,13 +216,14 @@ func TestSpinningLoopMakesNoVoluntarySwitch(t *testing.T) {
 func idleCycles(tb testing.TB, kind IdleKind) (cycles func(n int), left *int) {
 	tb.Helper()
 	left = new(int)
-	task := &countingTask{deadline: func() int64 { return Now() + 2*leastNapNs }}
+	task := &countingTask{deadline: func() int64 { return Now() + 2*minNapNs }}
 	loop, err := NewLoop(LoopConfig{Core: NoCore, Idle: kind}, task)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	task.each = func(int64) {
-		if *left--; *left == 0 {
+		*left--
+		if *left == 0 {
 			loop.Stop()
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A loop counts as idle while fewer than idleCycles cycles in idleWindowNs have work.
+// A loop counts as idle while fewer than busyThreshold cycles in idleWindowNs have work.
 const (
-	calmNs     = 100_000_000
-	calmCycles = 64
+	idleWindowNs  = 100_000_000
+	busyThreshold = 64
 )
 
 // parking lets an idle loop sleep in Go's netpoller, so that sysmon sleeps too. During a raw ppoll,
@@ -42,10 +42,12 @@ type parking struct {
 func newParking(l *Loop, fds []unix.PollFd) *parking {
 	p := &parking{loop: l, fds: fds, event: unix.EpollEvent{Events: unix.EPOLLIN}}
 	var err error
-	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC); err != nil {
+	p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
+	if err != nil {
 		return nil
 	}
-	if p.setFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+	p.setFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
 		_ = unix.Close(p.timer)
 		return nil
 	}
@@ -53,7 +55,8 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 	failed := errors.Join(unix.SetNonblock(p.setFD, true),
 		unix.EpollCtl(p.setFD, unix.EPOLL_CTL_ADD, p.timer, &p.event))
 	p.set = os.NewFile(uintptr(p.setFD), "parking")
-	if p.conn, err = p.set.SyscallConn(); err != nil || failed != nil {
+	p.conn, err = p.set.SyscallConn()
+	if err != nil || failed != nil {
 		p.close()
 		return nil
 	}
@@ -67,14 +70,15 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 }
 
 // parked reports whether the loop has unlocked its thread.
-func (p *parking) calm() bool { return !p.loop.thread.held }
+func (p *parking) parked() bool { return !p.loop.thread.held }
 
 // worked is called after a cycle with work.
 func (p *parking) worked(now int64) {
 	if p == nil {
 		return
 	}
-	if p.cycles++; p.cycles >= calmCycles {
+	p.cycles++
+	if p.cycles >= busyThreshold {
 		p.since, p.cycles = now, 0
 		p.end()
 	}
@@ -85,11 +89,11 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 	if p == nil {
 		return false
 	}
-	if now-p.since >= calmNs {
+	if now-p.since >= idleWindowNs {
 		p.since, p.cycles = now, 0
 		p.begin()
 	}
-	if !p.calm() {
+	if !p.parked() {
 		return false
 	}
 	setTimer(p.timer, nap)
@@ -101,7 +105,7 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 // begin parks the loop. It is repeated while the loop is idle, because a reopened port has a new
 // socket under the same descriptor, which must be added to the epoll set again.
 func (p *parking) begin() {
-	if !p.calm() {
+	if !p.parked() {
 		p.loop.unpin()
 		p.loop.thread.leave()
 	}
@@ -116,7 +120,7 @@ func (p *parking) begin() {
 
 // end locks the loop to a thread again.
 func (p *parking) end() {
-	if !p.calm() {
+	if !p.parked() {
 		return
 	}
 	for _, fd := range p.fds {

@@ -34,10 +34,10 @@ func TestParksOnlyWhileCalm(t *testing.T) {
 		want   bool
 	}{
 		{"at first", 0, 0, true},
-		{"after some work", calmCycles - 1, calmNs, true},
-		{"after some more", calmCycles - 1, calmNs, true},
-		{"under load", calmCycles, 0, false},
-		{"soon after", 0, calmNs - 1, false},
+		{"after some work", busyThreshold - 1, idleWindowNs, true},
+		{"after some more", busyThreshold - 1, idleWindowNs, true},
+		{"under load", busyThreshold, 0, false},
+		{"soon after", 0, idleWindowNs - 1, false},
 		{"later", 0, 1, true},
 	} {
 		for range c.cycles {
@@ -50,7 +50,7 @@ func TestParksOnlyWhileCalm(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(10, func() {
-		now += calmNs
+		now += idleWindowNs
 		p.sleep(now, &unix.Timespec{Nsec: 1000})
 		p.end()
 	}); n != 0 {
@@ -84,12 +84,12 @@ func TestParkingFollowsANewSocket(t *testing.T) {
 	other, writeEnd := newPipe(t)
 	p, end := parkingOn(readEnd)
 	defer end()
-	p.sleep(calmNs, &unix.Timespec{Nsec: 1000})
+	p.sleep(idleWindowNs, &unix.Timespec{Nsec: 1000})
 	_, err := unix.Write(writeEnd, []byte{1})
 	if err != nil || unix.Dup3(other, readEnd, unix.O_CLOEXEC) != nil {
 		t.Fatal("the pipe cannot be replaced", err)
 	}
-	p.sleep(2*calmNs, &unix.Timespec{Nsec: 1000})
+	p.sleep(2*idleWindowNs, &unix.Timespec{Nsec: 1000})
 	if setTimer(p.timer, &unix.Timespec{Sec: 3600}); !hasEvent(p.setFD) {
 		t.Error("the set does not have the new pipe")
 	}
@@ -153,8 +153,8 @@ func TestTimersGoOnAfterParking(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setTimer(timer, &unix.Timespec{Nsec: calmNs / 2})
-	time.AfterFunc(3*calmNs, func() { task.fired.Store(true) })
+	setTimer(timer, &unix.Timespec{Nsec: idleWindowNs / 2})
+	time.AfterFunc(3*idleWindowNs, func() { task.fired.Store(true) })
 	if err := task.loop.Run(); err != nil || !task.saw {
 		t.Errorf("a timer did not fire beside the loop (%v)", err)
 	}
@@ -174,7 +174,7 @@ func TestLoopParksAgainAndAgain(t *testing.T) {
 			task.busy.Store(busy)
 			for parked, begun := busy, time.Now(); parked == busy; time.Sleep(time.Millisecond) {
 				err := loop.Inspect(func() {
-					parked = loop.idle.parking.calm()
+					parked = loop.idle.parking.parked()
 					now := loop.ReadStats().VoluntarySwitches
 					if now < switches {
 						t.Errorf("switches fell from %d to %d", switches, now)

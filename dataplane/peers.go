@@ -20,12 +20,12 @@ func NewPeerTable(n int) PeerTable {
 }
 
 // slot is a Fibonacci hash: the high bits of key times 2^64 divided by the golden ratio.
-func (t *PeerTable) place(key uint64) uint64 { return key * 0x9E3779B97F4A7C15 >> t.shift }
+func (t *PeerTable) slot(key uint64) uint64 { return key * 0x9E3779B97F4A7C15 >> t.shift }
 
 // Add inserts a peer unless its key is already present.
 func (t *PeerTable) Add(key uint64, peer Peer) {
 	mask := uint64(len(t.keys) - 1)
-	i := t.place(key)
+	i := t.slot(key)
 	for t.keys[i] != 0 && t.keys[i] != key {
 		i = (i + 1) & mask
 	}
@@ -40,7 +40,7 @@ func (t *PeerTable) Clear() { clear(t.keys) }
 // Find returns the peer of a key, or NoPeer.
 func (t *PeerTable) Find(key uint64) Peer {
 	mask := uint64(len(t.keys) - 1)
-	for i := t.place(key); t.keys[i] != 0; i = (i + 1) & mask {
+	for i := t.slot(key); t.keys[i] != 0; i = (i + 1) & mask {
 		if t.keys[i] == key {
 			return t.peers[i]
 		}

@@ -48,7 +48,8 @@ func (t *ownThread) swapSlice() {
 		return
 	}
 	former := t.attr.Runtime
-	if t.attr.Runtime = t.sliceNs; unix.SchedSetAttr(0, &t.attr, 0) == nil {
+	t.attr.Runtime = t.sliceNs
+	if unix.SchedSetAttr(0, &t.attr, 0) == nil {
 		t.sliceNs = former
 	}
 }

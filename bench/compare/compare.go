@@ -1,8 +1,8 @@
-// Package compare tells what changed between two suites, A from before a change and B from after
-// it.
+// Package compare serves only the wirepaxos program: it compares two benchmark suites, A from
+// before a change and B from after it.
 //
 // It compares each point of A with the point of B that has the same scenario and name. A figure is
-// better or worse if the ranges of its runs (least to most) do not overlap; "at least" is the gap
+// better or worse if the ranges of its runs (min to max) do not overlap; "at least" is the gap
 // between them. That needs two runs on each side. Whatever else differs between the suites or the
 // points (machine, commit, mode of the sockets) is named beside the figures.
 package compare
@@ -16,7 +16,7 @@ import (
 	"wirepaxos/bench"
 )
 
-// Verdict is what became of a figure.
+// Verdict classifies the change in a figure.
 type Verdict string
 
 // The verdicts.
@@ -85,7 +85,7 @@ func sideOf(s *bench.Suite) Side {
 		Quick: s.Quick, Machine: s.Machine}
 }
 
-// place is a point, a failover or a Go benchmark of a suite: what can be measured again.
+// place is a comparable item of a suite: a point, a failover or a Go benchmark.
 type place struct {
 	name     string // scenario and point
 	scenario string
@@ -152,7 +152,7 @@ func find(list []place, name string) *place {
 	return nil
 }
 
-// compare adds a change for each figure that both places have.
+// compare adds a change for each figure that both items have.
 func (r *Result) compare(p, q *place) {
 	note := strings.Join(p.config.Differences(&q.config), "; ")
 	for i := range p.figures {
@@ -185,14 +185,15 @@ func judge(a, b bench.Spread, moreIsGood bool) Change {
 		c.Verdict = Worse
 	}
 	if c.Verdict == Better || c.Verdict == Worse {
-		if c.Gap = 100 * gap / a.Median; math.IsInf(c.Gap, 0) {
+		c.Gap = 100 * gap / a.Median
+		if math.IsInf(c.Gap, 0) {
 			c.Gap = 0 // JSON has no infinity
 		}
 	}
 	return c
 }
 
-// busyHostPercent is the CPU time taken by a virtual machine's host from which on it is named.
+// busyHostPercent is the steal time from which a comparison mentions it.
 const busyHostPercent = 1
 
 // unlike returns a line for each condition in which two suites differ.
@@ -229,7 +230,7 @@ func orNone(value any) any {
 	return value
 }
 
-// left returns what of a suite is not compared.
+// left returns the parts of a suite that are not compared.
 func left(side string, s *bench.Suite) []string {
 	lines := []string{}
 	add := func(scenario *bench.Scenario, format string, args ...any) {

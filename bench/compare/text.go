@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// Text writes the comparison for people.
+// Text writes the comparison as a table.
 func (r *Result) Text(w io.Writer) error {
 	var b strings.Builder
 	for i, s := range []*Side{&r.A, &r.B} {
@@ -68,7 +68,7 @@ func (c *Change) sentence() string {
 	return text
 }
 
-// count is the whole in one line.
+// count returns a one-line summary.
 func (r *Result) count() string {
 	if len(r.Changes) == 0 {
 		return "Nothing is in both: there is no figure to compare."

@@ -10,16 +10,16 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// ability is a set of tasks that not every kernel can do. Every one can forward and drop.
+// ability is a set of optional kernel features. Forwarding and dropping always work.
 type ability uint64
 
 const (
 	canDelay    ability = 1 << iota // copy frames to the ring of delayed frames
-	canClassify                     // duplicate frames, steer them to queues, cut ways
+	canClassify                     // duplicate frames, steer them to queues, cut paths
 )
 
-// abilities finds out by trying what this kernel can do. The thread must be in the switch's
-// namespace. It is a variable so that tests can replace it.
+// abilities probes this kernel's features. The thread must be in the switch's namespace. It is a
+// variable so that tests can replace it.
 var abilities = func() (can ability) {
 	if !errors.Is(features.HaveProgramHelper(ebpf.XDP, asm.FnXdpLoadBytes), ebpf.ErrNotSupported) {
 		can |= canDelay

@@ -11,7 +11,7 @@ import (
 // bridgeName is the kernel's bridge in the switch's namespace.
 const bridgeName = "br0"
 
-// buildBridge joins the switch ends by a bridge of the kernel. The thread must be in the switch's
+// buildBridge joins the switch ports with a Linux bridge. The thread must be in the switch's
 // namespace.
 func buildBridge(hosts int) error {
 	// With br_netfilter loaded, the bridge would show each IP packet to the firewall.

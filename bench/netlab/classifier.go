@@ -24,8 +24,8 @@ const (
 // etherTypeVLAN marks an 802.1Q tag.
 const etherTypeVLAN = 0x8100
 
-// copier is the classifier at a switch end's ingress. It sends the frames that the forwarder passed
-// to it, twice if they are to be duplicated. It drops all others, so that none reaches the
+// copier is the classifier at a switch port's ingress. It sends the frames that the forwarder
+// passed to it, twice if they are to be duplicated. It drops all others, so that none reaches the
 // protocols of the switch's own namespace.
 //
 // R6 holds the context, R7 the target, R8 the settings, R9 whether to duplicate the frame.
@@ -37,7 +37,7 @@ func (t *tables) copier(slot int, ends []uint32) *ebpf.ProgramSpec {
 	)
 	code = append(code, needsClassifier("draw")...)
 	code = append(code,
-		asm.Ja.Label("twice"), // the forwarder passes such a frame only if it drew a duplicate
+		asm.Ja.Label("twice"), // the forwarder passes such a frame only to have it duplicated
 		asm.FnGetPrandomU32.Call().WithSymbol("draw"),
 		asm.JLT.Reg(asm.R0, asm.R9, "twice"),
 		asm.Mov.Imm(asm.R9, 0),
@@ -75,7 +75,7 @@ func (t *tables) copier(slot int, ends []uint32) *ebpf.ProgramSpec {
 		Instructions: code}
 }
 
-// copyTo sends a multicast frame to one end, twice if R9 says so, unless the way there is cut.
+// copyTo sends a multicast frame to one port, twice if R9 says so, unless the path is cut.
 func copyTo(slot, to int, index uint32) asm.Instructions {
 	next := fmt.Sprintf("past %d", to)
 	clone := asm.Instructions{
@@ -96,7 +96,7 @@ func copyTo(slot, to int, index uint32) asm.Instructions {
 	return append(code, asm.Mov.Imm(asm.R0, 0).WithSymbol(next))
 }
 
-// steerer is the classifier at the egress of the switch end of a host with several queues. It does
+// steerer is the classifier at the egress of the switch port of a host with several queues. It does
 // the work of a NIC's flow director: the queue that it records becomes the pair's transmit queue,
 // and so the host's receive queue. XDP's redirect bypasses it, so the forwarder passes the frames
 // of such a host to the copier.

@@ -55,7 +55,7 @@ type held struct {
 	step  func(s *delayServer, now int64, f held, cell *settings) // nil: it is new
 }
 
-// serveDelays starts the server of a lab. Only one may run: a ring has one reader.
+// serveDelays starts the delay server of a lab. Only one may run: a ring has one reader.
 func serveDelays(lab string, t *tables, hosts int) (*delayServer, error) {
 	s := &delayServer{tables: t, hosts: hosts}
 	s.links.Store(&links{})
@@ -72,12 +72,14 @@ func serveDelays(lab string, t *tables, hosts int) (*delayServer, error) {
 				unix.Close(s.socket))
 		}
 	}
-	if s.reader, err = ringbuf.NewReader(t.delays); err != nil {
+	s.reader, err = ringbuf.NewReader(t.delays)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("lab %s: ring of delayed frames: %w", lab, err),
 			unix.Close(s.socket))
 	}
 	s.reader.SetDeadline(time.Now()) // a read never waits
-	if s.ending, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+	s.ending, err = unix.Eventfd(0, unix.EFD_CLOEXEC)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("lab %s: eventfd: %w", lab, err), s.reader.Close(),
 			unix.Close(s.socket))
 	}
@@ -141,7 +143,7 @@ func (s *delayServer) hold(raw []byte) {
 	s.held.Add(int64(binary.NativeEndian.Uint64(raw[recordDue:])), f)
 }
 
-// advance takes the steps that are due.
+// advance processes the frames that are due.
 func (s *delayServer) advance() {
 	cell, err := s.tables.readSettings()
 	if err != nil {
@@ -162,7 +164,7 @@ func (s *delayServer) advance() {
 	}
 	for slot, n := range s.released[:s.hosts] {
 		if n != before[slot] {
-			_ = s.tables.released.Put(uint32(slot), n) // an array's cell is always there
+			_ = s.tables.released.Put(uint32(slot), n) // array entries always exist
 		}
 	}
 }
@@ -175,7 +177,7 @@ func monotonicNs() int64 {
 	return now.Nano()
 }
 
-// send sends a frame to its receivers, except over ways that are cut by now.
+// send sends a frame to its receivers, except over paths that are cut by now.
 func (s *delayServer) send(frame []byte, from int, ends uint64, cell *settings) {
 	for ends &^= cell.cuts(from); ends != 0; ends &= ends - 1 {
 		to := &unix.SockaddrLinklayer{Ifindex: int(cell.end(bits.TrailingZeros64(ends)))}
@@ -215,5 +217,5 @@ func Serve(ctx context.Context, name string) error {
 	return errors.Join(server.stop(), lab.resignServer())
 }
 
-// serveCheck is how often Serve looks whether the lab is still there.
+// serveCheck is how often Serve checks whether the lab is still there.
 const serveCheck = time.Second

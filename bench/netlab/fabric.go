@@ -9,10 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endName is the switch's end of a host's pair, in the switch's namespace.
+// endName returns the name of a host's switch port: the end of its veth pair in the switch's
+// namespace.
 func endName(slot int) string { return fmt.Sprintf("s%d", slot) }
 
-// buildSwitch fills the tables and attaches the programs to the switch ends, which must exist and
+// buildSwitch fills the tables and attaches the programs to the switch ports, which must exist and
 // be down. The thread must be in the switch's namespace. The programs outlive this process.
 func buildSwitch(spec *Spec, hosts []Host) (*tables, error) {
 	t, err := newTables()
@@ -73,8 +74,8 @@ func (t *tables) connect(spec *Spec, hosts []Host) error {
 	return nil
 }
 
-// setClassified sends multicast through the classifier if a way is cut, a host has several queues,
-// or frames are longer than a page: the devmap's broadcast knows none of these.
+// setClassified sends multicast through the classifier if a path is cut, a host has several queues,
+// or frames are longer than a page: the devmap's broadcast supports none of these.
 func (s *settings) setClassified(hosts []Host, mtu int) {
 	classified := uint64(targetSteered)
 	if mtu > pageMTU {
@@ -88,7 +89,7 @@ func (s *settings) setClassified(hosts []Host, mtu int) {
 	s.setWord(settingClassified, classified)
 }
 
-// attach loads and attaches the programs of one end.
+// attach loads and attaches the programs of one switch port.
 func (t *tables) attach(slot int, indices []uint32, host HostSpec, can ability) error {
 	link, err := netlink.LinkByName(endName(slot))
 	if err != nil {
@@ -103,7 +104,7 @@ func (t *tables) attach(slot int, indices []uint32, host HostSpec, can ability) 
 		return fmt.Errorf("load the forwarder: %w", err)
 	}
 	defer func() { _ = forward.Close() }() // the link holds it
-	// openTables finds the tables through the forwarder, also these, which it does not use.
+	// openTables finds all maps through the forwarder, so bind those that it does not use too.
 	if err := errors.Join(forward.BindMap(t.released), forward.BindMap(t.delays)); err != nil {
 		return fmt.Errorf("bind the tables of delayed frames: %w", err)
 	}
@@ -164,7 +165,7 @@ func attachClassifier(link netlink.Link, spec *ebpf.ProgramSpec, parent uint32) 
 	return nil
 }
 
-// openSwitch finds the tables of a running lab's switch through its first end.
+// openSwitch finds the tables of a running lab's switch through its first port.
 func openSwitch(lab string) (t *tables, err error) {
 	err = inNamespace(namespaceOf(lab, switchName), func() error {
 		link, err := netlink.LinkByName(endName(0))

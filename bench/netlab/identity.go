@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// identity tells a process from a later one to which the kernel gave the same number.
+// identity identifies a process even if its PID is reused.
 type identity struct {
 	PID   int    `json:"pid"`
 	Start uint64 `json:"start"` // clock ticks since boot, as /proc/PID/stat has it
@@ -55,7 +55,7 @@ func (id identity) end(grace time.Duration, group bool) error {
 		return fmt.Errorf("process %d: open it: %w", id.PID, err)
 	}
 	defer func() { _ = unix.Close(fd) }()
-	// Checked after the open: the descriptor keeps meaning this process if its number is recycled.
+	// Check after the open: the pidfd keeps referring to this process even if its PID is reused.
 	if !id.alive() {
 		return nil
 	}

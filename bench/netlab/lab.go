@@ -49,7 +49,8 @@ func Open(name string) (*Lab, error) {
 	lab := &Lab{name: name, hosts: s.Hosts, direct: s.Direct, bridge: s.Bridge,
 		processes: make(map[*Process]struct{})}
 	if lab.switched() {
-		if lab.tables, err = openSwitch(name); err != nil {
+		lab.tables, err = openSwitch(name)
+		if err != nil {
 			return nil, fmt.Errorf("lab %s: %w", name, err)
 		}
 	}
@@ -165,7 +166,8 @@ func (l *Lab) Down() error {
 			forget(l.name)
 			l.removed = errors.Join(err, removeOwned(l.name))
 		} else {
-			if l.removed = Down(l.name); errors.Is(l.removed, ErrNotFound) {
+			l.removed = Down(l.name)
+			if errors.Is(l.removed, ErrNotFound) {
 				l.removed = nil // another process removed it
 			}
 			l.removed = errors.Join(err, l.removed)

@@ -23,7 +23,7 @@ const upPoll = time.Millisecond
 // veth is a pair to make. The near end is in the namespace of the caller's thread.
 type veth struct {
 	near, far       string
-	nearMAC, farMAC net.HardwareAddr // nil: the kernel draws one
+	nearMAC, farMAC net.HardwareAddr // nil: random
 	farNamespace    string           // "": that of the near end
 	// of both ends: native XDP allows the peer no more queues than the end itself has
 	mtu, queues int
@@ -54,8 +54,8 @@ func (v veth) add() error {
 }
 
 // plainFrames turns off the offloads that leave a frame unfinished: XDP's redirect would lose a
-// checksum or VLAN tag that the kernel keeps beside the frame, and cannot cut segments. It turns
-// GRO off too, so that frames arrive as they were sent.
+// checksum or VLAN tag that the kernel keeps beside the frame, and cannot segment. It turns GRO off
+// too, so that frames arrive as they were sent.
 func plainFrames(name string) error {
 	return setFeatures(name, func(feature string) (on, touch bool) {
 		return false, feature == "rx-gro" || feature == "rx-gro-list" ||

@@ -7,8 +7,8 @@ import (
 	"github.com/cilium/ebpf/asm"
 )
 
-// listen makes a devmap for each host, with its end and that of the host that hears all frames. A
-// redirect to all entries of such a map sends a frame to both. indices are the ends' interfaces.
+// listen sets up port mirroring. It creates a devmap per host with that host's switch port and the
+// mirror port, so that a broadcast redirect reaches both. indices are the ports' ifindexes.
 func (t *tables) listen(listener int, indices []uint32) error {
 	t.heard = make([]*ebpf.Map, len(indices))
 	for slot, end := range indices {
@@ -30,8 +30,8 @@ func (t *tables) listen(listener int, indices []uint32) error {
 	return nil
 }
 
-// sendToBoth redirects a frame for one host to the host that hears all frames too. Frames for that
-// host and for everyone pass. It is empty in a lab without such a host.
+// sendToBoth redirects a unicast frame to both its destination and the mirror port. It skips
+// multicast and frames for the mirror port. Without mirroring it emits no code.
 func (t *tables) sendToBoth() (code asm.Instructions) {
 	for slot, pair := range t.heard {
 		if pair == nil {

@@ -139,7 +139,8 @@ func onThread(enter, fn func() error) error {
 			}
 			_ = unix.Close(home)
 		}()
-		if result = enter(); result == nil {
+		result = enter()
+		if result == nil {
 			result = fn()
 		}
 		finished = true

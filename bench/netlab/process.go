@@ -29,7 +29,7 @@ type Process struct {
 	err  error // valid once done is closed
 
 	mu     sync.Mutex
-	exited bool // from then on another process may have the number
+	exited bool // the PID may be reused from then on
 }
 
 // Start starts cmd in a host's namespace, in a process group of its own. The group is killed when
@@ -78,7 +78,7 @@ func (l *Lab) Run(host string, cmd *exec.Cmd) error {
 }
 
 // watch kills the rest of the group when the process ends, and then reaps it: until then no other
-// process can have its number.
+// process can have its PID.
 func (p *Process) watch(id identity) {
 	for {
 		err := unix.Waitid(unix.P_PID, p.PID, nil, unix.WEXITED|unix.WNOWAIT, nil)
@@ -148,8 +148,8 @@ func (l *Lab) endProcesses() {
 	ending.Wait()
 }
 
-// spawner starts a lab's processes from a thread of its own. They are to die with this process, but
-// the kernel kills them when the thread that started them ends: so this one lives as long as they.
+// spawner starts a lab's processes from a dedicated, long-lived thread. They must die with this
+// process, but the parent-death signal fires when the thread that started them exits.
 type spawner struct {
 	requests chan spawn
 }

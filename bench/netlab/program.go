@@ -30,10 +30,10 @@ func (t *tables) count(slot, which int) asm.Instructions {
 	}
 }
 
-// forwarder is the XDP program of one switch end. It finds the frame's target, drops it if the way
-// is cut, applies the faults, and sends it.
+// forwarder is the XDP program of one switch port. It finds the frame's target, drops it if the
+// path is cut, applies the faults, and sends it.
 //
-// R6 holds the context, R7 the target, R8 the settings, R9 what a step needs beyond a call.
+// R6 holds the context, R7 the target, R8 the settings, R9 scratch that survives helper calls.
 func (t *tables) forwarder(slot int, can ability) *ebpf.ProgramSpec {
 	var code asm.Instructions
 	for _, part := range []asm.Instructions{
@@ -122,7 +122,7 @@ func (t *tables) meetFaults(slot int, can ability) asm.Instructions {
 		asm.StoreMem(asm.RFP, stackDelay, asm.R1, asm.DWord),
 		asm.Ja.Label("delay"),
 
-		// The frame crosses a Link if one of its two hosts has one, unless they are together.
+		// The frame crosses a Link if one of its two hosts has one, unless they share it.
 		asm.LoadMem(asm.R1, asm.R8, settingShaped, asm.DWord).WithSymbol("no fault"),
 		asm.JEq.Imm(asm.R1, 0, "not delayed"),
 		asm.JEq.Imm(asm.R7, targetEveryone, "delay"),

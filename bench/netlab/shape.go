@@ -13,8 +13,8 @@ import (
 type Link struct {
 	RTT  time.Duration // to every other host; between two links the longer one counts
 	Rate int64         // bits a second in each direction, with Ethernet headers; 0: no limit
-	Deep bool          // the tail-drop queue holds 200 ms at that rate more than the usual 64 KiB
-	MTU  int           // frames with more bytes behind the Ethernet header vanish; 0: no limit
+	Deep bool          // add 200 ms at Rate to the default tail-drop queue of 64 KiB
+	MTU  int           // path MTU: longer frames are dropped silently; 0: no limit
 }
 
 const (
@@ -91,7 +91,7 @@ func (all *links) site(slot int) int {
 	return slot
 }
 
-// behind returns those of the ends that a host reaches over a link.
+// behind returns the subset of the receivers that a host reaches over a link.
 func (all *links) behind(from int, ends uint64) uint64 {
 	if all.together&(1<<from) != 0 {
 		ends &^= all.together
@@ -102,7 +102,7 @@ func (all *links) behind(from int, ends uint64) uint64 {
 	return ends
 }
 
-// queue is one direction of a link: the time at which it has sent all that it holds.
+// queue is one direction of a link: the time at which it will be empty.
 type queue int64
 
 // pass returns when a frame that arrives now has left the link, or false if the queue is full.

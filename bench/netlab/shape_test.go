@@ -14,7 +14,8 @@ func TestQueueIsBounded(t *testing.T) {
 			if !ok {
 				continue
 			}
-			if passed++; left != int64(passed)*1e6 {
+			passed++
+			if left != int64(passed)*1e6 {
 				t.Fatalf("deep %v: frame %d leaves at %d ns", deep, passed, left)
 			}
 		}

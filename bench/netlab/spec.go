@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// MaxHosts is the number of cells in the switch's tables.
+	// MaxHosts is the number of entries in the switch's tables.
 	MaxHosts = 64
 	// MaxQueues bounds the queues of one host.
 	MaxQueues = 16
 	// MaxRules bounds the steering rules of one host.
 	MaxRules = 64
-	// MinMTU is IPv4's minimum; MaxMTU is that of most networks with long frames.
+	// MinMTU is IPv4's minimum; MaxMTU is that of most networks with jumbo frames.
 	MinMTU = 68
 	MaxMTU = 9000
 	// pageMTU fits one page beside the headroom of native XDP on veth.
@@ -51,7 +51,7 @@ type Spec struct {
 	// of the lab: a letter or digit, then letters, digits and underscores, lower case, at most 24
 	Name        string
 	Hosts       []HostSpec // 2 to MaxHosts
-	MTU         int        // bytes behind the Ethernet header, for all links; 0 is DefaultMTU
+	MTU         int        // of all links; 0 is DefaultMTU
 	Faults      Faults
 	ForceSwitch bool // build a switch for two hosts too, say to set faults later
 	// A bridge of the kernel takes the place of the switch. The links keep their offloads; there
@@ -64,19 +64,19 @@ type HostSpec struct {
 	Name   string // lower case, at most 24; dashes are allowed; not "sw"
 	Queues int    // receive and transmit queues of its interface; 0 is 1
 	Steer  []Rule // the first that matches chooses a frame's queue; if none does, it is 0
-	Hears  bool   // it gets a copy of each frame for another host, as at a mirror port
+	Hears  bool   // mirror port: it gets a copy of each frame for another host
 }
 
 // Rule sends frames with Bytes at Offset to one of the host's queues.
 type Rule struct {
 	Offset int    // from the first byte of the Ethernet header, not counting an 802.1Q tag
-	Bytes  []byte // 1, 2 or 4 bytes as they stand on the wire
+	Bytes  []byte // 1, 2 or 4 bytes in wire order
 	Queue  int
 }
 
 // Faults are the rates at which the switch drops, duplicates and delays frames, in parts per
-// million of those that enter it. A frame meets one fault at most. A multicast frame meets the same
-// one on the way to every receiver.
+// million of those that enter it. At most one fault applies to a frame, and for multicast it
+// applies to all receivers.
 type Faults struct {
 	DropPPM      uint32
 	DuplicatePPM uint32
@@ -207,7 +207,7 @@ func (h HostSpec) validate() error {
 
 func hears(h HostSpec) bool { return h.Hears }
 
-// listener returns the slot of the host that hears all frames, or -1.
+// listener returns the slot of the host on the mirror port, or -1.
 func (s *Spec) listener() int { return slices.IndexFunc(s.Hosts, hears) }
 
 // direct reports whether the spec needs no switch: two hosts of one queue, without faults.

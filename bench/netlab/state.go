@@ -212,7 +212,7 @@ type ProcessStatus struct {
 	Command string
 }
 
-// String is for people: a line for the lab, and one for each host and process.
+// String formats the status: a line for the lab, and one for each host and process.
 func (s *Status) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "lab %s: %s since %s, %d hosts\n", s.Name, s.Phase,

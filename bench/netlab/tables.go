@@ -10,18 +10,18 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// The switch's tables are BPF maps that the programs of all its ends share. They are not pinned:
+// The switch's tables are BPF maps that the programs of all its ports share. They are not pinned:
 // the links hold the programs, which hold the maps, and openTables finds them through a link.
 const (
 	mapAddresses = "wp_addresses" // hash: destination MAC, padded to 8 bytes, to target
-	mapEnds      = "wp_ends"      // devmap: slot to the switch end's interface
-	mapSettings  = "wp_settings"  // one cell: faults and cuts, read by the programs for every frame
-	// one cell: what the programs did, counted by the end where the frame came in
+	mapEnds      = "wp_ends"      // devmap: slot to the switch port's interface
+	mapSettings  = "wp_settings"  // one entry: faults and cuts, read for every frame
+	// one entry: counters by ingress port
 	mapCounters = "wp_counters"
 	mapDelays   = "wp_delays" // ring: frames to be sent on later
 	// array: delayed frames that were sent on, counted by the serving process
 	mapReleased = "wp_released"
-	// devmap: one host's end and that of the host that hears all frames; not among the tables
+	// devmap: one host's port and the mirror port; not returned by named
 	mapHeard = "wp_heard"
 )
 
@@ -32,10 +32,10 @@ const (
 	targetSteered  = 1 << 8 // the host has several queues
 )
 
-// Offsets into the cell of mapSettings: words of uint64 in the machine's order, interfaces of
+// Offsets into the entry of mapSettings: words of uint64 in the machine's order, interfaces of
 // uint32.
 const (
-	settingDropBelow      = 0  // a fault happens where a random uint32 lies below its word
+	settingDropBelow      = 0  // a fault occurs if a random uint32 is below its threshold
 	settingDuplicateBelow = 8  //
 	settingDelayBelow     = 16 //
 	settingDelayNs        = 24
@@ -44,13 +44,13 @@ const (
 	settingAbilities  = 40 // of this kernel: an ability
 	settingShaped     = 48 // as in links
 	settingTogether   = 56 //
-	// per sending slot: a bit per receiving slot, set where the way is cut
+	// per sending slot: a bit per receiving slot, set where the path is cut
 	settingCuts  = 64
 	settingEnds  = settingCuts + 8*MaxHosts
 	settingsSize = settingEnds + 4*MaxHosts
 )
 
-// Counters of one switch end lie together in a cache line of their own.
+// Counters of one switch port lie together in a cache line of their own.
 const (
 	countForwarded = iota
 	countDropped
@@ -84,11 +84,11 @@ func recordSize(mtu int) int32 { return int32(recordFrame+mtu+ethernetHeader+4+7
 type tables struct {
 	addresses, ends, settings, counters, delays, released *ebpf.Map
 
-	heard []*ebpf.Map // by slot, while a switch is built whose frames a host hears: see listen
+	heard []*ebpf.Map // mirror devmaps by slot, while the switch is built: see listen
 	mtu   int         // of the lab, while its switch is built
 }
 
-// named returns the place of each map by its name.
+// named returns the field for each map by its name.
 func (t *tables) named() map[string]**ebpf.Map {
 	return map[string]**ebpf.Map{
 		mapAddresses: &t.addresses, mapEnds: &t.ends, mapSettings: &t.settings,
@@ -119,7 +119,7 @@ func newTables() (*tables, error) {
 	return t, nil
 }
 
-// openTables finds the tables of a program that is attached to a switch end.
+// openTables finds the tables of a program that is attached to a switch port.
 func openTables(program ebpf.ProgramID) (*tables, error) {
 	prog, err := ebpf.NewProgramFromID(program)
 	if err != nil {
@@ -175,7 +175,7 @@ func (t *tables) close() {
 	t.heard = nil
 }
 
-// settings is a copy of the cell of mapSettings.
+// settings is a copy of the entry of mapSettings.
 type settings [settingsSize]byte
 
 func (s *settings) word(offset int) uint64 { return binary.NativeEndian.Uint64(s[offset:]) }
@@ -247,13 +247,13 @@ type Counters struct {
 	Dropped    uint64 `json:"dropped"`    // by Faults.DropPPM, or for a full ring
 	Duplicated uint64 `json:"duplicated"` // sent on twice
 	Delayed    uint64 `json:"delayed"`    // kept, by a fault or for a Link
-	// of the delayed: sent on, passed to a Link, or discarded because the way was cut meanwhile
+	// of the delayed: sent on, passed to a Link, or discarded because the path was cut meanwhile
 	Released uint64 `json:"released"`
 	// were to be delayed, but the ring was full: sent on at once, or dropped before a Link
 	Undelayed uint64 `json:"undelayed"`
 	// dropped: addressed to no other host, or no frame of the lab
 	Unknown uint64 `json:"unknown"`
-	Cut     uint64 `json:"cut"` // dropped: the way is cut
+	Cut     uint64 `json:"cut"` // dropped: the path is cut
 
 	// Dropped by a Link. Only the lab's owner sees these.
 	QueueFull uint64 `json:"queue_full,omitempty"`

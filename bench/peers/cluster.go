@@ -73,11 +73,13 @@ func measure(ctx context.Context, p *peer, cfg *runConfig) (*bench.Point, error)
 }
 
 func (c *cluster) start(ctx context.Context, cfg *runConfig) (err error) {
-	if c.network, err = newNetwork(ctx, cfg.mtu, cfg.links); err != nil {
+	c.network, err = newNetwork(ctx, cfg.mtu, cfg.links)
+	if err != nil {
 		return err
 	}
 	if cfg.durable || c.peer.files {
-		if c.dir, err = os.MkdirTemp(cfg.dir, "wirepaxos-peers-"); err != nil {
+		c.dir, err = os.MkdirTemp(cfg.dir, "wirepaxos-peers-")
+		if err != nil {
 			return fmt.Errorf("%w: name a directory that can be written with --dir", err)
 		}
 	}
@@ -111,11 +113,13 @@ func (c *cluster) launch(id int) error {
 	p := &process{Child: &rig.Child{}}
 	c.processes = append(c.processes, p)
 	var in, out *os.File
-	if in, p.in, err = os.Pipe(); err != nil {
+	in, p.in, err = os.Pipe()
+	if err != nil {
 		return err
 	}
 	defer in.Close()
-	if p.out, out, err = os.Pipe(); err != nil {
+	p.out, out, err = os.Pipe()
+	if err != nil {
 		return err
 	}
 	defer out.Close()
@@ -142,7 +146,7 @@ func (p *process) ask(ctx context.Context, c command, bound time.Duration) (*ans
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, fmt.Errorf("%s did not answer within %v: %s", p.Name, bound, p.Said())
 	case err != nil:
-		p.Kill() // then all that it said was read
+		p.Kill() // also waits for all its output
 		return nil, fmt.Errorf("%w: %w", err, p.Failure())
 	}
 	return a, nil

@@ -67,7 +67,8 @@ func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 	n.log = noLog{}
 	if cfg.Durable {
 		var err error
-		if n.log, err = openEtcdLog(cfg.Dir, begin.GetMetadata()); err != nil {
+		n.log, err = openEtcdLog(cfg.Dir, begin.GetMetadata())
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -81,7 +82,8 @@ func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 		return nil, err
 	}
 	n.raw = raw
-	if n.wire, err = openEtcdWire(cfg); err != nil {
+	n.wire, err = openEtcdWire(cfg)
+	if err != nil {
 		return nil, err
 	}
 	go func() { log.Fatal(n.run(cfg.ID == 1)) }()
@@ -181,7 +183,7 @@ func (n *etcdNode) ready() error {
 }
 
 // compact keeps the log short, so that its memory is used again. A leader keeps what a follower
-// lacks.
+// still needs.
 func (n *etcdNode) compact(applied []*pb.Entry) error {
 	for _, e := range applied {
 		n.applied += etcdEntryBytes + len(e.GetData())

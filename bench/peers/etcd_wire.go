@@ -32,7 +32,7 @@ type etcdLine struct {
 	conn   net.Conn // owned by the loop; nil until connected
 	opened chan net.Conn
 	buffer []byte // length, message, length, message
-	due    bool   // the buffer has more than news of what was committed
+	due    bool   // the buffer has more than commit index updates
 }
 
 const (
@@ -115,7 +115,8 @@ func (w *etcdWire) read(conn net.Conn) {
 		if proto.Unmarshal(frame, m) != nil {
 			return
 		}
-		if burst = append(burst, m); in.Buffered() < lengthBytes || len(burst) == messagesAhead {
+		burst = append(burst, m)
+		if in.Buffered() < lengthBytes || len(burst) == messagesAhead {
 			w.hand(burst)
 			burst = burst[:0]
 		}
@@ -148,7 +149,7 @@ func (w *etcdWire) take(messages []*pb.Message) []*pb.Message {
 }
 
 // send adds a message to the buffer of its node, or drops it if there is no connection yet: the
-// protocol repeats it.
+// protocol retransmits it.
 func (w *etcdWire) send(m *pb.Message) {
 	line := &w.to[m.GetTo()-1]
 	if line.conn == nil {
@@ -162,14 +163,15 @@ func (w *etcdWire) send(m *pb.Message) {
 	at := len(line.buffer)
 	line.buffer = append(line.buffer, make([]byte, lengthBytes)...)
 	var err error
-	if line.buffer, err = (proto.MarshalOptions{}).MarshalAppend(line.buffer, m); err != nil {
+	line.buffer, err = (proto.MarshalOptions{}).MarshalAppend(line.buffer, m)
+	if err != nil {
 		panic(fmt.Sprintf("peers: a message of etcd/raft cannot be encoded: %v", err))
 	}
 	binary.LittleEndian.PutUint32(line.buffer[at:], uint32(len(line.buffer)-at-lengthBytes))
 }
 
-// flush writes the buffers, one write a node. News of what was committed waits for the next append
-// or heartbeat, since no client waits for it.
+// flush writes the buffers, one write a node. A commit index update waits for the next append or
+// heartbeat, since no client waits for it.
 func (w *etcdWire) flush() error {
 	for i := range w.to {
 		line := &w.to[i]

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	nameBytes = 8         // that a value begins with, and that answer it
+	nameBytes = 8         // of the request ID, which starts a value and is its reply
 	slabBytes = 512 << 10 // values are read into slabs, and are not copied from there
 )
 
@@ -36,7 +36,7 @@ func (f *front) serve(listener net.Listener, propose func(values [][]byte)) {
 // readValues calls propose after each read that completes values, until the input ends or has an
 // impossible length. propose may keep the values, but not their list.
 func readValues(in io.Reader, propose func(values [][]byte)) {
-	var rest []byte // read and not yet proposed; behind it the slab is free
+	var rest []byte // read and not yet proposed; after it the slab is free
 	var values [][]byte
 	for {
 		if cap(rest) < lengthBytes+maxSize {

@@ -20,10 +20,10 @@ var hashicorpPeer = peer{
 
 // Timeouts are the library's defaults.
 const (
-	hashicorpMostAppend = 1024 // the library's maximum
-	hashicorpInflight   = 2
-	hashicorpPool       = 3
-	hashicorpIOTimeout  = 10 * time.Second
+	hashicorpMaxAppend = 1024 // the library's maximum
+	hashicorpInflight  = 2
+	hashicorpPool      = 3
+	hashicorpIOTimeout = 10 * time.Second
 )
 
 type hashicorpNode struct {
@@ -58,7 +58,7 @@ func startHashicorp(cfg nodeConfig, f *front) (replica, error) {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(strconv.Itoa(cfg.ID))
 	c.Logger = quiet
-	c.BatchApplyCh, c.MaxAppendEntries = true, hashicorpMostAppend
+	c.BatchApplyCh, c.MaxAppendEntries = true, hashicorpMaxAppend
 	checkpoints := raft.NewDiscardSnapshotStore()
 	n.raft, err = raft.NewRaft(c, hashicorpMachine{f}, logs, stable, checkpoints, transport)
 	if err != nil {

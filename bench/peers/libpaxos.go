@@ -88,10 +88,12 @@ func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) 
 func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64, err error) {
 	c := &cluster{}
 	defer func() { err = errors.Join(err, c.end()) }()
-	if c.network, err = newNetwork(ctx, cfg.mtu, cfg.links); err != nil {
+	c.network, err = newNetwork(ctx, cfg.mtu, cfg.links)
+	if err != nil {
 		return "", 0, err
 	}
-	if c.dir, err = os.MkdirTemp("", "wirepaxos-peers-"); err != nil {
+	c.dir, err = os.MkdirTemp("", "wirepaxos-peers-")
+	if err != nil {
 		return "", 0, err
 	}
 	conf := filepath.Join(c.dir, "paxos.conf")
@@ -110,7 +112,8 @@ func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64
 			cmd.Stdout = &out
 		}
 		cmd.Dir = c.dir
-		if client, err = c.network.start(id, cmd); err != nil {
+		client, err = c.network.start(id, cmd)
+		if err != nil {
 			return "", 0, err
 		}
 		c.processes = append(c.processes, &process{Child: client})

@@ -31,13 +31,13 @@ const (
 	writeBytes     = 256 << 10        // of one write, at most: the buffer stays in the cache
 )
 
-// load is the client: a closed loop with a fixed number of places for outstanding values. A value
-// begins with its name, which is its place and that place's turn. The answer is the name.
+// load is the client: a closed loop with a fixed number of slots for outstanding values. Each value
+// starts with a request ID, made of its slot and the slot's generation. The reply echoes the ID.
 type load struct {
 	loadConfig
-	places     []place
-	idle       []uint32 // free places
-	out        []byte   // room for one write: length, value, length, value
+	slots      []slot
+	idle       []uint32 // free slots
+	out        []byte   // buffer for one write: length, value, length, value
 	begin, end int64    // of the measurement
 	last       int64    // when the last value of the measurement was answered
 	measured   *hdrhistogram.Histogram
@@ -46,8 +46,8 @@ type load struct {
 	strays     uint64 // answered without being outstanding, say twice
 }
 
-// place is room for one outstanding value.
-type place struct {
+// slot tracks one outstanding value.
+type slot struct {
 	at   int64 // when the value became due
 	turn uint32
 	busy bool
@@ -56,7 +56,7 @@ type place struct {
 func newLoad(cfg loadConfig, now int64) *load {
 	each := lengthBytes + cfg.Size
 	l := &load{
-		loadConfig: cfg, places: make([]place, cfg.Outstanding),
+		loadConfig: cfg, slots: make([]slot, cfg.Outstanding),
 		out:   make([]byte, writeBytes/each*each),
 		begin: now + int64(cfg.Warmup), measured: hdrhistogram.New(1, longestNs, 3),
 	}
@@ -77,7 +77,7 @@ func newLoad(cfg loadConfig, now int64) *load {
 func (l *load) run(conn net.Conn) error {
 	in, have := make([]byte, l.Outstanding*nameBytes), 0
 	goesOn := func(now int64) bool { return now < l.end || l.values == 0 }
-	for now := dataplane.Now(); goesOn(now) || len(l.idle) < len(l.places); {
+	for now := dataplane.Now(); goesOn(now) || len(l.idle) < len(l.slots); {
 		if goesOn(now) {
 			if err := l.submit(conn, now); err != nil {
 				return err
@@ -97,16 +97,17 @@ func (l *load) run(conn net.Conn) error {
 	return nil
 }
 
-// submit writes a value for each free place.
+// submit writes a value for each free slot.
 func (l *load) submit(to io.Writer, now int64) error {
 	at := 0
 	for i, id := range l.idle {
-		p := &l.places[id]
+		p := &l.slots[id]
 		p.at, p.busy = now, true
 		p.turn++
 		binary.LittleEndian.PutUint32(l.out[at+lengthBytes:], id)
 		binary.LittleEndian.PutUint32(l.out[at+lengthBytes+4:], p.turn)
-		if at += lengthBytes + l.Size; at == len(l.out) || i == len(l.idle)-1 {
+		at += lengthBytes + l.Size
+		if at == len(l.out) || i == len(l.idle)-1 {
 			if _, err := to.Write(l.out[:at]); err != nil {
 				l.idle = l.idle[i+1:]
 				return err
@@ -118,14 +119,14 @@ func (l *load) submit(to io.Writer, now int64) error {
 	return nil
 }
 
-// answered frees the place that an answer names.
+// answered frees the slot that an answer names.
 func (l *load) answered(name []byte, now int64) {
 	id, turn := binary.LittleEndian.Uint32(name), binary.LittleEndian.Uint32(name[4:])
-	if id >= uint32(len(l.places)) || !l.places[id].busy || l.places[id].turn != turn {
+	if id >= uint32(len(l.slots)) || !l.slots[id].busy || l.slots[id].turn != turn {
 		l.strays++
 		return
 	}
-	p := &l.places[id]
+	p := &l.slots[id]
 	p.busy, l.idle = false, append(l.idle, id)
 	if p.at < l.begin {
 		l.warmup++
@@ -144,7 +145,7 @@ func (l *load) result() (*bench.Run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the histogram cannot be encoded: %w", err)
 	}
-	open := uint64(len(l.places) - len(l.idle))
+	open := uint64(len(l.slots) - len(l.idle))
 	c := bench.ClientResult{
 		Size: l.Size, Clients: 1, Outstanding: l.Outstanding,
 		DurationNs: max(l.end, l.last) - l.begin,

@@ -28,7 +28,7 @@ bench. "wirepaxos bench peers" runs it in turn with wirepaxos.
 
 func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
-// run returns the exit status: 0 done, 1 the run failed or proves nothing, 2 there was no run.
+// run returns the exit status: 0 done, 1 the run failed or is invalid, 2 there was no run.
 func run(args []string, in io.Reader, out, complaints io.Writer) int {
 	err := dispatch(args, in, out, complaints)
 	switch {

@@ -171,7 +171,8 @@ func began(t *testing.T, dir string) (cmd *exec.Cmd, nodes []int, complaints *by
 	}
 	t.Cleanup(func() { cmd.Process.Kill() })
 	for bound := time.Now().Add(testBound); ; time.Sleep(10 * time.Millisecond) {
-		if nodes = children(t, cmd.Process.Pid); len(nodes) == clientID {
+		nodes = children(t, cmd.Process.Pid)
+		if len(nodes) == clientID {
 			return cmd, nodes, complaints
 		}
 		if time.Now().After(bound) {

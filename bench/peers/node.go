@@ -72,7 +72,8 @@ func (n *node) execute(c *command) (a answer, err error) {
 		a.Begin, err = n.submit(*c.Load, c.Front)
 	case c.Wait:
 		broke := <-n.loaded
-		if a.Run, err = n.load.result(); err == nil && broke != nil {
+		a.Run, err = n.load.result()
+		if err == nil && broke != nil {
 			a.Run.Problems = append(a.Run.Problems, "the client: "+broke.Error())
 		}
 	}
@@ -96,7 +97,8 @@ func (n *node) start(cfg *nodeConfig) error {
 		return err
 	}
 	f := &front{}
-	if n.replica, err = p.start(*cfg, f); err != nil {
+	n.replica, err = p.start(*cfg, f)
+	if err != nil {
 		return fmt.Errorf("%s does not start: %w", p.title, err)
 	}
 	go f.serve(listener, n.replica.propose)

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// leaderPause is the time between two questions for the leader.
+// leaderPause is the poll interval while waiting for a leader.
 const leaderPause = 5 * time.Millisecond
 
 // run waits for a leader, lets the client load it, and returns the run with its costs.
@@ -39,7 +39,8 @@ func (c *cluster) run(ctx context.Context, cfg *runConfig) (*bench.Run, error) {
 	}
 	var figures map[string]float64
 	if cfg.links != nil {
-		if figures, err = cfg.links.Measure(ctx, c.lab, before.Leader-1, cfg.Duration); err != nil {
+		figures, err = cfg.links.Measure(ctx, c.lab, before.Leader-1, cfg.Duration)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -78,8 +79,8 @@ func (c *cluster) leader(ctx context.Context) (standing, error) {
 		c.peer.title, startBound)
 }
 
-// askAll returns the standing and the usage of all processes. It asks them at the same time, since
-// a busy one takes milliseconds to answer.
+// askAll returns the known leader and the resource usage of all processes. It asks them at the same
+// time, since a busy one takes milliseconds to answer.
 func (c *cluster) askAll(ctx context.Context) ([]*answer, error) {
 	all, faults := make([]*answer, len(c.processes)), make([]error, len(c.processes))
 	var asking sync.WaitGroup

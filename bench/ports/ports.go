@@ -1,7 +1,8 @@
-// Package ports reserves ports of 127.0.0.1 for servers that are killed and started again.
+// Package ports serves only this project's programs and tests: it reserves ports of 127.0.0.1 for
+// servers that are killed and started again.
 //
-// That a port is free is not enough for those. While the server is away, the kernel may give its
-// port to any socket, and another test or measurement may find it free.
+// Picking a free port is not enough: while the server is down, the kernel may assign its port to
+// any socket, and another test may find it free.
 package ports
 
 import (
@@ -12,13 +13,13 @@ import (
 )
 
 const (
-	// InRow is how many ports are reserved at once.
+	// InRow is the number of consecutive ports in a reservation.
 	InRow = 3
-	// Above is the distance to the second row, where `paxoskv local` has its log and its Sentinels.
+	// Above is the offset of a second range, where `paxoskv local` has its log and its Sentinels.
 	Above = 10_000
 
-	// Both rows are below the kernel's own ports, which begin at 32768. The second is above those
-	// of cluster.FreePorts.
+	// Both ranges are below the kernel's ephemeral ports, which begin at 32768. The second is above
+	// those of cluster.FreePorts.
 	first, rows = 20_000, 900
 )
 

@@ -9,10 +9,10 @@ import (
 	"wirepaxos/paxos/child"
 )
 
-// Child is a process that this one starts, again and again if need be. It dies with this one.
+// Child is a restartable child process. It is killed when this process exits.
 type Child struct {
 	Name    string
-	Verbose io.Writer // gets its standard error, each line behind the name; nil: nobody does
+	Verbose io.Writer // if not nil, gets its standard error, each line prefixed with Name
 
 	child.Process
 }
@@ -27,7 +27,7 @@ func (c *Child) Start(cmd *exec.Cmd, lab *netlab.Lab, host string) error {
 	})
 }
 
-// End asks processes to end, and kills those that do not.
+// End asks the processes to exit, and kills those that do not.
 func End(children ...*Child) {
 	all := make([]*child.Process, len(children))
 	for i, c := range children {

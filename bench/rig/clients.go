@@ -20,22 +20,22 @@ import (
 type ClientConfig struct {
 	Load     Load
 	Proposer uint16    // tried first; 0: any
-	Progress io.Writer // gets a line a second; nil: nobody does
-	Linger   bool      // go on after the load has ended, until Stop
+	Progress io.Writer // if not nil, gets one line per second
+	Linger   bool      // keep running after the load ends, until Stop
 
-	// The sessions are kept in this file, and resumed from it; "": they end with the client. Those
-	// of several groups have files of their own, with -g and the group behind the name.
+	// SessionFile persists client sessions across runs; "" disables that. With several groups, each
+	// has its own file, with the suffix -g and the group number.
 	SessionFile string
-	TakeOver    bool // resume them also where another client has them by now
-	AllowMore   bool // more sessions in the file than the load has clients: the load takes as many
+	TakeOver    bool // resume sessions even if another client holds them
+	AllowMore   bool // if the file has more sessions than Load.Clients, use them all
 }
 
 // clients are the clients of a Host, one for each group.
 type clients struct {
 	cfg     *ClientConfig
 	loops   []*clientLoop
-	counted bool           // the seconds are, since the first value was delivered
-	cpu     bench.CPUTimes // when they began
+	counted bool           // progress reporting has started
+	cpu     bench.CPUTimes // CPU times at the start
 }
 
 func newClients(cfg *ClientConfig) *clients {
@@ -49,14 +49,14 @@ type clientLoop struct {
 	id      paxos.NodeID
 	group   uint16
 
-	sessions *sessionFile // nil: they are not kept
+	sessions *sessionFile // nil: sessions are not persisted
 	progress *bench.Progress
-	events   uint64 // of the load, up to which it was looked at
+	events   uint64 // the load's event count at the last poll
 	begun    bool
 	over     bool
 }
 
-// add makes the client of group number i, and says what its node runs.
+// add creates the client of group i and returns it with its node.ClientSpec.
 func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*clientLoop,
 	*node.ClientSpec, error) {
 	s := &node.ClientSpec{Proposer: c.cfg.Proposer, TakeOver: c.cfg.TakeOver,
@@ -69,7 +69,8 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 			path += fmt.Sprintf("-g%d", f.Group)
 		}
 		var err error
-		if l.sessions, s.Resume, err = newSessionFile(path, f); err != nil {
+		l.sessions, s.Resume, err = newSessionFile(path, f)
+		if err != nil {
 			return nil, nil, err
 		}
 		if n := len(s.Resume); n > load.Clients && !c.cfg.AllowMore {
@@ -83,10 +84,10 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		return nil, nil, fmt.Errorf("--clients %d: %s keeps %d sessions: raise sessions there, or "+
 			"take fewer", load.Clients, f.Name, f.Sessions)
 	}
-	// The loads of one run differ in the times of an open loop: between clients, and between
-	// groups.
+	// Each client and group gets its own seed for open-loop arrivals.
 	var err error
-	if l.load, err = load.start(uint64(l.id) + uint64(i)<<16); err != nil {
+	l.load, err = load.start(uint64(l.id) + uint64(i)<<16)
+	if err != nil {
 		return nil, nil, err
 	}
 	s.Sessions, s.Outstanding, s.MaxValue = load.Clients, load.Outstanding, load.Size
@@ -95,11 +96,11 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 	return l, s, nil
 }
 
-// lookPause is the time between two looks at the loads.
+// lookPause is the interval at which the loads are polled.
 const lookPause = 20 * time.Millisecond
 
 // run runs the loops of a Host until all loads have ended, or something else ends the loops. It
-// keeps the sessions and writes a line a second.
+// persists the sessions and prints progress every second.
 func (c *clients) run(loops func() error, stop func()) error {
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
@@ -127,7 +128,7 @@ func (c *clients) run(loops func() error, stop func()) error {
 				stop()
 			}
 			if c.cfg.Progress != nil && !c.counted && c.begun() {
-				c.line(0) // the time before belongs to no second
+				c.line(0) // discard the interval before the first value
 				c.counted = true
 				second.Reset(time.Second)
 			}
@@ -143,7 +144,7 @@ func (c *clients) begun() bool {
 	return slices.ContainsFunc(c.loops, func(l *clientLoop) bool { return l.begun })
 }
 
-// look keeps the sessions of all groups, and reports whether all loads have ended.
+// look persists the sessions of all groups, and reports whether all loads have ended.
 func (c *clients) look() (over bool, err error) {
 	over = true
 	for _, l := range c.loops {
@@ -157,7 +158,7 @@ func (c *clients) look() (over bool, err error) {
 
 func (l *clientLoop) look() error {
 	events := l.load.Events()
-	if events == l.events { // nothing holds the loop up where nothing is new
+	if events == l.events { // nothing changed, so do not interrupt the loop
 		return nil
 	}
 	if err := l.keep(); err != nil {
@@ -172,8 +173,8 @@ func (l *clientLoop) look() error {
 	return nil
 }
 
-// line writes what the last second brought in all groups together. It returns false if that is not
-// known, or the loads have ended.
+// line prints the last second's progress, summed over all groups. It returns false if that is
+// unavailable or the loads have ended.
 func (c *clients) line(n int) bool {
 	var each []bench.Interval
 	var parts []*bench.Progress
@@ -186,12 +187,12 @@ func (c *clients) line(n int) bool {
 			return false
 		}
 		each, parts = append(each, i), append(parts, l.progress)
-		if trouble := l.trouble(); i.Values == 0 && trouble != "" {
+		if warning := l.warning(); i.Values == 0 && warning != "" {
 			group := ""
 			if len(c.loops) > 1 {
 				group = fmt.Sprintf("group %d: ", l.group)
 			}
-			slog.Warn(group + trouble)
+			slog.Warn(group + warning)
 		}
 	}
 	if len(each) == 0 || !c.counted {
@@ -201,7 +202,7 @@ func (c *clients) line(n int) bool {
 	return true
 }
 
-// keep writes the sessions of all groups as far as they changed.
+// keep persists the changed sessions of all groups.
 func (c *clients) keep() (err error) {
 	for _, l := range c.loops {
 		err = errors.Join(err, l.keep())
@@ -209,11 +210,12 @@ func (c *clients) keep() (err error) {
 	return err
 }
 
-// trouble says why nothing moves; "" where something does.
-func (l *clientLoop) trouble() (text string) {
-	_ = l.process.Loop().Inspect(func() { // a loop that has ended has no trouble
+// warning explains why the client makes no progress, or returns "".
+func (l *clientLoop) warning() (text string) {
+	_ = l.process.Loop().Inspect(func() { // a stopped loop has no warning
 		for _, c := range l.process.Clients() {
-			if text = c.Trouble(dataplane.Now()); text != "" {
+			text = c.Trouble(dataplane.Now())
+			if text != "" {
 				text = l.process.WithLinkFaults(dataplane.Now(), text)
 			}
 		}
@@ -221,7 +223,7 @@ func (l *clientLoop) trouble() (text string) {
 	return text
 }
 
-// answer adds what the control socket answers about a client.
+// answer registers the client's control socket handlers.
 func (l *clientLoop) answer(all map[string]control.Answer) {
 	inspect := func(read func() (any, error)) control.Answer {
 		return control.NoWords(func() (answer any, err error) {
@@ -232,16 +234,15 @@ func (l *clientLoop) answer(all map[string]control.Answer) {
 	all["finished"] = inspect(func() (any, error) { return l.load.Finished(), nil })
 	all["phase"] = inspect(func() (any, error) { return l.load.Phase(), nil })
 	all["stalls"] = inspect(func() (any, error) { return l.load.Stalls(), nil })
-	// what the client measured so far; it holds the loop up: for the end of a run
+	// The measurements so far. This blocks the loop, so use it only at the end of a run.
 	all["result"] = inspect(func() (any, error) { return l.load.Result(l.id) })
-	all["stop"] = inspect(func() (any, error) { // the load ends once what is under way was answered
+	all["stop"] = inspect(func() (any, error) { // the load ends once all values are answered
 		l.load.Stop(dataplane.Now())
 		return true, nil
 	})
 }
 
-// Report returns what this process alone knows of its load: the learners on its own loops, and no
-// others.
+// Report reports on the load from this process's view, which covers only its own learners.
 func (h *Host) Report() (*bench.Report, error) {
 	var ends outcomes
 	unknown := false
@@ -254,7 +255,7 @@ func (h *Host) Report() (*bench.Report, error) {
 		var err error
 		l.Process.Inspect(func() { result, err = c.load.Result(c.id) })
 		if err == nil {
-			err = unready([]bench.ClientResult{result}, func() string { return "  " + c.trouble() })
+			err = unready([]bench.ClientResult{result}, func() string { return "  " + c.warning() })
 		}
 		if err != nil {
 			return nil, err

@@ -26,10 +26,10 @@ type Cluster struct {
 	Processes []*Process // in the order of the plan
 	Dir       string     // of the cluster file, the state and the control sockets
 
-	// What clients were told that were killed before the one that Check asks.
+	// Earlier holds the acknowledgements of clients that were killed before the current one.
 	Earlier []bench.SessionAcks
 
-	made      bool        // Dir was made for this cluster, and goes with it
+	made      bool        // Dir is temporary, and Stop removes it
 	Lab       *netlab.Lab // nil: none
 	program   string
 	cpu       bench.CPUTimes // when the load began
@@ -37,7 +37,7 @@ type Cluster struct {
 	restarts  int
 	acceptors int       // how many were killed
 	disks     int       // how many hung
-	intruder  *intruder // nil: there was none
+	intruder  *intruder // the attacker, or nil
 }
 
 // Process is one process of a cluster: the nodes of an endpoint, or over memory all of them.
@@ -52,11 +52,11 @@ type Process struct {
 	Host    string // of the lab
 }
 
-// clusters tells the labs of one process apart.
+// clusters numbers this process's labs, to keep their names unique.
 var clusters atomic.Uint32
 
-// Start lays a cluster out, builds the network for it, and starts its servers. Over AF_XDP the
-// error says why no lab can be built; UDP does without one. On an error nothing is left.
+// Start plans a cluster, builds its network and starts its servers. AF_XDP requires a lab; UDP
+// falls back to loopback. On error it leaves nothing behind.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
 	p, err := config.Plan()
 	if err != nil {
@@ -65,7 +65,7 @@ func Start(ctx context.Context, config Config) (*Cluster, error) {
 	return p.Start(ctx)
 }
 
-// Start does so for a plan.
+// Start builds the plan's network and starts its servers.
 func (p *Plan) Start(ctx context.Context) (*Cluster, error) {
 	c, err := p.Build(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *Cluster) StartServers(ctx context.Context) error {
 	return ended(ctx, c.Ready(ctx))
 }
 
-// Build makes everything that the processes need, and starts none.
+// Build creates the network and the files, but starts no process.
 func (p *Plan) Build(ctx context.Context) (_ *Cluster, err error) {
 	lab := p.noLab()
 	switch {
@@ -106,11 +106,13 @@ func (p *Plan) Build(ctx context.Context) (_ *Cluster, err error) {
 		}
 	}()
 	if c.program == "" {
-		if c.program, err = os.Executable(); err != nil {
+		c.program, err = os.Executable()
+		if err != nil {
 			return nil, fmt.Errorf("cannot find the program to start as a role process: %w", err)
 		}
 	}
-	if c.Dir, err = os.MkdirTemp("", "wirepaxos-"); err != nil {
+	c.Dir, err = os.MkdirTemp("", "wirepaxos-")
+	if err != nil {
 		return nil, err
 	}
 	var hosts []netlab.Host
@@ -118,7 +120,8 @@ func (p *Plan) Build(ctx context.Context) (_ *Cluster, err error) {
 	switch {
 	case p.File.Transport == cluster.TransportMem:
 	case lab != nil:
-		if port, err = cluster.FreePorts(len(p.procs) * len(p.File.AllGroups())); err != nil {
+		port, err = cluster.FreePorts(len(p.procs) * len(p.File.AllGroups()))
+		if err != nil {
 			return nil, err
 		}
 	default:
@@ -175,7 +178,7 @@ func (p *Plan) Driver() string {
 	return "veth"
 }
 
-// In returns the cluster that Plan.Write wrote into dir, in a lab that is up. Stop leaves both.
+// In returns the cluster that Plan.Write wrote into dir, in a lab that is up. Stop removes neither.
 func In(lab *netlab.Lab, dir string, config Config) (*Cluster, error) {
 	f, _, err := cluster.Load(FileIn(dir))
 	if err != nil {
@@ -225,7 +228,7 @@ func (c *Cluster) place() {
 	}
 }
 
-// command says how the program is started: with the command of the first node's role.
+// command builds the command line. The first node's role selects the subcommand.
 func (p *Process) command() {
 	role := cluster.Client
 	if !p.IsClient {
@@ -279,7 +282,7 @@ func (p *Plan) inOneProcess() bool {
 	return p.File.Transport == cluster.TransportMem && !p.Config.Shared
 }
 
-// Start starts the process: the first time, or again after its end. It does not wait for it.
+// Start starts or restarts the process, without waiting for it.
 func (p *Process) Start() error {
 	c := p.cluster
 	if c.inOneProcess() && !c.Config.OwnProcess {
@@ -292,7 +295,7 @@ func (p *Process) Start() error {
 	return p.Child.Start(cmd, c.Lab, p.Host)
 }
 
-// readyBound is how long a process has to answer for the first time.
+// readyBound is the timeout for a process's first answer.
 const readyBound = 20 * time.Second
 
 // Ready waits until every process that was started answers.
@@ -328,7 +331,7 @@ func (c *Cluster) client() *Process {
 	return c.Processes[slices.IndexFunc(c.Processes, func(p *Process) bool { return p.IsClient })]
 }
 
-// Stop ends the processes in good order and removes all that Start made.
+// Stop shuts the processes down gracefully and removes everything that Start created.
 func (c *Cluster) Stop() error {
 	var errs []error
 	children := make([]*Child, len(c.Processes))
@@ -349,7 +352,8 @@ func (c *Cluster) Stop() error {
 	return errors.Join(errs...)
 }
 
-// ended returns err, unless ctx has ended: what broke because of that tells nothing.
+// ended returns err. If ctx was cancelled it returns the cause instead, since err is then a
+// symptom.
 func ended(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -17,9 +17,10 @@ import (
 
 // Layouts: which roles share a process.
 const (
-	// a process for each role where there are cores for all, else replicas; over memory packed
+	// LayoutAuto is a process per role if there are enough cores. Otherwise it is LayoutReplicas,
+	// or LayoutPacked over memory.
 	LayoutAuto = "auto"
-	// an acceptor, a proposer and a learner on one loop, as a machine has them; the client apart
+	// an acceptor, a proposer and a learner on one loop, as in production; a separate client
 	LayoutReplicas = "replicas"
 	// client and proposers on one loop, acceptors and learners on another
 	LayoutPacked = "packed"
@@ -32,7 +33,7 @@ const (
 const layouts = LayoutAuto + ", " + LayoutReplicas + ", " + LayoutPacked + ", " +
 	LayoutProposersApart + ", " + LayoutProcessPerRole + ", " + LayoutSharedNIC
 
-// LeastMTU is the least Config.MTU: every IPv4 host takes such packets.
+// LeastMTU is the minimum Config.MTU, which every IPv4 host accepts.
 const LeastMTU = 576
 
 // Config is a cluster on this machine and its load. NewConfig returns the defaults.
@@ -47,25 +48,25 @@ type Config struct {
 	// In LayoutReplicas each acceptor is a proposer and a learner as well: only those beyond that
 	// have processes of their own.
 	Acceptors, Proposers, Learners int
-	Spares                         int  // more acceptors, without a vote until they are let in
-	Sealed                         bool // frames between processes have seals, by keys for this run
-	Encrypted                      bool // as Sealed, and they are encrypted too
+	Spares                         int  // extra acceptors that do not vote until they join
+	Sealed                         bool // authenticate frames with keys generated for this run
+	Encrypted                      bool // authenticate and encrypt frames
 	Groups                         int  // every process runs all of them, each on a loop of its own
 
 	Storage  cluster.Storage // of the acceptors
-	StateDir string          // stays at the end; "": beside the cluster file, and goes with it
+	StateDir string          // kept after the run; "": a temporary directory
 
 	LeaderTimeout, Heartbeat time.Duration
 	Nice                     int // of all processes
 
-	Drop, Duplicate float64 // rates of the frames that the lab's switch drops and sends twice
-	Stranger        int     // hostile frames a second, of a host in the lab that was given nothing
+	Drop, Duplicate float64 // fractions of frames that the lab's switch drops and duplicates
+	Stranger        int     // attacker: hostile frames per second from a lab host without keys
 
 	Path     netlab.Link // the emulated link of every host, the client's too
 	PathNode int         // only the host of this node has that link; 0: all have
 
-	// MTU is that of the lab's links, and the cluster file asks for frames that fill them. 0: the
-	// links have Ethernet's, and the file names none.
+	// MTU sets the MTU of the lab's links, and a matching mtu in the cluster file. 0 means
+	// Ethernet's MTU and no setting in the file.
 	MTU    int
 	Bridge bool  // more than two hosts are joined by the kernel's bridge, as in netlab.Spec
 	Cores  []int // that loops may be pinned to; nil: all that this process may use
@@ -74,22 +75,23 @@ type Config struct {
 	Loopback    bool // over UDP: on 127.0.0.1, also where a lab can be built
 	OwnProcess  bool // over memory: in a process of its own, with nothing else on its heap
 	Shared      bool // over memory: in a process for each endpoint, through shared memory
-	Stages      uint // follow one value in so many from role to role; 0: none
+	Stages      uint // trace one value in this many through the roles; 0: none
 	Padding     uint // as in HostConfig, for processes of their own
 
-	// Over memory in this process: makes the machine that learners apply values to; nil: none.
+	// Machine, if not nil, creates the learners' state machine. It applies only to an in-process
+	// cluster over memory.
 	Machine func() replica.Machine
 
 	Load    Load
 	Strikes Strikes
 
-	Program string    // the program wirepaxos; "": the one that runs
-	Output  io.Writer // gets a line a second of the client; nil: nobody does
-	Verbose io.Writer // gets what every process writes to standard error; nil: nobody does
+	Program string    // path of wirepaxos; "": this executable
+	Output  io.Writer // if not nil, gets the client's progress every second
+	Verbose io.Writer // if not nil, gets the standard error of every process
 }
 
 // NewConfig returns the defaults: three acceptors, a proposer and a learner over AF_XDP, and a
-// client with one value under way.
+// client with one outstanding value.
 func NewConfig() Config {
 	timing := cluster.New().Timing
 	return Config{
@@ -102,24 +104,23 @@ func NewConfig() Config {
 	}
 }
 
-// check refuses what no machine could run. Its errors begin with the name of the flag that
-// wirepaxos has for the field.
+// check validates the configuration. Errors begin with the name of the field's wirepaxos flag.
 func (c *Config) check() error {
 	for _, n := range []struct {
-		name       string
-		have, most int
+		name        string
+		have, limit int
 	}{{"acceptors", c.Acceptors, paxos.MaxAcceptors},
 		{"proposers", c.Proposers, cluster.MaxProposers}, {"learners", c.Learners, 16},
 		{"groups", c.Groups, netlab.MaxQueues}} {
-		if n.have < 1 || n.have > n.most {
-			return fmt.Errorf("%s %d: want 1 to %d", n.name, n.have, n.most)
+		if n.have < 1 || n.have > n.limit {
+			return fmt.Errorf("%s %d: want 1 to %d", n.name, n.have, n.limit)
 		}
 	}
 	if _, err := dataplane.ParseIdle(string(c.Idle)); err != nil && c.Idle != cluster.IdleAuto {
 		return fmt.Errorf("idle %s: want auto, spin, yield, backoff or block", c.Idle)
 	}
-	if most := paxos.MaxAcceptors - c.Acceptors; c.Spares < 0 || c.Spares > most {
-		return fmt.Errorf("spares %d: want 0 to %d, with %d acceptors that vote", c.Spares, most,
+	if limit := paxos.MaxAcceptors - c.Acceptors; c.Spares < 0 || c.Spares > limit {
+		return fmt.Errorf("spares %d: want 0 to %d, with %d acceptors that vote", c.Spares, limit,
 			c.Acceptors)
 	}
 	overMemory := c.Transport == cluster.TransportMem
@@ -149,12 +150,12 @@ func (c *Config) check() error {
 	if err := c.checkPath(); err != nil {
 		return err
 	}
-	return c.checkStranger()
+	return c.checkAttacker()
 }
 
 func (c *Config) lossy() bool { return c.Drop > 0 || c.Duplicate > 0 }
 
-// NeedsLab returns the flags of what only a lab has, or "".
+// NeedsLab returns the flags in use that require a lab, or "".
 func (c *Config) NeedsLab() string {
 	switch {
 	case c.lossy():
@@ -167,7 +168,7 @@ func (c *Config) NeedsLab() string {
 	return ""
 }
 
-// Faults are those of the lab's switch.
+// Faults returns the faults for the lab's switch to inject.
 func (c *Config) Faults() netlab.Faults {
 	return netlab.Faults{DropPPM: uint32(c.Drop * 1e6), DuplicatePPM: uint32(c.Duplicate * 1e6)}
 }
@@ -184,26 +185,26 @@ func (c *Config) frameBytes() int {
 // Load is what a client submits.
 type Load struct {
 	Size        int  // bytes of a value
-	Outstanding int  // values under way at once, of each session; of an open loop at most
+	Outstanding int  // values in flight per session; the maximum in an open loop
 	Clients     int  // sessions
 	Sampled     bool // as in bench.LoadConfig
 
-	Rate     float64 // values/s that are due, answered or not: an open loop; 0: a closed one
+	Rate     float64 // open-loop arrival rate in values/s; 0: a closed loop
 	Arrivals string  // of an open loop: bench.ArrivalsPoisson or bench.ArrivalsConstant
 
-	Duration time.Duration // of the measurement; 0: Values alone end it
-	Values   uint64        // end after so many; 0: Duration alone ends it
+	Duration time.Duration // of the measurement; 0: no time limit
+	Values   uint64        // stop after this many values; 0: no limit
 	Warmup   time.Duration // before the measurement, from the first delivered value on
 	Ready    time.Duration // how long to wait for that value
 }
 
-// NewLoad returns the defaults: one session with one value of 64 bytes under way, for ten seconds.
+// NewLoad returns the defaults: one session with one value of 64 bytes in flight, for ten seconds.
 func NewLoad() Load {
 	return Load{Size: 64, Outstanding: 1, Clients: 1, Arrivals: bench.ArrivalsPoisson,
 		Duration: 10 * time.Second, Warmup: time.Second, Ready: bench.UsualReadyNs}
 }
 
-// Check refuses what no cluster could take. Its errors begin as those of Plan do.
+// Check validates the load. Errors begin with a flag name, like those of Plan.
 func (l *Load) Check() error {
 	if l.Rate != 0 {
 		if err := bench.CheckArrivals(l.Rate, l.Arrivals); err != nil {
@@ -239,8 +240,7 @@ func (l *Load) config() bench.LoadConfig {
 	}
 }
 
-// start returns the load of one client. The seed is that of an open loop's times: the clients of
-// one run differ in it.
+// start returns the load of one client. seed determines its open-loop arrival times.
 func (l *Load) start(seed uint64) (*bench.Load, error) {
 	c := l.config()
 	if l.Rate != 0 {
@@ -249,7 +249,7 @@ func (l *Load) start(seed uint64) (*bench.Load, error) {
 	return bench.NewLoad(c)
 }
 
-// flags are those of `wirepaxos client`.
+// flags returns the load as flags of `wirepaxos client`.
 func (l *Load) flags() []string {
 	w := []string{
 		"--size", fmt.Sprint(l.Size), "--outstanding", fmt.Sprint(l.Outstanding),
@@ -275,8 +275,8 @@ func (l Load) String() string {
 	return fmt.Sprintf("%d client(s) with %s", l.Clients, under)
 }
 
-// makeRoom makes room in the cluster file for values of the load's size.
-func (l *Load) makeRoom(f *cluster.File) {
+// raiseMaxValue raises the cluster file's max_value if the load needs it.
+func (l *Load) raiseMaxValue(f *cluster.File) {
 	if l.Size > paxos.MaxValue(node.MTU(f)) {
 		f.MaxValue = int64(l.Size)
 	}

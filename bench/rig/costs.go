@@ -9,17 +9,16 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// costLead is how long before the measurement the first reading begins: readings hold loops up, and
-// that is not to be measured.
+// costLead is how long before the measurement the first usage sample is taken. Sampling stalls the
+// loops, and must not affect the result.
 const costLead = 50 * time.Millisecond
 
-// phasePause is the time between two questions while a session is opened.
+// phasePause is the poll interval while a session is being opened.
 const phasePause = 10 * time.Millisecond
 
-// measureCosts waits for the end of the measurement and returns what its values cost: the
-// difference between a reading of all processes shortly before it begins, and one at its end. In
-// between it asks for nothing, so that the processes are alone. It returns nil if the measurement
-// was over before it could be read.
+// measureCosts waits for the measurement to end and returns its resource usage. It samples all
+// processes shortly before the start and at the end, and does not disturb them in between. It
+// returns nil if the measurement ended before the first sample.
 func (c *Cluster) measureCosts(ctx context.Context) (*bench.Costs, error) {
 	p, err := c.begun(ctx)
 	if err != nil || p.Stopped {
@@ -64,7 +63,7 @@ func (c *Cluster) begun(ctx context.Context) (bench.Phase, error) {
 	return c.until(ctx, phasePause, func(p bench.Phase) bool { return p.Begun || p.Stopped })
 }
 
-// until asks for the phase of the load again and again.
+// until polls the load's phase until done returns true.
 func (c *Cluster) until(ctx context.Context, pause time.Duration,
 	done func(bench.Phase) bool) (bench.Phase, error) {
 	for {
@@ -86,14 +85,16 @@ func (c *Cluster) sleepUntil(ctx context.Context, at int64) error {
 	return c.sleep(ctx, time.Duration(at-dataplane.Now()))
 }
 
-// joinPhases is the phase of the loads of all groups together: they measure while all of them do.
+// joinPhases merges the phases of all groups. The measurement is the interval in which all of them
+// measure.
 func joinPhases(each []bench.Phase) bench.Phase {
 	p := each[0]
 	for _, q := range each[1:] {
 		p.Begun, p.Finished = p.Begun && q.Begun, p.Finished && q.Finished
 		p.Stopped = p.Stopped || q.Stopped
 		p.Began, p.From = max(p.Began, q.Began), max(p.From, q.From)
-		if p.End = min(p.End, q.End); p.From > p.End && p.End > 0 {
+		p.End = min(p.End, q.End)
+		if p.From > p.End && p.End > 0 {
 			p.End = p.From
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// brake makes the disk with the logs of a process hang.
+// brake injects hangs into a process's WAL disk.
 type brake struct {
 	disk  sync.RWMutex // held for writing while the disk hangs
 	turn  sync.Mutex   // guards hangs
@@ -44,7 +44,7 @@ func (b *brake) answer(words []string) (any, error) {
 	return true, nil
 }
 
-// braked is the files of a log behind a brake.
+// braked is a wal.Store that blocks while the brake is on.
 type braked struct {
 	wal.Store
 	brake *brake
@@ -62,8 +62,8 @@ func (s braked) Write(segment int, offset int64, b []byte) error {
 	return s.Store.Write(segment, offset, b)
 }
 
-// hangDisk lets a disk hang for the window, each time that of the next acceptor or learner. It
-// returns nil where the load ended first.
+// hangDisk stalls one disk for the window, rotating through acceptors and learners. It returns nil
+// if the load ends first.
 func (c *Cluster) hangDisk(ctx context.Context, window int64) (*bench.Failover, error) {
 	phase, err := c.begun(ctx)
 	if err != nil {

@@ -31,7 +31,7 @@ type EchoResult struct {
 	Note string `json:"note"`
 }
 
-// Text is for people: the time of a hop, and how many frames a second come back.
+// Text formats the latency per hop and the echo rate for display.
 func (e *EchoResult) Text(t cluster.Transport) string {
 	mode := string(t)
 	if e.Mode != "" {
@@ -45,19 +45,19 @@ echo        %.0f frames/s with %d under way, %d lost
 		e.UnderWay, e.Lost)
 }
 
-// Echo measures the floor under a plan's latencies: frames as long as an Accept of one value of the
-// load go from one loop to another and back, over ports, cores and a network like those of the
-// plan. First one frame is under way, then underWay of them. The cluster must not run meanwhile.
-func (p *Plan) Echo(ctx context.Context, d time.Duration, underWay int) (*EchoResult, error) {
+// Echo measures a plan's baseline latency without the protocol. It bounces frames the size of a
+// one-value Accept between two loops, with the plan's kind of ports, cores and network. It first
+// keeps one frame in flight, then inFlight frames. The cluster must not be running.
+func (p *Plan) Echo(ctx context.Context, d time.Duration, inFlight int) (*EchoResult, error) {
 	r, err := p.echo(ctx, bench.EchoConfig{
 		WarmupNs: int64(d / 10), HopNs: int64(d * 45 / 100), RateNs: int64(d * 45 / 100),
 		Size:     paxos.AcceptOverhead + paxos.ValueOverhead + p.Config.Load.Size,
-		UnderWay: min(underWay, bench.MaxUnderWay),
+		UnderWay: min(inFlight, bench.MaxUnderWay),
 	})
 	return r, ended(ctx, err)
 }
 
-// Under writes the floor into the report of the plan's cluster.
+// Under adds the baseline to the report of the plan's cluster.
 func (e *EchoResult) Under(r *bench.Report, p *Plan) {
 	r.Wire = bench.NewWire(cmp.Or(r.LoopHops, p.Hops()), &e.EchoResult, r.LatencyUs.P50)
 }
@@ -81,8 +81,7 @@ type EchoEnd struct {
 	Echo      bench.EchoConfig  `json:"echo"`
 }
 
-// echo runs the ends: on two hosts of a lab shaped like the plan's, on 127.0.0.1, or over memory.
-// echoPort is that of both ends in a lab.
+// echoPort is the UDP port of both ends in a lab.
 const echoPort = 7471
 
 func (p *Plan) echo(ctx context.Context, c bench.EchoConfig) (r *EchoResult, err error) {
@@ -123,8 +122,8 @@ func (p *Plan) echo(ctx context.Context, c bench.EchoConfig) (r *EchoResult, err
 	return p.runEcho(ctx, lab, &near, &far)
 }
 
-// runEcho runs the processes of the ends, on the last and the first host of a lab unless it is nil,
-// and reads what the first end measured. If the other ends before it, that is the end of both.
+// runEcho starts a process for each end, on the lab's last and first host if there is a lab, and
+// returns the first end's result. If the other end exits early, both are stopped.
 func (p *Plan) runEcho(ctx context.Context, lab *netlab.Lab,
 	ends ...*EchoEnd) (*EchoResult, error) {
 	hosts := []string{"", ""}
@@ -134,7 +133,8 @@ func (p *Plan) runEcho(ctx context.Context, lab *netlab.Lab,
 	program := p.Config.Program
 	if program == "" {
 		var err error
-		if program, err = os.Executable(); err != nil {
+		program, err = os.Executable()
+		if err != nil {
 			return nil, fmt.Errorf("cannot find the program to start for an echo: %w", err)
 		}
 	}
@@ -174,9 +174,9 @@ func (p *Plan) runEcho(ctx context.Context, lab *netlab.Lab,
 	return r, nil
 }
 
-// Run is the process of an end. The one that sends returns what it measured.
+// Run is the main function of an end. The sending end returns its measurement.
 func (e *EchoEnd) Run() (*EchoResult, error) {
-	_ = dataplane.SetNice(e.Nice) // where it is refused, it is to the roles too
+	_ = dataplane.SetNice(e.Nice) // if this fails, it fails for the roles too
 	if e.Transport == cluster.TransportMem {
 		return e.runInMemory()
 	}
@@ -234,7 +234,8 @@ func (e *EchoEnd) open() (dataplane.Port, error) {
 func newLoop(name string, idle cluster.Idle, core int, port dataplane.Port,
 	task dataplane.Task) (*dataplane.Loop, error) {
 	if idle == cluster.IdleAuto {
-		if idle = cluster.IdleBlock; core != dataplane.NoCore {
+		idle = cluster.IdleBlock
+		if core != dataplane.NoCore {
 			idle = cluster.IdleSpin
 		}
 	}
@@ -252,7 +253,8 @@ func (e *EchoEnd) send(port dataplane.Port) (*EchoResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if loop, err = newLoop("echo", e.Idle, e.Core, port, echo); err != nil {
+	loop, err = newLoop("echo", e.Idle, e.Core, port, echo)
+	if err != nil {
 		return nil, err
 	}
 	if err := loop.Run(); err != nil {

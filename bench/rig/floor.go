@@ -15,8 +15,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// Floor measures a fan-out of the load's bytes with no protocol, on the network and the cores of a
-// plan in LayoutReplicas. The point has one run.
+// Floor measures the baseline: a fan-out of the load's bytes with no protocol, on the network and
+// the cores of a plan in LayoutReplicas. The point has one run.
 func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 	c, err := p.Build(ctx)
 	if err != nil {
@@ -52,14 +52,15 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 	}
 }
 
-// FloorEnd is one process of the floor. Each endpoint with a voting acceptor is a replica.
+// FloorEnd is one process of the baseline that Floor measures. Each endpoint with a voting acceptor
+// is a replica.
 type FloorEnd struct {
 	local    cluster.Endpoint
 	port     dataplane.Port
 	loop     *dataplane.Loop
 	replicas []dataplane.Peer // the other ones
 	names    []string         // as replicas
-	place    int              // of this one among all replicas; -1: it is none
+	place    int              // index among all replicas; -1: not a replica
 	unlisted bool             // the file has clients without an address
 }
 

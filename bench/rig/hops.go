@@ -2,7 +2,7 @@ package rig
 
 import "fmt"
 
-// hops counts the hops of a value by the nodes that the client used last, and names those.
+// hops counts a value's hops through the nodes that the client last used. note names those nodes.
 func (o *outcome) hops() (n int, note string) {
 	note = "of one value, from the client and back to it"
 	for _, s := range o.statuses {
@@ -15,8 +15,8 @@ func (o *outcome) hops() (n int, note string) {
 	return o.plan.Hops(), note
 }
 
-// Hops is how many hops from one loop to another a value takes from the client and back to it, over
-// ports of the plan's transport, if the first proposer leads and the first learner answers.
+// Hops returns the number of transport hops between submitting a value and its reply, if the first
+// proposer leads and the first learner answers.
 func (p *Plan) Hops() int { return p.hopsVia(p.File.Proposers()[0].ID, p.File.Learners()[0].ID) }
 
 // hopsVia counts the hops to a proposer, to the acceptor that completes a quorum, to a learner, and
@@ -35,7 +35,7 @@ func (p *Plan) hopsVia(proposer, learner uint16) int {
 		}
 		return 1
 	}
-	var ways [3]int // how many acceptors are on a way of 0, 1, 2 hops
+	var ways [3]int // acceptors by path length: 0, 1 or 2 hops
 	for _, a := range p.File.FirstAcceptors() {
 		ways[hop(proposer, a.ID)+hop(a.ID, learner)]++
 	}

@@ -16,29 +16,29 @@ import (
 
 // HostConfig says what a Host runs.
 type HostConfig struct {
-	Files []*cluster.File // the cluster as each group to run sees it
+	Files []*cluster.File // one cluster file per group to run
 	Nodes []uint16        // of one endpoint; over memory of any number
-	// returns what else the processes of a group need to know; the Host sets File, Nodes, Links and
-	// what it observes by
+	// Spec returns the base node.Spec of a group. The Host fills in File, Nodes, Links and its
+	// instrumentation hooks.
 	Spec func(*cluster.File) node.Spec
-	// Check says that this is a trial: learners keep an account of every delivery, for
-	// Cluster.Check, and the disk can be made to hang.
+	// Check enables test instrumentation: learners tally every delivery for Cluster.Check, and disk
+	// hangs can be injected.
 	Check   bool
-	Sampled bool          // the accounts are of loads with Load.Sampled
-	Stages  uint          // note when one value in so many passes the roles; 0: none
+	Sampled bool          // the tallied loads use Load.Sampled
+	Stages  uint          // trace one value in this many through the roles; 0: none
 	Client  *ClientConfig // what the client among Nodes does; nil: there is none
-	// Ring is where the first learner of Nodes publishes its log; without a name nowhere. Those of
-	// several groups have -g and the group behind the name. Others submit through the client among
-	// Nodes.
+	// Ring is the shared-memory ring where the first learner of Nodes publishes its log; an empty
+	// name disables it. With several groups the name gets the suffix -g and the group number. Other
+	// processes submit through the client among Nodes.
 	Ring delivery.Config
-	// Padding makes the accounts part of a learner's snapshot, with so many more bytes; 0: they are
-	// not part of it.
+	// Padding includes the tallies in a learner's snapshot, padded by this many bytes. 0 leaves
+	// them out.
 	Padding uint
-	// Machine makes a machine for each loop with learners, if they are checked; nil: there is none
+	// Machine, if not nil, creates a state machine for each loop with learners. It requires Check.
 	Machine func() replica.Machine
 }
 
-// Host is a host.Host whose learners keep accounts, and whose clients submit loads.
+// Host is a host.Host whose learners tally their deliveries, and whose clients submit loads.
 type Host struct {
 	*host.Host
 	loops   []*hostLoop
@@ -49,14 +49,14 @@ type Host struct {
 type hostLoop struct {
 	*host.Loop
 	tallies map[paxos.NodeID]*bench.Tally // of its learners, if they are checked
-	notes   *bench.StageNotes             // nil: none are taken
+	notes   *bench.StageNotes             // nil: no tracing
 	client  *clientLoop                   // nil: no client runs here
 	brake   *brake                        // nil: the disk cannot be made to hang
 
-	follower *replica.Follower // nil: there is no machine
+	follower *replica.Follower // nil: no state machine
 }
 
-// tallyClients bounds the clients in a learner's account; it takes 8 KiB for each.
+// tallyClients bounds the clients in a learner's tally; it takes 8 KiB for each.
 const tallyClients = 1024
 
 // OpenHost opens the ports of all loops. On an error nothing stays open.
@@ -92,7 +92,8 @@ func OpenHost(c HostConfig) (h *Host, err error) {
 			return h, err
 		}
 	}
-	if h.Host, err = host.Open(all); err != nil {
+	h.Host, err = host.Open(all)
+	if err != nil {
 		return h, err
 	}
 	for _, l := range h.loops {
@@ -108,32 +109,35 @@ func isClient(f *cluster.File) func(id uint16) bool {
 	}
 }
 
-// prepare hooks what is measured into the Spec of a loop of group number i.
+// prepare adds the instrumentation hooks to the Spec of a loop of group i.
 func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 	s, f := &l.Spec, l.Spec.File
 	if c.Client != nil && slices.ContainsFunc(s.Nodes, isClient(f)) {
-		if l.client, s.Client, err = h.clients.add(f, s.Nodes, i, len(c.Files) > 1); err != nil {
+		l.client, s.Client, err = h.clients.add(f, s.Nodes, i, len(c.Files) > 1)
+		if err != nil {
 			return err
 		}
 	}
 	if c.Check {
 		l.brake = &brake{}
 		s.Disk = func(files wal.Store) wal.Store { return braked{files, l.brake} }
-		if l.tallies, err = newTallies(f, s.Nodes, c.Sampled); err != nil {
+		l.tallies, err = newTallies(f, s.Nodes, c.Sampled)
+		if err != nil {
 			return err
 		}
 	}
 	if len(l.tallies) > 0 {
 		s.Deliver = func(id paxos.NodeID, d *paxos.Delivery) { l.tallies[id].Deliver(d) }
-		s.AllowGaps = c.Padding == 0 // a tally follows a learner that takes state from another
-		s.Level = paxos.AnyLevel     // and applies nothing
+		s.AllowGaps = c.Padding == 0 // a tally tolerates a snapshot transfer
+		s.Level = paxos.AnyLevel     // and supports any feature level
 		s.States = func(id paxos.NodeID) node.State { return padded{l.tallies[id], c.Padding} }
 		if c.Machine != nil {
 			l.follow(c.Machine(), s)
 		}
 	}
 	if c.Stages > 0 {
-		if l.notes, err = bench.NewStageNotes(int(c.Stages)); err != nil {
+		l.notes, err = bench.NewStageNotes(int(c.Stages))
+		if err != nil {
 			return err
 		}
 		s.Observe = func(t node.Stepped) { l.notes.Observe(t.Now, t.Node, t.Role, t.In, t.Out) }
@@ -141,7 +145,7 @@ func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 	return nil
 }
 
-// attach hooks what is measured into the open process, and into what it answers.
+// attach instruments the open process and registers its control handlers.
 func (l *hostLoop) attach() {
 	l.Process.Roles(func(id paxos.NodeID, role any) {
 		if r, ok := role.(*paxos.Learner); ok && l.tallies[id] != nil {
@@ -161,7 +165,7 @@ func (l *hostLoop) attach() {
 	}
 }
 
-// follow lets a machine apply what the learners deliver, after it is in their accounts.
+// follow applies the learners' deliveries to a state machine after they are tallied.
 func (l *hostLoop) follow(m replica.Machine, s *node.Spec) {
 	l.follower = replica.Follow(m)
 	account := s.Deliver
@@ -172,7 +176,7 @@ func (l *hostLoop) follow(m replica.Machine, s *node.Spec) {
 	s.Takes, s.Level = l.follower.Takes, 0
 }
 
-// newTallies makes an account for each learner among the nodes.
+// newTallies creates a tally for each learner among the nodes.
 func newTallies(f *cluster.File, ids []uint16,
 	sampled bool) (map[paxos.NodeID]*bench.Tally, error) {
 	all := map[paxos.NodeID]*bench.Tally{}
@@ -195,7 +199,7 @@ func newTallies(f *cluster.File, ids []uint16,
 }
 
 // Run runs the loops until Stop, or until one of them fails: that ends them all. With clients it
-// ends when their loads have, unless they linger. systemd is told when all loops run.
+// ends when their loads have, unless Linger is set. systemd is told when all loops run.
 func (h *Host) Run() error {
 	if h.clients == nil {
 		return h.Serve()
@@ -203,7 +207,7 @@ func (h *Host) Run() error {
 	return h.clients.run(h.Serve, h.Stop)
 }
 
-// Close releases what all loops have.
+// Close releases the resources of all loops.
 func (h *Host) Close() {
 	h.Host.Close()
 	h.closeHooks()
@@ -234,7 +238,7 @@ func (l *hostLoop) accounts() map[paxos.NodeID]bench.TallyReport {
 	return reports
 }
 
-// stages copies the notes, between two cycles of the loop.
+// stages copies the trace records, between two cycles of the loop.
 func (l *hostLoop) stages() (notes []bench.StageNote) {
 	if l.notes != nil {
 		l.Process.Inspect(func() { notes = l.notes.Notes() })

@@ -8,8 +8,8 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// WriteKeys writes the key files of a cluster into its directory. The client's are made of the keys
-// that the others have.
+// WriteKeys writes the key files of a cluster into its directory. The client's keys are derived
+// from the cluster's.
 func (p *Plan) WriteKeys(dir string, keys seal.Keys) error {
 	forClient, err := keys.ForClient(paxos.NodeID(p.Client))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 const pathFlags = "--rtt, --link-rate and --path-mtu"
 
-// maxRTT keeps a value's way within the time that a load waits for its last answers.
+// maxRTT keeps a value's latency below the load's drain timeout.
 const maxRTT = time.Second
 
 // shaped reports whether a host is behind an emulated link.

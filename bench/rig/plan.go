@@ -31,13 +31,13 @@ type Plan struct {
 // proc is the nodes of one endpoint.
 type proc struct {
 	nodes []uint16
-	host  int // place in Plan.hosts
+	host  int // index into Plan.hosts
 	queue int
 	core  int
 	cores []int // of the loops of several groups; nil: core
 }
 
-// Plan lays the cluster out, or refuses what cannot be run. An error begins with the name of the
+// Plan lays the cluster out, or rejects an invalid Config. An error begins with the name of the
 // flag that wirepaxos has for the field. Acceptors are nodes 1, 2, …; then come proposers,
 // learners, the client and the spare acceptors.
 func (c Config) Plan() (*Plan, error) {
@@ -76,7 +76,7 @@ func (c Config) Plan() (*Plan, error) {
 		return nil, err
 	}
 	p.pin()
-	c.Load.makeRoom(f)
+	c.Load.raiseMaxValue(f)
 	return p, nil
 }
 
@@ -140,8 +140,8 @@ func (p *Plan) addNodes() (acceptors, others, spares []uint16) {
 	return acceptors, others, spares
 }
 
-// setGroups makes the file one of n groups, each with an EtherType of its own where there is one:
-// the two that IEEE 802 leaves to local experiments, then such as nobody else speaks in a lab.
+// setGroups configures n groups. On raw Ethernet each gets its own EtherType: first the two IEEE
+// 802 local experimental ones, then others that are unused in a lab.
 func (p *Plan) setGroups(n int) {
 	const further = 0x9A00
 	var groups, etherTypes []uint16
@@ -189,7 +189,7 @@ func (p *Plan) arrange(acceptors, others, spares []uint16) error {
 	single(spares)
 	p.assignHosts(perHost)
 	if p.Config.Stranger > 0 {
-		p.hosts = append(p.hosts, netlab.HostSpec{Name: strangerHost, Hears: true})
+		p.hosts = append(p.hosts, netlab.HostSpec{Name: attackerHost, Hears: true})
 	}
 	return nil
 }
@@ -219,10 +219,10 @@ func (p *Plan) assignHosts(perHost int) {
 }
 
 // steerGroups steers each group to its queue, as `wirepaxos nic steer` tells a NIC to: by its UDP
-// port, or by its EtherType. Where a host has two processes it is the first one's queue, and that
-// process passes on what is the other's.
+// port, or by its EtherType. On a host with two processes, the first receives the frames and
+// forwards those of the second.
 func (p *Plan) steerGroups(host *netlab.HostSpec) {
-	// offsets in a frame; the port is the destination's, behind the headers of Ethernet and IPv4
+	// Offsets of the EtherType and the UDP destination port in a frame.
 	const etherType, udpPort = 12, 14 + 20 + 2
 	for i := 1; i < len(p.File.Groups); i++ {
 		rule := netlab.Rule{Offset: udpPort, Queue: i,
@@ -236,7 +236,7 @@ func (p *Plan) steerGroups(host *netlab.HostSpec) {
 }
 
 // steerTo is an ntuple rule of a NIC: frames whose header names the node go to the queue of its
-// process. Only the lab's switch needs it: elsewhere a process passes on what is its sibling's.
+// process. Only the lab's switch needs it: elsewhere a process forwards its sibling's frames.
 func steerTo(link cluster.Link, node uint16, queue int) netlab.Rule {
 	offset := 14 + paxos.DestinationOffset
 	if link == cluster.LinkUDP4 {
@@ -246,7 +246,7 @@ func steerTo(link cluster.Link, node uint16, queue int) netlab.Rule {
 }
 
 // pin gives each loop a core of its own if there are enough, with one left for the threads that
-// write logs, and one for a stranger. Otherwise loops share the cores, and sleep when there is
+// write logs, and one for an attacker. Otherwise loops share the cores, and sleep when there is
 // nothing to do.
 func (p *Plan) pin() {
 	set, err := dataplane.Cores()
@@ -273,8 +273,8 @@ func (p *Plan) pin() {
 	}
 }
 
-// SideBySide fits the plans of several clusters that run at the same time: each becomes a group of
-// its own, and each process has a core of its own, or none of them has.
+// SideBySide adjusts the plans of clusters that run concurrently. Each becomes a separate group,
+// and either every process gets its own core or none does.
 func SideBySide(plans []*Plan) error {
 	if len(plans) < 2 {
 		return nil
@@ -308,7 +308,8 @@ func (p *Plan) address(hosts []netlab.Host, loopback uint16) error {
 	for i, q := range p.procs {
 		for _, id := range q.nodes {
 			n := &p.File.Nodes[id-1]
-			if n.Core = q.core; len(p.File.Groups) > 0 {
+			n.Core = q.core
+			if len(p.File.Groups) > 0 {
 				n.Cores = q.cores
 			}
 			switch {

@@ -95,7 +95,8 @@ func TestSideBySide(t *testing.T) {
 		for i := range plans {
 			c := NewConfig()
 			c.Transport, c.Layout = cluster.TransportMem, LayoutPacked
-			if plans[i], err = c.Plan(); err != nil {
+			plans[i], err = c.Plan()
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

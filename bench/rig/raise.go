@@ -10,9 +10,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// Raise builds a lab for the cluster and writes the cluster into dir, in place of what is there:
-// the file cluster.toml, and a state directory with the acceptors' identities. The caller owns the
-// lab.
+// Raise builds a lab for the cluster and writes the cluster into dir, replacing its contents: the
+// file cluster.toml, and a state directory with the acceptors' identities. The caller owns the lab.
 func (p *Plan) Raise(ctx context.Context, name string, faults netlab.Faults,
 	dir string) (*netlab.Lab, error) {
 	lab, err := netlab.Up(ctx, netlab.Spec{Name: name, Hosts: p.Hosts(), Faults: faults,

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// outcome is what the processes of a run told at its end.
+// outcome holds the final reports of a run's processes.
 type outcome struct {
 	file     *cluster.File
 	plan     *Plan // nil where only one process is known
@@ -23,22 +23,22 @@ type outcome struct {
 	tallies  map[paxos.NodeID]bench.TallyReport
 	cpu      bench.CPUTimes // when it began
 	costs    *bench.Costs   // nil: not taken
-	stages   []bench.Stage  // none where no values were followed
+	stages   []bench.Stage  // empty without tracing
 
 	earlier   []bench.SessionAcks // of clients that were killed
 	failovers []bench.Failover
 	restarts  int
 }
 
-// outcomes is what came of all groups of a run.
+// outcomes holds the outcome of every group of a run.
 type outcomes struct {
 	groups []*outcome
 	costs  *bench.Costs // of all together; nil: not taken
 
-	hostile *bench.Hostile // nil: there was no stranger
+	hostile *bench.Hostile // nil: there was no attacker
 }
 
-// report is the report of one group, or of several all together with each one's own in it.
+// report returns the report of a single group, or a combined report that includes each group's.
 func (o *outcomes) report() (*bench.Report, error) {
 	if len(o.groups) == 1 {
 		o.groups[0].costs = o.costs
@@ -64,7 +64,7 @@ func (o *outcomes) report() (*bench.Report, error) {
 	return r, err
 }
 
-// report joins all of it.
+// report builds the report of one group.
 func (o *outcome) report() (*bench.Report, error) {
 	merged, err := bench.Merge(o.results)
 	if err != nil {
@@ -77,7 +77,8 @@ func (o *outcome) report() (*bench.Report, error) {
 		LearnerNodes: len(o.file.Learners()),
 		Machine:      bench.ReadMachine(),
 	}
-	if r.Multicast = string(o.file.Casting); o.file.Multicast && r.Multicast == "" {
+	r.Multicast = string(o.file.Casting)
+	if o.file.Multicast && r.Multicast == "" {
 		r.Multicast = bench.MulticastOn
 	}
 	r.Costs, r.Stages = o.costs, o.stages
@@ -87,7 +88,8 @@ func (o *outcome) report() (*bench.Report, error) {
 	var frames uint64
 	idles := map[string]bool{}
 	for i, s := range o.statuses {
-		if idles[s.Idle] = true; i == 0 || s.Loop.Nice > r.Nice {
+		idles[s.Idle] = true
+		if i == 0 || s.Loop.Nice > r.Nice {
 			r.Nice = s.Loop.Nice
 		}
 		learners = append(learners, learnerEnds(s)...)

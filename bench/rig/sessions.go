@@ -16,12 +16,12 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// sessionFile keeps the sessions of a client from one run to the next: a line that says of which
-// cluster they are, and one for each.
+// sessionFile persists a client's sessions across runs. It has a header line that names the
+// cluster, and one line per session.
 type sessionFile struct {
 	path   string
 	header string
-	seen   uint64 // changes of the client's sessions, up to which the file is written
+	seen   uint64 // the client's change count at the last write
 }
 
 // ReadSessions returns the sessions in a file that a client keeps; none if there is no file.
@@ -30,19 +30,19 @@ func ReadSessions(path string, f *cluster.File) ([]client.SessionID, error) {
 	return ids, err
 }
 
-// maxSessionBytes is room for the header, and for as many sessions as any cluster keeps.
+// maxSessionBytes fits the header and the maximum number of sessions.
 const maxSessionBytes = 1 << 20
 
-// readAtMost reads a file, unless it is longer than most bytes.
-func readAtMost(path string, most int64) ([]byte, error) {
+// readAtMost reads a file, unless it is longer than limit bytes.
+func readAtMost(path string, limit int64) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, most+1))
-	if err == nil && int64(len(text)) > most {
-		err = fmt.Errorf("%s has more than %d bytes: name another file", path, most)
+	text, err := io.ReadAll(io.LimitReader(file, limit+1))
+	if err == nil && int64(len(text)) > limit {
+		err = fmt.Errorf("%s has more than %d bytes: name another file", path, limit)
 	}
 	return text, err
 }
@@ -80,8 +80,8 @@ func newSessionFile(path string, f *cluster.File) (*sessionFile, []client.Sessio
 	return s, ids, nil
 }
 
-// keep writes the file anew once all sessions are open, and whenever they changed since. The new
-// content stands once it is on disk: a crash leaves the old one.
+// keep rewrites the file once all sessions are open, and after each change. The update is atomic
+// and durable: a crash leaves the old content.
 func (s *sessionFile) keep(changes uint64, ids []client.SessionID) error {
 	if changes == s.seen {
 		return nil
@@ -150,7 +150,8 @@ func (l *clientLoop) keep() (err error) {
 	var changes uint64
 	var ids []client.SessionID
 	l.process.Inspect(func() {
-		if changes = c.Changes(); l.sessions != nil && changes != l.sessions.seen {
+		changes = c.Changes()
+		if l.sessions != nil && changes != l.sessions.seen {
 			ids, err = c.SessionIDs(), c.Lost()
 		} else if c.AllLost() {
 			err = c.Lost()

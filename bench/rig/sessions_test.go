@@ -27,7 +27,8 @@ func TestSessionFileIsRead(t *testing.T) {
 	if err := s.keep(2, want); err != nil {
 		t.Fatal(err)
 	}
-	if _, ids, err = newSessionFile(path, f); err != nil || len(ids) != 2 || ids[0] != want[0] ||
+	_, ids, err = newSessionFile(path, f)
+	if err != nil || len(ids) != 2 || ids[0] != want[0] ||
 		ids[1] != want[1] {
 		t.Errorf("read %v, %v", ids, err)
 	}

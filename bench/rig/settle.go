@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// Status asks the process how it is. There is an answer for each of its loops.
+// Status returns the status of each loop of the process.
 func (p *Process) Status() ([]*control.Status, error) {
 	return control.AskAll[*control.Status](p.Socket, "status")
 }
@@ -41,7 +41,7 @@ func askEach[T any](c *Cluster, request string) (all []T, err error) {
 	return all, nil
 }
 
-// Statuses asks all processes how they are.
+// Statuses returns the status of all processes.
 func (c *Cluster) Statuses() ([]*control.Status, error) {
 	return askEach[*control.Status](c, "status")
 }
@@ -65,7 +65,7 @@ func (c *Cluster) watch(ctx context.Context) error {
 	return nil
 }
 
-// watchPause is the time between two looks at the processes while the load runs.
+// watchPause is the interval of liveness checks while the load runs.
 const watchPause = 200 * time.Millisecond
 
 // sleep waits, unless ctx ends or a process does.
@@ -95,9 +95,9 @@ func (c *Cluster) Wait(ctx context.Context, d time.Duration) (over bool, err err
 	return over, err
 }
 
-// Check waits until the load has ended and the learners have delivered everything, holds what they
-// delivered against what the client was told, and returns the report. That something was lost is in
-// the report, and no error.
+// Check waits until the load has ended and the learners have delivered everything, compares their
+// deliveries with the client's acknowledgements, and returns the report. Lost values appear in the
+// report, not as an error.
 func (c *Cluster) Check(ctx context.Context) (*bench.Report, error) {
 	results, costs, err := c.await(ctx)
 	if err != nil {
@@ -111,17 +111,19 @@ func (c *Cluster) Check(ctx context.Context) (*bench.Report, error) {
 	return all.report()
 }
 
-// await waits for the end of the load in all groups and returns its results. The costs of a load
-// that was disturbed are not taken.
+// await waits for the end of the load in all groups and returns its results. It skips resource
+// usage if faults were injected.
 func (c *Cluster) await(ctx context.Context) (results []bench.ClientResult, costs *bench.Costs,
 	err error) {
 	if len(c.failovers) == 0 && c.intruder == nil {
-		if costs, err = c.measureCosts(ctx); err != nil {
+		costs, err = c.measureCosts(ctx)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
 	for over := false; !over; {
-		if over, err = c.Finished(); err != nil {
+		over, err = c.Finished()
+		if err != nil {
 			return nil, nil, err
 		}
 		if !over {
@@ -130,18 +132,19 @@ func (c *Cluster) await(ctx context.Context) (results []bench.ClientResult, cost
 			}
 		}
 	}
-	if results, err = ask[bench.ClientResult](c.client(), "result"); err == nil {
-		err = unready(results, c.troubles)
+	results, err = ask[bench.ClientResult](c.client(), "result")
+	if err == nil {
+		err = unready(results, c.warnings)
 	}
 	return results, costs, err
 }
 
-// unready is an error where a client got nothing delivered in the time that it had for its first
-// value. It has what the processes say about that.
-func unready(results []bench.ClientResult, troubles func() string) error {
+// unready returns an error, with the processes' health warnings, if a client timed out on its first
+// value.
+func unready(results []bench.ClientResult, warnings func() string) error {
 	for i := range results {
 		if results[i].Values+results[i].Warmup == 0 {
-			why := strings.TrimSpace(troubles())
+			why := strings.TrimSpace(warnings())
 			if why == "" {
 				why = "does the cluster run, with a majority of acceptors that vote?"
 			}
@@ -165,7 +168,8 @@ func (c *Cluster) gather(ctx context.Context, results []bench.ClientResult) (*ou
 	}
 	o := &outcomes{}
 	if c.intruder != nil {
-		if o.hostile, err = c.countHostile(all); err != nil {
+		o.hostile, err = c.countHostile(all)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -189,7 +193,8 @@ func (c *Cluster) gather(ctx context.Context, results []bench.ClientResult) (*ou
 			}
 		}
 		if c.Config.Stages > 0 {
-			if in.stages, err = c.stages(f.Group); err != nil {
+			in.stages, err = c.stages(f.Group)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -198,7 +203,7 @@ func (c *Cluster) gather(ctx context.Context, results []bench.ClientResult) (*ou
 	return o, nil
 }
 
-// stages joins the notes of all loops of a group.
+// stages merges the trace records of all loops of a group.
 func (c *Cluster) stages(group uint16) ([]bench.Stage, error) {
 	each, err := askEach[stageReply](c, control.ForGroup("stages", group))
 	if err != nil {
@@ -216,10 +221,11 @@ func (c *Cluster) stages(group uint16) ([]bench.Stage, error) {
 }
 
 // settle waits until no learner has anything left to deliver and, if any were killed, all acceptors
-// vote. It returns the last word of all.
+// vote. It returns the final statuses.
 func (c *Cluster) settle(ctx context.Context) (all []*control.Status, err error) {
 	for bound := time.Now().Add(settleBound); ; {
-		if all, err = c.Statuses(); err != nil || time.Now().After(bound) ||
+		all, err = c.Statuses()
+		if err != nil || time.Now().After(bound) ||
 			settled(all) && (c.restarts == 0 || slices.ContainsFunc(all, allVote)) {
 			return all, err
 		}
@@ -258,8 +264,8 @@ func settled(all []*control.Status) bool {
 	return true
 }
 
-// troubles is what the processes say about why nothing moves.
-func (c *Cluster) troubles() string {
+// warnings returns the processes' explanations of why there is no progress.
+func (c *Cluster) warnings() string {
 	var b strings.Builder
 	for _, p := range c.Processes {
 		all, err := p.Status()
@@ -279,7 +285,7 @@ func (c *Cluster) troubles() string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// Ports returns what each port of each process got, a line for each.
+// Ports describes every port of every process, one per line.
 func (c *Cluster) Ports() (lines []string, err error) {
 	for _, p := range c.Processes {
 		each, err := ask[*control.Status](p, "status")

@@ -10,7 +10,7 @@ import (
 	"wirepaxos/bench"
 )
 
-// Watch prints every other second how the servers do, until ctx ends or one of them does.
+// Watch prints the servers' status every two seconds, until ctx is done or a server exits.
 func (c *Cluster) Watch(ctx context.Context, to io.Writer) error {
 	for {
 		select {

@@ -35,7 +35,7 @@ the log. A second table holds what was measured against the aims.
 		points: func(o *Options) (points []*point) {
 			for _, outstanding := range []int{1, 64, 256} {
 				for _, t := range o.over("afxdp") {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Outstanding = outstanding
 					name := fmt.Sprintf("%s-o%d-", t, outstanding)
 					points = append(points, &point{name: name + "memory",
@@ -51,7 +51,7 @@ the log. A second table holds what was measured against the aims.
 	}
 }
 
-// durableNotes says what a write is and took, and what the aims are made of.
+// durableNotes reports the disk's measured write latency and explains the targets.
 func durableNotes(s *bench.Scenario) []string {
 	var writes []float64
 	for i := range s.Points {
@@ -97,26 +97,28 @@ func (t trial) tryOnDisk(ctx context.Context) (r *result, err error) {
 		return nil, err
 	}
 	t.StateDir, t.disk = filepath.Join(dir, "state"), ""
-	if r, err = t.try(ctx); err == nil {
+	r, err = t.try(ctx)
+	if err == nil {
 		r.run.DiskWriteUs = float64(write) / float64(time.Microsecond)
 	}
 	return r, err
 }
 
-// The logs that measure a disk: a record of probeValue bytes makes a group of one block.
+// Sizes for the disk probe. A record of probeValue bytes makes a group commit of one block.
 const (
 	probeValue   = 64
 	probeSegment = 4 << 20
 )
 
-// durableWrites returns the median time of a durable write of 4 KiB while n files in dir get one
-// after the other, for a time. They are logs, written as those of acceptors are.
+// durableWrites returns the median latency of a durable 4 KiB write. For the duration d it writes n
+// WALs in dir back to back, as acceptors do.
 func durableWrites(ctx context.Context, dir string, n int, d time.Duration) (time.Duration, error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0)) // the writers raise it
 	logs, files := make([]*wal.Log, n), make([]*wal.Files, n)
 	for i := range logs {
 		var err error
-		if files[i], err = wal.OpenDir(dir, fmt.Sprintf("probe%d", i+1), probeSegment); err != nil {
+		files[i], err = wal.OpenDir(dir, fmt.Sprintf("probe%d", i+1), probeSegment)
+		if err != nil {
 			return 0, err
 		}
 		defer files[i].Close()
@@ -155,7 +157,7 @@ func feeder(ctx context.Context, l *wal.Log) func() {
 	return func() {
 		if ctx.Err() == nil && l.Written() == l.Appended() {
 			r.Instance++
-			l.Append([]paxos.Record{r}, r.Instance) // what was before is not needed any more
+			l.Append([]paxos.Record{r}, r.Instance) // earlier records may be trimmed
 		}
 	}
 }

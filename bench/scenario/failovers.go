@@ -14,18 +14,18 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// The measurement of a failover: how long after a kill an outage begins that counts as its own, and
-// how long values go on undisturbed before the next kill.
+// An outage that begins within outageWindow of a kill is attributed to it. The load then runs
+// undisturbed for minQuiet to maxQuiet before the next kill.
 const (
 	outageWindow = time.Second
-	calmLeast    = 200 * time.Millisecond
-	calmMost     = 400 * time.Millisecond // drawn, so that kills do not keep step with the timers
+	minQuiet     = 200 * time.Millisecond
+	maxQuiet     = 400 * time.Millisecond // random, so that kills do not synchronize with timers
 	maxKills     = 10_000
 )
 
-// NewFailoverConfig returns the cluster whose leaders are killed, unless flags say otherwise. The
-// leader timeout is short enough for values to go on within 10 ms, and long enough for loops that
-// share cores: a leader that waits for a core is not to be taken for dead.
+// NewFailoverConfig returns the default cluster of the failover benchmark. Its leader timeout is
+// short enough for delivery to resume within 10 ms, and long enough that a leader waiting for a
+// shared core is not suspected.
 func NewFailoverConfig() rig.Config {
 	c := rig.NewConfig()
 	c.Layout, c.Proposers, c.Load.Outstanding = rig.LayoutProposersApart, 3, 8
@@ -33,10 +33,10 @@ func NewFailoverConfig() rig.Config {
 	return c
 }
 
-// apart are the layouts where the death of a leader leaves the other proposers alone.
+// apart lists the layouts in which killing the leader spares the other proposers.
 var apart = []string{rig.LayoutReplicas, rig.LayoutProposersApart, rig.LayoutProcessPerRole}
 
-// PlanFailovers lays out a cluster whose leaders can be killed so many times, or refuses.
+// PlanFailovers plans a cluster for the given number of leader kills, or rejects the configuration.
 func PlanFailovers(c rig.Config, kills int) (*rig.Plan, error) {
 	switch {
 	case kills < 1 || kills > maxKills:
@@ -55,12 +55,12 @@ func PlanFailovers(c rig.Config, kills int) (*rig.Plan, error) {
 			"leader-timeout %v: an outage must begin within %v of the kill: use "+
 				"%v at most", c.LeaderTimeout, outageWindow, outageWindow/2)
 	}
-	c.Load.Duration = 24 * time.Hour // the load is told when the last kill was
+	c.Load.Duration = 24 * time.Hour // the load is stopped after the last kill
 	return c.Plan()
 }
 
-// Failovers runs the cluster of a plan under load and kills its leader again and again. tell gets
-// each failover.
+// Failovers runs the cluster of a plan under load and kills its leader repeatedly. tell gets each
+// failover.
 func Failovers(ctx context.Context, p *rig.Plan, kills int,
 	tell func(n int, e *bench.Failover)) (r *bench.Report, err error) {
 	c, err := p.Start(ctx)
@@ -75,7 +75,7 @@ func Failovers(ctx context.Context, p *rig.Plan, kills int,
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(calmLeast + rand.N(calmMost-calmLeast)):
+		case <-time.After(minQuiet + rand.N(maxQuiet-minQuiet)):
 		}
 		e, err := c.Strike(ctx, true, outageWindow)
 		if err != nil {
@@ -89,11 +89,10 @@ func Failovers(ctx context.Context, p *rig.Plan, kills int,
 	return c.Check(ctx)
 }
 
-// How often leaders are killed where failover is one scenario of many, and what one kill takes in
-// seconds.
+// The number of kills when failover is part of a suite, and the estimated seconds per kill.
 const (
-	usualKills, quickKills = 30, 5
-	killTakes              = 1.8
+	defaultKills, quickKills = 30, 5
+	killTakes                = 1.8
 )
 
 func failover() *Scenario {
@@ -109,7 +108,7 @@ func failover() *Scenario {
 }
 
 func (o *Options) kills() (n int) {
-	fill(&n, o.Quick, usualKills, quickKills)
+	fill(&n, o.Quick, defaultKills, quickKills)
 	return n
 }
 
@@ -149,8 +148,8 @@ func runFailovers(ctx context.Context, r *runner, s *bench.Scenario) error {
 // failoverPoint kills the leaders of one cluster.
 func (r *runner) failoverPoint(ctx context.Context, transport string) (bench.FailoverPoint, error) {
 	t := trial{Config: NewFailoverConfig()}
-	usual := r.cluster(transport)
-	t.Transport, t.Link, t.Idle = usual.Transport, usual.Link, usual.Idle
+	defaults := r.cluster(transport)
+	t.Transport, t.Link, t.Idle = defaults.Transport, defaults.Link, defaults.Idle
 	p := bench.FailoverPoint{Name: transport, Series: titles[transport], Config: t.config()}
 	if r.lab != nil && transport == "afxdp" {
 		p.Failed = "not measured: " + r.lab.Error()

@@ -14,7 +14,7 @@ import (
 	"wirepaxos/bench/rig"
 )
 
-// linkCase is a network, a load, and the aims under them.
+// linkCase is a network, a load, and their performance targets.
 type linkCase struct {
 	name              string // begins with its row
 	net               wan.Net
@@ -22,7 +22,7 @@ type linkCase struct {
 	rate              float64       // values/s of an open loop; 0: a closed one
 	padding           uint          // bytes of a snapshot
 	etcd              bool          // etcd/raft runs it too
-	longer            time.Duration // than Options.Duration, for a steady run
+	longer            time.Duration // added to Options.Duration in a steady run
 	// during acts on the cluster under load, which ends when it returns; nil: a steady run
 	during func(r *linkRun, ctx context.Context) error
 	aims   func(t *aimTable)
@@ -52,7 +52,8 @@ func Links(ctx context.Context, o Options, peers string) error {
 	}
 	notes := []string{"The first table's values/s include the wait for the last answers. The " +
 		"percentages count the values of the measured time."}
-	if peers, err = builtPeers(peers); err != nil {
+	peers, err = builtPeers(peers)
+	if err != nil {
 		return err
 	}
 	if peers == "" {
@@ -79,7 +80,7 @@ func Links(ctx context.Context, o Options, peers string) error {
 
 // linkCases returns the cases of the rows that were asked for.
 func (o *Options) linkCases() ([]linkCase, error) {
-	all := slices.Concat(o.farCases(), o.rateCases(), o.troubleCases(), o.outstandingCases())
+	all := slices.Concat(o.farCases(), o.rateCases(), o.faultCases(), o.outstandingCases())
 	row := func(k linkCase) string { return strings.Split(k.name, "-")[0] }
 	var rows []string
 	for _, k := range all {
@@ -175,8 +176,8 @@ func (o *Options) rateCases() (cases []linkCase) {
 	return append(cases, flows...)
 }
 
-// troubleCases change a link under load.
-func (o *Options) troubleCases() []linkCase {
+// faultCases returns the cases that change a link under load.
+func (o *Options) faultCases() []linkCase {
 	cases := []linkCase{{
 		name: "follower-tenth", size: 4096, outstanding: 16, during: (*linkRun).slowFollower,
 		net: wan.Net{Link: netlab.Link{RTT: 5 * time.Millisecond}},
@@ -229,14 +230,14 @@ func (o *Options) outstandingCases() (cases []linkCase) {
 	return cases
 }
 
-// aimTable collects the aims of the cases over one transport.
+// aimTable collects the targets of the cases over one transport.
 type aimTable struct {
 	scenario        *bench.Scenario
-	name, transport string // of the case in hand
+	name, transport string // of the current case
 	aims            []bench.Aim
 }
 
-// linkAims returns the aims of all cases that were run.
+// linkAims returns the targets of all cases that were run.
 func linkAims(s *bench.Scenario, cases []linkCase) []bench.Aim {
 	t := &aimTable{scenario: s}
 	for _, k := range cases {
@@ -274,7 +275,7 @@ func (t *aimTable) atMost(what string, bound float64, of func(*bench.Run) float6
 	t.aims = append(t.aims, a)
 }
 
-// overEtcd adds the least ratio of our figure to that of etcd/raft, if that ran.
+// overEtcd adds a target for the minimum ratio of our figure to that of etcd/raft, if that ran.
 func (t *aimTable) overEtcd(bound float64, of func(*bench.Run) float64) {
 	name := t.name + "-" + t.transport
 	if other := t.point(t.name + etcdName); other.Name != "" {

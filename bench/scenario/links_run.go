@@ -36,7 +36,7 @@ const (
 
 // points returns the case over each transport, and for etcd/raft if the program peers is there.
 func (k *linkCase) points(o *Options, peers string) (points []*point) {
-	t := o.usual("afxdp")
+	t := o.defaults("afxdp")
 	t.Path, t.Load.Size, t.Load.Outstanding, t.Load.Rate = k.net.Link, k.size, k.outstanding, k.rate
 	t.Padding, t.Load.Duration = k.padding, o.Duration+k.longer
 	if k.during != nil {
@@ -80,7 +80,8 @@ type linkRun struct {
 
 // run puts the client behind the leader's link, and loads the cluster.
 func (r *linkRun) run(ctx context.Context) (err error) {
-	if r.leader, err = r.Leader(ctx); err != nil {
+	r.leader, err = r.Leader(ctx)
+	if err != nil {
 		return err
 	}
 	r.client = r.Processes[len(r.Processes)-1]
@@ -119,10 +120,10 @@ func (r *linkRun) run(ctx context.Context) (err error) {
 // linkCounts are sums over all processes.
 type linkCounts struct {
 	prepares, proposed, values float64
-	accepts, submits           float64 // that were sent again
+	accepts, submits           float64 // retransmissions
 }
 
-// count also chooses the follower, the first time.
+// count sums the counters. The first call also chooses the follower.
 func (r *linkRun) count() (n linkCounts, err error) {
 	all, err := r.Statuses()
 	for _, s := range all {
@@ -143,8 +144,8 @@ func (r *linkRun) count() (n linkCounts, err error) {
 	return n, err
 }
 
-// stopLeader stops the leader's process until values go on. To the others that is a death, and the
-// run need not wait until an acceptor without its promises votes again.
+// stopLeader pauses the leader's process until delivery resumes. The others see a crash, but the
+// run need not wait for an acceptor that lost its promises to rejoin.
 func (r *linkRun) stopLeader(ctx context.Context) error {
 	if _, err := r.Wait(ctx, r.Warmup); err != nil {
 		return err
@@ -222,8 +223,8 @@ func (r *linkRun) narrowPath(ctx context.Context) error {
 	return err
 }
 
-// rejoin restarts a follower without its state, behind a link. It has caught up when it has taken a
-// snapshot and lags by less than a fifth of a second.
+// rejoin restarts a follower without its state, behind a link. It has caught up when it has
+// installed a snapshot and lags by less than a fifth of a second.
 func (r *linkRun) rejoin(ctx context.Context, rtt time.Duration) error {
 	if _, err := r.Wait(ctx, r.Warmup); err != nil {
 		return err

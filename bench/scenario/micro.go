@@ -22,12 +22,11 @@ import (
 	"wirepaxos/bench/rig"
 )
 
-// The Go benchmarks of the hot functions are in the test files of their packages, where `go test
-// -bench` finds them too. So they are compiled from the sources, once, and run in turn: each
-// package's program a round. The product itself would have to carry them, with what their rigs
-// need, to do without.
+// The microbenchmarks live in their packages' test files, which keeps them and their fixtures out
+// of the product. This scenario compiles them from source once, and runs each package's test binary
+// once per round.
 
-// microParts of --duration is what one benchmark gets at a time: they are many, and short.
+// microParts divides --duration to give each benchmark's run time.
 const microParts = 10
 
 func micro() *Scenario {
@@ -43,7 +42,7 @@ says so.`,
 		takes: func(o *Options) float64 {
 			packages, _, err := microPackages(o.only)
 			if err != nil {
-				return 1 // to say so
+				return 1 // time to report that
 			}
 			total := 0.0
 			for _, p := range packages {
@@ -54,11 +53,11 @@ says so.`,
 	}
 }
 
-// microCompileTakes is what it takes to compile the benchmarks of a package, in seconds.
+// microCompileTakes is the estimated time to compile the benchmarks of a package, in seconds.
 const microCompileTakes = 4
 
-// microTakes is what it takes to run those of a package once: the testing package comes near to the
-// time asked for by several tries.
+// microTakes estimates the seconds for one run of a package's benchmarks, including the testing
+// package's calibration.
 func (o *Options) microTakes(p *microPackage) float64 {
 	const each = 0.15
 	return float64(len(p.benchmarks)) * (each + 1.5*o.Duration.Seconds()/microParts)
@@ -67,7 +66,7 @@ func (o *Options) microTakes(p *microPackage) float64 {
 // microPackage is a package with benchmarks.
 type microPackage struct {
 	folder     string // of its sources
-	name       string // the last word of its path
+	name       string // the last element of its path
 	benchmarks []string
 	program    string
 }
@@ -99,10 +98,11 @@ func sourceTree() (string, error) {
 
 var benchmarkFunc = regexp.MustCompile(`(?m)^func Benchmark([A-Z]\w*)\(`)
 
-// microPackages are the packages with benchmarks of which the names match, in the order of their
-// folders, and where their sources are.
+// microPackages returns the packages with matching benchmarks, in directory order, and the root of
+// the sources.
 func microPackages(only *regexp.Regexp) (list []*microPackage, tree string, err error) {
-	if tree, err = sourceTree(); err != nil {
+	tree, err = sourceTree()
+	if err != nil {
 		return nil, "", err
 	}
 	for _, top := range []string{"dataplane", "paxos"} {
@@ -223,7 +223,7 @@ func (r *runner) microRound(ctx context.Context, p *microPackage, s *bench.Scena
 var benchmarkLine = regexp.MustCompile(`^Benchmark(\S+)\s+\d+\s+(.*)$`)
 
 // parseBenchmark reads a line of go test -bench (golang.org/design/14313-benchmark-format). procs
-// is what the testing package puts behind each name.
+// is the GOMAXPROCS suffix of each name.
 func parseBenchmark(name, line, procs string) (m bench.Micro, ok bool) {
 	parts := benchmarkLine.FindStringSubmatch(line)
 	if parts == nil {

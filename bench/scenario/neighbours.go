@@ -25,7 +25,7 @@ whether others count alike. Seven runs of each point, unless --rounds says other
 			"  wirepaxos bench neighbours --transport afxdp,udp --idle yield",
 		points: func(o *Options) (points []*point) {
 			for _, t := range o.over("afxdp") {
-				c := o.usual(t)
+				c := o.defaults(t)
 				points = append(points, &point{name: t + "-quiet", series: titles[t], trial: c})
 				c.neighbours = true
 				points = append(points, &point{name: t + "-neighbours",
@@ -37,7 +37,7 @@ whether others count alike. Seven runs of each point, unless --rounds says other
 	}
 }
 
-// shares returns the notes that hold every second point against the one before it.
+// shares returns the notes that compare every second point with the one before it.
 func shares(before string, aim int) func(*bench.Scenario) []string {
 	return func(s *bench.Scenario) (notes []string) {
 		for i := 1; i < len(s.Points); i += 2 {
@@ -81,7 +81,7 @@ func startNeighbours() (n int, end func(), err error) {
 	return len(running), end, nil
 }
 
-// busyTask is for a loop that spins and is there for nothing else.
+// busyTask only burns CPU time.
 type busyTask struct{}
 
 func (busyTask) Cycle(int64) int { return 0 }
@@ -89,7 +89,7 @@ func (busyTask) Deadline() int64 { return math.MaxInt64 }
 
 // RunNeighbour keeps a core busy until the process ends.
 func RunNeighbour(core int) error {
-	// Preemptible: it offers its core to nobody.
+	// A Preemptible loop never yields its core.
 	loop, err := dataplane.NewLoop(dataplane.LoopConfig{Name: "neighbour", Core: core,
 		Preemptible: true}, busyTask{})
 	if err != nil {

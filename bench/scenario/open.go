@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos"
 )
 
-// peakRuns and quickPeakRuns are how many closed-loop runs the peak is the median of, that the
-// rates of an open loop are shares of.
+// The number of closed-loop runs whose median is the peak rate. Open-loop rates are fractions of
+// that peak.
 const (
 	peakRuns      = 3
 	quickPeakRuns = 1
@@ -40,7 +40,7 @@ all rounds.`,
 			}
 			for _, share := range shares {
 				for _, t := range o.over("afxdp", "udp") {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Clients, c.Load.Outstanding = openClients, paxos.SessionSpan
 					points = append(points, &point{name: fmt.Sprintf("%s-%dpct", t, share),
 						series: titles[t], trial: c, share: float64(share) / 100})
@@ -79,7 +79,7 @@ func findRates(ctx context.Context, r *runner, points []*point) (notes []string,
 	for round := 1; round <= r.peakRuns(); round++ {
 		for _, t := range r.transportsOf(points) {
 			if peaks[t] == nil {
-				c := r.usual(t)
+				c := r.defaults(t)
 				c.Load.Clients, c.Load.Outstanding = openClients, 512
 				peaks[t] = &point{name: t + "-peak", series: titles[t], trial: c}
 			}
@@ -108,7 +108,7 @@ func findRates(ctx context.Context, r *runner, points []*point) (notes []string,
 			p.trial.Load.Rate = peak.Median * p.share
 			p.measured.Config = p.trial.config()
 			if p.trial.Load.Rate == 0 {
-				p.failures, p.measured.Failed = givesUp,
+				p.failures, p.measured.Failed = maxFailures,
 					strings.TrimSuffix("the peak could not be measured: "+measured.Failed, ": ")
 			}
 		}

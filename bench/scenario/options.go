@@ -16,12 +16,12 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Options are what all scenarios share. The zero value of a field is the usual.
+// Options are common to all scenarios. Zero fields select defaults.
 type Options struct {
 	Quick            bool          // short runs, fewer of them and fewer points
 	Rounds           int           // runs of each point
 	Duration, Warmup time.Duration // of a run
-	Transports       []string      // to measure; nil: what the scenario is about
+	Transports       []string      // nil: the scenario's defaults
 	Link, Idle       string        // as the cluster file has them
 	Layout           string        // as rig has them; "": packed
 	Points           string        // a regular expression: only the points whose name has a match
@@ -32,27 +32,27 @@ type Options struct {
 	JSON string // write the suite to this file
 	Out  string // write the suite and the latencies of each point into this directory
 
-	Command    string                       // that was given, for the suite
-	CommandFor func(scenario string) string // that makes one scenario alone
+	Command    string                       // the command line, recorded in the suite
+	CommandFor func(scenario string) string // the command that reruns one scenario
 
 	Output io.Writer // gets a line of each run, and a table at the end
 
 	only *regexp.Regexp
 }
 
-// How long runs are and how many of each point there are, unless Options say otherwise.
+// Default durations and runs per point.
 const (
-	usualDuration, quickDuration = time.Second, 300 * time.Millisecond
-	usualWarmup, quickWarmup     = 300 * time.Millisecond, 100 * time.Millisecond
-	usualRounds, quickRounds     = 5, 2
-	maxRounds                    = 1000
+	defaultDuration, quickDuration = time.Second, 300 * time.Millisecond
+	defaultWarmup, quickWarmup     = 300 * time.Millisecond, 100 * time.Millisecond
+	defaultRounds, quickRounds     = 5, 2
+	maxRounds                      = 1000
 )
 
-// Transports are all that there are.
+// Transports lists all transports.
 var Transports = []string{"afxdp", "udp", "mem"}
 
-// check refuses what cannot be measured, and fills in what was not said. Its errors begin with the
-// name of the flag that wirepaxos has for the field.
+// check validates the options and fills in defaults. Errors begin with the name of the field's
+// wirepaxos flag.
 func (o *Options) check() (err error) {
 	if o.Rounds < 0 || o.Rounds > maxRounds {
 		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, maxRounds)
@@ -63,14 +63,15 @@ func (o *Options) check() (err error) {
 	if o.Warmup < 0 {
 		return fmt.Errorf("warmup %v: want a positive time", o.Warmup)
 	}
-	fill(&o.Duration, o.Quick, usualDuration, quickDuration)
-	fill(&o.Warmup, o.Quick, usualWarmup, quickWarmup)
+	fill(&o.Duration, o.Quick, defaultDuration, quickDuration)
+	fill(&o.Warmup, o.Quick, defaultWarmup, quickWarmup)
 	for _, t := range o.Transports {
 		if !slices.Contains(Transports, t) {
 			return fmt.Errorf("transport %s does not exist: %s", t, strings.Join(Transports, ", "))
 		}
 	}
-	if o.only, err = regexp.Compile(o.Points); err != nil {
+	o.only, err = regexp.Compile(o.Points)
+	if err != nil {
 		return fmt.Errorf("points %s is no regular expression: %w", o.Points, err)
 	}
 	for _, t := range o.over("mem") {
@@ -84,16 +85,17 @@ func (o *Options) check() (err error) {
 	return CheckFiles(o.JSON, o.Out)
 }
 
-func fill[T comparable](value *T, quick bool, usual, whenQuick T) {
+func fill[T comparable](value *T, quick bool, defaults, whenQuick T) {
 	var unset T
 	if *value == unset {
-		if *value = usual; quick {
+		*value = defaults
+		if quick {
 			*value = whenQuick
 		}
 	}
 }
 
-// CheckFiles refuses before a measurement what could not be written after it.
+// CheckFiles checks the output paths before a measurement starts.
 func CheckFiles(json, out string) error {
 	if out != "" {
 		if err := os.MkdirAll(out, 0o755); err != nil {
@@ -136,12 +138,13 @@ func (o *Options) roundsOf(s *Scenario) int {
 	if rounds == 0 && !o.Quick {
 		rounds = s.rounds
 	}
-	fill(&rounds, o.Quick, usualRounds, quickRounds)
+	fill(&rounds, o.Quick, defaultRounds, quickRounds)
 	return rounds
 }
 
-// cluster is the usual cluster over a transport, with one value of 64 bytes under way. Unless the
-// options say otherwise, client and proposer are on one loop, acceptors and a learner on another.
+// cluster returns the default cluster over a transport, with one value of 64 bytes in flight.
+// Unless the options say otherwise, client and proposer are on one loop, acceptors and a learner on
+// another.
 func (o *Options) cluster(transport string) rig.Config {
 	c := rig.NewConfig()
 	c.Transport, c.Layout = cluster.Transport(transport), cmp.Or(o.Layout, rig.LayoutPacked)

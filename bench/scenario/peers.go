@@ -22,27 +22,26 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// PeersOptions say how wirepaxos is compared with other systems. The zero value of a field is the
-// usual.
+// PeersOptions configure the comparison with other systems. Zero fields select defaults.
 type PeersOptions struct {
 	Quick, Durable   bool
-	Aims             bool     // only the points that the aims need
+	Aims             bool     // only the points that the targets need
 	Points           string   // as in Options
 	Peers            []string // nil: every one that can be run
-	Outstanding      []int    // values under way at once, as far as PeersMostBytes allows
+	Outstanding      []int    // values in flight, capped by PeersMostBytes
 	Sizes            []int    // bytes of a value
 	MTU              int      // of the links; 0: the largest that this kernel carries
 	Rounds           int      // each with one run of everything
 	Duration, Warmup time.Duration
 	JSON, Out        string    // as in Options
 	Binary           string    // the program wirepaxos-peers; "": found or built
-	Command          string    // that was given, for the suite
+	Command          string    // the command line, recorded in the suite
 	Output           io.Writer // gets a line of each run, and tables at the end
 
 	only *regexp.Regexp
 }
 
-// What is measured where the options do not say.
+// Defaults and limits of PeersOptions.
 const (
 	PeersRounds, PeersQuickRounds     = 5, 3
 	PeersDuration, PeersQuickDuration = 2 * time.Second, 500 * time.Millisecond
@@ -50,18 +49,18 @@ const (
 
 	aimsDuration = 800 * time.Millisecond
 
-	// PeersMostBytes bounds the bytes of all outstanding values, for every system.
+	// PeersMostBytes is the maximum total size of all outstanding values, for every system.
 	PeersMostBytes = 4 << 20
 
-	peersMostRounds    = 100
-	peersLeastSize     = 8 // the peers' values begin with a number
-	peersMostSize      = paxos.MaxValueBytes
-	leastPeersMTU      = netlab.DefaultMTU
-	ownMostOutstanding = 256 // of one client; more are spread over several
-	ownMostClients     = 64
+	peersMaxRounds    = 100
+	peersMinSize      = 8 // the peers' values begin with a number
+	peersMaxSize      = paxos.MaxValueBytes
+	minPeersMTU       = netlab.DefaultMTU
+	ownMaxOutstanding = 256 // of one client; more are spread over several
+	ownMaxClients     = 64
 )
 
-// check refuses what cannot be measured, and fills in what was not given.
+// check validates the options and fills in defaults.
 func (o *PeersOptions) check() (err error) {
 	o.only, err = regexp.Compile(o.Points)
 	if err != nil {
@@ -77,12 +76,12 @@ func (o *PeersOptions) check() (err error) {
 		o.Sizes = []int{64, 1000, 4096, 65536}
 	}
 	switch {
-	case o.Rounds < 1 || o.Rounds > peersMostRounds:
-		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, peersMostRounds)
+	case o.Rounds < 1 || o.Rounds > peersMaxRounds:
+		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, peersMaxRounds)
 	case o.Duration <= 0 || o.Warmup < 0:
 		return fmt.Errorf("duration %v, --warmup %v: want positive times", o.Duration, o.Warmup)
-	case o.MTU != 0 && (o.MTU < leastPeersMTU || o.MTU > netlab.MaxMTU):
-		return fmt.Errorf("mtu %d: want %d to %d", o.MTU, leastPeersMTU, netlab.MaxMTU)
+	case o.MTU != 0 && (o.MTU < minPeersMTU || o.MTU > netlab.MaxMTU):
+		return fmt.Errorf("mtu %d: want %d to %d", o.MTU, minPeersMTU, netlab.MaxMTU)
 	case len(o.Outstanding) == 0:
 		return fmt.Errorf("outstanding is empty: name some, say 1,64")
 	case o.Durable && o.Aims:
@@ -92,54 +91,55 @@ func (o *PeersOptions) check() (err error) {
 			"directory on a disk", os.TempDir())
 	}
 	for _, size := range o.Sizes {
-		if size < peersLeastSize || size > peersMostSize {
-			return fmt.Errorf("size %d: want %d to %d", size, peersLeastSize, peersMostSize)
+		if size < peersMinSize || size > peersMaxSize {
+			return fmt.Errorf("size %d: want %d to %d", size, peersMinSize, peersMaxSize)
 		}
 	}
 	for _, n := range o.Outstanding {
 		if _, _, ok := spreadOver(n); !ok {
 			return fmt.Errorf("outstanding %d: want 1 to %d, or a multiple of %d up to %d", n,
-				ownMostOutstanding, ownMostOutstanding,
-				ownMostOutstanding*ownMostClients)
+				ownMaxOutstanding, ownMaxOutstanding,
+				ownMaxOutstanding*ownMaxClients)
 		}
 	}
 	return CheckFiles(o.JSON, o.Out)
 }
 
-// spreadOver says how many clients keep how many values under way each.
+// spreadOver divides the outstanding values among clients.
 func spreadOver(outstanding int) (clients, each int, ok bool) {
-	if outstanding >= 1 && outstanding <= ownMostOutstanding {
+	if outstanding >= 1 && outstanding <= ownMaxOutstanding {
 		return 1, outstanding, true
 	}
-	clients = outstanding / ownMostOutstanding
-	return clients, ownMostOutstanding, outstanding > 0 && outstanding%ownMostOutstanding == 0 &&
-		clients <= ownMostClients
+	clients = outstanding / ownMaxOutstanding
+	return clients, ownMaxOutstanding, outstanding > 0 && outstanding%ownMaxOutstanding == 0 &&
+		clients <= ownMaxClients
 }
 
 // outstandingOf returns the loads for values of a size: those asked for, cut to PeersMostBytes.
 func (o *PeersOptions) outstandingOf(size int) (list []int) {
-	most := PeersMostBytes / size
-	if most > ownMostOutstanding {
-		most -= most % ownMostOutstanding
+	limit := PeersMostBytes / size
+	if limit > ownMaxOutstanding {
+		limit -= limit % ownMaxOutstanding
 	}
 	for _, n := range o.Outstanding {
-		if n = min(n, most); !slices.Contains(list, n) {
+		n = min(n, limit)
+		if !slices.Contains(list, n) {
 			list = append(list, n)
 		}
 	}
 	return list
 }
 
-// usualMTU returns the largest MTU that every system can use on a kernel.
-func usualMTU(release string) int {
+// defaultMTU returns the largest MTU that every system can use on a kernel.
+func defaultMTU(release string) int {
 	if dataplane.OlderThan(release, afxdp.LongSince) {
 		return netlab.DefaultMTU
 	}
 	return netlab.MaxMTU
 }
 
-// Peers runs wirepaxos and other systems in turn, round by round, and writes about them. The error
-// is a bench.Failure if a run failed or cannot be believed.
+// Peers runs wirepaxos and other systems in turn, round by round, and reports the results. The
+// error is a bench.Failure if a run failed or is invalid.
 func Peers(ctx context.Context, o PeersOptions) error {
 	if err := o.check(); err != nil {
 		return err
@@ -157,7 +157,7 @@ func Peers(ctx context.Context, o PeersOptions) error {
 		return err
 	}
 	machine := bench.ReadMachine()
-	o.MTU = cmp.Or(o.MTU, usualMTU(machine.Kernel))
+	o.MTU = cmp.Or(o.MTU, defaultMTU(machine.Kernel))
 	contest := &contest{PeersOptions: &o, lab: rig.NoLab(), began: time.Now().UTC()}
 	if err := contest.enter(program, list); err != nil {
 		return err
@@ -202,8 +202,7 @@ func Peers(ctx context.Context, o PeersOptions) error {
 	return nil
 }
 
-// readLoad is how many threads ran or wanted to in the last minute, on average; 0 where the kernel
-// does not tell.
+// readLoad returns the one-minute load average, or 0 if it is unavailable.
 func readLoad() (load float64) {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
@@ -215,7 +214,7 @@ func readLoad() (load float64) {
 	return load
 }
 
-// entrant is a system in the contest.
+// entrant is one of the compared systems.
 type entrant struct {
 	name   string // short, for points and files
 	series string
@@ -224,7 +223,7 @@ type entrant struct {
 	run func(ctx context.Context, outstanding, size int) (*bench.Point, error)
 }
 
-// contest is the whole of it: systems in turn, round by round.
+// contest is the state of a comparison, which runs the systems in turn, round by round.
 type contest struct {
 	*PeersOptions
 	entrants []entrant
@@ -232,7 +231,7 @@ type contest struct {
 	lab      error // why no lab can be built here; nil: it can
 	began    time.Time
 	cores    coreSet // that all systems run on now
-	made, of int     // runs
+	made, of int     // runs done, and in total
 	failures int
 }
 
@@ -247,7 +246,8 @@ const floorNote = "The floor is a fan-out of the same bytes with no protocol, ov
 var sampledNote = fmt.Sprintf("wirepaxos writes and checks the bytes of one value in %d, and "+
 	"checks the order of all. Other systems and the floor check no bytes.", bench.SampleEvery)
 
-// enter puts together who takes part. What cannot be run is told, unless it was asked for by name.
+// enter selects the systems to compare. An unavailable one is noted, or is an error if it was
+// requested by name.
 func (c *contest) enter(program string, list []listedPeer) error {
 	transports := []string{"afxdp", "udp"}
 	if c.lab != nil {
@@ -299,7 +299,7 @@ func (c *contest) enter(program string, list []listedPeer) error {
 	return nil
 }
 
-// opening counts the runs on so many sets of cores, and says what is about to happen.
+// opening counts the runs for the given number of core sets, and prints the plan.
 func (c *contest) opening(sets int) error {
 	var names []string
 	var loads []int

@@ -12,7 +12,7 @@ import (
 // coreSet is the cores that all systems of a comparison run on.
 type coreSet struct {
 	cores       []int
-	name, title string // what those of its scenarios end in
+	name, title string // suffixes for its scenarios
 }
 
 // coreSets returns the sets of cores to compare on, of those that this process runs on.

@@ -57,8 +57,8 @@ func isProgram(path string) bool {
 	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
 }
 
-// buildPeers builds the program in the user's cache directory. Go builds nothing anew that has not
-// changed.
+// buildPeers builds the program in the user's cache directory. Go's build cache makes repeated
+// builds cheap.
 func buildPeers(ctx context.Context, sources string, to io.Writer) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return "", fmt.Errorf(

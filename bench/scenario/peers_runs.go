@@ -16,7 +16,8 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// on runs everyone on a set of cores. It returns a scenario for each size, and one with the aims.
+// on runs all systems on a set of cores. It returns a scenario for each size, and one with the
+// targets.
 func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, err error) {
 	restore, err := set.confine()
 	if err != nil {
@@ -36,13 +37,14 @@ func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, e
 			list, aims.TookS = append(list, *s), aims.TookS+s.TookS
 		}
 	}
-	if aims.Aims = bench.PeerAims(list); len(aims.Aims) > 0 && !c.Durable {
+	aims.Aims = bench.PeerAims(list)
+	if len(aims.Aims) > 0 && !c.Durable {
 		list = append(list, aims)
 	}
 	return list, nil
 }
 
-// scenario runs everyone with values of one size, round by round.
+// scenario runs all systems with values of one size, round by round.
 func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, error) {
 	s := &bench.Scenario{
 		Name: "peers", X: "outstanding",
@@ -108,7 +110,7 @@ func shuffled(points []bench.Point) []int {
 	return order
 }
 
-// turn makes one run and adds it to its point, or why there is none.
+// turn performs one run and records its result or failure in the point.
 func (c *contest) turn(ctx context.Context, e *entrant, p *bench.Point, round int) {
 	c.made++
 	one, err := e.run(ctx, p.Config.Outstanding, p.Config.ValueSize)
@@ -126,7 +128,7 @@ func (c *contest) turn(ctx context.Context, e *entrant, p *bench.Point, round in
 	p.Runs = append(p.Runs, run)
 }
 
-// tellRun is the line of progress.
+// tellRun prints a progress line.
 func (c *contest) tellRun(p *bench.Point, round int) {
 	left := time.Duration(float64(time.Since(c.began)) / float64(c.made) * float64(c.of-c.made))
 	what := "failed: " + p.Failed
@@ -146,7 +148,7 @@ func (c *contest) tellRun(p *bench.Point, round int) {
 // that links and values call for.
 func (c *contest) ownTrial(transport, layout string, outstanding, size int) trial {
 	o := Options{Duration: c.Duration, Warmup: c.Warmup, Layout: layout}
-	t := o.usual(transport)
+	t := o.defaults(transport)
 	t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
 	t.Load.Size, t.MTU, t.Bridge, t.Cores = size, c.MTU, true, c.cores.cores
 	t.Load.Sampled = true
@@ -157,7 +159,7 @@ func (c *contest) ownTrial(transport, layout string, outstanding, size int) tria
 	return t
 }
 
-// own is wirepaxos on a transport, in a layout.
+// own returns the entrant for wirepaxos on a transport, in a layout.
 func (c *contest) own(transport, layout string) entrant {
 	e := entrant{name: transport, series: titles[transport] + ", " + layout,
 		config: bench.Config{System: "wirepaxos", Transport: transport, Layout: layout}}
@@ -176,7 +178,7 @@ func (c *contest) own(transport, layout string) entrant {
 	return e
 }
 
-// floor is the fan-out with no protocol on a transport.
+// floor returns the baseline entrant: a fan-out over a transport, without the protocol.
 func (c *contest) floor(transport string) entrant {
 	e := entrant{name: transport + "-floor", series: titles[transport] + ", floor",
 		config: bench.Config{System: bench.FloorSystem, Transport: transport}}
@@ -200,7 +202,7 @@ func (c *contest) floor(transport string) entrant {
 	return e
 }
 
-// other is a peer.
+// other returns the entrant for another system.
 func (c *contest) other(program string, p listedPeer) entrant {
 	return entrant{name: p.Name, series: p.Title, config: bench.Config{System: p.System},
 		run: func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
@@ -218,7 +220,7 @@ func (c *contest) other(program string, p listedPeer) entrant {
 		}}
 }
 
-// runPeer returns a point with one run, also one that is not to be believed.
+// runPeer returns a point with one run, even if the run is invalid.
 func runPeer(ctx context.Context, program string, args ...string) (*bench.Point, error) {
 	text, failure := rig.Run(ctx, "", program, args...)
 	var point bench.Point

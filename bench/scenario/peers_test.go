@@ -69,13 +69,14 @@ func TestPointsOfTheAims(t *testing.T) {
 func TestOnlyPeersSample(t *testing.T) {
 	c := contest{PeersOptions: &PeersOptions{}}
 	if !c.ownTrial("udp", rig.LayoutPacked, 1, 64).Load.Sampled ||
-		new(Options).usual("udp").Load.Sampled {
+		new(Options).defaults("udp").Load.Sampled {
 		t.Error("bench peers checks all bytes, or other runs do not")
 	}
 }
 
 func TestUsualMTU(t *testing.T) {
-	if old, young := usualMTU("6.1.0-28-amd64"), usualMTU("6.12.9"); old != 1500 || young != 9000 {
+	old, young := defaultMTU("6.1.0-28-amd64"), defaultMTU("6.12.9")
+	if old != 1500 || young != 9000 {
 		t.Errorf("%d and %d", old, young)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ViaRelay loads a cluster through the relay at an address, and reports what its clients see. The
-// address "relay" stands for the usual one.
+// address "relay" stands for the default one.
 //
 // A relay submits the values of a connection one after the other. So each value in flight has a
 // connection of its own.

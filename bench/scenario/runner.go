@@ -10,7 +10,7 @@ import (
 	"wirepaxos/bench/rig"
 )
 
-// Scenario is one question to the machine.
+// Scenario is one benchmark of `wirepaxos bench`.
 type Scenario struct {
 	Name        string
 	Title       string // a line for a table
@@ -18,39 +18,38 @@ type Scenario struct {
 	Example     string
 
 	x      string // as bench.Scenario.X
-	rounds int    // 0: usualRounds
+	rounds int    // 0: defaultRounds
 	// its points compare layouts, whatever the options say
 	layouts bool
 	rows    bool // see HasRows
 	// in the order in which a round runs them; nil: run has no points
 	points func(o *Options) []*point
 	notes  func(s *bench.Scenario) []string
-	bars   func(o *Options) error // returns why nothing can be measured; nil: all always can
+	bars   func(o *Options) error // optional: returns why the scenario cannot run
 
-	// What must be known before the points can be measured, and in how many trials that is found
-	// out; nil: nothing.
+	// before is an optional calibration step, and befores returns its number of trials.
 	before  func(ctx context.Context, r *runner, points []*point) (notes []string, err error)
 	befores func(r *runner, points []*point) int
 
-	// Of a scenario that is made of other things than trials: what it takes in seconds, and how it
-	// is made.
-	takes func(o *Options) float64 // 0: there is nothing of what was asked for
+	// A scenario that does not consist of trials has its own time estimate, in seconds, and its own
+	// run function.
+	takes func(o *Options) float64 // 0: the options select nothing
 	run   func(ctx context.Context, r *runner, s *bench.Scenario) error
 }
 
-// HasClusters reports whether the scenario runs clusters, and so heeds the options about them.
+// HasClusters reports whether the scenario runs clusters, and so uses the cluster options.
 func (s *Scenario) HasClusters() bool { return s.points != nil }
 
 // HasLayout reports whether the clusters of the scenario are in the layout of the options.
 func (s *Scenario) HasLayout() bool { return s.HasClusters() && !s.layouts }
 
-// HasLogs reports whether the scenario writes logs, and so heeds where they shall be.
+// HasLogs reports whether the scenario writes logs, and so uses Options.StateDir.
 func (s *Scenario) HasLogs() bool { return s.bars != nil || s.rows }
 
-// HasRows reports whether the scenario heeds Options.Rows and Options.Keys.
+// HasRows reports whether the scenario uses Options.Rows and Options.Keys.
 func (s *Scenario) HasRows() bool { return s.rows }
 
-// barred returns why nothing of the scenario can be measured, or nil.
+// barred returns why the scenario cannot run, or nil.
 func (s *Scenario) barred(o *Options) error {
 	if s.bars == nil {
 		return nil
@@ -62,28 +61,28 @@ func (s *Scenario) barred(o *Options) error {
 type point struct {
 	name, series string
 	trial        trial
-	share        float64 // of the peak, at which values are due; 0: as trial says
+	share        float64 // open-loop rate as a fraction of the peak; 0: the trial's own
 	failures     int
 	measured     bench.Point
 }
 
-// givesUp is after how many failures a point is not tried again.
-const givesUp = 2
+// maxFailures is the number of failures after which a point is skipped.
+const maxFailures = 2
 
-// runner makes the scenarios of one command, one after the other.
+// runner runs the scenarios of one command, one after the other.
 type runner struct {
 	*Options
 	lab   error // why no lab can be built here; nil: it can
 	suite bench.Suite
 	cpu   bench.CPUTimes
 
-	trials, of int     // made, and to be made in all
-	done, left float64 // seconds that were expected, of what is done and of what is not
+	trials, of int     // trials done, and in total
+	done, left float64 // estimated seconds of finished and remaining work
 	failed     []string
 }
 
-// Run makes scenarios and writes about them. The error is a bench.Failure if in some run a value
-// was lost, doubled or reordered, or a run did not end well.
+// Run runs the scenarios and reports the results. The error is a bench.Failure if a run failed, or
+// lost, duplicated or reordered a value.
 func Run(ctx context.Context, o Options, list []*Scenario) error {
 	r, err := newRunner(&o, list, rig.NoLab())
 	if err != nil {
@@ -112,13 +111,15 @@ func newRunner(o *Options, list []*Scenario, lab error) (*runner, error) {
 		}
 		if s.run != nil {
 			takes := s.takes(o)
-			if r.left += takes; takes > 0 {
+			r.left += takes
+			if takes > 0 {
 				points++
 			}
 			continue
 		}
 		for _, p := range r.pointsOf(s) {
-			if points++; r.able(p) {
+			points++
+			if r.able(p) {
 				r.of += o.roundsOf(s)
 				r.left += float64(o.roundsOf(s)) * o.takes(p)
 			}
@@ -155,7 +156,7 @@ func (o *Options) takes(p *point) float64 {
 	return takes
 }
 
-// pointsOf are the points of a scenario that were asked for: none if something bars it.
+// pointsOf returns the selected points of a scenario, or none if it cannot run.
 func (r *runner) pointsOf(s *Scenario) (points []*point) {
 	if s.barred(r.Options) != nil {
 		return nil
@@ -173,8 +174,7 @@ func (r *runner) able(p *point) bool {
 	return r.lab == nil || p.trial.Transport != "afxdp" && !p.trial.needsLab
 }
 
-// all makes the scenarios, writes what was measured after each, and tells at the end whether all of
-// it holds.
+// all runs the scenarios, saves the results after each, and reports any failures at the end.
 func (r *runner) all(ctx context.Context, list []*Scenario) error {
 	r.opening()
 	for _, s := range list {
@@ -205,7 +205,7 @@ func (r *runner) all(ctx context.Context, list []*Scenario) error {
 	return bench.Failed("%d of the runs did not end as they should: %s", len(problems), problems[0])
 }
 
-// opening says where this runs and what is about to.
+// opening prints the machine's description and the plan.
 func (r *runner) opening() {
 	m := &r.suite.Machine
 	governor := m.Governor
@@ -225,8 +225,7 @@ func (r *runner) opening() {
 	fmt.Fprintln(r.Output)
 }
 
-// scenario makes one scenario and tells of it. The error is of what keeps the command from going
-// on.
+// scenario runs one scenario and prints its results. An error aborts the command.
 func (r *runner) scenario(ctx context.Context, s *Scenario) (err error) {
 	began := time.Now()
 	out := bench.Scenario{Name: s.Name, Title: s.Title, Command: r.CommandFor(s.Name), X: s.x}
@@ -290,11 +289,11 @@ func (r *runner) rounds(ctx context.Context, s *Scenario, out *bench.Scenario) e
 	return nil
 }
 
-// point makes one run of a point and tells of it.
+// point runs a point once and prints the result.
 func (r *runner) point(ctx context.Context, name string, p *point, round, rounds int) {
 	r.trials++
 	r.passed(r.takes(p))
-	if p.failures >= givesUp {
+	if p.failures >= maxFailures {
 		return
 	}
 	t, err := p.trial.try(ctx)
@@ -321,10 +320,10 @@ func (r *runner) point(ctx context.Context, name string, p *point, round, rounds
 	r.tell(where, "%s%s", t.run.Line(), problem)
 }
 
-// passed notes that what was expected to take so many seconds is made.
+// passed advances the progress estimate by seconds.
 func (r *runner) passed(seconds float64) { r.done, r.left = r.done+seconds, r.left-seconds }
 
-// tell prints a line about something that was made, with the share of the whole that is behind it.
+// tell prints a result line with the overall progress.
 func (r *runner) tell(where, format string, args ...any) {
 	passed := time.Since(r.suite.Began).Seconds()
 	rest := r.left

@@ -28,7 +28,7 @@ func testRunner(t *testing.T, list []*Scenario, o Options) (*runner, *strings.Bu
 
 // here is a point whose cluster is in this process.
 func here(o *Options, name string, change func(*rig.Config)) *point {
-	p := &point{name: name, series: name, trial: o.usual("mem")}
+	p := &point{name: name, series: name, trial: o.defaults("mem")}
 	p.trial.OwnProcess = false
 	change(&p.trial.Config)
 	return p

@@ -10,7 +10,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// All returns every scenario, in the order in which `wirepaxos bench all` makes them.
+// All returns every scenario, in the order in which `wirepaxos bench all` runs them.
 func All() []*Scenario {
 	return []*Scenario{
 		latency(), peak(), curve(), sizes(), stages(), hops(), costs(), openLoop(),
@@ -18,17 +18,17 @@ func All() []*Scenario {
 	}
 }
 
-// titles are the transports for people.
+// titles are the transports' display names.
 var titles = map[string]string{"afxdp": "AF_XDP", "udp": "kernel UDP", "mem": "memory"}
 
-// What the name and the series of a point end in that has multicast.
+// Suffixes for the name and series of a multicast point.
 const (
 	multicastName  = "-multicast"
 	multicastTitle = ", multicast"
 )
 
-// usual is the trial that a scenario's points are variations of.
-func (o *Options) usual(transport string) trial { return trial{Config: o.cluster(transport)} }
+// defaults returns the trial that a scenario's points vary.
+func (o *Options) defaults(transport string) trial { return trial{Config: o.cluster(transport)} }
 
 // twice returns a point and the same with multicast.
 func twice(name, series string, t trial) []*point {
@@ -38,7 +38,7 @@ func twice(name, series string, t trial) []*point {
 		{name: name + multicastName, series: series + multicastTitle, trial: many}}
 }
 
-// ownFrames returns the same with a frame for each acceptor, as machines apart get them.
+// ownFrames returns a point with a frame for each acceptor, as separate machines get them.
 func ownFrames(name, series string, t trial) *point {
 	t.Multicast = string(cluster.CastingApart)
 	return &point{name: name + "-own-frames", series: series + ", a frame for each node", trial: t}
@@ -62,7 +62,7 @@ latency over the floor.`,
 		points: func(o *Options) (points []*point) {
 			for _, layout := range []string{rig.LayoutPacked, rig.LayoutProcessPerRole} {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Layout, c.floor = layout, true
 					name, series := t+"-"+layout, titles[t]+", "+layout
 					points = append(points, twice(name, series, c)...)
@@ -90,7 +90,7 @@ measured again with multicast, and with a frame for each acceptor, as separate m
 			for _, batch := range []cluster.Batch{cluster.BatchInstance, cluster.BatchFrame,
 				cluster.BatchOff} {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Batch, c.Load.Clients, c.Load.Outstanding = batch, 4, 512
 					name := t + "-" + string(batch)
 					series := titles[t] + ", batch " + string(batch)
@@ -138,7 +138,7 @@ as in the paper (batch off). Three runs of each point, unless --rounds says othe
 
 func curvePoints(o *Options, clients, size int, batch cluster.Batch) (points []*point) {
 	for _, t := range o.over("afxdp", "udp") {
-		c := o.usual(t)
+		c := o.defaults(t)
 		c.Batch, c.Load.Clients, c.Load.Size = batch, clients, size
 		pair := twice(fmt.Sprintf("%s-%s-%db-c%d", t, batch, size, clients),
 			fmt.Sprintf("%s, %d B, batch %s", titles[t], size, batch), c)
@@ -166,7 +166,7 @@ in fragments. Three runs of each point, unless --rounds says otherwise.`,
 			}
 			for _, size := range sizes {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Outstanding, c.Load.Size = 64, size
 					pair := twice(fmt.Sprintf("%s-%db", t, size), titles[t], c)
 					if t != "afxdp" {
@@ -180,7 +180,7 @@ in fragments. Three runs of each point, unless --rounds says otherwise.`,
 	}
 }
 
-// stageSampling: one value in 16 is followed.
+// stageSampling: one value in 16 is traced.
 const stageSampling = 16
 
 func stages() *Scenario {
@@ -201,7 +201,7 @@ Three runs of each point, unless --rounds says otherwise.`,
 				outstanding int
 			}{{rig.LayoutPacked, 1}, {rig.LayoutProcessPerRole, 1}, {rig.LayoutPacked, 64}} {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Layout, c.Stages, c.Load.Outstanding = kind.layout, stageSampling,
 						kind.outstanding
 					points = append(points, &point{trial: c,
@@ -248,7 +248,7 @@ func hopPoints(o *Options, acceptors int, layout string) (points []*point) {
 		if layout == rig.LayoutSharedNIC && t != "afxdp" {
 			continue
 		}
-		c := o.usual(t)
+		c := o.defaults(t)
 		c.Layout, c.Acceptors = layout, acceptors
 		pair := twice(fmt.Sprintf("%s-%s-a%d", t, layout, acceptors), titles[t]+", "+layout, c)
 		if layout != rig.LayoutPacked && layout != rig.LayoutProcessPerRole {
@@ -277,7 +277,7 @@ poll.`,
 			}
 			for _, n := range clients {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Clients = n
 					points = append(points, &point{name: fmt.Sprintf("%s-c%d", t, n),
 						series: titles[t], trial: c})
@@ -304,7 +304,7 @@ the rate. Without root there is no switch, and nothing to measure.`,
 			for _, outstanding := range []int{1, 64} {
 				for _, drop := range drops {
 					for _, t := range o.over("afxdp", "udp") {
-						c := o.usual(t)
+						c := o.defaults(t)
 						c.Load.Outstanding, c.Drop, c.needsLab = outstanding, drop/100, true
 						points = append(points, &point{trial: c,
 							name:   fmt.Sprintf("%s-o%d-%g", t, outstanding, drop),
@@ -335,11 +335,12 @@ has one. Elsewhere the loops share the cores and sleep when there is nothing to 
 			}
 			for _, n := range groups {
 				for _, t := range o.over(Transports...) {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Outstanding, c.apart = 64, n
 					points = append(points, &point{name: fmt.Sprintf("%s-g%d", t, n),
 						series: titles[t], trial: c})
-					if c.Groups, c.apart = n, 1; n > 1 {
+					c.Groups, c.apart = n, 1
+					if n > 1 {
 						points = append(points, &point{name: fmt.Sprintf("%s-g%d-together", t, n),
 							series: titles[t] + ", groups in one process", trial: c})
 					}
@@ -353,12 +354,12 @@ has one. Elsewhere the loops share the cores and sleep when there is nothing to 
 
 // groupNotes says what the figures of several groups show on this machine, and what they cannot.
 func groupNotes(s *bench.Scenario) (notes []string) {
-	most := slices.MaxFunc(append(s.Points, bench.Point{}), func(a, b bench.Point) int {
+	largest := slices.MaxFunc(append(s.Points, bench.Point{}), func(a, b bench.Point) int {
 		return a.Config.Groups - b.Config.Groups
 	})
 	set, err := dataplane.Cores()
-	if cores, loops := len(set.Allowed), len(most.Cores); err == nil && loops > cores {
-		groups := most.Config.Groups
+	if cores, loops := len(set.Allowed), len(largest.Cores); err == nil && loops > cores {
+		groups := largest.Config.Groups
 		notes = append(notes, fmt.Sprintf("%d groups have %d loops, and there are %d cores: from "+
 			"group %d on the loops share cores and sleep between values. So this shows what sharing "+
 			"costs, and nothing of what more cores would give.", groups, loops, cores,

@@ -14,7 +14,7 @@ and with a seal on each, as nodes with a key file send them.`,
 		points: func(o *Options) (points []*point) {
 			for _, outstanding := range []int{1, 256} {
 				for _, t := range o.over("afxdp") {
-					c := o.usual(t)
+					c := o.defaults(t)
 					c.Load.Outstanding = outstanding
 					name := fmt.Sprintf("%s-o%d-", t, outstanding)
 					points = append(points, &point{name: name + "plain", series: titles[t],

@@ -63,7 +63,7 @@ comparison is left out, and it says so.`,
 
 const storeStartTakes = 1.5 // seconds
 
-// storeSystem is a store that takes part.
+// storeSystem is one of the compared key-value stores.
 type storeSystem struct {
 	name, series string
 	system       string // "paxoskv" or "Redis"
@@ -82,7 +82,7 @@ var (
 
 func (y *storeSystem) durable() bool { return y.storage != "memory" }
 
-// storeTurn is one life of a system, and what is measured in it.
+// storeTurn lists the steps to measure between one start and stop of a system.
 type storeTurn struct {
 	system *storeSystem
 	steps  []storeStep
@@ -91,7 +91,7 @@ type storeTurn struct {
 // storeStep is a load, whose runs make a point, or else a function that notes figures.
 type storeStep struct {
 	row     string
-	takes   time.Duration // about
+	takes   time.Duration // estimate
 	load    *storeLoad
 	measure func(*storeTrial) error
 }
@@ -179,7 +179,8 @@ func (r *runner) possibleTurns(programs map[string]string, s *bench.Scenario) []
 		}
 	}
 	var err error
-	if programs["Redis"], err = exec.LookPath("redis-server"); err != nil {
+	programs["Redis"], err = exec.LookPath("redis-server")
+	if err != nil {
 		leaveOut("Redis is not in the comparison: there is no redis-server on PATH (on Debian: "+
 			"apt-get install redis-server).", func(y *storeSystem) bool { return y.system == "Redis" })
 	}
@@ -197,7 +198,7 @@ func pointOf(s *bench.Scenario, name string) *bench.Point {
 	return nil
 }
 
-// title describes a load for people: clients × commands in a burst.
+// title describes a load for display: clients × commands in a burst.
 func (l *storeLoad) title() string {
 	return fmt.Sprintf("%s, %d × %d", strings.ToUpper(l.command), l.clients, l.burst)
 }
@@ -207,9 +208,11 @@ func (y *storeSystem) config(l *storeLoad) bench.Config {
 		Outstanding: l.clients * l.burst, ValueSize: storeValueSize, Learners: y.copies + 1}
 }
 
-// run starts the system, measures it, and ends it. A step that fails is told, and the others go on.
+// run starts the system, measures it, and ends it. A step that fails is reported, and the others
+// still run.
 func (t *storeTrial) run(program string, steps []storeStep, s *bench.Scenario) (err error) {
-	if t.servers, err = t.system.start(t.ctx, program, t.disk()); err != nil {
+	t.servers, err = t.system.start(t.ctx, program, t.disk())
+	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, t.servers.stop()) }()

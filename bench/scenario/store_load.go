@@ -73,7 +73,7 @@ func (c *storeClient) flush() error {
 	return err
 }
 
-// reply reads a status, a number or a byte string. An error of the server is one.
+// reply reads a status, a number or a byte string. It returns an error reply as an error.
 func (c *storeClient) reply() (string, error) {
 	line, err := c.in.ReadString('\n')
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *storeClient) exchange(commands, copies int) error {
 }
 
 // patiently is an exchange that fails after storeBound.
-func (c *storeClient) patiently(commands, copies int) error {
+func (c *storeClient) timedExchange(commands, copies int) error {
 	_ = c.SetDeadline(time.Now().Add(storeBound))
 	return c.exchange(commands, copies)
 }
@@ -163,7 +163,7 @@ func (l *storeLoad) eachKey(ctx context.Context, address string, copies, keys in
 			for k := range n {
 				l.add(c, first+k)
 			}
-			err = c.patiently(n, copies)
+			err = c.timedExchange(n, copies)
 		}
 		return err
 	})
@@ -177,7 +177,7 @@ func longestWait(ctx context.Context, address string, keys, rate int,
 	defer fail(nil)
 	clients, gap := storeSet.clients, time.Second/time.Duration(rate)
 	longest := make([]time.Duration, clients)
-	begun := time.Now().Add(usualWarmup) // the clients connect meanwhile
+	begun := time.Now().Add(defaultWarmup) // the clients connect meanwhile
 	var over atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -190,7 +190,7 @@ func longestWait(ctx context.Context, address string, keys, rate int,
 					c.add("set", storeKey(rand.IntN(keys)), storeValue)
 					due = due.Add(time.Duration(clients) * gap)
 				}
-				err = c.patiently(n, 0)
+				err = c.timedExchange(n, 0)
 				longest[i] = max(longest[i], time.Since(first))
 			}
 			return err
@@ -218,7 +218,7 @@ func (l *storeLoad) run(ctx context.Context, address string, copies int,
 	return r.Run()
 }
 
-// window is the time of a measurement. If a stall covers all of it, it lasts until the first burst
+// window is the measurement interval. If a stall covers all of it, it lasts until the first burst
 // after that is answered.
 type window struct {
 	begin, end int64

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-// counter is the least that a replica's machine can be.
+// counter is a minimal state machine.
 type counter struct{ commands uint64 }
 
 func (c *counter) Apply(replica.Command) []byte {
@@ -19,9 +19,9 @@ func (c *counter) Apply(replica.Command) []byte {
 func (c *counter) Checkpoint() func(io.Writer) error { return func(io.Writer) error { return nil } }
 func (c *counter) Restore(io.Reader) error           { return nil }
 
-// machinePoints are a cluster over memory without a machine, and with one that counts.
+// machinePoints are a cluster over memory without a state machine, and with one that counts.
 func (r *runner) machinePoints() []*point {
-	without := r.usual("mem")
+	without := r.defaults("mem")
 	without.OwnProcess, without.Load.Clients, without.Load.Outstanding = false, 4, 512
 	with := without
 	with.Machine = func() replica.Machine { return &counter{} }

@@ -17,10 +17,10 @@ var StoreRows = []string{"set", "get", "machine", "kill", "idle", "durable", "ke
 // heavyRows grow with Options.Keys.
 var heavyRows = []string{"keys", "delete", "checkpoints", "large"}
 
-// The bounds of the heavy rows are for boundKeys. Fewer keep a run short.
+// The targets of the heavy rows assume boundKeys keys. The defaults are lower, to keep runs short.
 const (
-	boundKeys, usualKeys, quickKeys = 1_000_000, 50_000, 5_000
-	fewestKeys, mostKeys            = 100, 100_000_000
+	boundKeys, defaultKeys, quickKeys = 1_000_000, 50_000, 5_000
+	minKeys, maxKeys                  = 100, 100_000_000
 )
 
 // checkStore is check for the options of the scenario "store".
@@ -30,8 +30,9 @@ func (o *Options) checkStore() error {
 			return fmt.Errorf("rows %s does not exist: %s", row, strings.Join(StoreRows, ", "))
 		}
 	}
-	if fill(&o.Keys, o.Quick, usualKeys, quickKeys); o.Keys < fewestKeys || o.Keys > mostKeys {
-		return fmt.Errorf("keys %d: want %d to %d", o.Keys, fewestKeys, mostKeys)
+	fill(&o.Keys, o.Quick, defaultKeys, quickKeys)
+	if o.Keys < minKeys || o.Keys > maxKeys {
+		return fmt.Errorf("keys %d: want %d to %d", o.Keys, minKeys, maxKeys)
 	}
 	return nil
 }
@@ -40,7 +41,7 @@ func (o *Options) hasRow(row string) bool {
 	return len(o.Rows) == 0 || slices.Contains(o.Rows, row)
 }
 
-// scaled returns the time for o.Keys that is d for boundKeys. It is at least that of a run.
+// scaled scales d from boundKeys to o.Keys. The result is at least o.Duration.
 func (o *Options) scaled(d time.Duration) time.Duration {
 	return max(o.Duration, d/boundKeys*time.Duration(o.Keys))
 }
@@ -100,7 +101,7 @@ func (o *Options) storeTurns() (turns []storeTurn) {
 	return turns
 }
 
-// storeFigures are what is measured besides loads, by the name of the system and their own.
+// storeFigures holds the measurements other than loads, keyed by system and figure name.
 type storeFigures map[string][]storeFigure
 
 type storeFigure struct {
@@ -129,9 +130,9 @@ func (f storeFigures) ratio(name, other string) bench.Spread {
 	return bench.SpreadOf(ratios)
 }
 
-// storeAims holds what was measured against what the store is built for.
+// storeAims compares the measurements with the store's performance targets.
 func (o *Options) storeAims(s *bench.Scenario, f storeFigures) (aims []bench.Aim) {
-	most := func(bound float64, measured bench.Spread, what string) {
+	atMost := func(bound float64, measured bench.Spread, what string) {
 		aims = append(aims, bench.Aim{What: what, Measured: measured, Bound: bound})
 	}
 	sound := func(name string) *bench.Point {
@@ -145,39 +146,39 @@ func (o *Options) storeAims(s *bench.Scenario, f storeFigures) (aims []bench.Aim
 		"SET, 50 clients, 1 a burst: values/s / Redis with WAIT 1")
 	faster(1.5, "paxoskv-set-16", "redis-wait-set-16",
 		"SET, 50 clients, 16 a burst: values/s / Redis with WAIT 1")
-	most(0.8, bench.Ratio(sound("paxoskv-set-alone"), sound("redis-wait-set-alone"),
+	atMost(0.8, bench.Ratio(sound("paxoskv-set-alone"), sound("redis-wait-set-alone"),
 		func(r *bench.Run) float64 { return r.LatencyUs.P50 }),
 		"SET, 1 client: median latency / Redis with WAIT 1")
 	faster(0.9, "paxoskv-get-16", "redis-get-16",
 		"GET, 50 clients, 16 a burst: values/s / Redis alone")
 	faster(0.8, "mem-counter", "mem-without",
 		"over memory, a machine that counts: values/s / without")
-	most(150, f.spread("paxoskv kill"),
+	atMost(150, f.spread("paxoskv kill"),
 		"leading replica killed with -9: ms to the next SET elsewhere")
-	most(3, f.spread("paxoskv idle cpu"), "three idle replicas: % of a core")
-	most(60, f.spread("paxoskv idle memory"), "largest idle replica: MB")
+	atMost(3, f.spread("paxoskv idle cpu"), "three idle replicas: % of a core")
+	atMost(60, f.spread("paxoskv idle memory"), "largest idle replica: MB")
 	faster(1.5, "paxoskv-durable-set", "redis-durable-set",
 		"durable SET, 50 clients: values/s / Redis with fsync, WAIT 1")
 
 	keys := fmt.Sprint(o.Keys, " keys")
-	most(1, f.ratio("paxoskv write", "redis-wait write"),
+	atMost(1, f.ratio("paxoskv write", "redis-wait write"),
 		keys+": time to write / Redis with WAIT 1")
-	most(250, f.spread("paxoskv memory"), keys+": MB of the largest replica")
-	most(3, f.spread("paxoskv restart"), keys+": seconds to restart a replica")
-	most(storeBack, f.spread("paxoskv kept"), fmt.Sprintf("%s deleted: %% of their memory kept, "+
+	atMost(250, f.spread("paxoskv memory"), keys+": MB of the largest replica")
+	atMost(3, f.spread("paxoskv restart"), keys+": seconds to restart a replica")
+	atMost(storeBack, f.spread("paxoskv kept"), fmt.Sprintf("%s deleted: %% of their memory kept, "+
 		"within %.3g s", keys, o.scaled(storeShrinks).Seconds()))
 
 	few, many := o.checkpointKeys()
 	wait := func(keys int) string { return fmt.Sprint("paxoskv wait ", keys) }
 	for _, keys := range []int{few, many} {
-		most(50, f.spread(wait(keys)), fmt.Sprintf("%d keys, %d SET/s, checkpoints %.0f: longest "+
+		atMost(50, f.spread(wait(keys)), fmt.Sprintf("%d keys, %d SET/s, checkpoints %.0f: longest "+
 			"wait, ms", keys, storeRate, f.spread(fmt.Sprint("paxoskv checkpoints ", keys)).Min))
 	}
-	most(1, f.ratio(wait(many), wait(few)),
+	atMost(1, f.ratio(wait(many), wait(few)),
 		fmt.Sprintf("longest wait with %d keys / with %d", many, few))
 
 	large := fmt.Sprintf("SET of %.3g MB", float64(o.largeSize())/(1<<20))
-	most(3, f.ratio("paxoskv large", "redis-wait large"), large+": time / Redis with WAIT 1")
-	most(50, f.spread("paxoskv beside large"), large+": longest wait of other clients, ms")
+	atMost(3, f.ratio("paxoskv large", "redis-wait large"), large+": time / Redis with WAIT 1")
+	atMost(50, f.spread("paxoskv beside large"), large+": longest wait of other clients, ms")
 	return slices.DeleteFunc(aims, func(a bench.Aim) bool { return a.Measured.N == 0 })
 }

@@ -13,8 +13,8 @@ const (
 	storeKills = 3 // in each round
 	storeIdle  = 2 * time.Second
 
-	// Memory is back when no more than storeBack percent of what the keys took is left. That may
-	// take storeShrinks.
+	// Memory counts as released when at most storeBack percent of the keys' memory remains. The
+	// timeout for that is storeShrinks.
 	storeBack, storeShrinks = 20, time.Minute
 
 	// With 2 million keys a replica writes a checkpoint for each 90 MB of its journal. At storeRate
@@ -25,7 +25,7 @@ const (
 	storeBesideRate                 = 1000 // commands a second of the other clients
 )
 
-// storeTrial is a system that runs, in one turn.
+// storeTrial is a running system during one storeTurn.
 type storeTrial struct {
 	*runner
 	ctx     context.Context
@@ -38,7 +38,7 @@ type storeTrial struct {
 	empty, full float64
 }
 
-// note keeps a figure, and tells of it in a format with one verb.
+// note records a figure and prints it. format has one verb.
 func (t *storeTrial) note(name string, value float64, format string) {
 	name = t.system.name + " " + name
 	t.figures[name] = append(t.figures[name], storeFigure{t.round, value})
@@ -60,7 +60,7 @@ func (t *storeTrial) each(l *storeLoad, keys int) error {
 	return l.eachKey(t.ctx, t.servers.addresses[0], t.system.copies, keys)
 }
 
-// idle measures the replicas while nobody asks anything.
+// idle measures the replicas without load.
 func (t *storeTrial) idle() error {
 	before, _, err := t.servers.usage()
 	if err != nil {
@@ -91,7 +91,8 @@ func (t *storeTrial) kills() error {
 
 // manyKeys writes the keys, and measures time and memory.
 func (t *storeTrial) manyKeys() (err error) {
-	if _, t.empty, err = t.servers.usage(); err != nil {
+	_, t.empty, err = t.servers.usage()
+	if err != nil {
 		return err
 	}
 	begun := time.Now()
@@ -99,7 +100,8 @@ func (t *storeTrial) manyKeys() (err error) {
 		return err
 	}
 	took := time.Since(begun)
-	if _, t.full, err = t.servers.usage(); err == nil && t.hasRow("keys") {
+	_, t.full, err = t.servers.usage()
+	if err == nil && t.hasRow("keys") {
 		t.note("write", took.Seconds(), "all keys in %.2f s")
 		t.note("memory", t.full/1e6, "%.0f MB")
 	}
@@ -138,7 +140,7 @@ func (t *storeTrial) restart() error {
 	return err
 }
 
-// deleteKeys deletes the keys, and waits until their memory is back or the time for that is over.
+// deleteKeys deletes the keys and waits, with a timeout, until their memory is released.
 func (t *storeTrial) deleteKeys() error {
 	if t.full == 0 {
 		if err := t.manyKeys(); err != nil {
@@ -196,7 +198,7 @@ func (t *storeTrial) largeValues() error {
 				for range storeLargeTimes {
 					c.add("set", "large", value)
 					begun := time.Now()
-					if err := c.patiently(1, t.system.copies); err != nil {
+					if err := c.timedExchange(1, t.system.copies); err != nil {
 						return err
 					}
 					times = append(times, time.Since(begun))

@@ -48,7 +48,7 @@ func (s *storeServers) start(name, program string, args ...string) error {
 	return nil
 }
 
-// storeBound is how long a store may take to start, or to go on after a death.
+// storeBound is how long a store may take to start, or to recover from a crash.
 const storeBound = time.Minute
 
 // await calls try until it succeeds.
@@ -102,13 +102,15 @@ func (s *storeServers) usage() (cpuS, resident float64, err error) {
 func (y *storeSystem) start(ctx context.Context, program, disk string) (*storeServers, error) {
 	s := &storeServers{}
 	var err error
-	if s.port, s.release, err = ports.Reserve(); err != nil {
+	s.port, s.release, err = ports.Reserve()
+	if err != nil {
 		return nil, err
 	}
 	if !y.durable() {
 		disk = "/dev/shm"
 	}
-	if s.dir, err = os.MkdirTemp(disk, "wirepaxos-store-"); err != nil {
+	s.dir, err = os.MkdirTemp(disk, "wirepaxos-store-")
+	if err != nil {
 		s.release()
 		return nil, err
 	}
@@ -201,7 +203,7 @@ func (s *storeServers) copied(copies int) error {
 // list returns the file that says which replicas of paxoskv run.
 func (s *storeServers) list() string { return filepath.Join(s.dir, "replicas.json") }
 
-// pid returns the latest process of the replica at a place.
+// pid returns the latest PID of the replica with index at.
 func (s *storeServers) pid(at int) (int, error) {
 	text, err := os.ReadFile(s.list())
 	if err != nil {
@@ -224,7 +226,7 @@ func kill(at, pid int) error {
 	return nil
 }
 
-// checkpointTime returns when the replica at a place wrote its checkpoint; zero: it has none.
+// checkpointTime returns when the replica with index at wrote its checkpoint; zero: it has none.
 func (s *storeServers) checkpointTime(at int) (written time.Time) {
 	dir := filepath.Join(s.dir, "state", fmt.Sprint("replica", at+1))
 	files, _ := os.ReadDir(dir)
@@ -236,7 +238,7 @@ func (s *storeServers) checkpointTime(at int) (written time.Time) {
 	return written
 }
 
-// leader returns the place of the replica that leads.
+// leader returns the index of the replica that leads.
 func (s *storeServers) leader(ctx context.Context) (at int, err error) {
 	err = s.await(ctx, "a leader", func() error {
 		for i, address := range s.addresses {
@@ -244,7 +246,8 @@ func (s *storeServers) leader(ctx context.Context) (at int, err error) {
 			if err != nil {
 				return err
 			}
-			if at = i; strings.Contains(text, "paxoskv_leads:yes") {
+			at = i
+			if strings.Contains(text, "paxoskv_leads:yes") {
 				return nil
 			}
 		}

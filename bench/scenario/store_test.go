@@ -118,7 +118,8 @@ func TestEachKey(t *testing.T) {
 	const keys = 1003
 	answers := map[string]string{}
 	for i := range keys + 100 {
-		if answers[storeKey(i)] = ":1\r\n"; i >= keys {
+		answers[storeKey(i)] = ":1\r\n"
+		if i >= keys {
 			answers[storeKey(i)] = "-ERR one too many\r\n"
 		}
 	}

@@ -27,7 +27,7 @@ type trial struct {
 	instead func(context.Context) (*result, error) // runs another system; nil: wirepaxos runs
 }
 
-// config is what is asked for, as a suite tells it.
+// config returns the requested configuration, as a suite records it.
 func (t *trial) config() bench.Config {
 	c, l := &t.Config, &t.Load
 	groups := max(t.apart, 1) * c.Groups
@@ -57,7 +57,7 @@ func (t *trial) config() bench.Config {
 	return config
 }
 
-// result is what came of one run.
+// result is the outcome of one run.
 type result struct {
 	run     bench.Run
 	config  bench.Config
@@ -83,7 +83,8 @@ func (t *trial) try(ctx context.Context) (r *result, err error) {
 	defer cancel()
 	plans := make([]*rig.Plan, max(t.apart, 1))
 	for g := range plans {
-		if plans[g], err = t.Plan(); err != nil {
+		plans[g], err = t.Plan()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +124,8 @@ func (t *trial) try(ctx context.Context) (r *result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if r, err = t.check(ctx, clusters, echo); err == nil {
+	r, err = t.check(ctx, clusters, echo)
+	if err == nil {
 		r.config.Neighbours, r.run.Figures = neighbours, figures
 	}
 	return r, err
@@ -156,7 +158,8 @@ func (t *trial) check(ctx context.Context, clusters []*rig.Cluster,
 	r := &result{config: t.config()}
 	r.config.Driver = clusters[0].Driver()
 	if lab := clusters[0].Lab; lab != nil && t.Bridge {
-		if r.config.MTU, r.config.Joined = t.MTU, bench.JoinedByBridge; lab.Direct() {
+		r.config.MTU, r.config.Joined = t.MTU, bench.JoinedByBridge
+		if lab.Direct() {
 			r.config.Joined = bench.JoinedDirectly
 		}
 	}

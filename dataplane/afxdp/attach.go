@@ -15,7 +15,7 @@ import (
 )
 
 // standardMTU works with native XDP on every driver. Some allow more, such as 3,506 on veth.
-const usualMTU = 1500
+const standardMTU = 1500
 
 // attachSteering creates maps and program and attaches the program.
 func attachSteering(n *nic) (_ *steering, err error) {
@@ -53,7 +53,7 @@ func (s *steering) load(fragments bool) (*ebpf.Program, error) {
 // the kernel allows no larger MTU while the first one is attached.
 func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, error) {
 	l, refused := link.AttachXDP(options)
-	if refused == nil || isTaken(refused) || n.long || n.mtu <= usualMTU {
+	if refused == nil || isTaken(refused) || n.long || n.mtu <= standardMTU {
 		return l, refused
 	}
 	prog, err := s.load(true)
@@ -62,7 +62,8 @@ func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, err
 	}
 	defer prog.Close()
 	options.Program = prog
-	if l, err = link.AttachXDP(options); err != nil {
+	l, err = link.AttachXDP(options)
+	if err != nil {
 		return nil, refused
 	}
 	return l, nil
@@ -74,11 +75,15 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 	if below := netdev.RunsBelow(n.driver); below != "" {
 		s.whyGeneric = fmt.Sprintf("%s runs native programs on %s, from where no packet reaches a "+
 			"socket", n.driver, below)
-	} else if s.link, err = s.attachNative(n, options); err == nil {
-		s.native = true
-		return nil
-	} else if !isTaken(err) {
-		s.whyGeneric = n.whyNotNative(prog, err)
+	} else {
+		s.link, err = s.attachNative(n, options)
+		if err == nil {
+			s.native = true
+			return nil
+		}
+		if !isTaken(err) {
+			s.whyGeneric = n.whyNotNative(prog, err)
+		}
 	}
 	if !isTaken(err) {
 		options.Flags = link.XDPGenericMode
@@ -128,13 +133,13 @@ func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
 	if _, wordless := cause.(unix.Errno); wordless {
 		why += "; `dmesg` may say more"
 	}
-	if most := netdev.QueuesForXDP(n.driver, n.allQueues); most > 0 && n.queues > most {
+	if limit := netdev.QueuesForXDP(n.driver, n.allQueues); limit > 0 && n.queues > limit {
 		why += fmt.Sprintf("; it needs as many free queues as it uses, and uses %d of %d: run "+
-			"`wirepaxos nic tune %s --queues %d`", n.queues, n.allQueues, n.name, most)
+			"`wirepaxos nic tune %s --queues %d`", n.queues, n.allQueues, n.name, limit)
 	}
-	if n.mtu > usualMTU {
+	if n.mtu > standardMTU {
 		why += fmt.Sprintf("; its MTU is %d, and most drivers need packets that fit a page: "+
-			"try `ip link set dev %s mtu %d`", n.mtu, n.name, usualMTU)
+			"try `ip link set dev %s mtu %d`", n.mtu, n.name, standardMTU)
 	}
 	return why
 }

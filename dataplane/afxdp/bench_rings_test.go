@@ -76,7 +76,7 @@ func BenchmarkTxRing(b *testing.B) {
 	r := &p.tx
 	b.ReportAllocs()
 	for b.Loop() {
-		n := r.room(ringBurst)
+		n := r.space(ringBurst)
 		for i := range n {
 			r.put(uint64(i)*SmallCell, 64)
 		}
@@ -145,7 +145,8 @@ func BenchmarkBurst(b *testing.B) {
 				for got := 0; got < burst; {
 					n := to.RxBurst(frames)
 					to.Free(frames[:n])
-					if got += n; n == 0 {
+					got += n
+					if n == 0 {
 						if time.Since(begin) > patience {
 							b.Fatalf("%d of %d frames came", got, burst)
 						}

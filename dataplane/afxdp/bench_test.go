@@ -165,7 +165,8 @@ func BenchmarkWindow(b *testing.B) {
 		for got := 0; got < len(tx); {
 			n := p.RxBurst(rx[:])
 			p.Free(rx[:n])
-			if got += n; n == 0 && time.Since(begin) > time.Second {
+			got += n
+			if n == 0 && time.Since(begin) > time.Second {
 				b.Fatal("frames lost")
 			}
 		}

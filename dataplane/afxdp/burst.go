@@ -16,7 +16,8 @@ const refillBurst = 64
 func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	k := p.rx.ready(len(frames))
 	if k == 0 {
-		if k = p.pollEmpty(len(frames)); k == 0 {
+		k = p.pollEmpty(len(frames))
+		if k == 0 {
 			return 0
 		}
 	}
@@ -40,7 +41,7 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		}
 		peer := p.peers.Find(key)
 		if peer == dataplane.NoPeer {
-			p.stranger, peer = key, dataplane.Peer(len(p.addrs)-1)
+			p.lastUnknown, peer = key, dataplane.Peer(len(p.addrs)-1)
 			if !p.acceptsUnknown {
 				p.counters.RxStrangers++
 				p.cells.drop(cell)
@@ -157,7 +158,7 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 	if p.tails.count > 0 {
 		parts = tailParts
 	}
-	last := p.tx.room(len(frames)*parts) - parts // the last descriptor at which a frame fits
+	last := p.tx.space(len(frames)*parts) - parts // the last descriptor at which a frame fits
 	queued, bytes := 0, uint64(0)
 	shift := p.cells.shift & 63
 	for i := range frames {
@@ -244,7 +245,7 @@ func (p *Port) Flush() {
 //   - ENETDOWN, ENXIO: the interface is down or gone. The packets stay in the ring, and no further
 //     kick is made until the interface changes.
 func (p *Port) kickSend() {
-	if p.interfaceAway() {
+	if p.interfaceDown() {
 		return
 	}
 	p.counters.TxSyscalls++

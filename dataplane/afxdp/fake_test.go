@@ -57,8 +57,8 @@ func newFakeOf(t testing.TB, c cells, mtu int) (*Port, *kernel) {
 // if the fill ring has too few.
 func (k *kernel) deliver(packet []byte) bool {
 	p := k.p
-	room := 1<<p.cells.shift - rxHeadroom
-	parts := uint32(max(len(packet)-1, 0)/room + 1)
+	space := 1<<p.cells.shift - rxHeadroom
+	parts := uint32(max(len(packet)-1, 0)/space + 1)
 	if p.fill.producer.Load()-k.fill < parts {
 		return false
 	}
@@ -66,9 +66,10 @@ func (k *kernel) deliver(packet []byte) bool {
 		addr := p.fill.addresses[k.fill%fakeRing] + rxHeadroom
 		k.fill++
 		p.fill.consumer.Store(k.fill)
-		n := copy(p.umem[addr:addr+uint64(room)], packet)
+		n := copy(p.umem[addr:addr+uint64(space)], packet)
 		d := descriptor{Addr: addr, Len: uint32(n)}
-		if packet = packet[n:]; parts > 1 {
+		packet = packet[n:]
+		if parts > 1 {
 			d.Options = unix.XDP_PKT_CONTD
 		}
 		at := p.rx.producer.Load()

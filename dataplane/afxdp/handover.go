@@ -22,7 +22,7 @@ import (
 // handover passes rings from the watcher to the loop.
 type handover struct {
 	changes atomic.Uint32        // interface changes seen by the watcher
-	offered atomic.Pointer[Port] // new rings; holds the old ones after the swap
+	pending atomic.Pointer[Port] // new rings; holds the old ones after the swap
 	taken   atomic.Uint32        // value of changes that the loop has handled
 	seen    uint32               // the loop's private copy of taken
 }
@@ -30,9 +30,9 @@ type handover struct {
 // linkChanged reports whether the interface has changed since the loop last looked.
 func (p *Port) linkChanged() bool { return p.handover.changes.Load() != p.handover.seen }
 
-// interfaceAway reports whether the last kick failed because the interface was down or gone, and
+// interfaceDown reports whether the last kick failed because the interface was down or gone, and
 // nothing has changed since: another kick would fail too.
-func (p *Port) interfaceAway() bool {
+func (p *Port) interfaceDown() bool {
 	return (p.lastKick == unix.ENETDOWN || p.lastKick == unix.ENXIO) && !p.linkChanged()
 }
 
@@ -42,7 +42,7 @@ func (p *Port) takeOver() {
 	h := &p.handover
 	h.seen = h.changes.Load()
 	p.lastKick = 0
-	if q := h.offered.Swap(nil); q != nil {
+	if q := h.pending.Swap(nil); q != nil {
 		p.exchange(q)
 	}
 	h.taken.Store(h.seen)

@@ -49,8 +49,8 @@ func (p *Port) Trouble() (lines []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if text := w.explainState(w.health.State); text != "" {
-		away := time.Duration(dataplane.Now() - w.since)
-		lines = append(lines, w.line("%s (for %v)", text, away.Round(time.Millisecond)))
+		downtime := time.Duration(dataplane.Now() - w.since)
+		lines = append(lines, w.line("%s (for %v)", text, downtime.Round(time.Millisecond)))
 	}
 	if w.obstacle.text != "" {
 		lines = append(lines, w.line("%s", w.obstacle.text))
@@ -99,13 +99,13 @@ func (w *watch) update(state string, mtu int) {
 	if bound {
 		h.MTU = mtu
 	}
-	away := time.Duration(now - w.since)
+	downtime := time.Duration(now - w.since)
 	switch {
 	case was == LinkUp && state != LinkUp:
 		h.Losses++
 		w.since = now
 	case was != LinkUp && state == LinkUp:
-		h.AwayS += away.Seconds()
+		h.AwayS += downtime.Seconds()
 		w.since = now
 	}
 	w.mu.Unlock()
@@ -114,7 +114,7 @@ func (w *watch) update(state string, mtu int) {
 	case !bound && was != state, was == LinkUp && state != LinkUp:
 		w.tell("%s", w.explainState(state))
 	case was != LinkUp && state == LinkUp:
-		w.tell("the link is back after %v", away.Round(time.Millisecond))
+		w.tell("the link is back after %v", downtime.Round(time.Millisecond))
 	}
 	switch {
 	case !bound:
@@ -132,15 +132,15 @@ func (w *watch) reopened(mode string, mtu int) {
 	if w.health.State == LinkNoProgram {
 		what = "our XDP program is on the interface again"
 	}
-	away := time.Duration(dataplane.Now() - w.since)
+	downtime := time.Duration(dataplane.Now() - w.since)
 	// Assume a healthy link; the next refresh corrects that.
 	w.health.State, w.health.MTU, w.obstacle.text = LinkUp, max(mtu, w.needs), ""
-	w.health.AwayS += away.Seconds()
+	w.health.AwayS += downtime.Seconds()
 	w.health.Reopened++
 	w.since = dataplane.Now()
 	w.mu.Unlock()
 	w.tell("%s after %v: the queue is bound again, in mode %s", what,
-		away.Round(time.Millisecond), mode)
+		downtime.Round(time.Millisecond), mode)
 }
 
 // cannotReopen records why reopening failed, and logs it once if the failure persists. A missing

@@ -60,22 +60,22 @@ func WaitForLink(index int, timeout time.Duration, report func(line string)) (ba
 	start, last, reset := time.Now(), time.Now(), false
 	for ; ; time.Sleep(pause) {
 		link, err := netlink.LinkByIndex(index)
-		away := time.Since(start).Round(time.Millisecond)
+		downtime := time.Since(start).Round(time.Millisecond)
 		switch {
 		case err != nil:
 			return false // the interface is gone
 		case hasCarrier(link):
 			if reset {
-				report(fmt.Sprintf("the driver reset the link, which is back after %v", away))
+				report(fmt.Sprintf("the driver reset the link, which is back after %v", downtime))
 			}
 			return true
-		case away >= timeout:
-			report(fmt.Sprintf("the driver reset the link, which is not back after %v", away))
+		case downtime >= timeout:
+			report(fmt.Sprintf("the driver reset the link, which is not back after %v", downtime))
 			return false
 		case time.Since(last) >= interval:
 			last = time.Now()
 			report(fmt.Sprintf("the driver reset the link; waiting for it, %v so far",
-				away.Round(time.Second)))
+				downtime.Round(time.Second)))
 		}
 		reset = true
 	}

@@ -88,8 +88,8 @@ func (p *Port) gather(d descriptor) (whole descriptor) {
 	}
 	g.parts++
 	start := uint64(g.cell)<<p.cells.shift + payloadAt - uint64(p.headerLen) // aligns the payload
-	room := LongRoom() + p.headerLen
-	if !g.lost && g.length+int(d.Len) <= room {
+	space := LongRoom() + p.headerLen
+	if !g.lost && g.length+int(d.Len) <= space {
 		copy(p.umem[start+uint64(g.length):], p.umem[d.Addr:d.Addr+uint64(d.Len)])
 	}
 	g.length += int(d.Len)
@@ -102,7 +102,7 @@ func (p *Port) gather(d descriptor) (whole descriptor) {
 	case g.lost:
 		p.counters.RxDropped++
 		p.base.rxDropped++
-	case g.length > room:
+	case g.length > space:
 		p.counters.RxMalformed++
 		p.cells.drop(g.cell)
 	default:

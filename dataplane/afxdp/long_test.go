@@ -57,8 +57,8 @@ func TestGather(t *testing.T) {
 			t.Fatalf("%d frames, %d bytes instead of %d", n, len(frames[0].Data), len(want))
 		}
 	}
-	room := LongRoom()
-	for round, length := range []int{jumbo, 100, LargeCell - rxHeadroom, LargeCell, room} {
+	space := LongRoom()
+	for round, length := range []int{jumbo, 100, LargeCell - rxHeadroom, LargeCell, space} {
 		if !k.deliver(packet(t, payload(length))) {
 			t.Fatal("no cells to receive into")
 		}
@@ -69,15 +69,15 @@ func TestGather(t *testing.T) {
 		p.Free(frames[:1])
 	}
 	// The next packet is gathered in front of the one that is held, and must not run into it.
-	k.deliver(packet(t, payload(room)))
-	k.deliver(packet(t, payload(room)))
+	k.deliver(packet(t, payload(space)))
+	k.deliver(packet(t, payload(space)))
 	if n := p.RxBurst(frames[:]); n != 2 {
 		t.Fatalf("%d frames", n)
 	}
 	held := frames[1]
 	p.Free(frames[:1])
 	for range 100 {
-		if !k.deliver(packet(t, payload(room+1))) || !k.deliver(packet(t, payload(5*LargeCell))) ||
+		if !k.deliver(packet(t, payload(space+1))) || !k.deliver(packet(t, payload(5*LargeCell))) ||
 			!k.deliver(packet(t, payload(9))) {
 			t.Fatal("no cells to receive into")
 		}
@@ -87,7 +87,7 @@ func TestGather(t *testing.T) {
 		p.Free(frames[:1])
 		p.RxBurst(frames[:]) // nothing has come: fills the fill ring
 	}
-	if c := p.counters; c.RxMalformed != 200 || !bytes.Equal(held.Data, payload(room)) {
+	if c := p.counters; c.RxMalformed != 200 || !bytes.Equal(held.Data, payload(space)) {
 		t.Fatalf("a held frame has changed, or %+v", c)
 	}
 	expectCells(t, p)

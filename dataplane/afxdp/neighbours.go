@@ -95,7 +95,7 @@ func (w *watch) startResolver() error {
 	}
 	r := &resolver{watch: w, shared: &w.port.neighbours, events: events}
 	w.resolver = r
-	r.look(true)
+	r.refresh(true)
 	entered := make(chan error, 1)
 	r.running.Go(func() {
 		leave, err := enterNetns(w.netns)
@@ -120,7 +120,7 @@ func (r *resolver) run() {
 		for r.takeEvent() {
 		}
 		if !r.watch.stop.Load() && (r.shared.moved.Swap(false) || r.due) {
-			r.look(true)
+			r.refresh(true)
 		}
 	}
 }
@@ -139,13 +139,13 @@ func (r *resolver) takeEvent() bool {
 	case err != nil, kind == unix.RTM_NEWROUTE, kind == unix.RTM_DELROUTE: // err: some were lost
 		r.due = true
 	case isHop:
-		r.look(false)
+		r.refresh(false)
 	}
 	return true
 }
 
 // refresh reads the kernel's tables. If ask is set, it solicits missing and stale entries.
-func (r *resolver) look(ask bool) {
+func (r *resolver) refresh(ask bool) {
 	ips := r.shared.wantedIPs()
 	r.due = false
 	if len(ips) == 0 {

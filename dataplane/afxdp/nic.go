@@ -31,15 +31,15 @@ type nic struct {
 	long      bool   // multi-buffer is enabled, even if the MTU does not need it yet
 
 	// Set by readDriver. Unreported values are zero.
-	driver      string
-	features    netdev.Features
-	hasFeatures bool          // the kernel reports features
-	segments    int           // buffers that the driver takes for a zero-copy packet
-	rxStep      int           // netdev.Sysfs.RxStep; 0: 1
-	rxRing      int           // descriptors of the NIC's RX ring, if it may have zero-copy
-	virtioLacks []string      // QEMU options that a virtio device is missing for zero-copy
-	numaNode    int           // of the device, or anyNode
-	irqDelay    time.Duration // interrupts are deferred that long for busy polling; or unknownDelay
+	driver        string
+	features      netdev.Features
+	hasFeatures   bool          // the kernel reports features
+	segments      int           // buffers that the driver takes for a zero-copy packet
+	rxStep        int           // netdev.Sysfs.RxStep; 0: 1
+	rxRing        int           // descriptors of the NIC's RX ring, if it may have zero-copy
+	virtioMissing []string      // QEMU options that virtio is missing for zero-copy
+	numaNode      int           // of the device, or anyNode
+	irqDelay      time.Duration // interrupt deferral for busy polling, or unknownDelay
 }
 
 // lookNIC finds an interface that is up and has the queue. Not every driver checks the queue:
@@ -120,7 +120,7 @@ func (n *nic) readDriver() {
 		return
 	}
 	defer files.Close()
-	n.numaNode, n.virtioLacks = max(files.NUMANode(), anyNode), files.VirtioLacks()
+	n.numaNode, n.virtioMissing = max(files.NUMANode(), anyNode), files.VirtioLacks()
 	n.rxStep = rxStepOf(files, n.features.ZeroCopy())
 	polls, err1 := files.Number("napi_defer_hard_irqs")
 	timeout, err2 := files.Number("gro_flush_timeout")

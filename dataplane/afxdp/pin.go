@@ -104,7 +104,8 @@ func (s *steering) pin(n *nic, folder string) error {
 func openPinned(folder string, id ebpf.ProgramID) *steering {
 	s := &steering{byPins: true}
 	var err error
-	if s.link, err = link.LoadPinnedLink(filepath.Join(folder, pinLink), nil); err != nil {
+	s.link, err = link.LoadPinnedLink(filepath.Join(folder, pinLink), nil)
+	if err != nil {
 		return nil
 	}
 	info, err := s.link.Info()

@@ -46,10 +46,10 @@ type Port struct {
 
 	neighbours neighbours
 
-	steering *steering
-	listener int // socket that keeps the NIC's multicast addresses, or -1
-	info     dataplane.Info
-	stranger uint64 // key of the last unknown sender, or 0
+	steering    *steering
+	listener    int // socket that keeps the NIC's multicast addresses, or -1
+	info        dataplane.Info
+	lastUnknown uint64 // key of the last unknown sender, or 0
 
 	addrs          []dataplane.Addr // by peer; the last is for answers to unknown addresses
 	acceptsUnknown bool
@@ -111,7 +111,8 @@ func open(config Config) (*Port, *Error) {
 	if err := p.address(n, &c); err != nil {
 		return nil, err
 	}
-	if p.steering, err = openSteering(n); err != nil {
+	p.steering, err = openSteering(n)
+	if err != nil {
 		return nil, err
 	}
 	flags, note, err := bindFlags(&c, p.steering, n)
@@ -152,7 +153,8 @@ func (p *Port) address(n *nic, c *Config) *Error {
 		local = n.mac
 	}
 	var wrong error
-	if p.link.MAC, wrong = header.ParseMAC(local); wrong != nil {
+	p.link.MAC, wrong = header.ParseMAC(local)
+	if wrong != nil {
 		return fault(ErrConfig, wrong, "AF_XDP needs an Ethernet interface")
 	}
 	if c.Link == LinkUDP4 {
@@ -221,7 +223,8 @@ func (p *Port) addPeer(peer int, a *PeerAddr) (err error) {
 // explains the mode.
 func (p *Port) start(n *nic, c *Config, note string) *Error {
 	var refused *Error
-	if p.listener, refused = listen(n, c.Listen); refused != nil {
+	p.listener, refused = listen(n, c.Listen)
+	if refused != nil {
 		return refused
 	}
 	notes := []string{note, p.setBusyPoll(n, &c.BusyPoll)}
@@ -289,8 +292,8 @@ func (p *Port) Headers(f *dataplane.Frame, _ bool) []byte {
 // program runs in the driver.
 func (p *Port) Info() dataplane.Info {
 	info := p.info
-	if p.stranger != 0 {
-		info.Stranger = p.link.Sender(p.stranger)
+	if p.lastUnknown != 0 {
+		info.Stranger = p.link.Sender(p.lastUnknown)
 	}
 	return info
 }

@@ -50,8 +50,8 @@ func conformancePair(t testing.TB, link string, cell, mtu int) *porttest.Pair {
 	if link == LinkEthernet {
 		pair.Pad = header.MinPacket - header.EthernetLen
 	}
-	stranger := header.Addr{MAC: header.MAC{2, 0, 0, 0, 0, 0xEE}, IP: ipA.Next().Next(), Port: 7000}
-	pair.Stranger = func(payload []byte) error { return send(packetTo(t, b, stranger, payload)) }
+	unknown := header.Addr{MAC: header.MAC{2, 0, 0, 0, 0, 0xEE}, IP: ipA.Next().Next(), Port: 7000}
+	pair.Stranger = func(payload []byte) error { return send(packetTo(t, b, unknown, payload)) }
 	pair.Malformed = func() error {
 		packet := packetTo(t, b, header.Addr{MAC: macA, IP: ipA, Port: 7000}, make([]byte, 64))
 		if link == LinkEthernet {

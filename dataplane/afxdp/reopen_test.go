@@ -45,7 +45,7 @@ func TestClosedWhileGone(t *testing.T) {
 			eventually(t, "parked rings",
 				func() bool { breathe(p); return p.steering == nil })
 			plug(t, 1, macA[:])
-			eventually(t, "an offer", func() bool { return p.handover.offered.Load() != nil })
+			eventually(t, "an offer", func() bool { return p.handover.pending.Load() != nil })
 			unplug(t)
 		},
 		"at once": func(*Port) {},
@@ -149,7 +149,7 @@ func TestProgramTakenOff(t *testing.T) {
 	b := openPort(t, cb)
 	id := attached(t, nameA)
 	must(t, TakeOff(a.nic.index, id))
-	stranger := vethtest.AttachProgram(t, nameA, 0)
+	lastUnknown := vethtest.AttachProgram(t, nameA, 0)
 	for _, p := range []*Port{a, other} {
 		refresh(t, p)
 	}
@@ -172,7 +172,7 @@ func TestProgramTakenOff(t *testing.T) {
 		}
 	}
 	told.forget()
-	must(t, stranger.Close())
+	must(t, lastUnknown.Close())
 	for _, p := range []*Port{a, other} {
 		eventually(t, "the return of the program",
 			func() bool { breathe(a); breathe(other); return p.Health().Reopened == 1 })

@@ -221,7 +221,7 @@ func TestTxRingFull(t *testing.T) {
 	}
 	k.tx = 0
 	p.tx.consumer.Store(32)
-	if p.tx.room(40) != 32 {
+	if p.tx.space(40) != 32 {
 		t.Fatal("an emptied ring has no room")
 	}
 }
@@ -280,11 +280,11 @@ func TestPadding(t *testing.T) {
 // Bad packets return their cells at once.
 func TestBadPacketsCostNoCells(t *testing.T) {
 	p, k := newFake(t)
-	stranger, short := packet(t, []byte{1}), packet(t, []byte{1})[:header.EthernetLen]
-	stranger[11] ^= 1
+	lastUnknown, short := packet(t, []byte{1}), packet(t, []byte{1})[:header.EthernetLen]
+	lastUnknown[11] ^= 1
 	var frames [8]dataplane.Frame
 	for range 500 {
-		if !k.deliver(stranger) || !k.deliver(short) || !k.deliver(nil) ||
+		if !k.deliver(lastUnknown) || !k.deliver(short) || !k.deliver(nil) ||
 			!k.deliver(packet(t, []byte{9})) {
 			t.Fatal("no cell to receive into")
 		}
@@ -293,7 +293,7 @@ func TestBadPacketsCostNoCells(t *testing.T) {
 		}
 		p.Free(frames[:1])
 	}
-	if got, want := p.Info().Stranger, header.Ethernet(stranger).Src().String(); got != want {
+	if got, want := p.Info().Stranger, header.Ethernet(lastUnknown).Src().String(); got != want {
 		t.Errorf("the stranger is %q, not %q", got, want)
 	}
 	if c := p.counters; c.RxStrangers != 500 || c.RxMalformed != 1000 || c.RxFrames != 500 {

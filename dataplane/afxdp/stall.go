@@ -39,7 +39,8 @@ const (
 
 // countWait counts a kick or a failed allocation.
 func (p *Port) countWait() {
-	if p.stall.waits++; p.stall.waits%waitsPerCheck == 0 {
+	p.stall.waits++
+	if p.stall.waits%waitsPerCheck == 0 {
 		p.checkStall()
 	}
 }
@@ -106,7 +107,8 @@ func (p *Port) checkNAPI() {
 		return
 	}
 	id, err := unix.GetsockoptInt(p.fd, unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID)
-	if p.stall.hasNAPI = err != nil || id != 0; p.stall.hasNAPI {
+	p.stall.hasNAPI = err != nil || id != 0
+	if p.stall.hasNAPI {
 		return
 	}
 	p.busyPoll = false

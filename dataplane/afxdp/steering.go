@@ -111,7 +111,8 @@ func joinSteering(n *nic, id ebpf.ProgramID, native bool) (_ *steering, err erro
 			s.closeDescriptors()
 		}
 	}()
-	if s.link, err = findLink(id); err != nil {
+	s.link, err = findLink(id)
+	if err != nil {
 		return nil, err
 	}
 	ids, _ := info.MapIDs()
@@ -201,7 +202,8 @@ func (s *steering) mapNamed(name string) **ebpf.Map {
 func (s *steering) enter(queue, fd int, l *header.Link) error {
 	place, key := uint32(queue), steeringKey(l)
 	var err error
-	if s.baseline, err = s.countUnsteered(); err != nil {
+	s.baseline, err = s.countUnsteered()
+	if err != nil {
 		return err
 	}
 	err = s.keys.Put(key, uint32(1))

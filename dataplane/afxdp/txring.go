@@ -13,7 +13,7 @@ type txRing struct {
 
 // space returns the number of free entries, at most limit. It reads the kernel's index only when
 // the cached one shows too few.
-func (r *txRing) room(limit int) int {
+func (r *txRing) space(limit int) int {
 	size := r.mask + 1
 	if free := size - (r.next - r.taken); int(free) < limit {
 		r.taken = r.consumer.Load()

@@ -36,7 +36,8 @@ func reserveHugepages(t testing.TB) {
 	restore := fmt.Append(nil, total)
 	t.Cleanup(func() { must(t, os.WriteFile(path, restore, 0)) })
 	must(t, os.WriteFile(path, fmt.Append(nil, total+enough), 0))
-	if _, free, err = reservedHugepages(hugepagesDir); err != nil || free < enough/2 {
+	_, free, err = reservedHugepages(hugepagesDir)
+	if err != nil || free < enough/2 {
 		t.Skipf("needs memory for %d hugepages: %d are free, %v", enough, free, err)
 	}
 }
@@ -112,7 +113,8 @@ func TestHugepages(t *testing.T) {
 			t.Fatalf("%d mappings of hugepages after Close", n)
 		}
 		ca.Hugepages = HugepagesAuto
-		if a = openPort(t, ca); a.Info().Pages != "huge" {
+		a = openPort(t, ca)
+		if a.Info().Pages != "huge" {
 			t.Fatalf("%+v", a.Info())
 		}
 		exchange(t, a, b)
@@ -192,7 +194,8 @@ func TestWaitsForHugepages(t *testing.T) {
 		c := &Config{Cells: 4096, CellSize: SmallCell, Hugepages: f.pages, BusyRetry: f.retry}
 		tries := 0
 		_, err := awaitHugepages(c, func(int) ([]byte, error) {
-			if tries++; tries < 3 {
+			tries++
+			if tries < 3 {
 				return nil, unix.ENOMEM
 			}
 			return nil, nil

@@ -142,9 +142,9 @@ func (w *watch) run(entered chan<- error) {
 	}
 	defer leave()
 	entered <- nil
-	w.look() // for changes before the first event
+	w.refresh() // for changes before the first event
 	for w.wait() {
-		w.look()
+		w.refresh()
 	}
 }
 
@@ -241,7 +241,7 @@ func (w *watch) setProgram(s *steering) {
 }
 
 // refresh reads the state of the interface and acts on it.
-func (w *watch) look() {
+func (w *watch) refresh() {
 	if w.parked {
 		w.reopen()
 		return
@@ -256,7 +256,8 @@ func (w *watch) look() {
 		return
 	}
 	link, err := netlink.LinkByIndex(w.index)
-	if w.retry = err != nil; w.retry {
+	w.retry = err != nil
+	if w.retry {
 		return // the interface is going: the kernel unbinds the socket in a moment
 	}
 	a := link.Attrs()
@@ -308,17 +309,17 @@ func (w *watch) reopen() {
 	w.parked = false
 	w.setProgram(program)
 	w.reopened(mode, mtu)
-	w.look()
+	w.refresh()
 }
 
 // hand passes q to the loop and waits until q has the loop's old rings. It returns false if the
 // port was closed before.
 func (w *watch) hand(q *Port) bool {
 	h := &w.port.handover
-	h.offered.Store(q)
+	h.pending.Store(q)
 	for now := h.changes.Add(1); h.taken.Load() != now; time.Sleep(handoverPause) {
 		if w.stop.Load() {
-			return !h.offered.CompareAndSwap(q, nil)
+			return !h.pending.CompareAndSwap(q, nil)
 		}
 	}
 	return true

@@ -156,7 +156,8 @@ func drain(t testing.TB, a, b *Port) {
 			p.Flush()
 			n += k
 		}
-		if quiet++; n > 0 {
+		quiet++
+		if n > 0 {
 			quiet = 0
 		}
 		return quiet > 20 && !a.txPending && !b.txPending

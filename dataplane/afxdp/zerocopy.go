@@ -23,8 +23,8 @@ func LargestMTU(cellSize int) int { return LargestMTUBy(cellSize, 1) }
 // LargestMTUBy is LargestMTU for a NIC that rounds its RX buffer size down to a multiple of step
 // (netdev.Sysfs.RxStep).
 func LargestMTUBy(cellSize, step int) int {
-	room := cellSize - rxHeadroom
-	return room - room%max(step, 1) - header.EthernetLen - header.TagLen
+	space := cellSize - rxHeadroom
+	return space - space%max(step, 1) - header.EthernetLen - header.TagLen
 }
 
 // CellFor returns the cell size that Open uses for a requested size and mode. It returns LargeCell
@@ -84,9 +84,9 @@ func (n *nic) explainZeroCopy(errno unix.Errno, cellSize int) *Error {
 	switch {
 	case n.kernelTooOld():
 		return n.noZeroCopy(errno)
-	case len(n.virtioLacks) > 0:
+	case len(n.virtioMissing) > 0:
 		return fault(ErrNoZeroCopy, errno, "%s: add that to QEMU's -device virtio-net-pci, or use "+
-			"mode %q or %q", n.deviceLacks(), ModeAuto, ModeCopy)
+			"mode %q or %q", n.missingOptions(), ModeAuto, ModeCopy)
 	case errno == unix.EOPNOTSUPP && !n.hasFeatures:
 		return n.noZeroCopy(errno)
 	case errno == unix.EINVAL && n.mtu > n.largestMTU(cellSize):
@@ -114,8 +114,8 @@ func (n *nic) driverName() string {
 	return "the driver " + n.driver
 }
 
-func (n *nic) deviceLacks() string {
-	return "the virtual machine's NIC lacks " + strings.Join(n.virtioLacks, " and ")
+func (n *nic) missingOptions() string {
+	return "the virtual machine's NIC lacks " + strings.Join(n.virtioMissing, " and ")
 }
 
 func (n *nic) noZeroCopy(cause error) *Error {
@@ -129,13 +129,13 @@ func (n *nic) noZeroCopy(cause error) *Error {
 }
 
 func (n *nic) mtuTooLarge(cellSize int, cause error) *Error {
-	most := n.largestMTU(cellSize)
-	advice := fmt.Sprintf("run `ip link set dev %s mtu %d`", n.name, most)
+	limit := n.largestMTU(cellSize)
+	advice := fmt.Sprintf("run `ip link set dev %s mtu %d`", n.name, limit)
 	if cellSize < LargeCell && n.mtu <= n.largestMTU(LargeCell) {
 		advice = fmt.Sprintf("use cells (chunk) of %d bytes, or %s", LargeCell, advice)
 	}
 	return fault(ErrNoZeroCopy, cause, "packets of MTU %d do not fit cells of %d bytes, which take "+
-		"%d: %s, or use mode %q or %q", n.mtu, cellSize, most, advice, ModeAuto, ModeCopy)
+		"%d: %s, or use mode %q or %q", n.mtu, cellSize, limit, advice, ModeAuto, ModeCopy)
 }
 
 // whyCopy returns why "auto" got copy mode from a driver that has zero-copy, or "" if the driver
@@ -144,8 +144,8 @@ func (n *nic) whyCopy() string {
 	switch {
 	case n.features&netdev.XSKZeroCopy == 0:
 		return ""
-	case len(n.virtioLacks) > 0:
-		return "no zero-copy: " + n.deviceLacks()
+	case len(n.virtioMissing) > 0:
+		return "no zero-copy: " + n.missingOptions()
 	}
 	return "no zero-copy: " + n.driverName() + " refused it; `dmesg` may say why"
 }

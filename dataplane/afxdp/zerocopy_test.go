@@ -181,7 +181,7 @@ func TestCheckZeroCopy(t *testing.T) {
 // Each way in which the kernel refuses zero-copy gets its reason.
 func TestExplainZeroCopy(t *testing.T) {
 	lacks := func(what ...string) func(n *nic) {
-		return func(n *nic) { n.virtioLacks = what }
+		return func(n *nic) { n.virtioMissing = what }
 	}
 	for name, c := range map[string]struct {
 		change  func(n *nic)
@@ -239,7 +239,7 @@ func TestWhyCopy(t *testing.T) {
 		change func(n *nic)
 		want   string
 	}{
-		{func(n *nic) { n.virtioLacks = []string{"queue_reset=on"} }, "queue_reset=on"},
+		{func(n *nic) { n.virtioMissing = []string{"queue_reset=on"} }, "queue_reset=on"},
 		{func(n *nic) { n.driver = "ice" }, "the driver ice refused it"},
 		{func(n *nic) { n.features = netdev.Basic }, ""},
 	} {
@@ -270,7 +270,7 @@ func TestReadDriver(t *testing.T) {
 		t.Skip("needs a kernel that reports XDP features (6.3)")
 	}
 	if !n.features.Native() || n.features.ZeroCopy() || n.driver != "veth" ||
-		len(n.virtioLacks) > 0 || n.numaNode != anyNode || n.irqDelay != 0 {
+		len(n.virtioMissing) > 0 || n.numaNode != anyNode || n.irqDelay != 0 {
 		t.Errorf("%+v", n)
 	}
 }

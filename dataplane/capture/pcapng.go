@@ -15,13 +15,13 @@ import (
 )
 
 // LinkTypeOwn is the link type of packets without link headers, as between processes of one host:
-// the first that is left to private use. The dissector in tools/dissector takes it.
+// LINKTYPE_USER0. The dissector in tools/dissector decodes it.
 const LinkTypeOwn layers.LinkType = 147
 
-// Start is what Save needs to know before the packets.
+// Start is the capture's metadata, which Save needs before the first packet.
 type Start struct {
 	Ports []Source `json:"ports"` // by the number of their taps
-	Clock int64    `json:"clock"` // nanoseconds from 1970 to 0 on the clock of the loops
+	Clock int64    `json:"clock"` // Unix time, in ns, at which dataplane.Now was 0
 	Snap  int      `json:"snap"`  // as in Options
 }
 
@@ -41,7 +41,7 @@ func NewStart(ports []dataplane.Port, o Options) *Start {
 	return s
 }
 
-// Finish writes what follows the last packet: the counts of each port.
+// Finish writes the trailer: the counts of each port.
 func Finish(w io.Writer, counts []Count) error {
 	if _, err := w.Write(make([]byte, recordSize)); err != nil {
 		return err
@@ -50,7 +50,7 @@ func Finish(w io.Writer, counts []Count) error {
 }
 
 // Save writes the packets that Drain and Finish sent as pcapng, and returns the counts of all ports
-// together. If the packets end too early, those that came are written.
+// together. If the stream is truncated, it writes the packets that arrived.
 func Save(out io.Writer, s *Start, in *bufio.Reader) (total Count, err error) {
 	w, err := newFile(out, s)
 	if err != nil {
@@ -96,7 +96,7 @@ func Save(out io.Writer, s *Start, in *bufio.Reader) (total Count, err error) {
 	return total, w.Flush()
 }
 
-// cutShort keeps the packets that have come.
+// cutShort flushes the packets of a truncated stream and returns an error.
 func cutShort(w *pcapgo.NgWriter, err error) error {
 	if failed := w.Flush(); failed != nil {
 		return failed

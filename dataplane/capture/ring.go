@@ -14,7 +14,7 @@ const (
 	offTime   = 0  // u64, nanoseconds on the clock of the loops
 	offLength = 8  // u32, of the whole packet; 0: the last record, nothing follows
 	offKept   = 12 // u16, bytes that follow
-	offPort   = 14 // u16, twice the port's number; 1 more: it sent the packet
+	offPort   = 14 // u16, port number << 1; bit 0 is set for TX
 
 	recordSize = 16
 )
@@ -28,13 +28,13 @@ const (
 	MaxEvery = 1 << 30
 )
 
-// Options say what is kept of the packets.
+// Options control truncation and sampling.
 type Options struct {
-	Snap  int // bytes of each
-	Every int // one packet of so many
+	Snap  int // snap length in bytes
+	Every int // record one packet in this many
 }
 
-// Check returns what is wrong. The error begins with the name of the flag.
+// Check validates the options. The error begins with the name of the flag.
 func (o *Options) Check() error {
 	if o.Snap < MinSnap || o.Snap > MaxSnap {
 		return fmt.Errorf("--snap %d: want the bytes to keep of each packet, %d to %d", o.Snap,
@@ -49,8 +49,8 @@ func (o *Options) Check() error {
 // ringBytes is the memory of a ring. The packets of some milliseconds at full speed fit.
 const ringBytes = 16 << 20
 
-// Ring holds packets on their way from a loop to the goroutine that drains it. It has cells of one
-// size, a power of two of them, and no lock: head is the loop's to write, tail the goroutine's.
+// Ring is a lock-free single-producer, single-consumer packet queue with a power-of-two number of
+// fixed-size slots. The loop writes head, and the draining goroutine writes tail.
 type Ring struct {
 	memory []byte
 	stride int
@@ -66,8 +66,8 @@ type Ring struct {
 	_    [56]byte
 }
 
-// NewRing makes an empty ring. Its memory is there from the start and outside of Go's heap, so the
-// loop meets no page fault and the garbage collector has nothing to do. The options are valid.
+// NewRing returns an empty ring. Its memory is prefaulted and off the Go heap, so it causes no page
+// faults or GC work. The options must be valid.
 func NewRing(o Options) (*Ring, error) {
 	memory, err := unix.Mmap(-1, 0, ringBytes, unix.PROT_READ|unix.PROT_WRITE,
 		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)

@@ -22,11 +22,11 @@ type headed interface {
 	Headers(f *dataplane.Frame, sent bool) []byte
 }
 
-// Count is what became of the packets of a port.
+// Count holds a port's capture statistics.
 type Count struct {
 	Packets uint64 `json:"packets"` // that it received and sent
 	Kept    uint64 `json:"kept"`
-	Dropped uint64 `json:"dropped"` // for want of room in the ring
+	Dropped uint64 `json:"dropped"` // the ring was full
 }
 
 func (c Count) String() string {
@@ -45,10 +45,10 @@ func (r *Ring) Tap(port dataplane.Port, number int) *Tap {
 	return t
 }
 
-// Count returns the counts of the tap. They are the loop's to read.
+// Count returns the counts of the tap. Only the loop may call it.
 func (t *Tap) Count() Count { return t.count }
 
-// RxBurst is that of the port.
+// RxBurst calls the port's RxBurst and records the frames.
 func (t *Tap) RxBurst(frames []dataplane.Frame) int {
 	n := t.Port.RxBurst(frames)
 	if n > 0 {
@@ -57,8 +57,8 @@ func (t *Tap) RxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// TxBurst is that of the port. The frames that it took are the port's, but it leaves them as they
-// are until Flush.
+// TxBurst calls the port's TxBurst and records the frames that it took. The port owns them, but
+// leaves them unchanged until Flush.
 func (t *Tap) TxBurst(frames []dataplane.Frame) int {
 	n := t.Port.TxBurst(frames)
 	if n > 0 {
@@ -67,13 +67,14 @@ func (t *Tap) TxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// record copies frames into the ring. All frames of a burst have one time.
+// record copies frames into the ring. All frames of a burst share a timestamp.
 func (t *Tap) record(frames []dataplane.Frame, sent bool) {
 	r, now := t.ring, uint64(dataplane.Now())
 	t.count.Packets += uint64(len(frames))
 	head, end := r.head.Load(), r.tail.Load()+r.cells
 	for i := range frames {
-		if r.wait--; r.wait > 0 {
+		r.wait--
+		if r.wait > 0 {
 			continue
 		}
 		r.wait = r.every

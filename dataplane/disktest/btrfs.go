@@ -27,7 +27,7 @@ func Btrfs(t *testing.T) (dir string) {
 		}
 	}
 	root, err := os.Open(at)
-	// It stays for as long as a file of it is open.
+	// A lazily unmounted file system lives as long as one of its files is open.
 	if err := errors.Join(err, unix.Unmount(at, unix.MNT_DETACH)); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func Btrfs(t *testing.T) (dir string) {
 	return fmt.Sprintf("/proc/self/fd/%d", root.Fd())
 }
 
-// Fill takes all room of a file system that is left, until its file is removed.
+// Fill creates a file that takes up all free space of its file system.
 func Fill(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Create(path)

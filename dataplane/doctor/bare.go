@@ -11,7 +11,7 @@ import (
 	"wirepaxos/dataplane/nic"
 )
 
-// What the machine has to offer, if the Need names no loops and no interfaces.
+// General checks of the machine, used when the Need names no loops or interfaces.
 
 // allCores describes the cores, any of which may get a loop.
 func (e *exam) allCores() {
@@ -105,7 +105,7 @@ func (e *exam) allGovernors() {
 
 // candidates lists the interfaces that roles could use: hardware without the default route.
 func (e *exam) candidates() {
-	const what, mend = "NICs", "add a NIC for roles, or try it without one: wirepaxos demo"
+	const what, fix = "NICs", "add a NIC for roles, or try it without one: wirepaxos demo"
 	all, err := e.from.Interfaces()
 	if err != nil {
 		e.yellow(what, err.Error(), "check that netlink works for this process")
@@ -127,9 +127,9 @@ func (e *exam) candidates() {
 	case len(free) > 0:
 		e.green(what, strings.Join(free, ", ")+"; for details: --interface")
 	case len(routed) > 0:
-		e.yellow(what, "only "+strings.Join(routed, ", ")+", which carries the default route", mend)
+		e.yellow(what, "only "+strings.Join(routed, ", ")+", which carries the default route", fix)
 	default:
-		e.yellow(what, "none", mend)
+		e.yellow(what, "none", fix)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // busyPolling checks that the socket may poll, and that interrupts are deferred if it does and only
 // then (Documentation/networking/napi.rst, "IRQ mitigation").
 func (e *exam) busyPolling(n *NIC, i *seen) {
-	what, wait := n.Interface+" busy polling", time.Duration(0) // of packets if nobody polls
+	what, wait := n.Interface+" busy polling", time.Duration(0) // packet delay without polling
 	if i.DeferHardIRQs > 0 && i.GroFlushNs > 0 {
 		wait = time.Duration(i.GroFlushNs)
 	}

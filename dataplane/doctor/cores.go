@@ -84,15 +84,15 @@ func (e *exam) unpinned(l Loop) {
 
 func (e *exam) isolation(what string, core int) {
 	all := dataplane.FormatCores(e.need.cores())
-	mend := fmt.Sprintf("boot with isolcpus=%s nohz_full=%s rcu_nocbs=%s", all, all, all)
+	fix := fmt.Sprintf("boot with isolcpus=%s nohz_full=%s rcu_nocbs=%s", all, all, all)
 	isolated, noTick, noRCU := e.quietCores()
 	switch {
 	case !slices.Contains(isolated, core):
-		e.yellow(what, "none: the kernel runs other threads there too", mend)
+		e.yellow(what, "none: the kernel runs other threads there too", fix)
 	case !slices.Contains(noTick, core):
-		e.yellow(what, "isolated, but the kernel's timer interrupts it (no nohz_full)", mend)
+		e.yellow(what, "isolated, but the kernel's timer interrupts it (no nohz_full)", fix)
 	case !slices.Contains(noRCU, core):
-		e.yellow(what, "isolated, but RCU callbacks run there (no rcu_nocbs)", mend)
+		e.yellow(what, "isolated, but RCU callbacks run there (no rcu_nocbs)", fix)
 	default:
 		e.green(what, "isolated, without tick and RCU callbacks")
 	}
@@ -138,7 +138,7 @@ func (e *exam) node(what string, l Loop) {
 
 // otherCores checks that loops leave a core to the kernel, control sockets and everything else.
 func (e *exam) otherCores() {
-	const what, mend = "other cores", "leave one core to everything else"
+	const what, fix = "other cores", "leave one core to everything else"
 	online := e.coreList(cpuDir + "online")
 	left := slices.DeleteFunc(slices.Clone(online), e.isLoopCore)
 	switch {
@@ -146,9 +146,9 @@ func (e *exam) otherCores() {
 		e.green(what, formatCores(left)+" for everything but loops")
 	case e.need.FIFO:
 		e.red(what, "none: loops under SCHED_FIFO on every core lock the machine up",
-			mend+", or run without --fifo")
+			fix+", or run without --fifo")
 	default:
-		e.yellow(what, "none: everything else runs on the cores of loops", mend)
+		e.yellow(what, "none: everything else runs on the cores of loops", fix)
 	}
 }
 
@@ -188,9 +188,9 @@ func (e *exam) interrupts(what string, core int) {
 }
 
 func shorten(text string) string {
-	const most = 20
-	if len(text) > most {
-		return text[:most] + "…"
+	const limit = 20
+	if len(text) > limit {
+		return text[:limit] + "…"
 	}
 	return text
 }

@@ -1,6 +1,6 @@
 package doctor
 
-// logDisk is about the file system of the logs.
+// logDisk checks the file system of the logs.
 func (e *exam) logDisk() {
 	const what = "logs"
 	dir := e.need.LogDir

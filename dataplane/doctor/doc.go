@@ -1,10 +1,9 @@
 // Package doctor examines whether poll-mode processes will run well on a machine: kernel,
 // privileges, memory, cores and NICs. It binds nothing and changes nothing.
 //
-// A Need says what is to run: loops on cores, queues of interfaces. Examine checks everything that
-// these touch, in the order in which a process meets it at its start, and returns a Page of Lines.
-// A line that is not green says what to do. If the Need is Bare, the page is about what the machine
-// has to offer.
+// A Need describes the workload: loops on cores, and interface queues. Examine checks its
+// requirements in start-up order and returns a report (Page) of findings (Line). Every finding that
+// is not green includes a fix. If the Need is Bare, the report covers the machine in general.
 //
-// Source is where the facts come from, so that tests can make up any machine.
+// Source abstracts the machine, so that tests can simulate any.
 package doctor

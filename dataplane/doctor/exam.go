@@ -12,7 +12,7 @@ import (
 	"wirepaxos/dataplane/nic"
 )
 
-// Source is where the facts come from. ThisMachine returns the real one.
+// Source provides access to the machine. ThisMachine returns the real one.
 type Source struct {
 	Root string // directory that stands for "/"
 	// Interfaces describes the named interfaces, or all of them.
@@ -29,8 +29,8 @@ type Source struct {
 	// CopiesOnWrite is dataplane.CopiesOnWrite.
 	CopiesOnWrite func(dir string) (fileSystem, remedy string)
 
-	// QueuePatience is how long to wait for a queue that is held: the kernel frees that of a
-	// process a moment after the process has ended.
+	// QueuePatience is the timeout for a busy queue to become free. The kernel frees a queue
+	// shortly after its process exits.
 	QueuePatience time.Duration
 }
 
@@ -39,16 +39,16 @@ type Settings struct {
 	Offloads      map[string]bool // by the kernel's names
 	Fixed         map[string]bool // offloads that nobody can change
 	VLANs         []int           // ids that VLAN interfaces on it have registered
-	Indirection   []uint32        // queue of each cell of the RSS table; nil: there is none
+	Indirection   []uint32        // queue of each entry of the RSS table; nil: there is none
 	DeferHardIRQs int             // -1: unknown
 	GroFlushNs    int             // -1: unknown
 	RxStep        int             // netdev.Sysfs.RxStep; 0: 1
 }
 
-// Attempt is something that was tried.
+// Attempt is the result of a trial operation.
 type Attempt struct {
 	What string
-	Mend string // what to do if it failed
+	Mend string // the fix, if it failed
 	Err  error
 }
 
@@ -60,14 +60,14 @@ type exam struct {
 	seen map[string]*seen // interfaces, by name
 }
 
-// seen is an interface that was looked at.
+// seen caches the properties of an interface.
 type seen struct {
 	*nic.Interface
 	Settings
 	err error
 }
 
-// Examine checks everything that the need touches.
+// Examine checks every requirement of need.
 func Examine(need *Need, from *Source) *Page {
 	e := &exam{need: need, from: from, seen: map[string]*seen{}}
 	e.kernel()
@@ -93,14 +93,15 @@ func Examine(need *Need, from *Source) *Page {
 	return &e.page
 }
 
-// look returns what is known of an interface. It asks once.
+// look returns the properties of an interface, and caches them.
 func (e *exam) look(name string) *seen {
 	s := e.seen[name]
 	if s == nil {
 		s = &seen{}
 		e.seen[name] = s
 		all, err := e.from.Interfaces(name)
-		if s.err = err; err == nil {
+		s.err = err
+		if err == nil {
 			s.Interface, s.Settings = &all[0], e.from.Settings(&all[0])
 		}
 	}
@@ -108,16 +109,16 @@ func (e *exam) look(name string) *seen {
 }
 
 // add adds a line unless the page has it: two queues of an interface have most lines in common.
-func (e *exam) add(g Grade, what, text, mend string) {
-	l := Line{Grade: g, What: what, Text: text, Mend: mend}
+func (e *exam) add(g Grade, what, text, fix string) {
+	l := Line{Grade: g, What: what, Text: text, Mend: fix}
 	if !slices.Contains(e.page.Lines, l) {
 		e.page.Lines = append(e.page.Lines, l)
 	}
 }
 
-func (e *exam) green(what, text string)        { e.add(Green, what, text, "") }
-func (e *exam) yellow(what, text, mend string) { e.add(Yellow, what, text, mend) }
-func (e *exam) red(what, text, mend string)    { e.add(Red, what, text, mend) }
+func (e *exam) green(what, text string)       { e.add(Green, what, text, "") }
+func (e *exam) yellow(what, text, fix string) { e.add(Yellow, what, text, fix) }
+func (e *exam) red(what, text, fix string)    { e.add(Red, what, text, fix) }
 
 // read returns the content of a file without surrounding blanks. ok is false if it cannot be read:
 // the kernel does not have it.

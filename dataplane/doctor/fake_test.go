@@ -152,7 +152,7 @@ type finding struct {
 	what   string
 	grade  Grade
 	text   string
-	mend   string
+	fix    string
 }
 
 // check examines the changed machine. All other lines must be green.
@@ -162,8 +162,8 @@ func (c *finding) check(t *testing.T) {
 	page := Examine(n, m.source(t))
 	l := page.line(t, c.what)
 	if l.Grade != c.grade || !strings.Contains(l.Text, c.text) ||
-		!strings.Contains(l.Mend, c.mend) {
-		t.Errorf("%v, %v: want %v with %q, mended by %q", l.Grade, l, c.grade, c.text, c.mend)
+		!strings.Contains(l.Mend, c.fix) {
+		t.Errorf("%v, %v: want %v with %q, mended by %q", l.Grade, l, c.grade, c.text, c.fix)
 	}
 	for _, l := range page.Lines {
 		if l.Grade > Green && l.Mend == "" || l.Grade == Green && l.Mend != "" {

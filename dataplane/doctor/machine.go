@@ -8,9 +8,10 @@ import (
 	"wirepaxos/dataplane/afxdp"
 )
 
-// Kernels that have what we use: AF_XDP with need_wakeup; bpf_link for XDP, and what the lab needs.
+// Kernel versions. The minimum has AF_XDP with need_wakeup. The tested one also has bpf_link for
+// XDP and everything that netlab needs.
 const (
-	leastKernel  = "5.4"
+	minKernel    = "5.4"
 	testedKernel = "5.18"
 )
 
@@ -20,7 +21,7 @@ func (e *exam) kernel() {
 	switch {
 	case !ok:
 		e.yellow(what, "its version is unknown", "mount /proc: mount -t proc proc /proc")
-	case afxdp.OlderThan(release, leastKernel) && e.need.usesAFXDP():
+	case afxdp.OlderThan(release, minKernel) && e.need.usesAFXDP():
 		e.red(what, release+" has no AF_XDP with need_wakeup", "boot "+testedKernel+" or later")
 	case afxdp.OlderThan(release, testedKernel):
 		e.yellow(what, release+" is older than any tested kernel", "boot "+testedKernel+" or later")
@@ -49,7 +50,7 @@ func (e *exam) clockSource() {
 	}
 }
 
-// steal is about CPU time that the host gave to other virtual machines while this one wanted it.
+// steal checks steal time: CPU time that the hypervisor gave to other virtual machines.
 func (e *exam) steal() {
 	const what = "steal"
 	const idle, waiting, stolen = 4, 5, 8 // fields of the line "cpu" in /proc/stat (proc(5))

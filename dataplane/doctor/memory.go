@@ -51,7 +51,7 @@ func (e *exam) cell(n *NIC) int {
 // for the process.
 func (e *exam) lockedMemory() {
 	const what = "locked memory"
-	const mend = "ulimit -l unlimited (systemd: LimitMEMLOCK=infinity), or CAP_IPC_LOCK"
+	const fix = "ulimit -l unlimited (systemd: LimitMEMLOCK=infinity), or CAP_IPC_LOCK"
 	umem := uint64(0)
 	for _, bytes := range e.umems() {
 		umem += uint64(bytes)
@@ -65,11 +65,11 @@ func (e *exam) lockedMemory() {
 		e.yellow(what, "the limit is unknown", "mount /proc: mount -t proc proc /proc")
 	case limit < umem && e.need.usesAFXDP():
 		e.red(what, fmt.Sprintf("%d KiB may be locked, and the UMEM needs %d", limit>>10, umem>>10),
-			mend)
+			fix)
 	case limit == math.MaxUint64:
 		e.green(what, "no limit")
 	case e.need.LockMemory:
-		e.red(what, fmt.Sprintf("%d KiB may be locked, and a process has more", limit>>10), mend)
+		e.red(what, fmt.Sprintf("%d KiB may be locked, and a process has more", limit>>10), fix)
 	default:
 		e.green(what, fmt.Sprintf("up to %d KiB", limit>>10))
 	}
@@ -87,7 +87,7 @@ func (e *exam) limit(name string) (n uint64, ok bool) {
 	return n, err == nil
 }
 
-// transparentHugepages hold the rings of values: dataplane.PopulateMemory asks for them.
+// transparentHugepages checks THP, which dataplane.PopulateMemory requests for the value rings.
 func (e *exam) transparentHugepages() {
 	const what, path = "transparent hugepages", "/sys/kernel/mm/transparent_hugepage/enabled"
 	text, ok := e.read(path)
@@ -104,7 +104,7 @@ func (e *exam) transparentHugepages() {
 	}
 }
 
-// hugepages are reserved ones. The UMEM needs them if the cluster file says so.
+// hugepages checks the reserved hugepages. The UMEM needs them if the cluster file says so.
 func (e *exam) hugepages() {
 	const what, dir = "hugepages", "/sys/kernel/mm/hugepages/hugepages-2048kB"
 	reserved := cmp.Or(e.reservedHugepages(), "none")

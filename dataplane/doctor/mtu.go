@@ -9,42 +9,42 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// nativeMTU is the largest MTU that most drivers accept with a native program if they do not take
-// packets in several buffers: a page without headroom and the kernel's own data.
+// nativeMTU is the largest MTU that most drivers accept with a native program without multi-buffer
+// support: a page minus headroom and the kernel's own data.
 const nativeMTU = 3498
 
-// baseMTU is the length of the shortest frames that a node cuts longer messages to.
+// baseMTU is the minimum path MTU: a node never fragments to smaller frames.
 const baseMTU = 1200
 
 // mtu compares the interface's MTU with the frames of a loop, and both with what driver and kernel
 // carry.
 func (e *exam) mtu(n *NIC, i *seen) {
 	what, cell := n.Interface+" MTU", e.cell(n)
-	most := afxdp.LargestMTUBy(cell, i.RxStep)
+	limit := afxdp.LargestMTUBy(cell, i.RxStep)
 	tooLong := fmt.Sprintf("%d: no zero-copy, for packets do not fit cells of %d bytes", i.MTU,
 		cell)
-	mend := fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface)
+	fix := fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface)
 	if cell < afxdp.LargeCell {
-		mend += fmt.Sprintf(", or chunk = %d in the cluster file", afxdp.LargeCell)
+		fix += fmt.Sprintf(", or chunk = %d in the cluster file", afxdp.LargeCell)
 	}
 	if n.MTU > afxdp.Room(afxdp.LargeCell) {
-		most = afxdp.LongMTUBy(i.RxStep, i.XDP.MaxSegments)
+		limit = afxdp.LongMTUBy(i.RxStep, i.XDP.MaxSegments)
 		tooLong = fmt.Sprintf("%d: no zero-copy, for %s takes at most %d buffers for a packet then",
 			i.MTU, i.Driver, max(i.XDP.MaxSegments, 1))
-		mend = fmt.Sprintf("mode = \"copy\", or a smaller mtu = in the cluster file and ip link set dev "+
+		fix = fmt.Sprintf("mode = \"copy\", or a smaller mtu = in the cluster file and ip link set dev "+
 			"%s mtu 1500", n.Interface)
 	}
 	several := slices.Contains(i.XDP.Features, netdev.RxSG.Names()[0])
 	switch {
 	case e.mtuInTheWay(what, n, i):
-	case i.MTU > most && n.Mode == afxdp.ModeZeroCopy:
-		e.red(what, tooLong, mend)
+	case i.MTU > limit && n.Mode == afxdp.ModeZeroCopy:
+		e.red(what, tooLong, fix)
 	case i.MTU > nativeMTU && !several:
 		e.yellow(what, fmt.Sprintf("%d: %s takes no packets in several buffers, and most such "+
 			"drivers refuse a native program beyond %d", i.MTU, i.Driver, nativeMTU),
 			fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface))
-	case i.MTU > most && n.Mode != afxdp.ModeCopy && i.XDP.ZeroCopy:
-		e.yellow(what, tooLong, mend)
+	case i.MTU > limit && n.Mode != afxdp.ModeCopy && i.XDP.ZeroCopy:
+		e.yellow(what, tooLong, fix)
 	case cell > e.need.cellFor(n):
 		small := e.need.cell()
 		e.green(what, fmt.Sprintf("%d, with cells of %d bytes: with %d this NIC would drop packets "+
@@ -63,11 +63,11 @@ func (e *exam) mtuInTheWay(what string, n *NIC, i *seen) bool {
 		headers = header.IPv4Len + header.UDPLen
 	}
 	release, _ := e.read("/proc/sys/kernel/osrelease")
-	most, why := afxdp.LongRoom(), "AF_XDP"
+	limit, why := afxdp.LongRoom(), "AF_XDP"
 	if afxdp.OlderThan(release, afxdp.LongSince) {
-		most, why = afxdp.Room(afxdp.LargeCell), "AF_XDP before Linux "+afxdp.LongSince
+		limit, why = afxdp.Room(afxdp.LargeCell), "AF_XDP before Linux "+afxdp.LongSince
 	}
-	grade := e.yellow // longer messages are cut to fit
+	grade := e.yellow // longer messages are fragmented
 	if i.MTU-headers < baseMTU {
 		grade = e.red
 	}
@@ -76,9 +76,9 @@ func (e *exam) mtuInTheWay(what string, n *NIC, i *seen) bool {
 		grade(what, fmt.Sprintf("%d, and frames of %s have up to %d bytes with their headers",
 			i.MTU, n.Name, needed), fmt.Sprintf("ip link set dev %s mtu %d, or a smaller mtu = in "+
 			"the cluster file", n.Interface, needed))
-	case n.MTU > most:
+	case n.MTU > limit:
 		grade(what, fmt.Sprintf("%d, and frames of %s have up to %d bytes: %s takes %d", i.MTU,
-			n.Name, n.MTU, why, most), fmt.Sprintf("mtu = %d in the cluster file", most))
+			n.Name, n.MTU, why, limit), fmt.Sprintf("mtu = %d in the cluster file", limit))
 	default:
 		return false
 	}

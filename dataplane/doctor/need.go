@@ -10,7 +10,7 @@ import (
 	"wirepaxos/dataplane/nic"
 )
 
-// Need is what is to run on the machine.
+// Need describes the workload that the machine must support.
 type Need struct {
 	AFXDP bool   // it opens AF_XDP sockets
 	Bare  bool   // no loops and no NICs: examine the machine in general

@@ -95,7 +95,7 @@ const noZeroCopyAdvice = "use a NIC whose driver has it, such as ice, i40e, ixgb
 	"\"copy\" in the cluster file, or --mode copy"
 
 // noZeroCopy returns why the driver has no zero-copy, and what to do.
-func (e *exam) noZeroCopy(i *seen) (why, mend string) {
+func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 	release, _ := e.read("/proc/sys/kernel/osrelease")
 	since := netdev.ZeroCopySince(i.Driver)
 	switch {
@@ -113,7 +113,7 @@ func (e *exam) noZeroCopy(i *seen) (why, mend string) {
 // mode predicts the mode of a socket from what the driver reports.
 func (e *exam) mode(n *NIC, i *seen) {
 	what, driver, below := n.Interface+" mode", i.Driver, netdev.RunsBelow(i.Driver)
-	most := netdev.QueuesForXDP(driver, i.Queues.All())
+	limit := netdev.QueuesForXDP(driver, i.Queues.All())
 	wantsZeroCopy, wantsCopy := n.Mode == afxdp.ModeZeroCopy, n.Mode == afxdp.ModeCopy
 	bad := e.yellow // it runs, but not as well as it could
 	if wantsZeroCopy {
@@ -131,11 +131,11 @@ func (e *exam) mode(n *NIC, i *seen) {
 	case i.Program != nil && !i.Program.Native:
 		bad(what, "the program on it runs in generic mode: every packet becomes a socket buffer first",
 			takeOff(i.Interface))
-	case most > 0 && i.Queues.Usable() > most:
+	case limit > 0 && i.Queues.Usable() > limit:
 		bad(what, fmt.Sprintf("%s needs as many free queues as it uses for native XDP, and uses %d "+
 			"of %d: every packet becomes a socket buffer first (generic mode)", driver,
 			i.Queues.Usable(), i.Queues.All()),
-			fmt.Sprintf("wirepaxos nic tune %s --queues %d", n.Interface, most))
+			fmt.Sprintf("wirepaxos nic tune %s --queues %d", n.Interface, limit))
 	case !i.XDP.Known:
 		e.yellow(what, driver+": this kernel does not report what drivers support (6.3 does)",
 			"start a role and read the mode in its first lines")
@@ -145,8 +145,8 @@ func (e *exam) mode(n *NIC, i *seen) {
 	case !i.XDP.ZeroCopy && wantsCopy:
 		e.green(what, driver+": copy mode, as asked for")
 	case !i.XDP.ZeroCopy:
-		why, mend := e.noZeroCopy(i)
-		bad(what, why+": the kernel copies every packet", mend)
+		why, fix := e.noZeroCopy(i)
+		bad(what, why+": the kernel copies every packet", fix)
 	case e.isVirtioModule(driver) && wantsCopy:
 		e.green(what, driver+": copy mode, which is safe where virtio_net is a module")
 	case e.isVirtioModule(driver):
@@ -220,19 +220,19 @@ func (e *exam) offloads(n *NIC, i *seen) {
 // losesTags adds a line and returns true if the NIC removes VLAN tags, or drops packets with ours.
 func (e *exam) losesTags(what string, n *NIC, i *seen) bool {
 	tagged := fmt.Sprintf(", and frames of %s are tagged %d", n.Name, n.VLAN)
-	mend := "wirepaxos nic tune " + n.Interface + " --keep-vlan-tags"
+	fix := "wirepaxos nic tune " + n.Interface + " --keep-vlan-tags"
 	stripped := i.Offloads["rx-vlan-hw-parse"]
 	if stripped {
-		e.red(what, "the NIC removes VLAN tags"+tagged, mend)
+		e.red(what, "the NIC removes VLAN tags"+tagged, fix)
 	}
 	if !i.Offloads["rx-vlan-filter"] || slices.Contains(i.VLANs, n.VLAN) {
 		return stripped
 	}
 	if i.Fixed["rx-vlan-filter"] {
-		mend = fmt.Sprintf("ip link add link %s name %[1]s.%[2]d type vlan id %[2]d", n.Interface,
+		fix = fmt.Sprintf("ip link add link %s name %[1]s.%[2]d type vlan id %[2]d", n.Interface,
 			n.VLAN)
 	}
-	e.red(what, "the NIC drops VLAN tags that are not registered"+tagged, mend)
+	e.red(what, "the NIC drops VLAN tags that are not registered"+tagged, fix)
 	return true
 }
 

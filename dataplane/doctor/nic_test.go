@@ -16,7 +16,7 @@ type nicFinding struct {
 	what   string
 	grade  Grade
 	text   string
-	mend   string
+	fix    string
 }
 
 func rules(all ...nic.Rule) (placed []nic.PlacedRule) {
@@ -208,7 +208,7 @@ var nicFindings = []nicFinding{
 func TestNICFindings(t *testing.T) {
 	for _, c := range nicFindings {
 		change := func(m *machine, n *Need) { c.change(&m.nic, &m.settings, &n.NICs[0]) }
-		all := finding{c.name, change, c.what, c.grade, c.text, c.mend}
+		all := finding{c.name, change, c.what, c.grade, c.text, c.fix}
 		t.Run(c.name, all.check)
 	}
 }
@@ -324,13 +324,13 @@ func TestDriverFindings(t *testing.T) {
 
 // The rules and the table of such an interface do not count for packets that arrive below it.
 func TestSteeringBelow(t *testing.T) {
-	for driver, mend := range map[string]string{"hv_netvsc": "wirepaxos nic tune eth1 --queues 1",
+	for driver, fix := range map[string]string{"hv_netvsc": "wirepaxos nic tune eth1 --queues 1",
 		"bonding": "for each port: wirepaxos nic steer PORT --udp-port 7471 --queue 0"} {
 		m, n := soundMachine(), cluster()
 		m.nic.Driver, m.nic.Queues.Combined, n.NICs[0].UDP = driver, 4, true
 		m.settings.Indirection = []uint32{0, 0}
 		l := Examine(n, m.source(t)).line(t, "eth1 steering")
-		if l.Grade != Yellow || l.Mend != mend {
+		if l.Grade != Yellow || l.Mend != fix {
 			t.Errorf("%s: %v, mended by %q", driver, l, l.Mend)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// Grade says how bad a finding is.
+// Grade is the severity of a finding.
 type Grade uint8
 
 // The grades, from good to bad.
@@ -26,7 +26,7 @@ type Line struct {
 	Grade Grade  `json:"grade"`
 	What  string `json:"what"` // "kernel", "core 2 frequency", "eth1 link"
 	Text  string `json:"text"`
-	Mend  string `json:"mend,omitempty"` // what to do, mostly a command; "" if the line is green
+	Mend  string `json:"mend,omitempty"` // the fix, usually a command; "" if the line is green
 }
 
 func (l Line) String() string {

@@ -11,7 +11,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// wakeLimitUs is the time to leave a sleep state, in µs, that packets do not feel.
+// wakeLimitUs is the highest acceptable C-state exit latency, in µs.
 const wakeLimitUs = 10
 
 // sleepState is a C-state (Documentation/admin-guide/pm/cpuidle.rst).
@@ -41,7 +41,7 @@ func (e *exam) deepest(core int) sleepState {
 
 const noSleepStates = "none that the kernel knows of"
 
-// sleepStates matter if the loop sleeps.
+// sleepStates checks the core's C-states, which matter only if the loop sleeps.
 func (e *exam) sleepStates(what string, l Loop) {
 	deepest := e.deepest(l.Core)
 	held, isHeld := e.heldLatency()
@@ -79,7 +79,7 @@ func (e *exam) heldLatency() (micros int32, ok bool) {
 
 const fastGovernor, noGovernor = "governor performance", "not chosen by the kernel"
 
-// governor chooses the core's frequency (Documentation/admin-guide/pm/cpufreq.rst).
+// governor checks the core's frequency governor (Documentation/admin-guide/pm/cpufreq.rst).
 func (e *exam) governor(what string, core int) {
 	path := fmt.Sprintf("%scpu%d/cpufreq/scaling_governor", cpuDir, core)
 	governor, ok := e.read(path)
@@ -94,7 +94,7 @@ func (e *exam) governor(what string, core int) {
 	}
 }
 
-// requests checks what processes are told to hold.
+// requests checks the optional latency settings that the Need requests.
 func (e *exam) requests() {
 	if e.need.DMALatency {
 		const what, path = "cpu_dma_latency", dataplane.DMALatencyPath
@@ -111,8 +111,8 @@ func (e *exam) requests() {
 	e.reserves()
 }
 
-// reserves checks what the kernel keeps for others of the cores of real-time loops, or of all cores
-// if there are no loops yet.
+// reserves checks the CPU share reserved for normal threads on the cores of real-time loops, or on
+// all cores if there are no loops yet.
 func (e *exam) reserves() {
 	cores := e.need.cores()
 	if len(cores) == 0 {

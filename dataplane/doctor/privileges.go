@@ -15,7 +15,7 @@ type capability struct {
 	name  string
 	bit   uint
 	why   string
-	grade func(n *Need) Grade // of its absence
+	grade func(n *Need) Grade // severity if it is missing
 
 	forProgram bool // not needed where the process joins the XDP program by its pins
 }
@@ -51,7 +51,7 @@ func (e *exam) joinsByPins() bool {
 	})
 }
 
-// attachFor returns how root lets this process join the program on an interface.
+// attachFor returns the command with which root lets this process join the program on an interface.
 func (e *exam) attachFor(name string) string {
 	return fmt.Sprintf("once as root: wirepaxos nic attach %s --user %s", name, e.from.User)
 }
@@ -78,12 +78,12 @@ func (e *exam) privileges() {
 			continue
 		}
 		missing = true
-		mend := fmt.Sprintf("run as root, or: setcap %s+ep %s",
+		fix := fmt.Sprintf("run as root, or: setcap %s+ep %s",
 			strings.ToLower(strings.Join(needed, ",")), e.from.Program)
 		if c.forProgram && len(e.need.NICs) > 0 {
-			mend = "run as root, or " + e.attachFor(e.need.NICs[0].Interface)
+			fix = "run as root, or " + e.attachFor(e.need.NICs[0].Interface)
 		}
-		e.add(grade, c.name, "missing: "+c.why, mend)
+		e.add(grade, c.name, "missing: "+c.why, fix)
 	}
 	if known && !missing {
 		e.green("capabilities", cmp.Or(strings.Join(needed, ", "), "none is needed"))
@@ -109,8 +109,8 @@ func (e *exam) allows(have uint64, capability uint, missing Grade) bool {
 	case capability == unix.CAP_BPF:
 		return has(unix.CAP_SYS_ADMIN)
 	case capability == unix.CAP_SYS_NICE && missing == Yellow: // getrlimit(2), RLIMIT_NICE
-		most, ok := e.limit("Max nice priority")
-		return ok && most >= uint64(20-e.need.Nice)
+		limit, ok := e.limit("Max nice priority")
+		return ok && limit >= uint64(20-e.need.Nice)
 	}
 	return false
 }

@@ -47,29 +47,29 @@ func (e *exam) steering(n *NIC, i *seen) {
 		}
 	}
 	hashesRaw := netdev.HashesRaw(i.Driver)
-	mend := e.steeringAdvice(n, hashesRaw)
+	fix := e.steeringAdvice(n, hashesRaw)
 	switch cells := len(i.Indirection); {
 	case cells > 0 && here == cells:
 		e.green(what, fmt.Sprintf("everything arrives on queue %d", n.Queue))
 	case (n.UDP || hashesRaw) && cells > 0 && here == 0:
 		e.red(what, fmt.Sprintf("the NIC spreads packets over other queues than %d: %s receives "+
-			"nothing", n.Queue, n.Name), mend)
+			"nothing", n.Queue, n.Name), fix)
 	case n.UDP:
 		e.yellow(what, fmt.Sprintf("the NIC spreads UDP over %d queues by addresses and ports, and %s "+
-			"receives only what arrives on queue %d", queues, n.Name, n.Queue), mend)
+			"receives only what arrives on queue %d", queues, n.Name, n.Queue), fix)
 	case hashesRaw:
 		e.yellow(what, fmt.Sprintf("%d queues: this NIC spreads raw Ethernet frames too, and they may "+
-			"arrive on another queue than %d", queues, n.Queue), mend)
+			"arrive on another queue than %d", queues, n.Queue), fix)
 	case n.Queue == 0:
 		e.yellow(what, fmt.Sprintf("%d queues: most NICs deliver raw Ethernet frames on queue 0, not "+
-			"all", queues), mend)
+			"all", queues), fix)
 	default:
 		e.yellow(what, fmt.Sprintf("%d queues: frames arrive on queue %d only if they are steered "+
-			"there", queues, n.Queue), mend)
+			"there", queues, n.Queue), fix)
 	}
 }
 
-// steerBelow returns what steers packets that arrive on interfaces below the NIC.
+// steerBelow returns the steering command for packets that arrive on the interface's lower devices.
 func steerBelow(n NIC, below string) string {
 	if below == netdev.VirtualFunction {
 		return "wirepaxos nic tune " + n.Interface + " --queues 1"

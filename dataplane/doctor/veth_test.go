@@ -134,8 +134,8 @@ func TestReserveHugepages(t *testing.T) {
 	page := Examine(need, ThisMachine())
 	expect(t, page, "hugepages", Red, "reserved: none", "echo 4 > "+reserved)
 	defer func() { must(t, os.WriteFile(reserved, before, 0o644)) }()
-	mend := exec.Command("sh", "-c", page.line(t, "hugepages").Mend)
-	if out, err := mend.CombinedOutput(); err != nil {
+	fix := exec.Command("sh", "-c", page.line(t, "hugepages").Mend)
+	if out, err := fix.CombinedOutput(); err != nil {
 		t.Fatalf("%v %s", err, out)
 	}
 	if now, err := os.ReadFile(reserved); err != nil || strings.TrimSpace(string(now)) != "4" {

@@ -40,7 +40,7 @@ type Addr struct {
 	Port uint16     // UDP4
 }
 
-// Check returns what is wrong with the configuration.
+// Check validates the configuration.
 func (l *Link) Check() error {
 	switch {
 	case l.Kind > UDP4:

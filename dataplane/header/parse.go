@@ -23,8 +23,8 @@ func (f Fault) String() string {
 // is not empty, and key identifies the sender (Link.Key). A Raw payload may include the padding
 // that Ethernet adds to short packets.
 //
-// Parse ignores the UDP checksum. Between interfaces of one host the kernel leaves it to hardware
-// that is not there. A payload that needs a checksum must carry its own.
+// Parse ignores the UDP checksum. Between interfaces of one host the kernel offloads it, so it is
+// never computed. A payload that needs a checksum must carry its own.
 func (l *Link) Parse(packet []byte) (begin, end int, key uint64, fault Fault) {
 	if len(packet) < EthernetLen {
 		return 0, 0, 0, Short

@@ -75,8 +75,8 @@ func (t *Template) Len() int { return t.n }
 
 // Put writes the headers for a payload of that many bytes into packet[:t.Len()].
 //
-// It updates the IPv4 checksum instead of computing it anew: only the total length differs from the
-// template (RFC 1624).
+// It updates the IPv4 checksum incrementally: only the total length differs from the template (RFC
+// 1624).
 func (t *Template) Put(packet []byte, payload int) {
 	copy(packet[:t.n], t.bytes[:t.n])
 	if t.ip == 0 {

@@ -61,8 +61,8 @@ func (e Ethernet) SetDst(m MAC)          { copy(e[0:6], m[:]) }
 func (e Ethernet) SetSrc(m MAC)          { copy(e[6:12], m[:]) }
 func (e Ethernet) SetEtherType(t uint16) { binary.BigEndian.PutUint16(e[12:], t) }
 
-// Tag is a view of the TagLen bytes behind EtherType 0x8100: priority and VLAN id (2), the
-// EtherType of what follows (2).
+// Tag is a view of the TagLen bytes after EtherType 0x8100: priority and VLAN id (2), the EtherType
+// of what follows (2).
 type Tag []byte
 
 // VLAN returns the VLAN id, 0 to 4095. 0 means that the tag has only a priority.

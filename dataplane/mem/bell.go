@@ -12,8 +12,8 @@ import (
 )
 
 // bell holds two doorbells: mine, on which this side sleeps, and the peer's. Within a process they
-// are eventfds, between processes FIFOs beside the ring's file. Eight bytes ring either, and no
-// call blocks.
+// are eventfds, between processes FIFOs beside the ring's file. An 8-byte write signals either
+// kind, and no call blocks.
 type bell struct {
 	mine, peers int // descriptors
 }
@@ -42,7 +42,7 @@ func newBells() ([2]bell, error) {
 // ring wakes the peer. A bell that is full (EAGAIN) wakes it too.
 func (b *bell) ring() { writeRing(b.peers) }
 
-// clear removes the rings for earlier sleeps.
+// clear drains stale wake-ups.
 func (b *bell) clear() { readRings(b.mine) }
 
 func (b *bell) close() error {
@@ -77,7 +77,8 @@ func openFIFOs(ring string, side Side) (b bell, err error) {
 			return bell{}, fmt.Errorf("mem: doorbell %s: make a FIFO: %w: "+
 				"choose a directory on tmpfs or a local disk", path, err)
 		}
-		if fds[i], err = openFIFO(path); err != nil {
+		fds[i], err = openFIFO(path)
+		if err != nil {
 			return bell{}, err
 		}
 		undo = append(undo, func() { unix.Close(fds[i]) })

@@ -2,8 +2,8 @@ package mem
 
 import "wirepaxos/dataplane"
 
-// cellState is where one of this side's own cells is. The peer cannot write it, and what the peer
-// returns is checked against it.
+// cellState records the owner of one of this side's cells. The peer cannot write it, and returned
+// cells are checked against it.
 type cellState uint8
 
 const (
@@ -160,8 +160,8 @@ func (p *Port) TxBurst(frames []dataplane.Frame) int {
 	return len(frames)
 }
 
-// Flush shows the peer what TxBurst queued and rings its doorbell if it sleeps. That is the port's
-// only system call for sending; between loops that spin there is none.
+// Flush publishes the queued frames to the peer and rings its doorbell if it sleeps. That is the
+// port's only system call for sending; between loops that spin there is none.
 //
 // No wake-up is lost. Flush stores the index and then loads the flag asleep; Arm stores the flag
 // and then loads the index. All four are sequentially consistent, so at least one side sees what
@@ -170,7 +170,7 @@ func (p *Port) Flush() {
 	if !p.sent.publish() {
 		return
 	}
-	// The swap makes sure that one sleep costs one ring.
+	// The swap limits wake-ups to one per sleep.
 	if p.peer.asleep.Load() != 0 && p.peer.asleep.Swap(0) != 0 {
 		p.counters.TxSyscalls++
 		p.bell.ring()
@@ -198,13 +198,13 @@ func (p *Port) release(cell uint64) {
 	}
 }
 
-// Arm sets the flag that makes the peer ring, and then looks for frames once more.
+// Arm sets the asleep flag, which asks the peer for a wake-up, and then looks for frames once more.
 func (p *Port) Arm() bool {
 	if p.sent.next != p.sent.published {
 		return false // frames wait for Flush
 	}
 	p.counters.RxSyscalls++
-	p.bell.clear() // before the flag: every later ring is for this sleep
+	p.bell.clear() // before the flag: every later wake-up is for this sleep
 	p.armed = true
 	p.me.asleep.Swap(1) // a full barrier: see outRing.publish
 	if !p.connected && !p.connect() {
@@ -223,7 +223,7 @@ func (p *Port) RxCapacity() int { return int(p.frames) }
 // Info describes the port. Interface is the name of the ring.
 func (p *Port) Info() dataplane.Info { return p.info }
 
-// Counters returns the port's counts. RxMalformed counts what an honest peer does not write.
+// Counters returns the port's counts. RxMalformed counts invalid ring entries and indices.
 func (p *Port) Counters() *dataplane.Counters { return &p.counters }
 
 // FD returns this side's doorbell, or -1 once the port is closed.

@@ -2,7 +2,7 @@
 // processes on one host that map one file (OpenShared). No frame is copied: the receiver reads it
 // where the sender wrote it.
 //
-// Each side sends from cells of its own. The life of a cell:
+// Each side sends from its own packet buffers (cells). The life of a cell:
 //
 //  1. Alloc takes an empty cell from the sender's stack, and the caller writes the payload. TxBurst
 //     puts a descriptor (cell, length) into the ring of descriptors. Flush publishes all new
@@ -12,15 +12,15 @@
 //  3. The sender's next Alloc takes returned cells back.
 //
 // So each direction has its own cells and two rings. A ring has as many slots as there are cells,
-// and a cell is in one place at a time, so no ring can overflow and a producer never reads how far
-// its consumer has come. A consumer reads the producer's index only when it has used up what it saw
-// last time.
+// and a cell is in one place at a time, so no ring can overflow and a producer never reads the
+// consumer's index. A consumer reads the producer's index only when it has used up what it saw last
+// time.
 //
-// Nothing is lost while both sides live. If the receiver does not read, the sender's Alloc runs
-// dry. The other end is Peer 0.
+// Nothing is lost while both sides live. If the receiver does not read, the sender's Alloc returns
+// no frames (backpressure). The other end is Peer 0.
 //
 // A side trusts nothing that it reads from the other: it checks every index, cell and length
-// against its own state, drops what does not fit, and counts it in RxMalformed.
+// against its own state, drops invalid entries, and counts them in RxMalformed.
 //
 // session.go explains how two processes connect, and reconnect after one has died.
 package mem
@@ -87,7 +87,8 @@ func (c Config) withDefaults() (Config, error) {
 
 // NewPair opens both ends of a link within this process, each for a loop of its own.
 func NewPair(c Config) (a, b *Port, err error) {
-	if c, err = c.withDefaults(); err != nil {
+	c, err = c.withDefaults()
+	if err != nil {
 		return nil, nil, err
 	}
 	bells, err := newBells()

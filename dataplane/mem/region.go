@@ -22,11 +22,11 @@ const (
 	formVersion = 1
 )
 
-// Offsets in the header page. Each word of a side has a line of its own.
+// Offsets in the header page. Each per-side field has its own cache line.
 const (
 	atMagic   = 0  // written last, when the form is complete
 	atForm    = 8  // layout.form
-	atLastGen = 40 // the generation drawn last; under the start lock
+	atLastGen = 40 // the last generation assigned; under the start lock
 	atSides   = 1024
 	sideBytes = 1024
 
@@ -126,7 +126,8 @@ func writeRing(fd int) {
 	unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&one)), 8)
 }
 
-// readRings removes all rings from an eventfd, and 64 from a FIFO, which never has more than a few.
+// readRings drains pending wake-ups: all from an eventfd, and up to 64 from a FIFO, which never
+// holds more than a few.
 func readRings(fd int) {
 	var rings [512]byte
 	unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&rings)),

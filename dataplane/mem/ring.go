@@ -3,9 +3,9 @@ package mem
 import "sync/atomic"
 
 // indexWord packs a ring's shared index: the session in the upper half, and in the lower half how
-// many entries its producer has published in that session. The count runs on freely, so that a full
-// ring differs from an empty one. Since one store writes both, a consumer never takes an index of
-// one session for one of another.
+// many entries its producer has published in that session. The count is free-running, so that a
+// full ring differs from an empty one. Since one store writes both, a consumer never mistakes an
+// index of one session for one of another.
 func indexWord(session, count uint32) uint64 { return uint64(session)<<32 | uint64(count) }
 
 // outRing is the producer's end. It is never full: see the package doc.
@@ -54,7 +54,7 @@ type inRing struct {
 	mask    uint32
 	session uint32
 	next    uint32 // entries popped
-	seen    uint32 // entries published, at the last look
+	seen    uint32 // cached producer index
 }
 
 func newInRing(index *atomic.Uint64, slots []uint64) inRing {

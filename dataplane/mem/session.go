@@ -4,24 +4,24 @@ import "sync/atomic"
 
 // How two processes connect.
 //
-// Each time a side is opened, it is a new incarnation. It draws a generation, a number that no
-// incarnation of either side had before in this file, and publishes it. Two incarnations form a
+// Each time a side is opened, it is a new incarnation. It takes the next generation, a number that
+// no incarnation of either side had before in this file, and publishes it. Two incarnations form a
 // session. Its number is the larger of their generations. That is unique: a side has only one older
 // peer, because each further incarnation of the peer is newer than the side. No frame flows until
 // both sides have prepared for the same session:
 //
 //  1. prepare: a side sees a peer's generation that makes a new session. It ignores what is in the
 //     rings, notes in a shared bitmap which of the peer's cells its caller still owns, sets its two
-//     indices to (session, 0), and then publishes the session in its word ready.
-//  2. adopt: once the peer's word ready shows the same session, all of the side's own cells are
+//     indices to (session, 0), and then publishes the session in its ready field.
+//  2. adopt: once the peer's ready field shows the same session, all of the side's own cells are
 //     free, except those that its own caller owns and those in the peer's bitmap. The latter come
 //     back through the ring of returns. Now the side may send.
 //
 // Frames in flight when a side dies are lost. Everything else is safe:
 //
-//   - A side writes only its own words, rings, bitmap and cells, and clears the peer's flag asleep.
-//     At most one incarnation of a side lives at a time: the kernel releases a dead process's lock
-//     (sharedFile) only when none of its threads can write any more.
+//   - A side writes only its own fields, rings, bitmap and cells, and clears the peer's asleep
+//     flag. At most one incarnation of a side lives at a time: the kernel releases a dead process's
+//     lock (sharedFile) only when none of its threads can write any more.
 //   - A side overwrites a cell, a descriptor or a return slot only after adopt. By then the peer
 //     has prepared for this session and never reads an entry of an older one again. Until then a
 //     survivor may go on reading the whole frames that the dead side had published.
@@ -55,7 +55,7 @@ func (p *Port) connect() bool {
 	}
 	if session != p.session {
 		p.prepare(session)
-		p.bell.ring() // the peer may be asleep until someone comes
+		p.bell.ring() // the peer may be asleep waiting for a connection
 	}
 	if uint32(p.peer.ready.Load()) != session {
 		return false

@@ -14,7 +14,7 @@ import (
 	"wirepaxos/internal/eintr"
 )
 
-// sharedFile is a side's hold on a ring's file: the mapping, and the locks of an open file
+// sharedFile is a side's handle to a ring's file: the mapping, and the locks of an open file
 // description (fcntl(2)). The kernel releases those when the process is dead, at the latest. Bytes
 // 0 and 1 stand for the sides. A side locks byte 2 while it starts or leaves, so that the two do
 // not interleave.
@@ -28,9 +28,9 @@ type sharedFile struct {
 
 const (
 	startByte = 2
-	// startPatience bounds the wait for a side that is starting or leaving. Its process may be
+	// startTimeout bounds the wait for a side that is starting or leaving. Its process may be
 	// stopped.
-	startPatience = 5 * time.Second
+	startTimeout = 5 * time.Second
 )
 
 // errReplaced says that the file was removed between open and lock.
@@ -106,7 +106,7 @@ func (f *sharedFile) hold(side Side) error {
 	}
 	if !f.lockStart() {
 		return f.errorf("another process has been starting or leaving for %v: is it stopped?",
-			startPatience)
+			startTimeout)
 	}
 	if err := unix.Lstat(f.path, &named); err != nil || named.Ino != st.Ino || named.Dev != st.Dev {
 		return errReplaced
@@ -125,7 +125,7 @@ func (f *sharedFile) hold(side Side) error {
 // lockStart waits for the start lock and reports whether it got it.
 func (f *sharedFile) lockStart() bool {
 	for begin := time.Now(); f.lock(startByte) != nil; time.Sleep(time.Millisecond) {
-		if time.Since(begin) > startPatience {
+		if time.Since(begin) > startTimeout {
 			return false
 		}
 	}
@@ -242,8 +242,8 @@ func (f *sharedFile) errOtherForm(have, want form) error {
 		have[1], have[2], want[1], want[2])
 }
 
-// enter begins an incarnation. It clears the former one's word ready before it shows the new
-// generation. The former indices may stay, since they carry their session.
+// enter begins an incarnation. It clears the ready field before it publishes the new generation.
+// The former indices may stay, since they carry their session.
 func (p *Port) enter() {
 	p.me.generation.Store(0)
 	p.me.ready.Store(0)
@@ -253,7 +253,7 @@ func (p *Port) enter() {
 	p.file.generation = uint32(last.Load()) + 1
 	last.Store(uint64(p.file.generation))
 	p.me.generation.Store(uint64(p.file.generation))
-	p.bell.ring() // the peer may be asleep until someone comes
+	p.bell.ring() // the peer may be asleep waiting for a connection
 }
 
 // leave closes one side of a shared ring. The last side removes the files; a side that died does

@@ -5,14 +5,14 @@ import (
 	"strconv"
 )
 
-// What drivers do, and do not report. Each fact names the place in the kernel's source.
+// Driver quirks that cannot be queried. Each cites its place in the kernel's source.
 
 // devices82599 are the PCI devices with that chip: board_82599 in ixgbe_main.c. The X520 is one.
 var devices82599 = []uint16{0x10F7, 0x10F8, 0x10F9, 0x10FB, 0x10FC, 0x1507, 0x1514, 0x1517, 0x151C,
 	0x1529, 0x152A, 0x154A, 0x154D, 0x154F, 0x1557, 0x1558}
 
-// RxStep returns the unit in bytes in which the NIC uses the room for a zero-copy packet in a cell.
-// Packets that do not fit the whole units are dropped or cut, also those for the kernel.
+// RxStep returns the granularity, in bytes, of the NIC's zero-copy RX buffer size. Packets longer
+// than the rounded-down size are dropped or truncated, including those for the kernel.
 //
 // It is 1,024 for NICs that count buffers in KiB and are not told a shorter length, and 1 for all
 // others. reported says that the kernel reports zero-copy for the driver. Old kernels report
@@ -42,7 +42,7 @@ func ZeroCopySince(driver string) string {
 }
 
 // QueuesForXDP returns how many of an interface's queues may be in use if its driver is to take a
-// native program. Some need as many again for what programs send.
+// native program. Some need an equal number of XDP TX queues.
 func QueuesForXDP(driver string, all int) int {
 	switch driver {
 	case "ena", // ena_xdp_legal_queue_count in ena_xdp.h
@@ -64,9 +64,10 @@ const (
 	Ports           = "its ports"
 )
 
-// RunsBelow returns on what the driver runs the native XDP program of an interface, if not on the
-// interface itself. An AF_XDP socket of the interface gets no packets from there, and they are lost
-// (xsk_rcv_check in net/xdp/xsk.c). Those below also decide on which queue a packet arrives.
+// RunsBelow returns the lower devices on which the driver runs an interface's native XDP program,
+// or "" if it runs on the interface itself. Packets redirected from a lower device never reach the
+// interface's AF_XDP socket (xsk_rcv_check in net/xdp/xsk.c). The lower devices also choose the RX
+// queue.
 func RunsBelow(driver string) string {
 	switch driver {
 	case "hv_netvsc": // netvsc_vf_setxdp in netvsc_bpf.c

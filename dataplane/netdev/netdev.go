@@ -58,7 +58,7 @@ const (
 	Basic       Features = 1 << 0
 	Redirect    Features = 1 << 1
 	XSKZeroCopy Features = 1 << 3
-	RxSG        Features = 1 << 5 // packets in several buffers
+	RxSG        Features = 1 << 5 // multi-buffer packets
 )
 
 // featureNames are the names in the specification, by bit.

@@ -27,7 +27,8 @@ func OpenSysfs(name string, index int) (*Sysfs, error) {
 		return s, nil
 	}
 	var err error
-	if s.mount, err = mountSysfs(); err != nil {
+	s.mount, err = mountSysfs()
+	if err != nil {
 		return nil, fmt.Errorf("/sys shows another network namespace, and a sysfs of this one "+
 			"cannot be mounted: %w: run as root", err)
 	}
@@ -114,9 +115,9 @@ func (s *Sysfs) NUMANode() int {
 	return -1
 }
 
-// VirtioLacks returns the options of QEMU that a virtio device lacks for zero-copy. The driver
-// reports the feature with or without them. Other devices lack nothing.
-func (s *Sysfs) VirtioLacks() (lacks []string) {
+// VirtioLacks returns the QEMU options that a virtio device is missing for zero-copy, or nil for
+// other devices. The driver advertises zero-copy even without them.
+func (s *Sysfs) VirtioLacks() (missing []string) {
 	if s.Driver() != "virtio_net" {
 		return nil
 	}
@@ -130,10 +131,10 @@ func (s *Sysfs) VirtioLacks() (lacks []string) {
 		name string
 	}{{accessPlatform, "iommu_platform=on"}, {ringReset, "queue_reset=on"}} {
 		if f.bit >= len(bits) || bits[f.bit] != '1' {
-			lacks = append(lacks, f.name)
+			missing = append(missing, f.name)
 		}
 	}
-	return lacks
+	return missing
 }
 
 // Interrupts returns the MSI interrupts of the device, or of its parent for a virtio device.

@@ -68,7 +68,7 @@ func Attach(o Options, name string) error {
 	})
 }
 
-// owner returns the number of the user who gets the pins.
+// owner returns the UID of the user who gets the pins.
 func (o *Options) owner() (int, error) {
 	if o.User == "" {
 		return afxdp.KeepOwner, nil
@@ -81,7 +81,7 @@ func (o *Options) owner() (int, error) {
 	return strconv.Atoi(u.Uid)
 }
 
-// attach takes off the program to replace, if there is one, and pins ours.
+// attach detaches the program to replace, if there is one, and pins ours.
 func (o *Options) attach(l netlink.Link, replace *afxdp.Program, folder string, owner int) error {
 	if err := o.mountBPFFS(); err != nil {
 		return err

@@ -26,9 +26,9 @@ func DefaultDirs() Dirs { return Dirs{Pins: afxdp.PinDir, Undo: "/run/wirepaxos/
 // Options are common to all functions that change something.
 type Options struct {
 	Dirs
-	User    string // gets the pins of Attach; "": nobody new
+	User    string // owner of Attach's pins; "": unchanged
 	Force   bool   // change an interface that carries the default route
-	Replace bool   // Attach takes off an XDP program that is not ours
+	Replace bool   // Attach detaches an XDP program that is not ours
 	DryRun  bool   // report the changes without making them
 	// Logf gets a line of text before each change and for each one that is skipped.
 	Logf func(format string, args ...any)
@@ -57,7 +57,7 @@ func (d Dirs) locked(fn func() error) error {
 
 // inHostMounts runs fn in the host's mount namespace and the caller's network namespace. `ip netns
 // exec` and containers give a process mounts of its own: a bpffs mounted there, with all its pins,
-// would end with the process. One that it has already is the host's.
+// would end with the process. A bpffs that is already mounted is assumed to be the host's.
 func (d Dirs) inHostMounts(fn func() error) error {
 	if mounted, err := d.hasBPFFS(); hasHostMounts() || mounted && err == nil {
 		return fn()
@@ -106,7 +106,7 @@ func hasHostMounts() bool {
 	return own == host || own == "" || host == ""
 }
 
-// mountBPFFS mounts the bpffs unless it is mounted. Each pin says itself who may open it.
+// mountBPFFS mounts the bpffs unless it is mounted. Each pin has its own permissions.
 func (d Dirs) mountBPFFS() error {
 	if mounted, err := d.hasBPFFS(); err != nil || mounted {
 		return err

@@ -221,8 +221,8 @@ func (f *fake) rule(n *rxnfc) (places []uint32, err error) {
 }
 
 // queues returns channels with that many combined queues of at most most.
-func queues(combined, most uint32) *ethtool.Channels {
-	return &ethtool.Channels{CombinedCount: combined, MaxCombined: most}
+func queues(combined, limit uint32) *ethtool.Channels {
+	return &ethtool.Channels{CombinedCount: combined, MaxCombined: limit}
 }
 
 // filters returns features with ntuple filters that are on or off.

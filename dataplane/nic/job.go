@@ -221,18 +221,18 @@ func (j *job) putBack(o oldValue) bool {
 	return true
 }
 
-// label returns the name of a setting for people. That of a rule ends with its place: the value
+// label returns a setting's display name. For a rule it ends with the location, since the value
 // shows the rest.
 func label(s setting) string {
 	parts := strings.SplitN(s.name(), "/", 3)
 	return strings.Join(parts[:min(2, len(parts))], "/")
 }
 
-// shorten returns a value for people: long tables are cut.
+// shorten truncates a long value for display.
 func shorten(value string) string {
-	const most = 40
-	if len(value) > most {
-		return value[:most] + "..."
+	const limit = 40
+	if len(value) > limit {
+		return value[:limit] + "..."
 	}
 	return cmp.Or(value, "none")
 }

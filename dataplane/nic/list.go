@@ -67,7 +67,7 @@ type XDP struct {
 	Known       bool     `json:"known"` // the kernel reports it (netdev family)
 	Native      bool     `json:"native"`
 	ZeroCopy    bool     `json:"zero_copy"`
-	Lacks       []string `json:"lacks"` // what a virtio device lacks for zero-copy
+	Lacks       []string `json:"lacks"` // missing virtio options for zero-copy
 	Features    []string `json:"features"`
 	MaxSegments int      `json:"zero_copy_max_segments"`
 }
@@ -181,7 +181,7 @@ func (i *Interface) readDriver(a *netlink.LinkAttrs, note func(error)) {
 	if i.Driver == "" {
 		i.Driver = s.Driver()
 	}
-	if lacks := s.VirtioLacks(); i.XDP.ZeroCopy && len(lacks) > 0 {
-		i.XDP.ZeroCopy, i.XDP.Lacks = false, lacks
+	if missing := s.VirtioLacks(); i.XDP.ZeroCopy && len(missing) > 0 {
+		i.XDP.ZeroCopy, i.XDP.Lacks = false, missing
 	}
 }

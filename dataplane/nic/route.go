@@ -53,8 +53,8 @@ func addLower(carriers map[int]bool, links []netlink.Link) {
 			if a.MasterIndex != 0 && carriers[a.MasterIndex] {
 				carriers[a.Index] = true
 			}
-			// Only these stand on their parent. That of a veth is its other end, and that of a
-			// tunnel may be in another namespace.
+			// Only these are stacked on their parent. A veth's parent is its peer, and a tunnel's
+			// may be in another namespace.
 			switch l.Type() {
 			case "vlan", "macvlan", "ipvlan", "macsec":
 				if a.ParentIndex != 0 && carriers[a.Index] {

@@ -20,7 +20,7 @@ type Rule struct {
 	Queue     int        // or Dropped, or Elsewhere
 }
 
-// Queues of rules that others made.
+// Special values of Queue, in rules that other programs made.
 const (
 	Dropped   = -1
 	Elsewhere = -2 // a virtual function, or an RSS context
@@ -100,7 +100,7 @@ type PlacedRule struct {
 
 func (p *PlacedRule) String() string { return p.Match + " " + p.Rule.target() }
 
-// Rules returns the ntuple rules of an interface by place, and none if its driver has no rules.
+// Rules returns the ntuple rules of an interface by location, and none if its driver has no rules.
 func Rules(name string) ([]PlacedRule, error) { return readRules(ioctlOnly(name)) }
 
 func readRules(d driver) (all []PlacedRule, err error) {
@@ -127,7 +127,7 @@ func readRules(d driver) (all []PlacedRule, err error) {
 // hasNoRules reports whether err says that the driver has no table of rules.
 func hasNoRules(err error) bool { return unsupported(err) || errors.Is(err, unix.EINVAL) }
 
-// readRule reads the rule in a place; ok is false if the place is free.
+// readRule reads the rule at a location; ok is false if the location is free.
 func readRule(d driver, place uint32) (r Rule, ok bool, err error) {
 	n := rxnfc{Command: getRule, Location: place}
 	_, err = n.ask(d, 0)
@@ -138,7 +138,8 @@ func readRule(d driver, place uint32) (r Rule, ok bool, err error) {
 }
 
 // ruleSetting is a rule of ours in the NIC's table. Its value is "" while it is not there. It is
-// found by its content, for others use the same table and a driver may choose places.
+// found by its content, because other programs share the same table and a driver may choose
+// locations.
 type ruleSetting struct {
 	place uint32 // or locationAny
 	rule  Rule
@@ -201,8 +202,8 @@ func (s ruleSetting) set(d driver, value string) error {
 	return err
 }
 
-// find returns the place of the rule. In the place that it was given it is ours even if the driver
-// reports its packets in another way; elsewhere only if all of it is equal.
+// find returns the rule's location. At the requested location it accepts a rule whose match the
+// driver reports in another form; elsewhere the whole rule must be equal.
 func (s ruleSetting) find(d driver) (place uint32, ok bool, err error) {
 	if s.place != locationAny {
 		r, ok, err := readRule(d, s.place)

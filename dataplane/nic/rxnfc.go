@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// What the ethtool package does not have: ntuple rules, and indirection tables of any size and
-// content. (It reads tables of at most 256 cells and writes even ones.) The layouts are those of
-// include/uapi/linux/ethtool.h.
+// This file adds what the ethtool package is missing: ntuple rules, and indirection tables of any
+// size and content. (It reads tables of at most 256 entries and writes only uniform ones.) The
+// layouts are those of include/uapi/linux/ethtool.h.
 
 // Commands of SIOCETHTOOL.
 const (
@@ -22,7 +22,7 @@ const (
 	setIndirect = 0x39 // ETHTOOL_SRXFHINDIR
 )
 
-// rxnfc is struct ethtool_rxnfc without rule_locs, the places of rules, which follow it.
+// rxnfc is struct ethtool_rxnfc without rule_locs, the locations of rules, which follow it.
 type rxnfc struct {
 	Command  uint32
 	_        uint32
@@ -65,17 +65,17 @@ const (
 	queueVF    = 0xff << 32 // ETHTOOL_RX_FLOW_SPEC_RING_VF
 	queueIndex = 0xffffffff // ETHTOOL_RX_FLOW_SPEC_RING
 
-	locationSpecial = 0x80000000 // RX_CLS_LOC_SPECIAL, in Data: the driver chooses places itself
+	locationSpecial = 0x80000000 // RX_CLS_LOC_SPECIAL, in Data: the driver chooses locations
 	locationAny     = 0xffffffff // RX_CLS_LOC_ANY: the driver shall choose
 )
 
 // maxCells bounds the tables that a driver may claim to have, and so what we allocate for them.
 const maxCells = 1 << 16
 
-// ask sends the request with room for some places of rules, reads the answer into it and returns
-// the places.
-func (n *rxnfc) ask(d driver, room int) (places []uint32, err error) {
-	places = make([]uint32, max(room, 1)) // the kernel always copies one
+// ask sends the request with space for capacity rule locations, reads the answer into n and returns
+// the locations.
+func (n *rxnfc) ask(d driver, capacity int) (places []uint32, err error) {
+	places = make([]uint32, max(capacity, 1)) // the kernel always copies one
 	b, err := binary.Append(nil, binary.NativeEndian, n)
 	if err != nil {
 		return nil, err
@@ -89,10 +89,10 @@ func (n *rxnfc) ask(d driver, room int) (places []uint32, err error) {
 		return nil, err
 	}
 	_, err = binary.Decode(b[head:], binary.NativeEndian, places)
-	return places[:room], err
+	return places[:capacity], err
 }
 
-// insertion returns the request that puts the rule into a place of the NIC's table.
+// insertion returns the request that inserts the rule at a location in the NIC's table.
 func (r *Rule) insertion(location uint32) *rxnfc {
 	n := &rxnfc{Command: insertRule, Queue: uint64(r.Queue), Location: location}
 	if r.EtherType != 0 {
@@ -153,8 +153,8 @@ func (n *rxnfc) rule() (r Rule) {
 // ruleTable is a NIC's table of rules.
 type ruleTable struct {
 	size    uint32
-	taken   []uint32 // places
-	chooses bool     // the driver chooses the place of a rule itself (sfc and bnxt do)
+	taken   []uint32 // locations in use
+	chooses bool     // the driver chooses a rule's location itself (sfc and bnxt do)
 }
 
 func readRuleTable(d driver) (t ruleTable, err error) {
@@ -167,7 +167,8 @@ func readRuleTable(d driver) (t ruleTable, err error) {
 		return t, fmt.Errorf("the driver claims to have %d rules", count.Rules)
 	}
 	list := rxnfc{Command: listRules, Rules: count.Rules}
-	if t.taken, err = list.ask(d, int(count.Rules)); err != nil {
+	t.taken, err = list.ask(d, int(count.Rules))
+	if err != nil {
 		return t, err
 	}
 	t.taken = t.taken[:min(list.Rules, count.Rules)]
@@ -175,7 +176,8 @@ func readRuleTable(d driver) (t ruleTable, err error) {
 	return t, nil
 }
 
-// freePlace returns the last free place. Rules of others start at the beginning of the table.
+// freePlace returns the last free location. Other programs' rules start at the beginning of the
+// table.
 func (t *ruleTable) freePlace() (place uint32, ok bool) {
 	if t.chooses {
 		return locationAny, true
@@ -201,7 +203,7 @@ func askIndirect(d driver, words []uint32) error {
 	return err
 }
 
-// readIndirection reads the RSS indirection table: the queue of each cell.
+// readIndirection reads the RSS indirection table: the queue of each entry.
 func readIndirection(d driver) ([]uint32, error) {
 	size := []uint32{getIndirect, 0}
 	if err := askIndirect(d, size); err != nil {
@@ -216,7 +218,7 @@ func readIndirection(d driver) ([]uint32, error) {
 	return words[2:], err
 }
 
-// writeIndirection replaces the table. An empty one restores the driver's own, after which the
+// writeIndirection replaces the table. An empty one restores the driver's default, after which the
 // number of queues can change again.
 func writeIndirection(d driver, table []uint32) error {
 	return askIndirect(d, append([]uint32{setIndirect, uint32(len(table))}, table...))

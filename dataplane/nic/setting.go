@@ -103,7 +103,7 @@ func (s numberSetting[T]) set(d driver, value string) error {
 func formatNumber(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 // queuesSetting is the number of queues: combined ones, and those of drivers that count each
-// direction. They change together, for the driver checks them together.
+// direction. They change together because the driver checks them together.
 type queuesSetting struct{}
 
 func (queuesSetting) name() string { return "queues" }
@@ -132,9 +132,9 @@ func formatQueues(c *ethtool.Channels) string {
 	return fmt.Sprintf(queuesFormat, c.RxCount, c.TxCount, c.CombinedCount)
 }
 
-// queuesFor returns the value for n queues that both receive and send, and the most that the driver
-// can have; 0 if it does not say.
-func queuesFor(d driver, n uint32) (value string, most uint32) {
+// queuesFor returns the value for n queues that both receive and send, and the driver's maximum, or
+// 0 if unknown.
+func queuesFor(d driver, n uint32) (value string, limit uint32) {
 	c, err := d.GetChannels(d.name())
 	if err != nil {
 		return "", 0

@@ -113,8 +113,8 @@ func (j *job) noRules(r *Rule, why error) error {
 		"--queues 1`), %s", j.name(), errCannotSteer, why, j.name(), advice)
 }
 
-// planRule plans the rule in a free place of the table, and before it the changes that it needs. It
-// plans nothing if the rule is there.
+// planRule plans the rule at a free location of the table, and before it the changes that it needs.
+// It plans nothing if the rule is there.
 func (j *job) planRule(r *Rule) (changes []change, err error) {
 	table, err := readRuleTable(j.driver)
 	if err == nil && table.size == 0 && !table.chooses {
@@ -214,8 +214,8 @@ func (j *job) driverName() string {
 	return name
 }
 
-// Indirection returns the queue of each cell of an interface's RSS indirection table, or nil if the
-// NIC has none.
+// Indirection returns the queue of each entry of an interface's RSS indirection table, or nil if
+// the NIC has none.
 func Indirection(name string) ([]uint32, error) {
 	table, err := readIndirection(ioctlOnly(name))
 	if unsupported(err) {
@@ -251,8 +251,8 @@ func (indirectionSetting) set(d driver, value string) error {
 	return writeIndirection(d, table)
 }
 
-// driversTable returns the table that a driver has before anybody changes it: all of its queues in
-// turn (ethtool_rxfh_indir_default). It returns "" if the driver does not say what it needs.
+// driversTable returns the driver's default table, round-robin over all queues
+// (ethtool_rxfh_indir_default). It returns "" if the driver does not report its table or queues.
 func driversTable(d driver) string {
 	table, err1 := readIndirection(d)
 	c, err2 := d.GetChannels(d.name())

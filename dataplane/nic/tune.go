@@ -79,21 +79,21 @@ func (j *job) tune(t *Tuning) error {
 // checkLimits refuses more queues or descriptors than the NIC has, before anything is changed.
 func (j *job) checkLimits(t *Tuning) error {
 	r, _ := j.GetRing(j.name()) // zero, which is no limit, if the driver does not say
-	most := uint32(0)
+	limit := uint32(0)
 	if t.Queues != nil {
-		_, most = queuesFor(j.driver, *t.Queues)
+		_, limit = queuesFor(j.driver, *t.Queues)
 	}
 	for _, c := range []struct {
-		what        string
-		value, most uint32
+		what         string
+		value, limit uint32
 	}{
-		{"queues", valueOf(t.Queues), most},
+		{"queues", valueOf(t.Queues), limit},
 		{ringRx.name(), valueOf(t.RxRing), r.RxMaxPending},
 		{ringTx.name(), valueOf(t.TxRing), r.TxMaxPending},
 	} {
-		if c.most > 0 && c.value > c.most {
-			return fmt.Errorf("%s: %s: the driver has at most %d, not %d", j.name(), c.what, c.most,
-				c.value)
+		if c.limit > 0 && c.value > c.limit {
+			return fmt.Errorf("%s: %s: the driver has at most %d, not %d", j.name(), c.what,
+				c.limit, c.value)
 		}
 	}
 	return nil

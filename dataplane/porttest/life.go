@@ -76,7 +76,7 @@ func checkClose(t *testing.T, open func(t *testing.T) *Pair) {
 	}
 	start := time.Now()
 	for len(descriptors(t)) > len(fds) || len(mappings(t)) > len(maps) {
-		if time.Since(start) > patience {
+		if time.Since(start) > lossTimeout {
 			t.Fatalf("left open: descriptors\n%s\nwere\n%s\nmappings\n%s\nwere\n%s",
 				strings.Join(descriptors(t), "\n"),
 				strings.Join(fds, "\n"), strings.Join(mappings(t), "\n"), strings.Join(maps, "\n"))
@@ -117,8 +117,8 @@ func mappings(t *testing.T) []string {
 	return named
 }
 
-// checkStrangers: packets of strangers are dropped and counted, and frames of peers still arrive.
-func checkStrangers(t *testing.T, p *Pair) {
+// checkUnknownSenders: their packets are dropped and counted, and frames of peers still arrive.
+func checkUnknownSenders(t *testing.T, p *Pair) {
 	if p.Stranger == nil {
 		t.Skip("the link has no strangers")
 	}
@@ -128,7 +128,7 @@ func checkStrangers(t *testing.T, p *Pair) {
 		return p.Stranger(payload)
 	}, func() uint64 { return p.B.Counters().RxStrangers })
 	if p.B.Info().Stranger == "" {
-		t.Error("Info does not name the stranger")
+		t.Error("Info does not name the unknown sender")
 	}
 }
 

@@ -19,8 +19,8 @@ func (p *Pair) anyLength(seq uint64) int {
 }
 
 // checkLong: long frames and short ones in one burst arrive unchanged and in order, do not change
-// while they are held, and cost no cells, whether the receiver reads or not. A port may store the
-// long ones in a way of their own.
+// while they are held, and leak no buffers, whether the receiver reads or not. A port may store the
+// long ones differently.
 func checkLong(t *testing.T, p *Pair) {
 	toSend := len(freed(t, p.A))
 	seq, rounds := uint64(1), 8+4*toSend/longBurst

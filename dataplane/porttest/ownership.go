@@ -173,7 +173,8 @@ func checkKeepTheRest(t *testing.T, p *Pair) {
 			took := p.A.TxBurst(rest)
 			n += took
 			p.A.Flush()
-			if rest = rest[took:]; took == 0 {
+			rest = rest[took:]
+			if took == 0 {
 				break
 			}
 		}
@@ -213,7 +214,8 @@ func checkOwner(t *testing.T, p *Pair) {
 	p.B.Free(received[:1])
 	expectPanic(t, "Free of a received frame, again", p.B, received[:1])
 	before = p.B.Counters().TxErrors
-	if received[1].Peer = p.BtoA; p.B.TxBurst(received[1:]) != 1 ||
+	received[1].Peer = p.BtoA
+	if p.B.TxBurst(received[1:]) != 1 ||
 		p.B.Counters().TxErrors != before+1 {
 		t.Error("TxBurst did not take, drop and count a received frame")
 	}

@@ -16,8 +16,9 @@
 //   - A received frame is the caller's from RxBurst until Free, in any order. It does not change,
 //     also if it shares a buffer with frames that were freed.
 //   - A frame from Alloc is the caller's until TxBurst takes it or Free gets it.
-//   - The memory that tails lie in is always the caller's. The port may read a tail from Attach
-//     until it calls done: once for each Attach, whether the frame is sent, dropped or freed.
+//   - The caller always owns the memory of scatter-gather tails. The port may read a tail from
+//     Attach until it calls done: once for each Attach, whether the frame is sent, dropped or
+//     freed.
 //   - A frame that TxBurst does not take keeps its tail.
 package porttest
 
@@ -45,15 +46,15 @@ type Pair struct {
 	// Pad is the length to which the link may pad a shorter payload; 0 if it keeps all lengths.
 	Pad int
 
-	// Tails says that A must take tails (dataplane.Gatherer). They are checked whenever it does.
+	// Tails requires A to support scatter-gather (dataplane.Gatherer). The suite tests it whenever
+	// A supports it.
 	Tails bool
 
 	// Slow says that the ports are on an emulated machine. The suite then waits longer for frames
 	// and repeats its checks less often.
 	Slow bool
 
-	// Stranger sends payload to B from an address that is not a peer of B; nil if the link has no
-	// other addresses.
+	// Stranger sends payload to B from an unknown peer; nil if the link has no other addresses.
 	Stranger func(payload []byte) error
 
 	// Malformed sends B a packet that it must count in RxMalformed; nil if the link cannot carry
@@ -90,7 +91,7 @@ var linkChecks = []check{
 	{"lengths", checkLengths},
 	{"long", checkLong},
 	{"tails", checkTails},
-	{"strangers", checkStrangers},
+	{"strangers", checkUnknownSenders},
 	{"roaming", checkRoaming},
 	{"malformed", checkMalformed},
 	{"counters", checkCounters},

@@ -98,7 +98,7 @@ func (l *lender) awaitDone() {
 	waitFor(l.t, "done for every tail", func() bool { l.A.Flush(); return l.count == 0 })
 }
 
-// checkSent: a frame may be cut anywhere, and two may share a tail. They arrive whole, in order
+// checkSent: a frame may be split anywhere, and two may share a tail. They arrive whole, in order
 // with frames that have no tail, and are counted with their tails.
 func (l *lender) checkSent() {
 	for round := range l.rounds(200) {

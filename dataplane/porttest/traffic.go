@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	patience   = 30 * time.Second       // a frame that takes longer is lost
-	quiet      = 100 * time.Millisecond // after this time nothing is on its way any more
-	quietSlow  = 400 * time.Millisecond // the same on a slow machine
-	stampBytes = 12                     // sequence (8 bytes) and length (4 bytes) of a payload
-	maxBurst   = 128
+	lossTimeout = 30 * time.Second       // a frame that takes longer is lost
+	quiet       = 100 * time.Millisecond // after this time nothing is in flight any more
+	quietSlow   = 400 * time.Millisecond // the same on a slow machine
+	stampBytes  = 12                     // sequence (8 bytes) and length (4 bytes) of a payload
+	maxBurst    = 128
 )
 
 func (p *Pair) quiet() time.Duration {
@@ -73,7 +73,8 @@ func unstamp(data []byte, pad int) (uint64, error) {
 	}
 	x := firstRandom(seq)
 	for i, b := range data[stampBytes:n] {
-		if x = nextRandom(x); b != byte(x) {
+		x = nextRandom(x)
+		if b != byte(x) {
 			return 0, fmt.Errorf("%w: frame %d of %d bytes differs at byte %d", errTorn, seq, n,
 				stampBytes+i)
 		}
@@ -123,8 +124,8 @@ func sendBurst(t *testing.T, port dataplane.Port, to dataplane.Peer, first uint6
 		port.Flush()
 		seq += uint64(taken)
 		if taken == 0 {
-			if time.Since(start) > patience {
-				t.Fatalf("port took %d of %d frames in %v", seq-first, count, patience)
+			if time.Since(start) > lossTimeout {
+				t.Fatalf("port took %d of %d frames in %v", seq-first, count, lossTimeout)
 			}
 			runtime.Gosched()
 		}
@@ -155,8 +156,8 @@ func receive(t *testing.T, p *Pair, sender, to dataplane.Port, from dataplane.Pe
 		}
 		to.Free(frames[:n])
 		if n == 0 {
-			if time.Since(start) > patience {
-				t.Fatalf("%d of %d frames arrived within %v", got, count, patience)
+			if time.Since(start) > lossTimeout {
+				t.Fatalf("%d of %d frames arrived within %v", got, count, lossTimeout)
 			}
 			sender.Flush()
 			to.Flush()
@@ -169,8 +170,8 @@ func receive(t *testing.T, p *Pair, sender, to dataplane.Port, from dataplane.Pe
 func waitFor(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for start := time.Now(); !done(); runtime.Gosched() {
-		if time.Since(start) > patience {
-			t.Fatalf("%s: not within %v", what, patience)
+		if time.Since(start) > lossTimeout {
+			t.Fatalf("%s: not within %v", what, lossTimeout)
 		}
 	}
 }
@@ -220,8 +221,8 @@ func settle(t *testing.T, p *Pair) {
 				idle(from)
 				to.Flush()
 			}
-			if time.Since(start) > patience {
-				t.Fatalf("no frame crosses the link within %v (A %+v, B %+v)", patience,
+			if time.Since(start) > lossTimeout {
+				t.Fatalf("no frame crosses the link within %v (A %+v, B %+v)", lossTimeout,
 					p.A.Counters(), p.B.Counters())
 			}
 		}

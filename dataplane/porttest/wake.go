@@ -59,7 +59,7 @@ func checkArm(t *testing.T, p *Pair) {
 			return !readable
 		})
 		sendBurst(t, p.A, p.AtoB, seq, 2, short)
-		if readable, err := pollReadable(p.B.FD(), patience); err != nil || !readable {
+		if readable, err := pollReadable(p.B.FD(), lossTimeout); err != nil || !readable {
 			t.Fatalf("poll(2) did not wake on frame %d (%v)", seq, err)
 		}
 		var one [1]dataplane.Frame
@@ -118,7 +118,7 @@ func checkSleepers(t *testing.T, p *Pair) {
 			if !port.Arm() {
 				continue
 			}
-			if readable, err := pollReadable(port.FD(), patience); err != nil || !readable {
+			if readable, err := pollReadable(port.FD(), lossTimeout); err != nil || !readable {
 				return fmt.Errorf("slept through turn %d (%v)", next, err)
 			}
 		}
@@ -175,8 +175,8 @@ func checkTwoLoops(t *testing.T, p *Pair) {
 			if p.Lossy && time.Since(progress) > 2*p.quiet() {
 				echoed, progress = sent-1, time.Now() // the whole window was lost: skip it
 			}
-			if time.Since(start) > 3*patience {
-				return fmt.Errorf("%d of %d frames came back in %v", echoed, total, 3*patience)
+			if time.Since(start) > 3*lossTimeout {
+				return fmt.Errorf("%d of %d frames came back in %v", echoed, total, 3*lossTimeout)
 			}
 			runtime.Gosched()
 		}
@@ -188,7 +188,7 @@ func checkTwoLoops(t *testing.T, p *Pair) {
 			n := p.B.RxBurst(frames[:])
 			for i := range frames[:n] {
 				seq := binary.LittleEndian.Uint64(frames[i].Data)
-				for !trySend(p.B, p.BtoA, seq, short(seq)) && time.Since(start) < 3*patience {
+				for !trySend(p.B, p.BtoA, seq, short(seq)) && time.Since(start) < 3*lossTimeout {
 					runtime.Gosched()
 				}
 			}

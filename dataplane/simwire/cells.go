@@ -1,18 +1,18 @@
 package simwire
 
-// cellState is where a cell is.
+// cellState records who holds a cell.
 type cellState uint8
 
 const (
 	inPool   cellState = iota
 	empty              // with a port's owner, from Alloc
 	sending            // in a port, before Flush
-	onWire             // on its way
+	onWire             // in flight
 	queued             // in a port, before RxBurst
 	received           // with a port's owner, from RxBurst
 )
 
-// cell is a place for one frame.
+// cell is a buffer for one frame.
 type cell struct {
 	data     []byte  // MTU bytes
 	length   int     // of the payload, from TxBurst on
@@ -23,8 +23,7 @@ type cell struct {
 	state    cellState
 }
 
-// cells are all cells of a network. Their number grows to what is needed at one time, which Config
-// bounds.
+// cells are all cells of a network. Their number grows to the peak demand, which Config bounds.
 type cells struct {
 	mtu  int
 	all  []cell

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// Faults are what a link does to frames. PPM is frames in a million.
+// Faults are the faults injected on a link. PPM fields are probabilities in parts per million.
 //
 // A frame takes DelayNs, plus a random part of JitterNs. A frame in the tail (TailPPM) takes up to
 // TailNs more, by a Pareto distribution: twice the time is half as likely. Jitter and tails reorder
@@ -66,7 +66,7 @@ func (n *Net) SetAllFaults(f Faults) {
 	n.eachLink(func(l *link) { l.faults = f })
 }
 
-// Cut makes a link lose all frames sent from now on. Those on their way arrive. The opposite
+// Cut makes a link lose all frames sent from now on. Those in flight still arrive. The opposite
 // direction is another link.
 func (n *Net) Cut(from, to Address) { n.link(from, to).cut = true }
 
@@ -86,8 +86,8 @@ func (n *Net) eachLink(change func(l *link)) {
 	}
 }
 
-// fate is a random key of one copy of a frame. Together with the number of a question it gives an
-// independent random number.
+// fate is the random seed of one copy of a frame. Hashed with an ask constant, it gives an
+// independent random number for each decision.
 type fate uint64
 
 const (
@@ -98,7 +98,7 @@ const (
 	askTail
 	askTailLength
 	askCopy   // the fate of the second copy
-	askDamage // and the numbers behind it, as many as corrupt needs
+	askDamage // this and the following numbers are for corrupt
 )
 
 // next returns the fate of the next frame.
@@ -107,12 +107,12 @@ func (l *link) next() fate {
 	return fate(mix(l.seed + l.sent*golden))
 }
 
-func (x fate) draw(question uint64) uint64 { return mix(uint64(x) + question*golden) }
+func (x fate) random(question uint64) uint64 { return mix(uint64(x) + question*golden) }
 
-// below draws a number from 0 to n-1, all equally likely (Lemire, "Fast Random Integer Generation
-// in an Interval", 2019, without the correction for large n).
+// below returns a uniform random number in [0, n) (Lemire, "Fast Random Integer Generation in an
+// Interval", 2019, without the correction for large n).
 func (x fate) below(question, n uint64) uint64 {
-	high, _ := bits.Mul64(x.draw(question), n)
+	high, _ := bits.Mul64(x.random(question), n)
 	return high
 }
 
@@ -140,15 +140,15 @@ func (f *Faults) delayNs(x fate) int64 {
 // corrupt damages data in place and returns it, perhaps shorter but never empty. The result always
 // differs.
 func corrupt(data []byte, x fate) []byte {
-	how := x.draw(askDamage)
+	how := x.random(askDamage)
 	if how%4 == 0 && len(data) > 1 {
 		return data[:1+x.below(askDamage+1, uint64(len(data)-1))]
 	}
 	changes := 1 + how>>8%3
 	for i, at := uint64(0), 0; i < changes && at < len(data); i++ {
-		question := askDamage + 2 + 2*i // each change is behind the last one, so none is undone
+		question := askDamage + 2 + 2*i // each change is after the last one, so none is undone
 		at += int(x.below(question, uint64(len(data)-at)))
-		if what := x.draw(question + 1); how>>16%2 == 0 {
+		if what := x.random(question + 1); how>>16%2 == 0 {
 			data[at] ^= 1 << (what % 8)
 		} else {
 			data[at] ^= byte(1 + what%255)

@@ -249,20 +249,20 @@ func TestDelays(t *testing.T) {
 			if at < f.DelayNs || at > f.DelayNs+f.JitterNs+f.TailNs {
 				t.Fatalf("a frame took %d ns", at)
 			}
-			for i, least := 0, int64(0); i < len(beyond); i++ {
-				if at > f.DelayNs+f.JitterNs+least {
+			for i, earliest := 0, int64(0); i < len(beyond); i++ {
+				if at > f.DelayNs+f.JitterNs+earliest {
 					beyond[i]++
 				}
-				least = max(10*least, 10*f.TailNs/tailShare)
+				earliest = max(10*earliest, 10*f.TailNs/tailShare)
 			}
 		}
 	}
 	if last < 500_000 {
 		t.Errorf("the latest frame took %d ns only", last)
 	}
-	for i, least := range []int{1000, 100, 10} {
+	for i, earliest := range []int{1000, 100, 10} {
 		// 2,000 frames are in the tail; a tenth of them take ten times as long, and so on.
-		if beyond[i] < least || beyond[i] > 3*least && i > 0 {
+		if beyond[i] < earliest || beyond[i] > 3*earliest && i > 0 {
 			t.Errorf("tails by length: %v", beyond)
 		}
 	}

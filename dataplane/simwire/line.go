@@ -5,8 +5,8 @@ import "fmt"
 const (
 	// IPHeaders is the size of the IPv4 and UDP headers, which count towards Line.MTU.
 	IPHeaders = 20 + 8
-	// Overhead is what a frame takes of a line besides its payload: IPHeaders, and Ethernet's
-	// header, check sequence, preamble and gap.
+	// Overhead is the per-frame overhead on the wire: IPHeaders, and Ethernet's header, check
+	// sequence, preamble and gap.
 	Overhead = IPHeaders + 14 + 4 + 8 + 12
 )
 

@@ -4,19 +4,19 @@ import "wirepaxos/dataplane"
 
 // Port is a port of the network. It implements dataplane.Port.
 type Port struct {
-	net      *Net
-	self     Address
-	peers    []Address
-	groups   [][]Address      // Peer len(peers)+i is groups[i]
-	peerOf   []dataplane.Peer // by address; later addresses are strangers
-	queue    queue
-	sending  []uint32 // cells queued for Flush
-	empty    int      // cells that the owner has from Alloc
-	received int      // cells that the owner has from RxBurst
-	counters dataplane.Counters
-	stranger Address // the last one; valid if any was counted
-	info     dataplane.Info
-	closed   bool
+	net         *Net
+	self        Address
+	peers       []Address
+	groups      [][]Address      // Peer len(peers)+i is groups[i]
+	peerOf      []dataplane.Peer // by address; later addresses are unknown senders
+	queue       queue
+	sending     []uint32 // cells queued for Flush
+	empty       int      // cells that the owner has from Alloc
+	received    int      // cells that the owner has from RxBurst
+	counters    dataplane.Counters
+	lastUnknown Address // the last unknown sender; valid if RxStrangers > 0
+	info        dataplane.Info
+	closed      bool
 }
 
 var _ dataplane.Port = (*Port)(nil)
@@ -46,7 +46,8 @@ func (q *queue) push(cell uint32) {
 func (q *queue) pop() uint32 {
 	cell := q.slots[q.head]
 	q.count--
-	if q.head++; q.head == len(q.slots) {
+	q.head++
+	if q.head == len(q.slots) {
 		q.head = 0
 	}
 	return cell
@@ -60,7 +61,7 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		c := &p.net.cells.all[i]
 		if int(c.from) >= len(p.peerOf) || p.peerOf[c.from] == dataplane.NoPeer {
 			p.counters.RxStrangers++
-			p.stranger = c.from
+			p.lastUnknown = c.from
 			p.net.cells.give(i)
 			continue
 		}
@@ -189,7 +190,7 @@ func (p *Port) RxCapacity() int { return p.net.config.Queue }
 func (p *Port) Info() dataplane.Info {
 	info := p.info
 	if p.counters.RxStrangers > 0 {
-		info.Stranger = p.net.nodes[p.stranger].name
+		info.Stranger = p.net.nodes[p.lastUnknown].name
 	}
 	return info
 }

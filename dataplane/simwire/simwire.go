@@ -2,7 +2,8 @@
 // and corrupt frames and can be cut, all determined by one seed. The simulator runs a whole cluster
 // on it in one goroutine, with the same code above the ports as on a NIC.
 //
-// The life of a frame. A Net has one pool of cells, and a cell is always in one of these places:
+// The life of a frame. A Net has one pool of frame buffers (cells), and a cell is always in one of
+// these places:
 //
 //	pool ── Alloc ──▶ sender ── TxBurst ──▶ port ── Flush ──▶ wire ── AdvanceTo ──▶ receive queue ── RxBurst ──▶ receiver ── Free ──▶ pool
 //
@@ -22,21 +23,21 @@
 //
 // The life of a port. Open gives a name a port. Close drops what the port has queued and takes back
 // the frames that its owner holds. A restarted node opens the same name again, and receives the
-// frames that were on their way meanwhile. A frame that arrives while no port is open is lost.
+// frames that were in flight meanwhile. A frame that arrives while no port is open is lost.
 //
 // The fate of a frame depends only on the seed, the link (two names, one way) and the frame's
-// number on that link; each kind of fault is drawn separately. So traffic on one link does not
-// change the fates on another, except in the queue of a line that they share. The same calls always
-// give the same network, byte for byte. The package reads no clock and no random source, and never
-// walks a map.
+// number on that link; each kind of fault has its own random number. So traffic on one link does
+// not change the fates on another, except in the queue of a line that they share. The same calls
+// always give the same network, byte for byte. The package reads no clock and no random source, and
+// never walks a map.
 //
 // Limits: Alloc returns no frames while the owner holds Config.Cells of them, and RxBurst none
 // while it holds as many received ones. A full receive queue drops what arrives, a full wire what
 // is sent. Frames in the queue of a line are on the wire. Each takes a cell: 1 Gbit/s of full
 // frames for 300 ms are 24,400.
 //
-// One goroutine owns the Net and all its ports. Cells and tables grow to what was needed at one
-// time, and nothing is allocated after that.
+// One goroutine owns the Net and all its ports. Cells and tables grow to the peak demand, and
+// nothing is allocated after that.
 package simwire
 
 import (
@@ -50,25 +51,25 @@ const (
 	DefaultMTU   = 1472    // that of the udp port
 	DefaultQueue = 1024    // frames in a port's receive queue
 	DefaultCells = 1024    // frames that a port's owner may hold
-	DefaultWire  = 1 << 16 // frames on their way
+	DefaultWire  = 1 << 16 // frames in flight
 
 	MaxMTU = 1 << 17 // bytes
 )
 
 // Config says what network to make. A field that is 0 has its default.
 type Config struct {
-	Seed  uint64 // of all fates
+	Seed  uint64 // determines all faults
 	MTU   int    // largest payload in bytes, at most MaxMTU
 	Queue int    // frames that a port's receive queue holds
 	Cells int    // frames to send that a port's owner may hold or have queued, and received ones
-	Wire  int    // frames on their way at once, on all links
+	Wire  int    // frames in flight at once, on all links
 }
 
 func (c *Config) setDefaults() {
 	for _, f := range []struct {
-		name              string
-		value             *int
-		byDefault, atMost int
+		name             string
+		value            *int
+		byDefault, limit int
 	}{
 		{"MTU", &c.MTU, DefaultMTU, MaxMTU},
 		{"Queue", &c.Queue, DefaultQueue, 1 << 20},
@@ -78,9 +79,9 @@ func (c *Config) setDefaults() {
 		if *f.value == 0 {
 			*f.value = f.byDefault
 		}
-		if *f.value < 1 || *f.value > f.atMost {
+		if *f.value < 1 || *f.value > f.limit {
 			panic(fmt.Sprintf("simwire: %s is %d: give 1 to %d, or 0 for %d", f.name, *f.value,
-				f.atMost, f.byDefault))
+				f.limit, f.byDefault))
 		}
 	}
 }
@@ -103,7 +104,7 @@ type node struct {
 type Net struct {
 	config  Config
 	now     int64
-	flights Timeline[uint32] // cells of the frames on their way
+	flights Timeline[uint32] // cells of the frames in flight
 	cells   cells
 
 	byName map[string]Address // for lookups only: its order would not be deterministic

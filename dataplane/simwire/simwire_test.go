@@ -92,11 +92,11 @@ func conform(t *testing.T, fromA map[dataplane.Peer]dataplane.Peer) {
 		open := func(name string, peers ...Address) *wall {
 			return &wall{mustOpen(t, n, name, peers...), lock, nil}
 		}
-		stranger := open("c", b)
+		lastUnknown := open("c", b)
 		sender := &wall{mustOpenTo(t, n, "a", []Address{d, b}, []Address{d, b}), lock, fromA}
 		pair := &porttest.Pair{A: sender, B: open("b", a), AtoB: 1, BtoA: 0, Lossy: true}
 		pair.Stranger = func(payload []byte) error {
-			send(t, stranger, 0, payload)
+			send(t, lastUnknown, 0, payload)
 			return nil
 		}
 		pair.KillB = func() { pair.B.Close() }

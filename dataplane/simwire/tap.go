@@ -16,7 +16,7 @@ const (
 	Delivered                 // to the receive queue
 	QueueFull                 // lost on arrival: the receive queue was full
 	NoPort                    // lost on arrival: no port was open
-	WireFull                  // lost: Config.Wire frames were on their way
+	WireFull                  // lost: Config.Wire frames were in flight
 	Forged                    // by Net.Forge
 	tapKinds
 )

@@ -1,7 +1,6 @@
 package simwire
 
-// Timeline holds what will happen, and gives it back in the order of time; what has the same time,
-// in the order in which it was added. It is a heap with four children a node.
+// Timeline is an event queue ordered by time, with ties in insertion order. It is a 4-ary heap.
 type Timeline[T any] struct {
 	heap  []timed[T]
 	added uint64
@@ -17,10 +16,10 @@ func (a *timed[T]) before(b *timed[T]) bool {
 	return a.at < b.at || a.at == b.at && a.order < b.order
 }
 
-// Len returns how much the timeline holds.
+// Len returns the number of pending events.
 func (l *Timeline[T]) Len() int { return len(l.heap) }
 
-// Next returns the time of what comes first. ok is false if there is nothing.
+// Next returns the time of the earliest event. ok is false if there is none.
 func (l *Timeline[T]) Next() (at int64, ok bool) {
 	if len(l.heap) == 0 {
 		return 0, false
@@ -28,7 +27,7 @@ func (l *Timeline[T]) Next() (at int64, ok bool) {
 	return l.heap[0].at, true
 }
 
-// Add adds what happens at a time.
+// Add schedules an event.
 func (l *Timeline[T]) Add(at int64, what T) {
 	l.added++
 	e := timed[T]{at, l.added, what}
@@ -45,7 +44,7 @@ func (l *Timeline[T]) Add(at int64, what T) {
 	l.heap[i] = e
 }
 
-// Take removes what comes first, and returns it. There must be something.
+// Take removes and returns the earliest event. The timeline must not be empty.
 func (l *Timeline[T]) Take() T {
 	first := l.heap[0].what
 	size := len(l.heap) - 1
@@ -54,20 +53,20 @@ func (l *Timeline[T]) Take() T {
 	l.heap = l.heap[:size]
 	i := 0
 	for {
-		least := 4*i + 1
-		if least >= size {
+		earliest := 4*i + 1
+		if earliest >= size {
 			break
 		}
-		for child := least + 1; child < min(4*i+5, size); child++ {
-			if l.heap[child].before(&l.heap[least]) {
-				least = child
+		for child := earliest + 1; child < min(4*i+5, size); child++ {
+			if l.heap[child].before(&l.heap[earliest]) {
+				earliest = child
 			}
 		}
-		if !l.heap[least].before(&e) {
+		if !l.heap[earliest].before(&e) {
 			break
 		}
-		l.heap[i] = l.heap[least]
-		i = least
+		l.heap[i] = l.heap[earliest]
+		i = earliest
 	}
 	if size > 0 {
 		l.heap[i] = e

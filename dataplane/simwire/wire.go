@@ -1,6 +1,6 @@
 package simwire
 
-// lost stands for the time at which a frame is at the switch, if the uplink has dropped it.
+// lost replaces a frame's arrival time at the switch if the uplink dropped it.
 const lost = -1
 
 // sendToAll sends a copy of a frame to each member of a group. The switch makes the copies.
@@ -51,12 +51,12 @@ func (n *Net) send(i uint32, at int64) {
 	}
 	n.putOnWire(i, l, x, at)
 	if twice {
-		n.putOnWire(second, l, fate(x.draw(askCopy)), at)
+		n.putOnWire(second, l, fate(x.random(askCopy)), at)
 	}
 }
 
-// Forge sends a frame in the name of another address, as any host on a segment can. It meets no
-// faults, and arrives with the next AdvanceTo. data is at most Config.MTU bytes.
+// Forge sends a frame with a spoofed source address, as any host on a segment can. No faults apply,
+// and it arrives with the next AdvanceTo. data is at most Config.MTU bytes.
 func (n *Net) Forge(from, to Address, data []byte) {
 	i := n.cells.take(onWire, nil)
 	c := &n.cells.all[i]
@@ -85,7 +85,7 @@ func (n *Net) putOnWire(i uint32, l *link, x fate, at int64) {
 func (n *Net) Now() int64 { return n.now }
 
 // Next returns the time of the next arrival, at a port or at its downlink. ok is false while no
-// frame is on its way.
+// frame is in flight.
 func (n *Net) Next() (t int64, ok bool) { return n.flights.Next() }
 
 // AdvanceTo moves the clock to t, never backwards, and puts all frames that arrive by t into the

@@ -41,7 +41,7 @@ func New(t testing.TB, queues int) {
 	}
 	t.Cleanup(func() {
 		if l, err := netlink.LinkByName(A); err == nil {
-			_ = netlink.LinkDel(l) // the kernel would take its time
+			_ = netlink.LinkDel(l) // namespace clean-up is asynchronous
 		}
 		inner.Close()
 		if err := netns.Set(home); err != nil {

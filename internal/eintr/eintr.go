@@ -1,8 +1,8 @@
-// Package eintr repeats system calls that a signal has interrupted.
+// Package eintr retries system calls that a signal has interrupted.
 //
 // Go's runtime signals its own threads all the time. SA_RESTART does not restart every call:
 // fallocate(2) on tmpfs before Linux 6.11 and under gVisor fails with EINTR, and so may calls on
-// FUSE and network file systems. Package os repeats its calls; package unix does not.
+// FUSE and network file systems. Package os retries its calls; package unix does not.
 package eintr
 
 import (

@@ -1,5 +1,5 @@
-// Package stalltest has a clock for tests that stands still while the machine stalls. A bound in
-// its ticks finds a program that waits too long, and holds on a machine that is busy.
+// Package stalltest provides a test clock that stops while the machine stalls. A timeout measured
+// in its ticks catches a program that waits too long, without flaking on a busy machine.
 package stalltest
 
 import (

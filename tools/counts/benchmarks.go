@@ -37,7 +37,7 @@ type testBinary struct {
 	path string
 }
 
-// count counts everything. What cannot be counted here is in the skips of the result.
+// count collects all counts. Those that this machine cannot measure are listed as skips.
 func count(ctx context.Context, kept counts, progress func(what string)) (counts, error) {
 	now := counts{toolchain: thisToolchain()}
 	progress("the simulator plays a steady load")
@@ -112,14 +112,15 @@ func hasBenchmarks(dir string, files []string) bool {
 
 // run runs all benchmarks of a package.
 func (b *testBinary) run(ctx context.Context) (output []byte, err error) {
-	const atMost = 2 * time.Minute // they take a second on an idle machine
-	ctx, cancel := context.WithTimeout(ctx, atMost)
+	const timeout = 2 * time.Minute // they take a second on an idle machine
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := command(ctx, b.path, "-test.run", "^$", "-test.bench", ".", "-test.benchtime",
 		operations, "-test.cpu", threads,
 		"-test.benchmem", "-test.v")
 	cmd.Dir = b.dir
-	if output, err = cmd.CombinedOutput(); err != nil {
+	output, err = cmd.CombinedOutput()
+	if err != nil {
 		return nil, fmt.Errorf("the benchmarks of %s failed: %w\n%s", b.name, err, output)
 	}
 	return output, nil
@@ -161,7 +162,8 @@ func parseBenchmarks(pkg string, output []byte) (figures []figure, skips []skip,
 			default:
 				continue
 			}
-			if f.value, err = strconv.ParseFloat(fields[i], 64); err != nil {
+			f.value, err = strconv.ParseFloat(fields[i], 64)
+			if err != nil {
 				return nil, nil, fmt.Errorf("%s: cannot read the benchmark's line %q", pkg, line)
 			}
 			figures = append(figures, f.settle())

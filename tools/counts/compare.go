@@ -10,7 +10,7 @@ import (
 
 // row compares a figure with its expected value.
 type row struct {
-	figure  // as counted now; where that could not be, as kept
+	figure  // the new count, or the expected one if there is none
 	kept    string
 	now     string
 	verdict string
@@ -31,7 +31,7 @@ func compare(kept, now counts) (rows []row) {
 			r.kept = numberText(old.value)
 			r.verdict, r.differs = judge(old, f.value)
 		}
-		if now.skipped(f) { // counted, but by another measure than what was kept
+		if now.skipped(f) { // not comparable with the expected count
 			r.verdict, r.differs = "not compared", false
 		}
 		rows = append(rows, r)

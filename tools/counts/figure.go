@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// figure is a count of something.
+// figure is one named count.
 type figure struct {
 	name, unit string
 	value      float64
@@ -121,7 +121,8 @@ func parseKept(fields []string) (f figure, err error) {
 			keptFields)
 	}
 	f.name, f.unit = fields[0], fields[1]
-	if f.value, err = strconv.ParseFloat(fields[2], 64); err != nil {
+	f.value, err = strconv.ParseFloat(fields[2], 64)
+	if err != nil {
 		return f, fmt.Errorf("%q is no count: want a number", fields[2])
 	}
 	if fields[3] == "exact" {

@@ -74,7 +74,7 @@ func countInstructions(ctx context.Context, now *counts, kept counts, binaries [
 			continue
 		}
 		old, _ := kept.find(f.key())
-		least, err := leastInstructions(ctx, &binaries[i], s.benchmark, s.operations, old)
+		lowest, err := minInstructions(ctx, &binaries[i], s.benchmark, s.operations, old)
 		switch {
 		case errors.Is(err, errNoTrace):
 			now.skips = append(now.skips, skip{unit: unitInstructions, reason: err.Error()})
@@ -84,29 +84,29 @@ func countInstructions(ctx context.Context, now *counts, kept counts, binaries [
 				fmt.Sprintf("the instructions of %s cannot be counted: %v", f.name, err))
 			continue
 		}
-		f.value = least
+		f.value = lowest
 		now.figures = append(now.figures, f)
 	}
 }
 
-// leastInstructions returns the lowest of at most maxTries counts, or the first that is as
+// minInstructions returns the lowest of at most maxTries counts, or the first that is as
 // expected.
-func leastInstructions(ctx context.Context, b *testBinary, benchmark string, operations int,
-	kept figure) (least float64, err error) {
+func minInstructions(ctx context.Context, b *testBinary, benchmark string, operations int,
+	kept figure) (lowest float64, err error) {
 	for try := range maxTries {
 		n, err := stepsInTime(ctx, b, benchmark, operations)
 		if err != nil {
 			return 0, err
 		}
 		each := figure{value: float64(n) / float64(operations)}.settle().value
-		if try == 0 || each < least {
-			least = each
+		if try == 0 || each < lowest {
+			lowest = each
 		}
-		if _, differs := judge(kept, least); !differs {
+		if _, differs := judge(kept, lowest); !differs {
 			break
 		}
 	}
-	return least, nil
+	return lowest, nil
 }
 
 func stepsInTime(ctx context.Context, b *testBinary, benchmark string,

@@ -151,7 +151,8 @@ func (t *tracee) count(loop uint64, m meter) (int, error) {
 	if _, err := syscall.PtracePeekData(thread, uintptr(r.Rsp), caller[:]); err != nil {
 		return 0, err
 	}
-	if thread, err = t.runTo(thread, binary.LittleEndian.Uint64(caller[:])); err != nil {
+	thread, err = t.runTo(thread, binary.LittleEndian.Uint64(caller[:]))
+	if err != nil {
 		return 0, err
 	}
 	if err := t.stopOthers(thread); err != nil {
@@ -200,7 +201,7 @@ func (t *tracee) runTo(thread int, at uint64) (int, error) {
 	}
 }
 
-// stopOthers stops all other threads for good.
+// stopOthers stops all other threads permanently.
 func (t *tracee) stopOthers(thread int) error {
 	running := maps.Clone(t.threads)
 	delete(running, thread)
@@ -236,7 +237,7 @@ func (t *tracee) stepTo(thread int, at uint64) (n int, err error) {
 	return 0, fmt.Errorf("more than %d instructions: use fewer operations", maxSteps)
 }
 
-// resume lets a thread go on by a request, and reads its registers at its next stop.
+// resume continues a thread with a ptrace request, and reads its registers at its next stop.
 func (t *tracee) resume(thread int, request func(int) error, r *syscall.PtraceRegs) (err error) {
 	if err := request(thread); err != nil {
 		return t.ended(err)

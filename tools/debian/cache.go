@@ -28,12 +28,12 @@ type Cached struct {
 	Cache, Name string
 	Sound       func(folder string) bool                       // reports whether it can be used
 	Fill        func(ctx context.Context, folder string) error // makes folder/Name
-	Longest     time.Duration                                  // that Fill may take
+	Longest     time.Duration                                  // timeout for Fill
 	Say         func(format string, args ...any)
 }
 
-// Obtain returns the folder, and makes it first unless it is there and sound. It appears whole or
-// not at all. Other processes wait meanwhile.
+// Obtain returns the folder, and first creates it atomically if it is missing or invalid. Other
+// processes wait meanwhile.
 func (c *Cached) Obtain(ctx context.Context) (string, error) {
 	if err := os.MkdirAll(c.Cache, 0o755); err != nil {
 		return "", fmt.Errorf("%w: name another folder in WIREPAXOS_CACHE", err)
@@ -42,7 +42,7 @@ func (c *Cached) Obtain(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer lock.Close() // and with it goes the lock
+	defer lock.Close() // releases the lock
 	if err := c.lockWhole(ctx, lock); err != nil {
 		return "", err
 	}

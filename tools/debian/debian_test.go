@@ -108,7 +108,8 @@ func TestObtain(t *testing.T) {
 			return err == nil
 		},
 		Fill: func(_ context.Context, folder string) error {
-			if fills++; fills == 1 {
+			fills++
+			if fills == 1 {
 				return broken
 			}
 			made := filepath.Join(folder, "tool")

@@ -14,16 +14,16 @@ import (
 // Tree is the unpacked files of a package and of the libraries that the machine lacks.
 type Tree struct{ root string }
 
-// programBound is how long the packages of a program may take: most have a few megabytes.
+// programBound is the timeout for fetching a program's packages, typically a few megabytes.
 const programBound = 5 * time.Minute
 
 // Program returns the package that has a program of the same name, from the cache. It fetches the
-// package first if necessary. The error is ErrMissing if it cannot be had here.
+// package first if necessary. The error is ErrMissing if it is unavailable here.
 func Program(ctx context.Context, name string, say func(string, ...any)) (*Tree, error) {
 	return ProgramOf(ctx, name, name, say)
 }
 
-// ProgramOf does so for a program whose package has another name.
+// ProgramOf is Program for a program whose package has another name.
 func ProgramOf(ctx context.Context, name, program string,
 	say func(string, ...any)) (*Tree, error) {
 	cache, err := CacheFolder()
@@ -95,7 +95,7 @@ func (t *Tree) Command(ctx context.Context, program string, args ...string) *exe
 	libraries := []string{t.Path("usr/lib"), t.Path("lib")}
 	for _, pattern := range []string{"usr/lib/*-linux-gnu", "lib/*-linux-gnu",
 		"usr/lib/*-linux-gnu/systemd"} {
-		found, _ := filepath.Glob(t.Path(pattern)) // the pattern is sound
+		found, _ := filepath.Glob(t.Path(pattern)) // the pattern is valid
 		libraries = append(libraries, found...)
 	}
 	cmd.Env = append(os.Environ(), "LD_LIBRARY_PATH="+strings.Join(libraries, ":"))

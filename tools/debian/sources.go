@@ -24,7 +24,7 @@ var forms = map[string]form{
 		regexp.MustCompile(`(?m)^(Suites:\s*).*`)},
 }
 
-// unused matches an entry of the second format that is off or has no packages.
+// unused matches a deb822 entry that is disabled or source-only.
 var unused = regexp.MustCompile(`(?mi)^(Types:\s*deb-src|Enabled:\s*no)\s*$`)
 
 // copySources copies the entries for Debian's packages from the sources below a folder to another,
@@ -48,7 +48,8 @@ func copySources(from, to, suite string) (found int, err error) {
 			if !f.debian.MatchString(entry) || unused.MatchString(entry) {
 				continue
 			}
-			if kept = append(kept, entry); found == 0 && suite != "" {
+			kept = append(kept, entry)
+			if found == 0 && suite != "" {
 				kept = append(kept, f.suites.ReplaceAllString(entry, "${1}"+suite))
 			}
 			found++

@@ -1,5 +1,5 @@
-// Package dissector reads captures with tshark and wirepaxos.lua, for tests that compare what
-// people see in Wireshark with what was sent.
+// Package dissector serves only this project's tests: it decodes captures with tshark and
+// wirepaxos.lua, to compare what Wireshark shows with what was sent.
 package dissector
 
 import (
@@ -43,8 +43,8 @@ func (f *Field) All(name string) (found []*Field) {
 	return found
 }
 
-// Read returns the packets of a capture. It skips the test where tshark cannot be had, and fails it
-// if the script does. More arguments go to tshark.
+// Read returns the packets of a capture. It skips the test if tshark is unavailable, and fails it
+// if the script fails. More arguments go to tshark.
 func Read(t testing.TB, file string, more ...string) (packets []Field) {
 	t.Helper()
 	script := filepath.Join(t.TempDir(), "wirepaxos.lua")
@@ -90,7 +90,7 @@ func tshark(t testing.TB, args ...string) *exec.Cmd {
 	cmd := tree.Command(t.Context(), "tshark", args...)
 	cmd.Env = append(cmd.Env, "WIRESHARK_DATA_DIR="+tree.Path("usr/share/wireshark"))
 	if os.Getuid() == 0 {
-		// Under root tshark ignores where its data is. So it runs as somebody else who is root.
+		// As root, tshark ignores the path to its data. A user namespace maps root to UID 1000.
 		one := func(id int) []syscall.SysProcIDMap {
 			return []syscall.SysProcIDMap{{ContainerID: 1000, HostID: id, Size: 1}}
 		}

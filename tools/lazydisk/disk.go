@@ -13,23 +13,23 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// disk is the directory and its files. serve.go has what the kernel asks of it.
+// disk is the directory and its files. serve.go has its FUSE handlers.
 type disk struct {
-	fuse.RawFileSystem // answers what a disk does not: ENOSYS
+	fuse.RawFileSystem // returns ENOSYS for unimplemented calls
 
 	mu      sync.Mutex
 	random  *rand.Rand
 	now     directory // as programs see it
 	synced  directory
-	moves   []move           // lead from synced to now
+	moves   []move           // directory changes since the last sync
 	files   map[uint64]*file // those that the kernel knows, by id
 	lastID  uint64
 	hangs   bool
-	resumed *sync.Cond // wakes what waits because of hangs
+	resumed *sync.Cond // signalled when a hang ends
 	lies    bool       // syncs succeed and save nothing
 	full    bool
-	failIn  int    // the next write or sync to fail: 1 is the next of all, 0 none
-	cuts    uint64 // also the handle of what is open: that of an earlier cut is invalid
+	failIn  int    // countdown to a failing write or sync: 1 is the next, 0 none
+	cuts    uint64 // power cuts; also the file handle, so a cut invalidates old ones
 
 	writes, syncs, lostBlocks, lostNames int
 }
@@ -79,7 +79,7 @@ func (d *disk) syncNames() {
 	d.synced, d.moves = maps.Clone(d.now), nil
 }
 
-// cut lets the power fail and come back.
+// cut simulates a power failure and restart.
 func (d *disk) cut() {
 	d.cuts++
 	for _, m := range d.moves {

@@ -23,7 +23,7 @@
 //
 // # What a cut loses
 //
-// POSIX promises little, and lazydisk keeps no more than that. It draws for each item:
+// POSIX promises little, and lazydisk keeps no more than that. It decides at random for each item:
 //
 //   - A block of 4096 bytes that was not synced is old, new or torn: each of its sectors of 512
 //     bytes is old or new.
@@ -34,7 +34,7 @@
 // fsync(2) and fdatasync(2) of a file sync its blocks and its size, but not its name: that takes
 // fsync(2) of the directory. A write with O_DSYNC or O_SYNC syncs the blocks that it touches.
 //
-// A write or fsync(2) that fails leaves of its file what a cut would: a second fsync(2) saves
+// A failed write or fsync(2) damages its file as a cut would, and a second fsync(2) recovers
 // nothing. After a failed fsync(2) of the directory, a second one does sync the names.
 //
 // # What else differs from a disk

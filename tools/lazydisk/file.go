@@ -42,7 +42,7 @@ func (b *block) writable() *data {
 // file is a file without its name.
 type file struct {
 	id             uint64 // inode number
-	lookups        uint64 // how often the kernel was told of it and has not forgotten it
+	lookups        uint64 // FUSE lookup count
 	size, diskSize int64
 	blocks         []block // cover both sizes
 }
@@ -122,7 +122,7 @@ func (f *file) sync(first, end int, size int64) {
 	f.diskSize = size
 }
 
-// fail makes the file what a power cut leaves of it, and returns how many blocks were lost.
+// fail applies a power cut to the file, and returns how many blocks were lost.
 func (f *file) fail(random *rand.Rand) (lost int) {
 	written := slices.Clone(f.blocks)
 	for i := range f.blocks {

@@ -147,7 +147,8 @@ func (c *replicas) leader() (led int, says *control.ProposerStatus) {
 	c.t.Helper()
 	c.await("a replica leads", func() bool {
 		for led = range c.replicas {
-			if says = &c.status(led).Proposers[0]; says.Leads {
+			says = &c.status(led).Proposers[0]
+			if says.Leads {
 				return true
 			}
 		}

@@ -64,7 +64,8 @@ func (l *acceptorLog) recover() {
 		l.must(err)
 		l.last = r.State().Low - 1
 		l.must(r.Replay(func(r *paxos.Record) error {
-			if l.last++; r.Instance != l.last || !bytes.Equal(r.Data, valueOf(l.last)) {
+			l.last++
+			if r.Instance != l.last || !bytes.Equal(r.Data, valueOf(l.last)) {
 				return fmt.Errorf("%v, want instance %d", r, l.last)
 			}
 			return nil

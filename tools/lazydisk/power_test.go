@@ -67,7 +67,8 @@ func startMachines(t *testing.T) *machines {
 	seed := rand.Uint64()
 	if text := os.Getenv(powerSeedName); text != "" {
 		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+		seed, err = strconv.ParseUint(text, 10, 64)
+		if err != nil {
 			t.Fatalf("%s: %v", powerSeedName, err)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel turns each call of a program into a request, which these methods answer. It keeps no
-// data, attributes or names itself: a cut may change all of them.
+// These methods handle FUSE requests. The kernel caches no data, attributes or names, because a cut
+// may change all of them.
 
 func (d *disk) Lookup(_ <-chan struct{}, _ *fuse.InHeader, name string,
 	out *fuse.EntryOut) fuse.Status {
@@ -20,7 +20,7 @@ func (d *disk) Lookup(_ <-chan struct{}, _ *fuse.InHeader, name string,
 	return fuse.OK
 }
 
-// tell tells the kernel of a file, which asks for it by its id from now on.
+// tell fills in a lookup reply and registers the file under its node ID.
 func (d *disk) tell(f *file, out *fuse.EntryOut) {
 	f.lookups++
 	d.files[f.id] = f
@@ -32,7 +32,8 @@ func (d *disk) Forget(id, lookups uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.files[id]
-	if f.lookups -= lookups; f.lookups == 0 {
+	f.lookups -= lookups
+	if f.lookups == 0 {
 		delete(d.files, id)
 	}
 }

@@ -41,11 +41,13 @@ type tools struct{ spin, compiler string }
 
 func findTools() (t tools, err error) {
 	var missing []string
-	if t.spin, err = exec.LookPath("spin"); err != nil {
+	t.spin, err = exec.LookPath("spin")
+	if err != nil {
 		missing = append(missing, "spin")
 	}
 	for _, name := range []string{"gcc", "cc", "clang"} {
-		if t.compiler, err = exec.LookPath(name); err == nil {
+		t.compiler, err = exec.LookPath(name)
+		if err == nil {
 			break
 		}
 	}
@@ -64,7 +66,8 @@ func check(ctx context.Context, models string, large bool, out io.Writer) error 
 	if err != nil {
 		return err
 	}
-	if models, err = filepath.Abs(models); err != nil {
+	models, err = filepath.Abs(models)
+	if err != nil {
 		return err
 	}
 	todo := runs

@@ -114,8 +114,8 @@ const maxDepth = "-m100000"
 // coverage.
 const bitstateSize = "-w31"
 
-// smallTable is 2^20 places for states. To clear the default, 2^24, takes longer than most searches
-// that end at a violation.
+// smallTable is a hash table of 2^20 slots. Clearing the default 2^24 takes longer than most
+// searches that end at a violation.
 const smallTable = "-w20"
 
 // do generates and compiles the verifier for r, and runs it. The models are in the folder models.
@@ -132,7 +132,8 @@ func (t tools) do(ctx context.Context, models string, r run) (f found, err error
 		cmd := exec.CommandContext(ctx, program, args...)
 		cmd.Dir = folder
 		var output []byte
-		if output, err = cmd.CombinedOutput(); err != nil {
+		output, err = cmd.CombinedOutput()
+		if err != nil {
 			err = fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, output)
 		}
 		return string(output)

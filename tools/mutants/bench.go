@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// simulator is the program that is built of each mutant.
+// simulator is the program that is built for each mutant.
 const simulator = "./tools/mutants/seeds"
 
 // bench builds mutants and runs them in the simulator.
@@ -104,7 +104,8 @@ func (b *bench) runMutant(ctx context.Context, m *mutant) (total outcome, err er
 	for _, profile := range m.profiles {
 		o, err := b.simulate(ctx, binary, profile, m.seeds)
 		o.seeds, o.took = o.seeds+total.seeds, o.took+total.took
-		if total = o; err != nil || o.caughtBy != "" {
+		total = o
+		if err != nil || o.caughtBy != "" {
 			return total, err
 		}
 	}

@@ -1,11 +1,11 @@
-// Command mutants is `make mutants`: it breaks the program in one way after the other and checks
-// that the simulator notices.
+// Command mutants is `make mutants`: mutation testing. It injects one bug at a time and checks that
+// the simulator catches it.
 //
-// A mutant is a file in the folder wrong: what is wrong, and lines to replace. It is built with `go
-// build -overlay`, so the source stays as it is, and runs seeds of its profiles until one fails. If
-// none does, the mutant has survived: the simulator lacks a fault or a checker. The unchanged
-// program must pass as many seeds first. A mutant whose case the simulator cannot meet names a test
-// that must fail.
+// A mutant is a file in the directory "wrong" that describes a bug and the lines to replace. It is
+// built with `go build -overlay`, so the source stays as it is, and runs seeds of its profiles
+// until one fails. If none does, the mutant has survived: the simulator is missing a fault or a
+// checker. The unchanged program must pass as many seeds first. A mutant whose case the simulator
+// cannot reach names a test that must fail.
 //
 // The last line is "N caught, N survived". The exit status is 1 if a mutant survived, and 2 after
 // any other error.
@@ -67,7 +67,8 @@ func run(ctx context.Context, o options) (survived int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if all, err = choose(all, o.only); err != nil {
+	all, err = choose(all, o.only)
+	if err != nil {
 		return 0, err
 	}
 	dir, err := os.MkdirTemp("", "mutants")
@@ -93,7 +94,8 @@ func run(ctx context.Context, o options) (survived int, err error) {
 	}
 	outcomes := make([]outcome, len(all))
 	err = parallel(o.workers, len(all), func(i int) (err error) {
-		if outcomes[i], err = b.runMutant(ctx, &all[i]); err == nil {
+		outcomes[i], err = b.runMutant(ctx, &all[i])
+		if err == nil {
 			fmt.Printf("%-32s %v\n", all[i].name, &outcomes[i])
 		}
 		return err
@@ -127,7 +129,7 @@ func choose(all []mutant, only string) ([]mutant, error) {
 	return chosen, nil
 }
 
-// parallel calls do with 0 to n-1, some at once, and returns all errors.
+// parallel calls do with 0 to n-1, on at most workers goroutines, and returns all errors.
 func parallel(workers, n int, do func(i int) error) error {
 	errs := make([]error, n)
 	slots := make(chan struct{}, workers)

@@ -11,11 +11,11 @@ import (
 // mutant is one wrong version of the program. Its file format is in wrong/README.md.
 type mutant struct {
 	name     string // of its file, without .txt
-	what     string // is wrong
+	what     string // description of the bug
 	rule     string // that it breaks
 	fault    int    // its number in the table of wrong/README.md; 0: it is not there
 	profiles []string
-	seeds    int  // the most of each profile
+	seeds    int  // maximum per profile
 	test     test // that catches it where the simulator cannot; else zero
 	edits    []edit
 }
@@ -62,7 +62,8 @@ func parse(name, text string) (mutant, error) {
 	m.what = strings.Join(strings.Fields(what), " ")
 	head, edits, _ := strings.Cut(rest, "\n== ")
 	for line := range strings.Lines(head) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		if err := m.setField(line); err != nil {

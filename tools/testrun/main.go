@@ -23,12 +23,12 @@ import (
 )
 
 const (
-	// It ends what hangs and prints the stacks. A package shares the cores with all others, so on a
-	// slow machine it may last as long as the whole run.
+	// The timeout aborts hung tests and prints the stacks. A package shares the cores with all
+	// others, so on a slow machine it may last as long as the whole run.
 	packageTimeout = "-timeout=30m"
 
 	// Tests wait far more than they compute, so two cores have time for four packages, and for four
-	// tests that run beside each other in a package.
+	// parallel tests per package.
 	together, parallel = "-p=4", "-parallel=4"
 
 	longTests = "^TestLong"
@@ -51,14 +51,14 @@ var longest = []string{"./cmd/wirepaxos", "./paxos/sim", "./cmd/paxoskv"}
 // longestFirst returns the packages with the longest ones in front. go test ignores repeats.
 func longestFirst(packages ...string) []string { return slices.Concat(longest, packages) }
 
-// notRaced prove nothing under the race detector. It allocates itself, and does not see C. The
-// others are slow tests of the store that run on one goroutine.
+// notRaced matches the tests to skip under the race detector. Some are meaningless there, because
+// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader.*|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestCommandsPayForTheirWork|TestReplicasPayAlike|" +
 	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied)$"
 
 func main() {
-	runs := map[string]func(*results){"check": quick, "test": usual, "long": long}
+	runs := map[string]func(*results){"check": quick, "test": standard, "long": long}
 	which := append(os.Args[1:], "test")[0]
 	run, known := runs[which]
 	if !known || len(os.Args) > 2 {
@@ -75,7 +75,7 @@ func main() {
 }
 
 // shareBuilds gives -trimpath to all go commands, also to those that tests run. Without it, every
-// checkout compiles the project anew, and the libraries are compiled a second time for the programs
+// checkout recompiles the project, and the libraries are compiled a second time for the programs
 // that are built as `make build` and `make peers` do.
 func shareBuilds() {
 	flags, _ := output("go", "env", "GOFLAGS") // an error shows at the next go command
@@ -96,7 +96,7 @@ func quick(r *results) {
 	}
 }
 
-func usual(r *results) {
+func standard(r *results) {
 	r.beside(func(r *results) {
 		for _, module := range modules {
 			if r.canBuild(module) {
@@ -141,7 +141,7 @@ func long(r *results) {
 	}
 }
 
-// races runs the tests where memory is shared with the race detector.
+// races runs the tests of racePackages under the race detector.
 func (r *results) races() {
 	compiler, _ := output("go", "env", "CC")
 	if !isInstalled(compiler) {
@@ -152,7 +152,7 @@ func (r *results) races() {
 		racePackages...)...)
 }
 
-// lint runs the checks of others' making.
+// lint runs go vet and staticcheck.
 func (r *results) lint() {
 	r.check("go vet", "go", "vet", "./...")
 	if linter, missing := output("go", "tool", "-n", "staticcheck"); missing != nil {
@@ -162,7 +162,7 @@ func (r *results) lint() {
 	}
 }
 
-// canBuild reports whether the dependencies of a module are at hand. If not, it is skipped.
+// canBuild reports whether the dependencies of a module are available. If not, it is skipped.
 func (r *results) canBuild(module string) bool {
 	why, err := output("go", "-C", module, "mod", "download")
 	if err != nil {

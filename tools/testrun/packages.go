@@ -32,8 +32,8 @@ func (b byModule) add(folder string) {
 	}
 }
 
-// touched returns the packages with files that are not committed as they are. If all are, the last
-// commit is the change. A file of test data belongs to the package above it.
+// touched returns the packages with uncommitted changes or, if there are none, those of the last
+// commit. A file of test data belongs to the package above it.
 func touched() (byModule, error) {
 	changed, err := git("status", "-z", "--untracked-files=all", "--no-renames")
 	for i, line := range changed {
@@ -64,7 +64,8 @@ func git(args ...string) (lines []string, err error) {
 
 var longTest = regexp.MustCompile(`(?m)^func ` + strings.TrimPrefix(longTests, "^"))
 
-// withLongTests returns the packages that have some: to build the others' tests would take minutes.
+// withLongTests returns the packages that have long tests. Building the others' tests would take
+// minutes.
 func withLongTests(root string) (byModule, error) {
 	found := byModule{}
 	err := fs.WalkDir(os.DirFS(root), ".", func(path string, e fs.DirEntry, err error) error {

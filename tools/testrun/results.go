@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// results counts tests and checks, and prints what they say.
+// results counts tests and checks, and prints their output.
 type results struct {
 	passed, failed, skipped int
 	out                     io.Writer
@@ -43,10 +43,10 @@ type failure struct {
 	last tail
 }
 
-// The end of the output repeats so much of the failures.
-const mostRepeated, tailLines, tailColumns = 5, 15, 240
+// Limits of the failure summary at the end of the output.
+const maxRepeated, tailLines, tailColumns = 5, 15, 240
 
-// tail is the last lines of an output. Of a panic it is the first: stacks follow them.
+// tail holds the last lines of an output. For a panic it holds the first lines, before the stacks.
 type tail []string
 
 var (
@@ -101,7 +101,7 @@ func (r *results) fail(name string, err error, last ...string) {
 	fmt.Fprintf(r.out, "FAIL\t%s: %v\n", name, err)
 }
 
-// beside does several jobs at the same time. They print whole lines, in any order.
+// beside runs jobs concurrently. They print whole lines, in any order.
 func (r *results) beside(jobs ...func(r *results)) {
 	var running sync.WaitGroup
 	all := make([]results, len(jobs))
@@ -123,7 +123,7 @@ func (r *results) beside(jobs ...func(r *results)) {
 	}
 }
 
-// sharedWriter is for several goroutines.
+// sharedWriter serializes writes from several goroutines.
 type sharedWriter struct {
 	mu sync.Mutex
 	to io.Writer
@@ -153,22 +153,23 @@ func (r *results) summarize() {
 			return strings.HasPrefix(sub.name, f.name+"/")
 		})
 	})
-	for _, f := range told[:min(len(told), mostRepeated)] {
+	for _, f := range told[:min(len(told), maxRepeated)] {
 		fmt.Fprintf(r.out, "! %s\n", strings.Join(append([]string{f.name}, f.last...), "\n!   "))
 	}
-	if more := len(told) - mostRepeated; more > 0 {
+	if more := len(told) - maxRepeated; more > 0 {
 		fmt.Fprintf(r.out, "! and %d more\n", more)
 	}
 	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 }
 
-// check runs a command that counts as one test and prints what it says. The command skips a part of
+// check runs a command that counts as one test and prints its output. The command skips a part of
 // its work by the line "skipped: PART: REASON", and all of it if that is its last line.
 func (r *results) check(name, program string, args ...string) {
 	isSkipped, last := false, tail{}
 	err := follow(exec.Command(program, args...), func(line string) {
 		var reason string
-		if reason, isSkipped = strings.CutPrefix(line, "skipped: "); isSkipped {
+		reason, isSkipped = strings.CutPrefix(line, "skipped: ")
+		if isSkipped {
 			r.skip(name, reason)
 		} else {
 			last.add(line)
@@ -209,7 +210,7 @@ func follow(cmd *exec.Cmd, handle func(line string)) error {
 type event struct {
 	Action, Package, Test, Output string
 	Elapsed                       float64 // seconds
-	ImportPath                    string  // of what the compiler speaks of
+	ImportPath                    string  // the package that build output refers to
 	FailedBuild                   string  // the ImportPath that kept the package from running
 }
 
@@ -220,7 +221,7 @@ func (e *event) name() string {
 // packageRun is a package whose tests run. Several do at a time.
 type packageRun struct {
 	logs   map[string]string // output of tests that have not ended
-	last   tail              // of the output of no test
+	last   tail              // output outside any test
 	failed bool
 }
 
@@ -274,7 +275,7 @@ func (r *results) handle(e *event, p *packageRun) {
 	}
 }
 
-// slow is from how many seconds on a test that passes gets a line.
+// slow is the duration in seconds from which a passing test is listed.
 const slow = 10
 
 func (r *results) endTest(e *event, log string) {

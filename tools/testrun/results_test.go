@@ -147,7 +147,7 @@ func TestRepeatsAreBounded(t *testing.T) {
 	out.Reset()
 	r.summarize()
 	if text := out.String(); len(text) > 20_000 || !strings.Contains(text, "! and 15 more\n") ||
-		strings.Count(text, "!   the reason\n") != mostRepeated {
+		strings.Count(text, "!   the reason\n") != maxRepeated {
 		t.Error(text)
 	}
 }

@@ -32,8 +32,8 @@ type kit struct {
 // kitForm is increased when the files of a kit change, so that older kits are replaced.
 const kitForm = 1
 
-// leastKernel is the first kernel whose virtio_net has zero-copy in both directions.
-var leastKernel = [2]int{6, 13}
+// minKernel is the first kernel whose virtio_net has zero-copy in both directions.
+var minKernel = [2]int{6, 13}
 
 // modules are loaded by the guest, in this order.
 var modules = []string{"failover", "net_failover", "virtio_net"}
@@ -66,7 +66,7 @@ func obtainKit(ctx context.Context, cache, suite string, longest time.Duration,
 	return readKit(folder)
 }
 
-// readKit returns the kit in a folder. It is complete, because it was moved there when it was.
+// readKit returns the kit in a folder. A kit is renamed into place, so it is never partial.
 func readKit(folder string) (*kit, error) {
 	text, err := os.ReadFile(filepath.Join(folder, "kit.json"))
 	if err != nil {

@@ -19,7 +19,7 @@ func newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, err
 	if err != nil {
 		return "", err
 	}
-	best, newest := "", leastKernel
+	best, newest := "", minKernel
 	for _, found := range kernelPackage.FindAllStringSubmatch(string(output), -1) {
 		major, _ := strconv.Atoi(found[3])
 		minor, _ := strconv.Atoi(found[4])
@@ -33,7 +33,7 @@ func newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, err
 		return "",
 			missing(
 				"%s of the machine's mirror has no kernel of %d.%d or newer: name another suite with -suite",
-				suite, leastKernel[0], leastKernel[1])
+				suite, minKernel[0], minKernel[1])
 	}
 	return best, nil
 }

@@ -46,7 +46,7 @@ var (
 
 // arguments returns QEMU's arguments, and the files that it inherits.
 func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
-	// mem and nokaslr: see the fault of virtio_net in the doc of nictest.
+	// mem and nokaslr: see the bug in virtio_net in the doc of nictest.
 	kernel :=
 		fmt.Sprintf(
 			"console=ttyS0 quiet nokaslr mitigations=off panic=-1 oops=panic isolcpus=%[1]d nohz_full=%[1]d hugepages=64 mem=1G %s%d",
@@ -93,9 +93,9 @@ func (m *machine) run(ctx context.Context) error {
 		return fmt.Errorf("start QEMU: %w", err)
 	}
 	m.qemuSaid = ""
-	patience := bootTime[m.accel] << m.tries
-	silent := time.AfterFunc(patience,
-		func() { cancel(fmt.Errorf("%w within %v", errNoBoot, patience)) })
+	timeout := bootTime[m.accel] << m.tries
+	silent := time.AfterFunc(timeout,
+		func() { cancel(fmt.Errorf("%w within %v", errNoBoot, timeout)) })
 	up, down := m.listen(console, silent)
 	err = cmd.Wait()
 	m.qemuSaid = complaints.String()
@@ -145,9 +145,10 @@ type complaints struct {
 func (c *complaints) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	const most = 4096
-	if c.text += string(b); len(c.text) > most {
-		c.text = c.text[len(c.text)-most:]
+	const limit = 4096
+	c.text += string(b)
+	if len(c.text) > limit {
+		c.text = c.text[len(c.text)-limit:]
 	}
 	c.text = hubWarning.ReplaceAllString(c.text, "")
 	if strings.Contains(c.text, "KVM internal error") ||

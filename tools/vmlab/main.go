@@ -141,7 +141,8 @@ func (o *options) chosen() ([]script.Step, error) {
 	return steps, nil
 }
 
-// machines is the most that are started: now and then a guest hangs at boot, or QEMU's NIC breaks.
+// machines is the maximum number of boots: occasionally a guest hangs at boot, or QEMU's NIC
+// breaks.
 const machines = 3
 
 // boot runs the machine, with KVM if that works. If it does not boot or a NIC breaks, another one
@@ -190,7 +191,8 @@ func (m *machine) runOnWire(ctx context.Context, r *report) error {
 		return err
 	}
 	if m.taps != nil {
-		if m.taps, err = newTaps(plugged(plugTaps)); err != nil {
+		m.taps, err = newTaps(plugged(plugTaps))
+		if err != nil {
 			w.close()
 			return err
 		}

@@ -35,7 +35,7 @@ type report struct {
 
 // clusterResult is what the report needs of the client's --json output.
 type clusterResult struct {
-	Mode      string  `json:"mode"` // the least of all its sockets
+	Mode      string  `json:"mode"` // the slowest mode among its sockets
 	ValuesPS  float64 `json:"values_per_s"`
 	LatencyUs struct {
 		P50 float64 `json:"p50"`
@@ -73,7 +73,8 @@ func (r *report) output(line string) {
 			r.got[mode] = what
 		}
 	}
-	if r.now = append(r.now, line); len(r.now) > maxOutput {
+	r.now = append(r.now, line)
+	if len(r.now) > maxOutput {
 		r.now = r.now[1:]
 	}
 }

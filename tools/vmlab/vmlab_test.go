@@ -47,7 +47,8 @@ func TestWire(t *testing.T) {
 	for i := range ends {
 		name := &net.UnixAddr{Name: filepath.Join(folder, fmt.Sprintf("nic-%d", i+1)),
 			Net: "unixgram"}
-		if ends[i], err = net.ListenUnixgram("unixgram", name); err != nil {
+		ends[i], err = net.ListenUnixgram("unixgram", name)
+		if err != nil {
 			t.Fatal(err)
 		}
 		defer ends[i].Close()

@@ -43,8 +43,9 @@ func newWire(folder string, nics []machineNIC) (*wire, error) {
 		}
 		p := &wirePort{mac: mac, queue: make(chan []byte, wireQueue),
 			near: filepath.Join(folder, "wire-"+n.name), far: filepath.Join(folder, "nic-"+n.name)}
-		if p.conn, err = net.ListenUnixgram("unixgram",
-			&net.UnixAddr{Name: p.near, Net: "unixgram"}); err != nil {
+		p.conn, err = net.ListenUnixgram("unixgram",
+			&net.UnixAddr{Name: p.near, Net: "unixgram"})
+		if err != nil {
 			w.close()
 			return nil, fmt.Errorf("the wire's socket: %w", err)
 		}

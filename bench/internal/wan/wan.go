@@ -96,7 +96,7 @@ func flow(ctx context.Context, lab *netlab.Lab, from, to netlab.Host) (int64, er
 		return err
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return 0, nil // the link had no room for the handshake
+		return 0, nil // congestion blocked the handshake
 	}
 	if err != nil {
 		return 0, err

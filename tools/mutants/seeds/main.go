@@ -1,5 +1,5 @@
 // Command seeds is the part of `wirepaxos sim` that mutants need. It builds in a fraction of the
-// time, which each mutant pays.
+// time, which matters because each mutant is built separately.
 package main
 
 import (

@@ -5,8 +5,8 @@
 // those without zero-copy, with the QEMU options that they lack. WIREPAXOS_PROGRAM is the path of
 // wirepaxos. Tests that lack what they need are skipped.
 //
-// virtio_net as a module has a fault in Linux 6.13 to at least 7.3. The header of every packet that
-// a zero-copy socket sends is a variable of the module, but is mapped as if it were in the kernel's
+// virtio_net as a module has a bug in Linux 6.13 to at least 7.3. The header of every packet that a
+// zero-copy socket sends is a variable of the module, but is mapped as if it were in the kernel's
 // image. So the device reads the header at a wrong physical address: the module's address less
 // 0xffffffff80000000 without KASLR, here 0x40403000. If there is no memory, QEMU reports "virtio:
 // bogus descriptor or out of resources" and the device is dead; if there is, it takes whatever is

@@ -92,7 +92,8 @@ func flood(t *testing.T, a, b dataplane.Port) (sent, came uint64, took time.Dura
 			taken := a.TxBurst(frames[:n])
 			a.Free(frames[taken:n])
 			a.Flush()
-			if count += uint64(taken); taken == 0 {
+			count += uint64(taken)
+			if taken == 0 {
 				rest(a, unix.POLLOUT)
 			}
 		}
@@ -107,7 +108,8 @@ func flood(t *testing.T, a, b dataplane.Port) (sent, came uint64, took time.Dura
 		for time.Since(begun) < rateTime {
 			n := b.RxBurst(frames[:])
 			b.Free(frames[:n])
-			if count += uint64(n); n == 0 && b.Arm() {
+			count += uint64(n)
+			if n == 0 && b.Arm() {
 				rest(b, unix.POLLIN)
 			}
 		}

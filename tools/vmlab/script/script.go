@@ -1,5 +1,5 @@
-// Package script defines what the host tells the guest of a virtual machine to do, and what the
-// guest reports on the serial console.
+// Package script serves only vmlab: it defines the steps that the guest runs, and the events that
+// the guest reports on the serial console.
 package script
 
 import (
@@ -79,7 +79,7 @@ const mark = "\x02vmlab "
 func (e Event) Line() string {
 	text, err := json.Marshal(e)
 	if err != nil {
-		panic(err) // strings and numbers always can
+		panic(err) // strings and numbers always marshal
 	}
 	return mark + string(text) + "\n"
 }

@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Strikes says how often processes are taken away under load: each time so long after the cluster
-// has recovered from the last strike of that kind. 0 is never.
+// Strikes schedules injected faults under load. Each field is the delay from recovery after one
+// fault to the next of that kind; 0 means never.
 type Strikes struct {
 	KillLeader   time.Duration // kill the leader's process with -9, and start it again
 	PauseLeader  time.Duration // stop the leader's process for a while
@@ -20,30 +20,30 @@ type Strikes struct {
 	HangDisk     time.Duration // let the disk of the next acceptor or learner hang for a while
 }
 
-// Any reports whether there are strikes.
+// Any reports whether any fault is scheduled.
 func (s *Strikes) Any() bool { return *s != Strikes{} }
 
-// strikeKind is one kind of strikes.
-type strikeKind struct {
+// faultKind is one kind of injected fault.
+type faultKind struct {
 	flag    string // of wirepaxos
 	every   time.Duration
-	refuses func(*Config, time.Duration) string // why there can be none; "": there can
-	strike  func(c *Cluster, ctx context.Context, window int64) (*bench.Failover, error)
+	refuses func(*Config, time.Duration) string // why it cannot be injected, or ""
+	inject  func(c *Cluster, ctx context.Context, window int64) (*bench.Failover, error)
 	due     time.Time // of the next one
 }
 
-// kinds returns the kinds of strikes that there are.
-func (s *Strikes) kinds() (kinds []strikeKind) {
-	for _, k := range []strikeKind{
+// kinds returns the enabled kinds of faults.
+func (s *Strikes) kinds() (kinds []faultKind) {
+	for _, k := range []faultKind{
 		{flag: "kill-leader-every", every: s.KillLeader, refuses: keepsLeader,
-			strike: (*Cluster).killLeader},
+			inject: (*Cluster).killLeader},
 		{flag: "pause-leader-every", every: s.PauseLeader, refuses: keepsLeader,
-			strike: (*Cluster).pauseLeader},
+			inject: (*Cluster).pauseLeader},
 		{flag: "kill-acceptor-every", every: s.KillAcceptor, refuses: keepsAcceptor,
-			strike: (*Cluster).killAcceptor},
-		{flag: "kill-all-every", every: s.KillAll, refuses: keepsAll, strike: (*Cluster).killAll},
+			inject: (*Cluster).killAcceptor},
+		{flag: "kill-all-every", every: s.KillAll, refuses: keepsAll, inject: (*Cluster).killAll},
 		{flag: "hang-disk-every", every: s.HangDisk, refuses: keepsDisks,
-			strike: (*Cluster).hangDisk},
+			inject: (*Cluster).hangDisk},
 	} {
 		if k.every != 0 {
 			kinds = append(kinds, k)
@@ -52,7 +52,7 @@ func (s *Strikes) kinds() (kinds []strikeKind) {
 	return kinds
 }
 
-// check refuses strikes that cannot be.
+// check rejects faults that the configuration does not support.
 func (s *Strikes) check(c *Config) error {
 	for _, k := range s.kinds() {
 		why := k.refuses(c, k.every)
@@ -74,12 +74,12 @@ func (s *Strikes) check(c *Config) error {
 	return nil
 }
 
-// strikeLeast is the least time between two strikes: a process that was killed starts in it.
-const strikeLeast = 300 * time.Millisecond
+// minFaultGap leaves a killed process time to restart before the next fault.
+const minFaultGap = 300 * time.Millisecond
 
 func keepsLeader(c *Config, every time.Duration) string {
-	// a failover, and a start of what was killed
-	least := 8*c.LeaderTimeout + 4*c.Path.RTT + strikeLeast
+	// Allow for a failover and a restart.
+	minimum := 8*c.LeaderTimeout + 4*c.Path.RTT + minFaultGap
 	switch {
 	case c.Layout == LayoutReplicas && c.Acceptors < 3:
 		return fmt.Sprintf("with --acceptors %d: a replica votes too, and the others are no "+
@@ -90,9 +90,9 @@ func keepsLeader(c *Config, every time.Duration) string {
 	case c.Layout == LayoutPacked:
 		return "with --layout packed: proposers and client share a process there: use --layout " +
 			LayoutReplicas
-	case every < least:
+	case every < minimum:
 		return fmt.Sprintf("until another leads and the first is back takes up to %v with a leader "+
-			"timeout of %v: strike less often or set a shorter --leader-timeout", least,
+			"timeout of %v: strike less often or set a shorter --leader-timeout", minimum,
 			c.LeaderTimeout)
 	}
 	return ""
@@ -107,7 +107,7 @@ func keepsAcceptor(c *Config, every time.Duration) string {
 		return fmt.Sprintf("with --storage memory and --acceptors %d: the others are no majority that "+
 			"could let it back in: use --acceptors 3, or --storage wal", c.Acceptors)
 	}
-	return strikesSeldom(every)
+	return checkFaultGap(every)
 }
 
 func keepsAll(c *Config, every time.Duration) string {
@@ -118,18 +118,18 @@ func keepsAll(c *Config, every time.Duration) string {
 	case c.Storage == cluster.StorageMemory:
 		return "with --storage memory: nobody is left who knows what was promised: use --storage wal"
 	}
-	return strikesSeldom(every)
+	return checkFaultGap(every)
 }
 
-func strikesSeldom(every time.Duration) string {
-	if every < strikeLeast {
-		return fmt.Sprintf("until all vote again takes up to %v: strike less often", strikeLeast)
+func checkFaultGap(every time.Duration) string {
+	if every < minFaultGap {
+		return fmt.Sprintf("until all vote again takes up to %v: strike less often", minFaultGap)
 	}
 	return ""
 }
 
-// StrikeAll strikes whenever it is time, until the load is nearly over: behind the last strike
-// values go on. tell gets each strike. A stranger comes instead of strikes.
+// StrikeAll injects the scheduled faults, and stops early enough for delivery to resume before the
+// load ends. It calls tell for each fault. If Config.Stranger is set, it runs the attacker instead.
 func (c *Cluster) StrikeAll(ctx context.Context, tell func(*bench.Failover)) error {
 	if c.Config.Stranger > 0 {
 		return c.harm(ctx)
@@ -157,7 +157,7 @@ func (c *Cluster) StrikeAll(ctx context.Context, tell func(*bench.Failover)) err
 		if over, err := c.Wait(ctx, time.Until(next.due)); err != nil || over {
 			return err
 		}
-		e, err := next.strike(c, ctx, int64(window))
+		e, err := next.inject(c, ctx, int64(window))
 		if err != nil || e == nil {
 			return ended(ctx, err)
 		}

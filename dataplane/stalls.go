@@ -14,11 +14,11 @@ type Away struct {
 // Lengths is a histogram of stall durations. Its buckets start at 100 µs, 1 ms, 10 ms and 100 ms.
 type Lengths [4]uint64
 
-const leastAwayNs = 100_000
+const minStallNs = 100_000
 
 func (l *Lengths) add(ns int64) {
 	at := 0
-	for limit := int64(10 * leastAwayNs); ns >= limit && at < len(l)-1; limit *= 10 {
+	for limit := int64(10 * minStallNs); ns >= limit && at < len(l)-1; limit *= 10 {
 		at++
 	}
 	l[at]++

@@ -11,7 +11,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// here is this process in the place of a child.
+// here runs a Host in this process instead of in a child.
 type here struct{ host *Host }
 
 func (h here) Signal(syscall.Signal) { h.host.Stop() }

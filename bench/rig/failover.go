@@ -13,33 +13,33 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// What the life of a leader may take on a machine that is shared and slow.
+// Failover timeouts, generous enough for a slow, shared machine.
 const (
-	failoverBound = 20 * time.Second // until values go on, until all follow one leader
+	failoverBound = 20 * time.Second // for delivery to resume, and for agreement on a leader
 	failoverPause = 10 * time.Millisecond
-	// A new membership holds only after a window of instances, which takes many round trips.
+	// A new membership takes effect only after a window of instances, which takes many round trips.
 	rejoinRoundTrips = 300
 )
 
-// Strike kills the leader's process with -9, or stops it for the window. It returns when values go
-// on, a process that was killed runs again, every proposer follows one leader, and every acceptor
-// votes. The window is how long after the strike an outage may begin that counts as its own. Strike
-// returns nil where the load ended first.
+// Strike injects a fault: it kills the leader's process with -9, or pauses it for the window. It
+// returns once delivery has resumed, a killed process has restarted, all proposers follow one
+// leader and all acceptors vote. An outage that begins within the window is attributed to the
+// fault. Strike returns nil if the load ends first.
 func (c *Cluster) Strike(ctx context.Context, kill bool,
 	window time.Duration) (*bench.Failover, error) {
-	e, err := c.strike(ctx, kill, int64(window))
+	e, err := c.inject(ctx, kill, int64(window))
 	return e, ended(ctx, err)
 }
 
 func (c *Cluster) killLeader(ctx context.Context, window int64) (*bench.Failover, error) {
-	return c.strike(ctx, true, window)
+	return c.inject(ctx, true, window)
 }
 
 func (c *Cluster) pauseLeader(ctx context.Context, window int64) (*bench.Failover, error) {
-	return c.strike(ctx, false, window)
+	return c.inject(ctx, false, window)
 }
 
-func (c *Cluster) strike(ctx context.Context, kill bool, window int64) (*bench.Failover, error) {
+func (c *Cluster) inject(ctx context.Context, kill bool, window int64) (*bench.Failover, error) {
 	phase, err := c.begun(ctx)
 	if err != nil {
 		return nil, err
@@ -75,20 +75,20 @@ func (c *Cluster) strike(ctx context.Context, kill bool, window int64) (*bench.F
 	if err != nil || stalls == nil {
 		return nil, err
 	}
-	if next == nil { // it was paused for too short a time to be missed
+	if next == nil { // the pause was too short to cause an election
 		next = &control.LeadershipChange{Leader: leads.ID, Ballot: leads.Ballot, SinceNs: at}
 	}
 	measure(&e, at, window, next, stalls)
-	if c.failovers = append(c.failovers, e); kill {
+	c.failovers = append(c.failovers, e)
+	if kill {
 		c.restarts++
 		err = c.allVote(ctx, []*Process{led}) // a replica lost its vote
 	}
 	return &e, err
 }
 
-// killAcceptor kills the process of an acceptor with -9, each time of the next one, and starts it
-// again. It returns when every acceptor votes again and values go on, or nil where the load ended
-// first.
+// killAcceptor kills the next acceptor's process with -9 and restarts it. It returns once all
+// acceptors vote and delivery has resumed, or returns nil if the load ends first.
 func (c *Cluster) killAcceptor(ctx context.Context, window int64) (*bench.Failover, error) {
 	all := c.File.FirstAcceptors()
 	id := all[c.acceptors%len(all)].ID
@@ -142,8 +142,8 @@ func (c *Cluster) killVoters(ctx context.Context, window int64, e bench.Failover
 	return &e, nil
 }
 
-// allVote waits until every acceptor votes. A leader does not miss one at once that was killed, so
-// first the acceptors of those processes have to say it, and hear a leader.
+// allVote waits until every acceptor votes. The leader's view may be stale after a kill, so the
+// restarted acceptors must first report that they vote and hear a leader.
 func (c *Cluster) allVote(ctx context.Context, killed []*Process) error {
 	silent := func(a control.AcceptorStatus) bool {
 		return !a.Votes || a.Hears == paxos.Ballot(0).String()
@@ -162,7 +162,7 @@ func (c *Cluster) allVote(ctx context.Context, killed []*Process) error {
 		}
 		if time.Now().After(bound) {
 			return bench.Failed("not every acceptor votes again within %v:\n%s", limit,
-				c.troubles())
+				c.warnings())
 		}
 		if err := c.sleep(ctx, failoverPause); err != nil {
 			return err
@@ -170,7 +170,7 @@ func (c *Cluster) allVote(ctx context.Context, killed []*Process) error {
 	}
 }
 
-// outage waits until values go on behind the window. It returns nil if the load ends first.
+// outage waits until a value is delivered after the window. It returns nil if the load ends first.
 func (c *Cluster) outage(ctx context.Context, at, window int64) (*bench.StallReport, error) {
 	socket := c.client().Socket
 	wait := time.Duration(at+window-dataplane.Now()) + time.Millisecond
@@ -192,12 +192,12 @@ func (c *Cluster) outage(ctx context.Context, at, window int64) (*bench.StallRep
 		}
 		if dataplane.Now()-at > window+int64(failoverBound) {
 			return nil, bench.Failed("no value was delivered for %v:\n%s", failoverBound,
-				c.troubles())
+				c.warnings())
 		}
 	}
 }
 
-// measure fills in who took over, and the times of a failover.
+// measure fills in the new leader and the times of a failover.
 func measure(e *bench.Failover, at, window int64, next *control.LeadershipChange,
 	stalls *bench.StallReport) {
 	since := func(to int64) float64 { return max(0, float64(to-at)/1e6) }
@@ -208,10 +208,9 @@ func measure(e *bench.Failover, at, window int64, next *control.LeadershipChange
 	e.OutageMs, e.StallMs = float64(outage)/1e6, stalls.Longest(at, window).Ms()
 }
 
-// tookOver returns the first change of leadership after a time to a proposer outside the process
-// that was struck; nil: there was none.
-func (c *Cluster) tookOver(struck *Process, at int64) (first *control.LeadershipChange, err error) {
-	err = c.proposers(struck, func(_ *Process, p *control.ProposerStatus) {
+// tookOver returns the first leadership change after at to a proposer outside the victim, or nil.
+func (c *Cluster) tookOver(victim *Process, at int64) (first *control.LeadershipChange, err error) {
+	err = c.proposers(victim, func(_ *Process, p *control.ProposerStatus) {
 		for i := range p.Changes {
 			l := &p.Changes[i]
 			if l.Leader == p.ID && l.SinceNs > at && (first == nil || l.SinceNs < first.SinceNs) {
@@ -222,8 +221,8 @@ func (c *Cluster) tookOver(struck *Process, at int64) (first *control.Leadership
 	return first, err
 }
 
-// proposers asks every proposer, but for those of the process to skip. The error is of a process
-// that does not answer.
+// proposers calls look with the status of every proposer outside skip. It fails if a process does
+// not answer.
 func (c *Cluster) proposers(skip *Process, look func(*Process, *control.ProposerStatus)) error {
 	for _, p := range c.Processes {
 		if p == skip || !c.File.Nodes[p.Nodes[0]-1].Roles.Has(cluster.Proposer) {
@@ -255,7 +254,7 @@ func (c *Cluster) agreed(ctx context.Context) (*Process, *control.ProposerStatus
 		}
 		if time.Now().After(bound) {
 			return nil, nil, bench.Failed("the proposers do not agree on a leader within %v:\n%s",
-				failoverBound, c.troubles())
+				failoverBound, c.warnings())
 		}
 		if err := c.sleep(ctx, failoverPause); err != nil {
 			return nil, nil, err
@@ -281,7 +280,7 @@ func (c *Cluster) leader() (led *Process, by *control.ProposerStatus) {
 	return led, by
 }
 
-// EndLoad ends the submissions: the load has ended when what is under way was answered.
+// EndLoad stops submitting. The load ends once all outstanding values are answered.
 func (c *Cluster) EndLoad() error {
 	_, err := ask[bool](c.client(), "stop")
 	return err

@@ -9,8 +9,7 @@ import (
 	"wirepaxos/paxos/host"
 )
 
-// These are needed without a rig, too, and have moved. They stay here for programs that were
-// written before.
+// These functions have moved to other packages. The wrappers remain for compatibility.
 
 // Deprecated: use control.DescribePort.
 func DescribePort(p *control.PortStatus) string { return control.DescribePort(p) }

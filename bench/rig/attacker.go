@@ -22,11 +22,11 @@ import (
 	"wirepaxos/paxos/stranger"
 )
 
-// strangerHost is the stranger's host in a lab. It has no other way in than its link.
-const strangerHost = "stranger"
+// attackerHost is the attacker's host in a lab. It reaches the cluster only over its link.
+const attackerHost = "stranger"
 
-// checkStranger refuses a stranger whose frames could not be counted.
-func (c *Config) checkStranger() error {
+// checkAttacker rejects configurations in which the attacker's frames cannot be counted.
+func (c *Config) checkAttacker() error {
 	why := ""
 	switch {
 	case c.Stranger == 0:
@@ -46,12 +46,12 @@ func (c *Config) checkStranger() error {
 	return fmt.Errorf("stranger %d: %s", c.Stranger, why)
 }
 
-// intruder runs the stranger of a cluster on its host.
+// intruder runs the simulated attacker on its host.
 type intruder struct {
 	stranger *stranger.Stranger
-	socket   int                                             // takes and sends whole packets
+	socket   int                                             // AF_PACKET
 	headers  int                                             // their length
-	ways     [paxos.MaxNodes][paxos.MaxNodes]header.Template // by the nodes of a frame
+	ways     [paxos.MaxNodes][paxos.MaxNodes]header.Template // by sender and receiver
 	rate     int
 	nice     int
 	sent     atomic.Uint64
@@ -59,7 +59,7 @@ type intruder struct {
 	done     chan struct{}
 }
 
-// intrude puts a stranger on the cluster's segment, who begins at once.
+// intrude starts an attacker on the cluster's segment.
 func (c *Cluster) intrude() error {
 	s := &intruder{rate: c.Config.Stranger, nice: c.Config.Nice,
 		stranger: stranger.New(rand.Uint64), done: make(chan struct{})}
@@ -89,7 +89,7 @@ func (c *Cluster) intrude() error {
 			}
 		}
 	}
-	err := c.Lab.Do(strangerHost, func() (err error) {
+	err := c.Lab.Do(attackerHost, func() (err error) {
 		s.socket, err = openSegment(kind)
 		return err
 	})
@@ -137,21 +137,22 @@ func openSegment(etherType uint16) (int, error) {
 }
 
 const (
-	strangerPause = 200 * time.Microsecond
-	strangerBurst = 256 // frames that it hears in a row
-	strangerRow   = 50  // it sends what is due in a second in so many rows at least
+	attackerPause      = 200 * time.Microsecond
+	attackerBurst      = 256 // maximum frames sniffed in one burst
+	attackerBurstsPerS = 50  // minimum send bursts per second
 )
 
-// run hears and sends until stop, on a thread with the priority of the roles.
+// run sniffs and sends until stop, on a thread with the priority of the roles.
 func (s *intruder) run() {
 	defer close(s.done)
 	defer unix.Close(s.socket)
-	// The thread ends with the goroutine. A priority that is refused is refused to the roles too.
+	// The thread ends with the goroutine. If setting the priority fails, it fails for the roles
+	// too.
 	runtime.LockOSThread()
 	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, s.nice)
 	buffer := make([]byte, header.MaxLen+paxos.MaxMTU)
-	for began := time.Now(); !s.stop.Load(); time.Sleep(strangerPause) {
-		for range strangerBurst {
+	for began := time.Now(); !s.stop.Load(); time.Sleep(attackerPause) {
+		for range attackerBurst {
 			n, err := unix.Read(s.socket, buffer)
 			if err != nil {
 				break
@@ -161,7 +162,7 @@ func (s *intruder) run() {
 			}
 		}
 		due := uint64(time.Since(began).Seconds() * float64(s.rate))
-		for i := 0; i <= s.rate/strangerRow && s.sent.Load() < due; i++ {
+		for i := 0; i <= s.rate/attackerBurstsPerS && s.sent.Load() < due; i++ {
 			s.send(buffer)
 		}
 	}
@@ -179,16 +180,16 @@ func (s *intruder) send(buffer []byte) {
 	}
 }
 
-// end makes the stranger leave.
+// end stops the attacker.
 func (s *intruder) end() {
 	s.stop.Store(true)
 	<-s.done
 }
 
-// strangerSilence is how long values may stop before the stranger has won.
-const strangerSilence = 3 * time.Second
+// attackStallLimit is how long delivery may stall before the attack counts as successful.
+const attackStallLimit = 3 * time.Second
 
-// harm lets a stranger in while the load runs. The error says that the cluster did not stand it.
+// harm runs the attacker during the load. It returns an error if the cluster does not withstand it.
 func (c *Cluster) harm(ctx context.Context) error {
 	if _, err := c.begun(ctx); err != nil {
 		return err
@@ -197,7 +198,7 @@ func (c *Cluster) harm(ctx context.Context) error {
 		return err
 	}
 	defer c.intruder.end()
-	bound := strangerSilence
+	bound := attackStallLimit
 	if d := c.Config.Load.Duration; d > 0 {
 		bound = min(bound, d/2)
 	}
@@ -229,8 +230,8 @@ func (c *Cluster) harm(ctx context.Context) error {
 	}
 }
 
-// lost returns the error of a cluster that a stranger has broken. all is what the processes said
-// last; nil: one of them does not answer.
+// lost returns the error for a cluster that the attacker has broken. all holds the last statuses,
+// or nil if a process does not answer.
 func (c *Cluster) lost(ctx context.Context, why string, all []*control.Status) error {
 	why, _, _ = strings.Cut(why, "\n")
 	c.intruder.end()
@@ -246,7 +247,7 @@ func (c *Cluster) lost(ctx context.Context, why string, all []*control.Status) e
 	return ended(ctx, bench.Failed("the stranger won: %s: %s%s", why, frames, hint))
 }
 
-// countHostile says what became of the stranger's frames. all is what the processes said before.
+// countHostile counts the attacker's frames by outcome. all holds statuses that were read earlier.
 func (c *Cluster) countHostile(all []*control.Status) (*bench.Hostile, error) {
 	h := &bench.Hostile{Sent: c.intruder.sent.Load()}
 	taken, sent := uint64(0), uint64(0)

@@ -58,7 +58,8 @@ func TestCauseOfGaps(t *testing.T) {
 			loop := startLoop(t, LoopConfig{Core: core}, &countingTask{each: c.cycle})
 			var stats LoopStats
 			for begun := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-				if stats, err = loop.Stats(); err != nil {
+				stats, err = loop.Stats()
+				if err != nil {
 					t.Fatal(err)
 				}
 				a := &stats.Away
@@ -85,11 +86,11 @@ func TestShortGapsShareASample(t *testing.T) {
 		sleeps, samples bool
 		after, gap      int64
 	}{
-		{true, true, 1, leastAwayNs},
-		{true, false, sharedSampleNs - 1, leastAwayNs},
-		{true, true, sharedSampleNs, leastAwayNs},
+		{true, true, 1, minStallNs},
+		{true, false, sharedSampleNs - 1, minStallNs},
+		{true, true, sharedSampleNs, minStallNs},
 		{true, true, 1, safepointNs},
-		{false, true, 1, leastAwayNs},
+		{false, true, 1, minStallNs},
 	} {
 		now := g.last.at + c.after
 		g.sleeps = c.sleeps
