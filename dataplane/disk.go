@@ -19,7 +19,7 @@ const (
 // copy-on-write, so that even an overwrite needs free space. Otherwise it returns "". If dir does
 // not exist, it checks the nearest existing parent.
 func CopiesOnWrite(dir string) (fileSystem, remedy string) {
-	const keep = "keep some room free there, or take ext4 or XFS"
+	const keep = "keep some space free there, or use ext4 or XFS"
 	var st unix.Statfs_t
 	err := eintr.Statfs(dir, &st)
 	for errors.Is(err, unix.ENOENT) && dir != filepath.Dir(dir) {

@@ -15,15 +15,15 @@ type echo struct {
 }
 
 func (e *echo) Cycle(now int64) (work int) {
-	room := e.port.Alloc(e.tx[:]) // first: never receive what cannot be answered
-	n := e.port.RxBurst(e.rx[:room])
+	allocated := e.port.Alloc(e.tx[:]) // first: never receive what cannot be answered
+	n := e.port.RxBurst(e.rx[:allocated])
 	for i, frame := range e.rx[:n] {
 		e.tx[i].Peer = frame.Peer
 		e.tx[i].Data = append(e.tx[i].Data, frame.Data...) // in place: the capacity is the MTU
 	}
 	e.port.Free(e.rx[:n])
 	sent := e.port.TxBurst(e.tx[:n])
-	e.port.Free(e.tx[sent:room]) // those not needed, and those not taken
+	e.port.Free(e.tx[sent:allocated]) // those not needed, and those not taken
 	e.port.Flush()
 	return n
 }

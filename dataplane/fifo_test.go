@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// No loop in this file really runs under SCHED_FIFO: it could take a small machine. fakePolicy only
-// records the calls. realtime_test.go tests the kernel's part, with safeguards.
+// No loop in this file really runs under SCHED_FIFO: it could lock up a small machine. fakePolicy
+// only records the calls. realtime_test.go tests the kernel's part, with safeguards.
 type fakePolicy struct{ calls []bool }
 
 func (f *fakePolicy) set(_ int, realTime bool) error {
@@ -99,7 +99,7 @@ func TestFIFOCheck(t *testing.T) {
 	}
 	f.watchdogRan.Store(11_000) // others had the core
 	checkUntil(11_100, 12_000)
-	f.check(14_000) // nothing ran, not even the loop: the bound begins anew
+	f.check(14_000) // nothing ran, not even the loop: the timeout restarts
 	f.check(14_100)
 	if !f.held.Load() || f.givenBack.Load() != 0 {
 		t.Fatal("given back although the core was free, or the machine stood still")
@@ -160,7 +160,7 @@ func TestFIFORefusedByTheKernel(t *testing.T) {
 	}
 }
 
-// The real system call, on a thread that only reads its policy and restores the usual one.
+// The real system call, on a thread that only reads its policy and restores SCHED_NORMAL.
 func TestSetPolicy(t *testing.T) {
 	done := make(chan struct{})
 	go func() {

@@ -9,7 +9,7 @@ import (
 	"github.com/cilium/ebpf/asm"
 )
 
-// onPoorKernel makes this kernel one that lacks what some tasks of the switch need.
+// onPoorKernel simulates a kernel that has only the given optional features.
 func onPoorKernel(t *testing.T, can ability) {
 	t.Helper()
 	real := abilities
@@ -17,8 +17,7 @@ func onPoorKernel(t *testing.T, can ability) {
 	t.Cleanup(func() { abilities = real })
 }
 
-// A kernel with the least still forwards, drops and sends to groups. What it cannot do is refused
-// by name.
+// A minimal kernel still forwards, drops and multicasts. Errors name the missing feature.
 func TestPoorKernel(t *testing.T) {
 	onPoorKernel(t, 0)
 	lab := up(t, Spec{Hosts: hostsNamed("a", "b", "c")})
@@ -51,7 +50,7 @@ func TestPoorKernel(t *testing.T) {
 	}
 }
 
-// upError is what building a lab says that cannot be built.
+// upError returns the error from building an invalid lab.
 func upError(t *testing.T, spec Spec) error {
 	t.Helper()
 	spec.Name = nameFor(t) + "x"
@@ -85,7 +84,7 @@ func TestForwarderAsksForTheLeast(t *testing.T) {
 	}
 }
 
-// fakeTester notes what a test would have come to.
+// fakeTester records whether a test would have failed or skipped.
 type fakeTester struct{ came string }
 
 func (f *fakeTester) Skipf(format string, args ...any) {

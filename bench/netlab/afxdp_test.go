@@ -75,8 +75,8 @@ func collect(port *afxdp.Port, n, total int) (payloads []string, from []dataplan
 	return payloads, from
 }
 
-// A frame to a multicast address, sent once, is with every other host, under the name of its
-// sender, whatever the switch does to it, and not with the sender itself.
+// A multicast frame reaches every host except its sender and keeps its source address, on every
+// path through the switch.
 func TestAFXDPMulticast(t *testing.T) {
 	group := net.HardwareAddr{3, 'W', 'P', 1, 2, 3}
 	for name, c := range map[string]struct {

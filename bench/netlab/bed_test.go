@@ -51,7 +51,8 @@ func up(t *testing.T, spec Spec) *Lab {
 	return lab
 }
 
-// nameFor makes a lab's name of a test's, its process in it so that two test runs do not meet.
+// nameFor derives a lab name from the test's name and the PID, so that concurrent runs do not
+// collide.
 func nameFor(t *testing.T) string {
 	t.Helper()
 	name := strings.Map(func(r rune) rune {
@@ -101,7 +102,7 @@ func leftovers(t *testing.T, lab string) []string {
 	return left
 }
 
-// switchPrograms lists the programs on a lab's switch ends: none if it has no switch.
+// switchPrograms lists the programs on a lab's switch ports: none if it has no switch.
 func switchPrograms(t *testing.T, lab *Lab) (ids []ebpf.ProgramID) {
 	t.Helper()
 	if lab.Direct() {
@@ -174,7 +175,7 @@ func plug(t *testing.T, lab *Lab, host string, etherType uint16) *wire {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20); err != nil {
 			return err
 		}
-		// What this end sends itself is no arrival.
+		// Ignore this socket's own frames.
 		if err := unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING,
 			1); err != nil {
 			return err
@@ -222,8 +223,8 @@ func (w *wire) receive(bound time.Duration) []byte {
 	return buffer[:n]
 }
 
-// settle waits until the switch has treated all that the wires have sent: with too few cores it
-// does so behind the sender's back.
+// settle waits until the switch has processed all sent frames. With too few cores that is
+// asynchronous.
 func settle(t *testing.T, wires ...*wire) {
 	t.Helper()
 	for _, w := range wires {

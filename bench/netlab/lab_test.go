@@ -111,8 +111,7 @@ func linksIn(t *testing.T, namespace int) (names []string) {
 	return names
 }
 
-// With a switch nothing is left to hardware on any end; a direct pair takes long packets whole.
-// Links that do not carry are waited for.
+// A switch disables offloads on every link; a direct pair keeps them. Up waits for the carrier.
 func TestLinks(t *testing.T) {
 	for name, force := range map[string]bool{"direct": false, "switch": true} {
 		t.Run(name, func(t *testing.T) {
@@ -231,7 +230,7 @@ func TestDirectOrSwitch(t *testing.T) {
 	}
 }
 
-// Every link must carry when Up returns: the very first frame arrives.
+// Every link must have a carrier when Up returns: the very first frame arrives.
 func TestFirstFrameArrives(t *testing.T) {
 	for name, force := range map[string]bool{"direct": false, "switch": true} {
 		t.Run(name, func(t *testing.T) {

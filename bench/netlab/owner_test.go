@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// ownAndWait builds a lab, starts a program in it, prints its number, and waits for ever: it never
+// ownAndWait builds a lab, starts a program in it, prints its PID, and waits for ever: it never
 // takes the lab down.
 func ownAndWait(name string) {
 	lab, err := Up(context.Background(), Spec{Name: name, Hosts: hostsNamed("a", "b", "c")})
@@ -39,8 +39,8 @@ func ownAndWait(name string) {
 	select {}
 }
 
-// otherOwner starts a process that owns a lab and returns it with the number of the program that
-// runs in the lab.
+// otherOwner starts a process that owns a lab and returns it with the PID of the program that runs
+// in the lab.
 func otherOwner(t *testing.T, lab string) (owner *exec.Cmd, child int) {
 	t.Helper()
 	owner = exec.Command(os.Args[0])
@@ -150,7 +150,7 @@ func phaseOf(t *testing.T, name string) string {
 	return ""
 }
 
-// A process that got the number of one in the state file is left alone.
+// A process that reuses a PID from the state file is left alone.
 func TestRecycledNumberIsNotKilled(t *testing.T) {
 	Need(t)
 	name := nameFor(t)

@@ -79,7 +79,7 @@ func TestProcessesEnd(t *testing.T) {
 	if err := p.Wait(); err == nil || !strings.Contains(err.Error(), "user defined signal 1") {
 		t.Errorf("wait: %v", err)
 	}
-	p.Signal(unix.SIGKILL) // to nobody: its number may be another's by now
+	p.Signal(unix.SIGKILL) // no effect: the PID may have been reused
 	if got := running(t, lab); len(got) != 0 {
 		t.Errorf("after its end status lists %+v", got)
 	}

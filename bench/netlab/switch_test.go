@@ -97,7 +97,7 @@ func TestListener(t *testing.T) {
 	}
 }
 
-// A rate of one in four, by count, also where the classifier draws. With 10,000 frames the bounds
+// A rate of one in four, by count, also where the classifier decides. With 10,000 frames the bounds
 // lie some ten standard deviations out.
 func TestFaultRates(t *testing.T) {
 	const frames, quarter, slack = 10_000, 2_500, 500
@@ -224,7 +224,7 @@ func TestCutAndHeal(t *testing.T) {
 	for i, h := range lab.Hosts() {
 		wires[i] = plug(t, lab, h.Name, etherTypeTest)
 	}
-	// reach sends from everyone to everyone, alone and by broadcast, and draws who got what: "ab"
+	// reach sends from everyone to everyone, by unicast and broadcast, and lists who got what: "ab"
 	// is a frame from a to b.
 	reach := func(want string) string {
 		t.Helper()
@@ -319,7 +319,7 @@ func TestNothingReachesTheSwitchItself(t *testing.T) {
 	}
 }
 
-// A frame that is delayed while the way is cut does not arrive, and counts as released.
+// A frame that is delayed while the path is cut does not arrive, and counts as released.
 func TestCutHoldsForDelayedFrames(t *testing.T) {
 	lab := up(t, Spec{Hosts: hostsNamed("a", "b"), Faults: Faults{DelayPPM: million,
 		Delay: 2 * time.Second}})

@@ -11,8 +11,7 @@ import (
 	"wirepaxos/bench"
 )
 
-// fakes stand in for libpaxos' programs: what is tested is how they are run and understood, not
-// they.
+// fakes stand in for libpaxos' programs: the tests cover only how they are started and parsed.
 var fakes = map[string]string{
 	"replica": `grep -q "^replica $1 127.0.0.1 [0-9]*$" "$2" && exec sleep 600`,
 	"client": `[ "$1" = --help ] && { echo "  -p, --proposer-id #"; exit 1; }

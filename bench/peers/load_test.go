@@ -21,8 +21,8 @@ func submitted(t *testing.T, l *load, now int64, through func(io.Reader) io.Read
 	return all
 }
 
-// A value counts once, in the warm-up or in the measurement. What comes twice, from nowhere or not
-// at all is a problem.
+// A value counts once, in the warm-up or in the measurement. Duplicate, unexpected and missing
+// replies are reported.
 func TestLoadCounts(t *testing.T) {
 	l := newLoad(loadConfig{Outstanding: 4, Size: 16, Warmup: 100, Duration: 100}, 0)
 	warm := submitted(t, l, 0, iotest.OneByteReader)

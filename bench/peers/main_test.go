@@ -18,8 +18,7 @@ import (
 	"wirepaxos/bench/rig"
 )
 
-// asProgram in the environment makes this test binary the program; as a node it is one whoever
-// starts it.
+// asProgram in the environment makes this test binary the program. Nodes do not need it.
 const asProgram = "WIREPAXOS_PEERS_AS_PROGRAM"
 
 // testBound is how long a test waits for any one thing before it fails. Machines under test are

@@ -17,7 +17,7 @@ func reserve(t *testing.T) (port int, release func()) {
 	return port, release
 }
 
-// Nobody listens on the first row, and yet it is not given twice.
+// A reserved range is not handed out again, although nothing listens on it.
 func TestReserved(t *testing.T) {
 	one, _ := reserve(t)
 	other, _ := reserve(t)

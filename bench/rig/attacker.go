@@ -34,7 +34,7 @@ func (c *Config) checkAttacker() error {
 	case c.Stranger < 0 || c.Stranger > 1e6:
 		why = "want 1 to 1000000 frames a second"
 	case c.Transport == cluster.TransportMem:
-		why = "memory has no segment that a stranger could be on: use --transport afxdp or udp"
+		why = "memory has no segment that an attacker could be on: use --transport afxdp or udp"
 	case c.Strikes.Any():
 		why = "a process that is killed takes its counts with it: leave one out"
 	case c.Groups > 1 || c.Multicast != "false" || c.Layout == LayoutSharedNIC:
@@ -94,7 +94,7 @@ func (c *Cluster) intrude() error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("the stranger's socket: %w", err)
+		return fmt.Errorf("the attacker's socket: %w", err)
 	}
 	c.intruder = s
 	go s.run()

@@ -142,7 +142,8 @@ func (c *Config) check() error {
 	case c.Drop < 0 || c.Drop >= 1 || c.Duplicate < 0 || c.Duplicate >= 1 || c.Drop+c.Duplicate > 1:
 		return fmt.Errorf("drop %v, dup %v: want rates from 0 to below 1", c.Drop, c.Duplicate)
 	case overMemory && c.keyed():
-		return errors.New("sealed: frames through memory have no seals: use transport afxdp or udp")
+		return errors.New("sealed: frames through memory are not authenticated: " +
+			"use transport afxdp or udp")
 	case overMemory && c.lossy():
 		return errors.New("drop: memory has no switch that could lose frames: use transport " +
 			"afxdp or udp")
@@ -219,7 +220,7 @@ func (l *Load) Check() error {
 			"size %d: a value has at most %d bytes, and that only where max_value of "+
 				"the cluster file says so", l.Size, paxos.MaxValueBytes)
 	case l.Outstanding < 1 || l.Outstanding > paxos.SessionSpan:
-		return fmt.Errorf("outstanding %d: want 1 to %d; for more under way use more clients",
+		return fmt.Errorf("outstanding %d: want 1 to %d; for more in flight use more clients",
 			l.Outstanding, paxos.SessionSpan)
 	case l.Clients < 1 || l.Clients > paxos.MaxSessions:
 		return fmt.Errorf("clients %d: want 1 to %d", l.Clients, paxos.MaxSessions)

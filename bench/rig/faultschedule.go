@@ -92,7 +92,7 @@ func keepsLeader(c *Config, every time.Duration) string {
 			LayoutReplicas
 	case every < minimum:
 		return fmt.Sprintf("until another leads and the first is back takes up to %v with a leader "+
-			"timeout of %v: strike less often or set a shorter --leader-timeout", minimum,
+			"timeout of %v: use a longer interval or set a shorter --leader-timeout", minimum,
 			c.LeaderTimeout)
 	}
 	return ""
@@ -123,7 +123,8 @@ func keepsAll(c *Config, every time.Duration) string {
 
 func checkFaultGap(every time.Duration) string {
 	if every < minFaultGap {
-		return fmt.Sprintf("until all vote again takes up to %v: strike less often", minFaultGap)
+		return fmt.Sprintf("until all vote again takes up to %v: use a longer interval",
+			minFaultGap)
 	}
 	return ""
 }

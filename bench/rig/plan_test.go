@@ -11,7 +11,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Each group of a plan has a queue, and what steers there; and cores of its own where there are
+// Each group of a plan has a queue, and a steering rule for it, and its own cores if there are
 // enough for all loops.
 func TestPlanOfGroupsInOneProcess(t *testing.T) {
 	for link, first := range map[cluster.Link]netlab.Rule{

@@ -23,7 +23,7 @@ func durable() *Scenario {
 		Name: "durable", Title: "what it costs that acceptors keep their votes on disk",
 		x:     "outstanding",
 		Short: "What it costs that acceptors keep their votes on disk",
-		Long: `One client has 1, 64 and 256 values of 64 bytes under way in the packed layout, in turn with storage
+		Long: `One client has 1, 64 and 256 values of 64 bytes in flight in the packed layout, in turn with storage
 memory and storage wal. Before each run with storage wal, durable writes of 4 KiB go to as many files at
 once as there are acceptors, with nothing else running: in the same directory, and through the code of
 the log. A second table holds what was measured against the aims.

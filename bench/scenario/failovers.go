@@ -98,7 +98,7 @@ const (
 func failover() *Scenario {
 	return &Scenario{
 		Name:  "failover",
-		Title: "the leader's process is killed with -9 under load: how long until values go on",
+		Title: "the leader's process is killed with -9 under load: how long until delivery resumes",
 		takes: func(o *Options) float64 {
 			const upAndDown = 3
 			return float64(len(o.failoverTransports())) * (upAndDown + killTakes*float64(o.kills()))

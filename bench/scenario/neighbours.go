@@ -15,9 +15,9 @@ import (
 func neighbours() *Scenario {
 	return &Scenario{
 		Name:  "neighbours",
-		Title: "what a busy process on each core costs, with one value under way", rounds: 7,
+		Title: "what a busy process on each core costs, with one value in flight", rounds: 7,
 		Short: "What a busy process on each core costs",
-		Long: `One client has one value of 64 bytes under way in the packed layout, in turn on the quiet machine and
+		Long: `One client has one value of 64 bytes in flight in the packed layout, in turn on the quiet machine and
 with one process on each core that does nothing but compute. Roles run at nice -10, which leaves a busy
 neighbour a tenth of a core. These neighbours are in the session of the roles: "wirepaxos doctor" tells
 whether others count alike. Seven runs of each point, unless --rounds says otherwise.`,

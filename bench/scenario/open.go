@@ -26,7 +26,7 @@ func openLoop() *Scenario {
 		Title: "an open loop at shares of the peak: latency from the time at which a value was due",
 		x:     "rate_per_s",
 		Short: "Latency at given rates: an open loop at 10 to 90 % of the peak",
-		Long: `First a closed loop of 4 clients with 512 values of 64 bytes under way each measures the peak of each
+		Long: `First a closed loop of 4 clients with 512 values of 64 bytes in flight each measures the peak of each
 transport. Then values are due at 10, 25, 50, 75 and 90 % of that, at random times (Poisson), whether
 or not there are answers. A latency counts from the time at which a value was due. Where values that
 were due could not be submitted any more (behind), latencies are a lower bound. Rates are the same in

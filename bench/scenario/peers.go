@@ -195,7 +195,7 @@ func Peers(ctx context.Context, o PeersOptions) error {
 		return err
 	}
 	if n := contest.failures; n > 0 {
-		return bench.Failed("%d of %d runs failed or cannot be believed: the lines above say why",
+		return bench.Failed("%d of %d runs failed or are invalid: the lines above say why",
 			n,
 			contest.made)
 	}

@@ -136,7 +136,7 @@ func (c *contest) tellRun(p *bench.Point, round int) {
 		r := &p.Runs[n-1]
 		what = r.Line()
 		if len(r.Problems) > 0 {
-			what += "; not to be believed: " + strings.Join(r.Problems, "; ")
+			what += "; invalid: " + strings.Join(r.Problems, "; ")
 		}
 	}
 	fmt.Fprintf(c.Output, "%3d of %d, %4.0f s left  round %d  %5d B  %-20s %5d outstanding  %s\n",

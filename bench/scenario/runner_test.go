@@ -34,8 +34,8 @@ func here(o *Options, name string, change func(*rig.Config)) *point {
 	return p
 }
 
-// A run that breaks is told, tried once more, and does not keep the others from running. A run
-// whose check does not hold makes the command fail.
+// A failed run is reported and retried once, and the others still run. A failed correctness check
+// fails the command.
 func TestFailures(t *testing.T) {
 	broken := []*Scenario{{Name: "broken", Title: "what breaks", points: func(o *Options) []*point {
 		return []*point{

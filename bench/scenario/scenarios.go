@@ -47,9 +47,9 @@ func ownFrames(name, series string, t trial) *point {
 func latency() *Scenario {
 	return &Scenario{
 		Name: "latency", layouts: true,
-		Title: "how long one value takes, from the client and back to it, with nothing else under way",
-		Short: "How long one value takes with nothing else under way",
-		Long: `One client has one value of 64 bytes under way. It is measured over each transport, in two layouts:
+		Title: "how long one value takes, from the client and back to it, with nothing else in flight",
+		Short: "How long one value takes with nothing else in flight",
+		Long: `One client has one value of 64 bytes in flight. It is measured over each transport, in two layouts:
 packed (client and proposer on one loop, acceptors and learner on another), and a process for each
 role. Each is measured again with multicast, where a message for several processes is sent once. The
 packed layout is also measured with a frame for each acceptor, as separate machines get them.
@@ -81,7 +81,7 @@ func peak() *Scenario {
 		Name:  "peak",
 		Title: "values/s with 4 clients of 512 outstanding values each, by how values are batched",
 		Short: "How many values a second, by how they are batched",
-		Long: `Four clients have 512 values of 64 bytes under way each. There are three ways to batch them: the
+		Long: `Four clients have 512 values of 64 bytes in flight each. There are three ways to batch them: the
 values of a burst share an instance (batch instance); each value has its own instance (frame); each
 value has its own instance and each message its own frame (off), as in the Kernel Paxos paper. Each is
 measured again with multicast, and with a frame for each acceptor, as separate machines get them.`,
@@ -111,7 +111,7 @@ func curve() *Scenario {
 		Title: "latency against throughput: more and more clients of one outstanding value each",
 		x:     "clients", rounds: 3,
 		Short: "Latency against throughput, with 1 to 256 clients",
-		Long: `1, 2, 4, up to 256 clients have one value under way each, of 64 and of 1000 bytes, as in figures 4
+		Long: `1, 2, 4, up to 256 clients have one value in flight each, of 64 and of 1000 bytes, as in figures 4
 to 6 of the Kernel Paxos paper. Values of a burst share an instance, or every message has its own frame
 as in the paper (batch off). Three runs of each point, unless --rounds says otherwise.`,
 		Example: "  wirepaxos bench curve --out curve\n" +
@@ -155,7 +155,7 @@ func sizes() *Scenario {
 		Name: "sizes", Title: "values of 1 byte to 64 KiB, 64 of them outstanding",
 		x: "value_size", rounds: 3,
 		Short: "Values of 1 byte to 64 KiB",
-		Long: `One client has 64 values under way, of 1, 64, 256, 1000, 1352, 4096, 16384 and 65536 bytes. Up to
+		Long: `One client has 64 values in flight, of 1, 64, 256, 1000, 1352, 4096, 16384 and 65536 bytes. Up to
 1,372 bytes (1,344 over UDP and memory) a value fits a frame of Ethernet's 1,500; a larger one is sent
 in fragments. Three runs of each point, unless --rounds says otherwise.`,
 		Example: "  wirepaxos bench sizes\n  wirepaxos bench sizes --transport afxdp --points '1352|4096'",
@@ -188,7 +188,7 @@ func stages() *Scenario {
 		Name: "stages", Title: "where a value's time goes, from role to role", rounds: 3,
 		layouts: true,
 		Short:   "Where a value's time goes, from role to role",
-		Long: `One client has one value of 64 bytes under way, in the packed layout and with a process for each
+		Long: `One client has one value of 64 bytes in flight, in the packed layout and with a process for each
 role; and 64 of them in the packed layout. One value in 16 is followed: from the client to the
 proposer, which gives it an instance; to the acceptor that completes a quorum; to the learner that
 delivers it; and back. Two roles that handle a value in one cycle of a loop do so at the same time.
@@ -222,7 +222,7 @@ func hops() *Scenario {
 			"and its latency",
 		x: "acceptors", rounds: 3,
 		Short: "What layouts and acceptors cost: hops, frames and latency of one value",
-		Long: `One client has one value of 64 bytes under way, with 1 to 7 acceptors in each layout: packed;
+		Long: `One client has one value of 64 bytes in flight, with 1 to 7 acceptors in each layout: packed;
 proposers-apart (client and proposer have a process each); process-per-role; shared-nic (two processes
 behind one MAC, AF_XDP only). Hops are the frames in a row from the client and back to it; frames are
 all that are sent. Three runs of each point, unless --rounds says otherwise.`,
@@ -265,7 +265,7 @@ func costs() *Scenario {
 		Title: "what values cost: context switches, system calls, CPU time, allocations, collections",
 		x:     "clients",
 		Short: "Context switches, system calls, CPU time and allocations of values",
-		Long: `1, 2, 4 and 8 clients have one value of 64 bytes under way each, as in the table of the Kernel Paxos
+		Long: `1, 2, 4 and 8 clients have one value of 64 bytes in flight each, as in the table of the Kernel Paxos
 paper, where libpaxos had 7,000 to 12,000 context switches a second and Kernel Paxos about 150. The
 counts are of all processes of the cluster and of the client; those of loops are of the threads that
 poll.`,
@@ -292,8 +292,8 @@ func loss() *Scenario {
 	return &Scenario{
 		Name: "loss", Title: "what lost frames cost", x: "drop_percent",
 		Short: "What lost frames cost: values/s and latency with up to a fifth of the frames dropped",
-		Long: `One client has 1 and 64 values of 64 bytes under way in the packed layout, while the lab's switch
-drops 0, 0.1, 1, 5 and 20 % of all frames. With one value under way the mean latency is the inverse of
+		Long: `One client has 1 and 64 values of 64 bytes in flight in the packed layout, while the lab's switch
+drops 0, 0.1, 1, 5 and 20 % of all frames. With one value in flight the mean latency is the inverse of
 the rate. Without root there is no switch, and nothing to measure.`,
 		Example: "  wirepaxos bench loss\n  wirepaxos bench loss --transport afxdp --points o64",
 		points: func(o *Options) (points []*point) {

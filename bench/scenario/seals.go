@@ -5,11 +5,11 @@ import "fmt"
 func seals() *Scenario {
 	return &Scenario{
 		Name:  "seal",
-		Title: "what it costs that frames have a seal",
+		Title: "what frame authentication costs",
 		x:     "outstanding",
-		Short: "What it costs that frames have a seal",
-		Long: `One client has 1 and 256 values of 64 bytes under way in the packed layout, in turn with plain frames
-and with a seal on each, as nodes with a key file send them.`,
+		Short: "What frame authentication costs",
+		Long: `One client has 1 and 256 values of 64 bytes in flight in the packed layout, in turn with plain frames
+and with an authentication tag on each, as nodes with a key file send them.`,
 		Example: "  wirepaxos bench seal\n  wirepaxos bench seal --transport afxdp,udp --points o1-",
 		points: func(o *Options) (points []*point) {
 			for _, outstanding := range []int{1, 256} {

@@ -147,7 +147,7 @@ func BenchmarkBurst(b *testing.B) {
 					to.Free(frames[:n])
 					got += n
 					if n == 0 {
-						if time.Since(begin) > patience {
+						if time.Since(begin) > waitTimeout {
 							b.Fatalf("%d of %d frames came", got, burst)
 						}
 						runtime.Gosched()

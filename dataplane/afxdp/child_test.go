@@ -155,7 +155,7 @@ func (r *running) says(t *testing.T) string {
 	select {
 	case line := <-r.answer:
 		return line
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the child says nothing")
 		return ""
 	}
@@ -182,8 +182,8 @@ func (r *running) stop(t *testing.T) {
 func eventually(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for start := time.Now(); !done(); time.Sleep(time.Millisecond) {
-		if time.Since(start) > patience {
-			t.Fatalf("%s: not within %v", what, patience)
+		if time.Since(start) > waitTimeout {
+			t.Fatalf("%s: not within %v", what, waitTimeout)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func TestQueueTaken(t *testing.T) {
 	b := openPort(t, cb)
 	expectEcho(t, b) // the holder was not disturbed
 
-	ca.BusyRetry = patience
+	ca.BusyRetry = waitTimeout
 	gone := time.AfterFunc(50*time.Millisecond, func() { _ = holder.cmd.Process.Kill() })
 	defer gone.Stop()
 	exchange(t, openPort(t, ca), b)
@@ -183,7 +183,7 @@ func leftovers(t testing.TB) leftover {
 	t.Helper()
 	var l leftover
 	for i := range 10 {
-		// The watch of another port may have a netlink socket open for a moment.
+		// The watcher of another port may have a netlink socket open for a moment.
 		fds, err := os.ReadDir("/proc/self/fd")
 		must(t, err)
 		if i == 0 || len(fds) < l.descriptors {
@@ -206,12 +206,12 @@ func leftovers(t testing.TB) leftover {
 	return l
 }
 
-// expectNothingLeft fails if more is there than before. On a busy machine the watch of another port
-// may take a while to close its netlink socket.
+// expectNothingLeft fails if more is there than before. On a busy machine the watcher of another
+// port may take a while to close its netlink socket.
 func expectNothingLeft(t testing.TB, before leftover) {
 	t.Helper()
 	var after leftover
-	for start := time.Now(); time.Since(start) < patience; {
+	for start := time.Now(); time.Since(start) < waitTimeout; {
 		after = leftovers(t)
 		after.descriptors = max(after.descriptors, before.descriptors)
 		if after == before {

@@ -33,7 +33,7 @@ func TestHeaders(t *testing.T) {
 			check(a, &one[0], true)
 			a.Flush()
 			for start := time.Now(); b.RxBurst(one) == 0; runtime.Gosched() {
-				if time.Since(start) > patience {
+				if time.Since(start) > waitTimeout {
 					t.Fatal("the frame did not come")
 				}
 			}

@@ -11,7 +11,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// jumbo is the MTU of most networks with long frames.
+// jumbo is the MTU of most networks with jumbo frames.
 const jumbo = 9000
 
 // needLong gives both ends of the pair that MTU. It skips the test on a kernel without packets of
@@ -42,7 +42,7 @@ func payload(length int) []byte {
 }
 
 // A packet of several cells may continue in the next burst. Cells of packets that are too long, or
-// for which the caller has left no room, are not lost.
+// that find no free jumbo buffer, do not leak.
 func TestGather(t *testing.T) {
 	p, k := newFakeLong(t)
 	var frames [16]dataplane.Frame
@@ -93,7 +93,8 @@ func TestGather(t *testing.T) {
 	expectCells(t, p)
 }
 
-// Who keeps all long frames still gets short ones, and can send. Lost packets are counted.
+// A caller that holds all long frames still gets short ones, and can send. Lost packets are
+// counted.
 func TestNoCellToGatherIn(t *testing.T) {
 	p, k := newFakeLong(t)
 	var held []dataplane.Frame

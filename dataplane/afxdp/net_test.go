@@ -15,8 +15,8 @@ import (
 	"wirepaxos/dataplane/vethtest"
 )
 
-// patience is how long a test waits for something that must happen.
-const patience = 5 * time.Minute
+// waitTimeout is how long a test waits for something that must happen.
+const waitTimeout = 5 * time.Minute
 
 const nameA, nameB = vethtest.A, vethtest.B
 
@@ -136,7 +136,7 @@ func exchange(t testing.TB, a, b dataplane.Port) {
 		}
 		way[0].Flush()
 		for start := time.Now(); way[1].RxBurst(one[:]) == 0; {
-			if time.Since(start) > patience {
+			if time.Since(start) > waitTimeout {
 				t.Fatalf("the frame did not come: %+v, %+v", way[0].Counters(), way[1].Counters())
 			}
 			way[0].Flush()

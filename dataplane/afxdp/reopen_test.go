@@ -369,13 +369,13 @@ func TestOpeningResetsTheLink(t *testing.T) {
 	told.expect(t, a, "which is not back after", "the link is down", "the link is back")
 	must(t, a.Close())
 
-	ca.LinkWait = 2 * patience // it does not wait for a link that had not been there
+	ca.LinkWait = 2 * waitTimeout // it does not wait for a link that had not been there
 	must(t, netlink.LinkSetDown(byName(t, nameB)))
 	eventually(t, "no carrier", func() bool { return !hasCarrier(byName(t, nameA)) })
 	start := time.Now()
 	a, err := Open(ca)
 	must(t, err)
-	if took := time.Since(start); took > patience {
+	if took := time.Since(start); took > waitTimeout {
 		t.Errorf("it waited for %v", took)
 	}
 	told.expect(t, a, "the link is down")
@@ -439,7 +439,7 @@ func resetLink(here netns.NsHandle, n *nic, holder *socket, wait func()) error {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		if id, _, err := n.attachedProgram(); err != nil || id != 0 {
 			break
-		} else if time.Since(start) > patience {
+		} else if time.Since(start) > waitTimeout {
 			return os.ErrDeadlineExceeded
 		}
 	}

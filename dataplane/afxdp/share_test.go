@@ -73,7 +73,7 @@ func TestProcessesRace(t *testing.T) {
 	newNet(t, processes)
 	ca, _ := ends(LinkEthernet)
 	// The queues of the last round become free a moment after their processes end.
-	ca.BusyRetry = patience
+	ca.BusyRetry = waitTimeout
 	for range rounds {
 		var all []*running
 		for q := range processes {

@@ -43,7 +43,7 @@ func TestRestGoesToTheKernel(t *testing.T) {
 	// The kernel drops packets from an address that it would not route back over the same
 	// interface.
 	say(7100, "theirs")
-	must(t, kernelSocket.SetReadDeadline(time.Now().Add(patience)))
+	must(t, kernelSocket.SetReadDeadline(time.Now().Add(waitTimeout)))
 	buf := make([]byte, 64)
 	n, from, err := kernelSocket.ReadFromUDPAddrPort(buf)
 	must(t, err)
@@ -204,7 +204,7 @@ func TestSystemCallsPerBurst(t *testing.T) {
 				}
 				a.TxBurst(tx[:n])
 				a.Flush()
-				for start := time.Now(); n > 0 && time.Since(start) < patience; {
+				for start := time.Now(); n > 0 && time.Since(start) < waitTimeout; {
 					k := b.RxBurst(rx[:])
 					if k > 0 {
 						bursts++

@@ -186,8 +186,8 @@ func TestWaitsForHugepages(t *testing.T) {
 		retry        time.Duration
 		tries        int
 	}{
-		{HugepagesOn, "4", patience, 3}, {HugepagesOn, "3", patience, 1},
-		{HugepagesOn, "4", -1, 1}, {HugepagesAuto, "4", patience, 1},
+		{HugepagesOn, "4", waitTimeout, 3}, {HugepagesOn, "3", waitTimeout, 1},
+		{HugepagesOn, "4", -1, 1}, {HugepagesAuto, "4", waitTimeout, 1},
 	} {
 		hugepagesDir = t.TempDir()
 		must(t, os.WriteFile(filepath.Join(hugepagesDir, "nr_hugepages"), []byte(f.total), 0o600))

@@ -17,7 +17,7 @@ import (
 	"wirepaxos/dataplane/vethtest"
 )
 
-// lines collects what a port tells.
+// lines collects a port's log lines.
 type lines struct {
 	mu  sync.Mutex
 	all []string
@@ -35,7 +35,8 @@ func (l *lines) String() string {
 	return strings.Join(l.all, "\n")
 }
 
-// expect waits until exactly the lines with these words were told, in this order, and forgets them.
+// expect waits until exactly the lines with these words were logged, in this order, and forgets
+// them.
 func (l *lines) expect(t testing.TB, p *Port, words ...string) {
 	t.Helper()
 	seen := func() int {
@@ -44,7 +45,7 @@ func (l *lines) expect(t testing.TB, p *Port, words ...string) {
 		return len(l.all)
 	}
 	for start := time.Now(); seen() < len(words); breathe(p) {
-		if time.Since(start) > patience {
+		if time.Since(start) > waitTimeout {
 			t.Fatalf("told:\n%v\nwant lines with %q", l, words)
 		}
 	}
@@ -82,7 +83,7 @@ func expectTrouble(t testing.TB, p *Port, words string) {
 	})
 }
 
-// openTold opens both ends and collects what the first one tells.
+// openTold opens both ends and collects the first one's log lines.
 func openTold(t testing.TB, queues int) (a, b *Port, told *lines) {
 	t.Helper()
 	newNet(t, queues)
@@ -106,7 +107,7 @@ func sendSome(p *Port, n, size int) (taken int) {
 }
 
 // While the interface is down the port loses frames, but no cells, and does not kick again and
-// again. It tells once that the interface is down and once that it is back.
+// again. It logs once that the interface is down and once that it is back.
 func TestSetDownUnderLoad(t *testing.T) {
 	a, b, told := openTold(t, 1)
 	exchange(t, a, b)
@@ -189,7 +190,7 @@ func TestCarrierLost(t *testing.T) {
 	exchange(t, a, b)
 }
 
-// The port tells when the MTU becomes too small. The receiver then drops long frames, until the MTU
+// The port logs when the MTU becomes too small. The receiver then drops long frames, until the MTU
 // is large enough again.
 func TestMTUChangesUnderLoad(t *testing.T) {
 	a, b, told := openTold(t, 1)

@@ -140,7 +140,7 @@ func TestEvery(t *testing.T) {
 	}
 }
 
-// What finds no room is dropped and counted, and the packets before it stay as they are.
+// A packet that finds the ring full is dropped and counted, and earlier packets stay intact.
 func TestNoRoom(t *testing.T) {
 	o := Options{Snap: MaxSnap, Every: 1}
 	r := newRing(t, o)
@@ -155,7 +155,7 @@ func TestNoRoom(t *testing.T) {
 			t.Errorf("the first packet is number %d", first)
 		}
 	}
-	if c := a.Count(); c.Dropped != 6 || !strings.Contains(c.String(), "6 found no room") {
+	if c := a.Count(); c.Dropped != 6 || !strings.Contains(c.String(), "6 overflowed the ring") {
 		t.Errorf("%v", c)
 	}
 }
@@ -204,7 +204,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// Recording allocates nothing, also while there is no room.
+// Recording allocates nothing, even while the ring is full.
 func TestNoAllocation(t *testing.T) {
 	a, b := pair(t, newRing(t, Options{Snap: 1000, Every: 1}))
 	one := make([]dataplane.Frame, 1)

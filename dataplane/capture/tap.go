@@ -32,7 +32,7 @@ type Count struct {
 func (c Count) String() string {
 	text := fmt.Sprintf("%d of %d packets", c.Kept, c.Packets)
 	if c.Dropped > 0 {
-		text += fmt.Sprintf("; %d found no room: keep fewer (--every) or less of each (--snap)",
+		text += fmt.Sprintf("; %d overflowed the ring: keep fewer (--every) or less of each (--snap)",
 			c.Dropped)
 	}
 	return text

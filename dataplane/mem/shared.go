@@ -193,7 +193,7 @@ func (f *sharedFile) prepare(l layout) error {
 		f.fresh = true
 		if err := eintr.Fallocate(f.fd, int64(l.bytes)); err != nil {
 			return f.errorf("allocate %d bytes: %w: "+
-				"make room there, or give fewer or smaller frames", l.bytes, err)
+				"free some space there, or give fewer or smaller frames", l.bytes, err)
 		}
 		st.Size = int64(l.bytes)
 	}

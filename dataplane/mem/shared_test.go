@@ -30,7 +30,7 @@ func on(c Config, side Side) Config {
 	return c
 }
 
-// kill releases p as the kernel does when its process dies, without a word to the peer.
+// kill releases p as the kernel does when its process dies, without notifying the peer.
 func kill(p *Port) {
 	p.file.abandon()
 	p.bell.close()

@@ -220,7 +220,7 @@ func (f *fake) rule(n *rxnfc) (places []uint32, err error) {
 	return places, nil
 }
 
-// queues returns channels with that many combined queues of at most most.
+// queues returns channels with that many combined queues and a maximum of limit.
 func queues(combined, limit uint32) *ethtool.Channels {
 	return &ethtool.Channels{CombinedCount: combined, MaxCombined: limit}
 }

@@ -12,7 +12,7 @@ const InterfaceFields = `
   numa_node                       -1: none, or unknown
   queues.combined                 queues that both receive and send
   queues.rx, queues.tx            queues that only receive, or only send
-  queues.max_combined             the most that the driver can have
+  queues.max_combined             the maximum that the driver supports
   queues.max_rx, queues.max_tx
   queues.from_driver              false: the driver does not say, and the kernel allocated these
   xdp.known                       false: the kernel does not say, and the other fields mean nothing

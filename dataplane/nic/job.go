@@ -258,7 +258,7 @@ func advice(s setting, err error) string {
 	case kind == "coalesce" && is(unix.EINVAL, unix.ERANGE):
 		return ": the driver takes other values, or one for both directions"
 	case kind == "rule" && is(unix.ENOSPC):
-		return ": the NIC has no room for it"
+		return ": the NIC has no space for it"
 	case kind == "rule" && is(unix.EEXIST):
 		return ": the NIC has a rule for these packets: `ethtool -n` shows it"
 	case kind == vlanFilter.name() && is(unix.EOPNOTSUPP):

@@ -249,20 +249,20 @@ func TestDelays(t *testing.T) {
 			if at < f.DelayNs || at > f.DelayNs+f.JitterNs+f.TailNs {
 				t.Fatalf("a frame took %d ns", at)
 			}
-			for i, earliest := 0, int64(0); i < len(beyond); i++ {
-				if at > f.DelayNs+f.JitterNs+earliest {
+			for i, minimum := 0, int64(0); i < len(beyond); i++ {
+				if at > f.DelayNs+f.JitterNs+minimum {
 					beyond[i]++
 				}
-				earliest = max(10*earliest, 10*f.TailNs/tailShare)
+				minimum = max(10*minimum, 10*f.TailNs/tailShare)
 			}
 		}
 	}
 	if last < 500_000 {
 		t.Errorf("the latest frame took %d ns only", last)
 	}
-	for i, earliest := range []int{1000, 100, 10} {
+	for i, minimum := range []int{1000, 100, 10} {
 		// 2,000 frames are in the tail; a tenth of them take ten times as long, and so on.
-		if beyond[i] < earliest || beyond[i] > 3*earliest && i > 0 {
+		if beyond[i] < minimum || beyond[i] > 3*minimum && i > 0 {
 			t.Errorf("tails by length: %v", beyond)
 		}
 	}

@@ -279,7 +279,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// An address that was first named after a port opened is a stranger to that port.
+// An address that was first named after a port opened is an unknown sender to that port.
 func TestLateStranger(t *testing.T) {
 	n, a, b := line(t, Config{})
 	c := mustOpen(t, n, "c", b.Address())

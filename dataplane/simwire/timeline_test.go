@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What happens comes in the order of time, and of insertion within one time.
+// Events are ordered by time, with ties in insertion order.
 func TestTimeline(t *testing.T) {
 	type moment struct{ at, order int64 }
 	compare := func(a, b moment) int {

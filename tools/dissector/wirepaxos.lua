@@ -142,7 +142,7 @@ local cut_short = ProtoExpert.new("wirepaxos.cut_short", "the capture kept no mo
 	expert.group.UNDECODED, expert.severity.CHAT)
 wirepaxos.experts = {malformed, cut_short}
 
--- The dissector follows the frame. A part that does not end within its whole ends it with an error.
+-- The dissector follows the frame. A part that overruns its container stops it with an error.
 
 -- lacks tells why size bytes at offset cannot be read, if they cannot.
 local function lacks(tvb, tree, offset, size, limit)
@@ -176,7 +176,7 @@ local function flags_text(bits)
 	return table.concat(names, ", ")
 end
 
--- show adds the fields of a layout to tree and returns the offset behind them.
+-- show adds the fields of a layout to tree and returns the offset after them.
 local function show(tvb, tree, prefix, layout, offset)
 	for name, size in each(layout) do
 		size = tonumber(size)
@@ -255,7 +255,7 @@ local function show_data(tvb, tree, what, offset, limit)
 	end
 end
 
--- show_message adds the message at offset and returns the offset behind it and its name, or nothing
+-- show_message adds the message at offset and returns the offset after it and its name, or nothing
 -- if the rest of the frame cannot be read.
 local function show_message(tvb, tree, offset, limit)
 	if lacks(tvb, tree, offset, 8, limit) then return end

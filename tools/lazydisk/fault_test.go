@@ -136,7 +136,7 @@ func TestHang(t *testing.T) {
 	}
 }
 
-// A synced write that is under way at a cut may be lost, and its process can end.
+// A synced write that is in flight at a cut may be lost, and its process can end.
 func TestCutDuringWrite(t *testing.T) {
 	p := start(t)
 	found := outcomes{}

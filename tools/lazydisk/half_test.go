@@ -32,7 +32,7 @@ func TestLongHalfAlive(t *testing.T) {
 		{"hang", "go on", "has not answered"},
 	} {
 		disk.do(kind.begin)
-		c.await("nobody waits for it", func() bool { return c.wasLetGo(sick) })
+		c.await("nobody waits for it", func() bool { return c.wasEvicted(sick) })
 		c.await("it names its disk", func() bool {
 			trouble := fmt.Sprint(c.status(sick).Trouble)
 			return strings.Contains(trouble, kind.says) && strings.Contains(trouble, disk.dir)
@@ -52,7 +52,7 @@ func TestLongHalfAlive(t *testing.T) {
 		disk.do(kind.end)
 		// A load that takes all the machine has may stay ahead of it for any time.
 		c.client.Signal(unix.SIGSTOP)
-		c.await("it counts again", func() bool { return !c.wasLetGo(sick) })
+		c.await("it counts again", func() bool { return !c.wasEvicted(sick) })
 		c.client.Signal(unix.SIGCONT)
 		c.rate(kind.end)
 		c.await("it has told so", func() bool {
@@ -162,14 +162,14 @@ func (c *replicas) follower() int {
 	return (led + 1) % len(c.replicas)
 }
 
-// wasLetGo reports whether the leader does not wait for a replica.
-func (c *replicas) wasLetGo(i int) bool {
+// wasEvicted reports whether the leader has evicted a replica.
+func (c *replicas) wasEvicted(i int) bool {
 	c.t.Helper()
 	_, says := c.leader()
 	return slices.Contains(says.LetGo, paxos.NodeID(i+1))
 }
 
-// leaveBehind pauses a replica that was let go until it is below the low watermark.
+// leaveBehind pauses an evicted replica until it is below the low watermark.
 func (c *replicas) leaveBehind(i int) {
 	c.t.Helper()
 	c.await("it needs a snapshot", func() bool {
@@ -214,7 +214,7 @@ func (c *replicas) end() {
 	})
 }
 
-// said is what a process has told.
+// said collects a process's output.
 type said struct {
 	mu   sync.Mutex
 	text strings.Builder

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// What an acceptor's log says is on disk, is there after power cuts in the middle of a write.
+// Records that an acceptor's WAL reported as durable survive a power cut in the middle of a write.
 func TestLog(t *testing.T) {
 	torn := 0
 	for seed := range 20 {
@@ -40,7 +40,7 @@ type acceptorLog struct {
 	writer *wal.Writer
 	last   paxos.Instance
 	onDisk paxos.Instance // the last one that the log said to be on disk
-	torn   int            // groups that recoveries cut off
+	torn   int            // torn group commits that recovery truncated
 }
 
 var logConfig = wal.Config{Identity: wal.Identity{Cluster: 1, Group: 1, Node: 1}, Largest: 1000,

@@ -27,15 +27,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// patience bounds one wait. The longest takes seconds.
-const patience = 2 * time.Minute
+// waitTimeout bounds one wait. The longest takes seconds.
+const waitTimeout = 2 * time.Minute
 
 // await waits until something holds.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !holds(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("after %v it is still not true that %s", patience, what)
+			t.Fatalf("after %v it is still not true that %s", waitTimeout, what)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestLongPower(t *testing.T) {
 	t.Logf("%d values;%s", m.delivered(), stats)
 }
 
-// The same test notices a disk that forgets what it said to be synced, after a single cut.
+// The same test notices a disk that loses synced data, after a single cut.
 func TestLongPowerOfLyingDisk(t *testing.T) {
 	m := startMachines(t)
 	m.disk.do("lie")
@@ -96,8 +96,8 @@ func startMachines(t *testing.T) *machines {
 	c.Load.Duration, c.Load.Warmup = time.Hour, 0
 	p, err := c.Plan()
 	m.must(err)
-	// The log waits for a learner that starts late. Otherwise each may take state from another
-	// once, and none has seen all values.
+	// The log waits for a learner that starts late. Otherwise each may install a snapshot once, and
+	// none has seen all values.
 	p.File.Timing.Lease = powerBound
 	// So it does for one that is cut off, or whose disk hangs, for less than two leader timeouts.
 	p.File.Timing.LeaderTimeout = 500 * time.Millisecond
@@ -216,7 +216,7 @@ func (m *machines) wait(holds func(voting int) bool) error {
 			}
 			for _, a := range all[0].Acceptors {
 				if strings.Contains(a.Why, "it has started, and asks") {
-					continue // it votes if nobody heard more of it than its log knows
+					continue // it votes if its WAL reaches every position that it acknowledged
 				}
 				if !a.Votes {
 					return errors.New(strings.Join(all[0].Trouble, "\n"))
@@ -235,8 +235,8 @@ func (m *machines) wait(holds func(voting int) bool) error {
 	}
 }
 
-// check waits until all acceptors vote, ends the load, and holds what the client was told against
-// what the learners delivered. Then it reads the logs that a last cut leaves.
+// check waits until all acceptors vote, ends the load, and compares the client's acknowledgements
+// with what the learners delivered. Then it reads the logs that a last cut leaves.
 func (m *machines) check() error {
 	m.t.Helper()
 	if err := m.wait(func(voting int) bool { return voting == m.Config.Acceptors }); err != nil {

@@ -1,5 +1,4 @@
-// Package monitoring is what Prometheus and Grafana show of a cluster: alerts and a dashboard over
-// the numbers of `wirepaxos metrics`.
+// Package monitoring holds Prometheus alerts and a Grafana dashboard for `wirepaxos metrics`.
 package monitoring
 
 import (
@@ -116,8 +115,8 @@ var (
 	alert  = regexp.MustCompile(`- alert: (\w+)`)
 )
 
-// application begins the names of what a program itself tells. A test of `wirepaxos metrics` has a
-// store tell its own.
+// application is the prefix of application metrics. A test of `wirepaxos metrics` covers the
+// store's.
 const application = "wirepaxos_application_"
 
 // Alerts and dashboard ask for nothing that is not exported.

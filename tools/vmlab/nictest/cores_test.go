@@ -133,7 +133,7 @@ func play(t *testing.T, a *afxdp.Port, total uint64, meanwhile func()) {
 		}
 		a.Free(frames[:n])
 		a.Flush()
-		if time.Since(progress) > patience {
+		if time.Since(progress) > waitTimeout {
 			t.Fatalf("%d of %d frames came back, %d were sent, and no more comes: %+v", back, total,
 				sent, a.Counters())
 		}

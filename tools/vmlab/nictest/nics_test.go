@@ -18,8 +18,8 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// patience is how long a test waits. The machine may be emulated.
-const patience = 30 * time.Second
+// waitTimeout is how long a test waits. The machine may be emulated.
+const waitTimeout = 30 * time.Second
 
 const udpPort = 7000
 
@@ -159,8 +159,8 @@ func unstamp(b, want []byte) error {
 func waitFor(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for start := time.Now(); !done(); runtime.Gosched() {
-		if time.Since(start) > patience {
-			t.Fatalf("%s: not within %v", what, patience)
+		if time.Since(start) > waitTimeout {
+			t.Fatalf("%s: not within %v", what, waitTimeout)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestQueues(t *testing.T) {
 			came[q] += n
 			got += n
 		}
-		if time.Since(progress) > patience {
+		if time.Since(progress) > waitTimeout {
 			t.Fatalf("%d of %d frames came (%v by queue), %d were sent, and no more comes", got,
 				total, came, sent)
 		}
