@@ -14,6 +14,7 @@ import (
 // level 6 wait in local queues instead, and are retried when a key changes.
 type waiters struct {
 	store  *store.Store
+	peek   func(func()) // runs a function with the store's lock held
 	count  atomic.Int64 // clients that are blocked
 	queued atomic.Int64 // waiters in queues
 	parks  atomic.Bool  // the store has parked a command, so it will likely park the next
@@ -44,7 +45,8 @@ type waiter struct {
 }
 
 // attach connects the waiters of a node with its store.
-func (s *waiters) attach(to *store.Store, node uint16) {
+func (s *waiters) attach(to *store.Store, node uint16, peek func(func())) {
+	s.peek = peek
 	s.store, s.last = to, store.Ticket(rand.Uint64()<<16|uint64(node)) // differs after a restart
 	s.tickets, s.queues = map[store.Ticket]*waiter{}, map[databaseKey]map[interest]*list.List{}
 	to.Ready, to.AllReady, to.Unparked = s.ready, s.allReady, s.unparked
@@ -66,10 +68,10 @@ func (s *waiters) add(command *store.Command, args [][]byte) *waiter {
 }
 
 func (s *waiters) remove(w *waiter) {
+	s.dequeue(w)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.tickets, w.ticket)
-	s.unlink(w)
 }
 
 // enqueue puts a waiter at the end of the queues of some keys, unless it is in them.
@@ -95,22 +97,37 @@ func (s *waiters) enqueue(w *waiter, database int, keys [][]byte) {
 	}
 }
 
+// dequeue takes a waiter out of its queues, and wakes its successors at keys that still have
+// elements. A successor woken for an empty key could overtake older waiters at its other keys.
 func (s *waiters) dequeue(w *waiter) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unlink(w)
+	headed := s.unlink(w)
+	s.mu.Unlock()
+	if len(headed) == 0 {
+		return
+	}
+	s.peek(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, p := range headed {
+			queue := s.queues[p][w.interest]
+			if queue != nil && s.canServe(p, w.interest) {
+				wake(queue.Front().Value.(*waiter).ready)
+			}
+		}
+	})
 }
 
-// unlink takes a waiter out of its queues. The first of a queue wakes the next, since it may have
-// left elements. The caller holds mu.
-func (s *waiters) unlink(w *waiter) {
+// unlink takes a waiter out of its queues, and returns the keys at which it was the first of
+// several consumers. The caller holds mu.
+func (s *waiters) unlink(w *waiter) (headed []databaseKey) {
 	if w.places == nil {
-		return
+		return nil
 	}
 	for p, at := range w.places {
 		queue := s.queues[p][w.interest]
 		if w.takes && at == queue.Front() && at.Next() != nil {
-			wake(at.Next().Value.(*waiter).ready)
+			headed = append(headed, p)
 		}
 		queue.Remove(at)
 		if queue.Len() == 0 {
@@ -122,6 +139,7 @@ func (s *waiters) unlink(w *waiter) {
 	}
 	w.places = nil
 	s.queued.Add(-1)
+	return headed
 }
 
 func (s *waiters) ready(database int, key string) {
@@ -147,11 +165,7 @@ func (s *waiters) allReady(database int) {
 // serve. The caller holds mu and the store's lock.
 func (s *waiters) wakeAt(p databaseKey) {
 	for wanted, queue := range s.queues[p] {
-		kind, _ := s.store.Elements(p.database, p.key)
-		has := kind == wanted.kind
-		if wanted.takes && wanted.kind == "stream" {
-			has = s.store.Unread(p.database, p.key, wanted.group, 1) > 0
-		}
+		has := s.canServe(p, wanted)
 		for has && queue.Len() > 0 {
 			first := queue.Front().Value.(*waiter)
 			wake(first.ready)
@@ -161,6 +175,15 @@ func (s *waiters) wakeAt(p databaseKey) {
 			s.unlink(first) // further changes cost nothing until it retries
 		}
 	}
+}
+
+// canServe reports whether a key has something for a waiter. The caller holds the store's lock.
+func (s *waiters) canServe(p databaseKey, wanted interest) bool {
+	if wanted.takes && wanted.kind == "stream" {
+		return s.store.Unread(p.database, p.key, wanted.group, 1) > 0
+	}
+	kind, _ := s.store.Elements(p.database, p.key)
+	return kind == wanted.kind
 }
 
 func (s *waiters) unparked(t store.Ticket) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"testing"
@@ -102,4 +103,24 @@ func TestIdleStoreExpires(t *testing.T) {
 		PEXPIRE s 100 => :1`)
 	consumer.expectReply("-UNBLOCKED the stream key no longer exists")
 	c.expect("DBSIZE => :0")
+}
+
+// A waiter that leaves an empty key wakes nobody. The third here could overtake the second at q.
+func TestEmptyKeyWakesNoSuccessor(t *testing.T) {
+	var all waiters
+	all.attach(store.New(), 1, func(fn func()) { fn() })
+	var line []*waiter
+	for _, text := range []string{"blpop p q 0", "blpop q 0", "blpop p q 0"} {
+		args := bytes.Fields([]byte(text))
+		command := store.Lookup(args[0])
+		w := all.add(command, args)
+		all.enqueue(w, 0, command.Sources(args))
+		line = append(line, w)
+	}
+	all.remove(line[0])
+	for i, w := range line {
+		if drain(w.ready) {
+			t.Errorf("waiter %d was woken", i)
+		}
+	}
 }
