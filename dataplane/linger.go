@@ -2,11 +2,8 @@ package dataplane
 
 const (
 	// lingerNs is how long a loop of IdleBlock polls before it sleeps, while work comes briskly.
-	lingerNs = 50_000
-
-	// hostLingerNs is that for a loop that serves an application's sockets. Its pauses include a
-	// client's round trip, also when the client talks to another replica.
-	hostLingerNs = 250_000
+	// It covers a client's round trip, and the processing of a burst by a loop on another core.
+	lingerNs = 250_000
 
 	// briskPauses is how many short pauses in a row make work brisk. A heartbeat and its answers
 	// make fewer, as does a single value: under a light load a loop does not spin after each.
@@ -30,21 +27,12 @@ const (
 // cycles. If the next frame comes meanwhile, its sender has nobody to wake, and no core has gone
 // idle. A loop lingers only after pauses that were short, so an idle one never does.
 type linger struct {
-	host     bool  // the loop serves sockets
 	since    int64 // the first cycle without work; 0: the last one had work
 	short    int   // pauses in a row, up to briskPauses
-	lentNs   int64 // of a host's pause: offers that others took
+	lentNs   int64 // of this pause: offers that others took
 	creditNs int64
 	shyUntil int64
 	shyNs    int64 // the last time
-}
-
-// ns returns for how long the loop polls on.
-func (g *linger) ns() int64 {
-	if g.host {
-		return hostLingerNs
-	}
-	return lingerNs
 }
 
 // worked follows a cycle with work. A pause that the loop slept through includes waking up, so it
@@ -53,7 +41,7 @@ func (g *linger) worked(now int64) {
 	if g.since == 0 {
 		return
 	}
-	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*g.ns() {
+	if g.short = min(g.short+1, briskPauses); now-g.since-g.lentNs >= 2*lingerNs {
 		g.short = 0
 	}
 	g.since = 0
@@ -64,15 +52,15 @@ func (g *linger) stays(now int64) bool {
 	if g.since == 0 {
 		g.since, g.lentNs = now, 0
 	}
-	return g.short == briskPauses && now-g.since < g.ns() && now >= g.shyUntil
+	return g.short == briskPauses && now-g.since < lingerNs && now >= g.shyUntil
 }
 
 // offered notes how long an offer of the core took.
 func (g *linger) offered(from, to int64) {
-	if g.host && to-from >= g.ns() {
+	if to-from >= lingerNs {
 		g.lentNs += to - from
 	}
-	if to-from < slowLingers*g.ns() {
+	if to-from < slowLingers*lingerNs {
 		g.earn(earnedNs)
 		return
 	}

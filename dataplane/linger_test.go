@@ -69,7 +69,7 @@ func TestLingersUnderLoad(t *testing.T) {
 		offerNs, restNs int64
 		want            bool
 	}{{800_000, 0, true}, {1_400_000, 0, false}, {0, 1e6, false}} {
-		g := linger{host: true, short: briskPauses, creditNs: mostCreditNs}
+		g := linger{short: briskPauses, creditNs: mostCreditNs}
 		now, polls := int64(1e9), true
 		for range 100 {
 			polls = polls && g.stays(now)
@@ -101,23 +101,6 @@ func TestWakerHidesNoSleep(t *testing.T) {
 		{Preemptible: true, Wakes: true}} {
 		if l := (Loop{cfg: c, pinned: !c.Preemptible}); l.hides() == c.Wakes {
 			t.Errorf("%+v: it hides its sleeps: %v", c, l.hides())
-		}
-	}
-}
-
-func TestLingersForClients(t *testing.T) {
-	for _, fds := range [][]int{nil, {0}} {
-		i := newIdler(&LoopConfig{Idle: IdleBlock, FDs: fds}, -1)
-		now := int64(1)
-		for range briskPauses {
-			i.linger.stays(now)
-			now += hostLingerNs
-			i.linger.worked(now)
-		}
-		i.linger.stays(now)
-		stays := i.linger.stays(now + hostLingerNs/2)
-		if stays != (fds != nil) || i.linger.host != stays {
-			t.Errorf("with descriptors %v it polls on: %v", fds, stays)
 		}
 	}
 }
