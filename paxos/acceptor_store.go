@@ -91,10 +91,9 @@ func (a *Acceptor) fits(i Instance, length int) bool {
 // reclaim frees ring space at the start of a step, when no message references a stored value.
 func (a *Acceptor) reclaim() {
 	ring.EvictStale(&a.values, &a.fragments, a.position)
-	if a.values.ShouldReclaim() || a.full {
-		a.values.Reclaim(a.low, a.position)
-	}
+	a.values.Rewind(a.low, a.position)
 	if a.full {
+		a.values.Reclaim(a.low, a.position)
 		a.compact()
 		a.full, a.fullAtLow = false, false
 	}

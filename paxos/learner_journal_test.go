@@ -188,3 +188,37 @@ func TestLearnerKeepsItsRingWarm(t *testing.T) {
 		t.Error("it has used more than a quarter of its ring")
 	}
 }
+
+// An acceptor whose values are trimmed soon reuses the start of its ring, and keeps the live ones.
+func TestAcceptorKeepsItsRingWarm(t *testing.T) {
+	const live, size, header = 20, 300, 16
+	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: speedMembers, Window: 64,
+		ValueBytes: 1 << 20, MTU: 512})
+	batch := func(i Instance) []byte { return batchOf(uint64(i)+1, size, byte('a'+i%26)) }
+	out := NewOutbox()
+	for i := range Instance(2000) {
+		low, value := max(i, live)-live, batch(i)
+		out.Reset()
+		a.Step(1, []Message{{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4), Instance: i,
+			Low: low, Epoch: FirstEpoch, Total: uint32(len(value)), Data: value}}, out)
+		s := a.slot(low)
+		if s == nil || !bytes.Equal(a.values.Get(s.at, s.length), batch(low)) {
+			t.Fatalf("instance %d is lost or changed", low)
+		}
+	}
+	quarter := a.values.Size() / 4
+	if rest := a.values.Get(quarter-header, uint32(3*quarter)); slices.Max(rest) != 0 {
+		t.Error("it has used more than a quarter of its ring")
+	}
+}
+
+func TestLearnerReportsLongValuesEarly(t *testing.T) {
+	l := newJournaled()
+	l.cfg.ValueBytes = 64 << 20
+	for size, want := range map[uint64]bool{reportBytes: false, reportBytes + 1: true} {
+		l.register.bytes = size
+		if l.owesReport(0) != want {
+			t.Errorf("after %d bytes a report is due: %v", size, !want)
+		}
+	}
+}

@@ -108,7 +108,8 @@ func (l *Learner) tickRegistration(now Time, out *Outbox) {
 func (l *Learner) owesReport(now Time) bool {
 	r := &l.register
 	ahead := l.reported() - r.reported
-	return ahead > min(l.mask>>4, reportEvery) || r.bytes > uint64(l.cfg.ValueBytes)>>4 ||
+	return ahead > min(l.mask>>4, reportEvery) ||
+		r.bytes > min(uint64(l.cfg.ValueBytes)>>4, reportBytes) ||
 		(ahead > 0 || l.next < l.high && l.hearsLeader(now, quietAfter)) && now >= r.reportAt
 }
 
@@ -133,6 +134,10 @@ func (l *Learner) hearsLeader(now, timeouts Time) bool {
 // propose again all that was not reported as delivered, and a few thousand instances would take
 // longer than the election.
 const reportEvery = 256
+
+// reportBytes is the same limit for bytes. Acceptors keep values until they are reported, so early
+// reports let them reuse memory that is still cached.
+const reportBytes = 256 << 10
 
 // hi sends a Hi with the delivered watermark, as far as it is on disk if this learner is durable.
 func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {

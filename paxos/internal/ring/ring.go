@@ -140,16 +140,6 @@ func (r *Ring) End() uint64 { return r.head }
 // FreeTo frees the records before a position that End returned.
 func (r *Ring) FreeTo(end uint64) { r.tail = end }
 
-// ShouldReclaim reports whether it is time to reclaim: when the ring is half full, and then after
-// each further 256th. The tail is cold in the cache, so it is cheaper to visit it rarely.
-func (r *Ring) ShouldReclaim() bool {
-	if r.Used() <= uint64(len(r.buf))/2 || r.head < r.next {
-		return false
-	}
-	r.next = r.head + uint64(len(r.buf))/256
-	return true
-}
-
 // Reclaim frees the oldest records up to the first live one. All instances below low are dead.
 func (r *Ring) Reclaim(low wire.Instance, position PositionFunc) {
 	if !r.reclaimBelow(low, position(low)) {
@@ -200,17 +190,25 @@ func (r *Ring) Compact(position PositionFunc) { r.moveTo(r.tail, position) }
 // warmBytes is how much of a ring stays in a core's cache.
 const warmBytes = 1 << 18
 
-// Rewind moves the live records to the start of the buffer if they are few. A ring of short-lived
-// values thus reuses cached memory and never touches the rest. No message may reference the ring.
+// Rewind reclaims at intervals, and moves the live records to the start of the buffer if they are
+// few. A ring of short-lived values thus reuses cached memory and never touches the rest. No
+// message may reference the ring.
 func (r *Ring) Rewind(low wire.Instance, position PositionFunc) {
-	if r.head < r.next {
-		return
+	if r.head >= r.next {
+		r.rewind(low, position)
 	}
+}
+
+func (r *Ring) rewind(low wire.Instance, position PositionFunc) {
 	r.Reclaim(low, position)
 	if offset := r.tail & r.mask; r.Used() <= min(offset/8, uint64(len(r.buf))-offset) {
 		r.moveTo(r.tail-offset+uint64(len(r.buf)), position)
 	}
-	r.next = r.head + min(warmBytes, uint64(len(r.buf))/8)
+	interval := uint64(len(r.buf)) / 8
+	if r.Used() > uint64(len(r.buf))/2 { // dead records must not make a filling ring refuse values
+		interval = uint64(len(r.buf)) / 256
+	}
+	r.next = r.head + min(warmBytes, interval)
 }
 
 // moveTo packs the live records at a position, which becomes the tail.
