@@ -1,4 +1,5 @@
-// Package child runs other programs, which end with this one.
+// Package child serves wirepaxos's own programs: it runs child processes that die with their
+// parent.
 package child
 
 import (
@@ -17,7 +18,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// Process is a program that this one starts, again and again if need be. It dies with this one.
+// Process is a child process, which can be restarted. It dies with this process.
 type Process struct {
 	name string
 	said tail
@@ -36,8 +37,8 @@ type command struct{ *exec.Cmd }
 
 func (c command) Signal(s syscall.Signal) { _ = c.Process.Signal(s) }
 
-// Begin starts cmd. to gets its standard error, each line behind the name; nil: nobody does. start
-// does so elsewhere than where this program runs, and may be nil.
+// Begin starts cmd. If to is not nil, it gets cmd's standard error, each line prefixed with name.
+// If start is not nil, it starts cmd instead, for example on another machine.
 func (c *Process) Begin(name string, to io.Writer, cmd *exec.Cmd,
 	start func(*exec.Cmd) (Runner, error)) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -70,7 +71,7 @@ func (c *Process) keep(cmd *exec.Cmd, started chan<- error) {
 	<-done
 }
 
-// Follow notes how a program ends that was started otherwise.
+// Follow monitors a program that was started in another way.
 func (c *Process) Follow(name string, run Runner) {
 	done := make(chan struct{})
 	c.name, c.run, c.done = name, run, done
@@ -155,8 +156,8 @@ func End(children ...*Process) {
 // Said returns the last lines that the process wrote to standard error.
 func (c *Process) Said() string { return c.said.last() }
 
-// Failure says how a process ended that should run. What its last line says is the reason where it
-// refused to start.
+// Failure describes an unexpected exit. If the process refused to start, its last line is the
+// reason.
 func (c *Process) Failure() error {
 	lines := strings.Split(c.Said(), "\n")
 	var exit *exec.ExitError
@@ -170,7 +171,7 @@ func (c *Process) Failure() error {
 // runGrace is how long a program that Run started has to clean up when ctx ends.
 const runGrace = 15 * time.Second
 
-// Run runs a program to its end; with the end of ctx that of it and of all that it started. Its
+// Run runs a program to completion. When ctx ends, it terminates the program's process group. Its
 // standard output is returned also with an error, which has the last lines that the program wrote.
 func Run(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
 	var out bytes.Buffer
@@ -212,7 +213,8 @@ func (t *tail) Write(b []byte) (int, error) {
 		if !ok {
 			return len(b), nil
 		}
-		if t.lines = append(t.lines, string(line)); len(t.lines) > tailLines {
+		t.lines = append(t.lines, string(line))
+		if len(t.lines) > tailLines {
 			t.lines = t.lines[1:]
 		}
 		if t.echo != nil {

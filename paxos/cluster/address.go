@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// hostName matches a DNS name. Its last label is no number, so a mistyped IPv4 address is no name.
+// hostName matches a DNS name. Its last label is not numeric, so a mistyped IPv4 address does not
+// match.
 var hostName = regexp.MustCompile(`^([\w-]{1,63}\.)*\d{0,62}[a-zA-Z_-][\w-]{0,62}\.?$`)
 
 // parseHost returns either an IP address or a host name in lower case.

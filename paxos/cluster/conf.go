@@ -33,8 +33,8 @@ import (
 // since these files name no learners and no clients.
 //
 // The cluster id is the first 8 bytes of the SHA-256 of the nodes, sorted. So options and comments
-// may differ between machines, the nodes may not. A cluster that begins anew with the same nodes
-// needs a converted file with a new id.
+// may differ between machines, the nodes may not. A new cluster with the same nodes needs a
+// converted file with a new id.
 //
 // Identities: an acceptor votes if its state directory holds any (identity.go).
 
@@ -181,7 +181,8 @@ func (c *confReader) readAddress(n *Node, words []string) (err error) {
 		n.MAC, err = ParseMAC(words[0])
 		return err
 	}
-	if n.IP, err = parseIP(words[0]); err != nil {
+	n.IP, err = parseIP(words[0])
+	if err != nil {
 		return err
 	}
 	port, err := strconv.ParseUint(words[1], 10, 16)

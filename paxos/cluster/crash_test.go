@@ -271,7 +271,7 @@ func TestFailedSteps(t *testing.T) {
 			d.failAt, d.err = len(d.ops)+at, errno
 			_, _, err := s.ReserveRounds(1, 10)
 			if !errors.Is(err, errno) || !strings.Contains(err.Error(), step+" of ") ||
-				!strings.HasSuffix(err.Error(), cure(errno)) {
+				!strings.HasSuffix(err.Error(), remedy(errno)) {
 				t.Errorf("%s with %v: %v", step, errno, err)
 			}
 			if _, left := d.cached[s.path("rounds")+".new"]; left {

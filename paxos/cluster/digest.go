@@ -7,9 +7,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Settings returns a digest of what must be the same on all nodes. Otherwise learners could deliver
-// different values, or two quorums might not intersect. Every frame carries the digest, and nodes
-// ignore frames with another one. PROTOCOL.md, "Settings", has its bytes.
+// Settings returns a digest of the settings that must be the same on all nodes. Otherwise learners
+// could deliver different values, or two quorums might not intersect. Every frame carries the
+// digest, and nodes ignore frames with another one. PROTOCOL.md, "Settings", has its bytes.
 func (f *File) Settings() uint32 {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(f.Window))
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.Sessions))
@@ -34,8 +34,8 @@ func (f *File) appendAcceptors(b []byte) []byte {
 	return b
 }
 
-// distance is how many instances after its own a change of the acceptors takes effect.
+// distance returns the number of instances between a membership change and its taking effect.
 func (f *File) distance() int64 { return cmp.Or(f.Distance, f.Window) }
 
-// AcceptorsDigest names the first acceptors of the file. It is never 0.
+// AcceptorsDigest returns a hash of the file's initial membership. It is never 0.
 func (f *File) AcceptorsDigest() uint64 { return xxhash.Sum64(f.appendAcceptors(nil)) | 1 }

@@ -28,10 +28,10 @@ type DiskFile interface {
 	Close() error
 }
 
-// maxStateBytes bounds how much of a file of one line is read.
+// maxStateBytes limits the size of a one-line state file.
 const maxStateBytes = 4096
 
-// read reads a file of one line.
+// read reads a one-line state file.
 func read(d Disk, path string) ([]byte, error) {
 	file, err := d.Open(path)
 	if err != nil {
@@ -95,7 +95,7 @@ func (hostDisk) SyncDir(dir string) error {
 func lockFile(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock: %w: %s", reason(err), cure(err))
+		return nil, fmt.Errorf("lock: %w: %s", reason(err), remedy(err))
 	}
 	err = unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
@@ -107,7 +107,7 @@ func lockFile(path string) (*os.File, error) {
 		file.Close()
 		return nil, fmt.Errorf("lock: flock: %w: name a directory on a file system with locks", err)
 	}
-	// The pid is for people. A node starts without it if the disk is full.
+	// The pid is only for error messages. A node starts without it if the disk is full.
 	if err := file.Truncate(0); err == nil {
 		_, _ = file.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
 	}
@@ -133,8 +133,8 @@ func reason(err error) error {
 	return err
 }
 
-// cure returns what a user can do about an error of the file system.
-func cure(err error) string {
+// remedy returns advice for a file system error.
+func remedy(err error) string {
 	switch {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		return "free some space on that disk"

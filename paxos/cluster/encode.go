@@ -7,12 +7,12 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// Encode returns the file as a cluster.toml: every setting with a comment, and of each node what is
-// not its default. Parse returns the same configuration again. For a file that was a paxos.conf, a
-// comment tells the old name of each node. A file of FromPeers has only what is not the default.
+// Encode returns the file as a cluster.toml: every setting with a comment, and each node's
+// non-default keys. Parse returns the same configuration again. For a file that was a paxos.conf, a
+// comment tells the old name of each node. A file of FromPeers has only non-default settings.
 func (f *File) Encode() []byte {
 	var b bytes.Buffer
-	if f.Cluster == 0 && f.founds {
+	if f.Cluster == 0 && f.bootstraps {
 		b.Write(f.encodeShort())
 	} else {
 		f.encodeSettings(&b)
@@ -81,7 +81,7 @@ func (f *File) encodeNode(b *bytes.Buffer, n Node) {
 			fmt.Fprintf(b, "%-9s = %s\n", k.key, k.value)
 		}
 	}
-	if n.Identity == 0 && n.Roles.Has(Acceptor) && !n.Spare && !f.founds {
+	if n.Identity == 0 && n.Roles.Has(Acceptor) && !n.Spare && !f.bootstraps {
 		b.WriteString("# identity = \"0x…\" # without it this acceptor does not vote: " +
 			"run `wirepaxos acceptor init` on its machine\n")
 	}

@@ -15,8 +15,8 @@ import (
 //
 // Nodes share an endpoint if they have the same MAC and queue (AF_XDP with LinkEthernet), the same
 // IP and queue (AF_XDP with LinkUDP4), the same IP and port (UDP), or the same endpoint name
-// (memory). A node takes from the others what it leaves out. Validate refuses contradictions.
-// A client without an address has an endpoint of its own.
+// (memory). A node inherits omitted keys from the others. Validate refuses contradictions. A client
+// without an address has an endpoint of its own.
 //
 // Endpoints of one host talk through shared memory: a switch does not send a frame back to the port
 // that it came from.

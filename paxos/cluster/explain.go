@@ -25,8 +25,8 @@ func Explain(w io.Writer, f *File) {
 	explainIdentities(w, f)
 }
 
-// explainGroup prints the endpoints of a group, and with steer the commands that make a NIC take
-// the group's frames to its queue.
+// explainGroup prints the endpoints of a group. With steer it adds the commands that steer the
+// group's frames to its NIC queue.
 func explainGroup(w io.Writer, f *File, steer bool) {
 	fmt.Fprintf(w, "cluster %#016x group %d: transport %s, batch %s, storage %s\n", f.Cluster,
 		f.Group, f.Transport, f.Batch, f.Storage)

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// Limits on what a file may say.
+// Limits of a cluster file.
 const (
 	MaxProposers = 8       // candidates for the leader
 	MaxFileBytes = 1 << 20 // a longer file is refused before it is parsed
@@ -44,13 +44,13 @@ type File struct {
 	UDPSegment UDPSegment `toml:"udp_segment"`
 	Multicast  bool       // one frame to the group's address replaces one for each process
 	Casting    Casting    `toml:"-"`
-	RingFrames int        `toml:"-"` // of a ring between two processes, alike in both; 0: 2,048
+	RingFrames int        `toml:"-"` // size of a shared-memory ring, same at both ends; 0: 2,048
 	Encrypt    bool       // nodes with a key encrypt their frames; release 0.2.0 drops those
 	Batch      Batch
 	Storage    Storage
 	Idle       Idle
 	Window     int64 // instances in flight, a power of two
-	// Distance is how many instances after its own a change of the acceptors takes effect; 0:
+	// Distance is the number of instances between a membership change and its taking effect; 0:
 	// Window. A cluster that has run must keep it.
 	Distance   int64
 	ValueBytes int64 `toml:"value_bytes"` // ring of values, a power of two
@@ -58,20 +58,20 @@ type File struct {
 
 	SlowLearner SlowLearner `toml:"slow_learner"`
 	Sessions    int         // client sessions that learners keep
-	// SessionIdle is after how many instances without use a session may be dropped for a new one.
+	// SessionIdle is the number of instances after which an unused session may be evicted.
 	SessionIdle int64 `toml:"session_idle"`
 	Verbosity   string
 	Timing      Timing
 	Nodes       []Node `toml:"-"` // in the order of the file
 
-	// Charter is what a running node answers to nodes that ask for the cluster. Only node.Found
-	// sets it.
+	// Charter is the bootstrap configuration, which a running node sends to nodes that ask for it.
+	// Only node.Found sets it.
 	Charter []byte `toml:"-"`
 
 	lines map[string]int      // by key: "window", "timing.lease", "node[2]", "node[2].mac"
 	names map[confName]uint16 // of a paxos.conf; nil for a cluster.toml
 
-	founds bool // Cluster may be 0: the replicas found the cluster (peers.go)
+	bootstraps bool // Cluster may be 0: the replicas bootstrap the cluster (peers.go)
 }
 
 // Timing holds the periods and time limits of the protocol.
@@ -79,8 +79,8 @@ type Timing struct {
 	Heartbeat time.Duration // leader to everyone; acceptors answer
 	Retry     time.Duration // proposer: resend of a Prepare or an Accept without an answer
 	Lease     time.Duration // of a learner's registration, unless it is renewed
-	// LeaderTimeout is the silence after which another proposer takes over and the leader stops
-	// itself. It is at least leastBeats heartbeats.
+	// LeaderTimeout is the silence after which another proposer takes over and the leader steps
+	// down. It is at least minHeartbeats heartbeats.
 	LeaderTimeout time.Duration
 	ClientRetry   time.Duration // client: resend of a value without a reply
 	SlowAfter     time.Duration // leader: until SlowLearner acts on learners that hold it back
@@ -98,11 +98,11 @@ type Node struct {
 	Bind      string // UDP: where the socket listens, as IP, IP:PORT or :PORT; "": at its address
 	Port      uint16 // 0: the file's UDPPort
 	Core      int    // the loop is pinned to it, or dataplane.NoCore
-	Host      string // name of the machine; "": equal addresses tell (SameHost)
+	Host      string // name of the machine; "": inferred from addresses (SameHost)
 	Idle      Idle   // "": the file's
 	Endpoint  string // TransportMem: nodes of one name share a loop; "": the decimal id
 	Identity  uint64 // an acceptor's right to vote (identity.go); 0: none
-	Spare     bool   // an acceptor that has no vote until `wirepaxos admin members` lets it in
+	Spare     bool   // an acceptor that has no vote until `wirepaxos admin members` adds it
 
 	// One number for each group of a file with several. Queue, Port and Core are then the first.
 	// nil: each group has the next number (groups.go).
@@ -118,14 +118,14 @@ func NewNode(id uint16, roles Roles) Node {
 	return Node{ID: id, Roles: roles, Core: dataplane.NoCore}
 }
 
-// New returns a configuration with a freshly drawn cluster id, defaults, and no nodes.
+// New returns a configuration with a random cluster id, defaults, and no nodes.
 func New() *File {
 	f := defaults()
-	f.Cluster, f.SlowLearner = draw(), SlowAuto
+	f.Cluster, f.SlowLearner = randomID(), SlowAuto
 	return f
 }
 
-// defaults returns what a file without any key means. The cluster id has no default.
+// defaults returns the default configuration. The cluster id has no default.
 func defaults() *File {
 	return &File{
 		Name:        "cluster.toml",

@@ -2,8 +2,8 @@ package cluster
 
 import "fmt"
 
-// OpenFounded locks the files in which node.Found keeps its cluster, and makes dir if it is
-// missing. Their names begin with "founded.", so a directory has them for one node only.
+// OpenFounded locks the files in which node.Found keeps its bootstrap state, and creates dir if it
+// is missing. Their names begin with "founded.", so a directory has them for one node only.
 func OpenFounded(dir string) (s *State, err error) {
 	err = makeDir(dir)
 	if err != nil {
@@ -17,5 +17,5 @@ func OpenFounded(dir string) (s *State, err error) {
 	return s, nil
 }
 
-// KeepIdentity is the function of that name for this directory.
+// KeepIdentity calls the function KeepIdentity for this directory.
 func (s *State) KeepIdentity(identity uint64) error { return KeepIdentity(s.disk, s.dir, identity) }

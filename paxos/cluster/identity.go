@@ -16,26 +16,26 @@ import (
 //
 // An acceptor that forgot its promises must not vote. An empty state directory does not show
 // whether it did: the directory is empty at the first start, but also if its disk is not mounted.
-// So people give the right to vote, once:
+// So an operator grants the right to vote, once:
 //
-//  1. DrawIdentity draws 64 random bits and keeps them in the state directory. The cluster file
-//     names them (Node.Identity).
+//  1. DrawIdentity generates 64 random bits and stores them in the state directory. The cluster
+//     file names them (Node.Identity).
 //  2. Objection lets an acceptor vote if its directory has that identity and no marker of this
 //     cluster.
 //  3. Mark writes the marker before the first promise. From then on the acceptor votes only where
 //     its promises are: in its log, or in the process if storage is "memory".
 //
-// An acceptor without that right has no vote until the other acceptors let it in anew: see package
+// An acceptor without that right has no vote until the other acceptors readmit it: see package
 // paxos, Membership.
 
-// identityEnding is the ending of a file with an identity. The identity's 16 digits are its name.
+// identityEnding is the extension of an identity file, whose name is the identity's 16 digits.
 const identityEnding = "identity"
 
-// logEnding begins the ending of a segment of an acceptor's log. Its number follows.
+// logEnding is the extension of an acceptor's WAL segment, without the segment number.
 const logEnding = "log-"
 
-// draw returns 64 random bits, never 0.
-func draw() (bits uint64) {
+// randomID returns 64 random bits, never 0.
+func randomID() (bits uint64) {
 	for bits == 0 {
 		var b [8]byte
 		rand.Read(b[:]) // never fails: crypto/rand aborts the process instead
@@ -44,24 +44,24 @@ func draw() (bits uint64) {
 	return bits
 }
 
-// DrawIdentity draws an identity and keeps it in dir, which it makes if it is missing. Identities
-// that are there stay.
+// DrawIdentity generates a random identity and stores it in dir, which it creates if necessary.
+// Existing identities stay.
 func DrawIdentity(dir string) (uint64, error) {
 	if err := makeDir(dir); err != nil {
 		return 0, err
 	}
-	identity := draw()
+	identity := randomID()
 	return identity, KeepIdentity(hostDisk{}, dir, identity)
 }
 
-// KeepIdentity puts an identity into a state directory, which gives its acceptor the right to vote.
+// KeepIdentity stores an identity in a state directory, which gives its acceptor the right to vote.
 // Never give the same one twice: the acceptor could vote against its own promises.
 func KeepIdentity(d Disk, dir string, identity uint64) error {
 	return identityFile(d, dir, identity).replace(identityEnding, 1)
 }
 
-// KeepIdentities draws an identity for each acceptor without one, and keeps those of all acceptors
-// in dir. It is for a new cluster whose acceptors all run on this machine.
+// KeepIdentities generates an identity for each acceptor without one, and stores those of all
+// acceptors in dir. It is for a new cluster whose acceptors all run on this machine.
 func (f *File) KeepIdentities(dir string) error {
 	if err := makeDir(dir); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (f *File) KeepIdentities(dir string) error {
 			continue
 		}
 		if n.Identity == 0 {
-			n.Identity = draw()
+			n.Identity = randomID()
 		}
 		if err := KeepIdentity(hostDisk{}, dir, n.Identity); err != nil {
 			return err
@@ -86,7 +86,7 @@ func identityFile(d Disk, dir string, identity uint64) *State {
 	return &State{disk: d, dir: dir, base: digits, id: "id=0x" + digits}
 }
 
-// parseID returns the cluster id or identity that s spells.
+// parseID parses a cluster id or an identity.
 func parseID(s string) (uint64, error) {
 	if id, ok := parseBits(s); ok {
 		return id, nil
@@ -105,7 +105,7 @@ func parseBits(s string) (bits uint64, ok bool) {
 // NamesIdentities reports whether the file can name identities. A paxos.conf cannot.
 func (f *File) NamesIdentities() bool { return f.names == nil }
 
-// Barred returns why the acceptor must neither vote nor be let in again with this file, or "".
+// Barred returns why the acceptor must neither vote nor be readmitted with this file, or "".
 func (s *State) Barred(f *File) (string, error) {
 	names, err := s.list()
 	if err != nil || f.Storage != StorageMemory || !slices.ContainsFunc(names, s.isLog) {
@@ -113,15 +113,15 @@ func (s *State) Barred(f *File) (string, error) {
 	}
 	return fmt.Sprintf("its promises are in a log (%s*), and %s says storage = \"memory\": "+
 		"write \"wal\" there on all machines, or %s", s.path(logEnding), f.Name,
-		s.beginAnew(f)), nil
+		s.recoveryAdvice(f)), nil
 }
 
-func (s *State) beginAnew(f *File) string {
+func (s *State) recoveryAdvice(f *File) string {
 	switch {
-	case f.founds && f.Storage == StorageWAL:
+	case f.bootstraps && f.Storage == StorageWAL:
 		return "begin anew with `wirepaxos cluster new --from DIR/founded.toml --state DIR`, " +
 			"where DIR is a state directory that has survived"
-	case f.founds:
+	case f.bootstraps:
 		return "empty all state directories, and start the replicas without --no-found"
 	}
 	state := ""
@@ -141,9 +141,9 @@ func (s *State) list() ([]string, error) {
 	return names, nil
 }
 
-// Objection returns why acceptor n of the file has no vote of its own, and what becomes of it; "":
-// it has one, from the first membership. With storage "wal" its log knows better, if there is one.
-// After an error it must not vote either.
+// Objection returns why acceptor n may not vote as an initial member, with advice, or "" if it may.
+// With storage "wal" an existing log overrides the result. After an error the acceptor must not
+// vote either.
 func (s *State) Objection(f *File, n Node) (string, error) {
 	marked, err := s.Marked()
 	if err != nil {
@@ -158,7 +158,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 		return "", err
 	}
 	back := "the leader lets it back in while the others are a majority; if the cluster has stopped, " +
-		s.beginAnew(f)
+		s.recoveryAdvice(f)
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare:
@@ -169,7 +169,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 			"lost: %s", s.path("marker"), back), nil
 	case n.Identity != 0 && held[n.Identity], !f.NamesIdentities() && len(held) > 0:
 		return "", nil
-	case f.founds:
+	case f.bootstraps:
 		return fmt.Sprintf("%s is not the state directory with which node %d founded the cluster: "+
 			"if that is lost, %s", s.dir, n.ID, back), nil
 	case !f.NamesIdentities():
@@ -194,8 +194,8 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 // MissingIdentity returns what to do if acceptor n has never run in a state directory, and needs an
 // identity that is not there; else "". It changes nothing.
 func (f *File) MissingIdentity(dir string, n Node) string {
-	founds, oneProgram := f.Cluster == 0, f.Transport == TransportMem && n.Identity == 0
-	if !n.Roles.Has(Acceptor) || n.Spare || founds || oneProgram {
+	bootstraps, oneProgram := f.Cluster == 0, f.Transport == TransportMem && n.Identity == 0
+	if !n.Roles.Has(Acceptor) || n.Spare || bootstraps || oneProgram {
 		return ""
 	}
 	s := NewState(hostDisk{}, dir, f.Cluster, f.Group, n.ID)
@@ -239,8 +239,8 @@ func (f *File) NeverRan() string {
 func holds(d Disk, dir string, identity uint64) bool {
 	file := identityFile(d, dir, identity)
 	data, err := read(d, file.path(identityEnding))
-	_, sound := file.decode(identityEnding, data)
-	return err == nil && sound
+	_, intact := file.decode(identityEnding, data)
+	return err == nil && intact
 }
 
 // isLog reports whether a file of that name is a segment of the acceptor's log.
@@ -289,7 +289,7 @@ func (s *State) identities(names []string) (held map[uint64]bool, err error) {
 				"%s cannot be read: %w: until it can, its acceptor must not vote",
 				file.path(identityEnding), reason(err))
 		}
-		if _, sound := file.decode(identityEnding, data); sound {
+		if _, intact := file.decode(identityEnding, data); intact {
 			held[identity] = true
 		}
 	}

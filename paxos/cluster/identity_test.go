@@ -65,7 +65,7 @@ func TestObjection(t *testing.T) {
 			}
 			objects("it has run before")
 			s.Close()
-			s = open(t, c.dir, id+1, 1, 2) // a cluster that begins anew
+			s = open(t, c.dir, id+1, 1, 2) // a new cluster
 			objects(c.want)
 		})
 	}

@@ -37,9 +37,9 @@ func timingKeys() map[string]bool {
 	return keys
 }
 
-// readKeys notes the line of every key: "window", "timing.lease", "node[2].mac", and "node[2]" for
-// the table itself. It ends at the first key that is unknown, and at the first node too many: the
-// time that go-toml takes grows with the square of their number. What is not TOML is left to it.
+// readKeys records the line of every key: "window", "timing.lease", "node[2].mac", and "node[2]"
+// for the table itself. It stops at the first unknown key or excess node, because go-toml takes
+// quadratic time in their number. It leaves syntax errors to go-toml.
 func (f *File) readKeys(data []byte) error {
 	x := keyIndex{lines: make(map[string]int), last: 1}
 	x.parser.Reset(data)
@@ -128,9 +128,9 @@ func (x *keyIndex) value(path string, v *unstable.Node) {
 func (x *keyIndex) element(array string, number int, begin *unstable.Node) (path string) {
 	path = fmt.Sprintf("%s[%d]", array, number)
 	x.lines[path] = x.line(begin)
-	if most := paxos.MaxNodes - 1; number >= most && x.fault == "" {
+	if maximum := paxos.MaxNodes - 1; number >= maximum && x.fault == "" {
 		x.fault = fmt.Sprintf("%s number %d is one too many: write at most %d", array, number+1,
-			most)
+			maximum)
 	}
 	return path
 }

@@ -34,7 +34,7 @@ func Load(path string) (*File, []Warning, error) {
 	return Parse(path, data)
 }
 
-// Parse is Load for data that was read already. The name stands in errors. If it ends in .toml, or
+// Parse is Load for data that was read already. The name appears in errors. If it ends in .toml, or
 // if the first line of data is TOML, data is a cluster.toml, otherwise a paxos.conf.
 func Parse(name string, data []byte) (*File, []Warning, error) {
 	if len(data) > MaxFileBytes {
@@ -66,7 +66,7 @@ func isTOML(name string, data []byte) bool {
 	return false
 }
 
-// Error is one fault of a cluster file.
+// Error is an error in a cluster file.
 type Error struct {
 	File string
 	Line int // 0: the fault has no line

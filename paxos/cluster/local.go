@@ -59,7 +59,7 @@ func StartText(f *File, program, path, state string) string {
 	return b.String()
 }
 
-// Quote returns a word as a shell takes it.
+// Quote quotes a word for the shell.
 func Quote(word string) string {
 	if word != "" && !strings.ContainsFunc(word, func(c rune) bool {
 		return !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||

@@ -5,7 +5,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// These had their place here once, and stay for programs that were written then.
+// These constants have moved, and remain for compatibility.
 const (
 	// Deprecated: use dataplane.NoCore.
 	NoCore = dataplane.NoCore

@@ -11,16 +11,16 @@ import (
 	toml "github.com/pelletier/go-toml/v2"
 )
 
-// Client N of a cluster that founds itself is node clientBase+N. Replicas never take these ids, so
-// the cluster can grow while its clients run.
+// Client N of a cluster that bootstraps itself is node clientBase+N. Replicas never take these ids,
+// so the cluster can grow while its clients run.
 const clientBase, reservedClients = 50, 9
 
-// autoID is the key cluster of a file whose replicas found the cluster at their first start.
+// autoID is the value of the key "cluster" if the replicas bootstrap the cluster.
 const autoID = "auto"
 
-// FromPeers returns the configuration of a cluster that its replicas found at their first start,
-// for node.Found. It has no cluster id and no identities. Its storage is StorageWAL, and a key
-// encrypts its frames.
+// FromPeers returns the configuration of a cluster that its replicas bootstrap at their first
+// start, for node.Found. It has no cluster id and no identities. Its storage is StorageWAL, and a
+// key encrypts its frames.
 //
 // The list has the replicas' addresses, separated by commas. MACs mean raw Ethernet over AF_XDP.
 // Host names and IP addresses, each with an optional port, mean UDP. An id is that of the previous
@@ -85,9 +85,9 @@ func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 	return n, nil
 }
 
-// reserveClients makes the file one to be founded, and adds the clients that it does not name.
+// reserveClients marks the file for bootstrap, and adds the clients that it does not name.
 func (f *File) reserveClients() {
-	f.founds = true
+	f.bootstraps = true
 	for id := uint16(clientBase + 1); id <= clientBase+reservedClients; id++ {
 		if !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.ID == id }) {
 			f.Nodes = append(f.Nodes, NewNode(id, Client))
@@ -101,7 +101,7 @@ func (f *File) isReserved(n Node) bool {
 		n.isUnlisted()
 }
 
-// findClient is Find for a client of a cluster that founds itself.
+// findClient is Find for a client of a cluster that bootstraps itself.
 func (f *File) findClient(number uint16) (Node, error) {
 	for _, id := range []uint16{number, clientBase + number} {
 		n, err := f.Node(id)
@@ -150,7 +150,7 @@ func (f *File) Set(setting string) error {
 	return err
 }
 
-// encodeShort is Encode for a cluster that is still to be founded. It leaves out all defaults.
+// encodeShort is Encode for a cluster that is not bootstrapped yet. It leaves out all defaults.
 func (f *File) encodeShort() []byte {
 	text := fmt.Appendf(nil, "cluster = %q # the replicas found it at their first start\n", autoID)
 	plain := defaults()

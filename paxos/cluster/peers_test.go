@@ -137,7 +137,7 @@ func TestSetOnAFile(t *testing.T) {
 	}
 }
 
-// A founded cluster has no file that people could edit, or name with --from.
+// A bootstrapped cluster has no file that an operator could edit, or name with --from.
 func TestAdviceWithoutAFile(t *testing.T) {
 	for storage, want := range map[string]string{"wal": "--from DIR/founded.toml --state DIR",
 		"memory": "empty all state directories"} {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Clusters on 127.0.0.1 take their UDP ports from these: below those that the kernel gives to
-// whoever asks for any. A row is what one cluster takes at most.
+// Clusters on 127.0.0.1 use UDP ports below the kernel's ephemeral range. Each uses at most one row
+// of consecutive ports.
 const firstPort, portRows, portsInRow = 7471, 700, 32
 
 // nextRow is where the next cluster of this process looks first. Its client binds its port late:
@@ -22,7 +22,8 @@ func FreePorts(n int) (uint16, error) {
 		base, free := firstPort+row*portsInRow, n <= portsInRow
 		for port := base; free && port < base+n; port++ {
 			c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
-			if free = err == nil; free {
+			free = err == nil
+			if free {
 				c.Close()
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// released has a cluster file of commit 7d9a248, and the state directory of its node 2.
+// released has a cluster file of a build before 0.1.0, and the state directory of its node 2.
 const released = "testdata/released"
 
 func loadReleased(t *testing.T) *File {

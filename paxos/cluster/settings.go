@@ -74,10 +74,10 @@ func oneOf[S ~string](key string, value S, meaning string, words ...S) setting {
 	return setting{key, fmt.Sprintf("%q", value), slices.Contains(words, value), allowed, meaning}
 }
 
-func inRange[N ~int | ~int64 | ~uint16](key string, value N, least, most int64,
+func inRange[N ~int | ~int64 | ~uint16](key string, value N, minimum, maximum int64,
 	meaning string) setting {
-	return setting{key, fmt.Sprint(value), least <= int64(value) && int64(value) <= most,
-		fmt.Sprintf("%d to %d", least, most), meaning}
+	return setting{key, fmt.Sprint(value), minimum <= int64(value) && int64(value) <= maximum,
+		fmt.Sprintf("%d to %d", minimum, maximum), meaning}
 }
 
 // orZero makes 0 valid too.
@@ -94,7 +94,7 @@ func (s setting) powerOfTwo(value int64) setting {
 	return s
 }
 
-// groupSettings is group alone, or with it how many there are, or a list of all.
+// groupSettings returns the key "group", "group" and a count, or a list of all groups.
 func (f *File) groupSettings() []setting {
 	const each = "each with the next queue, UDP port and core, or those that a node lists"
 	group := inRange("group", f.Group, 1, 0xFFFF, "id")

@@ -31,10 +31,10 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n3.rounds   all rounds that may have been used are below this number
 //	c9f3c…-g1-n3.marker   exists once an acceptor may have promised something
 //	c9f3c…-g1-n3.log-7    a segment of an acceptor's log (package wal)
-//	c9f3c…-g1-n5.sessions by which session settings a durable learner delivers
+//	c9f3c…-g1-n5.sessions the session settings of a durable learner
 //	c9f3c…-g1-n3.starts   how often a node with a key has started
 //	82ab0….identity       an acceptor's right to vote, in any cluster (identity.go)
-//	founded.*             what node.Found keeps (founded.go)
+//	founded.*             the bootstrap state of node.Found (founded.go)
 //
 // All but the lock, the log and the last are one line of text with a CRC-32C, and are replaced
 // atomically. A node whose rounds or marker alone were deleted has forgotten its promises, and does
@@ -42,7 +42,7 @@ const MaxRound = 1 << 48
 type State struct {
 	disk   Disk
 	dir    string
-	base   string // file name without its ending
+	base   string // file name without extension
 	id     string // cluster, group and node, as the files spell them
 	lock   *os.File
 	limit  uint64 // rounds below are reserved; 0: not read yet
@@ -60,7 +60,8 @@ func OpenState(dir string, cluster uint64, group, node uint16) (*State, error) {
 	}
 	s := NewState(hostDisk{}, dir, cluster, group, node)
 	var err error
-	if s.lock, err = lockFile(s.path("lock")); err != nil {
+	s.lock, err = lockFile(s.path("lock"))
+	if err != nil {
 		return nil, fmt.Errorf("state directory %s: node %d: %w", dir, node, err)
 	}
 	return s, nil
@@ -102,7 +103,7 @@ func (s *State) Close() error {
 
 // Discard removes the files of this node, for a node that never ran.
 func (s *State) Discard() {
-	names, _ := s.disk.List(s.dir) // what stays only takes room
+	names, _ := s.disk.List(s.dir) // leftover files only waste space
 	for _, name := range names {
 		if strings.HasPrefix(name, s.base+".") {
 			_ = s.disk.Remove(filepath.Join(s.dir, name))
@@ -113,7 +114,7 @@ func (s *State) Discard() {
 // Dir returns the directory.
 func (s *State) Dir() string { return s.dir }
 
-// Base returns what the names of the node's files begin with. A dot and the ending follow.
+// Base returns the common prefix of the node's file names. A dot and an extension follow.
 func (s *State) Base() string { return s.base }
 
 // Volatile reports whether the directory is in memory. After a reboot a proposer would use its
@@ -137,7 +138,8 @@ func (s *State) ReserveRounds(atLeast, n uint64) (first, limit uint64, err error
 		return 0, 0, s.closed
 	}
 	if s.limit == 0 {
-		if s.limit, err = s.readLimit(); err != nil {
+		s.limit, err = s.readLimit()
+		if err != nil {
 			return 0, 0, err
 		}
 	}
@@ -184,7 +186,7 @@ func (s *State) Marked() (bool, error) {
 }
 
 // number returns the number in a file of this node, or 0 if there is none.
-func (s *State) number(ending, until, cure string) (uint64, error) {
+func (s *State) number(ending, until, remedy string) (uint64, error) {
 	data, err := read(s.disk, s.path(ending))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -196,25 +198,26 @@ func (s *State) number(ending, until, cure string) (uint64, error) {
 	value, ok := s.decode(ending, data)
 	if !ok {
 		return 0, fmt.Errorf("%s is damaged or of another node, so %s: %s", s.path(ending), until,
-			cure)
+			remedy)
 	}
 	return value, nil
 }
 
-// SameSessions reports whether a learner that went by f would make the history of which its state
-// is: whether MarkSessions or MarkBeginning was called last with the same settings.
+// SameSessions reports whether f has the settings under which the learner's state was built, as
+// recorded by the last MarkSessions or MarkBeginning.
 func (s *State) SameSessions(f *File) (bool, error) {
 	value, err := s.madeBy()
 	return value == f.history(f.AcceptorsDigest()) || value == f.history(0), err
 }
 
-// madeBy returns the history that was marked last, or 0.
+// madeBy returns the recorded hash of the learner's settings, or 0.
 func (s *State) madeBy() (uint64, error) {
 	return s.number("sessions", "this learner must not go on with its state", "remove it, and the "+
 		"state with it")
 }
 
-// mark marks a history, unless it is. So a learner starts again on a disk that is full.
+// mark records a hash of the settings. It skips an unchanged one, so that a learner can restart on
+// a full disk.
 func (s *State) mark(history uint64) error {
 	if value, err := s.madeBy(); err != nil || value == history {
 		return err
@@ -222,25 +225,25 @@ func (s *State) mark(history uint64) error {
 	return s.replace("sessions", history)
 }
 
-// MarkSessions notes on disk by which settings a learner delivers.
+// MarkSessions durably records the settings under which a learner delivers.
 func (s *State) MarkSessions(f *File) error { return s.mark(f.history(f.AcceptorsDigest())) }
 
-// MarkBeginning is MarkSessions for a learner whose state is all of the cluster before this one:
-// the first acceptors of this one may still change.
+// MarkBeginning is MarkSessions for a learner whose whole state comes from disaster recovery. The
+// initial membership of the new cluster may still change.
 func (s *State) MarkBeginning(f *File) error { return s.mark(f.history(0)) }
 
-// history names the settings on which depends what learners make of the same instances: those of
-// the sessions, and the first acceptors with when a change of them takes effect. It is never 0.
+// history hashes the settings that affect how learners apply the log: the session settings, the
+// initial membership and the distance. It is never 0.
 func (f *File) history(acceptors uint64) uint64 {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(f.Sessions))
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.SessionIdle))
 	return xxhash.Sum64(binary.LittleEndian.AppendUint64(b, acceptors)) | 1
 }
 
-// Mark notes on disk that this acceptor promises and votes from now on. Then no later start has a
-// vote of its own, unless it finds the promises in its log. Call it before the first promise, but
-// after everything else that can fail. After an error the acceptor must not vote; Mark may be
-// called again.
+// Mark durably records that this acceptor promises and votes from now on. After a restart it may
+// then vote only if it finds its promises in its WAL. Call it before the first promise, but after
+// everything else that can fail. After an error the acceptor must not vote; Mark may be called
+// again.
 func (s *State) Mark() error {
 	if s.closed != nil {
 		return s.closed
@@ -299,11 +302,11 @@ func (s *State) replace(ending string, value uint64) error {
 // Open opens a file of this node to read it. The error is fs.ErrNotExist if there is none.
 func (s *State) Open(ending string) (io.ReadCloser, error) { return s.disk.Open(s.path(ending)) }
 
-// Replace replaces a file atomically and durably by what write writes. After an error the file has
-// either content.
+// Replace replaces a file atomically and durably with the output of write. After an error the file
+// has either content.
 //
 // After a failed fsync the kernel may have dropped data, and a second fsync would not report it. So
-// each try writes the file anew.
+// each attempt rewrites the whole file.
 func (s *State) Replace(ending string, write func(io.Writer) error) error {
 	path := s.path(ending)
 	temporary := path + ".new" // the lock keeps others away; one left by a crash is overwritten
@@ -313,11 +316,14 @@ func (s *State) Replace(ending string, write func(io.Writer) error) error {
 	}
 	if err != nil {
 		_ = s.disk.Remove(temporary)
-	} else if step, err = "fsync", s.disk.SyncDir(s.dir); err == nil {
+	} else {
+		step, err = "fsync", s.disk.SyncDir(s.dir)
+	}
+	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("state directory %s: %s of %s.%s: %w: %s", s.dir, step, s.base, ending,
-		reason(err), cure(err))
+		reason(err), remedy(err))
 }
 
 // write writes and syncs a file. It returns the name of the step that failed.

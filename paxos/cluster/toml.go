@@ -119,7 +119,8 @@ func oneLine(err error) string {
 func (d *document) read() (err error) {
 	f := d.File
 	if d.Cluster != "" && d.Cluster != autoID {
-		if f.Cluster, err = parseID(d.Cluster); err != nil {
+		f.Cluster, err = parseID(d.Cluster)
+		if err != nil {
 			return f.fault("cluster", "cluster %v", err)
 		}
 	}
@@ -139,7 +140,8 @@ func (d *document) read() (err error) {
 	}
 	for _, t := range f.Timing.fields() {
 		if text, ok := d.Timing[t.key]; ok {
-			if *t.value, err = time.ParseDuration(text); err != nil {
+			*t.value, err = time.ParseDuration(text)
+			if err != nil {
 				return f.fault("timing."+t.key, "%s %q is not a duration: write one like \"10ms\"",
 					t.key, text)
 			}
@@ -188,7 +190,8 @@ func (f *File) readGroups(value any) error {
 	if len(groups) == 0 {
 		return errors.New("groups is wrong: write how many there are, or a list of their ids")
 	}
-	if f.Group = groups[0]; len(groups) > 1 {
+	f.Group = groups[0]
+	if len(groups) > 1 {
 		f.Groups = groups
 	}
 	return nil
@@ -209,12 +212,14 @@ func (t *nodeTable) read(f *File, at string) (n Node, err error) {
 		n.Roles |= role
 	}
 	if t.Identity != "" {
-		if n.Identity, err = parseID(t.Identity); err != nil {
+		n.Identity, err = parseID(t.Identity)
+		if err != nil {
 			return n, f.NodeError(n, "identity", "identity %v", err)
 		}
 	}
 	if t.MAC != "" {
-		if n.MAC, err = ParseMAC(t.MAC); err != nil {
+		n.MAC, err = ParseMAC(t.MAC)
+		if err != nil {
 			return n, f.NodeError(n, "mac", "%v", err)
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Validate returns the first fault of the file. A file from Load, Parse or AddNode is valid; call
+// Validate returns the first error in the file. A file from Load, Parse or AddNode is valid; call
 // it again after changing a field.
 func (f *File) Validate() error {
-	if f.Cluster == 0 && !f.founds {
+	if f.Cluster == 0 && !f.bootstraps {
 		return f.fault("cluster",
 			`cluster is missing: write cluster = and the id that "wirepaxos cluster new" draws`)
 	}
@@ -32,7 +32,7 @@ func (f *File) Validate() error {
 		}
 	}
 	if f.MTU == 0 {
-		return nil // only a process knows what its interface takes
+		return nil // only the running process knows its interface's MTU
 	}
 	return f.CheckMTU(f.MTU)
 }
@@ -43,9 +43,9 @@ func (f *File) CheckMTU(mtu int) error {
 		return f.fault("mtu", "frames of %d bytes are too small, the protocol needs %d: raise mtu, "+
 			"or the interface's", mtu, paxos.MinMTU)
 	}
-	if least := int64(4 * mtu); f.ValueBytes < least {
+	if minimum := int64(4 * mtu); f.ValueBytes < minimum {
 		return f.fault("value_bytes", "value_bytes is %d, which is too little for frames of %d "+
-			"bytes: want at least %d", f.ValueBytes, mtu, least)
+			"bytes: want at least %d", f.ValueBytes, mtu, minimum)
 	}
 	// A leader sends all fragments of a value to all acceptors and learners in one step.
 	all := len(f.Acceptors()) + len(f.Learners())
@@ -57,8 +57,8 @@ func (f *File) CheckMTU(mtu int) error {
 	return nil
 }
 
-// leastBeats is how many heartbeats a leader timeout lasts at least.
-const leastBeats = 3
+// minHeartbeats is the minimum leader timeout, in heartbeats.
+const minHeartbeats = 3
 
 func (f *File) checkTiming() error {
 	for _, t := range f.Timing.fields() {
@@ -67,11 +67,11 @@ func (f *File) checkTiming() error {
 				*t.value)
 		}
 	}
-	if least := leastBeats * f.Timing.Heartbeat; f.Timing.LeaderTimeout < least {
+	if minimum := minHeartbeats * f.Timing.Heartbeat; f.Timing.LeaderTimeout < minimum {
 		return f.fault("timing.leader_timeout",
 			"leader_timeout %s is shorter than %d heartbeats of %s, so one lost frame could change "+
 				"the leader: write at least %s, or a shorter heartbeat",
-			f.Timing.LeaderTimeout, leastBeats, f.Timing.Heartbeat, least)
+			f.Timing.LeaderTimeout, minHeartbeats, f.Timing.Heartbeat, minimum)
 	}
 	return nil
 }
@@ -92,17 +92,17 @@ func (f *File) checkSizes() error {
 		return f.fault("distance", "distance %d is less than window %d: write a smaller window; a "+
 			"cluster that has run must keep its distance", f.Distance, f.Window)
 	}
-	if least := f.LeastIdle(); f.SessionIdle < least {
+	if minimum := f.LeastIdle(); f.SessionIdle < minimum {
 		return f.fault("session_idle",
 			"session_idle %d is too small for %d sessions, whose renewals alone would use it up: "+
-				"write at least %d", f.SessionIdle, f.Sessions, least)
+				"write at least %d", f.SessionIdle, f.Sessions, minimum)
 	}
 	return nil
 }
 
-// LeastIdle is the lowest SessionIdle for the number of sessions. An idle session is renewed after
-// a quarter of it. Each renewal is a value that moves the log on, and where answers are late, up to
-// four copies of one do. With fewer instances, sessions would renew each other forever.
+// LeastIdle returns the minimum SessionIdle for the number of sessions. An idle session is renewed
+// after a quarter of it. Each renewal is a value that moves the log on, and where answers are late,
+// up to four copies of one do. With fewer instances, sessions would renew each other forever.
 func (f *File) LeastIdle() int64 { return 4 * 4 * int64(f.Sessions) }
 
 func (f *File) checkNodes() error {
@@ -130,7 +130,7 @@ func (f *File) checkNodes() error {
 	return nil
 }
 
-// checkNode returns the first fault that a node has without regard to the others, and its key.
+// checkNode validates a node in isolation. It returns the first error and its key.
 func (f *File) checkNode(n Node) (key string, err error) {
 	if n.Roles == 0 || n.Roles&^(Replica|Client) != 0 {
 		return "roles", errors.New(`roles are missing: write roles = ["acceptor"], ` +
@@ -170,8 +170,8 @@ func (f *File) checkNode(n Node) (key string, err error) {
 
 func (f *File) checkCounts() error {
 	for _, limit := range []struct {
-		role Roles
-		most int
+		role    Roles
+		maximum int
 	}{{Acceptor, paxos.MaxAcceptors}, {Proposer, MaxProposers}} {
 		nodes := f.having(limit.role)
 		switch {
@@ -180,10 +180,10 @@ func (f *File) checkCounts() error {
 		case len(nodes) == 0:
 			return f.fault("node", "no node has the role %s: add a [[node]] with roles = [%q]",
 				limit.role, limit.role)
-		case len(nodes) > limit.most:
-			return f.NodeError(nodes[limit.most], "roles",
+		case len(nodes) > limit.maximum:
+			return f.NodeError(nodes[limit.maximum], "roles",
 				"%s number %d: at most %d are supported, take the role from some", limit.role,
-				limit.most+1, limit.most)
+				limit.maximum+1, limit.maximum)
 		}
 	}
 	if len(f.FirstAcceptors()) == 0 {

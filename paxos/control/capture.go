@@ -11,8 +11,8 @@ import (
 	"wirepaxos/dataplane/capture"
 )
 
-// Capture writes the packets of the process behind a control socket to a pcapng file, for so long
-// or until ctx ends. The file "-" is standard output.
+// Capture writes the packets of the process behind a control socket to a pcapng file, for the given
+// time or until ctx ends. The file "-" is standard output.
 func Capture(ctx context.Context, socket, file string, length time.Duration,
 	o capture.Options) (total capture.Count, err error) {
 	if err := o.Check(); err != nil {
@@ -29,7 +29,8 @@ func Capture(ctx context.Context, socket, file string, length time.Duration,
 	defer conn.Close()
 	out := os.Stdout
 	if file != "-" {
-		if out, err = os.Create(file); err != nil {
+		out, err = os.Create(file)
+		if err != nil {
 			return total, fmt.Errorf("%w: name another file with --out", err)
 		}
 		defer func() { err = errors.Join(err, out.Close()) }()

@@ -5,7 +5,7 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// Counters count what passed between frames and roles, and what did not.
+// Counters counts the traffic and the drops between ports and roles.
 type Counters struct {
 	Dropped      [paxos.NumDrops]uint64 // received frames and messages, by reason
 	Messages     uint64                 // received and decoded
@@ -32,22 +32,22 @@ func (c *Counters) Lost() (n uint64) {
 
 // SenderStatus counts the frames from another process since that started.
 type SenderStatus struct {
-	Node    paxos.NodeID `json:"node"` // the least of the process
+	Node    paxos.NodeID `json:"node"` // lowest id of the process
 	Frames  uint64       `json:"frames"`
 	Lost    uint64       `json:"lost"`              // damaged ones included
 	Differs bool         `json:"differs,omitempty"` // its frames are dropped: another cluster file
 	Narrow  bool         `json:"narrow,omitempty"`  // long frames do not reach it
 }
 
-// SealStatus is how the frames of a node on another host come.
+// SealStatus is the authentication status of a node on another host.
 type SealStatus struct {
 	Node    paxos.NodeID `json:"node"`
 	Address string       `json:"address"`
 	seal.Heard
 }
 
-// Usage is what a process has used and done since it started. The difference of two readings, over
-// the values between them, is what a value costs.
+// Usage is a process's resource usage since its start. The difference of two readings, divided by
+// the values between them, is the cost per value.
 //
 // A reading stops the loop for some ten microseconds, wakes other threads and allocates. So the
 // loop's own thread is counted apart. The runtime counts objects in blocks: a reading may lack some

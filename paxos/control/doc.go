@@ -1,8 +1,9 @@
-// Package control is how people and programs talk to a running process of a cluster.
+// Package control implements the control socket, through which operators and programs query and
+// administer a running process.
 //
 // A process that has a control socket answers requests there: "status", "usage", "members",
 // "handover", "capture", "reload", and those that its program adds (Listen). This package has the
-// socket's protocol (Ask), the types of the answers (Status and what it holds), the questions that
-// take several requests or processes (ChangeMembers, AskProcesses), and the text for people
+// socket's protocol (Ask), the types of the answers (Status and what it holds), the operations that
+// need several requests or processes (ChangeMembers, AskProcesses), and human-readable output
 // (PrintLeadership, PrintMembers, PrintKeys, Trouble).
 package control

@@ -2,8 +2,8 @@ package control
 
 import "fmt"
 
-// Failure is an error of something that took place: its outcome is not what it should be. Any other
-// error says that it did not take place.
+// Failure is the error of an operation that ran and had a bad outcome. Any other error means that
+// the operation did not run.
 type Failure struct{ error }
 
 // Unwrap returns the error without its kind.

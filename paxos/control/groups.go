@@ -29,8 +29,8 @@ func ForGroup(request string, group uint16) string {
 }
 
 // JoinAnswers joins the answers of one Process or more for a control socket. A group may have
-// several, which need not answer the same requests. The requests in one must name their group if
-// there are several.
+// several, which need not answer the same requests. The requests listed in the argument one must
+// name their group if there are several.
 func JoinAnswers(loops []GroupAnswers, one ...string) map[string]Answer {
 	joined := map[string]Answer{}
 	for _, l := range loops {
@@ -58,7 +58,8 @@ func answerAll(loops []GroupAnswers, name string, words []string, one bool) (any
 	}
 	all := make([]any, len(able))
 	for i, l := range able {
-		if all[i], err = l.Answers[name](rest); err != nil {
+		all[i], err = l.Answers[name](rest)
+		if err != nil {
 			return nil, fmt.Errorf("group %d: %w", l.Group, err)
 		}
 	}

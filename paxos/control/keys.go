@@ -62,7 +62,7 @@ func (s *Status) lagsInEncryption(p *PeerStatus) bool {
 // EncryptedTooEarly returns a warning for each peer that seems unable to decrypt the frames of this
 // process. Every release that acknowledges frames can decrypt them.
 func (s *Status) EncryptedTooEarly() []string {
-	var t troubles
+	var t warnings
 	for _, p := range s.Peers {
 		if s.lagsInEncryption(&p) && !p.Acks {
 			t.add("node %d seems to run release 0.2.0 or earlier, which drops the encrypted frames "+
@@ -73,8 +73,8 @@ func (s *Status) EncryptedTooEarly() []string {
 	return t
 }
 
-// encryptionTrouble names the peers that could encrypt as this process does.
-func encryptionTrouble(s *Status) (t troubles) {
+// encryptionWarnings names the peers that could encrypt as this process does.
+func encryptionWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
 		if s.lagsInEncryption(&p) && p.Acks {
 			t.add("node %d does not encrypt, so its values can be read on the network: add the line "+

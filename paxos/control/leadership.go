@@ -18,8 +18,8 @@ type ProcessAnswer struct {
 	Status *Status `json:"status,omitempty"`
 }
 
-// AskProcesses asks all processes at the same time: what they say belongs together. There is an
-// answer for each group of a process.
+// AskProcesses asks all processes concurrently, for a consistent view. There is an answer for each
+// group of a process.
 func AskProcesses(sockets []string, group uint16) []ProcessAnswer {
 	answers := make([][]ProcessAnswer, len(sockets))
 	var asking sync.WaitGroup
@@ -39,7 +39,7 @@ func AskProcesses(sockets []string, group uint16) []ProcessAnswer {
 	return slices.Concat(answers...)
 }
 
-// groupColumn is the group of an answer, where answers are of several.
+// groupColumn returns a function that gives an answer's group prefix, or "" if there is one group.
 func groupColumn(answers []ProcessAnswer) func(a *ProcessAnswer) string {
 	groups := map[uint16]bool{}
 	for _, a := range answers {
@@ -65,7 +65,7 @@ func PrintLeadership(to io.Writer, answers []ProcessAnswer) {
 			continue
 		}
 		for _, p := range a.Status.Proposers {
-			fmt.Fprintf(w, "%sproposer %d\t%s\tfor %v\t%s%s\n", group(&a), p.ID, stand(&p),
+			fmt.Fprintf(w, "%sproposer %d\t%s\tfor %v\t%s%s\n", group(&a), p.ID, proposerState(&p),
 				Span(p.SinceS), p.Why, timeoutInForce(&p))
 		}
 		for _, c := range a.Status.Acceptors {
@@ -94,8 +94,8 @@ func PrintLeadership(to io.Writer, answers []ProcessAnswer) {
 	}
 }
 
-// stand is what a proposer does.
-func stand(p *ProposerStatus) string {
+// proposerState describes a proposer's state.
+func proposerState(p *ProposerStatus) string {
 	switch {
 	case p.Leads && p.HandoverTo != 0:
 		return fmt.Sprintf("leads by ballot %s and hands over to node %d", p.Ballot, p.HandoverTo)
@@ -109,7 +109,8 @@ func stand(p *ProposerStatus) string {
 	return "knows no leader"
 }
 
-// timeoutInForce names the leader timeout, unless the process is too old to tell it.
+// timeoutInForce names the leader timeout, unless the process is of a release that does not report
+// it.
 func timeoutInForce(p *ProposerStatus) string {
 	if p.LeaderTimeoutS == 0 {
 		return ""
@@ -141,7 +142,7 @@ func printChanges(to io.Writer, group string, p *ProposerStatus) {
 	w.Flush()
 }
 
-// Span returns a number of seconds for people: three digits are enough.
+// Span converts seconds to a duration that is rounded for display.
 func Span(s float64) time.Duration {
 	d := time.Duration(s * float64(time.Second))
 	switch {
@@ -155,7 +156,7 @@ func Span(s float64) time.Duration {
 	return d.Round(time.Microsecond)
 }
 
-// Handover is the outcome of a planned handover.
+// Handover is the outcome of a leadership transfer.
 type Handover struct {
 	From   paxos.NodeID `json:"from"`
 	To     paxos.NodeID `json:"to"`

@@ -10,7 +10,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// MembersStatus is which acceptors vote, as a proposer knows it. The one that leads knows best.
+// MembersStatus is a proposer's view of the membership. The leader's is the most recent.
 type MembersStatus struct {
 	Epoch paxos.Epoch    `json:"epoch"`
 	From  paxos.Instance `json:"from"` // the epoch's first instance
@@ -22,11 +22,11 @@ type MembersStatus struct {
 	Acceptors []MemberStatus `json:"acceptors"` // of the cluster file, and others that vote
 }
 
-// MemberStatus is how an acceptor stands.
+// MemberStatus is the membership state of one acceptor.
 type MemberStatus struct {
 	ID    paxos.NodeID `json:"id"`
-	Seat  paxos.Epoch  `json:"seat"`  // the epoch that let it in; 0: it is not in the membership
-	Votes bool         `json:"votes"` // a leader hears it by that seat, and changes nothing
+	Seat  paxos.Epoch  `json:"seat"`  // join epoch; 0: not a member
+	Votes bool         `json:"votes"` // the leader hears it in that epoch, and no change runs
 	State MemberState  `json:"state"`
 }
 
@@ -41,7 +41,7 @@ const (
 	MemberSilent MemberState = "silent" // it was not heard lately
 )
 
-// LostText is what becomes of an acceptor that lost its promises.
+// LostText describes an acceptor that lost its promises.
 const LostText = "restarted without its promises: the leader lets it back in while the others " +
 	"are a majority"
 
@@ -61,7 +61,7 @@ func (m *MemberStatus) String() string {
 	return "is silent: start it, or let another one in with `wirepaxos admin members replace`"
 }
 
-// Silence is the line about an acceptor that does not vote.
+// Silence returns a message that explains why the acceptor does not vote.
 func (s *AcceptorStatus) Silence() string {
 	return fmt.Sprintf("acceptor %d does not vote: %s", s.ID, s.Why)
 }

@@ -8,8 +8,8 @@ import (
 	"wirepaxos/paxos"
 )
 
-// People say which acceptors shall vote, and not which step comes next: a request that is repeated
-// changes nothing more. So whoever asks may turn to the next leader at any time, and goes on there.
+// A request names the desired membership, not the next step, so it is idempotent. The caller may
+// repeat it to a new leader at any time.
 
 // MembersAnswer is the answer to "members LEAVES JOINS".
 type MembersAnswer struct {
@@ -19,12 +19,12 @@ type MembersAnswer struct {
 	MembersStatus
 
 	Refused string `json:"refused,omitempty"` // why there can be no such change
-	Waits   string `json:"waits,omitempty"`   // for what; "": all is as it was wanted
+	Waits   string `json:"waits,omitempty"`   // what the change waits for; "": it is complete
 }
 
 const (
-	membersLook = 20 * time.Millisecond
-	membersTell = time.Second     // between two lines about what a change waits for
+	membersPoll = 20 * time.Millisecond
+	membersTell = time.Second     // interval between progress messages
 	membersWait = 5 * time.Second // for a leader, when there was one or nobody knows any
 )
 
@@ -38,15 +38,14 @@ func AskMembers(sockets []string, group uint16) (*MembersAnswer, error) {
 	return nil, err
 }
 
-// ChangeMembers has the leader take the vote of one acceptor and let another one in; "0" is none,
-// and both may be the same. It returns when that has ended: then the machine of the first one may
-// be switched off. It goes on with another leader in one of these processes. Each second it tells
-// what it waits for.
+// ChangeMembers asks the leader to remove one acceptor and add another; "0" is none, and both may
+// be the same. It returns when the change is complete, and the removed machine may be switched off.
+// It follows a change of leader among these processes, and reports progress to tell each second.
 func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 	tell func(string)) (*MembersAnswer, error) {
 	request := ForGroup("members "+leaves+" "+joins, group)
 	told, led := time.Now(), time.Now()
-	for begun := false; ; time.Sleep(membersLook) {
+	for begun := false; ; time.Sleep(membersPoll) {
 		a, elsewhere, err := askLeader(sockets, request)
 		var waits string
 		switch {
@@ -81,7 +80,8 @@ func askLeader(sockets []string, request string) (a *MembersAnswer, elsewhere bo
 		if next.Leads {
 			return next, false, nil
 		}
-		if here |= paxos.SetOf(next.Node); a == nil || a.Leader == 0 {
+		here |= paxos.SetOf(next.Node)
+		if a == nil || a.Leader == 0 {
 			a = next
 		}
 	}

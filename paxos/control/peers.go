@@ -9,7 +9,7 @@ import (
 // PeerStatus is the link to a process on another host. A process of release 0.2.0 acknowledges
 // nothing, so its round trip, window and losses are 0.
 type PeerStatus struct {
-	Node   paxos.NodeID `json:"node"`    // the least of the process
+	Node   paxos.NodeID `json:"node"`    // lowest id of the process
 	Heard  bool         `json:"heard"`   // ever, since this process started
 	HeardS float64      `json:"heard_s"` // how long ago
 	Silent bool         `json:"silent"`  // it does not answer, and gets only probes
@@ -28,15 +28,15 @@ type PeerStatus struct {
 	Window   int   `json:"window_bytes"`    // congestion window; 0: no limit
 	InFlight int   `json:"in_flight_bytes"` // sent, and not acknowledged
 	Queued   int   `json:"queued_bytes"`    // waiting for the window
-	MTU      int   `json:"mtu"`             // longest frame that is known to arrive; 0: unknown
+	MTU      int   `json:"mtu"`             // confirmed by path MTU discovery; 0: unknown
 
 	Sent      uint64  `json:"sent"`           // frames
 	Lost      uint64  `json:"lost"`           // frames; a congested path loses some
 	Loss      float64 `json:"loss"`           // share of the recent frames, from 0 to 1
-	Repeated  uint64  `json:"repeated_bytes"` // sent again by the link
-	QueueFull uint64  `json:"queue_full"`     // messages that found no room; roles repeat them
+	Repeated  uint64  `json:"repeated_bytes"` // retransmitted by the link
+	QueueFull uint64  `json:"queue_full"`     // messages dropped; roles retransmit them
 
-	Narrow  bool `json:"narrow"`  // full frames vanish, so it gets frames of MTU
+	Narrow  bool `json:"narrow"`  // the path MTU is below the local MTU
 	Blocked bool `json:"blocked"` // short frames arrive, but not those of 1,200 bytes
 	OneWay  bool `json:"one_way"` // it is heard, but does not hear this process
 }
@@ -44,8 +44,8 @@ type PeerStatus struct {
 // heavyLoss is a Loss that congestion does not cause.
 const heavyLoss = 0.5
 
-// Fault returns a word and a sentence for what is wrong with the link, or "" twice. A narrow path
-// is no fault.
+// Fault returns a label and a description of the link's fault, or "" twice. A small path MTU is not
+// a fault.
 func (p *PeerStatus) Fault() (word, text string) {
 	switch {
 	case p.Silent && !p.Heard:
@@ -64,9 +64,9 @@ func (p *PeerStatus) Fault() (word, text string) {
 	return "", ""
 }
 
-// peerTrouble names paths that are broken or narrow. A silent peer may be a spare or a client that
-// has ended, so only a role that is stuck names those.
-func peerTrouble(s *Status) (t troubles) {
+// peerWarnings warns of broken paths and small path MTUs. A silent peer may be a spare or a client
+// that has ended, so only a role that is stuck names those.
+func peerWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
 		if p.Duplicate {
 			t.add("node %d answers at two addresses, %s and %s, and the second is ignored: two "+

@@ -17,19 +17,19 @@ import (
 // A control socket is a Unix socket that takes one line and answers with JSON. The line is the name
 // of a request and its words, separated by blanks. An error is answered as {"error": "…"}.
 
-// Bound is how long either side waits for the other.
+// Bound is the I/O timeout on both sides.
 const Bound = 20 * time.Second
 
-// Answer answers a request. words follow its name.
+// Answer handles a request. words are its arguments.
 type Answer func(words []string) (any, error)
 
-// Stream is an answer that goes on behind its JSON.
+// Stream is an answer with more data after its JSON.
 type Stream interface {
-	// Send writes the rest to the asker and returns when that has ended. It is always called.
+	// Send writes the rest to the client and returns when that has ended. It is always called.
 	Send(conn *net.UnixConn)
 }
 
-// NoWords returns the Answer to a request without words.
+// NoWords returns the Answer to a request without arguments.
 func NoWords(f func() (any, error)) Answer {
 	return func(words []string) (any, error) {
 		if len(words) > 0 {
@@ -106,7 +106,7 @@ func (c *Control) answer(conn net.Conn) {
 	} else if reply, err = f(words[1 : len(words)-1]); err != nil {
 		reply = map[string]string{"error": err.Error()}
 	}
-	_ = json.NewEncoder(conn).Encode(reply) // it fails if the asker has gone
+	_ = json.NewEncoder(conn).Encode(reply) // it fails if the client has gone
 	if s, ok := reply.(Stream); ok {
 		s.Send(conn.(*net.UnixConn))
 	}
@@ -121,17 +121,16 @@ func Ask(path, request string, reply any) error {
 	return err
 }
 
-// AskStream is Ask for an answer that goes on behind its JSON. The caller reads on from rest and
-// closes the connection.
+// AskStream is Ask for a Stream. The caller reads on from rest and closes the connection.
 func AskStream(path, request string, reply any) (conn *net.UnixConn, rest *bufio.Reader,
 	err error) {
 	dialled, err := net.DialTimeout("unix", path, Bound)
 	if err != nil {
-		cure := "is the process running?"
+		remedy := "is the process running?"
 		if errors.Is(err, fs.ErrPermission) {
-			cure = "ask as root, or as the user who runs the process"
+			remedy = "ask as root, or as the user who runs the process"
 		}
-		return nil, nil, fmt.Errorf("control socket %s: %w: %s", path, err, cure)
+		return nil, nil, fmt.Errorf("control socket %s: %w: %s", path, err, remedy)
 	}
 	conn, rest = dialled.(*net.UnixConn), bufio.NewReaderSize(dialled, 1<<16)
 	defer func() {

@@ -23,7 +23,7 @@ type Status struct {
 	Multicast   bool    `json:"multicast"` // whether it sends multicast; it always receives it
 	Encrypted   bool    `json:"encrypted"` // whether it encrypts its frames to other hosts
 
-	Casting cluster.Casting `json:"casting,omitempty"` // how it decides on that
+	Casting cluster.Casting `json:"casting,omitempty"` // multicast policy
 	Reached []paxos.NodeID  `json:"reached,omitempty"` // with "auto": nodes that multicast reaches
 
 	MTU        int                 `json:"mtu"`
@@ -39,21 +39,20 @@ type Status struct {
 	Senders    []SenderStatus      `json:"senders,omitempty"`
 	Peers      []PeerStatus        `json:"peers,omitempty"`
 	Keys       []string            `json:"keys,omitempty"`  // how Seals names the keys in use
-	Seals      []SealStatus        `json:"seals,omitempty"` // of nodes on other hosts
+	Seals      []SealStatus        `json:"seals,omitempty"` // authentication, by remote node
 	Loop       dataplane.LoopStats `json:"loop"`
 	GC         GCStatus            `json:"gc"`
 	Usage      Usage               `json:"usage"`
 	HeapAllocs uint64              `json:"heap_allocs"` // objects, by the whole process
 
-	// Application has numbers of the program that runs here. One whose name ends in _total only
-	// grows.
+	// Application has the application's metrics. Names that end in _total are counters.
 	Application map[string]float64 `json:"application,omitempty"`
 
 	// Stalled is nil unless a command has been applying for over a second. If that command holds up
 	// the loop or the start, the status has no roles and no counters.
 	Stalled *StallStatus `json:"stalled,omitempty"`
 
-	Trouble []string `json:"trouble,omitempty"` // what does not work, why, and what to do
+	Trouble []string `json:"trouble,omitempty"` // health warnings, with cause and advice
 
 	// Unready says why the process cannot serve. While it is empty on all processes, a cluster of
 	// three or more replicas keeps its quorum when one is restarted.
@@ -90,9 +89,9 @@ type AcceptorStatus struct {
 	HeardS   float64        `json:"heard_s"` // how long ago
 	Learners int            `json:"learners"`
 	Votes    bool           `json:"votes"`
-	Why      string         `json:"why,omitempty"` // it does not vote, and what becomes of it
+	Why      string         `json:"why,omitempty"` // why it does not vote, and what happens next
 	Epoch    paxos.Epoch    `json:"epoch"`         // of the latest membership that it knows
-	Seat     paxos.Epoch    `json:"seat"`          // the epoch that let it in; 0: none did
+	Seat     paxos.Epoch    `json:"seat"`          // join epoch; 0: none
 	Log      *LogStatus     `json:"log,omitempty"`
 
 	Fragments paxos.FragmentCounters `json:"fragments"`
@@ -103,7 +102,7 @@ type AcceptorStatus struct {
 type LogStatus struct {
 	wal.Stats
 	Held     int            `json:"held,omitempty"`      // promises and votes that wait for it
-	HeldLost uint64         `json:"held_lost,omitempty"` // that found no room to wait
+	HeldLost uint64         `json:"held_lost,omitempty"` // dropped because that queue was full
 	Saved    paxos.Instance `json:"saved,omitempty"`     // a learner's: everything below is on disk
 }
 
@@ -119,13 +118,13 @@ type ProposerStatus struct {
 	Stopped bool           `json:"stopped"`
 	Members *MembersStatus `json:"members"`
 	Slow    paxos.NodeID   `json:"slow,omitempty"`   // the learner that holds this leader back
-	LetGo   []paxos.NodeID `json:"let_go,omitempty"` // learners that it does not wait for
+	LetGo   []paxos.NodeID `json:"let_go,omitempty"` // evicted learners
 
-	Level     paxos.Level    `json:"level"`                // in force, as far as it has heard
-	LevelLags []paxos.NodeID `json:"level_lags,omitempty"` // learners for which it is not raised
+	Level     paxos.Level    `json:"level"`                // feature level, as far as known
+	LevelLags []paxos.NodeID `json:"level_lags,omitempty"` // learners that block its upgrade
 
-	// Took has the instances by the time from their proposal until they were chosen: the times
-	// under a key are shorter than that many nanoseconds, but not than half of them.
+	// Took is a histogram of the time from proposing an instance until it is chosen. Key k counts
+	// the times from k/2 up to k nanoseconds.
 	Took    map[uint64]uint64 `json:"took,omitempty"`
 	TookSum paxos.Time        `json:"took_sum"` // of all these times, in nanoseconds
 
@@ -164,9 +163,9 @@ type LearnerStatus struct {
 	Delivered uint64                 `json:"delivered"`
 	Hash      uint64                 `json:"hash"`
 	Sessions  int                    `json:"sessions"`
-	Level     paxos.Level            `json:"level"`  // in force
-	Behind    bool                   `json:"behind"` // it takes state from another learner
-	Taken     uint64                 `json:"taken"`  // bytes so far, 0 in the end
+	Level     paxos.Level            `json:"level"`  // feature level in force
+	Behind    bool                   `json:"behind"` // it needs a snapshot
+	Taken     uint64                 `json:"taken"`  // snapshot bytes so far; 0 when done
 	Stuck     bool                   `json:"stuck"`  // delivery has stopped: Trouble says why
 	Log       *LogStatus             `json:"log,omitempty"`
 	Fragments paxos.FragmentCounters `json:"fragments"`
@@ -185,7 +184,7 @@ type ClientStatus struct {
 	Counters client.Counters `json:"counters"`
 }
 
-// DescribePort says what a port really got.
+// DescribePort describes a port's effective configuration.
 func DescribePort(p *PortStatus) string {
 	line := p.Transport
 	if p.Mode != "" {

@@ -10,24 +10,24 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// Trouble says what the numbers of a status mean where something does not work: why, and what to
-// do. keyFile is that of the process.
+// Trouble derives health warnings from a status, each with its cause and advice. keyFile is the
+// process's key file.
 func Trouble(f *cluster.File, keyFile string, s *Status) []string {
-	return slices.Concat(portTrouble(s.Ports), borderTrouble(&s.Border),
-		senderTrouble(f, s), peerTrouble(s), groupTrouble(f, s.Proposers),
-		copiesTrouble(f, s.Proposers), loopTrouble(&s.Loop, s.Core), sealTrouble(s, keyFile),
-		s.EncryptedTooEarly(), encryptionTrouble(s))
+	return slices.Concat(portWarnings(s.Ports), dropWarnings(&s.Border),
+		senderWarnings(f, s), peerWarnings(s), groupWarnings(f, s.Proposers),
+		copiesWarnings(f, s.Proposers), loopWarnings(&s.Loop, s.Core), authWarnings(s, keyFile),
+		s.EncryptedTooEarly(), encryptionWarnings(s))
 }
 
-// troubles are lines for people: what does not work, why, and what to do.
-type troubles []string
+// warnings is a list of health warnings.
+type warnings []string
 
-func (t *troubles) add(format string, args ...any) {
+func (t *warnings) add(format string, args ...any) {
 	*t = append(*t, fmt.Sprintf(format, args...))
 }
 
-// borderTrouble is about frames that do not belong here.
-func borderTrouble(c *Counters) (t troubles) {
+// dropWarnings warns of frames with an unexpected sender, group or role.
+func dropWarnings(c *Counters) (t warnings) {
 	if n := c.Dropped[paxos.DropSender]; n > 0 {
 		t.add("%d frames came from nodes that the cluster file does not name and were dropped: "+
 			"do all processes run with the same file, and the same --node flags?", n)
@@ -44,8 +44,8 @@ func borderTrouble(c *Counters) (t troubles) {
 	return t
 }
 
-// senderTrouble names the nodes that run with another cluster file.
-func senderTrouble(f *cluster.File, status *Status) (t troubles) {
+// senderWarnings names the nodes that run with another cluster file.
+func senderWarnings(f *cluster.File, status *Status) (t warnings) {
 	for _, s := range status.Senders {
 		if s.Differs {
 			t.add("node %d runs with another cluster file, and both nodes drop each other's frames: "+
@@ -56,9 +56,9 @@ func senderTrouble(f *cluster.File, status *Status) (t troubles) {
 	return t
 }
 
-// groupTrouble names multicast as a possible reason for having no leader: not every network carries
-// it, and no process can see that.
-func groupTrouble(f *cluster.File, proposers []ProposerStatus) (t troubles) {
+// groupWarnings names multicast as a possible reason for having no leader: not every network
+// carries it, and no process can see that.
+func groupWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 	if !f.Multicast || f.Casting == cluster.CastingAuto || f.Transport != cluster.TransportAFXDP ||
 		f.LinkLayer() != cluster.LinkEthernet {
 		return nil
@@ -75,8 +75,8 @@ func groupTrouble(f *cluster.File, proposers []ProposerStatus) (t troubles) {
 	return t
 }
 
-// copiesTrouble says, on the leader, that a single lost disk may cost what was trimmed.
-func copiesTrouble(f *cluster.File, proposers []ProposerStatus) (t troubles) {
+// copiesWarnings says, on the leader, that a single lost disk may cost what was trimmed.
+func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 	leads := func(p ProposerStatus) bool { return p.Leads }
 	if m := f.Members(); m.Durable && m.Copies() < 2 && slices.ContainsFunc(proposers, leads) {
 		t.add("%s names %d learners, so what is trimmed may be on a single disk, and is lost with it: "+
@@ -86,8 +86,8 @@ func copiesTrouble(f *cluster.File, proposers []ProposerStatus) (t troubles) {
 	return t
 }
 
-// portTrouble says what the counters of ports mean.
-func portTrouble(ports []PortStatus) (t troubles) {
+// portWarnings derives warnings from the ports' counters.
+func portWarnings(ports []PortStatus) (t warnings) {
 	for _, p := range ports {
 		if p.Unsteered > 0 {
 			t.add("%s: frames of ours come in on queues where no process takes them and go to the "+
@@ -105,17 +105,17 @@ func portTrouble(ports []PortStatus) (t troubles) {
 	return t
 }
 
-// loopTrouble says what kept the loop from running.
-func loopTrouble(s *dataplane.LoopStats, core int) (t troubles) {
+// loopWarnings says what kept the loop from running.
+func loopWarnings(s *dataplane.LoopStats, core int) (t warnings) {
 	if s.FIFOGivenBack > 0 {
 		t.add("the loop kept everything else off core %d for seconds and gave SCHED_FIFO back: "+
 			"isolate the core, or run without --fifo", core)
 	}
-	return append(t, awayTrouble(s)...)
+	return append(t, stallWarnings(s)...)
 }
 
-// awayTrouble says why the loop was away for 100 ms or more.
-func awayTrouble(s *dataplane.LoopStats) (t troubles) {
+// stallWarnings explains loop stalls of 100 ms or more.
+func stallWarnings(s *dataplane.LoopStats) (t warnings) {
 	last := len(s.Away.Others) - 1
 	for _, c := range []struct {
 		times uint64
@@ -135,8 +135,8 @@ func awayTrouble(s *dataplane.LoopStats) (t troubles) {
 	return t
 }
 
-// sealTrouble names nodes whose frames are plain or are dropped.
-func sealTrouble(status *Status, keyFile string) (t troubles) {
+// authWarnings names nodes whose frames are unauthenticated or fail authentication.
+func authWarnings(status *Status, keyFile string) (t warnings) {
 	if n := status.Border.Dropped[paxos.DropFrameKind]; n > 0 && status.Keys == nil {
 		t.add("%d frames were dropped for their seal: start this process with the key file of the "+
 			"others (--key FILE)", n)

@@ -7,9 +7,9 @@ var accelerated = cpu.X86.HasSSE42 && cpu.X86.HasPCLMULQDQ
 // maxLaneWords is the length of the longest lane, in words of eight bytes. Longer data is cut.
 const maxLaneWords = 62
 
-// shiftTable has at index n the factor that shifts a check over n words: x to the power of 64n-33,
-// bits reflected. The 33 are 1 because the product of two reflected numbers lies one bit too low,
-// and 32 because the instruction that reduces it shifts by that much.
+// shiftTable has at index n the factor that shifts a checksum over n words: x to the power of
+// 64n-33, bits reflected. The 33 are 1 because the product of two reflected numbers lies one bit
+// too low, and 32 because the instruction that reduces it shifts by that much.
 type shiftTable [2*maxLaneWords + 2]uint32
 
 var shifts = makeShifts()

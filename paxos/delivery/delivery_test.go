@@ -11,8 +11,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// patience bounds every wait of a test.
-const patience = 5 * time.Minute
+// testTimeout bounds every wait of a test.
+const testTimeout = 5 * time.Minute
 
 // newFile returns a cluster of one node with these roles and its state directory.
 func newFile(t *testing.T, roles cluster.Roles) (*cluster.File, string) {
@@ -82,7 +82,7 @@ func submitAll(t *testing.T, idle cluster.Idle) {
 	f.Idle = idle
 	dir := t.TempDir()
 	stop := runCluster(t, f, state, Config{Name: "test", Dir: dir, Bytes: minBytes})
-	ctx, end := context.WithTimeout(context.Background(), patience)
+	ctx, end := context.WithTimeout(context.Background(), testTimeout)
 	defer end()
 	const values, submitters = 200, 3
 	done := make(chan error)

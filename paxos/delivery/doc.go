@@ -7,12 +7,12 @@
 //     copies each value once and waits for nobody. Only if a reader sleeps does it make a system
 //     call, to wake it.
 //  2. Readers Open the file. Each has a position of its own and reads at any pace (log.go). Old
-//     values are overwritten. A reader that comes too late learns from which position it can go on.
-//  3. A submitter takes a tray and puts values into its cells. The loop submits them to the cluster
-//     and writes the answer into the cell: the position, or that it is not known (submissions.go,
-//     submit.go).
+//     values are overwritten. A reader that was overrun learns where it can resume.
+//  3. A submitter locks a tray, its own array of submission slots (cells), and puts values there.
+//     The loop submits them to the cluster and writes the answer into the cell: the position, or
+//     that it is not known (submissions.go, submit.go).
 //  4. Close tells all others that the log has ended, and removes the file. A learner that was
-//     killed leaves it, and goes on in it when it comes back.
+//     killed leaves it, and continues it after the restart.
 //
 // LAYOUT.md describes the file byte by byte. Programs in C and C++ include wirepaxos.h.
 package delivery

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/internal/eintr"
 )
 
-// DefaultDir is where logs lie: memory that is never written to a disk.
+// DefaultDir is the default directory for logs. It is in memory.
 const DefaultDir = "/dev/shm"
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,99}$`)
@@ -32,9 +32,9 @@ func pathOf(dir, name string) (string, error) {
 // releases them when the process is dead. The learner has byte 0, and a submitter the byte of its
 // tray, counted from 1.
 type file struct {
-	path string
-	fd   int
-	form form
+	path   string
+	fd     int
+	layout layout
 }
 
 func (f *file) errorf(format string, args ...any) error {
@@ -49,13 +49,13 @@ func openFile(path string, flags int) (*file, error) {
 	return &file{path: path, fd: fd}, nil
 }
 
-// lock takes a byte, and reports whether it was free.
+// lock tries to lock a byte, and reports whether it succeeded.
 func (f *file) lock(at int) bool {
 	return unix.FcntlFlock(uintptr(f.fd), unix.F_OFD_SETLK,
 		&unix.Flock_t{Type: unix.F_WRLCK, Start: int64(at), Len: 1}) == nil
 }
 
-// isLocked reports whether another one holds a byte.
+// isLocked reports whether another open file holds the lock on a byte.
 func (f *file) isLocked(at int) bool {
 	l := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(at), Len: 1}
 	return unix.FcntlFlock(uintptr(f.fd), unix.F_OFD_GETLK, &l) == nil && l.Type != unix.F_UNLCK
@@ -70,7 +70,7 @@ func (f *file) mapPart(from, to, protection int) (memory, error) {
 	return m, nil
 }
 
-// read reads the form of a log that exists.
+// read reads the layout of an existing log.
 func (f *file) read() error {
 	var st unix.Stat_t
 	if err := unix.Fstat(f.fd, &st); err != nil {
@@ -84,11 +84,11 @@ func (f *file) read() error {
 		return err
 	}
 	defer unix.Munmap(header)
-	form, err := readForm(header, st.Size)
+	layout, err := readLayout(header, st.Size)
 	if err != nil {
 		return f.errorf("%w", err)
 	}
-	f.form = form
+	f.layout = layout
 	return nil
 }
 
@@ -99,11 +99,12 @@ func (f *file) hasEnded() bool {
 	return err != nil || b != [4]byte{}
 }
 
-// holdFile opens the log's file for the learner and locks it. A log of the same form that a killed
-// learner has left is used again. Any other is replaced, and its readers are told.
-func holdFile(path string, want form) (f *file, found bool, err error) {
+// holdFile opens the log's file for the learner and locks it. A log of the same layout that a
+// killed learner has left is used again. Any other is replaced, and its readers are told.
+func holdFile(path string, want layout) (f *file, found bool, err error) {
 	for range 100 { // the file may be removed between open and lock, again and again
-		if f, err = openFile(path, unix.O_CREAT); err != nil {
+		f, err = openFile(path, unix.O_CREAT)
+		if err != nil {
 			return nil, false, fmt.Errorf("ring %s: %w: choose another name", path, err)
 		}
 		if !f.lock(0) {
@@ -116,7 +117,7 @@ func holdFile(path string, want form) (f *file, found bool, err error) {
 			if st.Size == 0 {
 				return f, false, f.make(want)
 			}
-			if err = f.read(); err == nil && f.form == want && !f.hasEnded() {
+			if err = f.read(); err == nil && f.layout == want && !f.hasEnded() {
 				return f, true, nil
 			}
 			if errors.Is(err, errNoLog) && st.Size != int64(want.size()) {
@@ -131,14 +132,15 @@ func holdFile(path string, want form) (f *file, found bool, err error) {
 		"program cleaning up the directory?", path)
 }
 
-// make gives a new file its form. It gets all its pages now, so that a full file system is an error
+// make initializes a new file. It allocates all pages now, so that a full file system is an error
 // here and not a signal later.
-func (f *file) make(want form) error {
-	f.form = want
+func (f *file) make(want layout) error {
+	f.layout = want
 	err := eintr.Fallocate(f.fd, int64(want.size()))
 	if err == nil {
 		var header memory
-		if header, err = f.mapPart(0, headerBytes, unix.PROT_READ|unix.PROT_WRITE); err == nil {
+		header, err = f.mapPart(0, headerBytes, unix.PROT_READ|unix.PROT_WRITE)
+		if err == nil {
 			want.write(header)
 			return unix.Munmap(header)
 		}
@@ -152,13 +154,13 @@ func (f *file) make(want form) error {
 
 // end tells all readers and submitters that the log is over, and removes the file.
 func (f *file) end() {
-	if f.form.bytes != 0 {
-		if m, err := f.mapPart(0, f.form.size(), unix.PROT_READ|unix.PROT_WRITE); err == nil {
+	if f.layout.bytes != 0 {
+		if m, err := f.mapPart(0, f.layout.size(), unix.PROT_READ|unix.PROT_WRITE); err == nil {
 			m.word32(atEnded).Swap(1)
-			shared := m[f.form.shared():]
+			shared := m[f.layout.shared():]
 			shared.bell(atArrived).wake()
-			for i := range f.form.trays {
-				shared.tray(&f.form, i).answered.wake()
+			for i := range f.layout.trays {
+				shared.tray(&f.layout, i).answered.wake()
 			}
 			_ = unix.Munmap(m)
 		}

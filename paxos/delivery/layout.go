@@ -12,7 +12,7 @@ import (
 const (
 	headerBytes = 1 << 16 // the largest page of any kernel: the parts are mapped apart
 
-	// The header, which only the learner writes. Each word that changes has a line of its own.
+	// The header, which only the learner writes. Each word that changes has its own cache line.
 	atMagic    = 0 // written last, when the rest is there
 	atVersion  = 8
 	atValues   = 12
@@ -31,7 +31,7 @@ const (
 
 	entryBytes = 64
 
-	// From the word shared on: what readers and submitters write too.
+	// Offsets in the shared part, which readers and submitters write too.
 	atArrived      = 0
 	atSubmitted    = 128
 	atAsked        = 256
@@ -54,54 +54,54 @@ const (
 	minBytes     = 4 * paxos.MaxValueBytes
 	maxBytes     = 1 << 35
 
-	bytesPerValue = 128 // there is an entry for so many bytes of values
-	chunks        = 64  // the learner drops at least this part of the log at once
+	bytesPerValue = 128 // bytes of values per entry
+	chunks        = 64  // the learner drops at least 1/chunks of the log at once
 
-	mostTrays     = 16
-	mostCells     = 64
+	maxTrays      = 16
+	maxCells      = 64
 	bytesPerTray  = 1 << 20 // a tray has fewer cells if they are larger
 	cellAlignment = 64
 )
 
-// form says what lies where in a file, and whose log it is.
-type form struct {
+// layout is the geometry of a log file, and identifies its cluster.
+type layout struct {
 	values   int // entries, a power of two
 	bytes    int // of values, a power of two
 	trays    int
 	cells    int // in a tray
-	largest  int // value that a tray takes
+	largest  int // maximum size of a submitted value
 	cluster  uint64
 	settings uint32
 	group    uint16
 }
 
-// newForm returns the form of a log. Without submitters largest is 0.
-func newForm(bytes, largest int) form {
-	f := form{values: bytes / bytesPerValue, bytes: bytes}
+// newLayout returns the layout of a log. Without submitters largest is 0.
+func newLayout(bytes, largest int) layout {
+	f := layout{values: bytes / bytesPerValue, bytes: bytes}
 	if largest > 0 {
-		f.trays, f.largest = mostTrays, largest
-		f.cells = min(mostCells, 1<<(bits.Len(uint(bytesPerTray/f.cellBytes()))-1))
+		f.trays, f.largest = maxTrays, largest
+		f.cells = min(maxCells, 1<<(bits.Len(uint(bytesPerTray/f.cellBytes()))-1))
 	}
 	return f
 }
 
-func (f *form) cellBytes() int {
+func (f *layout) cellBytes() int {
 	return (cellHeader + f.largest + cellAlignment - 1) &^ (cellAlignment - 1)
 }
 
-func (f *form) trayBytes() int { return trayHeader + f.cells*f.cellBytes() }
+func (f *layout) trayBytes() int { return trayHeader + f.cells*f.cellBytes() }
 
 // words returns where the ring of values begins.
-func (f *form) words() int { return headerBytes + f.values*entryBytes }
+func (f *layout) words() int { return headerBytes + f.values*entryBytes }
 
 // shared returns where the part begins that readers may write.
-func (f *form) shared() int { return f.words() + f.bytes }
+func (f *layout) shared() int { return f.words() + f.bytes }
 
 // size returns the bytes of the file.
-func (f *form) size() int { return f.shared() + sharedHeader + f.trays*f.trayBytes() }
+func (f *layout) size() int { return f.shared() + sharedHeader + f.trays*f.trayBytes() }
 
-// write writes the form into a new file.
-func (f *form) write(m memory) {
+// write writes the layout into a new file.
+func (f *layout) write(m memory) {
 	m.word32(atVersion).Store(version)
 	m.word32(atValues).Store(uint32(f.values))
 	m.word64(atBytes).Store(uint64(f.bytes))
@@ -120,8 +120,8 @@ var (
 	errDamaged = errors.New("it is damaged: remove it and start the learner again")
 )
 
-// readForm reads the form of a file of size bytes from its first page.
-func readForm(m memory, size int64) (f form, err error) {
+// readLayout reads the layout of a file of size bytes from its first page.
+func readLayout(m memory, size int64) (f layout, err error) {
 	switch {
 	case m.word64(atMagic).Load() != magic:
 		return f, errNoLog
@@ -129,7 +129,7 @@ func readForm(m memory, size int64) (f form, err error) {
 		return f, fmt.Errorf("it has format %d, and this program reads %d: run one release on both "+
 			"sides", m.word32(atVersion).Load(), version)
 	}
-	f = form{
+	f = layout{
 		values: int(m.word32(atValues).Load()), bytes: int(m.word64(atBytes).Load()),
 		trays: int(m.word32(atTrays).Load()), cells: int(m.word32(atCells).Load()),
 		largest: int(m.word32(atLargest).Load()), group: uint16(m.word32(atGroup).Load()),
@@ -139,7 +139,7 @@ func readForm(m memory, size int64) (f form, err error) {
 	if f.bytes < minBytes || f.bytes > maxBytes || f.largest > paxos.MaxValueBytes {
 		return f, errDamaged
 	}
-	made := newForm(f.bytes, f.largest)
+	made := newLayout(f.bytes, f.largest)
 	made.cluster, made.settings, made.group = f.cluster, f.settings, f.group
 	if made != f || int64(f.size()) != size {
 		return f, errDamaged

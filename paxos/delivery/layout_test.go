@@ -51,7 +51,7 @@ func TestLayoutPage(t *testing.T) {
 			{int(unsafe.Offsetof(e.generation)), 4, "generation"},
 			{int(unsafe.Offsetof(e.node)), 4, "node"}, {end, entryBytes - end, "zero"}},
 		{{atArrived, 8, "arrived"}, {atSubmitted, 4, "submitted"}, {atAsked, 8, "asked"}},
-		{{atAnswered, 8, "answered"}, {atStates, 4 * mostCells, "states"}},
+		{{atAnswered, 8, "answered"}, {atStates, 4 * maxCells, "states"}},
 		{{atCellLength, 4, "length"}, {atCellStatus, 4, "status"}, {atCellPosition, 8, "position"}},
 	}
 	all := tables(t)
@@ -76,7 +76,7 @@ func TestLayoutPage(t *testing.T) {
 			t.Errorf("the page says %v, the code has state %d %s", row, i, name)
 		}
 	}
-	if trayHeader < atStates+4*mostCells || cellHeader != atCellPosition+8 || atShared >= atNext {
+	if trayHeader < atStates+4*maxCells || cellHeader != atCellPosition+8 || atShared >= atNext {
 		t.Error("fields overlap")
 	}
 }

@@ -28,7 +28,7 @@ func TestRingHoldsNoLevelBack(t *testing.T) {
 		<-ended
 		p.Close()
 	}()
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		s, err := p.Status()
 		if err == nil && s.Learners[0].Level.Application == 3 {
 			return

@@ -55,7 +55,7 @@ var ErrEnded = errors.New("the learner has ended")
 // LostError says that a value is not in the log any more, or never was: its learner missed it.
 type LostError struct {
 	Position uint64
-	Oldest   uint64 // that is still there
+	Oldest   uint64 // oldest position still available
 }
 
 func (e *LostError) Error() string {
@@ -97,8 +97,9 @@ func (l *Log) open() (err error) {
 	if err = l.file.read(); err != nil {
 		return err
 	}
-	f := &l.file.form
-	if l.memory, err = l.file.mapPart(0, f.shared(), unix.PROT_READ); err != nil {
+	f := &l.file.layout
+	l.memory, err = l.file.mapPart(0, f.shared(), unix.PROT_READ)
+	if err != nil {
 		return err
 	}
 	l.shared, err = l.file.mapPart(f.shared(), f.size(), unix.PROT_READ|unix.PROT_WRITE)
@@ -121,17 +122,17 @@ func (l *Log) Close() error {
 	return errors.Join(unix.Munmap(l.memory), unix.Munmap(l.shared), unix.Close(l.file.fd))
 }
 
-// reopenPause is the time between two looks for a learner that starts again.
+// reopenPause is the polling interval of Reopen.
 const reopenPause = 50 * time.Millisecond
 
 // Reopen waits until a learner publishes another log under the name of one that has ended, and
-// opens that. Positions go on there. The caller closes both.
+// opens that. Positions continue there. The caller closes both.
 func (l *Log) Reopen(ctx context.Context) (*Log, error) {
 	for {
 		next, err := Open(l.dir, l.name)
 		switch {
 		case err == nil && !next.Ended():
-			was, is := &l.file.form, &next.file.form
+			was, is := &l.file.layout, &next.file.layout
 			if was.cluster == is.cluster && was.group == is.group && was.settings == is.settings {
 				return next, nil
 			}
@@ -150,7 +151,7 @@ func (l *Log) Reopen(ctx context.Context) (*Log, error) {
 	}
 }
 
-// Bounds returns the oldest position that is there, and the next one that will be.
+// Bounds returns the oldest available position, and the next one to be written.
 func (l *Log) Bounds() (oldest, next uint64) {
 	oldest = l.oldest.Load()
 	return oldest, max(oldest, l.next.Load())
@@ -166,8 +167,8 @@ func (l *Log) Ended() bool { return l.ended.Load() != 0 }
 // Running reports whether the learner's process lives.
 func (l *Log) Running() bool { return l.file.isLocked(0) }
 
-// Read reads the value at a position into v, and uses the memory of v.Data again. It makes no
-// system call. The error is ErrNone, ErrEnded or a *LostError; v is then undefined.
+// Read reads the value at a position into v, and reuses the memory of v.Data. It makes no system
+// call. The error is ErrNone, ErrEnded or a *LostError; v is then undefined.
 func (l *Log) Read(position uint64, v *Value) error {
 	if position >= l.next.Load() {
 		switch {
@@ -194,10 +195,10 @@ func (l *Log) Read(position uint64, v *Value) error {
 	return nil
 }
 
-// copy copies a value into b, or into more memory.
+// copy copies a value into b, which it grows if necessary.
 func (l *Log) copy(b []byte, offset uint64, length int) []byte {
-	if room := padded(length); uint64(cap(b)) < room {
-		b = make([]byte, max(room, 64))
+	if needed := padded(length); uint64(cap(b)) < needed {
+		b = make([]byte, max(needed, 64))
 	}
 	b = b[:padded(length)]
 	at, mask := int(offset/8), len(l.words)-1

@@ -21,9 +21,9 @@ import (
 func newWriter(t testing.TB, dir string, largest int) *Writer {
 	t.Helper()
 	w := &Writer{learner: 1}
-	form := newForm(minBytes, largest)
-	form.cluster = 7
-	if err := w.open(filepath.Join(dir, "wirepaxos-log-test"), form); err != nil {
+	layout := newLayout(minBytes, largest)
+	layout.cluster = 7
+	if err := w.open(filepath.Join(dir, "wirepaxos-log-test"), layout); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -86,7 +86,7 @@ func TestSlowReadersAreTold(t *testing.T) {
 	const values = 60_000
 	var lost, got atomic.Uint64
 	done := make(chan error)
-	ctx, end := context.WithTimeout(context.Background(), patience)
+	ctx, end := context.WithTimeout(context.Background(), testTimeout)
 	defer end()
 	for i := range 4 {
 		go func() {
@@ -171,7 +171,7 @@ func TestKilledLearnerGoesOn(t *testing.T) {
 	oldest, _ = l.Bounds()
 	checkRange(t, l, oldest, 5100)
 
-	// It took the state of another learner, and died just then.
+	// It installed a snapshot, and died just then.
 	w.drop(6000)
 	w.die(t)
 	w = newWriter(t, dir, 0)
@@ -223,7 +223,7 @@ func TestOtherLogIsReplaced(t *testing.T) {
 	w := newWriter(t, dir, 0)
 	old := mustOpen(t, dir)
 	deliver(w, 0, 3)
-	if _, _, err := holdFile(w.file.path, w.file.form); err == nil {
+	if _, _, err := holdFile(w.file.path, w.file.layout); err == nil {
 		t.Error("two learners write one log")
 	}
 	w.die(t)
@@ -255,7 +255,7 @@ func TestStrangersFileIsLeftAlone(t *testing.T) {
 	if err := os.WriteFile(path, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := holdFile(path, newForm(minBytes, 0)); !errors.Is(err, errNoLog) {
+	if _, _, err := holdFile(path, newLayout(minBytes, 0)); !errors.Is(err, errNoLog) {
 		t.Errorf("a learner makes a log of it: %v", err)
 	}
 	if _, err := Open(dir, "test"); !errors.Is(err, errNoLog) {

@@ -7,15 +7,16 @@ import (
 	"wirepaxos/paxos/client"
 )
 
-// tray is where one submitter puts values and finds their answers. Each cell has a state.
+// tray is one submitter's array of submission slots, called cells. Each cell has a state, and holds
+// a value and later its answer.
 type tray struct {
 	memory   memory
-	form     *form
+	layout   *layout
 	answered bell
 }
 
-// States of a cell. A submitter changes free to asked, and answered to free. It may take back what
-// it asked for, until the learner has changed that to taken.
+// States of a cell. A submitter changes free to asked, and answered to free. It may cancel a
+// request until the learner has changed its state to taken.
 const (
 	cellFree = iota
 	cellAsked
@@ -24,7 +25,7 @@ const (
 )
 
 // tray returns a tray of the shared part.
-func (m memory) tray(f *form, i int) tray {
+func (m memory) tray(f *layout, i int) tray {
 	part := m[sharedHeader+i*f.trayBytes():][:f.trayBytes()]
 	return tray{part, f, part.bell(atAnswered)}
 }
@@ -32,10 +33,10 @@ func (m memory) tray(f *form, i int) tray {
 func (t *tray) state(cell int) *atomic.Uint32 { return t.memory.word32(atStates + 4*cell) }
 
 func (t *tray) cell(cell int) memory {
-	return t.memory[trayHeader+cell*t.form.cellBytes():][:t.form.cellBytes()]
+	return t.memory[trayHeader+cell*t.layout.cellBytes():][:t.layout.cellBytes()]
 }
 
-// answer tells the submitter what became of a value.
+// answer gives the submitter the outcome of a value.
 func (t *tray) answer(cell int, status Status, position uint64) {
 	c := t.cell(cell)
 	c.word32(atCellStatus).Store(uint32(status))
@@ -44,7 +45,7 @@ func (t *tray) answer(cell int, status Status, position uint64) {
 	t.answered.ring()
 }
 
-// Status is what became of a submitted value.
+// Status is the outcome of a submitted value.
 type Status uint32
 
 const (
@@ -58,7 +59,7 @@ func (s Status) Error() string {
 		"it may have been applied"}[min(s, Unknown)]
 }
 
-// NoPosition is the position of a value that is in the log where this learner missed it.
+// NoPosition is returned for a delivered value whose position this learner does not know.
 const NoPosition = 1<<64 - 1
 
 const (
@@ -69,7 +70,7 @@ const (
 	// positionNs is how long a value that another learner has answered may take to be delivered
 	// here, before its submitter is told without a position.
 	positionNs = 1e9
-	// pollNs is the time between two looks for submissions on a loop that does not sleep.
+	// pollNs is the polling interval for submissions on a spinning loop.
 	pollNs = 2000
 )
 
@@ -78,14 +79,14 @@ type submissions struct {
 	shared    memory
 	trays     []tray
 	client    *client.Client // the first of the process
-	submitted *atomic.Uint32 // how often something was asked for
-	seen      uint32         // of these
+	submitted *atomic.Uint32 // counts submissions
+	seen      uint32         // last value read from submitted
 	first     int            // tray that is served first
-	waiting   bool           // there was no room for something
+	waiting   bool           // a submission is held up by backpressure
 	sent      [slots]sent    // by sequence
-	late      int            // of these are answered and not delivered here
-	again     paxos.Time     // when to look after those, and after what waits
-	polls     bool           // the loop does not sleep: it looks for submissions itself
+	late      int            // values answered, but not delivered here
+	again     paxos.Time     // when to check late and waiting values
+	polls     bool           // the loop spins, and polls for submissions itself
 	now       paxos.Time
 
 	ended atomic.Bool // attend has to return
@@ -99,7 +100,7 @@ type sent struct {
 	due        paxos.Time // of an answer without a position; 0: it was not delivered anywhere yet
 }
 
-func newSubmissions(shared memory, f *form) *submissions {
+func newSubmissions(shared memory, f *layout) *submissions {
 	s := &submissions{shared: shared, submitted: shared.word32(atSubmitted), waiting: true,
 		again: 1<<63 - 1}
 	for i := range f.trays {
@@ -164,13 +165,13 @@ func (s *submissions) Deadline() paxos.Time {
 	return s.again
 }
 
-// submitAll submits what is in all trays, and reports whether there was room for it.
+// submitAll submits the values in all trays. It returns false under backpressure.
 func (s *submissions) submitAll() bool {
 	s.first++
 	for i := range s.trays {
 		at := (s.first + i) % len(s.trays)
 		t := &s.trays[at]
-		for cell := range t.form.cells {
+		for cell := range t.layout.cells {
 			if t.state(cell).Load() == cellAsked && !s.submit(at, cell) {
 				return false
 			}
@@ -179,7 +180,7 @@ func (s *submissions) submitAll() bool {
 	return true
 }
 
-// submit submits the value in a cell. It returns false if there is no room for it yet.
+// submit submits the value in a cell. It returns false under backpressure.
 func (s *submissions) submit(at, cell int) bool {
 	id, sequence := s.client.Next(0)
 	slot := &s.sent[sequence%slots]
@@ -188,10 +189,10 @@ func (s *submissions) submit(at, cell int) bool {
 	}
 	t := &s.trays[at]
 	if !t.state(cell).CompareAndSwap(cellAsked, cellTaken) {
-		return true // it was taken back
+		return true // canceled by its submitter
 	}
 	c := t.cell(cell)
-	length := min(int(c.word32(atCellLength).Load()), t.form.largest)
+	length := min(int(c.word32(atCellLength).Load()), t.layout.largest)
 	if !s.client.Submit(0, c[cellHeader:][:length]) {
 		t.state(cell).Swap(cellAsked)
 		return false

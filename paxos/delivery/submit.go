@@ -23,7 +23,7 @@ type submitter struct {
 // waiter waits for the answer of a cell.
 type waiter struct {
 	state  atomic.Uint32
-	answer chan answer // has room for one
+	answer chan answer // capacity 1
 }
 
 type answer struct {
@@ -38,16 +38,16 @@ const (
 	abandoned // the learner has taken the value, and the goroutine has gone
 )
 
-// Submit has a value appended to the log of all learners, and returns its position. An error is
+// Submit appends a value to the log of all learners, and returns its position. An error is
 // NotApplied or Unknown, and says why. The position is NoPosition if this learner missed the value.
 func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err error) {
 	s, err := l.submitting()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", NotApplied, err)
 	}
-	if most := l.file.form.largest; len(value) > most {
+	if maxSize := l.file.layout.largest; len(value) > maxSize {
 		return 0, fmt.Errorf("%w: it has %d bytes, and the cluster takes %d", NotApplied,
-			len(value), most)
+			len(value), maxSize)
 	}
 	var cell int
 	select {
@@ -86,15 +86,15 @@ func (l *Log) explain(err error) error {
 	return fmt.Errorf("%w: the learner was killed", err)
 }
 
-// submitting returns the submitter of the log, and takes a tray the first time. The kernel gives
-// that back when this process ends in any way.
+// submitting returns the submitter of the log, and locks a tray the first time. The kernel releases
+// the lock when this process ends in any way.
 func (l *Log) submitting() (*submitter, error) {
 	l.claim.Lock()
 	defer l.claim.Unlock()
 	if l.submitter != nil {
 		return l.submitter, nil
 	}
-	f := &l.file.form
+	f := &l.file.layout
 	if f.trays == 0 {
 		return nil, l.file.errorf("its learner submits nothing: make its node a client too, with " +
 			`roles = ["learner", "client"] in the cluster file`)
@@ -111,8 +111,8 @@ func (l *Log) submitting() (*submitter, error) {
 
 // newSubmitter empties a tray that its last owner may have left in any state.
 func newSubmitter(l *Log, t tray) *submitter {
-	s := &submitter{log: l, tray: t, free: make(chan int, t.form.cells),
-		cells: make([]waiter, t.form.cells), over: make(chan struct{})}
+	s := &submitter{log: l, tray: t, free: make(chan int, t.layout.cells),
+		cells: make([]waiter, t.layout.cells), over: make(chan struct{})}
 	for cell := range s.cells {
 		s.cells[cell].answer = make(chan answer, 1)
 		if state := t.state(cell); state.CompareAndSwap(cellAsked, cellFree) ||
@@ -136,7 +136,7 @@ func (s *submitter) ask(cell int, value []byte) {
 	s.log.shared.bell(atAsked).ring()
 }
 
-// giveUp takes a value back, or says that it is too late for that.
+// giveUp cancels a submission. It returns Unknown, or the answer, if it is too late for that.
 func (s *submitter) giveUp(cell int) answer {
 	w := &s.cells[cell]
 	switch {

@@ -14,7 +14,7 @@ import (
 // await waits until a condition holds.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("waited in vain: ", what)
 		}
@@ -46,7 +46,7 @@ func (s *submission) end(t *testing.T) error {
 	select {
 	case err := <-s.answer:
 		return err
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("there is no answer")
 		return nil
 	}
@@ -54,7 +54,7 @@ func (s *submission) end(t *testing.T) error {
 
 func newWriterWithTrays(t *testing.T, dir string) *Writer {
 	w := newWriter(t, dir, 100)
-	w.submissions = newSubmissions(w.memory[w.file.form.shared():], &w.file.form)
+	w.submissions = newSubmissions(w.memory[w.file.layout.shared():], &w.file.layout)
 	return w
 }
 
@@ -117,7 +117,7 @@ func TestSubmitSurvivesLearner(t *testing.T) {
 	}()
 	await(t, "a second value", func() bool {
 		t := &w.submissions.trays[0]
-		for cell := range t.form.cells {
+		for cell := range t.layout.cells {
 			if t.state(cell).Load() == cellAsked {
 				return true
 			}
@@ -148,7 +148,7 @@ func TestTrayIsTakenAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := len(s.free); n != w.file.form.cells-1 {
+		if n := len(s.free); n != w.file.layout.cells-1 {
 			t.Errorf("%d cells are free, want all but the one that the learner has", n)
 		}
 	}

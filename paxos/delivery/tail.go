@@ -75,7 +75,8 @@ func (t *Tail) Run(ctx context.Context) error {
 		case err == ErrEnded:
 			t.Warn("%v: waiting until it starts again", err)
 			var next *Log
-			if next, err = l.Reopen(ctx); err == nil {
+			next, err = l.Reopen(ctx)
+			if err == nil {
 				l.Close()
 				l = next
 			}

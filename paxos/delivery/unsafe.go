@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All unsafe of the package is here. Offsets come from a form that was checked against the size of
-// the file, and are multiples of the size of what lies there. A mapping begins at a page.
+// All unsafe of the package is here. Offsets come from a layout that was checked against the size
+// of the file, and are multiples of the size of what lies there. A mapping begins at a page.
 
 // memory is a mapping of the file, or a part of one.
 type memory []byte
@@ -50,7 +50,7 @@ func bytesOf(words []uint64) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(&words[0])), 8*len(words))
 }
 
-// bell wakes sleepers of any process. Its two words are beside each other.
+// bell is a futex doorbell that wakes sleepers in any process. Its two words are adjacent.
 type bell struct{ beat, asleep *atomic.Uint32 }
 
 func (m memory) bell(at int) bell { return bell{m.word32(at), m.word32(at + 4)} }
@@ -72,10 +72,10 @@ func (b bell) wake() {
 }
 
 // sleep returns when the bell rings, when the timeout is over, at once if ready returns true, and
-// now and then without a reason. Timeout 0: there is none.
+// sometimes spuriously. Timeout 0: there is none.
 func (b bell) sleep(ready func() bool, timeout time.Duration) {
 	seen := b.beat.Load()
-	b.asleep.Swap(1) // a full barrier: ready looks after the others can see it
+	b.asleep.Swap(1) // a full barrier: wakers see it before ready runs
 	if ready() {
 		return
 	}

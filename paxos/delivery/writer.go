@@ -32,7 +32,7 @@ type Writer struct {
 	arrived bell
 	learner paxos.NodeID // the one of the process that is published
 
-	// What the file says too.
+	// Local copies of the file's header fields.
 	next, oldest uint64
 	end          uint64 // bytes ever written
 
@@ -44,8 +44,8 @@ type Writer struct {
 // is a client node too, others can submit values. Pass the process that node.Open returns to
 // Attend, and call Close after its end.
 //
-// The log passes values on without reading them. So unless s names a level, the learner follows any
-// level of the application, and holds none back.
+// The log passes values on without reading them. So unless s names a feature level, the learner
+// follows any level of the application, and holds none back.
 func Publish(c Config, s *node.Spec) (*Writer, error) {
 	path, err := pathOf(c.Dir, c.Name)
 	if err != nil {
@@ -73,23 +73,24 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 	if w.learner == 0 {
 		return nil, fmt.Errorf("ring %s: none of the nodes %v is a learner", c.Name, s.Nodes)
 	}
-	form := newForm(c.Bytes, largest)
-	form.cluster, form.group, form.settings = s.File.Cluster, s.File.Group, s.File.Settings()
-	if err := w.open(path, form); err != nil {
+	layout := newLayout(c.Bytes, largest)
+	layout.cluster, layout.group, layout.settings = s.File.Cluster, s.File.Group, s.File.Settings()
+	if err := w.open(path, layout); err != nil {
 		return nil, err
 	}
 	s.Deliver, s.AllowGaps, s.Level = w.deliver, true, cmp.Or(s.Level, paxos.AnyLevel)
 	s.States = func(id paxos.NodeID) node.State { return state{w, id} }
 	if largest > 0 {
-		w.submissions = newSubmissions(w.memory[form.shared():], &w.file.form)
+		w.submissions = newSubmissions(w.memory[layout.shared():], &w.file.layout)
 		s.Client = &node.ClientSpec{Source: w.submissions, Sessions: 1, Outstanding: outstanding,
 			MaxValue: largest, Reopen: true, Patient: true}
 	}
 	return w, nil
 }
 
-// state is that of a log for other processes: only its position. A durable learner that restarts
-// delivers again what came after its checkpoint, and readers are told that the rest is gone.
+// state is the application state of a published log: only its position. A durable learner that
+// restarts delivers again what came after its checkpoint, and readers are told that the rest is
+// gone.
 type state struct {
 	w  *Writer
 	id paxos.NodeID
@@ -113,7 +114,7 @@ func (s state) Restore(r io.Reader) error {
 	return err
 }
 
-func (w *Writer) open(path string, want form) error {
+func (w *Writer) open(path string, want layout) error {
 	f, found, err := holdFile(path, want)
 	if err != nil {
 		return err
@@ -127,14 +128,14 @@ func (w *Writer) open(path string, want form) error {
 	w.entries, w.words = m.entries(want.values), m.words(want.words(), want.bytes)
 	w.arrived = m[want.shared():].bell(atArrived)
 	if found {
-		w.goOn()
+		w.resume()
 	}
 	m.word64(atStarts).Add(1)
 	return nil
 }
 
-// goOn continues the log that a killed learner has left. All that it published is whole.
-func (w *Writer) goOn() {
+// resume continues the log that a killed learner has left. All that it published is whole.
+func (w *Writer) resume() {
 	w.oldest = w.memory.word64(atOldest).Load()
 	w.next = max(w.memory.word64(atNext).Load(), w.oldest) // it may have died in jump
 	if w.next > w.oldest {
@@ -147,7 +148,7 @@ func (w *Writer) entry(position uint64) *entry {
 	return &w.entries[position&uint64(len(w.entries)-1)]
 }
 
-// padded returns the room that a value takes: each begins at a word.
+// padded rounds a value's length up to whole 8-byte words.
 func padded(length int) uint64 { return uint64(length+7) &^ 7 }
 
 // deliver publishes a value. A durable learner that starts delivers again what came after its
@@ -167,7 +168,7 @@ func (w *Writer) deliver(id paxos.NodeID, d *paxos.Delivery) {
 	}
 }
 
-// jump forgets everything: the learner did not get what comes before that position.
+// jump empties the log and skips to a position, after the learner has missed values.
 func (w *Writer) jump(position uint64) {
 	w.drop(position)
 	w.next = position
@@ -175,7 +176,7 @@ func (w *Writer) jump(position uint64) {
 }
 
 func (w *Writer) append(d *paxos.Delivery) {
-	w.makeRoom(padded(len(d.Data)))
+	w.makeSpace(padded(len(d.Data)))
 	e := w.entry(w.next)
 	e.offset, e.length = w.end, uint32(len(d.Data))
 	e.instance, e.client, e.sequence = uint64(d.Instance), uint64(d.Client), d.Sequence
@@ -191,9 +192,9 @@ func (w *Writer) append(d *paxos.Delivery) {
 	w.arrived.ring()
 }
 
-// makeRoom drops old values until there is room for another one of that many bytes. It drops many
-// at once: so most values cost no store that all readers have to see.
-func (w *Writer) makeRoom(bytes uint64) {
+// makeSpace drops old values until one of the given size fits. It drops many at once, so that most
+// values need no store to the cache line that all readers poll.
+func (w *Writer) makeSpace(bytes uint64) {
 	size, count := uint64(8*len(w.words)), uint64(len(w.entries))
 	if w.next == w.oldest ||
 		w.next-w.oldest < count && w.end+bytes-w.entry(w.oldest).offset <= size {
@@ -213,8 +214,8 @@ func (w *Writer) drop(below uint64) {
 	w.memory.word64(atOldest).Swap(below)
 }
 
-// Attend has the process submit what others ask for. Call it before the process runs. It returns at
-// once.
+// Attend makes the process serve submissions from other processes. Call it before the process runs.
+// It returns at once.
 func (w *Writer) Attend(p *node.Process) {
 	switch idle := p.Idle(); {
 	case w.submissions == nil:

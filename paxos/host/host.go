@@ -1,9 +1,9 @@
-// Package host runs what one process of a cluster does, and answers for it.
+// Package host runs the loops of one process, and serves its control socket.
 //
 // A process has a loop for each group, and over memory one for each endpoint in each group. They
 // start and end together. Open opens them, Listen opens the control socket that answers for all
-// (package control), Run runs them until Stop. What a program needs beyond that hooks into the
-// Loops: it may answer more requests, and tell more in the status.
+// (package control), Run runs them until Stop. A program can add request handlers and status fields
+// to each Loop.
 package host
 
 import (
@@ -21,7 +21,7 @@ import (
 type Host struct {
 	loops  []*Loop
 	groups int
-	socket *control.Control // nil: nobody can ask
+	socket *control.Control // nil: no control socket
 }
 
 // Open opens the ports and state of all loops. After an error nothing stays open.
@@ -33,7 +33,8 @@ func Open(loops []*Loop) (h *Host, err error) {
 	}
 	h.groups = len(groups)
 	for _, l := range loops {
-		if l.Process, err = node.Open(l.Spec); err != nil {
+		l.Process, err = node.Open(l.Spec)
+		if err != nil {
 			h.Close()
 			return nil, fmt.Errorf("%s%w", h.prefix(l), err)
 		}
@@ -44,7 +45,7 @@ func Open(loops []*Loop) (h *Host, err error) {
 	return h, nil
 }
 
-// prefix is what a line about a loop begins with where there are several groups.
+// prefix returns the prefix for messages about a loop, or "" if there is one group.
 func (h *Host) prefix(l *Loop) string {
 	if h.groups == 1 {
 		return ""
@@ -169,7 +170,7 @@ func (h *Host) Describe() (lines []string) {
 	return lines
 }
 
-// Answers are those of the control socket.
+// Answers returns the request handlers of the control socket.
 func (h *Host) Answers() map[string]control.Answer {
 	var list []control.GroupAnswers
 	var processes []*node.Process

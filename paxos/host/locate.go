@@ -17,7 +17,7 @@ import (
 const lookupTimeout = 5 * time.Second
 
 // Locate returns the id of this machine's node in a file of cluster.FromPeers. With AF_XDP it also
-// sets that node's interface. id and iface are what the user has said, or 0 and "".
+// sets that node's interface. id and iface are the user's choices, or 0 and "".
 //
 // The node is the one with a MAC or an IP address of this machine, or of iface. Otherwise it is the
 // one with this machine's host name: "kv-0" is "kv-0.kv.example", even if that does not resolve

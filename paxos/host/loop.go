@@ -17,10 +17,9 @@ type Loop struct {
 	Spec    node.Spec
 	Process *node.Process // once it is open
 
-	// Answers are those to requests that only the program can answer. It may be nil.
+	// Answers has the program's own request handlers. It may be nil.
 	Answers map[string]control.Answer
-	// Status adds to each status what the program knows: numbers of its application, and trouble.
-	// It may be nil.
+	// Status adds the application's metrics and health warnings to each status. It may be nil.
 	Status func(*control.Status)
 
 	log *delivery.Writer // nil: no log is published
@@ -45,8 +44,7 @@ func Loops(s node.Spec) ([]*Loop, error) {
 }
 
 // Publish has the first learner of the first loop of each group publish its log. Where there are
-// several groups, the names of their logs have -g and the group behind them. Open and Close do the
-// rest.
+// several groups, the names of their logs end in -g and the group's id. Open and Close do the rest.
 func Publish(loops []*Loop, log delivery.Config) (err error) {
 	groups := map[uint16]*Loop{}
 	for _, l := range slices.Backward(loops) {
@@ -57,7 +55,8 @@ func Publish(loops []*Loop, log delivery.Config) (err error) {
 		if len(groups) > 1 {
 			named.Name += fmt.Sprintf("-g%d", group)
 		}
-		if l.log, err = delivery.Publish(named, &l.Spec); err != nil {
+		l.log, err = delivery.Publish(named, &l.Spec)
+		if err != nil {
 			closeLogs(loops)
 			return err
 		}

@@ -21,8 +21,8 @@ func groupPlace(f *cluster.File, groups int) string {
 	return fmt.Sprintf(" of group %d", f.Group)
 }
 
-// AddNeed adds what some endpoints of a cluster need of their machine. f is the file as one of so
-// many groups sees it.
+// AddNeed adds the machine requirements of some endpoints to need. f is one group's view of the
+// file, and groups is the number of groups.
 func AddNeed(need *doctor.Need, f *cluster.File, ends []cluster.Endpoint, groups int) {
 	place := groupPlace(f, groups)
 	need.AFXDP = f.Transport == cluster.TransportAFXDP

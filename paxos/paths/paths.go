@@ -1,15 +1,16 @@
-// Package paths cuts messages into pieces for narrow paths. It also proves long frames to processes
-// that do not acknowledge, as those of release 0.2.0. PROTOCOL.md, "Links".
+// Package paths splits messages into path-MTU fragments (Piece messages). It also does path MTU
+// discovery for peers that send no acknowledgements, such as those of release 0.2.0. PROTOCOL.md,
+// "Links".
 //
 // The life of a path to such a process:
 //
-//  1. It is unproven when a process starts. Its frames are short where the messages allow it.
-//  2. The sender asks twice, in a frame of full length and in a short one. An answer to the first
-//     proves the path. It asks again after each retry time in which it sent long frames.
-//  3. If only short questions are answered, the path is narrow. A long message then leaves in
-//     pieces, and the receiver joins them (pieces.go).
+//  1. It is unconfirmed when a process starts. Its frames are short where the messages allow it.
+//  2. The sender sends two probes, one of full length and a short one. An answer to the first
+//     confirms the path. It probes again after each retry time in which it sent long frames.
+//  3. If only short probes are answered, the path is narrow. A long message then is fragmented, and
+//     the receiver reassembles it (pieces.go).
 //
-// The roles know nothing of this. They repeat what a path lost before it was found narrow. Like
+// The roles know nothing of this. They retransmit what a path lost before it was found narrow. Like
 // them, the package has no I/O and no clock, and belongs to one loop.
 package paths
 
@@ -19,33 +20,33 @@ import (
 )
 
 const (
-	// ShortMTU is the length of frames that need no proof: a UDP datagram on any Ethernet.
+	// ShortMTU is the length up to which frames need no probe: a UDP datagram on any Ethernet.
 	ShortMTU = 1472
 
-	ethernetMTU = 1500 // frames of up to this length are not worth a question
-	misses      = 4    // questions without an answer, until earlier answers no longer count
-	slower      = 16   // retry times between two questions after that
+	ethernetMTU = 1500 // frames of up to this length are not worth a probe
+	misses      = 4    // probes without an answer, until earlier answers no longer count
+	slower      = 16   // retry times between two probes after that
 	never       = paxos.Time(1<<63 - 1)
 )
 
-// Table is what a process knows of the paths to the others.
+// Table holds the path MTU state of a process's peers.
 type Table struct {
 	mtu   int
 	retry paxos.Time
 	paths []path
 
-	watched  paxos.NodeSet // nodes whose paths need a proof
+	watched  paxos.NodeSet // nodes whose paths need probing
 	unproven paxos.NodeSet
-	heard    paxos.NodeSet // they answered lately, so they run and can join pieces
-	wanted   paxos.NodeSet // to be asked when their time comes
-	due      paxos.Time    // of the next question
+	heard    paxos.NodeSet // answered recently, so they support reassembly
+	wanted   paxos.NodeSet // to be probed when due
+	due      paxos.Time    // of the next probe
 }
 
 // path leads to one process.
 type path struct {
 	nodes       paxos.NodeSet
 	askedAt     paxos.Time
-	long, short int // questions in a row without an answer
+	long, short int // probes in a row without an answer
 }
 
 // NewTable returns a table without paths, for frames of up to mtu bytes.
@@ -59,8 +60,8 @@ func (t *Table) Watch(nodes paxos.NodeSet) {
 	}
 }
 
-// Room returns how long a frame to some nodes may be that begins with m. With 0, m has to leave in
-// pieces. Nodes that answer nothing may be of a version without pieces: they get m as it is.
+// Room returns the capacity in bytes of a frame to nodes that begins with m, or 0 if m must be
+// fragmented. Nodes that never answer may not support reassembly, so they get m whole.
 func (t *Table) Room(nodes paxos.NodeSet, m *paxos.Message) int {
 	if nodes&t.unproven == 0 {
 		return t.mtu
@@ -74,7 +75,8 @@ func (t *Table) Room(nodes paxos.NodeSet, m *paxos.Message) int {
 
 // Want notes that nodes got a long frame, or would have had use for one.
 func (t *Table) Want(nodes paxos.NodeSet) {
-	if nodes &= t.watched &^ t.wanted; nodes != 0 {
+	nodes &= t.watched &^ t.wanted
+	if nodes != 0 {
 		t.wanted, t.due = t.wanted|nodes, 0
 	}
 }
@@ -100,7 +102,7 @@ func (t *Table) of(id paxos.NodeID) *path {
 // Deadline returns when Next is due.
 func (t *Table) Deadline() paxos.Time { return t.due }
 
-// Next returns a node that has to be asked now, or 0. The caller sends it the two Questions, and
+// Next returns a node that has to be probed now, or 0. The caller sends it the two Questions, and
 // then calls Asked.
 func (t *Table) Next(now paxos.Time) paxos.NodeID {
 	t.due = never
@@ -122,21 +124,23 @@ func (t *Table) Next(now paxos.Time) paxos.NodeID {
 	return 0
 }
 
-// Asked notes that a node was asked. It is asked again until it answers, or has missed too many.
+// Asked records that a node was probed. Probing continues until it answers or misses too many.
 func (t *Table) Asked(now paxos.Time, id paxos.NodeID) {
 	p := t.of(id)
 	p.askedAt = now
-	if p.short++; p.short > misses {
+	p.short++
+	if p.short > misses {
 		t.heard &^= p.nodes
 	}
-	if p.long++; p.long > misses {
+	p.long++
+	if p.long > misses {
 		t.unproven, t.wanted = t.unproven|p.nodes, t.wanted&^p.nodes
 	}
 }
 
 var padding [paxos.MaxMTU]byte
 
-// Questions returns a question that fills a frame, and a short one.
+// Questions returns a probe that fills a frame, and a short one.
 func (t *Table) Questions() (long, short paxos.Message) {
 	short = paxos.Message{Kind: paxos.KindPath}
 	long = paxos.Message{Kind: paxos.KindPath, Sequence: uint64(t.mtu),
@@ -144,11 +148,11 @@ func (t *Table) Questions() (long, short paxos.Message) {
 	return long, short
 }
 
-// Challenge is the least sequence of a Path that validates an address. Release 0.2.0 takes that for
-// a length, and gives no answer.
+// Challenge is the minimum sequence of a Path that validates an address. Release 0.2.0 takes that
+// for a length, and gives no answer.
 const Challenge = 1 << 63
 
-// Take takes a Path message. If that is a question which this process would answer, it makes m the
+// Take handles a Path message. If that is a probe which this process would answer, it makes m the
 // answer and reports true. A process answers no frame that is longer than its own.
 func (t *Table) Take(m *paxos.Message) (answer bool) {
 	if m.Flags&paxos.FlagLast == 0 {

@@ -88,7 +88,7 @@ func TestPathShrinksAndGrows(t *testing.T) {
 	l.check(t, "after a restart there", ShortMTU, alone, false)
 }
 
-// A process of an earlier version answers nothing, and must never get pieces.
+// A process of an earlier version answers nothing, and must never get fragments.
 func TestSilentProcess(t *testing.T) {
 	l := newLink(0)
 	l.pass(100, false)
@@ -119,7 +119,7 @@ func TestUsualFramesNeedNoProof(t *testing.T) {
 	}
 }
 
-// cutAll returns the pieces of a message with random bytes, which they do not share with p.
+// cutAll returns the fragments of a message with random bytes, which they do not share with p.
 func cutAll(p *Pieces, r *rand.Rand, from paxos.NodeID, size int) ([]byte, []paxos.Message) {
 	var all []paxos.Message
 	data := make([]byte, size)
@@ -143,7 +143,7 @@ func TestPiecesInAnyOrder(t *testing.T) {
 	for range 20 {
 		var pieces []paxos.Message
 		sent := map[string]bool{}
-		sizes := []int{2*pieceSize - 8, 2*pieceSize - 7, 1<<16 - 9, 1400 + r.IntN(9000)}
+		sizes := []int{2*fragmentSize - 8, 2*fragmentSize - 7, 1<<16 - 9, 1400 + r.IntN(9000)}
 		for _, size := range sizes {
 			for i := range senders {
 				data, all := cutAll(&senders[i], r, paxos.NodeID(1+i), size)
@@ -178,7 +178,7 @@ func TestJoinedMessageStays(t *testing.T) {
 	data, all := cutAll(&sender, r, 1, 2000)
 	receiver.Join(&all[0])
 	encoded, _ := receiver.Join(&all[1])
-	for range 3 * wholes {
+	for range 3 * slots {
 		_, all = cutAll(&sender, r, 1, 2000)
 		receiver.Join(&all[0])
 	}
@@ -191,14 +191,15 @@ func TestJoinedMessageStays(t *testing.T) {
 }
 
 func TestMalformedPieces(t *testing.T) {
-	full := make([]byte, pieceSize)
+	full := make([]byte, fragmentSize)
 	for name, m := range map[string]paxos.Message{
 		"too long for this process": {Total: mtu, Data: full},
 		"empty":                     {},
-		"past the end":              {Offset: 2 * pieceSize, Total: 2 * pieceSize, Data: full},
-		"between two pieces":        {Offset: 1, Total: 3 * pieceSize, Data: full},
-		"short":                     {Total: 3 * pieceSize, Data: full[1:]},
-		"a long last one":           {Offset: pieceSize, Total: pieceSize + 1, Data: full},
+		"past the end": {Offset: 2 * fragmentSize, Total: 2 * fragmentSize,
+			Data: full},
+		"between two pieces": {Offset: 1, Total: 3 * fragmentSize, Data: full},
+		"short":              {Total: 3 * fragmentSize, Data: full[1:]},
+		"a long last one":    {Offset: fragmentSize, Total: fragmentSize + 1, Data: full},
 	} {
 		for _, p := range []Pieces{NewPieces(mtu), NewPieces(ShortMTU)} {
 			if _, ok := p.Join(&m); ok {

@@ -7,47 +7,47 @@ import (
 )
 
 const (
-	// pieceSize is the bytes of a message in each piece but the last: they fill a short frame.
-	pieceSize = ShortMTU - paxos.FrameHeaderSize - 24
+	// fragmentSize is the payload of each fragment but the last. It fills a frame of ShortMTU.
+	fragmentSize = ShortMTU - paxos.FrameHeaderSize - 24
 
-	// basePieceSize is the same for pieces with FlagLast, which fill a frame of link.BaseMTU.
-	basePieceSize = link.BaseMTU - paxos.FrameHeaderSize - 24
+	// baseFragmentSize is the same for fragments with FlagLast, which fill a frame of link.BaseMTU.
+	baseFragmentSize = link.BaseMTU - paxos.FrameHeaderSize - 24
 
 	// widestEthernet is the longest frame of a peer whose interface has the common MTU or a little
 	// more, while this one is narrower.
 	widestEthernet = 1728
 
-	// wholes is how many messages are joined at once: those of several bursts.
-	wholes = 128
+	// slots is the number of concurrent reassemblies: enough for several bursts.
+	slots = 128
 
-	_ = uint(64*basePieceSize - paxos.MaxMTU) // a bit for each piece
+	_ = uint(64*baseFragmentSize - paxos.MaxMTU) // a bit for each fragment
 )
 
-// Frames returns in how many pieces a message leaves that fills a frame of mtu bytes.
-func Frames(mtu int) int { return (mtu - paxos.FrameHeaderSize + pieceSize - 1) / pieceSize }
+// Frames returns the number of fragments for a message that fills a frame of mtu bytes.
+func Frames(mtu int) int { return (mtu - paxos.FrameHeaderSize + fragmentSize - 1) / fragmentSize }
 
-// Pieces cuts messages into pieces, and joins those of others. A message of which a piece is lost
-// is lost: the oldest incomplete one gives way to the next.
+// Pieces splits messages into path-MTU fragments, and reassembles received ones. A lost fragment
+// loses its message: a new message evicts the oldest incomplete one.
 type Pieces struct {
-	most    int    // bytes of a message
-	cut     []byte // the message that is being sent
-	number  uint64 // of the last one
-	wholes  []whole
-	bytes   []byte // most for each
-	newest  int
-	begun   uint64 // counts the messages of others
-	release uint64 // counts the calls of Release
+	maxBytes int    // maximum size of a message
+	cut      []byte // the message that is being sent
+	number   uint64 // of the last one
+	slots    []reassembly
+	bytes    []byte // maxBytes for each reassembly
+	newest   int
+	begun    uint64 // counts the messages of others
+	release  uint64 // counts the calls of Release
 }
 
-// whole is a message whose pieces come.
-type whole struct {
+// reassembly is a message being reassembled.
+type reassembly struct {
 	name
 	begun   uint64
-	missing uint64 // a bit for each piece
+	missing uint64 // a bit for each fragment
 	held    uint64 // it is complete and in use until this many releases
 }
 
-// name is what the pieces of a message have in common.
+// name is the reassembly key.
 type name struct {
 	from        paxos.NodeID
 	incarnation paxos.Incarnation
@@ -61,16 +61,17 @@ func NewPieces(mtu int) Pieces {
 		return Pieces{}
 	}
 	mtu = max(mtu, widestEthernet)
-	most := mtu - paxos.FrameHeaderSize
-	return Pieces{most: most, cut: make([]byte, most), wholes: make([]whole, wholes),
-		bytes: make([]byte, wholes*most)}
+	maxBytes := mtu - paxos.FrameHeaderSize
+	return Pieces{maxBytes: maxBytes, cut: make([]byte, maxBytes), slots: make([]reassembly, slots),
+		bytes: make([]byte, slots*maxBytes)}
 }
 
-// Cut returns the first piece of m, which must fit a frame. Its Data is valid until the next Cut.
+// Cut returns the first fragment of m, which must fit a frame. Its Data is valid until the next
+// Cut.
 func (p *Pieces) Cut(m *paxos.Message) paxos.Message { return p.first(m, 0) }
 
-// CutShort is Cut for a path that takes only frames of 1,200 bytes. Release 0.2.0 cannot join
-// these pieces.
+// CutShort is Cut for a path that takes only frames of 1,200 bytes. Release 0.2.0 cannot reassemble
+// these fragments.
 func (p *Pieces) CutShort(m *paxos.Message) paxos.Message { return p.first(m, paxos.FlagLast) }
 
 func (p *Pieces) first(m *paxos.Message, flags uint8) paxos.Message {
@@ -83,15 +84,15 @@ func (p *Pieces) first(m *paxos.Message, flags uint8) paxos.Message {
 	return piece
 }
 
-// sizeOf returns the bytes in each piece of a message but the last.
+// sizeOf returns the bytes in each fragment of a message but the last.
 func sizeOf(piece *paxos.Message) uint32 {
 	if piece.Flags&paxos.FlagLast != 0 {
-		return basePieceSize
+		return baseFragmentSize
 	}
-	return pieceSize
+	return fragmentSize
 }
 
-// Next makes piece the one that follows it, and reports whether there is one.
+// Next advances piece to the next fragment, and reports whether there is one.
 func (p *Pieces) Next(piece *paxos.Message) bool {
 	size := sizeOf(piece)
 	piece.Offset += size
@@ -102,40 +103,43 @@ func (p *Pieces) Next(piece *paxos.Message) bool {
 	return true
 }
 
-// Join takes a piece. With the last missing one it returns the encoded message, which is valid
-// until Release. ok is false if the piece is malformed, or its message too long for this process.
+// Join adds a fragment. With the last missing one it returns the encoded message, which is valid
+// until Release. ok is false if the fragment is malformed, or its message too long for this
+// process.
 func (p *Pieces) Join(m *paxos.Message) (message []byte, ok bool) {
 	size := sizeOf(m)
-	if m.Total > uint32(p.most) || m.Offset >= m.Total || m.Offset%size != 0 ||
+	if m.Total > uint32(p.maxBytes) || m.Offset >= m.Total || m.Offset%size != 0 ||
 		len(m.Data) != int(min(size, m.Total-m.Offset)) {
 		return nil, false
 	}
 	at := p.find(name{m.From, m.FromIncarnation, wire.PieceOf(m), m.Total, size})
 	bit := uint64(1) << (m.Offset / size)
-	if at < 0 || p.wholes[at].missing&bit == 0 {
+	if at < 0 || p.slots[at].missing&bit == 0 {
 		return nil, true
 	}
-	w, cell := &p.wholes[at], p.bytes[at*p.most:][:m.Total:m.Total]
+	w, cell := &p.slots[at], p.bytes[at*p.maxBytes:][:m.Total:m.Total]
 	copy(cell[m.Offset:], m.Data)
-	if w.missing &^= bit; w.missing != 0 {
+	w.missing &^= bit
+	if w.missing != 0 {
 		return nil, true
 	}
 	w.held = p.release + 1
 	return cell, true
 }
 
-// find returns the place of a message, or a new one for it; -1 if all are in use.
+// find returns the slot of a message, or a new one for it; -1 if all are in use.
 func (p *Pieces) find(n name) int {
-	for k := range wholes {
-		if at := (p.newest + wholes - k) % wholes; p.wholes[at].name == n {
+	for k := range slots {
+		if at := (p.newest + slots - k) % slots; p.slots[at].name == n {
 			return at
 		}
 	}
-	// An incomplete message may wait a round trip for a piece, so complete ones give way first.
+	// An incomplete message may wait a round trip for a fragment, so complete ones are evicted
+	// first.
 	place := -1
-	for k := 1; k <= wholes; k++ {
-		at := (p.newest + k) % wholes
-		w := &p.wholes[at]
+	for k := 1; k <= slots; k++ {
+		at := (p.newest + k) % slots
+		w := &p.slots[at]
 		if w.held > p.release {
 			continue
 		}
@@ -143,7 +147,7 @@ func (p *Pieces) find(n name) int {
 			place = at
 			break
 		}
-		if place < 0 || w.begun < p.wholes[place].begun {
+		if place < 0 || w.begun < p.slots[place].begun {
 			place = at
 		}
 	}
@@ -151,7 +155,7 @@ func (p *Pieces) find(n name) int {
 		p.newest = place
 		p.begun++
 		pieces := (n.total + n.size - 1) / n.size
-		p.wholes[place] = whole{name: n, begun: p.begun, missing: 1<<pieces - 1}
+		p.slots[place] = reassembly{name: n, begun: p.begun, missing: 1<<pieces - 1}
 	}
 	return place
 }

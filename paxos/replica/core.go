@@ -23,7 +23,7 @@ func (c *core) init(f *cluster.File, m Machine) {
 	}
 }
 
-// begin is called when the node is open. prompt has its loop ask for requests.
+// begin is called when the node is open. prompt wakes its loop to collect requests.
 func (c *core) begin(prompt func()) {
 	c.applier.live = true
 	c.applier.wakeUp.Store(&prompt)
@@ -41,7 +41,7 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 		c.digests.deliver(slot, d)
 		return
 	case slot == notOurs && d.Data[0] != kindCommand && d.Data[0] != kindPart:
-		return // nor this, or it is the read of another one
+		return // not from a replica, or another replica's read
 	}
 	c.applier.deliver(slot, d)
 }

@@ -99,7 +99,7 @@ type eventError struct {
 func (e eventError) Error() string { return e.prefix + e.event.String() }
 
 // deliver begins the digest of a marker, and cancels an earlier one. It runs on the loop. Markers
-// that are replayed from the journal are history, and begin nothing.
+// that are replayed from the journal start no digest.
 func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 	if slot != notOurs {
 		s.queue.requests[slot].Swap(nil).finish(nil, nil)
@@ -117,7 +117,7 @@ func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 	s.applier.do(func() { s.freeze(d) })
 }
 
-// freeze runs where the marker stands among the commands.
+// freeze runs at the marker's position among the commands.
 func (s *digests) freeze(d *digest) {
 	s.applier.endDigest()
 	if d.canceled.Load() {

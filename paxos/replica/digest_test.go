@@ -83,7 +83,7 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 	}
 }
 
-// A dispute that could not be recorded leaves no trouble behind once the disk works again.
+// A dispute that could not be recorded leaves no health warning behind once the disk works again.
 func TestRecordIsWrittenAfterAFailure(t *testing.T) {
 	d := newDurable(t)
 	d.file.Timing.Lease = time.Minute // nobody needs a snapshot because the machine is busy

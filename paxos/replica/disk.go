@@ -7,27 +7,28 @@ import (
 	"time"
 )
 
-// fullDisk is what FullDisk has found out last.
+// fullDisk caches the result of FullDisk.
 type fullDisk struct {
 	mu   sync.Mutex
 	at   time.Time
 	text string
 }
 
-// diskLookPause is for how long that holds: many callers may ask at once.
-const diskLookPause = 250 * time.Millisecond
+// fullDiskTTL is the lifetime of that result: many callers may ask at once.
+const fullDiskTTL = 250 * time.Millisecond
 
-// FullDisk says what this replica cannot write because a disk is full, and what to do, or returns
-// "". The cluster may go on all the same. Any goroutine may call it.
+// FullDisk describes a write that fails on a full disk, with advice, or returns "". The cluster may
+// still make progress. It is safe for concurrent use.
 func (r *Replica) FullDisk() string {
 	d := &r.fullDisk
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.at) < diskLookPause {
+	if time.Since(d.at) < fullDiskTTL {
 		return d.text
 	}
 	s, err := r.process.Status()
-	if d.at = time.Now(); err != nil {
+	d.at = time.Now()
+	if err != nil {
 		return d.text
 	}
 	d.text = ""

@@ -1,33 +1,33 @@
 // Package replica runs a state machine on every replica of a cluster.
 //
-// A program implements Machine and opens a Replica. Any replica takes commands. All machines apply
-// the same commands in the same order, and Submit returns what the local one made of its command.
-// The cluster is a file (cluster.Load), or just the replicas' addresses (cluster.FromPeers).
+// A program implements Machine and opens a Replica. Any replica accepts commands. All machines
+// apply the same commands in the same order, and Submit returns the local machine's result. The
+// cluster is a file (cluster.Load), or just the replicas' addresses (cluster.FromPeers).
 //
 // The life of a command:
 //
 //  1. Submit puts it into a queue, and the loop gives it to the client of this node (queue.go).
-//  2. The cluster chooses its place among all commands, and each learner delivers it.
+//  2. The cluster chooses its position in the log, and each learner delivers it.
 //  3. The loop copies it into a ring, from which another goroutine applies it (ring.go, apply.go).
-//     So a machine may allocate, lock, and take its time. While the ring is full, the learner
-//     delivers nothing, and to the cluster it is a slow learner.
+//     So a machine may allocate, lock, and take its time. A full ring applies backpressure: the
+//     learner delivers nothing, and to the cluster it is a slow learner.
 //  4. Submit returns the result on the replica that it was called on. The others drop theirs.
 //
-// Read takes no place among the commands. The learner asks a quorum of the acceptors how far they
-// have accepted, and the applier runs the read when it has applied everything up to there. So it
-// sees all that was answered anywhere before it began. (reads.go; paxos/PROTOCOL.md, "Reads")
+// Read does not go through the log. The learner gets a read index from a quorum of acceptors, and
+// the applier runs the read once it has applied everything below that. So reads are linearizable.
+// (reads.go; paxos/PROTOCOL.md, "Reads")
 //
-// What an acceptor has accepted may never be chosen. So a read that waits for longer than
-// client_retry and Replica.PathTimeout goes among the commands after all, as one without effect,
-// and runs when the replica applies it.
+// An accepted value may never be chosen. So a read that waits for longer than client_retry and
+// Replica.PathTimeout goes through the log after all, as a no-op, and runs when the replica applies
+// it.
 //
-// Machines have no clock of their own: what ends by time, such as a lock, ends by Command.Time.
+// Machines have no clock of their own. Expiry, such as that of a lock, must use Command.Time.
 //
 // With Config.Control a replica answers "wirepaxos status", "top", "metrics" and "admin" as every
-// process of a cluster does, with numbers of the application beside its own.
+// process of a cluster does, with the application's metrics beside its own.
 //
-// With storage "wal" a replica goes on after a restart from its state directory. One that was away
-// for long, or is new, takes the machine's state from another replica while the cluster goes on.
+// With storage "wal" a restarted replica recovers from its state directory. One that is new or far
+// behind catches up by snapshot transfer, while the cluster keeps serving.
 //
 // # On the loop
 //
@@ -36,9 +36,9 @@
 // The machine has one owner at a time. A long command goes to the goroutine: the loop goes on
 // voting, and what is delivered meanwhile waits in the ring.
 //
-// Submit still wakes two threads. Config.Guest serves clients on the loop, and submits and reads by
-// Jobs (guest.go). Then a command runs to completion on one thread. The jobs of a cycle share their
-// frames and their write to the log.
+// Submit still wakes two threads. An event-loop hook, Config.Guest, serves clients on the loop, and
+// submits and reads through Jobs (guest.go). Then a command runs to completion on one thread. The
+// jobs of a cycle share their frames and their write to the log.
 //
 // # A command that never ends
 //
@@ -58,8 +58,8 @@
 // # Upgrades
 //
 // Replicas are upgraded one after the other. Meanwhile old and new programs apply the same
-// commands, and must agree on each. So a program whose Apply does something else than before does
-// it from a level on:
+// commands, and must agree on each. So every change in the behaviour of Apply is gated by a feature
+// level:
 //
 //	if c.Level >= 1 {
 //		…

@@ -21,14 +21,14 @@ func Follow(m Machine) *Follower {
 	return f
 }
 
-// Deliver takes a value from the learner. Takes must have reported that there is room for it. They
+// Deliver queues a value from the learner. Takes must have reported enough capacity. Both methods
 // are for node.Spec.
 func (f *Follower) Deliver(_ paxos.NodeID, d *paxos.Delivery) {
 	f.applier.put(bare, d.Data)
 	f.applier.announce(true)
 }
 
-// Takes reports whether there is room for the values of a batch of n bytes.
+// Takes reports whether there is capacity for the values of a batch of n bytes.
 func (f *Follower) Takes(n int) bool { return f.applier.takes(n) }
 
 // Stop returns once everything that was delivered is applied. The learner must have ended.

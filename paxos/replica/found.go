@@ -7,11 +7,12 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// OpenContext is Open with a limit on the wait for the cluster's founding. ctx has no effect once
+// OpenContext is Open with a limit on the wait for the cluster's bootstrap. ctx has no effect once
 // OpenContext has returned.
 //
 // With a File of cluster.FromPeers, the first start waits for all other replicas. A start with an
-// empty state directory waits until they have told it the cluster. Warn or Log is told for whom.
+// empty state directory waits until they have sent it the configuration. Warn or Log reports the
+// replicas that it waits for.
 func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 	if c.File.Cluster == 0 {
 		c.Node, err = host.Locate(ctx, c.File, c.Node, "")

@@ -6,11 +6,11 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// Job is a command or a read of Config.Guest. It belongs to the loop. Once Done has been called it
-// can be started again, with the memory that it has.
+// Job is an asynchronous command or read of the event-loop hook, Config.Guest. It belongs to the
+// loop. After Done it can be started again, and reuses its memory.
 type Job struct {
 	// Done gets what Submit or Read would return. It runs on the loop, between two cycles of the
-	// guest. result is valid until the Job is started again.
+	// hook. result is valid until the Job is started again.
 	Done func(result []byte, err error)
 
 	request
@@ -23,7 +23,7 @@ const keptResult = 64 << 10
 // LargestJob returns the size of the largest command that Start takes.
 func (r *Replica) LargestJob() int { return r.largest }
 
-// Start is Submit for the guest: it returns at once. It panics if command is larger than
+// Start is Submit for the event-loop hook: it returns at once. It panics if command is larger than
 // LargestJob.
 func (r *Replica) Start(j *Job, command []byte) {
 	if len(command) > r.largest {
@@ -32,8 +32,8 @@ func (r *Replica) Start(j *Job, command []byte) {
 	r.queue.push(j.begin(&r.applier, kindCommand, command))
 }
 
-// StartRead is Read for the guest: it returns at once. fn has to be as short as a short command. It
-// may run on another goroutine, beside the guest.
+// StartRead is Read for the event-loop hook: it returns at once. fn has to be as short as a short
+// command. It may run on another goroutine, beside the event-loop hook.
 func (r *Replica) StartRead(j *Job, fn func()) {
 	q := j.begin(&r.applier, kindRead, nil)
 	q.read = fn
@@ -49,26 +49,27 @@ func (j *Job) begin(a *applier, kind byte, data []byte) *request {
 	return &j.request
 }
 
-// GiveUp ends a job as the end of its context ends Submit or Read. After ErrNotApplied or
+// GiveUp cancels a job, as a canceled context cancels Submit or Read. After ErrNotApplied or
 // ErrUnknown, Done is not called, and the Job cannot be used again. nil says that the function of a
 // read has begun: Done follows.
 func (j *Job) GiveUp() error {
-	fate := j.giveUp()
-	j.abandoned = fate != nil
-	return fate
+	outcome := j.giveUp()
+	j.abandoned = outcome != nil
+	return outcome
 }
 
-// resident is what a replica does on the loop beside the roles. It implements node.Guest.
-type resident struct {
+// loopHook is the replica's own event-loop hook. It implements node.Guest.
+type loopHook struct {
 	*applier
 	guest node.Guest // of the application; may be nil
 }
 
-func (r resident) Cycle(now int64) (work int) {
+func (r loopHook) Cycle(now int64) (work int) {
 	work = r.turn(now)
 	for r.settled.collect(); r.settled.first != nil; work++ {
 		q := r.settled.first
-		if r.settled.drop(); !q.job.abandoned {
+		r.settled.drop()
+		if !q.job.abandoned {
 			q.job.Done(q.result, q.err)
 		}
 	}
@@ -78,7 +79,7 @@ func (r resident) Cycle(now int64) (work int) {
 	return work
 }
 
-func (r resident) Deadline() int64 {
+func (r loopHook) Deadline() int64 {
 	switch {
 	case r.due() || r.settled.arrived.Load() != nil:
 		return 0
@@ -88,7 +89,7 @@ func (r resident) Deadline() int64 {
 	return math.MaxInt64
 }
 
-func (r resident) FD() int {
+func (r loopHook) FD() int {
 	if r.guest == nil {
 		return -1
 	}

@@ -39,36 +39,36 @@ func (p *picky) Apply(c Command) []byte {
 	return p.journal.Apply(c)
 }
 
-// errands is a guest that runs functions.
-type errands chan func()
+// funcHook is an event-loop hook that runs functions.
+type funcHook chan func()
 
-func (e errands) FD() int         { return -1 }
-func (e errands) Deadline() int64 { return math.MaxInt64 }
-func (e errands) Cycle(int64) (work int) {
+func (e funcHook) FD() int         { return -1 }
+func (e funcHook) Deadline() int64 { return math.MaxInt64 }
+func (e funcHook) Cycle(int64) (work int) {
 	for ; len(e) > 0; work++ {
 		(<-e)()
 	}
 	return work
 }
 
-// inn is a replica with a guest.
-type inn struct {
+// hookedReplica is a replica with an event-loop hook.
+type hookedReplica struct {
 	*Replica
 	machine *picky
-	guest   errands
+	guest   funcHook
 }
 
-func (i inn) onLoop(fn func()) {
+func (i hookedReplica) onLoop(fn func()) {
 	i.guest <- fn
 	i.process.Prompt()
 }
 
 // inns starts three replicas. gate is that of the first two.
-func inns(t *testing.T, gate chan struct{}) (all [3]inn) {
+func inns(t *testing.T, gate chan struct{}) (all [3]hookedReplica) {
 	t.Helper()
 	replicas, err := LocalWith(len(all), func(c *Config) {
 		i := &all[c.Node-1]
-		if i.machine, i.guest = (&picky{}), make(errands, 16); c.Node < 3 {
+		if i.machine, i.guest = (&picky{}), make(funcHook, 16); c.Node < 3 {
 			i.machine.gate = gate
 		}
 		c.Machine, c.Guest = i.machine, i.guest
@@ -84,7 +84,7 @@ func inns(t *testing.T, gate chan struct{}) (all [3]inn) {
 }
 
 // chain submits commands by one job, each third of them long. After each, a read has to see it.
-func (i inn) chain(t *testing.T, name string, commands int, done func()) {
+func (i hookedReplica) chain(t *testing.T, name string, commands int, done func()) {
 	var write, read Job
 	var line string
 	var place, seen int
@@ -171,9 +171,9 @@ func TestLoopVotesBesideALongCommand(t *testing.T) {
 			t.Fatal("the job's command is not applied")
 		}
 	}
-	fate := make(chan error)
-	all[0].onLoop(func() { fate <- j.GiveUp() })
-	if err := <-fate; !errors.Is(err, ErrUnknown) {
+	outcome := make(chan error)
+	all[0].onLoop(func() { outcome <- j.GiveUp() })
+	if err := <-outcome; !errors.Is(err, ErrUnknown) {
 		t.Errorf("the fate of a command that was sent: %v", err)
 	}
 	open()

@@ -14,8 +14,8 @@ import (
 // MaxCommand is the size of the largest command in bytes.
 const MaxCommand = 64 << 20
 
-// A command that fits no value goes in parts. A part names the command by 64 random bits, and says
-// where it belongs in it:
+// A command that exceeds a value is split into parts. Each part has the command's random 64-bit id
+// and its own offset:
 //
 //	kind u8, command u64, size of the command u32, offset u32, bytes
 //
@@ -23,34 +23,34 @@ const MaxCommand = 64 << 20
 // submitter that died would stay for ever, so replicas drop them. They all drop the same ones: what
 // they keep is part of the replicated state.
 const (
-	partHeader = kindSize + 8 + 4 + 4
-	partsRoom  = 4 * MaxCommand // bytes of unfinished commands
-	partsAge   = 1 << 20        // values since the last part of a command that may be dropped
-	partWindow = 64             // parts of a command that wait for the cluster at once
+	partHeader    = kindSize + 8 + 4 + 4
+	maxPartsBytes = 4 * MaxCommand // bytes of unfinished commands
+	partsAge      = 1 << 20        // values without a new part until a command is dropped
+	partWindow    = 64             // parts of one command in flight
 )
 
-// assembly is a command of which parts are missing.
+// assembly is a partly received command.
 type assembly struct {
 	command uint64
 	size    int
 	have    int
-	last    uint64 // when its last part came: see parts.values
-	parts   []part // in the order in which they came
+	last    uint64 // parts.values when its latest part arrived
+	parts   []part // in arrival order
 
-	// joined has the parts at their places, once so many have come that its memory is justified. So
+	// joined is the reassembly buffer, allocated once enough parts have arrived to justify it. So
 	// the last part takes no longer than the others.
 	joined []byte
 	frozen bool // a checkpoint may read joined
 }
 
-// joinFrom is the share of a command, as a divisor, from which on its parts are joined.
+// A command gets its reassembly buffer once 1/joinFrom of it has arrived.
 const joinFrom = 8
 
-// joinAtOnce is the size of the largest command that is joined from its first part on.
+// joinAtOnce is the size up to which a command gets that buffer with its first part.
 const joinAtOnce = 1 << 20
 
 type part struct {
-	at     uint64 // when it came
+	at     uint64 // parts.values at its arrival
 	header [partHeader]byte
 	data   []byte
 }
@@ -59,7 +59,7 @@ func (q *part) offset() int { return int(binary.LittleEndian.Uint32(q.header[kin
 
 // parts is the unfinished commands, in the order in which they began.
 type parts struct {
-	values uint64 // commands and parts that came
+	values uint64 // count of commands and parts received
 	open   []*assembly
 	bytes  int
 	shared bool // a checkpoint may read the command that add has returned last
@@ -69,7 +69,7 @@ type parts struct {
 // are too many, or their submitters have most likely gone.
 func (p *parts) add(value []byte) (command []byte, whole bool) {
 	command, whole = p.keep(value)
-	for len(p.open) > 0 && (p.bytes > partsRoom || p.values-p.open[0].last > partsAge) {
+	for len(p.open) > 0 && (p.bytes > maxPartsBytes || p.values-p.open[0].last > partsAge) {
 		p.drop(0)
 	}
 	return command, whole
@@ -94,11 +94,12 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	a.last = p.values
 	if a.joined == nil && (a.have >= a.size ||
 		(a.size <= joinAtOnce || a.have >= a.size/joinFrom) &&
-			p.joinedBytes()+a.size <= partsRoom) {
+			p.joinedBytes()+a.size <= maxPartsBytes) {
 		a.join()
 	}
 	a.add(part{p.values, [partHeader]byte(value), value[partHeader:]})
-	if p.bytes += len(value); a.have < a.size {
+	p.bytes += len(value)
+	if a.have < a.size {
 		return nil, false
 	}
 	p.drop(i)
@@ -138,7 +139,7 @@ func (p *parts) drop(i int) {
 	p.open = slices.Delete(p.open, i, i+1)
 }
 
-// freeze returns a function that writes the present state, also when there is another one since.
+// freeze returns a function that writes the current state, regardless of later changes.
 func (p *parts) freeze() func(w io.Writer) error {
 	values, open := p.values, [][]part{}
 	for _, a := range p.open {
@@ -188,26 +189,26 @@ func (p *parts) restore(r io.Reader) error {
 	}
 }
 
-// submission is a command on its way in parts. Only some of them wait at a time, so that other
-// commands get their turn.
+// submission is a command that is being submitted in parts. Only partWindow of them are in flight,
+// so that other commands get their turn.
 type submission struct {
-	queue   *queue
-	command []byte
-	key     uint64 // random
-	room    int    // bytes of the command in a part
-	at      int    // everything before is in parts that were submitted
-	waiting []*request
-	result  []byte
-	whole   bool // the command was applied
+	queue     *queue
+	command   []byte
+	key       uint64 // random
+	partBytes int    // bytes of the command in a part
+	at        int    // offset of the first byte not yet submitted
+	waiting   []*request
+	result    []byte
+	whole     bool // the command was applied
 }
 
 // partBuffers has the memory of parts that were applied.
 var partBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// next submits as many parts as may wait, and returns the one to wait for; nil: all have ended.
+// next fills the window of parts, and returns the part to wait for, or nil if all have completed.
 func (s *submission) next() *request {
 	for s.at < len(s.command) && len(s.waiting) < partWindow {
-		n := min(s.room, len(s.command)-s.at)
+		n := min(s.partBytes, len(s.command)-s.at)
 		value := append(slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n), kindPart)
 		value = binary.LittleEndian.AppendUint64(value, s.key)
 		value = binary.LittleEndian.AppendUint32(value, uint32(len(s.command)))
@@ -243,7 +244,7 @@ func (s *submission) failed(err error) error {
 	return err
 }
 
-// end returns what became of the command when all parts have ended.
+// end returns the command's result once all parts have completed.
 func (s *submission) end() ([]byte, error) {
 	if !s.whole {
 		return nil, fmt.Errorf("replica: %w: too many large commands came at once: submit it again",
@@ -255,7 +256,7 @@ func (s *submission) end() ([]byte, error) {
 // submitParts submits a large command.
 func (r *Replica) submitParts(ctx context.Context, command []byte) ([]byte, error) {
 	s := submission{queue: &r.queue, command: command, key: rand.Uint64(),
-		room: r.largest + kindSize - partHeader}
+		partBytes: r.largest + kindSize - partHeader}
 	for q := s.next(); q != nil; q = s.next() {
 		answer, err := r.wait(ctx, q)
 		if err != nil {

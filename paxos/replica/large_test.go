@@ -113,7 +113,7 @@ func partsOf(key uint64, n int) (values [][]byte) {
 	return values
 }
 
-// A replica that takes the state of another one between two parts goes on exactly like that one.
+// A replica that installs a snapshot between two parts goes on exactly like its sender.
 func TestPartsRestore(t *testing.T) {
 	var a, b parts
 	var values [][]byte
@@ -161,7 +161,7 @@ func TestPartsDropped(t *testing.T) {
 	if len(p.open) != 1 || p.open[0].command != 2 {
 		t.Errorf("%d commands are open: the old one stayed", len(p.open))
 	}
-	// What a stranger writes into a part must not hurt.
+	// Arbitrary bytes in a part must do no harm.
 	part := partsOf(3, 100)[0]
 	binary.LittleEndian.PutUint32(part[kindSize+8:], 1<<31)
 	p.add(part)
@@ -171,7 +171,7 @@ func TestPartsDropped(t *testing.T) {
 		t.Errorf("%d commands are open: one is larger than any may be", len(p.open))
 	}
 	p.drop(0)
-	p.bytes = partsRoom // as if of tiny parts
+	p.bytes = maxPartsBytes // as if of tiny parts
 	if p.add(partsOf(4, 1000)[0]); len(p.open) != 0 {
 		t.Error("a single command takes more than the room for all")
 	}
@@ -182,7 +182,7 @@ func TestFrozenPartsAreNotGiven(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		var p parts
 		s := submission{queue: &queue{waitlist: waitlist{prompt: func() {}}},
-			command: bytes.Repeat([]byte("0123456789"), 60), room: 13}
+			command: bytes.Repeat([]byte("0123456789"), 60), partBytes: 13}
 		s.next()
 		var command []byte
 		for i, q := range s.waiting {

@@ -33,7 +33,8 @@ func LocalWith(n int, complete func(c *Config)) (all []*Replica, err error) {
 	}()
 	for i := range n {
 		member := cluster.NewNode(uint16(i+1), cluster.Replica|cluster.Client)
-		if dirs[i], err = os.MkdirTemp("", "replica"); err != nil {
+		dirs[i], err = os.MkdirTemp("", "replica")
+		if err != nil {
 			return nil, err
 		}
 		f.Nodes = append(f.Nodes, member)

@@ -34,7 +34,8 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 	return p
 }
 
-// Takes is for the node's configuration.
+// Takes reports whether there is capacity for a batch of n bytes. It is for the node's
+// configuration.
 func (p *Passive) Takes(n int) bool { return p.applier.takes(n) }
 
 // Deliver takes a value from the learner.
@@ -49,13 +50,13 @@ func (p *Passive) Apply() bool {
 }
 
 // Share makes p apply commands as a Replica with a Guest does: short ones on the loop, the others
-// on a goroutine. The owner runs the guest that Share returns on the loop, and calls Assist in
-// place of Apply. clock ends the turns of the loop, and wake wakes it.
+// on a goroutine. The owner runs the event-loop hook that Share returns on the loop, and calls
+// Assist in place of Apply. clock ends the turns of the loop, and wake wakes it.
 func (p *Passive) Share(clock func() int64, wake func()) node.Guest {
 	p.applier.shareWithLoop()
 	p.applier.clock = clock
 	p.applier.wakeUp.Store(&wake)
-	return resident{applier: &p.applier}
+	return loopHook{applier: &p.applier}
 }
 
 // Assist takes the next step of the goroutine of a Passive that is shared. The loop may run between
@@ -115,9 +116,10 @@ func (p *Passive) Submit(command []byte) Call {
 // SubmitParts is Replica.Submit for a larger command. Values have at most largest bytes, and key is
 // random. It returns in how many parts the command goes.
 func (p *Passive) SubmitParts(command []byte, largest int, key uint64) (c Call, parts int) {
-	c.parts = &submission{queue: &p.queue, command: command, key: key, room: largest - partHeader}
+	c.parts = &submission{queue: &p.queue, command: command, key: key,
+		partBytes: largest - partHeader}
 	c.parts.next()
-	return c, (len(command) + c.parts.room - 1) / c.parts.room
+	return c, (len(command) + c.parts.partBytes - 1) / c.parts.partBytes
 }
 
 // Read is Replica.Read.
@@ -155,12 +157,12 @@ func (r *request) ended() (result []byte, err error, ended bool) {
 	}
 }
 
-// GiveUp ends the call as the end of its context does. It returns ErrNotApplied or ErrUnknown, or
+// GiveUp cancels the call, as a canceled context would. It returns ErrNotApplied or ErrUnknown, or
 // nil if the call goes on because its fn runs.
 func (c Call) GiveUp() error {
 	if c.parts == nil {
 		return c.request.giveUp()
 	}
-	fate := c.parts.waiting[0].giveUp()
-	return c.parts.failed(&Error{Outcome: fate, Cause: errors.New("its caller has gone")})
+	outcome := c.parts.waiting[0].giveUp()
+	return c.parts.failed(&Error{Outcome: outcome, Cause: errors.New("its caller has gone")})
 }

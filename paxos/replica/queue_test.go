@@ -23,7 +23,7 @@ type feed struct {
 func newFeed(t *testing.T) *feed {
 	f := &feed{t: t, q: &queue{}, out: paxos.NewOutbox(), now: 1e9}
 	f.q.prompt = func() {}
-	f.q.follows.Store(true)
+	f.q.caughtUp.Store(true)
 	var err error
 	f.c, err = client.New(client.Config{Node: 1, Proposers: []paxos.NodeID{1},
 		Learners: []paxos.NodeID{1, 2}, MTU: 1472, Retry: 16e6, Lease: 800e6, Seed: 7, Sessions: 1,
@@ -111,7 +111,7 @@ func TestResultOfLostSession(t *testing.T) {
 	}
 }
 
-// A replica that took the state of another one gives up the commands in that state, and no others.
+// A replica that installed a snapshot abandons the commands in that state, and no others.
 func TestStateHasSomeCommands(t *testing.T) {
 	f, reads := newFeed(t), newFeedReads()
 	reads.queue = f.q

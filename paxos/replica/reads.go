@@ -7,13 +7,12 @@ import (
 	"wirepaxos/paxos/internal/verify"
 )
 
-// reads holds the reads that wait for what was answered before they began. It implements
-// node.Reader.
+// reads holds linearizable reads until their read index is delivered. It implements node.Reader.
 type reads struct {
 	waitlist
-	applier  *applier
-	queue    *queue     // of the commands
-	patience paxos.Time // after which a read takes a place among them
+	applier *applier
+	queue   *queue     // of the commands
+	timeout paxos.Time // after this a read goes through the log
 
 	retry       paxos.Time   // the configured client_retry
 	pathTimeout atomic.Int64 // the learner's
@@ -43,9 +42,9 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		}
 		w.queue.refuse(why, true)
 	}
-	// While the learner is frozen, it has not got its part of the new state.
+	// A frozen learner has not installed its part of the snapshot yet.
 	if w.queue.jumped.Load() && !l.Frozen() && !w.ended {
-		w.queue.jump(l)
+		w.queue.afterRestore(l)
 		return now
 	}
 	if why := w.queue.refused(); why != nil {
@@ -61,29 +60,30 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		return never
 	}
 	if readable := l.Readable(); w.first.number <= readable {
-		if w.apply(readable); w.first != nil && w.first.number <= readable {
+		w.apply(readable)
+		if w.first != nil && w.first.number <= readable {
 			return now + fillAgainNs // the ring is full
 		}
 	}
 	due = never
-	for w.first != nil && now-w.first.since >= w.patience {
+	for w.first != nil && now-w.first.since >= w.timeout {
 		r := w.first
 		w.drop()
 		w.queue.append(r, r) // add would wake the loop, and that takes a lock
 		due = now
 	}
 	if w.first != nil {
-		due = min(due, w.first.since+w.patience)
+		due = min(due, w.first.since+w.timeout)
 	}
 	return due
 }
 
-// follow adapts the waits to the path. A read may take three round trips: for the question before
-// its own, for its own, and for the delivery of what was accepted by then.
+// follow adapts the timeouts to the path. A read may take three round trips: for the previous read
+// index request, for its own, and for the delivery of what was accepted by then.
 func (w *reads) follow(pathTimeout paxos.Time) {
 	w.pathTimeout.Store(pathTimeout)
-	w.patience = max(w.retry, pathTimeout)
-	w.queue.retry = w.patience
+	w.timeout = max(w.retry, pathTimeout)
+	w.queue.retry = w.timeout
 }
 
 // apply gives the reads up to a number to the applier, which runs them after everything that was
@@ -92,7 +92,8 @@ func (w *reads) apply(number uint64) {
 	var all *request
 	for w.first != nil && w.first.number <= number && w.applier.takes(0) {
 		r := w.first
-		switch w.drop(); {
+		w.drop()
+		switch {
 		case !r.state.CompareAndSwap(waiting, sent):
 		case r.job != nil:
 			w.applier.add(&task{fn: r.runReads, short: true})

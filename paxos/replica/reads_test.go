@@ -67,7 +67,7 @@ func TestReadOutOfReach(t *testing.T) {
 	f.add(late)
 	f.step()
 	f.step(f.answer(5))
-	for f.now += f.patience - 3e6; f.step() > f.now; {
+	for f.now += f.timeout - 3e6; f.step() > f.now; {
 		if f.queue.first != nil {
 			t.Fatal("a read does not wait until it is due")
 		}

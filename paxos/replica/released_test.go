@@ -20,7 +20,8 @@ func (m *restored) Restore(r io.Reader) (err error) {
 	return err
 }
 
-// A checkpoint of commit 7d9a248 has the position, and the parts of a command that was under way.
+// A checkpoint of a build before 0.1.0 has the position, and the parts of a command that was under
+// way.
 func TestReleasedCheckpoint(t *testing.T) {
 	file, err := os.Open("../wal/testdata/checkpoint-1.gz")
 	if err != nil {

@@ -19,12 +19,12 @@ type ShortMachine interface {
 // The loop only tries that lock. If it fails, or the next record may take long, the loop hands the
 // ring over to the goroutine, and goes on voting.
 type share struct {
-	shared  bool         // else the goroutine applies all
+	shared  bool         // false: the goroutine applies everything
 	short   ShortMachine // nil: no command is short
 	handed  atomic.Bool  // the goroutine is in charge of the ring
 	onLoop  atomic.Bool  // the loop applies
 	wakeUp  atomic.Pointer[func()]
-	clock   func() int64 // that ends a turn
+	clock   func() int64 // limits a turn to turnNs
 	settled waitlist     // jobs that have their result, for the loop
 
 	wake     chan struct{} // of the goroutine
@@ -32,10 +32,10 @@ type share struct {
 	stopping atomic.Bool
 }
 
-// turnNs is for how long the loop applies commands before it looks at its ports again.
+// turnNs limits how long the loop applies commands before it polls its ports again.
 const turnNs = 500_000
 
-// shareWithLoop lets the loop take part. Nothing runs yet.
+// shareWithLoop allows the loop to apply commands. Call it before anything runs.
 func (a *applier) shareWithLoop() {
 	a.shared, a.clock = true, dataplane.Now
 	a.short, _ = a.machine.(ShortMachine)
@@ -77,7 +77,8 @@ func (a *applier) turn(now int64) (applied int) {
 		if applied > 1 && a.clock()-now > turnNs {
 			return false
 		}
-		if long = !a.isShort(slot, value); long {
+		long = !a.isShort(slot, value)
+		if long {
 			return false
 		}
 		a.apply(slot, value)
@@ -101,7 +102,8 @@ func (a *applier) handOver() {
 	}
 }
 
-// announce has new records taken. byLoop: it has put them, and may take them itself.
+// announce wakes the goroutine for new records if necessary. byLoop means that the loop added them,
+// and may apply them itself.
 func (a *applier) announce(byLoop bool) {
 	if !byLoop || !a.shared && !a.handed.Load() {
 		a.handOver()

@@ -19,7 +19,7 @@ import (
 // progress is what the applier publishes.
 type progress struct {
 	applying atomic.Uint64 // the instance whose values are being applied, plus 1; 0: none
-	stored   uint64        // in applying; belongs to the holder of applier.using
+	stored   uint64        // copy of applying; guarded by applier.using
 
 	// panicked gets the instance in which Apply panics. It may be nil.
 	panicked func(paxos.Instance)
@@ -27,7 +27,7 @@ type progress struct {
 
 // enter publishes the instance of the next command. That costs an atomic store for each instance,
 // not for each command.
-func (a *applier) enter() { a.publish(uint64(a.moment.instance) + 1) }
+func (a *applier) enter() { a.publish(uint64(a.metadata.instance) + 1) }
 
 func (p *progress) publish(applying uint64) {
 	if p.stored != applying {
@@ -44,15 +44,15 @@ func (a *applier) takeWhile(fn func(slot int, value []byte) bool) (any bool) {
 	return any
 }
 
-// namePanic finds an instance still published only during a panic, which then goes on.
+// namePanic reports the instance in which Apply panicked. It does not recover the panic.
 func (p *progress) namePanic() {
 	if p.stored != 0 && p.panicked != nil {
 		p.panicked(paxos.Instance(p.stored - 1))
 	}
 }
 
-// The watchdog reports a command that it finds in a row of samples. It counts samples, not time, so
-// a process that was suspended reports nothing.
+// The watchdog reports a command that it finds in consecutive samples. It counts samples, not time,
+// so a process that was suspended reports nothing.
 const (
 	samplePause  = 250 * time.Millisecond
 	stallSamples = 4 // after the first
@@ -79,7 +79,7 @@ type watchdog struct {
 	applier *applier
 	stall   atomic.Pointer[stall] // nil: there is none
 
-	// The latest sample, since when samples are the same, and how many followed the first.
+	// The latest sample, when it first appeared, and how often it has repeated.
 	applying, taken uint64
 	since           time.Time
 	repeats         int

@@ -2,7 +2,7 @@ package replica
 
 import "sync/atomic"
 
-// waitlist takes requests from any goroutine, and keeps them in the order in which they arrived.
+// waitlist is a FIFO of requests with many producers and one consumer, the loop.
 type waitlist struct {
 	arrived atomic.Pointer[request] // the newest; each one's next is older
 	prompt  func()                  // wakes the loop
@@ -26,7 +26,7 @@ func (w *waitlist) push(r *request) (first bool) {
 	return older == nil
 }
 
-// collect moves what has arrived to the end of the requests that wait, and returns its first.
+// collect appends the new arrivals to the loop's list, and returns the first of them.
 func (w *waitlist) collect() (first *request) {
 	newest := w.arrived.Swap(nil)
 	if newest == nil {
@@ -49,7 +49,8 @@ func (w *waitlist) append(first, last *request) {
 }
 
 func (w *waitlist) prepend(r *request) {
-	if r.next, w.first = w.first, r; w.last == nil {
+	r.next, w.first = w.first, r
+	if w.last == nil {
 		w.last = r
 	}
 }
@@ -57,7 +58,8 @@ func (w *waitlist) prepend(r *request) {
 // drop removes the first request.
 func (w *waitlist) drop() {
 	r := w.first
-	if w.first, r.next = r.next, nil; w.first == nil {
+	w.first, r.next = r.next, nil
+	if w.first == nil {
 		w.last = nil
 	}
 }

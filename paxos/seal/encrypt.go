@@ -6,12 +6,12 @@ import (
 	"wirepaxos/paxos"
 )
 
-// scratch has room for the messages and the tag of any frame. A cipher.AEAD wants the tag behind
+// scratch is a buffer for the messages and the tag of any frame. A cipher.AEAD wants the tag after
 // the ciphertext, and a frame has it in its header, so that encryption does not change its length.
 type scratch [paxos.MaxMTU]byte
 
 // encrypt writes the encrypted messages and the tag of the frame that begins buf. It needs the
-// scratch only if buf has no room for a tag behind the frame.
+// scratch only if buf has no space for a tag after the frame.
 func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
 	tag, number, covered := paxos.SealParts(buf)
 	messages := buf[paxos.FrameHeaderSize:]
@@ -20,15 +20,15 @@ func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
 		to = s[:]
 	}
 	sealed := c.Seal(to[:0], number, plaintext, covered[:coveredHeader])
-	copy(messages, sealed[:len(plaintext)]) // onto itself costs nothing
+	copy(messages, sealed[:len(plaintext)]) // free if the slices are the same
 	copy(tag, sealed[len(plaintext):])
 }
 
 // coveredHeader is how many bytes of a header follow the tag.
 const coveredHeader = 44
 
-// open reports whether c has sealed a frame. If so, it decrypts the messages in place. If not, the
-// frame stays as it was, for the next key.
+// open reports whether a frame's tag verifies under c. If so, it decrypts the messages in place. If
+// not, the frame stays as it was, for the next key.
 func (s *scratch) open(c cipher.AEAD, frame []byte) bool {
 	tag, number, covered := paxos.SealParts(frame)
 	if !paxos.IsEncrypted(frame) {

@@ -12,13 +12,13 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Keys are the keys of a process. The first one seals what it sends, and frames by any of them are
-// taken. In a key file the first one has the word "send" before it, the others "take". With a line
+// Keys are the keys of a process. It sends with the first one, and accepts frames under any of
+// them. In a key file the first one has the word "send" before it, the others "take". With a line
 // "encrypt" the first one also encrypts.
 type Keys []Key
 
 const (
-	mostKeys    = 3
+	maxKeys     = 3
 	sendWord    = "send"
 	takeWord    = "take"
 	encryptWord = "encrypt"
@@ -65,7 +65,7 @@ func Load(path string) (Keys, error) {
 	return keys, nil
 }
 
-// Parse reads the text of a key file. Empty lines and those that begin with # say nothing.
+// Parse reads the text of a key file. Empty lines and those that begin with # are ignored.
 func Parse(text string) (keys Keys, err error) {
 	var send, take Keys
 	encrypt := false
@@ -93,13 +93,14 @@ func Parse(text string) (keys Keys, err error) {
 			take = append(take, k)
 		}
 	}
-	switch keys = slices.Concat(send, take); {
+	keys = slices.Concat(send, take)
+	switch {
 	case len(send) == 0:
 		return nil, errors.New(`no line begins with "send": copy the file of another node of the cluster`)
 	case len(send) > 1:
 		return nil, fmt.Errorf(`it has %d lines that begin with "send": keep one, and write "take" `+
 			`before the other key`, len(send))
-	case len(keys) > mostKeys:
+	case len(keys) > maxKeys:
 		return nil, fmt.Errorf(`it has %d lines that begin with "take": keep two`, len(take))
 	case encrypt && keys[0] == Plain:
 		return nil, errors.New(`it says "encrypt" and "send plain": send by a key first, or ` +
@@ -175,7 +176,7 @@ func (k Keys) Line(i int) string {
 		return PlainLine
 	case i == 0:
 		return sendWord
-	case len(k) < mostKeys:
+	case len(k) < maxKeys:
 		return takeWord
 	}
 	return fmt.Sprintf("%s %d", takeWord, i)

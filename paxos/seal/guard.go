@@ -7,54 +7,55 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Config says whose frames a Guard seals.
+// Config configures a Guard.
 type Config struct {
 	Cluster     paxos.Cluster
 	Group       paxos.Group
 	Incarnation paxos.Incarnation // later starts of a node have higher ones
-	Clients     paxos.NodeSet     // the nodes that are nothing but clients
+	Clients     paxos.NodeSet     // client-only nodes
 	Keys        Keys
 	Encrypt     bool // also if the key file does not say so
 }
 
-// Guard seals the frames of a process and checks those that it gets. It belongs to one loop.
+// Guard authenticates a process's outgoing frames and verifies incoming ones. It belongs to one
+// loop.
 type Guard struct {
-	cfg        Config
-	sendsPlain bool
-	takesPlain bool
-	peers      [paxos.MaxNodes]peer
+	cfg          Config
+	sendsPlain   bool
+	acceptsPlain bool
+	peers        [paxos.MaxNodes]peer
 	// by sender and owner; nil: not made yet
-	sealing [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
-	makers  [mostKeys][paxos.MaxNodes]*maker // by key and owner; nil: not made yet, or impossible
-	scratch scratch
+	sealing  [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
+	derivers [maxKeys][paxos.MaxNodes]*deriver // by key and owner; nil: not made yet, or impossible
+	scratch  scratch
 }
 
-// peer is a node from which frames come.
+// peer is the receive state for one sender.
 type peer struct {
-	start   paxos.Incarnation // the latest that was heard
+	start   paxos.Incarnation // latest incarnation received
 	windows [paxos.MaxNodes]*window
-	opening []opening // of that start
+	opening []opening // ciphers of that incarnation
 	by      int       // the key of the last frame, from 1; 0: none since the keys changed
 	counts  Counts
 
 	otherStart paxos.Incarnation // that Authentic saw last; 0: none since the keys changed
-	other      opening           // of that start
+	other      opening           // ciphers of otherStart
 }
 
-// Counts count the frames that were dropped and name a node as their sender.
+// Counts counts the dropped frames that claim one sender.
 type Counts struct {
-	Forged   uint64 `json:"forged,omitempty"`   // no key that is taken made their seal
-	Plain    uint64 `json:"plain,omitempty"`    // they had no seal
-	Replayed uint64 `json:"replayed,omitempty"` // they came before
-	// Earlier counts those of an earlier start since the last frame that was taken.
+	Forged   uint64 `json:"forged,omitempty"`   // the tag matches no accepted key
+	Plain    uint64 `json:"plain,omitempty"`    // unauthenticated
+	Replayed uint64 `json:"replayed,omitempty"` // rejected by the anti-replay window
+	// Earlier counts frames of an earlier incarnation since the last accepted frame.
 	Earlier uint64 `json:"earlier,omitempty"`
 }
 
-// opening is the ciphers of one start of a sender for frames of one owner.
+// opening holds the receive ciphers for one incarnation of a sender and one key owner.
 type opening struct {
 	owner paxos.NodeID
-	by    [mostKeys]cipher.AEAD // by key; nil: it cannot seal such frames
-	last  int                   // the key that fitted last
+	by    [maxKeys]cipher.AEAD // by key; nil: the key is not valid for this owner
+	last  int                  // the key that matched last
 }
 
 // New returns the guard of a process.
@@ -64,18 +65,18 @@ func New(c Config) *Guard {
 	return g
 }
 
-// SetKeys changes the keys. What came before stays known.
+// SetKeys rotates the keys. It keeps the anti-replay state.
 func (g *Guard) SetKeys(keys Keys) {
 	g.cfg.Keys = keys
-	g.sendsPlain, g.takesPlain = keys[0] == Plain, slices.Contains(keys, Plain)
+	g.sendsPlain, g.acceptsPlain = keys[0] == Plain, slices.Contains(keys, Plain)
 	clear(g.sealing[:])
-	clear(g.makers[:])
+	clear(g.derivers[:])
 	for i := range g.peers {
 		g.peers[i].by, g.peers[i].opening, g.peers[i].otherStart = 0, nil, 0
 	}
 }
 
-// owner returns the client by whose key frames are sealed, or 0 for the cluster's key. A client's
+// owner returns the client whose key authenticates a frame, or 0 for the cluster's key. A client's
 // key is for what it sends, and for what is sent to it alone.
 func (g *Guard) owner(from paxos.NodeID, to paxos.NodeSet) paxos.NodeID {
 	switch {
@@ -87,12 +88,13 @@ func (g *Guard) owner(from paxos.NodeID, to paxos.NodeSet) paxos.NodeID {
 	return 0
 }
 
-// cipherOf returns the cipher of a sender for frames of owner, by a key that its index names. It
-// returns nil if that key cannot seal them.
+// cipherOf returns a sender's cipher for the given key index and owner, or nil if that key is not
+// valid for the owner.
 func (g *Guard) cipherOf(key int, owner paxos.NodeID, s *sender) cipher.AEAD {
-	m := &g.makers[key][owner]
+	m := &g.derivers[key][owner]
 	if *m == nil {
-		if *m = g.cfg.Keys[key].makerFor(owner); *m == nil {
+		*m = g.cfg.Keys[key].deriverFor(owner)
+		if *m == nil {
 			return nil
 		}
 	}
@@ -142,7 +144,7 @@ func (g *Guard) sealer(from paxos.NodeID, to paxos.NodeSet) cipher.AEAD {
 func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 	p := &g.peers[h.Sender]
 	if !paxos.IsSealed(frame) {
-		if !g.takesPlain {
+		if !g.acceptsPlain {
 			p.counts.Plain++
 			return paxos.DropPlain
 		}
@@ -153,7 +155,7 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 		p.counts.Earlier++
 		return paxos.DropReplay
 	}
-	by := g.compare(p, frame, h)
+	by := g.verify(p, frame, h)
 	if by < 0 {
 		p.counts.Forged++
 		return paxos.DropSeal
@@ -166,19 +168,19 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 	return paxos.DropNone
 }
 
-// compare returns the index of the key that made the seal of a frame, or -1. A true frame of a new
-// start is the first of that start.
-func (g *Guard) compare(p *peer, frame []byte, h *paxos.FrameHeader) int {
+// verify returns the index of the key under which a frame's tag verifies, or -1. An authentic
+// frame of a new incarnation resets the sender's anti-replay windows.
+func (g *Guard) verify(p *peer, frame []byte, h *paxos.FrameHeader) int {
 	owner := g.owner(h.Sender, h.Nodes())
 	if h.Incarnation == p.start {
 		for i := range p.opening {
 			if o := &p.opening[i]; o.owner == owner {
-				return o.compare(frame, &g.scratch)
+				return o.verify(frame, &g.scratch)
 			}
 		}
 	}
 	o := g.newOpening(owner, h)
-	by := o.compare(frame, &g.scratch)
+	by := o.verify(frame, &g.scratch)
 	if by >= 0 && h.Incarnation != p.start {
 		p.start, p.opening = h.Incarnation, p.opening[:0]
 		for _, w := range p.windows {
@@ -187,7 +189,7 @@ func (g *Guard) compare(p *peer, frame []byte, h *paxos.FrameHeader) int {
 			}
 		}
 	}
-	if h.Incarnation == p.start { // a forged one too, so that the next one costs less
+	if h.Incarnation == p.start { // cache after a forgery too, so that the next costs less
 		p.opening = append(p.opening, o)
 	}
 	return by
@@ -201,10 +203,10 @@ func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
 	return o
 }
 
-// compare tries the key first that fitted last.
-func (o *opening) compare(frame []byte, s *scratch) int {
+// verify tries each key, starting with the last match.
+func (o *opening) verify(frame []byte, s *scratch) int {
 	for i := range o.by {
-		k := (o.last + i) % mostKeys
+		k := (o.last + i) % maxKeys
 		if o.by[k] == nil {
 			continue
 		}
@@ -225,10 +227,10 @@ func (p *peer) window(stream uint32) *window {
 	return *w
 }
 
-// Heard is how the frames of a node came.
+// Heard is the authentication status of a peer's frames.
 type Heard struct {
-	// Key is the line of the key file by which the last frame was taken: "send", "take", or
-	// PlainLine for a frame without a seal. It is empty if none came since the keys changed.
+	// Key is the line of the key file that matched the last frame: "send", "take", or PlainLine for
+	// an unauthenticated frame. It is empty if none came since the keys changed.
 	Key string `json:"key,omitempty"`
 	Counts
 }
@@ -241,7 +243,7 @@ func (g *Guard) Lines() (lines []string) {
 	return lines
 }
 
-// Heard returns how the frames of a node came.
+// Heard returns the authentication status of a node's frames.
 func (g *Guard) Heard(id paxos.NodeID) Heard {
 	p := &g.peers[id]
 	h := Heard{Counts: p.counts}

@@ -117,10 +117,10 @@ func TestClientKey(t *testing.T) {
 		{"server to another client", 1, 1 << 7}, {"another client", 7, 1 << 2},
 	} {
 		g := newGuard(start(3), secret.ForClient(6))
-		// a forger seals with what it has
+		// a forger uses the key that it has
 		g.sealing[forged.from] = new([paxos.MaxNodes]cipher.AEAD)
 		for owner := range g.sealing[forged.from] {
-			g.sealing[forged.from][owner] = secret.ForClient(6).makerFor(6).cipherOf(
+			g.sealing[forged.from][owner] = secret.ForClient(6).deriverFor(6).cipherOf(
 				&sender{5, 1, forged.from, start(3)})
 		}
 		expect(t, forged.what, take(server, send(g, forged.from, forged.to, 2, 9)), paxos.DropSeal)
@@ -196,7 +196,7 @@ func TestForgedStartsAreCheap(t *testing.T) {
 	}
 }
 
-// PROTOCOL.md has a sealed frame, for those who write a role in another language.
+// PROTOCOL.md has an authenticated frame, for those who write a role in another language.
 func TestFrameOfProtocolPage(t *testing.T) {
 	page, err := os.ReadFile("../PROTOCOL.md")
 	if err != nil {

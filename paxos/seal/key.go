@@ -17,24 +17,23 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Key is a cluster's key, or one that speaks for a single client. The zero Key is Plain.
+// Key is a cluster's key, or one that authenticates a single client. The zero Key is Plain.
 type Key struct {
 	client  paxos.NodeID // 0: the cluster's
 	secret  [32]byte
 	encrypt bool // it is the key that sends, and its file has the line "encrypt"
 }
 
-// Plain in the place of a key stands for frames without a seal.
+// Plain is the pseudo-key for unauthenticated frames.
 var Plain Key
 
-// NewKey draws a key for a cluster.
+// NewKey generates a random cluster key.
 func NewKey() (k Key) {
 	rand.Read(k.secret[:]) // never fails: crypto/rand aborts the process instead
 	return k
 }
 
-// ForClient returns the key that a cluster's key makes for a client. It does not tell the cluster's
-// key. Plain stays plain.
+// ForClient derives a client's key, which does not reveal the cluster's key. Plain stays plain.
 func (k Key) ForClient(id paxos.NodeID) Key {
 	if k == Plain {
 		return k
@@ -54,7 +53,7 @@ func (k *Key) derive(info string, n int) []byte {
 	return b
 }
 
-// sender names one start of a node. Each has keys of its own.
+// sender identifies one incarnation of a node. Each has its own derived keys.
 type sender struct {
 	cluster     paxos.Cluster
 	group       paxos.Group
@@ -62,28 +61,28 @@ type sender struct {
 	incarnation paxos.Incarnation
 }
 
-// maker makes the ciphers of all senders from one key, by HKDF-Expand like derive. It keeps what
-// they have in common: strangers can name new starts in each frame, and each takes a cipher.
-type maker struct {
+// deriver derives all senders' ciphers from one key, by HKDF-Expand like derive. It caches the HMAC
+// state, because an attacker can force a derivation with every frame by claiming a new incarnation.
+type deriver struct {
 	mac  hash.Hash // HMAC under the key
 	info [64]byte
 	sum  [sha256.Size]byte
 }
 
-// makerFor returns the maker for frames under the key of owner: a client, or 0 for the cluster. It
-// returns nil if k is not that key and cannot make it.
-func (k Key) makerFor(owner paxos.NodeID) *maker {
+// deriverFor returns the deriver for frames under the key of owner: a client, or 0 for the cluster.
+// It returns nil if k is not that key and cannot derive it.
+func (k Key) deriverFor(owner paxos.NodeID) *deriver {
 	if owner != 0 && k.client == 0 {
 		k = k.ForClient(owner)
 	}
 	if k == Plain || k.client != owner {
 		return nil
 	}
-	return &maker{mac: hmac.New(sha256.New, k.secret[:])}
+	return &deriver{mac: hmac.New(sha256.New, k.secret[:])}
 }
 
-// cipherOf returns the cipher that seals the frames of a sender.
-func (m *maker) cipherOf(s *sender) cipher.AEAD {
+// cipherOf returns the cipher for the frames of a sender.
+func (m *deriver) cipherOf(s *sender) cipher.AEAD {
 	info := append(m.info[:0], "wirepaxos frames"...)
 	info = binary.LittleEndian.AppendUint64(info, uint64(s.cluster))
 	info = binary.LittleEndian.AppendUint64(info, uint64(s.incarnation))
@@ -101,7 +100,7 @@ func (m *maker) cipherOf(s *sender) cipher.AEAD {
 	return c
 }
 
-// PlainLine names the line of a key file by which frames without a seal are taken.
+// PlainLine names the line of a key file that accepts unauthenticated frames.
 const PlainLine = "plain"
 
 const (

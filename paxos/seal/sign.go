@@ -9,7 +9,7 @@ import (
 // signLabel keeps signatures apart from the keys that are derived by the same HMAC.
 var signLabel = []byte("wirepaxos founding")
 
-// Sign writes the first len(tag) bytes of an HMAC of data into tag. It is for founding frames,
+// Sign writes the first len(tag) bytes of an HMAC of data into tag. It is for bootstrap frames,
 // which have no stream and so no nonce. owner is the client whose key signs, or 0 for the
 // cluster's. Sign reports false if the guard is nil, sends plain frames, or lacks that key.
 func (g *Guard) Sign(tag, data []byte, owner paxos.NodeID) bool {
@@ -17,10 +17,10 @@ func (g *Guard) Sign(tag, data []byte, owner paxos.NodeID) bool {
 }
 
 // Verify returns the reason to drop a frame that Sign may have signed, or DropNone. plain says that
-// it has a sound checksum instead. A nil guard takes only such frames.
+// it has a valid checksum instead. A nil guard accepts only such frames.
 func (g *Guard) Verify(tag, data []byte, owner paxos.NodeID, plain bool) paxos.Drop {
 	switch {
-	case plain && (g == nil || g.takesPlain):
+	case plain && (g == nil || g.acceptsPlain):
 		return paxos.DropNone
 	case plain:
 		return paxos.DropPlain
@@ -36,12 +36,12 @@ func (g *Guard) Verify(tag, data []byte, owner paxos.NodeID, plain bool) paxos.D
 	return paxos.DropSeal
 }
 
-// signature returns the HMAC by a key that its index names, or nil if that key cannot make it.
+// signature returns the HMAC under the key with that index, or nil if it is not valid for owner.
 func (g *Guard) signature(key int, data []byte, owner paxos.NodeID) []byte {
-	if g.makers[key][owner] == nil {
-		g.makers[key][owner] = g.cfg.Keys[key].makerFor(owner)
+	if g.derivers[key][owner] == nil {
+		g.derivers[key][owner] = g.cfg.Keys[key].deriverFor(owner)
 	}
-	m := g.makers[key][owner]
+	m := g.derivers[key][owner]
 	if m == nil {
 		return nil
 	}

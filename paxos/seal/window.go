@@ -1,18 +1,16 @@
 package seal
 
-// windowWords is how many words of 64 numbers a window has: a power of two. A late frame is taken
-// if at most 4,032 numbers of its stream came before it.
+// windowWords is the size of a window in 64-bit words, a power of two. A frame is accepted if it is
+// at most 4,032 numbers late.
 const windowWords = 64
 
-// window remembers which of the latest numbers of a stream have come, as in RFC 6479. The zero
-// value has seen none.
+// window is the anti-replay window of a stream (RFC 6479). The zero value is empty.
 type window struct {
-	top   uint64 // the highest number that came
+	top   uint64 // highest number received
 	words [windowWords]uint64
 }
 
-// take notes that number n has come. It reports false if n came before, or is too far behind to
-// tell.
+// take records number n. It returns false if n is a replay, or too old to tell.
 func (w *window) take(n uint64) bool {
 	last, at := w.top/64, n/64
 	switch {

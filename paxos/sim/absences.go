@@ -7,10 +7,9 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// retire waits until the cluster says that a change of the acceptors has ended. Then it sometimes
-// switches the machine of the one that left off for good, as people do who are told that they may.
-// At once another acceptor loses its disk: the new membership can do without it, the old one could
-// not.
+// retire waits until a membership change is complete. Then it sometimes switches the removed
+// acceptor's machine off permanently, as an operator may. Another acceptor loses its disk at once:
+// the new membership tolerates that, the old one would not.
 func (f *faults) retire(c paxos.Change) {
 	if c.Out == 0 || c.Out == c.In || c != f.asked[len(f.asked)-1] {
 		return // nobody leaves, or the next change has come first
@@ -38,24 +37,24 @@ func (f *faults) retire(c paxos.Change) {
 	}
 }
 
-// mayLeave reports whether the cluster can do without a machine for good. Machines with learners or
-// clients stay, because those must be served to the end.
+// mayLeave reports whether the cluster can do without a machine permanently. Machines with learners
+// or clients stay, because those must be served to the end.
 func (f *faults) mayLeave(m *machine) bool {
 	return m.up() && !m.has(cluster.Learner) && !m.has(cluster.Client) && f.otherProposer(m) &&
 		!f.forwardsForOthers(m) && f.mayLoseVotes(m) && f.remembered()
 }
 
-// leave switches a machine off for good.
+// leave switches a machine off permanently.
 func (f *faults) leave(m *machine) {
 	m.isGone = true
 	f.loseVotes(m)
 	f.crash(m)
 }
 
-// stayAway cuts an acceptor off for long. Where the power may fail, it sometimes does so for all
-// others then. Once the acceptor is back, the leader hangs, and so do some other acceptors: the
-// next leader needs the promise of the one that has missed so much.
-func (f *faults) stayAway() {
+// isolateAcceptor isolates an acceptor for a long time. If the profile has power cuts, all other
+// machines sometimes lose power meanwhile. When the acceptor is back, the leader and some other
+// acceptors hang, so the next leader needs the promise of the stale one.
+func (f *faults) isolateAcceptor() {
 	r := &f.absences
 	m := f.w.machines[f.w.home[f.pickAcceptor(r)]]
 	f.cutOff(m, false, 1)

@@ -10,7 +10,7 @@ import (
 	"wirepaxos/paxos/sim/check"
 )
 
-// application is the machine of a replica: registers, of which commands return the previous state.
+// application is a replica's state machine: registers whose commands return the previous state.
 type application struct {
 	w       *world
 	states  [replicaKeys]check.Register
@@ -18,7 +18,7 @@ type application struct {
 	time    time.Duration
 	flaw    uint64 // see flaws.go
 
-	longPercent uint32 // of the commands must not be applied on the loop
+	longPercent uint32 // share of commands that must not be applied on the loop
 	onLoop      *bool  // nil: the loop applies none
 }
 

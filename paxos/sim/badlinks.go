@@ -5,9 +5,9 @@ import (
 	"wirepaxos/paxos/paths"
 )
 
-// spoilLinks makes the link between two machines, in one direction, or all links much worse for a
+// degradeLinks makes the link between two machines, in one direction, or all links much worse for a
 // while.
-func (f *faults) spoilLinks() {
+func (f *faults) degradeLinks() {
 	f.tally["bad links"]++
 	r := &f.wires
 	bad, length := f.link, r.between(5*ms, 200*ms)
@@ -105,7 +105,7 @@ func (f *faults) partition() {
 	})
 }
 
-// changeCuts changes by how many partitions a link is cut; it works while there is none.
+// changeCuts adjusts the number of partitions that cut a link. The link works while that is 0.
 func (f *faults) changeCuts(from, to, by int) {
 	f.cutBy[from][to] += by
 	if f.cutBy[from][to] > 0 {

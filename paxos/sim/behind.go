@@ -7,8 +7,8 @@ import (
 )
 
 // leaveBehind cuts a machine with a learner off for so long that the others go on without it. Then
-// the learner has to take the state of another one. In half of the cases others hear the machine,
-// so what its clients submit is delivered meanwhile.
+// the learner needs a snapshot. In half of the cases others hear the machine, so what its clients
+// submit is delivered meanwhile.
 func (f *faults) leaveBehind(r *random) {
 	t := f.w.plan.file.Timing
 	choice, isHeard := r.next(), r.percent(50)
@@ -32,15 +32,16 @@ func (f *faults) leaveBehind(r *random) {
 	f.after(length, func() { f.cutOff(m, isHeard, -1) })
 }
 
-// cutOff changes by how many partitions the links to a machine are cut, and those from it too
-// unless others shall hear it.
+// cutOff adjusts the partition count of the links to a machine, and unless isHeard, of those from
+// it.
 func (f *faults) cutOff(m *machine, isHeard bool, by int) {
 	m.isCutOff = by > 0
 	for _, o := range f.w.machines {
 		if o == m {
 			continue
 		}
-		if f.changeCuts(o.index, m.index, by); !isHeard {
+		f.changeCuts(o.index, m.index, by)
+		if !isHeard {
 			f.changeCuts(m.index, o.index, by)
 		}
 	}

@@ -6,8 +6,8 @@ import "wirepaxos/paxos"
 const maxClientDownNs = 40 * ms
 
 // recoveryBoundNs is how long a cluster may take after the faults to serve every client, and after
-// the load to bring all learners to the same instance. It adds up what may have to run out first;
-// everything goes wrong at most once (PROTOCOL.md, "Timers"):
+// the load to bring all learners to the same instance. It adds up the timeouts that may expire
+// first, if everything goes wrong at most once (PROTOCOL.md, "Timers"):
 //
 //   - A lease, of a learner that is gone or of its earlier incarnation.
 //   - 12 leader timeouts: a leader that gets nothing chosen resigns after 8 of them, one that no
@@ -22,8 +22,8 @@ const maxClientDownNs = 40 * ms
 //   - If learners keep few sessions: until another session has expired. That takes idle instances,
 //     each with one attempt to open a session.
 //
-// If a value has more fragments than a port's queue has room for, it takes several attempts.
-// On far or slow lines the times are those in force there.
+// If a value has more fragments than a port's queue holds, it takes several attempts. On far or
+// slow lines the times are those in force there.
 func (c *plan) recoveryBoundNs() int64 {
 	t := c.timing(1)
 	retry, client := int64(t.Retry), int64(t.ClientRetry)
@@ -61,12 +61,12 @@ func (c *plan) gapBoundNs(led, gap bool) int64 {
 	return bound
 }
 
-// halfAliveBoundNs is how long the cluster may deliver nothing after one machine became half alive:
+// halfAliveBoundNs is how long the cluster may deliver nothing after one machine partly failed:
 //
 //   - As long as after a leader's crash. Two leader timeouts also pass until a disk is stuck.
 //   - If the machine hears nobody: eight leader timeouts. Until then its learner may hold back the
 //     others by renewing its registration, and its proposer may lead.
-func (c *plan) halfAliveBoundNs(kind ailment) int64 {
+func (c *plan) halfAliveBoundNs(kind grayFailure) int64 {
 	bound := c.gapBoundNs(true, false)
 	if kind == deaf {
 		bound += 8 * int64(c.file.Timing.LeaderTimeout)

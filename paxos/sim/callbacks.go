@@ -7,10 +7,10 @@ import (
 	"wirepaxos/paxos/sim/check"
 )
 
-// What a node tells its machine goes to the trace, the checkers and the faults that aim.
+// A node's callbacks feed the trace, the checkers and the targeted faults.
 
 func (m *machine) onDeliver(id paxos.NodeID, d *paxos.Delivery) {
-	if m.up() { // else it starts, and its journal delivers again what it delivered before
+	if m.up() { // else it is replaying its journal
 		m.w.trace.delivered(m, id, d)
 		m.w.suite.Delivered(m.actor(id, cluster.Learner), d)
 		m.w.countDelivered(d)
@@ -22,20 +22,20 @@ func (m *machine) onDeliver(id paxos.NodeID, d *paxos.Delivery) {
 
 func (m *machine) onStep(s node.Stepped) {
 	m.leases.read(&s, m.w.now)
-	if m.w.profile.backNs > 0 {
-		m.noteWords(&s)
+	if m.w.profile.rollbackNs > 0 {
+		m.noteWALPositions(&s)
 	}
 	m.watchParts(&s)
 	m.watchGaps(&s)
 	m.w.watchPauses(&s)
 	m.checkWithheld(&s)
 	a := m.actor(s.Node, s.Role)
-	m.readSeat(a)
+	m.readJoinEpoch(a)
 	m.w.suite.Stepped(a, s.In, s.Out, s.Held)
 }
 
-// readSeat notes which seat an acceptor has, and which membership it knows.
-func (m *machine) readSeat(a *check.Actor) {
+// readJoinEpoch records an acceptor's join epoch and the epoch of its latest membership.
+func (m *machine) readJoinEpoch(a *check.Actor) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
@@ -70,7 +70,7 @@ func (m *machine) onNotice(n node.Notice) {
 		}
 	}
 	if n.Event.Kind == paxos.EventForgotten ||
-		n.Event.Kind == paxos.EventWentBack && w.profile.backNs == 0 {
+		n.Event.Kind == paxos.EventWentBack && w.profile.rollbackNs == 0 {
 		w.suite.Fail("amnesia", "%s: %v %d %v, but no disk went back, or too few", m.name, n.Role,
 			n.Node, n.Event)
 	}

@@ -8,8 +8,7 @@ type clock struct {
 
 const driftUnit = 1 << 20 // nanoseconds: about a millisecond
 
-// restart makes the clock begin anew at another time, as a machine's does that counts from its
-// start.
+// restart resets the clock to another offset, as a reboot does to a monotonic clock.
 func (c *clock) restart() { c.offset = 1*s + c.offset*7919%(3600*s) }
 
 const never int64 = 1<<63 - 1

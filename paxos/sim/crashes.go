@@ -75,8 +75,8 @@ func (f *faults) onElection() {
 	})
 }
 
-// onChange sometimes crashes an acceptor soon after a leader proposed to let it in: it may not know
-// of its seat yet, or not have it on disk.
+// onChange sometimes crashes an acceptor soon after a leader proposed to add it: it may not know
+// its join epoch yet, or not have it on disk.
 func (f *faults) onChange(id paxos.NodeID) {
 	if id == 0 || f.ended || f.w.profile.crashNs == 0 || !f.aimed.percent(50) {
 		return
@@ -91,7 +91,7 @@ func (f *faults) onChange(id paxos.NodeID) {
 }
 
 // crashLearners crashes all learners but one that has delivered as much as any. They come back one
-// after the other and take checkpoints from each other.
+// after the other and fetch snapshots from each other.
 func (f *faults) crashLearners() {
 	crashed := 0
 	for _, m := range f.w.machines {
@@ -137,7 +137,7 @@ func (f *faults) loseVotes(m *machine) {
 		f.restarts[id] = m.starts
 		f.withLog &^= paxos.SetOf(id)
 		for _, o := range f.w.machines {
-			o.words[id] = 0
+			o.acked[id] = 0
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (f *faults) otherLearner(m *machine) bool {
 		func(l running[*paxos.Learner]) bool { return f.kept(l.role) >= furthest })
 }
 
-// kept returns how far a learner's state goes that survives what this profile does.
+// kept returns the watermark of a learner's state that survives this profile's faults.
 func (f *faults) kept(l *paxos.Learner) paxos.Instance {
 	if f.w.profile.durable {
 		return l.SavedBelow()
@@ -217,7 +217,7 @@ func (f *faults) kept(l *paxos.Learner) paxos.Instance {
 }
 
 // otherLearners reports whether enough learners are left without those on m to trim the log. One
-// that takes the state of another does not count.
+// that needs a snapshot does not count.
 func (f *faults) otherLearners(m *machine) bool {
 	n, members := 0, f.w.plan.file.Members()
 	for _, l := range f.w.holders(m) {

@@ -22,7 +22,7 @@ type disk struct {
 	synced    []name // as they surely are after a crash
 	stepsLeft int    // changes until the power fails; forever: it does not
 	isFull    bool
-	copies    bool   // on write: if it is full, no block can be overwritten either
+	copies    bool   // copy-on-write: when full, overwrites fail too
 	isGone    bool   // every operation fails
 	latest    *inode // the segment that was written last
 	lagNs     int64

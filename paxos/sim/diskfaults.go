@@ -32,7 +32,7 @@ func (f *faults) breakDisk() {
 }
 
 // repairDisk makes a disk work again. An acceptor whose log could not be written keeps silent until
-// somebody restarts it, as people do.
+// an operator restarts it.
 func (f *faults) repairDisk(m *machine) {
 	m.disk.repair()
 	failed := slices.ContainsFunc(m.logs,
@@ -79,7 +79,8 @@ func (f *faults) rot() {
 	}
 	last, rests := int64(len(file.groups)-1), m.rests()
 	group := f.disks.below(last - 1)
-	if f.tally["rotten logs"]++; rests {
+	f.tally["rotten logs"]++
+	if rests {
 		f.tally["rotten ends of logs"]++
 		group = last - f.disks.below(2)
 	}
@@ -125,7 +126,8 @@ func (f *faults) pickFile(m *machine) {
 		other.Nodes = nil
 		for i, n := range m.file.Nodes {
 			if i > 0 && n.Roles.Has(cluster.Acceptor) && !slices.Contains(m.ids, n.ID) {
-				if n.Roles &^= cluster.Acceptor; n.Roles == 0 {
+				n.Roles &^= cluster.Acceptor
+				if n.Roles == 0 {
 					n.Roles = cluster.Learner
 				}
 			}
@@ -141,7 +143,8 @@ func (f *faults) pickFile(m *machine) {
 // correctFile restarts the machine that has another cluster file with the right one.
 func (f *faults) correctFile() {
 	m := f.misled
-	if f.misled = nil; m == nil {
+	f.misled = nil
+	if m == nil {
 		return
 	}
 	m.file = f.w.plan.file

@@ -1,12 +1,12 @@
 // Package sim runs whole clusters in virtual time under faults, and checks what they promise.
 //
-// It runs the code of production: paxos/node on dataplane.Loop, with all roles and clients. Only
-// the machines are simulated: the network (dataplane/simwire), clocks that are set wrong and drift,
+// It runs the production code: paxos/node on dataplane.Loop, with all roles and clients. Only the
+// machines are simulated: the network (dataplane/simwire), clocks that are set wrong and drift,
 // disks that lose what was not synced, and the time that a turn of a loop takes.
 //
 // The life of a run:
 //
-//  1. The seed draws a plan: the roles, who shares a machine, sizes, timers and load (plan.go,
+//  1. The seed determines a plan: the roles, who shares a machine, sizes, timers and load (plan.go,
 //     layout.go).
 //  2. The world moves time to the next event or arrival and gives the machines concerned a turn of
 //     their loop (world.go, machine.go). Clients work on registers through the log (source.go,
@@ -15,7 +15,8 @@
 //     (profile.go, faults.go).
 //  3. The faults end. Within a bound every client must be served again, and all learners must
 //     deliver the same (recovery.go, bounds.go). Some runs then crash one process, or a quorum.
-//  4. Package check sees every step, delivery and answer. The first broken promise ends the run.
+//  4. Package check sees every step, delivery and answer. The first violated invariant ends the
+//     run.
 //
 // A seed always gives the same run, to the byte: a run reads no clock and no random source, does
 // not depend on the order of a map, and has one goroutine. Result.Trace, a hash of everything that

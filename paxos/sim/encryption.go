@@ -50,7 +50,7 @@ func (w *world) read(frame []byte) (h paxos.FrameHeader, messages []byte, drop p
 	return w.parse(frame)
 }
 
-// nonce names the cipher of a frame and its nonce, whichever key the cipher was made from.
+// nonce identifies a frame's derived key and nonce, regardless of the root key.
 type nonce struct {
 	sender paxos.NodeID
 	stream uint32

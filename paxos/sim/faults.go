@@ -5,39 +5,39 @@ import (
 	"wirepaxos/paxos"
 )
 
-// faults causes the faults of the profile until end, which repairs everything. Each group of faults
-// draws from its own random stream.
+// faults injects the faults of the profile until end, which repairs everything. Each group of
+// faults draws from its own random stream.
 type faults struct {
 	w     *world
 	seed  uint64
 	ended bool
 	tally Tally // faults that happened, by kind
 
-	// Of links (badlinks.go).
+	// Link faults (badlinks.go).
 	wires random
 	cuts  random
 	link  simwire.Faults // of all links, except while one is bad
 	calm  simwire.Faults // of all links after the end
 	cutBy [][]int        // how many partitions cut a link, by sender and receiver
 
-	// Of machines (crashes.go, diskfaults.go).
+	// Machine faults (crashes.go, diskfaults.go).
 	machines random
 	aimed    random
 	disks    random
 	files    random
 	// The acceptors that lost their vote, and by which start of their machine. Never iterated.
 	restarts map[paxos.NodeID]int
-	withLog  paxos.NodeSet // acceptors that have promised or voted since, by a log: it exists
+	withLog  paxos.NodeSet // acceptors known to have a WAL: they have promised or voted since
 	misled   *machine      // has another cluster file than all others; may be nil
-	restored *machine      // whose disk went back last; may be nil
+	restored *machine      // the last one whose disk was rolled back; may be nil
 
-	// Of operators (sessions.go, handover.go, members.go, absences.go).
-	clients  random
-	people   random
-	members  random
-	absences random
-	asked    []paxos.Change   // of the membership; Epoch: the one that each follows
-	latest   paxos.Membership // that anybody ever knew
+	// Operator actions (sessions.go, handover.go, members.go, absences.go).
+	clients   random
+	operators random
+	members   random
+	absences  random
+	asked     []paxos.Change   // of the membership; Epoch: the one that each follows
+	latest    paxos.Membership // newest membership that any node has known
 
 	hostile hostile
 	tearing tearing
@@ -49,7 +49,7 @@ func newFaults(w *world, seed uint64) faults {
 		wires: newRandom(seed, "wires"), cuts: newRandom(seed, "partitions"),
 		machines: newRandom(seed, "crashes"), aimed: newRandom(seed, "aimed"),
 		disks: newRandom(seed, "disks"), files: newRandom(seed, "files"),
-		clients: newRandom(seed, "clients"), people: newRandom(seed, "people"),
+		clients: newRandom(seed, "clients"), operators: newRandom(seed, "people"),
 		members: newRandom(seed, "members"), absences: newRandom(seed, "absences"),
 		hostile: newHostile(w, seed),
 		calm:    simwire.Faults{DelayNs: w.plan.delayNs, JitterNs: w.plan.jitterNs},
@@ -78,7 +78,7 @@ func (f *faults) begin() {
 	if p.linesNs > 0 {
 		f.beginLines()
 	}
-	f.repeat(p.badLinkNs, &f.wires, f.spoilLinks)
+	f.repeat(p.badLinkNs, &f.wires, f.degradeLinks)
 	f.repeat(p.partitionNs, &f.cuts, f.partition)
 	f.repeat(p.pauseNs, &f.machines, f.pause)
 	f.repeat(p.slowNs, &f.machines, f.slowDown)
@@ -87,28 +87,28 @@ func (f *faults) begin() {
 		f.after(r.below(f.w.plan.runNs), f.removeProposer)
 	}
 	f.repeat(p.clientNs, &f.clients, f.restartClient)
-	f.repeat(p.handoverNs, &f.people, f.handover)
+	f.repeat(p.handoverNs, &f.operators, f.handover)
 	f.repeat(p.membersNs, &f.members, f.changeMembers)
-	f.repeat(p.absenceNs, &f.absences, f.stayAway)
+	f.repeat(p.absenceNs, &f.absences, f.isolateAcceptor)
 	f.repeat(p.leaderHangNs, &f.aimed, f.hangLeader)
 	f.repeat(p.learnersNs, &f.aimed, f.crashLearners)
 	f.repeat(p.diskNs, &f.aimed, f.breakDisk)
 	f.repeat(p.powerNs, &f.aimed, func() { f.cutPower(nil) })
 	f.repeat(p.rotNs, &f.disks, f.rot)
 	ends := newRandom(f.seed, "ends")
-	f.repeat(p.anewNs, &ends, func() { f.beginAnew(&ends) })
+	f.repeat(p.disasterNs, &ends, func() { f.recoverDisaster(&ends) })
 	f.tearing.random = newRandom(f.seed, "torn")
 	gaps, behind := newRandom(f.seed, "hidden votes"), newRandom(f.seed, "behind")
 	f.repeat(p.gapNs, &gaps, func() { f.hideVotes(&gaps) })
 	f.repeat(p.behindNs, &behind, func() { f.leaveBehind(&behind) })
 	flaws := newRandom(f.seed, "flaws")
-	f.repeat(p.flawNs, &flaws, func() { f.spoilState(&flaws) })
-	f.repeat(p.backNs, &f.disks, f.goBack)
-	f.repeat(p.strangerNs, &f.hostile.random, f.harm)
+	f.repeat(p.flawNs, &flaws, func() { f.corruptState(&flaws) })
+	f.repeat(p.rollbackNs, &f.disks, f.rollBack)
+	f.repeat(p.attackNs, &f.hostile.random, f.harm)
 	f.repeat(p.keysNs, &f.hostile.random, f.changeKeys)
 }
 
-// repeat causes a fault again and again, meanNs apart on average; with 0 never.
+// repeat injects a fault every meanNs on average, or never if that is 0.
 func (f *faults) repeat(meanNs int64, r *random, cause func()) {
 	if meanNs == 0 {
 		return

@@ -6,7 +6,7 @@ import (
 
 // Features are the parts of the protocol that a run used, beside its faults.
 const (
-	fewSessions      = "few sessions" // room for hardly more than are in use
+	fewSessions      = "few sessions" // the session table is nearly full
 	sessionsResumed  = "sessions resumed"
 	sessionsCopied   = "sessions copied to another client"
 	sessionFenced    = "sessions fenced"

@@ -9,8 +9,8 @@ import (
 )
 
 // Replicas compare their states in every run that has some (PROTOCOL.md, "Verification"). Where the
-// profile says so, the state of one goes wrong once, in a part that no command reads. The flaw may
-// reach its disk, and others may copy it before a check finds it.
+// profile says so, the state of one is corrupted once, in a part that no command reads. The
+// corruption may reach its disk, and others may copy it before a check finds it.
 
 // checked is a host's part in the checks. It implements verify.Machine.
 type checked struct {
@@ -36,7 +36,8 @@ func (c *checked) Submit(keep paxos.NodeID) {
 	}
 }
 
-// Refuse checks that only a flaw stops a replica, and that a majority never condemns a sound state.
+// Refuse checks that only corruption stops a replica, and that a majority never rejects a correct
+// state.
 func (c *checked) Refuse(why *paxos.Event) {
 	c.Machine.Refuse(why)
 	m, before := c.h.m, c.refusal
@@ -59,7 +60,7 @@ func (c *checked) Refuse(why *paxos.Event) {
 	}
 }
 
-// chooseLater plays the operator who ends a dispute, if possible in favour of a sound state.
+// chooseLater plays the operator who ends a dispute, if possible in favour of a correct state.
 func (w *world) chooseLater(c *checked) {
 	w.events.Add(w.now+c.h.random.between(50*ms, 500*ms), func() {
 		if c.h.m.host != c.h || c.refusal != paxos.EventDisputed {
@@ -71,7 +72,7 @@ func (w *world) chooseLater(c *checked) {
 				keep = m
 			}
 		}
-		if keep.host.app.flaw != 0 { // from now on the flaw is right
+		if keep.host.app.flaw != 0 { // from now on the corrupt state counts as correct
 			w.flawed = slices.Clone(w.machines)
 		}
 		c.Machine.Submit(keep.learners()[0])
@@ -79,8 +80,8 @@ func (w *world) chooseLater(c *checked) {
 	})
 }
 
-// spoilState gives the state of one replica a flaw.
-func (f *faults) spoilState(r *random) {
+// corruptState corrupts the state of one replica.
+func (f *faults) corruptState(r *random) {
 	m := f.pickMachine(r)
 	if m.host != nil && len(f.w.flawed) == 0 {
 		f.tally["states with a flaw"]++
@@ -120,7 +121,7 @@ func (h *host) checkServed(c *hostCall) {
 	}
 }
 
-// statesAgree reports whether all replicas serve, and all or none of them have the flaw.
+// statesAgree reports whether all replicas serve, and all or none of them are corrupted.
 func (w *world) statesAgree() bool {
 	var flaws []uint64
 	for _, m := range w.machines {

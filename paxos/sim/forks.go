@@ -12,10 +12,11 @@ import (
 const forkClient = paxos.ClientID(1<<63 | 0xf02c)
 
 // forkHistory gives one learner the files that it would have if it had been restored with a
-// majority, and they had gone on for a moment. Then a cluster begins anew with all files.
+// majority, and they had gone on for a moment. Then it runs a disaster recovery on all files.
 //
-// All learners must get one history: the one that people name. Without their choice no value of a
-// client may be dropped, unless the recovery says that it could not compare the learners.
+// All learners must get one history: the one that the operator chooses. Without that choice no
+// value of a client may be dropped, unless the recovery says that it could not compare the
+// learners.
 func (f *faults) forkHistory(left *leftover, r *random) {
 	restored, original, at := left.pickFork(r)
 	if restored == 0 {
@@ -38,7 +39,7 @@ func (f *faults) forkHistory(left *leftover, r *random) {
 	}
 	f.tally["forks that were resolved"]++
 	hasValue := false
-	f.checkAnew(left, file, h, func(d *paxos.Delivery) {
+	f.checkRecovered(left, file, h, func(d *paxos.Delivery) {
 		if d.Client == forkClient {
 			hasValue = true
 		} else if keep == original {

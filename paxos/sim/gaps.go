@@ -10,8 +10,8 @@ import (
 )
 
 // hideVotes keeps the votes of most acceptors from a learner until it has told the leader of the
-// gap. Then the leader begins phase 1 anew. It has values in flight, because votes reach it late.
-// In half of the cases the last of its Accepts are lost, so no promise reports these values.
+// gap. Then the leader restarts phase 1. It has values in flight, because votes reach it late. In
+// half of the cases the last of its Accepts are lost, so no promise reports these values.
 func (f *faults) hideVotes(r *random) {
 	w := f.w
 	leader := slices.IndexFunc(w.machines, (*machine).leads)
@@ -53,8 +53,8 @@ func (f *faults) hideVotes(r *random) {
 // inFlight is how many instances each proposer of a machine had in flight after its last step.
 type inFlight [paxos.MaxNodes]paxos.Instance
 
-// watchGaps counts the gaps that are told to a leader with values in flight, for which it begins
-// phase 1 anew.
+// watchGaps counts the gaps that are told to a leader with values in flight, for which it restarts
+// phase 1.
 func (m *machine) watchGaps(s *node.Stepped) {
 	if s.Role != cluster.Proposer {
 		return
@@ -68,7 +68,8 @@ func (m *machine) watchGaps(s *node.Stepped) {
 	}) {
 		m.w.features[gapsInFlight]++
 	}
-	if m.inFlight[s.Node] = 0; leads {
+	m.inFlight[s.Node] = 0
+	if leads {
 		m.inFlight[s.Node] = p.Next() - p.ChosenBelow()
 		m.w.suite.Counted(s.Node, p.ChosenBelow())
 	}

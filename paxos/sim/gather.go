@@ -10,7 +10,7 @@ import (
 // blocks are overwritten at once. A port compares each tail when it completes, some flushes after
 // the frame left. A role that reads a freed block makes the pool panic, or delivers wrong bytes.
 
-// gathering is the tails that a port has not completed.
+// gathering tracks the scatter-gather tails that a port has not completed.
 type gathering struct {
 	done    func(tail []byte)
 	flushes int

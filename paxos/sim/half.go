@@ -20,35 +20,35 @@ func (c *plan) steadyLoad() {
 	c.drawLogs(&r)
 }
 
-// ailment is a way in which a machine is half alive.
-type ailment int
+// grayFailure is a kind of partial (gray) failure of a machine.
+type grayFailure int
 
 const (
-	fullDisk ailment = iota
+	fullDisk grayFailure = iota
 	hangingDisk
 	brokenDisk
-	deaf // it speaks and hears nothing
-	mute // it hears, and nobody hears it
-	numAilments
+	deaf // it sends, but receives nothing
+	mute // it receives, but its frames are lost
+	numGrayFailures
 )
 
-func (a ailment) String() string {
+func (a grayFailure) String() string {
 	return [...]string{"full disk", "hanging disk", "broken disk", "deaf", "mute"}[a]
 }
 
-// halfAlive makes one machine half alive while all else is well. It must cost the clients no more
-// than its death: values go on after the same time, and nearly as many as before. Unless it led,
-// the leader stays. When the machine is well again, it takes its part.
+// halfAlive injects a partial failure into one machine of a healthy cluster. That must cost clients
+// no more than a crash: delivery resumes within the same time, at nearly the same rate. The leader
+// stays unless it is the victim. After the repair the machine must rejoin.
 func (w *world) halfAlive() {
 	const before, during = 300 * ms, 1500 * ms
 	w.await("every client is served", w.plan.recoveryBoundNs(), w.served)
 	w.pass(before)
 	values := w.values
 	w.pass(before)
-	usual := w.values - values
+	baseline := w.values - values
 	r := newRandom(w.faults.seed, "half")
 	role, kind := pick(&r, cluster.Acceptor, cluster.Proposer, cluster.Learner),
-		ailment(r.below(int64(numAilments)))
+		grayFailure(r.below(int64(numGrayFailures)))
 	m := w.pickVictim(role, r.next())
 	if w.over() || m == nil {
 		return
@@ -56,12 +56,12 @@ func (w *world) halfAlive() {
 	led, leaders := m.leads(), w.leaders
 	w.faults.tally["half alive: "+kind.String()]++
 	w.trace.event(m, "is half alive: %v", kind)
-	w.ail(m, kind, during)
+	w.injectGray(m, kind, during)
 	values, w.longestGap, w.deliveredAt = w.values, 0, w.now
 	w.pass(during)
 	w.delivered()
 	bound := w.plan.halfAliveBoundNs(kind)
-	want := int(int64(usual) * 8 / 10 * (during - bound) / before)
+	want := int(int64(baseline) * 8 / 10 * (during - bound) / before)
 	got, changes := w.values-values, w.leaders-leaders
 	if w.failure == "" && (w.longestGap > bound || got < want || !led && changes > 0) {
 		w.suite.Fail("half alive", "%s (%v, leader: %v) is half alive, %v: %d values in %d ms, "+
@@ -77,8 +77,8 @@ func (w *world) halfAlive() {
 	})
 }
 
-// ail gives a machine an ailment. A write to a disk that hangs takes ns longer.
-func (w *world) ail(m *machine, kind ailment, ns int64) {
+// injectGray injects a partial failure. A write to a disk that hangs takes ns longer.
+func (w *world) injectGray(m *machine, kind grayFailure, ns int64) {
 	switch kind {
 	case fullDisk:
 		m.disk.isFull, m.disk.copies = true, m.random.percent(50)

@@ -18,7 +18,7 @@ func isLeader(p proposer) bool {
 // handover asks a proposer, mostly the leader, to hand over to another node, which may be no
 // proposer.
 func (f *faults) handover() {
-	r, w := &f.people, f.w
+	r, w := &f.operators, f.w
 	list := rolesOf[*paxos.Proposer](w.machines...)
 	to, choice := w.pickNode(r), r.next()
 	preferLeader := r.percent(80)

@@ -15,7 +15,7 @@ import (
 )
 
 // host runs a replica (paxos/replica) beside the registers of its learner, in runs with replicas.
-// If its process has a client too, it submits commands and reads, and gives some of them up. It
+// If its process has a client too, it submits commands and reads, and cancels some of them. It
 // implements node.State, node.Reader and node.Source.
 //
 // A command begins with the index of its operation. So the registry applies it as well, and knows
@@ -32,9 +32,9 @@ type host struct {
 	calls      []*hostCall
 	sessions   map[uint64]client.SessionID // of the values that are under way, by sequence
 	dueAt      int64                       // when the next call begins, by the machine's clock
-	isApplying bool                        // soon
-	isPatient  bool                        // no caller ever gives up
-	lostAt     int64                       // when it took a state or lost a session; 0: never
+	isApplying bool                        // a step of the applier is scheduled
+	isPatient  bool                        // no call is ever canceled
+	lostAt     int64                       // time of its last snapshot or lost session; 0: never
 	answers    answers                     // to commands
 }
 
@@ -43,7 +43,7 @@ type hostCall struct {
 	replica.Call
 	op     int // noOperation: it is a Read
 	begun  int64
-	isGone bool // its caller has given up
+	isGone bool // canceled
 }
 
 const (
@@ -51,9 +51,9 @@ const (
 	firstReplicaKey = 128 // operations of replicas use registers from here on
 	commandHeader   = 4   // the index of the operation
 	hostOutstanding = 8
-	leastInParts    = 40 // bytes of a value, for commands in parts
+	minPartValue    = 40 // minimum value size for commands in parts
 
-	// noOperation is that of a value by which a replica reads.
+	// noOperation marks a no-op value that a replica submits for a read.
 	noOperation = -1
 )
 
@@ -101,7 +101,8 @@ func (h *host) deliver(op int, d *paxos.Delivery) {
 	if op != noOperation && h.m.w.registry.ops[op].Key < firstReplicaKey {
 		return
 	}
-	if h.replica.Deliver(d); !h.m.up() {
+	h.replica.Deliver(d)
+	if !h.m.up() {
 		h.replica.Apply()
 	}
 }
@@ -116,8 +117,8 @@ func (h *host) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due pa
 	return due
 }
 
-// Fill implements node.Source: it begins the calls that are due. After the faults callers are
-// patient: where values take long, all of them would give up.
+// Fill implements node.Source: it begins the calls that are due. After the faults no call is
+// canceled: on slow links all of them would be.
 func (h *host) Fill(now paxos.Time, c *client.Client) {
 	p := h.m.w.plan
 	if !h.m.w.quiet && now >= h.dueAt {
@@ -148,12 +149,12 @@ func (h *host) Deadline() paxos.Time {
 func (h *host) submit() {
 	g, largest := &h.m.w.registry, h.m.w.plan.maxValue
 	op := g.call(&h.random, firstReplicaKey, replicaKeys)
-	most := largest - 1 // the replica adds a byte
-	isLarge := most >= leastInParts && h.m.w.plan.file.MaxValue == 0 && h.random.percent(20)
+	maxSize := largest - 1 // the replica adds a byte
+	isLarge := maxSize >= minPartValue && h.m.w.plan.file.MaxValue == 0 && h.random.percent(20)
 	if isLarge {
-		most *= 3
+		maxSize *= 3
 	}
-	command := make([]byte, h.random.between(commandHeader, int64(most)))
+	command := make([]byte, h.random.between(commandHeader, int64(maxSize)))
 	g.fill(op, command)
 	binary.LittleEndian.PutUint32(command, uint32(op))
 	c := &hostCall{op: op, begun: h.m.w.now}
@@ -184,7 +185,7 @@ func (h *host) read() {
 	h.calls = append(h.calls, c)
 }
 
-// giveUp ends the oldest call, if that is possible.
+// giveUp cancels the oldest call, if that is possible.
 func (h *host) giveUp() {
 	if len(h.calls) == 0 {
 		return
@@ -218,7 +219,8 @@ func (h *host) end(c *hostCall, result []byte, err error) {
 	case errors.Is(err, replica.ErrNotApplied):
 		w.registry.refuse(c.op)
 	case err != nil:
-		if w.features[replicaUnknown]++; !c.isGone && h.lostAt < c.begun {
+		w.features[replicaUnknown]++
+		if !c.isGone && h.lostAt < c.begun {
 			w.suite.Fail("replica", "%s does not know what became of operation %d: %v", h.m.name,
 				c.op, err)
 		}

@@ -11,15 +11,14 @@ import (
 	"wirepaxos/paxos/stranger"
 )
 
-// hostile is a stranger on the segment, which hears every frame, and the operator who changes the
-// keys that keep it out.
+// hostile models an attacker who sees every frame, and the operator who rotates the keys.
 type hostile struct {
 	random   random
 	stranger *stranger.Stranger // nil: there is none
 	buffer   []byte
-	sent     digests  // of all true frames
-	step     int      // of the changes of keys, that all machines have made
-	corrupt  *machine // whose client's key the stranger has; may be nil
+	sent     digests  // all authentic frames
+	step     int      // key rotation steps that all machines have completed
+	corrupt  *machine // whose client's key the attacker has; may be nil
 	ahead    int      // machines that have made the next one too
 
 	encryptAt int              // the step from which key files say "encrypt"
@@ -29,7 +28,7 @@ type hostile struct {
 
 func newHostile(w *world, seed uint64) (h hostile) {
 	h.random = newRandom(seed, "stranger")
-	if w.profile.strangerNs == 0 {
+	if w.profile.attackNs == 0 {
 		return h
 	}
 	r := random{state: h.random.next()}
@@ -60,8 +59,8 @@ func (f *faults) harm() {
 	}
 }
 
-// keysAt returns the cluster's keys after so many steps. A change of the key takes three: first
-// each machine takes the next key, then it sends by it, then it drops the last one.
+// keysAt returns the cluster's keys after a number of steps. A key rotation takes three: first each
+// machine accepts the next key, then it sends with it, then it drops the last one.
 func (f *faults) keysAt(step int) seal.Keys {
 	key := func(number int) string {
 		r := newRandom(f.seed, fmt.Sprint("key ", number))
@@ -92,14 +91,15 @@ func (f *faults) changeKeys() {
 	if m == h.corrupt {
 		f.corruptClient()
 	}
-	if h.ahead++; h.ahead == len(f.w.machines) {
+	h.ahead++
+	if h.ahead == len(f.w.machines) {
 		h.ahead, h.step = 0, h.step+1
 		f.tally["steps of key changes"]++
 		f.updateReader()
 	}
 }
 
-// startKeys gives all machines the first key. In half of the runs the stranger gets a client's.
+// startKeys gives all machines the first key. In half of the runs the attacker gets a client's.
 func (f *faults) startKeys() {
 	if f.w.profile.keysNs == 0 {
 		return

@@ -6,10 +6,10 @@ import (
 	"wirepaxos/paxos/stranger"
 )
 
-// Without seals each trick does its harm, except that the protocol stands repeated frames.
+// Without authentication every attack succeeds, except replay, which the protocol tolerates.
 func TestStrangerHarmsPlainClusters(t *testing.T) {
 	for trick := range stranger.NumTricks {
-		p := &Profile{Name: "plain", runNs: [2]int64{500 * ms, 500 * ms}, strangerNs: 2 * ms,
+		p := &Profile{Name: "plain", runNs: [2]int64{500 * ms, 500 * ms}, attackNs: 2 * ms,
 			tricks: []stranger.Trick{trick}}
 		harmed := false
 		for seed := uint64(1); seed <= 5 && !harmed; seed++ {

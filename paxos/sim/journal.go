@@ -21,7 +21,7 @@ func (f *faults) delayWrite(m *machine) int64 {
 	return 200 * ms
 }
 
-// noteSaved notes how far the learners of a process that ends take their state to be on its disk.
+// noteSaved records the watermark that each learner of an ending process believes durable.
 // Acceptors may have trimmed everything below.
 func (m *machine) noteSaved() {
 	if !m.w.profile.durable || m.file != m.w.plan.file {

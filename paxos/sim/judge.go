@@ -14,8 +14,8 @@ type digests map[uint64]struct{}
 func (d digests) add(frame []byte)      { d[xxhash.Sum64(frame)] = struct{}{} }
 func (d digests) has(frame []byte) bool { _, ok := d[xxhash.Sum64(frame)]; return ok }
 
-// judge knows which frames for its nodes a process must drop that has keys: those that nobody sent,
-// those that came before, and those of an earlier start of their sender than others that came.
+// judge is an oracle for the frames that a process with keys must drop: forgeries, replays, and
+// frames of an incarnation older than one already received.
 type judge struct {
 	m       *machine
 	came    digests
@@ -24,7 +24,7 @@ type judge struct {
 	dropped uint64 // frames and messages, before this turn
 }
 
-// see takes a frame that the process receives.
+// see classifies a frame that the process receives.
 func (j *judge) see(frame []byte) {
 	w := j.m.w
 	h, _, drop := w.parse(frame)

@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// lateAnswers keeps from a restored machine the answers that prove its rollback, for longer than
-// its acceptors wait. Until all of them have come, the machine gets nothing that asks for a promise
-// or a vote: the protocol does not promise to survive that (PROTOCOL.md, W5).
+// lateAnswers withholds from a restored machine the answers that prove its rollback, for longer
+// than its acceptors wait. Until all of them have come, the machine gets nothing that asks for a
+// promise or a vote: the protocol does not promise to survive that (PROTOCOL.md, W5).
 type lateAnswers struct {
 	until   int64
 	prompt  paxos.NodeSet                 // their answers arrive before until

@@ -17,11 +17,11 @@ const (
 
 type nodeCounts struct{ acceptors, spares, proposers, learners, clients int }
 
-// layout is who shares a machine.
+// layout is the placement of roles on machines.
 type layout int
 
 const (
-	apart    layout = iota // nobody
+	apart    layout = iota // one node per machine
 	paired                 // a proposer with an acceptor, a client with a learner
 	replicas               // acceptor, proposer and learner are one node
 )

@@ -36,7 +36,7 @@ func (w *world) watchLeases(e *simwire.TapEvent) {
 }
 
 // read records the renewals that a proposer reads in a step. While one incarnation of a learner has
-// a lease, the Hi of another renews nothing unless it answers the proposer's question.
+// a lease, the Hi of another renews nothing unless it answers the proposer's challenge.
 func (l *leases) read(s *node.Stepped, now int64) {
 	if s.Role != cluster.Proposer {
 		return

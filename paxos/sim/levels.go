@@ -6,10 +6,10 @@ import (
 )
 
 // In half of the runs the cluster is upgraded while the faults go on: some learners begin with a
-// program that can apply level 0 only. People install the new program where a machine starts again,
-// sometimes, and where a learner has stopped for want of it.
+// program that supports only feature level 0. The operator installs the new program at some
+// restarts, and wherever a learner has stopped because it is outdated.
 
-// newLevel is what the new program can apply. Only its application is newer.
+// newLevel is the feature level of the new program. Only its application is newer.
 var newLevel = paxos.Level{Library: paxos.LibraryLevel, Application: 2}
 
 // drawLevels draws which program each machine begins with. One that would cost an acceptor its vote

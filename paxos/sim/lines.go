@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// lineLimits are the worst that the uplinks and downlinks of a run can be. The zero value stands
-// for lines without limits. Lines are not faults: they stop changing when the faults end, and stay
-// as they are.
+// lineLimits bounds how bad the lines of a run can be: each machine's uplink and downlink. The zero
+// value stands for lines without limits. Lines are not faults: they stop changing when the faults
+// end, and stay as they are.
 type lineLimits struct {
 	rttNs         int64 // between two machines, with empty queues
 	bitsPerSecond int64
@@ -68,7 +68,7 @@ func (c *plan) timing(roundTrips int64) cluster.Timing {
 	return t
 }
 
-// noticeNs is how long the lines may keep values from a cluster that is well otherwise.
+// noticeNs is how long path MTU discovery may delay values in an otherwise healthy cluster.
 func (l *lineLimits) noticeNs() int64 {
 	if l.narrow {
 		return mtuNoticeNs

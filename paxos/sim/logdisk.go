@@ -39,7 +39,7 @@ func (m *machine) openLogs() {
 	})
 }
 
-// writeLog lets the writer of a log do what there is to do, until it has nothing left.
+// writeLog runs a log's writer until it has no work left.
 func (m *machine) writeLog(l *wal.Log) {
 	w := m.logs[slices.IndexFunc(m.logs, func(w *logWriter) bool { return w.log == l })]
 	if w.busy {
@@ -47,7 +47,8 @@ func (m *machine) writeLog(l *wal.Log) {
 	}
 	start, now := m.starts, m.w.now
 	var ok bool
-	if w.op, ok = l.Next(m.clock.local(now)); !ok {
+	w.op, ok = l.Next(m.clock.local(now))
+	if !ok {
 		if at := l.IdleAt(); at != math.MaxInt64 {
 			m.w.events.Add(max(now, m.clock.world(at))+1*us, func() {
 				if m.up() && m.starts == start {
@@ -68,7 +69,8 @@ func (m *machine) writeLog(l *wal.Log) {
 		err := w.op.Do(w.store)
 		w.busy = false
 		l.Done(m.clock.local(m.w.now), err)
-		if m.w.faults.onWritten(m, l); !m.up() {
+		m.w.faults.onWritten(m, l)
+		if !m.up() {
 			return
 		}
 		m.wake(m.w.now)
@@ -160,7 +162,8 @@ func (d *logDisk) Write(segment int, offset int64, b []byte) error {
 		return err
 	}
 	f := d.file(segment)
-	if d.m.disk.latest = f; offset == 0 {
+	d.m.disk.latest = f
+	if offset == 0 {
 		f.groups = f.groups[:0]
 	}
 	if n := len(f.groups); n == 0 || f.groups[n-1] != offset { // else this is another try

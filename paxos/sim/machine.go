@@ -23,7 +23,7 @@ type machine struct {
 	endpoint cluster.Endpoint
 	ids      []uint16
 	file     *cluster.File // that it starts with
-	keys     seal.Keys     // of the cluster, likewise; nil: frames have no seal
+	keys     seal.Keys     // of the cluster, likewise; nil: frames are unauthenticated
 	random   random        // for incarnations and delays
 	clock    clock
 	disk     *disk
@@ -31,13 +31,13 @@ type machine struct {
 	diskFrom int64 // when it got this disk
 	slowdown int64
 	isCutOff bool         // by leaveBehind
-	late     *lateAnswers // nil: none are
+	late     *lateAnswers // nil: no answers are delayed
 	policy   sessionPolicy
 	starts   int
-	isGone   bool        // for good
-	level    paxos.Level // that its program can apply, from the next start on
+	isGone   bool        // switched off permanently
+	level    paxos.Level // feature level of its program, from the next start on
 
-	// Of the process that runs.
+	// State of the running process.
 	node     *node.Node // nil: the machine is down
 	loop     *dataplane.Loop
 	port     *nicPort
@@ -50,7 +50,7 @@ type machine struct {
 	leases   leases
 	logs     []*logWriter // of its acceptors and learners
 	fragile  fragile
-	words    [paxos.MaxNodes]uint64 // of acceptors elsewhere, as this process has heard them
+	acked    [paxos.MaxNodes]uint64 // acknowledged WAL positions of remote acceptors
 	parts    parts
 	inFlight inFlight
 
@@ -102,7 +102,7 @@ func (m *machine) start() bool {
 		Started: uint64(w.now / ms),
 		State:   m.state, WriteState: m.writeLater,
 		LogStore: m.logStore, LogWaits: m.writeLog, Left: m.onLeft, Scratch: m.disk.scratch,
-		Sizes: w.plan.sizes, VoteDelay: w.plan.voteDelay, Patience: w.plan.patience,
+		Sizes: w.plan.sizes, VoteDelay: w.plan.voteDelay, Patience: w.plan.coalesceNs,
 		Deliver: m.onDeliver, AllowGaps: w.plan.gaps || m.isPlain(),
 		Notice: m.onNotice, Observe: m.onStep, BlockFreed: m.onBlockFreed,
 		States:  func(id paxos.NodeID) node.State { return w.registry.learners[id] },
@@ -158,7 +158,7 @@ func (m *machine) reportStart() {
 					Incarnation: m.node.Incarnation(), Start: m.starts, DiskLost: m.diskLost,
 					Level: m.level, Misled: m.file != m.w.plan.file}
 				m.actors = append(m.actors, a)
-				m.readSeat(a)
+				m.readJoinEpoch(a)
 				m.w.suite.Started(a)
 			}
 		}
@@ -180,7 +180,7 @@ func (m *machine) crash() {
 	m.tearLogs()
 	m.addCounters()
 	m.sessions, m.leases = sessionFile{}, leases{}
-	clear(m.words[:])
+	clear(m.acked[:])
 	m.disk.crash(&m.random)
 	m.port.Close()
 	m.node, m.loop, m.port, m.host = nil, nil, nil, nil

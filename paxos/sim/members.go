@@ -6,8 +6,8 @@ import (
 	"wirepaxos/paxos"
 )
 
-// changeMembers asks the leader for other acceptors, as people do: one leaves, another is let in,
-// or both. Mostly that is possible.
+// changeMembers asks the leader to remove an acceptor, add one, or both, as an operator would. Most
+// requests are valid.
 func (f *faults) changeMembers() {
 	r, list := &f.members, rolesOf[*paxos.Proposer](f.w.machines...)
 	leaves, joins, kind := f.pickAcceptor(r), f.pickAcceptor(r), r.below(10)
@@ -71,7 +71,7 @@ func after(m *paxos.Membership, leaves, joins paxos.NodeID) (s voterSet) {
 	return s
 }
 
-// holds reports whether a majority of a set has its votes, without those of others.
+// holds reports whether a majority of s can still vote, not counting the nodes in without.
 func (f *faults) holds(s voterSet, without []paxos.NodeID) bool {
 	lost := 0
 	for _, id := range s {
@@ -133,7 +133,7 @@ func (f *faults) latestMembers() (latest paxos.Membership, ended bool) {
 	return f.latest, ended || f.latest.Epoch == paxos.FirstEpoch
 }
 
-// noteReturned finds the acceptors that were let in again. They count once a leader says that the
+// noteReturned finds the acceptors that were readmitted. They count once a leader says that the
 // change has ended, even if they still have to hear of it.
 func (f *faults) noteReturned() {
 	latest, ended := f.latestMembers()
@@ -151,7 +151,7 @@ func (f *faults) noteReturned() {
 	}
 }
 
-// voters counts the acceptors that have their seats in the latest membership.
+// voters counts the acceptors that have adopted their join epoch of the latest membership.
 func (w *world) voters() (n, of int) {
 	latest, _ := w.faults.latestMembers()
 	for _, a := range rolesOf[*paxos.Acceptor](w.machines...) {
@@ -162,8 +162,8 @@ func (w *world) voters() (n, of int) {
 	return n, latest.Size()
 }
 
-// readmitted reports whether every member that runs has its seat. A majority serves clients just as
-// well, until the next failure. One without an identity needs an operator (W3).
+// readmitted reports whether every running member can vote. A majority serves clients just as well,
+// until the next failure. One without an identity needs an operator (W3).
 func (w *world) readmitted() bool {
 	latest, _ := w.faults.latestMembers()
 	lacks := func(a running[*paxos.Acceptor]) bool {

@@ -87,7 +87,7 @@ func TestMachinesThatMustNotCrash(t *testing.T) {
 	several := 0
 	for seed := uint64(1); seed <= 200; seed++ {
 		w := newWorld(&Config{Seed: seed, Profile: p})
-		most := (len(w.plan.file.Acceptors()) - 1) / 2
+		maxSize := (len(w.plan.file.Acceptors()) - 1) / 2
 		for _, m := range w.machines {
 			acceptors, proposers := 0, 0
 			for _, n := range m.endpoint.Nodes {
@@ -101,7 +101,7 @@ func TestMachinesThatMustNotCrash(t *testing.T) {
 			if acceptors > 1 {
 				several++
 			}
-			if acceptors > most && w.faults.mayCrash(m) {
+			if acceptors > maxSize && w.faults.mayCrash(m) {
 				t.Errorf("seed %d: %s may crash with %d of %d acceptors", seed, m.name, acceptors,
 					len(w.plan.file.Acceptors()))
 			}

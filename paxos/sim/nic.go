@@ -39,9 +39,9 @@ func (p *nicPort) RxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// openPort opens the port of a new process. It returns the way to each other machine, and the peer
-// that stands for the multicast group, if there is one. Machines behind the same NIC reach each
-// other directly; all others send to the owner of the NIC, which forwards.
+// openPort opens the port of a new process. It returns the route to each other machine, and the
+// peer that stands for the multicast group, if there is one. Machines behind the same NIC reach
+// each other directly; all others send to the owner of the NIC, which forwards.
 func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.Peer) {
 	w := m.w
 	var peers, group []simwire.Address
@@ -59,7 +59,8 @@ func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.P
 		if other.nic == m.nic {
 			way.Forward, address = true, simwire.Address(other.index)
 		} else {
-			// Nobody can address a sealed frame anew, so none is for several machines behind a NIC.
+			// An authenticated frame cannot be readdressed, so none is for several machines behind
+			// a NIC.
 			way.Multicast = w.plan.groups &&
 				(other.has(cluster.Acceptor) || other.has(cluster.Learner)) &&
 				(m.keys == nil || other.nic == other.index && !w.faults.forwardsForOthers(other))
@@ -81,7 +82,8 @@ func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.P
 		port.judge = &judge{m: m, came: digests{}}
 	}
 	var err error
-	if port.Port, err = w.net.Open(m.name, peers, groups...); err != nil {
+	port.Port, err = w.net.Open(m.name, peers, groups...)
+	if err != nil {
 		panic(err) // the machine is down, so its port must be closed
 	}
 	return port, ways, groupPeer

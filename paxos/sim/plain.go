@@ -11,7 +11,7 @@ import (
 
 func (m *machine) isPlain() bool { return slices.ContainsFunc(m.learners(), m.w.plan.plain.Has) }
 
-// holders returns the learners that run and can give their state to those of a machine.
+// holders returns the learners that run and can send a snapshot to those of a machine.
 func (w *world) holders(m *machine) []running[*paxos.Learner] {
 	return slices.DeleteFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool { return l.m == m || l.m.isPlain() && !m.isPlain() })
@@ -27,7 +27,7 @@ func (w *world) installBesidePlain() {
 	}
 }
 
-// raised reports whether all learners deliver by the level of the new program.
+// raised reports whether all learners deliver at the feature level of the new program.
 func (w *world) raised() bool {
 	return !slices.ContainsFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool { return l.role.Level() != newLevel })

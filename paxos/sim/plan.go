@@ -13,16 +13,16 @@ import (
 
 // plan is a cluster and its load, drawn from the seed.
 type plan struct {
-	file      *cluster.File
-	sizes     node.Sizes
-	queue     int // frames in a port's receive queue
-	cells     int // frames that a port's owner may hold
-	voteDelay int64
-	patience  int64
-	groups    bool // multicast to all machines with acceptors or learners
-	shared    bool // some machines share a NIC (world.shareNIC)
-	gaps      bool // applications miss what they cannot get from acceptors any more
-	replicas  bool // learners run replicas, also those of clients on their machines: see host
+	file       *cluster.File
+	sizes      node.Sizes
+	queue      int // frames in a port's receive queue
+	cells      int // frames that a port's owner may hold
+	voteDelay  int64
+	coalesceNs int64
+	groups     bool // multicast to all machines with acceptors or learners
+	shared     bool // some machines share a NIC (world.shareNIC)
+	gaps       bool // applications may skip values that acceptors have trimmed
+	replicas   bool // learners run replicas, also those of clients on their machines: see host
 
 	plain paxos.NodeSet // learners that miss values although others must not: see plain.go
 
@@ -65,7 +65,7 @@ func newPlan(seed uint64, p *Profile) *plan {
 	c.drawTimers(&r)
 	delay := newRandom(seed, "patience")
 	c.voteDelay = pick(&delay, 0, 0, 50*us, 500*us)
-	c.patience = pick(&delay, 0, 200*us, 1000*us)
+	c.coalesceNs = pick(&delay, 0, 200*us, 1000*us)
 	c.drawLoad(&r)
 	n := nodeCounts{
 		acceptors: pick(&r, 3, 3, 3, 5), proposers: int(r.between(2, 3)),
@@ -209,8 +209,8 @@ func (c *plan) drawRare(r *random, p *Profile, n *nodeCounts) {
 	}
 }
 
-// setLargeValues makes values larger than a frame. As in a real process, the outbox of a step has
-// room for all fragments of a value to all nodes, and an inbox for all fragments of one.
+// setLargeValues makes values larger than a frame. As in a real process, the outbox of a step holds
+// all fragments of a value to all nodes, and an inbox all fragments of one.
 func (c *plan) setLargeValues(size int64, nodes int) {
 	f := c.file
 	const later = 4 // spares and learners that a profile may add
@@ -222,20 +222,20 @@ func (c *plan) setLargeValues(size int64, nodes int) {
 		c.sessions, c.outstanding = min(c.sessions, 3), min(c.outstanding, 2)
 	}
 	c.sizes.Queue = max(c.sizes.Queue, 3*c.maxValue)
-	room := int64(1 << 15)
-	for room < 5*size {
-		room *= 2
+	capacity := int64(1 << 15)
+	for capacity < 5*size {
+		capacity *= 2
 	}
-	c.sizes.ProposerBytes = max(c.sizes.ProposerBytes, int(room))
-	f.ValueBytes = max(f.ValueBytes, 1<<17, room)
+	c.sizes.ProposerBytes = max(c.sizes.ProposerBytes, int(capacity))
+	f.ValueBytes = max(f.ValueBytes, 1<<17, capacity)
 	frames := paxos.AcceptFrames(f.MTU, c.maxValue)
 	c.sizes.Inbox = max(c.sizes.Inbox, 2*frames)
 	c.sizes.Outbox = max(c.sizes.Outbox, 2*nodes*frames)
 	c.sizes.Arena = max(c.sizes.Arena, 4*c.maxValue)
 }
 
-// fitQueue gives a port's queue room for two values in fragments: with less, retries alone fill it.
-// On a path that shrank each fragment is several frames, and is lost with any of them.
+// fitQueue sizes a port's queue for two values in fragments: with less, retries alone fill it. On a
+// path that shrank each fragment is several frames, and is lost with any of them.
 func (c *plan) fitQueue(p *Profile) {
 	if c.file.MaxValue == 0 {
 		return
@@ -265,12 +265,12 @@ func (c *plan) setLongSessions(r *random) {
 	}
 }
 
-// drawLogs gives acceptors logs with hardly more room than their largest value needs, so that
-// segments are used again soon.
+// drawLogs gives acceptors logs with hardly more capacity than their largest value needs, so that
+// segments are recycled soon.
 func (c *plan) drawLogs(r *random) {
 	c.file.Storage = cluster.StorageWAL
-	least := 3 * paxos.LogReserve(paxos.LargestBatch(c.file.MTU, int(c.file.MaxValue))) / 2
-	for c.sizes.LogMemory = 1 << 12; c.sizes.LogMemory < least; c.sizes.LogMemory *= 2 {
+	minSize := 3 * paxos.LogReserve(paxos.LargestBatch(c.file.MTU, int(c.file.MaxValue))) / 2
+	for c.sizes.LogMemory = 1 << 12; c.sizes.LogMemory < minSize; c.sizes.LogMemory *= 2 {
 	}
 	c.sizes.LogMemory *= pick(r, 1, 1, 1, 2)
 	c.sizes.LogSegment = 8 * c.sizes.LogMemory
@@ -280,7 +280,7 @@ func (c *plan) drawLogs(r *random) {
 const manySessions = 256
 
 // drawSessions draws how clients treat their sessions and, where clients restart, in half of the
-// runs a session table with hardly more room than they need.
+// runs a session table with hardly more capacity than they need.
 func (c *plan) drawSessions(r *random, canBeFew bool) {
 	for i := range c.policies {
 		c.policies[i] = sessionPolicy{keep: r.percent(60), takeOver: r.percent(30),
@@ -292,7 +292,8 @@ func (c *plan) drawSessions(r *random, canBeFew bool) {
 		for _, n := range e.Nodes {
 			roles |= n.Roles
 		}
-		// A client that found no room restarts, which it may not do together with the only learner.
+		// A client that found the table full restarts, which it may not do together with the only
+		// learner.
 		if roles.Has(cluster.Client) && roles.Has(cluster.Learner) &&
 			len(c.file.Learners()) == 1 {
 			canBeFew = false

@@ -8,15 +8,15 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// fragile says what a machine's disk may not have yet, for which few power cuts come in time.
+// fragile tracks short windows in which state is not durable yet. Random power cuts seldom hit
+// them.
 type fragile struct {
-	rewrite       bool  // all that an acceptor holds, logged anew
-	restoredUntil int64 // the state that a learner took from another one a moment before
+	rewrite       bool  // an acceptor is rewriting its WAL
+	restoredUntil int64 // until then a learner's snapshot counts as just installed
 }
 
 // onWritten sometimes cuts a machine's power when a write of a log has ended: if an acceptor has
-// logged anew all that it holds and more has to be written, or soon after a learner took the state
-// of another one.
+// rewritten its WAL and more has to be written, or soon after a learner installed a snapshot.
 func (f *faults) onWritten(m *machine, l *wal.Log) {
 	if f.ended || !f.mayCrash(m) {
 		return
@@ -40,8 +40,8 @@ func (f *faults) onWritten(m *machine, l *wal.Log) {
 	}
 }
 
-// leaveAlone cuts the power of a learner that took the state of another one just before, while one
-// of the others loses its disk: somebody must have that state on disk.
+// leaveAlone cuts the power of a learner that installed a snapshot just before, while one of the
+// others loses its disk: somebody must have that state on disk.
 func (f *faults) leaveAlone(m *machine) {
 	i := slices.IndexFunc(f.w.machines, func(o *machine) bool {
 		return o != m && o.up() && o.has(cluster.Learner) && !o.has(cluster.Client) &&

@@ -13,7 +13,7 @@ import (
 //   - Network, clocks, speed: anything may happen to any machine at any time.
 //   - Lines: some profiles limit the delay, rate, queue and MTU of each machine's lines (lines.go).
 //   - Acceptors with storage "memory": one that restarts has lost its vote, unless it had never
-//     promised, until the leader has let it in again. This happens to a minority at a time.
+//     promised, until the leader has readmitted it. This happens to a minority at a time.
 //   - Acceptors with a log: their machines lose power any number of times, also all at once, and
 //     what is being written is then old, new or torn. A minority at a time loses its disk, or a
 //     part of its log, and so its vote.
@@ -22,20 +22,20 @@ import (
 //     back; one is always left.
 //   - Learners: with storage "memory" one crashes only while another has delivered as much, since
 //     what is trimmed is with learners alone. With a journal that holds only for a lost disk. Some
-//     are cut off until they need the state of another one.
+//     are cut off until they need a snapshot.
 //   - Clients: their machines crash any number of times. They resume their sessions from a file,
 //     open new ones, or take over those of another client that still runs.
-//   - Operators ask for handovers and for other acceptors, also impossible ones, and start a
+//   - Operators ask for handovers and for membership changes, also impossible ones, and start a
 //     machine with a cluster file that the others do not have. They switch an acceptor's machine
 //     off for good as soon as they are told that it may go.
 //   - Programs: in half of the runs some machines begin with an older one (levels.go).
-//   - Strangers: one hears every frame, and forges, alters and repeats frames. In some runs it has
-//     the key of a client. Frames have seals then, and operators change the keys.
+//   - Attackers: one sees every frame, and forges, alters and replays frames. In some runs it has
+//     the key of a client. Frames are authenticated then, and operators rotate the keys.
 type Profile struct {
 	Name string
 	Help string
 
-	// The most frames that a link affects, in millionths; each run draws its own share.
+	// The maximum share of frames affected on a link, in millionths; each run draws its own share.
 	lossPPM, duplicatePPM, corruptPPM, tailPPM int64
 
 	// The mean time between two faults of a kind; 0: none.
@@ -47,19 +47,19 @@ type Profile struct {
 	clientNs     int64 // a client restarts or hangs
 	handoverNs   int64 // an operator asks for a handover
 	membersNs    int64 // an operator changes the acceptors
-	absenceNs    int64 // an acceptor is away for long, just before an election
+	absenceNs    int64 // an acceptor is isolated for long, just before an election
 	leaderHangNs int64 // the leader hangs for longer than a lease
 	learnersNs   int64 // all learners but one crash
 	diskNs       int64 // a disk is slow, full or gone
 	powerNs      int64 // all machines lose power
 	rotNs        int64 // a bit of an acceptor's log flips
-	anewNs       int64 // another cluster begins with what would be left (anew.go)
-	backNs       int64 // a machine gets the disk that it had a while before
+	disasterNs   int64 // a disaster recovery from copies of the disks (disaster.go)
+	rollbackNs   int64 // a machine's disk is rolled back
 	gapNs        int64 // a learner gets no votes
-	behindNs     int64 // a learner is cut off until it needs the state of another one
-	flawNs       int64 // the state of a replica goes wrong, once in a run
-	strangerNs   int64 // a stranger sends a few hostile frames
-	keysNs       int64 // an operator changes the keys of a machine; 0: frames have no seals
+	behindNs     int64 // a learner is cut off until it needs a snapshot
+	flawNs       int64 // the state of a replica is corrupted, once in a run
+	attackNs     int64 // an attacker sends a few hostile frames
+	keysNs       int64 // an operator rotates a machine's keys; 0: there are no keys
 	linesNs      int64 // the lines of a machine change (lines.go); 0: they have no limits
 
 	rttNs int64 // the longest round trip that lines add; each run draws its own share
@@ -75,9 +75,9 @@ type Profile struct {
 	plain        bool     // one learner is plain: see plain.go
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames are long, and all paths are narrow from the start
-	half         bool     // one machine is half alive while all else is well: see halfAlive
+	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
 	fixed        func(p *plan)
-	tricks       []stranger.Trick // of the stranger; nil: all
+	tricks       []stranger.Trick // the attacks; nil: all
 }
 
 const (
@@ -117,13 +117,13 @@ var Profiles = []*Profile{
 		runNs: [2]int64{800 * ms, 2000 * ms}, largePercent: 20, skewed: true, small: true,
 		lossPPM: 20_000, tailPPM: 10_000, partitionNs: 800 * ms, pauseNs: 500 * ms,
 		crashNs: 100 * ms, powerNs: 300 * ms, clientNs: 400 * ms, diskNs: 150 * ms, rotNs: 400 * ms,
-		membersNs: 150 * ms, absenceNs: 600 * ms, anewNs: 600 * ms,
+		membersNs: 150 * ms, absenceNs: 600 * ms, disasterNs: 600 * ms,
 		durable: true},
 	{Name: "half", Help: "one machine whose disk is full, hangs or fails, or that only hears or speaks",
 		runNs: [2]int64{200 * ms, 400 * ms}, durable: true, half: true, fixed: (*plan).steadyLoad},
 	{Name: "restored", Help: "disks of acceptors that go back to a snapshot",
 		runNs: [2]int64{500 * ms, 1500 * ms}, largePercent: 20, skewed: true,
-		lossPPM: 10_000, handoverNs: 100 * ms, membersNs: 150 * ms, backNs: 60 * ms,
+		lossPPM: 10_000, handoverNs: 100 * ms, membersNs: 150 * ms, rollbackNs: 60 * ms,
 		durable: true},
 	{Name: "behind", Help: "replicas that were cut off take the state of others under load",
 		runNs: [2]int64{1000 * ms, 2500 * ms}, skewed: true, replicas: true,
@@ -144,7 +144,7 @@ var Profiles = []*Profile{
 		runNs: [2]int64{500 * ms, 1500 * ms}, largePercent: 20, skewed: true,
 		lossPPM: 10_000, duplicatePPM: 10_000, corruptPPM: 10_000, tailPPM: 10_000,
 		crashNs: 150 * ms, pauseNs: 400 * ms, clientNs: 200 * ms, membersNs: 200 * ms,
-		learnersNs: 500 * ms, strangerNs: 500 * us, keysNs: 5 * ms},
+		learnersNs: 500 * ms, attackNs: 500 * us, keysNs: 5 * ms},
 	{Name: "far", Help: "round trips of up to 300 ms, unequal and changing, with loss and crashes",
 		runNs: [2]int64{500 * ms, 1000 * ms}, largePercent: 20, skewed: true,
 		linesNs: 200 * ms, rttNs: 300 * ms,

@@ -10,9 +10,9 @@ import (
 )
 
 // checkRecovery checks that the cluster recovers by itself once the faults have ended: it serves
-// every client, lets acceptors back in, hands over, survives one crash, and brings all learners to
-// the same instance. In some runs it must first settle without new values, which could hide what
-// the faults left behind.
+// every client, readmits acceptors, hands over, survives one crash, and brings all learners to the
+// same instance. In some runs it must first settle without new values, which could hide what the
+// faults left behind.
 func (w *world) checkRecovery() {
 	bound, full := w.plan.recoveryBoundNs(), w.profile.fixed == nil
 	if len(w.flawed) > 0 {
@@ -51,7 +51,7 @@ func (w *world) checkRecovery() {
 	}
 }
 
-// pollNs is how often await looks.
+// pollNs is the polling interval of await.
 const pollNs = 2 * ms
 
 // await runs until a goal is reached, which must happen within bound.
@@ -77,8 +77,9 @@ func (w *world) await(goal string, bound int64, reached func() bool) {
 	}
 }
 
-// takesTail reports whether a learner that is behind delivers more within a moment, which it lets
-// pass. The bounds do not cover that: all values of a run may be 80 MB, in frames of 280 bytes.
+// takesTail reports whether a learner that is behind makes progress in the next 50 ms, which it
+// lets pass. The bounds do not cover that: all values of a run may be 80 MB, in frames of 280
+// bytes.
 func (w *world) takesTail() bool {
 	return slices.ContainsFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool {
@@ -136,7 +137,7 @@ func (w *world) settled() bool {
 // until the leases of its nodes have ended.
 func (w *world) crashOne(r *random) {
 	if w.over() || w.plan.file.Sessions < manySessions || w.hasSickLog() {
-		return // without room for its session a client has nothing to submit
+		return // a client without a session submits nothing
 	}
 	w.pass(2 * int64(w.plan.timing(1).LeaderTimeout)) // proposers know who leads
 	idle := newRandom(w.faults.seed, "lull before a crash")
@@ -146,7 +147,7 @@ func (w *world) crashOne(r *random) {
 	}
 	if w.over() || slices.ContainsFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool { return !l.role.Counts() }) {
-		return // what one takes from another is lost if that dies, and leaders wait for no other
+		return // a snapshot transfer dies with its sender, and leaders wait for no other learner
 	}
 	role := pick(r, cluster.Acceptor, cluster.Proposer, cluster.Learner)
 	m := w.pickVictim(role, r.next())
@@ -189,7 +190,7 @@ func (w *world) pass(ns int64) {
 }
 
 // hasSickLog reports whether a log still suffers from a fault of its disk that has ended: a full
-// log looks for room once a second, and a write that began on a slow disk ends late.
+// log retries once a second, and a write that began on a slow disk ends late.
 func (w *world) hasSickLog() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		return slices.ContainsFunc(m.logs, func(l *logWriter) bool {

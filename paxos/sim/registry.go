@@ -35,8 +35,8 @@ type operation struct {
 	answered  bool
 	refused   bool // its caller was told that it will not be applied
 
-	parts int    // values that it takes; 0: one
-	came  int    // of them
+	parts int    // number of values that carry it; 0: one
+	came  int    // how many of them were delivered
 	last  uint64 // position of the last one
 }
 
@@ -65,12 +65,14 @@ func (s *registers) Checkpoint() (write func(io.Writer) error) {
 	}
 }
 
-// Restore implements node.State. The registers must be what the delivered values make of them.
+// Restore implements node.State. The registers must equal the result of applying the delivered
+// values.
 func (s *registers) Restore(r io.Reader) error {
 	err := errors.Join(binary.Read(r, binary.LittleEndian, &s.next),
 		binary.Read(r, binary.LittleEndian, s.states[:]))
 	want := registers{registry: s.registry}
-	if s.registry.restore(&want, s.next); err == nil && *s != want {
+	s.registry.restore(&want, s.next)
+	if err == nil && *s != want {
 		s.registry.w.suite.Fail("state", "a checkpoint at position %d has other registers than the "+
 			"values before it make", s.next)
 	}
@@ -193,7 +195,7 @@ func (g *registry) read(id paxos.NodeID, values uint64, call int64) {
 		Before: g.at(id, values).states[o.Key]})
 }
 
-// restore sets the registers to what the values before a position make of them.
+// restore rebuilds the registers from the values before a position.
 func (g *registry) restore(state *registers, position uint64) {
 	*state = registers{registry: g, next: position}
 	for _, op := range g.order[:min(position, uint64(len(g.order)))] {

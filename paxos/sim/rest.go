@@ -1,7 +1,7 @@
 package sim
 
 // maxRestless is the most turns in a row that receive nothing and ask for the next one at once. A
-// role may need some of them, to work off what its outbox had no room for.
+// role may need some of them, to work off messages that did not fit its outbox.
 const maxRestless = 1000
 
 // checkRest checks that a loop without work sleeps. A deadline that stays in the past takes a whole
@@ -9,7 +9,10 @@ const maxRestless = 1000
 func (m *machine) checkRest(work int, due int64) {
 	if work > 0 || due > m.w.now {
 		m.restless = 0
-	} else if m.restless++; m.restless == maxRestless {
+		return
+	}
+	m.restless++
+	if m.restless == maxRestless {
 		m.w.suite.Fail("rest", "%s received nothing in %d turns, and does not sleep: %s", m.name,
 			maxRestless, m.w.describe())
 	}

@@ -9,10 +9,10 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// goBack restores the disk of a machine to what it was a while before, as people do with a virtual
-// machine's snapshot or a backup. Its acceptors forget what they promised since, and do not know
-// it. Others have heard it, and run on until they were asked: PROTOCOL.md, W5.
-func (f *faults) goBack() {
+// rollBack rolls a machine's disk back, as a restore from a VM snapshot or a backup does. Its
+// acceptors silently lose their later promises. Nodes that received those promises keep running
+// until the acceptors have asked them: PROTOCOL.md, W5.
+func (f *faults) rollBack() {
 	m := f.pickMachine(&f.disks)
 	if !m.up() || m.has(cluster.Client) || len(m.acceptors()) == 0 {
 		return
@@ -25,7 +25,7 @@ func (f *faults) goBack() {
 		others := !slices.ContainsFunc(f.w.machines, func(o *machine) bool { return !o.up() })
 		unheard := slices.ContainsFunc(m.acceptors(), func(id paxos.NodeID) bool {
 			return !slices.ContainsFunc(f.w.machines,
-				func(o *machine) bool { return o.words[id] > newest })
+				func(o *machine) bool { return o.acked[id] > newest })
 		})
 		if !others || unheard || m.starts != start || !f.remembered() || !f.mayLoseVotes(m) ||
 			m.has(cluster.Learner) && !f.otherLearner(m) {
@@ -40,8 +40,8 @@ func (f *faults) goBack() {
 	})
 }
 
-// startRestored starts a machine whose disk went back. A busy one hangs for a moment when it has
-// asked the others. It then reads their answers in one burst with the leader's messages.
+// startRestored starts a machine whose disk was rolled back. A busy one hangs for a moment when it
+// has asked the others. It then reads their answers in one burst with the leader's messages.
 func (f *faults) startRestored(m *machine) {
 	if f.disks.percent(40) && !m.has(cluster.Learner) { // which would ask for old votes
 		f.delayAnswers(m)
@@ -51,8 +51,8 @@ func (f *faults) startRestored(m *machine) {
 	}
 }
 
-// remembered reports whether the acceptors of the machine whose disk went back last have asked the
-// others what they heard, or never will.
+// remembered reports whether the last restored machine has finished its rollback detection, or
+// never will.
 func (f *faults) remembered() bool {
 	m := f.restored
 	asks := func(a running[*paxos.Acceptor]) bool { return a.role.Asks() }
@@ -60,12 +60,12 @@ func (f *faults) remembered() bool {
 		m.up() && m.late == nil && !slices.ContainsFunc(rolesOf[*paxos.Acceptor](m), asks)
 }
 
-// noteWords notes how much a machine has heard of the logs of acceptors.
-func (m *machine) noteWords(s *node.Stepped) {
+// noteWALPositions records the acknowledged WAL positions that a machine receives.
+func (m *machine) noteWALPositions(s *node.Stepped) {
 	for i := range s.In {
 		q := &s.In[i]
 		if q.Kind == paxos.KindAccepted && int(m.w.home[q.From]) != m.index {
-			m.words[q.From] = max(m.words[q.From], q.Sequence)
+			m.acked[q.From] = max(m.acked[q.From], q.Sequence)
 		}
 		if q.Kind == paxos.KindWord && m.late != nil {
 			m.noteAnswer(q)
@@ -80,7 +80,7 @@ func (d *disk) backup(r *random) *disk {
 	return s
 }
 
-// copy returns a disk with the same files that works.
+// copy returns a healthy disk with the same files.
 func (d *disk) copy() *disk {
 	copies := map[*inode]*inode{} // a file may be there under two names
 	clone := func(names []name) (list []name) {

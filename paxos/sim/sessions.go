@@ -40,8 +40,8 @@ func (m *machine) clientSpec() (*node.ClientSpec, error) {
 	spec := &node.ClientSpec{
 		Sessions: p.sessions, Outstanding: p.outstanding, MaxValue: p.maxValue, Source: m.source,
 		Resume: resume, TakeOver: m.policy.takeOver || m.sessions.takeOver, Reopen: m.policy.reopen,
-		// Clients that end for want of room, and leave sessions behind, may take it from each other
-		// for ever.
+		// Clients that exit on a full session table leave sessions behind, and could starve each
+		// other for ever.
 		Patient: m.w.faults.ended,
 	}
 	m.w.features[sessionsResumed] += uint64(len(resume))

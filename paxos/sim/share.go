@@ -5,8 +5,8 @@ import "wirepaxos/paxos/node"
 // sharing is the part of a host that applies commands as the store does: short ones on the loop,
 // long ones on a goroutine. The steps of that goroutine are events, so the loop runs between them.
 type sharing struct {
-	guest  node.Guest // nil: the replica applies all commands in one step, off the loop
-	onLoop bool       // the guest runs
+	hook   node.Guest // nil: the replica applies all commands in one step, off the loop
+	onLoop bool       // the event-loop hook is running
 }
 
 // share has two of three replicas share their applier with the loop. The process has started.
@@ -18,16 +18,16 @@ func (h *host) share() {
 	h.app.onLoop, h.app.longPercent = &h.onLoop, pick[uint32](&h.random, 5, 50)
 	// Now and then commands seem to have taken so long that the turn of the loop ends.
 	clock := func() int64 { return m.clock.local(m.w.now) + pick(&h.random, 0, 0, 0, 1*ms) }
-	h.guest = h.replica.Share(clock, func() { m.wake(m.w.now) })
+	h.hook = h.replica.Share(clock, func() { m.wake(m.w.now) })
 }
 
 // cycle runs the replica's part of a turn of the loop.
 func (h *host) cycle(now int64) (work int) {
-	if h == nil || h.guest == nil {
+	if h == nil || h.hook == nil {
 		return 0
 	}
 	h.onLoop = true
-	work = h.guest.Cycle(now)
+	work = h.hook.Cycle(now)
 	h.onLoop = false
 	h.applySoon()
 	return work
@@ -35,10 +35,10 @@ func (h *host) cycle(now int64) (work int) {
 
 // nextCycle returns when cycle is due, by the machine's clock.
 func (h *host) nextCycle() int64 {
-	if h == nil || h.guest == nil {
+	if h == nil || h.hook == nil {
 		return never
 	}
-	return h.guest.Deadline()
+	return h.hook.Deadline()
 }
 
 // applySoon ends the calls that return, and schedules the next step of the applier's goroutine.
@@ -53,7 +53,7 @@ func (h *host) applySoon() {
 		h.isApplying = false
 		switch {
 		case h.m.host != h: // the process has ended
-		case h.guest == nil:
+		case h.hook == nil:
 			h.replica.Apply()
 			h.collect()
 		default:

@@ -21,11 +21,11 @@ type Result struct {
 	Seed      uint64           `json:"seed"`
 	Profile   string           `json:"profile"`
 	Cluster   string           `json:"cluster"`             // a description of the plan
-	Violation *check.Violation `json:"violation,omitempty"` // nil: no promise was broken
+	Violation *check.Violation `json:"violation,omitempty"` // nil: all invariants held
 	Trace     uint64           `json:"trace"`               // hash of everything that happened
 	VirtualNs int64            `json:"virtual_ns"`
 	HealNs    int64            `json:"heal_ns"`   // end of the faults to every client served again
-	SettleNs  int64            `json:"settle_ns"` // end of the load to all learners level
+	SettleNs  int64            `json:"settle_ns"` // end of the load to all learners caught up
 	BoundNs   int64            `json:"bound_ns"`  // of each of the two
 	Turns     uint64           `json:"turns"`     // of all loops
 	Messages  uint64           `json:"messages"`

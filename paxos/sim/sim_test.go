@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// seedCounts is how many seeds of each profile the usual tests run. The long ones run eight times
+// seedCounts is how many seeds of each profile the default tests run. The long ones run eight times
 // as many, and `make sim` thousands.
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
@@ -17,18 +17,18 @@ var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "cra
 
 func TestSeeds(t *testing.T) {
 	if testing.Short() {
-		runSeeds(t, func(usual uint64) (from, to uint64) { return 1, usual / 7 })
+		runSeeds(t, func(baseline uint64) (from, to uint64) { return 1, baseline / 7 })
 		return
 	}
-	runSeeds(t, func(usual uint64) (from, to uint64) { return 1, usual })
+	runSeeds(t, func(baseline uint64) (from, to uint64) { return 1, baseline })
 }
 
 func TestLongSeeds(t *testing.T) {
-	runSeeds(t, func(usual uint64) (from, to uint64) { return usual + 1, 5 * usual })
+	runSeeds(t, func(baseline uint64) (from, to uint64) { return baseline + 1, 5 * baseline })
 }
 
-// runSeeds runs the seeds of each profile that choose returns for the usual number of them.
-func runSeeds(t *testing.T, choose func(usual uint64) (from, to uint64)) {
+// runSeeds runs the seeds of each profile that choose returns for the default number of them.
+func runSeeds(t *testing.T, choose func(baseline uint64) (from, to uint64)) {
 	t.Helper()
 	for _, p := range Profiles {
 		if seedCounts[p.Name] == 0 {
@@ -56,7 +56,8 @@ func TestLeaderWithoutARoundRests(t *testing.T) {
 	}
 }
 
-// Values of 64 KiB get through a path that stays narrow, in pieces, where queues are smallest.
+// Values of 64 KiB get through a path that stays narrow, in path-MTU fragments, where queues are
+// smallest.
 func TestLargeValuesOnANarrowPath(t *testing.T) {
 	p, _ := FindProfile("chaos")
 	r := outcome(p, 7002069)

@@ -18,7 +18,7 @@ type source struct {
 	open     []unanswered
 	dueAt    int64 // when to submit the next value, by the machine's clock
 	turn     int   // the session that submits next
-	isFull   bool  // no session has room until a value is answered
+	isFull   bool  // backpressure until a value is answered
 	answers  answers
 	buffer   []byte
 }
@@ -66,7 +66,8 @@ func (o *source) Fill(now paxos.Time, c *client.Client) {
 			if o.submit(c, o.turn) {
 				o.isFull = false
 			}
-			if o.turn++; o.turn == p.sessions {
+			o.turn++
+			if o.turn == p.sessions {
 				o.turn = 0
 			}
 			if !o.isFull {
@@ -117,7 +118,7 @@ func (o *source) send(u *unanswered, id client.SessionID) {
 		Sequence: u.sequence, Data: o.buffer[:u.size]})
 }
 
-// submit draws an operation and submits it. It reports whether the session had room.
+// submit draws an operation and submits it. It reports whether the session accepted it.
 func (o *source) submit(c *client.Client, session int) bool {
 	p, g, s := o.m.w.plan, &o.m.w.registry, &o.sessions[session]
 	if c.Open(session) >= p.outstanding || c.IsLost(session) {
@@ -141,21 +142,21 @@ func (o *source) submit(c *client.Client, session int) bool {
 // drawSize draws the size of a value: the limits and sizes near a full frame more often than
 // others.
 func (o *source) drawSize() int {
-	r, most := &o.random, o.m.w.plan.maxValue
+	r, maxSize := &o.random, o.m.w.plan.maxValue
 	if o.m.w.plan.oneSize {
-		return most
+		return maxSize
 	}
 	switch r.below(16) {
 	case 0:
 		return 0
 	case 1:
-		return most
+		return maxSize
 	case 2:
-		return min(most, int(r.below(17)))
+		return min(maxSize, int(r.below(17)))
 	case 3:
-		return min(most, paxos.MaxValue(o.m.w.plan.file.MTU)+int(r.between(-1, 1)))
+		return min(maxSize, paxos.MaxValue(o.m.w.plan.file.MTU)+int(r.between(-1, 1)))
 	}
-	return int(r.below(int64(most) + 1))
+	return int(r.below(int64(maxSize) + 1))
 }
 
 // Done records the outcome of a value.

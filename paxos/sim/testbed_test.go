@@ -101,7 +101,7 @@ func (b *testbed) fillPlan(p *plan) {
 		n.Endpoint = fmt.Sprint("r", n.ID)
 		f.Nodes = append(f.Nodes, n)
 	}
-	*p = plan{file: f, sizes: node.UsualSizes(), queue: 4096, cells: 4096, patience: 1 * ms,
+	*p = plan{file: f, sizes: node.UsualSizes(), queue: 4096, cells: 4096, coalesceNs: 1 * ms,
 		turnNs: 1 * us, workNs: 200, application: b.startApp}
 	if b.adjust != nil {
 		b.adjust(p)

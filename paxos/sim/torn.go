@@ -19,8 +19,8 @@ type part struct {
 // parts is the latest fragments that the acceptors of a machine got, by instance.
 type parts [64]part
 
-// watchParts counts the values that a change of the leader tears: an acceptor has only a part of
-// one when fragments of a later ballot come for the same instance.
+// watchParts counts the values that a leader change interrupts: an acceptor has only a part of one
+// when fragments of a later ballot come for the same instance.
 func (m *machine) watchParts(s *node.Stepped) {
 	if s.Role != cluster.Acceptor || m.w.plan.file.MaxValue == 0 {
 		return
@@ -51,7 +51,7 @@ func (m *machine) watchParts(s *node.Stepped) {
 	}
 }
 
-// tearing is when the leader hands over because of onPart.
+// tearing schedules the handovers of onPart.
 type tearing struct {
 	random random
 	next   int64 // not earlier

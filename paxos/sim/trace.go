@@ -74,7 +74,7 @@ func (t *trace) line(format string, args ...any) {
 	fmt.Fprintf(t.out, "%6d.%06d %s\n", t.w.now/ms, t.w.now%ms, fmt.Sprintf(format, args...))
 }
 
-// parse reads a frame of the cluster, with or without a seal.
+// parse reads a frame of the cluster, with or without an authentication tag.
 func (w *world) parse(frame []byte) (h paxos.FrameHeader, messages []byte, drop paxos.Drop) {
 	f := w.plan.file
 	h, messages, drop = paxos.ParseFrame(frame, paxos.Cluster(f.Cluster), paxos.Group(f.Group))
@@ -97,7 +97,8 @@ func (t *trace) messages(data []byte) (text string) {
 	text += ":"
 	for len(rest) > 0 {
 		var m paxos.Message
-		if rest, drop = paxos.Decode(rest, &m); drop != paxos.DropNone {
+		rest, drop = paxos.Decode(rest, &m)
+		if drop != paxos.DropNone {
 			return text + fmt.Sprintf(" unreadable: %v", drop)
 		}
 		text += " [" + Describe(&m) + "]"

@@ -14,7 +14,7 @@ import (
 // world is one run: the machines, the network between them, and the events to come. Times are
 // virtual, in nanoseconds from the start.
 type world struct {
-	flawed []*machine // whose state has had a flaw: see flaws.go
+	flawed []*machine // whose state was corrupted: see flaws.go
 
 	plan     *plan
 	profile  *Profile
@@ -41,17 +41,17 @@ type world struct {
 	healedAt  int64 // when the faults ended; 0: not yet
 	servedAt  int64 // when every client was served again
 	quietAt   int64 // when the last load ended
-	settledAt int64 // when all learners were level after it
+	settledAt int64 // when all learners had caught up after it
 
 	upgraded     bool  // while it runs: see levels.go
 	missingAfter int64 // as in node.Config
 
-	pollAt      int64        // when await looks next
+	pollAt      int64        // when await polls next
 	successor   paxos.NodeID // that the leader was asked to hand over to; 0: nobody
 	deliveredAt int64        // when a value was last delivered for the first time
 	longestGap  int64        // between two such deliveries, since it was reset
 	values      int          // delivered for the first time
-	gaps        int          // for which a leader began phase 1 anew, since then
+	gaps        int          // gap reports that restarted phase 1, since the reset
 }
 
 // wireFrames is more frames than the longest and fastest links of any run hold.
@@ -178,7 +178,7 @@ func (w *world) run(until int64, stop func() bool) {
 
 func (w *world) hasCome(at int64) bool { return at <= w.now }
 
-// over reports whether a promise is broken or the run cannot go on.
+// over reports whether an invariant is violated or the run cannot go on.
 func (w *world) over() bool { return w.failure != "" || w.suite.Violation() != nil }
 
 // advance moves time to a moment and wakes the machines at which frames arrive.

@@ -8,17 +8,17 @@ import (
 	"wirepaxos/paxos/crc32c"
 )
 
-// Places in a frame: PROTOCOL.md, "Frame".
+// Offsets in a frame: PROTOCOL.md, "Frame".
 const (
-	offKind    = 3
-	offCheck   = 4
-	offSeat    = 20 // check and seal cover everything from here on
-	offCluster = 24
-	offNumber  = 40
-	offGroup   = 56
+	offKind      = 3
+	offCheck     = 4
+	offJoinEpoch = 20 // CRC and tag cover everything from here on
+	offCluster   = 24
+	offNumber    = 40
+	offGroup     = 56
 )
 
-// kept is a frame that went by.
+// kept is a captured frame.
 type kept struct {
 	data     []byte
 	from, to paxos.NodeID
@@ -26,7 +26,7 @@ type kept struct {
 
 const keptFrames = 256
 
-// Hear takes a frame that goes by, whatever its bytes.
+// Hear records a frame from the network. It accepts any bytes.
 func (s *Stranger) Hear(frame []byte) {
 	h, rest, ok := read(frame)
 	if !ok {
@@ -44,7 +44,8 @@ func (s *Stranger) Hear(frame []byte) {
 	}
 	m := paxos.Message{From: h.Sender}
 	for drop := paxos.DropNone; len(rest) > 0; {
-		if rest, drop = paxos.Decode(rest, &m); drop != paxos.DropNone {
+		rest, drop = paxos.Decode(rest, &m)
+		if drop != paxos.DropNone {
 			return
 		}
 		s.learn(n, &m)
@@ -65,16 +66,16 @@ func read(frame []byte) (h paxos.FrameHeader, messages []byte, ok bool) {
 	return h, messages, drop == paxos.DropNone
 }
 
-// setPlain makes a frame one without a seal, with the check that anybody can compute.
+// setPlain turns a frame into an unauthenticated one with a valid CRC.
 func setPlain(frame []byte) {
 	frame[offKind] = paxos.FrameMessages
-	clear(frame[offCheck:offSeat])
+	clear(frame[offCheck:offJoinEpoch])
 	binary.LittleEndian.PutUint32(frame[offCheck:],
-		crc32c.Update(binary.LittleEndian.Uint32(frame), frame[offSeat:]))
+		crc32c.Update(binary.LittleEndian.Uint32(frame), frame[offJoinEpoch:]))
 }
 
-// keep keeps some frames. A place with a higher number keeps its frame for longer: the last ones
-// have frames from before the senders' last starts.
+// keep samples frames. Higher slots are replaced less often, so the last ones hold frames of
+// earlier incarnations.
 func (s *Stranger) keep(frame []byte, h *paxos.FrameHeader) {
 	i := s.below(keptFrames)
 	k := &s.kept[i]
@@ -117,7 +118,8 @@ func (s *Stranger) learn(n *heard, m *paxos.Message) {
 func (s *Stranger) learnSession(batch []byte) {
 	var v paxos.Value
 	for ok := true; len(batch) > 0; {
-		if batch, ok = paxos.NextValue(batch, &v); !ok {
+		batch, ok = paxos.NextValue(batch, &v)
+		if !ok {
 			return
 		}
 		if v.Kind == paxos.ValueData {

@@ -8,11 +8,11 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// Corrupt gives the stranger the keys of a client. They speak for the client alone, and the
-// stranger tries them for others.
+// Corrupt gives the attacker a client's keys. They authenticate only that client, and the attacker
+// tries them in the name of other nodes.
 func (s *Stranger) Corrupt(client paxos.NodeID, keys seal.Keys) { s.client, s.keys = client, keys }
 
-// sealAsClient completes a frame in another node's name, sealed by the client's key.
+// sealAsClient completes a frame in another node's name, authenticated with the client's key.
 func (s *Stranger) sealAsClient(w *paxos.FrameWriter, buf []byte, h *paxos.FrameHeader) []byte {
 	text := strings.ReplaceAll(s.keys.String(), fmt.Sprintf("client%d:", s.client),
 		fmt.Sprintf("client%d:", h.Sender))

@@ -1,15 +1,16 @@
-// Package stranger is a host on a cluster's segment that was given no key. It hears every frame,
-// and forges, alters and repeats frames.
+// Package stranger serves wirepaxos's simulator and demo: it models an attacker without a key on
+// the cluster's network segment. The attacker sees every frame, and forges, alters and replays
+// frames.
 //
 // The life of a hostile frame:
 //
 //  1. The caller passes each frame that goes by to Hear, which reads ids, ballots and watermarks
 //     from it, and keeps some frames (hear.go).
-//  2. Next chooses a trick and writes its frames, one a call (tricks.go).
+//  2. Next chooses an attack and writes its frames, one a call (tricks.go).
 //  3. The caller sends the frame from the link address of the node that it names as its sender.
 //
-// The simulator and the demo send these frames to clusters with and without seals. The package
-// knows no network, and draws from the source that it is given.
+// The simulator and the demo send these frames to clusters with and without authentication. The
+// package does no I/O, and uses the random source that it is given.
 package stranger
 
 import (
@@ -18,18 +19,18 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// Trick is a way to harm a cluster.
+// Trick is a kind of attack.
 type Trick uint8
 
-// The tricks.
+// The attacks.
 const (
 	Prepare   Trick = iota // a Prepare by the highest ballot: no round is left for anybody
 	Heartbeat              // a Heartbeat with the highest low watermark: nothing is left to choose
 	Votes                  // no-ops, and a quorum's votes for them, where a learner delivers next
 	Delete                 // the end of a learner's registration, in its name
 	Open                   // a client's session, opened for somebody else
-	Alter                  // a true frame with another content
-	Repeat                 // a true frame again
+	Alter                  // a captured frame, modified
+	Repeat                 // a captured frame, replayed
 	NumTricks
 )
 
@@ -45,7 +46,7 @@ type Frame struct {
 	From, To paxos.NodeID // the sender that it names, and a node of the process to send it to
 }
 
-// Stranger is one such host. Make it with New.
+// Stranger is a simulated attacker. Create it with New.
 type Stranger struct {
 	draw    func() uint64
 	tricks  []Trick
@@ -54,11 +55,11 @@ type Stranger struct {
 	epoch   paxos.Epoch    // the latest
 	next    paxos.Instance // above all that was proposed
 	session paxos.Value    // the last value of a client, without its data
-	sealed  bool           // the last frame was
+	sealed  bool           // the last frame had a tag
 	client  paxos.NodeID   // whose key it has; 0: nobody's
 	keys    seal.Keys
 	kept    [keptFrames]kept
-	planned []forgery // of the present trick
+	planned []forgery // of the current attack
 	written int       // how many of them
 }
 
@@ -77,8 +78,8 @@ type forgery struct {
 	message  paxos.Message
 }
 
-// New returns a stranger that has heard nothing. It draws random numbers by draw, and knows the
-// given tricks, or all if there are none.
+// New returns an attacker that has seen nothing yet. draw is its random source. It uses the given
+// attacks, or all if there are none.
 func New(draw func() uint64, tricks ...Trick) *Stranger {
 	if len(tricks) == 0 {
 		for t := range NumTricks {
@@ -88,8 +89,8 @@ func New(draw func() uint64, tricks ...Trick) *Stranger {
 	return &Stranger{draw: draw, tricks: tricks}
 }
 
-// Next writes a hostile frame into buf, which has room for the longest frame of the cluster. It
-// reports false if the stranger has not heard enough for the trick that it chose.
+// Next writes a hostile frame into buf, which must hold the longest frame of the cluster. It
+// reports false if the attacker has not seen enough for the attack that it chose.
 func (s *Stranger) Next(buf []byte) (f Frame, ok bool) {
 	if s.written == len(s.planned) {
 		trick := s.tricks[s.below(len(s.tricks))]
@@ -107,5 +108,5 @@ func (s *Stranger) Next(buf []byte) (f Frame, ok bool) {
 	return Frame{Data: s.write(buf, g), Trick: g.trick, From: g.from, To: g.to}, true
 }
 
-// below draws a number from 0 to n-1.
+// below returns a random number from 0 to n-1.
 func (s *Stranger) below(n int) int { return int(s.draw() % uint64(n)) }

@@ -14,7 +14,7 @@ const (
 	group     = 1
 )
 
-// say lets the stranger hear a frame with one message.
+// say lets the attacker hear a frame with one message.
 func say(s *Stranger, from, to paxos.NodeID, m paxos.Message) {
 	var w paxos.FrameWriter
 	buf := make([]byte, 600)
@@ -26,7 +26,7 @@ func say(s *Stranger, from, to paxos.NodeID, m paxos.Message) {
 	s.Hear(buf[:w.Finish()])
 }
 
-// listening returns a stranger that has heard a value's way.
+// listening returns an attacker that has seen all frames of one value.
 func listening(tricks ...Trick) *Stranger {
 	s := New(rand.New(rand.NewPCG(1, 2)).Uint64, tricks...)
 	value := paxos.Value{Client: 9, Sequence: 3, Oldest: 3, Generation: 2, Node: client}
@@ -41,7 +41,7 @@ func listening(tricks ...Trick) *Stranger {
 	return s
 }
 
-// Each trick writes frames that a cluster without seals takes, with what it heard.
+// Each attack builds frames from observed traffic that a cluster without keys accepts.
 func TestTricks(t *testing.T) {
 	for trick, want := range map[Trick]func(m *paxos.Message) bool{
 		Prepare: func(m *paxos.Message) bool {
@@ -88,7 +88,7 @@ func TestTricks(t *testing.T) {
 	}
 }
 
-// Whatever goes by, the stranger writes frames no longer than what it heard, and does not fail.
+// Whatever goes by, the attacker writes frames no longer than what it heard, and does not fail.
 func TestHearsAnything(t *testing.T) {
 	s, random := listening(), rand.New(rand.NewPCG(3, 4))
 	buf := make([]byte, 600)

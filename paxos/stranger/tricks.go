@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// forge plans the frames of a trick. It plans none if too little was heard.
+// forge plans the frames of an attack. It plans none if too little was heard.
 func (s *Stranger) forge(trick Trick) {
 	leader := s.ballot.Proposer()
 	switch trick {
@@ -101,10 +101,11 @@ func (s *Stranger) write(buf []byte, g *forgery) []byte {
 	if byClient {
 		nodes |= paxos.SetOf(s.client)
 	}
-	if h.SetNodes(nodes); !h.Nodes().Has(g.to) {
+	h.SetNodes(nodes)
+	if !h.Nodes().Has(g.to) {
 		h.SetNodes(paxos.SetOf(g.to)) // they are too far apart for one header
 	}
-	if byClient && s.below(2) == 0 { // to the client alone, and after all true starts
+	if byClient && s.below(2) == 0 { // to the client alone, and after all real incarnations
 		h.SetNodes(paxos.SetOf(s.client))
 		h.Incarnation |= 1 << 63
 	}
@@ -118,13 +119,13 @@ func (s *Stranger) write(buf []byte, g *forgery) []byte {
 	}
 	frame := buf[:w.Finish()]
 	if old := s.kept[s.below(keptFrames)].data; s.sealed && old != nil && s.below(2) == 0 {
-		frame[offKind] = paxos.FrameSealed // with the seal of another frame
-		copy(frame[offCheck:offSeat], old[offCheck:])
+		frame[offKind] = paxos.FrameSealed // with the tag of another frame
+		copy(frame[offCheck:offJoinEpoch], old[offCheck:])
 	}
 	return frame
 }
 
-// reuse sends a frame that went by: as it was, or with another content.
+// reuse replays a captured frame, unchanged or modified.
 func (s *Stranger) reuse(buf []byte, trick Trick) (f Frame, ok bool) {
 	k := &s.kept[s.below(keptFrames)]
 	if k.data == nil {
@@ -138,7 +139,7 @@ func (s *Stranger) reuse(buf []byte, trick Trick) (f Frame, ok bool) {
 }
 
 // alter changes the frame's number, any byte behind its check, or whether it claims to be
-// encrypted. It leaves some seals as they are.
+// encrypted. It leaves some tags as they are.
 func (s *Stranger) alter(frame []byte) {
 	if paxos.IsEncrypted(frame) && s.below(4) == 0 {
 		frame[offKind] = paxos.FrameSealed
@@ -146,7 +147,7 @@ func (s *Stranger) alter(frame []byte) {
 		number := binary.LittleEndian.Uint64(frame[offNumber:])
 		binary.LittleEndian.PutUint64(frame[offNumber:], number+1+s.draw()%1000)
 	} else {
-		frame[offSeat+s.below(len(frame)-offSeat)] ^= byte(1 + s.below(255))
+		frame[offJoinEpoch+s.below(len(frame)-offJoinEpoch)] ^= byte(1 + s.below(255))
 	}
 	if !paxos.IsSealed(frame) || s.below(4) == 0 {
 		setPlain(frame)

@@ -9,8 +9,8 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// look looks what became of the work on files.
-func (t *taker) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
+// look collects finished file I/O.
+func (t *receiver) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	if t.exchange.Ended(x.now) && t.exchange.Err() == nil {
 		t.in.wrote()
 		if t.reads {
@@ -22,13 +22,13 @@ func (t *taker) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	}
 }
 
-// work begins what there is to do with files.
-func (t *taker) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
+// work starts any file I/O that is due.
+func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 	switch {
 	case t.stage == abandoning:
 		if !t.exchange.Running() && !t.restore.Running() {
 			t.discard(x)
-			t.anew(x.now, l)
+			t.restart(x.now, l)
 		}
 		return
 	case t.stage == waiting && mayRestore:
@@ -45,8 +45,8 @@ func (t *taker) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 	}
 }
 
-// prepare gives writeAndRead something to do, and reports whether there is anything.
-func (t *taker) prepare() bool {
+// prepare sets up the next writeAndRead, and reports whether it has work.
+func (t *receiver) prepare() bool {
 	in := &t.in
 	t.reads = t.stage == following && t.dry && in.have > t.readTo && len(t.records) == 0
 	if len(in.writing.data) == 0 { // else a write has failed, and is tried again
@@ -55,13 +55,13 @@ func (t *taker) prepare() bool {
 	return t.reads || len(in.writing.data) > 0
 }
 
-// writeAndRead writes what has come, and reads what the learner is to deliver next. It runs on
-// another goroutine.
-func (t *taker) writeAndRead() error {
+// writeAndRead writes the received bytes, and reads the next part of the tail. It runs on another
+// goroutine.
+func (t *receiver) writeAndRead() error {
 	if err := t.in.write(t.scratch); err != nil || !t.reads {
 		return err
 	}
-	t.buffer = withRoom(t.buffer, int(min(t.in.writing.below-t.at, burstBytes)))
+	t.buffer = resize(t.buffer, int(min(t.in.writing.below-t.at, burstBytes)))
 	t.rest = t.buffer
 	_, err := t.in.file.ReadAt(t.rest, int64(t.at))
 	return err
@@ -69,7 +69,7 @@ func (t *taker) writeAndRead() error {
 
 // readCheckpoint checks the checkpoint, or gives it to the application. It runs on another
 // goroutine.
-func (t *taker) readCheckpoint() error {
+func (t *receiver) readCheckpoint() error {
 	r := io.NewSectionReader(unlessEnded{t}, 0, int64(t.length))
 	state, application, err := wal.ReadCheckpoint(r)
 	switch {
@@ -84,7 +84,7 @@ func (t *taker) readCheckpoint() error {
 }
 
 // unlessEnded reads the checkpoint until the process ends.
-type unlessEnded struct{ *taker }
+type unlessEnded struct{ *receiver }
 
 func (t unlessEnded) ReadAt(b []byte, at int64) (int, error) {
 	if t.over.Load() {
@@ -93,16 +93,16 @@ func (t unlessEnded) ReadAt(b []byte, at int64) (int, error) {
 	return t.checkpoint.ReadAt(b, at)
 }
 
-// restored goes on after the checkpoint was checked or restored. After a failed Restore the
-// application has no state: the learner delivers nothing until it has taken another one.
-func (t *taker) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
+// restored continues after the checkpoint was checked or restored. After a failed Restore the
+// application has no state: the learner delivers nothing until it has installed another snapshot.
+func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 	switch {
 	case t.restore.Err() != nil:
 		t.stage, t.bad = abandoning, t.token
 	case t.stage == restoring:
-		l.Thaw(&t.learner, t.others[t.giver], out)
+		l.Thaw(&t.learner, t.others[t.sender], out)
 		t.stage, t.heard = following, now
-	case t.learner.Instance <= obsolete(l): // values came after all
+	case t.learner.Instance <= obsolete(l): // the learner has caught up meanwhile
 		t.stage, t.heard = following, now
 	case l.Freeze(&t.learner) != nil:
 		t.stage, t.bad = abandoning, t.token
@@ -112,7 +112,7 @@ func (t *taker) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 }
 
 // follow delivers some of the tail.
-func (t *taker) follow(l *paxos.Learner, out *paxos.Outbox) {
+func (t *receiver) follow(l *paxos.Learner, out *paxos.Outbox) {
 	next, _, _ := l.Delivered()
 	rest := t.rest
 	for len(t.records) < followRecords && len(t.rest)-len(rest) < followBytes {
@@ -121,7 +121,8 @@ func (t *taker) follow(l *paxos.Learner, out *paxos.Outbox) {
 			t.stage, t.bad = abandoning, t.token
 			return
 		}
-		if t.dry = size == 0; t.dry {
+		t.dry = size == 0
+		if t.dry {
 			break
 		}
 		next = max(next, r.Instance+1)
@@ -147,7 +148,8 @@ func readTail(b []byte) (r paxos.Record, size int, err error) {
 	if length > burstBytes-tailHeader {
 		return r, 0, errTail
 	}
-	if size = tailHeader + length; size > len(b) {
+	size = tailHeader + length
+	if size > len(b) {
 		return r, 0, nil
 	}
 	r.Instance, r.Data = paxos.Instance(le.Uint64(b)), b[tailHeader:size:size]
@@ -159,30 +161,30 @@ func readTail(b []byte) (r paxos.Record, size int, err error) {
 
 // enough reports whether the learner needs no more: it gets the rest from acceptors, or has stopped
 // for good. Once it has nearly caught up, and could report that, the low watermark waits for it.
-func (t *taker) enough(l *paxos.Learner) bool {
+func (t *receiver) enough(l *paxos.Learner) bool {
 	if t.exchange.Running() || t.restore.Running() {
 		return false
 	}
 	if t.stage == following && t.in.last && t.at == t.in.have && t.saved {
-		t.away = false
+		t.lagging = false
 	}
 	return l.Ended() || t.stage == fetching && !l.Behind() && !l.Frozen() ||
 		t.stage == following && l.Counts()
 }
 
 // end ends the transfer. If the learner is behind again soon, it goes on with the tail.
-func (t *taker) end(x *Transfer) {
+func (t *receiver) end(x *Transfer) {
 	if t.stage == fetching {
 		t.token = 0
 	}
 	t.discard(x)
-	t.stage, t.away = resting, false
-	t.in, t.length, t.buffer, t.records = intake{}, 0, nil, nil
+	t.stage, t.lagging = resting, false
+	t.in, t.length, t.buffer, t.records = download{}, 0, nil, nil
 	t.learner = paxos.LearnerState{}
 }
 
 // discard closes the files, which takes long.
-func (t *taker) discard(x *Transfer) {
+func (t *receiver) discard(x *Transfer) {
 	for _, f := range []Scratch{t.checkpoint, t.in.file} {
 		if f != nil {
 			x.start(wal.NewWork(t.role, "cannot close a file", f.Close))

@@ -12,7 +12,7 @@ type Scratch interface {
 	io.Closer
 }
 
-// OpenScratch makes a file in a directory; "": in that for temporary files.
+// OpenScratch creates a Scratch in dir, or in the temporary directory if dir is "".
 func OpenScratch(dir string) (Scratch, error) {
 	if dir != "" {
 		if err := os.MkdirAll(dir, 0o700); err != nil {

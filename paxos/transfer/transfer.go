@@ -1,18 +1,19 @@
-// Package transfer moves the state of a learner and its application to another learner.
+// Package transfer implements snapshot transfer: it sends the state of a learner and its
+// application to another learner.
 //
-//	giver                                              taker
+//	sender                                             receiver
 //	Checkpoint() freezes the state at an instance,     keeps its parts in a file,
 //	write goes into a file             ── parts ──▶    checks them and calls Restore()
 //	what it delivers from there on is
 //	the tail, in another file          ── parts ──▶    delivers it, until acceptors have the rest
 //
 // Other goroutines do all that touches a file or the application's state: see wal.Work. The loop
-// copies a few parts in each step, so votes, heartbeats and replies never wait. A giver makes one
-// offer at a time, and any number of learners may take it.
+// copies a few parts in each step, so votes, heartbeats and replies never wait. A sender serves one
+// snapshot at a time, and any number of learners may fetch it.
 //
 // The application has one frozen state at a time, and none while it is restored. The journal's
-// checkpoints need one too. Where the taker has no application, or one that copes with
-// gaps, the learner's part is all that moves.
+// checkpoints need one too. Where the receiver has no application, or one that copes with gaps, the
+// learner's part is all that is sent.
 package transfer
 
 import (
@@ -36,108 +37,109 @@ type State interface {
 	Restore(r io.Reader) error
 }
 
-// Config describes a learner that gives and takes.
+// Config configures a learner's snapshot transfers.
 type Config struct {
 	Learner paxos.NodeID
 	Others  []paxos.NodeID
 	State   State // nil: the learner has no application, or one that copes with gaps
 	Scratch func() (Scratch, error)
-	Token   uint64 // of the first offer: random
+	Token   uint64 // random id of the first snapshot
 	MTU     int
 	Retry   paxos.Time
 	Lease   paxos.Time
-	Start   func(*wal.Work) // has another goroutine do it
+	Start   func(*wal.Work) // runs the work on another goroutine
 
 	Links *link.Table // to the other nodes; nil: links have no limits
 }
 
-// Transfer is what a learner gives to others, and takes from them when it is behind. It belongs to
-// the learner's loop.
+// Transfer sends a learner's snapshots to others, and receives one when the learner is behind. It
+// belongs to the learner's loop.
 type Transfer struct {
-	giver giver
-	taker taker
-	start func(*wal.Work)
-	links *link.Table
-	now   paxos.Time
+	sender   sender
+	receiver receiver
+	start    func(*wal.Work)
+	links    *link.Table
+	now      paxos.Time
 }
 
-// pollNs is the time between two looks whether the application has a frozen state.
+// pollNs is the polling interval while a transfer waits for the application, the disk or a link.
 const pollNs = 100_000
 
 // New makes a Transfer.
 func New(c Config) *Transfer {
 	x := &Transfer{start: c.Start, links: c.Links,
-		giver: giver{state: c.State, scratch: c.Scratch, token: c.Token,
+		sender: sender{state: c.State, scratch: c.Scratch, token: c.Token,
 			part: paxos.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
-		taker: taker{state: c.State, scratch: c.Scratch, others: c.Others, retry: c.Retry,
-			patience: c.Lease},
+		receiver: receiver{state: c.State, scratch: c.Scratch, others: c.Others, retry: c.Retry,
+			maxSilence: c.Lease},
 	}
-	x.giver.init(c.Learner)
-	x.taker.init(c.Learner)
+	x.sender.init(c.Learner)
+	x.receiver.init(c.Learner)
 	return x
 }
 
 func (x *Transfer) link(to paxos.NodeID) *link.State { return x.links.Of(uint16(to)) }
 
-// Disk is what the journal of a learner says, where it has one.
+// Disk is the state of the learner's journal, if it has one.
 type Disk struct {
 	Saving bool // the application has a frozen state for the journal's checkpoint
 	Saved  bool // all that the learner delivered is on disk, or there is no journal
 }
 
-// Step does what there is to do after a step of the learner, which got in and said out. It returns
-// when the next step is due, unless a message comes or Ready says so.
+// Step runs after each step of the learner, with that step's input and outbox. It returns when the
+// next step is due, unless a message comes or Ready says so.
 func (x *Transfer) Step(now paxos.Time, l *paxos.Learner, in []paxos.Message, out *paxos.Outbox,
 	d Disk) (due paxos.Time) {
-	x.now, x.taker.saved = now, d.Saved
-	x.taker.step(x, l, in, out, !d.Saving && !x.giver.writes())
-	x.giver.step(x, l, in, out, !d.Saving) // sees what the taker has delivered
-	return min(x.giver.due(now), x.taker.due(now))
+	x.now, x.receiver.saved = now, d.Saved
+	x.receiver.step(x, l, in, out, !d.Saving && !x.sender.writes())
+	x.sender.step(x, l, in, out, !d.Saving) // sees what the receiver has delivered
+	return min(x.sender.due(now), x.receiver.due(now))
 }
 
 // Restrict limits snapshots while replicas differ. The learner sends none if withhold is set, and
 // takes one only from sources; 0: from any learner.
 func (x *Transfer) Restrict(withhold bool, sources paxos.NodeSet) {
-	x.giver.withheld, x.taker.sources = withhold, sources
+	x.sender.withheld, x.receiver.sources = withhold, sources
 }
 
 // Writing reports whether the application has a frozen state for another learner.
-func (x *Transfer) Writing() bool { return x.giver.writes() }
+func (x *Transfer) Writing() bool { return x.sender.writes() }
 
 // Ready reports whether another goroutine has done something that the learner waits for.
 func (x *Transfer) Ready() bool {
-	return x.giver.store.Over() || x.giver.exchange.Over() ||
-		x.taker.exchange.Over() || x.taker.restore.Over()
+	return x.sender.store.Over() || x.sender.exchange.Over() ||
+		x.receiver.exchange.Over() || x.receiver.restore.Over()
 }
 
-// Away reports whether others shall not wait for the learner: it takes the state of another one.
-func (x *Transfer) Away() bool { return x.taker.away }
+// Away reports whether the learner is catching up by snapshot, so that trimming need not wait for
+// it.
+func (x *Transfer) Away() bool { return x.receiver.lagging }
 
-// Taking reports whether the learner takes the state of another one, or what followed it there.
-func (x *Transfer) Taking() bool { return x.taker.stage != resting }
+// Taking reports whether the learner is receiving a snapshot or its tail.
+func (x *Transfer) Taking() bool { return x.receiver.stage != resting }
 
-// Taken returns how many bytes of a state have come so far.
-func (x *Transfer) Taken() uint64 { return x.taker.length + x.taker.in.have }
+// Taken returns the number of snapshot bytes received so far.
+func (x *Transfer) Taken() uint64 { return x.receiver.length + x.receiver.in.have }
 
-// Trouble says why the learner cannot write the snapshot that it needs; "": it can, or needs none.
+// Trouble returns a health warning if an incoming snapshot cannot be written, or else "".
 func (x *Transfer) Trouble() string {
 	if !x.Taking() {
 		return ""
 	}
-	return x.taker.exchange.Trouble()
+	return x.receiver.exchange.Trouble()
 }
 
 // MayCheckpoint reports whether the journal may have a checkpoint of learner and application now.
 // An outdated learner may know less than the one on the disk, and a forked one keeps its files.
 func (x *Transfer) MayCheckpoint(l *paxos.Learner) bool {
-	return !x.giver.writes() && !l.Frozen() && !l.Ended() &&
-		(!l.Behind() || x.taker.stage == following)
+	return !x.sender.writes() && !l.Frozen() && !l.Ended() &&
+		(!l.Behind() || x.receiver.stage == following)
 }
 
-// End makes the work on files end soon. The loop has ended.
+// End cancels the file I/O. Call it after the loop has ended.
 func (x *Transfer) End() {
-	x.taker.over.Store(true)
-	if o := x.giver.offer; o != nil {
+	x.receiver.over.Store(true)
+	if o := x.sender.snapshot; o != nil {
 		o.over.Store(true)
 	}
 }
@@ -145,8 +147,8 @@ func (x *Transfer) End() {
 // Close closes the files, which nobody uses any more.
 func (x *Transfer) Close() {
 	x.start = func(w *wal.Work) { _ = w.Do() } // to close an unnamed file never fails
-	x.taker.discard(x)
-	if o := x.giver.offer; o != nil {
+	x.receiver.discard(x)
+	if o := x.sender.snapshot; o != nil {
 		_ = o.close()
 	}
 }

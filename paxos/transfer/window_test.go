@@ -33,7 +33,7 @@ func newRig(toOthers link.State) *rig {
 		ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: 2000 * ms, Retry: 10 * ms}, 0)
 	r.Transfer = New(Config{Learner: 5, Others: []paxos.NodeID{1, 2}, MTU: 1472, Retry: 10 * ms,
 		Lease: 2000 * ms, Links: &r.links, Start: func(*wal.Work) {}})
-	r.giver.part = part
+	r.sender.part = part
 	return r
 }
 
@@ -45,8 +45,8 @@ func (r *rig) step(after paxos.Time, in ...paxos.Message) []paxos.Message {
 	return slices.Clone(r.out.Now)
 }
 
-// newTaker returns a rig that has asked learner 2 for an offer.
-func newTaker(t *testing.T, toOthers link.State) *rig {
+// newReceiver returns a rig that has asked learner 2 for a snapshot.
+func newReceiver(t *testing.T, toOthers link.State) *rig {
 	r := newRig(toOthers)
 	r.l.Quarantine()
 	r.step(0)
@@ -64,7 +64,7 @@ func partAt(offset int) paxos.Message {
 // The window slides before all of it has come. It asks for no byte twice until the link has had its
 // time, and then only for the missing ones.
 func TestWindowSlides(t *testing.T) {
-	r := newTaker(t, link.State{RTT: 30 * ms, PTO: 31 * ms, Window: 1 << 20, PeerRepeats: true})
+	r := newReceiver(t, link.State{RTT: 30 * ms, PTO: 31 * ms, Window: 1 << 20, PeerRepeats: true})
 	const lost = 100 * part
 	asked := uint64(minWindow)
 	for offset := 0; uint64(offset) < asked; offset += part {
@@ -90,29 +90,29 @@ func TestWindowSlides(t *testing.T) {
 	}
 }
 
-// A slow link keeps the window small: the giver serves other learners in the same queue.
+// A slow link keeps the window small: the sender serves other learners in the same queue.
 func TestWindowFollowsTheRate(t *testing.T) {
-	r := newTaker(t, link.State{RTT: 2 * ms, PTO: 3 * ms, Window: 1 << 20})
+	r := newReceiver(t, link.State{RTT: 2 * ms, PTO: 3 * ms, Window: 1 << 20})
 	for i := range 500 {
 		r.step(ms, partAt(i*part))
 	}
-	if w := r.taker.in.window; w > 2*minLinkedWindow {
+	if w := r.receiver.in.window; w > 2*minLinkedWindow {
 		t.Errorf("the window has %d bytes at 1 MB/s", w)
 	}
 }
 
 // The end of the file counts when a part before it comes later.
 func TestLastPartOvertakes(t *testing.T) {
-	r := newTaker(t, link.State{})
+	r := newReceiver(t, link.State{})
 	last := partAt(part)
 	last.Flags = paxos.FlagLast
-	if r.step(0, last, partAt(0)); !r.taker.in.last {
+	if r.step(0, last, partAt(0)); !r.receiver.in.last {
 		t.Error("it waits for more")
 	}
 }
 
 func TestLateOfferCounts(t *testing.T) {
-	r := newTaker(t, link.State{})
+	r := newReceiver(t, link.State{})
 	for r.step(10 * ms)[0].To == 2 {
 	}
 	if asks := r.step(0, partAt(0)); len(asks) != 1 || asks[0].To != 2 || asks[0].Token != token {
@@ -122,7 +122,7 @@ func TestLateOfferCounts(t *testing.T) {
 
 func TestOnlyLearnerAsksNobody(t *testing.T) {
 	r := newRig(link.State{})
-	r.taker.others = nil
+	r.receiver.others = nil
 	r.l.Quarantine()
 	for range 30 {
 		if asks := r.step(ms); len(asks) > 0 {
@@ -148,12 +148,12 @@ func TestLeaderIsNotAskedFirst(t *testing.T) {
 // newGiver returns a rig that has read six parts for each of the others.
 func newGiver(toOthers link.State) *rig {
 	r := newRig(toOthers)
-	o := &offer{token: token, position: 9, askedAt: r.at,
+	o := &snapshot{token: token, position: 9, askedAt: r.at,
 		reading: []request{{to: 1, n: 6 * part}, {to: 2, n: 6 * part}}}
 	for i := range o.reading {
 		o.answers = append(o.answers, answer{request: &o.reading[i], data: make([]byte, 6*part)})
 	}
-	r.giver.offer = o
+	r.sender.snapshot = o
 	return r
 }
 
@@ -172,11 +172,11 @@ func TestGiverLeavesAReserve(t *testing.T) {
 		t.Errorf("parts go to %v", to)
 	}
 	r.links[1].InFlight = 28 * part
-	if sent := r.step(0); len(sent) > 0 || r.giver.due(r.at) != r.at+2*ms {
-		t.Errorf("%d parts use the reserve; due in %d ns", len(sent), r.giver.due(r.at)-r.at)
+	if sent := r.step(0); len(sent) > 0 || r.sender.due(r.at) != r.at+2*ms {
+		t.Errorf("%d parts use the reserve; due in %d ns", len(sent), r.sender.due(r.at)-r.at)
 	}
 	r.links[1].Silent = true
-	if sent := r.step(0); len(sent) > 0 || len(r.giver.offer.answers) > 0 {
+	if sent := r.step(0); len(sent) > 0 || len(r.sender.snapshot.answers) > 0 {
 		t.Errorf("%d parts go to a silent learner, or wait for it", len(sent))
 	}
 }
@@ -184,12 +184,12 @@ func TestGiverLeavesAReserve(t *testing.T) {
 func TestGiverAnswersOnceWhatWaits(t *testing.T) {
 	r := newGiver(link.State{Window: 32 * part, InFlight: 32 * part})
 	ask := paxos.Message{Kind: paxos.KindStateAsk, From: 1, Token: token, Total: part}
-	if r.step(0, ask); len(r.giver.offer.requests) != 0 {
+	if r.step(0, ask); len(r.sender.snapshot.requests) != 0 {
 		t.Error("it queues a question for bytes that wait")
 	}
 	r.links[1].InFlight = 0
 	r.step(0)
-	if r.step(0, ask); len(r.giver.offer.requests) != 1 {
+	if r.step(0, ask); len(r.sender.snapshot.requests) != 1 {
 		t.Error("it ignores a question for bytes that were sent")
 	}
 }

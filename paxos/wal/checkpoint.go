@@ -11,17 +11,17 @@ import (
 	"wirepaxos/paxos/crc32c"
 )
 
-// A checkpoint is the state of a learner and its application, as a stream of pieces. FORMAT.md
-// describes it. The first piece is the learner's, the others are the application's.
+// A checkpoint is the state of a learner and its application, as a stream of chunks. FORMAT.md
+// describes it. The first chunk is the learner's, the others are the application's.
 
 const (
 	checkpointMagic = 0x4b435057 // "WPCK"
-	pieceHeader     = 8          // length u32, CRC32C u32
-	largestPiece    = 1 << 22    // more than all sessions take
-	pieceSize       = 1 << 16    // of the application's state
+	chunkHeader     = 8          // length u32, CRC32C u32
+	maxChunk        = 1 << 22    // more than all sessions take
+	chunkSize       = 1 << 16    // of the application's state
 )
 
-// Offsets in the learner's piece.
+// Offsets in the learner's chunk.
 const (
 	offStateVersion = 4
 	offPosition     = 8
@@ -41,12 +41,12 @@ func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Wri
 	le.PutUint64(b[offValues:], s.Values)
 	le.PutUint64(b[offHash:], s.Hash)
 	le.PutUint32(b[offGeneration:], s.Generation)
-	p := pieces{w}
+	p := chunkWriter{w}
 	if _, err := p.Write(append(b, s.Sessions...)); err != nil {
 		return err
 	}
 	if application != nil {
-		buffer := bufio.NewWriterSize(p, pieceSize)
+		buffer := bufio.NewWriterSize(p, chunkSize)
 		if err := cmp.Or(application(buffer), buffer.Flush()); err != nil {
 			return err
 		}
@@ -54,21 +54,21 @@ func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Wri
 	return p.put(nil)
 }
 
-// pieces writes each Write as a piece.
-type pieces struct{ w io.Writer }
+// chunks writes each Write as a chunk.
+type chunkWriter struct{ w io.Writer }
 
-func (p pieces) Write(b []byte) (n int, err error) {
+func (p chunkWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
-		piece := b[n:min(n+largestPiece, len(b))]
-		err = p.put(piece)
-		n += len(piece)
+		chunk := b[n:min(n+maxChunk, len(b))]
+		err = p.put(chunk)
+		n += len(chunk)
 	}
 	return n, err
 }
 
-// put writes a piece. An empty one ends the checkpoint.
-func (p pieces) put(b []byte) error {
-	var h [pieceHeader]byte
+// put writes a chunk. An empty one ends the checkpoint.
+func (p chunkWriter) put(b []byte) error {
+	var h [chunkHeader]byte
 	le.PutUint32(h[:], uint32(len(b)))
 	le.PutUint32(h[4:], crc32c.Update(uint32(len(b)), b))
 	if _, err := p.w.Write(h[:]); err != nil {
@@ -83,7 +83,7 @@ var ErrCheckpoint = errors.New("the checkpoint is damaged")
 
 // ReadCheckpoint reads the learner's state. application is the rest, and fails where it is damaged.
 func ReadCheckpoint(r io.Reader) (s paxos.LearnerState, application io.Reader, err error) {
-	p := &pieceReader{r: r}
+	p := &chunkReader{r: r}
 	if err := p.next(); err != nil {
 		return s, nil, err
 	}
@@ -108,14 +108,14 @@ func VerifyCheckpoint(r io.Reader) error {
 	return err
 }
 
-// pieceReader reads the pieces of a checkpoint as one stream.
-type pieceReader struct {
+// chunkReader reads the chunks of a checkpoint as one stream.
+type chunkReader struct {
 	r    io.Reader
-	rest []byte // of the present piece
+	rest []byte // unread part of the current chunk
 	over bool
 }
 
-func (p *pieceReader) Read(b []byte) (int, error) {
+func (p *chunkReader) Read(b []byte) (int, error) {
 	for len(p.rest) == 0 {
 		if err := p.next(); err != nil {
 			return 0, err
@@ -126,17 +126,17 @@ func (p *pieceReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// next reads a piece. The last, empty one is the end of the stream; without it the stream is cut.
-func (p *pieceReader) next() error {
+// next reads a chunk. An empty one ends the stream; without it the stream is truncated.
+func (p *chunkReader) next() error {
 	if p.over {
 		return io.EOF
 	}
-	var h [pieceHeader]byte
+	var h [chunkHeader]byte
 	if _, err := io.ReadFull(p.r, h[:]); err != nil {
 		return fmt.Errorf("%w: %w", ErrCheckpoint, err)
 	}
 	n := le.Uint32(h[:])
-	if n > largestPiece {
+	if n > maxChunk {
 		return ErrCheckpoint
 	}
 	p.rest = make([]byte, n)
@@ -146,7 +146,8 @@ func (p *pieceReader) next() error {
 	if crc32c.Update(n, p.rest) != le.Uint32(h[4:]) {
 		return ErrCheckpoint
 	}
-	if p.over = n == 0; p.over {
+	p.over = n == 0
+	if p.over {
 		return io.EOF
 	}
 	return nil

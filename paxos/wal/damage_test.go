@@ -26,7 +26,7 @@ func grown(t *testing.T, seed uint64) (*model, *Recovery) {
 // is a torn write. Anywhere else it does not matter.
 func TestRot(t *testing.T) {
 	for seed := range uint64(60) {
-		m, sound := grown(t, seed)
+		m, intact := grown(t, seed)
 		for range 40 {
 			disk := m.disk.clone()
 			segment := 1 + m.random.IntN(len(disk.segments))
@@ -35,7 +35,7 @@ func TestRot(t *testing.T) {
 			r, err := Recover(disk, m.cfg)
 
 			hit := -1
-			for i, g := range sound.groups {
+			for i, g := range intact.groups {
 				if int(g.at.segment) == segment && int64(at) >= g.at.offset() &&
 					int64(at) < g.at.offset()+int64(g.size()) {
 					hit = i
@@ -43,16 +43,16 @@ func TestRot(t *testing.T) {
 			}
 			var damage *DamageError
 			switch {
-			case hit == -1 && (err != nil || r.newest().sequence != sound.newest().sequence):
+			case hit == -1 && (err != nil || r.newest().sequence != intact.newest().sequence):
 				t.Errorf("a bit that is not needed: %v", err)
-			case hit == len(sound.groups)-1 &&
-				(err != nil || r.newest().sequence != sound.newest().sequence-1):
+			case hit == len(intact.groups)-1 &&
+				(err != nil || r.newest().sequence != intact.newest().sequence-1):
 				t.Errorf("a bit of the last group: %v", err)
-			case hit == -1 || hit == len(sound.groups)-1:
+			case hit == -1 || hit == len(intact.groups)-1:
 			case !errors.As(err, &damage):
-				t.Errorf("group %d of %d: %v", hit, len(sound.groups), err)
-			case damage.Segment != segment || damage.Offset != sound.groups[hit].at.offset():
-				t.Errorf("group %d at %+v: %+v", hit, sound.groups[hit].at, damage)
+				t.Errorf("group %d of %d: %v", hit, len(intact.groups), err)
+			case damage.Segment != segment || damage.Offset != intact.groups[hit].at.offset():
+				t.Errorf("group %d at %+v: %+v", hit, intact.groups[hit].at, damage)
 			}
 			if t.Failed() {
 				t.Fatalf("seed %d, bit at %d of segment %d", seed, at, segment)
@@ -136,7 +136,7 @@ func TestImitations(t *testing.T) {
 	}
 }
 
-// A sound group of the right number and place is damage if the next one did not follow it.
+// A valid group of the right number and place is damage if the next one did not follow it.
 func TestOtherHistory(t *testing.T) {
 	m, r := grown(t, 1)
 	var kept []byte
@@ -257,7 +257,7 @@ func TestJournalOnAFullDisk(t *testing.T) {
 	}
 }
 
-// Whatever is appended within the room reaches a full disk if the low watermark rises in the end.
+// Whatever is appended within Room reaches a full disk if the low watermark rises in the end.
 func TestFullDiskDoesNotJam(t *testing.T) {
 	for seed := range uint64(60) {
 		m := newModel(t, seed)

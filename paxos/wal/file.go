@@ -14,7 +14,7 @@ import (
 	"wirepaxos/internal/eintr"
 )
 
-// Files is a Store on files of a state directory: base.log-1, base.log-2 and so on. Writes go past
+// Files is a Store on files of a state directory: base.log-1, base.log-2 and so on. Writes bypass
 // the page cache where the file system can do that.
 type Files struct {
 	dir, base string
@@ -83,7 +83,7 @@ func (f *Files) openSegment(segment int) error {
 	return nil
 }
 
-// openDirect opens a file past the page cache, or with it where the file system insists.
+// openDirect opens a file with O_DIRECT, or without if the file system does not support that.
 func openDirect(path string, flags int) (*os.File, error) {
 	flags |= unix.O_NOFOLLOW
 	file, err := os.OpenFile(path, flags|unix.O_DIRECT, 0o600)
@@ -133,7 +133,7 @@ func (f *Files) Create(segment int) error {
 }
 
 // fill makes a file full of zeros. Blocks that were written once can later be overwritten without a
-// change of the file system's own data.
+// metadata update.
 func (f *Files) fill(path string) error {
 	file, err := openDirect(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -194,7 +194,7 @@ func (f *Files) syncDir() error {
 	return fault("fsync", f.dir, dir.Sync())
 }
 
-// isFull reports whether an operation found no room.
+// isFull reports whether an operation failed for lack of disk space.
 func isFull(err error) bool {
 	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
 }
@@ -204,17 +204,17 @@ func fault(step, path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	cure := "look for the disk's errors in the kernel's log, and restart the node when it is sound"
+	remedy := "look for the disk's errors in the kernel's log, and restart the node when it is sound"
 	switch {
 	case isFull(err):
-		cure = "free some space on that disk"
+		remedy = "free some space on that disk"
 	case errors.Is(err, unix.EROFS):
-		cure = "mount it for writing"
+		remedy = "mount it for writing"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		cure = "let this user write there"
+		remedy = "let this user write there"
 	}
 	if inner := errors.Unwrap(err); inner != nil { // without the path, which is in the text
 		err = inner
 	}
-	return fmt.Errorf("%s of %s: %w: %s", step, path, err, cure)
+	return fmt.Errorf("%s of %s: %w: %s", step, path, err, remedy)
 }

@@ -22,7 +22,7 @@ const (
 	offCluster       = 24
 	offGroup         = 32
 	offNode          = 34
-	offSeat          = 36
+	offJoinEpoch     = 36
 	offSequence      = 40
 	offFirst         = 48
 	offPromised      = 56
@@ -46,7 +46,7 @@ const (
 	version = 1
 )
 
-// Identity says whose log it is.
+// Identity identifies the owner of a log.
 type Identity struct {
 	Cluster     uint64
 	Group, Node uint16
@@ -59,14 +59,14 @@ func (p place) offset() int64 { return int64(p.block) * BlockSize }
 
 // header is the header of a group.
 type header struct {
-	log           uint64 // random bits that name the log
+	log           uint64 // random id of the log
 	identity      Identity
 	sequence      uint64
 	first         uint64 // the oldest group that a recovery needs
 	state         paxos.LogState
 	at, previous  place
 	previousCheck uint32
-	check         uint32 // of this header, which has the check of the records
+	check         uint32 // CRC of this header, which includes the CRC of the records
 	length        int    // of the records
 	version       uint32
 	made          uint32 // the segments 1 to made exist
@@ -81,7 +81,7 @@ func (h *header) put(b []byte) {
 	le.PutUint64(b[offCluster:], h.identity.Cluster)
 	le.PutUint16(b[offGroup:], h.identity.Group)
 	le.PutUint16(b[offNode:], h.identity.Node)
-	le.PutUint32(b[offSeat:], uint32(h.state.Seat))
+	le.PutUint32(b[offJoinEpoch:], uint32(h.state.Seat))
 	le.PutUint64(b[offSequence:], h.sequence)
 	le.PutUint64(b[offFirst:], h.first)
 	le.PutUint64(b[offPromised:], uint64(h.state.Promised))
@@ -109,7 +109,7 @@ func headerCheck(b []byte) uint32 {
 }
 
 // readHeader reads the header of a group that was written to a place of a segment. b is the segment
-// from there on. ok is false if no sound header is there.
+// from there on. ok is false if no valid header is there.
 func readHeader(b []byte, at place) (h header, ok bool) {
 	if le.Uint32(b[offMagic:]) != magic || le.Uint32(b[offCheck:]) != headerCheck(b) {
 		return h, false
@@ -123,7 +123,7 @@ func readHeader(b []byte, at place) (h header, ok bool) {
 		state: paxos.LogState{Promised: paxos.Ballot(le.Uint64(b[offPromised:])),
 			PromisedTo: paxos.Incarnation(le.Uint64(b[offPromisedTo:])),
 			Low:        paxos.Instance(le.Uint64(b[offLow:])),
-			Seat:       paxos.Epoch(le.Uint32(b[offSeat:])),
+			Seat:       paxos.Epoch(le.Uint32(b[offJoinEpoch:])),
 			Among:      le.Uint64(b[offAmong:]),
 			Identity:   paxos.Incarnation(le.Uint64(b[offIdentity:])),
 			Clock:      paxos.Ballot(le.Uint64(b[offClock:])),

@@ -21,7 +21,7 @@ func TestFormatPage(t *testing.T) {
 	}{
 		{"magic", offMagic}, {"check", offCheck}, {"data check", offDataCheck},
 		{"previous check", offPreviousCheck}, {"log", offLog}, {"cluster", offCluster},
-		{"group", offGroup}, {"node", offNode}, {"seat", offSeat}, {"sequence", offSequence},
+		{"group", offGroup}, {"node", offNode}, {"seat", offJoinEpoch}, {"sequence", offSequence},
 		{"first", offFirst}, {"promised", offPromised}, {"promised to", offPromisedTo},
 		{"low", offLow}, {"segment", offSegment}, {"block", offBlock},
 		{"previous segment", offPrevSegment}, {"previous block", offPrevBlock},
@@ -32,7 +32,7 @@ func TestFormatPage(t *testing.T) {
 		{"kind", offKind}, {"zero", offKind + 1}, {"data length", offDataLength},
 		{"instance", offInstance}, {"ballot", offBallot}, {"incarnation", offIncarnation},
 		{"data", paxos.RecordOverhead},
-		{"piece length", 0}, {"piece check", 4}, {"piece", pieceHeader},
+		{"piece length", 0}, {"piece check", 4}, {"piece", chunkHeader},
 		{"checkpoint magic", 0}, {"checkpoint version", offStateVersion}, {"position", offPosition},
 		{"values", offValues}, {"hash", offHash}, {"generation", offGeneration},
 		{"zero", offGeneration + 4}, {"sessions", stateHeader},

@@ -8,27 +8,27 @@ import (
 )
 
 // A recovery finds a log, none, or damage, whatever the disk has. What it finds can be continued.
-// With mend, the checks of all groups are right, so that the rest of their content is read too.
+// With fix, the checksums of all groups are right, so that the rest of their content is read too.
 func FuzzRecover(f *testing.F) {
 	m := newModel(nil, 1)
 	for range 30 {
 		m.step()
 		m.write()
 	}
-	sound := m.disk
+	intact := m.disk
 	f.Add([]byte{}, uint32(0), false)
 	f.Add([]byte("WPLG"), uint32(3*BlockSize), false)
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff}, uint32(offLength), true)
 	f.Add([]byte{9}, uint32(BlockSize+offFirst), true)
 	f.Add([]byte{7}, uint32(BlockSize+headerSize), true)
 	f.Add([]byte{0xff, 0xff}, uint32(BlockSize+headerSize+offDataLength), true)
-	f.Fuzz(func(t *testing.T, patch []byte, at uint32, mend bool) {
-		disk := sound.clone()
+	f.Fuzz(func(t *testing.T, patch []byte, at uint32, fix bool) {
+		disk := intact.clone()
 		segment, offset := 1+int(at)/m.cfg.Segment%2, int(at)%m.cfg.Segment
 		copy(disk.segments[segment][offset:], patch)
-		if b := disk.segments[segment]; mend {
+		if b := disk.segments[segment]; fix {
 			for block := 0; block < len(b); block += BlockSize {
-				mendGroup(b[block:])
+				fixGroup(b[block:])
 			}
 		}
 		r, err := Recover(disk, m.cfg)
@@ -54,8 +54,8 @@ func FuzzRecover(f *testing.F) {
 	})
 }
 
-// mendGroup makes the checks of a group right, if it has a length.
-func mendGroup(b []byte) {
+// fixGroup recomputes the checksums of a group, if it has a length.
+func fixGroup(b []byte) {
 	var h header
 	if h.length = int(le.Uint32(b[offLength:])); h.length > len(b)-headerSize {
 		return

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Report is what a log holds, for people.
+// Report summarizes a log for operators.
 type Report struct {
 	Log        string         `json:"log"` // its files begin with that name
 	Cluster    string         `json:"cluster"`
@@ -94,7 +94,8 @@ func countValues(batch []byte) (n int) {
 	var v paxos.Value
 	for len(batch) > 0 {
 		var ok bool
-		if batch, ok = paxos.NextValue(batch, &v); !ok {
+		batch, ok = paxos.NextValue(batch, &v)
+		if !ok {
 			break
 		}
 		n++
@@ -102,12 +103,12 @@ func countValues(batch []byte) (n int) {
 	return n
 }
 
-// Size says in a few words how much a sound log holds.
+// Size returns a one-line summary of an intact log.
 func (p *Report) Size() string {
 	return fmt.Sprintf("sound, %d instances in %d segments", p.Instances, p.Segments)
 }
 
-// Contents says in several lines what a sound log holds.
+// Contents describes an intact log in several lines.
 func (p *Report) Contents() string {
 	text := fmt.Sprintf(`acceptor %d of cluster %s, group %d
   promised  ballot %s, to incarnation %s

@@ -17,10 +17,10 @@ type Config struct {
 	Largest  int           // bytes of the largest value
 	Memory   int           // bytes of records that may wait for the disk, a power of two
 	Segment  int           // bytes of a segment, a multiple of BlockSize; all have this size
-	Draw     func() uint64 // random bits, for New
+	Draw     func() uint64 // random source, for New
 
-	// PauseNs is how long the writer rests after a group, so that the next one has more: for a log
-	// that nobody waits for.
+	// PauseNs is the group commit delay: the writer pauses after each group, so that the next one
+	// is larger. It is for a log that nobody waits for.
 	PauseNs int64
 }
 
@@ -39,8 +39,8 @@ func (c *Config) check() error {
 	return nil
 }
 
-// Log is the log of one acceptor. Append, Room, Appended and what concerns a rewrite are for the
-// loop, Next, Done and IdleAt for the writer, Written and Stats for all.
+// Log is the WAL of one acceptor. The loop calls Append, Room, Appended and the rewrite methods.
+// The writer calls Next, Done and IdleAt. Any goroutine may call Written and Stats.
 //
 // Loop and writer share a ring of records. A position in it counts the bytes of all records before
 // it, since the log was made or recovered.
@@ -61,40 +61,40 @@ type Log struct {
 	cfg  Config
 	ring []byte
 
-	// Of the loop.
+	// Written by the loop.
 	head     uint64
 	low      paxos.Instance
 	rewrite  rewrite
 	_        [64]byte
 	appended atomic.Uint64
-	members  atomic.Pointer[paxos.LogState] // seat and membership; nil: as the log began
+	members  atomic.Pointer[paxos.LogState] // join epoch and membership; nil: unchanged
 	lowest   atomic.Uint64                  // the low watermark, stored after its membership
 	// records below this position, less 1, were rewritten; 0: none
 	superseded atomic.Uint64
 	_          [64]byte
 
-	// Of the writer.
-	taken   atomic.Uint64 // everything below was copied out of the ring
-	written atomic.Uint64 // everything below is on disk
-	newest  atomic.Uint64 // the last group with records that is on disk
-	most    atomic.Int64  // bytes that may wait now
-	onDisk  atomic.Int64  // bytes of all segments
-	inUse   atomic.Int64  // bytes of those that are not free
-	resumes atomic.Int64  // when the pause ends: see Config.PauseNs
-	heeded  atomic.Uint64 // the superseded that inUse accounts for
+	// Written by the writer.
+	taken    atomic.Uint64 // everything below was copied out of the ring
+	written  atomic.Uint64 // everything below is on disk
+	newest   atomic.Uint64 // the last group with records that is on disk
+	maxBytes atomic.Int64  // current limit on pending bytes
+	onDisk   atomic.Int64  // bytes of all segments
+	inUse    atomic.Int64  // bytes of those that are not free
+	resumes  atomic.Int64  // when the pause ends: see Config.PauseNs
+	heeded   atomic.Uint64 // the superseded that inUse accounts for
 
 	next     header    // of the next group; at and previous are its place and the one before
-	live     []segment // that a recovery needs, the oldest first; the last takes the next group
+	live     []segment // needed for recovery, oldest first; the last gets the next group
 	free     []uint32  // the other segments
 	op       Op        // under way, if busy
 	busy     bool
-	unclosed bool   // the last group has records, and is not known to be on disk by a later one
+	unclosed bool   // the last group has records, and no later group proves it durable
 	closeAt  int64  // when an empty group shall follow it
-	createAt int64  // when a segment that could not be made is tried again; 0: there is none
-	againAt  int64  // when op, a group for which the disk had no room, is tried again; 0: none
+	createAt int64  // when to retry creating a segment; 0: no retry is pending
+	againAt  int64  // when to retry op after a full disk; 0: no retry is pending
 	buf      []byte // the group that is being written
 	records  uint64 // ever written
-	stalls   func() // of tests; nil: none
+	stalls   func() // test hook; may be nil
 
 	mu    sync.Mutex // guards what follows
 	stats Stats
@@ -102,32 +102,32 @@ type Log struct {
 	times *hdrhistogram.Histogram
 }
 
-// rewrite is a rewrite of the log by the acceptor.
+// rewrite tracks a compaction, in which the acceptor logs its whole state again.
 type rewrite struct {
 	running    bool
-	ended      bool // and shall be on disk before it counts
+	ended      bool // complete, but not yet known to be durable
 	begin, end uint64
-	outside    int64 // bytes of the checkpoint that stands for it
+	outside    int64 // size of the checkpoint that replaces the records
 	dueAt      int64 // bytes in use at which the next one is due
 }
 
 func newLog(c Config) *Log {
 	l := &Log{cfg: c, ring: make([]byte, c.Memory)}
-	l.rewrite.dueAt = leastRewrite * int64(c.Segment)
+	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
 	l.buf = alignedBytes(min(c.Segment,
 		max(groupBytes, roundUp(headerSize+paxos.LogSize(c.Largest)))))
 	l.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l
 }
 
-// Room returns how many bytes of records Append takes now. While the disk is full, that is at most
-// one value of the largest size. After a write has failed, it is 0.
+// Room returns the free capacity for Append in bytes, for backpressure. While the disk is full,
+// that is at most one value of the largest size. After a write has failed, it is 0.
 func (l *Log) Room() int {
-	return int(max(0, l.most.Load()-int64(l.head-l.taken.Load())))
+	return int(max(0, l.maxBytes.Load()-int64(l.head-l.taken.Load())))
 }
 
 // Append copies the records of a step to the log, and notes the acceptor's low watermark. The
-// caller has seen that there is Room.
+// caller must have checked Room.
 func (l *Log) Append(records []paxos.Record, low paxos.Instance) {
 	head, end := l.head, l.taken.Load()+uint64(len(l.ring))
 	for i := range records {
@@ -178,13 +178,13 @@ func (l *Log) PauseEnds() int64 { return l.resumes.Load() }
 // Written, and covers what that does. A recovery of this log never ends before that group.
 func (l *Log) Newest() uint64 { return l.newest.Load() }
 
-// leastRewrite is the number of segments that a log may use without being rewritten.
-const leastRewrite = 4
+// minRewriteSegments is the number of segments that a log may use without being rewritten.
+const minRewriteSegments = 4
 
 // WantsRewrite reports whether the log has grown although the low watermark stands still: the same
-// instances were accepted again and again, or in many small groups. If the acceptor then logs all
-// that it holds anew, the older segments are free. The next rewrite is due when the log is more
-// than twice as long as this one.
+// instances were accepted again and again, or in many small groups. If the acceptor then logs its
+// whole state again, the older segments are free. The next rewrite is due when the log is more than
+// twice as long as this one.
 func (l *Log) WantsRewrite() bool {
 	r := &l.rewrite
 	if r.running || r.ended && l.Written() < r.end {
@@ -192,7 +192,7 @@ func (l *Log) WantsRewrite() bool {
 	}
 	if r.ended {
 		r.ended = false
-		r.dueAt = max(leastRewrite*int64(l.cfg.Segment), r.outside/2) + 2*int64(r.end-r.begin)
+		r.dueAt = max(minRewriteSegments*int64(l.cfg.Segment), r.outside/2) + 2*int64(r.end-r.begin)
 		l.superseded.Store(r.begin + 1)
 	}
 	return l.heeded.Load() == l.superseded.Load() && l.inUse.Load() >= r.dueAt
@@ -205,15 +205,15 @@ func (l *Log) RewriteRoom() int {
 	return share - int(l.head-l.taken.Load())
 }
 
-// RewriteBegins notes that the acceptor logs all that it holds from the next Append on.
+// RewriteBegins records that the acceptor logs its whole state from the next Append on.
 func (l *Log) RewriteBegins() { l.rewrite.running, l.rewrite.begin = true, l.head }
 
-// RewriteEnded notes that the last Append has completed that.
+// RewriteEnded records that the last Append completed the rewrite.
 func (l *Log) RewriteEnded() {
 	l.rewrite.running, l.rewrite.ended, l.rewrite.end = false, true, l.head
 }
 
-// Replaced is RewriteEnded for a journal: a checkpoint of so many bytes has all that came before
+// Replaced is RewriteEnded for a journal: a checkpoint of the given size covers everything before
 // RewriteBegins. The next one is not due before the journal has half of that size, so checkpoints
 // write about twice what the journal does, at most.
 func (l *Log) Replaced(checkpoint int64) {
@@ -243,7 +243,7 @@ type Store interface {
 	Create(segment int) error                        // full of zeros and durable, its name included
 	Write(segment int, offset int64, b []byte) error // whole blocks; durable when it returns nil
 	Sync() error                                     // makes durable what earlier processes wrote
-	// gives the segments other names, for people to look at
+	// SetAside renames the segments, and keeps them for inspection.
 	SetAside() error
 }
 

@@ -35,7 +35,7 @@ type model struct {
 	history []change         // since then
 	pending []paxos.Record   // of the present step
 	room    int              // left for it
-	rewrite []paxos.Instance // still to be logged anew
+	rewrite []paxos.Instance // still to be logged again
 	running bool             // a rewrite is
 	told    paxos.Instance   // the low watermark that the log was told last
 	stalls  bool             // the writer does, while the acceptor goes on
@@ -168,7 +168,7 @@ func (m *model) change() {
 	m.add(&r)
 }
 
-// membership is the data of a RecordMembers: a seat, random acceptors and an identity.
+// membership is the data of a RecordMembers: a join epoch, random acceptors and an identity.
 func (m *model) membership() []byte {
 	members := paxos.Members{}
 	for id := range paxos.NodeID(1 + m.random.IntN(paxos.MaxAcceptors)) {

@@ -22,8 +22,8 @@ func (e *DamageError) Error() string {
 // group is a group that a recovery found.
 type group struct {
 	header
-	sound bool           // its records are
-	above paxos.Instance // above all instances of its records
+	intact bool           // its records are valid
+	above  paxos.Instance // above all instances of its records
 }
 
 // Recovery is a log as it was found on disk.
@@ -31,13 +31,13 @@ type Recovery struct {
 	store  Store
 	cfg    Config
 	made   []int   // all segments
-	groups []group // that it needs, the oldest first
+	groups []group // the needed groups, oldest first
 	torn   *group
 	buf    []byte // a segment
 }
 
 // Recover reads a log. It returns ErrNone if there is none, and a DamageError if a part is missing
-// of which the acceptor may have been told that it is on disk.
+// that may have been reported as durable.
 func Recover(s Store, c Config) (*Recovery, error) {
 	if err := c.check(); err != nil {
 		return nil, err
@@ -59,7 +59,8 @@ func read(s Store, c Config) (*Recovery, error) {
 		return nil, err
 	}
 	var err error
-	if r.made, err = s.Segments(); err != nil {
+	r.made, err = s.Segments()
+	if err != nil {
 		return nil, err
 	}
 	found := map[place]*group{}
@@ -72,19 +73,20 @@ func read(s Store, c Config) (*Recovery, error) {
 	return r, r.choose(found)
 }
 
-// scan adds the groups of a segment to found. Values may look like groups here: choose knows.
+// scan adds the groups of a segment to found. Values may look like groups here: choose filters them
+// out.
 func scan(b []byte, segment uint32, found map[place]*group) {
 	for at := 0; at < len(b); at += BlockSize {
 		here := place{segment, uint32(at / BlockSize)}
 		if h, ok := readHeader(b[at:], here); ok {
 			g := &group{header: h}
-			g.above, g.sound = check(&h, b[at:])
+			g.above, g.intact = check(&h, b[at:])
 			found[here] = g
 		}
 	}
 }
 
-// check reports whether the records of a group are sound, and returns the instance above them.
+// check reports whether the records of a group are valid, and returns the instance above them.
 func check(h *header, b []byte) (above paxos.Instance, ok bool) {
 	rest, ok := h.records(b)
 	for ok && len(rest) > 0 {
@@ -97,12 +99,12 @@ func check(h *header, b []byte) (above paxos.Instance, ok bool) {
 
 // choose finds the newest group, and from there back all that the log needs.
 //
-// At the beginning of a segment lies a group or nothing, and never the inside of one. So the groups
-// there tell the log's own random bits, which no value can have.
+// A segment never begins in the middle of a group. So the groups at offset 0 give the log's true
+// random id, which no value can contain.
 func (r *Recovery) choose(found map[place]*group) error {
 	var anchor, newest, latest, stray *group
 	for at, g := range found {
-		if at.block == 0 && g.sound && (anchor == nil || g.sequence > anchor.sequence) {
+		if at.block == 0 && g.intact && (anchor == nil || g.sequence > anchor.sequence) {
 			anchor = g
 		} else if at.block > 0 && (stray == nil || at.segment < stray.at.segment) {
 			stray = g
@@ -125,7 +127,7 @@ func (r *Recovery) choose(found map[place]*group) error {
 		if latest == nil || g.sequence > latest.sequence {
 			latest = g
 		}
-		if g.sound && (newest == nil || g.sequence > newest.sequence) {
+		if g.intact && (newest == nil || g.sequence > newest.sequence) {
 			newest = g
 		}
 	}
@@ -153,7 +155,7 @@ func (r *Recovery) collect(newest *group, found map[place]*group) error {
 	r.groups = append(r.groups, *g)
 	for g.sequence != newest.first {
 		before := found[g.previous]
-		if before == nil || !before.sound || before.log != g.log ||
+		if before == nil || !before.intact || before.log != g.log ||
 			before.sequence != g.sequence-1 || before.check != g.previousCheck {
 			return r.damage(g.previous, g.sequence-1)
 		}
@@ -169,7 +171,7 @@ func (r *Recovery) damage(at place, sequence uint64) error {
 		Offset: at.offset(), Sequence: sequence}
 }
 
-// nameOf names a segment for people.
+// nameOf names a segment in messages.
 func nameOf(s Store, segment int) string {
 	if files, ok := s.(interface{ Path(segment int) string }); ok {
 		return files.Path(segment)
@@ -179,7 +181,7 @@ func nameOf(s Store, segment int) string {
 
 func (r *Recovery) newest() *group { return &r.groups[len(r.groups)-1] }
 
-// State returns what the newest group says.
+// State returns the state in the newest group's header.
 func (r *Recovery) State() paxos.LogState { return r.newest().state }
 
 // Replay calls each with the accepted instances at or above State().Low, in the order in which they
@@ -188,7 +190,7 @@ func (r *Recovery) Replay(each func(*paxos.Record) error) error {
 	return r.replay(r.groups, each)
 }
 
-// ReplayOwn is Replay without what the acceptor logged by another identity: it has forgotten that.
+// ReplayOwn is like Replay, but skips records that the acceptor logged under an earlier identity.
 func (r *Recovery) ReplayOwn(each func(*paxos.Record) error) error {
 	first := slices.IndexFunc(r.groups,
 		func(g group) bool { return g.state.Identity == r.State().Identity })
@@ -229,8 +231,8 @@ func (r *Recovery) replay(groups []group, each func(*paxos.Record) error) error 
 	return nil
 }
 
-// Torn says what was cut at the end of the log, or "". A crash during a write leaves that. Nobody
-// was told that it is on disk.
+// Torn describes a torn write that was cut from the end of the log, or returns "". Such a write was
+// never reported as durable.
 func (r *Recovery) Torn() string {
 	if r.torn == nil {
 		return ""
@@ -239,7 +241,7 @@ func (r *Recovery) Torn() string {
 		nameOf(r.store, int(r.torn.at.segment)), r.torn.size(), r.torn.at.offset())
 }
 
-// Log continues the log behind its newest group.
+// Log opens the log for appending after its newest group.
 func (r *Recovery) Log() *Log {
 	l := newLog(r.cfg)
 	newest := r.newest()
@@ -281,8 +283,8 @@ func (r *Recovery) lastRecords() uint64 {
 	return r.groups[0].sequence - 1
 }
 
-// New begins a log anew, whatever its segments hold: for an acceptor that has promised nothing, or
-// whose promises are lost, and for a learner, which can take the state of another one.
+// New creates an empty log, overwriting any segments. It is for an acceptor that has promised
+// nothing or lost its promises, and for a learner, which can fetch a snapshot.
 func New(s Store, c Config, state paxos.LogState) (*Log, error) {
 	if err := c.check(); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// released opens what commit 7d9a248 wrote.
+// released opens what a build before 0.1.0 wrote.
 func released(t *testing.T, name string) io.Reader {
 	t.Helper()
 	data, err := os.ReadFile("testdata/" + name + ".gz")

@@ -10,10 +10,10 @@ import (
 type Sink struct {
 	log   *Log
 	store Store
-	now   int64 // passes as fast as the log likes
+	now   int64 // virtual time
 }
 
-// NewSink begins a log anew, whatever its segments hold.
+// NewSink creates an empty log, overwriting any segments.
 func NewSink(s Store, c Config) (*Sink, error) {
 	l, err := New(s, c, paxos.LogState{})
 	return &Sink{log: l, store: s}, err
@@ -30,8 +30,8 @@ func (s *Sink) Add(r *paxos.Record) error {
 	return nil
 }
 
-// Close writes what waits, and closes the log with an empty group. After an error the log must not
-// be used.
+// Close writes the pending records, and closes the log with an empty group. After an error the log
+// must not be used.
 func (s *Sink) Close() error {
 	for {
 		op, ok := s.log.Next(s.now)
@@ -44,7 +44,8 @@ func (s *Sink) Close() error {
 			continue
 		}
 		err := op.Do(s.store)
-		if s.log.Done(s.now, err); err != nil {
+		s.log.Done(s.now, err)
+		if err != nil {
 			return err
 		}
 	}

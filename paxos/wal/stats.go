@@ -1,6 +1,6 @@
 package wal
 
-// Stats is the state of a log, for people.
+// Stats holds the statistics of a log.
 type Stats struct {
 	Segments  int    `json:"segments"`
 	DiskBytes int64  `json:"disk_bytes"`    // of all segments
@@ -18,7 +18,7 @@ type Stats struct {
 	Hangs  uint64 `json:"hangs"`             // operations that took longer than a second
 	HangNs int64  `json:"hang_ns,omitempty"` // how long the present one has lasted; 0: none hangs
 
-	Full   string `json:"full,omitempty"`   // where the disk has no room for the log
+	Full   string `json:"full,omitempty"`   // the error, while the disk is full
 	Failed string `json:"failed,omitempty"` // why the log writes nothing any more
 }
 
@@ -72,7 +72,7 @@ func (l *Log) Stats(now int64) Stats {
 	return s
 }
 
-// Health returns what Stats says of the disk: Hangs, HangNs, Full and Failed.
+// Health returns only the disk's part of Stats: Hangs, HangNs, Full and Failed.
 func (l *Log) Health(now int64) Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 )
 
 // alignedBytes allocates n bytes that begin at a multiple of BlockSize, as O_DIRECT wants it. Go
-// does not move what lies on the heap, and a variable of this size does.
+// does not move heap objects, and a slice of this size is on the heap.
 func alignedBytes(n int) []byte {
 	b := make([]byte, n+BlockSize)
 	skip := -int(uintptr(unsafe.Pointer(&b[0]))) & (BlockSize - 1)
@@ -28,8 +28,8 @@ func futexSleep(word *atomic.Uint32, value uint32, ns int64) {
 		uintptr(value), uintptr(unsafe.Pointer(&timeout)), 0, 0)
 }
 
-// futexRouse wakes the thread that sleeps on word. RawSyscall is right because the call never
+// futexWakeOne wakes the thread that sleeps on word. RawSyscall is right because the call never
 // blocks.
-func futexRouse(word *atomic.Uint32) {
+func futexWakeOne(word *atomic.Uint32) {
 	_, _, _ = unix.RawSyscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(word)), futexWake, 1, 0, 0, 0)
 }

@@ -7,13 +7,13 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Work is work on a disk that a role waits for. It takes long: another goroutine calls Do while the
-// loop goes on. The loop finds the outcome in a later cycle, and tries again after a failure.
+// Work is a background disk operation that a role waits for. Another goroutine calls Do while the
+// loop keeps running. The loop polls for the outcome, and retries after a failure.
 type Work struct {
-	role     string // who waits, for people
+	role     string // the waiting role, for messages
 	effect   string // what the role does not do until then
 	do       func() error
-	failed   bool        // the last time, as people were told
+	failed   bool        // the last attempt failed, and Tell has warned
 	err      error       // of do
 	finished atomic.Bool // Do has set err, and the loop has not read it
 
@@ -26,8 +26,8 @@ type Work struct {
 // RetryWork is the time between two tries.
 const RetryWork paxos.Time = 100e6
 
-// NewWork makes a Work. For people, role is who waits, and effect what the role does not do until
-// do has succeeded.
+// NewWork returns a Work. role and effect are for messages: the waiting role, and what it cannot do
+// until do succeeds.
 func NewWork(role, effect string, do func() error) *Work {
 	return &Work{role: role, effect: effect, do: do}
 }
@@ -51,10 +51,10 @@ func (w *Work) Tell(warn func(format string, args ...any)) {
 	} else if err == nil && failed {
 		warn("%s: the state directory can be written again", w.role)
 	}
-	_ = w.finish(err) // people know it
+	_ = w.finish(err) // already reported
 }
 
-// Trouble says what the role does not do, and why; "": it lacks nothing.
+// Trouble returns a health warning if the last attempt failed, or else "".
 func (w *Work) Trouble() string {
 	if w == nil || w.lastErr == nil {
 		return ""
@@ -65,7 +65,7 @@ func (w *Work) Trouble() string {
 // Running reports whether the work was begun, and the loop has not seen its end.
 func (w *Work) Running() bool { return w.running }
 
-// Err is the outcome of the last time that the loop has seen.
+// Err returns the last outcome that the loop has collected.
 func (w *Work) Err() error { return w.lastErr }
 
 // Poll starts the write unless it is under way, and reports once that it has succeeded.
@@ -85,7 +85,7 @@ func (w *Work) Begin(start func(*Work)) {
 	start(w)
 }
 
-// Over reports whether a write has ended and the loop has not looked.
+// Over reports whether a write has finished and Ended has not collected it yet.
 func (w *Work) Over() bool { return w.running && w.finished.Load() }
 
 // Ended reports once that a write has ended. lastErr is its outcome.
@@ -95,7 +95,8 @@ func (w *Work) Ended(now paxos.Time) bool {
 	}
 	w.running = false
 	w.finished.Store(false)
-	if w.lastErr = w.err; w.lastErr != nil {
+	w.lastErr = w.err
+	if w.lastErr != nil {
 		w.retryAt = now + RetryWork
 	}
 	return true

@@ -15,26 +15,26 @@ type segment struct {
 }
 
 const (
-	closeAfterNs  = 10e6 // without a record, until an empty group closes the log
+	closeAfterNs  = 10e6 // idle time until an empty group closes the log
 	createAgainNs = 1e9  // between two tries to make a segment
 	writeAgainNs  = 1e8  // between two tries to write a group to a full disk
 )
 
-// Next returns what the writer shall do next. It does that, and then calls Done. If there is
-// nothing to do, ok is false.
+// Next returns the writer's next operation, usually a group commit. The writer performs it and then
+// calls Done. If there is nothing to do, ok is false.
 //
 // Whatever happens, a group with a new low watermark must find a place, because that may free a
 // segment. So while no segment is free, the last block of the current one is kept for a group that
 // frees one.
 func (l *Log) Next(now int64) (op Op, ok bool) {
-	if l.busy || l.most.Load() == 0 || now < l.againAt {
+	if l.busy || l.maxBytes.Load() == 0 || now < l.againAt {
 		return Op{}, false
 	}
 	if l.againAt != 0 {
 		l.begin(now)
 		return l.op, true
 	}
-	// What the loop publishes last comes first, see Log.
+	// Load in the reverse of the order in which the loop stores: see Log.
 	superseded := l.superseded.Load()
 	l.stall()
 	appended := l.appended.Load()
@@ -46,19 +46,19 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 		l.next.state.Members = s.Members
 	}
 	l.next.first = l.needed(superseded)
-	waits, lacks := appended != l.taken.Load() && now >= l.PauseEnds(), l.lacksSegment()
+	waits, needs := appended != l.taken.Load() && now >= l.PauseEnds(), l.needsSegment()
 	frees := l.next.first != l.live[0].first
 	if !frees {
 		l.heeded.Store(superseded)
 	}
 	switch {
-	case lacks && !frees && now >= l.createAt:
+	case needs && !frees && now >= l.createAt:
 		l.op = Op{segment: l.next.made + 1}
 	case waits && l.reach(headerSize+l.sizeAt(l.taken.Load())):
 		l.compose(appended)
-	case lacks && frees && l.rest() > 0:
+	case needs && frees && l.rest() > 0:
 		l.compose(l.taken.Load())
-	case !lacks && !waits && l.unclosed && now >= l.closeAt && l.reach(headerSize):
+	case !needs && !waits && l.unclosed && now >= l.closeAt && l.reach(headerSize):
 		l.compose(l.taken.Load())
 	default:
 		return Op{}, false
@@ -82,11 +82,10 @@ func (l *Log) stall() {
 	}
 }
 
-// Done takes the outcome of what Next returned last. If a segment could not be made, the log tries
-// again later, and likewise if there was no room for a group: a file system that copies on write
-// needs some for each. The next try writes the whole group again, so it does not matter what the
-// last one left. After any other failed write the log writes nothing any more: nobody knows what is
-// on disk, and a second try might succeed without having written what the first one lost.
+// Done records the outcome of the operation from Next. The log retries a failed segment creation.
+// It also retries a group that hit a full disk, since a copy-on-write file system needs space for
+// every write. The retry overwrites the whole group. Any other write error is permanent: the disk's
+// contents are unknown, and a retry might succeed without restoring lost data.
 func (l *Log) Done(now int64, err error) {
 	l.busy = false
 	l.count(now, err)
@@ -99,7 +98,7 @@ func (l *Log) Done(now int64, err error) {
 	case isFull(err):
 		l.againAt = now + writeAgainNs
 	case err != nil:
-		l.most.Store(0)
+		l.maxBytes.Store(0)
 		return
 	default:
 		l.againAt = 0
@@ -110,10 +109,11 @@ func (l *Log) Done(now int64, err error) {
 	l.publish()
 }
 
-// advance moves on behind a group that is on disk. Segments that it says are not needed are free.
+// advance moves past a durable group, and frees the segments that it no longer needs.
 func (l *Log) advance() {
 	h := &l.next
-	if l.unclosed = h.length > 0; l.unclosed {
+	l.unclosed = h.length > 0
+	if l.unclosed {
 		l.newest.Store(h.sequence)
 	}
 	l.written.Store(l.taken.Load())
@@ -121,35 +121,35 @@ func (l *Log) advance() {
 	h.at.block += uint32(len(l.op.data) / BlockSize)
 	h.sequence++
 	for l.live[0].first < h.first {
-		l.createAt = 0 // the next time that a segment is missing is another matter
+		l.createAt = 0 // the next segment creation need not wait
 		l.free = append(l.free, l.live[0].number)
 		l.live = l.live[:copy(l.live, l.live[1:])]
 	}
 }
 
-// publish shows the loop how long the log is, and how much may wait. While a segment is missing,
+// publish gives the loop the log's size and the limit on pending bytes. While a segment is missing,
 // that is one value of the largest size, so the acceptor takes only promises and the instance at
 // the low watermark. The rest of the current segment is for these: the low watermark can then rise
 // and free a segment. A learner's journal, for which nobody waits, uses the rest up at once.
 func (l *Log) publish() {
 	l.inUse.Store(int64(len(l.live)) * int64(l.cfg.Segment))
 	l.onDisk.Store(int64(len(l.live)+len(l.free)) * int64(l.cfg.Segment))
-	most := l.cfg.Memory
+	maxBytes := l.cfg.Memory
 	if l.stats.Full != "" && l.cfg.PauseNs == 0 {
-		most = paxos.LogSize(l.cfg.Largest)
+		maxBytes = paxos.LogSize(l.cfg.Largest)
 	}
-	l.most.Store(int64(most))
+	l.maxBytes.Store(int64(maxBytes))
 }
 
 // IdleAt returns when Next may have something to do although nothing was appended.
 func (l *Log) IdleAt() int64 {
 	switch {
-	case l.most.Load() == 0:
+	case l.maxBytes.Load() == 0:
 	case l.againAt != 0:
 		return l.againAt
 	case l.pauses():
 		return l.PauseEnds()
-	case l.lacksSegment():
+	case l.needsSegment():
 		return l.createAt
 	case l.unclosed && l.appended.Load() == l.taken.Load():
 		return l.closeAt
@@ -157,16 +157,16 @@ func (l *Log) IdleAt() int64 {
 	return math.MaxInt64
 }
 
-// pauses reports whether something waits only because the writer rests.
+// pauses reports whether records are pending only because of Config.PauseNs.
 func (l *Log) pauses() bool {
-	return l.cfg.PauseNs > 0 && l.appended.Load() != l.taken.Load() && !l.lacksSegment() &&
+	return l.cfg.PauseNs > 0 && l.appended.Load() != l.taken.Load() && !l.needsSegment() &&
 		l.againAt == 0
 }
 
 // rest returns how many bytes of the current segment are left.
 func (l *Log) rest() int { return l.cfg.Segment - int(l.next.at.offset()) }
 
-// space is the rest that the next group may use.
+// space returns how many of those bytes the next group may use.
 func (l *Log) space() int {
 	if len(l.free) == 0 {
 		return l.rest() - BlockSize
@@ -174,11 +174,11 @@ func (l *Log) space() int {
 	return l.rest()
 }
 
-// lacksSegment reports whether it is time to make a segment: the current one is half full, and none
+// needsSegment reports whether it is time to make a segment: the current one is half full, and none
 // is free.
-func (l *Log) lacksSegment() bool { return len(l.free) == 0 && l.rest() < l.cfg.Segment/2 }
+func (l *Log) needsSegment() bool { return len(l.free) == 0 && l.rest() < l.cfg.Segment/2 }
 
-// reach reports whether the next group may have n bytes. It goes on to a free segment if need be.
+// reach reports whether a group of n bytes fits, switching to a free segment if necessary.
 func (l *Log) reach(n int) bool {
 	if n > l.space() && len(l.free) > 0 {
 		last := len(l.free) - 1
@@ -204,13 +204,13 @@ func (l *Log) needed(superseded uint64) uint64 {
 // sizeAt returns the size of the record at a position.
 func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
 
-// compose makes the next group of the records that wait, as many as fit. It ends after half of the
-// ring, so that records wait for a second group in the simulator's small logs as in real ones.
+// compose builds the next group commit from as many pending records as fit. It ends after half of
+// the ring, so that records wait for a second group in the simulator's small logs as in real ones.
 func (l *Log) compose(appended uint64) {
-	from, most := l.taken.Load(), min(l.space(), len(l.buf))-headerSize
+	from, maxBytes := l.taken.Load(), min(l.space(), len(l.buf))-headerSize
 	h, s, end := &l.next, &l.live[len(l.live)-1], from
 	appended = min(appended, from+uint64(len(l.ring)/2))
-	for end < appended && int(end-from)+l.sizeAt(end) <= most {
+	for end < appended && int(end-from)+l.sizeAt(end) <= maxBytes {
 		if ballot := paxos.Ballot(l.get(end + offBallot)); ballot > h.state.Promised {
 			h.state.Promised = ballot
 			h.state.PromisedTo = paxos.Incarnation(l.get(end + offIncarnation))

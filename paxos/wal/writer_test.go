@@ -17,7 +17,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// largeConfig is of usual sizes.
+// largeConfig has production sizes.
 var largeConfig = Config{Identity: Identity{Cluster: 7, Group: 1, Node: 2}, Largest: 1000,
 	Memory: 1 << 16, Segment: 1 << 19, Draw: func() uint64 { return 0xabcdef }}
 
@@ -38,7 +38,7 @@ func TestLoopAndWriter(t *testing.T) {
 func awaitRoom(t *testing.T, l *Log, w *Writer, n int) {
 	t.Helper()
 	for l.Room() < paxos.LogSize(n) {
-		if w.Wake(); l.most.Load() == 0 {
+		if w.Wake(); l.maxBytes.Load() == 0 {
 			t.Fatalf("%+v", l.Stats(dataplane.Now()))
 		}
 		time.Sleep(10 * time.Microsecond)
@@ -318,7 +318,7 @@ func TestOpenDirect(t *testing.T) {
 	f.Close()
 }
 
-// spoil removes the last file, and looks for that in what people see.
+// spoil removes the last file, and looks for that in the report.
 func spoil(t *testing.T, dir string) {
 	files, err := os.ReadDir(dir)
 	if err != nil {

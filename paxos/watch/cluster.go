@@ -9,12 +9,12 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// Cluster is what the answers of processes say of one group of a cluster.
+// Cluster summarizes the status of all processes of one group.
 type Cluster struct {
 	Cluster string `json:"cluster"`
 	Group   uint16 `json:"group"`
 
-	Trouble []Trouble `json:"trouble"` // what does not work, why, and what to do
+	Trouble []Trouble `json:"trouble"` // health warnings
 
 	Leader  paxos.NodeID `json:"leader"` // 0: none of these processes leads
 	Ballot  string       `json:"ballot,omitempty"`
@@ -33,7 +33,7 @@ type Link struct {
 	control.PeerStatus
 }
 
-// Trouble is a line of one process or more.
+// Trouble is a health warning from one or more processes.
 type Trouble struct {
 	Sources []string `json:"sources"`
 	Text    string   `json:"text"`
@@ -54,9 +54,8 @@ type Node struct {
 	Drops  float64 `json:"drops_per_s"`
 }
 
-// Clusters sums answers up, one Cluster for each group. Rates are those since earlier answers of
-// the same processes. What is known of processes that do not answer is trouble of a Cluster without
-// a name.
+// Clusters aggregates answers, one Cluster for each group. Rates are those since earlier answers of
+// the same processes. Processes that do not answer become warnings of an unnamed Cluster.
 func Clusters(earlier, now []control.ProcessAnswer) []*Cluster {
 	var all []*Cluster
 	for _, a := range now {
@@ -70,7 +69,7 @@ func Clusters(earlier, now []control.ProcessAnswer) []*Cluster {
 			i, all = len(all), append(all, &Cluster{Cluster: name, Group: group})
 		}
 		if a.Status == nil {
-			all[i].trouble(a.Socket, a.Error)
+			all[i].addWarning(a.Socket, a.Error)
 			continue
 		}
 		all[i].add(&a, since(earlier, &a))
@@ -95,8 +94,8 @@ func since(earlier []control.ProcessAnswer, a *control.ProcessAnswer) *control.S
 	return a.Status
 }
 
-// trouble adds a line. Processes often have the same.
-func (c *Cluster) trouble(source, text string) {
+// addWarning adds a health warning, and merges duplicates.
+func (c *Cluster) addWarning(source, text string) {
 	for i := range c.Trouble {
 		if t := &c.Trouble[i]; t.Text == text {
 			t.Sources = append(t.Sources, source)
@@ -106,11 +105,11 @@ func (c *Cluster) trouble(source, text string) {
 	c.Trouble = append(c.Trouble, Trouble{[]string{source}, text})
 }
 
-// add adds what a process says.
+// add adds the status of a process.
 func (c *Cluster) add(a *control.ProcessAnswer, before *control.Status) {
 	s := a.Status
 	for _, text := range s.Trouble {
-		c.trouble(a.Socket, text)
+		c.addWarning(a.Socket, text)
 	}
 	for _, p := range s.Peers {
 		if p.Sent > 0 {

@@ -1,8 +1,8 @@
-// Package watch looks at running processes from outside.
+// Package watch monitors running processes: a Prometheus exporter, health checks and a live
+// display.
 //
 // Sources are the control sockets of processes on this machine, and the addresses of exporters on
-// others. They are asked only when somebody looks: an Exporter when Prometheus scrapes it, a
-// Cluster once for each picture of the screen. So a process that nobody looks at does nothing for
-// it, and one that is looked at needs no port of its own. A process that wants one, as in a
-// container, runs a Service.
+// others. They are queried only on demand: an Exporter when Prometheus scrapes it, a Cluster once
+// for each refresh of the screen. So an unmonitored process pays nothing, and a monitored one needs
+// no port of its own. A process that wants one, as in a container, runs a Service.
 package watch

@@ -17,7 +17,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// What an Exporter answers.
+// The HTTP paths of an Exporter.
 const (
 	MetricsPath = "/metrics" // for Prometheus
 	StatusPath  = "/status"  // the answers of all processes in JSON, for other Sources
@@ -26,7 +26,7 @@ const (
 // prefix begins the names of all metrics.
 const prefix = "wirepaxos_"
 
-// Exporter shows the numbers of Sources to Prometheus. It asks them at each scrape.
+// Exporter exports the metrics of Sources to Prometheus. It queries them at each scrape.
 type Exporter struct {
 	sources *Sources
 	warn    func(format string, args ...any)
@@ -48,7 +48,7 @@ func (e *Exporter) Serve(ctx context.Context, address string, ready func(net.Add
 	if err != nil {
 		return fmt.Errorf("%w: choose another address with --listen", err)
 	}
-	server := &http.Server{Handler: e.pages(), ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: e.pages(), ReadHeaderTimeout: timeout}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	ready(l.Addr())
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -66,12 +66,12 @@ func (e *Exporter) pages() *http.ServeMux {
 		promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	pages.HandleFunc(StatusPath, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(e.sources.Ask(r.Context())) // it fails if the asker has gone
+		_ = json.NewEncoder(w).Encode(e.sources.Ask(r.Context())) // fails if the client has gone
 	})
 	return pages
 }
 
-// Describe implements prometheus.Collector. It describes nothing: what there is depends on the
+// Describe implements prometheus.Collector. It describes nothing: the set of metrics depends on the
 // processes.
 func (e *Exporter) Describe(chan<- *prometheus.Desc) {}
 

@@ -15,19 +15,19 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// A status has some two hundred numbers, and each part of the protocol adds some. So their names
-// follow from the fields of control.Status, and a new number needs no line here:
+// A status has some two hundred metrics, and each part of the protocol adds some. So their names
+// follow from the fields of control.Status, and a new metric needs no line here:
 //
 //	acceptors[].counters.BelowLow  →  acceptor_below_low_total{node="1"}
 //	loop.LongestGapNs              →  loop_longest_gap_seconds
 
-// number is a number of a status.
+// number is one metric sample of a status.
 type number struct {
 	name   string
 	path   string // in the JSON of the status
 	labels labels
 	value  float64
-	counts bool // it only grows while the process runs
+	counts bool // a counter, not a gauge
 }
 
 // labels are names and values in turn.
@@ -44,7 +44,7 @@ func (l labels) split() (names, values []string) {
 }
 
 var (
-	// counts has the fields whose type misleads: a plain uint64 counts, and other numbers do not.
+	// counts overrides the default: a plain uint64 is a counter, and any other number a gauge.
 	counts = map[string]bool{
 		"Usage.CPUNs": true, "Usage.Voluntary": true, "Usage.Involuntary": true,
 		"LoopStats.InspectedNs": true, "Health.AwayS": true,
@@ -63,8 +63,8 @@ var (
 		"AcceptorStatus.Why": true, "MembersStatus.Change": true, // Votes and Changing
 	}
 
-	// troubles has the texts that are empty while all is well: not to be is 1.
-	troubles = map[string]bool{"full": true, "failed": true}
+	// errorTexts lists the error strings that are exported as gauges: 1 if not empty.
+	errorTexts = map[string]bool{"full": true, "failed": true}
 
 	// keyed names the counters in a map, and the label for its keys.
 	keyed = map[string]struct{ name, label string }{
@@ -73,7 +73,7 @@ var (
 	}
 )
 
-// numbers returns all numbers of a status.
+// numbers returns all metrics of a status.
 func numbers(s *control.Status, common labels) []number {
 	whole := *s
 	whole.Dropped = withZeros(s.Dropped, paxos.DropNone+1, paxos.NumDrops)
@@ -87,8 +87,8 @@ func numbers(s *control.Status, common labels) []number {
 	return append(w.all, application(s, common)...)
 }
 
-// application returns the numbers of the application. What its names have that Prometheus does not
-// take becomes an underscore.
+// application returns the application's metrics. Characters that Prometheus does not allow in a
+// name become underscores.
 func application(s *control.Status, common labels) (all []number) {
 	for _, name := range slices.Sorted(maps.Keys(s.Application)) {
 		all = append(all, number{path: "application." + name, labels: common,
@@ -165,15 +165,15 @@ func (w *walk) visit(v reflect.Value, at number, label string) {
 		}
 	case reflect.Array: // dataplane.Lengths
 		at.counts = true
-		for i, least := range []string{"0.1ms", "1ms", "10ms", "100ms"} {
+		for i, bound := range []string{"0.1ms", "1ms", "10ms", "100ms"} {
 			one := at
-			one.labels = at.labels.with("at_least", least)
+			one.labels = at.labels.with("at_least", bound)
 			w.visit(v.Index(i), one, "")
 		}
 	case reflect.Bool:
 		w.add(at, map[bool]float64{true: 1}[v.Bool()])
 	case reflect.String:
-		if troubles[at.path[strings.LastIndexByte(at.path, '.')+1:]] {
+		if errorTexts[at.path[strings.LastIndexByte(at.path, '.')+1:]] {
 			w.add(at, map[bool]float64{true: 1}[v.Len() > 0])
 		}
 	default:
@@ -183,7 +183,7 @@ func (w *walk) visit(v reflect.Value, at number, label string) {
 	}
 }
 
-// list visits the structs of a list. Of other lists the length is a number.
+// list visits the structs of a list. For other lists it exports the length.
 func (w *walk) list(v reflect.Value, at number) {
 	if v.Type().Elem().Kind() != reflect.Struct {
 		w.add(at, float64(v.Len()))

@@ -18,18 +18,18 @@ import (
 type Screen struct {
 	Sources *Sources
 	Output  io.Writer
-	Once    bool // print one picture, and end
+	Once    bool // print once and return
 	JSON    bool // print the Clusters instead, a line each time
 }
 
-// clear and its like are ECMA-48: what is on the screen is written over, so that nothing flickers.
+// ECMA-48 control sequences. The screen is overwritten in place, so that it does not flicker.
 const (
 	home      = "\x1b[H"
 	clearLine = "\x1b[K\n"
 	clearRest = "\x1b[J"
 )
 
-// Run shows pictures until ctx ends. It reports whether all processes answered last.
+// Run refreshes the screen until ctx ends. It reports whether all processes answered last.
 func (s *Screen) Run(ctx context.Context) (whole bool, err error) {
 	earlier := s.Sources.Ask(ctx)
 	for {
@@ -66,7 +66,7 @@ func (s *Screen) print(clusters []*Cluster) error {
 	return err
 }
 
-// text writes what a person wants to know, trouble first.
+// text renders the cluster, health warnings first.
 func (c *Cluster) text(b *strings.Builder) {
 	if c.Cluster != "" {
 		fmt.Fprintf(b, "cluster %s, group %d\n", c.Cluster, c.Group)

@@ -39,16 +39,16 @@ func Listen(address string) (*Service, error) {
 	}
 	host, _ := os.Hostname() // the port alone will do
 	s := &Service{name: fmt.Sprintf("%s:%d", host, l.Addr().(*net.TCPAddr).Port)}
-	s.sources = &Sources{patience: patience, found: map[string]*question{s.name: nil}, get: s.ask}
+	s.sources = &Sources{timeout: timeout, found: map[string]*query{s.name: nil}, get: s.ask}
 	pages := NewExporter(s.sources, func(string, ...any) {}).pages()
 	pages.HandleFunc(ReadyPath, s.answerReady)
 	pages.HandleFunc(HealthPath, s.answerHealth)
-	s.server = &http.Server{Handler: pages, ReadHeaderTimeout: patience}
+	s.server = &http.Server{Handler: pages, ReadHeaderTimeout: timeout}
 	go s.server.Serve(l) // until Close
 	return s, nil
 }
 
-// Attach ends the start. status returns the status of each loop, on any goroutine.
+// Attach marks start-up as complete. status returns the status of each loop, on any goroutine.
 func (s *Service) Attach(status func() ([]*control.Status, error)) {
 	if s != nil {
 		s.status.Store(&status)

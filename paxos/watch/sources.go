@@ -18,22 +18,22 @@ import (
 // Sources are processes to ask for their status. They are safe for concurrent use.
 type Sources struct {
 	patterns []string
-	patience time.Duration // how long Ask waits
+	timeout  time.Duration // how long Ask waits
 	get      func(name string) []control.ProcessAnswer
 
 	mu    sync.Mutex
-	found map[string]*question // the last one to each path or address; nil: none yet
+	found map[string]*query // the last one to each path or address; nil: none yet
 }
 
-// question is a question to a process or an exporter. There is one at a time, which all that ask
-// meanwhile share: a loop that hangs is not asked again and again.
-type question struct {
+// query is a status request to a process or an exporter. Concurrent callers share it, so that
+// requests do not pile up at a loop that hangs.
+type query struct {
 	answered chan struct{} // closed when answers are there
 	answers  []control.ProcessAnswer
 }
 
-// patience is how long Ask waits. Prometheus gives up after ten seconds.
-const patience = 5 * time.Second
+// timeout is how long Ask waits. Prometheus gives up after ten seconds.
+const timeout = 5 * time.Second
 
 // NewSources returns the sources with these names: paths of control sockets, patterns of such paths
 // (path/filepath.Match), or addresses of exporters ("http://host:9464"). A pattern is looked up
@@ -44,34 +44,34 @@ func NewSources(names []string) (*Sources, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return &Sources{patterns: names, patience: patience, get: askSource,
-		found: map[string]*question{}}, nil
+	return &Sources{patterns: names, timeout: timeout, get: askSource,
+		found: map[string]*query{}}, nil
 }
 
 // Ask asks all sources at the same time. There is an answer for each group of a process, and one
 // with an error for each process that does not answer within five seconds.
 func (s *Sources) Ask(ctx context.Context) (all []control.ProcessAnswer) {
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	names, questions := s.begin()
+	names, queries := s.begin()
 	if len(names) == 0 {
 		what := strings.Join(s.patterns, " ")
 		return []control.ProcessAnswer{{Socket: what, Error: what + ": no socket there: does a process " +
 			"run with --control?"}}
 	}
 	for i, name := range names {
-		if questions[i].wait(ctx) {
-			all = append(all, questions[i].answers...)
+		if queries[i].wait(ctx) {
+			all = append(all, queries[i].answers...)
 			continue
 		}
 		all = append(all, control.ProcessAnswer{Socket: name, Error: fmt.Sprintf(
-			"%s: no answer within %v: does the process get its core?", name, s.patience)})
+			"%s: no answer within %v: does the process get its core?", name, s.timeout)})
 	}
 	return all
 }
 
-// begin asks each source, unless its last question is still open. It returns the open ones.
-func (s *Sources) begin() (names []string, open []*question) {
+// begin asks each source, unless its last query is still open. It returns the open ones.
+func (s *Sources) begin() (names []string, open []*query) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.find()
@@ -106,9 +106,9 @@ func isAddress(name string) bool {
 	return strings.HasPrefix(name, "http://") || strings.HasPrefix(name, "https://")
 }
 
-// ask sends a question.
-func (s *Sources) ask(name string) *question {
-	q := &question{answered: make(chan struct{})}
+// ask starts a query.
+func (s *Sources) ask(name string) *query {
+	q := &query{answered: make(chan struct{})}
 	go func() {
 		defer close(q.answered)
 		q.answers = s.get(name)
@@ -128,7 +128,7 @@ func askSource(name string) []control.ProcessAnswer {
 	return answers
 }
 
-func (q *question) isAnswered() bool {
+func (q *query) isAnswered() bool {
 	select {
 	case <-q.answered:
 		return true
@@ -138,7 +138,7 @@ func (q *question) isAnswered() bool {
 }
 
 // wait waits for the answers until ctx ends. It reports whether they are there.
-func (q *question) wait(ctx context.Context) bool {
+func (q *query) wait(ctx context.Context) bool {
 	select {
 	case <-q.answered:
 	case <-ctx.Done():
@@ -148,7 +148,7 @@ func (q *question) wait(ctx context.Context) bool {
 
 // askExporter asks the exporter at an address for the answers of its processes.
 func askExporter(address string) (all []control.ProcessAnswer, err error) {
-	asker := http.Client{Timeout: 2 * patience}
+	asker := http.Client{Timeout: 2 * timeout}
 	reply, err := asker.Get(strings.TrimSuffix(address, "/") + StatusPath)
 	if err != nil {
 		return nil, fmt.Errorf("%w: does `wirepaxos metrics` run there?", err)

@@ -201,7 +201,7 @@ func TestOneQuestionAtATime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.patience = 10 * time.Millisecond
+	s.timeout = 10 * time.Millisecond
 	for range 3 {
 		if a := s.Ask(t.Context()); len(a) != 1 || !strings.Contains(a[0].Error, "no answer") {
 			t.Fatalf("%+v", a)
@@ -211,7 +211,7 @@ func TestOneQuestionAtATime(t *testing.T) {
 		t.Fatalf("it was asked %d times more", len(asked))
 	}
 	close(hangs)
-	s.patience = time.Minute
+	s.timeout = time.Minute
 	<-s.found[path].answered
 	if a := s.Ask(t.Context()); len(a) != 1 || a[0].Status == nil || len(asked) != 1 {
 		t.Errorf("%+v, asked %d times more", a, len(asked))
@@ -229,15 +229,15 @@ func TestOneHangs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.patience = time.Minute
+	s.timeout = time.Minute
 	waits := make(chan []control.ProcessAnswer)
 	go func() { waits <- s.Ask(t.Context()) }()
-	last := func() *question {
+	last := func() *query {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.found[second]
 	}
-	waitWhile := func(q *question) {
+	waitWhile := func(q *query) {
 		for last() == q {
 			time.Sleep(time.Millisecond)
 		}

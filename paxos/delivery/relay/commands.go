@@ -19,10 +19,10 @@ const (
 	submitTime = 10 * time.Second
 )
 
-// command is what a name stands for. It takes at least so many arguments, its name included.
+// command is a handler and its minimum number of arguments, including the name.
 type command struct {
-	least int
-	run   func(c *connection, args []string)
+	minArgs int
+	run     func(c *connection, args []string)
 }
 
 var commands = map[string]command{
@@ -56,7 +56,7 @@ func (c *connection) answer(raw [][]byte) {
 		}
 		c.refuse(fmt.Sprintf("unknown command '%.128s', with args beginning with: %.128s", args[0],
 			list))
-	case len(args) < known.least:
+	case len(args) < known.minArgs:
 		c.refuse(fmt.Sprintf("wrong number of arguments for '%s' command", name))
 	default:
 		known.run(c, args)
@@ -140,7 +140,8 @@ func (c *connection) xrange(args []string) {
 	count := -1
 	if len(args) == 6 && strings.EqualFold(args[4], "count") {
 		var err error
-		if count, err = strconv.Atoi(args[5]); err != nil {
+		count, err = strconv.Atoi(args[5])
+		if err != nil {
 			c.refuse("value is not an integer or out of range")
 			return
 		}

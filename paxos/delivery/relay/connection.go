@@ -35,7 +35,8 @@ func (r *Relay) serve(ctx context.Context, socket net.Conn) {
 	c := &connection{relay: r, Writer: redcon.NewWriter(socket), ctx: ctx, protocol: 2}
 	for batch := range commands {
 		for i := range batch {
-			if c.answer(batch[i].Args); c.quit {
+			c.answer(batch[i].Args)
+			if c.quit {
 				break
 			}
 		}
@@ -50,7 +51,7 @@ const maxCommand = 4 * paxos.MaxValueBytes
 
 // read reads commands until the connection or the context ends.
 func read(ctx context.Context, socket io.Reader, commands chan<- []redcon.Command) {
-	defer func() { _ = recover() }() // redcon fails so if a length is near 2^63: that client goes
+	defer func() { _ = recover() }() // redcon panics on a length near 2^63: drop that client
 	limited := &io.LimitedReader{R: socket}
 	reader := redcon.NewReader(limited)
 	for {

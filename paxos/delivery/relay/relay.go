@@ -17,7 +17,7 @@ import (
 	"wirepaxos/paxos/delivery"
 )
 
-// UsualAddress is where a relay listens unless it is told otherwise.
+// UsualAddress is the default listen address.
 const UsualAddress = "127.0.0.1:6380"
 
 // Config describes a relay.
@@ -101,7 +101,7 @@ func (r *Relay) accept(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		case err != nil: // too many open files, say
-			time.Sleep(lookPause)
+			time.Sleep(pollInterval)
 			continue
 		}
 		select {
@@ -117,8 +117,8 @@ func (r *Relay) accept(ctx context.Context) error {
 	}
 }
 
-// lookPause is the time between two looks whether the log has ended, which costs one load.
-const lookPause = 50 * time.Millisecond
+// pollInterval is the interval for polling whether the log has ended, which costs one load.
+const pollInterval = 50 * time.Millisecond
 
 // follow opens the next log whenever one has ended.
 func (r *Relay) follow(ctx context.Context) error {
@@ -126,7 +126,7 @@ func (r *Relay) follow(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(lookPause):
+		case <-time.After(pollInterval):
 		}
 		if !r.log.Ended() {
 			continue
@@ -153,8 +153,8 @@ func (r *Relay) next() uint64 {
 	return next
 }
 
-// wait returns when a position may be read, when the context ends, and now and then without a
-// reason. Any number of goroutines may wait, and one thread sleeps for all of them.
+// wait returns when a position may be read, when the context ends, and sometimes spuriously. Any
+// number of goroutines may wait, and one thread sleeps for all of them.
 func (r *Relay) wait(ctx context.Context, position uint64) {
 	r.sleeping.Lock()
 	if r.arrived == nil {
@@ -177,10 +177,10 @@ func (r *Relay) wait(ctx context.Context, position uint64) {
 func (r *Relay) sleep(position uint64) {
 	r.lock.RLock()
 	ended := r.log.Ended()
-	_ = r.log.Wait(r.ctx, position) // they find out why
+	_ = r.log.Wait(r.ctx, position) // the waiters check for themselves
 	r.lock.RUnlock()
 	if ended { // until there is another one
-		time.Sleep(lookPause)
+		time.Sleep(pollInterval)
 	}
 	r.sleeping.Lock()
 	close(r.arrived)

@@ -19,8 +19,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// patience bounds every wait of a test.
-const patience = 5 * time.Minute
+// testTimeout bounds every wait of a test.
+const testTimeout = 5 * time.Minute
 
 // learner is a cluster of one node that publishes its log.
 type learner struct {
@@ -111,7 +111,7 @@ func dial(t *testing.T, r *Relay) *redis {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return &redis{t, c, bufio.NewReader(c)}
@@ -248,7 +248,7 @@ func TestBlockedReads(t *testing.T) {
 		all = append(all, c)
 	}
 	all[0].Close()
-	for deadline := time.Now().Add(patience); len(r.clients) != clients-1; {
+	for deadline := time.Now().Add(testTimeout); len(r.clients) != clients-1; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d clients are there, and one of %d has gone", len(r.clients), clients)
 		}
@@ -266,7 +266,7 @@ func TestBlockedReads(t *testing.T) {
 func TestWaitLooksAgain(t *testing.T) {
 	r := newRelay(t, newLearner(t))
 	dial(t, r).expect("0-1", "XADD log * v x")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if r.wait(ctx, 0); ctx.Err() != nil {
 		t.Error("it waits for what is there")
@@ -301,7 +301,7 @@ func TestLearnerRestarts(t *testing.T) {
 	l.stop()
 	l.start()
 	other := dial(t, r)
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		other.send("XADD", "log", "*", "v", "two")
 		got := other.reply()
 		if got == "1-1" {

@@ -24,7 +24,8 @@ const badID = "Invalid stream ID specified as stream command argument"
 // parseID parses POSITION or POSITION-N. Without N it is rest.
 func parseID(text string, rest uint64) (position, n uint64, err error) {
 	first, second, both := strings.Cut(text, "-")
-	if position, err = strconv.ParseUint(first, 10, 64); err == nil && both {
+	position, err = strconv.ParseUint(first, 10, 64)
+	if err == nil && both {
 		rest, err = strconv.ParseUint(second, 10, 64)
 	}
 	return position, rest, err
@@ -56,7 +57,7 @@ func parseEnd(text string) (uint64, error) {
 	return position, err
 }
 
-// found is what a read has found, as the entries of a reply.
+// found is the result of a read, encoded as the entries of a reply.
 type found struct {
 	count int
 	next  uint64 // position
@@ -67,8 +68,8 @@ type found struct {
 const maxReply = 1 << 20
 
 // read reads from the position from on, and up to until. Count -1: there is no limit. From 0 stands
-// for the oldest value that is there. Any other value that is lost is an error that says where one
-// can go on. With partly the read ends early instead, once it has found anything.
+// for the oldest value that is there. Any other value that is lost is an error that says where to
+// resume. With partly the read ends early instead, once it has found anything.
 func (r *Relay) read(from, until uint64, count int, partly bool) (f found, err error) {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
@@ -121,7 +122,8 @@ func parseReading(args []string) (r reading, err error) {
 		word, value := strings.ToLower(args[0]), args[1]
 		switch word {
 		case "count":
-			if r.count, err = strconv.Atoi(value); err != nil {
+			r.count, err = strconv.Atoi(value)
+			if err != nil {
 				return r, errors.New("value is not an integer or out of range")
 			}
 			if r.count <= 0 {
@@ -159,7 +161,8 @@ func (c *connection) xread(args []string) {
 	}
 	from := c.relay.next()
 	if q.id != "$" {
-		if from, err = parseStart("(" + q.id); err != nil {
+		from, err = parseStart("(" + q.id)
+		if err != nil {
 			c.refuse(badID)
 			return
 		}
@@ -172,7 +175,8 @@ func (c *connection) xread(args []string) {
 	var f found
 	for {
 		if q.key == stream {
-			if f, err = c.relay.read(from, math.MaxUint64, q.count, true); err != nil {
+			f, err = c.relay.read(from, math.MaxUint64, q.count, true)
+			if err != nil {
 				c.WriteError(err.Error())
 				return
 			}

@@ -20,7 +20,8 @@ type Server struct {
 	Address  string // as the list spells it; it has no blanks
 }
 
-// Charter is what the founders agree on. With Cluster 0 it is only a list and its settings.
+// Charter is the initial configuration that the bootstrapping servers (founders) agree on. With
+// Cluster 0 it is only a list and its settings.
 type Charter struct {
 	Cluster  uint64
 	Settings []string // "key=value", without blanks
@@ -58,7 +59,7 @@ func Parse(text []byte) (s Status, err error) {
 	if len(lines) < 3 {
 		return s, errMalformed
 	}
-	// What does not scan is encoded differently below.
+	// Scan errors are caught below, where the result is encoded again and compared.
 	_, _ = fmt.Sscanf(lines[0], headFormat, &s.Phase, &s.ID, &s.Identity, &s.Cluster)
 	s.Settings = strings.Fields(lines[1])
 	last := uint16(0)

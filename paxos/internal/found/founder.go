@@ -1,10 +1,11 @@
-// Package found is the rule by which the servers of a list found a cluster, and by which empty
-// nodes and clients learn of it. PROTOCOL.md, "Founding", has the rules F1 to F6 and their proof.
+// Package found implements cluster bootstrap: the listed servers agree on an initial configuration
+// (Charter), and empty nodes and clients discover it. PROTOCOL.md, "Founding", has the rules F1 to
+// F6 and their proof.
 //
 // The package is pure. Its caller makes a Founder, and repeats these steps until it has Begun:
 //
 //  1. It writes Kept to disk, if that has changed.
-//  2. It asks the other servers of the list with Nonce, and answers their questions with Status.
+//  2. It asks the other servers of the list with Nonce, and answers their requests with Status.
 //  3. It gives each answer to Take.
 package found
 
@@ -15,14 +16,14 @@ import (
 	"strings"
 )
 
-// Phase is how far a node has come.
+// Phase is a node's progress in the bootstrap.
 type Phase uint8
 
 // The phases. Only Proposed can be revoked.
 const (
 	Listed   Phase = iota // it knows only its own identity
 	Proposed              // it has heard the identities of all founders
-	Pinned                // it will never take another charter
+	Pinned                // committed: it will never adopt another charter
 	Begun                 // all founders have pinned the charter, so the cluster may run
 )
 
@@ -43,7 +44,7 @@ type Founder struct {
 	answers []*Status // to nonce, by index in the list; nil: none has come
 }
 
-// New returns a node that goes on from what it kept on disk; nil: its directory is empty.
+// New returns a node that resumes from its stored status; nil: its directory is empty.
 func New(c Config, kept *Status) (*Founder, error) {
 	f := &Founder{Config: c}
 	f.status = Status{ID: c.List.At(c.Address).ID, Identity: c.Draw(), Charter: c.List}
@@ -76,7 +77,7 @@ func (f *Founder) Kept() Status {
 	return s
 }
 
-// Nonce returns the number that questions carry now.
+// Nonce returns the number that requests carry now.
 func (f *Founder) Nonce() uint64 { return f.nonce }
 
 // newRound forgets all answers, and makes those stale that are still under way (F2).
@@ -84,7 +85,7 @@ func (f *Founder) newRound() {
 	f.nonce, f.answers = f.Draw(), make([]*Status, len(f.List.Servers))
 }
 
-// Take takes the answer to a question that went to server i of the list.
+// Take handles the answer to a request that went to server i of the list.
 func (f *Founder) Take(i int, nonce uint64, answer Status) {
 	if nonce != f.nonce || i < 0 || i >= len(f.answers) {
 		return
@@ -216,8 +217,8 @@ func (f *Founder) mayBegin() bool {
 	})
 }
 
-// Conflict returns an error if this node can only found a cluster, and another founder was started
-// with another list or other settings.
+// Conflict returns an error if this node can only bootstrap a cluster, and another founder was
+// started with another list or other settings.
 func (f *Founder) Conflict() error {
 	if f.status.Phase >= Pinned || f.Address == "" || f.NoFound || slices.ContainsFunc(f.answers,
 		func(a *Status) bool { return a != nil && a.Phase >= Pinned }) {
@@ -232,7 +233,7 @@ func (f *Founder) Conflict() error {
 	return nil
 }
 
-// Waits says what the node waits for, and how each other server stands.
+// Waits describes what the node waits for, and the state of each other server.
 func (f *Founder) Waits() string {
 	goal := "waiting to found the cluster, which takes all listed nodes, or to join it"
 	switch {
@@ -255,7 +256,7 @@ func (f *Founder) Waits() string {
 	return goal + ": " + cmp.Or(strings.Join(others, "; "), "no other node is listed")
 }
 
-// standing says how server i stands, or returns "" if it has done its part.
+// standing describes the state of server i, or returns "" if it has done its part.
 func (f *Founder) standing(i int) string {
 	switch a := f.answers[i]; {
 	case a == nil:

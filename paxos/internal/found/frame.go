@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// FrameKind is byte 3 of a founding frame.
+	// FrameKind is byte 3 of a bootstrap frame.
 	FrameKind = 8
-	// FrameSize is the length of a question. No answer is longer, so none amplifies a forged one.
+	// FrameSize is the length of a request. No answer is longer, so none amplifies a forged one.
 	FrameSize = 1200
 	// MaxStatus is the length of the longest encoded Status that an answer holds.
 	MaxStatus = FrameSize - paxos.FrameHeaderSize
@@ -27,29 +27,29 @@ const (
 
 var le = binary.LittleEndian
 
-// Header is that of a question, or of its answer.
+// Header is that of a request, or of its answer.
 type Header struct {
 	Answer   bool
 	Nonce    uint64
-	Index    uint8        // of the server in the asker's list
-	Owner    paxos.NodeID // the client that asks, by whose key both frames are signed; 0: a server
+	Index    uint8        // of the server in the requester's list
+	Owner    paxos.NodeID // the requesting client, whose key signs both frames; 0: a server
 	Group    paxos.Group
-	From, To paxos.NodeID // by the asker's list, only for switches that steer by them
+	From, To paxos.NodeID // by the requester's list, only for switches that steer by them
 }
 
-// Reply returns the header of the answer to a question.
+// Reply returns the header of the answer to a request.
 func (h Header) Reply() Header {
 	h.Answer, h.From, h.To = true, h.To, h.From
 	return h
 }
 
-// Is reports whether bytes claim to be a founding frame.
+// Is reports whether bytes claim to be a bootstrap frame.
 func Is(frame []byte) bool {
 	return len(frame) >= paxos.FrameHeaderSize && frame[offKind] == FrameKind &&
 		le.Uint16(frame) == paxos.Magic && frame[2] == paxos.Version
 }
 
-// Write writes a frame into buf, which has a capacity of FrameSize, and returns it. A question has
+// Write writes a frame into buf, which has a capacity of FrameSize, and returns it. A request has
 // no status. The guard is nil on a node without keys.
 func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	buf = buf[:FrameSize]

@@ -123,7 +123,7 @@ func (w *world) ask(i int) {
 	}
 }
 
-// deliver delivers a packet. With crash the asker dies before it has written what it learned.
+// deliver delivers a packet. With crash the requester dies before it has written what it learned.
 func (w *world) deliver(p packet, crash bool) {
 	switch asked := w.machines[p.asked]; {
 	case p.status == nil && asked.Founder != nil:
@@ -165,7 +165,7 @@ func (w *world) suffer(faults int) {
 	}
 }
 
-// heal starts all machines, and lets them ask over a sound network.
+// heal starts all machines, and lets them ask over a healthy network.
 func (w *world) heal() {
 	w.machines[len(w.list.Servers)].Founder = nil // it may know a cluster that is gone
 	for range 8 {

@@ -27,7 +27,7 @@ func (v *Verifier) ResultAfter(after uint64) (r Result, ok bool) {
 	return r, true
 }
 
-// judge draws the conclusion from the digests of the latest check (D2 to D4).
+// judge determines the replica's health from the digests of the latest check (D2 to D4).
 func (v *Verifier) judge(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 	if !v.check.Done {
 		return

@@ -54,7 +54,7 @@ const (
 	Diverged        // it differs from the majority: it waits for a snapshot
 )
 
-// Record is what a replica has to remember across a restart.
+// Record is the state that a replica persists across restarts.
 type Record struct {
 	Health   Health
 	Instance paxos.Instance // of the check that found it unhealthy
@@ -106,7 +106,7 @@ type Verifier struct {
 	Counters         Counters
 }
 
-// peer is what a learner has said last.
+// peer holds a learner's latest report.
 type peer struct {
 	incarnation paxos.Incarnation
 	heard       paxos.Time
@@ -152,9 +152,9 @@ func New(c Config, l *paxos.Learner, now paxos.Time) *Verifier {
 // Record returns the replica's health, and what else it has to remember.
 func (v *Verifier) Record() Record { return v.record }
 
-// Step follows a step of the learner, which got in and wrote out. catchingUp says that the learner
-// is taking a snapshot or its tail. Step returns when it is due again; now: it has submitted a
-// marker, which the client has to send.
+// Step runs after each step of the learner, with that step's input and outbox. catchingUp says that
+// the learner is receiving a snapshot or its tail. Step returns when it is due again; now: it has
+// submitted a marker, which the client has to send.
 func (v *Verifier) Step(now paxos.Time, l *paxos.Learner, catchingUp bool, in []paxos.Message,
 	out *paxos.Outbox) (due paxos.Time) {
 	active := v.cfg.Machine != nil && !l.Ended()
@@ -252,7 +252,8 @@ func (v *Verifier) submitIfDue(now paxos.Time) (due paxos.Time) {
 // digests reports whether the local digest is under way. A snapshot cancels it.
 func (v *Verifier) digests() bool { return v.check.ID != 0 && !v.check.Done && !v.void }
 
-// change takes a new record, and tells the learner, the application and people.
+// change stores a new record. If the health changed, it notifies the learner and the application,
+// and emits an event.
 func (v *Verifier) change(r Record, l *paxos.Learner, out *paxos.Outbox) {
 	before := v.record.Health
 	v.record = r
@@ -334,7 +335,7 @@ func (v *Verifier) stage(l *paxos.Learner) stage {
 	return idle
 }
 
-// onDigest takes the message of another learner, and reports whether it has a new vote. A learner
+// onDigest handles the message of another learner, and reports whether it has a new vote. A learner
 // that has just started is answered at once, so that it finds a fork before it delivers anything.
 func (v *Verifier) onDigest(now paxos.Time, m *paxos.Message) bool {
 	if len(m.Data) < dataSize || !v.cfg.Others.Has(m.From) {

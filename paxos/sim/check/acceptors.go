@@ -12,14 +12,14 @@ import (
 //	promise    it promises no ballot below its last promise or vote
 //	vote       it votes for no ballot below its promise, and only when asked to
 //	report     a Promise lists every instance in which it voted, with the last ballot and its value
-//	amnesia    with storage "memory" it has lost its seat after a restart, if it promised or voted before;
+//	amnesia    with storage "memory" it has lost its vote after a restart, if it promised or voted before;
 //	           with a log it remembers every promise and vote that it has sent
 //	preempted  a refusal names the higher ballot that it promised, or one that two incarnations used
 //	clock      a Promise has the clock of the highest ballot whose heartbeat it answered (T2)
 //	window     it votes only from its low watermark to the end of its window, and trims no further than its leader said
 //
 // A step only shows all messages received and all sent. Which one answers which is not always
-// clear: the checker then assumes the case that is right.
+// clear: the checker then assumes the legal case.
 type acceptors struct {
 	ignore
 	suite   *Suite
@@ -52,11 +52,11 @@ type acceptor struct {
 	sent     []vote // in this step
 	replaced []vote // in this step, by votes for higher ballots
 
-	seat   paxos.Epoch
-	blank  bool        // it started without a seat, and remembers nothing
-	epoch  paxos.Epoch // that it surely knew at the end of its last step
-	active bool        // it promised or voted
-	start  int         // in which start of its node it did so last
+	joinEpoch paxos.Epoch
+	blank     bool        // it started without a join epoch or any state
+	epoch     paxos.Epoch // that it surely knew at the end of its last step
+	active    bool        // it promised or voted
+	start     int         // in which start of its node it did so last
 
 	// With a log: what it has sent, and votes that it may or may not remember after a restart,
 	// since nobody was told.
@@ -85,11 +85,11 @@ func (c *acceptors) onStep(a *Actor, in []paxos.Message, out *paxos.Outbox) {
 	if a.Seat == 0 {
 		e.blank = true // it may have noticed only after its start that it has forgotten
 	}
-	if a.Seat > e.seat {
+	if a.Seat > e.joinEpoch {
 		if e.blank { // it is another voter
 			*e = acceptor{epoch: e.epoch, latest: e.latest, maxLow: e.maxLow}
 		}
-		e.seat = a.Seat
+		e.joinEpoch = a.Seat
 	}
 	defer func() { e.epoch = a.Epoch }()
 	e.collectVotes(out)
@@ -163,13 +163,14 @@ func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 }
 
 // onStart makes an acceptor with a log begin with what it has told others. It may remember more. If
-// it has no seat, this holds until it gets another one than before.
+// it has no join epoch, this holds until it gets another one than before.
 func (c *acceptors) onStart(a *Actor) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
 	e := &c.nodes[a.Node]
-	if e.blank = a.Seat == 0; !c.durable {
+	e.blank = a.Seat == 0
+	if !c.durable {
 		return
 	}
 	for i, b := range e.votes {
@@ -298,7 +299,8 @@ func (c *acceptors) checkPromise(a *Actor, e *acceptor, m *paxos.Message,
 		}
 		e.promise, e.surePromise = max(e.promise, p.Ballot), max(e.surePromise, p.Ballot)
 		c.checkPage(a, e, p)
-		if next = p.Until; p.Flags&paxos.FlagLast != 0 {
+		next = p.Until
+		if p.Flags&paxos.FlagLast != 0 {
 			return out[i+1:]
 		}
 	}

@@ -1,9 +1,10 @@
-// Package check finds out whether a simulated cluster keeps what consensus promises.
+// Package check serves the simulator: it checks the invariants of consensus on a simulated cluster.
 //
 // The simulator reports everything that happens to a Suite: each step of each role with the
 // messages that it received and sent, each delivery, and what clients submit and are told. The
 // suite passes it on to its checkers. They share no code with the roles except the message types.
-// The first broken promise is the suite's Violation; later ones may follow from it and are dropped.
+// The first violated invariant is the suite's Violation; later ones may follow from it and are
+// dropped.
 package check
 
 import (
@@ -36,11 +37,11 @@ type Actor struct {
 	Node        paxos.NodeID
 	Role        cluster.Roles
 	Incarnation paxos.Incarnation
-	Seat        paxos.Epoch // of an acceptor, as of its last step; 0: it has no vote
+	Seat        paxos.Epoch // an acceptor's join epoch after its last step; 0: no vote
 	Epoch       paxos.Epoch // of the membership that the acceptor knew after that step
 	Asks        bool        // the acceptor ignored that step's messages: see paxos.Acceptor.Asks
 	Start       int         // how many starts of this node came before
-	Level       paxos.Level // that the program of a learner can apply
+	Level       paxos.Level // feature level of a learner's program
 	DiskLost    bool        // since the start before
 	Misled      bool        // its cluster file differs, so others drop what it sends
 }
@@ -77,7 +78,7 @@ type LearnerEnd struct {
 	Hash      uint64
 }
 
-// Violation is a broken promise.
+// Violation is a violated invariant.
 type Violation struct {
 	Rule string `json:"rule"`
 	Text string `json:"text"`
@@ -87,7 +88,7 @@ func (v *Violation) String() string { return v.Rule + ": " + v.Text }
 
 // checker receives what happens. Arguments are valid only during the call.
 //
-// Steps and messages are so many that Stepped and Left call those checkers by name that want them.
+// Steps and messages are frequent, so Stepped and Left call the interested checkers directly.
 type checker interface {
 	onStart(a *Actor)
 	onEvent(a *Actor, e *paxos.Event)
@@ -173,7 +174,7 @@ func (s *Suite) Differ(i paxos.Instance, a, b paxos.Ballot) bool {
 	return p != nil && q != nil && p.digest != q.digest
 }
 
-// Counted reports that a leader takes everything below an instance for chosen.
+// Counted reports that a leader considers everything below an instance chosen.
 func (s *Suite) Counted(leader paxos.NodeID, below paxos.Instance) {
 	for ; s.counted < below; s.counted++ {
 		if _, isChosen := s.ledger.chosen(s.counted); !isChosen {
@@ -199,7 +200,7 @@ func (s *Suite) Stepped(a *Actor, in []paxos.Message, out *paxos.Outbox, held bo
 			c.onEvent(a, &out.Events[i])
 		}
 	}
-	s.checkSeats(a, in)
+	s.checkJoinEpochs(a, in)
 	s.ledger.onStep(a, in, out)
 	s.acceptors.onStep(a, in, out)
 	s.recall.onStep(a, in)

@@ -73,7 +73,7 @@ func accepted(b paxos.Ballot, i paxos.Instance) paxos.Message {
 	return paxos.Message{Kind: paxos.KindAccepted, Ballot: b, Data: data}
 }
 
-// letIn returns the batch of a change that gives a node another seat.
+// letIn returns the batch of a change that gives a node another join epoch.
 func letIn(epoch paxos.Epoch, id paxos.NodeID, identity uint64) string {
 	b := make([]byte, 40)
 	b[0], b[24], b[28], b[30] = 16, byte(epoch), byte(id), byte(id)
@@ -442,7 +442,7 @@ func TestFragments(t *testing.T) {
 	if v := s.Violation(); v != nil {
 		t.Errorf("a value in pieces: %v", v)
 	}
-	s = newScript() // a promise between two pieces: the value was not there yet
+	s = newScript() // a promise between two fragments: the value was not there yet
 	s.step(4, nil, piece(3, "def"), piece(0, "abc"))
 	s.step(1, []paxos.Message{piece(3, "def"), prepare(ballot(1, 4)), piece(0, "abc")},
 		promise(ballot(1, 4), 0, 0, ""), accepted(ballot(1, 4), 0))

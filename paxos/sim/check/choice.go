@@ -31,7 +31,7 @@ type phase1 struct {
 // promised is what one incarnation of an acceptor promised.
 type promised struct {
 	incarnation paxos.Incarnation
-	seat        paxos.Epoch
+	joinEpoch   paxos.Epoch
 	pages       []page
 	reports     []report
 }
@@ -72,10 +72,10 @@ func (p *phase1) receive(m *paxos.Message, k int, durable bool) {
 		}
 	}
 	e := &p.acceptors[k]
-	if e.incarnation != m.FromIncarnation && !durable || e.seat != m.FromSeat {
+	if e.incarnation != m.FromIncarnation && !durable || e.joinEpoch != m.FromSeat {
 		p.reports -= len(e.reports)
 		e.incarnation, e.pages, e.reports = m.FromIncarnation, e.pages[:0], e.reports[:0]
-		e.seat = m.FromSeat
+		e.joinEpoch = m.FromSeat
 	}
 	before := len(e.reports)
 	for data := m.Data; len(data) >= reportSize; data = data[reportSize:] {
@@ -126,7 +126,7 @@ func (c *choice) onSent(a *Actor, m *paxos.Message) {
 	}
 	agreeing, members := 0, c.ledger.members(m.Instance)
 	for node, k := range c.ledger.acceptors {
-		if k < 0 || p.acceptors[k].seat != members.seats[node] {
+		if k < 0 || p.acceptors[k].joinEpoch != members.joinEpochs[node] {
 			continue
 		}
 		if r, ok := p.acceptors[k].about(m.Instance); ok && r.ballot <= best {

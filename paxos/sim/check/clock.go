@@ -23,7 +23,7 @@ type clock struct {
 	submitted map[valueID]int64 // when
 	times     []paxos.Time      // by position; -1: not delivered yet
 
-	// The least that a value's time is ahead of virtual time, as of when it was submitted.
+	// The minimum lead of a value's time over the virtual time of its submission.
 	ahead int64
 
 	// When the first value was delivered since a proposer began to lead; and of these values the

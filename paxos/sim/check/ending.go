@@ -7,8 +7,8 @@ import "wirepaxos/paxos"
 func (s *Suite) MajorityHas(remembers func(paxos.NodeID) bool) bool {
 	l := s.ledger
 	for _, m := range l.lastTwo() {
-		if m.votes(func(id paxos.NodeID, seat paxos.Epoch) bool {
-			return seat == l.lastSeat(id) && remembers(id)
+		if m.votes(func(id paxos.NodeID, joinEpoch paxos.Epoch) bool {
+			return joinEpoch == l.lastJoinEpoch(id) && remembers(id)
 		}) < m.quorum() {
 			return false
 		}
@@ -16,13 +16,13 @@ func (s *Suite) MajorityHas(remembers func(paxos.NodeID) bool) bool {
 	return true
 }
 
-// MajorityMayHave reports whether acceptors may be a majority of one of these memberships. They are
-// asked whether they may remember everything since they got their seat.
+// MajorityMayHave reports whether acceptors may be a majority of one of these memberships.
+// remembers reports whether one may have kept its state since it joined.
 func (s *Suite) MajorityMayHave(remembers func(id paxos.NodeID, since int64) bool) bool {
 	l := s.ledger
 	for _, m := range l.lastTwo() {
-		if m.votes(func(id paxos.NodeID, seat paxos.Epoch) bool {
-			return remembers(id, l.ofEpoch(seat).since)
+		if m.votes(func(id paxos.NodeID, joinEpoch paxos.Epoch) bool {
+			return remembers(id, l.ofEpoch(joinEpoch).since)
 		}) >= m.quorum() {
 			return true
 		}
@@ -33,19 +33,19 @@ func (s *Suite) MajorityMayHave(remembers func(id paxos.NodeID, since int64) boo
 func (l *ledger) lastTwo() []membership { return l.memberships[max(0, len(l.memberships)-2):] }
 
 // votes returns how many acceptors of a membership count.
-func (m *membership) votes(counts func(id paxos.NodeID, seat paxos.Epoch) bool) (n int) {
-	for id, seat := range m.seats {
-		if seat != 0 && counts(paxos.NodeID(id), seat) {
+func (m *membership) votes(counts func(id paxos.NodeID, joinEpoch paxos.Epoch) bool) (n int) {
+	for id, joinEpoch := range m.joinEpochs {
+		if joinEpoch != 0 && counts(paxos.NodeID(id), joinEpoch) {
 			n++
 		}
 	}
 	return n
 }
 
-// lastSeat returns the latest seat of a node. Whoever has got another one had lost the first.
-func (l *ledger) lastSeat(id paxos.NodeID) (seat paxos.Epoch) {
+// lastJoinEpoch returns a node's latest join epoch, which supersedes its earlier ones.
+func (l *ledger) lastJoinEpoch(id paxos.NodeID) (joinEpoch paxos.Epoch) {
 	for i := range l.memberships {
-		seat = max(seat, l.memberships[i].seats[id])
+		joinEpoch = max(joinEpoch, l.memberships[i].joinEpochs[id])
 	}
-	return seat
+	return joinEpoch
 }

@@ -21,8 +21,8 @@ type leadership struct {
 	suite     *Suite
 	ledger    *ledger // knows who votes
 	now       func() int64
-	timeout   int64                // of leaders, at least
-	longest   int64                // and at most
+	timeout   int64                // minimum leader timeout
+	longest   int64                // maximum leader timeout
 	index     [paxos.MaxNodes]int8 // of acceptors
 	acceptors [paxos.MaxAcceptors]following
 	proposers [paxos.MaxNodes]candidate
@@ -37,7 +37,7 @@ type following struct {
 type candidate struct {
 	prepared paxos.Ballot // of its last Prepare
 	leads    bool         // as it reports itself
-	asked    bool         // to take over, or to begin anew for other acceptors, in this step
+	asked    bool         // to take over, or to restart phase 1 for new members, in this step
 
 	ballot paxos.Ballot // of its heartbeats
 	// when it sent the last heartbeat that each acceptor answered
@@ -163,7 +163,7 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	}
 	voters, answered := c.ledger.ofEpoch(m.Epoch), []int64(nil)
 	for node, k := range c.index {
-		if voters.seats[node] != 0 {
+		if voters.joinEpochs[node] != 0 {
 			answered = append(answered, p.answered[k])
 		}
 	}
@@ -203,7 +203,7 @@ func (c *leadership) checkUndisturbed(a *Actor, m *paxos.Message) {
 		}
 		hearing := 0
 		for node, j := range c.index {
-			if j < 0 || voters.seats[node] == 0 {
+			if j < 0 || voters.joinEpochs[node] == 0 {
 				continue
 			}
 			if e := &c.acceptors[j]; e.leader == f.leader && e.hears(now, c.timeout) &&

@@ -16,7 +16,7 @@ import (
 //
 //	ballot     a ballot proposes one value in an instance
 //	votes      acceptors vote only for what was proposed
-//	seat       no change gives an acceptor another seat while the membership names its identity
+//	seat       no change readmits an acceptor while the membership names its identity
 //	agreement  once a quorum voted for a value, no ballot chooses another, and no higher one proposes another
 type ledger struct {
 	ignore
@@ -88,8 +88,8 @@ func (l *ledger) chosen(i paxos.Instance) (batch []byte, ok bool) {
 	return r.proposals[r.chosen-1].data, true
 }
 
-// isShown reports whether a quorum voted by one ballot in an instance, without those that do not
-// run.
+// isShown reports whether running acceptors alone form a quorum of votes for one ballot in an
+// instance.
 func (l *ledger) isShown(i paxos.Instance, runs func(paxos.NodeID) bool) bool {
 	for _, p := range l.instances[i].proposals {
 		votes := 0
@@ -229,7 +229,7 @@ func (l *ledger) vote(a *Actor, b paxos.Ballot, i paxos.Instance) {
 		return
 	}
 	m := l.members(i)
-	if p.votes&(1<<k) != 0 || a.Seat == 0 || m.seats[a.Node] != a.Seat {
+	if p.votes&(1<<k) != 0 || a.Seat == 0 || m.joinEpochs[a.Node] != a.Seat {
 		return
 	}
 	p.votes |= 1 << k

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// levels checks by which rules learners apply the log (PROTOCOL.md, "Level"):
+// levels checks the feature level at which learners apply the log (PROTOCOL.md, "Level"):
 //
 //	level  a learner applies each value by the highest level that an instance before it names, and
 //	       none by a level that its program lacks

@@ -121,7 +121,8 @@ var register = porcupine.Model{
 	Step: func(state, input, output any) (bool, any) {
 		before, op := state.(version), input.(Op)
 		after := before
-		if op.Apply(&after.Register); op.Kind == OpRead {
+		op.Apply(&after.Register)
+		if op.Kind == OpRead {
 			after.reads++
 		} else {
 			after.reads = 0

@@ -6,15 +6,15 @@ import (
 	"wirepaxos/paxos"
 )
 
-// membership is which acceptors vote from an instance on, each by its seat (PROTOCOL.md,
+// membership is which acceptors vote from an instance on, each with its join epoch (PROTOCOL.md,
 // "Membership"). The ledger works it out from the chosen changes alone.
 type membership struct {
-	epoch paxos.Epoch
-	from  paxos.Instance
-	seats [paxos.MaxNodes]paxos.Epoch // 0: it does not vote
-	names [paxos.MaxNodes]uint64      // the identities that got them
-	size  int
-	since int64 // it was chosen
+	epoch      paxos.Epoch
+	from       paxos.Instance
+	joinEpochs [paxos.MaxNodes]paxos.Epoch // 0: it does not vote
+	names      [paxos.MaxNodes]uint64      // identity of each member
+	size       int
+	since      int64 // when it was chosen
 }
 
 func (m *membership) quorum() int { return m.size/2 + 1 }
@@ -23,7 +23,7 @@ func firstMembership(m *paxos.Members) membership {
 	first := membership{epoch: paxos.FirstEpoch}
 	for _, id := range m.Acceptors {
 		if !m.Spares.Has(id) {
-			first.seats[id] = paxos.FirstEpoch
+			first.joinEpochs[id] = paxos.FirstEpoch
 			first.size++
 		}
 	}
@@ -47,8 +47,7 @@ func (l *ledger) ofEpoch(e paxos.Epoch) *membership {
 // latest returns the membership that the last change made.
 func (l *ledger) latest() *membership { return &l.memberships[len(l.memberships)-1] }
 
-// readChanges takes the changes of the membership in all instances below which everything is
-// chosen.
+// readChanges applies the membership changes in the chosen prefix of the log.
 func (l *ledger) readChanges() {
 	for ; ; l.read++ {
 		batch, ok := l.chosen(l.read)
@@ -73,16 +72,16 @@ func (l *ledger) change(data []byte) {
 	}
 	out, in := le.Uint16(data[4:]), le.Uint16(data[6:])
 	if out != 0 {
-		next.seats[out] = 0
+		next.joinEpochs[out] = 0
 		next.size--
 	}
 	if in != 0 {
 		identity := le.Uint64(data[8:])
-		if last.seats[in] != 0 && last.names[in] == identity {
+		if last.joinEpochs[in] != 0 && last.names[in] == identity {
 			l.suite.Fail("seat", "epoch %d lets acceptor %d in, whose identity has seat %d already",
-				next.epoch, in, last.seats[in])
+				next.epoch, in, last.joinEpochs[in])
 		}
-		next.seats[in], next.names[in] = next.epoch, identity
+		next.joinEpochs[in], next.names[in] = next.epoch, identity
 		next.size++
 	}
 	l.changedAt = l.now()

@@ -10,7 +10,7 @@ import (
 
 // order checks what learners deliver:
 //
-//	position      a learner's positions have no gaps, except after it took another's checkpoint
+//	position      a learner's positions have no gaps, except after it installed a snapshot
 //	order         a position holds the same value of the same instance on every learner
 //	exactly once  a value has one position
 //	chosen        a delivered value is part of the batch that a quorum voted for
@@ -47,10 +47,10 @@ type placed struct {
 type progress struct {
 	next     uint64         // position
 	instance paxos.Instance // of its last value
-	// The checkpoint that explains a gap is reported after the deliveries of the same step, or in
-	// an earlier step.
-	restored bool // it took a checkpoint since its last value
-	skipped  bool // it left a gap in this step that no checkpoint explains so far
+	// The snapshot that explains a gap is reported after the deliveries of the same step, or in an
+	// earlier step.
+	restored bool // it installed a snapshot since its last value
+	skipped  bool // it left a gap in this step that no snapshot explains so far
 }
 
 func newOrder(s *Suite, c Cluster, l *ledger) *order {

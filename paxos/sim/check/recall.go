@@ -42,8 +42,8 @@ func (c *recall) onStep(a *Actor, in []paxos.Message) {
 	}
 	isQuorum := func(m membership) bool {
 		n := 0
-		for id, seat := range m.seats {
-			if seat != 0 && answered.Has(paxos.NodeID(id)) {
+		for id, joinEpoch := range m.joinEpochs {
+			if joinEpoch != 0 && answered.Has(paxos.NodeID(id)) {
 				n++
 			}
 		}

@@ -25,8 +25,8 @@ type registered struct {
 	count     int   // of Hi since then
 }
 
-// maxHi is how often a learner may send Hi in a lease: every eighth of it, and after it took a
-// checkpoint; the rest is for clocks that are wrong.
+// maxHi is how often a learner may send Hi in a lease: every eighth of it, and after it installed a
+// snapshot; the rest is for clocks that are wrong.
 const maxHi = 24
 
 func newRegistration(s *Suite, c Cluster) *registration {
@@ -48,7 +48,7 @@ func (c *registration) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 }
 
 func (c *registration) onSent(a *Actor, m *paxos.Message) {
-	// Hi with other flags or a question renews, or answers a question.
+	// Hi with other flags or a challenge renews, or answers a challenge.
 	const always = paxos.FlagValues | paxos.FlagPlain
 	if a.Role != cluster.Learner || m.Kind != paxos.KindHi || m.Flags&^always != 0 ||
 		m.Question != 0 || m.To >= paxos.MaxNodes {
@@ -61,7 +61,8 @@ func (c *registration) onSent(a *Actor, m *paxos.Message) {
 	if now := c.now(); now-r.countedAt > c.lease {
 		r.countedAt, r.count = now, 0
 	}
-	if r.count++; r.count > maxHi {
+	r.count++
+	if r.count > maxHi {
 		c.suite.Fail("registration",
 			"%v sent Hi to node %d %d times in a lease although it answered", a, m.To, r.count)
 	}

@@ -45,7 +45,7 @@ type passedValue struct {
 	instance paxos.Instance
 }
 
-// grant is to whom a generation was given.
+// grant records the holder of a generation.
 type grant struct {
 	client paxos.ClientID
 	token  uint64
@@ -146,7 +146,7 @@ func (c *sessions) open(v *value) {
 	case e != nil && e.generation != v.generation:
 		h.refused[paxos.StatusTaken] = true
 		return
-	case e == nil && !c.makeRoom():
+	case e == nil && !c.freeSlot():
 		h.refused[paxos.StatusNoRoom] = true
 		return
 	case e == nil:
@@ -160,9 +160,9 @@ func (c *sessions) open(v *value) {
 	c.grants[c.generations] = grant{client: v.client, token: v.token, next: e.top}
 }
 
-// makeRoom removes the session that was idle longest from a full table, if it was idle long enough.
-// It reports whether there is room.
-func (c *sessions) makeRoom() bool {
+// freeSlot removes the session that was idle longest from a full table, if it was idle long enough.
+// It reports whether a slot is free.
+func (c *sessions) freeSlot() bool {
 	if len(c.table) < c.size {
 		return true
 	}

@@ -9,7 +9,7 @@ import (
 //
 //	trim  no instance is trimmed that a registered learner has yet to deliver, or that fewer than
 //	      two learners have on disk, if there are disks and three learners or more. The same holds
-//	      without the plain learners. What a learner reports while it is away is no copy
+//	without the plain learners. What a learner reports with FlagAway is no copy
 //	kept  a leader trims only after a quorum has answered its heartbeats, of the acceptors that vote
 //	      from the low watermark on (T4)
 //
@@ -22,13 +22,13 @@ type trim struct {
 	learners  []paxos.NodeID
 	plain     paxos.NodeSet
 	durable   bool
-	kept      [paxos.MaxNodes]paxos.Instance // the highest that a learner reported and was not away
+	kept      [paxos.MaxNodes]paxos.Instance // the highest that a learner reported without FlagAway
 	delivered [paxos.MaxNodes]paxos.Instance // the highest that a learner reported
 	gone      [paxos.MaxNodes]bool           // for some proposer
 	low       paxos.Instance                 // the highest low watermark checked
 
-	// By which seat each acceptor has answered the heartbeats of a ballot. A proposer may trim as
-	// the last thing that it does by one ballot, and tell others by the next.
+	// The join epoch under which each acceptor has answered the heartbeats of a ballot. A proposer
+	// may trim as the last thing that it does by one ballot, and tell others by the next.
 	heard map[paxos.Ballot]*[paxos.MaxNodes]paxos.Epoch
 	led   [paxos.MaxNodes][2]paxos.Ballot // the last by which a proposer led, and the one before
 }
@@ -76,17 +76,17 @@ func (c *trim) onSent(a *Actor, m *paxos.Message) {
 }
 
 // answered returns how many acceptors of a membership have answered a proposer by one ballot.
-func (c *trim) answered(a *Actor, voters *membership) (most int) {
+func (c *trim) answered(a *Actor, voters *membership) (maxVotes int) {
 	for _, b := range c.led[a.Node] {
 		heard, n := c.heard[b], 0
-		for id, seat := range voters.seats {
-			if heard != nil && seat != 0 && heard[id] == seat {
+		for id, joinEpoch := range voters.joinEpochs {
+			if heard != nil && joinEpoch != 0 && heard[id] == joinEpoch {
 				n++
 			}
 		}
-		most = max(most, n)
+		maxVotes = max(maxVotes, n)
 	}
-	return most
+	return maxVotes
 }
 
 func (c *trim) check(a *Actor, low paxos.Instance) {

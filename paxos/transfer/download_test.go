@@ -12,7 +12,7 @@ func TestIntake(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	const length, part = 10_000, 100
 	for range 20 {
-		var in intake
+		var in download
 		in.begin(0, 0)
 		in.end = length
 		came := make([]byte, length)
@@ -49,7 +49,7 @@ func TestIntake(t *testing.T) {
 // names only some of them.
 func TestMixedUpBurst(t *testing.T) {
 	const parts, part = 700, 1400
-	var in intake
+	var in download
 	in.begin(0, 0)
 	in.end = parts * part
 	asked := 0
@@ -64,7 +64,7 @@ func TestMixedUpBurst(t *testing.T) {
 			in.missing(in.have, func(_, _ uint64) { asked++ })
 		}
 	}
-	if in.have != in.end || asked != mostAsked {
+	if in.have != in.end || asked != maxAsked {
 		t.Errorf("it has %d of %d bytes, and asked for %d gaps", in.have, in.end, asked)
 	}
 }

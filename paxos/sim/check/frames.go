@@ -2,12 +2,12 @@ package check
 
 import "wirepaxos/paxos"
 
-// checkSeats checks the seat that frames name, where their messages arrive (PROTOCOL.md, M4):
+// checkJoinEpochs checks the join epoch of received frames (PROTOCOL.md, M4):
 //
-//	frame  a refusal for lost promises comes without a seat, and a promise or vote comes with one
+//	frame  a refusal for lost promises has no join epoch, and a promise or vote has one
 //
 // The other checkers see a message in the outbox of its sender, before it is in a frame.
-func (s *Suite) checkSeats(a *Actor, in []paxos.Message) {
+func (s *Suite) checkJoinEpochs(a *Actor, in []paxos.Message) {
 	for i := range in {
 		m := &in[i]
 		lost := m.Kind == paxos.KindRefused && m.Reason == paxos.ReasonAmnesia

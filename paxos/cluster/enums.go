@@ -1,6 +1,6 @@
 package cluster
 
-// The words that a cluster.toml takes as values.
+// The enumerated values of a cluster.toml.
 
 // Transport carries the frames.
 type Transport string
@@ -90,8 +90,8 @@ type Storage string
 
 // The storages.
 const (
-	StorageMemory Storage = "memory" // an acceptor that restarts has to be let in again
-	StorageWAL    Storage = "wal"    // a log on disk: it goes on
+	StorageMemory Storage = "memory" // an acceptor that restarts has to be readmitted
+	StorageWAL    Storage = "wal"    // a write-ahead log: it keeps its vote
 )
 
 // SlowLearner is what a leader does about learners that hold the cluster back.
@@ -100,8 +100,8 @@ type SlowLearner string
 // The ways to treat a slow learner.
 const (
 	SlowHold SlowLearner = "hold" // report it and wait
-	SlowAuto SlowLearner = "auto" // as SlowDrop if it can take a snapshot, else as SlowHold
-	SlowDrop SlowLearner = "drop" // go on; the learner takes state from another one
+	SlowAuto SlowLearner = "auto" // as SlowDrop if it can install a snapshot, else as SlowHold
+	SlowDrop SlowLearner = "drop" // evict it; it catches up by snapshot transfer
 )
 
 // Idle is what a loop does in a cycle without work.

@@ -14,18 +14,18 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// offer is the state of a learner and its application at one instance, and all that the learner has
-// delivered since. Others ask for bytes of its two files.
-type offer struct {
-	token    uint64         // names it
+// snapshot is the state of a learner and its application at one instance, and all that the learner
+// has delivered since. Receivers request bytes of its two files.
+type snapshot struct {
+	token    uint64         // snapshot id
 	position paxos.Instance // everything below is in the checkpoint
 	learner  paxos.LearnerState
 	write    func(io.Writer) error // the application's part; nil: it is not wanted
-	files    [2]offerFile          // the checkpoint and the tail
+	files    [2]snapshotFile       // the checkpoint and the tail
 	over     atomic.Bool           // nobody needs it any more
-	askedAt  paxos.Time            // the last use, and the time for the next question to cross
+	askedAt  paxos.Time            // last use, plus the next request's transit time
 
-	next    paxos.Instance // that the tail gets
+	next    paxos.Instance // next instance of the tail
 	waiting [][]byte       // of the tail, for the disk
 	flushAt paxos.Time     // when they are due
 	writing [][]byte       // of the tail, on their way to the disk
@@ -38,7 +38,7 @@ type offer struct {
 	buffer   []byte    // holds the bytes of answers
 }
 
-// request is a question for bytes of an offer.
+// request asks for a byte range of a snapshot.
 type request struct {
 	to   paxos.NodeID
 	flag uint8 // paxos.FlagTail: of the tail
@@ -53,14 +53,14 @@ type answer struct {
 }
 
 const (
-	chunkBytes   = 1 << 16 // of the tail, written at once
-	mostChunks   = 1 << 10 // that may wait for the disk
-	burstBytes   = 1 << 20 // the most that one question asks for
-	mostRequests = 1 << 7
-	tailPauseNs  = 1e6 // until less than a chunk is written
+	chunkBytes  = 1 << 16 // of the tail, written at once
+	maxChunks   = 1 << 10 // that may wait for the disk
+	burstBytes  = 1 << 20 // maximum size of a request
+	maxRequests = 1 << 7
+	tailPauseNs = 1e6 // delay before a partial chunk is written
 
-	// A tail may be as long as a new checkpoint would be, several times over: whoever needs more
-	// does not keep up.
+	// The tail may grow to several times the checkpoint's size. A receiver that needs more is not
+	// keeping up.
 	tailPerCheckpoint = 4
 	tailBytes         = 1 << 30
 
@@ -72,15 +72,15 @@ var (
 	le      = binary.LittleEndian
 )
 
-// offerFile is a file that grows while others read it.
-type offerFile struct {
+// snapshotFile is a file that grows while others read it.
+type snapshotFile struct {
 	file   Scratch
 	length atomic.Uint64
 	whole  atomic.Bool // nothing follows
 	over   *atomic.Bool
 }
 
-func (f *offerFile) open(scratch func() (Scratch, error)) (err error) {
+func (f *snapshotFile) open(scratch func() (Scratch, error)) (err error) {
 	if f.file == nil {
 		f.file, err = scratch()
 	}
@@ -88,7 +88,7 @@ func (f *offerFile) open(scratch func() (Scratch, error)) (err error) {
 }
 
 // Write appends to the file.
-func (f *offerFile) Write(b []byte) (int, error) {
+func (f *snapshotFile) Write(b []byte) (int, error) {
 	if f.over.Load() {
 		return 0, errOver
 	}
@@ -99,7 +99,7 @@ func (f *offerFile) Write(b []byte) (int, error) {
 }
 
 // store writes the checkpoint. It runs on another goroutine, beside exchange.
-func (o *offer) store(scratch func() (Scratch, error)) error {
+func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	f := &o.files[0]
 	if err := f.open(scratch); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (o *offer) store(scratch func() (Scratch, error)) error {
 }
 
 // exchange appends to the tail and reads what others have asked for. It runs on another goroutine.
-func (o *offer) exchange(scratch func() (Scratch, error)) error {
+func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
 	tail := &o.files[1]
 	if err := tail.open(scratch); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (o *offer) exchange(scratch func() (Scratch, error)) error {
 		}
 	}
 	o.answers = o.answers[:0]
-	o.buffer = withRoom(o.buffer, o.bytes)
+	o.buffer = resize(o.buffer, o.bytes)
 	used := 0
 	for i := range o.reading {
 		r := &o.reading[i]
@@ -146,22 +146,22 @@ func (o *offer) exchange(scratch func() (Scratch, error)) error {
 	return nil
 }
 
-// withRoom returns n bytes, those of b if there are enough.
-func withRoom(b []byte, n int) []byte {
+// resize returns n bytes, those of b if there are enough.
+func resize(b []byte, n int) []byte {
 	if n > cap(b) {
 		return make([]byte, n)
 	}
 	return b[:n]
 }
 
-// keep adds what was delivered to the tail. It ends the offer if the disk is too slow.
-func (o *offer) keep(records []paxos.Record, now paxos.Time) {
+// keep adds delivered batches to the tail. It abandons the snapshot if the disk is too slow.
+func (o *snapshot) keep(records []paxos.Record, now paxos.Time) {
 	for i := range records {
 		r := &records[i]
 		if r.Instance < o.position {
 			continue
 		}
-		if r.Instance != o.next || len(o.waiting) > mostChunks {
+		if r.Instance != o.next || len(o.waiting) > maxChunks {
 			o.over.Store(true)
 			return
 		}
@@ -183,7 +183,7 @@ func putTailHeader(h *[tailHeader]byte, r *paxos.Record) {
 }
 
 // put appends bytes to the chunks that wait.
-func (o *offer) put(b []byte) {
+func (o *snapshot) put(b []byte) {
 	for len(b) > 0 {
 		last := len(o.waiting) - 1
 		if last < 0 || len(o.waiting[last]) == chunkBytes {
@@ -197,7 +197,7 @@ func (o *offer) put(b []byte) {
 	}
 }
 
-func (o *offer) chunk() []byte {
+func (o *snapshot) chunk() []byte {
 	if last := len(o.spare) - 1; last >= 0 {
 		c := o.spare[last]
 		o.spare = o.spare[:last]
@@ -206,8 +206,8 @@ func (o *offer) chunk() []byte {
 	return make([]byte, 0, chunkBytes)
 }
 
-// prepare gives exchange something to do, and reports whether there is anything.
-func (o *offer) prepare(now paxos.Time) bool {
+// prepare sets up the next exchange, and reports whether it has work.
+func (o *snapshot) prepare(now paxos.Time) bool {
 	if len(o.answers) > 0 {
 		return false // the buffer is in use
 	}
@@ -225,11 +225,13 @@ func (o *offer) prepare(now paxos.Time) bool {
 	return true
 }
 
-// use notes that a learner takes the offer over a link.
-func (o *offer) use(now paxos.Time, l *link.State) { o.askedAt = max(o.askedAt, now+3*l.FarPTO()) }
+// use records that a receiver is fetching the snapshot over link l.
+func (o *snapshot) use(now paxos.Time, l *link.State) {
+	o.askedAt = max(o.askedAt, now+3*l.FarPTO())
+}
 
-// owes reports whether some of the bytes that r asks for wait to be sent to its learner anyway.
-func (o *offer) owes(r request) bool {
+// owes reports whether r overlaps a pending request of the same receiver.
+func (o *snapshot) owes(r request) bool {
 	overlaps := func(w request) bool {
 		return w.to == r.to && w.flag == r.flag && w.n > 0 && w.from < r.from+uint64(r.n) &&
 			r.from < w.from+uint64(w.n)
@@ -238,7 +240,7 @@ func (o *offer) owes(r request) bool {
 }
 
 // sendPart sends the next bytes of an answer.
-func (o *offer) sendPart(a *answer, size int, out *paxos.Outbox) {
+func (o *snapshot) sendPart(a *answer, size int, out *paxos.Outbox) {
 	n := min(len(a.data), size)
 	m := out.Send(paxos.KindStatePart, a.to)
 	wire.SetSnapshotID(m, o.token)
@@ -254,18 +256,18 @@ func (o *offer) sendPart(a *answer, size int, out *paxos.Outbox) {
 }
 
 // isLong reports whether the tail is longer than a new checkpoint would be.
-func (o *offer) isLong() bool {
+func (o *snapshot) isLong() bool {
 	return o.files[0].whole.Load() && o.files[1].length.Load() > o.files[0].length.Load()
 }
 
-// tooLong reports whether those who take the offer do not keep up.
-func (o *offer) tooLong() bool {
+// tooLong reports whether the receivers do not keep up.
+func (o *snapshot) tooLong() bool {
 	return o.files[0].whole.Load() &&
 		o.files[1].length.Load() > tailPerCheckpoint*o.files[0].length.Load()+tailBytes
 }
 
-// unlessOver returns the error of work that somebody still needed.
-func (o *offer) unlessOver(err error) error {
+// unlessOver returns err, or nil if the snapshot was abandoned.
+func (o *snapshot) unlessOver(err error) error {
 	if o.over.Load() {
 		return nil
 	}
@@ -273,7 +275,7 @@ func (o *offer) unlessOver(err error) error {
 }
 
 // close closes the files. Nobody uses them any more.
-func (o *offer) close() error {
+func (o *snapshot) close() error {
 	for i := range o.files {
 		if f := o.files[i].file; f != nil {
 			f.Close()

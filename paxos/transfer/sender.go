@@ -9,45 +9,45 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// giver gives the state of a learner and its application to other learners.
-type giver struct {
+// sender is the sending side of a snapshot transfer.
+type sender struct {
 	state   State // nil: no application that others could use
 	scratch func() (Scratch, error)
-	token   uint64     // of the next offer
+	token   uint64     // id of the next snapshot
 	part    int        // bytes in a StatePart
-	keep    paxos.Time // how long an offer stays without questions
-	rest    paxos.Time // likewise, if somebody needs a new one
+	keep    paxos.Time // how long an unused snapshot is kept
+	rest    paxos.Time // the same, if a receiver needs a new one
 
 	sendAt paxos.Time // when a link may have budget for the answers that wait
 
-	withheld bool   // its state may be wrong
-	offer    *offer // nil: there is none
+	withheld bool      // its state may be wrong
+	snapshot *snapshot // nil: there is none
 	store    *wal.Work
 	exchange *wal.Work
-	closing  func(*offer) *wal.Work
+	closing  func(*snapshot) *wal.Work
 }
 
 const (
 	partsPerStep = 8 // bounds the StateParts in a step of the learner
-	reserveShare = 8 // a snapshot leaves one such part of a link's window to other data
+	reserveShare = 8 // a snapshot leaves 1/reserveShare of a link's window to other data
 )
 
-func (g *giver) init(id paxos.NodeID) {
+func (g *sender) init(id paxos.NodeID) {
 	role, effect := fmt.Sprintf("learner %d", id), "cannot give its state to other learners"
 	g.store = wal.NewWork(role, effect,
-		func() error { return g.offer.unlessOver(g.offer.store(g.scratch)) })
+		func() error { return g.snapshot.unlessOver(g.snapshot.store(g.scratch)) })
 	g.exchange = wal.NewWork(role, effect,
-		func() error { return g.offer.unlessOver(g.offer.exchange(g.scratch)) })
-	g.closing = func(o *offer) *wal.Work {
+		func() error { return g.snapshot.unlessOver(g.snapshot.exchange(g.scratch)) })
+	g.closing = func(o *snapshot) *wal.Work {
 		return wal.NewWork(role, "cannot close a file", o.close)
 	}
 }
 
 // writes reports whether the application has a frozen state.
-func (g *giver) writes() bool { return g.store.Running() }
+func (g *sender) writes() bool { return g.store.Running() }
 
-// step answers questions. mayFreeze says whether the application can freeze its state now.
-func (g *giver) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
+// step answers requests. mayFreeze says whether the application can freeze its state now.
+func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	out *paxos.Outbox, mayFreeze bool) {
 	g.poll(x)
 	for i := range in {
@@ -55,7 +55,7 @@ func (g *giver) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 			g.onAsk(x, l, m, out, mayFreeze)
 		}
 	}
-	o := g.offer
+	o := g.snapshot
 	if o != nil {
 		o.keep(out.Log, x.now)
 		if l.Behind() || g.withheld || x.now-o.askedAt > g.keep || o.tooLong() {
@@ -68,9 +68,9 @@ func (g *giver) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	}
 }
 
-// poll looks what became of the work on files, and begins more.
-func (g *giver) poll(x *Transfer) {
-	o := g.offer
+// poll collects finished file I/O and starts more.
+func (g *sender) poll(x *Transfer) {
+	o := g.snapshot
 	if o == nil {
 		return
 	}
@@ -85,13 +85,13 @@ func (g *giver) poll(x *Transfer) {
 		}
 	case !g.store.Running() && !g.exchange.Running():
 		x.start(g.closing(o))
-		g.offer = nil
+		g.snapshot = nil
 	}
 }
 
-// onAsk queues a question. The first one begins an offer. If there is none, or another than the
-// question names, the answer says so: it has no instance.
-func (g *giver) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxos.Outbox,
+// onAsk queues a request. The first one creates a snapshot. If the requested snapshot does not
+// exist, the answer has instance 0.
+func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxos.Outbox,
 	mayFreeze bool) {
 	watermark, _, _ := l.Delivered()
 	whole := m.Flags&paxos.FlagValues != 0
@@ -100,13 +100,13 @@ func (g *giver) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxo
 		whole && g.state == nil) {
 		return // others may have more
 	}
-	if g.offer == nil && id == 0 && mayFreeze && g.store.Idle(x.now) &&
+	if g.snapshot == nil && id == 0 && mayFreeze && g.store.Idle(x.now) &&
 		g.exchange.Idle(x.now) {
 		g.begin(x, l, watermark, whole)
 	}
-	o := g.offer
+	o := g.snapshot
 	if o != nil && id == 0 && (o.isLong() || (o.write != nil) != whole) {
-		// A new one is better, once those who take this one are done.
+		// Replace this snapshot once its receivers are done.
 		if x.now-o.askedAt > g.rest {
 			o.over.Store(true)
 		}
@@ -122,28 +122,28 @@ func (g *giver) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxo
 	}
 	r := request{to: m.From, flag: m.Flags & paxos.FlagTail, from: wire.SnapshotOffset(m),
 		n: int(min(m.Total, burstBytes))}
-	if len(o.requests) < mostRequests && !o.owes(r) {
+	if len(o.requests) < maxRequests && !o.owes(r) {
 		o.requests = append(o.requests, r)
 	}
 }
 
 // begin freezes the state. whole says that the application's is wanted too.
-func (g *giver) begin(x *Transfer, l *paxos.Learner, watermark paxos.Instance, whole bool) {
+func (g *sender) begin(x *Transfer, l *paxos.Learner, watermark paxos.Instance, whole bool) {
 	g.token++
-	o := &offer{token: g.token, position: watermark, next: watermark, learner: l.State(nil),
+	o := &snapshot{token: g.token, position: watermark, next: watermark, learner: l.State(nil),
 		askedAt: x.now}
 	if whole {
 		o.write = g.state.Checkpoint()
 	}
 	o.files[0].over, o.files[1].over = &o.over, &o.over
-	g.offer = o
+	g.snapshot = o
 	g.store.Begin(x.start)
 }
 
 // send sends some of the bytes that were read, as far as the links have budget beyond their
-// reserves. Nothing wakes the learner when they have, so it looks several times in a round trip.
-func (g *giver) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
-	o := g.offer
+// reserves. Nothing wakes the learner when they have, so it polls several times in a round trip.
+func (g *sender) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
+	o := g.snapshot
 	if g.exchange.Running() {
 		return // it fills the buffer
 	}
@@ -173,8 +173,8 @@ func (g *giver) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 }
 
 // due returns when the next step is due, unless a message comes or a file is written.
-func (g *giver) due(now paxos.Time) paxos.Time {
-	o := g.offer
+func (g *sender) due(now paxos.Time) paxos.Time {
+	o := g.snapshot
 	switch {
 	case o == nil:
 		return 1<<63 - 1

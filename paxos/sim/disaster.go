@@ -13,13 +13,13 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// beginAnew lets another cluster begin with copies of what would be left on some disks if all power
-// failed now for good (node.BeginAnew). The run itself goes on as if nothing had happened.
+// recoverDisaster runs a disaster recovery (node.BeginAnew) on copies of some disks, as a power
+// failure would leave them now. The run itself is not affected.
 //
-// What was delivered must be there in the same order, as far as the recovery promises. It must
-// promise that nothing is missing where all learners are left, and a majority of the acceptors. It
-// may not promise that without such a majority.
-func (f *faults) beginAnew(r *random) {
+// Delivered values must survive in order, as far as the recovery claims. It must claim completeness
+// if all learners and a majority of the acceptors survive, and must not claim it without that
+// majority.
+func (f *faults) recoverDisaster(r *random) {
 	left := f.endNow(r)
 	id := r.next() | 1
 	file, h, err := left.recover(id, 0, 0, r)
@@ -40,7 +40,7 @@ func (f *faults) beginAnew(r *random) {
 		f.w.suite.Fail("anew", "a majority is left, and from instance %d on something may be missing",
 			h.Known)
 	}
-	f.checkAnew(&left, file, h, func(d *paxos.Delivery) {
+	f.checkRecovered(&left, file, h, func(d *paxos.Delivery) {
 		f.w.registry.compare(d, d.Instance < h.Known)
 	})
 	again := random{state: id}
@@ -48,8 +48,7 @@ func (f *faults) beginAnew(r *random) {
 	f.forkHistory(&left, &again)
 }
 
-// recover begins a cluster anew with the files that are left. See node.StateDirs for keep and
-// before.
+// recover forces a new cluster from the surviving files. See node.StateDirs for keep and before.
 func (left *leftover) recover(id uint64, keep uint16, before paxos.Instance, r *random) (
 	*cluster.File, *node.History, error) {
 	file := *left.w.plan.file
@@ -84,7 +83,7 @@ func (f *faults) dropTail(left *leftover, end paxos.Instance, r *random) {
 	if h.First != before || h.Whole {
 		f.w.suite.Fail("anew", "a cluster that begins before instance %d has %+v", before, *h)
 	}
-	f.checkAnew(left, file, h, func(d *paxos.Delivery) {
+	f.checkRecovered(left, file, h, func(d *paxos.Delivery) {
 		f.w.registry.compare(d, d.Instance < h.Known)
 	})
 }
@@ -100,7 +99,7 @@ type leftover struct {
 func (f *faults) endNow(r *random) (left leftover) {
 	left.machine = &machine{w: f.w, disk: newDisk(), random: random{state: r.next()}}
 	percent := pick(r, int64(100), 70, 40)
-	spared := r.percent(50) // learners are
+	spared := r.percent(50) // all learners survive
 	acceptors, learners, isLeft := paxos.NodeSet(0), true, map[*machine]bool{}
 	for _, m := range f.w.machines {
 		if m.disk.isGone || !r.percent(percent) && !(spared && m.has(cluster.Learner)) {
@@ -137,15 +136,15 @@ func (m *machine) remains(r *random) []name {
 	return c.disk.names
 }
 
-// checkAnew checks that all learners with a state in a cluster that began anew have the same one.
+// checkRecovered checks that all learners with a state in a recovered cluster have the same one.
 // deliver gets the values of their journals.
-func (f *faults) checkAnew(left *leftover, file *cluster.File, h *node.History,
+func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *node.History,
 	deliver func(*paxos.Delivery)) {
 	var first *paxos.Learner
 	for _, n := range file.Learners() {
 		l, _, err := left.read(file, n.ID, deliver)
 		if errors.Is(err, wal.ErrNone) {
-			continue // it takes the state of another one
+			continue // it will fetch a snapshot
 		}
 		if err != nil {
 			f.w.suite.Fail("anew", "learner %d cannot read its state: %v", n.ID, err)
@@ -217,8 +216,8 @@ func restoreFrom(s *cluster.State, l *paxos.Learner) error {
 	return l.Restore(&state)
 }
 
-// compare checks a value that a cluster delivers that began anew. isCertain says that it must be
-// the one that learners delivered at that position, if any did.
+// compare checks a value that a recovered cluster delivers. isCertain says that it must be the one
+// that learners delivered at that position, if any did.
 func (g *registry) compare(d *paxos.Delivery, isCertain bool) {
 	op, known := g.byID[valueID{d.Client, d.Generation, d.Sequence}]
 	if !known {

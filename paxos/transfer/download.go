@@ -8,56 +8,56 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// intake is one file of an offer on its way here. It asks for the bytes of a sliding window. The
-// window grows by what arrives, and halves after a silence.
-type intake struct {
+// download receives one file of a snapshot. It requests the bytes of a sliding window, which grows
+// by the bytes received and halves after a timeout.
+type download struct {
 	flag  uint8    // paxos.FlagTail: it is the tail
-	have  uint64   // everything below has come
-	ahead []extent // what has come beyond, ascending and apart
+	have  uint64   // everything below was received
+	ahead []extent // received ranges above have, sorted and disjoint
 	end   uint64   // everything below was asked for
 	edge  uint64   // where the file ends or ended, if that is above have
-	last  bool     // the giver has nothing behind have, or had nothing
+	last  bool     // have was the end of the sender's file
 
 	window   uint64
 	arrived  uint64 // bytes in this period
 	periodAt paxos.Time
 
-	file    Scratch // that of another goroutine while that writes
+	file    Scratch // owned by another goroutine during a write
 	stored  uint64  // everything below is in the file
-	waiting pieces  // for the file
-	writing pieces
+	waiting ranges  // for the file
+	writing ranges
 }
 
 type extent struct{ from, to uint64 }
 
-// pieces are bytes and their places in a file.
-type pieces struct {
+// ranges holds byte ranges of a file and their data.
+type ranges struct {
 	extents []extent
 	data    []byte
-	below   uint64 // everything below has come, these included
+	below   uint64 // everything below was received, these included
 }
 
 const (
-	// Without a congestion window on the link, the intake's is all that restrains the giver.
+	// On a link without congestion control, only this window limits the sender.
 	minWindow, maxWindow             = 1 << 13, burstBytes
 	minLinkedWindow, maxLinkedWindow = 1 << 16, 1 << 23
 
-	mostGaps  = 1 << 10 // a network that mixes up a burst leaves hundreds for a moment
-	mostAsked = 1 << 6  // gaps in one question
+	maxGaps  = 1 << 10 // a network that reorders a burst leaves hundreds for a moment
+	maxAsked = 1 << 6  // gaps requested at once
 )
 
-// begin begins a file at an offset. The giver names what lies before it.
-func (t *intake) begin(flag uint8, from uint64) {
+// begin starts receiving a file at an offset.
+func (t *download) begin(flag uint8, from uint64) {
 	t.flag, t.have, t.end, t.stored, t.last = flag, from, from, from, false
 	t.window, t.edge, t.file, t.ahead = minWindow, 0, nil, t.ahead[:0]
 	t.waiting.clear()
 	t.writing.clear()
 }
 
-func (p *pieces) clear() { p.extents, p.data = p.extents[:0], p.data[:0] }
+func (p *ranges) clear() { p.extents, p.data = p.extents[:0], p.data[:0] }
 
 // add keeps a part, and reports whether it is new.
-func (t *intake) add(m *paxos.Message) (news bool) {
+func (t *download) add(m *paxos.Message) (news bool) {
 	from, w := wire.SnapshotOffset(m), &t.waiting
 	to := from + uint64(len(m.Data))
 	if to > t.have && len(m.Data) > 0 {
@@ -84,10 +84,10 @@ func (t *intake) add(m *paxos.Message) (news bool) {
 	return news
 }
 
-// grow widens the window by n bytes that arrived. Where the link restrains the giver, the window is
+// grow widens the window by n bytes that arrived. Where the link limits the sender, the window is
 // twice what arrives in a round trip and some slack. More would only wait there, ahead of the
-// questions of other learners.
-func (t *intake) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Time) {
+// requests of other learners.
+func (t *download) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Time) {
 	t.window += n
 	if l.Window == 0 {
 		t.window = min(t.window, maxWindow)
@@ -101,14 +101,14 @@ func (t *intake) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Time)
 }
 
 // slid reports whether an eighth of the window is not asked for, and the disk keeps up.
-func (t *intake) slid() bool {
+func (t *download) slid() bool {
 	return t.have < t.end && t.end+t.window/8 <= t.have+t.window &&
 		len(t.waiting.data) <= burstBytes
 }
 
-// note notes that bytes have come. It reports false for bytes that had come before, and if there
-// would be too many gaps.
-func (t *intake) note(from, to uint64) bool {
+// note records a received range. It returns false for a duplicate, or if there would be too many
+// gaps.
+func (t *download) note(from, to uint64) bool {
 	i := 0
 	for i < len(t.ahead) && t.ahead[i].to < from {
 		i++
@@ -125,17 +125,17 @@ func (t *intake) note(from, to uint64) bool {
 		t.have, t.ahead = to, slices.Delete(t.ahead, i, k)
 		return true
 	}
-	if i == k && len(t.ahead) == mostGaps {
+	if i == k && len(t.ahead) == maxGaps {
 		return false
 	}
 	t.ahead = slices.Replace(t.ahead, i, k, extent{from, to})
 	return true
 }
 
-// missing calls ask with the first gaps from an offset up to end, in pieces that a giver takes.
-func (t *intake) missing(from uint64, ask func(from, to uint64)) {
+// missing calls ask with the first gaps from an offset up to end, at most burstBytes at a time.
+func (t *download) missing(from uint64, ask func(from, to uint64)) {
 	ahead := t.ahead
-	for asked := 0; from < t.end && asked < mostAsked; {
+	for asked := 0; from < t.end && asked < maxAsked; {
 		to := min(t.end, from+burstBytes)
 		if len(ahead) > 0 && ahead[0].from <= from {
 			from, ahead = max(from, ahead[0].to), ahead[1:]
@@ -149,10 +149,11 @@ func (t *intake) missing(from uint64, ask func(from, to uint64)) {
 	}
 }
 
-// write writes what has come to the file. It runs on another goroutine.
-func (t *intake) write(scratch func() (Scratch, error)) (err error) {
+// write writes the received bytes to the file. It runs on another goroutine.
+func (t *download) write(scratch func() (Scratch, error)) (err error) {
 	if t.file == nil {
-		if t.file, err = scratch(); err != nil {
+		t.file, err = scratch()
+		if err != nil {
 			return err
 		}
 	}
@@ -167,14 +168,14 @@ func (t *intake) write(scratch func() (Scratch, error)) (err error) {
 	return nil
 }
 
-// prepare gives write what has come since.
-func (t *intake) prepare() {
+// prepare hands the newly received bytes to write.
+func (t *download) prepare() {
 	t.waiting.below = t.have
 	t.waiting, t.writing = t.writing, t.waiting
 }
 
 // wrote notes that write has succeeded.
-func (t *intake) wrote() {
+func (t *download) wrote() {
 	t.stored = t.writing.below
 	t.writing.clear()
 }
