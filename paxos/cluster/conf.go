@@ -196,7 +196,7 @@ func (c *confReader) readAddress(n *Node, words []string) (err error) {
 // confIgnored has the options of the two systems without an effect here, and the reason.
 var confIgnored = map[string]string{
 	"proposer-preexec-window": "phase 1 covers all instances at once",
-	"learner-catch-up":        "a learner always takes the state of another one",
+	"learner-catch-up":        "a learner always catches up by snapshot transfer",
 	"tcp-nodelay":             "there is no TCP",
 	"acceptor-trash-files":    "acceptors never delete their promises",
 	"lmdb-sync":               "there is no LMDB",

@@ -119,7 +119,7 @@ func (s *State) Barred(f *File) (string, error) {
 func (s *State) recoveryAdvice(f *File) string {
 	switch {
 	case f.bootstraps && f.Storage == StorageWAL:
-		return "begin anew with `wirepaxos cluster new --from DIR/founded.toml --state DIR`, " +
+		return "force a new cluster with `wirepaxos cluster new --from DIR/founded.toml --state DIR`, " +
 			"where DIR is a state directory that has survived"
 	case f.bootstraps:
 		return "empty all state directories, and start the replicas without --no-found"
@@ -128,8 +128,8 @@ func (s *State) recoveryAdvice(f *File) string {
 	if f.Storage == StorageWAL {
 		state = " --state " + s.dir
 	}
-	return fmt.Sprintf("begin anew with `wirepaxos cluster new --from %s%s > anew.toml`", f.Name,
-		state)
+	return fmt.Sprintf("force a new cluster with `wirepaxos cluster new --from %s%s > anew.toml`",
+		f.Name, state)
 }
 
 func (s *State) list() ([]string, error) {

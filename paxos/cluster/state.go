@@ -255,7 +255,7 @@ func (s *State) Mark() error {
 // earlier start of any of them, not below atLeast, and on disk before it returns.
 func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
 	for _, s := range nodes {
-		last, err := s.number("starts", "this node must not send sealed frames", "remove it")
+		last, err := s.number("starts", "this node must not send authenticated frames", "remove it")
 		if err != nil {
 			return 0, err
 		}

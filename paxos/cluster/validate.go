@@ -14,7 +14,7 @@ import (
 func (f *File) Validate() error {
 	if f.Cluster == 0 && !f.bootstraps {
 		return f.fault("cluster",
-			`cluster is missing: write cluster = and the id that "wirepaxos cluster new" draws`)
+			`cluster is missing: write cluster = and the id that "wirepaxos cluster new" generates`)
 	}
 	if 0 < f.MTU && f.MTU < paxos.MinMTU {
 		return f.fault("mtu", "mtu %d is too small for the protocol's headers: write 0, or at least %d",
@@ -138,7 +138,7 @@ func (f *File) checkNode(n Node) (key string, err error) {
 	}
 	if n.Identity != 0 && !n.Roles.Has(Acceptor) {
 		return "identity", fmt.Errorf("identity is for acceptors, and this is %s: "+
-			"write it under the [[node]] that it was drawn for", n.Roles)
+			"write it under the [[node]] that it was generated for", n.Roles)
 	}
 	if n.Spare && !n.Roles.Has(Acceptor) {
 		return "spare", fmt.Errorf("spare is for acceptors, and this is %s: take it out", n.Roles)

@@ -44,7 +44,7 @@ func Capture(ctx context.Context, socket, file string, length time.Duration,
 	})()
 	total, err = capture.Save(out, &start, packets)
 	if errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w: the file has the packets until then; free some room, or keep less "+
+		err = fmt.Errorf("%w: the file has the packets until then; free some space, or keep less "+
 			"with --snap and --every", err)
 	}
 	return total, err

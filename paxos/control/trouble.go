@@ -98,7 +98,7 @@ func portWarnings(ports []PortStatus) (t warnings) {
 				p.Interface, p.Queue, p.Note)
 		}
 		if p.RxFrames == 0 && p.RxStrangers > 0 {
-			t.add("%s: only frames of strangers arrive, the last one from %s: do the addresses in the "+
+			t.add("%s: only frames of unknown peers arrive, the last one from %s: do the addresses in the "+
 				"cluster file match the machines?", p.Interface, p.Stranger)
 		}
 	}
@@ -138,7 +138,7 @@ func stallWarnings(s *dataplane.LoopStats) (t warnings) {
 // authWarnings names nodes whose frames are unauthenticated or fail authentication.
 func authWarnings(status *Status, keyFile string) (t warnings) {
 	if n := status.Border.Dropped[paxos.DropFrameKind]; n > 0 && status.Keys == nil {
-		t.add("%d frames were dropped for their seal: start this process with the key file of the "+
+		t.add("%d authenticated frames were dropped: start this process with the key file of the "+
 			"others (--key FILE)", n)
 	}
 	for _, s := range status.Seals {
@@ -148,8 +148,9 @@ func authWarnings(status *Status, keyFile string) (t warnings) {
 				s.Node, s.Address, s.Counts.Plain)
 		}
 		if s.Forged > 0 {
-			t.add("%d frames in the name of node %d (%s) were dropped, for no key in %s made their "+
-				"seal: if nobody forges them, give that node the same keys", s.Forged, s.Node,
+			t.add("%d frames in the name of node %d (%s) were dropped, since no key in %s matches their "+
+				"authentication tag: if nobody forges them, give that node the same keys",
+				s.Forged, s.Node,
 				s.Address, keyFile)
 		}
 		if s.Earlier > 0 {

@@ -145,7 +145,7 @@ func (f *file) make(want layout) error {
 			return unix.Munmap(header)
 		}
 	}
-	err = f.errorf("allocate %d bytes: %w: make room there, or take a smaller ring", want.size(),
+	err = f.errorf("allocate %d bytes: %w: free some space, or use a smaller ring", want.size(),
 		err)
 	_ = os.Remove(f.path) // keep the original error
 	unix.Close(f.fd)

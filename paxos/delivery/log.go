@@ -137,7 +137,7 @@ func (l *Log) Reopen(ctx context.Context) (*Log, error) {
 				return next, nil
 			}
 			_ = next.Close()
-			return nil, l.file.errorf("it has the log of another cluster by now: begin anew there")
+			return nil, l.file.errorf("it has the log of another cluster by now: open it again and start over")
 		case err == nil:
 			_ = next.Close()
 		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errNoLog): // it is being made

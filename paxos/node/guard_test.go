@@ -255,7 +255,7 @@ func TestSealTrouble(t *testing.T) {
 	early[36] = 0
 	m.receive(early)
 	got := trouble()
-	want := []string{"still sends plain frames", "no key in the.key made their seal",
+	want := []string{"still sends plain frames", "no key in the.key matches their authentication tag",
 		"of an earlier start"}
 	for i, text := range want {
 		if len(got) != len(want) || !strings.Contains(got[i], text) ||

@@ -376,7 +376,7 @@ func TestSnapshotWaitsForTheDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Contains(fmt.Sprint(s.Trouble), "cannot keep the state of another learner")
+		return strings.Contains(fmt.Sprint(s.Trouble), "cannot store an incoming snapshot")
 	}
 	x.trims(5)
 	for range 2000 {

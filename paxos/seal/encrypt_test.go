@@ -87,7 +87,7 @@ func TestEncryptedFrameOfProtocolPage(t *testing.T) {
 		Sender: 1, Destination: 2, Stream: 2, Number: 3})
 	w.Append(&paxos.Message{Kind: paxos.KindDelete})
 	frame := buf[:g.Finish(&w, buf, 1, 1<<2)]
-	want := fmt.Sprintf("the seal %x and the ciphertext %x", frame[4:20], frame[64:])
+	want := fmt.Sprintf("the tag %x and the ciphertext %x", frame[4:20], frame[64:])
 	if !strings.Contains(strings.ReplaceAll(string(page), "\n", " "), want) {
 		t.Errorf("the page does not have %s", want)
 	}

@@ -47,7 +47,7 @@ func Load(path string) (Keys, error) {
 	mode := info.Mode().Perm()
 	if mode&0o077 != 0 && mode != secretMode {
 		return nil, fmt.Errorf("key file %s: others than its owner may read it (mode %04o): "+
-			"run `chmod 600 %s` (for a Kubernetes Secret set defaultMode: 0440), and draw a new "+
+			"run `chmod 600 %s` (for a Kubernetes Secret set defaultMode: 0440), and generate a new "+
 			"key if somebody has", path, mode, path)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxBytes+1))

@@ -29,7 +29,7 @@ func (w *world) checkRecovery() {
 	if full {
 		w.await("every client is served", bound, w.served)
 		w.servedAt = w.now
-		w.await("every acceptor that runs has its seat", bound, w.readmitted)
+		w.await("every acceptor that runs can vote", bound, w.readmitted)
 		if w.profile.plain {
 			w.await("the level has risen", bound, w.raised)
 		}

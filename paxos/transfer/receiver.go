@@ -77,8 +77,8 @@ const (
 
 func (t *receiver) init(id paxos.NodeID) {
 	t.role = fmt.Sprintf("learner %d", id)
-	t.exchange = wal.NewWork(t.role, "cannot keep the state of another learner", t.writeAndRead)
-	t.restore = wal.NewWork(t.role, "cannot take the state of another learner", t.readCheckpoint)
+	t.exchange = wal.NewWork(t.role, "cannot store an incoming snapshot", t.writeAndRead)
+	t.restore = wal.NewWork(t.role, "cannot install a snapshot", t.readCheckpoint)
 }
 
 // step does what is due. mayRestore says that the application has no frozen state.

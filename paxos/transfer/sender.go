@@ -33,7 +33,7 @@ const (
 )
 
 func (g *sender) init(id paxos.NodeID) {
-	role, effect := fmt.Sprintf("learner %d", id), "cannot give its state to other learners"
+	role, effect := fmt.Sprintf("learner %d", id), "cannot send a snapshot"
 	g.store = wal.NewWork(role, effect,
 		func() error { return g.snapshot.unlessOver(g.snapshot.store(g.scratch)) })
 	g.exchange = wal.NewWork(role, effect,

@@ -204,7 +204,7 @@ func fault(step, path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	remedy := "look for the disk's errors in the kernel's log, and restart the node when it is sound"
+	remedy := "look for the disk's errors in the kernel's log, and restart the node when it is repaired"
 	switch {
 	case isFull(err):
 		remedy = "free some space on that disk"
