@@ -93,7 +93,7 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 	c.finish(s, p, status)
 }
 
-// finish frees the entry of a value and tells its outcome.
+// finish frees the entry of a value and reports its outcome.
 func (c *Client) finish(s int, p *pendingValue, status paxos.Status) {
 	e := &c.sessions[s]
 	c.leaveFlight(e, p)

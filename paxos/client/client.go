@@ -16,7 +16,7 @@ type Config struct {
 	Proposers []paxos.NodeID // in the order in which they are tried
 	Learners  []paxos.NodeID // likewise; the client registers with one, which sends the replies
 	MTU       int            // payload of a frame
-	Retry     paxos.Time     // the earliest time after which an unanswered value is sent again
+	Retry     paxos.Time     // minimum time until an unanswered value is retried
 	Lease     paxos.Time     // of the registration with a learner
 	Seed      uint64         // for session ids and tokens: it must be random
 
@@ -28,16 +28,16 @@ type Config struct {
 	Replicas paxos.NodeSet
 
 	Sessions    int  // each with a sequence of its own
-	Outstanding int  // most unanswered values of a session; 1 to paxos.SessionSpan
+	Outstanding int  // max unanswered values of a session; 1 to paxos.SessionSpan
 	MaxValue    int  // largest value that is submitted
 	ClusterMax  int  // max_value of the cluster file; 0: what fits a frame
 	OneValue    bool // a message has one value
 
 	SessionIdle paxos.Instance // as the learners have it; 0: paxos.SessionIdle
-	Resume      []SessionID    // sessions of an earlier run to go on with; the others are new
+	Resume      []SessionID    // sessions of an earlier run to resume; the others are new
 	TakeOver    bool           // resume a session even if another client has resumed it since
 	Reopen      bool           // replace a session that has expired by a new one
-	Patient     bool           // ask again for a session for which there was no room
+	Patient     bool           // retry an open while the session table is full
 	Keep        bool           // Leave leaves the sessions open, to be resumed
 
 	// NeverRan returns the directory with the acceptors' identities if no acceptor has ever run
@@ -81,7 +81,7 @@ type Client struct {
 	cfg      Config
 	now      paxos.Time
 	out      *paxos.Outbox
-	full     bool // out had no room in this step
+	full     bool // out filled up in this step
 	seed     uint64
 	oneFrame int // bytes of the largest value that needs no fragments
 
@@ -90,7 +90,7 @@ type Client struct {
 	values       []byte // a cell of MaxValue bytes for each entry of each session's ring
 	unanswered   int    // values of all sessions
 	opensPending int    // sessions with an unanswered open
-	lostSessions int    // for good
+	lostSessions int    // lost permanently
 	changes      uint64 // of sessions
 
 	// The open batch.
@@ -100,7 +100,7 @@ type Client struct {
 
 	submitting []byte // the value that submitLong is sending
 
-	// These are kept to allocate nothing.
+	// Scratch space, to avoid allocations.
 	scratch paxos.Value // that is being sent
 	token   [paxos.TokenSize]byte
 	outcome Outcome
@@ -108,7 +108,7 @@ type Client struct {
 
 	// The proposer in use: an index into cfg.Proposers.
 	proposer   int
-	trying     bool         // it is a guess, and has not taken a value yet
+	trying     bool         // it is a guess, and has not accepted a value yet
 	refusedAt  paxos.Time   // its last refusal
 	lastReason paxos.Reason // of that, until a value is delivered
 	lastLeader paxos.NodeID // that it named
@@ -122,7 +122,7 @@ type Client struct {
 	unanswering   int          // learners that were chosen since one answered
 	announced     paxos.NodeID // the leader that it named last; 0: none yet
 	guessed       bool         // the client has turned to other nodes since then
-	learnerSilent paxos.Time   // when it spoke last, or when we began to ask whether it lives
+	learnerSilent paxos.Time   // its last message, or the start of the liveness check
 	nextHi        paxos.Time   // when to register again
 	renewal       paxos.Time   // when to renew the lease
 	search        search
@@ -141,7 +141,7 @@ type Client struct {
 	turns        int        // how often others were tried
 
 	// Idle sessions are renewed by the progress of the log.
-	watermark paxos.Instance // the highest delivered watermark that a learner told
+	watermark paxos.Instance // the highest delivered watermark that a learner reported
 	renewAt   paxos.Instance // the watermark at which to look for sessions to renew
 
 	Counters Counters
@@ -159,7 +159,7 @@ type session struct {
 	firstCell  int    // of its ring in Client.values
 	own        ownership
 
-	waiting      int    // values, for room in flight
+	waiting      int    // values held back by backpressure
 	firstWaiting uint64 // none of them has a lower sequence
 }
 
@@ -167,12 +167,12 @@ type session struct {
 type pendingValue struct {
 	sequence  uint64 // 0: the entry is free
 	submitted paxos.Time
-	sent      paxos.Time // last
+	sent      paxos.Time // last transmission
 	length    int
 	sends     int
-	waits     bool     // for room in flight
-	flies     bool     // it has that room
-	weight    int32    // so much of it
+	waits     bool     // held back by backpressure
+	admitted  bool     // counted in window.inFlight
+	weight    int32    // its share of window.inFlight
 	ref       pool.Ref // to its bytes; 0: they are in its cell
 }
 
@@ -205,7 +205,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 	if err := checkMaxValue(&cfg); err != nil {
 		return nil, err
 	}
-	// Answers come out of order, so a ring has room for more than Outstanding.
+	// Answers come out of order, so a ring holds more than Outstanding.
 	ring := 1
 	for ring < 4*cfg.Outstanding && ring < paxos.SessionSpan {
 		ring *= 2
@@ -227,13 +227,13 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 		flights:  newFlights(cfg.Sessions * ring), resendAt: never, noReplySince: now,
 		redirected: now - cfg.Retry, learnerSilent: now, now: now, seed: cfg.Seed,
 		renewAt: paxos.MaxInstance, oneFrame: paxos.MaxValue(cfg.MTU),
-		window: window{limit: usualLimit},
+		window: window{limit: defaultLimit},
 	}
 	c.cfg.SessionIdle = cmp.Or(cfg.SessionIdle, paxos.SessionIdle)
 	for i := range c.sessions {
 		c.sessions[i] = session{index: int32(i), ring: make([]pendingValue, ring),
 			firstCell: i * ring}
-		c.startSession(i, paxos.MakeClientID(cfg.Node, draw(&c.seed)), 0)
+		c.startSession(i, paxos.MakeClientID(cfg.Node, nextRandom(&c.seed)), 0)
 	}
 	for i, id := range cfg.Resume {
 		if _, twice := c.byID[id.Client]; twice {
@@ -259,8 +259,8 @@ func checkMaxValue(cfg *Config) error {
 		"cluster file", cfg.MaxValue, limit)
 }
 
-// draw returns the next 64 bits of a splitmix64 generator.
-func draw(seed *uint64) uint64 {
+// nextRandom returns the next 64 bits of a splitmix64 generator.
+func nextRandom(seed *uint64) uint64 {
 	*seed += 0x9e3779b97f4a7c15
 	z := *seed
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

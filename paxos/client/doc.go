@@ -6,9 +6,9 @@
 //
 // The life of a value:
 //
-//  1. Submit keeps a copy (values.go) and adds it to the open batch. The batch leaves in
-//     one Submit message, when it is full or the step ends, to the proposer that is believed to
-//     lead. Values wait while the link or the leader has enough of them (window.go).
+//  1. Submit keeps a copy (values.go) and adds it to the open batch. The batch leaves in one Submit
+//     message, when it is full or the step ends, to the proposer that is believed to lead. A full
+//     link or a busy leader applies backpressure, and values wait (window.go).
 //  2. Without an answer the value is sent again under the same sequence: soon where later values
 //     are answered (lost.go), else after the retry time (timeout.go). Every learner delivers it
 //     once, however many instances it ends up in.

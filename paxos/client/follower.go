@@ -16,7 +16,7 @@ type search struct {
 	watermark paxos.Instance // the client's, when they were asked
 	next      paxos.Time     // nobody is asked before
 	backoff   uint           // doublings of the time between two searches
-	least     paxos.Time     // the least latency since the client left the leader; 0: it never did
+	minimum   paxos.Time     // minimum latency since the client left the leader; 0: it never did
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 // leads, and the leader if it is a slow follower.
 func (c *Client) seekLearner() {
 	s, leader := &c.search, c.announced
-	s.least = min(s.least, c.timeouts.latency)
+	s.minimum = min(s.minimum, c.timeouts.latency)
 	if c.now < s.next || !c.cfg.Replicas.Has(leader) {
 		return
 	}
@@ -52,7 +52,7 @@ func (c *Client) seekLearner() {
 
 // followerIsSlow reports whether a learner on another host answers much later than before.
 func (c *Client) followerIsSlow() bool {
-	return c.timeouts.latency > 2*c.search.least+c.cfg.Retry && c.link(c.Learner()).RTT > 0
+	return c.timeouts.latency > 2*c.search.minimum+c.cfg.Retry && c.link(c.Learner()).RTT > 0
 }
 
 // registerBriefly registers for as long as the values in flight may take. It also ends a longer
@@ -80,14 +80,14 @@ func (c *Client) onCandidate(m *paxos.Message) {
 		if !c.isNear(m.From) {
 			return
 		}
-		s.least = c.timeouts.latency
+		s.minimum = c.timeouts.latency
 	}
 	c.registerBriefly(c.Learner())
 	c.useLearner(place)
 }
 
-// isNear reports whether a follower is no farther away than the leader, and cannot answer later.
-// The leader's way to it is unknown, but no longer than the way through this client.
+// isNear reports whether a follower is no farther apath than the leader, and cannot answer later.
+// The leader's path to it is unknown, but no longer than the path through this client.
 func (c *Client) isNear(follower paxos.NodeID) bool {
 	l, f := c.link(c.announced), c.link(follower)
 	if l.RTT == 0 || f.RTT == 0 {

@@ -99,7 +99,7 @@ func TestBackoffOfLargeValuesIsBounded(t *testing.T) {
 			tries++
 			sent = r.now
 		}
-		if r.now-sent > (1<<mostDoublings+2)*rigRetry {
+		if r.now-sent > (1<<maxDoublings+2)*rigRetry {
 			t.Fatalf("after %d tries nothing was sent for %d retry times", tries,
 				(r.now-sent)/rigRetry)
 		}
@@ -121,7 +121,7 @@ func TestLargeValuesInFlightAreBounded(t *testing.T) {
 	answered, sent := uint64(0), map[uint64]bool{}
 	for range 100 {
 		values, frames := r.parts()
-		if frames > 256 || r.c.window.inFlight > usualLimit {
+		if frames > 256 || r.c.window.inFlight > defaultLimit {
 			t.Fatalf("%d frames in one step, want at most %d; %d bytes in flight", frames,
 				256, r.c.window.inFlight)
 		}

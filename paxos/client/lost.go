@@ -7,7 +7,7 @@ import "wirepaxos/paxos"
 // not come within five quarters of a round trip (RFC 8985, section 6.2). If no later value is
 // answered, the oldest one is resent as a probe after three round trips, then after twice as long,
 // and so on. Once that reaches the retry time, scan resends everything. Large and refused values
-// are left to scan. Where a link repeats lost frames, it gets the time for that first.
+// are left to scan. Where a link retransmits lost frames, it gets the time for that first.
 //
 // A cluster that is slow looks like one that loses values, and resending them makes it slower. So
 // each answer allows one value to be resent (RFC 6937 does so for TCP); beyond that only probes
@@ -15,15 +15,15 @@ import "wirepaxos/paxos"
 
 const roundTripsPerProbe = 3
 
-// flight is one sending of a value.
+// flight is one transmission of a value.
 type flight struct {
 	sent     paxos.Time
 	sequence uint64
 	session  int32
 }
 
-// flights holds the sendings whose values may be unanswered, in order. If the ring is full, the
-// oldest is left to scan.
+// flights holds the transmissions whose values may be unanswered, in order. If the ring is full,
+// the oldest is left to scan.
 type flights struct {
 	ring       []flight // a power of two
 	head, tail uint64   // ring[tail:head] is in use
@@ -51,7 +51,7 @@ func (f *flights) add(sent paxos.Time, session int32, sequence uint64) {
 	f.head++
 }
 
-// answered takes an answer. It tells a round trip only if the value was sent once.
+// answered records an answer. It samples the round trip only if the value was sent once.
 func (f *flights) answered(now paxos.Time, p *pendingValue) {
 	f.allowed++
 	if p.sends != 1 {
@@ -70,7 +70,8 @@ func (c *Client) oldestFlight() (e *session, p *pendingValue) {
 	for ; f.tail != f.head; f.tail++ {
 		at := &f.ring[f.tail&uint64(len(f.ring)-1)]
 		e = &c.sessions[at.session]
-		if p = e.at(at.sequence); p.sequence == at.sequence && p.sent == at.sent &&
+		p = e.at(at.sequence)
+		if p.sequence == at.sequence && p.sent == at.sent &&
 			at.sent > c.refusedAt && e.generation != 0 {
 			return e, p
 		}
@@ -80,11 +81,11 @@ func (c *Client) oldestFlight() (e *session, p *pendingValue) {
 
 // sendLost resends values that were probably lost, or whose answers were.
 func (c *Client) sendLost() {
-	const most = 64
+	const maxCount = 64
 	f, repair := &c.flights, c.timeouts.repair
 	f.due = never
-	f.allowed = min(f.allowed, most)
-	for range most {
+	f.allowed = min(f.allowed, maxCount)
+	for range maxCount {
 		e, p := c.oldestFlight()
 		if p == nil || f.roundTrip == 0 {
 			return
@@ -100,7 +101,8 @@ func (c *Client) sendLost() {
 			if wait >= c.cfg.Retry {
 				return
 			}
-			if f.due = max(p.sent, f.probed, c.noReplySince) + wait; c.now < f.due {
+			f.due = max(p.sent, f.probed, c.noReplySince) + wait
+			if c.now < f.due {
 				return
 			}
 			f.probed = c.now
@@ -108,7 +110,8 @@ func (c *Client) sendLost() {
 		}
 		f.tail++
 		c.Counters.Retries++
-		if c.send(e, p); c.full {
+		c.send(e, p)
+		if c.full {
 			break
 		}
 	}

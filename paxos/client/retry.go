@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// onBusy handles a refusal by the proposer in use: it turns to the leader that this names, or waits
+// onBusy handles a refusal by the proposer in use: it switches to the leader named in it, or waits
 // a little.
 func (c *Client) onBusy(m *paxos.Message) {
 	c.Counters.Refused++
@@ -15,7 +15,8 @@ func (c *Client) onBusy(m *paxos.Message) {
 		return
 	}
 	c.lastReason, c.lastLeader, c.refusedAt = m.Reason, m.Leader, c.now
-	if c.stopped = m.Reason == paxos.ReasonStopped; c.stopped {
+	c.stopped = m.Reason == paxos.ReasonStopped
+	if c.stopped {
 		c.stoppedAt = c.now
 	}
 	switch m.Reason {
@@ -35,9 +36,9 @@ func (c *Client) onBusy(m *paxos.Message) {
 	}
 }
 
-// onLeader turns to the leader that the learner in use names, and resends everything unanswered:
-// the leader before may be dead. It does so only when the name changes: a learner may go on naming
-// the leader before, and proposers know better.
+// onLeader switches to the leader that the learner in use names, and resends everything unanswered:
+// the previous leader may be dead. It does so only when the name changes: a learner may go on
+// naming the previous leader, and proposers know better.
 func (c *Client) onLeader(m *paxos.Message) {
 	if m.Leader == 0 || m.Leader == c.announced && !c.guessed || m.From != c.Learner() {
 		return
@@ -81,12 +82,12 @@ func (c *Client) switchProposer(to paxos.NodeID) bool {
 	if i < 0 || i == c.proposer {
 		return false
 	}
-	c.sendBatch() // to the proposer before
+	c.sendBatch() // to the previous proposer
 	c.proposer, c.trying, c.window.unloaded = i, false, 0
 	c.Counters.Redirects++
 	c.readBudget()
 	c.readLinks()
-	c.nextSwitch = c.now + 2*c.leastRetry()
+	c.nextSwitch = c.now + 2*c.baseRetry()
 	return true
 }
 
@@ -100,13 +101,13 @@ func (c *Client) tick() {
 	}
 	c.sendWaiting()
 	c.sendLost()
-	most, again := scanFrames, c.cfg.Retry/16
+	maxCount, again := scanFrames, c.cfg.Retry/16
 	if c.lastReason == paxos.ReasonNoLeader || c.trying {
-		most, again = 1, c.cfg.Retry/4 // one value asks whether somebody leads by now
+		maxCount, again = 1, c.cfg.Retry/4 // one value asks whether somebody leads by now
 	}
 	if c.now >= c.resendAt {
 		c.resendAt = never
-		_, more := c.scan(c.refusedAt, most)
+		_, more := c.scan(c.refusedAt, maxCount)
 		if more {
 			c.resendAt = c.now + again
 		}
@@ -114,7 +115,7 @@ func (c *Client) tick() {
 		c.nextScan = c.now + c.cfg.Retry/4
 		c.readLinks()
 		until := c.overdue()
-		late, more := c.scan(until, most)
+		late, more := c.scan(until, maxCount)
 		if more { // the back-off must not put off the rest
 			c.refusedAt, c.resendAt = max(c.refusedAt, until), min(c.resendAt, c.now+again)
 		}
@@ -151,7 +152,7 @@ func (c *Client) onOK(m *paxos.Message) {
 }
 
 // watchLearner registers again with the learner in use if nothing was answered for a retry time. A
-// living learner answers that at once. If it does not within twice its timeout, another takes its
+// live learner answers that at once. If it does not within twice its timeout, another takes its
 // place.
 func (c *Client) watchLearner() {
 	if c.unanswered+c.opensPending == 0 || c.now-c.noReplySince < c.cfg.Retry {
@@ -172,7 +173,7 @@ func (c *Client) switchLearner() {
 	c.unanswering++
 }
 
-// useLearner registers with the learner at a place of Config.Learners.
+// useLearner registers with the learner at an index of Config.Learners.
 func (c *Client) useLearner(place int) {
 	c.learner, c.learnerSilent, c.search.asked = place, c.now, 0
 	c.registered, c.nextHi, c.renewal = false, c.now, c.now
@@ -226,21 +227,21 @@ func (c *Client) Leave(out *paxos.Outbox) {
 const scanFrames = 512
 
 // scan resends the unanswered values and opens that were last sent at until or before, in about
-// most frames. It reports whether an answer is late, and whether there is more to send. A full
+// maxCount frames. It reports whether an answer is late, and whether there is more to send. A full
 // outbox or link ends it too.
-func (c *Client) scan(until paxos.Time, most int) (late, more bool) {
+func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 	n := 0
 	for s := range c.sessions {
 		e := &c.sessions[s]
-		if h := &e.own; h.openPending && h.openSent <= until && n < most {
-			late = late || h.openSends > 0 && !h.noRoom
+		if h := &e.own; h.openPending && h.openSent <= until && n < maxCount {
+			late = late || h.openSends > 0 && !h.tableFull
 			n++
 			c.sendOpen(e)
 		}
 		if e.unanswered == 0 || e.generation == 0 {
 			continue
 		}
-		for q := e.oldest; q < e.next && n < most; q++ {
+		for q := e.oldest; q < e.next && n < maxCount; q++ {
 			p := e.at(q)
 			if p.sequence == 0 || p.sent > until || p.waits {
 				continue
@@ -251,17 +252,18 @@ func (c *Client) scan(until paxos.Time, most int) (late, more bool) {
 			late = true
 			c.Counters.Retries++
 			n += paxos.SubmitFrames(c.cfg.MTU, p.length)
-			if c.send(e, p); c.full {
-				n = most
+			c.send(e, p)
+			if c.full {
+				n = maxCount
 			}
 		}
 	}
-	return late, n >= most
+	return late, n >= maxCount
 }
 
 // tryOthers changes the proposer or the learner, in turn. Each gets time to answer.
 func (c *Client) tryOthers() {
-	c.nextSwitch = c.now + 2*c.leastRetry()
+	c.nextSwitch = c.now + 2*c.baseRetry()
 	c.turns++
 	c.guessed = true // so follow what the learner says next
 	if others := len(c.cfg.Proposers) - 1; others > 0 &&
@@ -278,13 +280,13 @@ func (c *Client) tryOthers() {
 // Stopped reports whether the last proposer that answered said that the cluster has stopped.
 func (c *Client) Stopped() bool { return c.stopped }
 
-// Trouble says why no value is answered; "" if values are, or none is pending.
+// Trouble returns a health warning if pending values get no answer, or else "".
 func (c *Client) Trouble(now paxos.Time) string {
 	timeout := max(10*c.cfg.Retry, 2*c.timeouts.path, min(2*c.timeouts.latency, c.retryAfter()))
 	switch {
 	case c.AllLost():
 		return c.Lost().Error()
-	case c.sessions[0].own.noRoom:
+	case c.sessions[0].own.tableFull:
 		return c.sessionError(0, paxos.StatusNoRoom).Error()
 	case c.unanswered+c.opensPending == 0 || now-c.noReplySince < timeout:
 		return ""

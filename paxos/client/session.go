@@ -44,7 +44,7 @@ type ownership struct {
 	openPending bool       // an open is unanswered
 	openSent    paxos.Time // last
 	openSends   int
-	noRoom      bool   // was the last answer to it, and it is sent again
+	tableFull   bool   // the session table was full, and the open is retried
 	expected    uint32 // in the open: the generation to resume, or 0 for a new session
 	token       uint64 // in the open and its answer
 
@@ -92,7 +92,7 @@ func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	pending := e.own.openPending // counted in opensPending
 	*e = session{index: e.index, id: id, next: 1, oldest: 1, ring: e.ring, firstCell: e.firstCell,
 		own: ownership{openPending: pending}}
-	c.requestOpen(e, expected, draw(&c.seed))
+	c.requestOpen(e, expected, nextRandom(&c.seed))
 }
 
 // requestOpen makes the client send an open in this step, and again until it is answered.
@@ -153,23 +153,23 @@ func (c *Client) onSession(m *paxos.Message) {
 	case status == paxos.StatusTaken && e.generation != 0:
 		c.loseSession(s, paxos.StatusFenced)
 	case status == paxos.StatusTaken && c.cfg.TakeOver:
-		c.requestOpen(e, m.Generation, draw(&c.seed))
+		c.requestOpen(e, m.Generation, nextRandom(&c.seed))
 	case status == paxos.StatusTaken:
 		h.taken = m.Generation
 		c.loseSession(s, status)
 	case status == paxos.StatusNoRoom && e.generation != 0:
-		// a late copy of the open found no room; the session has one
+		// a late duplicate of the open found the table full, but the session is open
 	case status == paxos.StatusNoRoom && c.cfg.Patient:
-		h.openSent, h.noRoom = c.now+(1+roomPause)*c.cfg.Retry-c.retryAfter(), true
+		h.openSent, h.tableFull = c.now+(1+tableFullPause)*c.cfg.Retry-c.retryAfter(), true
 	case status == paxos.StatusNoRoom, status == paxos.StatusUnknown:
 		c.loseSession(s, status)
 	}
 }
 
-// roomPause is how many retry times longer than the first one a client waits before it asks for a
-// session again for which there was no room. Each try takes an instance. Where nobody else takes
-// any, only that lets old sessions expire, so an outage before does not make the pause longer.
-const roomPause = 2
+// tableFullPause is the extra delay, in retry times, before an open is retried on a full session
+// table. Each attempt uses an instance, and in an idle cluster only that makes old sessions expire.
+// So the delay does not back off after an outage.
+const tableFullPause = 2
 
 // opened sets the generation of a session, moves its values to the sequence at which it goes on,
 // and sends them.
@@ -204,7 +204,8 @@ func (c *Client) openAnswered(e *session) {
 	h := &e.own
 	h.usedAt = max(h.usedAt, c.watermark)
 	c.renewAt = min(c.renewAt, h.usedAt+c.renewAfter())
-	if h.noRoom = false; h.openPending {
+	h.tableFull = false
+	if h.openPending {
 		h.openPending = false
 		c.opensPending--
 	}
@@ -254,7 +255,7 @@ func (c *Client) loseSession(s int, status paxos.Status) {
 	}
 	if status == paxos.StatusUnknown && c.cfg.Reopen {
 		c.lostSessions--
-		c.startSession(s, paxos.MakeClientID(c.cfg.Node, draw(&c.seed)), 0)
+		c.startSession(s, paxos.MakeClientID(c.cfg.Node, nextRandom(&c.seed)), 0)
 	}
 }
 
@@ -265,16 +266,16 @@ func (c *Client) Next(s int) (id SessionID, sequence uint64) {
 	return SessionID{e.id, e.generation}, e.next
 }
 
-// IsLost reports whether session s is lost for good.
+// IsLost reports whether session s is lost permanently.
 func (c *Client) IsLost(s int) bool { return c.sessions[s].own.lost != 0 }
 
-// AllLost reports whether all sessions are lost for good.
+// AllLost reports whether all sessions are lost permanently.
 func (c *Client) AllLost() bool { return c.lostSessions == len(c.sessions) }
 
 // Changes returns how often a session was opened, resumed or lost.
 func (c *Client) Changes() uint64 { return c.changes }
 
-// Lost returns a SessionError for the first session that is lost for good, or nil.
+// Lost returns a SessionError for the first session that is lost permanently, or nil.
 func (c *Client) Lost() error {
 	for s := range c.sessions {
 		if h := &c.sessions[s].own; h.lost != 0 {

@@ -252,8 +252,8 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-// A patient client asks again, and its values wait until there is room. It waits no longer after an
-// outage.
+// With Patient a client asks again, and its values wait until there is room. It waits no longer
+// after an outage.
 func TestWaitsForRoom(t *testing.T) {
 	r := newUnopened(t, func(c *Config) { c.Sessions, c.Patient = 1, true })
 	r.step("one")
@@ -264,7 +264,7 @@ func TestWaitsForRoom(t *testing.T) {
 	if text := r.c.Trouble(r.now); !strings.Contains(text, "raise sessions in the cluster file") {
 		t.Errorf("trouble: %q", text)
 	}
-	again := r.after(roomPause*rigRetry + rigRetry*3/2)
+	again := r.after(tableFullPause*rigRetry + rigRetry*3/2)
 	if len(again) != 1 || tokenOf(again[0]) != tokenOf(first[0]) {
 		t.Fatalf("sent %+v, want the open again", again)
 	}
@@ -327,7 +327,7 @@ func TestRenewalFindsTheSessionLost(t *testing.T) {
 	}{
 		{paxos.StatusUnknown, 0, paxos.StatusUnknown},
 		{paxos.StatusTaken, 6, paxos.StatusFenced},
-		{paxos.StatusOpened, 6, paxos.StatusUnknown}, // a copy of the first open made it anew
+		{paxos.StatusOpened, 6, paxos.StatusUnknown}, // a copy of the first open recreated it
 	} {
 		r := newRig(t, func(c *Config) { c.Sessions, c.SessionIdle = 1, 400 })
 		r.watermark(500)

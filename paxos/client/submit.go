@@ -30,7 +30,8 @@ func (c *Client) Submit(s int, value []byte) bool {
 	*p = pendingValue{sequence: e.next, submitted: c.now, length: len(value)}
 	e.next++
 	e.unanswered++
-	if c.unanswered++; c.unanswered == 1 {
+	c.unanswered++
+	if c.unanswered == 1 {
 		c.noReplySince = c.now
 	}
 	c.Counters.Submitted++
@@ -57,7 +58,7 @@ func (e *session) slotOf(sequence uint64) int {
 
 // send sends a value, unless it has to wait: in the open batch, or in fragments if it is large.
 func (c *Client) send(e *session, p *pendingValue) {
-	if !p.flies && !c.admitAtOnce(p) && !c.admit(e, p) {
+	if !p.admitted && !c.admitAtOnce(p) && !c.admit(e, p) {
 		return
 	}
 	p.sent = c.now
@@ -90,11 +91,11 @@ func (c *Client) appendValue(v *paxos.Value) {
 	}
 	if len(c.batch)-c.batchSize < need {
 		c.sendBatch()
-		most := c.oneFrame + paxos.ValueOverhead // with a time before it, it fits an Accept
+		size := c.oneFrame + paxos.ValueOverhead // with a time before it, it fits an Accept
 		if c.cfg.OneValue {
-			most = need
+			size = need
 		}
-		c.batch = c.newBatch(most, len(v.Data))
+		c.batch = c.newBatch(size, len(v.Data))
 		if c.batch == nil {
 			c.unsend(v)
 			return
@@ -116,7 +117,8 @@ func (c *Client) unsend(v *paxos.Value) {
 	case paxos.ValueData:
 		p := e.at(v.Sequence)
 		p.sent = 0
-		if p.sends--; p.sends == 0 {
+		p.sends--
+		if p.sends == 0 {
 			c.putBack(e, p)
 		}
 	}

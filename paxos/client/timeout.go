@@ -12,26 +12,26 @@ import (
 // tell what an answer may take before the first one has come, and the latency of values tells the
 // rest: queues, disks, and the leader's own links.
 type timeouts struct {
-	path    paxos.Time // what the links on a value's way may take
-	repair  paxos.Time // the same if one of them repeats lost frames; else 0
+	path    paxos.Time // timeout of the links on a value's path
+	repair  paxos.Time // the same if one of them retransmits lost frames; else 0
 	latency paxos.Time // smoothed, of values that were sent once; 0: not measured
 	backoff uint       // doublings since the last sample (RFC 6298, section 5)
 	expired paxos.Time // when a retry was due last
 }
 
 const (
-	mostDoublings = 5 // of the retry time, unless the links need longer
-	maxBackoff    = 8
-	maxPathNs     = 1500e6
+	maxDoublings = 5 // of the retry time, unless the links need longer
+	maxBackoff   = 8
+	maxPathNs    = 1500e6
 )
 
-// plausible bounds a time that a link asks for. A stall raises that for long, since a quiet link is
-// seldom measured. Values cross the link, so their latency tells better.
+// plausible caps a link's timeout by the latency of values. A stall inflates the timeout for a long
+// time, since a quiet link is seldom measured.
 func (t *timeouts) plausible(d paxos.Time, backoff uint) paxos.Time {
 	return min(d, cmp.Or(8*t.latency<<backoff, d), maxPathNs)
 }
 
-// readLinks looks at the links to the proposer and to the learner.
+// readLinks updates the timeouts from the links to the proposer and the learner.
 func (c *Client) readLinks() {
 	t, proposer := &c.timeouts, c.link(c.Proposer())
 	if proposer.RTT == 0 { // it may be local
@@ -65,7 +65,7 @@ func (c *Client) quorumLink() *link.State {
 	return answering[len(c.cfg.Proposers)/2]
 }
 
-// sample takes the latency of a value that was sent once.
+// sample records the latency of a value that was sent once.
 func (t *timeouts) sample(latency paxos.Time) {
 	if t.latency == 0 {
 		t.latency = latency
@@ -74,8 +74,8 @@ func (t *timeouts) sample(latency paxos.Time) {
 	t.backoff = 0
 }
 
-// leastRetry returns the retry time of the links in use.
-func (c *Client) leastRetry() paxos.Time {
+// baseRetry returns the retry time of the links in use.
+func (c *Client) baseRetry() paxos.Time {
 	return max(c.cfg.Retry, c.timeouts.plausible(c.timeouts.path, 0))
 }
 
@@ -83,12 +83,12 @@ func (c *Client) leastRetry() paxos.Time {
 // only adds load. A stall raises the latency; the upper bound keeps that short.
 func (c *Client) retryAfter() paxos.Time {
 	t := &c.timeouts
-	limit := max(c.cfg.Retry<<mostDoublings, 2*t.path)
-	return min(max(c.leastRetry(), 2*t.latency)<<t.backoff, limit)
+	limit := max(c.cfg.Retry<<maxDoublings, 2*t.path)
+	return min(max(c.baseRetry(), 2*t.latency)<<t.backoff, limit)
 }
 
-// overdue returns the latest sending that has to be repeated now. While answers come, a value that
-// no later one has overtaken is only queued (RFC 6298, section 5.3).
+// overdue returns the send time up to which values must be retried now. While answers come, a value
+// that no later one has overtaken is only queued (RFC 6298, section 5.3).
 func (c *Client) overdue() paxos.Time {
 	until := c.now - c.retryAfter()
 	if c.answeredAt > until {
@@ -101,7 +101,7 @@ func (c *Client) overdue() paxos.Time {
 // nodes.
 func (c *Client) expire() {
 	t := &c.timeouts
-	if t.expired > c.noReplySince && c.now-c.noReplySince >= 3*c.leastRetry() &&
+	if t.expired > c.noReplySince && c.now-c.noReplySince >= 3*c.baseRetry() &&
 		c.now >= c.nextSwitch {
 		c.tryOthers()
 	}
@@ -115,5 +115,5 @@ func (c *Client) learnerTimeout() paxos.Time {
 	if l.RTT > 0 {
 		return max(c.cfg.Retry, c.timeouts.plausible(l.FarPTO(), c.timeouts.backoff))
 	}
-	return c.cfg.Retry << min(c.unanswering/len(c.cfg.Learners), mostDoublings)
+	return c.cfg.Retry << min(c.unanswering/len(c.cfg.Learners), maxDoublings)
 }

@@ -82,7 +82,7 @@ func TestNewLeaderEndsTheBackoff(t *testing.T) {
 		r.named(learnerA, proposerA)
 		r.after(rigRetry)
 	}
-	if r.c.retryAfter() != rigRetry<<mostDoublings {
+	if r.c.retryAfter() != rigRetry<<maxDoublings {
 		t.Fatalf("the old leader's name ended the back-off: %+v", r.c.timeouts)
 	}
 	r.busy(r.c.Proposer(), paxos.ReasonNoLeader, 0)

@@ -3,7 +3,7 @@ package client
 import "wirepaxos/paxos"
 
 // An unanswered value lies in the cell of its entry. A long one lies in the loop's buffer pool
-// instead while that has room, inside the batch in which it is first sent: so it is copied once.
+// instead while that has space, inside the batch in which it is first sent: so it is copied once.
 
 func (c *Client) cell(e *session, sequence uint64) []byte {
 	at := (e.firstCell + e.slotOf(sequence)) * c.cfg.MaxValue
@@ -55,8 +55,8 @@ func (c *Client) newBatch(size, length int) []byte {
 	return batch
 }
 
-// largeBatch returns the room for the batch of a value in fragments, or nil. The header of a batch
-// that was sent must not change, so a retry gets a new one.
+// largeBatch returns the buffer for the batch of a value in fragments, or nil. The header of a
+// batch that was sent must not change, so a retry gets a new one.
 func (c *Client) largeBatch(p *pendingValue) []byte {
 	size := paxos.ValueOverhead + p.length
 	switch {

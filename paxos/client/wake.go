@@ -18,7 +18,7 @@ func (c *Client) wakeFollowers() {
 	if c.now < c.wakeDue() {
 		return
 	}
-	c.nextWake = c.now + max(c.leastRetry(), min(c.now-c.noReplySince, c.retryAfter()))
+	c.nextWake = c.now + max(c.baseRetry(), min(c.now-c.noReplySince, c.retryAfter()))
 	for _, id := range c.cfg.Proposers {
 		if id != c.Proposer() {
 			c.out.Send(paxos.KindSubmit, id).Leader = c.Learner()

@@ -5,7 +5,8 @@ import (
 	"wirepaxos/paxos/internal/link"
 )
 
-// Two bounds hold values back. They wait in the ring of their session, and leave in order.
+// Two limits apply backpressure. Values that exceed them wait in the ring of their session, and
+// leave in order.
 //
 //   - The budget of the link to the proposer protects the network.
 //   - A limit on unanswered values protects the leader's queue, and the rings of links that have
@@ -13,13 +14,14 @@ import (
 //     shrinks if they wait long or the leader refuses them.
 
 const (
-	usualLimit = 1 << 20 // a quarter of what a port's ring or the leader's queue holds
-	minLimit   = 1 << 16
-	maxLimit   = 1 << 26
-	minValues  = 3 // that the limit has room for
-	// fragmentWeight makes 256 fragments the usual limit where frames are short.
-	fragmentWeight = usualLimit / 256
-	// maxQueueNs is how long values may wait in queues before the limit falls below the usual one.
+	defaultLimit = 1 << 20 // a quarter of what a port's ring or the leader's queue holds
+	minLimit     = 1 << 16
+	maxLimit     = 1 << 26
+	minValues    = 3 // the limit admits at least this many values
+	// fragmentWeight makes 256 fragments the default limit where frames are short.
+	fragmentWeight = defaultLimit / 256
+	// maxQueueNs is how long values may wait in queues before the limit falls below the default
+	// one.
 	maxQueueNs = 100e6
 )
 
@@ -30,7 +32,7 @@ type window struct {
 
 	budget   int        // bytes that the link to the proposer still takes in this step
 	limit    int        // of inFlight, unless one value takes more
-	unloaded paxos.Time // the least latency; 0: not measured
+	unloaded paxos.Time // minimum latency; 0: not measured
 }
 
 // readBudget reads the budget of the link to the proposer in use. A silent proposer is sent to as
@@ -48,7 +50,8 @@ func (c *Client) readBudget() {
 func (c *Client) mayResend() bool { return c.window.budget+c.link(c.Proposer()).Window > 0 }
 
 // adapt moves the limit by the latency of values that were sent once, as TCP Vegas does. A path may
-// become longer, so it measures the unloaded latency anew under light load and at the least limit.
+// become longer, so it measures the unloaded latency again under light load and at the minimum
+// limit.
 func (w *window) adapt(latency paxos.Time, s *sample) {
 	if w.waiting == 0 && w.inFlight < minLimit/4 {
 		w.unloaded = latency
@@ -61,16 +64,16 @@ func (w *window) move(latency paxos.Time, s *sample) {
 	if w.unloaded == 0 || latency < w.unloaded {
 		w.unloaded = latency
 	}
-	queued, least := latency-w.unloaded*5/4, max(minLimit, minValues*s.weight)
+	queued, minimum := latency-w.unloaded*5/4, max(minLimit, minValues*s.weight)
 	switch {
-	case queued > maxQueueNs && w.limit <= least:
+	case queued > maxQueueNs && w.limit <= minimum:
 		w.unloaded = 0
 	case queued > maxQueueNs:
-		w.limit = max(w.limit-s.total/2, least)
-	case queued > 0 && w.limit > usualLimit:
-		w.limit = max(w.limit-s.total/4, usualLimit)
-	case w.limit < usualLimit:
-		w.limit = min(w.limit+s.total/2, usualLimit)
+		w.limit = max(w.limit-s.total/2, minimum)
+	case queued > 0 && w.limit > defaultLimit:
+		w.limit = max(w.limit-s.total/4, defaultLimit)
+	case w.limit < defaultLimit:
+		w.limit = min(w.limit+s.total/2, defaultLimit)
 	case queued <= 0 && w.waiting > 0 && w.inFlight+s.total > w.limit/2:
 		w.limit = min(w.limit+s.total/4, maxLimit)
 	}
@@ -87,8 +90,8 @@ func (c *Client) weight(p *pendingValue) int {
 	return paxos.SubmitFrames(c.cfg.MTU, p.length) * max(c.cfg.MTU, fragmentWeight)
 }
 
-// admit reports whether a value that was never sent may leave. It has to wait if there is no room,
-// or if others wait.
+// admit reports whether a value that was never sent may leave. It has to wait if it exceeds a
+// limit, or if others wait.
 func (c *Client) admit(e *session, p *pendingValue) bool {
 	w, weight := &c.window, c.weight(p)
 	if w.waiting > 0 && !p.waits || w.budget <= 0 || w.inFlight > 0 && w.inFlight+weight > w.limit {
@@ -100,7 +103,7 @@ func (c *Client) admit(e *session, p *pendingValue) bool {
 	return true
 }
 
-// admitAtOnce is the usual case of admit, short enough to be inlined.
+// admitAtOnce is the fast path of admit, short enough to be inlined.
 func (c *Client) admitAtOnce(p *pendingValue) bool {
 	w := &c.window
 	if p.length > c.oneFrame || w.waiting > 0 || w.budget <= 0 || w.inFlight+p.length > w.limit {
@@ -112,7 +115,7 @@ func (c *Client) admitAtOnce(p *pendingValue) bool {
 
 func (w *window) take(p *pendingValue, weight int) {
 	w.inFlight += weight
-	p.flies, p.weight = true, int32(weight)
+	p.admitted, p.weight = true, int32(weight)
 }
 
 func (c *Client) deferSend(e *session, p *pendingValue) {
@@ -135,21 +138,20 @@ func (c *Client) endWaiting(e *session, p *pendingValue) {
 	}
 }
 
-// putBack lets a new value wait for which the outbox had no room.
+// putBack defers a new value that did not fit the outbox.
 func (c *Client) putBack(e *session, p *pendingValue) {
 	c.leaveFlight(e, p)
 	c.deferSend(e, p)
 }
 
-// leaveFlight frees the room that a value has or waits for.
+// leaveFlight removes a value from the in-flight and waiting counts.
 func (c *Client) leaveFlight(e *session, p *pendingValue) {
 	c.endWaiting(e, p)
 	c.window.inFlight -= int(p.weight)
-	p.flies, p.weight = false, 0
+	p.admitted, p.weight = false, 0
 }
 
-// sendWaiting sends waiting values while there is room in flight: the oldest of each session in
-// turn.
+// sendWaiting sends waiting values while the limits allow: the oldest of each session in turn.
 func (c *Client) sendWaiting() {
 	w := &c.window
 	for w.waiting > 0 && !c.full {
@@ -158,18 +160,20 @@ func (c *Client) sendWaiting() {
 				e.firstWaiting++
 			}
 			p := e.at(e.firstWaiting)
-			if c.send(e, p); p.waits {
-				return // it is first once there is room
+			c.send(e, p)
+			if p.waits {
+				return // it goes first next time
 			}
 		}
-		if w.turn++; w.turn == len(c.sessions) {
+		w.turn++
+		if w.turn == len(c.sessions) {
 			w.turn = 0
 		}
 	}
 }
 
-// sendLarge sends a value in fragments. If the outbox has no room, a new value waits, and one that
-// was sent before is left to the retry.
+// sendLarge sends a value in fragments. If the outbox is full, a new value waits, and one that was
+// sent before is left to the retry.
 func (c *Client) sendLarge(e *session, p *pendingValue) {
 	batch := c.largeBatch(p)
 	if batch == nil {

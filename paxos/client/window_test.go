@@ -44,7 +44,7 @@ func TestSlowAnswersCauseNoRetries(t *testing.T) {
 				t.Fatalf("after %d answers it sends value %d, want %d", answered, sequence, sent)
 			}
 		}
-		if bytes := (sent - answered) * 4096; bytes > usualLimit {
+		if bytes := (sent - answered) * 4096; bytes > defaultLimit {
 			t.Fatalf("%d bytes are in flight", bytes)
 		}
 		r.now += rigRetry / 2
@@ -152,7 +152,7 @@ func TestRefusalHalvesTheLimit(t *testing.T) {
 	r.step()
 	r.busy(proposerA, paxos.ReasonWindowFull, 0)
 	r.busy(proposerA, paxos.ReasonWindowFull, 0)
-	if r.step(); r.c.window.limit != usualLimit/2 {
-		t.Errorf("the limit is %d, want %d", r.c.window.limit, usualLimit/2)
+	if r.step(); r.c.window.limit != defaultLimit/2 {
+		t.Errorf("the limit is %d, want %d", r.c.window.limit, defaultLimit/2)
 	}
 }

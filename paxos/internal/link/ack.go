@@ -11,11 +11,11 @@ const AckSize = 32
 
 const (
 	flagRequest = 1 << iota // acknowledge this frame at once
-	flagRepeats             // the sender repeats lost data, so acknowledge all data at once
+	flagRepeats             // the sender retransmits lost data, so acknowledge all data at once
 )
 
-// An acknowledgement that nobody waits for rides in a frame that leaves anyway, once this much has
-// arrived or this much time has passed.
+// A delayed acknowledgement is piggybacked on an outgoing frame, once this much has arrived or this
+// much time has passed.
 const (
 	ackBytes     = 4096
 	ackDataDelay = millisecond / 4
@@ -26,9 +26,9 @@ var le = binary.LittleEndian
 
 // arrivals says which frames of a stream have arrived.
 type arrivals struct {
-	next   uint64 // the highest number plus one; 0: none has
-	bitmap uint64 // bit k: frame next-1-k has
-	run    uint32 // so many frames below the bitmap have, without a gap
+	next   uint64 // highest number received plus one; 0: none
+	bitmap uint64 // bit k: frame next-1-k arrived
+	run    uint32 // consecutive frames received below the bitmap
 }
 
 // has reports whether a frame below next is known to have arrived.
@@ -60,11 +60,11 @@ func (a *arrivals) add(number uint64) bool {
 	return true
 }
 
-// inbound is what has to be acknowledged to the peer.
+// inbound is the receive state to acknowledge to the peer.
 type inbound struct {
 	arrivals
 	incarnation uint32 // of the peer, the lower half
-	arrivedAt   int64  // when the highest frame did
+	arrivedAt   int64  // arrival time of the highest frame
 	ackedAt     int64
 	due         int64 // of the next acknowledgement
 	data        int   // bytes of data frames since the last
@@ -101,7 +101,7 @@ func (p *Peer) Received(now int64, number uint64, data int) {
 // MustAck reports whether an acknowledgement has to leave in this cycle, alone if need be.
 func (p *Peer) MustAck() bool { return p.inbound.urgent || p.request }
 
-// AckDue reports whether a frame that leaves anyway shall carry an acknowledgement.
+// AckDue reports whether to piggyback an acknowledgement on an outgoing frame.
 func (p *Peer) AckDue(now int64) bool {
 	return p.MustAck() || now >= p.inbound.due || p.inbound.toldRepeats != p.Repeats
 }
@@ -130,8 +130,8 @@ func (p *Peer) encodeAck(now int64, b *[AckSize]byte, flags uint32) {
 	le.PutUint32(b[28:], flags)
 }
 
-// OnAck takes an acknowledgement, whatever its bytes. It reports false if that is too short. It
-// was there at the time arrived, which is later than now if the cycle was held up.
+// OnAck handles an acknowledgement, which may be any bytes. It returns false if b is too short.
+// arrived is its receive time, which is later than now if the cycle was delayed.
 func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 	if len(b) < AckSize {
 		return false

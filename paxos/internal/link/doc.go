@@ -1,6 +1,6 @@
 // Package link is the layer below the roles. For each other process it measures the round trip,
-// keeps a congestion window, paces, proves the path's MTU and repeats lost data where that pays.
-// PROTOCOL.md, "Links".
+// keeps a congestion window, paces, does path MTU discovery, and retransmits lost data where that
+// pays. PROTOCOL.md, "Links".
 //
 // The life of a frame:
 //
@@ -13,8 +13,8 @@
 //  4. OnAck resolves frames in the order in which they left. A frame that arrived frees its part of
 //     the window and of the queue. The queued messages of a lost one are queued again.
 //
-// This is no reliable stream. It orders nothing, and forgets its queue when the peer restarts or
-// falls silent. Roles repeat what stays unanswered; State tells them how long to wait.
+// This is not a reliable stream. It orders nothing, and forgets its queue when the peer restarts or
+// falls silent. Roles retry unanswered messages; State tells them how long to wait.
 //
 // The package has no I/O and no clock, allocates only in NewPeer, and belongs to one loop. Times
 // are nanoseconds.

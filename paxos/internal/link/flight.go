@@ -1,8 +1,8 @@
 package link
 
 // Loss detection follows RFC 9002, section 6.1: a frame is lost when three later ones are
-// acknowledged, or one later one and 9/8 of a round trip have passed. Both widen after a false
-// alarm.
+// acknowledged, or one later one and 9/8 of a round trip have passed. Both widen after a spurious
+// loss.
 const (
 	minReorder = 3
 	maxReorder = 48
@@ -10,7 +10,7 @@ const (
 	minRecords     = 256
 	bytesPerRecord = 1024 // of Config.QueueBytes
 
-	// frameOverhead stands for the headers below a frame, which take room in every queue.
+	// frameOverhead stands for the headers below a frame, which take space in every queue.
 	frameOverhead = 64
 )
 
@@ -21,8 +21,8 @@ type Content uint8
 const (
 	Control    Content = iota
 	Data               // at least one message counts for the window
-	Probe              // padding that proves a length
-	GroupProbe         // one of two that prove groups
+	Probe              // a padded path MTU probe
+	GroupProbe         // one of two probes of UDP segmentation offload
 )
 
 // frame is the record of a frame that was sent.
@@ -76,7 +76,7 @@ func (p *Peer) Sent(now int64, length int, content Content) {
 	}
 }
 
-// acknowledged takes what an acknowledgement says, which its sender held for delay.
+// acknowledged processes an acknowledgement, which its sender held for delay.
 func (p *Peer) acknowledged(now, arrived int64, a arrivals, delay int64) {
 	f := &p.flight
 	if a.next == 0 || a.next > f.next || a.next < f.acked.next {
@@ -92,7 +92,7 @@ func (p *Peer) acknowledged(now, arrived int64, a arrivals, delay int64) {
 	p.resolve(now)
 }
 
-// resolve ends the flight of frames whose fate is known, the oldest first.
+// resolve retires the frames that are acknowledged or lost, oldest first.
 func (p *Peer) resolve(now int64) {
 	for f := &p.flight; f.oldest < f.acked.next; {
 		r := f.at(f.oldest)
@@ -148,8 +148,8 @@ func (p *Peer) lossDeadline() int64 {
 	return f.at(f.oldest).sentAt + max(rtt+rtt*int64(f.reorder)/(8*minReorder), millisecond)
 }
 
-// tailDeadline returns when to request an acknowledgement because none comes: nothing else shows
-// the loss of the last frames. Where roles repeat data themselves, only a full window needs one.
+// tailDeadline returns when to send a tail loss probe: nothing else shows the loss of the last
+// frames. Where roles retransmit data themselves, only a full window needs one.
 func (p *Peer) tailDeadline() int64 {
 	kept := p.queues[lostData].holds() || p.queues[newData].holds()
 	if p.InFlight == 0 || !kept && p.Budget() > 0 {

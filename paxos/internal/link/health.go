@@ -1,14 +1,14 @@
 package link
 
-// The health of a link is for people: nothing that the link does depends on it. It is sampled when
-// an acknowledgement arrives, at most once in Config.Interval or a PTO.
+// The health of a link is only for monitoring. It is sampled when an acknowledgement arrives, at
+// most once in Config.Interval or a PTO.
 
 const (
 	lossFrames = 16 // of one sample of the loss rate, at least
 	lossWeight = 16 // samples over which it is smoothed
 )
 
-// Health is what is wrong with the path to a peer that was heard lately.
+// Health describes the faults of the path to a peer that was heard lately.
 type Health struct {
 	Loss    float64 // smoothed share of the frames that are lost
 	OneWay  bool    // the peer's acknowledgements arrive, and say that none of our frames does

@@ -1,14 +1,14 @@
 package link
 
-// The path's MTU is proven as in RFC 8899: BaseMTU is assumed, and any frame that is acknowledged
-// proves its length. A search sends rounds of padded probes. It begins when the peer first
-// acknowledges, after several losses in a row, and from time to time on a narrow path.
+// This file implements path MTU discovery as in RFC 8899: BaseMTU is assumed, and any frame that is
+// acknowledged confirms its length. A search sends rounds of padded probes. It begins when the peer
+// first acknowledges, after several losses in a row, and from time to time on a narrow path.
 
-// BaseMTU is the length of frames that need no proof (RFC 8899, section 5.1.2).
+// BaseMTU is the frame length that is assumed to arrive (RFC 8899, section 5.1.2).
 const BaseMTU = 1200
 
 const (
-	maxLosses    = 3   // of data frames in a row, after which the path is in doubt
+	maxLosses    = 3   // consecutive lost data frames that suggest a black hole
 	searchRounds = 6   // of one search, at most
 	groupRounds  = 5   // in a row that lose the group and no single frame as long
 	searchAgain  = 100 // times Config.Interval between two searches on a narrow path
@@ -24,7 +24,7 @@ type pathMTU struct {
 	shortest int // of those
 	due      int64
 	rounds   int  // of this search
-	narrow   bool // the last search has not proven the full length
+	narrow   bool // the last search has not confirmed the full length
 	blocked  bool // nor any other
 
 	// The last round.
@@ -38,16 +38,16 @@ func (p *Peer) baseMTU() int { return min(BaseMTU, p.cfg.MTU) }
 // MTU returns the length up to which frames are known to arrive.
 func (p *Peer) MTU() int { return p.path.proven }
 
-// Narrow reports whether a search has shown that full frames vanish.
+// Narrow reports whether a search has shown that the path MTU is below Config.MTU.
 func (p *Peer) Narrow() bool { return p.path.narrow && p.path.proven < p.cfg.MTU }
 
-// Blocked reports whether the last search has proven not even BaseMTU.
+// Blocked reports whether the last search has confirmed not even BaseMTU.
 func (p *Peer) Blocked() bool { return p.path.blocked }
 
-// GroupsLost reports whether frames vanish that the port sends as a group.
+// GroupsLost reports whether the path drops frames that are sent with UDP segmentation offload.
 func (p *Peer) GroupsLost() bool { return p.path.groupMisses >= groupRounds }
 
-// searchMTU begins a search, unless one is under way. Without data no frame is worth it.
+// searchMTU begins a search, unless one is under way. A link that sends no data needs none.
 func (p *Peer) searchMTU(now int64) {
 	m := &p.path
 	if m.rounds == 0 && p.cfg.QueueBytes > 0 && (p.cfg.Groups || m.proven < p.cfg.MTU) {
@@ -55,7 +55,7 @@ func (p *Peer) searchMTU(now int64) {
 	}
 }
 
-// notePath takes the fate of a frame.
+// notePath updates the path MTU for a frame that arrived or was lost.
 func (p *Peer) notePath(now int64, f *frame, arrived bool) {
 	m, length := &p.path, int(f.length)
 	switch {

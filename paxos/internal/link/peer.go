@@ -20,10 +20,10 @@ const (
 type Config struct {
 	Incarnation uint64 // of this process
 	MTU         int    // longest frame that the port sends in one packet
-	QueueBytes  int    // for data that waits or may have to be repeated; 0: no data is sent
-	RingFrames  int    // that a receiver's ring takes
-	Interval    int64  // least time between two requests to a peer that says nothing
-	Groups      bool   // the port sends frames of equal length as one group, which needs a proof
+	QueueBytes  int    // for data that waits or may be retransmitted; 0: no data is sent
+	RingFrames  int    // capacity of a receiver's ring
+	Interval    int64  // minimum time between two requests to a quiet peer
+	Groups      bool   // the port uses UDP segmentation offload, which needs probing
 	// Due is shared by the peers of a loop. Each lowers it to when its next Tick is due.
 	Due *int64
 }
@@ -51,12 +51,12 @@ type Peer struct {
 	request    bool  // an acknowledgement has to be requested now
 }
 
-// Counters count what became of the frames to a peer.
+// Counters counts the frames to a peer and their losses.
 type Counters struct {
 	Sent      uint64 // frames
 	Lost      uint64 // frames that the peer did not acknowledge, without probes
-	Repeated  uint64 // bytes that the link queued again
-	QueueFull uint64 // messages that found no room in the queue
+	Repeated  uint64 // bytes queued for retransmission
+	QueueFull uint64 // messages dropped because the queue was full
 }
 
 // NewPeer allocates a link.
@@ -96,10 +96,10 @@ func (p *Peer) forget() {
 func (p *Peer) Acks() bool { return p.acks }
 
 // Clear reports whether every message may go straight into a frame: the path is near, has lost
-// nothing lately, and the window has room.
+// nothing lately, and the window is open.
 func (p *Peer) Clear() bool { return !p.control.lossy && p.Direct() }
 
-// Direct is Clear for data that its role repeats as cheaply as the link would.
+// Direct is Clear for data that its role retransmits as cheaply as the link would.
 func (p *Peer) Direct() bool { return !p.Repeats && p.Queued == 0 && p.Budget() > 0 }
 
 // Heard notes that a frame of the peer arrived.

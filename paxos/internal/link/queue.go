@@ -6,8 +6,8 @@ const (
 	newData
 )
 
-// Push returns room for a message of size bytes that has to wait, or nil if the queue is full. The
-// bytes are the caller's to define.
+// Push reserves space for a message of size bytes that has to wait, or nil if the queue is full.
+// The caller fills it.
 func (p *Peer) Push(size int) []byte { return p.push(newData, size) }
 
 // PushFirst is Push for a message that shall leave before new data.
@@ -58,7 +58,7 @@ func (p *Peer) take(mark uint32) {
 }
 
 // queue is a ring of messages. Each has a header with its length; a length of 0 means that the ring
-// goes on at its start. An empty ring starts again, so a short queue stays in the cache.
+// wraps around. An empty ring starts again, so a short queue stays in the cache.
 type queue struct {
 	buf    []byte
 	tail   int // the oldest message

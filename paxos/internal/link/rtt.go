@@ -23,8 +23,9 @@ type roundTrip struct {
 	periodAt         int64
 }
 
-// sample takes the time from a frame to its acknowledgement, which the peer held for delay. A peer
-// overstates that if its loop was preempted, so the minimum is only of prompt acknowledgements.
+// sample records the time from a frame to its acknowledgement, which the peer held for delay. A
+// peer overstates that if its loop was preempted, so the minimum is only of prompt
+// acknowledgements.
 func (p *Peer) sample(now, elapsed, delay int64) {
 	r := &p.rtt
 	elapsed = max(elapsed, 1)
@@ -53,5 +54,5 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 // MinRTT returns the round trip without queues; 0: not measured.
 func (p *Peer) MinRTT() int64 { return p.rtt.min }
 
-// loadedRTT returns the round trip with the queue that stands now. One late answer does not count.
+// loadedRTT returns the round trip including the standing queue. One late answer does not count.
 func (p *Peer) loadedRTT() int64 { return min(p.RTT, p.rtt.latest) }

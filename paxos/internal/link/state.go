@@ -22,7 +22,7 @@ type State struct {
 	InFlight int // bytes of data that were sent and are not acknowledged
 	Queued   int // bytes of data that wait for the window
 
-	Repeats     bool // this end sends lost data again: the path is far, or congested
+	Repeats     bool // this end retransmits lost data: the path is far, or congested
 	PeerRepeats bool // the other end does so
 	Silent      bool // the other end does not answer, and gets only probes
 }
@@ -30,8 +30,8 @@ type State struct {
 // Unlimited is the Budget of a link without a window. Sums of a few do not overflow.
 const Unlimited = math.MaxInt32
 
-// Budget returns how many bytes of data the window has room for. A role sends while it is above 0.
-// What a role sends beyond it waits in the link's queue.
+// Budget returns the free bytes of the congestion window, which is the link's backpressure. A role
+// sends while it is above 0. What a role sends beyond it waits in the link's queue.
 func (s *State) Budget() int {
 	switch {
 	case s.Silent:
@@ -43,7 +43,7 @@ func (s *State) Budget() int {
 }
 
 // Timeout returns how long the answer to data that is sent now may take, if the link loses nothing
-// for good: the wait in the queue, a round trip, and two more where the link repeats what is lost.
+// permanently: the wait in the queue, a round trip, and two more where the link retransmits.
 func (s *State) Timeout() int64 {
 	t := s.PTO
 	if s.Repeats {

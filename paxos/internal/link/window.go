@@ -2,21 +2,21 @@ package link
 
 import "math"
 
-// The congestion window. A loss costs what was lost. If the round trip shows a queue, it also cuts
-// the window once a round trip, by as much as empties that queue and at most as CUBIC does. So
-// random loss is cheap, and a shallow queue does not leave the link idle.
+// The congestion window. A loss shrinks it by the lost bytes. If the round trip shows a queue, it
+// also cuts the window once a round trip, by as much as empties that queue and at most as CUBIC
+// does. So random loss is cheap, and a shallow queue does not leave the link idle.
 
 // Windows, in frames of up to ethernetFrame bytes.
 const (
-	initialFrames = 16 // also the least that loss leaves on a near path without a queue
+	initialFrames = 16 // also the minimum after loss on a near path without a queue
 	minFrames     = 1  // many links may share one short queue
-	burstFrames   = 10 // that the pacer lets go at once
+	burstFrames   = 10 // the pacer's burst size
 
 	ethernetFrame = 1500
 )
 
 const (
-	// farRTT is the round trip from which a path is paced and the link repeats lost data. Less
+	// farRTT is the round trip from which a path is paced and the link retransmits lost data. Less
 	// delay is no queue either: loops on shared cores cause as much.
 	farRTT = millisecond
 
@@ -63,7 +63,7 @@ func (p *Peer) maxWindow() int {
 	return max(limit, initialFrames*p.unit())
 }
 
-// grow takes a data frame that arrived.
+// grow grows the window for an acknowledged data frame.
 func (p *Peer) grow(now int64, f *frame) {
 	c, size := &p.control, int(f.length)+frameOverhead
 	if f.sentAt <= c.cutAt || p.InFlight+p.Queued < p.Window/4 {
@@ -83,7 +83,7 @@ func (p *Peer) grow(now int64, f *frame) {
 		p.Window += size
 	case !queue && now-c.lostAt > quietRounds*p.RTT:
 		p.Window += size / 16
-	case !queue || p.InFlight+p.Queued >= p.Window*3/4: // else a slower flow needs the room
+	case !queue || p.InFlight+p.Queued >= p.Window*3/4: // else a slower flow needs the space
 		round := float64(p.RTT) / 1e9
 		c.age += round * float64(size) / float64(p.Window)
 		c.acked += size + int(float64(size)*roundsPerFrame*round*3*c.steepness*c.age*c.age)
@@ -94,8 +94,8 @@ func (p *Peer) grow(now int64, f *frame) {
 	p.Window = min(p.Window, p.maxWindow())
 }
 
-// shrink takes a frame that was lost. On a far path that data keeps full, a control frame counts
-// too: heartbeats need room in the same queue.
+// shrink shrinks the window for a lost frame. On a far path that data keeps full, a control frame
+// counts too: heartbeats need space in the same queue.
 func (p *Peer) shrink(now int64, f *frame) {
 	far := p.rtt.min >= farRTT
 	if f.content != Data && (!far || p.Queued == 0) {
@@ -126,8 +126,8 @@ func (c *congestion) beginCurve(frames int, share float64) {
 	c.steepness = cubicC * share / (1 - maxCut)
 }
 
-// classify decides who repeats lost data. On a near path without a queue roles are quicker, and no
-// copy has to be kept.
+// classify decides who retransmits lost data. On a near path without a queue roles are quicker, and
+// no copy has to be kept.
 func (p *Peer) classify(now int64) {
 	c := &p.control
 	c.lossy = c.lossy && now-c.lostAt < max(lossyFor, quietRounds*p.RTT)

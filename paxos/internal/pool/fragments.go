@@ -1,8 +1,8 @@
 package pool
 
-// Fragments that arrive in order are placed side by side, so a role finds their value in one piece.
-// The pool does not know which value a fragment is of. Roles do, and they use a piece only if each
-// fragment of their value lay at its place there.
+// Fragments that arrive in order are placed contiguously, so a role can use their value without a
+// copy. The pool does not know which value a fragment belongs to. A role does, and uses the
+// contiguous bytes only if each fragment of its value was at the right offset there.
 
 const maxSenders = 64
 
@@ -13,8 +13,8 @@ type joining struct {
 }
 
 // Place returns a copy in the pool of data, the part at offset of a value of total bytes. It
-// returns data itself if that is there already, does not continue its sender's last part, or finds
-// no room.
+// returns data itself if that is there already, does not continue its sender's last part, or does
+// not fit.
 func (p *Pool) Place(sender int, data []byte, offset, total int) []byte {
 	if p.Contains(data) || offset+len(data) > total {
 		return data

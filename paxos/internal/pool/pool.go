@@ -2,7 +2,7 @@
 //
 // The life of a value:
 //
-//  1. Alloc, Place or Prepend gives it room in a block. Each byte there is written once.
+//  1. Alloc, Place or Prepend gives it space in a block. Each byte there is written once.
 //  2. A role or a port that needs it beyond this cycle calls Hold, and later Release. Blocks count
 //     their references.
 //  3. Recycle, between two cycles, frees the blocks without references. The block that was freed
@@ -79,7 +79,8 @@ func footprint(n int) int { return line + (n+line-1)&^(line-1) }
 // Takes reports whether a value of n bytes is long enough for the pool.
 func (p *Pool) Takes(n int) bool { return p != nil && n >= p.minValue }
 
-// HasSpare reports whether there is room for values whose holder does not evict stale ones.
+// HasSpare reports whether there is spare capacity for values whose holder does not evict stale
+// ones.
 func (p *Pool) HasSpare() bool { return 8*len(p.free) > 3*len(p.blocks) }
 
 // Alloc returns n bytes that are valid until the next Recycle, or nil if the pool is full.
@@ -113,7 +114,7 @@ func (p *Pool) openBlock() bool {
 }
 
 // Prepend returns value in the pool behind n bytes, at most 64, for the caller to fill. It copies
-// the value unless that lies in the pool behind unused room. It returns nil if the pool is full.
+// the value unless that lies in the pool behind unused space. It returns nil if the pool is full.
 func (p *Pool) Prepend(n int, value []byte) []byte {
 	at, here := p.offsetOf(value)
 	switch {
@@ -170,7 +171,7 @@ func (p *Pool) View(r Ref, n int) []byte {
 }
 
 // Stale reports whether most of the pool's size was allocated since the bytes of r. Their holder
-// should copy and release them, so that old values leave room for new ones.
+// should copy and release them, so that old values leave space for new ones.
 func (p *Pool) Stale(r Ref) bool {
 	return 4*(p.opened-p.blocks[p.held(r)].opened) >= 3*uint64(len(p.blocks))
 }
