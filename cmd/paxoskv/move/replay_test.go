@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Commands as servers of various versions pass them on.
+// Commands as servers of various versions replicate them.
 func TestTranslate(t *testing.T) {
 	i := &importer{holding: true}
 	for line, want := range map[string]string{

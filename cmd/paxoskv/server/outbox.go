@@ -142,11 +142,19 @@ func (o *outbox) put(c *conn, chunks ...*chunk) {
 	}
 }
 
+// joinBuffers keeps a fan-out from making garbage: each collection scans every client's stack.
+var joinBuffers = sync.Pool{New: func() any { return new([joinBytes]byte) }}
+
 func (o *outbox) write(c *conn) {
+	joined := joinBuffers.Get().(*[joinBytes]byte)
+	defer joinBuffers.Put(joined)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.queue) > 0 {
-		b, n := slices.Clip(o.queue[0].data), 1
+		b, n := o.queue[0].data, 1
+		if len(b) < joinBytes {
+			b = append(joined[:0], b...)
+		}
 		for ; n < len(o.queue) && len(b)+len(o.queue[n].data) <= joinBytes; n++ {
 			b = append(b, o.queue[n].data...)
 		}
