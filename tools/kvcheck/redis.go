@@ -140,6 +140,9 @@ func (r *redis) talk(args [][]byte) (reply, error) {
 	if replies[2].isError() {
 		return replies[2], nil
 	}
+	if len(replies[3].items) != 2 {
+		return reply{}, fmt.Errorf("%v answers EXEC with %v", r.RemoteAddr(), replies[3])
+	}
 	return replies[3].items[1], nil
 }
 
