@@ -281,12 +281,15 @@ func (l *Learner) catchUpBy(now Time, m *Message) {
 			}
 		}
 	}
+	// A stall inflates the round trip for a moment, so a deadline follows it down again.
+	next := now + l.cfg.Retry + 2*l.linkWait()
+	c.checkAt = min(c.checkAt, next)
 	if now < c.checkAt {
 		return
 	}
 	// Under a steady load the end of the log is a few round trips ahead of the best repair.
 	lagging := l.link(m.From).Window > 0 && (l.Behind() || c.on && l.next < c.mark)
-	c.mark, c.checkAt = m.High, now+l.cfg.Retry+2*l.linkWait()
+	c.mark, c.checkAt = m.High, next
 	if lagging != c.lagging {
 		c.lagging, l.register.renewal, l.register.next = lagging, 0, 0
 	}
