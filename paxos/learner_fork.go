@@ -134,7 +134,7 @@ func (l *Learner) SendHash(to NodeID, out *Outbox) {
 	m.Instance, m.Data = e.instance, b
 }
 
-// onHash compares the log of another learner with this one's (F1 to F3).
+// onHash compares the log of another learner with this one's (K1 to K3).
 func (l *Learner) onHash(m *Message) {
 	if len(m.Data) < hashDataSize {
 		return
@@ -158,7 +158,7 @@ func (l *Learner) onHash(m *Message) {
 	}
 }
 
-// checkAncestry returns an error, and ends delivery, if a snapshot is of another history (F4).
+// checkAncestry returns an error, and ends delivery, if a snapshot is of another history (K4).
 func (l *Learner) checkAncestry(s *LearnerState, t *terms) error {
 	if (logEnd{instance: s.Instance, values: s.Values, hash: s.Hash}).contradicts(t, l.logEnd()) {
 		l.fork(l.next, 0)

@@ -78,12 +78,12 @@ func TestForks(t *testing.T) {
 		{"and lags", backup().withoutTerms(t).add(1, 'a', 5), backup().add(1, 'a', 9), false},
 		{"a branch without values", backup().add(2, 0, 3), backup().add(2, 'b', 9), false},
 
-		{"F1: equally far", backup().add(1, 'b', 3), backup().add(1, 'c', 3), true},
-		{"F1: a sample", backup().add(1, 'b', 300), backup().add(1, 'c', 700), true},
-		{"F2: values against no-ops", backup().add(2, 0, 9), backup().add(1, 'a', 3), true},
-		{"F3: the same ballot again", backup().add(2, 'b', 3).restarted(t),
+		{"K1: equally far", backup().add(1, 'b', 3), backup().add(1, 'c', 3), true},
+		{"K1: a sample", backup().add(1, 'b', 300), backup().add(1, 'c', 700), true},
+		{"K2: values against no-ops", backup().add(2, 0, 9), backup().add(1, 'a', 3), true},
+		{"K3: the same ballot again", backup().add(2, 'b', 3).restarted(t),
 			backup().add(2, 'c', 999).restarted(t), true},
-		{"F3: the end of a term is lost", backup().add(1, 'a', 1).restarted(t),
+		{"K3: the end of a term is lost", backup().add(1, 'a', 1).restarted(t),
 			manyTerms(backup(), maxTerms-1).restarted(t), true},
 	} {
 		for range 2 {
@@ -96,7 +96,7 @@ func TestForks(t *testing.T) {
 	}
 }
 
-// F5: not even an instance that becomes ready in the same step is delivered.
+// K5: not even an instance that becomes ready in the same step is delivered.
 func TestForkEndsDelivery(t *testing.T) {
 	a, out := backup().add(1, 'b', 1), NewOutbox()
 	backup().add(1, 'c', 1).SendHash(6, out)
@@ -112,7 +112,7 @@ func TestForkEndsDelivery(t *testing.T) {
 	}
 }
 
-// F4: a snapshot must not replace values that only this learner has.
+// K4: a snapshot must not replace values that only this learner has.
 func TestSnapshotOfAnotherHistory(t *testing.T) {
 	ahead := backup().add(2, 'c', 999).State(nil)
 	if a := backup().add(2, 'c', 3); a.Freeze(&ahead) != nil || a.Forked() {
