@@ -17,4 +17,7 @@
 // Each session is opened first, by a value of its own in the log (session.go). Until then its
 // values wait in the ring. A session never runs further than paxos.SessionSpan past its oldest
 // unanswered value.
+//
+// Do not submit to a cluster that runs package replica, such as paxoskv. The value is reported as
+// delivered, but the state machines drop or misread it: see "Values of other clients" there.
 package client

@@ -48,6 +48,10 @@ type Status struct {
 	// Application has the application's metrics. Names that end in _total are counters.
 	Application map[string]float64 `json:"application,omitempty"`
 
+	// IgnoredValues counts the delivered values that the state machine of package replica dropped
+	// because no replica submitted them, such as those of package client.
+	IgnoredValues uint64 `json:"ignored_values,omitempty"`
+
 	// Stalled is nil unless a command has been applying for over a second. If that command holds up
 	// the loop or the start, the status has no roles and no counters.
 	Stalled *StallStatus `json:"stalled,omitempty"`

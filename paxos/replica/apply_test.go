@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"io"
 	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 )
 
 // If a disk fails, the node may want another checkpoint before a slow machine has come to the first
@@ -51,5 +54,21 @@ func TestPeek(t *testing.T) {
 	all[0].Peek(func() { seen = len(machines[0].lines) })
 	if seen < 100 {
 		t.Errorf("%d commands are left", seen)
+	}
+}
+
+// The status counts the values of other clients, but not the commands and reads of other replicas.
+func TestIgnoredValuesAreCounted(t *testing.T) {
+	var c core
+	var w watchdog
+	config, m := &Config{File: cluster.New()}, &journal{}
+	c.init(config.File, m)
+	w.init(config, &c.applier)
+	for _, value := range [][]byte{[]byte("text"), {}, {kindRead}, {kindCommand, 'x'}} {
+		c.deliver(0, &paxos.Delivery{Client: 7, Data: value})
+	}
+	c.applier.drain()
+	if got := w.bareStatus().IgnoredValues; got != 2 || len(m.lines) != 1 {
+		t.Errorf("%d values ignored and %d applied, want 2 and 1", got, len(m.lines))
 	}
 }

@@ -36,12 +36,16 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 	slot := c.queue.delivered(d)
 	switch {
 	case len(d.Data) < kindSize:
-		return // no replica submitted it
+		c.applier.ignored.Add(1)
+		return
 	case d.Data[0] == kindVerify:
 		c.digests.deliver(slot, d)
 		return
 	case slot == notOurs && d.Data[0] != kindCommand && d.Data[0] != kindPart:
-		return // not from a replica, or another replica's read
+		if d.Data[0] != kindRead { // another replica's read has no effect by design
+			c.applier.ignored.Add(1)
+		}
+		return
 	}
 	c.applier.deliver(slot, d)
 }

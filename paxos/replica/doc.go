@@ -46,6 +46,13 @@
 // and "wirepaxos status" name its instance after a second (stall.go). "wirepaxos cluster new
 // --before" recovers the cluster up to the instance before.
 //
+// # Values of other clients
+//
+// Submit commands only through a Replica. A value of package client or of "wirepaxos client" is
+// reported to its sender as delivered, but every replica drops it, and counts it as ignored_values
+// in "wirepaxos status". Replicas know their own values by the first byte alone, 1 to 4. Another
+// client's value that begins with such a byte is taken for theirs, and may reach Apply.
+//
 // # Verification
 //
 // Replicas compare the hashes of their logs all the time, and stop if the logs have forked. Those

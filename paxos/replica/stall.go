@@ -195,6 +195,7 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 		to.Stalled = &control.StallStatus{Instance: s.instance, ForS: time.Since(s.since).Seconds()}
 		to.Trouble, to.Unready = append(to.Trouble, s.Error()), append(to.Unready, s.Error())
 	}
+	to.IgnoredValues = w.applier.ignored.Load()
 	if w.config.Status != nil {
 		w.config.Status(to)
 	}
