@@ -1,10 +1,14 @@
 package host
 
-import "runtime/debug"
+import (
+	"runtime/debug"
+
+	"wirepaxos/internal/version"
+)
 
 // ReadBuild returns the module's version and the commit that the binary was built from. Either may
 // be unknown, and empty.
-func ReadBuild() (version, commit string) {
+func ReadBuild() (release, commit string) {
 	build, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "", ""
@@ -23,5 +27,5 @@ func ReadBuild() (version, commit string) {
 	if commit != "" {
 		commit += changed
 	}
-	return build.Main.Version, commit
+	return version.Of(build.Main), commit
 }

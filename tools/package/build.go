@@ -16,6 +16,8 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/deb" // registers the format
 	"github.com/goreleaser/nfpm/v2/files"
 	_ "github.com/goreleaser/nfpm/v2/rpm"
+
+	"wirepaxos/internal/version"
 )
 
 var programs = []string{"wirepaxos", "paxoskv"}
@@ -29,7 +31,7 @@ var folders = []struct{ from, to string }{
 
 // documents are files for /usr/share/doc/wirepaxos.
 var documents = []string{"LICENSE", "CHANGELOG.md", "tools/package/RUNBOOK.md",
-	"dataplane/README.md", "paxos/PROTOCOL.md"}
+	"dataplane/README.md", "paxos/PROTOCOL.md", "paxos/cluster/README.md"}
 
 // builder collects what the packages have.
 type builder struct {
@@ -81,26 +83,15 @@ func build(root, out string) ([]string, error) {
 	return written, nil
 }
 
-// versionOf returns the version that go has written into a program, in a form that sorts by time in
-// both formats: 0.0.0~20261224101112.0123456789ab, or 0.0.0~devel without a commit.
+// versionOf returns a program's version in a form that sorts by time, and before the release, in
+// both formats: 0.3.0~dev+20261224101112.0123456789ab.
 func versionOf(program string) (string, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
 		return "", fmt.Errorf("%w: run `make build` first", err)
 	}
-	version := strings.TrimPrefix(info.Main.Version, "v")
-	if version == "" || version == "(devel)" {
-		return "0.0.0~devel", nil
-	}
-	version, changed, _ := strings.Cut(version, "+")
-	number, commit, _ := strings.Cut(version, "-")
-	if commit != "" {
-		number += "~" + strings.ReplaceAll(commit, "-", ".")
-	}
-	if changed != "" {
-		number += "+" + changed
-	}
-	return number, nil
+	number := strings.Replace(strings.TrimPrefix(version.Of(info.Main), "v"), "-", "~", 1)
+	return strings.ReplaceAll(number, "-", "."), nil
 }
 
 func (b *builder) add(from, to string, mode fs.FileMode) *files.Content {

@@ -5,10 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/version"
 	"wirepaxos/tools/debian"
 )
 
@@ -58,7 +60,9 @@ func unpacked(t *testing.T) string {
 	root := t.TempDir()
 	run(t, "dpkg-deb", "-x", written[0], root)
 	control := run(t, "dpkg-deb", "-f", written[0])
-	for _, field := range []string{"Package: wirepaxos", "Architecture: amd64", "Version: 0.0.0~"} {
+	number, _, _ := strings.Cut(version.Of(debug.Module{Path: "wirepaxos"})[1:], "-")
+	for _, field := range []string{"Package: wirepaxos", "Architecture: amd64",
+		"Version: " + number} {
 		if !strings.Contains(control, field) {
 			t.Errorf("no %q in:\n%s", field, control)
 		}
