@@ -151,7 +151,7 @@ func (r *Report) FailoverText(w io.Writer) error {
 	r.conditions(&b)
 	r.amounts(&b)
 	r.failovers(&b)
-	plot(&b, "to the next delivered value", r.failover)
+	plot(&b, "to the next delivered value", r.failover, plotRows)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

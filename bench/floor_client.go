@@ -207,6 +207,6 @@ func (r *Report) FloorText() string {
 	fmt.Fprintf(&b, "CPU time   %14s   µs a value, of all processes\n\n",
 		fine(r.Costs.PerMillion(r.Costs.CPUS)))
 	r.latencies(&b)
-	plot(&b, "measured", r.measured)
+	plot(&b, "measured", r.measured, plotRows)
 	return b.String()
 }

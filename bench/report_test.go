@@ -250,7 +250,7 @@ func TestPlotOfAnything(t *testing.T) {
 			record(h, v, 1)
 		}
 		var b strings.Builder
-		plot(&b, "measured", h)
+		plot(&b, "measured", h, plotRows)
 		rows := 0
 		for line := range strings.Lines(b.String()) {
 			if strings.Contains(line, "%") {
@@ -270,5 +270,18 @@ func TestPlotOfAnything(t *testing.T) {
 func TestMachineSaysWhatItKnows(t *testing.T) {
 	if m := ReadMachine(); m.Kernel == "" || m.CPUs < 1 || !strings.HasPrefix(m.Go, "go") {
 		t.Errorf("machine %+v", m)
+	}
+}
+
+// The short form never hides what makes its figures wrong.
+func TestSummaryShowsFailures(t *testing.T) {
+	r := Report{Values: 1, Lost: 1, Behind: 3, Failed: 2, Learners: make([]LearnerEnd, 1),
+		Problems: []string{"value 7 is missing"}}
+	var b strings.Builder
+	err := r.Summary(&b)
+	for _, want := range []string{"CHECK FAILED", "value 7", "lower bound", "2 values failed"} {
+		if err == nil || !strings.Contains(b.String(), want) {
+			t.Errorf("error %v, want one and %q in:\n%s", err, want, &b)
+		}
 	}
 }

@@ -18,20 +18,24 @@ func (r *Report) Text(w io.Writer) error {
 	r.groupLines(&b)
 	r.failovers(&b)
 	r.latencies(&b)
-	plot(&b, "measured", r.measured)
-	stagesText(&b, r.Stages)
-	for _, g := range r.Groups {
-		if len(g.Stages) > 0 {
-			fmt.Fprintf(&b, "group %d, ", g.Group)
-			stagesText(&b, g.Stages)
-		}
-	}
+	plot(&b, "measured", r.measured, plotRows)
+	r.stages(&b)
 	if r.Costs != nil {
 		r.Costs.text(&b)
 	}
 	awayText(&b, r.Cores)
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func (r *Report) stages(b *strings.Builder) {
+	stagesText(b, r.Stages)
+	for _, g := range r.Groups {
+		if len(g.Stages) > 0 {
+			fmt.Fprintf(b, "group %d, ", g.Group)
+			stagesText(b, g.Stages)
+		}
+	}
 }
 
 // Conclude prints what the check at the end found, and returns an error if it did not hold.
@@ -55,6 +59,11 @@ func (r *Report) Conclude(w io.Writer) error {
 			Equal: r.Equal, Problems: r.Problems, Notes: r.Notes}
 		fmt.Fprintf(w, "check   %s", v.String())
 	}
+	return r.failure()
+}
+
+// failure returns an error if the check failed or no value was delivered.
+func (r *Report) failure() error {
 	switch {
 	case len(r.Problems) > 0 || !r.Equal:
 		return Failed("the check at the end did not hold: %v", r.Problems)
@@ -257,12 +266,11 @@ const (
 
 // plot draws a distribution with a row for each range of latencies. The ranges grow by a factor, so
 // that the tail fits. A range with any value shows at least a dot.
-func plot(b *strings.Builder, what string, h *hdrhistogram.Histogram) {
+func plot(b *strings.Builder, what string, h *hdrhistogram.Histogram, rows int) {
 	if h == nil || h.TotalCount() == 0 {
 		return
 	}
 	low, high := float64(max(h.Min(), 1)), float64(max(h.Max(), 1)+1)
-	rows := plotRows
 	factor := math.Pow(high/low, 1/float64(rows))
 	if least := 1.1; factor < least {
 		factor = least

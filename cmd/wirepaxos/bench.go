@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -181,4 +182,21 @@ about forty. After each scenario the files hold what was measured so far.
 	addScenario(c.Flags(), &o, list...)
 	c.Flags().StringSliceVar(&only, "only", nil, "only these scenarios, with commas")
 	return c
+}
+
+// newNeighbour is the process that keeps a core busy.
+func newNeighbour() *cobra.Command {
+	return &cobra.Command{
+		Use:    "neighbour CORE",
+		Short:  "Be busy on a core; bench neighbours starts it",
+		Hidden: true,
+		Args:   cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			core, err := strconv.Atoi(args[0])
+			if err != nil {
+				return fmt.Errorf("%q is no core: want a number", args[0])
+			}
+			return scenario.RunNeighbour(core)
+		},
+	}
 }

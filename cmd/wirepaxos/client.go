@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -14,9 +14,13 @@ import (
 
 const clientText = `A client submits values to the leader, and counts a value when a learner answers
 that it was delivered. It is a closed loop: --clients sessions have
---outstanding values each in flight. It prints a line a second, and a report
-with a latency histogram at the end. A value without an answer is sent again,
-and delivered once all the same.
+--outstanding values each in flight. An unanswered value is sent again, and is
+still delivered only once. At a terminal the client shows its progress and a
+summary with a latency histogram. With --verbose, or into a pipe, it prints a
+line a second and the full report.
+
+Do not load a cluster that runs an application, such as paxoskv: its replicas
+drop most of these values, and mistake some for commands.
 
 With --rate it is an open loop: each value is due at a time of its own, and its
 latency counts from then, even if it has to wait because --outstanding values
@@ -61,6 +65,9 @@ func newClient() *cobra.Command {
 			if err := l.complete(&c.Load); err != nil {
 				return err
 			}
+			if l.brief() {
+				fmt.Printf("%v.\n", c.Load)
+			}
 			if via != "" {
 				return interruptible(func(ctx context.Context) error {
 					return l.finish(scenario.ViaRelay(ctx, via, &c.Load))
@@ -74,6 +81,7 @@ func newClient() *cobra.Command {
 	o.add(command)
 	l.add(f, &c.Load)
 	f.Uint16VarP(&c.Proposer, "proposer", "p", 0, "node id of the proposer to try first")
+	f.BoolVar(&l.verbose, "verbose", false, "print the full report at a terminal too")
 	f.BoolVar(&check, "check", false, "learners of this process keep an account of every delivery")
 	f.StringVar(&c.SessionFile, "session-file", "",
 		"keep the sessions in this file, and resume those that are in it")
@@ -92,8 +100,9 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 	}
 	c.AllowMore, c.Load.Sampled = !l.flags.Changed("clients"), o.sampled
 	if l.progress {
-		c.Progress = os.Stdout
+		c.Progress = l.updates()
 	}
+	defer l.line.end()
 	h, stop, err := o.start(cluster.Client, o.measured(check, c))
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 type demoFlags struct {
 	rig.Config
 	loadFlags
-	verbose, floor bool
+	floor bool
 }
 
 func newDemo() *cobra.Command {
@@ -33,7 +33,8 @@ func newDemo() *cobra.Command {
 over AF_XDP: three replicas and a client, each a process on a host of its own. Where there are
 cores enough, each role has a process and a core instead. It measures for --duration and ends with
 the latency histogram and a check: every learner delivered the same sequence, with nothing lost,
-doubled or reordered. Everything is taken down at the end, also on Ctrl-C.
+doubled or reordered. Everything is taken down at the end, also on Ctrl-C. A terminal gets a
+summary; --verbose, or a pipe, gets the full report.
 
 With --kill-leader-every the process of the replica that leads is killed with -9 every so often
 and started again. The report tells for how long no values were delivered each time.
@@ -81,7 +82,7 @@ holds.`,
 	f.UintVar(&o.Stages, "stages", 0,
 		"follow one value in so many from role to role, and tell where its time goes; 0: none")
 	f.BoolVar(&o.verbose, "verbose", false,
-		"show what every process tells, and why AF_XDP cannot run")
+		"print the full report, the log of every process, and why AF_XDP cannot run")
 	return c
 }
 
@@ -125,8 +126,9 @@ func (o *demoFlags) run(ctx context.Context) error {
 		return err
 	}
 	if o.progress {
-		o.Output = os.Stdout
+		o.Output = o.updates()
 	}
+	defer o.line.end()
 	lab := rig.NoLab()
 	if o.verbose {
 		o.Verbose = os.Stderr
@@ -198,15 +200,7 @@ func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, c.Stop()) }()
-	if o.Groups > 1 {
-		fmt.Printf("%d groups, each with ", o.Groups)
-	}
-	tellShape(p)
-	length := o.Load.Duration.String()
-	if o.Load.Duration == 0 {
-		length = fmt.Sprintf("%d values", o.Load.Values)
-	}
-	fmt.Printf("%v, for %s after %v to warm up.\n", o.Load, length, o.Load.Warmup)
+	o.announce(p)
 	if err := c.Load(ctx); err != nil {
 		return false, err
 	}
@@ -218,9 +212,10 @@ func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 		return true, err
 	}
 	for _, line := range ports {
-		fmt.Println("  " + line)
+		fmt.Fprintln(o.updates(), "  "+line)
 	}
-	if err := c.StrikeAll(ctx, func(e *bench.Failover) { fmt.Println(e) }); err != nil {
+	report := func(e *bench.Failover) { fmt.Fprintln(o.updates(), e) }
+	if err := c.StrikeAll(ctx, report); err != nil {
 		return true, err
 	}
 	r, err := c.Check(ctx)
@@ -236,6 +231,27 @@ func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 	called := "`" + rig.Quote(os.Args[0]) + " "
 	fmt.Println("\n" + strings.ReplaceAll(o.next(), "`wirepaxos ", called))
 	return true, nil
+}
+
+// announce prints the cluster and the load.
+func (o *demoFlags) announce(p *rig.Plan) {
+	if o.Groups > 1 {
+		fmt.Printf("%d groups, each with ", o.Groups)
+	}
+	if o.brief() {
+		fmt.Printf("%d acceptors over %s, layout %s, %s.\n", p.Config.Acceptors, o.Transport,
+			p.Layout, p.Where())
+		if links := p.Config.Links(); links != "" {
+			fmt.Println(links)
+		}
+	} else {
+		tellShape(p)
+	}
+	length := o.Load.Duration.String()
+	if o.Load.Duration == 0 {
+		length = fmt.Sprintf("%d values", o.Load.Values)
+	}
+	fmt.Printf("%v, for %s after %v to warm up.\n", o.Load, length, o.Load.Warmup)
 }
 
 // tellShape says what runs where.
@@ -269,6 +285,8 @@ func (o *demoFlags) next() string {
 		return "Next: `wirepaxos demo --transport afxdp` with the same flags, to compare."
 	case o.Strikes.KillLeader != 0:
 		return "Next: `wirepaxos bench failover` for a histogram of what a leader's death costs."
+	case o.brief():
+		return "Next: --verbose for details, -o 256 for throughput, --help for faults."
 	case o.Drop == 0:
 		return "Next: `wirepaxos demo --outstanding 256` for throughput, `--layout packed` for " +
 			"two loops in place of four, `--transport udp` to compare, `--drop 0.05 --dup 0.05` " +

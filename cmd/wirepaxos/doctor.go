@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/dataplane/doctor"
@@ -107,8 +106,7 @@ func (o *doctorFlags) run() error {
 
 // onTerminal reports whether f is a terminal that shows colours (no-color.org).
 func onTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil && os.Getenv("NO_COLOR") == ""
+	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
 // need returns what the flags ask for.

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/pflag"
@@ -16,7 +18,20 @@ import (
 type loadFlags struct {
 	json, hgrm, csv string
 	progress        bool
+	verbose         bool
 	flags           *pflag.FlagSet
+	line            progressLine
+}
+
+// brief reports whether to print a summary. Scripts, which read a pipe, get the full report.
+func (o *loadFlags) brief() bool { return !o.verbose && isTerminal(os.Stdout) }
+
+// updates returns the writer for lines of progress.
+func (o *loadFlags) updates() io.Writer {
+	if o.brief() {
+		return &o.line
+	}
+	return os.Stdout
 }
 
 func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
@@ -40,7 +55,7 @@ func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
 	flags.StringVar(&o.hgrm, "hgrm", "",
 		"write the latency histogram to this file, in HdrHistogram's percentile format")
 	flags.StringVar(&o.csv, "csv", "", "write the latency histogram to this file, as percentile,value_us,count")
-	flags.BoolVar(&o.progress, "progress", true, "print a line a second")
+	flags.BoolVar(&o.progress, "progress", true, "show progress each second")
 }
 
 // complete fills in what depends on which flags were given, and refuses flags that do not fit.
@@ -76,7 +91,12 @@ func (o *loadFlags) finish(r *bench.Report, err error) error {
 	if err != nil {
 		return err
 	}
+	o.line.end()
 	fmt.Println()
+	if o.brief() {
+		verdict := r.Summary(os.Stdout)
+		return cmp.Or(o.write(r, r.WriteJSON), verdict)
+	}
 	if err := r.Text(os.Stdout); err != nil {
 		return err
 	}
