@@ -28,11 +28,14 @@ type mark struct {
 	tip  string
 }
 
+// plotStyle is the dark theme. The light one is in attributes, which every SVG viewer understands.
+//
 //go:embed plot.css
 var plotStyle string
 
-// colours is how many plot.css has.
-const colours = 8
+var colours = []string{
+	"#1247cb", "#c8500a", "#0e7a4a", "#8e1f62", "#1896e4", "#25282d", "#8a6d00", "#7a4fd6",
+}
 
 // markers tell lines apart where colours do not: SVG paths around 0, 0.
 var markers = []string{
@@ -55,20 +58,24 @@ func (c *chart) svg() string {
 	bottom := top + plotHeight
 	height := bottom + belowPlot
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%g" `+
-		`viewBox="0 0 %d %g" class="plot" role="img" aria-label="%s">`,
+		`viewBox="0 0 %d %g" class="plot" font-family="sans-serif" font-size="12.5" `+
+		`fill="#1a1d22" role="img" aria-label="%s">`,
 		width, height, width, height, html.EscapeString(c.title))
-	b.WriteString(`<rect width="100%" height="100%" class="back"/>`)
-	write(&b, 10, 20, "title", c.title)
+	b.WriteString(`<rect width="100%" height="100%" class="back" fill="#fff"/>`)
+	fmt.Fprintf(&b, `<text x="10" y="20" font-size="15" font-weight="600">%s</text>`,
+		html.EscapeString(c.title))
 	write(&b, width-right, bottom+36, "end", c.xLabel)
 	write(&b, 10, top-14, "start", c.yLabel)
 	x, y := c.scales()
 	x.from, x.to, y.from, y.to = left, width-right, bottom, top
 	for _, v := range y.ticks {
-		fmt.Fprintf(&b, `<path d="M%d %.1fH%d" class="grid"/>`, left, y.at(v), width-right)
+		fmt.Fprintf(&b, `<path d="M%d %.1fH%d" class="grid" stroke="#dfe3e8"/>`,
+			left, y.at(v), width-right)
 		write(&b, left-6, y.at(v)+4, "end", y.label(v))
 	}
 	for _, v := range x.ticks {
-		fmt.Fprintf(&b, `<path d="M%.1f %gV%g" class="grid"/>`, x.at(v), bottom, top)
+		fmt.Fprintf(&b, `<path d="M%.1f %gV%g" class="grid" stroke="#dfe3e8"/>`,
+			x.at(v), bottom, top)
 		write(&b, x.at(v), bottom+17, "middle", x.label(v))
 	}
 	for i := range c.lines {
@@ -78,8 +85,8 @@ func (c *chart) svg() string {
 	return b.String()
 }
 
-func write(b *strings.Builder, x, y float64, class, text string) {
-	fmt.Fprintf(b, `<text x="%.1f" y="%.1f" class="%s">%s</text>`, x, y, class,
+func write(b *strings.Builder, x, y float64, anchor, text string) {
+	fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="%s">%s</text>`, x, y, anchor,
 		html.EscapeString(text))
 }
 
@@ -90,7 +97,9 @@ func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
 		fmt.Fprintf(b, `<path transform="translate(%.1f %.1f)" d="%s"><title>%s</title></path>`,
 			atX, atY, markers[look], html.EscapeString(tip))
 	}
-	fmt.Fprintf(b, `<g class="c%d"><path class="line" d="M`, look%colours)
+	colour := look % len(colours)
+	fmt.Fprintf(b, `<g class="c%d" fill="%s" stroke="%[2]s">`, colour, colours[colour])
+	b.WriteString(`<path fill="none" stroke-width="2" d="M`)
 	for _, m := range l.marks {
 		fmt.Fprintf(b, "%.1f %.1f ", x.at(m.x.Median), y.at(m.y.Median))
 	}

@@ -1,9 +1,8 @@
-// Package page makes a page of what bench commands measured: suites in, files out. It reads no
-// clock, no file and no machine; the same suites give the same bytes.
+// Package page serves "wirepaxos bench report": it renders benchmark results as HTML and SVG. It
+// does no I/O, and the same suites give the same bytes.
 //
-// The page has a section for each scenario, with the tables that the terminal has, and plots:
-// latency against throughput or a figure against the scenario's X, and latency by percentile. Runs
-// that failed the check are in no figure; the page names them.
+// The page opens with five findings. A section for each scenario follows, with its tables and
+// plots. Runs that failed the check are listed, and left out of all figures.
 package page
 
 import (
@@ -36,6 +35,7 @@ type view struct {
 	Style    template.CSS
 	Quick    bool
 	Suites   []*bench.Suite
+	Findings []*finding
 	Sections []section
 }
 
@@ -74,6 +74,7 @@ func Files(suites []*bench.Suite) ([]File, error) {
 			v.Sections = append(v.Sections, sc)
 		}
 	}
+	v.Findings = findingsOf(v.Sections)
 	var b bytes.Buffer
 	if err := pageTemplate.Execute(&b, v); err != nil {
 		return nil, fmt.Errorf("page: %w", err)

@@ -85,8 +85,30 @@ func TestPeersShareOnePlot(t *testing.T) {
 		p.Series, p.Config.Layout = string(rune('a'+i)), []string{"replicas", "packed"}[i%2]
 	}
 	plot := report(t, s)["plots/peers-median.svg"]
-	if !strings.Contains(plot, `<g class="c7">`) || !strings.Contains(plot, ".c7{") {
+	if !strings.Contains(plot, `<g class="c7" fill="#`) || !strings.Contains(plot, ".c7{") {
 		t.Errorf("no eighth line in %q", plot)
+	}
+	if strings.Contains(plot, "var(") {
+		t.Error("the plot has CSS variables, which only browsers resolve")
+	}
+}
+
+func TestPageOpensWithFindings(t *testing.T) {
+	top, _, _ := strings.Cut(report(t, measured(t))["index.html"], "<section")
+	n, plots := strings.Count(top, "<article>"), strings.Count(top, "<svg")
+	if n != 5 || plots != 5 {
+		t.Errorf("%d findings with %d plots, want 5 of each", n, plots)
+	}
+	// The best other system counts, also if it wins. The floor and failed runs do not.
+	s := small("peers", 2000, 1000, 4000, 9000, 8000)
+	points := s.Scenarios[0].Points
+	for i, name := range []string{"wirepaxos", "slow", "fast", bench.FloorSystem, "wrong"} {
+		points[i].Series, points[i].Config = name, bench.Config{System: name, Outstanding: 64}
+	}
+	s.Scenarios[0].X, points[4].Runs[0].Problems = "", []string{"lost a value"}
+	const want = "2,000 values/s (wirepaxos) against 4,000 values/s (fast), a ratio of 0.5."
+	if !strings.Contains(report(t, s)["index.html"], want) {
+		t.Errorf("the page does not say %q", want)
 	}
 }
 

@@ -16,20 +16,20 @@ type series struct {
 	points []*bench.Point
 }
 
-// mostLines is how many series one plot holds before they are dealt out to several.
-const mostLines = 6
+// maxLines is how many series one plot holds before they are split among several.
+const maxLines = 6
 
-// dealtBy are the fields by whose values series are dealt out to plots.
-var dealtBy = []string{"value_size", "batch", "layout"}
+// splitBy are the fields by whose values series are split among plots.
+var splitBy = []string{"value_size", "batch", "layout"}
 
 // plotsOf returns the plots of a scenario: none if nothing was measured, or only failovers and Go
 // benchmarks.
 func plotsOf(sc *bench.Scenario) (plots []*chart, err error) {
 	panels := [][]series{seriesOf(sc)}
 	names := []string{""}
-	for _, field := range dealtBy { // but other systems stay beside ours
-		if len(panels[0]) > mostLines && !strings.HasPrefix(sc.Name, "peers") {
-			panels, names = deal(panels[0], field)
+	for _, field := range splitBy { // but other systems stay beside ours
+		if len(panels[0]) > maxLines && !strings.HasPrefix(sc.Name, "peers") {
+			panels, names = split(panels[0], field)
 		}
 	}
 	for i, panel := range panels {
@@ -67,8 +67,8 @@ func seriesOf(sc *bench.Scenario) (list []series) {
 	return list
 }
 
-// deal puts series that agree in a field into one panel. names are the field's values.
-func deal(all []series, field string) (panels [][]series, names []string) {
+// split puts series that agree in a field into one panel. names are the field's values.
+func split(all []series, field string) (panels [][]series, names []string) {
 	for _, s := range all {
 		value := fmt.Sprint(s.points[0].Config.Field(field))
 		at := slices.Index(names, value)
@@ -92,16 +92,18 @@ func number(p *bench.Point, field string) float64 {
 	return 0
 }
 
+func rate(p *bench.Point) bench.Spread {
+	return p.Over(func(r *bench.Run) float64 { return r.ValuesPerS })
+}
+
+func latency(p *bench.Point) bench.Spread {
+	return p.Over(func(r *bench.Run) float64 { return r.LatencyUs.P50 })
+}
+
 // figures plots latency against throughput where the load grows along X, else both over X.
 func figures(panel []series, x string) []*chart {
 	if x == "" || len(panel) == 0 {
 		return nil
-	}
-	rate := func(p *bench.Point) bench.Spread {
-		return p.Over(func(r *bench.Run) float64 { return r.ValuesPerS })
-	}
-	latency := func(p *bench.Point) bench.Spread {
-		return p.Over(func(r *bench.Run) float64 { return r.LatencyUs.P50 })
 	}
 	own := func(p *bench.Point) bench.Spread { return bench.SpreadOf([]float64{number(p, x)}) }
 	label := strings.ReplaceAll(x, "_", " ")
