@@ -47,7 +47,8 @@ func build(root, out string) ([]string, error) {
 	}
 	defer os.RemoveAll(stage)
 	b := &builder{root: root, stage: stage}
-	if b.version, err = versionOf(filepath.Join(root, "bin", programs[0])); err != nil {
+	b.version, err = versionOf(filepath.Join(root, "bin", programs[0]))
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range programs {

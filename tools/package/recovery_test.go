@@ -219,7 +219,7 @@ func TestLongRestoredMajority(t *testing.T) {
 		strings.Contains(told, "nothing that was delivered is missing") {
 		t.Errorf("the recovery says:\n%s", told)
 	}
-	s.sh("mv anew.toml /etc/wirepaxos/paxoskv.toml")
+	s.sh("mv new.toml /etc/wirepaxos/paxoskv.toml")
 	s.start(1, 2, 3)
 	for id := 1; id <= 3; id++ {
 		s.expect(id, "EXISTS early answered", ":2")

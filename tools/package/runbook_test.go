@@ -289,7 +289,7 @@ func TestLongRunbook(t *testing.T) {
 	}
 	s.follow("### WirepaxosDisk")
 	s.follow("## A lost quorum")
-	s.sh("mv anew.toml /etc/wirepaxos/cluster.toml")
+	s.sh("mv new.toml /etc/wirepaxos/cluster.toml")
 	for id := 1; id <= 3; id++ {
 		s.start(fmt.Sprintf("wirepaxos@%d", id))
 	}
