@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Aim is a figure that shall keep a bound.
+// Aim is a performance target: a measured figure and its bound.
 type Aim struct {
 	What     string  `json:"what"`
 	Measured Spread  `json:"measured"`
 	Bound    float64 `json:"bound"`
-	IsLeast  bool    `json:"is_least"` // the bound is the least, not the most
+	IsLeast  bool    `json:"is_least"` // the bound is a minimum, not a maximum
 
 	// Of a comparison with other systems. Measured is over AF_XDP unless Row says otherwise.
 	Row       string  `json:"row,omitempty"` // of a table with a column for each ValueSize
@@ -40,7 +40,7 @@ func (a *Aim) text() string {
 	return "at most " + a.format(a.Bound)
 }
 
-// ownAimRows has the aims that the scenario brought with it.
+// ownAimRows returns the table of Scenario.Aims.
 func (s *Scenario) ownAimRows() [][]string {
 	if len(s.Aims) > 0 && s.Aims[0].Row != "" {
 		return aimGrid(s.Aims)

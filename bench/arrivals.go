@@ -16,13 +16,13 @@ import (
 // now. At the end of the warm-up the schedule skips them, so that the measurement does not begin
 // with a queue.
 
-// How the values of an open loop are spread over time.
+// Arrival processes of an open loop.
 const (
 	ArrivalsPoisson  = "poisson"  // exponential times between two values
 	ArrivalsConstant = "constant" // equal times between two values
 )
 
-// CheckArrivals checks a rate and a spread.
+// CheckArrivals validates a rate and an arrival process.
 func CheckArrivals(rate float64, spread string) error {
 	switch {
 	case !(rate > 0 && rate <= maxRate): // and not NaN
@@ -41,8 +41,8 @@ const maxRate = 1e8
 type arrivals struct {
 	*schedule
 	dues   []paxos.Time            // of the values of each session, by sequence
-	fullAt paxos.Time              // when a value was last due and no session had room; 0: never
-	waited uint64                  // measured values that waited for room
+	fullAt paxos.Time              // when a value was last due with all sessions full; 0: never
+	waited uint64                  // measured values that waited for a session
 	late   *hdrhistogram.Histogram // from due to submitted, of measured values
 }
 
@@ -84,7 +84,7 @@ func newSchedule(meanNs float64, poisson bool, seed uint64) *schedule {
 	return s
 }
 
-// start begins the schedule at now, with the draws of its seed.
+// start begins the schedule at now, and reseeds its random source.
 func (s *schedule) start(now paxos.Time) {
 	const stream = 0x9e3779b97f4a7c15
 	s.pcg.Seed(s.seed, stream)
@@ -112,7 +112,7 @@ func (s *schedule) advance() {
 	}
 }
 
-// gap draws the time between two values.
+// gap returns a random inter-arrival time.
 func (s *schedule) gap() float64 { return s.draw.ExpFloat64() * s.meanNs }
 
 // countUntil counts the times between from and until. Past some ten million draws, which take a
@@ -133,7 +133,7 @@ func (s schedule) countUntil(from, until paxos.Time) (n uint64) {
 	return n + uint64(float64(until-max(from, s.due()))/s.meanNs)
 }
 
-// submitDue submits the values that are due while sessions have room, to each session in turn.
+// submitDue submits the due values round-robin, until all sessions are full.
 func (l *Load) submitDue(now paxos.Time) {
 	a := l.arrivals
 	for l.budget > 0 && !l.stopped {

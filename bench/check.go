@@ -31,12 +31,12 @@ func (h Hash) String() string { return fmt.Sprintf("%016x", uint64(h)) }
 
 // LearnerEnd is the state of a learner at the end of a run, from paxos.Learner.Delivered.
 type LearnerEnd struct {
-	Group     uint16 `json:"group,omitempty"` // of several
+	Group     uint16 `json:"group,omitempty"` // set if the run has several groups
 	ID        uint16 `json:"id"`
 	Delivered uint64 `json:"delivered"` // values
 	Hash      Hash   `json:"hash"`
 	Watermark uint64 `json:"watermark"` // instances below were delivered
-	Transfers uint64 `json:"transfers"` // states taken from another learner
+	Transfers uint64 `json:"transfers"` // snapshots installed
 }
 
 // Verdict is the result of a Check.
@@ -66,7 +66,7 @@ func (v *Verdict) note(format string, args ...any) {
 }
 
 // Check compares the acknowledgements of all clients with the deliveries of the learners, which
-// must have reached the high watermark. If a learner has no tally, or took state from another, only
+// must have reached the high watermark. If a learner has no tally, or installed a snapshot, only
 // its count and hash are compared.
 func Check(acks []SessionAcks, tallies map[paxos.NodeID]TallyReport,
 	learners []LearnerEnd) Verdict {
@@ -214,7 +214,7 @@ func (v *Verdict) losses(acks []SessionAcks, complete []*TallyReport, ids []uint
 	}
 }
 
-// refusals adds a problem if values failed: they break no promise, but a run should have none.
+// refusals adds a problem if values failed. That is safe, but unexpected in a benchmark.
 func (v *Verdict) refusals(acks []SessionAcks) {
 	failed, sessions := 0, 0
 	for i := range acks {

@@ -173,7 +173,8 @@ func TestSpans(t *testing.T) {
 		below := from + uint64(rng.Intn(size/4))
 		var list []uint64
 		for s := from; s < size; s++ {
-			if set[s] = s < below || s > below && rng.Intn(3) == 0; set[s] && s >= below {
+			set[s] = s < below || s > below && rng.Intn(3) == 0
+			if set[s] && s >= below {
 				list = append(list, s)
 			}
 		}

@@ -207,7 +207,8 @@ func (f *field) decode(p packet) (in []paxos.Message) {
 	for drop == paxos.DropNone && len(rest) > 0 {
 		m := paxos.Message{From: h.Sender, To: h.Destination, FromIncarnation: h.Incarnation,
 			FromSeat: h.Seat}
-		if rest, drop = paxos.Decode(rest, &m); drop == paxos.DropNone {
+		rest, drop = paxos.Decode(rest, &m)
+		if drop == paxos.DropNone {
 			in = append(in, m)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// column is one of a table of points.
+// column is a column in a table of points.
 type column struct {
 	head  string
 	cell  func(p *Point) string
@@ -72,7 +72,7 @@ func (s *Scenario) columns(points []*Point) []column {
 // Rate returns the values/s of a run.
 func (r *Run) Rate() float64 { return r.ValuesPerS }
 
-// medianUs returns the median latency; the mean of a system that tells no percentiles.
+// medianUs returns the median latency, or the mean for a system that reports no percentiles.
 func medianUs(r *Run) float64 {
 	if r.LatencyUs.P50 == 0 {
 		return r.LatencyUs.Mean
@@ -80,11 +80,11 @@ func medianUs(r *Run) float64 {
 	return r.LatencyUs.P50
 }
 
-// perMedianUs is more for a faster run, as values/s are.
+// perMedianUs returns the inverse of the median latency, so that higher is better.
 func perMedianUs(r *Run) float64 { return 1 / medianUs(r) }
 
-// versusPeers has our figure over that of the best other system under the same load, round by
-// round: what slows the machine down for a while slows both.
+// versusPeers returns a column with our ratio to the best other system under the same load. Ratios
+// are taken within a round, so that noise affects both sides.
 func versusPeers(head string, points []*Point, figure func(*Run) float64) column {
 	return column{head: head, cell: func(p *Point) string {
 		best := bestPeer(p, points, figure)
@@ -176,7 +176,7 @@ func stageColumns(points []*Point) (columns []column) {
 	return columns
 }
 
-// occasionalColumns are there only if a run has something for them.
+// occasionalColumns returns the columns that appear only if a run has data for them.
 func occasionalColumns(points []*Point, floor bool) (columns []column) {
 	add := func(isThere func(*Run) bool, more ...column) {
 		if slices.ContainsFunc(points, func(p *Point) bool {
@@ -207,7 +207,7 @@ var cpuColumn = median("CPU µs/value", fine, perValue(func(c *Costs) float64 {
 	return known(c.CPUS) * 1e6
 }))
 
-// costColumns are what values cost.
+// costColumns returns the columns of resource usage.
 var costColumns = []column{
 	ranged("switches/s", grouped, perSecond(func(c *Costs) float64 {
 		return known(c.Voluntary, c.Involuntary)
@@ -237,7 +237,7 @@ func known[N int64 | float64](counts ...N) (all float64) {
 	return all
 }
 
-// perValue divides a cost by the values that it is of.
+// perValue divides a cost by the number of values.
 func perValue(cost func(*Costs) float64) func(*Run) float64 {
 	return func(r *Run) float64 {
 		if r.Costs.Values == 0 {
@@ -253,7 +253,7 @@ func perSecond(cost func(*Costs) float64) func(*Run) float64 {
 	return func(r *Run) float64 { return each(r) * r.ValuesPerS }
 }
 
-// ranged is a column of medians, with the least and the most of several runs.
+// ranged returns a column of medians, each with the minimum and maximum of the runs.
 func ranged(head string, format func(float64) string, figure func(*Run) float64) column {
 	return column{head: head, cell: func(p *Point) string { return p.Over(figure).text(format) },
 		short: median(head, format, figure).cell}

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// What a log on disk may cost.
+// Performance targets with a WAL.
 const (
-	aimWrites    = 1.3 // a value takes at most so many writes longer than without a log
+	aimWrites    = 1.3 // maximum added latency, in disk writes
 	aimShare     = 0.4 // of the values/s that the disk or memory allows, whichever is less
 	aimLogged    = 1.7 // bytes on disk for a byte of value and acceptor
-	aimLoggedFor = 256 // from so many outstanding values on
+	aimLoggedFor = 256 // minimum outstanding values for aimLogged
 )
 
 // DurableAims explains the aims, for people.

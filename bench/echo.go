@@ -13,8 +13,8 @@ import (
 // An Echo sends frames to a Reflector, which returns them; both are tasks of loops. Its parts:
 //
 //  1. Warm-up, from the first answer on.
-//  2. One frame under way: a round trip is two hops.
-//  3. Many frames under way: how many return in a second.
+//  2. One frame in flight: a round trip is two hops.
+//  3. Many frames in flight: how many return in a second.
 //
 // A round trip is from the cycle that sent a frame to the one that got it back, as in a run.
 
@@ -22,7 +22,7 @@ import (
 type EchoConfig struct {
 	// bytes of a frame's payload, at least 16; the port's MTU where that is less
 	Size     int   `json:"size"`
-	UnderWay int   `json:"under_way"` // frames of the third part
+	UnderWay int   `json:"under_way"` // frames in flight in the third part
 	WarmupNs int64 `json:"warmup_ns"`
 	HopNs    int64 `json:"hop_ns"`  // of the second part
 	RateNs   int64 `json:"rate_ns"` // of the third
@@ -34,7 +34,7 @@ type EchoResult struct {
 	UnderWay int     `json:"under_way"`
 	Rounds   uint64  `json:"rounds"` // of one frame
 	RoundUs  Latency `json:"round_us"`
-	PerS     float64 `json:"per_s"` // frames that returned, with UnderWay under way
+	PerS     float64 `json:"per_s"` // frames echoed per second in the third part
 	Lost     uint64  `json:"lost"`
 }
 
@@ -50,8 +50,7 @@ const MaxUnderWay = 1024
 
 const (
 	echoBurst = 64
-	// after so long without an answer the frames under way count as lost; a loop may wait for its
-	// core as long
+	// frames in flight count as lost after this silence; a loop may be descheduled that long
 	giveUpNs = 200e6
 	// bounds the wait for the first answer, and each part
 	echoBoundNs = 20e9
@@ -76,15 +75,15 @@ type Echo struct {
 	done func()
 
 	part     echoPart
-	began    int64 // the part; 0: no answer yet
+	began    int64 // start of the current part; 0: no answer yet
 	first    int64 // when the first frame was sent; 0: none was
 	heard    int64 // the last answer, or the first frame since
 	sequence uint64
 	valid    uint64 // answers with a lower sequence are ignored
-	open     int    // frames under way
+	open     int    // frames in flight
 	came     uint64 // answers in this part
 	lost     uint64
-	took     int64 // the third part
+	took     int64 // duration of the third part
 	rounds   *hdrhistogram.Histogram
 	rx, tx   []dataplane.Frame
 }
@@ -157,7 +156,8 @@ func (e *Echo) receive(now int64) (n int) {
 			e.take(now, e.rx[i].Data)
 		}
 		e.port.Free(e.rx[:got])
-		if n += got; got < echoBurst {
+		n += got
+		if got < echoBurst {
 			break
 		}
 	}
@@ -231,7 +231,8 @@ func (e *Echo) send(now int64) (sent int) {
 		e.sequence += uint64(took)
 		e.open += took
 		missing -= took
-		if sent += took; took == 0 || took < got {
+		sent += took
+		if took == 0 || took < got {
 			break // the port is full: the next cycle sends the rest
 		}
 	}
@@ -281,7 +282,8 @@ func (r *Reflector) Cycle(int64) (work int) {
 		took := r.port.TxBurst(r.tx[:n])
 		r.port.Free(r.tx[took:n])
 		r.port.Free(r.rx[:got])
-		if work += got; got < echoBurst {
+		work += got
+		if got < echoBurst {
 			break
 		}
 	}

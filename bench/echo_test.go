@@ -26,7 +26,8 @@ func newEchoRig(t testing.TB, cfg EchoConfig) *echoRig {
 	}
 	t.Cleanup(func() { near.Close(); far.Close() })
 	r := &echoRig{now: 5e9, reflector: NewReflector(far)}
-	if r.echo, err = NewEcho(cfg, near, 0, func() { r.over = true }); err != nil {
+	r.echo, err = NewEcho(cfg, near, 0, func() { r.over = true })
+	if err != nil {
 		t.Fatal(err)
 	}
 	return r

@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// The roles that are struck.
+// The roles into which faults are injected.
 const (
-	RoleProposer = "proposer" // that led
+	RoleProposer = "proposer" // the leader
 	RoleAcceptor = "acceptor"
 	RoleLearner  = "learner"
 	RoleAll      = "all" // all roles but the client
 )
 
-// DiskHung is how a node is struck whose disk does not answer for a while.
+// DiskHung is the Failover.How of an injected disk stall.
 const DiskHung = "disk hung"
 
-// Failover is one death or pause of a leader, one death of an acceptor, or of all servers, or a
-// disk that hung. Times in milliseconds are from just before the strike.
+// Failover is one injected fault: a leader killed or paused, an acceptor or all servers killed, or
+// a disk stalled. Times in milliseconds count from just before the fault.
 type Failover struct {
 	AtS  float64 `json:"at_s"` // since the run began
 	How  string  `json:"how"`  // "killed", "paused" or DiskHung
@@ -35,7 +35,7 @@ type Failover struct {
 
 	// Of a leader.
 	Ballot string `json:"ballot"`
-	Next   uint16 `json:"next"` // that led then
+	Next   uint16 `json:"next"` // the new leader
 	NextBy string `json:"next_ballot"`
 	// to the first answer, most often of a value that was chosen before the leader died
 	FirstMs float64 `json:"first_ms"`
@@ -46,7 +46,7 @@ type Failover struct {
 	OutageMs float64 `json:"outage_ms"`
 }
 
-// durable reports whether the servers that were killed voted again.
+// durable reports whether the fault hit acceptors, which must vote again afterwards.
 func (f *Failover) durable() bool { return f.Role == RoleAcceptor || f.Role == RoleAll }
 
 // Who names who was killed or paused.
@@ -57,7 +57,7 @@ func (f *Failover) Who() string {
 	return fmt.Sprintf("%s %d", f.Role, f.Node)
 }
 
-// String tells it in one line.
+// String describes the fault in one line.
 func (f *Failover) String() string {
 	if f.How == DiskHung {
 		return fmt.Sprintf("%7.2f s  the disk of %s hung for %.0f ms; at most %.1f ms without a value",

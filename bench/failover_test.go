@@ -68,7 +68,8 @@ func TestFailoversInTheReport(t *testing.T) {
 	if err := r.WriteFailoverHgrm(filepath.Join(dir, "o.hgrm")); err != nil {
 		t.Fatal(err)
 	}
-	if text, err = os.ReadFile(filepath.Join(dir, "o.hgrm")); err != nil ||
+	text, err = os.ReadFile(filepath.Join(dir, "o.hgrm"))
+	if err != nil ||
 		!strings.Contains(string(text), "         31 ") {
 		t.Errorf("the histogram: %v\n%s", err, text)
 	}

@@ -2,8 +2,8 @@ package bench
 
 import "wirepaxos/paxos/control"
 
-// Failure is an error of a run that took place: its outcome is not what it should be. Any other
-// error says that there was no run.
+// Failure is the error of a run that took place and had a wrong outcome. Any other error means that
+// the run did not start.
 type Failure = control.Failure
 
 // Failed formats a Failure.

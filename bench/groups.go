@@ -10,8 +10,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Each group of a run is a cluster with a client and a report of its own. One more report is of all
-// together.
+// Each group of a run has its own client and report. A further report sums them up.
 
 // GroupEnd has the results of one group.
 type GroupEnd struct {
@@ -125,7 +124,7 @@ func groupOf(group uint16) string {
 	return fmt.Sprintf("group %d: ", group)
 }
 
-// learners returns how many learners a group has. Older results tell only those that were asked.
+// learners returns the number of learners in a group. Older results list only those queried.
 func (r *Report) learners() int {
 	return cmp.Or(r.LearnerNodes, len(r.Learners)/max(len(r.Groups), 1))
 }

@@ -2,12 +2,12 @@ package bench
 
 import "fmt"
 
-// Hostile counts the frames of a stranger on the cluster's segment.
+// Hostile counts the frames of a simulated attacker on the cluster's segment.
 type Hostile struct {
 	Sent    uint64 `json:"sent"`
 	Refused uint64 `json:"refused"` // by the cluster's nodes
-	// Taken is how many frames nodes took beyond those that nodes sent: as many hostile ones at
-	// least, and exactly as many if no true frame was lost.
+	// Taken is the number of frames that nodes accepted beyond those that nodes sent. It is a lower
+	// bound on the hostile frames accepted, and exact if no genuine frame was lost.
 	Taken uint64 `json:"taken"`
 }
 

@@ -28,7 +28,7 @@ type LoadConfig struct {
 	Seed     uint64  // of the times at which values are due
 }
 
-// UsualReadyNs is enough for a cluster that starts together with the load on a busy machine.
+// UsualReadyNs is the default ReadyNs. It allows for a cluster that starts on a busy machine.
 const (
 	UsualReadyNs   = 20e9
 	defaultDrainNs = 2e9
@@ -70,7 +70,7 @@ type Load struct {
 	delivered uint64 // warm-up included
 	clamped   uint64 // answers later than a minute, recorded as one minute
 	measured  *hdrhistogram.Histogram
-	recent    *hdrhistogram.Histogram // since the last cut; nil unless somebody watches
+	recent    *hdrhistogram.Histogram // the current interval; nil without a Progress
 	stalls    stalls
 }
 
@@ -124,7 +124,8 @@ func NewLoad(cfg LoadConfig) (*Load, error) {
 	l.budget = l.stepBudget()
 	if cfg.Rate != 0 || cfg.Arrivals != "" {
 		var err error
-		if l.arrivals, err = newArrivals(&cfg); err != nil {
+		l.arrivals, err = newArrivals(&cfg)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -310,7 +311,7 @@ func (l *Load) start(now paxos.Time) {
 	}
 }
 
-// follow takes over changes of the client's sessions: lost, replaced and opened ones.
+// follow applies changes of the client's sessions: lost, replaced and opened ones.
 func (l *Load) follow(now paxos.Time) {
 	for s := range l.sessions {
 		e := &l.sessions[s]

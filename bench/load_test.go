@@ -213,7 +213,8 @@ func TestStepsAreBounded(t *testing.T) {
 					sessions*outstanding, n)
 			}
 			r.step()
-			if total += r.sent; r.sent > 2048 || r.out.Dropped > 0 {
+			total += r.sent
+			if r.sent > 2048 || r.out.Dropped > 0 {
 				t.Fatalf("%d values in one step, %d messages dropped", r.sent, r.out.Dropped)
 			}
 		}

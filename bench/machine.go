@@ -19,7 +19,7 @@ type Machine struct {
 	CPU     string `json:"cpu"` // model; "" where the kernel does not say
 	CPUs    int    `json:"cpus"`
 	Go      string `json:"go"`
-	Version string `json:"version"` // of the module; "(devel)" for a build from a checkout
+	Version string `json:"version"` // see host.ReadBuild
 	// "" if the build does not know it; with "+changes" if files were changed
 	Commit string `json:"commit"`
 
@@ -46,7 +46,8 @@ func ReadCPUTimes() (t CPUTimes) {
 		if err != nil || i > fields {
 			continue
 		}
-		if t.Total += n; i == stealField {
+		t.Total += n
+		if i == stealField {
 			t.Steal = n
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// String writes a median with the least and the most: "7.46 (6.47–8.01)".
+// String formats the median with minimum and maximum: "7.46 (6.47–8.01)".
 func (s Spread) String() string { return s.text(decimals) }
 
 func (s Spread) text(format func(float64) string) string {

@@ -37,7 +37,8 @@ func TestIntervalsAddUp(t *testing.T) {
 		if slow := i.Latency.Max > 10; slow != (round == 0) {
 			t.Errorf("interval %d: a maximum of %g µs", round, i.Latency.Max)
 		}
-		if total += i.Values; i.Total != total {
+		total += i.Values
+		if i.Total != total {
 			t.Errorf("total %d, want %d", i.Total, total)
 		}
 	}

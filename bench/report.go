@@ -13,8 +13,8 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// Report has the results of a run. Scripts read it as JSON: fields may come, but none may go or
-// change its name.
+// Report holds the results of a run. Scripts read it as JSON, so fields may be added but never
+// removed or renamed.
 //
 // Latencies are microseconds. Values, rates and latencies are without the warm-up.
 type Report struct {
@@ -39,7 +39,7 @@ type Report struct {
 
 	ValueSize   int     `json:"value_size"`
 	Load        string  `json:"load"`        // "closed" or "open" loop
-	Outstanding int     `json:"outstanding"` // of each client; of an open loop at most
+	Outstanding int     `json:"outstanding"` // per client; a limit in an open loop
 	Clients     int     `json:"clients"`
 	NoSession   int     `json:"no_session"` // clients that never got one, and so did nothing
 	DurationS   float64 `json:"duration_s"`
@@ -50,7 +50,7 @@ type Report struct {
 	Failed      uint64  `json:"failed"`     // answered as not delivered
 	Unanswered  uint64  `json:"unanswered"` // at the end of the drain
 
-	// of a closed loop from the submission, of an open loop from the due time
+	// measured from the submission in a closed loop, from the due time in an open loop
 	LatencyUs           Latency `json:"latency_us"`
 	LatencyCorrectedUs  Latency `json:"latency_corrected_us"`  // corrected for coordinated omission
 	CorrectedIntervalUs float64 `json:"corrected_interval_us"` // with this expected interval
@@ -67,7 +67,7 @@ type Report struct {
 	// from due to submitted
 	LateSubmitUs Latency `json:"late_submit_us"`
 
-	// frames in a row from a value's submission to its reply
+	// network hops from a value's submission to its reply
 	WireHops     float64 `json:"wire_hops"`
 	WireHopsNote string  `json:"wire_hops_note"`
 	LoopHops     int     `json:"-"` // the same, also over memory
@@ -78,7 +78,7 @@ type Report struct {
 	Drops          uint64  `json:"drops"`    // frames that ports or roles dropped
 	Syscalls       uint64  `json:"syscalls"` // on the hot path, of all ports
 
-	// missing if they were not read: of a run that lost processes, or saw only one of several
+	// nil if the run lost processes, or saw only one of several
 	Costs *Costs `json:"costs,omitempty"`
 
 	// missing if no value was sampled. The last one is the whole way, client to client
@@ -105,7 +105,7 @@ type Report struct {
 	DiskHangs   int           `json:"disk_hangs"`    // of one acceptor or learner
 	DiskStallMs FailoverTimes `json:"disk_stall_ms"` // longest time without an answer
 
-	Hostile *Hostile `json:"hostile,omitempty"` // missing without a stranger
+	Hostile *Hostile `json:"hostile,omitempty"` // nil without an attacker
 
 	Lost       uint64       `json:"lost"`
 	Duplicated uint64       `json:"duplicated"`
@@ -119,7 +119,7 @@ type Report struct {
 	Cores   []CoreUse   `json:"cores"`
 	Sockets []SocketUse `json:"sockets"`
 
-	Group uint16 `json:"group,omitempty"` // of a report beside others in Groups
+	Group uint16 `json:"group,omitempty"` // set in the reports in Groups
 	// one for each of several groups; the rest of this report is then of all together
 	Groups []*Report `json:"groups,omitempty"`
 
@@ -130,18 +130,18 @@ type Report struct {
 
 // CoreUse says where a loop ran.
 type CoreUse struct {
-	Group uint16 `json:"group,omitempty"` // of several
+	Group uint16 `json:"group,omitempty"` // set if the run has several groups
 	Core  int    `json:"core"`            // -1: wherever the kernel put it
 	Runs  string `json:"runs"`            // "client 7, learner 5"
 
-	// since its start
+	// stalls of the loop since its start
 	Away          dataplane.Away `json:"away"`
 	LongestAwayUs float64        `json:"longest_away_us"`
 }
 
 // SocketUse says what a port got from the kernel.
 type SocketUse struct {
-	Group     uint16   `json:"group,omitempty"` // of several
+	Group     uint16   `json:"group,omitempty"` // set if the run has several groups
 	Nodes     []uint16 `json:"nodes"`
 	Interface string   `json:"interface"`
 	Queue     int      `json:"queue"`
@@ -177,7 +177,7 @@ func (r *Report) TakeVerdict(v *Verdict, learners []LearnerEnd) {
 	r.Problems, r.Notes, r.Learners = v.Problems, v.Notes, learners
 }
 
-// WriteJSON writes the report to a file, whole or not at all. Empty lists are [], not null.
+// WriteJSON writes the report to a file atomically. Empty lists are [], not null.
 func (r *Report) WriteJSON(path string) error { return WriteJSON(path, r.withLists()) }
 
 // withLists returns the report with empty lists in place of nil.
@@ -201,9 +201,9 @@ func orEmpty[T any](list []T) []T {
 	return list
 }
 
-// WriteJSON writes v to a file as indented JSON, whole or not at all.
+// WriteJSON writes v to a file atomically, as indented JSON.
 func WriteJSON(path string, v any) error {
-	return writeWhole(path, func(w io.Writer) error {
+	return writeAtomically(path, func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
 		return e.Encode(v)
@@ -218,7 +218,7 @@ func (r *Report) WriteHgrm(path string) error { return writeHgrm(path, r.measure
 func (r *Report) WriteCSV(path string) error { return writeCSV(path, r.measured) }
 
 func writeCSV(path string, h *hdrhistogram.Histogram) error {
-	return writeWhole(path, func(w io.Writer) error {
+	return writeAtomically(path, func(w io.Writer) error {
 		b := bufio.NewWriter(w)
 		fmt.Fprintln(b, "percentile,value_us,count")
 		below := int64(0)
@@ -242,16 +242,16 @@ func writeHgrm(path string, h *hdrhistogram.Histogram) error {
 	if h == nil {
 		h = newHistogram()
 	}
-	return writeWhole(path, func(w io.Writer) error {
+	return writeAtomically(path, func(w io.Writer) error {
 		const ticksPerHalf, nsPerUs = 5, 1000
 		_, err := h.PercentilesPrint(w, ticksPerHalf, nsPerUs)
 		return err
 	})
 }
 
-// writeWhole writes a new file and renames it, so that a reader sees the old or the new one. It
-// writes directly to what is no regular file, such as a pipe.
-func writeWhole(path string, write func(io.Writer) error) (err error) {
+// writeAtomically writes a new file and renames it, so that a reader sees the old or the new one.
+// It writes directly to what is no regular file, such as a pipe.
+func writeAtomically(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {

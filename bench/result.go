@@ -47,7 +47,7 @@ type ClientResult struct {
 	Refused    uint64 `json:"refused"`
 	Redirects  uint64 `json:"redirects"`
 	Switches   uint64 `json:"switches"`
-	IntervalNs int64  `json:"interval_ns"` // expected between the answers on one place
+	IntervalNs int64  `json:"interval_ns"` // expected time between replies, per slot
 	// HdrHistogram's compressed encoding, version 2, base64; nanoseconds
 	HistogramV2 string `json:"histogram"`
 

@@ -72,7 +72,7 @@ func (r *Report) Config(c *Config) {
 }
 
 // Histogram returns the latencies of all runs of a point, in nanoseconds. It is empty for a system
-// that tells no percentiles.
+// that reports no percentiles.
 func (p *Point) Histogram() (*hdrhistogram.Histogram, error) {
 	all := newHistogram()
 	for i := range p.Runs {
@@ -118,7 +118,8 @@ func JoinRuns(runs []Run) (Run, error) {
 // add adds counts. A sum is -1 if one of the two was not counted.
 func (c *Costs) add(o *Costs) {
 	c.Values += o.Values
-	if c.CPUS += o.CPUS; o.CPUS < 0 {
+	c.CPUS += o.CPUS
+	if o.CPUS < 0 {
 		c.CPUS = -1
 	}
 	for _, n := range []struct{ to, of *int64 }{

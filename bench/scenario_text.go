@@ -51,7 +51,8 @@ func (s *Scenario) Conditions() []string {
 		if len(p.Runs) == 0 {
 			continue
 		}
-		if sockets = addNew(sockets, p.Config.sockets()); p.Config.Idle == "" { // not ours
+		sockets = addNew(sockets, p.Config.sockets())
+		if p.Config.Idle == "" { // not ours
 			continue
 		}
 		cores := "a core for each loop"
@@ -192,7 +193,7 @@ func rowsOf(points []*Point, columns []column) [][]string {
 	return rows
 }
 
-// failoverRows tells how long no value was delivered after a leader's death.
+// failoverRows returns the table of failover times.
 func (s *Scenario) failoverRows() [][]string {
 	rows := [][]string{{"", "kills", "leads ms, median", "worst", "next value ms, median", "90 %",
 		"worst", "outage's end ms, worst"}}

@@ -192,7 +192,8 @@ func pointsOf(notes []StageNote, quorum int) (at [numStagePoints]paxos.Time, ok 
 			if slices.Contains(acceptors, n.Node) {
 				continue
 			}
-			if acceptors = append(acceptors, n.Node); len(acceptors) < quorum {
+			acceptors = append(acceptors, n.Node)
+			if len(acceptors) < quorum {
 				continue
 			}
 		}

@@ -2,10 +2,10 @@ package bench
 
 import "wirepaxos/paxos"
 
-// The ring has room for all stalls of the last second, since each takes leastStallNs.
+// The ring holds all stalls of the last second, since each lasts at least minStallNs.
 const (
-	leastStallNs = 250_000
-	stallRing    = 4096
+	minStallNs = 250_000
+	stallRing  = 4096
 )
 
 // Stall is a time without an answer, from one delivered value to the next, by the clock that all
@@ -27,7 +27,7 @@ type stalls struct {
 
 // answer records that a value was answered now.
 func (s *stalls) answer(now paxos.Time) {
-	if now-s.last >= leastStallNs && s.last > 0 {
+	if now-s.last >= minStallNs && s.last > 0 {
 		s.ring[s.n%stallRing] = Stall{s.last, now}
 		s.n++
 	}
@@ -86,7 +86,8 @@ func (r *StallReport) Longest(event, windowNs paxos.Time) (longest Stall) {
 		if s.To <= event || s.From >= event+windowNs {
 			continue
 		}
-		if s.From = max(s.From, event); s.To-s.From > longest.To-longest.From {
+		s.From = max(s.From, event)
+		if s.To-s.From > longest.To-longest.From {
 			longest = s
 		}
 	}

@@ -71,7 +71,7 @@ func TestNextAnswer(t *testing.T) {
 // Answers that follow each other closely are no stall.
 func TestOutageOfNothing(t *testing.T) {
 	var times []paxos.Time
-	for at := paxos.Time(1); at < 300*ms; at += leastStallNs - 1 {
+	for at := paxos.Time(1); at < 300*ms; at += minStallNs - 1 {
 		times = append(times, at)
 	}
 	r := answersAt(times...)
@@ -88,10 +88,10 @@ func TestStallsOfTheLastSecond(t *testing.T) {
 	l, n := &Load{}, paxos.Time(0)
 	allocs := testing.AllocsPerRun(3*stallRing, func() {
 		n++
-		l.stalls.answer(n * leastStallNs)
+		l.stalls.answer(n * minStallNs)
 	})
 	r := l.Stalls()
-	if allocs != 0 || len(r.Stalls) != stallRing || r.Last != n*leastStallNs ||
+	if allocs != 0 || len(r.Stalls) != stallRing || r.Last != n*minStallNs ||
 		r.Stalls[stallRing-1].To != r.Last {
 		t.Errorf("%v allocations, %d stalls up to %v, last answer %d", allocs, len(r.Stalls),
 			r.Stalls[stallRing-1], r.Last)

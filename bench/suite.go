@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// SuiteSchema is the version of the form of a Suite. Fields may come without a new one; none goes.
+// SuiteSchema is the version of a Suite's JSON. Within a version fields are only added.
 const SuiteSchema = 1
 
 // Suite has the results of one bench command, for `bench report` and `bench compare`.
@@ -26,7 +26,7 @@ type Suite struct {
 	Machine
 }
 
-// Scenario is one question, and the points that answer it.
+// Scenario is one benchmark with its measured points.
 type Scenario struct {
 	Name    string `json:"name"`    // "latency"
 	Title   string `json:"title"`   // a line for people
@@ -44,8 +44,7 @@ type Scenario struct {
 	Aims      []Aim           `json:"aims,omitempty"`
 }
 
-// Point is one configuration and its runs. The runs of a scenario's points are made in turn: A B A
-// B.
+// Point is one configuration and its runs. The runs of a scenario's points are interleaved.
 type Point struct {
 	// unique within the scenario: "afxdp-packed"; part of its files' names
 	Name string `json:"name"`
@@ -60,10 +59,10 @@ type Point struct {
 	Sockets []SocketUse `json:"sockets,omitempty"` // of the last run
 }
 
-// modeRank orders the modes of AF_XDP: a run is called by the least of its sockets.
+// modeRank orders the modes of AF_XDP. A run reports the lowest mode of its sockets.
 var modeRank = map[string]int{"zerocopy": 3, "copy": 2, "generic": 1}
 
-// LesserMode returns the lesser of two modes of AF_XDP; "" is unknown, and lesser than none.
+// LesserMode returns the slower of two AF_XDP modes. It ignores "", which means unknown.
 func LesserMode(a, b string) string {
 	if a == "" || b != "" && modeRank[b] < modeRank[a] {
 		return b
@@ -74,13 +73,13 @@ func LesserMode(a, b string) string {
 // MulticastOn is what Config.Multicast and Report.Multicast say of multicast.
 const MulticastOn = "on"
 
-// What Config.Joined says.
+// Values of Config.Joined.
 const (
 	JoinedByBridge = "by a kernel bridge"
 	JoinedDirectly = "as one pair"
 )
 
-// Config is what was asked for, and the mode that the sockets got.
+// Config is the requested configuration, and the mode that the sockets got.
 type Config struct {
 	// "wirepaxos", FloorSystem, or a peer with its version: "etcd/raft v3.7.0"
 	System    string `json:"system"`
@@ -110,7 +109,7 @@ type Config struct {
 	Arrivals string  `json:"arrivals"` // open loop: "poisson" or "constant"
 	// of the frames, dropped by the lab's switch
 	DropPercent float64 `json:"drop_percent,omitempty"`
-	// frames between processes had a seal
+	// frames between processes were authenticated
 	Sealed bool `json:"sealed,omitempty"`
 	// as in Report
 	WireHops float64 `json:"wire_hops"`
@@ -145,11 +144,11 @@ type Run struct {
 	StealPercent float64 `json:"steal_percent"`
 	// of `bench links`: further figures, each with its unit in its name
 	Figures map[string]float64 `json:"figures,omitempty"`
-	// what the check found: a run with a problem is in no figure
+	// failures of the check; a run with any is left out of all figures
 	Problems []string `json:"problems,omitempty"`
 }
 
-// Costs are counts of all processes together, during the measurement. -1 is not counted.
+// Costs is the resource usage of all processes during the measurement. -1 means not counted.
 type Costs struct {
 	Values          uint64  `json:"values"`           // delivered meanwhile
 	CPUS            float64 `json:"cpu_s"`            // user and system time
@@ -176,11 +175,11 @@ type Stage struct {
 	Samples   uint64  `json:"samples"`
 }
 
-// Wire is the floor under a latency, from an echo of equally long frames in the same run.
+// Wire is the baseline latency, from an echo of equally long frames in the same run.
 type Wire struct {
 	Hops  float64 `json:"hops"`   // of a value, from its submission to its reply
 	HopUs float64 `json:"hop_us"` // half the median round trip
-	// frames a second, with as many under way as the run had outstanding
+	// frames/s, with as many in flight as the run had outstanding values
 	EchoPerS   float64 `json:"echo_per_s"`
 	FloorUs    float64 `json:"floor_us"`    // Hops × HopUs
 	RatioFloor float64 `json:"ratio_floor"` // the median latency over FloorUs
@@ -219,7 +218,7 @@ type Micro struct {
 	MBPerS      float64   `json:"mb_per_s,omitempty"`
 }
 
-// Spread is the median of several runs, with the least and the most.
+// Spread is the median, minimum and maximum of several runs.
 type Spread struct {
 	Median float64 `json:"median"`
 	Min    float64 `json:"min"`
@@ -246,8 +245,7 @@ func (p *Point) Over(figure func(*Run) float64) Spread {
 	return SpreadOf(figures)
 }
 
-// Sound returns the point with only those of its runs that passed the check: the others prove
-// nothing.
+// Sound returns a copy of the point with only the runs that passed the check.
 func (p *Point) Sound() *Point {
 	q := *p
 	q.Runs = nil
@@ -259,7 +257,7 @@ func (p *Point) Sound() *Point {
 	return &q
 }
 
-// WriteJSON writes the suite to a file, whole or not at all.
+// WriteJSON writes the suite to a file atomically.
 func (s *Suite) WriteJSON(path string) error { return WriteJSON(path, s) }
 
 // ReadText reads a file, and unpacks it if its name ends in .gz.

@@ -42,7 +42,7 @@ func ReadSuites(names []string) (suites []*Suite, folder string, err error) {
 	return suites, folder, nil
 }
 
-// suitesIn are the JSON files of a directory that are suites; what else there is, is passed over.
+// suitesIn returns the JSON files of a directory that are suites, and ignores other files.
 func suitesIn(dir string) (paths []string, err error) {
 	var files []string
 	for _, kind := range []string{"*.json", "*.json.gz"} {

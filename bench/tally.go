@@ -16,8 +16,8 @@ const tallySpan = 1 << 16
 // It shares no code with the learner: it keeps the sequences delivered for each client, as a prefix
 // and a bitmap of tallySpan past it.
 //
-// A learner that took state from another one skips positions. From then on the tally cannot tell
-// lost values, only values that come twice, out of order or damaged.
+// A learner that installs a snapshot skips positions. From then on the tally cannot detect lost
+// values, only duplicated, reordered or corrupt ones.
 type Tally struct {
 	from       uint64 // position from which on it saw every delivery
 	next       uint64 // expected position
@@ -32,8 +32,8 @@ type Tally struct {
 	corrupt    uint64
 	check      bool
 	sampled    bool
-	earlier    uint64        // states that the learner took before its process started
-	transfers  func() uint64 // taken since then; nil: none
+	earlier    uint64        // snapshots installed before this process started
+	transfers  func() uint64 // snapshots installed since; nil: none
 
 	entries []tallyEntry
 	n       int
@@ -81,8 +81,8 @@ func (t *Tally) CheckValues() { t.check = true }
 // CheckSamples is CheckValues for loads with LoadConfig.Sampled.
 func (t *Tally) CheckSamples() { t.check, t.sampled = true, true }
 
-// CountTransfers takes a function that returns how many states the learner has taken since its
-// process started. Checkpoint calls it, since the learner's count is lost at a restart.
+// CountTransfers sets a function that returns the number of snapshots that the learner has
+// installed since its start. Checkpoint calls it, since a restart resets the learner's count.
 func (t *Tally) CountTransfers(transfers func() uint64) { t.transfers = transfers }
 
 // Deliver is a learner's Deliver callback.
@@ -183,7 +183,7 @@ func (e *tallyEntry) forget(base uint64) {
 	e.base = base
 }
 
-// entry returns a client's entry, a new one if need be; nil if there is no room.
+// entry returns a client's entry, adding it if needed. It returns nil if the table is full.
 func (t *Tally) entry(client, sequence uint64) *tallyEntry {
 	if t.n > 0 && t.entries[t.recent].client == client {
 		return &t.entries[t.recent]
@@ -217,13 +217,13 @@ type TallyReport struct {
 	Duplicated   uint64 `json:"duplicated"` // delivered again
 	// instance, position or a session's generation went back
 	Reordered uint64 `json:"reordered"`
-	// skips of positions: one for each state that was taken from another learner
+	// skips of positions: one for each installed snapshot
 	Jumps uint64 `json:"jumps"`
-	// states that the learner took before its process started
+	// snapshots that the learner installed before its process started
 	EarlierTransfers uint64 `json:"earlier_transfers,omitempty"`
 	// sequences too far from their client's others to be checked
 	Beyond   uint64        `json:"beyond"`
-	Overflow uint64        `json:"overflow"` // values of more clients than there was room for
+	Overflow uint64        `json:"overflow"` // values of clients beyond the table's capacity
 	Corrupt  uint64        `json:"corrupt"`  // values whose bytes are not what the load sends
 	Clients  []TallyClient `json:"clients"`
 }

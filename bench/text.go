@@ -272,24 +272,24 @@ func plot(b *strings.Builder, what string, h *hdrhistogram.Histogram, rows int) 
 	}
 	low, high := float64(max(h.Min(), 1)), float64(max(h.Max(), 1)+1)
 	factor := math.Pow(high/low, 1/float64(rows))
-	if least := 1.1; factor < least {
-		factor = least
+	if minFactor := 1.1; factor < minFactor {
+		factor = minFactor
 		rows = int(math.Ceil(math.Log(high/low) / math.Log(factor)))
 		rows = max(rows, 1)
 	}
 	counts := make([]int64, rows)
-	most := int64(0)
+	peak := int64(0)
 	for _, bar := range h.Distribution() {
 		if bar.Count > 0 {
 			at := int(math.Log(float64(max(bar.From, 1))/low) / math.Log(factor))
 			at = max(0, min(at, rows-1))
 			counts[at] += bar.Count
-			most = max(most, counts[at])
+			peak = max(peak, counts[at])
 		}
 	}
 	fmt.Fprintf(b, "%s, from (µs)\n", what)
 	for i, n := range counts {
-		bar := strings.Repeat("#", int(int64(plotWidth)*n/most))
+		bar := strings.Repeat("#", int(int64(plotWidth)*n/peak))
 		if n > 0 && bar == "" {
 			bar = "."
 		}

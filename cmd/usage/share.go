@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newShare is the command by which a program brings its manual pages and completions along, for
-// `make install` and packages.
+// newShare returns the command that writes manual pages and completions, for `make install` and
+// packages.
 func newShare() *cobra.Command {
 	return &cobra.Command{
 		Use: "share DIR", Hidden: true, Args: cobra.ExactArgs(1),
-		Short: "Write manual pages and completions to where DIR has them, such as /usr/share",
+		Short: "Write manual pages and completions below DIR, such as /usr/share",
 		RunE:  func(c *cobra.Command, args []string) error { return share(c.Root(), args[0]) },
 	}
 }

@@ -1,6 +1,5 @@
-// Package usage is what the commands of all programs have in common: they answer wrong arguments
-// with what would be right, read flags from the environment, and write manual pages and
-// completions.
+// Package usage serves only the programs of this module. It gives their commands usage errors,
+// flags from the environment, manual pages and shell completions.
 package usage
 
 import (
@@ -12,7 +11,7 @@ import (
 	"wirepaxos/paxos/host"
 )
 
-// Complete completes a program that has all its commands.
+// Complete adds these features to a root command. Call it after all subcommands are added.
 func Complete(root *cobra.Command) {
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SilenceUsage, root.SilenceErrors = true, true
@@ -43,7 +42,7 @@ func explainArgs(c *cobra.Command) {
 	}
 }
 
-// noSuchCommand refuses what is no command of a group.
+// noSuchCommand rejects an unknown subcommand.
 func noSuchCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -62,7 +61,8 @@ func noSuchCommand(c *cobra.Command, args []string) error {
 func howTo(c *cobra.Command) string {
 	text := fmt.Sprintf("want `%s`", c.UseLine())
 	for line := range strings.Lines(c.Example) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, c.CommandPath()) {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, c.CommandPath()) {
 			text += fmt.Sprintf(", such as `%s`", line)
 			break
 		}

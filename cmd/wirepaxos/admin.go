@@ -12,9 +12,8 @@ import (
 func newAdmin() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admin",
-		Short: "See who leads and who votes, hand leadership over, replace acceptors, compare replicas",
-		Long: `These commands ask running processes on the sockets that they were started with:
---control SOCKET.`,
+		Short: "Show leader and voters, transfer leadership, change members, compare replicas",
+		Long:  `These commands talk to running processes through their --control sockets.`,
 	}
 	c.AddCommand(newAdminStatus(), newAdminHandover(), newAdminMembers(), newAdminVerify())
 	return c
@@ -26,10 +25,9 @@ func newAdminStatus() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status SOCKET...",
 		Short: "Who leads, since when and why, as each process sees it",
-		Long: `Asks processes who leads and prints their answers side by side: whom each
-proposer follows, by which ballot, since when and why; what each acceptor
-promised, and which leader it heard last; the changes of leadership that each
-proposer remembers; and why something does not move.
+		Long: `Prints each process's view of the leadership: the leader that each proposer
+follows, with ballot, time and cause; each acceptor's promise and the leader
+that it heard last; recent leader changes; and health warnings.
 
 A proposer that says that it leads may be out of date. The highest ballot is the
 newest.`,
@@ -62,7 +60,7 @@ func newAdminHandover() *cobra.Command {
 	var group uint16
 	c := &cobra.Command{
 		Use:   "handover SOCKET NODE",
-		Short: "Hand leadership over to another proposer",
+		Short: "Transfer leadership to another proposer",
 		Long: `Asks the leader's process to hand over to proposer NODE (in a paxos.conf, its
 number there) and waits for the outcome. The leader goes on until the other one
 has taken over, so clients notice only a redirect. If the handover fails, the
@@ -80,6 +78,6 @@ leader goes on. If the process runs several groups, --group picks one.`,
 		},
 	}
 	c.Flags().Uint16Var(&group, "group", 0,
-		"group in which to hand over, where the process runs several")
+		"consensus group, if the process runs several")
 	return c
 }

@@ -53,7 +53,7 @@ The exit status is 0 only if all replicas answered and are the same.`,
 		},
 	}
 	f := c.Flags()
-	f.Uint16Var(&keep, "keep", 0, "replica whose state is the right one, whatever the majority has")
+	f.Uint16Var(&keep, "keep", 0, "replica whose state is correct; overrides the majority")
 	f.DurationVar(&timeout, "timeout", 5*time.Minute, "how long to wait for the digests")
 	f.BoolVar(&asJSON, "json", false, "print the result as JSON")
 	f.Uint16Var(&group, "group", 0, "group to compare, where the process runs several")

@@ -51,7 +51,8 @@ func (b *bed) backUp(id uint16) (restore func()) {
 	}
 	kept := map[string][]byte{}
 	for _, path := range files {
-		if kept[path], err = os.ReadFile(path); err != nil {
+		kept[path], err = os.ReadFile(path)
+		if err != nil {
 			b.t.Fatal(err)
 		}
 	}

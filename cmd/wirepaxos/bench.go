@@ -27,26 +27,25 @@ func newBench() *cobra.Command {
 		newBenchPeers(), newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(),
 		newNeighbour())
 	for _, s := range scenario.All() {
-		if s.Short != "" { // else it has a command with flags of its own
+		if s.Short != "" { // the others have a command with its own flags
 			c.AddCommand(newScenario(s))
 		}
 	}
 	return c
 }
 
-const benchManner = `
+const benchMethod = `
 
-Every run is a cluster of its own, brought up for it, checked and taken down. The runs of all points are
-made in turn, A B C A B C: what the machine does meanwhile hits all alike. A line tells of each run. At
-the end a table has the median of the runs of each point, with the least and the most. What needs AF_XDP
-is left out where there is none, with the reason. Exit status 1: in some run a value was lost, doubled
-or reordered, or a run did not end well.`
+Every run starts, checks and removes its own cluster, and prints one line. The
+runs of all points are interleaved, A B C A B C, so that noise affects all
+alike. The final table has the median, minimum and maximum of each point. Points
+that need AF_XDP are skipped if it is unavailable. Exit status 1: a run failed,
+or lost, duplicated or reordered a value.`
 
 // addScenario adds the flags that scenarios share.
 func addScenario(f *pflag.FlagSet, o *scenario.Options, list ...*scenario.Scenario) {
 	f.BoolVar(&o.Quick, "quick", false,
-		"short runs, fewer of them and fewer points: enough to see "+
-			"that everything works, not to quote")
+		"a smoke test with fewer and shorter runs; do not quote its figures")
 	f.IntVar(&o.Rounds, "rounds", 0, "runs of each point, in turn with those of the others "+
 		"(default 5, or what the scenario says; quick: 2)")
 	f.DurationVar(&o.Duration, "duration", 0, "how long a run measures (default 1s; quick: 300ms)")
@@ -80,7 +79,7 @@ func addScenario(f *pflag.FlagSet, o *scenario.Options, list ...*scenario.Scenar
 	}
 }
 
-// addFiles adds the flags for where a suite is written.
+// addFiles adds the flags for output files.
 func addFiles(f *pflag.FlagSet, json, out *string) {
 	f.StringVar(json, "json", "", "write the result to this file, as one JSON object")
 	f.StringVar(out, "out", "", "write into this directory: suite.json, and for each point its "+
@@ -91,7 +90,7 @@ func commandLine() string {
 	return strings.Join(append([]string{"wirepaxos"}, os.Args[1:]...), " ")
 }
 
-// commandFor is the command that makes one scenario alone with the flags that were given.
+// commandFor returns the command line that runs one scenario with the given flags.
 func commandFor(f *pflag.FlagSet, name string) string {
 	w := []string{"wirepaxos", "bench", name}
 	f.Visit(func(f *pflag.Flag) {
@@ -112,7 +111,7 @@ func newScenario(s *scenario.Scenario) *cobra.Command {
 	o := scenario.Options{}
 	var c *cobra.Command
 	c = &cobra.Command{
-		Use: s.Name, Short: s.Short, Long: s.Long + benchManner, Example: s.Example,
+		Use: s.Name, Short: s.Short, Long: s.Long + benchMethod, Example: s.Example,
 		Args: cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
 			return runScenarios(ctx, c.Flags(), o, []*scenario.Scenario{s})
@@ -122,7 +121,7 @@ func newScenario(s *scenario.Scenario) *cobra.Command {
 	return c
 }
 
-// runScenarios refuses a 0 that was given, which to the scenarios is the usual.
+// runScenarios runs the scenarios. It rejects an explicit 0, which they would read as the default.
 func runScenarios(ctx context.Context, f *pflag.FlagSet, o scenario.Options,
 	list []*scenario.Scenario) error {
 	switch {
@@ -136,7 +135,7 @@ func runScenarios(ctx context.Context, f *pflag.FlagSet, o scenario.Options,
 	return flaggedRun(scenario.Run(ctx, o, list))
 }
 
-// flaggedRun makes an error of what could not run one about a flag.
+// flaggedRun applies flagged to set-up errors.
 func flaggedRun(err error) error {
 	var f bench.Failure
 	if err == nil || errors.As(err, &f) {
@@ -157,11 +156,11 @@ func newBenchAll() *cobra.Command {
 	var c *cobra.Command
 	c = &cobra.Command{
 		Use:   "all",
-		Short: "All scenarios, one after the other, into one result",
-		Long: `Makes all scenarios and one result of them. With --quick it takes about six minutes on two CPUs, else
-about forty. After each scenario the files hold what was measured so far.
+		Short: "Run all scenarios and write one result",
+		Long: `Runs all scenarios. That takes about forty minutes on two CPUs, or six with
+--quick. The output files are updated after each scenario.
 
-` + strings.Join(lines, "\n") + benchManner,
+` + strings.Join(lines, "\n") + benchMethod,
 		Example: "  wirepaxos bench all --quick --out quick\n" +
 			"  wirepaxos bench all --out results && wirepaxos bench report results\n" +
 			"  wirepaxos bench all --only latency,peak --transport afxdp,udp",

@@ -14,16 +14,18 @@ func newBenchCompare() *cobra.Command {
 	var path string
 	c := &cobra.Command{
 		Use:   "compare A B",
-		Short: "Tell two measurements apart: what became better, what worse, and what is noise",
-		Long: `Reads two suites, files or directories as "bench report" takes them, A from before a change and B from after it, and holds every point of the one
-against the same point of the other: the same scenario, series and configuration. For values/s, the median and the 99th percentile of latency it shows the median of
-the runs with the least and the most, the change in percent, and a verdict:
+		Short: "Compare two measurements: better, worse, or within noise",
+		Long: `Compares suite A, from before a change, with suite B, from after it. Both are
+files or directories, as for "bench report". Points match by scenario, series
+and configuration. For values/s, p50 and p99 it shows the median and range of
+the runs, the change in percent, and a verdict:
 
   better, worse   the ranges of the runs do not overlap; the figure is how far they lie apart at least
   within noise    they do
   no verdict      one of them has one run alone
 
-Go benchmarks are compared by ns/op. Runs in which the check found a problem do not count. It reports and does not judge: exit status 0 whatever it finds.`,
+Go benchmarks are compared by ns/op. Runs that failed the check are left out.
+The exit status is 0 whatever the verdicts are.`,
 		Example: `  wirepaxos bench peak --rounds 10 --json before.json    # then change something
   wirepaxos bench peak --rounds 10 --json after.json
   wirepaxos bench compare before.json after.json`,

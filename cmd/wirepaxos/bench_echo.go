@@ -17,24 +17,23 @@ import (
 func newBenchEcho() *cobra.Command {
 	o := rig.NewConfig()
 	o.Layout = rig.LayoutPacked
-	var underWay int
+	var inFlight int
 	var duration time.Duration
 	var json string
 	c := &cobra.Command{
 		Use:   "echo",
-		Short: "The floor under every latency: frames to another loop and back, with no protocol",
-		Long: `Two loops run over the same kind of ports as the demo's, pinned as they are, in a network like theirs.
-One sends frames as long as an Accept of one value of --size bytes, the other sends each back. First one
-frame is under way, which gives the time of a hop: half a round trip, from the cycle that sent the frame
-to the one that got it back. Then --under-way of them are, which gives the frames a second that come
-back.
+		Short: "Measure the baseline latency: an echo between two loops, with no protocol",
+		Long: `Runs two loops with the demo's ports, pinning and network. One sends frames as
+long as an Accept with a value of --size bytes, and the other echoes them. The
+first part has one frame in flight and measures a hop: half a round trip. The
+second has --under-way frames in flight and measures frames/s.
 
-The demo measures it before its run with --floor, and holds its median latency against it.`,
+With --floor the demo runs this first, and compares its median latency with it.`,
 		Example: `  wirepaxos bench echo
   wirepaxos bench echo --transport udp --under-way 256 --json echo.json`,
 		Args: cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
-			return runEcho(ctx, o, duration, underWay, json)
+			return runEcho(ctx, o, duration, inFlight, json)
 		}),
 	}
 	f := c.Flags()
@@ -44,16 +43,16 @@ The demo measures it before its run with --floor, and holds its median latency a
 		"packed, proposers-apart or process-per-role: how many hosts the network has")
 	addIdle(f, (*string)(&o.Idle))
 	f.IntVarP(&o.Load.Size, "size", "v", o.Load.Size, "bytes of the value in the Accept")
-	f.IntVar(&underWay, "under-way", 64, "frames under way at once in the second part")
+	f.IntVar(&inFlight, "under-way", 64, "frames in flight in the second part")
 	f.DurationVar(&duration, "duration", 2*time.Second, "how long to measure, both parts together")
 	f.StringVar(&json, "json", "", "write the result to this file, as one JSON object")
 	return c
 }
 
-func runEcho(ctx context.Context, c rig.Config, d time.Duration, underWay int, json string) error {
+func runEcho(ctx context.Context, c rig.Config, d time.Duration, inFlight int, json string) error {
 	switch {
-	case underWay < 1 || underWay > bench.MaxUnderWay:
-		return fmt.Errorf("--under-way %d: want 1 to %d", underWay, bench.MaxUnderWay)
+	case inFlight < 1 || inFlight > bench.MaxUnderWay:
+		return fmt.Errorf("--under-way %d: want 1 to %d", inFlight, bench.MaxUnderWay)
 	case d < 10*time.Millisecond:
 		return fmt.Errorf("--duration %v: want at least 10ms", d)
 	case c.Layout == rig.LayoutSharedNIC:
@@ -69,7 +68,7 @@ func runEcho(ctx context.Context, c rig.Config, d time.Duration, underWay int, j
 		return noAFXDP(lab, "--transport udp and mem do")
 	}
 	fmt.Printf("An echo over %s, for %v, idle %s.\n", c.Transport, d, c.Idle)
-	e, err := p.Echo(ctx, d, underWay)
+	e, err := p.Echo(ctx, d, inFlight)
 	if err != nil {
 		return err
 	}

@@ -20,16 +20,16 @@ func newBenchFailover() *cobra.Command {
 	var json, hgrm string
 	c := &cobra.Command{
 		Use:   "failover",
-		Short: "Kill the leader with -9 again and again: how long until values go on",
-		Long: `Runs proposers, acceptors, learners and a client under load, each proposer as a process of its own. It
-kills the process of the proposer that leads with -9, waits until values go on, starts it again, waits
-until it follows the new leader, and so on --kills times.
+		Short: "Measure failover time by killing the leader repeatedly",
+		Long: `Runs a cluster under load, with each proposer in its own process. It kills the
+leader with -9, waits until values are delivered again, restarts it, and waits
+until it follows the new leader. It repeats that --kills times.
 
-It tells three times, each from just before the signal on: when another proposer leads; when the client
-has its first answer from then on, which is the next delivered value and in the histogram; and the end of
-the longest time without an answer that begins within a second, whatever its cause. Values that were
-chosen already are still answered for a moment after the kill, and end none of these; in the JSON,
-first_ms has the first of them.
+It reports three times, all counted from just before the signal: until another
+proposer leads; until the client's first reply after that, which the histogram
+shows; and until the end of the longest outage that begins within a second,
+whatever its cause. Replies to values that were chosen before the kill end none
+of these; first_ms in the JSON has the first such reply.
 
 It ends with the histogram and the check of the demo: nothing lost, doubled or reordered. Exit status 0
 only if that holds.`,
@@ -51,13 +51,13 @@ only if that holds.`,
 	addStorage(f, &o)
 	f.IntVarP(&o.Load.Size, "size", "v", o.Load.Size, "bytes of a value, 1 to what fits a frame")
 	f.IntVarP(&o.Load.Outstanding, "outstanding", "o", o.Load.Outstanding,
-		"values in flight at once, of each client")
-	f.IntVarP(&o.Load.Clients, "clients", "n", o.Load.Clients, "clients, each a session of its own")
+		"values in flight per client")
+	f.IntVarP(&o.Load.Clients, "clients", "n", o.Load.Clients, "number of client sessions")
 	f.StringVar(&json, "json", "", "write the result to this file, as one JSON object")
 	f.StringVar(&hgrm, "hgrm", "",
 		"write the histogram of the times to the next delivered value to "+
 			"this file, in HdrHistogram's percentile format")
-	f.BoolVar(&verbose, "verbose", false, "show what every process tells")
+	f.BoolVar(&verbose, "verbose", false, "show the log of every process")
 	return c
 }
 
@@ -69,7 +69,7 @@ func runFailover(ctx context.Context, c rig.Config, kills int, json, hgrm string
 	if lab := rig.NoLab(); lab != nil && c.Transport == cluster.TransportAFXDP {
 		return noAFXDP(lab, "--transport udp does")
 	}
-	tellShape(p)
+	printLayout(p)
 	fmt.Printf(
 		"%v; heartbeat %v, leader timeout %v, client retry %v; the leader is killed %d times.\n",
 		c.Load, c.Heartbeat, c.LeaderTimeout, p.File.Timing.ClientRetry, kills)

@@ -108,7 +108,7 @@ func hideFromFloor(c *cobra.Command) {
 	}
 }
 
-// openFloor opens the port of the node that the flags name. It founds no cluster.
+// openFloor opens the port of the node that the flags name. It does not bootstrap a cluster.
 func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.FloorEnd, error) {
 	f, err := o.load()
 	if err != nil {
@@ -125,7 +125,7 @@ func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.Flo
 		f, err = chooseGroup(f, o.group)
 	}
 	if err == nil {
-		err = errors.Join(o.place(f, ids), takeNice(o.hold.nice, o.flags))
+		err = errors.Join(o.place(f, ids), setNice(o.hold.nice, o.flags))
 	}
 	if err != nil {
 		return nil, err

@@ -46,8 +46,8 @@ reordered a value. A missed aim is no failure.`,
 	f.StringSliceVar(&o.Transports, "transport", nil, "afxdp (the default), udp, or both with a comma")
 	f.IntVar(&o.Rounds, "rounds", 0, "runs of each point (default: 1)")
 	f.DurationVar(&o.Duration, "duration", 0, "how long a run measures; cubic, follower and "+
-		"snapshot take a multiple "+usually("2s", "500ms"))
-	f.DurationVar(&o.Warmup, "warmup", 0, "how long its load runs before "+usually("1s", "300ms"))
+		"snapshot take a multiple "+defaultsText("2s", "500ms"))
+	f.DurationVar(&o.Warmup, "warmup", 0, "how long its load runs before "+defaultsText("1s", "300ms"))
 	f.StringVar(&peers, "binary", "", "the program wirepaxos-peers (default: beside this program)")
 	addFiles(f, &o.JSON, &o.Out)
 	return c

@@ -37,8 +37,9 @@ go is on PATH, it is built in the user's cache directory. libpaxos takes part if
   mkdir libpaxos/build && cd libpaxos/build && cmake -DCMAKE_BUILD_TYPE=Release .. && make
   export PATH=$PWD/sample:$PATH
 
-With --durable every system has what it promises on a disk first, in the temporary directory. Exit
-status 1 if a run failed or cannot be believed; a ratio that misses the aim is reported, and no failure.`,
+With --durable every system syncs its log to the temporary directory before it
+answers. Exit status 1 if a run failed or is implausible. A ratio that misses
+its aim is only reported.`,
 		Example: `  wirepaxos bench peers --aims
   wirepaxos bench peers --aims --size 4096 --outstanding 64 --points udp
   wirepaxos bench peers --out peers && wirepaxos bench report peers
@@ -59,24 +60,24 @@ status 1 if a run failed or cannot be believed; a ratio that misses the aim is r
 	f.StringSliceVar(&o.Peers, "peers", nil,
 		"peers to compare with: etcd, hashicorp, dragonboat, libpaxos (default: all that can be run)")
 	f.IntSliceVarP(&o.Outstanding, "outstanding", "o", []int{1, 64, 256, 1024},
-		"values under way at once; over 256, ours are of several clients")
+		"values in flight; above 256, wirepaxos uses several clients")
 	f.IntSliceVarP(&o.Sizes, "size", "v", nil,
 		"bytes of a value (default: 64,1000,4096,65536)")
 	f.IntVar(&o.MTU, "mtu", 0, "MTU of the links, 1500 to 9000 (default: 9000; before Linux 6.6, 1500)")
 	f.IntVar(&o.Rounds, "rounds", 0, "rounds, each with one run of everything "+
-		usually(scenario.PeersRounds, scenario.PeersQuickRounds))
+		defaultsText(scenario.PeersRounds, scenario.PeersQuickRounds))
 	f.DurationVar(&o.Duration, "duration", 0, "how long a run measures "+
-		usually(scenario.PeersDuration, scenario.PeersQuickDuration))
+		defaultsText(scenario.PeersDuration, scenario.PeersQuickDuration))
 	f.DurationVar(&o.Warmup, "warmup", 0, "how long its load runs before "+
-		usually(scenario.PeersWarmup, scenario.PeersQuickWarmup))
+		defaultsText(scenario.PeersWarmup, scenario.PeersQuickWarmup))
 	f.BoolVar(&o.Durable, "durable", false,
-		"what was promised is on a disk; our own runs have storage wal")
+		"sync every system's log to disk; wirepaxos uses storage wal")
 	f.StringVar(&o.Binary, "binary", "",
 		"the program wirepaxos-peers (default: beside this program, else built from its sources)")
 	addFiles(f, &o.JSON, &o.Out)
 	return c
 }
 
-func usually(usual, quick any) string {
+func defaultsText(usual, quick any) string {
 	return fmt.Sprintf("(default: %v; with --quick %v)", usual, quick)
 }

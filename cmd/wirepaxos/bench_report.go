@@ -15,10 +15,11 @@ func newBenchReport() *cobra.Command {
 	var out string
 	c := &cobra.Command{
 		Use:   "report DIR|FILE...",
-		Short: "Make a page of what was measured: tables and plots",
-		Long: `Reads what the bench commands wrote with --json or --out and writes index.html, a page with
-tables and plots for each scenario that needs no other file, and each plot as an SVG file below
-plots/. Of a directory it reads every suite in *.json and *.json.gz.`,
+		Short: "Render results as a page with findings, tables and plots",
+		Long: `Reads the output of the bench commands (--json or --out). Writes a
+self-contained index.html, with five findings and then each scenario's tables
+and plots, and each plot as an SVG file in plots/. In a directory it reads every
+suite in *.json and *.json.gz.`,
 		Example: `  wirepaxos bench all --quick --out measured && wirepaxos bench report measured
   wirepaxos bench report all.json peers.json --out page`,
 		Args: cobra.MinimumNArgs(1),

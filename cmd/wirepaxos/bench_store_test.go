@@ -44,7 +44,8 @@ func TestLongBenchStore(t *testing.T) {
 	sc := &s.Scenarios[0]
 	notes, aims := strings.Join(sc.Notes, " "), 18
 	if _, err := exec.LookPath("redis-server"); err != nil {
-		if aims = 11; !strings.Contains(notes, "redis-server") {
+		aims = 11
+		if !strings.Contains(notes, "redis-server") {
 			t.Errorf("notes %q", sc.Notes)
 		}
 	} else if cluster.Volatile(disk) {

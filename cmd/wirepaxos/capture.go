@@ -24,7 +24,7 @@ ports send and receive, and writes them as pcapng. Wireshark and tshark show all
 fields with tools/dissector/wirepaxos.lua. Ctrl-C ends it early. Packets are
 recorded as they are on the wire: of an encrypted one only the header is shown.
 
-What finds no room on the way is dropped and counted: values come first.`,
+If the capture's buffer is full, packets are left out of it and counted.`,
 		Example: `  wirepaxos capture /run/wirepaxos/node4.sock --out node4.pcapng
   wirepaxos capture /run/wirepaxos/node4.sock --out - | tshark -X lua_script:wirepaxos.lua -r -`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -41,6 +41,6 @@ What finds no room on the way is dropped and counted: values come first.`,
 	f.StringVar(&file, "out", "wirepaxos.pcapng", "file to write; - is standard output")
 	f.DurationVar(&length, "duration", 5*time.Second, "how long to record")
 	f.IntVar(&o.Snap, "snap", 256, "bytes to keep of each packet")
-	f.IntVar(&o.Every, "every", 1, "keep one packet of so many")
+	f.IntVar(&o.Every, "every", 1, "record one packet in this many")
 	return c
 }

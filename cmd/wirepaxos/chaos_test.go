@@ -22,7 +22,7 @@ const (
 	chaosDrop     = 0.2 // of the frames
 	chaosTimeout  = 20 * time.Millisecond
 	chaosAtOnce   = 3  // faults
-	chaosCalm     = 25 // draws, until all is mended and values must go on
+	chaosCalm     = 25 // random steps until all faults are healed and values must flow
 	chaosSeedName = "WIREPAXOS_CHAOS_SEED"
 )
 
@@ -91,7 +91,8 @@ func liveThroughChaos(t *testing.T, length time.Duration, runs ...chaosRun) {
 			seed := rand.Uint64()
 			if text := os.Getenv(chaosSeedName); text != "" {
 				var err error
-				if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+				seed, err = strconv.ParseUint(text, 10, 64)
+				if err != nil {
 					t.Fatalf("%s: %v", chaosSeedName, err)
 				}
 			}
@@ -150,7 +151,7 @@ func (c *chaos) mend(all bool) {
 	c.broken = left
 }
 
-// between draws a time from so many milliseconds to so many.
+// between returns a random duration within a range of milliseconds.
 func (c *chaos) between(least, most int) time.Duration {
 	return time.Duration(least+c.rand.IntN(most-least)) * time.Millisecond
 }

@@ -77,18 +77,19 @@ func newClient() *cobra.Command {
 		},
 	}
 	f := command.Flags()
-	f.StringVar(&via, "via", "", "address of a \"wirepaxos relay\" to load; relay: the usual one")
+	f.StringVar(&via, "via", "",
+		"address of a \"wirepaxos relay\" to load; relay: its default address")
 	o.add(command)
 	l.add(f, &c.Load)
 	f.Uint16VarP(&c.Proposer, "proposer", "p", 0, "node id of the proposer to try first")
 	f.BoolVar(&l.verbose, "verbose", false, "print the full report at a terminal too")
-	f.BoolVar(&check, "check", false, "learners of this process keep an account of every delivery")
+	f.BoolVar(&check, "check", false, "local learners record every delivery for the final check")
 	f.StringVar(&c.SessionFile, "session-file", "",
 		"keep the sessions in this file, and resume those that are in it")
 	f.BoolVar(&c.TakeOver, "take-over", false,
-		"resume the sessions of --session-file also where another client has them by now")
+		"resume the sessions of --session-file even if another client holds them")
 	f.BoolVar(&c.Linger, "linger", false,
-		"go on after the measurement, until a signal: others may want the learner")
+		"keep running after the measurement, until a signal")
 	_ = f.MarkHidden("linger") // it exists
 	command.MarkFlagsMutuallyExclusive("via", "id")
 	return command

@@ -57,23 +57,22 @@ this machine, over UDP on the loopback. It needs no root and no NIC. The
 replicas' identities go into a state directory beside the file, and the commands
 that start the processes are printed too.
 
-With --from it prints that file with a new cluster id. A cluster that has
-stopped begins anew with it, without anything that was chosen before. With
---state too it goes on from what the old cluster has left on disk, if its
-storage was "wal". End all its nodes first. Then copy the state directories of
-its machines to one of them, as many as there are, and name each: the more, the
-less is missing. The command says what may be. It changes no file of the old
-cluster. All learners in these directories get one state, and others take it
-from them.
+--from is for disaster recovery: it prints that file with a new cluster id,
+which forces a new cluster. That cluster is empty, unless --state names state
+directories of an old one with storage "wal". Stop all its nodes first. Then
+copy all surviving state directories to one machine and name each. The command
+reports what may be missing, and changes no file of the old cluster. All
+learners in these directories get the same state, and others get a snapshot from
+them.
 
 For a cluster that was started with --peers, name founded.toml of a state
 directory as the file. The command then pins the new cluster in each --state
 directory. Start those nodes as before, and all others with empty directories.
 
 Directories that were restored from snapshots may hold different histories. The
-command then says where they fork and what each has since. If only one has
-values of clients since, that one goes on. Otherwise it changes nothing until
---keep names the learner whose history and state go on.
+command then reports where they fork and what follows on each side. If only one
+side has client values after the fork, it keeps that side. Otherwise it changes
+nothing until --keep names the learner whose history and state to keep.
 
 --before drops the log from an instance on, for a command that no replica can
 apply: "wirepaxos status" and the log name its instance. That needs a checkpoint
@@ -94,14 +93,14 @@ func newClusterNew() *cobra.Command {
 	var source peers.Flags
 	c := &cobra.Command{
 		Use:   "new",
-		Short: "Print a cluster file with a freshly drawn cluster id",
+		Short: "Print a cluster file with a new random cluster id",
 		Long:  newClusterText,
 		Example: `  wirepaxos cluster new --local 3 > cluster.toml
   wirepaxos cluster new > cluster.toml
   wirepaxos cluster new --peers kv1,kv2,kv3 --set lease=1s > cluster.toml
   wirepaxos cluster new --groups 4 > cluster.toml
-  wirepaxos cluster new --from cluster.toml > anew.toml
-  wirepaxos cluster new --from cluster.toml --state /var/lib/wirepaxos > anew.toml`,
+  wirepaxos cluster new --from cluster.toml > new.toml
+  wirepaxos cluster new --from cluster.toml --state /var/lib/wirepaxos > new.toml`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(dirs.Names) > 0 && (from == "" || groups != 0) {

@@ -23,7 +23,8 @@ func addCluster(f *pflag.FlagSet, c *rig.Config) {
 		"number of proposers; each replica is one, others run apart")
 	f.IntVar(&c.Learners, "learners", c.Learners,
 		"number of learners; each replica is one, others run apart")
-	f.BoolVar(&c.Sealed, "sealed", false, "seal all frames between processes, by a new key")
+	f.BoolVar(&c.Sealed, "sealed", false,
+		"authenticate all frames between processes with a new key")
 	f.BoolVar(&c.Encrypted, "encrypted", false, "as --sealed, and encrypt the frames too")
 }
 
@@ -44,12 +45,12 @@ func addLoops(f *pflag.FlagSet, c *rig.Config) {
 	addIdle(f, (*string)(&c.Idle))
 	addNice(f, &c.Nice)
 	f.DurationVar(&c.LeaderTimeout, "leader-timeout", c.LeaderTimeout,
-		"silence after which a leader is taken for gone")
-	f.DurationVar(&c.Heartbeat, "heartbeat", c.Heartbeat, "how often a leader tells that it lives")
+		"election timeout")
+	f.DurationVar(&c.Heartbeat, "heartbeat", c.Heartbeat, "interval of the leader's heartbeats")
 }
 
 func addIdle(f *pflag.FlagSet, idle *string) {
-	f.StringVar(idle, "idle", "auto", "what an empty cycle does: spin, yield, backoff, block, auto")
+	f.StringVar(idle, "idle", "auto", "idle strategy: spin, yield, backoff, block, auto")
 }
 
 // addFaults adds the flags of the lab's switch.
@@ -91,7 +92,7 @@ func parseBitRate(text string) (int64, error) {
 	return 0, errors.New("want 100kbit to 100Gbit, such as 20Mbit")
 }
 
-// addStorage adds the flags about what acceptors keep.
+// addStorage adds the flags for the acceptors' storage.
 func addStorage(f *pflag.FlagSet, c *rig.Config) {
 	f.StringVar((*string)(&c.Storage), "storage", string(c.Storage),
 		"where acceptors keep their promises: memory, or wal: a log on disk")

@@ -45,9 +45,9 @@ node that waits for it.
 --rtt, --link-rate and --path-mtu put every host behind an emulated link, or with --link-node only
 one. The client has a host too: its way to the cluster and back adds to the latency.
 
-Where AF_XDP cannot run, for want of root say, the same cluster runs over kernel UDP, and where
-that cannot, over memory in one process. A line says so and why. Exit status 0 only if the check
-holds.`,
+If AF_XDP is unavailable, as without root, the demo falls back to kernel UDP and
+then to memory in one process, and says why. Exit status 0 only if the check
+passes.`,
 		Example: `  wirepaxos demo --outstanding 256
   wirepaxos demo --rate 100000 --csv latency.csv
   wirepaxos demo --floor --stages 100
@@ -74,20 +74,20 @@ holds.`,
 	addFaults(f, &o.Config)
 	addPath(f, &o.Config)
 	addStorage(f, &o.Config)
-	addStrikes(f, &o.Strikes)
+	addInjectedFaults(f, &o.Strikes)
 	f.IntVar(&o.Stranger, "stranger", 0,
-		"hostile frames a second, of a host that hears all and forges, alters and repeats frames")
+		"frames/s from a simulated attacker that forges, alters and replays traffic")
 	f.BoolVar(&o.floor, "floor", false,
 		"first measure the bare round trip of the network, and compare")
 	f.UintVar(&o.Stages, "stages", 0,
-		"follow one value in so many from role to role, and tell where its time goes; 0: none")
+		"trace one value in this many from role to role, for a latency breakdown; 0: none")
 	f.BoolVar(&o.verbose, "verbose", false,
 		"print the full report, the log of every process, and why AF_XDP cannot run")
 	return c
 }
 
-// addStrikes adds the flags of injected faults.
-func addStrikes(f *pflag.FlagSet, s *rig.Strikes) {
+// addInjectedFaults adds the flags of injected faults.
+func addInjectedFaults(f *pflag.FlagSet, s *rig.Strikes) {
 	f.DurationVar(&s.KillLeader, "kill-leader-every", 0,
 		"kill the leader's process with -9 this long after the cluster has recovered from the "+
 			"last time, and start it again")
@@ -103,7 +103,7 @@ func addStrikes(f *pflag.FlagSet, s *rig.Strikes) {
 			"most; needs --storage wal")
 }
 
-// check refuses what cannot be run, before anything is set up.
+// check validates the flags before anything is set up.
 func (o *demoFlags) check() error {
 	if err := o.complete(&o.Load); err != nil {
 		return err
@@ -167,16 +167,16 @@ func (o *demoFlags) steps() []step {
 	switch {
 	case o.flags.Changed("transport"):
 		return []step{{transport: o.Transport}}
-	case o.Layout == rig.LayoutSharedNIC: // a NIC's queues
+	case o.Layout == rig.LayoutSharedNIC: // needs a NIC's queues
 		return all[:1]
-	case o.Strikes.Any(), o.NeedsLab() != "": // processes, a switch
+	case o.Strikes.Any(), o.NeedsLab() != "": // needs processes or a switch
 		return all[:2]
 	}
 	return all
 }
 
-// over runs the demo over o.Transport. begun says that every process ran: then no other transport
-// is worth a try.
+// over runs the demo over o.Transport. begun reports that a fallback to another transport would not
+// help, as when every process has started.
 func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 	p, err := o.Plan()
 	if err != nil {
@@ -186,12 +186,13 @@ func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 	if o.floor {
 		const echoTime = 1500 * time.Millisecond // enough rounds for a median
 		fmt.Printf("First an echo of such frames, for %v.\n", echoTime)
-		if floor, err = p.Echo(ctx, echoTime, o.Load.Clients*o.Load.Outstanding); err != nil {
+		floor, err = p.Echo(ctx, echoTime, o.Load.Clients*o.Load.Outstanding)
+		if err != nil {
 			return false, err
 		}
 	}
 	if o.Transport == cluster.TransportMem { // this process runs the cluster
-		if err := takeNice(o.Nice, o.flags); err != nil {
+		if err := setNice(o.Nice, o.flags); err != nil {
 			return true, err
 		}
 	}
@@ -245,7 +246,7 @@ func (o *demoFlags) announce(p *rig.Plan) {
 			fmt.Println(links)
 		}
 	} else {
-		tellShape(p)
+		printLayout(p)
 	}
 	length := o.Load.Duration.String()
 	if o.Load.Duration == 0 {
@@ -254,8 +255,8 @@ func (o *demoFlags) announce(p *rig.Plan) {
 	fmt.Printf("%v, for %s after %v to warm up.\n", o.Load, length, o.Load.Warmup)
 }
 
-// tellShape says what runs where.
-func tellShape(p *rig.Plan) {
+// printLayout prints which roles run in which process.
+func printLayout(p *rig.Plan) {
 	c := &p.Config
 	fmt.Printf(
 		"%d proposer(s), %d acceptors, %d learner(s), 1 client over %s, layout %s, %s:\n  %v\n",
@@ -265,7 +266,7 @@ func tellShape(p *rig.Plan) {
 	}
 }
 
-// noAFXDP is the error of a command that was told to run over AF_XDP. lab says why it cannot.
+// noAFXDP returns the error for --transport afxdp where that is unavailable. lab is the cause.
 func noAFXDP(lab error, others string) error {
 	return fmt.Errorf("--transport afxdp: %w; %s without", lab, others)
 }

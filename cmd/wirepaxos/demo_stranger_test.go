@@ -8,7 +8,7 @@ import (
 	"wirepaxos/bench/netlab"
 )
 
-// A stranger on the segment breaks a cluster, unless frames have seals.
+// An attacker on the segment breaks a cluster, unless frames are authenticated.
 func TestDemoStranger(t *testing.T) {
 	t.Parallel()
 	demoStranger(t, "")

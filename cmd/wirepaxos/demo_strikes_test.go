@@ -28,7 +28,7 @@ func readReport(t *testing.T, path string) (r bench.Report) {
 	return r
 }
 
-// kept checks that nothing was lost, doubled or reordered, and that each strike is told.
+// kept checks that nothing was lost, duplicated or reordered, and that each fault is reported.
 func kept(t *testing.T, r *bench.Report, stdout string) {
 	t.Helper()
 	if r.Lost != 0 || r.Duplicated != 0 || r.Reordered != 0 || !r.Equal || len(r.Problems) > 0 ||
@@ -69,8 +69,8 @@ func kept(t *testing.T, r *bench.Report, stdout string) {
 	}
 }
 
-// struck runs the demo with processes that are taken away under load, and checks what was kept. On
-// a busy machine a strike takes long: if there were not enough of them, it runs again for longer.
+// struck runs the demo with injected faults under load, and checks the result. On a busy machine
+// each fault takes long: if there were too few, it runs again for longer.
 func struck(t *testing.T, duration time.Duration, flags string,
 	enough func(r *bench.Report) bool) bench.Report {
 	t.Helper()
@@ -120,7 +120,7 @@ func takesLeadersAway(t *testing.T, runs ...string) {
 	}
 }
 
-// layoutIn returns the layout that flags name, or the usual one.
+// layoutIn returns the layout that flags name, or the default.
 func layoutIn(flags, usual string) string {
 	_, name, _ := strings.Cut(flags, "--layout ")
 	name, _, _ = strings.Cut(name, " ")

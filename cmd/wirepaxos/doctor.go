@@ -29,17 +29,18 @@ type doctorFlags struct {
 	command      *cobra.Command
 	flags        *pflag.FlagSet
 
-	identities []doctor.Line // of acceptors that lack theirs; need sets it
+	identities []doctor.Line // acceptors whose identity is missing; set by need
 }
 
 func newDoctor() *cobra.Command {
 	var o doctorFlags
 	c := &cobra.Command{
 		Use:   "doctor [--config FILE|--peers LIST] [--id N] [--interface IF]",
-		Short: "Find out what keeps roles from running, or from running well, and what to do",
-		Long: `Examines kernel, privileges, memory, cores and NICs, and prints a line for each finding: green is
-good, yellow runs slower or less evenly than it could, red does not start or does not work. Below a
-line that is not green stands what to do, mostly a command. doctor changes nothing.
+		Short: "Check this machine's set-up and suggest fixes",
+		Long: `Checks kernel, privileges, memory, cores and NICs, and prints a line for each
+finding. Green is good, yellow costs speed or adds jitter, and red prevents a
+node from starting or working. Each yellow or red line is followed by a fix,
+usually a command. doctor changes nothing.
 
 With --config or --peers the page is about what the nodes of a cluster need. --id chooses the nodes;
 without it they are those whose MAC or IP this machine has. --interface adds an interface. With
@@ -89,7 +90,7 @@ func (o *doctorFlags) run() error {
 	if o.json {
 		err = printJSON(page)
 	} else {
-		err = page.Write(os.Stdout, onTerminal(os.Stdout))
+		err = page.Write(os.Stdout, showsColours(os.Stdout))
 	}
 	if err != nil {
 		return err
@@ -104,12 +105,12 @@ func (o *doctorFlags) run() error {
 	return nil
 }
 
-// onTerminal reports whether f is a terminal that shows colours (no-color.org).
-func onTerminal(f *os.File) bool {
+// showsColours reports whether f is a terminal that shows colours (no-color.org).
+func showsColours(f *os.File) bool {
 	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
-// need returns what the flags ask for.
+// need returns the requirements that the flags imply.
 func (o *doctorFlags) need() (*doctor.Need, error) {
 	var need *doctor.Need
 	switch {
@@ -122,7 +123,8 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 		if err := f.Validate(); err != nil {
 			return nil, err
 		}
-		if f, err = chooseGroup(f, o.group); err != nil {
+		f, err = chooseGroup(f, o.group)
+		if err != nil {
 			return nil, err
 		}
 		need = o.hold.need()

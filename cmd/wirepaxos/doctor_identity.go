@@ -20,11 +20,11 @@ func identityLines(f *cluster.File, ends []cluster.Endpoint, dir string) (lines 
 	}
 	for _, e := range ends {
 		for _, n := range e.Nodes {
-			mend := f.MissingIdentity(dir, n)
-			if mend != "" {
+			fix := f.MissingIdentity(dir, n)
+			if fix != "" {
 				what := fmt.Sprintf("node %d identity", n.ID)
 				lines = append(lines, doctor.Line{Grade: grade, What: what,
-					Text: "not found in " + dir + ", and an acceptor needs it to vote", Mend: mend})
+					Text: "not found in " + dir + ", and an acceptor needs it to vote", Mend: fix})
 			}
 		}
 	}

@@ -281,7 +281,8 @@ func mayHold(t *testing.T) (lock, latency bool) {
 	status, _ := os.ReadFile("/proc/self/status")
 	_, caps, _ := strings.Cut(string(status), "CapEff:\t")
 	mask, _ := strconv.ParseUint(strings.Fields(caps + " 0")[0], 16, 64)
-	if lock = mask&(1<<unix.CAP_IPC_LOCK) != 0; !lock {
+	lock = mask&(1<<unix.CAP_IPC_LOCK) != 0
+	if !lock {
 		t.Log("skipped --lock-memory: needs CAP_IPC_LOCK")
 	}
 	return lock, latency

@@ -136,8 +136,8 @@ func (b *bed) attack(send func(to uint16, payload []byte)) {
 	}
 }
 
-// Frames of strangers, of other clusters and groups, and bytes that are no frames are dropped and
-// counted by reason, while values go on.
+// Frames of unknown hosts, of other clusters and groups, and bytes that are no frames are dropped
+// and counted by reason, while values go on.
 func TestHostileFramesOverAFXDP(t *testing.T) {
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()

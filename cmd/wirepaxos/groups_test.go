@@ -435,7 +435,8 @@ func TestGroupsKeepSessions(t *testing.T) {
 		own := fmt.Sprintf("%s-g%d", path, i+1)
 		eventually(t, own+" is written", func() bool {
 			var err error
-			if ids, err = rig.ReadSessions(own, files[i]); err != nil {
+			ids, err = rig.ReadSessions(own, files[i])
+			if err != nil {
 				t.Fatal(err)
 			}
 			return len(ids) > 0 && (len(before) == 0 || ids[0] != before[0])

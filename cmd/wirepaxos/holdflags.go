@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// holdFlags say what a process takes from its machine while it runs.
+// holdFlags select the machine resources that a process reserves while it runs.
 type holdFlags struct {
 	memory, latency, fifo bool
 	nice                  int
@@ -21,7 +21,7 @@ type holdFlags struct {
 
 func (h *holdFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&h.memory, "lock-memory", false,
-		"lock the process's memory, so that no page of it is written out")
+		"lock the process's memory, so that it is never swapped out")
 	flags.BoolVar(&h.latency, "dma-latency", false,
 		"hold /dev/cpu_dma_latency at 0: cores wake fast; for loops that sleep (--idle block)")
 	addNice(flags, &h.nice)
@@ -29,15 +29,15 @@ func (h *holdFlags) add(flags *pflag.FlagSet) {
 		"run the loop under SCHED_FIFO on its core; given up if it keeps others off the core for 3 s")
 }
 
-// addNice adds --nice, which every command has that runs loops.
+// addNice adds --nice to a command that runs loops.
 func addNice(flags *pflag.FlagSet, nice *int) {
 	flags.IntVar(nice, "nice", dataplane.UsualNice,
 		"priority of the process: from -20, the highest, to 19; if refused, it runs without")
 }
 
-// takeNice sets the priority of this process. If that is not permitted the process runs on without,
-// and says so if the flag was given.
-func takeNice(nice int, flags *pflag.FlagSet) error {
+// setNice sets the priority of this process. If that is not permitted it continues, with a warning
+// if the flag was given.
+func setNice(nice int, flags *pflag.FlagSet) error {
 	err := dataplane.SetNice(nice)
 	if !errors.Is(err, os.ErrPermission) {
 		return err
@@ -65,8 +65,7 @@ func checkGC(word string) error {
 	return nil
 }
 
-// checkFIFO refuses real-time loops of several groups that would together keep everything else off
-// all cores.
+// checkFIFO rejects real-time loops that would starve each other or occupy all cores.
 func (o *nodeFlags) checkFIFO(files []*cluster.File, ids []uint16) error {
 	if !o.hold.fifo || len(files) == 1 {
 		return nil

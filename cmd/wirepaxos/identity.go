@@ -9,21 +9,20 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// newInit is the command that gives an acceptor its identity, below that of a role which votes.
+// newInit returns the init subcommand of a voting role, which generates an acceptor's identity.
 func newInit(role string) *cobra.Command {
 	var state string
 	c := &cobra.Command{
 		Use:   "init",
-		Short: "Draw the identity of this machine's acceptor, once, for the cluster file",
+		Short: "Generate the identity of this machine's acceptor, once, for the cluster file",
 		Long: `An acceptor votes only if its state directory holds the identity that the
-cluster file names for it. This command draws an identity, 64 random bits, keeps
-it in the state directory, and prints the line for the cluster file.
+cluster file names for it. This command generates an identity of 64 random bits,
+stores it in the state directory, and prints the line for the cluster file.
 
-Run it once for each acceptor, on its machine, before the cluster starts for the
-first time. Write the line under the acceptor's [[node]], and give all machines
-the same file. A cluster that begins anew ("wirepaxos cluster new --from") keeps
-its identities. In a paxos.conf, which cannot name them, any identity in the
-directory counts.
+Run it once for each acceptor, on its machine, before the cluster's first start.
+Write the line under the acceptor's [[node]], and give all machines the same
+file. Disaster recovery ("wirepaxos cluster new --from") keeps the identities.
+With a paxos.conf, which cannot name them, any identity in the directory counts.
 
 Never copy a state directory, never put an old one back, and never make one part
 of an image: an acceptor that votes twice can lose chosen values.`,

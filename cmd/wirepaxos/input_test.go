@@ -317,7 +317,7 @@ func addDownLink(t *testing.T, lab *netlab.Lab, host string) {
 	}
 }
 
-// What this user cannot read is there all the same: nobody is told to make it anew, or to start it.
+// What this user cannot read is there all the same: nobody is told to recreate it, or to start it.
 func TestUnreadable(t *testing.T) {
 	t.Parallel()
 	path := file(t, "cluster.toml", "send plain\n") // in a directory of root's

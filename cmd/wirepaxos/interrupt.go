@@ -13,10 +13,9 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// interruptible makes a command of a function whose context ends when nobody waits for the command
-// any more: on Ctrl-C, on SIGTERM, when the terminal closes, and when the reader of the output goes
-// away, as `| head -3` does. What the function built it takes down then. From there on a write to a
-// pipe without a reader fails and does not end the process.
+// interruptible wraps a command's function. It cancels the context on Ctrl-C, on SIGTERM, when the
+// terminal closes, and when the output's reader exits, as `| head -3` does. The function then
+// cleans up. A write to a broken pipe fails instead of killing the process.
 func interruptible(run func(context.Context) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		ctx, end := context.WithCancelCause(c.Context())
@@ -46,7 +45,7 @@ func interruptible(run func(context.Context) error) func(*cobra.Command, []strin
 // more.
 func awaitReaderGone() {
 	for {
-		output := []unix.PollFd{{Fd: int32(syscall.Stdout)}} // errors are told unasked
+		output := []unix.PollFd{{Fd: int32(syscall.Stdout)}} // poll always reports errors
 		if _, err := unix.Poll(output, -1); !errors.Is(err, unix.EINTR) {
 			return
 		}

@@ -38,7 +38,8 @@ func TestReaderGoesAway(t *testing.T) {
 			w.Close()
 			reader := bufio.NewReader(r)
 			for text := ""; text == "" || !strings.Contains(text, c.last); {
-				if text, err = reader.ReadString('\n'); err != nil {
+				text, err = reader.ReadString('\n')
+				if err != nil {
 					t.Fatalf("it wrote %q: %v", text, err)
 				}
 			}

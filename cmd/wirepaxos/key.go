@@ -15,7 +15,7 @@ import (
 func newKey() *cobra.Command {
 	var id uint8
 	client := &cobra.Command{
-		Use: "client --id N FILE", Short: "Print the key file of a client, which speaks for it alone",
+		Use: "client --id N FILE", Short: "Print a key file that authenticates only one client",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := seal.Load(args[0])
@@ -31,12 +31,13 @@ func newKey() *cobra.Command {
 	client.Flags().Uint8Var(&id, "id", 0, "node id of the client, which has no other role")
 	c := &cobra.Command{
 		Use:   "key",
-		Short: "Keep strangers on the network out of a cluster",
-		Long: `With a key file (--key FILE) nodes seal the frames to other machines, and drop
-what strangers forge, alter or repeat. The file has a line "send KEY" and up to
-two lines "take KEY". KEY may be the word plain. To change keys, also to or from
-plain, change the files on all machines and reload them, three times: take the
-new key too; send by it, and take the old one; drop the old one.
+		Short: "Manage the keys that authenticate and encrypt traffic",
+		Long: `With a key file (--key FILE) nodes authenticate the frames between machines, and
+drop forged, altered and replayed ones. The file has a line "send KEY", and up
+to two lines "take KEY" for other accepted keys. KEY may be the word plain. Key
+rotation, also to or from plain, has three steps: accept the new key too; send
+with it and still accept the old one; drop the old one. For each step edit and
+reload the files on all machines.
 
 A key also encrypts the frames if the cluster file says encrypt = true, as new
 ones and --peers do. In an older cluster, upgrade all nodes and clients beyond
@@ -69,7 +70,7 @@ ones and --peers do. In an older cluster, upgrade all nodes and clients beyond
 			return err
 		},
 	}, &cobra.Command{
-		Use: "status SOCKET...", Short: "By which key each node was heard, and which may go",
+		Use: "status SOCKET...", Short: "Show the key that each node uses, and which can be dropped",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, sockets []string) error {
 			if !control.PrintKeys(os.Stdout, control.AskProcesses(sockets, 0)) {

@@ -21,7 +21,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// labFlags say which lab, and what to build.
+// labFlags name and configure a lab.
 type labFlags struct {
 	rig.Config
 	name  string
@@ -39,7 +39,7 @@ func (o *labFlags) add(f *pflag.FlagSet) {
 	addGroups(f, &o.Config)
 	addFaults(f, &o.Config)
 	f.IntVar(&o.Spares, "spares", 0,
-		"number of further acceptors, without a vote until \"wirepaxos admin members\" lets them in")
+		"number of non-voting acceptors, to be added by \"wirepaxos admin members\"")
 	f.Float64Var(&o.late, "late", 0, "rate of frames that the switch holds back for --delay")
 	f.DurationVar(&o.delay, "delay", time.Millisecond, "how long --late frames are held back")
 }
@@ -48,13 +48,15 @@ func newLab() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lab",
 		Short: "A network of veth pairs on this machine, and a cluster in it",
-		Long: `A lab is a network namespace for each host and one for the switch, joined by veth pairs; the switch forwards by MAC address in XDP and can drop,
-duplicate and delay frames. Nothing in it touches the machine's own interfaces. It needs root.
+		Long: `A lab has a network namespace for each host and one for the switch, joined by
+veth pairs. The switch forwards by MAC address in XDP, and can drop, duplicate
+and delay frames. A lab needs root, and does not touch the machine's own
+interfaces.
 
   lab up       build one and leave it; it says where the cluster file is and how to start each role
   lab run      start the servers of the cluster in it, until Ctrl-C; builds the lab if there is none, and removes it then
   lab exec     run a command on one of its hosts: a client, say
-  lab status   tell of all labs
+  lab status   list all labs
   lab down     end what runs in one and remove it`,
 	}
 	c.AddCommand(newLabUp(), newLabRun(), newLabExec(), newLabStatus(), newLabDown(), newLabServe())
@@ -64,9 +66,9 @@ duplicate and delay frames. Nothing in it touches the machine's own interfaces. 
 // labDir is where the cluster file, the state and the control sockets of a lab are.
 func labDir(name string) string { return filepath.Join("/run/wirepaxos/cluster", name) }
 
-// raise builds the network of a plan and writes the cluster file beside it. The caller owns the
+// build builds the network of a plan and writes the cluster file beside it. The caller owns the
 // lab.
-func (o *labFlags) raise(ctx context.Context) (*netlab.Lab, error) {
+func (o *labFlags) build(ctx context.Context) (*netlab.Lab, error) {
 	if o.late < 0 || o.late >= 1 {
 		return nil, fmt.Errorf("--late %v: want a rate from 0 to below 1", o.late)
 	}
@@ -91,7 +93,7 @@ func newLabUp() *cobra.Command {
 		Short: "Build a lab and leave it",
 		Args:  cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
-			lab, err := o.raise(ctx)
+			lab, err := o.build(ctx)
 			if err != nil {
 				return err
 			}
@@ -99,7 +101,7 @@ func newLabUp() *cobra.Command {
 				return errors.Join(err, lab.Down(), rig.Sweep(labDir(o.name)))
 			}
 			if o.late > 0 {
-				if err := serveBehind(o.name); err != nil {
+				if err := serveInBackground(o.name); err != nil {
 					return errors.Join(err, lab.Down(), rig.Sweep(labDir(o.name)))
 				}
 			}
@@ -111,8 +113,8 @@ func newLabUp() *cobra.Command {
 	return c
 }
 
-// serveBehind leaves a process behind that delays frames, until the lab is taken down.
-func serveBehind(name string) error {
+// serveInBackground starts a background process that delays frames until the lab is removed.
+func serveInBackground(name string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -125,7 +127,7 @@ func serveBehind(name string) error {
 	return cmd.Process.Release()
 }
 
-// explain says what there is and how to go on.
+// explain prints the lab and the commands that use it.
 func (o *labFlags) explain(lab *netlab.Lab) {
 	fmt.Printf("lab %s is up:\n", o.name)
 	for _, h := range lab.Hosts() {
@@ -147,8 +149,9 @@ func newLabRun() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run",
 		Short: "Run the servers of a cluster in a lab, until Ctrl-C",
-		Long: `Starts a process for each endpoint of the lab's cluster file, but for the client's, and prints every other second who leads and how far the learners
-are. If there is no lab of that name, one is built from the flags, and removed at the end.`,
+		Long: `Starts a process for each endpoint of the lab's cluster file except the
+client's. Prints the leader and the learners' progress every two seconds. If the
+lab does not exist, it is built from the flags and removed at the end.`,
 		Args: cobra.NoArgs,
 		RunE: interruptible(func(ctx context.Context) error {
 			if duration > 0 {
@@ -161,14 +164,14 @@ are. If there is no lab of that name, one is built from the flags, and removed a
 	}
 	o.add(c.Flags())
 	c.Flags().DurationVar(&duration, "duration", 0, "end after this time; 0: at Ctrl-C")
-	c.Flags().BoolVar(&verbose, "verbose", false, "show what every process tells")
+	c.Flags().BoolVar(&verbose, "verbose", false, "show the log of every process")
 	return c
 }
 
 func (o *labFlags) run(ctx context.Context, verbose bool) (err error) {
 	lab, err := netlab.Open(o.name)
 	if errors.Is(err, netlab.ErrNotFound) {
-		lab, err = o.raise(context.WithoutCancel(ctx))
+		lab, err = o.build(context.WithoutCancel(ctx))
 		if err == nil {
 			defer func() { err = errors.Join(err, rig.Sweep(labDir(o.name))) }()
 		}
@@ -215,7 +218,8 @@ func newLabExec() *cobra.Command {
 			defer lab.Close()
 			program := args[1]
 			if program == "wirepaxos" {
-				if program, err = os.Executable(); err != nil {
+				program, err = os.Executable()
+				if err != nil {
 					return err
 				}
 			}
@@ -247,7 +251,7 @@ func newLabStatus() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Tell of all labs on this machine",
+		Short: "List the labs on this machine",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			labs, err := netlab.List()
@@ -272,7 +276,7 @@ func newLabDown() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "down",
-		Short: "End what runs in a lab and remove it",
+		Short: "Stop a lab's processes and remove it",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			names := []string{name}

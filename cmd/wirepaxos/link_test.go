@@ -123,7 +123,8 @@ func (b *bed) unplugged(id uint16, meanwhile func()) {
 			return err
 		}
 		defer home.Close()
-		if elsewhere, err = netns.New(); err != nil {
+		elsewhere, err = netns.New()
+		if err != nil {
 			return err
 		}
 		if err := netns.Set(home); err != nil {
@@ -178,7 +179,7 @@ func TestInterfacesGoInTurn(t *testing.T) {
 	b.agree()
 }
 
-// The program of a stranger keeps a role off the interface, which names it; `nic attach --replace`,
+// A foreign XDP program keeps a role off the interface, which names it; `nic attach --replace`,
 // which names it too, lets the role on.
 func TestStrangerIsReplaced(t *testing.T) {
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})

@@ -39,10 +39,10 @@ func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
 	flags.IntVarP(&l.Size, "size", "v", l.Size,
 		"bytes of a value, 1 to what fits a frame or to max_value of the cluster file")
 	flags.IntVarP(&l.Outstanding, "outstanding", "o", l.Outstanding,
-		"values in flight at once, of each client; with --rate at most, and 1024 unless said")
-	flags.IntVarP(&l.Clients, "clients", "n", l.Clients, "clients, each a session of its own")
+		"values in flight per client; with --rate a limit, 1024 by default")
+	flags.IntVarP(&l.Clients, "clients", "n", l.Clients, "number of client sessions")
 	flags.Float64Var(&l.Rate, "rate", 0,
-		"values a second that are due, of all clients together, answered or not: an open loop")
+		"open loop: offered load in values/s, over all clients")
 	flags.StringVar(&l.Arrivals, "arrivals", l.Arrivals,
 		"with --rate, when values are due: poisson (random, alike in every run) or constant")
 	flags.DurationVar(&l.Duration, "duration", l.Duration, "how long to measure")
@@ -50,7 +50,7 @@ func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
 		"how long to run before measuring, from the first delivered value on")
 	flags.DurationVar(&l.Ready, "ready", l.Ready, "how long to wait for the first delivered value")
 	flags.Uint64Var(&l.Values, "values", 0,
-		"end after so many values; without --duration that is the only end")
+		"stop after this many values; no time limit unless --duration is given")
 	flags.StringVar(&o.json, "json", "", "write the result to this file, as one JSON object")
 	flags.StringVar(&o.hgrm, "hgrm", "",
 		"write the latency histogram to this file, in HdrHistogram's percentile format")
@@ -58,7 +58,7 @@ func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
 	flags.BoolVar(&o.progress, "progress", true, "show progress each second")
 }
 
-// complete fills in what depends on which flags were given, and refuses flags that do not fit.
+// complete sets the defaults that depend on other flags, and rejects conflicting flags.
 func (o *loadFlags) complete(l *rig.Load) error {
 	given := o.flags.Changed
 	if l.Values > 0 && !given("duration") {
@@ -77,7 +77,7 @@ func (o *loadFlags) complete(l *rig.Load) error {
 	return flagged(l.Check())
 }
 
-// flagged makes an error that begins with the name of a flag one about the flag.
+// flagged prefixes "--" to an error whose text begins with a flag's name.
 func flagged(err error) error {
 	if err == nil {
 		return nil
@@ -85,8 +85,8 @@ func flagged(err error) error {
 	return fmt.Errorf("--%w", err)
 }
 
-// finish prints a report, unless there is an error in its place, and writes the files that were
-// asked for. The error says if the check did not hold.
+// finish prints the report and writes the requested files. It returns err if that is not nil, and
+// an error if the check failed.
 func (o *loadFlags) finish(r *bench.Report, err error) error {
 	if err != nil {
 		return err

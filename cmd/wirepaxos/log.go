@@ -13,18 +13,18 @@ import (
 func newLog() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "log",
-		Short: "Read what durable acceptors keep on disk",
+		Short: "Inspect the write-ahead logs of acceptors",
 		Long: `With storage = "wal" an acceptor keeps its promises and votes in a log, in its
 state directory. These commands read all logs in a directory and change nothing.
 End the nodes first: a log that is being written may look damaged.
 
-An acceptor whose log is damaged has forgotten votes, and there is no repair.
-The leader lets it in anew while the others are a majority.`,
+A damaged log has lost votes and cannot be repaired. Its acceptor rejoins as a
+new member, provided that the others are a majority.`,
 	}
 	c.AddCommand(
 		newLogReader("inspect", "Show what each acceptor has promised and accepted",
 			(*wal.Report).Contents),
-		newLogReader("verify", "Say of each log whether it is sound", (*wal.Report).Size))
+		newLogReader("verify", "Check each log for damage", (*wal.Report).Size))
 	return c
 }
 

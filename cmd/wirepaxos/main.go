@@ -1,9 +1,9 @@
 // Command wirepaxos runs the roles of a Multi-Paxos cluster over AF_XDP, UDP or shared memory, a
 // lab to try them in, and a demo of the whole.
 //
-// Exit status: 0 done; 1 it ran, and the outcome is not what it should be; 2 it could not run: a
-// flag, the cluster file, a privilege, an interface. Errors are one line that says what is wrong,
-// where, and what to do.
+// The exit status is 0 on success, 1 if the command ran and found a failure, and 2 if it could not
+// run because of a flag, the cluster file, a privilege or an interface. An error is one line that
+// says what is wrong, where, and what to do.
 package main
 
 import (

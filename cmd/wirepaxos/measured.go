@@ -6,8 +6,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// measured opens loops whose learners keep accounts, for --check, or that have a client with a
-// load.
+// measured returns a function that opens loops with delivery checking (--check) or a load
+// generator.
 func (o *nodeFlags) measured(check bool, client *rig.ClientConfig) func([]*cluster.File,
 	[]uint16) (running, error) {
 	return func(files []*cluster.File, ids []uint16) (running, error) {

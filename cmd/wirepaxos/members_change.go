@@ -11,7 +11,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// newChange returns a command that changes who votes. Its last arguments name some nodes.
+// newChange returns a command that changes the membership. Its last arguments are node ids.
 func newChange(group *uint16, use, short string, nodes int,
 	pick func(nodes []string) (leaves, joins string)) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(nodes + 1),
@@ -28,9 +28,9 @@ func newChange(group *uint16, use, short string, nodes int,
 		}}
 }
 
-// careful has a command that takes an acceptor's vote say how many acceptors are left, and warn if
-// the cluster cannot lose another. The leader refuses a removal that leaves no quorum.
-func careful(group *uint16, c *cobra.Command) *cobra.Command {
+// withQuorumWarning makes a removal print the number of remaining voters, and warn if the cluster
+// cannot lose another. The leader refuses a removal that leaves no quorum.
+func withQuorumWarning(group *uint16, c *cobra.Command) *cobra.Command {
 	var force bool
 	c.Flags().BoolVar(&force, "force", false,
 		"do not warn if the loss of one more acceptor would stop the cluster")
@@ -55,8 +55,8 @@ func careful(group *uint16, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// without returns how many acceptors should vote once one of them has left, and how many of these
-// may die. there reports whether it votes so far.
+// without returns the number of voters after an acceptor leaves, and how many of them may fail.
+// there reports whether that acceptor is a voter now.
 func without(m *control.MembersAnswer, leaves string) (votes, mayDie int, there bool) {
 	living := 0
 	for _, a := range m.Acceptors {

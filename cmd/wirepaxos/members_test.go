@@ -103,7 +103,7 @@ func TestReplaceUnderLoad(t *testing.T) {
 	}
 }
 
-// An acceptor leaves, and comes back by another seat. A removal that leaves no acceptor to spare
+// An acceptor leaves, and rejoins in a later epoch. A removal that leaves no acceptor to spare
 // gets a warning, unless --force is given.
 func TestRemoveAndAdd(t *testing.T) {
 	t.Parallel()

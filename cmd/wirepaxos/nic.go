@@ -76,7 +76,7 @@ them. While no role runs, all packets go to the kernel.
 		return nic.Attach(o, name)
 	})
 	c.Flags().BoolVar(&replace, "replace", false,
-		"take off another XDP program, for good: detach does not put it back")
+		"replace another XDP program; detach does not restore it")
 	c.Flags().StringVar(&user, "user", "", "user whose roles may bind queues with CAP_NET_RAW alone")
 	return c
 }
@@ -119,21 +119,23 @@ both.`,
 	f.Func("ethertype", "`TYPE` of raw Ethernet frames; the cluster file's default is 0x88B5",
 		func(text string) error {
 			n, err := strconv.ParseUint(text, 0, 16)
-			if r.EtherType = uint16(n); err != nil {
+			r.EtherType = uint16(n)
+			if err != nil {
 				return errors.New("want a number like 0x88B5")
 			}
 			return nil
 		})
 	f.Func("ip", "destination `ADDRESS` of UDP packets; any if not given",
 		func(text string) (err error) {
-			if r.IP, err = netip.ParseAddr(text); err != nil {
+			r.IP, err = netip.ParseAddr(text)
+			if err != nil {
 				return errors.New("want an IPv4 address")
 			}
 			return nil
 		})
 	f.Uint16Var(&r.UDPPort, "udp-port", 0, "destination port of UDP packets")
 	f.Uint16Var(&r.VLAN, "vlan", 0, "802.1Q tag of the packets")
-	f.IntVar(&r.Queue, "queue", 0, "where they shall arrive")
+	f.IntVar(&r.Queue, "queue", 0, "destination queue")
 	f.StringVar(&by, "by", nic.SteerAuto,
 		"ntuple, rss, or auto: ntuple, and rss if the NIC has no rules for these packets")
 	return c
@@ -153,7 +155,8 @@ refuse another number of queues while a role holds one.`,
 	number := func(name string, value **uint32, usage string) {
 		f.Func(name, usage, func(text string) error {
 			n, err := strconv.ParseUint(text, 10, 32)
-			if *value = new(uint32(n)); err != nil {
+			*value = new(uint32(n))
+			if err != nil {
 				return errors.New("want a number")
 			}
 			return nil
@@ -179,7 +182,8 @@ refuse another number of queues while a role holds one.`,
 			"interface has (rx-vlan-offload off, rx-vlan-filter off)")
 	f.Func("loop-cores", "`CORES` of loops, like 2,3 or 2-5, that the NIC shall not interrupt",
 		func(text string) (err error) {
-			if t.LoopCores, err = dataplane.ParseCores(text); err != nil {
+			t.LoopCores, err = dataplane.ParseCores(text)
+			if err != nil {
 				return fmt.Errorf("%w: want numbers and ranges, like 0-3,8", err)
 			}
 			return nil

@@ -15,7 +15,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// nodeFlags are the flags that every command has that runs nodes.
+// nodeFlags are the flags of all commands that run nodes.
 type nodeFlags struct {
 	source                 peers.Flags
 	noFound                bool
@@ -47,7 +47,7 @@ const defaultState = "/var/lib/wirepaxos"
 
 func addState(flags *pflag.FlagSet, dir *string) {
 	flags.StringVar(dir, "state-dir", defaultState,
-		"directory of what must survive a restart: proposer rounds, acceptor identities (\"wirepaxos acceptor init\") and logs")
+		"directory for persistent state: proposer rounds, acceptor identities (\"wirepaxos acceptor init\") and logs")
 }
 
 func (o *nodeFlags) add(c *cobra.Command) {
@@ -61,7 +61,7 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"node to run, or several of one endpoint: 1,2,3 (in a paxos.conf: the role's number)")
 	addState(flags, &o.state)
 	flags.StringVar(&o.key, "key", "",
-		"key file, to seal and encrypt frames between machines: see \"wirepaxos key\"")
+		"key file, to authenticate and encrypt frames between machines: see \"wirepaxos key\"")
 	flags.StringVar(&o.control, "control", "",
 		"Unix socket to answer \"wirepaxos status\" and \"wirepaxos admin\" on")
 	flags.StringVar(&o.http, "http", "",
@@ -69,13 +69,13 @@ func (o *nodeFlags) add(c *cobra.Command) {
 	flags.StringVarP(&o.iface, "interface", "i", "",
 		"interface to bind a queue of, in place of the file's")
 	flags.Uint16Var(&o.group, "group", 0,
-		"group to run alone, of a cluster file with several; 0: all, each on a loop of its own")
+		"run only this group of the cluster file; 0: all, each on its own loop")
 	flags.IntSliceVar(&o.queues, "queue", nil,
 		"queue of the interface, in place of the file's; of several groups the first one's, or one for each: 0,2")
 	flags.IntSliceVar(&o.cores, "core", nil,
 		"core to pin the loop to, in place of the file's; -1: none; of several groups the first one's, or one for each: 2,4")
 	flags.StringVar(&o.idle, "idle", "",
-		"what an empty cycle does: spin, yield, backoff, block; auto: spin on a core of its own, else block")
+		"idle strategy: spin, yield, backoff, block; auto: spin on a dedicated core, else block")
 	flags.StringVar(&o.transport, "transport", "",
 		"afxdp, udp or mem, in place of the file's; the same on all nodes")
 	flags.StringVar(&o.link, "link", "",
@@ -84,17 +84,17 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"instance, frame or off, in place of the file's; the same on all nodes")
 	addMulticast(flags, &o.multicast)
 	flags.StringVar(&o.udpSegment, "udp-segment", "",
-		"auto, or off: the transport udp sends no frames in groups (UDP_SEGMENT); in place of the file's")
+		"UDP segmentation offload (UDP_SEGMENT): auto or off, in place of the file's")
 	flags.IntVar(&o.mtu, "mtu", 0,
 		"largest payload of a frame, in place of the file's; the same on all nodes")
 	flags.DurationVar(&o.heartbeat, "heartbeat", 0,
 		"time between two heartbeats of the leader, in place of the file's; the same on all nodes")
 	flags.DurationVar(&o.timeout, "leader-timeout", 0,
-		"silence after which another proposer takes over, in place of the file's, at least 3 heartbeats; the same on all nodes")
+		"election timeout, in place of the file's, at least 3 heartbeats; the same on all nodes")
 	flags.StringArrayVar(&o.extra, "node", nil,
 		"a node that the file does not name, as ROLE@MAC, ROLE@IP or ROLE@IP:PORT; repeat it, the same on all nodes")
 	flags.UintVar(&o.stages, "stages", 0,
-		"note when one value in so many passes the roles of this process, for \"wirepaxos demo --stages\"; 0: none")
+		"timestamp one value in this many at each role, for \"wirepaxos demo --stages\"; 0: none")
 	flags.BoolVar(&o.sampled, "sampled", false,
 		"write and check the bytes of one value in 16, for \"wirepaxos bench peers\"")
 	flags.Lookup("sampled").Hidden = true
@@ -104,9 +104,9 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"garbage collector, once all is allocated: bounded (a loop leaves it nothing to do), or off until 1 GiB is garbage")
 	flags.BoolVar(&o.strict, "strict", false,
 		"refuse to start where \"wirepaxos doctor\" has a yellow or red line about these nodes")
-	flags.BoolVarP(&o.quiet, "quiet", "q", false, "do not tell of events")
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "do not log events")
 	flags.StringVar(&o.log, "log", node.LogText,
-		"form of what is told on standard error: text, or json: a record a line, also of dropped frames")
+		"log format on standard error: text, or json, which also logs dropped frames")
 }
 
 // load reads the cluster file and applies the flags that were given.
@@ -126,7 +126,7 @@ func (o *nodeFlags) load() (*cluster.File, error) {
 	}
 	given := givenOf(o.flags)
 	if !o.flags.Changed("quiet") && (f.Verbosity == "quiet" || f.Verbosity == "error") {
-		// events are told from "info" on
+		// events are logged at level "info"
 		o.quiet = true
 	}
 	given("transport", func() { f.Transport = cluster.Transport(o.transport) })
@@ -145,10 +145,10 @@ func (o *nodeFlags) load() (*cluster.File, error) {
 	return f, f.Validate()
 }
 
-// addMulticast adds the flag of how what is for several nodes leaves.
+// addMulticast adds --multicast.
 func addMulticast(flags *pflag.FlagSet, value *string) {
 	flags.StringVar(value, "multicast", "false",
-		"true: what is for several processes leaves once, and the switch makes the copies; auto: only to those that it is seen to reach; apart: each node gets frames of its own")
+		"true: send once and let the switch copy; auto: only to processes that multicast is seen to reach; apart: a frame for each node")
 	flags.Lookup("multicast").NoOptDefVal = "true"
 }
 
@@ -161,7 +161,7 @@ func givenOf(flags *pflag.FlagSet) func(name string, set func()) {
 	}
 }
 
-// chooseGroup returns the file as --group wants it: as that group sees it, or whole if it is 0.
+// chooseGroup returns one group's view of the file, or the whole file for group 0.
 func chooseGroup(f *cluster.File, group uint16) (*cluster.File, error) {
 	if group == 0 {
 		return f, nil
@@ -197,8 +197,7 @@ func (o *nodeFlags) place(f *cluster.File, ids []uint16) error {
 	return f.Validate()
 }
 
-// eachOr is what a flag with a number for each group says: the first one's, and the list if there
-// is more than that.
+// eachOr returns the first value of a per-group flag, and the whole list if it has several.
 func eachOr(list []int) (first int, each []int) {
 	if len(list) == 1 {
 		return list[0], nil
@@ -211,7 +210,8 @@ func (o *nodeFlags) find(f *cluster.File, role cluster.Roles) (ids []uint16, err
 	if o.ids == "" {
 		return nil, fmt.Errorf("--id is missing: which node of %s shall run?", f.Name)
 	}
-	if ids, err = cluster.ParseIDs(o.ids); err != nil {
+	ids, err = cluster.ParseIDs(o.ids)
+	if err != nil {
 		return nil, fmt.Errorf("--id %w", err)
 	}
 	for i, id := range ids {
@@ -224,7 +224,7 @@ func (o *nodeFlags) find(f *cluster.File, role cluster.Roles) (ids []uint16, err
 	return ids, nil
 }
 
-// spec is what the flags say of the processes of one group, which is one of several or not.
+// spec returns the node.Spec that the flags describe for one group.
 func (o *nodeFlags) spec(f *cluster.File, several bool) node.Spec {
 	group := ""
 	if several {

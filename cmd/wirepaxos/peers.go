@@ -16,7 +16,7 @@ import (
 )
 
 // found finds this process's node in a cluster without an id, and waits until the cluster has
-// begun. It returns the complete file and the node's id there.
+// bootstrapped. It returns the complete file and the node's id in it.
 func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, []uint16, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

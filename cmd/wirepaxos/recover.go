@@ -11,14 +11,14 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// addRecoveryFlags adds the flags of "cluster new" that say what goes on from the old cluster.
+// addRecoveryFlags adds the disaster recovery flags of "cluster new".
 func addRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) {
 	c.Flags().StringArrayVar(&dirs.Names, "state", nil,
-		"state directory of nodes of that cluster, to go on from what they have left; repeat it")
+		"state directory of the old cluster to recover from; repeat it")
 	c.Flags().Uint16Var(&dirs.Keep, "keep", 0,
-		"node of the learner whose history and state go on, if the directories differ")
+		"learner whose history and state to keep, if the directories differ")
 	c.Flags().Uint64Var((*uint64)(&dirs.Before), "before", 0,
-		"instance from which on the log is dropped")
+		"drop the log from this instance on")
 }
 
 func checkRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) error {
@@ -34,7 +34,7 @@ func checkRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) error {
 	return nil
 }
 
-// recoverCluster returns the file of a new cluster that goes on from the one in path.
+// recoverCluster returns the file of a new cluster that continues the one in path.
 func recoverCluster(path string, id uint64, dirs *node.StateDirs) (*cluster.File, error) {
 	f, err := loadFile(path)
 	if err != nil {

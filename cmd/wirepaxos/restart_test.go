@@ -99,7 +99,7 @@ func TestAnyOrderOfStart(t *testing.T) {
 }
 
 // An acceptor in memory that restarts has no vote, and says why; the others let it back in. If a
-// majority restarts at once, the cluster has stopped, says so and how to begin anew, and delivers
+// majority restarts at once, the cluster has stopped, says so and how to recover, and delivers
 // nothing any more.
 func TestAcceptorsRestarted(t *testing.T) {
 	t.Parallel()
@@ -221,7 +221,7 @@ func (b *bed) beginAnew(flags ...string) string {
 	return stderr
 }
 
-// A durable cluster that lost two of three acceptors for good begins anew with all that was
+// A durable cluster that lost two of three acceptors for good is recovered with all that was
 // delivered.
 func TestBeginsAnewWithItsState(t *testing.T) {
 	t.Parallel()

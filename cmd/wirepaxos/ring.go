@@ -35,7 +35,7 @@ each value:
          (base64)
 
 The learner does not wait for readers. Values that were overwritten before they
-could be printed are told on standard error.`,
+could be printed are reported on standard error.`,
 		Example: `  wirepaxos learner --id 4 --ring orders
   wirepaxos tail orders --follow
   wirepaxos tail orders --from -10 --format json`,

@@ -21,18 +21,18 @@ import (
 	"wirepaxos/paxos/watch"
 )
 
-// restartText says what a restart costs. It stands wherever a restart is promised.
-const restartText = `With storage = "memory" an acceptor that restarts has lost its promises. The
-leader lets it vote again by itself, while the others are a majority. If too
-many restart at once, the cluster has stopped: begin anew with "wirepaxos
-cluster new --from cluster.toml". With storage = "wal" all of them may restart.`
+// restartText explains the effect of a restart, for the help of the voting roles.
+const restartText = `With storage = "memory" an acceptor that restarts has lost its promises. It
+rejoins automatically if the others are a majority. If too many restart at once,
+the cluster stops: force a new one with "wirepaxos cluster new --from
+cluster.toml". With storage = "wal" all of them may restart.`
 
 var roleTexts = map[string]struct{ short, long string }{
 	"acceptor": {"Run an acceptor",
 		`An acceptor votes: it answers Prepare with Promise, and Accept with Accepted.
 
 It may vote if its state directory holds the identity that the cluster file
-names for it: "wirepaxos acceptor init" draws one.
+names for it: "wirepaxos acceptor init" generates one.
 
 ` + restartText},
 	"proposer": {"Run a proposer",
@@ -45,8 +45,8 @@ never uses one twice.`},
 		`A learner delivers the chosen values in the order of instances, each once, and
 answers clients.
 
-It may be restarted at any time while another learner runs: it takes its state
-from there.`},
+It may be restarted at any time while another learner runs, which sends it a
+snapshot.`},
 	"replica": {"Run a replica: proposer, acceptor and learner in one",
 		`A replica is proposer, acceptor and learner on one loop.
 
@@ -71,8 +71,8 @@ address in the cluster file run in one process: --id 1,2 names them all, one of
 this role first. If the file has several groups, the process runs all of them,
 each on a loop with its own queue, UDP port and core; --group runs one alone.
 
-On Ctrl-C or SIGTERM a leader hands over, and the process ends in good order. A
-second signal ends it at once.`,
+On Ctrl-C or SIGTERM the process transfers leadership and shuts down gracefully.
+A second signal ends it at once.`,
 		Example: "  wirepaxos " + name + " --config cluster.toml --id 1\n" +
 			"  wirepaxos replica --peers node1.example,node2.example,node3.example --key cluster.key",
 		Args: cobra.NoArgs,
@@ -110,7 +110,7 @@ second signal ends it at once.`,
 	return c
 }
 
-// running is the loops of a process: a host.Host, or one that measures.
+// running is a process's set of loops: a host.Host, or a rig.Host for measurements.
 type running interface {
 	Run() error
 	StepDown(context.Context)
@@ -122,7 +122,7 @@ type running interface {
 }
 
 // start opens the nodes that the flags name, the first of which has the role, and their control
-// socket. A signal ends Run in good order, a second one the process. stop releases everything.
+// socket. One signal ends Run gracefully, and a second ends the process. stop releases everything.
 func (o *nodeFlags) start(role cluster.Roles,
 	open func(files []*cluster.File, ids []uint16) (running, error)) (h running, stop func(),
 	err error) {
@@ -134,7 +134,8 @@ func (o *nodeFlags) start(role cluster.Roles,
 	if err != nil {
 		return nil, nil, err
 	}
-	if h, err = open(files, ids); err != nil {
+	h, err = open(files, ids)
+	if err != nil {
 		return nil, nil, err
 	}
 	dataplane.CollectLate(o.gc == gcOff)
@@ -145,7 +146,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 		}
 	}
 	checks.Attach(h.Status)
-	forget := stopOnSignal(h, checks) // first: whoever reads the lines may send one
+	forget := stopOnSignal(h, checks) // before logging: a reader of the log may signal
 	if !o.quiet {
 		for _, line := range h.Describe() {
 			slog.Info(line)
@@ -221,7 +222,7 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 	if err = o.checkStrict(files, ids); err != nil {
 		return nil, nil, err
 	}
-	return files, ids, takeNice(o.hold.nice, o.flags)
+	return files, ids, setNice(o.hold.nice, o.flags)
 }
 
 // stepDownBound is how long a leader that stops waits for its successor.

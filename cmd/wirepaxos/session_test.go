@@ -15,7 +15,8 @@ func (b *bed) sessionsIn(path string, before []client.SessionID) (ids []client.S
 	b.t.Helper()
 	eventually(b.t, path+" is written", func() bool {
 		var err error
-		if ids, err = rig.ReadSessions(path, b.File); err != nil {
+		ids, err = rig.ReadSessions(path, b.File)
+		if err != nil {
 			b.t.Fatal(err)
 		}
 		return len(ids) > 0 && (len(before) == 0 || ids[0] != before[0])

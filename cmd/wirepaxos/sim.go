@@ -31,7 +31,7 @@ func newSim() *cobra.Command {
 	}
 	c := &cobra.Command{
 		Use:   "sim",
-		Short: "Simulate clusters under faults and check what consensus promises",
+		Short: "Simulate clusters under faults and check safety and liveness",
 		Long: `Simulates whole clusters in virtual time: the code of production on a simulated network,
 with simulated clocks and disks. Faults happen for about a second; then the cluster must
 serve every client again and bring all learners to the same state.

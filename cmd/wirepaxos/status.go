@@ -10,14 +10,14 @@ func newStatus() *cobra.Command {
 	var group uint16
 	c := &cobra.Command{
 		Use:   "status SOCKET",
-		Short: "Ask a running process how it is: roles, who leads, watermarks, ports, drops by reason",
-		Long: `Asks the process that was started with --control SOCKET. Its answer is one JSON
-object: what each role knows (who leads and by which ballot, watermarks, whether
-an acceptor votes, how much state a learner has taken from another one), what
-each port got and counted, how its interface is, what was dropped and why, and
-under "trouble" why something does not move. "peers" has the link to each
-process on another host: round trip, window, loss and MTU. "encrypted" says
-whether this process encrypts its frames, and under "peers" whether each does.
+		Short: "Print a process's status: roles, leader, watermarks, ports, drops by reason",
+		Long: `Prints the status of the process with --control SOCKET as one JSON object: each
+role's state (leader, ballot, watermarks, voting, snapshot progress), each
+port's mode and counters, and drops by reason. "trouble" has the health
+warnings. "peers" has the link to each process on another host: round trip,
+congestion window, loss and path MTU. "encrypted" says whether this process, or
+a peer, encrypts its frames. "ignored_values" counts delivered values that an
+application dropped because none of its replicas submitted them.
 
 A process with several groups answers with an array of such objects. --group
 picks one.`,
@@ -41,5 +41,5 @@ picks one.`,
 // addGroup adds the flag that picks a group of a process.
 func addGroup(c *cobra.Command, group *uint16) {
 	c.Flags().Uint16Var(group, "group", 0,
-		"group of the process to ask, where it runs several; 0: all of them")
+		"consensus group, if the process runs several; 0: all")
 }

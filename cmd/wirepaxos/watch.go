@@ -17,7 +17,7 @@ func newMetrics() *cobra.Command {
 	var listen string
 	c := &cobra.Command{
 		Use:   "metrics SOCKET...",
-		Short: "Serve the numbers of running processes to Prometheus",
+		Short: "Serve the metrics of running processes to Prometheus",
 		Long: `Asks the processes that were started with --control SOCKET, at each scrape and not
 in between, and shows all numbers of "wirepaxos status" as metrics. wirepaxos_up is
 0 where a loop does not answer.
@@ -49,7 +49,7 @@ func newTop() *cobra.Command {
 	s := watch.Screen{Output: os.Stdout}
 	c := &cobra.Command{
 		Use:   "top SOCKET|URL...",
-		Short: "Show a running cluster on one screen, trouble first",
+		Short: "Show a running cluster on one screen, health warnings first",
 		Long: `Asks processes once a second: on this machine those that were started with --control
 SOCKET, on others those that a "wirepaxos metrics" at URL asks. It shows why
 something does not work, who leads, and what each node does.
@@ -59,7 +59,8 @@ Exit status 1: a process did not answer the last time.`,
   wirepaxos top http://node1:9464 http://node2:9464 --once`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			if s.Sources, err = watch.NewSources(args); err != nil {
+			s.Sources, err = watch.NewSources(args)
+			if err != nil {
 				return err
 			}
 			return interruptible(func(ctx context.Context) error {

@@ -59,7 +59,7 @@ func TestLongMakeInstall(t *testing.T) {
 	}
 }
 
-// A module of a stranger's takes the library and the programs from a git server, without a
+// Another module takes the library and the programs from a git server, without a
 // checkout. The server is a folder here, and other modules come from the cache.
 func TestLongFromGit(t *testing.T) {
 	trust(t, true)

@@ -18,9 +18,9 @@ each with an optional port, mean UDP. Ids count from 1; ID=ADDRESS sets one. A
 node finds itself by its MAC, its address or its host name, and needs --id where
 none is in the list. Storage is "wal" unless --storage says otherwise.
 
-The cluster begins once all peers have started. A node that later starts with an
-empty state directory is let in as a new member. If all directories are empty at
-once, a new and empty cluster begins: --no-found forbids that.`
+The cluster bootstraps once all peers have started. A node that later starts
+with an empty state directory joins as a new member. If all directories are
+empty at once, a new and empty cluster begins: --no-found forbids that.`
 
 // Flags name a cluster.
 type Flags struct {
@@ -92,9 +92,9 @@ func (o *Flags) allSettings() []string {
 	return append([]string{"storage=" + o.storage}, o.settings...)
 }
 
-// StateDir returns the state directory of a cluster that founds itself. dir is the value of
-// --state-dir. Only root can make its default, so other users get one in their home, unless the
-// default exists. One in the home that exists wins: a node must not lose it to an installation.
+// StateDir returns the state directory of a self-bootstrapping cluster. dir is the value of
+// --state-dir. Only root can create its default, so other users get one in their home unless the
+// default exists. An existing one in the home wins, so that installing a package cannot hide it.
 func StateDir(c *cobra.Command, dir string) string {
 	home, err := os.UserHomeDir()
 	if c.Flags().Changed("state-dir") || os.Geteuid() == 0 || err != nil {
