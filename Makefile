@@ -7,6 +7,9 @@ SEEDS    ?= 2000
 PREFIX   ?= /usr/local
 IMAGE    ?= localhost/wirepaxos:devel
 
+# The commit of 0.2.0, whose exported API must keep working.
+RELEASE := 47efc6e9
+
 BINARY := bin/wirepaxos
 STORE  := bin/paxoskv
 PEERS  := bin/wirepaxos-peers
@@ -24,7 +27,7 @@ check: ## before a commit: build, lint, quick tests of what changed (90 s)
 	@$(GO) run ./tools/testrun check
 
 .PHONY: test
-test: ## test every package and every behaviour once (8 minutes)
+test: ## test every package and every behaviour once (8 to 12 minutes)
 	@$(GO) run ./tools/testrun
 
 .PHONY: test-long
@@ -81,14 +84,14 @@ kube: ## test the Helm chart on a real Kubernetes, as root (keeps 1 GB of progra
 	@$(GO) -C tools/package run ./kube $(KUBEFLAGS)
 
 .PHONY: lint
-lint: ## run go vet, staticcheck and this project's own rules
+lint: ## run go vet, staticcheck, apidiff and this project's own rules
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	cd bench/peers && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...
-	cd tools/kvclients && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...
-	cd tools/lazydisk && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...
-	cd tools/package && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...
+	for module in bench/peers tools/apidiff tools/kvclients tools/lazydisk tools/package; do \
+		(cd $$module && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...) || exit 1; \
+	done
 	$(GO) run ./tools/lint
+	$(GO) -C tools/apidiff run . ../.. $(RELEASE)
 
 .PHONY: sim
 sim: build ## simulate SEEDS (2000) clusters under every kind of fault and check each

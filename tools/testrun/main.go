@@ -35,7 +35,8 @@ const (
 )
 
 // modules are the folders with a go.mod of their own.
-var modules = []string{"bench/peers", "tools/kvclients", "tools/lazydisk", "tools/package"}
+var modules = []string{"bench/peers", "tools/apidiff", "tools/kvclients", "tools/lazydisk",
+	"tools/package"}
 
 // racePackages are where goroutines or loops share memory.
 var racePackages = []string{
