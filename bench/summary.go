@@ -54,8 +54,9 @@ func (r *Report) Summary(w io.Writer) error {
 		failure = r.Conclude(&b) // in full
 	case len(r.Learners) == 0:
 		row(true, "check", "not made here: %s", strings.Join(r.Notes, "; "))
+	case len(r.Notes) > 0:
+		row(true, "check", "passed, with limits: %s", strings.Join(r.Notes, "; "))
 	default:
-		row(len(r.Notes) > 0, "note", "%s", strings.Join(r.Notes, "; "))
 		row(true, "check", "passed on %s: nothing lost, doubled or reordered",
 			count(len(r.Learners), "learner"))
 	}

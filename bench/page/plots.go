@@ -96,8 +96,9 @@ func rate(p *bench.Point) bench.Spread {
 	return p.Over(func(r *bench.Run) float64 { return r.ValuesPerS })
 }
 
+// latency returns the median, or as in the tables the mean of a system without percentiles.
 func latency(p *bench.Point) bench.Spread {
-	return p.Over(func(r *bench.Run) float64 { return r.LatencyUs.P50 })
+	return p.Over(func(r *bench.Run) float64 { return cmp.Or(r.LatencyUs.P50, r.LatencyUs.Mean) })
 }
 
 // figures plots latency against throughput where the load grows along X, else both over X.
