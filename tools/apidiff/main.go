@@ -11,11 +11,19 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
+
+// mayChange lists the constants whose value is no promise: help texts, and numbers that grow with
+// each release.
+var mayChange = []string{
+	"./bench.PeerAimsNote", "./dataplane/nic.InterfaceFields",
+	"./cmd/paxoskv/store.Level", "./paxos.NumEvents",
+}
 
 func main() {
 	log.SetFlags(0)
@@ -68,7 +76,8 @@ func compare(oldDir, newDir string) error {
 		}
 	}
 	for _, c := range apidiff.ModuleChanges(before, after).Changes {
-		if !c.Compatible {
+		name, _, _ := strings.Cut(c.Message, ": value changed ")
+		if !c.Compatible && !slices.Contains(mayChange, name) {
 			err = errors.Join(err, errors.New(c.Message))
 		}
 	}
