@@ -37,6 +37,7 @@
 //	tracker   followers' progress: leases, flow control, loss recovery, eviction, the trim point
 //	phase1    promises, and the values that a new leader must propose again
 //	election  failure detection, pre-vote, heartbeats, leadership transfer
+//	thrifty   which quorum gets a value at once; package node delays the other copies
 //
 // Each rule of the protocol has a script under testdata. bench_test.go runs whole groups on a
 // network that loses, duplicates and reorders messages, with a checker that shares no code with the

@@ -36,8 +36,7 @@ func benchFile(b *testing.B, batch cluster.Batch) *cluster.File {
 	return f
 }
 
-// newBenchNode makes the node of an endpoint, with a port to the other endpoint. It draws the same
-// numbers each time.
+// newBenchNode makes the node of an endpoint, with a port to the other one and a fixed random seed.
 func newBenchNode(b *testing.B, f *cluster.File, endpoint string, port dataplane.Port,
 	spec *ClientSpec) *Node {
 	b.Helper()
@@ -208,7 +207,7 @@ func (p *nullPort) FD() int                       { return -1 }
 func (p *nullPort) Arm() bool                     { return true }
 func (p *nullPort) Close() error                  { return nil }
 
-// benchBatches are how many messages of 64-byte values the border is measured with.
+// benchBatches are the numbers of 64-byte values in a frame that the benchmarks use.
 var benchBatches = []int{1, 8}
 
 // BenchmarkReceive measures a frame from its port to the inboxes.
@@ -220,8 +219,8 @@ func BenchmarkReceive(b *testing.B) {
 			value := make([]byte, paxos.ValueOverhead+64)
 			var w paxos.FrameWriter
 			w.Start(data, paxos.FrameHeader{
-				Cluster: n.cluster, Incarnation: 9, Group: n.group, Sender: 5, Destination: 1,
-				Seat: paxos.FirstEpoch, Settings: n.settings,
+				Cluster: n.net.id.cluster, Incarnation: 9, Group: n.net.id.group, Sender: 5,
+				Destination: 1, Seat: paxos.FirstEpoch, Settings: n.net.id.settings,
 			})
 			for i := range messages {
 				m := paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, 5),
@@ -230,7 +229,7 @@ func BenchmarkReceive(b *testing.B) {
 					b.Fatal("the messages do not fit a frame")
 				}
 			}
-			from := &n.routes[5]
+			from := &n.net.routes[5]
 			frame := dataplane.Frame{Data: data[:w.Finish()], Peer: from.peer}
 			inbox := &n.localRoles[0].inbox
 			b.ReportAllocs()
@@ -271,7 +270,7 @@ func BenchmarkTransmit(b *testing.B) {
 				}
 				before := port.counters.TxFrames
 				n.sendOutbox(s)
-				n.flush()
+				n.net.flush()
 				if got := port.counters.TxFrames - before; got != 4 {
 					b.Fatalf("%d frames were sent, want 4", got)
 				}

@@ -14,13 +14,12 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// AnswerCapture returns the answer to "capture SNAP EVERY" for the loops of a program: the packets
-// of all their ports, until the asker closes its half of the connection. There is one capture at a
-// time.
+// AnswerCapture returns the handler of "capture SNAP EVERY". It streams the packets of all ports of
+// the loops, until the client half-closes the connection. One capture runs at a time.
 func AnswerCapture(loops []*Process) control.Answer {
 	running := make(chan struct{}, 1)
-	return func(words []string) (any, error) {
-		o, err := captureOptions(words)
+	return func(args []string) (any, error) {
+		o, err := captureOptions(args)
 		if err != nil {
 			return nil, err
 		}
@@ -40,15 +39,15 @@ func AnswerCapture(loops []*Process) control.Answer {
 	}
 }
 
-// lastCapture is how long a capture waits for the one before it, which ends just after its asker.
+// lastCapture is how long a capture waits for the previous one to finish after its client left.
 const lastCapture = time.Second
 
-func captureOptions(words []string) (o capture.Options, err error) {
-	if len(words) != 2 {
-		return o, fmt.Errorf("capture takes two words, SNAP and EVERY: got %d", len(words))
+func captureOptions(args []string) (o capture.Options, err error) {
+	if len(args) != 2 {
+		return o, fmt.Errorf("capture takes two words, SNAP and EVERY: got %d", len(args))
 	}
-	o.Snap, _ = strconv.Atoi(words[0]) // 0 is refused
-	o.Every, _ = strconv.Atoi(words[1])
+	o.Snap, _ = strconv.Atoi(args[0]) // 0 is refused
+	o.Every, _ = strconv.Atoi(args[1])
 	return o, o.Check()
 }
 
@@ -87,17 +86,17 @@ func (r *recording) closeRings() {
 	}
 }
 
-// drainPause is how long the rings are left alone once they were empty.
+// drainPause is the sleep after the rings were found empty.
 const drainPause = time.Millisecond
 
-// Send sends the packets. An asker that takes none for control.Bound has gone.
+// Send streams the packets. It gives up on a client that reads nothing for control.Bound.
 func (r *recording) Send(conn *net.UnixConn) {
 	defer r.release()
 	defer r.closeRings()
 	var over atomic.Bool
 	conn.SetReadDeadline(time.Time{})
 	go func() {
-		conn.Read(make([]byte, 1)) // nothing comes but the end
+		conn.Read(make([]byte, 1)) // blocks until EOF
 		over.Store(true)
 	}()
 	r.tap()
@@ -115,7 +114,7 @@ func (r *recording) Send(conn *net.UnixConn) {
 	}
 	counts := r.untap()
 	if _, err := r.drain(w); err == nil && capture.Finish(w, counts) == nil {
-		_ = w.Flush() // it fails if the asker has gone
+		_ = w.Flush() // fails if the client has disconnected
 	}
 }
 
@@ -128,11 +127,11 @@ func (r *recording) drain(w *bufio.Writer) (n int, err error) {
 	return n, err
 }
 
-// tap puts a tap in the place of each port, between two cycles of its loop.
+// tap wraps each port in a capture tap, between two cycles of its loop.
 func (r *recording) tap() {
 	for i, p := range r.loops {
 		p.Inspect(func() {
-			for _, l := range p.node.ports {
+			for _, l := range p.node.net.ports {
 				t := r.rings[i].Tap(l.port, len(r.taps))
 				l.port, l.tapped, r.taps = t, true, append(r.taps, t)
 			}
@@ -144,7 +143,7 @@ func (r *recording) tap() {
 func (r *recording) untap() (counts []capture.Count) {
 	for _, p := range r.loops {
 		p.Inspect(func() {
-			for _, l := range p.node.ports {
+			for _, l := range p.node.net.ports {
 				t := r.taps[len(counts)]
 				l.port, l.tapped, counts = t.Port, false, append(counts, t.Count())
 			}

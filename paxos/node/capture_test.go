@@ -48,7 +48,7 @@ func (r *rig) untapped() {
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		taps := 0
 		r.Inspect(func() {
-			for _, l := range r.node.ports {
+			for _, l := range r.node.net.ports {
 				if _, ok := l.port.(*capture.Tap); ok {
 					taps++
 				}
@@ -63,7 +63,7 @@ func (r *rig) untapped() {
 	}
 }
 
-// A capture has the frames of all ports, and ends early if its asker does not want to wait.
+// A capture has the frames of all ports, and ends early if its client cancels.
 func TestCapture(t *testing.T) {
 	r, socket := captured(t)
 	for _, early := range []bool{false, true} {
@@ -105,7 +105,7 @@ func (r *rig) capturePorts(socket string, wait time.Duration, early bool) int {
 		if err != nil {
 			break
 		}
-		_, _, drop := paxos.ParseFrame(data, r.node.cluster, r.node.group)
+		_, _, drop := paxos.ParseFrame(data, r.node.net.id.cluster, r.node.net.id.group)
 		if drop != 0 || info.Timestamp.Sub(began).Abs() > time.Minute {
 			t.Errorf("a frame of %v: %v", info.Timestamp, drop)
 		}
@@ -145,7 +145,7 @@ func TestCaptureRefuses(t *testing.T) {
 		first <- err
 	}()
 	for tapped := false; !tapped; time.Sleep(time.Millisecond) {
-		r.Inspect(func() { _, tapped = r.node.ports[0].port.(*capture.Tap) })
+		r.Inspect(func() { _, tapped = r.node.net.ports[0].port.(*capture.Tap) })
 	}
 	refused("another capture of this process runs", socket, os.DevNull, time.Second, everything)
 	cancel()

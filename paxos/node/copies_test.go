@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// A learner tells proposers whether it can give the application's state to others.
+// A learner tells proposers whether it can send snapshots of the application.
 func TestHiTellsWhatALearnerHolds(t *testing.T) {
 	deliver := func(paxos.NodeID, *paxos.Delivery) {}
 	states := func(paxos.NodeID) State { return &diary{} }
@@ -25,7 +25,8 @@ func TestHiTellsWhatALearnerHolds(t *testing.T) {
 		r := newRig(t, rigFile(t), "l", c.change)
 		r.cycle()
 		var hi paxos.Message
-		_, rest, _ := paxos.ParseFrame(r.ports["p"].sent[0], r.node.cluster, r.node.group)
+		_, rest, _ := paxos.ParseFrame(r.ports["p"].sent[0], r.node.net.id.cluster,
+			r.node.net.id.group)
 		if paxos.Decode(rest, &hi); hi.Kind != paxos.KindHi || hi.Flags != c.want {
 			t.Errorf("%s: %v with the flags %#x, want %#x", name, hi.Kind, hi.Flags, c.want)
 		}

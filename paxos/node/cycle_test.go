@@ -212,10 +212,10 @@ func TestBursts(t *testing.T) {
 		t.Errorf("%d frames are left after a cycle, want 5", len(p.in))
 	}
 
-	lane := r.node.routes[acceptor1].lane
+	lane := r.node.net.routes[acceptor1].lane
 	sent, flushes := len(p.sent), p.flushes
 	for range burst + 1 {
-		r.node.addToBurst(lane, dataplane.Frame{Data: []byte{1}})
+		r.node.net.addToBurst(lane, dataplane.Frame{Data: []byte{1}})
 	}
 	if len(p.sent)-sent != burst || p.flushes-flushes != 1 {
 		t.Errorf("of %d frames %d were sent in %d flushes before the cycle ended, want %d in one",

@@ -1,4 +1,4 @@
-// Package node runs roles of a cluster on one loop: what a process of the cluster does.
+// Package node runs the roles of one process on a poll loop, and connects them to ports and disks.
 //
 // A program describes its nodes in a Spec and opens a Process. Open checks the Spec and opens ports
 // and state directory. Run runs the loop on the calling goroutine until another one calls Stop.
@@ -7,18 +7,18 @@
 // cluster id, Found completes the Spec before Open.
 //
 // The application of a learner is Spec.Deliver, which gets every value once, in the same order on
-// every learner. A Source submits values. A Reader learns when the application shows all that was
-// answered. They run on the loop, so they must not block. Spec.States saves and restores the
-// application's state: a learner that starts late, or was away for long, takes it from another one
-// while the cluster goes on.
+// every learner. A Source submits values, and a Reader serves linearizable reads. They run on the
+// loop, so they must not block. Spec.States saves and restores the application's state: a learner
+// that is far behind catches up by snapshot transfer while the cluster keeps running.
 //
 // # A cycle
 //
-// Each cycle of the loop goes one way:
+// A Node owns the roles, and its transport owns frames, routes and links. dispatch.go moves
+// messages between the two. Each cycle runs to completion:
 //
 //  1. receive reads a burst of frames from each port. readFrame checks a frame, forwards it if it
 //     is for another process of this host too, and decodes its messages. enqueue puts them into the
-//     inboxes of the roles that they are for. What is wrong is dropped and counted by reason.
+//     inboxes of the roles that they are for. Invalid input is dropped and counted by reason.
 //  2. step steps each role that has messages or whose deadline has come. Its outbox is sent at
 //     once: to a role on this loop through its inbox, which is read in the same cycle, to any other
 //     through appendMessage, which writes into the frame that is open to that destination.
@@ -36,22 +36,21 @@
 //
 // # Routes
 //
-// The way to each node is chosen at the start. Nodes of this loop have inboxes. Other processes of
+// The route to each node is chosen at startup. Nodes of this loop have inboxes. Other processes of
 // this host are reached through rings in shared memory: a switch does not send a frame back to the
 // port that it came from. All others are reached through the NIC. Where processes share a NIC, a
 // frame may arrive on the queue of the wrong one, which forwards it through that ring.
 //
-// Each process on another host has a link (links.go): a congestion window and a proven MTU. Data
-// that the window has no room for waits in the link's queue, and flush sends it later.
+// Each process on another host has a link (links.go), with congestion control and path MTU
+// discovery. Data beyond the congestion window waits in the link's queue, and flush sends it later.
 //
 // # Disks
 //
-// With storage "memory" promises and votes leave at once. With "wal" they wait until the acceptor's
-// log is on disk (durable.go). The loop never waits for it: another goroutine writes, and each
-// cycle looks how far it is. Learners add what they delivered to a journal, for which nobody waits
-// (journal.go). After a restart both continue from their files. If a quorum of them is lost,
-// BeginAnew makes a new cluster of the rest.
+// With storage "memory" promises and votes are sent at once. With "wal" they wait for the group
+// commit of the acceptor's WAL, which another goroutine writes (paxos/internal/storage). Learners
+// journal what they delivered, asynchronously. After a restart both resume from their files. If a
+// quorum is lost, BeginAnew forces a new cluster from the rest (paxos/internal/recovery).
 //
-// The state of an application may have gigabytes. Other goroutines write, read and restore it, and
-// the loop only passes it on in small parts (package transfer).
+// An application's state may have gigabytes. Other goroutines write, read and restore it, and the
+// loop only relays it in small parts (package transfer).
 package node

@@ -8,8 +8,8 @@ import (
 )
 
 // drop counts a received frame, or a message in it, that is dropped.
-func (n *Node) drop(l *lane, from dataplane.Peer, why paxos.Drop) {
-	n.Counters.Dropped[why]++
+func (t *transport) drop(l *lane, from dataplane.Peer, why paxos.Drop) {
+	t.counters.Dropped[why]++
 	l.dropped[from%paxos.MaxNodes][why]++ // a port has fewer peers than there may be nodes
 }
 
@@ -22,21 +22,20 @@ type drops struct {
 	count uint64
 }
 
-// stranger is a reason that no frame has: the port dropped it.
-const stranger = "stranger"
+// unknownPeer is the reason for frames that the port dropped because of their source address.
+const unknownPeer = "stranger"
 
-// logDrops tells of the frames that were dropped since the last call. inspect runs a function that
-// reads what belongs to the loop.
+// logDrops logs the frames dropped since the last call. inspect runs a function on the loop.
 func (p *Process) logDrops(inspect func(read func()) error) {
 	var list []drops
-	if p.spec.Log == nil || inspect(func() { list = p.node.takeDrops() }) != nil {
-		return // a loop that hangs is asked again
+	if p.spec.Log == nil || inspect(func() { list = p.node.net.takeDrops() }) != nil {
+		return // the loop hangs; the next call retries
 	}
 	for _, d := range list {
-		fields := []any{"node", p.node.process, "reason", d.why, "count", d.count}
+		fields := []any{"node", p.node.net.id.process, "reason", d.why, "count", d.count}
 		if d.from == dataplane.NoPeer {
 			fields = append(fields, "interface", d.port.Interface, "queue", d.port.Queue)
-			if d.why == stranger {
+			if d.why == unknownPeer {
 				fields = append(fields, "address", d.port.Stranger) // of the last one
 			}
 		} else {
@@ -51,8 +50,8 @@ func (p *Process) logDrops(inspect func(read func()) error) {
 }
 
 // takeDrops returns what was dropped since the last call.
-func (n *Node) takeDrops() (list []drops) {
-	for _, l := range n.ports {
+func (t *transport) takeDrops() (list []drops) {
+	for _, l := range t.ports {
 		add := func(from dataplane.Peer, why string, count uint64) {
 			if count > 0 {
 				list = append(list, drops{l, l.port.Info(), from, why, count})
@@ -65,9 +64,9 @@ func (n *Node) takeDrops() (list []drops) {
 		}
 		clear(l.dropped[:])
 		c := l.port.Counters()
-		add(dataplane.NoPeer, stranger, c.RxStrangers-l.told.RxStrangers)
-		add(dataplane.NoPeer, "malformed", c.RxMalformed-l.told.RxMalformed)
-		l.told = *c
+		add(dataplane.NoPeer, unknownPeer, c.RxStrangers-l.reported.RxStrangers)
+		add(dataplane.NoPeer, "malformed", c.RxMalformed-l.reported.RxMalformed)
+		l.reported = *c
 	}
 	return list
 }
@@ -77,7 +76,7 @@ func (n *Node) takeDrops() (list []drops) {
 func (p *Process) nodesAt(l *lane, from dataplane.Peer) (address string, nodes []paxos.NodeID) {
 	var keys []string
 	for _, e := range p.spec.File.Endpoints() {
-		if r := &p.node.routes[e.Nodes[0].ID]; r.lane != l || r.peer != from {
+		if r := &p.node.net.routes[e.Nodes[0].ID]; r.lane != l || r.peer != from {
 			continue
 		}
 		keys = append(keys, e.Key)

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Nodes of a cluster with several ways on one port. The process under test is "m": 4 and 5.
+// Nodes of a cluster with several routes on one port. The process under test is "m": 4 and 5.
 var manyNodes = []struct {
 	id       uint16
 	roles    cluster.Roles
@@ -98,7 +98,8 @@ func newNodeRig(t *testing.T, endpoint string, change func(f *cluster.File, c *C
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.node, err = New(c); err != nil {
+	m.node, err = New(c)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -134,7 +135,7 @@ func (m *nodeRig) sent(port int) (frames []string) {
 	m.t.Helper()
 	p := m.ports[port]
 	for i, b := range p.sent {
-		h, rest, drop := paxos.ParseFrame(b, m.node.cluster, m.node.group)
+		h, rest, drop := paxos.ParseFrame(b, m.node.net.id.cluster, m.node.net.id.group)
 		text := fmt.Sprintf("peer %d for %s:", p.peers[i], idsOf(h.Nodes()))
 		for len(rest) > 0 && drop == paxos.DropNone {
 			var got paxos.Message
@@ -184,14 +185,14 @@ func (m *nodeRig) inboxes() (got []string) {
 // noLeaks checks that every frame of a port is free or in the lane.
 func (m *nodeRig) noLeaks() {
 	m.t.Helper()
-	for i, l := range m.node.ports {
+	for i, l := range m.node.net.ports {
 		if m.ports[i].out != len(l.empty) {
 			m.t.Errorf("port %d misses %d frames, %d are in stock", i, m.ports[i].out, len(l.empty))
 		}
 	}
 }
 
-// A message to several nodes leaves in one frame for each way.
+// A message to several nodes is sent in one frame for each route.
 func TestOneFrameForSeveral(t *testing.T) {
 	m := newNodeRig(t, "m", nil)
 	proposer := m.role(4, cluster.Proposer)
@@ -244,7 +245,7 @@ func TestOneFrameForSeveral(t *testing.T) {
 		}
 		m.say(proposer, c.to, all...)
 		here := m.inboxes()
-		m.node.flush()
+		m.node.net.flush()
 		for port, want := range c.want {
 			m.expect(c.what, port, want...)
 		}
@@ -269,11 +270,11 @@ func TestDifferentMessagesShareNoFrame(t *testing.T) {
 		s.out.Now[i].To = id
 	}
 	m.node.sendOutbox(s)
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("another instance each", 0, "peer 0 for 1: accept 0", "peer 0 for 2: accept 1",
 		"peer 1 for 3: accept 2")
 	m.say(s, nodes(1, 2, 40, paxos.MaxNodes, 3), accept(7))
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("nobody among them", 0, "peer 9 for 1+2+3: accept 7")
 	if m.node.Counters.NoRoute == 0 {
 		t.Error("a message to nobody was not counted")
@@ -303,21 +304,21 @@ func TestFramesByMode(t *testing.T) {
 			c.change(f)
 		})
 		m.say(m.role(4, cluster.Proposer), nodes(1, 2, 3, 6), accept(0), accept(1))
-		m.node.flush()
+		m.node.net.flush()
 		m.expect(c.what, 0, c.want...)
 		m.noLeaks()
 	}
 
 	m := newNodeRig(t, "m", func(f *cluster.File, _ *Config) { f.Batch = cluster.BatchOff })
 	m.say(m.role(4, cluster.Proposer), nodes(1, 2, 3, 9), accept(0), accept(1))
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("one message a frame", 0, "peer 4 for 9: accept 0", "peer 4 for 9: accept 1",
 		"peer 9 for 1+2+3: accept 0", "peer 9 for 1+2+3: accept 1")
 	m.noLeaks()
 
 	m = newNodeRig(t, "m", func(_ *cluster.File, c *Config) { c.Multicast = nil })
 	m.say(m.role(4, cluster.Proposer), nodes(1, 2, 3), accept(0))
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("on a link without a group address", 0, "peer 0 for 1+2: accept 0",
 		"peer 1 for 3: accept 0")
 }
@@ -330,10 +331,10 @@ func TestSharedVotesWait(t *testing.T) {
 	votes := make([]byte, 16)
 	votes[8] = 1 // one instance
 	vote := func(to ...paxos.NodeID) {
-		m.node.now += 1000
+		m.node.setNow(m.node.now + 1000)
 		m.say(acceptor, to, paxos.Message{Kind: paxos.KindAccepted, Ballot: paxos.MakeBallot(1, 9),
 			Data: votes})
-		m.node.flush()
+		m.node.net.flush()
 	}
 	vote(13, 14)
 	m.expect("a proposer and a learner of one process", 0, "peer 5 for 13+14: accepted 0")
@@ -345,11 +346,11 @@ func TestSharedVotesWait(t *testing.T) {
 		t.Errorf("votes are due %d ns from now, want at most %d", due-m.node.now, spinVoteDelay)
 	}
 	vote(15, 16)
-	m.node.now += spinVoteDelay
-	m.node.flush()
+	m.node.setNow(m.node.now + spinVoteDelay)
+	m.node.net.flush()
 	m.expect("after their time", 0, "peer 4 for 9: accepted 0",
 		"peer 6 for 15+16: accepted 0 accepted 0")
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("with nothing to say", 0)
 	m.noLeaks()
 }
@@ -360,7 +361,7 @@ func (m *nodeRig) heard() map[string]int {
 	got := map[string]int{}
 	for _, p := range m.ports {
 		for _, b := range p.sent {
-			h, rest, drop := paxos.ParseFrame(b, m.node.cluster, m.node.group)
+			h, rest, drop := paxos.ParseFrame(b, m.node.net.id.cluster, m.node.net.id.group)
 			for len(rest) > 0 && drop == paxos.DropNone {
 				var x paxos.Message
 				rest, drop = paxos.Decode(rest, &x)
@@ -413,15 +414,15 @@ func TestMoreSetsThanRemembered(t *testing.T) {
 			}
 		}
 		noted := map[*builder]bool{}
-		for _, b := range m.node.openFrames {
+		for _, b := range m.node.net.openFrames {
 			if noted[b] {
 				t.Fatalf("round %d: the frame to %s is noted twice", round, idsOf(b.nodes))
 			}
 			noted[b] = true
 		}
 		if round%(1+round/50) == 0 {
-			m.node.now += 20_000
-			m.node.flush()
+			m.node.setNow(m.node.now + 20_000)
+			m.node.net.flush()
 		}
 	}
 	m.node.Leave()
@@ -436,16 +437,17 @@ func TestMoreSetsThanRemembered(t *testing.T) {
 			t.Errorf("%s: %d times, and nobody said it", what, n)
 		}
 	}
-	if cap(m.node.openFrames) != len(m.node.local)*paxos.MaxNodes*(1+fanoutsKept) {
-		t.Errorf("the list of open frames grew to %d", cap(m.node.openFrames))
+	if cap(m.node.net.openFrames) != len(m.node.net.local)*paxos.MaxNodes*(1+fanoutsKept) {
+		t.Errorf("the list of open frames grew to %d", cap(m.node.net.openFrames))
 	}
 	m.noLeaks()
 }
 
 // frame returns a frame of node 9 to several nodes.
 func (m *nodeRig) frame(set paxos.NodeSet, messages ...paxos.Message) []byte {
-	h := paxos.FrameHeader{Cluster: m.node.cluster, Incarnation: 9, Group: m.node.group, Sender: 9,
-		Seat: paxos.FirstEpoch, Settings: m.node.settings}
+	h := paxos.FrameHeader{Cluster: m.node.net.id.cluster, Incarnation: 9,
+		Group: m.node.net.id.group, Sender: 9,
+		Seat: paxos.FirstEpoch, Settings: m.node.net.id.settings}
 	h.SetNodes(set)
 	b := make([]byte, 2*fakeMTU)
 	var w paxos.FrameWriter
@@ -458,10 +460,10 @@ func (m *nodeRig) frame(set paxos.NodeSet, messages ...paxos.Message) []byte {
 
 // receive handles a frame from the NIC and transmits what is forwarded. No role steps.
 func (m *nodeRig) receive(frame []byte) {
-	from := &m.node.routes[9]
+	from := &m.node.net.routes[9]
 	m.node.readFrame(from.lane, &dataplane.Frame{Data: frame, Peer: from.peer})
-	for _, l := range m.node.ports {
-		m.node.transmit(l)
+	for _, l := range m.node.net.ports {
+		m.node.net.transmit(l)
 	}
 }
 

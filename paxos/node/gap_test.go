@@ -9,8 +9,8 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// A learner without an application, or with one that allows gaps, takes the learner's part of a
-// state alone. So nobody has to save the state of an application for it.
+// A learner without an application, or with one that allows gaps, installs only the learner's part
+// of a snapshot. The sender need not serialize its application.
 func TestStateWithoutAnApplication(t *testing.T) {
 	for _, c := range []struct {
 		what   string
@@ -41,8 +41,8 @@ func TestStateWithoutAnApplication(t *testing.T) {
 	}
 }
 
-// An application that must miss nothing takes no state from a learner whose application allows
-// gaps. While no other learner answers, people hear of it.
+// An application that allows no gaps installs no snapshot from one that does. A warning is shown
+// while no other learner responds.
 func TestStateThatLacksTheApplication(t *testing.T) {
 	x := newExchange(t, cluster.StorageMemory, func(id paxos.NodeID, s *Spec) {
 		s.AllowGaps = id == 5
@@ -82,13 +82,13 @@ func TestApplicationMissesValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l, trouble := s.Learners[0], strings.Join(s.Trouble, "\n"); !l.Stuck || l.Watermark != 0 ||
-		!strings.Contains(trouble, "values were trimmed") {
-		t.Errorf("%+v, trouble %q", l, trouble)
+	if l, warning := s.Learners[0], strings.Join(s.Trouble, "\n"); !l.Stuck || l.Watermark != 0 ||
+		!strings.Contains(warning, "values were trimmed") {
+		t.Errorf("%+v, trouble %q", l, warning)
 	}
 }
 
-// An offer for a learner that needs no application's state is not given to one that does.
+// A snapshot without application state is not sent to a learner that needs that state.
 func TestOffersOfBothKinds(t *testing.T) {
 	x := newExchange(t, cluster.StorageMemory, func(id paxos.NodeID, s *Spec) {
 		s.AllowGaps = id == 6

@@ -12,8 +12,8 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// A learner whose disk hangs delivers on, also when its journal has no room left, and nobody waits
-// for it meanwhile. It comes back by itself.
+// A learner whose disk hangs keeps delivering, also with a full write buffer, and the cluster does
+// not wait for it. It recovers by itself.
 func TestDeliversWithoutItsDisk(t *testing.T) {
 	x := newExchange(t, cluster.StorageWAL)
 	x.size = 1000
@@ -32,7 +32,7 @@ func TestDeliversWithoutItsDisk(t *testing.T) {
 		return l.Counts()
 	}
 	deliver(10)
-	if !leaderAnswers() || s.journal.away {
+	if !leaderAnswers() || s.journal.Lagging() {
 		t.Fatal("it is away although its disk works")
 	}
 	x.hangs = 7
@@ -42,14 +42,14 @@ func TestDeliversWithoutItsDisk(t *testing.T) {
 		t.Errorf("it has delivered %d values, others %d", len(x.diaries[7].entries),
 			len(x.diaries[5].entries))
 	}
-	if leaderAnswers() || !s.journal.gap() {
-		t.Errorf("others wait for its disk; its journal has a gap: %v", s.journal.gap())
+	if leaderAnswers() || !s.journal.HasGap() {
+		t.Errorf("others wait for its disk; its journal has a gap: %v", s.journal.HasGap())
 	}
 	x.hangs = 0
 	for range 1000 {
 		deliver(1)
 		if leaderAnswers() {
-			if at, _, _ := l.Delivered(); s.journal.gap() || at-l.SavedBelow() > 10 {
+			if at, _, _ := l.Delivered(); s.journal.HasGap() || at-l.SavedBelow() > 10 {
 				t.Errorf("it is back, but delivered below %d, and the disk has it below %d", at,
 					l.SavedBelow())
 			}
@@ -59,11 +59,21 @@ func TestDeliversWithoutItsDisk(t *testing.T) {
 	t.Error("it does not come back")
 }
 
+// failingState is an application whose checkpoints end with *err.
+type failingState struct {
+	State
+	err *error
+}
+
+func (s failingState) Checkpoint() func(io.Writer) error {
+	return func(io.Writer) error { return *s.err }
+}
+
 func TestStatusNamesACheckpointThatFails(t *testing.T) {
 	x := newExchange(t, cluster.StorageWAL)
 	j, failure := x.roleOf(7).journal, errors.New("no space left on device")
-	j.beginCheckpoint(x.learner(7))
-	j.write = func(io.Writer) error { return failure }
+	j.State = failingState{j.State, &failure}
+	j.BeginCheckpoint(x.learner(7))
 	told := func() bool {
 		for range 2000 { // longer than the pause between two tries
 			x.pass(7)
@@ -77,50 +87,29 @@ func TestStatusNamesACheckpointThatFails(t *testing.T) {
 	if !told() {
 		t.Error("the status does not say so")
 	}
-	if failure = nil; told() {
+	failure = nil
+	if told() {
 		t.Error("the status says so after the checkpoint was written")
 	}
-	if j.write != nil {
-		t.Error("the frozen state stays in memory")
-	}
 }
 
-// The size of a checkpoint decides when the next one is due.
-func TestCheckpointIsMeasured(t *testing.T) {
-	x := newExchange(t, cluster.StorageWAL)
-	j := x.roleOf(7).journal
-	for _, size := range []int64{300_000, 1000} {
-		j.beginCheckpoint(x.learner(7))
-		j.write = func(w io.Writer) error {
-			_, err := w.Write(make([]byte, size))
-			return err
-		}
-		for i := 0; j.saving && i < 2000; i++ {
-			x.pass(7)
-		}
-		if got := j.saved.bytes; j.saving || got < size || got > size+1000 {
-			t.Errorf("%d bytes are counted of a state of %d; under way: %v", got, size, j.saving)
-		}
-	}
-}
-
-// The loop tells the writer of a journal in memory when its pause is over, once.
+// The loop wakes the writer of a journal on tmpfs once, when its group commit delay ends.
 func TestLoopEndsThePauseOfAJournal(t *testing.T) {
 	for _, inMemory := range []bool{true, false} {
 		x := newExchange(t, cluster.StorageWAL)
 		n, j := x.learners[7].node, x.roleOf(7).journal
-		j.timed = inMemory
+		j.LoopTimed = inMemory
 		x.choose(0, 7)
 		for range 100 {
-			if x.pass(7); j.log.PauseEnds() > x.now {
+			if x.pass(7); j.WAL.PauseEnds() > x.now {
 				break
 			}
 		}
 		x.hangs = 7
 		x.choose(0, 7)
 		x.pass(7)
-		told, end := 0, j.log.PauseEnds()
-		n.logWaits = func(*wal.Log) { told++ }
+		told, end := 0, j.WAL.PauseEnds()
+		n.wakeWriter = func(*wal.Log) { told++ }
 		if due := n.Deadline(); inMemory && due > end {
 			t.Errorf("it sleeps until %d, and the pause ends at %d", due, end)
 		}

@@ -15,8 +15,8 @@ func (x *exchange) raise(ids ...paxos.NodeID) {
 
 func atLevel1(_ paxos.NodeID, s *Spec) { s.Level = 1 }
 
-// A checkpoint follows each rise of the level. An older program leaves that as it is: its learner
-// delivers nothing, while the process runs, and the newer one goes on from it.
+// A checkpoint follows each rise of the cluster version. An older program runs, but delivers
+// nothing and leaves the checkpoint unchanged. The newer one resumes from it.
 func TestOlderProgramOnANewerDisk(t *testing.T) {
 	x := newExchange(t, cluster.StorageWAL, atLevel1)
 	for range 5 {
@@ -63,7 +63,7 @@ func TestOlderProgramOnANewerDisk(t *testing.T) {
 	}
 }
 
-// A learner that is offered a state above its own level stops. Its application keeps what it has.
+// A learner stops at a snapshot above its own feature level. Its application keeps its state.
 func TestOfferAboveTheLevel(t *testing.T) {
 	x := newExchange(t, cluster.StorageMemory, func(id paxos.NodeID, s *Spec) {
 		if id != 7 {

@@ -11,26 +11,27 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/config"
 )
 
 // Remote nodes are reached through the port to their endpoint. Local nodes have no route.
 func TestRoutes(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	for _, n := range rigNodes {
-		way := r.node.routes[n.id]
+		way := r.node.net.routes[n.id]
 		if n.endpoint == "m" {
-			if way.lane != nil || !r.node.here.Has(n.id) {
+			if way.lane != nil || !r.node.net.here.Has(n.id) {
 				t.Errorf("node %d is here and has the route %+v", n.id, way)
 			}
 			continue
 		}
 		port := dataplane.Port(r.ports[n.endpoint])
-		if way.lane == nil || way.lane.port != port || !way.forward || r.node.here.Has(n.id) {
+		if way.lane == nil || way.lane.port != port || !way.forward || r.node.net.here.Has(n.id) {
 			t.Errorf("node %d has the route %+v", n.id, way)
 		}
 	}
-	r.node.sendRemote(0, &paxos.Message{Kind: paxos.KindTrimmed, To: 60})
-	r.node.sendRemote(0, &paxos.Message{Kind: paxos.KindTrimmed, To: paxos.MaxNodes})
+	r.node.net.sendRemote(0, &paxos.Message{Kind: paxos.KindTrimmed, To: 60})
+	r.node.net.sendRemote(0, &paxos.Message{Kind: paxos.KindTrimmed, To: paxos.MaxNodes})
 	if r.node.Counters.NoRoute != 2 {
 		t.Errorf("%d messages to nobody were counted", r.node.Counters.NoRoute)
 	}
@@ -39,7 +40,7 @@ func TestRoutes(t *testing.T) {
 // Processes of one host meet in shared memory unless Links has a ring; over UDP they use sockets.
 func TestRoutesToOtherProcesses(t *testing.T) {
 	f := rigFile(t)
-	f.Cluster = draw()
+	f.Cluster = config.Random()
 	open := func(id uint16) *Process {
 		p, err := Open(Spec{File: f, Nodes: []uint16{id}, StateDir: t.TempDir(), Core: CoreOfFile,
 			Idle: cluster.IdleYield})
@@ -49,9 +50,9 @@ func TestRoutesToOtherProcesses(t *testing.T) {
 		return p
 	}
 	a, b := open(uint16(acceptor1)), open(uint16(proposer9))
-	if _, ok := a.node.routes[proposer9].lane.port.(*mem.Port); !ok ||
-		!a.node.routes[proposer9].forward {
-		t.Errorf("the route from process to process is %+v", a.node.routes[proposer9])
+	if _, ok := a.node.net.routes[proposer9].lane.port.(*mem.Port); !ok ||
+		!a.node.net.routes[proposer9].forward {
+		t.Errorf("the route from process to process is %+v", a.node.net.routes[proposer9])
 	}
 	taken := &fakePort{}
 	keys := f.Endpoints()
@@ -151,7 +152,8 @@ func TestValuesOfTooManyFrames(t *testing.T) {
 		!strings.Contains(err.Error(), "max_value 65536 is 513 frames of 280 bytes") {
 		t.Errorf("error %v", err)
 	}
-	if f.MaxValue = 10_000; f.CheckMTU(280) != nil {
+	f.MaxValue = 10_000
+	if f.CheckMTU(280) != nil {
 		t.Error("79 frames to a few nodes are refused")
 	}
 }
@@ -179,7 +181,7 @@ func TestStatusHoldsTheLoopOnce(t *testing.T) {
 // Status works after the loop has ended, for the last report.
 func TestStatusAfterTheEnd(t *testing.T) {
 	f := rigFile(t)
-	f.Cluster = draw()
+	f.Cluster = config.Random()
 	p, err := Open(Spec{File: f, Nodes: []uint16{uint16(acceptor1)}, StateDir: t.TempDir(),
 		Core: CoreOfFile, Idle: cluster.IdleYield})
 	if err != nil {

@@ -10,20 +10,33 @@ import (
 	"wirepaxos/paxos/internal/link"
 )
 
-// The node's side of package link: it writes the frames that a link allows or asks for.
+// This file sends the frames that package link schedules: congestion-controlled data,
+// acknowledgements, and the probes of path MTU discovery.
+
+// linkSet holds the links to all processes on other hosts.
+type linkSet struct {
+	peers   []*peer
+	table   link.Table    // their state by node, which the roles read
+	due     paxos.Time    // the earliest deadline of a link
+	unicast paxos.NodeSet // nodes that get no multicast: small MTU, long RTT or congestion
+	ack     [link.AckSize]byte
+	probe   []byte       // an acknowledgement, then padding
+	clock   func() int64 // as in Node
+	resume  func()       // wakes the roles
+}
 
 // peer is the link to a process on another host.
 type peer struct {
 	*link.Peer
 	nodes     paxos.NodeSet
-	roles     cluster.Roles // of all of them
+	roles     cluster.Roles // the union of the nodes' roles
 	builder   *builder      // from the first local node to the peer's first
 	fragments bool          // the kernel may cut its datagrams into IP fragments
 	roaming
-	encrypted bool // the last frame that was taken from it
+	encrypted bool // its last accepted frame was encrypted
 }
 
-// udpPort is what a port on the kernel's UDP sockets can do beside sending.
+// udpPort controls segmentation offload (GSO) and IP fragmentation on a UDP socket.
 type udpPort interface {
 	Segmenting() bool
 	SetSegmenting(on bool)
@@ -33,13 +46,13 @@ type udpPort interface {
 
 const (
 	minLinkQueue = 1 << 18 // bytes: a few of the largest values
-	ringFrames   = 1024    // that a port receives if it does not tell
+	ringFrames   = 1024    // assumed RX capacity of a port that reports none
 )
 
-// addPeer makes the link to the nodes of a process, which have these roles together.
-func (n *Node) addPeer(c *Config, r *route, nodes paxos.NodeSet, roles cluster.Roles) *peer {
-	lc := link.Config{Incarnation: uint64(n.incarnation), MTU: r.lane.mtu, RingFrames: ringFrames,
-		Interval: int64(c.File.Timing.LeaderTimeout), Due: &n.linksDue}
+// addPeer creates the link to a process. roles is the union of its nodes' roles.
+func (t *transport) addPeer(c *Config, r *route, nodes paxos.NodeSet, roles cluster.Roles) *peer {
+	lc := link.Config{Incarnation: uint64(t.id.incarnation), MTU: r.lane.mtu,
+		RingFrames: ringFrames, Interval: int64(c.File.Timing.LeaderTimeout), Due: &t.links.due}
 	if roles != cluster.Client { // clients get no data
 		lc.QueueBytes = max(2*c.Sizes.Queue, minLinkQueue)
 	}
@@ -51,22 +64,21 @@ func (n *Node) addPeer(c *Config, r *route, nodes paxos.NodeSet, roles cluster.R
 		lc.MTU, lc.Groups = min(lc.MTU, max(udp.UnfragmentedMTU(), link.BaseMTU)), udp.Segmenting()
 	}
 	p := &peer{Peer: link.NewPeer(lc), nodes: nodes, roles: roles, fragments: true}
-	n.peers = append(n.peers, p)
+	t.links.peers = append(t.links.peers, p)
 	for rest := nodes; rest != 0; rest &= rest - 1 {
-		n.links[rest.Least()] = &p.State
+		t.links.table[rest.Least()] = &p.State
 	}
 	return p
 }
 
-// restartLink notes that the sender of a frame has a new incarnation.
-func (n *Node) restartLink(h *paxos.FrameHeader) {
-	p := n.routes[h.Sender].link
+// restartLink resets the link to a sender that has restarted.
+func (t *transport) restartLink(h *paxos.FrameHeader) {
+	p := t.routes[h.Sender].link
 	if p != nil {
 		blocked := p.Budget() <= 0
 		p.Restart(uint64(h.Incarnation))
-		p.setFragmenting(true) // release 0.2.0 needs it on narrow paths
-		n.narrow &^= p.nodes
-		n.resumeRoles(p, blocked)
+		p.setFragmenting(true) // release 0.2.0 needs it if the path MTU is small
+		t.links.resumeRoles(p, blocked)
 	}
 }
 
@@ -78,17 +90,18 @@ func (p *peer) setFragmenting(on bool) {
 	}
 }
 
-// takeAck takes an acknowledgement.
-func (n *Node) takeAck(m *paxos.Message) paxos.Drop {
-	p := n.routes[m.From].link
+// handleAck passes an acknowledgement to its sender's link.
+func (t *transport) handleAck(m *paxos.Message) paxos.Drop {
+	p := t.routes[m.From].link
 	if p == nil {
 		return paxos.DropNone
 	}
-	first, arrived := !p.Acks(), n.now
-	if n.clock != nil { // after a sample that is too short, all others would look like a queue
-		arrived = n.clock()
+	first, arrived := !p.Acks(), t.now
+	// An RTT sample that is too short would make all others look like queueing.
+	if t.links.clock != nil {
+		arrived = t.links.clock()
 	}
-	if !p.OnAck(n.now, arrived, m.Data) {
+	if !p.OnAck(t.now, arrived, m.Data) {
 		return paxos.DropMessage
 	}
 	udp := p.builder.lane.udp
@@ -98,12 +111,10 @@ func (n *Node) takeAck(m *paxos.Message) paxos.Drop {
 	return paxos.DropNone
 }
 
-// resumeRoles makes all roles step if a link that had no budget has some now.
-func (n *Node) resumeRoles(p *peer, blocked bool) {
+// resumeRoles wakes the roles if a link was blocked and can send again.
+func (s *linkSet) resumeRoles(p *peer, blocked bool) {
 	if blocked && p.Budget() > 0 {
-		for _, s := range n.localRoles {
-			s.due = 0
-		}
+		s.resume()
 	}
 }
 
@@ -114,200 +125,208 @@ func isData(m *paxos.Message) bool {
 	return uint64(kinds)>>m.Kind&1 != 0
 }
 
-// isPart reports whether data is a part of something that its role could only repeat as a whole.
+// isPart reports whether m is a fragment of something that its role can only retransmit in full.
 func isPart(m *paxos.Message) bool {
 	return m.Kind == paxos.KindStatePart || int(m.Total) > len(m.Data)
 }
 
-// divert takes a message for a link that is not clear, and reports false if it shall leave at once.
-func (n *Node) divert(b *builder, m *paxos.Message) bool {
+// divert queues or drops a message for a link that is off its fast path. It reports false if the
+// caller should send the message at once.
+func (t *transport) divert(b *builder, m *paxos.Message) bool {
 	p := b.link
 	switch {
-	case p.Silent && (isData(m) || !p.RequestDue(n.now)):
-		p.Request(n.now)
+	case p.Silent && (isData(m) || !p.RequestDue(t.now)):
+		p.Request(t.now)
 		return true
 	case !isData(m) || p.Direct() && !isPart(m):
 		return false
-	case b.roles == cluster.Client: // pieces of a Reply: a link to clients has no queue
+	case b.roles == cluster.Client: // fragments of a Reply: a link to clients has no queue
 		return false
 	}
-	n.queue(p.Push(queuedHeader+paxos.EncodedSize(m)), b, m)
+	t.queue(p.Push(queuedHeader+paxos.EncodedSize(m)), b, m)
 	return true
 }
 
-// queuedHeader is the length of what precedes a queued message: the nodes that it is for, and the
-// seat and index of its sender.
+// queuedHeader is the length of a queued message's header: its destinations, and the join epoch and
+// index of its sender.
 const queuedHeader = 8 + 4 + 1
 
-// queue writes a message into the room that a link's queue gave it; nil: the queue is full.
-func (n *Node) queue(room []byte, b *builder, m *paxos.Message) {
-	if room == nil {
+// queue encodes a message into buf, a slot of a link's queue. buf is nil if the queue is full.
+func (t *transport) queue(buf []byte, b *builder, m *paxos.Message) {
+	if buf == nil {
 		return
 	}
-	binary.LittleEndian.PutUint64(room, uint64(b.nodes))
-	binary.LittleEndian.PutUint32(room[8:], uint32(n.seats[b.sender]))
-	room[12] = uint8(b.sender)
-	paxos.Encode(room[queuedHeader:], m)
+	binary.LittleEndian.PutUint64(buf, uint64(b.nodes))
+	binary.LittleEndian.PutUint32(buf[8:], uint32(t.joinEpochs[b.sender]))
+	buf[12] = uint8(b.sender)
+	paxos.Encode(buf[queuedHeader:], m)
 }
 
-// dequeue decodes a queued message into m and returns its builder, or nil if it must not leave: its
-// sender has another seat now (M4).
-func (n *Node) dequeue(queued []byte, m *paxos.Message) *builder {
+// dequeue decodes a queued message into m and returns its builder. It returns nil if the message
+// must be dropped because its sender's join epoch has changed (M4).
+func (t *transport) dequeue(queued []byte, m *paxos.Message) *builder {
 	nodes, sender := paxos.NodeSet(binary.LittleEndian.Uint64(queued)), int(queued[12])
 	_, drop := paxos.Decode(queued[queuedHeader:], m)
-	seat := paxos.Epoch(binary.LittleEndian.Uint32(queued[8:]))
+	joinEpoch := paxos.Epoch(binary.LittleEndian.Uint32(queued[8:]))
 	switch {
-	case drop != paxos.DropNone || seat != n.seats[sender]:
+	case drop != paxos.DropNone || joinEpoch != t.joinEpochs[sender]:
 		return nil
 	case nodes.Len() == 1:
-		return &n.builders[sender][nodes.Least()]
+		return &t.builders[sender][nodes.Least()]
 	}
-	return &n.fanoutTo(sender, nodes, 0).ways[0]
+	return &t.fanoutTo(sender, nodes, 0).ways[0]
 }
 
-// drainLinks runs the links' timers, and sends the queued data that may leave. It comes before the
+// drainLinks runs the links' timers, and sends queued data within their windows. It runs before the
 // open frames are closed, so data shares them with votes.
-func (n *Node) drainLinks() {
-	for _, p := range n.peers {
+func (t *transport) drainLinks() {
+	for _, p := range t.links.peers {
 		blocked := p.Budget() <= 0
-		p.Tick(n.now)
-		n.drain(p)
-		n.resumeRoles(p, blocked)
+		p.Tick(t.now)
+		t.drain(p)
+		t.links.resumeRoles(p, blocked)
 	}
 }
 
-// drain sends what a link's queue lets go. The link takes those messages for the next frame that
-// closes, so only one frame at a time may have some.
-func (n *Node) drain(p *peer) {
+// drain sends the queued messages that window and pacer allow. The link attributes them to the next
+// frame that closes, so only one open frame at a time may hold any.
+func (t *transport) drain(p *peer) {
 	var filling *builder
 	var m paxos.Message
-	for queued := p.Next(n.now); queued != nil; queued = p.Next(n.now) {
-		b := n.dequeue(queued, &m)
+	for queued := p.Next(t.now); queued != nil; queued = p.Next(t.now) {
+		b := t.dequeue(queued, &m)
 		switch {
 		case filling != nil && filling != b && filling.open:
-			n.closeFrame(filling)
+			t.closeFrame(filling)
 		case b == nil:
 			p.Skip()
-		case b.open && b.w.Len()+paxos.EncodedSize(&m) <= p.MTU() && n.write(b, &m):
-			n.written(b, &m)
+		case b.open && b.w.Len()+paxos.EncodedSize(&m) <= p.MTU() && t.write(b, &m):
+			t.written(b, &m)
 			p.Take()
 			filling = b
-			if n.oneMessage {
-				n.closeFrame(b)
+			if t.oneMessage {
+				t.closeFrame(b)
 			}
 		case b.open && b.w.Messages > 0:
-			n.closeFrame(b)
+			t.closeFrame(b)
 		case paxos.FrameHeaderSize+paxos.EncodedSize(&m) > p.MTU():
 			p.Skip()
-			n.queuePieces(b, &m)
+			t.queueFragments(b, &m)
 		case b.open:
-			n.closeFrame(b) // empty, and shorter than the path allows now
-		case !n.openFrame(b, p.MTU()):
-			n.Counters.NoFrame++
+			t.closeFrame(b) // empty, and shorter than the path allows now
+		case !t.openFrame(b, p.MTU()):
+			t.counters.NoFrame++
 			p.Skip()
 		}
 	}
 	if filling != nil && filling.open {
-		n.closeFrame(filling)
+		t.closeFrame(filling)
 	}
 }
 
-// queuePieces cuts a queued message that is too long for the path.
-func (n *Node) queuePieces(b *builder, m *paxos.Message) {
-	if m.Kind == paxos.KindPiece || n.room(b, m) != 0 {
-		n.Counters.TooLong++
+// queueFragments splits a queued message that exceeds the path MTU.
+func (t *transport) queueFragments(b *builder, m *paxos.Message) {
+	if m.Kind == paxos.KindPiece || t.frameLimit(b, m) != 0 {
+		t.counters.TooLong++
 		return
 	}
-	piece := n.pieces.CutShort(m)
-	for more := true; more; more = n.pieces.Next(&piece) {
-		n.queue(b.link.PushFirst(queuedHeader+paxos.EncodedSize(&piece)), b, &piece)
+	piece := t.pieces.CutShort(m)
+	for more := true; more; more = t.pieces.Next(&piece) {
+		t.queue(b.link.PushFirst(queuedHeader+paxos.EncodedSize(&piece)), b, &piece)
 	}
 }
 
-// What an acknowledgement takes in a frame, and a Path without padding.
+// The encoded lengths of an Ack and of an unpadded Path message.
 const (
 	ackLength  = 8 + link.AckSize
 	pathLength = 8 + 8
 )
 
-// addAck adds an acknowledgement to a frame that is about to leave, if that has room.
-func (n *Node) addAck(b *builder) {
+// addAck piggybacks an acknowledgement on an outgoing frame, if it fits.
+func (t *transport) addAck(b *builder) {
 	p, length := b.link, b.w.Len()+ackLength+pathLength
 	if length > len(b.frame.Data) {
 		return
 	}
-	p.Ack(n.now, &n.ack, length)
-	b.w.Append(&paxos.Message{Kind: paxos.KindAck, Data: n.ack[:]})
+	p.Ack(t.now, &t.links.ack, length)
+	b.w.Append(&paxos.Message{Kind: paxos.KindAck, Data: t.links.ack[:]})
 	if !p.Acks() && p.Doubted() { // release 0.2.0 answers only this
 		b.w.Append(&paxos.Message{Kind: paxos.KindPath})
 	}
 }
 
-// serveLinks sends the acknowledgements that found no frame, and the probes that are due.
-func (n *Node) serveLinks() {
+// serveLinks sends the standalone acknowledgements and the probes that are due.
+func (t *transport) serveLinks() {
 	due := paxos.Time(math.MaxInt64)
-	for _, p := range n.peers {
+	for _, p := range t.links.peers {
 		if p.roamed && p.Silent {
-			n.returnToListed(p, n.now)
+			t.returnToListed(p, t.now)
 		}
-		n.sendProbes(p)
+		t.sendProbes(p)
 		if p.builder.open && p.MustAck() {
-			n.closeFrame(p.builder)
+			t.closeFrame(p.builder)
 		}
-		if p.MustAck() && n.openFrame(p.builder, min(link.BaseMTU, n.mtu)) {
-			n.closeFrame(p.builder)
+		if p.MustAck() && t.openFrame(p.builder, min(link.BaseMTU, t.mtu)) {
+			t.closeFrame(p.builder)
 		}
 		due = min(due, p.Deadline())
 	}
-	n.linksDue = due
+	t.links.due = due
 }
 
-// sendProbes sends a round of probes if one is due, and acts on what the last ones showed.
-func (n *Node) sendProbes(p *peer) {
+// sendProbes sends the path MTU and GSO probes that are due, and applies earlier results.
+func (t *transport) sendProbes(p *peer) {
 	var lengths [8]int
-	singles, group := p.Probes(n.now, lengths[:0])
+	singles, group := p.Probes(t.now, lengths[:0])
 	l := p.builder.lane
-	n.narrow, n.unicast = n.narrow&^p.nodes, n.unicast&^p.nodes
-	if p.Narrow() {
-		n.narrow |= p.nodes
-	}
+	t.links.unicast &^= p.nodes
 	if p.Narrow() || p.Repeats { // multicast would bypass the window
-		n.unicast |= p.nodes
+		t.links.unicast |= p.nodes
 	}
 	if p.Blocked() {
 		p.setFragmenting(true)
 	}
 	if p.GroupsLost() && l.udp.Segmenting() {
 		l.udp.SetSegmenting(false)
-		n.notice(Notice{Node: n.local[0], Role: n.roles[n.local[0]],
+		t.notice(Notice{Node: t.local[0], Role: t.roles[t.local[0]],
 			Event: paxos.Event{Kind: paxos.EventGroupsLost, Node: p.nodes.Least()}})
 	}
 	if len(singles) == 0 {
 		return
 	}
-	// The port makes groups of the frames of one flush, unless their lengths ascend.
+	// The port batches the frames of one flush with GSO, unless their lengths ascend.
 	if p.builder.open {
-		n.closeFrame(p.builder)
+		t.closeFrame(p.builder)
 	}
-	n.flushLane(l)
+	t.flushLane(l)
 	if group > 0 {
-		n.sendProbe(p, group, link.GroupProbe)
-		n.sendProbe(p, group, link.GroupProbe)
-		n.flushLane(l)
+		t.sendProbe(p, group, link.GroupProbe)
+		t.sendProbe(p, group, link.GroupProbe)
+		t.flushLane(l)
 	}
 	for _, length := range singles {
-		n.sendProbe(p, length, link.Probe)
+		t.sendProbe(p, length, link.Probe)
 	}
-	n.flushLane(l)
+	t.flushLane(l)
 }
 
-func (n *Node) sendProbe(p *peer, length int, content link.Content) {
+func (t *transport) sendProbe(p *peer, length int, content link.Content) {
 	b := p.builder
-	if n.openFrame(b, length) {
-		p.ProbeAck(n.now, (*[link.AckSize]byte)(n.probe))
+	if t.openFrame(b, length) {
+		p.ProbeAck(t.now, (*[link.AckSize]byte)(t.links.probe))
 		b.w.Append(&paxos.Message{Kind: paxos.KindAck,
-			Data: n.probe[:length-paxos.FrameHeaderSize-ackLength+link.AckSize]})
+			Data: t.links.probe[:length-paxos.FrameHeaderSize-ackLength+link.AckSize]})
 		b.content = content
-		n.closeFrame(b)
+		t.closeFrame(b)
 	}
+}
+
+// peerAt returns a process other than except that is reached through a port's peer, or nil.
+func (s *linkSet) peerAt(l *lane, at dataplane.Peer, except *peer) *peer {
+	for _, p := range s.peers {
+		if p.builder.lane == l && p.builder.peer == at && p != except {
+			return p
+		}
+	}
+	return nil
 }

@@ -74,21 +74,22 @@ func (l *linked) heartbeat() {
 func (l *linked) turns(n int) {
 	here, there := l.here.node, l.there.node
 	for range n {
-		here.flush()
+		here.net.flush()
 		for i, b := range l.udp.sent {
 			l.left++
 			if l.lose == nil || !l.lose(i) {
-				there.readFrame(there.ports[1], &dataplane.Frame{Data: b})
+				there.readFrame(there.net.ports[1], &dataplane.Frame{Data: b})
 			}
 		}
 		l.udp.sent, l.udp.peers, l.udp.flushed = nil, nil, nil
 		learner := l.there.role(6, cluster.Learner)
 		l.got, learner.inbox = append(l.got, learner.inbox...), learner.inbox[:0]
-		there.flush()
-		here.now += 100_000
-		there.now = here.now
+		there.net.flush()
+		here.setNow(here.now + 100_000)
+		there.setNow(here.now)
 		for _, b := range l.there.ports[1].sent {
-			here.readFrame(here.ports[0], &dataplane.Frame{Data: b, Peer: endpointWays["l"].Peer})
+			here.readFrame(here.net.ports[0],
+				&dataplane.Frame{Data: b, Peer: endpointWays["l"].Peer})
 		}
 		l.there.ports[1].sent, l.there.ports[1].peers = nil, nil
 	}
@@ -128,14 +129,14 @@ func TestDataWaitsForTheWindowAndControlDoesNot(t *testing.T) {
 	l.here.noLeaks()
 }
 
-// A Stored is a vote, and none may leave under another seat than it was made under (M4).
+// A Stored is a vote, so it must be sent in the join epoch in which it was made (M4).
 func TestQueuedVoteDoesNotLeaveUnderANewSeat(t *testing.T) {
 	l := newLinked(t, nil)
 	acceptor := l.here.role(5, cluster.Acceptor)
 	l.here.say(acceptor, nodes(6), values(paxos.KindStored, 100, 1000)...)
 	l.turns(1)
 	before := len(l.got)
-	l.here.node.seats[acceptor.index]++
+	l.here.node.net.joinEpochs[acceptor.index]++
 	l.turns(10)
 	if before == 0 || before == 100 || len(l.got) != before {
 		t.Errorf("%d votes left before the change, %d in all", before, len(l.got))
@@ -164,22 +165,22 @@ func TestOnlyTheLostFragmentIsSentAgain(t *testing.T) {
 func TestQueuedMessagesAreCutWhenThePathShrinks(t *testing.T) {
 	l := newLinked(t, nil)
 	l.say(values(paxos.KindAccept, 100, 1200)...)
-	queued := l.here.node.links.Of(6).Queued / 1253
+	queued := l.here.node.net.links.table.Of(6).Queued / 1253
 	l.lose = func(i int) bool { return len(l.udp.sent[i]) > 1252 }
 	l.turns(1000)
-	if queued < 50 || len(l.got) < queued-5 || !l.here.node.narrow.Has(6) {
+	if queued < 50 || len(l.got) < queued-5 || !l.here.node.net.isNarrow(6) {
 		t.Errorf("%d of %d queued messages came; narrow: %v", len(l.got), queued,
-			l.here.node.narrow)
+			l.here.node.net.isNarrow(6))
 	}
 }
 
 func TestReplyInPiecesReachesAFarClient(t *testing.T) {
 	m := newNodeRig(t, "m", nil)
-	m.node.takeAck(&paxos.Message{From: 7, Data: make([]byte, link.AckSize)})
-	m.node.links[7].Repeats = true
+	m.node.net.handleAck(&paxos.Message{From: 7, Data: make([]byte, link.AckSize)})
+	m.node.net.links.table[7].Repeats = true
 	m.say(m.role(5, cluster.Learner), nodes(7),
 		paxos.Message{Kind: paxos.KindReply, Data: make([]byte, 50*24)})
-	m.node.flush()
+	m.node.net.flush()
 	m.expect("a long reply", 0, "peer 3 for 7: piece 0", "peer 3 for 7: piece 0")
 }
 

@@ -4,24 +4,25 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
 
-// role is a role of the protocol, or a client, and what this loop does around its steps.
+// role is a protocol role or a client, with the hooks that run around its steps.
 type role interface {
-	// before comes before a step. It reports false if the role may not step yet: then it gets no
-	// messages, and their senders repeat them.
+	// before runs before a step. If it reports false, the step is skipped and the inbox is dropped.
+	// The senders retransmit.
 	before(n *Node, s *localRole) bool
 	Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox)
 	Deadline() paxos.Time
-	// after comes after a step. It reports whether promises and votes wait for a disk.
+	// after runs after a step. It reports whether promises and votes are held for a WAL sync.
 	after(n *Node, s *localRole) (held bool)
 }
 
 // localRole is one role of one local node.
 type localRole struct {
 	node  paxos.NodeID
-	index int           // of the node in Node.local
+	index int           // of the node in transport.local
 	kind  cluster.Roles // a single one
 	set   paxos.NodeSet // holds node alone
 	role  role
@@ -30,8 +31,9 @@ type localRole struct {
 	due   paxos.Time
 
 	state      *cluster.State // of an acceptor's or proposer's node
-	stateWrite *wal.Work      // to it; nil: the role never writes
-	logged     *logged        // nil: the role has no log
+	stateWrite *wal.Work      // writes to state; nil: the role never does
+	log        *storage.Log   // nil: the role has no log
+	reported   diskFault      // the last fault that was logged; owned by Process.report
 }
 
 func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, size *Sizes) *localRole {
@@ -43,21 +45,21 @@ func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, size *
 	switch r := r.(type) {
 	case *acceptorRole:
 		if r.durable != nil {
-			s.logged = &r.durable.logged
+			s.log = &r.durable.Log
 		}
 	case *learnerRole:
 		if r.journal != nil {
-			s.logged = &r.journal.logged
+			s.log = &r.journal.Log
 		}
 	}
-	if s.logged != nil || kind == cluster.Learner {
+	if s.log != nil || kind == cluster.Learner {
 		s.out.Log = make([]paxos.Record, 0, logRecords)
 	}
 	return s
 }
 
 // durable returns the log of an acceptor, or nil.
-func (s *localRole) durable() *durable {
+func (s *localRole) durable() *storage.AcceptorLog {
 	if r, ok := s.role.(*acceptorRole); ok {
 		return r.durable
 	}
@@ -74,13 +76,13 @@ type Source interface {
 	Deadline() paxos.Time
 }
 
-// Reader lets an application read what its learner has delivered.
+// Reader serves an application's linearizable reads, by read index.
 type Reader interface {
 	// Read is called on the loop after each step of the learner, and soon after Process.Prompt. It
-	// begins reads by Learner.Read, and runs those that Learner.Readable allows. It must not block.
+	// starts reads with Learner.Read, and runs those that Learner.Readable allows. It must not
+	// block.
 	//
-	// It returns when it wants to be called if nothing arrives. If that is at once, the Source of
-	// each client is called too.
+	// It returns the deadline of its next call. If that is now, each client's Source is called too.
 	Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due paxos.Time)
 }
 

@@ -5,14 +5,14 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// minLeaderSilence is how long a node may be without a leader and still be ready, at least.
+// minLeaderSilence is the minimum time without a leader before a node becomes unready.
 const minLeaderSilence = 2e9
 
 // unready says why the roles of this process cannot serve. It runs on the loop.
 //
 // Operators restart the next node once all are ready. So an acceptor is ready only if it can take
 // the place of any other one in a quorum.
-func (p *Process) unready(s *control.Status, now paxos.Time) (t troubles) {
+func (p *Process) unready(s *control.Status, now paxos.Time) (t warnings) {
 	silence := max(minLeaderSilence, 4*p.spec.File.Timing.LeaderTimeout.Nanoseconds())
 	for _, local := range p.node.localRoles {
 		id := local.node
@@ -31,7 +31,7 @@ func (p *Process) unready(s *control.Status, now paxos.Time) (t troubles) {
 			t = append(t, learnerUnready(id, r, now)...)
 		case *clientRole:
 			text := r.Trouble(now)
-			if text != "" && len(s.Learners) == 0 { // a learner tells better
+			if text != "" && len(s.Learners) == 0 { // a learner's warning is more precise
 				t.add("client %d: %s", id, text)
 			}
 		}
@@ -39,7 +39,7 @@ func (p *Process) unready(s *control.Status, now paxos.Time) (t troubles) {
 	return t
 }
 
-func acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t troubles) {
+func acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t warnings) {
 	id, m := local.node, r.Members()
 	switch why := r.whyNoVote(&m, id); {
 	case why != "":
@@ -50,11 +50,11 @@ func acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t tro
 		t.add("acceptor %d waits for epoch %d of the membership: %d instances to go", id, m.Epoch,
 			m.From-r.Low())
 	}
-	return append(t, local.stateTrouble()...)
+	return append(t, local.stateWarnings()...)
 }
 
-func learnerUnready(id paxos.NodeID, r *learnerRole, now paxos.Time) troubles {
-	t := verifyTrouble(id, r)
+func learnerUnready(id paxos.NodeID, r *learnerRole, now paxos.Time) warnings {
+	t := verifyWarnings(id, r)
 	watermark, _, _ := r.Delivered()
 	switch {
 	case r.Outdated() != nil:

@@ -95,7 +95,7 @@ func (r *rig) border(endpoint string, frame []byte) map[cluster.Roles]int {
 	r.t.Helper()
 	port := r.ports[endpoint]
 	port.in = append(port.in, frame)
-	for _, l := range r.node.ports {
+	for _, l := range r.node.net.ports {
 		if l.port == dataplane.Port(port) {
 			r.node.receive(l)
 		}
@@ -139,9 +139,9 @@ func TestFramesDropped(t *testing.T) {
 		return b[:w.Finish()]
 	}
 	header := paxos.FrameHeader{
-		Cluster: r.node.cluster, Incarnation: 9, Group: r.node.group, Sender: acceptor1,
-		Destination: proposer4, Seat: paxos.FirstEpoch,
-		Settings: r.node.settings,
+		Cluster: r.node.net.id.cluster, Incarnation: 9, Group: r.node.net.id.group,
+		Sender: acceptor1, Destination: proposer4, Seat: paxos.FirstEpoch,
+		Settings: r.node.net.id.settings,
 	}
 	with := func(change func(h *paxos.FrameHeader)) []byte {
 		h := header
@@ -183,9 +183,10 @@ func TestUnknownKindIsSkipped(t *testing.T) {
 	for size, want := range map[int]int{0: 1, 7: 1, 16: 2, 999: 1} {
 		b := make([]byte, fakeMTU)
 		var w paxos.FrameWriter
-		w.Start(b, paxos.FrameHeader{Cluster: r.node.cluster, Incarnation: 9, Group: r.node.group,
+		w.Start(b, paxos.FrameHeader{Cluster: r.node.net.id.cluster, Incarnation: 9,
+			Group:  r.node.net.id.group,
 			Sender: acceptor1, Destination: proposer4, Seat: paxos.FirstEpoch,
-			Settings: r.node.settings})
+			Settings: r.node.net.id.settings})
 		m := paxos.Message{Kind: paxos.KindTrimmed, Low: 7}
 		for range 3 {
 			w.Append(&m)
@@ -219,7 +220,7 @@ func TestFrameIsForwarded(t *testing.T) {
 	}
 	r.ports["l"].cells = 1
 	r.ports["l"].out = 1 // no frame is left
-	for _, l := range r.node.ports {
+	for _, l := range r.node.net.ports {
 		l.empty = l.empty[:0]
 	}
 	r.receive("a", b)
@@ -270,7 +271,7 @@ func TestNoFramesLeft(t *testing.T) {
 	}
 	for name, p := range r.ports {
 		held := 0
-		for _, l := range r.node.ports {
+		for _, l := range r.node.net.ports {
 			if l.port == dataplane.Port(p) {
 				held = len(l.empty)
 			}

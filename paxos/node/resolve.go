@@ -17,11 +17,10 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Host names: they are looked up when the socket is opened, and again off the loop while their
-// peer is not heard.
+// Host names are resolved when the socket is opened, and again off the loop while a peer is silent.
 
 const (
-	firstLookupTimeout = time.Second // that a start waits for names
+	firstLookupTimeout = time.Second // at startup
 	lookupTimeout      = 10 * time.Second
 	minLookupPause     = 100 * time.Millisecond // doubles while a peer stays silent
 	maxLookupPause     = time.Second
@@ -43,8 +42,8 @@ type namedHost struct {
 	peer   dataplane.Peer
 	name   string
 	port   uint16
-	addr   netip.Addr // of the last lookup that had one
-	failed bool       // the last lookup did, and people were told
+	addr   netip.Addr // from the last successful lookup
+	failed bool       // the last lookup failed, and that was logged
 }
 
 // addresses returns the usable addresses of a name, in the order that all nodes prefer: IPv4 first.
@@ -107,8 +106,8 @@ func (w *wiring) openUDP(s *Spec, local cluster.Endpoint,
 	return port, nil
 }
 
-// listenOn returns where an endpoint tries to listen, in order: at its own address, so that frames
-// leave from there, and else on all. own and peers are the addresses that are known now.
+// listenOn returns the addresses to try binding, in order: the endpoint's own, so that it is the
+// source of frames, then the wildcards. own and peers are the addresses resolved so far.
 func listenOn(local cluster.Endpoint, own, peers []netip.Addr) (list []netip.AddrPort) {
 	ip, port := local.BindAddr()
 	if port == 0 && (local.Listed() || local.Nodes[0].Port != 0) {
@@ -127,8 +126,8 @@ func listenOn(local cluster.Endpoint, own, peers []netip.Addr) (list []netip.Add
 	return list
 }
 
-// configUDP describes a socket on listen, and sets the ways and the names. found has the addresses
-// of far.
+// configUDP returns the configuration of a socket on listen, and sets up routes and resolver. found
+// has the addresses of far.
 func (w *wiring) configUDP(s *Spec, listen netip.AddrPort, far []cluster.Endpoint,
 	found [][]netip.Addr) udp.Config {
 	c := udp.Config{Listen: listen, MTU: s.File.MTU, Frames: 4096,
@@ -199,19 +198,22 @@ func (r *resolver) lookup(ctx context.Context, h *namedHost) bool {
 
 // followNames keeps the addresses of named peers up to date, until ctx ends.
 func (p *Process) followNames(ctx context.Context) {
-	n := p.node
-	linkOf := func(at dataplane.Peer) *peer { return n.peerAt(n.ports[0], at, nil) } // the socket
+	t := &p.node.net
+	linkOf := func(at dataplane.Peer) *peer {
+		return t.links.peerAt(t.ports[0], at,
+			nil)
+	} // the socket
 	p.names.run(ctx, func(at dataplane.Peer) (silent bool) {
-		// A loop that does not answer is asked again.
-		_ = p.loop.Inspect(func() { silent = n.isUnheard(linkOf(at), dataplane.Now()) })
+		// If the loop does not respond, the next round retries.
+		_ = p.loop.Inspect(func() { silent = t.isUnheard(linkOf(at), dataplane.Now()) })
 		return silent
 	}, func(at dataplane.Peer, a dataplane.Addr) {
-		_ = p.loop.Inspect(func() { n.setListed(linkOf(at), a, dataplane.Now()) })
+		_ = p.loop.Inspect(func() { t.setListed(linkOf(at), a, dataplane.Now()) })
 	})
 }
 
-// setListed takes the address that a peer's name has now.
-func (n *Node) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
+// setListed records the address that a peer's name now resolves to.
+func (t *transport) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
 	p.listed, p.roamed = a, a != p.addr()
-	n.returnToListed(p, now)
+	t.returnToListed(p, now)
 }

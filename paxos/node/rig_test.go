@@ -16,8 +16,8 @@ type fakePort struct {
 	sent     [][]byte
 	peers    []dataplane.Peer // of sent
 	out      int              // frames in the caller's hands
-	cells    int              // most of those from Alloc; 0: as many as asked for
-	room     int              // most frames that one TxBurst takes; 0: all
+	cells    int              // maximum of those from Alloc; 0: no limit
+	room     int              // maximum frames that one TxBurst takes; 0: all
 	flushes  int
 	counters dataplane.Counters
 	closed   bool
@@ -166,8 +166,8 @@ func (r *rig) frame(from, to paxos.NodeID, messages ...paxos.Message) []byte {
 	b := make([]byte, fakeMTU)
 	var w paxos.FrameWriter
 	w.Start(b, paxos.FrameHeader{
-		Cluster: r.node.cluster, Incarnation: 9, Group: r.node.group, Sender: from, Destination: to,
-		Seat: paxos.FirstEpoch, Settings: r.node.settings,
+		Cluster: r.node.net.id.cluster, Incarnation: 9, Group: r.node.net.id.group, Sender: from,
+		Destination: to, Seat: paxos.FirstEpoch, Settings: r.node.net.id.settings,
 	})
 	for i := range messages {
 		if !w.Append(&messages[i]) {
@@ -205,10 +205,11 @@ func (r *rig) kinds(endpoint string) map[paxos.Kind]int {
 	r.t.Helper()
 	kinds := map[paxos.Kind]int{}
 	for _, b := range r.ports[endpoint].sent {
-		_, rest, drop := paxos.ParseFrame(b, r.node.cluster, r.node.group)
+		_, rest, drop := paxos.ParseFrame(b, r.node.net.id.cluster, r.node.net.id.group)
 		for len(rest) > 0 && drop == paxos.DropNone {
 			var m paxos.Message
-			if rest, drop = paxos.Decode(rest, &m); drop == paxos.DropNone {
+			rest, drop = paxos.Decode(rest, &m)
+			if drop == paxos.DropNone {
 				kinds[m.Kind]++
 			}
 		}

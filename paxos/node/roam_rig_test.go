@@ -192,12 +192,12 @@ func (w *internet) run(ms int) {
 
 // lookUpNames is for the client alone: a replica that has moved may have nothing to say to it.
 func (w *internet) lookUpNames(n *Node) {
-	for _, p := range n.peers {
+	for _, p := range n.net.links.peers {
 		at := slices.IndexFunc(w.hosts, func(h *roamingHost) bool {
 			return p.nodes.Has(paxos.NodeID(h.id))
 		})
 		if at >= 0 {
-			n.setListed(p, w.hosts[at].at, w.now)
+			n.net.setListed(p, w.hosts[at].at, w.now)
 		}
 	}
 }
@@ -249,7 +249,7 @@ func (w *internet) status(h *roamingHost) *control.Status {
 
 // link returns what a host knows of a node.
 func (w *internet) link(h *roamingHost, id paxos.NodeID) control.PeerStatus {
-	return h.node.peerStatus(h.node.routes[id].link, w.now)
+	return h.node.net.peerStatus(h.node.net.routes[id].link, w.now)
 }
 
 func (h *roamingHost) inject(frame []byte, from dataplane.Addr) {

@@ -82,7 +82,7 @@ func TestRoamingAsksAtTheListedAddress(t *testing.T) {
 		if w.link(h[1], 3).Silent {
 			t.Fatal("node 3 is silent")
 		}
-		return h[1].stepped[h[3].node.incarnation]
+		return h[1].stepped[h[3].node.net.id.incarnation]
 	})
 }
 
@@ -133,13 +133,13 @@ func TestRoamingSeparatesCopies(t *testing.T) {
 		w.awaitValues(h[1:4]...)
 		w.expectAt(h, 3, true)
 		for _, other := range h[1:3] {
-			if other.stepped[second.node.incarnation] {
+			if other.stepped[second.node.net.id.incarnation] {
 				t.Errorf("a role of node %d got a message of the second copy", other.id)
 			}
 		}
 		const want = "node 3 answers at two addresses, 10.0.0.3:7471 and 10.0.0.13:7471"
-		if trouble := strings.Join(w.status(h[1]).Trouble, "\n"); !strings.Contains(trouble, want) {
-			t.Errorf("health warnings: %s", trouble)
+		if warning := strings.Join(w.status(h[1]).Trouble, "\n"); !strings.Contains(warning, want) {
+			t.Errorf("health warnings: %s", warning)
 		}
 		w.stop(h[3])
 		w.awaitValues(h[1], h[2], second)
@@ -162,7 +162,7 @@ func TestRoamingReportsCopiesAfterAPartition(t *testing.T) {
 		h[3] = w.start(w.copyOf(h[3]), 3)
 		w.start(second, 13)
 		w.await("node 2 follows the second copy", func() bool {
-			return h[2].stepped[second.node.incarnation]
+			return h[2].stepped[second.node.net.id.incarnation]
 		})
 		w.filter = nil
 		w.await("both warn", func() bool {
@@ -203,7 +203,7 @@ func TestRoamingNeedsAFreshAuthenticAnswer(t *testing.T) {
 	})
 }
 
-// A client's key seals frames to that client in any server's name.
+// A client's key can authenticate frames to that client in any server's name.
 func TestRoamingIgnoresFramesForOthers(t *testing.T) {
 	w := newInternet(t, 1, true, cluster.LinkUDP4)
 	h := w.startAll()
@@ -214,7 +214,7 @@ func TestRoamingIgnoresFramesForOthers(t *testing.T) {
 		return true
 	}
 	w.await("node 3 answers the client", func() bool { return h[1].counters.RxStrangers > 0 })
-	if c := h[1].node.routes[3].link.candidate; c.addr != (dataplane.Addr{}) {
+	if c := h[1].node.net.routes[3].link.candidate; c.addr != (dataplane.Addr{}) {
 		t.Errorf("%v is challenged", c.addr)
 	}
 }
@@ -229,7 +229,7 @@ func TestRoamingWithoutAnswersToChallenges(t *testing.T) {
 		w.stop(h[3])
 		h[3] = w.start(w.copyOf(h[3]), 3)
 		w.filter = func(_, to *roamingHost, frame []byte) bool {
-			_, rest, _ := paxos.ParseSealed(frame, to.node.cluster, to.node.group)
+			_, rest, _ := paxos.ParseSealed(frame, to.node.net.id.cluster, to.node.net.id.group)
 			var m paxos.Message
 			paxos.Decode(rest, &m)
 			return to != h[3] || m.Kind != paxos.KindPath || m.Sequence < paths.Challenge
@@ -261,14 +261,14 @@ func TestRoamingOutranksAStaleName(t *testing.T) {
 	h := w.startAll()
 	w.awaitValues(h[1:4]...)
 	n := h[1].node
-	n.setListed(n.routes[3].link, w.addr(13), w.now)
+	n.net.setListed(n.net.routes[3].link, w.addr(13), w.now)
 	w.expectAt(h, 3, false)
 	w.stop(h[3])
-	n.setListed(n.routes[3].link, w.addr(2), w.now)
+	n.net.setListed(n.net.routes[3].link, w.addr(2), w.now)
 	w.await("node 3 is silent", func() bool { return w.link(h[1], 3).Silent })
 	w.run(100)
 	w.expectAt(h, 3, false)
-	n.setListed(n.routes[3].link, w.addr(13), w.now)
+	n.net.setListed(n.net.routes[3].link, w.addr(13), w.now)
 	if link := w.link(h[1], 3); link.Address != w.addr(13).String() {
 		t.Errorf("%+v", link)
 	}

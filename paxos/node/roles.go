@@ -3,17 +3,18 @@ package node
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
-// The most instances that a proposer has in flight beside those in a link's window, by the kind of
-// batching. They must fit the receivers' rings.
+// A proposer's maximum instances in flight beyond those in a link's window, by batching mode. They
+// must fit the receivers' rings.
 const (
 	inFlightInstances = 512  // an instance fills a frame; a larger value counts as its frames
 	inFlightFrame     = 2048 // instances share frames
@@ -25,11 +26,12 @@ const (
 // acceptorRole is an acceptor and its log.
 type acceptorRole struct {
 	*paxos.Acceptor
-	objection string   // why it has no seat at its start, and what to do; "": it has one
-	durable   *durable // nil without a log
-	unmarked  bool     // it drops its messages until its state directory is that of a voter
+	noVoteReason string               // why it is no member at startup, with advice; or ""
+	durable      *storage.AcceptorLog // nil without a log
+	votedBefore  bool                 // with a WAL: an earlier run marked the state directory
+	unmarked     bool                 // markVoter is pending, so messages are dropped
 
-	early []paxos.Message // registrations that arrived until then
+	early []paxos.Message // registrations that arrived while unmarked
 }
 
 func (r *acceptorRole) before(n *Node, s *localRole) bool {
@@ -37,35 +39,30 @@ func (r *acceptorRole) before(n *Node, s *localRole) bool {
 		return false
 	}
 	if r.durable != nil {
-		s.out.Room = r.durable.log.Room()
-		r.Logged(r.durable.log.Newest())
-		if r.durable.rewriting {
-			r.LimitRewrite(r.durable.log.RewriteRoom())
-		}
+		r.durable.BeforeStep(r.Acceptor, s.out)
 	}
 	return true
 }
 
 func (r *acceptorRole) after(n *Node, s *localRole) (held bool) {
-	if n.seats[s.index] != r.Seat() {
-		n.changeSeat(r, s)
+	if n.net.joinEpochs[s.index] != r.Seat() {
+		n.changeJoinEpoch(r, s)
 	}
-	return r.durable != nil && n.logStep(r, s)
+	if r.durable == nil {
+		return false
+	}
+	held = r.durable.AfterStep(r.Acceptor, s.out)
+	s.due = min(s.due, r.RewriteDue(n.now))
+	return held
 }
 
-// changeSeat makes the node's frames name the acceptor's new seat. No message may leave under
-// another seat than it was made under (M4). So open frames, which name the old seat, are closed,
-// and messages that wait for the disk are dropped.
-func (n *Node) changeSeat(r *acceptorRole, s *localRole) {
-	for _, b := range n.openFrames {
-		if b.open && b.sender == s.index {
-			n.closeFrame(b)
-		}
-	}
+// changeJoinEpoch switches the node's frames to the acceptor's new join epoch. A message must be
+// sent in the epoch in which it was made (M4), so messages held for a WAL sync are dropped.
+func (n *Node) changeJoinEpoch(r *acceptorRole, s *localRole) {
+	n.net.setJoinEpoch(s.index, r.Seat())
 	if r.durable != nil {
-		r.durable.held.Take(math.MaxUint64)
+		r.durable.Held.Take(math.MaxUint64)
 	}
-	n.seats[s.index] = r.Seat()
 }
 
 // proposerRole is a proposer and the rounds that it reserves in its state directory.
@@ -81,33 +78,30 @@ func (r *proposerRole) after(n *Node, s *localRole) bool {
 	return false
 }
 
-// begin makes an acceptor that has promised nothing. Without an objection it is in the first
-// membership.
+// begin creates an acceptor that has promised nothing. It is an initial member unless noVoteReason
+// is set.
 func (r *acceptorRole) begin(c *paxos.AcceptorConfig) {
-	if r.objection == "" {
+	if r.noVoteReason == "" {
 		c.Seat = paxos.FirstEpoch
 	}
 	r.Acceptor = paxos.NewAcceptor(*c)
 }
 
-// learnerRole is a learner, its disk, and what it gives to others and takes from them.
+// learnerRole is a learner with its journal, snapshot transfers and consistency checks.
 type learnerRole struct {
 	*paxos.Learner
-	journal  *journal // nil: storage is "memory"
+	journal  *storage.Journal // nil: storage is "memory"
 	transfer *transfer.Transfer
 	verifier *verifier
 	reader   Reader // nil: its application does not read
 }
 
 func (r *learnerRole) before(n *Node, s *localRole) bool {
-	if r.Quarantined() { // it may be so from its start, and the first Hi has to say that
+	if r.Quarantined() { // possibly since startup, and the first Hi must report it
 		r.Away(true, s.out)
 	}
 	if j := r.journal; j != nil {
-		j.tellSaved(r.Learner)
-		if j.watch(n.now); !j.stuck {
-			s.out.Room = j.log.Room()
-		}
+		j.BeforeStep(n.now, r.Learner, s.out)
 	}
 	return true
 }
@@ -115,7 +109,7 @@ func (r *learnerRole) before(n *Node, s *localRole) bool {
 func (r *learnerRole) after(n *Node, s *localRole) bool {
 	j := r.journal
 	s.due = min(s.due, r.transfer.Step(n.now, r.Learner, s.inbox, s.out,
-		transfer.Disk{Saving: r.holdsState(), Saved: j.continues(r.Learner)}))
+		transfer.Disk{Saving: r.holdsState(), Saved: j.Complete(r.Learner)}))
 	s.due = min(s.due, n.verifyStep(r, s))
 	if r.reader != nil {
 		due := r.reader.Read(n.now, r.Learner, s.out)
@@ -125,11 +119,15 @@ func (r *learnerRole) after(n *Node, s *localRole) bool {
 		s.due = min(s.due, due, r.Deadline())
 	}
 	if j != nil {
-		n.journalStep(r, s)
+		j.AfterStep(r.Learner, s.out)
+		if !j.Saving() && r.transfer.MayCheckpoint(r.Learner) && r.verifier.recorded() &&
+			j.WantsCheckpoint(r.Learner) {
+			j.BeginCheckpoint(r.Learner)
+		}
+		j.Poll(n.now, r.Learner, n.startWrite)
 	}
-	// Others do not wait while it takes the state of another learner, nor for a disk that does not
-	// answer.
-	r.Away(r.transfer.Away() || r.Quarantined() || j != nil && j.away, s.out)
+	// The cluster does not wait for a learner that installs a snapshot or has a stalled disk.
+	r.Away(r.transfer.Away() || r.Quarantined() || j != nil && j.Lagging(), s.out)
 	return false
 }
 
@@ -154,18 +152,20 @@ func (n *Node) newAcceptor(c *Config, id uint16, s *cluster.State) (role, error)
 	}
 	ac := paxos.AcceptorConfig{
 		ID: paxos.NodeID(id), Members: f.Members(), Window: int(f.Window),
-		ValueBytes: int(f.ValueBytes), MTU: n.mtu, Pool: n.pool,
-		MaxValue: maxValue(f, n.mtu), Aggregate: f.Batch != cluster.BatchOff, Links: &n.links,
+		ValueBytes: int(f.ValueBytes), MTU: n.net.mtu, Pool: n.net.pool,
+		MaxValue: config.MaxValue(f, n.net.mtu), Aggregate: f.Batch != cluster.BatchOff,
+		Links: &n.net.links.table,
 	}
 	r := &acceptorRole{}
-	if r.objection, err = s.Barred(f); err == nil && r.objection == "" {
-		ac.Identity = n.incarnation
+	r.noVoteReason, err = s.Barred(f)
+	if err == nil && r.noVoteReason == "" {
+		ac.Identity = n.net.id.incarnation
 		marked := true
 		if c.OneProgram && node.Identity == 0 && !node.Spare {
 			marked, err = s.Marked()
 		}
 		if marked && err == nil {
-			r.objection, err = s.Objection(f, node)
+			r.noVoteReason, err = s.Objection(f, node)
 		}
 	}
 	switch {
@@ -185,20 +185,20 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 	f := c.File
 	pc := paxos.ProposerConfig{
 		ID: paxos.NodeID(id), Members: f.Members(), Window: int(f.Window),
-		ValueBytes: c.Sizes.ProposerBytes, QueueBytes: c.Sizes.Queue, MTU: n.mtu,
-		MaxValue: maxValue(f, n.mtu), SlowAfter: int64(f.Timing.SlowAfter),
+		ValueBytes: c.Sizes.ProposerBytes, QueueBytes: c.Sizes.Queue, MTU: n.net.mtu,
+		MaxValue: config.MaxValue(f, n.net.mtu), SlowAfter: int64(f.Timing.SlowAfter),
 		DropSlow:  f.SlowLearner == cluster.SlowDrop,
 		Heartbeat: int64(f.Timing.Heartbeat), Retry: int64(f.Timing.Retry),
 		LeaderTimeout: int64(f.Timing.LeaderTimeout),
 		Lease:         int64(f.Timing.Lease), Seed: c.Draw(), Confined: n.confined,
-		MissingAfter: c.MissingAfter, Links: &n.links, Pool: n.pool,
+		MissingAfter: c.MissingAfter, Links: &n.net.links.table, Pool: n.net.pool,
 	}
 	if f.SlowLearner != cluster.SlowHold {
 		pc.MaxLag = int(f.ValueBytes / 4 * 3) // acceptors are full at seven eighths
 	}
 	switch f.Batch {
 	case cluster.BatchInstance:
-		pc.Batch, pc.InFlight = paxos.BatchInstance, min(inFlightInstances, inFlightBytes/n.mtu)
+		pc.Batch, pc.InFlight = paxos.BatchInstance, min(inFlightInstances, inFlightBytes/n.net.mtu)
 	case cluster.BatchFrame:
 		pc.Batch, pc.InFlight = paxos.BatchFrame, inFlightFrame
 	default:
@@ -215,9 +215,9 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 }
 
 func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) {
-	lc := learnerConfig(c.File, id, n.mtu)
-	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.patience.ns
-	lc.Links, lc.Pool, lc.HoldLevel = &n.links, n.pool, c.HoldLevel
+	lc := config.Learner(c.File, id, n.net.mtu)
+	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.net.thrifty.Delay
+	lc.Links, lc.Pool, lc.HoldLevel = &n.net.links.table, n.net.pool, c.HoldLevel
 	var state State
 	if c.States != nil {
 		state = c.States(paxos.NodeID(id))
@@ -240,19 +240,26 @@ func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) 
 	r.transfer = n.newTransfer(c, id, whole)
 	var err error
 	if c.File.Storage == cluster.StorageWAL {
-		if r.journal, err = n.openJournal(c, id, r.Learner, state, s); err != nil {
-			return nil, err
+		if state == nil && c.Deliver != nil {
+			return nil, fmt.Errorf("learner %d: with storage = \"wal\" an application must be able to "+
+				"save its state: see node.Spec.States", id)
+		}
+		r.journal, err = storage.OpenJournal(&storage.JournalConfig{File: c.File, Dir: s,
+			WAL: c.logConfig(id), OpenStore: c.LogStore, State: state, Now: c.Now}, r.Learner)
+		if err != nil {
+			return nil, fmt.Errorf("learner %d: %w", id, err)
 		}
 	}
 	r.verifier, err = newVerifier(c, id, r, s)
 	return r, err
 }
 
-// newTransfer makes what a learner gives to others and takes from them; state is nil where the
-// application's does not matter.
+// newTransfer creates a learner's snapshot sender and receiver. state is nil if its snapshots omit
+// the application.
 func (n *Node) newTransfer(c *Config, id uint16, state State) *transfer.Transfer {
 	tc := transfer.Config{Learner: paxos.NodeID(id), State: state, Scratch: c.Scratch,
-		Token: c.Draw(), MTU: n.mtu, Retry: int64(c.File.Timing.Retry), Links: &n.links,
+		Token: c.Draw(), MTU: n.net.mtu, Retry: int64(c.File.Timing.Retry),
+		Links: &n.net.links.table,
 		Lease: int64(c.File.Timing.Lease), Start: func(w *wal.Work) { n.startWrite(w) }}
 	for _, l := range c.File.Learners() {
 		if l.ID != id {
@@ -260,19 +267,6 @@ func (n *Node) newTransfer(c *Config, id uint16, state State) *transfer.Transfer
 		}
 	}
 	return transfer.New(tc)
-}
-
-// learnerConfig is for a learner without an application.
-func learnerConfig(f *cluster.File, id uint16, mtu int) paxos.LearnerConfig {
-	return paxos.LearnerConfig{
-		ID: paxos.NodeID(id), Members: f.Members(), Window: int(f.Window),
-		ValueBytes: int(f.ValueBytes), MTU: mtu, MaxValue: maxValue(f, mtu),
-		Lease: int64(f.Timing.Lease), Retry: int64(f.Timing.Retry),
-		Repair: int64(f.Timing.Retry) / 4, Sessions: f.Sessions,
-		SessionIdle: paxos.Instance(f.SessionIdle), Distance: paxos.Instance(f.Distance),
-		LeaderTimeout: int64(f.Timing.LeaderTimeout),
-		Level:         paxos.Level{Library: paxos.LibraryLevel, Application: paxos.AnyLevel},
-	}
 }
 
 func (n *Node) newClient(c *Config, id uint16) (role, error) {
@@ -298,28 +292,19 @@ func (n *Node) newClient(c *Config, id uint16) (role, error) {
 	r, err := client.New(client.Config{
 		Node: paxos.NodeID(id), Proposers: m.Proposers, Learners: m.Learners,
 		Sessions: spec.Sessions, Outstanding: spec.Outstanding,
-		MaxValue: spec.MaxValue, ClusterMax: maxValue(f, n.mtu), MTU: n.mtu,
+		MaxValue: spec.MaxValue, ClusterMax: config.MaxValue(f, n.net.mtu), MTU: n.net.mtu,
 		OneValue: f.Batch == cluster.BatchOff, Retry: int64(f.Timing.ClientRetry),
 		Lease: int64(f.Timing.Lease), Seed: c.Draw(), Done: spec.Source.Done,
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
 		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
-		Links: &n.links, Pool: n.pool, Replicas: n.remoteReplicas(&m),
-		LeaderTimeout: n.leaderTimeout,
+		Links: &n.net.links.table, Pool: n.net.pool, Replicas: n.net.thrifty.ClientReplicas,
+		LeaderTimeout: n.net.leaderTimeout,
 	}, c.Now)
 	if err != nil {
 		return nil, err
 	}
 	n.clients = append(n.clients, r)
 	return &clientRole{Client: r, source: spec.Source}, nil
-}
-
-// remoteReplicas returns the replicas if they are three, and this loop has no learner.
-func (n *Node) remoteReplicas(m *paxos.Members) paxos.NodeSet {
-	replicas := n.patience.replicas
-	if len(m.Acceptors) != 3 || replicas.Len() != 3 || slices.ContainsFunc(m.Learners, n.here.Has) {
-		return 0
-	}
-	return replicas
 }
 
 // prefer moves proposer id to the front of ids.
@@ -340,7 +325,7 @@ func (n *Node) preferLocal(ids []paxos.NodeID, asked uint16) {
 		return
 	}
 	for i := range ids {
-		if n.here.Has(ids[i]) {
+		if n.net.here.Has(ids[i]) {
 			ids[0], ids[i] = ids[i], ids[0]
 			return
 		}

@@ -14,9 +14,9 @@ func (r *rig) numbered(from, to paxos.NodeID, incarnation paxos.Incarnation, str
 	b := make([]byte, fakeMTU)
 	var w paxos.FrameWriter
 	w.Start(b, paxos.FrameHeader{
-		Cluster: r.node.cluster, Incarnation: incarnation, Group: r.node.group, Sender: from,
-		Destination: to, Seat: paxos.FirstEpoch,
-		Settings: r.node.settings, Stream: stream, Number: number,
+		Cluster: r.node.net.id.cluster, Incarnation: incarnation, Group: r.node.net.id.group,
+		Sender: from, Destination: to, Seat: paxos.FirstEpoch,
+		Settings: r.node.net.id.settings, Stream: stream, Number: number,
 	})
 	w.Append(&paxos.Message{Kind: paxos.KindTrimmed})
 	return b[:w.Finish()]
@@ -26,7 +26,7 @@ func (r *rig) numbered(from, to paxos.NodeID, incarnation paxos.Incarnation, str
 // incarnation has numbers of its own.
 func TestLostFramesAreCounted(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
-	here := uint32(r.node.process)
+	here := uint32(r.node.net.id.process)
 	for _, step := range []struct {
 		incarnation  paxos.Incarnation
 		stream       uint32
@@ -43,7 +43,7 @@ func TestLostFramesAreCounted(t *testing.T) {
 		{2, here, 50, 1, 0},              // started again
 	} {
 		r.receive("a", r.numbered(acceptor1, proposer4, step.incarnation, step.stream, step.number))
-		got := r.node.senderStatus()
+		got := r.node.net.senderStatus()
 		if len(got) != 1 || got[0] != (control.SenderStatus{Node: acceptor1, Frames: step.frames,
 			Lost: step.lost}) {
 			t.Errorf("after number %d in stream %d: %+v, want %d frames and %d lost", step.number,
@@ -61,8 +61,8 @@ func TestFramesAreNumbered(t *testing.T) {
 	}
 	for name, p := range r.ports {
 		for i, b := range p.sent {
-			h, _, drop := paxos.ParseFrame(b, r.node.cluster, r.node.group)
-			if process := r.node.routes[h.Destination].process; drop != paxos.DropNone ||
+			h, _, drop := paxos.ParseFrame(b, r.node.net.id.cluster, r.node.net.id.group)
+			if process := r.node.net.routes[h.Destination].process; drop != paxos.DropNone ||
 				h.Number != uint64(i) || h.Stream != uint32(process) {
 				t.Errorf("frame %d to %s: %v, number %d of stream %d, want stream %d", i, name,
 					drop, h.Number, h.Stream, process)
@@ -81,25 +81,26 @@ func TestOtherSettingsAreNamed(t *testing.T) {
 	r := newRig(t, f, "m", nil)
 	other := *f
 	other.Sessions++
-	mine := r.node.settings
-	if r.node.settings = paxos.Settings(other.Settings()); r.node.settings == mine {
+	mine := r.node.net.id.settings
+	r.node.net.id.settings = paxos.Settings(other.Settings())
+	if r.node.net.id.settings == mine {
 		t.Fatal("another number of sessions makes no other digest")
 	}
 	foreign := r.frame(acceptor1, proposer4, paxos.Message{Kind: paxos.KindTrimmed})
-	r.node.settings = mine
+	r.node.net.id.settings = mine
 	r.receive("a", foreign)
 	if r.node.Counters.Messages != 0 || r.node.Counters.Dropped[paxos.DropSettings] != 1 {
 		t.Errorf("a frame of a node with other settings was heard: %+v", r.node.Counters)
 	}
-	trouble := func() []string {
-		return control.Trouble(f, "", &control.Status{Senders: r.node.senderStatus()})
+	warning := func() []string {
+		return control.Trouble(f, "", &control.Status{Senders: r.node.net.senderStatus()})
 	}
-	if got := trouble(); len(got) != 1 ||
+	if got := warning(); len(got) != 1 ||
 		!strings.Contains(got[0], "node 1 runs with another cluster file") {
 		t.Errorf("people are told %q", got)
 	}
 	r.receive("a", r.frame(acceptor1, proposer4, paxos.Message{Kind: paxos.KindTrimmed}))
-	if got := trouble(); len(got) != 0 ||
+	if got := warning(); len(got) != 0 ||
 		r.node.Counters.Messages != 1 {
 		t.Errorf("with the right file: people are told %q, %d messages", got,
 			r.node.Counters.Messages)

@@ -9,8 +9,8 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// firstRounds reserves the first rounds of a proposer before the loop runs: without a state
-// directory that can be written it does not start.
+// firstRounds reserves a proposer's first ballot rounds before the loop runs, so that startup fails
+// if the state directory is not writable.
 func firstRounds(p *paxos.Proposer, s *cluster.State, block uint64) error {
 	first, limit, err := s.ReserveRounds(1, block)
 	if err != nil {
@@ -25,7 +25,7 @@ func firstRounds(p *paxos.Proposer, s *cluster.State, block uint64) error {
 func (s *localRole) prepareStateWrite(f *cluster.File, block uint64) {
 	switch r := s.role.(type) {
 	case *acceptorRole:
-		if r.objection == "" && (r.durable == nil || !r.durable.marked) {
+		if r.noVoteReason == "" && (r.durable == nil || !r.votedBefore) {
 			r.unmarked, r.early = true, make([]paxos.Message, 0, paxos.MaxNodes)
 			s.stateWrite = wal.NewWork(fmt.Sprintf("acceptor %d", s.node), "does not vote",
 				func() error { return s.state.Mark() })
@@ -53,10 +53,11 @@ func (n *Node) grantRounds(r *proposerRole, s *localRole) {
 	}
 }
 
-// markVoter reports whether an acceptor's state directory is marked. Until then the acceptor drops
-// its messages, and their senders repeat them. The mark ends the acceptor's right to vote after a
-// restart, so it is written at the first message and not at the start, which may still fail.
-// Registrations are kept: a learner does not repeat one that the proposer of this node answered.
+// markVoter records in the state directory that the acceptor has voted, and reports whether that is
+// on disk. Until then messages are dropped, and their senders retransmit. The mark forbids voting
+// after a restart without a WAL, so it is written at the first message, not during a startup that
+// may still fail. Registrations are kept: a learner does not repeat one that this node's proposer
+// answered.
 func (n *Node) markVoter(r *acceptorRole, s *localRole) bool {
 	r.unmarked = len(s.inbox) == 0 || !s.stateWrite.Poll(n.now, n.startWrite)
 	if !r.unmarked {
@@ -72,10 +73,10 @@ func (n *Node) markVoter(r *acceptorRole, s *localRole) bool {
 	return false
 }
 
-// stateTrouble says what a role does not do because of its state directory, and why.
-func (s *localRole) stateTrouble() (t troubles) {
-	if s.logged != nil {
-		t = append(t, logTrouble(s)...)
+// stateWarnings returns the health warnings about a role's state directory.
+func (s *localRole) stateWarnings() (t warnings) {
+	if s.log != nil {
+		t = append(t, logWarnings(s)...)
 	}
 	if text := s.stateWrite.Trouble(); text != "" {
 		t = append(t, text)
@@ -89,7 +90,7 @@ func (s *localRole) stateTrouble() (t troubles) {
 type stateWriter struct {
 	running sync.WaitGroup
 	warn    func(format string, args ...any)
-	wake    func() // the loop
+	wake    func() // wakes the loop
 }
 
 func (r *stateWriter) start(w *wal.Work) {

@@ -70,7 +70,8 @@ func (d *fullDisk) write() error {
 	return nil
 }
 
-// A proposer that could not reserve rounds leads once the disk has room again. Both are told once.
+// A proposer that could not reserve rounds leads once the disk has space. Each change is logged
+// once.
 func TestRoundsAfterAFullDisk(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	s := r.roleOf(proposer4, cluster.Proposer)
@@ -90,7 +91,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 	grace := int64(r.spec.File.Timing.LeaderTimeout) / 2 // for a leader, after this loop was away
 	step := func(after paxos.Time) {
 		r.now += after
-		r.node.now = r.now
+		r.node.setNow(r.now)
 		r.node.stepRole(r.now, s)
 	}
 	step(10e9)
@@ -102,13 +103,13 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		step(1000)
 	}
 	step(wal.RetryWork)
-	if disk.tries != 2 || len(s.stateTrouble()) != 1 {
-		t.Errorf("%d tries, trouble %q", disk.tries, s.stateTrouble())
+	if disk.tries != 2 || len(s.stateWarnings()) != 1 {
+		t.Errorf("%d tries, trouble %q", disk.tries, s.stateWarnings())
 	}
 	disk.full = false
 	step(wal.RetryWork)
-	if _, want := p.WantRounds(); want || len(s.stateTrouble()) != 0 {
-		t.Errorf("wants rounds: %v, trouble %q", want, s.stateTrouble())
+	if _, want := p.WantRounds(); want || len(s.stateWarnings()) != 0 {
+		t.Errorf("wants rounds: %v, trouble %q", want, s.stateWarnings())
 	}
 	const want = "proposer 4 cannot lead: no space left on device; it keeps trying\n" +
 		"proposer 4: the state directory can be written again\n"
@@ -117,7 +118,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 	}
 	step(10e9)
 	step(grace)
-	r.node.flush()
+	r.node.net.flush()
 	if r.kinds("a")[paxos.KindProbe] == 0 {
 		t.Error("with rounds it does not try to lead")
 	}

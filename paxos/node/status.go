@@ -30,9 +30,9 @@ func (p *Process) Status() (*control.Status, error) {
 	s := &control.Status{
 		PID: os.Getpid(), UptimeS: time.Since(p.started).Seconds(),
 		Cluster: fmt.Sprintf("0x%016x", f.Cluster), Group: f.Group,
-		Incarnation: uint64(p.node.incarnation), Transport: string(f.Transport),
+		Incarnation: uint64(p.node.net.id.incarnation), Transport: string(f.Transport),
 		Batch: string(f.Batch), Multicast: f.Multicast, Casting: f.Casting,
-		MTU: p.node.mtu, Idle: p.idle.String(), Core: p.endpoint.Core,
+		MTU: p.node.net.mtu, Idle: p.idle.String(), Core: p.endpoint.Core,
 	}
 	for _, port := range p.ports {
 		if w, ok := port.(watched); ok {
@@ -61,27 +61,27 @@ func (p *Process) Status() (*control.Status, error) {
 	return s, nil
 }
 
-// readStatus runs on the loop, which polls nothing meanwhile: what can wait is left to explain.
+// readStatus runs on the loop and blocks polling, so slower work is left to explain.
 func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, now paxos.Time) {
-	s.Border, s.Senders = p.node.Counters, p.node.senderStatus()
-	p.node.readPeers(s, now)
-	for rest := p.node.reach.nodes; p.node.reach.auto && rest != 0; rest &= rest - 1 {
+	s.Border, s.Senders = p.node.Counters, p.node.net.senderStatus()
+	p.node.net.readPeers(s, now)
+	for rest := p.node.net.reach.nodes; p.node.net.reach.auto && rest != 0; rest &= rest - 1 {
 		s.Reached = append(s.Reached, rest.Least())
 	}
-	if p.node.guard != nil {
-		s.Keys, s.Seals = p.node.guard.Lines(), p.sealStatus(endpoints)
+	if p.node.net.guard != nil {
+		s.Keys, s.Seals = p.node.net.guard.Lines(), p.authStatus(endpoints)
 	}
 	for _, port := range p.ports {
 		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})
 	}
 	for _, r := range p.node.localRoles {
-		s.Trouble = append(s.Trouble, r.stateTrouble()...)
+		s.Trouble = append(s.Trouble, r.stateWarnings()...)
 		p.readRole(s, r, now)
 	}
 	s.Unready = p.unready(s, now)
 }
 
-// explain says what the numbers of a status mean.
+// explain derives health warnings from a status, off the loop.
 func (p *Process) explain(s *control.Status) {
 	for i, port := range p.ports {
 		if w, ok := port.(watched); ok {
@@ -103,14 +103,14 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 		}
 		s.Acceptors = append(s.Acceptors, one)
 	case *proposerRole:
-		letGo := p.letGo(r.Proposer)
-		one := proposerStatus(id, r.Proposer, now, letGo)
+		evicted := p.evicted(r.Proposer)
+		one := proposerStatus(id, r.Proposer, now, evicted)
 		one.Members = p.membersStatus(r.Proposer, now)
 		s.Proposers = append(s.Proposers, one)
 		if text := r.Trouble(now); text != "" {
 			s.Trouble = append(s.Trouble, p.WithLinkFaults(now, text))
 		}
-		s.Trouble = append(s.Trouble, proposerTrouble(id, r.Proposer, letGo)...)
+		s.Trouble = append(s.Trouble, proposerWarnings(id, r.Proposer, evicted)...)
 	case *learnerRole:
 		watermark, values, hash := r.Delivered()
 		l := control.LearnerStatus{
@@ -120,11 +120,11 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 			Taken: r.transfer.Taken(), Forked: r.Forked(), Verify: r.verifier.status(),
 		}
 		if j := r.journal; j != nil {
-			l.Log = &control.LogStatus{Stats: j.log.Stats(now), Saved: r.SavedBelow()}
+			l.Log = &control.LogStatus{Stats: j.WAL.Stats(now), Saved: r.SavedBelow()}
 		}
 		s.Learners = append(s.Learners, l)
-		s.Trouble = append(s.Trouble, learnerTrouble(id, r.Learner)...)
-		s.Trouble = append(s.Trouble, verifyTrouble(id, r)...)
+		s.Trouble = append(s.Trouble, learnerWarnings(id, r.Learner)...)
+		s.Trouble = append(s.Trouble, verifyWarnings(id, r)...)
 		if text := r.transfer.Trouble(); text != "" {
 			s.Trouble = append(s.Trouble, text)
 		}
@@ -152,14 +152,14 @@ func acceptorStatus(id paxos.NodeID, r *acceptorRole, now paxos.Time) control.Ac
 		s.HeardS = seconds(r.HeardFor(now))
 	}
 	if d := r.durable; d != nil {
-		s.Log = &control.LogStatus{Stats: d.log.Stats(now), Held: d.held.Len(),
-			HeldLost: d.held.Lost}
+		s.Log = &control.LogStatus{Stats: d.WAL.Stats(now), Held: d.Held.Len(),
+			HeldLost: d.Held.Lost}
 	}
 	return s
 }
 
 func proposerStatus(id paxos.NodeID, r *paxos.Proposer, now paxos.Time,
-	letGo []paxos.NodeID) control.ProposerStatus {
+	evicted []paxos.NodeID) control.ProposerStatus {
 	b, leads := r.Leading()
 	l := r.Leadership()
 	if !leads {
@@ -168,7 +168,7 @@ func proposerStatus(id paxos.NodeID, r *paxos.Proposer, now paxos.Time,
 	s := control.ProposerStatus{
 		ID: id, Leads: leads, Leader: r.Leader(), Ballot: b.String(),
 		Low: r.Low(), Chosen: r.ChosenBelow(), Next: r.Next(), Stopped: r.Stopped(),
-		LetGo: letGo, Level: r.Level(), LevelLags: r.LevelLags(now), Counters: r.Counters,
+		LetGo: evicted, Level: r.Level(), LevelLags: r.LevelLags(now), Counters: r.Counters,
 		SinceS: seconds(now - l.Since), Cause: l.Cause.String(), Why: l.Why(),
 		HandoverTo: r.HandoverTo(), Took: r.Took().Below(), TookSum: r.Took().Sum,
 		LeaderTimeoutS: seconds(r.LeaderTimeout()),
@@ -194,8 +194,8 @@ func proposerStatus(id paxos.NodeID, r *paxos.Proposer, now paxos.Time,
 
 func seconds(t paxos.Time) float64 { return time.Duration(t).Seconds() }
 
-// letGo returns the learners that a leader no longer waits for.
-func (p *Process) letGo(r *paxos.Proposer) (ids []paxos.NodeID) {
+// evicted returns the learners that a leader no longer waits for.
+func (p *Process) evicted(r *paxos.Proposer) (ids []paxos.NodeID) {
 	for _, id := range p.members.Learners {
 		if r.WasLetGo(id) {
 			ids = append(ids, id)

@@ -128,7 +128,8 @@ func transferOnce(b *testing.B) {
 	if *stateDisk != "" {
 		f.Storage = cluster.StorageWAL
 		var err error
-		if dir, err = os.MkdirTemp(*stateDisk, "transfer"); err != nil {
+		dir, err = os.MkdirTemp(*stateDisk, "transfer")
+		if err != nil {
 			b.Fatal(err)
 		}
 		defer os.RemoveAll(dir)

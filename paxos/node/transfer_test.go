@@ -132,7 +132,8 @@ func start(t *testing.T, f *cluster.File, id uint16, dir string, source node.Sou
 		s.States = func(paxos.NodeID) node.State { return m.book }
 	}
 	var err error
-	if m.Process, err = node.Open(s); err != nil {
+	m.Process, err = node.Open(s)
+	if err != nil {
 		t.Fatal(err)
 	}
 	go func() { m.ended <- m.Run() }()

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// Usage reads the usage, also after the loop has ended.
+// Usage returns the resource usage of the process, also after the loop has ended.
 func (p *Process) Usage() (*control.Usage, error) {
 	u := &control.Usage{}
 	if err := p.inspectOnce(func() {
@@ -41,7 +41,7 @@ func (p *Process) readNode(u *control.Usage, stats *dataplane.LoopStats) {
 	}
 	for _, r := range p.node.localRoles {
 		if d := r.durable(); d != nil {
-			u.LogBytes += d.log.Stats(dataplane.Now()).Bytes
+			u.LogBytes += d.WAL.Stats(dataplane.Now()).Bytes
 		}
 	}
 	for _, c := range p.node.clients {

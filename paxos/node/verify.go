@@ -3,35 +3,29 @@ package node
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"slices"
+	"strconv"
+	"strings"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/wal"
 )
 
-// verifier joins the checks of a learner (package verify) to its snapshots and its disk.
+// verifier connects a learner's consistency checks (package verify) to its snapshots and its disk.
 type verifier struct {
 	*verify.Verifier
 	machine verify.Machine // nil: only the log is compared
 
-	// Of a learner with a journal and a machine; else save is nil.
+	// These are set only for a learner with a journal and a state machine.
 	save           *wal.Work
 	saving         verify.Record // what save writes
 	wanted, onDisk verify.Record
-	evidence       evidence
+	evidence       storage.Evidence
 }
-
-// A verify.Record is one line in the state directory. A replica that has nothing to remember needs
-// no such file.
-const (
-	recordFile   = "verify"
-	recordFormat = "wirepaxos verify version=1 health=%d instance=%d sources=%d copied=%t\n"
-)
 
 func newVerifier(c *Config, id uint16, r *learnerRole, s *cluster.State) (*verifier, error) {
 	vc := verify.Config{Learner: paxos.NodeID(id), Lease: paxos.Time(c.File.Timing.Lease)}
@@ -53,41 +47,19 @@ func newVerifier(c *Config, id uint16, r *learnerRole, s *cluster.State) (*verif
 	v := &verifier{machine: vc.Machine}
 	if vc.Machine != nil && r.journal != nil {
 		var err error
-		if vc.Record, err = readRecord(s); err != nil {
+		vc.Record, err = storage.ReadRecord(s)
+		if err != nil {
 			return nil, fmt.Errorf("learner %d: %w", id, err)
 		}
 		v.wanted, v.onDisk = vc.Record, vc.Record
 		v.save = wal.NewWork(fmt.Sprintf("learner %d", id), "cannot record the result of a check",
-			func() error { return writeRecord(s, v.saving) })
-		v.evidence.init(c, id, s)
+			func() error { return storage.WriteRecord(s, v.saving) })
+		if c.onHostDisk {
+			v.evidence.Enable(id, s)
+		}
 	}
 	v.Verifier = verify.New(vc, r.Learner, c.Now)
 	return v, nil
-}
-
-// readRecord reads what the last run has recorded. If the file is damaged, the replica serves only
-// after a check has confirmed its state.
-func readRecord(s *cluster.State) (r verify.Record, err error) {
-	file, err := s.Open(recordFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
-	}
-	if err != nil {
-		return r, err
-	}
-	defer file.Close()
-	_, damage := fmt.Fscanf(file, recordFormat, &r.Health, &r.Instance, &r.Sources, &r.Copied)
-	if damage != nil || r.Health > verify.Diverged {
-		r = verify.Record{Health: verify.Disputed, Copied: true}
-	}
-	return r, nil
-}
-
-func writeRecord(s *cluster.State, r verify.Record) error {
-	return s.Replace(recordFile, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, recordFormat, r.Health, r.Instance, r.Sources, r.Copied)
-		return err
-	})
 }
 
 // verifyStep runs the checks after a step of a learner, and returns when they are due again.
@@ -106,7 +78,7 @@ func (n *Node) verifyStep(r *learnerRole, s *localRole) (due paxos.Time) {
 		return due
 	}
 	if v.wanted.Health == verify.Diverged && record.Health != verify.Diverged &&
-		!r.journal.continues(r.Learner) {
+		!r.journal.Complete(r.Learner) {
 		v.wanted.Copied = true // the disk still has the wrong state
 	} else {
 		v.wanted = record
@@ -120,14 +92,17 @@ func (n *Node) verifyStep(r *learnerRole, s *localRole) (due paxos.Time) {
 		}
 		due = min(due, n.now+diskPollNs)
 	}
-	if v.evidence.isMissing(record) {
-		v.evidence.step(n, r, record.Instance)
+	if v.evidence.IsMissing(record) {
+		if !r.journal.Saving() && !r.transfer.Writing() {
+			v.evidence.Freeze(record.Instance, r.Learner, r.journal.State)
+		}
+		v.evidence.Poll(n.now, n.startWrite)
 		due = min(due, n.now+diskPollNs)
 	}
 	return due
 }
 
-// diskPollNs is the time between two looks at a write that the checks wait for.
+// diskPollNs is the interval at which the checks poll a pending write.
 const diskPollNs = 1_000_000
 
 // recorded reports whether the disk has the record. A snapshot must not reach the disk before the
@@ -138,8 +113,8 @@ func (v *verifier) recorded() bool {
 
 // holdsState reports whether the application's state must not be frozen or replaced now.
 func (r *learnerRole) holdsState() bool {
-	return r.journal != nil && r.journal.saving ||
-		r.verifier.evidence.isMissing(r.verifier.Record())
+	return r.journal != nil && r.journal.Saving() ||
+		r.verifier.evidence.IsMissing(r.verifier.Record())
 }
 
 func (v *verifier) status() *control.VerifyStatus {
@@ -152,8 +127,8 @@ func (v *verifier) status() *control.VerifyStatus {
 		Mismatches: v.Counters.Mismatches, Repairs: v.Counters.Repairs}
 }
 
-// verifyTrouble says why a learner's application does not serve.
-func verifyTrouble(id paxos.NodeID, r *learnerRole) (t troubles) {
+// verifyWarnings says why a learner's application does not serve.
+func verifyWarnings(id paxos.NodeID, r *learnerRole) (t warnings) {
 	v := r.verifier
 	if r.Forked() {
 		t.add("learner %d: %v", id, r.Fork())
@@ -161,10 +136,99 @@ func verifyTrouble(id paxos.NodeID, r *learnerRole) (t troubles) {
 	if v.Record().Health != verify.Healthy {
 		t.add("learner %d %v", id, v.Event())
 	}
-	for _, w := range []*wal.Work{v.save, v.evidence.work} {
-		if text := w.Trouble(); text != "" {
+	for _, text := range []string{v.save.Trouble(), v.evidence.Warning()} {
+		if text != "" {
 			t = append(t, text)
 		}
 	}
 	return t
+}
+
+// AnswerVerify handles "verify" and returns a control.Verification. Without arguments, or with
+// "keep=NODE", it starts a consistency check. With "after=NUMBER" it reports that check's progress.
+func (p *Process) AnswerVerify(args []string) (any, error) {
+	name, text, _ := strings.Cut(strings.Join(args, " "), "=")
+	number, err := strconv.ParseUint(text, 10, 64)
+	if name != "" && (err != nil || name != "keep" && name != "after") {
+		return nil, fmt.Errorf("verify %s: want keep=NODE, after=NUMBER or nothing",
+			strings.Join(args, " "))
+	}
+	id, r := p.verifiedLearner()
+	if r == nil {
+		return nil, errors.New("this process has no learner: ask that of a replica")
+	}
+	answer := &control.Verification{Node: id, HasDigest: r.verifier.machine != nil}
+	late := p.inspectOnce(func() {
+		answer.After, err = number, nil
+		if name != "after" {
+			answer.After, err = p.beginCheck(r, name == "keep", number)
+		}
+		p.readVerification(answer, r)
+	})
+	if late != nil {
+		return nil, late
+	}
+	p.Prompt()
+	return answer, err
+}
+
+// verifiedLearner returns a local learner, if possible one whose application has a digest.
+func (p *Process) verifiedLearner() (id paxos.NodeID, found *learnerRole) {
+	for _, s := range p.node.localRoles {
+		if r, ok := s.role.(*learnerRole); ok && (found == nil || r.verifier.machine != nil) {
+			id, found = s.node, r
+		}
+	}
+	return id, found
+}
+
+// beginCheck submits a marker, and returns an exclusive lower bound for the id of its check.
+func (p *Process) beginCheck(r *learnerRole, keeps bool, keep uint64) (after uint64, err error) {
+	known := keep < paxos.MaxNodes && slices.Contains(p.members.Learners, paxos.NodeID(keep))
+	switch {
+	case keeps && !known:
+		return 0, fmt.Errorf("--keep %d: the learners are %v", keep, p.members.Learners)
+	case keeps && r.verifier.machine == nil:
+		return 0, errors.New("--keep: the application of this process has no digest")
+	case r.verifier.machine != nil && !r.Ended():
+		r.verifier.machine.Submit(paxos.NodeID(keep))
+	}
+	_, after, _ = r.Delivered()
+	return after, nil
+}
+
+// readVerification runs on the loop.
+func (p *Process) readVerification(to *control.Verification, r *learnerRole) {
+	to.Watermark, _, _ = r.Delivered()
+	result, found := r.verifier.ResultAfter(to.After)
+	if found {
+		to.Instance, to.Final, to.Differ = result.Instance, result.Final, result.Differ
+	} else if r.Ended() || r.Quarantined() && r.Stuck() {
+		to.Trouble = append(learnerWarnings(to.Node, r.Learner), verifyWarnings(to.Node, r)...)
+	}
+	for _, id := range p.members.Learners {
+		one := control.VerifiedLearner{ID: id, Agreed: r.Agreed(id), State: stateIn(&result, id),
+			Copied: result.Copied.Has(id)}
+		if id == to.Node {
+			one.Agreed = to.Watermark
+		}
+		if result.Voted.Has(id) {
+			one.Digest = fmt.Sprintf("%016x", result.Digests[id])
+		}
+		to.Learners = append(to.Learners, one)
+	}
+}
+
+func stateIn(r *verify.Result, id paxos.NodeID) control.VerifiedState {
+	switch {
+	case !r.Replicas.Has(id):
+		return control.StateNotCompared
+	case !r.Voted.Has(id):
+		return control.StateMissing
+	case r.Matched.Has(id) || r.Matched == 0 && !r.Differ:
+		return control.StateMatches
+	case r.Matched != 0:
+		return control.StateDiffers
+	}
+	return control.StateDisputed
 }

@@ -74,12 +74,12 @@ func TestVotesForProposersWait(t *testing.T) {
 // Many votes leave at once: the proposer may need them to propose more.
 func TestManyVotesLeave(t *testing.T) {
 	v := newVoter(t, cluster.BatchInstance)
-	v.accept(mostVotes)
+	v.accept(maxDelayedVotes)
 	v.expect("many votes of one cycle", 1, 1)
-	for range mostVotes - 1 {
+	for range maxDelayedVotes - 1 {
 		v.accept(1)
 	}
-	v.expect("votes of many cycles", mostVotes-1, 0)
+	v.expect("votes of many cycles", maxDelayedVotes-1, 0)
 	v.accept(1)
 	v.expect("and one more", 1, 1)
 }
@@ -104,10 +104,11 @@ func TestVotesDoNotWait(t *testing.T) {
 	v.expect("one message a frame", 1, 1)
 
 	v = newVoter(t, cluster.BatchInstance)
-	v.node.voteDelay = 0
+	v.node.net.voteDelay = 0
 	v.accept(1)
 	v.expect("on a loop that blocks", 1, 1)
-	if v.idle = dataplane.IdleBlock; v.voteDelay() != 0 {
+	v.idle = dataplane.IdleBlock
+	if v.voteDelay() != 0 {
 		t.Error("a loop that blocks delays votes")
 	}
 
@@ -132,10 +133,10 @@ func TestNowLeavesBeforeAfter(t *testing.T) {
 		s.out.Now = append(s.out.Now, paxos.Message{Kind: paxos.KindRefused, To: proposer9,
 			Ballot: ballot})
 		r.node.sendOutbox(s)
-		r.node.flush()
+		r.node.net.flush()
 		var kinds []paxos.Kind
 		for _, b := range r.ports["p"].sent {
-			_, rest, drop := paxos.ParseFrame(b, r.node.cluster, r.node.group)
+			_, rest, drop := paxos.ParseFrame(b, r.node.net.id.cluster, r.node.net.id.group)
 			for len(rest) > 0 && drop == paxos.DropNone {
 				var m paxos.Message
 				rest, drop = paxos.Decode(rest, &m)

@@ -144,7 +144,7 @@ var measuring = regexp.MustCompile(
 
 // core matches the folders of the protocol: package paxos and its parts.
 var core = regexp.MustCompile(`^paxos(/internal/(election|group|intake|logclock|outbox|phase1|` +
-	`ring|session|tracker|window|wire))?$`)
+	`ring|session|thrifty|tracker|window|wire))?$`)
 
 // impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{

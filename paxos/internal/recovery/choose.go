@@ -1,0 +1,297 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"wirepaxos/paxos"
+)
+
+// This file chooses the branch to keep after a fork, and the state that all learners start from.
+
+// chooseBranch returns the branch to keep. It prints any forks and records the data loss.
+func (g *groupRecovery) chooseBranch() (*branch, error) {
+	branches, err := g.findBranches()
+	if err != nil {
+		return nil, err
+	}
+	if len(branches) == 0 {
+		return nil, fmt.Errorf("no learner of cluster 0x%016x, group %d, has left its state in %q: "+
+			"name the --state-dir of one with --state", g.old.Cluster, g.old.Group, g.dirs.Names)
+	}
+	counts := make([]count, len(branches))
+	if len(branches) > 1 {
+		counts, err = g.printBranches(branches)
+		if err != nil {
+			return nil, err
+		}
+	}
+	kept, err := g.kept(branches, counts)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range branches {
+		if s != kept {
+			g.lose("the history of %s is dropped, with %v; its files stay",
+				names("learner", s.own(branches)), counts[i])
+		}
+	}
+	if len(branches) == 1 {
+		err = kept.dropOutvoting()
+	}
+	return kept, errors.Join(err, kept.noteOverwritten())
+}
+
+// lose records delivered data that the new cluster will not have.
+func (g *groupRecovery) lose(format string, args ...any) {
+	g.losses = append(g.losses, fmt.Sprintf(format, args...))
+}
+
+// own returns the learners that are on no other branch.
+func (s *branch) own(branches []*branch) []*survivor {
+	return slices.DeleteFunc(slices.Clone(s.learners),
+		func(r *survivor) bool { return len(branchesOf(r, branches)) > 1 })
+}
+
+// printBranches prints the operator's choices, and counts each branch's values since its fork.
+func (g *groupRecovery) printBranches(branches []*branch) (counts []count, err error) {
+	g.printf("the histories of group %d fork %v:", g.old.Group, branches[0].fork)
+	for _, s := range branches {
+		head := s.learners[0]
+		h, err := s.extend(head, noLimit)
+		if err != nil {
+			return nil, err
+		}
+		from := max(s.fork.from, head.oldest)
+		c, err := g.count(head, h.more, func(r *paxos.Record) bool { return r.Instance >= from })
+		if err != nil {
+			return nil, err
+		}
+		c.partial, c.early = from > s.fork.from, s.fork.from < s.fork.to
+		counts = append(counts, c)
+		where := ""
+		if *s.fork != *branches[0].fork {
+			where = fmt.Sprint(", forks ", s.fork)
+		}
+		g.printf("  --keep %d: that of %s%s, ends at instance %d, and has %v", head.id,
+			names("learner", s.own(branches)), where, h.First, c)
+	}
+	return counts, nil
+}
+
+// kept returns the branch that --keep selects. By default it returns the only branch that may have
+// client values since the fork, or the longest if none has.
+func (g *groupRecovery) kept(branches []*branch, counts []count) (*branch, error) {
+	id := g.dirs.Keep
+	var candidates []*branch
+	for i, s := range branches {
+		isNamed := slices.ContainsFunc(s.learners, func(r *survivor) bool { return r.id == id })
+		if isNamed || id == 0 && (counts[i].ofClients > 0 || counts[i].partial) {
+			candidates = append(candidates, s)
+		}
+	}
+	switch {
+	case id != 0 && len(candidates) == 0:
+		return nil, fmt.Errorf("--keep %d: no learner of that number has left its state in %q",
+			id, g.dirs.Names)
+	case id != 0 && len(candidates) > 1:
+		return nil, fmt.Errorf("--keep %d: that learner's files fit several histories: choose one "+
+			"of those above, and name one directory for each node", id)
+	case len(candidates) > 1:
+		return nil, errors.New("the state directories hold different histories, and each may have answered " +
+			"clients: choose the one that goes on with --keep; nothing was changed")
+	}
+	kept := append(candidates, branches[0])[0]
+	if id == 0 && len(branches) > 1 {
+		g.printf("the history of %s goes on: no other has a value of a client since the fork",
+			names("learner", kept.own(branches)))
+	}
+	return kept, nil
+}
+
+// dropOutvoting excludes a quorum of acceptors that chose another history. That requires --keep.
+func (s *branch) dropOutvoting() error {
+	at, quorum := s.outvoted()
+	if quorum == nil {
+		return nil
+	}
+	if s.dirs.Keep == 0 {
+		return fmt.Errorf("the histories of group %d fork at or before instance %d, where %s chose "+
+			"another value than the learners delivered: name the directory of a learner of that "+
+			"history with --state, or drop it with --keep %d; nothing was changed", s.old.Group, at,
+			names("acceptor", quorum), s.learners[0].id)
+	}
+	s.lose("the history of %s is dropped: it forks at or before instance %d; its files stay",
+		names("acceptor", quorum), at)
+	for _, r := range quorum {
+		r.votes, r.accepted = nil, nil
+	}
+	return nil
+}
+
+// noteOverwritten finds forks that the old cluster has hidden: a learner delivered one history, and
+// then installed a snapshot of the other.
+func (s *branch) noteOverwritten() error {
+	for _, r := range s.learners {
+		k := slices.IndexFunc(r.strays,
+			func(e stray) bool { return s.conflicts(e.instance, e.digest) })
+		if k < 0 {
+			continue
+		}
+		c, err := s.count(r, nil, func(record *paxos.Record) bool {
+			return s.conflicts(record.Instance, xxhash.Sum64(record.Data))
+		})
+		if err != nil {
+			return err
+		}
+		s.lose("learner %d once delivered another history, from instance %d on: it is missing, with "+
+			"%v", r.id, r.strays[k].instance, c)
+	}
+	return nil
+}
+
+// noLimit is above all instances.
+const noLimit = paxos.Instance(math.MaxUint64)
+
+// bases returns the states that the new cluster may begin from, the preferred first. It is the one
+// place that decides whose checkpoint all learners get.
+//
+// A journal from the start of the log serves any application. A checkpoint without an application's
+// state would leave replicas unable to start, so it serves only if no learner has such state.
+func (s *branch) bases() (bases []*survivor) {
+	var fromStart, bare []*survivor
+	for _, r := range s.learners {
+		if r.application && (!r.suspect || r.id == s.dirs.Keep) {
+			bases = append(bases, r)
+		} else if !r.application && r.begin > 0 {
+			bare = append(bare, r)
+		}
+		if r.oldest == 0 {
+			journal := *r
+			journal.checkpoint, journal.begin = nil, 0
+			fromStart = append(fromStart, &journal)
+		}
+	}
+	bases = append(bases, fromStart...)
+	if !slices.ContainsFunc(s.survivors, func(r *survivor) bool { return r.application }) {
+		bases = append(bases, bare...)
+	}
+	return bases
+}
+
+// best returns the longest history below limit that any base yields, or nil without a base. The
+// learner that --keep selects takes precedence.
+func (s *branch) best(limit paxos.Instance) (best *timeline, err error) {
+	bases := slices.DeleteFunc(s.bases(), func(r *survivor) bool { return r.begin > limit })
+	named := slices.DeleteFunc(slices.Clone(bases),
+		func(r *survivor) bool { return r.id != s.dirs.Keep })
+	if len(named) > 0 {
+		bases = named
+	}
+	goal := min(limit, s.learners[0].end)
+	for _, base := range bases {
+		h, err := s.extend(base, limit)
+		if err != nil {
+			return nil, err
+		}
+		if best == nil || cmp.Or(cmp.Compare(h.First, best.First),
+			cmp.Compare(h.Known, best.Known)) > 0 {
+			best = h
+		}
+		if best.Known >= goal {
+			break
+		}
+	}
+	return best, nil
+}
+
+// cut returns the part of a history below StateDirs.Before, and notes what is dropped.
+func (s *branch) cut(whole *timeline) (*timeline, error) {
+	before := s.dirs.Before
+	if before >= whole.First {
+		return nil, fmt.Errorf("--before %d: the log has no such instance: it ends below %d",
+			before, whole.First)
+	}
+	h, err := s.best(before)
+	if err != nil {
+		return nil, err
+	}
+	if h == nil || h.First < before {
+		return nil, fmt.Errorf("--before %d: no learner has a checkpoint at or before that instance, "+
+			"with the log from there on: name more directories with --state, or begin from a backup; "+
+			"nothing was changed", before)
+	}
+	s.lose("the instances %d to %d are dropped, with %d values; the old files keep them", before,
+		whole.First-1, whole.values()-h.values())
+	return h, nil
+}
+
+// count is the number of values in a part of a history.
+type count struct {
+	values, ofClients int  // the rest is housekeeping
+	partial           bool // a checkpoint hides earlier ones
+	early             bool // counted from the lower bound of an inexact fork
+}
+
+// count counts the distinct values in the records that counts selects, from r's journal and more.
+func (g *groupRecovery) count(r *survivor, more []paxos.Record, counts func(*paxos.Record) bool) (
+	c count, err error) {
+	seen := map[[3]uint64]bool{}
+	add := func(record *paxos.Record) error {
+		var v paxos.Value
+		for rest, ok := record.Data, counts(record); ok && len(rest) > 0; {
+			rest, ok = paxos.NextValue(rest, &v)
+			id := [3]uint64{uint64(v.Client), uint64(v.Generation), v.Sequence}
+			if !ok || v.Kind != paxos.ValueData || seen[id] {
+				continue
+			}
+			seen[id] = true
+			c.values++
+			if g.dirs.Housekeeping == nil || !g.dirs.Housekeeping(v.Data) {
+				c.ofClients++
+			}
+		}
+		return nil
+	}
+	for i := range more {
+		_ = add(&more[i]) // it never fails
+	}
+	err = r.replay(add)
+	return c, err
+}
+
+func (c count) String() string {
+	text := fmt.Sprintf("%d values since the fork, %d of them from clients", c.values, c.ofClients)
+	switch {
+	case c.partial:
+		return text + ", and perhaps more in its checkpoint"
+	case c.early:
+		return "at most " + text
+	}
+	return text
+}
+
+func (f *fork) String() string {
+	if f.from == f.to {
+		return fmt.Sprintf("at instance %d", f.to)
+	}
+	return fmt.Sprintf("between the instances %d and %d", f.from, f.to)
+}
+
+// names returns "learner 3" or "learners [1 2]".
+func names(role string, nodes []*survivor) string {
+	var ids []uint16
+	for _, r := range nodes {
+		ids = append(ids, r.id)
+	}
+	slices.Sort(ids)
+	if len(ids) == 1 {
+		return fmt.Sprint(role, " ", ids[0])
+	}
+	return fmt.Sprint(role, "s ", ids)
+}

@@ -1,0 +1,267 @@
+// Package recovery is disaster recovery: it forces a new cluster from the state directories of one
+// that has lost its quorum.
+//
+//  1. It reads the directories (survivor.go) and compares their histories (fork.go). If they fork,
+//     it keeps one branch and ignores the files of the others (choose.go).
+//  2. It starts from the state of one learner, normally the one that has delivered most.
+//  3. It extends that state from the other journals and the acceptors' WALs, as a new leader would
+//     in phase 1 (history.go).
+//  4. It writes the result for every surviving learner. The new cluster starts at the next instance
+//     (cluster.File.First). The other learners catch up by snapshot transfer.
+//
+// The old cluster's files are not modified, except that the bootstrap pin is replaced (repin.go).
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/wal"
+)
+
+// StateDirs are the state directories of a stopped cluster, and the options of its recovery. The
+// simulator supplies its own file access.
+type StateDirs struct {
+	Names   []string
+	Sizes   config.Sizes  // of the logs in them
+	Largest int           // maximum bytes of a batch in these logs
+	Draw    func() uint64 // returns 64 random bits, never 0
+
+	Logs  func(dir string) (bases []string, err error)
+	State func(dir string, cluster uint64, group, node uint16) (*cluster.State, error)
+	Store func(s *cluster.State, role cluster.Roles) (wal.Store, error) // may be an io.Closer
+
+	// Keep is the learner whose history and state are kept. With 0, BeginAnew refuses a fork if two
+	// branches may have client values after it.
+	Keep uint16
+	// Before truncates the log: this instance and all later ones are dropped. 0 drops none.
+	Before paxos.Instance
+	// Housekeeping reports whether replicas submitted a value for themselves, so that no client was
+	// answered for it. It may be nil.
+	Housekeeping func(value []byte) bool
+
+	onHostDisk bool // the directories are not simulated
+}
+
+// HostDirs returns directories of the machine's file system.
+func HostDirs(names []string) *StateDirs { return hostDirs(names, config.DefaultSizes()) }
+
+func hostDirs(names []string, sizes config.Sizes) *StateDirs {
+	return &StateDirs{Names: names, Sizes: sizes, Draw: config.Random, onHostDisk: true,
+		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
+		Logs:    cluster.Logs, State: cluster.OpenState,
+		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+			files, err := wal.OpenDir(s.Dir(), storage.LogBase(s, role), sizes.LogSegment)
+			if err != nil {
+				return nil, err // not a nil *wal.Files in a non-nil interface
+			}
+			return files, nil
+		}}
+}
+
+// BeginAnew forces a new cluster from these directories: see node.BeginAnew. It returns the history
+// of each group.
+func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (histories []History,
+	err error) {
+	if f.Storage != cluster.StorageWAL {
+		return nil, fmt.Errorf("%s says storage = %q, so its learners have nothing on disk: leave out "+
+			"--state to begin without what they delivered", f.Name, f.Storage)
+	}
+	if d.Before != 0 && len(f.Split()) > 1 {
+		return nil, fmt.Errorf("%s has several groups, and --before names an instance of one: it "+
+			"takes a file with one group", f.Name)
+	}
+	next := *f
+	next.Cluster, next.First, next.Firsts = id, 0, nil
+	views, voters := next.Split(), map[uint16]bool{}
+	for i, old := range f.Split() {
+		g := &groupRecovery{dirs: d, old: old, next: views[i], output: output}
+		defer func() { g.end(err) }()
+		if err = g.run(); err != nil {
+			return nil, err
+		}
+		histories = append(histories, g.history.History)
+		next.Firsts = append(next.Firsts, int64(g.history.First))
+		members := g.history.learner.Members()
+		for _, v := range members.Voters() {
+			voters[uint16(v.Node)] = voters[uint16(v.Node)] || v.Now
+		}
+	}
+	next.First = next.Firsts[0]
+	if len(next.Firsts) == 1 {
+		next.Firsts = nil
+	}
+	next.Nodes = slices.Clone(f.Nodes)
+	for i := range next.Nodes { // the last voters of any group are the initial voters
+		n := &next.Nodes[i]
+		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters[n.ID]
+	}
+	text := nextStepsText
+	if d.onHostDisk {
+		repinned, err := repin(&next, d.Names)
+		if err != nil {
+			return nil, err
+		}
+		if repinned {
+			text = repinnedText
+		}
+	}
+	fmt.Fprintf(output, text, f.Cluster)
+	*f = next
+	return histories, nil
+}
+
+const nextStepsText = `
+Next: end what still runs of the old cluster. Copy the new file to all machines.
+Where an acceptor has no identity in it, or its state directory is lost, run
+"wirepaxos acceptor init" and write the identity into the file. Start the nodes
+with the directories that they had. When all learners have the state, the old
+files, c%016x-*, may go, unless you want to inspect what was dropped.
+`
+
+// groupRecovery is the work of BeginAnew for one group.
+type groupRecovery struct {
+	dirs      *StateDirs
+	old, next *cluster.File
+	output    io.Writer
+	printing  sync.Mutex
+	survivors []*survivor
+	history   *timeline        // the history that is kept
+	losses    []string         // messages about delivered data that it omits
+	made      []*cluster.State // of learners in the new cluster
+}
+
+func (g *groupRecovery) printf(format string, args ...any) {
+	g.printing.Lock()
+	defer g.printing.Unlock()
+	fmt.Fprintf(g.output, format+"\n", args...)
+}
+
+// end closes all files. After an error it removes the new ones.
+func (g *groupRecovery) end(err error) {
+	for _, r := range g.survivors {
+		r.close()
+	}
+	for _, s := range g.made {
+		if err != nil {
+			s.Discard()
+		}
+		s.Close()
+	}
+}
+
+func (g *groupRecovery) run() (err error) {
+	for _, dir := range g.dirs.Names {
+		if err := g.open(dir); err != nil {
+			return err
+		}
+	}
+	s, err := g.chooseBranch()
+	if err != nil {
+		return err
+	}
+	h, err := s.best(noLimit)
+	if err == nil && h == nil {
+		err = fmt.Errorf("no checkpoint of %s has the state of the application: name the directory "+
+			"of a replica of that history with --state", names("learner", s.learners))
+	}
+	if err == nil && g.dirs.Before != 0 {
+		h, err = s.cut(h)
+	}
+	if err != nil {
+		return err
+	}
+	h.Whole, h.Uncompared = h.Whole && len(g.losses) == 0, len(s.uncompared) > 0
+	g.history = h
+	for _, r := range g.survivors {
+		if r.learner == nil {
+			continue
+		}
+		stop := g.showProgress("writing the state of learner %d", r.id)
+		err := g.write(r)
+		stop()
+		if err != nil {
+			return fmt.Errorf("learner %d: %w", r.id, err)
+		}
+	}
+	g.printf("group %d begins at instance %d with %d values: all learners get the state of learner %d",
+		g.old.Group, h.First, h.values(), h.base.id)
+	s.report(h)
+	return nil
+}
+
+// write gives a learner the state of the new cluster: the base's checkpoint, and a journal of all
+// that follows it.
+func (g *groupRecovery) write(r *survivor) error {
+	h := g.history
+	s, err := g.dirs.State(r.dir, g.next.Cluster, g.next.Group, r.id)
+	if err != nil {
+		return err
+	}
+	g.made = append(g.made, s)
+	if h.base.checkpoint != nil {
+		if err := s.Replace(storage.CheckpointFile, h.base.copyCheckpoint); err != nil {
+			return err
+		}
+	}
+	store, err := g.dirs.Store(s, cluster.Learner)
+	if err != nil {
+		return err
+	}
+	defer closeStore(store)
+	log, err := wal.NewSink(store, g.logConfig(g.next, r.id))
+	if err != nil {
+		return err
+	}
+	next := h.base.begin
+	add := func(record *paxos.Record) error {
+		if record.Instance != next || next == h.First {
+			return nil
+		}
+		next++
+		if record.Instance == paxos.Instance(g.old.First) {
+			// The old cluster's clock began here.
+			record.Incarnation = paxos.Incarnation(g.old.Cluster)
+		}
+		return log.Add(record)
+	}
+	err = h.base.replay(add)
+	for i := 0; i < len(h.more) && err == nil; i++ {
+		err = add(&h.more[i])
+	}
+	if err == nil {
+		err = log.Close()
+	}
+	return errors.Join(err, s.MarkBeginning(g.next))
+}
+
+// showProgress prints a progress line each second, until stop is called.
+func (g *groupRecovery) showProgress(format string, args ...any) (stop func()) {
+	if g.output == io.Discard {
+		return func() {}
+	}
+	begun, tick, done := time.Now(), time.NewTicker(time.Second), make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-tick.C:
+				g.printf("%s: %v so far", fmt.Sprintf(format, args...),
+					time.Since(begun).Round(time.Second))
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() {
+		done <- struct{}{}
+		tick.Stop()
+	}
+}

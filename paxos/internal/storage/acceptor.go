@@ -1,0 +1,65 @@
+package storage
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// AcceptorLog is an acceptor's WAL, with the promises and votes that wait for its group commit.
+type AcceptorLog struct {
+	Log
+	Held      *paxos.Held
+	rewriting bool // a compaction is in progress
+}
+
+// BeforeStep tells the acceptor how far the WAL is synced, and how much it may append.
+func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
+	out.Room = d.WAL.Room()
+	a.Logged(d.WAL.Newest())
+	if d.rewriting {
+		a.LimitRewrite(d.WAL.RewriteRoom())
+	}
+}
+
+// AfterStep appends the records of a step, and holds out.After until they are synced. It reports
+// false if nothing waits for the disk: the caller then sends out.After at once.
+func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool) {
+	d.append(out.Log, a.Low())
+	switch {
+	case d.rewriting && !a.Rewriting():
+		d.rewriting = false
+		d.WAL.RewriteEnded()
+	case !d.rewriting && d.WAL.WantsRewrite():
+		d.rewriting = true
+		d.WAL.RewriteBegins()
+		a.Rewrite()
+	}
+	position := d.WAL.Appended()
+	if d.Held.Len() == 0 && d.WAL.Written() >= position {
+		d.stamp(out.After)
+		return false
+	}
+	d.Held.Hold(out.After, position)
+	return true
+}
+
+// CanRelease reports whether Release would return a message. d may be nil.
+func (d *AcceptorLog) CanRelease() bool {
+	return d != nil && d.Held.Len() > 0 && d.Held.Position() <= d.WAL.Written()
+}
+
+// Release returns the held messages whose records are synced.
+func (d *AcceptorLog) Release() []paxos.Message {
+	list := d.Held.Take(d.WAL.Written())
+	d.stamp(list)
+	return list
+}
+
+// stamp sets the acknowledged WAL position in outgoing promises and votes: see
+// paxos.Acceptor.Recall. Their join epoch is synced too, since it was logged before they were made.
+func (d *AcceptorLog) stamp(list []paxos.Message) {
+	newest := d.WAL.Newest()
+	for i := range list {
+		wire.SetWALPosition(&list[i], newest)
+	}
+}

@@ -1,0 +1,103 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/crc32c"
+	"wirepaxos/paxos/internal/found"
+)
+
+// Pin is a node's persistent bootstrap state, the file founded.pin: a found.Status and a checksum.
+type Pin struct {
+	*cluster.State
+	identity uint64 // stored in the directory; 0: none yet
+}
+
+const pinSum = "crc32c=0x%08x\n"
+
+// OpenPin locks the file and reads it. The status is nil at a first start.
+func OpenPin(dir string) (*Pin, *found.Status, error) {
+	state, err := cluster.OpenFounded(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &Pin{State: state}
+	saved, err := p.load()
+	if err != nil {
+		p.Close()
+		return nil, nil, fmt.Errorf("state directory %s: %w", dir, err)
+	}
+	if saved != nil {
+		p.identity = saved.Identity
+	}
+	return p, saved, nil
+}
+
+func (p *Pin) load() (*found.Status, error) {
+	data, err := p.read("pin")
+	if errors.Is(err, fs.ErrNotExist) {
+		logs, err := cluster.Logs(p.Dir())
+		if len(logs) > 0 {
+			err = fmt.Errorf("it has the log of a cluster (%s.*) but no founded.pin: start it with "+
+				"that cluster's file (--config), or name an empty directory", logs[0])
+		}
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: let this user read it", err)
+	}
+	text := data[:max(0, bytes.LastIndex(data, []byte("crc32c=")))]
+	status, err := found.Parse(text)
+	if err != nil || string(data[len(text):]) != fmt.Sprintf(pinSum, crc32c.Update(0, text)) {
+		return nil, errors.New("founded.pin is damaged, or of a later release: empty the directory, " +
+			"and the others let this node back in while they are a majority")
+	}
+	return &status, nil
+}
+
+// Save persists the status's identity and then the status. A client has a nil Pin and saves
+// nothing.
+func (p *Pin) Save(s found.Status) error {
+	if p == nil {
+		return nil
+	}
+	text := s.Encode()
+	if len(text) > found.MaxStatus {
+		return fmt.Errorf("the addresses of the replicas are %d bytes too long for a frame: use "+
+			"shorter names", len(text)-found.MaxStatus)
+	}
+	if p.identity != s.Identity {
+		err := p.KeepIdentity(s.Identity)
+		if err != nil {
+			return err
+		}
+		p.identity = s.Identity
+	}
+	return p.Update("pin", fmt.Appendf(text, pinSum, crc32c.Update(0, text)))
+}
+
+func (p *Pin) read(ending string) ([]byte, error) {
+	file, err := p.Open(ending)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.LimitReader(file, cluster.MaxFileBytes))
+}
+
+// Update replaces a file only if its content differs, so that a node can restart on a full disk.
+func (p *Pin) Update(ending string, data []byte) error {
+	old, _ := p.read(ending)
+	if bytes.Equal(old, data) {
+		return nil
+	}
+	return p.Replace(ending, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}

@@ -1,0 +1,278 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+)
+
+// Operator requests to a leader: membership changes and leadership transfer.
+
+// command runs fn like Inspect and then refreshes the roles' deadlines, so that an idle proposer
+// acts on the request at once.
+func (p *Process) command(fn func()) {
+	p.Inspect(func() {
+		fn()
+		for _, s := range p.node.localRoles {
+			s.due = min(s.due, s.role.Deadline())
+		}
+	})
+}
+
+// AnswerMembers handles the membership change "members LEAVES JOINS", which removes the first node
+// and adds the second. 0 is no node. If this process leads, it starts the change unless that is in
+// progress or done.
+func (p *Process) AnswerMembers(args []string) (any, error) {
+	if len(args) != 2 {
+		return nil, fmt.Errorf("members takes two words, the acceptor that leaves and the one that is "+
+			"let in, 0 for none: got %d", len(args))
+	}
+	var nodes [2]paxos.NodeID
+	for i, arg := range args {
+		number, err := strconv.ParseUint(arg, 10, 16)
+		if err != nil {
+			return nil, fmt.Errorf("%q is no node id: want the number of an acceptor", arg)
+		}
+		if number == 0 {
+			continue
+		}
+		n, err := p.spec.File.Find(cluster.Acceptor, uint16(number))
+		if err != nil {
+			return nil, err
+		}
+		nodes[i] = paxos.NodeID(n.ID)
+	}
+	id, r := p.leadingProposer()
+	if r == nil {
+		return nil, fmt.Errorf("no proposer runs in this process: ask the process of the one that "+
+			"leads, of proposers %v", p.spec.File.Members().Proposers)
+	}
+	a := &control.MembersAnswer{Node: id}
+	p.command(func() {
+		now := dataplane.Now()
+		_, a.Leads = r.Leading()
+		a.Leader = r.Leader()
+		if a.Leads {
+			a.Refused, a.Waits = changeMembers(r, now, nodes[0], nodes[1])
+		}
+		a.MembersStatus = *p.membersStatus(r, now)
+	})
+	return a, nil
+}
+
+// changeMembers advances a membership change by one step. It returns why the change is refused, or
+// what it waits for.
+func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID) (refused,
+	waits string) {
+	m := r.Members()
+	left := leaves == 0 || leaves == joins || !m.Has(leaves)
+	joined := joins == 0 || m.Has(joins)
+	answers, lost := r.Standing(now, joins)
+	switch {
+	case leaves|joins == 0:
+	case !r.Wake(now):
+		waits = "the leader was idle, and finds out which acceptors answer"
+	case r.Changing():
+		waits = "the leader makes sure that a quorum knows of the last change"
+		if m.From > r.Low() {
+			waits = "the leader " + changeText(&m, r.Low())
+		}
+	case !left || !joined:
+		if err := r.Change(now, leaves, joins); err != nil {
+			return err.Error(), ""
+		}
+		waits = "the leader begins"
+	case joins == 0 || r.Voting(now, joins):
+	case r.Stopped():
+		refused = paxos.Event{Kind: paxos.EventStopped}.String()
+	case lost:
+		waits = fmt.Sprintf("acceptor %d %s", joins, control.LostText)
+	case !answers:
+		waits = fmt.Sprintf("acceptor %d does not answer: is it running?", joins)
+	}
+	return refused, waits
+}
+
+// membersStatus reads the membership that a proposer knows, on its loop.
+func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.MembersStatus {
+	m := r.Members()
+	s := &control.MembersStatus{Epoch: m.Epoch, From: m.From, Changing: r.Changing()}
+	if m.From > r.Low() {
+		s.Change = changeText(&m, r.Low())
+	}
+	ids := slices.Clone(p.members.Acceptors)
+	for _, v := range m.Voters() {
+		if v.Now && !slices.Contains(ids, v.Node) {
+			ids = append(ids, v.Node)
+		}
+	}
+	for _, id := range ids {
+		one := control.MemberStatus{ID: id, Votes: r.Voting(now, id), State: control.MemberVotes}
+		if m.Has(id) {
+			one.Seat = m.Voter(id).Seat
+		}
+		switch answers, lost := r.Standing(now, id); {
+		case !answers:
+			one.State = control.MemberSilent
+		case one.Seat == 0:
+			one.State = control.MemberSpare
+		case lost:
+			one.State = control.MemberLost
+		}
+		s.Acceptors = append(s.Acceptors, one)
+	}
+	return s
+}
+
+// changeText describes the last membership change and when it takes effect.
+func changeText(m *paxos.Membership, low paxos.Instance) string {
+	e := paxos.Event{Kind: paxos.EventChanging}
+	for _, v := range m.Voters() {
+		switch {
+		case !v.Now:
+			e.Count = int(v.Node)
+		case !v.Before:
+			e.Node = v.Node
+		}
+	}
+	return fmt.Sprintf("%v: %d instances to go", e, m.From-low)
+}
+
+// whyNoVote says why an acceptor does not vote and how it gets a vote; "": it votes.
+func (r *acceptorRole) whyNoVote(m *paxos.Membership, id paxos.NodeID) string {
+	switch {
+	case r.Silence() != "":
+		return r.Silence()
+	case r.Seat() == 0:
+		return r.noVoteReason
+	case !m.Has(id):
+		return fmt.Sprintf("epoch %d has taken its vote: `wirepaxos admin members add SOCKET %d` lets "+
+			"it in again", m.Epoch, id)
+	}
+	return ""
+}
+
+const (
+	handoverWait = control.Bound * 3 / 4 // shorter than the control client's timeout
+	handoverPoll = 500 * time.Microsecond
+)
+
+// AnswerHandover handles the leadership transfer "handover NODE": this process's leader asks
+// proposer NODE to take over. It returns once the outcome is known.
+func (p *Process) AnswerHandover(args []string) (any, error) {
+	if len(args) != 1 {
+		return nil, fmt.Errorf("handover takes one word, the proposer that shall lead: got %d",
+			len(args))
+	}
+	number, err := strconv.ParseUint(args[0], 10, 16)
+	if err != nil {
+		return nil, fmt.Errorf("%q is no node id: want the number of a proposer", args[0])
+	}
+	to, err := p.spec.File.Find(cluster.Proposer, uint16(number))
+	if err != nil {
+		return nil, err
+	}
+	return p.handOver(paxos.NodeID(to.ID))
+}
+
+func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
+	from, r := p.leadingProposer()
+	if r == nil {
+		return nil, fmt.Errorf("no proposer runs in this process: ask the process of the one that "+
+			"leads, of proposers %v", p.spec.File.Members().Proposers)
+	}
+	began := time.Now()
+	var err error
+	p.command(func() { err = r.Handover(dataplane.Now(), to) })
+	if err != nil {
+		return nil, err
+	}
+	for {
+		var over, leads bool
+		var now paxos.Leadership
+		p.Inspect(func() {
+			_, leads = r.Leading()
+			now, over = r.Leadership(), r.HandoverTo() == 0
+		})
+		late := time.Since(began) > handoverWait
+		switch {
+		case over && now.Leader == to:
+			return &control.Handover{From: from, To: to, Ballot: now.Ballot.String(),
+				TookMs: float64(time.Since(began).Microseconds()) / 1e3}, nil
+		case over && leads:
+			return nil, fmt.Errorf("node %d did not take over, and node %d leads on by ballot %v: "+
+				"is node %d running, and does it follow node %d?", to, from, now.Ballot, to, from)
+		case over && now.Leader != 0:
+			return nil, fmt.Errorf("node %d leads by ballot %v: it came before node %d",
+				now.Leader, now.Ballot, to)
+		case late && over:
+			return nil, fmt.Errorf("node %d no longer leads, and does not know who does: see "+
+				"`wirepaxos admin status` of the other proposers", from)
+		case late:
+			return nil, fmt.Errorf("still under way after %v: `wirepaxos admin status` says how it "+
+				"ends", handoverWait)
+		}
+		time.Sleep(handoverPoll)
+	}
+}
+
+// leadingProposer returns the local proposer that leads, or else any local proposer, or nil.
+func (p *Process) leadingProposer() (id paxos.NodeID, r *paxos.Proposer) {
+	p.Inspect(func() {
+		for _, s := range p.node.localRoles {
+			if one, ok := s.role.(*proposerRole); ok {
+				if _, leads := one.Leading(); leads || r == nil {
+					id, r = s.node, one.Proposer
+				}
+			}
+		}
+	})
+	return id, r
+}
+
+// StepDown hands leadership to another process, so that nobody waits for a leader timeout after
+// Stop. It returns when another proposer leads, when none can, or when ctx ends.
+func (p *Process) StepDown(ctx context.Context) {
+	done := make(chan struct{})
+	go func() { // the loop may hang
+		defer close(done)
+		p.stepDown(ctx)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+func (p *Process) stepDown(ctx context.Context) {
+	_, r := p.leadingProposer()
+	var leaving, tried paxos.NodeSet
+	for _, id := range p.spec.Nodes {
+		leaving |= paxos.SetOf(paxos.NodeID(id))
+	}
+	var to paxos.NodeID
+	for over := r == nil; !over && ctx.Err() == nil; {
+		p.command(func() {
+			now := dataplane.Now()
+			_, leads := r.Leading()
+			switch {
+			case !leads: // this acceptor stays until the successor's phase 1 has ended
+				over = to == 0 || r.Leader() != 0
+			case r.HandoverTo() != 0:
+				over = r.Successor(now, leaving, 0) == 0 // the others are stopping too
+			default:
+				to = r.Successor(now, leaving, tried)
+				tried |= paxos.SetOf(to)
+				over = to == 0 || r.Handover(now, to) != nil
+			}
+		})
+		time.Sleep(handoverPoll)
+	}
+}

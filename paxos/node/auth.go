@@ -1,0 +1,139 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/seal"
+)
+
+// addGuard sets up the authentication of frames between hosts. With keys the upper half of the
+// incarnation is a restart counter, so that receivers recognize a later run. The counter is at
+// least the Unix time, so it also grows after a disk is lost. The lower half stays random, in case
+// a copy of the state directory is started.
+func (n *Node) addGuard(c *Config, states []*cluster.State) error {
+	start, err := cluster.CountStart(states, min(c.Started, latestStart))
+	if err != nil {
+		return err
+	}
+	n.net.id.incarnation = paxos.Incarnation(start<<32 | uint64(uint32(n.net.id.incarnation)))
+	for _, e := range c.File.Endpoints() {
+		if len(e.Nodes) == 1 && e.Nodes[0].Roles == cluster.Client {
+			n.confined |= paxos.SetOf(paxos.NodeID(e.Nodes[0].ID))
+		}
+	}
+	n.net.guard = seal.New(seal.Config{Cluster: n.net.id.cluster, Group: n.net.id.group,
+		Incarnation: n.net.id.incarnation,
+		Clients:     n.confined, Keys: c.Keys, Encrypt: c.File.Encrypt})
+	return nil
+}
+
+// latestStart caps the effect of a wrong clock on the 32-bit restart counter: 16 million restarts
+// remain.
+const latestStart = 1<<32 - 1<<24
+
+// authenticate verifies a frame's authentication tag, given the results of ParseFrame. It skips
+// frames from this host and frames that admit will drop. It forwards a frame for another process
+// unverified and returns nil, since this process may not have the key.
+func (t *transport) authenticate(l *lane, f *dataplane.Frame, h *paxos.FrameHeader, messages []byte,
+	drop paxos.Drop) ([]byte, paxos.Drop) {
+	if drop == paxos.DropFrameKind {
+		*h, messages, drop = paxos.ParseSealed(f.Data, t.id.cluster, t.id.group)
+	}
+	if drop != paxos.DropNone || t.roles[h.Sender] == 0 || !t.comesFrom(l, f.Peer, h.Sender) ||
+		t.routes[h.Sender].ring {
+		return messages, drop
+	}
+	nodes := h.Nodes()
+	if nodes&t.here == 0 && (h.Also == 0 || t.routes[h.Destination].forward) {
+		t.forward(l, f, h, paxos.FrameHeaderSize+len(messages))
+		return nil, drop
+	}
+	drop = t.guard.Open(f.Data, h)
+	p := t.routes[h.Sender].link
+	if drop == paxos.DropNone && p != nil {
+		p.encrypted = paxos.IsEncrypted(f.Data)
+	}
+	return messages, drop
+}
+
+// checkResumed returns an error if a client with a key of its own is to resume a session that
+// another node has opened. Proposers would refuse its values.
+func (n *Node) checkResumed(id paxos.NodeID, resume []client.SessionID) error {
+	for _, s := range resume {
+		if owner := s.Client.Node(); owner != id && n.confined.Has(id) {
+			return fmt.Errorf("session %v was opened by node %d, and with keys only that node may "+
+				"resume it: do so there, or open new sessions here", s, owner)
+		}
+	}
+	return nil
+}
+
+// SetKeys rotates the keys of a node that was started with keys. Call it between two cycles.
+func (n *Node) SetKeys(keys seal.Keys) { n.net.guard.SetKeys(keys) }
+
+// loadKeys reads the key file, if there is one, and refuses keys that are not for this endpoint.
+func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
+	if s.KeyFile == "" {
+		return nil, nil
+	}
+	keys, err := seal.Load(s.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	id := uint16(keys.Client())
+	for _, n := range local.Nodes {
+		if id != 0 && (n.ID != id || n.Roles != cluster.Client) {
+			return nil, fmt.Errorf("key file %s speaks for client %d alone, and here runs node %d "+
+				"(%v): give it the cluster's key, or a client its own with `wirepaxos key client`",
+				s.KeyFile, id, n.ID, n.Roles)
+		}
+	}
+	return keys, nil
+}
+
+// ReloadKeys reads the key file again, and changes the keys between two cycles. After an error the
+// old keys stay.
+func (p *Process) ReloadKeys() error {
+	if p.spec.KeyFile == "" {
+		return errors.New("this process has no key file: start it again with --key FILE")
+	}
+	keys, err := p.spec.loadKeys(p.endpoint)
+	if err != nil {
+		return fmt.Errorf("the old keys stay: %w", err)
+	}
+	var s control.Status
+	var encrypted bool
+	p.Inspect(func() {
+		encrypted = p.node.net.guard.Encrypts()
+		p.node.SetKeys(keys)
+		p.node.net.readPeers(&s, p.node.now)
+	})
+	if encrypted && !s.Encrypted {
+		p.spec.warn(`frames are no longer encrypted: if they should be, give %s the lines `+
+			`"send KEY" and "encrypt", and reload it`, p.spec.KeyFile)
+	}
+	for _, text := range s.EncryptedTooEarly() {
+		p.spec.warn("%s", text)
+	}
+	return nil
+}
+
+// authStatus returns the authentication state of each node on another host. It runs on the loop.
+func (p *Process) authStatus(endpoints []cluster.Endpoint) (list []control.SealStatus) {
+	for _, e := range endpoints {
+		for _, n := range e.Nodes {
+			id := paxos.NodeID(n.ID)
+			if r := &p.node.net.routes[id]; r.lane != nil && !r.ring {
+				list = append(list, control.SealStatus{Node: id, Address: e.Key,
+					Heard: p.node.net.guard.Heard(id)})
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,334 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/seal"
+)
+
+// Bootstrap timing.
+const (
+	askPause      = 50 * time.Millisecond
+	firstReport   = time.Second      // delay before logging which nodes are awaited
+	reportPause   = 30 * time.Second // interval at which that line is repeated
+	conflictGrace = time.Second      // lets the other node see a conflict before this one exits
+)
+
+// Found bootstraps a cluster: it completes, for Open, a Spec whose File has no cluster id and no
+// identities. It returns any other Spec unchanged. Nodes names one node, by its id in File.
+//
+// At its first start a replica creates the cluster together with all other replicas of the file, or
+// discovers their cluster and joins it as a new member. With noFound it only joins. Later starts
+// need no other node. A client discovers the cluster from a majority at each start. Found blocks
+// until that is done or ctx ends, and reports the awaited nodes to Warn or Log. PROTOCOL.md,
+// "Founding", has the rules.
+//
+// The result has a copy of File with all its groups, and the node's persistent id in Nodes. That id
+// differs from the given one if the list was reordered. Open the node soon: the other replicas may
+// still need its reply.
+func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
+	if s.File.Cluster != 0 {
+		return s, nil
+	}
+	if len(s.Nodes) != 1 {
+		return s, errors.New("a process without a cluster id runs one node: name one")
+	}
+	me, err := s.File.Node(s.Nodes[0])
+	if err != nil {
+		return s, err
+	}
+	w := &bootstrap{spec: s, id: paxos.NodeID(me.ID)}
+	c := found.Config{NoFound: noFound, Draw: config.Random}
+	c.List, err = config.Charter(s.File)
+	if err != nil {
+		return s, err
+	}
+	var kept *found.Status
+	if me.Roles == cluster.Client {
+		w.owner = w.id
+	} else {
+		c.Address = c.List.Node(me.ID).Address
+		w.pin, kept, err = storage.OpenPin(s.StateDir)
+		if err != nil {
+			return s, err
+		}
+		defer w.pin.Close()
+	}
+	w.Founder, err = found.New(c, kept)
+	if err != nil {
+		return s, fmt.Errorf("state directory %s: %w: start each node with its own directory",
+			s.StateDir, err)
+	}
+	err = w.wait(ctx)
+	if err != nil {
+		return s, err
+	}
+	return w.result()
+}
+
+// bootstrap drives a found.Founder with a port, a clock and a disk.
+type bootstrap struct {
+	*found.Founder
+	spec      Spec
+	id, owner paxos.NodeID // as in found.Header
+	pin       *storage.Pin // nil: the node is a client
+	guard     *seal.Guard  // nil: it has no keys
+	lane      *lane
+	portMu    sync.Mutex // guards the port
+	names     *resolver
+	peers     []dataplane.Peer // by index in the list; NoPeer: this node
+	refused   paxos.Drop       // the first reason for which a frame was dropped
+
+	askedNonce            uint64
+	asked, conflictFreeAt time.Time
+	text                  string // names the awaited nodes
+	reportDue             time.Time
+}
+
+// wait exchanges bootstrap frames until the cluster has started.
+func (w *bootstrap) wait(ctx context.Context) error {
+	err := w.pin.Save(w.Kept())
+	if err != nil || w.Status().Phase == found.Begun {
+		return err
+	}
+	err = w.open()
+	if err != nil {
+		return err
+	}
+	defer w.lane.port.Close()
+	defer w.followNames(ctx)()
+	w.conflictFreeAt = time.Now()
+	for w.Status().Phase != found.Begun {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w while %s", context.Cause(ctx), w.waits())
+		}
+		w.portMu.Lock()
+		w.ask()
+		idle, err := w.receive()
+		w.portMu.Unlock()
+		if idle {
+			fds := []unix.PollFd{{Fd: int32(w.lane.port.FD()), Events: unix.POLLIN}}
+			_, _ = unix.Poll(fds, int(askPause.Milliseconds())) // a signal only shortens the sleep
+		}
+		err = errors.Join(err, w.report())
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open opens the port of the first group, with the other replicas as its peers.
+func (w *bootstrap) open() error {
+	s := w.spec
+	s.File = s.File.Split()[0]
+	local, err := s.endpoint()
+	if err != nil {
+		return err
+	}
+	keys, err := s.loadKeys(local)
+	if err != nil {
+		return err
+	}
+	if keys != nil {
+		w.guard, w.Roams = seal.New(seal.Config{Keys: keys}), true
+	}
+	far := slices.DeleteFunc(s.File.Endpoints(), func(e cluster.Endpoint) bool {
+		return e.Key == local.Key || w.List.Node(e.Nodes[0].ID).ID == 0
+	})
+	wires := &wiring{ways: map[string]Way{}, multicast: map[int]dataplane.Peer{}}
+	err = wires.openNIC(&s, local, far)
+	if err == nil && (len(wires.ports) == 0 || wires.ports[0].MTU() < found.FrameSize) {
+		err = fmt.Errorf("%s: founding needs a network with frames of %d bytes: raise mtu, or write "+
+			"a cluster file with identities", s.File.Name, found.FrameSize)
+	}
+	if err != nil {
+		wires.close()
+		return err
+	}
+	w.lane, w.names = newLane(wires.ports[0], found.FrameSize), wires.names
+	for _, n := range w.List.Servers {
+		peer := dataplane.NoPeer
+		for _, e := range far {
+			if e.Has(n.ID) {
+				peer = wires.ways[e.Key].Peer
+			}
+		}
+		w.peers = append(w.peers, peer)
+	}
+	return nil
+}
+
+// followNames periodically resolves the other replicas' host names, until stop is called.
+func (w *bootstrap) followNames(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var lookups sync.WaitGroup
+	lookups.Go(func() {
+		w.names.run(ctx, func(dataplane.Peer) bool { return true },
+			func(peer dataplane.Peer, a dataplane.Addr) {
+				w.portMu.Lock()
+				defer w.portMu.Unlock()
+				w.lane.roamer.SetPeerAddr(peer, a)
+			})
+	})
+	return func() {
+		cancel()
+		lookups.Wait()
+	}
+}
+
+// ask queries all other replicas: at once in a new round, and then every askPause.
+func (w *bootstrap) ask() {
+	if w.Nonce() == w.askedNonce && time.Since(w.asked) < askPause {
+		return
+	}
+	w.asked, w.askedNonce = time.Now(), w.Nonce()
+	for i, peer := range w.peers {
+		if peer != dataplane.NoPeer {
+			w.lane.sendBootstrap(peer, found.Header{Nonce: w.Nonce(), Index: uint8(i),
+				Owner: w.owner, Group: paxos.Group(w.spec.File.Group), From: w.id,
+				To: paxos.NodeID(w.List.Servers[i].ID)}, nil, w.guard)
+		}
+	}
+}
+
+// receive handles a burst of frames. It reports whether the caller may sleep on the port.
+func (w *bootstrap) receive() (idle bool, err error) {
+	port := w.lane.port
+	port.Flush()
+	frames := w.lane.rx[:port.RxBurst(w.lane.rx)]
+	defer port.Free(frames)
+	for i := range frames {
+		f := &frames[i]
+		if !found.Is(f.Data) {
+			continue
+		}
+		h, text, drop := w.lane.readBootstrap(f, paxos.Group(w.spec.File.Group), w.guard)
+		switch {
+		case drop != paxos.DropNone:
+			w.refused = cmp.Or(w.refused, drop)
+		case !h.Answer && w.pin != nil:
+			w.lane.replyBootstrap(f, h, w.Status().Encode(), w.guard)
+		case h.Answer && h.Owner == w.owner: // a client's key must not speak to a replica
+			answer, err := found.Parse(text)
+			if err != nil {
+				w.refused = cmp.Or(w.refused, paxos.DropMessage)
+				continue
+			}
+			w.Take(int(h.Index), h.Nonce, answer)
+			err = w.pin.Save(w.Kept())
+			if err != nil {
+				return false, err
+			}
+		}
+	}
+	return len(frames) == 0 && port.Arm(), nil
+}
+
+// report logs which nodes are awaited. It returns a conflict that outlasts conflictGrace.
+func (w *bootstrap) report() error {
+	conflict := w.Conflict()
+	if conflict == nil {
+		w.conflictFreeAt = time.Now()
+	} else if time.Since(w.conflictFreeAt) > conflictGrace {
+		return conflict
+	}
+	text := w.waits()
+	if text != w.text {
+		w.text, w.reportDue = text, time.Now().Add(firstReport)
+	} else if time.Now().After(w.reportDue) {
+		w.reportDue = time.Now().Add(reportPause)
+		w.spec.warn("%s", text)
+	}
+	return nil
+}
+
+func (w *bootstrap) waits() string {
+	if w.refused == paxos.DropNone {
+		return w.Waits()
+	}
+	return fmt.Sprintf("%s; frames were dropped (%v): give all nodes the same key and release",
+		w.Waits(), w.refused)
+}
+
+// result returns the Spec of the bootstrapped cluster.
+func (w *bootstrap) result() (Spec, error) {
+	s, status := w.spec, w.Status()
+	f, err := config.Complete(s.File, w.List, status.Charter, w.pin == nil)
+	if err != nil {
+		return s, err
+	}
+	s.File = f
+	if w.pin == nil {
+		return s, nil
+	}
+	given := *w.spec.File
+	given.First, given.Firsts = f.First, f.Firsts // set by disaster recovery, not by the operator
+	asked := found.Charter{Settings: config.Settings(&given)}
+	ignored := asked.Beyond(status.Charter)
+	if ignored != "" {
+		s.warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(asked))
+	}
+	f.Charter, s.Nodes = status.Encode(), []uint16{status.ID}
+	err = w.pin.Update("toml", f.Encode())
+	if err != nil {
+		s.warn("the copy of the cluster file is out of date: %v", err)
+	}
+	return s, nil
+}
+
+// answerBootstrap replies to a node that is discovering the cluster. It runs on the loop.
+func (n *Node) answerBootstrap(l *lane, f *dataplane.Frame) {
+	h, _, drop := l.readBootstrap(f, n.net.id.group, n.net.guard)
+	if drop != paxos.DropNone {
+		n.net.drop(l, f.Peer, drop)
+	} else if !h.Answer { // ignore late replies to this node's own queries
+		l.replyBootstrap(f, h, n.charter, n.net.guard)
+	}
+}
+
+// readBootstrap wraps found.Read. Without keys it drops frames from unlisted IP addresses, which
+// anybody on the Internet may have sent.
+func (l *lane) readBootstrap(f *dataplane.Frame, group paxos.Group,
+	g *seal.Guard) (found.Header, []byte, paxos.Drop) {
+	if g == nil && f.Peer == l.unknown && l.roamer.Source(f).IP.IsValid() {
+		return found.Header{}, nil, paxos.DropSource
+	}
+	return found.Read(f.Data, group, g)
+}
+
+// replyBootstrap replies to the source address of a query. It keeps no state.
+func (l *lane) replyBootstrap(question *dataplane.Frame, h found.Header, status []byte,
+	g *seal.Guard) {
+	if question.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(question)) {
+		l.sendBootstrap(question.Peer, h.Reply(), status, g)
+	}
+}
+
+// sendBootstrap sends a bootstrap frame at once. It drops the frame if the port is full: queries
+// are retried.
+func (l *lane) sendBootstrap(to dataplane.Peer, h found.Header, status []byte, g *seal.Guard) {
+	one := l.bootstrap[:]
+	if l.port.MTU() < found.FrameSize || l.port.Alloc(one) == 0 {
+		return
+	}
+	one[0].Peer, one[0].Data = to, found.Write(one[0].Data, h, status, g)
+	if l.port.TxBurst(one) == 0 {
+		l.port.Free(one)
+	}
+	l.port.Flush() // before the address of l.unknown changes again
+}

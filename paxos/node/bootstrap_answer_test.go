@@ -1,0 +1,164 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/seal"
+)
+
+// listen opens the socket of a machine that the test plays itself.
+func (s *site) listen(machine int) *net.UDPConn {
+	c, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(s.address(machine)))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { c.Close() })
+	_ = c.SetDeadline(time.Now().Add(2 * time.Minute))
+	return c
+}
+
+func (s *site) address(machine int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.port+uint16(machine))
+}
+
+// alone opens machine 1 as a cluster of its own. ask sends it a frame from an unlisted address.
+func (s *site) alone() (n *Node, unlisted *net.UDPConn, ask func(frame []byte)) {
+	spec, err := Found(context.Background(), s.spec(1, 1), false)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	p, err := Open(spec)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(p.Close)
+	unlisted, l := s.listen(2), p.node.net.ports[0]
+	return p.node, unlisted, func(frame []byte) {
+		if _, err := unlisted.WriteToUDPAddrPort(frame, s.address(1)); err != nil {
+			s.t.Fatal(err)
+		}
+		for p.node.receive(l) == 0 {
+		}
+		l.port.Free(l.rx[:l.received])
+	}
+}
+
+func question(g *seal.Guard) []byte {
+	return found.Write(make([]byte, found.FrameSize), found.Header{Nonce: 7, Group: 1}, nil, g)
+}
+
+func TestAnsweringAllocatesNothing(t *testing.T) {
+	s, keys := newSite(t), seal.Keys{seal.NewKey()}
+	s.writeKey(keys)
+	n, unlisted, ask := s.alone()
+	g := seal.New(seal.Config{Keys: keys})
+	asked, answer := question(g), make([]byte, found.FrameSize)
+	allocations := testing.AllocsPerRun(100, func() {
+		ask(asked)
+		if _, err := unlisted.Read(answer); err != nil {
+			t.Fatal(err)
+		}
+	})
+	h, text, drop := found.Read(answer, 1, g)
+	status, err := found.Parse(text)
+	if allocations != 0 || drop != paxos.DropNone || err != nil || h.Nonce != 7 ||
+		status.Cluster != uint64(n.net.id.cluster) {
+		t.Errorf("%v allocations; answer %+v, %q, %v", allocations, h, text, drop)
+	}
+	ask(question(nil))
+	ask(question(seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})))
+	if d := n.Counters.Dropped; d[paxos.DropPlain] != 1 || d[paxos.DropSeal] != 1 {
+		t.Errorf("dropped: %v", d)
+	}
+}
+
+func TestUnlistedAskerNeedsAKey(t *testing.T) {
+	n, _, ask := newSite(t).alone()
+	ask(question(nil))
+	if n.Counters.Dropped[paxos.DropSource] != 1 || n.net.ports[0].port.Counters().TxFrames != 0 {
+		t.Errorf("dropped: %v; port: %+v", n.Counters.Dropped, n.net.ports[0].port.Counters())
+	}
+}
+
+func TestFounderIgnoresClientKeys(t *testing.T) {
+	t.Parallel()
+	s, keys := newSite(t), seal.Keys{seal.NewKey()}
+	s.writeKey(keys)
+	spec, other := s.spec(1, 1, 2), s.listen(2)
+	list, _ := config.Charter(spec.File)
+	list.Servers[1].Identity = 5
+	m, g := s.start(spec, false), seal.New(seal.Config{Keys: keys})
+	frame := make([]byte, found.FrameSize)
+	if _, err := other.Read(frame); err != nil {
+		t.Fatal(err)
+	}
+	h, _, _ := found.Read(frame, 1, g)
+	for _, owner := range []paxos.NodeID{siteClient, 0} {
+		h.Owner, list.Cluster = owner, 100+uint64(owner)
+		text := found.Status{Phase: found.Begun, ID: 2, Identity: 5, Charter: list}.Encode()
+		_, _ = other.WriteToUDPAddrPort(found.Write(frame, h.Reply(), text, g), s.address(1))
+	}
+	if err := s.returned(m); err != nil || m.spec.File.Cluster != 100 {
+		t.Errorf("cluster %d, %v", m.spec.File.Cluster, err)
+	}
+}
+
+func TestFoundWaitsForNames(t *testing.T) {
+	s, dns := newSite(t), newFakeDNS(t)
+	var all []*started
+	for machine := 1; machine <= 2; machine++ {
+		spec := s.spec(machine, 1, 2)
+		for i := range 2 {
+			n := &spec.File.Nodes[i]
+			n.IP, n.Address, n.Bind = netip.Addr{}, fmt.Sprintf("kv%d.test", n.ID), "127.0.0.1"
+		}
+		all = append(all, s.start(spec, false))
+	}
+	s.says(all[0], "kv2.test")
+	dns.records.Store("kv1.test", s.address(1).Addr())
+	dns.records.Store("kv2.test", s.address(2).Addr())
+	s.serves(all...)
+}
+
+func TestFoundSeveralGroups(t *testing.T) {
+	s := newSite(t)
+	spec := s.spec(1, 1)
+	spec.File.SetGroups(3, 4)
+	got, err := Found(context.Background(), spec, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := Found(context.Background(), s.spec(1, 1), false) // without the setting
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range append(got.File.Split(), again.File.Split()[1]) {
+		if f.Cluster != got.File.Cluster || f.Charter == nil || f.Group < 3 {
+			t.Errorf("a group has\n%s", f.Encode())
+		}
+	}
+}
+
+func TestClientTakesTheServersOfTheCharter(t *testing.T) {
+	s := newSite(t)
+	given := s.spec(siteClient, 1).File
+	list, _ := config.Charter(given)
+	c := found.Charter{Cluster: 9, Servers: []found.Server{{ID: 1, Identity: 5,
+		Address: list.Servers[0].Address}}}
+	for i, proposers := range []int{2, 3, 4, 5, 6, 7, 1} { // in the end some must have left
+		c.Servers = append(c.Servers,
+			found.Server{ID: uint16(10 + i), Address: fmt.Sprint("kv", i)})
+		f, err := config.Complete(given, list, c, true)
+		if err != nil || len(f.Proposers()) != proposers {
+			t.Fatalf("%d servers: %v in\n%s", len(c.Servers), err, f.Encode())
+		}
+	}
+}

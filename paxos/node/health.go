@@ -1,0 +1,151 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/wal"
+)
+
+// warnings are health warnings for operators: what does not work, why, and what to do.
+type warnings []string
+
+func (t *warnings) add(format string, args ...any) {
+	*t = append(*t, fmt.Sprintf(format, args...))
+}
+
+// proposerWarnings says what holds a proposer back.
+func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID) warnings {
+	t := restartWarnings("proposer", id, r.Counters.Reborn)
+	if n := r.Counters.HandoversIgnored; n > 0 {
+		t.add("proposer %d ignored %d requests to take over that did not come from the leader that "+
+			"it follows: they were late, or two nodes run under one id", id, n)
+	}
+	if slow, behind := r.Slow(); slow != 0 {
+		t.add("learner %d holds the cluster back: %d instances behind", slow, behind)
+	}
+	if n := r.LacksLearners(); n > 0 {
+		t.add("learners are missing: %d more must have delivered the log before it is trimmed, and the "+
+			"cluster stops when it is full; start those that are down, or wait until they have caught "+
+			"up; a plain learner is no substitute for one that runs the application", n)
+	}
+	if n := r.FewHolders(); n > 0 {
+		t.add("only %d of the learners run the application, so its state may be on a single disk, and "+
+			"is lost with it: with three or more it is always on two", n)
+	}
+	for _, id := range evicted {
+		t.add("learner %d was let go, silent or too slow for the others: it does not count until it "+
+			"has caught up", id)
+	}
+	return t
+}
+
+// learnerWarnings says why a learner does not deliver, or did not count votes.
+func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
+	if missed := r.Missed(); missed != 0 {
+		t.add("learner %d: %v", id, paxos.Event{Kind: paxos.EventMissed, Count: int(missed)})
+	}
+	if err := r.Outdated(); err != nil {
+		t.add("learner %d: %v", id, err)
+	}
+	if r.HoldsLevel() {
+		t.add("learner %d holds the level at %v, so newer features are off: to end the upgrade, "+
+			"start it without --hold-level", id, r.Level())
+	}
+	return append(t, restartWarnings("learner", id, r.Counters.Reborn)...)
+}
+
+// restartWarnings reports ignored votes of acceptors that had voted before they restarted.
+func restartWarnings(role string, id paxos.NodeID, votes uint64) (t warnings) {
+	if votes > 0 {
+		t.add("%s %d did not count %d messages of acceptors that had voted before they restarted: a "+
+			"state directory was copied or put back; end those acceptors, or begin anew with "+
+			"`wirepaxos cluster new --from`", role, id, votes)
+	}
+	return t
+}
+
+// logWarnings says what is wrong with the log of an acceptor or learner.
+func logWarnings(r *localRole) warnings {
+	s := r.log.WAL.Health(dataplane.Now())
+	t := diskWarnings(r, &s)
+	l, ok := r.role.(*learnerRole)
+	if !ok {
+		return t
+	}
+	if l.journal.Corruption != nil {
+		t.add("learner %d started without a part of its state, and takes that of another learner: %v",
+			r.node, l.journal.Corruption)
+	}
+	if text := l.journal.Warning(); text != "" {
+		t = append(t, text)
+	}
+	return t
+}
+
+// diskWarnings says what is wrong with the disk of a log.
+func diskWarnings(r *localRole, s *wal.Stats) (t warnings) {
+	effect := "does not vote"
+	if r.kind == cluster.Learner {
+		effect = "delivers on until it needs a snapshot, and nobody waits for its disk"
+	}
+	switch diskFaultOf(s) {
+	case diskFailed:
+		t.add("%v %d %s: %s; nobody knows what that write left on the disk: check it, then "+
+			"start the process again", r.kind, r.node, effect, s.Failed)
+	case diskHangs:
+		t.add("%v %d %s: the disk with %s has not answered for %d ms", r.kind, r.node, effect,
+			r.state.Dir(), s.HangNs/1e6)
+	case diskFull:
+		t.add("%v %d has little room left in its log, and without room it %s: %s; it waits for room, "+
+			"and goes on by itself", r.kind, r.node, effect, s.Full)
+	}
+	return t
+}
+
+// diskFault is what is wrong with the disk of a log.
+type diskFault uint8
+
+const (
+	diskWorks  diskFault = iota
+	diskFull             // the next segment cannot be created
+	diskHangs            // a write has been pending for more than a second
+	diskFailed           // a write has failed: the log writes nothing any more
+)
+
+func diskFaultOf(s *wal.Stats) diskFault {
+	switch {
+	case s.Failed != "":
+		return diskFailed
+	case s.HangNs > 0:
+		return diskHangs
+	case s.Full != "":
+		return diskFull
+	}
+	return diskWorks
+}
+
+// diskCheckInterval is the interval of reportDisks.
+const diskCheckInterval = time.Second
+
+// reportDisks logs each change in the health of a log's disk.
+func (p *Process) reportDisks() {
+	for _, s := range p.node.loggers {
+		health := s.log.WAL.Health(dataplane.Now())
+		now := diskFaultOf(&health)
+		if now == s.reported {
+			continue
+		}
+		s.reported = now
+		if now == diskWorks {
+			p.spec.warn("%v %d: the disk with %s works again", s.kind, s.node, s.state.Dir())
+			continue
+		}
+		for _, warning := range diskWarnings(s, &health) {
+			p.spec.warn("%s", warning)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"wirepaxos/paxos"
+)
+
+// The log formats of SetLog.
+const (
+	LogText = "text"
+	LogJSON = "json"
+)
+
+// SetLog makes slog's default logger write JSON records or text lines to standard error. In text,
+// warnings and errors are prefixed with the program's name.
+func SetLog(program, form string) error {
+	switch form {
+	case LogText:
+		slog.SetDefault(slog.New(lines(program)))
+	case LogJSON:
+		slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+	default:
+		return fmt.Errorf("--log %s: want %s or %s", form, LogText, LogJSON)
+	}
+	return nil
+}
+
+// lines is a slog.Handler that writes messages without their attributes.
+type lines string
+
+func (l lines) Enabled(context.Context, slog.Level) bool { return true }
+func (l lines) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l lines) WithGroup(string) slog.Handler            { return l }
+
+func (l lines) Handle(_ context.Context, r slog.Record) error {
+	text := r.Message + "\n"
+	if r.Level >= slog.LevelWarn {
+		text = string(l) + ": " + text
+	}
+	_, err := os.Stderr.WriteString(text)
+	return err
+}
+
+// defaultDropInterval is the interval at which dropped frames are logged.
+const defaultDropInterval = 10 * time.Second
+
+// report logs events and disk faults until the loop ends. With Spec.Log it logs dropped frames too.
+func (p *Process) report() {
+	var drops <-chan time.Time
+	if p.spec.Log != nil {
+		t := time.NewTicker(p.dropInterval)
+		defer t.Stop()
+		drops = t.C
+	}
+	var disks <-chan time.Time
+	if len(p.node.loggers) > 0 {
+		t := time.NewTicker(diskCheckInterval)
+		defer t.Stop()
+		disks = t.C
+	}
+	for {
+		select {
+		case n, ok := <-p.notices:
+			switch {
+			case !ok:
+				p.logDrops(func(read func()) error { read(); return nil }) // the loop has ended
+				return
+			case p.spec.Log != nil:
+				logNotice(p.spec.Log, &n)
+			case p.spec.Notice != nil:
+				p.spec.Notice(n)
+			case slices.Contains(availabilityEvents, n.Event.Kind):
+				p.spec.warn("%v %d: %v", n.Role, n.Node, n.Event)
+			}
+		case <-drops:
+			p.logDrops(p.loop.Inspect)
+		case <-disks:
+			p.reportDisks()
+		}
+	}
+}
+
+// warningEvents lists the events that may need an operator's action.
+var warningEvents = []paxos.EventKind{
+	paxos.EventStopped, paxos.EventAmnesia, paxos.EventStoreFull, paxos.EventConflict,
+	paxos.EventLeaseExpired, paxos.EventNoState, paxos.EventMissed, paxos.EventUnreadableBatch,
+	paxos.EventHeldBack, paxos.EventLetGo, paxos.EventHandoverFailed, paxos.EventFewLearners,
+	paxos.EventWentBack, paxos.EventForgotten, paxos.EventOutdated, paxos.EventForked,
+	paxos.EventDiverged, paxos.EventDisputed, paxos.EventGroupsLost,
+}
+
+// availabilityEvents lists the events after which an application cannot serve, or can again.
+var availabilityEvents = []paxos.EventKind{paxos.EventNoState, paxos.EventMissed,
+	paxos.EventOutdated,
+	paxos.EventForked, paxos.EventDiverged, paxos.EventDisputed, paxos.EventServing}
+
+// logNotice writes an event as a record, without the fields that are 0.
+func logNotice(l *slog.Logger, n *Notice) {
+	e, level, count := &n.Event, slog.LevelInfo, "count"
+	if slices.Contains(warningEvents, e.Kind) {
+		level = slog.LevelWarn
+	}
+	switch e.Kind {
+	case paxos.EventMembers, paxos.EventLetIn:
+		count = "epoch"
+	case paxos.EventChanging:
+		count = "replaces"
+	}
+	fields := []any{"node", n.Node, "role", n.Role.String(), "event", e.Kind.String()}
+	for _, f := range []struct {
+		name  string
+		known bool
+		value any
+	}{
+		{"peer", e.Node != 0, e.Node},
+		{"ballot", e.Ballot != 0, e.Ballot.String()},
+		{"other_ballot", e.Other != 0, e.Other.String()},
+		{"instance", e.Instance != 0, e.Instance},
+		{count, e.Count != 0, e.Count},
+		{"reason", e.Leadership.Cause != 0, e.Leadership.Cause.String()},
+		{"level", e.Level != paxos.Level{}, e.Level.String()},
+	} {
+		if f.known {
+			fields = append(fields, f.name, f.value)
+		}
+	}
+	l.Log(context.Background(), level, e.String(), fields...)
+}

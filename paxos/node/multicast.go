@@ -1,0 +1,92 @@
+package node
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/link"
+)
+
+// reach tracks which nodes receive multicast frames.
+//
+// With multicast = true these are all nodes that listen to the group's address. With "auto" the
+// leader probes the network: it sends each heartbeat by unicast, and a copy by multicast. The copy
+// has an odd timestamp, which acceptors echo. A process that recently echoed a copy gets new
+// Accepts by multicast. All other messages, including retransmissions, go by unicast.
+type reach struct {
+	auto  bool
+	nodes paxos.NodeSet
+
+	// These are for auto.
+	answered [paxos.MaxNodes]paxos.Time // when a node's process answered a multicast heartbeat
+	validFor paxos.Time                 // how long such an answer counts
+
+	// The highest accept so far.
+	ballot   paxos.Ballot
+	instance paxos.Instance
+	offset   uint32
+}
+
+// multicastBeat is the bit of a heartbeat's time, in nanoseconds, that is set in multicast copies.
+const multicastBeat = 1
+
+// validBeats is the lifetime of an echo, in heartbeat intervals.
+const validBeats = 4
+
+func newReach(f *cluster.File) (r reach) {
+	switch {
+	case f.Casting == cluster.CastingAuto:
+		r.auto, r.validFor = true, validBeats*paxos.Time(f.Timing.Heartbeat)
+	case f.Multicast:
+		r.nodes = ^paxos.NodeSet(0)
+	}
+	return r
+}
+
+// nodesFor returns the nodes to which m may go by multicast. Multicast frames are not acknowledged,
+// so a large Accept is retransmitted by unicast: only that detects a reduced path MTU.
+func (r *reach) nodesFor(m *paxos.Message) paxos.NodeSet {
+	accept := m.Kind == paxos.KindAccept
+	if r.auto && !accept || accept && !r.isNew(m) &&
+		(r.auto || paxos.FrameHeaderSize+paxos.EncodedSize(m) > link.BaseMTU) {
+		return 0
+	}
+	return r.nodes
+}
+
+// isNew reports whether an accept, or a fragment of one, is sent for the first time. A proposer
+// sends new ones in order.
+func (r *reach) isNew(m *paxos.Message) bool {
+	if m.Ballot < r.ballot || m.Ballot == r.ballot &&
+		(m.Instance < r.instance || m.Instance == r.instance && m.Offset <= r.offset) {
+		return false
+	}
+	r.ballot, r.instance, r.offset = m.Ballot, m.Instance, m.Offset
+	return true
+}
+
+// multicastHeartbeat sends the copy of a heartbeat, and forgets the nodes that did not answer the
+// last ones.
+func (t *transport) multicastHeartbeat(sender int, m *paxos.Message, nodes paxos.NodeSet) {
+	for rest := t.reach.nodes; rest != 0; rest &= rest - 1 {
+		if id := rest.Least(); t.now-t.reach.answered[id] > t.reach.validFor {
+			t.reach.nodes &^= paxos.SetOf(id)
+		}
+	}
+	m.Sent |= multicastBeat
+	f := t.fanoutTo(sender, nodes, ^paxos.NodeSet(0))
+	for i := range f.ways {
+		if b := &f.ways[i]; b.peer == t.routes[b.nodes.Least()].multicast {
+			t.appendMessage(b, m)
+		}
+	}
+}
+
+// noteReached notes that a multicast heartbeat reached the process of a node.
+func (t *transport) noteReached(from paxos.NodeID) {
+	for id := range t.routes {
+		if r := &t.routes[id]; r.lane != nil && r.process == t.routes[from].process {
+			t.reach.answered[id] = t.now
+			t.reach.nodes |= paxos.SetOf(paxos.NodeID(id))
+		}
+	}
+}

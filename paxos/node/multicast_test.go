@@ -1,0 +1,88 @@
+package node
+
+import (
+	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+)
+
+// heartbeat sends a heartbeat of the leader, and returns the times in the frames to each process
+// and in the multicast copy.
+func (m *nodeRig) heartbeat(at paxos.Time) (own, group paxos.Time) {
+	m.t.Helper()
+	m.node.setNow(at)
+	m.say(m.role(4, cluster.Proposer), nodes(1, 2, 3, 6, 9),
+		paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 4),
+			Sent: at})
+	m.node.net.flush()
+	for i, b := range m.ports[0].sent {
+		_, rest, drop := paxos.ParseFrame(b, m.node.net.id.cluster, m.node.net.id.group)
+		var got paxos.Message
+		if _, drop2 := paxos.Decode(rest, &got); drop != paxos.DropNone ||
+			drop2 != paxos.DropNone || got.Kind != paxos.KindHeartbeat {
+			m.t.Fatalf("%v, %v, %v", drop, drop2, got.Kind)
+		}
+		if m.ports[0].peers[i] == groupPeer {
+			group = got.Sent
+		} else {
+			own = got.Sent
+		}
+	}
+	return own, group
+}
+
+// answer receives the answer of an acceptor to a heartbeat.
+func (m *nodeRig) answer(from paxos.NodeID, sent paxos.Time) {
+	m.node.enqueue(&paxos.Message{Kind: paxos.KindHeard, From: from, Ballot: paxos.MakeBallot(1, 4),
+		Sent: sent}, paxos.SetOf(4), cluster.Proposer)
+	m.inboxes()
+}
+
+// With "auto", only new accepts use multicast, and only to processes that answered a multicast
+// heartbeat lately.
+func TestMulticastIsUsedWhereItWorks(t *testing.T) {
+	m := newNodeRig(t, "m", func(f *cluster.File, _ *Config) { f.Casting = cluster.CastingAuto })
+	beat := paxos.Time(m.file.Timing.Heartbeat)
+	instance := paxos.Instance(0)
+	say := func(what string, want ...string) {
+		t.Helper()
+		m.say(m.role(4, cluster.Proposer), nodes(1, 2, 3, 6, 60), accept(instance))
+		m.node.net.flush()
+		m.expect(what, 0, want...)
+	}
+	apart := []string{"peer 0 for 1+2: accept 0", "peer 1 for 3: accept 0",
+		"peer 2 for 6: accept 0", "peer 8 for 60: accept 0"}
+	say("before any heartbeat", apart...)
+
+	own, group := m.heartbeat(1001)
+	if own != 1000 || group != 1001 {
+		t.Fatalf("heartbeats left with the times %d, and %d to the group", own, group)
+	}
+	if got := m.sent(0); len(got) != 5 { // to each of four processes, and to the three that listen
+		t.Errorf("heartbeats left as %q", got)
+	}
+	m.answer(1, own)
+	m.answer(3, own)
+	instance++
+	say("with answers to frames of their own", "peer 0 for 1+2: accept 1", "peer 1 for 3: accept 1",
+		"peer 2 for 6: accept 1", "peer 8 for 60: accept 1")
+
+	m.answer(2, group)
+	m.answer(3, group)
+	instance++
+	say("with answers to the group's", "peer 2 for 6: accept 2", "peer 8 for 60: accept 2",
+		"peer 9 for 1+2+3: accept 2")
+	say("again", "peer 0 for 1+2: accept 2", "peer 1 for 3: accept 2", "peer 2 for 6: accept 2",
+		"peer 8 for 60: accept 2")
+
+	for i := range paxos.Time(validBeats + 1) {
+		_, group = m.heartbeat(1001 + (i+1)*beat)
+		m.answer(3, group)
+		m.sent(0)
+	}
+	instance++
+	say("once one does not answer any more", "peer 0 for 1+2: accept 3", "peer 1 for 3: accept 3",
+		"peer 2 for 6: accept 3", "peer 8 for 60: accept 3")
+	m.noLeaks()
+}
