@@ -114,7 +114,7 @@ func (r *learnerRole) after(n *Node, s *localRole) bool {
 	if r.reader != nil {
 		due := r.reader.Read(n.now, r.Learner, s.out)
 		if due <= n.now {
-			n.prompted.Store(true)
+			n.Prompt()
 		}
 		s.due = min(s.due, due, r.Deadline())
 	}

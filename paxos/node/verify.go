@@ -67,7 +67,7 @@ func (n *Node) verifyStep(r *learnerRole, s *localRole) (due paxos.Time) {
 	v := r.verifier
 	due = v.Step(n.now, r.Learner, r.transfer.Taking(), s.inbox, s.out)
 	if due <= n.now {
-		n.prompted.Store(true)
+		n.Prompt()
 	}
 	record := v.Record()
 	r.transfer.Restrict(record.Health != verify.Healthy || r.Forked(), record.Sources)

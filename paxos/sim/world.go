@@ -189,9 +189,12 @@ func (w *world) advance(to int64) {
 	}
 }
 
-// wakeAll wakes all machines, because what they may do has changed.
+// wakeAll wakes all machines and their applications, because what they may do has changed.
 func (w *world) wakeAll() {
 	for _, m := range w.machines {
+		if m.up() {
+			m.node.Prompt()
+		}
 		m.wake(w.now)
 	}
 }
