@@ -151,3 +151,21 @@ func TestRefusedForRoomIsNoLoss(t *testing.T) {
 		t.Error("nobody lacked room, but the leader waits less")
 	}
 }
+
+// Retransmitted instances that are chosen in order may just be slow. One that overtakes shows loss.
+func TestOvertakingEndsTheBackoff(t *testing.T) {
+	w := Window{Slots: make([]Slot, 4), Mask: 3, Next: 4, Pacer: newPacer(64)}
+	for i := range w.Next {
+		w.Slots[i] = Slot{Instance: i, State: Proposed, Resent: true}
+	}
+	w.Pacer.backoff = 3
+	w.Choose(1, w.Slot(0))
+	w.Choose(1, w.Slot(1))
+	if got := w.Pacer.Timeout(10); got != 80 {
+		t.Errorf("after answers in order the timeout is %d, want 80", got)
+	}
+	w.Choose(1, w.Slot(3))
+	if got := w.Pacer.Timeout(10); got != 10 {
+		t.Errorf("after an answer out of order the timeout is %d, want 10", got)
+	}
+}

@@ -143,6 +143,12 @@ func (w *Window) Choose(now wire.Time, s *Slot) {
 	frames, rtt := w.Frames(int(s.Length)), now-s.Sent
 	if s.Resent {
 		rtt = 0 // it is unknown which copy was answered
+		// If it has overtaken its predecessor, the acceptors lose Accepts and are not slow. With a
+		// full window no new instance would yield the sample that ends the backoff.
+		before := w.Slot(s.Instance - 1)
+		if before != nil && before.State == Proposed {
+			w.Pacer.resetBackoff()
+		}
 	}
 	w.Took.add(now - s.ProposedAt())
 	w.Unchosen--
