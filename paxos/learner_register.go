@@ -137,7 +137,7 @@ const reportEvery = 256
 
 // reportBytes is the same limit for bytes. Acceptors keep values until they are reported, so early
 // reports let them reuse memory that is still cached.
-const reportBytes = 256 << 10
+const reportBytes = 512 << 10
 
 // hi sends a Hi with the delivered watermark, as far as it is on disk if this learner is durable.
 func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {
