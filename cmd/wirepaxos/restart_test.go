@@ -123,7 +123,7 @@ func TestAcceptorsRestarted(t *testing.T) {
 			b.kill(2)
 			b.start(1, 2)
 			b.tells(4, "no quorum is left: 2 acceptors do not vote")
-			b.tells(4, "begin anew with `wirepaxos cluster new --from`")
+			b.tells(4, "force a new cluster with `wirepaxos cluster new --from`")
 			b.tells(6, "the proposer refuses: cluster stopped")
 			if s := b.status(4); !s.Proposers[0].Stopped {
 				t.Errorf("the proposer's status: %+v", s.Proposers[0])

@@ -128,7 +128,7 @@ func (s *State) recoveryAdvice(f *File) string {
 	if f.Storage == StorageWAL {
 		state = " --state " + s.dir
 	}
-	return fmt.Sprintf("force a new cluster with `wirepaxos cluster new --from %s%s > anew.toml`",
+	return fmt.Sprintf("force a new cluster with `wirepaxos cluster new --from %s%s > new.toml`",
 		f.Name, state)
 }
 

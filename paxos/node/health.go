@@ -37,7 +37,7 @@ func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID
 			"is lost with it: with three or more it is always on two", n)
 	}
 	for _, id := range evicted {
-		t.add("learner %d was let go, silent or too slow for the others: it does not count until it "+
+		t.add("learner %d was evicted, silent or too slow for the others: it does not count until it "+
 			"has caught up", id)
 	}
 	return t
@@ -62,7 +62,7 @@ func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 func restartWarnings(role string, id paxos.NodeID, votes uint64) (t warnings) {
 	if votes > 0 {
 		t.add("%s %d did not count %d messages of acceptors that had voted before they restarted: a "+
-			"state directory was copied or put back; end those acceptors, or begin anew with "+
+			"state directory was copied or put back; end those acceptors, or force a new cluster with "+
 			"`wirepaxos cluster new --from`", role, id, votes)
 	}
 	return t

@@ -88,7 +88,7 @@ func (e Event) String() string {
 	case EventStopped:
 		return fmt.Sprintf(
 			"no quorum is left: %d acceptors do not vote; `wirepaxos status` of each says why, and what to do. If they restarted, the cluster "+
-				"has stopped: begin anew with `wirepaxos cluster new --from`", e.Count)
+				"has stopped: force a new cluster with `wirepaxos cluster new --from`", e.Count)
 	case EventAmnesia:
 		return fmt.Sprintf(
 			"acceptor %d does not vote: it restarted without its promises, or has no identity; the leader lets it back in "+
@@ -112,15 +112,15 @@ func (e Event) String() string {
 	case EventRegistered:
 		return fmt.Sprintf("node %d registered", e.Node)
 	case EventBehind:
-		return fmt.Sprintf("is behind the low watermark %d: takes state from another learner",
+		return fmt.Sprintf("is behind the low watermark %d: fetches a snapshot from another learner",
 			e.Instance)
 	case EventNoState:
 		return fmt.Sprintf(
-			"delivery has stopped: no learner that answers has state for instance %d; start one that has, or begin anew with "+
+			"delivery has stopped: no learner that answers has state for instance %d; start one that has, or force a new cluster with "+
 				"`wirepaxos cluster new`", e.Instance)
 	case EventMissed:
 		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
-			"got them; begin anew with `wirepaxos cluster new --from`, or see node.Spec.AllowGaps",
+			"got them; force a new cluster with `wirepaxos cluster new --from`, or see node.Spec.AllowGaps",
 			e.Count)
 	case EventRestored:
 		return fmt.Sprintf("took state up to instance %d from learner %d", e.Instance, e.Node)
@@ -156,7 +156,7 @@ func (e Event) slowText() string {
 			e.Count)
 	case EventLetGo:
 		return fmt.Sprintf(
-			"learner %d no longer holds the cluster back: it was let go, %d instances behind",
+			"learner %d no longer holds the cluster back: it was evicted, %d instances behind",
 			e.Node, e.Count)
 	case EventTakenBack:
 		return fmt.Sprintf("learner %d has caught up to instance %d and counts again",
@@ -219,14 +219,14 @@ func (e *Event) change() string {
 func RollbackText(by wire.NodeID) string {
 	return fmt.Sprintf("its log is older than what node %d heard of it, as if a snapshot, a backup or "+
 		"a copy of its state directory had been started; the leader lets it back in while the others "+
-		"are a majority, or else begin anew with `wirepaxos cluster new --from`", by)
+		"are a majority, or else force a new cluster with `wirepaxos cluster new --from`", by)
 }
 
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.
 func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 	return fmt.Sprintf("learner %d has delivered everything below instance %d, and a quorum of the "+
 		"acceptors does not remember that, as if snapshots or backups of several machines had been "+
-		"restored; begin anew with `wirepaxos cluster new --from`", learner, i)
+		"restored; force a new cluster with `wirepaxos cluster new --from`", learner, i)
 }
 
 // OutdatedError explains that the log needs an unsupported feature level.

@@ -64,7 +64,7 @@ func TestLeases(t *testing.T) {
 	}
 	l.Of[6].Evicted = true
 	if low, _ := l.Low(); low != 20 {
-		t.Errorf("low %d: one that was let go counts", low)
+		t.Errorf("low %d: one that was evicted counts", low)
 	}
 	if l.Grant(6, 5e6, 50e6); !l.Of[6].counts() || l.Of[6].heard != 5e6 || l.Of[6].until != 100e6 {
 		t.Errorf("a new leader believes what it knew when it led last: %+v", l.Of[6])
