@@ -16,7 +16,7 @@ func TestLinger(t *testing.T) {
 	}
 	for _, c := range []struct {
 		what        string
-		offer       int64
+		yield       int64
 		pause, want int64
 	}{
 		{"at first", 0, 20_000, 0},
@@ -27,16 +27,16 @@ func TestLinger(t *testing.T) {
 		{"after a long pause", 0, 20_000, 0},
 		{"and a short one", 0, 20_000, 0},
 		{"and another", 0, 20_000, 0},
-		{"after a quick offer", slowLingers*lingerNs - 1, 20_000, 20_000},
+		{"after a quick yield", slowLingers*lingerNs - 1, 20_000, 20_000},
 		{"beside a busy thread", 1e6, 20_000, 0},
-		{"while it is shy", 0, 20_000, 0},
-		{"until that ends", 0, leastShyNs, 0},
+		{"while it backs off", 0, 20_000, 0},
+		{"until that ends", 0, minBackoffNs, 0},
 		{"then", 0, 20_000, 0},
 		{"after one pause", 0, 20_000, 0},
 		{"after two pauses", 0, 20_000, 0},
 		{"and later", 0, 20_000, 20_000},
 	} {
-		g.offered(now-c.offer, now)
+		g.yielded(now-c.yield, now)
 		if got := pause(c.pause); got != c.want {
 			t.Errorf("%s it polls for %d ns, want %d", c.what, got, c.want)
 		}
@@ -44,20 +44,21 @@ func TestLinger(t *testing.T) {
 }
 
 func TestLingerKeepsAnAccount(t *testing.T) {
-	const slow, full = slowLingers * lingerNs, mostCreditNs / earnedNs
+	const slow, full = slowLingers * lingerNs, maxCreditNs / earnedNs
 	g, now := linger{}, int64(1e9)
 	for i, c := range []struct{ quick, slowNs, want int64 }{
 		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
-		{0, slow, 32}, {full - 1, mostCreditNs, 32},
-		{full, mostCreditNs, 0}, {0, slow, 1}, {2 * full, mostCreditNs + 1, 1},
+		{0, slow, 32}, {full - 1, maxCreditNs, 32},
+		{full, maxCreditNs, 0}, {0, slow, 1}, {2 * full, maxCreditNs + 1, 1},
 	} {
-		now = max(now, g.shyUntil)
+		now = max(now, g.backoffUntil)
 		for range c.quick {
-			g.offered(now, now+slow-1)
+			g.yielded(now, now+slow-1)
 		}
-		g.offered(now, now+c.slowNs)
-		if now += c.slowNs; max(0, g.shyUntil-now) != c.want*leastShyNs {
-			t.Errorf("after slow offer %d it is shy for %d ns", i+1, g.shyUntil-now)
+		g.yielded(now, now+c.slowNs)
+		now += c.slowNs
+		if max(0, g.backoffUntil-now) != c.want*minBackoffNs {
+			t.Errorf("after slow yield %d it backs off for %d ns", i+1, g.backoffUntil-now)
 		}
 	}
 }
@@ -66,15 +67,15 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 // nor one that waits long for its next frame.
 func TestLingersUnderLoad(t *testing.T) {
 	for _, c := range []struct {
-		offerNs, restNs int64
+		yieldNs, restNs int64
 		want            bool
 	}{{800_000, 0, true}, {1_400_000, 0, false}, {0, 1e6, false}} {
-		g := linger{short: briskPauses, creditNs: mostCreditNs}
+		g := linger{short: briskPauses, creditNs: maxCreditNs}
 		now, polls := int64(1e9), true
 		for range 100 {
 			polls = polls && g.stays(now)
-			g.offered(now, now+c.offerNs)
-			now += c.offerNs + c.restNs
+			g.yielded(now, now+c.yieldNs)
+			now += c.yieldNs + c.restNs
 			g.worked(now)
 		}
 		if polls != c.want {
@@ -83,7 +84,7 @@ func TestLingersUnderLoad(t *testing.T) {
 	}
 }
 
-// A loop offers its core only if the runtime does not need its P, and does not arm ports for that.
+// A loop yields only if the runtime does not need its P, and does not arm ports for that.
 func TestBlockLingers(t *testing.T) {
 	for _, pinned := range []bool{true, false} {
 		port := &pipePort{fd: -1, pending: true}

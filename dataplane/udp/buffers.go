@@ -1,8 +1,8 @@
 package udp
 
 const (
-	// maxLent is how many buffers the caller's frames may lie in: all of one system call. As many
-	// are spare, so every entry of the receiving vector can always get a buffer.
+	// maxLent is the maximum number of buffers that hold the caller's frames: one recvmmsg's worth.
+	// An equal number is spare, so every entry of the RX vector can always get a buffer.
 	maxLent   = rxVector
 	rxBuffers = rxVector + maxLent
 
@@ -10,10 +10,10 @@ const (
 	bufferStride = groupBytes + 5*64
 )
 
-// buffers are the memory that the kernel writes datagrams and groups to. An entry of the receiving
-// vector keeps its buffer, which is warm, unless the caller still has frames in it.
+// buffers are the memory that the kernel writes datagrams and GRO batches to. An entry of the
+// receiving vector keeps its buffer, which is cache-warm, unless the caller still has frames in it.
 type buffers struct {
-	memory   []byte // pages are touched only when a group comes that is as long
+	memory   []byte // pages are touched only by batches long enough to reach them
 	ofEntry  [rxVector]uint32
 	ofCell   []uint32        // the buffer of a received frame; noCell: it was copied to its cell
 	frames   [rxBuffers]int  // that the caller has in the buffer

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// neverFragmented is the longest payload that Linux sends whole whatever it has learned of a path
+// neverFragmented is the longest payload that Linux never fragments, whatever the path MTU
 // (net.ipv4.route.min_pmtu is 552). Such frames leave in either mode of the socket.
 const neverFragmented = 552 - headerBytes
 
@@ -28,8 +28,8 @@ func newFragments(fd, peers, linkMTU int) fragments {
 }
 
 // SetFragmenting says whether the kernel may fragment datagrams to a peer, as it does by default.
-// If not, they have the DF bit and ignore the path MTU that the kernel has cached: the caller
-// probes the path itself (RFC 8899). Frames longer than UnfragmentedMTU then count as TxErrors.
+// If not, they have the DF bit and ignore the path MTU that the kernel has cached: the caller does
+// its own path MTU discovery (RFC 8899). Frames longer than UnfragmentedMTU then count as TxErrors.
 func (p *Port) SetFragmenting(peer dataplane.Peer, on bool) { p.fragments.forbidden[peer] = !on }
 
 // UnfragmentedMTU returns the largest payload that fitted one packet of the interface when the port

@@ -9,38 +9,38 @@ import (
 )
 
 const (
-	maxGroup = 64 // frames in a group: UDP_MAX_SEGMENTS before Linux 6.9, later 128
+	maxGroup = 64 // frames per GSO batch: UDP_MAX_SEGMENTS before Linux 6.9, later 128
 
-	// singles is how many frames the port sends after a refused group before it tries another one
-	// to that peer. The reason may pass: a route changes, a firewall lets frames through again.
+	// singles is the number of frames that the port sends after a rejected GSO batch before it
+	// retries GSO to that peer. The cause, such as a route or a firewall rule, may be temporary.
 	singles = 1 << 14
 )
 
-// groups says to which peers frames leave in groups.
+// groups tracks which peers get GSO batches.
 type groups struct {
 	after   []uint64 // by Peer: not before Counters.TxFrames is above this
 	refusal unix.Errno
-	lacking string // what the kernel lacks, for people
+	missing string // the missing kernel feature, for Info.Note
 
 	disabled  bool // by Config.NoSegments, or for lack of UDP_SEGMENT
 	suspended bool // by SetSegmenting
 }
 
-// enable asks the kernel for groups in both directions. Linux has UDP_SEGMENT since 4.18 and
-// UDP_GRO since 5.0. An older one would ignore the length of the frames in a group, and send it as
-// one datagram. set is unix.SetsockoptInt.
+// enable turns on GSO and GRO. Linux has UDP_SEGMENT since 4.18 and UDP_GRO since 5.0. An older one
+// would ignore the segment size, and send a batch as one datagram. set is unix.SetsockoptInt.
 func (g *groups) enable(fd int, set func(fd, level, option, value int) error) {
 	if err := set(fd, unix.SOL_UDP, unix.UDP_GRO, 1); err != nil {
-		g.lacking = fmt.Sprintf("frames arrive one by one: no UDP_GRO: %v", err)
+		g.missing = fmt.Sprintf("frames arrive one by one: no UDP_GRO: %v", err)
 	}
 	if err := set(fd, unix.SOL_UDP, unix.UDP_SEGMENT, 0); err != nil {
-		g.lacking = fmt.Sprintf("frames leave one by one: no UDP_SEGMENT: %v", err)
+		g.missing = fmt.Sprintf("frames leave one by one: no UDP_SEGMENT: %v", err)
 		g.disabled = true
 	}
 }
 
-// fillMessages makes messages of the queue. Frames of one length to one peer are a group, which may
-// end with a shorter one. It stops at a frame that needs another mode of the socket than the first.
+// fillMessages builds the sendmmsg vector from the queue. Frames of one length to one peer form a
+// GSO batch, which may end with a shorter one. It stops at a frame that needs another mode of the
+// socket than the first.
 func (p *Port) fillMessages() {
 	p.queue.sort()
 	p.tx.clear()
@@ -48,17 +48,17 @@ func (p *Port) fillMessages() {
 		p.switchMode()
 	}
 	var first queued // of the last message
-	room, bytes := 0, 0
+	slots, bytes := 0, 0
 	for _, f := range p.queue.frames {
 		at, length := int(f.cell)*p.stride, int(f.length)
 		tail := p.tailOf(uint64(f.cell))
 		data := p.cells[at : at+length-len(tail)]
-		if room > 0 && f.peer == first.peer && f.length <= first.length && length <= bytes {
+		if slots > 0 && f.peer == first.peer && f.length <= first.length && length <= bytes {
 			p.tx.join(data, tail, int(first.length))
-			room--
+			slots--
 			bytes -= length
 			if f.length < first.length {
-				room = 0
+				slots = 0
 			}
 			continue
 		}
@@ -66,15 +66,15 @@ func (p *Port) fillMessages() {
 			return
 		}
 		p.tx.begin(&p.peers.names[f.peer], data, tail)
-		first, room, bytes = f, maxGroup-1, MaxMTU-ipv6Extra-length
+		first, slots, bytes = f, maxGroup-1, MaxMTU-ipv6Extra-length
 		if !p.Segmenting() || p.counters.TxFrames <= p.groups.after[f.peer] {
-			room = 0
+			slots = 0
 		}
 	}
 }
 
 // refused handles an error, which sendmmsg(2) reports only for the first message. It returns how
-// many frames to drop. A group may be refused where single frames are not: by a device without
+// many frames to drop. A GSO batch may be refused where single frames are not: by a device without
 // checksum offload, a tunnel, a path with a small MTU. Its frames stay, to be sent one by one. A
 // refused frame is dropped with all others to that peer, which would be refused too, so that no
 // other peer's frames have to wait for them. A frame that is too long is dropped alone.
@@ -86,7 +86,7 @@ func (p *Port) refused(errno unix.Errno) int {
 		return 0
 	}
 	if errno == unix.ENOBUFS || errno == unix.ENOMEM {
-		return 0 // no room now
+		return 0 // out of buffers: retry later
 	}
 	n := 1
 	for errno != unix.EMSGSIZE && n < len(p.queue.frames) && p.queue.frames[n].peer == peer {
@@ -96,10 +96,10 @@ func (p *Port) refused(errno unix.Errno) int {
 	return n
 }
 
-// groupNote tells people why frames come or go one by one; "" if they do not.
+// groupNote explains why GSO or GRO is not in use, or returns "".
 func (p *Port) groupNote() string {
-	if p.groups.lacking != "" {
-		return p.groups.lacking
+	if p.groups.missing != "" {
+		return p.groups.missing
 	}
 	if p.groups.suspended && !p.groups.disabled {
 		return "frames leave one by one: groups of them (UDP_SEGMENT) were lost on the way"
@@ -113,10 +113,10 @@ func (p *Port) groupNote() string {
 	return ""
 }
 
-// SetSegmenting turns sending in groups (UDP_SEGMENT) off or on again, from the next Flush on. Some
-// kernels and NICs lose groups without an error, which only the caller can notice. It cannot turn
-// on what Config.NoSegments or the kernel rules out.
+// SetSegmenting turns GSO (UDP_SEGMENT) off or on again, from the next Flush on. Some kernels and
+// NICs drop GSO batches without an error, which only the caller can notice. It cannot turn on what
+// Config.NoSegments or the kernel rules out.
 func (p *Port) SetSegmenting(on bool) { p.groups.suspended = !on }
 
-// Segmenting reports whether Flush sends frames in groups.
+// Segmenting reports whether Flush uses GSO.
 func (p *Port) Segmenting() bool { return !p.groups.disabled && !p.groups.suspended }

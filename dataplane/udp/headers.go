@@ -7,8 +7,8 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// Headers makes up the link headers of a frame for a capture: the kernel keeps those that were on
-// the wire. Addresses and ports are right, and each MAC is made of its IPv4 address. The headers
+// Headers synthesizes the link headers of a frame for a capture: the kernel keeps those that were
+// on the wire. Addresses and ports are right, and each MAC is made of its IPv4 address. The headers
 // are those of IPv4: an IPv6 address appears as its last four bytes.
 func (p *Port) Headers(f *dataplane.Frame, sent bool) []byte {
 	if int(f.Peer) >= len(p.peers.names) {
@@ -36,7 +36,7 @@ func asIPv4(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(ip[12:])), a.Port())
 }
 
-// madeUp is a locally administered MAC.
+// madeUp derives a locally administered MAC from an IPv4 address.
 func madeUp(a netip.AddrPort) header.MAC {
 	ip := a.Addr().As4()
 	return header.MAC{0x02, 0, ip[0], ip[1], ip[2], ip[3]}

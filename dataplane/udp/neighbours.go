@@ -13,15 +13,15 @@ import (
 // its share, the port looks into the ARP table. While the address is unresolved it drops that
 // peer's frames, but for a few that make the kernel ask again.
 const (
-	recheckNs = 1_000_000   // between two looks at an unresolved address
+	recheckNs = 1_000_000   // between ARP table lookups of an unresolved address
 	retryNs   = 500_000_000 // between two frames to it
 )
 
 // neighbour is what the port knows of a peer's host.
 type neighbour struct {
-	credit     int   // bytes of the send buffer that its frames may take before the next look
-	unresolved bool  // at the last look
-	checkAt    int64 // of the next look while it is unresolved
+	credit     int   // send buffer bytes that it may use before the next ARP lookup
+	unresolved bool  // at the last lookup
+	checkAt    int64 // of the next lookup while it is unresolved
 	retryAt    int64 // of the next frame while it is unresolved
 }
 

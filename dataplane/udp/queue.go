@@ -23,7 +23,7 @@ func newQueue(size, peers int) queue {
 
 func (q *queue) empty() bool { return len(q.frames) == 0 }
 
-func (q *queue) room() bool { return len(q.frames) < cap(q.frames) }
+func (q *queue) hasSpace() bool { return len(q.frames) < cap(q.frames) }
 
 func (q *queue) push(cell uint32, peer dataplane.Peer, length int) {
 	q.frames = append(q.frames, queued{cell: cell, peer: peer, length: uint16(length)})

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// arrived tells how much of what the last system call received has been handed out.
+// arrived is RxBurst's position in the result of the last recvmmsg.
 type arrived struct {
 	entry, end int // the entries from entry to end of the receiving vector still hold frames
 	done       int // bytes of the first one that were handed out or dropped
@@ -19,9 +19,9 @@ type arrived struct {
 
 func (a *arrived) empty() bool { return a.entry == a.end }
 
-// RxBurst receives up to 32 datagrams or groups with one system call, once all frames of the last
-// ones are handed out. It drops and counts frames of strangers, empty ones and ones longer than the
-// MTU.
+// RxBurst receives up to 32 datagrams or GRO batches with one system call, once all frames of the
+// last ones are handed out. It drops and counts frames from unknown senders, empty ones and ones
+// longer than the MTU.
 func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	if p.arrived.empty() && !p.receive(len(frames)) {
 		return 0
@@ -29,7 +29,8 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	n := 0
 	for n < len(frames) && !p.arrived.empty() {
 		got, whole := p.unpack(frames[n:])
-		if n += got; !whole {
+		n += got
+		if !whole {
 			break
 		}
 		p.arrived.entry++
@@ -41,14 +42,14 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// receive reports whether anything arrived. After a call that found fewer datagrams than there was
-// room for, it makes none once: a loop that has nothing else to do then sleeps sooner.
-func (p *Port) receive(most int) bool {
+// receive reports whether anything arrived. After a short read it skips one system call, so that an
+// idle loop sleeps sooner.
+func (p *Port) receive(limit int) bool {
 	if p.drained {
 		p.drained = false
 		return false
 	}
-	want := min(most, rxVector, len(p.rxFree))
+	want := min(limit, rxVector, len(p.rxFree))
 	if want == 0 {
 		return false
 	}
@@ -91,7 +92,7 @@ func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 		a.done += size
 		p.owned[cell] = true
 		if a.peer == p.peers.unknown {
-			p.sources[cell] = p.stranger
+			p.sources[cell] = p.lastUnknown
 		}
 		p.counters.RxBytes += uint64(size)
 		frames[n] = dataplane.Frame{Data: data[:size:size], Peer: a.peer, Cell: uint64(cell)}
@@ -119,7 +120,7 @@ func (p *Port) inspect(i int) bool {
 	}
 	a.length, a.segment, a.peer = length, segment, p.peers.find(&p.rx.names[i])
 	if a.peer == dataplane.NoPeer {
-		p.stranger, a.peer = p.rx.names[i].addrPort(), p.peers.unknown
+		p.lastUnknown, a.peer = p.rx.names[i].addrPort(), p.peers.unknown
 		if a.peer == dataplane.NoPeer {
 			p.counters.RxStrangers += uint64((length + segment - 1) / segment)
 			return false

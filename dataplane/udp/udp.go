@@ -3,8 +3,8 @@
 //
 // The life of a port:
 //
-//  1. Open binds a socket and allocates everything: buffers to receive into, cells for both
-//     directions, and the vectors for recvmmsg(2) and sendmmsg(2).
+//  1. Open binds a socket and allocates everything: buffers to receive into, frame buffers (cells)
+//     for both directions, and the vectors for recvmmsg(2) and sendmmsg(2).
 //  2. RxBurst is one recvmmsg. Each frame that goes to the caller takes a cell. While the caller
 //     owns all cells, datagrams wait in the socket's buffer. When that is full the kernel drops
 //     them (RxDropped).
@@ -12,14 +12,15 @@
 //     copies the payload, so the cells are free again when the call returns. What the kernel has no
 //     buffers for stays queued, in order. A tail (dataplane.Gatherer) is a second iovec.
 //
-// A datagram is one frame. The way through the kernel costs more than the bytes, so frames take it
-// in groups: Flush passes the frames of one length to one peer as one message (UDP_SEGMENT), and
-// the kernel or the NIC makes datagrams of them. The receiving kernel joins them again (UDP_GRO).
+// A datagram is one frame. The kernel's per-packet cost exceeds its per-byte cost, so the port
+// batches with GSO and GRO. Flush passes equally long frames to one peer as one message
+// (UDP_SEGMENT), which the kernel or the NIC splits into datagrams. The receiving kernel coalesces
+// them again (UDP_GRO).
 //
-// A received frame stays in the buffer that the kernel wrote its datagram or group to. Only while
+// A received frame stays in the buffer that the kernel wrote its datagram or batch to. Only while
 // the caller holds frames in 32 buffers does RxBurst copy further ones to their cells.
 //
-// Where the kernel refuses groups, frames leave and arrive one by one, and Info.Note says so.
+// Without GSO or GRO, frames leave or arrive one by one, and Info.Note says so.
 //
 // Peers are told apart by source address and port. A socket on :: serves IPv4 and IPv6.
 package udp
@@ -46,9 +47,9 @@ const (
 
 	maxFrames   = 1 << 20
 	headerBytes = 28   // IPv4 without options, and UDP
-	ipv6Extra   = 20   // bytes that its header has more
-	maxVector   = 1024 // UIO_MAXIOV: most datagrams in one system call
-	rxVector    = 32   // most datagrams or groups in one RxBurst
+	ipv6Extra   = 20   // extra bytes of an IPv6 header
+	maxVector   = 1024 // UIO_MAXIOV: max datagrams in one system call
+	rxVector    = 32   // max datagrams or GRO batches in one RxBurst
 )
 
 // Config says what to open.
@@ -66,37 +67,37 @@ type Config struct {
 	NoSegments bool
 }
 
-// setOption sets a socket option. Tests replace it to have another kernel.
+// setOption sets a socket option. Tests replace it to simulate another kernel.
 var setOption = unix.SetsockoptInt
 
 // Port is one bound socket. It implements dataplane.Port.
 type Port struct {
-	fd        int
-	mtu       int
-	stride    int    // distance of two cells
-	frames    uint64 // cells in each direction; those below it receive, the others send
-	cells     []byte
-	owned     []bool // the caller has the cell
-	rxFree    stack
-	txFree    stack
-	tails     [][]byte // by cell to send from
-	tailDone  func(tail []byte)
-	buffers   buffers
-	rx        rxVectors
-	arrived   arrived
-	drained   bool // the last system call found less than there was room for
-	queue     queue
-	tx        txVectors
-	groups    groups
-	fragments fragments
-	peers     peerTable
-	counters  dataplane.Counters
-	info      dataplane.Info
-	local     netip.AddrPort
-	dropsSeen uint32              // the socket's drop counter, as last reported
-	stranger  netip.AddrPort      // the last one
-	sources   []netip.AddrPort    // by cell, of frames from unknown addresses
-	headers   [header.MaxLen]byte // of the frame that Headers was asked for last
+	fd          int
+	mtu         int
+	stride      int    // distance of two cells
+	frames      uint64 // cells in each direction; those below it receive, the others send
+	cells       []byte
+	owned       []bool // the caller has the cell
+	rxFree      stack
+	txFree      stack
+	tails       [][]byte // by cell to send from
+	tailDone    func(tail []byte)
+	buffers     buffers
+	rx          rxVectors
+	arrived     arrived
+	drained     bool // the last recvmmsg was a short read
+	queue       queue
+	tx          txVectors
+	groups      groups
+	fragments   fragments
+	peers       peerTable
+	counters    dataplane.Counters
+	info        dataplane.Info
+	local       netip.AddrPort
+	dropsSeen   uint32              // the socket's drop counter, as last reported
+	lastUnknown netip.AddrPort      // the last unknown sender
+	sources     []netip.AddrPort    // by cell, of frames from unknown addresses
+	headers     [header.MaxLen]byte // of the frame that Headers was asked for last
 
 	neighbours []neighbour // by Peer
 	share      int         // of the send buffer, in bytes, for each of them
@@ -283,7 +284,7 @@ func (p *Port) LocalAddr() netip.AddrPort { return p.local }
 func (p *Port) MTU() int { return p.mtu }
 
 // RxCapacity returns about how many frames of full length the socket's buffer holds. A driver that
-// spends a page on each packet gets fewer into it, and groups get more.
+// spends a page on each packet gets fewer into it, and GRO gets more.
 func (p *Port) RxCapacity() int { return p.rxCapacity }
 
 // Info describes the port. Note names a socket buffer that is smaller than wanted, an interface
@@ -291,8 +292,8 @@ func (p *Port) RxCapacity() int { return p.rxCapacity }
 func (p *Port) Info() dataplane.Info {
 	info := p.info
 	info.Note = joinNotes(p.info.Note, p.groupNote(), p.neighbourNote())
-	if p.stranger.IsValid() {
-		info.Stranger = p.stranger.String()
+	if p.lastUnknown.IsValid() {
+		info.Stranger = p.lastUnknown.String()
 	}
 	return info
 }
@@ -302,9 +303,9 @@ func joinNotes(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(n string) bool { return n == "" }), "; ")
 }
 
-// Counters returns the port's counts. RxDropped is what the socket's buffer had no room for, as the
-// kernel reports it with the next datagram; a group counts as one. TxErrors includes frames that
-// the kernel refused (no route, firewall), and those to a host that does not answer ARP.
+// Counters returns the port's counts. RxDropped counts receive buffer overflows, which the kernel
+// reports with the next datagram; a GRO batch counts as one. TxErrors includes frames that the
+// kernel refused (no route, firewall), and those to a host that does not answer ARP.
 func (p *Port) Counters() *dataplane.Counters { return &p.counters }
 
 // FD returns the socket, or -1 once the port is closed.

@@ -110,7 +110,7 @@ func TestInfo(t *testing.T) {
 	}
 }
 
-// The port counts what the socket's buffer had no room for.
+// The port counts receive buffer overflows.
 func TestDropsAreCounted(t *testing.T) {
 	addrA, addrB := freshAddr(), freshAddr()
 	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}})

@@ -20,9 +20,9 @@ type mmsghdr struct {
 
 const (
 	nameBytes = unix.SizeofSockaddrInet6 // the kernel takes that for IPv4, too
-	// Room for SO_RXQ_OVFL and UDP_GRO, or for UDP_SEGMENT: CmsgSpace is at most 24 for each.
+	// Space for SO_RXQ_OVFL and UDP_GRO, or for UDP_SEGMENT: CmsgSpace is at most 24 for each.
 	controlBytes = 48
-	groupBytes   = 1 << 16 // no group that arrives is longer: GRO_LEGACY_MAX_SIZE in the kernel
+	groupBytes   = 1 << 16 // the longest GRO batch: GRO_LEGACY_MAX_SIZE in the kernel
 )
 
 // rxVectors are the headers that recvmmsg fills.
@@ -64,15 +64,14 @@ func (v *rxVectors) receive(fd, want int) (int, unix.Errno) {
 	return min(int(n), want), 0
 }
 
-// datagram returns the length of what arrived in entry i, and whether there was too little room for
-// it.
+// datagram returns the length of what arrived in entry i, and whether it was truncated.
 func (v *rxVectors) datagram(i int) (length int, truncated bool) {
 	return int(v.hdrs[i].len), v.hdrs[i].hdr.Flags&unix.MSG_TRUNC != 0
 }
 
-// notes returns what the kernel tells beside entry i. drops is the socket's drop counter (see
-// SO_RXQ_OVFL in socket(7)), 0 while nothing was dropped. segment is the length of the frames in a
-// group (see UDP_GRO in udp(7)), 0 for a datagram that came alone.
+// notes parses the control messages of entry i. drops is the socket's drop counter (see SO_RXQ_OVFL
+// in socket(7)), 0 while nothing was dropped. segment is the length of the frames in a GRO batch
+// (see UDP_GRO in udp(7)), 0 for a datagram that came alone.
 func (v *rxVectors) notes(i int) (drops uint32, segment int) {
 	control := v.controls[i][:]
 	for left := int(v.hdrs[i].hdr.Controllen); left >= unix.SizeofCmsghdr+4; {
@@ -93,7 +92,7 @@ func (v *rxVectors) notes(i int) (drops uint32, segment int) {
 	return drops, segment
 }
 
-// txVectors are the headers that sendmmsg reads: a message for each frame or group.
+// txVectors are the headers that sendmmsg reads: a message for each frame or GSO batch.
 type txVectors struct {
 	hdrs     []mmsghdr
 	iovs     []unix.Iovec // one for each frame, and one for each tail
@@ -131,7 +130,7 @@ func (v *txVectors) begin(to *sockaddr, data, tail []byte) {
 	v.add(data, tail)
 }
 
-// join adds a frame to the last message, which is then a group of frames of size bytes.
+// join adds a frame to the last message, which is then a GSO batch of frames of size bytes.
 func (v *txVectors) join(data, tail []byte, size int) {
 	binary.NativeEndian.PutUint16(v.controls[v.messages-1][unix.SizeofCmsghdr:], uint16(size))
 	v.hdrs[v.messages-1].hdr.SetControllen(unix.CmsgSpace(2))
