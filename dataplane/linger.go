@@ -1,7 +1,7 @@
 package dataplane
 
 const (
-	// lingerNs is how long a loop of IdleBlock polls before it sleeps, while work comes briskly.
+	// lingerNs is how long a loop of IdleBlock spins before it sleeps, under load.
 	// It covers a client's round trip, and the processing of a burst by a loop on another core.
 	lingerNs = 250_000
 
@@ -30,7 +30,7 @@ const (
 type linger struct {
 	since        int64 // the first cycle without work; 0: the last one had work
 	short        int   // consecutive short pauses, up to briskPauses
-	lentNs       int64 // of this pause: offers that others took
+	lentNs       int64 // time lost to long yields in this pause
 	creditNs     int64
 	backoffUntil int64
 	backoffNs    int64 // length of the last backoff
