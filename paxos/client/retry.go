@@ -234,7 +234,7 @@ func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 	for s := range c.sessions {
 		e := &c.sessions[s]
 		if h := &e.own; h.openPending && h.openSent <= until && n < maxCount {
-			late = late || h.openSends > 0 && !h.tableFull
+			late = late || h.openSends > 0
 			n++
 			c.sendOpen(e)
 		}

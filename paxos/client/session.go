@@ -43,10 +43,10 @@ func ParseSessionID(text string) (SessionID, error) {
 type ownership struct {
 	openPending bool       // an open is unanswered
 	openSent    paxos.Time // last
-	openSends   int
-	tableFull   bool   // the session table was full, and the open is retried
-	expected    uint32 // in the open: the generation to resume, or 0 for a new session
-	token       uint64 // in the open and its answer
+	openSends   int        // since the last answer
+	tableFull   bool       // the session table was full, and the open is retried
+	expected    uint32     // in the open: the generation to resume, or 0 for a new session
+	token       uint64     // in the open and its answer
 
 	usedAt paxos.Instance // the delivered watermark at its last use
 	lost   paxos.Status   // why it is lost; 0: it is not
@@ -161,6 +161,7 @@ func (c *Client) onSession(m *paxos.Message) {
 		// a late duplicate of the open found the table full, but the session is open
 	case status == paxos.StatusNoRoom && c.cfg.Patient:
 		h.openSent, h.tableFull = c.now+(1+tableFullPause)*c.cfg.Retry-c.retryAfter(), true
+		h.openSends = 0
 	case status == paxos.StatusNoRoom, status == paxos.StatusUnknown:
 		c.loseSession(s, status)
 	}

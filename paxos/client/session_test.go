@@ -419,3 +419,25 @@ func TestNoRoomForACopyOfTheFirstOpen(t *testing.T) {
 		t.Errorf("lost: %v; outcomes %+v; sent %+v", r.c.Lost(), r.outcomes, got)
 	}
 }
+
+// A client that waits for room in the session table notices when its proposer dies.
+func TestWaitingForRoomLeavesADeadProposer(t *testing.T) {
+	r := newUnopened(t, func(c *Config) { c.Sessions, c.Patient = 1, true })
+	r.step("one")
+	dead := r.c.Proposer()
+	for range 10 {
+		r.session(0, paxos.StatusNoRoom, 0, 0)
+		r.step()
+		r.after(tableFullPause*rigRetry + rigRetry*3/2)
+		if r.c.Proposer() != dead {
+			t.Fatal("it left a proposer that answers")
+		}
+	}
+	for range 20 {
+		r.after(rigRetry)
+		if r.c.Proposer() != dead {
+			return
+		}
+	}
+	t.Error("it stays with a proposer that does not answer")
+}
