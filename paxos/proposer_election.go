@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -176,7 +177,9 @@ func (p *Proposer) preempted(now Time, b Ballot, out *Outbox) {
 		likelyLeader = 0
 	}
 	p.stop(now, likelyLeader, why, out)
-	p.election.PreVoteAt(now + p.election.RandomTimeout())
+	// Acceptors hear from a distant rival again only after its round trip.
+	rivalTime := 2 * group.FarPTO(p.cfg.Links, likelyLeader)
+	p.election.PreVoteAt(now + max(p.election.RandomTimeout(), rivalTime))
 	if wasPreparing {
 		p.election.BackOff(now)
 	}
