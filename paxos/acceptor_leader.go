@@ -124,7 +124,7 @@ func (a *Acceptor) keepClock(now Time, m *Message, out *Outbox) bool {
 	return true
 }
 
-// Leader logs the clock. It reports false if the WAL is full.
+// logClock logs the clock. It reports false if the WAL is full.
 func (a *Acceptor) logClock(now Time, out *Outbox) bool {
 	if !a.logFits(clockRecord, true, out) {
 		return false

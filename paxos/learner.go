@@ -427,7 +427,7 @@ func (l *Learner) hold(now Time, m *Message) bool {
 	return true
 }
 
-// reclaim reclaims ring space and reports whether a value fits. For the next instance to deliver it
+// makeRoom frees ring space and reports whether a value fits. For the next instance to deliver it
 // drops all other values if necessary: repair fetches them again, and nothing else would free
 // space.
 func (l *Learner) makeRoom(i Instance, length int) bool {

@@ -106,7 +106,7 @@ func (c *storeClient) exchange(commands, copies int) error {
 	return err
 }
 
-// patiently is an exchange that fails after storeBound.
+// timedExchange is an exchange that fails after storeBound.
 func (c *storeClient) timedExchange(commands, copies int) error {
 	_ = c.SetDeadline(time.Now().Add(storeBound))
 	return c.exchange(commands, copies)

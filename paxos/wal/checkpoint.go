@@ -54,7 +54,7 @@ func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Wri
 	return p.put(nil)
 }
 
-// chunks writes each Write as a chunk.
+// chunkWriter writes each Write as a chunk.
 type chunkWriter struct{ w io.Writer }
 
 func (p chunkWriter) Write(b []byte) (n int, err error) {

@@ -46,7 +46,7 @@ func (h *History) Span(now wire.Time) wire.Time {
 	return now - h.changes[h.n%LeadershipChanges].Since
 }
 
-// SetLeader records the new leader (0: none), its ballot and the cause.
+// setLeader records the new leader (0: none), its ballot and the cause.
 func (el *Election) setLeader(now wire.Time, leader wire.NodeID, b wire.Ballot, why Reason) {
 	el.Leader = leader
 	el.History.Causes[why.Cause]++

@@ -122,7 +122,7 @@ func (t *Table) close(v *wire.Value) Answer {
 	return a
 }
 
-// reclaim reports whether another session fits. In a full table it evicts the least recently used
+// makeRoom reports whether another session fits. In a full table it evicts the least recently used
 // one, if that has been unused for t.idle instances.
 func (t *Table) makeRoom(i wire.Instance) bool {
 	if t.Len < len(t.pool) {
