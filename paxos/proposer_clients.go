@@ -130,8 +130,11 @@ func (p *Proposer) inProgress(now Time, from NodeID, key ring.Key) bool {
 		return false
 	}
 	s := &w.Slots[i&w.Mask]
-	if i >= w.Chosen || s.Instance == i &&
-		now-s.Sent < recentGrace*p.cfg.Retry+w.Pacer.SRTT+p.group.Link(from).PTO {
+	grace := w.Pacer.SRTT + p.group.Link(from).PTO
+	if i >= w.Low { // otherwise the client's learner has answered already
+		grace += recentGrace * p.cfg.Retry
+	}
+	if i >= w.Chosen || s.Instance == i && now-s.Sent < grace {
 		return true
 	}
 	p.clients.dedup.Forget(key)

@@ -86,7 +86,7 @@ func (c *Client) onCandidate(m *paxos.Message) {
 	c.useLearner(place)
 }
 
-// isNear reports whether a follower is no farther apath than the leader, and cannot answer later.
+// isNear reports whether a follower is no farther away than the leader, and cannot answer later.
 // The leader's path to it is unknown, but no longer than the path through this client.
 func (c *Client) isNear(follower paxos.NodeID) bool {
 	l, f := c.link(c.announced), c.link(follower)
