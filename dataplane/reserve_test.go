@@ -67,7 +67,7 @@ func TestReserve(t *testing.T) {
 		r := ReserveOf(kernelWith(t, c.release, c.files), 1)
 		if math.Abs(r.Percent-c.percent) > 0.001 || !strings.Contains(r.By, c.by) ||
 			!strings.Contains(r.Mend, c.mend) || (r.Mend == "") != (c.mend == "") {
-			t.Errorf("%s: %+v, want %v %% by %q, mended by %q", c.name, r, c.percent, c.by, c.mend)
+			t.Errorf("%s: %+v, want %v %% by %q, fixed by %q", c.name, r, c.percent, c.by, c.mend)
 		}
 	}
 }

@@ -152,7 +152,7 @@ func TestDoctorsOrders(t *testing.T) {
 					cure = c.mend // a step by hand
 				}
 				if !strings.Contains(cure, want) {
-					t.Errorf("mended by %q, want %q", cure, want)
+					t.Errorf("fixed by %q, want %q", cure, want)
 				}
 				w.do(cure)
 				p := w.page(c.args...)
@@ -379,7 +379,7 @@ func TestDoctorAsAnotherUser(t *testing.T) {
 		}
 	}
 	if !strings.Contains(cure, program) {
-		t.Fatalf("mended by %q", cure)
+		t.Fatalf("fixed by %q", cure)
 	}
 	if out, err := exec.Command("sh", "-c", cure).CombinedOutput(); err != nil {
 		t.Skipf("capabilities of files do not work here: %v %s", err, out)

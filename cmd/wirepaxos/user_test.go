@@ -59,7 +59,7 @@ func TestRoleWithOneCapability(t *testing.T) {
 	before := page()
 	for _, what := range []string{"CAP_NET_ADMIN", "CAP_BPF"} {
 		if grade, _, mend := before.find(what); grade != "red" || !strings.Contains(mend, attach) {
-			t.Errorf("%s is %q, mended by %q", what, grade, mend)
+			t.Errorf("%s is %q, fixed by %q", what, grade, mend)
 		}
 	}
 	// A test that runs under nice may not lower it.

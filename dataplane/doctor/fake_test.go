@@ -163,11 +163,11 @@ func (c *finding) check(t *testing.T) {
 	l := page.line(t, c.what)
 	if l.Grade != c.grade || !strings.Contains(l.Text, c.text) ||
 		!strings.Contains(l.Mend, c.fix) {
-		t.Errorf("%v, %v: want %v with %q, mended by %q", l.Grade, l, c.grade, c.text, c.fix)
+		t.Errorf("%v, %v: want %v with %q, fixed by %q", l.Grade, l, c.grade, c.text, c.fix)
 	}
 	for _, l := range page.Lines {
 		if l.Grade > Green && l.Mend == "" || l.Grade == Green && l.Mend != "" {
-			t.Errorf("%v, mended by %q: %v", l.Grade, l.Mend, l)
+			t.Errorf("%v, fixed by %q: %v", l.Grade, l.Mend, l)
 		}
 		if strings.ContainsAny(l.String(), "\n") {
 			t.Errorf("more than a line: %v", l)

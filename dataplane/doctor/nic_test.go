@@ -331,7 +331,7 @@ func TestSteeringBelow(t *testing.T) {
 		m.settings.Indirection = []uint32{0, 0}
 		l := Examine(n, m.source(t)).line(t, "eth1 steering")
 		if l.Grade != Yellow || l.Mend != fix {
-			t.Errorf("%s: %v, mended by %q", driver, l, l.Mend)
+			t.Errorf("%s: %v, fixed by %q", driver, l, l.Mend)
 		}
 	}
 }
