@@ -211,12 +211,10 @@ func (w *wire) send(frame []byte) {
 func (w *wire) receive(bound time.Duration) []byte {
 	w.t.Helper()
 	buffer := make([]byte, 1<<16)
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(w.fd), Events: unix.POLLIN}},
-		int(bound.Milliseconds()))
-	if n == 0 || err != nil {
+	if !waitReadable(w.fd, bound) {
 		return nil
 	}
-	n, _, err = unix.Recvfrom(w.fd, buffer, unix.MSG_DONTWAIT)
+	n, _, err := unix.Recvfrom(w.fd, buffer, unix.MSG_DONTWAIT)
 	if err != nil {
 		w.t.Fatalf("host %s: receive: %v", w.host.Name, err)
 	}

@@ -70,7 +70,7 @@ func (id identity) end(grace time.Duration, group bool) error {
 		if err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("process %d: send %v: %w", id.PID, step.signal, err)
 		}
-		if waitExit(fd, step.wait) {
+		if waitReadable(fd, step.wait) { // the process has ended
 			return nil
 		}
 	}
@@ -80,8 +80,9 @@ func (id identity) end(grace time.Duration, group bool) error {
 // killGrace bounds the wait for the end of a process after SIGKILL.
 const killGrace = 5 * time.Second
 
-// waitExit reports whether the process of a pidfd ended within the bound.
-func waitExit(fd int, bound time.Duration) bool {
+// waitReadable reports whether a descriptor becomes readable within the bound. Signals do not
+// shorten the wait.
+func waitReadable(fd int, bound time.Duration) bool {
 	deadline := time.Now().Add(bound)
 	for {
 		left := max(time.Until(deadline), 0)
