@@ -187,6 +187,23 @@ func TestStartsAreCounted(t *testing.T) {
 	}
 }
 
+// Peers drop the frames of a lower incarnation. A node that starts empty twice in one second gets
+// the same counter, so the time within that second must decide, whatever the random bits are.
+func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
+	var last paxos.Incarnation
+	for i, ms := range []int{0, 5, 500, 999} {
+		m := newNodeRig(t, "m", func(_ *cluster.File, c *Config) {
+			c.Keys, c.Started, c.startedNs = testKeys, 1000, ms*1e6
+			c.Draw = func() uint64 { return ^uint64(i) }
+		})
+		got := m.node.net.id.incarnation
+		if got <= last || got>>32 != 1000 || uint8(got) != ^uint8(i) {
+			t.Errorf("the start at %d ms has incarnation %x, the one before %x", ms, got, last)
+		}
+		last = got
+	}
+}
+
 // What is wrong with a key at the start is one line that says what to do.
 func TestKeysThatDoNotFit(t *testing.T) {
 	f := rigFile(t)

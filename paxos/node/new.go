@@ -71,6 +71,7 @@ type Config struct {
 	MissingAfter paxos.Time  // as in paxos.ProposerConfig
 
 	onHostDisk bool // the state directories are those of this machine, not simulated ones
+	startedNs  int  // nanoseconds of the start within the second Started
 }
 
 // Way is the route to an endpoint.
