@@ -155,8 +155,10 @@ func (p *Proposer) resend(now Time, out *Outbox) {
 		case s.State != window.Proposed:
 			p.recovery.Fetch(now, s, out)
 			n++
-		case p.followers.Reliable && now-w.MovedAt < wait && !p.acceptors.Overtaken(s):
-			// It is behind instances that are still being chosen (RFC 6298, section 5.3).
+		case p.followers.Reliable && now-w.MovedAt < wait && s.Sent >= w.FullAt &&
+			!p.acceptors.Overtaken(s):
+			// It is behind instances that are still being chosen (RFC 6298, section 5.3). One that
+			// left before a refusal was probably refused too, and no link retransmits that.
 		case p.followers.Reliable && w.AcceptorFull() && i > w.Chosen:
 			// A full acceptor would refuse it, and it would crowd the oldest out of the link.
 		case p.followers.Retransmit(now, s, out):
@@ -182,7 +184,7 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 		p.heartbeats.NoteBackpressure()
 	case ReasonStoreFull:
 		p.heartbeats.NoteBackpressure()
-		p.window.NoteFull()
+		p.window.NoteFull(now)
 		p.learners.NoteFull(now, m, out)
 	case ReasonConflict:
 		outbox.Emit(out,

@@ -23,6 +23,7 @@ type Window struct {
 	LogBytes    uint64        // size of the values from Low on, as acceptors store them
 	MovedAt     wire.Time     // when votes last advanced Chosen
 	full        wire.Instance // Low+1 when an acceptor was last full; 0: never
+	FullAt      wire.Time     // the time of that refusal
 
 	Slots  []Slot
 	Mask   wire.Instance
@@ -222,7 +223,7 @@ func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64)
 }
 
 // NoteFull records that an acceptor refused a value for lack of space.
-func (w *Window) NoteFull() { w.full = w.Low + 1 }
+func (w *Window) NoteFull(now wire.Time) { w.full, w.FullAt = w.Low+1, now }
 
 // Report merges an entry of acceptor k's promise into its slot. The highest ballot wins (P2c).
 func (w *Window) Report(k int, e wire.PromiseEntry) {
