@@ -15,15 +15,19 @@ import (
 // addGuard sets up the authentication of frames between hosts. With keys the upper half of the
 // incarnation is a restart counter, so that receivers recognize a later run. The counter is at
 // least the Unix time, so it also grows after a disk is lost. The next byte is the fraction of the
-// second, for a node that starts empty within the second of its last start. The rest stays random,
-// in case a copy of the state directory is started.
+// second, if known, for a node that starts empty within the second of its last start. The rest
+// stays random, in case a copy of the state directory is started.
 func (n *Node) addGuard(c *Config, states []*cluster.State) error {
 	start, err := cluster.CountStart(states, min(c.Started, latestStart))
 	if err != nil {
 		return err
 	}
-	fraction, random := uint64(c.startedNs)<<8/1e9, uint64(n.net.id.incarnation)&(1<<24-1)
-	n.net.id.incarnation = paxos.Incarnation(start<<32 | fraction<<24 | random)
+	low := uint64(uint32(n.net.id.incarnation))
+	if !c.startedAt.IsZero() {
+		fraction := uint64(c.startedAt.Nanosecond()) << 8 / 1e9
+		low = fraction<<24 | low&(1<<24-1)
+	}
+	n.net.id.incarnation = paxos.Incarnation(start<<32 | low)
 	for _, e := range c.File.Endpoints() {
 		if len(e.Nodes) == 1 && e.Nodes[0].Roles == cluster.Client {
 			n.confined |= paxos.SetOf(paxos.NodeID(e.Nodes[0].ID))

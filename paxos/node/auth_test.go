@@ -191,9 +191,9 @@ func TestStartsAreCounted(t *testing.T) {
 // the same counter, so the time within that second must decide, whatever the random bits are.
 func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
 	var last paxos.Incarnation
-	for i, ms := range []int{0, 5, 500, 999} {
+	for i, ms := range []int64{0, 5, 500, 999} {
 		m := newNodeRig(t, "m", func(_ *cluster.File, c *Config) {
-			c.Keys, c.Started, c.startedNs = testKeys, 1000, ms*1e6
+			c.Keys, c.Started, c.startedAt = testKeys, 1000, time.Unix(1000, ms*1e6)
 			c.Draw = func() uint64 { return ^uint64(i) }
 		})
 		got := m.node.net.id.incarnation
@@ -201,6 +201,17 @@ func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
 			t.Errorf("the start at %d ms has incarnation %x, the one before %x", ms, got, last)
 		}
 		last = got
+	}
+}
+
+// A caller of New gives whole seconds. Only the random half then separates the keys of two copies.
+func TestWholeSecondsKeepAllRandomBits(t *testing.T) {
+	m := newNodeRig(t, "m", func(_ *cluster.File, c *Config) {
+		c.Keys, c.Started = testKeys, 1000
+		c.Draw = func() uint64 { return 0xfedcba98 }
+	})
+	if got := m.node.net.id.incarnation; got != 1000<<32|0xfedcba98 {
+		t.Errorf("incarnation %x", got)
 	}
 }
 
