@@ -75,6 +75,7 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	}
 	p.phase, p.nextScan, p.giveUp = leading, now+p.cfg.Retry/2, now+p.group.RecoveryTimeout()
 	p.change, p.raisedAt = memberChange{wanted: p.change.wanted}, 0
+	p.window.FullAt = 0 // a refusal under an earlier ballot evicts no learner
 	p.clock.Begin(now)
 	p.election.Lead(now, p.window.Ballot)
 	p.heartbeats.Lead(now)

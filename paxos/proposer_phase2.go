@@ -185,7 +185,7 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	case ReasonStoreFull:
 		p.heartbeats.NoteBackpressure()
 		p.window.NoteFull(now)
-		p.learners.NoteFull(now, m, out)
+		p.learners.ReportFull(now, m, out)
 	case ReasonConflict:
 		outbox.Emit(out,
 			Event{Kind: EventConflict, Node: m.From, Instance: m.Instance, Ballot: m.Ballot})

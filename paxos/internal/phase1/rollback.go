@@ -5,12 +5,11 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// furthest detects that a quorum has lost delivered values: their disks were rolled back, and no
+// Furthest detects that a quorum has lost delivered values: their disks were rolled back, and no
 // running node remembers their acknowledged WAL positions.
 //
 // A learner delivers only what a quorum accepted. So the promises of any quorum must reach every
 // watermark that a learner reported before phase 1 began. PROTOCOL.md, L4.
-
 type Furthest struct {
 	Instance wire.Instance // highest delivered watermark of any learner
 	Learner  wire.NodeID

@@ -139,9 +139,8 @@ func (a *Acceptors) livingOf(joinEpochs *[wire.MaxAcceptors]wire.Epoch) (living,
 	return living, gone
 }
 
-// NoteFull records and reports that an acceptor is out of space: learners may be the cause.
-func (t *Learners) NoteFull(now wire.Time, m *wire.Message, out *outbox.Outbox) {
-	t.Slow.full = now
+// ReportFull reports that an acceptor is out of space: learners may be the cause.
+func (t *Learners) ReportFull(now wire.Time, m *wire.Message, out *outbox.Outbox) {
 	if now >= t.Slow.tellFull { // under load it refuses a hundred times a second
 		t.Slow.tellFull = now + reportSlowEach*t.policy.SlowAfter
 		outbox.Emit(out,

@@ -66,7 +66,6 @@ func (t *Learners) MarkLagging(id wire.NodeID) { t.Leases.Of[id].Lagging = true 
 type backpressure struct {
 	since   wire.Time     // when it began; 0: no stall
 	told    wire.Time     // when it was reported last
-	full    wire.Time     // when an acceptor was last full; 0: never
 	few     int           // learners that are missing
 	Node    wire.NodeID   // the slowest learner that counts, once reported; 0: none
 	By      wire.Instance // how many chosen instances it has not delivered
@@ -86,8 +85,8 @@ const (
 func (t *Learners) WatchSlow(now wire.Time, lagging wire.NodeSet, out *outbox.Outbox) {
 	w := &t.Slow
 	behind := t.window.Next - t.window.Low
-	refused := w.full != 0 &&
-		now-w.full <= max(t.policy.SlowAfter/4, 2*t.window.Pacer.Timeout(t.group.Retry))
+	refused := t.window.FullAt != 0 &&
+		now-t.window.FullAt <= max(t.policy.SlowAfter/4, 2*t.window.Pacer.Timeout(t.group.Retry))
 	if behind > t.window.Mask/2 || refused {
 		t.watchSilent(now, out)
 	}

@@ -23,7 +23,7 @@ type Window struct {
 	LogBytes    uint64        // size of the values from Low on, as acceptors store them
 	MovedAt     wire.Time     // when votes last advanced Chosen
 	full        wire.Instance // Low+1 when an acceptor was last full; 0: never
-	FullAt      wire.Time     // the time of that refusal
+	FullAt      wire.Time     // when an acceptor last refused this leader; 0: never
 
 	Slots  []Slot
 	Mask   wire.Instance
