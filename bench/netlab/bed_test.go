@@ -14,6 +14,8 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/eintr"
 )
 
 // testBound is how long any one test waits for anything before it fails.
@@ -211,7 +213,7 @@ func (w *wire) send(frame []byte) {
 func (w *wire) receive(bound time.Duration) []byte {
 	w.t.Helper()
 	buffer := make([]byte, 1<<16)
-	if !waitReadable(w.fd, bound) {
+	if readable, _ := eintr.WaitReadable(w.fd, bound); !readable {
 		return nil
 	}
 	n, _, err := unix.Recvfrom(w.fd, buffer, unix.MSG_DONTWAIT)

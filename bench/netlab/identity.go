@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/eintr"
 )
 
 // identity identifies a process even if its PID is reused.
@@ -70,7 +72,7 @@ func (id identity) end(grace time.Duration, group bool) error {
 		if err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("process %d: send %v: %w", id.PID, step.signal, err)
 		}
-		if waitReadable(fd, step.wait) { // the process has ended
+		if ended, _ := eintr.WaitReadable(fd, step.wait); ended {
 			return nil
 		}
 	}
@@ -79,20 +81,3 @@ func (id identity) end(grace time.Duration, group bool) error {
 
 // killGrace bounds the wait for the end of a process after SIGKILL.
 const killGrace = 5 * time.Second
-
-// waitReadable reports whether a descriptor becomes readable within the bound. Signals do not
-// shorten the wait.
-func waitReadable(fd int, bound time.Duration) bool {
-	deadline := time.Now().Add(bound)
-	for {
-		left := max(time.Until(deadline), 0)
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}},
-			int(left.Milliseconds())+1)
-		if n > 0 {
-			return true
-		}
-		if !errors.Is(err, unix.EINTR) || left == 0 {
-			return false
-		}
-	}
-}

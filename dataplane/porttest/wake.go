@@ -2,35 +2,22 @@ package porttest
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"runtime"
 	"sync"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/eintr"
 )
-
-// pollReadable waits on a port's descriptor, like IdleBlock.
-func pollReadable(fd int, timeout time.Duration) (bool, error) {
-	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
-	for {
-		n, err := unix.Poll(fds, int(timeout.Milliseconds()))
-		if !errors.Is(err, unix.EINTR) {
-			return n == 1 && fds[0].Revents&unix.POLLIN != 0, err
-		}
-	}
-}
 
 // maySleep reports whether a loop sleeps now.
 func maySleep(t *testing.T, p dataplane.Port) bool {
 	if !p.Arm() {
 		return false
 	}
-	readable, err := pollReadable(p.FD(), 0)
+	readable, err := eintr.WaitReadable(p.FD(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +36,7 @@ func checkArm(t *testing.T, p *Pair) {
 			if !p.B.Arm() {
 				t.Fatal("Arm allows no sleep on an idle port")
 			}
-			readable, err := pollReadable(p.B.FD(), 0)
+			readable, err := eintr.WaitReadable(p.B.FD(), 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,7 +46,7 @@ func checkArm(t *testing.T, p *Pair) {
 			return !readable
 		})
 		sendBurst(t, p.A, p.AtoB, seq, 2, short)
-		if readable, err := pollReadable(p.B.FD(), lossTimeout); err != nil || !readable {
+		if readable, err := eintr.WaitReadable(p.B.FD(), lossTimeout); err != nil || !readable {
 			t.Fatalf("poll(2) did not wake on frame %d (%v)", seq, err)
 		}
 		var one [1]dataplane.Frame
@@ -118,7 +105,8 @@ func checkSleepers(t *testing.T, p *Pair) {
 			if !port.Arm() {
 				continue
 			}
-			if readable, err := pollReadable(port.FD(), lossTimeout); err != nil || !readable {
+			readable, err := eintr.WaitReadable(port.FD(), lossTimeout)
+			if err != nil || !readable {
 				return fmt.Errorf("slept through turn %d (%v)", next, err)
 			}
 		}

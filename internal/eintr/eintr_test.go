@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/eintr"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
 	"wirepaxos/paxos/node"
@@ -125,5 +127,22 @@ func TestInterruptedCalls(t *testing.T) {
 				interrupted(t, call, func() error { return create(dir) })
 			})
 		}
+	}
+}
+
+func TestInterruptedWait(t *testing.T) {
+	for count := range uint(2) {
+		fd, err := unix.Eventfd(count, unix.EFD_CLOEXEC)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(fd)
+		interrupted(t, unix.SYS_PPOLL, func() error {
+			readable, err := eintr.WaitReadable(fd, time.Millisecond)
+			if readable != (count > 0) {
+				t.Errorf("an eventfd at %d is readable: %v", count, readable)
+			}
+			return err
+		})
 	}
 }
