@@ -382,14 +382,17 @@ func testPathMTU(t *testing.T) {
 		p.file.Nodes[1].Roles = cluster.Acceptor | cluster.Client
 		p.file.Nodes[2].Roles = cluster.Acceptor | cluster.Client
 	}
-	c := setup{rttNs: 1 * ms, valueSize: 1300, adjust: multicast}
-	linkCase(t, "multicast-shrinks", c, func(b started) {
+	shrinks := func(b started) {
 		b.app(b.leader).write(16, 1000)
 		b.pass(200 * ms)
 		b.setLines(b.leader, narrow, simwire.Line{})
 		gap := time.Duration(b.measure(2 * s).gapNs[b.leader.index])
 		b.want(gap <= time.Second, "the leader delivers nothing for %v, aim 1s", gap)
-	})
+	}
+	c := setup{rttNs: ms / 10, valueSize: 1300, adjust: multicast}
+	linkCase(t, "multicast-shrinks", c, shrinks)
+	c.rttNs = 1 * ms // a far link falls back to unicast
+	linkCase(t, "multicast-shrinks-far", c, shrinks)
 }
 
 // The bottleneck is the leader's link, or followers that are slower than it and have short rings.
