@@ -64,12 +64,15 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 }
 
 // A follower under load waits long for its core, and polls on. One beside a busy thread does not,
-// nor one that waits long for its next frame.
+// nor one that waits long for its next frame. Loops that take equally long turns poll on.
 func TestLingersUnderLoad(t *testing.T) {
 	for _, c := range []struct {
-		yieldNs, restNs int64
-		want            bool
-	}{{800_000, 0, true}, {1_400_000, 0, false}, {0, 1e6, false}} {
+		yieldNs, restNs, workNs int64
+		want                    bool
+	}{
+		{800_000, 0, 0, true}, {1_400_000, 0, 0, false}, {0, 1e6, 0, false},
+		{1_400_000, 0, 1_400_000, true}, {1_400_000, 0, 700_000, false},
+	} {
 		g := linger{short: briskPauses, creditNs: maxCreditNs}
 		now, polls := int64(1e9), true
 		for range 100 {
@@ -77,6 +80,7 @@ func TestLingersUnderLoad(t *testing.T) {
 			g.yielded(now, now+c.yieldNs)
 			now += c.yieldNs + c.restNs
 			g.worked(now)
+			now += c.workNs
 		}
 		if polls != c.want {
 			t.Errorf("%+v: it polls on: %v", c, polls)
