@@ -160,7 +160,8 @@ func newRedis(t *testing.T) *redis {
 
 func TestSortAfterNumberOutOfRange(t *testing.T) {
 	s := session{protocol: 2}
-	for _, line := range []string{"sadd s 3 1", "zadd z 1e400 a", "sort s"} {
+	for _, line := range []string{"sadd s 3 1", "zadd z 1e400 a", "sort s",
+		"zadd z 1e-320 1", "sort z"} {
 		s.commands = append(s.commands, command{bytes.Fields([]byte(line)), exact})
 	}
 	if d, err := compare([2]server{newRedis(t), &local{}}, s); err != nil || d != nil {

@@ -93,7 +93,7 @@ func (r *redis) run(s session) ([]reply, error) {
 		case string(c.args[0]) == checkpoint, isCutOff(c.args) && r.mix == nil:
 			r.send([][]byte{[]byte("ping")})
 		case isCutOff(c.args),
-			!blocks && !scans(c.args) && !sorts(c.args) && string(c.args[0]) != events:
+			!blocks && !scans(c.args) && sortedKey(c.args) == nil && string(c.args[0]) != events:
 			r.send(c.args)
 		default:
 			replies, err = r.receive(replies, sent)
@@ -113,21 +113,30 @@ func (r *redis) run(s session) ([]reply, error) {
 	return r.receive(replies, sent)
 }
 
-// sorts reports whether a command is SORT, perhaps in a script.
-func sorts(args [][]byte) bool {
-	return slices.ContainsFunc(args, func(arg []byte) bool {
+// sortedKey returns the key of a SORT, which may be in a script, or nil for other commands.
+func sortedKey(args [][]byte) []byte {
+	at := slices.IndexFunc(args[:len(args)-1], func(arg []byte) bool {
 		return bytes.HasPrefix(arg, []byte("sort"))
 	})
+	if at < 0 {
+		return nil
+	}
+	return args[at+1]
 }
 
 // talk runs a command that needs several requests. A blocking command runs in a transaction, where
 // it does not block. Redis's SORT fails after any earlier range error, until CONFIG SET clears
-// errno.
+// errno. The first SORT of a small sorted set causes such an error itself if a score is subnormal.
 func (r *redis) talk(args [][]byte) (reply, error) {
 	if scans(args) {
 		return scan(args, r.ask)
 	} else if string(args[0]) == events {
 		return r.events()
+	}
+	if key := sortedKey(args); key != nil {
+		if _, err := r.ask([][]byte{[]byte("sort_ro"), key}); err != nil {
+			return reply{}, err
+		}
 	}
 	r.send(bytes.Fields([]byte("multi")))
 	r.send(bytes.Fields([]byte("config set maxmemory 0")))
