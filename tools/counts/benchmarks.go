@@ -27,7 +27,7 @@ const threads = "2"
 // hotPackages are searched for benchmarks.
 var hotPackages = []string{"./dataplane/...", "./paxos/...", "./bench/..."}
 
-// coldPackages have benchmarks whose operations differ, such as runs of the simulator.
+// coldPackages are skipped: their benchmarks do different work in each iteration.
 var coldPackages = []string{"paxos/sim"}
 
 // testBinary is the compiled tests of a package.

@@ -12,9 +12,9 @@ const (
 )
 
 // expireKeys submits an empty request when a key's deadline passes in an idle store. That advances
-// the log's clock, the only clock that expires keys. Normally only the leader does this.
+// the replicated clock, the only clock that expires keys. Normally only the leader does this.
 func (s *Server) expireKeys() {
-	var before time.Duration // the log's clock
+	var before time.Duration // the replicated clock
 	var since time.Time      // when it was first seen
 	for removing := false; s.ended.Err() == nil; {
 		var now, at time.Duration

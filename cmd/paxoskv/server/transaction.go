@@ -91,7 +91,7 @@ func exec(c *conn, _ [][]byte) error {
 			r.Commands = append(r.Commands, q.args)
 		}
 	}
-	// Only the log's clock can tell whether a watched key has expired.
+	// Only the replicated clock can tell whether a watched key has expired.
 	result, err := c.request(&r, t.reading && len(watches) == 0)
 	if err != nil {
 		return err

@@ -103,8 +103,8 @@ func loadSettings(d *decoder) (s Settings) {
 	return s
 }
 
-// NextExpiry returns the log's clock and the log time at which the next key expires. Only a request
-// advances that clock. isOn reports whether the "expired" notification is enabled.
+// NextExpiry returns the replicated clock and the log time at which the next key expires. Only a
+// request advances that clock. isOn reports whether the "expired" notification is enabled.
 func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 	const far = math.MaxInt64 / int64(time.Millisecond)
 	first := far
