@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/eintr"
 )
 
 // exchange sends n frames and receives them.
@@ -172,8 +173,11 @@ func TestReceiveAfterClose(t *testing.T) {
 // rung reports whether a loop that sleeps on p would wake.
 func rung(p *Port) bool {
 	fds := []unix.PollFd{{Fd: int32(p.FD()), Events: unix.POLLIN}}
-	n, err := unix.Poll(fds, 0)
-	return n == 1 && err == nil
+	err := eintr.Retry(func() error {
+		_, err := unix.Poll(fds, 0)
+		return err
+	})
+	return fds[0].Revents != 0 && err == nil
 }
 
 // A loop that sleeps without a peer wakes for each step of connecting, with the first peer and with

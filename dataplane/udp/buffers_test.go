@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"net/netip"
 	"testing"
-
-	"golang.org/x/sys/unix"
+	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/eintr"
 )
 
 // Frames stay where the kernel wrote them until the caller holds too many buffers. One frame keeps
@@ -24,8 +24,7 @@ func TestFramesStayInTheirBuffer(t *testing.T) {
 			a.Flush()
 			var three [3]dataplane.Frame
 			for b.RxBurst(three[:]) == 0 {
-				n, _ := unix.Poll([]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLIN}}, 300_000)
-				if n == 0 {
+				if readable, _ := eintr.WaitReadable(b.fd, 5*time.Minute); !readable {
 					t.Fatal("no group came")
 				}
 			}
