@@ -33,6 +33,7 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n3.log-7    a segment of an acceptor's log (package wal)
 //	c9f3c…-g1-n5.sessions the session settings of a durable learner
 //	c9f3c…-g1-n3.starts   how often a node with a key has started
+//	c9f3c…-g1-n3.ticks    the same number with a fraction (starts.go)
 //	82ab0….identity       an acceptor's right to vote, in any cluster (identity.go)
 //	founded.*             the bootstrap state of node.Found (founded.go)
 //
@@ -249,25 +250,6 @@ func (s *State) Mark() error {
 		return s.closed
 	}
 	return s.replace("marker", 1)
-}
-
-// CountStart counts a start of the nodes that share a process. The number is higher than at every
-// earlier start of any of them, not below atLeast, and on disk before it returns.
-func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
-	for _, s := range nodes {
-		last, err := s.number("starts", "this node must not send authenticated frames", "remove it")
-		if err != nil {
-			return 0, err
-		}
-		start = max(start, last)
-	}
-	start = max(start+1, atLeast)
-	for _, s := range nodes {
-		if err := s.replace("starts", start); err != nil {
-			return 0, err
-		}
-	}
-	return start, nil
 }
 
 // stateVersion is the version of the files' content.

@@ -275,6 +275,31 @@ func TestCountStart(t *testing.T) {
 	}
 }
 
+// Ticks follow the clock and never go back. Release 0.2.0, which counts whole seconds, may run in
+// between.
+func TestCountStartTicks(t *testing.T) {
+	dir := t.TempDir()
+	a, b := open(t, dir, 7, 1, 3), open(t, dir, 7, 1, 4)
+	for _, c := range []struct {
+		what          string
+		count         func([]*State, uint64) (uint64, error)
+		nodes         []*State
+		atLeast, want uint64
+	}{
+		{"first", CountStartTicks, []*State{a}, 0x510, 0x510},
+		{"in the same second", CountStartTicks, []*State{a}, 0x520, 0x520},
+		{"clock set back", CountStartTicks, []*State{a}, 0x518, 0x521},
+		{"with a new node", CountStartTicks, []*State{a, b}, 0, 0x522},
+		{"that node alone", CountStartTicks, []*State{b}, 0, 0x523},
+		{"downgraded", CountStart, []*State{a}, 5, 6},
+		{"upgraded", CountStartTicks, []*State{a}, 0x630, 0x700},
+	} {
+		if got, err := c.count(c.nodes, c.atLeast); got != c.want || err != nil {
+			t.Errorf("%s: number %#x, %v; want %#x", c.what, got, err, c.want)
+		}
+	}
+}
+
 // A learner that starts again with the same settings writes nothing: its disk may be full.
 func TestMarkSessionsOnce(t *testing.T) {
 	s := open(t, t.TempDir(), 7, 1, 3)

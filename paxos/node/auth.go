@@ -12,22 +12,13 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// addGuard sets up the authentication of frames between hosts. With keys the upper half of the
-// incarnation is a restart counter, so that receivers recognize a later run. The counter is at
-// least the Unix time, so it also grows after a disk is lost. The next byte is the fraction of the
-// second, if known, for a node that starts empty within the second of its last start. The rest
-// stays random, in case a copy of the state directory is started.
+// addGuard sets up the authentication of frames between hosts.
 func (n *Node) addGuard(c *Config, states []*cluster.State) error {
-	start, err := cluster.CountStart(states, min(c.Started, latestStart))
+	incarnation, err := orderedIncarnation(c, states, uint32(n.net.id.incarnation))
 	if err != nil {
 		return err
 	}
-	low := uint64(uint32(n.net.id.incarnation))
-	if !c.startedAt.IsZero() {
-		fraction := uint64(c.startedAt.Nanosecond()) << 8 / 1e9
-		low = fraction<<24 | low&(1<<24-1)
-	}
-	n.net.id.incarnation = paxos.Incarnation(start<<32 | low)
+	n.net.id.incarnation = paxos.Incarnation(incarnation)
 	for _, e := range c.File.Endpoints() {
 		if len(e.Nodes) == 1 && e.Nodes[0].Roles == cluster.Client {
 			n.confined |= paxos.SetOf(paxos.NodeID(e.Nodes[0].ID))
@@ -37,6 +28,21 @@ func (n *Node) addGuard(c *Config, states []*cluster.State) error {
 		Incarnation: n.net.id.incarnation,
 		Clients:     n.confined, Keys: c.Keys, Encrypt: c.File.Encrypt})
 	return nil
+}
+
+// orderedIncarnation returns an incarnation that begins with a restart counter, so that receivers
+// recognize a later run. The counter is at least the Unix time, so it also grows after a disk is
+// lost. The rest is random, in case a copy of the state directory is started. See PROTOCOL.md,
+// "Starts".
+func orderedIncarnation(c *Config, states []*cluster.State, random uint32) (uint64, error) {
+	seconds := min(c.Started, latestStart)
+	if c.startedAt.IsZero() {
+		start, err := cluster.CountStart(states, seconds)
+		return start<<32 | uint64(random), err
+	}
+	fraction := uint64(c.startedAt.Nanosecond()) << 8 / 1e9
+	ticks, err := cluster.CountStartTicks(states, seconds<<8|fraction)
+	return ticks<<24 | uint64(random&(1<<24-1)), err
 }
 
 // latestStart caps the effect of a wrong clock on the 32-bit restart counter: 16 million restarts

@@ -165,14 +165,14 @@ func keyFile(t *testing.T, keys seal.Keys) string {
 	return path
 }
 
-// With a key the upper half of the incarnation is a restart counter. It is at least the Unix time,
+// With a key the incarnation begins with a restart counter. It is at least the Unix time,
 // for nodes that lost their disk. A wrong clock does not exhaust it.
 func TestStartsAreCounted(t *testing.T) {
 	f, dir, path := rigFile(t), t.TempDir(), keyFile(t, testKeys)
-	last := paxos.Incarnation(time.Now().Unix()) - 1
+	last := paxos.Incarnation(time.Now().Unix())<<8 - 1
 	for range 3 {
 		r := newRig(t, f, "m", func(s *Spec) { s.StateDir, s.KeyFile = dir, path })
-		got := r.node.net.id.incarnation >> 32
+		got := r.node.net.id.incarnation >> 24
 		if got <= last {
 			t.Errorf("a start has number %d, and the one before %d", got, last)
 		}
@@ -199,6 +199,32 @@ func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
 		got := m.node.net.id.incarnation
 		if got <= last || got>>32 != 1000 || uint8(got) != ^uint8(i) {
 			t.Errorf("the start at %d ms has incarnation %x, the one before %x", ms, got, last)
+		}
+		last = got
+	}
+}
+
+// Quick restarts must not take the counter ahead of the clock, which is all that an empty start has.
+func TestEmptyStartFollowsQuickRestarts(t *testing.T) {
+	kept := t.TempDir()
+	var last paxos.Incarnation
+	for i, dir := range []string{kept, kept, kept, t.TempDir()} {
+		var opened []*cluster.State
+		m := newNodeRig(t, "m", func(f *cluster.File, c *Config) {
+			c.Keys, c.Started, c.startedAt = testKeys, 1000, time.Unix(1000, int64(i)*10e6)
+			f.Cluster = 7 // names the state files
+			c.State = func(id uint16) (*cluster.State, error) {
+				s, err := cluster.OpenState(dir, f.Cluster, f.Group, id)
+				opened = append(opened, s)
+				return s, err
+			}
+		})
+		for _, s := range opened {
+			s.Close()
+		}
+		got := m.node.net.id.incarnation
+		if got <= last {
+			t.Errorf("start %d has incarnation %x, the one before %x", i, got, last)
 		}
 		last = got
 	}
