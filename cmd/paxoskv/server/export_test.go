@@ -24,7 +24,7 @@ func TestExportRefusals(t *testing.T) {
 
 // Stalled exports block nobody, and their number is limited.
 func TestStalledExports(t *testing.T) {
-	all := start(t, nil)
+	all := start(t, nil).heavy()
 	writer := all.dial(0)
 	writer.expect("SETRANGE large 67108863 x => :67108864") // more than a socket holds
 	var stalled []*client
