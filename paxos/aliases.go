@@ -168,7 +168,7 @@ const (
 	RecordClock   = outbox.RecordClock
 )
 
-// RecordOverhead is what a record takes in a log beside its Data, rounded up to a multiple of 8.
+// RecordOverhead is what a record takes in a log besides Data, rounded up to a multiple of 8.
 const RecordOverhead = outbox.RecordOverhead
 
 // ValueOverhead is the maximum size of a value's header in a batch.
@@ -342,7 +342,7 @@ const (
 // FirstEpoch is the membership that the cluster file names.
 const FirstEpoch = wire.FirstEpoch
 
-// Tick is the resolution of the log's clock.
+// Tick is the resolution of the replicated clock.
 const Tick = wire.Tick
 
 // The limits are part of the protocol: all nodes of a cluster are built with the same ones.

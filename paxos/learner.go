@@ -73,7 +73,7 @@ type Delivery struct {
 	Sequence   uint64
 	Generation uint32 // of the client's session; never lower than in an earlier Delivery
 	Node       NodeID // of the client
-	Time       Time   // the log's clock, the same on every learner, in whole Ticks
+	Time       Time   // the replicated clock, the same on every learner, in whole Ticks
 	Data       []byte
 	Level      Level // the feature level at which to apply it
 }

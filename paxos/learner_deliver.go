@@ -170,5 +170,5 @@ func (l *Learner) applyChange(v *Value, i Instance, out *Outbox) {
 // Members returns the latest membership that was delivered.
 func (l *Learner) Members() Membership { return l.voters.Membership }
 
-// Time returns the log's clock as of the delivered watermark.
+// Time returns the replicated clock as of the delivered watermark.
 func (l *Learner) Time() Time { return l.time.Now }

@@ -45,7 +45,7 @@ type scriptGroup struct {
 	dropSlow               bool
 	batch                  BatchMode
 	failover               bool // the script plays the acceptors' part in finding out who leads
-	clock                  bool // and in keeping the log's clock, which else stands still
+	clock                  bool // and in keeping the replicated clock, which else stands still
 	sessions, idle         int
 }
 

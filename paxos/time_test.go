@@ -52,7 +52,7 @@ func TestClockIsLogged(t *testing.T) {
 }
 
 // A heartbeat that arrives again much later does not put the clock back. The next leader would go
-// on from there, and the log's clock would stand still for as long.
+// on from there, and the replicated clock would stand still for as long.
 func TestClockOfALateHeartbeat(t *testing.T) {
 	d := newDurable()
 	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),

@@ -204,7 +204,7 @@ func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
 	}
 }
 
-// Quick restarts must not take the counter ahead of the clock, which is all that an empty start has.
+// Quick restarts must not take the counter ahead of the clock, on which an empty start relies.
 func TestEmptyStartFollowsQuickRestarts(t *testing.T) {
 	kept := t.TempDir()
 	var last paxos.Incarnation

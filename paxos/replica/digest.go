@@ -15,7 +15,7 @@ import (
 // package's description.
 type VerifiedMachine interface {
 	Machine
-	// Digest freezes the state and returns. write runs once, beside later calls of Apply and
+	// Digest freezes the state and returns. write runs once, during later calls of Apply and
 	// Checkpoint, and returns the first error of w. Replicas that have applied the same commands
 	// must write the same bytes, whichever version they run and whether or not they were restored.
 	// Digest can return Checkpoint() if the same holds for that, and two states may be frozen.

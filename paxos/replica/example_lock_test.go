@@ -18,7 +18,7 @@ type locks struct{ held map[string]lock }
 
 type lock struct {
 	Owner string
-	Until time.Duration // by the log's clock
+	Until time.Duration // by the replicated clock
 }
 
 // Apply takes "acquire LOCK OWNER 30s" and "release LOCK OWNER".

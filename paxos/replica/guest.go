@@ -33,7 +33,7 @@ func (r *Replica) Start(j *Job, command []byte) {
 }
 
 // StartRead is Read for the event-loop hook: it returns at once. fn has to be as short as a short
-// command. It may run on another goroutine, beside the event-loop hook.
+// command. It may run concurrently with the event-loop hook.
 func (r *Replica) StartRead(j *Job, fn func()) {
 	q := j.begin(&r.applier, kindRead, nil)
 	q.read = fn

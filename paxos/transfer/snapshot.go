@@ -98,7 +98,7 @@ func (f *snapshotFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// store writes the checkpoint. It runs on another goroutine, beside exchange.
+// store writes the checkpoint. It runs concurrently with exchange.
 func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	f := &o.files[0]
 	if err := f.open(scratch); err != nil {

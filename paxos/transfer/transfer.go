@@ -28,7 +28,7 @@ import (
 // nothing else.
 type State interface {
 	// Checkpoint freezes the state and returns at once. write runs later on another goroutine,
-	// beside Deliver, and more than once if the disk fails. It returns the first error of w.
+	// during Deliver, and more than once if the disk fails. It returns the first error of w.
 	// Checkpoint is not called again while write may still run.
 	Checkpoint() (write func(io.Writer) error)
 	// Restore replaces the state by one that write has written, here or in another process. It runs

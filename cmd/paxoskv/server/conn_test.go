@@ -32,7 +32,7 @@ func TestBurst(t *testing.T) {
 		"+OK", "$-1", "$1 x", "+OK", "$1 7", "+OK", "$1 2")
 }
 
-// The log's clock decides whether a key is still there, also if nobody writes.
+// The replicated clock decides whether a key is still there, also if nobody writes.
 func TestExpiry(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)

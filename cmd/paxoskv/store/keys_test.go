@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The log's clock decides when a key expires, and clients see the time that they asked for.
+// The replicated clock decides when a key expires, and clients see the time that they asked for.
 func TestExpiry(t *testing.T) {
 	c := newClient(t)
 	c.time = time.Hour
@@ -32,7 +32,8 @@ func TestExpiry(t *testing.T) {
 	c.expect("EXISTS a => :0\nDBSIZE => :0")
 }
 
-// The log's clock stands still while nothing is submitted. So a read that depends on it says so.
+// The replicated clock stands still while nothing is submitted. So a read that depends on it says
+// so.
 func TestReadsThatNeedTheClock(t *testing.T) {
 	c := newClient(t)
 	c.do("SET a 1")

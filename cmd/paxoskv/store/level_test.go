@@ -168,7 +168,8 @@ func TestNotes(t *testing.T) {
 	}
 }
 
-// The log's clock may show 500 ms more after 499.1 ms. A lock of 500 ms holds until it shows 501.
+// The replicated clock may show 500 ms more after 499.1 ms. A lock of 500 ms holds until it shows
+// 501.
 func TestNoKeyEndsEarly(t *testing.T) {
 	for level, at500 := range []string{":0", ":0", ":0", ":1"} {
 		c := atLevel(t, uint32(level))

@@ -17,7 +17,7 @@ const (
 // Content is what a frame is sent for.
 type Content uint8
 
-// The contents.
+// What a frame in flight may carry.
 const (
 	Control    Content = iota
 	Data               // at least one message counts for the window

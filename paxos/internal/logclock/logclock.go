@@ -108,7 +108,7 @@ type Acceptor struct {
 	told   wire.Time   // the leader's clock in its latest heartbeat
 }
 
-// Read returns the log's clock, 0 if there is none.
+// Read returns the replicated clock, 0 if there is none.
 func (c *Acceptor) Read(now wire.Time) wire.Time {
 	if c.Ballot == 0 {
 		return 0

@@ -47,7 +47,7 @@ type LogState struct {
 	Members    wire.Membership
 
 	Clock wire.Ballot // ballot of the clock in Time; 0: none
-	Time  wire.Time   // the log's clock when it was logged last
+	Time  wire.Time   // the replicated clock when it was logged last
 }
 
 // TakeMembers applies the data of a RecordMembers.
@@ -58,7 +58,7 @@ func (s *LogState) TakeMembers(data []byte) {
 	s.Identity = wire.Incarnation(le.Uint64(data[end:]))
 }
 
-// RecordOverhead is what a record takes in a log beside its Data, rounded up to a multiple of 8.
+// RecordOverhead is what a record takes in a log besides Data, rounded up to a multiple of 8.
 const RecordOverhead = 32
 
 // LogSize returns the bytes that a record with n bytes of Data takes in a log.

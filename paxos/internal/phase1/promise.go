@@ -20,7 +20,7 @@ type promise struct {
 	next  wire.Instance // pages cover everything below
 	pages int           // pages received since the last Prepare
 	done  bool          // all pages have arrived
-	keeps bool          // the acceptor has also answered a heartbeat, so it keeps the log's clock
+	keeps bool          // the acceptor has answered a heartbeat, so it keeps the replicated clock
 	early [maxExtraPrepares + 1]pageRange
 	n     int // length of early
 

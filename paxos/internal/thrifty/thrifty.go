@@ -1,7 +1,7 @@
 // Package thrifty chooses the quorum that gets a value at once. Like the roles it is pure.
 //
 // A loop without a core of its own is woken for each frame, which costs more than handling the
-// frame. A leader of three needs one vote beside its own, so only one follower needs the Accept at
+// frame. A leader of three needs one vote besides its own, so only one follower needs the Accept at
 // once. The other follower's copy is not urgent, nor are votes to replicas that see a quorum
 // without them. Such messages are coalesced with the next frame to their node, or sent after
 // Policy.Delay.

@@ -79,10 +79,11 @@ func (c ClientID) Node() NodeID { return NodeID(c >> 58) }
 // Time is nanoseconds on a monotonic clock of the caller. The core never reads a clock.
 type Time = int64
 
-// Tick is the resolution of the log's clock. PROTOCOL.md, "Time".
+// Tick is the resolution of the replicated clock. PROTOCOL.md, "Time".
 const Tick Time = 1e6
 
-// MaxTicks bounds the log's clock to 139 years, so that the sum of two times does not overflow.
+// MaxTicks bounds the replicated clock to 139 years, so that the sum of two times does not
+// overflow.
 const MaxTicks = 1 << 42
 
 // Ballot is a round and the proposer that owns it: round<<16 | proposer. 0 is no ballot.
