@@ -42,7 +42,7 @@ const (
 	fifoPriority = 1             // the lowest: every real-time thread of the kernel goes first
 	fifoBoundNs  = 3_000_000_000 // default; the kernel runs normal threads once a second
 
-	// The watchdog runs this often, or fifoNotes times within a shorter bound.
+	// The watchdog's period is min(fifoNoteNs, boundNs/fifoNotes), but at least 1 ms.
 	fifoNoteNs = 20_000_000
 	fifoNotes  = 20
 )

@@ -9,8 +9,8 @@ import (
 // inspectBound is the timeout of Inspect.
 const inspectBound = 2 * time.Second
 
-// inspection is a function for the loop to run. Whoever sets taken first decides: the loop runs it,
-// or the caller withdraws it.
+// inspection is a pending Inspect callback. The loop sets taken to run it, and the caller sets
+// taken to cancel it. The first to do so wins.
 type inspection struct {
 	fn    func()
 	taken atomic.Bool

@@ -10,13 +10,14 @@ type LoopStats struct {
 	Yields     uint64 // yields by the idle strategy
 	Naps       uint64 // sleeps
 
-	LongestGapNs int64 // longest time between two cycles, sleeps and inspections left out
+	LongestGapNs int64 // longest time between two cycles, excluding sleeps and Inspect callbacks
 	Away         Away  // stalls of at least 100 µs
 
 	Inspections uint64 // completed Inspect calls
 	InspectedNs int64  // total time spent in them
 
-	// While a loop parks, each sleep counts as a voluntary switch, and each gap as Away.Others.
+	// While a loop sleeps in Go's netpoller (LoopConfig.Parks), each sleep counts as a voluntary
+	// switch, and each stall as Away.Others.
 	VoluntarySwitches   uint64 // context switches because the loop's thread blocked
 	InvoluntarySwitches uint64 // context switches because it was preempted
 	GCCycles            uint64 // of the whole process

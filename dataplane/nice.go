@@ -11,7 +11,7 @@ import (
 )
 
 // UsualNice is the default nice value for a process whose poll loops share their cores. A busy
-// thread of nice 0 beside such a loop gets a tenth of the core.
+// thread of nice 0 that competes with such a loop gets a tenth of the core.
 const UsualNice = -10
 
 // SetNice sets the nice value of all threads of this process. New threads and child processes
@@ -24,8 +24,8 @@ func SetNice(nice int) error {
 	if nice < -20 || nice > 19 {
 		return fmt.Errorf("nice %d does not exist: choose -20 to 19", nice)
 	}
-	// setpriority(2) is for one thread. A thread that is being started has its parent's old value,
-	// and is listed a moment later. So repeat until several lists in a row hold no such thread.
+	// setpriority(2) affects one thread. A starting thread may inherit the old value and appear in
+	// /proc only a moment later. So repeat until several scans in a row find no thread to change.
 	for unchanged := 0; unchanged < 3; unchanged++ {
 		time.Sleep(time.Millisecond)
 		threads, err := os.ReadDir("/proc/self/task")

@@ -60,7 +60,7 @@ func newParking(l *Loop, fds []unix.PollFd) *parking {
 		p.close()
 		return nil
 	}
-	// The poller reports only what happens after the first call.
+	// The netpoller reports only events after the first call of ready, so that call polls the set.
 	p.ready = func(set uintptr) bool {
 		again := p.woken
 		p.woken = true

@@ -3,7 +3,7 @@ package dataplane
 import "golang.org/x/sys/unix"
 
 // Away counts loop stalls by cause. A stall is a gap of at least 100 µs between two cycles,
-// excluding sleeps and inspections.
+// excluding sleeps and Loop.Inspect callbacks.
 type Away struct {
 	Others  Lengths // preempted by other threads
 	Runtime Lengths // blocked by a stop-the-world or a page fault
@@ -33,7 +33,7 @@ type gapTracker struct {
 	tracks  bool     // between open and close
 	atStart unix.Rusage
 
-	// Context switches of previously tracked threads, and sleeps while parked.
+	// Context switches of previously tracked threads, plus sleeps in Go's netpoller.
 	voluntary, involuntary uint64
 
 	// File that reports the thread's run-queue time (Documentation/scheduler/sched-stats.rst), or
@@ -124,7 +124,7 @@ func secondNumber(text []byte) (n int64) {
 
 // cause returns the histogram in away for a stall of gapNs that just ended.
 func (g *gapTracker) cause(away *Away, now, gapNs int64) *Lengths {
-	if !g.tracks { // no statistics, but a parked loop's own cycles are short
+	if !g.tracks { // no statistics while the loop idles in the netpoller, but its cycles are short
 		return &away.Others
 	}
 	if g.sleeps && gapNs < safepointNs && now-g.last.at < sharedSampleNs && g.latest != nil {

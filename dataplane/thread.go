@@ -9,13 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownThread is the OS thread that a loop is locked to, unless it is parked.
+// ownThread is the OS thread that a loop is locked to, except while it idles in Go's netpoller.
 type ownThread struct {
 	held  bool
 	gaps  gapTracker
 	slack int // timer slack before take, in ns
 
-	sliceNs uint64         // the time slice to ask for; while held, the former one; 0: none
+	sliceNs uint64         // time slice to request; while held, the slice to restore; 0: none
 	attr    unix.SchedAttr // here, so that take allocates nothing
 }
 
@@ -82,8 +82,8 @@ var (
 )
 
 // HoldProc raises GOMAXPROCS until there is a P for each goroutine that calls it and one more.
-// Without that one, other goroutines and the garbage collector would never run beside loops that
-// spin. More Ps than cores do no harm: the kernel divides the cores.
+// Without the spare P, spinning loops would starve other goroutines and the garbage collector. More
+// Ps than cores do no harm: the kernel divides the cores.
 //
 // Every loop calls it. So does a goroutine that often blocks on disk I/O: without a P of its own it
 // would continue only once the runtime has retaken one, up to 10 ms later.

@@ -33,7 +33,7 @@ func procUnpin()
 // It is sound because it enters a system call: there the runtime hands over the P if a
 // stop-the-world waits, and the garbage collector may scan this stack. Neither this function nor
 // the three that it calls have a stack check (nosplit), so sysmon's request to preempt after 10 ms
-// finds no point between unpin and pin to act on. It would cost a hand-over between two threads.
+// cannot take effect between unpin and pin. Preemption would cost a hand-over between two threads.
 //
 //go:nosplit
 func pinnedSafepoint(contended bool) {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Environ is the environment at the program's start, for a child that stands in for the user. Other
-// children do not inherit the variables of flags: those are for the command that the user gave.
+// Environ is the environment at start-up, for child processes that run on the user's behalf. Other
+// children do not inherit the variables that set flags, which apply only to the user's command.
 var Environ = os.Environ()
 
 // variable returns the environment variable of a flag: WIREPAXOS_STATE_DIR.
@@ -25,7 +25,7 @@ func environmentText(root *cobra.Command) string {
 		"Blanks separate the values of a flag that may be repeated.\n"
 }
 
-// readEnvironment sets the flags that the command line leaves open from their variables.
+// readEnvironment sets flags from environment variables, unless the command line overrides them.
 func readEnvironment(c *cobra.Command, _ []string) (err error) {
 	decided := []string{"help", "version"}
 	decide := func(f *pflag.Flag) {
@@ -41,7 +41,7 @@ func readEnvironment(c *cobra.Command, _ []string) (err error) {
 	}
 	c.Flags().Visit(decide)
 	peers := c.Flags().Lookup("peers")
-	if peers != nil { // it wins over the cluster file that a service's unit names
+	if peers != nil { // its variable overrides the cluster file named in a systemd unit
 		read(peers)
 		c.Flags().Visit(decide)
 	}

@@ -52,8 +52,8 @@ func writePages(c *cobra.Command, dir string) error {
 	return err
 }
 
-// page returns the manual page of a command as man(7) has it. Texts keep their lines, which may be
-// tables.
+// page returns a command's manual page in man(7) format. It preserves line breaks, because help
+// texts may contain tables.
 func page(c *cobra.Command) string {
 	var b strings.Builder
 	name := strings.ReplaceAll(c.CommandPath(), " ", "-")

@@ -6,8 +6,8 @@ import "golang.org/x/sys/unix"
 // a multi-buffer packet rxHeadroom bytes past it. If the addresses ascend by adjacentStep, the
 // fragments are contiguous. Those that are not, as at the wrap-around, are copied (long.go).
 //
-// This is for copy mode only. The headroom of a cell is the end of the one before, and drivers in
-// zero-copy mode may write there. The kernel also refuses them an address whose chunk crosses pages
+// This is for copy mode only. A cell's headroom overlaps the previous cell, and zero-copy drivers
+// may write there. In zero-copy mode the kernel also rejects an address whose chunk crosses pages
 // that are not contiguous for DMA (xp_desc_crosses_non_contig_pg).
 const adjacentStep = LargeCell - rxHeadroom
 
@@ -47,7 +47,7 @@ func plainAddress(addr uint64) uint64 {
 	return addr&(1<<shift-1) + addr>>shift
 }
 
-// receivedIn returns the cell that the kernel wrote to at a plain address.
+// receivedIn returns the cell (UMEM chunk) of an RX address that plainAddress has decoded.
 func (c *cells) receivedIn(addr uint64) uint32 {
 	if c.adjacent {
 		return uint32(addr / adjacentStep)

@@ -78,8 +78,8 @@ func (t *arpTable) route(to, from netip.Addr) (netip.Addr, error) {
 	return to, err
 }
 
-// solicit makes the kernel resolve or verify a neighbour, by an empty datagram to it. Asking by
-// netlink (NTF_USE) would need CAP_NET_ADMIN, which roles do not have.
+// solicit makes the kernel resolve or verify a neighbour by sending it an empty datagram. Asking by
+// netlink (NTF_USE) would need CAP_NET_ADMIN, which node processes do not have.
 func (t *arpTable) solicit(ip netip.Addr) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -90,7 +90,7 @@ func (t *arpTable) solicit(ip netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	// With our address in the ARP request the neighbour learns our MAC. The kernel may not have it.
+	// Our IP in the ARP request teaches the neighbour our MAC. Bind fails if the IP is not local.
 	_ = unix.Bind(fd, &unix.SockaddrInet4{Addr: t.local.As4()})
 	return unix.Sendto(fd, nil, unix.MSG_DONTROUTE|unix.MSG_DONTWAIT,
 		&unix.SockaddrInet4{Addr: ip.As4(), Port: discardPort})

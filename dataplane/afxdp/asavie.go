@@ -113,7 +113,7 @@ func socketMappings() ([]mapping, error) {
 	return all, lines.Err()
 }
 
-// unmapRings unmaps the rings of the sockets whose inode mine accepts.
+// unmapRings unmaps the rings of each socket for which mine(inode) is true.
 func unmapRings(mine func(inode uint64) bool, options *xdp.SocketOptions,
 	offsets *unix.XDPMmapOffsets) error {
 	lengths := map[uint64]int{

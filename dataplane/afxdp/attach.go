@@ -50,7 +50,7 @@ func (s *steering) load(fragments bool) (*ebpf.Program, error) {
 
 // attachNative attaches the program to the driver. If the driver refuses it, perhaps for the MTU,
 // attachNative tries a multi-buffer program. Either program serves all processes on the interface:
-// the kernel allows no larger MTU while the first one is attached.
+// the kernel refuses an MTU that is too large for an attached single-buffer program.
 func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, error) {
 	l, refused := link.AttachXDP(options)
 	if refused == nil || isTaken(refused) || n.long || n.mtu <= standardMTU {

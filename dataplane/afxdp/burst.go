@@ -7,8 +7,8 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// refillBurst is how many cells RxBurst gathers before it writes the fill ring's producer index,
-// which the kernel reads.
+// refillBurst is how many cells (UMEM chunks) RxBurst batches before it writes the fill ring's
+// producer index, which the kernel reads.
 const refillBurst = 64
 
 // RxBurst takes packets from the RX ring, checks and removes their headers and finds their senders.
@@ -221,7 +221,7 @@ func (p *Port) put(f *dataplane.Frame, payload uint64) {
 
 // Flush publishes what TxBurst queued and kicks the driver if it sleeps. A kick may leave packets
 // in the ring: older kernels send 32 a call, and a receiver may be full. The next Flush kicks
-// again. Flush also gives back the tails of completed packets.
+// again. Flush also releases the scatter-gather buffers of completed packets.
 func (p *Port) Flush() {
 	if !p.txPending {
 		if p.tails.count > 0 {
@@ -300,8 +300,8 @@ func (p *Port) Arm() bool {
 	return p.rx.ready(1) == 0
 }
 
-// cannotSend reports whether the interface is down, gone or without carrier. No kick reports the
-// last: ixgbe_xmit_zc and igc_xdp_xmit_zc in the kernel just leave the packets in the TX ring.
+// cannotSend reports whether the interface is down, gone or without carrier. A kick does not report
+// a lost carrier: the kernel's ixgbe_xmit_zc and igc_xdp_xmit_zc just leave packets in the TX ring.
 func (p *Port) cannotSend() bool {
 	return p.lastKick == unix.ENETDOWN || p.lastKick == unix.ENXIO ||
 		p.watch != nil && p.watch.noCarrier.Load()

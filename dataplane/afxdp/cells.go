@@ -20,7 +20,7 @@ const (
 type cells struct {
 	pool  []uint32 // free cells, a stack
 	state []uint8
-	shift uint // a cell has 1<<shift bytes; users write &63, which saves the compiler a branch
+	shift uint // log2 of the cell size; masking it with &63 saves the compiler a branch
 
 	long      []uint32 // stack of free jumbo buffers; nil if unused (long.go)
 	firstLong uint32   // first cell of the jumbo buffers
@@ -36,8 +36,8 @@ type cells struct {
 	outgoing int // cells empty or sending
 
 	fillTarget  int // target for filled
-	maxIncoming int // the others are reserved for sending
-	maxOutgoing int // the others are reserved for receiving
+	maxIncoming int // limit on incoming; the remaining cells are reserved for TX
+	maxOutgoing int // limit on outgoing; the remaining cells are reserved for RX
 }
 
 // newCells divides n cells of size bytes, a power of two. The kernel gets at most half of them to

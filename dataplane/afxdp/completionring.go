@@ -1,7 +1,7 @@
 package afxdp
 
-// completionRing returns the cells of packets that were sent ("UMEM Completion Ring"). The kernel
-// produces.
+// completionRing returns the cells (UMEM chunks) of sent packets ("UMEM Completion Ring"). The
+// kernel produces.
 type completionRing struct {
 	ringMemory
 	next uint32 // our consumer index

@@ -107,8 +107,8 @@ type Config struct {
 
 	Peers []PeerAddr
 
-	// Cores are those that the port's loop is pinned to. The UMEM lies on the NUMA node of the
-	// first one, or without cores on that of the NIC.
+	// Cores are the cores that the port's loop is pinned to. The UMEM is allocated on the first
+	// core's NUMA node, or on the NIC's node if Cores is empty.
 	Cores []int
 
 	// Listen are multicast addresses that the NIC shall receive besides its own. A peer with such

@@ -2,7 +2,7 @@ package afxdp
 
 import "golang.org/x/sys/unix"
 
-// fillRing gives the kernel cells to receive into ("UMEM Fill Ring"). We produce.
+// fillRing gives the kernel cells (UMEM chunks) to receive into ("UMEM Fill Ring"). We produce.
 type fillRing struct {
 	ringMemory
 	next uint32 // our producer index, published or not

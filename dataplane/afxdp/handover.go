@@ -50,8 +50,8 @@ func (p *Port) takeOver() {
 
 // exchange swaps the rings, and all that belongs to them, with those of q.
 //
-// The cells that are in the old rings stay where they are until p gets a new socket: the old one is
-// closed by then, so that all cells but the caller's are free.
+// Cells in the old rings are reclaimed only when p gets a new socket. The old socket is closed by
+// then, so every cell that the caller does not own is free.
 func (p *Port) exchange(q *Port) {
 	p.fill, q.fill = q.fill, p.fill
 	p.comp, q.comp = q.comp, p.comp

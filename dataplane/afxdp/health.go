@@ -87,8 +87,8 @@ func (w *watch) explainMTU(mtu int) string {
 		w.config.Interface, w.needs)
 }
 
-// update sets the state of the interface and reports what has changed. The MTU counts only while
-// the interface is bound.
+// update sets the state of the interface and reports what has changed. It ignores mtu unless the
+// socket is bound to the interface.
 func (w *watch) update(state string, mtu int) {
 	w.mu.Lock()
 	h := &w.health

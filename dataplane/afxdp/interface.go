@@ -17,8 +17,8 @@ type Program struct {
 	Ours   bool   `json:"ours"`   // of this version: ports share it
 	Native bool   `json:"native"` // it runs in the driver
 
-	// ByPins says that it is pinned and that this process may open the pins: it needs no capability
-	// but CAP_NET_RAW for a port there.
+	// ByPins says that the program is pinned in bpffs and this process may open the pins. Opening a
+	// port on the interface then needs only CAP_NET_RAW.
 	ByPins bool `json:"-"`
 }
 

@@ -12,8 +12,8 @@ import (
 // mayLockAll is dataplane.MayLockAll. Tests replace it.
 var mayLockAll = dataplane.MayLockAll
 
-// layOut decides whether a new UMEM has adjacent cells and memory for tails, and returns the flags
-// of bind(2). An existing UMEM keeps its layout, in copy mode if the driver needs that.
+// layOut decides whether a new UMEM has overlapping RX cells and scatter-gather memory (tails). It
+// returns the bind(2) flags. An existing UMEM keeps its layout, even if that requires copy mode.
 func (c *Config) layOut(n *nic, flags uint16) uint16 {
 	copies := flags == unix.XDP_COPY || n.hasFeatures && n.features&netdev.XSKZeroCopy == 0
 	gathers := copies || n.segments >= tailParts
@@ -31,11 +31,11 @@ func (c *Config) layOut(n *nic, flags uint16) uint16 {
 	return flags
 }
 
-// umemBytes returns the size of the cells and the tails.
+// umemBytes returns the size of the UMEM: its cells plus the scatter-gather memory.
 func (c *Config) umemBytes() int { return c.Cells*c.CellSize + c.TailBytes }
 
 // bindOwnPages binds a socket over ordinary pages that it maps itself: asavie/xdp has neither
-// unaligned chunks nor memory beside the cells.
+// unaligned chunks nor extra UMEM space after the chunks.
 func bindOwnPages(index int, c *Config, flags uint16) (*bound, error) {
 	memory, err := unix.Mmap(-1, 0, c.umemBytes(), unix.PROT_READ|unix.PROT_WRITE,
 		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
@@ -52,8 +52,8 @@ func bindOwnPages(index int, c *Config, flags uint16) (*bound, error) {
 	return b, err
 }
 
-// mapCellsInHugepages is mapHugepages with ordinary pages for the tails behind them. So a port with
-// tails takes no more of the reserved pages than one without.
+// mapCellsInHugepages is like mapHugepages, but appends ordinary pages for the scatter-gather
+// memory, which therefore uses no additional reserved hugepages.
 func (c *Config) mapCellsInHugepages(size int) ([]byte, error) {
 	huge, all := hugepagesOf(size)*HugepageSize, hugepagesOf(size+c.TailBytes)*HugepageSize
 	if all == huge {

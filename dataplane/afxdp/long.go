@@ -70,7 +70,7 @@ func (c *cells) mayGather() bool {
 // gathered is the reassembly state of a multi-buffer packet.
 type gathered struct {
 	parts  uint32
-	cell   uint32 // where they are copied to
+	cell   uint32 // jumbo buffer that the fragments are copied to
 	length int    // of the packet so far
 	lost   bool   // no jumbo buffer was free
 
@@ -137,7 +137,7 @@ func (p *Port) putParts(start uint64, length int) {
 	p.tx.put(start, int(end-start))
 }
 
-// reapLong does the work of reap for n completed descriptors of jumbo buffers and tails.
+// reapLong is reap for n completed descriptors of jumbo and scatter-gather buffers.
 func (p *Port) reapLong(n int) {
 	t := &p.tails
 	for i := range n {

@@ -37,7 +37,7 @@ type neighbours struct {
 	static   map[netip.AddrPort]header.MAC // from Config.Peers
 }
 
-// want tells the resolver a peer's address. One that has a MAC is not resolved.
+// want asks the resolver to resolve a peer's address, unless the address includes a MAC.
 func (n *neighbours) want(peer int, a header.Addr) {
 	var ip [4]byte
 	if a.IP.Is4() && a.MAC == (header.MAC{}) {
@@ -172,7 +172,7 @@ func (r *resolver) refresh(ask bool) {
 	if !maps.Equal(macs, r.macs) {
 		r.shared.fresh.Store(&macs)
 	}
-	first := r.hops == nil // a failure in the table is then older than our request
+	first := r.hops == nil // on the first refresh, failed entries predate our request
 	r.macs, r.hops = macs, hops
 	for hop := range hops {
 		r.verify(table, hop, ask, first)

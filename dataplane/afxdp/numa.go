@@ -21,8 +21,8 @@ import (
 // anyNode says that the node is unknown, or that the machine has only one.
 const anyNode = -1
 
-// wantedNode returns the node of the first core, or without cores that of the device. Tests give
-// another root than "/".
+// wantedNode returns the NUMA node of the first core, or the device's node if cores is empty. root
+// is "/" except in tests.
 func wantedNode(root string, cores []int, device int) int {
 	text, _ := netdev.ReadText(filepath.Join(root, "sys/devices/system/node/online"))
 	if nodes, err := dataplane.ParseCores(text); err != nil || len(nodes) < 2 {
@@ -43,8 +43,8 @@ func wantedNode(root string, cores []int, device int) int {
 	return node
 }
 
-// onNode calls do while the calling thread allocates memory on a node, as long as the node has
-// some. If the kernel refuses the policy, do runs without it.
+// onNode calls do with the thread's memory policy set to prefer a NUMA node. If the kernel refuses
+// the policy, do runs without it.
 func onNode(node int, do func()) {
 	if node == anyNode || node >= maxNodes {
 		do()

@@ -199,7 +199,7 @@ func removePins(folder string) error {
 	return nil
 }
 
-// removeOldKeys removes keys that no queue has: a key stays in the map when its socket is closed.
+// removeOldKeys deletes steering keys that no queue uses. Closing a socket leaves its key behind.
 func (s *steering) removeOldKeys() error {
 	var used []uint64
 	var place uint32

@@ -16,10 +16,10 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// Offsets in a cell.
+// Offsets in a cell (UMEM chunk).
 const (
 	rxHeadroom = unix.XDP_PACKET_HEADROOM // of a received packet
-	payloadAt  = 320                      // of a payload to send: a cache line behind headers
+	payloadAt  = 320                      // of a TX payload: cache-aligned, after the headers
 )
 
 // Room returns the payload capacity of a cell of that size. Headers and the interface's MTU may
@@ -61,8 +61,8 @@ type Port struct {
 	nic      nic // when the port was opened
 }
 
-// driverCounters are counts of the kernel that the port's own counters contain already: those of
-// earlier sockets, and the invalid descriptors of this one.
+// driverCounters are kernel counts already included in the port's counters: the RX drops of earlier
+// sockets, and the invalid TX descriptors of the current socket.
 type driverCounters struct{ invalidTx, rxDropped uint64 }
 
 var _ dataplane.Port = (*Port)(nil)
@@ -103,7 +103,7 @@ func open(config Config) (*Port, *Error) {
 	n.pins = PinFolder(cmp.Or(c.Pins, PinDir), n.index)
 	p := &Port{listener: -1, nic: *n}
 	refused := ""
-	if c.memory == nil { // otherwise the cells belong to the port that has the memory
+	if c.memory == nil { // a reused UMEM keeps its cell size
 		refused = c.fitMTU(n.mtu)
 		c.CellSize = CellFor(c.Mode, c.CellSize, n.mtu, n.rxStep)
 	}
@@ -268,7 +268,7 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	return nil
 }
 
-// joinNotes joins those that are not empty.
+// joinNotes joins the non-empty notes.
 func joinNotes(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(n string) bool { return n == "" }), "; ")
 }
@@ -279,7 +279,7 @@ func (p *Port) MTU() int { return p.mtu }
 // RxCapacity returns how many frames of full length can wait for RxBurst before packets are lost.
 func (p *Port) RxCapacity() int { return min(p.cells.fillTarget, int(p.rx.mask)+1) / p.cells.parts }
 
-// Headers returns the link headers of a frame that was received, or taken and not yet flushed.
+// Headers returns the link headers of a frame that was received, or queued and not yet flushed.
 func (p *Port) Headers(f *dataplane.Frame, _ bool) []byte {
 	at, n := offsetIn(p.umem, f.Data), uint64(p.headerLen)
 	if at < n || at >= uint64(len(p.umem)) {

@@ -16,7 +16,7 @@ const programName = "wirepaxos_1"
 const (
 	mapSockets   = "wp_sockets"   // XSKMAP: queue → socket
 	mapQueues    = "wp_queues"    // array: queue → key of the packets for its socket; 0: none
-	mapKeys      = "wp_keys"      // hash: key of any socket of the interface, now or before → 1
+	mapKeys      = "wp_keys"      // hash set: keys of the interface's current and former sockets
 	mapUnsteered = "wp_unsteered" // per-CPU array of one: packets with such a key on another queue
 	maxKeys      = 256
 )
@@ -76,8 +76,8 @@ const (
 	stackQueue = -12 // 4 bytes
 	stackZero  = -16 // 4 bytes
 
-	// The copied headers end before stackZero. What is read of them is aligned there, as the kernel
-	// demands of the stack.
+	// The copied headers end before stackZero. This offset aligns the fields that the program
+	// loads, as the kernel requires for stack accesses.
 	stackHeaders = stackZero - headersLen
 	headersLen   = header.EthernetLen + header.TagLen + header.IPv4Len + header.UDPLen
 )

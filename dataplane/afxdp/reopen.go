@@ -10,9 +10,9 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// openAgain opens a queue on the interface that has the name now, over an existing UMEM. The port
-// that it returns has no cells: they are the loop's. The caller moves its socket to the old
-// descriptor.
+// openAgain looks the interface up by name again and opens the queue over an existing UMEM. The
+// returned port owns no cells: they stay with the loop's port. The caller moves the new socket to
+// the old file descriptor.
 func openAgain(config *Config, link *header.Link, memory []byte) (*Port, *Error) {
 	n, err := lookNIC(config.Interface, config.Queue)
 	if err != nil {

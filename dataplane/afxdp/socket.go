@@ -147,7 +147,7 @@ func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 }
 
 // mayLock reports whether the UMEM alone fits the locked-memory limit, so that a retry may succeed.
-// A UMEM with tails is never retried.
+// A UMEM with scatter-gather memory is never retried.
 func mayLock(c *Config) bool {
 	var limit unix.Rlimit
 	return c.TailBytes == 0 && unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil &&

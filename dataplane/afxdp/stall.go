@@ -76,7 +76,7 @@ func (p *Port) checkStall() {
 	}
 }
 
-// giveUpBusyPoll ends busy polling and kicks the driver, which now wakes it.
+// giveUpBusyPoll turns busy polling off, so that kicks wake the driver again, and kicks it.
 func (p *Port) giveUpBusyPoll() {
 	p.counters.TxStalls++
 	p.busyPoll = false
@@ -132,7 +132,7 @@ func (p *Port) setBusyPoll(n *nic, b *BusyPoll) (note string) {
 		prefer = 1
 	}
 	if err := p.setBusyPollOptions(prefer, b.Micros, b.Budget); err != nil {
-		_ = p.setBusyPollOptions(0, 0, 0) // of no use alone
+		_ = p.setBusyPollOptions(0, 0, 0) // undo any options that were set
 		why := strings.ReplaceAll(err.Error(), "\n", ", ")
 		if errors.Is(err, unix.EPERM) { // sk_setsockopt in the kernel's net/core/sock.c
 			why = "it needs CAP_NET_ADMIN"

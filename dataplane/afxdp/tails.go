@@ -15,12 +15,12 @@ import (
 var _ dataplane.Gatherer = (*Port)(nil)
 
 const (
-	// minTail is the length from which a copy would need a second descriptor too. In copy mode a
-	// descriptor costs more than copying a shorter tail (BenchmarkTails).
+	// minTail is the shortest tail that would need a second descriptor even if it were copied. In
+	// copy mode a descriptor costs more than copying a shorter tail (BenchmarkTails).
 	minTail = LargeCell - payloadAt
 
-	// tailParts is the maximum number of descriptors for a packet with a tail: the split adds one,
-	// and a tail that begins within a chunk another.
+	// tailParts is the maximum number of descriptors for a packet with a tail. Splitting the packet
+	// into head and tail adds one descriptor, and a tail that begins mid-chunk adds another.
 	tailParts = longParts + 2
 )
 
@@ -107,7 +107,7 @@ func (p *Port) putWithTail(f *dataplane.Frame, payload uint64) {
 	}
 }
 
-// reclaimTails gives back the tails that a closed socket had.
+// reclaimTails releases the scatter-gather buffers that were queued on a closed socket.
 func (p *Port) reclaimTails() {
 	for cell := range uint64(len(p.tails.ofCell)) {
 		if !p.cells.owned(cell) {

@@ -42,7 +42,7 @@ type watch struct {
 
 	mu       sync.Mutex
 	program  *steering // the port's program; nil while the interface is gone
-	before   uint64    // packets that were unsteered under earlier programs
+	before   uint64    // Counters.Unsteered accumulated under earlier XDP programs
 	health   Health
 	since    int64    // when the interface last went up or ceased to be up
 	obstacle struct { // why the port cannot be opened again

@@ -17,7 +17,7 @@ type Tap struct {
 
 // headed is a port that knows the link headers of its packets.
 type headed interface {
-	// Headers returns the headers of a frame that the port has received, or has taken and not yet
+	// Headers returns the headers of a frame that the port has received, or has queued and not yet
 	// flushed. They are valid until the next call.
 	Headers(f *dataplane.Frame, sent bool) []byte
 }

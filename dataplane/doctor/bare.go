@@ -103,7 +103,7 @@ func (e *exam) allGovernors() {
 	}
 }
 
-// candidates lists the interfaces that roles could use: hardware without the default route.
+// candidates lists the interfaces that nodes could use: hardware without the default route.
 func (e *exam) candidates() {
 	const what, fix = "NICs", "add a NIC for roles, or try it without one: wirepaxos demo"
 	all, err := e.from.Interfaces()

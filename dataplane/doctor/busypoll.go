@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// busyPolling checks that the socket may poll, and that interrupts are deferred if it does and only
-// then (Documentation/networking/napi.rst, "IRQ mitigation").
+// busyPolling checks that the socket may busy-poll, and that interrupts are deferred if and only if
+// it does (Documentation/networking/napi.rst, "IRQ mitigation").
 func (e *exam) busyPolling(n *NIC, i *seen) {
 	what, wait := n.Interface+" busy polling", time.Duration(0) // packet delay without polling
 	if i.DeferHardIRQs > 0 && i.GroFlushNs > 0 {

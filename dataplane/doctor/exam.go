@@ -108,7 +108,7 @@ func (e *exam) look(name string) *seen {
 	return s
 }
 
-// add adds a line unless the page has it: two queues of an interface have most lines in common.
+// add adds a finding unless it is a duplicate: two queues of an interface share most findings.
 func (e *exam) add(g Grade, what, text, fix string) {
 	l := Line{Grade: g, What: what, Text: text, Mend: fix}
 	if !slices.Contains(e.page.Lines, l) {

@@ -67,7 +67,7 @@ func (e *exam) steal() {
 		if i+1 == idle || i+1 == waiting {
 			continue
 		}
-		lost, _ = strconv.ParseFloat(field, 64) // the last one stays
+		lost, _ = strconv.ParseFloat(field, 64) // the last field is the steal time
 		wanted += lost
 	}
 	percent := 100 * lost / max(wanted, 1)

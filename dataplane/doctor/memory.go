@@ -23,7 +23,7 @@ func (e *exam) memory() {
 	}
 }
 
-// umems returns the size in bytes of each queue's UMEM, or that of one if there is no queue yet.
+// umems returns each queue's UMEM size in bytes. With no queues configured, it assumes one.
 func (e *exam) umems() (all []int) {
 	for i := range e.need.NICs {
 		all = append(all, afxdp.DefaultCells*e.cell(&e.need.NICs[i]))
@@ -34,7 +34,7 @@ func (e *exam) umems() (all []int) {
 	return all
 }
 
-// cell returns the size of the cells that a port takes on the NIC.
+// cell returns the UMEM chunk size that a port would use on the NIC.
 func (e *exam) cell(n *NIC) int {
 	asked := e.need.cellFor(n)
 	if n.Interface == "" {

@@ -56,7 +56,7 @@ func (e *exam) mtu(n *NIC, i *seen) {
 	}
 }
 
-// mtuInTheWay adds a line and returns true if the interface cannot carry the loop's frames.
+// mtuInTheWay adds a finding and returns true if the interface cannot carry the loop's frames.
 func (e *exam) mtuInTheWay(what string, n *NIC, i *seen) bool {
 	headers := 0
 	if n.UDP {

@@ -65,13 +65,13 @@ func (n *Need) cores() (cores []int) {
 	return slices.Compact(cores)
 }
 
-// spinsOnCore reports whether a loop never sleeps and has a core.
+// spinsOnCore reports whether any loop is pinned to a core and never sleeps.
 func (n *Need) spinsOnCore() bool {
 	return slices.ContainsFunc(n.Loops,
 		func(l Loop) bool { return l.Core != dataplane.NoCore && l.Spins })
 }
 
-// sharesNIC reports whether two loops have a queue each of one interface.
+// sharesNIC reports whether two loops use queues of the same interface.
 func (n *Need) sharesNIC() bool {
 	loops := map[string]int{}
 	for _, q := range n.NICs {
@@ -97,7 +97,7 @@ func (n *Need) cell() int {
 	return n.Cell
 }
 
-// cellFor returns the size of a cell if the NIC asks for no larger one.
+// cellFor returns the UMEM chunk size for q's MTU. The driver may need a larger size.
 func (n *Need) cellFor(q *NIC) int {
 	if q.MTU > afxdp.Room(n.cell()) {
 		return afxdp.LargeCell

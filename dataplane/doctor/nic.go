@@ -197,7 +197,7 @@ func (e *exam) program(n *NIC, i *seen) {
 	}
 }
 
-// offloads checks those that change or drop packets before the program sees them.
+// offloads checks the offloads that change or drop packets before the XDP program sees them.
 func (e *exam) offloads(n *NIC, i *seen) {
 	what := n.Interface + " offloads"
 	var joining []string
@@ -217,7 +217,7 @@ func (e *exam) offloads(n *NIC, i *seen) {
 	}
 }
 
-// losesTags adds a line and returns true if the NIC removes VLAN tags, or drops packets with ours.
+// losesTags adds a finding and returns true if the NIC strips VLAN tags or filters out our VLAN.
 func (e *exam) losesTags(what string, n *NIC, i *seen) bool {
 	tagged := fmt.Sprintf(", and frames of %s are tagged %d", n.Name, n.VLAN)
 	fix := "wirepaxos nic tune " + n.Interface + " --keep-vlan-tags"

@@ -39,7 +39,7 @@ func (l Line) String() string {
 // Page has all findings, in the order of the checks.
 type Page struct{ Lines []Line }
 
-// MarshalJSON puts the worst grade and the number of lines of each in front of the lines.
+// MarshalJSON encodes the worst grade and the count for each grade, followed by the findings.
 func (p *Page) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		Grade  Grade  `json:"grade"`

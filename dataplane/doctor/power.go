@@ -62,7 +62,7 @@ func (e *exam) sleepStates(what string, l Loop) {
 	}
 }
 
-// heldLatency returns the wake-up time in µs that processes ask for
+// heldLatency returns the limit on CPU wake-up latency, in µs, that processes have requested
 // (Documentation/power/pm_qos_interface.rst).
 func (e *exam) heldLatency() (micros int32, ok bool) {
 	f, err := os.Open(filepath.Join(e.from.Root, dataplane.DMALatencyPath))
@@ -129,8 +129,8 @@ func (e *exam) reserves() {
 	}
 }
 
-// sessions checks whether the nice value counts against processes of other sessions, unless all
-// loops that spin have isolated cores.
+// sessions warns if scheduler autogroups confine the effect of the nice value to one session. It
+// skips the warning if all spinning loops have isolated cores.
 func (e *exam) sessions() {
 	grouped, _ := e.number("/proc/sys/kernel/sched_autogroup_enabled")
 	if grouped != 1 || e.need.Nice >= 0 {

@@ -17,7 +17,7 @@ type capability struct {
 	why   string
 	grade func(n *Need) Grade // severity if it is missing
 
-	forProgram bool // not needed where the process joins the XDP program by its pins
+	forProgram bool // not needed if the process opens the XDP program through its bpffs pins
 }
 
 // capabilities are those that a process may need.
@@ -100,7 +100,7 @@ func (e *exam) privileges() {
 	}
 }
 
-// allows reports whether the process may do what a capability allows, by that one or otherwise.
+// allows reports whether the process has a capability or an equivalent privilege.
 func (e *exam) allows(have uint64, capability uint, missing Grade) bool {
 	has := func(bit uint) bool { return have&(1<<bit) != 0 }
 	switch {

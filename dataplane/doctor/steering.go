@@ -79,7 +79,7 @@ func steerBelow(n NIC, below string) string {
 }
 
 func (e *exam) steeringAdvice(n *NIC, hashesRaw bool) string {
-	shared, alike := false, false // with other loops; their frames look like ours to the NIC
+	shared, alike := false, false // other loops use the NIC; it cannot tell their frames from ours
 	for _, other := range e.need.NICs {
 		if other.Interface == n.Interface && other.Queue != n.Queue {
 			shared = true
@@ -100,7 +100,7 @@ func (e *exam) steeringAdvice(n *NIC, hashesRaw bool) string {
 	return steerCommand(n)
 }
 
-// rules adds a line and returns true if ntuple rules of the NIC steer our packets.
+// rules adds a finding and returns true if ntuple rules of the NIC steer our packets.
 func (e *exam) rules(what string, n *NIC, rules []nic.PlacedRule) bool {
 	var right, wrong *nic.PlacedRule
 	for i := range slices.Backward(rules) {

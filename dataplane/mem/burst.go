@@ -2,8 +2,8 @@ package mem
 
 import "wirepaxos/dataplane"
 
-// cellState records the owner of one of this side's cells. The peer cannot write it, and returned
-// cells are checked against it.
+// cellState records the owner of one of this side's cells (packet buffers). The peer cannot write
+// it, and returned cells are checked against it.
 type cellState uint8
 
 const (
@@ -26,11 +26,11 @@ type Port struct {
 	held      []bool      // the peer's cells that my caller owns
 	bell      bell
 	connected bool   // both sides have prepared for session
-	armed     bool   // my flag asleep may be set
-	session   uint32 // the one that I have prepared for; 0: none
+	armed     bool   // me.asleep may be set
+	session   uint32 // the session that this side has prepared for; 0: none
 	mtu       int
 	stride    int
-	frames    uint64 // cells in each direction; Frame.Cell is below it for the peer's cells
+	frames    uint64 // cells per direction; a Frame.Cell below this is a cell of the peer
 	counters  dataplane.Counters
 
 	side Side
@@ -120,7 +120,7 @@ func (p *Port) reclaim() {
 	for ; available > 0; available-- {
 		cell := p.reclaimed.pop()
 		if cell >= p.frames || p.state[cell] != cellSent {
-			p.counters.RxMalformed++ // the peer does not have it: Alloc must not hand it out twice
+			p.counters.RxMalformed++ // not a sent cell: Alloc must not hand it out twice
 			continue
 		}
 		p.state[cell] = cellFree
@@ -208,7 +208,7 @@ func (p *Port) Arm() bool {
 	p.armed = true
 	p.me.asleep.Swap(1) // a full barrier: see outRing.publish
 	if !p.connected && !p.connect() {
-		return true // the peer rings when it connects
+		return true // the peer rings the doorbell when it connects
 	}
 	available, fault := p.arrived.available()
 	return available == 0 && fault == ringOK

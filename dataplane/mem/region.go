@@ -24,7 +24,7 @@ const (
 
 // Offsets in the header page. Each per-side field has its own cache line.
 const (
-	atMagic   = 0  // written last, when the form is complete
+	atMagic   = 0  // written last, after the layout description
 	atForm    = 8  // layout.form
 	atLastGen = 40 // the last generation assigned; under the start lock
 	atSides   = 1024
@@ -61,7 +61,8 @@ func (l layout) form() form {
 	return form{formVersion, uint64(l.frames), uint64(l.mtu), uint64(l.stride)}
 }
 
-// sideView is what one side writes and the other reads. Both write asleep.
+// sideView holds the shared fields that one side writes and the other reads. Only the asleep flag
+// is written by both sides.
 type sideView struct {
 	generation *atomic.Uint64 // of the present incarnation; 0 while it is gone or about to begin
 	ready      *atomic.Uint64 // the session that the side has prepared for

@@ -211,7 +211,7 @@ func (f *sharedFile) prepare(l layout) error {
 			return f.errOtherForm(have, l.form())
 		}
 	case 0:
-		clear(header[atForm : atForm+8*len(form{})]) // may be there: the magic is written last
+		clear(header[atForm : atForm+8*len(form{})]) // may be set: the magic is written last
 		if slices.ContainsFunc(header, func(b byte) bool { return b != 0 }) {
 			return f.errNoRing()
 		}
@@ -265,7 +265,7 @@ func (p *Port) leave() error {
 	p.me.ready.Store(0)
 	p.bell.ring()
 	if !f.lockStart() {
-		return f.abandon() // a process that is stopped while it starts keeps the files
+		return f.abandon() // the peer is suspended in its start-up: leave the files in place
 	}
 	var errs []error
 	if f.lock(int64(1-p.side)) == nil {

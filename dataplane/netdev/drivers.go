@@ -35,14 +35,14 @@ func (s *Sysfs) RxStep(reported bool) int {
 	return 1
 }
 
-// ZeroCopySince returns the first kernel whose driver has zero-copy as a port uses it, in both
-// directions and on a queue's own number, or "" if it is older than any that ports run on.
+// ZeroCopySince returns the first kernel release in which the driver has zero-copy for both RX and
+// TX on regular queue IDs. It returns "" if that release predates all supported kernels.
 func ZeroCopySince(driver string) string {
 	return map[string]string{"mlx5_core": "6.1", "virtio_net": "6.13", "igb": "6.14"}[driver]
 }
 
-// QueuesForXDP returns how many of an interface's queues may be in use if its driver is to take a
-// native program. Some need an equal number of XDP TX queues.
+// QueuesForXDP returns the maximum number of active queues with which the driver accepts a native
+// XDP program. Some drivers need an equal number of XDP TX queues.
 func QueuesForXDP(driver string, all int) int {
 	switch driver {
 	case "ena", // ena_xdp_legal_queue_count in ena_xdp.h

@@ -89,7 +89,7 @@ func XDP(index int) (f Features, segments int, err error) {
 	return Features(number(a[devXDPFeatures])), int(number(a[devZCMaxSegs])), err
 }
 
-// HeldQueues returns which of the first receive queues have an AF_XDP socket, of any process. It
+// HeldQueues returns the RX queues in [0, queues) that have an AF_XDP socket of any process. It
 // returns none if the interface is down, or if the kernel does not report them (TellsHeld).
 func HeldQueues(index, queues int) (held []int, err error) {
 	for q := range queues {

@@ -17,8 +17,8 @@ import (
 // linkTimeout bounds how long Attach waits for a link that the driver resets.
 const linkTimeout = 60 * time.Second
 
-// Attach pins our XDP program and its maps for an interface. They stay while no role runs, and
-// roles that open a port there use them.
+// Attach pins our XDP program and its maps for an interface. They persist while no node runs, and
+// nodes that open a port on the interface use them.
 func Attach(o Options, name string) error {
 	owner, err := o.owner()
 	if err != nil {
@@ -42,7 +42,7 @@ func Attach(o Options, name string) error {
 	case !o.Replace:
 		return fmt.Errorf("%s has the XDP program %q (id %d), which is not ours: stop what attached "+
 			"it, or take it off with --replace", name, on.Name, on.ID)
-	case link.Attrs().RawFlags&unix.IFF_UP == 0: // ours would be refused once the other is off
+	case link.Attrs().RawFlags&unix.IFF_UP == 0: // our attach would fail after the detach
 		return fmt.Errorf("%s is down: run `ip link set dev %s up`", name, name)
 	default:
 		replace = on
@@ -108,7 +108,7 @@ func (o *Options) attach(l netlink.Link, replace *afxdp.Program, folder string, 
 	return nil
 }
 
-// Detach removes the pins of an interface. The program is detached when no role uses it.
+// Detach removes an interface's bpffs pins. The program is detached once no process uses it.
 func Detach(o Options, name string) error {
 	link, err := findToChange(name, o.Force)
 	if err != nil {
@@ -138,8 +138,8 @@ func Detach(o Options, name string) error {
 	return o.locked(func() error { return o.inHostMounts(detach) })
 }
 
-// reportRemaining reports a program that stays because roles use it. The kernel takes a moment to
-// detach one that nobody uses.
+// reportRemaining reports a program that stays attached because processes use it. The kernel takes
+// a moment to detach an unused program.
 func (o *Options) reportRemaining(name string, index int) error {
 	const limit, pause = 500 * time.Millisecond, 5 * time.Millisecond
 	for start := time.Now(); ; time.Sleep(pause) {

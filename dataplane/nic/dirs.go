@@ -149,7 +149,7 @@ func (o *Options) cleanPins() error {
 		}
 	}
 	if !hasHostMounts() {
-		return nil // it can only be unmounted there
+		return nil // the bpffs can be unmounted only in the host's mount namespace
 	}
 	left, err := os.ReadDir(o.Pins)
 	if err != nil {

@@ -2,7 +2,7 @@
 // loops. `wirepaxos nic` prints what it does.
 //
 //   - List reads driver, queues, XDP support, steering rules, and who holds which queue.
-//   - Attach pins our XDP program, so that it stays while no role runs; Detach removes the pins.
+//   - Attach pins our XDP program, so that it stays while no node runs; Detach removes the pins.
 //   - Steer makes one kind of packet arrive on one queue, by an ntuple rule or, for UDP, by the RSS
 //     indirection table.
 //   - Tune sets queues, rings, coalescing and what busy polling needs, and keeps the NIC's

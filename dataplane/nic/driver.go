@@ -81,5 +81,5 @@ func (k *kernel) setAffinity(irq int, cores string) error {
 	return netdev.WriteText(affinityFile(irq), cores)
 }
 
-// ioctlOnly returns a driver that can do nothing but request.
+// ioctlOnly returns a driver that supports only the request method (SIOCETHTOOL).
 func ioctlOnly(name string) driver { return &kernel{link: &netlink.LinkAttrs{Name: name}} }

@@ -44,9 +44,9 @@ func (h *Holder) Who() string {
 	return text
 }
 
-// Holders returns who holds the first queues of an interface. Kernels with CONFIG_XDP_SOCKETS_DIAG
-// say it exactly. Others say which queues are held; the candidates are then all processes of this
-// network namespace that have AF_XDP sockets.
+// Holders returns the processes with AF_XDP sockets on an interface's queues in [0, queues). The
+// result is exact with CONFIG_XDP_SOCKETS_DIAG. Other kernels report only which queues are bound;
+// the candidates are then all processes of this network namespace that have AF_XDP sockets.
 func Holders(index, queues int) ([]Holder, error) {
 	sockets, err := netlink.SocketDiagXDP()
 	if err == nil || errors.Is(err, netlink.ErrDumpInterrupted) {

@@ -19,7 +19,7 @@ type job struct {
 	Options
 	link netlink.Link
 	driver
-	refused int // changes
+	refused int // number of refused changes
 }
 
 // change is a change that a job plans.

@@ -13,10 +13,10 @@ import (
 
 // Rule sends one kind of packet to a queue.
 type Rule struct {
-	EtherType uint16     // of raw Ethernet frames; 0: UDPPort counts
+	EtherType uint16     // of raw Ethernet frames; 0: match UDPPort instead
 	UDPPort   uint16     // destination port, IPv4
 	IP        netip.Addr // destination address of UDP; zero: any
-	VLAN      uint16     // 802.1Q tag; 0: none, or any, as the NIC has it
+	VLAN      uint16     // 802.1Q tag; 0: untagged or any tag, depending on the NIC
 	Queue     int        // or Dropped, or Elsewhere
 }
 
@@ -95,7 +95,7 @@ type PlacedRule struct {
 	Place uint32 `json:"place"`
 	Match string `json:"match"` // "UDP port 7471 of 10.0.0.1, VLAN 7"; "other packets"
 	Queue int    `json:"queue"` // or Dropped, or Elsewhere
-	Rule  Rule   `json:"-"`     // only Queue is set if Steer makes no such rules
+	Rule  Rule   `json:"-"`     // only Queue is set if Rule cannot express the match
 }
 
 func (p *PlacedRule) String() string { return p.Match + " " + p.Rule.target() }

@@ -69,7 +69,7 @@ const (
 	locationAny     = 0xffffffff // RX_CLS_LOC_ANY: the driver shall choose
 )
 
-// maxCells bounds the tables that a driver may claim to have, and so what we allocate for them.
+// maxCells limits the table sizes that we accept from a driver, and so our allocations.
 const maxCells = 1 << 16
 
 // ask sends the request with space for capacity rule locations, reads the answer into n and returns

@@ -53,7 +53,7 @@ func (j *job) steer(r *Rule, by string) error {
 	}
 }
 
-// hashed returns which packets the indirection table steers, or "" if not those of the rule.
+// hashed describes the packets that RSS steers, or returns "" if RSS does not cover r's packets.
 func (j *job) hashed(r *Rule) string {
 	switch {
 	case netdev.HashesRaw(j.driverName()):
@@ -86,8 +86,8 @@ func (j *job) steerByRule(r *Rule) error {
 	if err := j.apply(changes); err != nil || j.DryRun || len(changes) == 0 {
 		return err
 	}
-	// The change before may have been refused because filters are always on: what counts is whether
-	// the rule is there.
+	// The driver may have refused to enable ntuple filters because they are always on. So check
+	// only whether the rule was installed.
 	rule := changes[len(changes)-1]
 	if now, err := rule.get(j.driver); err == nil && now != "" {
 		return nil
@@ -173,7 +173,7 @@ func (j *job) planRemoval(p *PlacedRule) (change, error) {
 		"`ethtool -N %s delete %d` removes it", j.name(), p.Place, p, j.name(), p.Place)
 }
 
-// steerByTable sends all hashes to the queue, and so the hashed packets.
+// steerByTable points every RSS table entry at r.Queue. hashed describes the affected packets.
 func (j *job) steerByTable(r *Rule, hashed string) error {
 	if below := netdev.RunsBelow(j.driverName()); below != "" {
 		advice := fmt.Sprintf("leave it one queue (`wirepaxos nic tune %s --queues 1`)", j.name())

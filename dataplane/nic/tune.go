@@ -138,8 +138,8 @@ func (j *job) planSettings(t *Tuning) (changes []change) {
 	return changes
 }
 
-// planInterrupts keeps the NIC's interrupts off the cores of loops. It leaves one alone that could
-// run nowhere else.
+// planInterrupts keeps the NIC's interrupts off the cores of loops. It skips an interrupt whose
+// affinity includes no other core.
 func (j *job) planInterrupts(loops []int) (changes []change, err error) {
 	irqs := j.interrupts()
 	if len(irqs) == 0 {

@@ -11,9 +11,9 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// BenchTails reports the CPU time of a frame whose tail is copied and of one whose tail is
-// attached, for tails of these lengths: the medians of alternating bursts. A must take tails, and
-// the link must deliver on the sender's thread and lose nothing.
+// BenchTails compares the CPU time per frame of copying a payload and of attaching it as a
+// scatter-gather buffer (a tail). For each length it reports the medians of alternating bursts. p.A
+// must support scatter-gather. The link must deliver on the sender's thread and lose nothing.
 func BenchTails(b *testing.B, p *Pair, lengths ...int) {
 	memory, _ := p.A.(dataplane.Gatherer).Gather(func([]byte) {})
 	if memory == nil {
@@ -38,7 +38,8 @@ func BenchTails(b *testing.B, p *Pair, lengths ...int) {
 	}
 }
 
-// timeBurst returns the CPU time to send and receive frames, of which every two share a tail.
+// timeBurst returns the CPU time to send and receive a burst. Each pair of frames shares a payload,
+// which is attached by scatter-gather if attach is set, and copied otherwise.
 func timeBurst(p *Pair, frames []dataplane.Frame, memory []byte, length int, attach bool) int64 {
 	const head = 150
 	var start, end unix.Timespec

@@ -89,7 +89,7 @@ func checkBadFrames(t *testing.T, p *Pair) {
 	expectFlow(t, p)
 }
 
-// checkCells: after ten times as many frames as there are cells, none of the cells is lost.
+// checkCells: no packet buffer (cell) leaks after ten times as many frames as there are buffers.
 func checkCells(t *testing.T, p *Pair) {
 	total := 10 * (len(freed(t, p.A)) + len(freed(t, p.B)))
 	for seq := 1; seq < total; seq += 64 {

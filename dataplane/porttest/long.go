@@ -9,8 +9,8 @@ import (
 // longBurst is how many frames of any length, sent in one burst to a peer that reads, must arrive.
 const longBurst = 32
 
-// anyLength returns a payload length for a sequence, from stampBytes to the MTU. Neighbours differ
-// much, and one in eight has the MTU.
+// anyLength returns a payload length for a sequence number, from stampBytes to the MTU. Consecutive
+// lengths vary widely, and every eighth is the MTU.
 func (p *Pair) anyLength(seq uint64) int {
 	if seq%8 == 0 {
 		return p.A.MTU()

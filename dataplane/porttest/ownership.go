@@ -21,7 +21,7 @@ func collect(t *testing.T, sender, to dataplane.Port, count int) []dataplane.Fra
 	return held
 }
 
-// expectHeld checks that held frames still have the sequences from first on.
+// expectHeld checks that held frames still have consecutive sequence numbers, starting at first.
 func expectHeld(t *testing.T, p *Pair, held []dataplane.Frame, first uint64) {
 	t.Helper()
 	for i := range held {

@@ -6,7 +6,8 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// checkRoaming: a peer that lost its address is unknown, can be answered, and gets it back.
+// checkRoaming: once a peer's address is cleared, its frames arrive as from an unknown sender and
+// can be answered. Setting the address again restores normal traffic.
 func checkRoaming(t *testing.T, p *Pair) {
 	b, ok := p.B.(dataplane.Roamer)
 	if !ok {

@@ -6,18 +6,18 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// TailBytes is how much memory for tails the suite needs of a port that has its own.
+// TailBytes is the scatter-gather memory that the suite needs from a port that provides its own.
 const TailBytes = 1 << 20
 
-// lender attaches tails to frames of port A. It overwrites a tail as soon as the port has given it
-// back, so a port that does so too early sends a torn frame.
+// lender attaches scatter-gather buffers (tails) to frames of port A. It overwrites each buffer as
+// soon as the port releases it, so a premature release shows up as a torn frame.
 type lender struct {
 	t *testing.T
 	*Pair
 	port   dataplane.Gatherer
 	memory []byte
 	lent   [8]loan // by sequence, each in its part of memory
-	count  int     // of calls to done that are due
+	count  int     // outstanding calls to done
 }
 
 type loan struct {
@@ -93,7 +93,7 @@ func (l *lender) send(frames []dataplane.Frame) {
 	}
 }
 
-// awaitDone expects that Flush alone brings all tails back.
+// awaitDone checks that Flush alone releases all scatter-gather buffers.
 func (l *lender) awaitDone() {
 	waitFor(l.t, "done for every tail", func() bool { l.A.Flush(); return l.count == 0 })
 }
@@ -126,7 +126,7 @@ func (l *lender) checkSent() {
 	}
 }
 
-// checkUnsent: a tail comes back also if its frame is freed or dropped.
+// checkUnsent: a scatter-gather buffer is released even if its frame is freed or dropped.
 func (l *lender) checkUnsent() {
 	two := l.alloc(make([]dataplane.Frame, 2))
 	l.attach(two, 0, 1, l.A.MTU())
@@ -151,7 +151,7 @@ func (l *lender) checkAllocations() {
 	}
 }
 
-// checkFlood: a frame that TxBurst does not take keeps its tail, and a lost one gives it back.
+// checkFlood: a frame that TxBurst refuses keeps its attached buffer; a lost frame releases it.
 func (l *lender) checkFlood() {
 	rest := allocAll(l.t, l.A)
 	l.attach(rest, 1, 1, l.A.MTU())

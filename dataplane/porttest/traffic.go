@@ -26,7 +26,7 @@ func (p *Pair) quiet() time.Duration {
 	return quiet
 }
 
-// rounds returns how often a check that does something n times does it on this machine.
+// rounds returns the iteration count n, scaled down on a slow machine.
 func (p *Pair) rounds(n int) int {
 	if p.Slow {
 		return n / 10
@@ -132,8 +132,8 @@ func sendBurst(t *testing.T, port dataplane.Port, to dataplane.Peer, first uint6
 	}
 }
 
-// receive waits for count frames at to and frees them. It expects them from peer from, unchanged,
-// in order, with the sequences from first on. Like a loop it flushes sender.
+// receive waits for count frames on port to and frees them. They must come from peer from, intact,
+// with consecutive sequence numbers starting at first. It flushes sender, as a poll loop would.
 func receive(t *testing.T, p *Pair, sender, to dataplane.Port, from dataplane.Peer,
 	first uint64, count int) {
 	t.Helper()
@@ -202,7 +202,7 @@ func (p *Pair) drainAll(see func(f *dataplane.Frame), ports ...dataplane.Port) {
 }
 
 // settle sends single frames in both directions until one arrives: a link may still be coming up.
-// It also receives the repeats.
+// It also drains the retries.
 func settle(t *testing.T, p *Pair) {
 	t.Helper()
 	cross := func(from, to dataplane.Port, peer dataplane.Peer) {

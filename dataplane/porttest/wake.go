@@ -12,7 +12,7 @@ import (
 	"wirepaxos/internal/eintr"
 )
 
-// maySleep reports whether a loop sleeps now.
+// maySleep arms the port and reports whether a poll loop would now block on it.
 func maySleep(t *testing.T, p dataplane.Port) bool {
 	if !p.Arm() {
 		return false

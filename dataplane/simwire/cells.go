@@ -17,8 +17,8 @@ type cell struct {
 	data     []byte  // MTU bytes
 	length   int     // of the payload, from TxBurst on
 	from, to Address // before Flush, to is ^i for group i of the port
-	port     *Port   // the port that has the cell, or whose owner has; nil in the pool, on the wire
-	forged   bool    // from did not send it
+	port     *Port   // holds the cell, itself or through its caller; nil: pooled or in flight
+	forged   bool    // the source address is spoofed
 	inbound  bool    // on the wire: it has passed the downlink, or skips it
 	state    cellState
 }

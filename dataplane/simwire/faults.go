@@ -97,11 +97,11 @@ const (
 	askJitter
 	askTail
 	askTailLength
-	askCopy   // the fate of the second copy
+	askCopy   // derives the seed of the duplicate
 	askDamage // this and the following numbers are for corrupt
 )
 
-// next returns the fate of the next frame.
+// next returns the random seed of the link's next frame.
 func (l *link) next() fate {
 	l.sent++
 	return fate(mix(l.seed + l.sent*golden))
@@ -121,7 +121,7 @@ func (x fate) happens(question uint64, ppm uint32) bool {
 	return ppm != 0 && x.below(question, 1_000_000) < uint64(ppm)
 }
 
-// tailShare is TailNs divided by the shortest tail.
+// tailShare is the ratio of TailNs to the minimum extra delay of a frame in the latency tail.
 const tailShare = 1024
 
 // delayNs returns how long the frame takes.

@@ -33,8 +33,8 @@
 //
 // Limits: Alloc returns no frames while the owner holds Config.Cells of them, and RxBurst none
 // while it holds as many received ones. A full receive queue drops what arrives, a full wire what
-// is sent. Frames in the queue of a line are on the wire. Each takes a cell: 1 Gbit/s of full
-// frames for 300 ms are 24,400.
+// is sent. Frames queued on an uplink or downlink count as on the wire. Each takes a cell: 300 ms
+// of full frames at 1 Gbit/s take 24,400 cells.
 //
 // One goroutine owns the Net and all its ports. Cells and tables grow to the peak demand, and
 // nothing is allocated after that.
@@ -179,8 +179,8 @@ func (n *Net) Open(name string, peers []Address, groups ...[]Address) (*Port, er
 	return p, nil
 }
 
-// linkAll makes the links from a port to a list of addresses, after it has checked them. what is
-// what an error calls them.
+// linkAll validates a list of addresses and creates the links from self to them. what names the
+// addresses in error messages.
 func (n *Net) linkAll(self Address, what string, list []Address) error {
 	for i, a := range list {
 		switch first := slices.Index(list, a); {

@@ -16,8 +16,8 @@ type buffers struct {
 	memory   []byte // pages are touched only by batches long enough to reach them
 	ofEntry  [rxVector]uint32
 	ofCell   []uint32        // the buffer of a received frame; noCell: it was copied to its cell
-	frames   [rxBuffers]int  // that the caller has in the buffer
-	replaced [rxBuffers]bool // its entry has another one: it is spare once its frames are freed
+	frames   [rxBuffers]int  // by buffer: number of frames that the caller holds in it
+	replaced [rxBuffers]bool // swapped out of the RX vector; spare once its frames are freed
 	lent     int             // buffers with frames
 	spare    stack
 }
@@ -35,7 +35,8 @@ func (b *buffers) at(entry int) []byte {
 	return b.memory[int(b.ofEntry[entry])*bufferStride:][:groupBytes]
 }
 
-// lend reports whether the frame that has this cell may stay in the entry's buffer.
+// lend keeps a received frame in the RX vector entry's buffer. If it returns false, the frame must
+// be copied to its own buffer (cell).
 func (b *buffers) lend(entry int, cell uint32) bool {
 	buffer := b.ofEntry[entry]
 	if b.frames[buffer] == 0 {

@@ -18,7 +18,7 @@ const (
 
 // groups tracks which peers get GSO batches.
 type groups struct {
-	after   []uint64 // by Peer: not before Counters.TxFrames is above this
+	after   []uint64 // by Peer: GSO is off until Counters.TxFrames exceeds this
 	refusal unix.Errno
 	missing string // the missing kernel feature, for Info.Note
 

@@ -4,7 +4,7 @@ import "wirepaxos/dataplane"
 
 // queue holds the frames that wait for Flush.
 type queue struct {
-	frames []queued // never more than its first capacity
+	frames []queued // never grows beyond its initial capacity
 	spare  []queued // of the same capacity, for sort
 	places []int    // by Peer; 0 between two calls of sort
 	turns  []dataplane.Peer
@@ -29,8 +29,8 @@ func (q *queue) push(cell uint32, peer dataplane.Peer, length int) {
 	q.frames = append(q.frames, queued{cell: cell, peer: peer, length: uint16(length)})
 }
 
-// sort brings the frames of each peer together, in their order. The peer whose frame was queued
-// first is first.
+// sort groups the frames by peer, keeping each peer's frames in order. Peers are ordered by their
+// first queued frame.
 func (q *queue) sort() {
 	q.turns = q.turns[:0]
 	for i := range q.frames {

@@ -8,10 +8,10 @@ import (
 
 // arrived is RxBurst's position in the result of the last recvmmsg.
 type arrived struct {
-	entry, end int // the entries from entry to end of the receiving vector still hold frames
-	done       int // bytes of the first one that were handed out or dropped
+	entry, end int // RX vector entries in [entry, end) still hold frames
+	done       int // bytes of the current entry that were handed out or dropped
 
-	// Of the first one, once done is above 0:
+	// These describe the current entry once done > 0.
 	peer    dataplane.Peer
 	length  int
 	segment int // length of each frame but the last, which may be shorter
@@ -64,8 +64,8 @@ func (p *Port) receive(limit int) bool {
 	return got > 0
 }
 
-// unpack hands out frames of the first entry, and reports whether that was all of it. The others
-// wait for the next call: frames is full, or no cell is free.
+// unpack hands out frames of the current RX vector entry and reports whether the entry is used up.
+// If frames is full or no cell is free, the rest waits for the next call.
 func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 	a := &p.arrived
 	if a.done == 0 && !p.inspect(a.entry) {

@@ -21,7 +21,7 @@ func (p *Port) Attach(f *dataplane.Frame, tail []byte) {
 	p.tails[f.Cell-p.frames] = tail
 }
 
-// tailOf returns nil if the cell has no tail or is no cell to send from.
+// tailOf returns a TX cell's scatter-gather buffer, or nil if it has none or is not a TX cell.
 func (p *Port) tailOf(cell uint64) []byte {
 	if i := cell - p.frames; i < uint64(len(p.tails)) {
 		return p.tails[i]
@@ -29,7 +29,7 @@ func (p *Port) tailOf(cell uint64) []byte {
 	return nil
 }
 
-// freeTx frees a cell to send from, and gives its tail back.
+// freeTx frees a TX cell and releases its scatter-gather buffer.
 func (p *Port) freeTx(cell uint64) {
 	p.txFree.push(uint32(cell))
 	if tail := p.tailOf(cell); tail != nil {

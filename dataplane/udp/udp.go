@@ -75,12 +75,12 @@ type Port struct {
 	fd          int
 	mtu         int
 	stride      int    // distance of two cells
-	frames      uint64 // cells in each direction; those below it receive, the others send
+	frames      uint64 // cells per direction; the RX cells come first, then the TX cells
 	cells       []byte
 	owned       []bool // the caller has the cell
 	rxFree      stack
 	txFree      stack
-	tails       [][]byte // by cell to send from
+	tails       [][]byte // scatter-gather buffers, by TX cell
 	tailDone    func(tail []byte)
 	buffers     buffers
 	rx          rxVectors
@@ -100,7 +100,7 @@ type Port struct {
 	headers     [header.MaxLen]byte // of the frame that Headers was asked for last
 
 	neighbours []neighbour // by Peer
-	share      int         // of the send buffer, in bytes, for each of them
+	share      int         // each peer's share of the send buffer, in bytes
 	arp        arpRequest
 	rxCapacity int
 }
@@ -298,7 +298,7 @@ func (p *Port) Info() dataplane.Info {
 	return info
 }
 
-// joinNotes joins those that are not empty.
+// joinNotes joins the non-empty notes.
 func joinNotes(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(n string) bool { return n == "" }), "; ")
 }

@@ -95,7 +95,7 @@ func (v *rxVectors) notes(i int) (drops uint32, segment int) {
 // txVectors are the headers that sendmmsg reads: a message for each frame or GSO batch.
 type txVectors struct {
 	hdrs     []mmsghdr
-	iovs     []unix.Iovec // one for each frame, and one for each tail
+	iovs     []unix.Iovec // one for each frame, and one for each scatter-gather buffer
 	frames   []int        // by message
 	controls [][controlBytes]byte
 	messages int

@@ -17,7 +17,7 @@ func Of(main debug.Module) string {
 	if main.Path != "wirepaxos" {
 		return main.Version
 	}
-	v := cmp.Or(main.Replace, &main).Version // `go install` reaches the module by a replacement
+	v := cmp.Or(main.Replace, &main).Version // `go install` goes through a replace directive
 	if commit, ok := strings.CutPrefix(v, "v0.0.0-"); ok {
 		return current + "+" + strings.NewReplacer("-", ".", "+", ".").Replace(commit)
 	}

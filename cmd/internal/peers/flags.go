@@ -1,5 +1,5 @@
-// Package peers has the flags by which the commands of both programs name their cluster: a file, or
-// a list of peers.
+// Package peers has the flags that select a cluster in wirepaxos and paxoskv commands: a cluster
+// file, or a list of peers.
 package peers
 
 import (
@@ -59,7 +59,7 @@ func AddBind(c *cobra.Command, bind *string) {
 		"UDP: IP, IP:PORT or :PORT to listen on, if the others reach the node at another address")
 }
 
-// Load returns the cluster. warn gets each line of a file that has no effect.
+// Load returns the cluster. It calls warn for each ineffective line of the cluster file.
 func (o *Flags) Load(warn func(format string, args ...any)) (*cluster.File, error) {
 	if o.List != "" {
 		return cluster.FromPeers(o.List, o.allSettings()...)
@@ -93,8 +93,8 @@ func (o *Flags) allSettings() []string {
 }
 
 // StateDir returns the state directory of a self-bootstrapping cluster. dir is the value of
-// --state-dir. Only root can create its default, so other users get one in their home unless the
-// default exists. An existing one in the home wins, so that installing a package cannot hide it.
+// --state-dir. Only root can create the default, so other users fall back to ~/.local/state if it
+// is missing. An existing fallback directory wins, so that installing a package cannot hide it.
 func StateDir(c *cobra.Command, dir string) string {
 	home, err := os.UserHomeDir()
 	if c.Flags().Changed("state-dir") || os.Geteuid() == 0 || err != nil {
