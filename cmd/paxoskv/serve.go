@@ -16,7 +16,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// ringFrames is enough for the values that a leader has in flight, and costs a replica 16 MB.
+// ringFrames sizes the shared-memory rings for a leader's values in flight, at 16 MB per replica.
 const ringFrames = 1024
 
 func newServe() *cobra.Command {

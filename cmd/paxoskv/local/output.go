@@ -15,7 +15,7 @@ type output struct {
 	open bool
 }
 
-// expected is part of a warning that is true of every replica whose data is in memory.
+// expected identifies a warning to suppress: every replica with its data in memory prints it.
 var expected = []byte("is in memory: after a reboot")
 
 func (o *output) Write(line []byte) (int, error) {

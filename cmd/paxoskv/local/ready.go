@@ -36,7 +36,7 @@ func (l *local) awaitReady(ctx context.Context) []Replica {
 	}
 }
 
-// serving returns the replicas that reach a quorum, or nil if there is something to wait for.
+// serving returns the replicas that reach a quorum, or nil while startup is still in progress.
 func (l *local) serving() (serving []Replica) {
 	for _, r := range l.list() {
 		if r.Running && strings.HasPrefix(l.ask(r, "SENTINEL CKQUORUM mymaster"), "OK") {

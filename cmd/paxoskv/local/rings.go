@@ -45,7 +45,7 @@ func removeOrphans() {
 }
 
 func releaseRings(cluster uint64, held *os.File) {
-	_ = node.RemoveRings(cluster) // what stays is an orphan
+	_ = node.RemoveRings(cluster) // on failure, the rings remain as orphans
 	held.Close()
 }
 

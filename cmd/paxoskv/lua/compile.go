@@ -81,8 +81,8 @@ type compileError struct{ error }
 // maxText bounds the source's length. The parser uses up to 500 bytes of memory for each byte.
 const maxText = 256 << 10
 
-// Compile returns the function of a text. Errors name its source: that is "@" and a name, or any
-// text, such as this one.
+// Compile compiles text to a function. source is Lua's chunk name for error messages: "@" and a
+// name, or any other string, such as text itself.
 func (e *Environment) Compile(text, source string) (f *Function, err error) {
 	chunk := chunkName(source)
 	if len(text) > maxText {
@@ -221,7 +221,7 @@ func (c *compiler) find(l *local) (slot, place int) {
 	return -1, l.uses[len(l.uses)-1].place
 }
 
-// enter counts a node: its nesting, and a step.
+// enter begins a syntax node: it adds one step to the block's cost and checks the nesting depth.
 func (c *compiler) enter(line int) {
 	c.steps++
 	c.level++

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Additional costs from strictLevel on. A step is at most some tens of nanoseconds, or 4 retained
+// Extra costs from feature level 4 on. A step is at most some tens of nanoseconds, or 4 retained
 // bytes. Costs decide whether a script completes, so changing them needs a new feature level. Short
 // strings and few arguments are free here, since the statement's steps cover them.
 const (
@@ -17,7 +17,7 @@ const (
 	fractionSteps  = 8  // for formatting a non-integer
 )
 
-// charge is Spend from strictLevel on.
+// charge calls Spend from feature level 4 (strictLevel) on, and does nothing at lower levels.
 func (r *Run) charge(steps int) {
 	if r.Level >= strictLevel {
 		r.Spend(steps)

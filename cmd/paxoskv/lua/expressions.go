@@ -263,7 +263,7 @@ func (c *compiler) assignment(n *ast.AssignStmt) statement {
 	}
 }
 
-// target compiles the left side of an assignment: what is computed before, and the assignment.
+// target compiles an assignment's left side. prepare evaluates its table and key; store assigns.
 func (c *compiler) target(node ast.Expr) (prepare func(*frame) (o, k Value),
 	store func(f *frame, o, k, v Value)) {
 	if n, ok := node.(*ast.AttrGetExpr); ok {

@@ -7,7 +7,7 @@ import (
 )
 
 // elementary returns a function of the "math" library. The version from Go's package math differs
-// between CPUs, and is kept only for log entries below strictLevel.
+// between CPUs, and is kept only for log entries below feature level 4 (strictLevel).
 func elementary(portable, before func(x float64) float64) Native {
 	return func(c Call) []Value {
 		x := c.number(1)

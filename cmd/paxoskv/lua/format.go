@@ -55,8 +55,8 @@ func (d directive) verb(flags string, letter byte) string {
 	return string(append(b, letter))
 }
 
-// shortFormat is how many bytes of a format cost nothing more from strictLevel on. Loops of
-// millions of commands make their keys with such a format.
+// shortFormat is how many bytes of a format string are exempt from the parsing charge. Scripts that
+// run millions of commands build their keys with such short formats.
 const shortFormat = 32
 
 func stringFormat(c Call) []Value {
@@ -139,7 +139,7 @@ func (c Call) format(d directive, letter byte, arg int) string {
 	return ""
 }
 
-// integerFlags leaves out the zeros, which have no meaning beside a precision.
+// integerFlags drops the 0 flag if there is a precision, since C ignores the flag then.
 func (d directive) integerFlags(flags string) string {
 	if d.precision >= 0 {
 		return strings.ReplaceAll(flags, "0", "")

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 )
 
-// constants are the values beside the functions of a library.
+// constants holds the non-function fields of each library.
 var constants = map[string]map[string]Value{
 	"math":     {"pi": math.Pi, "huge": math.Inf(1)},
 	"cjson":    {"null": Null{}, "_NAME": "cjson", "_VERSION": "2.1.0"},
@@ -49,7 +49,7 @@ func function(f func(float64) float64) Native {
 	return func(c Call) []Value { return c.one(number(f(c.number(1)))) }
 }
 
-// function2 reads the last argument first, which decides about the error if both are wrong.
+// function2 wraps a function of two numbers. If both are invalid, the error names the second.
 func function2(f func(r *Run, x, y float64) float64) Native {
 	return func(c Call) []Value {
 		y := c.number(2)
@@ -145,7 +145,7 @@ var bitFunctions = map[string]Native{
 	"tohex":   bitHex,
 }
 
-// bits returns the lowest 32 bits of a number, which is rounded to an even integer.
+// bits returns the lowest 32 bits of argument i, rounded to the nearest integer with ties to even.
 func (c Call) bits(i int) uint32 {
 	f := modulo(math.RoundToEven(c.number(i)), 1<<32)
 	if math.IsNaN(f) {

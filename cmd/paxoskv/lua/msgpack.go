@@ -55,8 +55,8 @@ func (c Call) pack(out []byte, v Value, depth int) []byte {
 	return append(out, 0xc0)
 }
 
-// packSize writes a size: within the type byte if it is less than few, otherwise after it. one is 0
-// if the type has no one-byte size.
+// packSize appends a MessagePack type and length. A length below few is ORed into the code fixed.
+// Parameters one and two are the codes for 8-bit (0 if the type has none) and 16-bit lengths.
 func packSize(out []byte, n int, fixed byte, few int, one, two byte) []byte {
 	switch {
 	case n < few:

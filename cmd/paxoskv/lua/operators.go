@@ -236,7 +236,7 @@ func (r *Run) lessOrEqual(at *site, x, y Value) bool {
 	return r.order(at, "__le", x, y)
 }
 
-// order asks the metamethod that both have in common. Without a site, a native function compares.
+// order compares x and y with their shared metamethod. at is nil if a native function is comparing.
 func (r *Run) order(at *site, event string, x, y Value) bool {
 	handler := r.meta(x, event)
 	if handler != nil && r.same(handler, r.meta(y, event)) {

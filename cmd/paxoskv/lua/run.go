@@ -39,7 +39,7 @@ type frame struct {
 	results []Value
 	self    Value // of the next method call
 	body    *body
-	site    *site // what the function does now
+	site    *site // source position being executed
 	caller  *frame
 }
 
@@ -55,12 +55,12 @@ const (
 	maxStack    = 64 << 20 // bytes
 	maxDepth    = 200      // as LUAI_MAXCCALLS
 	maxValues   = 8000     // arguments and results of a native function, as LUAI_MAXCSTACK
-	maxResults  = 7990     // of a native function, at level 0
+	maxResults  = 7990     // of a native function, at feature level 0
 	chunkValues = 4096     // of Run.free
 )
 
-// strictLevel is the level from which floating point is the same on every CPU (floats.go), and all
-// work is paid for (costs.go).
+// strictLevel is the feature level from which floating point is the same on every CPU (floats.go),
+// and all work is paid for (costs.go).
 const strictLevel = 4
 
 // Error is a value that a script raised and did not catch.
@@ -125,7 +125,7 @@ func (r *Run) Spend(steps int) {
 	}
 }
 
-// Left returns how many steps the script has left, or had at its end. It is -1 after the last.
+// Left returns the script's remaining steps, also after it has ended, or -1 if it ran out.
 func (r *Run) Left() int { return r.left }
 
 // spendBytes charges for allocating n bytes.
@@ -235,7 +235,7 @@ func (r *Run) protect(fn Value, args []Value) (results []Value, err *Error) {
 	return Call{Run: r}.Call(fn, args...), nil
 }
 
-// site returns what the running function does.
+// site returns the source position that the running function is executing.
 func (r *Run) site() *site {
 	if r.frame == nil || r.frame.site == nil {
 		return &site{}

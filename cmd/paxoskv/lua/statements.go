@@ -200,7 +200,7 @@ func (c *compiler) iterate(n *ast.GenericForStmt) statement {
 	}
 	run := c.block(n.Stmts)
 	return func(f *frame) signal {
-		var start [3]Value // iterator, state, and its last first value
+		var start [3]Value // iterator function, state and control variable
 		free := f.free
 		copy(start[:], values(f))
 		f.free = free
@@ -227,7 +227,7 @@ func (c *compiler) iterate(n *ast.GenericForStmt) statement {
 }
 
 func (c *compiler) local(n *ast.LocalAssignStmt) statement {
-	if n.LastLine() != 0 { // local function: it sees itself
+	if n.LastLine() != 0 { // "local function": its name is in scope in its own body
 		variable := c.declare(n.Names[0])
 		function := c.value(n.Exprs[0])
 		return func(f *frame) signal {

@@ -185,8 +185,8 @@ func (m *matcher) isPlain() bool {
 	return !strings.ContainsAny(m.pattern, "^$*+?.([%-")
 }
 
-// findPlain is strings.Index, which may compare all of a long needle at many places. So it searches
-// for the needle's beginning, and pays for each comparison.
+// findPlain is a metered strings.Index. A long needle may be compared in full at many offsets, so
+// findPlain searches for a prefix of it, and charges for each full comparison.
 func (r *Run) findPlain(text, needle string) int {
 	if len(needle) <= scannedPerStep || r.Level < strictLevel {
 		return strings.Index(text, needle)

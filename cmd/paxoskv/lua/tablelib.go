@@ -43,8 +43,8 @@ func tableConcat(c Call) []Value {
 	return c.one(b.String())
 }
 
-// nativeCallSteps is the cost of a call by a native function. If it calls another native one, no
-// statement pays for that.
+// nativeCallSteps is the cost of a callback from a native function. Without it a native callback
+// would be free, since it runs no Lua statement.
 const nativeCallSteps = 4
 
 func tableForeach(c Call) []Value {

@@ -119,7 +119,7 @@ func (i *importer) readKeys(ctx context.Context, f file) (*resp.Reader, error) {
 	return in, nil
 }
 
-// replayAll replays the commands of an append-only file. One that is alone must not be empty.
+// replayAll replays an append-only file. If it is the only input (alone), it must not be empty.
 func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string, alone bool) error {
 	i.database = 0
 	for ctx.Err() == nil {

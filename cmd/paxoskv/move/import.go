@@ -93,7 +93,7 @@ func (i *importer) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// Redis has the same port, and --flush must never hit the source.
+	// The default port is also Redis's, and --flush must never hit the source.
 	if info, err := i.target.info("server"); err != nil {
 		return err
 	} else if _, ok := info["paxoskv_version"]; !ok {
@@ -120,7 +120,7 @@ func (i *importer) open(ctx context.Context) (err error) {
 // levelTime is how long a newly started store may take to raise its feature level.
 const levelTime = time.Minute
 
-// awaitLevel returns when the store knows RESTORE.
+// awaitLevel waits until the store's feature level supports RESTORE.
 func (i *importer) awaitLevel(ctx context.Context) error {
 	for end := time.Now().Add(levelTime); ctx.Err() == nil; time.Sleep(tick) {
 		_, err := i.target.do("RESTORE", "", "-1", "", "REPLACE") // changes nothing

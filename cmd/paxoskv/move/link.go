@@ -109,7 +109,7 @@ func (s Server) explain(l *link, err error) error {
 		return fmt.Errorf("%w: name its authority's certificate with %stls-ca", err, s.Flags)
 	case !l.wantsCertificate || l.in.Offset > 0:
 		return err
-	case s.Flags == "--": // no replica asks for one, so there is no flag
+	case s.Flags == "--": // paxoskv never asks for a client certificate, so there is no flag
 		return fmt.Errorf("%w: it wants a client certificate: name a replica of the store", err)
 	}
 	return fmt.Errorf("%w: it wants a client certificate from an authority that it trusts: name "+
@@ -176,7 +176,7 @@ func (s Server) greet(l *link, user string, passwords []string) (err error) {
 		err = nil
 	}
 	switch {
-	case says(err, "CLUSTERDOWN"): // `export --stale` can go on, and other commands get it again
+	case says(err, "CLUSTERDOWN"): // `export --stale` still works; other commands fail later
 		return nil
 	case says(err, "NOAUTH"):
 		return fmt.Errorf("%s wants a password: name a file that has it with %spassword-file",
@@ -252,8 +252,8 @@ func (l *link) answer() (line string, err error) {
 	return line, l.lost(err)
 }
 
-// receive reads what comes before an RDB file: its size, or a mark that follows it. The caller
-// reads the file and calls end with its size.
+// receive reads the header of an RDB transfer, which gives the file's size or its EOF marker. The
+// caller reads the file and calls end with its size.
 func (l *link) receive() (end func(size int64) error, err error) {
 	line, err := l.answer()
 	if err == nil && line[0] != '$' {

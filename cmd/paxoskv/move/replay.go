@@ -95,7 +95,7 @@ func shape(args []string) [][]byte {
 	return same
 }
 
-// restore takes the value out of a RESTORE, which may be too large for one command.
+// restore decodes a RESTORE and imports its value with put, which splits values that are too large.
 func (i *importer) restore(from origin, args []string) (err error) {
 	k := rdb.Key{Database: from.database, Name: from.key}
 	k.Value, err = rdb.Undump([]byte(args[3]), math.MaxInt64)

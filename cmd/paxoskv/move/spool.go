@@ -27,7 +27,7 @@ func spool(name string, write func(io.Writer) error) (file, error) {
 	}
 	_ = os.Remove(f.Name())
 	out := bufio.NewWriterSize(f, batchBytes)
-	err = write(struct{ io.Writer }{out}) // without ReadFrom, out keeps only errors of the file
+	err = write(struct{ io.Writer }{out}) // hide ReadFrom, so that out records only write errors
 	if unwritten := out.Flush(); unwritten != nil {
 		err = failed(unwritten)
 	}
@@ -87,7 +87,8 @@ func (f file) content() (io.Reader, error) {
 	return all, nil
 }
 
-// decompressor keeps a truncated archive from looking like a truncated command, which --skip takes.
+// decompressor hides io.ErrUnexpectedEOF, or --skip would tolerate a truncated archive as it does a
+// truncated command.
 type decompressor struct{ io.Reader }
 
 func (d decompressor) Read(b []byte) (int, error) {

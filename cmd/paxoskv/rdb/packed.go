@@ -33,7 +33,7 @@ func (p *packed) uint32() int          { return int(binary.LittleEndian.Uint32(p
 func (p *packed) text(n int) string    { return string(p.take(n)) }
 func (p *packed) integer(n int) string { return strconv.FormatInt(signed(p.take(n)), 10) }
 
-// open reads a pack, up to the size with which it begins.
+// open reads a listpack or ziplist, and consumes and checks its leading size field.
 func (d *decoder) open() *packed {
 	p := &packed{d, d.bytes()}
 	size := len(p.rest)
@@ -100,8 +100,8 @@ func backSize(size int) int {
 	return n
 }
 
-// isDisputed reports whether a size is the highest that fits into two, three or four bytes. Redis
-// 7.0 writes a zero before it. Redis 8.8 and Valkey 9 do not, and fail on the other form.
+// isDisputed reports whether versions disagree on the backlen of size: the maximum for 2, 3 or 4
+// bytes. Redis 7.0 prepends a zero byte. Redis 8.8 and Valkey 9 do not, and fail on that form.
 func isDisputed(size int) bool { return size > 128 && backSize(size) != backSize(size-1) }
 
 // ziplist appends the elements of a ziplist, the pack of Redis 6 and before.

@@ -19,7 +19,7 @@ type blocking struct {
 	command *store.Command
 	args    [][]byte
 	waited  bool
-	parked  bool // in the store
+	parked  bool // it waits in the replicated store
 }
 
 // block runs a command that waits until a key has an element.
@@ -68,8 +68,8 @@ func (c *conn) pin(command *store.Command, args [][]byte) error {
 	return c.server.read(pin)
 }
 
-// try runs the command. If there is no reply, the command is now parked in the store or queued
-// locally.
+// try runs the command. If there is no reply, the command is now blocked, either in the replicated
+// store or in a local queue.
 func (b *blocking) try() ([]byte, error) {
 	c := b.conn
 	queues := b.waited || !b.takes || !c.server.waiters.parks.Load()
@@ -105,7 +105,7 @@ func drain[T any](c chan T) bool {
 	}
 }
 
-// collect removes the parked command from the store, and returns its reply if it was served.
+// collect removes the blocked command from the store, and returns its reply if it was served.
 func (b *blocking) collect() ([]byte, error) {
 	if !b.parked {
 		return nil, nil
@@ -119,7 +119,7 @@ func (b *blocking) collect() ([]byte, error) {
 	return reply, err
 }
 
-// cancel removes the parked command from the store and puts back any elements it took.
+// cancel removes the blocked command from the store and puts back any elements it took.
 func (b *blocking) cancel() {
 	if b.parked {
 		_, _ = b.conn.server.unpark(store.Cancel(b.ticket)) // on failure cancelAbandoned retries
@@ -135,10 +135,10 @@ func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
 
 const (
 	collectTimeout  = 1500 * time.Millisecond // for a replica to collect its oldest reply
-	collectInterval = 500 * time.Millisecond  // between scans of the parked commands
+	collectInterval = 500 * time.Millisecond  // between scans of the blocked commands
 )
 
-// cancelAbandoned cancels the parked commands of clients and replicas that are gone, until the
+// cancelAbandoned cancels the blocked commands of clients and replicas that are gone, until the
 // server ends.
 func (s *Server) cancelAbandoned() {
 	var oldest map[uint16]uncollected

@@ -13,7 +13,7 @@
 // A plain TCP connection that keeps sending common commands moves to the event loop of the
 // replica, which then does all four steps (loop.go, package eventloop).
 //
-// A blocking command is parked in the store, and its connection collects the reply (block.go).
+// A blocking command waits in the store, and its connection collects the reply (block.go).
 // Pub/Sub messages go through the log, and each replica delivers them to its own subscribers
 // (hub.go) through per-client queues (outbox.go). It also invalidates its own clients' caches
 // (tracking.go). Commands about clients and subscribers query all replicas (notes.go), as does

@@ -8,7 +8,7 @@ import (
 
 const (
 	expiryInterval = 100 * time.Millisecond // between checks of the next deadline
-	expiryGrace    = time.Second            // for followers, as the leader may run no store
+	expiryGrace    = time.Second            // extra wait of followers; the leader may run no store
 )
 
 // expireKeys submits an empty request when a key's deadline passes in an idle store. That advances

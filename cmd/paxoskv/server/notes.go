@@ -29,7 +29,7 @@ import (
 const (
 	noteAsk    = "ask"
 	noteAnswer = "answer"
-	// A hello is encoded as a PUBLISH, not as a store.Note: level 0 and release 0.2.0 need that.
+	// Addresses travel as a PUBLISH, not a store.Note, for feature level 0 and release 0.2.0.
 	noteHello = "__paxoskv__:hello"
 )
 
@@ -38,7 +38,7 @@ const answerTimeout = time.Second
 
 // others is the state of the queries to and from other replicas.
 type others struct {
-	enabled    atomic.Bool   // the cluster's feature level supports notes
+	enabled    atomic.Bool   // the cluster's feature level supports control messages
 	asked      chan request  // unanswered queries from peers
 	reannounce chan struct{} // a peer has started, or one considered dead has answered late
 
@@ -62,7 +62,7 @@ type query struct {
 	changed   chan struct{} // signalled when an answer arrives or a peer times out
 }
 
-// initNotes sets up the handling of notes, before the replica opens.
+// initNotes sets up the handling of control messages, before the replica opens.
 func (s *Server) initNotes() {
 	o := &s.others
 	o.asked, o.reannounce = make(chan request, maxQueries), make(chan struct{}, 1)
@@ -86,7 +86,7 @@ func (s *Server) nextNumber() uint64 {
 	return s.others.last
 }
 
-// newQuery registers a query and returns the note that carries it. The caller must call forget.
+// newQuery registers a query and returns its control message. The caller must call forget.
 func (s *Server) newQuery(words ...[]byte) (q *query, note [][]byte) {
 	s.others.mu.Lock()
 	defer s.others.mu.Unlock()
@@ -110,7 +110,7 @@ func number(b []byte) uint64 {
 	return n
 }
 
-// broadcast submits notes to the log, and reports whether they were applied.
+// broadcast submits control messages to the log, and reports whether they were applied.
 func (s *Server) broadcast(notes ...[][]byte) bool {
 	s.others.mu.Lock()
 	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.quorum.atLeast(s.others.timeout))
@@ -125,7 +125,7 @@ func (s *Server) broadcast(notes ...[][]byte) bool {
 }
 
 // ask queries the other replicas and returns their answers. It returns nil without a quorum, or if
-// the feature level does not support notes.
+// the feature level does not support control messages.
 func (s *Server) ask(words ...[]byte) [][]string {
 	q, note := s.newQuery(words...)
 	defer s.others.forget(q)
@@ -179,7 +179,7 @@ func (o *others) giveUpOn(node uint16) {
 	}
 }
 
-// noted handles a note from any replica. It runs under the store's lock.
+// noted handles a control message from any replica. It runs under the store's lock.
 func (s *Server) noted(words [][]byte, receivers []int) {
 	if len(words) == 2 && string(words[0]) == noteHello {
 		if s.sentinel.Hear(string(words[1])) {
@@ -258,7 +258,7 @@ func (s *Server) announceLive() {
 const helloInterval = time.Minute
 
 // announce broadcasts this replica's addresses and liveness whenever it or a peer rejoins, until
-// the server stops. The first hello also requests the peers' addresses.
+// the server stops. The first broadcast also requests the peers' addresses.
 func (s *Server) announce() {
 	for first := true; s.ended.Err() == nil; {
 		now, hellos := s.quorum.state.Load(), [][][]byte(nil)
@@ -359,7 +359,7 @@ func (s *Server) takeQuery(asker uint16, number uint64, words [][]byte, receiver
 	}
 }
 
-// answerQueries answers peers until the server stops. Queued answers are batched into one note.
+// answerQueries answers peers until the server stops. Queued answers are batched into one message.
 func (s *Server) answerQueries() {
 	s.running.Go(s.announce)
 	for {

@@ -110,7 +110,7 @@ func (o *outbox) account(c *conn, p *chunk, sign int) {
 	}
 	o.bytes += sign * len(p.data)
 	size := queuedSize
-	if n := p.queues.Add(int32(sign)); n == 0 || n == 1 && sign == 1 { // the last or the first
+	if n := p.queues.Add(int32(sign)); n == 0 || n == 1 && sign == 1 { // last or first reference
 		size += chunkSize + cap(p.data)
 	}
 	c.hub.queued.Add(int64(sign * size))

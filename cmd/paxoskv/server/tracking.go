@@ -212,7 +212,7 @@ type tracker struct {
 // cache is the tracking state of one client. Its connection modifies it under tracker.mu.
 type cache struct {
 	conn *conn
-	tag  uint64 // the Client of its requests; random, since ids repeat after a restart
+	tag  uint64 // Request.Client of its requests; random, since client IDs repeat after a restart
 	trackingOptions
 	keys    map[string]struct{}
 	caching bool // CLIENT CACHING applies to this command; owned by the connection

@@ -9,15 +9,15 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
-// waiters tracks the blocking commands of this replica's clients. Most are parked in the store,
-// which serves them: see store.Park. XREAD, which consumes nothing, and all commands below feature
-// level 6 wait in local queues instead, and are retried when a key changes.
+// waiters tracks the blocking commands of this replica's clients. Most wait in the store, which
+// serves them: see store.Park. XREAD, which consumes nothing, and all commands below feature level
+// 6 wait in local queues instead, and are retried when a key changes.
 type waiters struct {
 	store  *store.Store
 	peek   func(func()) // runs a function with the store's lock held
 	count  atomic.Int64 // clients that are blocked
 	queued atomic.Int64 // waiters in queues
-	parks  atomic.Bool  // the store has parked a command, so it will likely park the next
+	parks  atomic.Bool  // a command has blocked in the store, so the next likely will too
 
 	mu      sync.Mutex
 	last    store.Ticket
@@ -201,7 +201,7 @@ type uncollected struct {
 	polls  int // consecutive scans that found it
 }
 
-// abandoned returns the parked commands that nobody will collect: local ones without a client, and
+// abandoned returns the blocked commands that nobody will collect: local ones without a client, and
 // all commands of a replica whose oldest reply has stayed for more than maxPolls calls. Pass oldest
 // to the next call. The caller holds the store's lock.
 func (s *waiters) abandoned(before map[uint16]uncollected, maxPolls int) (tickets []store.Ticket,

@@ -9,11 +9,11 @@ import (
 )
 
 // From feature level 4 on, each command, script or transaction has a work budget, and is charged
-// before it does the work. Local reads have a budget at every level.
+// before it does the work. Local reads have a budget at every feature level.
 //
 // Costs must be deterministic, so they may depend only on the request and the replicated state.
-// They must not depend on capacities, tree shapes, list marks, whether a string is packed or shared
-// with a snapshot, the script cache, subscribers, or the number of comparisons in a sort.
+// They must not depend on capacities, tree shapes, list sort keys, whether a string is packed or
+// shared with a snapshot, the script cache, subscribers, or the number of comparisons in a sort.
 
 // work is an amount of time and memory.
 type work struct {
@@ -73,7 +73,7 @@ type overBudget struct{}
 // refill begins a new budget.
 func (c *call) refill() {
 	c.spent, c.limit, c.extended, c.changing = work{}, c.budget, false, false
-	if c.refusal != nil { // most commands save the write barrier
+	if c.refusal != nil { // skips the GC write barrier for most commands
 		c.refusal = nil
 	}
 }
@@ -159,8 +159,8 @@ func (c *call) free() {
 	runtime.GC()
 }
 
-// allowance returns how far a command may exceed the budget, if little was spent before it. That is
-// enough for one linear pass over each of its values.
+// allowance returns how far a command may exceed the budget: enough for one linear pass over each
+// of its values. It is granted only if the earlier commands under this budget were cheap.
 func (c *call) allowance() work {
 	elements, bytes := 0, 0
 	keys := &c.databases[c.database].keys
@@ -185,7 +185,7 @@ func (c *call) allowance() work {
 		switch seen[e] {
 		case 1:
 			elements, bytes = elements+elementsOf(e.value), bytes+e.value.size()
-		case 3: // named more often than as source and destination, so the work is not linear
+		case 3: // a key given three times: the work may not be linear in its size
 			return work{}
 		}
 	}
@@ -239,7 +239,7 @@ func (c *call) payForRecord(old *entry, v value) {
 	}
 }
 
-// treesOf returns how many times treeSize an empty value takes.
+// treesOf returns the overhead of an empty value of v's type, in units of treeSize.
 func treesOf(v value) int {
 	switch v.(type) {
 	case *text:

@@ -110,7 +110,7 @@ func hasLongName(g rdb.Group) bool {
 	return len(g.Name) > maxNameLen || slices.ContainsFunc(g.Consumers, isLong)
 }
 
-// payForImport pays for the trees of a value. Its elements' bytes are paid for.
+// payForImport charges for building a value's trees. Its elements' bytes were already charged.
 func (c *call) payForImport(v *rdb.Value) {
 	n := len(v.Elements)
 	switch v.Kind {
@@ -186,8 +186,8 @@ func (f *frozen) eachAlive(fn func(database int, s slot) bool) {
 	}
 }
 
-// exported returns a value for package rdb. The two share memory. c pays for the fields of a
-// stream, unless it is nil.
+// exported converts v for package rdb, sharing its memory. If c is not nil, it is charged for the
+// fields of a stream.
 func exported(v value, c *call) rdb.Value {
 	out := rdb.Value{Kind: v.kind()}
 	add := func(element string) bool {

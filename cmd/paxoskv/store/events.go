@@ -172,8 +172,8 @@ func (c *call) announce() {
 	}
 }
 
-// announceIf says whether the value that the command edited last has an event. WATCH notices the
-// edit either way.
+// announceIf suppresses the keyspace notification for the command's last edit unless differs is
+// set. The edit triggers WATCH either way.
 func (c *call) announceIf(differs bool) { c.changed[len(c.changed)-1].silent = !differs }
 
 // eventAt returns the event for one of the command's changes, if that has one.

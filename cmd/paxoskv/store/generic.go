@@ -145,7 +145,7 @@ func copyKey(c *call) error {
 		c.out.Bool(false)
 		return nil
 	}
-	c.allocate(e.value.size()) // trees are shared at first, but not in a checkpoint
+	c.allocate(e.value.size()) // the clone is copy-on-write, but a checkpoint holds both in full
 	copied := *e
 	copied.value = e.value.clone()
 	c.put(database, to, &copied)

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// took records a popped element in the receipt, if a waiter is being served.
+// took records an element popped for a blocked command, so that it can be put back on cancellation.
 func (c *call) took(from value, element scored, fromEnd bool) {
 	r := c.receipt
 	if r == nil {

@@ -8,7 +8,7 @@ import "strings"
 // may be compared at each byte of the text.
 func Match(pattern, text []byte) bool { return match(borrow(pattern), borrow(text), nil) }
 
-// match is Match that c pays for, unless c is nil.
+// match is like Match, but charges the work to c's budget unless c is nil.
 func match(pattern, text string, c *call) bool {
 	pattern, text, ok := matchPart(pattern, text, c)
 	for ok && pattern != "" {

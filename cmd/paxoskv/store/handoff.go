@@ -9,7 +9,7 @@ import (
 
 // From feature level 6 on, a blocking command that consumes elements waits in the replicated state:
 //
-//  1. A request of Park that finds nothing parks its command, and has no reply.
+//  1. If a Park request finds no data, its command is queued as a waiter, and there is no reply.
 //  2. After each command, script or transaction, the waiters on the changed keys are served in FIFO
 //     order. The store keeps their replies, and calls Store.Unparked.
 //  3. The client's replica fetches the reply with Collect, and only then answers.
@@ -17,25 +17,25 @@ import (
 //
 // So nobody can take an element from a waiter, and a waiter that has died loses none.
 //
-// Tickets are encoded as the Watches of a non-atomic request, which lower levels ignore. The two
-// names below are not in the command table, so clients and scripts cannot call them.
+// Tickets are encoded as the Watches of a non-atomic request, which lower feature levels ignore.
+// The two names below are not in the command table, so clients and scripts cannot call them.
 const (
 	collectCommand = "paxoskv:collect"
 	cancelCommand  = "paxoskv:cancel"
 )
 
-// maxParked bounds the bytes of parked commands. With their replies they may take twice as much.
+// maxParked bounds the bytes of blocked commands. With their replies they may take twice as much.
 const maxParked = 128 << 20
 
-// Park returns the request for a command that Waits. If the command finds nothing, the request has
-// no reply. It has a null if the store does not park the command: see Store.Ready.
+// Park returns the request that runs a blocking command. Without data the command blocks in the
+// store, and there is no reply. If the store cannot queue it, the reply is null: see Store.Ready.
 func Park(t Ticket, args [][]byte) *Request { return ticketed(args, t) }
 
-// Collect returns the request that ends a parked command. It has the command's reply, or none if
-// the command was not served.
+// Collect returns the request that removes a blocked command from the store. The result holds the
+// command's reply if the command was served, and no reply otherwise.
 func Collect(t Ticket) *Request { return ticketed([][]byte{[]byte(collectCommand)}, t) }
 
-// Cancel returns the request that removes parked commands and puts back their elements. It has no
+// Cancel returns the request that removes blocked commands and puts back their elements. It has no
 // reply. Cancelling a live client's command is safe, since its replica retries it.
 func Cancel(all ...Ticket) *Request { return ticketed([][]byte{[]byte(cancelCommand)}, all...) }
 
@@ -65,7 +65,7 @@ func (c *call) runTicketed() {
 	}
 }
 
-// park parks the command that has just found nothing, and reports whether it could.
+// park queues the current command, which found no data, as a waiter. It reports whether it could.
 func (c *call) park(ticket Ticket) bool {
 	_, isTaken := c.waiters.all.Get(ticket)
 	if isTaken || c.command.Flags&Writes == 0 || !c.command.Waits(c.args) {
@@ -166,7 +166,7 @@ func (c *call) serve(w waiter, key []byte) {
 		w.ends = found.expiry()
 	}
 	c.refill()
-	_ = c.run(w.args) // it is the reply
+	_ = c.run(w.args) // any error is already in the reply
 	w.reply = c.out.Buffer
 	c.waiters.add(&w)
 }

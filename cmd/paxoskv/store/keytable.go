@@ -17,7 +17,7 @@ type keyTable struct {
 	epoch uint64 // counts calls of freeze
 }
 
-// segment has the keys whose hashes begin with the same bits, either in slots or in parts.
+// segment is a trie node for the keys with one hash prefix. It has slots, or children in parts.
 type segment struct {
 	slots []slot // ordered by hash, then by key
 	parts *[fanout]segment
@@ -36,7 +36,7 @@ const (
 	minInParts = maxSlots / 4
 )
 
-// partOf returns the part for a hash, in a segment whose hashes differ in their last bits.
+// partOf returns the child index for a hash. bits counts the hash bits after the segment's prefix.
 func partOf(hash uint64, bits int) uint64 { return hash >> (bits - fanoutBits) % fanout }
 
 func (t *keyTable) len() int { return t.root.count }
@@ -51,7 +51,7 @@ func (t *keyTable) get(key string) slot { return t.find(hashOf(key), key) }
 // has reports whether the table still has a slot.
 func (t *keyTable) has(s slot) bool { return t.find(s.hash(), s.key()) == s }
 
-// leaf returns the segment that has the slots for a hash, and in how many bits their hashes differ.
+// leaf returns the leaf segment for a hash, and the number of hash bits after that leaf's prefix.
 func (t *keyTable) leaf(hash uint64) (s *segment, bits int) {
 	for s, bits = &t.root, hashBits; s.parts != nil; bits -= fanoutBits {
 		s = &s.parts[partOf(hash, bits)]

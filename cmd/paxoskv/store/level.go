@@ -20,8 +20,8 @@ func init() {
 }
 
 // lastExpired returns the latest deadline that has passed at log time now. The clock counts whole
-// milliseconds, so it must be strictly past the deadline. Below level 3 equality was enough, and
-// keys expired up to a millisecond early.
+// milliseconds, so it must be strictly past the deadline. Below feature level 3 equality was
+// enough, and keys expired up to a millisecond early.
 func lastExpired(now time.Duration, level uint32) int64 {
 	if level < 3 {
 		return now.Milliseconds()
@@ -33,7 +33,7 @@ func lastExpired(now time.Duration, level uint32) int64 {
 func (s *Store) lookup(name []byte) *Command {
 	command := Lookup(name)
 	if command != nil && s.level < Level && since[command.Name] > s.level {
-		s.call.volatile = true // the level may have risen since the last request
+		s.call.volatile = true // the feature level may have risen since the last request
 		return nil
 	}
 	return command

@@ -44,7 +44,7 @@ type element struct {
 	text string
 }
 
-// markGap is the distance between the marks of two elements, so that others fit in between.
+// markGap is the distance between the sort keys of two elements, so that others fit in between.
 const markGap = 1 << 20
 
 func newList() *list {
@@ -94,7 +94,7 @@ func (l *list) insert(place int, text string) {
 	l.bytes += len(text)
 }
 
-// spread renumbers all marks once a gap is exhausted.
+// spread renumbers all sort keys once a gap is exhausted.
 func (l *list) spread() {
 	spread, mark := newList(), int64(0)
 	l.elements.Scan(func(e element) bool {

@@ -8,7 +8,7 @@ const noteCommand = "paxoskv:note"
 // Note returns a control message to append to a request. It has no reply: see Store.Noted.
 func Note(words ...[]byte) [][]byte { return append([][]byte{[]byte(noteCommand)}, words...) }
 
-// takeNote removes the note from the current request and returns its arguments, or nil.
+// takeNote removes the current request's control message and returns its arguments, or nil.
 func (s *Store) takeNote() [][]byte {
 	all := s.request.Commands
 	if s.level < 1 || len(all) == 0 || string(all[len(all)-1][0]) != noteCommand {

@@ -55,8 +55,8 @@ func floatSteps(number string) int {
 	return steps
 }
 
-// parseScore is parseFloat for a score or a weight. From level 1 on it rejects a number that
-// underflows to 0, as Redis does.
+// parseScore is parseFloat for a score or a weight. From feature level 1 on it rejects a number
+// that underflows to 0, as Redis does.
 func (c *call) parseScore(b []byte) (float64, error) {
 	c.spend(floatSteps(borrow(b)), 0)
 	f, err := parseFloat(b)
@@ -134,8 +134,8 @@ func (c *call) addExtended(a, b *big.Float) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// isReversed reports whether first and last, which count from the end, are in the wrong order. It
-// matters only if both are before the beginning: there span takes them for the first element.
+// isReversed reports whether the indexes first and last are negative and out of order. This matters
+// only if both lie before the start, since span then clamps both to the first element.
 func isReversed(first, last int64) bool { return first < 0 && last < 0 && first > last }
 
 // span converts the inclusive indexes first and last, which count from the end if negative, into a

@@ -18,10 +18,10 @@ type Observer interface {
 	Replaced()
 }
 
-// clientWord and Request.Client are the last two arguments of a note. Older servers ignore them.
+// clientWord and Request.Client end a control message (see Note). Older servers ignore them.
 const clientWord = "client"
 
-// withClient returns the request's commands with its Client in the note.
+// withClient returns the request's commands with its Client in the control message.
 func (r *Request) withClient() [][][]byte {
 	all, note := r.Commands, Note()
 	if n := len(all) - 1; n >= 0 && string(all[n][0]) == noteCommand {
@@ -31,7 +31,7 @@ func (r *Request) withClient() [][][]byte {
 	return append(slices.Clip(all), note)
 }
 
-// clientOf returns the Request.Client in a note's arguments, or 0.
+// clientOf returns the Request.Client in a control message's arguments, or 0.
 func clientOf(words [][]byte) uint64 {
 	if n := len(words); n >= 2 && string(words[n-2]) == clientWord && len(words[n-1]) == 8 {
 		return binary.BigEndian.Uint64(words[n-1])

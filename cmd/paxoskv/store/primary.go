@@ -9,7 +9,7 @@ import "time"
 //   - A claim by another replica challenges the primary.
 //   - A claim by the primary ends the challenge.
 //   - Once a challenge has lasted for Grace, a claim by another replica makes it the primary.
-//   - From level 5 on, a primary that stops hands over: its successor needs no Grace.
+//   - From feature level 5 on, a primary that stops hands over: its successor needs no Grace.
 //
 // So a primary keeps its role while it can write to the log, and a healthy cluster writes nothing.
 type Primary struct {
@@ -19,11 +19,11 @@ type Primary struct {
 	Ends    time.Duration // log time from which it may be replaced; 0: unchallenged
 }
 
-// Grace is how long a primary has to answer a challenge. Changing it needs a new Level.
+// Grace is how long a primary has to answer a challenge. Changing it needs a new feature level.
 const Grace = 3 * time.Second
 
-// claimCommand is in no table, so neither clients nor scripts can call it. To a store below level 1
-// it is an unknown command.
+// claimCommand is in no table, so neither clients nor scripts can call it. To a store below feature
+// level 1 it is an unknown command.
 const claimCommand = "paxoskv:claim"
 
 // Claim returns the request by which a replica claims to be the primary. It has no effect unless
@@ -33,7 +33,7 @@ func Claim(epoch uint64, node uint16, address string) *Request {
 }
 
 // HandOver returns the request by which the primary of an epoch names its successor. It is a claim
-// with Ends set. Below level 5 it is the successor's own claim, so Grace begins.
+// with Ends set. Below feature level 5 it counts as the successor's own claim, so Grace begins.
 func HandOver(epoch uint64, successor uint16, address string) *Request {
 	return (&Primary{Epoch: epoch, Node: successor, Address: address, Ends: 1}).request()
 }

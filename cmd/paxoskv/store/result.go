@@ -3,7 +3,8 @@ package store
 import "encoding/binary"
 
 // Result is a decoded result of Apply or Read on an Indexed store. In the encoding, the replies are
-// followed by their sizes, the byte length of the sizes and the level, all as little-endian uint32.
+// followed by their sizes, the byte length of the sizes and the feature level, as little-endian
+// uint32.
 type Result struct {
 	Database   int // selected after the request
 	Unfinished bool
@@ -21,8 +22,8 @@ func ResultOf(b []byte) Result {
 		binary.LittleEndian.Uint32(b[end+4:]), b[1:start:start], b[start:end:end]}
 }
 
-// Len returns how many commands have a reply. The header of a transaction's array counts as one
-// more. It is 0 if the request has only a reply as a whole, as an aborted transaction does.
+// Len returns the number of replies, counting a transaction's array header as one. It is 0 if a
+// single reply covers the whole request, as for an aborted transaction.
 func (r *Result) Len() int { return len(r.sizes) / 4 }
 
 // Take removes the first n replies and returns them.

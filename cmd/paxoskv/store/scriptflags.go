@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// scriptFlags is what the first line of a script declares, from level 6 on: "#!lua flags=a,b".
+// scriptFlags holds the flags of a script's "#!lua flags=a,b" line, from feature level 6 on.
 type scriptFlags struct {
 	declared bool // the script has such a line
 	noWrites bool

@@ -8,10 +8,10 @@ import (
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
-// Step limits, which bound a script's time and memory. From level 1 on, the fixed cost of its
-// commands has a separate limit, since it does not add to the script's own memory.
+// Step limits, which bound a script's time and memory. From feature level 1 on, the fixed cost of
+// its commands has a separate limit, since it does not add to the script's own memory.
 const (
-	scriptStepsBefore = 50_000_000 // at level 0, for both
+	scriptStepsBefore = 50_000_000 // one limit for script and commands, at feature level 0
 	scriptSteps       = 100_000_000
 	commandsSteps     = 400_000_000
 )
@@ -40,7 +40,7 @@ func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
 	run.Spend(steps + replyBytes/4)
 }
 
-// charge charges a script for work that is free below level 4.
+// charge charges a script for work that is free below feature level 4.
 func charge(run *lua.Run, steps int) {
 	if run.Level >= 4 {
 		run.Spend(steps)
@@ -189,7 +189,7 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 // shortName truncates a name so that it is cheap to copy. Known and quoted names are far shorter.
 func shortName(arg []byte) string { return string(arg[:min(len(arg), 2048)]) }
 
-// errUnknown names the command, from level 2 on. Redis does not.
+// errUnknown names the command, from feature level 2 on. Redis does not.
 func (s *scriptCall) errUnknown(name string) error {
 	if s.level < 2 {
 		return errScriptUnknown

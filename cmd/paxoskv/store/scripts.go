@@ -36,7 +36,7 @@ type scripts struct {
 // differs between replicas, so a cached script is charged too.
 type round struct {
 	number  uint64 // it differs between replicas: only equality counts
-	scripts int    // that have paid
+	scripts int    // scripts charged in this round
 }
 
 func (r *round) renew() { *r = round{number: r.number + 1} }
@@ -45,7 +45,7 @@ type knownScript struct {
 	hash, text string
 	function   *lua.Function // nil: to be compiled
 	flags      scriptFlags   // set with function
-	paid       uint64        // the number of the round in which it last paid
+	paid       uint64        // round.number when it was last charged for compilation
 }
 
 const maxCompiled = 256
@@ -78,7 +78,7 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 		length := min(len(script.text), maxScriptLen)
 		c.spend(compileSteps*(100+length), compileBytes*length)
 		s.paid.scripts++
-		if s.paid.scripts > maxCompiled/2 { // before the cache evicts one of them
+		if s.paid.scripts > maxCompiled/2 { // renew before the cache evicts a charged script
 			s.paid.renew()
 		}
 		script.paid = s.paid.number

@@ -118,7 +118,7 @@ func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 		on&ofExpiry != 0 && on&(toKeyspace|toKeyevent) != 0
 }
 
-// memoryUsage needs no samples: each key is counted as it changes.
+// memoryUsage implements MEMORY USAGE. It ignores SAMPLES, since each key's size is kept current.
 func memoryUsage(c *call) error {
 	for rest := c.args[3:]; len(rest) > 0; rest = rest[2:] {
 		if len(rest) < 2 || !isWord(rest[0], "samples") {

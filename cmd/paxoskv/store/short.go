@@ -76,19 +76,20 @@ func findCommon(args [][]byte) commonCommand {
 // shortBytes is how many bytes of values a short request may touch, by value.size.
 const shortBytes = 256 << 10
 
-// IsShort implements replica.ShortMachine. Keyspace notifications cost as much as PUBLISH.
-// The next Apply of the same memory reuses the decoded request, so that must not change meanwhile.
+// IsShort implements replica.ShortMachine. It is false while keyspace notifications are on, since
+// they cost as much as PUBLISH. The caller must not modify request before Apply, which reuses the
+// decoded form.
 func (s *Store) IsShort(request []byte) bool {
 	return s.settings.Events&(toKeyspace|toKeyevent) == 0 && len(request) <= shortBytes &&
 		s.decode(request) == nil && s.isShort(&s.request)
 }
 
 func (s *Store) isShort(r *Request) bool {
-	if r.Atomic { // undo may copy
+	if r.Atomic { // a transaction's undo log may copy values
 		return false
 	}
 	s.warmed += s.databases[r.Database].keys.warm(r.Commands)
-	// A command may also reply with what those before it have added, once for each argument.
+	// A reply may also include data that earlier commands of the request added, once per argument.
 	bytes, added, repeated := 0, 0, 0
 	popped := false // the ends of a list may have changed
 	for _, args := range r.Commands {
@@ -160,7 +161,7 @@ func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int
 // Outcome is the status returned by ReadShort.
 type Outcome int
 
-// Only the first has replies.
+// Only Answered comes with replies.
 const (
 	Answered Outcome = iota
 	NeedsLog         // Read would report false

@@ -77,7 +77,7 @@ func (c *call) mayKeep(content []byte) bool {
 func (c *call) textFrom(content []byte) *text {
 	same := func(arg []byte) bool { return len(arg) == len(content) && &arg[0] == &content[0] }
 	if c.mayKeep(content) && slices.ContainsFunc(c.args, same) {
-		return &text{c.args[slices.IndexFunc(c.args, same)]} // content may stay on a stack
+		return &text{c.args[slices.IndexFunc(c.args, same)]} // so that content does not escape
 	}
 	return newText(content)
 }

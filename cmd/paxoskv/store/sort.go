@@ -175,7 +175,7 @@ func (c *call) sort(elements []string, o sortOptions) error {
 	c.allocate(argBytes * len(elements))
 	all := make([]compared, len(elements))
 	for i, element := range elements {
-		if i > 0 && element == elements[i-1] { // and shares the text, which may be large
+		if i > 0 && element == elements[i-1] { // duplicates share one sort key, which may be large
 			all[i] = all[i-1]
 			continue
 		}

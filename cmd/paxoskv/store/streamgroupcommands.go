@@ -196,8 +196,8 @@ func deleteConsumer(c *call) error {
 	return nil
 }
 
-// The counts below are those of Redis 7.0 before level 6, and then those of Redis 8. The old ones
-// miss entries that were trimmed or deleted before a group came to them.
+// A group's entries-read and lag follow Redis 8 from feature level 6 on, and Redis 7.0 below it.
+// Redis 7.0 misses entries that were trimmed or deleted before the group reached them.
 
 // hasGaps reports whether XDEL may have removed entries from an id on.
 func (s *stream) hasGaps(from streamID) bool {

@@ -153,7 +153,7 @@ func (c *call) replyMayGrow(start int) bool {
 	return !c.out.isFull && len(c.out.Buffer)-start <= c.maxReplies
 }
 
-// unread returns how many entries follow an id, up to most.
+// unread returns how many entries follow an id, up to limit.
 func (s *stream) unread(after streamID, limit int) (n int) {
 	if after.less(s.lastID) {
 		s.each(after.next(), highestID, false, func(streamEntry) bool {

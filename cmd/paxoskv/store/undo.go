@@ -7,7 +7,7 @@ import (
 )
 
 // limitError means that a limit specific to this store aborted a command. Redis has no such partial
-// failures, so from level 1 on the enclosing script or transaction is rolled back.
+// failures, so from feature level 1 on the enclosing script or transaction is rolled back.
 type limitError struct{ error }
 
 func isLimit(err error) bool { return errors.As(err, new(limitError)) }
@@ -54,7 +54,8 @@ func (c *call) allOrNothing(run func() error) error {
 	return err
 }
 
-// records reports whether changing an object created under undo log made needs an undo record.
+// records reports whether changing an object needs an undo record: an undo log is active, and the
+// object predates it. made is the value of undo.number when the object was created.
 func (u *undo) records(made uint64) bool { return u.number != 0 && made != u.number }
 
 // recordsSlot reports whether a change of a key needs a record.
@@ -67,7 +68,7 @@ func (u *undo) recordsSlot(s slot) bool {
 
 func (u *undo) add(step func()) { u.steps = append(u.steps, step) }
 
-// keepKey records the slot that a key had, which may not exist. It keeps key.
+// keepKey adds an undo record that restores a key's old slot, or its absence. It retains key.
 func (s *Store) keepKey(database int, key string, old slot) {
 	d := &s.databases[database]
 	if !s.undo.records(d.made) || old.exists() && !s.undo.recordsSlot(old) {
@@ -103,7 +104,7 @@ func (s *Store) keepDatabase(d *database) {
 	}
 }
 
-// share reports whether the copy of an entry may have the same value.
+// share reports whether v is a long string, and if so marks it as shared with the undo log.
 func (u *undo) share(v value) bool {
 	t, ok := v.(*text)
 	if !ok || len(t.bytes) < longText {

@@ -20,7 +20,7 @@ func (t Ticket) Node() uint16 { return uint16(t) }
 // checkpoint may be reading it.
 type waiter struct {
 	ticket             Ticket
-	order              uint64 // when it was parked, or served
+	order              uint64 // sequence number, set when it blocks and again when it is served
 	database, protocol int
 	keys               [][]byte // that it waits for; once served, the one that served it
 	args               [][]byte // the command for one key, which is at keyAt
@@ -162,7 +162,7 @@ func (q *waiters) areFedBy(database int, name string, args [][]byte) (fed bool) 
 	return fed
 }
 
-// Parked yields each parked command's ticket and sequence number. The number is 0 for a waiting
+// Parked yields each blocked command's ticket and sequence number. The number is 0 for a waiting
 // command, and increases in the order of serving.
 func (s *Store) Parked() iter.Seq2[Ticket, uint64] {
 	return func(yield func(Ticket, uint64) bool) {

@@ -16,7 +16,7 @@ type Client interface {
 	// Receive calls Conn.Read once and parses a burst. It reports false if the client needs its
 	// goroutine. Otherwise a burst with commands begins a request, which lasts until End.
 	Receive(b *Burst, now time.Time) bool
-	// Answered reports the replies to the first n commands: sent bytes were written, rest was not.
+	// Answered completes the first n commands. sent counts reply bytes written; rest is unwritten.
 	Answered(n, sent int, rest []byte)
 	// Abort ends the client without a reply: its commands may or may not have been applied.
 	Abort()

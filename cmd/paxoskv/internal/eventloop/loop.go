@@ -30,7 +30,7 @@ import (
 // Loop serves connections on the event loop of a replica. It implements node.Guest.
 type Loop struct {
 	// The server sets these before the first connection arrives.
-	Store   *store.Store // Indexed
+	Store   *store.Store // must have Indexed set
 	Replica *replica.Replica
 	Quorum  func() context.Context // ends when the quorum is lost
 	Serves  func() bool            // reports whether requests may run now
@@ -234,7 +234,7 @@ func (l *Loop) receive(c *Conn, now time.Time) (bytes int) {
 func (l *Loop) answer(c *Conn, n int, replies []byte) {
 	sent := 0
 	if len(replies) <= cycleBytes {
-		sent, _ = send(c.fd, replies) // the goroutine gets an error again
+		sent, _ = send(c.fd, replies) // on error, the goroutine's write fails too
 		replies = append([]byte(nil), replies[sent:]...)
 	}
 	c.leaving = len(replies) > 0 || n < len(c.burst.Commands)

@@ -23,8 +23,8 @@ type group struct {
 	conns []*Conn
 }
 
-// submit sends the commands of a busy connection through the log, with the next startWrites at the
-// latest.
+// submit adds a busy connection's commands to a write request. The request goes to the log no later
+// than the next startWrites.
 func (l *Loop) submit(c *Conn) {
 	if g := l.open; g != nil {
 		b, first, before := &c.burst, &g.conns[0].burst, len(l.encoded)
@@ -76,14 +76,14 @@ func (l *Loop) endGroup(g *group, result []byte, err error) {
 			l.fail(c, err)
 			continue
 		}
-		n := min(len(c.burst.Commands), r.Len()) // fewer if it is unfinished
+		n := min(len(c.burst.Commands), r.Len()) // fewer if the store stopped early
 		l.answer(c, n, r.Take(n))
 	}
 	clear(g.conns)
 	g.conns = g.conns[:0]
 	i := slices.Index(l.pending, g) // mostly the first
 	l.pending = slices.Delete(l.pending, i, i+1)
-	if len(l.unused) < maxSpareGroups && len(result) <= cycleBytes/4 { // see answer
+	if len(l.unused) < maxSpareGroups && len(result) <= cycleBytes/4 { // answer keeps large results
 		l.unused = append(l.unused, g)
 	}
 }

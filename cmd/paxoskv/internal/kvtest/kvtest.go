@@ -109,8 +109,8 @@ func (p *Process) Stop() error {
 	return p.Wait()
 }
 
-// ReadReply reads a reply in RESP2 or RESP3. wire has its lines, with a blank between two. text is
-// the same without lengths, so that of a null in RESP2 is empty.
+// ReadReply reads a RESP2 or RESP3 reply. wire is its lines joined by spaces. text also omits the
+// length headers, so it is empty for a RESP2 null.
 func ReadReply(in *bufio.Reader) (wire, text string, err error) {
 	wire, err = in.ReadString('\n')
 	if err != nil {

@@ -83,8 +83,8 @@ func (s *Sentinel) FullDisk() (node uint16) {
 	return 0
 }
 
-// ask sends a subcommand of SENTINEL to a peer. It returns the first line that take, which may be
-// nil, rejects. After an error that line is empty.
+// ask sends a SENTINEL subcommand to a peer, and passes each reply line to take. It returns the
+// first line that take rejects, the first line if take is nil, or "" after an error.
 func (s *Sentinel) ask(address, subcommand string, take func(line string) bool) string {
 	c, err := s.dialPeer(address)
 	if err != nil {

@@ -51,13 +51,13 @@ func (s *Sentinel) Hellos(asks bool) []string {
 		fmt.Sprintf("ports %d %s %q %q", s.Node, s.RunID, s.SentinelAddress, s.ReadOnlyAddress)}
 }
 
-// Longer hellos and further peers are ignored.
+// Longer address announcements and further peers are ignored.
 const (
 	maxHello = 1024
 	MaxPeers = 256
 )
 
-// Hear handles a peer's hello, and reports whether it requests ours.
+// Hear handles a peer's address announcement, and reports whether the peer asks for our addresses.
 func (s *Sentinel) Hear(hello string) (asks bool) {
 	if len(hello) > maxHello {
 		return false

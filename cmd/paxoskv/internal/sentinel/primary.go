@@ -14,11 +14,11 @@ import (
 
 // primary tracks which replica this one advertises as the master: see store.Primary.
 type primary struct {
-	changed chan struct{} // there may be a reason to claim, or a new peer
+	changed chan struct{} // signals a new peer, or a possible need for a master election
 	settled chan struct{} // closed once a master is advertised
 
 	mu      sync.Mutex
-	agreed  store.Primary // as of the latest claim that this replica has applied
+	agreed  store.Primary // the latest election state that this replica has applied
 	ends    time.Time     // end of its grace period, by the local clock
 	node    uint16        // the advertised master
 	address string        // its address; "" until there is one
@@ -49,7 +49,8 @@ func (s *Sentinel) Claimed(agreed store.Primary, left time.Duration) {
 	s.ChoosePrimary()
 }
 
-// Delays after a claim. They back off while claims have no effect, as below feature level 1.
+// Delays between attempts to become the master. They back off while the attempts have no effect,
+// which is the case below feature level 1.
 const (
 	minClaimPause    = 20 * time.Millisecond
 	maxClaimPause    = 30 * time.Second
@@ -102,7 +103,7 @@ func (s *Sentinel) Run() {
 	}
 }
 
-// wantsClaim reports whether this replica has a reason to claim.
+// wantsClaim reports whether this replica should bid for the master role, or reassert it.
 func (s *Sentinel) wantsClaim(agreed store.Primary) bool {
 	switch {
 	case s.Lost() != nil || s.Stopping.Load():
@@ -205,7 +206,7 @@ func spaced(address string) string {
 func (s *Sentinel) HandOver(ctx context.Context) {
 	successor := func() (peer, bool) {
 		all := s.peers.known()
-		isUp := func(p peer) bool { return p.health == up || p.health == isPrimary } // a moment ago
+		isUp := func(p peer) bool { return p.health == up || p.health == isPrimary } // may be stale
 		i := slices.IndexFunc(all, isUp)
 		if i < 0 {
 			return peer{}, false

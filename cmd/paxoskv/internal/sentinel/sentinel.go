@@ -32,7 +32,7 @@ type Config struct {
 // Sentinel knows the replicas and their primary. It is safe for concurrent use.
 type Sentinel struct {
 	Config
-	Stopping atomic.Bool // the replica shuts down: it reports itself as down, and claims nothing
+	Stopping atomic.Bool // shutting down: report as down, and do not bid to be the master
 
 	ended   context.Context
 	peers   peers

@@ -8,7 +8,7 @@
 // bits, and rounds once. So the result is nearly always the nearest float64, and exact results are
 // exact. Subnormal results are rounded twice. The sign and payload of a NaN are not defined.
 //
-// The results are part of the store's level 4. A change of any bit needs a new level.
+// The results are part of the store's feature level 4. Changing any bit needs a new feature level.
 package libm
 
 import "math"
