@@ -12,8 +12,8 @@ type Aim struct {
 	Bound    float64 `json:"bound"`
 	IsLeast  bool    `json:"is_least"` // the bound is a minimum, not a maximum
 
-	// Of a comparison with other systems. Measured is over AF_XDP unless Row says otherwise.
-	Row       string  `json:"row,omitempty"` // of a table with a column for each ValueSize
+	// For comparisons with other systems. Measured is over AF_XDP unless Row says otherwise.
+	Row       string  `json:"row,omitempty"` // table row; each ValueSize has a column
 	ValueSize int     `json:"value_size,omitempty"`
 	UDP       *Spread `json:"udp,omitempty"`  // the same figure over kernel UDP
 	Peer      string  `json:"peer,omitempty"` // the system that the figure is a ratio to

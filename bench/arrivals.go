@@ -60,8 +60,8 @@ func newArrivals(cfg *LoadConfig) (*arrivals, error) {
 	}, nil
 }
 
-// of returns the place of an unanswered value's due time. Unanswered values of one session are less
-// than a span apart.
+// of returns the slot for an unanswered value's due time. Slots do not collide, since a session's
+// unanswered sequence numbers are less than SessionSpan apart.
 func (a *arrivals) of(s int, sequence uint64) *paxos.Time {
 	return &a.dues[s*paxos.SessionSpan+int(sequence%paxos.SessionSpan)]
 }
@@ -119,7 +119,7 @@ func (s *schedule) gap() float64 { return s.draw.ExpFloat64() * s.meanNs }
 // second, it estimates the rest by the mean.
 func (s schedule) countUntil(from, until paxos.Time) (n uint64) {
 	const most = 1 << 24
-	s.draw = rand.New(&s.pcg) // of the copy
+	s.draw = rand.New(&s.pcg) // leave the original's random source unchanged
 	for range most {
 		due := s.due()
 		if due >= until {
@@ -152,7 +152,7 @@ func (l *Load) submitDue(now paxos.Time) {
 		s := l.next()
 		e := &l.sessions[s]
 		if e.missing == 0 || e.dead {
-			continue // it was lost, or replaced by one that is not open yet
+			continue // the session was lost, or its replacement is not open yet
 		}
 		sequence := e.next
 		if !l.submitOne(now, due, s) {

@@ -75,7 +75,7 @@ func Check(acks []SessionAcks, tallies map[paxos.NodeID]TallyReport,
 	slices.SortFunc(learners, func(a, b LearnerEnd) int { return int(a.ID) - int(b.ID) })
 	v.compare(learners)
 
-	var complete []*TallyReport // of the learners that saw all
+	var complete []*TallyReport // tallies of the learners that saw every delivery
 	var ids []uint16
 	for _, end := range learners {
 		t, ok := tallies[paxos.NodeID(end.ID)]

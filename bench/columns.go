@@ -14,7 +14,7 @@ type column struct {
 	short func(p *Point) string // for a table that is too wide; nil: as cell
 }
 
-// columns returns the columns that every scenario has, and those that this one is about.
+// columns returns the columns common to all scenarios, plus those specific to s.
 func (s *Scenario) columns(points []*Point) []column {
 	columns := []column{{cell: func(p *Point) string { return p.Series }}}
 	if s.X != "" {
@@ -95,7 +95,8 @@ func versusPeers(head string, points []*Point, figure func(*Run) float64) column
 	}}
 }
 
-// ofFloor has our values/s as a share of the floor's over the same transport, round by round.
+// ofFloor returns a column with our values/s as a share of the no-protocol baseline's, over the
+// same transport and in the same round.
 func ofFloor(points []*Point) column {
 	return column{head: "of floor", cell: func(p *Point) string {
 		for _, q := range points {
@@ -135,7 +136,7 @@ func Ratio(a, b *Point, figure func(*Run) float64) Spread {
 	return SpreadOf(ratios)
 }
 
-// ofLossless has the values/s of a point in percent of those of its series without loss.
+// ofLossless returns a column with a point's values/s in percent of its series' lossless rate.
 func ofLossless(points []*Point) column {
 	return column{head: "of lossless", cell: func(p *Point) string {
 		for _, q := range points {
@@ -195,7 +196,7 @@ func occasionalColumns(points []*Point, floor bool) (columns []column) {
 	return columns
 }
 
-// wire returns the floor under the run; NaN if none was measured.
+// wire returns the run's baseline network latency; NaN if none was measured.
 func (r *Run) wire() Wire {
 	if r.Wire == nil {
 		return Wire{FloorUs: math.NaN(), RatioFloor: math.NaN()}

@@ -40,9 +40,9 @@
 //
 // # The floor
 //
-// An Echo sends frames as long as an Accept of one value to a Reflector, over the same kind of
-// ports, cores and network, without the protocol. Half a round trip is a hop. The floor under a
-// value's latency is the time of the hops that it crosses. The echo runs before the cluster, since
+// An Echo sends frames the size of a one-value Accept to a Reflector, over the same kind of ports,
+// cores and network, without the protocol. Half a round trip is a hop. The floor, or baseline
+// latency, is the time of all hops that a value crosses. The echo runs before the cluster, since
 // both need the same cores.
 //
 // # Coordinated omission

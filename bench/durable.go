@@ -10,11 +10,11 @@ import (
 const (
 	aimWrites    = 1.3 // maximum added latency, in disk writes
 	aimShare     = 0.4 // of the values/s that the disk or memory allows, whichever is less
-	aimLogged    = 1.7 // bytes on disk for a byte of value and acceptor
+	aimLogged    = 1.7 // maximum disk bytes per value byte, on each acceptor
 	aimLoggedFor = 256 // minimum outstanding values for aimLogged
 )
 
-// DurableAims explains the aims, for people.
+// DurableAims is the report text that explains these targets.
 var DurableAims = fmt.Sprintf("Aims: with one value outstanding, the median latency is at most that "+
 	"with storage memory and %g writes. With more, values/s are at least %g times the lesser of two "+
 	"rates: that with storage memory, and all outstanding values in the time of one write. With %d, "+
@@ -29,13 +29,13 @@ func diskWriteUs(r *Run) float64 {
 	return r.DiskWriteUs
 }
 
-// logged returns the bytes on disk for a byte of value and acceptor.
+// logged returns the bytes that each acceptor writes to disk per value byte.
 func (p *Point) logged() Spread {
 	each := float64(p.Config.ValueSize * p.Config.Acceptors)
 	return p.Over(perValue(func(c *Costs) float64 { return known(c.LogBytes) / each }))
 }
 
-// aimsOf returns the aims of a point with a log. memory is the point without, under the same load.
+// aimsOf returns the performance targets of a point with a WAL. memory is the same load without it.
 func aimsOf(p, memory *Point) []Aim {
 	n, write := float64(p.Config.Outstanding), p.Over(diskWriteUs).Median
 	if n == 1 {
@@ -52,7 +52,7 @@ func aimsOf(p, memory *Point) []Aim {
 	return aims
 }
 
-// aimRows has the aims of all points with a log whose disk was measured.
+// aimRows returns the table of targets for all WAL points whose disk latency was measured.
 func (s *Scenario) aimRows() [][]string {
 	rows := [][]string{{"", "outstanding", "measured", "aim", ""}}
 	points := s.soundPoints()

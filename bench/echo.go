@@ -10,11 +10,11 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// An Echo sends frames to a Reflector, which returns them; both are tasks of loops. Its parts:
+// An Echo sends frames to a Reflector, which returns them; both are tasks of loops. Its phases:
 //
 //  1. Warm-up, from the first answer on.
-//  2. One frame in flight: a round trip is two hops.
-//  3. Many frames in flight: how many return in a second.
+//  2. Latency, with one frame in flight: a round trip is two hops.
+//  3. Throughput, with many frames in flight: how many return in a second.
 //
 // A round trip is from the cycle that sent a frame to the one that got it back, as in a run.
 
@@ -22,19 +22,19 @@ import (
 type EchoConfig struct {
 	// bytes of a frame's payload, at least 16; the port's MTU where that is less
 	Size     int   `json:"size"`
-	UnderWay int   `json:"under_way"` // frames in flight in the third part
+	UnderWay int   `json:"under_way"` // frames in flight in the throughput phase
 	WarmupNs int64 `json:"warmup_ns"`
-	HopNs    int64 `json:"hop_ns"`  // of the second part
-	RateNs   int64 `json:"rate_ns"` // of the third
+	HopNs    int64 `json:"hop_ns"`  // duration of the latency phase
+	RateNs   int64 `json:"rate_ns"` // duration of the throughput phase
 }
 
 // EchoResult has the figures of an echo.
 type EchoResult struct {
 	Size     int     `json:"size"`
 	UnderWay int     `json:"under_way"`
-	Rounds   uint64  `json:"rounds"` // of one frame
+	Rounds   uint64  `json:"rounds"` // round trips with one frame in flight
 	RoundUs  Latency `json:"round_us"`
-	PerS     float64 `json:"per_s"` // frames echoed per second in the third part
+	PerS     float64 `json:"per_s"` // frames echoed per second in the throughput phase
 	Lost     uint64  `json:"lost"`
 }
 
@@ -52,9 +52,9 @@ const (
 	echoBurst = 64
 	// frames in flight count as lost after this silence; a loop may be descheduled that long
 	giveUpNs = 200e6
-	// bounds the wait for the first answer, and each part
+	// bounds the wait for the first answer, and each phase
 	echoBoundNs = 20e9
-	// a part lasts until so many frames have returned, also if that takes longer than its time
+	// minimum echoed frames per phase; a phase runs past its duration to reach this
 	leastEchoes = 100
 )
 
@@ -75,15 +75,15 @@ type Echo struct {
 	done func()
 
 	part     echoPart
-	began    int64 // start of the current part; 0: no answer yet
+	began    int64 // start of the current phase; 0: no answer yet
 	first    int64 // when the first frame was sent; 0: none was
-	heard    int64 // the last answer, or the first frame since
+	heard    int64 // time of the last answer, or of a later send with nothing in flight
 	sequence uint64
 	valid    uint64 // answers with a lower sequence are ignored
 	open     int    // frames in flight
-	came     uint64 // answers in this part
+	came     uint64 // answers in this phase
 	lost     uint64
-	took     int64 // duration of the third part
+	took     int64 // duration of the third phase
 	rounds   *hdrhistogram.Histogram
 	rx, tx   []dataplane.Frame
 }
@@ -167,7 +167,7 @@ func (e *Echo) receive(now int64) (n int) {
 func (e *Echo) take(now int64, frame []byte) {
 	if len(frame) < leastEcho ||
 		binary.LittleEndian.Uint64(frame[offEchoSequence:])-e.valid >= e.sequence-e.valid {
-		return // of an earlier part, or of another echo
+		return // of an earlier phase, or of another echo
 	}
 	if e.began == 0 {
 		e.began = now
@@ -181,7 +181,7 @@ func (e *Echo) take(now int64, frame []byte) {
 	}
 }
 
-// advance goes on to the next part when its time has come, and gives up lost frames.
+// advance goes on to the next phase when its time has come, and gives up lost frames.
 func (e *Echo) advance(now int64) {
 	if e.open > 0 && now-e.heard >= giveUpNs {
 		if e.began > 0 {
@@ -296,7 +296,7 @@ func (r *Reflector) Cycle(int64) (work int) {
 // Deadline is never, since a Reflector only answers.
 func (r *Reflector) Deadline() int64 { return math.MaxInt64 }
 
-// NewWire compares the median latency of a run, whose values cross so many hops, with an echo.
+// NewWire compares a run's median latency with the echo's time for the same number of hops.
 func NewWire(hops int, e *EchoResult, medianUs float64) *Wire {
 	w := &Wire{Hops: float64(hops), HopUs: e.RoundUs.P50 / 2, EchoPerS: e.PerS}
 	w.FloorUs = w.Hops * w.HopUs

@@ -30,10 +30,10 @@ type Failover struct {
 
 	HungMs float64 `json:"hung_ms,omitempty"` // for how long the disk hung
 
-	// Of an acceptor, or all: until every acceptor voted again.
+	// For RoleAcceptor and RoleAll: the time until every acceptor voted again.
 	VotesMs float64 `json:"votes_ms,omitempty"`
 
-	// Of a leader.
+	// For leader faults.
 	Ballot string `json:"ballot"`
 	Next   uint16 `json:"next"` // the new leader
 	NextBy string `json:"next_ballot"`

@@ -12,23 +12,23 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// FloorSystem is the Config.System of the floor.
+// FloorSystem is the Config.System of the floor, the no-protocol baseline (floor_wire.go).
 const FloorSystem = "floor"
 
 // maxFloorLoss is the share of its bytes that a run may lose. Lost bytes count as delivered.
 const maxFloorLoss = 0.01
 
-// FloorClient loads the floor in a closed loop. It implements dataplane.Task.
+// FloorClient is the closed-loop client of the no-protocol baseline. It implements dataplane.Task.
 type FloorClient struct {
 	cfg      LoadConfig
 	port     floorPort
 	peers    []dataplane.Peer
-	replicas []floorProgress // as peers
+	replicas []floorProgress // indexed like peers
 	stream   floorStream
-	window   int64 // bytes in flight that no receive ring drops
+	window   int64 // maximum bytes in flight, so that no receive ring overflows
 	done     func()
 
-	awaited        uint32 // the kind of frame; 0: the run is over
+	awaited        uint32 // the frame kind expected next; 0: the run is over
 	heard, retryAt int64  // the last progress; the next query or probe
 	from, until    int64  // of the measurement
 	cpuNs          int64  // of this process
@@ -41,7 +41,7 @@ type FloorClient struct {
 }
 
 type floorProgress struct {
-	answer                 uint32 // the kind of the last one
+	answer                 uint32 // frame kind of the replica's last answer
 	acked, received, cpuNs int64
 }
 
@@ -55,7 +55,7 @@ func NewFloorClient(cfg LoadConfig, port dataplane.Port, replicas []dataplane.Pe
 		times: make([]int64, cfg.Sessions*cfg.Outstanding), measured: newHistogram(),
 		awaited: floorAnswer, window: math.MaxInt32,
 	}
-	if p, ok := port.(interface{ RxCapacity() int }); ok { // the replicas' is probably alike
+	if p, ok := port.(interface{ RxCapacity() int }); ok { // assume that replicas have the same
 		c.window = max(int64(p.RxCapacity()/2)*c.port.maxPayload(), int64(cfg.Size))
 	}
 	return c
@@ -119,7 +119,7 @@ func (c *FloorClient) query(now int64) {
 		}
 		c.retryAt = now + floorRetryNs
 		for _, peer := range c.peers {
-			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // each query precedes its answer
+			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // a query's kind is one less
 		}
 	case c.awaited == floorAnswer:
 		c.awaited, c.cpuNs, c.heard = floorAck, processCPUNs(), now
@@ -130,8 +130,8 @@ func (c *FloorClient) query(now int64) {
 	}
 }
 
-// load records the values that all followers have, and submits others in their place. If a stall
-// covers the whole measurement, that lasts until a value is measured.
+// load records the values that all followers have acknowledged, and submits as many new ones. If a
+// stall covers the whole measurement, the measurement is extended until it has one value.
 func (c *FloorClient) load(now int64) (work int) {
 	size, places, acked := int64(c.cfg.Size), int64(len(c.times)), c.sent
 	for _, r := range c.replicas[1:] {

@@ -8,8 +8,8 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// FloorReplica is a replica of the floor. It serves the client that queried it last. It implements
-// dataplane.Task.
+// FloorReplica is a replica of the no-protocol baseline. It serves the client that queried it last.
+// It implements dataplane.Task.
 type FloorReplica struct {
 	port      floorPort
 	followers []floorStream
@@ -23,8 +23,8 @@ type FloorReplica struct {
 	ackDue              bool
 }
 
-// NewFloorReplica makes the leader, or without followers a follower. With unlisted it also serves
-// clients that are no peers of the port. It calls done on the loop after each complete run.
+// NewFloorReplica returns the leader, or a follower if followers is empty. If unlisted is set, it
+// also serves clients unknown to the port. It calls done on the loop after each complete run.
 func NewFloorReplica(port dataplane.Port, followers []dataplane.Peer, unlisted bool,
 	done func()) *FloorReplica {
 	r := &FloorReplica{port: floorPort{Port: port}, done: done, doneAt: math.MaxInt64,

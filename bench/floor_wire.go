@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// The floor is a fan-out of a load's bytes with no protocol:
+// The floor is the baseline for comparisons. It fans out a load's bytes with no consensus protocol:
 //
 //  1. The client queries every replica, which then knows the run and the client's address.
 //  2. It sends its values to the first replica, the leader, as a byte stream in full frames.
@@ -87,7 +87,7 @@ type floorStream struct {
 	probe  bool
 }
 
-// push sends a burst from a stream of values of one size, which ends at end so far.
+// push sends one burst of the backlog. end is the stream's current end offset, size the value size.
 func (p *floorPort) push(s *floorStream, end, size int64) (frames int) {
 	for ; frames < floorBurst && (s.unsent > 0 || s.probe); frames++ {
 		n := min(s.unsent, p.maxPayload())

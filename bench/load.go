@@ -85,7 +85,7 @@ type session struct {
 	missing int // values that it may submit now
 	waits   bool
 	dead    bool
-	served  bool // it was opened once; a session in its place does not count again
+	served  bool // counted in Load.served; a replacement session is not counted again
 }
 
 const never paxos.Time = 1<<63 - 1
@@ -132,8 +132,8 @@ func NewLoad(cfg LoadConfig) (*Load, error) {
 	return l, nil
 }
 
-// stepBudget bounds the submissions of one step, since what does not fit the outbox waits for a
-// retry.
+// stepBudget bounds the submissions of one step. Values that overflow the client's outbox would
+// have to wait for a retry.
 func (l *Load) stepBudget() int {
 	const most = 2048
 	return max(1, min(most, paxos.ArenaSize/4/(l.cfg.Size+paxos.ValueOverhead)))
@@ -204,8 +204,8 @@ func (e *session) answer(sequence uint64) {
 	}
 }
 
-// submit fills a session up to its outstanding values. The client refuses a value if the session is
-// too far past its oldest unanswered one; the answer to that one leads here again.
+// submit fills a session up to its limit of outstanding values. The client refuses a value too far
+// ahead of the oldest unanswered value; submit runs again when the oldest is answered.
 func (l *Load) submit(now paxos.Time, s int32) {
 	e := &l.sessions[s]
 	for e.missing > 0 && !l.stopped && !e.dead {

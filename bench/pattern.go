@@ -4,7 +4,7 @@ import "encoding/binary"
 
 // The bytes of a value are computed from its client and sequence, so that a learner can check them.
 
-// SampleEvery is the distance between the sequences that have the pattern in a sampled load.
+// SampleEvery is the sampling interval: in a sampled load, one value in this many has the pattern.
 const SampleEvery = 16
 
 const (

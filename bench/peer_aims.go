@@ -10,15 +10,15 @@ const PeerAimsNote = "Each cell has the median of the rounds' ratios, its aim, a
 	"is held. A row begins with the outstanding values; \"better\" is the better transport. The " +
 	"aims are for three replicas on two cores."
 
-// etcdSeries is the series of the system that aims refer to.
+// etcdSeries names the series that the performance targets are relative to.
 const etcdSeries = "etcd/raft"
 
-// peerAim bounds the ratio of a figure of three replicas to that of another system: the median
-// latency from above with one value outstanding, else values/s from below.
+// peerAim is a performance target for three replicas, as a ratio to another system. With one value
+// outstanding it is a maximum for the median latency, otherwise a minimum for values/s.
 type peerAim struct {
 	what        string
 	outstanding int
-	transport   string // "": the better one
+	transport   string // "": the faster transport
 	versus      string
 	bounds      map[int]float64 // by the size of a value
 }
@@ -32,11 +32,11 @@ var peerAims = []peerAim{
 		map[int]float64{1000: 0.6, 4096: 0.55, 65536: 0.55}},
 	{"rate / etcd/raft, better", 64, "", etcdSeries,
 		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8, 65536: 1.1}},
-	{"rate / etcd/raft, better", 1024, "", etcdSeries, // so many of 64 KiB are never outstanding
+	{"rate / etcd/raft, better", 1024, "", etcdSeries, // 64 KiB values never run at this load
 		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8}},
 }
 
-// HasEchoAim reports whether a comparison measures an echo before a point, for Run.Wire.
+// HasEchoAim reports whether a comparison measures the baseline latency (Run.Wire) before a point.
 func HasEchoAim(layout string, outstanding, size int) bool {
 	return layout == "packed" && outstanding == 1 && size == 64
 }
@@ -64,7 +64,7 @@ func (a *peerAim) needs(p *Point) bool {
 	return p.Series == a.versus
 }
 
-// PeerAims returns the aims of comparisons with other systems, each of values of one size.
+// PeerAims returns the performance targets against other systems. Each scenario has one value size.
 func PeerAims(scenarios []Scenario) (aims []Aim) {
 	for _, row := range peerAims {
 		for i := range scenarios {
@@ -106,7 +106,7 @@ func (a *peerAim) measure(aim *Aim, points []*Point) {
 	}
 }
 
-// aimGrid returns aims as a table with a column for each size.
+// aimGrid returns the targets as a table with a column for each value size.
 func aimGrid(aims []Aim) [][]string {
 	var sizes []int
 	for _, a := range aims {

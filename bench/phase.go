@@ -22,9 +22,9 @@ func (l *Load) Phase() Phase {
 	return p
 }
 
-// missedMeasurement reports whether a closed loop has waited for values of its warm-up during all
-// of its duration. It then submits one more value, and the measurement lasts until that is
-// answered. So a stall shows as a low rate, and only a cluster that stays silent as no value.
+// missedMeasurement reports whether a closed loop spent the whole measurement waiting for warm-up
+// values. The load then submits one more value and measures until its answer. So a stall shows as a
+// low rate, and a run has zero values only if the cluster never answers.
 func (l *Load) missedMeasurement() bool {
 	return l.submitted == 0 && l.stopped && !l.finished && l.cfg.DurationNs > 0 &&
 		l.end == l.from+l.cfg.DurationNs

@@ -18,7 +18,7 @@ import (
 //
 // Latencies are microseconds. Values, rates and latencies are without the warm-up.
 type Report struct {
-	Transport string `json:"transport"` // "afxdp", "udp" or "mem"; "relay": through one
+	Transport string `json:"transport"` // "afxdp", "udp", "mem", or "relay" via a relay
 	// of AF_XDP: "zerocopy", "copy" or "generic", the worst of all sockets
 	Mode      string `json:"mode"`
 	Link      string `json:"link"` // "ethernet", "udp4", or "" without a link layer
@@ -81,7 +81,7 @@ type Report struct {
 	// nil if the run lost processes, or saw only one of several
 	Costs *Costs `json:"costs,omitempty"`
 
-	// missing if no value was sampled. The last one is the whole way, client to client
+	// missing if no value was sampled. The last stage is end to end, client to client
 	Stages []Stage `json:"stages,omitempty"`
 
 	HeartbeatMs     float64 `json:"heartbeat_ms"`

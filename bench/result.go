@@ -78,8 +78,8 @@ func (e *session) acks() SessionAcks {
 	return a
 }
 
-// above returns the answered sequences past the prefix, ascending. The word of below holds both
-// ends of the span.
+// above returns the answered sequences past the prefix, ascending. The bitmap is circular, so the
+// word that contains e.below is visited twice.
 func (e *session) above() []uint64 {
 	const words = paxos.SessionSpan / 64
 	var list []uint64

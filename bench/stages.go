@@ -12,8 +12,8 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Where a value's time goes: each process notes when sampled values pass its roles, and JoinStages
-// joins the notes. All processes must run on one host, with one clock.
+// Latency breakdown: each process records a timestamp (StageNote) when a sampled value passes one
+// of its roles, and JoinStages joins them. All processes must run on one host, with one clock.
 //
 // The time of a note is that of the cycle's start. Two roles that handle a value in one cycle have
 // one time, and the work of the cycle counts as part of the way to the next loop. A loop may lose
@@ -35,7 +35,7 @@ const (
 // stageNames are the roles at the points.
 var stageNames = [numStagePoints]string{"client", "proposer", "acceptor", "learner", "client"}
 
-// StageNote says that a value passed a point.
+// StageNote is a trace record: the time at which a value passed a StagePoint.
 type StageNote struct {
 	Client   uint64       `json:"client,string"`
 	Sequence uint64       `json:"sequence"`
@@ -44,7 +44,7 @@ type StageNote struct {
 	Point    StagePoint   `json:"point"`
 }
 
-// StageNotes has the latest notes of one loop. Only that loop may use it.
+// StageNotes has the latest trace records of one loop. Only that loop may use it.
 type StageNotes struct {
 	every uint64
 	n     uint64 // so far
@@ -79,8 +79,8 @@ func (s *StageNotes) Observe(now paxos.Time, node paxos.NodeID, role cluster.Rol
 	}
 }
 
-// batches notes the sampled values of messages of one kind. Of a proposer's equal Accepts to
-// several acceptors it looks at the first.
+// batches records the sampled values in messages of one kind. If a proposer sends the same Accept
+// to several acceptors, only the first copy counts.
 func (s *StageNotes) batches(now paxos.Time, node paxos.NodeID, point StagePoint, kind paxos.Kind,
 	messages []paxos.Message) {
 	last, noted := paxos.Instance(0), false
@@ -142,16 +142,16 @@ func (s *StageNotes) Notes() []StageNote {
 	return kept
 }
 
-// JoinStages joins the notes of all processes. It returns the times between neighbouring points of
-// the values submitted at or after from, and last those of the whole way. A value has passed the
-// acceptors when a quorum has it. Values with a missing note do not count.
+// JoinStages joins the trace records of all processes. For values submitted at or after from, it
+// returns the latency of each stage, followed by the end-to-end latency. A value has passed the
+// acceptors when a quorum has it. Values with a missing record do not count.
 func JoinStages(notes []StageNote, quorum int, from paxos.Time) []Stage {
 	notes = slices.Clone(notes)
 	slices.SortFunc(notes, func(a, b StageNote) int {
 		return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Sequence, b.Sequence),
 			cmp.Compare(a.Point, b.Point), cmp.Compare(a.At, b.At))
 	})
-	var took [numStagePoints]*hdrhistogram.Histogram // the last is of the whole way
+	var took [numStagePoints]*hdrhistogram.Histogram // the last is end to end
 	for i := range took {
 		took[i] = newHistogram()
 	}

@@ -118,7 +118,7 @@ type Config struct {
 	// In a comparison with other systems: the MTU of the lab's links, and what joins them.
 	MTU    int    `json:"mtu,omitempty"`
 	Joined string `json:"joined,omitempty"`
-	// busy processes beside the cluster, one on each core
+	// busy processes that compete with the cluster, one on each core
 	Neighbours int `json:"neighbours,omitempty"`
 }
 

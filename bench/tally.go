@@ -260,8 +260,8 @@ func (t *Tally) Report() TallyReport {
 	return r
 }
 
-// above returns the delivered sequences past the prefix, ascending. The word of below holds both
-// ends of the span.
+// above returns the delivered sequences past the prefix, ascending. The bitmap is circular, so the
+// word that contains e.below is visited twice.
 func (e *tallyEntry) above() []uint64 {
 	var list []uint64
 	for base := e.below &^ 63; base <= e.max; base += 64 {

@@ -52,7 +52,7 @@ func (t *Tally) Restore(r io.Reader) error {
 	for _, c := range s.Clients {
 		e := t.entry(c.Client, c.First)
 		if e == nil {
-			break // of a larger tally
+			break // the checkpoint has more clients than this tally can hold
 		}
 		e.first, e.base, e.below, e.max = c.First, c.Base, c.Below, c.Max
 		e.generation, e.missing = c.Generation, c.Missing

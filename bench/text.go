@@ -84,7 +84,7 @@ func (r *Report) conditions(b *strings.Builder) {
 	}
 	list(b, transport, named("layout", r.Layout), named("batch", r.Batch),
 		named("multicast", r.Multicast), named("idle", r.Idle))
-	if r.Transport != "relay" { // that says nothing about the cluster
+	if r.Transport != "relay" { // a relay's clients do not know the cluster's layout
 		list(b, count(r.Acceptors, "acceptor"), count(r.Proposers, "proposer"),
 			count(r.learners(), "learner"), r.groupsText(), fmt.Sprintf("nice %d", r.Nice))
 	}
@@ -215,7 +215,7 @@ func (r *Report) latencies(b *strings.Builder) {
 	for _, row := range []struct {
 		name    string
 		m, c    float64
-		atLeast uint64 // values without which the percentile is the maximum
+		atLeast uint64 // with fewer values, the percentile is just the maximum
 	}{
 		{"min", m.Min, c.Min, 0}, {"p50", m.P50, c.P50, 0}, {"p90", m.P90, c.P90, 10},
 		{"p99", m.P99, c.P99, 100},

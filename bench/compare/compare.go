@@ -56,7 +56,7 @@ type Change struct {
 	B        bench.Spread `json:"b"`
 	Percent  *float64     `json:"percent"` // of the medians, from A to B; null where A's is 0
 	Verdict  Verdict      `json:"verdict"`
-	Gap      float64      `json:"gap_percent"` // between the ranges, of A's median
+	Gap      float64      `json:"gap_percent"` // gap between the ranges, in percent of A's median
 	Note     string       `json:"note,omitempty"`
 }
 
@@ -133,7 +133,7 @@ func placesOf(s *bench.Suite) (list []place) {
 	return list
 }
 
-// over returns a figure of each run that has it: 0 is none.
+// over returns a figure for each run. It skips zeros, which mean not measured.
 func over(p *bench.Point, of func(*bench.Run) float64) (runs []float64) {
 	for i := range p.Runs {
 		if v := of(&p.Runs[i]); v != 0 {

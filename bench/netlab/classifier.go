@@ -24,9 +24,9 @@ const (
 // etherTypeVLAN marks an 802.1Q tag.
 const etherTypeVLAN = 0x8100
 
-// copier is the classifier at a switch port's ingress. It sends the frames that the forwarder
+// copier is the tc ingress classifier of a switch port. It sends the frames that the XDP program
 // passed to it, twice if they are to be duplicated. It drops all others, so that none reaches the
-// protocols of the switch's own namespace.
+// network stack of the switch's own namespace.
 //
 // R6 holds the context, R7 the target, R8 the settings, R9 whether to duplicate the frame.
 func (t *tables) copier(slot int, ends []uint32) *ebpf.ProgramSpec {
@@ -37,7 +37,7 @@ func (t *tables) copier(slot int, ends []uint32) *ebpf.ProgramSpec {
 	)
 	code = append(code, needsClassifier("draw")...)
 	code = append(code,
-		asm.Ja.Label("twice"), // the forwarder passes such a frame only to have it duplicated
+		asm.Ja.Label("twice"), // XDP passes such a frame up only to have it duplicated
 		asm.FnGetPrandomU32.Call().WithSymbol("draw"),
 		asm.JLT.Reg(asm.R0, asm.R9, "twice"),
 		asm.Mov.Imm(asm.R9, 0),
@@ -96,10 +96,10 @@ func copyTo(slot, to int, index uint32) asm.Instructions {
 	return append(code, asm.Mov.Imm(asm.R0, 0).WithSymbol(next))
 }
 
-// steerer is the classifier at the egress of the switch port of a host with several queues. It does
-// the work of a NIC's flow director: the queue that it records becomes the pair's transmit queue,
-// and so the host's receive queue. XDP's redirect bypasses it, so the forwarder passes the frames
-// of such a host to the copier.
+// steerer is the tc egress classifier on the switch port of a multi-queue host. It emulates a NIC's
+// flow director: the queue that it records becomes the veth's transmit queue, and so the host's
+// receive queue. XDP's redirect bypasses it, so the XDP program sends frames for such a host
+// through the ingress classifier.
 //
 // R6 holds the context, R7 the length of a tag in the frame, R8 the queue.
 func steerer(rules []Rule) *ebpf.ProgramSpec {

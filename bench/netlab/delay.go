@@ -169,7 +169,7 @@ func (s *delayServer) advance() {
 	}
 }
 
-// monotonicNs reads the clock by which the forwarder computes due times.
+// monotonicNs reads the clock by which the switch's XDP program computes due times.
 func monotonicNs() int64 {
 	var now unix.Timespec
 	// cannot fail: the clock exists and the pointer is good

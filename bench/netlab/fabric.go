@@ -104,7 +104,7 @@ func (t *tables) attach(slot int, indices []uint32, host HostSpec, can ability) 
 		return fmt.Errorf("load the forwarder: %w", err)
 	}
 	defer func() { _ = forward.Close() }() // the link holds it
-	// openTables finds all maps through the forwarder, so bind those that it does not use too.
+	// openTables finds all maps through the XDP program, so also bind the maps it does not use.
 	if err := errors.Join(forward.BindMap(t.released), forward.BindMap(t.delays)); err != nil {
 		return fmt.Errorf("bind the tables of delayed frames: %w", err)
 	}

@@ -96,11 +96,11 @@ func needsClassifier(label string) asm.Instructions {
 	}
 }
 
-// stackDelay is where the forwarder keeps a fault's delay: 0 for a frame that only crosses a Link.
+// stackDelay is the BPF stack offset of the injected delay: 0 for a frame that only crosses a Link.
 const stackDelay = -16
 
-// meetFaults drops or delays the frame at the rates of the settings, and passes it to the server if
-// it crosses a Link.
+// meetFaults drops or delays the frame at the configured rates, and passes it to the userspace
+// delay server if it crosses a Link.
 func (t *tables) meetFaults(slot int, can ability) asm.Instructions {
 	code := asm.Instructions{
 		asm.LoadMem(asm.R9, asm.R8, settingDropBelow, asm.DWord).WithSymbol("found"),
@@ -142,8 +142,8 @@ func (t *tables) meetFaults(slot int, can ability) asm.Instructions {
 	return append(code, asm.Mov.Imm(asm.R0, 0).WithSymbol("not delayed"))
 }
 
-// delay copies the frame to the ring and drops it. If the ring is full, it counts that and lets the
-// frame pass, but not around a Link.
+// delay copies the frame to the ring and drops the original. A full ring is counted; the frame is
+// then forwarded at once if its delay was an injected fault, or dropped if it only crosses a Link.
 func (t *tables) delay(slot int) asm.Instructions {
 	code := asm.Instructions{
 		asm.LoadMapPtr(asm.R1, t.delays.FD()).WithSymbol("delay"),
@@ -194,9 +194,9 @@ func (t *tables) delay(slot int) asm.Instructions {
 	)
 }
 
-// sendOn redirects the frame, or passes it to the copier, which counts it. Not every kernel can
-// send metadata with the frame (bpf_xdp_adjust_meta). So the copier infers why it gets a frame: its
-// target needs a classifier, or else the frame is to be duplicated.
+// sendOn redirects the frame, or passes it to the tc ingress classifier, which counts it. Not every
+// kernel can attach metadata (bpf_xdp_adjust_meta), so the classifier infers why it got a frame:
+// either XDP's redirect cannot reach the target, or the frame is to be duplicated.
 func (t *tables) sendOn(slot int) asm.Instructions {
 	code := append(needsClassifier("classify"),
 		asm.LoadMem(asm.R9, asm.R8, settingDuplicateBelow, asm.DWord),

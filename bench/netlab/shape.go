@@ -27,7 +27,7 @@ const (
 type links struct {
 	of       [MaxHosts]Link
 	shaped   uint64 // a bit for each host behind a link that is not the zero Link
-	together uint64 // a bit for each host that is behind the link of the host in slot shared
+	together uint64 // a bit for each host that shares the link of[shared]
 	shared   int
 }
 

@@ -32,8 +32,8 @@ const (
 	targetSteered  = 1 << 8 // the host has several queues
 )
 
-// Offsets into the entry of mapSettings: words of uint64 in the machine's order, interfaces of
-// uint32.
+// Offsets into the entry of mapSettings. Fields are uint64 in host byte order, except for the
+// interface indexes, which are uint32.
 const (
 	settingDropBelow      = 0  // a fault occurs if a random uint32 is below its threshold
 	settingDuplicateBelow = 8  //
@@ -41,8 +41,8 @@ const (
 	settingDelayNs        = 24
 	// the target bits that need the classifier, which knows queues and cuts
 	settingClassified = 32
-	settingAbilities  = 40 // of this kernel: an ability
-	settingShaped     = 48 // as in links
+	settingAbilities  = 40 // this kernel's optional features: see ability
+	settingShaped     = 48 // as links.shaped
 	settingTogether   = 56 //
 	// per sending slot: a bit per receiving slot, set where the path is cut
 	settingCuts  = 64

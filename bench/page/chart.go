@@ -13,7 +13,7 @@ import (
 type chart struct {
 	name, title    string
 	xLabel, yLabel string
-	nines          int // the x axis is one of percentiles, with so many nines; 0: of figures
+	nines          int // number of nines on a percentile x axis; 0: a numeric axis
 	lines          []line
 }
 
@@ -22,7 +22,7 @@ type line struct {
 	marks []mark
 }
 
-// mark is a place on a line. One with a tip has a marker, and shows the range of its runs.
+// mark is a data point. With a tooltip, it also gets a marker and shows the range of its runs.
 type mark struct {
 	x, y bench.Spread
 	tip  string
@@ -44,7 +44,7 @@ var markers = []string{
 	"M-6-2h12v4h-12z", "M-2-6h4v12h-4z",
 }
 
-// Places in a drawing, in points.
+// Layout coordinates, in points.
 const (
 	width, plotHeight      = 640, 300
 	left, right, lineStep  = 64, 28, 18

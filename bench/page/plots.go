@@ -27,7 +27,7 @@ var splitBy = []string{"value_size", "batch", "layout"}
 func plotsOf(sc *bench.Scenario) (plots []*chart, err error) {
 	panels := [][]series{seriesOf(sc)}
 	names := []string{""}
-	for _, field := range splitBy { // but other systems stay beside ours
+	for _, field := range splitBy { // comparisons with other systems are never split
 		if len(panels[0]) > maxLines && !strings.HasPrefix(sc.Name, "peers") {
 			panels, names = split(panels[0], field)
 		}
@@ -101,7 +101,7 @@ func latency(p *bench.Point) bench.Spread {
 	return p.Over(func(r *bench.Run) float64 { return cmp.Or(r.LatencyUs.P50, r.LatencyUs.Mean) })
 }
 
-// figures plots latency against throughput where the load grows along X, else both over X.
+// figures plots latency against throughput if x is a load parameter, else each of them against x.
 func figures(panel []series, x string) []*chart {
 	if x == "" || len(panel) == 0 {
 		return nil
@@ -143,7 +143,7 @@ func plot(panel []series, x string, across, up func(*bench.Point) bench.Spread) 
 // percentiles plots the latencies of the first point of each series and, where there are several,
 // of the last.
 func percentiles(panel []series, x string) (plots []*chart, err error) {
-	const nines, steps = 5, 12 // the axis ends at 99.999 %; places for each nine
+	const nines, steps = 5, 12 // the axis ends at 99.999 %; data points per nine
 	for _, last := range []bool{false, true} {
 		c := &chart{name: "percentiles", title: "Latency by percentile", xLabel: "percentile",
 			yLabel: "µs", nines: nines}

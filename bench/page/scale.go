@@ -5,16 +5,16 @@ import (
 	"strconv"
 )
 
-// scale maps figures to places along an axis.
+// scale maps data values to coordinates along an axis.
 type scale struct {
 	logarithmic bool
-	lo, hi      float64 // figures
-	from, to    float64 // their places
+	lo, hi      float64 // data range
+	from, to    float64 // coordinates of lo and hi
 	ticks       []float64
 	label       func(float64) string
 }
 
-// at returns the place of a figure; one outside the scale is put at its end.
+// at returns the coordinate of v, clamped to the axis.
 func (s *scale) at(v float64) float64 {
 	share := (v - s.lo) / (s.hi - s.lo)
 	if s.logarithmic {

@@ -20,7 +20,7 @@ type front struct {
 	answers []byte
 }
 
-// serve takes one client, and returns when that or the listener is closed.
+// serve accepts one client, and returns when its connection or the listener is closed.
 func (f *front) serve(listener net.Listener, propose func(values [][]byte)) {
 	conn, err := listener.Accept() // TCP_NODELAY is Go's default
 	if err != nil {

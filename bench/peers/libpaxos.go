@@ -83,8 +83,8 @@ func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) 
 	}, nil
 }
 
-// libpaxosRun runs all programs. It returns the client's output, which that writes at its end, and
-// how many cores all of them kept busy after the warm-up.
+// libpaxosRun runs all programs. It returns the output that the client writes on exit, and the
+// number of cores that the programs kept busy after the warm-up.
 func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64, err error) {
 	c := &cluster{}
 	defer func() { err = errors.Join(err, c.end()) }()
@@ -159,7 +159,7 @@ func libpaxosConf(addresses []string) (text []byte) {
 	return append(text, "verbosity quiet\nstorage-backend memory\ntcp-nodelay yes\n"...)
 }
 
-// libpaxosLine matches the client's line of a second.
+// libpaxosLine matches the statistics line that the client prints every second.
 var libpaxosLine = regexp.MustCompile(
 	`(?m)^(\d+) value/sec, [\d.]+ Mbps, latency min (\d+) us max (\d+) us avg (\d+) us`)
 

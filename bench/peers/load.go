@@ -71,9 +71,9 @@ func newLoad(cfg loadConfig, now int64) *load {
 	return l
 }
 
-// run returns when all values are answered after the end. One goroutine reads all answers that
-// have come, and writes as many values. If a stall covers the whole measurement, that lasts until a
-// value of it is answered.
+// run returns once the measurement is over and all values are answered. One goroutine reads the
+// available answers and writes as many new values. If a stall covers the whole measurement, the
+// measurement is extended until it has one value.
 func (l *load) run(conn net.Conn) error {
 	in, have := make([]byte, l.Outstanding*nameBytes), 0
 	goesOn := func(now int64) bool { return now < l.end || l.values == 0 }

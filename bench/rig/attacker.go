@@ -50,7 +50,7 @@ func (c *Config) checkAttacker() error {
 type intruder struct {
 	stranger *stranger.Stranger
 	socket   int                                             // AF_PACKET
-	headers  int                                             // their length
+	headers  int                                             // header length in bytes
 	ways     [paxos.MaxNodes][paxos.MaxNodes]header.Template // by sender and receiver
 	rate     int
 	nice     int

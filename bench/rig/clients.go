@@ -273,7 +273,7 @@ func (h *Host) Report() (*bench.Report, error) {
 	if err == nil && unknown {
 		const note = "the learners are in other processes; compare them with `wirepaxos status`, " +
 			"each tells its count and hash"
-		for _, one := range append(r.Groups, r) { // nothing is known against it
+		for _, one := range append(r.Groups, r) { // unchecked does not count as failed
 			one.Problems, one.Equal, one.Notes = nil, true, []string{note}
 		}
 	}

@@ -45,8 +45,8 @@ type Config struct {
 	Idle      cluster.Idle
 	Multicast string // as cluster.File.SetMulticast takes it
 
-	// In LayoutReplicas each acceptor is a proposer and a learner as well: only those beyond that
-	// have processes of their own.
+	// In LayoutReplicas each acceptor is also a proposer and a learner. Only proposers and learners
+	// in excess of Acceptors get processes of their own.
 	Acceptors, Proposers, Learners int
 	Spares                         int  // extra acceptors that do not vote until they join
 	Sealed                         bool // authenticate frames with keys generated for this run

@@ -151,7 +151,7 @@ func (c *Cluster) allVote(ctx context.Context, killed []*Process) error {
 	limit := failoverBound + rejoinRoundTrips*c.Config.Path.RTT
 	for bound := time.Now().Add(limit); ; {
 		for len(killed) > 0 {
-			all, err := killed[0].Status() // one that is starting does not answer yet
+			all, err := killed[0].Status() // a starting process does not answer yet
 			if err != nil || slices.ContainsFunc(all[0].Acceptors, silent) {
 				break
 			}
@@ -262,8 +262,8 @@ func (c *Cluster) agreed(ctx context.Context) (*Process, *control.ProposerStatus
 	}
 }
 
-// leader returns the process whose proposer leads, if every other proposer says so too. One that is
-// starting does not answer yet.
+// leader returns the leader's process if all proposers agree on it. It returns nil while any of
+// them is still starting and does not answer.
 func (c *Cluster) leader() (led *Process, by *control.ProposerStatus) {
 	follows := map[paxos.NodeID]int{}
 	all := 0

@@ -58,8 +58,8 @@ type FloorEnd struct {
 	local    cluster.Endpoint
 	port     dataplane.Port
 	loop     *dataplane.Loop
-	replicas []dataplane.Peer // the other ones
-	names    []string         // as replicas
+	replicas []dataplane.Peer // excluding this process
+	names    []string         // indexed like replicas
 	place    int              // index among all replicas; -1: not a replica
 	unlisted bool             // the file has clients without an address
 }
@@ -107,7 +107,7 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 // Close releases the port.
 func (e *FloorEnd) Close() { e.port.Close() }
 
-// Serve runs a replica until ctx ends, or with once until a client has made a run.
+// Serve runs a replica until ctx ends or, if once is set, until a client completes a run.
 func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 	var followers []dataplane.Peer
 	if e.place == 0 {

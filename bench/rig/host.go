@@ -227,7 +227,7 @@ type stageReply struct {
 	Notes []bench.StageNote `json:"notes"`
 }
 
-// accounts copies what the learners delivered, between two cycles of the loop.
+// accounts copies the learners' tallies, between two cycles of the loop.
 func (l *hostLoop) accounts() map[paxos.NodeID]bench.TallyReport {
 	reports := map[paxos.NodeID]bench.TallyReport{}
 	l.Process.Inspect(func() {

@@ -80,7 +80,7 @@ func (c Config) Plan() (*Plan, error) {
 	return p, nil
 }
 
-// layout returns the layout to lay out, which is never LayoutAuto.
+// layout returns c.Layout, with LayoutAuto resolved to a concrete layout.
 func (c *Config) layout() string {
 	switch {
 	case c.Layout != LayoutAuto:
@@ -95,8 +95,8 @@ func (c *Config) layout() string {
 	return LayoutReplicas
 }
 
-// addNodes adds the nodes to the file. The first list is those that run beside the acceptors in the
-// layouts that merge roles. Each spare has a process of its own.
+// addNodes adds the nodes to the file. In layouts that merge roles, acceptors also lists the
+// learners that share the acceptors' loop. Each spare has a process of its own.
 func (p *Plan) addNodes() (acceptors, others, spares []uint16) {
 	c, f := &p.Config, p.File
 	add := func(r cluster.Roles, list *[]uint16) {
@@ -301,8 +301,8 @@ func SideBySide(plans []*Plan) error {
 	return nil
 }
 
-// address fills in how a process's nodes are reached: on hosts of a lab, from a UDP port of
-// 127.0.0.1 on (each process has one for each group), or over memory.
+// address assigns the nodes' addresses: lab hosts, memory endpoints, or UDP ports of 127.0.0.1. The
+// ports count up from loopback, one per process and group.
 func (p *Plan) address(hosts []netlab.Host, loopback uint16) error {
 	groups := len(p.File.AllGroups())
 	for i, q := range p.procs {

@@ -31,8 +31,8 @@ func (p *Plan) Raise(ctx context.Context, name string, faults netlab.Faults,
 	return lab, nil
 }
 
-// Sweep removes a cluster that was written into dir, and the rings of its processes that were
-// killed. None may run.
+// Sweep removes a cluster that was written into dir, and the shared-memory rings that its killed
+// processes left behind. None of its processes may be running.
 func Sweep(dir string) error {
 	var errs []error
 	if f, _, err := cluster.Load(FileIn(dir)); err == nil {

@@ -140,8 +140,8 @@ func (s *sessionFile) advice(err error) error {
 	return bench.Failed("%v", err)
 }
 
-// keep writes the sessions to their file as they change. The error says that they were lost, or
-// cannot be kept.
+// keep writes the sessions to their file if they changed. It fails if sessions were lost or the
+// file cannot be written.
 func (l *clientLoop) keep() (err error) {
 	if len(l.process.Clients()) == 0 {
 		return nil

@@ -235,13 +235,13 @@ func (c *Cluster) settle(ctx context.Context) (all []*control.Status, err error)
 	}
 }
 
-// allVote reports whether the leader is in a process, and says that every acceptor votes.
+// allVote reports whether s is the leader's status and shows every acceptor voting.
 func allVote(s *control.Status) bool {
 	return slices.ContainsFunc(s.Proposers,
 		func(p control.ProposerStatus) bool { return p.Leads && p.Members.AllVote() })
 }
 
-// settled reports whether every learner has delivered all that any of its group knows of.
+// settled reports whether every learner has delivered all instances known in its group.
 func settled(all []*control.Status) bool {
 	high := map[uint16]paxos.Instance{}
 	for _, s := range all {

@@ -222,7 +222,7 @@ func (o *Options) outstandingCases() (cases []linkCase) {
 			if best > 0 {
 				t.atLeast("% of the best rate with fewer", 90,
 					func(r *bench.Run) float64 { return 100 * values(r) / best })
-				t.aims[len(t.aims)-1].Other = nil // best is ours
+				t.aims[len(t.aims)-1].Other = nil // best is our own rate: no base for etcd/raft
 			}
 		}
 		cases = append(cases, k)

@@ -102,7 +102,7 @@ func (r *linkRun) run(ctx context.Context) (err error) {
 		r.figures, err = r.net.Measure(ctx, r.Lab, slices.Index(r.Processes, r.leader),
 			r.Duration+r.longer)
 	} else {
-		// Without links a replica that lags catches up for the check.
+		// Remove the link emulation, so that a lagging replica catches up for the check.
 		err = errors.Join(r.during(r, ctx), r.EndLoad(), r.Lab.SetLinks(nil))
 	}
 	if err != nil {

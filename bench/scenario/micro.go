@@ -42,7 +42,7 @@ says so.`,
 		takes: func(o *Options) float64 {
 			packages, _, err := microPackages(o.only)
 			if err != nil {
-				return 1 // time to report that
+				return 1 // enough to report the error
 			}
 			total := 0.0
 			for _, p := range packages {

@@ -27,7 +27,7 @@ type Options struct {
 	Points           string        // a regular expression: only the points whose name has a match
 	StateDir         string        // where logs are kept meanwhile; "": the temporary directory
 	Rows             []string      // of StoreRows, to measure; none: all
-	Keys             int           // the size of the store's heavy rows
+	Keys             int           // number of keys in the store benchmark's heavyRows
 
 	JSON string // write the suite to this file
 	Out  string // write the suite and the latencies of each point into this directory

@@ -30,7 +30,8 @@ func coreSets() ([]coreSet, error) {
 	return coreSetsOf(cores), nil
 }
 
-// coreSetsOf returns all cores and, if three replicas and a client have one each, the first two.
+// coreSetsOf returns the set of all cores. If there are enough for three replicas and a client, it
+// adds a set of only the first two.
 func coreSetsOf(cores []int) []coreSet {
 	const loops = 4
 	sets := []coreSet{{cores: cores, title: fmt.Sprintf(", on %d core(s)", len(cores))}}

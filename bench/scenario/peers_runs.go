@@ -163,7 +163,7 @@ func (c *contest) ownTrial(transport, layout string, outstanding, size int) tria
 func (c *contest) own(transport, layout string) entrant {
 	e := entrant{name: transport, series: titles[transport] + ", " + layout,
 		config: bench.Config{System: "wirepaxos", Transport: transport, Layout: layout}}
-	if layout != rig.LayoutPacked { // whose points have the names that `bench compare` knows
+	if layout != rig.LayoutPacked { // packed points keep the names that `bench compare` knows
 		e.name += "-" + layout
 	}
 	e.run = func(ctx context.Context, outstanding, size int) (*bench.Point, error) {

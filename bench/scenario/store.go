@@ -68,7 +68,7 @@ type storeSystem struct {
 	name, series string
 	system       string // "paxoskv" or "Redis"
 	storage      string // "memory", or how it is durable
-	copies       int    // more servers that must have a write: see storeLoad.run
+	copies       int    // Redis replicas that must acknowledge each write (WAIT)
 }
 
 var (
@@ -88,7 +88,7 @@ type storeTurn struct {
 	steps  []storeStep
 }
 
-// storeStep is a load, whose runs make a point, or else a function that notes figures.
+// storeStep is one measurement: a load, reported as a bench.Point, or a custom function.
 type storeStep struct {
 	row     string
 	takes   time.Duration // estimate
@@ -166,8 +166,8 @@ func runStore(ctx context.Context, r *runner, s *bench.Scenario) error {
 	return nil
 }
 
-// possibleTurns returns the turns that this machine can make, and notes why others are left out. It
-// adds Redis to the programs.
+// possibleTurns returns the storeTurns that can run on this machine, and notes why others are left
+// out. It adds Redis to programs.
 func (r *runner) possibleTurns(programs map[string]string, s *bench.Scenario) []storeTurn {
 	turns := r.storeTurns()
 	leaveOut := func(note string, which func(*storeSystem) bool) {

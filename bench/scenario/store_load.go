@@ -92,8 +92,8 @@ func (c *storeClient) reply() (string, error) {
 	return string(text[:size]), err
 }
 
-// exchange sends a burst of so many commands, and reads their replies. copies is how many more
-// servers have to have its writes.
+// exchange sends the buffered commands and reads their replies. If copies > 0, it appends a WAIT
+// for that many replicas.
 func (c *storeClient) exchange(commands, copies int) error {
 	if copies > 0 {
 		c.add("wait", strconv.Itoa(copies), "0")
@@ -208,7 +208,7 @@ func longestWait(ctx context.Context, address string, keys, rate int,
 	return slices.Max(longest), context.Cause(ctx)
 }
 
-// run loads a server. copies is how many more servers have to have each write before it counts.
+// run loads a server. copies is the number of replicas that must acknowledge each write (WAIT).
 func (l *storeLoad) run(ctx context.Context, address string, copies int,
 	warmup, duration time.Duration) (*bench.Run, error) {
 	r, err := l.measure(ctx, address, copies, warmup, duration)
@@ -218,8 +218,8 @@ func (l *storeLoad) run(ctx context.Context, address string, copies int,
 	return r.Run()
 }
 
-// window is the measurement interval. If a stall covers all of it, it lasts until the first burst
-// after that is answered.
+// window is the measurement interval. If a stall covers all of it, the window is extended until the
+// first burst after the stall is answered.
 type window struct {
 	begin, end int64
 	ended      atomic.Int64 // end, or the time of that answer; 0: no burst has counted yet

@@ -17,8 +17,8 @@ const (
 	// timeout for that is storeShrinks.
 	storeBack, storeShrinks = 20, time.Minute
 
-	// With 2 million keys a replica writes a checkpoint for each 90 MB of its journal. At storeRate
-	// commands a second, storeSteady is enough for two.
+	// With 2 million keys a replica writes a checkpoint per 90 MB of its log of delivered values.
+	// At storeRate commands a second, storeSteady is enough for two checkpoints.
 	storeRate, storeSteady = 20_000, 90 * time.Second
 
 	storeLargeSize, storeLargeTimes = 16 << 20, 3
@@ -202,7 +202,7 @@ func (t *storeTrial) largeValues() error {
 						return err
 					}
 					times = append(times, time.Since(begun))
-					// The replica that was not waited for takes the value now.
+					// Give the replica outside the quorum time to receive the value.
 					if err := pause(ctx, time.Since(begun)); err != nil {
 						return err
 					}
@@ -218,8 +218,8 @@ func (t *storeTrial) largeValues() error {
 	return err
 }
 
-// countCheckpoints returns a function to call often. It returns how many checkpoints each replica
-// of paxoskv has finished from now on, at least.
+// countCheckpoints returns a function that must be polled often. The function returns a lower bound
+// on the checkpoints that each paxoskv replica has finished since countCheckpoints was called.
 func (s *storeServers) countCheckpoints() func() int {
 	last, counts := make([]time.Time, len(s.addresses)), make([]int, len(s.addresses))
 	for i := range last {

@@ -38,7 +38,7 @@ func (s *storeServers) stop() error {
 func (s *storeServers) start(name, program string, args ...string) error {
 	c := &rig.Child{Name: name}
 	cmd := exec.Command(program, args...)
-	// These variables are flags of the user's own store.
+	// Do not inherit the user's PAXOSKV_* variables, which would set flags.
 	cmd.Env = slices.DeleteFunc(os.Environ(),
 		func(v string) bool { return strings.HasPrefix(v, "PAXOSKV_") })
 	if err := c.Start(cmd, nil, ""); err != nil {
@@ -168,7 +168,7 @@ func (s *storeServers) startRedis(ctx context.Context, program string, durable b
 	})
 }
 
-// logsAreOpen reports an error while a replica of Redis still writes its first log.
+// logsAreOpen returns an error until every Redis server has finished its initial AOF rewrite.
 func (s *storeServers) logsAreOpen() error {
 	for _, address := range s.addresses {
 		text, err := askStore(address, "info", "persistence")
@@ -183,7 +183,7 @@ func (s *storeServers) logsAreOpen() error {
 	return nil
 }
 
-// copied reports an error unless so many replicas of Redis follow.
+// copied returns an error unless the given number of Redis replicas acknowledge a write.
 func (s *storeServers) copied(copies int) error {
 	c, err := dialStore(s.addresses[0])
 	if err != nil {

@@ -17,10 +17,10 @@ type trial struct {
 	rig.Config
 	apart      int  // clusters side by side, each with this configuration; 0: one
 	neighbours bool // a busy process on each core
-	floor      bool // measure an echo first
-	needsLab   bool // not only over AF_XDP
+	floor      bool // first measure the baseline latency with an echo
+	needsLab   bool // needs a lab even if the transport is not AF_XDP
 
-	disk string // a directory: the logs are below it, and it is measured first; "": as Config says
+	disk string // parent directory of the WALs, whose latency is measured first; "": as in Config
 
 	// drive starts the load in place of Cluster.Load, and returns Run.Figures; nil: there are none
 	drive   func(context.Context, *rig.Cluster) (map[string]float64, error)

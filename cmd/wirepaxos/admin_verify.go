@@ -66,8 +66,8 @@ const (
 	logsTimeout    = 3 * time.Second // learners send their hashes several times a second
 )
 
-// awaitVerification begins a check and waits for its result. logs is the instance up to which the
-// learner had delivered at the beginning.
+// awaitVerification starts a consistency check and waits for its result. logs is the learner's
+// delivered watermark at the start.
 func awaitVerification(socket, request string, group uint16, timeout time.Duration) (
 	v *control.Verification, logs paxos.Instance, err error) {
 	began, told := time.Now(), time.Duration(0)
@@ -92,8 +92,8 @@ func awaitVerification(socket, request string, group uint16, timeout time.Durati
 	}
 }
 
-// printVerification prints a line for each learner, and the conclusion if all is well. Otherwise it
-// returns a Failure. Without digests, the logs have to agree below the instance logs.
+// printVerification prints a line for each learner, then the conclusion, or returns a Failure.
+// Without state digests, logs is the instance below which the learners' logs must agree.
 func printVerification(to io.Writer, v *control.Verification, logs paxos.Instance) error {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "learner\tsame log below\tdigest\tstate")

@@ -135,7 +135,7 @@ func runScenarios(ctx context.Context, f *pflag.FlagSet, o scenario.Options,
 	return flaggedRun(scenario.Run(ctx, o, list))
 }
 
-// flaggedRun applies flagged to set-up errors.
+// flaggedRun prefixes "--" to set-up errors, which begin with a flag's name.
 func flaggedRun(err error) error {
 	var f bench.Failure
 	if err == nil || errors.As(err, &f) {

@@ -99,12 +99,12 @@ func newFloorClient() *cobra.Command {
 	return c
 }
 
-// hideFromFloor hides the flags that the floor takes only so that a role's line can be pasted.
+// hideFromFloor hides flags that the baseline accepts only so a role's command line can be reused.
 func hideFromFloor(c *cobra.Command) {
 	for name := range strings.FieldsSeq(`no-found state-dir key control http batch multicast
 		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
 		rate arrivals values progress`) {
-		_ = c.Flags().MarkHidden(name) // a replica has no flags of a load
+		_ = c.Flags().MarkHidden(name) // a replica lacks the load flags
 	}
 }
 
@@ -135,7 +135,7 @@ func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.Flo
 	return rig.OpenFloor(s)
 }
 
-// finishFloor prints a report of the floor and writes the files. Its JSON is a bench.Point.
+// finishFloor prints the baseline's report and writes the files. Its JSON is a bench.Point.
 func (o *loadFlags) finishFloor(r *bench.Report) error {
 	fmt.Print(r.FloorText())
 	run, err := r.Run(1)

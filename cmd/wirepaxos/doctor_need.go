@@ -13,7 +13,7 @@ func (h *holdFlags) need() *doctor.Need {
 	return &doctor.Need{LockMemory: h.memory, DMALatency: h.latency, FIFO: h.fifo, Nice: h.nice}
 }
 
-// logDir returns the directory of the logs that the nodes of a file have in their state directory.
+// logDir returns the directory of the nodes' WALs, or "" if the cluster has none.
 func logDir(f *cluster.File, state string) string {
 	if f.Storage != cluster.StorageWAL {
 		return ""

@@ -66,7 +66,7 @@ func without(m *control.MembersAnswer, leaves string) (votes, mayDie int, there 
 			there = true
 		default:
 			votes++
-			if a.Votes || !m.Leads { // only the leader hears them
+			if a.Votes || !m.Leads { // only the leader knows which acceptors are live
 				living++
 			}
 		}

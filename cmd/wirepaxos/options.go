@@ -152,7 +152,7 @@ func addMulticast(flags *pflag.FlagSet, value *string) {
 	flags.Lookup("multicast").NoOptDefVal = "true"
 }
 
-// givenOf calls set for a flag that was given.
+// givenOf returns a function that calls set if the named flag was given.
 func givenOf(flags *pflag.FlagSet) func(name string, set func()) {
 	return func(name string, set func()) {
 		if flags.Changed(name) {

@@ -15,8 +15,8 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// found finds this process's node in a cluster without an id, and waits until the cluster has
-// bootstrapped. It returns the complete file and the node's id in it.
+// found locates this process's node in a cluster that has no cluster id yet, and waits for the
+// bootstrap. It returns the complete file and the node's id in it.
 func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, []uint16, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -67,7 +67,7 @@ func (o *nodeFlags) checkFounding(f *cluster.File, id uint16) error {
 	return nil
 }
 
-// load returns the cluster to examine. In one without an id it finds this machine's replica.
+// load returns the cluster to examine. If it has no cluster id, load finds this machine's replica.
 func (o *doctorFlags) load() (*cluster.File, error) {
 	f, err := o.source.Load(warn)
 	if err != nil || f.Cluster != 0 {

@@ -52,13 +52,14 @@ func recoverCluster(path string, id uint64, dirs *node.StateDirs) (*cluster.File
 // client is connected. These encodings are in the logs of every release, so they do not change.
 func isHousekeeping(value []byte) bool {
 	const (
-		read   = "\x02" // of package replica: it has no effect
-		marker = 4      // of a consistency check, with a node's id
-		// A command with a request of the store that has no wall clock, so no client has sent it.
+		read   = "\x02" // a read of package replica: it changes nothing
+		marker = 4      // starts a consistency check; a node id follows
+		// Prefix of a paxoskv request without a wall-clock time, which no client has sent.
 		ownRequest = "\x01\x08\x00\x00\x00\x00"
 	)
 	commands, isOwn := bytes.CutPrefix(value, []byte(ownRequest))
-	// Claims, notes and announcements name the store. Another application's command would not.
+	// The store's Sentinel master elections, control messages and address broadcasts all contain
+	// "paxoskv". Another application's command would not.
 	return string(value) == read || len(value) == 2 && value[0] == marker ||
 		isOwn && (len(commands) == 0 || bytes.Contains(commands, []byte("paxoskv")))
 }

@@ -228,8 +228,8 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 // stepDownBound is how long a leader that stops waits for its successor.
 const stepDownBound = 2 * time.Second
 
-// stopOnSignal hands over and stops the host on the first signal, and ends the process on the
-// second, until forget is called.
+// stopOnSignal transfers leadership and stops the host on the first signal, and ends the process on
+// the second, until forget is called.
 func stopOnSignal(h running, checks *watch.Service) (forget func()) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

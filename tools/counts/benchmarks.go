@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// operations is the number of operations of each benchmark. Rarer allocations are found by the
-// tests beside the code.
+// operations is the iteration count of each benchmark. Allocations too rare to show in so few
+// iterations are caught by each package's own tests.
 const operations = "100x"
 
 // threads is GOMAXPROCS of the benchmarks; their names end with it.

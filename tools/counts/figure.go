@@ -41,8 +41,8 @@ func (f figure) settle() figure {
 	return f
 }
 
-// skip says that figures cannot be counted here: those of a unit whose name is name or begins with
-// it.
+// skip marks figures that this machine cannot count. It matches a figure by its unit, and by its
+// name or a path prefix of its name.
 type skip struct {
 	name, unit string // "" stands for any
 	reason     string

@@ -13,8 +13,8 @@ import (
 // It knows what is installed, so it fetches only the libraries that are missing.
 type Apt struct{ folder string }
 
-// NewApt writes the configuration below folder. It uses the mirror of the machine's own sources,
-// and takes a suite besides theirs if one is named.
+// NewApt writes the configuration below folder. It uses the mirror and suites of the machine's apt
+// sources, plus suite if that is not empty.
 func NewApt(folder, suite string) (*Apt, error) {
 	for _, tool := range []string{"apt-get", "apt-cache", "dpkg-deb"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -74,7 +74,7 @@ func (a *Apt) Run(ctx context.Context, name string, args ...string) ([]byte, err
 func (a *Apt) Update(ctx context.Context) error {
 	output, err := a.Run(ctx, "apt-get", "-q", "--error-on=any", "update")
 	if strings.Contains(string(output), "--error-on") {
-		// older than apt 2.1: a mirror that does not answer shows later
+		// apt before 2.1 lacks the flag, so an unreachable mirror causes an error only later
 		output, err = a.Run(ctx, "apt-get", "-q", "update")
 	}
 	if err != nil {

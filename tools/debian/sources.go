@@ -13,7 +13,7 @@ type form struct {
 	separator string // of the entries
 	// matches entries of Debian's archive or a mirror, which by convention is a folder named debian
 	debian *regexp.Regexp
-	suites *regexp.Regexp // matches the suites of an entry; what is before them is a group
+	suites *regexp.Regexp // matches an entry's suites; group 1 captures the text before them
 }
 
 var oneLine = regexp.MustCompile(`^(\s*deb\s+(?:\[[^]]*\]\s+)?\S+/debian/?\s+)\S+`)
@@ -27,8 +27,8 @@ var forms = map[string]form{
 // unused matches a deb822 entry that is disabled or source-only.
 var unused = regexp.MustCompile(`(?mi)^(Types:\s*deb-src|Enabled:\s*no)\s*$`)
 
-// copySources copies the entries for Debian's packages from the sources below a folder to another,
-// and adds the first once more for a suite if one is named. It returns how many it found.
+// copySources copies the Debian archive's apt source entries between two folders, and returns their
+// number. If suite is not empty, it adds a copy of the first entry for that suite.
 func copySources(from, to, suite string) (found int, err error) {
 	files, err := filepath.Glob(filepath.Join(from, "sources.list.d", "*"))
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// A blocking session has several clients, all on one replica or spread over three. At each step one
-// of them blocks, sends a burst of other commands, or is cut off while it waits. Redis takes the
-// step first. Then the store's clients have to get the same replies, and the others have to wait.
+// A blocking session has several clients, on one replica or spread over three. At each step one
+// client blocks, sends a burst of other commands, or is disconnected while blocked. Redis runs the
+// step first. The store must then give the same replies and leave the same clients blocked.
 const (
 	blockingClients = 9
 	blockingSteps   = 100
@@ -182,7 +182,7 @@ func (c *crowd) compareReplies(p *pair) (answered bool, err error) {
 	return true, err
 }
 
-// awaitBlocked waits until each server has as many blocked clients as have replies due.
+// awaitBlocked waits until each server's blocked_clients equals its number of pending replies.
 func (c *crowd) awaitBlocked() error {
 	want := map[*redis]int{}
 	for _, p := range c.clients {

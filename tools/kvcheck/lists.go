@@ -6,7 +6,7 @@ var listWords = map[string]string{
 	"TIMEOUT": `0|0|1.5|-1|1e16|x`,
 }
 
-// Most commands find something only if others have added enough.
+// listFills populate lists, so that the other commands have elements to work on.
 var listFills = []sample{
 	{`(lpush|rpush) KEY ELEMENT+ ELEMENT+`, exact},
 }

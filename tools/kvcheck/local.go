@@ -86,8 +86,8 @@ func (l *local) ask(args [][]byte) (answer reply, err error) {
 	return answer, err
 }
 
-// checkpoint restores the first replica from a checkpoint. It also writes the last one again, which
-// must not have changed.
+// checkpoint restores the first replica from a new checkpoint. It also serializes the previous
+// checkpoint again, to check that later commands have not changed it.
 func (l *local) checkpoint() reply {
 	if l.again != nil && !bytes.Equal(written(l.again), l.saved) {
 		return reply{kind: '-', text: "a command changed what a checkpoint was reading"}
@@ -101,7 +101,7 @@ func (l *local) checkpoint() reply {
 		return reply{kind: '-', text: err.Error()}
 	}
 	l.replicas[0], l.again = restored, restored.Checkpoint()
-	go written(l.again) // while commands go on: the race detector looks for what they share
+	go written(l.again) // concurrently with commands, so the race detector sees shared memory
 	if a, b := restored.Bytes(), l.replicas[1].Bytes(); a != b {
 		return reply{kind: '-', text: fmt.Sprintf("%d bytes are %d after a checkpoint", b, a)}
 	}
@@ -128,8 +128,8 @@ func cursorAt(args [][]byte) int {
 	return 0
 }
 
-// scan calls a command until it has scanned everything. The reply is what it has found. From other
-// cursors than 0, servers find different things: then the reply is empty.
+// scan iterates a SCAN-family command to its end and returns all elements found. If the starting
+// cursor is not 0, the reply is empty, since the result would differ between servers.
 func scan(args [][]byte, ask func(args [][]byte) (reply, error)) (reply, error) {
 	answer, err := ask(args)
 	if err != nil || answer.isError() {

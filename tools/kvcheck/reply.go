@@ -69,8 +69,7 @@ func (r reply) String() string {
 // comparison reports whether two replies are equivalent.
 type comparison func(a, b reply) bool
 
-// similar reports whether two replies have the same kinds and lengths, and same says so of their
-// texts.
+// similar reports whether two replies have the same kinds and lengths, comparing texts with same.
 func similar(a, b reply, same func(a, b string) bool) bool {
 	const unknown = "Unknown Redis command called from script" // the store adds its name
 	if a.kind != b.kind || len(a.items) != len(b.items) || !same(a.text, b.text) &&
@@ -92,7 +91,7 @@ func exact(a, b reply) bool {
 // isZero: Redis forgets the sign of a score of -0 while a sorted set is small and was not sorted.
 func isZero(text string) bool { return text == "0" || text == "-0" }
 
-// shape is for random elements. Errors are compared exactly.
+// shape compares only kinds and lengths, for replies with random elements. Errors must be equal.
 func shape(a, b reply) bool {
 	isError := a.isError()
 	return similar(a, b, func(a, b string) bool { return !isError || a == b })

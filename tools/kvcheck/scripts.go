@@ -88,7 +88,7 @@ func inCutOffScript(args [][]byte) command {
 		func(_, b reply) bool { return strings.Contains(b.text, "the script ran for too long") }}
 }
 
-// inScript lets a script call a command. Servers scan in different steps, so nothing is scanned.
+// inScript wraps a command in an EVAL. It leaves scans alone, since servers page them differently.
 func inScript(r *rand.Rand, args [][]byte) [][]byte {
 	switch name := string(args[0]); {
 	case name == checkpoint, name == "script", strings.HasSuffix(name, "scan"):

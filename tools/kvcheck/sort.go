@@ -5,7 +5,7 @@ var sortWords = map[string]string{
 	"ELSEWHERE": `"s*"|"h*->a"|"h*->1"|"s*->"|"*"|"l*"`,
 }
 
-// sortSamples need lists, sets and sorted sets too. BY with ALPHA leaves the order of equals open.
+// sortSamples need lists, sets and sorted sets too. BY with ALPHA orders ties arbitrarily.
 var sortSamples = []sample{
 	{`(sort|sort_ro) KEY SORTED* [alpha|by ELSEWHERE] SORTED*`, exact},
 	{`sort KEY by (nosort|ELSEWHERE alpha)`, unordered},

@@ -18,7 +18,7 @@ var sortedSetWords = map[string]string{
 	"TIMEOUT": `0|0|1.5|-1|1e16|x|-0`,
 }
 
-// Most commands find something only if others have added enough.
+// sortedSetFills populate sorted sets, so that the other commands have members to work on.
 var sortedSetFills = []sample{
 	{`zadd KEY (SCORE MEMBER)+ (SCORE MEMBER)+`, exact},
 	{`sadd (same3|same4) MEMBER+ MEMBER+`, exact},
@@ -52,7 +52,7 @@ var sortedSetSamples = []sample{
 	{`bzmpop TIMEOUT (1 KEY|2 KEY KEY) (min|max) [count COUNT]`, exact},
 	{`zrandmember KEY [COUNT [withscores]]`, shape},
 	{`zscan KEY 0 [match PATTERN] [count COUNT]`, scores},
-	// The order by members means something only if all scores are alike, as those from a set are.
+	// Lexicographic order is defined only if all scores are equal, as in a copy of a plain set.
 	{`zlexcount SAME WORDS`, exact},
 	{`zrange SAME WORDS bylex [rev] [LIMIT]`, exact},
 	{`(zrangebylex|zrevrangebylex) SAME WORDS [LIMIT]`, exact},
@@ -60,8 +60,8 @@ var sortedSetSamples = []sample{
 	{`zremrangebylex SAME WORDS`, exact},
 }
 
-// numeric is for scores, which Redis writes in one way or another: 0 or -0, for example. scores is
-// the same for ZSCAN, whose elements come in any order.
+// numeric compares scores as numbers, since Redis's formatting varies: 0 or -0, for example. The
+// function scores does the same for ZSCAN, whose elements come in any order.
 func numeric(a, b reply) bool {
 	return similar(a, b, func(a, b string) bool {
 		n, err := strconv.ParseFloat(a, 64)

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// Ids that a stream chooses are those of the clock. Two servers have the same only if the last id
-// is ahead of it: see fillAhead. Idle times are either 0 or longer than a session.
+// Auto-generated ids come from the clock, so two servers agree only if the stream's last id is in
+// the future: see fillAhead. Idle times are either 0 or longer than a session.
 var streamWords = map[string]string{
 	"MS": `0|1|1|2|2|3|4|5|7`,
 	"ID": `MS|{MS "-" (0|0|1|1|2|3|50|120)}|{MS "-" (0|1|2)}|{MS "-" (0|1|2)}|RARE`,
@@ -26,11 +26,11 @@ var streamWords = map[string]string{
 	"BUSY":     `x1|x1|x1|x2|KEY`, // groups need several commands on one key
 }
 
-// fillBlocks may fill several stream blocks. The count is not an argument, which spoil could
-// change.
+// fillBlocks may fill several stream blocks. The count is in the script's text, since
+// generator.spoil could replace an argument.
 const fillBlocks = `"for i=1," (3|5|5|130|250) " do redis.call('xadd',KEYS[1],ARGV[1]..'-*','a',i) end"`
 
-// fillAhead lets a new stream choose an id while its last one is in the year 2286.
+// fillAhead auto-generates an id in a new stream whose last id is in the year 2286.
 const fillAhead = `"redis.call('del',KEYS[1]) "
 	"redis.call('xadd',KEYS[1],'9999999999999-" (0|18446744073709551615) "','a',1) "
 	"return redis.call('xadd',KEYS[1],'*','a',2)"`

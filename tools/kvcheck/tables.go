@@ -17,10 +17,10 @@ type sample struct {
 
 // table has the commands of one type of value.
 type table struct {
-	letter  string // of keys that have values of this type, mostly; "": any
+	letter  string // prefix of the keys that usually hold this type; "": any
 	weight  int    // relative frequency of its commands
 	samples []sample
-	words   map[string]string // of its own: see words
+	words   map[string]string // nonterminals specific to this table
 }
 
 // tables has a row for each file of samples.

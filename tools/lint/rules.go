@@ -137,8 +137,8 @@ func offsetPastLimit(line []byte) int {
 // own. Tests may.
 var layers = []string{"dataplane", "paxos", "bench", "cmd", "tools"}
 
-// measuring names the files of cmd that build on bench: the commands that measure, and what they
-// share. All others run or ask a cluster, and need nothing that measures.
+// measuring matches the files of cmd that may import bench: the benchmark commands and their
+// helpers. The other files only run or query a cluster.
 var measuring = regexp.MustCompile(
 	`^cmd/wirepaxos/(bench\w*|client|clusterflags|demo|lab\w*|loadflags|measured|sim)\.go$`)
 

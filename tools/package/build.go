@@ -22,7 +22,7 @@ import (
 
 var programs = []string{"wirepaxos", "paxoskv"}
 
-// folders of the repository go into the packages without programs and tests.
+// folders lists the directories that are packaged, without their Go files and tests.
 var folders = []struct{ from, to string }{
 	{"tools/package/systemd", "/usr/lib/systemd/system"},
 	{"tools/monitoring", "/usr/share/wirepaxos/monitoring"},
@@ -84,8 +84,8 @@ func build(root, out string) ([]string, error) {
 	return written, nil
 }
 
-// versionOf returns a program's version in a form that sorts by time, and before the release, in
-// both formats: 0.3.0~dev+20261224101112.0123456789ab.
+// versionOf returns a program's version, such as 0.3.0~dev+20261224101112.0123456789ab. In both deb
+// and rpm, such versions sort by time and before the release.
 func versionOf(program string) (string, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
@@ -122,7 +122,7 @@ func (b *builder) addProgram(name string) error {
 		case strings.Contains(to, "/man/"):
 			b.add(path+".gz", to+".gz", 0o644)
 			return compress(path)
-		case strings.Contains(to, "/zsh/"): // Debian's looks elsewhere
+		case strings.Contains(to, "/zsh/"): // Debian's zsh uses another completions directory
 			b.add(path, to, 0o644).Packager = "rpm"
 			b.add(path, "/usr/share/zsh/vendor-completions/_"+name, 0o644).Packager = "deb"
 		default:

@@ -72,8 +72,8 @@ func (t *tail) add(text string) {
 // logCall matches the file and line with which a message of a test begins.
 var logCall = regexp.MustCompile(`^ +\S+\.go:\d+: `)
 
-// excerpt returns the tail of a test's log. Before it comes the last line that each place in the
-// test logged earlier: go test does not mark why a test failed, and cleanups may log much after it.
+// excerpt returns the tail of a test's log, preceded by the last line from each earlier call site.
+// go test does not mark the failure message, and cleanups may push it out of the tail.
 func excerpt(log string) tail {
 	var earlier, last tail
 	last.add(log)

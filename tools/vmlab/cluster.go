@@ -87,7 +87,7 @@ func clusterRuns() []clusterRun {
 	return runs
 }
 
-// kind returns what runs have in common that are compared with each other.
+// kind describes the run's load. Runs of the same kind are compared with each other.
 func (r clusterRun) kind() string {
 	if r.multicast {
 		return fmt.Sprintf("%d outstanding, multicast", r.outstanding)

@@ -34,8 +34,8 @@ type machine struct {
 	qemuSaid string
 }
 
-// bootTime is how long the first guest may take to start, and each further one twice as long: the
-// host may be busy. An emulated machine takes 4 s on an idle host.
+// bootTime is the first guest's boot timeout. It doubles with each retry, since the host may be
+// busy. An emulated machine takes 4 s on an idle host.
 var bootTime = map[string]time.Duration{"kvm": 8 * time.Second, "tcg": 25 * time.Second}
 
 var (

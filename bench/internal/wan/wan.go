@@ -39,7 +39,7 @@ func (n *Net) Set(lab *netlab.Lab, together ...string) error {
 	return lab.SetLinks(links, together...)
 }
 
-// useCubic sets it on the routes: a namespace's sysctl takes only what the machine allows to all.
+// useCubic sets CUBIC per route: a namespace's sysctl takes only algorithms that the host allows.
 func useCubic() error {
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	for _, route := range routes {

@@ -18,13 +18,13 @@ import (
 // writeEvery is the time between an answer and a client's next write.
 const writeEvery = 5 * time.Millisecond
 
-// clients count: each appends the next number to one list, and never sends a number again.
+// clients is the test load. Each client appends unique numbers to one list, and never retries.
 type clients struct {
 	password string
 	last     atomic.Int64
 
 	mu       sync.Mutex
-	answered map[string]int64 // by number: the length of the list that the answer had
+	answered map[string]int64 // by number: the list length that its RPUSH returned
 	tally
 }
 
@@ -83,13 +83,13 @@ func (c *clients) push(conn *connection, host string) error {
 		c.writes[host] = 0
 		return err
 	}
-	c.answered[number], _ = reply.(int64) // compare finds a 0
+	c.answered[number], _ = reply.(int64) // a non-integer becomes 0, which compare rejects
 	c.writes[host]++
 	return nil
 }
 
-// watchMachine records when a plain synced write beside the volumes waits for the disk or a core.
-// That tells a busy machine from a pause of the store.
+// watchMachine records when a plain synced write to the volumes' disk waits for I/O or a core. This
+// distinguishes a busy machine from a pause of the store.
 func (c *clients) watchMachine(ctx context.Context) {
 	f, err := os.Create("/run/scratch/probe")
 	defer func() { _ = f.Close() }()

@@ -88,8 +88,8 @@ func writeVolumes() error {
 	return errors.Join(err, write("/run/volumes.yaml", all))
 }
 
-// command splits a line at its blanks. All but containerd and its pods go back to the caller's
-// priority: in a real cluster they have other machines, or cgroups keep them off the pods' cores.
+// command splits a line at spaces. Programs other than containerd and its pods are reniced to the
+// caller's priority: a real cluster keeps them off the pods' cores, by cgroups or other machines.
 func command(ctx context.Context, line string) *exec.Cmd {
 	if !strings.HasPrefix(line, "containerd ") {
 		line = "nice -n 10 " + line

@@ -13,8 +13,8 @@ import (
 // nodeIP is the address of the API server and of the DNS. The files in config have it too.
 const nodeIP = "10.88.0.1"
 
-// kubeletSysctls has the values that kubelet would set for the whole machine. It sees private files
-// that have them already.
+// kubeletSysctls has the values that kubelet would set for the whole machine. To prevent that,
+// kubelet is shown private files that already hold these values.
 var kubeletSysctls = map[string]string{"vm/overcommit_memory": "1", "vm/panic_on_oom": "0",
 	"kernel/panic": "10", "kernel/panic_on_oops": "1", "kernel/keys/root_maxkeys": "1000000",
 	"kernel/keys/root_maxbytes": "25000000"}
@@ -33,7 +33,7 @@ func isolate() error {
 	trees["/var/log"] = m.clone("logs", 0)
 	m.mount("sysfs", "/sys", "sysfs", unix.MS_RDONLY, "")
 	m.mount("tmpfs", "/run", "tmpfs", 0, "mode=755")
-	// The end of a container syncs the file system of its root, which must not be the volumes'.
+	// A container's exit syncs its root file system, so keep the roots off the volumes' disk.
 	m.mount("tmpfs", "/var/lib", "tmpfs", 0, "mode=755")
 	for path, tree := range trees {
 		m.attach(tree, path)
@@ -52,7 +52,7 @@ func isolate() error {
 	for _, name := range []string{"iptables", "iptables-save", "iptables-restore"} {
 		m.write("/run/bin/"+name, "#!/bin/sh\nexec xtables-nft-multi "+name+` "$@"`)
 	}
-	m.mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") // with pods; the machine stays cut off
+	m.mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") // propagate to pods, not to the host
 	if errors.Is(m.err, os.ErrPermission) || errors.Is(m.err, unix.ENODEV) {
 		return fmt.Errorf("%w: %w", errCannot, m.err)
 	}

@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-// outside fills a work folder, and runs inside there.
+// outside prepares a work folder, and re-executes this program there in new namespaces.
 func outside(root string, command []string) error {
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("%w: it needs root", errCannot)

@@ -56,7 +56,7 @@ func (t *trial) install() error {
 	}
 	say(`helm install, under Pod Security "restricted"`)
 	err = run("helm install"+release, "kubectl get configmap kv-paxoskv-founded")
-	if err == nil { // only now: a later step fails if it changes the Secret
+	if err == nil { // read the password only once, so that a step that changes the Secret fails
 		t.password, err = output(
 			"kubectl get secret kv-paxoskv -o go-template={{.data.password|base64decode}}")
 	}
@@ -182,7 +182,7 @@ func (t *trial) settle(replaced []string) error {
 	return nil
 }
 
-// rest shows the pauses that this machine causes anyway.
+// rest is the control step: it changes nothing, to show the machine's own pauses.
 func rest() ([]string, error) {
 	time.Sleep(10 * time.Second)
 	return nil, nil
@@ -209,7 +209,7 @@ func restartAll() ([]string, error) {
 	return pods, run("kubectl rollout restart statefulset/kv-paxoskv", rollout)
 }
 
-// deleteVolume takes that of the pod which a rollout restarts last, so the next one needs its vote.
+// deleteVolume wipes the pod that a rollout restarts last, so the next rollout needs its vote.
 func deleteVolume() ([]string, error) {
 	return pods[:1], run("kubectl delete pvc/data-" + pods[0] + " pod/" + pods[0])
 }
@@ -230,7 +230,7 @@ func (t *trial) upgrade() ([]string, error) {
 	return pods, err
 }
 
-// loseAllVolumes checks that the installation has set --no-found.
+// loseAllVolumes checks that pods do not bootstrap an empty store: the chart must set --no-found.
 func loseAllVolumes() error {
 	say("delete all volumes: no empty store may begin")
 	err := run("kubectl delete pvc,pods --all")
@@ -246,7 +246,7 @@ func loseAllVolumes() error {
 	})
 }
 
-// installAFXDP founds a new store under the old name. One node has room for one such replica.
+// installAFXDP bootstraps a new store under the old name. Only one AF_XDP replica fits on a node.
 func (t *trial) installAFXDP() error {
 	say("helm uninstall, and install one replica with values-afxdp.yaml")
 	nic := netlink.NewVeth(netlink.NewLinkAttrs())

@@ -11,8 +11,8 @@ import (
 // File is the path of the script in the guest.
 const File = "/script.json"
 
-// FirstArgument and a number on the kernel's command line are the guest's first step, so that a
-// second machine can go on where the first one broke.
+// FirstArgument is the kernel parameter with the number of the guest's first step, so that a new
+// virtual machine can resume where a broken one stopped.
 const FirstArgument = "vmlab.first="
 
 // First returns that number, or 0.
@@ -43,7 +43,7 @@ type NIC struct {
 type Step struct {
 	Name  string `json:"name"`
 	Title string `json:"title"`
-	// the last one is the step; the others run beside it
+	// the last command is the step itself; the others run in the background
 	Commands [][]string `json:"commands"`
 	Env      []string   `json:"env,omitempty"`
 	TimeoutS int        `json:"timeout_s"`
