@@ -33,8 +33,8 @@ func (c *Client) Deadline() paxos.Time {
 	return min(due, c.nextScan, c.wakeDue())
 }
 
-// onReply handles the outcomes that a learner reports. Those of another generation are not about
-// values of this client.
+// onReply handles the outcomes that a learner reports. Outcomes for another session generation are
+// not about this client's values.
 func (c *Client) onReply(m *paxos.Message) {
 	c.noReplySince, c.learnerSilent, c.nextWake = c.now, c.now, c.now+2*c.cfg.LeaderTimeout
 	c.sample.weight, c.sample.total = -1, 0
@@ -67,7 +67,7 @@ func (c *Client) onReply(m *paxos.Message) {
 	}
 }
 
-// sample describes the values in a Reply that were sent once.
+// sample is a latency sample from a Reply. It covers only values that were not retransmitted.
 type sample struct {
 	sent   paxos.Time // of the last one
 	weight int        // of the last one; -1: there is none

@@ -24,7 +24,7 @@ type Config struct {
 	LeaderTimeout paxos.Time
 
 	// Replicas are the learners to choose a follower from, if the cluster is three replicas. If it
-	// is empty, the client keeps a learner for as long as that answers.
+	// is empty, the client keeps a learner for as long as it answers.
 	Replicas paxos.NodeSet
 
 	Sessions    int  // each with a sequence of its own
@@ -37,11 +37,11 @@ type Config struct {
 	Resume      []SessionID    // sessions of an earlier run to resume; the others are new
 	TakeOver    bool           // resume a session even if another client has resumed it since
 	Reopen      bool           // replace a session that has expired by a new one
-	Patient     bool           // retry an open while the session table is full
+	Patient     bool           // retry opening a session while the session table is full
 	Keep        bool           // Leave leaves the sessions open, to be resumed
 
 	// NeverRan returns the directory with the acceptors' identities if no acceptor has ever run
-	// with it; "": nobody knows. Trouble names it.
+	// with it; "": unknown. Trouble includes the directory in its warning.
 	NeverRan func() string
 
 	// Done gets the outcome of each value, in the middle of a step. It may call Submit.
@@ -89,9 +89,9 @@ type Client struct {
 	byID         map[paxos.ClientID]int
 	values       []byte // a cell of MaxValue bytes for each entry of each session's ring
 	unanswered   int    // values of all sessions
-	opensPending int    // sessions with an unanswered open
+	opensPending int    // sessions with an unanswered session-open request
 	lostSessions int    // lost permanently
-	changes      uint64 // of sessions
+	changes      uint64 // counts sessions opened, resumed or lost
 
 	// The open batch.
 	batch     []byte // in the outbox or the pool
@@ -110,8 +110,8 @@ type Client struct {
 	proposer   int
 	trying     bool         // it is a guess, and has not accepted a value yet
 	refusedAt  paxos.Time   // its last refusal
-	lastReason paxos.Reason // of that, until a value is delivered
-	lastLeader paxos.NodeID // that it named
+	lastReason paxos.Reason // reason of that refusal; cleared when a value is delivered
+	lastLeader paxos.NodeID // the leader named in that refusal
 	stopped    bool         // it said that the cluster has stopped
 	stoppedAt  paxos.Time
 	redirected paxos.Time // when it was chosen because of a redirect
@@ -119,7 +119,7 @@ type Client struct {
 	// The learner in use: an index into cfg.Learners.
 	learner       int
 	registered    bool         // it answered our registration
-	unanswering   int          // learners that were chosen since one answered
+	unanswering   int          // learner switches since a learner last answered
 	announced     paxos.NodeID // the leader that it named last; 0: none yet
 	guessed       bool         // the client has turned to other nodes since then
 	learnerSilent paxos.Time   // its last message, or the start of the liveness check
@@ -134,11 +134,11 @@ type Client struct {
 	nextScan     paxos.Time
 	resendAt     paxos.Time // when to resend what was sent up to refusedAt
 	noReplySince paxos.Time // the last reply, or when the first unanswered value was submitted
-	answeredAt   paxos.Time // when a value that was sent once was answered last
+	answeredAt   paxos.Time // time of the last answer to a value that was not retransmitted
 	overtaken    paxos.Time // what was sent up to then should have been answered
 	nextSwitch   paxos.Time // no other proposer or learner is tried before
 	nextWake     paxos.Time // followers are not woken before
-	turns        int        // how often others were tried
+	turns        int        // calls of tryOthers
 
 	// Idle sessions are renewed by the progress of the log.
 	watermark paxos.Instance // the highest delivered watermark that a learner reported

@@ -12,9 +12,9 @@ import (
 
 // search is the client's search for a learner that answers sooner.
 type search struct {
-	asked     paxos.NodeSet  // have a brief registration, and have not answered it
-	watermark paxos.Instance // the client's, when they were asked
-	next      paxos.Time     // nobody is asked before
+	asked     paxos.NodeSet  // candidates that have not answered their short registration
+	watermark paxos.Instance // Client.watermark when the search began
+	next      paxos.Time     // earliest time of the next search
 	backoff   uint           // doublings of the time between two searches
 	minimum   paxos.Time     // minimum latency since the client left the leader; 0: it never did
 }
@@ -24,8 +24,8 @@ const (
 	rttNoiseNs       = 250e3 // round trips on one LAN differ by this much
 )
 
-// seekLearner runs after each sample of the latency. It asks the followers if the learner in use
-// leads, and the leader if it is a slow follower.
+// seekLearner runs after each latency sample. If the learner in use is the leader, it probes the
+// followers. If the learner in use is a slow follower, it probes the leader.
 func (c *Client) seekLearner() {
 	s, leader := &c.search, c.announced
 	s.minimum = min(s.minimum, c.timeouts.latency)
@@ -55,16 +55,16 @@ func (c *Client) followerIsSlow() bool {
 	return c.timeouts.latency > 2*c.search.minimum+c.cfg.Retry && c.link(c.Learner()).RTT > 0
 }
 
-// registerBriefly registers for as long as the values in flight may take. It also ends a longer
-// registration: after a Delete this incarnation could not register there again.
+// registerBriefly registers with a lease just long enough for the values in flight. It also cuts a
+// longer lease short. A Delete would bar this incarnation from registering there again.
 func (c *Client) registerBriefly(learner paxos.NodeID) *paxos.Message {
 	m := c.out.Send(paxos.KindHi, learner)
 	m.Flags, m.LeaseMs = paxos.FlagClient|paxos.FlagLast, uint32(c.retryAfter()/1e6)+1
 	return m
 }
 
-// onCandidate moves to a learner that was asked, if it is up to date and near enough. Both learners
-// answer for a moment, so no answer is missed.
+// onCandidate switches to a probed learner that is up to date and near enough. The old and the new
+// learner both reply for a moment, so no reply is missed.
 func (c *Client) onCandidate(m *paxos.Message) {
 	s := &c.search
 	if m.Question != 0 {

@@ -23,16 +23,16 @@ type flight struct {
 }
 
 // flights holds the transmissions whose values may be unanswered, in order. If the ring is full,
-// the oldest is left to scan.
+// the oldest is dropped, and only the retry timer (Client.scan) resends its value.
 type flights struct {
 	ring       []flight // a power of two
 	head, tail uint64   // ring[tail:head] is in use
 	roundTrip  paxos.Time
-	newest     paxos.Time // when the latest answered value was sent, of those sent once
+	newest     paxos.Time // send time of the latest value answered without retransmission
 	due        paxos.Time // when to look next
 	probed     paxos.Time // the last probe
 	probes     uint       // since the last sample of the round trip
-	allowed    int        // values that may be resent since later ones were answered
+	allowed    int        // retransmission credit: each answer adds one
 }
 
 func newFlights(values int) flights {

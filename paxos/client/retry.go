@@ -44,7 +44,7 @@ func (c *Client) onLeader(m *paxos.Message) {
 		return
 	}
 	elected := false
-	if m.Leader != c.announced { // the back-off and the refusal were about the time before
+	if m.Leader != c.announced { // back-off and refusal applied to the previous leader
 		elected = c.lastReason == paxos.ReasonNoLeader || c.trying
 		c.timeouts.backoff, c.lastReason, c.trying = 0, paxos.ReasonNone, false
 		c.search.next, c.search.backoff = c.now, 0
@@ -66,8 +66,8 @@ func (c *Client) noteAnswer(p *pendingValue, status paxos.Status) {
 	}
 }
 
-// notRefused notes that a value or an open was accepted. If there was no leader before, everything
-// else is sent now: until then a single value asked for one.
+// notRefused notes that a value or a session-open request was accepted. While there was no leader,
+// only one value was sent, as a probe. All others are sent now.
 func (c *Client) notRefused() {
 	if c.lastReason == paxos.ReasonNoLeader || c.trying {
 		c.resendAt = c.now
@@ -103,7 +103,7 @@ func (c *Client) tick() {
 	c.sendLost()
 	maxCount, again := scanFrames, c.cfg.Retry/16
 	if c.lastReason == paxos.ReasonNoLeader || c.trying {
-		maxCount, again = 1, c.cfg.Retry/4 // one value asks whether somebody leads by now
+		maxCount, again = 1, c.cfg.Retry/4 // send a single value, to probe for a leader
 	}
 	if c.now >= c.resendAt {
 		c.resendAt = never
@@ -180,8 +180,8 @@ func (c *Client) useLearner(place int) {
 	c.Counters.Switches++
 }
 
-// UseFirstLearner returns to the first of Config.Learners. It is for a caller that knows that this
-// one delivers again.
+// UseFirstLearner returns to the first of Config.Learners. Call it when that learner is known to
+// deliver again.
 func (c *Client) UseFirstLearner() {
 	if c.learner != 0 {
 		c.learner = len(c.cfg.Learners) - 1
@@ -203,7 +203,7 @@ func (c *Client) register() {
 	}
 	c.sendHi()
 	if c.now >= c.renewal {
-		if c.registered { // not until it answers again
+		if c.registered { // count as unregistered until the learner confirms the renewal
 			c.registered, c.learnerSilent = false, c.now
 		}
 		c.renewal = c.now + c.cfg.Lease/4
@@ -223,12 +223,12 @@ func (c *Client) Leave(out *paxos.Outbox) {
 	out.Send(paxos.KindDelete, c.cfg.Learners[c.learner]).Flags = paxos.FlagClient
 }
 
-// scanFrames is how many frames a scan sends at most, unless it only asks for a leader.
+// scanFrames is how many frames a scan sends at most, unless it only probes for a leader.
 const scanFrames = 512
 
-// scan resends the unanswered values and opens that were last sent at until or before, in about
-// maxCount frames. It reports whether an answer is late, and whether there is more to send. A full
-// outbox or link ends it too.
+// scan resends the unanswered values and session-open requests last sent at or before until. It
+// stops after about maxCount frames, or when the outbox or link is full. It reports whether an
+// answer is late, and whether there is more to send.
 func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 	n := 0
 	for s := range c.sessions {

@@ -10,10 +10,10 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// A session begins with an open, a value of its own in the log. The client sends the same open
-// until a learner answers with the session's generation, which every value then names. The same
-// open renews a session that is idle while the log goes on. A session is lost when it has expired
-// or another client has resumed it. (PROTOCOL.md, "Sessions")
+// A session begins with a session-open request, which is a value in the log. The client resends it
+// until a learner answers with the session's generation, which every later value carries. The same
+// request renews a session that is idle while the log advances. A session is lost when it has
+// expired or another client has resumed it. (PROTOCOL.md, "Sessions")
 
 // SessionID is what a later run needs to resume a session.
 type SessionID struct {
@@ -39,14 +39,14 @@ func ParseSessionID(text string) (SessionID, error) {
 	return id, nil
 }
 
-// ownership is the client's right to a session, and how it asks for it.
+// ownership tracks a session's open request, and whether this client still owns the session.
 type ownership struct {
-	openPending bool       // an open is unanswered
-	openSent    paxos.Time // last
+	openPending bool       // a session-open request is unanswered
+	openSent    paxos.Time // when it was last sent
 	openSends   int        // since the last answer
-	tableFull   bool       // the session table was full, and the open is retried
-	expected    uint32     // in the open: the generation to resume, or 0 for a new session
-	token       uint64     // in the open and its answer
+	tableFull   bool       // the session table was full, and the request is retried
+	expected    uint32     // in the request: the generation to resume, or 0 for a new session
+	token       uint64     // matches the answer to the request
 
 	usedAt paxos.Instance // the delivered watermark at its last use
 	lost   paxos.Status   // why it is lost; 0: it is not
@@ -82,7 +82,7 @@ func (e *SessionError) Error() string {
 // longAgo is before any time.
 const longAgo paxos.Time = -1 << 62
 
-// startSession makes session s a fresh one and opens it: a new one, or generation expected of id.
+// startSession resets session s and opens it as id. expected is the generation to resume, or 0.
 func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	e := &c.sessions[s]
 	if at, known := c.byID[e.id]; known && at == s {
@@ -95,7 +95,7 @@ func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	c.requestOpen(e, expected, nextRandom(&c.seed))
 }
 
-// requestOpen makes the client send an open in this step, and again until it is answered.
+// requestOpen schedules a session-open request for this step. It is retried until answered.
 func (c *Client) requestOpen(e *session, expected uint32, token uint64) {
 	h := &e.own
 	if !h.openPending {
@@ -126,8 +126,8 @@ func (c *Client) closeSessions() {
 	c.sendBatch()
 }
 
-// onSession handles the answer to an open. With another token it answers an earlier attempt,
-// perhaps of an earlier run, and means nothing.
+// onSession handles the answer to a session-open request. It ignores an answer with another token,
+// which belongs to an earlier attempt, perhaps of an earlier run.
 func (c *Client) onSession(m *paxos.Message) {
 	s, mine := c.byID[m.Client]
 	if !mine {
@@ -148,7 +148,7 @@ func (c *Client) onSession(m *paxos.Message) {
 		c.opened(e, m)
 	case status == paxos.StatusOpened && e.generation == m.Generation:
 		c.renewed(e)
-	case status == paxos.StatusOpened: // it expired, and a late copy of the open made a new one
+	case status == paxos.StatusOpened: // the session expired, and a late duplicate reopened it
 		c.loseSession(s, paxos.StatusUnknown)
 	case status == paxos.StatusTaken && e.generation != 0:
 		c.loseSession(s, paxos.StatusFenced)
@@ -158,7 +158,7 @@ func (c *Client) onSession(m *paxos.Message) {
 		h.taken = m.Generation
 		c.loseSession(s, status)
 	case status == paxos.StatusNoRoom && e.generation != 0:
-		// a late duplicate of the open found the table full, but the session is open
+		// a late duplicate of the request found the table full, but the session is open
 	case status == paxos.StatusNoRoom && c.cfg.Patient:
 		h.openSent, h.tableFull = c.now+(1+tableFullPause)*c.cfg.Retry-c.retryAfter(), true
 		h.openSends = 0
@@ -167,13 +167,13 @@ func (c *Client) onSession(m *paxos.Message) {
 	}
 }
 
-// tableFullPause is the extra delay, in retry times, before an open is retried on a full session
-// table. Each attempt uses an instance, and in an idle cluster only that makes old sessions expire.
-// So the delay does not back off after an outage.
+// tableFullPause is the extra delay, in retry times, before retrying to open a session while the
+// session table is full. Each attempt uses an instance, and in an idle cluster nothing else makes
+// old sessions expire. So the delay does not back off after an outage.
 const tableFullPause = 2
 
-// opened sets the generation of a session, moves its values to the sequence at which it goes on,
-// and sends them.
+// opened sets the generation of a session, renumbers its queued values from the next sequence that
+// the learner reported, and sends them.
 func (c *Client) opened(e *session, m *paxos.Message) {
 	c.openAnswered(e)
 	e.generation = m.Generation
@@ -200,7 +200,7 @@ func (c *Client) renewed(e *session) {
 	}
 }
 
-// openAnswered notes that the open is answered, which uses the session.
+// openAnswered completes the session-open request, which counts as a use of the session.
 func (c *Client) openAnswered(e *session) {
 	h := &e.own
 	h.usedAt = max(h.usedAt, c.watermark)
@@ -216,7 +216,7 @@ func (c *Client) openAnswered(e *session) {
 // expire.
 func (c *Client) renewAfter() paxos.Instance { return max(1, c.cfg.SessionIdle/4) }
 
-// renew sends the open of each idle session again, and sets when to look next.
+// renew resends the session-open request of each idle session, and schedules the next check.
 func (c *Client) renew() {
 	c.renewAt = paxos.MaxInstance
 	for s := range c.sessions {

@@ -91,7 +91,7 @@ func (c *Client) appendValue(v *paxos.Value) {
 	}
 	if len(c.batch)-c.batchSize < need {
 		c.sendBatch()
-		size := c.oneFrame + paxos.ValueOverhead // with a time before it, it fits an Accept
+		size := c.oneFrame + paxos.ValueOverhead // leaves space in an Accept for a timestamp
 		if c.cfg.OneValue {
 			size = need
 		}

@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos/internal/link"
 )
 
-// timeouts says how long the client waits for answers. Config.Retry is the lower bound. The links
-// tell what an answer may take before the first one has come, and the latency of values tells the
-// rest: queues, disks, and the leader's own links.
+// timeouts says how long the client waits for answers. Config.Retry is the lower bound. The links'
+// timeouts give an estimate before the first answer. The measured latency of values also covers
+// queues, disks, and the leader's own links.
 type timeouts struct {
 	path    paxos.Time // timeout of the links on a value's path
 	repair  paxos.Time // the same if one of them retransmits lost frames; else 0
@@ -87,8 +87,8 @@ func (c *Client) retryAfter() paxos.Time {
 	return min(max(c.baseRetry(), 2*t.latency)<<t.backoff, limit)
 }
 
-// overdue returns the send time up to which values must be retried now. While answers come, a value
-// that no later one has overtaken is only queued (RFC 6298, section 5.3).
+// overdue returns the send time up to which values must be retried now. While answers arrive, a
+// value counts as queued, not lost, until a later value is answered (RFC 6298, section 5.3).
 func (c *Client) overdue() paxos.Time {
 	until := c.now - c.retryAfter()
 	if c.answeredAt > until {

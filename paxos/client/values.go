@@ -2,8 +2,8 @@ package client
 
 import "wirepaxos/paxos"
 
-// An unanswered value lies in the cell of its entry. A long one lies in the loop's buffer pool
-// instead while that has space, inside the batch in which it is first sent: so it is copied once.
+// An unanswered value is stored in its ring entry's fixed buffer (cell). While the loop's buffer
+// pool has space, a long value is stored there instead, in its first batch, so it is copied once.
 
 func (c *Client) cell(e *session, sequence uint64) []byte {
 	at := (e.firstCell + e.slotOf(sequence)) * c.cfg.MaxValue
@@ -21,7 +21,7 @@ func (c *Client) value(e *session, p *pendingValue) []byte {
 	return c.cell(e, p.sequence)[:p.length]
 }
 
-// submitLong keeps and sends a new value of an open session, of a length that the pool takes.
+// submitLong stores and sends a new value that is long enough for the pool. Its session is open.
 func (c *Client) submitLong(e *session, p *pendingValue, value []byte) {
 	if p.length > c.oneFrame { // it often has to wait, so its batch is made now
 		batch := c.cfg.Pool.Alloc(paxos.ValueOverhead + p.length)

@@ -5,8 +5,8 @@ import "wirepaxos/paxos"
 // An idle leader pauses its heartbeats, so followers would notice its death late. A client that
 // waits tells them by an empty Submit. PROTOCOL.md, "An idle cluster".
 
-// wakeDue returns when to tell the followers. A leader that has got a value through lately is
-// awake.
+// wakeDue returns when to wake the followers. A recent reply postpones this, since it shows that
+// the leader is active.
 func (c *Client) wakeDue() paxos.Time {
 	if c.cfg.LeaderTimeout == 0 || c.unanswered+c.opensPending == 0 {
 		return never

@@ -35,8 +35,8 @@ type window struct {
 	unloaded paxos.Time // minimum latency; 0: not measured
 }
 
-// readBudget reads the budget of the link to the proposer in use. A silent proposer is sent to as
-// usual: the link drops what it must, and retries lead to another proposer.
+// readBudget reads the send budget of the link to the proposer in use. An unresponsive proposer
+// gets no limit: the link drops the excess, and retries lead to another proposer.
 func (c *Client) readBudget() {
 	c.window.budget = link.Unlimited
 	l := c.link(c.Proposer())

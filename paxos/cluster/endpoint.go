@@ -135,7 +135,7 @@ func (e *Endpoint) join(f *File, n Node) (contradicts string) {
 	return contradicts
 }
 
-// adopt sets *have to value unless one of them is none, and notes the key if they differ.
+// adopt sets *have to value if it is unset (none). If both are set and differ, it notes the key.
 func adopt[T comparable](have *T, value, none T, key string, contradicts *string) {
 	switch {
 	case value == none || value == *have:
@@ -184,7 +184,7 @@ func (f *File) shareMachine(a, b *Endpoint) bool {
 		a.Advertised() != "" && a.Advertised() == b.Advertised()
 }
 
-// merge makes the machines of endpoints i and j one.
+// merge records that endpoints i and j are on the same machine.
 func merge(machine []int, i, j int) {
 	from, to := max(machine[i], machine[j]), min(machine[i], machine[j])
 	for k := range machine {

@@ -95,8 +95,8 @@ func (f *File) view(i int) *File {
 	return &v
 }
 
-// forGroup returns the number of group i: from the list, or counted on from the first group's
-// unless that is none.
+// forGroup returns a per-group setting, such as the queue: list[i], or first+i without a list. An
+// unset first (none) stays unset.
 func forGroup[N int | uint16](i int, first N, list []N, none N) N {
 	switch {
 	case list != nil:

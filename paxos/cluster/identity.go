@@ -246,7 +246,7 @@ func holds(d Disk, dir string, identity uint64) bool {
 // isLog reports whether a file of that name is a segment of the acceptor's log.
 func (s *State) isLog(name string) bool { return logOf(name) == s.base }
 
-// logOf returns State.Base of the acceptor whose log a file is a segment of, or "".
+// logOf returns the State.Base in the name of an acceptor's WAL segment, or "" for other files.
 func logOf(name string) string {
 	base, number, _ := strings.Cut(name, "."+logEnding)
 	if _, err := strconv.ParseUint(number, 10, 32); err != nil {

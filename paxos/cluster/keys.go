@@ -99,8 +99,8 @@ func (x *keyIndex) check(table, key string) {
 	name, _, _ := strings.Cut(table, "[")
 	known, isTable := tableKeys[name]
 	switch {
-	case !isTable || known[key]: // go-toml refuses what should be a value
-	case known[strings.ToLower(key)]: // go-toml would take it
+	case !isTable || known[key]: // go-toml itself rejects a table in place of a value
+	case known[strings.ToLower(key)]: // go-toml would accept the wrong case
 		x.fault = fmt.Sprintf("key %q is unknown: write it in lower case", key)
 	default:
 		x.fault = fmt.Sprintf("key %q is unknown: take it out, or correct its spelling", key)

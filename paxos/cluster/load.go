@@ -73,8 +73,8 @@ type Error struct {
 	Text string
 }
 
-// Error returns "file:line: text". It leaves out the middle of a long text, which has a long value
-// of the file.
+// Error returns "file:line: text". The text may quote a long value from the file, so the middle of
+// a long text is left out.
 func (e *Error) Error() string {
 	text := e.Text
 	if half := 500; len(text) > 2*half {
@@ -93,8 +93,8 @@ type Warning Error
 // String returns "file:line: text".
 func (w Warning) String() string { return (*Error)(&w).Error() }
 
-// fault returns an error at the line of key, or of the list that has it for each group. If the file
-// has neither, it is the line of the key's table, or else line 1.
+// fault returns an error at the line of key, or of its per-group list ("queues" for "queue"). If
+// the file has neither, it uses the line of the key's table, or else line 1.
 func (f *File) fault(key, format string, args ...any) error {
 	e := &Error{File: f.Name, Text: fmt.Sprintf(format, args...)}
 	if f.lines != nil {

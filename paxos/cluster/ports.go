@@ -11,8 +11,8 @@ import (
 // of consecutive ports.
 const firstPort, portRows, portsInRow = 7471, 700, 32
 
-// nextRow is where the next cluster of this process looks first. Its client binds its port late:
-// another cluster must not find that port free.
+// nextRow makes each cluster of this process start its search at another row. A cluster's client
+// binds its port late, so a second cluster could otherwise take that port.
 var nextRow atomic.Uint32
 
 // FreePorts finds n free UDP ports in a row on 127.0.0.1.

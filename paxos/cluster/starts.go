@@ -1,6 +1,6 @@
 package cluster
 
-// CountStart counts a start of the nodes that share a process. The number is higher than at every
+// CountStart advances the restart counter of a process's nodes. The result is higher than at every
 // earlier start of any of them, not below atLeast, and on disk before it returns.
 func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
 	start = max(1, atLeast)
@@ -18,8 +18,8 @@ func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
 }
 
 // CountStartTicks is CountStart in ticks, which are 256ths of its unit. If atLeast is the time,
-// several starts in one second do not take the counter ahead of the clock. Starts are ordered
-// whichever of the two functions counts each.
+// several starts in one second do not take the counter ahead of the clock. The counter increases
+// even if calls of the two functions are mixed.
 func CountStartTicks(nodes []*State, atLeast uint64) (ticks uint64, err error) {
 	ticks = atLeast
 	for _, s := range nodes {

@@ -285,7 +285,7 @@ func (s *State) replace(ending string, value uint64) error {
 func (s *State) Open(ending string) (io.ReadCloser, error) { return s.disk.Open(s.path(ending)) }
 
 // Replace replaces a file atomically and durably with the output of write. After an error the file
-// has either content.
+// has the old or the new content.
 //
 // After a failed fsync the kernel may have dropped data, and a second fsync would not report it. So
 // each attempt rewrites the whole file.

@@ -232,7 +232,7 @@ func (t *nodeTable) read(f *File, at string) (n Node, err error) {
 	if t.Core != nil {
 		n.Core = *t.Core
 	}
-	// a list stands for the single number too, unless both are there: then checkLists compares them
+	// An omitted queue, port or core is the first of its list. checkList compares a given one.
 	if len(n.Queues) > 0 && f.lines[at+".queue"] == 0 {
 		n.Queue = n.Queues[0]
 	}

@@ -78,7 +78,7 @@ func (f *File) checkTiming() error {
 
 // checkSizes checks settings that depend on each other.
 func (f *File) checkSizes() error {
-	const headers = 44 // of a value and the time before it: paxos/PROTOCOL.md
+	const headers = 44 // of a value and the timestamp before it: paxos/PROTOCOL.md
 	ring := int64(1)   // holds four of the largest values
 	for ring < 4*(f.MaxValue+headers) {
 		ring *= 2
@@ -101,8 +101,8 @@ func (f *File) checkSizes() error {
 }
 
 // LeastIdle returns the minimum SessionIdle for the number of sessions. An idle session is renewed
-// after a quarter of it. Each renewal is a value that moves the log on, and where answers are late,
-// up to four copies of one do. With fewer instances, sessions would renew each other forever.
+// after a quarter of SessionIdle. Each renewal advances the log, up to four times if late answers
+// cause retries. Below this minimum, renewals would trigger each other forever.
 func (f *File) LeastIdle() int64 { return 4 * 4 * int64(f.Sessions) }
 
 func (f *File) checkNodes() error {

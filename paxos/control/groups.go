@@ -12,7 +12,7 @@ import (
 // A request that names a group, as in "status group=2", gets that group's answer. One that names
 // none gets an array of all answers, in the order of the file, or the only answer.
 
-// GroupAnswers are the answers of one Process.
+// GroupAnswers are the request handlers of one Process.
 type GroupAnswers struct {
 	Group   uint16
 	Answers map[string]Answer
@@ -28,9 +28,9 @@ func ForGroup(request string, group uint16) string {
 	return fmt.Sprintf("%s %s%d", request, groupWord, group)
 }
 
-// JoinAnswers joins the answers of one Process or more for a control socket. A group may have
-// several, which need not answer the same requests. The requests listed in the argument one must
-// name their group if there are several.
+// JoinAnswers merges the request handlers of one or more loops for a control socket. A group may
+// have several loops, with different handlers. Requests listed in the parameter "one" must name
+// their group if there are several groups.
 func JoinAnswers(loops []GroupAnswers, one ...string) map[string]Answer {
 	joined := map[string]Answer{}
 	for _, l := range loops {

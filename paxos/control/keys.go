@@ -6,8 +6,8 @@ import (
 	"text/tabwriter"
 )
 
-// PrintKeys prints by which key each process last heard each node, and which lines of its key file
-// are still needed. It reports whether all processes answered.
+// PrintKeys prints, for each process, the key that authenticated each node's last frame, and which
+// lines of the key file are still needed. It reports whether all processes answered.
 func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	group := groupColumn(answers)
@@ -41,7 +41,7 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 			switch {
 			case used[line]:
 				state = "must stay: a node was heard by it"
-			case used[""]: // acceptors never hear each other, for one
+			case used[""]: // for example, acceptors never send to each other
 				state = "may go if the nodes that were not heard send by another one"
 			}
 			fmt.Fprintf(w, "%s%s\tline %q\t%s\n", group(&a), a.Socket, line, state)
@@ -73,7 +73,7 @@ func (s *Status) EncryptedTooEarly() []string {
 	return t
 }
 
-// encryptionWarnings names the peers that could encrypt as this process does.
+// encryptionWarnings names the peers that could encrypt but do not, while this process does.
 func encryptionWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
 		if s.lagsInEncryption(&p) && p.Acks {

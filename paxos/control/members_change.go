@@ -25,7 +25,7 @@ type MembersAnswer struct {
 const (
 	membersPoll = 20 * time.Millisecond
 	membersTell = time.Second     // interval between progress messages
-	membersWait = 5 * time.Second // for a leader, when there was one or nobody knows any
+	membersWait = 5 * time.Second // how long a change waits while no leader answers
 )
 
 // AskMembers asks the leader, which must be in one of these processes, for the acceptors that vote.

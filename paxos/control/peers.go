@@ -65,7 +65,7 @@ func (p *PeerStatus) Fault() (word, text string) {
 }
 
 // peerWarnings warns of broken paths and small path MTUs. A silent peer may be a spare or a client
-// that has ended, so only a role that is stuck names those.
+// that has ended, so it is named only in the warning of a stalled role.
 func peerWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
 		if p.Duplicate {

@@ -75,7 +75,7 @@ func groupWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 	return t
 }
 
-// copiesWarnings says, on the leader, that a single lost disk may cost what was trimmed.
+// copiesWarnings warns, on the leader, if trimmed values may exist on only one disk.
 func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 	leads := func(p ProposerStatus) bool { return p.Leads }
 	if m := f.Members(); m.Durable && m.Copies() < 2 && slices.ContainsFunc(proposers, leads) {

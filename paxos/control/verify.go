@@ -2,7 +2,7 @@ package control
 
 import "wirepaxos/paxos"
 
-// VerifyStatus is what the checks of a replica's state have found.
+// VerifyStatus has the results of a replica's consistency checks.
 type VerifyStatus struct {
 	Diverged bool `json:"diverged"` // it differs from the majority, and waits for a snapshot
 	Disputed bool `json:"disputed"` // states differ, and none has a majority

@@ -29,8 +29,8 @@ func pathOf(dir, name string) (string, error) {
 }
 
 // file is an open log. Its locks are those of the open file description (fcntl(2)), so the kernel
-// releases them when the process is dead. The learner has byte 0, and a submitter the byte of its
-// tray, counted from 1.
+// releases them when the process is dead. The learner locks byte 0. A submitter locks byte i+1 to
+// own tray i, an array of submission slots.
 type file struct {
 	path   string
 	fd     int

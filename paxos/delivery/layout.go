@@ -59,7 +59,7 @@ const (
 
 	maxTrays      = 16
 	maxCells      = 64
-	bytesPerTray  = 1 << 20 // a tray has fewer cells if they are larger
+	bytesPerTray  = 1 << 20 // a tray (one submitter's slots) has fewer slots if they are large
 	cellAlignment = 64
 )
 
@@ -68,7 +68,7 @@ type layout struct {
 	values   int // entries, a power of two
 	bytes    int // of values, a power of two
 	trays    int
-	cells    int // in a tray
+	cells    int // submission slots per submitter
 	largest  int // maximum size of a submitted value
 	cluster  uint64
 	settings uint32

@@ -15,8 +15,8 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Log is the log of a learner of this host, in whatever process that runs. Any number of goroutines
-// may use it until Close.
+// Log is the published log of a learner in any process of this host. It is safe for concurrent use
+// until Close.
 type Log struct {
 	dir     string
 	name    string
@@ -175,7 +175,7 @@ func (l *Log) Read(position uint64, v *Value) error {
 		case position < l.oldest.Load():
 		case l.ended.Load() == 0:
 			return ErrNone
-		case position >= l.next.Load(): // it does not move any more
+		case position >= l.next.Load(): // next is final once the log has ended
 			return ErrEnded
 		}
 	}

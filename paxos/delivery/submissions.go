@@ -67,14 +67,14 @@ const (
 	slots       = 2 * paxos.SessionSpan
 
 	fillAgainNs = 1e6
-	// positionNs is how long a value that another learner has answered may take to be delivered
-	// here, before its submitter is told without a position.
+	// positionNs is how long to wait for local delivery of a value that another learner has
+	// confirmed. After that the submitter gets NoPosition.
 	positionNs = 1e9
 	// pollNs is the polling interval for submissions on a spinning loop.
 	pollNs = 2000
 )
 
-// submissions submits what is in the trays: it is a node.Source. It belongs to the loop.
+// submissions is a node.Source that submits the values in shared memory. It belongs to the loop.
 type submissions struct {
 	shared    memory
 	trays     []tray
@@ -97,7 +97,7 @@ type sent struct {
 	sequence   uint64
 	session    client.SessionID
 	tray, cell int
-	due        paxos.Time // of an answer without a position; 0: it was not delivered anywhere yet
+	due        paxos.Time // when to answer with NoPosition; 0: not delivered anywhere yet
 }
 
 func newSubmissions(shared memory, f *layout) *submissions {

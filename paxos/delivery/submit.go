@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// submitter has a tray of its own, from which any number of goroutines submit.
+// submitter owns a tray: an array of submission slots (cells). It is safe for concurrent use.
 type submitter struct {
 	log   *Log
 	tray  tray
@@ -78,7 +78,7 @@ func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err er
 	return 0, fmt.Errorf("%w: %w", a.status, err)
 }
 
-// explain adds to the error of a context why there was no answer, if that is known.
+// explain adds the reason for a missing answer, if known, to a context's error.
 func (l *Log) explain(err error) error {
 	if l.Running() {
 		return err

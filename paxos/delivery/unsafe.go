@@ -55,15 +55,15 @@ type bell struct{ beat, asleep *atomic.Uint32 }
 
 func (m memory) bell(at int) bell { return bell{m.word32(at), m.word32(at + 4)} }
 
-// ring wakes all sleepers. If there are none it is a load. Call it after an atomic operation that
-// publishes what they wait for.
+// ring wakes all sleepers. Without sleepers it costs one load. Call it after an atomic operation
+// that publishes what they wait for.
 func (b bell) ring() {
 	if b.asleep.Load() != 0 {
 		b.wake()
 	}
 }
 
-// wake clears asleep first: whoever sees the new beat has not been counted yet.
+// wake clears asleep first, so that it cannot erase the flag of a sleeper that saw the new beat.
 func (b bell) wake() {
 	b.asleep.Store(0)
 	b.beat.Add(1)

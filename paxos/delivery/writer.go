@@ -45,7 +45,7 @@ type Writer struct {
 // Attend, and call Close after its end.
 //
 // The log passes values on without reading them. So unless s names a feature level, the learner
-// follows any level of the application, and holds none back.
+// accepts any application feature level, and never blocks an upgrade.
 func Publish(c Config, s *node.Spec) (*Writer, error) {
 	path, err := pathOf(c.Dir, c.Name)
 	if err != nil {
@@ -88,9 +88,8 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 	return w, nil
 }
 
-// state is the application state of a published log: only its position. A durable learner that
-// restarts delivers again what came after its checkpoint, and readers are told that the rest is
-// gone.
+// state is the application state of a published log: only its position. After a restart a durable
+// learner redelivers the values since its checkpoint. Readers are told that earlier ones are gone.
 type state struct {
 	w  *Writer
 	id paxos.NodeID
@@ -151,8 +150,8 @@ func (w *Writer) entry(position uint64) *entry {
 // padded rounds a value's length up to whole 8-byte words.
 func padded(length int) uint64 { return uint64(length+7) &^ 7 }
 
-// deliver publishes a value. A durable learner that starts delivers again what came after its
-// checkpoint, and all of that may be there.
+// deliver publishes a value. It skips positions that are already published: after a restart, a
+// durable learner redelivers the values since its checkpoint.
 func (w *Writer) deliver(id paxos.NodeID, d *paxos.Delivery) {
 	if id != w.learner {
 		return

@@ -69,8 +69,8 @@ func (h *Host) Run() error {
 	})
 }
 
-// runTogether runs n things at the same time, the first on the calling goroutine, until all have
-// ended. As soon as one has, stop ends the others.
+// runTogether calls run(0) to run(n-1) concurrently, the first on the calling goroutine, and waits
+// for all. As soon as one returns, stop ends the others.
 func runTogether(n int, stop func(), run func(i int) error) error {
 	errs := make([]error, n)
 	var running sync.WaitGroup

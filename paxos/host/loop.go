@@ -25,8 +25,8 @@ type Loop struct {
 	log *delivery.Writer // nil: no log is published
 }
 
-// Loops returns a Loop for each endpoint of the nodes that a Spec names. There is one, or the nodes
-// are joined by memory: then the Specs have the links.
+// Loops returns a Loop for each endpoint of the nodes that a Spec names. Only TransportMem can have
+// several. Their Spec.Links then connect them.
 func Loops(s node.Spec) ([]*Loop, error) {
 	if s.File.Transport != cluster.TransportMem {
 		return []*Loop{{Spec: s}}, nil
@@ -73,8 +73,8 @@ func closeLogs(loops []*Loop) {
 	}
 }
 
-// joinInMemory groups nodes by endpoint and makes a ring between every two endpoints: for each, its
-// ends by the key of the other.
+// joinInMemory groups nodes by endpoint and connects each pair of endpoints by a ring. links[i] has
+// the ports of endpoint i, by the key of the peer.
 func joinInMemory(f *cluster.File, ids []uint16) (ends [][]uint16,
 	links []map[string]dataplane.Port, err error) {
 	var keys []string

@@ -74,8 +74,8 @@ func (t *transport) authenticate(l *lane, f *dataplane.Frame, h *paxos.FrameHead
 	return messages, drop
 }
 
-// checkResumed returns an error if a client with a key of its own is to resume a session that
-// another node has opened. Proposers would refuse its values.
+// checkResumed returns an error if a client with a per-client key tries to resume a session that
+// another node opened. Proposers would refuse its values.
 func (n *Node) checkResumed(id paxos.NodeID, resume []client.SessionID) error {
 	for _, s := range resume {
 		if owner := s.Client.Node(); owner != id && n.confined.Has(id) {

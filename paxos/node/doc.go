@@ -31,8 +31,8 @@
 // no message outlives its data.
 //
 // A value or batch of 512 bytes or more is copied once, from its frames into the loop's buffer pool
-// (gather.go). All roles use it there, and frames that carry it on point to it. Frames with an
-// authentication tag alone, and messages that wait in a link's queue, have a copy.
+// (gather.go). All roles use it there, and frames that carry it on point to it. Authenticated but
+// unencrypted frames, and messages that wait in a link's queue, have a copy.
 //
 // # Routes
 //

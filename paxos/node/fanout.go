@@ -81,7 +81,7 @@ func (t *transport) addBuilder(f *fanout, sender int, nodes paxos.NodeSet) paxos
 	}
 	var h paxos.FrameHeader
 	to &^= h.SetNodes(to)
-	if to.Len() == 1 { // a header cannot name nodes that are far apart
+	if to.Len() == 1 { // a header cannot name node ids that are far apart
 		f.alone |= to
 		return to
 	}

@@ -17,7 +17,7 @@ const minPooled = 512
 // maxSpliced is the maximum length of the messages before the tail of an encrypted frame.
 const maxSpliced = 256
 
-// tail is the last segment of a frame, stored in the pool.
+// tail is a frame's scatter-gather payload: its last segment, stored in the pool.
 type tail struct {
 	data  []byte // nil: there is none
 	check uint32 // CRC-32C of data, if frames are not authenticated
@@ -100,7 +100,7 @@ func (t *transport) copyTail(b *builder) {
 	b.tail.data = nil
 }
 
-// finishTail completes a frame with a tail. If it reports false, it has copied the tail instead.
+// finishTail completes a scatter-gather frame. If it reports false, it has only linearized it.
 func (t *transport) finishTail(b *builder) bool {
 	data := b.tail.data
 	switch {

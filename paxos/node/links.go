@@ -213,7 +213,7 @@ func (t *transport) drain(p *peer) {
 			p.Skip()
 			t.queueFragments(b, &m)
 		case b.open:
-			t.closeFrame(b) // empty, and shorter than the path allows now
+			t.closeFrame(b) // it is empty, and was opened with a smaller path MTU
 		case !t.openFrame(b, p.MTU()):
 			t.counters.NoFrame++
 			p.Skip()
@@ -250,7 +250,7 @@ func (t *transport) addAck(b *builder) {
 	}
 	p.Ack(t.now, &t.links.ack, length)
 	b.w.Append(&paxos.Message{Kind: paxos.KindAck, Data: t.links.ack[:]})
-	if !p.Acks() && p.Doubted() { // release 0.2.0 answers only this
+	if !p.Acks() && p.Doubted() { // release 0.2.0 answers only Path messages
 		b.w.Append(&paxos.Message{Kind: paxos.KindPath})
 	}
 }

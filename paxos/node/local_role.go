@@ -157,8 +157,8 @@ func init() {
 	}
 }
 
-// rolesFor returns the roles that may send m and those that receive it. Clients register with
-// learners, by the kinds of message with which learners register with acceptors and proposers.
+// rolesFor returns the roles that may send m and those that receive it. Registration messages have
+// two uses: from client to learner, and from learner to acceptors and proposers.
 func rolesFor(m *paxos.Message) (from, to cluster.Roles) {
 	if m.Flags&paxos.FlagClient != 0 {
 		switch m.Kind {

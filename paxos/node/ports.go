@@ -147,7 +147,7 @@ func (w *wiring) openAFXDP(s *Spec, local cluster.Endpoint,
 	}
 	if f.LinkLayer() == cluster.LinkEthernet {
 		mac := f.GroupMAC()
-		if listensToMulticast(f, local) { // also without multicast: others may have it
+		if listensToMulticast(f, local) { // even if f.Multicast is off: peers may have it on
 			c.Listen = []net.HardwareAddr{mac}
 		}
 		if f.Multicast {

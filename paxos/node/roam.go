@@ -102,7 +102,7 @@ func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		return
 	}
 	t.challenge(p, owner)
-	if c.answeredAt == 0 { // it may receive at its listed address alone
+	if c.answeredAt == 0 { // the peer may be reachable only at its configured address
 		t.returnToListed(p, t.now)
 	}
 }
@@ -187,7 +187,7 @@ func (t *transport) sendChallenge(p *peer, to dataplane.Peer, token, owed uint64
 	}
 	b.frame.Peer, b.content = to, link.Probe // its loss is no congestion
 	b.w.Append(&paxos.Message{Kind: paxos.KindPath, Sequence: token})
-	b.w.Append(&paxos.Message{Kind: paxos.KindPath}) // release 0.2.0 answers only this
+	b.w.Append(&paxos.Message{Kind: paxos.KindPath}) // 0.2.0 answers only an empty Path
 	if owed != 0 {
 		b.w.Append(&paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast, Sequence: owed})
 	}

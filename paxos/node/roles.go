@@ -90,14 +90,14 @@ func (r *acceptorRole) begin(c *paxos.AcceptorConfig) {
 // learnerRole is a learner with its journal, snapshot transfers and consistency checks.
 type learnerRole struct {
 	*paxos.Learner
-	journal  *storage.Journal // nil: storage is "memory"
+	journal  *storage.Journal // log of delivered values; nil: storage is "memory"
 	transfer *transfer.Transfer
 	verifier *verifier
 	reader   Reader // nil: its application does not read
 }
 
 func (r *learnerRole) before(n *Node, s *localRole) bool {
-	if r.Quarantined() { // possibly since startup, and the first Hi must report it
+	if r.Quarantined() { // possibly since startup, and the first registration must report it
 		r.Away(true, s.out)
 	}
 	if j := r.journal; j != nil {

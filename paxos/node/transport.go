@@ -95,7 +95,7 @@ func (t *transport) init(c *Config, counters *control.Counters, resume func()) {
 	}
 }
 
-// connect sets up the routes to all other nodes. The guard and the incarnation must be final.
+// connect sets up the routes to all other nodes. t.guard and the incarnation must be final.
 func (t *transport) connect(c *Config) {
 	t.addPool(c)
 	delay := c.Patience

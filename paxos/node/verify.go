@@ -105,8 +105,8 @@ func (n *Node) verifyStep(r *learnerRole, s *localRole) (due paxos.Time) {
 // diskPollNs is the interval at which the checks poll a pending write.
 const diskPollNs = 1_000_000
 
-// recorded reports whether the disk has the record. A snapshot must not reach the disk before the
-// record says that it is a copy. After a failed write it is not known which record the disk has.
+// recorded reports whether the current verify.Record is on disk. It must mark the state as copied
+// before a snapshot reaches the disk. After a failed write the record on disk is unknown.
 func (v *verifier) recorded() bool {
 	return v.save == nil || v.wanted == v.onDisk && !v.save.Running() && v.save.Err() == nil
 }
@@ -182,7 +182,7 @@ func (p *Process) verifiedLearner() (id paxos.NodeID, found *learnerRole) {
 	return id, found
 }
 
-// beginCheck submits a marker, and returns an exclusive lower bound for the id of its check.
+// beginCheck starts a consistency check, and returns an exclusive lower bound for its id.
 func (p *Process) beginCheck(r *learnerRole, keeps bool, keep uint64) (after uint64, err error) {
 	known := keep < paxos.MaxNodes && slices.Contains(p.members.Learners, paxos.NodeID(keep))
 	switch {

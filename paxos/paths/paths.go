@@ -73,7 +73,7 @@ func (t *Table) Room(nodes paxos.NodeSet, m *paxos.Message) int {
 	return min(max(ShortMTU, need), t.mtu)
 }
 
-// Want notes that nodes got a long frame, or would have had use for one.
+// Want requests path MTU probes for nodes that were sent a long frame, or could have used one.
 func (t *Table) Want(nodes paxos.NodeSet) {
 	nodes &= t.watched &^ t.wanted
 	if nodes != 0 {
@@ -148,12 +148,12 @@ func (t *Table) Questions() (long, short paxos.Message) {
 	return long, short
 }
 
-// Challenge is the minimum sequence of a Path that validates an address. Release 0.2.0 takes that
-// for a length, and gives no answer.
+// Challenge is the minimum sequence of a Path that validates an address. Release 0.2.0 reads it as
+// a probe length, and gives no answer.
 const Challenge = 1 << 63
 
 // Take handles a Path message. If that is a probe which this process would answer, it makes m the
-// answer and reports true. A process answers no frame that is longer than its own.
+// answer and reports true. Probes longer than the local MTU get no answer.
 func (t *Table) Take(m *paxos.Message) (answer bool) {
 	if m.Flags&paxos.FlagLast == 0 {
 		m.Flags, m.Data = paxos.FlagLast, nil

@@ -35,7 +35,7 @@ type Pieces struct {
 	slots    []reassembly
 	bytes    []byte // maxBytes for each reassembly
 	newest   int
-	begun    uint64 // counts the messages of others
+	begun    uint64 // counts the reassemblies started
 	release  uint64 // counts the calls of Release
 }
 
@@ -55,7 +55,7 @@ type name struct {
 	total, size uint32
 }
 
-// NewPieces allocates for messages that fit frames of mtu bytes: nothing if every path takes these.
+// NewPieces allocates buffers for frames of mtu bytes, or none if mtu is at most link.BaseMTU.
 func NewPieces(mtu int) Pieces {
 	if mtu <= link.BaseMTU {
 		return Pieces{}

@@ -18,14 +18,14 @@ type VerifiedMachine interface {
 	// Digest freezes the state and returns. write runs once, during later calls of Apply and
 	// Checkpoint, and returns the first error of w. Replicas that have applied the same commands
 	// must write the same bytes, whichever version they run and whether or not they were restored.
-	// Digest can return Checkpoint() if the same holds for that, and two states may be frozen.
+	// Digest can return Checkpoint() if checkpoints meet that rule, and two can be frozen at once.
 	Digest() (write func(io.Writer) error)
 }
 
-// digests digests a VerifiedMachine at each marker in the log. It implements verify.Machine. A
-// marker is kindVerify and the id of the replica whose state to keep, or 0.
+// digests hashes the state of a VerifiedMachine at each marker in the log, for verify.Machine. A
+// marker requests a consistency check: kindVerify, then the replica whose state to keep, or 0.
 type digests struct {
-	machine  VerifiedMachine // nil: the machine has no digest
+	machine  VerifiedMachine // nil: the state machine has no digest
 	applier  *applier
 	queue    *queue
 	interval paxos.Time
@@ -36,13 +36,13 @@ type digests struct {
 	marker *request // the last one that this replica has submitted
 }
 
-// digest is the digest of the state at one marker. It is the io.Writer that the machine gets.
+// digest is the hash of the state at one marker. The state machine writes to it.
 type digest struct {
 	check    verify.Check // belongs to the loop
 	hash     xxhash.Digest
 	done     atomic.Bool // hash is complete
 	canceled atomic.Bool
-	ended    chan struct{} // closed when the machine's write has returned
+	ended    chan struct{} // closed when the state machine's write has returned
 }
 
 var errCanceled = errors.New("replica: this digest is no longer needed")
@@ -99,7 +99,7 @@ type eventError struct {
 func (e eventError) Error() string { return e.prefix + e.event.String() }
 
 // deliver begins the digest of a marker, and cancels an earlier one. It runs on the loop. Markers
-// that are replayed from the journal start no digest.
+// that are replayed from disk at startup start no digest.
 func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 	if slot != notOurs {
 		s.queue.requests[slot].Swap(nil).finish(nil, nil)
@@ -135,7 +135,7 @@ func (s *digests) freeze(d *digest) {
 	})
 }
 
-// endDigest cancels the digest that may still run, and waits until it has left the machine.
+// endDigest cancels any running digest, and waits until it no longer reads the state machine.
 func (a *applier) endDigest() {
 	if d := a.digesting; d != nil {
 		d.canceled.Store(true)

@@ -1,7 +1,7 @@
 // Package replica runs a state machine on every replica of a cluster.
 //
-// A program implements Machine and opens a Replica. Any replica accepts commands. All machines
-// apply the same commands in the same order, and Submit returns the local machine's result. The
+// A program implements Machine and opens a Replica. Any replica accepts commands. All state
+// machines apply the same commands in the same order, and Submit returns the local result. The
 // cluster is a file (cluster.Load), or just the replicas' addresses (cluster.FromPeers).
 //
 // The life of a command:
@@ -9,7 +9,7 @@
 //  1. Submit puts it into a queue, and the loop gives it to the client of this node (queue.go).
 //  2. The cluster chooses its position in the log, and each learner delivers it.
 //  3. The loop copies it into a ring, from which another goroutine applies it (ring.go, apply.go).
-//     So a machine may allocate, lock, and take its time. A full ring applies backpressure: the
+//     So Apply may allocate, lock, and take its time. A full ring applies backpressure: the
 //     learner delivers nothing, and to the cluster it is a slow learner.
 //  4. Submit returns the result on the replica that it was called on. The others drop theirs.
 //
@@ -21,10 +21,10 @@
 // Replica.PathTimeout goes through the log after all, as a no-op, and runs when the replica applies
 // it.
 //
-// Machines have no clock of their own. Expiry, such as that of a lock, must use Command.Time.
+// State machines have no clock of their own. Expiry, such as that of a lock, must use Command.Time.
 //
 // With Config.Control a replica answers "wirepaxos status", "top", "metrics" and "admin" as every
-// process of a cluster does, with the application's metrics beside its own.
+// process of a cluster does, with the application's metrics added to its own.
 //
 // With storage "wal" a restarted replica recovers from its state directory. One that is new or far
 // behind catches up by snapshot transfer, while the cluster keeps serving.
@@ -33,7 +33,7 @@
 //
 // Waking the goroutine takes longer than most commands do. So a ShortMachine says which commands
 // the loop may apply itself (share.go). Such a loop may allocate and lock, and Go may preempt it.
-// The machine has one owner at a time. A long command goes to the goroutine: the loop goes on
+// The state machine has one owner at a time. A long command goes to the goroutine: the loop goes on
 // voting, and what is delivered meanwhile waits in the ring.
 //
 // Submit still wakes two threads. An event-loop hook, Config.Guest, serves clients on the loop, and
@@ -78,7 +78,7 @@
 // applies nothing, and says so. `wirepaxos status` shows the level, and who holds it back: see
 // Config.Control. Config.HoldLevel keeps it from rising, so that an upgrade can be undone.
 //
-// Two more things wait until a machine has applied a command of the new level: submitting commands
-// that old programs do not know, and writing a Checkpoint that they cannot read. A machine whose
-// reads depend on the level keeps that in its Checkpoint.
+// Two more things must wait until Apply has seen a command of the new feature level: submitting
+// commands that old programs do not know, and writing a Checkpoint that they cannot read. A state
+// machine whose reads depend on the feature level must store it in its Checkpoint.
 package replica

@@ -6,8 +6,8 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Follower applies all values that a learner delivers to a machine, on a goroutine of its own. It
-// is for programs that open a node themselves, and whose clients are not replicas.
+// Follower applies all values that a learner delivers to a state machine, on a goroutine of its
+// own. It is for programs that open a node themselves, and whose clients are not replicas.
 type Follower struct {
 	applier applier
 	running sync.WaitGroup

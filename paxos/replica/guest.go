@@ -32,8 +32,8 @@ func (r *Replica) Start(j *Job, command []byte) {
 	r.queue.push(j.begin(&r.applier, kindCommand, command))
 }
 
-// StartRead is Read for the event-loop hook: it returns at once. fn has to be as short as a short
-// command. It may run concurrently with the event-loop hook.
+// StartRead is Read for the event-loop hook: it returns at once. fn must be quick, as defined by
+// ShortMachine.IsShort. It may run concurrently with the event-loop hook.
 func (r *Replica) StartRead(j *Job, fn func()) {
 	q := j.begin(&r.applier, kindRead, nil)
 	q.read = fn

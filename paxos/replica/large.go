@@ -65,8 +65,8 @@ type parts struct {
 	shared bool // a checkpoint may read the command that add has returned last
 }
 
-// add keeps a part, and returns the command if nothing of it is missing. It drops others if they
-// are too many, or their submitters have most likely gone.
+// add stores a part, and returns the command once it is complete. It drops the oldest unfinished
+// commands if they take too much memory, or their submitters have most likely died.
 func (p *parts) add(value []byte) (command []byte, whole bool) {
 	command, whole = p.keep(value)
 	for len(p.open) > 0 && (p.bytes > maxPartsBytes || p.values-p.open[0].last > partsAge) {
@@ -231,8 +231,8 @@ func (s *submission) answered(result []byte) {
 	s.waiting = s.waiting[1:]
 }
 
-// failed returns the error of the command if that part failed with err. The command was not applied
-// if any part never leaves.
+// failed returns the command's error after the part from next failed with err. The outcome is
+// ErrNotApplied if any part was never sent.
 func (s *submission) failed(err error) error {
 	unsent := s.at < len(s.command)
 	for _, q := range s.waiting[1:] {

@@ -9,8 +9,8 @@ import (
 )
 
 // Local starts a cluster of n replicas in this process, for tests and trials. It needs no network
-// and no privilege. newMachine makes the machine of each replica. The cluster forgets everything
-// when most replicas are closed.
+// and no privilege. newMachine makes the state machine of each replica. The cluster forgets
+// everything when most replicas are closed.
 func Local(n int, newMachine func() Machine) (all []*Replica, err error) {
 	return LocalWith(n, func(c *Config) { c.Machine = newMachine() })
 }

@@ -10,10 +10,10 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// Passive is a replica without goroutines: its owner runs the node, and calls Apply when the
-// machine has time. The simulator does that. One goroutine calls everything here.
+// Passive is a replica without goroutines: its owner runs the node, and calls Apply when the state
+// machine should run. The simulator does that. One goroutine calls everything here.
 //
-// Its parts go into the node's configuration. It is the node.State of the learner, too.
+// Reader, Source, Takes and Deliver go into node.Config. Passive is also the learner's node.State.
 type Passive struct {
 	core
 	Reader node.Reader
@@ -51,7 +51,7 @@ func (p *Passive) Apply() bool {
 
 // Share makes p apply commands as a Replica with a Guest does: short ones on the loop, the others
 // on a goroutine. The owner runs the event-loop hook that Share returns on the loop, and calls
-// Assist in place of Apply. clock ends the turns of the loop, and wake wakes it.
+// Assist in place of Apply. clock limits how long the loop applies, and wake wakes the loop.
 func (p *Passive) Share(clock func() int64, wake func()) node.Guest {
 	p.applier.shareWithLoop()
 	p.applier.clock = clock
@@ -59,7 +59,7 @@ func (p *Passive) Share(clock func() int64, wake func()) node.Guest {
 	return loopHook{applier: &p.applier}
 }
 
-// Assist takes the next step of the goroutine of a Passive that is shared. The loop may run between
+// Assist runs one step of the simulated applier goroutine, after Share. The loop may run between
 // two steps.
 func (p *Passive) Assist() {
 	if p.Pending() {

@@ -19,7 +19,7 @@ type reads struct {
 	quorum      atomic.Int64 // of the learner's membership
 	measureAt   paxos.Time   // when to read those again
 
-	verified verify.Machine // nil: the machine has no digest
+	verified verify.Machine // nil: the state machine has no digest
 	ended    bool           // the learner has stopped for good
 }
 

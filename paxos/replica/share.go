@@ -15,9 +15,9 @@ type ShortMachine interface {
 	IsShort(command []byte) bool
 }
 
-// share is how loop and goroutine share an applier. Whoever holds applier.using owns the machine.
-// The loop only tries that lock. If it fails, or the next record may take long, the loop hands the
-// ring over to the goroutine, and goes on voting.
+// share coordinates the loop and the applier goroutine. The holder of applier.using owns the state
+// machine. The loop only uses TryLock. If that fails, or the next record may take long, the loop
+// hands the ring over to the goroutine, and goes on voting.
 type share struct {
 	shared  bool         // false: the goroutine applies everything
 	short   ShortMachine // nil: no command is short
@@ -93,7 +93,7 @@ func (a *applier) turn(now int64) (applied int) {
 	return applied
 }
 
-// handOver puts the goroutine in charge. It never blocks.
+// handOver makes the applier goroutine the ring's consumer. It never blocks.
 func (a *applier) handOver() {
 	a.handed.Store(true)
 	select {
@@ -169,8 +169,8 @@ func (a *applier) drain() (long bool) {
 	return long
 }
 
-// handBack puts the loop in charge. The loop publishes before it looks at handed, so one of the two
-// sees what is left.
+// handBack returns the ring to the loop. The loop publishes records before it reads handed, so
+// either the loop or this goroutine sees any remaining record.
 func (a *applier) handBack() {
 	a.handed.Store(false)
 	switch {

@@ -132,7 +132,7 @@ func (w *watchdog) begin(s *stall) {
 	w.stall.Store(s)
 	w.mu.Lock()
 	if !w.opened && w.standIn == nil && w.config.Control != "" {
-		// After an error the log names the instance all the same.
+		// If Listen fails, the warning below still names the instance.
 		w.standIn, _ = control.Listen(w.config.Control, map[string]control.Answer{
 			"status": control.NoWords(func() (any, error) { return w.bareStatus(), nil })})
 	}
@@ -147,7 +147,7 @@ func (w *watchdog) endReplay() {
 	defer w.mu.Unlock()
 	w.opened = true
 	if w.standIn != nil {
-		_ = w.standIn.Close() // the host reports a path that is not free
+		_ = w.standIn.Close() // Host.Listen reports a path that is still in use
 	}
 }
 

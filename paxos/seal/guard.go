@@ -24,7 +24,7 @@ type Guard struct {
 	sendsPlain   bool
 	acceptsPlain bool
 	peers        [paxos.MaxNodes]peer
-	// by sender and owner; nil: not made yet
+	// send ciphers, by sender and key owner; nil: not made yet
 	sealing  [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
 	derivers [maxKeys][paxos.MaxNodes]*deriver // by key and owner; nil: not made yet, or impossible
 	scratch  scratch
@@ -38,7 +38,7 @@ type peer struct {
 	by      int       // the key of the last frame, from 1; 0: none since the keys changed
 	counts  Counts
 
-	otherStart paxos.Incarnation // that Authentic saw last; 0: none since the keys changed
+	otherStart paxos.Incarnation // last one seen by Authentic; 0: none since the keys changed
 	other      opening           // ciphers of otherStart
 }
 

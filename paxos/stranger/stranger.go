@@ -67,8 +67,8 @@ type Stranger struct {
 type heard struct {
 	header  paxos.FrameHeader      // of its last frame; Sender 0: there was none
 	roles   cluster.Roles          // that its messages showed
-	stream  uint32                 // that frames to it name: its process; 0: unknown
-	numbers [paxos.MaxNodes]uint64 // by stream: of its next frame there
+	stream  uint32                 // id of the stream to its process; 0: unknown
+	numbers [paxos.MaxNodes]uint64 // its next frame number, by stream
 }
 
 // forgery is a message in another's name.

@@ -11,7 +11,7 @@ import (
 // download receives one file of a snapshot. It requests the bytes of a sliding window, which grows
 // by the bytes received and halves after a timeout.
 type download struct {
-	flag  uint8    // paxos.FlagTail: it is the tail
+	flag  uint8    // paxos.FlagTail: the log tail; 0: the checkpoint
 	have  uint64   // everything below was received
 	ahead []extent // received ranges above have, sorted and disjoint
 	end   uint64   // everything below was asked for
@@ -84,9 +84,9 @@ func (t *download) add(m *paxos.Message) (news bool) {
 	return news
 }
 
-// grow widens the window by n bytes that arrived. Where the link limits the sender, the window is
-// twice what arrives in a round trip and some slack. More would only wait there, ahead of the
-// requests of other learners.
+// grow widens the window by n received bytes. On a congestion-controlled link, it caps the window
+// at twice the bytes received per RTT plus slack. Further requests would only queue at the sender,
+// ahead of those of other learners.
 func (t *download) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Time) {
 	t.window += n
 	if l.Window == 0 {

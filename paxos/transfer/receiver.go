@@ -14,7 +14,7 @@ import (
 // watermark.
 type receiver struct {
 	role       string
-	state      State // nil: the learner's part will do
+	state      State // nil: no application state is needed
 	scratch    func() (Scratch, error)
 	others     []paxos.NodeID // learners
 	retry      paxos.Time     // minimum retransmission timeout
@@ -49,9 +49,9 @@ type receiver struct {
 	rest    []byte         // of the buffer: not delivered yet
 	dry     bool           // rest has no whole record
 	readTo  uint64         // where the buffer ended in the tail
-	full    bool           // the next record does not fit the journal
+	full    bool           // the next record does not fit the learner's on-disk log
 	records []paxos.Record // delivered in this step: the outbox aliases the buffer
-	saved   bool           // all that the learner delivered is on disk, where it has one
+	saved   bool           // all delivered values are on disk, or storage is "memory"
 }
 
 // stage is the state of a receiver.
@@ -60,10 +60,10 @@ type stage uint8
 const (
 	resting    stage = iota // the learner needs nothing
 	fetching                // the checkpoint is on its way; the learner may still deliver
-	checking                // all of it is here
+	checking                // the complete checkpoint is being verified
 	waiting                 // nothing is delivered; the application may have a frozen state
 	restoring               // Restore runs
-	following               // the learner delivers the tail
+	following               // the learner delivers the tail: the log after the checkpoint
 	abandoning              // the rest will not come
 )
 
@@ -192,7 +192,7 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		}
 		t.token, t.sender = wire.SnapshotID(m), from
 		if m.Instance <= watermark {
-			t.tail(0) // the learner needs no more than that
+			t.tail(0) // the learner is past the checkpoint, and needs only the log tail
 			t.askAt = now
 		}
 	}
@@ -205,7 +205,7 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		return
 	}
 	if t.asked != 0 {
-		t.waitFor(max(2*(now-t.asked), t.wait-t.wait/4)) // that may answer an earlier request
+		t.waitFor(max(2*(now-t.asked), t.wait-t.wait/4)) // m may answer an earlier request
 	}
 	t.asked = 0
 	t.in.grow(now, uint64(len(m.Data)), x.link(m.From), t.retry/2)
@@ -221,9 +221,8 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 	}
 }
 
-// timeout returns how long the sender may be silent until the learner asks again. A link that
-// retransmits lost parts gets the time for that first. The link to the leader stands in for one
-// that is not measured yet.
+// timeout returns how long the sender may be silent before the learner asks again. It leaves time
+// for link-level retransmission. Until the sender's RTT is measured, it uses the leader's.
 func (t *receiver) timeout(x *Transfer, l *paxos.Learner) paxos.Time {
 	if len(t.others) == 0 {
 		return t.wait
@@ -288,7 +287,7 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	}
 	if t.token == 0 && (t.unanswered > 0 && t.unanswered%triesPerLearner == 0 ||
 		now-t.since > t.maxSilence) {
-		t.nextSender(now) // that one is silent, or has no snapshot for long: its disk may be full
+		t.nextSender(now) // no answer, or no snapshot for too long: its disk may be full
 	}
 	if t.token != 0 && now-t.heard > t.maxSilence && (t.stage == fetching || t.stage == following) {
 		t.stage = abandoning

@@ -111,7 +111,7 @@ func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox)
 	}
 }
 
-// follow delivers some of the tail.
+// follow delivers the next records of the tail: the log after the checkpoint.
 func (t *receiver) follow(l *paxos.Learner, out *paxos.Outbox) {
 	next, _, _ := l.Delivered()
 	rest := t.rest
@@ -139,7 +139,7 @@ func (t *receiver) follow(l *paxos.Learner, out *paxos.Outbox) {
 
 var errTail = errors.New("a record of the tail is damaged")
 
-// readTail reads the first record of some bytes of a tail. size is 0 if that is not whole.
+// readTail parses the first log record in b. size is 0 if the record is incomplete.
 func readTail(b []byte) (r paxos.Record, size int, err error) {
 	if len(b) < tailHeader {
 		return r, 0, nil
@@ -159,8 +159,8 @@ func readTail(b []byte) (r paxos.Record, size int, err error) {
 	return r, size, nil
 }
 
-// enough reports whether the learner needs no more: it gets the rest from acceptors, or has stopped
-// for good. Once it has nearly caught up, and could report that, the low watermark waits for it.
+// enough reports whether the transfer can end: acceptors have the rest, or the learner has stopped
+// for good. Once the log tail is delivered and saved, trimming waits for this learner again.
 func (t *receiver) enough(l *paxos.Learner) bool {
 	if t.exchange.Running() || t.restore.Running() {
 		return false
@@ -183,7 +183,7 @@ func (t *receiver) end(x *Transfer) {
 	t.learner = paxos.LearnerState{}
 }
 
-// discard closes the files, which takes long.
+// discard closes the files on other goroutines, since closing is slow.
 func (t *receiver) discard(x *Transfer) {
 	for _, f := range []Scratch{t.checkpoint, t.in.file} {
 		if f != nil {

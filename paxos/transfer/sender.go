@@ -98,7 +98,7 @@ func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 	id := wire.SnapshotID(m)
 	if id == 0 && (l.Behind() || l.Frozen() || g.withheld || watermark <= m.Instance ||
 		whole && g.state == nil) {
-		return // others may have more
+		return // another learner may have a usable state
 	}
 	if g.snapshot == nil && id == 0 && mayFreeze && g.store.Idle(x.now) &&
 		g.exchange.Idle(x.now) {
@@ -127,7 +127,7 @@ func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 	}
 }
 
-// begin freezes the state. whole says that the application's is wanted too.
+// begin creates a snapshot. If whole is set, it includes the application's state.
 func (g *sender) begin(x *Transfer, l *paxos.Learner, watermark paxos.Instance, whole bool) {
 	g.token++
 	o := &snapshot{token: g.token, position: watermark, next: watermark, learner: l.State(nil),
@@ -140,12 +140,12 @@ func (g *sender) begin(x *Transfer, l *paxos.Learner, watermark paxos.Instance, 
 	g.store.Begin(x.start)
 }
 
-// send sends some of the bytes that were read, as far as the links have budget beyond their
-// reserves. Nothing wakes the learner when they have, so it polls several times in a round trip.
+// send sends some of the bytes that were read, within each link's budget less its reserve. Nothing
+// wakes the learner when budget becomes free, so it polls several times per round trip.
 func (g *sender) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	o := g.snapshot
 	if g.exchange.Running() {
-		return // it fills the buffer
+		return // exchange is still filling the buffer
 	}
 	g.sendAt = 1<<63 - 1
 	for i, parts := 0, 0; i < len(o.answers); {

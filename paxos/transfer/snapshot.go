@@ -21,7 +21,7 @@ type snapshot struct {
 	position paxos.Instance // everything below is in the checkpoint
 	learner  paxos.LearnerState
 	write    func(io.Writer) error // the application's part; nil: it is not wanted
-	files    [2]snapshotFile       // the checkpoint and the tail
+	files    [2]snapshotFile       // the checkpoint, and the log after it (the tail)
 	over     atomic.Bool           // nobody needs it any more
 	askedAt  paxos.Time            // last use, plus the next request's transit time
 

@@ -80,7 +80,7 @@ func New(c Config) *Transfer {
 
 func (x *Transfer) link(to paxos.NodeID) *link.State { return x.links.Of(uint16(to)) }
 
-// Disk is the state of the learner's journal, if it has one.
+// Disk is the state of the learner's journal (its log of delivered values), if it has one.
 type Disk struct {
 	Saving bool // the application has a frozen state for the journal's checkpoint
 	Saved  bool // all that the learner delivered is on disk, or there is no journal
@@ -130,7 +130,8 @@ func (x *Transfer) Trouble() string {
 }
 
 // MayCheckpoint reports whether the journal may have a checkpoint of learner and application now.
-// An outdated learner may know less than the one on the disk, and a forked one keeps its files.
+// A learner that stopped at an unsupported feature level may know less than its checkpoint on disk.
+// A learner whose log has forked keeps its files.
 func (x *Transfer) MayCheckpoint(l *paxos.Learner) bool {
 	return !x.sender.writes() && !l.Frozen() && !l.Ended() &&
 		(!l.Behind() || x.receiver.stage == following)

@@ -12,7 +12,7 @@ const BlockSize = 4096
 
 var le = binary.LittleEndian
 
-// Offsets in the header of a group. FORMAT.md has their table.
+// Offsets in the header of a group (the records of one group commit). FORMAT.md has their table.
 const (
 	offMagic         = 0
 	offCheck         = 4

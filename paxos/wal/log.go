@@ -24,7 +24,7 @@ type Config struct {
 	PauseNs int64
 }
 
-// groupBytes is the size of the largest group, unless a single record is larger.
+// groupBytes is the size of the largest group commit, unless a single record is larger.
 const groupBytes = 256 << 10
 
 func (c *Config) check() error {
@@ -81,7 +81,7 @@ type Log struct {
 	onDisk   atomic.Int64  // bytes of all segments
 	inUse    atomic.Int64  // bytes of those that are not free
 	resumes  atomic.Int64  // when the pause ends: see Config.PauseNs
-	heeded   atomic.Uint64 // the superseded that inUse accounts for
+	heeded   atomic.Uint64 // the value of superseded that inUse reflects
 
 	next     header    // of the next group; at and previous are its place and the one before
 	live     []segment // needed for recovery, oldest first; the last gets the next group
@@ -174,8 +174,8 @@ func (l *Log) Written() uint64 { return l.written.Load() }
 // PauseEnds returns when the writer's latest pause ends: see Config.PauseNs.
 func (l *Log) PauseEnds() int64 { return l.resumes.Load() }
 
-// Newest returns the sequence of the last group with records that is on disk. It is read after
-// Written, and covers what that does. A recovery of this log never ends before that group.
+// Newest returns the sequence of the last non-empty group commit on disk. Call it after Written: it
+// then covers all records below that position. Recovery never ends before that group.
 func (l *Log) Newest() uint64 { return l.newest.Load() }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
@@ -198,8 +198,8 @@ func (l *Log) WantsRewrite() bool {
 	return l.heeded.Load() == l.superseded.Load() && l.inUse.Load() >= r.dueAt
 }
 
-// RewriteRoom returns how many bytes a rewrite may add now. It leaves the reserve alone, and a
-// quarter of the rest to votes.
+// RewriteRoom returns how many bytes a rewrite may add now. It keeps paxos.LogReserve free, and a
+// quarter of the remaining ring for votes.
 func (l *Log) RewriteRoom() int {
 	share := max(1, (len(l.ring)-paxos.LogReserve(l.cfg.Largest))/4*3)
 	return share - int(l.head-l.taken.Load())
@@ -213,9 +213,9 @@ func (l *Log) RewriteEnded() {
 	l.rewrite.running, l.rewrite.ended, l.rewrite.end = false, true, l.head
 }
 
-// Replaced is RewriteEnded for a journal: a checkpoint of the given size covers everything before
-// RewriteBegins. The next one is not due before the journal has half of that size, so checkpoints
-// write about twice what the journal does, at most.
+// Replaced is RewriteEnded for a learner's log: a checkpoint of the given size covers everything
+// before RewriteBegins. The next checkpoint is not due until the log has half of that size, so
+// checkpoints write at most about twice as much as the log.
 func (l *Log) Replaced(checkpoint int64) {
 	l.rewrite.outside = checkpoint
 	l.RewriteEnded()

@@ -19,7 +19,7 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s is missing, or damaged at offset %d", e.File, e.Offset)
 }
 
-// group is a group that a recovery found.
+// group is a group commit that recovery found on disk.
 type group struct {
 	header
 	intact bool           // its records are valid
@@ -218,7 +218,7 @@ func (r *Recovery) replay(groups []group, each func(*paxos.Record) error) error 
 			if !record.Kind.IsVote() || record.Instance < r.State().Low {
 				continue
 			}
-			// A rewrite has superseded the value to which this one refers, and follows.
+			// The record refers to a value that was compacted away. Its rewritten copy follows.
 			if record.Kind == paxos.RecordAgain && !held[record.Instance] {
 				continue
 			}
@@ -271,9 +271,9 @@ func (r *Recovery) Log() *Log {
 	return l
 }
 
-// lastRecords returns the sequence of the last group with records. Empty groups do not count: each
-// start may add one. If a recovery needs no group with records, the last one may have been the one
-// before those that it needs.
+// lastRecords returns the sequence of the last non-empty group commit. Empty groups do not count:
+// each start may add one. If all needed groups are empty, it returns an upper bound: the sequence
+// just before them.
 func (r *Recovery) lastRecords() uint64 {
 	for _, g := range slices.Backward(r.groups) {
 		if g.length > 0 {

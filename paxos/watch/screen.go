@@ -112,8 +112,8 @@ func (c *Cluster) text(b *strings.Builder) {
 	b.WriteByte('\n')
 }
 
-// short returns the part of a source that differs between processes: the units of the package have
-// sockets like /run/wirepaxos/node-1/control.
+// short returns the part of a source that differs between processes: the packaged systemd units
+// have sockets like /run/wirepaxos/node-1/control.
 func short(source string) string {
 	if dir, ok := strings.CutSuffix(source, "/control"); ok {
 		source = dir

@@ -34,10 +34,10 @@ const maxClients = 10_000
 type Relay struct {
 	listener net.Listener
 	ctx      context.Context // of Run
-	clients  chan struct{}   // has an element for each
+	clients  chan struct{}   // semaphore: one element per connection
 	running  sync.WaitGroup
 
-	// lock is held for reading while log is in use, and to change it.
+	// lock guards log: read-locked to use it, write-locked to replace it.
 	lock sync.RWMutex
 	log  *delivery.Log
 
@@ -145,7 +145,7 @@ func (r *Relay) follow(ctx context.Context) error {
 	}
 }
 
-// next returns the position that comes next.
+// next returns the next position to be written.
 func (r *Relay) next() uint64 {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
@@ -165,7 +165,7 @@ func (r *Relay) wait(ctx context.Context, position uint64) {
 	arrived := r.arrived
 	r.sleeping.Unlock()
 	if r.next() > position {
-		return // it came before the sleeper looked
+		return // the value arrived before sleep began to wait
 	}
 	select {
 	case <-arrived:
@@ -173,13 +173,13 @@ func (r *Relay) wait(ctx context.Context, position uint64) {
 	}
 }
 
-// sleep wakes all that wait when a position may be read.
+// sleep blocks until position is readable or the log ends, then wakes all callers of wait.
 func (r *Relay) sleep(position uint64) {
 	r.lock.RLock()
 	ended := r.log.Ended()
 	_ = r.log.Wait(r.ctx, position) // the waiters check for themselves
 	r.lock.RUnlock()
-	if ended { // until there is another one
+	if ended { // avoid spinning until the next log is opened
 		time.Sleep(pollInterval)
 	}
 	r.sleeping.Lock()

@@ -21,7 +21,7 @@ func formatID(position uint64) string { return strconv.FormatUint(position, 10) 
 
 const badID = "Invalid stream ID specified as stream command argument"
 
-// parseID parses POSITION or POSITION-N. Without N it is rest.
+// parseID parses POSITION or POSITION-N. N defaults to rest.
 func parseID(text string, rest uint64) (position, n uint64, err error) {
 	first, second, both := strings.Cut(text, "-")
 	position, err = strconv.ParseUint(first, 10, 64)
@@ -44,7 +44,7 @@ func parseStart(text string) (uint64, error) {
 	return position, err
 }
 
-// parseEnd returns the position behind a range.
+// parseEnd returns the exclusive end position of a range.
 func parseEnd(text string) (uint64, error) {
 	if text == "+" {
 		return math.MaxUint64, nil
@@ -67,9 +67,9 @@ type found struct {
 // maxReply is how many bytes an XREAD returns before it leaves the rest to the next one.
 const maxReply = 1 << 20
 
-// read reads from the position from on, and up to until. Count -1: there is no limit. From 0 stands
-// for the oldest value that is there. Any other value that is lost is an error that says where to
-// resume. With partly the read ends early instead, once it has found anything.
+// read reads up to count values (-1: no limit) at positions [from, until). If from is 0, it starts
+// at the oldest available value. Any other lost value is an error that says where to resume. If
+// partly is set and values were already read, it returns those instead of the error.
 func (r *Relay) read(from, until uint64, count int, partly bool) (f found, err error) {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
@@ -100,11 +100,11 @@ func (r *Relay) read(from, until uint64, count int, partly bool) (f found, err e
 	return f, nil
 }
 
-// entries writes what a read has found, and sends it: the next command may find as much.
+// entries writes the result of a read, and flushes it so that large replies do not pile up.
 func (c *connection) entries(f found) {
 	c.WriteArray(f.count)
 	c.WriteRaw(f.reply)
-	_ = c.Flush() // the next one has the same error
+	_ = c.Flush() // the next Flush returns the same error
 }
 
 // reading is an XREAD.
@@ -184,7 +184,7 @@ func (c *connection) xread(args []string) {
 		if f.count > 0 {
 			break
 		}
-		if q.block < 0 || ctx.Err() != nil || c.Flush() != nil { // earlier answers do not wait
+		if q.block < 0 || ctx.Err() != nil || c.Flush() != nil { // flush replies before blocking
 			c.null()
 			return
 		}
