@@ -322,8 +322,8 @@ func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
 	wire.SetAcceptorIdentity(r, a.cfg.Identity)
 }
 
-// refuseToVote answers for an acceptor without a join epoch. It may have lost its promises, so a
-// vote could break P1 and P2. The leader readmits it with a membership change.
+// refuseToVote answers m with Refused, for an acceptor without a join epoch. It may have lost its
+// promises, so a vote could break P1 and P2. The leader readmits it with a membership change.
 func (a *Acceptor) refuseToVote(m *Message, out *Outbox) {
 	a.Counters.Silent++
 	a.refuse(m, ReasonAmnesia, out)
@@ -382,8 +382,8 @@ func newVotes(mtu int, aggregate bool) votes {
 		wire.Capacity(KindAccepted, mtu)/wire.AcceptedEntrySize), single: !aggregate}
 }
 
-// add adds the vote for an instance. It first sends what it holds if that has another receiver or
-// ballot, or fills a frame.
+// add adds the vote for an instance. It first flushes the pending votes if they have another
+// receiver or ballot, or fill a frame.
 func (v *votes) add(a *Acceptor, to NodeID, b Ballot, i Instance, out *Outbox) {
 	single := v.single && to == everyone
 	if n := len(v.ranges); n > 0 && v.to == to && v.ballot == b {

@@ -7,7 +7,8 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// The acceptor's answers to requests about what it accepted: Prepare, Repeat, Hi and Read.
+// The acceptor's answers to requests about what it accepted: Prepare, Repeat (retransmission
+// request), Hi (learner registration) and Read (read index request).
 
 // Limits on answers, so that no request causes a burst that overruns its sender.
 const (
@@ -15,7 +16,7 @@ const (
 	repeatScanned = 4096 // instances that one Repeat looks at
 
 	// Bounds for all Repeats of one step together, so that repair does not hold up votes.
-	repeatFrames     = 256 // of values
+	repeatFrames     = 256 // frames that carry values
 	repeatScannedAll = 4 * repeatScanned
 
 	maxPendingRepeats = 1024 // Repeats that wait for link budget
@@ -91,8 +92,8 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 	return next, last
 }
 
-// onRepeat repeats the votes for a range of instances, or with FlagValues the values. Each comes
-// with the ballot at which it was accepted, never the promised one.
+// onRepeat retransmits the votes for a range of instances, or with FlagValues the values. Each
+// comes with the ballot at which it was accepted, never the promised one.
 func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	if m.Instance < a.low {
 		a.tellTrimmed(m.From, out)

@@ -17,7 +17,7 @@ import (
 type lastLeader struct {
 	leader Ballot // 0: none yet
 	at     Time
-	idle   bool // it announced an idle pause
+	idle   bool // it announced a heartbeat pause
 	due    Time // when its answer to the first wake-up request is due; 0: none was sent
 }
 
@@ -143,8 +143,8 @@ func (a *Acceptor) logClock(now Time, out *Outbox) bool {
 // clockRecord is the length of the data of a RecordClock.
 const clockRecord = 16
 
-// logClockToo periodically adds the clock to a step that logs anyway, so an idle acceptor writes
-// nothing. After a restart of all acceptors the clock resumes from that record.
+// logClockToo periodically logs the replicated clock, but only in a step that writes other records:
+// an idle acceptor writes nothing. After a restart of all acceptors the clock resumes from the WAL.
 func (a *Acceptor) logClockToo(now Time, out *Outbox) {
 	if len(out.Log) > 0 && now-a.wal.clockLogged >= clockLogInterval && a.clock.Ballot != 0 {
 		a.logClock(now, out)

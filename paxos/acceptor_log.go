@@ -84,7 +84,7 @@ func (a *Acceptor) Restore(s LogState) {
 // holds more than this acceptor is configured for.
 func (a *Acceptor) Replay(r *Record) error {
 	if !r.Kind.IsVote() || r.Instance < a.low {
-		return nil // Restore has the effect of these
+		return nil // Restore has already applied these records
 	}
 	if r.Instance-a.low > a.mask {
 		return fmt.Errorf("the log holds instance %d, %d above the low watermark, and window is %d: "+

@@ -49,9 +49,9 @@ func (a *Acceptor) retract(out *Outbox) {
 	out.Now, out.After, a.readers.asked = out.Now[:0], out.After[:0], 0
 }
 
-// saveMembers logs the membership again once the low watermark has reached From. The old voters are
-// no longer needed then, and that must survive a restart (M7). It reports false if the WAL is full;
-// the acceptor must then not answer heartbeats.
+// saveMembers logs the membership again once the low watermark has reached Membership.From. The old
+// voters are no longer needed then, and that must survive a restart (M7). It reports false if the
+// WAL is full; the acceptor must then not answer heartbeats.
 func (a *Acceptor) saveMembers(out *Outbox) bool {
 	if a.low < a.members.From {
 		return true

@@ -15,8 +15,8 @@ import (
 // an answer is past the end of its WAL, it has lost promises and must rejoin as a new member. That
 // also holds for an answer that arrives after it has stopped waiting. PROTOCOL.md, W5.
 
-// recallRetries is how many retry times an acceptor waits for further answers. After that it is the
-// interval at which the acceptor asks the remaining nodes.
+// recallRetries is how many retry intervals the rollback check waits for further answers. After
+// that the acceptor asks the remaining nodes once per recallRetries intervals.
 const recallRetries = 8
 
 // rollbackCheck is the state of the check.
@@ -95,7 +95,7 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 // open reports whether an answer is missing, or is yet to be acted on.
 func (r *rollbackCheck) open() bool { return r.asks || r.waits != 0 }
 
-// ask sends Recall to the nodes that have not answered, if that is due.
+// ask requests the acknowledged WAL position from the nodes that have not answered, if that is due.
 func (r *rollbackCheck) ask(now Time, out *Outbox) {
 	if now < r.next {
 		return
@@ -127,9 +127,9 @@ func (r *rollbackCheck) quorate(self NodeID) bool {
 	return ((r.answered | wire.SetOf(self)) & r.members).Len() >= wire.Quorum(r.members.Len())
 }
 
-// onWord handles an answer. A late one from release 0.2.0, without FlagLast, may name a position
-// that this run has acknowledged. It proves a rollback only if it is past the current end of the
-// WAL.
+// onWord handles a peer's report of this acceptor's acknowledged WAL position. A late report from
+// release 0.2.0, without FlagLast, may name a position that this run has acknowledged. It proves a
+// rollback only if it is past the current end of the WAL.
 func (a *Acceptor) onWord(now Time, m *Message) {
 	r := &a.rollback
 	if !r.waits.Has(m.From) || wire.Recaller(m) != a.rollback.incarnation {
@@ -165,7 +165,8 @@ func (a *Acceptor) dropVote(out *Outbox) bool {
 	return true
 }
 
-// onRecall answers for a node that has no other role. Acceptors record no WAL positions of others.
+// onRecall answers a peer's rollback check if this node has no other role. Acceptors record no WAL
+// positions of others.
 func (a *Acceptor) onRecall(m *Message, out *Outbox) {
 	if a.proposer.Of(a.cfg.ID) < 0 && a.learner.Of(a.cfg.ID) < 0 {
 		(&group.Ledger{}).Answer(-1, m, out)
@@ -197,7 +198,7 @@ func (a *Acceptor) Silence() string {
 	return ""
 }
 
-// onRecall answers for a node that has no proposer.
+// onRecall answers an acceptor's rollback check if this node has no proposer.
 func (l *Learner) onRecall(m *Message, out *Outbox) {
 	if l.proposer.Of(l.cfg.ID) < 0 {
 		l.ledger.Answer(l.acceptor.Of(m.From), m, out)

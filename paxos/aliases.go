@@ -386,7 +386,7 @@ func NextValue(batch []byte, v *Value) (rest []byte, ok bool) { return wire.Next
 // EncodedSize returns the number of bytes that m takes in a frame.
 func EncodedSize(m *Message) int { return wire.EncodedSize(m) }
 
-// StatePartSize returns how many bytes a StatePart carries in frames of a length.
+// StatePartSize returns how many snapshot bytes a StatePart carries in a frame of mtu bytes.
 func StatePartSize(mtu int) int { return wire.StatePartSize(mtu) }
 
 // Encode writes m into b, which has exactly EncodedSize(m) bytes.
@@ -434,7 +434,7 @@ func IsEncrypted(frame []byte) bool { return wire.IsEncrypted(frame) }
 // SealParts returns the authentication tag, the nonce and the authenticated bytes of a frame.
 func SealParts(frame []byte) (seal, number, covered []byte) { return wire.SealParts(frame) }
 
-// Readdress addresses a valid frame without padding to other nodes.
+// Readdress changes the destinations of a frame, which must be valid and have no padding.
 func Readdress(frame []byte, nodes NodeSet) { wire.Readdress(frame, nodes) }
 
 // DecodeMembership reads what Encode has written; zeros may follow it.

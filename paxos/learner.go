@@ -30,15 +30,15 @@ type LearnerConfig struct {
 	// LeaderTimeout is the proposers' setting. A learner that hears no leader for several timeouts
 	// asks not to be waited for; 0 disables that.
 	LeaderTimeout Time
-	Seed          uint64 // random, or late answers might count for a read
+	Seed          uint64 // random, or answers to an earlier run might count for a read
 
 	// Sessions is the capacity of the session table. SessionIdle is for how many instances a
 	// session must be unused before a new one may replace it. 0 stands for MaxSessions and
 	// SessionIdle. Both affect the replicated state, so all learners of a group need the same.
 	Sessions    int
 	SessionIdle Instance
-	// Distance is how many instances after its own a change of the membership takes effect: at
-	// least Window, and the same for ever. 0 stands for Window.
+	// Distance is the number of instances from a membership change until it takes effect. It must
+	// be at least Window and must never change. 0 stands for Window.
 	Distance Instance
 
 	Level Level // the highest feature level that this learner and its application support
@@ -347,7 +347,7 @@ func (s *learnerSlot) count(b Ballot) (n int) {
 	return n
 }
 
-// onStored handles an acceptor's answer to a Repeat: a value and the vote for it.
+// onStored handles a value that an acceptor has retransmitted, and the vote for it.
 func (l *Learner) onStored(now Time, m *Message) {
 	k := l.acceptor.Of(m.From)
 	if k < 0 || !l.ledger.Admit(k, m, &l.Counters.Reborn) {

@@ -126,7 +126,7 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 	return fresh
 }
 
-// applySession applies a chosen open or close and answers the client's node.
+// applySession applies a chosen request to open or close a session, and answers the client's node.
 func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	a := l.sessions.Change(v, i)
 	switch {

@@ -106,7 +106,7 @@ func (l *Learner) logEnd() logEnd {
 	return logEnd{l.next, l.count, l.hash, l.history.terms.last(l.count)}
 }
 
-// contradicts reports whether it is certain that no log has both e and o. t has the terms up to e.
+// contradicts reports whether e and o cannot be prefixes of the same log. t has the terms up to e.
 func (e logEnd) contradicts(t *terms, o logEnd) bool {
 	switch {
 	case o.values == e.values:
@@ -184,12 +184,12 @@ func (l *Learner) Fork() Event {
 	return Event{Kind: EventForked, Instance: l.history.forkedBelow, Node: l.history.forkedWith}
 }
 
-// A checkpoint stores the terms in level entries, after the level. Learners of release 0.2.0 ignore
-// those bytes and read the level from each such entry.
+// A checkpoint stores the terms in feature-level entries, after the level. Learners of release
+// 0.2.0 ignore those bytes and read the level from each such entry.
 
 const termsOffset = 32 // in an entry; the ballot has the 8 bytes before
 
-// entries returns how many checkpoint entries the level and the terms take.
+// entries returns how many checkpoint entries the feature level and the terms take.
 func (t *terms) entries(level Level) int {
 	if t.n == 0 && level != (Level{}) {
 		return 1

@@ -12,9 +12,9 @@ import (
 
 // The journal and checkpoints of a durable learner (Members.Durable).
 //
-// The learner appends each delivered instance to its journal through Outbox.Log. Replies do not
-// wait for the disk, but the low watermark does: a Hi reports only what is on disk, and acceptors
-// keep the rest. Checkpoints periodically replace the start of the journal.
+// The journal is the learner's log of delivered instances, written through Outbox.Log. Replies do
+// not wait for the disk, but the low watermark does: the learner reports only what is on disk, and
+// acceptors keep the rest. Checkpoints periodically replace the start of the journal.
 
 // LearnerState is a learner's part of a checkpoint or snapshot, without the application's state.
 type LearnerState struct {
@@ -132,8 +132,8 @@ func (l *Learner) takeHead(h *stateHead, i Instance) {
 	}
 }
 
-// A checkpoint stores time, membership, level and terms before the sessions, in entries of client
-// 0. Those that still have their initial value are omitted.
+// A checkpoint stores time, membership, feature level and terms before the sessions, in metadata
+// entries with client id 0. Metadata that still has its initial value is omitted.
 
 // stateSize returns the length of a checkpoint's metadata and sessions.
 func (l *Learner) stateSize() int {

@@ -8,12 +8,12 @@ import (
 // levels is a learner's feature level state.
 type levels struct {
 	level Level // in force in the next instance
-	needs Level // an unsupported level that the log requires; zero: none
+	needs Level // an unsupported feature level that the log requires; zero: none
 	told  bool  // EventOutdated was emitted
 }
 
-// canApply reports whether this learner may deliver a batch. One that raises the level above its
-// own ends delivery (U2).
+// canApply reports whether this learner may deliver a batch. A batch that switches to an
+// unsupported feature level ends delivery (U2).
 func (l *Learner) canApply(batch []byte) bool {
 	return l.levels.needs == (Level{}) && (len(batch) != wire.LevelBatchSize || l.canRaise(batch))
 }
@@ -23,7 +23,7 @@ func (l *Learner) canRaise(batch []byte) bool {
 	return !ok || l.reaches(level)
 }
 
-// reaches reports whether this learner supports a level. If not, delivery ends for good.
+// reaches reports whether this learner supports a feature level. If not, delivery ends for good.
 func (l *Learner) reaches(level Level) bool {
 	if !wire.Covers(l.cfg.Level, level) {
 		l.levels.needs = level
@@ -52,7 +52,7 @@ func (l *Learner) end(out *Outbox) {
 	}
 }
 
-// raise applies a level increase that was chosen in instance i.
+// raise applies a feature-level upgrade that was chosen in instance i.
 func (l *Learner) raise(to Level, i Instance, out *Outbox) {
 	if next := wire.MaxLevel(l.levels.level, to); next != l.levels.level {
 		l.levels.level = next
@@ -63,8 +63,8 @@ func (l *Learner) raise(to Level, i Instance, out *Outbox) {
 // Level returns the feature level that is in force in the next instance.
 func (l *Learner) Level() Level { return l.levels.level }
 
-// claimedLevel returns the level that this learner advertises to proposers (U4). It preserves
-// AnyLevel, which marks a learner without an application.
+// claimedLevel returns the feature level that this learner advertises to proposers (U4). It
+// preserves AnyLevel, which marks a learner without an application.
 func (l *Learner) claimedLevel() Level {
 	if !l.cfg.HoldLevel {
 		return l.cfg.Level
@@ -87,13 +87,13 @@ func (l *Learner) Outdated() error {
 	return outbox.OutdatedError(l.levels.needs)
 }
 
-// A checkpoint stores a non-zero level in an entry of client 0, like time and membership. Learners
-// that predate levels read it as a damaged membership and reject the checkpoint.
+// A checkpoint stores a non-zero feature level in a metadata entry (client id 0), like time and
+// membership. Learners that predate feature levels reject it as a damaged membership.
 
-// levelMark tags a level entry. Other entries have an instance or a time there, which is lower.
+// levelMark tags a feature-level entry. Other entries have a lower number there: instance or time.
 const levelMark = 1<<64 - 1
 
-// loadLevel reads an entry of client 0. ok is false if it is another one.
+// loadLevel reads the feature level from a checkpoint entry. ok is false for other metadata.
 func loadLevel(entry []byte) (l Level, ok bool) {
 	return wire.LevelOf(le.Uint64(entry[16:])), le.Uint64(entry[8:]) == levelMark
 }

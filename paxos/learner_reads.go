@@ -96,7 +96,7 @@ func (l *Learner) sendReadRequest(now Time, out *Outbox) {
 // to an earlier run do not count.
 func (l *Learner) readID() uint64 { return l.cfg.Seed + l.reads.request }
 
-// onReadMark counts an answer under its sender's join epoch, like a vote (M4).
+// onReadMark counts a read index reply under its sender's join epoch, like a vote (M4).
 func (l *Learner) onReadMark(m *Message) {
 	k, r := l.acceptor.Of(m.From), &l.reads
 	if k < 0 || !r.asking || wire.ReadID(m) != l.readID() ||

@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// registration keeps acceptors and proposers informed of this learner. Each gets a Hi until it has
-// answered, and another one long before the lease ends. Between these renewals only the leader
-// hears how far the learner has delivered, so that it can trim.
+// registration keeps acceptors and proposers informed of this learner. Each gets a Hi (lease
+// request and progress report) until it has answered, and another long before the lease ends.
+// Between these renewals only the leader hears how far the learner has delivered, so it can trim.
 type registration struct {
 	nodes    [MaxNodes]NodeID // acceptors and proposers
 	n        int
@@ -22,10 +22,10 @@ type registration struct {
 	reportAt Time                  // when the next report is due even without progress
 	led      bool                  // a leader was heard in this step
 	ledAt    Time                  // when one was heard last
-	idle     bool                  // it announced an idle pause then
+	idle     bool                  // it announced a heartbeat pause then
 	isolated bool                  // no leader was heard for isolatedAfter timeouts
 	asked    Time                  // when the last Hi that wants an answer left
-	timed    NodeSet               // the nodes that have not answered that one yet
+	timed    NodeSet               // the nodes that have not answered that Hi yet
 	away     uint8                 // FlagAway while trimming should not wait for this learner
 	noticed  bool                  // the leader has answered since away changed
 	rtts     [MaxAcceptors]Time    // round trip to each acceptor; 0: not measured yet
@@ -172,8 +172,8 @@ func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
 	l.okClient(m.From, l.clients.Renew(now, m, out), out)
 }
 
-// onOK notes that an acceptor or proposer has registered this learner. Its watermarks show a gap at
-// the very end even while nobody leads. An OK to a client is not for the learner.
+// onOK notes that an acceptor or proposer has registered this learner. The sender's watermarks
+// reveal missing instances at the end of the log, even without a leader. It ignores a client's OK.
 func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 	if m.Flags&FlagClient != 0 || l.acceptor.Of(m.From) < 0 && l.proposer.Of(m.From) < 0 {
 		return
@@ -185,7 +185,7 @@ func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 		l.hi(m.From, 0, out).Question = m.Question
 	}
 	if k := l.acceptor.Of(m.From); k >= 0 && l.register.timed.Has(m.From) {
-		l.register.timed &^= wire.SetOf(m.From) // a further OK is no sample
+		l.register.timed &^= wire.SetOf(m.From) // only the first OK is an RTT sample
 		l.register.measure(k, now, group.FarPTO(l.cfg.Links, m.From))
 	}
 	l.high = max(l.high, m.High)

@@ -17,8 +17,8 @@ type repair struct {
 	asked    Instance // everything below was asked for
 	end      Instance // end of this round
 	source   int      // the acceptor that is asked for values; the others send only votes
-	failures int      // consecutive rounds without progress, after the quick ones
-	quick    int      // such rounds that timed out sooner than cfg.Repair
+	failures int      // consecutive rounds without progress, except those counted in quick
+	quick    int      // rounds without progress that timed out sooner than cfg.Repair
 	ahead    Instance // how far past the delivered watermark to ask; grows with answers
 	weight   int      // frames of a value, averaged, in units of 1/weightUnit
 	links    Time     // linkWait, as of the last Tick
@@ -134,7 +134,8 @@ func (l *Learner) nextSource() {
 	r.source = best
 }
 
-// repairEnd returns up to where a round of repair asks. Accepts past the newest one may be queued.
+// repairEnd returns the instance at which a repair round stops. Accepts after the newest one
+// received may only be queued, not lost.
 func (l *Learner) repairEnd() Instance {
 	switch {
 	case l.catchUp.on && l.catchUp.chosen > l.next:
@@ -253,8 +254,8 @@ func (l *Learner) ask(out *Outbox) {
 	}
 }
 
-// catchUp is the state of a learner whose node the leader may have paused. It fetches values by
-// repair, round after round, and heartbeats take the place of votes. PROTOCOL.md, "Followers".
+// catchUp is the state of a learner that the leader may have stopped sending Accepts to. It fetches
+// values in repair rounds, and heartbeats take the place of votes. PROTOCOL.md, "Followers".
 type catchUp struct {
 	on      bool     // the last heartbeat had FlagTail
 	ballot  Ballot   // of that heartbeat
@@ -281,13 +282,13 @@ func (l *Learner) catchUpBy(now Time, m *Message) {
 			}
 		}
 	}
-	// A stall inflates the round trip for a moment, so a deadline follows it down again.
+	// A stall briefly inflates the RTT, so move the deadline earlier when the estimate drops.
 	next := now + l.cfg.Retry + 2*l.linkWait()
 	c.checkAt = min(c.checkAt, next)
 	if now < c.checkAt {
 		return
 	}
-	// Under a steady load the end of the log is a few round trips ahead of the best repair.
+	// Compare with the previous check: under steady load repair always trails by a few RTTs.
 	lagging := l.link(m.From).Window > 0 && (l.Behind() || c.on && l.next < c.mark)
 	c.mark, c.checkAt = m.High, next
 	if lagging != c.lagging {

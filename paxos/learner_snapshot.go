@@ -33,7 +33,7 @@ type snapshotState struct {
 	missed      uint64 // values lost to the application; delivery has ended
 }
 
-// onLow notes a low watermark. Acceptors that know it cannot repeat anything below.
+// onLow notes a low watermark. Acceptors that know it cannot retransmit anything below.
 func (l *Learner) onLow(low Instance) {
 	if low > l.snapshot.low {
 		l.snapshot.low = low

@@ -52,8 +52,8 @@ type ProposerConfig struct {
 	Seed          uint64
 	Confined      NodeSet // clients that may use only sessions that they opened
 
-	// MissingAfter is how long a silent learner blocks a higher feature level; 0 stands for ten
-	// minutes.
+	// MissingAfter is how long an unresponsive learner blocks a feature-level upgrade; 0 stands for
+	// ten minutes.
 	MissingAfter Time
 
 	Links *link.Table // to the other nodes; nil: links have no limits
@@ -87,11 +87,11 @@ type Proposer struct {
 	gap      Time     // time between the last two steps, less an idle pause
 	nextScan Time     // when to look for retransmissions
 	giveUp   Time     // when phase 1 or the recovery times out, unless it makes progress
-	deferred bool     // an entry of its own did not fit: see proposeOwn
+	deferred bool     // a membership or feature-level change did not fit: see proposeOwn
 	ringFull bool     // a recovered value did not fit: the next step compacts the ring
 	padUntil Instance // client values wait until no-ops have filled the instances below
 	handed   Ballot   // ballot of the leader whose handover request it accepted last
-	raisedAt Instance // above the instance of the last proposed level increase
+	raisedAt Instance // above the instance of the last proposed feature-level upgrade
 	gapAt    Time     // earliest time at which a gap may restart phase 1
 	gaps     [MaxNodes]reportedGap
 
@@ -301,11 +301,11 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 			p.giveUp = now + p.group.RecoveryTimeout()
 		}
 		if now >= p.giveUp {
-			// No holder of a reported value sends it. The value may not have been chosen: another
-			// quorum will tell.
+			// No acceptor sends a value that phase 1 reported. It may not have been chosen: phase 1
+			// with another quorum will tell.
 			p.prepare(now, election.Reason{Cause: CauseRecovery, Lasted: p.group.RecoveryTimeout()},
 				out)
-			if p.phase != leading { // else it has no round yet, and tries again at the next scan
+			if p.phase != leading { // else no ballot round is reserved: retry at the next scan
 				return
 			}
 		}
@@ -325,11 +325,11 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 	p.learners.WatchSlow(now, p.followers.Lagging, out)
 }
 
-// missingAfter is the default of ProposerConfig.MissingAfter.
+// missingAfter is how long, by default, an unresponsive learner blocks a feature-level upgrade.
 const missingAfter Time = 600e9
 
-// WantRounds reports whether the proposer needs more rounds, and the lowest useful one. The caller
-// reserves them durably, so that no later incarnation reuses them, and calls GrantRounds.
+// WantRounds reports whether the proposer needs more ballot rounds, and the lowest useful one. The
+// caller reserves them durably, so that no later incarnation reuses them, and calls GrantRounds.
 func (p *Proposer) WantRounds() (atLeast uint64, want bool) { return p.election.WantRounds() }
 
 // GrantRounds gives the proposer the rounds [first, limit). Nobody else has used them or will, nor

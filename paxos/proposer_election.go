@@ -12,7 +12,7 @@ import (
 // Leadership: when a follower campaigns, what a leader sends to stay in office, and when it steps
 // down. Package election holds the state and the timers.
 
-// onPreVoteAnswer handles a Probed. An acceptor without a vote answers Refused instead.
+// onPreVoteAnswer handles a pre-vote answer. An acceptor without a vote sends Refused instead.
 func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 	k := p.group.Acceptor.Of(m.From)
 	if k < 0 || p.phase != following || !p.election.Awaits(now, m) {
@@ -213,8 +213,8 @@ func (p *Proposer) isIdle(now Time) bool {
 	return true
 }
 
-// Wake makes a leader end its pause, and puts off the next one. It reports whether the leader has
-// been awake for long enough to know which acceptors answer.
+// Wake makes an idle leader resume heartbeats, and puts off their next pause. It reports whether
+// the leader has been awake for long enough to know which acceptors answer.
 func (p *Proposer) Wake(now Time) bool {
 	p.heartbeats.Wake(now, p.phase == leading)
 	return p.election.Idle.Agreed == 0 || now-p.election.Idle.Until >= p.LeaderTimeout()

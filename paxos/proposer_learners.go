@@ -107,8 +107,8 @@ func (p *Proposer) noteDelivered(now Time, m *Message, out *Outbox) {
 	}
 }
 
-// keepsClock records that acceptor k has answered a heartbeat, and so keeps this clock. Once a
-// quorum does, the leader may propose values (T4).
+// keepsClock records that acceptor k has answered a heartbeat, and so has this leader's log clock.
+// Once a quorum has it, the leader may propose values (T4).
 func (p *Proposer) keepsClock(k int, m *Message) {
 	if m.FromSeat != p.acceptors.Of[k].JoinEpoch || m.Sent < p.clock.Since {
 		return
@@ -118,7 +118,7 @@ func (p *Proposer) keepsClock(k int, m *Message) {
 	}
 }
 
-// trim raises the low watermark to what learners have delivered, once a quorum keeps the clock.
+// trim raises the low watermark to what learners have delivered, once a quorum has the log clock.
 //
 // When the watermark reaches Membership.From, a new leader no longer asks the old voters. So a
 // quorum of them must answer once more first: another leader, unaware of the change, may have

@@ -16,7 +16,7 @@ type memberChange struct {
 	wanted Change   // an operator's request, with only Out and In set; zero: none
 	at     Instance // above the instance in which the last change was proposed
 	passed Time     // when the low watermark was seen to have reached From; 0: not yet
-	ended  bool     // a quorum knows that
+	ended  bool     // a quorum knows that low watermark
 }
 
 // lowIn returns the low watermark in a message, or 0 if this proposer does not know the membership
@@ -44,7 +44,7 @@ func (p *Proposer) onMembers(now Time, m *Message, out *Outbox) {
 	p.acceptors.CountVoters(out)
 	outbox.Emit(out, Event{Kind: EventMembers, Count: int(next.Epoch), Instance: next.From})
 	if p.phase != following && !p.prepare(now, election.Reason{Cause: CauseMembers}, out) {
-		p.resign(now, election.Reason{Cause: CauseMembers}, out) // it has no round yet
+		p.resign(now, election.Reason{Cause: CauseMembers}, out) // no ballot round is reserved
 	}
 }
 

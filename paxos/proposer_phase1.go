@@ -9,7 +9,7 @@ import (
 // Phase 1 and recovery: the proposer collects the promises of a quorum, then proposes the reported
 // values again. proposer_election.go decides when to start.
 
-// prepare begins phase 1. It returns false if the proposer has no round for it.
+// prepare begins phase 1. It returns false if no ballot round is reserved.
 func (p *Proposer) prepare(now Time, why election.Reason, out *Outbox) bool {
 	b, ok := p.election.Campaign(now, why, out)
 	if !ok {

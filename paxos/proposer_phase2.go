@@ -10,8 +10,8 @@ import (
 // Phase 2: the leader assigns instances to values, counts votes and retransmits.
 
 // proposeQueued proposes queued values while the window has space. A membership change takes effect
-// a window later, so no-ops fill the spare capacity until then. A saturated link has none, so each
-// frame of a large value also earns one no-op.
+// a window later, so no-ops fill the spare capacity until then. A saturated link has no spare
+// capacity, so a large value is also followed by one no-op for each frame after its first.
 func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	w := &p.window
 	p.clock.Tick(now)
@@ -35,8 +35,8 @@ func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	}
 }
 
-// proposeOwn proposes a membership change or a level increase, and reports whether it fitted. If
-// not, the leader retries in each step, ahead of client values.
+// proposeOwn proposes a membership change or a feature-level upgrade, and reports whether it
+// fitted. If not, the leader retries in each step, ahead of client values.
 func (p *Proposer) proposeOwn(now Time, batch []byte, out *Outbox) bool {
 	if !p.canPropose(out) || !p.propose(now, p.window.Next, batch, out) {
 		p.deferred = true
@@ -157,10 +157,10 @@ func (p *Proposer) resend(now Time, out *Outbox) {
 			n++
 		case p.followers.Reliable && now-w.MovedAt < wait && s.Sent >= w.FullAt &&
 			!p.acceptors.Overtaken(s):
-			// It is behind instances that are still being chosen (RFC 6298, section 5.3). One that
-			// left before a refusal was probably refused too, and no link retransmits that.
+			// Earlier instances still make progress, so wait (RFC 6298, section 5.3). But an Accept
+			// sent before a refusal was probably refused too, and links retransmit only losses.
 		case p.followers.Reliable && w.AcceptorFull() && i > w.Chosen:
-			// A full acceptor would refuse it, and it would crowd the oldest out of the link.
+			// A full acceptor would refuse this Accept, which would also delay the oldest instance.
 		case p.followers.Retransmit(now, s, out):
 			n++
 		}

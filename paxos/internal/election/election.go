@@ -46,7 +46,7 @@ func New(now wire.Time, g *group.View, own *tracker.Lease) Election {
 	return el
 }
 
-// rounds are the rounds that this proposer reserved durably and has not used: [next, limit).
+// rounds are the ballot rounds that this proposer reserved durably and has not used: [next, limit).
 type rounds struct {
 	next, limit uint64
 	wanted      uint64 // the lowest useful round to reserve; 0: there are enough

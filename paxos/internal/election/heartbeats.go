@@ -18,7 +18,7 @@ type Heartbeats struct {
 	lag        [wire.MaxAcceptors]wire.Time // how long that answer took
 	beatAt     [wire.MaxNodes]wire.Time     // when the last heartbeat left for each node
 	refusals   uint64                       // Accepts refused for lack of space
-	progress   uint64                       // changes when anything is chosen or so refused
+	progress   uint64                       // changes with each chosen instance or refusal
 	ProgressAt wire.Time                    // when it changed last
 	Handover   Handover
 	activity   wire.Instance // changes when something was proposed or delivered
@@ -47,8 +47,8 @@ func (hb *Heartbeats) Lead(now wire.Time) {
 	hb.Next, hb.ProgressAt, hb.beatAt = now, now, [wire.MaxNodes]wire.Time{}
 }
 
-// Schedule sets the time of the next heartbeat. The interval grows once mark has stopped changing
-// and the leader is not busy.
+// Schedule sets the time of the next heartbeat. The interval grows once the activity counter, mark,
+// has stopped changing and the leader is not busy.
 func (hb *Heartbeats) Schedule(now wire.Time, mark wire.Instance, busy bool) {
 	if busy || mark != hb.activity {
 		hb.activity, hb.Quiet = mark, 0
@@ -85,7 +85,7 @@ func (hb *Heartbeats) Ack(now wire.Time, k int, m *wire.Message, stalled bool) {
 	hb.election.Idle.Able = wire.With(hb.election.Idle.Able, m.From, m.Flags&wire.FlagIdle != 0)
 	if m.FromSeat == hb.group.Current[k] && m.Sent > hb.Acked[k] {
 		hb.Acked[k] = m.Sent
-		if !stalled { // else the answer waited in this node's port
+		if !stalled { // else the answer waited in this node's receive queue
 			hb.lag[k] = now - m.Sent
 		}
 	}

@@ -9,10 +9,10 @@ import (
 // before they treat the silence as a failure. PROTOCOL.md, "An idle cluster".
 
 const (
-	idleBeats = QuietAfterBeats + 4*group.QuietBeatsPerTimeout // quiet heartbeats first
+	idleBeats = QuietAfterBeats + 4*group.QuietBeatsPerTimeout // quiet heartbeats before a pause
 	// pause length in leader timeouts
 	pauseTimeouts = 5
-	maxIdlePause  = MaxStaleness / 4 // learners stay fresh
+	maxIdlePause  = MaxStaleness / 4 // so learners do not count as stale
 )
 
 // IdlePause returns for how long an idle leader pauses its heartbeats.
@@ -20,13 +20,13 @@ func IdlePause(leaderTimeout wire.Time) wire.Time {
 	return min(pauseTimeouts*leaderTimeout, maxIdlePause)
 }
 
-// Idle is a proposer's view of the pauses of the leader, which may be itself.
+// Idle is a proposer's view of the heartbeat pauses of the leader, which may be itself.
 type Idle struct {
 	On    bool      // the last heartbeat had FlagIdle
 	Until wire.Time // the end of the last pause; in the future while that lasts
 
 	// Only on the leader.
-	Able      wire.NodeSet // acceptors whose last Heard had FlagIdle
+	Able      wire.NodeSet // acceptors whose last heartbeat reply had FlagIdle
 	announced wire.Time    // when it first announced the next pause; 0: it has not
 	Agreed    wire.Time    // announcement time of the last pause, which every voter acknowledged
 }
@@ -34,8 +34,8 @@ type Idle struct {
 // end ends the pause.
 func (i *Idle) end(now wire.Time) { i.On, i.announced, i.Until = false, 0, min(i.Until, now) }
 
-// SilentSince returns when the silence of an acceptor that was last heard at heard begins to count.
-// A pause that it acknowledged is excluded.
+// SilentSince returns since when an acceptor counts as unresponsive, given the time of its last
+// message. A heartbeat pause that it acknowledged is excluded.
 func (i *Idle) SilentSince(heard wire.Time) wire.Time {
 	if heard < i.Agreed {
 		return heard

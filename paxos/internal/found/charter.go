@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Server is a replica of a list.
+// Server is a replica in the bootstrap server list.
 type Server struct {
 	ID       uint16
 	Identity uint64 // of a founder; 0: it is a spare, or the identities are not known yet
@@ -21,14 +21,14 @@ type Server struct {
 }
 
 // Charter is the initial configuration that the bootstrapping servers (founders) agree on. With
-// Cluster 0 it is only a list and its settings.
+// Cluster 0 it holds only the configured server list and settings.
 type Charter struct {
 	Cluster  uint64
 	Settings []string // "key=value", without blanks
 	Servers  []Server // by id
 }
 
-// Status is what a server answers, and what it keeps on disk.
+// Status is a server's bootstrap state, which it reports to peers and keeps on disk.
 type Status struct {
 	Phase    Phase
 	ID       uint16
@@ -96,21 +96,21 @@ func (c Charter) find(is func(Server) bool) Server {
 	return c.Servers[i]
 }
 
-// founders returns the servers that have an identity.
+// founders returns the initial members: the servers that have an identity.
 func (c Charter) founders() []Server {
 	return slices.DeleteFunc(slices.Clone(c.Servers),
 		func(n Server) bool { return n.Identity == 0 })
 }
 
-// digest returns the cluster id of a charter that has none yet. It is never 0.
+// digest derives the cluster id from a configuration that has none yet. It is never 0.
 func (c Charter) digest() uint64 {
 	sum := sha256.Sum256(Status{Charter: c}.Encode())
 	return max(1, binary.BigEndian.Uint64(sum[:]))
 }
 
-// extend returns the charter with the addresses of a later list. A known address keeps its id. A
-// new one gets the id that the list gives it, unless another listed address has that. Then it gets
-// the lowest id that was never used.
+// extend returns c with the addresses of a later server list. A known address keeps its id. A new
+// address gets its id from the list or, if another listed address has that id, the lowest id that
+// was never used.
 func (c Charter) extend(list Charter) Charter {
 	c.Servers = slices.Clone(c.Servers)
 	var displaced []Server
@@ -150,7 +150,7 @@ func (c Charter) difference(other Charter) string {
 	return fmt.Sprintf("it has %s, and this node has %s", other.Beyond(c), c.Beyond(other))
 }
 
-// Beyond returns the settings that the other charter does not have, or "".
+// Beyond returns the settings that c has and other does not, or "".
 func (c Charter) Beyond(other Charter) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(c.Settings),
 		func(s string) bool { return slices.Contains(other.Settings, s) }), " ")

@@ -22,21 +22,21 @@ type Phase uint8
 // The phases. Only Proposed can be revoked.
 const (
 	Listed   Phase = iota // it knows only its own identity
-	Proposed              // it has heard the identities of all founders
-	Pinned                // committed: it will never adopt another charter
-	Begun                 // all founders have pinned the charter, so the cluster may run
+	Proposed              // it has heard the identities of all initial members
+	Pinned                // committed: it will never adopt another configuration
+	Begun                 // all initial members have committed, so the cluster may run
 )
 
 // Config describes one start of a node.
 type Config struct {
 	List    Charter       // without cluster id and identities
 	Address string        // of this node in the list; "": it is a client
-	NoFound bool          // it proposes nothing
-	Roams   bool          // the others follow it to an address that they do not list
+	NoFound bool          // it may join a cluster but not bootstrap one
+	Roams   bool          // peers accept this node at an address that they do not list
 	Draw    func() uint64 // returns random bits, never 0
 }
 
-// Founder is a node that waits for its cluster. It is not safe for concurrent use.
+// Founder is the state of a node that bootstraps or joins. It is not safe for concurrent use.
 type Founder struct {
 	Config
 	status  Status
@@ -48,7 +48,7 @@ type Founder struct {
 func New(c Config, kept *Status) (*Founder, error) {
 	f := &Founder{Config: c}
 	f.status = Status{ID: c.List.At(c.Address).ID, Identity: c.Draw(), Charter: c.List}
-	// Before its pin, a directory under another address may be a copy of another founder's (F1).
+	// Uncommitted state written under another address may be a copy of another node's (F1).
 	if kept != nil && (kept.Phase >= Pinned || kept.Node(kept.ID).Address == c.Address) {
 		f.status.Identity = kept.Identity
 	}
@@ -65,10 +65,10 @@ func New(c Config, kept *Status) (*Founder, error) {
 	return f, nil
 }
 
-// Status returns what the node answers. Kept must be on disk before.
+// Status returns the node's answer to a request. The caller must first persist the result of Kept.
 func (f *Founder) Status() Status { return f.status }
 
-// Kept returns what must survive a restart. A proposal need not.
+// Kept returns the status that must survive a restart. It omits an uncommitted proposal.
 func (f *Founder) Kept() Status {
 	s := f.status
 	if s.Phase == Proposed {
@@ -80,7 +80,7 @@ func (f *Founder) Kept() Status {
 // Nonce returns the number that requests carry now.
 func (f *Founder) Nonce() uint64 { return f.nonce }
 
-// newRound forgets all answers, and makes those stale that are still under way (F2).
+// newRound forgets all answers, and invalidates answers that are still in flight (F2).
 func (f *Founder) newRound() {
 	f.nonce, f.answers = f.Draw(), make([]*Status, len(f.List.Servers))
 }
@@ -136,7 +136,7 @@ func (f *Founder) count(ok func(a *Status) bool) int {
 	return len(ids)
 }
 
-// propose proposes the identities of all founders (F3), and pins them once all have (F4).
+// propose proposes the identities of all initial members (F3), and commits once all agree (F4).
 func (f *Founder) propose() {
 	agrees := func(a *Status) bool { return a.Phase < Pinned && f.List.difference(a.Charter) == "" }
 	if !f.all(agrees) {
@@ -160,7 +160,7 @@ func (f *Founder) propose() {
 	}
 }
 
-// adopt pins a charter that others have pinned, and reports whether it did (F5).
+// adopt commits to a configuration that peers have committed to, and reports whether it did (F5).
 func (f *Founder) adopt() bool {
 	for i := range f.answers {
 		a := f.heard(i)
@@ -172,7 +172,7 @@ func (f *Founder) adopt() bool {
 	return false
 }
 
-// believes reports whether enough servers vouch for the pinned charter of an answer.
+// believes reports whether enough servers vouch for the committed configuration in an answer.
 func (f *Founder) believes(a *Status) bool {
 	me := f.placeIn(a.Charter)
 	same := func(b *Status) bool {
@@ -187,7 +187,7 @@ func (f *Founder) believes(a *Status) bool {
 		f.all(func(b *Status) bool { return b.Phase < Pinned || same(b) }))
 }
 
-// placeIn returns the server of a charter that this node is or replaces, or the zero Server.
+// placeIn returns the server in c that this node is or replaces, or the zero Server.
 func (f *Founder) placeIn(c Charter) Server {
 	if !f.Roams {
 		return c.At(f.Address)
@@ -204,7 +204,7 @@ func (f *Founder) pin(c Charter) {
 	f.status.ID = f.status.At(f.Address).ID
 }
 
-// mayBegin reports whether all founders have pinned the charter, or a server knows that (F6).
+// mayBegin reports whether all initial members have committed, as they or any peer report (F6).
 func (f *Founder) mayBegin() bool {
 	s := &f.status
 	if f.count(func(a *Status) bool { return a.Cluster == s.Cluster && a.Phase == Begun }) > 0 {

@@ -11,7 +11,7 @@ import (
 const (
 	// FrameKind is byte 3 of a bootstrap frame.
 	FrameKind = 8
-	// FrameSize is the length of a request. No answer is longer, so none amplifies a forged one.
+	// FrameSize is the length of a request. No answer is longer, which prevents amplification.
 	FrameSize = 1200
 	// MaxStatus is the length of the longest encoded Status that an answer holds.
 	MaxStatus = FrameSize - paxos.FrameHeaderSize
@@ -69,7 +69,7 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	return buf
 }
 
-// Read checks a frame for which Is holds. It returns the header and the status, a view of frame.
+// Read validates a bootstrap frame (see Is). It returns the header and the status, a view of frame.
 func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos.Drop) {
 	h := Header{Answer: frame[offAnswer] != 0, Nonce: le.Uint64(frame[offNonce:]),
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),

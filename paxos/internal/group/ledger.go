@@ -48,7 +48,7 @@ func (s *ackedPositions) add(w WALPosition, by wire.Incarnation) {
 	}
 }
 
-// without returns the latest position that any incarnation but one has acknowledged.
+// without returns the latest position that any incarnation except asker has acknowledged.
 func (s *ackedPositions) without(asker wire.Incarnation) WALPosition {
 	if asker == s.by {
 		return s.others
@@ -73,13 +73,13 @@ func (v *Ledger) Admit(k int, m *wire.Message, restarted *uint64) bool {
 		return true
 	}
 	if m.FromSeat == v.joinEpoch[k] {
-		*restarted++ // else it is late
+		*restarted++ // else m is a late message from an earlier join epoch
 	}
 	return false
 }
 
-// Answer replies to a Recall with the highest position that other incarnations of acceptor k have
-// acknowledged.
+// Answer replies to the rollback check of acceptor k with the highest WAL position that its other
+// incarnations have acknowledged.
 func (v *Ledger) Answer(k int, m *wire.Message, out *outbox.Outbox) {
 	w := out.Send(wire.KindWord, m.From)
 	wire.SetRecaller(w, m.FromIncarnation)

@@ -13,8 +13,8 @@ import (
 // PTOsPerTimeout is the minimum leader timeout, in probe timeouts.
 const PTOsPerTimeout = 3
 
-// FarPTO returns the probe timeout of the link to a node; 0: the node is near, silent or not
-// measured.
+// FarPTO returns the probe timeout of the link to a node. It is 0 if the RTT is under 1 ms or not
+// measured, or if the node is unresponsive.
 func FarPTO(links *link.Table, id wire.NodeID) wire.Time { return links.Of(uint16(id)).FarPTO() }
 
 // PTOs returns the probe timeouts of the acceptor that completes a quorum, and of the farthest one.
@@ -47,12 +47,12 @@ func (g *View) RetryTimeout() wire.Time {
 	return max(g.Retry, farthest)
 }
 
-// RecoveryTimeout returns how long a recovery may get no value before phase 1 restarts.
+// RecoveryTimeout returns how long a new leader waits for a fetched value before repeating phase 1.
 func (g *View) RecoveryTimeout() wire.Time {
 	return max(recoveryRetries*g.Retry, 16*g.RetryTimeout())
 }
 
-// recoveryRetries is how many retry times a recovery may get no value before phase 1 restarts.
+// recoveryRetries is the minimum RecoveryTimeout, in configured retry intervals.
 const recoveryRetries = 64
 
 // PreVoteInterval returns the time between two pre-vote requests. An answer stays valid for several

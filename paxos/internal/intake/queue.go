@@ -160,8 +160,8 @@ func (q *Queue) Remove(n int) {
 	}
 }
 
-// expandHeader gives the first waiting value a full header, because the value that its short one
-// builds on was removed. It fits where that value's header was.
+// expandHeader gives the first queued value a full header, because its short header depended on a
+// value that was removed. The full header fits into the removed value's space.
 func (q *Queue) expandHeader() {
 	from := q.tail - (wire.ValueHeaderSize - wire.ShortHeaderSize)
 	wire.ExpandHeader(q.buf[from:], q.buf[q.full:], q.nexts+1)

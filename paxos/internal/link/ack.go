@@ -67,7 +67,7 @@ type inbound struct {
 	arrivedAt   int64  // arrival time of the highest frame
 	ackedAt     int64
 	due         int64 // of the next acknowledgement
-	data        int   // bytes of data frames since the last
+	data        int   // bytes of data frames since the last acknowledgement
 	urgent      bool  // the peer waits for the acknowledgement
 	toldRepeats bool  // the last acknowledgement had flagRepeats
 }
@@ -110,7 +110,7 @@ func (p *Peer) AckDue(now int64) bool {
 func (p *Peer) Ack(now int64, b *[AckSize]byte, length int) {
 	in := &p.inbound
 	flags := uint32(0)
-	if p.request && length <= BaseMTU { // a longer frame may vanish
+	if p.request && length <= BaseMTU { // a longer frame may exceed the path MTU
 		flags, p.request, p.flight.requested = flagRequest, false, p.InFlight
 	}
 	p.encodeAck(now, b, flags)

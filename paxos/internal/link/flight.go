@@ -41,14 +41,14 @@ type flight struct {
 	acked        arrivals // the latest acknowledgement
 	reorder      uint64
 	lastLost     uint64 // the number of the last lost frame plus one; 0: none
-	requested    int    // bytes in flight that a request for an acknowledgement has followed
+	requested    int    // bytes in flight for which an acknowledgement was requested
 	progressAt   int64  // when data or a tail probe was sent last
 	tailProbes   int    // since the last acknowledgement
 }
 
 func (f *flight) at(number uint64) *frame { return &f.frames[number&uint64(len(f.frames)-1)] }
 
-// Sent notes the next frame of the stream to the peer. It has the messages taken since the last.
+// Sent records the next frame to the peer. It carries the messages dequeued since the previous one.
 func (p *Peer) Sent(now int64, length int, content Content) {
 	f := &p.flight
 	if f.next-f.oldest == uint64(len(f.frames)) {
@@ -66,7 +66,7 @@ func (p *Peer) Sent(now int64, length int, content Content) {
 		p.InFlight += length + frameOverhead
 		f.progressAt = now
 		p.pace(now, length+frameOverhead)
-		// Under a one-way flow no frame comes back by itself.
+		// A one-way flow has no return traffic to piggyback acknowledgements on.
 		p.request = p.request || !p.Repeats && p.InFlight-f.requested >= p.Window/2
 		if p.request {
 			p.wake(now)

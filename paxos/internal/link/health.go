@@ -4,20 +4,20 @@ package link
 // most once in Config.Interval or a PTO.
 
 const (
-	lossFrames = 16 // of one sample of the loss rate, at least
+	lossFrames = 16 // minimum frames per sample of the loss rate
 	lossWeight = 16 // samples over which it is smoothed
 )
 
 // Health describes the faults of the path to a peer that was heard lately.
 type Health struct {
 	Loss    float64 // smoothed share of the frames that are lost
-	OneWay  bool    // the peer's acknowledgements arrive, and say that none of our frames does
+	OneWay  bool    // the peer's acknowledgements arrive, but our frames do not reach it
 	Blocked bool    // short frames arrive, but none of BaseMTU
 }
 
 type health struct {
 	sampledAt      int64
-	sent           uint64 // frames, by then
+	sent           uint64 // frames sent by sampledAt
 	acked          uint64 // the highest frame acknowledged by then, plus one
 	stale          int    // samples in a row without a new frame acknowledged
 	resolved, lost uint64 // frames, at the last sample of the loss rate

@@ -2,16 +2,16 @@ package link
 
 // This file implements path MTU discovery as in RFC 8899: BaseMTU is assumed, and any frame that is
 // acknowledged confirms its length. A search sends rounds of padded probes. It begins when the peer
-// first acknowledges, after several losses in a row, and from time to time on a narrow path.
+// first acknowledges, after several losses in a row, and periodically while below Config.MTU.
 
 // BaseMTU is the frame length that is assumed to arrive (RFC 8899, section 5.1.2).
 const BaseMTU = 1200
 
 const (
 	maxLosses    = 3   // consecutive lost data frames that suggest a black hole
-	searchRounds = 6   // of one search, at most
-	groupRounds  = 5   // in a row that lose the group and no single frame as long
-	searchAgain  = 100 // times Config.Interval between two searches on a narrow path
+	searchRounds = 6   // maximum probe rounds per search
+	groupRounds  = 5   // consecutive rounds that lose GSO probes while plain ones as long arrive
+	searchAgain  = 100 // times Config.Interval between two searches while below Config.MTU
 )
 
 // plateaus are the lengths that a search tries when full frames vanish: UDP over IPv4 at the MTUs
@@ -20,16 +20,16 @@ var plateaus = [...]int{BaseMTU, 1280 - 28, 1400 - 28, 1420 - 28, 1450 - 28, 150
 
 type pathMTU struct {
 	proven   int
-	losses   int // data frames in a row; those that are shorter than all of them do not end it
-	shortest int // of those
+	losses   int // consecutive lost data frames; reset when a frame >= shortest arrives
+	shortest int // length of the shortest of those lost frames
 	due      int64
 	rounds   int  // of this search
 	narrow   bool // the last search has not confirmed the full length
-	blocked  bool // nor any other
+	blocked  bool // the last search has confirmed no length at all
 
 	// The last round.
-	single, group int // the longest probe of each kind that arrived
-	groupSent     int // the length of the group's frames
+	single, group int // the longest plain probe and GSO probe that arrived
+	groupSent     int // frame length of the GSO probes
 	groupMisses   int
 }
 
@@ -86,8 +86,8 @@ func (p *Peer) notePath(now int64, f *frame, arrived bool) {
 	}
 }
 
-// Probes returns the lengths of the probes that are due, in ascending order, in the memory of
-// list. If group is not 0, two frames of that length have to leave as one group too.
+// Probes appends the lengths of the probes that are due to list, in ascending order. If group is
+// not 0, the caller must also send two frames of that length with UDP segmentation offload (GSO).
 func (p *Peer) Probes(now int64, list []int) (singles []int, group int) {
 	m := &p.path
 	if now < m.due || p.Silent {

@@ -45,9 +45,9 @@ type Peer struct {
 
 	heardAt    int64
 	requestAt  int64 // of the last periodic request for an acknowledgement
-	quietUntil int64 // none is due before
-	requests   int   // periodic ones since the last acknowledgement
-	unanswered int   // periodic ones since the peer was heard
+	quietUntil int64 // no request is due before this time
+	requests   int   // periodic requests since the last acknowledgement
+	unanswered int   // periodic requests since the peer was heard
 	request    bool  // an acknowledgement has to be requested now
 }
 
@@ -95,11 +95,12 @@ func (p *Peer) forget() {
 // Acks reports whether the peer acknowledges frames. If not, the link limits nothing.
 func (p *Peer) Acks() bool { return p.acks }
 
-// Clear reports whether every message may go straight into a frame: the path is near, has lost
-// nothing lately, and the window is open.
+// Clear reports whether every message may bypass the queue: the path has a low RTT and no recent
+// loss, and the window is open.
 func (p *Peer) Clear() bool { return !p.control.lossy && p.Direct() }
 
-// Direct is Clear for data that its role retransmits as cheaply as the link would.
+// Direct is like Clear but ignores recent loss. It is for data that its role retransmits as cheaply
+// as the link would.
 func (p *Peer) Direct() bool { return !p.Repeats && p.Queued == 0 && p.Budget() > 0 }
 
 // Heard notes that a frame of the peer arrived.
@@ -108,8 +109,8 @@ func (p *Peer) Heard(now int64) { p.heardAt, p.unanswered, p.Silent = now, 0, fa
 // Doubted reports whether the peer has not been heard since the last periodic request.
 func (p *Peer) Doubted() bool { return p.unanswered > 0 }
 
-// RequestDue reports whether the next frame shall request an acknowledgement: to learn whether the
-// peer lives, whether it acknowledges, or what the round trip is. A silent peer gets no other.
+// RequestDue reports whether the next frame should request an acknowledgement, to check liveness or
+// support for acknowledgements, or to measure the RTT. An unresponsive peer gets only such frames.
 func (p *Peer) RequestDue(now int64) bool {
 	since := now - p.requestAt
 	if since < p.cfg.Interval {
@@ -121,7 +122,7 @@ func (p *Peer) RequestDue(now int64) bool {
 		return since >= interval || p.Silent
 	case !p.acks:
 		return since >= interval<<min(p.requests, maxBackoff)
-	case p.RTT > staleFactor*p.rtt.min+farRTT: // roles wait that long until the next sample
+	case p.RTT > staleFactor*p.rtt.min+farRTT: // an inflated RTT delays retries: resample soon
 		interval = p.cfg.Interval
 	case p.InFlight == 0:
 		interval *= silentAfter

@@ -10,7 +10,7 @@ const (
 	// staleFactor is how far a sample has to be below the estimate to replace it.
 	staleFactor = 8
 
-	// minRTTPeriod is how long a minimum counts, at least: routes change.
+	// minRTTPeriod is the shortest lifetime of a minimum RTT. It expires because routes change.
 	minRTTPeriod = 5000 * millisecond
 )
 
@@ -19,13 +19,12 @@ const (
 type roundTrip struct {
 	latest, variance int64
 	sampledAt        int64
-	min, periodMin   int64 // of this period and the last; of this one
+	min, periodMin   int64 // minimum RTT of the last two periods; of the current period
 	periodAt         int64
 }
 
 // sample records the time from a frame to its acknowledgement, which the peer held for delay. A
-// peer overstates that if its loop was preempted, so the minimum is only of prompt
-// acknowledgements.
+// preempted peer overstates the delay, so only prompt acknowledgements update the minimum RTT.
 func (p *Peer) sample(now, elapsed, delay int64) {
 	r := &p.rtt
 	elapsed = max(elapsed, 1)
@@ -42,7 +41,7 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	rtt := max(elapsed-delay, min(r.min, elapsed))
 	p.Recent = min(rtt, cmp.Or(r.latest, rtt))
 	r.latest, r.sampledAt = rtt, now
-	if rtt < p.RTT/staleFactor { // a stalled process has raised it, or a queue that is gone
+	if rtt < p.RTT/staleFactor { // a past stall or queue has inflated the estimate
 		p.RTT, r.variance = 2*rtt, rtt
 	}
 	r.variance += (max(rtt-p.RTT, p.RTT-rtt) - r.variance) / 4

@@ -12,7 +12,7 @@ type State struct {
 	RTT int64 // smoothed round trip, queues on the path included; 0: not measured
 	PTO int64 // RTT + max(4 rttvar, 1 ms), as in RFC 9002, section 6.2.1; 0: not measured
 
-	Recent int64 // the shorter of the last two samples of the round trip; 0: RTT stands for it
+	Recent int64 // the shorter of the last two RTT samples; 0: use RTT
 
 	QueueDelay int64 // the part of RTT above the minimum round trip
 
@@ -22,7 +22,7 @@ type State struct {
 	InFlight int // bytes of data that were sent and are not acknowledged
 	Queued   int // bytes of data that wait for the window
 
-	Repeats     bool // this end retransmits lost data: the path is far, or congested
+	Repeats     bool // this end retransmits lost data: the path has a high RTT, or is congested
 	PeerRepeats bool // the other end does so
 	Silent      bool // the other end does not answer, and gets only probes
 }
@@ -55,8 +55,8 @@ func (s *State) Timeout() int64 {
 	return t
 }
 
-// FarPTO returns the probe timeout that configured times have to follow. It is 0 for a silent peer
-// and for a round trip under 1 ms. A process that stalled once does not raise it.
+// FarPTO returns the probe timeout by which configured timeouts are extended. It is 0 for a silent
+// peer and for a round trip under 1 ms. A process that stalled once does not raise it.
 func (s *State) FarPTO() int64 {
 	rtt := cmp.Or(s.Recent, s.RTT)
 	if s.Silent || rtt < farRTT {

@@ -2,13 +2,13 @@ package link
 
 import "math"
 
-// The congestion window. A loss shrinks it by the lost bytes. If the round trip shows a queue, it
-// also cuts the window once a round trip, by as much as empties that queue and at most as CUBIC
-// does. So random loss is cheap, and a shallow queue does not leave the link idle.
+// The congestion window. A loss shrinks it by the lost bytes. If the RTT shows queueing, a loss
+// also cuts it once per RTT: enough to drain the queue, but no more than CUBIC would. So random
+// loss is cheap, and a shallow queue does not leave the link idle.
 
 // Windows, in frames of up to ethernetFrame bytes.
 const (
-	initialFrames = 16 // also the minimum after loss on a near path without a queue
+	initialFrames = 16 // also the minimum after loss on a low-RTT path without a queue
 	minFrames     = 1  // many links may share one short queue
 	burstFrames   = 10 // the pacer's burst size
 
@@ -16,8 +16,8 @@ const (
 )
 
 const (
-	// farRTT is the round trip from which a path is paced and the link retransmits lost data. Less
-	// delay is no queue either: loops on shared cores cause as much.
+	// farRTT is the RTT from which a path is paced and the link retransmits lost data. A shorter
+	// delay does not count as queueing either: scheduling on shared cores causes as much.
 	farRTT = millisecond
 
 	maxCut = 0.7 // RFC 9438, section 4.6
@@ -28,8 +28,8 @@ const (
 	// term makes nearly all of the growth.
 	cubicC = 0.4
 
-	quietRounds = 16                 // without loss, after which the window looks for free capacity
-	lossyFor    = 1000 * millisecond // after a loss
+	quietRounds = 16                 // loss-free RTTs before probing for free capacity
+	lossyFor    = 1000 * millisecond // how long a path counts as lossy after a loss
 )
 
 type congestion struct {
@@ -42,10 +42,10 @@ type congestion struct {
 
 	age       float64 // t - K of RFC 9438: seconds of use since the window was back at its peak
 	steepness float64 // C of this curve
-	keptRate  float64 // bytes/ns that the window keeps up with until the next loss
+	keptRate  float64 // bytes/ns; the window grows to sustain this rate until the next loss
 }
 
-// unit returns the bytes that a frame counts in the constants above.
+// unit returns the bytes per frame for the window constants above.
 func (p *Peer) unit() int { return min(p.cfg.MTU, ethernetFrame) + frameOverhead }
 
 // startWindow begins slow start. What was sent before the peer acknowledged is not in the window.
@@ -53,8 +53,8 @@ func (p *Peer) startWindow() {
 	p.Window, p.control.threshold = initialFrames*p.unit(), Unlimited
 }
 
-// maxWindow leaves half of the queue to data that waits. On a near path all that is in flight may
-// wait in the receiver's ring, which other senders use too.
+// maxWindow returns the window limit, which leaves half of the queue to unsent data. On a low-RTT
+// path all data in flight may sit in the receiver's ring, which other senders use too.
 func (p *Peer) maxWindow() int {
 	limit := p.cfg.QueueBytes / 2
 	if p.rtt.min < farRTT {
@@ -94,7 +94,7 @@ func (p *Peer) grow(now int64, f *frame) {
 	p.Window = min(p.Window, p.maxWindow())
 }
 
-// shrink shrinks the window for a lost frame. On a far path that data keeps full, a control frame
+// shrink shrinks the window for a lost frame. On a saturated high-RTT path a lost control frame
 // counts too: heartbeats need space in the same queue.
 func (p *Peer) shrink(now int64, f *frame) {
 	far := p.rtt.min >= farRTT
@@ -119,15 +119,15 @@ func (p *Peer) shrink(now int64, f *frame) {
 	p.Window = max(window, floor)
 }
 
-// beginCurve begins the cubic growth after a window of so many frames was cut by a share. It is
-// back when CUBIC's would be, so a smaller cut takes no more of the link from other flows.
+// beginCurve starts cubic growth after a window of frames was cut by the fraction share. Regaining
+// the peak takes as long as in CUBIC, so a smaller cut takes no more bandwidth from other flows.
 func (c *congestion) beginCurve(frames int, share float64) {
 	c.age = -math.Cbrt((1 - maxCut) * float64(frames) / cubicC)
 	c.steepness = cubicC * share / (1 - maxCut)
 }
 
-// classify decides who retransmits lost data. On a near path without a queue roles are quicker, and
-// no copy has to be kept.
+// classify decides whether the link or the Paxos roles retransmit lost data. On a low-RTT path
+// without a queue the roles are quicker, and the link need not keep a copy.
 func (p *Peer) classify(now int64) {
 	c := &p.control
 	c.lossy = c.lossy && now-c.lostAt < max(lossyFor, quietRounds*p.RTT)

@@ -133,7 +133,7 @@ type Learner struct {
 	began  wire.Time   // the time at which this cluster began; its leaders count from 0
 }
 
-// Begin notes that a cluster begins.
+// Begin makes the current time the origin for the timestamps of a new cluster's leaders.
 func (t *Learner) Begin() { t.began, t.Ballot = t.Now, 0 }
 
 // Take applies the timestamp of a batch. It reports false if a later leader's timestamp was
@@ -156,7 +156,7 @@ func (t *Learner) Save(entry []byte) {
 	le.PutUint64(entry[32:], uint64(t.Ballot))
 }
 
-// Load reads an entry of client 0. ok is false if it is the membership's.
+// Load reads the clock from a checkpoint's metadata entry. ok is false for a membership entry.
 func Load(entry []byte) (t Learner, ok bool) {
 	t = Learner{Now: wire.Time(le.Uint64(entry[8:])), began: wire.Time(le.Uint64(entry[16:])),
 		Ballot: wire.Ballot(le.Uint64(entry[32:]))}

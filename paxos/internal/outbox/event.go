@@ -27,7 +27,7 @@ const (
 	EventNoState                              // no reachable learner has a snapshot for Instance
 	EventMissed                               // this learner's application missed Count values
 	EventRestored                             // it installed Node's snapshot at Instance
-	EventRoundsUsedUp                         // it waits for more rounds
+	EventRoundsUsedUp                         // it waits for more ballot rounds
 	EventUnreadableBatch                      // the chosen batch of Instance cannot be read
 	EventHeldBack                             // learner Node is Count instances behind
 	EventLetGo                                // the leader evicted learner Node
@@ -42,7 +42,7 @@ const (
 	EventForked                               // learners' logs differ below Instance, as Node shows
 	EventDiverged                             // its state at Instance is not that of the majority
 	EventDisputed                             // states at Instance differ, and none has a majority
-	EventServing                              // it serves again after one of these two
+	EventServing                              // it serves again after a divergence or dispute
 	EventGroupsLost                           // UDP segmentation to Node loses frames
 	NumEvents
 )
@@ -173,7 +173,7 @@ func (e *Event) backText() string {
 	return "does not vote: " + RollbackText(e.Node)
 }
 
-// levelText returns the text of an event about the level.
+// levelText returns the text of an event about the feature level.
 func (e *Event) levelText() string {
 	if e.Kind == EventOutdated {
 		return OutdatedError(e.Level).Error()

@@ -13,8 +13,8 @@ type RecordKind uint8
 // The kinds of records. Their numbers are part of the log's format.
 const (
 	RecordPromise RecordKind = 1 + iota // Ballot is promised to Incarnation of its proposer
-	RecordAccept                        // also: Data is accepted in Instance
-	RecordAgain                         // also: the stored value of Instance is accepted again
+	RecordAccept                        // a promise, and Data is accepted in Instance
+	RecordAgain                         // a promise, and a new vote for Instance's stored value
 	RecordMembers                       // Data is join epoch, membership and identity
 	RecordClock                         // Data is the log clock: its ballot and time
 	numRecordKinds

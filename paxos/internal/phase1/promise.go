@@ -77,8 +77,8 @@ func (rc *Recovery) askPromise(now wire.Time, k int, out *outbox.Outbox) {
 	rc.askPages(k, out)
 }
 
-// askPages sends Prepares until 1 + extra of them cover the instances from the first missing page
-// on.
+// askPages requests promise pages from the first missing one on, until 1 + extra Prepares are in
+// flight.
 func (rc *Recovery) askPages(k int, out *outbox.Outbox) {
 	r, id := &rc.promises[k], rc.group.Acceptors[k]
 	span := wire.Instance(wire.Capacity(wire.KindPromise,

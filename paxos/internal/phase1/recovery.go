@@ -106,7 +106,7 @@ func (rc *Recovery) CancelFetches(low wire.Instance) {
 // Trimmed skips the instances below a new low watermark.
 func (rc *Recovery) Trimmed() { rc.Next = max(rc.Next, rc.window.Low) }
 
-// TakeValue handles a Stored. It returns the value once that is complete and matches the promise.
+// TakeValue handles a fetch reply. It returns the value once it is whole and matches the promise.
 func (rc *Recovery) TakeValue(now wire.Time, m *wire.Message) ([]byte, bool) {
 	if m.Instance < rc.window.Chosen || m.Instance >= rc.Next {
 		return nil, false

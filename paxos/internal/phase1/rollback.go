@@ -17,7 +17,7 @@ type Furthest struct {
 	Missing  wire.Instance // the watermark that a quorum's promises did not reach; 0: none
 }
 
-// Note records the watermark in a Hi, and reports whether it is the highest so far.
+// Note records the watermark that a learner reports, and returns whether it is the highest so far.
 func (f *Furthest) Note(m *wire.Message) bool {
 	if m.Instance <= f.Instance {
 		return false

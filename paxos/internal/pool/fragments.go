@@ -6,15 +6,15 @@ package pool
 
 const maxSenders = 64
 
-// joining is the value whose fragments a sender is sending.
+// joining is a sender's partly reassembled value.
 type joining struct {
 	ref           Ref // 0: there is none
 	total, filled int
 }
 
-// Place returns a copy in the pool of data, the part at offset of a value of total bytes. It
-// returns data itself if that is there already, does not continue its sender's last part, or does
-// not fit.
+// Place copies a fragment into the pool and returns the copy. data lies at offset in a value of
+// total bytes. Place returns data itself if it is already in the pool, does not follow its sender's
+// last fragment, or does not fit.
 func (p *Pool) Place(sender int, data []byte, offset, total int) []byte {
 	if p.Contains(data) || offset+len(data) > total {
 		return data
@@ -59,8 +59,8 @@ func (p *Pool) dropStaleJoins() {
 	}
 }
 
-// Enclosing returns the total bytes of which part begins at offset, or nil if they do not lie in
-// one block.
+// Enclosing returns the value of total bytes that contains part at offset. It returns nil if that
+// value would not lie within one block.
 func (p *Pool) Enclosing(part []byte, offset, total int) []byte {
 	at, here := p.offsetOf(part)
 	if !here {

@@ -46,7 +46,7 @@ type Pool struct {
 	idle      uint64  // bit k: block k lost its last reference in this cycle
 	opened    uint64  // blocks that were ever taken from free
 	current   Ref     // holds the block that Alloc fills
-	next, end int     // what is left of that
+	next, end int     // the unused range of that block
 	headroom  []bool  // by cache line: an allocation begins here, and Prepend may extend it
 	joining   [maxSenders]joining
 }
@@ -58,7 +58,7 @@ type block struct {
 }
 
 // New makes a pool in memory for values of minValue to maxValue bytes; shorter ones are cheaper to
-// copy than to count. It returns nil if memory is too small for a few of the largest.
+// copy than to reference-count. It returns nil if memory is too small for a few of the largest.
 func New(memory []byte, minValue, maxValue int) *Pool {
 	memory = memory[:min(len(memory), MaxBytes)]
 	size := max(2*footprint(maxValue), footprint(len(memory)/maxBlocks))
@@ -79,8 +79,7 @@ func footprint(n int) int { return line + (n+line-1)&^(line-1) }
 // Takes reports whether a value of n bytes is long enough for the pool.
 func (p *Pool) Takes(n int) bool { return p != nil && n >= p.minValue }
 
-// HasSpare reports whether there is spare capacity for values whose holder does not evict stale
-// ones.
+// HasSpare reports whether there is spare capacity for holders that never evict stale values.
 func (p *Pool) HasSpare() bool { return 8*len(p.free) > 3*len(p.blocks) }
 
 // Alloc returns n bytes that are valid until the next Recycle, or nil if the pool is full.
@@ -113,8 +112,8 @@ func (p *Pool) openBlock() bool {
 	return true
 }
 
-// Prepend returns value in the pool behind n bytes, at most 64, for the caller to fill. It copies
-// the value unless that lies in the pool behind unused space. It returns nil if the pool is full.
+// Prepend returns a pool buffer with n bytes (at most 64) for the caller to fill, then value. It
+// copies value unless it is in the pool with free headroom. It returns nil if the pool is full.
 func (p *Pool) Prepend(n int, value []byte) []byte {
 	at, here := p.offsetOf(value)
 	switch {
@@ -155,7 +154,7 @@ func (p *Pool) refAt(at int) Ref {
 	return Ref(at) | Ref(p.blocks[uint32(at)/p.blockSize].generation)<<offsetBits
 }
 
-// held returns the block of a reference. It panics if the reference has outlived its count.
+// held returns the block of a reference. It panics if the block was already released.
 func (p *Pool) held(r Ref) uint32 {
 	k := uint32(r.offset()) / p.blockSize
 	if p.blocks[k].refs <= 0 || p.blocks[k].generation != uint8(r>>offsetBits) {
@@ -170,8 +169,8 @@ func (p *Pool) View(r Ref, n int) []byte {
 	return p.memory[r.offset():][:n:n]
 }
 
-// Stale reports whether most of the pool's size was allocated since the bytes of r. Their holder
-// should copy and release them, so that old values leave space for new ones.
+// Stale reports whether most of the pool's capacity was allocated after r. The holder should then
+// copy the bytes and release r, so that old values leave space for new ones.
 func (p *Pool) Stale(r Ref) bool {
 	return 4*(p.opened-p.blocks[p.held(r)].opened) >= 3*uint64(len(p.blocks))
 }

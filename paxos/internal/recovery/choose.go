@@ -238,7 +238,7 @@ type count struct {
 	early             bool // counted from the lower bound of an inexact fork
 }
 
-// count counts the distinct values in the records that counts selects, from r's journal and more.
+// count counts the distinct values in r's journal and the records in more, filtered by counts.
 func (g *groupRecovery) count(r *survivor, more []paxos.Record, counts func(*paxos.Record) bool) (
 	c count, err error) {
 	seen := map[[3]uint64]bool{}

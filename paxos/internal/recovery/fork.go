@@ -27,7 +27,7 @@ type branch struct {
 	learners   []*survivor // the furthest first
 	nodes      []*survivor // whose journals and votes count
 	fork       *fork       // the earliest fork from another branch; nil: there is none
-	uncompared []*survivor // learners that end before the journals of all further ones begin
+	uncompared []*survivor // learners whose log overlaps no journal of a learner ahead of them
 }
 
 // findBranches groups the nodes by history.

@@ -3,13 +3,13 @@
 //
 //  1. It reads the directories (survivor.go) and compares their histories (fork.go). If they fork,
 //     it keeps one branch and ignores the files of the others (choose.go).
-//  2. It starts from the state of one learner, normally the one that has delivered most.
-//  3. It extends that state from the other journals and the acceptors' WALs, as a new leader would
-//     in phase 1 (history.go).
+//  2. It starts from the state of one learner (the base), normally the one that has delivered most.
+//  3. It extends that state from the other learners' logs (journals) and the acceptors' WALs, as a
+//     new leader would in phase 1 (history.go).
 //  4. It writes the result for every surviving learner. The new cluster starts at the next instance
 //     (cluster.File.First). The other learners catch up by snapshot transfer.
 //
-// The old cluster's files are not modified, except that the bootstrap pin is replaced (repin.go).
+// The old cluster's files are not modified, except that the bootstrap state is replaced (repin.go).
 package recovery
 
 import (

@@ -22,8 +22,8 @@ replicas, and start them too. They take the state, and are spares until
 the old files, c%016x-*, may go.
 `
 
-// repin replaces the bootstrap pin in the directories that have one, and reports whether there are
-// any. Their nodes become the first membership of f, and all others spares: a replica that returns
+// repin replaces the bootstrap state file in the directories that have one, and reports whether any
+// do. Their nodes become the first membership of f, and all others spares: a replica that returns
 // with an empty disk then needs no identity in a file.
 func repin(f *cluster.File, dirs []string) (repinned bool, err error) {
 	var pins []*storage.Pin

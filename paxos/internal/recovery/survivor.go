@@ -31,7 +31,7 @@ type survivor struct {
 	checkpoint  *paxos.LearnerState // nil: none, or damaged
 	application bool                // the checkpoint has application state
 	suspect     bool                // a check has found that state to differ from others
-	journal     *wal.Recovery       // nil: none, or damaged
+	journal     *wal.Recovery       // its log of delivered values; nil: none, or damaged
 
 	// The checkpoint has everything below begin, and the learner everything below end. The journal
 	// has the instances [oldest, end) without a gap, and oldest is at most begin.
@@ -107,7 +107,7 @@ func (g *groupRecovery) open(dir string) error {
 		return err
 	}
 	for _, n := range g.old.Nodes {
-		s := cluster.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID) // for its names
+		s := cluster.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID) // only for its file names
 		votes := slices.Contains(logs, storage.LogBase(s, cluster.Acceptor))
 		delivers := slices.Contains(logs, storage.LogBase(s, cluster.Learner))
 		if !votes && !delivers {

@@ -38,7 +38,7 @@ type FragmentCounters struct {
 type Reassembler struct {
 	keys    []Key
 	sets    []fragmentSet
-	bytes   []byte // a cell of largest bytes for each set
+	bytes   []byte // one reassembly buffer (cell) of largest bytes for each set
 	largest int
 	last    int // the set that was added to last
 	pool    *pool.Pool

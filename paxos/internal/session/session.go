@@ -21,7 +21,7 @@ import (
 // never runs further past its oldest unanswered sequence, and names that one in each value.
 type session struct {
 	client     wire.ClientID
-	token      uint64        // of the open that issued the generation
+	token      uint64        // of the session-open request that issued the generation
 	base       uint64        // every sequence below was answered
 	last       wire.Instance // of its last use
 	key        wire.Instance // heap key, a stale copy of last: see Table.oldest
@@ -35,13 +35,13 @@ const (
 	maxGeneration = 1<<32 - 1
 )
 
-// Answer is the answer to an open or a close.
+// Answer is the answer to a request to open or close a session.
 type Answer struct {
 	Status     wire.Status
 	Fresh      bool   // the client got a new generation
 	Generation uint32 // of the session, 0 if there is none; for a close, the one that it named
 	Next       uint64 // if opened: the sequence above all that were delivered
-	Token      uint64 // of the open
+	Token      uint64 // of the session-open request
 }
 
 // Apply records a chosen value. fresh reports whether it must be delivered now; status is the
@@ -70,7 +70,7 @@ func (t *Table) Apply(v *wire.Value, i wire.Instance) (fresh bool, status wire.S
 	return true, wire.StatusDelivered
 }
 
-// Change applies a chosen open or close.
+// Change applies a chosen request to open or close a session.
 func (t *Table) Change(v *wire.Value, i wire.Instance) Answer {
 	if v.Kind == wire.ValueClose {
 		return t.close(v)
@@ -79,7 +79,7 @@ func (t *Table) Change(v *wire.Value, i wire.Instance) Answer {
 }
 
 // open creates a session, or issues a new generation for one that still has the expected
-// generation. An open with the session's own token is a duplicate or a renewal, and gets the same
+// generation. A request with the session's own token is a duplicate or a renewal, and gets the same
 // answer as the first.
 func (t *Table) open(v *wire.Value, i wire.Instance) Answer {
 	a := Answer{Token: le.Uint64(v.Data)}

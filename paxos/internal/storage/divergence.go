@@ -76,10 +76,10 @@ func (e *Evidence) Enable(id uint16, s *cluster.State) {
 		func() error { return e.keep(s) })
 }
 
-// Warning says why the evidence cannot be written, or returns "".
+// Warning says why the diverged state cannot be saved, or returns "".
 func (e *Evidence) Warning() string { return e.work.Trouble() }
 
-// IsMissing reports whether the replica has diverged and its evidence is not on disk yet.
+// IsMissing reports whether the replica has diverged and its state is not preserved on disk yet.
 func (e *Evidence) IsMissing(r verify.Record) bool {
 	return e.work != nil && r.Health == verify.Diverged && e.kept != r.Instance+1
 }

@@ -25,7 +25,7 @@ type Log struct {
 	LoopTimed bool
 
 	dirty bool       // records were appended in this cycle
-	ended paxos.Time // end of the last delay that the loop ended
+	ended paxos.Time // when the loop last ended a group commit delay
 }
 
 // append buffers records for the next group commit. low is as in wal.Log.Append.

@@ -70,7 +70,7 @@ func (a *Acceptors) Note(now wire.Time, k int, m *wire.Message,
 	return newVoter
 }
 
-// Identify records the identity in a Heard or Refused of acceptor k.
+// Identify records the identity in a heartbeat reply or refusal of acceptor k.
 func (a *Acceptors) Identify(k int, m *wire.Message) {
 	a.Of[k].Identity = wire.AcceptorIdentity(m)
 }
@@ -78,8 +78,8 @@ func (a *Acceptors) Identify(k int, m *wire.Message) {
 // LostVote reports whether acceptor k is a member but has restarted without its promises.
 func (a *Acceptors) LostVote(k int) bool { return a.lostEpoch(k, a.group.Current[k]) }
 
-// lostEpoch reports whether acceptor k can no longer vote under a join epoch. One whose current
-// identity was admitted in that epoch has merely not heard so yet (M6).
+// lostEpoch reports whether acceptor k can no longer vote under a join epoch. If that epoch
+// admitted its current identity, the acceptor has merely not learned of its admission yet (M6).
 func (a *Acceptors) lostEpoch(k int, joinEpoch wire.Epoch) bool {
 	return a.MissesEpoch(k, joinEpoch) && !a.admitted(k, joinEpoch)
 }

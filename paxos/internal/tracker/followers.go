@@ -23,7 +23,7 @@ type Followers struct {
 
 	all      wire.NodeSet // acceptors and learners
 	draining wire.NodeSet // link was backlogged or silent, and has had no budget since
-	Lagging  wire.NodeSet // those, and the learners that report catching up
+	Lagging  wire.NodeSet // draining, plus the learners that report catching up
 	paused   wire.NodeSet // the lagging ones that the quorum does not need
 	stalled  wire.NodeSet // acceptors that owe an overdue vote, and have not voted since
 
@@ -66,7 +66,7 @@ const (
 	sharedQueue    = 250e3                  // ns; a shorter delay is no sign of a bottleneck
 )
 
-// longBacklog returns above how many queued bytes a follower is paused.
+// longBacklog returns the queue length, in bytes, above which a follower is paused.
 func longBacklog(l *link.State) int { return min(backlogWindows*l.Window+BacklogBytes, maxBacklog) }
 
 // Track decides which followers get Accepts in this step, and sets Budget. waiting is the number of
@@ -156,8 +156,8 @@ func (f *Followers) findStalled(now wire.Time) {
 // Unstall records that an acceptor has voted.
 func (f *Followers) Unstall(id wire.NodeID) { f.stalled &^= wire.SetOf(id) }
 
-// readLinks reads budget and timeout from the links that complete a quorum, with the voters ranked
-// by budget and by timeout.
+// readLinks ranks the voters' links by send budget and by timeout, and takes each figure from the
+// link that completes a quorum.
 func (f *Followers) readLinks(now wire.Time, voters wire.NodeSet, quorum int) {
 	var byBudget, byTimeout group.Ranking
 	for rest := voters; rest != 0; rest &= rest - 1 {
@@ -178,8 +178,8 @@ func (f *Followers) readLinks(now wire.Time, voters wire.NodeSet, quorum int) {
 	f.window.Pacer.NoteLink(quick.Timeout())
 }
 
-// learnerBudget lowers a budget to that of the best link to a learner that gets Accepts. Nobody
-// would deliver further values, and repair would wait behind them in the links' queues.
+// learnerBudget caps budget at that of the best link to a learner that gets Accepts. No learner
+// could deliver values sent faster, and repair would wait behind them in the links' queues.
 func (f *Followers) learnerBudget(budget int) int {
 	best, found := 0, false
 	for _, id := range f.learners.Leases.Live() {

@@ -41,7 +41,7 @@ func (t *Learners) Lead(now wire.Time) {
 	}
 }
 
-// Note records what a Hi says about its learner's ability to send and install snapshots.
+// Note records whether a learner can send and install snapshots, from its lease renewal (Hi).
 func (t *Learners) Note(m *wire.Message) {
 	t.Slow.noSnapshot = wire.With(t.Slow.noSnapshot, m.From, m.Flags&wire.FlagLast != 0)
 	t.Copies.note(m, m.Instance < t.Leases.Of[m.From].Delivered)
@@ -193,8 +193,8 @@ func (t *Learners) evict(now wire.Time, id wire.NodeID, out *outbox.Outbox) {
 	t.policy.OnEvict(now)
 }
 
-// Review updates a learner's eviction state when a leader gets its Hi. FlagAway evicts it. Trimming
-// waits for a while for one below the low watermark, and one that has caught up counts again.
+// Review updates a learner's eviction state from its lease renewal. FlagAway evicts it. Trimming
+// waits a limited time for a learner below the low watermark. Catching up ends the eviction.
 func (t *Learners) Review(now wire.Time, m *wire.Message, out *outbox.Outbox) {
 	id := m.From
 	e := &t.Leases.Of[id]
@@ -233,12 +233,12 @@ func (t *Learners) watchReturns(now wire.Time, out *outbox.Outbox) {
 	}
 }
 
-// dispensable reports whether the other learners that count are enough to trim without one.
+// dispensable reports whether the learners that trimming waits for are enough without learner id.
 func (t *Learners) dispensable(id wire.NodeID) bool {
 	return t.Copies.Missing(t.Leases.counting(0)&^wire.SetOf(id)) == 0
 }
 
-// Shortfall returns how many more learners must count before the leader can trim.
+// Shortfall returns how many more learners the leader needs before it can trim.
 func (t *Learners) Shortfall() int {
 	return t.Copies.Missing(t.Leases.counting(0))
 }

@@ -42,9 +42,9 @@ const maxLeaseMs = 600_000
 
 func NewLeases() Leases { return Leases{Next: wire.Never} }
 
-// Renew handles a Hi. While one incarnation of a node is registered, a Hi of another may be a
-// delayed message from an earlier run. Renew then returns a challenge, which only the live
-// incarnation can answer. Otherwise it returns 0.
+// Renew handles a lease request (Hi). While one incarnation of a node is registered, a request of
+// another may be a delayed message from an earlier run. Renew then returns a challenge, which only
+// the live incarnation can answer. Otherwise it returns 0.
 func (l *Leases) Renew(now wire.Time, m *wire.Message, out *outbox.Outbox) (challenge uint32) {
 	if m.From == 0 || m.From >= wire.MaxNodes {
 		return 0
@@ -168,7 +168,7 @@ func (l *Leases) counting(below wire.Instance) (s wire.NodeSet) {
 	return s
 }
 
-// slowest returns the slowest learner that counts, and its delivered watermark; node 0: none does.
+// slowest returns the slowest learner that trimming waits for (0: none), and its watermark.
 func (l *Leases) slowest() (slowest wire.NodeID, minimum wire.Instance) {
 	for _, id := range l.list[:l.n] {
 		if e := &l.Of[id]; e.counts() && (slowest == 0 || e.Delivered < minimum) {
@@ -178,7 +178,7 @@ func (l *Leases) slowest() (slowest wire.NodeID, minimum wire.Instance) {
 	return slowest, minimum
 }
 
-// Low returns the lowest delivered watermark of the learners that count. ok is false if none does.
+// Low returns the lowest watermark of the learners that trimming waits for; ok is false if none.
 func (l *Leases) Low() (low wire.Instance, ok bool) {
 	slowest, low := l.slowest()
 	return low, slowest != 0

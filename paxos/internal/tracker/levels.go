@@ -12,32 +12,32 @@ type Levels struct {
 	since        wire.Time  // when this proposer began to lead
 }
 
-// NewLevels returns a tracker in which a learner stops counting after missingAfter without a Hi.
+// NewLevels returns a tracker that ignores a learner once it has been silent for missingAfter.
 func NewLevels(learners []wire.NodeID, missingAfter wire.Time) Levels {
 	return Levels{ids: learners, missingAfter: missingAfter}
 }
 
-// Lead restarts the wait for missing learners.
+// Lead restarts the wait for unresponsive learners.
 func (t *Levels) Lead(now wire.Time) { t.since = now }
 
-// levelReport is the level in a learner's last Hi.
+// levelReport is the feature level in a learner's last lease renewal.
 type levelReport struct {
 	level wire.Level // the highest that it supports
 	heard wire.Time
 }
 
-// Note records the levels in a Hi.
+// Note records the feature levels in a learner's lease renewal.
 func (t *Levels) Note(now wire.Time, m *wire.Message) {
 	t.of[m.From] = levelReport{wire.SupportedLevel(m), now}
 	t.InForce = wire.MaxLevel(t.InForce, wire.LevelInForce(m))
 }
 
-// counts reports whether a learner was heard recently enough to limit the level.
+// counts reports whether a learner was heard recently enough to limit the feature level.
 func (t *Levels) counts(now wire.Time, id wire.NodeID) bool {
 	return now-max(t.of[id].heard, t.since) < t.missingAfter
 }
 
-// Possible returns the highest level that all learners support, except the missing ones.
+// Possible returns the highest feature level that all recently heard learners support.
 func (t *Levels) Possible(now wire.Time) wire.Level {
 	level := wire.Level{Library: wire.AnyLevel, Application: wire.AnyLevel}
 	for _, id := range t.ids {
@@ -48,7 +48,7 @@ func (t *Levels) Possible(now wire.Time) wire.Level {
 	return withoutAny(level)
 }
 
-// Laggards returns the learners that support a lower level than others do.
+// Laggards returns the learners that support a lower feature level than others do.
 func (t *Levels) Laggards(now wire.Time) (list []wire.NodeID) {
 	wanted := wire.Level{}
 	for _, id := range t.ids {

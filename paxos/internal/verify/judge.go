@@ -2,16 +2,16 @@ package verify
 
 import "wirepaxos/paxos"
 
-// Result is what the digests of a check have shown so far.
+// Result is the outcome of a consistency check so far.
 type Result struct {
 	ID       uint64
 	Instance paxos.Instance
 	Final    bool // no further digest is expected
 
-	Replicas paxos.NodeSet // of which a majority counts
-	Voted    paxos.NodeSet // those whose digest is here
-	Copied   paxos.NodeSet // of them, those whose state is a copy of another one
-	Matched  paxos.NodeSet // of them, those with the right digest; 0: that is not known
+	Replicas paxos.NodeSet // the replicas among which a majority decides
+	Voted    paxos.NodeSet // the replicas whose digest has arrived
+	Copied   paxos.NodeSet // subset of Voted whose state is a copy of another replica's
+	Matched  paxos.NodeSet // subset of Voted with the right digest; 0: undecided
 	Differ   bool          // not all digests are the same
 	Digests  [paxos.MaxNodes]uint64
 }
@@ -60,7 +60,7 @@ func (v *Verifier) judge(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 	}
 }
 
-// tally adds the votes of the latest check. They stay when a peer goes on to a later one.
+// tally adds the digests of the latest check to r. They stay when a peer starts a later check.
 func (v *Verifier) tally(now paxos.Time, l *paxos.Learner, r *Result) {
 	if r.ID != v.check.ID {
 		*r = Result{ID: v.check.ID, Instance: v.check.Instance}
@@ -99,8 +99,8 @@ func (v *Verifier) answers(now paxos.Time, p *peer) bool {
 	return p.stage != unheard && now-p.heard < v.cfg.Lease
 }
 
-// awaits reports whether a replica will still vote in the latest check, or in a later one that
-// this replica will reach. A snapshot may have skipped that one.
+// awaits reports whether peer p will still send a digest for the latest check, or for a later check
+// that this replica will reach. A snapshot may have made this replica skip the later check.
 func (v *Verifier) awaits(now paxos.Time, p *peer) bool {
 	if !v.answers(now, p) || p.stage == halted || now-v.doneAt >= waitLeases*v.cfg.Lease {
 		return false
@@ -109,8 +109,8 @@ func (v *Verifier) awaits(now paxos.Time, p *peer) bool {
 		p.check == v.check.ID && p.stage == digesting
 }
 
-// majority returns the replicas with the right digest: that of the replica which an operator chose,
-// that of a majority of independent states, or that of all.
+// majority returns the replicas with the right digest. If an operator chose a replica (keep), its
+// digest is right. Otherwise a majority of independent states must agree, or all replicas.
 func (r *Result) majority(keep paxos.NodeID) paxos.NodeSet {
 	for rest := r.Voted; rest != 0; rest &= rest - 1 {
 		same := r.with(r.Digests[rest.Least()])
@@ -122,7 +122,7 @@ func (r *Result) majority(keep paxos.NodeID) paxos.NodeSet {
 	return 0
 }
 
-// with returns the replicas that have a digest.
+// with returns the replicas that reported the given digest.
 func (r *Result) with(digest uint64) (same paxos.NodeSet) {
 	for rest := r.Voted; rest != 0; rest &= rest - 1 {
 		if r.Digests[rest.Least()] == digest {

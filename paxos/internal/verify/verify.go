@@ -17,11 +17,12 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Machine is an application whose state can be compared. The loop calls its methods.
+// Machine is a state machine that replicas can compare. The loop calls its methods.
 type Machine interface {
 	// Interval returns the time between two periodic checks; 0: there are none.
 	Interval() paxos.Time
-	// Submit submits a marker. If keep is not 0, the state of that replica is the right one.
+	// Submit submits a marker, the log entry that starts a check. If keep is not 0, the state of
+	// that replica is the right one.
 	Submit(keep paxos.NodeID)
 	// Latest returns the check of the latest marker that was delivered since the start.
 	Latest() Check
@@ -40,7 +41,7 @@ type Check struct {
 	ID       uint64 // how many values were delivered up to and including the marker; 0: none
 	Instance paxos.Instance
 	Keep     paxos.NodeID
-	Done     bool // the digest is there
+	Done     bool // the digest is computed
 	Digest   uint64
 }
 
@@ -50,7 +51,7 @@ type Health uint8
 // The values of Health.
 const (
 	Healthy  Health = iota
-	Disputed        // states differ and none has a majority: it applies, and does not serve
+	Disputed        // no state has a majority: it applies the log but refuses clients
 	Diverged        // it differs from the majority: it waits for a snapshot
 )
 
@@ -73,7 +74,7 @@ type Config struct {
 	Record    Record  // as of the last run
 }
 
-// Times, in leases.
+// Intervals, in lease durations.
 const (
 	sendsPerLease = 8
 	firstLeases   = 30 // from the start to the first periodic marker, at most
@@ -93,7 +94,7 @@ type Verifier struct {
 	peers  [paxos.MaxNodes]peer // and this learner, with its own vote
 
 	check     Check
-	doneAt    paxos.Time // when the local digest was there
+	doneAt    paxos.Time // when the local digest was ready
 	void      bool       // the state was replaced since the marker
 	transfers uint64     // snapshots that the learner has installed
 	announced bool       // the health at the start was reported
@@ -122,7 +123,7 @@ type vote struct {
 	copied        bool
 }
 
-// stage is what a learner does about checks.
+// stage is a learner's status in the consistency check.
 type stage uint8
 
 const (
@@ -149,12 +150,12 @@ func New(c Config, l *paxos.Learner, now paxos.Time) *Verifier {
 	return v
 }
 
-// Record returns the replica's health, and what else it has to remember.
+// Record returns the replica's health and the other state that must survive a restart.
 func (v *Verifier) Record() Record { return v.record }
 
 // Step runs after each step of the learner, with that step's input and outbox. catchingUp says that
-// the learner is receiving a snapshot or its tail. Step returns when it is due again; now: it has
-// submitted a marker, which the client has to send.
+// the learner is receiving a snapshot or the log after it. Step returns when it is due again. That
+// is now if it has submitted a marker, which the client has to send.
 func (v *Verifier) Step(now paxos.Time, l *paxos.Learner, catchingUp bool, in []paxos.Message,
 	out *paxos.Outbox) (due paxos.Time) {
 	active := v.cfg.Machine != nil && !l.Ended()
@@ -202,7 +203,7 @@ func (v *Verifier) followLearner(now paxos.Time, l *paxos.Learner, out *paxos.Ou
 		}
 		v.change(Record{Copied: true}, l, out)
 	case v.record.Health == Disputed && l.Behind():
-		// It cannot reach another marker. Only replicas that are in no dispute send snapshots.
+		// It cannot reach another check. Snapshots come only from replicas that are not Disputed.
 		v.change(Record{Health: Diverged, Instance: v.record.Instance}, l, out)
 	}
 }

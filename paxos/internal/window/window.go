@@ -129,7 +129,7 @@ func (w *Window) Frames(length int) int {
 	return wire.FrameCount(wire.KindAccept, w.MTU, length)
 }
 
-// Position is the window's ring.PositionFunc. A chosen value is dead, since acceptors have it.
+// Position is the window's ring.PositionFunc. A chosen value may be freed, since acceptors have it.
 func (w *Window) Position(i wire.Instance) *uint64 {
 	s := w.Slot(i)
 	if i < w.Low || s == nil || s.State != Proposed {
@@ -144,8 +144,8 @@ func (w *Window) Choose(now wire.Time, s *Slot) {
 	frames, rtt := w.Frames(int(s.Length)), now-s.Sent
 	if s.Resent {
 		rtt = 0 // it is unknown which copy was answered
-		// If it has overtaken its predecessor, the acceptors lose Accepts and are not slow. With a
-		// full window no new instance would yield the sample that ends the backoff.
+		// If s is chosen before its predecessor, Accepts are lost rather than slow. End the backoff
+		// here: with a full window no new instance would yield an RTT sample.
 		before := w.Slot(s.Instance - 1)
 		if before != nil && before.State == Proposed {
 			w.Pacer.resetBackoff()

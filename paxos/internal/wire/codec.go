@@ -87,7 +87,7 @@ func Capacity(kind Kind, mtu int) int {
 	return n
 }
 
-// StatePartSize returns how many bytes a StatePart carries in frames of a length.
+// StatePartSize returns how many snapshot bytes a StatePart carries in a frame of mtu bytes.
 func StatePartSize(mtu int) int { return Capacity(KindStatePart, mtu) }
 
 // Encode writes m into b, which has exactly EncodedSize(m) bytes.

@@ -211,7 +211,7 @@ func SealParts(frame []byte) (seal, number, covered []byte) {
 		frame[offJoinEpoch:end]
 }
 
-// Readdress addresses a valid frame without padding to other nodes.
+// Readdress changes the destinations of a frame, which must be valid and have no padding.
 func Readdress(frame []byte, nodes NodeSet) {
 	var h FrameHeader
 	h.SetNodes(nodes)
@@ -326,8 +326,8 @@ func (w *FrameWriter) CloseTail(n int) []byte {
 	return w.buf[w.n-n : w.n]
 }
 
-// FinishTail is Finish for a frame whose last n bytes lie elsewhere and have the CRC-32C check. It
-// returns the length of the frame without them.
+// FinishTail is Finish for a frame whose last n bytes are a scatter-gather payload. check is the
+// payload's CRC-32C. It returns the length of the frame without the payload.
 func (w *FrameWriter) FinishTail(n int, check uint32) int {
 	le.PutUint16(w.buf[offLength:], uint16(w.n-FrameHeaderSize))
 	le.PutUint32(w.buf[offCheck:], crc32c.Combine(FrameCheck(w.buf[:w.n-n]), check, uint16(n)))

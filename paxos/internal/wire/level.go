@@ -35,27 +35,26 @@ func MinLevel(l Level, o Level) Level {
 // Covers reports whether l is at least o in both components.
 func Covers(l Level, o Level) bool { return MaxLevel(l, o) == l }
 
-// bits encodes a level for the wire and the disk, with Application in the upper half.
-
+// LevelBits encodes a feature level for the wire and the disk, with Application in the upper half.
 func LevelBits(l Level) uint64 { return uint64(l.Library) | uint64(l.Application)<<32 }
 
 // LevelOf is the inverse of LevelBits.
 func LevelOf(bits uint64) Level { return Level{uint32(bits), uint32(bits >> 32)} }
 
-// LevelBatchSize is the length of a batch that raises the level: one ValueLevel.
+// LevelBatchSize is the length of a batch that raises the feature level: one ValueLevel.
 const (
 	levelSize      = 8
 	LevelBatchSize = ValueHeaderSize + levelSize
 )
 
-// PutLevelBatch writes a batch that raises the level to b, which has LevelBatchSize bytes.
+// PutLevelBatch writes a feature-level upgrade to b, which has LevelBatchSize bytes.
 func PutLevelBatch(b []byte, l Level) {
 	var data [levelSize]byte
 	le.PutUint64(data[:], LevelBits(l))
 	PutValue(b, 0, &Value{Data: data[:]})
 }
 
-// LevelIn returns the level that a batch raises to. It reports false if the batch does not.
+// LevelIn returns the feature level that a batch upgrades to. ok is false for any other batch.
 func LevelIn(batch []byte) (l Level, ok bool) {
 	if len(batch) != LevelBatchSize || le.Uint64(batch) != levelSize || le.Uint64(batch[8:]) != 0 ||
 		le.Uint64(batch[16:]) != 0 {

@@ -3,8 +3,8 @@ package wire
 // Membership says which acceptors vote in which instance. PROTOCOL.md, "Membership", has the rules,
 // M1 to M7, and why they are safe.
 //
-// A role that knows one knows all changes that were chosen below its low or delivered watermark. So
-// it knows who votes in each instance of its window (M2).
+// A role's Membership reflects all changes that were chosen below its low or delivered watermark.
+// So the role knows who votes in each instance of its window (M2).
 type Membership struct {
 	Epoch  Epoch    // of the last change
 	Since  Instance // a low watermark; the voters with Before vote from here on

@@ -153,7 +153,7 @@ const (
 	FlagClient                   // Hi, OK, Delete: the registration is of a client with a learner
 	FlagGap                      // Hi: no acceptor that answers has Instance; see Proposer.onGap
 	FlagAway                     // Hi: the low watermark need not wait for this learner
-	FlagTail                     // StateAsk, StatePart: of the tail, not of the checkpoint
+	FlagTail                     // StateAsk, StatePart: of the log after the checkpoint
 	FlagPlain                    // Hi: this learner cannot send the application's state
 )
 
@@ -256,7 +256,7 @@ func PieceOf(m *Message) uint64 { return m.Sequence }
 func AcceptorIdentity(m *Message) Incarnation       { return Incarnation(m.Token) }
 func SetAcceptorIdentity(m *Message, v Incarnation) { m.Token = uint64(v) }
 
-// Recaller returns the incarnation whose Recall a Word answers.
+// Recaller returns the incarnation that started a rollback check, from the answer (Word).
 func Recaller(m *Message) Incarnation       { return Incarnation(m.Token) }
 func SetRecaller(m *Message, v Incarnation) { m.Token = uint64(v) }
 
