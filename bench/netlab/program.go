@@ -96,8 +96,11 @@ func needsClassifier(label string) asm.Instructions {
 	}
 }
 
-// stackDelay is the BPF stack offset of the injected delay: 0 for a frame that only crosses a Link.
-const stackDelay = -16
+// Offsets in the forwarder's BPF stack.
+const (
+	stackDelay = -16 // the injected delay; 0: none
+	stackLink  = -24 // 1 if the frame crosses a Link
+)
 
 // meetFaults drops or delays the frame at the configured rates, and passes it to the userspace
 // delay server if it crosses a Link.
@@ -114,17 +117,17 @@ func (t *tables) meetFaults(slot int, can ability) asm.Instructions {
 	}
 	code = append(code,
 		asm.StoreMem(asm.RFP, stackDelay, asm.R0, asm.DWord),
+		asm.StoreImm(asm.RFP, stackLink, 1, asm.Word),
 		asm.LoadMem(asm.R9, asm.R8, settingDelayBelow, asm.DWord),
 		asm.JEq.Imm(asm.R9, 0, "no fault"),
 		asm.FnGetPrandomU32.Call(),
 		asm.JGE.Reg(asm.R0, asm.R9, "no fault"),
 		asm.LoadMem(asm.R1, asm.R8, settingDelayNs, asm.DWord),
 		asm.StoreMem(asm.RFP, stackDelay, asm.R1, asm.DWord),
-		asm.Ja.Label("delay"),
 
 		// The frame crosses a Link if one of its two hosts has one, unless they share it.
 		asm.LoadMem(asm.R1, asm.R8, settingShaped, asm.DWord).WithSymbol("no fault"),
-		asm.JEq.Imm(asm.R1, 0, "not delayed"),
+		asm.JEq.Imm(asm.R1, 0, "no link"),
 		asm.JEq.Imm(asm.R7, targetEveryone, "delay"),
 		asm.Mov.Reg(asm.R3, asm.R7),
 		asm.And.Imm(asm.R3, targetSlotMask),
@@ -133,17 +136,21 @@ func (t *tables) meetFaults(slot int, can ability) asm.Instructions {
 		asm.LoadImm(asm.R3, 1<<slot, asm.DWord),
 		asm.Or.Reg(asm.R2, asm.R3),
 		asm.And.Reg(asm.R1, asm.R2),
-		asm.JEq.Imm(asm.R1, 0, "not delayed"),
+		asm.JEq.Imm(asm.R1, 0, "no link"),
 		asm.LoadMem(asm.R1, asm.R8, settingTogether, asm.DWord),
 		asm.And.Reg(asm.R1, asm.R2),
-		asm.JEq.Reg(asm.R1, asm.R2, "not delayed"),
+		asm.JNE.Reg(asm.R1, asm.R2, "delay"),
+
+		asm.StoreImm(asm.RFP, stackLink, 0, asm.Word).WithSymbol("no link"),
+		asm.LoadMem(asm.R1, asm.RFP, stackDelay, asm.DWord),
+		asm.JEq.Imm(asm.R1, 0, "not delayed"),
 	)
 	code = append(code, t.delay(slot)...)
 	return append(code, asm.Mov.Imm(asm.R0, 0).WithSymbol("not delayed"))
 }
 
 // delay copies the frame to the ring and drops the original. A full ring is counted; the frame is
-// then forwarded at once if its delay was an injected fault, or dropped if it only crosses a Link.
+// then dropped if it crosses a Link, and else forwarded at once.
 func (t *tables) delay(slot int) asm.Instructions {
 	code := asm.Instructions{
 		asm.LoadMapPtr(asm.R1, t.delays.FD()).WithSymbol("delay"),
@@ -189,8 +196,8 @@ func (t *tables) delay(slot int) asm.Instructions {
 	)
 	code = append(code, t.count(slot, countUndelayed)...)
 	return append(code,
-		asm.LoadMem(asm.R1, asm.RFP, stackDelay, asm.DWord),
-		asm.JEq.Imm(asm.R1, 0, "dropped"),
+		asm.LoadMem(asm.R1, asm.RFP, stackLink, asm.Word),
+		asm.JNE.Imm(asm.R1, 0, "dropped"),
 	)
 }
 
