@@ -223,7 +223,7 @@ func (w *bootstrap) receive() (idle bool, err error) {
 			w.refused = cmp.Or(w.refused, drop)
 		case !h.Answer && w.pin != nil:
 			w.lane.replyBootstrap(f, h, w.Status().Encode(), w.guard)
-		case h.Answer && h.Owner == w.owner: // a client's key must not speak to a replica
+		case h.Answer && h.Owner == w.owner: // a replica ignores replies under a client's key
 			answer, err := found.Parse(text)
 			if err != nil {
 				w.refused = cmp.Or(w.refused, paxos.DropMessage)
