@@ -8,16 +8,18 @@ import (
 
 // Lulls are times without load, long enough for a leader to pause its heartbeats.
 
-// lullNs draws the length of a lull.
-func (w *world) lullNs(r *random) int64 {
-	t := w.plan.timing(1)
-	return int64(t.Lease/4+16*t.Heartbeat) + r.between(4, 24)*int64(t.LeaderTimeout)
+const maxLullTimeouts = 24
+
+// lullNs returns the length of a lull in which the leader is idle for so many leader timeouts.
+func (c *plan) lullNs(timeouts int64) int64 {
+	t := c.timing(1)
+	return int64(t.Lease/4+16*t.Heartbeat) + timeouts*int64(t.LeaderTimeout)
 }
 
 // lull lets some time pass without load.
 func (w *world) lull(r *random) {
 	w.quiet = true
-	w.pass(w.lullNs(r))
+	w.pass(w.plan.lullNs(r.between(4, maxLullTimeouts)))
 	w.quiet = false
 	w.wakeAll()
 }

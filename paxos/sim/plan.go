@@ -105,6 +105,7 @@ func newPlan(seed uint64, p *Profile) *plan {
 	replicas := newRandom(seed, "replicas")
 	c.replicas = p.replicas || layout == paired && p.fixed == nil && !c.gaps && !p.plain &&
 		f.Sessions == manySessions && replicas.percent(80)
+	c.fitSessions(p)
 	identities := newRandom(seed, "identities")
 	for i := range c.file.Nodes {
 		if n := &c.file.Nodes[i]; n.Roles.Has(cluster.Acceptor) && !n.Spare {
@@ -276,8 +277,26 @@ func (c *plan) drawLogs(r *random) {
 	c.sizes.LogSegment = 8 * c.sizes.LogMemory
 }
 
-// manySessions is more than the clients of any plan open.
+// manySessions is the minimum size of a session table that is not meant to fill up.
 const manySessions = 256
+
+// fitSessions grows such a table for the sessions that crashed clients abandon, since none expires
+// within a run. It assumes the longest lull, and that each fault that can crash a client crashes
+// all of them.
+func (c *plan) fitSessions(p *Profile) {
+	if c.file.Sessions < manySessions {
+		return
+	}
+	faultsNs := c.runNs + c.lullNs(maxLullTimeouts)
+	starts := int64(4) // the first, and those after the faults
+	for _, meanNs := range []int64{p.clientNs, p.crashNs, p.learnersNs, p.powerNs, p.absenceNs} {
+		if meanNs > 0 {
+			starts += 1 + faultsNs/c.stretch(meanNs)
+		}
+	}
+	opened := int(starts) * len(c.file.Clients()) * c.sessions
+	c.file.Sessions = min(max(manySessions, opened), paxos.MaxSessions-1) // pickFile may add one
+}
 
 // drawSessions draws how clients treat their sessions and, where clients restart, in half of the
 // runs a session table with hardly more capacity than they need.

@@ -232,3 +232,11 @@ func TestVotesDuringARewrite(t *testing.T) {
 		}
 	}
 }
+
+// Clients crash throughout a lull of over 20 s, and abandon more than manySessions sessions.
+func TestAbandonedSessionsFit(t *testing.T) {
+	p, _ := FindProfile("slow")
+	if r := outcome(p, 300431); r.Violation != nil {
+		t.Error(r.Violation)
+	}
+}
