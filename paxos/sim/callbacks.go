@@ -30,6 +30,7 @@ func (m *machine) onStep(s node.Stepped) {
 	m.w.watchPauses(&s)
 	m.checkWithheld(&s)
 	a := m.actor(s.Node, s.Role)
+	a.Now = s.Now
 	m.readJoinEpoch(a)
 	m.w.suite.Stepped(a, s.In, s.Out, s.Held)
 }

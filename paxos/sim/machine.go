@@ -156,7 +156,10 @@ func (m *machine) reportStart() {
 			if n.Roles.Has(role) {
 				a := &check.Actor{Node: paxos.NodeID(n.ID), Role: role,
 					Incarnation: m.node.Incarnation(), Start: m.starts, DiskLost: m.diskLost,
-					Level: m.level, Misled: m.file != m.w.plan.file}
+					Level: m.level, Misled: m.file != m.w.plan.file, Logged: m.newestGroup()}
+				if role == cluster.Learner {
+					a.PathTimeout = roleOf[*paxos.Learner](m, a.Node).PathTimeout
+				}
 				m.actors = append(m.actors, a)
 				m.readJoinEpoch(a)
 				m.w.suite.Started(a)

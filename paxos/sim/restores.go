@@ -17,10 +17,7 @@ func (f *faults) rollBack() {
 	if !m.up() || m.has(cluster.Client) || len(m.acceptors()) == 0 {
 		return
 	}
-	earlier, start, newest := m.disk.backup(&f.disks), m.starts, uint64(0)
-	for _, w := range m.logs {
-		newest = max(newest, w.log.Newest())
-	}
+	earlier, start, newest := m.disk.backup(&f.disks), m.starts, m.newestGroup()
 	f.after(f.disks.between(5*ms, 200*ms), func() {
 		others := !slices.ContainsFunc(f.w.machines, func(o *machine) bool { return !o.up() })
 		unheard := slices.ContainsFunc(m.acceptors(), func(id paxos.NodeID) bool {
@@ -38,6 +35,14 @@ func (f *faults) rollBack() {
 		f.w.trace.event(m, "has its disk of a while ago")
 		f.after(pick(&f.disks, 1*ms, 20*ms), func() { f.startRestored(m) })
 	})
+}
+
+// newestGroup returns the highest number of a group commit in the machine's logs.
+func (m *machine) newestGroup() (newest uint64) {
+	for _, w := range m.logs {
+		newest = max(newest, w.log.Newest())
+	}
+	return newest
 }
 
 // startRestored starts a machine whose disk was rolled back. A busy one hangs for a moment when it

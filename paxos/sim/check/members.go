@@ -97,3 +97,19 @@ func changeIn(batch []byte) (data []byte, ok bool) {
 	return batch[min(header, len(batch)):], len(batch) == header+size && le.Uint32(batch) == size &&
 		le.Uint64(batch[8:]) == 0
 }
+
+// isAnyQuorum reports whether nodes include a quorum of some membership, past or present.
+func (l *ledger) isAnyQuorum(nodes paxos.NodeSet) bool {
+	for i := range l.memberships {
+		m, n := &l.memberships[i], 0
+		for id, joinEpoch := range m.joinEpochs {
+			if joinEpoch != 0 && nodes.Has(paxos.NodeID(id)) {
+				n++
+			}
+		}
+		if n >= m.quorum() {
+			return true
+		}
+	}
+	return false
+}

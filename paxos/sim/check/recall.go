@@ -1,57 +1,66 @@
 package check
 
 import (
-	"slices"
-
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
 
-// recall checks when a restarted acceptor stops waiting for answers (PROTOCOL.md, W5):
+// recall checks the rollback detection of a restarted acceptor (PROTOCOL.md, W5):
 //
-//	recall  those that have answered make a quorum with it, in some membership
+//	recall    when it stops waiting, the nodes that answered make a quorum with it
+//	rollback  once an answer is past the end of its WAL, however late, it gives up its join epoch
 type recall struct {
 	ignore
-	suite    *Suite
-	ledger   *ledger
-	answered [paxos.MaxNodes]paxos.NodeSet // by acceptor, itself included; empty: it does not wait
+	suite     *Suite
+	ledger    *ledger
+	acceptors [paxos.MaxNodes]recalling
+}
+
+// recalling is the state of one start of an acceptor.
+type recalling struct {
+	waits     bool
+	joinEpoch paxos.Epoch   // at the start
+	answered  paxos.NodeSet // itself included; empty: it asks nobody
+	provedBy  paxos.NodeID  // its answer proves a rollback; 0: none does
 }
 
 func (c *recall) onStart(a *Actor) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
-	c.answered[a.Node] = 0
+	r := &c.acceptors[a.Node]
+	*r = recalling{}
 	if a.Asks && !a.Misled {
-		c.answered[a.Node] = paxos.SetOf(a.Node)
+		*r = recalling{waits: true, joinEpoch: a.Seat, answered: paxos.SetOf(a.Node)}
 	}
 }
 
 func (c *recall) onStep(a *Actor, in []paxos.Message) {
-	answered := &c.answered[a.Node]
-	if a.Role != cluster.Acceptor || *answered == 0 {
+	r := &c.acceptors[a.Node]
+	if a.Role != cluster.Acceptor || r.answered == 0 {
 		return
 	}
 	for i := range in {
-		if m := &in[i]; m.Kind == paxos.KindWord && m.Token == uint64(a.Incarnation) {
-			*answered |= paxos.SetOf(m.From)
+		m := &in[i]
+		if m.Kind != paxos.KindWord || m.Token != uint64(a.Incarnation) || r.answered.Has(m.From) {
+			continue
+		}
+		r.answered |= paxos.SetOf(m.From)
+		joinEpoch := paxos.Epoch(m.Generation)
+		if joinEpoch > r.joinEpoch || joinEpoch == r.joinEpoch && m.Sequence > a.Logged {
+			r.provedBy = m.From
 		}
 	}
 	if a.Asks {
 		return
 	}
-	isQuorum := func(m membership) bool {
-		n := 0
-		for id, joinEpoch := range m.joinEpochs {
-			if joinEpoch != 0 && answered.Has(paxos.NodeID(id)) {
-				n++
-			}
-		}
-		return n >= m.quorum()
-	}
-	if !slices.ContainsFunc(c.ledger.memberships, isQuorum) {
+	if r.waits && !c.ledger.isAnyQuorum(r.answered) {
 		c.suite.Fail("recall", "%v stops waiting, and the %d nodes that answered are no quorum with it",
-			a, answered.Len()-1)
+			a, r.answered.Len()-1)
 	}
-	*answered = 0
+	r.waits = false
+	if r.provedBy != 0 && a.Seat != 0 && a.Seat == r.joinEpoch {
+		c.suite.Fail("rollback", "%v keeps join epoch %d, although node %d proved a rollback",
+			a, a.Seat, r.provedBy)
+	}
 }

@@ -1,0 +1,64 @@
+package check
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+)
+
+// isolation checks that a learner that hears no leader asks not to be waited for (PROTOCOL.md,
+// "Stalled learners"). Leaders also evict silent and slow learners, so throughput seldom shows it:
+//
+//	isolation  after eight leader timeouts without a leader, each Hi has FlagAway
+type isolation struct {
+	ignore
+	suite    *Suite
+	timeout  int64 // minimum leader timeout
+	learners [paxos.MaxNodes]leaderless
+}
+
+type leaderless struct {
+	since int64 // by its own clock: a leader's last message, or the end of an announced pause
+	steps int   // in a row that were isolatedAfter leader timeouts later
+}
+
+const isolatedAfter = 8
+
+func (c *isolation) onStart(a *Actor) {
+	if a.Role == cluster.Learner {
+		c.learners[a.Node] = leaderless{}
+	}
+}
+
+func (c *isolation) onStep(a *Actor, in []paxos.Message) {
+	if a.Role != cluster.Learner {
+		return
+	}
+	l := &c.learners[a.Node]
+	if l.since == 0 {
+		l.since = a.Now
+	}
+	for i := range in {
+		switch m := &in[i]; {
+		case m.Kind == paxos.KindHeartbeat && m.Flags&paxos.FlagAway != 0:
+			l.since = a.Now + paxos.IdlePause(c.timeout)
+		case m.Kind == paxos.KindHeartbeat, m.Kind == paxos.KindAccept:
+			l.since = max(l.since, a.Now)
+		}
+	}
+	l.steps++
+	silence := a.Now - l.since
+	if silence < isolatedAfter*c.timeout ||
+		a.PathTimeout != nil && silence < isolatedAfter*a.PathTimeout() {
+		l.steps = 0
+	}
+}
+
+// onSent allows for one step, because a learner answers messages before it checks its timers.
+func (c *isolation) onSent(a *Actor, m *paxos.Message) {
+	l := &c.learners[a.Node]
+	if a.Role == cluster.Learner && m.Kind == paxos.KindHi && l.steps > 1 &&
+		m.Flags&paxos.FlagAway == 0 {
+		c.suite.Fail("isolation", "%v has heard no leader for %d µs, and its Hi has no flag away",
+			a, (a.Now-l.since)/1000)
+	}
+}
