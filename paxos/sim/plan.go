@@ -54,6 +54,9 @@ func newPlan(seed uint64, p *Profile) *plan {
 	f.Name, f.Cluster = "simulated", r.next()|1 // replaces the id that New drew
 	f.Transport, f.Idle = cluster.TransportMem, cluster.IdleBlock
 	f.SlowLearner = pick(&r, cluster.SlowHold, cluster.SlowDrop)
+	if auto := newRandom(seed, "slow learners"); p.rates && auto.percent(33) {
+		f.SlowLearner = cluster.SlowAuto
+	}
 	f.Sessions, f.SessionIdle = manySessions, 1<<20
 	c := &plan{file: f, runNs: r.between(p.runNs[0], p.runNs[1])}
 	c.drawSizes(&r, p.small)
@@ -107,15 +110,19 @@ func newPlan(seed uint64, p *Profile) *plan {
 		f.Sessions == manySessions && replicas.percent(80)
 	c.fitSessions(p)
 	identities := newRandom(seed, "identities")
-	for i := range c.file.Nodes {
-		if n := &c.file.Nodes[i]; n.Roles.Has(cluster.Acceptor) && !n.Spare {
-			n.Identity = max(1, identities.next())
-		}
-	}
+	c.drawIdentities(&identities)
 	if err := c.file.Validate(); err != nil {
 		panic(fmt.Sprintf("sim: seed %d: %v", seed, err))
 	}
 	return c
+}
+
+func (c *plan) drawIdentities(r *random) {
+	for i := range c.file.Nodes {
+		if n := &c.file.Nodes[i]; n.Roles.Has(cluster.Acceptor) && !n.Spare {
+			n.Identity = max(1, r.next())
+		}
+	}
 }
 
 // longMTU is the length of frames that a path may be too narrow for.
