@@ -9,13 +9,24 @@ import (
 
 // Phase 2: the leader assigns instances to values, counts votes and retransmits.
 
+// bytesPerNoop gives no-ops, whose Accept has 40 bytes, about a quarter of a saturated link.
+const bytesPerNoop = 128
+
 // proposeQueued proposes queued values while the window has space. A membership change takes effect
 // a window later, so no-ops fill the spare capacity until then. A saturated link has no spare
-// capacity, so a large value is also followed by one no-op for each frame after its first.
+// capacity, so each value is also followed by no-ops in proportion to its length.
 func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	w := &p.window
 	p.clock.Tick(now)
-	for !p.clients.queue.Empty() && w.Next >= p.padUntil && p.canPropose(out) {
+	for (!p.clients.queue.Empty() || w.Next < p.group.Membership.From) && p.canPropose(out) {
+		if p.clients.queue.Empty() || w.Next < p.padUntil {
+			if !p.propose(now, w.Next, nil, out) {
+				return
+			}
+			p.Counters.Noops++
+			w.Extend()
+			continue
+		}
 		batch := p.clients.queue.Peek(w.MaxBatch-p.clock.Size(), p.cfg.Batch == BatchInstance)
 		value := p.clock.Stamp(batch, w.Ballot, p.cfg.Pool)
 		if !p.followers.OutboxFits(len(value), out) || !p.propose(now, w.Next, value, out) {
@@ -26,11 +37,7 @@ func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 			p.clients.dedup.Proposed(batch, w.Next)
 		}
 		p.clients.queue.Remove(len(batch))
-		p.padUntil = min(w.Next+Instance(w.Frames(len(value))), p.group.Membership.From)
-		w.Extend()
-	}
-	for w.Next < p.group.Membership.From && p.canPropose(out) && p.propose(now, w.Next, nil, out) {
-		p.Counters.Noops++
+		p.padUntil = min(w.Next+1+Instance(len(value)/bytesPerNoop), p.group.Membership.From)
 		w.Extend()
 	}
 }

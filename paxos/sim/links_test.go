@@ -69,6 +69,7 @@ func TestLinks(t *testing.T) {
 	t.Run("repair", testRepair)
 	t.Run("snapshot", testSnapshot)
 	t.Run("catch-up", testCatchUp)
+	t.Run("readmission", testReadmission)
 	t.Run("mtu", testPathMTU)
 	t.Run("outstanding", testOutstanding)
 	t.Run("powered-off", testPoweredOff)
@@ -440,4 +441,29 @@ func testPoweredOff(t *testing.T) {
 		percent := 100 * got.perSecond(b.leader) / 2000
 		b.want(percent >= 95, "the others keep %.1f %% of their rate, aim 95", percent)
 	})
+}
+
+// A follower restarts without its promises while writes saturate the leader's link. The membership
+// change needs 65,536 instances. As no-ops for two followers they take 8.4 s on a quarter of it.
+func testReadmission(t *testing.T) {
+	for _, size := range []int{kib, 64 * kib} {
+		c := setup{rttNs: 5 * ms, valueSize: size,
+			line: simwire.Line{BitsPerSecond: 20 * mbit, QueueBytes: 128_000}}
+		linkCase(t, fmt.Sprint(size), c, func(b started) {
+			b.app(b.leader).write(paxos.SessionSpan, 0)
+			b.pass(s)
+			before := b.measure(s)
+			b.followers[0].crash()
+			b.followers[0].start()
+			p := rolesOf[*paxos.Proposer](b.leader)[0].role
+			got := b.during(func() {
+				b.until(60*s, func() bool {
+					return p.Members().Epoch > 1 && p.Next() >= p.Members().From
+				})
+			})
+			b.want(got.ns <= 12*s, "the change takes %v, aim 12 s", time.Duration(got.ns))
+			percent := 100 * got.perSecond(b.leader) / before.perSecond(b.leader)
+			b.want(percent >= 66, "writes keep %.0f %% of their rate, aim 66", percent)
+		})
+	}
 }
