@@ -6,9 +6,8 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// leaveBehind cuts a machine with a learner off for so long that the others go on without it. Then
-// the learner needs a snapshot. In half of the cases others hear the machine, so what its clients
-// submit is delivered meanwhile.
+// leaveBehind partitions a learner's machine for so long that the learner needs a snapshot. In half
+// of the cases the machine can still send, so its clients' values are delivered meanwhile.
 func (f *faults) leaveBehind(r *random) {
 	t := f.w.plan.file.Timing
 	choice, isHeard := r.next(), r.percent(50)

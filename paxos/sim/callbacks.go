@@ -45,7 +45,7 @@ func (m *machine) readJoinEpoch(a *check.Actor) {
 	m.fragile.rewrite = m.fragile.rewrite || r.Rewriting()
 }
 
-// onLeft is told of promises and votes that waited for an acceptor's log.
+// onLeft is called when promises and votes that waited for an acceptor's WAL sync are sent.
 func (m *machine) onLeft(id paxos.NodeID, list []paxos.Message) {
 	m.w.faults.withLog |= paxos.SetOf(id)
 	m.w.suite.Left(m.actor(id, cluster.Acceptor), list)

@@ -13,10 +13,10 @@ func (c *clock) restart() { c.offset = 1*s + c.offset*7919%(3600*s) }
 
 const never int64 = 1<<63 - 1
 
-// local returns what the clock shows at a time of the world.
+// local converts virtual time to this clock's time.
 func (c *clock) local(world int64) int64 { return c.offset + world + world/driftUnit*c.drift }
 
-// world returns the first time of the world at which the clock shows local or more.
+// world returns the earliest virtual time at which the clock shows local or more.
 func (c *clock) world(local int64) int64 {
 	if local >= never/2 {
 		return never

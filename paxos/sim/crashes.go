@@ -90,8 +90,8 @@ func (f *faults) onChange(id paxos.NodeID) {
 	})
 }
 
-// crashLearners crashes all learners but one that has delivered as much as any. They come back one
-// after the other and fetch snapshots from each other.
+// crashLearners crashes all learners except one that is furthest ahead. They restart in turn and
+// fetch snapshots from each other.
 func (f *faults) crashLearners() {
 	crashed := 0
 	for _, m := range f.w.machines {

@@ -88,7 +88,7 @@ func (f *faults) dropTail(left *leftover, end paxos.Instance, r *random) {
 	})
 }
 
-// leftover is a machine with the files that some machines would leave now.
+// leftover is a stand-in machine whose disk holds the files that survive a disaster.
 type leftover struct {
 	*machine
 	isEnough    bool // all learners are left, and a majority of the acceptors with their votes
@@ -137,7 +137,7 @@ func (m *machine) remains(r *random) []name {
 }
 
 // checkRecovered checks that all learners with a state in a recovered cluster have the same one.
-// deliver gets the values of their journals.
+// deliver gets the values in their journals (the learners' logs of delivered values).
 func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *node.History,
 	deliver func(*paxos.Delivery)) {
 	var first *paxos.Learner

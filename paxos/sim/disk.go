@@ -27,7 +27,7 @@ type disk struct {
 	latest    *inode // the segment that was written last
 	lagNs     int64
 
-	saved [paxos.MaxNodes]paxos.Instance // by each learner, when its process last ended
+	saved [paxos.MaxNodes]paxos.Instance // each learner's durable watermark at its last exit
 }
 
 type name struct {
@@ -38,7 +38,7 @@ type name struct {
 // inode is a file: what was written, and what is surely there after a crash.
 type inode struct {
 	written, synced []byte
-	groups          []int64 // of a segment of a log: where writes began, since the first block
+	groups          []int64 // WAL segments only: offset of each write since the first block
 }
 
 const forever = 1 << 30

@@ -62,14 +62,14 @@ func (f *faults) emptyDisk(m *machine) {
 	f.w.trace.event(m, "loses its disk")
 }
 
-// logHeader is less than the header of a group in a log, which any flipped bit damages.
+// logHeader is a length in bytes within a group commit's header, where any bit flip is damage.
 const logHeader = 100
 
-// rot flips a bit in the log of an acceptor that the cluster can do without. It spares the last two
-// writes, since damage to the last group is like a write that was cut short. But if the log has
-// nothing left to write, an empty group has proven the last one: then it flips a bit in one of
-// these two, and the acceptor restarts before more is written. A learner restarts at once in any
-// case: it may not go on relying on a state that it has lost.
+// rot flips a bit in the WAL of an acceptor that the cluster can do without. It spares the last two
+// writes, since a damaged last group commit looks like a torn write. An idle WAL, however, ends
+// with an empty group commit that proves the previous one complete. Then rot damages one of these
+// two and restarts the acceptor before it writes more. A machine with a learner always restarts at
+// once, because the learner must not rely on state that it has lost.
 func (f *faults) rot() {
 	m := f.pickMachine(&f.disks)
 	file := m.disk.latest
@@ -89,7 +89,7 @@ func (f *faults) rot() {
 	f.w.trace.event(m, "has a log with a bit that flipped")
 	if rests || m.has(cluster.Learner) {
 		f.crash(m)
-		clear(m.disk.saved[:]) // the log may have been a journal
+		clear(m.disk.saved[:]) // the damaged log may have been a learner's
 		f.restart(m)
 	}
 }
@@ -115,12 +115,12 @@ func (f *faults) pickFile(m *machine) {
 		kind = 1 // as the only acceptor of its file it would be a valid cluster of its own
 	}
 	if kind > 0 {
-		f.loseVotes(m) // they do not vote with the right file if they first did with this one
+		f.loseVotes(m) // acceptors that voted under this file cannot vote under the right one
 	}
 	switch kind {
 	case 0:
 		other.Sessions++
-	case 1: // and another distance
+	case 1: // also changes the delay before a membership change takes effect
 		other.Window *= 2
 	case 2: // with fewer acceptors, what it takes for a quorum is a minority
 		other.Nodes = nil

@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// drawEncryption lets a quarter of the clusters encrypt by their cluster file. In half of them the
-// operator switches it on, during any step of a change of keys.
+// drawEncryption enables encryption in the cluster file in a quarter of the runs. In another half
+// of the runs the operator enables it at a random step of a key rotation.
 func (f *faults) drawEncryption() {
 	h, r := &f.hostile, newRandom(f.seed, "encryption")
 	h.encryptAt, h.nonces = math.MaxInt, map[nonce]uint64{}
@@ -23,7 +23,7 @@ func (f *faults) drawEncryption() {
 	f.updateReader()
 }
 
-// updateReader gives the reader the present key, the last one and the next one.
+// updateReader gives the checkers' frame decryptor the current, previous and next keys.
 func (f *faults) updateReader() {
 	h := &f.hostile
 	c := seal.Config{Keys: seal.Keys{f.keysAt(h.step)[0], f.keysAt(max(0, h.step-3))[0],

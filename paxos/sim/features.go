@@ -4,7 +4,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// Features are the parts of the protocol that a run used, beside its faults.
+// Features name the parts of the protocol that a run exercised. Faults are counted separately.
 const (
 	fewSessions      = "few sessions" // the session table is nearly full
 	sessionsResumed  = "sessions resumed"

@@ -12,7 +12,7 @@ import (
 // profile says so, the state of one is corrupted once, in a part that no command reads. The
 // corruption may reach its disk, and others may copy it before a check finds it.
 
-// checked is a host's part in the checks. It implements verify.Machine.
+// checked wraps a replica's side of the state comparison. It implements verify.Machine.
 type checked struct {
 	verify.Machine
 	h *host
@@ -29,7 +29,7 @@ func (h *host) Verified() verify.Machine {
 
 func (c *checked) Interval() paxos.Time { return pick(&c.h.random, 50*ms, 300*ms, 800*ms) }
 
-// Submit submits no marker while the run has to settle without new values.
+// Submit submits the log entry that starts a state comparison, unless the load is paused.
 func (c *checked) Submit(keep paxos.NodeID) {
 	if !c.h.m.w.quiet {
 		c.Machine.Submit(keep)

@@ -11,8 +11,8 @@ import (
 // forkClient is the client of a history that the simulated cluster never had.
 const forkClient = paxos.ClientID(1<<63 | 0xf02c)
 
-// forkHistory gives one learner the files that it would have if it had been restored with a
-// majority, and they had gone on for a moment. Then it runs a disaster recovery on all files.
+// forkHistory forks one learner's files, as if it and a majority had been restored from backups and
+// had run on briefly. Then it runs a disaster recovery on all files.
 //
 // All learners must get one history: the one that the operator chooses. Without that choice no
 // value of a client may be dropped, unless the recovery says that it could not compare the
@@ -57,8 +57,8 @@ func (f *faults) forkHistory(left *leftover, r *random) {
 	}
 }
 
-// pickFork returns two learners and an instance. The first has its checkpoint at or before the
-// instance and its journal up to there, and the second has delivered it. 0: there are none.
+// pickFork returns two learners and an instance, or zeros. restored has a checkpoint at or before
+// the instance and a journal (log of delivered values) up to it. original has delivered it.
 func (left *leftover) pickFork(r *random) (restored, original uint16, at paxos.Instance) {
 	file := left.w.plan.file
 	all := file.Learners()

@@ -7,10 +7,11 @@ import (
 )
 
 // The checker "pool": no block of a buffer pool is reused while a port or a role holds it. Freed
-// blocks are overwritten at once. A port compares each tail when it completes, some flushes after
-// the frame left. A role that reads a freed block makes the pool panic, or delivers wrong bytes.
+// blocks are overwritten at once. A port verifies each scatter-gather payload (tail) at TX
+// completion, some flushes after the frame left. A role that reads a freed block makes the pool
+// panic, or delivers wrong bytes.
 
-// gathering tracks the scatter-gather tails that a port has not completed.
+// gathering tracks the scatter-gather payloads that await TX completion.
 type gathering struct {
 	done    func(tail []byte)
 	flushes int
@@ -43,7 +44,7 @@ func (p *nicPort) Attach(f *dataplane.Frame, tail []byte) {
 	p.m.w.features[framesGathered]++
 }
 
-// Flush also completes the tails that are due.
+// Flush also completes the scatter-gather payloads that are due.
 func (p *nicPort) Flush() {
 	p.Port.Flush()
 	p.flushes++

@@ -14,8 +14,8 @@ import (
 	"wirepaxos/paxos/sim/check"
 )
 
-// host runs a replica (paxos/replica) beside the registers of its learner, in runs with replicas.
-// If its process has a client too, it submits commands and reads, and cancels some of them. It
+// host runs a replica (paxos/replica) in addition to its learner's registers, if plan.replicas is
+// set. If its process has a client too, it submits commands and reads, and cancels some of them. It
 // implements node.State, node.Reader and node.Source.
 //
 // A command begins with the index of its operation. So the registry applies it as well, and knows
@@ -27,7 +27,7 @@ type host struct {
 	app        application
 	checked    checked
 	all        *registers  // of the same learner
-	reader     node.Reader // the other one of the same learner
+	reader     node.Reader // the learner's register reader (reads.go)
 	random     random
 	calls      []*hostCall
 	sessions   map[uint64]client.SessionID // of the values that are under way, by sequence
@@ -96,7 +96,7 @@ func (h *host) Restore(r io.Reader) error {
 	return errors.Join(h.all.Restore(r), h.replica.Restore(r))
 }
 
-// deliver gives a value of a replica to this one. While the process starts, it is applied at once.
+// deliver passes on the values that any replica submitted. During startup they are applied at once.
 func (h *host) deliver(op int, d *paxos.Delivery) {
 	if op != noOperation && h.m.w.registry.ops[op].Key < firstReplicaKey {
 		return

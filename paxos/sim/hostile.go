@@ -19,7 +19,7 @@ type hostile struct {
 	sent     digests  // all authentic frames
 	step     int      // key rotation steps that all machines have completed
 	corrupt  *machine // whose client's key the attacker has; may be nil
-	ahead    int      // machines that have made the next one too
+	ahead    int      // machines that have also completed step+1
 
 	encryptAt int              // the step from which key files say "encrypt"
 	reader    *seal.Guard      // decrypts frames for checkers and the trace; nil: there are no keys

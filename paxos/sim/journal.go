@@ -5,9 +5,9 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// delayWrite returns how much longer a write to the state directory takes. Some checkpoints of a
-// learner take long, and its journal stalls for a part of that time: it gets a gap that the
-// checkpoint does not cover.
+// delayWrite returns the extra latency of a write to the state directory. Some checkpoints are
+// slow, and the learner's journal (its log of delivered values) stalls for part of that time. This
+// leaves a gap in the journal that the checkpoint does not cover.
 func (f *faults) delayWrite(m *machine) int64 {
 	p := f.w.profile
 	if f.ended || !p.durable || p.diskNs == 0 || !m.has(cluster.Learner) ||
@@ -32,7 +32,7 @@ func (m *machine) noteSaved() {
 	}
 }
 
-// checkSaved checks that the learners of a process that starts have found that much (W4).
+// checkSaved checks that restarted learners recover up to the watermark of noteSaved (W4).
 func (m *machine) checkSaved() {
 	for _, l := range rolesOf[*paxos.Learner](m) {
 		at, _, _ := l.role.Delivered()

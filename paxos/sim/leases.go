@@ -14,7 +14,7 @@ import (
 // lease.
 type leases struct {
 	readAt  [paxos.MaxNodes]int64             // by learner: when a proposer read its last renewal
-	of      [paxos.MaxNodes]paxos.Incarnation // that sent it; 0: it has no lease that is known here
+	of      [paxos.MaxNodes]paxos.Incarnation // sender of that renewal; 0: no known lease
 	arrived [paxos.MaxNodes]int64             // when the first unread Hi arrived; 0: none is
 }
 

@@ -12,8 +12,8 @@ import (
 // newLevel is the feature level of the new program. Only its application is newer.
 var newLevel = paxos.Level{Library: paxos.LibraryLevel, Application: 2}
 
-// drawLevels draws which program each machine begins with. One that would cost an acceptor its vote
-// when it starts again has the new one.
+// drawLevels picks each machine's initial program version. A machine starts with the new version if
+// a restart would cost one of its acceptors its vote.
 func (w *world) drawLevels(r *random) {
 	if w.profile.plain {
 		w.installBesidePlain()
@@ -22,7 +22,7 @@ func (w *world) drawLevels(r *random) {
 	if w.profile.fixed != nil || r.percent(50) {
 		return
 	}
-	// Learners send Hi each eighth of a lease: with the shortest time all are missing at times.
+	// Learners renew every eighth of a lease, so at a tenth each sometimes counts as unresponsive.
 	w.missingAfter = int64(w.plan.file.Timing.Lease) / pick(r, int64(2), 4, 10)
 	for _, m := range w.machines {
 		m.level = newLevel

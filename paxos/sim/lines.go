@@ -25,8 +25,9 @@ const (
 	mtuNoticeNs = 1 * s
 )
 
-// drawLines draws the limits of the lines. The timers stay as they were drawn, except the two that
-// do not follow the links.
+// drawLines picks random limits for the uplinks and downlinks. It raises only the timers that do
+// not adapt to the RTT (heartbeat and lease), and keeps the leader timeout at four heartbeats or
+// more.
 func (c *plan) drawLines(r *random, p *Profile) {
 	l, t := &c.lines, &c.file.Timing
 	l.percent, l.narrow = pick(r, int64(20), 50, 100), p.mtus
@@ -45,7 +46,7 @@ func (c *plan) drawLines(r *random, p *Profile) {
 	c.runNs = c.stretch(c.runNs)
 }
 
-// stretch lengthens a time of the faults, so that a far cluster gets something done between them.
+// stretch scales a fault interval with the RTT, so that a WAN cluster progresses between faults.
 func (c *plan) stretch(ns int64) int64 { return ns * (1 + c.lines.rttNs/(40*ms)) }
 
 // worstRoundTripNs is what the lines can add to the round trip of a value: their delays, a full
@@ -59,8 +60,8 @@ func (c *plan) worstRoundTripNs() int64 {
 	return l.rttNs + 2*l.queueNs + 8*bytes*s/l.bitsPerSecond
 }
 
-// timing returns the timers in force if the probe timeout is so many worst round trips. Configured
-// times are lower bounds.
+// timing returns the timers in force if the probe timeout is roundTrips times the worst RTT.
+// Configured times are lower bounds.
 func (c *plan) timing(roundTrips int64) cluster.Timing {
 	t, pto := c.file.Timing, time.Duration(roundTrips*c.worstRoundTripNs())
 	t.Retry, t.ClientRetry = max(t.Retry, pto), max(t.ClientRetry, pto)
@@ -103,7 +104,8 @@ func (l *lineLimits) String() string {
 		l.percent, time.Duration(l.rttNs), l.bitsPerSecond/1e6, time.Duration(l.queueNs), l.narrow)
 }
 
-// beginLines gives each machine its lines, and changes those of one or all again and again.
+// beginLines sets each machine's uplink and downlink, and schedules changes for one or all
+// machines.
 func (f *faults) beginLines() {
 	r := newRandom(f.seed, "lines")
 	change := func(list ...*machine) {

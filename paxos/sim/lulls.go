@@ -10,7 +10,7 @@ import (
 
 const maxLullTimeouts = 24
 
-// lullNs returns the length of a lull in which the leader is idle for so many leader timeouts.
+// lullNs returns the length of a lull that idles the leader for a number of leader timeouts.
 func (c *plan) lullNs(timeouts int64) int64 {
 	t := c.timing(1)
 	return int64(t.Lease/4+16*t.Heartbeat) + timeouts*int64(t.LeaderTimeout)

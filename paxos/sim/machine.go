@@ -23,7 +23,7 @@ type machine struct {
 	endpoint cluster.Endpoint
 	ids      []uint16
 	file     *cluster.File // that it starts with
-	keys     seal.Keys     // of the cluster, likewise; nil: frames are unauthenticated
+	keys     seal.Keys     // cluster keys that it starts with; nil: frames are unauthenticated
 	random   random        // for incarnations and delays
 	clock    clock
 	disk     *disk

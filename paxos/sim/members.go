@@ -82,8 +82,8 @@ func (f *faults) holds(s voterSet, without []paxos.NodeID) bool {
 	return lost <= (len(s)-1)/2
 }
 
-// mayLoseVotes reports whether a majority keeps its promises without the machine's acceptors: of
-// all memberships that may count now.
+// mayLoseVotes reports whether every membership that may be in force keeps a voting majority if the
+// machine's acceptors lose their state.
 func (f *faults) mayLoseVotes(m *machine) bool {
 	lost := m.acceptors()
 	if len(lost) == 0 {

@@ -16,7 +16,7 @@ type nicPort struct {
 	m       *machine
 	visible []dataplane.Peer // by sending peer: the peer with the link address that it sends from
 	judge   *judge           // nil: the process has no keys
-	singly  bool             // the frames that wait come one by one, until none is left
+	singly  bool             // receive one frame per burst until the queue is empty
 	gathering
 }
 
@@ -59,8 +59,8 @@ func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.P
 		if other.nic == m.nic {
 			way.Forward, address = true, simwire.Address(other.index)
 		} else {
-			// An authenticated frame cannot be readdressed, so none is for several machines behind
-			// a NIC.
+			// An authenticated frame cannot be readdressed, so machines that share a NIC get no
+			// authenticated multicast.
 			way.Multicast = w.plan.groups &&
 				(other.has(cluster.Acceptor) || other.has(cluster.Learner)) &&
 				(m.keys == nil || other.nic == other.index && !w.faults.forwardsForOthers(other))

@@ -6,12 +6,12 @@ import (
 	"wirepaxos/paxos"
 )
 
-// A plain learner is set up as one with a ring: it may miss values, gives no application's state to
-// others, and follows any level. It is the only learner of its machine.
+// A plain learner is configured like one that delivers to a shared-memory ring: it may miss values,
+// sends no application state, and accepts any feature level. It is its machine's only learner.
 
 func (m *machine) isPlain() bool { return slices.ContainsFunc(m.learners(), m.w.plan.plain.Has) }
 
-// holders returns the learners that run and can send a snapshot to those of a machine.
+// holders returns the running learners that can send a snapshot to the learners of m.
 func (w *world) holders(m *machine) []running[*paxos.Learner] {
 	return slices.DeleteFunc(rolesOf[*paxos.Learner](w.machines...),
 		func(l running[*paxos.Learner]) bool { return l.m == m || l.m.isPlain() && !m.isPlain() })

@@ -34,7 +34,7 @@ type plan struct {
 	turnNs   int64 // duration of a turn of a loop
 	workNs   int64 // and of each frame or message in it
 
-	completeAfter int // flushes for which a port holds a tail
+	completeAfter int // flushes until TX completion of a scatter-gather payload
 
 	sessions, outstanding int             // of each client; outstanding values of each session
 	paceNs                int64           // between two values of a client; 0: no pause
@@ -287,9 +287,9 @@ func (c *plan) drawLogs(r *random) {
 // manySessions is the minimum size of a session table that is not meant to fill up.
 const manySessions = 256
 
-// fitSessions grows such a table for the sessions that crashed clients abandon, since none expires
-// within a run. It assumes the longest lull, and that each fault that can crash a client crashes
-// all of them.
+// fitSessions grows a table of manySessions to hold the sessions that crashed clients abandon,
+// since none expires within a run. It assumes the longest idle period, and that each fault that can
+// crash a client crashes all of them.
 func (c *plan) fitSessions(p *Profile) {
 	if c.file.Sessions < manySessions {
 		return

@@ -11,7 +11,7 @@ import (
 // Faults stay within what the protocol promises to survive:
 //
 //   - Network, clocks, speed: anything may happen to any machine at any time.
-//   - Lines: some profiles limit the delay, rate, queue and MTU of each machine's lines (lines.go).
+//   - Lines (a machine's uplink and downlink): some profiles limit delay, rate, queue and MTU.
 //   - Acceptors with storage "memory": one that restarts has lost its vote, unless it had never
 //     promised, until the leader has readmitted it. This happens to a minority at a time.
 //   - Acceptors with a log: their machines lose power any number of times, also all at once, and
@@ -21,8 +21,8 @@ import (
 //     disks may be slow, full, gone, or replaced by an empty one. In some runs some never come
 //     back; one is always left.
 //   - Learners: with storage "memory" one crashes only while another has delivered as much, since
-//     what is trimmed is with learners alone. With a journal that holds only for a lost disk. Some
-//     are cut off until they need a snapshot.
+//     only learners hold trimmed values. If they log to disk, this limit applies only to disk loss.
+//     Some are cut off until they need a snapshot.
 //   - Clients: their machines crash any number of times. They resume their sessions from a file,
 //     open new ones, or take over those of another client that still runs.
 //   - Operators ask for handovers and for membership changes, also impossible ones, and start a
@@ -72,9 +72,9 @@ type Profile struct {
 	small        bool     // queues, windows and rings may be very small
 	durable      bool     // acceptors have a log
 	replicas     bool     // all learners run replicas: see host
-	plain        bool     // one learner is plain: see plain.go
+	plain        bool     // one learner runs no replica: see plain.go
 	tears        bool     // leaders change in the middle of values in fragments
-	narrow       bool     // frames are long, and all paths are narrow from the start
+	narrow       bool     // frames exceed every path's MTU from the start
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
 	fixed        func(p *plan)
 	tricks       []stranger.Trick // the attacks; nil: all

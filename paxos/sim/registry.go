@@ -79,7 +79,7 @@ func (s *registers) Restore(r io.Reader) error {
 	return err
 }
 
-// call draws an operation on one of so many registers and begins it.
+// call begins a random operation on one of keys registers, numbered from first.
 func (g *registry) call(r *random, first uint8, keys int64) (op int) {
 	op = len(g.ops)
 	o := operation{call: g.w.now}
@@ -122,8 +122,8 @@ func (g *registry) refuse(op int) {
 	g.w.suite.Fail("replica", "operation %d was applied, and its caller is told the contrary", op)
 }
 
-// deliver applies a value on one learner, and returns its operation. It is not known if the
-// checkers have reported that nobody submitted it.
+// deliver applies a value on one learner and returns its operation. known is false if nobody
+// submitted the value or a checker has already reported a violation.
 func (g *registry) deliver(id paxos.NodeID, d *paxos.Delivery) (op int, known bool) {
 	op, known = g.byID[valueID{d.Client, d.Generation, d.Sequence}]
 	if !known || g.w.suite.Violation() != nil {
@@ -159,8 +159,8 @@ func (g *registry) deliver(id paxos.NodeID, d *paxos.Delivery) (op int, known bo
 	return op, true
 }
 
-// endsAt reports whether an operation takes effect with its value at a position: with the last of
-// several. isFirst says that no learner has delivered this value before.
+// endsAt reports whether the value at position completes the operation, which may span several
+// values. isFirst says that no learner has delivered this value before.
 func (o *operation) endsAt(position uint64, isFirst bool) bool {
 	if o.parts == 0 {
 		return true
@@ -171,8 +171,8 @@ func (o *operation) endsAt(position uint64, isFirst bool) bool {
 	return o.came == o.parts && o.last == position
 }
 
-// at returns the registers of a learner, which must be those at a position. Where applications miss
-// values, it makes up for that.
+// at returns a learner's registers and checks that they are at position. If the learner is allowed
+// to skip values, at rebuilds its registers instead.
 func (g *registry) at(id paxos.NodeID, position uint64) *registers {
 	state := g.learners[id]
 	if position != state.next {
@@ -206,8 +206,8 @@ func (g *registry) restore(state *registers, position uint64) {
 	}
 }
 
-// checkedKeys is how many registers are checked at the end, beside those of replicas. Only the load
-// of measurements has more.
+// checkedKeys is how many registers are checked at the end, in addition to the replicas' registers.
+// Only measurement runs use more.
 const checkedKeys = 8
 
 // checkHistory checks that what clients and readers saw is linearizable.

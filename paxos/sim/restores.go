@@ -48,7 +48,7 @@ func (m *machine) newestGroup() (newest uint64) {
 // startRestored starts a machine whose disk was rolled back. A busy one hangs for a moment when it
 // has asked the others. It then reads their answers in one burst with the leader's messages.
 func (f *faults) startRestored(m *machine) {
-	if f.disks.percent(40) && !m.has(cluster.Learner) { // which would ask for old votes
+	if f.disks.percent(40) && !m.has(cluster.Learner) { // a learner would ask for old votes
 		f.delayAnswers(m)
 	}
 	if m.start() && f.disks.percent(50) {

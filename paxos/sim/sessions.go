@@ -163,8 +163,8 @@ func (m *machine) replaceClient() {
 		m.removeSessions()
 	}
 	m.sessions.takeOver = takeBack
-	// A new process takes a while. One that began at once would overtake the closing of sessions,
-	// and with keys nobody hears an earlier process any more.
+	// Delay the restart so that it does not overtake the session-close requests. With
+	// authentication, peers drop an old incarnation's frames once they have heard the new one.
 	m.w.events.Add(m.w.now+1*ms, func() {
 		if !m.up() {
 			m.start()

@@ -2,14 +2,14 @@ package sim
 
 import "wirepaxos/paxos/node"
 
-// sharing is the part of a host that applies commands as the store does: short ones on the loop,
+// sharing is the part of a host that applies commands as paxoskv does: short ones on the loop,
 // long ones on a goroutine. The steps of that goroutine are events, so the loop runs between them.
 type sharing struct {
 	hook   node.Guest // nil: the replica applies all commands in one step, off the loop
 	onLoop bool       // the event-loop hook is running
 }
 
-// share has two of three replicas share their applier with the loop. The process has started.
+// share lets two in three replicas apply short commands on the loop. Call it after startup.
 func (h *host) share() {
 	if h == nil || h.random.percent(33) {
 		return

@@ -83,7 +83,7 @@ func (c Steady) Measure() (Traffic, error) {
 	}, nil
 }
 
-// idle, load and constant replace what the seed drew by a cluster for measurements.
+// idle, load and constant replace the random plan with a fixed cluster for measurements.
 
 func (c *plan) idle() {
 	c.setMeasured()
@@ -126,7 +126,7 @@ func (c *plan) constant(load *Steady) {
 	c.maxValue, c.oneSize = load.Size, true
 }
 
-// setMeasured sets what the three have in common.
+// setMeasured applies the settings that idle, load and constant share.
 func (c *plan) setMeasured() {
 	f := c.file
 	f.Nodes, f.MTU, f.Batch, f.Window, f.ValueBytes = nil, 1472, cluster.BatchInstance, 4096, 1<<20

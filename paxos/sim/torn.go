@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// part is what an acceptor has of a value in fragments.
+// part records how much of a fragmented value an acceptor has received.
 type part struct {
 	acceptor   paxos.NodeID
 	instance   paxos.Instance

@@ -146,7 +146,7 @@ func describeMembers(m paxos.Membership) string {
 	return text
 }
 
-// describe returns the state of every role, a machine a line, for a report of what holds a run up.
+// describe returns the state of every role, one line per machine, to diagnose a stuck run.
 func (w *world) describe() string {
 	var text strings.Builder
 	for _, m := range w.machines {

@@ -36,9 +36,9 @@ type acceptors struct {
 type acceptor struct {
 	votes []paxos.Ballot // by instance, the last; 0: none
 
-	// The promise, votes included. A vote of this step whose Accept came more than once may be
-	// later than a Prepare of this step: it is not yet in surePromise, and the vote that it
-	// replaced is in unsure.
+	// The promised ballot, which votes raise too. If an Accept arrived more than once in this step,
+	// its vote may have come after a Prepare of this step. Such a vote is not yet in surePromise,
+	// and the vote that it replaced is in unsure.
 	surePromise paxos.Ballot
 	promise     paxos.Ballot
 	unsure      []vote
@@ -56,7 +56,7 @@ type acceptor struct {
 	blank     bool        // it started without a join epoch or any state
 	epoch     paxos.Epoch // that it surely knew at the end of its last step
 	active    bool        // it promised or voted
-	start     int         // in which start of its node it did so last
+	start     int         // Actor.Start at its last promise or vote
 
 	// With a log: what it has sent, and votes that it may or may not remember after a restart,
 	// since nobody was told.
@@ -83,10 +83,10 @@ func (c *acceptors) onStep(a *Actor, in []paxos.Message, out *paxos.Outbox) {
 	}
 	e := &c.nodes[a.Node]
 	if a.Seat == 0 {
-		e.blank = true // it may have noticed only after its start that it has forgotten
+		e.blank = true // it may detect the loss of its state only after starting
 	}
 	if a.Seat > e.joinEpoch {
-		if e.blank { // it is another voter
+		if e.blank { // it rejoined as a new member
 			*e = acceptor{epoch: e.epoch, latest: e.latest, maxLow: e.maxLow}
 		}
 		e.joinEpoch = a.Seat
@@ -162,8 +162,8 @@ func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 	}
 }
 
-// onStart makes an acceptor with a log begin with what it has told others. It may remember more. If
-// it has no join epoch, this holds until it gets another one than before.
+// onStart resets the model of an acceptor with a WAL to the promises and votes that it sent. It may
+// remember more. If it starts without a join epoch, the model holds until it gets a new one.
 func (c *acceptors) onStart(a *Actor) {
 	if a.Role != cluster.Acceptor {
 		return

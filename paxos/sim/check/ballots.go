@@ -23,7 +23,7 @@ type ballotUse struct {
 func newBallots(s *Suite) *ballots { return &ballots{suite: s} }
 
 func (c *ballots) onStart(a *Actor) {
-	if a.DiskLost { // and the reserved rounds with it
+	if a.DiskLost { // the record of its reserved ballot rounds is lost too
 		c.used[a.Node] = nil
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"wirepaxos/paxos"
 )
 
-// clock checks the log's clock, as values are delivered with it (PROTOCOL.md, "Time"):
+// clock checks the replicated clock's timestamps on delivered values (PROTOCOL.md, "Time"):
 //
 //	same time    a value has the same time on every learner
 //	time back    a value has no earlier time than the one before it
-//	time ahead   from one value to another the log's clock runs no further than virtual time does,
-//	             from when the first was submitted until the second is delivered
-//	time stands  while one proposer leads, the log's clock runs for at least half of the time, once
-//	             it has caught up with what was delivered before; that takes a second at most
+//	time ahead   between two values the replicated clock advances no more than virtual time does
+//	             from the submission of the first to the delivery of the second
+//	time stands  under one leader the replicated clock runs at least half of the time, once it has
+//	             caught up with earlier deliveries, which takes at most a second
 //
 // A tick and the drift of machines' clocks are allowed for.
 type clock struct {
@@ -26,8 +26,8 @@ type clock struct {
 	// The minimum lead of a value's time over the virtual time of its submission.
 	ahead int64
 
-	// When the first value was delivered since a proposer began to lead; and of these values the
-	// last one before the clock ran, and the last.
+	// began is the time of the first delivery under the current leader. Of the values since then,
+	// first is the last one before the replicated clock advanced, and last is the latest.
 	began       int64
 	first, last moment
 }
@@ -85,7 +85,7 @@ func (c *clock) onDelivered(a *Actor, d *paxos.Delivery) {
 	} else {
 		at = now
 	}
-	c.last = moment{at, d.Time} // it has no earlier time, however late it is delivered
+	c.last = moment{at, d.Time} // a value is stamped after submission, whenever it is delivered
 	if c.began == 0 {
 		c.began = now
 	}

@@ -2,8 +2,8 @@ package check
 
 import "wirepaxos/paxos"
 
-// MajorityHas reports whether the acceptors that remember how they voted are a majority of each
-// membership that may count now: of the last two.
+// MajorityHas reports whether the acceptors that remember their votes are a majority of each of the
+// last two memberships. Either may still be in force.
 func (s *Suite) MajorityHas(remembers func(paxos.NodeID) bool) bool {
 	l := s.ledger
 	for _, m := range l.lastTwo() {
@@ -16,8 +16,8 @@ func (s *Suite) MajorityHas(remembers func(paxos.NodeID) bool) bool {
 	return true
 }
 
-// MajorityMayHave reports whether acceptors may be a majority of one of these memberships.
-// remembers reports whether one may have kept its state since it joined.
+// MajorityMayHave reports whether a majority of either of the last two memberships may remember its
+// votes. remembers reports whether an acceptor may have kept its state since it joined.
 func (s *Suite) MajorityMayHave(remembers func(id paxos.NodeID, since int64) bool) bool {
 	l := s.ledger
 	for _, m := range l.lastTwo() {

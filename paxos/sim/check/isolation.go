@@ -18,7 +18,7 @@ type isolation struct {
 
 type leaderless struct {
 	since int64 // by its own clock: a leader's last message, or the end of an announced pause
-	steps int   // in a row that were isolatedAfter leader timeouts later
+	steps int   // consecutive steps after isolatedAfter leader timeouts of silence
 }
 
 const isolatedAfter = 8

@@ -47,7 +47,7 @@ type candidate struct {
 	preparedAt int64
 	behind     int64 // its clock is so far behind virtual time, as of its last heartbeat or Probe
 	slowest    int64 // the longest that phase 1 or a new answer to a heartbeat took in this ballot
-	stalest    int64 // the longest that a Probed took since its last phase 1
+	stalest    int64 // slowest pre-vote answer since its last phase 1
 }
 
 // maxSilence is how many leader timeouts a leader may go on without answers from a quorum. The
@@ -183,9 +183,9 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	}
 }
 
-// checkUndisturbed checks, when a proposer begins phase 1, that no leader is heard by a quorum of
-// acceptors that each heard it for more than a leader timeout: the proposer may rely on older
-// answers for half of one from their arrival. A proposer that leads may begin again.
+// checkUndisturbed fails if a proposer begins phase 1 although a quorum has been hearing another
+// leader for over a leader timeout. The margin is needed because a pre-vote answer stays valid for
+// half a timeout after it arrives. A leader may restart its own phase 1.
 func (c *leadership) checkUndisturbed(a *Actor, m *paxos.Message) {
 	p, now := &c.proposers[a.Node], c.now()
 	if m.Ballot <= p.prepared {

@@ -8,8 +8,8 @@ import (
 
 // levels checks the feature level at which learners apply the log (PROTOCOL.md, "Level"):
 //
-//	level  a learner applies each value by the highest level that an instance before it names, and
-//	       none by a level that its program lacks
+//	level  a learner applies each value at the highest feature level set by an earlier instance,
+//	       and never at a level that its program does not support
 type levels struct {
 	ignore
 	suite  *Suite
@@ -18,7 +18,7 @@ type levels struct {
 	read   paxos.Instance // those below are in rises
 }
 
-// rise is an entry that raises the level, and the level that is in force from then on.
+// rise is a log entry that raises the feature level, and the level in force from then on.
 type rise struct {
 	instance paxos.Instance
 	level    paxos.Level
@@ -36,7 +36,7 @@ func (c *levels) onDelivered(a *Actor, d *paxos.Delivery) {
 	}
 }
 
-// before returns the level that is in force in an instance. All instances before it are chosen.
+// before returns the feature level in force in an instance. All earlier instances are chosen.
 func (c *levels) before(i paxos.Instance) (level paxos.Level) {
 	for ; c.read < i; c.read++ {
 		batch, ok := c.ledger.chosen(c.read)
@@ -60,8 +60,8 @@ func (c *levels) before(i paxos.Instance) (level paxos.Level) {
 	return level
 }
 
-// riseIn returns the level that a batch names, if it is one value of kind 0 without a client, and
-// that has 8 bytes: the number of the library u32, and that of the application u32.
+// riseIn returns the feature level that a batch sets, if any. Such a batch is one 8-byte value of
+// kind 0 without a client: library level u32, application level u32.
 func riseIn(batch []byte) (level paxos.Level, ok bool) {
 	const header, size = 24, 8
 	le := binary.LittleEndian

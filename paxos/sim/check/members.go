@@ -60,8 +60,8 @@ func (l *ledger) readChanges() {
 	}
 }
 
-// change applies the change that is chosen in instance l.read. It has no effect unless it names the
-// next epoch, and comes when the last change holds.
+// change applies the membership change chosen in instance l.read. The change is ignored unless it
+// names the next epoch and the previous change has taken effect.
 func (l *ledger) change(data []byte) {
 	le := binary.LittleEndian
 	last := &l.memberships[len(l.memberships)-1]

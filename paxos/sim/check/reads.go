@@ -17,11 +17,11 @@ func (c *reads) onDelivered(_ *Actor, d *paxos.Delivery) {
 	c.delivered = max(c.delivered, d.Instance+1)
 }
 
-// ReadBegan returns below which instance a read that begins now must show everything.
+// ReadBegan returns the instance below which a read that begins now must see every value.
 func (s *Suite) ReadBegan() paxos.Instance { return s.reads.delivered }
 
-// ReadRan reports that a read runs that began at an instance. The learner has delivered everything
-// below watermark.
+// ReadRan reports that a read executes. began is the result of ReadBegan. The learner has delivered
+// everything below watermark.
 func (s *Suite) ReadRan(a *Actor, began, watermark paxos.Instance) {
 	if watermark < began {
 		s.Fail("read", "%v runs a read at instance %d, but instance %d was delivered before it began",

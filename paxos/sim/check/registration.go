@@ -25,8 +25,8 @@ type registered struct {
 	count     int   // of Hi since then
 }
 
-// maxHi is how often a learner may send Hi in a lease: every eighth of it, and after it installed a
-// snapshot; the rest is for clocks that are wrong.
+// maxHi limits a learner's Hi (registration) messages per lease period. It sends one every eighth
+// of a lease and after installing a snapshot. The rest is a margin for clock error.
 const maxHi = 24
 
 func newRegistration(s *Suite, c Cluster) *registration {

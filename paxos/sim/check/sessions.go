@@ -21,7 +21,7 @@ type sessions struct {
 	idle   paxos.Instance
 
 	next        paxos.Instance // all below are applied
-	leader      paxos.Ballot   // of the last time; batches with the time of an earlier one are void
+	leader      paxos.Ballot   // of the last timestamp; batches stamped by a lower ballot are void
 	generations uint32         // given so far
 	table       map[paxos.ClientID]*session
 	passed      []passedValue      // by position
@@ -57,7 +57,7 @@ type grant struct {
 type history struct {
 	latest  uint32   // generation
 	ended   uint32   // generation of the last session that expired or was closed
-	refused [16]bool // by status: an open was refused with it
+	refused [16]bool // by status: a session-open request was refused with it
 }
 
 func newSessions(s *Suite, c Cluster, l *ledger) *sessions {
@@ -226,7 +226,7 @@ func (c *sessions) onSent(a *Actor, m *paxos.Message) {
 	}
 }
 
-// checkSession checks the answer to an open or a close.
+// checkSession checks the answer to a request to open or close a session.
 func (c *sessions) checkSession(a *Actor, m *paxos.Message) {
 	h := c.historyOf(m.Client)
 	switch status := m.Status; status {
@@ -280,7 +280,7 @@ type value struct {
 	sequence, oldest uint64
 	generation       uint32
 	kind             paxos.ValueKind
-	token            uint64 // of an open
+	token            uint64 // of a session-open request
 }
 
 // valueAt decodes the first value of a batch: length u24, node u6, kind u2, generation u32, client

@@ -9,9 +9,9 @@ import (
 //
 //	trim  no instance is trimmed that a registered learner has yet to deliver, or that fewer than
 //	      two learners have on disk, if there are disks and three learners or more. The same holds
-//	without the plain learners. What a learner reports with FlagAway is no copy
-//	kept  a leader trims only after a quorum has answered its heartbeats, of the acceptors that vote
-//	      from the low watermark on (T4)
+//	      without Cluster.Plain. Progress reported with FlagAway does not count as a copy
+//	kept  a leader trims only after its heartbeats were answered by a quorum of the membership in
+//	      force at the low watermark (T4)
 //
 // A learner stops counting when its lease ends, when it is dropped for being slow, or when it
 // leaves. Its Hi messages say how far it has delivered.
@@ -28,7 +28,7 @@ type trim struct {
 	low       paxos.Instance                 // the highest low watermark checked
 
 	// The join epoch under which each acceptor has answered the heartbeats of a ballot. A proposer
-	// may trim as the last thing that it does by one ballot, and tell others by the next.
+	// may trim at the very end of one ballot and announce the trim in the next.
 	heard map[paxos.Ballot]*[paxos.MaxNodes]paxos.Epoch
 	led   [paxos.MaxNodes][2]paxos.Ballot // the last by which a proposer led, and the one before
 }
@@ -101,7 +101,7 @@ func (c *trim) check(a *Actor, low paxos.Instance) {
 	c.checkCopies(a, low, c.plain, "learners with the application")
 }
 
-// checkCopies checks that enough learners have what is trimmed, without some of them.
+// checkCopies checks that enough learners outside the set without have the trimmed instances.
 func (c *trim) checkCopies(a *Actor, low paxos.Instance, without paxos.NodeSet, kind string) {
 	have, want := 0, 1
 	if c.durable && len(c.learners)-without.Len() > 2 {
