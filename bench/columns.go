@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// column is a column in a table of points.
+// column is a column in a table with a row for each Point (benchmark configuration).
 type column struct {
 	head  string
 	cell  func(p *Point) string
@@ -177,7 +177,8 @@ func stageColumns(points []*Point) (columns []column) {
 	return columns
 }
 
-// occasionalColumns returns the columns that appear only if a run has data for them.
+// occasionalColumns returns the columns that appear only if a run has data for them. If floor is
+// set, they may include the baseline network latency without the protocol, and the ratio to it.
 func occasionalColumns(points []*Point, floor bool) (columns []column) {
 	add := func(isThere func(*Run) bool, more ...column) {
 		if slices.ContainsFunc(points, func(p *Point) bool {

@@ -46,7 +46,7 @@ func (c *Config) text(name string) string {
 
 func (c *Config) isOurs() bool { return c.System == "" || c.System == "wirepaxos" }
 
-// sockets says what the ports of a point got: "afxdp in copy mode on veth".
+// sockets says which transport and mode a benchmark's ports got: "afxdp in copy mode on veth".
 func (c *Config) sockets() string {
 	text := c.Transport
 	if c.Mode != "" {

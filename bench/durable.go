@@ -35,7 +35,8 @@ func (p *Point) logged() Spread {
 	return p.Over(perValue(func(c *Costs) float64 { return known(c.LogBytes) / each }))
 }
 
-// aimsOf returns the performance targets of a point with a WAL. memory is the same load without it.
+// aimsOf returns the performance targets of a configuration with a WAL. memory is the same load
+// without it.
 func aimsOf(p, memory *Point) []Aim {
 	n, write := float64(p.Config.Outstanding), p.Over(diskWriteUs).Median
 	if n == 1 {
@@ -52,7 +53,7 @@ func aimsOf(p, memory *Point) []Aim {
 	return aims
 }
 
-// aimRows returns the table of targets for all WAL points whose disk latency was measured.
+// aimRows returns the table of targets for all WAL configurations whose disk latency was measured.
 func (s *Scenario) aimRows() [][]string {
 	rows := [][]string{{"", "outstanding", "measured", "aim", ""}}
 	points := s.soundPoints()

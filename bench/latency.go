@@ -32,8 +32,8 @@ func correct(dst, src *hdrhistogram.Histogram, intervalNs int64) {
 		if intervalNs <= 0 {
 			continue
 		}
-		// After a long stall there are far more missing values than cells: add those of a cell at
-		// once.
+		// After a long stall there are far more missing values than histogram buckets: add each
+		// bucket's values at once.
 		for v -= intervalNs; v >= intervalNs; {
 			n := (v-cellStart(v))/intervalNs + 1
 			record(dst, v, n*bar.Count)
@@ -74,7 +74,7 @@ func mergeEncoded(dst *hdrhistogram.Histogram, encoded string) (*hdrhistogram.Hi
 	return h, nil
 }
 
-// cellStart returns the lowest value in the histogram's cell of v.
+// cellStart returns the lowest value in the histogram bucket of v.
 func cellStart(v int64) int64 {
 	if n := bits.Len64(uint64(v)) - subBucketBits; n > 0 {
 		return v >> n << n

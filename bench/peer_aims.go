@@ -36,12 +36,13 @@ var peerAims = []peerAim{
 		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8}},
 }
 
-// HasEchoAim reports whether a comparison measures the baseline latency (Run.Wire) before a point.
+// HasEchoAim reports whether a comparison measures the baseline latency (Run.Wire) before it runs a
+// configuration.
 func HasEchoAim(layout string, outstanding, size int) bool {
 	return layout == "packed" && outstanding == 1 && size == 64
 }
 
-// InPeerAims reports whether PeerAims needs the point.
+// InPeerAims reports whether PeerAims needs this configuration's results.
 func (p *Point) InPeerAims() bool {
 	return slices.ContainsFunc(peerAims, func(a peerAim) bool { return a.needs(p) })
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Text writes a scenario for people: what ran, a table with a row for each point, and remarks.
+// Text writes a scenario for people: what ran, a table with a row for each point (benchmark
+// configuration), and remarks.
 func (s *Scenario) Text(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Title)

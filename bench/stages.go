@@ -22,7 +22,7 @@ import (
 // StagePoint is a point on a value's way, in order.
 type StagePoint uint8
 
-// The points.
+// The trace points.
 const (
 	StageSubmitted StagePoint = iota // the client sent it
 	StageProposed                    // the proposer sent its Accept

@@ -11,7 +11,7 @@ type LoopStats struct {
 	Naps       uint64 // sleeps
 
 	LongestGapNs int64 // longest time between two cycles, excluding sleeps and Inspect callbacks
-	Away         Away  // stalls of at least 100 µs
+	Away         Away  // stalls: gaps of at least 100 µs between two cycles
 
 	Inspections uint64 // completed Inspect calls
 	InspectedNs int64  // total time spent in them

@@ -227,7 +227,7 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 		a.preempt(m, out)
 		return
 	}
-	if m.Epoch <= a.members.Epoch { // M3
+	if m.Epoch <= a.members.Epoch { // trim only if the sender's membership is known (M3)
 		a.trim(m.Low)
 	}
 	a.heard = lastLeader{leader: m.Ballot, at: now}
@@ -255,8 +255,8 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 }
 
 // onFragment stores a fragment, and accepts the value once it is complete. A fragment alone causes
-// no vote and no promise. P2 is checked for each one, so a higher promise in between stops the
-// value.
+// no vote and no promise. Each fragment's ballot is checked against the promise (P2), so a higher
+// promise in between stops the value.
 //
 // A fragment of a value that is already accepted at this ballot means that the vote was lost.
 func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
@@ -284,7 +284,7 @@ func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 	a.accept(&complete, out)
 }
 
-// accept stores a whole value that P2 allows, and votes for it.
+// accept stores a whole value and votes for it. The caller has checked the ballot (P2).
 func (a *Acceptor) accept(m *Message, out *Outbox) {
 	if a.wal.durable && !a.logFits(len(m.Data), m.Instance == a.low, out) {
 		return
@@ -323,7 +323,8 @@ func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
 }
 
 // refuseToVote answers m with Refused, for an acceptor without a join epoch. It may have lost its
-// promises, so a vote could break P1 and P2. The leader readmits it with a membership change.
+// promises, so a vote could break one of them (P1, P2). The leader readmits it with a membership
+// change.
 func (a *Acceptor) refuseToVote(m *Message, out *Outbox) {
 	a.Counters.Silent++
 	a.refuse(m, ReasonAmnesia, out)

@@ -138,13 +138,14 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	a.votes.flush(a, out)
 }
 
-// pendingRepeat is the unsent rest of a Repeat for values, on a link with a congestion window.
+// pendingRepeat is the unsent rest of a request to retransmit values, on a link with a congestion
+// window.
 type pendingRepeat struct {
 	to          NodeID
 	from, until Instance
 }
 
-// sendPending answers pending Repeats in order, within the budgets of their links.
+// sendPending answers pending retransmission requests in order, within the budgets of their links.
 func (a *Acceptor) sendPending(out *Outbox) {
 	var sent [MaxNodes]int
 	for k := range a.pending {

@@ -126,8 +126,9 @@ func (a *Acceptor) compact() {
 	a.Counters.Compactions++
 }
 
-// trim raises the low watermark (P5). The caller has checked the ballot: a deposed leader may have
-// missed later reports of learners.
+// trim raises the low watermark. An acceptor may forget only instances below it (P5). The caller
+// has checked the sender's ballot, because a deposed leader may have missed the learners' later
+// progress reports.
 func (a *Acceptor) trim(low Instance) {
 	if low <= a.low || a.joinEpoch == 0 {
 		return

@@ -49,7 +49,7 @@ func newRegistration(m Members, now Time) registration {
 
 // measure updates the round trip to acceptor k. A shorter sample counts at once. A longer one is
 // smoothed, since a descheduled loop may have caused it. On a long path the answer may belong to an
-// earlier Hi, so the link's probe timeout, far, is a lower bound.
+// earlier lease request, so the link's probe timeout, far, is a lower bound.
 func (r *registration) measure(k int, now, far Time) {
 	rtt := max(1, now-r.asked, far) // 0 means not measured
 	if old := r.rtts[k]; old != 0 && rtt > old {
@@ -139,7 +139,8 @@ const reportEvery = 256
 // reports let them reuse memory that is still cached.
 const reportBytes = 512 << 10
 
-// hi sends a Hi with the delivered watermark, as far as it is on disk if this learner is durable.
+// hi sends a lease request with the delivered watermark, as far as it is on disk if this learner is
+// durable.
 func (l *Learner) hi(to NodeID, flags uint8, out *Outbox) *Message {
 	m := out.Send(KindHi, to)
 	if l.register.isolated {

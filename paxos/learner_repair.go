@@ -227,7 +227,7 @@ func (l *Learner) ask(out *Outbox) {
 	if paced {
 		maximum = repeatScanned
 		if limit < r.end && r.asked-l.next > (limit-l.next)/4*3 {
-			return // each Repeat costs answers from all acceptors
+			return // each retransmission request costs answers from all acceptors
 		}
 	}
 	for r.asked < limit {

@@ -42,7 +42,7 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 func (p *Proposer) onPromise(now Time, m *Message, out *Outbox) {
 	k := p.group.Acceptor.Of(m.From)
 	if k < 0 || p.phase != preparing || m.Ballot != p.window.Ballot ||
-		m.Epoch > p.group.Membership.Epoch { // M3
+		m.Epoch > p.group.Membership.Epoch { // ignore it until its membership is known (M3)
 		return
 	}
 	if !p.acceptors.Ledger.Admit(k, m, &p.Counters.Reborn) {

@@ -1,10 +1,11 @@
 // Package compare serves only the wirepaxos program: it compares two benchmark suites, A from
 // before a change and B from after it.
 //
-// It compares each point of A with the point of B that has the same scenario and name. A figure is
-// better or worse if the ranges of its runs (min to max) do not overlap; "at least" is the gap
-// between them. That needs two runs on each side. Whatever else differs between the suites or the
-// points (machine, commit, mode of the sockets) is named beside the figures.
+// It compares each point (benchmark configuration) of A with the point of B that has the same
+// scenario and name. A figure is better or worse if the ranges of its runs (min to max) do not
+// overlap; "at least" is the gap between them. That needs two runs on each side. Whatever else
+// differs between the suites or the points (machine, commit, mode of the sockets) is named beside
+// the figures.
 package compare
 
 import (
@@ -47,7 +48,7 @@ type Side struct {
 	bench.Machine
 }
 
-// Change is one figure of one point.
+// Change is one figure of one benchmark configuration.
 type Change struct {
 	Scenario string       `json:"scenario"`
 	Point    string       `json:"point"`

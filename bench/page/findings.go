@@ -20,7 +20,7 @@ type finding struct {
 	Plot        template.HTML
 }
 
-// question makes a finding from two points of a scenario.
+// question makes a finding from two points (benchmark configurations) of a scenario.
 type question struct {
 	title, scenario string
 	latency         bool // compare median latencies, not rates

@@ -110,7 +110,7 @@ func (c *runConfig) check(rest []string) error {
 	return nil
 }
 
-// runPeer runs one peer and writes its point. A signal ends the run and removes its files.
+// runPeer runs one peer and writes its result. A signal ends the run and removes its files.
 func runPeer(name string, cfg *runConfig, out io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -16,7 +16,7 @@ import (
 )
 
 // Floor measures the baseline: a fan-out of the load's bytes with no protocol, on the network and
-// the cores of a plan in LayoutReplicas. The point has one run.
+// the cores of a plan in LayoutReplicas. The result has one run.
 func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 	c, err := p.Build(ctx)
 	if err != nil {

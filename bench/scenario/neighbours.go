@@ -37,7 +37,9 @@ whether others count alike. Seven runs of each point, unless --rounds says other
 	}
 }
 
-// shares returns the notes that compare every second point with the one before it.
+// shares returns a function that writes a scenario's remarks. The configurations come in pairs, and
+// each remark gives the second's throughput as a percentage of the first's. before names the first
+// in the text, and aim is the target percentage.
 func shares(before string, aim int) func(*bench.Scenario) []string {
 	return func(s *bench.Scenario) (notes []string) {
 		for i := 1; i < len(s.Points); i += 2 {

@@ -63,7 +63,7 @@ func (o *Options) peakRuns() int {
 	return peakRuns
 }
 
-// transportsOf are the transports of the points that can be measured here.
+// transportsOf are the transports of the configurations that can be measured here.
 func (r *runner) transportsOf(points []*point) (list []string) {
 	for _, p := range points {
 		if t := string(p.trial.Transport); r.able(p) && !slices.Contains(list, t) {
@@ -73,7 +73,7 @@ func (r *runner) transportsOf(points []*point) (list []string) {
 	return list
 }
 
-// findRates measures the peak of each transport and gives the points their rates.
+// findRates measures each transport's peak throughput and sets each configuration's offered load.
 func findRates(ctx context.Context, r *runner, points []*point) (notes []string, err error) {
 	peaks := map[string]*point{}
 	for round := 1; round <= r.peakRuns(); round++ {

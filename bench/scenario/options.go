@@ -18,7 +18,7 @@ import (
 
 // Options are common to all scenarios. Zero fields select defaults.
 type Options struct {
-	Quick            bool          // short runs, fewer of them and fewer points
+	Quick            bool          // short runs, fewer of them and fewer configurations (points)
 	Rounds           int           // runs of each point
 	Duration, Warmup time.Duration // of a run
 	Transports       []string      // nil: the scenario's defaults

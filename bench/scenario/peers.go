@@ -25,7 +25,7 @@ import (
 // PeersOptions configure the comparison with other systems. Zero fields select defaults.
 type PeersOptions struct {
 	Quick, Durable   bool
-	Aims             bool     // only the points that the targets need
+	Aims             bool     // only the configurations that the targets need
 	Points           string   // as in Options
 	Peers            []string // nil: every one that can be run
 	Outstanding      []int    // values in flight, capped by PeersMostBytes

@@ -84,7 +84,7 @@ func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, erro
 	return s, nil
 }
 
-// points returns the points to measure with values of one size, and the entrant of each.
+// points returns the configurations to measure with values of one size, and the entrant of each.
 func (c *contest) points(size int) (points []bench.Point, entrants []*entrant) {
 	for i := range c.entrants {
 		e := &c.entrants[i]

@@ -57,7 +57,7 @@ func (s *Scenario) barred(o *Options) error {
 	return s.bars(o)
 }
 
-// point is a point that is to be measured.
+// point is a benchmark configuration that is to be measured.
 type point struct {
 	name, series string
 	trial        trial

@@ -21,16 +21,16 @@ func All() []*Scenario {
 // titles are the transports' display names.
 var titles = map[string]string{"afxdp": "AF_XDP", "udp": "kernel UDP", "mem": "memory"}
 
-// Suffixes for the name and series of a multicast point.
+// Suffixes for the name and series of a multicast configuration.
 const (
 	multicastName  = "-multicast"
 	multicastTitle = ", multicast"
 )
 
-// defaults returns the trial that a scenario's points vary.
+// defaults returns the trial that a scenario's configurations vary.
 func (o *Options) defaults(transport string) trial { return trial{Config: o.cluster(transport)} }
 
-// twice returns a point and the same with multicast.
+// twice returns a configuration and the same with multicast.
 func twice(name, series string, t trial) []*point {
 	many := t
 	many.Multicast = "true"
@@ -38,7 +38,7 @@ func twice(name, series string, t trial) []*point {
 		{name: name + multicastName, series: series + multicastTitle, trial: many}}
 }
 
-// ownFrames returns a point with a frame for each acceptor, as separate machines get them.
+// ownFrames returns a configuration with a frame for each acceptor, as separate machines get them.
 func ownFrames(name, series string, t trial) *point {
 	t.Multicast = string(cluster.CastingApart)
 	return &point{name: name + "-own-frames", series: series + ", a frame for each node", trial: t}

@@ -6,9 +6,9 @@ import "golang.org/x/sys/unix"
 // a multi-buffer packet rxHeadroom bytes past it. If the addresses ascend by adjacentStep, the
 // fragments are contiguous. Those that are not, as at the wrap-around, are copied (long.go).
 //
-// This is for copy mode only. A cell's headroom overlaps the previous cell, and zero-copy drivers
-// may write there. In zero-copy mode the kernel also rejects an address whose chunk crosses pages
-// that are not contiguous for DMA (xp_desc_crosses_non_contig_pg).
+// This is for copy mode only. The headroom of a cell (UMEM chunk) overlaps the previous cell, and
+// zero-copy drivers may write there. In zero-copy mode the kernel also rejects an address whose
+// chunk crosses pages that are not contiguous for DMA (xp_desc_crosses_non_contig_pg).
 const adjacentStep = LargeCell - rxHeadroom
 
 // refillAdjacent puts up to n free cells into the fill ring, in ascending order, and returns how

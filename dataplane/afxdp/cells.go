@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// States of a cell.
+// States of a cell (UMEM chunk).
 const (
 	inPool       = iota
 	inKernel     // in the fill ring, the driver or the RX ring; or in reassembly

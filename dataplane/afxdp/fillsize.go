@@ -7,10 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// In zero-copy mode the driver takes a cell from the fill ring for each descriptor of the NIC's RX
-// ring. If it gets fewer it sets need_wakeup (ice_clean_rx_irq_zc and i40e_clean_rx_irq_zc in the
-// kernel), and every RxBurst makes a system call. So the kernel needs more cells than the NIC has
-// descriptors: fillSpare more, for packets that the loop has not yet replaced.
+// In zero-copy mode the driver takes a cell (UMEM chunk) from the fill ring for each descriptor of
+// the NIC's RX ring. If it gets fewer it sets need_wakeup (ice_clean_rx_irq_zc and
+// i40e_clean_rx_irq_zc in the kernel), and every RxBurst makes a system call. So the kernel needs
+// more cells than the NIC has descriptors: fillSpare more, for packets that the loop has not yet
+// replaced.
 const fillSpare = 1024
 
 // fillFor returns the size of the fill ring for a NIC whose RX ring has so many descriptors.

@@ -50,8 +50,8 @@ func (p *Port) takeOver() {
 
 // exchange swaps the rings, and all that belongs to them, with those of q.
 //
-// Cells in the old rings are reclaimed only when p gets a new socket. The old socket is closed by
-// then, so every cell that the caller does not own is free.
+// UMEM chunks in the old rings are reclaimed only when p gets a new socket. The old socket is
+// closed by then, so every chunk that the caller does not own is free.
 func (p *Port) exchange(q *Port) {
 	p.fill, q.fill = q.fill, p.fill
 	p.comp, q.comp = q.comp, p.comp

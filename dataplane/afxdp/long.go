@@ -8,9 +8,9 @@ import (
 	"wirepaxos/dataplane/header"
 )
 
-// A packet that does not fit one cell spans several ("Multi-Buffer Support"). If Config.MTU
-// requires that, the port divides the UMEM into RX cells and jumbo buffers. A jumbo buffer ("long
-// cell") is longParts consecutive cells.
+// A packet that does not fit one cell (UMEM chunk) spans several ("Multi-Buffer Support"). If
+// Config.MTU requires that, the port divides the UMEM into RX cells and jumbo buffers. A jumbo
+// buffer ("long cell") is longParts consecutive cells.
 //
 // TX frames use jumbo buffers, so their payload is contiguous. A received packet that fits one cell
 // is returned in place. The fragments of a longer one are copied to a jumbo buffer, unless they

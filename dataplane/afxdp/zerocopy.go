@@ -15,9 +15,9 @@ import (
 // The kernel refuses zero-copy in many places with few error numbers. This file finds out what is
 // missing, as far as driver, device and kernel report it.
 
-// LargestMTU returns the largest MTU of an interface for zero-copy with cells of that size. In
-// zero-copy mode all packets of the queue lie in cells, also those for the kernel, and the NIC
-// drops what does not fit.
+// LargestMTU returns the largest MTU of an interface for zero-copy with cells (UMEM chunks) of that
+// size. In zero-copy mode all packets of the queue lie in cells, also those for the kernel, and the
+// NIC drops what does not fit.
 func LargestMTU(cellSize int) int { return LargestMTUBy(cellSize, 1) }
 
 // LargestMTUBy is LargestMTU for a NIC that rounds its RX buffer size down to a multiple of step

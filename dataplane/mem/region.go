@@ -39,7 +39,7 @@ const (
 )
 
 // layout says where things lie in a region: the header, then a block for each side with its
-// descriptors, returns, bitmap and cells.
+// descriptors, returns, bitmap and packet buffers (cells).
 type layout struct {
 	frames, mtu, stride int
 	block               int // bytes of one side's block

@@ -39,7 +39,7 @@ var errReplaced = errors.New("the file was replaced meanwhile")
 // OpenShared opens one side of a ring between two processes of this host. The ring is the file
 // Dir/Name.ring, with the doorbells Dir/Name.a.bell and Dir/Name.b.bell, for this user only (0600).
 // Either side may start first, die, and come back. While the other is not there, Alloc returns no
-// cells. If OpenShared fails, it leaves nothing open and no file that was not there before.
+// buffers. If OpenShared fails, it leaves nothing open and no file that was not there before.
 //
 // The file must not be truncated while it is open: the kernel kills a process that touches a mapped
 // page that is gone (SIGBUS).

@@ -190,7 +190,8 @@ func (t *ruleTable) freePlace() (place uint32, ok bool) {
 	return 0, false
 }
 
-// askIndirect sends struct ethtool_rxfh_indir (command, size, cells) and reads the answer into it.
+// askIndirect sends struct ethtool_rxfh_indir (command, size, entries) and reads the answer into
+// it.
 func askIndirect(d driver, words []uint32) error {
 	b, err := binary.Append(nil, binary.NativeEndian, words)
 	if err != nil {

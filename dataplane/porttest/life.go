@@ -141,8 +141,8 @@ func checkMalformed(t *testing.T, p *Pair) {
 		func() uint64 { return p.B.Counters().RxMalformed })
 }
 
-// expectDropped sends bad packets between good frames, more of them than there are cells, and
-// expects each to be counted.
+// expectDropped sends bad packets between good frames, more of them than there are packet buffers,
+// and expects each to be counted.
 func expectDropped(t *testing.T, p *Pair, counter string,
 	send func() error, counted func() uint64) {
 	t.Helper()

@@ -39,8 +39,8 @@ func checkFull(t *testing.T, p *Pair) {
 	expectFlow(t, p)
 }
 
-// checkBadFrames: TxBurst takes, drops and counts a frame that cannot be sent. Its cell can be used
-// again, and the frames around it are sent.
+// checkBadFrames: TxBurst takes, drops and counts a frame that cannot be sent. Its buffer can be
+// used again, and the frames around it are sent.
 func checkBadFrames(t *testing.T, p *Pair) {
 	spoil := map[string]func(f *dataplane.Frame){
 		"no peer":           func(f *dataplane.Frame) { f.Peer = dataplane.NoPeer },

@@ -87,7 +87,7 @@ func checkHoldAll(t *testing.T, p *Pair) {
 	expectFlow(t, p)
 }
 
-// freed allocates and frees all empty cells of a port. The result only serves to count them.
+// freed allocates and frees all empty buffers of a port. The result only serves to count them.
 func freed(t *testing.T, port dataplane.Port) []dataplane.Frame {
 	t.Helper()
 	all := allocAll(t, port)

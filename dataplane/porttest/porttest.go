@@ -40,7 +40,7 @@ type Pair struct {
 	BtoA dataplane.Peer // A, as B names it
 
 	// Lossy says that the link may lose frames while the receiver does not read. On other links the
-	// sender runs out of cells instead.
+	// sender runs out of packet buffers instead.
 	Lossy bool
 
 	// Pad is the length to which the link may pad a shorter payload; 0 if it keeps all lengths.

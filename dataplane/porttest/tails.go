@@ -48,7 +48,7 @@ func checkTails(t *testing.T, p *Pair) {
 	l.checkFlood()
 	waitFor(t, "all cells to come back",
 		func() bool { idle(p.A); return len(freed(t, p.A)) >= cells })
-	expectFlow(t, p) // no cell has kept its tail
+	expectFlow(t, p) // no packet buffer has kept its tail
 }
 
 func (l *lender) done(tail []byte) {
@@ -66,7 +66,8 @@ func (l *lender) done(tail []byte) {
 	l.t.Fatalf("done for a tail of %d bytes that the port does not have", len(tail))
 }
 
-// attach gives all frames the same stamped payload: head bytes in the cell, the rest in one tail.
+// attach gives all frames the same stamped payload: head bytes in the packet buffer, the rest in
+// one tail.
 func (l *lender) attach(frames []dataplane.Frame, seq uint64, head, length int) {
 	slot := int(seq) % len(l.lent)
 	whole := l.memory[slot*(len(l.memory)/len(l.lent))+int(seq*613%4096):][:length]

@@ -106,7 +106,8 @@ func trySend(port dataplane.Port, to dataplane.Peer, seq uint64, length int) boo
 }
 
 // sendBurst sends count stamped frames with the sequences from first on, in one burst if the port
-// has the cells, and waits until it has taken all. length returns the payload length of a sequence.
+// has the buffers, and waits until it has taken all. length returns the payload length of a
+// sequence.
 func sendBurst(t *testing.T, port dataplane.Port, to dataplane.Peer, first uint64, count int,
 	length func(seq uint64) int) {
 	t.Helper()
@@ -241,7 +242,7 @@ func idle(port dataplane.Port) {
 	port.Flush()
 }
 
-// allocAll allocates all cells that a port has.
+// allocAll allocates all packet buffers that a port has.
 func allocAll(t *testing.T, port dataplane.Port) []dataplane.Frame {
 	t.Helper()
 	var all []dataplane.Frame

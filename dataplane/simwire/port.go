@@ -10,7 +10,7 @@ type Port struct {
 	groups      [][]Address      // Peer len(peers)+i is groups[i]
 	peerOf      []dataplane.Peer // by address; later addresses are unknown senders
 	queue       queue
-	sending     []uint32 // cells queued for Flush
+	sending     []uint32 // frame buffers (cells) queued for Flush
 	empty       int      // cells that the owner has from Alloc
 	received    int      // cells that the owner has from RxBurst
 	counters    dataplane.Counters

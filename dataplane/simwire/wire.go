@@ -15,7 +15,7 @@ func (n *Net) sendToAll(i uint32, members []Address, at int64) {
 	n.send(i, at)
 }
 
-// duplicate copies a frame into another cell.
+// duplicate copies a frame into another buffer.
 func (n *Net) duplicate(i uint32) uint32 {
 	k := n.cells.take(onWire, nil) // before taking pointers: the table may move
 	c, d := &n.cells.all[i], &n.cells.all[k]

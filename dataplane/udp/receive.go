@@ -65,7 +65,7 @@ func (p *Port) receive(limit int) bool {
 }
 
 // unpack hands out frames of the current RX vector entry and reports whether the entry is used up.
-// If frames is full or no cell is free, the rest waits for the next call.
+// If frames is full or no frame buffer is free, the rest waits for the next call.
 func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 	a := &p.arrived
 	if a.done == 0 && !p.inspect(a.entry) {

@@ -3,7 +3,8 @@ package udp
 // noCell stands for no cell or no buffer.
 const noCell = ^uint32(0)
 
-// stack holds free cells. The one pushed last, the warmest in the caches, goes out first.
+// stack holds free frame buffers (cells). The one pushed last, the warmest in the caches, goes out
+// first.
 type stack []uint32
 
 // newStack returns a stack of the cells from first on.

@@ -173,7 +173,7 @@ type pendingValue struct {
 	waits     bool     // held back by backpressure
 	admitted  bool     // counted in window.inFlight
 	weight    int32    // its share of window.inFlight
-	ref       pool.Ref // to its bytes; 0: they are in its cell
+	ref       pool.Ref // to its bytes; 0: they are in its fixed buffer in Client.values
 }
 
 const never paxos.Time = 1<<63 - 1

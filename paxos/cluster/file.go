@@ -25,7 +25,8 @@ type File struct {
 	Groups []uint16
 
 	// First is the instance at which the cluster begins. Learners have the values below from an
-	// earlier cluster. Firsts has one for each of Groups, First the first; nil if they all have it.
+	// earlier cluster. Firsts[i] is that instance for Groups[i], and Firsts[0] equals First. Firsts
+	// is nil if all groups begin at First.
 	First  int64
 	Firsts []int64
 
@@ -33,7 +34,8 @@ type File struct {
 	Link      Link // of AF_XDP; LinkLayer returns what the transport uses
 	Mode      Mode
 	EtherType uint16
-	// EtherTypes has one for each of Groups, EtherType the first; nil if they share EtherType.
+	// EtherTypes[i] is the EtherType of Groups[i], and EtherTypes[0] equals EtherType. The slice is
+	// nil if all groups use the same EtherType.
 	EtherTypes []uint16
 	VLAN       uint16 // 0: untagged
 	UDPPort    uint16 `toml:"udp_port"` // of nodes without a Port

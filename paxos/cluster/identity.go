@@ -20,7 +20,7 @@ import (
 //
 //  1. DrawIdentity generates 64 random bits and stores them in the state directory. The cluster
 //     file names them (Node.Identity).
-//  2. Objection lets an acceptor vote if its directory has that identity and no marker of this
+//  2. Objection lets an acceptor vote if its directory has that identity and no marker file of this
 //     cluster.
 //  3. Mark writes the marker before the first promise. From then on the acceptor votes only where
 //     its promises are: in its log, or in the process if storage is "memory".

@@ -38,8 +38,8 @@ const MaxRound = 1 << 48
 //	founded.*             the bootstrap state of node.Found (founded.go)
 //
 // All but the lock, the log and the last are one line of text with a CRC-32C, and are replaced
-// atomically. A node whose rounds or marker alone were deleted has forgotten its promises, and does
-// not know it: delete its identity too.
+// atomically. A node whose .rounds or .marker file alone was deleted has forgotten its promises,
+// and does not know it: delete its identity too.
 type State struct {
 	disk   Disk
 	dir    string
@@ -178,8 +178,8 @@ func (s *State) readLimit() (uint64, error) {
 	return limit, nil
 }
 
-// Marked reports whether Mark was called, in this start or an earlier one. A damaged marker is an
-// error.
+// Marked reports whether Mark was called, in this start or an earlier one. A damaged marker file is
+// an error.
 func (s *State) Marked() (bool, error) {
 	mark, err := s.number("marker", "this acceptor must not vote", "give it a new node id, or begin a "+
 		"new cluster")

@@ -180,7 +180,7 @@ func (s *submissions) submitAll() bool {
 	return true
 }
 
-// submit submits the value in a cell. It returns false under backpressure.
+// submit submits the value in a submission slot. It returns false under backpressure.
 func (s *submissions) submit(at, cell int) bool {
 	id, sequence := s.client.Next(0)
 	slot := &s.sent[sequence%slots]

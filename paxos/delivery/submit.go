@@ -126,7 +126,7 @@ func newSubmitter(l *Log, t tray) *submitter {
 	return s
 }
 
-// ask puts a value into a cell and tells the learner.
+// ask puts a value into a submission slot and tells the learner.
 func (s *submitter) ask(cell int, value []byte) {
 	c := s.tray.cell(cell)
 	c.word32(atCellLength).Store(uint32(len(value)))
@@ -172,7 +172,7 @@ func (s *submitter) collect() {
 	}
 }
 
-// pass passes on the answer of a cell, if there is one.
+// pass passes on the answer in a submission slot, if there is one.
 func (s *submitter) pass(cell int) {
 	state, w := s.tray.state(cell), &s.cells[cell]
 	if state.Load() != cellAnswered {

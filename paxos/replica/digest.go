@@ -57,7 +57,7 @@ func (d *digest) Write(b []byte) (int, error) {
 // Interval implements verify.Machine.
 func (s *digests) Interval() paxos.Time { return s.interval }
 
-// Submit implements verify.Machine. Markers do not pile up while there is no quorum.
+// Submit implements verify.Machine. Check requests do not pile up while there is no quorum.
 func (s *digests) Submit(keep paxos.NodeID) {
 	if s.marker != nil && keep == 0 {
 		if _, _, ended := s.marker.ended(); !ended {
@@ -98,8 +98,8 @@ type eventError struct {
 
 func (e eventError) Error() string { return e.prefix + e.event.String() }
 
-// deliver begins the digest of a marker, and cancels an earlier one. It runs on the loop. Markers
-// that are replayed from disk at startup start no digest.
+// deliver begins the digest for a consistency-check entry, and cancels an earlier digest. It runs
+// on the loop. Entries that are replayed from disk at startup start no digest.
 func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 	if slot != notOurs {
 		s.queue.requests[slot].Swap(nil).finish(nil, nil)
@@ -117,7 +117,7 @@ func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 	s.applier.do(func() { s.freeze(d) })
 }
 
-// freeze runs at the marker's position among the commands.
+// freeze runs at the consistency-check entry's position among the commands.
 func (s *digests) freeze(d *digest) {
 	s.applier.endDigest()
 	if d.canceled.Load() {

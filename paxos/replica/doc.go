@@ -57,7 +57,7 @@
 //
 // Replicas compare the hashes of their logs all the time, and stop if the logs have forked. Those
 // of a VerifiedMachine compare its state too: each Config.VerifyEvery, soon after a start or a
-// snapshot, and on "wirepaxos admin verify". A marker goes through the log, and each replica
+// snapshot, and on "wirepaxos admin verify". A check request goes through the log, and each replica
 // digests its frozen state on another goroutine (digest.go). One that differs from a majority
 // refuses its clients, keeps its files, and installs a snapshot. Without a majority all of them
 // refuse until an operator has chosen. (paxos/PROTOCOL.md, "Verification")

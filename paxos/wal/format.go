@@ -52,7 +52,7 @@ type Identity struct {
 	Group, Node uint16
 }
 
-// place is where a group begins.
+// place is where a group commit begins.
 type place struct{ segment, block uint32 }
 
 func (p place) offset() int64 { return int64(p.block) * BlockSize }
@@ -108,8 +108,8 @@ func headerCheck(b []byte) uint32 {
 	return crc32c.Update(le.Uint32(b[offMagic:]), b[offDataCheck:headerSize])
 }
 
-// readHeader reads the header of a group that was written to a place of a segment. b is the segment
-// from there on. ok is false if no valid header is there.
+// readHeader reads the header of a group commit that was written to a place of a segment. b is the
+// segment from there on. ok is false if no valid header is there.
 func readHeader(b []byte, at place) (h header, ok bool) {
 	if le.Uint32(b[offMagic:]) != magic || le.Uint32(b[offCheck:]) != headerCheck(b) {
 		return h, false
@@ -140,7 +140,7 @@ func readHeader(b []byte, at place) (h header, ok bool) {
 	return h, h.at == at && h.length <= len(b)-headerSize
 }
 
-// size is the length of the group, in whole blocks.
+// size is the length of the group commit, in whole blocks.
 func (h *header) size() int { return roundUp(headerSize + h.length) }
 
 func roundUp(n int) int { return (n + BlockSize - 1) &^ (BlockSize - 1) }

@@ -16,7 +16,7 @@ type Report struct {
 	Node       uint16         `json:"node"`
 	Segments   int            `json:"segments"`
 	DiskBytes  int64          `json:"disk_bytes"`
-	First      uint64         `json:"first_sequence"` // of the groups that a recovery needs
+	First      uint64         `json:"first_sequence"` // of the group commits that a recovery needs
 	Last       uint64         `json:"last_sequence"`
 	Low        paxos.Instance `json:"low"`
 	Promised   string         `json:"promised"`

@@ -19,7 +19,7 @@ type Config struct {
 	Segment  int           // bytes of a segment, a multiple of BlockSize; all have this size
 	Draw     func() uint64 // random source, for New
 
-	// PauseNs is the group commit delay: the writer pauses after each group, so that the next one
+	// PauseNs is the group commit delay: the writer pauses after each write, so that the next one
 	// is larger. It is for a log that nobody waits for.
 	PauseNs int64
 }
@@ -49,7 +49,7 @@ func (c *Config) check() error {
 //	Appended ◀──────────────────── taken ◀──────────── Written
 //
 // The loop publishes members, lowest, appended and superseded, in this order. The writer reads them
-// in the other order. So a group's low watermark is at least as high as it was
+// in the other order. So a group commit's low watermark is at least as high as it was
 //
 //   - when the acceptor accepted the group's records: one that replays them finds their instances
 //     within the window;
@@ -76,14 +76,14 @@ type Log struct {
 	// Written by the writer.
 	taken    atomic.Uint64 // everything below was copied out of the ring
 	written  atomic.Uint64 // everything below is on disk
-	newest   atomic.Uint64 // the last group with records that is on disk
+	newest   atomic.Uint64 // the last group commit with records that is on disk
 	maxBytes atomic.Int64  // current limit on pending bytes
 	onDisk   atomic.Int64  // bytes of all segments
 	inUse    atomic.Int64  // bytes of those that are not free
 	resumes  atomic.Int64  // when the pause ends: see Config.PauseNs
 	heeded   atomic.Uint64 // the value of superseded that inUse reflects
 
-	next     header    // of the next group; at and previous are its place and the one before
+	next     header    // of the next group commit; at and previous are its place and the one before
 	live     []segment // needed for recovery, oldest first; the last gets the next group
 	free     []uint32  // the other segments
 	op       Op        // under way, if busy
@@ -92,7 +92,7 @@ type Log struct {
 	closeAt  int64  // when an empty group shall follow it
 	createAt int64  // when to retry creating a segment; 0: no retry is pending
 	againAt  int64  // when to retry op after a full disk; 0: no retry is pending
-	buf      []byte // the group that is being written
+	buf      []byte // the group commit that is being written
 	records  uint64 // ever written
 	stalls   func() // test hook; may be nil
 
@@ -182,9 +182,9 @@ func (l *Log) Newest() uint64 { return l.newest.Load() }
 const minRewriteSegments = 4
 
 // WantsRewrite reports whether the log has grown although the low watermark stands still: the same
-// instances were accepted again and again, or in many small groups. If the acceptor then logs its
-// whole state again, the older segments are free. The next rewrite is due when the log is more than
-// twice as long as this one.
+// instances were accepted again and again, or in many small group commits. If the acceptor then
+// logs its whole state again, the older segments are free. The next rewrite is due when the log is
+// more than twice as long as this one.
 func (l *Log) WantsRewrite() bool {
 	r := &l.rewrite
 	if r.running || r.ended && l.Written() < r.end {

@@ -11,7 +11,7 @@ import (
 type DamageError struct {
 	File     string `json:"file"` // or "segment 7", if the store has no files
 	Segment  int    `json:"segment"`
-	Offset   int64  `json:"offset"`             // of the group in the segment
+	Offset   int64  `json:"offset"`             // of the group commit in the segment
 	Sequence uint64 `json:"sequence,omitempty"` // of the group; 0: unknown
 }
 
@@ -73,8 +73,8 @@ func read(s Store, c Config) (*Recovery, error) {
 	return r, r.choose(found)
 }
 
-// scan adds the groups of a segment to found. Values may look like groups here: choose filters them
-// out.
+// scan adds the group commits of a segment to found. Values may look like groups here: choose
+// filters them out.
 func scan(b []byte, segment uint32, found map[place]*group) {
 	for at := 0; at < len(b); at += BlockSize {
 		here := place{segment, uint32(at / BlockSize)}
@@ -86,7 +86,8 @@ func scan(b []byte, segment uint32, found map[place]*group) {
 	}
 }
 
-// check reports whether the records of a group are valid, and returns the instance above them.
+// check reports whether the records of a group commit are valid, and returns the instance above
+// them.
 func check(h *header, b []byte) (above paxos.Instance, ok bool) {
 	rest, ok := h.records(b)
 	for ok && len(rest) > 0 {
@@ -97,7 +98,7 @@ func check(h *header, b []byte) (above paxos.Instance, ok bool) {
 	return above, ok
 }
 
-// choose finds the newest group, and from there back all that the log needs.
+// choose finds the newest group commit, and from there back all that the log needs.
 //
 // A segment never begins in the middle of a group. So the groups at offset 0 give the log's true
 // random id, which no value can contain.
@@ -139,7 +140,7 @@ func (r *Recovery) choose(found map[place]*group) error {
 			return r.damage(place{segment: uint32(n)}, 0)
 		}
 	}
-	// A group is begun when the one before it is on disk.
+	// A group commit is begun when the one before it is on disk.
 	if latest.sequence > newest.sequence+1 {
 		return r.damage(latest.previous, latest.sequence-1)
 	}
@@ -149,7 +150,7 @@ func (r *Recovery) choose(found map[place]*group) error {
 	return nil
 }
 
-// collect follows the log from its newest group back to the first that the newest one needs.
+// collect follows the log from its newest group commit back to the first that the newest one needs.
 func (r *Recovery) collect(newest *group, found map[place]*group) error {
 	g := newest
 	r.groups = append(r.groups, *g)
@@ -181,7 +182,7 @@ func nameOf(s Store, segment int) string {
 
 func (r *Recovery) newest() *group { return &r.groups[len(r.groups)-1] }
 
-// State returns the state in the newest group's header.
+// State returns the state in the newest group commit's header.
 func (r *Recovery) State() paxos.LogState { return r.newest().state }
 
 // Replay calls each with the accepted instances at or above State().Low, in the order in which they
@@ -241,7 +242,7 @@ func (r *Recovery) Torn() string {
 		nameOf(r.store, int(r.torn.at.segment)), r.torn.size(), r.torn.at.offset())
 }
 
-// Log opens the log for appending after its newest group.
+// Log opens the log for appending after its newest group commit.
 func (r *Recovery) Log() *Log {
 	l := newLog(r.cfg)
 	newest := r.newest()
@@ -307,7 +308,7 @@ func New(s Store, c Config, state paxos.LogState) (*Log, error) {
 		l.free = append(l.free, uint32(n))
 	}
 	l.publish()
-	l.unclosed = true // so that an empty group is due
+	l.unclosed = true // so that an empty group commit is due
 	op, _ := l.Next(0)
 	if err := op.Do(s); err != nil {
 		return nil, err

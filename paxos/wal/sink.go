@@ -30,8 +30,8 @@ func (s *Sink) Add(r *paxos.Record) error {
 	return nil
 }
 
-// Close writes the pending records, and closes the log with an empty group. After an error the log
-// must not be used.
+// Close writes the pending records, and closes the log with an empty group commit. After an error
+// the log must not be used.
 func (s *Sink) Close() error {
 	for {
 		op, ok := s.log.Next(s.now)

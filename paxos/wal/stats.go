@@ -51,7 +51,7 @@ func (l *Log) count(now int64, err error) {
 		s.Bytes += uint64(len(l.op.data))
 		s.Records = l.records
 		if l.createAt == 0 || l.next.first > l.live[0].first {
-			s.Full = "" // no segment is missing, or this group frees one
+			s.Full = "" // no segment is missing, or this group commit frees one
 		}
 		_ = l.times.RecordValue(min(took, longestNs)) // it is in range
 	}

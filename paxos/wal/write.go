@@ -9,15 +9,15 @@ import (
 // segment is a segment that a recovery needs.
 type segment struct {
 	number uint32
-	first  uint64         // sequence of its first group
+	first  uint64         // sequence of its first group commit
 	above  paxos.Instance // above all instances of its records
 	end    uint64         // position behind its last record; 0: of an earlier process
 }
 
 const (
-	closeAfterNs  = 10e6 // idle time until an empty group closes the log
+	closeAfterNs  = 10e6 // idle time until an empty group commit closes the log
 	createAgainNs = 1e9  // between two tries to make a segment
-	writeAgainNs  = 1e8  // between two tries to write a group to a full disk
+	writeAgainNs  = 1e8  // between two tries to write a group commit to a full disk
 )
 
 // Next returns the writer's next operation, usually a group commit. The writer performs it and then
@@ -109,7 +109,7 @@ func (l *Log) Done(now int64, err error) {
 	l.publish()
 }
 
-// advance moves past a durable group, and frees the segments that it no longer needs.
+// advance moves past a durable group commit, and frees the segments that it no longer needs.
 func (l *Log) advance() {
 	h := &l.next
 	l.unclosed = h.length > 0
@@ -166,7 +166,8 @@ func (l *Log) pauses() bool {
 // rest returns how many bytes of the current segment are left.
 func (l *Log) rest() int { return l.cfg.Segment - int(l.next.at.offset()) }
 
-// space returns how many of those bytes the next group may use.
+// space returns how many bytes of the current segment the next group commit may use. While no
+// segment is free, the last block is reserved (see Next).
 func (l *Log) space() int {
 	if len(l.free) == 0 {
 		return l.rest() - BlockSize
@@ -178,7 +179,7 @@ func (l *Log) space() int {
 // is free.
 func (l *Log) needsSegment() bool { return len(l.free) == 0 && l.rest() < l.cfg.Segment/2 }
 
-// reach reports whether a group of n bytes fits, switching to a free segment if necessary.
+// reach reports whether a group commit of n bytes fits, switching to a free segment if necessary.
 func (l *Log) reach(n int) bool {
 	if n > l.space() && len(l.free) > 0 {
 		last := len(l.free) - 1
@@ -189,8 +190,9 @@ func (l *Log) reach(n int) bool {
 	return n <= l.space()
 }
 
-// needed returns the first sequence that a recovery needs once the next group is on disk. A segment
-// is needed until the low watermark is above all its instances, or a rewrite has superseded them.
+// needed returns the first sequence that a recovery needs once the next group commit is on disk. A
+// segment is needed until the low watermark is above all its instances, or a rewrite has superseded
+// them.
 func (l *Log) needed(superseded uint64) uint64 {
 	last := len(l.live) - 1
 	for _, s := range l.live[:last] {

@@ -56,7 +56,9 @@ var runs = []run{
 	holds("membership", "BALLOTS=2 DISTANCE=2", ""),
 	holds("membership", "BALLOTS=3 DISTANCE=1", "ONE_LEARNER"),
 	holds("membership", "BALLOTS=2 DISTANCE=1 EPOCHS=3 INSTANCES=2", ""),
-	// Without slow learners, rule M7 (paxos/PROTOCOL.md) adds nothing to M1: agreement needs no M7.
+	// Agreement does not need a membership change to wait for a quorum's low watermark (M7 in
+	// paxos/PROTOCOL.md). Without slow learners, allowing one pending change at a time (M1) has the
+	// same effect.
 	holds("membership", "BALLOTS=2 DISTANCE=1 EPOCHS=3 INSTANCES=3", "ONE_LEARNER"),
 	breaks("membership", "DISTANCE=2", "HOLDS_AT_ONCE"),
 	{model: "membership", sizes: "DISTANCE=3 EPOCHS=3", broken: "CHANGE_TOO_SOON",

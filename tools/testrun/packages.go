@@ -53,7 +53,8 @@ func touched() (byModule, error) {
 	return found, err
 }
 
-// git returns the lines that a git command prints with -z, which leaves names as they are.
+// git runs a git command and returns the NUL-separated entries of its output. args must include -z,
+// which also keeps git from quoting file names.
 func git(args ...string) (lines []string, err error) {
 	out, err := exec.Command("git", args...).Output()
 	if err != nil {

@@ -6,16 +6,16 @@ import (
 )
 
 // No key may expire during replay, since a later command may extend its TTL. Redis replicas wait
-// for a DEL instead. The importer postpones deadlines by adding heldBy, and subtracts it at the
+// for a DEL instead. The importer postpones expiry times by adding heldBy, and subtracts it at the
 // end. That way they follow their keys through RENAME, COPY and SWAPDB.
 //
-// Deadlines from farAway on, the year 5138, stay as they are. All sums are exact in Lua.
+// Expiry times from farAway on, the year 5138, stay as they are. All sums are exact in Lua.
 const (
 	heldBy  = 7_000_000_000_000_000
 	farAway = 100_000_000_000_000
 )
 
-// deadline returns the deadline to send to the store for a time in Unix milliseconds.
+// deadline returns the expiry time to send to the store for a time in Unix milliseconds.
 func (i *importer) deadline(at int64) string {
 	switch {
 	case !i.holding:
@@ -30,7 +30,8 @@ func (i *importer) deadline(at int64) string {
 // releasedAtOnce is about how many keys one call of releaseScript looks at.
 const releasedAtOnce = 4000
 
-// releaseScript restores the deadlines of a batch of keys, and returns the next cursor.
+// releaseScript subtracts heldBy from the postponed expiry times of one SCAN batch of keys. It
+// returns the next SCAN cursor.
 var releaseScript = fmt.Sprintf(`local found = redis.call('SCAN', ARGV[1], 'COUNT', %d)
 for _, key in ipairs(found[2]) do
 	local at = redis.call('PEXPIRETIME', key) - %d

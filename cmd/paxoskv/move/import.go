@@ -35,7 +35,7 @@ type importer struct {
 	checking   bool // validation pass: nothing is sent
 	changed    bool // the store may have been modified
 	holding    bool // see deadlines.go
-	holds      bool // a deadline has been postponed
+	holds      bool // an expiry time has been postponed
 
 	batch    []byte
 	sent     []origin // of each command in batch

@@ -48,7 +48,7 @@ func (i *importer) verb() string {
 	return "copied"
 }
 
-// put gives a key its value and its deadline.
+// put gives a key its value and its expiry time.
 func (i *importer) put(k *rdb.Key) error {
 	if k.Deadline != 0 && !i.holding && k.Deadline <= time.Now().UnixMilli() {
 		i.expired++

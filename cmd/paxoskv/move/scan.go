@@ -18,7 +18,7 @@ const scanCount = "200"
 type scanner struct {
 	*importer
 	source *link
-	expiry string // the command that asks for a deadline
+	expiry string // the command that asks for an expiry time
 	read   int64  // keys
 }
 

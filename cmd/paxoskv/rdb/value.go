@@ -74,7 +74,7 @@ func (d *decoder) elements(form byte) (all []string) {
 	return all
 }
 
-// timedHash reads a hash whose fields may have deadlines.
+// timedHash reads a hash whose fields may have expiry times.
 func (d *decoder) timedHash(form byte) (all []string) {
 	add := func(field, value string, expires bool) {
 		all = append(all, field, value)
@@ -86,7 +86,7 @@ func (d *decoder) timedHash(form byte) (all []string) {
 		d.repeat(func() { add(d.text(), d.text(), d.int64() != -1) })
 		return all
 	}
-	d.int64() // the first deadline
+	d.int64() // the first expiry time
 	if form == formTimedHash {
 		d.repeat(func() {
 			expires := d.number() != 0

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Keys has the type, the deadline and the value of each key, by database and name.
+// Keys has the type, the expiry time and the value of each key, by database and name.
 type Keys map[string]string
 
 // Describe returns all keys of a server that nobody writes to. It leaves out some fields of XINFO

@@ -9,7 +9,7 @@ import (
 // Kinds has the types of values. Fill gives key i the type i % len(Kinds).
 var Kinds = []string{"string", "list", "set", "zset", "hash", "stream"}
 
-// Far is a deadline that no test reaches: the year 2100, in milliseconds.
+// Far is an expiry time that no test reaches: the year 2100, in milliseconds.
 const Far = 4_102_444_800_000
 
 // odd lists elements at the boundaries of Redis's encodings.
@@ -20,8 +20,8 @@ var odd = []string{"", "0", "-0", "007", "12", "13", "127", "128", "-1", "-128",
 
 var scores = []string{"0", "1", "-7", "0.1", "1e300", "5e-324", "inf", "-inf", "9007199254740993"}
 
-// Fill adds the keys "key:0" and so on to database 0, a third of them with deadlines. It adds keys
-// at the edges of the format to databases 1 and 15.
+// Fill adds the keys "key:0" and so on to database 0, a third of them with expiry times. It adds
+// keys at the edges of the format to databases 1 and 15.
 func (c *Client) Fill(keys int) {
 	c.t.Helper()
 	r := rand.New(rand.NewPCG(1, 2))

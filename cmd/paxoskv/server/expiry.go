@@ -7,12 +7,13 @@ import (
 )
 
 const (
-	expiryInterval = 100 * time.Millisecond // between checks of the next deadline
+	expiryInterval = 100 * time.Millisecond // between checks of the next expiry time
 	expiryGrace    = time.Second            // extra wait of followers; the leader may run no store
 )
 
-// expireKeys submits an empty request when a key's deadline passes in an idle store. That advances
-// the replicated clock, the only clock that expires keys. Normally only the leader does this.
+// expireKeys submits an empty request when a key's expiry time passes in an idle store. That
+// advances the replicated clock, the only clock that expires keys. Normally only the leader does
+// this.
 func (s *Server) expireKeys() {
 	var before time.Duration // the replicated clock
 	var since time.Time      // when it was first seen

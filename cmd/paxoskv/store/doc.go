@@ -32,7 +32,7 @@
 //
 // A database finds its keys in a hash table of small segments (keytable.go). A key with a small
 // string is one object without pointers (slot.go), and SET overwrites it in place. Any other key
-// has an entry with a value. Only deadlines and the elements of values are in trees.
+// has an entry with a value. Only expiry times and the elements of values are in trees.
 //
 // Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
 // That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.

@@ -46,7 +46,7 @@ func parseExpireConditions(args [][]byte) (o expireConditions, err error) {
 	return o, nil
 }
 
-// hold reports whether the conditions allow changing a deadline from old (0: none) to new.
+// hold reports whether the conditions allow changing an expiry time from old (0: none) to new.
 func (o *expireConditions) hold(old, new int64) bool {
 	isSet := old != 0
 	return !(o.none && isSet || o.some && !isSet || o.later && (!isSet || new <= old) ||
@@ -102,7 +102,7 @@ func persist(c *call) error {
 }
 
 // timeLeft returns the handler for a TTL variant. It replies -2 for a missing key, and -1 for a key
-// without a deadline.
+// without an expiry time.
 func timeLeft(unit int64, absolute bool) func(c *call) error {
 	return func(c *call) error {
 		e := c.entry(c.args[1])

@@ -32,7 +32,8 @@ const (
 	// maxSlots is the size at which a segment splits. One with no hash bits left keeps growing,
 	// which only happens with deliberate collisions.
 	maxSlots = 256
-	// minInParts is the number of keys below which a segment's parts are merged.
+	// minInParts is the minimum number of keys under an inner trie node. With fewer, its children
+	// are merged into one leaf.
 	minInParts = maxSlots / 4
 )
 

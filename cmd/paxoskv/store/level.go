@@ -19,9 +19,9 @@ func init() {
 	}
 }
 
-// lastExpired returns the latest deadline that has passed at log time now. The clock counts whole
-// milliseconds, so it must be strictly past the deadline. Below feature level 3 equality was
-// enough, and keys expired up to a millisecond early.
+// lastExpired returns the latest expiry time that has passed at log time now. The clock counts
+// whole milliseconds, so it must be strictly past the expiry time. Below feature level 3 equality
+// was enough, and keys expired up to a millisecond early.
 func lastExpired(now time.Duration, level uint32) int64 {
 	if level < 3 {
 		return now.Milliseconds()

@@ -18,7 +18,8 @@ type Observer interface {
 	Replaced()
 }
 
-// clientWord and Request.Client end a control message (see Note). Older servers ignore them.
+// clientWord is a keyword in a server-to-server control message (see Note). The keyword and then
+// Request.Client are the message's last two arguments. Older servers ignore both.
 const clientWord = "client"
 
 // withClient returns the request's commands with its Client in the control message.

@@ -292,7 +292,7 @@ func parseSetOptions(args [][]byte, isSet bool) (o setOptions, err error) {
 	return o, nil
 }
 
-// end returns the deadline in Unix milliseconds, or 0 if none is given.
+// end returns the expiry time in Unix milliseconds, or 0 if none is given.
 func (o *setOptions) end(c *call) (at int64, err error) {
 	form, isTime := timeForms[o.lifetime]
 	if !isTime {

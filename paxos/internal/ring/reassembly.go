@@ -67,7 +67,7 @@ type fragmentSet struct {
 	progressAt wire.Time                    // when the last new fragment came
 	total      uint32                       // length of the value; 0: the set is free
 	missing    uint32                       // bytes still to come
-	ref        pool.Ref                     // the value in the pool; 0: it is in the set's cell
+	ref        pool.Ref                     // the value in the pool; 0: in the set's own buffer
 	units      [(maxUnits + 63) / 64]uint64 // bit k: unit k came
 }
 

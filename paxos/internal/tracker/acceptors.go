@@ -25,7 +25,7 @@ type Acceptors struct {
 type Acceptor struct {
 	Incarnation wire.Incarnation // in its last message
 	JoinEpoch   wire.Epoch       // in its last message
-	Identity    wire.Incarnation // in its last Heard or Refused
+	Identity    wire.Incarnation // in its last heartbeat response or refusal
 	Heard       wire.Time        // when it was heard last
 
 	// The most recently sent Accept that it voted for, retransmissions aside.

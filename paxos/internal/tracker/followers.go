@@ -9,9 +9,9 @@ import (
 )
 
 // Flow control in phase 2. The leader proposes as fast as the links to a quorum carry values. A
-// follower that cannot keep up is paused: it gets no Accepts, and its learner catches up by Repeats
-// or takes a snapshot. It gets Accepts again when it has caught up, or when the quorum needs its
-// vote. PROTOCOL.md, "Followers".
+// follower that cannot keep up is paused: it gets no Accepts, and its learner catches up by
+// retransmission requests or takes a snapshot. It gets Accepts again when it has caught up, or when
+// the quorum needs its vote. PROTOCOL.md, "Followers".
 
 // Followers sends a leader's Accepts to acceptors and learners, with flow control and loss
 // recovery.

@@ -47,7 +47,7 @@ func (t *Learners) Note(m *wire.Message) {
 	t.Copies.note(m, m.Instance < t.Leases.Of[m.From].Delivered)
 }
 
-// MarkLagging treats a learner as catching up, until its next Hi.
+// MarkLagging treats a learner as catching up, until its next lease renewal.
 func (t *Learners) MarkLagging(id wire.NodeID) { t.Leases.Of[id].Lagging = true }
 
 // Eviction. A lagging learner holds the low watermark back until the window or the acceptors' rings

@@ -22,7 +22,7 @@ type Lease struct {
 	Incarnation wire.Incarnation // registered; if not live, the one that sent Delete
 	challenge   uint32           // sent to another incarnation; 0: none
 	until       wire.Time
-	heard       wire.Time     // when the last Hi arrived
+	heard       wire.Time     // when the last lease request arrived
 	extended    wire.Time     // total extension since then: see Extend
 	Delivered   wire.Instance // the highest delivered watermark reported
 	Lagging     bool          // the learner is catching up, and wants neither Accepts nor votes
@@ -67,7 +67,7 @@ func (l *Leases) Renew(now wire.Time, m *wire.Message, out *outbox.Outbox) (chal
 	}
 	delivered := m.Instance
 	if e.Live && same {
-		delivered = max(delivered, e.Delivered) // a newer Hi may have overtaken this one
+		delivered = max(delivered, e.Delivered) // a newer renewal may have overtaken this one
 	} else {
 		e.Evicted, e.returnBy, e.nextWait = false, 0, 0
 	}
@@ -94,7 +94,7 @@ func (l *Leases) enlist(id wire.NodeID) {
 // Live returns the registered nodes, in the order of registration.
 func (l *Leases) Live() []wire.NodeID { return l.list[:l.n] }
 
-// Grant gives a learner a lease without a Hi, if it has none. A new leader does so for all
+// Grant gives a learner a lease without a request, if it has none. A new leader does so for all
 // learners, since it knows neither their progress nor which were evicted.
 func (l *Leases) Grant(id wire.NodeID, now, until wire.Time) {
 	e := &l.Of[id]
@@ -146,7 +146,7 @@ func (l *Leases) Expire(now wire.Time, out *outbox.Outbox) {
 	for i := l.n - 1; i >= 0; i-- {
 		id := l.list[i]
 		if e := &l.Of[id]; now >= e.until {
-			// a later Hi registers it again: the learner may only have been cut off
+			// a later lease request registers it again: the learner may only have been cut off
 			if !e.brief {
 				outbox.Emit(out, outbox.Event{Kind: outbox.EventLeaseExpired, Node: id})
 			}

@@ -41,7 +41,7 @@ func (v *Verifier) judge(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 		v.mismatch = *r
 	}
 	switch {
-	case l.Frozen() || v.void: // the state is being replaced, or was since the marker
+	case l.Frozen() || v.void: // the state is being replaced, or was since the check began
 	case r.Matched.Has(v.cfg.Learner):
 		if v.record.Health == Disputed {
 			v.schedule(now, v.cfg.Machine.Interval())
@@ -55,7 +55,7 @@ func (v *Verifier) judge(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 			v.change(disputed, l, out)
 		}
 		if wait := retryLeases * v.cfg.Lease; v.submitAt > now+2*wait {
-			v.schedule(now, wait) // a replica that was down votes only at a new marker
+			v.schedule(now, wait) // a replica that was down votes only in a new check
 		}
 	}
 }

@@ -36,7 +36,7 @@ type Application interface {
 	Verified() Machine
 }
 
-// Check is a marker in the log, and the digest of the local state there.
+// Check is a consistency-check entry (marker) in the log, and the digest of the local state there.
 type Check struct {
 	ID       uint64 // how many values were delivered up to and including the marker; 0: none
 	Instance paxos.Instance
@@ -77,8 +77,8 @@ type Config struct {
 // Intervals, in lease durations.
 const (
 	sendsPerLease = 8
-	firstLeases   = 30 // from the start to the first periodic marker, at most
-	retryLeases   = 5  // between two markers while one is lost or a dispute lasts
+	firstLeases   = 30 // from the start to the first periodic check, at most
+	retryLeases   = 5  // between two check requests while one is lost or a dispute lasts
 	waitLeases    = 30 // for the digest of a replica that answers
 )
 
@@ -95,7 +95,7 @@ type Verifier struct {
 
 	check     Check
 	doneAt    paxos.Time // when the local digest was ready
-	void      bool       // the state was replaced since the marker
+	void      bool       // the state was replaced since the check's log entry
 	transfers uint64     // snapshots that the learner has installed
 	announced bool       // the health at the start was reported
 	toldFork  bool
@@ -129,9 +129,9 @@ type stage uint8
 const (
 	unheard   stage = iota // it is down, or of a version without checks
 	noDigests              // it has no application, or one without digests
-	idle                   // it digests at the next marker
+	idle                   // it digests at the next consistency check
 	digesting
-	halted // it delivers no marker
+	halted // it delivers no consistency-check entry
 )
 
 // New makes the Verifier of a learner that has replayed its journal.
@@ -155,7 +155,7 @@ func (v *Verifier) Record() Record { return v.record }
 
 // Step runs after each step of the learner, with that step's input and outbox. catchingUp says that
 // the learner is receiving a snapshot or the log after it. Step returns when it is due again. That
-// is now if it has submitted a marker, which the client has to send.
+// is now if it has submitted a consistency-check entry, which the client has to send.
 func (v *Verifier) Step(now paxos.Time, l *paxos.Learner, catchingUp bool, in []paxos.Message,
 	out *paxos.Outbox) (due paxos.Time) {
 	active := v.cfg.Machine != nil && !l.Ended()
@@ -163,7 +163,7 @@ func (v *Verifier) Step(now paxos.Time, l *paxos.Learner, catchingUp bool, in []
 		v.followLearner(now, l, out)
 	}
 	for i := range in {
-		// Each vote is judged at once, before a later vote or a later marker takes its place.
+		// Each vote is judged at once, before a later vote or a later check takes its place.
 		if m := &in[i]; m.Kind == paxos.KindDigest && v.onDigest(now, m) && active {
 			v.judge(now, l, out)
 		}
@@ -227,8 +227,8 @@ func (v *Verifier) followMachine(now paxos.Time) bool {
 	return true
 }
 
-// schedule sets the time of the next marker; 0: never. Replicas with higher ids wait a little
-// longer, so that usually one of them submits it.
+// schedule sets when this replica next requests a consistency check; never if after is 0. Replicas
+// with higher ids wait a little longer, so that usually only one replica makes the request.
 func (v *Verifier) schedule(now, after paxos.Time) {
 	v.submitAt = never
 	if after > 0 {
@@ -236,12 +236,13 @@ func (v *Verifier) schedule(now, after paxos.Time) {
 	}
 }
 
-// submitIfDue returns when it is due again, or now if it has submitted a marker.
+// submitIfDue requests a consistency check if one is due, and then returns now. Otherwise it
+// returns when to call it again.
 func (v *Verifier) submitIfDue(now paxos.Time) (due paxos.Time) {
 	if now < v.submitAt {
 		return v.submitAt
 	}
-	// A marker would cancel the digests that are under way, so a slow one would never finish.
+	// A new check would cancel the running digests, so a slow digest would never finish.
 	if v.check.Done && !v.latest.Final || v.digests() {
 		return never // a digest or the next tick brings another step
 	}

@@ -335,7 +335,7 @@ func decodePromise(b []byte, m *Message) bool {
 	return m.Until >= m.Instance && IsTime(m.Age)
 }
 
-// decodeWithIdentity reads a Heard or a Refused.
+// decodeWithIdentity reads a Heard (heartbeat response) or a Refused.
 func decodeWithIdentity(b []byte, m *Message) {
 	m.Ballot, m.Token = Ballot(le.Uint64(b)), le.Uint64(b[16:])
 	if m.Kind == KindHeard {

@@ -91,7 +91,7 @@ type Message struct {
 	To         NodeID
 	Leader     NodeID // known leader, 0: none; Submit…: the learner that replies
 	Status     Status // Session
-	Generation uint32 // of the client's session; Word: a join epoch
+	Generation uint32 // of the client's session; KindWord: a join epoch
 
 	FromIncarnation Incarnation
 	FromSeat        Epoch // join epoch of the sender's acceptor; 0: it has no vote
@@ -114,7 +114,7 @@ type Message struct {
 
 	Sent     Time   // send time of a Heartbeat or Probe on its sender's clock; the answer echoes it
 	Age      Time   // Probed: time since the acceptor heard a leader; else the log clock
-	Question uint32 // a challenge in an OK, which the next Hi echoes; 0: none
+	Question uint32 // a challenge in an OK, which the next lease request echoes; 0: none
 	LeaseMs  uint32 // Hi: requested length of the lease
 
 	// Token depends on the kind: see OpenToken, AcceptorIdentity, Recaller, SupportedLevel, ReadID
@@ -143,9 +143,10 @@ func (m *Message) sameRest(o *Message) bool {
 		m.LeaseMs == o.LeaseMs && m.Status == o.Status && m.Token == o.Token
 }
 
-// The flags of messages. In a Hi, FlagLast says that the learner cannot install a snapshot. In a Hi
-// or Heartbeat, FlagTail says that the learner is catching up: see PROTOCOL.md, "Followers".
-// Heartbeat, Heard and Probed reuse two flags as FlagIdle and FlagWake.
+// The flags of messages. In a Hi (lease request), FlagLast says that the learner cannot install a
+// snapshot. In a Hi or Heartbeat, FlagTail says that the learner is catching up: see PROTOCOL.md,
+// "Followers". Heartbeat, its response (Heard) and the pre-vote response (Probed) reuse two flags
+// as FlagIdle and FlagWake.
 const (
 	FlagLast   uint8 = 1 << iota // Promise, StatePart: nothing follows; Word: of earlier starts
 	FlagValues                   // Repeat: with values; StateAsk, Hi: with the application's state
@@ -230,7 +231,8 @@ const (
 // accessor here, except the sequence of a client's value, which the field is named for.
 
 // WALPosition returns the last group commit that the acceptor has on disk, from a Promise,
-// Accepted, Heard or Word. It is 0 if the message did not wait for the disk.
+// Accepted, heartbeat response (Heard) or rollback-check answer (Word). It is 0 if the message did
+// not wait for the disk.
 func WALPosition(m *Message) uint64       { return m.Sequence }
 func SetWALPosition(m *Message, v uint64) { m.Sequence = v }
 
@@ -238,7 +240,7 @@ func SetWALPosition(m *Message, v uint64) { m.Sequence = v }
 func NextSequence(m *Message) uint64       { return m.Sequence }
 func SetNextSequence(m *Message, v uint64) { m.Sequence = v }
 
-// LevelInForce returns the feature level in force at the learner, from a Hi.
+// LevelInForce returns the feature level in force at the learner, from a lease request (Hi).
 func LevelInForce(m *Message) Level       { return LevelOf(m.Sequence) }
 func SetLevelInForce(m *Message, v Level) { m.Sequence = LevelBits(v) }
 
@@ -252,7 +254,7 @@ func PathProbe(m *Message) uint64 { return m.Sequence }
 // PieceOf returns the number of the message that a Piece is a part of.
 func PieceOf(m *Message) uint64 { return m.Sequence }
 
-// AcceptorIdentity returns the sender's identity, from a Heard or Refused.
+// AcceptorIdentity returns the sender's identity, from a heartbeat response or a refusal.
 func AcceptorIdentity(m *Message) Incarnation       { return Incarnation(m.Token) }
 func SetAcceptorIdentity(m *Message, v Incarnation) { m.Token = uint64(v) }
 
@@ -260,7 +262,8 @@ func SetAcceptorIdentity(m *Message, v Incarnation) { m.Token = uint64(v) }
 func Recaller(m *Message) Incarnation       { return Incarnation(m.Token) }
 func SetRecaller(m *Message, v Incarnation) { m.Token = uint64(v) }
 
-// SupportedLevel returns the highest feature level that the learner can apply, from a Hi.
+// SupportedLevel returns the highest feature level that the learner can apply, from its lease
+// request.
 func SupportedLevel(m *Message) Level       { return LevelOf(m.Token) }
 func SetSupportedLevel(m *Message, v Level) { m.Token = LevelBits(v) }
 

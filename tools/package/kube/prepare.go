@@ -48,7 +48,8 @@ func prepare(ctx context.Context, root, work, logs string) error {
 			filepath.Join(work, "wirepaxos.tar"), runtime.GOARCH))
 }
 
-// cached returns a folder of the cache, which fetch fills unless it has the program.
+// cached returns a folder of the cache. If program is missing from that folder or does not run,
+// cached first calls fetch to fill the folder.
 func cached(ctx context.Context, name, program string,
 	fetch func(ctx context.Context, folder, name string) error) (string, error) {
 	cache, err := debian.CacheFolder()
