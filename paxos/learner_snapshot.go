@@ -74,7 +74,7 @@ func (l *Learner) Quarantine() { l.snapshot.quarantined, l.snapshot.frozen = tru
 func (l *Learner) Quarantined() bool { return l.snapshot.quarantined }
 
 // Freeze validates and stages a snapshot, and stops delivery until Thaw. It fails if the snapshot
-// is not ahead of this learner, is unreadable, or belongs to another history.
+// is not ahead of this learner, is unreadable, or comes from a log that has forked.
 func (l *Learner) Freeze(s *LearnerState) error {
 	// Going back would deliver twice.
 	if s.Instance < l.next || s.Instance == l.next && !l.snapshot.quarantined {

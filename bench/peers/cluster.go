@@ -50,7 +50,7 @@ type cluster struct {
 	processes []*process // the nodes by id-1, then the client
 }
 
-// measure runs a peer once.
+// measure benchmarks one of the compared systems once.
 func measure(ctx context.Context, p *peer, cfg *runConfig) (*bench.Point, error) {
 	began := bench.ReadCPUTimes()
 	for try := 1; ; try++ {

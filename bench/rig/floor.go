@@ -107,7 +107,8 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 // Close releases the port.
 func (e *FloorEnd) Close() { e.port.Close() }
 
-// Serve runs a replica until ctx ends or, if once is set, until a client completes a run.
+// Serve runs a server of the no-protocol baseline until ctx ends or, if once is set, until a client
+// completes a run.
 func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 	var followers []dataplane.Peer
 	if e.place == 0 {

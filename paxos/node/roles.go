@@ -13,8 +13,8 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// A proposer's maximum instances in flight beyond those in a link's window, by batching mode. They
-// must fit the receivers' rings.
+// A proposer's maximum instances in flight beyond those in the congestion window, by batching mode.
+// They must fit the receivers' rings.
 const (
 	inFlightInstances = 512  // an instance fills a frame; a larger value counts as its frames
 	inFlightFrame     = 2048 // instances share frames

@@ -111,7 +111,7 @@ func (v *verifier) recorded() bool {
 	return v.save == nil || v.wanted == v.onDisk && !v.save.Running() && v.save.Err() == nil
 }
 
-// holdsState reports whether the application's state must not be frozen or replaced now.
+// holdsState reports whether taking or installing a snapshot must wait.
 func (r *learnerRole) holdsState() bool {
 	return r.journal != nil && r.journal.Saving() ||
 		r.verifier.evidence.IsMissing(r.verifier.Record())

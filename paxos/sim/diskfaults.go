@@ -62,7 +62,7 @@ func (f *faults) emptyDisk(m *machine) {
 	f.w.trace.event(m, "loses its disk")
 }
 
-// logHeader is a length in bytes within a group commit's header, where any bit flip is damage.
+// logHeader is how many bytes of a group commit's header rot may flip. Any flip there is damage.
 const logHeader = 100
 
 // rot flips a bit in the WAL of an acceptor that the cluster can do without. It spares the last two

@@ -72,7 +72,7 @@ var eventFeature = map[paxos.EventKind]string{
 	paxos.EventLevel: levelsRaised, paxos.EventOutdated: learnersOutdated,
 }
 
-// countDelivered counts the features of a delivered value.
+// countDelivered updates the coverage counters for a delivered value.
 func (w *world) countDelivered(d *paxos.Delivery) {
 	if len(d.Data) == 0 {
 		w.features[emptyValues]++

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// Replicas compare their states in every run that has some (PROTOCOL.md, "Verification"). Where the
+// In every run with replicas, they compare their states (PROTOCOL.md, "Verification"). Where the
 // profile says so, the state of one is corrupted once, in a part that no command reads. The
 // corruption may reach its disk, and others may copy it before a check finds it.
 

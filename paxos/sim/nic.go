@@ -20,7 +20,7 @@ type nicPort struct {
 	gathering
 }
 
-// RxBurst receives frames whose Peer is what the link address says.
+// RxBurst receives frames, and sets each one's Peer from its link-layer source address.
 func (p *nicPort) RxBurst(frames []dataplane.Frame) int {
 	if p.singly {
 		frames = frames[:1]

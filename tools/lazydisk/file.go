@@ -39,7 +39,7 @@ func (b *block) writable() *data {
 	return b.now
 }
 
-// file is a file without its name.
+// file is an inode.
 type file struct {
 	id             uint64 // inode number
 	lookups        uint64 // FUSE lookup count

@@ -140,7 +140,7 @@ func (f *follower) copy(ctx, running context.Context) error {
 	return f.putFile(ctx, from, end)
 }
 
-// putFile puts the keys of the source's RDB file. See link.receive for end.
+// putFile imports the keys of the source's RDB file. See link.receive for end.
 func (f *follower) putFile(ctx context.Context, from io.Reader, end func(int64) error) error {
 	r, err := rdb.NewReader(from)
 	if err != nil {

@@ -204,7 +204,8 @@ func (f *Founder) pin(c Charter) {
 	f.status.ID = f.status.At(f.Address).ID
 }
 
-// mayBegin reports whether all initial members have committed, as they or any peer report (F6).
+// mayBegin reports whether all initial members have adopted the initial configuration for good, as
+// they or any peer report (PROTOCOL.md, F6).
 func (f *Founder) mayBegin() bool {
 	s := &f.status
 	if f.count(func(a *Status) bool { return a.Cluster == s.Cluster && a.Phase == Begun }) > 0 {

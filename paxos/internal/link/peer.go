@@ -12,7 +12,7 @@ const (
 
 	// silentAfter is the number of unanswered requests after which a peer is silent.
 	silentAfter = 5
-	// maxBackoff is how often the time between two requests doubles.
+	// maxBackoff caps the backoff exponent of ack-eliciting probes and tail loss probes.
 	maxBackoff = 6
 )
 

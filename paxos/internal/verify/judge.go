@@ -110,7 +110,8 @@ func (v *Verifier) awaits(now paxos.Time, p *peer) bool {
 }
 
 // majority returns the replicas with the right digest. If an operator chose a replica (keep), its
-// digest is right. Otherwise a majority of independent states must agree, or all replicas.
+// digest is right. Otherwise all replicas must agree, or a majority without those that copied their
+// state from another replica.
 func (r *Result) majority(keep paxos.NodeID) paxos.NodeSet {
 	for rest := r.Voted; rest != 0; rest &= rest - 1 {
 		same := r.with(r.Digests[rest.Least()])

@@ -52,7 +52,8 @@ func (p *Pacer) NoteLink(timeout wire.Time) { p.link = max(p.link, timeout) }
 // Accept, or 0 after a retransmission (RFC 6298, section 3).
 func (p *Pacer) chosen(frames int, rtt wire.Time) {
 	p.link = 0
-	// Only a sample ends the back-off (RFC 6298, section 5). Under loss, large values yield none.
+	// An RTT sample resets the backoff (RFC 6298, section 5). So does a value of several frames:
+	// under loss such values are retransmitted, and yield no sample.
 	if rtt > 0 || frames > 1 && p.SRTT > 0 {
 		p.backoff = 0
 	}

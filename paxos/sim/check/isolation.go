@@ -53,7 +53,8 @@ func (c *isolation) onStep(a *Actor, in []paxos.Message) {
 	}
 }
 
-// onSent allows for one step, because a learner answers messages before it checks its timers.
+// onSent checks an isolated learner's lease renewal. It allows one step of grace, because a learner
+// answers messages before it checks its timers.
 func (c *isolation) onSent(a *Actor, m *paxos.Message) {
 	l := &c.learners[a.Node]
 	if a.Role == cluster.Learner && m.Kind == paxos.KindHi && l.steps > 1 &&

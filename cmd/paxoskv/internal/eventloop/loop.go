@@ -210,7 +210,7 @@ func (l *Loop) release(c *Conn) {
 	c.back <- struct{}{}
 }
 
-// receive reads a burst, starts its request, and returns its size.
+// receive reads a connection's pipelined commands, starts them, and returns their size in bytes.
 func (l *Loop) receive(c *Conn, now time.Time) (bytes int) {
 	switch {
 	case !c.client.Receive(&c.burst, now):
