@@ -198,6 +198,9 @@ func (v *Verifier) followLearner(now paxos.Time, l *paxos.Learner, out *paxos.Ou
 	switch {
 	case l.Counters.Transfers != v.transfers:
 		v.transfers, v.void, v.submitAt = l.Counters.Transfers, true, now
+		if v.check.Keep != 0 { // the next check replaces a vote that a peer may still need
+			v.submitAt = max(now, v.doneAt+v.cfg.Lease)
+		}
 		if v.record.Health == Diverged {
 			v.Counters.Repairs++
 		}
@@ -217,6 +220,12 @@ func (v *Verifier) followMachine(now paxos.Time) bool {
 	if c.ID != v.check.ID {
 		v.void = false
 		v.schedule(now, v.cfg.Machine.Interval())
+	}
+	if v.void || v.record.Health == Diverged { // a discarded state does not vote (D1)
+		c.Done, c.Digest = false, 0
+		if c == v.check {
+			return false
+		}
 	}
 	v.check, v.sendAt = c, now
 	if c.Done {

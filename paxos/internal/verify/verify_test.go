@@ -11,6 +11,7 @@ const lease paxos.Time = 800
 // replica is a Verifier with a learner that delivers nothing, and a machine that a test sets.
 type replica struct {
 	*Verifier
+	config  paxos.LearnerConfig
 	learner *paxos.Learner
 	inbox   []paxos.Message
 	down    bool
@@ -25,6 +26,12 @@ func (r *replica) Interval() paxos.Time    { return r.interval }
 func (r *replica) Submit(paxos.NodeID)     { r.markers++ }
 func (r *replica) Latest() Check           { return r.check }
 func (r *replica) Refuse(why *paxos.Event) { r.refuses = why != nil }
+
+// install leaves the learner as its first snapshot would.
+func (r *replica) install() {
+	r.learner = paxos.NewLearner(r.config, 0)
+	r.learner.Counters.Transfers = 1
+}
 
 type group struct {
 	all []*replica // by node id less 1
@@ -49,8 +56,9 @@ func newGroup(states string, interval paxos.Time) *group {
 	for i, state := range states {
 		id := paxos.NodeID(i + 1)
 		r := &replica{interval: interval, down: state == '-' || state == 's',
-			learner: paxos.NewLearner(paxos.LearnerConfig{ID: id, Members: members, Window: 16,
-				ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: 1e9, Retry: 1e6}, 0)}
+			config: paxos.LearnerConfig{ID: id, Members: members, Window: 16,
+				ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: 1e9, Retry: 1e6}}
+		r.learner = paxos.NewLearner(r.config, 0)
 		c := Config{Learner: id, Others: all &^ paxos.SetOf(id), Replicas: all, Acceptors: all,
 			Lease: lease, Record: Record{Copied: state >= 'a'}}
 		if state != '0' {
@@ -169,6 +177,40 @@ func TestLastVoteAndNextMarker(t *testing.T) {
 	third.Step(g.now, third.learner, false, []paxos.Message{last}, g.out)
 	if third.Record().Health != Diverged {
 		t.Errorf("the third replica has %+v", third.Record())
+	}
+}
+
+// The operator keeps replica 2, and replica 1 has copied its state. Replica 3 delivered the next
+// marker just before its verdict. Its vote there would leave the other two without a majority.
+func TestDiscardedStateDoesNotVote(t *testing.T) {
+	for repaired, want := range map[bool]string{false: "ch!", true: "chc"} {
+		g := newGroup("AAA", 0)
+		g.check(1, "ABC", 2)
+		g.all[0].install()
+		g.check(2, "BB.", 0)
+		if repaired {
+			g.all[2].install()
+		}
+		g.check(2, "BBC", 0)
+		if got := g.health(t); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
+
+// The next check replaces the kept replica's vote. A peer that lost it needs time to get it again.
+func TestNoCheckRightAfterAChoice(t *testing.T) {
+	for keep, want := range map[paxos.NodeID]int{0: 1, 2: 0} {
+		g := newGroup("AAA", 0)
+		g.check(1, "ABB", keep)
+		first := g.all[0]
+		first.install()
+		g.pass(lease / 4)
+		early := first.markers
+		g.pass(lease)
+		if early != want || first.markers != 1 {
+			t.Errorf("keep %d: %d markers at once, %d after a lease", keep, early, first.markers)
+		}
 	}
 }
 
