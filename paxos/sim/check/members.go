@@ -100,14 +100,9 @@ func changeIn(batch []byte) (data []byte, ok bool) {
 
 // isAnyQuorum reports whether nodes include a quorum of some membership, past or present.
 func (l *ledger) isAnyQuorum(nodes paxos.NodeSet) bool {
+	counts := func(id paxos.NodeID, _ paxos.Epoch) bool { return nodes.Has(id) }
 	for i := range l.memberships {
-		m, n := &l.memberships[i], 0
-		for id, joinEpoch := range m.joinEpochs {
-			if joinEpoch != 0 && nodes.Has(paxos.NodeID(id)) {
-				n++
-			}
-		}
-		if n >= m.quorum() {
+		if m := &l.memberships[i]; m.votes(counts) >= m.quorum() {
 			return true
 		}
 	}
