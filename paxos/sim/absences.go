@@ -20,6 +20,10 @@ func (f *faults) retire(c paxos.Change) {
 		return
 	}
 	m := f.w.machines[f.w.home[c.Out]]
+	if f.w.profile.deployed {
+		f.replaceMachine(m)
+		return
+	}
 	if slices.ContainsFunc(m.acceptors(), latest.Has) || !f.mayLeave(m) ||
 		f.absences.percent(30) {
 		return

@@ -25,7 +25,7 @@ type faults struct {
 	aimed    random
 	disks    random
 	files    random
-	// The acceptors that lost their vote, and by which start of their machine. Never iterated.
+	// The acceptors that lost their vote, and by which start of their machine.
 	restarts map[paxos.NodeID]int
 	withLog  paxos.NodeSet // acceptors known to have a WAL: they have promised or voted since
 	misled   *machine      // has another cluster file than all others; may be nil
@@ -38,6 +38,7 @@ type faults struct {
 	absences  random
 	asked     []paxos.Change   // of the membership; Epoch: the one that each follows
 	latest    paxos.Membership // newest membership that any node has known
+	complete  paxos.Epoch      // the latest of which a leader has said that it holds
 
 	hostile hostile
 	tearing tearing
@@ -106,6 +107,9 @@ func (f *faults) begin() {
 	f.repeat(p.rollbackNs, &f.disks, f.rollBack)
 	f.repeat(p.attackNs, &f.hostile.random, f.harm)
 	f.repeat(p.keysNs, &f.hostile.random, f.changeKeys)
+	if p.deployed {
+		f.beginDeployed()
+	}
 }
 
 // repeat injects a fault every meanNs on average, or never if that is 0.
@@ -134,7 +138,7 @@ func (f *faults) after(ns int64, do func()) {
 	})
 }
 
-// end repairs everything and starts all machines, except a proposer's that was removed.
+// end repairs everything and starts all machines, except those that are gone for good.
 func (f *faults) end() {
 	f.correctFile()
 	f.ended = true

@@ -79,6 +79,7 @@ func (m *machine) startHost(c *node.Config) {
 
 // Checkpoint implements node.State.
 func (h *host) Checkpoint() (write func(io.Writer) error) {
+	h.m.froze = true
 	all, own := h.all.Checkpoint(), h.replica.Checkpoint()
 	return func(w io.Writer) error { return errors.Join(all(w), own(w)) }
 }

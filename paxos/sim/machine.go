@@ -47,6 +47,7 @@ type machine struct {
 	roles    []running[any]
 	actors   []*check.Actor
 	writes   []*node.StateWrite // not yet on disk
+	froze    bool               // the next of them has the state of the application
 	leases   leases
 	logs     []*logWriter // of its acceptors and learners
 	fragile  fragile
@@ -213,7 +214,8 @@ func (m *machine) state(id uint16) (*cluster.State, error) {
 func (m *machine) writeLater(e *node.StateWrite) {
 	m.writes = append(m.writes, e)
 	start := m.starts
-	m.w.events.Add(m.w.now+m.random.between(50*us, 5*ms)+m.w.faults.delayWrite(m), func() {
+	delay := m.random.between(50*us, 5*ms) + m.w.faults.delayWrite(m) + m.snapshotDelay()
+	m.w.events.Add(m.w.now+delay, func() {
 		if !m.up() || m.starts != start {
 			return
 		}

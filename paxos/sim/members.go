@@ -9,13 +9,12 @@ import (
 // changeMembers asks the leader to remove an acceptor, add one, or both, as an operator would. Most
 // requests are valid.
 func (f *faults) changeMembers() {
-	r, list := &f.members, rolesOf[*paxos.Proposer](f.w.machines...)
+	r := &f.members
 	leaves, joins, kind := f.pickAcceptor(r), f.pickAcceptor(r), r.below(10)
-	i := slices.IndexFunc(list, isLeader)
-	if i < 0 || list[i].m.pausedUntil > f.w.now || f.w.plan.file.Members().Spares == 0 {
+	p, ok := f.awakeLeader()
+	if !ok || f.w.plan.file.Members().Spares == 0 {
 		return
 	}
-	p := list[i]
 	members := p.role.Members()
 	switch {
 	case kind == 0:
@@ -25,6 +24,26 @@ func (f *faults) changeMembers() {
 	case !members.Has(leaves) || members.Has(joins):
 		leaves, joins = joins, leaves
 	}
+	f.askChange(leaves, joins)
+}
+
+// awakeLeader returns a proposer that leads, unless its machine is paused.
+func (f *faults) awakeLeader() (p running[*paxos.Proposer], ok bool) {
+	list := rolesOf[*paxos.Proposer](f.w.machines...)
+	i := slices.IndexFunc(list, isLeader)
+	if i < 0 {
+		return p, false
+	}
+	return list[i], list[i].m.pausedUntil <= f.w.now
+}
+
+// askChange asks the leader for a change, if a majority would still vote after it.
+func (f *faults) askChange(leaves, joins paxos.NodeID) {
+	p, ok := f.awakeLeader()
+	if !ok {
+		return
+	}
+	members := p.role.Members()
 	if joins != 0 {
 		if m := f.w.machines[f.w.home[joins]]; !m.up() || !m.disk.works() {
 			return

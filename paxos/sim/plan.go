@@ -85,6 +85,9 @@ func newPlan(seed uint64, p *Profile) *plan {
 	c.place(n, layout)
 	multicast := newRandom(seed, "multicast")
 	c.drawMulticast(&multicast)
+	if p.deployed {
+		c.placeDeployed(&r)
+	}
 	if lines := newRandom(seed, "line limits"); p.linesNs > 0 {
 		c.drawLines(&lines, p)
 	}

@@ -73,6 +73,7 @@ type Profile struct {
 	durable      bool     // acceptors have a log
 	replicas     bool     // all learners run replicas: see host
 	plain        bool     // one learner runs no replica: see plain.go
+	deployed     bool     // every node has all roles: see deployed.go
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames exceed every path's MTU from the start
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
@@ -166,6 +167,11 @@ var Profiles = []*Profile{
 		linesNs: 200 * ms, rttNs: 120 * ms, rates: true, mtus: true, replicas: true,
 		lossPPM: 20_000, partitionNs: 500 * ms, pauseNs: 500 * ms, crashNs: 300 * ms,
 		powerNs: 1000 * ms, clientNs: 400 * ms, handoverNs: 300 * ms, behindNs: 800 * ms},
+	{Name: "deployed", Help: "3, 5 or 7 replicas with logs, a key and slow snapshots lose a minority",
+		runNs: [2]int64{1000 * ms, 2500 * ms}, skewed: true, durable: true, replicas: true,
+		lossPPM: 10_000, partitionNs: 1500 * ms, pauseNs: 800 * ms, crashNs: 600 * ms,
+		powerNs: 3000 * ms, handoverNs: 500 * ms, behindNs: 800 * ms, keysNs: 100 * ms,
+		deployed: true},
 	{Name: "idle", Help: "for speed: heartbeats every 100 ms and nothing else",
 		runNs: [2]int64{2000 * s, 2000 * s}, fixed: (*plan).idle},
 	{Name: "load", Help: "for speed: clients that submit as fast as they are answered",

@@ -140,12 +140,18 @@ func (w *world) play() {
 		w.lull(&r)
 		w.pass(r.between(0, 100*ms))
 	}
+	if w.profile.deployed {
+		w.faults.destroyMinority()
+	}
 	w.faults.end()
 	w.healedAt, w.leadersInFaults = w.now, w.leaders
 	if w.profile.half {
 		w.halfAlive()
 	}
 	w.checkRecovery()
+	if w.profile.deployed {
+		w.readBack()
+	}
 }
 
 // run makes events happen until stop returns true, something is wrong, or the time is until.

@@ -19,6 +19,15 @@ type membership struct {
 
 func (m *membership) quorum() int { return m.size/2 + 1 }
 
+func (m *membership) voters() (s paxos.NodeSet) {
+	for id, joinEpoch := range m.joinEpochs {
+		if joinEpoch != 0 {
+			s |= paxos.SetOf(paxos.NodeID(id))
+		}
+	}
+	return s
+}
+
 func firstMembership(m *paxos.Members) membership {
 	first := membership{epoch: paxos.FirstEpoch}
 	for _, id := range m.Acceptors {
