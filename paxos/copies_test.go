@@ -18,14 +18,28 @@ func TestWhoCountsAsACopy(t *testing.T) {
 		raised   = " in-force=0.3"
 		oldStore = "level=0.3" + raised
 	)
+	five := []string{replica, replica, replica, replica, replica}
 	for _, c := range []struct {
 		name     string
 		learners []string // the Hi of nodes 1, 2, …
+		voters   []NodeID // default: an acceptor that is no learner
 		memory   bool
 		have     []NodeID
 		missing  int
 		few      int
 	}{
+		{name: "two of five learners", learners: five, have: []NodeID{1, 2}, missing: 1},
+		{name: "one of five learners in memory", learners: five, memory: true, have: []NodeID{1}},
+		{name: "two of five voters in memory", learners: five, voters: []NodeID{1, 2, 3, 4, 5},
+			memory: true, have: []NodeID{1, 2}, missing: 1},
+		{name: "two of three voters", learners: five, voters: []NodeID{1, 2, 3},
+			have: []NodeID{1, 2}},
+		{name: "a voter and two others", learners: five, voters: []NodeID{1, 2, 3},
+			have: []NodeID{1, 4, 5}, missing: 1},
+		{name: "a voter that is no learner", learners: five[:2], voters: []NodeID{1, 2, 3},
+			have: []NodeID{1}},
+		{name: "voters that cannot install a snapshot", learners: []string{"last", "last", "last"},
+			voters: []NodeID{1, 2, 3}, memory: true, have: []NodeID{1}},
 		{name: "two replicas", learners: []string{replica, replica, replica, plain},
 			have: []NodeID{1, 2}},
 		{name: "a replica and a plain one", learners: []string{replica, replica, replica, plain},
@@ -61,6 +75,10 @@ func TestWhoCountsAsACopy(t *testing.T) {
 		cfg := pairProposer(0).cfg
 		cfg.Members.Learners, cfg.Members.Durable =
 			[]NodeID{1, 2, 3, 4, 5}[:len(c.learners)], !c.memory
+		cfg.Members.Acceptors = []NodeID{9}
+		if c.voters != nil {
+			cfg.Members.Acceptors = c.voters
+		}
 		p := NewProposer(cfg, 0)
 		p.phase = leading
 		for k, hi := range c.learners {

@@ -193,6 +193,18 @@ func (l *Learner) onOK(now Time, m *Message, out *Outbox) {
 	l.onLow(m.Low)
 }
 
+// mayLackState reports whether the learner needs a snapshot, or cannot know that yet: a quorum of
+// the acceptors has not told it their low watermarks.
+func (l *Learner) mayLackState() bool {
+	told := 0
+	for _, id := range l.cfg.Members.Acceptors {
+		if l.register.answered[id] != 0 {
+			told++
+		}
+	}
+	return l.Behind() || l.leader == 0 && told < l.voters.QuorumNow
+}
+
 // Leave ends the registrations before a shutdown. Otherwise trimming would wait for the leases to
 // end.
 func (l *Learner) Leave(out *Outbox) {

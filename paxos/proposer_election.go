@@ -30,6 +30,10 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 	}
 }
 
+// SetLearner names the learner of this proposer's node, which runs on the same loop. While that
+// lacks the state, the proposer leaves elections to others.
+func (p *Proposer) SetLearner(l *Learner) { p.election.YieldWhile(l.mayLackState) }
+
 // onHeartbeat follows the sender if its ballot is higher than this proposer's.
 func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	b := m.Ballot
@@ -243,14 +247,7 @@ func (p *Proposer) Handover(now Time, to NodeID) error {
 // those in tried. It prefers the node whose learner has delivered most. It returns 0 if no proposer
 // is suitable, or if no quorum would remain.
 func (p *Proposer) Successor(now Time, leaving, tried NodeSet) (best NodeID) {
-	remaining := 0
-	for k, id := range p.cfg.Members.Acceptors {
-		if !leaving.Has(id) && p.group.Current[k] != 0 && !p.acceptors.LostVote(k) &&
-			p.answers(now, k) {
-			remaining++
-		}
-	}
-	if remaining < p.group.QuorumNow {
+	if (p.living(now) &^ leaving).Len() < p.group.QuorumNow {
 		return 0
 	}
 	for _, id := range p.cfg.Members.Proposers {

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos/internal/election"
 	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/tracker"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -91,15 +92,21 @@ func (p *Proposer) changeEnded(now Time) bool {
 }
 
 // lostVoter returns a change that readmits a reachable acceptor which has lost its promises, if the
-// others are a quorum without it.
+// others are a quorum without it. A replica must have caught up first.
 func (p *Proposer) lostVoter(now Time) Change {
 	for k, id := range p.cfg.Members.Acceptors {
-		if p.acceptors.LostVote(k) && p.answers(now, k) && p.living(now, id) >= p.group.QuorumNow &&
-			p.acceptors.Of[k].Identity != 0 {
-			return Change{Out: id, In: id}
+		c := Change{Out: id, In: id}
+		if p.acceptors.LostVote(k) && p.answers(now, k) && p.acceptors.Of[k].Identity != 0 &&
+			p.living(now).Len() >= p.group.QuorumNow && p.awaited(now, c) == 0 {
+			return c
 		}
 	}
 	return Change{}
+}
+
+// awaited returns a replica that must catch up before a change, or 0.
+func (p *Proposer) awaited(now Time, c Change) NodeID {
+	return p.learners.Awaited(&p.acceptors, c, p.living(now)|wire.SetOf(c.In))
 }
 
 // answers reports whether acceptor k was heard recently.
@@ -109,23 +116,23 @@ func (p *Proposer) answers(now Time, k int) bool {
 		now-p.election.Idle.SilentSince(v.Heard) < p.group.Timeout(p.cfg.Members.Acceptors[k])
 }
 
-// living returns how many acceptors, other than without, can vote and were heard recently.
-func (p *Proposer) living(now Time, without NodeID) (n int) {
+// living returns the acceptors of the latest membership that can vote and were heard recently.
+func (p *Proposer) living(now Time) (s NodeSet) {
 	for k, id := range p.cfg.Members.Acceptors {
-		if p.group.Current[k] != 0 && !p.acceptors.LostVote(k) && id != without &&
-			p.answers(now, k) {
-			n++
+		if p.group.Current[k] != 0 && !p.acceptors.LostVote(k) && p.answers(now, k) {
+			s |= wire.SetOf(id)
 		}
 	}
-	return n
+	return s
 }
 
 // Change removes one acceptor and adds another. Either may be 0. It returns at once; Changing
 // reports whether the change is under way. The leaving acceptor must keep running until it has
-// ended.
+// ended. Among replicas it fails while the one that joins, or a majority of the new voters, lacks
+// the state: call it again.
 func (p *Proposer) Change(now Time, leaves, joins NodeID) error {
 	acceptors := p.cfg.Members.Acceptors
-	size, living := p.group.Membership.Size(), p.living(now, leaves)
+	size, living := p.group.Membership.Size(), (p.living(now) &^ wire.SetOf(leaves)).Len()
 	if leaves != 0 {
 		size--
 	}
@@ -157,7 +164,11 @@ func (p *Proposer) Change(now Time, leaves, joins NodeID) error {
 		return fmt.Errorf("of the %d acceptors after this change only %d would answer, and it takes "+
 			"%d: start the others first", size, living, wire.Quorum(size))
 	}
-	p.change.wanted = Change{Out: leaves, In: joins}
+	c := Change{Out: leaves, In: joins}
+	if id := p.awaited(now, c); id != 0 {
+		return tracker.CatchingUp{Node: id}
+	}
+	p.change.wanted = c
 	p.heartbeats.BeatNow(now)
 	return nil
 }
@@ -182,6 +193,22 @@ func (p *Proposer) Voting(now Time, id NodeID) bool {
 func (p *Proposer) Standing(now Time, id NodeID) (answers, lost bool) {
 	k := p.group.Acceptor.Of(id)
 	return k >= 0 && p.answers(now, k), k >= 0 && p.acceptors.MissesEpoch(k, p.group.Current[k])
+}
+
+// Redundancy returns how many more machines may fail before the cluster stops, for lack of votes or
+// of copies of the state, and the learners that lack the state. Only a leader knows these.
+func (p *Proposer) Redundancy(now Time) (mayFail int, stateless NodeSet) {
+	if p.phase != leading {
+		return 0, 0
+	}
+	voting := p.living(now)
+	for k, id := range p.cfg.Members.Acceptors {
+		if p.window.Low < p.group.Membership.From && p.group.Before[k] != 0 {
+			voting = wire.With(voting, id,
+				p.answers(now, k) && !p.acceptors.MissesEpoch(k, p.group.Before[k]))
+		}
+	}
+	return p.learners.MayFail(&p.acceptors, voting), p.learners.Stateless(&p.acceptors)
 }
 
 // Members returns the latest membership that this proposer knows.

@@ -3,11 +3,32 @@ package paxos
 import (
 	"fmt"
 	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
 
 	"wirepaxos/paxos/internal/wire"
 )
 
 // How scripts write memberships: testdata/README.md.
+
+// members asks a leader for a change, or else for its redundancy: "members proposer 4 [out=1]
+// [in=8]".
+func (s *script) members(t *testing.T, d *datadriven.TestData) {
+	p := s.roles["proposer "+d.CmdArgs[1].Key].(*Proposer)
+	var leaves, joins int
+	d.MaybeScanArgs(t, "out", &leaves)
+	d.MaybeScanArgs(t, "in", &joins)
+	if leaves|joins == 0 {
+		mayFail, stateless := p.Redundancy(s.now)
+		fmt.Fprintf(&s.said, "%d more may fail\n", mayFail)
+		for ; stateless != 0; stateless &= stateless - 1 {
+			fmt.Fprintf(&s.said, "node %d lacks the state\n", stateless.Least())
+		}
+	} else if err := p.Change(s.now, NodeID(leaves), NodeID(joins)); err != nil {
+		fmt.Fprintf(&s.said, "refused: %v\n", err)
+	}
+}
 
 // parseChange parses "3:change:2/8#7": in epoch 3 node 2 leaves, and node 8 joins with identity 7.
 func parseChange(parts []string) Value {

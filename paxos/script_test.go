@@ -83,6 +83,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.pass(t, d)
 	case "handover":
 		s.handover(t, d)
+	case "members":
+		s.members(t, d)
 	case "read":
 		s.read(d)
 	case "leadership":
@@ -232,6 +234,9 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 		if !d.HasArg("empty") {
 			openSession(l, 9) // in generation 1, as batches say if they say nothing
 		}
+		if d.HasArg("replica") {
+			s.roles["proposer "+d.CmdArgs[1].Key].(*Proposer).SetLearner(l)
+		}
 		s.roles[name] = l
 	default:
 		d.Fatalf(t, "no role %s", kind)
@@ -259,6 +264,9 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		r.(*Acceptor).Logged(group)
 	}
 	s.stepRole(r, s.outs[name], in)
+	if d.HasArg("quiet") {
+		s.said.Reset()
+	}
 	if l, ok := r.(*Learner); ok && d.HasArg("watermark") {
 		next, values, _ := l.Delivered()
 		fmt.Fprintf(&s.said, "delivered below %d: %d values\n", next, values)

@@ -19,6 +19,10 @@ type MembersStatus struct {
 	Changing bool   `json:"changing"`
 	Change   string `json:"change,omitempty"` // in words, from when it is chosen until it holds
 
+	// MayFail is how many more machines may fail before the cluster stops. A replica counts only if
+	// it votes and has the state. It is nil unless this proposer leads.
+	MayFail *int `json:"may_fail,omitempty"`
+
 	Acceptors []MemberStatus `json:"acceptors"` // of the cluster file, and others that vote
 }
 
@@ -28,6 +32,8 @@ type MemberStatus struct {
 	Seat  paxos.Epoch  `json:"seat"`  // join epoch; 0: not a member
 	Votes bool         `json:"votes"` // the leader hears it in that epoch, and no change runs
 	State MemberState  `json:"state"`
+
+	CatchingUp bool `json:"catching_up"` // the leader hears this replica, and it lacks the state
 }
 
 // MemberState is the state of an acceptor in one word.
@@ -39,6 +45,9 @@ const (
 	MemberLost   MemberState = "lost"   // it restarted without its promises
 	MemberSpare  MemberState = "spare"  // it is not in the membership
 	MemberSilent MemberState = "silent" // it was not heard lately
+
+	MemberJoining MemberState = "joining" // the change that adds it does not hold yet
+	MemberLeaving MemberState = "leaving" // the change that removes it does not hold yet
 )
 
 // LostText describes an acceptor that lost its promises.
@@ -47,6 +56,14 @@ const LostText = "restarted without its promises: the leader lets it back in whi
 
 func (m *MemberStatus) String() string {
 	switch {
+	case m.State == MemberJoining:
+		return "is joining: it counts once the change holds"
+	case m.State == MemberLeaving:
+		return "is leaving: keep it running until the change holds"
+	case m.CatchingUp && m.State == MemberVotes:
+		return "is catching up: it has its vote, but no copy of the state yet"
+	case m.CatchingUp && m.State == MemberLost:
+		return "restarted without its promises, and is catching up: then it rejoins automatically"
 	case m.State == MemberVotes && m.Seat == paxos.FirstEpoch:
 		return "votes"
 	case m.State == MemberVotes:
@@ -74,17 +91,35 @@ func (s *MembersStatus) AllVote() bool {
 
 // String says who votes, in one line.
 func (s *MembersStatus) String() string {
+	const catchingUp = "catching up"
 	by := map[MemberState][]string{}
 	for _, m := range s.Acceptors {
 		by[m.State] = append(by[m.State], fmt.Sprint(m.ID))
+		if m.CatchingUp {
+			by[catchingUp] = append(by[catchingUp], fmt.Sprint(m.ID))
+		}
 	}
 	text := fmt.Sprintf("epoch %d: acceptors %s vote", s.Epoch, strings.Join(by[MemberVotes], ", "))
-	for _, state := range []MemberState{MemberLost, MemberSilent, MemberSpare} {
+	for _, state := range []MemberState{MemberJoining, MemberLeaving, catchingUp, MemberLost,
+		MemberSilent, MemberSpare} {
 		if ids := by[state]; ids != nil {
 			text += fmt.Sprintf("; %s: %s", state, strings.Join(ids, ", "))
 		}
 	}
+	if s.MayFail != nil {
+		text += "; " + mayFailText(*s.MayFail)
+	}
 	return text
+}
+
+func mayFailText(machines int) string {
+	switch machines {
+	case 0:
+		return "no more machines may fail"
+	case 1:
+		return "1 more machine may fail"
+	}
+	return fmt.Sprintf("%d more machines may fail", machines)
 }
 
 // PrintMembers prints what a proposer knows of each acceptor, a line for each.
@@ -99,6 +134,9 @@ func PrintMembers(to io.Writer, m *MembersAnswer) {
 		fmt.Fprintf(w, "acceptor %d\t%v\n", one.ID, &one)
 	}
 	w.Flush()
+	if m.MayFail != nil {
+		fmt.Fprintln(to, mayFailText(*m.MayFail))
+	}
 	if m.Change != "" {
 		fmt.Fprintf(to, "node %d %s\n", m.Node, m.Change)
 	}

@@ -62,9 +62,23 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 		}
 		if time.Since(told) >= membersTell {
 			told = time.Now()
-			tell(waits)
+			tell(waits + snapshotProgress(sockets, group))
 		}
 	}
+}
+
+// snapshotProgress describes the snapshots that the learners of these processes are fetching.
+func snapshotProgress(sockets []string, group uint16) (text string) {
+	for _, socket := range sockets {
+		var s Status
+		_ = Ask(socket, ForGroup("status", group), &s) // a process that is down fetches none
+		for _, l := range s.Learners {
+			if l.Taken > 0 {
+				text += fmt.Sprintf("; node %d has fetched %.1f MB", l.ID, float64(l.Taken)/1e6)
+			}
+		}
+	}
+	return text
 }
 
 // askLeader returns the answer of the proposer that leads. With an error it returns the answer of

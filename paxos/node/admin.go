@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/tracker"
 )
 
 // Operator requests to a leader: membership changes and leadership transfer.
@@ -85,7 +87,11 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 			waits = "the leader " + changeText(&m, r.Low())
 		}
 	case !left || !joined:
-		if err := r.Change(now, leaves, joins); err != nil {
+		err := r.Change(now, leaves, joins)
+		if errors.As(err, new(tracker.CatchingUp)) {
+			return "", err.Error()
+		}
+		if err != nil {
 			return err.Error(), ""
 		}
 		waits = "the leader begins"
@@ -113,18 +119,31 @@ func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Memb
 			ids = append(ids, v.Node)
 		}
 	}
+	mayFail, stateless := r.Redundancy(now)
+	holds := m.From <= r.Low()
+	if _, leads := r.Leading(); leads {
+		s.MayFail = &mayFail
+		holds = slices.ContainsFunc(ids, func(id paxos.NodeID) bool { return r.Voting(now, id) })
+	}
 	for _, id := range ids {
-		one := control.MemberStatus{ID: id, Votes: r.Voting(now, id), State: control.MemberVotes}
+		answers, lost := r.Standing(now, id)
+		one := control.MemberStatus{ID: id, Votes: r.Voting(now, id), State: control.MemberVotes,
+			CatchingUp: answers && stateless.Has(id)}
+		v := m.Voter(id)
 		if m.Has(id) {
-			one.Seat = m.Voter(id).Seat
+			one.Seat = v.Seat
 		}
-		switch answers, lost := r.Standing(now, id); {
+		switch {
 		case !answers:
 			one.State = control.MemberSilent
+		case !holds && v != nil && !v.Now:
+			one.State = control.MemberLeaving
 		case one.Seat == 0:
 			one.State = control.MemberSpare
 		case lost:
 			one.State = control.MemberLost
+		case !holds && !v.Before:
+			one.State = control.MemberJoining
 		}
 		s.Acceptors = append(s.Acceptors, one)
 	}

@@ -33,7 +33,7 @@ func TestHiTellsWhatALearnerHolds(t *testing.T) {
 	}
 }
 
-// The leader warns if three learners are too few for two disks, because one of them is plain.
+// The leader warns if three learners are too few for two copies, because one of them is plain.
 func TestStatusWarnsOfFewHolders(t *testing.T) {
 	f := rigFile(t)
 	f.Storage = cluster.StorageWAL

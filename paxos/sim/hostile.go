@@ -28,7 +28,7 @@ type hostile struct {
 
 func newHostile(w *world, seed uint64) (h hostile) {
 	h.random = newRandom(seed, "stranger")
-	if w.profile.keysNs == 0 {
+	if w.profile.attackNs == 0 && w.profile.keysNs == 0 {
 		return h
 	}
 	r := random{state: h.random.next()}

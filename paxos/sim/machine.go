@@ -129,6 +129,7 @@ func (m *machine) start() bool {
 	}
 	if err != nil {
 		port.Close()
+		m.host = nil
 		w.trace.event(m, "does not start: %v", err)
 		return false
 	}

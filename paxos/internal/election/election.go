@@ -16,9 +16,10 @@ import (
 
 // Election tracks who leads, and this proposer's own campaigns.
 type Election struct {
-	group *group.View
-	own   *tracker.Lease // of the learner on this node
-	Idle  Idle
+	group     *group.View
+	own       *tracker.Lease // of the learner on this node
+	stateless func() bool    // that learner may lack the state; nil: it never does
+	Idle      Idle
 
 	Known        wire.Ballot // the highest ballot heard of
 	Highest      wire.Ballot // the highest ballot that has led

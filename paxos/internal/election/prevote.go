@@ -1,6 +1,8 @@
 package election
 
 import (
+	"cmp"
+
 	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
@@ -19,6 +21,7 @@ type preVote struct {
 	since   wire.Time
 	next    wire.Time // when to ask again
 	hold    wire.Time // no campaign before: a rival may still win, or an idle leader wake up
+	won     wire.Time // when a quorum first heard no leader; 0: not yet
 	answers [wire.MaxAcceptors]preVoteAnswer
 }
 
@@ -124,7 +127,7 @@ func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Re
 	answered, silent, heard := el.Tally(now)
 	switch {
 	case silent >= el.group.QuorumNow:
-		if now < el.preVote.hold {
+		if el.yields(now) || now < el.preVote.hold {
 			break
 		}
 		why := Reason{Cause: outbox.CauseSilence, Node: el.Leader, Lasted: now - el.HeardAt}
@@ -141,6 +144,21 @@ func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Re
 		return PreVoteLost, Reason{}
 	}
 	return PreVotePending, Reason{}
+}
+
+// yieldTimeouts is how many leader timeouts a replica without state leaves an election to others.
+// That is more than the longest RandomTimeout.
+const yieldTimeouts = 5
+
+// YieldWhile makes this proposer the last to campaign while stateless returns true.
+func (el *Election) YieldWhile(stateless func() bool) { el.stateless = stateless }
+
+// yields reports whether to let another proposer campaign, although the pre-vote is won. If none
+// does, none can reach a quorum, or all lack the state.
+func (el *Election) yields(now wire.Time) bool {
+	el.preVote.won = cmp.Or(el.preVote.won, now)
+	return el.stateless != nil && len(el.group.Proposers) > 1 && el.stateless() &&
+		now-el.preVote.won < yieldTimeouts*el.LeaderTimeout()
 }
 
 // Tally counts the fresh answers of acceptors that vote, and those of them that hear no leader. An

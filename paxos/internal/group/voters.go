@@ -9,6 +9,7 @@ type Voters struct {
 	Before     [wire.MaxAcceptors]wire.Epoch // join epoch of its votes below From; 0: no vote
 	Current    [wire.MaxAcceptors]wire.Epoch // likewise at and above From
 
+	NodesBefore, NodesNow   wire.NodeSet
 	QuorumBefore, QuorumNow int
 }
 
@@ -21,23 +22,22 @@ func NewVoters(m *wire.Members, p *Index) (s Voters) {
 // Set replaces the membership.
 func (s *Voters) Set(m wire.Membership, p *Index) {
 	*s = Voters{Membership: m}
-	before, now := 0, 0
 	for _, v := range m.Voters() {
 		k := p.Of(v.Node)
 		if v.Before {
-			before++
+			s.NodesBefore |= wire.SetOf(v.Node)
 			if k >= 0 {
 				s.Before[k] = v.Seat
 			}
 		}
 		if v.Now {
-			now++
+			s.NodesNow |= wire.SetOf(v.Node)
 			if k >= 0 {
 				s.Current[k] = v.Seat
 			}
 		}
 	}
-	s.QuorumBefore, s.QuorumNow = wire.Quorum(before), wire.Quorum(now)
+	s.QuorumBefore, s.QuorumNow = wire.Quorum(s.NodesBefore.Len()), wire.Quorum(s.NodesNow.Len())
 }
 
 // Quorum returns the quorum size of an instance.
@@ -46,6 +46,14 @@ func (s *Voters) Quorum(i wire.Instance) int {
 		return s.QuorumBefore
 	}
 	return s.QuorumNow
+}
+
+// Nodes returns the voters of an instance.
+func (s *Voters) Nodes(i wire.Instance) wire.NodeSet {
+	if i < s.Membership.From {
+		return s.NodesBefore
+	}
+	return s.NodesNow
 }
 
 // Span returns the instances [from, until) in which acceptor k votes under a join epoch (M4).

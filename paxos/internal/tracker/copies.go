@@ -1,25 +1,34 @@
 package tracker
 
-import "wirepaxos/paxos/internal/wire"
+import (
+	"fmt"
 
-// Copies decides whether enough learners have delivered an instance to trim it. A learner that
-// falls below the low watermark needs a snapshot, and only a learner that runs the application can
-// send the application's state. PROTOCOL.md, "Two disks".
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/window"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Copies decides whether enough learners have delivered an instance to trim it. A vote is a copy of
+// a value only until then. Afterwards the value lives on in the states of learners, and only a
+// learner that runs the application can send that state to others. PROTOCOL.md, "Copies".
 //
 // The cluster file does not say which learners run the application. Each says so in its lease
 // renewal (Hi), which every proposer receives.
 type Copies struct {
-	all     wire.NodeSet // the learners of the cluster file
-	durable bool
+	group  *group.View
+	window *window.Window
+	all    wire.NodeSet // the learners of the cluster file
 
 	// As of the last Hi of each learner.
-	plain     wire.NodeSet // cannot send the application's state
-	witnesses wire.NodeSet // their Hi proves that some learner runs an application
-	Excused   wire.NodeSet // sent FlagAway: their state does not count as a copy
+	plain      wire.NodeSet // cannot send the application's state
+	noSnapshot wire.NodeSet // cannot install a snapshot
+	witnesses  wire.NodeSet // their Hi proves that some learner runs an application
+	Excused    wire.NodeSet // sent FlagAway: their state does not count as a copy
 }
 
 // note records a Hi. overtaken says that a later Hi with a higher watermark arrived first.
 func (c *Copies) note(m *wire.Message, overtaken bool) {
+	c.noSnapshot = wire.With(c.noSnapshot, m.From, m.Flags&wire.FlagLast != 0)
 	// Release 0.2.0 sets neither FlagValues nor FlagPlain. Its learners without an application
 	// support any feature level.
 	holds := m.Flags&wire.FlagValues != 0
@@ -43,20 +52,84 @@ func (c *Copies) holders() wire.NodeSet {
 	return c.all &^ c.plain
 }
 
-// Missing returns how many learners are needed to trim, in addition to have.
-func (c *Copies) Missing(have wire.NodeSet) int {
-	have &^= c.Excused
+// replicas returns the nodes that keep the state, and can regain it after a loss.
+func (c *Copies) replicas() wire.NodeSet { return c.holders() &^ c.noSnapshot }
+
+// surplus returns how many of the learners in have could go before trimming stops under a set of
+// voters. It is negative if there are too few.
+func (c *Copies) surplus(voters, have wire.NodeSet) int {
+	if voters&^c.replicas() == 0 {
+		return (have & voters).Len() - wire.Quorum(voters.Len())
+	}
 	holders := c.holders()
-	return max(0, wire.CopiesAmong(c.all.Len(), c.durable)-have.Len(),
-		wire.CopiesAmong(holders.Len(), c.durable)-(have&holders).Len())
+	return min((have&holders).Len()-wire.CopiesAmong(holders.Len(), c.group.Durable),
+		have.Len()-c.minDisks())
 }
 
-// FewHolders returns how many learners can send a complete snapshot, if they are too few for the
-// copies that a cluster with this many learners should keep. Otherwise it returns 0.
+// minDisks returns how many learners must have an instance even if few run the application.
+func (c *Copies) minDisks() int { return min(2, wire.CopiesAmong(c.all.Len(), c.group.Durable)) }
+
+// Missing returns how many learners are needed to trim, in addition to have. During a membership
+// change both the old and the new voters need their copies.
+func (c *Copies) Missing(have wire.NodeSet) int {
+	have &^= c.Excused
+	return max(0, -c.surplus(c.group.Nodes(c.window.Low), have), -c.surplus(c.group.NodesNow, have))
+}
+
+// FewHolders returns how many learners can send a complete snapshot, if only one of them must have
+// a trimmed instance although the cluster has learners for more copies. Otherwise it returns 0.
 func (c *Copies) FewHolders() int {
 	n := c.holders().Len()
-	if wire.CopiesAmong(n, c.durable) == wire.CopiesAmong(c.all.Len(), c.durable) {
+	if wire.CopiesAmong(n, c.group.Durable) >= c.minDisks() {
 		return 0
 	}
 	return n
+}
+
+// Stateless returns the replicas and learners that are not known to have all that is trimmed. The
+// report of a replica counts only if it is from the same run as its acceptor's last message.
+func (t *Learners) Stateless(a *Acceptors) wire.NodeSet {
+	have := t.Leases.counting(t.window.Low) &^ t.Copies.Excused
+	for k, id := range t.group.Acceptors {
+		if t.Leases.Of[id].Incarnation != a.Of[k].Incarnation {
+			have &^= wire.SetOf(id)
+		}
+	}
+	return t.Copies.all &^ have
+}
+
+// MayFail returns how many more machines may fail before the cluster stops for lack of votes or of
+// copies. voting is the acceptors that answer and have their vote.
+func (t *Learners) MayFail(a *Acceptors, voting wire.NodeSet) int {
+	have, n := t.Copies.all&^t.Stateless(a), wire.MaxAcceptors
+	for _, voters := range [...]wire.NodeSet{t.group.Nodes(t.window.Low), t.group.NodesNow} {
+		n = min(n, (voters&voting).Len()-wire.Quorum(voters.Len()),
+			t.Copies.surplus(voters, have&^(voters&^voting)))
+	}
+	return max(0, n)
+}
+
+// Awaited returns a replica that must catch up before a membership change, or 0. That is the one
+// that joins, or one without which the new voters would have too few copies: nothing could be
+// trimmed, so the change would stop the cluster for as long as a snapshot takes.
+func (t *Learners) Awaited(a *Acceptors, c wire.Change, answering wire.NodeSet) wire.NodeID {
+	stateless, voters := t.Stateless(a), t.group.NodesNow&^wire.SetOf(c.Out)
+	if c.In != 0 {
+		voters |= wire.SetOf(c.In)
+	}
+	late := voters & answering & stateless & t.Copies.replicas()
+	switch {
+	case late.Has(c.In):
+		return c.In
+	case late != 0 && t.Copies.surplus(voters, t.Copies.all&^stateless) < 0:
+		return late.Least()
+	}
+	return 0
+}
+
+// CatchingUp is the error for a membership change that is possible once a replica has the state.
+type CatchingUp struct{ Node wire.NodeID }
+
+func (e CatchingUp) Error() string {
+	return fmt.Sprintf("node %d is catching up, and the change needs its copy of the state", e.Node)
 }

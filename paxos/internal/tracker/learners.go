@@ -30,12 +30,12 @@ type EvictionPolicy struct {
 // NewLearners returns a tracker with no registered learner.
 func NewLearners(g *group.View, w *window.Window, policy EvictionPolicy) Learners {
 	return Learners{group: g, window: w, policy: policy, Leases: NewLeases(),
-		Copies: Copies{all: wire.SetOfAll(g.Learners), durable: g.Durable}}
+		Copies: Copies{group: g, window: w, all: wire.SetOfAll(g.Learners)}}
 }
 
 // Lead makes a new leader wait for every learner.
 func (t *Learners) Lead(now wire.Time) {
-	t.Slow = backpressure{noSnapshot: t.Slow.noSnapshot}
+	t.Slow = backpressure{}
 	for _, id := range t.group.Learners {
 		t.Leases.Grant(id, now, now+t.group.Lease)
 	}
@@ -43,7 +43,6 @@ func (t *Learners) Lead(now wire.Time) {
 
 // Note records whether a learner can send and install snapshots, from its lease renewal (Hi).
 func (t *Learners) Note(m *wire.Message) {
-	t.Slow.noSnapshot = wire.With(t.Slow.noSnapshot, m.From, m.Flags&wire.FlagLast != 0)
 	t.Copies.note(m, m.Instance < t.Leases.Of[m.From].Delivered)
 }
 
@@ -71,8 +70,7 @@ type backpressure struct {
 	By      wire.Instance // how many chosen instances it has not delivered
 	returns wire.NodeSet  // learners that are catching up while trimming waits
 
-	tellFull   wire.Time    // when a full acceptor may be reported again
-	noSnapshot wire.NodeSet // learners that cannot install a snapshot
+	tellFull wire.Time // when a full acceptor may be reported again
 }
 
 const (
@@ -156,7 +154,7 @@ func (t *Learners) watchLag(now wire.Time, lagging wire.NodeSet, out *outbox.Out
 	slowest, minimum := t.Leases.slowest()
 	s := t.window.Slot(max(minimum, t.window.Low))
 	if slowest == 0 || s == nil || s.Instance >= t.window.Chosen ||
-		t.Slow.noSnapshot.Has(slowest) ||
+		t.Copies.noSnapshot.Has(slowest) ||
 		!lagging.Has(slowest) && now-s.Sent < t.policy.SlowAfter/4+t.group.Link(slowest).Timeout() {
 		return
 	}

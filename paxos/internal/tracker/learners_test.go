@@ -11,7 +11,7 @@ import (
 
 // All three durable learners ask not to be waited for, but trimming needs two disks.
 func TestEvictionKeepsEnoughCopies(t *testing.T) {
-	m := wire.Members{Learners: []wire.NodeID{1, 2, 3}, Durable: true}
+	m := wire.Members{Acceptors: []wire.NodeID{5}, Learners: []wire.NodeID{1, 2, 3}, Durable: true}
 	g, evicted := group.NewView(4, &m, nil, 1, group.Timers{Lease: 1e9}), 0
 	l := NewLearners(&g, &window.Window{}, EvictionPolicy{OnEvict: func(wire.Time) { evicted++ }})
 	l.Lead(0)

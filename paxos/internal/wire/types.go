@@ -151,11 +151,15 @@ type Members struct {
 	First Instance
 }
 
-// Copies returns how many learners must have an instance before it is trimmed. That is two with
-// durable storage and at least three learners, so that losing a disk loses nothing. Otherwise it is
-// one, or a single failed learner would stop the cluster. The same rule also applies among the
-// learners that run the application.
-func (m *Members) Copies() int { return CopiesAmong(len(m.Learners), m.Durable) }
+// Copies returns how many learners must have an instance before it is trimmed, under the first
+// membership and if all of them run the application. PROTOCOL.md, "Copies".
+func (m *Members) Copies() int {
+	voters := SetOfAll(m.Acceptors) &^ m.Spares
+	if voters != 0 && voters&^SetOfAll(m.Learners) == 0 {
+		return Quorum(voters.Len())
+	}
+	return CopiesAmong(len(m.Learners), m.Durable)
+}
 
 // FirstMembership returns the first membership: all acceptors but the spares.
 func (m *Members) FirstMembership() Membership {
@@ -197,10 +201,11 @@ func (m Members) Check() error {
 // Never is later than every time.
 const Never Time = 1<<63 - 1
 
-// CopiesAmong returns how many of so many learners must have an instance before it is trimmed.
+// CopiesAmong returns how many of so many learners must have an instance before it is trimmed,
+// where the voters are not replicas. Among fewer than three, one failure would stop a majority.
 func CopiesAmong(learners int, durable bool) int {
 	if durable && learners >= 3 {
-		return 2
+		return Quorum(learners)
 	}
 	return 1
 }

@@ -7,9 +7,10 @@ import (
 
 // trim checks the low watermark of proposers:
 //
-//	trim  no instance is trimmed that a registered learner has yet to deliver, or that fewer than
-//	      two learners have on disk, if there are disks and three learners or more. The same holds
-//	      without Cluster.Plain. Progress reported with FlagAway does not count as a copy
+//	trim  no instance is trimmed that a registered learner has yet to deliver, or that only a
+//	      minority has reported: of the voters if they are replicas, else of three or more durable
+//	      learners with the application. Progress reported with FlagAway does not count as a copy.
+//	      Durable replicas are left to Survives
 //	kept  a leader trims only after its heartbeats were answered by a quorum of the membership in
 //	      force at the low watermark (T4)
 //
@@ -97,23 +98,34 @@ func (c *trim) check(a *Actor, low paxos.Instance) {
 				a, low, id, c.delivered[id])
 		}
 	}
-	c.checkCopies(a, low, 0, "learners")
-	c.checkCopies(a, low, c.plain, "learners with the application")
+	var holders paxos.NodeSet
+	for _, id := range c.learners {
+		holders |= paxos.SetOf(id) &^ c.plain
+	}
+	switch voters := c.ledger.members(low).voters(); {
+	case voters&^holders == 0 && c.durable:
+	case voters&^holders == 0:
+		c.checkCopies(a, low, voters, voters.Len()/2+1)
+	case c.durable && holders.Len() > 2:
+		c.checkCopies(a, low, holders, holders.Len()/2+1)
+	case c.durable && len(c.learners) > 2:
+		c.checkCopies(a, low, holders|c.plain, 2)
+		fallthrough
+	default:
+		c.checkCopies(a, low, holders, 1)
+	}
 }
 
-// checkCopies checks that enough learners outside the set without have the trimmed instances.
-func (c *trim) checkCopies(a *Actor, low paxos.Instance, without paxos.NodeSet, kind string) {
-	have, want := 0, 1
-	if c.durable && len(c.learners)-without.Len() > 2 {
-		want = 2
-	}
+// checkCopies checks that enough of some learners have the trimmed instances.
+func (c *trim) checkCopies(a *Actor, low paxos.Instance, among paxos.NodeSet, want int) {
+	have := 0
 	for _, id := range c.learners {
-		if !without.Has(id) && c.kept[id] >= low {
+		if among.Has(id) && c.kept[id] >= low {
 			have++
 		}
 	}
 	if have < want {
-		c.suite.Fail("trim", "%v trims below %d, but %d %s have delivered that far, want %d",
-			a, low, have, kind, want)
+		c.suite.Fail("trim", "%v trims below %d, but %d of learners %v have delivered that far, want %d",
+			a, low, have, nodesOf(among), want)
 	}
 }
