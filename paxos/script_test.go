@@ -77,6 +77,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.link(t, d)
 	case "start":
 		s.start(t, d)
+		if id := d.CmdArgs[1].Key; d.HasArg("replica") {
+			s.roles["proposer "+id].(*Proposer).SetLearner(s.roles["learner "+id].(*Learner))
+		}
 	case "step":
 		s.step(t, d)
 	case "pass":
@@ -233,9 +236,6 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 		}, s.now)
 		if !d.HasArg("empty") {
 			openSession(l, 9) // in generation 1, as batches say if they say nothing
-		}
-		if d.HasArg("replica") {
-			s.roles["proposer "+d.CmdArgs[1].Key].(*Proposer).SetLearner(l)
 		}
 		s.roles[name] = l
 	default:

@@ -17,7 +17,7 @@ func (c *plan) steadyLoad() {
 		pick(&r, apart, replicas))
 	f.MTU, f.MaxValue, c.maxValue = 1472, 0, 200
 	c.sessions, c.outstanding, c.paceNs = 2, 16, 500*us
-	c.drawLogs(&r)
+	c.drawLogs(r)
 }
 
 // grayFailure is a kind of partial (gray) failure of a machine.

@@ -93,8 +93,7 @@ func newPlan(seed uint64, p *Profile) *plan {
 	}
 	c.fitQueue(p)
 	if p.durable {
-		logs := newRandom(seed, "logs")
-		c.drawLogs(&logs)
+		c.drawLogs(newRandom(seed, "logs"))
 	}
 	if p.fixed != nil {
 		p.fixed(c)
@@ -112,15 +111,14 @@ func newPlan(seed uint64, p *Profile) *plan {
 	c.replicas = p.replicas || layout == paired && p.fixed == nil && !c.gaps && !p.plain &&
 		f.Sessions == manySessions && replicas.percent(80)
 	c.fitSessions(p)
-	identities := newRandom(seed, "identities")
-	c.drawIdentities(&identities)
+	c.drawIdentities(newRandom(seed, "identities"))
 	if err := c.file.Validate(); err != nil {
 		panic(fmt.Sprintf("sim: seed %d: %v", seed, err))
 	}
 	return c
 }
 
-func (c *plan) drawIdentities(r *random) {
+func (c *plan) drawIdentities(r random) {
 	for i := range c.file.Nodes {
 		if n := &c.file.Nodes[i]; n.Roles.Has(cluster.Acceptor) && !n.Spare {
 			n.Identity = max(1, r.next())
@@ -278,12 +276,12 @@ func (c *plan) setLongSessions(r *random) {
 
 // drawLogs gives acceptors logs with hardly more capacity than their largest value needs, so that
 // segments are recycled soon.
-func (c *plan) drawLogs(r *random) {
+func (c *plan) drawLogs(r random) {
 	c.file.Storage = cluster.StorageWAL
 	minSize := 3 * paxos.LogReserve(paxos.LargestBatch(c.file.MTU, int(c.file.MaxValue))) / 2
 	for c.sizes.LogMemory = 1 << 12; c.sizes.LogMemory < minSize; c.sizes.LogMemory *= 2 {
 	}
-	c.sizes.LogMemory *= pick(r, 1, 1, 1, 2)
+	c.sizes.LogMemory *= pick(&r, 1, 1, 1, 2)
 	c.sizes.LogSegment = 8 * c.sizes.LogMemory
 }
 

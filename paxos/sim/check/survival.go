@@ -13,9 +13,9 @@ import (
 //	          rebuild every answered value
 //
 // It reads only the bytes on the disks, and knows no rule of trimming. files returns the synced
-// files of a node, by name. The nodes in lost have lost their disks, and are part of every minority.
-// complete is the latest epoch of which an operator was told that it holds. Until then a minority
-// must be one of both the old and the new voters.
+// files of a node, by name. The nodes in lost have lost their disks, and are part of every
+// minority. complete is the latest epoch of which an operator was told that it holds. Until then a
+// minority must be one of both the old and the new voters.
 func (s *Suite) Survives(files func(paxos.NodeID) map[string][]byte, lost paxos.NodeSet,
 	complete paxos.Epoch) {
 	if len(s.order.values) == 0 {
