@@ -112,24 +112,7 @@ func (s *State) Barred(f *File) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("its promises are in a log (%s*), and %s says storage = \"memory\": "+
-		"write \"wal\" there on all machines, or %s", s.path(logEnding), f.Name,
-		s.recoveryAdvice(f)), nil
-}
-
-func (s *State) recoveryAdvice(f *File) string {
-	switch {
-	case f.bootstraps && f.Storage == StorageWAL:
-		return "force a new cluster with `wirepaxos cluster new --from DIR/founded.toml --state DIR`, " +
-			"where DIR is a state directory that has survived"
-	case f.bootstraps:
-		return "empty all state directories, and start the replicas without --no-found"
-	}
-	state := ""
-	if f.Storage == StorageWAL {
-		state = " --state " + s.dir
-	}
-	return fmt.Sprintf("force a new cluster with `wirepaxos cluster new --from %s%s > new.toml`",
-		f.Name, state)
+		"write \"wal\" there on all machines", s.path(logEnding), f.Name), nil
 }
 
 func (s *State) list() ([]string, error) {
@@ -157,8 +140,8 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	back := "the leader lets it back in while the others are a majority; if the cluster has stopped, " +
-		s.recoveryAdvice(f)
+	const back = "the leader lets it back in while the others are a majority: start those that are " +
+		`down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare:

@@ -137,17 +137,18 @@ func TestSetOnAFile(t *testing.T) {
 	}
 }
 
-// A bootstrapped cluster has no file that an operator could edit, or name with --from.
+// A bootstrapped cluster has no file that an operator could edit. One lost disk is no reason for
+// disaster recovery.
 func TestAdviceWithoutAFile(t *testing.T) {
-	for storage, want := range map[string]string{"wal": "--from DIR/founded.toml --state DIR",
-		"memory": "empty all state directories"} {
+	for _, storage := range []string{"wal", "memory"} {
 		f, err := FromPeers("a,b,c", "storage="+storage)
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.Cluster, f.Nodes[0].Identity = 1, 7
 		text, err := NewState(hostDisk{}, t.TempDir(), 1, 1, 1).Objection(f, f.Nodes[0])
-		if err != nil || !strings.Contains(text, want) || strings.Contains(text, "acceptor init") {
+		if err != nil || !strings.Contains(text, "start those that are down") ||
+			strings.Contains(text, "acceptor init") || strings.Contains(text, "cluster new") {
 			t.Errorf("%s: %q, %v", storage, text, err)
 		}
 	}

@@ -147,7 +147,8 @@ func (s *State) ReserveRounds(atLeast, n uint64) (first, limit uint64, err error
 	first = max(s.limit, atLeast)
 	if n == 0 || n > MaxRound || first > MaxRound-n {
 		return 0, 0, fmt.Errorf(
-			"state directory %s: no %d rounds are left from %d on, they end at %d: begin a new cluster",
+			"state directory %s: no %d rounds are left from %d on, they end at %d: other proposers may still lead; "+
+				"only if none can, begin a new cluster",
 			s.dir, n, first, uint64(MaxRound))
 	}
 	if err := s.replace("rounds", first+n); err != nil {
@@ -181,8 +182,7 @@ func (s *State) readLimit() (uint64, error) {
 // Marked reports whether Mark was called, in this start or an earlier one. A damaged marker file is
 // an error.
 func (s *State) Marked() (bool, error) {
-	mark, err := s.number("marker", "this acceptor must not vote", "give it a new node id, or begin a "+
-		"new cluster")
+	mark, err := s.number("marker", "this acceptor must not vote", "give it a new node id")
 	return mark != 0, err
 }
 

@@ -62,8 +62,8 @@ func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 func restartWarnings(role string, id paxos.NodeID, votes uint64) (t warnings) {
 	if votes > 0 {
 		t.add("%s %d did not count %d messages of acceptors that had voted before they restarted: a "+
-			"state directory was copied or put back; end those acceptors, or force a new cluster with "+
-			"`wirepaxos cluster new --from`", role, id, votes)
+			"state directory was copied or put back; restart those acceptors one at a time, and "+
+			"end any second copy", role, id, votes)
 	}
 	return t
 }

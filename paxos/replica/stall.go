@@ -69,8 +69,9 @@ const recoveryHint = "stop all nodes and drop the log from there on, by `wirepax
 	"--from … --state … --before %d`: see WirepaxosApplyStalled in the runbook"
 
 func (s *stall) Error() string {
-	return fmt.Sprintf("a command of instance %d has been applying for %v, and later ones wait: if it "+
-		"never ends, "+recoveryHint, s.instance, time.Since(s.since).Round(time.Second), s.instance)
+	return fmt.Sprintf("a command of instance %d has been applying for %v, and later ones wait: if "+
+		"other replicas are past it, restart this one; only if it never ends on any, "+recoveryHint,
+		s.instance, time.Since(s.since).Round(time.Second), s.instance)
 }
 
 // watchdog finds stalls and reports them.
@@ -92,8 +93,8 @@ type watchdog struct {
 func (w *watchdog) init(c *Config, a *applier) {
 	w.config, w.applier = c, a
 	a.panicked = func(i paxos.Instance) {
-		w.warn("a command of instance %d panics: if it does so after a restart too, "+recoveryHint,
-			i, i)
+		w.warn("a command of instance %d panics: restart this replica; only if all replicas panic "+
+			"there again, "+recoveryHint, i, i)
 	}
 }
 

@@ -75,6 +75,11 @@ type Event struct {
 	Level      wire.Level
 }
 
+// lastResort is advice that can destroy data. Only a node that has seen a quorum lose its promises
+// gives it, and after all other advice.
+const lastResort = "force a new cluster with `wirepaxos cluster new --from` " +
+	`(RUNBOOK.md, "A lost quorum")`
+
 func (e Event) String() string {
 	switch e.Kind {
 	case EventLeading:
@@ -86,9 +91,9 @@ func (e Event) String() string {
 		return fmt.Sprintf("follows node %d, which leads by ballot %v",
 			e.Ballot.Proposer(), e.Ballot)
 	case EventStopped:
-		return fmt.Sprintf(
-			"no quorum is left: %d acceptors do not vote; `wirepaxos status` of each says why, and what to do. If they restarted, the cluster "+
-				"has stopped: force a new cluster with `wirepaxos cluster new --from`", e.Count)
+		return fmt.Sprintf("no quorum is left: %d acceptors do not vote; `wirepaxos status` of each "+
+			"says why. Start them with their own state directories. Only if their promises are lost "+
+			"for good, %s", e.Count, lastResort)
 	case EventAmnesia:
 		return fmt.Sprintf(
 			"acceptor %d does not vote: it restarted without its promises, or has no identity; the leader lets it back in "+
@@ -115,13 +120,12 @@ func (e Event) String() string {
 		return fmt.Sprintf("is behind the low watermark %d: fetches a snapshot from another learner",
 			e.Instance)
 	case EventNoState:
-		return fmt.Sprintf(
-			"delivery has stopped: no learner that answers has state for instance %d; start one that has, or force a new cluster with "+
-				"`wirepaxos cluster new`", e.Instance)
+		return fmt.Sprintf("delivery has stopped: no learner that answers has state for instance %d; "+
+			"start the replicas that are down, and it resumes automatically", e.Instance)
 	case EventMissed:
 		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
-			"got them; force a new cluster with `wirepaxos cluster new --from`, or see node.Spec.AllowGaps",
-			e.Count)
+			"got them; restart it with snapshots (node.Spec.States), or let it skip them "+
+			"(node.Spec.AllowGaps)", e.Count)
 	case EventRestored:
 		return fmt.Sprintf("took state up to instance %d from learner %d", e.Instance, e.Node)
 	case EventRoundsUsedUp:
@@ -219,14 +223,15 @@ func (e *Event) change() string {
 func RollbackText(by wire.NodeID) string {
 	return fmt.Sprintf("its log is older than what node %d heard of it, as if a snapshot, a backup or "+
 		"a copy of its state directory had been started; the leader lets it back in while the others "+
-		"are a majority, or else force a new cluster with `wirepaxos cluster new --from`", by)
+		"are a majority: start those that are down", by)
 }
 
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.
 func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 	return fmt.Sprintf("learner %d has delivered everything below instance %d, and a quorum of the "+
 		"acceptors does not remember that, as if snapshots or backups of several machines had been "+
-		"restored; force a new cluster with `wirepaxos cluster new --from`", learner, i)
+		"restored. Start the nodes that are down. Only if that does not help, %s", learner, i,
+		lastResort)
 }
 
 // OutdatedError explains that the log needs an unsupported feature level.

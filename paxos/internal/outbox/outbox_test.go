@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos/internal/wire"
@@ -37,5 +38,17 @@ func TestOutboxIsBounded(t *testing.T) {
 	}
 	if out.Reset(); out.Bytes(1) == nil {
 		t.Error("the arena is not empty after a reset")
+	}
+}
+
+// Only a fork, or a quorum that has lost its promises, may need disaster recovery.
+func TestRecoveryIsTheLastAdvice(t *testing.T) {
+	for kind := range NumEvents {
+		text := Event{Kind: kind}.String()
+		before, _, advises := strings.Cut(text, "cluster new")
+		lost := kind == EventStopped || kind == EventForgotten
+		if advises != (lost || kind == EventForked) || lost && !strings.Contains(before, "Start ") {
+			t.Errorf("%v: %s", kind, text)
+		}
 	}
 }
