@@ -115,6 +115,9 @@ func (s *State) Discard() {
 // Dir returns the directory.
 func (s *State) Dir() string { return s.dir }
 
+// Disk returns the file system that has the directory.
+func (s *State) Disk() Disk { return s.disk }
+
 // Base returns the common prefix of the node's file names. A dot and an extension follow.
 func (s *State) Base() string { return s.base }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -16,8 +17,8 @@ const logRecords = 1 << 12
 
 // openLog creates an acceptor with a WAL. It resumes from a WAL that has a join epoch. A joining
 // acceptor also resumes from one without, since the membership may name the identity stored there.
-// Any other WAL is reinitialized: either nothing was promised, or the promises are lost and
-// r.noVoteReason says so.
+// A damaged WAL is set aside, and any other is reinitialized: either nothing was promised, or the
+// promises are lost and r.noVoteReason says so.
 func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.AcceptorConfig,
 	r *acceptorRole) error {
 	marked, err := s.Marked()
@@ -28,11 +29,23 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 	if err != nil {
 		return err
 	}
+	loss, err := storage.ReadLoss(s, cluster.Acceptor, id)
+	if err != nil {
+		return err
+	}
 	lc := c.logConfig(id)
-	d := &storage.AcceptorLog{Log: storage.Log{Store: store},
+	d := &storage.AcceptorLog{Log: storage.Log{Store: store, Loss: loss},
 		Held: paxos.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
 	r.durable, r.votedBefore = d, marked
 	old, err := wal.Recover(store, lc)
+	var damage *wal.DamageError
+	if errors.As(err, &damage) {
+		err = cmp.Or(loss.SetAsideLog(store, damage), wal.ErrNone)
+	}
+	if loss.Pending() && (marked || r.noVoteReason != "") {
+		r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it back in while "+
+			"the others are a majority", loss.Err())
+	}
 	among := c.File.AcceptorsDigest()
 	hasJoined := err == nil && old.State().Seat != 0
 	if hasJoined && old.State().Among != among && (marked || old.State().Promised != 0) {
@@ -55,14 +68,6 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 			r.Recall(d.WAL.Newest(), int64(c.File.Timing.Retry))
 		}
 		return err
-	}
-	var damage *wal.DamageError
-	if errors.As(err, &damage) {
-		if marked {
-			r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it back in while "+
-				"the others are a majority", damage)
-		}
-		err = store.SetAside()
 	}
 	if err != nil && !errors.Is(err, wal.ErrNone) {
 		return err
@@ -106,6 +111,17 @@ func (n *Node) Logs(visit func(l *wal.Log, s wal.Store)) {
 	for _, s := range n.loggers {
 		visit(s.log.WAL, s.log.Store)
 	}
+}
+
+// Resumed reports whether all learners of the process started from state on disk, and no part of it
+// was lost. It is safe for concurrent use.
+func (p *Process) Resumed() bool {
+	for _, s := range p.node.localRoles {
+		if l, ok := s.role.(*learnerRole); ok && (l.journal == nil || !l.journal.Resumed) {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *Config) logConfig(id uint16) wal.Config {

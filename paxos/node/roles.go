@@ -53,6 +53,10 @@ func (r *acceptorRole) after(n *Node, s *localRole) (held bool) {
 	}
 	held = r.durable.AfterStep(r.Acceptor, s.out)
 	s.due = min(s.due, r.RewriteDue(n.now))
+	// The lost votes are obsolete once all instances from before the readmission are trimmed.
+	if r.durable.Loss.Pending() && r.Seat() != 0 && r.Low() >= r.Members().From {
+		r.durable.Loss.Resolve(n.now, n.startWrite)
+	}
 	return held
 }
 

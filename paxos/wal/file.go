@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -172,17 +173,21 @@ func (f *Files) Sync() error {
 	return f.syncDir()
 }
 
-// SetAside implements Store. The segments get the ending ".damaged".
+// SetAside implements Store. The segments get the ending ".damaged". They are renamed durably in
+// ascending order, so a crash never leaves a rest that passes for an older, intact log.
 func (f *Files) SetAside() error {
-	for segment, file := range f.open {
+	for _, segment := range slices.Sorted(maps.Keys(f.open)) {
 		path := f.Path(segment)
 		if err := os.Rename(path, path+".damaged"); err != nil {
 			return fault("rename", path, err)
 		}
-		file.Close()
+		f.open[segment].Close()
 		delete(f.open, segment)
+		if err := f.syncDir(); err != nil {
+			return err
+		}
 	}
-	return f.syncDir()
+	return nil
 }
 
 func (f *Files) syncDir() error {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -33,6 +34,7 @@ type Recovery struct {
 	made   []int   // all segments
 	groups []group // the needed groups, oldest first
 	torn   *group
+	used   bool   // a segment has data past its first block, where New writes nothing
 	buf    []byte // a segment
 }
 
@@ -69,6 +71,8 @@ func read(s Store, c Config) (*Recovery, error) {
 			return nil, err
 		}
 		scan(r.buf, uint32(segment), found)
+		rest := r.buf[min(BlockSize, len(r.buf)):]
+		r.used = r.used || bytes.Count(rest, []byte{0}) < len(rest)
 	}
 	return r, r.choose(found)
 }
@@ -112,6 +116,9 @@ func (r *Recovery) choose(found map[place]*group) error {
 		}
 	}
 	if anchor == nil && stray == nil {
+		if r.used {
+			return r.damage(place{segment: 1}, 0)
+		}
 		return ErrNone
 	}
 	if anchor == nil {

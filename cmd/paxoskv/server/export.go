@@ -64,7 +64,7 @@ func export(c *conn, _ [][]byte) (err error) {
 	}
 	var write func(io.Writer) error
 	freeze := func() { write = c.server.Store.Export() }
-	if c.stale && !c.server.loading() {
+	if c.stale && c.server.hasState() {
 		c.server.replica.Peek(freeze)
 	} else if err := c.server.read(freeze); err != nil {
 		return err

@@ -141,6 +141,13 @@ func (g *groupRecovery) open(dir string) error {
 
 // recover opens a log of a node. It returns nil if the log is missing or corrupt.
 func (g *groupRecovery) recover(r *survivor, role cluster.Roles) (*wal.Recovery, error) {
+	loss, err := storage.ReadLoss(r.State, role, r.id)
+	if err != nil {
+		return nil, err
+	}
+	if loss.Pending() {
+		g.printf("%v %d has lost a part of its state: %v", role, r.id, loss.Err())
+	}
 	store, err := g.dirs.Store(r.State, role)
 	if err != nil {
 		return nil, err

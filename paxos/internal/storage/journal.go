@@ -22,13 +22,18 @@ type Journal struct {
 	Log
 	State      transfer.State // nil: there is no application
 	marks      []mark
-	Corruption error // why a part of the state was lost at startup; nil: none was
+	Corruption error // why a part of the state is lost; nil: none is, or it is safe again
+	Resumed    bool  // the start found state on disk, and no part of it is lost
 
-	save    *wal.Work
-	saving  bool
-	learner paxos.LearnerState // of the checkpoint in progress
-	write   func(io.Writer) error
-	saved   countingWriter
+	openedAt paxos.Time
+	safeAt   paxos.Instance // a loss ends when all below is on disk; 0: not known yet
+
+	save     *wal.Work
+	saving   bool
+	compacts bool               // the checkpoint in progress frees the journal before it
+	learner  paxos.LearnerState // of the checkpoint in progress
+	write    func(io.Writer) error
+	saved    countingWriter
 
 	// The number of gaps so far, and how many of them the last checkpoint and the one in progress
 	// cover.
@@ -86,6 +91,7 @@ type JournalConfig struct {
 // OpenJournal restores a learner and its application from their checkpoint and journal.
 func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	j := &Journal{State: c.State, marks: make([]mark, 0, maxMarks), progressAt: c.Now,
+		openedAt:         c.Now,
 		stallTimeout:     stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
 		maxUnsynced:      paxos.Instance(c.File.Window / 2),
 		maxUnsyncedBytes: uint64(min(int64(c.WAL.Memory), c.File.ValueBytes) / 2)}
@@ -99,12 +105,19 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 		})
 	same, err := s.SameSessions(c.File)
 	if err == nil {
+		j.Loss, err = ReadLoss(s, cluster.Learner, id)
+	}
+	if err == nil {
 		j.level, j.Corruption, err = RestoreCheckpoint(c.File, s, l, j.State, same)
+	}
+	if j.Corruption != nil {
+		err = j.Loss.setAsideCheckpoint(j.Corruption)
 	}
 	if err == nil {
 		err = j.replay(c, l, same)
 	}
 	if err == nil {
+		j.Corruption, j.Resumed = j.Loss.Err(), !j.Loss.Pending() && l.SavedBelow() > 0
 		mark := s.MarkSessions
 		if at, _, _ := l.Delivered(); at > 0 && at <= paxos.Instance(c.File.First) {
 			mark = s.MarkBeginning // it has delivered nothing of this cluster yet
@@ -163,7 +176,7 @@ func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app 
 	return l.Level(), nil, err
 }
 
-// replay redelivers the instances after the checkpoint. A corrupt journal is reinitialized.
+// replay redelivers the instances after the checkpoint. It sets a corrupt journal aside.
 func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) (err error) {
 	j.Store, err = c.OpenStore(c.Dir, cluster.Learner)
 	if err != nil {
@@ -173,12 +186,16 @@ func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) (err err
 	lc.PauseNs = journalPauseNs
 	r, err := wal.Recover(j.Store, lc)
 	var damage *wal.DamageError
-	if errors.As(err, &damage) {
-		j.Corruption = damage
-	} else if err != nil && !errors.Is(err, wal.ErrNone) {
+	switch {
+	case errors.As(err, &damage):
+		err = j.Loss.SetAsideLog(j.Store, damage)
+	case errors.Is(err, wal.ErrNone) && same: // the settings are recorded after a journal exists
+		err = j.Loss.begin(fmt.Errorf("its journal in %s is missing or empty", c.Dir.Dir()))
+	}
+	if err != nil && !errors.Is(err, wal.ErrNone) {
 		return err
 	}
-	if err != nil {
+	if r == nil {
 		j.WAL, err = wal.New(j.Store, lc, paxos.LogState{})
 		return err
 	}
@@ -235,7 +252,8 @@ func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
 // WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the journal, or
 // to record a new cluster version.
 func (j *Journal) WantsCheckpoint(l *paxos.Learner) bool {
-	return j.HasGap() && !j.stalled || j.WAL.WantsRewrite() || j.level != l.Level()
+	return j.HasGap() && !j.stalled || j.WAL.WantsRewrite() && !j.Loss.Pending() ||
+		j.level != l.Level()
 }
 
 // Saving reports whether a checkpoint is being written.
@@ -251,12 +269,29 @@ func (j *Journal) Warning() string { return j.save.Trouble() }
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
 	if j.saving && j.save.Poll(now, start) {
 		j.saving, j.write = false, nil // the frozen state may hold much memory
-		j.WAL.Replaced(j.saved.bytes)
+		if j.compacts {
+			j.WAL.Replaced(j.saved.bytes)
+		}
 		l.Saved(j.learner.Instance)
 		j.covered = j.covers
 		j.addMark(l)
 	}
 	j.lagging = j.stalled && j.backlogged(l) || j.lagging && (j.stalled || j.HasGap())
+	if j.Loss.Pending() && j.isSafe(l) && j.Loss.Resolve(now, start) {
+		j.Corruption = nil
+	}
+}
+
+// isSafe reports whether the learner has caught up with a leader since it started, and has that
+// state on disk.
+func (j *Journal) isSafe(l *paxos.Learner) bool {
+	if !l.Fresh(j.openedAt) {
+		return false
+	}
+	if j.safeAt == 0 {
+		j.safeAt, _, _ = l.Delivered()
+	}
+	return l.SavedBelow() >= j.safeAt
 }
 
 // backlogged reports whether the unsynced backlog will soon hold the cluster back.
@@ -306,7 +341,10 @@ func (j *Journal) addMark(l *paxos.Learner) {
 
 // BeginCheckpoint freezes the state of learner and application. Another goroutine writes it.
 func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
-	j.WAL.RewriteBegins()
+	j.compacts = !j.Loss.Pending() // the journal behind a damaged checkpoint may reach further
+	if j.compacts {
+		j.WAL.RewriteBegins()
+	}
 	j.learner, j.write, j.covers = l.State(j.learner.Sessions[:0]), nil, j.gaps
 	j.level = l.Level()
 	if j.State != nil {

@@ -4,7 +4,8 @@
 //
 // An AcceptorLog holds back promises and votes until their group commit. A Journal records what a
 // learner delivered, and compacts it with checkpoints. Writers runs the goroutines that write both.
-// Evidence preserves the files of a diverged replica, and a Pin stores the outcome of bootstrap.
+// A Loss preserves damaged files, and Evidence those of a diverged replica. A Pin stores the
+// outcome of bootstrap.
 package storage
 
 import (
@@ -20,6 +21,7 @@ import (
 type Log struct {
 	WAL   *wal.Log
 	Store wal.Store
+	Loss  *Loss
 	// LoopTimed makes the loop end the writer's group commit delay. It is for a journal on tmpfs,
 	// where a timer for each delay would wake another thread.
 	LoopTimed bool

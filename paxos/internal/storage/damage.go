@@ -1,0 +1,149 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/wal"
+)
+
+const (
+	damagedEnding = ".damaged" // as wal.Store.SetAside appends it
+	maxDamaged    = 4          // versions of one file that are kept
+	resolvedLoss  = "resolved" // the loss record of a role whose state is safe again
+	maxLossBytes  = 4096
+)
+
+// Loss records on disk that an acceptor or learner has lost state, from the start that finds the
+// damage until the state is safe again. Meanwhile no damaged file is removed or overwritten.
+// wal/FORMAT.md, "Damaged files", has the rules.
+type Loss struct {
+	dir     *cluster.State
+	role    cluster.Roles
+	record  string // the first damage that was found, resolvedLoss, or "" without a file
+	resolve *wal.Work
+}
+
+// ReadLoss reads the loss record of a role of node id.
+func ReadLoss(s *cluster.State, role cluster.Roles, id uint16) (*Loss, error) {
+	l := &Loss{dir: s, role: role}
+	l.resolve = wal.NewWork(fmt.Sprint(role, " ", id), "cannot record that its state is safe again",
+		func() error { return l.write(resolvedLoss) })
+	file, err := s.Open(l.ending())
+	if errors.Is(err, fs.ErrNotExist) {
+		return l, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxLossBytes))
+	l.record = cmp.Or(strings.TrimSpace(string(text)), "a file was damaged")
+	return l, err
+}
+
+func (l *Loss) ending() string { return l.role.String() + "-loss" }
+
+func (l *Loss) write(record string) error {
+	return l.dir.Replace(l.ending(), func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, record)
+		return err
+	})
+}
+
+// Pending reports whether the role has lost state, and that state is not safe again yet.
+func (l *Loss) Pending() bool { return l.record != "" && l.record != resolvedLoss }
+
+// Err describes a pending loss and names the files that are kept. It is nil if none is pending.
+func (l *Loss) Err() error {
+	if !l.Pending() {
+		return nil
+	}
+	return fmt.Errorf("%s (damaged files are kept as %s.*%s*)", l.record, l.path(l.dir.Base()),
+		damagedEnding)
+}
+
+func (l *Loss) path(name string) string { return filepath.Join(l.dir.Dir(), name) }
+
+func (l *Loss) segmentPrefix() string { return LogBase(l.dir, l.role) + ".log-" }
+
+func (l *Loss) checkpoint() string { return l.dir.Base() + "." + CheckpointFile }
+
+// begin records a loss, unless one is pending. It first removes the files of a resolved loss.
+func (l *Loss) begin(cause error) error {
+	if l.Pending() {
+		return nil
+	}
+	names, err := l.dir.Disk().List(l.dir.Dir())
+	for _, name := range names {
+		own := strings.HasPrefix(name, l.segmentPrefix()) ||
+			l.role == cluster.Learner && strings.HasPrefix(name, l.checkpoint())
+		if l.record == resolvedLoss && own && strings.Contains(name, damagedEnding) {
+			err = cmp.Or(err, l.dir.Disk().Remove(l.path(name)))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	l.record = cause.Error()
+	return l.write(l.record)
+}
+
+// SetAsideLog records the loss, and renames the segments of the role's log.
+func (l *Loss) SetAsideLog(store wal.Store, cause error) error {
+	if err := l.prepare(l.segmentPrefix(), cause); err != nil {
+		return err
+	}
+	return store.SetAside()
+}
+
+// setAsideCheckpoint records the loss, and renames the learner's checkpoint.
+func (l *Loss) setAsideCheckpoint(cause error) error {
+	disk, path := l.dir.Disk(), l.path(l.checkpoint())
+	if err := l.prepare(l.checkpoint(), fmt.Errorf("%s: %w", path, cause)); err != nil {
+		return err
+	}
+	return cmp.Or(disk.Rename(path, path+damagedEnding), disk.SyncDir(l.dir.Dir()))
+}
+
+// prepare records the loss, and frees the name with damagedEnding for each file with a prefix: an
+// earlier version gets the lowest free number. A start that crashed here may simply repeat it.
+func (l *Loss) prepare(prefix string, cause error) error {
+	if err := l.begin(cause); err != nil {
+		return err
+	}
+	disk := l.dir.Disk()
+	names, err := disk.List(l.dir.Dir())
+	for _, name := range names {
+		earlier, n := name+damagedEnding, 1
+		if !strings.HasPrefix(name, prefix) || !slices.Contains(names, earlier) {
+			continue
+		}
+		for slices.Contains(names, fmt.Sprint(earlier, "-", n)) {
+			n++
+		}
+		if n >= maxDamaged {
+			return fmt.Errorf("%w, and %d damaged versions are kept already: check the disk, then "+
+				"move %s*%s* to another one", cause, n, l.path(prefix), damagedEnding)
+		}
+		err = cmp.Or(err, disk.Rename(l.path(earlier), l.path(fmt.Sprint(earlier, "-", n))))
+	}
+	return cmp.Or(err, disk.SyncDir(l.dir.Dir()))
+}
+
+// Resolve records that the state is safe again, and reports whether that is on disk. Call it until
+// then. start runs work off the loop.
+func (l *Loss) Resolve(now paxos.Time, start func(*wal.Work)) bool {
+	if l.resolve.Poll(now, start) {
+		l.record = resolvedLoss
+	}
+	return !l.Pending()
+}
