@@ -4,6 +4,7 @@ GO       ?= go
 FUZZTIME ?= 10s
 MEASURED ?= out/measured
 SEEDS    ?= 2000
+SOAK     ?= 10m
 PREFIX   ?= /usr/local
 IMAGE    ?= localhost/wirepaxos:devel
 
@@ -33,6 +34,11 @@ test: ## test every package and every behaviour once (8 to 12 minutes)
 .PHONY: test-long
 test-long: ## test with races, power cuts, many seeds, a virtual machine (15 minutes)
 	@$(GO) run ./tools/testrun long
+
+.PHONY: soak
+soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run
+	$(GO) test -trimpath ./cmd/paxoskv -v -failfast -timeout 0 -run TestLongSoak \
+		-soak=$(SOAK) -soak.seed=$(or $(SEED),0) $(SOAKFLAGS)
 
 # A static binary also runs in a virtual machine's initramfs. Reports name its commit, unless git
 # cannot read it. The variables let git read the checkout of another user, whose Makefile runs anyway.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,7 +27,16 @@ type session struct {
 	address string
 	conn    net.Conn // nil: none yet, or it was lost
 	in      *bufio.Reader
-	plain   bool // its steps are mostly common commands, so the loop serves it for longer
+	plain   bool   // its steps are mostly common commands, so the loop serves it for longer
+	mayFill bool   // a disk may be full, so a write may be refused for that
+	refusal string // the last one
+}
+
+func (s *session) close() {
+	if s.conn != nil {
+		s.conn.Close()
+		s.conn = nil
+	}
 }
 
 // errRefused means that a command was not applied. After any other error the outcome is unknown.
@@ -55,17 +65,31 @@ func (s *session) do(lines string) (reply string, err error) {
 	switch {
 	case err != nil:
 		if slow, ok := err.(net.Error); ok && slow.Timeout() {
-			s.t.Errorf("%q: no reply in time", lines)
+			s.t.Errorf("%.80q: no reply in time", lines)
 		}
-		s.conn.Close()
-		s.conn = nil
-	case isRefusal(reply):
-		err = errRefused
+		s.close()
+	case isRefusal(reply), s.mayFill && strings.HasPrefix(reply, "-MISCONF "):
+		s.refusal, err = reply, errRefused
 	case strings.HasPrefix(reply, "-"):
-		s.t.Errorf("%q: %s", lines, reply)
+		s.t.Errorf("%.80q: %s", lines, reply)
 		err = errRefused
 	}
 	return reply, err
+}
+
+// rough sends bursts and half a command, then disconnects with or without reading the replies.
+func rough(address string) {
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	for range rand.N(8) {
+		fmt.Fprint(c, strings.Repeat("INCR rough\r\nGET a\r\n", 1+rand.N(20)))
+		time.Sleep(rand.N(4 * time.Millisecond))
+	}
+	fmt.Fprint(c, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nnev")
+	time.Sleep(rand.N(40 * time.Millisecond))
 }
 
 // registers are written and read as a whole. The last is two keys and a transaction.
@@ -86,17 +110,28 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// history is what clients did and saw.
+const (
+	// maxCalls bounds a register's calls between two checks. Porcupine's memory is quadratic in it.
+	maxCalls = 20_000
+	// maxPending is how many unanswered writes are remembered, since they may still take effect.
+	maxPending = 1000
+)
+
+// history is what clients did and saw since the last check.
 type history struct {
 	t     *testing.T
 	begun time.Time
 
-	written   atomic.Int64 // the last number
-	mu        sync.Mutex
-	calls     [3][]porcupine.Operation // of each register
-	counted   map[string]bool          // replies to INCR
-	uncounted int                      // INCRs with an unknown outcome
-	held      []span
+	written atomic.Int64 // the last number
+	mu      sync.Mutex
+	calls   [3][]porcupine.Operation // of each register
+	counted map[int]bool             // replies to INCR
+	held    []span
+
+	// These cover the whole run.
+	highest   int // reply to INCR
+	uncounted int // INCRs with an unknown outcome
+	answered  struct{ reads, writes, counts, locks int }
 }
 
 // span is an interval in which a client held the lock.
@@ -110,6 +145,11 @@ func (h *history) step(s *session) {
 	if s.plain && rand.N(8) > 0 {
 		n = []int{0, 1, 3, 4, 6}[rand.N(5)]
 	}
+	h.mu.Lock()
+	if n < 6 && len(h.calls[n%3]) >= maxCalls {
+		n = 6
+	}
+	h.mu.Unlock()
 	switch n {
 	case 0, 1, 2:
 		h.read(s, n)
@@ -122,12 +162,9 @@ func (h *history) step(s *session) {
 	}
 }
 
-// look reads every register, and counts once more.
-func (h *history) look(s *session) {
-	for r := range registers {
-		await(h.t, registers[r].read, func() bool { return h.read(s, r) })
-	}
-	await(h.t, "INCR", func() bool { return h.count(s) })
+// look reads every register, and counts once more. It reports whether all that was answered.
+func (h *history) look(s *session) bool {
+	return h.read(s, 0) && h.read(s, 1) && h.read(s, 2) && h.count(s)
 }
 
 func (h *history) read(s *session, r int) bool {
@@ -160,17 +197,29 @@ func (h *history) note(r int, op porcupine.Operation) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.calls[r] = append(h.calls[r], op)
+	if op.Input == "" {
+		h.answered.reads++
+	} else if op.Return != unanswered {
+		h.answered.writes++
+	}
 }
 
 func (h *history) count(s *session) bool {
+	h.mu.Lock()
+	before := h.highest
+	h.mu.Unlock()
 	reply, err := s.do("INCR count")
+	n, _ := strconv.Atoi(strings.TrimPrefix(reply, ":"))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case err == nil && h.counted[reply]:
+	case err == nil && n <= before:
+		h.t.Errorf("%s answers INCR with %s, after an answer of %d", s.address, reply, before)
+	case err == nil && h.counted[n]:
 		h.t.Errorf("two INCRs were answered with %s", reply)
 	case err == nil:
-		h.counted[reply] = true
+		h.counted[n], h.highest = true, max(h.highest, n)
+		h.answered.counts++
 	case err != errRefused:
 		h.uncounted++
 	}
@@ -193,43 +242,50 @@ func (h *history) lock(s *session) {
 	h.mu.Lock()
 	if held.from < held.to { // else the answer came after the lease
 		h.held = append(h.held, held)
+		h.answered.locks++
 	}
 	h.mu.Unlock()
 	_, _ = s.do(fmt.Sprintf(`EVAL "return redis.call('GET',KEYS[1])==ARGV[1] and `+
 		`redis.call('DEL',KEYS[1])" 1 lock %d`, token))
 }
 
-// check checks that the history is linearizable.
-func (h *history) check(s *session) {
-	reply, err := s.do("GET count")
-	n, _ := strconv.Atoi(reply)
-	if lowest := len(h.counted); n < lowest || n > lowest+h.uncounted {
-		h.t.Errorf("%d INCRs were answered, perhaps %d more applied, and the count is %q (%v)",
-			lowest, h.uncounted, reply, err)
+// check checks that the history is linearizable, and forgets all that later calls cannot depend on.
+// No call may be under way, and the last ones must be those of a look that ran alone. It draws a
+// register that fails into a file of dir.
+func (h *history) check(dir string) {
+	if n := h.answered.counts; h.highest < n || h.highest > n+h.uncounted {
+		h.t.Errorf("%d INCRs were answered, perhaps %d more applied, and the count is %d",
+			n, h.uncounted, h.highest)
 	}
+	clear(h.counted)
 	for r, calls := range h.calls {
-		calls = settle(calls)
-		result := porcupine.CheckOperationsTimeout(registerModel, calls, testTimeout)
+		settled, pending := settle(calls)
+		result, info := porcupine.CheckOperationsVerbose(registerModel, settled, testTimeout)
 		if result != porcupine.Ok {
-			h.t.Errorf("%q: no order was found that explains %d calls: %s", registers[r].read,
-				len(calls), result)
+			path := filepath.Join(dir, fmt.Sprintf("register%d.html", r))
+			h.t.Errorf("%q: no order was found that explains %d calls: %s, see %s",
+				registers[r].read, len(settled), result, path)
+			must(h.t, porcupine.VisualizePath(registerModel, info, path))
 		}
-	}
-	if len(h.held) == 0 {
-		h.t.Fatal("nobody ever got the lock")
+		last := calls[len(calls)-1]
+		last.Input = last.Output // the next history begins with a write of this content
+		h.calls[r] = append(pending[max(0, len(pending)-maxPending):], last)
 	}
 	slices.SortFunc(h.held, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	for i, s := range h.held[1:] {
-		if before := h.held[i]; s.from < before.to {
+	var before span
+	for _, s := range h.held {
+		if s.from < before.to {
 			h.t.Errorf("the lock was held from %v to %v, and from %v to %v", before.from, before.to,
 				s.from, s.to)
 		}
+		before = s
 	}
+	h.held = nil
 }
 
 // settle ends the unanswered writes. One that was read took effect before the read returned. The
-// others explain nothing and are left out: porcupine would try each of them everywhere.
-func settle(calls []porcupine.Operation) (settled []porcupine.Operation) {
+// others explain nothing yet and stay pending: porcupine would try each of them everywhere.
+func settle(calls []porcupine.Operation) (settled, pending []porcupine.Operation) {
 	seen := map[any]int64{} // when the first read of a content returned
 	for _, c := range calls {
 		if first, ok := seen[c.Output]; c.Input == "" && (!ok || c.Return < first) {
@@ -240,11 +296,65 @@ func settle(calls []porcupine.Operation) (settled []porcupine.Operation) {
 		if c.Return == unanswered {
 			first, ok := seen[c.Input]
 			if !ok {
+				pending = append(pending, c)
 				continue
 			}
 			c.Return = max(first, c.Call)
 		}
 		settled = append(settled, c)
 	}
-	return settled
+	return settled, pending
+}
+
+// bulk is large values, which make snapshots and checkpoints take a while. Write number n goes to
+// key n modulo the number of keys. It is not safe for concurrent use.
+type bulk struct {
+	t        *testing.T
+	has      []int // for each key, the last write that was answered or read; 0: none
+	pending  []int // writes with an unknown outcome
+	last     int
+	answered int
+}
+
+const bulkBytes = 60_000
+
+func bulkValue(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return strings.Repeat(fmt.Sprintf("%09d.", n), bulkBytes/10)
+}
+
+// write overwrites the next key. It reads the key first, so that it hides no loss.
+func (b *bulk) write(s *session) {
+	key := (b.last + 1) % len(b.has)
+	if !b.read(s, key) {
+		return
+	}
+	b.last++
+	_, err := s.do(fmt.Sprintf("SET bulk%d %s", key, bulkValue(b.last)))
+	if err == nil {
+		b.has[key] = b.last
+		b.answered++
+	} else if err != errRefused {
+		b.pending = append(b.pending[max(0, len(b.pending)-maxPending):], b.last)
+	}
+}
+
+// read checks the value of a key, and reports whether it got one.
+func (b *bulk) read(s *session, key int) bool {
+	reply, err := s.do(fmt.Sprint("GET bulk", key))
+	if err != nil || reply == bulkValue(b.has[key]) {
+		return err == nil
+	}
+	i := slices.IndexFunc(b.pending,
+		func(n int) bool { return n%len(b.has) == key && reply == bulkValue(n) })
+	if i < 0 {
+		b.t.Errorf("%s has %d bytes in bulk%d, beginning with %.10q: want write %d", s.address,
+			len(reply), key, reply, b.has[key])
+		return false
+	}
+	b.has[key] = b.pending[i]
+	b.pending = slices.Delete(b.pending, i, i+1)
+	return true
 }

@@ -1,0 +1,340 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"wirepaxos/paxos/child"
+	"wirepaxos/paxos/control"
+)
+
+// fault is something that goes wrong in the soak test. It may find machines off, paused or without
+// their disks, and may leave them so until the round ends. It calls lose before it harms a disk.
+// Its choices depend only on soak.rand and on earlier faults, so that a seed repeats them.
+type fault struct {
+	name     string
+	inject   func(*soak)
+	possible func(*soak) bool // whether it stays within the promise now; nil: always
+	lasts    time.Duration    // maximum pause after it
+}
+
+// absence is long enough for the leader to evict a replica, which then needs a snapshot.
+const absence = 3 * time.Second
+
+var faults = []fault{
+	{"kill", func(s *soak) { s.kill(s.victim(s.voters)) }, nil, absence},
+	{"stop", (*soak).stopOne, nil, time.Second},
+	{"pause", func(s *soak) { s.pause(s.victim(s.voters)) }, nil, absence},
+	{"kill-all", (*soak).killAll, nil, 300 * time.Millisecond},
+	{"rolling-kill", (*soak).rollingKill, nil, 0},
+	{"flap", (*soak).flap, nil, 0},
+	{"no-quorum", (*soak).noQuorum, nil, 0},
+	{"bare-majority", (*soak).bareMajority, nil, time.Second},
+	{"wipe", (*soak).wipeOne, (*soak).hasDiskToLose, time.Second},
+	{"wipe-in-turn", (*soak).wipeInTurn, nil, time.Second},
+	{"wipe-ahead", (*soak).wipeAhead, nil, 0},
+	{"damage-acceptor", damage("*[0-9].log-*[0-9]", inLog), (*soak).hasDiskToLose, time.Second},
+	{"damage-journal", damage("*.learner.log-*[0-9]", inLog), (*soak).hasDiskToLose, time.Second},
+	{"damage-checkpoint", damage("*.checkpoint", anywhere), (*soak).hasDiskToLose, time.Second},
+	{"add", (*soak).add, func(s *soak) bool { return len(s.voters) <= s.size }, 0},
+	{"remove", (*soak).remove, func(s *soak) bool { return len(s.voters) > s.size }, 0},
+	{"replace", (*soak).replace, nil, 0},
+	{"move", (*soak).move, nil, 0},
+}
+
+// faultsNamed returns the faults of a list with commas, or all for "".
+func faultsNamed(t *testing.T, names string) (some []fault) {
+	if names == "" {
+		return faults
+	}
+	for _, name := range slices.Compact(slices.Sorted(strings.SplitSeq(names, ","))) {
+		i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name })
+		if i < 0 {
+			t.Fatalf("there is no fault %q: see the table in soakfaults_test.go", name)
+		}
+		some = append(some, faults[i])
+	}
+	if strings.Contains(names, "add") != strings.Contains(names, "remove") {
+		t.Fatal("the faults add and remove take turns: choose both")
+	}
+	return some
+}
+
+func (s *soak) oneOf(machines []*machine) *machine { return machines[s.rand.IntN(len(machines))] }
+
+// victim chooses a machine. Half of the time it asks the leader to hand over to it: a seed would
+// not repeat the choice of whichever machine leads.
+func (s *soak) victim(among []*machine) *machine {
+	m := s.oneOf(among)
+	if s.rand.IntN(2) == 0 && m.runs() {
+		s.log.Print("-- hand over to ", m)
+		for _, socket := range sockets(those(s.voters, (*machine).runs)) {
+			_ = control.Ask(socket, "handover "+m.String(), new(control.Handover)) // if it leads
+		}
+	}
+	return m
+}
+
+// stopOne ends a replica by SIGTERM.
+func (s *soak) stopOne() {
+	m := s.victim(s.voters)
+	s.expectAlive()
+	s.start(m)
+	s.log.Print("-- stop ", m)
+	child.End(m.process)
+	m.process = nil
+}
+
+func (s *soak) killAll() {
+	s.kill(s.machines...)
+	for _, m := range shuffled(s.rand, s.voters) {
+		s.start(m)
+		s.sleep(100 * time.Millisecond)
+	}
+}
+
+// rollingKill restarts one replica after the other, and reads from it as early as it answers.
+func (s *soak) rollingKill() {
+	s.start(s.voters...)
+	for _, m := range s.voters {
+		s.kill(m)
+		s.start(m)
+		s.serve(m)
+	}
+}
+
+// flap pauses and restarts replicas in quick succession. It usually waits for the last one, so that
+// clients keep a quorum. Otherwise several are down at once, or die while they start.
+func (s *soak) flap() {
+	const moment = 100 * time.Millisecond
+	s.start(s.voters...)
+	for range 6 {
+		m := s.oneOf(s.voters)
+		if s.rand.IntN(2) == 0 {
+			s.pause(s.oneOf(s.voters))
+		}
+		s.sleep(moment)
+		s.kill(m)
+		s.start(s.voters...)
+		if s.rand.IntN(3) > 0 {
+			s.serve(m)
+		}
+	}
+}
+
+// noQuorum pauses a majority. Clients of another replica must not wait forever.
+func (s *soak) noQuorum() {
+	all := shuffled(s.rand, s.voters)
+	s.start(all...)
+	s.serve(all[0])
+	s.pause(all[minority(all):]...)
+	var lonely sync.WaitGroup
+	for range 20 {
+		lonely.Go(func() {
+			c := s.client(all[0])
+			defer c.close()
+			s.history.count(c)
+		})
+	}
+	lonely.Wait()
+	s.start(all...)
+}
+
+// bareMajority leaves only a majority running, whose disks are intact. It must serve.
+func (s *soak) bareMajority() {
+	intact := without(s.voters, those(s.voters, (*machine).isLost)...)
+	rest := shuffled(s.rand, intact)[:len(s.voters)-minority(s.voters)]
+	s.kill(without(s.voters, rest...)...)
+	s.start(rest...)
+	s.serve(rest...)
+}
+
+// disksToLose returns the voters with an intact disk of which any one may lose it.
+func (s *soak) disksToLose() []*machine {
+	return those(s.voters, func(m *machine) bool { return !m.lost && s.mayLose(m) })
+}
+
+func (s *soak) hasDiskToLose() bool { return len(s.disksToLose()) > 0 }
+
+func (s *soak) wipeOne() {
+	m := s.victim(s.disksToLose())
+	s.wipe(m)
+	if s.rand.IntN(2) == 0 {
+		s.start(m)
+	}
+}
+
+// wipeInTurn wipes all disks, a minority at a time, each as soon as the cluster allows it.
+func (s *soak) wipeInTurn() {
+	for some := range slices.Chunk(shuffled(s.rand, s.voters), minority(s.voters)) {
+		s.heal()
+		s.wipe(some...)
+	}
+}
+
+// wipeAhead lets a minority go on with the votes of replicas that cannot save the state, and then
+// destroys that minority.
+func (s *soak) wipeAhead() {
+	s.heal()
+	all, n := shuffled(s.rand, s.voters), minority(s.voters)
+	ahead, absent, behind := all[:n], all[n:2*n], all[2*n:]
+	s.kill(behind...)
+	time.Sleep(absence)
+	s.kill(absent...)
+	s.start(behind...)
+	for _, m := range behind {
+		s.blockCheckpoints(m)
+	}
+	time.Sleep(2 * absence)
+	s.wipe(ahead...)
+	s.kill(behind...)
+	s.bareMajority()
+}
+
+// extent is a part of a file.
+type extent struct {
+	path         string
+	offset, size int
+}
+
+// damage returns a fault that flips one bit in the files that match a pattern, in one of the
+// extents that find returns, and starts the replica again.
+func damage(pattern string, find func(t *testing.T, paths []string) []extent) func(*soak) {
+	return func(s *soak) {
+		m := s.victim(s.disksToLose())
+		var extents []extent
+		s.await(fmt.Sprint("node ", m, " has data in ", pattern), func() error {
+			s.lose(m)
+			paths, err := filepath.Glob(filepath.Join(m.dir, pattern))
+			must(s.t, err)
+			extents = find(s.t, paths)
+			if len(extents) == 0 { // it is too new
+				off := without(s.voters, those(s.voters, (*machine).runs)...)
+				s.start(off...)
+				time.Sleep(absence)
+				s.kill(off...)
+			}
+			return unless(len(extents) > 0, "it has none")
+		})
+		e := extents[s.rand.Int()%len(extents)]
+		at := e.offset + s.rand.Int()%e.size
+		s.log.Printf("-- flip a bit at %d of %s", at, e.path)
+		data, err := os.ReadFile(e.path)
+		must(s.t, err)
+		data[at] ^= 1 << s.rand.IntN(8)
+		must(s.t, os.WriteFile(e.path, data, 0o600))
+		s.start(m)
+	}
+}
+
+func anywhere(t *testing.T, paths []string) (all []extent) {
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		must(t, err)
+		all = append(all, extent{path, 0, int(info.Size())})
+	}
+	return all
+}
+
+// inLog returns the first block of each group that a recovery needs (paxos/wal/FORMAT.md). It omits
+// the last two: the newest may be torn, and damage at the end of a log looks like a torn write.
+func inLog(t *testing.T, paths []string) (needed []extent) {
+	const block, sequenceAt, firstAt = 4096, 40, 48
+	groups := map[uint64]extent{}
+	var first, newest uint64
+	for _, path := range paths {
+		if strings.Contains(filepath.Base(path), "damaged") {
+			continue
+		}
+		data, err := os.ReadFile(path)
+		must(t, err)
+		for at := 0; at < len(data); at += block {
+			if bytes.HasPrefix(data[at:], []byte("WPLG")) {
+				sequence := binary.LittleEndian.Uint64(data[at+sequenceAt:])
+				groups[sequence], newest = extent{path, at, block}, max(newest, sequence)
+				first = max(first, binary.LittleEndian.Uint64(data[at+firstAt:]))
+			}
+		}
+	}
+	for sequence := first; sequence+2 <= newest; sequence++ {
+		needed = append(needed, groups[sequence])
+	}
+	return needed
+}
+
+func (s *soak) spare() *machine { return s.oneOf(without(s.machines, s.voters...)) }
+
+func (s *soak) add()     { s.change(nil, s.spare(), s.disturb) }
+func (s *soak) remove()  { s.change(s.victim(s.voters), nil, s.disturb) }
+func (s *soak) replace() { s.change(s.victim(s.voters), s.spare(), s.disturb) }
+
+// move replaces all voters, each as soon as the last command returns.
+func (s *soak) move() {
+	for _, m := range shuffled(s.rand, s.voters) {
+		s.change(m, s.spare(), func() {})
+	}
+	s.killAll()
+}
+
+// disturb injects a fault, or none, during a change of members.
+func (s *soak) disturb() {
+	s.sleep(2 * time.Second)
+	switch s.rand.IntN(4) {
+	case 0:
+		s.kill(s.oneOf(s.next))
+	case 1:
+		s.kill(s.machines...)
+	case 2:
+		if s.hasDiskToLose() {
+			s.wipe(s.oneOf(s.disksToLose()))
+		}
+	}
+}
+
+// change does what `wirepaxos admin members` does, and repeats it after an error. Either machine
+// may be nil. The one that leaves is destroyed as soon as the command and meanwhile have returned.
+func (s *soak) change(leaves, joins *machine, meanwhile func()) {
+	s.log.Printf("-- %v leaves, %v joins", leaves, joins)
+	all := without(append(slices.Clone(s.voters), joins), nil)
+	s.next = without(all, leaves)
+	if leaves != nil && leaves.lost && !leaves.runs() {
+		all = s.next // a dead machine stays dead
+	}
+	s.start(all...)
+	request := func() error {
+		_, err := control.ChangeMembers(sockets(all), 0, leaves.String(), joins.String(),
+			func(waits string) { s.log.Print("-- the change waits: ", waits) })
+		return err
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for err := request(); err != nil && s.t.Context().Err() == nil; err = request() {
+			s.log.Print("-- the change fails: ", err)
+			time.Sleep(200 * time.Millisecond)
+		}
+	}()
+	meanwhile()
+	s.start(all...)
+	s.await("the change of members is complete", func() error {
+		select {
+		case <-done:
+			return nil
+		default:
+			return fmt.Errorf("from %v to %v", s.voters, s.next)
+		}
+	})
+	s.voters, s.next = s.next, nil
+	if leaves != nil {
+		s.wipe(leaves)
+		leaves.lost = false // from now on it is a new machine
+	}
+}

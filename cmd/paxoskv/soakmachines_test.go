@@ -1,0 +1,239 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/bench/ports"
+	"wirepaxos/paxos/child"
+	"wirepaxos/paxos/control"
+)
+
+// machine is the addresses and the disk of a replica, and its process.
+type machine struct {
+	id            int
+	address, peer string // for clients, and for the other replicas
+	dir, control  string
+
+	process   *child.Process // nil: it is off
+	pid       int
+	paused    bool
+	snapshots uint64 // installed by this process, and counted
+
+	// lost is set when the disk is wiped or damaged, until the cluster reports that the replica has
+	// state and vote again.
+	lost bool
+}
+
+func newMachine(id, port int, parent string) *machine {
+	dir := filepath.Join(parent, fmt.Sprint("replica", id))
+	return &machine{id: id, dir: dir, control: dir + ".sock",
+		address: fmt.Sprint("127.0.0.1:", port),
+		peer:    fmt.Sprint("127.0.0.1:", port+ports.Above)}
+}
+
+// String returns the node's id, or "0" for no machine.
+func (m *machine) String() string {
+	if m == nil {
+		return "0"
+	}
+	return fmt.Sprint(m.id)
+}
+
+func (m *machine) runs() bool   { return m.process != nil && !m.paused }
+func (m *machine) isLost() bool { return m.lost }
+
+func minority(voters []*machine) int { return (len(voters) - 1) / 2 }
+
+func those(all []*machine, holds func(*machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return !holds(m) })
+}
+
+func without(all []*machine, some ...*machine) []*machine {
+	return those(all, func(m *machine) bool { return !slices.Contains(some, m) })
+}
+
+func sockets(machines []*machine) (paths []string) {
+	for _, m := range machines {
+		paths = append(paths, m.control)
+	}
+	return paths
+}
+
+// found founds a cluster and stops it. Later starts list the other machines too, as the runbook
+// says for a cluster that will grow.
+func (s *soak) found() {
+	key := writeFile(s.t, "key", "send cluster:"+strings.Repeat("5e", 32)+"\n")
+	window := []int{4096, 65536}[s.rand.IntN(2)]
+	flags := func(machines []*machine) []string {
+		var peers []string
+		for _, m := range machines {
+			peers = append(peers, m.peer)
+		}
+		// The timing suits replicas that share a few cores.
+		return []string{"--peers", strings.Join(peers, ","), "--key", key,
+			"--set", fmt.Sprint("window=", window), "--set", "heartbeat=10ms",
+			"--set", fmt.Sprint("leader_timeout=", leaderTimeout)}
+	}
+	s.flags = flags(s.voters)
+	s.heal()
+	s.kill(s.voters...)
+	s.flags = append(flags(s.machines), "--no-found")
+}
+
+// logWriter makes each write an entry of a log.
+type logWriter struct{ *log.Logger }
+
+func (w logWriter) Write(line []byte) (int, error) { return len(line), w.Output(0, string(line)) }
+
+// start starts or resumes the machines that do not run. It does not wait for them.
+func (s *soak) start(machines ...*machine) {
+	for _, m := range machines {
+		if m.paused {
+			s.log.Print("-- resume ", m)
+			m.process.Resume()
+			m.paused = false
+		}
+		if m.process != nil {
+			continue
+		}
+		s.log.Print("-- start ", m)
+		c := command(append([]string{"serve", "--id", m.String(), "--listen", m.address,
+			"--control", m.control, "--state-dir", m.dir}, s.flags...)...)
+		c.Path = cmp.Or(*soakProgram, c.Path)
+		p := new(child.Process)
+		must(s.t, p.Begin("node "+m.String(), logWriter{s.log}, c, nil))
+		m.process, m.pid, m.snapshots = p, c.Process.Pid, 0
+	}
+}
+
+func (s *soak) pause(machines ...*machine) {
+	for _, m := range those(machines, (*machine).runs) {
+		s.log.Print("-- pause ", m)
+		m.process.Pause()
+		m.paused = true
+	}
+}
+
+// kill ends machines as kill -9 does, all at once.
+func (s *soak) kill(machines ...*machine) {
+	s.expectAlive()
+	machines = those(machines, func(m *machine) bool { return m.process != nil })
+	for _, m := range machines {
+		s.log.Print("-- kill ", m)
+		m.process.Signal(syscall.SIGKILL)
+	}
+	for _, m := range machines {
+		m.process.Kill()
+		m.process, m.paused = nil, false
+	}
+}
+
+// expectAlive fails the test if a process has ended by itself.
+func (s *soak) expectAlive() {
+	for _, m := range s.machines {
+		if m.process != nil && m.process.Ended() {
+			s.t.Error(m.process.Failure())
+			m.process, m.paused = nil, false
+		}
+	}
+}
+
+// mayLose reports whether the promise still holds if some more disks are lost. During a change it
+// must hold for the old and the new voters.
+func (s *soak) mayLose(more ...*machine) bool {
+	lost := func(m *machine) bool { return m.lost || slices.Contains(more, m) }
+	return len(those(s.voters, lost)) <= minority(s.voters) &&
+		len(those(s.next, lost)) <= minority(s.next)
+}
+
+// lose kills machines whose disks are about to be wiped or damaged.
+func (s *soak) lose(machines ...*machine) {
+	if !s.mayLose(machines...) {
+		s.t.Fatalf("a mistake in the test: nothing is promised after the loss of %v", machines)
+	}
+	s.kill(machines...)
+	for _, m := range machines {
+		m.lost = true
+	}
+}
+
+func (s *soak) wipe(machines ...*machine) {
+	s.lose(machines...)
+	for _, m := range machines {
+		s.log.Print("-- wipe ", m)
+		must(s.t, os.RemoveAll(m.dir))
+	}
+}
+
+// fileLimit has room for a segment of a log, but not for a checkpoint of soakKeys values.
+const fileLimit = 18 << 20
+
+// blockCheckpoints keeps a running machine from saving its state until its process ends.
+// It stands for a state so large that a snapshot takes that long.
+func (s *soak) blockCheckpoints(m *machine) {
+	s.log.Print("-- block the checkpoints of ", m)
+	limit := unix.Rlimit{Cur: fileLimit, Max: fileLimit}
+	must(s.t, unix.Prlimit(m.pid, unix.RLIMIT_FSIZE, &limit, nil))
+}
+
+// heal starts all voters, and waits until the cluster reports that any minority may fail.
+func (s *soak) heal() {
+	s.start(s.voters...)
+	s.await("all have state and vote", func() error {
+		time.Sleep(20 * time.Millisecond) // a status is work for the loop
+		return s.health()
+	})
+	s.log.Print("-- all have state and vote")
+	for _, m := range s.voters {
+		m.lost = false
+	}
+}
+
+// health asks what an operator would: whether each voter is ready, and then the leader.
+func (s *soak) health() error {
+	for _, m := range s.voters {
+		var status control.Status
+		if err := control.Ask(m.control, "status", &status); err != nil {
+			return err
+		}
+		if len(status.Unready) > 0 || len(status.Learners) == 0 {
+			return fmt.Errorf("node %v is not ready: %q", m, status.Unready)
+		}
+		installed := status.Learners[0].Counters.Transfers
+		s.snapshots, m.snapshots = s.snapshots+installed-m.snapshots, installed
+	}
+	a, err := control.AskMembers(sockets(s.voters), 0)
+	if err != nil {
+		return err
+	}
+	for _, one := range a.Acceptors {
+		if one.Votes != slices.Contains(s.voters, s.machines[one.ID-1]) {
+			return fmt.Errorf("node %d says %v; want %v", a.Node, a, s.voters)
+		}
+	}
+	if a.MayFail != nil && *a.MayFail != minority(s.voters) { // older programs do not say
+		return fmt.Errorf("node %d says that %d may fail", a.Node, *a.MayFail)
+	}
+	return unless(!a.Changing, "node %d changes the members", a.Node)
+}
+
+// saveStatus writes the status of each running machine beside the log.
+func (s *soak) saveStatus() {
+	for _, m := range those(s.machines, (*machine).runs) {
+		var status json.RawMessage
+		if control.Ask(m.control, "status", &status) == nil {
+			_ = os.WriteFile(filepath.Join(s.logs, "status"+m.String()+".json"), status, 0o600)
+		}
+	}
+}
