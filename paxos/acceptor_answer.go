@@ -80,9 +80,10 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 			n += wire.PromiseEntrySize
 		}
 	}
+	p.Flags = a.rollback.startFlag
 	if next >= a.high {
 		last = true
-		p.Flags = FlagLast
+		p.Flags |= FlagLast
 	}
 	p.Ballot, p.Instance, p.Until, p.Low, p.Data = m.Ballot, from, next, a.low, list[:n]
 	p.Epoch, p.Promised, p.Age = a.members.Epoch, a.clock.Ballot, a.clock.Read(now)
@@ -237,7 +238,7 @@ func (a *Acceptor) answerReads(out *Outbox) {
 	for ; a.readers.asked != 0; a.readers.asked &= a.readers.asked - 1 {
 		id := a.readers.asked.Least()
 		m := out.Send(KindReadMark, id)
-		m.High = a.high
+		m.High, m.Flags = a.high, a.rollback.startFlag
 		wire.SetReadID(m, a.readers.tokens[id])
 	}
 }

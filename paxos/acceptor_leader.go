@@ -61,6 +61,9 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 		return
 	}
 	a.heard = lastLeader{leader: m.Ballot, at: now, idle: m.Flags&wire.FlagIdle != 0}
+	if m.Flags&wire.FlagRestarted == 0 {
+		a.rollback.startFlag = 0
+	}
 	h := outbox.SendAfter(out, KindHeard, m.From)
 	h.Ballot, h.Sent, h.Flags = m.Ballot, m.Sent, wire.FlagIdle
 	wire.SetAcceptorIdentity(h, a.cfg.Identity)

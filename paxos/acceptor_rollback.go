@@ -38,6 +38,7 @@ type rollbackCheck struct {
 
 	incarnation Incarnation // this run of the acceptor
 	detected    bool        // it lost its vote in this run
+	startFlag   uint8       // FlagRestarted or FlagNew, until the cluster is seen to run (S1)
 }
 
 // Recall starts the rollback check: before it promises or votes, the acceptor asks all other nodes
@@ -49,6 +50,10 @@ func (a *Acceptor) Recall(log uint64, retry Time) {
 	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
 	r.waits = (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
 	r.follow(&a.members)
+	r.startFlag = wire.FlagRestarted
+	if a.promised == 0 {
+		r.startFlag = wire.FlagNew
+	}
 }
 
 // Logged gives an acceptor the number of its last group commit on disk. After Recall, call it

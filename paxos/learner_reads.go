@@ -25,6 +25,10 @@ type reads struct {
 	due        Time                // when to ask again
 	wait       Time                // the next retry interval
 
+	restart group.Restart
+	early   bool // the request began before restart was over
+	unsure  bool // it is early, and a restarted acceptor has answered it
+
 	indexes [maxReadIndexes]readIndex // not yet reached, in ascending order
 	n       int
 	served  uint64 // reads of requests up to this one may run
@@ -73,6 +77,7 @@ func (l *Learner) requestReadIndex(now Time, out *Outbox) {
 		r.n = 0 // the old voters may not know what the new ones have accepted
 	}
 	r.request++
+	r.early, r.unsure = !r.restart.Over(), false
 	r.asking, r.wanted, r.epoch = true, false, l.voters.Membership.Epoch
 	r.joinEpochs, r.high, r.wait = [MaxAcceptors]Epoch{}, 0, l.cfg.Retry
 	if rtt := l.register.rtt; rtt > 0 {
@@ -107,6 +112,8 @@ func (l *Learner) onReadMark(m *Message) {
 		return
 	}
 	r.joinEpochs[k] = max(r.joinEpochs[k], m.FromSeat)
+	r.restart.Note(m)
+	r.unsure = r.unsure || r.early && m.Flags&wire.FlagRestarted != 0
 	r.high = max(r.high, m.High)
 	l.high = max(l.high, m.High)
 }
@@ -121,7 +128,9 @@ func (l *Learner) tickReads(now Time, out *Outbox) {
 	if !r.asking {
 		return
 	}
-	if l.hasReadQuorum() {
+	if r.unsure && r.restart.Over() { // that answer may be from before the leader's recovery
+		l.requestReadIndex(now, out)
+	} else if l.hasReadQuorum() && !l.awaitsVoters(now) {
 		r.note(readIndex{r.request, r.high})
 		r.asking, r.due = false, wire.Never
 		if r.wanted {
@@ -149,6 +158,22 @@ func (l *Learner) hasReadQuorum() bool {
 	}
 	return now >= l.voters.QuorumNow &&
 		(before >= l.voters.QuorumBefore || l.next >= l.voters.Membership.From)
+}
+
+// awaitsVoters reports whether a request goes on although a quorum has answered (S4). A learner
+// waits longer than a proposer, so that no read misses a value which the first leader finds.
+func (l *Learner) awaitsVoters(now Time) bool {
+	r, missing := &l.reads, NodeSet(0)
+	if !r.restart.Active() {
+		return false
+	}
+	for k, id := range l.cfg.Members.Acceptors {
+		votes := l.voters.Current[k] != 0 || l.voters.Votes(k) && l.next < l.voters.Membership.From
+		if votes && r.joinEpochs[k] == 0 {
+			missing |= wire.SetOf(id)
+		}
+	}
+	return r.restart.Waits(now, 2*group.RestartWait(l.cfg.Lease), missing)
 }
 
 // note adds a read index. It replaces those that are not lower: their reads began earlier, so the

@@ -28,6 +28,10 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 	if now < p.nextScan {
 		return
 	}
+	p.tryLead(now, out)
+	if p.phase != preparing {
+		return
+	}
 	if now >= p.giveUp {
 		why := election.Reason{Cause: CauseUnanswered, Lasted: p.election.Phase1Timeout()}
 		p.stop(now, 0, why, out)
@@ -50,6 +54,7 @@ func (p *Proposer) onPromise(now Time, m *Message, out *Outbox) {
 	}
 	p.note(now, k, m, out)
 	p.clock.Report(now, m)
+	p.recovery.Restart.Note(m)
 	advanced, complete, valid := p.recovery.TakePage(now, k, m, out)
 	if !valid {
 		p.Counters.Unpromised++
@@ -59,12 +64,19 @@ func (p *Proposer) onPromise(now Time, m *Message, out *Outbox) {
 	}
 	if complete {
 		p.tryLead(now, out)
+	} else if advanced { // a voter that came in time may finish a long promise
+		p.recovery.Restart.Extend(p.giveUp)
 	}
 }
 
-// tryLead ends phase 1 once every promise page of a quorum has arrived.
+// tryLead ends phase 1 once every promise page of a quorum has arrived. After a restart of all it
+// first waits for the other voters.
 func (p *Proposer) tryLead(now Time, out *Outbox) {
 	if !p.recovery.HasQuorum() {
+		return
+	}
+	if p.recovery.AwaitsVoters(now) {
+		p.giveUp = now + p.election.Phase1Timeout()
 		return
 	}
 	if !p.recovery.Remembers(out) {

@@ -18,7 +18,8 @@ func nodeOf(text string) NodeID {
 }
 
 var flagNames = map[string]uint8{"last": FlagLast, "values": FlagValues, "update": FlagUpdate,
-	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain}
+	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain,
+	"restarted": wire.FlagRestarted, "new": wire.FlagNew}
 
 func parseMessage(line string) (m Message, err error) {
 	words := strings.Fields(line)
@@ -321,8 +322,11 @@ func formatMessage(m *Message) string {
 		field("client=%d token=%d generation=%d sequence=%d: %v", m.Client, m.Token, m.Generation,
 			m.Sequence, m.Status)
 	}
-	for _, name := range []string{"last", "values", "update", "client", "gap", "away", "tail",
-		"plain"} {
+	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
+	if m.Kind == KindPromise || m.Kind == KindReadMark || m.Kind == KindHeartbeat {
+		names[1], names[2] = "new", "restarted"
+	}
+	for _, name := range names {
 		if m.Flags&flagNames[name] != 0 {
 			field("%s", name)
 		}

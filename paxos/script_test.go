@@ -191,11 +191,7 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			Seat: seat, Identity: identity, Links: &s.links,
 		})
 		if s.roles[name] = a; d.HasArg("log") {
-			var group uint64
-			d.ScanArgs(t, "log", &group)
-			s.outs[name].Log, s.outs[name].Room = make([]Record, 0, 64), 1<<30
-			a.Restore(LogState{Seat: seat, Identity: 1, Members: g.members.FirstMembership()})
-			a.Recall(group, 10e6)
+			resumeLog(t, d, a, s.outs[name])
 		}
 	case "proposer":
 		p := NewProposer(ProposerConfig{
@@ -241,6 +237,18 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 	default:
 		d.Fatalf(t, "no role %s", kind)
 	}
+}
+
+// resumeLog makes a new acceptor continue from a WAL.
+func resumeLog(t *testing.T, d *datadriven.TestData, a *Acceptor, out *Outbox) {
+	var group uint64
+	d.ScanArgs(t, "log", &group)
+	out.Log, out.Room = make([]Record, 0, 64), 1<<30
+	a.Restore(LogState{Seat: a.Seat(), Identity: 1, Members: a.Members()})
+	if d.HasArg("promised") {
+		a.promised = MakeBallot(1, 4)
+	}
+	a.Recall(group, 10e6)
 }
 
 // step gives a role the messages of the input, one per line, as one burst, and prints its output.

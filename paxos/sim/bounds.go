@@ -1,6 +1,9 @@
 package sim
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+)
 
 // maxClientDownNs is the longest time until a client that lost its session is started again.
 const maxClientDownNs = 40 * ms
@@ -10,6 +13,7 @@ const maxClientDownNs = 40 * ms
 // first, if everything goes wrong at most once (PROTOCOL.md, "Timers"):
 //
 //   - A lease, of a learner that is gone or of its earlier incarnation.
+//   - With a log, two leases: after a restart of all, a proposer waits for a voter that is gone.
 //   - 12 leader timeouts: a leader that gets nothing chosen resigns after 8 of them, one that no
 //     quorum hears after 4.
 //   - The back-off after five lost elections: 16 times 23 heartbeats, or 16 times two retry times.
@@ -35,7 +39,11 @@ func (c *plan) recoveryBoundNs() int64 {
 	if c.file.Sessions < manySessions {
 		expiry = c.file.SessionIdle * (max(maxClientDownNs, 3*client) + client)
 	}
-	return int64(t.Lease) + 12*int64(t.LeaderTimeout) +
+	leases := int64(1)
+	if c.file.Storage == cluster.StorageWAL {
+		leases += 2
+	}
+	return leases*int64(t.Lease) + 12*int64(t.LeaderTimeout) +
 		16*max(23*int64(t.Heartbeat), 2*retry) +
 		attempts*(160*retry+64*client) + 105*ms + expiry + c.lines.noticeNs()
 }

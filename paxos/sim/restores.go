@@ -14,7 +14,12 @@ import (
 // until the acceptors have asked them: PROTOCOL.md, W5.
 func (f *faults) rollBack() {
 	m := f.pickMachine(&f.disks)
-	if !m.up() || m.has(cluster.Client) || len(m.acceptors()) == 0 {
+	if !m.up() || m.has(cluster.Client) || len(m.acceptors()) == 0 ||
+		f.tally[cutsWithRollback] > 0 {
+		return
+	}
+	if f.w.now > f.w.plan.runNs/2 && f.disks.percent(40) {
+		f.rollBackInPowerCut(m)
 		return
 	}
 	earlier, start, newest := m.disk.backup(&f.disks), m.starts, m.newestGroup()
@@ -34,6 +39,51 @@ func (f *faults) rollBack() {
 		m.disk, m.diskLost, f.restored = earlier, true, m
 		f.w.trace.event(m, "has its disk of a while ago")
 		f.after(pick(&f.disks, 1*ms, 20*ms), func() { f.startRestored(m) })
+	})
+}
+
+const cutsWithRollback = "power cuts in which a disk went back"
+
+// rollBackInPowerCut lets a bare majority with m choose values. Then all machines lose power, and m
+// loses those votes. The rest of that majority starts last, but within the time that the others
+// wait for it (PROTOCOL.md, S2). No other disk fails afterwards.
+func (f *faults) rollBackInPowerCut(m *machine) {
+	f.noteReturned()
+	if slices.ContainsFunc(f.w.machines, func(o *machine) bool { return !o.up() }) ||
+		len(f.restarts) > 0 || f.misled != nil || !f.remembered() || !f.mayLoseVotes(m) {
+		return
+	}
+	f.tally[cutsWithRollback]++
+	restore := f.w.suite.BackUp(m.acceptors())
+	members, _ := f.latestMembers()
+	earlier, spare := m.disk.backup(&f.disks), members.Size()-paxos.Quorum(members.Size())
+	for _, o := range f.w.machines {
+		if ids := o.acceptors(); o != m && len(ids) == 1 && members.Has(ids[0]) && spare > 0 {
+			spare--
+			f.crash(o)
+		}
+	}
+	f.after(f.disks.between(5*ms, 100*ms), func() {
+		may := f.mayLoseVotes(m) && (!m.has(cluster.Learner) || f.otherLearner(m))
+		for _, o := range f.w.machines {
+			downNs := 20 * ms
+			if o.up() && o != m && (o.has(cluster.Acceptor) || o.has(cluster.Learner)) {
+				downNs += int64(f.w.plan.file.Timing.Lease) * 3 / 2
+			}
+			if o.up() {
+				f.crash(o)
+			}
+			f.after(downNs, func() {
+				if !o.isGone {
+					o.start()
+				}
+			})
+		}
+		if may {
+			m.disk, m.diskLost = earlier, true
+			restore()
+			f.w.trace.event(m, "has its disk of a while ago")
+		}
 	})
 }
 

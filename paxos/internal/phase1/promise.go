@@ -61,6 +61,7 @@ func (r *promise) isDone() bool { return r.done }
 func (rc *Recovery) Start(now wire.Time, out *outbox.Outbox) {
 	rc.from, rc.Reported, rc.Next, rc.Fetches = rc.window.Low, rc.window.Low, rc.window.Low, 0
 	rc.Furthest.asked = rc.Furthest.Instance
+	rc.Restart.Missing = 0
 	for k := range rc.group.Acceptors {
 		rc.ResetPromise(k)
 		rc.askPromise(now, k, out)
@@ -106,7 +107,7 @@ func (rc *Recovery) askMore(now wire.Time, k int, out *outbox.Outbox) {
 
 // RetryPrepares asks again for the promise pages that are overdue.
 func (rc *Recovery) RetryPrepares(now wire.Time, out *outbox.Outbox) {
-	paging := false
+	paging := rc.Restart.Missing != 0
 	for k, id := range rc.group.Acceptors {
 		r := &rc.promises[k]
 		paging = paging || !r.done && r.next > rc.from
@@ -120,7 +121,7 @@ func (rc *Recovery) RetryPrepares(now wire.Time, out *outbox.Outbox) {
 }
 
 // keepPromised asks the acceptors whose promise is complete for a page past its end. They count
-// that as a heartbeat, and so grant no pre-vote while a slower acceptor still sends pages.
+// that as a heartbeat, and so grant no pre-vote while a slower acceptor is waited for.
 func (rc *Recovery) keepPromised(out *outbox.Outbox) {
 	for k, id := range rc.group.Acceptors {
 		if r := &rc.promises[k]; r.done {

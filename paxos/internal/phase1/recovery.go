@@ -20,8 +20,10 @@ type Recovery struct {
 
 	promises [wire.MaxAcceptors]promise
 	Furthest Furthest
+	Restart  group.Restart
 	from     wire.Instance // phase 1 covers the instances from here on
 	Reported wire.Instance // no acceptor reported this instance or a higher one
+	end      wire.Instance // Reported at the end of phase 1
 	Next     wire.Instance // every instance below is proposed, or its value requested
 	Skipped  wire.Instance // instances below were delivered, and are not proposed again
 	Fetches  int           // frames of requested values that have not arrived
@@ -36,7 +38,7 @@ func New(g *group.View, w *window.Window, a *tracker.Acceptors, stored ring.Reas
 // Lead ends phase 1 and begins the recovery. It defers the instances below skip.
 func (rc *Recovery) Lead(skip wire.Instance) {
 	rc.Reported = max(rc.Reported, rc.window.Low)
-	rc.Skipped, rc.Next, rc.Fetches = skip, skip, 0
+	rc.Skipped, rc.Next, rc.Fetches, rc.end = skip, skip, 0, rc.Reported
 	rc.window.Lead(skip, rc.Reported)
 }
 

@@ -1,6 +1,7 @@
 package phase1
 
 import (
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -40,4 +41,28 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 			outbox.Event{Kind: outbox.EventForgotten, Node: f.Learner, Instance: f.asked})
 	}
 	return false
+}
+
+// AwaitsVoters reports whether phase 1 goes on although a quorum has promised (S2). It does not
+// wait for an acceptor that says that it has no vote.
+func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
+	g, missing := rc.group, wire.NodeSet(0)
+	for k, id := range g.Acceptors {
+		votes := g.Current[k] != 0 || g.Before[k] != 0 && rc.window.Low < g.Membership.From
+		refuses := rc.acceptors.Of[k].Incarnation != 0 && rc.acceptors.Of[k].JoinEpoch == 0
+		if votes && !refuses && !rc.promises[k].done {
+			missing |= wire.SetOf(id)
+		}
+	}
+	return rc.Restart.Waits(now, group.RestartWait(g.Lease), missing)
+}
+
+// RestartFlag returns the flag for a leader's heartbeats. After a restart of all it is set until a
+// quorum has accepted all reported values again (S3).
+func (rc *Recovery) RestartFlag() uint8 {
+	if rc.Restart.Active() && rc.ChosenByBallot() < rc.end {
+		return wire.FlagRestarted
+	}
+	rc.Restart.End()
+	return 0
 }

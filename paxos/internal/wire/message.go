@@ -227,6 +227,13 @@ const (
 	FlagWake = FlagGap  // Heard: end the pause. Probed: the acceptor is waking the leader
 )
 
+// The flags of an acceptor with a WAL that has not seen the cluster run since its start, and of the
+// first leader. PROTOCOL.md, "A restart of all".
+const (
+	FlagRestarted = FlagUpdate // Promise, ReadMark: it had promised before. Heartbeat: in recovery
+	FlagNew       = FlagValues // Promise, ReadMark: it had promised nothing
+)
+
 // Message.Sequence and Message.Token mean different things in different kinds. Each meaning has an
 // accessor here, except the sequence of a client's value, which the field is named for.
 

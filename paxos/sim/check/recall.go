@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -62,5 +64,22 @@ func (c *recall) onStep(a *Actor, in []paxos.Message) {
 	if r.provedBy != 0 && a.Seat != 0 && a.Seat == r.joinEpoch {
 		c.suite.Fail("rollback", "%v keeps join epoch %d, although node %d proved a rollback",
 			a, a.Seat, r.provedBy)
+	}
+}
+
+// BackUp notes what acceptors have promised and accepted by now. Call restore before they start
+// from a backup of this moment, if no running node can tell them: they keep their join epochs.
+func (s *Suite) BackUp(ids []paxos.NodeID) (restore func()) {
+	var saved []acceptor
+	for _, id := range ids {
+		e := s.acceptors.nodes[id]
+		e.votes, e.maybe = slices.Clone(e.votes), slices.Clone(e.maybe)
+		e.told.votes = slices.Clone(e.told.votes)
+		saved = append(saved, e)
+	}
+	return func() {
+		for i, id := range ids {
+			s.acceptors.nodes[id] = saved[i]
+		}
 	}
 }
