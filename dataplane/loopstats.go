@@ -57,7 +57,7 @@ func (l *Loop) readStats() LoopStats {
 	stats := l.stats
 	stats.Yields, stats.Naps = l.idle.yields, l.idle.naps
 	stats.VoluntarySwitches, stats.InvoluntarySwitches = l.thread.gaps.switches()
-	stats.GCCycles = readGCCycles() - l.gcAtStart
+	stats.GCCycles = l.readGCCycles() - l.gcAtStart
 	stats.Nice, _ = readNice(0) // it cannot fail for the calling thread
 	if l.fifo != nil {
 		stats.FIFO, stats.FIFOGivenBack = l.fifo.held.Load(), l.fifo.givenBack.Load()
@@ -66,8 +66,9 @@ func (l *Loop) readStats() LoopStats {
 }
 
 // readGCCycles returns the garbage collections of this process so far.
-func readGCCycles() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
+func (l *Loop) readGCCycles() uint64 {
+	sample := l.gcSample[:]
+	sample[0].Name = "/gc/cycles/total:gc-cycles"
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
 }

@@ -129,11 +129,15 @@ func TestStoreIsWatched(t *testing.T) {
 		}
 	}()
 	watched(t, sockets)
-	eventually(t, "the store has a quorum", func() bool {
+	// The warning of a stall must end too, unless the machine is so busy that the stalls go on.
+	stalls := map[uint64]bool{} // the counts that were seen
+	eventually(t, "the store has a quorum, and no warning", func() bool {
 		var s control.Status
 		err := control.Ask(sockets[0], "status", &s)
+		a, long := &s.Loop.Away, len(s.Loop.Away.Others)-1
+		stalls[a.Others[long]+a.Host[long]+a.Runtime[long]+a.Cycle[long]] = true
 		s.Trouble = slices.DeleteFunc(s.Trouble, func(line string) bool {
-			return strings.HasPrefix(line, "the loop was away") // the machine is busy
+			return len(stalls) > 1 && strings.HasPrefix(line, "the loop was away")
 		})
 		return err == nil && s.Application["quorum"] == 1 && len(s.Trouble) == 0
 	}, func() string {

@@ -11,12 +11,13 @@ import (
 )
 
 // Trouble derives health warnings from a status, each with its cause and advice. keyFile is the
-// process's key file.
+// process's key file. It warns of every fault that the status counts, however old. Status.Trouble
+// has only those of the last 30 seconds.
 func Trouble(f *cluster.File, keyFile string, s *Status) []string {
 	return slices.Concat(portWarnings(s.Ports), dropWarnings(&s.Border),
 		senderWarnings(f, s), peerWarnings(s), groupWarnings(f, s.Proposers),
 		copiesWarnings(f, s.Proposers), loopWarnings(&s.Loop, s.Core), authWarnings(s, keyFile),
-		s.EncryptedTooEarly(), encryptionWarnings(s))
+		s.EncryptedTooEarly(), encryptionWarnings(s), roleWarnings(s))
 }
 
 // warnings is a list of health warnings.
@@ -40,6 +41,28 @@ func dropWarnings(c *Counters) (t warnings) {
 	if n := c.Dropped[paxos.DropRole]; n > 0 {
 		t.add("%d messages came from a node that has no role to send them, or for one that has no "+
 			"role to take them, and were dropped: do all processes run with the same file?", n)
+	}
+	return t
+}
+
+// roleWarnings reports messages that proposers and learners ignored.
+func roleWarnings(s *Status) (t warnings) {
+	restarted := func(role string, id paxos.NodeID, votes uint64) {
+		if votes > 0 {
+			t.add("%s %d did not count %d messages of acceptors that had voted before they "+
+				"restarted: a state directory was copied or put back; stop that node, and start it "+
+				"with an empty directory while the others are a majority", role, id, votes)
+		}
+	}
+	for _, p := range s.Proposers {
+		restarted("proposer", p.ID, p.Counters.Reborn)
+		if n := p.Counters.HandoversIgnored; n > 0 {
+			t.add("proposer %d ignored %d requests to take over that did not come from the leader "+
+				"that it follows: they were late, or two nodes run under one id", p.ID, n)
+		}
+	}
+	for _, l := range s.Learners {
+		restarted("learner", l.ID, l.Counters.Reborn)
 	}
 	return t
 }

@@ -136,8 +136,9 @@ func (p *Process) ReloadKeys() error {
 	return nil
 }
 
-// authStatus returns the authentication state of each node on another host. It runs on the loop.
-func (p *Process) authStatus(endpoints []cluster.Endpoint) (list []control.SealStatus) {
+// appendAuthStatus appends the authentication state of each remote node. It runs on the loop.
+func (p *Process) appendAuthStatus(list []control.SealStatus,
+	endpoints []cluster.Endpoint) []control.SealStatus {
 	for _, e := range endpoints {
 		for _, n := range e.Nodes {
 			id := paxos.NodeID(n.ID)

@@ -295,7 +295,7 @@ func TestSealTrouble(t *testing.T) {
 	p := &Process{spec: Spec{File: m.file}, node: m.node}
 	warning := func() []string {
 		return control.Trouble(m.file, "the.key", &control.Status{Keys: p.node.net.guard.Lines(),
-			Seals: p.authStatus(m.file.Endpoints())})
+			Seals: p.appendAuthStatus(nil, m.file.Endpoints())})
 	}
 	if got := warning(); len(got) > 0 {
 		t.Errorf("before any frame: %q", got)

@@ -18,12 +18,7 @@ func (t *warnings) add(format string, args ...any) {
 }
 
 // proposerWarnings says what holds a proposer back.
-func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID) warnings {
-	t := restartWarnings("proposer", id, r.Counters.Reborn)
-	if n := r.Counters.HandoversIgnored; n > 0 {
-		t.add("proposer %d ignored %d requests to take over that did not come from the leader that "+
-			"it follows: they were late, or two nodes run under one id", id, n)
-	}
+func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID) (t warnings) {
 	if slow, behind := r.Slow(); slow != 0 {
 		t.add("learner %d holds the cluster back: %d instances behind", slow, behind)
 	}
@@ -43,7 +38,7 @@ func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID
 	return t
 }
 
-// learnerWarnings says why a learner does not deliver, or did not count votes.
+// learnerWarnings says why a learner does not deliver, or holds the level.
 func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 	if missed := r.Missed(); missed != 0 {
 		t.add("learner %d: %v", id, paxos.Event{Kind: paxos.EventMissed, Count: int(missed)})
@@ -54,16 +49,6 @@ func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 	if r.HoldsLevel() {
 		t.add("learner %d holds the level at %v, so newer features are off: to end the upgrade, "+
 			"start it without --hold-level", id, r.Level())
-	}
-	return append(t, restartWarnings("learner", id, r.Counters.Reborn)...)
-}
-
-// restartWarnings reports ignored votes of acceptors that had voted before they restarted.
-func restartWarnings(role string, id paxos.NodeID, votes uint64) (t warnings) {
-	if votes > 0 {
-		t.add("%s %d did not count %d messages of acceptors that had voted before they restarted: a "+
-			"state directory was copied or put back; restart those acceptors one at a time, and "+
-			"end any second copy", role, id, votes)
 	}
 	return t
 }

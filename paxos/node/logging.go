@@ -47,17 +47,13 @@ func (l lines) Handle(_ context.Context, r slog.Record) error {
 	return err
 }
 
-// defaultDropInterval is the interval at which dropped frames are logged.
+// defaultDropInterval is the interval at which dropped frames are logged, and faults sampled.
 const defaultDropInterval = 10 * time.Second
 
 // report logs events and disk faults until the loop ends. With Spec.Log it logs dropped frames too.
 func (p *Process) report() {
-	var drops <-chan time.Time
-	if p.spec.Log != nil {
-		t := time.NewTicker(p.dropInterval)
-		defer t.Stop()
-		drops = t.C
-	}
+	drops := time.NewTicker(p.dropInterval)
+	defer drops.Stop()
 	var disks <-chan time.Time
 	if len(p.node.loggers) > 0 {
 		t := time.NewTicker(diskCheckInterval)
@@ -78,7 +74,8 @@ func (p *Process) report() {
 			case slices.Contains(availabilityEvents, n.Event.Kind):
 				p.spec.warn("%v %d: %v", n.Role, n.Node, n.Event)
 			}
-		case <-drops:
+		case <-drops.C:
+			p.sampleFaults(p.loop.Inspect)
 			p.logDrops(p.loop.Inspect)
 		case <-disks:
 			p.reportDisks()

@@ -34,11 +34,7 @@ func (p *Process) Status() (*control.Status, error) {
 		Batch: string(f.Batch), Multicast: f.Multicast, Casting: f.Casting,
 		MTU: p.node.net.mtu, Idle: p.idle.String(), Core: p.endpoint.Core,
 	}
-	for _, port := range p.ports {
-		if w, ok := port.(watched); ok {
-			_ = w.CheckProgram() // on an error the last count stays
-		}
-	}
+	p.checkPrograms()
 	endpoints := f.Endpoints()
 	if err := p.inspectOnce(func() {
 		s.Loop = p.loop.ReadStats()
@@ -61,6 +57,15 @@ func (p *Process) Status() (*control.Status, error) {
 	return s, nil
 }
 
+// checkPrograms reads the counters of the ports' XDP programs, off the loop.
+func (p *Process) checkPrograms() {
+	for _, port := range p.ports {
+		if w, ok := port.(watched); ok {
+			_ = w.CheckProgram() // on an error the last count stays
+		}
+	}
+}
+
 // readStatus runs on the loop and blocks polling, so slower work is left to explain.
 func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, now paxos.Time) {
 	s.Border, s.Senders = p.node.Counters, p.node.net.senderStatus()
@@ -69,7 +74,7 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		s.Reached = append(s.Reached, rest.Least())
 	}
 	if p.node.net.guard != nil {
-		s.Keys, s.Seals = p.node.net.guard.Lines(), p.authStatus(endpoints)
+		s.Keys, s.Seals = p.node.net.guard.Lines(), p.appendAuthStatus(nil, endpoints)
 	}
 	for _, port := range p.ports {
 		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})
@@ -90,7 +95,8 @@ func (p *Process) explain(s *control.Status) {
 			s.Trouble = append(s.Trouble, w.Trouble()...)
 		}
 	}
-	s.Trouble = append(s.Trouble, control.Trouble(p.spec.File, p.spec.KeyFile, s)...)
+	recent := p.faults.recent(s)
+	s.Trouble = append(s.Trouble, control.Trouble(p.spec.File, p.spec.KeyFile, recent)...)
 }
 
 func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) {

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"slices"
+	"sync"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+)
+
+// Many health warnings derive from counters that only grow. Such a warning is shown only while its
+// counter differs from the oldest of a few periodic samples, so it ends when its cause does.
+
+// samplesKept makes a warning end 20 to 30 seconds after its cause: see defaultDropInterval.
+const samplesKept = 3
+
+// faultHistory holds the samples. It is safe for concurrent use.
+type faultHistory struct {
+	mu      sync.Mutex
+	samples [samplesKept]*control.Status // the oldest first; nil: the process is younger
+}
+
+// faultCounters returns the counters behind warnings. Their order is fixed for a process.
+func faultCounters(s *control.Status) (all []*uint64) {
+	away, longest := &s.Loop.Away, len(s.Loop.Away.Others)-1
+	all = append(all, &away.Others[longest], &away.Host[longest], &away.Runtime[longest],
+		&away.Cycle[longest])
+	for i := range s.Border.Dropped {
+		all = append(all, &s.Border.Dropped[i])
+	}
+	for i := range s.Ports {
+		all = append(all, &s.Ports[i].Unsteered, &s.Ports[i].RxStrangers, &s.Ports[i].TxStalls)
+	}
+	for i := range s.Seals {
+		all = append(all, &s.Seals[i].Plain, &s.Seals[i].Forged, &s.Seals[i].Earlier)
+	}
+	for i := range s.Proposers {
+		c := &s.Proposers[i].Counters
+		all = append(all, &c.Reborn, &c.HandoversIgnored)
+	}
+	for i := range s.Learners {
+		all = append(all, &s.Learners[i].Counters.Reborn)
+	}
+	return all
+}
+
+// sampleFaults takes a sample. inspect runs a function on the loop, where it allocates nothing.
+func (p *Process) sampleFaults(inspect func(read func()) error) {
+	endpoints, nodes := p.spec.File.Endpoints(), len(p.spec.Nodes)
+	s := &control.Status{Ports: make([]control.PortStatus, len(p.ports)),
+		Seals:     make([]control.SealStatus, 0, len(p.spec.File.Nodes)),
+		Proposers: make([]control.ProposerStatus, 0, nodes),
+		Learners:  make([]control.LearnerStatus, 0, nodes)}
+	p.checkPrograms()
+	err := inspect(func() {
+		s.Loop, s.Border = p.loop.ReadStats(), p.node.Counters
+		p.readNode(&s.Usage, &s.Loop) // refreshes the drivers' counters
+		for i, port := range p.ports {
+			s.Ports[i].Counters = *port.Counters()
+		}
+		if p.node.net.guard != nil {
+			s.Seals = p.appendAuthStatus(s.Seals[:0], endpoints)
+		}
+		s.Proposers, s.Learners = s.Proposers[:0], s.Learners[:0]
+		for _, local := range p.node.localRoles {
+			switch r := local.role.(type) {
+			case *proposerRole:
+				s.Proposers = append(s.Proposers, control.ProposerStatus{Counters: r.Counters})
+			case *learnerRole:
+				s.Learners = append(s.Learners, control.LearnerStatus{Counters: r.Counters})
+			}
+		}
+	})
+	if err == nil { // else the loop hangs, and warnings last longer
+		p.faults.add(s)
+	}
+}
+
+func (h *faultHistory) add(s *control.Status) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	copy(h.samples[:], h.samples[1:])
+	h.samples[samplesKept-1] = s
+}
+
+// recent returns a copy of a status without the faults that have ended.
+func (h *faultHistory) recent(s *control.Status) *control.Status {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c, old := *s, h.samples[0]
+	if old == nil {
+		return &c
+	}
+	c.Ports, c.Seals = slices.Clone(s.Ports), slices.Clone(s.Seals)
+	c.Proposers, c.Learners = slices.Clone(s.Proposers), slices.Clone(s.Learners)
+	before := faultCounters(old)
+	for i, n := range faultCounters(&c) {
+		if *n == *before[i] {
+			*n = 0
+		}
+	}
+	for i, port := range s.Ports {
+		if port.TxFrames == old.Ports[i].TxFrames { // a stall counts once, however long it lasts
+			c.Ports[i].TxStalls = port.TxStalls
+		}
+	}
+	if c.Border.Dropped[paxos.DropSettings] == 0 {
+		c.Senders = nil // any with another cluster file has ended
+	}
+	return &c
+}
