@@ -128,6 +128,8 @@ const (
 	EventDisputed        = outbox.EventDisputed
 	EventServing         = outbox.EventServing
 	EventGroupsLost      = outbox.EventGroupsLost
+	EventForeign         = outbox.EventForeign
+	EventFenced          = outbox.EventFenced
 	NumEvents            = outbox.NumEvents
 )
 

@@ -59,11 +59,13 @@ that start the processes are printed too.
 
 --from is for disaster recovery: it prints that file with a new cluster id,
 which forces a new cluster. That cluster is empty, unless --state names state
-directories of an old one with storage "wal". Stop all its nodes first. Then
-copy all surviving state directories to one machine and name each. The command
-reports what may be missing, and changes no file of the old cluster. All
-learners in these directories get the same state, and others get a snapshot from
-them.
+directories of an old one with storage "wal". Stop all its nodes first.
+
+Run the recovery ONCE, for all survivors together: copy all surviving state
+directories to one machine, and name each with --state. A run on each machine
+would make a separate cluster of each. The command reports what may be missing,
+and changes no log of the old cluster. All learners in these directories get the
+same state, and others get a snapshot from them.
 
 For a cluster that was started with --peers, name founded.toml of a state
 directory as the file. The command then pins the new cluster in each --state
@@ -100,7 +102,7 @@ func newClusterNew() *cobra.Command {
   wirepaxos cluster new --peers kv1,kv2,kv3 --set lease=1s > cluster.toml
   wirepaxos cluster new --groups 4 > cluster.toml
   wirepaxos cluster new --from cluster.toml > new.toml
-  wirepaxos cluster new --from cluster.toml --state /var/lib/wirepaxos > new.toml`,
+  wirepaxos cluster new --from cluster.toml --state dir1 --state dir2 > new.toml`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if len(dirs.Names) > 0 && (from == "" || groups != 0) {

@@ -240,3 +240,21 @@ func TestSharedInterfaceGoes(t *testing.T) {
 	}
 	b.agree()
 }
+
+// An acceptor of another cluster sends nothing by itself. Both sides name each other all the same.
+func TestForeignAcceptorOverAFXDP(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutProcessPerRole})
+	b.startAll()
+	b.goesOn("the start")
+	b.kill(3)
+	other := *b.File
+	other.Cluster++
+	b.rewrite(string(other.Encode()))
+	b.start(3)
+	b.tells(3, "node 4 belongs to another cluster")
+	b.tells(4, "node 3 belongs to another cluster")
+	b.troubled(3, "node 4 belongs to another cluster")
+	b.troubled(4, "node 3 belongs to another cluster")
+	b.goesOn("the start of a foreign node")
+}

@@ -14,7 +14,7 @@ import (
 // addRecoveryFlags adds the disaster recovery flags of "cluster new".
 func addRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) {
 	c.Flags().StringArrayVar(&dirs.Names, "state", nil,
-		"state directory of the old cluster to recover from; repeat it")
+		"state directory to recover from; name all survivors in one run")
 	c.Flags().Uint16Var(&dirs.Keep, "keep", 0,
 		"learner whose history and state to keep, if the directories differ")
 	c.Flags().Uint64Var((*uint64)(&dirs.Before), "before", 0,

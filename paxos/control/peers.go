@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/outbox"
 )
 
 // PeerStatus is the link to a process on another host. A process of release 0.2.0 acknowledges
@@ -22,6 +23,9 @@ type PeerStatus struct {
 	// Duplicate says that a second process answers in its name, at SecondAddress.
 	Duplicate     bool   `json:"duplicate"`
 	SecondAddress string `json:"second_address,omitempty"`
+	// Foreign says that only frames of another cluster come from its address. Cluster is their id.
+	Foreign bool   `json:"foreign"`
+	Cluster string `json:"cluster,omitempty"`
 
 	RTTNs    int64 `json:"rtt_ns"`          // smoothed round trip; 0: not measured
 	MinRTTNs int64 `json:"min_rtt_ns"`      // without queues
@@ -48,6 +52,8 @@ const heavyLoss = 0.5
 // a fault.
 func (p *PeerStatus) Fault() (word, text string) {
 	switch {
+	case p.Foreign:
+		return "foreign", fmt.Sprintf("node %d belongs to another cluster, %s", p.Node, p.Cluster)
 	case p.Silent && !p.Heard:
 		return "never heard", fmt.Sprintf("node %d has never been heard", p.Node)
 	case p.Silent:
@@ -75,6 +81,8 @@ func peerWarnings(s *Status) (t warnings) {
 		}
 		_, fault := p.Fault()
 		switch {
+		case p.Foreign:
+			t.add("%s, and this node to %s: %s", fault, s.Cluster, outbox.ForeignAdvice)
 		case p.Silent:
 		case fault != "":
 			t.add("%s: check the links, routes, tunnels and firewalls on the way there", fault)

@@ -291,13 +291,16 @@ func (w *bootstrap) result() (Spec, error) {
 	return s, nil
 }
 
-// answerBootstrap replies to a node that is discovering the cluster. It runs on the loop.
+// answerBootstrap replies to a query, and gives a reply to the fence. It runs on the loop.
 func (n *Node) answerBootstrap(l *lane, f *dataplane.Frame) {
-	h, _, drop := l.readBootstrap(f, n.net.id.group, n.net.guard)
-	if drop != paxos.DropNone {
+	h, text, drop := l.readBootstrap(f, n.net.id.group, n.net.guard)
+	switch {
+	case drop != paxos.DropNone:
 		n.net.drop(l, f.Peer, drop)
-	} else if !h.Answer { // ignore late replies to this node's own queries
+	case !h.Answer:
 		l.replyBootstrap(f, h, n.charter, n.net.guard)
+	case n.fence != nil:
+		n.fence.Take(h, text)
 	}
 }
 

@@ -323,7 +323,8 @@ func TestFoundedClusterIsRecovered(t *testing.T) {
 	if err := BeginAnew(f, 77, []string{s.dir(1)}, &told); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(told.String(), "same --peers line") {
+	if !strings.Contains(told.String(), "same --peers line") ||
+		!strings.Contains(told.String(), "ONCE, for all survivors together") {
 		t.Errorf("the recovery says:\n%s", told.String())
 	}
 	for _, m := range s.foundThree() {

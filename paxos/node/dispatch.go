@@ -83,6 +83,9 @@ func (n *Node) refuse(l *lane, f *dataplane.Frame, h *paxos.FrameHeader, message
 	}
 	if f.Peer != l.unknown {
 		n.net.drop(l, f.Peer, why)
+		if why == paxos.DropCluster || why == paxos.DropFrameKind {
+			n.net.noteForeign(l, f)
+		}
 		return
 	}
 	c := l.port.Counters() // as the port would have counted it

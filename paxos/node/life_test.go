@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/mem"
@@ -161,6 +162,7 @@ func TestValuesOfTooManyFrames(t *testing.T) {
 // A status holds the loop once, and only for what belongs to the loop.
 func TestStatusHoldsTheLoopOnce(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
+	r.dropInterval = time.Hour // samples hold the loop too
 	ended := make(chan error)
 	go func() { ended <- r.Run() }()
 	for want := range uint64(3) {

@@ -34,6 +34,7 @@ type peer struct {
 	fragments bool          // the kernel may cut its datagrams into IP fragments
 	roaming
 	encrypted bool // its last accepted frame was encrypted
+	foreign   foreignRun
 }
 
 // udpPort controls segmentation offload (GSO) and IP fragmentation on a UDP socket.

@@ -89,12 +89,13 @@ var warningEvents = []paxos.EventKind{
 	paxos.EventLeaseExpired, paxos.EventNoState, paxos.EventMissed, paxos.EventUnreadableBatch,
 	paxos.EventHeldBack, paxos.EventLetGo, paxos.EventHandoverFailed, paxos.EventFewLearners,
 	paxos.EventWentBack, paxos.EventForgotten, paxos.EventOutdated, paxos.EventForked,
-	paxos.EventDiverged, paxos.EventDisputed, paxos.EventGroupsLost,
+	paxos.EventDiverged, paxos.EventDisputed, paxos.EventGroupsLost, paxos.EventForeign,
+	paxos.EventFenced,
 }
 
 // availabilityEvents lists the events after which an application cannot serve, or can again.
 var availabilityEvents = []paxos.EventKind{paxos.EventNoState, paxos.EventMissed,
-	paxos.EventOutdated,
+	paxos.EventOutdated, paxos.EventForeign, paxos.EventFenced,
 	paxos.EventForked, paxos.EventDiverged, paxos.EventDisputed, paxos.EventServing}
 
 // logNotice writes an event as a record, without the fields that are 0.

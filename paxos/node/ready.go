@@ -21,7 +21,7 @@ func (p *Process) unready(s *control.Status, now paxos.Time) (t warnings) {
 			hasOtherRoles := len(s.Proposers)+len(s.Learners) > 0
 			m := r.Members()
 			if m.Has(id) || !hasOtherRoles { // a spare replica serves without a vote
-				t = append(t, acceptorUnready(local, r, r.HeardFor(now) < silence)...)
+				t = append(t, p.node.acceptorUnready(local, r, r.HeardFor(now) < silence)...)
 			}
 		case *proposerRole:
 			if !r.HasLeader(now, silence) {
@@ -39,9 +39,9 @@ func (p *Process) unready(s *control.Status, now paxos.Time) (t warnings) {
 	return t
 }
 
-func acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t warnings) {
+func (n *Node) acceptorUnready(local *localRole, r *acceptorRole, hearsLeader bool) (t warnings) {
 	id, m := local.node, r.Members()
-	switch why := r.whyNoVote(&m, id); {
+	switch why := n.whyNoVote(id, r); {
 	case why != "":
 		t.add("acceptor %d does not vote: %s", id, why)
 	case !hearsLeader:

@@ -103,7 +103,7 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 	id := local.node
 	switch r := local.role.(type) {
 	case *acceptorRole:
-		one := acceptorStatus(id, r, now)
+		one := p.node.acceptorStatus(id, r, now)
 		if m := r.Members(); one.Why != "" && m.Has(id) { // else it is a spare
 			s.Trouble = append(s.Trouble, one.Silence())
 		}
@@ -145,14 +145,15 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 	}
 }
 
-func acceptorStatus(id paxos.NodeID, r *acceptorRole, now paxos.Time) control.AcceptorStatus {
+func (n *Node) acceptorStatus(id paxos.NodeID, r *acceptorRole,
+	now paxos.Time) control.AcceptorStatus {
 	s := control.AcceptorStatus{
 		ID: id, Promised: r.Promised().String(), Low: r.Low(), High: r.High(),
 		Hears: r.Heard().String(), Learners: r.Learners(), Seat: r.Seat(),
 		Fragments: r.Fragments(), Counters: r.Counters,
 	}
 	m := r.Members()
-	s.Epoch, s.Why = m.Epoch, r.whyNoVote(&m, id)
+	s.Epoch, s.Why = m.Epoch, n.whyNoVote(id, r)
 	s.Votes = s.Why == ""
 	if r.Heard() != 0 {
 		s.HeardS = seconds(r.HeardFor(now))

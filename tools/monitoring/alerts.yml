@@ -125,6 +125,13 @@ groups:
           summary: Node {{ $labels.peer }} answers {{ $labels.socket }} at two addresses.
           runbook: RUNBOOK.md#wirepaxosduplicatenode
 
+      - alert: WirepaxosForeignPeer
+        expr: wirepaxos_peer_foreign > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.peer }} belongs to another cluster than the process behind {{ $labels.socket }}.
+          runbook: RUNBOOK.md#wirepaxosforeignpeer
+
       - alert: WirepaxosLoopOffCore
         # A leader that is away for its timeout is replaced.
         expr: |

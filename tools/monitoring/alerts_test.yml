@@ -39,8 +39,10 @@ tests:
       - {series: 'wirepaxos_peer_one_way{socket="s",peer="2"}', values: 0x60}
       - {series: 'wirepaxos_peer_blocked{socket="s",peer="2"}', values: 0x60}
       - {series: 'wirepaxos_peer_duplicate{socket="s",peer="2"}', values: 0x60}
+      - {series: 'wirepaxos_peer_foreign{socket="s",peer="2"}', values: 0x60}
     alert_rule_test:
       - {alertname: WirepaxosDuplicateNode, eval_time: 12m}
+      - {alertname: WirepaxosForeignPeer, eval_time: 12m}
       - {alertname: WirepaxosNoLeader, eval_time: 12m}
       - {alertname: WirepaxosQuorumAtRisk, eval_time: 12m}
       - {alertname: WirepaxosProcessDown, eval_time: 12m}
@@ -130,6 +132,7 @@ tests:
       - {series: 'wirepaxos_peer_one_way{socket="s",peer="2"}', values: 1x60}
       - {series: 'wirepaxos_peer_blocked{socket="s",peer="3"}', values: 1x60}
       - {series: 'wirepaxos_peer_duplicate{socket="s",peer="3"}', values: 1x60}
+      - {series: 'wirepaxos_peer_foreign{socket="s",peer="3"}', values: 1x60}
       - {series: 'wirepaxos_learner_stuck{cluster="a",group="1",node="6"}', values: 1x60}
       - {series: 'wirepaxos_application_quorum{cluster="a",group="1",socket="s"}', values: 0x60}
       - {series: 'wirepaxos_application_bytes{cluster="a",group="1",socket="s"}', values: 950x60}
@@ -147,6 +150,7 @@ tests:
           - {labels: '{alertname="WirepaxosNICDrops"}', value: 2}
           - {labels: '{alertname="WirepaxosBrokenPath"}', value: 3}
           - {labels: '{alertname="WirepaxosDuplicateNode"}', value: 1}
+          - {labels: '{alertname="WirepaxosForeignPeer"}', value: 1}
           - {labels: '{alertname="WirepaxosLoopOffCore"}', value: 1}
           - {labels: '{alertname="WirepaxosDisk"}', value: 3}
           - {labels: '{alertname="PaxoskvNoQuorum"}', value: 1}

@@ -44,6 +44,8 @@ const (
 	EventDisputed                             // states at Instance differ, and none has a majority
 	EventServing                              // it serves again after a divergence or dispute
 	EventGroupsLost                           // UDP segmentation to Node loses frames
+	EventForeign                              // the listed peer Node belongs to another cluster
+	EventFenced                               // it yields to the cluster of Node; 0: no longer
 	NumEvents
 )
 
@@ -53,6 +55,7 @@ var eventNames = [NumEvents]string{
 	"missed", "restored", "rounds-used-up", "unreadable-batch", "held-back", "let-go", "taken-back",
 	"resigned", "handover-failed", "few-learners", "went-back", "forgotten",
 	"level", "outdated", "forked", "diverged", "disputed", "serving", "groups-lost",
+	"foreign", "fenced",
 }
 
 func (k EventKind) String() string {
@@ -79,6 +82,10 @@ type Event struct {
 // gives it, and after all other advice.
 const lastResort = "force a new cluster with `wirepaxos cluster new --from` " +
 	`(RUNBOOK.md, "A lost quorum")`
+
+// ForeignAdvice says what to do about a listed peer that belongs to another cluster.
+const ForeignAdvice = "that node or this one has the wrong state directory, peers or cluster " +
+	`file; restart it with the right ones (RUNBOOK.md, "WirepaxosForeignPeer")`
 
 func (e Event) String() string {
 	switch e.Kind {
@@ -199,6 +206,13 @@ func (e *Event) checkText() string {
 			"verify --keep NODE` (RUNBOOK.md, \"WirepaxosReplicasDiffer\")", e.Instance)
 	case EventServing:
 		return "serves again, with the state of the other replicas"
+	case EventForeign:
+		return fmt.Sprintf("node %d belongs to another cluster: %s", e.Node, ForeignAdvice)
+	case EventFenced:
+		if e.Node == 0 {
+			return "votes again: no other cluster has a quorum among the listed nodes"
+		}
+		return "does not vote: " + FencedText(e.Node)
 	case EventGroupsLost:
 		return fmt.Sprintf("turns UDP segmentation off: groups of frames do not reach node %d, and "+
 			"single frames do; write `udp_segment = \"off\"` to start that way", e.Node)
@@ -224,6 +238,13 @@ func RollbackText(by wire.NodeID) string {
 	return fmt.Sprintf("its log is older than what node %d heard of it, as if a snapshot, a backup or "+
 		"a copy of its state directory had been started; the leader lets it back in while the others "+
 		"are a majority: start those that are down", by)
+}
+
+// FencedText says what to do when a recovered cluster yields to that of another node.
+func FencedText(rival wire.NodeID) string {
+	return fmt.Sprintf("node %d belongs to another cluster that has a quorum too. Disaster recovery "+
+		"is run once, for all survivors together. Stop the nodes of one cluster, and the other "+
+		"resumes (RUNBOOK.md, \"WirepaxosForeignPeer\")", rival)
 }
 
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.

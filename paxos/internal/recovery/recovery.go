@@ -106,7 +106,7 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	}
 	text := nextStepsText
 	if d.onHostDisk {
-		repinned, err := repin(&next, d.Names)
+		repinned, err := repin(f, &next, d.Names)
 		if err != nil {
 			return nil, err
 		}
@@ -114,10 +114,16 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 			text = repinnedText
 		}
 	}
-	fmt.Fprintf(output, text, f.Cluster)
+	fmt.Fprintf(output, onceText+text, f.Cluster)
 	*f = next
 	return histories, nil
 }
+
+const onceText = `
+Recovery is run ONCE, for all survivors together. Do not repeat it on another
+machine: each run makes a cluster of its own. If a surviving directory was left
+out, start no node: copy it here, and run this again with a --state for each.
+`
 
 const nextStepsText = `
 Next: end what still runs of the old cluster. Copy the new file to all machines.

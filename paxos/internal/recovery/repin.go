@@ -24,8 +24,9 @@ the old files, c%016x-*, may go.
 
 // repin replaces the bootstrap state file in the directories that have one, and reports whether any
 // do. Their nodes become the first membership of f, and all others spares: a replica that returns
-// with an empty disk then needs no identity in a file.
-func repin(f *cluster.File, dirs []string) (repinned bool, err error) {
+// with an empty disk then needs no identity in a file. The old cluster's file is kept as
+// founded.old.toml, so that the recovery can be repeated after a start has replaced founded.toml.
+func repin(from, f *cluster.File, dirs []string) (repinned bool, err error) {
 	var pins []*storage.Pin
 	var old []found.Status
 	for _, dir := range dirs {
@@ -49,7 +50,7 @@ func repin(f *cluster.File, dirs []string) (repinned bool, err error) {
 	for i, p := range pins {
 		s := old[i]
 		s.Phase, s.Charter = found.Begun, c
-		err = p.Save(s)
+		err = errors.Join(p.Update("old.toml", from.Encode()), p.Save(s))
 		if err != nil {
 			for k := range i + 1 {
 				err = errors.Join(err, pins[k].Save(old[k]))

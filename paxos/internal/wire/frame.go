@@ -148,6 +148,17 @@ func ParseSealed(data []byte, cluster Cluster, group Group) (
 	return parseFrame(data, cluster, group, FrameSealed)
 }
 
+// ParseAny returns the header of a frame of any cluster and group, and reports whether the frame is
+// well-formed. It verifies no authentication tag.
+func ParseAny(data []byte) (h FrameHeader, ok bool) {
+	if len(data) < FrameHeaderSize || data[offFrameKind] != FrameMessages && !IsSealed(data) {
+		return h, false
+	}
+	h, _, drop := parseFrame(data, Cluster(le.Uint64(data[offCluster:])),
+		Group(le.Uint16(data[offGroup:])), data[offFrameKind])
+	return h, drop == DropNone
+}
+
 func parseFrame(data []byte, cluster Cluster, group Group, kind uint8) (
 	h FrameHeader, messages []byte, drop Drop) {
 	if len(data) < FrameHeaderSize {

@@ -1,0 +1,170 @@
+package node
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/seal"
+)
+
+// startForeign starts a node of cluster 0xf at its listed address.
+func (w *internet) startForeign(id uint16, keys seal.Keys) *roamingHost {
+	file, own, other := w.file, w.keys, *w.file
+	other.Cluster = 0xf
+	w.file, w.keys = &other, keys
+	defer func() { w.file, w.keys = file, own }()
+	return w.start(w.disk(id), id)
+}
+
+// Both sides name a peer of another cluster, whichever has a key. The majority goes on.
+func TestForeignPeerIsNamed(t *testing.T) {
+	for i := range 4 {
+		w := newInternet(t, uint64(i+1), i&1 != 0, cluster.LinkEthernet)
+		h := w.startAll()
+		w.awaitValues(h[1:4]...)
+		w.stop(h[3])
+		logged := 0
+		h[1].node.net.notice = func(n Notice) {
+			if n.Event == (paxos.Event{Kind: paxos.EventForeign, Node: 3}) {
+				logged++
+			}
+		}
+		other := w.startForeign(3, []seal.Keys{nil, {seal.NewKey()}}[i/2])
+		w.await("all name the other side", func() bool {
+			return w.link(h[1], 3).Foreign && w.link(h[2], 3).Foreign &&
+				w.link(other, 1).Foreign && w.link(other, 2).Foreign
+		})
+		w.run(300)
+		w.awaitValues(h[1:3]...)
+		text := fmt.Sprint(w.status(h[1]).Trouble)
+		if logged != 1 || w.link(h[1], 2).Foreign ||
+			!strings.Contains(text, "node 3 belongs to another cluster, 0x000000000000000f") {
+			t.Errorf("logged %d times; warnings: %s", logged, text)
+		}
+		w.stop(other)
+		if net := &h[1].node.net; net.peerStatus(net.routes[3].link, w.now+foreignForNs).Foreign {
+			t.Error("the warning outlasts the foreign node")
+		}
+		w.start(w.copyOf(h[3]), 3)
+		w.run(300)
+		if w.link(h[1], 3).Foreign {
+			t.Error("the warning outlasts the return of the right node")
+		}
+	}
+}
+
+// Two clusters on the same machines may see each other's multicast frames.
+func TestLivePeerIsNotForeign(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkEthernet)
+	h := w.startAll()
+	var writer paxos.FrameWriter
+	frame := make([]byte, paxos.FrameHeaderSize)
+	writer.Start(frame, paxos.FrameHeader{Cluster: 0xf, Sender: 9, Destination: 8})
+	writer.Finish()
+	isForeign := func() (ever bool) {
+		for range 30 {
+			h[2].inject(frame, w.addr(3))
+			w.run(50)
+			ever = ever || w.link(h[2], 3).Foreign
+		}
+		return ever
+	}
+	if isForeign() {
+		t.Error("a peer that answers counts as foreign")
+	}
+	w.stop(h[3])
+	if !isForeign() {
+		t.Error("a foreign node with another id and group is not noticed")
+	}
+}
+
+// recoverFrom runs one disaster recovery, by a file in the first machine's directory.
+func (s *site) recoverFrom(file string, id uint64, machines ...int) {
+	s.t.Helper()
+	var dirs []string
+	for _, m := range machines {
+		dirs = append(dirs, s.dir(m))
+	}
+	f, _, err := cluster.Load(filepath.Join(dirs[0], file))
+	if err == nil {
+		err = BeginAnew(f, id, dirs, io.Discard)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// Survivors that were recovered separately do not both serve, and can still be recovered together.
+func TestRecoveredSeparately(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.writeKey(seal.Keys{seal.NewKey()})
+	for _, m := range s.foundThree() {
+		m.stop()
+	}
+	s.recoverFrom("founded.toml", 71, 1)
+	s.recoverFrom("founded.toml", 72, 2)
+	a := s.start(s.spec(1, 1, 2, 3), true)
+	s.serves(a)
+	b := s.start(s.spec(2, 1, 2, 3), true)
+	s.says(b, "belongs to another cluster")
+	if err := s.returned(b); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range []*started{a, b} {
+		s.until("it yields, and the alert fires", func() bool {
+			status := s.status(m)
+			return strings.Contains(fmt.Sprint(status.Unready), "has a quorum too") &&
+				status.Peers[0].Foreign && !status.Proposers[0].Leads
+		})
+	}
+	a.stop()
+	b.stop()
+	s.recoverFrom("founded.old.toml", 73, 1, 2)
+	a, b = s.start(s.spec(1, 1, 2, 3), true), s.start(s.spec(2, 1, 2, 3), true)
+	s.serves(a, b)
+}
+
+// Only answers under the cluster's key close the fence.
+func TestFenceNeedsTheKey(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkUDP4)
+	n := w.startAll()[1].node
+	status := found.Status{Phase: found.Begun, ID: 1, Identity: 1, Charter: found.Charter{
+		Cluster: 1, Servers: []found.Server{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}}}}
+	n.fence = found.NewFence(status, func() uint64 { return 5 })
+	status.ID, status.Cluster = 2, 0xf
+	for _, g := range []*seal.Guard{nil, seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}}),
+		n.net.guard} {
+		h := found.Header{Answer: true, Nonce: 5, Index: 1, Group: n.net.id.group}
+		data := found.Write(make([]byte, found.FrameSize), h, status.Encode(), g)
+		n.answerBootstrap(n.net.ports[0], &dataplane.Frame{Peer: 2, Data: data})
+		n.fence.Tick(w.now, 1, func(found.Header) {})
+		if own := g == n.net.guard; (n.fence.Rival() != 0) != own {
+			t.Errorf("the cluster's key: %t, rival: %d", own, n.fence.Rival())
+		}
+	}
+}
+
+// Behind a closed fence an acceptor gets no request, but still learns that its disk went back.
+func TestFenceLetsTheRollbackCheckPass(t *testing.T) {
+	r := newRig(t, rigFile(t), "m", nil)
+	n, s := r.node, r.roleOf(acceptor3, cluster.Acceptor)
+	n.fence, n.fenced = found.NewFence(found.Status{}, n.net.random), s
+	s.role.(*acceptorRole).unmarked = false
+	for _, k := range []paxos.Kind{paxos.KindAccept, paxos.KindWord, paxos.KindRead} {
+		s.inbox = append(s.inbox, paxos.Message{Kind: k, From: proposer9})
+	}
+	var got []paxos.Message
+	n.observe = func(step Stepped) { got = step.In }
+	n.stepRole(r.now, s)
+	if len(got) != 1 || got[0].Kind != paxos.KindWord {
+		t.Errorf("the acceptor got %v", got)
+	}
+}
