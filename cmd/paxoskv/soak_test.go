@@ -299,7 +299,8 @@ func (s *soak) through(m *machine, what string, done func(*session) bool) {
 	c := s.client(m)
 	defer c.close()
 	s.await(fmt.Sprint("node ", m, " ", what), func() error {
-		return unless(done(c), "its last refusal is %q", c.refusal)
+		isDone := done(c)
+		return unless(isDone, "%s", cmp.Or(c.refusal, "it has refused nothing"))
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/child"
 	"wirepaxos/paxos/control"
 )
@@ -180,23 +181,39 @@ func (s *soak) wipeInTurn() {
 	}
 }
 
-// wipeAhead lets a minority go on with the votes of replicas that cannot save the state, and then
+// wipeAhead lets a minority go on with the vote of a replica that cannot save the state, and then
 // destroys that minority.
 func (s *soak) wipeAhead() {
 	s.heal()
 	all, n := shuffled(s.rand, s.voters), minority(s.voters)
-	ahead, absent, behind := all[:n], all[n:2*n], all[2*n:]
-	s.kill(behind...)
-	time.Sleep(absence)
-	s.kill(absent...)
-	s.start(behind...)
-	for _, m := range behind {
-		s.blockCheckpoints(m)
+	ahead, absent, behind := all[:n], all[n:2*n], all[2*n]
+	s.kill(behind)
+	s.serve(ahead[0])
+	missed := s.awaitTrim(ahead[0], 0).Learners[0].Watermark
+	for _, m := range without(all, behind) {
+		s.awaitTrim(m, missed)
 	}
-	time.Sleep(2 * absence)
+	s.kill(absent...)
+	s.start(behind)
+	s.blockCheckpoints(behind)
+	s.awaitTrim(behind, missed) // it hears a leader
+	time.Sleep(2 * absence)     // clients may get answers, or wait
 	s.wipe(ahead...)
-	s.kill(behind...)
+	s.kill(behind)
 	s.bareMajority()
+}
+
+// awaitTrim waits until a machine's acceptor has trimmed an instance, and returns its status.
+func (s *soak) awaitTrim(m *machine, i paxos.Instance) (status control.Status) {
+	s.await(fmt.Sprintf("node %v has trimmed instance %d", m, i), func() (err error) {
+		status, err = m.status()
+		if err != nil {
+			return err
+		}
+		low := status.Acceptors[0].Low
+		return unless(low > i, "its low watermark is %d", low)
+	})
+	return status
 }
 
 // extent is a part of a file.

@@ -53,6 +53,13 @@ func (m *machine) String() string {
 func (m *machine) runs() bool   { return m.process != nil && !m.paused }
 func (m *machine) isLost() bool { return m.lost }
 
+// status returns a status with all roles. It pauses first, since polling is work for the loop.
+func (m *machine) status() (s control.Status, err error) {
+	time.Sleep(10 * time.Millisecond)
+	err = control.Ask(m.control, "status", &s)
+	return s, cmp.Or(err, unless(len(s.Learners) > 0, "node %v is starting or stalled", m))
+}
+
 func minority(voters []*machine) int { return (len(voters) - 1) / 2 }
 
 func those(all []*machine, holds func(*machine) bool) []*machine {
@@ -190,10 +197,7 @@ func (s *soak) blockCheckpoints(m *machine) {
 // heal starts all voters, and waits until the cluster reports that any minority may fail.
 func (s *soak) heal() {
 	s.start(s.voters...)
-	s.await("all have state and vote", func() error {
-		time.Sleep(20 * time.Millisecond) // a status is work for the loop
-		return s.health()
-	})
+	s.await("all have state and vote", s.health)
 	s.log.Print("-- all have state and vote")
 	for _, m := range s.voters {
 		m.lost = false
@@ -203,11 +207,11 @@ func (s *soak) heal() {
 // health asks what an operator would: whether each voter is ready, and then the leader.
 func (s *soak) health() error {
 	for _, m := range s.voters {
-		var status control.Status
-		if err := control.Ask(m.control, "status", &status); err != nil {
+		status, err := m.status()
+		if err != nil {
 			return err
 		}
-		if len(status.Unready) > 0 || len(status.Learners) == 0 {
+		if len(status.Unready) > 0 {
 			return fmt.Errorf("node %v is not ready: %q", m, status.Unready)
 		}
 		installed := status.Learners[0].Counters.Transfers
