@@ -29,7 +29,8 @@ var copyCases = []struct {
 	few      int
 }{
 	{name: "two of five learners", learners: fiveReplicas, have: []NodeID{1, 2}, missing: 1},
-	{name: "one of five learners in memory", learners: fiveReplicas, memory: true, have: []NodeID{1}},
+	{name: "one of five learners in memory", learners: fiveReplicas, memory: true,
+		have: []NodeID{1}},
 	{name: "two of five voters in memory", learners: fiveReplicas, voters: []NodeID{1, 2, 3, 4, 5},
 		memory: true, have: []NodeID{1, 2}, missing: 1},
 	{name: "two of three voters", learners: fiveReplicas, voters: []NodeID{1, 2, 3},
