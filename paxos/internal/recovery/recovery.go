@@ -179,6 +179,9 @@ func (g *groupRecovery) run() (err error) {
 		err = fmt.Errorf("no checkpoint of %s has the state of the application: name the directory "+
 			"of a replica of that history with --state", names("learner", s.learners))
 	}
+	if err == nil {
+		err = g.checkDamage(h)
+	}
 	if err == nil && g.dirs.Before != 0 {
 		h, err = s.cut(h)
 	}

@@ -31,6 +31,7 @@ type survivor struct {
 	checkpoint  *paxos.LearnerState // nil: none, or damaged
 	application bool                // the checkpoint has application state
 	suspect     bool                // a check has found that state to differ from others
+	damaged     bool                // the learner has lost its checkpoint or journal
 	journal     *wal.Recovery       // its log of delivered values; nil: none, or damaged
 
 	// The checkpoint has everything below begin, and the learner everything below end. The journal
@@ -147,6 +148,7 @@ func (g *groupRecovery) recover(r *survivor, role cluster.Roles) (*wal.Recovery,
 	}
 	if loss.Pending() {
 		g.printf("%v %d has lost a part of its state: %v", role, r.id, loss.Err())
+		r.damaged = r.damaged || role == cluster.Learner
 	}
 	store, err := g.dirs.Store(r.State, role)
 	if err != nil {
@@ -213,6 +215,7 @@ func (g *groupRecovery) openLearner(r *survivor) error {
 	if err != nil {
 		return err
 	}
+	r.damaged = r.damaged || corruption != nil || r.journal == nil
 	var all []stray
 	out := paxos.NewOutboxOf(0, 0) // replies are discarded
 	err = r.replay(func(record *paxos.Record) error {
@@ -225,6 +228,20 @@ func (g *groupRecovery) openLearner(r *survivor) error {
 	})
 	r.index(all)
 	return errors.Join(err, r.learner.Outdated())
+}
+
+// checkDamage refuses an incomplete history if no learner has intact state, unless the operator
+// has chosen one. The new cluster might be empty, while the damaged files hold nearly everything.
+func (g *groupRecovery) checkDamage(h *timeline) error {
+	damaged := slices.ContainsFunc(g.survivors, func(r *survivor) bool { return r.damaged })
+	intact := slices.ContainsFunc(g.survivors,
+		func(r *survivor) bool { return !r.damaged && r.end > 0 })
+	if !damaged || intact || h.Whole || g.dirs.Keep != 0 {
+		return nil
+	}
+	return fmt.Errorf("no learner has intact state, and only %d values can be read: name another "+
+		"directory with --state, begin from a backup, or accept the loss with --keep %d; nothing was "+
+		"changed", h.values(), h.base.id)
 }
 
 // index sorts the records of the journal into the learner's own history and strays.

@@ -1,0 +1,34 @@
+package recovery
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/cluster"
+)
+
+// A new cluster begins from damaged state alone only with --keep: whether the journal is damaged
+// now, or a start has set it aside and recorded the loss.
+func TestDamagedStateNeedsKeep(t *testing.T) {
+	for _, ending := range []string{".learner.log-1", ".learner-loss"} {
+		e := newEnded(t)
+		e.leaves(learner5, cluster.Learner, 0, records(0, 2, 0)...)
+		s := e.state(learner5)
+		s.Close()
+		path := filepath.Join(e.dir, s.Base()+ending)
+		if err := os.WriteFile(path, []byte("damaged"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := e.recover(); !strings.Contains(fmt.Sprint(err), "the loss with --keep 5") {
+			t.Fatalf("%s: %v", ending, err)
+		}
+		dirs := e.dirs()
+		dirs.Keep = uint16(learner5)
+		if _, err := dirs.BeginAnew(e.file, 77, &e.told); err != nil {
+			t.Errorf("%s, with --keep: %v", ending, err)
+		}
+	}
+}
