@@ -294,13 +294,7 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 		}
 		p.tickMembers(now, out)
 		p.tickLevel(now, out)
-		first := len(out.Now)
 		p.sendHeartbeats(now, out)
-		for i := first; i < len(out.Now); i++ {
-			if m := &out.Now[i]; m.Kind == KindHeartbeat {
-				m.Flags |= p.recovery.RestartFlag()
-			}
-		}
 	}
 	if p.recovery.Active() {
 		if p.followers.WaitsForLinks() {

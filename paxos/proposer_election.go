@@ -61,7 +61,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 	w := &p.window
 	mark, busy := p.activity()
 	p.heartbeats.Schedule(now, mark, busy)
-	flags := p.heartbeats.AnnouncePause(now, p.isIdle(now))
+	flags := p.heartbeats.AnnouncePause(now, p.isIdle(now)) | p.recovery.RestartFlag()
 	var told NodeSet
 	for _, role := range [...][]NodeID{p.cfg.Members.Proposers, p.learners.Leases.Live(),
 		p.cfg.Members.Acceptors} {

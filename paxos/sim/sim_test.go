@@ -118,7 +118,7 @@ func TestFaultsHappen(t *testing.T) {
 			"slow disks", "handovers in the middle of a value", "votes hidden from a learner",
 			"elections after a long absence"},
 		"behind":   {"learners left behind"},
-		"restored": {"disks that went back", "late proofs of a rollback"},
+		"restored": {"disks that went back", "late proofs of a rollback", cutsWithRollback},
 		"plain":    {"power cuts after a transfer"},
 		"diverged": {"states with a flaw"},
 		"slow":     {"frames over a line's queue", "lines that changed"},
