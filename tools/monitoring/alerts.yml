@@ -13,18 +13,20 @@ groups:
           runbook: RUNBOOK.md#wirepaxosnoleader
 
       - alert: WirepaxosQuorumAtRisk
-        # As the leader sees it. Without a quorum nobody leads.
+        # As the leader sees it, counting votes and copies of the state. Without a quorum nobody leads.
+        # One or two voters can never spare one. A leader of an older version reports only votes.
         expr: |
           (
-            sum by (cluster, group, node) (wirepaxos_proposer_members_acceptor_votes)
-              <= 1 + floor(count by (cluster, group, node) (wirepaxos_proposer_members_acceptor_seat > 0) / 2)
-          )
-          < count by (cluster, group, node) (wirepaxos_proposer_members_acceptor_seat > 0)
+            max by (cluster, group, node) (wirepaxos_proposer_members_may_fail)
+            or sum by (cluster, group, node) (wirepaxos_proposer_members_acceptor_votes)
+              - 1 - floor(count by (cluster, group, node) (wirepaxos_proposer_members_acceptor_seat > 0) / 2)
+          ) <= 0
+          and count by (cluster, group, node) (wirepaxos_proposer_members_acceptor_seat > 0) > 2
           and on (cluster, group, node) wirepaxos_proposer_leads == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Only {{ $value }} acceptors vote in cluster {{ $labels.cluster }}. It stops if one more is lost.
+          summary: Cluster {{ $labels.cluster }} stops if one more machine is lost.
           runbook: RUNBOOK.md#wirepaxosquorumatrisk
 
       - alert: WirepaxosProcessDown

@@ -106,6 +106,23 @@ tests:
               summary: Replica 2 of cluster c differs from others, or did in the last hour.
               runbook: RUNBOOK.md#wirepaxosreplicasdiffer
 
+  - name: all vote, and after five minutes one replica lacks the state
+    interval: 15s
+    input_series:
+      - {series: 'wirepaxos_proposer_leads{cluster="a",group="1",node="1"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_may_fail{cluster="a",group="1",node="1"}', values: 1x20 0x40}
+      - {series: 'wirepaxos_proposer_members_acceptor_votes{cluster="a",group="1",node="1",acceptor="1"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_acceptor_votes{cluster="a",group="1",node="1",acceptor="2"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_acceptor_votes{cluster="a",group="1",node="1",acceptor="3"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="1",acceptor="1"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="1",acceptor="2"}', values: 1x60}
+      - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="1",acceptor="3"}', values: 1x60}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="WirepaxosQuorumAtRisk"})', eval_time: 4m}
+      - expr: count(ALERTS{alertname="WirepaxosQuorumAtRisk",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{value: 1}]
+
   - name: trouble of all kinds
     interval: 15s
     input_series:
