@@ -28,10 +28,11 @@ Run them on the leader's machine: SOCKET is the --control socket of its process.
 If several proposers run there, name all their sockets, and the command finds
 the leader, also if it changes meanwhile.
 
-A command returns when the change is complete. Until then keep the leaving
-acceptor running, and with storage = "memory" also the joining one. With "wal"
-that one may restart at any time. Ctrl-C stops the command but not the change.
-It is safe to repeat a command.`,
+A replica is let in once it has caught up. A command returns when the change is
+complete: a majority of the new voters then has the state. Until then keep the
+leaving acceptor running, and with storage = "memory" also the joining one. With
+"wal" that one may restart at any time. Ctrl-C cancels a change only while it
+waits for a replica to catch up. It is safe to repeat a command.`,
 		Example: `  wirepaxos admin members list /run/wirepaxos/node4.sock
   wirepaxos admin members replace /run/wirepaxos/node4.sock 2 7`,
 	}

@@ -25,7 +25,7 @@ type MembersAnswer struct {
 const (
 	membersPoll = 20 * time.Millisecond
 	membersTell = time.Second     // interval between progress messages
-	membersWait = 5 * time.Second // how long a change waits while no leader answers
+	membersWait = 5 * time.Second // how long a change waits while no leader pursues it
 )
 
 // AskMembers asks the leader, which must be in one of these processes, for the acceptors that vote.
@@ -50,7 +50,11 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 		var waits string
 		switch {
 		case err == nil && a.Refused != "":
-			return nil, errors.New(a.Refused)
+			// In the minutes that a replica may take to catch up, some acceptor will answer late.
+			if !begun || time.Since(led) > membersWait {
+				return nil, errors.New(a.Refused)
+			}
+			waits = a.Refused
 		case err == nil && a.Waits == "":
 			return a, nil
 		case err == nil:

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -100,10 +101,24 @@ func groupWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 
 // copiesWarnings warns, on the leader, if trimmed values may exist on only one disk.
 func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
-	leads := func(p ProposerStatus) bool { return p.Leads }
-	if m := f.Members(); m.Durable && m.Copies() < 2 && slices.ContainsFunc(proposers, leads) {
+	i := slices.IndexFunc(proposers, func(p ProposerStatus) bool { return p.Leads })
+	if i < 0 {
+		return nil
+	}
+	m := f.Members()
+	if now := proposers[i].Members; now != nil {
+		for _, a := range now.Acceptors {
+			m.Spares = wire.With(m.Spares, a.ID, a.Seat == 0)
+		}
+	}
+	switch {
+	case !m.Durable || m.Copies() > 1:
+	case len(m.Learners) > 2:
+		t.add("only one replica votes, so answered values may be on a single disk, and are lost " +
+			"with it: add voters with `wirepaxos admin members add`")
+	default:
 		t.add("%s names %d learners, so what is trimmed may be on a single disk, and is lost with it: "+
-			"with three learners or more it is always on two; if there is an application, three must "+
+			"with three learners or more it is on a majority; if there is an application, three must "+
 			"run it", f.Name, len(m.Learners))
 	}
 	return t

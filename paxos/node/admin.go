@@ -97,7 +97,7 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 		waits = "the leader begins"
 	case joins == 0 || r.Voting(now, joins):
 	case r.Stopped():
-		refused = paxos.Event{Kind: paxos.EventStopped}.String()
+		refused = "no quorum is left: `wirepaxos admin status` says why"
 	case lost:
 		waits = fmt.Sprintf("acceptor %d %s", joins, control.LostText)
 	case !answers:

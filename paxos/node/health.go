@@ -29,7 +29,7 @@ func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID
 	}
 	if n := r.FewHolders(); n > 0 {
 		t.add("only %d of the learners run the application, so its state may be on a single disk, and "+
-			"is lost with it: with three or more it is always on two", n)
+			"is lost with it: with three or more it is on a majority", n)
 	}
 	for _, id := range evicted {
 		t.add("learner %d was evicted, silent or too slow for the others: it does not count until it "+

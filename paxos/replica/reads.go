@@ -20,6 +20,7 @@ type reads struct {
 	measureAt   paxos.Time   // when to read those again
 
 	verified verify.Machine // nil: the state machine has no digest
+	behind   bool           // the learner needs a snapshot
 	ended    bool           // the learner has stopped for good
 }
 
@@ -34,6 +35,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		members := l.Members()
 		w.quorum.Store(int64(paxos.Quorum(members.Size())))
 	}
+	w.behind = l.Behind()
 	if l.Ended() && !w.ended {
 		w.ended = true
 		why := l.Outdated()

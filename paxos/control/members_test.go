@@ -1,0 +1,49 @@
+package control
+
+import (
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"wirepaxos/paxos/cluster"
+)
+
+// A refusal is final at first, but not in the middle of a wait for a replica.
+func TestChangeOutlastsALateAcceptor(t *testing.T) {
+	answers := []MembersAnswer{{Refused: "no"}, {Waits: "node 4"}, {Refused: "late"}, {}}
+	var asked atomic.Int32
+	sockets := []string{filepath.Join(t.TempDir(), "s")}
+	c, err := Listen(sockets[0], map[string]Answer{"members": func([]string) (any, error) {
+		a := answers[asked.Add(1)-1]
+		a.Leads = true
+		return a, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, refused := range []bool{true, false} {
+		if _, err := ChangeMembers(sockets, 0, "0", "4", func(string) {}); (err != nil) != refused {
+			t.Fatalf("after %d answers: %v", asked.Load(), err)
+		}
+	}
+}
+
+// The warning follows the present voters, not those of the cluster file.
+func TestWarnsOfASingleVoter(t *testing.T) {
+	f, err := cluster.FromPeers("a,b,c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Nodes[1].Spare, f.Nodes[2].Spare = true, true
+	m := &MembersStatus{Acceptors: []MemberStatus{{ID: 1, Seat: 1}, {ID: 2}, {ID: 3}}}
+	leader := []ProposerStatus{{Leads: true, Members: m}}
+	if got := copiesWarnings(f, leader); len(got) != 1 || !strings.Contains(got[0], "only one") {
+		t.Errorf("with one voter: %q", got)
+	}
+	m.Acceptors[1].Seat = 2
+	if got := copiesWarnings(f, leader); got != nil {
+		t.Errorf("with two voters: %q", got)
+	}
+}

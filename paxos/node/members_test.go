@@ -1,0 +1,33 @@
+package node
+
+import (
+	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Node 4 replaces node 3. The list says so only once the low watermark has reached the change.
+func TestVotesOnlyWhenTheChangeHolds(t *testing.T) {
+	p := Process{members: paxos.Members{Acceptors: []paxos.NodeID{1, 2, 3, 4},
+		Proposers: []paxos.NodeID{1}, Spares: paxos.SetOf(4)}}
+	r := paxos.NewProposer(paxos.ProposerConfig{ID: 1, Members: p.members, Window: 64, MTU: 512,
+		ValueBytes: 8192, QueueBytes: 8192, Heartbeat: 1e6, LeaderTimeout: 5e7}, 0)
+	first := p.members.FirstMembership()
+	next, _ := wire.ApplyChange(&first, &paxos.Change{Epoch: 2, Out: 3, In: 4, Identity: 7}, 0, 64)
+	in := paxos.NewOutbox()
+	outbox.SendMembers(&next, 1, in)
+	for _, v := range next.Voters() { // any answer shows that an acceptor is alive
+		in.Now = append(in.Now, paxos.Message{Kind: paxos.KindRefused, From: v.Node,
+			Reason: paxos.ReasonOutOfWindow, FromSeat: v.Seat, FromIncarnation: 7})
+	}
+	for i, want := range []string{"epoch 2: acceptors 1, 2 vote; joining: 4; leaving: 3",
+		"epoch 2: acceptors 1, 2, 4 vote; spare: 3"} {
+		low := paxos.Message{Kind: paxos.KindTrimmed, From: 1, Low: 63 + paxos.Instance(i)}
+		r.Step(1, append(in.Now, low), paxos.NewOutbox())
+		if got := p.membersStatus(r, 1).String(); got != want {
+			t.Errorf("below %d: %q, want %q", low.Low, got, want)
+		}
+	}
+}
