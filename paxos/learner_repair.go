@@ -260,10 +260,15 @@ type catchUp struct {
 	on      bool     // the last heartbeat had FlagTail
 	ballot  Ballot   // of that heartbeat
 	chosen  Instance // slots below are marked as chosen by ballot
+	vouched Instance // the highest High of any heartbeat with FlagTail, of any ballot
 	lagging bool     // as reported to acceptors and proposers
 	mark    Instance // it is lagging unless it has delivered this much by checkAt
 	checkAt Time
 }
+
+// logEnd returns how far the log reaches at a heartbeat. A new leader that has skipped instances
+// vouches for none of them, but they stay chosen.
+func (c *catchUp) logEnd(m *Message) Instance { return max(m.High, c.vouched) }
 
 // catchUpBy handles a heartbeat of the leader. With FlagTail, all instances in [Low, High) are
 // chosen at its ballot.
@@ -274,6 +279,7 @@ func (l *Learner) catchUpBy(now Time, m *Message) {
 		c.ballot, c.chosen = m.Ballot, 0
 	}
 	if c.on {
+		c.vouched = max(c.vouched, m.High)
 		c.chosen = max(c.chosen, m.Low, l.next)
 		for ; c.chosen < min(m.High, l.next+l.mask+1); c.chosen++ {
 			s := l.slot(c.chosen)
@@ -290,7 +296,7 @@ func (l *Learner) catchUpBy(now Time, m *Message) {
 	}
 	// Compare with the previous check: under steady load repair always trails by a few RTTs.
 	lagging := l.link(m.From).Window > 0 && (l.Behind() || c.on && l.next < c.mark)
-	c.mark, c.checkAt = m.High, next
+	c.mark, c.checkAt = c.logEnd(m), next
 	if lagging != c.lagging {
 		c.lagging, l.register.renewal, l.register.next = lagging, 0, 0
 	}
