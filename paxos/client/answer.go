@@ -36,7 +36,10 @@ func (c *Client) Deadline() paxos.Time {
 // onReply handles the outcomes that a learner reports. Outcomes for another session generation are
 // not about this client's values.
 func (c *Client) onReply(m *paxos.Message) {
-	c.noReplySince, c.learnerSilent, c.nextWake = c.now, c.now, c.now+2*c.cfg.LeaderTimeout
+	c.learnerSilent, c.nextWake = c.now, c.now+2*c.cfg.LeaderTimeout
+	if m.Instance >= c.watermark { // else the learner lags, and only a new answer is progress
+		c.noReplySince = c.now
+	}
 	c.sample.weight, c.sample.total = -1, 0
 	c.onLeader(m)
 	c.watermark = max(c.watermark, m.Instance)
@@ -82,6 +85,7 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 		c.Counters.Late++
 		return
 	}
+	c.noReplySince = c.now
 	c.noteAnswer(p, status)
 	if p.sends == 1 {
 		c.answeredAt, c.overtaken = c.now, max(c.overtaken, p.sent)

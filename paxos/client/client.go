@@ -133,7 +133,7 @@ type Client struct {
 	timeouts     timeouts
 	nextScan     paxos.Time
 	resendAt     paxos.Time // when to resend what was sent up to refusedAt
-	noReplySince paxos.Time // the last reply, or when the first unanswered value was submitted
+	noReplySince paxos.Time // the last useful reply, or the first unanswered value's submission
 	answeredAt   paxos.Time // time of the last answer to a value that was not retransmitted
 	overtaken    paxos.Time // what was sent up to then should have been answered
 	nextSwitch   paxos.Time // no other proposer or learner is tried before

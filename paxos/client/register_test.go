@@ -86,6 +86,28 @@ func TestDeadLearnerIsLeftAfterThreeRetries(t *testing.T) {
 	}
 }
 
+// A learner that is behind another one is left, unless its replies end pending values.
+func TestLearnerThatOnlyRepeatsOldAnswersIsLeft(t *testing.T) {
+	for _, useful := range []bool{false, true} {
+		r := newRig(t, func(c *Config) { c.Outstanding = 64 })
+		r.ok(learnerA)
+		r.step(slices.Repeat([]string{"value"}, 64)...)
+		r.reply(learnerB, 1, 1, paxos.StatusDelivered)
+		r.in[0].Instance = 1000
+		sequence := uint64(1)
+		for range 60 {
+			if useful {
+				sequence++
+			}
+			r.reply(learnerA, sequence, 1, paxos.StatusDelivered)
+			r.after(rigRetry / 2)
+		}
+		if stayed := r.c.Counters.Switches == 0; stayed != useful {
+			t.Errorf("replies end values: %v; the client stayed: %v", useful, stayed)
+		}
+	}
+}
+
 func TestNewLearnerIsToldFirst(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Proposers = c.Proposers[:1] })
 	r.step()
