@@ -123,3 +123,27 @@ func TestManyFlowsShareAShortQueue(t *testing.T) {
 		t.Errorf("%d frames arrived, and %d were dropped", got, dropped)
 	}
 }
+
+// After a loss on a far path, only a flow that keeps its window full probes for more capacity.
+func TestOnlyAFullWindowProbesAfterALoss(t *testing.T) {
+	const rtt = 2 * millisecond
+	growth := func(pause int64) float64 {
+		w := newWire(t, rtt).connect()
+		w.run(3*rtt, w.saturate)
+		w.lose = eachNth(20)
+		w.run(rtt, w.saturate)
+		w.lose = nil
+		w.run(4*rtt, nil)
+		before := w.a.Window
+		for range 10 {
+			w.run(4*rtt, w.saturate)
+			w.run(pause, nil)
+		}
+		return float64(w.a.Window) / float64(before)
+	}
+	steady, bursty := growth(0), growth(2*rtt)
+	if steady < 2 || bursty > 1.2 {
+		t.Errorf("a full window grows %.2f times, want at least 2; one with pauses %.2f, want at "+
+			"most 1.2", steady, bursty)
+	}
+}

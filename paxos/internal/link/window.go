@@ -36,6 +36,7 @@ type congestion struct {
 	threshold int   // slow start ends here
 	acked     int   // bytes towards the next frame of growth
 	lostAt    int64 // when the last loss was found
+	unusedAt  int64 // when a lossy high-RTT path last left a quarter of the window unused
 	cutAt     int64 // losses of frames sent before belong to the same event
 	lossy     bool
 	paceAt    int64 // the next frame may leave from then on
@@ -66,6 +67,12 @@ func (p *Peer) maxWindow() int {
 // grow grows the window for an acknowledged data frame.
 func (p *Peer) grow(now int64, f *frame) {
 	c, size := &p.control, int(f.length)+frameOverhead
+	// A flow that waits for a slower one must not probe for capacity. Its bursts would overflow a
+	// shallow queue that both share, and shrink the slower flow further.
+	full := p.InFlight+p.Queued >= p.Window*3/4
+	if !full && c.lossy && p.rtt.min >= farRTT {
+		c.unusedAt = now
+	}
 	if f.sentAt <= c.cutAt || p.InFlight+p.Queued < p.Window/4 {
 		return
 	}
@@ -81,9 +88,9 @@ func (p *Peer) grow(now int64, f *frame) {
 		p.Window += size
 	case float64(p.Window) < c.keptRate*float64(p.RTT): // the queue is another flow's
 		p.Window += size
-	case !queue && now-c.lostAt > quietRounds*p.RTT:
+	case !queue && now-max(c.lostAt, c.unusedAt) > quietRounds*p.RTT:
 		p.Window += size / 16
-	case !queue || p.InFlight+p.Queued >= p.Window*3/4: // else a slower flow needs the space
+	case !queue || full: // else a slower flow needs the space
 		round := float64(p.RTT) / 1e9
 		c.age += round * float64(size) / float64(p.Window)
 		c.acked += size + int(float64(size)*roundsPerFrame*round*3*c.steepness*c.age*c.age)
