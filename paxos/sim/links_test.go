@@ -38,8 +38,23 @@ type started struct {
 	followers []*machine
 }
 
+// caseSeeds is the number of consecutive seeds for a case that varies.
+const caseSeeds = 3
+
 // linkCase runs one case of a row.
 func linkCase(t *testing.T, name string, c setup, run func(b started)) {
+	if !c.varies {
+		linkSeed(t, name, c, run)
+		return
+	}
+	t.Run(name, func(t *testing.T) {
+		for ; c.seedOffset < caseSeeds; c.seedOffset++ {
+			linkSeed(t, fmt.Sprint("seed-", *bedSeed+c.seedOffset), c, run)
+		}
+	})
+}
+
+func linkSeed(t *testing.T, name string, c setup, run func(b started)) {
 	t.Run(name, func(t *testing.T) {
 		a := aims{t}
 		b := newTestbed(t, c)
@@ -73,6 +88,15 @@ func TestLinks(t *testing.T) {
 	t.Run("mtu", testPathMTU)
 	t.Run("outstanding", testOutstanding)
 	t.Run("powered-off", testPoweredOff)
+}
+
+// TestLongLinks repeats TestLinks with further seeds. It sets the flag, so it is not parallel.
+func TestLongLinks(t *testing.T) {
+	defer func(first uint64) { *bedSeed = first }(*bedSeed)
+	for range 3 {
+		*bedSeed += caseSeeds
+		t.Run(fmt.Sprint("seed-", *bedSeed), TestLinks)
+	}
 }
 
 var roundTrips = []time.Duration{time.Millisecond, 30 * time.Millisecond, 80 * time.Millisecond,
@@ -158,6 +182,7 @@ func testRates(t *testing.T) {
 			for _, size := range []int{kib, 64 * kib} {
 				c := setup{rttNs: 2 * ms, valueSize: size,
 					line: simwire.Line{BitsPerSecond: link.mbits * mbit, QueueBytes: queue}}
+				c.varies = link.mbits == 1000 && queue != link.deep
 				depth := map[bool]string{false: "shallow", true: "deep"}[queue == link.deep]
 				name := fmt.Sprintf("%dMbit-%s-%dKiB", link.mbits, depth, size/kib)
 				linkCase(t, name, c, func(b started) { fillLink(b, b.leader, link.ns) })
@@ -235,7 +260,8 @@ func testSlowFollower(t *testing.T) {
 }
 
 // A follower behind 20 Mbit/s lags by 10 MB, four seconds of its link. Then another replica dies.
-// Writes go on without waiting for those 10 MB, and the follower catches up.
+// Writes go on without waiting for those 10 MB, and the follower catches up. Beside the writes that
+// takes over 6 s. For the last values of a dead leader it has to report a gap, in up to 1 s more.
 func testNeededFollower(t *testing.T) {
 	loses := func(b started, dead, writer *machine, elections uint64) {
 		slow := b.followers[1]
@@ -245,7 +271,7 @@ func testNeededFollower(t *testing.T) {
 		b.pass(s)
 		b.app(writer).write(64, 100)
 		dead.crash()
-		got := b.measure(7 * s)
+		got := b.measure(8 * s)
 		b.Log(got)
 		gap := time.Duration(got.gapNs[writer.index])
 		b.want(gap < time.Second, "no write for %v, aim under 1s", gap)
@@ -255,6 +281,7 @@ func testNeededFollower(t *testing.T) {
 	}
 	c := setup{rttNs: 1 * ms, valueSize: 4 * kib}
 	linkCase(t, "follower-dies", c, func(b started) { loses(b, b.followers[0], b.leader, 0) })
+	c.varies = true
 	linkCase(t, "leader-dies", c, func(b started) { loses(b, b.leader, b.followers[0], 1) })
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	bedSeed  = flag.Uint64("links.seed", 1, "seed of the clusters of TestLinks")
+	bedSeed  = flag.Uint64("links.seed", 1, "first seed of the clusters of TestLinks")
 	bedTrace = flag.Bool("links.trace", false, "print every frame and event of TestLinks")
 )
 
@@ -33,6 +33,8 @@ type setup struct {
 	valueSize  int
 	stateBytes int64       // of a snapshot
 	adjust     func(*plan) // may be nil
+	varies     bool        // the outcome depends much on the seed, so linkCase runs several
+	seedOffset uint64      // added to -links.seed
 }
 
 // testbed is a cluster with the settings of `cluster new` and the sizes of a real process, which
@@ -70,7 +72,8 @@ const stateMarker = 0x5A
 
 func newTestbed(t *testing.T, c setup) *testbed {
 	b := &testbed{setup: c, t: t, value: bytes.Repeat([]byte{marker}, c.valueSize)}
-	cfg := Config{Seed: *bedSeed, Profile: &Profile{Name: "testbed", fixed: b.fillPlan}}
+	cfg := Config{Seed: *bedSeed + c.seedOffset,
+		Profile: &Profile{Name: "testbed", fixed: b.fillPlan}}
 	if *bedTrace {
 		cfg.Trace = os.Stdout
 	}
