@@ -289,6 +289,9 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 			fmt.Fprintf(&s.said, "%d learners are missing\n", n)
 		}
 	}
+	if p, ok := r.(*Proposer); ok && d.HasArg("deadline") {
+		fmt.Fprintf(&s.said, "the next step is due in %d ms\n", (p.Deadline()-s.now)/1e6)
+	}
 	if a, ok := r.(*Acceptor); ok && d.HasArg("watermark") {
 		fmt.Fprintf(&s.said, "low %d, high %d, promised %v\n", a.Low(), a.High(), a.Promised())
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/paths"
 )
 
 // A hundred seeds include clusters of every size and the largest values.
@@ -55,6 +56,31 @@ func TestBoundsFollowTheLines(t *testing.T) {
 				line.MTU != 0 && line.MTU < minPathMTU {
 				t.Errorf("%s, seed %d: %+v is worse than %+v", p.Name, seed, line, limits)
 			}
+		}
+	}
+}
+
+// A queue holds two values in path-MTU fragments. With less, retries alone fill it.
+func TestQueuesFitNarrowPaths(t *testing.T) {
+	p, _ := FindProfile("chaos")
+	for seed := range uint64(500) {
+		c := newPlan(seed, p)
+		if c.narrows(p) && c.queue*paths.ShortMTU < 2*int(c.file.MaxValue) {
+			t.Fatalf("seed %d: a queue of %d frames for values of %d bytes", seed, c.queue,
+				c.file.MaxValue)
+		}
+	}
+}
+
+// Clients crash throughout the longest lull, and none of their sessions expires.
+func TestAbandonedSessionsFit(t *testing.T) {
+	p, _ := FindProfile("slow")
+	for seed := range uint64(500) {
+		c := newPlan(seed, p)
+		crashes := (c.runNs + c.lullNs(maxLullTimeouts)) / c.stretch(p.clientNs)
+		opened := (len(c.file.Clients()) + int(crashes)) * c.sessions
+		if c.file.Sessions >= manySessions && c.file.Sessions < opened {
+			t.Fatalf("seed %d: a table of %d for %d sessions", seed, c.file.Sessions, opened)
 		}
 	}
 }

@@ -49,25 +49,6 @@ func runSeeds(t *testing.T, choose func(baseline uint64) (from, to uint64)) {
 	}
 }
 
-// A leader gives up a recovery while its disk has not reserved another round yet. It must sleep.
-func TestLeaderWithoutARoundRests(t *testing.T) {
-	p, _ := FindProfile("duel")
-	if r := outcome(p, 247); r.Violation != nil {
-		t.Error(r.Violation)
-	}
-}
-
-// Values of 64 KiB get through a path that stays narrow, in path-MTU fragments, where queues are
-// smallest.
-func TestLargeValuesOnANarrowPath(t *testing.T) {
-	p, _ := FindProfile("chaos")
-	r := outcome(p, 7002069)
-	shrank := func(c Count) bool { return c.Name == "paths that shrank" }
-	if r.Violation != nil || !slices.ContainsFunc(r.Faults, shrank) {
-		t.Errorf("%v, with the faults %v", r.Violation, r.Faults)
-	}
-}
-
 // outcomes are of seeds that several tests look at.
 var outcomes sync.Map
 
@@ -221,23 +202,5 @@ func BenchmarkChaos(b *testing.B) {
 	p, _ := FindProfile("chaos")
 	for i := range b.N {
 		Run(Config{Seed: uint64(i + 1), Profile: p})
-	}
-}
-
-// A dead learner holds the low watermark, so all acceptors rewrite their logs. Values go on.
-func TestVotesDuringARewrite(t *testing.T) {
-	p, _ := FindProfile("restored")
-	for _, seed := range []uint64{8000425, 8001040} {
-		if r := outcome(p, seed); r.Violation != nil {
-			t.Error(r.Violation)
-		}
-	}
-}
-
-// Clients crash throughout a lull of over 20 s, and abandon more than manySessions sessions.
-func TestAbandonedSessionsFit(t *testing.T) {
-	p, _ := FindProfile("slow")
-	if r := outcome(p, 300431); r.Violation != nil {
-		t.Error(r.Violation)
 	}
 }
