@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/paxos/internal/paced"
 )
 
 // Disk is the part of a file system that State uses. Tests and the simulator have their own.
@@ -74,12 +77,20 @@ func (hostDisk) Create(path string) (DiskFile, error) {
 	if err != nil {
 		return nil, err // not a nil *os.File in a non-nil interface
 	}
-	return file, nil
+	return paced.New(file), nil
 }
 
-func (hostDisk) Rename(from, to string) error { return os.Rename(from, to) }
+func (d hostDisk) Rename(from, to string) error {
+	return d.unlink(to, func() error { return os.Rename(from, to) })
+}
 
-func (hostDisk) Remove(path string) error { return os.Remove(path) }
+func (d hostDisk) Remove(path string) error {
+	return d.unlink(path, func() error { return os.Remove(path) })
+}
+
+func (d hostDisk) unlink(path string, do func() error) error {
+	return paced.Unlink(path, do, func() error { return d.SyncDir(filepath.Dir(path)) })
+}
 
 func (hostDisk) SyncDir(dir string) error {
 	d, err := os.Open(dir)

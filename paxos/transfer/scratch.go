@@ -3,6 +3,8 @@ package transfer
 import (
 	"io"
 	"os"
+
+	"wirepaxos/paxos/internal/paced"
 )
 
 // Scratch is a file without a name: nothing is left of it once it is closed or its process ends.
@@ -27,5 +29,5 @@ func OpenScratch(dir string) (Scratch, error) {
 		file.Close()
 		return nil, err
 	}
-	return file, nil
+	return paced.New(file), nil
 }
