@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/paxos/internal/paced"
 )
 
 // Files is a Store on files of a state directory: base.log-1, base.log-2 and so on. Writes bypass
@@ -22,6 +23,9 @@ type Files struct {
 	size      int
 	flags     int              // to open segments with
 	open      map[int]*os.File // segments
+
+	filling, filled int // the segment that is being created, or 0, and how many zeros it has
+	zeros           []byte
 }
 
 // OpenDir opens the segments that are there, which may be none. No other process may use them.
@@ -69,6 +73,7 @@ func (f *Files) Close() error {
 		err = errors.Join(err, file.Close())
 	}
 	clear(f.open)
+	f.abandon()
 	return err
 }
 
@@ -109,20 +114,16 @@ func (f *Files) Read(segment int, b []byte) error {
 	return fault("read", path, err)
 }
 
-// zeros is how much of a new segment is written at once.
-const zeros = 1 << 20
-
 // Create implements Store. The file gets its name when it is whole.
 func (f *Files) Create(segment int) error {
-	path := f.Path(segment)
-	temporary := path + ".new" // one left by a crash is overwritten
-	err := f.fill(temporary)
-	if err == nil {
-		err = fault("rename", temporary, os.Rename(temporary, path))
+	for f.filling != segment || f.filled < f.size {
+		if err := f.fill(segment); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		_ = os.Remove(temporary)
-		return err
+	defer f.abandon()
+	if err := os.Rename(f.temporary(), f.Path(segment)); err != nil {
+		return fault("rename", f.temporary(), err)
 	}
 	if err := f.syncDir(); err != nil {
 		return err
@@ -133,26 +134,48 @@ func (f *Files) Create(segment int) error {
 	return f.openSegment(segment)
 }
 
-// fill makes a file full of zeros. Blocks that were written once can later be overwritten without a
-// metadata update.
-func (f *Files) fill(path string) error {
-	file, err := openDirect(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+// temporary is the path of the segment that is being filled. One left by a crash is overwritten.
+func (f *Files) temporary() string { return f.Path(f.filling) + ".new" }
+
+// abandon removes the segment that is being filled, if there is one.
+func (f *Files) abandon() {
+	if f.filling != 0 {
+		_ = os.Remove(f.temporary())
+	}
+	f.filling, f.filled, f.zeros = 0, 0, nil
+}
+
+// fill writes and syncs the next paced.Step zeros of a new segment. Blocks that were written once
+// can later be overwritten without a metadata update.
+func (f *Files) fill(segment int) (err error) {
+	flags := os.O_WRONLY
+	if f.filling != segment {
+		f.abandon()
+		f.filling, f.zeros = segment, alignedBytes(min(paced.Step, f.size))
+		flags |= os.O_CREATE | os.O_TRUNC
+	}
+	defer func() {
+		if err != nil {
+			f.abandon()
+		}
+	}()
+	file, err := openDirect(f.temporary(), flags)
 	if err != nil {
-		return fault("create", path, err)
+		return fault("create", f.temporary(), err)
 	}
 	defer file.Close()
-	// If the disk is full, this says so at once. A file system need not support it.
-	if err = eintr.Fallocate(int(file.Fd()), int64(f.size)); errors.Is(err, unix.EOPNOTSUPP) {
-		err = nil
+	if f.filled == 0 { // if the disk is full, this says so at once
+		err = eintr.Fallocate(int(file.Fd()), int64(f.size))
 	}
-	b := alignedBytes(min(zeros, f.size))
-	for at := 0; at < f.size && err == nil; at += len(b) {
-		_, err = file.Write(b[:min(len(b), f.size-at)])
+	if err == nil || errors.Is(err, unix.EOPNOTSUPP) {
+		b := f.zeros[:min(len(f.zeros), f.size-f.filled)]
+		_, err = file.WriteAt(b, int64(f.filled))
+		f.filled += len(b)
 	}
 	if err == nil {
 		err = file.Sync()
 	}
-	return fault("write", path, err)
+	return fault("write", f.temporary(), err)
 }
 
 // Write implements Store.

@@ -91,6 +91,7 @@ type Log struct {
 	unclosed bool   // the last group has records, and no later group proves it durable
 	closeAt  int64  // when an empty group shall follow it
 	createAt int64  // when to retry creating a segment; 0: no retry is pending
+	filled   int    // bytes of that segment which partial operations have written
 	againAt  int64  // when to retry op after a full disk; 0: no retry is pending
 	buf      []byte // the group commit that is being written
 	records  uint64 // ever written
@@ -226,10 +227,20 @@ type Op struct {
 	segment uint32
 	offset  int64
 	data    []byte // nil: create the segment
+	partial bool   // only take a step towards that
 }
+
+// filler is a Store that can do the work of Create beforehand, in steps of paced.Step bytes.
+type filler interface{ fill(segment int) error }
 
 // Do carries the operation out. It touches only the store.
 func (op *Op) Do(s Store) error {
+	if op.partial {
+		if f, ok := s.(filler); ok {
+			return f.fill(int(op.segment))
+		}
+		return nil
+	}
 	if op.data == nil {
 		return s.Create(int(op.segment))
 	}

@@ -37,6 +37,7 @@ func (l *Log) count(now int64, err error) {
 		s.Hangs++
 	}
 	switch {
+	case l.op.partial && err == nil:
 	case l.op.data == nil:
 		s.Full = ""
 		if err != nil {

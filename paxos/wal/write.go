@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/paced"
 )
 
 // segment is a segment that a recovery needs.
@@ -52,8 +53,10 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 		l.heeded.Store(superseded)
 	}
 	switch {
+	case l.op.partial && waits && l.reach(headerSize+l.sizeAt(l.taken.Load())):
+		l.compose(appended) // a vote waits for one step of a new segment at most
 	case needs && !frees && now >= l.createAt:
-		l.op = Op{segment: l.next.made + 1}
+		l.op = Op{segment: l.next.made + 1, partial: l.filled+paced.Step < l.cfg.Segment}
 	case waits && l.reach(headerSize+l.sizeAt(l.taken.Load())):
 		l.compose(appended)
 	case needs && frees && l.rest() > 0:
@@ -90,11 +93,13 @@ func (l *Log) Done(now int64, err error) {
 	l.busy = false
 	l.count(now, err)
 	switch {
+	case l.op.partial && err == nil:
+		l.filled += paced.Step
 	case l.op.data == nil && err == nil:
-		l.createAt, l.next.made = 0, l.op.segment
+		l.createAt, l.filled, l.next.made = 0, 0, l.op.segment
 		l.free = append(l.free, l.next.made)
 	case l.op.data == nil:
-		l.createAt = now + createAgainNs
+		l.createAt, l.filled = now+createAgainNs, 0
 	case isFull(err):
 		l.againAt = now + writeAgainNs
 	case err != nil:

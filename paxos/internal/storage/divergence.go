@@ -15,6 +15,7 @@ import (
 	"wirepaxos/internal/eintr"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/paced"
 	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -176,5 +177,5 @@ func writeFile(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(write(file), file.Sync(), file.Close())
+	return cmp.Or(write(paced.New(file)), file.Sync(), file.Close())
 }
