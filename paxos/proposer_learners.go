@@ -77,6 +77,9 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	if l.Budget() <= 0 {
 		g.since = now // repair waits for the link
 	}
+	if p.heartbeats.WaitsForDisks(now) {
+		return // so does repair, and so would phase 1
+	}
 	if now < p.gapAt ||
 		now-g.since < p.cfg.Lease && (costly || p.votersAnswer(now, m.Instance, m.From)) {
 		return

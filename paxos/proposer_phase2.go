@@ -183,6 +183,12 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	if k < 0 {
 		return
 	}
+	if m.Reason == ReasonNone { // its answer to a heartbeat waits for a slow disk
+		if m.Ballot == p.window.Ballot && m.FromSeat == p.group.Current[k] && !p.wasStalled() {
+			p.heartbeats.NoteSlowDisk(now, k)
+		}
+		return
+	}
 	p.Counters.Refused++
 	p.acceptors.Identify(k, m)
 	p.note(now, k, m, out)

@@ -35,6 +35,7 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 	}
 	lc := c.logConfig(id)
 	d := &storage.AcceptorLog{Log: storage.Log{Store: store, Loss: loss},
+		SlowAfter: int64(c.File.Timing.LeaderTimeout / 2), HungAfter: int64(c.File.Timing.Lease),
 		Held: paxos.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
 	r.durable, r.votedBefore = d, marked
 	old, err := wal.Recover(store, lc)

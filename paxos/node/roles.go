@@ -51,6 +51,7 @@ func (r *acceptorRole) after(n *Node, s *localRole) (held bool) {
 	if r.durable == nil {
 		return false
 	}
+	r.durable.Excuse(n.now, s.out)
 	held = r.durable.AfterStep(r.Acceptor, s.out)
 	s.due = min(s.due, r.RewriteDue(n.now))
 	// The lost votes are obsolete once all instances from before the readmission are trimmed.

@@ -20,10 +20,15 @@ import (
 type progress struct {
 	applying atomic.Uint64 // the instance whose values are being applied, plus 1; 0: none
 	stored   uint64        // copy of applying; guarded by applier.using
+	busy     atomic.Int64  // samples that found an instance being applied
 
 	// panicked gets the instance in which Apply panics. It may be nil.
 	panicked func(paxos.Instance)
 }
+
+// ApplyTime estimates the time spent applying from the samples. The journal asks for it: a restart
+// repeats that work, unless a checkpoint follows.
+func (p *progress) ApplyTime() paxos.Time { return p.busy.Load() * samplePause.Nanoseconds() }
 
 // enter publishes the instance of the next command. That costs an atomic store for each instance,
 // not for each command.
@@ -68,10 +73,14 @@ type stall struct {
 const recoveryHint = "stop all nodes and drop the log from there on, by `wirepaxos cluster new " +
 	"--from … --state … --before %d`: see WirepaxosApplyStalled in the runbook"
 
+func (s *stall) summary() string {
+	return fmt.Sprintf("a command of instance %d has been applying for %v, and later ones wait",
+		s.instance, time.Since(s.since).Round(time.Second))
+}
+
 func (s *stall) Error() string {
-	return fmt.Sprintf("a command of instance %d has been applying for %v, and later ones wait: if "+
-		"other replicas are past it, restart this one; only if it never ends on any, "+recoveryHint,
-		s.instance, time.Since(s.since).Round(time.Second), s.instance)
+	return fmt.Sprintf("%s: if other replicas are past it, restart this one; only if it never ends "+
+		"on any, "+recoveryHint, s.summary(), s.instance)
 }
 
 // watchdog finds stalls and reports them.
@@ -114,6 +123,9 @@ func (w *watchdog) run(ended <-chan struct{}) {
 
 func (w *watchdog) sample() {
 	applying, taken := w.applier.applying.Load(), w.applier.taken.Load()
+	if applying != 0 {
+		w.applier.busy.Add(1)
+	}
 	if applying != 0 && applying == w.applying && taken == w.taken {
 		w.repeats++
 		if w.repeats == stallSamples {
@@ -138,7 +150,8 @@ func (w *watchdog) begin(s *stall) {
 			"status": control.NoWords(func() (any, error) { return w.bareStatus(), nil })})
 	}
 	w.mu.Unlock()
-	w.warn("%v", s)
+	// Most such commands end, so the log gives no advice that can destroy data.
+	w.warn("%s: if it does not end, see WirepaxosApplyStalled in the runbook", s.summary())
 	w.notify(s)
 }
 

@@ -77,8 +77,11 @@ func (r *reports) awaitStall(t *testing.T, socket string) (s control.Status) {
 		t.Fatalf("the status names no stall: %v", err)
 	}
 	hint := fmt.Sprintf("--before %d`", s.Stalled.Instance)
-	if !r.logged("%s", hint) || !strings.Contains(strings.Join(s.Trouble, "\n"), hint) {
-		t.Errorf("%q is missing in the log or in the trouble %q", hint, s.Trouble)
+	if !strings.Contains(strings.Join(s.Trouble, "\n"), hint) {
+		t.Errorf("%q is missing in the trouble %q", hint, s.Trouble)
+	}
+	if !r.logged("instance %d has been", s.Stalled.Instance) || r.logged("cluster new") {
+		t.Error("the log must name the instance, and advise no new cluster")
 	}
 	return s
 }
@@ -132,6 +135,9 @@ func TestWatchdogSamples(t *testing.T) {
 	close(m.gate)
 	running.Wait()
 	expect(1, 2, "after the command")
+	if got, want := time.Duration(a.ApplyTime()), (3*stallSamples+11)*samplePause; got != want {
+		t.Errorf("it has applied for %v, want %v", got, want)
+	}
 	if <-told.stalls == nil || <-told.stalls != nil || !told.logged("instance 7 has been") ||
 		!told.logged("instance 7 has ended") {
 		t.Errorf("the log is %q", told.log)

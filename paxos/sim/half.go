@@ -77,6 +77,29 @@ func (w *world) halfAlive() {
 	})
 }
 
+// stallAllDisks makes one write of every disk take most of a lease. The leader must stay: another
+// one would wait for the same disks.
+func (w *world) stallAllDisks() {
+	t := w.plan.file.Timing
+	w.pass(int64(t.Lease)) // leadership has settled
+	leaders, stall := w.leaders, int64(t.Lease)*9/10
+	if w.over() || w.hasSickLog() {
+		return
+	}
+	w.faults.tally["stalls of all disks"]++
+	for _, lagNs := range []int64{stall, 0} {
+		for _, m := range w.machines {
+			m.disk.lagNs = lagNs
+		}
+		w.pass(stall)
+	}
+	if w.leaders != leaders {
+		w.suite.Fail("slow disks", "%d elections after all disks stalled for %d ms",
+			w.leaders-leaders, stall/ms)
+	}
+	w.healedAt = w.now
+}
+
 // injectGray injects a partial failure. A write to a disk that hangs takes ns longer.
 func (w *world) injectGray(m *machine, kind grayFailure, ns int64) {
 	switch kind {

@@ -147,6 +147,7 @@ func (w *world) play() {
 	w.healedAt, w.leadersInFaults = w.now, w.leaders
 	if w.profile.half {
 		w.halfAlive()
+		w.stallAllDisks()
 	}
 	w.checkRecovery()
 	if w.profile.deployed {

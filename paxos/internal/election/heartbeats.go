@@ -16,6 +16,8 @@ type Heartbeats struct {
 	Next       wire.Time                    // when the next heartbeat is due
 	Acked      [wire.MaxAcceptors]wire.Time // send time of the newest acknowledged heartbeat
 	lag        [wire.MaxAcceptors]wire.Time // how long that answer took
+	slowAt     [wire.MaxAcceptors]wire.Time // when it last said that an answer waits for its disk
+	slowUntil  wire.Time                    // see WaitsForDisks
 	beatAt     [wire.MaxNodes]wire.Time     // when the last heartbeat left for each node
 	refusals   uint64                       // Accepts refused for lack of space
 	progress   uint64                       // changes with each chosen instance or refusal
@@ -119,7 +121,7 @@ func (hb *Heartbeats) LastContact() wire.Time {
 func (hb *Heartbeats) CheckQuorum(now wire.Time) bool {
 	n := 0
 	for k, id := range hb.group.Acceptors {
-		l, heard := hb.group.Link(id), hb.election.Idle.SilentSince(hb.Acked[k])
+		l, heard := hb.group.Link(id), max(hb.election.Idle.SilentSince(hb.Acked[k]), hb.slowAt[k])
 		if l.Repeats && !hb.acceptors.LostVote(k) {
 			heard = max(heard, l.Reached)
 		}
@@ -142,6 +144,18 @@ func (hb *Heartbeats) StuckFor(now wire.Time, progress uint64, excused bool) wir
 
 // NoteBackpressure records an Accept that was refused for lack of space.
 func (hb *Heartbeats) NoteBackpressure() { hb.refusals++ }
+
+// NoteSlowDisk records that acceptor k hears this leader, and waits for its disk. If the others are
+// no quorum without it, that explains why nothing is chosen.
+func (hb *Heartbeats) NoteSlowDisk(now wire.Time, k int) {
+	hb.slowAt[k] = now
+	if now-hb.LastContact() > hb.group.LeaderTimeout/2 {
+		hb.ProgressAt, hb.slowUntil = now, now+hb.group.LeaderTimeout
+	}
+}
+
+// WaitsForDisks reports whether slow disks have lately kept a quorum from answering.
+func (hb *Heartbeats) WaitsForDisks(now wire.Time) bool { return now < hb.slowUntil }
 
 // BeatSoon makes the next heartbeat due within the normal interval.
 func (hb *Heartbeats) BeatSoon(now wire.Time) {

@@ -10,6 +10,9 @@ type AcceptorLog struct {
 	Log
 	Held      *paxos.Held
 	rewriting bool // a compaction is in progress
+
+	// A write that takes between these two times is slow. After that the disk counts as hung.
+	SlowAfter, HungAfter paxos.Time
 }
 
 // BeforeStep tells the acceptor how far the WAL is synced, and how much it may append.
@@ -41,6 +44,22 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 	}
 	d.Held.Hold(out.After, position)
 	return true
+}
+
+// Excuse tells the leader at once that the answer to its heartbeat waits for a slow write. Another
+// leader would need the same disks, so they are no reason for an election. Call it before
+// AfterStep.
+func (d *AcceptorLog) Excuse(now paxos.Time, out *paxos.Outbox) {
+	if waited := d.stalledFor(now); waited < d.SlowAfter || waited >= d.HungAfter {
+		return
+	}
+	for i := range out.After {
+		if heard := &out.After[i]; heard.Kind == paxos.KindHeard {
+			m := out.Send(paxos.KindRefused, heard.To) // with ReasonNone
+			m.Ballot = heard.Ballot
+			wire.SetAcceptorIdentity(m, wire.AcceptorIdentity(heard))
+		}
+	}
 }
 
 // CanRelease reports whether Release would return a message. d may be nil.

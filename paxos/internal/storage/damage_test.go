@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
@@ -24,6 +25,7 @@ type testLearner struct {
 	file  *cluster.File
 	dir   *cluster.State
 	l     *paxos.Learner
+	app   transfer.State
 	now   paxos.Time
 	steps int // changes of the directory until a start crashes; negative: it does not
 }
@@ -90,7 +92,7 @@ func (x *testLearner) start() (err error) {
 	x.must(err)
 	x.t.Cleanup(func() { files.Close() })
 	x.l = paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), x.now)
-	x.Journal, err = OpenJournal(&JournalConfig{File: f, Dir: x.dir, Now: x.now,
+	x.Journal, err = OpenJournal(&JournalConfig{File: f, Dir: x.dir, Now: x.now, State: x.app,
 		WAL: config.WAL(f, 1, &sizes, 256, config.Random),
 		OpenStore: func(*cluster.State, cluster.Roles) (wal.Store, error) {
 			return crashingStore{files, x}, nil

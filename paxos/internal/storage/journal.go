@@ -25,6 +25,10 @@ type Journal struct {
 	Corruption error // why a part of the state is lost; nil: none is, or it is safe again
 	Resumed    bool  // the start found state on disk, and no part of it is lost
 
+	timed   timedState // State, or nil
+	applied paxos.Time // its ApplyTime when the last checkpoint began
+	size    int64      // of the last checkpoint of this run
+
 	openedAt paxos.Time
 	safeAt   paxos.Instance // a loss ends when all below is on disk; 0: not known yet
 
@@ -42,8 +46,6 @@ type Journal struct {
 	level                 paxos.Level // cluster version of the last checkpoint
 
 	stallTimeout paxos.Time // time without write progress until the disk counts as stalled
-	progressAt   paxos.Time // when a write last completed, or none was pending
-	written      uint64     // the synced position at that time
 	stalled      bool
 	lagging      bool // set by a stall with a backlog, until the journal is complete again
 
@@ -73,6 +75,9 @@ const (
 	maxMarks       = 64
 	stallTimeouts  = 2         // leader timeouts
 	journalPauseNs = 2_000_000 // group commit delay: no reply waits for the journal
+
+	// A checkpoint is due after 2 s of applying, and 1 s more for each 25 MB of its size.
+	maxReplayNs, replayNsPerByte = 2e9, 40
 )
 
 // CheckpointFile is the suffix of a learner's checkpoint file.
@@ -90,11 +95,11 @@ type JournalConfig struct {
 
 // OpenJournal restores a learner and its application from their checkpoint and journal.
 func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
-	j := &Journal{State: c.State, marks: make([]mark, 0, maxMarks), progressAt: c.Now,
-		openedAt:         c.Now,
+	j := &Journal{State: c.State, marks: make([]mark, 0, maxMarks), openedAt: c.Now,
 		stallTimeout:     stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
 		maxUnsynced:      paxos.Instance(c.File.Window / 2),
 		maxUnsyncedBytes: uint64(min(int64(c.WAL.Memory), c.File.ValueBytes) / 2)}
+	j.timed, _ = c.State.(timedState)
 	s, id := c.Dir, c.WAL.Identity.Node
 	j.save = wal.NewWork(fmt.Sprintf("learner %d", id), "cannot shorten its journal",
 		func() error {
@@ -224,10 +229,7 @@ func (j *Journal) BeforeStep(now paxos.Time, l *paxos.Learner, out *paxos.Outbox
 		l.Saved(j.marks[n-1].below)
 		j.marks = j.marks[:copy(j.marks, j.marks[n:])]
 	}
-	if written != j.written || written == j.WAL.Appended() {
-		j.written, j.progressAt = written, now
-	}
-	j.stalled = now-j.progressAt >= j.stallTimeout
+	j.stalled = j.stalledFor(now) >= j.stallTimeout
 	if !j.stalled {
 		out.Room = j.WAL.Room()
 	}
@@ -249,11 +251,22 @@ func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
 	}
 }
 
-// WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the journal, or
-// to record a new cluster version.
+// WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the journal, to
+// shorten its replay, or to record a new cluster version.
 func (j *Journal) WantsCheckpoint(l *paxos.Learner) bool {
-	return j.HasGap() && !j.stalled || j.WAL.WantsRewrite() && !j.Loss.Pending() ||
-		j.level != l.Level()
+	return j.HasGap() && !j.stalled ||
+		(j.WAL.WantsRewrite() || j.replayIsLong()) && !j.Loss.Pending() || j.level != l.Level()
+}
+
+// timedState is an application that measures its work.
+type timedState interface {
+	// ApplyTime returns the time spent applying values since the start, replay included.
+	ApplyTime() paxos.Time
+}
+
+// replayIsLong reports whether a restart would repeat much more work than a checkpoint costs.
+func (j *Journal) replayIsLong() bool {
+	return j.timed != nil && j.timed.ApplyTime()-j.applied >= maxReplayNs+j.size*replayNsPerByte
 }
 
 // Saving reports whether a checkpoint is being written.
@@ -272,6 +285,7 @@ func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) 
 		if j.compacts {
 			j.WAL.Replaced(j.saved.bytes)
 		}
+		j.size = j.saved.bytes
 		l.Saved(j.learner.Instance)
 		j.covered = j.covers
 		j.addMark(l)
@@ -349,6 +363,9 @@ func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
 	j.level = l.Level()
 	if j.State != nil {
 		j.write = j.State.Checkpoint()
+	}
+	if j.timed != nil {
+		j.applied = j.timed.ApplyTime()
 	}
 	j.saving = true
 }

@@ -28,6 +28,18 @@ type Log struct {
 
 	dirty bool       // records were appended in this cycle
 	ended paxos.Time // when the loop last ended a group commit delay
+
+	progressAt paxos.Time // when a write last completed, or none was pending
+	written    uint64     // the synced position at that time
+}
+
+// stalledFor returns for how long records have waited without any write completing. Call it in each
+// step, before append.
+func (l *Log) stalledFor(now paxos.Time) paxos.Time {
+	if written := l.WAL.Written(); written != l.written || written == l.WAL.Appended() {
+		l.written, l.progressAt = written, now
+	}
+	return now - l.progressAt
 }
 
 // append buffers records for the next group commit. low is as in wal.Log.Append.

@@ -42,7 +42,8 @@ type candidate struct {
 	ballot paxos.Ballot // of its heartbeats
 	// when it sent the last heartbeat that each acceptor answered
 	answered [paxos.MaxAcceptors]int64
-	idleAt   int64 // when it last announced a pause
+	waiting  [paxos.MaxAcceptors]int64 // when each last said that it waits for its disk
+	idleAt   int64                     // when it last announced a pause
 
 	preparedAt int64
 	behind     int64 // its clock is so far behind virtual time, as of its last heartbeat or Probe
@@ -113,6 +114,8 @@ func (c *leadership) proposerReceives(a *Actor, m *paxos.Message) {
 		if m.Sent > p.answered[k] {
 			p.answered[k], p.slowest = m.Sent, max(p.slowest, c.now()-p.behind-m.Sent)
 		}
+	case m.Kind == paxos.KindRefused && m.Reason == paxos.ReasonNone && k >= 0:
+		p.waiting[k] = a.Now
 	case m.Kind == paxos.KindProbed:
 		p.stalest = max(p.stalest, c.now()-p.behind-m.Sent)
 	}
@@ -164,7 +167,7 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	voters, answered := c.ledger.ofEpoch(m.Epoch), []int64(nil)
 	for node, k := range c.index {
 		if voters.joinEpochs[node] != 0 {
-			answered = append(answered, p.answered[k])
+			answered = append(answered, max(p.answered[k], p.waiting[k]))
 		}
 	}
 	slices.Sort(answered)
