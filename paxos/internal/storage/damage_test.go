@@ -102,6 +102,7 @@ func (x *testLearner) start() (err error) {
 
 func (x *testLearner) poll() {
 	x.BeforeStep(x.now, x.l, paxos.NewOutboxOf(0, 0))
+	x.WantsCheckpoint(x.l) // frees the segments that a checkpoint has replaced
 	x.Poll(x.now, x.l, func(w *wal.Work) { x.must(w.Do()) })
 }
 
