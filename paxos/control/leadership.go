@@ -81,6 +81,9 @@ func PrintLeadership(to io.Writer, answers []ProcessAnswer) {
 			if p.Leads {
 				fmt.Fprintf(to, "\n%s%v\n", group(&a), p.Members)
 			}
+			if p.Leads && p.Members.MayFail != nil {
+				fmt.Fprintf(to, "%s%s\n", group(&a), mayFailText(*p.Members.MayFail))
+			}
 			printChanges(to, group(&a), &p)
 		}
 		for _, t := range a.Status.Trouble {

@@ -106,9 +106,6 @@ func (s *MembersStatus) String() string {
 			text += fmt.Sprintf("; %s: %s", state, strings.Join(ids, ", "))
 		}
 	}
-	if s.MayFail != nil {
-		text += "; " + mayFailText(*s.MayFail)
-	}
 	return text
 }
 
