@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
 )
 
 const (
