@@ -167,7 +167,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 		status := s.do(forNode(commands(t, "### WirepaxosApplyStalled")[0], id))
 		named := regexp.MustCompile(`--before (\d+)`).FindStringSubmatch(status)
 		if named == nil || id > 1 && named[1] != instance ||
-			!strings.Contains(s.log(fmt.Sprint("paxoskv@", id)), named[0]) {
+			!strings.Contains(s.log(fmt.Sprint("paxoskv@", id)), "instance "+named[1]+" has") {
 			t.Fatalf("replica %d does not name instance %s in its log and status:\n%s", id,
 				instance, status)
 		}
