@@ -376,7 +376,7 @@ func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
 	l.high = max(l.high, m.High)
 	if m.Ballot == l.leaderBallot {
 		l.catchUpBy(now, m)
-		l.fresh.note(now, &Message{Ballot: m.Ballot, High: l.catchUp.logEnd(m)}, l.next)
+		l.fresh.note(now, m.Ballot, l.catchUp.logEnd(m), l.next)
 	}
 }
 

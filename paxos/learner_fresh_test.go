@@ -25,7 +25,7 @@ func TestFreshness(t *testing.T) {
 		{"the quorum is lost", 8 * s, 0, 0, 3999, false},
 	} {
 		if step.ballot != 0 {
-			l.fresh.note(step.at, &Message{Ballot: step.ballot, High: step.high}, step.next)
+			l.fresh.note(step.at, step.ballot, step.high, step.next)
 		}
 		if l.Fresh(step.at) != step.fresh {
 			t.Errorf("%s: fresh is %v", step.rule, !step.fresh)

@@ -168,8 +168,7 @@ func (l *Learner) awaitsVoters(now Time) bool {
 		return false
 	}
 	for k, id := range l.cfg.Members.Acceptors {
-		votes := l.voters.Current[k] != 0 || l.voters.Votes(k) && l.next < l.voters.Membership.From
-		if votes && r.joinEpochs[k] == 0 {
+		if l.voters.NodesFrom(l.next).Has(id) && r.joinEpochs[k] == 0 {
 			missing |= wire.SetOf(id)
 		}
 	}
@@ -206,13 +205,13 @@ type freshness struct {
 }
 
 // note records a heartbeat of the leader. next is the delivered watermark.
-func (f *freshness) note(now Time, m *Message, next Instance) {
+func (f *freshness) note(now Time, b Ballot, end, next Instance) {
 	reached := f.ballot != 0 && next >= f.end
 	if reached {
 		f.known, f.asOf = true, f.heard
 	}
-	if reached || f.ballot != m.Ballot { // the log of a new leader may be shorter
-		f.end, f.ballot, f.heard = m.High, m.Ballot, now
+	if reached || f.ballot != b { // the log of a new leader may be shorter
+		f.end, f.ballot, f.heard = end, b, now
 	}
 }
 

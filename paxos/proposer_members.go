@@ -208,7 +208,8 @@ func (p *Proposer) Redundancy(now Time) (mayFail int, stateless NodeSet) {
 				p.answers(now, k) && !p.acceptors.MissesEpoch(k, p.group.Before[k]))
 		}
 	}
-	return p.learners.MayFail(&p.acceptors, voting), p.learners.Stateless(&p.acceptors)
+	stateless = p.learners.Stateless(&p.acceptors)
+	return p.learners.MayFail(voting, stateless), stateless
 }
 
 // Members returns the latest membership that this proposer knows.

@@ -56,6 +56,9 @@ func (s *Voters) Nodes(i wire.Instance) wire.NodeSet {
 	return s.NodesNow
 }
 
+// NodesFrom returns the voters of an instance and of all later ones.
+func (s *Voters) NodesFrom(i wire.Instance) wire.NodeSet { return s.Nodes(i) | s.NodesNow }
+
 // Span returns the instances [from, until) in which acceptor k votes under a join epoch (M4).
 func (s *Voters) Span(k int, joinEpoch wire.Epoch) (from, until wire.Instance) {
 	if s.Current[k] == joinEpoch {

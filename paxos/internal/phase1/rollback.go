@@ -48,9 +48,8 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 	g, missing := rc.group, wire.NodeSet(0)
 	for k, id := range g.Acceptors {
-		votes := g.Current[k] != 0 || g.Before[k] != 0 && rc.window.Low < g.Membership.From
 		refuses := rc.acceptors.Of[k].Incarnation != 0 && rc.acceptors.Of[k].JoinEpoch == 0
-		if votes && !refuses && !rc.promises[k].done {
+		if g.NodesFrom(rc.window.Low).Has(id) && !refuses && !rc.promises[k].done {
 			missing |= wire.SetOf(id)
 		}
 	}

@@ -100,8 +100,8 @@ func (t *Learners) Stateless(a *Acceptors) wire.NodeSet {
 
 // MayFail returns how many more machines may fail before the cluster stops for lack of votes or of
 // copies. voting is the acceptors that answer and have their vote.
-func (t *Learners) MayFail(a *Acceptors, voting wire.NodeSet) int {
-	have, n := t.Copies.all&^t.Stateless(a), wire.MaxAcceptors
+func (t *Learners) MayFail(voting, stateless wire.NodeSet) int {
+	have, n := t.Copies.all&^stateless, wire.MaxAcceptors
 	for _, voters := range [...]wire.NodeSet{t.group.Nodes(t.window.Low), t.group.NodesNow} {
 		n = min(n, (voters&voting).Len()-wire.Quorum(voters.Len()),
 			t.Copies.surplus(voters, have&^(voters&^voting)))
