@@ -140,8 +140,8 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const back = "the leader lets it back in while the others are a majority: start those that are " +
-		`down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
+	const back = "the leader lets it back in while the others are a majority: start those " +
+		`that are down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare:

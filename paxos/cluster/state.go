@@ -150,8 +150,8 @@ func (s *State) ReserveRounds(atLeast, n uint64) (first, limit uint64, err error
 	first = max(s.limit, atLeast)
 	if n == 0 || n > MaxRound || first > MaxRound-n {
 		return 0, 0, fmt.Errorf(
-			"state directory %s: no %d rounds are left from %d on, they end at %d: other proposers may still lead; "+
-				"only if none can, begin a new cluster",
+			"state directory %s: no %d rounds are left from %d on, they end at %d: other "+
+				"proposers may still lead; only if none can, begin a new cluster",
 			s.dir, n, first, uint64(MaxRound))
 	}
 	if err := s.replace("rounds", first+n); err != nil {

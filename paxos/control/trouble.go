@@ -118,8 +118,8 @@ func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 			"with it: add voters with `wirepaxos admin members add`")
 	default:
 		t.add("%s names %d learners, so what is trimmed may be on a single disk, and is lost with it: "+
-			"with three learners or more it is on a majority; if there is an application, three must "+
-			"run it", f.Name, len(m.Learners))
+			"with three learners or more it is on a majority; if there is an application, "+
+			"three must run it", f.Name, len(m.Learners))
 	}
 	return t
 }

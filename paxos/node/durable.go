@@ -44,8 +44,8 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 		err = cmp.Or(loss.SetAsideLog(store, damage), wal.ErrNone)
 	}
 	if loss.Pending() && (marked || r.noVoteReason != "") {
-		r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it back in while "+
-			"the others are a majority", loss.Err())
+		r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it "+
+			"back in while the others are a majority", loss.Err())
 	}
 	among := c.File.AcceptorsDigest()
 	hasJoined := err == nil && old.State().Seat != 0

@@ -66,7 +66,7 @@ func (r *Restart) Warning(now wire.Time) string {
 	for rest := r.Missing; rest != 0; rest &= rest - 1 {
 		ids = append(ids, rest.Least())
 	}
-	return fmt.Sprintf("waits for the acceptors %v after a restart of all nodes, in case a disk was "+
-		"rolled back: start them, or a majority goes on alone within %d s", ids,
+	return fmt.Sprintf("waits for the acceptors %v after a restart of all nodes, in case a "+
+		"disk was rolled back: start them, or a majority goes on alone within %d s", ids,
 		max(0, r.until-now)/1e9+1)
 }

@@ -98,9 +98,9 @@ func (e Event) String() string {
 		return fmt.Sprintf("follows node %d, which leads by ballot %v",
 			e.Ballot.Proposer(), e.Ballot)
 	case EventStopped:
-		return fmt.Sprintf("no quorum is left: %d acceptors do not vote; `wirepaxos status` of each "+
-			"says why. Start them with their own state directories. Only if their promises are lost "+
-			"for good, %s", e.Count, lastResort)
+		return fmt.Sprintf("no quorum is left: %d acceptors do not vote; `wirepaxos status` of "+
+			"each says why. Start them with their own state directories. Only if their promises "+
+			"are lost for good, %s", e.Count, lastResort)
 	case EventAmnesia:
 		return fmt.Sprintf(
 			"acceptor %d does not vote: it restarted without its promises, or has no identity; the leader lets it back in "+
@@ -127,8 +127,9 @@ func (e Event) String() string {
 		return fmt.Sprintf("is behind the low watermark %d: fetches a snapshot from another learner",
 			e.Instance)
 	case EventNoState:
-		return fmt.Sprintf("delivery has stopped: no learner that answers has state for instance %d; "+
-			"start the replicas that are down, and it resumes automatically", e.Instance)
+		return fmt.Sprintf("delivery has stopped: no learner that answers has state for "+
+			"instance %d; start the replicas that are down, and it resumes automatically",
+			e.Instance)
 	case EventMissed:
 		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
 			"got them; restart it with snapshots (node.Spec.States), or let it skip them "+
@@ -242,9 +243,9 @@ func RollbackText(by wire.NodeID) string {
 
 // FencedText says what to do when a recovered cluster yields to that of another node.
 func FencedText(rival wire.NodeID) string {
-	return fmt.Sprintf("node %d belongs to another cluster that has a quorum too. Disaster recovery "+
-		"is run once, for all survivors together. Stop the nodes of one cluster, and the other "+
-		"resumes (RUNBOOK.md, \"WirepaxosForeignPeer\")", rival)
+	return fmt.Sprintf("node %d belongs to another cluster that has a quorum too. Disaster "+
+		"recovery is run once, for all survivors together. Stop the nodes of one cluster, and "+
+		"the other resumes (RUNBOOK.md, \"WirepaxosForeignPeer\")", rival)
 }
 
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.

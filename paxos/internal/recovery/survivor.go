@@ -240,8 +240,8 @@ func (g *groupRecovery) checkDamage(h *timeline) error {
 		return nil
 	}
 	return fmt.Errorf("no learner has intact state, and only %d values can be read: name another "+
-		"directory with --state, begin from a backup, or accept the loss with --keep %d; nothing was "+
-		"changed", h.values(), h.base.id)
+		"directory with --state, begin from a backup, or accept the loss with --keep %d; "+
+		"nothing was changed", h.values(), h.base.id)
 }
 
 // index sorts the records of the journal into the learner's own history and strays.

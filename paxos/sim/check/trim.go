@@ -125,7 +125,8 @@ func (c *trim) checkCopies(a *Actor, low paxos.Instance, among paxos.NodeSet, wa
 		}
 	}
 	if have < want {
-		c.suite.Fail("trim", "%v trims below %d, but %d of learners %v have delivered that far, want %d",
+		c.suite.Fail("trim",
+			"%v trims below %d, but %d of learners %v have delivered that far, want %d",
 			a, low, have, nodesOf(among), want)
 	}
 }
