@@ -133,6 +133,9 @@ func (n *Node) enqueue(m *paxos.Message, nodes paxos.NodeSet, to cluster.Roles) 
 	if m.Kind == paxos.KindHeard && m.Sent&multicastBeat != 0 && n.net.reach.auto {
 		n.net.noteReached(m.From)
 	}
+	if m.Kind == paxos.KindHi {
+		n.noteLevel(m)
+	}
 	if n.net.thrifty.Delay > 0 {
 		n.net.thrifty.Observe(n.now, m)
 	}

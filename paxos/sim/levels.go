@@ -5,11 +5,12 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// In half of the runs the cluster is upgraded while the faults go on: some learners begin with a
-// program that supports only feature level 0. The operator installs the new program at some
-// restarts, and wherever a learner has stopped because it is outdated.
+// Most runs have this library's level from the start, and a tenth stay at level 0. In the others
+// the cluster is upgraded while the faults go on: some learners begin with a program that supports
+// only level 0. The operator installs the new program at some restarts, and wherever a learner has
+// stopped because it is outdated.
 
-// newLevel is the feature level of the new program. Only its application is newer.
+// newLevel is the feature level of the new program.
 var newLevel = paxos.Level{Library: paxos.LibraryLevel, Application: 2}
 
 // drawLevels picks each machine's initial program version. A machine starts with the new version if
@@ -19,7 +20,13 @@ func (w *world) drawLevels(r *random) {
 		w.installBesidePlain()
 		return
 	}
-	if w.profile.fixed != nil || r.percent(50) {
+	switch kind := r.below(100); {
+	case w.profile.fixed != nil || kind < 50:
+		for _, m := range w.machines {
+			m.level = paxos.Level{Library: paxos.LibraryLevel}
+		}
+		return
+	case kind < 60:
 		return
 	}
 	// Learners renew every eighth of a lease, so at a tenth each sometimes counts as unresponsive.
@@ -27,7 +34,7 @@ func (w *world) drawLevels(r *random) {
 	for _, m := range w.machines {
 		m.level = newLevel
 		if (w.profile.durable || !m.has(cluster.Acceptor)) && r.percent(50) {
-			m.level = paxos.Level{Library: paxos.LibraryLevel}
+			m.level = paxos.Level{}
 		}
 	}
 	w.upgraded = true

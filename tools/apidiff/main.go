@@ -22,7 +22,7 @@ import (
 // each release.
 var mayChange = []string{
 	"./bench.PeerAimsNote", "./dataplane/nic.InterfaceFields",
-	"./cmd/paxoskv/store.Level", "./paxos.NumEvents",
+	"./cmd/paxoskv/store.Level", "./paxos.LibraryLevel", "./paxos.NumEvents",
 }
 
 func main() {

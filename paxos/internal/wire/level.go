@@ -11,8 +11,13 @@ type Level struct {
 }
 
 // LibraryLevel is the highest feature level of this library. A change in how learners apply an
-// entry takes the next number, and has effect only once Learner.Level has reached it.
-const LibraryLevel = 0
+// entry, or in the format of a state directory, takes the next number. It has effect only once
+// Learner.Level has reached it.
+const LibraryLevel = 1
+
+// LevelOneLog is the library level from which state directories have format 2: one log and one
+// state record.
+const LevelOneLog = 1
 
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.

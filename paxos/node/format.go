@@ -1,0 +1,24 @@
+package node
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// usesFormat2 reports whether the process knows that wire.LevelOneLog is in force. Until then it
+// writes only format 1, which older programs read. Once true, it stays true for this run.
+func (n *Node) usesFormat2() bool {
+	for i := 0; !n.format2 && i < len(n.transfers); i++ {
+		level := n.transfers[i].learner.role.(*learnerRole).Level()
+		n.format2 = level.Library >= wire.LevelOneLog
+	}
+	return n.format2
+}
+
+// noteLevel tells a process without a learner the level in force, from a learner's Hi.
+func (n *Node) noteLevel(hi *paxos.Message) {
+	if len(n.transfers) == 0 && hi.Flags&paxos.FlagClient == 0 &&
+		wire.LevelInForce(hi).Library >= wire.LevelOneLog {
+		n.format2 = true
+	}
+}
