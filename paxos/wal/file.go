@@ -3,12 +3,14 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -22,6 +24,7 @@ type Files struct {
 	dir, base string
 	size      int
 	flags     int              // to open segments with
+	mu        sync.Mutex       // guards open: other goroutines than the writer read segments
 	open      map[int]*os.File // segments
 
 	filling, filled int // the segment that is being created, or 0, and how many zeros it has
@@ -68,6 +71,8 @@ func (f *Files) Path(segment int) string {
 
 // Close closes the files.
 func (f *Files) Close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	var err error
 	for _, file := range f.open {
 		err = errors.Join(err, file.Close())
@@ -77,6 +82,13 @@ func (f *Files) Close() error {
 	return err
 }
 
+// file returns an open segment. If there is none, all methods of the result fail.
+func (f *Files) file(segment int) *os.File {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.open[segment]
+}
+
 // Segments implements Store.
 func (f *Files) Segments() ([]int, error) { return numbers(f.dir, f.base) }
 
@@ -84,6 +96,11 @@ func (f *Files) openSegment(segment int) error {
 	file, err := openDirect(f.Path(segment), f.flags)
 	if err != nil {
 		return fault("open", f.Path(segment), err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if old := f.open[segment]; old != nil {
+		_ = old.Close()
 	}
 	f.open[segment] = file
 	return nil
@@ -101,7 +118,7 @@ func openDirect(path string, flags int) (*os.File, error) {
 
 // Read implements Store. After Sync no page is dirty, so the cache can be dropped.
 func (f *Files) Read(segment int, b []byte) error {
-	file, path := f.open[segment], f.Path(segment)
+	file, path := f.file(segment), f.Path(segment)
 	info, err := file.Stat()
 	if err != nil {
 		return fault("read", path, err)
@@ -110,8 +127,35 @@ func (f *Files) Read(segment int, b []byte) error {
 		return &DamageError{File: path, Segment: segment, Offset: min(info.Size(), int64(len(b)))}
 	}
 	_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
-	_, err = file.ReadAt(b, 0)
-	return fault("read", path, err)
+	return fault("read", path, readBlocks(file, b))
+}
+
+// unreadable stands at the beginning of a block that the disk could not read.
+var unreadable = []byte("wirepaxos: this block of the disk is unreadable.")
+
+// readBlocks fills b in steps, so that a vote waits for one at most. It marks the blocks that the
+// disk cannot read, and fails if that holds for all.
+func readBlocks(r io.ReaderAt, b []byte) (err error) {
+	failed := 0
+	for at := 0; at < len(b); at += paced.Step {
+		step := b[at:min(at+paced.Step, len(b))]
+		if _, err = r.ReadAt(step, int64(at)); err == nil {
+			continue
+		}
+		for k := 0; k < len(step); k += BlockSize {
+			block := step[k:min(k+BlockSize, len(step))]
+			if _, err = r.ReadAt(block, int64(at+k)); errors.Is(err, unix.EIO) {
+				clear(block[copy(block, unreadable):])
+				failed += len(block)
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	if failed < len(b) {
+		return nil
+	}
+	return err
 }
 
 // Create implements Store. The file gets its name when it is whole.
@@ -127,9 +171,6 @@ func (f *Files) Create(segment int) error {
 	}
 	if err := f.syncDir(); err != nil {
 		return err
-	}
-	if old := f.open[segment]; old != nil {
-		_ = old.Close()
 	}
 	return f.openSegment(segment)
 }
@@ -180,7 +221,7 @@ func (f *Files) fill(segment int) (err error) {
 
 // Write implements Store.
 func (f *Files) Write(segment int, offset int64, b []byte) error {
-	if _, err := f.open[segment].WriteAt(b, offset); err != nil {
+	if _, err := f.file(segment).WriteAt(b, offset); err != nil {
 		return fault("write", f.Path(segment), err)
 	}
 	return nil

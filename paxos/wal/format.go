@@ -35,6 +35,7 @@ const (
 	offLength        = 96
 	offVersion       = 100
 	offMade          = 104
+	offMoreCheck     = 108
 	offMembers       = 112
 	offAmong         = offMembers + paxos.MembershipBytes
 	offIdentity      = offAmong + 8
@@ -42,9 +43,29 @@ const (
 	offTime          = offClock + 8
 	headerSize       = offTime + 8
 
-	magic   = 0x474c5057 // "WPLG"
-	version = 1
+	// Version 2 continues the header.
+	offPrevSequence = headerSize
+	offConfirmed    = offPrevSequence + 8
+	offVoted        = offConfirmed + 8
+	offHigh         = offVoted + 8
+	offSaved        = offHigh + 8
+	headerSize2     = offSaved + 8
+
+	magic    = 0x474c5057 // "WPLG"
+	version  = 1          // of a new log, and of checkpoints
+	version2 = 2          // a log that acceptor and learner share
 )
+
+// The learner's records in a log of version 2.
+const (
+	kindCommit paxos.RecordKind = 6 // Data has a digest for each instance from Instance on
+	kindChosen paxos.RecordKind = 7 // Data is the batch of Instance
+
+	digestSize = 8
+)
+
+// noInstance is above all instances.
+const noInstance = ^paxos.Instance(0)
 
 // Identity identifies the owner of a log.
 type Identity struct {
@@ -70,10 +91,34 @@ type header struct {
 	length        int    // of the records
 	version       uint32
 	made          uint32 // the segments 1 to made exist
+
+	// These are on disk from version 2 on. readHeader derives them for version 1.
+	previousSequence uint64
+	confirmed        uint64         // the last group that was durable when this one was composed
+	voted            uint64         // the last earlier group with a record of the acceptor
+	high             paxos.Instance // above all votes of earlier groups
+	saved            paxos.Instance // the learner had everything below on disk
+}
+
+// bytes returns the size of the header.
+func (h *header) bytes() int {
+	if h.version == version2 {
+		return headerSize2
+	}
+	return headerSize
 }
 
 // put writes the header of a group whose records are in b. b is whole blocks.
 func (h *header) put(b []byte) {
+	le.PutUint32(b[offMoreCheck:], 0)
+	if h.version == version2 {
+		le.PutUint64(b[offPrevSequence:], h.previousSequence)
+		le.PutUint64(b[offConfirmed:], h.confirmed)
+		le.PutUint64(b[offVoted:], h.voted)
+		le.PutUint64(b[offHigh:], uint64(h.high))
+		le.PutUint64(b[offSaved:], uint64(h.saved))
+		le.PutUint32(b[offMoreCheck:], moreCheck(b))
+	}
 	le.PutUint32(b[offMagic:], magic)
 	le.PutUint32(b[offDataCheck:], crc32c.Update(0, b[headerSize:]))
 	le.PutUint32(b[offPreviousCheck:], h.previousCheck)
@@ -92,8 +137,8 @@ func (h *header) put(b []byte) {
 	le.PutUint32(b[offPrevSegment:], h.previous.segment)
 	le.PutUint32(b[offPrevBlock:], h.previous.block)
 	le.PutUint32(b[offLength:], uint32(h.length))
-	le.PutUint32(b[offVersion:], version)
-	le.PutUint64(b[offMade:], uint64(h.made))
+	le.PutUint32(b[offVersion:], max(h.version, version))
+	le.PutUint32(b[offMade:], h.made)
 	clear(b[offMembers:offAmong])
 	h.state.Members.Encode(b[offMembers:])
 	le.PutUint64(b[offAmong:], h.state.Among)
@@ -107,6 +152,8 @@ func (h *header) put(b []byte) {
 func headerCheck(b []byte) uint32 {
 	return crc32c.Update(le.Uint32(b[offMagic:]), b[offDataCheck:headerSize])
 }
+
+func moreCheck(b []byte) uint32 { return crc32c.Update(0, b[headerSize:headerSize2]) }
 
 // readHeader reads the header of a group commit that was written to a place of a segment. b is the
 // segment from there on. ok is false if no valid header is there.
@@ -137,17 +184,27 @@ func readHeader(b []byte, at place) (h header, ok bool) {
 		made:          le.Uint32(b[offMade:]),
 	}
 	h.state.Members, _ = paxos.DecodeMembership(b[offMembers:offAmong])
-	return h, h.at == at && h.length <= len(b)-headerSize
+	ok = h.at == at && h.length <= len(b)-h.bytes()
+	if h.version != version2 {
+		h.previousSequence, h.confirmed, h.voted = h.sequence-1, h.sequence-1, h.sequence-1
+		h.high = noInstance
+		return h, ok
+	}
+	h.previousSequence, h.confirmed = le.Uint64(b[offPrevSequence:]), le.Uint64(b[offConfirmed:])
+	h.voted, h.high = le.Uint64(b[offVoted:]), paxos.Instance(le.Uint64(b[offHigh:]))
+	h.saved = paxos.Instance(le.Uint64(b[offSaved:]))
+	return h, ok && le.Uint32(b[offMoreCheck:]) == moreCheck(b) &&
+		max(h.previousSequence, h.confirmed, h.voted) < h.sequence
 }
 
 // size is the length of the group commit, in whole blocks.
-func (h *header) size() int { return roundUp(headerSize + h.length) }
+func (h *header) size() int { return roundUp(h.bytes() + h.length) }
 
 func roundUp(n int) int { return (n + BlockSize - 1) &^ (BlockSize - 1) }
 
 // records returns the records of a group that begins at b, or false if they are damaged.
 func (h *header) records(b []byte) ([]byte, bool) {
-	return b[headerSize : headerSize+h.length],
+	return b[h.bytes() : h.bytes()+h.length],
 		crc32c.Update(0, b[headerSize:h.size()]) == le.Uint32(b[offDataCheck:])
 }
 
@@ -176,5 +233,42 @@ func nextRecord(b []byte, r *paxos.Record) (rest []byte, ok bool) {
 		Incarnation: paxos.Incarnation(le.Uint64(b[offIncarnation:])),
 		Instance:    paxos.Instance(le.Uint64(b[offInstance:])),
 		Data:        b[paxos.RecordOverhead : paxos.RecordOverhead+n : paxos.RecordOverhead+n]}
-	return b[size:], r.Kind.IsKnown()
+	return b[size:], r.Kind.IsKnown() || r.Kind == kindChosen ||
+		r.Kind == kindCommit && n%digestSize == 0
+}
+
+// contents summarizes the records of a group or a segment.
+type contents struct {
+	acceptor bool           // the acceptor has a record there
+	from     paxos.Instance // the lowest instance of any record, or noInstance
+	above    paxos.Instance // above the instances of the votes
+	until    paxos.Instance // the learner needs it until its checkpoint has everything below
+}
+
+var noContents = contents{from: noInstance}
+
+// add adds a record with n bytes of data.
+func (c *contents) add(kind paxos.RecordKind, i paxos.Instance, n int) {
+	switch {
+	case kind == kindCommit:
+		c.from, c.until = min(c.from, i), max(c.until, i+paxos.Instance(n/digestSize))
+	case kind == kindChosen:
+		c.from, c.until = min(c.from, i), max(c.until, i+1)
+	case kind.IsVote():
+		c.acceptor, c.from, c.above = true, min(c.from, i), max(c.above, i+1)
+	default:
+		c.acceptor = true
+	}
+}
+
+func (c *contents) merge(o contents) {
+	*c = contents{c.acceptor || o.acceptor, min(c.from, o.from), max(c.above, o.above),
+		max(c.until, o.until)}
+}
+
+// commit notes that commit records below an instance may refer to these votes.
+func (c *contents) commit(below paxos.Instance) {
+	if below > c.from {
+		c.until = max(c.until, min(c.above, below))
+	}
 }

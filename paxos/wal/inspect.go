@@ -1,9 +1,13 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"wirepaxos/paxos"
 )
@@ -28,7 +32,14 @@ type Report struct {
 	ValueBytes int            `json:"value_bytes"` // with their headers
 	Torn       string         `json:"torn,omitempty"`
 
-	Damage *DamageError `json:"damage,omitempty"` // then only the file's sizes are known
+	// In version 2 the log has the learner's part too.
+	Version    int            `json:"version"`
+	Checkpoint paxos.Instance `json:"checkpoint"` // has everything below
+	Delivered  paxos.Instance `json:"delivered"`  // checkpoint and log have everything below
+	Saved      paxos.Instance `json:"saved"`      // they had everything below
+	VotesLost  bool           `json:"votes_lost"` // the acceptor must rejoin
+
+	Damage *DamageError `json:"damage,omitempty"` // in version 1 only the sizes are known then
 }
 
 // Inspect reads the log base.log-* in a state directory and changes nothing. Damage is in the
@@ -56,10 +67,47 @@ func Inspect(dir, base string) (*Report, error) {
 	if err == nil {
 		err = report.read(r)
 	}
+	if err == nil && r.Shared() {
+		err = report.readLearner(r, filepath.Join(dir, base+".checkpoint"))
+	}
 	if errors.As(err, &report.Damage) {
 		err = nil
 	}
 	return report, err
+}
+
+// readLearner follows the log from the checkpoint on, and returns the first damage of the node.
+func (p *Report) readLearner(r *Recovery, checkpoint string) error {
+	var damage error
+	file, err := os.Open(checkpoint)
+	if err == nil {
+		defer file.Close()
+		state, application, err := ReadCheckpoint(file)
+		if err == nil {
+			_, err = io.Copy(io.Discard, application)
+		}
+		if err == nil {
+			p.Checkpoint = state.Instance
+		} else {
+			offset, _ := file.Seek(0, io.SeekCurrent) // the end of the damaged chunk
+			damage = &DamageError{File: checkpoint, Offset: offset}
+		}
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return fault("open", checkpoint, err)
+	}
+	p.Delivered, p.Saved, p.VotesLost = p.Checkpoint, r.Saved(), r.lost != nil
+	err = r.History(p.Checkpoint).Replay(func(record *paxos.Record) error {
+		if record.Instance == p.Delivered {
+			p.Delivered++
+		}
+		return nil
+	})
+	// Until the change of format is complete, a journal of version 1 has the first instances.
+	journal, _ := numbers(filepath.Split(strings.TrimSuffix(checkpoint, "checkpoint") + "learner"))
+	if p.Delivered < p.Saved && len(journal) == 0 {
+		damage = cmp.Or(damage, r.Hole(p.Delivered), error(&DamageError{File: checkpoint}))
+	}
+	return cmp.Or(err, r.lost, damage)
 }
 
 func (p *Report) read(r *Recovery) error {
@@ -68,7 +116,10 @@ func (p *Report) read(r *Recovery) error {
 	p.Group, p.Node = h.identity.Group, h.identity.Node
 	p.First, p.Last, p.Low = h.first, h.sequence, state.Low
 	p.Promised, p.PromisedTo = state.Promised.String(), fmt.Sprintf("0x%016x", state.PromisedTo)
-	p.Torn = r.Torn()
+	p.Torn, p.Version = r.Torn(), int(h.version)
+	if r.lost != nil {
+		return nil
+	}
 
 	type content struct{ values, bytes int }
 	held := map[paxos.Instance]content{}
@@ -119,6 +170,10 @@ func (p *Report) Contents() string {
 	if p.Instances > 0 {
 		text += fmt.Sprintf(" from %d to %d, with %d values and %d bytes", p.From, p.Until-1,
 			p.Values, p.ValueBytes)
+	}
+	if p.Delivered > 0 {
+		text += fmt.Sprintf("\n  delivered below instance %d; the checkpoint has those below %d",
+			p.Delivered, p.Checkpoint)
 	}
 	if p.Torn != "" {
 		text += "\n  torn      " + p.Torn

@@ -39,8 +39,9 @@ func (c *Config) check() error {
 	return nil
 }
 
-// Log is the WAL of one acceptor. The loop calls Append, Room, Appended and the rewrite methods.
-// The writer calls Next, Done and IdleAt. Any goroutine may call Written and Stats.
+// Log is the WAL of one node. The loop calls the methods that append, and those that plan a rewrite
+// or a checkpoint. The writer calls Next, Done and IdleAt. Any goroutine may call Written, Stats,
+// History and Scrub.
 //
 // Loop and writer share a ring of records. A position in it counts the bytes of all records before
 // it, since the log was made or recovered.
@@ -59,6 +60,7 @@ func (c *Config) check() error {
 // log holds.
 type Log struct {
 	cfg  Config
+	id   uint64 // random
 	ring []byte
 
 	// Written by the loop.
@@ -71,22 +73,30 @@ type Log struct {
 	lowest   atomic.Uint64                  // the low watermark, stored after its membership
 	// records below this position, less 1, were rewritten; 0: none
 	superseded atomic.Uint64
+	urgent     atomic.Uint64 // somebody waits for the records below this position
+	committed  atomic.Uint64 // above all instances that the learner appended; stored before lowest
+	saved      atomic.Uint64 // see NoteSaved
+	covered    atomic.Uint64 // likewise
+	rotate     atomic.Bool   // see Rotate; the writer clears it
+	ended      atomic.Bool   // see End
 	_          [64]byte
 
 	// Written by the writer.
 	taken    atomic.Uint64 // everything below was copied out of the ring
 	written  atomic.Uint64 // everything below is on disk
-	newest   atomic.Uint64 // the last group commit with records that is on disk
+	newest   atomic.Uint64 // the last group commit with the acceptor's records that is on disk
 	maxBytes atomic.Int64  // current limit on pending bytes
 	onDisk   atomic.Int64  // bytes of all segments
-	inUse    atomic.Int64  // bytes of those that are not free
+	inUse    atomic.Int64  // bytes of those that the acceptor needs
 	resumes  atomic.Int64  // when the pause ends: see Config.PauseNs
 	heeded   atomic.Uint64 // the value of superseded that inUse reflects
+	total    atomic.Int64  // bytes of all group commits of this run
+	shared   atomic.Bool   // a group of version 2 is on disk
+	refuses  atomic.Bool   // the disk is full or has failed
 
-	next     header    // of the next group commit; at and previous are its place and the one before
-	live     []segment // needed for recovery, oldest first; the last gets the next group
-	free     []uint32  // the other segments
-	op       Op        // under way, if busy
+	next     header   // of the next group commit; at and previous are its place and the one before
+	adds     contents // of the group commit under way
+	op       Op       // under way, if busy
 	busy     bool
 	unclosed bool   // the last group has records, and no later group proves it durable
 	closeAt  int64  // when an empty group shall follow it
@@ -97,7 +107,8 @@ type Log struct {
 	records  uint64 // ever written
 	stalls   func() // test hook; may be nil
 
-	mu    sync.Mutex // guards what follows
+	mu sync.Mutex // guards what follows; the writer reads the segments without it
+	segments
 	stats Stats
 	since int64 // when the operation under way began; 0: none is
 	times *hdrhistogram.Histogram
@@ -112,11 +123,11 @@ type rewrite struct {
 	dueAt      int64 // bytes in use at which the next one is due
 }
 
-func newLog(c Config) *Log {
-	l := &Log{cfg: c, ring: make([]byte, c.Memory)}
+func newLog(c Config, id uint64) *Log {
+	l := &Log{cfg: c, id: id, ring: make([]byte, c.Memory)}
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
 	l.buf = alignedBytes(min(c.Segment,
-		max(groupBytes, roundUp(headerSize+paxos.LogSize(c.Largest)))))
+		max(groupBytes, roundUp(headerSize2+paxos.LogSize(c.Largest)))))
 	l.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l
 }
@@ -130,20 +141,9 @@ func (l *Log) Room() int {
 // Append copies the records of a step to the log, and notes the acceptor's low watermark. The
 // caller must have checked Room.
 func (l *Log) Append(records []paxos.Record, low paxos.Instance) {
-	head, end := l.head, l.taken.Load()+uint64(len(l.ring))
 	for i := range records {
 		r := &records[i]
-		size := uint64(paxos.LogSize(len(r.Data)))
-		if head+size > end {
-			panic(fmt.Sprintf("wal: no room for %v", r))
-		}
-		l.put(head+offKind, uint64(r.Kind)|uint64(len(r.Data))<<32)
-		l.put(head+offInstance, uint64(r.Instance))
-		l.put(head+offBallot, uint64(r.Ballot))
-		l.put(head+offIncarnation, uint64(r.Incarnation))
-		at := (head + paxos.RecordOverhead) & l.mask()
-		copy(l.ring, r.Data[copy(l.ring[at:], r.Data):])
-		head += size
+		l.putRecord(r.Kind, r)
 		if r.Kind == paxos.RecordMembers {
 			s := new(paxos.LogState)
 			s.TakeMembers(r.Data)
@@ -154,10 +154,32 @@ func (l *Log) Append(records []paxos.Record, low paxos.Instance) {
 		l.low = low
 		l.lowest.Store(uint64(low))
 	}
-	if head != l.head {
-		l.head = head
-		l.appended.Store(head)
+	if len(records) > 0 {
+		l.appended.Store(l.head)
+		if l.cfg.PauseNs == 0 {
+			l.urgent.Store(l.head)
+		}
 	}
+}
+
+// putRecord copies a record to the ring.
+func (l *Log) putRecord(kind paxos.RecordKind, r *paxos.Record) {
+	at := l.putHeader(kind, r, len(r.Data)) & l.mask()
+	copy(l.ring, r.Data[copy(l.ring[at:], r.Data):])
+}
+
+// putHeader begins a record with n bytes of data, and returns the position of the data.
+func (l *Log) putHeader(kind paxos.RecordKind, r *paxos.Record, n int) uint64 {
+	at := l.head
+	l.head += uint64(paxos.LogSize(n))
+	if l.head > l.taken.Load()+uint64(len(l.ring)) {
+		panic(fmt.Sprintf("wal: no room for %v", r))
+	}
+	l.put(at+offKind, uint64(kind)|uint64(n)<<32)
+	l.put(at+offInstance, uint64(r.Instance))
+	l.put(at+offBallot, uint64(r.Ballot))
+	l.put(at+offIncarnation, uint64(r.Incarnation))
+	return at + paxos.RecordOverhead
 }
 
 func (l *Log) mask() uint64 { return uint64(len(l.ring) - 1) }
@@ -175,9 +197,20 @@ func (l *Log) Written() uint64 { return l.written.Load() }
 // PauseEnds returns when the writer's latest pause ends: see Config.PauseNs.
 func (l *Log) PauseEnds() int64 { return l.resumes.Load() }
 
-// Newest returns the sequence of the last non-empty group commit on disk. Call it after Written: it
-// then covers all records below that position. Recovery never ends before that group.
+// Newest returns the sequence of the last group commit on disk that has a record of Append. Call it
+// after Written: it then covers all records below that position. Recovery never ends before that
+// group.
 func (l *Log) Newest() uint64 { return l.newest.Load() }
+
+// Rotate makes the writer continue in another segment, in version 2 of the format. From then on a
+// program that reads only version 1 refuses the log.
+func (l *Log) Rotate() { l.rotate.Store(true) }
+
+// Shared reports whether the log has version 2, which takes a learner's records too.
+func (l *Log) Shared() bool { return l.shared.Load() }
+
+// End makes the writer stop for good. It is for a log that is about to be removed.
+func (l *Log) End() { l.ended.Store(true) }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
 const minRewriteSegments = 4

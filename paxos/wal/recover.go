@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos"
 )
 
-// DamageError says that the disk has lost a part of the log. Its acceptor must not vote.
+// DamageError says that the disk has lost a part of the log.
 type DamageError struct {
 	File     string `json:"file"` // or "segment 7", if the store has no files
 	Segment  int    `json:"segment"`
@@ -23,24 +23,37 @@ func (e *DamageError) Error() string {
 // group is a group commit that recovery found on disk.
 type group struct {
 	header
-	intact bool           // its records are valid
-	above  paxos.Instance // above all instances of its records
+	contents
+	intact bool // its records are valid
 }
 
 // Recovery is a log as it was found on disk.
 type Recovery struct {
-	store  Store
-	cfg    Config
-	made   []int   // all segments
-	groups []group // the needed groups, oldest first
-	torn   *group
-	used   bool   // a segment has data past its first block, where New writes nothing
-	buf    []byte // a segment
+	store    Store
+	cfg      Config
+	made     []int     // all segments
+	found    []segment // likewise, oldest first
+	groups   []group   // those that the acceptor needs, oldest first; the last is the newest
+	latest   *group    // has the highest sequence of all valid headers
+	torn     *group
+	lost     error          // the acceptor's part is damaged
+	used     bool           // a segment has data past its first block, where New writes nothing
+	unusable map[place]bool // blocks that cannot be read
+	buf      []byte         // a segment
 }
 
-// Recover reads a log. It returns ErrNone if there is none, and a DamageError if a part is missing
-// that may have been reported as durable.
+// Recover reads a log. It returns ErrNone if there is none, and a DamageError if a promise or vote
+// is missing that may have been reported as durable.
 func Recover(s Store, c Config) (*Recovery, error) {
+	r, err := Salvage(s, c)
+	if err == nil && r.lost != nil {
+		return nil, r.lost
+	}
+	return r, err
+}
+
+// Salvage is like Recover, but also returns a shared log whose acceptor has lost votes: see Lost.
+func Salvage(s Store, c Config) (*Recovery, error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
@@ -56,7 +69,7 @@ func Recover(s Store, c Config) (*Recovery, error) {
 }
 
 func read(s Store, c Config) (*Recovery, error) {
-	r := &Recovery{store: s, cfg: c, buf: alignedBytes(c.Segment)}
+	r := &Recovery{store: s, cfg: c, buf: alignedBytes(c.Segment), unusable: map[place]bool{}}
 	if err := s.Sync(); err != nil {
 		return nil, err
 	}
@@ -65,81 +78,108 @@ func read(s Store, c Config) (*Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := map[place]*group{}
+	var all []*group
 	for _, segment := range r.made {
 		if err := s.Read(segment, r.buf); err != nil {
 			return nil, err
 		}
-		scan(r.buf, uint32(segment), found)
+		all = r.scan(uint32(segment), all)
 		rest := r.buf[min(BlockSize, len(r.buf)):]
 		r.used = r.used || bytes.Count(rest, []byte{0}) < len(rest)
 	}
-	return r, r.choose(found)
+	all, err = r.own(all)
+	if err != nil {
+		return nil, err
+	}
+	r.lost = r.choose(all)
+	if r.lost != nil && !r.Shared() {
+		return nil, r.lost
+	}
+	r.survey(all)
+	return r, nil
 }
 
-// scan adds the group commits of a segment to found. Values may look like groups here: choose
-// filters them out.
-func scan(b []byte, segment uint32, found map[place]*group) {
-	for at := 0; at < len(b); at += BlockSize {
-		here := place{segment, uint32(at / BlockSize)}
-		if h, ok := readHeader(b[at:], here); ok {
+// scan appends the group commits of the segment in buf to all. Values may look like groups here:
+// own filters them out.
+func (r *Recovery) scan(segment uint32, all []*group) []*group {
+	for at := 0; at+BlockSize <= len(r.buf); at += BlockSize {
+		here, b := place{segment, uint32(at / BlockSize)}, r.buf[at:]
+		if h, ok := readHeader(b, here); ok {
 			g := &group{header: h}
-			g.above, g.intact = check(&h, b[at:])
-			found[here] = g
+			g.contents, g.intact = check(&h, b)
+			all = append(all, g)
+		} else if bytes.HasPrefix(b, unreadable) {
+			r.unusable[here] = true
 		}
 	}
+	return all
 }
 
-// check reports whether the records of a group commit are valid, and returns the instance above
-// them.
-func check(h *header, b []byte) (above paxos.Instance, ok bool) {
+// check reports whether the records of a group commit are valid, and summarizes them.
+func check(h *header, b []byte) (c contents, ok bool) {
+	c = noContents
 	rest, ok := h.records(b)
 	for ok && len(rest) > 0 {
 		var record paxos.Record
 		rest, ok = nextRecord(rest, &record)
-		above = max(above, record.Instance+1)
+		c.add(record.Kind, record.Instance, len(record.Data))
 	}
-	return above, ok
+	return c, ok
 }
 
-// choose finds the newest group commit, and from there back all that the log needs.
+// own returns the groups that belong to this log.
 //
 // A segment never begins in the middle of a group. So the groups at offset 0 give the log's true
-// random id, which no value can contain.
-func (r *Recovery) choose(found map[place]*group) error {
-	var anchor, newest, latest, stray *group
-	for at, g := range found {
-		if at.block == 0 && g.intact && (anchor == nil || g.sequence > anchor.sequence) {
+// random id, which no value can contain. In version 2 the second block begins a group too.
+func (r *Recovery) own(all []*group) ([]*group, error) {
+	var anchor *group
+	for _, g := range all {
+		begins := g.at.block == 0 || g.at.block == 1 && g.version == version2
+		if begins && g.intact && (anchor == nil || g.at.block < anchor.at.block ||
+			g.at.block == anchor.at.block && g.sequence > anchor.sequence) {
 			anchor = g
-		} else if at.block > 0 && (stray == nil || at.segment < stray.at.segment) {
-			stray = g
 		}
-	}
-	if anchor == nil && stray == nil {
-		if r.used {
-			return r.damage(place{segment: 1}, 0)
-		}
-		return ErrNone
 	}
 	if anchor == nil {
-		return r.damage(place{segment: stray.at.segment}, 0)
-	}
-	if anchor.version != version {
-		return fmt.Errorf("%s has version %d of the format, and this program reads version %d: "+
-			"run the program that wrote it", nameOf(r.store, 1), anchor.version, version)
-	}
-	for _, g := range found {
-		if g.log != anchor.log {
-			continue
+		stray := slices.IndexFunc(all, func(g *group) bool { return g.at.block > 0 })
+		if stray >= 0 {
+			return nil, r.damage(place{segment: all[stray].at.segment}, 0)
 		}
-		if latest == nil || g.sequence > latest.sequence {
-			latest = g
+		if r.used {
+			return nil, r.damage(place{segment: 1}, 0)
 		}
-		if g.intact && (newest == nil || g.sequence > newest.sequence) {
-			newest = g
-		}
+		return nil, ErrNone
 	}
-	if err := r.collect(newest, found); err != nil {
+	if anchor.version != version && anchor.version != version2 {
+		return nil, fmt.Errorf("%s has version %d of the format, and this program reads up to version "+
+			"%d: run the program that wrote it", nameOf(r.store, 1), anchor.version, version2)
+	}
+	return slices.DeleteFunc(all, func(g *group) bool { return g.log != anchor.log }), nil
+}
+
+// choose finds the newest group commit, and from there back all that the acceptor needs. It returns
+// the first damage to those.
+func (r *Recovery) choose(all []*group) error {
+	intact, confirmed := map[uint64]*group{}, uint64(0)
+	for _, g := range all {
+		if r.latest == nil || g.sequence > r.latest.sequence {
+			r.latest = g
+		}
+		if g.intact {
+			intact[g.sequence] = g
+		}
+		confirmed = max(confirmed, g.confirmed)
+	}
+	newest := newestOf(intact, confirmed)
+	if newest == nil {
+		r.groups = []group{*r.latest}
+		return r.damage(r.latest.previous, r.latest.previousSequence)
+	}
+	if r.latest.sequence > newest.sequence {
+		r.torn = r.latest
+	}
+	if err := r.collect(newest, intact, all); err != nil {
+		r.groups = []group{*newest}
 		return err
 	}
 	for n := 1; n <= max(len(r.made), int(newest.made)); n++ {
@@ -147,25 +187,60 @@ func (r *Recovery) choose(found map[place]*group) error {
 			return r.damage(place{segment: uint32(n)}, 0)
 		}
 	}
-	// A group commit is begun when the one before it is on disk.
-	if latest.sequence > newest.sequence+1 {
-		return r.damage(latest.previous, latest.sequence-1)
-	}
-	if latest.sequence > newest.sequence {
-		r.torn = latest
+	if next := newest.end(); r.unusable[next] { // it may hide a confirmed group
+		return r.damage(next, newest.sequence+1)
 	}
 	return nil
 }
 
-// collect follows the log from its newest group commit back to the first that the newest one needs.
-func (r *Recovery) collect(newest *group, found map[place]*group) error {
+// newestOf returns the last group up to which nothing is torn, or nil if the confirmed end of the
+// log is lost. Only groups above confirmed can be torn.
+func newestOf(intact map[uint64]*group, confirmed uint64) (newest *group) {
+	for _, g := range intact {
+		if g.sequence < confirmed || newest != nil && g.sequence < newest.sequence {
+			continue
+		}
+		oldest := g
+		for oldest != nil && oldest.previousSequence > confirmed {
+			oldest = oldest.before(intact)
+		}
+		if oldest != nil {
+			newest = g
+		}
+	}
+	return newest
+}
+
+// before returns the group that was written before g, or nil if it is not intact.
+func (g *group) before(intact map[uint64]*group) *group {
+	b := intact[g.previousSequence]
+	if b == nil || b.at != g.previous || b.check != g.previousCheck {
+		return nil
+	}
+	return b
+}
+
+// end returns the place behind a group.
+func (h *header) end() place {
+	return place{h.at.segment, h.at.block + uint32(h.size()/BlockSize)}
+}
+
+// collect follows the acceptor's groups back from the newest one, as long as they may have a vote
+// at or above the low watermark.
+func (r *Recovery) collect(newest *group, intact map[uint64]*group, all []*group) error {
 	g := newest
 	r.groups = append(r.groups, *g)
-	for g.sequence != newest.first {
-		before := found[g.previous]
-		if before == nil || !before.intact || before.log != g.log ||
-			before.sequence != g.sequence-1 || before.check != g.previousCheck {
-			return r.damage(g.previous, g.sequence-1)
+	for g.voted >= newest.first && g.high > newest.state.Low {
+		before := intact[g.voted]
+		if g.voted == g.previousSequence {
+			before = g.before(intact)
+		}
+		if before == nil {
+			k := slices.IndexFunc(all, func(o *group) bool { return o.previousSequence == g.voted })
+			if k >= 0 {
+				g = all[k] // it says where the lost group was
+			}
+			return r.damage(g.previous, g.previousSequence)
 		}
 		g = before
 		r.groups = append(r.groups, *g)
@@ -175,7 +250,11 @@ func (r *Recovery) collect(newest *group, found map[place]*group) error {
 }
 
 func (r *Recovery) damage(at place, sequence uint64) error {
-	return &DamageError{File: nameOf(r.store, int(at.segment)), Segment: int(at.segment),
+	return damageAt(r.store, at, sequence)
+}
+
+func damageAt(s Store, at place, sequence uint64) error {
+	return &DamageError{File: nameOf(s, int(at.segment)), Segment: int(at.segment),
 		Offset: at.offset(), Sequence: sequence}
 }
 
@@ -191,6 +270,13 @@ func (r *Recovery) newest() *group { return &r.groups[len(r.groups)-1] }
 
 // State returns the state in the newest group commit's header.
 func (r *Recovery) State() paxos.LogState { return r.newest().state }
+
+// Shared reports whether the log has version 2, and so may have a learner's records.
+func (r *Recovery) Shared() bool { return r.newest().version == version2 }
+
+// Lost returns a DamageError if the acceptor has lost a promise or vote, or else nil. After a loss
+// its state is incomplete, and only Reset may continue the log.
+func (r *Recovery) Lost() error { return r.lost }
 
 // Replay calls each with the accepted instances at or above State().Low, in the order in which they
 // were appended. Data is valid during the call. It ends at the first error.
@@ -249,77 +335,14 @@ func (r *Recovery) Torn() string {
 		nameOf(r.store, int(r.torn.at.segment)), r.torn.size(), r.torn.at.offset())
 }
 
-// Log opens the log for appending after its newest group commit.
-func (r *Recovery) Log() *Log {
-	l := newLog(r.cfg)
-	newest := r.newest()
-	l.next = newest.header
-	l.low = newest.state.Low
-	l.lowest.Store(uint64(l.low))
-	l.next.sequence++
-	l.next.made = uint32(len(r.made))
-	l.next.previous, l.next.previousCheck = newest.at, newest.check
-	l.next.at.block += uint32(newest.size() / BlockSize)
-	for _, g := range r.groups {
-		if last := len(l.live) - 1; last < 0 || l.live[last].number != g.at.segment {
-			l.live = append(l.live, segment{number: g.at.segment, first: g.sequence})
-		}
-		s := &l.live[len(l.live)-1]
-		s.above = max(s.above, g.above)
-	}
-	for _, n := range r.made {
-		isLive := func(s segment) bool { return s.number == uint32(n) }
-		if !slices.ContainsFunc(l.live, isLive) {
-			l.free = append(l.free, uint32(n))
-		}
-	}
-	l.unclosed = newest.length > 0
-	l.newest.Store(r.lastRecords())
-	l.publish()
-	return l
-}
-
-// lastRecords returns the sequence of the last non-empty group commit. Empty groups do not count:
-// each start may add one. If all needed groups are empty, it returns an upper bound: the sequence
-// just before them.
+// lastRecords returns the sequence of the last group commit with a record of the acceptor. Other
+// groups do not count: each start may add some. If version 1 needs no such group, it returns an
+// upper bound: the sequence just before the needed ones.
 func (r *Recovery) lastRecords() uint64 {
 	for _, g := range slices.Backward(r.groups) {
-		if g.length > 0 {
+		if g.acceptor {
 			return g.sequence
 		}
 	}
-	return r.groups[0].sequence - 1
-}
-
-// New creates an empty log, overwriting any segments. It is for an acceptor that has promised
-// nothing or lost its promises, and for a learner, which can fetch a snapshot.
-func New(s Store, c Config, state paxos.LogState) (*Log, error) {
-	if err := c.check(); err != nil {
-		return nil, err
-	}
-	made, err := s.Segments()
-	if err != nil {
-		return nil, err
-	}
-	last := slices.Max(append(made, 2))
-	for segment := 1; segment <= last; segment++ {
-		if err := s.Create(segment); err != nil {
-			return nil, err
-		}
-	}
-	l := newLog(c)
-	l.next = header{log: c.Draw(), identity: c.Identity, sequence: 1, at: place{segment: 1},
-		made: uint32(last), state: state}
-	l.live = []segment{{number: 1, first: 1}}
-	for n := last; n > 1; n-- {
-		l.free = append(l.free, uint32(n))
-	}
-	l.publish()
-	l.unclosed = true // so that an empty group commit is due
-	op, _ := l.Next(0)
-	if err := op.Do(s); err != nil {
-		return nil, err
-	}
-	l.Done(0, nil)
-	return l, nil
+	return r.groups[0].voted
 }

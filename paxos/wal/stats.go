@@ -27,23 +27,16 @@ const (
 	longestNs = 600e9 // longer writes count as this long
 )
 
-// count notes the outcome of an operation.
+// count notes the outcome of an operation. The caller holds the lock.
 func (l *Log) count(now int64, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	s, took := &l.stats, now-l.since
 	l.since = 0
 	if took > hangNs {
 		s.Hangs++
 	}
 	switch {
-	case l.op.partial && err == nil:
-	case l.op.data == nil:
-		s.Full = ""
-		if err != nil {
-			s.Full = err.Error()
-		}
-	case isFull(err):
+	case l.op.data == nil && err == nil:
+	case l.op.data == nil, isFull(err):
 		s.Full = err.Error()
 	case err != nil:
 		s.Failed = err.Error()
@@ -51,9 +44,6 @@ func (l *Log) count(now int64, err error) {
 		s.Groups++
 		s.Bytes += uint64(len(l.op.data))
 		s.Records = l.records
-		if l.createAt == 0 || l.next.first > l.live[0].first {
-			s.Full = "" // no segment is missing, or this group commit frees one
-		}
 		_ = l.times.RecordValue(min(took, longestNs)) // it is in range
 	}
 }
@@ -68,7 +58,7 @@ func (l *Log) Stats(now int64) Stats {
 	s.MaxNs = l.times.Max()
 	written := l.written.Load()
 	s.Waiting = l.appended.Load() - written
-	s.InUse, s.DiskBytes = l.inUse.Load(), l.onDisk.Load()
+	s.InUse, s.DiskBytes = int64(len(l.live)+len(l.kept))*int64(l.cfg.Segment), l.onDisk.Load()
 	s.Segments = int(s.DiskBytes / int64(l.cfg.Segment))
 	return s
 }

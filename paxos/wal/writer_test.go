@@ -54,8 +54,8 @@ func loopAndWriter(t *testing.T, inMemory bool) {
 	}
 	checked := &checkedStore{memory: disk, check: func(b []byte) {
 		h, _ := readHeader(b, place{le.Uint32(b[offSegment:]), le.Uint32(b[offBlock:])})
-		if above, ok := check(&h, b); !ok || above > h.state.Low+window {
-			t.Errorf("instance %d at low watermark %d", above-1, h.state.Low)
+		if c, ok := check(&h, b); !ok || c.above > h.state.Low+window {
+			t.Errorf("instance %d at low watermark %d", c.above-1, h.state.Low)
 		}
 	}}
 	var woken atomic.Int64

@@ -1,0 +1,207 @@
+package wal
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"wirepaxos/paxos"
+)
+
+// History is the part of a shared log that may have the delivered instances from some instance on.
+type History struct {
+	store    Store
+	log      uint64 // its random id
+	size     int    // of a segment
+	from     paxos.Instance
+	segments []segment // oldest first
+}
+
+// History returns the delivered instances at or above from.
+func (r *Recovery) History(from paxos.Instance) *History {
+	return &History{r.store, r.latest.log, r.cfg.Segment, from, slices.DeleteFunc(
+		slices.Clone(r.found), func(s segment) bool { return s.until <= from })}
+}
+
+// Saved returns the instance below which the learner once had everything on disk.
+func (r *Recovery) Saved() paxos.Instance { return r.newest().saved }
+
+// Hole returns a DamageError for the first damaged place that may have had instance i, or else nil.
+func (r *Recovery) Hole(i paxos.Instance) error {
+	for _, s := range r.found {
+		if s.hole != 0 && (s.until > i || s.last == 0) {
+			return r.damage(place{s.number, s.hole - 1}, 0)
+		}
+	}
+	return nil
+}
+
+// History returns the delivered instances at or above from that are on disk now, or nil if the log
+// does not reach that far. Replay may run while the log is written.
+func (l *Log) History(s Store, from paxos.Instance) *History {
+	committed := paxos.Instance(l.committed.Load())
+	if from >= committed {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h := &History{store: s, log: l.id, size: l.cfg.Segment, from: from}
+	reaches := false
+	for _, one := range slices.Concat(l.free, l.kept, l.live) {
+		if one.commit(committed); one.until > from {
+			h.segments, reaches = append(h.segments, one), reaches || one.from <= from
+		}
+	}
+	if !reaches {
+		return nil
+	}
+	slices.SortFunc(h.segments, byAge)
+	return h
+}
+
+// Bytes returns how much of the log Replay has to go through.
+func (h *History) Bytes() (n int64) {
+	for _, s := range h.segments {
+		n += int64(s.blocks) * BlockSize
+	}
+	return n
+}
+
+// Replay calls each with the instances in the order of their delivery, as records of kind
+// RecordAccept. Data is valid during the call. It ends at the first error.
+//
+// It leaves out what is damaged or overwritten, and repeats what a learner delivered again after a
+// loss. So the caller must skip the records that are not next.
+func (h *History) Replay(each func(*paxos.Record) error) error {
+	if len(h.segments) == 0 {
+		return nil
+	}
+	p := replayer{from: h.from, each: each, votes: map[paxos.Instance]heldVote{}}
+	buf := alignedBytes(h.size)
+	for _, s := range h.segments {
+		if err := h.store.Read(int(s.number), buf); err != nil {
+			return err
+		}
+		if err := p.segment(buf, s.number, h.log); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replayer joins commit records with the votes that they refer to.
+type replayer struct {
+	from  paxos.Instance
+	each  func(*paxos.Record) error
+	votes map[paxos.Instance]heldVote // the last of each instance
+}
+
+type heldVote struct {
+	batch  []byte
+	copied bool // else batch is a view of the segment
+}
+
+// segment replays the intact group commits of a segment.
+func (p *replayer) segment(b []byte, number uint32, log uint64) error {
+	var last header
+	for at := 0; at < len(b); at += BlockSize {
+		h, ok := readHeader(b[at:], place{number, uint32(at / BlockSize)})
+		if !ok || h.log != log || h.sequence <= last.sequence {
+			continue
+		}
+		if rest, ok := h.records(b[at:]); ok {
+			if err := p.group(rest); err != nil {
+				return err
+			}
+			last, at = h, at+h.size()-BlockSize
+		}
+	}
+	// A later commit record refers only to a vote that the acceptor still holds, or one that the
+	// learner has not saved yet.
+	for i, v := range p.votes {
+		if i < min(last.state.Low, last.saved) {
+			delete(p.votes, i)
+		} else if !v.copied {
+			p.votes[i] = heldVote{bytes.Clone(v.batch), true}
+		}
+	}
+	return nil
+}
+
+func (p *replayer) group(rest []byte) (err error) {
+	for ok := true; ok && err == nil && len(rest) > 0; {
+		var r paxos.Record
+		rest, ok = nextRecord(rest, &r)
+		switch {
+		case !ok:
+		case r.Kind == kindCommit:
+			err = p.commit(r.Instance, r.Data)
+		case r.Instance < p.from:
+		case r.Kind == kindChosen:
+			r.Kind = paxos.RecordAccept
+			err = p.each(&r)
+		case r.Kind == paxos.RecordAccept:
+			p.votes[r.Instance] = heldVote{batch: r.Data}
+		}
+	}
+	return err
+}
+
+// commit hands out the votes that match a commit record. A hole may hide the vote that was meant,
+// and leave an earlier one for another batch.
+func (p *replayer) commit(i paxos.Instance, digests []byte) error {
+	for ; len(digests) > 0; i, digests = i+1, digests[digestSize:] {
+		v, ok := p.votes[i]
+		if !ok || xxhash.Sum64(v.batch) != le.Uint64(digests) {
+			continue
+		}
+		err := p.each(&paxos.Record{Kind: paxos.RecordAccept, Instance: i, Data: v.batch})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Scrub reads the segments that a start would need, and returns a DamageError for the first damaged
+// group commit. It may run while the log is written. It calls pause after each segment, and ends if
+// that fails.
+func (l *Log) Scrub(s Store, pause func() error) error {
+	buf := alignedBytes(l.cfg.Segment)
+	for _, one := range l.inUseNow() {
+		if err := s.Read(int(one.number), buf); err != nil {
+			return err
+		}
+		same := func(o segment) bool { return o.number == one.number && o.first == one.first }
+		if at, ok := one.walk(buf, l.id); !ok && slices.ContainsFunc(l.inUseNow(), same) {
+			return damageAt(s, at, 0)
+		}
+		if err := pause(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) inUseNow() []segment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Concat(l.kept, l.live)
+}
+
+// walk follows the group commits of a segment, and returns the place of the first damaged one.
+func (s *segment) walk(b []byte, log uint64) (at place, ok bool) {
+	var last header
+	for at.segment = s.number; at.block < s.blocks; at = last.end() {
+		h, ok := readHeader(b[at.offset():], at)
+		if ok = ok && h.log == log && (at.block == 0 || h.previousCheck == last.check); ok {
+			_, ok = h.records(b[at.offset():])
+		}
+		if !ok {
+			return at, false
+		}
+		last = h
+	}
+	return last.at, s.blocks == 0 || last.sequence == s.last
+}

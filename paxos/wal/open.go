@@ -1,0 +1,161 @@
+package wal
+
+import (
+	"cmp"
+	"slices"
+
+	"wirepaxos/paxos"
+)
+
+// New creates an empty log of version 1, overwriting any segments. It is for an acceptor that has
+// promised nothing or lost its promises, and for a learner, which can fetch a snapshot.
+func New(s Store, c Config, state paxos.LogState) (*Log, error) {
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	made, err := s.Segments()
+	if err != nil {
+		return nil, err
+	}
+	l := newLog(c, c.Draw())
+	l.next = header{log: l.id, identity: c.Identity, sequence: 1, version: version,
+		state: state}
+	if err := l.create(s, nil, uint32(slices.Max(append(made, 2)))); err != nil {
+		return nil, err
+	}
+	if err := l.start(s); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// create makes the segments up to last, except for those that exist.
+func (l *Log) create(s Store, exist []int, last uint32) error {
+	for n := uint32(1); n <= last; n++ {
+		if slices.Contains(exist, int(n)) {
+			continue
+		}
+		if err := s.Create(int(n)); err != nil {
+			return err
+		}
+		l.free = append(l.free, emptySegment(n))
+	}
+	l.next.made = last
+	return nil
+}
+
+// start writes an empty group commit to a free segment. The acceptor needs nothing before it.
+func (l *Log) start(s Store) error {
+	l.switchSegment()
+	l.next.first = l.next.sequence
+	l.compose(0)
+	if err := l.op.Do(s); err != nil {
+		return err
+	}
+	l.Done(0, nil)
+	return nil
+}
+
+// Log opens the log for appending after its newest group commit.
+func (r *Recovery) Log() *Log {
+	newest, oldest := r.newest(), r.groups[0].sequence
+	l := r.open(oldest)
+	l.low = newest.state.Low
+	l.lowest.Store(uint64(l.low))
+	l.newest.Store(r.lastRecords())
+	l.next = newest.header
+	if !r.Shared() {
+		l.next.high = 0
+		for _, g := range r.groups {
+			l.next.high = max(l.next.high, g.above)
+		}
+	}
+	l.next.follow(newest.contents, l.newest.Load())
+	if r.Shared() {
+		l.next.sequence = r.latest.sequence + 1 // groups that were cut keep their numbers
+	}
+	l.next.made = uint32(len(r.made))
+	l.unclosed = newest.length > 0
+	l.publish()
+	return l
+}
+
+// Reset opens the log for an acceptor that begins again with state, and has no votes. The learner's
+// records stay.
+func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
+	if !r.Shared() {
+		return New(r.store, r.cfg, state)
+	}
+	l := r.open(^uint64(0))
+	l.next = header{log: l.id, identity: r.cfg.Identity, sequence: r.latest.sequence + 1,
+		version: version2, state: state, saved: r.Saved()}
+	last := max(r.latest.made, uint32(slices.Max(r.made)))
+	if len(l.free) == 0 && int(last) == len(r.made) {
+		last++
+	}
+	if err := l.create(r.store, r.made, last); err != nil {
+		return nil, err
+	}
+	if err := l.start(r.store); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// open returns a log whose acceptor needs the group commits from sequence oldest on.
+func (r *Recovery) open(oldest uint64) *Log {
+	l := newLog(r.cfg, r.latest.log)
+	l.shared.Store(r.Shared())
+	l.saved.Store(uint64(r.Saved()))
+	for _, s := range r.found {
+		l.committed.Store(max(l.committed.Load(), uint64(s.until)))
+		if s.last < oldest {
+			l.shelve(s)
+			continue
+		}
+		s.first, oldest = oldest, s.last+1
+		l.live = append(l.live, s)
+	}
+	return l
+}
+
+// survey summarizes each segment. all is in the order of places.
+func (r *Recovery) survey(all []*group) {
+	found, committed := map[uint32]*segment{}, paxos.Instance(0)
+	for _, n := range r.made {
+		s := emptySegment(uint32(n))
+		found[s.number] = &s
+	}
+	var current []*group
+	for _, g := range all {
+		// A recycled segment ends with the remains of its earlier use. Their sequences are lower.
+		if s := found[g.at.segment]; g.intact && s.last < g.sequence &&
+			g.sequence <= r.newest().sequence {
+			s.add(g)
+			current, committed = append(current, g), max(committed, g.until)
+		}
+	}
+	for _, g := range current { // the next group says where a segment ended
+		if s := found[g.previous.segment]; s != nil && s.last < g.previousSequence {
+			s.hole, s.blocks = cmp.Or(s.hole, s.blocks+1), max(s.blocks, g.previous.block+1)
+		}
+	}
+	for _, n := range r.made {
+		s := found[uint32(n)]
+		s.commit(committed)
+		if s.hole > 1 { // nobody knows which instances it had; the first block has none
+			s.until = max(s.until, r.Saved())
+		}
+		r.found = append(r.found, *s)
+	}
+	slices.SortStableFunc(r.found, byAge)
+}
+
+// add adds the next intact group commit of a segment.
+func (s *segment) add(g *group) {
+	if s.hole <= 1 && (g.at.block != s.blocks || s.last != 0 && g.previousSequence != s.last) {
+		s.hole = s.blocks + 1
+	}
+	s.merge(g.contents)
+	s.blocks, s.last = g.end().block, g.sequence
+}
