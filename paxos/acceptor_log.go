@@ -1,6 +1,7 @@
 package paxos
 
 import (
+	"bytes"
 	"fmt"
 
 	"wirepaxos/paxos/internal/logclock"
@@ -68,6 +69,12 @@ func (a *Acceptor) logAgain(m *Message, s *acceptorSlot, out *Outbox) {
 		r.Kind, r.Data = RecordAccept, a.values.Get(s.at, s.length)
 	}
 	outbox.Log(out, r)
+}
+
+// Holds reports whether the acceptor's last vote in an instance is for this batch.
+func (a *Acceptor) Holds(i Instance, batch []byte) bool {
+	s := a.slot(i)
+	return s != nil && bytes.Equal(a.values.Get(s.at, s.length), batch)
 }
 
 // Restore makes a new acceptor continue from its log. Replay follows for each record, and then the

@@ -130,6 +130,7 @@ const (
 	EventGroupsLost      = outbox.EventGroupsLost
 	EventForeign         = outbox.EventForeign
 	EventFenced          = outbox.EventFenced
+	EventCaughtUp        = outbox.EventCaughtUp
 	NumEvents            = outbox.NumEvents
 )
 

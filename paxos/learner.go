@@ -143,6 +143,7 @@ type LearnerCounters struct {
 	Repeats     uint64 // ranges asked for by repair
 	Repaired    uint64 // values that came by repair
 	Transfers   uint64 // snapshots installed
+	CaughtUp    uint64 // instances delivered from another learner's log
 	Served      uint64 // snapshot messages sent
 	VoidChanges uint64 // changes of the membership without effect: another one was chosen before
 	Reborn      uint64 // votes ignored: the acceptor has restarted since it first voted

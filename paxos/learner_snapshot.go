@@ -131,6 +131,7 @@ func (l *Learner) CatchUp(records []Record, out *Outbox) (n int) {
 		l.deliverBatch(r.Instance, r.Data, out)
 		l.next++
 		l.Counters.Instances++
+		l.Counters.CaughtUp++
 	}
 	l.high = max(l.high, l.next)
 	l.replies.Flush(l.next, out)

@@ -1,9 +1,8 @@
 package node
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
+	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -17,15 +16,11 @@ const logRecords = 1 << 12
 
 // openLog creates an acceptor with a WAL. It resumes from a WAL that has a join epoch. A joining
 // acceptor also resumes from one without, since the membership may name the identity stored there.
-// A damaged WAL is set aside, and any other is reinitialized: either nothing was promised, or the
-// promises are lost and r.noVoteReason says so.
+// Otherwise it begins again: either nothing was promised, or the promises are lost and
+// r.noVoteReason says so.
 func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.AcceptorConfig,
 	r *acceptorRole) error {
 	marked, err := s.Marked()
-	if err != nil {
-		return err
-	}
-	store, err := c.LogStore(s, cluster.Acceptor)
 	if err != nil {
 		return err
 	}
@@ -33,22 +28,21 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 	if err != nil {
 		return err
 	}
-	lc := c.logConfig(id)
-	d := &storage.AcceptorLog{Log: storage.Log{Store: store, Loss: loss},
+	home := n.logOf(c, id, s)
+	old, err := home.OpenVotes(loss)
+	if err != nil {
+		return err
+	}
+	r.durable = &storage.AcceptorLog{Log: &home.Log, Loss: loss,
 		SlowAfter: int64(c.File.Timing.LeaderTimeout / 2), HungAfter: int64(c.File.Timing.Lease),
 		Held: paxos.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
-	r.durable, r.votedBefore = d, marked
-	old, err := wal.Recover(store, lc)
-	var damage *wal.DamageError
-	if errors.As(err, &damage) {
-		err = cmp.Or(loss.SetAsideLog(store, damage), wal.ErrNone)
-	}
+	r.votedBefore = marked
 	if loss.Pending() && (marked || r.noVoteReason != "") {
 		r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it "+
 			"back in while the others are a majority", loss.Err())
 	}
 	among := c.File.AcceptorsDigest()
-	hasJoined := err == nil && old.State().Seat != 0
+	hasJoined := old != nil && old.State().Seat != 0
 	if hasJoined && old.State().Among != among && (marked || old.State().Promised != 0) {
 		r.durable, ac.Identity = nil, 0 // it must not rejoin either
 		r.noVoteReason = fmt.Sprintf("it has promised among other acceptors than %s names, or they had "+
@@ -58,28 +52,58 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 		r.begin(ac)
 		return nil
 	}
-	if err == nil && (hasJoined || r.noVoteReason != "") && old.State().Among == among {
+	if old != nil && (hasJoined || r.noVoteReason != "") && old.State().Among == among {
 		if hasJoined {
 			r.noVoteReason = ""
 		}
 		r.Acceptor = paxos.NewAcceptor(*ac)
 		r.Restore(old.State())
 		if err = old.ReplayOwn(r.Replay); err == nil {
-			d.WAL = old.Log()
-			r.Recall(d.WAL.Newest(), int64(c.File.Timing.Retry))
+			home.WAL = old.Log()
+			r.Recall(home.WAL.Newest(), int64(c.File.Timing.Retry))
 		}
 		return err
 	}
-	if err != nil && !errors.Is(err, wal.ErrNone) {
-		return err
-	}
 	r.begin(ac)
-	d.WAL, err = wal.New(store, lc, paxos.LogState{Seat: r.Seat(), Identity: ac.Identity,
-		Members: r.Members(), Among: among})
 	if r.Seat() != 0 { // an old copy of a directory may have no log
 		r.Recall(0, int64(c.File.Timing.Retry))
 	}
-	return err
+	return home.Reset(paxos.LogState{Seat: r.Seat(), Identity: ac.Identity, Members: r.Members(),
+		Among: among})
+}
+
+// logOf returns the log of a node. Its first role opens it.
+func (n *Node) logOf(c *Config, id uint16, s *cluster.State) *storage.NodeLog {
+	if last := len(n.homes) - 1; last >= 0 && n.homes[last].Dir == s {
+		return n.homes[last]
+	}
+	n.homes = append(n.homes,
+		&storage.NodeLog{Dir: s, Config: c.logConfig(id), OpenStore: c.LogStore})
+	return n.homes[len(n.homes)-1]
+}
+
+// acceptorOf returns the acceptor of a local node, or nil.
+func (n *Node) acceptorOf(id uint16) *paxos.Acceptor {
+	for _, s := range n.localRoles {
+		if r, ok := s.role.(*acceptorRole); ok && s.node == paxos.NodeID(id) {
+			return r.Acceptor
+		}
+	}
+	return nil
+}
+
+// listLogs ends the start: it lists the logs that are written, and drops what was read of them.
+func (n *Node) listLogs() {
+	n.homes = slices.DeleteFunc(n.homes, func(h *storage.NodeLog) bool { return h.WAL == nil })
+	for _, home := range n.homes {
+		home.Started()
+		n.logs = append(n.logs, &home.Log)
+	}
+	for _, s := range n.loggers {
+		if !slices.Contains(n.logs, s.log()) {
+			n.logs = append(n.logs, s.log())
+		}
+	}
 }
 
 // sendHeld sends the promises and votes whose WAL records are synced.
@@ -100,17 +124,23 @@ func (n *Node) sendHeld() (sent int) {
 
 // startWriting wakes the WAL writers that have a group commit to make.
 func (n *Node) startWriting() {
-	for _, s := range n.loggers {
-		if s.log.TakeWakeup(n.now) {
-			n.wakeWriter(s.log.WAL)
+	if !n.upgraded && n.usesFormat2() {
+		n.upgraded = true
+		for _, home := range n.homes {
+			home.Upgrade()
+		}
+	}
+	for _, l := range n.logs {
+		if l.TakeWakeup(n.now) {
+			n.wakeWriter(l.WAL)
 		}
 	}
 }
 
-// Logs calls visit with the WAL of each local role that has one. The caller runs their writers.
+// Logs calls visit with each WAL of the local nodes. The caller runs their writers.
 func (n *Node) Logs(visit func(l *wal.Log, s wal.Store)) {
-	for _, s := range n.loggers {
-		visit(s.log.WAL, s.log.Store)
+	for _, l := range n.logs {
+		visit(l.WAL, l.Store)
 	}
 }
 

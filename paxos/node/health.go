@@ -55,7 +55,7 @@ func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 
 // logWarnings says what is wrong with the log of an acceptor or learner.
 func logWarnings(r *localRole) warnings {
-	s := r.log.WAL.Health(dataplane.Now())
+	s := r.log().WAL.Health(dataplane.Now())
 	t := diskWarnings(r, &s)
 	l, ok := r.role.(*learnerRole)
 	if !ok {
@@ -119,7 +119,7 @@ const diskCheckInterval = time.Second
 // reportDisks logs each change in the health of a log's disk.
 func (p *Process) reportDisks() {
 	for _, s := range p.node.loggers {
-		health := s.log.WAL.Health(dataplane.Now())
+		health := s.log().WAL.Health(dataplane.Now())
 		now := diskFaultOf(&health)
 		if now == s.reported {
 			continue

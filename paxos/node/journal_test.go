@@ -97,7 +97,7 @@ func TestStatusNamesACheckpointThatFails(t *testing.T) {
 func TestLoopEndsThePauseOfAJournal(t *testing.T) {
 	for _, inMemory := range []bool{true, false} {
 		x := newExchange(t, cluster.StorageWAL)
-		n, j := x.learners[7].node, x.roleOf(7).journal
+		n, j := x.learners[7].node, x.roleOf(7).journal.Log()
 		j.LoopTimed = inMemory
 		x.choose(0, 7)
 		for range 100 {

@@ -32,7 +32,6 @@ type localRole struct {
 
 	state      *cluster.State // of an acceptor's or proposer's node
 	stateWrite *wal.Work      // writes to state; nil: the role never does
-	log        *storage.Log   // nil: the role has no log
 	reported   diskFault      // the last fault that was logged; owned by Process.report
 }
 
@@ -42,20 +41,21 @@ func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, size *
 		inbox: make([]paxos.Message, 0, size.Inbox),
 		out:   paxos.NewOutboxOf(size.Outbox, size.Arena),
 	}
-	switch r := r.(type) {
-	case *acceptorRole:
-		if r.durable != nil {
-			s.log = &r.durable.Log
-		}
-	case *learnerRole:
-		if r.journal != nil {
-			s.log = &r.journal.Log
-		}
-	}
-	if s.log != nil || kind == cluster.Learner {
+	if s.log() != nil || kind == cluster.Learner {
 		s.out.Log = make([]paxos.Record, 0, logRecords)
 	}
 	return s
+}
+
+// log returns the log that the role writes to, or nil. Any goroutine may call it.
+func (s *localRole) log() *storage.Log {
+	if d := s.durable(); d != nil {
+		return d.Log
+	}
+	if r, ok := s.role.(*learnerRole); ok && r.journal != nil {
+		return r.journal.Log()
+	}
+	return nil
 }
 
 // durable returns the log of an acceptor, or nil.

@@ -242,30 +242,34 @@ func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) 
 	if !lc.TakesAll {
 		whole = nil
 	}
-	r.transfer = n.newTransfer(c, id, whole)
 	var err error
 	if c.File.Storage == cluster.StorageWAL {
 		if state == nil && c.Deliver != nil {
 			return nil, fmt.Errorf("learner %d: with storage = \"wal\" an application must be able to "+
 				"save its state: see node.Spec.States", id)
 		}
-		r.journal, err = storage.OpenJournal(&storage.JournalConfig{File: c.File, Dir: s,
-			WAL: c.logConfig(id), OpenStore: c.LogStore, State: state, Now: c.Now}, r.Learner)
+		r.journal, err = storage.OpenJournal(&storage.JournalConfig{File: c.File, Now: c.Now,
+			Log: n.logOf(c, id, s), Acceptor: n.acceptorOf(id), State: state}, r.Learner)
 		if err != nil {
 			return nil, fmt.Errorf("learner %d: %w", id, err)
 		}
 	}
+	r.transfer = n.newTransfer(c, id, whole, r.journal)
 	r.verifier, err = newVerifier(c, id, r, s)
 	return r, err
 }
 
 // newTransfer creates a learner's snapshot sender and receiver. state is nil if its snapshots omit
-// the application.
-func (n *Node) newTransfer(c *Config, id uint16, state State) *transfer.Transfer {
+// the application, and j if it has no journal.
+func (n *Node) newTransfer(c *Config, id uint16, state State,
+	j *storage.Journal) *transfer.Transfer {
 	tc := transfer.Config{Learner: paxos.NodeID(id), State: state, Scratch: c.Scratch,
 		Token: c.Draw(), MTU: n.net.mtu, Retry: int64(c.File.Timing.Retry),
 		Links: &n.net.links.table,
 		Lease: int64(c.File.Timing.Lease), Start: func(w *wal.Work) { n.startWrite(w) }}
+	if j != nil {
+		tc.History = j.History
+	}
 	for _, l := range c.File.Learners() {
 		if l.ID != id {
 			tc.Others = append(tc.Others, paxos.NodeID(l.ID))

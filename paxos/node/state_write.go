@@ -75,7 +75,7 @@ func (n *Node) markVoter(r *acceptorRole, s *localRole) bool {
 
 // stateWarnings returns the health warnings about a role's state directory.
 func (s *localRole) stateWarnings() (t warnings) {
-	if s.log != nil {
+	if s.log() != nil {
 		t = append(t, logWarnings(s)...)
 	}
 	if text := s.stateWrite.Trouble(); text != "" {

@@ -126,7 +126,7 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 			Taken: r.transfer.Taken(), Forked: r.Forked(), Verify: r.verifier.status(),
 		}
 		if j := r.journal; j != nil {
-			l.Log = &control.LogStatus{Stats: j.WAL.Stats(now), Saved: r.SavedBelow()}
+			l.Log = &control.LogStatus{Stats: j.Log().WAL.Stats(now), Saved: r.SavedBelow()}
 		}
 		s.Learners = append(s.Learners, l)
 		s.Trouble = append(s.Trouble, learnerWarnings(id, r.Learner)...)

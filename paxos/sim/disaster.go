@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -167,9 +168,9 @@ func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *node.Hist
 	}
 }
 
-// read returns a learner with the state that it has in a cluster, and its journal.
+// read returns a learner with the state that it has in a cluster, and the records of its logs.
 func (left *leftover) read(file *cluster.File, id uint16, deliver func(*paxos.Delivery)) (
-	*paxos.Learner, *wal.Recovery, error) {
+	*paxos.Learner, []paxos.Record, error) {
 	s := cluster.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
 	l := paxos.NewLearner(paxos.LearnerConfig{ID: paxos.NodeID(id), Members: file.Members(),
 		Window: int(file.Window), ValueBytes: int(file.ValueBytes), MTU: file.MTU,
@@ -178,19 +179,33 @@ func (left *leftover) read(file *cluster.File, id uint16, deliver func(*paxos.De
 	if err := restoreFrom(s, l); err != nil {
 		return nil, nil, err
 	}
-	store, err := left.logStore(s, cluster.Learner)
-	if err != nil {
-		return nil, nil, err
-	}
-	journal, err := wal.Recover(store, left.logConfig(file, id))
-	if err != nil {
-		return nil, nil, err
-	}
+	var records []paxos.Record
 	out := paxos.NewOutboxOf(0, 0)
-	return l, journal, journal.Replay(func(record *paxos.Record) error {
+	each := func(record *paxos.Record) error {
 		l.Redeliver(record, out)
+		records = append(records, *record)
+		records[len(records)-1].Data = bytes.Clone(record.Data)
 		return nil
-	})
+	}
+	old, err := left.openLog(file, id, cluster.Learner)
+	if err == nil {
+		err = old.Replay(each)
+	}
+	if log, _ := left.openLog(file, id, cluster.Acceptor); log != nil && log.Shared() {
+		err = log.History(0).Replay(each)
+	}
+	return l, records, err
+}
+
+func (left *leftover) openLog(file *cluster.File, id uint16, role cluster.Roles) (*wal.Recovery,
+	error) {
+	return wal.Salvage(left.storeOf(file, id, role), left.logConfig(file, id))
+}
+
+func (left *leftover) storeOf(file *cluster.File, id uint16, role cluster.Roles) wal.Store {
+	s := cluster.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
+	store, _ := left.logStore(s, role) // it never fails
+	return store
 }
 
 func (left *leftover) logConfig(file *cluster.File, id uint16) wal.Config {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -100,21 +101,14 @@ func (left *leftover) checkpointAt(id uint16) paxos.Instance {
 // may submit a value, and no-ops follow. It reports whether the learner delivers that value.
 func (left *leftover) rewriteJournal(id uint16, at paxos.Instance, r *random) (bool, error) {
 	file := left.w.plan.file
-	_, journal, err := left.read(file, id, nil)
+	_, records, err := left.read(file, id, nil)
+	if err == nil {
+		err = left.dropDelivered(id)
+	}
 	if err != nil {
 		return false, err
 	}
-	var records []paxos.Record
-	err = journal.Replay(func(record *paxos.Record) error {
-		if record.Instance < at {
-			records = append(records, *record)
-			records[len(records)-1].Data = bytes.Clone(record.Data)
-		}
-		return nil
-	})
-	if err != nil {
-		return false, err
-	}
+	records = slices.DeleteFunc(records, func(r paxos.Record) bool { return r.Instance >= at })
 	add := func(v *paxos.Value) {
 		var batch []byte
 		if v != nil {
@@ -143,6 +137,37 @@ func (left *leftover) rewriteJournal(id uint16, at paxos.Instance, r *random) (b
 	return answered, err
 }
 
+// dropDelivered replaces a shared log by one of version 1, which has only the acceptor's part.
+func (left *leftover) dropDelivered(id uint16) error {
+	file := left.w.plan.file
+	found, _ := left.openLog(file, id, cluster.Acceptor)
+	if found == nil || !found.Shared() {
+		return nil
+	}
+	var state paxos.LogState
+	var votes []paxos.Record
+	if found.Lost() == nil {
+		state = found.State()
+		if err := found.Replay(func(r *paxos.Record) error {
+			votes = append(votes, *r)
+			votes[len(votes)-1].Data = bytes.Clone(r.Data)
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	store := left.storeOf(file, id, cluster.Acceptor)
+	log, err := wal.New(store, left.logConfig(file, id), state)
+	for k := 0; k < len(votes) && err == nil; k++ {
+		log.Append(votes[k:k+1], state.Low)
+		for op, ok := log.Next(0); ok && err == nil; op, ok = log.Next(0) {
+			err = op.Do(store)
+			log.Done(0, err)
+		}
+	}
+	return err
+}
+
 // writeJournal replaces the journal of a learner, and returns the learner as read does.
 func (left *leftover) writeJournal(id uint16, records []paxos.Record,
 	deliver func(*paxos.Delivery)) (*paxos.Learner, error) {
@@ -151,11 +176,7 @@ func (left *leftover) writeJournal(id uint16, records []paxos.Record,
 	if err := s.MarkSessions(file); err != nil { // the learner may not have come to that
 		return nil, err
 	}
-	store, err := left.logStore(s, cluster.Learner)
-	if err != nil {
-		return nil, err
-	}
-	sink, err := wal.NewSink(store, left.logConfig(file, id))
+	sink, err := wal.NewSink(left.storeOf(file, id, cluster.Learner), left.logConfig(file, id))
 	for i := 0; i < len(records) && err == nil; i++ {
 		err = sink.Add(&records[i])
 	}

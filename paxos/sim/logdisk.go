@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// logDisk is the files of one acceptor's log on a machine's disk. It implements wal.Store.
+// logDisk is the files of one log on a machine's disk. It implements wal.Store.
 type logDisk struct {
 	m    *machine
 	path string // of a segment, without its number
@@ -96,20 +96,21 @@ func (m *machine) tearLogs() {
 	m.logs = m.logs[:0]
 }
 
-// file returns a segment's file. It must exist.
+// file returns a segment's file, or nil if it was removed.
 func (d *logDisk) file(segment int) *inode {
 	names := d.m.disk.names
-	return names[find(names, d.path+strconv.Itoa(segment))].file
+	if i := find(names, d.path+strconv.Itoa(segment)); i >= 0 {
+		return names[i].file
+	}
+	return nil
 }
 
 func (d *logDisk) Segments() (numbers []int, err error) {
 	for _, n := range d.m.disk.names {
 		if digits, ok := strings.CutPrefix(n.path, d.path); ok {
-			number, err := strconv.Atoi(digits)
-			if err != nil {
-				return nil, err
+			if number, err := strconv.Atoi(digits); err == nil { // else a damaged one's copy
+				numbers = append(numbers, number)
 			}
-			numbers = append(numbers, number)
 		}
 	}
 	slices.Sort(numbers)
@@ -158,10 +159,10 @@ func (d *logDisk) Write(segment int, offset int64, b []byte) error {
 	if err == nil && d.m.disk.isFull && d.m.disk.copies {
 		err = errFull
 	}
-	if err == errGone {
+	f := d.file(segment)
+	if err == errGone || f == nil {
 		return err
 	}
-	f := d.file(segment)
 	d.m.disk.latest = f
 	if offset == 0 {
 		f.groups = f.groups[:0]

@@ -16,9 +16,11 @@ type receiver struct {
 	role       string
 	state      State // nil: no application state is needed
 	scratch    func() (Scratch, error)
-	others     []paxos.NodeID // learners
-	retry      paxos.Time     // minimum retransmission timeout
-	maxSilence paxos.Time     // silence after which it tries another sender
+	others     []paxos.NodeID // learners, perhaps with self
+	self       paxos.NodeID
+	history    historyFunc
+	retry      paxos.Time // minimum retransmission timeout
+	maxSilence paxos.Time // silence after which it tries another sender
 
 	sources paxos.NodeSet // the permitted senders; 0: all
 
@@ -51,7 +53,8 @@ type receiver struct {
 	readTo  uint64         // where the buffer ended in the tail
 	full    bool           // the next record does not fit the learner's on-disk log
 	records []paxos.Record // delivered in this step: the outbox aliases the buffer
-	saved   bool           // all delivered values are on disk, or storage is "memory"
+	fromLog bool           // the tail is from the sender's log on disk, and not reported yet
+	final   bool           // the tail ends short of the sender's present
 }
 
 // stage is the state of a receiver.
@@ -103,7 +106,12 @@ func (t *receiver) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	if t.stage == following && !t.dry {
 		t.follow(l, out)
 	}
-	if t.enough(l) {
+	if t.stage == following && t.final && t.drained() {
+		t.report(l, out)
+		t.stage = abandoning // the next sender may have more
+	}
+	if t.enough(x, l) {
+		t.report(l, out)
 		t.end(x)
 		return
 	}
@@ -129,6 +137,13 @@ func (t *receiver) begin(now paxos.Time, l *paxos.Learner) {
 
 // restart asks the next learner for a checkpoint. It waits a little to hear who leads: see ask.
 func (t *receiver) restart(now paxos.Time, l *paxos.Learner) {
+	t.others = slices.DeleteFunc(t.others, func(id paxos.NodeID) bool { return id == t.self })
+	t.fromLog = false
+	if t.history != nil && !l.Frozen() {
+		if h, _ := t.history(obsolete(l)); h != nil { // its own log goes on behind a hole
+			t.others = append(t.others, t.self)
+		}
+	}
 	t.nextSender(now)
 	t.stage, t.token, t.length, t.heard, t.askAt = fetching, 0, 0, now, now
 	if len(t.others) > 1 && l.Leader() == 0 {
@@ -164,7 +179,7 @@ func obsolete(l *paxos.Learner) paxos.Instance {
 
 // tail starts fetching the tail at the offset of a record.
 func (t *receiver) tail(from uint64) {
-	t.stage, t.at, t.readTo, t.dry = following, from, from, true
+	t.stage, t.at, t.readTo, t.dry, t.final = following, from, from, true, false
 	t.in.begin(paxos.FlagTail, from)
 }
 
@@ -186,20 +201,21 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 	}
 	if t.token == 0 && t.stage == fetching && m.Flags&paxos.FlagTail == 0 &&
 		wire.SnapshotID(m) != t.bad {
-		watermark := obsolete(l)
-		if l.Frozen() && m.Instance <= watermark {
+		fromLog := m.Flags&wire.FlagLog != 0
+		onlyTail := fromLog || m.Instance <= obsolete(l) // the learner is past the checkpoint
+		if l.Frozen() && onlyTail {
 			return // the application has no state that the tail could follow
 		}
-		t.token, t.sender = wire.SnapshotID(m), from
-		if m.Instance <= watermark {
-			t.tail(0) // the learner is past the checkpoint, and needs only the log tail
+		t.token, t.sender, t.fromLog = wire.SnapshotID(m), from, fromLog
+		if onlyTail {
+			t.tail(0)
 			t.askAt = now
 		}
 	}
 	if wire.SnapshotID(m) != t.token || m.Flags&paxos.FlagTail != t.in.flag {
 		return
 	}
-	t.heard, t.unanswered = now, 0
+	t.heard, t.unanswered, t.final = now, 0, t.final || m.Flags&wire.FlagEnd != 0
 	if !t.in.add(m) {
 		t.onDuplicate(now, m)
 		return
@@ -303,16 +319,20 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 func (t *receiver) request(from uint64, l *paxos.Learner, out *paxos.Outbox) (bytes uint64) {
 	in := &t.in
 	in.last, in.end = false, in.have+in.window
-	watermark := obsolete(l)
+	watermark, flags := obsolete(l), in.flag
+	if t.state != nil {
+		flags |= paxos.FlagValues
+	}
+	if t.token == 0 && t.history != nil && !l.Frozen() {
+		flags |= wire.FlagLog
+		l.SendHash(t.others[t.sender], out) // a sender of another history must not answer (K4)
+	}
 	in.missing(from, func(from, to uint64) {
 		bytes += to - from
 		m := out.Send(paxos.KindStateAsk, t.others[t.sender])
 		wire.SetSnapshotID(m, t.token)
 		wire.SetSnapshotOffset(m, from)
-		m.Instance, m.Total, m.Flags = watermark, uint32(to-from), in.flag
-		if t.state != nil {
-			m.Flags |= paxos.FlagValues
-		}
+		m.Instance, m.Total, m.Flags = watermark, uint32(to-from), flags
 	})
 	return bytes
 }

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/crc32c"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/wal"
 )
 
@@ -161,15 +162,28 @@ func readTail(b []byte) (r paxos.Record, size int, err error) {
 
 // enough reports whether the transfer can end: acceptors have the rest, or the learner has stopped
 // for good. Once the log tail is delivered and saved, trimming waits for this learner again.
-func (t *receiver) enough(l *paxos.Learner) bool {
+func (t *receiver) enough(x *Transfer, l *paxos.Learner) bool {
 	if t.exchange.Running() || t.restore.Running() {
 		return false
 	}
-	if t.stage == following && t.in.last && t.at == t.in.have && t.saved {
+	if t.stage == following && t.drained() && x.saved {
 		t.lagging = false
 	}
 	return l.Ended() || t.stage == fetching && !l.Behind() && !l.Frozen() ||
 		t.stage == following && l.Counts()
+}
+
+// drained reports whether all of the tail that the sender had is delivered.
+func (t *receiver) drained() bool { return t.in.last && t.at == t.in.have }
+
+// report tells the operator how far the log of the sender has brought the learner.
+func (t *receiver) report(l *paxos.Learner, out *paxos.Outbox) {
+	if t.fromLog && t.at > 0 {
+		watermark, _, _ := l.Delivered()
+		outbox.Emit(out, paxos.Event{Kind: paxos.EventCaughtUp, Instance: watermark,
+			Node: t.others[t.sender]})
+	}
+	t.fromLog = false
 }
 
 // end ends the transfer. If the learner is behind again soon, it goes on with the tail.

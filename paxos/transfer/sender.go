@@ -18,6 +18,9 @@ type sender struct {
 	keep    paxos.Time // how long an unused snapshot is kept
 	rest    paxos.Time // the same, if a receiver needs a new one
 
+	history historyFunc
+	lacks   [paxos.MaxNodes]paxos.Instance // by receiver: 1 + an instance that the log did not have
+
 	sendAt paxos.Time // when a link may have budget for the answers that wait
 
 	withheld bool      // its state may be wrong
@@ -44,12 +47,13 @@ func (g *sender) init(id paxos.NodeID) {
 }
 
 // writes reports whether the application has a frozen state.
-func (g *sender) writes() bool { return g.store.Running() }
+func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == nil }
 
 // step answers requests. mayFreeze says whether the application can freeze its state now.
 func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	out *paxos.Outbox, mayFreeze bool) {
 	g.poll(x)
+	g.readLog(x, l)
 	for i := range in {
 		if m := &in[i]; m.Kind == paxos.KindStateAsk {
 			g.onAsk(x, l, m, out, mayFreeze)
@@ -57,8 +61,10 @@ func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	}
 	o := g.snapshot
 	if o != nil {
-		o.keep(out.Log, x.now)
-		if l.Behind() || g.withheld || x.now-o.askedAt > g.keep || o.tooLong() {
+		if o.follows() {
+			o.keep(out.Log, x.now)
+		}
+		if l.Behind() && o.follows() || g.withheld || x.now-o.askedAt > g.keep || o.tooLong() {
 			o.over.Store(true)
 		}
 	}
@@ -93,38 +99,59 @@ func (g *sender) poll(x *Transfer) {
 // exist, the answer has instance 0.
 func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxos.Outbox,
 	mayFreeze bool) {
-	watermark, _, _ := l.Delivered()
-	whole := m.Flags&paxos.FlagValues != 0
 	id := wire.SnapshotID(m)
-	if id == 0 && (l.Behind() || l.Frozen() || g.withheld || watermark <= m.Instance ||
-		whole && g.state == nil) {
-		return // another learner may have a usable state
-	}
-	if g.snapshot == nil && id == 0 && mayFreeze && g.store.Idle(x.now) &&
-		g.exchange.Idle(x.now) {
-		g.begin(x, l, watermark, whole)
-	}
-	o := g.snapshot
-	if o != nil && id == 0 && (o.isLong() || (o.write != nil) != whole) {
-		// Replace this snapshot once its receivers are done.
-		if x.now-o.askedAt > g.rest {
-			o.over.Store(true)
-		}
-		out.Send(paxos.KindStatePart, m.From)
+	if id == 0 && !g.offer(x, l, m, out, mayFreeze) {
 		return
 	}
+	o := g.snapshot
 	if o == nil || o.over.Load() || id != 0 && id != o.token {
 		wire.SetSnapshotID(out.Send(paxos.KindStatePart, m.From), id)
 		return
 	}
 	if id != 0 {
 		o.use(x.now, x.link(m.From))
+		g.noteEnd(m.From)
 	}
 	r := request{to: m.From, flag: m.Flags & paxos.FlagTail, from: wire.SnapshotOffset(m),
 		n: int(min(m.Total, burstBytes))}
 	if len(o.requests) < maxRequests && !o.owes(r) {
 		o.requests = append(o.requests, r)
 	}
+}
+
+// offer handles a request for any snapshot, and creates one if it can. It returns false if the
+// request needs no further answer.
+func (g *sender) offer(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxos.Outbox,
+	mayFreeze bool) bool {
+	watermark, _, _ := l.Delivered()
+	whole := m.Flags&paxos.FlagValues != 0
+	ahead := !l.Behind() && !l.Frozen() && watermark > m.Instance
+	hasState := ahead && (!whole || g.state != nil)
+	fromLog := g.prefersLog(m, hasState)
+	if g.withheld || l.Forked() || !hasState && !fromLog {
+		return false // another learner may have a usable state
+	}
+	if g.snapshot == nil && g.store.Idle(x.now) && g.exchange.Idle(x.now) {
+		if fromLog {
+			g.beginLog(x, m.Instance, watermark, ahead && x.saved)
+		} else if mayFreeze {
+			g.begin(x, l, watermark, whole)
+		}
+	}
+	switch o := g.snapshot; {
+	case o == nil || o.over.Load():
+	case fromLog && o.has(m.Instance):
+		o.announce(m.From, out)
+		return false
+	case fromLog || o.log != nil || o.isLong() || (o.write != nil) != whole:
+		// Replace this snapshot once its receivers are done.
+		if x.now-o.askedAt > g.rest {
+			o.over.Store(true)
+		}
+		out.Send(paxos.KindStatePart, m.From)
+		return false
+	}
+	return true
 }
 
 // begin creates a snapshot. If whole is set, it includes the application's state.
@@ -184,6 +211,8 @@ func (g *sender) due(now paxos.Time) paxos.Time {
 		}
 		return now
 	case g.exchange.Running():
+	case o.log != nil && o.log.history == nil:
+		return now + pollNs
 	case len(o.answers) > 0:
 		return min(g.sendAt, o.askedAt+g.keep+1)
 	case len(o.requests) > 0:

@@ -22,6 +22,7 @@ type snapshot struct {
 	learner  paxos.LearnerState
 	write    func(io.Writer) error // the application's part; nil: it is not wanted
 	files    [2]snapshotFile       // the checkpoint, and the log after it (the tail)
+	log      *logPart              // nil: files[0] is a checkpoint
 	over     atomic.Bool           // nobody needs it any more
 	askedAt  paxos.Time            // last use, plus the next request's transit time
 
@@ -98,17 +99,20 @@ func (f *snapshotFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// store writes the checkpoint. It runs concurrently with exchange.
+// store writes the checkpoint, or the first part of the tail. It runs concurrently with exchange.
 func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	f := &o.files[0]
 	if err := f.open(scratch); err != nil {
 		return err
 	}
-	if err := wal.WriteCheckpoint(f, &o.learner, o.write); err != nil {
-		return err
+	var err error
+	if o.log != nil {
+		err = o.log.copyTo(f, o.position)
+	} else {
+		err = wal.WriteCheckpoint(f, &o.learner, o.write)
 	}
-	f.whole.Store(true)
-	return nil
+	f.whole.Store(err == nil)
+	return err
 }
 
 // exchange appends to the tail and reads what others have asked for. It runs on another goroutine.
@@ -127,23 +131,44 @@ func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
 	used := 0
 	for i := range o.reading {
 		r := &o.reading[i]
-		f := &o.files[0]
-		if r.flag != 0 {
-			f = tail
+		n, last, err := o.read(r, o.buffer[used:used+r.n])
+		if err != nil {
+			return err
 		}
-		whole := f.whole.Load() || f == tail
-		length := f.length.Load()
-		n := min(uint64(r.n), max(length, r.from)-r.from)
-		data := o.buffer[used : used+int(n)]
-		if n > 0 {
-			if _, err := f.file.ReadAt(data, int64(r.from)); err != nil {
-				return err
-			}
-		}
-		used += int(n)
-		o.answers = append(o.answers, answer{r, data, whole && r.from+n == length})
+		o.answers = append(o.answers, answer{r, o.buffer[used : used+n], last})
+		used += n
 	}
 	return nil
+}
+
+// read fills b with the requested bytes that exist. last says that nothing follows, or nothing yet.
+func (o *snapshot) read(r *request, b []byte) (n int, last bool, err error) {
+	files := o.files[:] // from the log: one after the other
+	if o.log == nil && r.flag == 0 {
+		files = files[:1]
+	} else if o.log == nil {
+		files = files[1:]
+	}
+	end := uint64(0)
+	for k := range files {
+		f, begin := &files[k], end
+		whole := f.whole.Load() || f == &o.files[1]
+		end += f.length.Load()
+		if at := r.from + uint64(n); at < end && n < len(b) {
+			part := b[n:][:min(uint64(len(b)-n), end-at)]
+			if _, err := f.file.ReadAt(part, int64(at-begin)); err != nil {
+				return 0, false, err
+			}
+			n += len(part)
+		}
+		if !whole {
+			return n, false, nil
+		}
+		if !o.follows() {
+			break
+		}
+	}
+	return n, r.from+uint64(n) == end, nil
 }
 
 // resize returns n bytes, those of b if there are enough.
@@ -158,7 +183,7 @@ func resize(b []byte, n int) []byte {
 func (o *snapshot) keep(records []paxos.Record, now paxos.Time) {
 	for i := range records {
 		r := &records[i]
-		if r.Instance < o.position {
+		if r.Instance < o.next {
 			continue
 		}
 		if r.Instance != o.next || len(o.waiting) > maxChunks {
@@ -245,12 +270,15 @@ func (o *snapshot) sendPart(a *answer, size int, out *paxos.Outbox) {
 	m := out.Send(paxos.KindStatePart, a.to)
 	wire.SetSnapshotID(m, o.token)
 	wire.SetSnapshotOffset(m, a.from)
-	m.Instance, m.Flags, m.Data = o.position, a.flag, a.data[:n]
+	m.Instance, m.Flags, m.Data = max(o.position, 1), a.flag, a.data[:n] // 0: there is none
 	a.from, a.n, a.data = a.from+uint64(n), a.n-n, a.data[n:]
 	if len(a.data) == 0 {
 		a.n = 0
 		if a.last {
 			m.Flags |= paxos.FlagLast
+		}
+		if a.last && !o.follows() {
+			m.Flags |= wire.FlagEnd
 		}
 	}
 }

@@ -7,6 +7,9 @@
 //	what it delivers from there on is
 //	the tail, in another file          ── parts ──▶    delivers it, until acceptors have the rest
 //
+// A receiver that has a state needs only what it missed. If the sender's log on disk reaches back
+// that far, the snapshot has no checkpoint, and its tail begins with that log (history.go).
+//
 // Other goroutines do all that touches a file or the application's state: see wal.Work. The loop
 // copies a few parts in each step, so votes, heartbeats and replies never wait. A sender serves one
 // snapshot at a time, and any number of learners may fetch it.
@@ -18,6 +21,7 @@ package transfer
 
 import (
 	"io"
+	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
@@ -49,6 +53,10 @@ type Config struct {
 	Lease   paxos.Time
 	Start   func(*wal.Work) // runs the work on another goroutine
 
+	// History returns the learner's log on disk from an instance on, or nil if it does not reach
+	// that far. cheap says that a snapshot would be no better. History is nil without such a log.
+	History func(from paxos.Instance) (h *wal.History, cheap bool)
+
 	Links *link.Table // to the other nodes; nil: links have no limits
 }
 
@@ -60,6 +68,7 @@ type Transfer struct {
 	start    func(*wal.Work)
 	links    *link.Table
 	now      paxos.Time
+	saved    bool // as in Disk
 }
 
 // pollNs is the polling interval while a transfer waits for the application, the disk or a link.
@@ -68,10 +77,10 @@ const pollNs = 100_000
 // New makes a Transfer.
 func New(c Config) *Transfer {
 	x := &Transfer{start: c.Start, links: c.Links,
-		sender: sender{state: c.State, scratch: c.Scratch, token: c.Token,
+		sender: sender{state: c.State, scratch: c.Scratch, token: c.Token, history: c.History,
 			part: paxos.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
-		receiver: receiver{state: c.State, scratch: c.Scratch, others: c.Others, retry: c.Retry,
-			maxSilence: c.Lease},
+		receiver: receiver{state: c.State, scratch: c.Scratch, others: slices.Clone(c.Others),
+			retry: c.Retry, maxSilence: c.Lease, history: c.History, self: c.Learner},
 	}
 	x.sender.init(c.Learner)
 	x.receiver.init(c.Learner)
@@ -90,7 +99,7 @@ type Disk struct {
 // next step is due, unless a message comes or Ready says so.
 func (x *Transfer) Step(now paxos.Time, l *paxos.Learner, in []paxos.Message, out *paxos.Outbox,
 	d Disk) (due paxos.Time) {
-	x.now, x.receiver.saved = now, d.Saved
+	x.now, x.saved = now, d.Saved
 	x.receiver.step(x, l, in, out, !d.Saving && !x.sender.writes())
 	x.sender.step(x, l, in, out, !d.Saving) // sees what the receiver has delivered
 	return min(x.sender.due(now), x.receiver.due(now))

@@ -46,6 +46,7 @@ const (
 	EventGroupsLost                           // UDP segmentation to Node loses frames
 	EventForeign                              // the listed peer Node belongs to another cluster
 	EventFenced                               // it yields to the cluster of Node; 0: no longer
+	EventCaughtUp                             // it took the log of Node up to Instance
 	NumEvents
 )
 
@@ -55,7 +56,7 @@ var eventNames = [NumEvents]string{
 	"missed", "restored", "rounds-used-up", "unreadable-batch", "held-back", "let-go", "taken-back",
 	"resigned", "handover-failed", "few-learners", "went-back", "forgotten",
 	"level", "outdated", "forked", "diverged", "disputed", "serving", "groups-lost",
-	"foreign", "fenced",
+	"foreign", "fenced", "caught-up",
 }
 
 func (k EventKind) String() string {
@@ -123,9 +124,8 @@ func (e Event) String() string {
 		return fmt.Sprintf("node %d is gone: it did not renew its registration", e.Node)
 	case EventRegistered:
 		return fmt.Sprintf("node %d registered", e.Node)
-	case EventBehind:
-		return fmt.Sprintf("is behind the low watermark %d: fetches a snapshot from another learner",
-			e.Instance)
+	case EventBehind, EventCaughtUp, EventRestored:
+		return e.transferText()
 	case EventNoState:
 		return fmt.Sprintf("delivery has stopped: no learner that answers has state for "+
 			"instance %d; start the replicas that are down, and it resumes automatically",
@@ -134,8 +134,6 @@ func (e Event) String() string {
 		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
 			"got them; restart it with snapshots (node.Spec.States), or let it skip them "+
 			"(node.Spec.AllowGaps)", e.Count)
-	case EventRestored:
-		return fmt.Sprintf("took state up to instance %d from learner %d", e.Instance, e.Node)
 	case EventRoundsUsedUp:
 		return "waits for rounds to be reserved in the state directory"
 	case EventHeldBack, EventFewLearners, EventLetGo, EventTakenBack:
@@ -154,6 +152,18 @@ func (e Event) String() string {
 			"and does it follow this node?", e.Ballot, e.Node)
 	}
 	return e.checkText()
+}
+
+// transferText returns the text of an event about a learner below the low watermark.
+func (e Event) transferText() string {
+	switch e.Kind {
+	case EventBehind:
+		return fmt.Sprintf("is behind the low watermark %d: fetches the log or a snapshot from "+
+			"another learner", e.Instance)
+	case EventCaughtUp:
+		return fmt.Sprintf("took the log up to instance %d from learner %d", e.Instance, e.Node)
+	}
+	return fmt.Sprintf("took state up to instance %d from learner %d", e.Instance, e.Node)
 }
 
 // slowText returns the text of an event about learners that hold the leader back.

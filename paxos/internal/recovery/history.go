@@ -8,7 +8,6 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/wal"
 )
 
 // This file reconstructs what the old cluster chose after the state of the base learner.
@@ -97,10 +96,7 @@ func (s *branch) readTail(from paxos.Instance) (*logTail, error) {
 		for i, v := range r.accepted {
 			add(i, vote{ballot: v.ballot, value: v.value})
 		}
-		if r.journal == nil {
-			continue
-		}
-		own, err := votesIn(r.journal, max(from, r.oldest))
+		own, err := votesIn(r.replay, max(from, r.oldest))
 		if err != nil {
 			return nil, fmt.Errorf("node %d in %s: %w", r.id, r.dir, err)
 		}
@@ -122,9 +118,10 @@ func (g *groupRecovery) deliveredBefore(m *paxos.Membership) paxos.Instance {
 }
 
 // votesIn returns a log's last vote in each instance at or above from.
-func votesIn(log *wal.Recovery, from paxos.Instance) (map[paxos.Instance]vote, error) {
+func votesIn(replay func(func(*paxos.Record) error) error, from paxos.Instance) (
+	map[paxos.Instance]vote, error) {
 	votes := map[paxos.Instance]vote{}
-	return votes, log.Replay(func(record *paxos.Record) error {
+	return votes, replay(func(record *paxos.Record) error {
 		if i := record.Instance; i >= from {
 			v := votes[i]
 			v.ballot = record.Ballot

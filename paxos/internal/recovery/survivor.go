@@ -32,13 +32,18 @@ type survivor struct {
 	application bool                // the checkpoint has application state
 	suspect     bool                // a check has found that state to differ from others
 	damaged     bool                // the learner has lost its checkpoint or journal
-	journal     *wal.Recovery       // its log of delivered values; nil: none, or damaged
+	journal     []replayer          // the logs of its delivered values, the older format first
 
 	// The checkpoint has everything below begin, and the learner everything below end. The journal
 	// has the instances [oldest, end) without a gap, and oldest is at most begin.
 	oldest, begin, end paxos.Instance
 	digests            []uint64 // of the batches of these instances
 	strays             []stray  // the journal's other records
+}
+
+// replayer is a log that hands out its records.
+type replayer interface {
+	Replay(each func(*paxos.Record) error) error
 }
 
 // stray is a journal record that a gap separates from the learner's state. The learner installed a
@@ -74,10 +79,12 @@ func (r *survivor) copyCheckpoint(w io.Writer) error {
 
 // replay calls each with the records of the journal.
 func (r *survivor) replay(each func(*paxos.Record) error) error {
-	if r.journal == nil {
-		return nil
+	for _, log := range r.journal {
+		if err := log.Replay(each); err != nil {
+			return err
+		}
 	}
-	return r.journal.Replay(each)
+	return nil
 }
 
 // learnerAt returns a new learner without an application. It has the checkpoint of r, and the
@@ -109,9 +116,9 @@ func (g *groupRecovery) open(dir string) error {
 	}
 	for _, n := range g.old.Nodes {
 		s := cluster.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID) // only for its file names
-		votes := slices.Contains(logs, storage.LogBase(s, cluster.Acceptor))
-		delivers := slices.Contains(logs, storage.LogBase(s, cluster.Learner))
-		if !votes && !delivers {
+		hasLog := slices.Contains(logs, storage.LogBase(s, cluster.Acceptor))
+		hasOld := slices.Contains(logs, storage.LogBase(s, cluster.Learner))
+		if !hasLog && !hasOld {
 			continue
 		}
 		r := &survivor{dir: dir, id: n.ID}
@@ -121,17 +128,12 @@ func (g *groupRecovery) open(dir string) error {
 		}
 		g.survivors = append(g.survivors, r)
 		stop := g.showProgress("reading the files of node %d in %s", n.ID, dir)
-		if votes {
-			err = g.openAcceptor(r)
-		}
-		if delivers && err == nil {
-			err = g.openLearner(r)
-		}
+		err = g.openNode(r, n.Roles, hasLog, hasOld)
 		stop()
 		if err != nil {
 			return fmt.Errorf("node %d in %s: %w", n.ID, dir, err)
 		}
-		if delivers {
+		if r.learner != nil {
 			_, values, _ := r.learner.Delivered()
 			g.printf("learner %d in %s has delivered %d values, up to instance %d", r.id, dir,
 				values, r.end)
@@ -140,22 +142,54 @@ func (g *groupRecovery) open(dir string) error {
 	return nil
 }
 
-// recover opens a log of a node. It returns nil if the log is missing or corrupt.
-func (g *groupRecovery) recover(r *survivor, role cluster.Roles) (*wal.Recovery, error) {
+// openNode reads the node's log, and the learner's journal of format 1.
+func (g *groupRecovery) openNode(r *survivor, roles cluster.Roles, hasLog, hasOld bool) error {
+	var err error
+	var log, old *wal.Recovery
+	if hasLog {
+		log, err = g.recover(r, cluster.Acceptor)
+	}
+	if hasOld && err == nil {
+		old, err = g.recover(r, cluster.Learner)
+	}
+	if hasLog && roles.Has(cluster.Acceptor) && err == nil {
+		err = g.openAcceptor(r, log)
+	}
+	if err != nil || !hasOld && (!roles.Has(cluster.Learner) || log != nil && !log.Shared()) {
+		return err
+	}
+	saved := paxos.Instance(0)
+	if old != nil {
+		r.journal = append(r.journal, old)
+	}
+	if log != nil && log.Shared() {
+		r.journal, saved = append(r.journal, log.History(0)), log.Saved()
+	}
+	if err = g.openLearner(r); err == nil && r.end < saved {
+		g.printf("learner %d had reached instance %d, and lacks instance %d", r.id, saved, r.end)
+		r.damaged = true
+	}
+	return err
+}
+
+// hasLost reports whether an earlier start found that a role has lost state.
+func (g *groupRecovery) hasLost(r *survivor, role cluster.Roles) (bool, error) {
 	loss, err := storage.ReadLoss(r.State, role, r.id)
-	if err != nil {
-		return nil, err
+	if err != nil || !loss.Pending() {
+		return false, err
 	}
-	if loss.Pending() {
-		g.printf("%v %d has lost a part of its state: %v", role, r.id, loss.Err())
-		r.damaged = r.damaged || role == cluster.Learner
-	}
+	g.printf("%v %d has lost a part of its state: %v", role, r.id, loss.Err())
+	return true, nil
+}
+
+// recover opens a log of a node. It returns nil if nothing of it is usable.
+func (g *groupRecovery) recover(r *survivor, role cluster.Roles) (*wal.Recovery, error) {
 	store, err := g.dirs.Store(r.State, role)
 	if err != nil {
 		return nil, err
 	}
 	r.stores = append(r.stores, store)
-	log, err := wal.Recover(store, g.logConfig(g.old, r.id))
+	log, err := wal.Salvage(store, g.logConfig(g.old, r.id))
 	var damage *wal.DamageError
 	if errors.As(err, &damage) || errors.Is(err, wal.ErrNone) {
 		g.printf("the log of %v %d is left out: %v", role, r.id, err)
@@ -169,15 +203,18 @@ func (g *groupRecovery) logConfig(f *cluster.File, id uint16) wal.Config {
 }
 
 // openAcceptor reads an acceptor's WAL. It ignores one that was written under another cluster file.
-func (g *groupRecovery) openAcceptor(r *survivor) (err error) {
-	r.votes, err = g.recover(r, cluster.Acceptor)
-	if r.votes != nil && r.votes.State().Among != g.old.AcceptorsDigest() {
+func (g *groupRecovery) openAcceptor(r *survivor, log *wal.Recovery) error {
+	_, err := g.hasLost(r, cluster.Acceptor)
+	switch {
+	case err != nil || log == nil:
+	case log.Lost() != nil:
+		g.printf("the log of acceptor %d is left out: %v", r.id, log.Lost())
+	case log.State().Among != g.old.AcceptorsDigest():
 		g.printf("the log of acceptor %d is left out: it voted among other acceptors than %s names",
 			r.id, g.old.Name)
-		r.votes = nil
-	}
-	if r.votes != nil {
-		r.accepted, err = votesIn(r.votes, 0)
+	default:
+		r.votes = log
+		r.accepted, err = votesIn(log.Replay, 0)
 	}
 	return err
 }
@@ -189,13 +226,12 @@ func (g *groupRecovery) openLearner(r *survivor) error {
 		return err
 	}
 	r.learner = paxos.NewLearner(config.Learner(g.old, r.id, config.MTU(g.old)), 0)
-	_, corruption, err := storage.RestoreCheckpoint(g.old, r.State, r.learner, applicationProbe{r},
-		same)
+	found, err := storage.RestoreCheckpoint(g.old, r.State, r.learner, applicationProbe{r}, same)
 	if err != nil {
 		return err
 	}
-	if corruption != nil {
-		g.printf("the checkpoint of learner %d is left out: %v", r.id, corruption)
+	if found.Corruption != nil {
+		g.printf("the checkpoint of learner %d is left out: %v", r.id, found.Corruption)
 	}
 	checked, err := storage.ReadRecord(r.State)
 	if err != nil {
@@ -211,11 +247,11 @@ func (g *groupRecovery) openLearner(r *survivor) error {
 		state := r.learner.State(nil)
 		r.checkpoint = &state
 	}
-	r.journal, err = g.recover(r, cluster.Learner)
+	r.damaged, err = g.hasLost(r, cluster.Learner)
 	if err != nil {
 		return err
 	}
-	r.damaged = r.damaged || corruption != nil || r.journal == nil
+	r.damaged = r.damaged || found.Corruption != nil || r.journal == nil
 	var all []stray
 	out := paxos.NewOutboxOf(0, 0) // replies are discarded
 	err = r.replay(func(record *paxos.Record) error {

@@ -5,11 +5,14 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// AcceptorLog is an acceptor's WAL, with the promises and votes that wait for its group commit.
+// AcceptorLog is an acceptor's side of the node's log, with the promises and votes that wait for
+// its group commit.
 type AcceptorLog struct {
-	Log
+	*Log
+	Loss      *Loss
 	Held      *paxos.Held
-	rewriting bool // a compaction is in progress
+	rewriting bool   // a compaction is in progress
+	position  uint64 // behind the acceptor's last record
 
 	// A write that takes between these two times is slow. After that the disk counts as hung.
 	SlowAfter, HungAfter paxos.Time
@@ -28,6 +31,9 @@ func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
 // false if nothing waits for the disk: the caller then sends out.After at once.
 func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool) {
 	d.append(out.Log, a.Low())
+	if len(out.Log) > 0 {
+		d.position = d.WAL.Appended()
+	}
 	switch {
 	case d.rewriting && !a.Rewriting():
 		d.rewriting = false
@@ -37,12 +43,11 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 		d.WAL.RewriteBegins()
 		a.Rewrite()
 	}
-	position := d.WAL.Appended()
-	if d.Held.Len() == 0 && d.WAL.Written() >= position {
+	if d.Held.Len() == 0 && d.WAL.Written() >= d.position {
 		d.stamp(out.After)
 		return false
 	}
-	d.Held.Hold(out.After, position)
+	d.Held.Hold(out.After, d.position)
 	return true
 }
 

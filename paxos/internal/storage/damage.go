@@ -30,11 +30,15 @@ type Loss struct {
 	role    cluster.Roles
 	record  string // the first damage that was found, resolvedLoss, or "" without a file
 	resolve *wal.Work
+	files   []string // name prefixes of the files that this role sets aside
 }
 
 // ReadLoss reads the loss record of a role of node id.
 func ReadLoss(s *cluster.State, role cluster.Roles, id uint16) (*Loss, error) {
-	l := &Loss{dir: s, role: role}
+	l := &Loss{dir: s, role: role, files: []string{segmentPrefix(s, role)}}
+	if role == cluster.Learner {
+		l.files = append(l.files, l.checkpoint())
+	}
 	l.resolve = wal.NewWork(fmt.Sprint(role, " ", id), "cannot record that its state is safe again",
 		func() error { return l.write(resolvedLoss) })
 	file, err := s.Open(l.ending())
@@ -73,7 +77,9 @@ func (l *Loss) Err() error {
 
 func (l *Loss) path(name string) string { return filepath.Join(l.dir.Dir(), name) }
 
-func (l *Loss) segmentPrefix() string { return LogBase(l.dir, l.role) + ".log-" }
+func segmentPrefix(s *cluster.State, role cluster.Roles) string {
+	return LogBase(s, role) + ".log-"
+}
 
 func (l *Loss) checkpoint() string { return l.dir.Base() + "." + CheckpointFile }
 
@@ -84,8 +90,8 @@ func (l *Loss) begin(cause error) error {
 	}
 	names, err := l.dir.Disk().List(l.dir.Dir())
 	for _, name := range names {
-		own := strings.HasPrefix(name, l.segmentPrefix()) ||
-			l.role == cluster.Learner && strings.HasPrefix(name, l.checkpoint())
+		own := slices.ContainsFunc(l.files,
+			func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		if l.record == resolvedLoss && own && strings.Contains(name, damagedEnding) {
 			err = cmp.Or(err, l.dir.Disk().Remove(l.path(name)))
 		}
@@ -97,12 +103,33 @@ func (l *Loss) begin(cause error) error {
 	return l.write(l.record)
 }
 
-// SetAsideLog records the loss, and renames the segments of the role's log.
-func (l *Loss) SetAsideLog(store wal.Store, cause error) error {
-	if err := l.prepare(l.segmentPrefix(), cause); err != nil {
+// setAsideLog records the loss, and renames the segments of a log.
+func (l *Loss) setAsideLog(store wal.Store, of cluster.Roles, cause error) error {
+	if err := l.prepare(segmentPrefix(l.dir, of), cause); err != nil {
 		return err
 	}
 	return store.SetAside()
+}
+
+// copySegment records the loss, and keeps a copy of the damaged segment of a log that stays in use.
+func (l *Loss) copySegment(damage *wal.DamageError) error {
+	ending := fmt.Sprint("log-", damage.Segment)
+	if err := l.prepare(l.dir.Base()+"."+ending, damage); err != nil {
+		return err
+	}
+	file, err := l.dir.Open(ending)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return l.dir.Replace(ending+damagedEnding, func(w io.Writer) error {
+		content, _ := io.ReadAll(file) // up to a block that cannot be read
+		_, err := w.Write(content)
+		return err
+	})
 }
 
 // setAsideCheckpoint records the loss, and renames the learner's checkpoint.

@@ -88,15 +88,15 @@ func (s crashingStore) SetAside() error {
 
 func (x *testLearner) start() (err error) {
 	f, sizes := x.file, config.Sizes{LogMemory: 1 << 14, LogSegment: testSegment}
-	files, err := wal.OpenDir(x.dir.Dir(), LogBase(x.dir, cluster.Learner), testSegment)
-	x.must(err)
-	x.t.Cleanup(func() { files.Close() })
-	x.l = paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), x.now)
-	x.Journal, err = OpenJournal(&JournalConfig{File: f, Dir: x.dir, Now: x.now, State: x.app,
-		WAL: config.WAL(f, 1, &sizes, 256, config.Random),
-		OpenStore: func(*cluster.State, cluster.Roles) (wal.Store, error) {
+	log := &NodeLog{Dir: x.dir, Config: config.WAL(f, 1, &sizes, 256, config.Random),
+		OpenStore: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+			files, err := wal.OpenDir(s.Dir(), LogBase(s, role), testSegment)
+			x.must(err)
+			x.t.Cleanup(func() { files.Close() })
 			return crashingStore{files, x}, nil
-		}}, x.l)
+		}}
+	x.l = paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), x.now)
+	x.Journal, err = OpenJournal(&JournalConfig{File: f, Log: log, Now: x.now, State: x.app}, x.l)
 	return err
 }
 
@@ -109,8 +109,10 @@ func (x *testLearner) poll() {
 func (x *testLearner) sync() {
 	for range 4 {
 		x.now += 20e6
-		if op, ok := x.WAL.Next(x.now); ok {
-			x.WAL.Done(x.now, op.Do(x.Store))
+		for _, log := range []*Log{x.Log(), &x.home.Log} {
+			if op, ok := log.WAL.Next(x.now); ok {
+				log.WAL.Done(x.now, op.Do(log.Store))
+			}
 		}
 	}
 	x.poll()
@@ -119,7 +121,7 @@ func (x *testLearner) sync() {
 // deliver delivers the next instance, and does not sync it.
 func (x *testLearner) deliver(text string) {
 	out := paxos.NewOutboxOf(8, 256)
-	out.Log, out.Room = make([]paxos.Record, 0, 1), x.WAL.Room()
+	out.Log, out.Room = make([]paxos.Record, 0, 1), x.Log().WAL.Room()
 	next, _, _ := x.l.Delivered()
 	x.l.CatchUp([]paxos.Record{{Instance: next, Data: []byte(text)}}, out)
 	x.AfterStep(x.l, out)

@@ -120,7 +120,8 @@ func (e *Evidence) keep(s *cluster.State) error {
 			err = cmp.Or(err, os.RemoveAll(filepath.Join(s.Dir(), file)))
 		case gone != nil:
 		case file == s.Base()+"."+CheckpointFile,
-			strings.HasPrefix(file, LogBase(s, cluster.Learner)):
+			strings.HasPrefix(file, segmentPrefix(s, cluster.Acceptor)),
+			strings.HasPrefix(file, segmentPrefix(s, cluster.Learner)):
 			files, size = append(files, file), size+info.Size()
 		}
 	}
@@ -156,7 +157,7 @@ func checkFreeSpace(dir string, bytes uint64) error {
 	return nil
 }
 
-// copyFile ignores a file that is gone: the journal deletes the segments that it no longer needs.
+// copyFile ignores a file that is gone: the change of format deletes the old journal.
 func copyFile(from, to string) error {
 	file, err := os.Open(from)
 	if errors.Is(err, fs.ErrNotExist) {

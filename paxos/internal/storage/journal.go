@@ -1,33 +1,40 @@
 package storage
 
 import (
-	"errors"
-	"fmt"
 	"io"
-	"io/fs"
+	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
-// Journal is a learner's persistent state: a log of the delivered instances, and a checkpoint that
-// replaces a prefix of it.
+// Journal is a learner's persistent state: its records of the delivered instances in the node's
+// log, and a checkpoint that replaces a prefix of them.
 //
 // A full, hung or failed disk does not stop the learner. It reports itself as lagging before the
 // cluster has to wait for it. Once the write buffer is full, it delivers without journaling, which
 // leaves a gap. When the disk recovers, a checkpoint closes the gap and the learner counts again.
 type Journal struct {
-	Log
+	home    *NodeLog
+	old     *oldJournal         // nil: it is removed
+	current atomic.Pointer[Log] // takes the records: that of home or of old
+	voted   func(*paxos.Record) bool
+
+	Loss       *Loss
 	State      transfer.State // nil: there is no application
 	marks      []mark
 	Corruption error // why a part of the state is lost; nil: none is, or it is safe again
 	Resumed    bool  // the start found state on disk, and no part of it is lost
 
-	timed   timedState // State, or nil
-	applied paxos.Time // its ApplyTime when the last checkpoint began
-	size    int64      // of the last checkpoint of this run
+	timed   timedState     // State, or nil
+	applied paxos.Time     // its ApplyTime when the last checkpoint began
+	size    int64          // of the last checkpoint
+	at      paxos.Instance // likewise: it has everything below
+	growth  int64          // of the node's log when it began
+	segment int64          // bytes of a segment of that log
+	wanted  bool           // a checkpoint is due, so that damaged files are no longer needed
 
 	openedAt paxos.Time
 	safeAt   paxos.Instance // a loss ends when all below is on disk; 0: not known yet
@@ -72,9 +79,13 @@ type mark struct {
 }
 
 const (
-	maxMarks       = 64
-	stallTimeouts  = 2         // leader timeouts
-	journalPauseNs = 2_000_000 // group commit delay: no reply waits for the journal
+	maxMarks      = 64
+	stallTimeouts = 2 // leader timeouts
+
+	// A checkpoint is due when the log has grown by the size of the last one, and by this many
+	// segments. So checkpoints write no more than the log, and the log reaches back as far as a
+	// snapshot is large.
+	minSegments = 3
 
 	// A checkpoint is due after 2 s of applying, and 1 s more for each 25 MB of its size.
 	maxReplayNs, replayNsPerByte = 2e9, 40
@@ -83,145 +94,17 @@ const (
 // CheckpointFile is the suffix of a learner's checkpoint file.
 const CheckpointFile = "checkpoint"
 
-// JournalConfig is the argument of OpenJournal.
-type JournalConfig struct {
-	File      *cluster.File
-	Dir       *cluster.State
-	WAL       wal.Config
-	OpenStore func(*cluster.State, cluster.Roles) (wal.Store, error)
-	State     transfer.State // nil: there is no application
-	Now       paxos.Time
-}
+// Log returns the log that takes the learner's records. Any goroutine may call it.
+func (j *Journal) Log() *Log { return j.current.Load() }
 
-// OpenJournal restores a learner and its application from their checkpoint and journal.
-func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
-	j := &Journal{State: c.State, marks: make([]mark, 0, maxMarks), openedAt: c.Now,
-		stallTimeout:     stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
-		maxUnsynced:      paxos.Instance(c.File.Window / 2),
-		maxUnsyncedBytes: uint64(min(int64(c.WAL.Memory), c.File.ValueBytes) / 2)}
-	j.timed, _ = c.State.(timedState)
-	s, id := c.Dir, c.WAL.Identity.Node
-	j.save = wal.NewWork(fmt.Sprintf("learner %d", id), "cannot shorten its journal",
-		func() error {
-			return s.Replace(CheckpointFile, func(w io.Writer) error {
-				j.saved = countingWriter{w: w}
-				return wal.WriteCheckpoint(&j.saved, &j.learner, j.write)
-			})
-		})
-	same, err := s.SameSessions(c.File)
-	if err == nil {
-		j.Loss, err = ReadLoss(s, cluster.Learner, id)
-	}
-	if err == nil {
-		j.level, j.Corruption, err = RestoreCheckpoint(c.File, s, l, j.State, same)
-	}
-	if j.Corruption != nil {
-		err = j.Loss.setAsideCheckpoint(j.Corruption)
-	}
-	if err == nil {
-		err = j.replay(c, l, same)
-	}
-	if err == nil {
-		j.Corruption, j.Resumed = j.Loss.Err(), !j.Loss.Pending() && l.SavedBelow() > 0
-		mark := s.MarkSessions
-		if at, _, _ := l.Delivered(); at > 0 && at <= paxos.Instance(c.File.First) {
-			mark = s.MarkBeginning // it has delivered nothing of this cluster yet
-		}
-		err = mark(c.File)
-	}
-	return j, err
-}
-
-// SettingsMismatch returns the error for a learner whose state was written with other settings than
-// f has. Replay would produce a different history.
-func SettingsMismatch(f *cluster.File) error {
-	return fmt.Errorf("its state was made with other sessions, session_idle, distance or first "+
-		"acceptors than %s names: start it with the file that all others have; if window has changed "+
-		"on all machines, write the old one as distance", f.Name)
-}
-
-// RestoreCheckpoint loads the checkpoint, if there is one, into l and into app, which may be nil.
-// It returns the checkpoint's cluster version. same is the result of s.SameSessions. A corrupt
-// checkpoint stays on disk and is returned as corruption: the learner then needs a snapshot.
-func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app transfer.State,
-	same bool) (level paxos.Level, corruption, err error) {
-	file, err := s.Open(CheckpointFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return level, nil, nil
-	}
-	if err != nil {
-		return level, nil, err
-	}
-	corruption = wal.VerifyCheckpoint(file)
-	file.Close()
-	if errors.Is(corruption, wal.ErrCheckpoint) {
-		return level, corruption, nil
-	}
-	if !same {
-		return level, nil, SettingsMismatch(f)
-	}
-	file, err = s.Open(CheckpointFile)
-	if err != nil {
-		return level, nil, err
-	}
-	defer file.Close()
-	learner, application, err := wal.ReadCheckpoint(file)
-	if err == nil {
-		err = l.Restore(&learner)
-	}
-	if l.Outdated() != nil {
-		return level, nil, nil // the other roles start, and nothing on the disk changes
-	}
-	if err == nil && app != nil {
-		err = app.Restore(application)
-	}
-	if err != nil {
-		err = fmt.Errorf("its checkpoint in %s cannot be restored: %w", s.Dir(), err)
-	}
-	return l.Level(), nil, err
-}
-
-// replay redelivers the instances after the checkpoint. It sets a corrupt journal aside.
-func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) (err error) {
-	j.Store, err = c.OpenStore(c.Dir, cluster.Learner)
-	if err != nil {
-		return err
-	}
-	lc := c.WAL
-	lc.PauseNs = journalPauseNs
-	r, err := wal.Recover(j.Store, lc)
-	var damage *wal.DamageError
-	switch {
-	case errors.As(err, &damage):
-		err = j.Loss.SetAsideLog(j.Store, damage)
-	case errors.Is(err, wal.ErrNone) && same: // the settings are recorded after a journal exists
-		err = j.Loss.begin(fmt.Errorf("its journal in %s is missing or empty", c.Dir.Dir()))
-	}
-	if err != nil && !errors.Is(err, wal.ErrNone) {
-		return err
-	}
-	if r == nil {
-		j.WAL, err = wal.New(j.Store, lc, paxos.LogState{})
-		return err
-	}
-	out := paxos.NewOutboxOf(0, 0) // replies are discarded
-	if err := r.Replay(func(record *paxos.Record) error {
-		if !same {
-			return SettingsMismatch(c.File)
-		}
-		l.Redeliver(record, out)
-		return nil
-	}); err != nil {
-		return err
-	}
-	j.WAL = r.Log()
-	return nil
-}
+// shares reports whether that is the node's log.
+func (j *Journal) shares() bool { return j.Log() == &j.home.Log }
 
 // BeforeStep tells the learner how far the journal is synced, and detects a stalled disk. Only a
 // working disk exerts backpressure through out.Room.
 func (j *Journal) BeforeStep(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
-	written, n := j.WAL.Written(), 0
+	log := j.Log()
+	written, n := log.WAL.Written(), 0
 	for n < len(j.marks) && j.marks[n].position <= written {
 		n++
 	}
@@ -229,18 +112,36 @@ func (j *Journal) BeforeStep(now paxos.Time, l *paxos.Learner, out *paxos.Outbox
 		l.Saved(j.marks[n-1].below)
 		j.marks = j.marks[:copy(j.marks, j.marks[n:])]
 	}
-	j.stalled = j.stalledFor(now) >= j.stallTimeout
-	if !j.stalled {
-		out.Room = j.WAL.Room()
+	j.home.WAL.NoteSaved(l.SavedBelow())
+	room, works := j.room()
+	j.stalled = log.stalledFor(now) >= j.stallTimeout || !works
+	if !j.shares() && j.home.WAL.Shared() {
+		room = j.leaveOld(written)
 	}
+	if !j.stalled {
+		out.Room = room
+	}
+}
+
+// room returns how many bytes the log takes, and false if it takes none for now.
+func (j *Journal) room() (n int, ok bool) {
+	if !j.shares() {
+		return j.old.WAL.Room(), true
+	}
+	return j.home.WAL.DeliveryRoom()
 }
 
 // AfterStep appends the instances that the learner delivered in a step.
 func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
-	if j.accepts(out.Log) {
-		j.append(out.Log, 0)
-	} else {
+	switch {
+	case len(out.Log) == 0:
+	case !j.accepts(out.Log):
 		j.skip()
+	case j.shares():
+		j.home.WAL.AppendDelivered(out.Log, j.voted)
+		j.home.dirty = true
+	default:
+		j.old.append(out.Log, 0)
 	}
 	if t := l.Counters.Transfers; t != j.transfers {
 		j.transfers = t
@@ -251,11 +152,29 @@ func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
 	}
 }
 
-// WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the journal, to
-// shorten its replay, or to record a new cluster version.
+// WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the log, to
+// shorten its replay, to replace damaged or old files, or to record a new cluster version.
 func (j *Journal) WantsCheckpoint(l *paxos.Learner) bool {
+	changing := !j.shares() && l.Level().Library >= wire.LevelOneLog // a checkpoint follows that
 	return j.HasGap() && !j.stalled ||
-		(j.WAL.WantsRewrite() || j.replayIsLong()) && !j.Loss.Pending() || j.level != l.Level()
+		(j.logIsLong(l) || j.replayIsLong() || j.wanted) && !j.Loss.Pending() ||
+		j.level != l.Level() && !changing
+}
+
+// logIsLong reports whether a checkpoint would free enough of the log.
+func (j *Journal) logIsLong(l *paxos.Learner) bool {
+	if !j.shares() {
+		return j.old.WAL.WantsRewrite()
+	}
+	delivered, _, _ := l.Delivered()
+	return delivered > j.at && j.home.WAL.Growth()-j.growth >= max(minSegments*j.segment, j.size)
+}
+
+// History returns the instances from some instance on, for a learner that has missed them, or nil
+// if the log does not reach that far. cheap says that a snapshot would be no better.
+func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
+	h = j.home.WAL.History(j.home.Store, from)
+	return h, h != nil && (from >= j.at || h.Bytes() <= j.size)
 }
 
 // timedState is an application that measures its work.
@@ -282,17 +201,21 @@ func (j *Journal) Warning() string { return j.save.Trouble() }
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
 	if j.saving && j.save.Poll(now, start) {
 		j.saving, j.write = false, nil // the frozen state may hold much memory
+		j.size, j.at = j.saved.bytes, j.learner.Instance
 		if j.compacts {
-			j.WAL.Replaced(j.saved.bytes)
+			j.home.WAL.NoteCheckpoint(j.at)
+			j.old.checkpointEnded(j.size)
 		}
-		j.size = j.saved.bytes
 		l.Saved(j.learner.Instance)
 		j.covered = j.covers
 		j.addMark(l)
 	}
 	j.lagging = j.stalled && j.backlogged(l) || j.lagging && (j.stalled || j.HasGap())
 	if j.Loss.Pending() && j.isSafe(l) && j.Loss.Resolve(now, start) {
-		j.Corruption = nil
+		j.Corruption, j.wanted = nil, j.shares()
+	}
+	if j.old != nil && j.old.removed(now, start) {
+		j.old = nil
 	}
 }
 
@@ -310,21 +233,23 @@ func (j *Journal) isSafe(l *paxos.Learner) bool {
 
 // backlogged reports whether the unsynced backlog will soon hold the cluster back.
 func (j *Journal) backlogged(l *paxos.Learner) bool {
-	return j.HasGap() || j.WAL.Appended()-j.WAL.Written() > j.maxUnsyncedBytes ||
+	log := j.Log().WAL
+	return j.HasGap() || log.Appended()-log.Written() > j.maxUnsyncedBytes ||
 		l.High()-l.SavedBelow() > j.maxUnsynced
 }
 
 // accepts reports whether to append the records of a step. While the disk is stalled, they must fit
 // the write buffer and must not follow a gap.
 func (j *Journal) accepts(records []paxos.Record) bool {
-	if !j.stalled || len(records) == 0 {
+	if !j.stalled {
 		return true
 	}
 	size := 0
 	for i := range records {
 		size += paxos.LogSize(len(records[i].Data))
 	}
-	return !j.HasGap() && size <= j.WAL.Room()
+	room, works := j.room()
+	return works && !j.HasGap() && size <= room
 }
 
 // skip records a gap.
@@ -350,14 +275,15 @@ func (j *Journal) addMark(l *paxos.Learner) {
 		j.marks = j.marks[:maxMarks-1]
 	}
 	below, _, _ := l.Delivered()
-	j.marks = append(j.marks, mark{j.WAL.Appended(), below})
+	j.marks = append(j.marks, mark{j.Log().WAL.Appended(), below})
 }
 
 // BeginCheckpoint freezes the state of learner and application. Another goroutine writes it.
 func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
 	j.compacts = !j.Loss.Pending() // the journal behind a damaged checkpoint may reach further
 	if j.compacts {
-		j.WAL.RewriteBegins()
+		j.old.checkpointBegins(j.shares())
+		j.wanted, j.growth = false, j.home.WAL.Growth()
 	}
 	j.learner, j.write, j.covers = l.State(j.learner.Sessions[:0]), nil, j.gaps
 	j.level = l.Level()

@@ -2,8 +2,11 @@
 // for a disk: it appends to memory, other goroutines write and sync, and each cycle polls their
 // progress.
 //
-// An AcceptorLog holds back promises and votes until their group commit. A Journal records what a
-// learner delivered, and compacts it with checkpoints. Writers runs the goroutines that write both.
+// A node has one NodeLog. Its AcceptorLog holds back promises and votes until their group commit.
+// Its Journal records there what the learner delivered, and compacts that with checkpoints. Below
+// feature level 1 the learner has a log of its own (oldjournal.go). Writers runs the goroutines
+// that write the logs.
+//
 // A Loss preserves damaged files, and Evidence those of a diverged replica. A Pin stores the
 // outcome of bootstrap.
 package storage
@@ -17,12 +20,11 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// Log is the loop's end of a role's WAL.
+// Log is the loop's end of a WAL.
 type Log struct {
 	WAL   *wal.Log
 	Store wal.Store
-	Loss  *Loss
-	// LoopTimed makes the loop end the writer's group commit delay. It is for a journal on tmpfs,
+	// LoopTimed makes the loop end the writer's group commit delay. It is for a log on tmpfs,
 	// where a timer for each delay would wake another thread.
 	LoopTimed bool
 
@@ -68,7 +70,7 @@ func (l *Log) TakeWakeup(now paxos.Time) bool {
 	return wake
 }
 
-// LogBase returns the prefix of the names of a log's files.
+// LogBase returns the prefix of the names of a log's files. The node's log has the acceptor's.
 func LogBase(s *cluster.State, role cluster.Roles) string {
 	if role == cluster.Learner {
 		return s.Base() + ".learner"

@@ -24,7 +24,7 @@ func TestVotesDuringARewrite(t *testing.T) {
 	a := paxos.NewAcceptor(paxos.AcceptorConfig{ID: 1, Seat: paxos.FirstEpoch, Window: 128,
 		ValueBytes: 1 << 18, MTU: 1472,
 		Members: paxos.Members{Acceptors: ids, Proposers: ids, Learners: ids, Durable: true}})
-	d, out := AcceptorLog{Log: Log{WAL: log}, Held: paxos.NewHeld(64, memory)}, paxos.NewOutbox()
+	d, out := AcceptorLog{Log: &Log{WAL: log}, Held: paxos.NewHeld(64, memory)}, paxos.NewOutbox()
 	out.Log = make([]paxos.Record, 0, 2*held)
 	step := func(in ...paxos.Message) {
 		out.Reset()

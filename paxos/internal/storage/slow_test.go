@@ -39,7 +39,7 @@ func TestCheckpointIsDueByWork(t *testing.T) {
 // An acceptor tells its leader of a slow write, but not of a quick one, nor of a disk that hangs.
 func TestOnlyASlowDiskIsExcused(t *testing.T) {
 	x := newTestLearner(t)
-	d := AcceptorLog{Log: Log{WAL: x.WAL}, SlowAfter: 10, HungAfter: 100}
+	d := AcceptorLog{Log: &Log{WAL: x.Log().WAL}, SlowAfter: 10, HungAfter: 100}
 	expect := func(now paxos.Time, want int) {
 		t.Helper()
 		out := paxos.NewOutboxOf(4, 0)

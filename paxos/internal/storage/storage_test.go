@@ -26,8 +26,8 @@ func TestCheckpointIsMeasured(t *testing.T) {
 	var writers Writers
 	defer writers.Close()
 	l, sizes := paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), 0), config.DefaultSizes()
-	j, err := OpenJournal(&JournalConfig{File: f, Dir: dir, OpenStore: writers.Open,
-		WAL: config.WAL(f, 1, &sizes, config.MTU(f), config.Random)}, l)
+	j, err := OpenJournal(&JournalConfig{File: f, Log: &NodeLog{Dir: dir, OpenStore: writers.Open,
+		Config: config.WAL(f, 1, &sizes, config.MTU(f), config.Random)}}, l)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -227,6 +227,12 @@ const (
 	FlagWake = FlagGap  // Heard: end the pause. Probed: the acceptor is waking the leader
 )
 
+// The flags of a transfer from the sender's log on disk. PROTOCOL.md, "State".
+const (
+	FlagLog = FlagGap  // StateAsk: the log will do. StatePart: there is only a tail
+	FlagEnd = FlagAway // StatePart, with FlagLast: the tail will not grow
+)
+
 // The flags of an acceptor with a WAL that has not seen the cluster run since its start, and of the
 // first leader. PROTOCOL.md, "A restart of all".
 const (

@@ -1,0 +1,91 @@
+package storage
+
+import (
+	"errors"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/wal"
+)
+
+// NodeLog is the log that a node's acceptor and learner share. At a start the acceptor reads it
+// first, and continues or resets it. Then the learner reads its own part.
+type NodeLog struct {
+	Log
+	Dir       *cluster.State
+	Config    wal.Config
+	OpenStore func(*cluster.State, cluster.Roles) (wal.Store, error)
+
+	found    *wal.Recovery // nil: there was no usable log, or the start is over
+	setAside error         // why the whole log was set aside in this start
+}
+
+// read reads the log. If nothing of it is usable, it sets the files aside and records a loss.
+func (l *NodeLog) read(loss *Loss) (err error) {
+	l.Store, err = l.OpenStore(l.Dir, cluster.Acceptor)
+	if err != nil {
+		return err
+	}
+	l.found, err = wal.Salvage(l.Store, l.Config)
+	var damage *wal.DamageError
+	if errors.As(err, &damage) {
+		l.setAside = damage
+		return loss.setAsideLog(l.Store, cluster.Acceptor, damage)
+	}
+	if errors.Is(err, wal.ErrNone) {
+		return nil
+	}
+	return err
+}
+
+// OpenVotes returns the acceptor's part of the log. It returns nil if there is none, or if a
+// promise or vote is lost, which it records in loss.
+func (l *NodeLog) OpenVotes(loss *Loss) (*wal.Recovery, error) {
+	if err := l.read(loss); err != nil || l.found == nil {
+		return nil, err
+	}
+	var damage *wal.DamageError
+	if !errors.As(l.found.Lost(), &damage) {
+		return l.found, nil
+	}
+	return nil, loss.copySegment(damage)
+}
+
+// Reset opens the log for an acceptor that has no votes. The learner's records stay.
+func (l *NodeLog) Reset(state paxos.LogState) (err error) {
+	if l.found == nil {
+		l.WAL, err = wal.New(l.Store, l.Config, state)
+	} else {
+		l.WAL, err = l.found.Reset(state)
+	}
+	return err
+}
+
+// openForLearner opens the log, unless an acceptor has done so.
+func (l *NodeLog) openForLearner(loss *Loss) error {
+	if l.Store == nil {
+		loss.files = append(loss.files, segmentPrefix(l.Dir, cluster.Acceptor))
+		if err := l.read(loss); err != nil {
+			return err
+		}
+	}
+	switch {
+	case l.WAL != nil:
+	case l.found != nil && l.found.Lost() == nil:
+		l.WAL = l.found.Log()
+	default:
+		return l.Reset(paxos.LogState{})
+	}
+	return nil
+}
+
+// Started releases the memory of the start.
+func (l *NodeLog) Started() { l.found = nil }
+
+// Upgrade changes the log to version 2, unless it has that. An older program refuses it then.
+func (l *NodeLog) Upgrade() {
+	if !l.WAL.Shared() {
+		l.WAL.Rotate()
+		l.dirty = true
+	}
+}

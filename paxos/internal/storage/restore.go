@@ -1,0 +1,160 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/transfer"
+	"wirepaxos/paxos/wal"
+)
+
+// JournalConfig is the argument of OpenJournal.
+type JournalConfig struct {
+	File     *cluster.File
+	Log      *NodeLog
+	Acceptor *paxos.Acceptor // of the same node; nil: there is none
+	State    transfer.State  // nil: there is no application
+	Now      paxos.Time
+}
+
+// OpenJournal restores a learner and its application from their checkpoint and the log.
+func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
+	j, s := newJournal(c), c.Log.Dir
+	same, err := s.SameSessions(c.File)
+	if err == nil {
+		j.Loss, err = ReadLoss(s, cluster.Learner, c.Log.Config.Identity.Node)
+	}
+	if err == nil {
+		err = c.Log.openForLearner(j.Loss)
+	}
+	var found Checkpoint
+	if err == nil {
+		found, err = RestoreCheckpoint(c.File, s, l, j.State, same)
+	}
+	if found.Corruption != nil {
+		err = j.Loss.setAsideCheckpoint(found.Corruption)
+	}
+	if err == nil {
+		j.level, j.size, j.at = l.Level(), found.Size, l.SavedBelow()
+		err = j.replay(c, l, same)
+	}
+	if err == nil {
+		j.Corruption, j.Resumed = j.Loss.Err(), !j.Loss.Pending() && l.SavedBelow() > 0
+		mark := s.MarkSessions
+		if at, _, _ := l.Delivered(); at > 0 && at <= paxos.Instance(c.File.First) {
+			mark = s.MarkBeginning // it has delivered nothing of this cluster yet
+		}
+		err = mark(c.File)
+	}
+	return j, err
+}
+
+func newJournal(c *JournalConfig) *Journal {
+	j := &Journal{home: c.Log, State: c.State, marks: make([]mark, 0, maxMarks), openedAt: c.Now,
+		segment:          int64(c.Log.Config.Segment),
+		stallTimeout:     stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
+		maxUnsynced:      paxos.Instance(c.File.Window / 2),
+		maxUnsyncedBytes: uint64(min(int64(c.Log.Config.Memory), c.File.ValueBytes) / 2)}
+	j.current.Store(&c.Log.Log)
+	j.timed, _ = c.State.(timedState)
+	a := c.Acceptor
+	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
+	j.save = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
+		"cannot shorten its journal", func() error {
+			return j.home.Dir.Replace(CheckpointFile, func(w io.Writer) error {
+				j.saved = countingWriter{w: w}
+				return wal.WriteCheckpoint(&j.saved, &j.learner, j.write)
+			})
+		})
+	return j
+}
+
+// SettingsMismatch returns the error for a learner whose state was written with other settings than
+// f has. Replay would produce a different history.
+func SettingsMismatch(f *cluster.File) error {
+	return fmt.Errorf("its state was made with other sessions, session_idle, distance or first "+
+		"acceptors than %s names: start it with the file that all others have; if window has changed "+
+		"on all machines, write the old one as distance", f.Name)
+}
+
+// Checkpoint describes the checkpoint that a start found.
+type Checkpoint struct {
+	Size       int64
+	Corruption error // it is damaged, and stays on disk
+}
+
+// RestoreCheckpoint loads the checkpoint, if there is an intact one, into l and into app, which may
+// be nil. same is the result of s.SameSessions.
+func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app transfer.State,
+	same bool) (c Checkpoint, err error) {
+	file, err := s.Open(CheckpointFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return c, nil
+	}
+	if err != nil {
+		return c, err
+	}
+	size := countingWriter{w: io.Discard}
+	corruption := wal.VerifyCheckpoint(io.TeeReader(file, &size))
+	file.Close()
+	if errors.Is(corruption, wal.ErrCheckpoint) {
+		return Checkpoint{Corruption: corruption}, nil
+	}
+	if !same {
+		return c, SettingsMismatch(f)
+	}
+	file, err = s.Open(CheckpointFile)
+	if err != nil {
+		return c, err
+	}
+	defer file.Close()
+	learner, application, err := wal.ReadCheckpoint(file)
+	if err == nil {
+		err = l.Restore(&learner)
+	}
+	if l.Outdated() != nil {
+		return c, nil // the other roles start, and nothing on the disk changes
+	}
+	if err == nil && app != nil {
+		err = app.Restore(application)
+	}
+	if err != nil {
+		err = fmt.Errorf("its checkpoint in %s cannot be restored: %w", s.Dir(), err)
+	}
+	return Checkpoint{Size: size.bytes}, err
+}
+
+// replay redelivers the instances after the checkpoint, up to the first that the log lacks. That is
+// a loss if the learner once had it on disk.
+func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) error {
+	out := paxos.NewOutboxOf(0, 0) // replies are discarded
+	each := func(record *paxos.Record) error {
+		if !same {
+			return SettingsMismatch(c.File)
+		}
+		l.Redeliver(record, out)
+		return nil
+	}
+	log, found := j.home.WAL, j.home.found
+	log.NoteCheckpoint(j.at)
+	if err := j.openOld(each, same); err != nil || !log.Shared() {
+		return err
+	}
+	history := found.History(l.SavedBelow())
+	j.growth = -history.Bytes()
+	if err := history.Replay(each); err != nil {
+		return err
+	}
+	at := l.SavedBelow()
+	if at >= found.Saved() || l.Outdated() != nil {
+		return nil
+	}
+	cause := cmp.Or(found.Hole(at), fmt.Errorf("a file in %s is missing or old", j.home.Dir.Dir()))
+	return j.Loss.begin(fmt.Errorf("%w: its state ends at instance %d, and had reached %d", cause,
+		at, found.Saved()))
+}
