@@ -25,10 +25,12 @@ func TestFormatPage(t *testing.T) {
 		{"first", offFirst}, {"promised", offPromised}, {"promised to", offPromisedTo},
 		{"low", offLow}, {"segment", offSegment}, {"block", offBlock},
 		{"previous segment", offPrevSegment}, {"previous block", offPrevBlock},
-		{"length", offLength}, {"version", offVersion}, {"made", offMade}, {"zero", offMade + 4},
+		{"length", offLength}, {"version", offVersion}, {"made", offMade},
+		{"more check", offMoreCheck},
 		{"members", offMembers}, {"among", offAmong}, {"identity", offIdentity},
 		{"clock", offClock}, {"time", offTime},
-		{"records", headerSize},
+		{"previous sequence", offPrevSequence}, {"confirmed", offConfirmed}, {"voted", offVoted},
+		{"high", offHigh}, {"saved", offSaved}, {"records", headerSize2},
 		{"kind", offKind}, {"zero", offKind + 1}, {"data length", offDataLength},
 		{"instance", offInstance}, {"ballot", offBallot}, {"incarnation", offIncarnation},
 		{"data", paxos.RecordOverhead},
@@ -54,7 +56,8 @@ func TestFormatPage(t *testing.T) {
 		}
 	}
 	for kind, name := range map[paxos.RecordKind]string{paxos.RecordPromise: "promise",
-		paxos.RecordAccept: "accept", paxos.RecordAgain: "again"} {
+		paxos.RecordAccept: "accept", paxos.RecordAgain: "again", kindCommit: "commit",
+		kindChosen: "chosen"} {
 		if row := fmt.Sprintf("\n| %d | %s | ", kind, name); !regexp.MustCompile(
 			regexp.QuoteMeta(row)).Match(page) {
 			t.Errorf("no row %q", row)

@@ -40,6 +40,8 @@ type model struct {
 	told    paxos.Instance   // the low watermark that the log was told last
 	stalls  bool             // the writer does, while the acceptor goes on
 
+	learner *learnerModel // shares the log; may be nil
+
 	recoveries, torn, rewrites int // how often it happened
 }
 
@@ -138,6 +140,9 @@ func (m *model) step() {
 		m.running = false
 		m.rewrites++
 	}
+	if m.learner != nil {
+		m.learner.step()
+	}
 }
 
 // change is a random promise or vote.
@@ -192,9 +197,9 @@ func (m *model) add(r *paxos.Record) bool {
 	m.room -= size
 	m.pending = append(m.pending, *r)
 	m.state.apply(r)
-	end := uint64(size)
-	if n := len(m.history); n > 0 {
-		end += m.history[n-1].end
+	end := m.log.Appended() + uint64(size)
+	if len(m.pending) > 1 {
+		end = m.history[len(m.history)-1].end + uint64(size)
 	}
 	m.history = append(m.history, change{Record: *r, end: end})
 	return true
@@ -267,7 +272,7 @@ func (m *model) crash() {
 	}
 	if r.Torn() != "" {
 		m.torn++
-		if r.torn.sequence != r.newest().sequence+1 {
+		if r.torn.previousSequence != r.newest().sequence {
 			m.t.Errorf("group %d is torn, behind %d", r.torn.sequence, r.newest().sequence)
 		}
 	}
@@ -295,6 +300,9 @@ func (m *model) crash() {
 	}
 	m.log, m.state, m.start = r.Log(), found, found.clone()
 	m.history, m.rewrite, m.running, m.told = nil, nil, false, found.Low
+	if m.learner != nil {
+		m.learner.restart(r)
+	}
 }
 
 // check compares what a recovery found with what was appended up to some record that is not before
@@ -335,11 +343,15 @@ func (m *model) knows(found *state, n int) bool {
 }
 
 // Whenever the power fails, a recovery finds all that was written, and no more than was appended.
+// In most runs the log changes to version 2, and a learner shares it.
 func TestCrashes(t *testing.T) {
 	total := model{}
 	for seed := range uint64(40) {
 		m := newModel(t, seed)
 		m.stalls, m.disk.copies = true, seed%2 == 0
+		if seed%4 > 0 {
+			m.learner = &learnerModel{m: m, chosen: map[paxos.Instance][]byte{}}
+		}
 		for range 40 {
 			pace := m.random.IntN(4) // steps and writes: who is ahead
 			for range m.random.IntN(100) {

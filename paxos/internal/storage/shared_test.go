@@ -1,0 +1,137 @@
+package storage
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos"
+)
+
+// turn is a step of the learner as its node makes it, and one operation of each writer.
+func (x *testLearner) turn() {
+	out := paxos.NewOutboxOf(8, 256)
+	out.Log, out.Room = make([]paxos.Record, 0, 1), 1<<20
+	x.BeforeStep(x.now, x.l, out)
+	next, _, _ := x.l.Delivered()
+	x.l.CatchUp([]paxos.Record{{Instance: next, Data: fmt.Appendf(nil, "<value %d>", next)}}, out)
+	x.AfterStep(x.l, out)
+	if !x.Saving() && x.WantsCheckpoint(x.l) {
+		x.BeginCheckpoint(x.l)
+	} else {
+		x.poll()
+	}
+	x.now += 1e6
+	for _, log := range []*Log{x.Log(), &x.home.Log} {
+		if op, ok := log.WAL.Next(x.now); ok {
+			log.WAL.Done(x.now, op.Do(log.Store))
+		}
+	}
+}
+
+func (x *testLearner) hasOldJournal() bool {
+	paths, _ := filepath.Glob(x.path("learner.log-*"))
+	return len(paths) > 0
+}
+
+// changeFormat lets the learner run until it has only the node's log.
+func (x *testLearner) changeFormat() {
+	x.t.Helper()
+	x.home.Upgrade()
+	for range 20 {
+		x.turn()
+	}
+	if x.hasOldJournal() {
+		x.t.Fatal("the old journal stays")
+	}
+}
+
+// The process ends after any step of the change of format. The next one has all that was saved, and
+// completes the change.
+func TestChangeOfFormatIsCut(t *testing.T) {
+	for turns, done := 0, false; !done; turns++ {
+		x := newTestLearner(t)
+		x.fill("early", 3)
+		x.home.Upgrade()
+		for range turns {
+			x.turn()
+		}
+		saved := x.l.SavedBelow()
+		if done = !x.hasOldJournal(); x.old != nil && x.old.replacing && x.Saving() {
+			x.must(x.save.Do()) // the checkpoint is there, and the removal has begun
+			x.must(os.Remove(x.path("learner.log-1")))
+		}
+		x.must(x.start())
+		if x.l.SavedBelow() < saved || !x.Resumed {
+			t.Fatalf("after %d turns it has %d instances of %d: %v", turns, x.l.SavedBelow(), saved,
+				x.Corruption)
+		}
+		x.changeFormat()
+	}
+}
+
+// A start says what it has lost and where. The damaged segment stays until the state is safe.
+func TestHoleIsALoss(t *testing.T) {
+	x := newTestLearner(t)
+	x.changeFormat()
+	hole := x.l.SavedBelow() + 5
+	for range 12 {
+		x.turn()
+	}
+	x.sync()
+	x.sync()
+	paths, _ := filepath.Glob(x.path("log-*"))
+	damaged := ""
+	for _, path := range paths {
+		data, _ := os.ReadFile(path)
+		if at := bytes.Index(data, fmt.Appendf(nil, "<value %d>", hole)); at >= 0 {
+			data[at], damaged = '!', path
+			x.must(os.WriteFile(path, data, 0o600))
+		}
+	}
+	x.must(x.start())
+	if at := x.l.SavedBelow(); x.Resumed || at > hole || at < hole-3 ||
+		!strings.Contains(fmt.Sprint(x.Corruption), damaged+" is missing, or damaged at offset") {
+		t.Fatalf("it starts at %d, with a hole at %d: %v", at, hole, x.Corruption)
+	}
+	for range 300 {
+		x.turn()
+	}
+	if !x.has("!value") {
+		t.Error("the damaged segment is recycled while the loss is pending")
+	}
+	x.hearLeader(x.l.SavedBelow())
+	for range 5 {
+		x.turn()
+	}
+	if x.Corruption != nil || x.at <= hole {
+		t.Errorf("the checkpoint is at %d: %v", x.at, x.Corruption)
+	}
+}
+
+func TestMissingCheckpointIsALoss(t *testing.T) {
+	x := newTestLearner(t)
+	x.changeFormat()
+	x.must(os.Remove(x.path(CheckpointFile)))
+	if x.must(x.start()); x.Resumed || x.Corruption == nil {
+		t.Errorf("it starts at instance %d without a word", x.l.SavedBelow())
+	}
+}
+
+// The log grows by the size of the state between two checkpoints, and no further.
+func TestCheckpointIsDueBySize(t *testing.T) {
+	x := newTestLearner(t)
+	x.app = new(worker)
+	x.must(x.start())
+	x.changeFormat()
+	at, from := x.at, x.growth
+	for turns := 0; x.at == at && turns < 10_000; turns++ {
+		x.turn()
+	}
+	if grown := x.growth - from; grown < x.size || grown > x.size+testSegment {
+		t.Errorf("a checkpoint of %d bytes is due after %d bytes of log", x.size, grown)
+	}
+}
