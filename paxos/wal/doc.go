@@ -1,4 +1,5 @@
-// Package wal is an acceptor's write-ahead log: its promises and votes survive a crash.
+// Package wal is a node's write-ahead log: its acceptor's promises and votes survive a crash, and
+// so does what its learner has delivered.
 //
 // The life of a record:
 //
@@ -7,9 +8,11 @@
 //     (Log.Next, Op.Do, Log.Done).
 //  3. Once the group is on disk, Log.Written has passed the records. The loop then sends the votes
 //     and promises that waited for them.
-//  4. The low watermark passes the instances of a segment. The next group says so, and once that is
-//     on disk too, the segment is recycled.
-//  5. After a crash, Recover reads the segments, and Recovery.Replay hands out the records.
+//  4. The learner delivers the instance, and appends a commit record (Log.AppendDelivered).
+//  5. The low watermark and the learner's checkpoint pass the instances of a segment. It is free
+//     then. Until it is recycled, Log.History reads it for learners that were away.
+//  6. After a crash, Recover or Salvage reads the segments. Recovery.Replay hands out the votes,
+//     and Recovery.History the delivered instances.
 //
 // Log has no clock, no goroutine and does no I/O. The loop's side and the writer's side may each
 // run on a goroutine of its own. In production a Writer drives the second one, on Files, whose
