@@ -97,15 +97,15 @@ type Log struct {
 	next     header   // of the next group commit; at and previous are its place and the one before
 	adds     contents // of the group commit under way
 	op       Op       // under way, if busy
-	busy     bool
-	unclosed bool   // the last group has records, and no later group proves it durable
-	closeAt  int64  // when an empty group shall follow it
-	createAt int64  // when to retry creating a segment; 0: no retry is pending
-	filled   int    // bytes of that segment which partial operations have written
-	againAt  int64  // when to retry op after a full disk; 0: no retry is pending
-	buf      []byte // the group commit that is being written
-	records  uint64 // ever written
-	stalls   func() // test hook; may be nil
+	busy     bool     // changes under the lock
+	unclosed bool     // the last group has records, and no later group proves it durable
+	closeAt  int64    // when an empty group shall follow it
+	createAt int64    // when to retry creating a segment; 0: no retry is pending
+	filled   int      // bytes of that segment which partial operations have written
+	againAt  int64    // when to retry op after a full disk; 0: no retry is pending
+	buf      []byte   // the group commit that is being written
+	records  uint64   // ever written
+	stalls   func()   // test hook; may be nil
 
 	mu sync.Mutex // guards what follows; the writer reads the segments without it
 	segments
@@ -209,8 +209,14 @@ func (l *Log) Rotate() { l.rotate.Store(true) }
 // Shared reports whether the log has version 2, which takes a learner's records too.
 func (l *Log) Shared() bool { return l.shared.Load() }
 
-// End makes the writer stop for good. It is for a log that is about to be removed.
-func (l *Log) End() { l.ended.Store(true) }
+// End makes the writer stop for good, and reports whether its last operation is over. The files may
+// be removed then.
+func (l *Log) End() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ended.Store(true)
+	return !l.busy
+}
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
 const minRewriteSegments = 4

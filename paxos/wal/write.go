@@ -26,8 +26,7 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 		return Op{}, false
 	}
 	if l.againAt != 0 {
-		l.begin(now)
-		return l.op, true
+		return l.op, l.begin(now)
 	}
 	appended, frees := l.load()
 	waits := appended != l.taken.Load() && (l.isUrgent() || now >= l.PauseEnds())
@@ -52,8 +51,7 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 	default:
 		return Op{}, false
 	}
-	l.begin(now)
-	return l.op, true
+	return l.op, l.begin(now)
 }
 
 // load copies what the loop has published to the next header. It returns the position behind the
@@ -85,12 +83,14 @@ func (l *Log) stopped() bool { return l.maxBytes.Load() == 0 || l.ended.Load() }
 // isUrgent reports whether pending records must not wait for the end of the pause.
 func (l *Log) isUrgent() bool { return l.urgent.Load() > l.taken.Load() }
 
-// begin notes that an operation is under way.
-func (l *Log) begin(now int64) {
-	l.busy = true
+// begin notes that an operation is under way, unless End has been called.
+func (l *Log) begin(now int64) bool {
 	l.mu.Lock()
-	l.since = now
-	l.mu.Unlock()
+	defer l.mu.Unlock()
+	if !l.ended.Load() {
+		l.busy, l.since = true, now
+	}
+	return l.busy
 }
 
 // stall lets tests run the loop between two reads of what it has published.

@@ -103,20 +103,20 @@ func (o *oldJournal) checkpointBegins(left bool) {
 func (o *oldJournal) checkpointEnded(size int64) {
 	switch {
 	case o == nil:
-	case !o.replacing:
-		o.WAL.Replaced(size)
-	case o.WAL != nil:
-		o.WAL.End()
-		o.dirty = true // wakes the writer
-		fallthrough
-	default:
+	case o.replacing:
 		o.obsolete = true
+	default:
+		o.WAL.Replaced(size)
 	}
 }
 
 // removed removes an obsolete journal, and reports whether that is done.
 func (o *oldJournal) removed(now paxos.Time, start func(*wal.Work)) bool {
-	return o.obsolete && o.remove.Poll(now, start)
+	if !o.obsolete {
+		return false
+	}
+	o.dirty = true // wakes the writer, so that it ends
+	return (o.WAL == nil || o.WAL.End()) && o.remove.Poll(now, start)
 }
 
 func (o *oldJournal) removeFiles(s *cluster.State) error {
