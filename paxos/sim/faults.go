@@ -39,6 +39,7 @@ type faults struct {
 	asked     []paxos.Change   // of the membership; Epoch: the one that each follows
 	latest    paxos.Membership // newest membership that any node has known
 	complete  paxos.Epoch      // the latest of which a leader has said that it holds
+	behind    paxos.NodeSet    // the minority of replaceOnBareMajority, while that runs
 
 	hostile hostile
 	tearing tearing

@@ -102,6 +102,7 @@ func TestFaultsHappen(t *testing.T) {
 		"restored": {"disks that went back", "late proofs of a rollback", cutsWithRollback},
 		"plain":    {"power cuts after a transfer"},
 		"diverged": {"states with a flaw"},
+		"deployed": {"changes with too few copies"},
 		"slow":     {"frames over a line's queue", "lines that changed"},
 		"mtu":      {"frames over a line's MTU"},
 		"chaos": {"frames dropped", "frames duplicated", "frames corrupted", "frames cut-off",
