@@ -37,6 +37,8 @@ type machine struct {
 	isGone   bool        // switched off permanently
 	level    paxos.Level // feature level of its program, from the next start on
 
+	contacts [paxos.MaxNodes]contact // from its NIC, by the address of the receiver
+
 	// State of the running process.
 	node     *node.Node // nil: the machine is down
 	loop     *dataplane.Loop

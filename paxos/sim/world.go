@@ -76,7 +76,7 @@ func newWorld(cfg *Config) *world {
 		// A probe timeout is the mean and four deviations, each at most a worst round trip.
 		MaxLeaderTimeout: int64(p.timing(5).LeaderTimeout),
 		Sessions:         p.file.Sessions, SessionIdle: paxos.Instance(p.file.SessionIdle),
-		Now: func() int64 { return w.now },
+		Now: func() int64 { return w.now }, Acknowledged: w.acknowledged,
 	})
 	w.registry = newRegistry(w)
 	w.net.Tap(w.onFrame)
@@ -113,6 +113,7 @@ func newWorld(cfg *Config) *world {
 // onFrame sees every event of the network.
 func (w *world) onFrame(e simwire.TapEvent) {
 	w.trace.frame(&e)
+	w.watchContact(&e)
 	switch {
 	case e.Kind == simwire.Delivered:
 		w.watchLeases(&e)

@@ -26,6 +26,8 @@ type leadership struct {
 	index     [paxos.MaxNodes]int8 // of acceptors
 	acceptors [paxos.MaxAcceptors]following
 	proposers [paxos.MaxNodes]candidate
+
+	acknowledged func(leader, acceptor paxos.NodeID) (at int64, ok bool) // see Cluster
 }
 
 // following is which leader an acceptor hears.
@@ -60,7 +62,8 @@ const longAgo = -1 << 62
 
 func newLeadership(s *Suite, c Cluster, l *ledger) *leadership {
 	return &leadership{suite: s, ledger: l, now: c.Now, timeout: c.LeaderTimeout,
-		longest: max(c.LeaderTimeout, c.MaxLeaderTimeout), index: indexOf(c.Members.Acceptors)}
+		longest: max(c.LeaderTimeout, c.MaxLeaderTimeout), index: indexOf(c.Members.Acceptors),
+		acknowledged: c.Acknowledged}
 }
 
 // changing reports whether the membership changed so lately that not everybody knows it.
@@ -167,7 +170,7 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	voters, answered := c.ledger.ofEpoch(m.Epoch), []int64(nil)
 	for node, k := range c.index {
 		if voters.joinEpochs[node] != 0 {
-			answered = append(answered, max(p.answered[k], p.waiting[k]))
+			answered = append(answered, c.lastContact(a.Node, paxos.NodeID(node), k))
 		}
 	}
 	slices.Sort(answered)
@@ -184,6 +187,20 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 			"%v still leads with ballot %v, although no quorum has answered it for %d µs, %d leader timeouts",
 			a, m.Ballot, silence/1000, silence/timeout)
 	}
+}
+
+// lastContact returns when acceptor k last supported a leader, by the leader's clock. On a link
+// that retransmits, acknowledged data counts as an answer.
+func (c *leadership) lastContact(leader, acceptor paxos.NodeID, k int8) int64 {
+	p := &c.proposers[leader]
+	last := max(p.answered[k], p.waiting[k])
+	if c.acknowledged == nil {
+		return last
+	}
+	if at, ok := c.acknowledged(leader, acceptor); ok {
+		return max(last, at-p.behind)
+	}
+	return last
 }
 
 // checkUndisturbed fails if a proposer begins phase 1 although a quorum has been hearing another

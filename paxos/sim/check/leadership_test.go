@@ -40,6 +40,11 @@ func beats(s *script, length, delay int64, ids ...paxos.NodeID) {
 	}
 }
 
+// acknowledgedAt makes the leader's links retransmit. Their last acknowledged data left at a time.
+func acknowledgedAt(s *script, at int64) {
+	s.leadership.acknowledged = func(_, _ paxos.NodeID) (int64, bool) { return at, true }
+}
+
 var begin = prepare(ballot(3, 5))
 
 var leadershipTests = []struct {
@@ -54,6 +59,14 @@ var leadershipTests = []struct {
 	}, ""},
 	{"nobody answers", func(s *script) { beats(s, 600, 20) }, "contact"},
 	{"a minority answers", func(s *script) { beats(s, 600, 20, 2) }, "contact"},
+	{"only data is acknowledged", func(s *script) {
+		acknowledgedAt(s, 300)
+		beats(s, 700, 20)
+	}, ""},
+	{"data was acknowledged long ago", func(s *script) {
+		acknowledgedAt(s, 300)
+		beats(s, 900, 20)
+	}, "contact"},
 	{"answers are late", func(s *script) {
 		beats(s, 300, 20, 1, 2, 3)
 		beats(s, 900, 600, 1, 2, 3)
