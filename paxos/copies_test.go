@@ -56,6 +56,8 @@ var copyCases = []struct {
 		have: []NodeID{1, 2}, missing: 1},
 	{name: "one of only two replicas", learners: []string{replica, replica, plain},
 		have: []NodeID{1, 3}, few: 2},
+	{name: "one of only two replicas, and no other disk",
+		learners: []string{replica, replica, plain}, have: []NodeID{1}, missing: 1, few: 2},
 	{name: "none of only two replicas", learners: []string{replica, replica, plain, plain},
 		have: []NodeID{3, 4}, missing: 1, few: 2},
 	{name: "in memory", learners: []string{replica, replica, plain}, memory: true,
