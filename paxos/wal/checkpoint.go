@@ -84,7 +84,7 @@ var ErrCheckpoint = errors.New("the checkpoint is damaged")
 // ReadCheckpoint reads the learner's state. application is the rest, and fails where it is damaged.
 func ReadCheckpoint(r io.Reader) (s paxos.LearnerState, application io.Reader, err error) {
 	p := &chunkReader{r: r}
-	if err := p.next(); err != nil {
+	if err := p.next(); err != nil && !p.over {
 		return s, nil, err
 	}
 	b := p.rest
@@ -146,9 +146,13 @@ func (p *chunkReader) next() error {
 	if crc32c.Update(n, p.rest) != le.Uint32(h[4:]) {
 		return ErrCheckpoint
 	}
-	p.over = n == 0
-	if p.over {
-		return io.EOF
+	if n > 0 {
+		return nil
 	}
-	return nil
+	// Eight zeros are a valid empty chunk, so a block of zeros must not pass for the end.
+	if _, err := io.ReadFull(p.r, h[:1]); err != io.EOF {
+		return ErrCheckpoint
+	}
+	p.over = true
+	return io.EOF
 }

@@ -53,6 +53,29 @@ func TestCheckpoint(t *testing.T) {
 	}
 }
 
+// A lost write leaves zeros. They are damage wherever they begin, also in place of a chunk's header.
+func TestZerosInCheckpoint(t *testing.T) {
+	var file bytes.Buffer
+	err := WriteCheckpoint(&file, &paxos.LearnerState{Instance: 7}, func(w io.Writer) error {
+		_, err := io.WriteString(w, "application")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for at := range file.Len() - chunkHeader {
+		b := bytes.Clone(file.Bytes())
+		clear(b[at:])
+		if err := VerifyCheckpoint(bytes.NewReader(b)); !errors.Is(err, ErrCheckpoint) {
+			t.Errorf("zeros from offset %d on: %v", at, err)
+		}
+	}
+	only := bytes.NewReader(make([]byte, chunkHeader))
+	if err := VerifyCheckpoint(only); !errors.Is(err, ErrCheckpoint) {
+		t.Errorf("only an empty chunk: %v", err)
+	}
+}
+
 // A log that nobody waits for gathers records for a while after each group.
 func TestPause(t *testing.T) {
 	c := largeConfig
