@@ -62,9 +62,11 @@ func (g *sender) readLog(x *Transfer, l *paxos.Learner) {
 	g.store.Begin(x.start)
 }
 
-// noteEnd remembers where the log ended for a receiver, so that its next request gets a checkpoint.
+// noteEnd remembers that the log had nothing for a receiver, so that its next request gets a
+// checkpoint. The end of a longer tail proves nothing: the records that fill a hole come after
+// those behind it, which only another pass finds.
 func (g *sender) noteEnd(to paxos.NodeID) {
-	if o := g.snapshot; o.isShort() {
+	if o := g.snapshot; o.isShort() && o.log.reached == o.position {
 		g.lacks[to] = o.log.reached + 1
 	}
 }
