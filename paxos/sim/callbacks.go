@@ -3,6 +3,7 @@ package sim
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/sim/check"
 )
@@ -26,6 +27,7 @@ func (m *machine) onStep(s node.Stepped) {
 		m.noteWALPositions(&s)
 	}
 	m.watchParts(&s)
+	m.watchTails(&s)
 	m.watchGaps(&s)
 	m.w.watchPauses(&s)
 	m.checkWithheld(&s)
@@ -33,6 +35,15 @@ func (m *machine) onStep(s node.Stepped) {
 	a.Now = s.Now
 	m.readJoinEpoch(a)
 	m.w.suite.Stepped(a, s.In, s.Out, s.Held)
+}
+
+// watchTails counts the tails from a log that end at a hole, or where their sender is.
+func (m *machine) watchTails(s *node.Stepped) {
+	for i := range s.In {
+		if q := &s.In[i]; q.Kind == paxos.KindStatePart && q.Flags&wire.FlagEnd != 0 {
+			m.w.features[shortTails]++
+		}
+	}
 }
 
 // readJoinEpoch records an acceptor's join epoch and the epoch of its latest membership.
@@ -69,6 +80,11 @@ func (m *machine) onNotice(n node.Notice) {
 		if w.plan.gaps {
 			w.features[learnersTaken]++
 		}
+	}
+	if n.Event.Kind == paxos.EventCaughtUp && n.Event.Node == n.Node {
+		w.features[caughtUpAlone]++
+	} else if n.Event.Kind == paxos.EventCaughtUp {
+		w.features[caughtUp]++
 	}
 	if n.Event.Kind == paxos.EventForgotten ||
 		n.Event.Kind == paxos.EventWentBack && w.profile.rollbackNs == 0 {

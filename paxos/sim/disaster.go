@@ -23,12 +23,22 @@ import (
 func (f *faults) recoverDisaster(r *random) {
 	left := f.endNow(r)
 	id := r.next() | 1
+	if h := f.checkDisaster(&left, id, r); h != nil {
+		again := random{state: id}
+		f.dropTail(&left, h.First, &again)
+		f.forkHistory(&left, &again)
+	}
+}
+
+// checkDisaster recovers a cluster with a new id, and checks its claims. It returns nil if the
+// recovery refuses.
+func (f *faults) checkDisaster(left *leftover, id uint64, r *random) *node.History {
 	file, h, err := left.recover(id, 0, 0, r)
 	if err != nil {
 		if left.isEnough {
 			f.w.suite.Fail("anew", "no cluster begins anew with a majority: %v", err)
 		}
-		return
+		return nil
 	}
 	f.tally["clusters that began anew"]++
 	switch {
@@ -41,12 +51,10 @@ func (f *faults) recoverDisaster(r *random) {
 		f.w.suite.Fail("anew", "a majority is left, and from instance %d on something may be missing",
 			h.Known)
 	}
-	f.checkRecovered(&left, file, h, func(d *paxos.Delivery) {
+	f.checkRecovered(left, file, h, func(d *paxos.Delivery) {
 		f.w.registry.compare(d, d.Instance < h.Known)
 	})
-	again := random{state: id}
-	f.dropTail(&left, h.First, &again)
-	f.forkHistory(&left, &again)
+	return h
 }
 
 // recover forces a new cluster from the surviving files. See node.StateDirs for keep and before.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"testing/iotest"
 
 	"golang.org/x/sys/unix"
 
@@ -39,6 +40,9 @@ type name struct {
 type inode struct {
 	written, synced []byte
 	groups          []int64 // WAL segments only: offset of each write since the first block
+
+	earlier    []byte // what a lost write would have left; of a segment only in the profile "rot"
+	unreadable int    // 1 + the offset at which reading fails; 0: none
 }
 
 const forever = 1 << 30
@@ -88,7 +92,12 @@ func (d *disk) Read(path string) ([]byte, error) {
 
 func (d *disk) Open(path string) (io.ReadCloser, error) {
 	data, err := d.Read(path)
-	return io.NopCloser(bytes.NewReader(data)), err
+	var r io.Reader = bytes.NewReader(data)
+	if i := find(d.names, path); err == nil && d.names[i].file.unreadable > 0 {
+		r = io.MultiReader(io.LimitReader(r, int64(d.names[i].file.unreadable-1)),
+			iotest.ErrReader(unix.EIO))
+	}
+	return io.NopCloser(r), err
 }
 
 func (d *disk) List(string) (names []string, err error) {
@@ -126,6 +135,9 @@ func (d *disk) Rename(from, to string) error {
 		return fs.ErrNotExist
 	}
 	file := d.names[i].file
+	if k := find(d.names, to); k >= 0 {
+		file.earlier = d.names[k].file.synced
+	}
 	d.names = slices.DeleteFunc(d.names,
 		func(n name) bool { return n.path == from || n.path == to })
 	d.names = append(d.names, name{to, file})

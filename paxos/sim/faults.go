@@ -108,7 +108,9 @@ func (f *faults) begin() {
 	f.repeat(p.rollbackNs, &f.disks, f.rollBack)
 	f.repeat(p.attackNs, &f.hostile.random, f.harm)
 	f.repeat(p.keysNs, &f.hostile.random, f.changeKeys)
-	if p.deployed {
+	if p.rots {
+		f.beginRot()
+	} else if p.deployed {
 		f.beginDeployed()
 	}
 }
@@ -148,6 +150,9 @@ func (f *faults) end() {
 	for _, m := range f.w.machines {
 		m.slowdown, m.pausedUntil = 1, 0
 		f.repairDisk(m)
+		if m.up() && m.damaged.pending {
+			f.crash(m)
+		}
 		m.wake(f.w.now)
 		if !m.up() && !m.isGone {
 			m.start()

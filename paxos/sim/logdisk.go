@@ -147,7 +147,11 @@ func (d *logDisk) Create(segment int) error {
 	}
 	path, zeros := d.path+strconv.Itoa(segment), make([]byte, d.m.w.plan.sizes.LogSegment)
 	disk.names = slices.DeleteFunc(disk.names, func(n name) bool { return n.path == path })
-	disk.names = append(disk.names, name{path, &inode{written: zeros, synced: zeros}})
+	file := &inode{written: zeros, synced: zeros}
+	if d.m.w.profile.rots {
+		file.earlier = make([]byte, len(zeros))
+	}
+	disk.names = append(disk.names, name{path, file})
 	disk.synced = slices.Clone(disk.names)
 	return nil
 }
@@ -169,6 +173,9 @@ func (d *logDisk) Write(segment int, offset int64, b []byte) error {
 	}
 	if n := len(f.groups); n == 0 || f.groups[n-1] != offset { // else this is another try
 		f.groups = append(f.groups, offset)
+	}
+	if f.earlier != nil {
+		f.overwrite(int(offset), len(b))
 	}
 	file := f.written[offset:]
 	if err == nil {

@@ -29,6 +29,7 @@ type machine struct {
 	disk     *disk
 	diskLost bool  // since the last start
 	diskFrom int64 // when it got this disk
+	damaged  damaged
 	slowdown int64
 	isCutOff bool         // by leaveBehind
 	late     *lateAnswers // nil: no answers are delayed
@@ -96,6 +97,7 @@ func (m *machine) start() bool {
 	w := m.w
 	m.clock.restart()
 	m.chooseProgram()
+	found := m.expectDamage()
 	port, ways, groups := m.openPort()
 	m.writes = m.writes[:0]
 	c := node.Config{
@@ -143,6 +145,7 @@ func (m *machine) start() bool {
 	m.host.share()
 	m.reportStart()
 	m.checkSaved()
+	m.checkDamage(found)
 	m.diskLost = false
 	w.trace.event(m, "starts, incarnation %x", uint64(n.Incarnation()))
 	m.starts++

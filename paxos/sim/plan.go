@@ -95,12 +95,12 @@ func newPlan(seed uint64, p *Profile) *plan {
 	if p.durable {
 		c.drawLogs(newRandom(seed, "logs"))
 	}
+	c.fitRot(p, newRandom(seed, "rot"))
 	if p.fixed != nil {
 		p.fixed(c)
 	}
-	pool := newRandom(seed, "pool")
+	pool, gaps := newRandom(seed, "pool"), newRandom(seed, "gaps")
 	c.drawPool(&pool)
-	gaps := newRandom(seed, "gaps")
 	c.gaps = gaps.percent(30) && !p.replicas && !p.plain
 	c.policies = make([]sessionPolicy, len(c.file.Nodes))
 	if p.fixed == nil {

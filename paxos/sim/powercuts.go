@@ -47,7 +47,7 @@ func (f *faults) leaveAlone(m *machine) {
 		return o != m && o.up() && o.has(cluster.Learner) && !o.has(cluster.Client) &&
 			f.mayLoseVotes(o) && f.otherLearner(o)
 	})
-	if i < 0 {
+	if i < 0 || f.w.profile.rots { // there the other disk may have an only copy behind a hole
 		return
 	}
 	f.tally["power cuts after a transfer"]++

@@ -17,6 +17,7 @@ import (
 //   - Acceptors with a log: their machines lose power any number of times, also all at once, and
 //     what is being written is then old, new or torn. A minority at a time loses its disk, or a
 //     part of its log, and so its vote.
+//   - Replicas with one log: any number of disks is damaged, while each value keeps a good copy.
 //   - Proposers: their machines crash any number of times, also in the middle of a start, and their
 //     disks may be slow, full, gone, or replaced by an empty one. In some runs some never come
 //     back; one is always left.
@@ -74,6 +75,7 @@ type Profile struct {
 	replicas     bool     // all learners run replicas: see host
 	plain        bool     // one learner runs no replica: see plain.go
 	deployed     bool     // every node has all roles: see deployed.go
+	rots         bool     // deployed, with damaged disks in place of its faults: see rot.go
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames exceed every path's MTU from the start
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
@@ -173,6 +175,10 @@ var Profiles = []*Profile{
 		lossPPM: 10_000, partitionNs: 1500 * ms, pauseNs: 800 * ms, crashNs: 600 * ms,
 		powerNs: 3000 * ms, handoverNs: 500 * ms, behindNs: 800 * ms, keysNs: 100 * ms,
 		deployed: true},
+	{Name: "rot", Help: "3 or 5 replicas whose logs and checkpoints are damaged, several at once",
+		runNs: [2]int64{500 * ms, 1000 * ms}, skewed: true, durable: true, replicas: true,
+		lossPPM: 10_000, partitionNs: 2000 * ms, pauseNs: 1500 * ms, powerNs: 2000 * ms,
+		handoverNs: 500 * ms, keysNs: 500 * ms, deployed: true, rots: true},
 	{Name: "idle", Help: "for speed: heartbeats every 100 ms and nothing else",
 		runNs: [2]int64{2000 * s, 2000 * s}, fixed: (*plan).idle},
 	{Name: "load", Help: "for speed: clients that submit as fast as they are answered",

@@ -155,7 +155,8 @@ func (d *disk) copy() *disk {
 }
 
 func (f *inode) clone() *inode {
-	c := &inode{written: bytes.Clone(f.written), groups: slices.Clone(f.groups)}
+	c := &inode{written: bytes.Clone(f.written), groups: slices.Clone(f.groups),
+		unreadable: f.unreadable}
 	c.synced = c.written // of a segment of a log, whose writes are durable at once
 	if len(f.written) == 0 || len(f.synced) == 0 || &f.written[0] != &f.synced[0] {
 		c.synced = bytes.Clone(f.synced)

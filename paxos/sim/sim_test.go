@@ -14,7 +14,7 @@ import (
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
-	"deployed": 7}
+	"deployed": 7, "rot": 7}
 
 func TestSeeds(t *testing.T) {
 	if testing.Short() {
@@ -103,8 +103,11 @@ func TestFaultsHappen(t *testing.T) {
 		"plain":    {"power cuts after a transfer"},
 		"diverged": {"states with a flaw"},
 		"deployed": {"changes with too few copies"},
-		"slow":     {"frames over a line's queue", "lines that changed"},
-		"mtu":      {"frames over a line's MTU"},
+		"rot": {flippedBit, unreadableBlock, lostWrite, misplacedWrite, lostWrite + inCheckpoints,
+			unreadableBlock + inCheckpoints, holesEverywhere, loneCopies, rangesJoined,
+			cutInRotation, cutInLeaving, cutInCheckpoint, cutInRemoval},
+		"slow": {"frames over a line's queue", "lines that changed"},
+		"mtu":  {"frames over a line's MTU"},
 		"chaos": {"frames dropped", "frames duplicated", "frames corrupted", "frames cut-off",
 			"frames queue-full", "bad links", "partitions",
 			"one-way partitions", "pauses", "slow spells", "crashes", "acceptors without a vote",
@@ -163,8 +166,20 @@ func TestFeaturesHappen(t *testing.T) {
 		"diverged")...)
 	lacks = append(lacks, lacking(t, []string{idleHeartbeats, idleInFaults, leadersWoken,
 		idleCrash}, features, "partition", "crash")...)
+	lacks = append(lacks, lacking(t, []string{caughtUp, caughtUpAlone, shortTails, shortAbsences,
+		votesKept}, features, "rot")...)
 	if len(lacks) > 0 {
 		t.Errorf("no seed has %q", lacks)
+	}
+}
+
+// Catching up from a log has not replaced all snapshots where replicas have logs.
+func TestSnapshotsHappenWithLogs(t *testing.T) {
+	features := func(r *Result) []Count { return r.Features }
+	for _, name := range []string{"disk", "plain", "diverged", "wan", "deployed", "rot"} {
+		if lacks := lacking(t, []string{statesTaken}, features, name); len(lacks) > 0 {
+			t.Errorf("%s: no seed has %q", name, lacks)
+		}
 	}
 }
 

@@ -141,7 +141,7 @@ func (w *world) play() {
 		w.lull(&r)
 		w.pass(r.between(0, 100*ms))
 	}
-	if w.profile.deployed {
+	if w.profile.deployed && !w.profile.rots {
 		w.faults.destroyMinority()
 	}
 	w.faults.end()
@@ -153,6 +153,9 @@ func (w *world) play() {
 	w.checkRecovery()
 	if w.profile.deployed {
 		w.readBack()
+	}
+	if w.profile.rots {
+		w.endRot()
 	}
 }
 

@@ -53,7 +53,7 @@ func TestCheckpoint(t *testing.T) {
 	}
 }
 
-// A lost write leaves zeros. They are damage wherever they begin, also in place of a chunk's header.
+// A lost write leaves zeros. They are damage wherever they begin, also in a chunk's header.
 func TestZerosInCheckpoint(t *testing.T) {
 	var file bytes.Buffer
 	err := WriteCheckpoint(&file, &paxos.LearnerState{Instance: 7}, func(w io.Writer) error {

@@ -1,10 +1,12 @@
 package check
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -12,43 +14,55 @@ import (
 	"wirepaxos/paxos"
 )
 
-// holdings is what a replica would find on its disk at a start. This file reads it as
+// Holdings is what a replica would find intact on its disk at a start. This file reads it as
 // wal/FORMAT.md describes it, and shares no code with package wal.
-type holdings struct {
-	state paxos.Instance            // checkpoint and logs have everything below
-	votes map[paxos.Instance][]byte // the acceptor's batches that are not trimmed
+type Holdings struct {
+	Checkpoint paxos.Instance // the checkpoint has everything below; 0: none, or damaged
+	State      paxos.Instance // checkpoint and logs have everything below
+	Groups     []Group        // of the node's log, the oldest first
+
+	votes  map[paxos.Instance][]byte // the acceptor's batches that are not trimmed
+	copies map[paxos.Instance]bool   // the log has the batch, and says that it is chosen
 }
 
 var le = binary.LittleEndian
 
-func readHoldings(files map[string][]byte) (h holdings) {
-	var journal, log [][]byte
-	for name, data := range files {
+// ReadHoldings reads the files of one node, which are given by name.
+func ReadHoldings(files map[string][]byte) *Holdings {
+	h := &Holdings{votes: map[paxos.Instance][]byte{}, copies: map[paxos.Instance]bool{}}
+	var journal, log []string
+	for _, name := range slices.Sorted(maps.Keys(files)) {
 		switch kind := strings.TrimRight(name, "0123456789"); {
 		case strings.HasSuffix(kind, ".checkpoint"):
-			h.state = paxos.Instance(le.Uint64(data[16:]))
+			h.Checkpoint = checkpointAt(files[name])
 		case strings.HasSuffix(kind, ".learner.log-"):
-			journal = append(journal, data)
+			journal = append(journal, name)
 		case strings.HasSuffix(kind, ".log-"):
-			log = append(log, data)
+			log = append(log, name)
 		}
 	}
-	deliver := func(i paxos.Instance) {
-		if i == h.state {
-			h.state++
-		}
-	}
-	eachRecord(journal, func(_ byte, i paxos.Instance, _ []byte, needed bool) {
-		if needed {
-			deliver(i)
+	h.State, h.Groups = h.Checkpoint, readGroups(files, log)
+	eachRecord(readGroups(files, journal), func(r record, needed bool) {
+		if needed && r.instance == h.State {
+			h.State++
 		}
 	})
-	h.votes = map[paxos.Instance][]byte{}
+	h.readLog()
+	return h
+}
+
+func (h *Holdings) readLog() {
+	deliver := func(i paxos.Instance) {
+		h.copies[i] = true
+		if i == h.State {
+			h.State++
+		}
+	}
 	last := map[paxos.Instance][]byte{} // also the trimmed votes
-	eachRecord(log, func(kind byte, i paxos.Instance, data []byte, needed bool) {
-		switch kind {
+	eachRecord(h.Groups, func(r record, needed bool) {
+		switch i, data := r.instance, r.data; r.kind {
 		case recordAccept:
-			if i >= h.state {
+			if i >= h.State {
 				last[i] = data
 			}
 			if needed {
@@ -64,7 +78,24 @@ func readHoldings(files map[string][]byte) (h holdings) {
 			}
 		}
 	})
-	return h
+}
+
+// checkpointAt returns the instance of a checkpoint, or 0 if a chunk is damaged or missing.
+func checkpointAt(file []byte) paxos.Instance {
+	for b := file; len(b) >= 8; {
+		n := le.Uint32(b)
+		if int(n) > len(b)-8 || crc32.Update(n, castagnoli, b[8:8+n]) != le.Uint32(b[4:]) {
+			return 0
+		}
+		if n == 0 {
+			break
+		}
+		b = b[8+n:]
+		if string(b) == "\x00\x00\x00\x00\x00\x00\x00\x00" { // the empty chunk
+			return paxos.Instance(le.Uint64(file[16:]))
+		}
+	}
+	return 0
 }
 
 const (
@@ -75,27 +106,75 @@ const (
 	recordAccept, recordCommit, recordChosen = 2, 6, 7
 )
 
-// eachRecord visits the records of a log's intact groups, the oldest first. needed says that the
-// newest group neither trims nor supersedes the record.
-func eachRecord(segments [][]byte,
-	visit func(kind byte, i paxos.Instance, data []byte, needed bool)) {
-	groups, newest := map[uint64][]byte{}, uint64(0)
-	for _, segment := range segments {
-		for at := 0; at < len(segment); at += logBlock {
-			if g := groupAt(segment[at:]); g != nil && int(le.Uint32(g[84:])) == at/logBlock {
-				sequence := le.Uint64(g[40:])
-				groups[sequence], newest = g, max(newest, sequence)
+// Group is an intact group commit.
+type Group struct {
+	File   string
+	Offset int
+	Blocks []byte
+}
+
+func (g Group) sequence() uint64    { return le.Uint64(g.Blocks[40:]) }
+func (g Group) first() uint64       { return le.Uint64(g.Blocks[48:]) }
+func (g Group) low() paxos.Instance { return paxos.Instance(le.Uint64(g.Blocks[72:])) }
+
+// IsShared reports whether the group has version 2.
+func (g Group) IsShared() bool { return le.Uint32(g.Blocks[100:]) == 2 }
+
+type record struct {
+	kind     byte
+	instance paxos.Instance
+	data     []byte
+}
+
+func (g Group) records(yield func(record) bool) {
+	for r := g.Blocks[headerBytes(g.Blocks):][:le.Uint32(g.Blocks[96:])]; len(r) > 0; {
+		length := le.Uint32(r[4:])
+		if !yield(record{r[0], paxos.Instance(le.Uint64(r[8:])), r[recordHeader:][:length]}) {
+			return
+		}
+		r = r[recordHeader+(length+7)&^7:]
+	}
+}
+
+// readGroups returns the groups in some segments, the oldest first. It leaves out the remains of a
+// segment's earlier use.
+func readGroups(files map[string][]byte, names []string) (groups []Group) {
+	var segments [][]Group
+	for _, name := range names {
+		var list []Group
+		number, _ := strconv.Atoi(name[strings.LastIndexByte(name, '-')+1:])
+		for at, data := 0, files[name]; at < len(data); at += logBlock {
+			if b := groupAt(data[at:], number, at/logBlock); b != nil {
+				list = appendNewer(list, Group{name, at, b})
 			}
 		}
+		if list != nil {
+			segments = append(segments, list)
+		}
 	}
-	for _, sequence := range slices.Sorted(maps.Keys(groups)) {
-		g, last := groups[sequence], groups[newest]
-		first, low := le.Uint64(last[48:]), le.Uint64(last[72:])
-		for r := g[headerBytes(g):][:le.Uint32(g[96:])]; len(r) > 0; {
-			length, instance := le.Uint32(r[4:]), le.Uint64(r[8:])
-			visit(r[0], paxos.Instance(instance), r[recordHeader:][:length],
-				sequence >= first && instance >= low)
-			r = r[recordHeader+(length+7)&^7:]
+	slices.SortFunc(segments, func(a, b []Group) int {
+		return cmp.Compare(a[len(a)-1].sequence(), b[len(b)-1].sequence())
+	})
+	for _, g := range slices.Concat(segments...) {
+		groups = appendNewer(groups, g)
+	}
+	return groups
+}
+
+func appendNewer(list []Group, g Group) []Group {
+	if len(list) > 0 && g.sequence() <= list[len(list)-1].sequence() {
+		return list
+	}
+	return append(list, g)
+}
+
+// eachRecord visits the records of a log. needed says that the newest group neither trims nor
+// supersedes the record.
+func eachRecord(groups []Group, visit func(r record, needed bool)) {
+	for _, g := range groups {
+		newest := groups[len(groups)-1]
+		for r := range g.records {
+			visit(r, g.sequence() >= newest.first() && r.instance >= newest.low())
 		}
 	}
 }
@@ -104,11 +183,12 @@ func headerBytes(g []byte) uint32 { return groupHeader + 40*(le.Uint32(g[100:])-
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// groupAt returns the blocks of the group commit with which b begins, or nil if it is torn or there
-// is none.
-func groupAt(b []byte) []byte {
+// groupAt returns the blocks of the group commit with which b begins. It returns nil if there is
+// none, or if the group is damaged or was meant for another place.
+func groupAt(b []byte, segment, block int) []byte {
 	if string(b[:4]) != "WPLG" ||
-		crc32.Update(le.Uint32(b), castagnoli, b[8:groupHeader]) != le.Uint32(b[4:]) {
+		crc32.Update(le.Uint32(b), castagnoli, b[8:groupHeader]) != le.Uint32(b[4:]) ||
+		int(le.Uint32(b[80:])) != segment || int(le.Uint32(b[84:])) != block {
 		return nil
 	}
 	g := b[:min(len(b), int(headerBytes(b)+le.Uint32(b[96:])+logBlock-1)&^(logBlock-1))]

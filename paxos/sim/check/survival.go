@@ -25,9 +25,9 @@ func (s *Suite) Survives(files func(paxos.NodeID) map[string][]byte, lost paxos.
 	latest := s.ledger.latest()
 	after, before := latest.voters(), s.ledger.ofEpoch(max(complete, latest.epoch-1)).voters()
 	voters := before | after
-	var disks [paxos.MaxNodes]holdings
+	var disks [paxos.MaxNodes]*Holdings
 	for _, id := range nodesOf(voters &^ lost) {
-		disks[id] = readHoldings(files(id))
+		disks[id] = ReadHoldings(files(id))
 	}
 	for rest := voters &^ lost; rest != 0; rest = (rest - 1) & voters &^ lost {
 		if 2*(rest&before).Len() <= before.Len() || 2*(rest&after).Len() <= after.Len() {
@@ -42,10 +42,10 @@ func (s *Suite) Survives(files func(paxos.NodeID) map[string][]byte, lost paxos.
 }
 
 // rebuild returns the first instance that the disks of some nodes lack, or one above last.
-func (s *Suite) rebuild(disks *[paxos.MaxNodes]holdings, nodes []paxos.NodeID,
+func (s *Suite) rebuild(disks *[paxos.MaxNodes]*Holdings, nodes []paxos.NodeID,
 	last paxos.Instance) (i paxos.Instance) {
 	for _, id := range nodes {
-		i = max(i, disks[id].state)
+		i = max(i, disks[id].State)
 	}
 	hasVote := func(id paxos.NodeID) bool {
 		chosen, _ := s.ledger.chosen(i)

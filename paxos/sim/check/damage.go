@@ -1,0 +1,124 @@
+package check
+
+import (
+	"bytes"
+	"slices"
+
+	"wirepaxos/paxos"
+)
+
+// This file states what replicas with damaged disks are promised:
+//
+//	repair  if every trimmed instance has one good copy, and a majority has kept its votes, the
+//	        cluster comes back by itself with every answered value
+//	damage  an acceptor keeps its vote unless a damaged group may have had an untrimmed one; it gives
+//	        its vote up if one is lost; a learner records that it has lost saved instances
+//
+// A good copy is in an intact checkpoint, or in a log that has both the batch and the record that
+// it is chosen. The votes of the majority are the copies of the untrimmed instances.
+
+// Unreadable begins a block of a log that the disk cannot read.
+const Unreadable = "wirepaxos: this block of the disk is unreadable."
+
+// Harm is what damage to a log means for its acceptor.
+type Harm uint8
+
+// The kinds of harm, the least first.
+const (
+	VotesKept   Harm = iota // it must go on voting
+	VotesUnsure             // nothing on the disk shows whether a vote is lost
+	VotesLost               // it must not vote before it has rejoined
+	Unseen                  // outside the promise: it looks like a torn write, or like no log
+)
+
+// HarmTo compares a shared log before the damage with the files afterwards, which hold after.
+func (h *Holdings) HarmTo(after *Holdings, files map[string][]byte) (harm Harm) {
+	if !slices.ContainsFunc(after.Groups, func(g Group) bool { return g.Offset == 0 }) {
+		return Unseen
+	}
+	newest, end := h.newest(), after.newest()
+	next := end.Offset + len(end.Blocks)
+	if bytes.HasPrefix(files[end.File][next:], []byte(Unreadable)) {
+		harm = VotesUnsure
+	}
+	if end.sequence() != newest.sequence() &&
+		(harm == VotesKept || newest.File != end.File || newest.Offset != next) {
+		return Unseen
+	}
+	intact := map[uint64]bool{}
+	for _, g := range after.Groups {
+		intact[g.sequence()] = true
+	}
+	untrimmed := false // this group or an earlier one has such a vote
+	for _, g := range h.Groups {
+		if g.sequence() < newest.first() {
+			continue
+		}
+		untrimmed = untrimmed || !g.IsShared() || g.high() > newest.low()
+		for r := range g.records {
+			isVote := paxos.RecordKind(r.kind).IsVote() && r.instance >= newest.low()
+			untrimmed = untrimmed || isVote
+			if _, kept := after.votes[r.instance]; isVote && r.kind == recordAccept && !kept {
+				return VotesLost
+			}
+			ofLearner := r.kind == recordCommit || r.kind == recordChosen
+			if untrimmed && !ofLearner && !intact[g.sequence()] {
+				harm = VotesUnsure
+			}
+		}
+		if !g.IsShared() && !intact[g.sequence()] { // version 1 needs even its empty groups
+			harm = VotesUnsure
+		}
+	}
+	return harm
+}
+
+func (h *Holdings) newest() Group { return h.Groups[len(h.Groups)-1] }
+
+func (g Group) high() paxos.Instance { return paxos.Instance(le.Uint64(g.Blocks[groupHeader+24:])) }
+
+// Reaches reports whether the group has a record of an instance at or above i.
+func (g Group) Reaches(i paxos.Instance) bool {
+	for r := range g.records {
+		if r.instance >= i {
+			return true
+		}
+	}
+	return false
+}
+
+// IsShared reports whether the node's log has version 2.
+func (h *Holdings) IsShared() bool { return len(h.Groups) > 0 && h.newest().IsShared() }
+
+// HasJoined reports whether a shared log has a join epoch.
+func (h *Holdings) HasJoined() bool { return le.Uint32(h.newest().Blocks[36:]) != 0 }
+
+// Saved returns the instance below which a shared log says that the learner once had everything.
+func (h *Holdings) Saved() paxos.Instance {
+	return paxos.Instance(le.Uint64(h.newest().Blocks[groupHeader+32:]))
+}
+
+// Trimmed returns the highest low watermark that a leader has announced.
+func (s *Suite) Trimmed() paxos.Instance { return s.trim.low }
+
+// Joined returns the first instance of which no disk has a good copy. lone is the first one before
+// it whose only copy lies behind a hole, or else end.
+func Joined(disks []*Holdings) (end, lone paxos.Instance) {
+	for _, h := range disks {
+		end = max(end, h.State)
+	}
+	for lone = end; ; end++ {
+		copies := 0
+		for _, h := range disks {
+			if h.copies[end] {
+				copies++
+			}
+		}
+		if copies == 0 {
+			return end, lone
+		}
+		if copies > 1 && lone == end {
+			lone++
+		}
+	}
+}
