@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -27,7 +28,7 @@ type fault struct {
 	lasts    time.Duration    // maximum pause after it
 }
 
-// absence is long enough for the leader to evict a replica, which then needs a snapshot.
+// absence is long enough for the leader to evict a replica, which then has to catch up.
 const absence = 3 * time.Second
 
 var faults = []fault{
@@ -42,8 +43,9 @@ var faults = []fault{
 	{"wipe", (*soak).wipeOne, (*soak).hasDiskToLose, time.Second},
 	{"wipe-in-turn", (*soak).wipeInTurn, nil, time.Second},
 	{"wipe-ahead", (*soak).wipeAhead, nil, 0},
-	{"damage-acceptor", damage("*[0-9].log-*[0-9]", inLog), (*soak).hasDiskToLose, time.Second},
-	{"damage-journal", damage("*.learner.log-*[0-9]", inLog), (*soak).hasDiskToLose, time.Second},
+	{"damage-votes", damage(segments, lastVotes), (*soak).hasDiskToLose, time.Second},
+	{"damage-log", damage(segments, inLog), (*soak).hasDiskToLose, time.Second},
+	{"damage-all", (*soak).damageAll, nil, 0},
 	{"damage-checkpoint", damage("*.checkpoint", anywhere), (*soak).hasDiskToLose, time.Second},
 	{"add", (*soak).add, func(s *soak) bool { return len(s.voters) <= s.size }, 0},
 	{"remove", (*soak).remove, func(s *soak) bool { return len(s.voters) > s.size }, 0},
@@ -241,15 +243,42 @@ func damage(pattern string, find func(t *testing.T, paths []string) []extent) fu
 			}
 			return unless(len(extents) > 0, "it has none")
 		})
-		e := extents[s.rand.Int()%len(extents)]
-		at := e.offset + s.rand.Int()%e.size
-		s.log.Printf("-- flip a bit at %d of %s", at, e.path)
-		data, err := os.ReadFile(e.path)
-		must(s.t, err)
-		data[at] ^= 1 << s.rand.IntN(8)
-		must(s.t, os.WriteFile(e.path, data, 0o600))
+		s.flip(extents)
 		s.start(m)
 	}
+}
+
+// flip flips a bit in one of some extents.
+func (s *soak) flip(extents []extent) {
+	e := extents[s.rand.Int()%len(extents)]
+	at := e.offset + s.rand.Int()%e.size
+	s.log.Printf("-- flip a bit at %d of %s", at, e.path)
+	file, err := os.OpenFile(e.path, os.O_RDWR, 0)
+	must(s.t, err)
+	defer file.Close()
+	var b [1]byte
+	_, err = file.ReadAt(b[:], int64(at))
+	must(s.t, err)
+	b[0] ^= 1 << s.rand.IntN(8)
+	_, err = file.WriteAt(b[:], int64(at))
+	must(s.t, err)
+}
+
+// damageAll kills all replicas, and gives each a hole in another part of its trimmed log.
+func (s *soak) damageAll() {
+	s.heal()
+	time.Sleep(time.Second) // clients write
+	s.kill(s.machines...)
+	for k, m := range s.voters {
+		paths, err := filepath.Glob(filepath.Join(m.dir, segments))
+		must(s.t, err)
+		groups, trimmed := readGroups(s.t, paths)
+		part := min(trimmed/len(s.voters), 100)
+		if part > 0 {
+			s.flip(groups[trimmed-(k+1)*part:][:(part+1)/2])
+		}
+	}
+	s.heal()
 }
 
 func anywhere(t *testing.T, paths []string) (all []extent) {
@@ -261,12 +290,30 @@ func anywhere(t *testing.T, paths []string) (all []extent) {
 	return all
 }
 
-// inLog returns the first block of each group that a recovery needs (paxos/wal/FORMAT.md). It omits
-// the last two: the newest may be torn, and damage at the end of a log looks like a torn write.
-func inLog(t *testing.T, paths []string) (needed []extent) {
-	const block, sequenceAt, firstAt = 4096, 40, 48
-	groups := map[uint64]extent{}
-	var first, newest uint64
+// segments matches the files of a node's log.
+const segments = "*[0-9].log-*[0-9]"
+
+// inLog returns the groups of a log, and lastVotes the few at its end that may not be trimmed.
+func inLog(t *testing.T, paths []string) []extent {
+	groups, _ := readGroups(t, paths)
+	return groups
+}
+
+func lastVotes(t *testing.T, paths []string) []extent {
+	groups, trimmed := readGroups(t, paths)
+	return groups[max(0, trimmed-1):]
+}
+
+// readGroups returns the first block of the latest groups of a log (paxos/wal/FORMAT.md), and how
+// many of them have only trimmed votes. It omits the last two: the newest may be torn, and damage
+// at the end of a log looks like a torn write.
+func readGroups(t *testing.T, paths []string) (groups []extent, trimmed int) {
+	const block, sequenceAt, lowAt, highAt, latest = 4096, 40, 72, 320, 2000
+	type group struct {
+		extent
+		sequence, low, high uint64
+	}
+	var all []group
 	for _, path := range paths {
 		if strings.Contains(filepath.Base(path), "damaged") {
 			continue
@@ -274,17 +321,21 @@ func inLog(t *testing.T, paths []string) (needed []extent) {
 		data, err := os.ReadFile(path)
 		must(t, err)
 		for at := 0; at < len(data); at += block {
+			field := func(offset int) uint64 { return binary.LittleEndian.Uint64(data[at+offset:]) }
 			if bytes.HasPrefix(data[at:], []byte("WPLG")) {
-				sequence := binary.LittleEndian.Uint64(data[at+sequenceAt:])
-				groups[sequence], newest = extent{path, at, block}, max(newest, sequence)
-				first = max(first, binary.LittleEndian.Uint64(data[at+firstAt:]))
+				all = append(all,
+					group{extent{path, at, block}, field(sequenceAt), field(lowAt), field(highAt)})
 			}
 		}
 	}
-	for sequence := first; sequence+2 <= newest; sequence++ {
-		needed = append(needed, groups[sequence])
+	slices.SortFunc(all, func(a, b group) int { return cmp.Compare(a.sequence, b.sequence) })
+	for k := max(0, len(all)-latest); k+2 < len(all); k++ {
+		groups = append(groups, all[k].extent)
+		if all[k+1].high <= all[len(all)-2].low {
+			trimmed = len(groups)
+		}
 	}
-	return needed
+	return groups, trimmed
 }
 
 func (s *soak) spare() *machine { return s.oneOf(without(s.machines, s.voters...)) }
