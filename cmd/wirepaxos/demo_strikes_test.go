@@ -200,7 +200,7 @@ func TestLongDemoHangsDisks(t *testing.T) {
 	}
 }
 
-// The logs of a demo stay in the directory that was named: of three acceptors and a learner.
+// The logs of a demo stay in the directory that was named: one for each of three nodes.
 func TestDemoKeepsLogs(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
@@ -210,7 +210,8 @@ func TestDemoKeepsLogs(t *testing.T) {
 		t.Errorf("status %d\n%s\n%s", status, stdout, stderr)
 	}
 	status, stdout, stderr = runProgram(t, "log", "verify", dir)
-	if status != 0 || strings.Count(stdout, ": sound, ") != 4 {
+	old := strings.Count(stdout, ".learner: sound, ") // the run may end during the change of format
+	if status != 0 || strings.Count(stdout, ": sound, ")-old != 3 {
 		t.Errorf("status %d\n%s\n%s", status, stdout, stderr)
 	}
 }

@@ -76,7 +76,7 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 	if lines := linesOf(t, d.replicas[2], d.machines[2]); len(lines) != 1 || lines[0] != "right" {
 		t.Errorf("after the repair it has %q", lines)
 	}
-	for _, pattern := range []string{"memory.checkpoint", "*.learner.log-*"} {
+	for _, pattern := range []string{"memory.checkpoint", "*.log-*"} {
 		if kept, _ := filepath.Glob(filepath.Join(d.dirs[2], "diverged-*", pattern)); kept == nil {
 			t.Errorf("%s was not kept", pattern)
 		}

@@ -45,16 +45,20 @@ func TestLostStateIsNotServed(t *testing.T) {
 	writer := one.dial(0)
 	one.servers[0].quorum.timeout.Store(int64(testTimeout))
 	one.await(func() bool { return writer.do("SET a 1") == "+OK" })
+	files := func(pattern string) []string {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		return paths
+	}
+	one.await(func() bool { return files("*-n1.log-3") != nil && files("*.learner.log-*") == nil })
 	const refused = "GET a => -CLUSTERDOWN…\n" + askExport + "\nSYNC => -CLUSTERDOWN…"
-	for _, start := range []struct{ damaged, script string }{
-		{"*-n1.log-1", "GET a => $1 1"},
-		{"*.learner.log-1", refused},
+	for _, start := range []struct{ removed, script string }{
+		{"*-n1.log-3", "GET a => $1 1"}, // it is empty, but might have had votes
+		{"*.checkpoint", refused},
 		{"nothing", refused},
 	} {
 		one.stop(0)
-		paths, _ := filepath.Glob(filepath.Join(dir, start.damaged))
-		for _, path := range paths {
-			if err := os.Truncate(path, 100); err != nil {
+		for _, path := range files(start.removed) {
+			if err := os.Remove(path); err != nil {
 				t.Fatal(err)
 			}
 		}
