@@ -41,8 +41,8 @@ func TestStateDir(t *testing.T) {
 			t.Errorf("state directory %q: %s is there: %v", named, dir, err)
 		}
 	}
-	if markers, _ := filepath.Glob(filepath.Join(state, "*.marker")); len(markers) != 3 {
-		t.Errorf("left in %s: %v, want the markers of 3 acceptors", state, markers)
+	if logs, _ := filepath.Glob(filepath.Join(state, "*-n[123].log-1")); len(logs) != 3 {
+		t.Errorf("left in %s: %v, want the logs of 3 acceptors", state, logs)
 	}
 }
 

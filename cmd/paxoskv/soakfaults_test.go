@@ -47,6 +47,7 @@ var faults = []fault{
 	{"damage-log", damage(segments, inLog), (*soak).hasDiskToLose, time.Second},
 	{"damage-all", (*soak).damageAll, nil, 0},
 	{"damage-checkpoint", damage("*.checkpoint", anywhere), (*soak).hasDiskToLose, time.Second},
+	{"damage-record", damage("*.state-[12]", anywhere), (*soak).hasDiskToLose, time.Second},
 	{"add", (*soak).add, func(s *soak) bool { return len(s.voters) <= s.size }, 0},
 	{"remove", (*soak).remove, func(s *soak) bool { return len(s.voters) > s.size }, 0},
 	{"replace", (*soak).replace, nil, 0},

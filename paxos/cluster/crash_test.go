@@ -90,6 +90,9 @@ func (d *crashDisk) Rename(from, to string) error {
 }
 
 func (d *crashDisk) Remove(path string) error {
+	if err := d.step("remove", path); err != nil {
+		return err
+	}
 	delete(d.cached, path)
 	return nil
 }

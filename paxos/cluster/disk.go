@@ -31,10 +31,10 @@ type DiskFile interface {
 	Close() error
 }
 
-// maxStateBytes limits the size of a one-line state file.
-const maxStateBytes = 4096
+// maxStateBytes limits the size of a small state file.
+const maxStateBytes = 1 << 16
 
-// read reads a one-line state file.
+// read reads a small state file.
 func read(d Disk, path string) ([]byte, error) {
 	file, err := d.Open(path)
 	if err != nil {

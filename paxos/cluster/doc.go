@@ -1,5 +1,5 @@
-// Package cluster reads and writes the file that configures a cluster, and keeps the small synced
-// files of a node.
+// Package cluster reads and writes the file that configures a cluster, and keeps the state record
+// of a node.
 //
 // The life of a configuration:
 //
@@ -19,6 +19,8 @@
 //
 //  1. DrawIdentity gives an acceptor the right to vote, before the cluster starts (identity.go).
 //  2. OpenState locks the node's files, so that no second process runs the node from them.
+//     Repair restores a lost copy of the state record. While the node runs, Upgrade creates the
+//     record from the files of format 1, and CheckLock notices a deleted directory.
 //  3. An acceptor asks Objection whether it may vote, and calls Mark before its first promise. From
 //     then on it may vote after a restart only if it has its WAL. The other acceptors may readmit
 //     it.

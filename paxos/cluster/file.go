@@ -74,6 +74,7 @@ type File struct {
 	names map[confName]uint16 // of a paxos.conf; nil for a cluster.toml
 
 	bootstraps bool // Cluster may be 0: the replicas bootstrap the cluster (peers.go)
+	laterGroup bool // it is the view of a group other than the first
 }
 
 // Timing holds the periods and time limits of the protocol.

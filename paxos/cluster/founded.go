@@ -1,6 +1,25 @@
 package cluster
 
-import "fmt"
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The pin is the bootstrap state of a directory's node. It is written to founded.pin, since the
+// cluster id in the name of a record follows from it. The record of the node's first group then
+// takes it over. So founded.pin is the newer one while it exists.
+
+const foundedBase = "founded"
+
+// unpinnedEnding is the extension of an empty file that voids the pin in a record. It keeps a node
+// from returning to the cluster that a disaster recovery has ended.
+const unpinnedEnding = "unpinned"
 
 // OpenFounded locks the files in which node.Found keeps its bootstrap state, and creates dir if it
 // is missing. Their names begin with "founded.", so a directory has them for one node only.
@@ -9,7 +28,7 @@ func OpenFounded(dir string) (s *State, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s = &State{disk: hostDisk{}, dir: dir, base: "founded"}
+	s = &State{disk: hostDisk{}, dir: dir, base: foundedBase}
 	s.lock, err = lockFile(s.path("lock"))
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s: %w; each node needs its own", dir, err)
@@ -19,3 +38,72 @@ func OpenFounded(dir string) (s *State, err error) {
 
 // KeepIdentity calls the function KeepIdentity for this directory.
 func (s *State) KeepIdentity(identity uint64) error { return KeepIdentity(s.disk, s.dir, identity) }
+
+// readPin returns the pin as founded.pin has it. The error is fs.ErrNotExist if there is none.
+func (s *State) readPin() ([]byte, error) {
+	data, fileErr := read(s.disk, s.path(keyPin))
+	if len(data) > 0 || fileErr != nil && !errors.Is(fileErr, fs.ErrNotExist) {
+		return data, fileErr
+	}
+	all, err := records(s.disk, s.dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, base := range slices.Sorted(maps.Keys(all)) {
+		_, err := read(s.disk, s.sibling(base).path(unpinnedEnding))
+		if pin := all[base].values[keyPin]; pin != "" && errors.Is(err, fs.ErrNotExist) {
+			return withSum([]byte(pin)), nil
+		}
+	}
+	if s.Lost() {
+		return nil, fs.ErrNotExist
+	}
+	return data, fileErr
+}
+
+func (s *State) writePin(pin []byte) error {
+	if err := s.replaceFile(keyPin, writes(pin)); err != nil {
+		return err
+	}
+	return s.unpinOthers(pin)
+}
+
+// unpinOthers voids the pins in records whose first line differs from that of pin. The line names
+// the cluster.
+func (s *State) unpinOthers(pin []byte) error {
+	head, _, _ := strings.Cut(string(pin), "\n")
+	all, err := records(s.disk, s.dir)
+	for base, r := range all {
+		if other := r.values[keyPin]; other != "" && !strings.HasPrefix(other, head) {
+			err = cmp.Or(err, s.sibling(base).ensureEmpty(unpinnedEnding))
+		}
+	}
+	return err
+}
+
+// takesPin reports whether the record is to hold f.Charter. It is not while founded.pin has
+// another pin.
+func (s *State) takesPin(f *File) bool {
+	if f.Charter == nil || f.laterGroup {
+		return false
+	}
+	pin, err := s.sibling(foundedBase).readPin()
+	return err == nil && bytes.Equal(pin, withSum(f.Charter))
+}
+
+// releasePinFile gives founded.pin up once the record holds it. Without a log an empty file stays,
+// so that an older program does not bootstrap another cluster.
+func (s *State) releasePinFile(f *File, hasLog bool) error {
+	founded := s.sibling(foundedBase)
+	err := cmp.Or(s.unpinOthers(f.Charter), s.remove(s.path(unpinnedEnding)))
+	switch {
+	case err != nil:
+		return err
+	case hasLog:
+		return s.remove(founded.path(keyPin))
+	}
+	return founded.ensureEmpty(keyPin)
+}
+
+// sibling names the files in the same directory that begin with another base.
+func (s *State) sibling(base string) *State { return &State{disk: s.disk, dir: s.dir, base: base} }

@@ -77,6 +77,7 @@ func (f *File) view(i int) *File {
 	v := *f
 	v.Group, v.Groups, v.EtherTypes, v.Firsts = f.Groups[i], nil, nil, nil
 	v.UDPPort += uint16(i)
+	v.laterGroup = i > 0
 	if f.EtherTypes != nil {
 		v.EtherType = f.EtherTypes[i]
 	}

@@ -19,17 +19,14 @@ import (
 // So an operator grants the right to vote, once:
 //
 //  1. DrawIdentity generates 64 random bits and stores them in the state directory. The cluster
-//     file names them (Node.Identity).
-//  2. Objection lets an acceptor vote if its directory has that identity and no marker file of this
-//     cluster.
+//     file names them (Node.Identity). Upgrade moves them into the node's state record.
+//  2. Objection lets an acceptor vote if its directory has that identity, and the node has no
+//     marker of this cluster.
 //  3. Mark writes the marker before the first promise. From then on the acceptor votes only where
 //     its promises are: in its log, or in the process if storage is "memory".
 //
 // An acceptor without that right has no vote until the other acceptors readmit it: see package
 // paxos, Membership.
-
-// identityEnding is the extension of an identity file, whose name is the identity's 16 digits.
-const identityEnding = "identity"
 
 // logEnding is the extension of an acceptor's WAL segment, without the segment number.
 const logEnding = "log-"
@@ -57,7 +54,8 @@ func DrawIdentity(dir string) (uint64, error) {
 // KeepIdentity stores an identity in a state directory, which gives its acceptor the right to vote.
 // Never give the same one twice: the acceptor could vote against its own promises.
 func KeepIdentity(d Disk, dir string, identity uint64) error {
-	return identityFile(d, dir, identity).replace(identityEnding, 1)
+	file := identityFile(d, dir, identity)
+	return file.replaceFile(keyIdentity, writes(file.encode(keyIdentity, 1)))
 }
 
 // KeepIdentities generates an identity for each acceptor without one, and stores those of all
@@ -81,6 +79,7 @@ func (f *File) KeepIdentities(dir string) error {
 	return nil
 }
 
+// identityFile names the file of an identity, whose name is the identity's 16 digits.
 func identityFile(d Disk, dir string, identity uint64) *State {
 	digits := fmt.Sprintf("%016x", identity)
 	return &State{disk: d, dir: dir, base: digits, id: "id=0x" + digits}
@@ -132,11 +131,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	names, err := s.list()
-	if err != nil {
-		return "", err
-	}
-	held, err := s.identities(names)
+	held, err := identities(s.disk, s.dir)
 	if err != nil {
 		return "", err
 	}
@@ -149,7 +144,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 			"it had a vote before it restarted, the leader lets it back in", f.Name, n.ID), nil
 	case marked:
 		return fmt.Sprintf("it has run before (%s), and its promises were in memory, or their log is "+
-			"lost: %s", s.path("marker"), back), nil
+			"lost: %s", s.markerPath(), back), nil
 	case n.Identity != 0 && held[n.Identity], !f.NamesIdentities() && len(held) > 0:
 		return "", nil
 	case f.bootstraps:
@@ -174,6 +169,16 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 		s.dir, n.Identity, f.Name, n.ID, back, initialise), nil
 }
 
+// markerPath returns the file that has the marker.
+func (s *State) markerPath() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.record == nil {
+		return s.path(keyMarker)
+	}
+	return s.path(copyEndings[0])
+}
+
 // MissingIdentity returns what to do if acceptor n has never run in a state directory, and needs an
 // identity that is not there; else "". It changes nothing.
 func (f *File) MissingIdentity(dir string, n Node) string {
@@ -189,7 +194,7 @@ func (f *File) MissingIdentity(dir string, n Node) string {
 			"prints into %s", dir, f.Name)
 	}
 	marked, _ := s.Marked() // Objection returns the error
-	if marked || slices.ContainsFunc(names, s.isLog) {
+	if marked || s.Lost() || slices.ContainsFunc(names, s.isLog) {
 		return "" // it may have been readmitted under another identity
 	}
 	objection, err := s.Objection(f, n)
@@ -220,10 +225,8 @@ func (f *File) NeverRan() string {
 
 // holds reports whether a directory can be read and holds an identity.
 func holds(d Disk, dir string, identity uint64) bool {
-	file := identityFile(d, dir, identity)
-	data, err := read(d, file.path(identityEnding))
-	_, intact := file.decode(identityEnding, data)
-	return err == nil && intact
+	held, _ := identities(d, dir)
+	return held[identity]
 }
 
 // isLog reports whether a file of that name is a segment of the acceptor's log.
@@ -256,25 +259,37 @@ func LogsOn(d Disk, dir string) (bases []string, err error) {
 	return slices.Compact(bases), nil
 }
 
-// identities returns the identities among the files of the directory, without damaged ones.
-func (s *State) identities(names []string) (held map[uint64]bool, err error) {
+// identities returns the identities in a directory, without damaged ones. It reads the records
+// last, since another node may be moving an identity from its file into one.
+func identities(d Disk, dir string) (held map[uint64]bool, err error) {
+	names, err := (&State{disk: d, dir: dir}).list()
+	if err != nil {
+		return nil, err
+	}
 	held = map[uint64]bool{}
 	for _, name := range names {
-		digits, found := strings.CutSuffix(name, "."+identityEnding)
+		digits, found := strings.CutSuffix(name, "."+keyIdentity)
 		identity, ok := parseBits("0x" + digits)
 		if !found || !ok {
 			continue
 		}
-		file := identityFile(s.disk, s.dir, identity)
-		data, err := read(s.disk, file.path(identityEnding))
-		if err != nil {
+		file := identityFile(d, dir, identity)
+		data, err := read(d, file.path(keyIdentity))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf(
 				"%s cannot be read: %w: until it can, its acceptor must not vote",
-				file.path(identityEnding), reason(err))
+				file.path(keyIdentity), reason(err))
 		}
-		if _, intact := file.decode(identityEnding, data); intact {
+		if _, intact := file.decode(keyIdentity, data); intact {
 			held[identity] = true
 		}
 	}
-	return held, nil
+	all, err := records(d, dir)
+	for _, r := range all {
+		for digits := range strings.FieldsSeq(r.values[keyIdentity]) {
+			identity, _ := parseBits("0x" + digits)
+			held[identity] = true
+		}
+	}
+	return held, err
 }

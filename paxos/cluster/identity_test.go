@@ -136,7 +136,7 @@ func TestDamagedIdentity(t *testing.T) {
 				t.Fatalf("before: %q, %v", text, err)
 			}
 			if err := damage(identityFile(s.disk, dir,
-				n.Identity).path(identityEnding)); err != nil {
+				n.Identity).path(keyIdentity)); err != nil {
 				t.Fatal(err)
 			}
 			if text, err := s.Objection(f, n); text == "" && err == nil {

@@ -5,13 +5,13 @@ package cluster
 func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
 	start = max(1, atLeast)
 	for _, s := range nodes {
-		last, err := s.restartCounter("starts")
+		last, err := s.restartCounter(keyStarts)
 		if err != nil {
 			return 0, err
 		}
 		start = max(start, last+1)
 	}
-	if err := replaceAll(nodes, "starts", start); err != nil {
+	if err := replaceAll(nodes, keyStarts, start); err != nil {
 		return 0, err
 	}
 	return start, nil
@@ -23,11 +23,11 @@ func CountStart(nodes []*State, atLeast uint64) (start uint64, err error) {
 func CountStartTicks(nodes []*State, atLeast uint64) (ticks uint64, err error) {
 	ticks = atLeast
 	for _, s := range nodes {
-		whole, err := s.restartCounter("starts")
+		whole, err := s.restartCounter(keyStarts)
 		if err != nil {
 			return 0, err
 		}
-		last, err := s.restartCounter("ticks")
+		last, err := s.restartCounter(keyTicks)
 		if err != nil {
 			return 0, err
 		}
@@ -37,10 +37,10 @@ func CountStartTicks(nodes []*State, atLeast uint64) (ticks uint64, err error) {
 		ticks = max(ticks, last+1)
 	}
 	// "starts" goes first, so that it is never behind "ticks", even after a crash.
-	if err := replaceAll(nodes, "starts", ticks>>8); err != nil {
+	if err := replaceAll(nodes, keyStarts, ticks>>8); err != nil {
 		return 0, err
 	}
-	if err := replaceAll(nodes, "ticks", ticks); err != nil {
+	if err := replaceAll(nodes, keyTicks, ticks); err != nil {
 		return 0, err
 	}
 	return ticks, nil

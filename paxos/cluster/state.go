@@ -10,8 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
@@ -22,32 +22,36 @@ import (
 // MaxRound is above every round that ReserveRounds returns: a ballot has 48 bits for the round.
 const MaxRound = 1 << 48
 
-// State is one node's part of a state directory. Its roles may use it at the same time, each for
-// its own files.
+// State is one node's part of a state directory. Its roles may use it at the same time.
 //
 // Files are named after cluster, group and node, so that nodes and clusters can share a directory:
 //
 //	c9f3c…-g1-n3.lock     locked while the process lives; has its pid
-//	c9f3c…-g1-n3.rounds   all rounds that may have been used are below this number
-//	c9f3c…-g1-n3.marker   exists once an acceptor may have promised something
-//	c9f3c…-g1-n3.log-7    a segment of an acceptor's log (package wal)
-//	c9f3c…-g1-n5.sessions the session settings of a durable learner
-//	c9f3c…-g1-n3.starts   how often a node with a key has started
-//	c9f3c…-g1-n3.ticks    the same number with a fraction (starts.go)
-//	82ab0….identity       an acceptor's right to vote, in any cluster (identity.go)
+//	c9f3c…-g1-n3.state-1  the state record: rounds, marker, start count and so on (record.go)
+//	c9f3c…-g1-n3.state-2  its second copy
+//	c9f3c…-g1-n3.format-2 empty; shows that the node has had a record
+//	c9f3c…-g1-n3.log-7    a segment of a log (package wal)
+//	82ab0….identity       a right to vote that no record has taken yet (identity.go)
 //	founded.*             the bootstrap state of node.Found (founded.go)
 //
-// All but the lock, the log and the last are one line of text with a CRC-32C, and are replaced
-// atomically. A node whose .rounds or .marker file alone was deleted has forgotten its promises,
-// and does not know it: delete its identity too.
+// Until Upgrade a node has a file for each value of the record instead (format1.go).
 type State struct {
 	disk   Disk
 	dir    string
 	base   string // file name without extension
-	id     string // cluster, group and node, as the files spell them
-	lock   *os.File
+	id     string // cluster, group and node, as the files of format 1 spell them
+	node   uint16
 	limit  uint64 // rounds below are reserved; 0: not read yet
 	closed error  // what all calls return after Close
+
+	lock     *os.File
+	lockPath string      // absolute
+	locked   fs.FileInfo // of lock; nil: there is no lock
+
+	mu      sync.Mutex // guards the rest, and is held while the record is written
+	loaded  bool
+	record  *record // nil: the node has format 1
+	unsaved bool    // the record has values from format 1 that its copies may lack
 }
 
 // OpenState locks the files of one node in dir, which it makes if it is missing. If another process
@@ -62,7 +66,14 @@ func OpenState(dir string, cluster uint64, group, node uint16) (*State, error) {
 	s := NewState(hostDisk{}, dir, cluster, group, node)
 	var err error
 	s.lock, err = lockFile(s.path("lock"))
+	if err == nil {
+		s.lockPath, err = filepath.Abs(s.path("lock"))
+	}
+	if err == nil {
+		s.locked, err = s.lock.Stat()
+	}
 	if err != nil {
+		s.Close()
 		return nil, fmt.Errorf("state directory %s: node %d: %w", dir, node, err)
 	}
 	return s, nil
@@ -86,6 +97,7 @@ func NewState(d Disk, dir string, cluster uint64, group, node uint16) *State {
 	return &State{
 		disk: d,
 		dir:  dir,
+		node: node,
 		base: fmt.Sprintf("c%016x-g%d-n%d", cluster, group, node),
 		id:   fmt.Sprintf("cluster=0x%016x group=%d node=%d", cluster, group, node),
 	}
@@ -142,10 +154,11 @@ func (s *State) ReserveRounds(atLeast, n uint64) (first, limit uint64, err error
 		return 0, 0, s.closed
 	}
 	if s.limit == 0 {
-		s.limit, err = s.readLimit()
+		s.limit, err = s.number(keyRounds, "this proposer must not lead", "give it a new node id")
 		if err != nil {
 			return 0, 0, err
 		}
+		s.limit = max(1, s.limit)
 	}
 	first = max(s.limit, atLeast)
 	if n == 0 || n > MaxRound || first > MaxRound-n {
@@ -154,69 +167,34 @@ func (s *State) ReserveRounds(atLeast, n uint64) (first, limit uint64, err error
 				"proposers may still lead; only if none can, begin a new cluster",
 			s.dir, n, first, uint64(MaxRound))
 	}
-	if err := s.replace("rounds", first+n); err != nil {
+	if err := s.replace(keyRounds, first+n); err != nil {
 		return 0, 0, err
 	}
 	s.limit = first + n
 	return first, s.limit, nil
 }
 
-// readLimit returns the lowest round that was never reserved.
-func (s *State) readLimit() (uint64, error) {
-	data, err := read(s.disk, s.path("rounds"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 1, nil
-	}
-	if err != nil {
-		return 0,
-			fmt.Errorf("%s cannot be read: %w: until it can, this proposer must not lead",
-				s.path("rounds"), reason(err))
-	}
-	limit, ok := s.decode("rounds", data)
-	if !ok || limit < 1 || limit > MaxRound {
-		return 0,
-			fmt.Errorf(
-				"%s is damaged or of another node, so this proposer must not lead: "+
-					"give it a new node id", s.path("rounds"))
-	}
-	return limit, nil
-}
-
 // Marked reports whether Mark was called, in this start or an earlier one. A damaged marker file is
 // an error.
 func (s *State) Marked() (bool, error) {
-	mark, err := s.number("marker", "this acceptor must not vote", "give it a new node id")
+	mark, err := s.number(keyMarker, "this acceptor must not vote", "give it a new node id")
 	return mark != 0, err
 }
 
-// number returns the number in a file of this node, or 0 if there is none.
-func (s *State) number(ending, until, remedy string) (uint64, error) {
-	data, err := read(s.disk, s.path(ending))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, fmt.Errorf("%s cannot be read: %w: until it can, %s", s.path(ending), reason(err),
-			until)
-	}
-	value, ok := s.decode(ending, data)
-	if !ok {
-		return 0, fmt.Errorf("%s is damaged or of another node, so %s: %s", s.path(ending), until,
-			remedy)
-	}
-	return value, nil
-}
-
 // SameSessions reports whether f has the settings under which the learner's state was built, as
-// recorded by the last MarkSessions or MarkBeginning.
+// recorded by the last MarkSessions or MarkBeginning. If the record is lost it trusts f, so that
+// disaster recovery can read what is left.
 func (s *State) SameSessions(f *File) (bool, error) {
+	if s.Lost() {
+		return true, nil
+	}
 	value, err := s.madeBy()
 	return value == f.history(f.AcceptorsDigest()) || value == f.history(0), err
 }
 
 // madeBy returns the recorded hash of the learner's settings, or 0.
 func (s *State) madeBy() (uint64, error) {
-	return s.number("sessions", "this learner must not go on with its state", "remove it, and the "+
+	return s.number(keySessions, "this learner must not go on with its state", "remove it, and the "+
 		"state with it")
 }
 
@@ -226,7 +204,7 @@ func (s *State) mark(history uint64) error {
 	if value, err := s.madeBy(); err != nil || value == history {
 		return err
 	}
-	return s.replace("sessions", history)
+	return s.replace(keySessions, history)
 }
 
 // MarkSessions durably records the settings under which a learner delivers.
@@ -252,47 +230,64 @@ func (s *State) Mark() error {
 	if s.closed != nil {
 		return s.closed
 	}
-	return s.replace("marker", 1)
+	return s.replace(keyMarker, 1)
 }
-
-// stateVersion is the version of the files' content.
-const stateVersion = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (s *State) path(ending string) string { return filepath.Join(s.dir, s.base+"."+ending) }
 
-// encode returns the content of a file.
-func (s *State) encode(ending string, value uint64) []byte {
-	line := fmt.Appendf(nil, "wirepaxos %s version=%d %s value=%d", ending,
-		stateVersion, s.id, value)
-	return fmt.Appendf(line, " crc32c=0x%08x\n", crc32.Checksum(line, castagnoli))
+// Open opens a file of this node to read it. The error is fs.ErrNotExist if there is none. For Open
+// and Replace, "verify" and "pin" are files, also when the state record holds them.
+func (s *State) Open(ending string) (io.ReadCloser, error) {
+	var data []byte
+	var err error
+	switch {
+	case ending == keyVerify:
+		data, err = s.text(ending)
+	case ending == keyPin && s.base == foundedBase:
+		data, err = s.readPin()
+	default:
+		return s.disk.Open(s.path(ending))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return io.NopCloser(bytes.NewReader(data)), nil
 }
-
-// decode returns the value of a file that is exactly what encode returns for it.
-func (s *State) decode(ending string, data []byte) (value uint64, ok bool) {
-	_, rest, _ := bytes.Cut(data, []byte(" value="))
-	digits, _, _ := bytes.Cut(rest, []byte(" "))
-	value, err := strconv.ParseUint(string(digits), 10, 64)
-	return value, err == nil && bytes.Equal(data, s.encode(ending, value))
-}
-
-func (s *State) replace(ending string, value uint64) error {
-	return s.Replace(ending, func(w io.Writer) error {
-		_, err := w.Write(s.encode(ending, value))
-		return err
-	})
-}
-
-// Open opens a file of this node to read it. The error is fs.ErrNotExist if there is none.
-func (s *State) Open(ending string) (io.ReadCloser, error) { return s.disk.Open(s.path(ending)) }
 
 // Replace replaces a file atomically and durably with the output of write. After an error the file
 // has the old or the new content.
+func (s *State) Replace(ending string, write func(io.Writer) error) error {
+	if ending != keyVerify && (ending != keyPin || s.base != foundedBase) {
+		return s.replaceFile(ending, write)
+	}
+	var text bytes.Buffer
+	if err := write(&text); err != nil {
+		return err
+	}
+	if ending == keyPin {
+		return s.writePin(text.Bytes())
+	}
+	return s.store(ending, text.String(), text.Bytes())
+}
+
+// writes returns a function that writes data.
+func writes(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+// replaceFile is Replace for a real file. It puts none into a directory that was replaced.
 //
 // After a failed fsync the kernel may have dropped data, and a second fsync would not report it. So
 // each attempt rewrites the whole file.
-func (s *State) Replace(ending string, write func(io.Writer) error) error {
+func (s *State) replaceFile(ending string, write func(io.Writer) error) error {
+	if err := s.CheckLock(); err != nil {
+		return err
+	}
 	path := s.path(ending)
 	temporary := path + ".new" // the lock keeps others away; one left by a crash is overwritten
 	step, err := s.write(temporary, write)

@@ -67,6 +67,8 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 			return s, err
 		}
 		defer w.pin.Close()
+		c.Lost = w.pin.Lost()
+		c.NoFound = c.NoFound || c.Lost // the directory has the files of a cluster
 	}
 	w.Founder, err = found.New(c, kept)
 	if err != nil {

@@ -263,10 +263,11 @@ func TestFoundRestartsAlone(t *testing.T) {
 	spec.StateDir = s.dir(1)
 	refuses(t, spec, "it belongs to node 1")
 	pin := filepath.Join(s.dir(2), "founded.pin")
-	text, _ := os.ReadFile(pin)
-	_ = os.WriteFile(pin, []byte(strings.Replace(string(text), "=64", "=32", 1)), 0o600)
+	_ = os.WriteFile(pin, fmt.Appendf(nil, "%scrc32c=0x00000000\n", got.File.Charter), 0o600)
 	refuses(t, s.spec(2, 1, 2, 3), "founded.pin is damaged")
-	_ = os.Remove(pin)
+	for _, pattern := range []string{"founded.pin", "*.state-?", "*.format-2"} {
+		s.remove(2, pattern)
+	}
 	refuses(t, s.spec(2, 1, 2, 3), "has the log of a cluster")
 	spec = s.spec(4, 4, 5)
 	spec.File.MTU = 1000

@@ -97,6 +97,8 @@ func (f *faults) begin() {
 	f.repeat(p.diskNs, &f.aimed, f.breakDisk)
 	f.repeat(p.powerNs, &f.aimed, func() { f.cutPower(nil) })
 	f.repeat(p.rotNs, &f.disks, f.rot)
+	records := newRandom(f.seed, "records")
+	f.repeat(p.crashNs, &records, func() { f.harmRecord(&records) })
 	ends := newRandom(f.seed, "ends")
 	f.repeat(p.disasterNs, &ends, func() { f.recoverDisaster(&ends) })
 	f.tearing.random = newRandom(f.seed, "torn")

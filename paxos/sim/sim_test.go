@@ -111,7 +111,7 @@ func TestFaultsHappen(t *testing.T) {
 		"chaos": {"frames dropped", "frames duplicated", "frames corrupted", "frames cut-off",
 			"frames queue-full", "bad links", "partitions",
 			"one-way partitions", "pauses", "slow spells", "crashes", "acceptors without a vote",
-			"failed starts"},
+			"failed starts", copiesHarmed, recordsLost},
 	} {
 		faults := func(r *Result) []Count { return r.Faults }
 		if lacks := lacking(t, want, faults, name); len(lacks) > 0 {

@@ -32,6 +32,7 @@ type Config struct {
 	List    Charter       // without cluster id and identities
 	Address string        // of this node in the list; "": it is a client
 	NoFound bool          // it may join a cluster but not bootstrap one
+	Lost    bool          // it has lost its pin, which is why NoFound is set
 	Roams   bool          // peers accept this node at an address that they do not list
 	Draw    func() uint64 // returns random bits, never 0
 }
@@ -243,6 +244,8 @@ func (f *Founder) Waits() string {
 	case f.status.Phase == Pinned:
 		goal = fmt.Sprintf("waiting until all founders have pinned cluster 0x%016x",
 			f.status.Cluster)
+	case f.Lost:
+		goal = "waiting to rejoin the cluster, since both copies of the state record are lost"
 	case f.NoFound:
 		goal = "waiting to join the cluster, since --no-found forbids founding one"
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"wirepaxos/paxos/cluster"
@@ -22,7 +21,7 @@ replicas, and start them too. They take the state, and are spares until
 the old files, c%016x-*, may go.
 `
 
-// repin replaces the bootstrap state file in the directories that have one, and reports whether any
+// repin replaces the bootstrap state in the directories that have one, and reports whether any
 // do. Their nodes become the first membership of f, and all others spares: a replica that returns
 // with an empty disk then needs no identity in a file. The old cluster's file is kept as
 // founded.old.toml, so that the recovery can be repeated after a start has replaced founded.toml.
@@ -30,11 +29,13 @@ func repin(from, f *cluster.File, dirs []string) (repinned bool, err error) {
 	var pins []*storage.Pin
 	var old []found.Status
 	for _, dir := range dirs {
-		_, err := os.Stat(filepath.Join(dir, "founded.pin"))
-		if errors.Is(err, fs.ErrNotExist) {
+		if names, _ := fs.Glob(os.DirFS(dir), "founded.*"); len(names) == 0 {
 			continue
 		}
 		p, kept, err := storage.OpenPin(dir)
+		if errors.Is(err, storage.ErrNoPin) {
+			continue
+		}
 		if err != nil {
 			return false, err
 		}

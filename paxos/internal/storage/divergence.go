@@ -21,14 +21,15 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// The result of the last consistency check is a one-line file. No file means the zero Record.
+// The result of the last consistency check is one line in the state record, or a file in format 1.
+// None means the zero Record.
 const (
 	recordFile   = "verify"
 	recordFormat = "wirepaxos verify version=1 health=%d instance=%d sources=%d copied=%t\n"
 )
 
-// ReadRecord reads what the last run has recorded. If the file is damaged, the replica serves only
-// after a check has confirmed its state.
+// ReadRecord reads what the last run has recorded. If that is damaged or lost, the replica serves
+// only after a check has confirmed its state.
 func ReadRecord(s *cluster.State) (r verify.Record, err error) {
 	file, err := s.Open(recordFile)
 	if errors.Is(err, fs.ErrNotExist) {

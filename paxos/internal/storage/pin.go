@@ -12,7 +12,8 @@ import (
 	"wirepaxos/paxos/internal/found"
 )
 
-// Pin is a node's persistent bootstrap state, the file founded.pin: a found.Status and a checksum.
+// Pin is a node's persistent bootstrap state: a found.Status and a checksum. It is in the file
+// founded.pin until the node's state record takes it over.
 type Pin struct {
 	*cluster.State
 	identity uint64 // stored in the directory; 0: none yet
@@ -20,7 +21,11 @@ type Pin struct {
 
 const pinSum = "crc32c=0x%08x\n"
 
-// OpenPin locks the file and reads it. The status is nil at a first start.
+// ErrNoPin is in the error of OpenPin for a directory whose node was started from a cluster file.
+var ErrNoPin = errors.New("no founded.pin")
+
+// OpenPin locks the pin and reads it. The status is nil at a first start, and if it was lost with
+// the state record: see Lost.
 func OpenPin(dir string) (*Pin, *found.Status, error) {
 	state, err := cluster.OpenFounded(dir)
 	if err != nil {
@@ -42,9 +47,9 @@ func (p *Pin) load() (*found.Status, error) {
 	data, err := p.read("pin")
 	if errors.Is(err, fs.ErrNotExist) {
 		logs, err := cluster.Logs(p.Dir())
-		if len(logs) > 0 {
-			err = fmt.Errorf("it has the log of a cluster (%s.*) but no founded.pin: start it with "+
-				"that cluster's file (--config), or name an empty directory", logs[0])
+		if len(logs) > 0 && !p.Lost() {
+			err = fmt.Errorf("it has the log of a cluster (%s.*) but %w: start it with that "+
+				"cluster's file (--config), or name an empty directory", logs[0], ErrNoPin)
 		}
 		return nil, err
 	}

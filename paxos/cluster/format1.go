@@ -1,0 +1,200 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// In format 1 each value of the state record is a file, with its key as extension. A number is one
+// line of text with a CRC-32C. A node whose .rounds or .marker file alone was deleted has forgotten
+// its promises, and does not know it: delete its identity too.
+
+// stateVersion is the version of the files' content.
+const stateVersion = 1
+
+// counters are the numbers that never decrease.
+var counters = []string{keyRounds, keyMarker, keyStarts, keyTicks}
+
+// encode returns the content of a file.
+func (s *State) encode(ending string, value uint64) []byte {
+	line := fmt.Appendf(nil, "wirepaxos %s version=%d %s value=%d", ending,
+		stateVersion, s.id, value)
+	return fmt.Appendf(line, " crc32c=0x%08x\n", crc32.Checksum(line, castagnoli))
+}
+
+// decode returns the value of a file that is exactly what encode returns for it.
+func (s *State) decode(ending string, data []byte) (value uint64, ok bool) {
+	_, rest, _ := bytes.Cut(data, []byte(" value="))
+	digits, _, _ := bytes.Cut(rest, []byte(" "))
+	value, err := strconv.ParseUint(string(digits), 10, 64)
+	inRange := ending != keyRounds || value >= 1 && value <= MaxRound
+	return value, err == nil && inRange && bytes.Equal(data, s.encode(ending, value))
+}
+
+// readNumberFile returns the number in a file of this node, or 0 if there is none.
+func (s *State) readNumberFile(ending, until, remedy string) (uint64, error) {
+	data, err := read(s.disk, s.path(ending))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%s cannot be read: %w: until it can, %s", s.path(ending), reason(err),
+			until)
+	}
+	value, ok := s.decode(ending, data)
+	if !ok {
+		return 0, fmt.Errorf("%s is damaged or of another node, so %s: %s", s.path(ending), until,
+			remedy)
+	}
+	return value, nil
+}
+
+// readFormat1 returns the values in the node's files.
+func (s *State) readFormat1() (map[string]string, error) {
+	values := map[string]string{}
+	for _, key := range append([]string{keySessions}, counters...) {
+		value, err := s.readNumberFile(key, "this node keeps the old format",
+			"stop the node and empty its directory, and it rejoins")
+		if err != nil {
+			return nil, err
+		}
+		if value != 0 {
+			values[key] = strconv.FormatUint(value, 10)
+		}
+	}
+	text, err := read(s.disk, s.path(keyVerify))
+	if errors.Is(err, fs.ErrNotExist) {
+		return values, nil
+	}
+	values[keyVerify] = string(text)
+	return values, err
+}
+
+// mergeFormat1 raises the counters of a record to those in intact files beside it. An older program
+// may have run after a crash during Upgrade.
+func (s *State) mergeFormat1(values map[string]string) {
+	for _, key := range counters {
+		old, _ := s.readNumberFile(key, "", "")
+		if value, _ := strconv.ParseUint(values[key], 10, 64); old > value {
+			values[key] = strconv.FormatUint(old, 10)
+			s.unsaved = true
+		}
+	}
+}
+
+// Upgrade moves the small files of a node of f into its state record, which older programs cannot
+// read. It writes nothing if that is done. After an error it may be called again.
+func (s *State) Upgrade(f *File) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := cmp.Or(s.closed, s.intact()); err != nil {
+		return err
+	}
+	if s.record == nil {
+		values, err := s.readFormat1()
+		if err != nil {
+			return err
+		}
+		// Even a failed write may leave a copy, so all changes go to the record from here on.
+		s.record, s.unsaved = &record{values: values}, true
+	}
+	return s.upgrade(f)
+}
+
+// upgrade brings both copies up to date, and only then removes the files that they replace.
+func (s *State) upgrade(f *File) error {
+	n, _ := f.Node(s.node) // a node that the file lacks has no identity and no log
+	values := maps.Clone(s.record.values)
+	identities, err := s.ownIdentities(f, n)
+	if err != nil {
+		return err
+	}
+	if len(identities) > 0 {
+		values[keyIdentity] = strings.Join(identities, " ")
+	}
+	pins := s.takesPin(f)
+	if pins {
+		values[keyPin] = string(f.Charter)
+	}
+	if s.unsaved || s.record.faults != [2]string{} || !maps.Equal(values, s.record.values) {
+		if err := s.save(values); err != nil {
+			return err
+		}
+		s.unsaved = false
+	}
+	if err := s.ensureEmpty(formatEnding); err != nil {
+		return err
+	}
+	// A log makes older programs refuse the directory. Without one, empty files do.
+	hasLog := f.Storage == StorageWAL && n.Roles&(Acceptor|Learner) != 0
+	old := []string{s.path(keySessions), s.path(keyStarts), s.path(keyTicks), s.path(keyVerify)}
+	for _, digits := range identities {
+		old = append(old, filepath.Join(s.dir, digits+"."+keyIdentity))
+	}
+	for _, file := range []struct {
+		key  string
+		role Roles
+	}{{keyMarker, Acceptor}, {keyRounds, Proposer}} {
+		if hasLog || !n.Roles.Has(file.role) {
+			old = append(old, s.path(file.key))
+		} else {
+			err = cmp.Or(err, s.ensureEmpty(file.key))
+		}
+	}
+	if err == nil {
+		err = s.remove(old...)
+	}
+	if err == nil && pins {
+		err = s.releasePinFile(f, hasLog)
+	}
+	return err
+}
+
+// ownIdentities returns the digits of the identities that belong into the record of n. A directory
+// that bootstraps has one node, so all of its identities do.
+func (s *State) ownIdentities(f *File, n Node) ([]string, error) {
+	held, err := identities(s.disk, s.dir)
+	own := strings.Fields(s.record.values[keyIdentity])
+	for identity := range held {
+		if identity == n.Identity || f.Charter != nil {
+			own = append(own, fmt.Sprintf("%016x", identity))
+		}
+	}
+	slices.Sort(own)
+	return slices.Compact(own), err
+}
+
+// ensureEmpty makes a file of this node an empty one, unless it is.
+func (s *State) ensureEmpty(ending string) error {
+	if data, err := read(s.disk, s.path(ending)); err == nil && len(data) == 0 {
+		return nil
+	}
+	return s.replaceFile(ending, writes(nil))
+}
+
+// remove durably removes those of the files that exist.
+func (s *State) remove(paths ...string) error {
+	names, err := s.list()
+	removed := false
+	for _, path := range paths {
+		if err == nil && slices.Contains(names, filepath.Base(path)) {
+			err, removed = s.disk.Remove(path), true
+		}
+		if errors.Is(err, fs.ErrNotExist) { // another group has removed the identity
+			err = nil
+		}
+	}
+	if err == nil && removed {
+		err = s.disk.SyncDir(s.dir)
+	}
+	return err
+}
