@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -114,22 +115,35 @@ func (l *Loss) setAsideLog(store wal.Store, of cluster.Roles, cause error) error
 // copySegment records the loss, and keeps a copy of the damaged segment of a log that stays in use.
 func (l *Loss) copySegment(damage *wal.DamageError) error {
 	ending := fmt.Sprint("log-", damage.Segment)
-	if err := l.prepare(l.dir.Base()+"."+ending, damage); err != nil {
-		return err
-	}
-	file, err := l.dir.Open(ending)
+	content, err := l.readable(ending)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return l.begin(damage)
 	}
 	if err != nil {
 		return err
 	}
-	defer file.Close()
+	kept, err := l.readable(ending + damagedEnding)
+	if err == nil && l.Pending() && bytes.Equal(kept, content) {
+		return l.dir.Disk().SyncDir(l.dir.Dir()) // an earlier start made the copy, and then failed
+	}
+	if err := l.prepare(l.dir.Base()+"."+ending, damage); err != nil {
+		return err
+	}
 	return l.dir.Replace(ending+damagedEnding, func(w io.Writer) error {
-		content, _ := io.ReadAll(file) // up to a block that cannot be read
 		_, err := w.Write(content)
 		return err
 	})
+}
+
+// readable returns the content of a file, up to a block that cannot be read.
+func (l *Loss) readable(ending string) ([]byte, error) {
+	file, err := l.dir.Open(ending)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	content, _ := io.ReadAll(file)
+	return content, nil
 }
 
 // setAsideCheckpoint records the loss, and renames the learner's checkpoint.
