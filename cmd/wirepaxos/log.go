@@ -13,16 +13,20 @@ import (
 func newLog() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "log",
-		Short: "Inspect the write-ahead logs of acceptors",
-		Long: `With storage = "wal" an acceptor keeps its promises and votes in a log, in its
-state directory. These commands read all logs in a directory and change nothing.
-End the nodes first: a log that is being written may look damaged.
+		Short: "Inspect the write-ahead logs of stopped nodes",
+		Long: `With storage = "wal" a node keeps a log in its state directory: its acceptor's
+promises and votes, and what its learner has delivered since the checkpoint.
+Below level 1 the learner has a log of its own, NAME.learner. These commands
+read all logs in a directory and change nothing. End the nodes first: a log that
+is being written may look damaged. "admin verify" checks a running node.
 
-A damaged log has lost votes and cannot be repaired. Its acceptor rejoins as a
-new member, provided that the others are a majority.`,
+For each damage they name file and offset, and say what the next start does. A
+learner fetches lost state from another node. An acceptor that has lost votes
+rejoins, provided that the others are a majority. Damage to data that no start
+needs has no effect.`,
 	}
 	c.AddCommand(
-		newLogReader("inspect", "Show what each acceptor has promised and accepted",
+		newLogReader("inspect", "Show what each node has promised, accepted and delivered",
 			(*wal.Report).Contents),
 		newLogReader("verify", "Check each log for damage", (*wal.Report).Size))
 	return c
@@ -33,7 +37,7 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 	var asJSON bool
 	c := &cobra.Command{
 		Use: name + " DIR", Short: short, Args: cobra.ExactArgs(1),
-		Long:    short + ".\n\nExit status 1: one is damaged.",
+		Long:    short + ".\n\nExit status 1: one has damage that a start cannot ignore.",
 		Example: "  wirepaxos log " + name + " " + defaultState,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := readLogs(args[0])
@@ -42,13 +46,11 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 			}
 			damaged := 0
 			for _, r := range all {
-				what := text(r)
 				if r.Damage != nil {
-					what = r.Damage.Error()
 					damaged++
 				}
 				if !asJSON {
-					fmt.Printf("%s: %s\n", r.Log, what)
+					fmt.Printf("%s: %s\n", r.Log, text(r))
 				}
 			}
 			if asJSON {

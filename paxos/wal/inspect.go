@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"wirepaxos/paxos"
@@ -39,75 +39,131 @@ type Report struct {
 	Saved      paxos.Instance `json:"saved"`      // they had everything below
 	VotesLost  bool           `json:"votes_lost"` // the acceptor must rejoin
 
-	Damage *DamageError `json:"damage,omitempty"` // in version 1 only the sizes are known then
+	// Damage is the first damage that costs votes or state. Without a Version only the sizes are
+	// known then.
+	Damage *DamageError `json:"damage,omitempty"`
+
+	findings []string // each damage, and what a start does about it
 }
 
-// Inspect reads the log base.log-* in a state directory and changes nothing. Damage is in the
-// report. The log of a running node may look damaged.
+// journalEnding ends the name of a learner's own log, which has version 1.
+const journalEnding = ".learner"
+
+// What a start does about damage.
+const (
+	rejoins = "The acceptor rejoins by itself when it starts; the others must be a majority."
+	fetches = "The learner fetches the lost state when it starts; another node must have it."
+	ignores = "No action is needed: a start does not need that part."
+)
+
+// Inspect reads the log base.log-* in a state directory, in version 2 with its checkpoint, and
+// changes nothing. Damage is in the report. The log of a running node may look damaged.
 func Inspect(dir, base string) (*Report, error) {
+	p := &Report{Log: base}
+	err := p.open(dir, base, func(r *Recovery) error {
+		if err := p.read(r); err != nil || !r.Shared() {
+			return err
+		}
+		return p.readLearner(r, dir)
+	})
+	var damage *DamageError
+	home, isJournal := strings.CutSuffix(base, journalEnding)
+	if !errors.As(err, &damage) && !(isJournal && errors.Is(err, ErrNone)) {
+		return p, err
+	}
+	switch {
+	case !isJournal:
+		p.VotesLost = true
+		p.note(err, rejoins)
+	case isShared(dir, home): // that log's report says whether anything is lost
+		p.findings = append(p.findings, "it is the rest of an old journal, which a start removes")
+	case damage == nil:
+		return p, err
+	default:
+		p.note(err, fetches)
+	}
+	return p, nil
+}
+
+// open reads a log, notes its size, and calls use.
+func (p *Report) open(dir, base string, use func(*Recovery) error) error {
 	f, err := openDir(dir, base, 0, os.O_RDONLY)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	made, err := f.Segments()
-	if err != nil {
-		return nil, err
+	if len(f.open) == 0 {
+		return fmt.Errorf("%s: %w", f.Path(1), ErrNone)
 	}
-	if len(made) == 0 {
-		return nil, fmt.Errorf("%s: %w", f.Path(1), ErrNone)
+	for n, file := range f.open {
+		info, err := file.Stat()
+		if err != nil {
+			return fault("read", f.Path(n), err)
+		}
+		f.size = max(f.size, int(info.Size())) // a shorter one is truncated
+		p.Segments, p.DiskBytes = p.Segments+1, p.DiskBytes+info.Size()
 	}
-	info, err := os.Stat(f.Path(made[0]))
-	if err != nil {
-		return nil, fault("read", f.Path(made[0]), err)
-	}
-	f.size = int(info.Size())
-	report := &Report{Log: base, Segments: len(made), DiskBytes: int64(len(made)) * info.Size()}
 	r, err := read(f, Config{Segment: f.size})
-	if err == nil {
-		err = report.read(r)
+	if err != nil {
+		return err
 	}
-	if err == nil && r.Shared() {
-		err = report.readLearner(r, filepath.Join(dir, base+".checkpoint"))
-	}
-	if errors.As(err, &report.Damage) {
-		err = nil
-	}
-	return report, err
+	return use(r)
 }
 
-// readLearner follows the log from the checkpoint on, and returns the first damage of the node.
-func (p *Report) readLearner(r *Recovery, checkpoint string) error {
-	var damage error
-	file, err := os.Open(checkpoint)
-	if err == nil {
-		defer file.Close()
-		state, application, err := ReadCheckpoint(file)
-		if err == nil {
-			_, err = io.Copy(io.Discard, application)
-		}
-		if err == nil {
-			p.Checkpoint = state.Instance
-		} else {
-			offset, _ := file.Seek(0, io.SeekCurrent) // the end of the damaged chunk
-			damage = &DamageError{File: checkpoint, Offset: offset}
-		}
-	} else if !errors.Is(err, os.ErrNotExist) {
-		return fault("open", checkpoint, err)
+func isShared(dir, base string) (shared bool) {
+	_ = new(Report).open(dir, base, func(r *Recovery) error { shared = r.Shared(); return nil })
+	return shared
+}
+
+// note records a DamageError and its effect.
+func (p *Report) note(damage error, effect string) {
+	if p.Damage == nil {
+		errors.As(damage, &p.Damage)
 	}
-	p.Delivered, p.Saved, p.VotesLost = p.Checkpoint, r.Saved(), r.lost != nil
-	err = r.History(p.Checkpoint).Replay(func(record *paxos.Record) error {
+	p.findings = append(p.findings, fmt.Sprintf("%v. %s", damage, effect))
+}
+
+// readLearner follows the log from the checkpoint on, as a start does.
+func (p *Report) readLearner(r *Recovery, dir string) (err error) {
+	checkpoint := filepath.Join(dir, p.Log+".checkpoint")
+	var damage *DamageError
+	_, absent := os.Lstat(checkpoint)
+	if absent == nil {
+		p.Checkpoint, err = ScrubCheckpoint(checkpoint, func(int) error { return nil })
+		if err != nil && !errors.As(err, &damage) {
+			return err
+		}
+	}
+	p.Delivered, p.Saved = p.Checkpoint, r.Saved()
+	each := func(record *paxos.Record) error {
 		if record.Instance == p.Delivered {
 			p.Delivered++
 		}
 		return nil
-	})
-	// Until the change of format is complete, a journal of version 1 has the first instances.
-	journal, _ := numbers(filepath.Split(strings.TrimSuffix(checkpoint, "checkpoint") + "learner"))
-	if p.Delivered < p.Saved && len(journal) == 0 {
-		damage = cmp.Or(damage, r.Hole(p.Delivered), error(&DamageError{File: checkpoint}))
 	}
-	return cmp.Or(err, r.lost, damage)
+	// Until the change of format is complete, the old journal has the first instances.
+	journal := new(Report).open(dir, p.Log+journalEnding,
+		func(old *Recovery) error { return old.Replay(each) })
+	if err := r.History(p.Delivered).Replay(each); err != nil {
+		return err
+	}
+	var hole, lost *DamageError
+	if i := slices.IndexFunc(r.found, func(s segment) bool { return s.hole > 1 }); i >= 0 {
+		errors.As(r.damage(place{r.found[i].number, r.found[i].hole - 1}, 0), &hole)
+	}
+	switch {
+	case p.Delivered < p.Saved:
+		if !errors.As(journal, &lost) && (hole != nil || absent == nil) {
+			errors.As(r.Hole(p.Delivered), &lost)
+		}
+		p.note(cmp.Or(damage, lost, &DamageError{File: checkpoint}), fmt.Sprintf(
+			"The state ends at instance %d, and had reached %d. %s", p.Delivered, p.Saved, fetches))
+	case damage != nil:
+		p.note(damage, "No state is lost: a start replays the log instead.")
+	case hole != nil && r.lost == nil:
+		p.findings = append(p.findings, fmt.Sprintf("%v. %s", hole, ignores))
+	}
+	return nil
 }
 
 func (p *Report) read(r *Recovery) error {
@@ -118,6 +174,8 @@ func (p *Report) read(r *Recovery) error {
 	p.Promised, p.PromisedTo = state.Promised.String(), fmt.Sprintf("0x%016x", state.PromisedTo)
 	p.Torn, p.Version = r.Torn(), int(h.version)
 	if r.lost != nil {
+		p.VotesLost = true
+		p.note(r.lost, rejoins)
 		return nil
 	}
 
@@ -154,13 +212,24 @@ func countValues(batch []byte) (n int) {
 	return n
 }
 
-// Size returns a one-line summary of an intact log.
+// Size returns a one-line summary of the log, and a line for each damage.
 func (p *Report) Size() string {
-	return fmt.Sprintf("sound, %d instances in %d segments", p.Instances, p.Segments)
+	if p.Damage != nil {
+		return p.withFindings("damaged")
+	}
+	text := fmt.Sprintf("sound, %d instances in %d segments", p.Instances, p.Segments)
+	return p.withFindings(text)
 }
 
-// Contents describes an intact log in several lines.
+func (p *Report) withFindings(text string) string {
+	return strings.Join(append([]string{text}, p.findings...), "\n  ")
+}
+
+// Contents describes the log in several lines.
 func (p *Report) Contents() string {
+	if p.Version == 0 || p.VotesLost {
+		return p.Size()
+	}
 	text := fmt.Sprintf(`acceptor %d of cluster %s, group %d
   promised  ballot %s, to incarnation %s
   trimmed   below instance %d
@@ -178,5 +247,5 @@ func (p *Report) Contents() string {
 	if p.Torn != "" {
 		text += "\n  torn      " + p.Torn
 	}
-	return text
+	return p.withFindings(text)
 }
