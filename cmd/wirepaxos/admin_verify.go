@@ -21,7 +21,7 @@ func newAdminVerify() *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "verify SOCKET",
-		Short: "Compare the logs and states of all replicas now",
+		Short: "Compare all replicas now, and scrub the files of one",
 		Long: `Asks a replica to put a marker into the log. Each replica digests its state at
 that marker while it goes on serving, and the digests are compared. Where the
 application has no digest, the logs alone are compared.
@@ -31,7 +31,11 @@ subdirectory of its state directory, and installs a snapshot. If no state has a
 majority, the replicas refuse their clients and nothing is replaced. --keep then
 says whose state is right: every replica with another one installs it.
 
-The exit status is 0 only if all replicas answered and are the same.`,
+The process behind SOCKET also scrubs its log and checkpoint, and heals damage
+from memory. A process without a learner does only that.
+
+The exit status is 0 only if all replicas answered and are the same, and no
+damage is left on this node.`,
 		Example: "  wirepaxos admin verify /run/wirepaxos/paxoskv-1/control",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -39,22 +43,27 @@ The exit status is 0 only if all replicas answered and are the same.`,
 			if c.Flags().Changed("keep") {
 				request += fmt.Sprint(" keep=", keep)
 			}
+			deadline := time.Now().Add(timeout)
 			v, logs, err := awaitVerification(args[0], request, group, timeout)
+			if err == nil {
+				err = awaitScrubs(args[0], group, deadline, v)
+			}
 			switch {
 			case err != nil:
 				return control.Failed("%w", err)
 			case !asJSON:
-				return printVerification(os.Stdout, v, logs)
+				printDisks(os.Stdout, v.Disks)
+				return cmp.Or(printVerification(os.Stdout, v, logs), diskError(v.Disks))
 			}
 			if err := printJSON(v); err != nil {
 				return err
 			}
-			return verificationError(v, logs)
+			return cmp.Or(verificationError(v, logs), diskError(v.Disks))
 		},
 	}
 	f := c.Flags()
 	f.Uint16Var(&keep, "keep", 0, "replica whose state is correct; overrides the majority")
-	f.DurationVar(&timeout, "timeout", 5*time.Minute, "how long to wait for the digests")
+	f.DurationVar(&timeout, "timeout", 5*time.Minute, "how long to wait for digests and scrub")
 	f.BoolVar(&asJSON, "json", false, "print the result as JSON")
 	f.Uint16Var(&group, "group", 0, "group to compare, where the process runs several")
 	return c
@@ -92,9 +101,61 @@ func awaitVerification(socket, request string, group uint16, timeout time.Durati
 	}
 }
 
+// awaitScrubs updates v.Disks until their scrubs have ended.
+func awaitScrubs(socket string, group uint16, deadline time.Time, v *control.Verification) error {
+	request := control.ForGroup(fmt.Sprint("verify after=", v.After), group)
+	for told := time.Now(); ; time.Sleep(verifyPoll) {
+		i := slices.IndexFunc(v.Disks, func(d control.DiskStatus) bool { return d.Scrubbing })
+		if i < 0 || time.Now().After(deadline) {
+			return nil
+		}
+		if d := v.Disks[i]; time.Since(told) >= verifyProgress {
+			told = time.Now()
+			fmt.Fprintf(os.Stderr, "node %d is scrubbing: %d MB read since its start, %d damaged "+
+				"files to heal\n", d.ID, d.ScrubbedBytes/1e6, d.DamagesFound-d.DamagesHealed)
+		}
+		var next control.Verification
+		if err := control.Ask(socket, request, &next); err != nil {
+			return err
+		}
+		v.Disks = next.Disks
+	}
+}
+
+// printDisks prints the recent damage of each node, and the result of its scrub.
+func printDisks(to io.Writer, disks []control.DiskStatus) {
+	for _, d := range disks {
+		for _, one := range d.Damages {
+			fmt.Fprintf(to, "node %d, %s: %s; healed: %s\n", d.ID, one.Found, one.What,
+				cmp.Or(one.Healed, "not yet"))
+		}
+		if diskError([]control.DiskStatus{d}) == nil {
+			fmt.Fprintf(to, "node %d has scrubbed its files: they are intact\n", d.ID)
+		}
+	}
+}
+
+// diskError returns a Failure unless all scrubs have ended and left no damage.
+func diskError(disks []control.DiskStatus) error {
+	for _, d := range disks {
+		switch {
+		case d.Scrubbing:
+			return control.Failed("the scrub of node %d takes longer than --timeout: it goes on, and "+
+				"`wirepaxos status` has the result under \"disks\"", d.ID)
+		case d.DamagesHealed < d.DamagesFound:
+			return control.Failed("node %d has damage that is not healed yet: keep it running "+
+				"(RUNBOOK.md, \"WirepaxosDamage\")", d.ID)
+		}
+	}
+	return nil
+}
+
 // printVerification prints a line for each learner, then the conclusion, or returns a Failure.
 // Without state digests, logs is the instance below which the learners' logs must agree.
 func printVerification(to io.Writer, v *control.Verification, logs paxos.Instance) error {
+	if len(v.Learners) == 0 {
+		return nil // the process has only acceptors
+	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "learner\tsame log below\tdigest\tstate")
 	for _, l := range v.Learners {

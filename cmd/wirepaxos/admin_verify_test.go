@@ -2,10 +2,13 @@ package main
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/replica"
 )
 
@@ -92,4 +95,34 @@ func TestAdminVerify(t *testing.T) {
 func TestAdminVerifyWithoutDigests(t *testing.T) {
 	_, verify := startCells(t, func(int) replica.Machine { return new(cell) })
 	awaitVerified(t, verify, 0, "all learners have the same log")
+}
+
+func TestAdminVerifyPrintsTheScrub(t *testing.T) {
+	dir, f := shortDir(t), cluster.New()
+	f.Transport, f.Storage = cluster.TransportMem, cluster.StorageWAL
+	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica|cluster.Client)}
+	socket := filepath.Join(dir, "control")
+	r, err := replica.Open(replica.Config{File: f, Node: 1, StateDir: dir, Control: socket,
+		Machine: new(cell), Warn: t.Logf})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if _, err := r.Submit(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	paths, _ := filepath.Glob(filepath.Join(dir, "*n1.log-1"))
+	if err := os.Remove(paths[0]); err != nil {
+		t.Fatal(err)
+	}
+	status, text, _ := runProgram(t, "admin", "verify", socket)
+	if status != 0 || !strings.Contains(text, "node 1 has scrubbed its files: they are intact") ||
+		!strings.Contains(text, paths[0]+" is missing, or damaged at offset 0; healed: the node") {
+		t.Errorf("status %d\n%s", status, text)
+	}
+	for _, d := range []control.DiskStatus{{Scrubbing: true}, {DamagesFound: 1}} {
+		if diskError([]control.DiskStatus{d}) == nil {
+			t.Errorf("%+v is no failure", d)
+		}
+	}
 }

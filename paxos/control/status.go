@@ -34,6 +34,7 @@ type Status struct {
 	Proposers  []ProposerStatus    `json:"proposers,omitempty"`
 	Learners   []LearnerStatus     `json:"learners,omitempty"`
 	Clients    []ClientStatus      `json:"clients,omitempty"`
+	Disks      []DiskStatus        `json:"disks,omitempty"`
 	Border     Counters            `json:"border"`
 	Dropped    map[string]uint64   `json:"dropped,omitempty"` // Border.Dropped by name
 	Senders    []SenderStatus      `json:"senders,omitempty"`
@@ -108,6 +109,27 @@ type LogStatus struct {
 	Held     int            `json:"held,omitempty"`      // promises and votes that wait for it
 	HeldLost uint64         `json:"held_lost,omitempty"` // dropped because that queue was full
 	Saved    paxos.Instance `json:"saved,omitempty"`     // a learner's: everything below is on disk
+}
+
+// DiskStatus has the results of scrubbing a node's log and checkpoint, and the damage that its
+// start found. The counters begin with the process.
+type DiskStatus struct {
+	ID            paxos.NodeID `json:"id"`
+	Scrubbing     bool         `json:"scrubbing"` // a scrub is requested, reads or heals
+	Scrubs        uint64       `json:"scrubs"`    // completed
+	ScrubbedBytes uint64       `json:"scrubbed_bytes"`
+	ScrubAgeS     float64      `json:"scrub_age_s"` // since the last one ended, or since the start
+	DamagesFound  uint64       `json:"damages_found"`
+	DamagesHealed uint64       `json:"damages_healed"`
+	Damages       []Damage     `json:"damages,omitempty"` // unhealed and recent ones, oldest first
+}
+
+// Damage is a damaged or missing file of a node.
+type Damage struct {
+	What    string `json:"what"`             // names file and offset
+	Found   string `json:"found"`            // the time, as in RFC 3339
+	AtStart bool   `json:"at_start"`         // else a scrub found it
+	Healed  string `json:"healed,omitempty"` // how; "": not yet
 }
 
 // ProposerStatus is the state of a proposer.

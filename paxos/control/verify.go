@@ -13,7 +13,8 @@ type VerifyStatus struct {
 	Repairs    uint64 `json:"repairs"`    // snapshots installed after it had diverged
 }
 
-// Verification is the answer to "verify": how far a check has come, as one learner sees it.
+// Verification is the answer to "verify": how far a check has come, as one learner sees it. A
+// process without a learner has only Disks.
 type Verification struct {
 	Node      paxos.NodeID   `json:"node"`
 	Watermark paxos.Instance `json:"watermark"`  // of its log
@@ -25,6 +26,8 @@ type Verification struct {
 	Differ   bool              `json:"differ"`   // not all digests are the same
 	Learners []VerifiedLearner `json:"learners"`
 	Trouble  []string          `json:"trouble,omitempty"` // why there will be no result
+
+	Disks []DiskStatus `json:"disks,omitempty"` // of this process; "verify" starts a scrub of each
 }
 
 // VerifiedLearner is what a check has found of one learner.

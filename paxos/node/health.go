@@ -62,13 +62,20 @@ func logWarnings(r *localRole) warnings {
 		return t
 	}
 	if l.journal.Corruption != nil {
-		t.add("learner %d started without a part of its state, and takes that of another learner: %v",
+		t.add("learner %d started without a part of its state: %v. It fetches that part from "+
+			"another learner's log, or else a snapshot: keep the others running",
 			r.node, l.journal.Corruption)
 	}
 	if text := l.journal.Warning(); text != "" {
 		t = append(t, text)
 	}
 	return t
+}
+
+// damageWarning is the warning for damage that a scrub has found.
+func damageWarning(id paxos.NodeID, what string) string {
+	return fmt.Sprintf("node %d: %s. The node heals that from memory: keep it running until then",
+		id, what)
 }
 
 // diskWarnings says what is wrong with the disk of a log.

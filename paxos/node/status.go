@@ -95,6 +95,14 @@ func (p *Process) explain(s *control.Status) {
 			s.Trouble = append(s.Trouble, w.Trouble()...)
 		}
 	}
+	s.Disks = p.diskStatus()
+	for _, d := range s.Disks {
+		for _, damage := range d.Damages {
+			if damage.Healed == "" && !damage.AtStart { // else its role warns
+				s.Trouble = append(s.Trouble, damageWarning(d.ID, damage.What))
+			}
+		}
+	}
 	recent := p.faults.recent(s)
 	s.Trouble = append(s.Trouble, control.Trouble(p.spec.File, p.spec.KeyFile, recent)...)
 }

@@ -145,7 +145,8 @@ func verifyWarnings(id paxos.NodeID, r *learnerRole) (t warnings) {
 }
 
 // AnswerVerify handles "verify" and returns a control.Verification. Without arguments, or with
-// "keep=NODE", it starts a consistency check. With "after=NUMBER" it reports that check's progress.
+// "keep=NODE", it starts a consistency check and a scrub. With "after=NUMBER" it reports their
+// progress.
 func (p *Process) AnswerVerify(args []string) (any, error) {
 	name, text, _ := strings.Cut(strings.Join(args, " "), "=")
 	number, err := strconv.ParseUint(text, 10, 64)
@@ -154,10 +155,19 @@ func (p *Process) AnswerVerify(args []string) (any, error) {
 			strings.Join(args, " "))
 	}
 	id, r := p.verifiedLearner()
-	if r == nil {
+	if r == nil && (name == "keep" || len(p.scrubbers) == 0) {
 		return nil, errors.New("this process has no learner: ask that of a replica")
 	}
-	answer := &control.Verification{Node: id, HasDigest: r.verifier.machine != nil}
+	if name != "after" {
+		for _, s := range p.scrubbers {
+			s.request()
+		}
+	}
+	answer := &control.Verification{Node: id, Final: r == nil, Disks: p.diskStatus()}
+	if r == nil {
+		return answer, nil
+	}
+	answer.HasDigest = r.verifier.machine != nil
 	late := p.inspectOnce(func() {
 		answer.After, err = number, nil
 		if name != "after" {

@@ -58,6 +58,7 @@ var (
 		"LearnerStatus.Hash": true, "Info.Queue": true,
 		"Counters.Dropped":       true,                                 // Status.Dropped
 		"Status.Application":     true,                                 // see application
+		"DiskStatus.Damages":     true,                                 // DamagesFound
 		"ProposerStatus.Changes": true,                                 // Causes
 		"ProposerStatus.Took":    true, "ProposerStatus.TookSum": true, // see timeToChosen
 		"AcceptorStatus.Why": true, "MembersStatus.Change": true, // Votes and Changing

@@ -158,6 +158,16 @@ groups:
           summary: The disk of node {{ $labels.node }} is slow, full or broken.
           runbook: RUNBOOK.md#wirepaxosdisk
 
+      - alert: WirepaxosDamage
+        # Healing may be over between two scrapes, so it counts for an hour.
+        expr: |
+          wirepaxos_disk_damages_found_total > wirepaxos_disk_damages_healed_total
+          or increase(wirepaxos_disk_damages_found_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} has a damaged file, or had one in the last hour.
+          runbook: RUNBOOK.md#wirepaxosdamage
+
       - alert: PaxoskvNoQuorum
         # As the store sees it, which reads all the time. Cut off from the others it answers no client.
         expr: wirepaxos_application_quorum < 1

@@ -19,6 +19,9 @@ tests:
       - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="4",acceptor="1"}', values: 1x60}
       - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="4",acceptor="2"}', values: 1x60}
       - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="4",acceptor="3"}', values: 1x60}
+      # healed before the first scrape
+      - {series: 'wirepaxos_disk_damages_found_total{node="1"}', values: 1x60}
+      - {series: 'wirepaxos_disk_damages_healed_total{node="1"}', values: 1x60}
       # a follower does not know who votes
       - {series: 'wirepaxos_proposer_members_acceptor_votes{cluster="a",group="1",node="5",acceptor="1"}', values: 0x60}
       - {series: 'wirepaxos_proposer_members_acceptor_seat{cluster="a",group="1",node="5",acceptor="1"}', values: 1x60}
@@ -145,6 +148,10 @@ tests:
       - {series: 'wirepaxos_acceptor_log_hangs_total{node="2"}', values: 0x8 1x52}
       - {series: 'wirepaxos_acceptor_log_hang_seconds{node="2"}', values: 0x8 1+15x52}
       - {series: 'wirepaxos_learner_log_full{node="6"}', values: 1x60}
+      - {series: 'wirepaxos_disk_damages_found_total{node="1"}', values: 1x60}
+      - {series: 'wirepaxos_disk_damages_healed_total{node="1"}', values: 0x60}
+      - {series: 'wirepaxos_disk_damages_found_total{node="2"}', values: 0x8 1x52}
+      - {series: 'wirepaxos_disk_damages_healed_total{node="2"}', values: 0x8 1x52}
       - {series: 'wirepaxos_peer_loss{socket="s",peer="1"}', values: 0.7x60}
       - {series: 'wirepaxos_peer_one_way{socket="s",peer="2"}', values: 1x60}
       - {series: 'wirepaxos_peer_blocked{socket="s",peer="3"}', values: 1x60}
@@ -170,5 +177,6 @@ tests:
           - {labels: '{alertname="WirepaxosForeignPeer"}', value: 1}
           - {labels: '{alertname="WirepaxosLoopOffCore"}', value: 1}
           - {labels: '{alertname="WirepaxosDisk"}', value: 3}
+          - {labels: '{alertname="WirepaxosDamage"}', value: 2}
           - {labels: '{alertname="PaxoskvNoQuorum"}', value: 1}
           - {labels: '{alertname="PaxoskvFull"}', value: 1}

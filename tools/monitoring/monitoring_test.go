@@ -86,7 +86,7 @@ func exported(t *testing.T) (names map[string]bool, rows [][]string) {
 func TestReference(t *testing.T) {
 	headings := map[string]string{"acceptor": "Acceptor", "proposer": "Proposer",
 		"learner": "Learner", "client": "Client", "peer": "Links", "sender": "Links",
-		"port": "Ports", "loop": "Poll loop"}
+		"port": "Ports", "loop": "Poll loop", "disk": "Scrubbing"}
 	sections := map[string][][]string{}
 	for _, heading := range headings {
 		sections[heading] = nil

@@ -15,6 +15,7 @@ type NodeLog struct {
 	Dir       *cluster.State
 	Config    wal.Config
 	OpenStore func(*cluster.State, cluster.Roles) (wal.Store, error)
+	HadHole   bool // the start saw a damaged place
 
 	found    *wal.Recovery // nil: there was no usable log, or the start is over
 	setAside error         // why the whole log was set aside in this start
@@ -80,7 +81,10 @@ func (l *NodeLog) openForLearner(loss *Loss) error {
 }
 
 // Started releases the memory of the start.
-func (l *NodeLog) Started() { l.found = nil }
+func (l *NodeLog) Started() {
+	l.HadHole = l.found != nil && l.found.Hole(0) != nil
+	l.found = nil
+}
 
 // Upgrade changes the log to version 2, unless it has that. An older program refuses it then.
 func (l *NodeLog) Upgrade() {

@@ -1,0 +1,346 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/wal"
+)
+
+const (
+	scrubInterval = 24 * time.Hour // on average; random, so that replicas scrub at different times
+	scrubIdle     = 3              // a scrub pauses this many times as long as it has read
+	healRounds    = 3              // of a scrub: healing may uncover more damage
+	healPoll      = 10 * time.Millisecond
+	healTimeout   = time.Minute // without a checkpoint in progress
+	healRetry     = time.Minute
+	lossPoll      = 200 * time.Millisecond
+	maxDamages    = 16 // that a status lists, unless more are unhealed
+)
+
+// scrubber reads the files of a node on a goroutine of its own, and heals damage from memory. It
+// also reports when the damage that the start found is healed.
+type scrubber struct {
+	p         *Process
+	home      *storage.NodeLog
+	acceptor  *acceptorRole // nil: the node has none with a log
+	learner   *learnerRole  // likewise
+	losses    []loss        // pending
+	requested chan struct{}
+	open      map[string]*control.Damage // unhealed damage of scrubs, by file
+
+	mu      sync.Mutex
+	status  control.DiskStatus
+	damages []*control.Damage
+	endedAt time.Time
+}
+
+// loss is damage that the start found.
+type loss struct {
+	*control.Damage
+	healed func() string // says how, or returns ""; runs on the loop
+}
+
+func (p *Process) addScrubbers() {
+	for _, home := range p.node.homes {
+		id := paxos.NodeID(home.Config.Identity.Node)
+		s := &scrubber{p: p, home: home, requested: make(chan struct{}, 1), endedAt: p.started,
+			open: map[string]*control.Damage{}, status: control.DiskStatus{ID: id}}
+		for _, local := range p.node.loggers {
+			if r, ok := local.role.(*acceptorRole); ok && local.node == id {
+				s.acceptor = r
+				s.addLoss(r.durable.Loss, s.votesHealed)
+			} else if local.node == id {
+				s.learner = local.role.(*learnerRole)
+				s.addLoss(s.learner.journal.Loss, s.stateHealed)
+			}
+		}
+		p.scrubbers = append(p.scrubbers, s)
+	}
+}
+
+func (s *scrubber) addLoss(l *storage.Loss, healed func() string) {
+	if l.Pending() {
+		s.losses = append(s.losses, loss{s.noteDamage(l.Err(), true), healed})
+	}
+}
+
+func (s *scrubber) votesHealed() string {
+	m := s.acceptor.Members()
+	switch {
+	case !s.acceptor.durable.Loss.Pending():
+		return "the acceptor has rejoined, and its lost votes are obsolete"
+	case s.acceptor.Heard() != 0 && !m.Has(s.status.ID):
+		return "the acceptor is no member, and needs no votes"
+	}
+	return ""
+}
+
+func (s *scrubber) stateHealed() string {
+	switch {
+	case s.learner.journal.Loss.Pending():
+		return ""
+	case s.learner.Counters.Transfers > 0:
+		return "the learner has installed a snapshot"
+	}
+	return "the learner has fetched the missing instances"
+}
+
+// request starts a scrub, after the one in progress.
+func (s *scrubber) request() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Scrubbing = true
+	select {
+	case s.requested <- struct{}{}:
+	default:
+	}
+}
+
+func (s *scrubber) run(ctx context.Context) {
+	soon := s.home.HadHole
+	for due := time.After(nextScrub()); ctx.Err() == nil; {
+		var poll <-chan time.Time
+		if soon || len(s.losses) > 0 {
+			poll = time.After(lossPoll)
+		}
+		select {
+		case <-ctx.Done():
+		case <-poll:
+			if s.pollLosses(ctx) && soon {
+				soon = false
+				s.request()
+			}
+		case <-due:
+			s.request()
+		case <-s.requested:
+			due = time.After(s.scrub(ctx))
+		}
+	}
+}
+
+func nextScrub() time.Duration { return scrubInterval/2 + rand.N(scrubInterval) }
+
+// pollLosses notes the losses that are healed, and reports whether memory has the learner's state.
+func (s *scrubber) pollLosses(ctx context.Context) (whole bool) {
+	s.losses = slices.DeleteFunc(s.losses, func(l loss) bool {
+		how := ""
+		if s.onLoop(ctx, func() { how = l.healed() }) == nil && how != "" {
+			s.noteHealed(l.Damage, how)
+		}
+		return how != ""
+	})
+	_ = s.onLoop(ctx, func() { whole = s.learner == nil || !s.learner.journal.Loss.Pending() })
+	return whole
+}
+
+// scrub reads and heals in turn, and returns when the next scrub is due.
+func (s *scrubber) scrub(ctx context.Context) (next time.Duration) {
+	var failure error
+	for round := 0; ; round++ {
+		found, err := s.read(ctx)
+		if err != nil {
+			return healRetry // the process stops
+		}
+		s.compare(found)
+		if len(found) == 0 || failure != nil || round == healRounds {
+			break
+		}
+		for log, damages := range found {
+			failure = cmp.Or(failure, s.heal(ctx, log, damages))
+		}
+	}
+	s.pollLosses(ctx)
+	next = nextScrub()
+	if len(s.open) > 0 {
+		next = healRetry
+		s.p.spec.warn("node %d has not healed its files, and tries again in %v: %v", s.status.ID,
+			next, cmp.Or(failure, errors.New("the new files are damaged too: check the disk")))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Scrubs++
+	s.status.Scrubbing, s.endedAt = len(s.requested) > 0, time.Now()
+	return next
+}
+
+// findings has the damaged segments of each log. The key nil has the checkpoint.
+type findings map[*storage.Log][]*wal.DamageError
+
+// read reads the node's files. It fails only if ctx ends.
+func (s *scrubber) read(ctx context.Context) (findings, error) {
+	found, logs, checkpoint := findings{}, []*storage.Log{&s.home.Log}, ""
+	if s.learner != nil {
+		logs = slices.Compact(append(logs, s.learner.journal.Log())) // format 1 has two
+		err := s.onLoop(ctx, func() { checkpoint = s.learner.journal.CheckpointPath() })
+		if err != nil {
+			return nil, err
+		}
+	}
+	began := time.Now()
+	pause := func(read int) error {
+		s.mu.Lock()
+		s.status.ScrubbedBytes += uint64(read)
+		s.mu.Unlock()
+		err := sleep(ctx, min(scrubIdle*time.Since(began), time.Second))
+		began = time.Now()
+		return err
+	}
+	for _, log := range logs {
+		damages, err := log.WAL.Scrub(log.Store, pause)
+		if err != nil {
+			return nil, err
+		}
+		if len(damages) > 0 {
+			found[log] = damages
+		}
+	}
+	if checkpoint != "" {
+		if _, err := wal.ScrubCheckpoint(checkpoint, pause); err != nil {
+			damage := &wal.DamageError{File: checkpoint}
+			errors.As(err, &damage)
+			found[nil] = []*wal.DamageError{damage}
+		}
+	}
+	return found, ctx.Err()
+}
+
+// compare notes the files that are newly damaged, and those that are not damaged any more.
+func (s *scrubber) compare(found findings) {
+	open := map[string]*control.Damage{}
+	for _, damages := range found {
+		for _, d := range damages {
+			open[d.File] = s.open[d.File]
+			if open[d.File] == nil {
+				open[d.File] = s.noteDamage(d, false)
+				s.p.spec.warn("%s", damageWarning(s.status.ID, d.Error()))
+			}
+		}
+	}
+	for file, d := range s.open {
+		if open[file] == nil {
+			s.noteHealed(d, "the node has written its state again from memory, and read it back")
+		}
+	}
+	s.open = open
+}
+
+// heal replaces the damaged segments of a log, or the checkpoint if log is nil.
+func (s *scrubber) heal(ctx context.Context, log *storage.Log, damages []*wal.DamageError) error {
+	h := healing{scrubber: s, deadline: time.Now().Add(healTimeout)}
+	if log == nil {
+		err := h.wait(ctx, false, true)
+		for err == nil && h.pending {
+			err = h.wait(ctx, false, true)
+		}
+		return err
+	}
+	var segments []int
+	for _, d := range damages {
+		segments = append(segments, d.Segment)
+	}
+	return s.p.logs.Of(log).Renew(segments, func(live, kept bool) error {
+		if log != &s.home.Log { // a checkpoint is the rewrite of a journal of format 1
+			return h.wait(ctx, false, live)
+		}
+		return h.wait(ctx, live, kept)
+	})
+}
+
+// healing is one attempt to heal.
+type healing struct {
+	*scrubber
+	deadline            time.Time
+	rewrite, checkpoint bool // it was requested, and is still needed
+	pending             bool // that checkpoint is not on disk yet
+}
+
+// wait requests a rewrite or a checkpoint once for each time that it becomes needed, and pauses.
+func (h *healing) wait(ctx context.Context, rewrite, checkpoint bool) (err error) {
+	stopped := h.onLoop(ctx, func() {
+		h.p.node.wakeRoles() // an idle role takes no step
+		a := h.acceptor
+		h.rewrite = rewrite && (h.rewrite || a != nil && a.durable.Rewrite(a.Acceptor))
+		if h.learner == nil {
+			return
+		}
+		j := h.learner.journal
+		if checkpoint && !h.checkpoint {
+			j.RequestCheckpoint()
+		}
+		h.checkpoint, h.pending = checkpoint, j.CheckpointPending()
+		switch {
+		case checkpoint && j.Loss.Pending():
+			err = errors.New("its learner still fetches a part of its state")
+		case j.Saving() && j.Warning() == "":
+			h.deadline = time.Now().Add(healTimeout)
+		}
+	})
+	if time.Now().After(h.deadline) {
+		err = errors.New("its state is not on disk again: `wirepaxos status` says why")
+	}
+	h.p.loop.Wake()
+	return cmp.Or(stopped, err, sleep(ctx, healPoll))
+}
+
+// onLoop runs fn between two cycles. It fails only if ctx ends.
+func (s *scrubber) onLoop(ctx context.Context, fn func()) (err error) {
+	for err == nil && s.p.loop.Inspect(fn) != nil {
+		err = sleep(ctx, inspectPause)
+	}
+	return err
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}
+
+func (s *scrubber) noteDamage(what error, atStart bool) *control.Damage {
+	d := &control.Damage{What: what.Error(), Found: time.Now().Format(time.RFC3339),
+		AtStart: atStart}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := slices.IndexFunc(s.damages, func(d *control.Damage) bool { return d.Healed != "" })
+	if old >= 0 && len(s.damages) >= maxDamages {
+		s.damages = slices.Delete(s.damages, old, old+1)
+	}
+	s.damages = append(s.damages, d)
+	s.status.DamagesFound++
+	return d
+}
+
+func (s *scrubber) noteHealed(d *control.Damage, how string) {
+	s.p.spec.warn("node %d is healed: %s. No action is needed. The damage was: %s", s.status.ID,
+		how, d.What)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d.Healed = how
+	s.status.DamagesHealed++
+}
+
+// diskStatus returns the state of each scrubber. Any goroutine may call it.
+func (p *Process) diskStatus() (all []control.DiskStatus) {
+	for _, s := range p.scrubbers {
+		s.mu.Lock()
+		one := s.status
+		one.ScrubAgeS = time.Since(s.endedAt).Seconds()
+		for _, d := range s.damages {
+			one.Damages = append(one.Damages, *d)
+		}
+		s.mu.Unlock()
+		all = append(all, one)
+	}
+	return all
+}
