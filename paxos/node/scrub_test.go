@@ -210,27 +210,41 @@ var (
 		cluster.Proposer | cluster.Learner | cluster.Client}
 )
 
+const logFiles, journalFiles, checkpointFile = "*n1.log-?", "*.learner.log-?", "*.checkpoint"
+
+// healCase damages the first file of a pattern that has a text.
+type healCase struct {
+	name       string
+	holdLevel  bool
+	roles      []cluster.Roles
+	file, text string
+	damage     func(path string, at int64) error
+}
+
 func TestScrubHeals(t *testing.T) {
-	const log, journal, checkpoint = "*n1.log-?", "*.learner.log-?", "*.checkpoint"
-	for _, c := range []struct {
-		name       string
-		holdLevel  bool
-		roles      []cluster.Roles
-		file, text string
-		damage     func(path string, at int64) error
-	}{
-		{"bit in a segment", false, oneReplica, log, soloValue, overwrite},
-		{"deleted segment", false, oneReplica, log, soloValue, remove},
+	testHealing(t, []healCase{
+		{"bit in a segment", false, oneReplica, logFiles, soloValue, overwrite},
 		{"deleted free segment", false, oneReplica, "*.log-1", "", remove},
-		{"truncated segment", false, oneReplica, log, soloValue, os.Truncate},
-		{"replaced segment", false, oneReplica, log, soloValue, replaceByCopy},
-		{"bit in the checkpoint", false, oneReplica, checkpoint, "WPCK", overwrite},
-		{"deleted checkpoint", false, oneReplica, checkpoint, "", remove},
-		{"lone acceptor", false, loneRoles, log, soloValue, remove},
+		{"bit in the checkpoint", false, oneReplica, checkpointFile, "WPCK", overwrite},
+		{"log of format 1", true, oneReplica, logFiles, soloValue, remove},
+	})
+}
+
+func TestLongScrubHeals(t *testing.T) {
+	testHealing(t, []healCase{
+		{"deleted segment", false, oneReplica, logFiles, soloValue, remove},
+		{"truncated segment", false, oneReplica, logFiles, soloValue, os.Truncate},
+		{"replaced segment", false, oneReplica, logFiles, soloValue, replaceByCopy},
+		{"deleted checkpoint", false, oneReplica, checkpointFile, "", remove},
+		{"lone acceptor", false, loneRoles, logFiles, soloValue, remove},
 		{"lone learner", false, loneRoles, "*n2.log-?", soloValue, overwrite},
-		{"log of format 1", true, oneReplica, log, soloValue, remove},
-		{"journal of format 1", true, oneReplica, journal, soloValue, overwrite},
-	} {
+		{"journal of format 1", true, oneReplica, journalFiles, soloValue, overwrite},
+	})
+}
+
+// testHealing damages a running node, scrubs it, and starts it again.
+func testHealing(t *testing.T, cases []healCase) {
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			x := newSolo(t, c.holdLevel, c.roles...)
