@@ -22,6 +22,12 @@ type download struct {
 	arrived  uint64 // bytes in this period
 	periodAt paxos.Time
 
+	// The tail stays in memory. A learner that wrote it twice would be slower than those it follows.
+	tail []byte // its bytes from base on
+	base uint64
+	used uint64 // everything below is delivered
+
+	// The checkpoint goes to a file.
 	file    Scratch // owned by another goroutine during a write
 	stored  uint64  // everything below is in the file
 	waiting ranges  // for the file
@@ -42,6 +48,8 @@ const (
 	minWindow, maxWindow             = 1 << 13, burstBytes
 	minLinkedWindow, maxLinkedWindow = 1 << 16, 1 << 23
 
+	maxBacklog = 4 * burstBytes // of the tail: received and not delivered
+
 	maxGaps  = 1 << 10 // a network that reorders a burst leaves hundreds for a moment
 	maxAsked = 1 << 6  // gaps requested at once
 )
@@ -50,6 +58,7 @@ const (
 func (t *download) begin(flag uint8, from uint64) {
 	t.flag, t.have, t.end, t.stored, t.last = flag, from, from, from, false
 	t.window, t.edge, t.file, t.ahead = minWindow, 0, nil, t.ahead[:0]
+	t.tail, t.base, t.used = t.tail[:0], from, from
 	t.waiting.clear()
 	t.writing.clear()
 }
@@ -58,19 +67,14 @@ func (p *ranges) clear() { p.extents, p.data = p.extents[:0], p.data[:0] }
 
 // add keeps a part, and reports whether it is new.
 func (t *download) add(m *paxos.Message) (news bool) {
-	from, w := wire.SnapshotOffset(m), &t.waiting
+	from := wire.SnapshotOffset(m)
 	to := from + uint64(len(m.Data))
 	if to > t.have && len(m.Data) > 0 {
-		if len(w.data)+len(m.Data) > 2*maxLinkedWindow || to > t.have+2*maxLinkedWindow ||
-			!t.note(from, to) {
+		if t.backlog()+len(m.Data) > 2*maxLinkedWindow || to > t.have+2*maxLinkedWindow ||
+			from < t.base || !t.note(from, to) {
 			return false
 		}
-		if n := len(w.extents); n > 0 && w.extents[n-1].to == from {
-			w.extents[n-1].to = to
-		} else {
-			w.extents = append(w.extents, extent{from, to})
-		}
-		w.data = append(w.data, m.Data...)
+		t.keep(from, m.Data)
 		news = true
 	}
 	isLast := m.Flags&paxos.FlagLast != 0
@@ -82,6 +86,46 @@ func (t *download) add(m *paxos.Message) (news bool) {
 		t.edge = to
 	}
 	return news
+}
+
+// keep stores received bytes.
+func (t *download) keep(from uint64, data []byte) {
+	to, w := from+uint64(len(data)), &t.waiting
+	if t.flag != 0 {
+		if more := int(to-t.base) - len(t.tail); more > 0 {
+			t.tail = slices.Grow(t.tail, more)[:to-t.base]
+		}
+		copy(t.tail[from-t.base:], data)
+		return
+	}
+	if n := len(w.extents); n > 0 && w.extents[n-1].to == from {
+		w.extents[n-1].to = to
+	} else {
+		w.extents = append(w.extents, extent{from, to})
+	}
+	w.data = append(w.data, data...)
+}
+
+// unused returns the bytes of the tail that are next. They are valid until the next call. It drops
+// the delivered ones when they are the larger part.
+func (t *download) unused() []byte {
+	if n := int(t.used - t.base); n >= len(t.tail)-n {
+		t.tail, t.base = t.tail[:copy(t.tail, t.tail[n:])], t.used
+	}
+	return t.tail[t.used-t.base : t.have-t.base]
+}
+
+// backlog returns how many received bytes wait for the disk or for delivery.
+func (t *download) backlog() int {
+	if t.flag != 0 {
+		return int(t.have - t.used)
+	}
+	return len(t.waiting.data)
+}
+
+// backlogged reports whether to ask for no more bytes for now.
+func (t *download) backlogged() bool {
+	return t.backlog() > maxBacklog || len(t.waiting.data) > burstBytes
 }
 
 // grow widens the window by n received bytes. On a congestion-controlled link, it caps the window
@@ -100,10 +144,9 @@ func (t *download) grow(now paxos.Time, n uint64, l *link.State, slack paxos.Tim
 	t.window = min(max(t.window, minLinkedWindow), maxLinkedWindow)
 }
 
-// slid reports whether an eighth of the window is not asked for, and the disk keeps up.
+// slid reports whether an eighth of the window is not asked for, and the learner keeps up.
 func (t *download) slid() bool {
-	return t.have < t.end && t.end+t.window/8 <= t.have+t.window &&
-		len(t.waiting.data) <= burstBytes
+	return t.have < t.end && t.end+t.window/8 <= t.have+t.window && !t.backlogged()
 }
 
 // note records a received range. It returns false for a duplicate, or if there would be too many
@@ -168,10 +211,13 @@ func (t *download) write(scratch func() (Scratch, error)) (err error) {
 	return nil
 }
 
-// prepare hands the newly received bytes to write.
-func (t *download) prepare() {
-	t.waiting.below = t.have
-	t.waiting, t.writing = t.writing, t.waiting
+// prepare hands the newly received bytes to write, and reports whether that has work.
+func (t *download) prepare() bool {
+	if len(t.writing.data) == 0 { // else a write has failed, and is tried again
+		t.waiting.below = t.have
+		t.waiting, t.writing = t.writing, t.waiting
+	}
+	return len(t.writing.data) > 0
 }
 
 // wrote notes that write has succeeded.

@@ -42,17 +42,13 @@ type receiver struct {
 	length     uint64  // of it
 	learner    paxos.LearnerState
 	over       atomic.Bool // the process ends
-	exchange   *wal.Work   // writes received bytes, and reads the tail
+	exchange   *wal.Work   // writes the received bytes of the checkpoint
 	restore    *wal.Work   // reads the checkpoint
 
-	at      uint64         // of the next record in the tail
-	buffer  []byte         // bytes of the tail
-	reads   bool           // exchange fills the buffer
-	rest    []byte         // of the buffer: not delivered yet
-	dry     bool           // rest has no whole record
-	readTo  uint64         // where the buffer ended in the tail
+	at      uint64         // where the last transfer ended in the tail
+	dry     bool           // the received part of the tail has no further whole record
 	full    bool           // the next record does not fit the learner's on-disk log
-	records []paxos.Record // delivered in this step: the outbox aliases the buffer
+	records []paxos.Record // delivered in this step: the outbox aliases the tail
 	fromLog bool           // the tail is from the sender's log on disk, and not reported yet
 	final   bool           // the tail ends short of the sender's present
 }
@@ -80,7 +76,8 @@ const (
 
 func (t *receiver) init(id paxos.NodeID) {
 	t.role = fmt.Sprintf("learner %d", id)
-	t.exchange = wal.NewWork(t.role, "cannot store an incoming snapshot", t.writeAndRead)
+	t.exchange = wal.NewWork(t.role, "cannot store an incoming snapshot",
+		func() error { return t.in.write(t.scratch) })
 	t.restore = wal.NewWork(t.role, "cannot install a snapshot", t.readCheckpoint)
 }
 
@@ -179,7 +176,7 @@ func obsolete(l *paxos.Learner) paxos.Instance {
 
 // tail starts fetching the tail at the offset of a record.
 func (t *receiver) tail(from uint64) {
-	t.stage, t.at, t.readTo, t.dry, t.final = following, from, from, true, false
+	t.stage, t.dry, t.final = following, true, false
 	t.in.begin(paxos.FlagTail, from)
 }
 
@@ -223,7 +220,7 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 	if t.asked != 0 {
 		t.waitFor(max(2*(now-t.asked), t.wait-t.wait/4)) // m may answer an earlier request
 	}
-	t.asked = 0
+	t.asked, t.dry = 0, false
 	t.in.grow(now, uint64(len(m.Data)), x.link(m.From), t.retry/2)
 	switch {
 	case t.in.last && t.stage == following:
@@ -283,9 +280,13 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	switch {
 	case t.stage == abandoning || in.last && in.flag == 0:
 		return // the file is being written
-	case len(in.waiting.data) > burstBytes, in.last && (t.exchange.Running() || !t.dry):
+	case in.backlogged(), in.last && t.stage == following && !t.dry:
 		// Process the received bytes first. The learner may then have caught up: see enough.
 		t.askAt = now + pollNs
+		if in.flag != 0 && now-t.heard > t.maxSilence/8 {
+			t.send(in.have, 0, l, out) // the sender keeps the snapshot
+			t.askAt = now + t.retry
+		}
 		return
 	case in.have < in.end:
 		in.window = max(in.window/2, minWindow)
@@ -319,22 +320,33 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 func (t *receiver) request(from uint64, l *paxos.Learner, out *paxos.Outbox) (bytes uint64) {
 	in := &t.in
 	in.last, in.end = false, in.have+in.window
-	watermark, flags := obsolete(l), in.flag
-	if t.state != nil {
-		flags |= paxos.FlagValues
-	}
-	if t.token == 0 && t.history != nil && !l.Frozen() {
-		flags |= wire.FlagLog
+	if t.wantsLog(l) {
 		l.SendHash(t.others[t.sender], out) // a sender of another history must not answer (K4)
 	}
 	in.missing(from, func(from, to uint64) {
 		bytes += to - from
-		m := out.Send(paxos.KindStateAsk, t.others[t.sender])
-		wire.SetSnapshotID(m, t.token)
-		wire.SetSnapshotOffset(m, from)
-		m.Instance, m.Total, m.Flags = watermark, uint32(to-from), flags
+		t.send(from, to-from, l, out)
 	})
 	return bytes
+}
+
+// wantsLog reports whether the learner has no snapshot yet, and the sender's log would do.
+func (t *receiver) wantsLog(l *paxos.Learner) bool {
+	return t.token == 0 && t.history != nil && !l.Frozen()
+}
+
+// send requests n bytes.
+func (t *receiver) send(from, n uint64, l *paxos.Learner, out *paxos.Outbox) {
+	m := out.Send(paxos.KindStateAsk, t.others[t.sender])
+	wire.SetSnapshotID(m, t.token)
+	wire.SetSnapshotOffset(m, from)
+	m.Instance, m.Total, m.Flags = obsolete(l), uint32(n), t.in.flag
+	if t.state != nil {
+		m.Flags |= paxos.FlagValues
+	}
+	if t.wantsLog(l) {
+		m.Flags |= wire.FlagLog
+	}
 }
 
 // due returns when the next step is due, unless a message comes or a file is written.

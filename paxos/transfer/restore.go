@@ -14,9 +14,6 @@ import (
 func (t *receiver) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	if t.exchange.Ended(x.now) && t.exchange.Err() == nil {
 		t.in.wrote()
-		if t.reads {
-			t.readTo, t.dry = t.at+uint64(len(t.rest)), false
-		}
 	}
 	if t.restore.Ended(x.now) {
 		t.restored(x.now, l, out)
@@ -41,31 +38,9 @@ func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 		t.stage, t.askAt = checking, x.now
 		t.restore.Begin(x.start)
 	}
-	if t.exchange.Idle(x.now) && t.prepare() {
+	if t.exchange.Idle(x.now) && t.in.prepare() {
 		t.exchange.Begin(x.start)
 	}
-}
-
-// prepare sets up the next writeAndRead, and reports whether it has work.
-func (t *receiver) prepare() bool {
-	in := &t.in
-	t.reads = t.stage == following && t.dry && in.have > t.readTo && len(t.records) == 0
-	if len(in.writing.data) == 0 { // else a write has failed, and is tried again
-		in.prepare()
-	}
-	return t.reads || len(in.writing.data) > 0
-}
-
-// writeAndRead writes the received bytes, and reads the next part of the tail. It runs on another
-// goroutine.
-func (t *receiver) writeAndRead() error {
-	if err := t.in.write(t.scratch); err != nil || !t.reads {
-		return err
-	}
-	t.buffer = resize(t.buffer, int(min(t.in.writing.below-t.at, burstBytes)))
-	t.rest = t.buffer
-	_, err := t.in.file.ReadAt(t.rest, int64(t.at))
-	return err
 }
 
 // readCheckpoint checks the checkpoint, or gives it to the application. It runs on another
@@ -115,8 +90,8 @@ func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox)
 // follow delivers the next records of the tail: the log after the checkpoint.
 func (t *receiver) follow(l *paxos.Learner, out *paxos.Outbox) {
 	next, _, _ := l.Delivered()
-	rest := t.rest
-	for len(t.records) < followRecords && len(t.rest)-len(rest) < followBytes {
+	unused := t.in.unused()
+	for rest := unused; len(t.records) < followRecords && len(unused)-len(rest) < followBytes; {
 		r, size, err := readTail(rest)
 		if err != nil || size > 0 && r.Instance > next {
 			t.stage, t.bad = abandoning, t.token
@@ -132,10 +107,9 @@ func (t *receiver) follow(l *paxos.Learner, out *paxos.Outbox) {
 	n := l.CatchUp(t.records, out)
 	t.full = n < len(t.records)
 	for _, r := range t.records[:n] {
-		size := tailHeader + len(r.Data)
-		t.at, t.rest = t.at+uint64(size), t.rest[size:]
+		t.in.used += uint64(tailHeader + len(r.Data))
 	}
-	t.dry = t.dry && len(t.rest) == len(rest)
+	t.dry = t.dry && !t.full
 }
 
 var errTail = errors.New("a record of the tail is damaged")
@@ -174,11 +148,11 @@ func (t *receiver) enough(x *Transfer, l *paxos.Learner) bool {
 }
 
 // drained reports whether all of the tail that the sender had is delivered.
-func (t *receiver) drained() bool { return t.in.last && t.at == t.in.have }
+func (t *receiver) drained() bool { return t.in.last && t.in.backlog() == 0 }
 
 // report tells the operator how far the log of the sender has brought the learner.
 func (t *receiver) report(l *paxos.Learner, out *paxos.Outbox) {
-	if t.fromLog && t.at > 0 {
+	if t.fromLog && t.in.used > 0 {
 		watermark, _, _ := l.Delivered()
 		outbox.Emit(out, paxos.Event{Kind: paxos.EventCaughtUp, Instance: watermark,
 			Node: t.others[t.sender]})
@@ -193,7 +167,7 @@ func (t *receiver) end(x *Transfer) {
 	}
 	t.discard(x)
 	t.stage, t.lagging = resting, false
-	t.in, t.length, t.buffer, t.records = download{}, 0, nil, nil
+	t.at, t.in, t.length, t.records = t.in.used, download{}, 0, nil
 	t.learner = paxos.LearnerState{}
 }
 

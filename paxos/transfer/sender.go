@@ -52,7 +52,6 @@ func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == n
 // step answers requests. mayFreeze says whether the application can freeze its state now.
 func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	out *paxos.Outbox, mayFreeze bool) {
-	g.poll(x)
 	g.readLog(x, l)
 	for i := range in {
 		if m := &in[i]; m.Kind == paxos.KindStateAsk {
@@ -62,12 +61,13 @@ func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	o := g.snapshot
 	if o != nil {
 		if o.follows() {
-			o.keep(out.Log, x.now)
+			o.keep(out.Log)
 		}
 		if l.Behind() && o.follows() || g.withheld || x.now-o.askedAt > g.keep || o.tooLong() {
 			o.over.Store(true)
 		}
 	}
+	g.poll(x)
 	l.Copy(o != nil && !o.over.Load())
 	if o != nil && !o.over.Load() {
 		g.send(x, l, out)
@@ -86,8 +86,13 @@ func (g *sender) poll(x *Transfer) {
 	}
 	switch {
 	case !o.over.Load():
-		if g.exchange.Idle(x.now) && o.prepare(x.now) {
+		if !g.exchange.Idle(x.now) {
+			break
+		}
+		if work, disk := o.prepare(); disk {
 			g.exchange.Begin(x.start)
+		} else if work {
+			_ = o.exchange(nil) // it only copies
 		}
 	case !g.store.Running() && !g.exchange.Running():
 		x.start(g.closing(o))
@@ -217,8 +222,6 @@ func (g *sender) due(now paxos.Time) paxos.Time {
 		return min(g.sendAt, o.askedAt+g.keep+1)
 	case len(o.requests) > 0:
 		return now
-	case len(o.waiting) > 0:
-		return o.flushAt
 	}
 	return o.askedAt + g.keep + 1
 }

@@ -26,11 +26,13 @@ type snapshot struct {
 	over     atomic.Bool           // nobody needs it any more
 	askedAt  paxos.Time            // last use, plus the next request's transit time
 
-	next    paxos.Instance // next instance of the tail
-	waiting [][]byte       // of the tail, for the disk
-	flushAt paxos.Time     // when they are due
-	writing [][]byte       // of the tail, on their way to the disk
-	spare   [][]byte
+	// The end of the tail stays in memory, so a receiver that keeps up costs no disk.
+	next   paxos.Instance // next instance of the tail
+	length uint64         // of the sender's deliveries in the tail
+	recent [][]byte       // the chunks behind those in the file
+	view   [][]byte       // recent, as exchange sees it
+	spill  int            // so many of them go to the file
+	spare  [][]byte
 
 	requests []request // not answered yet
 	reading  []request // their bytes are being read, or wait in answers
@@ -54,11 +56,12 @@ type answer struct {
 }
 
 const (
-	chunkBytes  = 1 << 16 // of the tail, written at once
-	maxChunks   = 1 << 10 // that may wait for the disk
+	chunkBytes  = 1 << 16 // of the tail
+	keptChunks  = 1 << 9  // stay in memory
+	spillChunks = 1 << 7  // are written at once, at least
+	maxChunks   = 1 << 11 // in memory while the disk is late
 	burstBytes  = 1 << 20 // maximum size of a request
 	maxRequests = 1 << 7
-	tailPauseNs = 1e6 // delay before a partial chunk is written
 
 	// The tail may grow to several times the checkpoint's size. A receiver that needs more is not
 	// keeping up.
@@ -115,13 +118,14 @@ func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	return err
 }
 
-// exchange appends to the tail and reads what others have asked for. It runs on another goroutine.
+// exchange moves chunks of the tail to its file, and reads what others have asked for. It runs on
+// another goroutine if it needs the disk.
 func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
 	tail := &o.files[1]
-	if err := tail.open(scratch); err != nil {
-		return err
-	}
-	for _, chunk := range o.writing {
+	for _, chunk := range o.view[:o.spill] {
+		if err := tail.open(scratch); err != nil {
+			return err
+		}
 		if _, err := tail.Write(chunk); err != nil {
 			return err
 		}
@@ -143,10 +147,8 @@ func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
 
 // read fills b with the requested bytes that exist. last says that nothing follows, or nothing yet.
 func (o *snapshot) read(r *request, b []byte) (n int, last bool, err error) {
-	files := o.files[:] // from the log: one after the other
-	if o.log == nil && r.flag == 0 {
-		files = files[:1]
-	} else if o.log == nil {
+	files := o.files[:] // a tail from the log is in both
+	if o.log == nil && r.flag != 0 {
 		files = files[1:]
 	}
 	end := uint64(0)
@@ -164,8 +166,15 @@ func (o *snapshot) read(r *request, b []byte) (n int, last bool, err error) {
 		if !whole {
 			return n, false, nil
 		}
-		if !o.follows() {
-			break
+		if f == &o.files[0] && (o.log == nil || !o.follows()) {
+			return n, r.from+uint64(n) == end, nil
+		}
+	}
+	for _, chunk := range o.view[o.spill:] {
+		begin := end
+		end += uint64(len(chunk))
+		if at := r.from + uint64(n); at < end && n < len(b) {
+			n += copy(b[n:], chunk[at-begin:])
 		}
 	}
 	return n, r.from+uint64(n) == end, nil
@@ -180,22 +189,19 @@ func resize(b []byte, n int) []byte {
 }
 
 // keep adds delivered batches to the tail. It abandons the snapshot if the disk is too slow.
-func (o *snapshot) keep(records []paxos.Record, now paxos.Time) {
+func (o *snapshot) keep(records []paxos.Record) {
 	for i := range records {
 		r := &records[i]
 		if r.Instance < o.next {
 			continue
 		}
-		if r.Instance != o.next || len(o.waiting) > maxChunks {
+		if r.Instance != o.next || len(o.recent) > maxChunks {
 			o.over.Store(true)
 			return
 		}
 		o.next++
 		var h [tailHeader]byte
 		putTailHeader(&h, r)
-		if len(o.waiting) == 0 {
-			o.flushAt = now + tailPauseNs
-		}
 		o.put(h[:])
 		o.put(r.Data)
 	}
@@ -207,17 +213,18 @@ func putTailHeader(h *[tailHeader]byte, r *paxos.Record) {
 	le.PutUint32(h[12:], crc32c.Update(crc32c.Update(0, h[:12]), r.Data))
 }
 
-// put appends bytes to the chunks that wait.
+// put appends bytes to the tail.
 func (o *snapshot) put(b []byte) {
+	o.length += uint64(len(b))
 	for len(b) > 0 {
-		last := len(o.waiting) - 1
-		if last < 0 || len(o.waiting[last]) == chunkBytes {
-			o.waiting = append(o.waiting, o.chunk())
+		last := len(o.recent) - 1
+		if last < 0 || len(o.recent[last]) == chunkBytes {
+			o.recent = append(o.recent, o.chunk())
 			last++
 		}
-		c := o.waiting[last]
+		c := o.recent[last]
 		n := copy(c[len(c):chunkBytes], b)
-		o.waiting[last] = c[:len(c)+n]
+		o.recent[last] = c[:len(c)+n]
 		b = b[n:]
 	}
 }
@@ -231,23 +238,42 @@ func (o *snapshot) chunk() []byte {
 	return make([]byte, 0, chunkBytes)
 }
 
-// prepare sets up the next exchange, and reports whether it has work.
-func (o *snapshot) prepare(now paxos.Time) bool {
+// prepare sets up the next exchange. It reports whether that has work, and whether it needs the
+// disk.
+func (o *snapshot) prepare() (work, disk bool) {
 	if len(o.answers) > 0 {
-		return false // the buffer is in use
+		return false, false // the buffer is in use
 	}
-	if len(o.requests) == 0 && len(o.waiting) < 2 && (len(o.waiting) == 0 || now < o.flushAt) {
-		return false
+	o.spare = append(o.spare, o.recent[:o.spill]...)
+	o.recent, o.spill = slices.Delete(o.recent, 0, o.spill), 0
+	if len(o.recent) >= keptChunks+spillChunks {
+		o.spill = len(o.recent) - keptChunks
 	}
-	o.spare = append(o.spare, o.writing...)
-	o.writing, o.waiting = o.waiting, o.writing[:0]
+	if len(o.requests) == 0 && o.spill == 0 {
+		return false, false
+	}
+	o.view = append(o.view[:0], o.recent...)
+	disk = o.spill > 0 || slices.ContainsFunc(o.requests, o.needsDisk)
+	limit := burstBytes // the loop copies no more
+	if disk {
+		limit = maxLinkedWindow // at least as much as an exchange writes
+	}
 	n := 0
-	for o.bytes = 0; n < len(o.requests) && o.bytes+o.requests[n].n <= burstBytes; n++ {
+	for o.bytes = 0; n < len(o.requests) && o.bytes+o.requests[n].n <= limit; n++ {
 		o.bytes += o.requests[n].n
 	}
 	o.reading = append(o.reading[:0], o.requests[:n]...)
 	o.requests = o.requests[:copy(o.requests, o.requests[n:])]
-	return true
+	return true, disk
+}
+
+// needsDisk reports whether some of the requested bytes may be in a file.
+func (o *snapshot) needsDisk(r request) bool {
+	inFiles := o.files[1].length.Load()
+	if o.log == nil {
+		return r.flag == 0 || r.from < inFiles
+	}
+	return !o.files[0].whole.Load() || r.from < o.files[0].length.Load()+inFiles
 }
 
 // use records that a receiver is fetching the snapshot over link l.
@@ -285,13 +311,13 @@ func (o *snapshot) sendPart(a *answer, size int, out *paxos.Outbox) {
 
 // isLong reports whether the tail is longer than a new checkpoint would be.
 func (o *snapshot) isLong() bool {
-	return o.files[0].whole.Load() && o.files[1].length.Load() > o.files[0].length.Load()
+	return o.files[0].whole.Load() && o.length > o.files[0].length.Load()
 }
 
 // tooLong reports whether the receivers do not keep up.
 func (o *snapshot) tooLong() bool {
 	return o.files[0].whole.Load() &&
-		o.files[1].length.Load() > tailPerCheckpoint*o.files[0].length.Load()+tailBytes
+		o.length > tailPerCheckpoint*o.files[0].length.Load()+tailBytes
 }
 
 // unlessOver returns err, or nil if the snapshot was abandoned.

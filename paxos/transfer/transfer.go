@@ -5,7 +5,7 @@
 //	Checkpoint() freezes the state at an instance,     keeps its parts in a file,
 //	write goes into a file             ── parts ──▶    checks them and calls Restore()
 //	what it delivers from there on is
-//	the tail, in another file          ── parts ──▶    delivers it, until acceptors have the rest
+//	the tail, in memory or a file      ── parts ──▶    delivers it, until acceptors have the rest
 //
 // A receiver that has a state needs only what it missed. If the sender's log on disk reaches back
 // that far, the snapshot has no checkpoint, and its tail begins with that log (history.go).

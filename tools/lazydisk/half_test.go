@@ -50,10 +50,7 @@ func TestLongHalfAlive(t *testing.T) {
 		})
 		c.leaveBehind(sick)
 		disk.do(kind.end)
-		// A load that takes all the machine has may stay ahead of it for any time.
-		c.client.Signal(unix.SIGSTOP)
 		c.await("it counts again", func() bool { return !c.wasEvicted(sick) })
-		c.client.Signal(unix.SIGCONT)
 		c.rate(kind.end)
 		c.await("it has told so", func() bool {
 			_, said, _ := strings.Cut(c.said[sick].String(), kind.says)
