@@ -29,12 +29,14 @@ func (r *Recovery) Saved() paxos.Instance { return r.newest().saved }
 
 // Hole returns a DamageError for the first damaged place that may have had instance i, or else nil.
 func (r *Recovery) Hole(i paxos.Instance) error {
-	for _, s := range r.found {
-		if s.hole != 0 && (s.until > i || s.last == 0) {
-			return r.damage(place{s.number, s.hole - 1}, 0)
-		}
+	k := slices.IndexFunc(r.found, func(s segment) bool { return s.hole != 0 && s.until > i })
+	if k < 0 { // a segment without any group is damaged all over, or was renewed
+		k = slices.IndexFunc(r.found, func(s segment) bool { return s.hole != 0 && s.last == 0 })
 	}
-	return nil
+	if k < 0 {
+		return nil
+	}
+	return r.damage(place{r.found[k].number, r.found[k].hole - 1}, 0)
 }
 
 // History returns the delivered instances at or above from that are on disk now, or nil if the log
