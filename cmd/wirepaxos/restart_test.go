@@ -249,7 +249,7 @@ func TestBeginsAnewWithItsState(t *testing.T) {
 	}
 }
 
-// loseState removes all files of a node.
+// loseState removes all files of a node. An acceptor keeps its identity, which was in its record.
 func (b *bed) loseState(id uint16) {
 	b.t.Helper()
 	files, err := filepath.Glob(filepath.Join(b.state(), fmt.Sprintf("*-n%d.*", id)))
@@ -258,6 +258,12 @@ func (b *bed) loseState(id uint16) {
 	}
 	for _, path := range files {
 		if err := os.Remove(path); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+	if n, _ := b.File.Node(id); n.Identity != 0 {
+		own := cluster.File{Nodes: []cluster.Node{n}}
+		if err := own.KeepIdentities(b.state()); err != nil {
 			b.t.Fatal(err)
 		}
 	}
