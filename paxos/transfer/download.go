@@ -22,7 +22,7 @@ type download struct {
 	arrived  uint64 // bytes in this period
 	periodAt paxos.Time
 
-	// The tail stays in memory. A learner that wrote it twice would be slower than those it follows.
+	// The tail stays in memory: a learner that wrote it twice would be slower than the others.
 	tail []byte // its bytes from base on
 	base uint64
 	used uint64 // everything below is delivered

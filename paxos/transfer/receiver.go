@@ -69,7 +69,7 @@ const (
 const (
 	triesPerLearner = 3       // without any answer
 	longestWait     = 16      // retry times
-	followBytes     = 1 << 14 // of the tail, delivered in a step
+	followBytes     = 1 << 16 // of the tail, delivered in a step
 	followRecords   = 1 << 8
 	tailPollNs      = 2e6 // polling interval at the end of the tail
 )

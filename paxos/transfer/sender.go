@@ -22,16 +22,19 @@ type sender struct {
 	lacks   [paxos.MaxNodes]paxos.Instance // by receiver: 1 + an instance that the log did not have
 
 	sendAt paxos.Time // when a link may have budget for the answers that wait
+	owed   int        // bytes, so that a receiver gains on a sender whose loop is saturated
 
 	withheld bool      // its state may be wrong
 	snapshot *snapshot // nil: there is none
 	store    *wal.Work
+	spill    *wal.Work
 	exchange *wal.Work
 	closing  func(*snapshot) *wal.Work
 }
 
 const (
-	partsPerStep = 8 // bounds the StateParts in a step of the learner
+	partsPerStep = 8 // StateParts in a step of the learner, besides those that it owes
+	owedPerByte  = 2 // bytes that a sender owes its receivers for each that it delivers
 	reserveShare = 8 // a snapshot leaves 1/reserveShare of a link's window to other data
 )
 
@@ -39,8 +42,10 @@ func (g *sender) init(id paxos.NodeID) {
 	role, effect := fmt.Sprintf("learner %d", id), "cannot send a snapshot"
 	g.store = wal.NewWork(role, effect,
 		func() error { return g.snapshot.unlessOver(g.snapshot.store(g.scratch)) })
+	g.spill = wal.NewWork(role, effect,
+		func() error { return g.snapshot.unlessOver(g.snapshot.spill(g.scratch)) })
 	g.exchange = wal.NewWork(role, effect,
-		func() error { return g.snapshot.unlessOver(g.snapshot.exchange(g.scratch)) })
+		func() error { return g.snapshot.unlessOver(g.snapshot.exchange()) })
 	g.closing = func(o *snapshot) *wal.Work {
 		return wal.NewWork(role, "cannot close a file", o.close)
 	}
@@ -48,6 +53,13 @@ func (g *sender) init(id paxos.NodeID) {
 
 // writes reports whether the application has a frozen state.
 func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == nil }
+
+func (g *sender) works() [3]*wal.Work { return [...]*wal.Work{g.store, g.spill, g.exchange} }
+
+// running reports whether another goroutine uses the snapshot.
+func (g *sender) running() bool {
+	return g.store.Running() || g.spill.Running() || g.exchange.Running()
+}
 
 // step answers requests. mayFreeze says whether the application can freeze its state now.
 func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
@@ -61,7 +73,9 @@ func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	o := g.snapshot
 	if o != nil {
 		if o.follows() {
+			before := o.length
 			o.keep(out.Log)
+			g.owed = min(g.owed+owedPerByte*int(o.length-before), burstBytes)
 		}
 		if l.Behind() && o.follows() || g.withheld || x.now-o.askedAt > g.keep || o.tooLong() {
 			o.over.Store(true)
@@ -80,21 +94,25 @@ func (g *sender) poll(x *Transfer) {
 	if o == nil {
 		return
 	}
-	if g.store.Ended(x.now) && g.store.Err() != nil ||
-		g.exchange.Ended(x.now) && g.exchange.Err() != nil {
-		o.over.Store(true)
+	for _, w := range g.works() {
+		if w.Ended(x.now) && w.Err() != nil {
+			o.over.Store(true)
+		}
 	}
 	switch {
 	case !o.over.Load():
 		if !g.exchange.Idle(x.now) {
 			break
 		}
+		if g.spill.Idle(x.now) && o.prepareSpill() {
+			g.spill.Begin(x.start)
+		}
 		if work, disk := o.prepare(); disk {
 			g.exchange.Begin(x.start)
 		} else if work {
-			_ = o.exchange(nil) // it only copies
+			_ = o.exchange() // it only copies
 		}
-	case !g.store.Running() && !g.exchange.Running():
+	case !g.running():
 		x.start(g.closing(o))
 		g.snapshot = nil
 	}
@@ -184,7 +202,7 @@ func (g *sender) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 		a := &o.answers[i]
 		to := x.link(a.to)
 		switch {
-		case parts == partsPerStep || len(out.Now) >= cap(out.Now)/2:
+		case parts >= partsPerStep && g.owed < g.part || len(out.Now) >= cap(out.Now)/2:
 			g.sendAt = x.now
 			return
 		case to.Silent:
@@ -197,6 +215,7 @@ func (g *sender) send(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 			o.sendPart(a, g.part, out)
 			l.Counters.Served++
 			parts++
+			g.owed = max(0, g.owed-g.part)
 		}
 		if len(a.data) == 0 {
 			o.answers = slices.Delete(o.answers, i, i+1)
@@ -211,7 +230,7 @@ func (g *sender) due(now paxos.Time) paxos.Time {
 	case o == nil:
 		return 1<<63 - 1
 	case o.over.Load():
-		if g.store.Running() || g.exchange.Running() {
+		if g.running() {
 			return 1<<63 - 1
 		}
 		return now

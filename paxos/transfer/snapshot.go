@@ -27,12 +27,13 @@ type snapshot struct {
 	askedAt  paxos.Time            // last use, plus the next request's transit time
 
 	// The end of the tail stays in memory, so a receiver that keeps up costs no disk.
-	next   paxos.Instance // next instance of the tail
-	length uint64         // of the sender's deliveries in the tail
-	recent [][]byte       // the chunks behind those in the file
-	view   [][]byte       // recent, as exchange sees it
-	spill  int            // so many of them go to the file
-	spare  [][]byte
+	next    paxos.Instance // next instance of the tail
+	length  uint64         // of the sender's deliveries in the tail
+	filed   uint64         // so much of that is in the file
+	recent  [][]byte       // the chunks of the rest
+	writing [][]byte       // the first of those, on their way to the file
+	view    [][]byte       // recent, as exchange sees it
+	spare   [][]byte
 
 	requests []request // not answered yet
 	reading  []request // their bytes are being read, or wait in answers
@@ -102,6 +103,14 @@ func (f *snapshotFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// read fills b. It does not touch the file if b is empty.
+func (f *snapshotFile) read(b []byte, offset uint64) (err error) {
+	if len(b) > 0 {
+		_, err = f.file.ReadAt(b, int64(offset))
+	}
+	return err
+}
+
 // store writes the checkpoint, or the first part of the tail. It runs concurrently with exchange.
 func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	f := &o.files[0]
@@ -118,18 +127,30 @@ func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	return err
 }
 
-// exchange moves chunks of the tail to its file, and reads what others have asked for. It runs on
-// another goroutine if it needs the disk.
-func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
-	tail := &o.files[1]
-	for _, chunk := range o.view[:o.spill] {
-		if err := tail.open(scratch); err != nil {
-			return err
-		}
-		if _, err := tail.Write(chunk); err != nil {
-			return err
-		}
+// prepareSpill drops the chunks that spill has written, and reports whether it has more to write.
+// Neither spill nor exchange may be running.
+func (o *snapshot) prepareSpill() bool {
+	o.filed += uint64(len(o.writing)) * chunkBytes
+	o.spare = append(o.spare, o.writing...)
+	o.recent, o.writing = slices.Delete(o.recent, 0, len(o.writing)), o.writing[:0]
+	if len(o.recent) >= keptChunks+spillChunks {
+		o.writing = append(o.writing, o.recent[:len(o.recent)-keptChunks]...)
 	}
+	return len(o.writing) > 0
+}
+
+// spill appends old chunks of the tail to its file. It runs concurrently with exchange, so that a
+// slow disk does not hold up the receivers.
+func (o *snapshot) spill(scratch func() (Scratch, error)) error {
+	err := o.files[1].open(scratch)
+	for k := 0; k < len(o.writing) && err == nil; k++ {
+		_, err = o.files[1].Write(o.writing[k])
+	}
+	return err
+}
+
+// exchange reads what others have asked for. It runs on another goroutine if it needs the disk.
+func (o *snapshot) exchange() error {
 	o.answers = o.answers[:0]
 	o.buffer = resize(o.buffer, o.bytes)
 	used := 0
@@ -147,37 +168,31 @@ func (o *snapshot) exchange(scratch func() (Scratch, error)) error {
 
 // read fills b with the requested bytes that exist. last says that nothing follows, or nothing yet.
 func (o *snapshot) read(r *request, b []byte) (n int, last bool, err error) {
-	files := o.files[:] // a tail from the log is in both
-	if o.log == nil && r.flag != 0 {
-		files = files[1:]
-	}
 	end := uint64(0)
-	for k := range files {
-		f, begin := &files[k], end
-		whole := f.whole.Load() || f == &o.files[1]
-		end += f.length.Load()
-		if at := r.from + uint64(n); at < end && n < len(b) {
-			part := b[n:][:min(uint64(len(b)-n), end-at)]
-			if _, err := f.file.ReadAt(part, int64(at-begin)); err != nil {
-				return 0, false, err
-			}
-			n += len(part)
+	// next returns the requested bytes among the next size bytes, and their offset in those.
+	next := func(size uint64) (part []byte, offset uint64) {
+		at, begin := r.from+uint64(n), end
+		end += size
+		if at >= end || n == len(b) {
+			return nil, 0
 		}
-		if !whole {
-			return n, false, nil
-		}
-		if f == &o.files[0] && (o.log == nil || !o.follows()) {
-			return n, r.from+uint64(n) == end, nil
+		part = b[n:][:min(uint64(len(b)-n), end-at)]
+		n += len(part)
+		return part, at - begin
+	}
+	if first := &o.files[0]; o.log != nil || r.flag == 0 {
+		whole := first.whole.Load()
+		err := first.read(next(first.length.Load()))
+		if err != nil || !whole || o.log == nil || !o.follows() {
+			return n, whole && r.from+uint64(n) == end, err
 		}
 	}
-	for _, chunk := range o.view[o.spill:] {
-		begin := end
-		end += uint64(len(chunk))
-		if at := r.from + uint64(n); at < end && n < len(b) {
-			n += copy(b[n:], chunk[at-begin:])
-		}
+	err = o.files[1].read(next(o.filed))
+	for _, chunk := range o.view {
+		part, offset := next(uint64(len(chunk)))
+		copy(part, chunk[offset:])
 	}
-	return n, r.from+uint64(n) == end, nil
+	return n, r.from+uint64(n) == end, err
 }
 
 // resize returns n bytes, those of b if there are enough.
@@ -241,25 +256,13 @@ func (o *snapshot) chunk() []byte {
 // prepare sets up the next exchange. It reports whether that has work, and whether it needs the
 // disk.
 func (o *snapshot) prepare() (work, disk bool) {
-	if len(o.answers) > 0 {
-		return false, false // the buffer is in use
-	}
-	o.spare = append(o.spare, o.recent[:o.spill]...)
-	o.recent, o.spill = slices.Delete(o.recent, 0, o.spill), 0
-	if len(o.recent) >= keptChunks+spillChunks {
-		o.spill = len(o.recent) - keptChunks
-	}
-	if len(o.requests) == 0 && o.spill == 0 {
+	if len(o.requests) == 0 || len(o.answers) > 0 { // answers are in the buffer
 		return false, false
 	}
 	o.view = append(o.view[:0], o.recent...)
-	disk = o.spill > 0 || slices.ContainsFunc(o.requests, o.needsDisk)
-	limit := burstBytes // the loop copies no more
-	if disk {
-		limit = maxLinkedWindow // at least as much as an exchange writes
-	}
+	disk = slices.ContainsFunc(o.requests, o.needsDisk)
 	n := 0
-	for o.bytes = 0; n < len(o.requests) && o.bytes+o.requests[n].n <= limit; n++ {
+	for o.bytes = 0; n < len(o.requests) && o.bytes+o.requests[n].n <= burstBytes; n++ {
 		o.bytes += o.requests[n].n
 	}
 	o.reading = append(o.reading[:0], o.requests[:n]...)
@@ -269,11 +272,10 @@ func (o *snapshot) prepare() (work, disk bool) {
 
 // needsDisk reports whether some of the requested bytes may be in a file.
 func (o *snapshot) needsDisk(r request) bool {
-	inFiles := o.files[1].length.Load()
 	if o.log == nil {
-		return r.flag == 0 || r.from < inFiles
+		return r.flag == 0 || r.from < o.filed
 	}
-	return !o.files[0].whole.Load() || r.from < o.files[0].length.Load()+inFiles
+	return !o.files[0].whole.Load() || r.from < o.files[0].length.Load()+o.filed
 }
 
 // use records that a receiver is fetching the snapshot over link l.

@@ -35,9 +35,12 @@ func TestTailInMemoryAndFile(t *testing.T) {
 				max(0, len(want)-keptChunks*chunkBytes-burstBytes)}[random.IntN(3)]
 			o.requests = append(o.requests,
 				request{flag: paxos.FlagTail, from: uint64(from), n: burstBytes})
+			if o.prepareSpill() {
+				_ = o.spill(scratch) // an answer shows a failure
+			}
 			o.prepare()
 			end := min(from+burstBytes, len(want))
-			if err := o.exchange(scratch); err != nil || len(o.answers) != 1 ||
+			if err := o.exchange(); err != nil || len(o.answers) != 1 ||
 				!bytes.Equal(o.answers[0].data, want[from:end]) ||
 				o.answers[0].last != (end == len(want)) {
 				t.Fatalf("wrong answer for %d of %d bytes: %v", from, len(want), err)
@@ -72,5 +75,15 @@ func TestBackloggedReceiver(t *testing.T) {
 	}
 	if asks == 0 {
 		t.Error("it is silent for half a lease")
+	}
+}
+
+// A sender that delivers in every step still sends more than it delivers.
+func TestSenderOutrunsItsDeliveries(t *testing.T) {
+	r := newGiver(link.State{Window: 1 << 20})
+	r.out.Log = []paxos.Record{{Data: make([]byte, 5*part)}}
+	r.Step(r.at, r.l, nil, r.out, Disk{Saved: true})
+	if len(r.out.Now) < 2*5 {
+		t.Errorf("it delivers 5 parts, and sends %d", len(r.out.Now))
 	}
 }

@@ -116,7 +116,7 @@ func (x *Transfer) Writing() bool { return x.sender.writes() }
 
 // Ready reports whether another goroutine has done something that the learner waits for.
 func (x *Transfer) Ready() bool {
-	return x.sender.store.Over() || x.sender.exchange.Over() ||
+	return x.sender.store.Over() || x.sender.spill.Over() || x.sender.exchange.Over() ||
 		x.receiver.exchange.Over() || x.receiver.restore.Over()
 }
 
