@@ -249,7 +249,8 @@ func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) 
 				"save its state: see node.Spec.States", id)
 		}
 		r.journal, err = storage.OpenJournal(&storage.JournalConfig{File: c.File, Now: c.Now,
-			Log: n.logOf(c, id, s), Acceptor: n.acceptorOf(id), State: state}, r.Learner)
+			Log: n.logOf(c, id, s), Acceptor: n.acceptorOf(id), State: state,
+			OnHostDisk: c.onHostDisk}, r.Learner)
 		if err != nil {
 			return nil, fmt.Errorf("learner %d: %w", id, err)
 		}

@@ -32,6 +32,7 @@ type Journal struct {
 	applied paxos.Time     // its ApplyTime when the last checkpoint began
 	size    int64          // of the last checkpoint
 	at      paxos.Instance // likewise: it has everything below
+	limit   int64          // likewise: see logLimit
 	growth  int64          // of the node's log when it began
 	segment int64          // bytes of a segment of that log
 	wanted  bool           // a checkpoint is due, so that damaged files are no longer needed
@@ -39,12 +40,14 @@ type Journal struct {
 	openedAt paxos.Time
 	safeAt   paxos.Instance // a loss ends when all below is on disk; 0: not known yet
 
-	save     *wal.Work
-	saving   bool
-	compacts bool               // the checkpoint in progress frees the journal before it
-	learner  paxos.LearnerState // of the checkpoint in progress
-	write    func(io.Writer) error
-	saved    countingWriter
+	save      *wal.Work
+	saving    bool
+	compacts  bool               // the checkpoint in progress frees the journal before it
+	learner   paxos.LearnerState // of the checkpoint in progress
+	write     func(io.Writer) error
+	saved     countingWriter
+	nextLimit int64
+	hasRoom   func(bytes int64) bool // makes a system call; may be nil
 
 	// The number of gaps so far, and how many of them the last checkpoint and the one in progress
 	// cover.
@@ -82,9 +85,7 @@ const (
 	maxMarks      = 64
 	stallTimeouts = 2 // leader timeouts
 
-	// A checkpoint is due when the log has grown by the size of the last one, and by this many
-	// segments. So checkpoints write no more than the log, and the log reaches back as far as a
-	// snapshot is large.
+	// A checkpoint is due when the log has grown by its logLimit, and by this many segments.
 	minSegments = 3
 
 	// A checkpoint is due after 2 s of applying, and 1 s more for each 25 MB of its size.
@@ -167,7 +168,16 @@ func (j *Journal) logIsLong(l *paxos.Learner) bool {
 		return j.old.WAL.WantsRewrite()
 	}
 	delivered, _, _ := l.Delivered()
-	return delivered > j.at && j.home.WAL.Growth()-j.growth >= max(minSegments*j.segment, j.size)
+	return delivered > j.at && j.home.WAL.Growth()-j.growth >= max(minSegments*j.segment, j.limit)
+}
+
+// logLimit returns by how much the log may grow after a checkpoint of some size: by that size, or
+// by twice as much if the disk has room for that, another checkpoint and a snapshot.
+func (j *Journal) logLimit(size int64) int64 {
+	if j.hasRoom != nil && j.hasRoom(3*size) {
+		return 2 * size
+	}
+	return size
 }
 
 // History returns the instances from some instance on, for a learner that has missed them, or nil
@@ -201,7 +211,7 @@ func (j *Journal) Warning() string { return j.save.Trouble() }
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
 	if j.saving && j.save.Poll(now, start) {
 		j.saving, j.write = false, nil // the frozen state may hold much memory
-		j.size, j.at = j.saved.bytes, j.learner.Instance
+		j.size, j.limit, j.at = j.saved.bytes, j.nextLimit, j.learner.Instance
 		if j.compacts {
 			j.home.WAL.NoteCheckpoint(j.at)
 			j.old.checkpointEnded(j.size)

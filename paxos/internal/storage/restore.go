@@ -20,6 +20,8 @@ type JournalConfig struct {
 	Acceptor *paxos.Acceptor // of the same node; nil: there is none
 	State    transfer.State  // nil: there is no application
 	Now      paxos.Time
+
+	OnHostDisk bool // the directory is not simulated
 }
 
 // OpenJournal restores a learner and its application from their checkpoint and the log.
@@ -41,6 +43,7 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	}
 	if err == nil {
 		j.level, j.size, j.at = l.Level(), found.Size, l.SavedBelow()
+		j.limit = j.logLimit(j.size)
 		err = j.replay(c, l, same)
 	}
 	if err == nil {
@@ -66,11 +69,16 @@ func newJournal(c *JournalConfig) *Journal {
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
 	j.save = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
 		"cannot shorten its journal", func() error {
-			return j.home.Dir.Replace(CheckpointFile, func(w io.Writer) error {
+			err := j.home.Dir.Replace(CheckpointFile, func(w io.Writer) error {
 				j.saved = countingWriter{w: w}
 				return wal.WriteCheckpoint(&j.saved, &j.learner, j.write)
 			})
+			j.nextLimit = j.logLimit(j.saved.bytes)
+			return err
 		})
+	if c.OnHostDisk {
+		j.hasRoom = func(n int64) bool { return checkFreeSpace(j.home.Dir.Dir(), uint64(n)) == nil }
+	}
 	return j
 }
 

@@ -121,17 +121,22 @@ func TestMissingCheckpointIsALoss(t *testing.T) {
 	}
 }
 
-// The log grows by the size of the state between two checkpoints, and no further.
+// Between two checkpoints the log grows by the size of the state, or by twice that on a disk with
+// room for it.
 func TestCheckpointIsDueBySize(t *testing.T) {
-	x := newTestLearner(t)
-	x.app = new(worker)
-	x.must(x.start())
-	x.changeFormat()
-	at, from := x.at, x.growth
-	for turns := 0; x.at == at && turns < 10_000; turns++ {
-		x.turn()
-	}
-	if grown := x.growth - from; grown < x.size || grown > x.size+testSegment {
-		t.Errorf("a checkpoint of %d bytes is due after %d bytes of log", x.size, grown)
+	for _, c := range []struct{ free, times int64 }{{7e6, 1}, {8e6, 2}} {
+		x := newTestLearner(t)
+		x.app = new(worker)
+		x.must(x.start())
+		x.hasRoom = func(bytes int64) bool { return bytes <= c.free }
+		x.changeFormat()
+		at, from := x.at, x.growth
+		for turns := 0; x.at == at && turns < 10_000; turns++ {
+			x.turn()
+		}
+		if over := x.growth - from - c.times*x.size; over < 0 || over > testSegment {
+			t.Errorf("with %d bytes free a checkpoint of %d is due after %d bytes of log", c.free,
+				x.size, x.growth-from)
+		}
 	}
 }
