@@ -51,7 +51,7 @@ func checkHeapProfiles(t *testing.T, dir string) {
 			switch onLoop := has("dataplane.(*Loop).cycle"); {
 			case has("dataplane.(*inspection).run") && onLoop:
 				loops++
-			case has("node.(*Node).markVoter"), has("node.(*Node).upgradeRecords"): // once
+			case has("node.(*Node).markVoter"), has("node.(*Node).changeFormat"): // once
 			case onLoop && objects > 0:
 				t.Errorf("a loop has allocated %d objects:\n%s", objects, record)
 			case has("cmd/wirepaxos.run+") || has("paxos/control."): // set-up, and questions

@@ -124,12 +124,6 @@ func (n *Node) sendHeld() (sent int) {
 
 // startWriting wakes the WAL writers that have a group commit to make.
 func (n *Node) startWriting() {
-	if !n.upgraded && n.usesFormat2() {
-		n.upgraded = true
-		for _, home := range n.homes {
-			home.Upgrade()
-		}
-	}
 	for _, l := range n.logs {
 		if l.TakeWakeup(n.now) {
 			n.wakeWriter(l.WAL)

@@ -15,6 +15,18 @@ func (n *Node) usesFormat2() bool {
 	return n.format2
 }
 
+// changeFormat has logs and state records converted, off the loop. It runs in each cycle until the
+// records are written, which also completes a repair for which the disk was too full at the start.
+// No role waits for it.
+func (n *Node) changeFormat() {
+	for _, home := range n.homes {
+		home.Upgrade()
+	}
+	if n.recordWork.Poll(n.now, n.startWrite) {
+		n.recordWork = nil
+	}
+}
+
 // noteLevel tells a process without a learner the level in force, from a learner's Hi.
 func (n *Node) noteLevel(hi *paxos.Message) {
 	if len(n.transfers) == 0 && hi.Flags&paxos.FlagClient == 0 &&

@@ -42,14 +42,6 @@ func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
 	return nil
 }
 
-// upgradeRecords has the state records written, off the loop, once the level allows it. That also
-// completes a repair for which the disk was too full at the start. No role waits for it.
-func (n *Node) upgradeRecords() {
-	if n.usesFormat2() && n.recordWork.Poll(n.now, n.startWrite) {
-		n.recordWork = nil
-	}
-}
-
 // lockCheckInterval is how long a node may go on voting after its state directory was deleted.
 const lockCheckInterval = 500 * time.Millisecond
 

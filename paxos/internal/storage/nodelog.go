@@ -18,6 +18,7 @@ type NodeLog struct {
 	HadHole   bool // the start saw a damaged place
 
 	found    *wal.Recovery // nil: there was no usable log, or the start is over
+	rotated  bool          // Upgrade has asked the writer
 	setAside error         // why the whole log was set aside in this start
 }
 
@@ -88,8 +89,8 @@ func (l *NodeLog) Started() {
 
 // Upgrade changes the log to version 2, unless it has that. An older program refuses it then.
 func (l *NodeLog) Upgrade() {
-	if !l.WAL.Shared() {
+	if !l.WAL.Shared() && !l.rotated {
 		l.WAL.Rotate()
-		l.dirty = true
+		l.rotated, l.dirty = true, true
 	}
 }
