@@ -43,7 +43,7 @@ type Report struct {
 	// known then.
 	Damage *DamageError `json:"damage,omitempty"`
 
-	findings []string // each damage, and what a start does about it
+	findings string // a line for each damage, and what a start does about it
 }
 
 // journalEnding ends the name of a learner's own log, which has version 1.
@@ -76,7 +76,7 @@ func Inspect(dir, base string) (*Report, error) {
 		p.VotesLost = true
 		p.note(err, rejoins)
 	case isShared(dir, home): // that log's report says whether anything is lost
-		p.findings = append(p.findings, "it is the rest of an old journal, which a start removes")
+		p.findings += "\n  it is the rest of an old journal, which a start removes"
 	case damage == nil:
 		return p, err
 	default:
@@ -120,7 +120,7 @@ func (p *Report) note(damage error, effect string) {
 	if p.Damage == nil {
 		errors.As(damage, &p.Damage)
 	}
-	p.findings = append(p.findings, fmt.Sprintf("%v. %s", damage, effect))
+	p.findings += fmt.Sprintf("\n  %v. %s", damage, effect)
 }
 
 // readLearner follows the log from the checkpoint on, as a start does.
@@ -161,7 +161,7 @@ func (p *Report) readLearner(r *Recovery, dir string) (err error) {
 	case damage != nil:
 		p.note(damage, "No state is lost: a start replays the log instead.")
 	case hole != nil && r.lost == nil:
-		p.findings = append(p.findings, fmt.Sprintf("%v. %s", hole, ignores))
+		p.findings += fmt.Sprintf("\n  %v. %s", hole, ignores)
 	}
 	return nil
 }
@@ -215,14 +215,10 @@ func countValues(batch []byte) (n int) {
 // Size returns a one-line summary of the log, and a line for each damage.
 func (p *Report) Size() string {
 	if p.Damage != nil {
-		return p.withFindings("damaged")
+		return "damaged" + p.findings
 	}
 	text := fmt.Sprintf("sound, %d instances in %d segments", p.Instances, p.Segments)
-	return p.withFindings(text)
-}
-
-func (p *Report) withFindings(text string) string {
-	return strings.Join(append([]string{text}, p.findings...), "\n  ")
+	return text + p.findings
 }
 
 // Contents describes the log in several lines.
@@ -247,5 +243,5 @@ func (p *Report) Contents() string {
 	if p.Torn != "" {
 		text += "\n  torn      " + p.Torn
 	}
-	return p.withFindings(text)
+	return text + p.findings
 }
