@@ -152,7 +152,8 @@ func (r *Recovery) own(all []*group) ([]*group, error) {
 	}
 	if anchor.version != version && anchor.version != version2 {
 		return nil, fmt.Errorf("%s has version %d of the format, and this program reads up to "+
-			"version %d: run the program that wrote it", nameOf(r.store, 1), anchor.version, version2)
+			"version %d: run the program that wrote it", nameOf(r.store, 1), anchor.version,
+			version2)
 	}
 	return slices.DeleteFunc(all, func(g *group) bool { return g.log != anchor.log }), nil
 }
