@@ -58,7 +58,7 @@ var demoRuns = []demoRun{
 	{flags: "--transport udp --layout process-per-role --learners 2 --outstanding 32 --values 1000",
 		transport: "udp", link: "udp4",
 		layout: "process-per-role", learners: 2, inFlight: 32, hops: 4},
-	{flags: "--size 65536 --outstanding 4 --learners 2 --drop 0.05 --values 60", size: 65536,
+	{flags: "--size 65536 --outstanding 4 --learners 2 --drop 0.05 --values 240", size: 65536,
 		inFlight: 4, learners: 2, hops: -1, unreliable: true},
 	{flags: "--transport udp --size 65536 --values 100", transport: "udp", link: "udp4",
 		size: 65536, hops: -1},
