@@ -39,9 +39,7 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 		d.rewriting = false
 		d.WAL.RewriteEnded()
 	case !d.rewriting && d.WAL.WantsRewrite():
-		d.rewriting = true
-		d.WAL.RewriteBegins()
-		a.Rewrite()
+		d.Rewrite(a)
 	}
 	if d.Held.Len() == 0 && d.WAL.Written() >= d.position {
 		d.stamp(out.After)

@@ -117,7 +117,8 @@ func (j *Journal) BeforeStep(now paxos.Time, l *paxos.Learner, out *paxos.Outbox
 	room, works := j.room()
 	j.stalled = log.stalledFor(now) >= j.stallTimeout || !works
 	if !j.shares() && j.home.WAL.Shared() {
-		room = j.leaveOld(written)
+		j.leaveOld(written)
+		room = 0
 	}
 	if !j.stalled {
 		out.Room = room

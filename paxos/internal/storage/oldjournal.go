@@ -75,16 +75,15 @@ func (j *Journal) openOld(each func(*paxos.Record) error, used bool) (err error)
 
 // leaveOld moves the learner to the node's log once the old journal is on disk, so that no gap lies
 // between the two. written is its synced position. The learner delivers nothing in this step.
-func (j *Journal) leaveOld(written uint64) (room int) {
+func (j *Journal) leaveOld(written uint64) {
 	if written != j.old.WAL.Appended() {
 		if !j.stalled {
-			return 0
+			return
 		}
 		j.skip()
 	}
 	j.current.Store(&j.home.Log)
 	j.wanted, j.stalled = true, false
-	return 0
 }
 
 // checkpointBegins notes the start of a checkpoint that compacts. left says that the journal takes
