@@ -384,7 +384,8 @@ func TestOpeningResetsTheLink(t *testing.T) {
 
 // openResetting opens a port on an interface whose link is reset when the program is attached. It
 // simulates that driver by setting the other end down, and holds the queue until then, so that Open
-// cannot be faster. The link is back once Open says that it waits, or has returned.
+// cannot be faster. The link is back once Open says that it waits or gives up: before the watcher
+// first reads its state.
 func openResetting(t *testing.T, c Config) *Port {
 	t.Helper()
 	full, err := c.withDefaults()
@@ -404,13 +405,12 @@ func openResetting(t *testing.T, c Config) *Port {
 	here, err := netns.Get()
 	must(t, err)
 	done, back, tell := make(chan error, 1), make(chan struct{}), c.Tell
-	comeBack := sync.OnceFunc(func() { close(back) })
+	comeBack := sync.OnceValue(func() error { close(back); return <-done })
 	c.Tell = func(line string) {
-		if strings.Contains(line, "waiting for it") {
-			comeBack()
-			return
+		_ = comeBack() // checked below
+		if !strings.Contains(line, "waiting for it") {
+			tell(line)
 		}
-		tell(line)
 	}
 	go func() {
 		runtime.LockOSThread() // and it ends with the goroutine
@@ -418,11 +418,9 @@ func openResetting(t *testing.T, c Config) *Port {
 		done <- resetLink(here, n, holder, func() { <-back })
 	}()
 	p, err := Open(c)
-	comeBack()
-	if err != nil {
-		t.Fatal(err, <-done)
+	if reset := comeBack(); err != nil || reset != nil {
+		t.Fatal(err, reset)
 	}
-	must(t, <-done)
 	return p
 }
 

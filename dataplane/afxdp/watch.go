@@ -69,10 +69,12 @@ func (p *Port) attend(config Config) *Error {
 		p.watch = &watch{port: p, config: c, memory: p.umem, index: p.nic.index, netns: -1,
 			needs: p.mtu + p.headerLen - p.link.LinkLen(), done: make(chan struct{}),
 			program: p.steering, health: Health{State: LinkUp, MTU: p.nic.mtu}}
-		if p.nic.carrier && c.LinkWait >= 0 {
-			WaitForLink(p.nic.index, c.LinkWait, func(line string) { p.watch.tell("%s", line) })
-		}
+		late := p.nic.carrier && c.LinkWait >= 0 &&
+			!WaitForLink(p.nic.index, c.LinkWait, func(line string) { p.watch.tell("%s", line) })
 		p.watch.since = dataplane.Now()
+		if late { // the watcher reports the link's return, even if it never sees it down
+			p.watch.update(LinkNoCarrier, p.nic.mtu)
+		}
 		err = p.watch.start()
 	}
 	if err == nil && c.Link == LinkUDP4 {
