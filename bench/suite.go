@@ -111,6 +111,8 @@ type Config struct {
 	DropPercent float64 `json:"drop_percent,omitempty"`
 	// frames between processes were authenticated
 	Sealed bool `json:"sealed,omitempty"`
+	// and encrypted; other systems used mutual TLS
+	Encrypted bool `json:"encrypted,omitempty"`
 	// as in Report
 	WireHops float64 `json:"wire_hops"`
 	// of the interfaces: "veth" in a lab, "loopback" outside, or ""

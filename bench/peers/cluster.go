@@ -21,9 +21,11 @@ import (
 // runConfig describes one run.
 type runConfig struct {
 	loadConfig
-	durable bool
-	dir     string // parent of the nodes' directories
-	mtu     int    // of the lab's links; 0: there is no lab
+	nodes     int
+	durable   bool
+	encrypted bool
+	dir       string // parent of the nodes' directories
+	mtu       int    // of the lab's links; 0: there is no lab
 
 	links *wan.Net // emulated by the lab's switch; nil: a bridge joins the hosts
 }
@@ -46,7 +48,8 @@ type process struct {
 type cluster struct {
 	*network
 	peer      *peer
-	dir       string     // made for this run and removed with it; "" where nothing is written
+	dir       string // made for this run and removed with it; "" where nothing is written
+	tls       credentials
 	processes []*process // the nodes by id-1, then the client
 }
 
@@ -73,24 +76,30 @@ func measure(ctx context.Context, p *peer, cfg *runConfig) (*bench.Point, error)
 }
 
 func (c *cluster) start(ctx context.Context, cfg *runConfig) (err error) {
-	c.network, err = newNetwork(ctx, cfg.mtu, cfg.links)
+	c.network, err = newNetwork(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	if cfg.durable || c.peer.files {
+	if cfg.durable || cfg.encrypted || c.peer.files {
 		c.dir, err = os.MkdirTemp(cfg.dir, "wirepaxos-peers-")
 		if err != nil {
 			return fmt.Errorf("%w: name a directory that can be written with --dir", err)
 		}
 	}
-	for id := 1; id <= clientID; id++ {
+	if cfg.encrypted {
+		c.tls = credentials(filepath.Join(c.dir, "tls.pem"))
+		if err := c.tls.generate(c.addresses); err != nil {
+			return err
+		}
+	}
+	for id := 1; id <= c.clientID(); id++ {
 		if err := c.launch(id); err != nil {
 			return err
 		}
 	}
-	for id := nodes; id >= 1; id-- { // the first node campaigns, and finds the others up
+	for id := cfg.nodes; id >= 1; id-- { // the first node campaigns, and finds the others up
 		n := nodeConfig{Peer: c.peer.name, ID: id, Addresses: c.addresses, Front: c.fronts[id-1],
-			Durable: cfg.durable}
+			Durable: cfg.durable, TLS: c.tls}
 		if c.dir != "" {
 			n.Dir = filepath.Join(c.dir, strconv.Itoa(id))
 			if err := os.Mkdir(n.Dir, 0o700); err != nil {

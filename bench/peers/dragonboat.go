@@ -48,9 +48,11 @@ func startDragonboat(cfg nodeConfig, f *front) (replica, error) {
 	if cfg.Durable {
 		logDB = config.GetDefaultLogDBConfig()
 	}
+	pem := string(cfg.TLS)
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
 		WALDir: cfg.Dir, NodeHostDir: cfg.Dir, RTTMillisecond: dragonboatRTTMs,
 		RaftAddress: cfg.address(), Expert: config.ExpertConfig{LogDB: logDB},
+		MutualTLS: pem != "", CAFile: pem, CertFile: pem, KeyFile: pem,
 	})
 	if err != nil {
 		return nil, err

@@ -48,11 +48,11 @@ type etcdNode struct {
 	applied  int // bytes since the log was compacted
 }
 
-// startEtcd begins with a snapshot that holds the configuration of three voters.
+// startEtcd begins with a snapshot that holds the configuration of all voters.
 func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 	n := &etcdNode{storage: raft.NewMemoryStorage(), front: f, id: uint64(cfg.ID)}
 	n.standsAs.Store(&standing{})
-	if runtime.NumCPU() < clientID { // processes share cores: a second thread only adds wake-ups
+	if runtime.NumCPU() <= len(cfg.Addresses) { // on shared cores a second thread adds wake-ups
 		runtime.GOMAXPROCS(1)
 	}
 	state := &pb.ConfState{}

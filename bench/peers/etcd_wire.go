@@ -44,7 +44,7 @@ const (
 )
 
 func openEtcdWire(cfg nodeConfig) (*etcdWire, error) {
-	listener, err := net.Listen("tcp", cfg.address())
+	listener, err := cfg.TLS.listen(cfg.address())
 	if err != nil {
 		return nil, err
 	}
@@ -55,16 +55,16 @@ func openEtcdWire(cfg nodeConfig) (*etcdWire, error) {
 			continue
 		}
 		w.to[i].opened = make(chan net.Conn, 1)
-		go w.dial(&w.to[i], address)
+		go w.dial(&w.to[i], address, cfg.TLS)
 	}
 	go w.accept(listener)
 	return w, nil
 }
 
 // dial tries until it has a connection.
-func (w *etcdWire) dial(line *etcdLine, address string) {
+func (w *etcdWire) dial(line *etcdLine, address string, tls credentials) {
 	for {
-		conn, err := net.Dial("tcp", address) // TCP_NODELAY is Go's default
+		conn, err := tls.dial(address)
 		if err == nil {
 			line.opened <- conn
 			w.up.Add(1)

@@ -31,21 +31,27 @@ type hashicorpNode struct {
 	names map[raft.ServerID]int
 }
 
+// hashicorpStream is a raft.StreamLayer.
+type hashicorpStream struct {
+	net.Listener
+	tls credentials
+}
+
+func (s hashicorpStream) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	return s.tls.dial(string(to))
+}
+
 func startHashicorp(cfg nodeConfig, f *front) (replica, error) {
 	n := &hashicorpNode{names: map[raft.ServerID]int{}}
-	address, err := net.ResolveTCPAddr("tcp", cfg.address())
+	listener, err := cfg.TLS.listen(cfg.address())
 	if err != nil {
 		return nil, err
 	}
 	quiet := hclog.NewNullLogger()
-	transport, err := raft.NewTCPTransportWithConfig(cfg.address(), address,
-		&raft.NetworkTransportConfig{
-			MaxPool: hashicorpPool, MaxRPCsInFlight: hashicorpInflight, Timeout: hashicorpIOTimeout,
-			Logger: quiet,
-		})
-	if err != nil {
-		return nil, err
-	}
+	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: hashicorpStream{listener, cfg.TLS}, MaxPool: hashicorpPool,
+		MaxRPCsInFlight: hashicorpInflight, Timeout: hashicorpIOTimeout, Logger: quiet,
+	})
 	memory := raft.NewInmemStore()
 	logs, stable := raft.LogStore(memory), raft.StableStore(memory)
 	if cfg.Durable {

@@ -58,13 +58,14 @@ func listLibpaxos() listed {
 	}
 }
 
-// measureLibpaxos runs three replicas and the client.
+// measureLibpaxos runs the replicas and the client.
 func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) {
 	if missing := libpaxosMissing(); missing != "" {
 		return nil, errors.New(missing)
 	}
-	if cfg.durable {
-		return nil, fmt.Errorf("libpaxos is run in memory only: leave --durable out")
+	if cfg.durable || cfg.encrypted {
+		return nil, errors.New("libpaxos is run in memory only, and has no TLS: leave out " +
+			"--durable and --encrypted")
 	}
 	began := bench.ReadCPUTimes()
 	text, busy, err := libpaxosRun(ctx, cfg)
@@ -88,7 +89,7 @@ func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) 
 func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64, err error) {
 	c := &cluster{}
 	defer func() { err = errors.Join(err, c.end()) }()
-	c.network, err = newNetwork(ctx, cfg.mtu, cfg.links)
+	c.network, err = newNetwork(ctx, cfg)
 	if err != nil {
 		return "", 0, err
 	}
@@ -103,9 +104,9 @@ func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64
 	var out bytes.Buffer
 	var pids []int
 	var client *rig.Child
-	for id := 1; id <= clientID; id++ {
+	for id := 1; id <= c.clientID(); id++ {
 		cmd := exec.Command("replica", strconv.Itoa(id-1), conf)
-		if id == clientID {
+		if id == c.clientID() {
 			sleep(ctx, libpaxosConnects)
 			cmd = exec.Command("client", conf, "-o", strconv.Itoa(cfg.Outstanding), "-v",
 				strconv.Itoa(cfg.Size), "-p", "0")

@@ -15,6 +15,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
 )
 
 const usageText = `wirepaxos-peers measures other replication libraries under the load of wirepaxos'
@@ -85,6 +86,8 @@ func newFlags(cfg *runConfig, out io.Writer) *flag.FlagSet {
 			return json.Unmarshal([]byte(text), &cfg.links)
 		})
 	flags.BoolVar(&cfg.durable, "durable", false, "write what is promised to a disk")
+	flags.BoolVar(&cfg.encrypted, "encrypted", false, "mutual TLS on every connection")
+	flags.IntVar(&cfg.nodes, "acceptors", 3, "number of replicas")
 	flags.StringVar(&cfg.dir, "dir", "",
 		"parent of the nodes' directories (default: /dev/shm; with --durable $TMPDIR or /tmp)")
 	return flags
@@ -97,6 +100,8 @@ func (c *runConfig) check(rest []string) error {
 		return fmt.Errorf("%q is not a flag: wirepaxos-peers --help lists them", rest[0])
 	case c.Outstanding < 1 || c.Outstanding > maxOutstanding:
 		return fmt.Errorf("--outstanding %d: want 1 to %d", c.Outstanding, maxOutstanding)
+	case c.nodes < 3 || c.nodes > paxos.MaxAcceptors:
+		return fmt.Errorf("--acceptors %d: want 3 to %d", c.nodes, paxos.MaxAcceptors)
 	case c.Size < minSize || c.Size > maxSize:
 		return fmt.Errorf("--size %d: want %d to %d", c.Size, minSize, maxSize)
 	case c.Duration <= 0 || c.Warmup < 0:
@@ -154,6 +159,7 @@ type listed struct {
 	Missing string `json:"missing,omitempty"` // why it cannot be run here
 	Memory  string `json:"memory"`
 	Durable string `json:"durable"`
+	TLS     bool   `json:"tls"`
 }
 
 func listPeers() (list []listed) {
@@ -161,6 +167,7 @@ func listPeers() (list []listed) {
 		p := &libraries[i]
 		list = append(list, listed{
 			Name: p.name, Title: p.title, System: p.system(), Memory: p.memory, Durable: p.durable,
+			TLS: true,
 		})
 	}
 	return append(list, listLibpaxos())

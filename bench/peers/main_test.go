@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 // Every value comes back, all of them are in the histogram, and nothing is left behind: with each
-// peer, in memory in a lab, and on a disk on the loopback.
+// peer, in memory with TLS in a lab, and on a disk on the loopback.
 func TestLongPeers(t *testing.T) {
 	for i := range libraries {
 		for _, durable := range []bool{false, true} {
@@ -49,6 +49,7 @@ func TestLongPeers(t *testing.T) {
 					p.name, "--outstanding", "8", "--size", "100", "--warmup", "50ms", "--duration",
 					"300ms", "--dir", dir, "--mtu", mtu,
 					"--durable=" + strconv.FormatBool(durable),
+					"--encrypted=" + strconv.FormatBool(!durable),
 				}, nil, &out, &complaints)
 				if status != 0 {
 					t.Fatalf("exit status %d: %s", status, complaints.String())
@@ -69,7 +70,7 @@ func TestEtcdOverLinks(t *testing.T) {
 	}
 	var out, complaints bytes.Buffer
 	status := run([]string{"etcd", "--warmup", "50ms", "--duration", "200ms", "--links",
-		`{"Link":{"RTT":20000000}}`}, nil, &out, &complaints)
+		`{"Link":{"RTT":20000000}}`, "--encrypted", "--acceptors", "5"}, nil, &out, &complaints)
 	var point bench.Point
 	if err := json.Unmarshal(out.Bytes(), &point); err != nil {
 		t.Fatalf("exit status %d: %s", status, complaints.String())
@@ -171,7 +172,7 @@ func began(t *testing.T, dir string) (cmd *exec.Cmd, nodes []int, complaints *by
 	t.Cleanup(func() { cmd.Process.Kill() })
 	for bound := time.Now().Add(testBound); ; time.Sleep(10 * time.Millisecond) {
 		nodes = children(t, cmd.Process.Pid)
-		if len(nodes) == clientID {
+		if len(nodes) == 4 {
 			return cmd, nodes, complaints
 		}
 		if time.Now().After(bound) {

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 
 	"wirepaxos/bench"
-	"wirepaxos/bench/internal/wan"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
@@ -23,10 +22,11 @@ type network struct {
 }
 
 // clientID is the number of the client's host. Those of the nodes begin with 1.
-const clientID = nodes + 1
+func (n *network) clientID() int { return len(n.addresses) + 1 }
 
-// newNetwork builds the lab that rig does for three replicas, or none if mtu is 0.
-func newNetwork(ctx context.Context, mtu int, links *wan.Net) (*network, error) {
+// newNetwork builds the lab that rig does for its replicas, or none if the MTU is 0.
+func newNetwork(ctx context.Context, cfg *runConfig) (*network, error) {
+	nodes, mtu, links := cfg.nodes, cfg.mtu, cfg.links
 	if mtu == 0 {
 		free, err := freeAddresses(2 * nodes)
 		if err != nil {
@@ -35,7 +35,7 @@ func newNetwork(ctx context.Context, mtu int, links *wan.Net) (*network, error) 
 		return &network{addresses: free[:nodes], fronts: free[nodes:]}, nil
 	}
 	spec := netlab.Spec{Name: fmt.Sprintf("peers%d", os.Getpid()), MTU: mtu, Bridge: links == nil}
-	for id := 1; id <= clientID; id++ {
+	for id := 1; id <= nodes+1; id++ {
 		spec.Hosts = append(spec.Hosts, netlab.HostSpec{Name: hostName(id)})
 	}
 	lab, err := netlab.Up(ctx, spec)
@@ -84,7 +84,7 @@ func freeAddresses(n int) (addresses []string, err error) {
 // start starts a program on a host. The kernel kills it if this process dies.
 func (n *network) start(id int, cmd *exec.Cmd) (*rig.Child, error) {
 	c := &rig.Child{Name: fmt.Sprintf("node %d", id)}
-	if id == clientID {
+	if id == n.clientID() {
 		c.Name = "the client"
 	}
 	return c, c.Start(cmd, n.lab, hostName(id))
@@ -101,7 +101,8 @@ func (n *network) close() error {
 func (c *runConfig) config(system, storage string) bench.Config {
 	config := bench.Config{
 		System: system, Transport: "tcp", Storage: storage, Layout: rig.LayoutReplicas,
-		Nice: dataplane.Nice(), Acceptors: nodes, Proposers: nodes, Learners: nodes, Groups: 1,
+		Nice: dataplane.Nice(), Acceptors: c.nodes, Proposers: c.nodes, Learners: c.nodes,
+		Groups: 1, Sealed: c.encrypted, Encrypted: c.encrypted,
 		Clients: 1, Outstanding: c.Outstanding, ValueSize: c.Size, Driver: "loopback", WireHops: 4,
 	}
 	if c.mtu != 0 {

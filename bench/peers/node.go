@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"runtime"
 	"runtime/debug"
 	"time"
@@ -19,6 +18,7 @@ type command struct {
 	Start *nodeConfig `json:"start,omitempty"` // run a replica
 	Load  *loadConfig `json:"load,omitempty"`  // be the client of Front
 	Front string      `json:"front,omitempty"`
+	TLS   credentials `json:"tls,omitempty"`
 	Wait  bool        `json:"wait,omitempty"` // for the end of the load
 }
 
@@ -69,7 +69,7 @@ func (n *node) execute(c *command) (a answer, err error) {
 	case c.Start != nil:
 		err = n.start(c.Start)
 	case c.Load != nil:
-		a.Begin, err = n.submit(*c.Load, c.Front)
+		a.Begin, err = n.submit(*c.Load, c.Front, c.TLS)
 	case c.Wait:
 		broke := <-n.loaded
 		a.Run, err = n.load.result()
@@ -92,7 +92,7 @@ func (n *node) start(cfg *nodeConfig) error {
 	if p == nil || cfg.ID < 1 || cfg.ID > len(cfg.Addresses) {
 		return fmt.Errorf("no peer %q with a node %d of %d", cfg.Peer, cfg.ID, len(cfg.Addresses))
 	}
-	listener, err := net.Listen("tcp", cfg.Front)
+	listener, err := cfg.TLS.listen(cfg.Front)
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,9 @@ func (n *node) start(cfg *nodeConfig) error {
 }
 
 // submit starts the load, and returns when its measurement begins.
-func (n *node) submit(cfg loadConfig, front string) (begin int64, err error) {
+func (n *node) submit(cfg loadConfig, front string, tls credentials) (begin int64, err error) {
 	runtime.GOMAXPROCS(1) // no second thread is woken to look for work
-	conn, err := net.DialTimeout("tcp", front, answerBound)
+	conn, err := tls.dial(front)
 	if err != nil {
 		return 0, err
 	}

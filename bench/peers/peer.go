@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// nodes is the size of each cluster: a quorum is two.
-const nodes = 3
-
 // peer is another system.
 type peer struct {
 	name    string // on the command line
@@ -61,6 +58,8 @@ type nodeConfig struct {
 	Front     string   `json:"front"`     // where it listens for the client
 	Dir       string   `json:"dir"`       // its own, empty at the start; "" if it writes no files
 	Durable   bool     `json:"durable"`
+
+	TLS credentials `json:"tls"`
 }
 
 func (c *nodeConfig) address() string { return c.Addresses[c.ID-1] }

@@ -22,13 +22,14 @@ func (c *cluster) run(ctx context.Context, cfg *runConfig) (*bench.Run, error) {
 		return nil, err
 	}
 	if cfg.links != nil {
-		if err := cfg.links.Set(c.lab, hostName(before.Leader), hostName(clientID)); err != nil {
+		err := cfg.links.Set(c.lab, hostName(before.Leader), hostName(c.clientID()))
+		if err != nil {
 			return nil, err
 		}
 	}
-	client := c.processes[clientID-1]
-	load, err := client.ask(ctx, command{Load: &cfg.loadConfig, Front: c.fronts[before.Leader-1]},
-		2*answerBound)
+	client := c.processes[cfg.nodes]
+	load, err := client.ask(ctx,
+		command{Load: &cfg.loadConfig, Front: c.fronts[before.Leader-1], TLS: c.tls}, 2*answerBound)
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +70,9 @@ func (c *cluster) leader(ctx context.Context) (standing, error) {
 		if err != nil {
 			return standing{}, err
 		}
-		first := all[0].Standing
+		first, nodes := all[0].Standing, all[:len(c.addresses)]
 		if first.Leader != 0 &&
-			!slices.ContainsFunc(all[:nodes], func(a *answer) bool { return a.Standing != first }) {
+			!slices.ContainsFunc(nodes, func(a *answer) bool { return a.Standing != first }) {
 			return first, nil
 		}
 	}

@@ -25,6 +25,8 @@ import (
 // PeersOptions configure the comparison with other systems. Zero fields select defaults.
 type PeersOptions struct {
 	Quick, Durable   bool
+	Encrypted        bool     // wirepaxos has a key, and other systems use mutual TLS
+	Acceptors        int      // replicas of every system; 0: three
 	Aims             bool     // only the configurations that the targets need
 	Points           string   // as in Options
 	Peers            []string // nil: every one that can be run
@@ -75,7 +77,10 @@ func (o *PeersOptions) check() (err error) {
 	if len(o.Sizes) == 0 {
 		o.Sizes = []int{64, 1000, 4096, 65536}
 	}
+	o.Acceptors = cmp.Or(o.Acceptors, 3)
 	switch {
+	case o.Acceptors < 3 || o.Acceptors > paxos.MaxAcceptors:
+		return fmt.Errorf("acceptors %d: want 3 to %d", o.Acceptors, paxos.MaxAcceptors)
 	case o.Rounds < 1 || o.Rounds > peersMaxRounds:
 		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, peersMaxRounds)
 	case o.Duration <= 0 || o.Warmup < 0:
@@ -284,6 +289,9 @@ func (c *contest) enter(program string, list []listedPeer) error {
 		missing := p.Missing
 		if c.Durable && p.Durable == "" && missing == "" {
 			missing = "it is run in memory only"
+		}
+		if c.Encrypted && !p.TLS && missing == "" {
+			missing = "it has no TLS"
 		}
 		switch {
 		case len(c.Peers) > 0 && !asked:

@@ -89,6 +89,7 @@ type listedPeer struct {
 	System  string `json:"system"`
 	Missing string `json:"missing"`
 	Durable string `json:"durable"`
+	TLS     bool   `json:"tls"`
 }
 
 func listPeers(ctx context.Context, program string) (list []listedPeer, err error) {

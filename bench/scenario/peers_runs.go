@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,7 +39,7 @@ func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, e
 		}
 	}
 	aims.Aims = bench.PeerAims(list)
-	if len(aims.Aims) > 0 && !c.Durable {
+	if len(aims.Aims) > 0 && !c.Durable && !c.Encrypted && c.Acceptors == 3 {
 		list = append(list, aims)
 	}
 	return list, nil
@@ -151,7 +152,7 @@ func (c *contest) ownTrial(transport, layout string, outstanding, size int) tria
 	t := o.defaults(transport)
 	t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
 	t.Load.Size, t.MTU, t.Bridge, t.Cores = size, c.MTU, true, c.cores.cores
-	t.Load.Sampled = true
+	t.Load.Sampled, t.Encrypted, t.Acceptors = true, c.Encrypted, cmp.Or(c.Acceptors, 3)
 	if c.Durable {
 		t.Storage = cluster.StorageWAL
 	}
@@ -216,6 +217,10 @@ func (c *contest) other(program string, p listedPeer) entrant {
 			if c.Durable {
 				args = append(args, "--durable")
 			}
+			if c.Encrypted {
+				args = append(args, "--encrypted")
+			}
+			args = append(args, "--acceptors", strconv.Itoa(c.Acceptors))
 			return runPeer(ctx, program, args...)
 		}}
 }

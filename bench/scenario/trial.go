@@ -35,7 +35,8 @@ func (t *trial) config() bench.Config {
 		System: "wirepaxos", Transport: string(c.Transport), Layout: c.Layout,
 		Batch: string(c.Batch), Idle: string(c.Idle), Storage: string(c.Storage),
 		Acceptors: c.Acceptors, Proposers: c.Proposers, Learners: c.Learners, Groups: groups,
-		ValueSize: l.Size, DropPercent: 100 * c.Drop, Sealed: c.Sealed, Clients: l.Clients * groups,
+		ValueSize: l.Size, DropPercent: 100 * c.Drop, Clients: l.Clients * groups,
+		Sealed: c.Sealed || c.Encrypted, Encrypted: c.Encrypted,
 		Outstanding: l.Clients * l.Outstanding * groups,
 	}
 	if c.Transport == "afxdp" {

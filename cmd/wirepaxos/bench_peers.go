@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"wirepaxos/bench/scenario"
 )
@@ -49,7 +50,11 @@ its aim is only reported.`,
 			return flaggedRun(scenario.Peers(ctx, o))
 		}),
 	}
-	f := c.Flags()
+	addPeers(c.Flags(), &o)
+	return c
+}
+
+func addPeers(f *pflag.FlagSet, o *scenario.PeersOptions) {
 	f.BoolVar(&o.Quick, "quick", false,
 		"short runs, not to quote; some ten minutes on two cores, in place of 40")
 	f.BoolVar(&o.Aims, "aims", false,
@@ -72,10 +77,12 @@ its aim is only reported.`,
 		defaultsText(scenario.PeersWarmup, scenario.PeersQuickWarmup))
 	f.BoolVar(&o.Durable, "durable", false,
 		"sync every system's log to disk; wirepaxos uses storage wal")
+	f.BoolVar(&o.Encrypted, "encrypted", false,
+		"wirepaxos authenticates and encrypts, as with --key; the others use mutual TLS")
+	f.IntVar(&o.Acceptors, "acceptors", 3, "number of replicas of every system")
 	f.StringVar(&o.Binary, "binary", "",
 		"the program wirepaxos-peers (default: beside this program, else built from its sources)")
 	addFiles(f, &o.JSON, &o.Out)
-	return c
 }
 
 func defaultsText(usual, quick any) string {
