@@ -111,6 +111,15 @@ func (v *verifier) recorded() bool {
 	return v.save == nil || v.wanted == v.onDisk && !v.save.Running() && v.save.Err() == nil
 }
 
+// flush writes a record that still waits for an earlier write or for a retry. Call it after the
+// loop and its writes have ended.
+func (v *verifier) flush(warn func(format string, args ...any)) {
+	if !v.recorded() {
+		v.saving = v.wanted
+		v.save.Tell(warn)
+	}
+}
+
 // holdsState reports whether taking or installing a snapshot must wait.
 func (r *learnerRole) holdsState() bool {
 	return r.journal != nil && r.journal.Saving() ||

@@ -42,6 +42,33 @@ func (d *durable) awaitVerify(i int, holds func(control.VerifyStatus) bool) {
 	}
 }
 
+func (d *durable) awaitWarning(i int, text string, want bool) {
+	d.t.Helper()
+	for ctx := within(d.t, 5*time.Minute); ; time.Sleep(time.Millisecond) {
+		s, err := d.replicas[i].process.Status()
+		if err == nil && strings.Contains(fmt.Sprint(s.Trouble), text) == want {
+			return
+		}
+		if ctx.Err() != nil {
+			d.t.Fatalf("replica %d: %+v, %v", i+1, s, err)
+		}
+	}
+}
+
+// obstruct puts a directory in the place of a replica's file. remove takes it away atomically.
+func (d *durable) obstruct(i int, ending string) (remove func()) {
+	files, _ := filepath.Glob(filepath.Join(d.dirs[i], "*.lock"))
+	obstacle := strings.TrimSuffix(files[0], "lock") + ending
+	if err := os.MkdirAll(filepath.Join(obstacle, "full"), 0o700); err != nil {
+		d.t.Fatal(err)
+	}
+	return func() {
+		if err := os.Rename(obstacle, filepath.Join(d.t.TempDir(), ending)); err != nil {
+			d.t.Error(err)
+		}
+	}
+}
+
 // A periodic check finds a wrong state. The replica is not repaired until it has kept its files,
 // and a restart does not make it serve meanwhile.
 func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
@@ -53,15 +80,11 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 	if _, err := d.replicas[2].Submit(within(t, 5*time.Minute), []byte("right")); err != nil {
 		t.Fatal(err)
 	}
-	// A journal that cannot be copied stands for a full disk.
-	files, _ := filepath.Glob(filepath.Join(d.dirs[2], "*.lock"))
-	obstacle := strings.TrimSuffix(files[0], "lock") + "learner.obstacle"
-	if err := os.Mkdir(obstacle, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	remove := d.obstruct(2, "log-obstacle") // a log that cannot be copied, as on a full disk
 	d.replicas[2].Peek(func() { d.machines[2].lines = []string{"wrong"} })
 	d.awaitVerify(2, func(s control.VerifyStatus) bool { return s.Diverged })
 	for range 2 {
+		d.awaitWarning(2, "cannot keep its files", true)
 		_, err := d.replicas[2].Submit(within(t, 5*time.Minute), []byte("refused"))
 		if !errors.Is(err, ErrNotApplied) || !strings.Contains(err.Error(), "differs from") {
 			t.Fatalf("a diverged replica answers a command with %v", err)
@@ -69,9 +92,7 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 		d.close(2)
 		d.openVerified(2)
 	}
-	if err := os.Remove(obstacle); err != nil {
-		t.Fatal(err)
-	}
+	remove()
 	d.awaitVerify(2, func(s control.VerifyStatus) bool { return s.Repairs == 1 && !s.Copied })
 	if lines := linesOf(t, d.replicas[2], d.machines[2]); len(lines) != 1 || lines[0] != "right" {
 		t.Errorf("after the repair it has %q", lines)
@@ -83,37 +104,38 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 	}
 }
 
-// A dispute that could not be recorded leaves no health warning behind once the disk works again.
+// A dispute that could not be recorded is recorded at Close. It leaves no health warning behind
+// once the disk works again.
 func TestRecordIsWrittenAfterAFailure(t *testing.T) {
 	d := newDurable(t)
 	d.file.Timing.Lease = time.Minute // nobody needs a snapshot because the machine is busy
+	var remove [2]func()
 	for i := range 2 {
 		d.openVerified(i)
-	}
-	awaitTrouble := func(want bool) {
-		for ctx := within(t, 5*time.Minute); ; time.Sleep(time.Millisecond) {
-			s, err := d.replicas[0].process.Status()
-			if err == nil && strings.Contains(fmt.Sprint(s.Trouble), "cannot record") == want {
-				return
-			}
-			if ctx.Err() != nil {
-				t.Fatalf("trouble: %q, %v", s.Trouble, err)
-			}
-		}
-	}
-	files, _ := filepath.Glob(filepath.Join(d.dirs[0], "*.lock"))
-	obstacle := strings.TrimSuffix(files[0], "lock") + "verify.new"
-	if err := os.MkdirAll(filepath.Join(obstacle, "full"), 0o700); err != nil {
-		t.Fatal(err)
+		remove[i] = d.obstruct(i, "verify.new") // without replica 3 the format stays 1
 	}
 	d.replicas[0].Peek(func() { d.machines[0].lines = []string{"other"} })
-	awaitTrouble(true)
-	if _, err := d.replicas[0].process.AnswerVerify([]string{"keep=1"}); err != nil {
-		t.Fatal(err)
+	for i := range 2 {
+		d.awaitWarning(i, "cannot record", true)
 	}
-	d.awaitVerify(0, func(s control.VerifyStatus) bool { return !s.Disputed })
-	if err := os.RemoveAll(obstacle); err != nil {
-		t.Fatal(err)
+	p := d.replicas[1].process
+	p.Inspect(func() { remove[1](); p.Stop() }) // the loop gets no further try
+	d.close(1)
+	d.openVerified(1)
+	if d.replicas[1].Refusal() == nil {
+		t.Error("a restart has ended the dispute")
 	}
-	awaitTrouble(false)
+	// A periodic check can cancel the operator's (D1), who then asks again.
+	again := uint64(0)
+	d.awaitVerify(0, func(s control.VerifyStatus) bool {
+		if s.Disputed && s.Checks >= again {
+			again = s.Checks + 3
+			if _, err := d.replicas[0].process.AnswerVerify([]string{"keep=1"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return !s.Disputed
+	})
+	remove[0]()
+	d.awaitWarning(0, "cannot record", false)
 }
