@@ -260,6 +260,9 @@ func (p *Process) command() {
 	if config.Padding > 0 && !p.IsClient {
 		p.Args = append(p.Args, "--snapshot-padding", fmt.Sprint(config.Padding))
 	}
+	if config.WriteTime > 0 {
+		p.Args = append(p.Args, "--write-time", config.WriteTime.String())
+	}
 	if p.IsClient {
 		p.Args = append(p.Args, config.Load.flags()...)
 		p.Args = append(p.Args, "--linger", fmt.Sprintf("--progress=%v", config.Output != nil))

@@ -55,6 +55,9 @@ type Config struct {
 
 	Storage  cluster.Storage // of the acceptors
 	StateDir string          // kept after the run; "": a temporary directory
+	// WriteTime emulates a slow disk: each write to a log takes at least this long. Concurrent
+	// writes do not wait for each other.
+	WriteTime time.Duration
 
 	LeaderTimeout, Heartbeat time.Duration
 	Nice                     int // of all processes
@@ -132,6 +135,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("link %s does not exist: ethernet or udp4", c.Link)
 	case c.Storage != cluster.StorageMemory && c.Storage != cluster.StorageWAL:
 		return fmt.Errorf("storage %s does not exist: memory or wal", c.Storage)
+	case c.WriteTime < 0 || c.WriteTime > 0 && c.Storage != cluster.StorageWAL:
+		return fmt.Errorf("write-time %v: want a positive time, and --storage wal", c.WriteTime)
 	case c.LeaderTimeout <= 0 || c.Heartbeat <= 0:
 		return fmt.Errorf("leader-timeout %v, heartbeat %v: want positive times", c.LeaderTimeout,
 			c.Heartbeat)

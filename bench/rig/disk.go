@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
@@ -44,22 +46,31 @@ func (b *brake) answer(words []string) (any, error) {
 	return true, nil
 }
 
-// braked is a wal.Store that blocks while the brake is on.
+// braked is a wal.Store that blocks while the brake is on. It embeds the concrete type, so that the
+// log still finds its optional methods, and fills new segments in steps.
 type braked struct {
-	wal.Store
-	brake *brake
+	*wal.Files
+	brake     *brake
+	writeTime time.Duration // as in Config
 }
 
 func (s braked) Create(segment int) error {
 	s.brake.disk.RLock()
 	defer s.brake.disk.RUnlock()
-	return s.Store.Create(segment)
+	return s.Files.Create(segment)
 }
 
 func (s braked) Write(segment int, offset int64, b []byte) error {
 	s.brake.disk.RLock()
 	defer s.brake.disk.RUnlock()
-	return s.Store.Write(segment, offset, b)
+	end := time.Now().Add(s.writeTime)
+	err := s.Files.Write(segment, offset, b)
+	// The thread blocks as in a write. Go's timers and the default timer slack are too coarse.
+	for s.writeTime > 0 && time.Now().Before(end) {
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
+		_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(time.Until(end)))), nil)
+	}
+	return err
 }
 
 // hangDisk stalls one disk for the window, rotating through acceptors and learners. It returns nil

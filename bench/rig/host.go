@@ -2,6 +2,7 @@ package rig
 
 import (
 	"slices"
+	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/paxos"
@@ -34,6 +35,8 @@ type HostConfig struct {
 	// Padding includes the tallies in a learner's snapshot, padded by this many bytes. 0 leaves
 	// them out.
 	Padding uint
+	// WriteTime is as in Config. It requires Check.
+	WriteTime time.Duration
 	// Machine, if not nil, creates a state machine for each loop with learners. It requires Check.
 	Machine func() replica.Machine
 }
@@ -120,7 +123,9 @@ func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 	}
 	if c.Check {
 		l.brake = &brake{}
-		s.Disk = func(files wal.Store) wal.Store { return braked{files, l.brake} }
+		s.Disk = func(files wal.Store) wal.Store {
+			return braked{files.(*wal.Files), l.brake, c.WriteTime}
+		}
 		l.tallies, err = newTallies(f, s.Nodes, c.Sampled)
 		if err != nil {
 			return err

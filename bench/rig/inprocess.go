@@ -31,7 +31,7 @@ func (p *Process) startHere() error {
 	host, err := OpenHost(HostConfig{
 		Files: c.File.Split(), Nodes: p.Nodes, Check: true, Stages: c.Config.Stages,
 		Client:  &ClientConfig{Load: c.Config.Load, Progress: c.Config.Output, Linger: true},
-		Machine: c.Config.Machine, Sampled: c.Config.Load.Sampled,
+		Machine: c.Config.Machine, Sampled: c.Config.Load.Sampled, WriteTime: c.Config.WriteTime,
 		Spec: func(*cluster.File) node.Spec {
 			s := node.Spec{StateDir: c.stateIn(c.Dir), Core: node.CoreOfFile}
 			if c.Config.Verbose != nil {

@@ -98,4 +98,6 @@ func addStorage(f *pflag.FlagSet, c *rig.Config) {
 		"where acceptors keep their promises: memory, or wal: a log on disk")
 	f.StringVar(&c.StateDir, "state-dir", "",
 		"directory for the logs of --storage wal, which stay there (default: a temporary one)")
+	f.DurationVar(&c.WriteTime, "write-time", 0,
+		"emulate a slow disk: each write to a log takes at least this long")
 }

@@ -13,7 +13,7 @@ func (o *nodeFlags) measured(check bool, client *rig.ClientConfig) func([]*clust
 	return func(files []*cluster.File, ids []uint16) (running, error) {
 		h, err := rig.OpenHost(rig.HostConfig{
 			Files: files, Nodes: ids, Check: check, Stages: o.stages, Client: client, Ring: o.ring,
-			Padding: o.padding, Sampled: o.sampled,
+			Padding: o.padding, Sampled: o.sampled, WriteTime: o.writeTime,
 			Spec: func(f *cluster.File) node.Spec { return o.spec(f, len(files) > 1) },
 		})
 		if err != nil {

@@ -29,6 +29,7 @@ type nodeFlags struct {
 	queues, cores          []int
 	multicast, udpSegment  string
 	heartbeat, timeout     time.Duration
+	writeTime              time.Duration
 	extra                  []string
 	quiet, sampled         bool
 	log                    string
@@ -97,7 +98,8 @@ func (o *nodeFlags) add(c *cobra.Command) {
 		"timestamp one value in this many at each role, for \"wirepaxos demo --stages\"; 0: none")
 	flags.BoolVar(&o.sampled, "sampled", false,
 		"write and check the bytes of one value in 16, for \"wirepaxos bench peers\"")
-	flags.Lookup("sampled").Hidden = true
+	flags.DurationVar(&o.writeTime, "write-time", 0, "with --check, as in \"wirepaxos demo\"")
+	flags.Lookup("sampled").Hidden, flags.Lookup("write-time").Hidden = true, true
 	o.hold.add(flags)
 	o.rings.add(flags)
 	flags.StringVar(&o.gc, "gc", gcBounded,
