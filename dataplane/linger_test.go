@@ -53,12 +53,20 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 	} {
 		now = max(now, g.backoffUntil)
 		for range c.quick {
-			g.yielded(now, now+slow-1)
+			g.since, g.busySince = 0, now
+			for range 3 { // a pause earns once
+				g.stays(now)
+				g.yielded(now, now+slow-1)
+			}
 		}
 		g.yielded(now, now+c.slowNs)
 		now += c.slowNs
 		if max(0, g.backoffUntil-now) != c.want*minBackoffNs {
 			t.Errorf("after slow yield %d it backs off for %d ns", i+1, g.backoffUntil-now)
+		}
+		g.since, g.busySince = 0, now-slow
+		if c.want > 0 && (g.stays(now) || g.creditNs != 0) {
+			t.Errorf("in backoff %d it has earned %d ns", i+1, g.creditNs)
 		}
 	}
 }
