@@ -136,9 +136,9 @@ func (f *faults) endNow(r *random) (left leftover) {
 func (m *machine) remains(r *random) []name {
 	c := &machine{w: m.w, disk: m.disk.copy(), random: random{state: r.next()}}
 	for _, l := range m.logs {
-		if l.busy {
+		for _, op := range l.ops {
 			c.disk.stepsLeft = 0
-			_ = l.op.Do(&logDisk{m: c, path: l.store.(*logDisk).path}) // it is torn
+			_ = op.Do(&logDisk{m: c, path: l.store.(*logDisk).path}) // it is torn
 		}
 	}
 	c.disk.crash(&c.random)

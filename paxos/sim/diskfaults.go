@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
 )
 
 // breakDisk makes a disk slow, full or gone for a while. What the node has to write waits. Disks of
@@ -65,20 +66,23 @@ func (f *faults) emptyDisk(m *machine) {
 // logHeader is how many bytes of a group commit's header rot may flip. Any flip there is damage.
 const logHeader = 100
 
-// rot flips a bit in the WAL of an acceptor that the cluster can do without. It spares the last two
-// writes, since a damaged last group commit looks like a torn write. An idle WAL, however, ends
-// with an empty group commit that proves the previous one complete. Then rot damages one of these
-// two and restarts the acceptor before it writes more. A machine with a learner always restarts at
-// once, because the learner must not rely on state that it has lost.
+// rot flips a bit in the WAL of an acceptor that the cluster can do without. It spares the last
+// writes, since damage looks like a torn write until a later group confirms it. An idle WAL ends
+// with an empty group commit that confirms the previous one. Then rot damages one of these two and
+// restarts the acceptor before it writes more. A machine with a learner always restarts at once,
+// because the learner must not rely on state that it has lost.
 func (f *faults) rot() {
 	m := f.pickMachine(&f.disks)
-	file := m.disk.latest
-	if file == nil || len(file.groups) < 3 || len(m.acceptors()) != 1 || !f.mayLoseVotes(m) ||
+	file, spared := m.disk.latest, config.LogWrites+1
+	if m.rests() {
+		spared = 2
+	}
+	if file == nil || len(file.groups) <= spared || len(m.acceptors()) != 1 || !f.mayLoseVotes(m) ||
 		m.has(cluster.Learner) && !(m.up() && f.mayCrash(m) && f.otherLearner(m)) {
 		return
 	}
 	last, rests := int64(len(file.groups)-1), m.rests()
-	group := f.disks.below(last - 1)
+	group := f.disks.below(last + 1 - int64(spared))
 	f.tally["rotten logs"]++
 	if rests {
 		f.tally["rotten ends of logs"]++

@@ -18,13 +18,17 @@ type logDisk struct {
 	path string // of a segment, without its number
 }
 
-// logWriter writes a log in virtual time, one operation after the other.
+// logWriter writes a log in virtual time. Writes that overlap may end in any order.
 type logWriter struct {
-	log   *wal.Log
-	store wal.Store
-	op    wal.Op
-	busy  bool  // op is under way
-	until int64 // when op ends
+	log    *wal.Log
+	store  wal.Store
+	ops    []*logOp // under way
+	wakeAt int64    // the last timer that was set
+}
+
+type logOp struct {
+	wal.Op
+	until int64 // when it ends
 }
 
 func (m *machine) logStore(s *cluster.State, role cluster.Roles) (wal.Store, error) {
@@ -42,55 +46,61 @@ func (m *machine) openLogs() {
 // writeLog runs a log's writer until it has no work left.
 func (m *machine) writeLog(l *wal.Log) {
 	w := m.logs[slices.IndexFunc(m.logs, func(w *logWriter) bool { return w.log == l })]
-	if w.busy {
-		return
-	}
 	start, now := m.starts, m.w.now
-	var ok bool
-	w.op, ok = l.Next(m.clock.local(now))
-	if !ok {
-		if at := l.IdleAt(); at != math.MaxInt64 {
-			m.w.events.Add(max(now, m.clock.world(at))+1*us, func() {
-				if m.up() && m.starts == start {
-					m.writeLog(l)
-				}
-			})
-		}
+	for op, ok := l.Next(m.clock.local(now)); ok; op, ok = l.Next(m.clock.local(now)) {
+		m.startOp(w, op)
+	}
+	at := l.IdleAt()
+	if at == math.MaxInt64 {
 		return
 	}
-	w.busy, w.until = true, now+m.random.between(20*us, 500*us)+m.disk.lagNs
-	if m.fragile.rewrite { // the disk has more to do
-		w.until += m.random.below(3 * ms)
+	at = max(now, m.clock.world(at)) + 1*us
+	if at != w.wakeAt {
+		w.wakeAt = at
+		m.w.events.Add(at, func() {
+			if m.up() && m.starts == start {
+				m.writeLog(l)
+			}
+		})
 	}
-	m.w.events.Add(w.until, func() {
+}
+
+// startOp starts an operation of a log's writer.
+func (m *machine) startOp(w *logWriter, op wal.Op) {
+	start, o := m.starts, &logOp{op, m.w.now + m.random.between(20*us, 500*us) + m.disk.lagNs}
+	if m.fragile.rewrite { // the disk has more to do
+		o.until += m.random.below(3 * ms)
+	}
+	w.ops = append(w.ops, o)
+	m.w.events.Add(o.until, func() {
 		if !m.up() || m.starts != start {
 			return
 		}
-		err := w.op.Do(w.store)
-		w.busy = false
-		l.Done(m.clock.local(m.w.now), err)
-		m.w.faults.onWritten(m, l)
+		err := o.Do(w.store)
+		w.ops = slices.DeleteFunc(w.ops, func(other *logOp) bool { return other == o })
+		w.log.Finish(o.Op, m.clock.local(m.w.now), err)
+		m.w.faults.onWritten(m, w.log)
 		if !m.up() {
 			return
 		}
 		m.wake(m.w.now)
-		m.writeLog(l)
+		m.writeLog(w.log)
 	})
 }
 
 // rests reports whether all logs are written and closed.
 func (m *machine) rests() bool {
 	return len(m.logs) > 0 && !slices.ContainsFunc(m.logs, func(w *logWriter) bool {
-		return w.busy || w.log.IdleAt() != math.MaxInt64 || w.log.Stats(0).Failed != ""
+		return len(w.ops) > 0 || w.log.IdleAt() != math.MaxInt64 || w.log.Stats(0).Failed != ""
 	})
 }
 
 // tearLogs leaves a part of each write that is under way on the disk: the power fails.
 func (m *machine) tearLogs() {
 	for _, w := range m.logs {
-		if w.busy {
+		for _, op := range w.ops {
 			m.disk.stepsLeft = 0
-			_ = w.op.Do(w.store) // nobody is left to see the error
+			_ = op.Do(w.store) // nobody is left to see the error
 		}
 	}
 	m.logs = m.logs[:0]
@@ -171,8 +181,8 @@ func (d *logDisk) Write(segment int, offset int64, b []byte) error {
 	if offset == 0 {
 		f.groups = f.groups[:0]
 	}
-	if n := len(f.groups); n == 0 || f.groups[n-1] != offset { // else this is another try
-		f.groups = append(f.groups, offset)
+	if k, again := slices.BinarySearch(f.groups, offset); !again {
+		f.groups = slices.Insert(f.groups, k, offset)
 	}
 	if f.earlier != nil {
 		f.overwrite(int(offset), len(b))

@@ -194,7 +194,7 @@ func (w *world) pass(ns int64) {
 func (w *world) hasSickLog() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		return slices.ContainsFunc(m.logs, func(l *logWriter) bool {
-			return l.log.Stats(0).Full != "" || l.busy && l.until > w.now+ms
+			return l.log.Stats(0).Full != "" || len(l.ops) > 0 && l.ops[0].until > w.now+ms
 		})
 	})
 }

@@ -8,6 +8,9 @@ import (
 
 // This file is the learner's side of a shared log. history.go reads it back.
 
+// commitBytes is how many bytes of the learner's records are written without a pause.
+const commitBytes = 256 << 10
+
 // DeliveryRoom is Room for AppendDelivered. It leaves half of paxos.LogReserve to the acceptor. ok
 // is false while the disk is full or has failed: the learner must append nothing then.
 func (l *Log) DeliveryRoom() (n int, ok bool) {
@@ -43,8 +46,8 @@ func (l *Log) AppendDelivered(records []paxos.Record, voted func(*paxos.Record) 
 	}
 	l.committed.Store(max(l.committed.Load(), below))
 	l.appended.Store(l.head)
-	if l.head-l.taken.Load() >= uint64(min(groupBytes, len(l.ring)/4)) {
-		l.urgent.Store(l.head) // they fill a group commit
+	if l.head-l.taken.Load() >= uint64(min(commitBytes, len(l.ring)/4)) {
+		l.urgent.Store(l.head) // they are worth a write of their own
 	}
 }
 

@@ -27,9 +27,16 @@ type Files struct {
 	mu        sync.Mutex       // guards open: other goroutines than the writer read segments
 	open      map[int]*os.File // segments
 
+	writing sync.Mutex  // held by the write that uses the file in open
+	spare   []spareFile // for writes beside that one; guarded by mu
+
 	filling, filled int // the segment that is being created, or 0, and how many zeros it has
 	zeros           []byte
 }
+
+// spareFile is a second descriptor of a segment. Linux reports a failed writeback only once for
+// each descriptor, so of two writes that share one, the one that failed could report success.
+type spareFile struct{ of, file *os.File }
 
 // OpenDir opens the segments that are there, which may be none. No other process may use them.
 func OpenDir(dir, base string, segmentBytes int) (*Files, error) {
@@ -77,7 +84,11 @@ func (f *Files) Close() error {
 	for _, file := range f.open {
 		err = errors.Join(err, file.Close())
 	}
+	for _, s := range f.spare {
+		err = errors.Join(err, s.file.Close())
+	}
 	clear(f.open)
+	f.spare = nil
 	f.abandon()
 	return err
 }
@@ -219,12 +230,47 @@ func (f *Files) fill(segment int) (err error) {
 	return fault("write", f.temporary(), err)
 }
 
-// Write implements Store.
+// Write implements Store. It is safe for concurrent use.
 func (f *Files) Write(segment int, offset int64, b []byte) error {
-	if _, err := f.file(segment).WriteAt(b, offset); err != nil {
+	file := f.file(segment)
+	if f.writing.TryLock() {
+		defer f.writing.Unlock()
+	} else if s, err := f.takeSpare(file); err == nil {
+		defer f.putSpare(s)
+		file = s.file
+	} else {
+		f.writing.Lock()
+		defer f.writing.Unlock()
+	}
+	if _, err := file.WriteAt(b, offset); err != nil {
 		return fault("write", f.Path(segment), err)
 	}
 	return nil
+}
+
+// takeSpare returns another descriptor of an open segment, whatever has its name by now.
+func (f *Files) takeSpare(of *os.File) (s spareFile, err error) {
+	f.mu.Lock()
+	if last := len(f.spare) - 1; last >= 0 {
+		s, f.spare = f.spare[last], f.spare[:last]
+	}
+	f.mu.Unlock()
+	if s.file != nil && s.of == of {
+		return s, nil
+	}
+	_ = s.file.Close() // nil, or of another segment
+	flags, err := unix.FcntlInt(of.Fd(), unix.F_GETFL, 0)
+	if err != nil {
+		return s, err
+	}
+	file, err := os.OpenFile(fmt.Sprint("/proc/self/fd/", of.Fd()), flags&^unix.O_NOFOLLOW, 0)
+	return spareFile{of, file}, err
+}
+
+func (f *Files) putSpare(s spareFile) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.spare = append(f.spare, s)
 }
 
 // Sync implements Store. It makes names durable too.

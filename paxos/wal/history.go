@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -13,6 +14,7 @@ import (
 type History struct {
 	store    Store
 	log      uint64 // its random id
+	newest   uint64 // later groups were cut
 	size     int    // of a segment
 	from     paxos.Instance
 	segments []segment // oldest first
@@ -20,8 +22,8 @@ type History struct {
 
 // History returns the delivered instances at or above from.
 func (r *Recovery) History(from paxos.Instance) *History {
-	return &History{r.store, r.latest.log, r.cfg.Segment, from, slices.DeleteFunc(
-		slices.Clone(r.found), func(s segment) bool { return s.until <= from })}
+	return &History{r.store, r.latest.log, r.newest().sequence, r.cfg.Segment, from,
+		slices.DeleteFunc(slices.Clone(r.found), func(s segment) bool { return s.until <= from })}
 }
 
 // Saved returns the instance below which the learner once had everything on disk.
@@ -48,7 +50,7 @@ func (l *Log) History(s Store, from paxos.Instance) *History {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h := &History{store: s, log: l.id, size: l.cfg.Segment, from: from}
+	h := &History{store: s, log: l.id, newest: math.MaxUint64, size: l.cfg.Segment, from: from}
 	reaches := false
 	for _, one := range slices.Concat(l.free, l.kept, l.live) {
 		if one.commit(committed); one.until > from {
@@ -79,13 +81,13 @@ func (h *History) Replay(each func(*paxos.Record) error) error {
 	if len(h.segments) == 0 {
 		return nil
 	}
-	p := replayer{from: h.from, each: each, votes: map[paxos.Instance]heldVote{}}
+	p := replayer{History: h, each: each, votes: map[paxos.Instance]heldVote{}}
 	buf := alignedBytes(h.size)
 	for _, s := range h.segments {
 		if err := h.store.Read(int(s.number), buf); err != nil {
 			return err
 		}
-		if err := p.segment(buf, s.number, h.log); err != nil {
+		if err := p.segment(buf, s.number); err != nil {
 			return err
 		}
 	}
@@ -94,7 +96,7 @@ func (h *History) Replay(each func(*paxos.Record) error) error {
 
 // replayer joins commit records with the votes that they refer to.
 type replayer struct {
-	from  paxos.Instance
+	*History
 	each  func(*paxos.Record) error
 	votes map[paxos.Instance]heldVote // the last of each instance
 }
@@ -105,11 +107,11 @@ type heldVote struct {
 }
 
 // segment replays the intact group commits of a segment.
-func (p *replayer) segment(b []byte, number uint32, log uint64) error {
+func (p *replayer) segment(b []byte, number uint32) error {
 	var last header
 	for at := 0; at < len(b); at += BlockSize {
 		h, ok := readHeader(b[at:], place{number, uint32(at / BlockSize)})
-		if !ok || h.log != log || h.sequence <= last.sequence {
+		if !ok || h.log != p.log || h.sequence <= last.sequence || h.sequence > p.newest {
 			continue
 		}
 		if rest, ok := h.records(b[at:]); ok {

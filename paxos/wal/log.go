@@ -22,10 +22,11 @@ type Config struct {
 	// PauseNs is the group commit delay: the writer pauses after each write, so that the next one
 	// is larger. It is for a log that nobody waits for.
 	PauseNs int64
-}
 
-// groupBytes is the size of the largest group commit, unless a single record is larger.
-const groupBytes = 256 << 10
+	// Writes is how many group commits of a Shared log may be under way at once, 4 at most; 0 means
+	// 1. Above 1, Store.Write must be safe for concurrent use.
+	Writes int
+}
 
 func (c *Config) check() error {
 	switch {
@@ -35,13 +36,15 @@ func (c *Config) check() error {
 	case c.Segment%BlockSize != 0 || c.Segment < 8*max(c.Memory, BlockSize):
 		return fmt.Errorf("wal: segments of %d bytes: want a multiple of %d of at least %d, eight "+
 			"times the memory", c.Segment, BlockSize, 8*max(c.Memory, BlockSize))
+	case c.Writes < 0 || c.Writes > maxWrites:
+		return fmt.Errorf("wal: %d writes at once: want at most %d", c.Writes, maxWrites)
 	}
 	return nil
 }
 
 // Log is the WAL of one node. The loop calls the methods that append, and those that plan a rewrite
-// or a checkpoint. The writer calls Next, Done and IdleAt. Any goroutine may call Written, Stats,
-// History and Scrub.
+// or a checkpoint. The writer calls Next, Finish and IdleAt, one at a time. Any goroutine may call
+// Written, Stats, History and Scrub.
 //
 // Loop and writer share a ring of records. A position in it counts the bytes of all records before
 // it, since the log was made or recovered.
@@ -93,24 +96,26 @@ type Log struct {
 	total    atomic.Int64  // bytes of all group commits of this run
 	shared   atomic.Bool   // a group of version 2 is on disk
 	refuses  atomic.Bool   // the disk is full or has failed
+	running  atomic.Int32  // operations under way; changes under the lock
+	overlaps atomic.Bool   // see diskTimes
 
-	next     header   // of the next group commit; at and previous are its place and the one before
-	adds     contents // of the group commit under way
-	op       Op       // under way, if busy
-	busy     bool     // changes under the lock
-	unclosed bool     // the last group has records, and no later group proves it durable
-	closeAt  int64    // when an empty group shall follow it
-	createAt int64    // when to retry creating a segment; 0: no retry is pending
-	filled   int      // bytes of that segment which partial operations have written
-	againAt  int64    // when to retry op after a full disk; 0: no retry is pending
-	buf      []byte   // the group commit that is being written
-	records  uint64   // ever written
-	stalls   func()   // test hook; may be nil
+	next     header // of the next group commit; at and previous are its place and the one before
+	op       Op     // the last that Next returned
+	flight   flight
+	disk     diskTimes
+	shadow   bool   // the next group must be empty: see Recovery.Log
+	unclosed bool   // the last group has records, and no later group proves it durable
+	closeAt  int64  // when an empty group shall follow it
+	createAt int64  // when to retry creating a segment; 0: no retry is pending
+	filled   int    // bytes of that segment which partial operations have written
+	againAt  int64  // when to retry a group after a full disk; 0: no retry is pending
+	records  uint64 // ever written
+	stalls   func() // test hook; may be nil
 
 	mu sync.Mutex // guards what follows; the writer reads the segments without it
 	segments
 	stats Stats
-	since int64 // when the operation under way began; 0: none is
+	since int64 // when the oldest operation under way began; 0: none is
 	times *hdrhistogram.Histogram
 }
 
@@ -126,8 +131,6 @@ type rewrite struct {
 func newLog(c Config, id uint64) *Log {
 	l := &Log{cfg: c, id: id, ring: make([]byte, c.Memory)}
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
-	l.buf = alignedBytes(min(c.Segment,
-		max(groupBytes, roundUp(headerSize2+paxos.LogSize(c.Largest)))))
 	l.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l
 }
@@ -215,7 +218,7 @@ func (l *Log) End() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ended.Store(true)
-	return !l.busy
+	return l.running.Load() == 0
 }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
@@ -267,6 +270,7 @@ type Op struct {
 	offset  int64
 	data    []byte // nil: create the segment
 	partial bool   // only take a step towards that
+	slot    int    // of a group commit in the flight
 }
 
 // filler is a Store that can do the work of Create beforehand, in steps of paced.Step bytes.

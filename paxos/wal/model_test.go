@@ -40,9 +40,11 @@ type model struct {
 	told    paxos.Instance   // the low watermark that the log was told last
 	stalls  bool             // the writer does, while the acceptor goes on
 
+	ops []Op // under way
+
 	learner *learnerModel // shares the log; may be nil
 
-	recoveries, torn, rewrites int // how often it happened
+	recoveries, torn, cut, rewrites int // how often it happened
 }
 
 // state is the state of an acceptor.
@@ -241,40 +243,59 @@ func (m *model) next() (Op, bool) {
 			}
 		}
 	}
+	m.log.overlaps.Store(m.cfg.Writes > 1 && m.log.Shared()) // whatever the disk's times are
 	return m.log.Next(m.now)
 }
 
-// write lets the writer do its next operation, if there is one.
+// write lets the writer start its next operation, if there is one, and end any that is under way.
 func (m *model) write() bool {
 	m.now += int64(m.random.IntN(3e6))
-	op, ok := m.next()
-	if ok {
-		err := op.Do(m.disk)
-		m.now += int64(m.random.IntN(1e6))
-		m.log.Done(m.now, err)
+	if op, ok := m.next(); ok {
+		m.ops = append(m.ops, op)
+		if m.cfg.Writes > 1 && m.random.IntN(3) > 0 {
+			return true
+		}
 	}
-	return ok
+	if len(m.ops) == 0 {
+		return false
+	}
+	k := m.random.IntN(len(m.ops))
+	op := m.ops[k]
+	m.ops = slices.Delete(m.ops, k, k+1)
+	err := op.Do(m.disk)
+	m.now += int64(m.random.IntN(1e6))
+	m.log.Finish(op, m.now, err)
+	return true
 }
 
-// crash ends the acceptor, perhaps during an operation of the writer, and starts it again.
+// crash ends the acceptor, perhaps during operations of the writer, and starts it again.
 func (m *model) crash() {
 	for range m.random.IntN(8) {
 		m.step()
 	}
-	if op, ok := m.next(); ok && m.random.IntN(4) > 0 {
-		m.disk.crash(&op, m.random)
-	} else if ok {
-		_ = op.Do(m.disk) // but nobody is told
+	if op, ok := m.next(); ok {
+		m.ops = append(m.ops, op)
 	}
+	for _, op := range m.ops {
+		if m.random.IntN(4) > 1 {
+			m.disk.crash(&op, m.random)
+		} else {
+			_ = op.Do(m.disk) // but nobody is told
+		}
+	}
+	m.ops = nil
 	r, err := Recover(m.disk, m.cfg)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	if r.Torn() != "" {
 		m.torn++
-		if r.torn.previousSequence != r.newest().sequence {
+		if r.torn.confirmed > r.newest().sequence {
 			m.t.Errorf("group %d is torn, behind %d", r.torn.sequence, r.newest().sequence)
 		}
+	}
+	if r.cutIntact {
+		m.cut++
 	}
 	found := state{r.State(), map[paxos.Instance]paxos.Record{}}
 	err = r.Replay(func(r *paxos.Record) error {
@@ -350,6 +371,8 @@ func TestCrashes(t *testing.T) {
 		m := newModel(t, seed)
 		m.stalls, m.disk.copies = true, seed%2 == 0
 		if seed%4 > 0 {
+			m.cfg.Writes = maxWrites
+			m.log.cfg = m.cfg
 			m.learner = &learnerModel{m: m, chosen: map[paxos.Instance][]byte{}}
 		}
 		for range 40 {
@@ -370,7 +393,11 @@ func TestCrashes(t *testing.T) {
 		}
 		total.recoveries += m.recoveries
 		total.torn += m.torn
+		total.cut += m.cut
 		total.rewrites += m.rewrites
 	}
 	t.Logf("%d recoveries, %d torn, %d rewrites", total.recoveries, total.torn, total.rewrites)
+	if total.cut < 10 {
+		t.Errorf("only %d recoveries found an intact group behind a torn one", total.cut)
+	}
 }

@@ -49,11 +49,10 @@ func (l *Log) start(s Store) error {
 	l.switchSegment()
 	l.next.first = l.next.sequence
 	l.compose(0)
-	if err := l.op.Do(s); err != nil {
-		return err
-	}
-	l.Done(0, nil)
-	return nil
+	l.begin(0)
+	err := l.op.Do(s)
+	l.Done(0, err)
+	return err
 }
 
 // Log opens the log for appending after its newest group commit.
@@ -70,9 +69,11 @@ func (r *Recovery) Log() *Log {
 			l.next.high = max(l.next.high, g.above)
 		}
 	}
-	l.next.follow(newest.contents, l.newest.Load())
+	l.next.follow(newest.contents)
+	l.next.voted = l.newest.Load()
 	if r.Shared() {
 		l.next.sequence = r.latest.sequence + 1 // groups that were cut keep their numbers
+		l.shadow = r.cutIntact                  // a higher sequence before them hides them for good
 	}
 	l.next.made = uint32(len(r.made))
 	l.unclosed = newest.length > 0

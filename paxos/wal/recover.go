@@ -29,17 +29,18 @@ type group struct {
 
 // Recovery is a log as it was found on disk.
 type Recovery struct {
-	store    Store
-	cfg      Config
-	made     []int     // all segments
-	found    []segment // likewise, oldest first
-	groups   []group   // those that the acceptor needs, oldest first; the last is the newest
-	latest   *group    // has the highest sequence of all valid headers
-	torn     *group
-	lost     error          // the acceptor's part is damaged
-	used     bool           // a segment has data past its first block, where New writes nothing
-	unusable map[place]bool // blocks that cannot be read
-	buf      []byte         // a segment
+	store     Store
+	cfg       Config
+	made      []int     // all segments
+	found     []segment // likewise, oldest first
+	groups    []group   // those that the acceptor needs, oldest first; the last is the newest
+	latest    *group    // has the highest sequence of all valid headers
+	torn      *group
+	cutIntact bool           // an intact group follows a torn one
+	lost      error          // the acceptor's part is damaged
+	used      bool           // a segment has data past its first block, where New writes nothing
+	unusable  map[place]bool // blocks that cannot be read
+	buf       []byte         // a segment
 }
 
 // Recover reads a log. It returns ErrNone if there is none, and a DamageError if a promise or vote
@@ -178,6 +179,8 @@ func (r *Recovery) choose(all []*group) error {
 	}
 	if r.latest.sequence > newest.sequence {
 		r.torn = r.latest
+		r.cutIntact = slices.ContainsFunc(all,
+			func(g *group) bool { return g.intact && g.sequence > newest.sequence })
 	}
 	if err := r.collect(newest, intact, all); err != nil {
 		r.groups = []group{*newest}

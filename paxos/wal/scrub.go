@@ -86,9 +86,9 @@ func (s *segment) walk(b []byte, log uint64) (at place, ok bool) {
 func (w *Writer) Renew(damaged []int, wait func(live, kept bool) error) error {
 	r := renewal{Log: w.log, left: slices.Clone(damaged)}
 	for {
-		w.turn.Lock()
+		w.alone.Lock()
 		live, kept, err := r.step(w.store)
-		w.turn.Unlock()
+		w.alone.Unlock()
 		w.Wake()
 		if err == nil && len(r.left) > 0 {
 			err = wait(live, kept)
@@ -137,6 +137,7 @@ func (r *renewal) replace(s Store, i int) error {
 	n := r.free[i].number
 	r.zeros, r.filled = r.zeros+paced.Step, 0 // a store fills one file at a time
 	op := Op{segment: n, partial: r.zeros < r.cfg.Segment}
+	r.op = op
 	if !r.begin(0) { // End waits for this operation too
 		return nil
 	}
@@ -146,7 +147,7 @@ func (r *renewal) replace(s Store, i int) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.busy = false
+	r.running.Add(-1)
 	r.free[i] = emptySegment(n)
 	// The writer reuses the damaged ones last.
 	sound := slices.DeleteFunc(slices.Clone(r.free), r.isLeft)

@@ -350,14 +350,23 @@ func TestFreeSegmentsServePeers(t *testing.T) {
 	}
 }
 
-// inFlight writes votes as a writer would that does not wait for the disk between them.
-func (x *shared) inFlight(instances ...paxos.Instance) {
-	confirmed := x.next.confirmed
+// inFlight writes votes without waiting for the disk between them, and reports the end of none.
+func (x *shared) inFlight(instances ...paxos.Instance) (ops []Op) {
+	x.cfg.Writes = maxWrites
+	x.write()
 	for _, i := range instances {
-		x.next.confirmed = confirmed
-		x.accept(i, batchOf(i), 0)
+		x.Append(vote(i, batchOf(i)), 0)
+		x.overlaps.Store(true)
+		x.now += minSpacingNs
+		op, ok := x.Next(x.now)
+		if !ok {
+			x.t.Fatalf("no write for instance %d", i)
+		}
+		x.must(op.Do(x.disk))
+		ops = append(ops, op)
 	}
 	x.must(x.disk.Sync())
+	return ops
 }
 
 // Of several writes in flight any may be torn. The log ends before the first of those, and what
@@ -375,12 +384,14 @@ func TestWritesInFlight(t *testing.T) {
 		t.Fatalf("votes %v, lost: %v", votes(r), r.Lost())
 	}
 	x.Log = r.Log()
-	x.inFlight(7) // ends where the first of the remains begins
+	x.inFlight(7)
 	if r = x.salvage(); r.Lost() != nil || !slices.Equal(votes(r), []paxos.Instance{0, 7}) {
 		t.Fatalf("votes %v, lost: %v", votes(r), r.Lost())
 	}
 	x.Log = r.Log()
-	x.inFlight(8, 9)
+	for _, op := range x.inFlight(8, 9) {
+		x.Finish(op, x.now, nil)
+	}
 	x.settle()
 	clear(x.find(batchOf(8)))
 	if x.salvage().Lost() == nil {

@@ -28,22 +28,23 @@ const (
 )
 
 // count notes the outcome of an operation. The caller holds the lock.
-func (l *Log) count(now int64, err error) {
+func (l *Log) count(op *Op, now int64, err error) {
 	s, took := &l.stats, now-l.since
-	l.since = 0
+	if op.data != nil {
+		took = now - l.flight.writes[op.slot].since
+	}
 	if took > hangNs {
 		s.Hangs++
 	}
 	switch {
-	case l.op.data == nil && err == nil:
-	case l.op.data == nil, isFull(err):
+	case op.data == nil && err == nil:
+	case op.data == nil, isFull(err):
 		s.Full = err.Error()
 	case err != nil:
 		s.Failed = err.Error()
 	default:
 		s.Groups++
-		s.Bytes += uint64(len(l.op.data))
-		s.Records = l.records
+		s.Bytes += uint64(len(op.data))
 		_ = l.times.RecordValue(min(took, longestNs)) // it is in range
 	}
 }

@@ -16,16 +16,20 @@ const (
 )
 
 // Next returns the writer's next operation, usually a group commit. The writer performs it and then
-// calls Done. If there is nothing to do, ok is false.
+// calls Finish. If there is nothing to do, ok is false. With Config.Writes it may return a group
+// commit while others are under way.
 //
 // Whatever happens, a group with a new low watermark must find a place, because that may free a
 // segment. So while no segment is free, the last block of the current one is kept for a group that
 // frees one.
 func (l *Log) Next(now int64) (op Op, ok bool) {
-	if l.busy || l.stopped() || now < l.againAt {
+	switch {
+	case l.stopped() || now < l.againAt:
 		return Op{}, false
-	}
-	if l.againAt != 0 {
+	case l.running.Load() > 0:
+		return l.overlap(now)
+	case l.againAt != 0:
+		l.op = l.flight.first(refused).op
 		return l.op, l.begin(now)
 	}
 	appended, frees := l.load()
@@ -33,6 +37,9 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 	needs := l.needsSegment()
 	frees = frees && (l.rest() > 0 || len(l.free) > 0)
 	switch {
+	case l.shadow && l.reach(0):
+		l.shadow = false
+		l.compose(l.taken.Load())
 	case l.rotate.Load() && len(l.free) > 0:
 		l.rotate.Store(false)
 		l.next.version = version2
@@ -52,6 +59,28 @@ func (l *Log) Next(now int64) (op Op, ok bool) {
 		return Op{}, false
 	}
 	return l.op, l.begin(now)
+}
+
+// overlap is Next while an operation is under way.
+func (l *Log) overlap(now int64) (op Op, ok bool) {
+	if now < l.overlapAt() {
+		return Op{}, false
+	}
+	appended, _ := l.load()
+	l.compose(appended)
+	return l.op, l.begin(now)
+}
+
+// overlapAt returns when the pending records may be written beside the operations under way. Only
+// groups of one segment overlap, and not its first: so a recovery cuts none in another segment.
+func (l *Log) overlapAt() int64 {
+	f := &l.flight
+	if !l.overlaps.Load() || f.count == 0 || f.count >= l.cfg.Writes || l.againAt != 0 ||
+		f.at(0).op.offset == 0 || l.needsSegment() || !l.isUrgent() ||
+		l.next.bytes()+l.sizeAt(l.taken.Load()) > l.space() {
+		return math.MaxInt64
+	}
+	return f.at(f.count-1).since + l.disk.spacingNs(l.cfg.Writes)
 }
 
 // load copies what the loop has published to the next header. It returns the position behind the
@@ -83,14 +112,21 @@ func (l *Log) stopped() bool { return l.maxBytes.Load() == 0 || l.ended.Load() }
 // isUrgent reports whether pending records must not wait for the end of the pause.
 func (l *Log) isUrgent() bool { return l.urgent.Load() > l.taken.Load() }
 
-// begin notes that an operation is under way, unless End has been called.
+// begin notes that l.op is under way, unless End has been called.
 func (l *Log) begin(now int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.ended.Load() {
-		l.busy, l.since = true, now
+	if l.ended.Load() {
+		return false
 	}
-	return l.busy
+	alone := l.running.Add(1) == 1
+	if alone {
+		l.since = now
+	}
+	if w := &l.flight.writes[l.op.slot]; l.op.data != nil {
+		w.state, w.since, w.alone = underWay, now, alone
+	}
+	return true
 }
 
 // stall lets tests run the loop between two reads of what it has published.
@@ -100,36 +136,58 @@ func (l *Log) stall() {
 	}
 }
 
-// Done records the outcome of the operation from Next. The log retries a failed segment creation.
+// Done is Finish for the operation that Next returned last.
+func (l *Log) Done(now int64, err error) { l.Finish(l.op, now, err) }
+
+// Finish records the outcome of an operation from Next. The log retries a failed segment creation.
 // It also retries a group that hit a full disk, since a copy-on-write file system needs space for
 // every write. The retry overwrites the whole group. Any other write error is permanent: the disk's
 // contents are unknown, and a retry might succeed without restoring lost data.
-func (l *Log) Done(now int64, err error) {
+func (l *Log) Finish(op Op, now int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.busy = false
-	l.count(now, err)
+	l.running.Add(-1)
+	l.count(&op, now, err)
 	switch {
-	case l.op.partial && err == nil:
+	case op.partial && err == nil:
 		l.filled += paced.Step
-	case l.op.data == nil && err == nil:
-		l.createAt, l.filled, l.next.made = 0, 0, l.op.segment
+	case op.data == nil && err == nil:
+		l.createAt, l.filled, l.next.made = 0, 0, op.segment
 		l.free = slices.Insert(l.free, 0, emptySegment(l.next.made))
-	case l.op.data == nil:
+	case op.data == nil:
 		l.createAt, l.filled = now+createAgainNs, 0
-	case isFull(err):
-		l.againAt = now + writeAgainNs
-	case err != nil:
+	default:
+		l.finishWrite(&l.flight.writes[op.slot], now, err)
+	}
+	l.since = 0
+	if w := l.flight.first(underWay); w != nil {
+		l.since = w.since
+	}
+	if l.stats.Failed != "" {
 		l.maxBytes.Store(0)
 		l.refuses.Store(true)
 		return
-	default:
-		l.againAt = 0
-		l.advance()
-		l.closeAt = now + closeAfterNs
-		l.resumes.Store(now + l.pauseNs())
 	}
 	l.publish()
+}
+
+// finishWrite confirms the group commits that no longer wait for w.
+func (l *Log) finishWrite(w *write, now int64, err error) {
+	if err != nil {
+		w.state, l.againAt = refused, now+writeAgainNs
+		return
+	}
+	w.state = onDisk
+	l.disk.note(now-w.since, w.alone)
+	for w := l.flight.confirm(); w != nil; w = l.flight.confirm() {
+		l.advance(w)
+	}
+	if l.flight.first(refused) == nil {
+		l.againAt = 0
+	}
+	l.overlaps.Store(l.cfg.Writes > 1 && l.Shared() && l.disk.overlaps())
+	l.closeAt = now + closeAfterNs
+	l.resumes.Store(now + l.pauseNs())
 }
 
 // pauseNs returns how long after a write the records wait that nobody waits for.
@@ -140,29 +198,31 @@ func (l *Log) pauseNs() int64 {
 	return l.cfg.PauseNs
 }
 
-// advance moves past a durable group commit, and retires the segments that it no longer needs.
-func (l *Log) advance() {
-	h, s := &l.next, &l.live[len(l.live)-1]
+// advance moves past a confirmed group commit, and retires the segments that it no longer needs.
+func (l *Log) advance(w *write) {
+	h, s := &w.header, &l.live[len(l.live)-1]
 	l.unclosed = h.length > 0
-	if l.adds.acceptor {
+	if w.adds.acceptor {
 		l.newest.Store(h.sequence)
-		s.end = l.taken.Load()
+		s.end = w.end
 	}
-	l.written.Store(l.taken.Load())
-	l.total.Add(int64(len(l.op.data)))
+	l.written.Store(w.end)
+	l.stats.Records = w.records
+	l.total.Add(int64(len(w.op.data)))
 	l.shared.Store(h.version == version2)
-	h.follow(l.adds, l.newest.Load())
-	s.merge(l.adds)
-	s.blocks, s.last = h.at.block, h.previousSequence
+	s.merge(w.adds)
+	s.blocks, s.last = h.end().block, h.sequence
 	l.retire(h.first)
 }
 
-// follow turns the header of a durable group into that of the next one.
-func (h *header) follow(c contents, voted uint64) {
-	h.previous, h.previousCheck = h.at, h.check
-	h.previousSequence, h.confirmed = h.sequence, h.sequence
-	h.voted, h.high = voted, max(h.high, c.above)
-	h.at.block += uint32(h.size() / BlockSize)
+// follow turns the header of a group into that of the next one.
+func (h *header) follow(c contents) {
+	h.previous, h.previousCheck, h.previousSequence = h.at, h.check, h.sequence
+	if c.acceptor {
+		h.voted = h.sequence
+	}
+	h.high = max(h.high, c.above)
+	h.at = h.end()
 	h.sequence++
 }
 
@@ -193,6 +253,8 @@ func (l *Log) IdleAt() int64 {
 	switch {
 	case l.stopped():
 		return at
+	case l.running.Load() > 0:
+		return l.overlapAt()
 	case l.againAt != 0:
 		return l.againAt
 	case l.pauses():
@@ -215,16 +277,21 @@ func (l *Log) pauses() bool {
 // sizeAt returns the size of the record at a position.
 func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
 
-// compose builds the next group commit from as many pending records as fit. It ends after half of
-// the ring, so that records wait for a second group in the simulator's small logs as in real ones.
+// compose builds the next group commit from as many pending records as fit, and adds it to the
+// flight. It ends after half of the ring, so that records wait for a second group in the
+// simulator's small logs as in real ones.
 func (l *Log) compose(appended uint64) {
 	h, from := &l.next, l.taken.Load()
-	end, maxBytes := from, min(l.space(), len(l.buf))-h.bytes()
+	end, maxBytes := from, l.space()-h.bytes()
 	appended = min(appended, from+uint64(len(l.ring)/2))
 	if h.version == version2 && h.at.block == 0 {
 		appended = from // an older program can read an empty group, and so finds the version
 	}
-	l.adds = noContents
+	w, slot := l.flight.add()
+	if w.buf == nil {
+		w.buf = alignedBytes(roundUp(headerSize2 + len(l.ring)/2 + paxos.LogSize(l.cfg.Largest)))
+	}
+	w.adds = noContents
 	for end < appended && int(end-from)+l.sizeAt(end) <= maxBytes {
 		if ballot := paxos.Ballot(l.get(end + offBallot)); ballot > h.state.Promised {
 			h.state.Promised = ballot
@@ -235,16 +302,20 @@ func (l *Log) compose(appended uint64) {
 			h.state.Clock = paxos.Ballot(l.get(end + paxos.RecordOverhead))
 			h.state.Time = paxos.Time(l.get(end + paxos.RecordOverhead + 8))
 		}
-		l.adds.add(paxos.RecordKind(word), paxos.Instance(l.get(end+offInstance)), int(word>>32))
+		w.adds.add(paxos.RecordKind(word), paxos.Instance(l.get(end+offInstance)), int(word>>32))
 		end += uint64(l.sizeAt(end))
 		l.records++
 	}
 	h.length = int(end - from)
-	group := l.buf[:h.size()]
+	group := w.buf[:h.size()]
 	records := group[h.bytes() : h.bytes()+h.length]
 	copy(records[copy(records, l.ring[from&l.mask():]):], l.ring)
 	clear(group[h.bytes()+h.length:])
+	w.header, w.end, w.records = *h, end, l.records
+	h.confirmed = l.flight.at(0).header.previousSequence
 	h.put(group)
-	l.op = Op{segment: h.at.segment, offset: h.at.offset(), data: group}
+	w.op = Op{segment: h.at.segment, offset: h.at.offset(), data: group, slot: slot}
+	l.op = w.op
+	h.follow(w.adds)
 	l.taken.Store(end)
 }
