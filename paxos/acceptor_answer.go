@@ -188,17 +188,12 @@ func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbo
 		return false
 	}
 	a.repeated.frames += n
-	value, size, first := a.values.Get(s.at, s.length), wire.FragmentSize(KindStored, a.cfg.MTU),
-		wire.FirstFragment(n, a.Counters.Repeated)
-	for k := range n {
-		at, end := 0, len(value)
-		if n > 1 {
-			at = (first + k) % n * size
-			end = min(at+size, end)
-		}
+	value, size := a.values.Get(s.at, s.length), wire.FragmentSize(int(s.length), n)
+	for k, first := 0, wire.FirstFragment(n, a.Counters.Repeated); k < n; k++ {
+		at := (first + k) % n * size
 		r := outbox.SendAfter(out, KindStored, to)
 		r.Ballot, r.Instance, r.Low = s.ballot, i, a.low
-		r.Offset, r.Total, r.Data = uint32(at), s.length, value[at:end]
+		r.Offset, r.Total, r.Data = uint32(at), s.length, value[at:min(at+size, len(value))]
 	}
 	return true
 }

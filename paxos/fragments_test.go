@@ -102,6 +102,21 @@ func TestRepairHasABudget(t *testing.T) {
 	}
 }
 
+// Fragments fit their frames, and only rounding makes the last one shorter.
+func TestFragmentsAreEqual(t *testing.T) {
+	for _, mtu := range []int{MinMTU, 1472, 8972} {
+		for length := 1; length <= MaxValueBytes+ValueOverhead; length++ {
+			n := wire.FrameCount(KindAccept, mtu, length)
+			size := wire.FragmentSize(length, n)
+			last := length - (n-1)*size
+			if min(size, length) > wire.Capacity(KindAccept, mtu) || last <= 0 || last > size ||
+				size%wire.FragmentUnit != 0 || size-last >= n*wire.FragmentUnit {
+				t.Fatalf("%d bytes at MTU %d: %d fragments of %d", length, mtu, n, size)
+			}
+		}
+	}
+}
+
 // A value that takes more frames than the whole budget is repeated too, one in a step. Otherwise it
 // could never be repaired.
 func TestRepairOfAValueOverTheBudget(t *testing.T) {
@@ -110,7 +125,7 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: members, Window: 64,
 		ValueBytes: 1 << 19, MTU: mtu, MaxValue: MaxValueBytes})
 	out := NewOutbox()
-	batch, piece := make([]byte, size), wire.FragmentSize(KindAccept, mtu)
+	batch, piece := make([]byte, size), wire.FragmentSize(size, wire.FrameCount(KindAccept, mtu, size))
 	for i := range Instance(2) {
 		for at := 0; at < size; at += piece {
 			m := pieceOf(batch, at, min(piece, size-at))
@@ -149,11 +164,9 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 			PutValue(batch, 0, &Value{Client: 9, Sequence: uint64(i + 1),
 				Oldest: max(1, uint64(i)-500), Node: 50, Data: make([]byte, size)})
 			out.Reset()
-			for at, n := 0, wire.FragmentSize(KindAccept, 1500); at < len(batch); at += n {
+			n := wire.FragmentSize(len(batch), wire.FrameCount(KindAccept, 1500, len(batch)))
+			for at := 0; at < len(batch); at += n {
 				data := batch[at:min(at+n, len(batch))]
-				if len(batch) <= wire.Capacity(KindAccept, 1500) {
-					data = batch
-				}
 				acceptors[k].Step(0, []Message{{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4),
 					Instance: Instance(i), Offset: uint32(at),
 					Total: uint32(len(batch)), Data: data}}, out)

@@ -19,6 +19,7 @@ const (
 // groups tracks which peers get GSO batches.
 type groups struct {
 	after   []uint64 // by Peer: GSO is off until Counters.TxFrames exceeds this
+	padded  []bool   // by Peer: see SetPadding
 	refusal unix.Errno
 	missing string // the missing kernel feature, for Info.Note
 
@@ -38,40 +39,57 @@ func (g *groups) enable(fd int, set func(fd, level, option, value int) error) {
 	}
 }
 
-// fillMessages builds the sendmmsg vector from the queue. Frames of one length to one peer form a
-// GSO batch, which may end with a shorter one. It stops at a frame that needs another mode of the
-// socket than the first.
+// fillMessages builds the sendmmsg vector from the queue. It stops at a frame that needs another
+// mode of the socket than the first.
 func (p *Port) fillMessages() {
 	p.queue.sort()
 	p.tx.clear()
-	if !p.fragments.fits(p.queue.frames[0]) {
+	rest := p.queue.frames
+	if !p.fragments.fits(rest[0]) {
 		p.switchMode()
 	}
-	var first queued // of the last message
-	slots, bytes := 0, 0
-	for _, f := range p.queue.frames {
-		at, length := int(f.cell)*p.stride, int(f.length)
-		tail := p.tailOf(uint64(f.cell))
-		data := p.cells[at : at+length-len(tail)]
-		if slots > 0 && f.peer == first.peer && f.length <= first.length && length <= bytes {
-			p.tx.join(data, tail, int(first.length))
-			slots--
-			bytes -= length
-			if f.length < first.length {
-				slots = 0
+	for len(rest) > 0 && p.fragments.fits(rest[0]) {
+		n, size := p.nextGroup(rest)
+		p.tx.begin(&p.peers.names[rest[0].peer], n, size)
+		for k, f := range rest[:n] {
+			at, tail := int(f.cell)*p.stride, p.tailOf(uint64(f.cell))
+			p.tx.add(p.cells[at : at+int(f.length)-len(tail)])
+			p.tx.add(tail)
+			if k < n-1 {
+				p.tx.add(zeros[:size-int(f.length)])
 			}
-			continue
 		}
-		if !p.fragments.fits(f) {
-			return
-		}
-		p.tx.begin(&p.peers.names[f.peer], data, tail)
-		first, slots, bytes = f, maxGroup-1, MaxMTU-ipv6Extra-length
-		if !p.Segmenting() || p.counters.TxFrames <= p.groups.after[f.peer] {
-			slots = 0
-		}
+		rest = rest[n:]
 	}
 }
+
+// zeros pad a frame, to twice its length at most.
+var zeros [MaxMTU / 2]byte
+
+// nextGroup returns how many of the first frames form a GSO batch, and its segment size. All but
+// the last have that size, or are padded to it.
+func (p *Port) nextGroup(frames []queued) (n, size int) {
+	peer, size := frames[0].peer, int(frames[0].length)
+	if !p.Segmenting() || p.counters.TxFrames <= p.groups.after[peer] {
+		return 1, size
+	}
+	bytes, shortest := size, size
+	for n = 1; n < min(len(frames), maxGroup) && frames[n].peer == peer; n++ {
+		length := int(frames[n].length)
+		grown := max(size, length)
+		padding := n*grown - bytes
+		if padding > 0 && (!p.groups.padded[peer] || padding > bytes/8 || grown > 2*shortest) ||
+			n*grown+length > MaxMTU-ipv6Extra || !p.fragments.fits(frames[n]) {
+			break
+		}
+		size, bytes, shortest = grown, bytes+length, min(shortest, length)
+	}
+	return n, size
+}
+
+// SetPadding says whether frames to a peer may arrive with zeros at their end. Frames of similar
+// lengths then share a GSO batch, which grows by an eighth at most. It is off by default.
+func (p *Port) SetPadding(peer dataplane.Peer, on bool) { p.groups.padded[peer] = on }
 
 // refused handles an error, which sendmmsg(2) reports only for the first message. It returns how
 // many frames to drop. A GSO batch may be refused where single frames are not: by a device without

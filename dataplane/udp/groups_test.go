@@ -83,6 +83,44 @@ func TestGroups(t *testing.T) {
 	}
 }
 
+// With padding, frames of similar lengths share a group. Its last frame stays as it is.
+func TestPadding(t *testing.T) {
+	addrA, addrB := freshAddr(), freshAddr()
+	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}})
+	b := mustOpen(t, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}})
+	a.SetPadding(0, true)
+	for _, c := range []struct {
+		sent, want []int
+		groups     int
+	}{
+		{[]int{1100, 1100, 900, 1100, 1150, 80}, []int{1150, 1150, 1150, 1150, 1150, 80}, 1},
+		{[]int{1400, 800, 800, 800}, []int{1400, 800, 800, 800}, 2},      // over an eighth
+		{slices.Insert(slices.Repeat([]int{1400}, 12), 11, 699), nil, 2}, // over twice the length
+	} {
+		if c.want == nil {
+			c.want = c.sent
+		}
+		queueFrames(t, a, 1, c.sent...)
+		if a.Flush(); a.tx.messages != c.groups {
+			t.Errorf("%v: %d groups", c.sent, a.tx.messages)
+		}
+		var frame [1]dataplane.Frame
+		for i, start := 0, time.Now(); i < len(c.sent); {
+			if b.RxBurst(frame[:]) == 1 {
+				want := make([]byte, c.want[i])
+				copy(want, bytes.Repeat([]byte{byte(i)}, c.sent[i]))
+				if !bytes.Equal(frame[0].Data, want) {
+					t.Errorf("%v: frame %d has %d bytes", c.sent, i, len(frame[0].Data))
+				}
+				b.Free(frame[:])
+				i++
+			} else if time.Since(start) > 5*time.Minute {
+				t.Fatalf("%v: %d frames came", c.sent, i)
+			}
+		}
+	}
+}
+
 // A group has at most 64 frames, and as many bytes as a datagram.
 func TestLargestGroups(t *testing.T) {
 	addrA, addrB := freshAddr(), freshAddr()

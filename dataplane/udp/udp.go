@@ -15,7 +15,7 @@
 // A datagram is one frame. The kernel's per-packet cost exceeds its per-byte cost, so the port
 // batches with GSO and GRO. Flush passes equally long frames to one peer as one message
 // (UDP_SEGMENT), which the kernel or the NIC splits into datagrams. The receiving kernel coalesces
-// them again (UDP_GRO).
+// them again (UDP_GRO). SetPadding makes frames of similar lengths equally long.
 //
 // A received frame stays in the buffer that the kernel wrote its datagram or batch to. Only while
 // the caller holds frames in 32 buffers does RxBurst copy further ones to their cells.
@@ -195,6 +195,7 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	p.tx.init(min(c.Frames, maxVector))
 	p.queue = newQueue(min(c.Frames, maxVector), len(peers.names))
 	p.groups.after = make([]uint64, len(peers.names))
+	p.groups.padded = make([]bool, len(peers.names))
 	p.groups.disabled = c.NoSegments
 	p.groups.enable(fd, setOption)
 	p.fragments = newFragments(fd, len(peers.names), payload)

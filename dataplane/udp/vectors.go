@@ -95,7 +95,7 @@ func (v *rxVectors) notes(i int) (drops uint32, segment int) {
 // txVectors are the headers that sendmmsg reads: a message for each frame or GSO batch.
 type txVectors struct {
 	hdrs     []mmsghdr
-	iovs     []unix.Iovec // one for each frame, and one for each scatter-gather buffer
+	iovs     []unix.Iovec // for each frame: its cell, its scatter-gather buffer, its padding
 	frames   []int        // by message
 	controls [][controlBytes]byte
 	messages int
@@ -103,7 +103,7 @@ type txVectors struct {
 }
 
 func (v *txVectors) init(size int) {
-	v.hdrs, v.iovs = make([]mmsghdr, size), make([]unix.Iovec, 2*size)
+	v.hdrs, v.iovs = make([]mmsghdr, size), make([]unix.Iovec, 3*size)
 	v.frames = make([]int, size)
 	v.controls = make([][controlBytes]byte, size)
 	for i := range v.hdrs {
@@ -118,34 +118,26 @@ func (v *txVectors) init(size int) {
 
 func (v *txVectors) clear() { v.messages, v.parts = 0, 0 }
 
-// begin adds a message with one frame.
-func (v *txVectors) begin(to *sockaddr, data, tail []byte) {
+// begin adds a message for n frames. Several are a GSO batch with segments of size bytes.
+func (v *txVectors) begin(to *sockaddr, n, size int) {
 	h := &v.hdrs[v.messages].hdr
 	h.Name = &to[0]
 	h.Iov = &v.iovs[v.parts]
 	h.SetIovlen(0)
 	h.SetControllen(0)
-	v.frames[v.messages] = 0
-	v.messages++
-	v.add(data, tail)
-}
-
-// join adds a frame to the last message, which is then a GSO batch of frames of size bytes.
-func (v *txVectors) join(data, tail []byte, size int) {
-	binary.NativeEndian.PutUint16(v.controls[v.messages-1][unix.SizeofCmsghdr:], uint16(size))
-	v.hdrs[v.messages-1].hdr.SetControllen(unix.CmsgSpace(2))
-	v.add(data, tail)
-}
-
-func (v *txVectors) add(data, tail []byte) {
-	v.frames[v.messages-1]++
-	v.addPart(data)
-	if len(tail) > 0 {
-		v.addPart(tail)
+	if n > 1 {
+		binary.NativeEndian.PutUint16(v.controls[v.messages][unix.SizeofCmsghdr:], uint16(size))
+		h.SetControllen(unix.CmsgSpace(2))
 	}
+	v.frames[v.messages] = n
+	v.messages++
 }
 
-func (v *txVectors) addPart(part []byte) {
+// add appends bytes to the last message.
+func (v *txVectors) add(part []byte) {
+	if len(part) == 0 {
+		return
+	}
 	v.iovs[v.parts].Base = &part[0]
 	v.iovs[v.parts].SetLen(len(part))
 	v.parts++

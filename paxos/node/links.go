@@ -42,6 +42,7 @@ type udpPort interface {
 	Segmenting() bool
 	SetSegmenting(on bool)
 	SetFragmenting(peer dataplane.Peer, on bool)
+	SetPadding(peer dataplane.Peer, on bool)
 	UnfragmentedMTU() int
 }
 
@@ -284,6 +285,9 @@ func (t *transport) sendProbes(p *peer) {
 	if p.Narrow() || p.Repeats { // multicast would bypass the window
 		t.links.unicast |= p.nodes
 	}
+	if l.udp != nil { // padding trades bandwidth for CPU time
+		l.udp.SetPadding(p.builder.peer, p.Acks() && !p.Repeats)
+	}
 	if p.Blocked() {
 		p.setFragmenting(true)
 	}
@@ -295,7 +299,7 @@ func (t *transport) sendProbes(p *peer) {
 	if len(singles) == 0 {
 		return
 	}
-	// The port batches the frames of one flush with GSO, unless their lengths ascend.
+	// The port may pad the frames of one flush, and batch them with GSO.
 	if p.builder.open {
 		t.closeFrame(p.builder)
 	}
@@ -307,8 +311,8 @@ func (t *transport) sendProbes(p *peer) {
 	}
 	for _, length := range singles {
 		t.sendProbe(p, length, link.Probe)
+		t.flushLane(l)
 	}
-	t.flushLane(l)
 }
 
 func (t *transport) sendProbe(p *peer, length int, content link.Content) {

@@ -13,21 +13,23 @@ import (
 // fakeUDP is a fakePort with the switches of a UDP port.
 type fakeUDP struct {
 	*fakePort
-	segments, fragments bool
-	flushed             []int // how many frames had been sent at each Flush
+	segments, fragments, pads bool
+	flushed                   []int // how many frames had been sent at each Flush
 }
 
 func (p *fakeUDP) Segmenting() bool                         { return p.segments }
 func (p *fakeUDP) SetSegmenting(on bool)                    { p.segments = on }
+func (p *fakeUDP) SetPadding(_ dataplane.Peer, on bool)     { p.pads = on }
 func (p *fakeUDP) SetFragmenting(_ dataplane.Peer, on bool) { p.fragments = on }
 func (p *fakeUDP) UnfragmentedMTU() int                     { return fakeMTU }
 
 func (p *fakeUDP) Flush() { p.flushed = append(p.flushed, len(p.sent)) }
 
-// grouped reports whether a frame has left in a group: beside one of its length, in one Flush.
+// grouped reports whether a frame has left in a group: in one Flush with one of its length, or of
+// any length if the port pads.
 func (p *fakeUDP) grouped(i int) bool {
 	pair := func(i int) bool {
-		return i > 0 && i < len(p.sent) && len(p.sent[i]) == len(p.sent[i-1]) &&
+		return i > 0 && i < len(p.sent) && (p.pads || len(p.sent[i]) == len(p.sent[i-1])) &&
 			!slices.Contains(p.flushed, i)
 	}
 	return p.segments && (pair(i) || pair(i+1))
@@ -103,6 +105,18 @@ func values(kind paxos.Kind, n, size int) (list []paxos.Message) {
 		list = append(list, m)
 	}
 	return list
+}
+
+// Padding costs bandwidth, so it ends on a path that is far or congested.
+func TestOnlyFreePathsArePadded(t *testing.T) {
+	l := newLinked(t, nil)
+	p := l.here.node.net.routes[6].link
+	l.here.node.net.sendProbes(p)
+	padded := l.udp.pads
+	p.Repeats = true
+	if l.here.node.net.sendProbes(p); !padded || l.udp.pads {
+		t.Errorf("padded at first: %v, and then: %v", padded, l.udp.pads)
+	}
 }
 
 func TestDataWaitsForTheWindowAndControlDoesNot(t *testing.T) {

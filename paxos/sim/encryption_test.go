@@ -58,7 +58,7 @@ func (d *eavesdropper) hear(e simwire.TapEvent) {
 // eavesdrop runs a cluster with a key: on a LAN with multicast, through a snapshot, and then on
 // far, narrow and lossy links, where the link layer cuts, queues and repeats messages.
 func eavesdrop(t *testing.T, encrypt bool) *eavesdropper {
-	bed := newTestbed(t, setup{rttNs: 200 * us, valueSize: 4 * kib, stateBytes: 100e3,
+	bed := newTestbed(t, setup{rttNs: 200 * us, valueSize: fullFrames, stateBytes: 100e3,
 		adjust: func(p *plan) {
 			withMulticast(p)
 			p.file.Timing.Lease = 200 * time.Millisecond

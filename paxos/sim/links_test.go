@@ -383,6 +383,9 @@ func testCatchUp(t *testing.T) {
 	}
 }
 
+// fullFrames is a size of values whose fragments fill frames of 1,500 bytes.
+const fullFrames = 3900
+
 func testPathMTU(t *testing.T) {
 	flows := func(b started, shrink func()) {
 		b.app(b.followers[0]).write(16, 1000)
@@ -396,11 +399,11 @@ func testPathMTU(t *testing.T) {
 		b.want(after >= 900, "then %.0f of 1,000 values a second arrive, aim 900", after)
 	}
 	for _, mtu := range []int{1280, 1400, 1450} {
-		c := setup{rttNs: 1 * ms, valueSize: 4 * kib, line: simwire.Line{MTU: mtu}}
+		c := setup{rttNs: 1 * ms, valueSize: fullFrames, line: simwire.Line{MTU: mtu}}
 		linkCase(t, fmt.Sprint(mtu), c, func(b started) { flows(b, func() {}) })
 	}
 	narrow := simwire.Line{MTU: 1280}
-	for _, size := range []int{1300, 4 * kib} { // the first fits one frame of 1,500 bytes
+	for _, size := range []int{1300, fullFrames} { // the first fits one frame of 1,500 bytes
 		c := setup{rttNs: 1 * ms, valueSize: size}
 		linkCase(t, fmt.Sprintf("leader-shrinks-%dB", size), c, func(b started) {
 			flows(b, func() { b.setLines(b.leader, narrow, narrow) })

@@ -132,11 +132,8 @@ func SendMembers(m *wire.Membership, to wire.NodeID, out *Outbox) {
 // SendParts sends a batch of one value that is too large for a Submit. The batch must not change
 // until the next Reset. try is how often it was sent before.
 func (o *Outbox) SendParts(to wire.NodeID, mtu int, v *wire.Value, batch []byte, try int) {
-	size, n := wire.FragmentSize(wire.KindSubmitPart, mtu),
-		wire.FrameCount(wire.KindSubmitPart, mtu, len(batch))
-	if n == 1 { // it fits one frame, though not with a timestamp
-		size = len(batch)
-	}
+	n := wire.FrameCount(wire.KindSubmitPart, mtu, len(batch))
+	size := wire.FragmentSize(len(batch), n)
 	for i, first := 0, wire.FirstFragment(n, uint64(try)); i < n; i++ {
 		at := (first + i) % n * size
 		m := o.Send(wire.KindSubmitPart, to)

@@ -40,8 +40,8 @@ func (f *Followers) sendAccept(to []wire.NodeID, s *window.Slot, out *outbox.Out
 // frame may carry it to several.
 func (f *Followers) sendFragments(to []wire.NodeID, s *window.Slot, value []byte,
 	out *outbox.Outbox) {
-	size, n, first := wire.FragmentSize(wire.KindAccept, f.window.MTU), f.window.Frames(len(value)),
-		0
+	n := f.window.Frames(len(value))
+	size, first := wire.FragmentSize(len(value), n), 0
 	if s.Resent {
 		first = wire.FirstFragment(n, *f.retries)
 	}

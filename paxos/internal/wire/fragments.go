@@ -46,16 +46,20 @@ func MinPeerMTU(mtu, maxValue int) int {
 	return MinMTU
 }
 
-// FragmentSize is the number of bytes of a batch in every fragment but the last.
-func FragmentSize(kind Kind, mtu int) int { return Capacity(kind, mtu) &^ (FragmentUnit - 1) }
-
 // FrameCount is the number of messages, one a frame, that carry a batch of length bytes.
 func FrameCount(kind Kind, mtu, length int) int {
-	if length <= Capacity(kind, mtu) {
+	capacity := Capacity(kind, mtu)
+	if length <= capacity {
 		return 1
 	}
-	size := FragmentSize(kind, mtu)
-	return (length + size - 1) / size
+	capacity &^= FragmentUnit - 1
+	return (length + capacity - 1) / capacity
+}
+
+// FragmentSize is the length of all but the last of the n fragments of a batch. They are as equal
+// as possible, so that a port can send the frames of many values in one GSO batch.
+func FragmentSize(length, n int) int {
+	return ((length+n-1)/n + FragmentUnit - 1) &^ (FragmentUnit - 1)
 }
 
 // FirstFragment returns which of n fragments an attempt sends first; the others follow cyclically.
