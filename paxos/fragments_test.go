@@ -125,7 +125,8 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: members, Window: 64,
 		ValueBytes: 1 << 19, MTU: mtu, MaxValue: MaxValueBytes})
 	out := NewOutbox()
-	batch, piece := make([]byte, size), wire.FragmentSize(size, wire.FrameCount(KindAccept, mtu, size))
+	batch := make([]byte, size)
+	piece := wire.FragmentSize(size, wire.FrameCount(KindAccept, mtu, size))
 	for i := range Instance(2) {
 		for at := 0; at < size; at += piece {
 			m := pieceOf(batch, at, min(piece, size-at))

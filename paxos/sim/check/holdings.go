@@ -158,6 +158,23 @@ func readGroups(files map[string][]byte, names []string) (groups []Group) {
 	for _, g := range slices.Concat(segments...) {
 		groups = appendNewer(groups, g)
 	}
+	return cutTorn(groups)
+}
+
+// cutTorn ends a log before a missing group that no header confirms. Its write may have been torn.
+func cutTorn(groups []Group) []Group {
+	confirmed := uint64(0)
+	for _, g := range groups {
+		if g.IsShared() {
+			confirmed = max(confirmed, le.Uint64(g.Blocks[groupHeader+8:]))
+		}
+	}
+	for k, g := range groups {
+		previous := le.Uint64(g.Blocks[groupHeader:])
+		if k > 0 && g.IsShared() && previous > confirmed && previous != groups[k-1].sequence() {
+			return groups[:k]
+		}
+	}
 	return groups
 }
 
