@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -32,6 +33,10 @@ func (s *Scenario) columns(points []*Point) []column {
 	case "stages":
 		return append(append(columns, rate, p50), stageColumns(points)...)
 	case "peers":
+		if len(points) > 0 && points[0].Config.RatePerS > 0 {
+			columns = append(columns, rate, p50, p99, cpuColumn)
+			break
+		}
 		columns = append(columns, rate, p50, cpuColumn)
 		for _, c := range []column{
 			ofFloor(points),
@@ -190,6 +195,9 @@ func occasionalColumns(points []*Point, floor bool) (columns []column) {
 	add(func(r *Run) bool { return floor && r.Wire != nil },
 		median("floor µs", decimals, func(r *Run) float64 { return r.wire().FloorUs }),
 		median("ratio", decimals, func(r *Run) float64 { return r.wire().RatioFloor }))
+	add(func(r *Run) bool { return !floor && r.Figures[TrimmedMB] > 0 },
+		median("trimmed MB", whole,
+			func(r *Run) float64 { return cmp.Or(r.Figures[TrimmedMB], math.NaN()) }))
 	add(func(r *Run) bool { return r.Behind > 0 },
 		median("behind", grouped, func(r *Run) float64 { return float64(r.Behind) }))
 	add(func(r *Run) bool { return r.StealPercent >= 1 },

@@ -130,12 +130,17 @@ func (c *FloorClient) query(now int64) {
 	}
 }
 
-// load records the values that all followers have acknowledged, and submits as many new ones. If a
-// stall covers the whole measurement, the measurement is extended until it has one value.
+// load records the values that are done, and submits as many new ones. If a stall
+// covers the whole measurement, the measurement is extended until it has one value.
 func (c *FloorClient) load(now int64) (work int) {
 	size, places, acked := int64(c.cfg.Size), int64(len(c.times)), c.sent
 	for _, r := range c.replicas[1:] {
 		acked = min(acked, r.acked)
+	}
+	for _, r := range c.replicas {
+		if c.replicas[0].acked > 0 && r.acked > acked && c.majorityHas(r.acked) { // on disk
+			acked = r.acked
+		}
 	}
 	for ; (c.finished+1)*size <= acked; c.finished++ {
 		began := c.times[c.finished%places]
@@ -159,6 +164,16 @@ func (c *FloorClient) load(now int64) (work int) {
 	end := min(c.submitted*size, acked+c.window)
 	c.stream.unsent, c.sent = c.stream.unsent+end-c.sent, end
 	return c.port.push(&c.stream, end, size)
+}
+
+func (c *FloorClient) majorityHas(offset int64) bool {
+	n := 0
+	for _, r := range c.replicas {
+		if r.acked >= offset {
+			n++
+		}
+	}
+	return 2*n > len(c.replicas)
 }
 
 // Report returns the figures, after the loop's end. names are those of the replicas, for errors.

@@ -17,6 +17,7 @@ type FloorReplica struct {
 	unknown   dataplane.Peer
 	done      func()
 	doneAt    int64
+	disk      *floorDisk // nil: in memory
 
 	client              dataplane.Peer
 	size, end, received int64 // bytes
@@ -54,10 +55,18 @@ func (r *FloorReplica) Cycle(now int64) (work int) {
 	for i := range r.followers {
 		work += r.port.push(&r.followers[i], r.end, r.size)
 	}
+	acked := r.end
+	if d := r.disk; d != nil {
+		acked = max(0, d.written.Load()-d.base)
+		r.ackDue, d.acked = r.ackDue || acked > d.acked, acked
+	}
 	if r.ackDue {
-		r.ackDue = !r.port.send(r.client, floorHeader{kind: floorAck, offset: r.end})
+		r.ackDue = !r.port.send(r.client, floorHeader{kind: floorAck, offset: acked})
 	}
 	r.port.Flush()
+	if r.disk != nil && r.size > 0 {
+		r.disk.want(r.disk.base + r.end/r.size*r.size) // whole values
+	}
 	if now >= r.doneAt {
 		r.doneAt = math.MaxInt64
 		r.done()
@@ -74,6 +83,9 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 		for i := range r.followers {
 			r.followers[i].unsent = 0
 		}
+		if d := r.disk; d != nil {
+			d.base, d.acked = d.wanted.Load(), 0
+		}
 	}
 	kind := floorAnswer
 	if h.kind == floorLastQuery {
@@ -83,7 +95,8 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 }
 
 func (r *FloorReplica) take(h floorHeader) {
-	if len(r.followers) == 0 && (h.length == 0 || h.offset/h.extra > r.end/h.extra) {
+	complete := r.disk == nil && h.offset/h.extra > r.end/h.extra
+	if len(r.followers) == 0 && (h.length == 0 || complete) {
 		r.ackDue = true
 	}
 	r.size, r.end, r.received = h.extra, max(r.end, h.offset), r.received+h.length

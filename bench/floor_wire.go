@@ -16,6 +16,9 @@ import (
 //  5. A last query collects the bytes received and the CPU time.
 //
 // Nobody writes, reads or stores a payload. Lost bytes are counted, and not sent again.
+//
+// In a durable floor (floor_disk.go) each replica writes as many bytes to its disk before it
+// acknowledges them. The leader does too, and a value is done when a majority has.
 
 // Kinds of frames.
 const (

@@ -6,34 +6,52 @@ import (
 )
 
 // PeerAimsNote explains the figures of PeerAims, for people.
-const PeerAimsNote = "Each cell has the median of the rounds' ratios, its aim, and whether that " +
+const PeerAimsNote = "Each cell has the median of the rounds' figures, its aim, and whether that " +
 	"is held. A row begins with the outstanding values; \"better\" is the better transport. The " +
 	"aims are for three replicas on two cores."
 
 // etcdSeries names the series that the performance targets are relative to.
 const etcdSeries = "etcd/raft"
 
-// peerAim is a performance target for three replicas, as a ratio to another system. With one value
-// outstanding it is a maximum for the median latency, otherwise a minimum for values/s.
+// BeyondFrame is a size of values that just exceeds a frame at an MTU of 1,500.
+const BeyondFrame = 1400
+
+// peerAim is a performance target for three replicas: a maximum for the median latency, or a
+// minimum for values/s.
 type peerAim struct {
 	what        string
+	latency     bool
 	outstanding int
-	transport   string // "": the faster transport
-	versus      string
+	transport   string          // "": the better transport
+	versus      string          // the figure is a ratio to this system; "": it is in milliseconds
 	bounds      map[int]float64 // by the size of a value
 }
 
-var peerAims = []peerAim{
-	{"p50 / etcd/raft, AF_XDP", 1, "afxdp", etcdSeries,
-		map[int]float64{64: 0.2, 1000: 0.22, 4096: 0.35, 65536: 0.8}},
-	{"rate / floor, AF_XDP", 64, "afxdp", FloorSystem,
-		map[int]float64{1000: 0.65, 4096: 0.75, 65536: 0.75}},
-	{"rate / floor, UDP", 64, "udp", FloorSystem,
-		map[int]float64{1000: 0.6, 4096: 0.55, 65536: 0.55}},
-	{"rate / etcd/raft, better", 64, "", etcdSeries,
-		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8, 65536: 1.1}},
-	{"rate / etcd/raft, better", 1024, "", etcdSeries, // 64 KiB values never run at this load
-		map[int]float64{64: 4, 1000: 2.5, 4096: 1.8}},
+// peerAims has the targets of each row of `bench peers`.
+var peerAims = map[string][]peerAim{
+	"deployed": {
+		{"p50 / etcd/raft, better", true, 1, "", etcdSeries, map[int]float64{64: 0.55}},
+		{"rate / etcd/raft, better", false, 64, "", etcdSeries,
+			map[int]float64{64: 1.6, 1000: 1.2, BeyondFrame: 1, 4096: 1}},
+		{"rate / etcd/raft, better", false, 1024, "", etcdSeries,
+			map[int]float64{64: 1.6, 1000: 1.2, 4096: 1}},
+	},
+	"slow-disk": {{"p50 in ms, better", true, 64, "", "", map[int]float64{64: 1.3}}},
+	"mtu1500": {{"rate / etcd/raft, better", false, 64, "", etcdSeries,
+		map[int]float64{64: 4, 1000: 1.3, BeyondFrame: 0.8, 4096: 0.8}}},
+	"busy": {{"rate / etcd/raft, AF_XDP", false, 1, "afxdp", etcdSeries, map[int]float64{64: 2}}},
+	"memory": {
+		{"p50 / etcd/raft, AF_XDP", true, 1, "afxdp", etcdSeries,
+			map[int]float64{64: 0.2, 1000: 0.22, 4096: 0.35, 65536: 0.8}},
+		{"rate / floor, AF_XDP", false, 64, "afxdp", FloorSystem,
+			map[int]float64{1000: 0.65, 4096: 0.75, 65536: 0.75}},
+		{"rate / floor, UDP", false, 64, "udp", FloorSystem,
+			map[int]float64{1000: 0.6, 4096: 0.55, 65536: 0.55}},
+		{"rate / etcd/raft, better", false, 64, "", etcdSeries,
+			map[int]float64{64: 4, 1000: 2.5, 4096: 1.8, 65536: 1.1}},
+		{"rate / etcd/raft, better", false, 1024, "", etcdSeries, // 64 KiB never runs at this load
+			map[int]float64{64: 4, 1000: 2.5, 4096: 1.8}},
+	},
 }
 
 // HasEchoAim reports whether a comparison measures the baseline latency (Run.Wire) before it runs a
@@ -42,9 +60,12 @@ func HasEchoAim(layout string, outstanding, size int) bool {
 	return layout == "packed" && outstanding == 1 && size == 64
 }
 
-// InPeerAims reports whether PeerAims needs this configuration's results.
-func (p *Point) InPeerAims() bool {
-	return slices.ContainsFunc(peerAims, func(a peerAim) bool { return a.needs(p) })
+// InPeerAims is InPeerAimsOf for the row "memory".
+func (p *Point) InPeerAims() bool { return p.InPeerAimsOf("memory") }
+
+// InPeerAimsOf reports whether PeerAimsOf needs this configuration's results.
+func (p *Point) InPeerAimsOf(row string) bool {
+	return slices.ContainsFunc(peerAims[row], func(a peerAim) bool { return a.needs(p) })
 }
 
 // covers reports whether there is a bound for the load.
@@ -65,9 +86,13 @@ func (a *peerAim) needs(p *Point) bool {
 	return p.Series == a.versus
 }
 
-// PeerAims returns the performance targets against other systems. Each scenario has one value size.
-func PeerAims(scenarios []Scenario) (aims []Aim) {
-	for _, row := range peerAims {
+// PeerAims is PeerAimsOf for the row "memory".
+func PeerAims(scenarios []Scenario) []Aim { return PeerAimsOf("memory", scenarios) }
+
+// PeerAimsOf returns the performance targets of a row of `bench peers`. Each scenario has one value
+// size.
+func PeerAimsOf(name string, scenarios []Scenario) (aims []Aim) {
+	for _, row := range peerAims[name] {
 		for i := range scenarios {
 			s := &scenarios[i]
 			if !slices.ContainsFunc(s.Points, func(p Point) bool { return row.covers(&p.Config) }) {
@@ -75,7 +100,7 @@ func PeerAims(scenarios []Scenario) (aims []Aim) {
 			}
 			size := s.Points[0].Config.ValueSize
 			a := Aim{Row: grouped(float64(row.outstanding)) + ": " + row.what, ValueSize: size,
-				Peer: row.versus, Bound: row.bounds[size], IsLeast: row.outstanding > 1}
+				Peer: row.versus, Bound: row.bounds[size], IsLeast: !row.latency}
 			a.What = fmt.Sprintf("%d B, outstanding %s", size, a.Row)
 			row.measure(&a, s.soundPoints())
 			aims = append(aims, a)
@@ -94,14 +119,17 @@ func (a *peerAim) measure(aim *Aim, points []*Point) {
 	other := slices.IndexFunc(points, func(p *Point) bool { return !p.Config.isOurs() })
 	aim.UDP = &Spread{}
 	for _, p := range points {
-		if other < 0 || !p.Config.isOurs() {
+		if other < 0 && a.versus != "" || !p.Config.isOurs() {
 			continue
 		}
-		ratio := Ratio(p, points[other], figure)
+		ratio := p.Over(func(r *Run) float64 { return figure(r) / 1e3 })
+		if other >= 0 {
+			ratio = Ratio(p, points[other], figure)
+		}
 		if p.Config.Transport == "udp" {
 			*aim.UDP = ratio
 		}
-		if ratio.Median > aim.Measured.Median {
+		if aim.Measured.N == 0 || ratio.N > 0 && ratio.Median > aim.Measured.Median == aim.IsLeast {
 			aim.Measured = ratio
 		}
 	}

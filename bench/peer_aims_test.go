@@ -57,6 +57,16 @@ outstanding: ratio|64 B|65,536 B
 1,024: rate / etcd/raft, better|not measured|`)
 }
 
+// The better transport has the lower latency.
+func TestPeerAimsOnDisk(t *testing.T) {
+	s := []Scenario{comparison(64)}
+	s[0].Points[0].Runs[0].LatencyUs.P50, s[0].Points[1].Runs[0].LatencyUs.P50 = 1500, 1200
+	wantTable(t, Scenario{Aims: append(PeerAimsOf("slow-disk", s), PeerAimsOf("deployed", s)...)}, `
+outstanding: ratio|64 B
+64: p50 in ms, better|1.20 (≤ 1.30) held
+1: p50 / etcd/raft, better|0.60 (≤ 0.55) missed`)
+}
+
 func TestAimsOfEarlierReleases(t *testing.T) {
 	wantTable(t, json.RawMessage(`{"aims": [{"what": "p50", "measured": {"median": 0.6, "n": 1},
 		"bound": 0.5, "udp": {"median": 0.8, "n": 1}, "peer": "quick"}]}`), `

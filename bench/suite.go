@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -144,11 +145,14 @@ type Run struct {
 	DiskWriteUs  float64 `json:"disk_write_us,omitempty"`
 	Wire         *Wire   `json:"wire,omitempty"`
 	StealPercent float64 `json:"steal_percent"`
-	// of `bench links`: further figures, each with its unit in its name
+	// further figures, each with its unit in its name
 	Figures map[string]float64 `json:"figures,omitempty"`
 	// failures of the check; a run with any is left out of all figures
 	Problems []string `json:"problems,omitempty"`
 }
+
+// TrimmedMB names the figure of a durable run that says how much checkpoints freed of a log.
+const TrimmedMB = "trimmed_mb"
 
 // Costs is the resource usage of all processes during the measurement. -1 means not counted.
 type Costs struct {
@@ -304,8 +308,15 @@ func ReadSuite(path string) (*Suite, error) {
 	return s, nil
 }
 
-// Line returns the throughput and latency of a run in one line.
+// Line returns the throughput and latency of a run in one line, or its Figures if it has no more.
 func (r *Run) Line() string {
+	if r.DurationS == 0 && len(r.Figures) > 0 {
+		var list []string
+		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
+			list = append(list, name+" "+decimals(r.Figures[name]))
+		}
+		return strings.Join(list, "  ")
+	}
 	return fmt.Sprintf("%9s/s  p50 %s  p99 %s µs", grouped(r.ValuesPerS), decimals(r.LatencyUs.P50),
 		decimals(r.LatencyUs.P99))
 }

@@ -13,8 +13,8 @@
 //     input and reads answers from their standard output, one JSON object a line.
 //  2. Each node (node.go) runs one replica. The first campaigns at once. The runner waits until all
 //     agree on a leader.
-//  3. The client (load.go) sends values to the leader's front end (front.go), in a closed loop over
-//     one TCP connection. The leader answers a value when its state machine has applied it.
+//  3. The client (load.go) sends values to the leader's front end (front.go), in a closed or an
+//     open loop over one TCP connection. The leader answers a value when it has applied it.
 //  4. All report their resource usage at the begin and the end of the measurement. The runner
 //     kills them, and writes a bench.Point with one Run to its standard output.
 package main

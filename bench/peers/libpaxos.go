@@ -63,9 +63,9 @@ func measureLibpaxos(ctx context.Context, cfg *runConfig) (*bench.Point, error) 
 	if missing := libpaxosMissing(); missing != "" {
 		return nil, errors.New(missing)
 	}
-	if cfg.durable || cfg.encrypted {
-		return nil, errors.New("libpaxos is run in memory only, and has no TLS: leave out " +
-			"--durable and --encrypted")
+	if cfg.durable || cfg.encrypted || cfg.Rate != 0 {
+		return nil, errors.New("libpaxos is run in memory only, in a closed loop without TLS: " +
+			"leave out --durable, --encrypted and --rate")
 	}
 	began := bench.ReadCPUTimes()
 	text, busy, err := libpaxosRun(ctx, cfg)

@@ -2,12 +2,16 @@ package main
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
+	"os"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
@@ -17,6 +21,7 @@ import (
 type loadConfig struct {
 	Outstanding int           `json:"outstanding"`
 	Size        int           `json:"size"`
+	Rate        float64       `json:"rate"` // values/s, at random times; 0: a closed loop
 	Warmup      time.Duration `json:"warmup"`
 	Duration    time.Duration `json:"duration"`
 }
@@ -31,14 +36,15 @@ const (
 	writeBytes     = 256 << 10        // of one write, at most: the buffer stays in the cache
 )
 
-// load is the client: a closed loop with a fixed number of slots for outstanding values. Each value
-// starts with a request ID, made of its slot and the slot's generation. The reply echoes the ID.
+// load is the client: it has a fixed number of slots for outstanding values. Each value starts
+// with a request ID, made of its slot and the slot's generation. The reply echoes the ID.
 type load struct {
 	loadConfig
 	slots      []slot
 	idle       []uint32 // free slots
 	out        []byte   // buffer for one write: length, value, length, value
 	begin, end int64    // of the measurement
+	due        int64    // of an open loop's next value
 	last       int64    // when the last value of the measurement was answered
 	measured   *hdrhistogram.Histogram
 	values     uint64 // answered, of the measurement
@@ -57,8 +63,8 @@ func newLoad(cfg loadConfig, now int64) *load {
 	each := lengthBytes + cfg.Size
 	l := &load{
 		loadConfig: cfg, slots: make([]slot, cfg.Outstanding),
-		out:   make([]byte, writeBytes/each*each),
-		begin: now + int64(cfg.Warmup), measured: hdrhistogram.New(1, longestNs, 3),
+		out: make([]byte, writeBytes/each*each),
+		due: now, begin: now + int64(cfg.Warmup), measured: hdrhistogram.New(1, longestNs, 3),
 	}
 	l.end = l.begin + int64(cfg.Duration)
 	for i := range uint32(cfg.Outstanding) {
@@ -74,16 +80,29 @@ func newLoad(cfg loadConfig, now int64) *load {
 // run returns once the measurement is over and all values are answered. One goroutine reads the
 // available answers and writes as many new values. If a stall covers the whole measurement, the
 // measurement is extended until it has one value.
-func (l *load) run(conn net.Conn) error {
+func (l *load) run(conn net.Conn) (err error) {
 	in, have := make([]byte, l.Outstanding*nameBytes), 0
-	goesOn := func(now int64) bool { return now < l.end || l.values == 0 }
-	for now := dataplane.Now(); goesOn(now) || len(l.idle) < len(l.slots); {
-		if goesOn(now) {
-			if err := l.submit(conn, now); err != nil {
-				return err
-			}
+	limit := time.Now().Add(l.Warmup + l.Duration + drain)
+	_ = conn.SetDeadline(limit)
+	var alarm *alarm
+	if l.Rate > 0 {
+		alarm, err = newAlarm(conn)
+		if err != nil {
+			return err
+		}
+		defer alarm.Close()
+	}
+	for now := dataplane.Now(); l.goesOn(now) || len(l.idle) < len(l.slots); {
+		if err := l.submit(conn, now); err != nil {
+			return err
+		}
+		if l.Rate > 0 && len(l.idle) > 0 && l.goesOn(now) {
+			alarm.set(l.due - dataplane.Now())
 		}
 		n, err := conn.Read(in[have:])
+		if errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(limit) { // the alarm
+			err = conn.SetReadDeadline(limit)
+		}
 		if err != nil {
 			return err
 		}
@@ -97,26 +116,70 @@ func (l *load) run(conn net.Conn) error {
 	return nil
 }
 
-// submit writes a value for each free slot.
-func (l *load) submit(to io.Writer, now int64) error {
-	at := 0
-	for i, id := range l.idle {
-		p := &l.slots[id]
-		p.at, p.busy = now, true
+// goesOn reports whether more values are to come.
+func (l *load) goesOn(now int64) bool {
+	if l.Rate > 0 {
+		now = l.due
+	}
+	return now < l.end || l.values == 0
+}
+
+// submit writes a value for each free slot, in an open loop only those that are due. As in
+// bench.Load, the backlog of the warm-up is dropped.
+func (l *load) submit(to io.Writer, now int64) (err error) {
+	if l.Rate == 0 {
+		l.due = now
+	} else if now >= l.begin {
+		l.due = max(l.due, l.begin)
+	}
+	at, n := 0, 0
+	for ; n < len(l.idle) && l.due <= now && l.goesOn(now) && err == nil; n++ {
+		p := &l.slots[l.idle[n]]
+		p.at, p.busy = l.due, true
 		p.turn++
-		binary.LittleEndian.PutUint32(l.out[at+lengthBytes:], id)
+		binary.LittleEndian.PutUint32(l.out[at+lengthBytes:], l.idle[n])
 		binary.LittleEndian.PutUint32(l.out[at+lengthBytes+4:], p.turn)
 		at += lengthBytes + l.Size
-		if at == len(l.out) || i == len(l.idle)-1 {
-			if _, err := to.Write(l.out[:at]); err != nil {
-				l.idle = l.idle[i+1:]
-				return err
-			}
+		if at == len(l.out) {
+			_, err = to.Write(l.out)
 			at = 0
 		}
+		if l.Rate > 0 {
+			l.due += int64(rand.ExpFloat64() * 1e9 / l.Rate)
+		}
 	}
-	l.idle = l.idle[:0]
-	return nil
+	l.idle = l.idle[:copy(l.idle, l.idle[n:])]
+	if at > 0 {
+		_, err = to.Write(l.out[:at])
+	}
+	return err
+}
+
+// alarm interrupts the Read of a connection. Go's timers would be up to a millisecond late, which
+// would count as latency.
+type alarm struct {
+	*os.File
+	fd int
+}
+
+func newAlarm(conn net.Conn) (*alarm, error) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("timerfd_create: %w", err)
+	}
+	a := &alarm{os.NewFile(uintptr(fd), "timerfd"), fd}
+	go func() {
+		for count := make([]byte, 8); ; _ = conn.SetReadDeadline(time.Unix(0, 1)) {
+			if _, err := a.Read(count); err != nil {
+				return
+			}
+		}
+	}()
+	return a, nil
+}
+
+func (a *alarm) set(ns int64) {
+	_ = unix.TimerfdSettime(a.fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(max(ns, 1))}, nil)
 }
 
 // answered frees the slot that an answer names.
@@ -158,6 +221,9 @@ func (l *load) result() (*bench.Run, error) {
 	run, err := c.Run()
 	if err != nil {
 		return nil, err
+	}
+	if l.Rate > 0 {
+		run.LatencyCorrectedUs = nil
 	}
 	if l.values == 0 {
 		run.Problems = append(run.Problems, "no value was committed in the measurement")

@@ -47,6 +47,16 @@ func TestLoadCounts(t *testing.T) {
 	}
 }
 
+// An open loop submits only what is due, and counts from that time.
+func TestOpenLoad(t *testing.T) {
+	l := newLoad(loadConfig{Outstanding: 1, Size: 16, Rate: 1, Duration: time.Hour}, 1000)
+	early := submitted(t, l, 999, iotest.HalfReader)
+	l.answered(submitted(t, l, 1500, iotest.HalfReader)[0], 2000)
+	if len(early) > 0 || l.measured.Max() != 1000 {
+		t.Errorf("%d values too early, and a latency of %d ns", len(early), l.measured.Max())
+	}
+}
+
 // Values cross writes and slabs whole, and a later read changes none that a library keeps.
 func TestFrontKeepsValuesWhole(t *testing.T) {
 	for _, size := range []int{minSize, 1000, maxSize} {

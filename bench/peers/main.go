@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
@@ -75,6 +76,7 @@ func newFlags(cfg *runConfig, out io.Writer) *flag.FlagSet {
 	flags := flag.NewFlagSet("wirepaxos-peers", flag.ContinueOnError)
 	flags.SetOutput(out)
 	flags.IntVar(&cfg.Outstanding, "outstanding", 1, "values outstanding at once")
+	flags.Float64Var(&cfg.Rate, "rate", 0, "values/s of an open loop, up to --outstanding at once")
 	flags.IntVar(&cfg.Size, "size", 64, "bytes of a value")
 	flags.DurationVar(&cfg.Duration, "duration", 2*time.Second, "length of the measurement")
 	flags.DurationVar(&cfg.Warmup, "warmup", 500*time.Millisecond, "length of the load before it")
@@ -102,6 +104,8 @@ func (c *runConfig) check(rest []string) error {
 		return fmt.Errorf("--outstanding %d: want 1 to %d", c.Outstanding, maxOutstanding)
 	case c.nodes < 3 || c.nodes > paxos.MaxAcceptors:
 		return fmt.Errorf("--acceptors %d: want 3 to %d", c.nodes, paxos.MaxAcceptors)
+	case c.Rate != 0 && bench.CheckArrivals(c.Rate, bench.ArrivalsPoisson) != nil:
+		return fmt.Errorf("--rate: %w", bench.CheckArrivals(c.Rate, bench.ArrivalsPoisson))
 	case c.Size < minSize || c.Size > maxSize:
 		return fmt.Errorf("--size %d: want %d to %d", c.Size, minSize, maxSize)
 	case c.Duration <= 0 || c.Warmup < 0:

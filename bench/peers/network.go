@@ -105,6 +105,9 @@ func (c *runConfig) config(system, storage string) bench.Config {
 		Groups: 1, Sealed: c.encrypted, Encrypted: c.encrypted,
 		Clients: 1, Outstanding: c.Outstanding, ValueSize: c.Size, Driver: "loopback", WireHops: 4,
 	}
+	if c.Rate > 0 {
+		config.RatePerS, config.Arrivals, config.Outstanding = c.Rate, bench.ArrivalsPoisson, 0
+	}
 	if c.mtu != 0 {
 		config.Driver, config.Joined, config.MTU = "veth", bench.JoinedByBridge, c.mtu
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
-	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
@@ -110,9 +109,6 @@ func (n *node) submit(cfg loadConfig, front string, tls credentials) (begin int6
 	runtime.GOMAXPROCS(1) // no second thread is woken to look for work
 	conn, err := tls.dial(front)
 	if err != nil {
-		return 0, err
-	}
-	if err := conn.SetDeadline(time.Now().Add(cfg.Warmup + cfg.Duration + drain)); err != nil {
 		return 0, err
 	}
 	n.load = newLoad(cfg, dataplane.Now())

@@ -30,6 +30,8 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 			"--id", fmt.Sprint(q.Nodes[0]), "--nice", fmt.Sprint(p.Config.Nice)}
 		if q.IsClient {
 			q.Args = slices.Concat(q.Args, l.flags(), []string{"--json", result})
+		} else if p.Config.Storage == cluster.StorageWAL {
+			q.Args = append(q.Args, "--durable", "--state-dir", c.Dir)
 		}
 		if err := q.Start(); err != nil {
 			return nil, ended(ctx, err)
@@ -55,6 +57,8 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 // FloorEnd is one process of the baseline that Floor measures. Each endpoint with a voting acceptor
 // is a replica.
 type FloorEnd struct {
+	Dir string // a replica makes synchronous writes below it; "": none
+
 	local    cluster.Endpoint
 	port     dataplane.Port
 	loop     *dataplane.Loop
@@ -114,11 +118,19 @@ func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 	if e.place == 0 {
 		followers = e.replicas
 	}
-	return e.run(ctx, bench.NewFloorReplica(e.port, followers, e.unlisted, func() {
+	r := bench.NewFloorReplica(e.port, followers, e.unlisted, func() {
 		if once {
 			e.loop.Stop()
 		}
-	}))
+	})
+	if e.Dir == "" {
+		return e.run(ctx, r)
+	}
+	end, err := r.Durable(e.Dir, func() { e.loop.Wake() })
+	if err != nil {
+		return err
+	}
+	return errors.Join(e.run(ctx, r), end())
 }
 
 // Measure runs the client, with a closed loop that has a duration.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"runtime"
 	"time"
 
@@ -82,26 +81,6 @@ func checkDisk(dir string) error {
 			"on a disk", dir)
 	}
 	return nil
-}
-
-// tryOnDisk makes one run with logs on t.disk, after a measurement of that disk. It leaves nothing
-// there.
-func (t trial) tryOnDisk(ctx context.Context) (r *result, err error) {
-	dir, err := os.MkdirTemp(t.disk, "wirepaxos-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	write, err := durableWrites(ctx, dir, t.Acceptors, t.Load.Duration)
-	if err != nil {
-		return nil, err
-	}
-	t.StateDir, t.disk = filepath.Join(dir, "state"), ""
-	r, err = t.try(ctx)
-	if err == nil {
-		r.run.DiskWriteUs = float64(write) / float64(time.Microsecond)
-	}
-	return r, err
 }
 
 // Sizes for the disk probe. A record of probeValue bytes makes a group commit of one block.

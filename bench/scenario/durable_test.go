@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,17 +18,22 @@ func TestTryOnDisk(t *testing.T) {
 	p := here(o, "wal", func(c *rig.Config) { c.Storage = cluster.StorageWAL })
 	p.trial.disk = t.TempDir()
 	for runs, short := 0, 0; runs < 2; {
-		r, err := p.trial.try(t.Context())
-		if err != nil {
+		y := &clusters{}
+		if err := y.start(t.Context(), &p.trial); err != nil {
 			t.Fatal(err)
 		}
-		if r.run.Costs.LogBytes < 0 && short < 100 { // it was over before its costs could be read
+		one, err := y.load(t.Context(), p)
+		if err := errors.Join(err, y.stop()); err != nil {
+			t.Fatal(err)
+		}
+		r := &one.Runs[0]
+		if r.Costs.LogBytes < 0 && short < 100 { // it was over before its costs could be read
 			short++
 			continue
 		}
 		runs++
-		if r.run.DiskWriteUs <= 0 || r.run.Costs.LogBytes <= 0 || len(r.run.Problems) > 0 {
-			t.Errorf("%+v", r.run)
+		if r.DiskWriteUs <= 0 || r.Costs.LogBytes <= 0 || len(r.Problems) > 0 {
+			t.Errorf("%+v", r)
 		}
 	}
 	if left, err := os.ReadDir(p.trial.disk); err != nil || len(left) > 0 {

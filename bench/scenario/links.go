@@ -251,15 +251,7 @@ func linkAims(s *bench.Scenario, cases []linkCase) []bench.Aim {
 	return t.aims
 }
 
-// point returns a point with the runs that passed the check, or an empty one.
-func (t *aimTable) point(name string) *bench.Point {
-	for i := range t.scenario.Points {
-		if p := &t.scenario.Points[i]; p.Name == name {
-			return p.Sound()
-		}
-	}
-	return &bench.Point{}
-}
+func (t *aimTable) point(name string) *bench.Point { return sound(t.scenario, name) }
 
 func (t *aimTable) atLeast(what string, bound float64, of func(*bench.Run) float64) {
 	t.atMost(what, bound, of)

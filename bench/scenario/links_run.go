@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -50,26 +49,18 @@ func (k *linkCase) points(o *Options, peers string) (points []*point) {
 	for _, transport := range o.over("afxdp") {
 		t.Transport = o.cluster(transport).Transport
 		points = append(points, &point{name: k.name + "-" + transport, trial: t,
-			series: k.name + ", " + titles[transport]})
+			series: k.name + ", " + titles[transport], takes: o.Warmup + o.Duration + k.longer})
 	}
 	if !k.etcd || peers == "" {
 		return points
 	}
-	t.instead = func(ctx context.Context) (*result, error) {
-		net, _ := json.Marshal(k.net) // of numbers alone
-		p, err := runPeer(ctx, peers, "etcd", "--outstanding", fmt.Sprint(k.outstanding), "--size",
-			fmt.Sprint(k.size), "--duration", t.Load.Duration.String(),
-			"--warmup", o.Warmup.String(), "--links", string(net))
-		if err != nil {
-			return nil, err
-		}
-		return &result{run: p.Runs[0], config: p.Config}, nil
-	}
-	return append(points,
-		&point{name: k.name + etcdName, series: k.name + ", " + etcdTitle, trial: t})
+	net, _ := json.Marshal(k.net) // of numbers alone
+	return append(points, &point{name: k.name + etcdName, series: k.name + ", " + etcdTitle,
+		trial: t, system: &peerSystem{program: peers, name: "etcd",
+			flags: []string{"--links", string(net)}}})
 }
 
-// linkRun is one run of a case on wirepaxos. Its cluster has three replicas and then the client.
+// linkRun drives the load of a case on wirepaxos. The cluster has three replicas and a client.
 type linkRun struct {
 	*rig.Cluster
 	*linkCase

@@ -48,10 +48,13 @@ all rounds.`,
 			}
 			return points
 		},
-		before: findRates,
-		befores: func(r *runner,
-			points []*point) int {
-			return len(r.transportsOf(points)) * r.peakRuns()
+		run: runOpen,
+		takes: func(o *Options) float64 {
+			if !slices.ContainsFunc(openLoop().points(o),
+				func(p *point) bool { return o.only.MatchString(p.name) }) {
+				return 0
+			}
+			return float64(len(o.over("afxdp", "udp"))*o.peakRuns()) * o.peak("udp").seconds()
 		},
 	}
 }
@@ -63,55 +66,47 @@ func (o *Options) peakRuns() int {
 	return peakRuns
 }
 
-// transportsOf are the transports of the configurations that can be measured here.
-func (r *runner) transportsOf(points []*point) (list []string) {
-	for _, p := range points {
-		if t := string(p.trial.Transport); r.able(p) && !slices.Contains(list, t) {
-			list = append(list, t)
-		}
-	}
-	return list
+// peak returns the closed loop that measures a transport's peak rate.
+func (o *Options) peak(transport string) *point {
+	c := o.defaults(transport)
+	c.Load.Clients, c.Load.Outstanding = openClients, 512
+	return &point{name: transport + "-peak", series: titles[transport], trial: c}
 }
 
-// findRates measures each transport's peak throughput and sets each configuration's offered load.
-func findRates(ctx context.Context, r *runner, points []*point) (notes []string, err error) {
-	peaks := map[string]*point{}
-	for round := 1; round <= r.peakRuns(); round++ {
-		for _, t := range r.transportsOf(points) {
-			if peaks[t] == nil {
-				c := r.defaults(t)
-				c.Load.Clients, c.Load.Outstanding = openClients, 512
-				peaks[t] = &point{name: t + "-peak", series: titles[t], trial: c}
-			}
-			if ctx.Err() != nil {
-				return nil, context.Cause(ctx)
-			}
-			r.point(ctx, "open", peaks[t], round, r.peakRuns())
+// runOpen measures the peak of each transport, and then the points at their shares of it.
+func runOpen(ctx context.Context, r *runner, s *bench.Scenario) error {
+	points := r.pointsOf(r.current)
+	var peaks []*point
+	for _, t := range r.over("afxdp", "udp") {
+		if slices.ContainsFunc(points,
+			func(p *point) bool { return p.series == titles[t] && r.able(p) }) {
+			peaks = append(peaks, r.peak(t))
 		}
 	}
-	for _, t := range r.transportsOf(points) {
-		measured := &peaks[t].measured
-		for i := range measured.Runs {
-			for _, problem := range measured.Runs[i].Problems {
-				r.failed = append(r.failed, fmt.Sprintf("open, %s-peak, round %d: %s", t,
-					i+1, problem))
-			}
-		}
-		peak := measured.Over(func(r *bench.Run) float64 { return r.ValuesPerS })
-		notes = append(notes, fmt.Sprintf(
-			"%s: the rates are shares of %.0f values/s, the median of %d closed-loop runs of 4 clients with 512 outstanding each.",
-			titles[t], peak.Median, peak.N))
+	r.of += len(peaks) * r.peakRuns()
+	measured := r.measure(ctx, peaks, r.peakRuns())
+	hidden := bench.Suite{Scenarios: []bench.Scenario{{Name: s.Name, Points: measured}}}
+	r.failed = append(r.failed, hidden.Problems()...)
+	for _, m := range measured {
+		peak := m.Over((*bench.Run).Rate)
+		s.Notes = append(s.Notes, fmt.Sprintf("%s: the rates are shares of %.0f values/s, the median "+
+			"of %d closed-loop runs of 4 clients with 512 outstanding each.", m.Series, peak.Median,
+			peak.N))
 		for _, p := range points {
-			if string(p.trial.Transport) != t {
-				continue
-			}
-			p.trial.Load.Rate = peak.Median * p.share
-			p.measured.Config = p.trial.config()
-			if p.trial.Load.Rate == 0 {
-				p.failures, p.measured.Failed = maxFailures,
-					strings.TrimSuffix("the peak could not be measured: "+measured.Failed, ": ")
+			if p.series == m.Series {
+				p.offer(peak.Median*p.share, m.Failed)
 			}
 		}
 	}
-	return notes, nil
+	s.Points = r.measure(ctx, points, r.roundsOf(r.current))
+	return nil
+}
+
+// offer sets the rate of an open loop. Without one the point is not run, and why is its failure.
+func (p *point) offer(rate float64, why string) {
+	p.trial.Load.Rate = rate
+	if rate == 0 {
+		p.failures = maxFailures
+		p.measured.Failed = strings.TrimSuffix("the peak could not be measured: "+why, ": ")
+	}
 }

@@ -3,14 +3,13 @@ package scenario
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"wirepaxos/bench"
@@ -19,7 +18,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 )
 
 // PeersOptions configure the comparison with other systems. Zero fields select defaults.
@@ -28,6 +26,8 @@ type PeersOptions struct {
 	Encrypted        bool     // wirepaxos has a key, and other systems use mutual TLS
 	Acceptors        int      // replicas of every system; 0: three
 	Aims             bool     // only the configurations that the targets need
+	Rows             []string // set-ups, in place of Durable and Encrypted; nil: with Aims all
+	Open             bool     // an open loop too, at half of the slowest system's peak
 	Points           string   // as in Options
 	Peers            []string // nil: every one that can be run
 	Outstanding      []int    // values in flight, capped by PeersMostBytes
@@ -39,8 +39,6 @@ type PeersOptions struct {
 	Binary           string    // the program wirepaxos-peers; "": found or built
 	Command          string    // the command line, recorded in the suite
 	Output           io.Writer // gets a line of each run, and tables at the end
-
-	only *regexp.Regexp
 }
 
 // Defaults and limits of PeersOptions.
@@ -49,7 +47,9 @@ const (
 	PeersDuration, PeersQuickDuration = 2 * time.Second, 500 * time.Millisecond
 	PeersWarmup, PeersQuickWarmup     = 500 * time.Millisecond, 300 * time.Millisecond
 
-	aimsDuration = 800 * time.Millisecond
+	aimsRounds, aimsDuration = 3, 800 * time.Millisecond
+	// In this time a log is trimmed, and its segments are used again.
+	deployedDuration, deployedWarmup = 4 * time.Second, time.Second
 
 	// PeersMostBytes is the maximum total size of all outstanding values, for every system.
 	PeersMostBytes = 4 << 20
@@ -62,38 +62,96 @@ const (
 	ownMaxClients     = 64
 )
 
+// peerRow is a set-up in which systems are compared. bench.PeerAimsOf knows its name.
+type peerRow struct {
+	name, title              string
+	durable, encrypted, busy bool
+	mtu                      int           // 0: PeersOptions.MTU
+	writeTime                time.Duration // of an emulated disk, which only wirepaxos has
+}
+
+var peerRows = []peerRow{
+	{name: "deployed", title: "on disk, with a key", durable: true, encrypted: true,
+		mtu: minPeersMTU},
+	{name: "slow-disk", title: "on a disk of 1 ms, with a key", durable: true, encrypted: true,
+		mtu: minPeersMTU, writeTime: time.Millisecond},
+	{name: "mtu1500", title: "in memory", mtu: minPeersMTU},
+	{name: "busy", title: "in memory, beside busy processes", busy: true, mtu: minPeersMTU},
+	{name: "memory", title: "in memory"},
+}
+
+// rows returns the set-ups that were asked for.
+func (o *PeersOptions) rows() (rows []peerRow, err error) {
+	if o.Rows == nil && o.Aims {
+		return slices.Clone(peerRows), nil
+	}
+	for _, name := range o.Rows {
+		at := slices.IndexFunc(peerRows, func(r peerRow) bool { return r.name == name })
+		if at < 0 {
+			return nil, fmt.Errorf("rows %s does not exist: deployed, slow-disk, mtu1500, busy, "+
+				"memory", name)
+		}
+		rows = append(rows, peerRows[at])
+	}
+	if o.Rows != nil {
+		return rows, nil
+	}
+	for _, r := range peerRows { // the flags may describe one that has aims
+		if r.durable == o.Durable && r.encrypted == o.Encrypted && cmp.Or(r.mtu, o.MTU) == o.MTU {
+			return []peerRow{r}, nil
+		}
+	}
+	title := map[bool]string{false: "in memory", true: "on disk"}[o.Durable]
+	if o.Encrypted {
+		title += ", with a key"
+	}
+	return []peerRow{{title: title, durable: o.Durable, encrypted: o.Encrypted}}, nil
+}
+
+// times returns the duration and warm-up of a row's runs.
+func (o *PeersOptions) times(row peerRow) (duration, warmup time.Duration) {
+	duration, warmup = PeersDuration, PeersWarmup
+	switch {
+	case o.Quick:
+		duration, warmup = PeersQuickDuration, PeersQuickWarmup
+	case row.name == "deployed":
+		duration, warmup = deployedDuration, deployedWarmup
+	case o.Aims && !row.durable:
+		duration, warmup = aimsDuration, PeersQuickWarmup
+	}
+	return cmp.Or(o.Duration, duration), cmp.Or(o.Warmup, warmup)
+}
+
 // check validates the options and fills in defaults.
-func (o *PeersOptions) check() (err error) {
-	o.only, err = regexp.Compile(o.Points)
-	if err != nil {
-		return fmt.Errorf("points %s is no regular expression: %w", o.Points, err)
+func (o *PeersOptions) check() error {
+	if o.Aims {
+		o.Rounds = cmp.Or(o.Rounds, aimsRounds)
 	}
-	if o.Aims && !o.Quick {
-		o.Duration, o.Warmup = cmp.Or(o.Duration, aimsDuration), cmp.Or(o.Warmup, PeersQuickWarmup)
-	}
-	fill(&o.Duration, o.Quick, PeersDuration, PeersQuickDuration)
-	fill(&o.Warmup, o.Quick, PeersWarmup, PeersQuickWarmup)
 	fill(&o.Rounds, o.Quick, PeersRounds, PeersQuickRounds)
 	if len(o.Sizes) == 0 {
 		o.Sizes = []int{64, 1000, 4096, 65536}
+		if o.Aims {
+			o.Sizes = slices.Insert(o.Sizes, 2, bench.BeyondFrame)
+		}
 	}
+	o.MTU = cmp.Or(o.MTU, defaultMTU(bench.ReadMachine().Kernel))
 	o.Acceptors = cmp.Or(o.Acceptors, 3)
 	switch {
 	case o.Acceptors < 3 || o.Acceptors > paxos.MaxAcceptors:
 		return fmt.Errorf("acceptors %d: want 3 to %d", o.Acceptors, paxos.MaxAcceptors)
 	case o.Rounds < 1 || o.Rounds > peersMaxRounds:
 		return fmt.Errorf("rounds %d: want 1 to %d", o.Rounds, peersMaxRounds)
-	case o.Duration <= 0 || o.Warmup < 0:
+	case o.Duration < 0 || o.Warmup < 0:
 		return fmt.Errorf("duration %v, --warmup %v: want positive times", o.Duration, o.Warmup)
-	case o.MTU != 0 && (o.MTU < minPeersMTU || o.MTU > netlab.MaxMTU):
+	case o.MTU < minPeersMTU || o.MTU > netlab.MaxMTU:
 		return fmt.Errorf("mtu %d: want %d to %d", o.MTU, minPeersMTU, netlab.MaxMTU)
 	case len(o.Outstanding) == 0:
 		return fmt.Errorf("outstanding is empty: name some, say 1,64")
-	case o.Durable && o.Aims:
-		return fmt.Errorf("aims: they are for runs in memory: leave out --durable")
-	case o.Durable && cluster.Volatile(os.TempDir()):
-		return fmt.Errorf("durable: %s is in memory, where nothing is durable: set TMPDIR to a "+
-			"directory on a disk", os.TempDir())
+	case (o.Aims || o.Rows != nil) && (o.Durable || o.Encrypted):
+		return errors.New("aims, --rows: each row has its own set-up: leave out --durable and " +
+			"--encrypted")
+	case o.Aims && o.Acceptors != 3:
+		return errors.New("aims: they are for three replicas: leave out --acceptors")
 	}
 	for _, size := range o.Sizes {
 		if size < peersMinSize || size > peersMaxSize {
@@ -107,7 +165,8 @@ func (o *PeersOptions) check() (err error) {
 				ownMaxOutstanding*ownMaxClients)
 		}
 	}
-	return CheckFiles(o.JSON, o.Out)
+	_, err := o.rows()
+	return err
 }
 
 // spreadOver divides the outstanding values among clients.
@@ -149,6 +208,10 @@ func Peers(ctx context.Context, o PeersOptions) error {
 	if err := o.check(); err != nil {
 		return err
 	}
+	only, err := regexp.Compile(o.Points)
+	if err != nil {
+		return fmt.Errorf("points %s is no regular expression: %w", o.Points, err)
+	}
 	program, err := findPeers(ctx, o.Binary, o.Output)
 	if err != nil {
 		return err
@@ -157,192 +220,34 @@ func Peers(ctx context.Context, o PeersOptions) error {
 	if err != nil {
 		return err
 	}
-	cores, err := coreSets()
+	sets, err := coreSets()
 	if err != nil {
 		return err
 	}
-	machine := bench.ReadMachine()
-	o.MTU = cmp.Or(o.MTU, defaultMTU(machine.Kernel))
-	contest := &contest{PeersOptions: &o, lab: rig.NoLab(), began: time.Now().UTC()}
-	if err := contest.enter(program, list); err != nil {
+	c := &comparison{PeersOptions: &o, program: program, only: only, lab: rig.NoLab()}
+	scenarios, err := c.plan(list, sets)
+	if err != nil {
+		return err
+	}
+	command := func(string) string { return o.Command }
+	r, err := newRunner(&Options{Quick: o.Quick, Rounds: o.Rounds, JSON: o.JSON,
+		Out: o.Out, Command: o.Command, CommandFor: command, Output: o.Output}, scenarios, c.lab)
+	if err != nil {
 		return err
 	}
 	if load := readLoad(); load >= 1 {
-		contest.notes = append(contest.notes,
-			fmt.Sprintf("this machine was busy as it began (load "+
-				"%.1f on %d CPUs): loops that spin lose more by that than processes that sleep",
-				load,
-				runtime.NumCPU()))
+		c.note("this machine was busy as it began (load %.1f on %d CPUs): loops that spin lose more "+
+			"by that than processes that sleep", load, runtime.NumCPU())
 	}
-	cpu := bench.ReadCPUTimes()
-	suite := &bench.Suite{
-		Schema: bench.SuiteSchema, Command: o.Command, Quick: o.Quick, Began: contest.began,
-		Machine: machine,
+	for _, note := range c.notes {
+		fmt.Fprintln(o.Output, "note: "+note)
 	}
-	if err := contest.opening(len(cores)); err != nil {
-		return err
-	}
-	for _, set := range cores {
-		scenarios, err := contest.on(ctx, set)
-		if err != nil {
-			return err
-		}
-		suite.Scenarios = append(suite.Scenarios, scenarios...)
-	}
-	suite.TookS, suite.StealPercent = time.Since(contest.began).Seconds(), bench.StealSince(cpu)
-	for i := range suite.Scenarios {
-		fmt.Fprintln(o.Output)
-		if err := suite.Scenarios[i].Text(o.Output); err != nil {
-			return err
-		}
-	}
-	if err := writeSuite(suite, o.JSON, o.Out); err != nil {
-		return err
-	}
-	if n := contest.failures; n > 0 {
-		return bench.Failed("%d of %d runs failed or are invalid: the lines above say why",
-			n,
-			contest.made)
-	}
-	return nil
+	return r.all(ctx, scenarios)
 }
 
 // readLoad returns the one-minute load average, or 0 if it is unavailable.
 func readLoad() (load float64) {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return 0
-	}
-	if _, err := fmt.Sscan(string(text), &load); err != nil {
-		return 0
-	}
+	text, _ := os.ReadFile("/proc/loadavg")
+	_, _ = fmt.Sscan(string(text), &load)
 	return load
-}
-
-// entrant is one of the compared systems.
-type entrant struct {
-	name   string // short, for points and files
-	series string
-	config bench.Config // system, transport and layout
-	// run makes a point with one run.
-	run func(ctx context.Context, outstanding, size int) (*bench.Point, error)
-}
-
-// contest is the state of a comparison, which runs the systems in turn, round by round.
-type contest struct {
-	*PeersOptions
-	entrants []entrant
-	notes    []string
-	lab      error // why no lab can be built here; nil: it can
-	began    time.Time
-	cores    coreSet // that all systems run on now
-	made, of int     // runs done, and in total
-	failures int
-}
-
-const linksNote = "Every process has a network namespace and a veth pair of its own, with " +
-	"offloads on, and TCP without pacing. A kernel bridge joins three replicas and their " +
-	"client; the two processes of packed share one pair. CPU time is that of all processes, the " +
-	"client included."
-
-const floorNote = "The floor is a fan-out of the same bytes with no protocol, over the ports " +
-	"and links of three replicas. Packed sends fewer bytes, and can exceed it."
-
-var sampledNote = fmt.Sprintf("wirepaxos writes and checks the bytes of one value in %d, and "+
-	"checks the order of all. Other systems and the floor check no bytes.", bench.SampleEvery)
-
-// enter selects the systems to compare. An unavailable one is noted, or is an error if it was
-// requested by name.
-func (c *contest) enter(program string, list []listedPeer) error {
-	transports := []string{"afxdp", "udp"}
-	if c.lab != nil {
-		transports = transports[1:]
-		c.notes = append(c.notes, fmt.Sprintf("no AF_XDP here, and all systems are on the loopback, "+
-			"where TCP has segments of 64 KiB and wirepaxos packets of %d bytes: %v", c.MTU, c.lab))
-	} else {
-		c.notes = append(c.notes, linksNote)
-	}
-	for _, layout := range []string{rig.LayoutReplicas, rig.LayoutPacked} {
-		for _, transport := range transports {
-			c.entrants = append(c.entrants, c.own(transport, layout))
-		}
-	}
-	c.notes = append(c.notes, sampledNote)
-	if !c.Durable {
-		c.notes = append(c.notes, floorNote)
-		for _, transport := range transports {
-			c.entrants = append(c.entrants, c.floor(transport))
-		}
-	}
-	for _, name := range c.Peers {
-		if !slices.ContainsFunc(list, func(p listedPeer) bool { return p.Name == name }) {
-			var names []string
-			for _, p := range list {
-				names = append(names, p.Name)
-			}
-			return fmt.Errorf("peers %s: no such peer: there are %s", name,
-				strings.Join(names, ", "))
-		}
-	}
-	for _, p := range list {
-		asked := slices.Contains(c.Peers, p.Name)
-		missing := p.Missing
-		if c.Durable && p.Durable == "" && missing == "" {
-			missing = "it is run in memory only"
-		}
-		if c.Encrypted && !p.TLS && missing == "" {
-			missing = "it has no TLS"
-		}
-		switch {
-		case len(c.Peers) > 0 && !asked:
-		case missing != "" && asked:
-			return fmt.Errorf("peers %s: %s", p.Name, missing)
-		case missing != "":
-			c.notes = append(c.notes, fmt.Sprintf("%s is not in the comparison: %s",
-				p.Title, missing))
-		default:
-			c.entrants = append(c.entrants, c.other(program, p))
-		}
-	}
-	return nil
-}
-
-// opening counts the runs for the given number of core sets, and prints the plan.
-func (c *contest) opening(sets int) error {
-	var names []string
-	var loads []int
-	for _, size := range c.Sizes {
-		points, _ := c.points(size)
-		c.of += sets * c.Rounds * len(points)
-		for _, p := range points {
-			loads = append(loads, p.Config.Outstanding)
-			if !slices.Contains(names, p.Series) {
-				names = append(names, p.Series)
-			}
-		}
-	}
-	slices.Sort(loads)
-	switch {
-	case c.of == 0 && c.Points != "":
-		return fmt.Errorf("points %s: no point has such a name: they are like udp-replicas-64, "+
-			"udp-floor-64 and etcd-64", c.Points)
-	case c.of == 0:
-		return fmt.Errorf("aims: there is none for this --size and --outstanding: leave them out")
-	}
-	for _, note := range c.notes {
-		fmt.Fprintln(c.Output, "note: "+note)
-	}
-	fmt.Fprintf(c.Output,
-		"%s: %d shuffled rounds of %v after %v to warm up, %s outstanding, values of %s bytes.\n",
-		strings.Join(names, "; "), c.Rounds,
-		c.Duration, c.Warmup, joined(slices.Compact(loads)), joined(c.Sizes))
-	return nil
-}
-
-func joined(numbers []int) string {
-	words := make([]string, len(numbers))
-	for i, n := range numbers {
-		words[i] = strconv.Itoa(n)
-	}
-	return strings.Join(words, ", ")
 }

@@ -6,234 +6,327 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"os"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/paxos/cluster"
 )
 
-// on runs all systems on a set of cores. It returns a scenario for each size, and one with the
-// targets.
-func (c *contest) on(ctx context.Context, set coreSet) (list []bench.Scenario, err error) {
-	restore, err := set.confine()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, restore()) }()
-	c.cores = set
-	aims := bench.Scenario{Name: "peers-aims" + set.name, Command: c.Command,
-		Title: "three replicas against etcd/raft and the floor" + set.title,
-		Notes: []string{bench.PeerAimsNote}}
-	for _, size := range c.Sizes {
-		s, err := c.scenario(ctx, size)
-		if err != nil {
-			return nil, err
-		}
-		if len(s.Points) > 0 {
-			list, aims.TookS = append(list, *s), aims.TookS+s.TookS
-		}
-	}
-	aims.Aims = bench.PeerAims(list)
-	if len(aims.Aims) > 0 && !c.Durable && !c.Encrypted && c.Acceptors == 3 {
-		list = append(list, aims)
-	}
-	return list, nil
+// comparison makes the scenarios of Peers.
+type comparison struct {
+	*PeersOptions
+	program string
+	only    *regexp.Regexp
+	lab     error // why no lab can be built here; nil: it can
+	notes   []string
+
+	// of the scenarios that are being made
+	row   peerRow
+	peers []listedPeer // that can run it
+	cores coreSet
 }
 
-// scenario runs all systems with values of one size, round by round.
-func (c *contest) scenario(ctx context.Context, size int) (*bench.Scenario, error) {
-	s := &bench.Scenario{
-		Name: "peers", X: "outstanding",
-		Title:   fmt.Sprintf("wirepaxos and others in turn, %d-byte values, closed loop", size),
-		Command: fmt.Sprintf("wirepaxos bench peers --size %d --mtu %d", size, c.MTU),
-		Notes:   c.notes,
+const linksNote = "Every process has a network namespace and a veth pair of its own, with " +
+	"offloads on, and TCP without pacing. A kernel bridge joins the replicas and their " +
+	"client; the two processes of packed share one pair. CPU time is that of all processes, the " +
+	"client included."
+
+const floorNote = "The floor is a fan-out of the same bytes with no protocol and no key, over " +
+	"the ports and links of the replicas. Packed sends fewer bytes, and can exceed it."
+
+// openOutstanding limits the values in flight of an open loop.
+const openOutstanding = 1024
+
+func (c *comparison) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.notes, text) {
+		c.notes = append(c.notes, text)
 	}
-	if size != c.Sizes[0] {
-		s.Name = fmt.Sprintf("peers-%d", size)
+}
+
+// plan returns a scenario for each set of cores, row and size. Those with the aims come last.
+func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, err error) {
+	if c.lab != nil {
+		c.note("all systems are on the loopback, where TCP has segments of 64 KiB and wirepaxos "+
+			"packets of the MTU: %v", c.lab)
+	} else {
+		c.note(linksNote)
 	}
-	if c.Durable {
-		s.Name += "-durable"
-		s.Command += " --durable"
-	}
-	if c.Aims {
-		s.Command += " --aims"
-	}
-	s.Name, s.Title = s.Name+c.cores.name, s.Title+c.cores.title
-	loads := c.outstandingOf(size)
-	if !slices.Equal(loads, c.Outstanding) {
-		s.Notes = append(slices.Clone(s.Notes),
-			fmt.Sprintf("At most %d MiB of values are outstanding.", PeersMostBytes>>20))
-	}
-	began := time.Now()
-	points, entrants := c.points(size)
-	for round := 1; round <= c.Rounds; round++ {
-		for _, i := range shuffled(points) {
-			c.turn(ctx, entrants[i], &points[i], round)
-			if err := context.Cause(ctx); err != nil {
+	c.note("wirepaxos writes and checks the bytes of one value in %d, and checks the order of all. "+
+		"Other systems and the floor check no bytes.", bench.SampleEvery)
+	c.note(floorNote)
+	rows, _ := c.rows() // they are checked
+	var aims []*Scenario
+	for _, c.cores = range sets {
+		for _, c.row = range rows {
+			if c.row.durable && cluster.Volatile(os.TempDir()) {
+				err := fmt.Errorf("durable: %s is in memory, where nothing is durable: set TMPDIR "+
+					"to a directory on a disk", os.TempDir())
+				if !c.Aims || c.Rows != nil {
+					return nil, err
+				}
+				c.note("the aims on disk are left out: --%v", err)
+				continue
+			}
+			if err := c.choose(list); err != nil {
 				return nil, err
 			}
-			c.tellRun(&points[i], round)
+			closed, open := c.scenarios()
+			all = slices.Concat(all, closed, open)
+			aims = append(aims, c.aims(closed)...)
 		}
 	}
-	s.Points = points
-	s.TookS = time.Since(began).Seconds()
-	return s, nil
+	switch {
+	case len(all) == 0 && c.Points != "":
+		return nil, fmt.Errorf("points %s: no point has such a name: they are like "+
+			"udp-replicas-64, udp-floor-64 and etcd-64", c.Points)
+	case len(all) == 0:
+		return nil, errors.New("aims: there is none for this --size and --outstanding: leave them out")
+	}
+	return append(all, aims...), nil
 }
 
-// points returns the configurations to measure with values of one size, and the entrant of each.
-func (c *contest) points(size int) (points []bench.Point, entrants []*entrant) {
-	for i := range c.entrants {
-		e := &c.entrants[i]
-		for _, outstanding := range c.outstandingOf(size) {
-			p := bench.Point{Name: fmt.Sprintf("%s-%d", e.name, outstanding), Series: e.series,
-				Config: e.config}
-			p.Config.Outstanding, p.Config.ValueSize = outstanding, size
-			if c.only.MatchString(p.Name) && (!c.Aims || p.InPeerAims()) {
-				points, entrants = append(points, p), append(entrants, e)
+// choose selects the other systems of a row. An unavailable one is noted, or is an error if it was
+// requested by name.
+func (c *comparison) choose(list []listedPeer) error {
+	var names []string
+	c.peers = nil
+	for _, p := range list {
+		names = append(names, p.Name)
+		asked, missing := slices.Contains(c.Peers, p.Name), p.Missing
+		if c.row.durable && p.Durable == "" {
+			missing = cmp.Or(missing, "it is run in memory only")
+		}
+		if c.row.encrypted && !p.TLS {
+			missing = cmp.Or(missing, "it has no TLS")
+		}
+		switch {
+		case len(c.Peers) > 0 && !asked || c.row.writeTime > 0:
+		case missing != "" && asked:
+			return fmt.Errorf("peers %s: %s", p.Name, missing)
+		case missing != "":
+			c.note("%s is not in the comparison: %s", p.Title, missing)
+		default:
+			c.peers = append(c.peers, p)
+		}
+	}
+	for _, name := range c.Peers {
+		if !slices.Contains(names, name) {
+			return fmt.Errorf("peers %s: no such peer: there are %s", name,
+				strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
+// named returns a scenario of the present row and cores, without points.
+func (c *comparison) named(name, title string) *Scenario {
+	switch {
+	case c.Durable:
+		name += "-durable"
+	case (c.Aims || c.Rows != nil) && c.row.name != "memory":
+		name += "-" + c.row.name
+	}
+	return &Scenario{Name: name + c.cores.name, Title: fmt.Sprintf("%s, %s, MTU %d%s", title,
+		c.row.title, cmp.Or(c.row.mtu, c.MTU), c.cores.title)}
+}
+
+// scenarios returns the closed and the open loops of a row, one for each size that has points.
+func (c *comparison) scenarios() (closed, open []*Scenario) {
+	for _, size := range c.Sizes {
+		suffix := ""
+		if size != c.Sizes[0] {
+			suffix = fmt.Sprint("-", size)
+		}
+		points := slices.DeleteFunc(c.points(size, c.outstandingOf(size)), func(p *point) bool {
+			return !c.only.MatchString(p.name) || c.Aims && !p.measured.InPeerAimsOf(c.row.name)
+		})
+		if len(points) == 0 {
+			continue
+		}
+		s := c.named("peers"+suffix, fmt.Sprintf("%d-byte values, closed loop", size))
+		s.x = "outstanding"
+		closed = append(closed, c.withPoints(s, points, nil))
+		if c.Open {
+			s := c.named("peers-open"+suffix, fmt.Sprintf("%d-byte values, open loop", size))
+			open = append(open, c.withPoints(s, c.openPoints(size, points), points))
+		}
+	}
+	return closed, open
+}
+
+// openPoints returns a point for each system of some closed loops. The floor and libpaxos have no
+// open loop.
+func (c *comparison) openPoints(size int, closed []*point) []*point {
+	limit := PeersOptions{Outstanding: []int{openOutstanding}}
+	return slices.DeleteFunc(c.points(size, limit.outstandingOf(size)), func(p *point) bool {
+		p.name = p.name[:strings.LastIndex(p.name, "-")]
+		return p.system == floorSystem{} || p.name == "libpaxos" ||
+			!slices.ContainsFunc(closed, func(q *point) bool { return q.series == p.series })
+	})
+}
+
+// withPoints completes a scenario. If there are closed loops, its points are offered half of the
+// slowest one's peak.
+func (c *comparison) withPoints(s *Scenario, points, closed []*point) *Scenario {
+	cores := c.cores
+	s.points, s.shuffles = func(*Options) []*point { return slices.Clone(points) }, true
+	s.run = func(ctx context.Context, r *runner, out *bench.Scenario) error {
+		out.Notes = slices.Clone(c.notes)
+		if closed != nil && len(points) > 0 {
+			out.Notes = append(out.Notes, offerHalf(points, closed))
+		}
+		restore, err := cores.confine()
+		if err != nil {
+			return err
+		}
+		out.Points = r.measure(ctx, points, c.Rounds)
+		return restore()
+	}
+	return s
+}
+
+// offerHalf sets the rate of the open loops, and returns a note about it.
+func offerHalf(open, closed []*point) string {
+	peaks := map[string]float64{}
+	for _, p := range closed {
+		peaks[p.series] = max(peaks[p.series], p.measured.Sound().Over((*bench.Run).Rate).Median)
+	}
+	slowest := slices.MinFunc(open,
+		func(a, b *point) int { return cmp.Compare(peaks[a.series], peaks[b.series]) }).series
+	for _, p := range open {
+		p.offer(peaks[slowest]/2, slowest+" has no run")
+	}
+	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s, the slowest. "+
+		"A latency counts from when the value was due.", peaks[slowest]/2, slowest)
+}
+
+// aims returns the scenario that judges a row's closed loops, if they have aims.
+func (c *comparison) aims(closed []*Scenario) []*Scenario {
+	row := c.row.name
+	judge := func() []bench.Aim {
+		measured := make([]bench.Scenario, len(closed))
+		for i, s := range closed {
+			for _, p := range s.points(nil) {
+				measured[i].Points = append(measured[i].Points, p.measured)
 			}
 		}
+		return bench.PeerAimsOf(row, measured)
 	}
-	return points, entrants
+	if c.Acceptors != 3 || len(judge()) == 0 {
+		return nil
+	}
+	s := c.named("peers-aims", "three replicas")
+	s.run = func(_ context.Context, _ *runner, out *bench.Scenario) error {
+		out.Aims, out.Notes = judge(), []string{bench.PeerAimsNote}
+		return nil
+	}
+	return []*Scenario{s}
 }
 
-// shuffled returns a random order for a round. Points of one load stay together, since ratios are
-// taken between them.
-func shuffled(points []bench.Point) []int {
-	order := rand.Perm(len(points))
-	slices.SortStableFunc(order, func(a, b int) int {
-		return points[a].Config.Outstanding - points[b].Config.Outstanding
-	})
-	return order
-}
-
-// turn performs one run and records its result or failure in the point.
-func (c *contest) turn(ctx context.Context, e *entrant, p *bench.Point, round int) {
-	c.made++
-	one, err := e.run(ctx, p.Config.Outstanding, p.Config.ValueSize)
-	if err != nil {
-		c.failures++
-		p.Failed = fmt.Sprintf("round %d: %v", round, err)
-		return
-	}
-	run := one.Runs[0]
-	run.Round = round
-	if len(run.Problems) > 0 {
-		c.failures++
-	}
-	p.Config, p.Unlike, p.Cores, p.Sockets = one.Config, one.Unlike, one.Cores, one.Sockets
-	p.Runs = append(p.Runs, run)
-}
-
-// tellRun prints a progress line.
-func (c *contest) tellRun(p *bench.Point, round int) {
-	left := time.Duration(float64(time.Since(c.began)) / float64(c.made) * float64(c.of-c.made))
-	what := "failed: " + p.Failed
-	if n := len(p.Runs); n > 0 && p.Runs[n-1].Round == round {
-		r := &p.Runs[n-1]
-		what = r.Line()
-		if len(r.Problems) > 0 {
-			what += "; invalid: " + strings.Join(r.Problems, "; ")
+// points returns every system under each load, with values of one size.
+func (c *comparison) points(size int, loads []int) (points []*point) {
+	add := func(name, series string, y system, config bench.Config) {
+		for _, n := range loads {
+			t := c.trial(cmp.Or(config.Transport, "udp"), config.Layout, n, size)
+			config.Outstanding, config.ValueSize = n, size
+			points = append(points, &point{name: fmt.Sprint(name, "-", n), series: series, trial: t,
+				system: y, measured: bench.Point{Series: series, Config: config}})
 		}
 	}
-	fmt.Fprintf(c.Output, "%3d of %d, %4.0f s left  round %d  %5d B  %-20s %5d outstanding  %s\n",
-		c.made, c.of, left.Seconds(), round, p.Config.ValueSize, p.Series, p.Config.Outstanding,
-		what)
+	transports := []string{"afxdp", "udp"}
+	if c.lab != nil {
+		transports = transports[1:]
+	}
+	for _, layout := range []string{rig.LayoutReplicas, rig.LayoutPacked} {
+		for _, t := range transports {
+			// Packed points keep the names that `bench compare` knows.
+			add(strings.TrimSuffix(t+"-"+layout, "-packed"), titles[t]+", "+layout, nil,
+				bench.Config{System: "wirepaxos", Transport: t, Layout: layout})
+		}
+	}
+	for _, t := range transports {
+		if c.row.writeTime == 0 {
+			add(t+"-floor", titles[t]+", floor", floorSystem{},
+				bench.Config{System: bench.FloorSystem, Transport: t})
+		}
+	}
+	for _, p := range c.peers {
+		y := &peerSystem{program: c.program, name: p.Name}
+		if c.lab == nil {
+			y.flags = []string{"--mtu", fmt.Sprint(cmp.Or(c.row.mtu, c.MTU))}
+		}
+		add(p.Name, p.Title, y, bench.Config{System: p.System})
+	}
+	return points
 }
 
-// ownTrial is a run of wirepaxos. Its cluster file has the defaults, besides the mtu and max_value
-// that links and values call for.
-func (c *contest) ownTrial(transport, layout string, outstanding, size int) trial {
-	o := Options{Duration: c.Duration, Warmup: c.Warmup, Layout: layout}
+// trial describes a run of any system. The cluster file of wirepaxos has the defaults, besides the
+// mtu and max_value that links and values call for.
+func (c *comparison) trial(transport, layout string, outstanding, size int) trial {
+	o := Options{Layout: cmp.Or(layout, rig.LayoutReplicas)}
+	o.Duration, o.Warmup = c.times(c.row)
 	t := o.defaults(transport)
 	t.Load.Clients, t.Load.Outstanding, _ = spreadOver(outstanding)
-	t.Load.Size, t.MTU, t.Bridge, t.Cores = size, c.MTU, true, c.cores.cores
-	t.Load.Sampled, t.Encrypted, t.Acceptors = true, c.Encrypted, cmp.Or(c.Acceptors, 3)
-	if c.Durable {
+	t.Load.Size, t.Load.Sampled, t.Acceptors = size, true, cmp.Or(c.Acceptors, 3)
+	t.MTU, t.Bridge, t.Cores = cmp.Or(c.row.mtu, c.MTU), true, c.cores.cores
+	t.Encrypted, t.WriteTime, t.neighbours = c.row.encrypted, c.row.writeTime, c.row.busy
+	if c.row.durable {
 		t.Storage = cluster.StorageWAL
 	}
-	t.floor = !c.Durable && bench.HasEchoAim(layout, outstanding, size)
+	t.floor = !c.row.durable && bench.HasEchoAim(layout, outstanding, size)
 	return t
 }
 
-// own returns the entrant for wirepaxos on a transport, in a layout.
-func (c *contest) own(transport, layout string) entrant {
-	e := entrant{name: transport, series: titles[transport] + ", " + layout,
-		config: bench.Config{System: "wirepaxos", Transport: transport, Layout: layout}}
-	if layout != rig.LayoutPacked { // packed points keep the names that `bench compare` knows
-		e.name += "-" + layout
+// selfContained is a system whose load starts and stops its processes.
+type selfContained struct{}
+
+func (selfContained) start(context.Context, *trial) error { return nil }
+func (selfContained) stop() error                         { return nil }
+
+// floorSystem is the baseline: a fan-out without the protocol.
+type floorSystem struct{ selfContained }
+
+func (floorSystem) load(ctx context.Context, p *point) (*bench.Point, error) {
+	plan, err := p.trial.Plan()
+	if err != nil {
+		return nil, err
 	}
-	e.run = func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
-		t := c.ownTrial(transport, layout, outstanding, size)
-		r, err := t.try(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return &bench.Point{Config: r.config, Runs: []bench.Run{r.run}, Cores: r.cores,
-			Sockets: r.sockets}, nil
+	cpu := bench.ReadCPUTimes()
+	one, err := plan.Floor(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return e
+	c := &one.Config
+	c.Layout, c.Driver, c.Storage = plan.Layout, plan.Driver(), string(p.trial.Storage)
+	one.Runs[0].StealPercent = bench.StealSince(cpu)
+	if rig.NoLab() == nil {
+		c.MTU, c.Joined = p.trial.MTU, bench.JoinedByBridge
+	}
+	return one, nil
 }
 
-// floor returns the baseline entrant: a fan-out over a transport, without the protocol.
-func (c *contest) floor(transport string) entrant {
-	e := entrant{name: transport + "-floor", series: titles[transport] + ", floor",
-		config: bench.Config{System: bench.FloorSystem, Transport: transport}}
-	e.run = func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
-		plan, err := c.ownTrial(transport, rig.LayoutReplicas, outstanding, size).Plan()
-		if err != nil {
-			return nil, err
-		}
-		cpu := bench.ReadCPUTimes()
-		p, err := plan.Floor(ctx)
-		if err != nil {
-			return nil, err
-		}
-		p.Config.Layout, p.Config.Driver = plan.Layout, plan.Driver()
-		p.Runs[0].StealPercent = bench.StealSince(cpu)
-		if c.lab == nil {
-			p.Config.MTU, p.Config.Joined = c.MTU, bench.JoinedByBridge
-		}
-		return p, nil
-	}
-	return e
+// peerSystem is another system, which the program wirepaxos-peers runs.
+type peerSystem struct {
+	selfContained
+	program, name string
+	flags         []string // about its network
 }
 
-// other returns the entrant for another system.
-func (c *contest) other(program string, p listedPeer) entrant {
-	return entrant{name: p.Name, series: p.Title, config: bench.Config{System: p.System},
-		run: func(ctx context.Context, outstanding, size int) (*bench.Point, error) {
-			args := []string{
-				p.Name, "--outstanding", strconv.Itoa(outstanding), "--size", strconv.Itoa(size),
-				"--duration", c.Duration.String(), "--warmup", c.Warmup.String(),
-			}
-			if c.lab == nil {
-				args = append(args, "--mtu", strconv.Itoa(c.MTU))
-			}
-			if c.Durable {
-				args = append(args, "--durable")
-			}
-			if c.Encrypted {
-				args = append(args, "--encrypted")
-			}
-			args = append(args, "--acceptors", strconv.Itoa(c.Acceptors))
-			return runPeer(ctx, program, args...)
-		}}
-}
-
-// runPeer returns a point with one run, even if the run is invalid.
-func runPeer(ctx context.Context, program string, args ...string) (*bench.Point, error) {
-	text, failure := rig.Run(ctx, "", program, args...)
-	var point bench.Point
-	if err := json.Unmarshal(text, &point); err != nil || len(point.Runs) != 1 {
-		if failure == nil {
-			failure = fmt.Errorf("%s told no run: %w", program, err)
-		}
-		return nil, failure
+// load returns a run even if it is invalid.
+func (y *peerSystem) load(ctx context.Context, p *point) (*bench.Point, error) {
+	t, l := &p.trial, &p.trial.Load
+	args := strings.Fields(fmt.Sprintf("%s --outstanding %d --size %d --duration %v --warmup %v "+
+		"--rate %v --acceptors %d --durable=%v --encrypted=%v", y.name, l.Clients*l.Outstanding,
+		l.Size, l.Duration, l.Warmup, l.Rate, t.Acceptors, t.Storage == cluster.StorageWAL,
+		t.Encrypted))
+	text, failure := rig.Run(ctx, "", y.program, append(args, y.flags...)...)
+	one := &bench.Point{}
+	if err := json.Unmarshal(text, one); err != nil || len(one.Runs) != 1 {
+		return nil, cmp.Or(failure, fmt.Errorf("%s told no run: %w", y.program, err))
 	}
-	return &point, nil
+	return one, nil
 }

@@ -1,14 +1,12 @@
 package scenario
 
 import (
-	"errors"
-	"io"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"wirepaxos/bench/rig"
 )
@@ -39,36 +37,41 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 }
 
 func TestPointsOfTheAims(t *testing.T) {
-	for only, want := range map[string]string{
-		"": "afxdp-replicas-1 afxdp-replicas-64 udp-replicas-64 afxdp-floor-64 udp-floor-64 " +
-			"etcd-1 etcd-64",
-		"udp": "udp-replicas-64 udp-floor-64",
+	for _, k := range [][3]string{
+		{"memory", "", "afxdp-replicas-1 afxdp-replicas-64 udp-replicas-64 afxdp-floor-64 " +
+			"udp-floor-64 etcd-1 etcd-64"},
+		{"memory", "udp", "udp-replicas-64 udp-floor-64"},
+		{"mtu1500", "udp|etcd", "udp-replicas-64 etcd-64"},
 	} {
-		c := contest{PeersOptions: &PeersOptions{Aims: true, Points: only, Output: io.Discard,
-			Outstanding: []int{1, 64, 256}}}
-		err := errors.Join(c.check(), c.enter("", []listedPeer{
-			{Name: "etcd", Title: "etcd/raft", System: "etcd/raft v3"}, {Name: "b", System: "b"}}))
-		points, _ := c.points(1000)
+		c := comparison{only: regexp.MustCompile(k[1]), PeersOptions: &PeersOptions{Aims: true,
+			Acceptors: 3, Rows: k[:1], Outstanding: []int{1, 64, 256}, Sizes: []int{1000}}}
+		list, err := c.plan([]listedPeer{{Name: "etcd", Title: "etcd/raft", System: "etcd/raft v3"},
+			{Name: "b", System: "b"}}, []coreSet{{}})
+		if err != nil || len(list) != 2 {
+			t.Fatalf("%q: %d scenarios, %v", k, len(list), err)
+		}
+		points := list[0].points(nil)
 		var names []string
 		for _, p := range points {
-			names = append(names, p.Name)
+			names = append(names, p.name)
 		}
-		if err != nil || strings.Join(names, " ") != want {
-			t.Errorf("%q: %v, %v", only, names, err)
+		if strings.Join(names, " ") != k[2] {
+			t.Errorf("%q: %v", k, names)
 		}
-		first := map[int]bool{}
+		first := map[string]bool{}
 		for range 100 {
-			first[shuffled(points)[0]] = true
+			shuffle(points)
+			first[points[0].name] = true
 		}
 		if len(first) != 2 { // the two with the least load
-			t.Errorf("%q: rounds begin with %v", only, first)
+			t.Errorf("%q: rounds begin with %v", k, first)
 		}
 	}
 }
 
 func TestOnlyPeersSample(t *testing.T) {
-	c := contest{PeersOptions: &PeersOptions{}}
-	if !c.ownTrial("udp", rig.LayoutPacked, 1, 64).Load.Sampled ||
+	c := comparison{PeersOptions: &PeersOptions{}}
+	if !c.trial("udp", rig.LayoutPacked, 1, 64).Load.Sampled ||
 		new(Options).defaults("udp").Load.Sampled {
 		t.Error("bench peers checks all bytes, or other runs do not")
 	}
@@ -87,8 +90,8 @@ func TestPlansByCores(t *testing.T) {
 	for n, want := range map[int][]string{2: {""}, 3: {""}, 4: {"2389", ""}, 6: {"2389", ""}} {
 		var got []string
 		for i, set := range coreSetsOf(cores[:n]) {
-			c := contest{PeersOptions: &PeersOptions{Duration: time.Second, MTU: 9000}, cores: set}
-			plan, err := c.ownTrial("udp", rig.LayoutReplicas, 64, 65536).Plan()
+			c := comparison{PeersOptions: &PeersOptions{MTU: 9000}, cores: set}
+			plan, err := c.trial("udp", rig.LayoutReplicas, 64, 65536).Plan()
 			if err != nil {
 				t.Fatal(err)
 			}

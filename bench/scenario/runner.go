@@ -1,9 +1,12 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"wirepaxos/bench"
@@ -20,25 +23,22 @@ type Scenario struct {
 	x      string // as bench.Scenario.X
 	rounds int    // 0: defaultRounds
 	// its points compare layouts, whatever the options say
-	layouts bool
-	rows    bool // see HasRows
+	layouts  bool
+	rows     bool // see HasRows
+	shuffles bool // each round has an order of its own
 	// in the order in which a round runs them; nil: run has no points
 	points func(o *Options) []*point
 	notes  func(s *bench.Scenario) []string
 	bars   func(o *Options) error // optional: returns why the scenario cannot run
 
-	// before is an optional calibration step, and befores returns its number of trials.
-	before  func(ctx context.Context, r *runner, points []*point) (notes []string, err error)
-	befores func(r *runner, points []*point) int
-
-	// A scenario that does not consist of trials has its own time estimate, in seconds, and its own
-	// run function.
-	takes func(o *Options) float64 // 0: the options select nothing
+	// run is optional. It replaces runner.measure, or calls it after some preparation. takes
+	// estimates the seconds that it needs besides the runs of the points.
 	run   func(ctx context.Context, r *runner, s *bench.Scenario) error
+	takes func(o *Options) float64
 }
 
 // HasClusters reports whether the scenario runs clusters, and so uses the cluster options.
-func (s *Scenario) HasClusters() bool { return s.points != nil }
+func (s *Scenario) HasClusters() bool { return s.points != nil && !s.rows }
 
 // HasLayout reports whether the clusters of the scenario are in the layout of the options.
 func (s *Scenario) HasLayout() bool { return s.HasClusters() && !s.layouts }
@@ -61,9 +61,20 @@ func (s *Scenario) barred(o *Options) error {
 type point struct {
 	name, series string
 	trial        trial
-	share        float64 // open-loop rate as a fraction of the peak; 0: the trial's own
+	system       system        // nil: the clusters of the trial
+	takes        time.Duration // estimate for the load; 0: as the trial says
+	share        float64       // open-loop rate as a fraction of the peak; 0: the trial's own
 	failures     int
 	measured     bench.Point
+}
+
+// system is what a point runs on. Consecutive points with the same system share one start.
+type system interface {
+	start(context.Context, *trial) error
+	// load measures once, and returns a point with that run.
+	load(context.Context, *point) (*bench.Point, error)
+	// stop follows every start, also one that failed.
+	stop() error
 }
 
 // maxFailures is the number of failures after which a point is skipped.
@@ -79,6 +90,9 @@ type runner struct {
 	trials, of int     // trials done, and in total
 	done, left float64 // estimated seconds of finished and remaining work
 	failed     []string
+	checked    bool // a cluster has run
+
+	current *Scenario
 }
 
 // Run runs the scenarios and reports the results. The error is a bench.Failure if a run failed, or
@@ -109,25 +123,16 @@ func newRunner(o *Options, list []*Scenario, lab error) (*runner, error) {
 		if err := s.barred(o); err != nil && len(list) == 1 {
 			return nil, err
 		}
-		if s.run != nil {
-			takes := s.takes(o)
-			r.left += takes
-			if takes > 0 {
-				points++
-			}
-			continue
+		if s.takes != nil && s.takes(o) > 0 {
+			r.left += s.takes(o)
+			points++
 		}
 		for _, p := range r.pointsOf(s) {
 			points++
 			if r.able(p) {
 				r.of += o.roundsOf(s)
-				r.left += float64(o.roundsOf(s)) * o.takes(p)
+				r.left += float64(o.roundsOf(s)) * p.seconds()
 			}
-		}
-		if s.befores != nil {
-			n := s.befores(r, r.pointsOf(s))
-			r.of += n
-			r.left += float64(n) * o.takes(&point{})
 		}
 	}
 	if points == 0 {
@@ -143,30 +148,28 @@ func newRunner(o *Options, list []*Scenario, lab error) (*runner, error) {
 	return r, nil
 }
 
-// takes is the time that a run of a point is expected to take, in seconds.
-func (o *Options) takes(p *point) float64 {
+// seconds is the time that a run is expected to take.
+func (p *point) seconds() float64 {
 	const upAndDown, echoUpAndDown, newLogs = 0.6, 0.3, 0.4
-	takes := (o.Duration + o.Warmup).Seconds() + upAndDown
-	if p.trial.floor {
-		takes += o.Duration.Seconds() + echoUpAndDown
+	t := &p.trial
+	takes := cmp.Or(p.takes, t.Load.Duration+t.Load.Warmup).Seconds() + upAndDown
+	if t.floor {
+		takes += t.Load.Duration.Seconds() + echoUpAndDown
 	}
-	if p.trial.disk != "" {
-		takes += o.Duration.Seconds() + newLogs
+	if t.disk != "" {
+		takes += t.Load.Duration.Seconds() + newLogs
 	}
 	return takes
 }
 
-// pointsOf returns the selected points of a scenario, or none if it cannot run.
-func (r *runner) pointsOf(s *Scenario) (points []*point) {
-	if s.barred(r.Options) != nil {
+// pointsOf returns the selected points of a scenario, or none if it cannot run. Points that rows
+// select go by the name of their scenario.
+func (r *runner) pointsOf(s *Scenario) []*point {
+	if s.points == nil || s.barred(r.Options) != nil || s.rows && !r.only.MatchString(s.Name) {
 		return nil
 	}
-	for _, p := range s.points(r.Options) {
-		if r.only.MatchString(p.name) {
-			points = append(points, p)
-		}
-	}
-	return points
+	return slices.DeleteFunc(s.points(r.Options),
+		func(p *point) bool { return !s.rows && !r.only.MatchString(p.name) })
 }
 
 // able reports whether a point can be measured here.
@@ -176,7 +179,7 @@ func (r *runner) able(p *point) bool {
 
 // all runs the scenarios, saves the results after each, and reports any failures at the end.
 func (r *runner) all(ctx context.Context, list []*Scenario) error {
-	r.opening()
+	r.opening(list[0])
 	for _, s := range list {
 		err := r.scenario(ctx, s)
 		r.suite.TookS = time.Since(r.suite.Began).Seconds()
@@ -195,7 +198,7 @@ func (r *runner) all(ctx context.Context, list []*Scenario) error {
 	}
 	problems := append(r.suite.Problems(), r.failed...)
 	if len(problems) == 0 {
-		if r.of == 0 {
+		if !r.checked {
 			return nil
 		}
 		fmt.Fprintf(r.Output,
@@ -206,7 +209,7 @@ func (r *runner) all(ctx context.Context, list []*Scenario) error {
 }
 
 // opening prints the machine's description and the plan.
-func (r *runner) opening() {
+func (r *runner) opening(first *Scenario) {
 	m := &r.suite.Machine
 	governor := m.Governor
 	if governor == "" {
@@ -214,7 +217,7 @@ func (r *runner) opening() {
 	}
 	fmt.Fprintf(r.Output, "kernel %s, %d CPUs, %s, governor %s, %s\n", m.Kernel, m.CPUs, m.CPU,
 		governor, m.Go)
-	if r.of > 0 {
+	if r.of > 0 && !first.shuffles { // the rows of a comparison have times of their own
 		fmt.Fprintf(r.Output, "%d runs of %v after %v to warm up; ", r.of, r.Duration, r.Warmup)
 	}
 	fmt.Fprintf(r.Output, "about %.0f s in all\n", r.left)
@@ -233,12 +236,11 @@ func (r *runner) scenario(ctx context.Context, s *Scenario) (err error) {
 		out.Skipped = why.Error()
 		r.tell(s.Name, "skipped: %v", why)
 	}
+	r.current = s
 	if s.run != nil {
-		before := r.done
 		err = s.run(ctx, r, &out)
-		r.passed(s.takes(r.Options) - (r.done - before))
 	} else {
-		err = r.rounds(ctx, s, &out)
+		out.Points = r.measure(ctx, r.pointsOf(s), r.roundsOf(s))
 	}
 	if ctx.Err() != nil || err != nil {
 		return err
@@ -256,68 +258,108 @@ func (r *runner) scenario(ctx context.Context, s *Scenario) (err error) {
 	return nil
 }
 
-// rounds makes the runs of a scenario's points, in turn.
-func (r *runner) rounds(ctx context.Context, s *Scenario, out *bench.Scenario) error {
-	points := r.pointsOf(s)
+// measure makes the runs of the points, round by round, and returns their results.
+func (r *runner) measure(ctx context.Context, points []*point, rounds int) (all []bench.Point) {
 	for _, p := range points {
-		p.measured = bench.Point{Name: p.name, Series: p.series, Config: p.trial.config()}
+		p.measured.Name, p.measured.Series = p.name, p.series
+		if p.system == nil {
+			p.measured.Config = p.trial.config()
+		}
 		if !r.able(p) {
 			p.measured.Failed = "not measured: " + r.lab.Error()
 		}
 	}
-	if s.before != nil {
-		notes, err := s.before(ctx, r, points)
-		if err != nil {
-			return err
+	for round := 1; round <= rounds; round++ {
+		left := slices.DeleteFunc(slices.Clone(points), func(p *point) bool { return !r.able(p) })
+		if r.current.shuffles {
+			shuffle(left)
 		}
-		out.Notes = append(out.Notes, notes...)
-	}
-	n := r.roundsOf(s)
-	for round := 1; round <= n; round++ {
-		for _, p := range points {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
+		for len(left) > 0 && ctx.Err() == nil {
+			n := 1
+			for n < len(left) && left[0].system != nil && left[n].system == left[0].system {
+				n++
 			}
-			if r.able(p) {
-				r.point(ctx, s.Name, p, round, n)
-			}
+			r.turn(ctx, left[:n], round, rounds)
+			left = left[n:]
 		}
 	}
 	for _, p := range points {
-		out.Points = append(out.Points, p.measured)
+		all = append(all, p.measured)
 	}
-	return nil
+	return all
 }
 
-// point runs a point once and prints the result.
-func (r *runner) point(ctx context.Context, name string, p *point, round, rounds int) {
-	r.trials++
-	r.passed(r.takes(p))
-	if p.failures >= maxFailures {
+// shuffle keeps the points of one load together, since ratios are taken between them.
+func shuffle(points []*point) {
+	rand.Shuffle(len(points), func(a, b int) { points[a], points[b] = points[b], points[a] })
+	slices.SortStableFunc(points, func(a, b *point) int {
+		return a.measured.Config.Outstanding - b.measured.Config.Outstanding
+	})
+}
+
+// turn starts the system of some points, loads it with each, and stops it.
+func (r *runner) turn(ctx context.Context, points []*point, round, rounds int) {
+	if p := points[0]; p.failures >= maxFailures && len(points) == 1 {
+		r.trials++
+		r.passed(p.seconds())
 		return
 	}
-	t, err := p.trial.try(ctx)
-	if ctx.Err() != nil {
-		return
+	y := cmp.Or[system](points[0].system, &clusters{})
+	r.checked = r.checked || points[0].system == nil
+	started := y.start(ctx, &points[0].trial)
+	for i, p := range points {
+		var one *bench.Point
+		err := cmp.Or(started, ctx.Err())
+		if err == nil {
+			one, err = p.load(ctx, y)
+		}
+		if i == len(points)-1 {
+			err = errors.Join(err, y.stop())
+		}
+		if ctx.Err() == nil {
+			r.trials++
+			r.passed(p.seconds())
+			where := fmt.Sprintf("%s %d/%d %s", r.current.Name, round, rounds, p.name)
+			r.tell(where, "%s", r.record(p, round, one, err))
+		}
 	}
-	where := fmt.Sprintf("%s %d/%d %s", name, round, rounds, p.name)
+}
+
+// load loads a system that runs, beside busy processes if the trial has them.
+func (p *point) load(ctx context.Context, y system) (*bench.Point, error) {
+	if !p.trial.neighbours {
+		return y.load(ctx, p)
+	}
+	n, end, err := startNeighbours()
+	defer end()
+	if err != nil {
+		return nil, err
+	}
+	one, err := y.load(ctx, p)
+	if err == nil {
+		one.Config.Neighbours = n
+	}
+	return one, err
+}
+
+// record adds a run or its failure to a point, and returns a line about it.
+func (r *runner) record(p *point, round int, one *bench.Point, err error) string {
+	m := &p.measured
 	if err != nil {
 		p.failures++
-		p.measured.Failed = fmt.Sprintf("round %d: %v", round, err)
-		r.failed = append(r.failed, fmt.Sprintf("%s, %s, %s", name, p.name, p.measured.Failed))
-		r.tell(where, "FAILED: %v", err)
-		return
+		m.Failed = fmt.Sprintf("round %d: %v", round, err)
+		r.failed = append(r.failed, fmt.Sprintf("%s, %s, %s", r.current.Name, p.name, m.Failed))
+		return fmt.Sprint("FAILED: ", err)
 	}
-	t.run.Round = round
-	m := &p.measured
-	m.Runs = append(m.Runs, t.run)
-	t.config.Mode = bench.LesserMode(m.Config.Mode, t.config.Mode) // of all runs so far
-	m.Config, m.Cores, m.Sockets = t.config, t.cores, t.sockets
-	problem := ""
-	if len(t.run.Problems) > 0 {
-		problem = "  PROBLEM: " + t.run.Problems[0]
+	run := one.Runs[0]
+	run.Round = round
+	m.Runs = append(m.Runs, run)
+	one.Config.Mode = bench.LesserMode(m.Config.Mode, one.Config.Mode) // of all runs so far
+	m.Config, m.Unlike, m.Cores, m.Sockets = one.Config, one.Unlike, one.Cores, one.Sockets
+	if len(run.Problems) > 0 {
+		return run.Line() + "  PROBLEM: " + run.Problems[0]
 	}
-	r.tell(where, "%s%s", t.run.Line(), problem)
+	return run.Line()
 }
 
 // passed advances the progress estimate by seconds.

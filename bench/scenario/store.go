@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -41,27 +40,13 @@ It needs the program paxoskv beside this one, or the sources and go to build it.
 comparison is left out, and it says so.`,
 		Example: "  wirepaxos bench store --json store.json\n  wirepaxos bench store --rows set,get\n" +
 			"  wirepaxos bench store --rows keys,delete,large --keys 1000000 --rounds 1",
-		rows: true,
-		takes: func(o *Options) (takes float64) {
-			if !o.only.MatchString("store") {
-				return 0
-			}
-			for _, turn := range o.storeTurns() {
-				takes += storeStartTakes
-				for _, step := range turn.steps {
-					takes += step.takes.Seconds()
-				}
-			}
-			if o.hasRow("machine") {
-				takes += 2 * o.takes(&point{})
-			}
-			return float64(o.roundsOf(&Scenario{})) * takes
+		rows: true, run: runStore,
+		points: func(o *Options) []*point {
+			points, _ := o.storePoints("")
+			return points
 		},
-		run: runStore,
 	}
 }
-
-const storeStartTakes = 1.5 // seconds
 
 // storeSystem is one of the compared key-value stores.
 type storeSystem struct {
@@ -82,19 +67,15 @@ var (
 
 func (y *storeSystem) durable() bool { return y.storage != "memory" }
 
-// storeTurn lists the steps to measure between one start and stop of a system.
-type storeTurn struct {
-	system *storeSystem
-	steps  []storeStep
+// storeStep is one measurement: a load, or a function that returns Run.Figures.
+type storeStep struct {
+	row, name string
+	takes     time.Duration // estimate
+	load      *storeLoad
+	measure   func(*storeServers, context.Context) (figures, error)
 }
 
-// storeStep is one measurement: a load, reported as a bench.Point, or a custom function.
-type storeStep struct {
-	row     string
-	takes   time.Duration // estimate
-	load    *storeLoad
-	measure func(*storeTrial) error
-}
+type figures = map[string]float64
 
 // findPaxoskv returns the program beside this one, or builds it in dir from its sources.
 func findPaxoskv(ctx context.Context, dir string) (string, error) {
@@ -131,34 +112,13 @@ func runStore(ctx context.Context, r *runner, s *bench.Scenario) error {
 		r.tell("store", "skipped: %v", err)
 		return nil
 	}
-	programs := map[string]string{"paxoskv": program}
-	turns := r.possibleTurns(programs, s)
-	for _, turn := range turns {
-		for _, step := range turn.steps {
-			if y, l := turn.system, step.load; l != nil {
-				s.Points = append(s.Points, bench.Point{Name: y.name + "-" + l.name,
-					Series: y.series + ", " + l.title(), Config: y.config(l)})
-			}
-		}
+	points, notes := r.storePoints(program)
+	for _, note := range notes {
+		r.tell("store", "%s", note)
 	}
-	figures := storeFigures{}
-	rounds := r.roundsOf(&Scenario{})
-	for round := 1; round <= rounds; round++ {
-		for _, turn := range turns {
-			t := &storeTrial{runner: r, ctx: ctx, system: turn.system, round: round,
-				figures: figures}
-			if err := t.run(programs[turn.system.system], turn.steps, s); err != nil {
-				return fmt.Errorf("%s: %w", turn.system.series, err)
-			}
-		}
-		if !r.hasRow("machine") {
-			continue
-		}
-		if err := r.machineRound(ctx, s, round, rounds); err != nil {
-			return err
-		}
-	}
-	s.Aims = r.storeAims(s, figures)
+	s.Points, s.Notes = r.measure(ctx, points, r.roundsOf(r.current)), notes
+	s.Aims = r.storeAims(s)
+	s.Points = slices.DeleteFunc(s.Points, func(p bench.Point) bool { return p.Series == "" })
 	if r.Keys != boundKeys && slices.ContainsFunc(heavyRows, r.hasRow) {
 		s.Notes = append(s.Notes, fmt.Sprintf("The aims of the rows %s are for --keys %d.",
 			strings.Join(heavyRows, ", "), boundKeys))
@@ -166,93 +126,54 @@ func runStore(ctx context.Context, r *runner, s *bench.Scenario) error {
 	return nil
 }
 
-// possibleTurns returns the storeTurns that can run on this machine, and notes why others are left
-// out. It adds Redis to programs.
-func (r *runner) possibleTurns(programs map[string]string, s *bench.Scenario) []storeTurn {
-	turns := r.storeTurns()
-	leaveOut := func(note string, which func(*storeSystem) bool) {
-		all := len(turns)
-		turns = slices.DeleteFunc(turns, func(t storeTurn) bool { return which(t.system) })
-		if len(turns) < all {
-			s.Notes = append(s.Notes, note)
-			r.tell("store", "%s", note)
+// storePoints returns the points of the rows that can run on this machine, and why others cannot.
+// Only the points of loads have a series.
+func (o *Options) storePoints(paxoskv string) (points []*point, notes []string) {
+	redis, noRedis := exec.LookPath("redis-server")
+	programs, noDisk := map[string]string{"paxoskv": paxoskv, "Redis": redis}, checkDisk(o.disk())
+	for _, s := range o.storeTurns() {
+		y := s.storeSystem
+		s.program = programs[y.system]
+		switch {
+		case y.system == "Redis" && noRedis != nil:
+			notes = append(notes, "Redis is not in the comparison: there is no redis-server on PATH "+
+				"(on Debian: apt-get install redis-server).")
+			continue
+		case y.durable() && noDisk != nil:
+			notes = append(notes, fmt.Sprintf("The row durable is left out: --%v.", noDisk))
+			continue
+		}
+		for _, step := range s.steps {
+			p := &point{name: y.name + "-" + step.name, system: s, takes: step.takes}
+			if l := step.load; l != nil {
+				p.series = fmt.Sprintf("%s, %s, %d × %d", y.series, strings.ToUpper(l.command),
+					l.clients, l.burst)
+				p.measured.Config = bench.Config{System: y.system, Transport: "tcp",
+					Storage: y.storage, Clients: l.clients, Outstanding: l.clients * l.burst,
+					ValueSize: storeValueSize, Learners: y.copies + 1}
+			}
+			points = append(points, p)
 		}
 	}
-	var err error
-	programs["Redis"], err = exec.LookPath("redis-server")
+	if o.hasRow("machine") {
+		points = append(points, o.machinePoints()...)
+	}
+	slices.Sort(notes)
+	return points, slices.Compact(notes)
+}
+
+// load runs the step of a point.
+func (s *storeServers) load(ctx context.Context, p *point) (_ *bench.Point, err error) {
+	step := s.steps[slices.IndexFunc(s.steps,
+		func(step storeStep) bool { return s.name+"-"+step.name == p.name })]
+	run := &bench.Run{}
+	if step.load != nil {
+		run, err = step.load.run(ctx, s.addresses[0], s.copies, s.Warmup, s.Duration)
+	} else {
+		run.Figures, err = step.measure(s, ctx)
+	}
 	if err != nil {
-		leaveOut("Redis is not in the comparison: there is no redis-server on PATH (on Debian: "+
-			"apt-get install redis-server).", func(y *storeSystem) bool { return y.system == "Redis" })
+		return nil, err
 	}
-	if err := checkDisk(r.disk()); err != nil {
-		leaveOut(fmt.Sprintf("The row durable is left out: --%v.", err), (*storeSystem).durable)
-	}
-	return turns
-}
-
-// pointOf returns the point of a name, or nil.
-func pointOf(s *bench.Scenario, name string) *bench.Point {
-	if i := slices.IndexFunc(s.Points, func(p bench.Point) bool { return p.Name == name }); i >= 0 {
-		return &s.Points[i]
-	}
-	return nil
-}
-
-// title describes a load for display: clients × commands in a burst.
-func (l *storeLoad) title() string {
-	return fmt.Sprintf("%s, %d × %d", strings.ToUpper(l.command), l.clients, l.burst)
-}
-
-func (y *storeSystem) config(l *storeLoad) bench.Config {
-	return bench.Config{System: y.system, Transport: "tcp", Storage: y.storage, Clients: l.clients,
-		Outstanding: l.clients * l.burst, ValueSize: storeValueSize, Learners: y.copies + 1}
-}
-
-// run starts the system, measures it, and ends it. A step that fails is reported, and the others
-// still run.
-func (t *storeTrial) run(program string, steps []storeStep, s *bench.Scenario) (err error) {
-	t.servers, err = t.system.start(t.ctx, program, t.disk())
-	if err != nil {
-		return err
-	}
-	defer func() { err = cmp.Or(err, t.servers.stop()) }()
-	// Loads read and overwrite these keys, and idle replicas have them.
-	needsKeys := func(s storeStep) bool { return s.load != nil || s.row == "idle" }
-	if slices.ContainsFunc(steps, needsKeys) {
-		if err := t.each(&storeFill, storeKeys); err != nil {
-			return err
-		}
-	}
-	t.passed(storeStartTakes)
-	for _, step := range steps {
-		t.passed(step.takes.Seconds())
-		name := t.system.name + " " + step.row
-		if step.load != nil {
-			name = t.system.name + "-" + step.load.name
-			err = t.load(step.load, pointOf(s, name))
-		} else {
-			err = step.measure(t)
-		}
-		if t.ctx.Err() != nil {
-			return context.Cause(t.ctx)
-		}
-		if err != nil {
-			t.failed = append(t.failed, fmt.Sprintf("store, %s, round %d: %v", name, t.round, err))
-			t.tell(fmt.Sprintf("store %d %s", t.round, name), "FAILED: %v", err)
-		}
-	}
-	return nil
-}
-
-// load adds a run to a point.
-func (t *storeTrial) load(l *storeLoad, p *bench.Point) error {
-	run, err := l.run(t.ctx, t.servers.addresses[0], t.system.copies, t.Warmup, t.Duration)
-	if err != nil {
-		p.Failed = fmt.Sprintf("round %d: %v", t.round, err)
-		return err
-	}
-	run.Round = t.round
-	p.Runs = append(p.Runs, *run)
-	t.tell(fmt.Sprintf("store %d %s", t.round, p.Name), "%s", run.Line())
-	return nil
+	return &bench.Point{Config: p.measured.Config, Runs: []bench.Run{*run}}, nil
 }

@@ -1,10 +1,8 @@
 package scenario
 
 import (
-	"context"
 	"io"
 
-	"wirepaxos/bench"
 	"wirepaxos/paxos/replica"
 )
 
@@ -20,8 +18,8 @@ func (c *counter) Checkpoint() func(io.Writer) error { return func(io.Writer) er
 func (c *counter) Restore(io.Reader) error           { return nil }
 
 // machinePoints are a cluster over memory without a state machine, and with one that counts.
-func (r *runner) machinePoints() []*point {
-	without := r.defaults("mem")
+func (o *Options) machinePoints() []*point {
+	without := o.defaults("mem")
 	without.OwnProcess, without.Load.Clients, without.Load.Outstanding = false, 4, 512
 	with := without
 	with.Machine = func() replica.Machine { return &counter{} }
@@ -29,24 +27,4 @@ func (r *runner) machinePoints() []*point {
 		{name: "mem-without", series: "memory, no machine", trial: without},
 		{name: "mem-counter", series: "memory, a machine that counts", trial: with},
 	}
-}
-
-// machineRound runs both once.
-func (r *runner) machineRound(ctx context.Context, s *bench.Scenario, round, rounds int) error {
-	for _, p := range r.machinePoints() {
-		p.measured = bench.Point{Name: p.name, Series: p.series, Config: p.trial.config()}
-		if r.point(ctx, s.Name, p, round, rounds); ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if round == 1 {
-			s.Points = append(s.Points, p.measured)
-			continue
-		}
-		for i := range s.Points {
-			if s.Points[i].Name == p.name {
-				s.Points[i].Runs = append(s.Points[i].Runs, p.measured.Runs...)
-			}
-		}
-	}
-	return nil
 }

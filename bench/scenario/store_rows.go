@@ -1,7 +1,7 @@
 package scenario
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,123 +62,111 @@ var (
 	storeDelete  = storeLoad{"delete", "del", 50, 16, ""}
 )
 
-// storeTurns returns the turns of a round, with the steps of the rows that were asked for.
-func (o *Options) storeTurns() (turns []storeTurn) {
+// storeTurns returns the systems of a round, with the steps of the rows that were asked for.
+func (o *Options) storeTurns() (turns []*storeServers) {
 	turn := func(y *storeSystem, steps ...storeStep) {
 		steps = slices.DeleteFunc(steps, func(s storeStep) bool { return !o.hasRow(s.row) })
 		if len(steps) > 0 {
-			turns = append(turns, storeTurn{y, steps})
+			turns = append(turns, &storeServers{Options: o, storeSystem: y, steps: steps})
 		}
 	}
 	load := func(row string, l *storeLoad) storeStep {
-		return storeStep{row: row, load: l, takes: o.Duration + o.Warmup}
-	}
-	step := func(row string, takes time.Duration, measure func(*storeTrial) error) storeStep {
-		return storeStep{row: row, takes: takes, measure: measure}
+		return storeStep{row, l.name, o.Duration + o.Warmup, l, nil}
 	}
 	writing := func(keys int) time.Duration { return time.Duration(keys) * 20 * time.Microsecond }
 
-	turn(ownInMemory, step("idle", storeIdle, (*storeTrial).idle), load("set", &storeSet),
-		load("set", &storeSetMany), load("set", &storeSetOne), load("get", &storeGetMany),
-		step("kill", storeKills*1500*time.Millisecond, (*storeTrial).kills))
+	kill := storeStep{"kill", "kill", time.Second, nil, (*storeServers).failover}
+	turn(ownInMemory, storeStep{"idle", "idle", storeIdle, nil, (*storeServers).idle},
+		load("set", &storeSet), load("set", &storeSetMany), load("set", &storeSetOne),
+		load("get", &storeGetMany), kill, kill, kill)
 	turn(redisCopied, load("set", &storeSet), load("set", &storeSetMany), load("set", &storeSetOne))
 	turn(redisAlone, load("get", &storeGetMany))
 	for _, y := range []*storeSystem{ownDurable, redisDurable} {
 		turn(y, load("durable", &storeSet))
 	}
-	manyKeys := step("keys", writing(o.Keys), (*storeTrial).manyKeys)
-	turn(ownInMemory, manyKeys, step("keys", time.Second, (*storeTrial).restart),
-		step("delete", writing(o.Keys)+o.scaled(storeShrinks), (*storeTrial).deleteKeys))
+	manyKeys := storeStep{"keys", "keys", writing(o.Keys), nil, (*storeServers).manyKeys}
+	turn(ownInMemory, manyKeys,
+		storeStep{"keys", "restart", time.Second, nil, (*storeServers).restart},
+		storeStep{"delete", "delete", writing(o.Keys) + o.scaled(storeShrinks), nil,
+			(*storeServers).deleteKeys})
 	turn(redisCopied, manyKeys)
 	few, many := o.checkpointKeys()
 	for _, keys := range []int{few, many} {
-		turn(ownInMemory, step("checkpoints", writing(keys)+o.scaled(storeSteady),
-			func(t *storeTrial) error { return t.checkpoints(keys) }))
+		turn(ownInMemory, storeStep{"checkpoints", fmt.Sprint("checkpoints-", keys),
+			writing(keys) + o.scaled(storeSteady), nil,
+			func(s *storeServers, ctx context.Context) (figures, error) {
+				return s.checkpoints(ctx, keys)
+			}})
 	}
 	for _, y := range []*storeSystem{ownInMemory, redisCopied} {
-		turn(y, step("large", 2*time.Second, (*storeTrial).largeValues))
+		turn(y, storeStep{"large", "large", 2 * time.Second, nil, (*storeServers).largeValues})
 	}
 	return turns
 }
 
-// storeFigures holds the measurements other than loads, keyed by system and figure name.
-type storeFigures map[string][]storeFigure
-
-type storeFigure struct {
-	round int
-	value float64
-}
-
-func (f storeFigures) spread(name string) bench.Spread {
-	var values []float64
-	for _, figure := range f[name] {
-		values = append(values, figure.value)
-	}
-	return bench.SpreadOf(values)
-}
-
-// ratio divides the figures of the same round.
-func (f storeFigures) ratio(name, other string) bench.Spread {
-	var ratios []float64
-	for _, a := range f[name] {
-		for _, b := range f[other] {
-			if a.round == b.round && b.value > 0 {
-				ratios = append(ratios, a.value/b.value)
-			}
+// sound returns the runs of the points of a name that passed the check, as one point.
+func sound(s *bench.Scenario, name string) *bench.Point {
+	all := &bench.Point{}
+	for _, p := range s.Points {
+		if p.Name == name {
+			all.Name, all.Runs = name, append(all.Runs, p.Sound().Runs...)
 		}
 	}
-	return bench.SpreadOf(ratios)
+	return all
 }
 
 // storeAims compares the measurements with the store's performance targets.
-func (o *Options) storeAims(s *bench.Scenario, f storeFigures) (aims []bench.Aim) {
+func (o *Options) storeAims(s *bench.Scenario) (aims []bench.Aim) {
 	atMost := func(bound float64, measured bench.Spread, what string) {
 		aims = append(aims, bench.Aim{What: what, Measured: measured, Bound: bound})
 	}
-	sound := func(name string) *bench.Point {
-		return cmp.Or(pointOf(s, name), &bench.Point{}).Sound()
+	spread := func(name, of string) bench.Spread { return sound(s, name).Over(figure(of)) }
+	ratio := func(own, other string, of func(*bench.Run) float64) bench.Spread {
+		return bench.Ratio(sound(s, own), sound(s, other), of)
 	}
 	faster := func(bound float64, own, other, what string) {
 		aims = append(aims, bench.Aim{What: what, Bound: bound, IsLeast: true,
-			Measured: bench.Ratio(sound(own), sound(other), (*bench.Run).Rate)})
+			Measured: ratio(own, other, (*bench.Run).Rate)})
 	}
 	faster(1.5, "paxoskv-set", "redis-wait-set",
 		"SET, 50 clients, 1 a burst: values/s / Redis with WAIT 1")
 	faster(1.5, "paxoskv-set-16", "redis-wait-set-16",
 		"SET, 50 clients, 16 a burst: values/s / Redis with WAIT 1")
-	atMost(0.8, bench.Ratio(sound("paxoskv-set-alone"), sound("redis-wait-set-alone"),
+	atMost(0.8, ratio("paxoskv-set-alone", "redis-wait-set-alone",
 		func(r *bench.Run) float64 { return r.LatencyUs.P50 }),
 		"SET, 1 client: median latency / Redis with WAIT 1")
 	faster(0.9, "paxoskv-get-16", "redis-get-16",
 		"GET, 50 clients, 16 a burst: values/s / Redis alone")
 	faster(0.8, "mem-counter", "mem-without",
 		"over memory, a machine that counts: values/s / without")
-	atMost(150, f.spread("paxoskv kill"),
+	atMost(150, spread("paxoskv-kill", "next_set_ms"),
 		"leading replica killed with -9: ms to the next SET elsewhere")
-	atMost(3, f.spread("paxoskv idle cpu"), "three idle replicas: % of a core")
-	atMost(60, f.spread("paxoskv idle memory"), "largest idle replica: MB")
+	atMost(3, spread("paxoskv-idle", "cpu_percent"), "three idle replicas: % of a core")
+	atMost(60, spread("paxoskv-idle", "memory_mb"), "largest idle replica: MB")
 	faster(1.5, "paxoskv-durable-set", "redis-durable-set",
 		"durable SET, 50 clients: values/s / Redis with fsync, WAIT 1")
 
 	keys := fmt.Sprint(o.Keys, " keys")
-	atMost(1, f.ratio("paxoskv write", "redis-wait write"),
+	atMost(1, ratio("paxoskv-keys", "redis-wait-keys", figure("write_s")),
 		keys+": time to write / Redis with WAIT 1")
-	atMost(250, f.spread("paxoskv memory"), keys+": MB of the largest replica")
-	atMost(3, f.spread("paxoskv restart"), keys+": seconds to restart a replica")
-	atMost(storeBack, f.spread("paxoskv kept"), fmt.Sprintf("%s deleted: %% of their memory kept, "+
-		"within %.3g s", keys, o.scaled(storeShrinks).Seconds()))
+	atMost(250, spread("paxoskv-keys", "memory_mb"), keys+": MB of the largest replica")
+	atMost(3, spread("paxoskv-restart", "first_get_s"), keys+": seconds to restart a replica")
+	atMost(storeBack, spread("paxoskv-delete", "kept_percent"), fmt.Sprintf(
+		"%s deleted: %% of their memory kept, within %.3g s", keys,
+		o.scaled(storeShrinks).Seconds()))
 
 	few, many := o.checkpointKeys()
-	wait := func(keys int) string { return fmt.Sprint("paxoskv wait ", keys) }
+	wait := func(keys int) string { return fmt.Sprint("paxoskv-checkpoints-", keys) }
 	for _, keys := range []int{few, many} {
-		atMost(50, f.spread(wait(keys)), fmt.Sprintf("%d keys, %d SET/s, checkpoints %.0f: longest "+
-			"wait, ms", keys, storeRate, f.spread(fmt.Sprint("paxoskv checkpoints ", keys)).Min))
+		atMost(50, spread(wait(keys), "wait_ms"), fmt.Sprintf("%d keys, %d SET/s, checkpoints "+
+			"%.0f: longest wait, ms", keys, storeRate, spread(wait(keys), "checkpoints").Min))
 	}
-	atMost(1, f.ratio(wait(many), wait(few)),
+	atMost(1, ratio(wait(many), wait(few), figure("wait_ms")),
 		fmt.Sprintf("longest wait with %d keys / with %d", many, few))
 
 	large := fmt.Sprintf("SET of %.3g MB", float64(o.largeSize())/(1<<20))
-	atMost(3, f.ratio("paxoskv large", "redis-wait large"), large+": time / Redis with WAIT 1")
-	atMost(50, f.spread("paxoskv beside large"), large+": longest wait of other clients, ms")
+	atMost(3, ratio("paxoskv-large", "redis-wait-large", figure("set_ms")),
+		large+": time / Redis with WAIT 1")
+	atMost(50, spread("paxoskv-large", "wait_ms"), large+": longest wait of other clients, ms")
 	return slices.DeleteFunc(aims, func(a bench.Aim) bool { return a.Measured.N == 0 })
 }

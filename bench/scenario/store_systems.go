@@ -19,25 +19,37 @@ import (
 	"wirepaxos/bench/rig"
 )
 
-// storeServers are the processes of a store that runs.
+// storeServers is a store as a system, with the steps to measure between one start and stop.
 type storeServers struct {
+	*Options
+	*storeSystem
+	steps   []storeStep
+	program string
+
 	dir       string
 	children  []*rig.Child
 	addresses []string // the first is loaded
 	port      int      // of the first
-	release   func()   // the ports
+	release   func()   // the ports; nil: none are reserved
+
+	empty, full float64 // bytes of the largest replica before and after manyKeys
 }
 
 func (s *storeServers) stop() error {
 	rig.End(s.children...)
-	s.release()
-	return os.RemoveAll(s.dir)
+	if s.release != nil {
+		s.release()
+	}
+	dir := s.dir
+	*s = storeServers{Options: s.Options, storeSystem: s.storeSystem, steps: s.steps,
+		program: s.program}
+	return os.RemoveAll(dir)
 }
 
-// start starts a process of the store.
-func (s *storeServers) start(name, program string, args ...string) error {
+// launch starts a process of the store.
+func (s *storeServers) launch(name string, args ...string) error {
 	c := &rig.Child{Name: name}
-	cmd := exec.Command(program, args...)
+	cmd := exec.Command(s.program, args...)
 	// Do not inherit the user's PAXOSKV_* variables, which would set flags.
 	cmd.Env = slices.DeleteFunc(os.Environ(),
 		func(v string) bool { return strings.HasPrefix(v, "PAXOSKV_") })
@@ -98,44 +110,43 @@ func (s *storeServers) usage() (cpuS, resident float64, err error) {
 	return cpuS, resident, nil
 }
 
-// start starts the servers of a system. If they are durable, their data is below disk.
-func (y *storeSystem) start(ctx context.Context, program, disk string) (*storeServers, error) {
-	s := &storeServers{}
-	var err error
+func (s *storeServers) start(ctx context.Context, _ *trial) (err error) {
 	s.port, s.release, err = ports.Reserve()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if !y.durable() {
-		disk = "/dev/shm"
+	disk := "/dev/shm"
+	if s.durable() {
+		disk = s.disk()
 	}
 	s.dir, err = os.MkdirTemp(disk, "wirepaxos-store-")
 	if err != nil {
-		s.release()
-		return nil, err
+		return err
 	}
 	for i := range ports.InRow {
 		s.addresses = append(s.addresses, fmt.Sprintf("127.0.0.1:%d", s.port+i))
 	}
-	if y.system == "Redis" {
-		s.addresses = s.addresses[:1+2*y.copies] // a majority has each write
-		err = s.startRedis(ctx, program, y.durable())
+	if s.system == "Redis" {
+		s.addresses = s.addresses[:1+2*s.copies] // a majority has each write
+		err = s.startRedis(ctx)
 	} else {
-		err = s.startPaxoskv(ctx, program, y.durable())
+		err = s.startPaxoskv(ctx)
 	}
-	if err != nil {
-		return nil, errors.Join(err, s.stop())
+	// Loads read and overwrite these keys, and idle replicas have them.
+	needsKeys := func(s storeStep) bool { return s.load != nil || s.row == "idle" }
+	if err == nil && slices.ContainsFunc(s.steps, needsKeys) {
+		err = s.each(ctx, &storeFill, storeKeys)
 	}
-	return s, nil
+	return err
 }
 
-func (s *storeServers) startPaxoskv(ctx context.Context, program string, durable bool) error {
+func (s *storeServers) startPaxoskv(ctx context.Context) error {
 	args := []string{"local", "--port", strconv.Itoa(s.port), "--state-dir",
 		filepath.Join(s.dir, "state"), "--json", s.list()}
-	if !durable {
+	if !s.durable() {
 		args = append(args, "--memory")
 	}
-	err := s.start("paxoskv local", program, args...)
+	err := s.launch("paxoskv local", args...)
 	for _, address := range s.addresses {
 		if err == nil {
 			err = s.await(ctx, "the start of paxoskv", func() error { return s.set(address) })
@@ -145,7 +156,7 @@ func (s *storeServers) startPaxoskv(ctx context.Context, program string, durable
 }
 
 // startRedis starts a Redis server, and a replica of it at each further address.
-func (s *storeServers) startRedis(ctx context.Context, program string, durable bool) error {
+func (s *storeServers) startRedis(ctx context.Context) error {
 	for i := range s.addresses {
 		dir := filepath.Join(s.dir, strconv.Itoa(i))
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -153,13 +164,13 @@ func (s *storeServers) startRedis(ctx context.Context, program string, durable b
 		}
 		args := []string{"--port", strconv.Itoa(s.port + i), "--bind", "127.0.0.1", "--dir", dir,
 			"--save", "", "--repl-diskless-sync-delay", "0"}
-		if durable {
+		if s.durable() {
 			args = append(args, "--appendonly", "yes", "--appendfsync", "always")
 		}
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1 "+strconv.Itoa(s.port))
 		}
-		if err := s.start("redis-server", program, args...); err != nil {
+		if err := s.launch("redis-server", args...); err != nil {
 			return err
 		}
 	}

@@ -88,13 +88,17 @@ func TestStoreAims(t *testing.T) {
 	point := func(name string, rate float64) bench.Point {
 		return bench.Point{Name: name, Runs: []bench.Run{{Round: 1, ValuesPerS: rate}}}
 	}
-	s := &bench.Scenario{Points: []bench.Point{point("paxoskv-set", 300),
-		point("redis-wait-set", 200), point("mem-counter", 9), point("mem-without", 10)}}
-	aims := (&Options{Keys: 1000}).storeAims(s, storeFigures{
-		"paxoskv kill":  {{1, 7}, {1, 9}, {1, 8}},
-		"paxoskv write": {{1, 6}, {2, 100}}, "redis-wait write": {{1, 3}}, // a round has failed
-		"paxoskv large": {{1, 5}}}) // without Redis
-	if len(aims) != 4 || aims[0].Measured.Median != 1.5 || aims[1].Measured.Median != 0.9 ||
+	step := func(name string, round int, of string, value float64) bench.Point {
+		return bench.Point{Name: name,
+			Runs: []bench.Run{{Round: round, Figures: figures{of: value}}}}
+	}
+	aims := (&Options{Keys: 1000}).storeAims(&bench.Scenario{Points: []bench.Point{
+		point("paxoskv-set", 300), point("redis-wait-set", 200), point("mem-counter", 9),
+		point("mem-without", 10), step("paxoskv-kill", 1, "next_set_ms", 7),
+		step("paxoskv-kill", 1, "next_set_ms", 9), step("paxoskv-keys", 1, "write_s", 6),
+		step("paxoskv-keys", 2, "write_s", 100), // Redis has failed in this round
+		step("redis-wait-keys", 1, "write_s", 3)}})
+	if len(aims) != 5 || aims[0].Measured.Median != 1.5 || aims[1].Measured.Median != 0.9 ||
 		aims[2].Measured.Median != 8 || aims[2].Bound != 150 || aims[3].Measured.Max != 2 {
 		t.Errorf("%+v", aims)
 	}

@@ -1,13 +1,20 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 )
 
 // trial is one run: a cluster is brought up for it, loaded once, checked and taken down. That takes
@@ -23,8 +30,7 @@ type trial struct {
 	disk string // parent directory of the WALs, whose latency is measured first; "": as in Config
 
 	// drive starts the load in place of Cluster.Load, and returns Run.Figures; nil: there are none
-	drive   func(context.Context, *rig.Cluster) (map[string]float64, error)
-	instead func(context.Context) (*result, error) // runs another system; nil: wirepaxos runs
+	drive func(context.Context, *rig.Cluster) (map[string]float64, error)
 }
 
 // config returns the requested configuration, as a suite records it.
@@ -58,127 +64,139 @@ func (t *trial) config() bench.Config {
 	return config
 }
 
-// result is the outcome of one run.
-type result struct {
-	run     bench.Run
-	config  bench.Config
-	cores   []bench.CoreUse
-	sockets []bench.SocketUse
-}
-
-// trialBound is how long a trial may take besides its load.
+// trialBound is how long a trial may take besides its load and its baselines.
 const trialBound = 60 * time.Second
 
-// try makes one run. The loads of clusters side by side begin as soon after each other as processes
-// can be started.
-func (t *trial) try(ctx context.Context) (r *result, err error) {
-	if t.instead != nil {
-		return t.instead(ctx)
-	}
-	if t.disk != "" {
-		return t.tryOnDisk(ctx)
-	}
-	bound := t.Load.Duration + t.Load.Warmup + trialBound
-	ctx, cancel := context.WithTimeoutCause(ctx, bound,
+// clusters is the system wirepaxos: the clusters of one trial.
+type clusters struct {
+	ctx    context.Context // from start to stop; a lab ends with it
+	cancel func()
+	all    []*rig.Cluster
+	echo   *rig.EchoResult // nil: not measured
+	dir    string          // below trial.disk
+	write  time.Duration   // of that disk
+}
+
+// start measures the trial's baselines first.
+func (y *clusters) start(ctx context.Context, t *trial) (err error) {
+	bound := 2*t.Load.Duration + t.Load.Warmup + trialBound
+	y.ctx, y.cancel = context.WithTimeoutCause(ctx, bound,
 		bench.Failed("it did not end within %v", bound))
-	defer cancel()
+	ctx, config := y.ctx, t.Config
+	if t.disk != "" {
+		y.dir, err = os.MkdirTemp(t.disk, "wirepaxos-")
+		if err == nil {
+			y.write, err = durableWrites(ctx, y.dir, t.Acceptors, t.Load.Duration)
+		}
+		config.StateDir = filepath.Join(y.dir, "state")
+	}
 	plans := make([]*rig.Plan, max(t.apart, 1))
-	for g := range plans {
-		plans[g], err = t.Plan()
-		if err != nil {
-			return nil, err
-		}
+	for g := 0; g < len(plans) && err == nil; g++ {
+		plans[g], err = config.Plan()
 	}
-	if err := rig.SideBySide(plans); err != nil {
-		return nil, err
+	if err == nil {
+		err = rig.SideBySide(plans)
 	}
-	var echo *rig.EchoResult
-	if t.floor {
-		echo, err = plans[0].Echo(ctx, t.Load.Duration, t.Load.Clients*t.Load.Outstanding)
-		if err != nil {
-			return nil, err
-		}
+	if err == nil && t.floor {
+		y.echo, err = plans[0].Echo(ctx, t.Load.Duration, t.Load.Clients*t.Load.Outstanding)
 	}
-	var clusters []*rig.Cluster
-	defer func() {
-		for _, c := range clusters {
-			err = errors.Join(err, c.Stop())
-		}
-	}()
+	if err != nil {
+		return err
+	}
 	for _, p := range plans {
 		c, err := p.Start(ctx)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		clusters = append(clusters, c)
+		y.all = append(y.all, c)
 	}
-	neighbours := 0
-	if t.neighbours {
-		n, end, err := startNeighbours()
-		defer end()
+	return awaitLevel(ctx, y.all[0])
+}
+
+// awaitLevel waits until durable replicas have left feature level 0, whose log has another format.
+func awaitLevel(ctx context.Context, c *rig.Cluster) error {
+	for c.Config.Storage == cluster.StorageWAL && c.Layout == rig.LayoutReplicas {
+		all, err := c.Statuses()
+		if err != nil || !slices.ContainsFunc(all, func(s *control.Status) bool {
+			return s.Learners[0].Level.Library < paxos.LibraryLevel
+		}) {
+			return err
+		}
+		if err := pause(ctx, pollPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load begins the loads of clusters side by side as soon after each other as processes can be
+// started. It waits for all at the same time: each is measured by itself.
+func (y *clusters) load(_ context.Context, p *point) (one *bench.Point, err error) {
+	ctx, t := y.ctx, &p.trial
+	var figures map[string]float64
+	for _, c := range y.all {
+		if t.drive != nil {
+			figures, err = t.drive(ctx, c)
+		} else {
+			err = c.Load(ctx)
+		}
 		if err != nil {
 			return nil, err
 		}
-		neighbours = n
 	}
-	figures, err := t.load(ctx, clusters)
-	if err != nil {
-		return nil, err
-	}
-	r, err = t.check(ctx, clusters, echo)
-	if err == nil {
-		r.config.Neighbours, r.run.Figures = neighbours, figures
-	}
-	return r, err
-}
-
-func (t *trial) load(ctx context.Context, clusters []*rig.Cluster) (map[string]float64, error) {
-	if t.drive != nil {
-		return t.drive(ctx, clusters[0])
-	}
-	for _, c := range clusters {
-		if err := c.Load(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
-}
-
-// check waits for the loads of all clusters at the same time: each is measured by itself.
-func (t *trial) check(ctx context.Context, clusters []*rig.Cluster,
-	echo *rig.EchoResult) (*result, error) {
-	reports, faults := make([]*bench.Report, len(clusters)), make([]error, len(clusters))
+	reports, faults := make([]*bench.Report, len(y.all)), make([]error, len(y.all))
 	var checking sync.WaitGroup
-	for i, c := range clusters {
+	for i, c := range y.all {
 		checking.Go(func() { reports[i], faults[i] = c.Check(ctx) })
 	}
 	checking.Wait()
 	if err := errors.Join(faults...); err != nil {
 		return nil, err
 	}
-	r := &result{config: t.config()}
-	r.config.Driver = clusters[0].Driver()
-	if lab := clusters[0].Lab; lab != nil && t.Bridge {
-		r.config.MTU, r.config.Joined = t.MTU, bench.JoinedByBridge
+	one = &bench.Point{Config: t.config()}
+	reports[0].Config(&one.Config)
+	one.Config.Driver = y.all[0].Driver()
+	if lab := y.all[0].Lab; lab != nil && t.Bridge {
+		one.Config.MTU, one.Config.Joined = t.MTU, bench.JoinedByBridge
 		if lab.Direct() {
-			r.config.Joined = bench.JoinedDirectly
+			one.Config.Joined = bench.JoinedDirectly
 		}
 	}
-	var runs []bench.Run
+	runs := make([]bench.Run, len(reports))
 	for i, report := range reports {
-		if echo != nil {
-			echo.Under(report, clusters[i].Plan)
+		if y.echo != nil {
+			y.echo.Under(report, y.all[i].Plan)
 		}
-		run, err := report.Run(0)
-		if err != nil {
-			return nil, err
-		}
-		runs = append(runs, run)
-		r.cores = append(r.cores, report.Cores...)
-		r.sockets = append(r.sockets, report.Sockets...)
+		runs[i], faults[i] = report.Run(0)
+		one.Cores = append(one.Cores, report.Cores...)
+		one.Sockets = append(one.Sockets, report.Sockets...)
 	}
-	reports[0].Config(&r.config)
-	var err error
-	r.run, err = bench.JoinRuns(runs)
-	return r, err
+	run, err := bench.JoinRuns(runs)
+	if t.Storage == cluster.StorageWAL && figures == nil {
+		figures = trimmed(y.all[0])
+	}
+	run.Figures, run.DiskWriteUs = figures, float64(y.write)/float64(time.Microsecond)
+	one.Runs = []bench.Run{run}
+	return one, errors.Join(append(faults, err)...)
+}
+
+// trimmed returns a lower bound on how much checkpoints have freed of the median log.
+func trimmed(c *rig.Cluster) map[string]float64 {
+	var mb []float64
+	all, _ := c.Statuses() // the check has just had them
+	for _, s := range all {
+		for _, l := range s.Learners {
+			log := cmp.Or(l.Log, &control.LogStatus{})
+			mb = append(mb, max(0, float64(log.Bytes)-float64(log.InUse))/1e6)
+		}
+	}
+	return map[string]float64{bench.TrimmedMB: bench.SpreadOf(mb).Median}
+}
+
+func (y *clusters) stop() (err error) {
+	defer y.cancel()
+	for _, c := range y.all {
+		err = errors.Join(err, c.Stop())
+	}
+	return errors.Join(err, os.RemoveAll(y.dir))
 }

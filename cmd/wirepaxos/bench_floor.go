@@ -35,7 +35,7 @@ func newBenchFloor() *cobra.Command {
 
 func newFloorReplica() *cobra.Command {
 	var o nodeFlags
-	var once bool
+	var once, durable bool
 	c := &cobra.Command{
 		Use:     "replica --peers LIST|--id N [flags]",
 		Short:   "Forward or acknowledge the bytes of one client at a time",
@@ -48,6 +48,9 @@ func newFloorReplica() *cobra.Command {
 				return err
 			}
 			defer e.Close()
+			if durable {
+				e.Dir = o.state
+			}
 			fmt.Println("Waiting for `wirepaxos bench floor client`.")
 			err = e.Serve(ctx, once)
 			if err == nil && once {
@@ -58,7 +61,10 @@ func newFloorReplica() *cobra.Command {
 	}
 	o.add(c)
 	c.Flags().BoolVar(&once, "once", false, "end after one complete run of a client")
+	c.Flags().BoolVar(&durable, "durable", false,
+		"acknowledge bytes after a synchronous write of as many to a temporary file in --state-dir")
 	hideFromFloor(c)
+	c.Flags().Lookup("state-dir").Hidden = false
 	return c
 }
 

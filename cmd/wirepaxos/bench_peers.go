@@ -21,9 +21,15 @@ rounds. Each has three processes, and a client process with the same closed loop
 AF_XDP and over kernel UDP, as three replicas and in the layout packed. It writes and checks the bytes of
 one value in 16. The floor of each transport runs too: a fan-out of the same bytes with no protocol.
 
-At most 4 MiB of values are outstanding. It ends with a table for each size: values/s, median latency,
-CPU time a value and our share of the floor, as medians over the rounds. The last table has our ratios to
-etcd/raft and to the floor, each with its aim. --aims runs only what that table needs.
+At most 4 MiB of values are outstanding. It prints a table for each size: values/s, median latency,
+CPU time a value and our share of the floor, as medians over the rounds. The last tables have our ratios
+to etcd/raft and to the floor, each with its aim. --aims runs only what they need, in all of these rows:
+
+  deployed   --durable --encrypted --mtu 1500, in runs of 4s after 1s, so that checkpoints run
+  slow-disk  the same on an emulated disk that takes 1 ms for a write; wirepaxos alone
+  mtu1500    in memory, with --mtu 1500
+  busy       the same, beside a busy process on each core
+  memory     in memory, with the MTU of --mtu
 
 As root every process has a network namespace of its own, on veth links with the same MTU and offloads.
 Otherwise all are on the loopback, without AF_XDP. On a machine with four cores or more everything runs
@@ -42,7 +48,7 @@ With --durable every system syncs its log to the temporary directory before it
 answers. Exit status 1 if a run failed or is implausible. A ratio that misses
 its aim is only reported.`,
 		Example: `  wirepaxos bench peers --aims
-  wirepaxos bench peers --aims --size 4096 --outstanding 64 --points udp
+  wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64 --points udp
   wirepaxos bench peers --out peers && wirepaxos bench report peers
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --mtu 1500 --rounds 3`,
 		Args: cobra.NoArgs,
@@ -58,7 +64,11 @@ func addPeers(f *pflag.FlagSet, o *scenario.PeersOptions) {
 	f.BoolVar(&o.Quick, "quick", false,
 		"short runs, not to quote; some ten minutes on two cores, in place of 40")
 	f.BoolVar(&o.Aims, "aims", false,
-		"only what the table of aims needs, in runs of 800ms after 300ms; some five minutes")
+		"only what the aims need: 3 rounds, in memory of 800ms after 300ms; some twelve minutes")
+	f.StringSliceVar(&o.Rows, "rows", nil,
+		"set-ups to run, with commas: deployed, slow-disk, mtu1500, busy, memory")
+	f.BoolVar(&o.Open, "open", false,
+		"an open loop too: the same rate for all systems, half of the slowest one's peak")
 	f.StringVar(&o.Points, "points", "",
 		"only the points whose name has a match of this regular expression: "+
 			"udp-(replicas|floor)-64")

@@ -21,7 +21,7 @@ import (
 // tells more from one to the next, poor fails.
 const fakePeers = `#!/bin/sh
 case "$1" in
-list) echo '[{"name":"good","title":"Good","system":"Good v1","durable":"a disk"},
+list) echo '[{"name":"good","title":"Good","system":"Good v1","durable":"a disk","tls":true},
  {"name":"poor","title":"Poor","system":"Poor v1"},
  {"name":"away","title":"Away","system":"Away","missing":"it is not here"}]' ;;
 good) [ "$2 $3 $4 $5 $6 $7 $8 $9" = "--outstanding 1 --size 64 --duration 500ms --warmup 50ms" ] || exit 2
@@ -46,22 +46,25 @@ func TestBenchPeersRefuses(t *testing.T) {
 	t.Parallel()
 	fake := writeFake(t, fakePeers)
 	for words, want := range map[string]string{
-		"--points (":                              "no regular expression",
-		"--aims --durable":                        "leave out --durable",
-		"--aims --size 99 --binary " + fake:       "there is none",
-		"--points none --binary " + fake:          "no point has such a name",
-		"--rounds 101":                            "want 1 to 100",
-		"--size 7":                                "want 8 to 65536",
-		"--size 64,65537":                         "want 8 to 65536",
-		"--mtu 9001":                              "--mtu 9001: want 1500 to 9000",
-		"--outstanding 0":                         "want 1 to 256",
-		"--outstanding 300":                       "a multiple of 256",
-		"--duration -1s":                          "positive times",
-		"--binary /dev/null":                      "make peers",
-		"--peers nobody --binary " + fake:         "no such peer: there are good, poor, away",
-		"--peers away --binary " + fake:           "it is not here",
-		"--durable --peers poor --binary " + fake: "in memory only",
-		"--binary /bin/true":                      "does not list its peers",
+		"--points (":                                "no regular expression",
+		"--aims --durable":                          "leave out --durable",
+		"--aims --size 99 --binary " + fake:         "there is none",
+		"--points none --binary " + fake:            "no point has such a name",
+		"--rows fast":                               "--rows fast does not exist: deployed",
+		"--aims --acceptors 5":                      "for three replicas",
+		"--encrypted --peers poor --binary " + fake: "it has no TLS",
+		"--rounds 101":                              "want 1 to 100",
+		"--size 7":                                  "want 8 to 65536",
+		"--size 64,65537":                           "want 8 to 65536",
+		"--mtu 9001":                                "--mtu 9001: want 1500 to 9000",
+		"--outstanding 0":                           "want 1 to 256",
+		"--outstanding 300":                         "a multiple of 256",
+		"--duration -1s":                            "positive times",
+		"--binary /dev/null":                        "make peers",
+		"--peers nobody --binary " + fake:           "no such peer: there are good, poor, away",
+		"--peers away --binary " + fake:             "it is not here",
+		"--durable --peers poor --binary " + fake:   "in memory only",
+		"--binary /bin/true":                        "does not list its peers",
 	} {
 		if status, _, stderr := runProgram(t, append([]string{"bench", "peers"},
 			strings.Fields(words)...)...); status != 2 || !strings.Contains(stderr, want) {
@@ -79,7 +82,7 @@ func TestBenchPeersInTurn(t *testing.T) {
 		"--warmup", "50ms", "--mtu", "3000", "--json", json)
 	p.cmd.Dir = shortDir(t)
 	p.start()
-	if got := p.status(); got != 1 || !strings.Contains(p.stderr.String(), " runs failed") {
+	if got := p.status(); got != 1 || !strings.Contains(p.stderr.String(), " of the runs") {
 		t.Errorf("exit status %d: %s", got, p.stderr.String())
 	}
 	p.leavesNothing()
@@ -101,7 +104,7 @@ func TestBenchPeersInTurn(t *testing.T) {
 	for _, want := range []string{
 		"Away is not in the comparison: it is not here", "it broke",
 		"* Good: the sky; all of it",
-		fmt.Sprintf("%d of %d", sets*2*(own+2), sets*2*(own+2)), over,
+		fmt.Sprintf("%d/%d", sets*2*(own+2), sets*2*(own+2)), over,
 		"1: p50 / etcd/raft, AF_XDP not measured", "of floor", "the bytes of one value in 16",
 	} {
 		if !strings.Contains(out, want) {
@@ -175,22 +178,26 @@ func TestBenchPeersInterrupted(t *testing.T) {
 	p.leavesNothing()
 }
 
-// With --durable our own runs have logs too.
+// As deployed our own runs have logs and a key, and the floor has a disk.
 func TestBenchPeersDurable(t *testing.T) {
 	if cluster.Volatile(os.TempDir()) {
 		t.Skipf("needs %s on a disk", os.TempDir())
 	}
 	t.Chdir(shortDir(t)) // where the fake counts its runs
 	s, _ := benched(t, "peers", "--binary", writeFake(t, fakePeers), "--peers", "good", "--durable",
-		"--outstanding", "1", "--size", "64", "--rounds", "1", "--duration", "500ms", "--warmup", "50ms")
+		"--encrypted", "--mtu", "1500", "--points", "udp|good", "--outstanding", "1", "--size", "64",
+		"--rounds", "1", "--duration", "500ms", "--warmup", "50ms")
 	points := s.Scenarios[0].Points
-	for i := range points[:len(points)-1] {
-		if c := &points[i].Config; c.System != "wirepaxos" || c.Storage != "wal" {
-			t.Errorf("%s: %+v", points[i].Name, c)
+	for _, p := range points[:len(points)-1] {
+		if c := &p.Config; c.Storage != "wal" || c.Encrypted != (c.System == "wirepaxos") {
+			t.Errorf("%s: %+v", p.Name, c)
 		}
 	}
-	if s.Scenarios[0].Name != "peers-durable" || len(points) < 3 {
-		t.Errorf("%+v", s.Scenarios[0])
+	runs, _ := os.ReadFile("runs")
+	if s.Scenarios[0].Name != "peers-durable" || len(points) != 4 ||
+		s.Scenarios[len(s.Scenarios)-1].Aims[0].Bound != 0.55 ||
+		!strings.Contains(string(runs), "--durable=true --encrypted=true") {
+		t.Errorf("%+v\n%s", s.Scenarios, runs)
 	}
 }
 
@@ -209,7 +216,8 @@ func TestLongBenchPeersBuilds(t *testing.T) {
 	}
 	cache := t.TempDir()
 	p := newProgram(t, "bench", "peers", "--peers", "etcd", "--outstanding", "8",
-		"--size", "64", "--rounds", "1", "--quick", "--duration", "200ms")
+		"--size", "64", "--rounds", "1", "--quick", "--duration", "200ms", "--open",
+		"--points", "udp-replicas|etcd")
 	p.cmd.Env = append(p.cmd.Env, "XDG_CACHE_HOME="+cache, "GOPROXY=off",
 		"GOCACHE="+goEnvironment(t, "GOCACHE"))
 	p.start()
@@ -220,7 +228,7 @@ func TestLongBenchPeersBuilds(t *testing.T) {
 		t.Fatalf("exit status %d:\n%s\n%s", got, p.stdout.String(), p.stderr.String())
 	}
 	for _, want := range []string{"Building wirepaxos-peers", `\* etcd/raft: one RawNode`,
-		`etcd/raft +8 outstanding +[\d,]+/s  p50 .* µs\n`} {
+		`1/1 etcd-8 +[\d,]+/s  p50 .* µs\n`, `peers-open 1/1 etcd +[\d,]+/s`} {
 		if !regexp.MustCompile(want).MatchString(p.stdout.String()) {
 			t.Errorf("it does not say %q:\n%s", want, p.stdout.String())
 		}
