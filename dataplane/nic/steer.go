@@ -234,12 +234,9 @@ func (indirectionSetting) get(d driver) (string, error) {
 	return formatTable(table), err
 }
 
-// set restores the driver's own table if the value is equal to it: only then may the number of
-// queues change again.
+// set restores the default table if the value is one: only then may the number of queues change
+// again.
 func (indirectionSetting) set(d driver, value string) error {
-	if value == driversTable(d) && writeIndirection(d, nil) == nil {
-		return nil
-	}
 	var table []uint32
 	for text := range strings.SplitSeq(value, ",") {
 		n, err := strconv.ParseUint(text, 10, 32)
@@ -248,22 +245,24 @@ func (indirectionSetting) set(d driver, value string) error {
 		}
 		table = append(table, uint32(n))
 	}
+	if spreadsEvenly(d, table) && writeIndirection(d, nil) == nil {
+		return nil
+	}
 	return writeIndirection(d, table)
 }
 
-// driversTable returns the driver's default table, round-robin over all queues
-// (ethtool_rxfh_indir_default). It returns "" if the driver does not report its table or queues.
-func driversTable(d driver) string {
-	table, err1 := readIndirection(d)
-	c, err2 := d.GetChannels(d.name())
-	if err1 != nil || err2 != nil {
-		return ""
+// spreadsEvenly reports whether a table spreads evenly over all queues, as a driver's own does. The
+// order differs: most go round-robin, and igb has a block for each queue.
+func spreadsEvenly(d driver, table []uint32) bool {
+	c, err := d.GetChannels(d.name())
+	entries := make([]int, max(c.RxCount+c.CombinedCount, 1))
+	for _, queue := range table {
+		if int(queue) >= len(entries) {
+			return false
+		}
+		entries[queue]++
 	}
-	queues := max(c.RxCount+c.CombinedCount, 1)
-	for i := range table {
-		table[i] = uint32(i) % queues
-	}
-	return formatTable(table)
+	return err == nil && slices.Max(entries)-slices.Min(entries) <= 1
 }
 
 func formatTable(table []uint32) string {

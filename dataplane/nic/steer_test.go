@@ -97,6 +97,16 @@ func TestSteerByRSS(t *testing.T) {
 	}
 }
 
+// igb's own table has a block for each queue. An uneven table is a user's.
+func TestRestoreTable(t *testing.T) {
+	for want, table := range map[string][]uint32{"[]": {0, 0, 1, 1}, "[0 1 1 1]": {0, 1, 1, 1}} {
+		w := newTrial(t, &fake{table: table, channels: queues(2, 2)})
+		must(t, w.steer(&Rule{UDPPort: 7000, Queue: 1}, SteerRSS))
+		must(t, w.restore())
+		w.expectChanges(t, "indirection [1 1 1 1]", "indirection "+want)
+	}
+}
+
 // The table of an interface does not count for packets that arrive on others below it.
 func TestSteerBelow(t *testing.T) {
 	f := &fake{driver: "hv_netvsc", table: []uint32{0, 1}, channels: queues(2, 2)}
