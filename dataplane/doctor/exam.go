@@ -43,6 +43,7 @@ type Settings struct {
 	DeferHardIRQs int             // -1: unknown
 	GroFlushNs    int             // -1: unknown
 	RxStep        int             // netdev.Sysfs.RxStep; 0: 1
+	Coalescing    string          // netdev.Coalescing
 }
 
 // Attempt is the result of a trial operation.

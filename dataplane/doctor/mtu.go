@@ -9,10 +9,6 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// nativeMTU is the largest MTU that most drivers accept with a native program without multi-buffer
-// support: a page minus headroom and the kernel's own data.
-const nativeMTU = 3498
-
 // baseMTU is the minimum path MTU: a node never fragments to smaller frames.
 const baseMTU = 1200
 
@@ -24,7 +20,10 @@ func (e *exam) mtu(n *NIC, i *seen) {
 	tooLong := fmt.Sprintf("%d: no zero-copy, for packets do not fit cells of %d bytes", i.MTU,
 		cell)
 	fix := fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface)
-	if cell < afxdp.LargeCell {
+	several := slices.Contains(i.XDP.Features, netdev.RxSG.Names()[0])
+	nativeMTU := netdev.NativeMTU(i.Driver)
+	generic := i.MTU > nativeMTU && !several
+	if !generic && i.MTU <= afxdp.LargestMTUBy(afxdp.LargeCell, i.RxStep) {
 		fix += fmt.Sprintf(", or chunk = %d in the cluster file", afxdp.LargeCell)
 	}
 	if n.MTU > afxdp.Room(afxdp.LargeCell) {
@@ -34,17 +33,19 @@ func (e *exam) mtu(n *NIC, i *seen) {
 		fix = fmt.Sprintf("mode = \"copy\", or a smaller mtu = in the cluster file and ip link set dev "+
 			"%s mtu 1500", n.Interface)
 	}
-	several := slices.Contains(i.XDP.Features, netdev.RxSG.Names()[0])
+	bad := e.yellow
+	if n.Mode == afxdp.ModeZeroCopy {
+		bad = e.red
+	}
 	switch {
 	case e.mtuInTheWay(what, n, i):
-	case i.MTU > limit && n.Mode == afxdp.ModeZeroCopy:
-		e.red(what, tooLong, fix)
-	case i.MTU > nativeMTU && !several:
-		e.yellow(what, fmt.Sprintf("%d: %s takes no packets in several buffers, and most such "+
-			"drivers refuse a native program beyond %d", i.MTU, i.Driver, nativeMTU),
+	case generic:
+		bad(what, fmt.Sprintf("%d: %s takes no packets in several buffers, and such a driver "+
+			"refuses a native program beyond %d", i.MTU, i.Driver, nativeMTU),
 			fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface))
-	case i.MTU > limit && n.Mode != afxdp.ModeCopy && i.XDP.ZeroCopy:
-		e.yellow(what, tooLong, fix)
+	case i.MTU > limit && (n.Mode == afxdp.ModeZeroCopy ||
+		n.Mode != afxdp.ModeCopy && i.XDP.ZeroCopy):
+		bad(what, tooLong, fix)
 	case cell > e.need.cellFor(n):
 		small := e.need.cell()
 		e.green(what, fmt.Sprintf("%d, with cells of %d bytes: with %d this NIC would drop packets "+

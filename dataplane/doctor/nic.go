@@ -45,6 +45,10 @@ func (e *exam) nic(n NIC) {
 	e.mtu(&n, i)
 	e.offloads(&n, i)
 	e.busyPolling(&n, i)
+	if i.Coalescing != "" && !n.BusyPoll {
+		e.yellow(n.Interface+" interrupts", i.Coalescing,
+			"wirepaxos nic tune "+n.Interface+" --coalesce-usecs 0")
+	}
 	e.address(&n, i)
 }
 

@@ -161,6 +161,9 @@ var nicFindings = []nicFinding{
 		s.DeferHardIRQs, s.GroFlushNs, n.Name = 2, 200000, ""
 	}, "eth1 MTU", Green, "", ""},
 
+	{"coalescing", func(_ *nic.Interface, s *Settings, _ *NIC) { s.Coalescing = "50 µs" },
+		"eth1 interrupts", Yellow, "50 µs", "wirepaxos nic tune eth1 --coalesce-usecs 0"},
+
 	{"MTU too small", func(i *nic.Interface, _ *Settings, _ *NIC) { i.MTU = 1300 },
 		"eth1 MTU", Yellow, "1300", "mtu 1400"},
 	{"MTU too small for the headers", func(i *nic.Interface, _ *Settings, n *NIC) {
@@ -300,6 +303,9 @@ func TestDriverFindings(t *testing.T) {
 			other.Queue, other.EtherType = 1, 0x88B6
 			n.NICs = append(n.NICs, other)
 		}, "eth1 steering", Yellow, "4 queues", `link = "udp4"`},
+		{"igb, MTU too large for native XDP", func(m *machine, n *Need) {
+			m.nic.Driver, m.nic.MTU, n.Cell, n.NICs[0].Mode = "igb", 3050, 4096, "zerocopy"
+		}, "eth1 MTU", Red, "beyond 3046", "mtu 1500"},
 		{"82599", func(m *machine, _ *Need) { m.nic.Driver, m.settings.RxStep = "ixgbe", 1024 },
 			"eth1 MTU", Green, "with cells of 4096 bytes: with 2048 this NIC would drop " +
 				"packets beyond an MTU of 1006", ""},
@@ -307,7 +313,7 @@ func TestDriverFindings(t *testing.T) {
 			m.nic.XDP, m.settings.RxStep, n.NICs[0].Mode = copyOnly, 1024, "copy"
 		}, "eth1 MTU", Green, "1500", ""},
 		{"82599, MTU too large", func(m *machine, n *Need) {
-			m.nic.MTU, m.settings.RxStep, n.Cell = 3100, 1024, 4096
+			m.nic.Driver, m.nic.MTU, m.settings.RxStep, n.Cell = "ixgbe", 3100, 1024, 4096
 		}, "eth1 MTU", Yellow, "cells of 4096 bytes", "ip link set dev eth1 mtu 1500"},
 		{"82599, little locked memory", func(m *machine, _ *Need) {
 			m.settings.RxStep = 1024
@@ -319,6 +325,16 @@ func TestDriverFindings(t *testing.T) {
 		}, "hugepages", Red, "needs 8", "echo 66"},
 	} {
 		t.Run(c.name, c.check)
+	}
+}
+
+func TestChunkIsAdvisedOnlyIfItHelps(t *testing.T) {
+	m, n := soundMachine(), cluster()
+	longFrames(9000, 8)(m, n)
+	n.NICs[0].MTU = 1400
+	l := Examine(n, m.source(t)).line(t, "eth1 MTU")
+	if l.Mend != "ip link set dev eth1 mtu 1500" {
+		t.Error(l)
 	}
 }
 

@@ -43,7 +43,7 @@ func ThisMachine() *Source {
 func readSettings(i *nic.Interface) Settings {
 	s := Settings{DeferHardIRQs: -1, GroFlushNs: -1}
 	s.Indirection, _ = nic.Indirection(i.Name)
-	s.readOffloads(i)
+	s.readEthtool(i)
 	files, err := netdev.OpenSysfs(i.Name, i.Index)
 	if err != nil {
 		return s
@@ -59,13 +59,15 @@ func readSettings(i *nic.Interface) Settings {
 	return s
 }
 
-func (s *Settings) readOffloads(i *nic.Interface) {
+func (s *Settings) readEthtool(i *nic.Interface) {
 	s.Offloads, s.Fixed = map[string]bool{}, map[string]bool{}
 	if e, err := ethtool.NewEthtool(); err == nil {
 		all, _ := e.FeaturesWithState(i.Name)
 		for name, f := range all {
 			s.Offloads[name], s.Fixed[name] = f.Active, !f.Available || f.NeverChanged
 		}
+		c, _ := e.GetCoalesce(i.Name)
+		s.Coalescing = netdev.Coalescing(i.Driver, c.RxCoalesceUsecs, c.UseAdaptiveRxCoalesce != 0)
 		e.Close()
 	}
 	links, _ := netlink.LinkList()

@@ -1,6 +1,7 @@
 package netdev
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 )
@@ -50,6 +51,32 @@ func QueuesForXDP(driver string, all int) int {
 		return all / 2
 	}
 	return all
+}
+
+// NativeMTU returns the largest MTU at which the driver accepts a native XDP program without
+// multi-buffer support.
+func NativeMTU(driver string) int {
+	switch driver {
+	case "igb", // igb_xdp_setup in igb_main.c
+		"ice",  // ice_max_xdp_frame_size in ice_main.c
+		"i40e": // i40e_max_xdp_frame_size in i40e_main.c
+		return 3046 // a buffer of 3,072 bytes, less header, checksum and two VLAN tags
+	}
+	return 3498 // most others: a page, less headroom and the kernel's own data
+}
+
+// Coalescing describes how the NIC delays receive interrupts, from its ethtool settings. It returns
+// "" if the delay is at most 10 µs.
+func Coalescing(driver string, usecs uint32, adaptive bool) string {
+	// Up to this value rx-usecs selects an adaptive mode: igb_get_coalesce, and its like.
+	modes := map[string]uint32{"igb": 3, "igc": 3, "ixgbe": 1}[driver]
+	switch {
+	case adaptive || usecs > 0 && usecs <= modes:
+		return "adaptive interrupt coalescing delays packets under load"
+	case usecs > 10:
+		return fmt.Sprintf("interrupt coalescing delays packets by up to %d µs", usecs)
+	}
+	return ""
 }
 
 // HashesRaw reports whether the NIC spreads raw Ethernet frames over its queues like IP packets, by

@@ -14,6 +14,19 @@ func TestQueuesForXDP(t *testing.T) {
 	}
 }
 
+func TestCoalescing(t *testing.T) {
+	for _, c := range []struct {
+		driver          string
+		usecs           uint32
+		adaptive, warns bool
+	}{{"ice", 50, false, true}, {"mlx5_core", 8, true, true}, {"ice", 3, false, false},
+		{"igb", 3, false, true}, {"igb", 4, false, false}, {"igb", 0, false, false}} {
+		if got := Coalescing(c.driver, c.usecs, c.adaptive); (got != "") != c.warns {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
 // The X710 hashes all frames; its successor, the E810, only IP packets.
 func TestHashesRaw(t *testing.T) {
 	if !HashesRaw("i40e") || HashesRaw("ice") {
