@@ -220,7 +220,7 @@ func (p *Port) put(f *dataplane.Frame, payload uint64) {
 }
 
 // Flush publishes what TxBurst queued and kicks the driver if it sleeps. A kick may leave packets
-// in the ring: older kernels send 32 a call, and a receiver may be full. The next Flush kicks
+// in the ring: older kernels send 32 a call, and a receiver may be full. A later Flush kicks
 // again. Flush also releases the scatter-gather buffers of completed packets.
 func (p *Port) Flush() {
 	if !p.txPending {
@@ -229,12 +229,37 @@ func (p *Port) Flush() {
 		}
 		return
 	}
+	if p.tx.published != p.tx.next {
+		p.backoff = kickBackoff{}
+	}
 	p.tx.publish()
-	if p.tx.needWakeup() {
+	switch {
+	case !p.tx.needWakeup():
+	case !p.zeroCopy || p.busyPoll || p.backoff.due(dataplane.Now()):
 		p.kickSend()
+	default:
+		p.countWait()
 	}
 	p.txPending = !p.tx.drained()
 	p.reap()
+}
+
+// kickBackoff spaces the kicks for packets that have had one. In zero-copy mode without busy
+// polling a kick sends nothing itself. It schedules the driver, which then drains the ring
+// (igb_xsk_wakeup, ice_xsk_wakeup, mlx5e_xsk_wakeup). need_wakeup stays set meanwhile. Further
+// kicks only make up for a lost one.
+type kickBackoff struct{ next, pauseNs int64 }
+
+const minKickPauseNs, maxKickPauseNs = 1_000_000, 64_000_000
+
+// due reports whether to kick now. If so, it doubles the pause.
+func (b *kickBackoff) due(now int64) bool {
+	if now < b.next {
+		return false
+	}
+	b.pauseNs = min(max(2*b.pauseNs, minKickPauseNs), maxKickPauseNs)
+	b.next = now + b.pauseNs
+	return true
 }
 
 // kickSend makes the driver send what is in the TX ring: sendto(2) without a buffer. It never
@@ -263,7 +288,7 @@ func (p *Port) reap() {
 	if n == 0 {
 		return
 	}
-	p.stall.waits, p.stall.since = 0, 0
+	p.stall.end()
 	if p.cells.long != nil {
 		p.reapLong(n)
 		return

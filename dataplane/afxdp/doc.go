@@ -38,7 +38,8 @@
 // copies of all indices, so that most calls do not touch the cache lines shared with the kernel.
 //
 // The hot path makes a system call, a kick, only if a ring's need_wakeup flag is set
-// ("XDP_USE_NEED_WAKEUP bind flag"). In copy mode that of the TX ring always is.
+// ("XDP_USE_NEED_WAKEUP bind flag"). In copy mode that of the TX ring always is. So it is with
+// Intel's drivers in zero-copy mode, where new packets get one kick (kickBackoff).
 //
 // # Limits
 //

@@ -41,7 +41,7 @@ func (p *Port) interfaceDown() bool {
 func (p *Port) takeOver() {
 	h := &p.handover
 	h.seen = h.changes.Load()
-	p.lastKick = 0
+	p.lastKick, p.backoff = 0, kickBackoff{}
 	if q := h.pending.Swap(nil); q != nil {
 		p.exchange(q)
 	}
@@ -62,8 +62,8 @@ func (p *Port) exchange(q *Port) {
 	p.listener, q.listener = q.listener, p.listener
 	p.busyPoll = q.busyPoll
 	p.txPending, p.gathered = false, gathered{}
-	p.stall.waits, p.stall.since, p.stall.reported = 0, 0, false
-	p.stall.hasNAPI, p.stall.rxBefore = false, p.counters.RxFrames
+	p.stall.end()
+	p.stall.reported, p.stall.hasNAPI, p.stall.rxBefore = false, false, p.counters.RxFrames
 	if p.steering == nil {
 		return // the interface is gone
 	}

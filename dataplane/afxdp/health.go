@@ -55,6 +55,9 @@ func (p *Port) Trouble() (lines []string) {
 	if w.obstacle.text != "" {
 		lines = append(lines, w.line("%s", w.obstacle.text))
 	}
+	if p.stall.stuck.Load() {
+		lines = append(lines, w.line("%s", stuckText))
+	}
 	if h := &w.health; h.bound() && h.MTU < w.needs {
 		lines = append(lines, w.line("%s", w.explainMTU(h.MTU)))
 	}
@@ -85,6 +88,20 @@ func (w *watch) explainMTU(mtu int) string {
 		"lost, and up to %d are sent: run `ip link set dev %s mtu %d`, or restart every process of "+
 		"the cluster with a smaller mtu in its file", mtu, max(fits, 0), w.port.mtu,
 		w.config.Interface, w.needs)
+}
+
+// explainUnsteered returns what to do about n packets on queues without a socket.
+func (w *watch) explainUnsteered(n uint64) string {
+	c := &w.config
+	packets := fmt.Sprintf("--ethertype 0x%04X", c.EtherType)
+	if c.Link == LinkUDP4 {
+		packets = fmt.Sprintf("--udp-port %d", c.UDPPort)
+	}
+	if c.VLAN != 0 {
+		packets += fmt.Sprintf(" --vlan %d", c.VLAN)
+	}
+	return fmt.Sprintf("%d frames came in on queues where no process takes them: if they are for "+
+		"this one, run `wirepaxos nic steer %s %s --queue %d`", n, c.Interface, packets, c.Queue)
 }
 
 // update sets the state of the interface and reports what has changed. It ignores mtu unless the

@@ -40,6 +40,7 @@ type nic struct {
 	virtioMissing []string      // QEMU options that virtio is missing for zero-copy
 	numaNode      int           // of the device, or anyNode
 	irqDelay      time.Duration // interrupt deferral for busy polling, or unknownDelay
+	coalescing    string        // netdev.Coalescing
 }
 
 // lookNIC finds an interface that is up and has the queue. Not every driver checks the queue:
@@ -91,9 +92,10 @@ const unknownDelay = -1
 
 // Tests replace these to simulate another NIC.
 var (
-	driverOf = (*ethtool.Ethtool).DriverName
-	rxStepOf = (*netdev.Sysfs).RxStep
-	rxRingOf = readRxRing
+	driverOf   = (*ethtool.Ethtool).DriverName
+	rxStepOf   = (*netdev.Sysfs).RxStep
+	rxRingOf   = readRxRing
+	coalesceOf = (*ethtool.Ethtool).GetCoalesce
 )
 
 // readRxRing returns the size of the NIC's RX ring; 0 if it is unknown or there is no zero-copy.
@@ -112,6 +114,8 @@ func (n *nic) readDriver() {
 	if e, err := ethtool.NewEthtool(); err == nil {
 		n.driver, _ = driverOf(e, n.name)
 		n.rxRing = rxRingOf(e, n)
+		c, _ := coalesceOf(e, n.name) // zero if the driver has none
+		n.coalescing = netdev.Coalescing(n.driver, c.RxCoalesceUsecs, c.UseAdaptiveRxCoalesce != 0)
 		e.Close()
 	}
 	n.numaNode, n.irqDelay = anyNode, unknownDelay

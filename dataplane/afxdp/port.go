@@ -39,6 +39,7 @@ type Port struct {
 	txPending bool // packets are in the TX ring, published or not
 	busyPoll  bool // an empty RxBurst polls the driver
 	lastKick  unix.Errno
+	backoff   kickBackoff
 	stall     stall
 	counters  dataplane.Counters
 	gathered  gathered
@@ -55,6 +56,7 @@ type Port struct {
 	acceptsUnknown bool
 	base           driverCounters
 	closed         bool
+	keepsProgram   bool // set by CloseKeepingProgram
 
 	handover handover // from the watcher
 	watch    *watch
@@ -228,6 +230,10 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 		return refused
 	}
 	notes := []string{note, p.setBusyPoll(n, &c.BusyPoll)}
+	if !p.busyPoll && n.coalescing != "" {
+		notes = append(notes, fmt.Sprintf("%s: run `wirepaxos nic tune %s --coalesce-usecs 0`",
+			n.coalescing, n.name))
+	}
 	p.watchStalls(c)
 	p.refill()
 	if err := p.steering.enter(c.Queue, p.fd, &p.link); err != nil {
@@ -292,6 +298,9 @@ func (p *Port) Headers(f *dataplane.Frame, _ bool) []byte {
 // program runs in the driver.
 func (p *Port) Info() dataplane.Info {
 	info := p.info
+	if p.stall.stuck.Load() {
+		info.Note = joinNotes(info.Note, stuckText)
+	}
 	if p.lastUnknown != 0 {
 		info.Stranger = p.link.Sender(p.lastUnknown)
 	}
@@ -328,6 +337,14 @@ func (p *Port) RefreshDriverCounters() error {
 	return nil
 }
 
+// CloseKeepingProgram is Close for a process that is about to open the interface again. The XDP
+// program stays attached for that Open, at most for a minute: many drivers reset their link
+// whenever a program is attached or detached.
+func (p *Port) CloseKeepingProgram() error {
+	p.keepsProgram = true
+	return p.Close()
+}
+
 // Close frees the queue and the memory and drops the port's reference to the XDP program.
 func (p *Port) Close() error {
 	if p.closed {
@@ -338,7 +355,9 @@ func (p *Port) Close() error {
 		p.watch.end()
 	}
 	err := p.socket.close()
-	if p.steering != nil {
+	if p.steering != nil && p.keepsProgram {
+		p.steering.keep(p.nic.pins)
+	} else if p.steering != nil {
 		p.steering.closeDescriptors()
 	}
 	if p.listener >= 0 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -22,7 +23,9 @@ import (
 type stall struct {
 	waits    uint32 // kicks and failed allocations since a packet was last completed
 	since    int64  // of the first check that found packets waiting (dataplane.Now); 0: none
-	reported bool   // a stall without busy polling has been reported
+	reported bool   // a stall without busy polling has been logged; later ones are only counted
+
+	stuck atomic.Bool // such a stall lasts
 
 	hasNAPI  bool   // the kernel knows which NAPI instance to poll
 	rxBefore uint64 // frames that the port had received before this socket
@@ -35,7 +38,18 @@ type stall struct {
 const (
 	waitsPerCheck = 64
 	stallNs       = 50_000_000 // longer than an Ethernet flow-control pause
+
+	stuckText = "the NIC completes nothing that is sent: if that lasts, set the interface down " +
+		"and up, or use another queue or mode \"" + ModeCopy + "\""
 )
+
+// end records that the driver has completed a packet.
+func (s *stall) end() {
+	s.waits, s.since = 0, 0
+	if s.stuck.Load() {
+		s.stuck.Store(false)
+	}
+}
 
 // countWait counts a kick or a failed allocation.
 func (p *Port) countWait() {
@@ -68,11 +82,12 @@ func (p *Port) checkStall() {
 	case p.busyPoll:
 		s.since = now
 		p.giveUpBusyPoll()
-	case !s.reported:
-		s.reported = true
+	case !s.stuck.Swap(true):
 		p.counters.TxStalls++
-		p.announce("the NIC completes nothing that is sent: set the interface down and up, or " +
-			"use another queue or mode \"" + ModeCopy + "\"")
+		if !s.reported {
+			s.reported = true
+			p.log(stuckText)
+		}
 	}
 }
 
@@ -92,9 +107,14 @@ func (p *Port) giveUpBusyPoll() {
 	}
 }
 
-// announce adds a line to Info and reports it, on a goroutine of its own: the loop must not block.
+// announce adds a line to Info and logs it.
 func (p *Port) announce(text string) {
 	p.info.Note = joinNotes(p.info.Note, text)
+	p.log(text)
+}
+
+// log reports a line on a goroutine of its own: the loop must not block.
+func (p *Port) log(text string) {
 	if p.stall.tell != nil {
 		go p.stall.tell(fmt.Sprintf("%s queue %d: %s", p.info.Interface, p.info.Queue, text))
 	}

@@ -2,10 +2,12 @@ package afxdp
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -103,10 +105,53 @@ func TestStuckDevice(t *testing.T) {
 	if len(s.told) != 0 {
 		t.Fatal("told more than once")
 	}
+	s.p.watch = &watch{}
+	if got := s.p.Trouble(); len(got) != 1 || !contains(got[0], "completes nothing") {
+		t.Errorf("while it lasts: %q", got)
+	}
 	s.k.transmit(3)
 	s.p.Flush()
-	if s.p.stall.waits != 0 {
-		t.Fatalf("%d waits", s.p.stall.waits)
+	if s.p.stall.waits != 0 || s.p.Trouble() != nil || contains(s.p.Info().Note, stuckText) {
+		t.Fatalf("afterwards: %d waits, %q, %+v", s.p.stall.waits, s.p.Trouble(), s.p.Info())
+	}
+}
+
+// In zero-copy mode new packets get one kick, and more only after pauses that double.
+func TestKicksBackOff(t *testing.T) {
+	s := newStalling(t)
+	s.p.busyPoll = false
+	for kicks := range uint64(3) {
+		send(t, s.p, 1)
+		s.p.Flush()
+		s.p.backoff.next += int64(time.Hour) // however slow this test is
+		s.kicks(0)
+		if got := s.p.counters.TxSyscalls; got != kicks+1 {
+			t.Fatalf("%d kicks for %d bursts", got, kicks+1)
+		}
+	}
+	var b kickBackoff
+	var at []int64
+	for ms := range int64(200) {
+		if b.due(ms * 1e6) {
+			at = append(at, ms)
+		}
+	}
+	if !slices.Equal(at, []int64{0, 1, 3, 7, 15, 31, 63, 127, 191}) {
+		t.Errorf("kicks at %v ms", at)
+	}
+}
+
+func TestCoalescingIsNoted(t *testing.T) {
+	real := coalesceOf
+	t.Cleanup(func() { coalesceOf = real })
+	coalesceOf = func(*ethtool.Ethtool, string) (ethtool.Coalesce, error) {
+		return ethtool.Coalesce{RxCoalesceUsecs: 50}, nil
+	}
+	newNet(t, 1)
+	ca, _ := ends(LinkEthernet)
+	const want = "50 µs: run `wirepaxos nic tune wpa --coalesce-usecs 0`"
+	if note := openPort(t, ca).Info().Note; !contains(note, want) {
+		t.Error(note)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/cilium/ebpf"
@@ -60,7 +61,30 @@ func openSteering(n *nic) (*steering, *Error) {
 	return nil, fault(ErrProgram, err, "`ip link show dev %s` shows what is attached", n.name)
 }
 
+// kept has the programs of CloseKeepingProgram, by nic.pins. The next Open takes the descriptors
+// over, since it may lack the capability to join a program.
+var kept sync.Map
+
+// keep leaves the descriptors to the next Open of the interface. It closes them if none comes.
+func (s *steering) keep(pins string) {
+	if old, ok := kept.Swap(pins, s); ok {
+		old.(*steering).closeDescriptors()
+	}
+	time.AfterFunc(time.Minute, func() {
+		if kept.CompareAndDelete(pins, s) {
+			s.closeDescriptors()
+		}
+	})
+}
+
 func tryOpenSteering(n *nic) (*steering, error) {
+	if found, ok := kept.LoadAndDelete(n.pins); ok {
+		s := found.(*steering)
+		if !s.isDetached() {
+			return s, nil
+		}
+		s.closeDescriptors()
+	}
 	id, native, err := n.attachedProgram()
 	if err != nil {
 		return nil, err

@@ -89,6 +89,8 @@ func TestVLAN(t *testing.T) {
 func TestUnsteeredIsCounted(t *testing.T) {
 	newNet(t, 2)
 	ca, cb := ends(LinkEthernet)
+	told := &lines{}
+	ca.Tell = told.tell
 	a := openPort(t, ca)
 	b0, b1 := openPort(t, cb), openPort(t, onQueue(cb, 1))
 	exchange(t, a, b0)
@@ -104,6 +106,8 @@ func TestUnsteeredIsCounted(t *testing.T) {
 		refresh(t, a)
 		return a.Counters().Unsteered == frames
 	})
+	refresh(t, a)
+	told.expect(t, a, "`wirepaxos nic steer wpa --ethertype 0x88B5 --queue 0`")
 	// A port that opens later does not count earlier frames.
 	a1 := openPort(t, onQueue(ca, 1))
 	refresh(t, a1)

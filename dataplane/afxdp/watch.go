@@ -213,11 +213,21 @@ func (w *watch) concerns(message []byte) bool {
 	return len(message) >= at+4 && int(binary.NativeEndian.Uint32(message[at:])) == w.index
 }
 
-// CheckProgram counts the packets for us on queues without a socket, for RefreshDriverCounters. It
-// also checks whether our program is still attached, and has it attached again if not. It is safe
-// for concurrent use until Close, so its system calls need not block the loop.
+// CheckProgram counts the packets for us on queues without a socket, for RefreshDriverCounters, and
+// logs the first ones. It also checks whether our program is still attached, and has it attached
+// again if not. It is safe for concurrent use until Close, so its system calls need not block the
+// loop.
 func (p *Port) CheckProgram() error {
 	w := p.watch
+	before := w.unsteered.Load()
+	err := w.checkProgram()
+	if n := w.unsteered.Load(); before == 0 && n > 0 {
+		w.tell("%s", w.explainUnsteered(n))
+	}
+	return err
+}
+
+func (w *watch) checkProgram() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.program == nil {

@@ -131,7 +131,7 @@ func portWarnings(ports []PortStatus) (t warnings) {
 			t.add("%s: frames of ours come in on queues where no process takes them and go to the "+
 				"kernel: steer them here, or reduce the NIC to the queues in use", p.Interface)
 		}
-		if p.TxStalls > 0 {
+		if p.TxStalls > 0 && p.BusyPoll == "stalled" { // the port itself warns of a present stall
 			t.add("%s queue %d: packets that were sent stayed with the driver: %s",
 				p.Interface, p.Queue, p.Note)
 		}

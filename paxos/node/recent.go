@@ -99,11 +99,6 @@ func (h *faultHistory) recent(s *control.Status) *control.Status {
 			*n = 0
 		}
 	}
-	for i, port := range s.Ports {
-		if port.TxFrames == old.Ports[i].TxFrames { // a stall counts once, however long it lasts
-			c.Ports[i].TxStalls = port.TxStalls
-		}
-	}
 	if c.Border.Dropped[paxos.DropSettings] == 0 {
 		c.Senders = nil // any with another cluster file has ended
 	}

@@ -36,10 +36,10 @@ func setCounters(v reflect.Value, n uint64) {
 
 // No counter of the status causes a warning once it stands still.
 func TestEveryCounterWarningEnds(t *testing.T) {
-	status := func(faults, sent uint64) *control.Status {
+	status := func(faults uint64) *control.Status {
 		s := &control.Status{}
 		setCounters(reflect.ValueOf(s).Elem(), faults)
-		s.Ports[0].RxFrames, s.Ports[0].TxFrames = 0, sent
+		s.Ports[0].RxFrames, s.Ports[0].BusyPoll = 0, "stalled"
 		s.Keys, s.Senders[0].Differs = nil, true
 		s.Loop.FIFOGivenBack = 0 // that lasts until a restart
 		return s
@@ -48,22 +48,19 @@ func TestEveryCounterWarningEnds(t *testing.T) {
 	trouble := func(s *control.Status) []string {
 		return control.Trouble(cluster.New(), "", h.recent(s))
 	}
-	all := len(trouble(status(1, 2)))
+	all := len(trouble(status(1)))
 	for i := range samplesKept {
-		if got := trouble(status(1, 2)); len(got) != all || all < 18 {
+		if got := trouble(status(1)); len(got) != all || all < 18 {
 			t.Fatalf("after %d samples: %q", i, got)
 		}
-		h.add(status(1, 1))
+		h.add(status(1))
 	}
-	s := status(1, 2)
-	if got := trouble(s); len(got) != 0 || !reflect.DeepEqual(s, status(1, 2)) {
+	s := status(1)
+	if got := trouble(s); len(got) != 0 || !reflect.DeepEqual(s, status(1)) {
 		t.Errorf("warnings stay, or the status has lost its counters: %q", got)
 	}
-	if got := trouble(status(2, 2)); len(got) != all {
+	if got := trouble(status(2)); len(got) != all {
 		t.Errorf("after new faults: %q", got)
-	}
-	if got := trouble(status(1, 1)); len(got) != 1 || !strings.Contains(got[0], "the driver") {
-		t.Errorf("a NIC that still sends nothing: %q", got)
 	}
 }
 
