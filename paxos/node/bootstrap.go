@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -33,13 +34,13 @@ const (
 //
 // At its first start a replica creates the cluster together with all other replicas of the file, or
 // discovers their cluster and joins it as a new member. With noFound it only joins. Later starts
-// need no other node. A client discovers the cluster from a majority at each start. Found blocks
-// until that is done or ctx ends, and reports the awaited nodes to Warn or Log. PROTOCOL.md,
-// "Founding", has the rules.
+// need no other node. A client discovers the cluster at each start, from a majority or from a
+// replica on its own NIC. Found blocks until that is done or ctx ends, and reports the awaited
+// nodes to Warn or Log. PROTOCOL.md, "Founding", has the rules.
 //
 // The result has a copy of File with all its groups, and the node's persistent id in Nodes. That id
 // differs from the given one if the list was reordered. Open the node soon: the other replicas may
-// still need its reply.
+// still need its reply, and an XDP program stays attached for it.
 func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 	if s.File.Cluster != 0 {
 		return s, nil
@@ -85,15 +86,17 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 // bootstrap drives a found.Founder with a port, a clock and a disk.
 type bootstrap struct {
 	*found.Founder
-	spec      Spec
-	id, owner paxos.NodeID // as in found.Header
-	pin       *storage.Pin // nil: the node is a client
-	guard     *seal.Guard  // nil: it has no keys
-	lane      *lane
-	portMu    sync.Mutex // guards the port
-	names     *resolver
-	peers     []dataplane.Peer // by index in the list; NoPeer: this node
-	refused   paxos.Drop       // the first reason for which a frame was dropped
+	spec       Spec
+	id, owner  paxos.NodeID // as in found.Header
+	pin        *storage.Pin // nil: the node is a client
+	guard      *seal.Guard  // nil: it has no keys
+	lane       *lane
+	xdp        *afxdp.Port        // the lane's port; nil: it is another kind
+	neighbours []cluster.Endpoint // the replicas on a client's NIC
+	portMu     sync.Mutex         // guards the port
+	names      *resolver
+	peers      []dataplane.Peer // by index in the list; NoPeer: this node
+	refused    paxos.Drop       // the first reason for which a frame was dropped
 
 	askedNonce            uint64
 	asked, conflictFreeAt time.Time
@@ -102,8 +105,8 @@ type bootstrap struct {
 }
 
 // wait exchanges bootstrap frames until the cluster has started.
-func (w *bootstrap) wait(ctx context.Context) error {
-	err := w.pin.Save(w.Kept())
+func (w *bootstrap) wait(ctx context.Context) (err error) {
+	err = w.pin.Save(w.Kept())
 	if err != nil || w.Status().Phase == found.Begun {
 		return err
 	}
@@ -111,7 +114,12 @@ func (w *bootstrap) wait(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer w.lane.port.Close()
+	defer func() {
+		if w.xdp != nil && err == nil {
+			_ = w.xdp.CloseKeepingProgram() // for Open
+		}
+		_ = w.lane.port.Close()
+	}()
 	defer w.followNames(ctx)()
 	w.conflictFreeAt = time.Now()
 	for w.Status().Phase != found.Begun {
@@ -163,6 +171,10 @@ func (w *bootstrap) open() error {
 		return err
 	}
 	w.lane, w.names = newLane(wires.ports[0], found.FrameSize), wires.names
+	w.xdp, _ = w.lane.port.(*afxdp.Port)
+	if w.pin == nil {
+		w.neighbours = onSameNIC(s.File, local, far)
+	}
 	for _, n := range w.List.Servers {
 		peer := dataplane.NoPeer
 		for _, e := range far {
@@ -197,6 +209,12 @@ func (w *bootstrap) followNames(ctx context.Context) (stop func()) {
 func (w *bootstrap) ask() {
 	if w.Nonce() == w.askedNonce && time.Since(w.asked) < askPause {
 		return
+	}
+	for _, e := range w.neighbours {
+		w.TakeFromNeighbour(askNeighbour(e))
+	}
+	if w.xdp != nil { // a wrong queue looks like silent peers
+		_ = errors.Join(w.xdp.CheckProgram(), w.xdp.RefreshDriverCounters()) // the last count stays
 	}
 	w.asked, w.askedNonce = time.Now(), w.Nonce()
 	for i, peer := range w.peers {
@@ -260,11 +278,15 @@ func (w *bootstrap) report() error {
 }
 
 func (w *bootstrap) waits() string {
-	if w.refused == paxos.DropNone {
-		return w.Waits()
+	text := w.Waits()
+	if w.lane.port.Counters().Unsteered > 0 {
+		text += "; frames come in on other queues of the NIC: steer them (`wirepaxos nic steer`)"
 	}
-	return fmt.Sprintf("%s; frames were dropped (%v): give all nodes the same key and release",
-		w.Waits(), w.refused)
+	if w.refused != paxos.DropNone {
+		text += fmt.Sprintf("; frames were dropped (%v): give all nodes the same key and release",
+			w.refused)
+	}
+	return text
 }
 
 // result returns the Spec of the bootstrapped cluster.

@@ -95,6 +95,14 @@ func (f *Founder) Take(i int, nonce uint64, answer Status) {
 	f.step()
 }
 
+// TakeFromNeighbour handles the status of a server on a client's own NIC. The client believes that
+// server alone, because the other servers' answers arrive on its queue (F5).
+func (f *Founder) TakeFromNeighbour(s Status) {
+	if f.Address == "" && s.Phase == Begun {
+		f.pin(s.Charter)
+	}
+}
+
 func (f *Founder) step() {
 	if f.status.Phase < Pinned && !f.adopt() && f.Address != "" && !f.NoFound {
 		f.propose()
