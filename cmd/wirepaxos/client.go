@@ -100,6 +100,7 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 		return errors.New("--take-over: name the sessions to resume with --session-file")
 	}
 	c.AllowMore, c.Load.Sampled = !l.flags.Changed("clients"), o.sampled
+	o.ready = c.Load.Ready
 	if l.progress {
 		c.Progress = l.updates()
 	}

@@ -30,6 +30,7 @@ type nodeFlags struct {
 	multicast, udpSegment  string
 	heartbeat, timeout     time.Duration
 	writeTime              time.Duration
+	ready                  time.Duration // limits the wait for the bootstrap; 0: no limit
 	extra                  []string
 	quiet, sampled         bool
 	log                    string

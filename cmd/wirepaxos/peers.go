@@ -20,6 +20,10 @@ import (
 func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, []uint16, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if o.ready > 0 {
+		ctx, stop = context.WithTimeoutCause(ctx, o.ready, fmt.Errorf("--ready %v passed", o.ready))
+		defer stop()
+	}
 	o.state = peers.StateDir(o.command, o.state)
 	ids, err := []uint16{0}, error(nil)
 	if o.ids != "" || role == cluster.Client {
@@ -62,7 +66,8 @@ func (o *nodeFlags) checkFounding(f *cluster.File, id uint16) error {
 	replica, err := host.Locate(context.Background(), f, 0, o.iface)
 	if err == nil {
 		return fmt.Errorf("%s is the NIC of replica %d, and a switch sends no frame back to it: run "+
-			"the client on another machine", o.iface, replica)
+			"the client on another machine, or list it in the cluster file of all nodes, with this "+
+			"NIC's address and a queue of its own", o.iface, replica)
 	}
 	return nil
 }
