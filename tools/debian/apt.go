@@ -14,8 +14,8 @@ import (
 type Apt struct{ folder string }
 
 // NewApt writes the configuration below folder. It uses the mirror and suites of the machine's apt
-// sources, plus suite if that is not empty.
-func NewApt(folder, suite string) (*Apt, error) {
+// sources, plus suites, which are separated by blanks.
+func NewApt(folder, suites string) (*Apt, error) {
 	for _, tool := range []string{"apt-get", "apt-cache", "dpkg-deb"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return nil, missing("there is no %s", tool)
@@ -27,7 +27,7 @@ func NewApt(folder, suite string) (*Apt, error) {
 			return nil, err
 		}
 	}
-	found, err := copySources("/etc/apt", filepath.Join(a.folder, "sources"), suite)
+	found, err := copySources("/etc/apt", filepath.Join(a.folder, "sources"), suites)
 	if err != nil {
 		return nil, fmt.Errorf("read apt's sources: %w", err)
 	}

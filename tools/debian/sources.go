@@ -28,8 +28,8 @@ var forms = map[string]form{
 var unused = regexp.MustCompile(`(?mi)^(Types:\s*deb-src|Enabled:\s*no)\s*$`)
 
 // copySources copies the Debian archive's apt source entries between two folders, and returns their
-// number. If suite is not empty, it adds a copy of the first entry for that suite.
-func copySources(from, to, suite string) (found int, err error) {
+// number. It adds a copy of the first entry for each of suites, which are separated by blanks.
+func copySources(from, to, suites string) (found int, err error) {
 	files, err := filepath.Glob(filepath.Join(from, "sources.list.d", "*"))
 	if err != nil {
 		return 0, err
@@ -49,9 +49,10 @@ func copySources(from, to, suite string) (found int, err error) {
 				continue
 			}
 			kept = append(kept, entry)
-			if found == 0 && suite != "" {
+			for suite := range strings.FieldsSeq(suites) {
 				kept = append(kept, f.suites.ReplaceAllString(entry, "${1}"+suite))
 			}
+			suites = ""
 			found++
 		}
 		if err := os.WriteFile(filepath.Join(to, filepath.Base(name)),

@@ -138,7 +138,8 @@ func long(r *results) {
 	if os.Getenv("WIREPAXOS_VMLAB") == "0" {
 		r.skip("zerocopy", "switched off by WIREPAXOS_VMLAB=0")
 	} else {
-		r.check("zerocopy", "go", "run", "./tools/vmlab")
+		// The guest with igb would add minutes to a first run.
+		r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
 	}
 }
 

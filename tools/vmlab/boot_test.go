@@ -18,7 +18,7 @@ import (
 // starts has a line for each start. $first is the first step, $n the number of the start.
 func fakeKit(t *testing.T, body string) (k *kit, starts string) {
 	t.Helper()
-	k = &kit{Kernel: "7.3", folder: t.TempDir()}
+	k = &kit{Kernel: "7.3", folder: t.TempDir(), lab: virtioLab}
 	program := filepath.Join(k.root(), "usr/bin/qemu-system-x86_64")
 	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
 		t.Fatal(err)
@@ -146,7 +146,7 @@ func TestFirstStepIsOnTheCommandLine(t *testing.T) {
 
 // Each NIC has a device and a network backend. Those on taps inherit a file for each queue.
 func TestNICArguments(t *testing.T) {
-	args, files := nicArguments("/f", nil)
+	args, files := virtioLab.nicArguments("/f", nil)
 	if text := strings.Join(args, " "); len(files) != 0 || strings.Contains(text, "tap,") ||
 		strings.Contains(text, "pair0") ||
 		!strings.Contains(text,
@@ -157,7 +157,7 @@ func TestNICArguments(t *testing.T) {
 	pair := plugged(plugTaps)
 	t2 := &taps{queues: map[string][]*os.File{pair[0].name: make([]*os.File, 2),
 		pair[1].name: make([]*os.File, 2)}}
-	args, files = nicArguments("/f", t2)
+	args, files = virtioLab.nicArguments("/f", t2)
 	if text := strings.Join(args, " "); len(files) != 4 || !strings.Contains(text, "fds=3:4") ||
 		!strings.Contains(text, "fds=5:6") ||
 		strings.Count(text, "mq=on,vectors=6") != 2 {

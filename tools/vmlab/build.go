@@ -38,7 +38,7 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		}
 		a.file(p.name[1:], 0o755, content)
 	}
-	for _, name := range modules {
+	for _, name := range k.lab.modules {
 		content, err := os.ReadFile(k.module(name))
 		if err != nil {
 			return "", err
@@ -47,6 +47,11 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		a.file(file[1:], 0o644, content)
 		s.Modules = append(s.Modules, file)
 	}
+	readme, err := os.ReadFile("README.md")
+	if err != nil {
+		return "", err
+	}
+	a.file("etc/README.md", 0o644, readme)
 	a.file("etc/cluster.toml", 0o644, []byte(clusterFile()))
 	if err := addStates(a, folder); err != nil {
 		return "", err

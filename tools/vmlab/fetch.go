@@ -27,34 +27,32 @@ type kit struct {
 	Kernel   string   `json:"kernel"`
 	Packages []string `json:"packages"` // name_version_architecture.deb of each
 	folder   string
+	lab      *lab
 }
 
 // kitForm is increased when the files of a kit change, so that older kits are replaced.
 const kitForm = 1
 
-// minKernel is the first kernel whose virtio_net has zero-copy in both directions.
-var minKernel = [2]int{6, 13}
-
-// modules are loaded by the guest, in this order.
-var modules = []string{"failover", "net_failover", "virtio_net"}
+// minKernel is the first kernel whose virtio_net and igb have zero-copy in both directions.
+var minKernel = [2]int{6, 14}
 
 func (k *kit) kernelImage() string { return filepath.Join(k.folder, "vmlinuz") }
 func (k *kit) module(name string) string {
-	return filepath.Join(k.folder, "modules", name+".ko.xz")
+	return filepath.Join(k.folder, "modules", filepath.Base(name)+".ko.xz")
 }
 func (k *kit) root() string { return filepath.Join(k.folder, "root") }
 
 // obtainKit returns the kit in the cache, and fetches it first if necessary. Other processes wait
 // meanwhile.
-func obtainKit(ctx context.Context, cache, suite string, longest time.Duration,
+func (l *lab) obtainKit(ctx context.Context, cache, suite string, longest time.Duration,
 	say func(string, ...any)) (*kit, error) {
-	c := debian.Cached{Cache: cache, Name: "vmlab", Longest: longest, Say: say,
+	c := debian.Cached{Cache: cache, Name: l.name, Longest: longest, Say: say,
 		Sound: func(folder string) bool {
-			_, err := readKit(folder)
+			_, err := l.readKit(folder)
 			return err == nil
 		},
 		Fill: func(ctx context.Context, folder string) error {
-			return fetchKit(ctx, folder, suite, say)
+			return l.fetchKit(ctx, folder, suite, say)
 		}}
 	folder, err := c.Obtain(ctx)
 	if errors.Is(err, debian.ErrMissing) {
@@ -63,16 +61,16 @@ func obtainKit(ctx context.Context, cache, suite string, longest time.Duration,
 	if err != nil {
 		return nil, err
 	}
-	return readKit(folder)
+	return l.readKit(folder)
 }
 
 // readKit returns the kit in a folder. A kit is renamed into place, so it is never partial.
-func readKit(folder string) (*kit, error) {
+func (l *lab) readKit(folder string) (*kit, error) {
 	text, err := os.ReadFile(filepath.Join(folder, "kit.json"))
 	if err != nil {
 		return nil, err
 	}
-	k := &kit{}
+	k := &kit{lab: l}
 	if err := json.Unmarshal(text, k); err != nil {
 		return nil, err
 	}
@@ -86,25 +84,29 @@ func readKit(folder string) (*kit, error) {
 	return k, nil
 }
 
-// fetchKit makes a kit in folder/vmlab. apt checks the signatures of all packages; nothing is
+// fetchKit makes a kit below folder. apt checks the signatures of all packages; nothing is
 // installed.
-func fetchKit(ctx context.Context, folder, suite string, say func(string, ...any)) error {
-	a, err := debian.NewApt(folder, suite)
+func (l *lab) fetchKit(ctx context.Context, folder, suite string, say func(string, ...any)) error {
+	suites := suite
+	if base, ok := strings.CutSuffix(suite, "-backports"); ok && l.newQEMU {
+		suites += " " + base
+	}
+	a, err := debian.NewApt(folder, suites)
 	if err != nil {
 		return err
 	}
 	if err := a.Update(ctx); err != nil {
 		return err
 	}
-	kernel, err := newestKernel(ctx, a, suite)
+	kernel, err := l.newestKernel(ctx, a, suite)
 	if err != nil {
 		return err
 	}
-	k := &kit{Form: kitForm, Kernel: kernel, folder: filepath.Join(folder, "vmlab")}
+	k := &kit{Form: kitForm, Kernel: kernel, folder: filepath.Join(folder, l.name), lab: l}
 	if err := os.MkdirAll(filepath.Join(k.folder, "modules"), 0o755); err != nil {
 		return err
 	}
-	packages, err := download(ctx, a, kernel, say)
+	packages, err := l.download(ctx, a, kernel, say)
 	if err != nil {
 		return err
 	}
@@ -144,10 +146,9 @@ func (k *kit) takeKernel() error {
 	if _, err := os.Stat(k.kernelImage()); err != nil {
 		return fmt.Errorf("no kernel in the packages of %s", k.Kernel)
 	}
-	for i, place := range []string{"net/core/failover", "drivers/net/net_failover",
-		"drivers/net/virtio_net"} {
+	for _, place := range k.lab.modules {
 		if err := os.Rename(filepath.Join(tree, "kernel", place+".ko.xz"),
-			k.module(modules[i])); err != nil {
+			k.module(place)); err != nil {
 			return fmt.Errorf("module %s of kernel %s: %w", place, k.Kernel, err)
 		}
 	}
@@ -156,7 +157,7 @@ func (k *kit) takeKernel() error {
 
 // qemu is how to run QEMU.
 type qemu struct {
-	program string
+	command []string // the program, after its own loader if it has one
 	args    []string // where its firmware is
 	env     []string // where its libraries are
 }
@@ -166,17 +167,20 @@ func findQEMU(k *kit) (*qemu, error) {
 	root := k.root()
 	libraries := filepath.Join(root, "usr/lib/x86_64-linux-gnu")
 	q := &qemu{
-		program: filepath.Join(root, "usr/bin/qemu-system-x86_64"),
+		command: []string{filepath.Join(root, "usr/bin/qemu-system-x86_64")},
 		args: []string{"-L", filepath.Join(root, "usr/share/seabios"), "-L",
 			filepath.Join(root, "usr/share/qemu")},
 		env: append(os.Environ(), "LD_LIBRARY_PATH="+libraries+":"+filepath.Join(root,
 			"lib/x86_64-linux-gnu"),
 			"QEMU_MODULE_DIR="+filepath.Join(libraries, "qemu")),
 	}
-	cmd := exec.Command(q.program, "--version")
+	if k.lab.newQEMU {
+		q.command = []string{filepath.Join(libraries, "ld-linux-x86-64.so.2"), q.command[0]}
+	}
+	cmd := exec.Command(q.command[0], append(q.command[1:], "--version")...)
 	cmd.Env = q.env
 	if output, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("%s --version: %w: %s", q.program, err, output)
+		return nil, fmt.Errorf("%s --version: %w: %s", q.command, err, output)
 	}
 	return q, nil
 }

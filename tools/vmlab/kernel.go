@@ -9,16 +9,15 @@ import (
 	"wirepaxos/tools/debian"
 )
 
-var kernelPackage = regexp.MustCompile(
-	`(?m)^linux-binary-(((\d+)\.(\d+))\S*-cloud-amd64)(?: -.*)?$`)
-
 // newestKernel returns the version of the newest kernel in the lists.
-func newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, error) {
+func (l *lab) newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, error) {
 	output, err := a.Run(ctx, "apt-cache", "search", "--names-only",
-		"^linux-binary-.*-cloud-amd64$")
+		"^linux-binary-.*"+l.flavour+"$")
 	if err != nil {
 		return "", err
 	}
+	kernelPackage := regexp.MustCompile(
+		`(?m)^linux-binary-(((\d+)\.(\d+))\S*\d` + l.flavour + `)(?: -.*)?$`)
 	best, newest := "", minKernel
 	for _, found := range kernelPackage.FindAllStringSubmatch(string(output), -1) {
 		major, _ := strconv.Atoi(found[3])
@@ -41,12 +40,15 @@ func newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, err
 var packageURI = regexp.MustCompile(`(?m)^'[^']+' (\S+\.deb) (\d+) `)
 
 // download fetches the kernel and QEMU with its missing libraries, and returns the files.
-func download(ctx context.Context, a *debian.Apt, kernel string,
+func (l *lab) download(ctx context.Context, a *debian.Apt, kernel string,
 	say func(string, ...any)) ([]string, error) {
-	const emulator = "qemu-system-x86"
+	install := []string{"-qq", "-y", "--reinstall", "install", "qemu-system-x86"}
+	if l.newQEMU { // nothing counts as installed, so libc comes along
+		install = append(install, "-o", "Dir::State::status=/dev/null")
+	}
 	total := 0.0
 	lists := [][]string{
-		{"-qq", "-y", "--reinstall", "--print-uris", "install", emulator},
+		append([]string{"--print-uris"}, install...),
 		{"-qq", "--print-uris", "download", "linux-binary-" + kernel, "linux-modules-" + kernel},
 	}
 	for _, args := range lists {
@@ -60,8 +62,7 @@ func download(ctx context.Context, a *debian.Apt, kernel string,
 		}
 	}
 	say("  %.0f MB of packages", total)
-	if output, err := a.Run(ctx, "apt-get", "-qq", "-y", "--reinstall", "--download-only",
-		"install", emulator); err != nil {
+	if output, err := a.Run(ctx, "apt-get", append(install, "--download-only")...); err != nil {
 		return nil, missing("QEMU cannot be fetched: %s", debian.LastLine(output))
 	}
 	if output, err := a.Run(ctx, "apt-get",

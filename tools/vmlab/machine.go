@@ -46,11 +46,8 @@ var (
 
 // arguments returns QEMU's arguments, and the files that it inherits.
 func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
-	// mem and nokaslr: see the bug in virtio_net in the doc of nictest.
-	kernel :=
-		fmt.Sprintf(
-			"console=ttyS0 quiet nokaslr mitigations=off panic=-1 oops=panic isolcpus=%[1]d nohz_full=%[1]d hugepages=64 mem=1G %s%d",
-			cores-1, script.FirstArgument, m.first)
+	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic %s %s%d",
+		m.kit.lab.kernel, script.FirstArgument, m.first)
 	args = append([]string{"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none",
 		"-monitor", "none",
 		"-chardev", "stdio,id=console,signal=off", "-serial", "chardev:console", "-M", "q35",
@@ -61,7 +58,7 @@ func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 	} else {
 		args = append(args, "-accel", "tcg,thread=multi", "-cpu", "max")
 	}
-	ofNICs, files := nicArguments(m.folder, m.taps)
+	ofNICs, files := m.kit.lab.nicArguments(m.folder, m.taps)
 	return append(args, ofNICs...), files
 }
 
@@ -74,7 +71,7 @@ func (m *machine) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	args, files := m.arguments(q)
-	cmd := exec.CommandContext(ctx, q.program, args...)
+	cmd := exec.CommandContext(ctx, q.command[0], append(q.command[1:], args...)...)
 	cmd.Env, cmd.ExtraFiles, cmd.WaitDelay = q.env, files, 2*time.Second
 	// The kernel kills QEMU when the thread that started it ends, and so when this process does.
 	runtime.LockOSThread()

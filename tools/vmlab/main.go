@@ -11,6 +11,9 @@
 // NICs on a hub inside QEMU, which is faster. NICs with several queues are on taps, which need
 // root. All figures compare the modes with each other; they say nothing about a real NIC.
 //
+// A second guest has Linux's igb driver on an emulated Intel 82576. It runs the --peers lines of
+// README.md, and counts the kicks. It needs a newer QEMU and another kernel.
+//
 // Where the packages cannot be fetched, vmlab prints "skipped: " and the reason, and succeeds. The
 // exit status is 1 if a step failed, 2 after any other error.
 package main
@@ -41,6 +44,7 @@ type options struct {
 	timeout time.Duration
 	fetch   time.Duration
 	verbose bool
+	igb     bool
 }
 
 func main() {
@@ -54,6 +58,7 @@ func main() {
 	flag.DurationVar(&o.timeout, "timeout", 6*time.Minute, "longest time for the virtual machine")
 	flag.DurationVar(&o.fetch, "fetch-timeout", 10*time.Minute,
 		"longest time to fetch the packages")
+	flag.BoolVar(&o.igb, "igb", true, "also boot the guest with igb NICs")
 	flag.BoolVar(&o.verbose, "v", false, "print all output of the guest")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -77,7 +82,6 @@ func main() {
 
 // check does everything but print the final error.
 func check(ctx context.Context, o *options, out io.Writer) error {
-	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
 	steps, err := o.chosen()
 	if err != nil {
 		return err
@@ -85,11 +89,24 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 	if runtime.GOARCH != "amd64" {
 		return missing("its QEMU and kernel are for amd64, and this is %s", runtime.GOARCH)
 	}
+	for _, l := range []*lab{virtioLab, igbLab} {
+		own := slices.DeleteFunc(slices.Clone(steps),
+			func(s script.Step) bool { return s.IGB != (l == igbLab) })
+		if len(own) > 0 && err == nil {
+			err = o.checkIn(ctx, l, own, out)
+		}
+	}
+	return err
+}
+
+// checkIn does steps in one kind of guest.
+func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out io.Writer) error {
+	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
 	cache, err := debian.CacheFolder()
 	if err != nil {
 		return err
 	}
-	k, err := obtainKit(ctx, cache, o.suite, o.fetch, say)
+	k, err := l.obtainKit(ctx, cache, o.suite, o.fetch, say)
 	if err != nil {
 		return err
 	}
@@ -99,13 +116,13 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 	}
 	defer os.RemoveAll(folder)
 	t, err := newTaps(plugged(plugTaps))
-	if err != nil {
+	if err != nil && l == virtioLab {
 		say("skipped: the NICs of several queues: they need %v", err)
 		steps = slices.DeleteFunc(steps, func(s script.Step) bool { return s.Taps })
 	}
 	t.close() // each machine gets new ones: queues that QEMU has closed stay closed
 	s := &script.Script{Steps: steps}
-	for _, n := range present(t) {
+	for _, n := range l.present(t) {
 		s.NICs = append(s.NICs, script.NIC{MAC: n.mac, Name: n.name})
 	}
 	begun := time.Now()
@@ -131,7 +148,7 @@ func (o *options) chosen() ([]script.Step, error) {
 	names := ""
 	for _, s := range allSteps() {
 		names += " " + s.Name
-		if pattern.MatchString(s.Name) {
+		if pattern.MatchString(s.Name) && (o.igb || !s.IGB) {
 			steps = append(steps, s)
 		}
 	}

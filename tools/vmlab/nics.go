@@ -30,7 +30,35 @@ const (
 	unresettable = ",queue_reset=off"
 )
 
-// nics are all NICs of the guest.
+// lab is a kind of guest.
+type lab struct {
+	name    string   // of its folder in the cache
+	flavour string   // of Debian's kernel
+	modules []string // the guest loads them in this order
+	kernel  string   // parameters
+	newQEMU bool     // QEMU is of the kernel's Debian release, with all its libraries
+	nics    []machineNIC
+}
+
+var (
+	virtioLab = &lab{name: "vmlab", flavour: "-cloud-amd64", nics: nics,
+		modules: []string{"net/core/failover", "drivers/net/net_failover",
+			"drivers/net/virtio_net"},
+		// mem and nokaslr: see the bug in virtio_net in the doc of nictest.
+		kernel: fmt.Sprintf("nokaslr mem=1G isolcpus=%d nohz_full=%[1]d hugepages=64", cores-1)}
+	// QEMU emulates Intel's 82576 from 8.0 on.
+	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true, kernel: "no_timer_check",
+		modules: []string{"drivers/dca/dca", "drivers/i2c/algos/i2c-algo-bit",
+			"drivers/net/ethernet/intel/igb/igb"},
+		nics: []machineNIC{
+			{"igb1", "02:00:00:00:00:01", plugHubs + 1, ""},
+			{"igb2", "02:00:00:00:00:02", plugHubs + 1, ""},
+			{"igb3", "02:00:00:00:00:03", plugHubs + 1, ""},
+			{"igb4", "02:00:00:00:00:04", plugHubs + 1, ""},
+		}}
+)
+
+// nics are the NICs of virtioLab.
 var nics = []machineNIC{
 	{"wire0", "02:00:00:00:00:0a", plugWire, mapped + resettable},
 	{"wire1", "02:00:00:00:00:0b", plugWire, mapped + resettable},
@@ -49,11 +77,15 @@ const cores = 2
 
 // nicArguments returns QEMU's arguments for the NICs, and the files of the taps' queues, which QEMU
 // inherits.
-func nicArguments(folder string, t *taps) (args []string, files []*os.File) {
+func (l *lab) nicArguments(folder string, t *taps) (args []string, files []*os.File) {
 	const firstFile = 3 // os/exec: ExtraFiles begin there
-	for i, n := range present(t) {
+	for i, n := range l.present(t) {
 		device := fmt.Sprintf("virtio-net-pci,netdev=n%d,mac=%s,romfile=,disable-legacy=on%s", i,
 			n.mac, n.flags)
+		if l == igbLab { // on one bus their virtual functions would collide
+			args = append(args, "-device", fmt.Sprintf("pcie-root-port,id=p%d,chassis=%[1]d", i))
+			device = fmt.Sprintf("igb,bus=p%d,netdev=n%[1]d,mac=%s,romfile=", i, n.mac)
+		}
 		netdev := fmt.Sprintf("hubport,id=n%d,hubid=%d", i, n.plug-plugHubs)
 		switch n.plug {
 		case plugWire:
@@ -77,9 +109,9 @@ func nicArguments(folder string, t *taps) (args []string, files []*os.File) {
 }
 
 // present returns the NICs that the guest gets: without taps, not those on taps.
-func present(t *taps) []machineNIC {
+func (l *lab) present(t *taps) []machineNIC {
 	var all []machineNIC
-	for _, n := range nics {
+	for _, n := range l.nics {
 		if n.plug != plugTaps || t != nil {
 			all = append(all, n)
 		}

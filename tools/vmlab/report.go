@@ -156,8 +156,12 @@ func (r *report) close(err error, machines int) error {
 	for _, line := range r.table() {
 		r.say("%s", line)
 	}
-	r.say("the switch carried %d frames and dropped %d because a NIC's queue was full", r.wireIn,
-		r.wireDropped)
+	if kicks := r.figures["kicks/frame"]; len(kicks) > 0 {
+		r.say("the replicas made %.2f kicks (sendto) a frame", median(kicks))
+	} else {
+		r.say("the switch carried %d frames and dropped %d because a NIC's queue was full",
+			r.wireIn, r.wireDropped)
+	}
 	r.say("%d steps passed, %d failed, on %s with kernel %s, in %d virtual machine%s",
 		len(r.passed), len(r.failed), strings.ToUpper(r.accel), r.kernel,
 		machines, strings.Repeat("s", min(machines-1, 1)))

@@ -39,6 +39,10 @@ func allSteps() []script.Step {
 		"TestQueues|TestNICQueues",
 		program)
 	queues.Taps = true
+	peers := test("igb1,igb2,igb3,igb4", "igb",
+		"the README's replicas and client in zero-copy mode on igb, with their kicks counted",
+		"TestREADME", "WIREPAXOS_README=/etc/README.md")
+	peers.IGB = true
 	return append(steps,
 		test(hub, "hugepages", "the UMEM in hugepages, cells of both sizes", "TestHugepages"),
 		test(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
@@ -59,5 +63,6 @@ func allSteps() []script.Step {
 			"TestLinkDown|TestUnplugged"),
 		test(hub, "tools", "wirepaxos doctor, and nic list, tune, steer and restore",
 			"TestDoctor|TestNICList|TestNICTune", program, plain),
+		peers,
 	)
 }

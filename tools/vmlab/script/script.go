@@ -48,6 +48,7 @@ type Step struct {
 	Env      []string   `json:"env,omitempty"`
 	TimeoutS int        `json:"timeout_s"`
 	Taps     bool       `json:"taps,omitempty"` // it needs the NICs on taps
+	IGB      bool       `json:"igb,omitempty"`  // it runs in the guest with igb NICs
 	// a file that the step writes; the End event carries it
 	Show string `json:"show,omitempty"`
 }
