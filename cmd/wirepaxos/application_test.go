@@ -49,36 +49,46 @@ func replicas(t *testing.T) (f *cluster.File, dir string, sockets []string) {
 // watched has every command that asks a running process ask these.
 func watched(t *testing.T, sockets []string) {
 	t.Helper()
-	leads := func() (socket string) { // "": not all have started
+	leads := func() (socket, ballot string) { // "": not all have started
 		for _, a := range control.AskProcesses(sockets, 0) {
 			switch {
 			case a.Status == nil:
-				return ""
+				return "", ""
 			case a.Status.Proposers[0].Leads && a.Status.Proposers[0].Members.AllVote():
-				socket = a.Socket
+				socket, ballot = a.Socket, ballot+" "+a.Status.Proposers[0].Ballot
 			}
 		}
-		return socket
+		return socket, ballot
 	}
-	var leader string
-	eventually(t, "all replicas run, and one leads", func() bool {
-		leader = leads()
-		return leader != ""
-	}, func() string { return "" })
 	for _, c := range []struct {
 		args []string
 		says string
 	}{
 		{[]string{"status", sockets[0]}, `"learners": [`},
 		{[]string{"admin", "status", sockets[0], sockets[1], sockets[2]}, "leads by ballot"},
-		{[]string{"admin", "members", "list", leader}, "acceptor 3  votes"},
+		{[]string{"admin", "members", "list", "LEADER"}, "acceptor 3  votes"},
 		{[]string{"top", "--once", sockets[0], sockets[1], sockets[2]}, "acceptors vote"},
 		{[]string{"capture", sockets[0], "--duration", "100ms", "--out", "-"}, "wirepaxos"},
 	} {
-		status, out, said := runProgram(t, c.args...)
-		if status != 0 || !strings.Contains(out, c.says) {
-			t.Errorf("%q: exit %d, want %q:\n%.2000s%s", c.args, status, c.says, out, said)
-		}
+		// A stall of the machine causes an election. A command that fails during one runs again.
+		eventually(t, "all replicas run, and one leads", func() bool {
+			leader, ballot := leads()
+			if leader == "" {
+				return false
+			}
+			args := slices.Clone(c.args)
+			if i := slices.Index(args, "LEADER"); i >= 0 {
+				args[i] = leader
+			}
+			status, out, said := runProgram(t, args...)
+			if status != 0 || !strings.Contains(out, c.says) {
+				if _, after := leads(); after != ballot {
+					return false
+				}
+				t.Errorf("%q: exit %d, want %q:\n%.2000s%s", args, status, c.says, out, said)
+			}
+			return true
+		}, func() string { return "" })
 	}
 }
 
