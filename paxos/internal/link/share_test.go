@@ -124,6 +124,25 @@ func TestManyFlowsShareAShortQueue(t *testing.T) {
 	}
 }
 
+// Under random loss a round trip that is a quarter longer costs at most half of the rate, and a
+// near path keeps its initial window.
+func TestRandomLossHasNoCliff(t *testing.T) {
+	const rounds = 80
+	before := 0.0
+	for rtt := int64(100 * microsecond); rtt < 35*millisecond; rtt += rtt / 4 {
+		w := newWire(t, rtt, func(c *Config) { c.QueueBytes = 1 << 18 }).connect()
+		w.lose = eachNth(20)
+		w.run(rounds*rtt, w.saturate)
+		clear(w.b.got)
+		w.run(rounds*rtt, w.saturate)
+		rate := float64(len(w.b.got)) / rounds * 1e9 / float64(rtt)
+		if rate < before/2 || rtt < farRTT && w.a.Window < initialFrames*w.a.unit() {
+			t.Errorf("%.0f frames/s after %.0f: %+v", rate, before, w.a.State)
+		}
+		before = rate
+	}
+}
+
 // After a loss on a far path, only a flow that keeps its window full probes for more capacity.
 func TestOnlyAFullWindowProbesAfterALoss(t *testing.T) {
 	const rtt = 2 * millisecond

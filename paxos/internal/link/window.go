@@ -8,7 +8,7 @@ import "math"
 
 // Windows, in frames of up to ethernetFrame bytes.
 const (
-	initialFrames = 16 // also the minimum after loss on a low-RTT path without a queue
+	initialFrames = 16 // also the highest lossFloor
 	minFrames     = 1  // many links may share one short queue
 	burstFrames   = 10 // the pacer's burst size
 
@@ -104,16 +104,12 @@ func (p *Peer) grow(now int64, f *frame) {
 // shrink shrinks the window for a lost frame. On a saturated high-RTT path a lost control frame
 // counts too: heartbeats need space in the same queue.
 func (p *Peer) shrink(now int64, f *frame) {
-	far := p.rtt.min >= farRTT
-	if f.content != Data && (!far || p.Queued == 0) {
+	if f.content != Data && (p.rtt.min < farRTT || p.Queued == 0) {
 		return
 	}
 	c := &p.control
 	c.lostAt, c.lossy, c.keptRate = now, true, 0
-	window, floor := p.Window-int(f.length)-frameOverhead, min(p.Window, initialFrames*p.unit())
-	if far { // a queue of under farRTT may be the cause
-		floor = minFrames * p.unit()
-	}
+	window, floor := p.Window-int(f.length)-frameOverhead, min(p.Window, p.lossFloor())
 	if f.sentAt > c.cutAt {
 		c.cutAt, c.threshold = now, p.Window/2
 		free := p.rtt.min + farRTT
@@ -124,6 +120,15 @@ func (p *Peer) shrink(now int64, f *frame) {
 		c.beginCurve(p.Window/p.unit(), 1-float64(window)/float64(p.Window))
 	}
 	p.Window = max(window, floor)
+}
+
+// lossFloor returns the window that losses alone leave: initialFrames up to farRTT, and less in
+// proportion to a longer RTT. A queue too short for a cut may still cause the losses, so the floor
+// also falls as that queue grows. It is continuous in both: a step here is a step in the rate.
+func (p *Peer) lossFloor() int {
+	base := max(p.rtt.min, farRTT)
+	queue := max(p.loadedRTT()-base, 0)
+	return int(max(initialFrames*int64(p.unit())*(farRTT-queue)/base, minFrames*int64(p.unit())))
 }
 
 // beginCurve starts cubic growth after a window of frames was cut by the fraction share. Regaining
