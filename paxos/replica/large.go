@@ -26,7 +26,9 @@ const (
 	partHeader    = kindSize + 8 + 4 + 4
 	maxPartsBytes = 4 * MaxCommand // bytes of unfinished commands
 	partsAge      = 1 << 20        // values without a new part until a command is dropped
-	partWindow    = 64             // parts of one command in flight
+
+	// The parts of one command in flight, and their bytes.
+	partWindow, partWindowBytes = outstanding / 2, 4 << 20
 )
 
 // assembly is a partly received command.
@@ -189,7 +191,7 @@ func (p *parts) restore(r io.Reader) error {
 	}
 }
 
-// submission is a command that is being submitted in parts. Only partWindow of them are in flight,
+// submission is a command that is being submitted in parts. Only a window of them is in flight,
 // so that other commands get their turn.
 type submission struct {
 	queue     *queue
@@ -207,7 +209,7 @@ var partBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // next fills the window of parts, and returns the part to wait for, or nil if all have completed.
 func (s *submission) next() *request {
-	for s.at < len(s.command) && len(s.waiting) < partWindow {
+	for s.at < len(s.command) && len(s.waiting) < min(partWindow, partWindowBytes/s.partBytes) {
 		n := min(s.partBytes, len(s.command)-s.at)
 		value := append(slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n), kindPart)
 		value = binary.LittleEndian.AppendUint64(value, s.key)
