@@ -26,7 +26,7 @@ const testTimeout = kvtest.Timeout
 
 // TestMain runs the program itself if a test starts this binary as paxoskv.
 func TestMain(m *testing.M) {
-	if os.Getenv("PAXOSKV_RUN") != "" {
+	if os.Getenv("TEST_AS_PAXOSKV") != "" {
 		os.Exit(run(os.Args[1:]))
 	}
 	os.Exit(m.Run())
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 
 func command(args ...string) *exec.Cmd {
 	c := exec.Command(os.Args[0], args...)
-	c.Env = append(os.Environ(), "PAXOSKV_RUN=1")
+	c.Env = append(os.Environ(), "TEST_AS_PAXOSKV=1")
 	return c
 }
 

@@ -15,7 +15,7 @@ import (
 
 // heapProfiles in the environment is a folder. Each process of the program leaves a file there,
 // with the stack of every object that it has allocated.
-const heapProfiles = "WIREPAXOS_HEAP_PROFILES"
+const heapProfiles = "TEST_HEAP_PROFILES"
 
 func profileHeap() (write func()) {
 	dir := os.Getenv(heapProfiles)

@@ -16,7 +16,7 @@ import (
 
 // asProgram in the environment makes this test binary the program: its processes, and theirs, are
 // then the real thing.
-const asProgram = "WIREPAXOS_AS_PROGRAM"
+const asProgram = "TEST_AS_WIREPAXOS"
 
 // testBound is how long a test waits for any one thing before it fails. Machines under test are
 // slow and shared.

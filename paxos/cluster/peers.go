@@ -53,6 +53,10 @@ func FromPeers(list string, settings ...string) (*File, error) {
 	return f, f.Validate()
 }
 
+// switchMAC matches a MAC as Windows and switches print it.
+var switchMAC = regexp.MustCompile(strings.ReplaceAll(
+	`^(X{2}(-X{2}){5}|X{4}([-.]X{4}){2}|X{6}-X{6})$`, "X", "[[:xdigit:]]"))
+
 // parsePeer parses an item of the list of peers.
 func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 	number, address, numbered := strings.Cut(item, "=")
@@ -68,8 +72,7 @@ func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 	if err != nil {
 		return n, fmt.Errorf("%w: write a list like kv1,kv2,kv3", err)
 	}
-	_, notMAC := ParseMAC(strings.ReplaceAll(n.Address, "-", ":"))
-	if notMAC == nil {
+	if switchMAC.MatchString(n.Address) {
 		return n, fmt.Errorf("%s would be a host name: write a MAC with colons", address)
 	}
 	n.ID, n.Roles = uint16(parsed), Replica|Client

@@ -27,12 +27,27 @@ type Flags struct {
 	Config, List string
 	storage      string
 	settings     []string
+	command      *cobra.Command
+	lists        int // how often --peers was given
+}
+
+// listFlag is --peers.
+type listFlag struct{ *Flags }
+
+func (f listFlag) String() string { return f.List }
+func (f listFlag) Type() string   { return "string" }
+
+func (f listFlag) Set(list string) error {
+	f.List = list
+	f.lists++
+	return nil
 }
 
 // AddList adds --peers and the flags for settings.
 func (o *Flags) AddList(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&o.List, "peers", "",
+	o.command = c
+	f.Var(listFlag{o}, "peers",
 		"all replicas, in place of a cluster file: MAC,MAC,MAC or HOST[:PORT],HOST,HOST")
 	f.StringVar(&o.storage, "storage", "",
 		"wal or memory; the same on all nodes (default: the file's, or wal with --peers)")
@@ -41,9 +56,9 @@ func (o *Flags) AddList(c *cobra.Command) {
 }
 
 // Add adds all flags. config is the default cluster file.
-func (o *Flags) Add(c *cobra.Command, config, usage string) {
+func (o *Flags) Add(c *cobra.Command, config, help string) {
 	o.AddList(c)
-	c.Flags().StringVarP(&o.Config, "config", "f", config, usage)
+	c.Flags().StringVarP(&o.Config, "config", "f", config, help)
 	c.MarkFlagsMutuallyExclusive("peers", "config")
 }
 
@@ -59,8 +74,10 @@ func AddBind(c *cobra.Command, bind *string) {
 		"UDP: IP, IP:PORT or :PORT to listen on, if the others reach the node at another address")
 }
 
-// Load returns the cluster. It calls warn for each ineffective line of the cluster file.
+// Load returns the cluster. It calls warn for each ineffective line of the cluster file, flag or
+// environment variable.
 func (o *Flags) Load(warn func(format string, args ...any)) (*cluster.File, error) {
+	o.warnOfSlips(warn)
 	if o.List != "" {
 		return cluster.FromPeers(o.List, o.allSettings()...)
 	}
