@@ -70,12 +70,13 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.Announce, "announce", "",
 		"address that Sentinels tell clients, if it is not that of --listen; its host counts for all ports")
 	f.StringVar(&o.PasswordFile, "password-file", "",
-		"file with the password for clients; without it only those on this machine are served")
+		"file with the clients' password, read again on SIGHUP; without it only this machine is served")
 	f.StringVar(&o.KeyFile, "key", "",
 		"key file to seal and encrypt the replicas' frames, read again on SIGHUP: see \"wirepaxos key\"")
 	f.StringVar(&o.Control, "control", "",
 		"Unix socket to answer \"wirepaxos status\", \"top\", \"metrics\", \"capture\" and \"admin\" on")
-	f.StringVar(&o.Cert, "tls-cert", "", "PEM file with the certificate to serve clients over TLS")
+	f.StringVar(&o.Cert, "tls-cert", "",
+		"PEM file with the certificate to serve clients over TLS, read again on SIGHUP")
 	f.StringVar(&o.Key, "tls-key", "", "PEM file with its key")
 	f.StringVar(&memory, "max-memory", "0",
 		"size of all keys from which on commands that add to them are refused, such as 4gb; 0: none")

@@ -12,8 +12,10 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,6 +54,7 @@ func startAlone(t *testing.T, flags ...string) (address string, p *kvtest.Proces
 // With --log json a store prints only JSON records.
 func TestServeLogJSON(t *testing.T) {
 	_, p := startAlone(t, "--log", "json")
+	p.Signal(syscall.SIGHUP) // there is nothing to reload
 	await(t, "it leads", func() bool { return strings.Contains(p.Said(), `"leading"`) })
 	must(t, p.Stop())
 	warned, leads := false, false
@@ -101,6 +104,48 @@ func TestServe(t *testing.T) {
 	must(t, p.Stop())
 	if !strings.Contains(p.Said(), `write storage = "wal"`) {
 		t.Errorf("it does not say that the data is in memory only: %s", p.Said())
+	}
+}
+
+// SIGHUP replaces password and certificate, but not with files that are not valid.
+func TestReload(t *testing.T) {
+	oldCert, oldKey := selfSigned(t)
+	newCert, newKey := selfSigned(t)
+	files := []string{writeFile(t, "password", "old\n"), writeFile(t, "cert.pem", string(oldCert)),
+		writeFile(t, "key.pem", string(oldKey))}
+	address, p := startAlone(t, "--password-file", files[0], "--tls-cert", files[1],
+		"--tls-key", files[2])
+	for i, c := range []struct {
+		texts    [3]string
+		served   []byte
+		accepted string
+	}{
+		{[3]string{"", string(newCert), string(oldKey)}, oldCert, "old "},
+		{[3]string{"new\r\ntake old\r\n", string(newCert), string(newKey)}, newCert, "old new "},
+		{[3]string{"new\n", string(newCert), string(newKey)}, newCert, "new "},
+	} {
+		for k, text := range c.texts {
+			must(t, os.WriteFile(files[k], []byte(text), 0o600))
+		}
+		p.Signal(syscall.SIGHUP)
+		await(t, "the reload", func() bool {
+			return strings.Count(p.Said(), "cert.pem was read")+
+				strings.Count(p.Said(), "old certificate stays") > i
+		})
+		trusted, accepted := x509.NewCertPool(), ""
+		trusted.AppendCertsFromPEM(c.served)
+		conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: trusted})
+		must(t, err)
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
+		for _, password := range []string{"old", "new", "take"} {
+			fmt.Fprintf(conn, "AUTH %s\r\n", password)
+			if reply, _, _ := kvtest.ReadReply(bufio.NewReader(conn)); reply == "+OK" {
+				accepted += password + " "
+			}
+		}
+		if conn.Close(); accepted != c.accepted {
+			t.Errorf("reload %d: it accepts %q, want %q", i+1, accepted, c.accepted)
+		}
 	}
 }
 

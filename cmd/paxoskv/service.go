@@ -28,9 +28,7 @@ func asService(c *cobra.Command, o *server.Options) *cobra.Command {
 		}
 		defer checks.Close()
 		o.Opened = checks.Attach
-		if o.KeyFile != "" { // a node that waits for its cluster reads the file again afterwards
-			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-		}
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // it reloads files, and never kills
 		ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		context.AfterFunc(ctx, func() {

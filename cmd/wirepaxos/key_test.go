@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"wirepaxos/bench/rig"
@@ -109,7 +110,18 @@ func TestKeyFaults(t *testing.T) {
 			t.Errorf("status %d, it says %q, want %q", status, stderr, c.says)
 		}
 	}
+	b.signal(1, syscall.SIGHUP)
+	b.tells(1, "the old keys stay")
 	b.goesOn("reloads that failed")
+	if err := os.WriteFile(clusterKey, good, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.signal(1, syscall.SIGHUP)
+	b.tells(1, "was read again")
+	_, err = seal.Load(string(good))
+	if err == nil || !strings.Contains(err.Error(), "looks like") {
+		t.Errorf("a key in place of its file: %v", err)
+	}
 	status, stdout, stderr := runProgram(t, "key", "status", b.nodes[1].Socket)
 	if status != 0 || !strings.Contains(stdout, "send") {
 		t.Errorf("status %d: %q %q", status, stdout, stderr)

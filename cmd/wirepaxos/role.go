@@ -119,6 +119,7 @@ type running interface {
 	Close()
 	Listen(socket string) error
 	Describe() []string
+	ReloadKeys() error
 }
 
 // start opens the nodes that the flags name, the first of which has the role, and their control
@@ -126,6 +127,10 @@ type running interface {
 func (o *nodeFlags) start(role cluster.Roles,
 	open func(files []*cluster.File, ids []uint16) (running, error)) (h running, stop func(),
 	err error) {
+	hangUps := make(chan os.Signal, 1)
+	if role != cluster.Client { // a client ends with its terminal
+		signal.Notify(hangUps, syscall.SIGHUP)
+	}
 	checks, err := watch.Listen(o.http) // first: the start may take long
 	if err != nil {
 		return nil, nil, fmt.Errorf("--http: %w", err)
@@ -147,6 +152,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 	}
 	checks.Attach(h.Status)
 	forget := stopOnSignal(h, checks) // before logging: a reader of the log may signal
+	go o.reloadKeys(h, hangUps)
 	if !o.quiet {
 		for _, line := range h.Describe() {
 			slog.Info(line)
@@ -157,6 +163,17 @@ func (o *nodeFlags) start(role cluster.Roles,
 		checks.Close()
 		h.Close()
 	}, nil
+}
+
+// reloadKeys reads the key file again on each SIGHUP, for the life of the process.
+func (o *nodeFlags) reloadKeys(h running, hangUps <-chan os.Signal) {
+	for range hangUps {
+		if err := h.ReloadKeys(); err != nil {
+			warn("%v", err)
+		} else {
+			slog.Info(o.key + " was read again")
+		}
+	}
 }
 
 // open opens the loops of the nodes in each group.

@@ -90,6 +90,8 @@ type bootstrap struct {
 	id, owner  paxos.NodeID // as in found.Header
 	pin        *storage.Pin // nil: the node is a client
 	guard      *seal.Guard  // nil: it has no keys
+	loadKeys   func() (seal.Keys, error)
+	keysErr    error // of the last reading
 	lane       *lane
 	xdp        *afxdp.Port        // the lane's port; nil: it is another kind
 	neighbours []cluster.Endpoint // the replicas on a client's NIC
@@ -150,7 +152,8 @@ func (w *bootstrap) open() error {
 	if err != nil {
 		return err
 	}
-	keys, err := s.loadKeys(local)
+	w.loadKeys = func() (seal.Keys, error) { return s.loadKeys(local) }
+	keys, err := w.loadKeys()
 	if err != nil {
 		return err
 	}
@@ -215,6 +218,11 @@ func (w *bootstrap) ask() {
 	}
 	if w.xdp != nil { // a wrong queue looks like silent peers
 		_ = errors.Join(w.xdp.CheckProgram(), w.xdp.RefreshDriverCounters()) // the last count stays
+	}
+	var keys seal.Keys
+	keys, w.keysErr = w.loadKeys() // an operator may correct the file meanwhile
+	if keys != nil {
+		w.guard.SetKeys(keys)
 	}
 	w.asked, w.askedNonce = time.Now(), w.Nonce()
 	for i, peer := range w.peers {
@@ -285,6 +293,9 @@ func (w *bootstrap) waits() string {
 	if w.refused != paxos.DropNone {
 		text += fmt.Sprintf("; frames were dropped (%v): give all nodes the same key and release",
 			w.refused)
+	}
+	if w.keysErr != nil {
+		text += fmt.Sprintf("; the old keys stay: %v", w.keysErr)
 	}
 	return text
 }

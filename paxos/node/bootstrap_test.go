@@ -301,10 +301,18 @@ func TestFoundersWithOtherKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.writeKey(seal.Keys{seal.NewKey()})
-	a := s.start(s.spec(1, 1, 2), false)
+	a, first := s.start(s.spec(1, 1, 2), false), s.key
 	s.writeKey(seal.Keys{seal.NewKey()})
-	s.start(s.spec(2, 1, 2), false)
+	b := s.start(s.spec(2, 1, 2), false)
 	s.says(a, "does not answer; frames were dropped (seal)")
+	if err := os.Rename(s.key, s.key+".moved"); err != nil {
+		t.Fatal(err)
+	}
+	s.says(b, "the old keys stay")
+	if err := os.Link(first, s.key); err != nil { // the corrected key needs no restart
+		t.Fatal(err)
+	}
+	s.serves(a, b)
 }
 
 func TestFoundedClusterIsRecovered(t *testing.T) {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 	"strconv"
@@ -112,12 +111,7 @@ func auth(c *conn, args [][]byte) error {
 }
 
 func (c *conn) authenticate(user string, password []byte) error {
-	right := c.server.Password == "" ||
-		subtle.ConstantTimeCompare(password, []byte(c.server.Password)) == 1
-	for _, other := range c.server.otherPasswords {
-		right = subtle.ConstantTimeCompare(password, []byte(other)) == 1 || right
-	}
-	if user != "default" || !right {
+	if !c.server.accepts(password) || user != "default" {
 		return redisError("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.setAuthenticated(true)

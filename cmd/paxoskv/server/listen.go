@@ -17,15 +17,7 @@ import (
 
 // listenAll opens all client ports, and stores their advertised addresses in c.
 func (o *Options) listenAll(c *Config) (all []net.Listener, err error) {
-	var config *tls.Config
-	if o.Cert != "" || o.Key != "" {
-		pair, err := tls.LoadX509KeyPair(o.Cert, o.Key)
-		if err != nil {
-			return nil, fmt.Errorf("--tls-cert, --tls-key: %w: name a certificate and its key as PEM "+
-				"files", err)
-		}
-		config = &tls.Config{Certificates: []tls.Certificate{pair}}
-	}
+	config := c.secrets.tlsConfig()
 	if _, _, err := net.SplitHostPort(o.Announce); o.Announce != "" && err != nil {
 		return nil, fmt.Errorf("--announce %s: %w: write an address such as 10.0.0.1:6379",
 			o.Announce, err)
