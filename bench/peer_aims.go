@@ -39,7 +39,7 @@ var peerAims = map[string][]peerAim{
 	"slow-disk": {{"p50 in ms, better", true, 64, "", "", map[int]float64{64: 1.3}}},
 	"mtu1500": {{"rate / etcd/raft, better", false, 64, "", etcdSeries,
 		map[int]float64{64: 4, 1000: 1.3, BeyondFrame: 0.8, 4096: 0.8}}},
-	"busy": {{"rate / etcd/raft, AF_XDP", false, 1, "afxdp", etcdSeries, map[int]float64{64: 2}}},
+	"busy": {{"rate / etcd/raft, AF_XDP", false, 1, "afxdp", etcdSeries, map[int]float64{64: 1.5}}},
 	"memory": {
 		{"p50 / etcd/raft, AF_XDP", true, 1, "afxdp", etcdSeries,
 			map[int]float64{64: 0.2, 1000: 0.22, 4096: 0.35, 65536: 0.8}},

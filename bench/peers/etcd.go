@@ -3,15 +3,20 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"math"
+	"path/filepath"
 	"runtime"
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	"go.uber.org/zap"
 )
 
 var etcdPeer = peer{
@@ -38,7 +43,7 @@ const (
 type etcdNode struct {
 	raw     *raft.RawNode
 	storage *raft.MemoryStorage
-	log     etcdLog
+	log     *wal.WAL // that of the etcd server; nil: in memory
 	wire    *etcdWire
 	inbox   []*pb.Message // of the round
 	id      uint64
@@ -64,10 +69,13 @@ func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 	if err := n.storage.ApplySnapshot(begin); err != nil {
 		return nil, err
 	}
-	n.log = noLog{}
 	if cfg.Durable {
 		var err error
-		n.log, err = openEtcdLog(cfg.Dir, begin.GetMetadata())
+		n.log, err = wal.Create(zap.NewNop(), filepath.Join(cfg.Dir, "wal"), nil)
+		if err == nil {
+			err = n.log.SaveSnapshot(&walpb.Snapshot{Index: begin.Metadata.Index,
+				Term: begin.Metadata.Term, ConfState: state})
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +84,7 @@ func startEtcd(cfg nodeConfig, f *front) (replica, error) {
 		ID: uint64(cfg.ID), ElectionTick: etcdElectionTicks, HeartbeatTick: 1, Storage: n.storage,
 		Applied: 1, MaxSizePerMsg: etcdMessageBytes,
 		MaxCommittedSizePerReady: math.MaxUint64, MaxInflightMsgs: etcdInflight, CheckQuorum: true,
-		PreVote: true, Logger: silent{},
+		PreVote: true, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 	if err != nil {
 		return nil, err
@@ -155,13 +163,15 @@ func (n *etcdNode) ready() error {
 			n.wire.send(m)
 		}
 	}
-	if rd.MustSync && n.log.slow() {
+	if rd.MustSync && n.log != nil {
 		if err := n.wire.flush(); err != nil {
 			return err
 		}
 	}
-	if err := n.log.save(rd.HardState, rd.Entries); err != nil {
-		return fmt.Errorf("the log: %w", err)
+	if n.log != nil && (rd.HardState != nil || len(rd.Entries) > 0) {
+		if err := n.log.Save(rd.HardState, rd.Entries); err != nil { // one fdatasync for all
+			return fmt.Errorf("the log: %w", err)
+		}
 	}
 	if rd.HardState != nil {
 		if err := n.storage.SetHardState(rd.HardState); err != nil {
@@ -202,24 +212,4 @@ func (n *etcdNode) compact(applied []*pb.Entry) error {
 		return err
 	}
 	return nil
-}
-
-// silent drops the library's log. Fatal and Panic end the process.
-type silent struct{}
-
-func (silent) Debug(...any)            {}
-func (silent) Debugf(string, ...any)   {}
-func (silent) Info(...any)             {}
-func (silent) Infof(string, ...any)    {}
-func (silent) Warning(...any)          {}
-func (silent) Warningf(string, ...any) {}
-func (silent) Error(...any)            {}
-func (silent) Errorf(string, ...any)   {}
-func (silent) Fatal(v ...any)          { panic(fmt.Sprint(v...)) }
-func (silent) Fatalf(f string, v ...any) {
-	panic(fmt.Sprintf(f, v...))
-}
-func (silent) Panic(v ...any) { panic(fmt.Sprint(v...)) }
-func (silent) Panicf(f string, v ...any) {
-	panic(fmt.Sprintf(f, v...))
 }

@@ -33,14 +33,13 @@ func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 // run returns the exit status: 0 done, 1 the run failed or is invalid, 2 there was no run.
 func run(args []string, in io.Reader, out, complaints io.Writer) int {
 	err := dispatch(args, in, out, complaints)
-	switch {
-	case err == nil, errors.Is(err, flag.ErrHelp):
+	if err == nil || errors.Is(err, flag.ErrHelp) {
 		return 0
-	case errors.As(err, new(failure)):
-		fmt.Fprintf(complaints, "wirepaxos-peers: %v\n", err)
-		return 1
 	}
 	fmt.Fprintf(complaints, "wirepaxos-peers: %v\n", err)
+	if errors.As(err, new(failure)) {
+		return 1
+	}
 	return 2
 }
 

@@ -27,14 +27,16 @@ func builtPeers(named string) (string, error) {
 		}
 		return filepath.Abs(named)
 	}
+	return beside(peersProgram), nil
+}
+
+// beside returns the path of a program in the directory of our own, or "".
+func beside(name string) string {
 	self, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("cannot find our own program: %w: name the other with --binary", err)
+	if path := filepath.Join(filepath.Dir(self), name); err == nil && isProgram(path) {
+		return path
 	}
-	if beside := filepath.Join(filepath.Dir(self), peersProgram); isProgram(beside) {
-		return beside, nil
-	}
-	return "", nil
+	return ""
 }
 
 // findPeers is builtPeers, but builds a program that is not there from its sources.
@@ -44,10 +46,9 @@ func findPeers(ctx context.Context, named string, to io.Writer) (string, error) 
 	}
 	tree, err := sourceTree()
 	if err != nil {
-		self, _ := os.Executable() // builtPeers has found it
 		return "", fmt.Errorf(
-			"%s is not beside %s, and %w: build it with `make peers` in a checkout, or name it with --binary",
-			peersProgram, self, err)
+			"%s is not beside this program, and %w: build it with `make peers` in a checkout, or name it with --binary",
+			peersProgram, err)
 	}
 	return buildPeers(ctx, filepath.Join(tree, peersSources), to)
 }

@@ -79,10 +79,8 @@ type figures = map[string]float64
 
 // findPaxoskv returns the program beside this one, or builds it in dir from its sources.
 func findPaxoskv(ctx context.Context, dir string) (string, error) {
-	if self, err := os.Executable(); err == nil {
-		if beside := filepath.Join(filepath.Dir(self), "paxoskv"); isProgram(beside) {
-			return beside, nil
-		}
+	if program := beside("paxoskv"); program != "" {
+		return program, nil
 	}
 	tree, err := sourceTree()
 	if err == nil {
