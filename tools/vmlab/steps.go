@@ -42,7 +42,8 @@ func allSteps() []script.Step {
 	peers := test("igb1,igb2,igb3,igb4", "igb",
 		"the README's replicas and client in zero-copy mode on igb, with their kicks counted",
 		"TestREADME", "WIREPAXOS_README=/etc/README.md")
-	peers.IGB = true
+	peers.IGB, peers.TimeoutS = true, 300 // four processes populate their memory
+	peers.Commands[0] = append(peers.Commands[0], "-test.timeout=0")
 	return append(steps,
 		test(hub, "hugepages", "the UMEM in hugepages, cells of both sizes", "TestHugepages"),
 		test(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
