@@ -122,7 +122,7 @@ kv-check: ## compare paxoskv with redis-server: 100,000 random commands
 	@$(GO) run ./tools/kvcheck $(KVFLAGS)
 
 .PHONY: zerocopy
-zerocopy: ## test zero-copy in a virtual machine (fetches 56 MB of packages once)
+zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 215 MB of packages once)
 	@$(GO) run ./tools/vmlab $(VMFLAGS)
 
 .PHONY: mutants
