@@ -2,7 +2,9 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -63,10 +65,19 @@ func (s braked) Create(segment int) error {
 func (s braked) Write(segment int, offset int64, b []byte) error {
 	s.brake.disk.RLock()
 	defer s.brake.disk.RUnlock()
+	if s.writeTime == 0 {
+		return s.Files.Write(segment, offset, b)
+	}
+	// The real disk stays out of it: all replicas share that one, and it may have a single queue.
 	end := time.Now().Add(s.writeTime)
-	err := s.Files.Write(segment, offset, b)
+	file, err := os.OpenFile(s.Path(segment), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(b, offset)
+	err = errors.Join(err, file.Close())
 	// The thread blocks as in a write. Go's timers and the default timer slack are too coarse.
-	for s.writeTime > 0 && time.Now().Before(end) {
+	for time.Now().Before(end) {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 		_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(time.Until(end)))), nil)
 	}
