@@ -27,7 +27,7 @@ func TestLinger(t *testing.T) {
 		{"after a long pause", 0, 20_000, 0},
 		{"and a short one", 0, 20_000, 0},
 		{"and another", 0, 20_000, 0},
-		{"after a quick yield", slowLingers*lingerNs - 1, 20_000, 20_000},
+		{"after a quick yield", lingerNs - 1, 20_000, 20_000},
 		{"beside a busy thread", 1e6, 20_000, 0},
 		{"while it backs off", 0, 20_000, 0},
 		{"until that ends", 0, minBackoffNs, 0},
@@ -44,7 +44,7 @@ func TestLinger(t *testing.T) {
 }
 
 func TestLingerKeepsAnAccount(t *testing.T) {
-	const slow, full = slowLingers * lingerNs, maxCreditNs / earnedNs
+	const slow, full = lingerNs + 2_000, maxCreditNs / earnedNs
 	g, now := linger{}, int64(1e9)
 	for i, c := range []struct{ quick, slowNs, want int64 }{
 		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
@@ -56,7 +56,7 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 			g.since, g.busySince = 0, now
 			for range 3 { // a pause earns once
 				g.stays(now)
-				g.yielded(now, now+slow-1)
+				g.yielded(now, now+lingerNs-1)
 			}
 		}
 		g.yielded(now, now+c.slowNs)
@@ -71,14 +71,14 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 	}
 }
 
-// A follower under load waits long for its core, and polls on. One beside a busy thread does not,
+// A follower under load waits for its core, and polls on. One beside a busy thread does not,
 // nor one that waits long for its next frame. Loops that take equally long turns poll on.
 func TestLingersUnderLoad(t *testing.T) {
 	for _, c := range []struct {
 		yieldNs, restNs, workNs int64
 		want                    bool
 	}{
-		{800_000, 0, 0, true}, {1_400_000, 0, 0, false}, {0, 1e6, 0, false},
+		{200_000, 0, 0, true}, {400_000, 0, 0, false}, {0, 1e6, 0, false},
 		{1_400_000, 0, 1_400_000, true}, {1_400_000, 0, 700_000, false},
 	} {
 		g := linger{short: briskPauses, creditNs: maxCreditNs}
