@@ -198,7 +198,7 @@ func (o *Options) faultCases() []linkCase {
 		}
 		cases = append(cases, k)
 	}
-	k := linkCase{name: "mtu-shrinks", size: 4096, outstanding: 16, during: (*linkRun).narrowPath,
+	k := linkCase{name: "mtu-shrinks", size: 3900, outstanding: 16, during: (*linkRun).narrowPath,
 		net:  wan.Net{Link: netlab.Link{RTT: nearRTT}},
 		aims: func(t *aimTable) { t.atMost("ms without a value", 1000, figure(gapMs)) }}
 	cases = append(cases, k)
