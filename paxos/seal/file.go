@@ -31,13 +31,13 @@ const (
 // usual umask gives a file this mode by accident.
 const secretMode = 0o440
 
-// secret matches half of a key's digits.
-var secret = regexp.MustCompile(`[[:xdigit:]]{32}`)
+// keyDigits matches half of a key's digits.
+var keyDigits = regexp.MustCompile(`[[:xdigit:]]{32}`)
 
 // Load reads a key file. An error is one line that says what to do.
 func Load(path string) (Keys, error) {
 	file, err := os.Open(path)
-	if err != nil && secret.MatchString(filepath.Base(path)) { // an error would repeat it
+	if err != nil && keyDigits.MatchString(filepath.Base(path)) { // an error would repeat it
 		return nil, errors.New("key file: its name looks like a key: write the key into a file, " +
 			"and name that")
 	}
