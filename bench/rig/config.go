@@ -55,7 +55,7 @@ type Config struct {
 
 	Storage  cluster.Storage // of the acceptors
 	StateDir string          // kept after the run; "": a temporary directory
-	// WriteTime emulates a slow disk: each write to a log takes at least this long. Concurrent
+	// WriteTime emulates a slow disk: each write to a log takes this long, unsynced. Concurrent
 	// writes do not wait for each other.
 	WriteTime time.Duration
 

@@ -99,5 +99,5 @@ func addStorage(f *pflag.FlagSet, c *rig.Config) {
 	f.StringVar(&c.StateDir, "state-dir", "",
 		"directory for the logs of --storage wal, which stay there (default: a temporary one)")
 	f.DurationVar(&c.WriteTime, "write-time", 0,
-		"emulate a slow disk: each write to a log takes at least this long")
+		"emulate a slow disk: each write to a log takes this long, and is not synced")
 }
