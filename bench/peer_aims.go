@@ -30,7 +30,7 @@ type peerAim struct {
 // peerAims has the targets of each row of `bench peers`.
 var peerAims = map[string][]peerAim{
 	"deployed": {
-		{"p50 / etcd/raft, better", true, 1, "", etcdSeries, map[int]float64{64: 0.55}},
+		{"p50 / etcd/raft, better", true, 1, "", etcdSeries, map[int]float64{64: 0.55, 1000: 0.55}},
 		{"rate / etcd/raft, better", false, 64, "", etcdSeries,
 			map[int]float64{64: 1.6, 1000: 1.2, BeyondFrame: 1, 4096: 1}},
 		{"rate / etcd/raft, better", false, 1024, "", etcdSeries,
