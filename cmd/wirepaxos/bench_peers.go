@@ -64,7 +64,7 @@ func addPeers(f *pflag.FlagSet, o *scenario.PeersOptions) {
 	f.BoolVar(&o.Quick, "quick", false,
 		"short runs, not to quote; some ten minutes on two cores, in place of 40")
 	f.BoolVar(&o.Aims, "aims", false,
-		"only what the aims need: 3 rounds, in memory of 800ms after 300ms; some twelve minutes")
+		"only what the aims need: 3 rounds, in memory of 800ms after 300ms; some fifteen minutes")
 	f.StringSliceVar(&o.Rows, "rows", nil,
 		"set-ups to run, with commas: deployed, slow-disk, mtu1500, busy, memory")
 	f.BoolVar(&o.Open, "open", false,
