@@ -89,9 +89,9 @@ func runOpen(ctx context.Context, r *runner, s *bench.Scenario) error {
 	r.failed = append(r.failed, hidden.Problems()...)
 	for _, m := range measured {
 		peak := m.Over((*bench.Run).Rate)
-		s.Notes = append(s.Notes, fmt.Sprintf("%s: the rates are shares of %.0f values/s, the median "+
-			"of %d closed-loop runs of 4 clients with 512 outstanding each.", m.Series, peak.Median,
-			peak.N))
+		s.Notes = append(s.Notes, fmt.Sprintf("%s: the rates are shares of %.0f values/s, the "+
+			"median of %d closed-loop runs of 4 clients with 512 outstanding each.", m.Series,
+			peak.Median, peak.N))
 		for _, p := range points {
 			if p.series == m.Series {
 				p.offer(peak.Median*p.share, m.Failed)

@@ -236,8 +236,8 @@ func Peers(ctx context.Context, o PeersOptions) error {
 		return err
 	}
 	if load := readLoad(); load >= 1 {
-		c.note("this machine was busy as it began (load %.1f on %d CPUs): loops that spin lose more "+
-			"by that than processes that sleep", load, runtime.NumCPU())
+		c.note("this machine was busy as it began (load %.1f on %d CPUs): loops that spin lose "+
+			"more by that than processes that sleep", load, runtime.NumCPU())
 	}
 	for _, note := range c.notes {
 		fmt.Fprintln(o.Output, "note: "+note)

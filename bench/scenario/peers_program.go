@@ -46,9 +46,8 @@ func findPeers(ctx context.Context, named string, to io.Writer) (string, error) 
 	}
 	tree, err := sourceTree()
 	if err != nil {
-		return "", fmt.Errorf(
-			"%s is not beside this program, and %w: build it with `make peers` in a checkout, or name it with --binary",
-			peersProgram, err)
+		return "", fmt.Errorf("%s is not beside this program, and %w: build it with "+
+			"`make peers` in a checkout, or name it with --binary", peersProgram, err)
 	}
 	return buildPeers(ctx, filepath.Join(tree, peersSources), to)
 }

@@ -55,8 +55,8 @@ func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, e
 	} else {
 		c.note(linksNote)
 	}
-	c.note("wirepaxos writes and checks the bytes of one value in %d, and checks the order of all. "+
-		"Other systems and the floor check no bytes.", bench.SampleEvery)
+	c.note("wirepaxos writes and checks the bytes of one value in %d, and checks the order of "+
+		"all. Other systems and the floor check no bytes.", bench.SampleEvery)
 	c.note(floorNote)
 	rows, _ := c.rows() // they are checked
 	var aims []*Scenario
@@ -84,7 +84,8 @@ func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, e
 		return nil, fmt.Errorf("points %s: no point has such a name: they are like "+
 			"udp-replicas-64, udp-floor-64 and etcd-64", c.Points)
 	case len(all) == 0:
-		return nil, errors.New("aims: there is none for this --size and --outstanding: leave them out")
+		return nil, errors.New(
+			"aims: there is none for this --size and --outstanding: leave them out")
 	}
 	return append(all, aims...), nil
 }
@@ -200,8 +201,8 @@ func offerHalf(open, closed []*point) string {
 	for _, p := range open {
 		p.offer(peaks[slowest]/2, slowest+" has no run")
 	}
-	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s, the slowest. "+
-		"A latency counts from when the value was due.", peaks[slowest]/2, slowest)
+	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s, the "+
+		"slowest. A latency counts from when the value was due.", peaks[slowest]/2, slowest)
 }
 
 // aims returns the scenario that judges a row's closed loops, if they have aims.

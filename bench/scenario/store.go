@@ -134,8 +134,8 @@ func (o *Options) storePoints(paxoskv string) (points []*point, notes []string) 
 		s.program = programs[y.system]
 		switch {
 		case y.system == "Redis" && noRedis != nil:
-			notes = append(notes, "Redis is not in the comparison: there is no redis-server on PATH "+
-				"(on Debian: apt-get install redis-server).")
+			notes = append(notes, "Redis is not in the comparison: there is no redis-server on "+
+				"PATH (on Debian: apt-get install redis-server).")
 			continue
 		case y.durable() && noDisk != nil:
 			notes = append(notes, fmt.Sprintf("The row durable is left out: --%v.", noDisk))

@@ -70,7 +70,8 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.Announce, "announce", "",
 		"address that Sentinels tell clients, if it is not that of --listen; its host counts for all ports")
 	f.StringVar(&o.PasswordFile, "password-file", "",
-		"file with the clients' password, read again on SIGHUP; without it only this machine is served")
+		"file with the clients' password, read again on SIGHUP; without it only this machine "+
+			"is served")
 	f.StringVar(&o.KeyFile, "key", "",
 		"key file to seal and encrypt the replicas' frames, read again on SIGHUP: see \"wirepaxos key\"")
 	f.StringVar(&o.Control, "control", "",

@@ -22,8 +22,9 @@ AF_XDP and over kernel UDP, as three replicas and in the layout packed. It write
 one value in 16. The floor of each transport runs too: a fan-out of the same bytes with no protocol.
 
 At most 4 MiB of values are outstanding. It prints a table for each size: values/s, median latency,
-CPU time a value and our share of the floor, as medians over the rounds. The last tables have our ratios
-to etcd/raft and to the floor, each with its aim. --aims runs only what they need, in all of these rows:
+CPU time a value and our share of the floor, as medians over the rounds. The last tables have our
+ratios to etcd/raft and to the floor, each with its aim. --aims runs only what they need, in all of
+these rows:
 
   deployed   --durable --encrypted --mtu 1500, in runs of 4s after 1s, so that checkpoints run
   slow-disk  the same on an emulated disk that takes 1 ms for a write; wirepaxos alone

@@ -185,8 +185,8 @@ func TestBenchPeersDurable(t *testing.T) {
 	}
 	t.Chdir(shortDir(t)) // where the fake counts its runs
 	s, _ := benched(t, "peers", "--binary", writeFake(t, fakePeers), "--peers", "good", "--durable",
-		"--encrypted", "--mtu", "1500", "--points", "udp|good", "--outstanding", "1", "--size", "64",
-		"--rounds", "1", "--duration", "500ms", "--warmup", "50ms")
+		"--encrypted", "--mtu", "1500", "--points", "udp|good", "--outstanding", "1",
+		"--size", "64", "--rounds", "1", "--duration", "500ms", "--warmup", "50ms")
 	points := s.Scenarios[0].Points
 	for _, p := range points[:len(points)-1] {
 		if c := &p.Config; c.Storage != "wal" || c.Encrypted != (c.System == "wirepaxos") {

@@ -66,8 +66,8 @@ func (o *nodeFlags) checkFounding(f *cluster.File, id uint16) error {
 	replica, err := host.Locate(context.Background(), f, 0, o.iface)
 	if err == nil {
 		return fmt.Errorf("%s is the NIC of replica %d, and a switch sends no frame back to it: run "+
-			"the client on another machine, or list it in the cluster file of all nodes, with this "+
-			"NIC's address and a queue of its own", o.iface, replica)
+			"the client on another machine, or list it in the cluster file of all nodes, with "+
+			"this NIC's address and a queue of its own", o.iface, replica)
 	}
 	return nil
 }

@@ -56,9 +56,9 @@ func (o *Flags) AddList(c *cobra.Command) {
 }
 
 // Add adds all flags. config is the default cluster file.
-func (o *Flags) Add(c *cobra.Command, config, help string) {
+func (o *Flags) Add(c *cobra.Command, config, usage string) {
 	o.AddList(c)
-	c.Flags().StringVarP(&o.Config, "config", "f", config, help)
+	c.Flags().StringVarP(&o.Config, "config", "f", config, usage)
 	c.MarkFlagsMutuallyExclusive("peers", "config")
 }
 
