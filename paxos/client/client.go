@@ -39,6 +39,7 @@ type Config struct {
 	Reopen      bool           // replace a session that has expired by a new one
 	Patient     bool           // retry opening a session while the session table is full
 	Keep        bool           // Leave leaves the sessions open, to be resumed
+	Commands    bool           // the values are package replica's, which ignores those of others
 
 	// NeverRan returns the directory with the acceptors' identities if no acceptor has ever run
 	// with it; "": unknown. Trouble includes the directory in its warning.
@@ -233,7 +234,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 	for i := range c.sessions {
 		c.sessions[i] = session{index: int32(i), ring: make([]pendingValue, ring),
 			firstCell: i * ring}
-		c.startSession(i, paxos.MakeClientID(cfg.Node, nextRandom(&c.seed)), 0)
+		c.startSession(i, c.newID(), 0)
 	}
 	for i, id := range cfg.Resume {
 		if _, twice := c.byID[id.Client]; twice {

@@ -82,6 +82,15 @@ func (e *SessionError) Error() string {
 // longAgo is before any time.
 const longAgo paxos.Time = -1 << 62
 
+// newID generates the id of a new session.
+func (c *Client) newID() paxos.ClientID {
+	id := paxos.MakeClientID(c.cfg.Node, nextRandom(&c.seed))
+	if c.cfg.Commands {
+		return wire.ForCommands(id)
+	}
+	return id
+}
+
 // startSession resets session s and opens it as id. expected is the generation to resume, or 0.
 func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	e := &c.sessions[s]
@@ -256,7 +265,7 @@ func (c *Client) loseSession(s int, status paxos.Status) {
 	}
 	if status == paxos.StatusUnknown && c.cfg.Reopen {
 		c.lostSessions--
-		c.startSession(s, paxos.MakeClientID(c.cfg.Node, nextRandom(&c.seed)), 0)
+		c.startSession(s, c.newID(), 0)
 	}
 }
 

@@ -308,7 +308,7 @@ func (n *Node) newClient(c *Config, id uint16) (role, error) {
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
 		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
 		Links: &n.net.links.table, Pool: n.net.pool, Replicas: n.net.thrifty.ClientReplicas,
-		LeaderTimeout: n.net.leaderTimeout,
+		LeaderTimeout: n.net.leaderTimeout, Commands: spec.Commands,
 	}, c.Now)
 	if err != nil {
 		return nil, err

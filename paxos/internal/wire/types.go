@@ -65,13 +65,25 @@ const FirstEpoch Epoch = 1
 type Instance uint64
 
 // ClientID identifies a client session: the node that opened it, in the upper 6 bits, and 58 random
-// bits.
+// bits. In a session for commands the next 16 bits are commandsTag.
 type ClientID uint64
 
-// MakeClientID returns the id of a new session of a node.
+const commandsTag, tagMask, tagBit ClientID = 0xc0de << 42, 0xffff << 42, 1 << 42
+
+// MakeClientID returns the id of a new session of a node, not one for commands.
 func MakeClientID(node NodeID, random uint64) ClientID {
-	return ClientID(uint64(node)<<58 | random>>6)
+	c := ClientID(uint64(node)<<58 | random>>6)
+	if SubmitsCommands(c) {
+		c ^= tagBit
+	}
+	return c
 }
+
+// ForCommands turns the id of a new session into that of a session for commands.
+func ForCommands(c ClientID) ClientID { return c&^tagMask | commandsTag }
+
+// SubmitsCommands reports whether the values of a session are for the state machines of replicas.
+func SubmitsCommands(c ClientID) bool { return c&tagMask == commandsTag }
 
 // Node returns the node that opened the session.
 func (c ClientID) Node() NodeID { return NodeID(c >> 58) }
