@@ -43,7 +43,10 @@ type receiver struct {
 	learner    paxos.LearnerState
 	over       atomic.Bool // the process ends
 	exchange   *wal.Work   // writes the received bytes of the checkpoint
-	restore    *wal.Work   // reads the checkpoint
+	check      *wal.Work   // verifies the checkpoint
+	restore    *wal.Work   // gives it to the application
+	backoff    paxos.Time  // after the last Restore; 0: it succeeded
+	restartAt  paxos.Time  // when that backoff ends
 
 	at      uint64         // where the last transfer ended in the tail
 	dry     bool           // the received part of the tail has no further whole record
@@ -71,13 +74,15 @@ const (
 	longestWait     = 16      // retry times
 	followBytes     = 1 << 16 // of the tail, delivered in a step
 	followRecords   = 1 << 8
-	tailPollNs      = 2e6 // polling interval at the end of the tail
+	tailPollNs      = 2e6  // polling interval at the end of the tail
+	maxBackoffNs    = 30e9 // after a failed Restore
 )
 
 func (t *receiver) init(id paxos.NodeID) {
 	t.role = fmt.Sprintf("learner %d", id)
 	t.exchange = wal.NewWork(t.role, "cannot store an incoming snapshot",
 		func() error { return t.in.write(t.scratch) })
+	t.check = wal.NewWork(t.role, "cannot read an incoming snapshot", t.readCheckpoint)
 	t.restore = wal.NewWork(t.role, "cannot install a snapshot", t.readCheckpoint)
 }
 

@@ -15,6 +15,9 @@ func (t *receiver) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	if t.exchange.Ended(x.now) && t.exchange.Err() == nil {
 		t.in.wrote()
 	}
+	if t.check.Ended(x.now) {
+		t.checked(x.now, l)
+	}
 	if t.restore.Ended(x.now) {
 		t.restored(x.now, l, out)
 	}
@@ -24,9 +27,11 @@ func (t *receiver) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 	switch {
 	case t.stage == abandoning:
-		if !t.exchange.Running() && !t.restore.Running() {
+		if !t.busy() {
 			t.discard(x)
-			t.restart(x.now, l)
+			if x.now >= t.restartAt {
+				t.restart(x.now, l)
+			}
 		}
 		return
 	case t.stage == waiting && mayRestore:
@@ -36,11 +41,16 @@ func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 		t.checkpoint, t.length = t.in.file, t.in.have
 		t.tail(0)
 		t.stage, t.askAt = checking, x.now
-		t.restore.Begin(x.start)
+		t.check.Begin(x.start)
 	}
 	if t.exchange.Idle(x.now) && t.in.prepare() {
 		t.exchange.Begin(x.start)
 	}
+}
+
+// busy reports whether another goroutine uses the receiver's files.
+func (t *receiver) busy() bool {
+	return t.exchange.Running() || t.check.Running() || t.restore.Running()
 }
 
 // readCheckpoint checks the checkpoint, or gives it to the application. It runs on another
@@ -69,15 +79,11 @@ func (t unlessEnded) ReadAt(b []byte, at int64) (int, error) {
 	return t.checkpoint.ReadAt(b, at)
 }
 
-// restored continues after the checkpoint was checked or restored. After a failed Restore the
-// application has no state: the learner delivers nothing until it has installed another snapshot.
-func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
+// checked continues after the checkpoint was verified.
+func (t *receiver) checked(now paxos.Time, l *paxos.Learner) {
 	switch {
-	case t.restore.Err() != nil:
+	case t.check.Err() != nil:
 		t.stage, t.bad = abandoning, t.token
-	case t.stage == restoring:
-		l.Thaw(&t.learner, t.others[t.sender], out)
-		t.stage, t.heard = following, now
 	case t.learner.Instance <= obsolete(l): // the learner has caught up meanwhile
 		t.stage, t.heard = following, now
 	case l.Freeze(&t.learner) != nil:
@@ -85,6 +91,19 @@ func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox)
 	default:
 		t.stage = waiting
 	}
+}
+
+// restored continues after Restore. If that has failed, the application has no state: the learner
+// delivers nothing until it has installed another snapshot. Each one costs its sender a checkpoint,
+// so the receiver backs off.
+func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
+	if t.restore.Err() != nil {
+		t.backoff = min(max(2*t.backoff, longestWait*t.retry), maxBackoffNs)
+		t.stage, t.bad, t.restartAt = abandoning, t.token, now+t.backoff
+		return
+	}
+	l.Thaw(&t.learner, t.others[t.sender], out)
+	t.stage, t.heard, t.backoff = following, now, 0
 }
 
 // follow delivers the next records of the tail: the log after the checkpoint.
@@ -137,7 +156,7 @@ func readTail(b []byte) (r paxos.Record, size int, err error) {
 // enough reports whether the transfer can end: acceptors have the rest, or the learner has stopped
 // for good. Once the log tail is delivered and saved, trimming waits for this learner again.
 func (t *receiver) enough(x *Transfer, l *paxos.Learner) bool {
-	if t.exchange.Running() || t.restore.Running() {
+	if t.busy() {
 		return false
 	}
 	if t.stage == following && t.drained() && x.saved {

@@ -54,6 +54,13 @@ func (g *sender) init(id paxos.NodeID) {
 // writes reports whether the application has a frozen state.
 func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == nil }
 
+// canFreeze reports whether the application has the state at the learner's position. After a start
+// a database may have a later one: see storage.DiskState.
+func (g *sender) canFreeze() bool {
+	database, ok := g.state.(interface{ Ahead() bool })
+	return g.state != nil && !(ok && database.Ahead())
+}
+
 func (g *sender) works() [3]*wal.Work { return [...]*wal.Work{g.store, g.spill, g.exchange} }
 
 // running reports whether another goroutine uses the snapshot.
@@ -149,7 +156,7 @@ func (g *sender) offer(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 	watermark, _, _ := l.Delivered()
 	whole := m.Flags&paxos.FlagValues != 0
 	ahead := !l.Behind() && !l.Frozen() && watermark > m.Instance
-	hasState := ahead && (!whole || g.state != nil)
+	hasState := ahead && (!whole || g.canFreeze())
 	fromLog := g.prefersLog(m, hasState)
 	if g.withheld || l.Forked() || !hasState && !fromLog {
 		return false // another learner may have a usable state

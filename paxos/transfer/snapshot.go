@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/crc32c"
+	"wirepaxos/paxos/internal/frozen"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
@@ -114,15 +115,15 @@ func (f *snapshotFile) read(b []byte, offset uint64) (err error) {
 // store writes the checkpoint, or the first part of the tail. It runs concurrently with exchange.
 func (o *snapshot) store(scratch func() (Scratch, error)) error {
 	f := &o.files[0]
-	if err := f.open(scratch); err != nil {
-		return err
-	}
-	var err error
-	if o.log != nil {
-		err = o.log.copyTo(f, o.position)
-	} else {
-		err = wal.WriteCheckpoint(f, &o.learner, o.write)
-	}
+	err := frozen.Use(o.write, func(write frozen.Write) error {
+		if err := f.open(scratch); err != nil {
+			return err
+		}
+		if o.log != nil {
+			return o.log.copyTo(f, o.position)
+		}
+		return wal.WriteCheckpoint(f, &o.learner, write)
+	})
 	f.whole.Store(err == nil)
 	return err
 }

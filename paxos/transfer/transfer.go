@@ -20,6 +20,7 @@
 package transfer
 
 import (
+	"cmp"
 	"io"
 	"slices"
 
@@ -31,8 +32,8 @@ import (
 // State is the state of an application. It has to be complete: what Deliver does may depend on
 // nothing else.
 type State interface {
-	// Checkpoint freezes the state and returns at once. write runs later on another goroutine,
-	// during Deliver, and more than once if the disk fails. It returns the first error of w.
+	// Checkpoint freezes the state and returns at once. write runs later, exactly once, on another
+	// goroutine and during Deliver. It returns the first error of w.
 	// Checkpoint is not called again while write may still run.
 	Checkpoint() (write func(io.Writer) error)
 	// Restore replaces the state by one that write has written, here or in another process. It runs
@@ -117,7 +118,7 @@ func (x *Transfer) Writing() bool { return x.sender.writes() }
 // Ready reports whether another goroutine has done something that the learner waits for.
 func (x *Transfer) Ready() bool {
 	return x.sender.store.Over() || x.sender.spill.Over() || x.sender.exchange.Over() ||
-		x.receiver.exchange.Over() || x.receiver.restore.Over()
+		x.receiver.exchange.Over() || x.receiver.check.Over() || x.receiver.restore.Over()
 }
 
 // Away reports whether the learner is catching up by snapshot, so that trimming need not wait for
@@ -130,12 +131,12 @@ func (x *Transfer) Taking() bool { return x.receiver.stage != resting }
 // Taken returns the number of snapshot bytes received so far.
 func (x *Transfer) Taken() uint64 { return x.receiver.length + x.receiver.in.have }
 
-// Trouble returns a health warning if an incoming snapshot cannot be written, or else "".
+// Trouble returns a health warning if an incoming snapshot cannot be written or installed, or "".
 func (x *Transfer) Trouble() string {
 	if !x.Taking() {
 		return ""
 	}
-	return x.receiver.exchange.Trouble()
+	return cmp.Or(x.receiver.exchange.Trouble(), x.receiver.restore.Trouble())
 }
 
 // MayCheckpoint reports whether the journal may have a checkpoint of learner and application now.

@@ -15,6 +15,7 @@ import (
 	"wirepaxos/internal/eintr"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/frozen"
 	"wirepaxos/paxos/internal/paced"
 	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/transfer"
@@ -75,7 +76,9 @@ const memoryFile = "memory.checkpoint"
 func (e *Evidence) Enable(id uint16, s *cluster.State) {
 	e.work = wal.NewWork(fmt.Sprintf("learner %d", id),
 		"cannot keep its files for inspection, and is not repaired until it can",
-		func() error { return e.keep(s) })
+		func() error {
+			return frozen.Use(e.write, func(write frozen.Write) error { return e.keep(s, write) })
+		})
 }
 
 // Warning says why the diverged state cannot be saved, or returns "".
@@ -97,13 +100,19 @@ func (e *Evidence) Freeze(check paxos.Instance, l *paxos.Learner, app transfer.S
 
 // Poll advances the write of a frozen state. start runs work off the loop.
 func (e *Evidence) Poll(now paxos.Time, start func(*wal.Work)) {
-	if e.frozen && e.work.Poll(now, start) {
+	switch {
+	case !e.frozen:
+	case e.write == nil: // it has failed: the next try freezes another state
+		e.frozen = !e.work.Idle(now)
+	case e.work.Poll(now, start):
 		*e = Evidence{work: e.work, kept: e.check + 1}
+	case !e.work.Running():
+		e.write = nil
 	}
 }
 
 // keep writes the directory, unless an earlier run has done so for the same check.
-func (e *Evidence) keep(s *cluster.State) error {
+func (e *Evidence) keep(s *cluster.State, write frozen.Write) error {
 	prefix := "diverged-" + s.Base() + "-"
 	name := fmt.Sprint(prefix, e.check)
 	dir := filepath.Join(s.Dir(), name)
@@ -137,7 +146,7 @@ func (e *Evidence) keep(s *cluster.State) error {
 	}
 	if err == nil {
 		err = writeFile(filepath.Join(partial, memoryFile), func(w io.Writer) error {
-			return wal.WriteCheckpoint(w, &e.learner, e.write)
+			return wal.WriteCheckpoint(w, &e.learner, write)
 		})
 	}
 	if err != nil {

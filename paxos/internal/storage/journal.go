@@ -28,7 +28,8 @@ type Journal struct {
 	Corruption error // why a part of the state is lost; nil: none is, or it is safe again
 	Resumed    bool  // the start found state on disk, and no part of it is lost
 
-	timed   timedState     // State, or nil
+	disk    DiskState      // State, or nil
+	timed   timedState     // likewise
 	applied paxos.Time     // its ApplyTime when the last checkpoint began
 	size    int64          // of the last checkpoint
 	at      paxos.Instance // likewise: it has everything below
@@ -42,6 +43,7 @@ type Journal struct {
 
 	save      *wal.Work
 	saving    bool
+	failed    bool               // the last checkpoint was not written, so another one is due
 	compacts  bool               // the checkpoint in progress frees the journal before it
 	learner   paxos.LearnerState // of the checkpoint in progress
 	write     func(io.Writer) error
@@ -158,7 +160,7 @@ func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
 // shorten its replay, to replace damaged or old files, or to record a new cluster version.
 func (j *Journal) WantsCheckpoint(l *paxos.Learner) bool {
 	changing := !j.shares() && l.Level().Library >= wire.LevelOneLog // a checkpoint follows that
-	return j.HasGap() && !j.stalled ||
+	return j.failed || j.HasGap() && !j.stalled ||
 		(j.logIsLong(l) || j.replayIsLong() || j.wanted) && !j.Loss.Pending() ||
 		j.level != l.Level() && !changing
 }
@@ -185,7 +187,7 @@ func (j *Journal) logLimit(size int64) int64 {
 // if the log does not reach that far. cheap says that a snapshot would be no better.
 func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
 	h = j.home.WAL.History(j.home.Store, from)
-	return h, h != nil && (from >= j.at || h.Bytes() <= j.size)
+	return h, h != nil && (from >= j.at || h.Bytes() <= j.size || j.disk != nil)
 }
 
 // timedState is an application that measures its work.
@@ -210,7 +212,13 @@ func (j *Journal) Warning() string { return j.save.Trouble() }
 
 // Poll advances the checkpoint in progress and updates Lagging. start runs work off the loop.
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
-	if j.saving && j.save.Poll(now, start) {
+	switch {
+	case !j.saving:
+	case j.failed: // a frozen state is written once: the next try freezes another
+		j.saving, j.write = !j.save.Idle(now), nil
+	case !j.save.Poll(now, start):
+		j.failed = !j.save.Running()
+	default:
 		j.saving, j.write = false, nil // the frozen state may hold much memory
 		j.size, j.limit, j.at = j.saved.bytes, j.nextLimit, j.learner.Instance
 		if j.compacts {
@@ -296,13 +304,10 @@ func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
 		j.old.checkpointBegins(j.shares())
 		j.wanted, j.growth = false, j.home.WAL.Growth()
 	}
-	j.learner, j.write, j.covers = l.State(j.learner.Sessions[:0]), nil, j.gaps
+	j.learner, j.write, j.covers = l.State(j.learner.Sessions[:0]), j.freeze(l), j.gaps
 	j.level = l.Level()
-	if j.State != nil {
-		j.write = j.State.Checkpoint()
-	}
 	if j.timed != nil {
 		j.applied = j.timed.ApplyTime()
 	}
-	j.saving = true
+	j.saving, j.failed = true, false
 }

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/frozen"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -36,7 +37,12 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	}
 	var found Checkpoint
 	if err == nil {
-		found, err = RestoreCheckpoint(c.File, s, l, j.State, same)
+		// A lost database leaves the checkpoint in place: the next start may find the database.
+		if lost := j.lostByDatabase(); lost != nil && same {
+			err = j.Loss.begin(lost)
+		} else {
+			found, err = RestoreCheckpoint(c.File, s, l, j.State, same)
+		}
 	}
 	if found.Corruption != nil {
 		err = j.Loss.setAsideCheckpoint(found.Corruption)
@@ -45,6 +51,9 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 		j.level, j.size, j.at = l.Level(), found.Size, l.SavedBelow()
 		j.limit = j.logLimit(j.size)
 		err = j.replay(c, l, same)
+	}
+	if err == nil && j.disk != nil {
+		err = j.adoptDatabase()
 	}
 	if err == nil {
 		j.Corruption, j.Resumed = j.Loss.Err(), !j.Loss.Pending() && l.SavedBelow() > 0
@@ -64,15 +73,15 @@ func newJournal(c *JournalConfig) *Journal {
 		maxUnsynced:      paxos.Instance(c.File.Window / 2),
 		maxUnsyncedBytes: uint64(min(int64(c.Log.Config.Memory), c.File.ValueBytes) / 2)}
 	j.current.Store(&c.Log.Log)
-	j.timed, _ = c.State.(timedState)
+	j.disk, _ = c.State.(DiskState)
+	if j.disk == nil { // a replay skips what the database has
+		j.timed, _ = c.State.(timedState)
+	}
 	a := c.Acceptor
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
 	j.save = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
 		"cannot shorten its journal", func() error {
-			err := j.home.Dir.Replace(CheckpointFile, func(w io.Writer) error {
-				j.saved = countingWriter{w: w}
-				return wal.WriteCheckpoint(&j.saved, &j.learner, j.write)
-			})
+			err := frozen.Use(j.write, j.writeCheckpoint)
 			j.nextLimit = j.logLimit(j.saved.bytes)
 			return err
 		})
@@ -80,6 +89,13 @@ func newJournal(c *JournalConfig) *Journal {
 		j.hasRoom = func(n int64) bool { return checkFreeSpace(j.home.Dir.Dir(), uint64(n)) == nil }
 	}
 	return j
+}
+
+func (j *Journal) writeCheckpoint(application frozen.Write) error {
+	return j.home.Dir.Replace(CheckpointFile, func(w io.Writer) error {
+		j.saved = countingWriter{w: w}
+		return wal.WriteCheckpoint(&j.saved, &j.learner, application)
+	})
 }
 
 // SettingsMismatch returns the error for a learner whose state was written with other settings than
