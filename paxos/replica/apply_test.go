@@ -3,10 +3,13 @@ package replica
 import (
 	"bytes"
 	"io"
+	"slices"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // If a disk fails, the node may want another checkpoint before a slow machine has come to the first
@@ -54,6 +57,89 @@ func TestPeek(t *testing.T) {
 	all[0].Peek(func() { seen = len(machines[0].lines) })
 	if seen < 100 {
 		t.Errorf("%d commands are left", seen)
+	}
+}
+
+// hooked is a journal that calls a function before each command.
+type hooked struct {
+	journal
+	before func(c Command)
+}
+
+func (m *hooked) Apply(c Command) []byte {
+	m.before(c)
+	return m.journal.Apply(c)
+}
+
+// More is set only if the next thing that the state machine sees is a command.
+func TestMore(t *testing.T) {
+	var a applier
+	var seen strings.Builder
+	a.init(&hooked{before: func(c Command) {
+		seen.Write(c.Data)
+		if !c.More {
+			seen.WriteByte('.')
+		}
+		if c.Data[0] == 'f' { // too late for this batch
+			a.put(notOurs, []byte{kindCommand, 'g'})
+		}
+	}}, &queue{})
+	for i, c := range []byte("ab|c?def") {
+		d := paxos.Delivery{Instance: paxos.Instance(i), Data: []byte{kindCommand, c}}
+		switch c {
+		case '|':
+			a.do(func() { seen.WriteByte(c) })
+			continue
+		case '?':
+			d.Data[0] = kindPart // of no command
+		}
+		a.deliver(notOurs, &d)
+	}
+	a.drain()
+	a.put(notOurs, []byte{kindCommand, 'h'})
+	a.onLoop.Store(true)
+	a.drain()
+	if want := "ab.|c.def.g.h."; seen.String() != want {
+		t.Errorf("the batches are %s, want %s", seen.String(), want)
+	}
+}
+
+// An applier that halts ends its batch. It runs no read, and writes no checkpoint with a gap.
+func TestHalt(t *testing.T) {
+	var a applier
+	var more []bool
+	a.init(&hooked{before: func(c Command) {
+		more = append(more, c.More)
+		a.halting.Store(true)
+	}}, &queue{})
+	for range 4 {
+		a.put(notOurs, []byte{kindCommand})
+	}
+	a.do(func() { t.Error("a read runs") })
+	write := a.Checkpoint()
+	a.drain()
+	if err := write(io.Discard); err == nil || !slices.Equal(more, []bool{true, false}) {
+		t.Errorf("More is %v, and the checkpoint's error %v", more, err)
+	}
+}
+
+// From its level on, the session tells a replica's value, and not the first byte.
+func TestPlainClientsAreIgnored(t *testing.T) {
+	c, m := core{checksClients: true}, &journal{}
+	c.init(cluster.New(), m)
+	replica := wire.ForCommands(paxos.MakeClientID(1, 7))
+	plain := paxos.MakeClientID(1, uint64(replica)<<6) // draws the same number
+	deliver := func(from paxos.ClientID, level uint32, data ...byte) {
+		c.deliver(0, &paxos.Delivery{Client: from, Level: paxos.Level{Library: level}, Data: data})
+	}
+	deliver(plain, wire.LevelCommands-1, kindCommand, 'a')
+	for kind := range byte(8) {
+		deliver(plain, wire.LevelCommands, kind, 'b')
+	}
+	deliver(replica, wire.LevelCommands, kindCommand, 'c')
+	c.applier.drain()
+	if n := c.applier.ignored.Load(); n != 8 || !slices.Equal(m.lines, []string{"a", "c"}) {
+		t.Errorf("%d values are ignored, and %q applied", n, m.lines)
 	}
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // core is a replica without its node and without goroutines.
@@ -11,6 +12,8 @@ type core struct {
 	reads   reads
 	applier applier
 	digests digests
+
+	checksClients bool // false: the owner delivers only the values of replicas
 }
 
 func (c *core) init(f *cluster.File, m Machine) {
@@ -35,7 +38,7 @@ func (c *core) begin(prompt func()) {
 func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 	slot := c.queue.delivered(d)
 	switch {
-	case len(d.Data) < kindSize:
+	case len(d.Data) < kindSize || c.isForeign(d):
 		c.applier.ignored.Add(1)
 		return
 	case d.Data[0] == kindVerify:
@@ -48,4 +51,11 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 		return
 	}
 	c.applier.deliver(slot, d)
+}
+
+// isForeign reports whether a value is from a client without client.Config.Commands. Below
+// wire.LevelCommands only the first byte of a value tells.
+func (c *core) isForeign(d *paxos.Delivery) bool {
+	return !wire.SubmitsCommands(d.Client) && d.Level.Library >= wire.LevelCommands &&
+		c.checksClients
 }

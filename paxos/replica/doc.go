@@ -29,6 +29,24 @@
 // With storage "wal" a restarted replica recovers from its state directory. One that is new or far
 // behind catches up by snapshot transfer, while the cluster keeps serving.
 //
+// A replica whose state machine is two seconds behind its log reports that it is not ready.
+//
+// Leading is for work that only one replica should do.
+//
+// # On disk
+//
+// A DiskMachine keeps its state in a database, and needs storage "wal". The replica never copies
+// that state, except as a snapshot for a replica that is new or far behind. In place of a
+// checkpoint it calls Sync, and only then frees its log. So the database need not sync in Apply, as
+// long as a crash leaves it whole at some position since the last Sync. A restart applies the
+// commands from that position on. Command.More lets one transaction take a whole batch.
+//
+// Keep the database in the state directory: the two belong together. A replica whose database is
+// missing or old fetches the state again. Open refuses a database with commands that the directory
+// cannot account for, since they may be another cluster's. Disaster recovery does not change a
+// database, and cannot take commands back from one: keep only those that have the recovered
+// history, or a part of it.
+//
 // # On the loop
 //
 // Waking the goroutine takes longer than most commands do. So a ShortMachine says which commands
@@ -50,8 +68,9 @@
 //
 // Submit commands only through a Replica. A value of package client or of "wirepaxos client" is
 // reported to its sender as delivered, but every replica drops it, and counts it as ignored_values
-// in "wirepaxos status". Replicas know their own values by the first byte alone, 1 to 4. Another
-// client's value that begins with such a byte is taken for theirs, and may reach Apply.
+// in "wirepaxos status". Replicas know their own values by the client session. Below library level
+// 3, as with Config.HoldLevel, they know them by the first byte alone: another client's value that
+// begins with 1 to 4 may then reach Apply.
 //
 // # Verification
 //

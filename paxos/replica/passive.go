@@ -38,7 +38,7 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 // configuration.
 func (p *Passive) Takes(n int) bool { return p.applier.takes(n) }
 
-// Deliver takes a value from the learner.
+// Deliver takes a value from the learner. Unlike a Replica, it does not ask which client sent it.
 func (p *Passive) Deliver(d *paxos.Delivery) { p.deliver(0, d) }
 
 // Apply applies what was delivered, and runs the reads that may run. It reports whether there was

@@ -62,6 +62,23 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// until polls until something holds.
+func until(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for ctx := within(t, time.Minute); !holds(); time.Sleep(2 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatalf("it never happens that %s", what)
+		}
+	}
+}
+
 // local starts n replicas with journals.
 func local(t *testing.T, n int) (all []*Replica, machines []*journal) {
 	t.Helper()
@@ -143,6 +160,22 @@ func TestSubmit(t *testing.T) {
 		}
 		if !slices.Equal(machines[i].times, machines[0].times) {
 			t.Errorf("replica %d has other times", i+1)
+		}
+	}
+}
+
+// A call with a context that has ended does not even reach the loop.
+func TestEndedContext(t *testing.T) {
+	var r Replica
+	r.queue.prompt = func() { t.Fatal("it is queued") }
+	r.reads.prompt, r.largest = r.queue.prompt, 100
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, short := r.Submit(ctx, []byte("x"))
+	_, long := r.Submit(ctx, make([]byte, 1000))
+	for _, err := range []error{short, long, r.Read(ctx, func() {})} {
+		if !errors.Is(err, ErrNotApplied) || !errors.Is(err, context.Canceled) {
+			t.Errorf("the error is %v", err)
 		}
 	}
 }
@@ -248,12 +281,15 @@ func newDurable(t *testing.T) *durable {
 func (d *durable) open(i int) {
 	d.t.Helper()
 	d.machines[i] = &journal{}
-	r, err := Open(Config{File: d.file, Node: uint16(i + 1), StateDir: d.dirs[i],
-		Machine: d.machines[i], Level: d.levels[i]})
-	if err != nil {
+	if err := d.openWith(i, d.machines[i]); err != nil {
 		d.t.Fatal(err)
 	}
-	d.replicas[i] = r
+}
+
+func (d *durable) openWith(i int, m Machine) (err error) {
+	d.replicas[i], err = Open(Config{File: d.file, Node: uint16(i + 1), StateDir: d.dirs[i],
+		Machine: m, Level: d.levels[i]})
+	return err
 }
 
 func (d *durable) close(i int) {

@@ -19,7 +19,7 @@ import (
 // progress is what the applier publishes.
 type progress struct {
 	applying atomic.Uint64 // the instance whose values are being applied, plus 1; 0: none
-	stored   uint64        // copy of applying; guarded by applier.using
+	shown    uint64        // copy of applying; guarded by applier.using
 	busy     atomic.Int64  // samples that found an instance being applied
 
 	// panicked gets the instance in which Apply panics. It may be nil.
@@ -35,8 +35,8 @@ func (p *progress) ApplyTime() paxos.Time { return p.busy.Load() * samplePause.N
 func (a *applier) enter() { a.publish(uint64(a.metadata.instance) + 1) }
 
 func (p *progress) publish(applying uint64) {
-	if p.stored != applying {
-		p.stored = applying
+	if p.shown != applying {
+		p.shown = applying
 		p.applying.Store(applying)
 	}
 }
@@ -51,8 +51,8 @@ func (a *applier) takeWhile(fn func(slot int, value []byte) bool) (any bool) {
 
 // namePanic reports the instance in which Apply panicked. It does not recover the panic.
 func (p *progress) namePanic() {
-	if p.stored != 0 && p.panicked != nil {
-		p.panicked(paxos.Instance(p.stored - 1))
+	if p.shown != 0 && p.panicked != nil {
+		p.panicked(paxos.Instance(p.shown - 1))
 	}
 }
 
@@ -61,6 +61,8 @@ func (p *progress) namePanic() {
 const (
 	samplePause  = 250 * time.Millisecond
 	stallSamples = 4 // after the first
+	lagSamples   = 8 // a replica is not ready while a value has waited for this many
+	closeSamples = 4 // Close applies what is delivered for this many
 )
 
 // stall is a command that has been applying for over a second.
@@ -94,6 +96,9 @@ type watchdog struct {
 	since           time.Time
 	repeats         int
 
+	published [lagSamples]uint64 // the head of the ring in the latest samples, oldest first
+	lags      atomic.Bool        // the applier has not reached the oldest of them
+
 	mu      sync.Mutex
 	opened  bool             // the replay is over, and the host opens the control socket
 	standIn *control.Control // answers on that socket while the replay stalls
@@ -126,6 +131,9 @@ func (w *watchdog) sample() {
 	if applying != 0 {
 		w.applier.busy.Add(1)
 	}
+	w.lags.Store(taken < w.published[0])
+	copy(w.published[:], w.published[1:])
+	w.published[lagSamples-1] = w.applier.published.Load()
 	if applying != 0 && applying == w.applying && taken == w.taken {
 		w.repeats++
 		if w.repeats == stallSamples {
@@ -208,6 +216,12 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 	if s := w.stall.Load(); s != nil {
 		to.Stalled = &control.StallStatus{Instance: s.instance, ForS: time.Since(s.since).Seconds()}
 		to.Trouble, to.Unready = append(to.Trouble, s.Error()), append(to.Unready, s.Error())
+	} else if w.lags.Load() {
+		to.Unready = append(to.Unready, fmt.Sprintf(
+			"the state machine is more than %v behind the log", lagSamples*samplePause))
+	}
+	if err := w.applier.failed(); err != nil {
+		to.Trouble, to.Unready = append(to.Trouble, err.Error()), append(to.Unready, err.Error())
 	}
 	to.IgnoredValues = w.applier.ignored.Load()
 	if w.config.Status != nil {
@@ -216,15 +230,20 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 	return to
 }
 
-// await waits until done is closed, or returns the error of a stall.
+// await waits until done is closed, or returns the error of a stall. It halts an applier that takes
+// long.
 func (w *watchdog) await(done <-chan struct{}) error {
-	for {
+	for samples := 1; ; samples++ {
 		select {
 		case <-done:
 			return nil
 		case <-time.After(samplePause):
 		}
+		if samples == closeSamples {
+			w.applier.halting.Store(true)
+		}
 		if s := w.stall.Load(); s != nil {
+			w.applier.halting.Store(true)
 			return s
 		}
 	}

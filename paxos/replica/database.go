@@ -1,0 +1,178 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/storage"
+)
+
+// DiskMachine is a Machine that keeps its state in a database on disk. See "On disk" in the
+// package's description.
+//
+// The database has a position: the number of commands in it. Apply stores Command.Position+1 with
+// the effect of each command, atomically, also if there is no effect. Checkpoint and Restore carry
+// the position with the state. A crash in Restore must leave the old state, the new one, or none.
+type DiskMachine interface {
+	Machine
+	// Sync makes all that Apply and Restore have done durable, and returns the position. Open calls
+	// it first. An error stops the replica.
+	Sync() (position uint64, err error)
+	// Err is called after each Apply and Restore. An error says that the database has failed. The
+	// replica then drops the result and stops, and the other replicas go on.
+	Err() error
+}
+
+// database is what the applier knows about a DiskMachine.
+//
+// The database may be ahead of this replica's log, while client sessions and parts of commands are
+// not. So the applier never jumps to the database's position. It takes each value after the
+// checkpoint again, and only leaves out the calls of Apply.
+type database struct {
+	disk   DiskMachine // nil: the state is in memory
+	stored uint64      // the database's position after the start or the last Restore
+	ahead  atomic.Bool // stored is above applier.position
+
+	starting     bool   // Restore gets this replica's own checkpoint
+	checkpointed uint64 // the position in that checkpoint
+
+	failure atomic.Pointer[error]
+	stops   chan struct{} // closed at a failure
+}
+
+// openDatabase reads the position of a DiskMachine. Call it before anything runs.
+func (a *applier) openDatabase(m DiskMachine, f *cluster.File) (err error) {
+	a.disk, a.stops, a.starting = m, make(chan struct{}), f.Storage == cluster.StorageWAL
+	a.stored, err = m.Sync()
+	if err != nil {
+		return fmt.Errorf("the database cannot be synced: %w", err)
+	}
+	a.ahead.Store(a.stored > 0)
+	if a.stored > 0 && f.Storage != cluster.StorageWAL {
+		return fmt.Errorf(`the database has %d commands, and with storage = "memory" nothing shows `+
+			`that they are this cluster's: use storage = "wal", or start with an empty database`,
+			a.stored)
+	}
+	return nil
+}
+
+// works reports whether err is nil. Otherwise it halts the applier, and has the replica stop.
+func (a *applier) works(err error) bool {
+	if err != nil && a.failed() == nil {
+		failure := fmt.Errorf("its database has failed: %w", err)
+		a.failure.Store(&failure)
+		a.more = false
+		a.halting.Store(true)
+		close(a.stops)
+	}
+	return err == nil
+}
+
+// failed returns why the database has stopped the replica, or nil.
+func (d *database) failed() error {
+	if failure := d.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}
+
+// checkHistory is called for each value that this run has submitted. Such a value follows all
+// commands of earlier runs in the log, unless the cluster has lost some.
+func (a *applier) checkHistory() {
+	if a.position < a.stored && !a.halted() {
+		a.works(fmt.Errorf("it has %d commands, and the cluster has lost the last %d: %s", a.stored,
+			a.stored-a.position, replaceAdvice))
+	}
+}
+
+const replaceAdvice = "if another replica has the state, start this one with an empty database"
+
+// sync syncs the database, and returns its position. That must be at least the applier's.
+func (a *applier) sync() (position uint64, ok bool) {
+	position, err := a.disk.Sync()
+	if err == nil && position < a.position {
+		err = fmt.Errorf("Sync returns position %d: store Command.Position+1 in each Apply, and "+
+			"carry it in Checkpoint and Restore", position)
+	}
+	return position, a.works(err)
+}
+
+// restoreDisk gives the database a state, unless a start finds it far enough. A checkpoint that
+// omits the state gets here only in that case: see Lacks.
+func (a *applier) restoreDisk(r io.Reader) error {
+	if !a.starting || a.stored < a.position {
+		err := a.disk.Restore(r)
+		if !a.works(a.disk.Err()) || err != nil {
+			return cmp.Or(a.failed(), err)
+		}
+		a.stored, _ = a.sync()
+	}
+	a.ahead.Store(a.position < a.stored)
+	return a.failed()
+}
+
+// omission begins a checkpoint that leaves the state to the database. To a program without
+// DiskMachine it is a position and a part of an impossible length, so that program does not start.
+const omission = "the state is on disk"
+
+// readPosition reads the position at the start of a checkpoint, and returns the rest.
+func readPosition(r io.Reader) (position uint64, rest io.Reader, omitted bool, err error) {
+	var head [len(omission)]byte // a position and the end of the parts are as long
+	_, err = io.ReadFull(r, head[:])
+	if err == nil && string(head[:]) == omission {
+		err = binary.Read(r, binary.LittleEndian, &position)
+		return position, r, true, err
+	}
+	rest = io.MultiReader(bytes.NewReader(head[8:]), r)
+	return binary.LittleEndian.Uint64(head[:]), rest, false, err
+}
+
+// diskState is the applier of a DiskMachine, as the node sees it.
+type diskState struct{ *applier }
+
+var _ storage.DiskState = diskState{}
+
+// Ahead implements storage.DiskState.
+func (s diskState) Ahead() bool { return s.ahead.Load() }
+
+// Sync implements storage.DiskState.
+func (s diskState) Sync() (write func(io.Writer) error) {
+	return s.later(func() func(io.Writer) error {
+		if _, ok := s.sync(); !ok {
+			return nil
+		}
+		prefix := s.withPrefix(func(io.Writer) error { return nil })
+		return func(w io.Writer) error {
+			_, err := io.WriteString(w, omission)
+			return cmp.Or(err, prefix(w))
+		}
+	})
+}
+
+// Lacks implements storage.DiskState.
+func (s diskState) Lacks(checkpoint io.Reader) error {
+	position, _, omitted, err := readPosition(checkpoint)
+	if err != nil || !omitted || position <= s.stored {
+		return nil
+	}
+	s.checkpointed = position
+	return fmt.Errorf("its database has %d commands, and had synced %d", s.stored, position)
+}
+
+// Replayed implements storage.DiskState.
+func (s diskState) Replayed(known bool) error {
+	return s.call(func() error {
+		s.starting = false
+		if logged := max(s.position, s.checkpointed); !known && s.stored > logged {
+			return fmt.Errorf("the database has %d commands, and the state directory has never been "+
+				"used with it and accounts for %d: name the directory that belongs to it; or, %s",
+				s.stored, logged, replaceAdvice)
+		}
+		return nil
+	})()
+}
