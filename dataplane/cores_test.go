@@ -73,6 +73,24 @@ func TestIsolatedCoresAreAllowed(t *testing.T) {
 	}
 }
 
+// GOMAXPROCS returns to the last value that the program has set.
+func TestProcsAreGivenBack(t *testing.T) {
+	own := int(procsHeld.Load()) + 1
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(own))
+	for _, want := range []int{own, own + 9} {
+		HoldProc()
+		HoldProc()
+		if want != own {
+			runtime.GOMAXPROCS(want)
+		}
+		ReleaseProc()
+		ReleaseProc()
+		if got := runtime.GOMAXPROCS(0); got != want {
+			t.Errorf("GOMAXPROCS is %d, want %d", got, want)
+		}
+	}
+}
+
 func TestEachLoopHoldsAProc(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	held := int(procsHeld.Load())

@@ -75,10 +75,13 @@ func pinThread(core int) (restore func(), err error) {
 }
 
 // procsHeld counts the goroutines that keep a P of the Go runtime: loops, and others that called
-// HoldProc. procsMu serializes HoldProc.
+// HoldProc. procsMu serializes changes.
 var (
 	procsMu   sync.Mutex
 	procsHeld atomic.Int32
+
+	procsWanted int // GOMAXPROCS as the program has set it
+	procsSet    int // GOMAXPROCS after the last change of procsHeld
 )
 
 // HoldProc raises GOMAXPROCS until there is a P for each goroutine that calls it and one more.
@@ -87,16 +90,26 @@ var (
 //
 // Every loop calls it. So does a goroutine that often blocks on disk I/O: without a P of its own it
 // would continue only once the runtime has retaken one, up to 10 ms later.
-func HoldProc() {
+func HoldProc() { addProcs(1) }
+
+// ReleaseProc undoes a HoldProc. GOMAXPROCS returns to what the program has set.
+func ReleaseProc() { addProcs(-1) }
+
+func addProcs(n int32) {
 	procsMu.Lock()
 	defer procsMu.Unlock()
-	if held := int(procsHeld.Add(1)); runtime.GOMAXPROCS(0) <= held {
-		runtime.GOMAXPROCS(held + 1)
+	present := runtime.GOMAXPROCS(0)
+	if present != procsSet {
+		procsWanted = present
+	}
+	procsSet = max(procsWanted, int(procsHeld.Add(n))+1)
+	if n < 0 {
+		procsSet = min(procsSet, present)
+	}
+	if procsSet != present {
+		runtime.GOMAXPROCS(procsSet)
 	}
 }
-
-// ReleaseProc undoes a HoldProc.
-func ReleaseProc() { procsHeld.Add(-1) }
 
 // spareProc reports whether a P is left for other goroutines.
 func spareProc() bool { return runtime.GOMAXPROCS(0) > int(procsHeld.Load()) }
