@@ -2,8 +2,17 @@ package replica
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
 
 	"wirepaxos/paxos/host"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/node"
 )
 
@@ -13,12 +22,20 @@ import (
 // With a File of cluster.FromPeers, the first start waits for all other replicas. A start with an
 // empty state directory waits until they have sent it the configuration. Warn or Log reports the
 // replicas that it waits for.
+//
+// Such clusters can share a state directory if they differ in the setting "group" and in all
+// addresses. The first one uses the directory itself, and each later one its subdirectory group-N.
 func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 	if c.File.Cluster == 0 {
 		c.Node, err = host.Locate(ctx, c.File, c.Node, "")
 		if err != nil {
 			return nil, err
 		}
+		release, err := claimDirectory(&c)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
 	}
 	s, err := node.Found(ctx, node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir,
 		KeyFile: c.KeyFile, Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log}, c.NoFound)
@@ -27,4 +44,60 @@ func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 	}
 	c.File, c.Node = s.File, s.Nodes[0]
 	return open(c, node.Spec{})
+}
+
+// opening has the clusters that this program is opening, by state directory. Their bootstrap state
+// is locked, or not on disk yet.
+var (
+	openingMu sync.Mutex
+	opening   = map[string]found.Charter{}
+)
+
+// claimDirectory moves c to a subdirectory if another cluster has its state directory. Call release
+// when the replica is open.
+func claimDirectory(c *Config) (release func(), err error) {
+	list, err := config.Charter(c.File)
+	if err != nil || c.StateDir == "" {
+		return func() {}, err
+	}
+	dir, err := filepath.Abs(c.StateDir)
+	if err != nil {
+		return nil, err
+	}
+	openingMu.Lock()
+	defer openingMu.Unlock()
+	own := filepath.Join(c.StateDir, fmt.Sprint("group-", c.File.Group))
+	first, claimed := opening[dir]
+	_, missing := os.Stat(own)
+	if missing != nil && !claimed {
+		pin, kept, err := storage.OpenPin(c.StateDir)
+		if err != nil {
+			return nil, err
+		}
+		pin.Close()
+		if kept != nil {
+			first, claimed = kept.Charter, true
+		}
+	}
+	if missing == nil || claimed && isAnother(list, first) {
+		c.StateDir = own
+		return func() {}, nil
+	}
+	opening[dir] = list
+	return func() {
+		openingMu.Lock()
+		defer openingMu.Unlock()
+		delete(opening, dir)
+	}, nil
+}
+
+// isAnother reports whether two lists are of different clusters. A changed group alone has no
+// effect on a cluster, and neither have new addresses alone.
+func isAnother(a, b found.Charter) bool {
+	sameGroup := func(setting string) bool {
+		return strings.HasPrefix(setting, "group=") && slices.Contains(b.Settings, setting)
+	}
+	sameAddress := func(s found.Server) bool { return b.At(s.Address).ID != 0 }
+	return !slices.ContainsFunc(a.Settings, sameGroup) &&
+		!slices.ContainsFunc(a.Servers, sameAddress)
 }
