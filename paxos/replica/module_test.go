@@ -9,6 +9,27 @@ import (
 	"testing"
 )
 
+// After go mod tidy, a module that imports only this package still has what the program needs.
+func TestLongInstallAfterTidy(t *testing.T) {
+	root, err := filepath.Abs("../..")
+	must(t, err)
+	dir := t.TempDir()
+	const main = "package main\nimport _ \"wirepaxos/paxos/replica\"\nfunc main() {}\n"
+	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(main), 0o600))
+	for _, step := range []string{"mod init example", "mod edit -replace wirepaxos=" + root,
+		"mod tidy", "list -deps wirepaxos/cmd/wirepaxos"} {
+		c := exec.Command("go", strings.SplitN(step, " ", 4)...)
+		c.Dir, c.Env = dir, append(os.Environ(), "GOFLAGS=")
+		out, err := c.CombinedOutput()
+		if err != nil && step == "mod tidy" {
+			t.Skipf("needs a module proxy: %s", out)
+		}
+		if err != nil {
+			t.Fatalf("go %s: %v\n%s", step, err, out)
+		}
+	}
+}
+
 // A module beside the checkout builds and runs the example.
 func TestOtherModule(t *testing.T) {
 	root, err := filepath.Abs("../..")
