@@ -8,6 +8,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/offheap"
 )
 
 // hugePage is the size of the kernel's transparent huge pages on amd64, and on arm64 with pages of
@@ -23,6 +25,7 @@ const hugePage = 2 << 20
 // without these calls it does nothing and returns nil. After an error, pages already populated stay
 // resident.
 func PopulateMemory() error {
+	defer offheap.Hold()()
 	f, err := os.Open("/proc/self/maps")
 	if err != nil {
 		return fmt.Errorf("cannot read which memory this process has: %w", err)

@@ -35,6 +35,8 @@ type AcceptorConfig struct {
 
 	Links *link.Table // to the other nodes; nil: links have no limits
 	Pool  *pool.Pool  // the loop's buffer pool; nil: all values are copied
+
+	Memory pool.Memory // for values; nil: the heap
 }
 
 // Acceptor is one acceptor of a group.
@@ -125,7 +127,7 @@ func NewAcceptor(cfg AcceptorConfig) *Acceptor {
 		high:      cfg.Members.First,
 		mask:      Instance(cfg.Window - 1),
 		slots:     make([]acceptorSlot, cfg.Window),
-		values:    ring.New(cfg.ValueBytes).WithPool(cfg.Pool),
+		values:    ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool),
 		leases:    tracker.NewLeases(),
 		largest:   ring.RecordSize(largest),
 		spare:     max(2*ring.RecordSize(largest), uint64(cfg.ValueBytes)/8),

@@ -63,6 +63,8 @@ type LearnerConfig struct {
 
 	Links *link.Table // to the other nodes; nil: links have no limits
 	Pool  *pool.Pool  // the loop's buffer pool; nil: all values are copied
+
+	Memory pool.Memory // for values; nil: the heap
 }
 
 // Delivery is a delivered value.
@@ -161,7 +163,7 @@ func NewLearner(cfg LearnerConfig, now Time) *Learner {
 		cfg:    cfg,
 		mask:   Instance(cfg.Window - 1),
 		slots:  make([]learnerSlot, cfg.Window),
-		values: ring.New(cfg.ValueBytes).WithPool(cfg.Pool),
+		values: ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool),
 		fragments: ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, cfg.MaxValue),
 			largest).WithPool(cfg.Pool),
 		sessions: session.NewTable(cfg.Sessions, cfg.SessionIdle),

@@ -58,6 +58,8 @@ type ProposerConfig struct {
 
 	Links *link.Table // to the other nodes; nil: links have no limits
 	Pool  *pool.Pool  // the loop's buffer pool; nil: all values are copied
+
+	Memory pool.Memory // for values; nil: the heap
 }
 
 type phase uint8
@@ -155,7 +157,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 		Lease: cfg.Lease,
 	})
 	p.window = window.New(cfg.Members.First, cfg.Window, cfg.MTU, cfg.InFlight,
-		ring.New(cfg.ValueBytes).WithPool(cfg.Pool))
+		ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool))
 	p.acceptors = tracker.NewAcceptors(g, w)
 	p.learners = tracker.NewLearners(g, w, tracker.EvictionPolicy{
 		SlowAfter: cfg.SlowAfter, DropSlow: cfg.DropSlow, MaxLag: cfg.MaxLag,
@@ -167,7 +169,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 	p.heartbeats = election.NewHeartbeats(&p.election, &p.acceptors)
 	p.levels = tracker.NewLevels(cfg.Members.Learners, cfg.MissingAfter)
 	p.clients = clients{
-		queue:   intake.NewQueue(cfg.QueueBytes),
+		queue:   intake.NewQueue(cfg.Memory.Bytes(cfg.QueueBytes)),
 		submits: ring.NewReassembler(mtu, largest).WithPool(cfg.Pool),
 		dedup:   intake.NewDedup(),
 	}

@@ -22,8 +22,8 @@ type buffers struct {
 	spare    stack
 }
 
-func newBuffers(cells int) buffers {
-	b := buffers{memory: make([]byte, rxBuffers*bufferStride), ofCell: make([]uint32, cells),
+func newBuffers(cells int, memory []byte) buffers {
+	b := buffers{memory: memory, ofCell: make([]uint32, cells),
 		spare: newStack(rxVector, maxLent)}
 	for i := range b.ofEntry {
 		b.ofEntry[i] = uint32(i)

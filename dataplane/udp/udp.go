@@ -37,6 +37,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/offheap"
 )
 
 const (
@@ -77,7 +78,8 @@ type Port struct {
 	stride      int    // distance of two cells
 	frames      uint64 // cells per direction; the RX cells come first, then the TX cells
 	cells       []byte
-	owned       []bool // the caller has the cell
+	memory      *offheap.Arena // of cells and buffers
+	owned       []bool         // the caller has the cell
 	rxFree      stack
 	txFree      stack
 	tails       [][]byte // scatter-gather buffers, by TX cell
@@ -175,19 +177,20 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	if err := setOption(fd, unix.SOL_SOCKET, unix.SO_RXQ_OVFL, 1); err != nil {
 		note = joinNotes(note, fmt.Sprintf("drops are not counted: no SO_RXQ_OVFL: %v", err))
 	}
+	memory := new(offheap.Arena)
 	p := &Port{
-		fd: fd, mtu: c.MTU, stride: (c.MTU + 63) &^ 63, frames: uint64(c.Frames),
+		memory: memory, fd: fd, mtu: c.MTU, stride: (c.MTU + 63) &^ 63, frames: uint64(c.Frames),
 		owned:   make([]bool, 2*c.Frames),
 		rxFree:  newStack(0, c.Frames),
 		txFree:  newStack(c.Frames, c.Frames),
 		tails:   make([][]byte, c.Frames),
-		buffers: newBuffers(c.Frames),
+		buffers: newBuffers(c.Frames, memory.Bytes(rxBuffers*bufferStride)),
 		peers:   peers,
 		info:    dataplane.Info{Transport: "udp", Link: link, Interface: name, Note: note},
 		local:   netip.AddrPortFrom(c.Listen.Addr(), port),
 		sources: make([]netip.AddrPort, c.Frames),
 	}
-	p.cells = make([]byte, 2*c.Frames*p.stride)
+	p.cells = memory.Bytes(2 * c.Frames * p.stride)
 	for i := c.Frames * p.stride; i < len(p.cells); i += unix.Getpagesize() {
 		p.cells[i] = 0 // page faults now, not on the hot path; the first half is rarely used
 	}

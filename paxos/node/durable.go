@@ -151,5 +151,7 @@ func (p *Process) Resumed() bool {
 
 func (c *Config) logConfig(id uint16) wal.Config {
 	maxBatch := paxos.LargestBatch(c.MTU, config.MaxValue(c.File, c.MTU))
-	return config.WAL(c.File, id, &c.Sizes, maxBatch, c.Draw)
+	lc := config.WAL(c.File, id, &c.Sizes, maxBatch, c.Draw)
+	lc.Buffers = c.memory
+	return lc
 }

@@ -4,6 +4,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -35,11 +36,11 @@ type localRole struct {
 	reported   diskFault      // the last fault that was logged; owned by Process.report
 }
 
-func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, size *Sizes) *localRole {
+func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, c *Config) *localRole {
 	s := &localRole{
 		node: id, index: index, kind: kind, set: paxos.SetOf(id), role: r,
-		inbox: make([]paxos.Message, 0, size.Inbox),
-		out:   paxos.NewOutboxOf(size.Outbox, size.Arena),
+		inbox: make([]paxos.Message, 0, c.Sizes.Inbox),
+		out:   outbox.NewOutboxIn(c.Sizes.Outbox, c.memory.Bytes(c.Sizes.Arena)),
 	}
 	if s.log() != nil || kind == cluster.Learner {
 		s.out.Log = make([]paxos.Record, 0, logRecords)

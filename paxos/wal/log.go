@@ -9,6 +9,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/pool"
 )
 
 // Config configures a log.
@@ -26,6 +27,8 @@ type Config struct {
 	// Writes is how many group commits of a Shared log may be under way at once, 4 at most; 0 means
 	// 1. Above 1, Store.Write must be safe for concurrent use.
 	Writes int
+
+	Buffers pool.Memory // for the records that wait; nil: the heap
 }
 
 func (c *Config) check() error {
@@ -129,7 +132,7 @@ type rewrite struct {
 }
 
 func newLog(c Config, id uint64) *Log {
-	l := &Log{cfg: c, id: id, ring: make([]byte, c.Memory)}
+	l := &Log{cfg: c, id: id, ring: c.Buffers.Bytes(c.Memory)}
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
 	l.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l

@@ -32,8 +32,8 @@ type borrowedBatch struct {
 
 const maxBorrowed = 128
 
-func NewQueue(size int) Queue {
-	return Queue{buf: make([]byte, size), borrowed: make([]borrowedBatch, 0, maxBorrowed)}
+func NewQueue(memory []byte) Queue {
+	return Queue{buf: memory, borrowed: make([]borrowedBatch, 0, maxBorrowed)}
 }
 
 // CheckQueueBytes panics unless a queue of n bytes holds two of the largest batches.

@@ -37,7 +37,7 @@ func valueText(v *wire.Value) string {
 // peek gives one value at least and keeps to its limits. put moves what waits only when that is
 // less than half of the queue.
 func TestQueueLimits(t *testing.T) {
-	q := NewQueue(200)
+	q := NewQueue(make([]byte, 200))
 	batch := make([]byte, 2*(wire.ValueOverhead+3))
 	v := wire.Value{Client: 9, Sequence: 1, Oldest: 1, Generation: 1, Node: 50, Data: []byte("abc")}
 	first := batch[:wire.PutValue(batch, 0, &v)]
@@ -82,7 +82,7 @@ func TestQueueGivesWholeBatches(t *testing.T) {
 	}
 	for limit := 1; limit <= len(batch)+1; limit++ {
 		for _, several := range []bool{true, false} {
-			q := NewQueue(4 * len(batch))
+			q := NewQueue(make([]byte, 4*len(batch)))
 			for range 2 {
 				if !q.Put(batch) {
 					t.Fatal("no room")

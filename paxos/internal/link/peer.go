@@ -3,6 +3,8 @@ package link
 import (
 	"math"
 	"math/bits"
+
+	"wirepaxos/paxos/internal/pool"
 )
 
 const (
@@ -26,6 +28,8 @@ type Config struct {
 	Groups      bool   // the port uses UDP segmentation offload, which needs probing
 	// Due is shared by the peers of a loop. Each lowers it to when its next Tick is due.
 	Due *int64
+
+	Memory pool.Memory // for the queues
 }
 
 // Peer is the link to one process.
@@ -64,8 +68,8 @@ func NewPeer(c Config) *Peer {
 	p := &Peer{cfg: c, requestAt: longAgo, heardAt: longAgo}
 	doublings := bits.Len(uint(c.QueueBytes / bytesPerRecord / minRecords))
 	p.flight.frames = make([]frame, minRecords<<doublings)
-	p.queues[lostData].buf = make([]byte, c.QueueBytes/2)
-	p.queues[newData].buf = make([]byte, c.QueueBytes)
+	p.queues[lostData].buf = c.Memory.Bytes(c.QueueBytes / 2)
+	p.queues[newData].buf = c.Memory.Bytes(c.QueueBytes)
 	p.Restart(0)
 	return p
 }

@@ -43,12 +43,15 @@ const (
 func NewOutbox() *Outbox { return NewOutboxOf(OutboxSize, ArenaSize) }
 
 // NewOutboxOf allocates an outbox for that many messages in each list, and bytes of arena.
-func NewOutboxOf(messages, arena int) *Outbox {
+func NewOutboxOf(messages, arena int) *Outbox { return NewOutboxIn(messages, make([]byte, arena)) }
+
+// NewOutboxIn is NewOutboxOf with a given arena.
+func NewOutboxIn(messages int, arena []byte) *Outbox {
 	return &Outbox{
 		Now:    make([]wire.Message, 0, messages),
 		After:  make([]wire.Message, 0, messages),
 		Events: make([]Event, 0, eventsSize),
-		arena:  make([]byte, arena),
+		arena:  arena,
 	}
 }
 

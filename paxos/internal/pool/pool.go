@@ -27,6 +27,18 @@ const (
 	minBlocks  = 4
 )
 
+// Memory allocates the large buffers of a loop, which stay valid while it is reachable. A nil
+// Memory uses the heap.
+type Memory func(n int) []byte
+
+// Bytes returns n zero bytes.
+func (m Memory) Bytes(n int) []byte {
+	if m == nil {
+		return make([]byte, n)
+	}
+	return m(n)
+}
+
 // Ref is a counted reference to bytes in the pool: their offset, and the generation of their block.
 // The zero Ref refers to nothing.
 type Ref uint32

@@ -42,11 +42,14 @@ const (
 type PositionFunc func(i wire.Instance) *uint64
 
 // New allocates a ring of size bytes, a power of two.
-func New(size int) Ring {
+func New(size int) Ring { return NewIn(nil, size) }
+
+// NewIn is New with other memory than the heap.
+func NewIn(memory pool.Memory, size int) Ring {
 	if size < 64 || size&(size-1) != 0 {
 		panic("paxos: the size of a byte ring must be a power of two of at least 64")
 	}
-	return Ring{buf: make([]byte, size), mask: uint64(size - 1)}
+	return Ring{buf: memory.Bytes(size), mask: uint64(size - 1)}
 }
 
 // RecordSize returns the ring space that a value of length bytes takes.
