@@ -17,6 +17,8 @@ import (
 type disk struct {
 	fuse.RawFileSystem // returns ENOSYS for unimplemented calls
 
+	cached bool // files can be mapped
+
 	mu      sync.Mutex
 	random  *rand.Rand
 	now     directory // as programs see it

@@ -2,7 +2,7 @@
 // program syncs what it relies on: kill -9 loses nothing that was written, a power cut loses what
 // was not synced.
 //
-//	lazydisk [--seed N] DIR
+//	lazydisk [--seed N] [--mmap] DIR
 //
 // It mounts on DIR, which needs root, and keeps all files in memory. It prints "ok" once it serves.
 // It unmounts and ends when its input ends or a signal arrives. The input takes these commands, one
@@ -41,4 +41,7 @@
 //
 // There are no directories, links, owners, modes or times. The kernel does not pass on sync(2) and
 // syncfs(2): they sync nothing. It splits writes of more than 1 MiB, and each part counts.
+//
+// Files can be mapped only with --mmap. Reads then come from the page cache, and the kernel may
+// split writes further.
 package main

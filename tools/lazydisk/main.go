@@ -23,17 +23,19 @@ func main() {
 func run(args []string, in io.Reader, out io.Writer) error {
 	flags := flag.NewFlagSet("lazydisk", flag.ContinueOnError)
 	seed := flags.Uint64("seed", 1, "decides what a cut loses")
+	cached := flags.Bool("mmap", false, "lets programs map files to read them")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() != 1 {
-		return errors.New("name one directory to mount on: lazydisk [--seed N] DIR")
+		return errors.New("name one directory to mount on: lazydisk [--seed N] [--mmap] DIR")
 	}
 	// SIGPIPE: the reader of the answers may be gone, and a mount must not stay behind.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGPIPE)
 
 	dir, d := flags.Arg(0), newDisk(*seed)
+	d.cached = *cached
 	server, err := mount(d, dir)
 	if err != nil {
 		return err

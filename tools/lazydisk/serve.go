@@ -98,9 +98,13 @@ func (d *disk) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOu
 	return d.Open(cancel, in, out)
 }
 
-// open makes a handle. The kernel passes reads and writes on as they are: FOPEN_DIRECT_IO.
+// open makes a handle. With FOPEN_DIRECT_IO the kernel passes reads and writes on as they are.
+// Without, it keeps a write-through cache, which each open empties.
 func (d *disk) open(out *fuse.OpenOut) {
-	out.Fh, out.OpenFlags = d.cuts, fuse.FOPEN_DIRECT_IO
+	out.Fh = d.cuts
+	if !d.cached {
+		out.OpenFlags = fuse.FOPEN_DIRECT_IO
+	}
 }
 
 // isMisaligned reports whether a disk refuses a read or write with these flags.
