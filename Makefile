@@ -93,8 +93,9 @@ kube: ## test the Helm chart on a real Kubernetes, as root (keeps 1 GB of progra
 lint: ## run go vet, staticcheck, apidiff and this project's own rules
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	for module in bench/peers tools/apidiff tools/kvclients tools/lazydisk tools/package; do \
-		(cd $$module && $(GO) vet ./... && $$($(GO) -C ../.. tool -n staticcheck) ./...) || exit 1; \
+	for module in bench/peers tools/apidiff tools/kvclients tools/lazydisk tools/package \
+		paxos/replica/examples/boltstore; do \
+		(cd $$module && $(GO) vet ./... && $$($(GO) -C "$(CURDIR)" tool -n staticcheck) ./...) || exit 1; \
 	done
 	$(GO) run ./tools/lint
 	$(GO) -C tools/apidiff run . ../.. $(RELEASE)

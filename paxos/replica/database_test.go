@@ -202,8 +202,8 @@ func TestDatabaseLost(t *testing.T) {
 	l.check()
 }
 
-// A replica with an empty directory and an empty database takes a snapshot, and restarts from it.
-func TestDatabaseTakesSnapshot(t *testing.T) {
+// A new state directory takes only an empty database.
+func TestDatabaseInNewDirectory(t *testing.T) {
 	l := newLedgers(t)
 	l.submit(10)
 	l.checkpoint()
@@ -280,6 +280,31 @@ func TestDatabaseAheadIsWithheld(t *testing.T) {
 		c.applier.drain()
 		if s.Ahead() != (n == 1) || m.digests != n-1 || m.applies.Load() != 0 {
 			t.Errorf("after %d commands: ahead %v, %d digests", n, s.Ahead(), m.digests)
+		}
+	}
+}
+
+// A start restores a whole checkpoint only into a database that lacks some of it. A snapshot always
+// replaces the state, and is synced.
+func TestDatabaseRestore(t *testing.T) {
+	from := &ledger{}
+	c, _ := started(t, from, from, 0)
+	c.applier.execute(Command{Data: []byte("a")})
+	c.applier.execute(Command{Data: []byte("b")})
+	var checkpoint bytes.Buffer
+	must(t, c.applier.freeze()(&checkpoint))
+	for _, k := range []struct {
+		starting      bool
+		has, restores int
+	}{{true, 1, 1}, {true, 2, 0}, {true, 3, 0}, {false, 3, 1}} {
+		m := &ledger{}
+		c, _ := started(t, m, m, k.has)
+		c.applier.starting = k.starting
+		must(t, c.applier.restore(bytes.NewReader(checkpoint.Bytes())))
+		c.applier.execute(Command{Data: []byte("c")})
+		c.applier.execute(Command{Data: []byte("d")})
+		if int(m.restores.Load()) != k.restores || len(m.lines) != 4 || len(m.synced) < 2 {
+			t.Errorf("%+v: %d calls of Restore, and the state %q", k, m.restores.Load(), m.lines)
 		}
 	}
 }

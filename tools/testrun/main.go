@@ -36,7 +36,7 @@ const (
 
 // modules are the folders with a go.mod of their own.
 var modules = []string{"bench/peers", "tools/apidiff", "tools/kvclients", "tools/lazydisk",
-	"tools/package"}
+	"tools/package", "paxos/replica/examples/boltstore"}
 
 // racePackages are where goroutines or loops share memory.
 var racePackages = []string{
