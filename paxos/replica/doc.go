@@ -39,7 +39,11 @@
 // that state, except as a snapshot for a replica that is new or far behind. In place of a
 // checkpoint it calls Sync, and only then frees its log. So the database need not sync in Apply, as
 // long as a crash leaves it whole at some position since the last Sync. A restart applies the
-// commands from that position on. Command.More lets one transaction take a whole batch.
+// commands from that position on. Command.More lets one transaction take a whole batch. The folder
+// examples/boltstore has a store on bbolt.
+//
+// The log reaches back about 50 MB, whatever the size of the database. A replica that has missed
+// more gets a snapshot.
 //
 // Keep the database in the state directory: the two belong together. A replica whose database is
 // missing or old fetches the state again. Open refuses a database with commands that the directory
