@@ -88,6 +88,8 @@ type (
 	Ballot = wire.Ballot
 	// Members lists the nodes of a group by role, from the cluster file.
 	Members = wire.Members
+	// Roster lists the replicas of a cluster that bootstrapped itself, with their addresses.
+	Roster = wire.Roster
 )
 
 // LeastProbe is the minimum probe timeout, in nanoseconds, of a leader, client or learner.
@@ -189,6 +191,8 @@ const (
 	ValueTime = wire.ValueTime
 	// ValueLevel raises the feature level.
 	ValueLevel = wire.ValueLevel
+	// ValueRoster is the next Roster, by a leader.
+	ValueRoster = wire.ValueRoster
 )
 
 // TokenSize is the length of a ValueOpen's data: 64 random bits that name the attempt.
@@ -300,6 +304,7 @@ const (
 	KindHash           = wire.KindHash
 	KindDigest         = wire.KindDigest
 	KindAck            = wire.KindAck
+	KindAdmin          = wire.KindAdmin
 )
 
 // The flags of messages.

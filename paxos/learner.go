@@ -100,6 +100,7 @@ type Learner struct {
 	time         logclock.Learner
 	acceptor     group.Index
 	voters       group.Voters // the membership as of next
+	roster       Roster       // likewise
 	ledger       group.Ledger
 	proposer     group.Index
 	clients      tracker.Leases

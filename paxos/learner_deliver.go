@@ -97,6 +97,9 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 	case ValueChange:
 		l.applyChange(v, i, out)
 		return false
+	case ValueRoster:
+		l.applyRoster(v, i)
+		return false
 	case ValueTime, ValueLevel:
 		return false // valid only at the start of a batch, where deliverBatch handles them
 	default:
@@ -161,6 +164,7 @@ func (l *Learner) applyChange(v *Value, i Instance, out *Outbox) {
 		return
 	}
 	l.voters.Set(next, &l.acceptor)
+	l.roster = l.roster.After(&c)
 	outbox.SendMembers(&next, l.cfg.ID, out)
 	if l.leader != 0 && l.leader != l.cfg.ID {
 		outbox.SendMembers(&next, l.leader, out)

@@ -83,9 +83,11 @@ func (l *Learner) Restore(s *LearnerState) error {
 func (l *Learner) readState(s *LearnerState, t *session.Table) (h stateHead, err error) {
 	h.members = l.cfg.Members.FirstMembership()
 	t.Reset(s.Generation)
-	b, ok := s.Sessions, true
+	b, ok, roster := s.Sessions, true, []byte(nil)
 	for ; ok && len(b) >= session.EntrySize && le.Uint64(b) == 0; b = b[session.EntrySize:] {
-		if time, isTime := logclock.Load(b); isTime {
+		if le.Uint64(b[8:]) == rosterMark {
+			roster = append(roster, b[rosterOffset:session.EntrySize]...)
+		} else if time, isTime := logclock.Load(b); isTime {
 			h.time = time
 		} else if level, isLevel := loadLevel(b); isLevel {
 			h.level = level
@@ -93,6 +95,9 @@ func (l *Learner) readState(s *LearnerState, t *session.Table) (h stateHead, err
 		} else {
 			h.members, ok = wire.DecodeMembership(b[8:session.EntrySize])
 		}
+	}
+	if ok && roster != nil {
+		h.roster, ok = wire.DecodeRoster(roster)
 	}
 	if h.terms.n == 0 { // from release 0.2.0: the current term began at an unknown position
 		h.terms.ballot = h.time.Ballot
@@ -122,22 +127,23 @@ func (l *Learner) Redeliver(r *Record, out *Outbox) {
 	l.high, l.journal.saved = max(l.high, l.next), l.next
 }
 
-// takeHead adopts the metadata of a checkpoint at instance i. It ignores the membership of a
-// previous cluster.
+// takeHead adopts the metadata of a checkpoint at instance i. It ignores the membership and the
+// roster of a previous cluster.
 func (l *Learner) takeHead(h *stateHead, i Instance) {
 	l.time, l.levels.level = h.time, h.level
 	l.history.terms = h.terms
 	if i > l.cfg.Members.First {
 		l.voters.Set(h.members, &l.acceptor)
+		l.roster = h.roster
 	}
 }
 
-// A checkpoint stores time, membership, feature level and terms before the sessions, in metadata
-// entries with client id 0. Metadata that still has its initial value is omitted.
+// A checkpoint stores time, membership, feature level, terms and roster before the sessions, in
+// metadata entries with client id 0. Metadata that still has its initial value is omitted.
 
 // stateSize returns the length of a checkpoint's metadata and sessions.
 func (l *Learner) stateSize() int {
-	n := l.sessions.Len * session.EntrySize
+	n := (l.sessions.Len + rosterEntries(l.roster)) * session.EntrySize
 	if l.time != (logclock.Learner{}) {
 		n += session.EntrySize
 	}
@@ -163,6 +169,7 @@ func (l *Learner) saveState(b []byte) (n int) {
 		l.history.terms.save(b[n:], k)
 		n += session.EntrySize
 	}
+	n += saveRoster(l.roster, b[n:])
 	return n + l.sessions.Save(b[n:])
 }
 
@@ -170,6 +177,7 @@ func (l *Learner) saveState(b []byte) (n int) {
 type stateHead struct {
 	time    logclock.Learner
 	members Membership
+	roster  Roster
 	level   Level
 	terms   terms
 }

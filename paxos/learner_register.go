@@ -34,17 +34,28 @@ type registration struct {
 
 func newRegistration(m Members, now Time) registration {
 	r := registration{next: now, renewal: now, reportAt: wire.Never, ledAt: now}
-	var seen [MaxNodes]bool
+	r.list(m)
+	return r
+}
+
+// list sets the nodes to register with.
+func (r *registration) list(m Members) {
+	var seen NodeSet
+	r.n = 0
 	for _, role := range [][]NodeID{m.Acceptors, m.Proposers} {
 		for _, id := range role {
-			if !seen[id] {
-				seen[id] = true
+			if !seen.Has(id) {
+				seen |= wire.SetOf(id)
 				r.nodes[r.n] = id
 				r.n++
 			}
 		}
 	}
-	return r
+	for id := range r.answered {
+		if !seen.Has(NodeID(id)) {
+			r.answered[id] = 0
+		}
+	}
 }
 
 // measure updates the round trip to acceptor k. A shorter sample counts at once. A longer one is

@@ -109,6 +109,7 @@ type Proposer struct {
 	change     memberChange        // the membership change under way
 	levels     tracker.Levels      // the learners' feature levels
 	clock      logclock.Leader
+	learner    *Learner // of this node; nil: it has none
 
 	Counters ProposerCounters
 }

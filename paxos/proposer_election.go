@@ -32,7 +32,10 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 
 // SetLearner names the learner of this proposer's node, which runs on the same loop. While that
 // lacks the state, the proposer leaves elections to others.
-func (p *Proposer) SetLearner(l *Learner) { p.election.YieldWhile(l.mayLackState) }
+func (p *Proposer) SetLearner(l *Learner) {
+	p.learner = l
+	p.election.YieldWhile(l.mayLackState)
+}
 
 // onHeartbeat follows the sender if its ballot is higher than this proposer's.
 func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
@@ -200,7 +203,8 @@ func (p *Proposer) stop(now Time, likelyLeader NodeID, why election.Reason, out 
 
 // isIdle reports whether this leader has nothing to do, and nobody needs its heartbeats.
 func (p *Proposer) isIdle(now Time) bool {
-	if !p.heartbeats.IsQuiet(p.activity()) || !p.clients.queue.Empty() || p.Changing() {
+	if !p.heartbeats.IsQuiet(p.activity()) || !p.clients.queue.Empty() || p.Changing() ||
+		p.leaving() != 0 {
 		return false
 	}
 	for _, id := range p.learners.Leases.Live() {
@@ -250,6 +254,7 @@ func (p *Proposer) Successor(now Time, leaving, tried NodeSet) (best NodeID) {
 	if (p.living(now) &^ leaving).Len() < p.group.QuorumNow {
 		return 0
 	}
+	tried |= p.leaving()
 	for _, id := range p.cfg.Members.Proposers {
 		k, lease := p.group.Acceptor.Of(id), &p.learners.Leases.Of[id]
 		silent := k >= 0 && !p.answers(now, k)

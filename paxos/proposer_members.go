@@ -18,6 +18,9 @@ type memberChange struct {
 	at     Instance // above the instance in which the last change was proposed
 	passed Time     // when the low watermark was seen to have reached From; 0: not yet
 	ended  bool     // a quorum knows that low watermark
+
+	roster   []byte   // the batch of a requested roster; nil: none
+	rosterAt Instance // above every instance that may hold a roster
 }
 
 // lowIn returns the low watermark in a message, or 0 if this proposer does not know the membership
@@ -60,6 +63,10 @@ func (p *Proposer) tickMembers(now Time, out *Outbox) {
 		next = p.lostVoter(now)
 	}
 	if next == (Change{}) {
+		next = p.newVoter(now)
+	}
+	if next == (Change{}) {
+		p.tickRoster(now, out)
 		return
 	}
 	next.Epoch = p.group.Membership.Epoch + 1
@@ -176,8 +183,8 @@ func (p *Proposer) Change(now Time, leaves, joins NodeID) error {
 // Changing reports whether this leader is about to change the membership, or a change has not ended
 // yet.
 func (p *Proposer) Changing() bool {
-	return p.phase == leading &&
-		(p.change.wanted != (Change{}) || p.change.at > p.window.Low || !p.change.ended)
+	return p.phase == leading && (p.change.wanted != (Change{}) || p.change.at > p.window.Low ||
+		!p.change.ended || p.changesRoster())
 }
 
 // Voting reports whether an acceptor votes as far as this leader knows: it answers with the right

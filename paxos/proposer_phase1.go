@@ -92,6 +92,7 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	p.election.Lead(now, p.window.Ballot)
 	p.heartbeats.Lead(now)
 	p.recovery.Lead(p.skippable())
+	p.change.rosterAt = p.window.Next
 	p.followers.Lead()
 	p.learners.Lead(now)
 	p.levels.Lead(now)

@@ -16,15 +16,16 @@ import (
 
 // placeFlags select a replica's cluster, node and local resources.
 type placeFlags struct {
-	source      peers.Flags
-	noFound     bool
-	iface, bind string
-	queue, core int
+	source        peers.Flags
+	noFound, join bool
+	iface, bind   string
+	queue, core   int
 }
 
 func (p *placeFlags) add(c *cobra.Command) {
 	p.source.Add(c, "cluster.toml", `cluster file, the same on all machines: see "wirepaxos cluster"`)
 	peers.AddNoFound(c, &p.noFound)
+	peers.AddJoin(c, &p.join)
 	peers.AddBind(c, &p.bind)
 	f := c.Flags()
 	f.StringVarP(&p.iface, "interface", "i", "", "AF_XDP: interface, in place of the file's")
@@ -44,7 +45,7 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 			return errors.New("--shared-memory needs a file: see `wirepaxos cluster new --local 3`")
 		}
 		o.StateDir = peers.StateDir(c, o.StateDir)
-		o.Node, err = host.Locate(c.Context(), f, o.Node, p.iface)
+		o.Node, err = host.LocateWith(c.Context(), f, o.Node, p.iface, o.StateDir)
 		if err == nil {
 			_, err = f.Find(cluster.Replica, o.Node)
 		}
@@ -56,9 +57,9 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 		return err
 	}
 	s, err := node.Found(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
-		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log},
-		p.noFound)
-	o.File, o.Node = s.File, s.Nodes[0]
+		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log,
+		Join: p.join}, p.noFound)
+	o.File, o.Node, o.Join = s.File, s.Nodes[0], p.join
 	return err
 }
 

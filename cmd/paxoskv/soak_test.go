@@ -55,6 +55,26 @@ func TestChaos(t *testing.T) {
 	s.run(plan{faults: quickFaults, turns: 2})
 }
 
+// A cluster under load grows to five machines, and moves on to three others. No process restarts,
+// and each request goes to a single machine.
+func TestGrowsAndMoves(t *testing.T) {
+	s := newSoak(t, drawSeed(), 3, "")
+	for id := len(s.machines) + 1; id <= 8; id++ {
+		s.machines = append(s.machines, newMachine(id, freePorts(t), s.disks))
+	}
+	s.found()
+	defer s.startClients()()
+	m := append([]*machine{nil}, s.machines...)
+	for _, step := range [][2]int{{0, 4}, {0, 5}, {1, 6}, {2, 7}, {3, 8}, {4, 0}, {5, 0}} {
+		s.change(m[step[0]], m[step[1]], func() {})
+		s.check(s.voters)
+		s.say("voters %v", s.voters)
+	}
+	s.heal()
+	s.report()
+	s.readBack()
+}
+
 // The same holds with a cluster file, and with logs and rings in memory.
 func TestLongChaosInMemory(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "/dev/shm")
@@ -97,6 +117,7 @@ type soak struct {
 	voters   []*machine
 	next     []*machine // the voters after the change that is under way; nil: none is
 	flags    []string   // of all machines
+	listed   bool       // they start with --peers
 
 	faults, deck []fault // all of this run, and those that are due before any repeats
 	injected     map[string]int

@@ -368,8 +368,9 @@ func (s *soak) disturb() {
 	}
 }
 
-// change does what `wirepaxos admin members` does, and repeats it after an error. Either machine
-// may be nil. The one that leaves is destroyed as soon as the command and meanwhile have returned.
+// change does what `wirepaxos admin members` does at one of the machines, and repeats it after an
+// error. Either machine may be nil. The one that leaves is destroyed as soon as it is no member any
+// more, and meanwhile has returned.
 func (s *soak) change(leaves, joins *machine, meanwhile func()) {
 	s.log.Printf("-- %v leaves, %v joins", leaves, joins)
 	all := without(append(slices.Clone(s.voters), joins), nil)
@@ -378,8 +379,9 @@ func (s *soak) change(leaves, joins *machine, meanwhile func()) {
 		all = s.next // a dead machine stays dead
 	}
 	s.start(all...)
+	asked, next := sockets([]*machine{s.oneOf(without(all, joins))}), s.next
 	request := func() error {
-		_, err := control.ChangeMembers(sockets(all), 0, leaves.String(), joins.String(),
+		_, err := control.ChangeMembers(asked, 0, leaves.String(), joins.target(),
 			func(waits string) { s.log.Print("-- the change waits: ", waits) })
 		return err
 	}
@@ -389,6 +391,10 @@ func (s *soak) change(leaves, joins *machine, meanwhile func()) {
 		for err := request(); err != nil && s.t.Context().Err() == nil; err = request() {
 			s.log.Print("-- the change fails: ", err)
 			time.Sleep(200 * time.Millisecond)
+			if a, err := control.AskMembers(sockets(next), 0); err == nil &&
+				s.hasMembers(a, next) == nil {
+				return // the machine that was asked has left
+			}
 		}
 	}()
 	meanwhile()
@@ -396,10 +402,15 @@ func (s *soak) change(leaves, joins *machine, meanwhile func()) {
 	s.await("the change of members is complete", func() error {
 		select {
 		case <-done:
-			return nil
 		default:
 			return fmt.Errorf("from %v to %v", s.voters, s.next)
 		}
+		time.Sleep(20 * time.Millisecond)
+		a, err := control.AskMembers(sockets(next), 0)
+		if err != nil {
+			return err
+		}
+		return s.hasMembers(a, next)
 	})
 	s.voters, s.next = s.next, nil
 	if leaves != nil {

@@ -24,6 +24,7 @@ type machine struct {
 	id            int
 	address, peer string // for clients, and for the other replicas
 	dir, control  string
+	peers         string // its list: that of the first start on its disk, however stale
 
 	process   *child.Process // nil: it is off
 	pid       int
@@ -77,25 +78,33 @@ func sockets(machines []*machine) (paths []string) {
 	return paths
 }
 
-// found founds a cluster and stops it. Later starts list the other machines too, as the runbook
-// says for a cluster that will grow.
+// found founds a cluster.
 func (s *soak) found() {
 	key := writeFile(s.t, "key", "send cluster:"+strings.Repeat("5e", 32)+"\n")
 	window := []int{4096, 65536}[s.rand.IntN(2)]
-	flags := func(machines []*machine) []string {
-		var peers []string
-		for _, m := range machines {
-			peers = append(peers, m.peer)
-		}
-		// The timing suits replicas that share a few cores.
-		return []string{"--peers", strings.Join(peers, ","), "--key", key,
-			"--set", fmt.Sprint("window=", window), "--set", "heartbeat=10ms",
-			"--set", fmt.Sprint("leader_timeout=", leaderTimeout)}
-	}
-	s.flags = flags(s.voters)
+	// The timing suits replicas that share a few cores.
+	s.flags = []string{"--key", key, "--set", fmt.Sprint("window=", window),
+		"--set", "heartbeat=10ms", "--set", fmt.Sprint("leader_timeout=", leaderTimeout)}
+	s.listed = true
 	s.heal()
-	s.kill(s.voters...)
-	s.flags = append(flags(s.machines), "--no-found")
+	s.flags = append(s.flags, "--no-found")
+}
+
+// peersOf returns a list of peers.
+func peersOf(machines []*machine) string {
+	var peers []string
+	for _, m := range machines {
+		peers = append(peers, m.target())
+	}
+	return strings.Join(peers, ",")
+}
+
+// target returns the machine as ID=ADDRESS, or "0" for no machine.
+func (m *machine) target() string {
+	if m == nil {
+		return "0"
+	}
+	return fmt.Sprint(m.id, "=", m.peer)
 }
 
 // logWriter makes each write an entry of a log.
@@ -117,6 +126,11 @@ func (s *soak) start(machines ...*machine) {
 		s.log.Print("-- start ", m)
 		c := command(append([]string{"serve", "--id", m.String(), "--listen", m.address,
 			"--control", m.control, "--state-dir", m.dir}, s.flags...)...)
+		if s.listed {
+			members := slices.Concat(s.voters, without(s.next, s.voters...))
+			m.peers = cmp.Or(m.peers, peersOf(members))
+			c.Args = append(c.Args, "--peers", m.peers)
+		}
 		c.Path = cmp.Or(*soakProgram, c.Path)
 		p := new(child.Process)
 		must(s.t, p.Begin("node "+m.String(), logWriter{s.log}, c, nil))
@@ -171,7 +185,7 @@ func (s *soak) lose(machines ...*machine) {
 	}
 	s.kill(machines...)
 	for _, m := range machines {
-		m.lost = true
+		m.lost, m.peers = true, ""
 	}
 }
 
@@ -221,15 +235,21 @@ func (s *soak) health() error {
 	if err != nil {
 		return err
 	}
-	for _, one := range a.Acceptors {
-		if one.Votes != slices.Contains(s.voters, s.machines[one.ID-1]) {
-			return fmt.Errorf("node %d says %v; want %v", a.Node, a, s.voters)
-		}
+	if err := s.hasMembers(a, s.voters); err != nil {
+		return err
 	}
 	if a.MayFail != nil && *a.MayFail != minority(s.voters) { // older programs do not say
 		return fmt.Errorf("node %d says that %d may fail", a.Node, *a.MayFail)
 	}
 	return unless(!a.Changing, "node %d changes the members", a.Node)
+}
+
+// hasMembers returns an error unless these machines vote, and there are no other members.
+func (s *soak) hasMembers(a *control.MembersAnswer, want []*machine) error {
+	return unless(len(a.Acceptors) == len(want) && !slices.ContainsFunc(a.Acceptors,
+		func(one control.MemberStatus) bool {
+			return !one.Votes || !slices.Contains(want, s.machines[one.ID-1])
+		}), "node %d says %v; want %v", a.Node, a, want)
 }
 
 // saveStatus writes the status of each running machine beside the log.

@@ -61,10 +61,11 @@ func newAdminHandover() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "handover SOCKET NODE",
 		Short: "Transfer leadership to another proposer",
-		Long: `Asks the leader's process to hand over to proposer NODE (in a paxos.conf, its
-number there) and waits for the outcome. The leader goes on until the other one
-has taken over, so clients notice only a redirect. If the handover fails, the
-leader goes on. If the process runs several groups, --group picks one.`,
+		Long: `Asks the leader to hand over to proposer NODE (in a paxos.conf, its number
+there) and waits for the outcome. SOCKET is that of any member. The leader goes
+on until the other one has taken over, so clients notice only a redirect. If the
+handover fails, the leader goes on. If the process runs several groups, --group
+picks one.`,
 		Example: "  wirepaxos admin handover /run/wirepaxos/node4.sock 5\n  wirepaxos admin handover /run/wirepaxos/node4.sock 5 --group 2",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {

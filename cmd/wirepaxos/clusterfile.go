@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -153,7 +154,7 @@ func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.F
 	if source.List != "" {
 		return source.Load(warn)
 	}
-	f.Nodes, f.Encrypt = cluster.Replicas(3), true
+	f.Nodes, f.Encrypt, f.MaxValue = cluster.Replicas(3), true, paxos.MaxValueBytes
 	for i := range f.Nodes {
 		f.Nodes[i].Interface = "eth1"
 		f.Nodes[i].MAC = cluster.MAC{2, 0, 0, 0, 0, byte(i + 1)}

@@ -13,28 +13,28 @@ func newAdminMembers() *cobra.Command {
 	var group uint16
 	c := &cobra.Command{
 		Use:   "members",
-		Short: "See which acceptors vote, and replace them while the cluster runs",
-		Long: `An acceptor loses its vote with its promises: after a restart with storage =
-"memory", or the loss of its disk. Start it with the same file, and it rejoins
-automatically if the others are a majority. These commands are for adding and
-removing machines.
+		Short: "See the members, and add, remove or replace them while the cluster runs",
+		Long: `SOCKET is the --control socket of any member. It passes the request on to the
+leader. NODE is an id; with --peers it may also be an ADDRESS or ID=ADDRESS.
 
-NODE is an acceptor of the cluster file. Write a new one into the file with
-spare = true: it has no vote until it is let in. Then restart every process with
-that file, one at a time. Before each, wait until all acceptors vote. Last,
-start the new one.
+With --peers, "add" and "replace" take the address of a new machine, and print
+the flags for its start. It then catches up and becomes a voter by itself, and
+the one that it replaces leaves. No other node restarts.
 
-Run them on the leader's machine: SOCKET is the --control socket of its process.
-If several proposers run there, name all their sockets, and the command finds
-the leader, also if it changes meanwhile.
+With a cluster file, write a new acceptor into the file with spare = true. Then
+restart every process with that file, one at a time. Before each, wait until all
+acceptors vote. Last, start the new one, and add it by its id.
 
-A replica is let in once it has caught up. A command returns when the change is
-complete: a majority of the new voters then has the state. Until then keep the
-leaving acceptor running, and with storage = "memory" also the joining one. With
-"wal" that one may restart at any time. Ctrl-C cancels a change only while it
-waits for a replica to catch up. It is safe to repeat a command.`,
-		Example: `  wirepaxos admin members list /run/wirepaxos/node4.sock
-  wirepaxos admin members replace /run/wirepaxos/node4.sock 2 7`,
+A command with ids returns when the change is complete: a majority of the new
+voters then has the state. Until then keep the leaving acceptor running, and
+with storage = "memory" also the joining one. It is safe to repeat a command.
+
+An acceptor that has lost its disk needs none of these: start it as before, and
+it rejoins automatically if the others are a majority.`,
+		Example: `  wirepaxos admin members list /run/wirepaxos/node-1/control
+  wirepaxos admin members add /run/wirepaxos/node-1/control kv4.example
+  wirepaxos admin members replace /run/wirepaxos/node-1/control 2 kv5.example
+  wirepaxos admin members remove /run/wirepaxos/node-1/control 3`,
 	}
 	list := &cobra.Command{
 		Use: "list SOCKET...", Args: cobra.MinimumNArgs(1),
@@ -53,13 +53,13 @@ waits for a replica to catch up. It is safe to repeat a command.`,
 	}
 	list.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	c.AddCommand(list,
-		newChange(&group, "add SOCKET... NODE", "Make an acceptor a voter", 1,
+		newChange(&group, "add SOCKET... NODE", "Add a machine, or make an acceptor a voter", 1,
 			func(n []string) (string, string) { return "0", n[0] }),
 		withQuorumWarning(&group, newChange(&group, "remove SOCKET... NODE",
-			"Remove an acceptor from the voters", 1,
+			"Remove a member", 1,
 			func(n []string) (string, string) { return n[0], "0" })),
 		newChange(&group, "replace SOCKET... OLD NEW",
-			"Replace one voter with another acceptor", 2,
+			"Replace a voter with another machine or acceptor", 2,
 			func(n []string) (string, string) { return n[0], n[1] }))
 	c.PersistentFlags().Uint16Var(&group, "group", 0,
 		"consensus group, if the process runs several")

@@ -11,7 +11,7 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// newChange returns a command that changes the membership. Its last arguments are node ids.
+// newChange returns a command that changes the membership. Its last arguments are nodes.
 func newChange(group *uint16, use, short string, nodes int,
 	pick func(nodes []string) (leaves, joins string)) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(nodes + 1),
@@ -23,9 +23,23 @@ func newChange(group *uint16, use, short string, nodes int,
 			if err != nil {
 				return control.Failed("%w", err)
 			}
-			fmt.Println(m)
+			printChange(m)
 			return nil
 		}}
+}
+
+// printChange prints the outcome of a change, and what is left to do.
+func printChange(m *control.MembersAnswer) {
+	switch {
+	case m.Removed:
+		fmt.Printf("node %d has left the cluster: stop it for good\n", m.Node)
+	case m.Added == 0:
+		fmt.Println(m)
+	default:
+		fmt.Printf("node %d is a member, and votes once it has caught up. Start it on its machine, "+
+			"with the key and the other flags of the members and:\n", m.Added)
+		fmt.Printf("  --peers %s --id %d --no-found\n", m.Peers, m.Added)
+	}
 }
 
 // withQuorumWarning makes a removal print the number of remaining voters, and warn if the cluster
@@ -37,8 +51,8 @@ func withQuorumWarning(group *uint16, c *cobra.Command) *cobra.Command {
 	remove := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m, err := control.AskMembers(args[:len(args)-1], *group)
-		if err != nil {
-			return control.Failed("%w", err)
+		if err != nil { // the change reports it, if it lasts
+			return remove(c, args)
 		}
 		votes, mayDie, there := without(m, args[len(args)-1])
 		if there && mayDie > 0 {
@@ -62,7 +76,7 @@ func without(m *control.MembersAnswer, leaves string) (votes, mayDie int, there 
 	for _, a := range m.Acceptors {
 		switch {
 		case a.Seat == 0:
-		case strconv.Itoa(int(a.ID)) == leaves:
+		case strconv.Itoa(int(a.ID)) == leaves, a.Address == leaves:
 			there = true
 		default:
 			votes++

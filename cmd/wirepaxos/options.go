@@ -18,7 +18,7 @@ import (
 // nodeFlags are the flags of all commands that run nodes.
 type nodeFlags struct {
 	source                 peers.Flags
-	noFound                bool
+	noFound, join          bool
 	state, control         string
 	key, http, bind        string
 	ids                    string
@@ -58,6 +58,7 @@ func (o *nodeFlags) add(c *cobra.Command) {
 	o.source.Add(c, "cluster.toml",
 		"cluster file: cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos")
 	peers.AddNoFound(c, &o.noFound)
+	peers.AddJoin(c, &o.join)
 	peers.AddBind(c, &o.bind)
 	flags.StringVar(&o.ids, "id", "",
 		"node to run, or several of one endpoint: 1,2,3 (in a paxos.conf: the role's number)")
@@ -234,7 +235,7 @@ func (o *nodeFlags) spec(f *cluster.File, several bool) node.Spec {
 		group = fmt.Sprintf("group %d: ", f.Group)
 	}
 	s := node.Spec{StateDir: o.state, KeyFile: o.key, Core: node.CoreOfFile, Hold: o.hold.spec(),
-		Parks: true, HoldLevel: o.holdLevel}
+		Parks: true, HoldLevel: o.holdLevel, Join: o.join}
 	s.Warn = func(format string, args ...any) {
 		warn(group+format, args...)
 	}

@@ -25,13 +25,7 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 		defer stop()
 	}
 	o.state = peers.StateDir(o.command, o.state)
-	ids, err := []uint16{0}, error(nil)
-	if o.ids != "" || role == cluster.Client {
-		ids, err = o.find(f, role)
-	}
-	if err == nil {
-		ids[0], err = host.Locate(ctx, f, ids[0], o.iface)
-	}
+	ids, err := o.locate(ctx, f, role)
 	if err == nil {
 		err = errors.Join(o.checkFounding(f, ids[0]), o.place(f, ids))
 	}
@@ -42,6 +36,26 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 	s.File, s.Nodes = f, ids
 	s, err = node.Found(ctx, s, o.noFound)
 	return s.File, s.Nodes, err
+}
+
+// locate returns the id that the list of peers gives this process's node.
+func (o *nodeFlags) locate(ctx context.Context, f *cluster.File,
+	role cluster.Roles) (ids []uint16, err error) {
+	ids = []uint16{0}
+	if o.ids != "" || role == cluster.Client {
+		ids, err = o.find(f, role)
+	}
+	if err == nil && role == cluster.Client {
+		ids[0], err = host.Locate(ctx, f, ids[0], o.iface)
+	} else if err == nil {
+		ids[0], err = host.LocateWith(ctx, f, ids[0], o.iface, o.state)
+	} else if role != cluster.Client { // the list may lack a replica that has run before
+		const unlisted = 1<<16 - 1
+		if id, _ := host.LocateWith(ctx, f, unlisted, o.iface, o.state); id != 0 && id != unlisted {
+			return []uint16{id}, nil
+		}
+	}
+	return ids, err
 }
 
 // checkFounding refuses a node that would wait for ever, or run only a part of its cluster.

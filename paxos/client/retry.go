@@ -320,3 +320,16 @@ func (c *Client) Proposer() paxos.NodeID { return c.cfg.Proposers[c.proposer] }
 
 // Learner returns the learner in use.
 func (c *Client) Learner() paxos.NodeID { return c.cfg.Learners[c.learner] }
+
+// SetMembers replaces Config.Proposers, Learners and Replicas. Call it between two steps. The
+// client keeps the proposer and the learner in use if they are still there.
+func (c *Client) SetMembers(proposers, learners []paxos.NodeID, replicas paxos.NodeSet) {
+	proposer, learner := slices.Index(proposers, c.Proposer()), slices.Index(learners, c.Learner())
+	c.cfg.Proposers, c.cfg.Learners, c.cfg.Replicas = proposers, learners, replicas
+	c.proposer, c.learner = max(0, proposer), max(0, learner)
+	c.guessed = true // the learner may have named a leader that was unknown
+	if learner < 0 {
+		c.useLearner(0)
+		c.unanswering++
+	}
+}

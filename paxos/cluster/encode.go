@@ -38,6 +38,13 @@ func (f *File) encodeSettings(b *bytes.Buffer) {
 		}
 		fmt.Fprintf(b, "%-11s = %s # %s\n", s.key, s.value, comment)
 	}
+	var retired []string
+	for _, n := range f.Retired {
+		retired = append(retired, fmt.Sprintf("%d=0x%016x", n.ID, n.Identity))
+	}
+	if retired != nil {
+		fmt.Fprintf(b, "%-11s = %s # removed founders\n", "retired", joined(retired, "%q"))
+	}
 	fmt.Fprintln(b, "\n[timing]")
 	b.WriteString("# Lower bounds: on far or congested links, timers follow the measured round trip.\n")
 	for _, t := range f.Timing.fields() {

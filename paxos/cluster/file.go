@@ -69,6 +69,12 @@ type File struct {
 	// Charter is the bootstrap configuration, which a running node sends to nodes that ask for it.
 	// Only node.Found sets it.
 	Charter []byte `toml:"-"`
+	// Seeds are the replicas of the list of peers, where a node looks for members that are not at
+	// their recorded address. Only node.Found sets them.
+	Seeds []Node `toml:"-"`
+	// Retired has the id and identity of each founder that was removed from Nodes. They remain the
+	// first membership.
+	Retired []Node `toml:"-"`
 
 	lines map[string]int      // by key: "window", "timing.lease", "node[2]", "node[2].mac"
 	names map[confName]uint16 // of a paxos.conf; nil for a cluster.toml
@@ -192,7 +198,8 @@ func (f *File) Acceptors() []Node { return f.having(Acceptor) }
 
 // FirstAcceptors returns the acceptors that vote from the beginning, by id.
 func (f *File) FirstAcceptors() []Node {
-	return slices.DeleteFunc(f.Acceptors(), func(n Node) bool { return n.Spare })
+	first := slices.DeleteFunc(f.Acceptors(), func(n Node) bool { return n.Spare })
+	return slices.SortedFunc(slices.Values(append(first, f.Retired...)), byID)
 }
 
 // Proposers returns the nodes that are proposers, by id.
@@ -212,6 +219,8 @@ func (f *File) having(roles Roles) []Node {
 			nodes = append(nodes, n)
 		}
 	}
-	slices.SortFunc(nodes, func(a, b Node) int { return int(a.ID) - int(b.ID) })
+	slices.SortFunc(nodes, byID)
 	return nodes
 }
+
+func byID(a, b Node) int { return int(a.ID) - int(b.ID) }

@@ -143,5 +143,8 @@ func (f *File) Members() paxos.Members {
 			m.Spares |= paxos.SetOf(paxos.NodeID(n.ID))
 		}
 	}
+	for _, n := range f.Retired {
+		m.Retired |= paxos.SetOf(paxos.NodeID(n.ID))
+	}
 	return m
 }

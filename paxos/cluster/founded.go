@@ -91,6 +91,17 @@ func (s *State) takesPin(f *File) bool {
 	return err == nil && bytes.Equal(pin, withSum(f.Charter))
 }
 
+// KeepPin replaces the pin in the state record by f.Charter, after Upgrade. It does nothing for a
+// group other than the first.
+func (s *State) KeepPin(f *File) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.intact(); err != nil || s.record == nil || f.laterGroup {
+		return err
+	}
+	return s.saveValue(keyPin, string(f.Charter))
+}
+
 // releasePinFile gives founded.pin up once the record holds it. Without a log an empty file stays,
 // so that an older program does not bootstrap another cluster.
 func (s *State) releasePinFile(f *File, hasLog bool) error {

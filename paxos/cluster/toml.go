@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type document struct {
 	Cluster   string
 	Groups    any // how many, or a list of ids
 	Multicast scalar
+	Retired   []string // ID=IDENTITY
 	Timing    map[string]string
 	Nodes     []nodeTable `toml:"node"`
 }
@@ -102,6 +104,8 @@ func (f *File) allowed(key string) string {
 		return "a list of numbers, one for each group"
 	case "roles":
 		return `a list such as ["acceptor"]`
+	case "retired":
+		return `a list of "ID=IDENTITY"`
 	case "timing":
 		return "a table [timing]"
 	case "node":
@@ -159,6 +163,21 @@ func (d *document) read() (err error) {
 	}
 	if d.Cluster == autoID {
 		f.reserveClients()
+	}
+	return f.readRetired(d.Retired)
+}
+
+// readRetired reads the key retired, which only the copy of the file in a state directory has.
+func (f *File) readRetired(list []string) error {
+	for _, item := range list {
+		number, digits, _ := strings.Cut(item, "=")
+		id, err := strconv.ParseUint(number, 10, 6)
+		identity, ok := parseBits(digits)
+		if err != nil || id == 0 || !ok || f.Cluster == 0 ||
+			len(f.FirstAcceptors()) >= paxos.MaxAcceptors {
+			return f.fault("retired", "retired has %q: leave the line as the node wrote it", item)
+		}
+		f.Retired = append(f.Retired, Node{ID: uint16(id), Roles: Acceptor, Identity: identity})
 	}
 	return nil
 }

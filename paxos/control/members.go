@@ -34,6 +34,10 @@ type MemberStatus struct {
 	State MemberState  `json:"state"`
 
 	CatchingUp bool `json:"catching_up"` // the leader hears this replica, and it lacks the state
+
+	// These are for a cluster that bootstrapped itself.
+	Address string `json:"address,omitempty"`
+	Added   bool   `json:"added,omitempty"` // it gets its vote once it has caught up
 }
 
 // MemberState is the state of an acceptor in one word.
@@ -64,6 +68,10 @@ func (m *MemberStatus) String() string {
 		return "is catching up: it has its vote, but no copy of the state yet"
 	case m.CatchingUp && m.State == MemberLost:
 		return "restarted without its promises, and is catching up: then it rejoins automatically"
+	case m.Added && m.State == MemberSilent:
+		return "was added, and does not answer yet: start it, or remove it"
+	case m.Added:
+		return "was added, and is catching up: then it votes"
 	case m.State == MemberVotes && m.Seat == paxos.FirstEpoch:
 		return "votes"
 	case m.State == MemberVotes:
@@ -86,7 +94,7 @@ func (s *AcceptorStatus) Silence() string {
 // AllVote reports whether every acceptor of the membership votes, and nothing changes.
 func (s *MembersStatus) AllVote() bool {
 	return !slices.ContainsFunc(s.Acceptors,
-		func(m MemberStatus) bool { return m.Seat != 0 && !m.Votes })
+		func(m MemberStatus) bool { return (m.Seat != 0 || m.Added) && !m.Votes })
 }
 
 // String says who votes, in one line.
@@ -128,7 +136,8 @@ func PrintMembers(to io.Writer, m *MembersAnswer) {
 	fmt.Fprintf(to, "epoch %d, as node %d says, %s\n", m.Epoch, m.Node, leads)
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	for _, one := range m.Acceptors {
-		fmt.Fprintf(w, "acceptor %d\t%v\n", one.ID, &one)
+		name := strings.TrimSpace(fmt.Sprint("acceptor ", one.ID, " ", one.Address))
+		fmt.Fprintf(w, "%s\t%v\n", name, &one)
 	}
 	w.Flush()
 	if m.MayFail != nil {

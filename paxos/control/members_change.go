@@ -20,6 +20,13 @@ type MembersAnswer struct {
 
 	Refused string `json:"refused,omitempty"` // why there can be no such change
 	Waits   string `json:"waits,omitempty"`   // what the change waits for; "": it is complete
+
+	// Added is the id of a replica that was named by its address, and is a member now. Peers is a
+	// list of peers for its start.
+	Added paxos.NodeID `json:"added,omitempty"`
+	Peers string       `json:"peers,omitempty"`
+	// Removed says that Node is the one that was to leave, and has left. It knows no leader then.
+	Removed bool `json:"removed,omitempty"`
 }
 
 const (
@@ -28,8 +35,8 @@ const (
 	membersWait = 5 * time.Second // how long a change waits while no leader pursues it
 )
 
-// AskMembers asks the leader, which must be in one of these processes, for the acceptors that vote.
-// Where nobody leads, it returns what another proposer knows.
+// AskMembers asks the leader, through any of these processes, for the acceptors that vote. Where
+// nobody leads, it returns what another proposer knows.
 func AskMembers(sockets []string, group uint16) (*MembersAnswer, error) {
 	a, elsewhere, err := askLeader(sockets, ForGroup("members 0 0", group))
 	if a != nil && !elsewhere {
@@ -40,13 +47,14 @@ func AskMembers(sockets []string, group uint16) (*MembersAnswer, error) {
 
 // ChangeMembers asks the leader to remove one acceptor and add another; "0" is none, and both may
 // be the same. It returns when the change is complete, and the removed machine may be switched off.
-// It follows a change of leader among these processes, and reports progress to tell each second.
+// A replica that joins by its address need not run yet: the change is complete once it is listed.
+// ChangeMembers follows a change of leader, and reports progress to tell each second.
 func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 	tell func(string)) (*MembersAnswer, error) {
 	request := ForGroup("members "+leaves+" "+joins, group)
 	told, led := time.Now(), time.Now()
 	for begun := false; ; time.Sleep(membersPoll) {
-		a, elsewhere, err := askLeader(sockets, request)
+		a, _, err := askLeader(sockets, request)
 		var waits string
 		switch {
 		case err == nil && a.Refused != "":
@@ -59,7 +67,7 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 			return a, nil
 		case err == nil:
 			waits, begun, led = a.Waits, true, time.Now()
-		case !begun && (a == nil || elsewhere) || time.Since(led) > membersWait:
+		case !begun && a == nil || time.Since(led) > membersWait:
 			return nil, err
 		default:
 			waits = err.Error()
@@ -95,7 +103,7 @@ func askLeader(sockets []string, request string) (a *MembersAnswer, elsewhere bo
 			err = failed
 			continue
 		}
-		if next.Leads {
+		if next.Leads || next.Removed {
 			return next, false, nil
 		}
 		here |= paxos.SetOf(next.Node)
@@ -110,6 +118,6 @@ func askLeader(sockets []string, request string) (a *MembersAnswer, elsewhere bo
 		return a, false, fmt.Errorf("node %d knows no leader: `wirepaxos admin status` says why",
 			a.Node)
 	}
-	return a, true, fmt.Errorf("node %d leads, and runs in none of these processes: give the socket "+
+	return a, true, fmt.Errorf("node %d leads, and does not answer these processes: give the socket "+
 		"of its process; a change that was begun goes on there", a.Leader)
 }

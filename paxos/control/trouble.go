@@ -192,9 +192,9 @@ func authWarnings(status *Status, keyFile string) (t warnings) {
 				s.Address, keyFile)
 		}
 		if s.Earlier > 0 {
-			t.add("%d frames in the name of node %d (%s) were dropped, for they are of an earlier "+
-				"start: if it lost its state directory while its clock was behind, set the clock and "+
-				"start that node again", s.Earlier, s.Node, s.Address)
+			t.add("%d frames in the name of node %d (%s) were dropped, for they are of another "+
+				"start, which has not taken over: if this lasts, look for a second process with "+
+				"that id", s.Earlier, s.Node, s.Address)
 		}
 	}
 	return t

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/storage"
 )
 
 // lookupTimeout limits the lookup of one name.
@@ -40,6 +43,52 @@ func Locate(ctx context.Context, f *cluster.File, id uint16, iface string) (uint
 		}
 	}
 	return id, nil
+}
+
+// LocateWith is Locate for a replica with a state directory. A replica that has run before
+// needs no entry in the list: LocateWith adds its last address to f, if the list has no address of
+// this machine for it.
+func LocateWith(ctx context.Context, f *cluster.File, id uint16, iface,
+	stateDir string) (uint16, error) {
+	located, err := Locate(ctx, f, id, iface)
+	last, known := lastNode(stateDir)
+	m, unlisted := thisMachine(iface)
+	if !known || unlisted != nil {
+		return located, err
+	}
+	n, missing := f.Find(cluster.Replica, located)
+	if err == nil && missing == nil && (id == 0 || m.has(ctx, n) || !m.has(ctx, last)) {
+		return located, nil
+	}
+	address := config.AddressOf(f, last)
+	last.ID = found.Charter{Servers: config.Servers(f)}.At(address).ID
+	if last.ID == 0 {
+		for last.ID = 1; slices.ContainsFunc(f.Nodes,
+			func(n cluster.Node) bool { return n.ID == last.ID }); {
+			last.ID++
+		}
+		if _, err := f.AddNode(last); err != nil {
+			return 0, err
+		}
+	}
+	return Locate(ctx, f, last.ID, iface)
+}
+
+// lastNode returns the node of a state directory at its last address, if it has a cluster.
+func lastNode(stateDir string) (n cluster.Node, known bool) {
+	if _, err := os.Stat(stateDir); err != nil {
+		return n, false
+	}
+	pin, kept, err := storage.OpenPin(stateDir)
+	if err != nil { // node.Found reports it
+		return n, false
+	}
+	pin.Close()
+	if kept == nil || kept.Phase < found.Pinned {
+		return n, false
+	}
+	n, err = config.ParseAddress(kept.Node(kept.ID).Address, 0)
+	return n, err == nil
 }
 
 // machine has the names and addresses by which a node finds itself.
@@ -81,6 +130,11 @@ func (m *machine) interfaceOf(n cluster.Node) string {
 		return m.interfaces[n.MAC.String()]
 	}
 	return m.interfaces[n.IP.String()]
+}
+
+// has reports whether the address of a node is one of this machine.
+func (m *machine) has(ctx context.Context, n cluster.Node) bool {
+	return m.interfaceOf(n) != "" || n.Address != "" && m.resolvesHere(ctx, n.Address)
 }
 
 // find returns the only node of this machine.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"wirepaxos/dataplane"
@@ -13,6 +14,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Operator requests to a leader: membership changes and leadership transfer.
@@ -28,45 +30,72 @@ func (p *Process) command(fn func()) {
 	})
 }
 
+// membersRelayWait is how long a process waits for the leader's answer about members.
+const membersRelayWait = time.Second
+
 // AnswerMembers handles the membership change "members LEAVES JOINS", which removes the first node
-// and adds the second. 0 is no node. If this process leads, it starts the change unless that is in
-// progress or done.
+// and adds the second. 0 is no node. In a cluster that bootstrapped itself a node may also be an
+// address, or ID=ADDRESS. The leader starts the change unless that is in progress or done. If it
+// runs in another process, the request is relayed.
 func (p *Process) AnswerMembers(args []string) (any, error) {
+	a := &control.MembersAnswer{}
+	answered, err := p.relay("members "+strings.Join(args, " "), a, membersRelayWait)
+	if answered {
+		return a, err
+	}
+	return p.membersHere(args)
+}
+
+// membersHere is AnswerMembers without the relay.
+func (p *Process) membersHere(args []string) (any, error) {
 	if len(args) != 2 {
 		return nil, fmt.Errorf("members takes two words, the acceptor that leaves and the one that is "+
 			"let in, 0 for none: got %d", len(args))
 	}
-	var nodes [2]paxos.NodeID
-	for i, arg := range args {
-		number, err := strconv.ParseUint(arg, 10, 16)
-		if err != nil {
-			return nil, fmt.Errorf("%q is no node id: want the number of an acceptor", arg)
-		}
-		if number == 0 {
-			continue
-		}
-		n, err := p.spec.File.Find(cluster.Acceptor, uint16(number))
-		if err != nil {
-			return nil, err
-		}
-		nodes[i] = paxos.NodeID(n.ID)
+	leaves, err := p.parseTarget(args[0])
+	if err != nil {
+		return nil, err
+	}
+	joins, err := p.parseTarget(args[1])
+	if err != nil {
+		return nil, err
 	}
 	id, r := p.leadingProposer()
 	if r == nil {
-		return nil, fmt.Errorf("no proposer runs in this process: ask the process of the one that "+
-			"leads, of proposers %v", p.spec.File.Members().Proposers)
+		return nil, p.noProposer()
 	}
-	a := &control.MembersAnswer{Node: id}
+	a, m := &control.MembersAnswer{Node: id}, p.node.members
 	p.command(func() {
 		now := dataplane.Now()
 		_, a.Leads = r.Leading()
 		a.Leader = r.Leader()
-		if a.Leads {
-			a.Refused, a.Waits = changeMembers(r, now, nodes[0], nodes[1])
+		switch {
+		case m != nil && m.view.Load().removed():
+			v := m.view.Load()
+			a.Removed = true
+			if joins != (target{}) || leaves.id != id && leaves.address != v.address() {
+				err = errors.New(v.removedText())
+			}
+		case !a.Leads:
+		case m != nil && m.learner.Roster().Version != 0:
+			m.changeRoster(now, a, leaves, joins)
+		case leaves.address+joins.address == "":
+			a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
+		case m.learner.Level().Library >= wire.LevelRoster:
+			a.Waits = "the leader records the addresses of the members"
+		default:
+			a.Refused = fmt.Sprintf("members have addresses from library level %d on, and the "+
+				"cluster is at %d: upgrade all nodes, and start them without --hold-level",
+				wire.LevelRoster, m.learner.Level().Library)
 		}
 		a.MembersStatus = *p.membersStatus(r, now)
 	})
-	return a, nil
+	return a, err
+}
+
+func (p *Process) noProposer() error {
+	return fmt.Errorf("no proposer runs in this process, and no leader answers it: ask the process "+
+		"of the one that leads, of proposers %v", p.file().Members().Proposers)
 }
 
 // changeMembers advances a membership change by one step. It returns why the change is refused, or
@@ -113,7 +142,7 @@ func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Memb
 	if m.From > r.Low() {
 		s.Change = changeText(&m, r.Low())
 	}
-	ids := slices.Clone(p.members.Acceptors)
+	ids, roster := p.file().Members().Acceptors, p.roster()
 	for _, v := range m.Voters() {
 		if v.Now && !slices.Contains(ids, v.Node) {
 			ids = append(ids, v.Node)
@@ -128,7 +157,8 @@ func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Memb
 	for _, id := range ids {
 		answers, lost := r.Standing(now, id)
 		one := control.MemberStatus{ID: id, Votes: r.Voting(now, id), State: control.MemberVotes,
-			CatchingUp: answers && stateless.Has(id)}
+			CatchingUp: answers && stateless.Has(id), Address: roster.Of(id).Address,
+			Added: roster.Of(id).Goal == wire.GoalVote}
 		v := m.Voter(id)
 		if m.Has(id) {
 			one.Seat = v.Seat
@@ -148,6 +178,14 @@ func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Memb
 		s.Acceptors = append(s.Acceptors, one)
 	}
 	return s
+}
+
+// roster returns the roster of the local learner, on its loop.
+func (p *Process) roster() paxos.Roster {
+	if m := p.node.members; m != nil && m.learner != nil {
+		return m.learner.Roster()
+	}
+	return paxos.Roster{}
 }
 
 // changeText describes the last membership change and when it takes effect.
@@ -183,9 +221,24 @@ const (
 	handoverPoll = 500 * time.Microsecond
 )
 
-// AnswerHandover handles the leadership transfer "handover NODE": this process's leader asks
-// proposer NODE to take over. It returns once the outcome is known.
+// AnswerHandover handles the leadership transfer "handover NODE": the leader asks proposer NODE to
+// take over. It returns once the outcome is known. If the leader runs in another process, the
+// request is relayed.
 func (p *Process) AnswerHandover(args []string) (any, error) {
+	h := &control.Handover{}
+	// The first request shows whether the leader takes any, so that an older one costs little time.
+	answered, _ := p.relay("members 0 0", new(any), membersRelayWait)
+	if answered {
+		answered, err := p.relay("handover "+strings.Join(args, " "), h, handoverWait+time.Second)
+		if answered {
+			return h, err
+		}
+	}
+	return p.handoverHere(args)
+}
+
+// handoverHere is AnswerHandover without the relay.
+func (p *Process) handoverHere(args []string) (any, error) {
 	if len(args) != 1 {
 		return nil, fmt.Errorf("handover takes one word, the proposer that shall lead: got %d",
 			len(args))
@@ -194,7 +247,7 @@ func (p *Process) AnswerHandover(args []string) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%q is no node id: want the number of a proposer", args[0])
 	}
-	to, err := p.spec.File.Find(cluster.Proposer, uint16(number))
+	to, err := p.file().Find(cluster.Proposer, uint16(number))
 	if err != nil {
 		return nil, err
 	}
@@ -204,8 +257,7 @@ func (p *Process) AnswerHandover(args []string) (any, error) {
 func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 	from, r := p.leadingProposer()
 	if r == nil {
-		return nil, fmt.Errorf("no proposer runs in this process: ask the process of the one that "+
-			"leads, of proposers %v", p.spec.File.Members().Proposers)
+		return nil, p.noProposer()
 	}
 	began := time.Now()
 	var err error

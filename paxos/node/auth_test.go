@@ -311,7 +311,7 @@ func TestSealTrouble(t *testing.T) {
 	m.receive(early)
 	got := warning()
 	want := []string{"still sends plain frames", "no key in the.key matches their authentication tag",
-		"of an earlier start"}
+		"of another start"}
 	for i, text := range want {
 		if len(got) != len(want) || !strings.Contains(got[i], text) ||
 			!strings.Contains(got[i], "node 9 (") {

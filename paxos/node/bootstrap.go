@@ -53,11 +53,12 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 		return s, err
 	}
 	w := &bootstrap{spec: s, id: paxos.NodeID(me.ID)}
-	c := found.Config{NoFound: noFound, Draw: config.Random}
+	c := found.Config{NoFound: noFound, Join: s.Join, Draw: config.Random}
 	c.List, err = config.Charter(s.File)
 	if err != nil {
 		return s, err
 	}
+	c.Plain, c.List.Settings = c.List.Settings, config.Defaults(s.File)
 	var kept *found.Status
 	if me.Roles == cluster.Client {
 		w.owner = w.id
@@ -75,6 +76,10 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 	if err != nil {
 		return s, fmt.Errorf("state directory %s: %w: start each node with its own directory",
 			s.StateDir, err)
+	}
+	if kept != nil && kept.Roster.Version != 0 && kept.Node(kept.ID).Address != c.Address {
+		s.warn("%s is the state directory of node %d, which has moved from %s to %s", s.StateDir,
+			kept.ID, kept.Node(kept.ID).Address, c.Address)
 	}
 	err = w.wait(ctx)
 	if err != nil {
@@ -227,9 +232,10 @@ func (w *bootstrap) ask() {
 	w.asked, w.askedNonce = time.Now(), w.Nonce()
 	for i, peer := range w.peers {
 		if peer != dataplane.NoPeer {
+			text, version := w.Request(i)
 			w.lane.sendBootstrap(peer, found.Header{Nonce: w.Nonce(), Index: uint8(i),
-				Owner: w.owner, Group: paxos.Group(w.spec.File.Group), From: w.id,
-				To: paxos.NodeID(w.List.Servers[i].ID)}, nil, w.guard)
+				Owner: w.owner, Group: paxos.Group(w.spec.File.Group), Roster: version, From: w.id,
+				To: paxos.NodeID(w.List.Servers[i].ID)}, text, w.guard)
 		}
 	}
 }
@@ -245,12 +251,12 @@ func (w *bootstrap) receive() (idle bool, err error) {
 		if !found.Is(f.Data) {
 			continue
 		}
-		h, text, drop := w.lane.readBootstrap(f, paxos.Group(w.spec.File.Group), w.guard)
+		h, text, drop := w.lane.readBootstrap(f, paxos.Group(w.spec.File.Group), w.guard, nil)
 		switch {
 		case drop != paxos.DropNone:
 			w.refused = cmp.Or(w.refused, drop)
-		case !h.Answer && w.pin != nil:
-			w.lane.replyBootstrap(f, h, w.Status().Encode(), w.guard)
+		case !h.Answer && w.pin != nil && w.lane.turnTo(f):
+			w.lane.sendBootstrap(f.Peer, h.Reply(), w.Status().Encode(), w.guard)
 		case h.Answer && h.Owner == w.owner: // a replica ignores replies under a client's key
 			answer, err := found.Parse(text)
 			if err != nil {
@@ -303,15 +309,18 @@ func (w *bootstrap) waits() string {
 // result returns the Spec of the bootstrapped cluster.
 func (w *bootstrap) result() (Spec, error) {
 	s, status := w.spec, w.Status()
-	f, err := config.Complete(s.File, w.List, status.Charter, w.pin == nil)
+	f, err := config.Complete(s.File, w.List, status)
 	if err != nil {
 		return s, err
 	}
 	s.File = f
 	if w.pin == nil {
+		status.ID = status.Servers[0].ID // so that it can be parsed
+		f.Charter = status.Encode()
 		return s, nil
 	}
 	given := *w.spec.File
+	given.MaxValue = cmp.Or(given.MaxValue, f.MaxValue)
 	given.First, given.Firsts = f.First, f.Firsts // set by disaster recovery, not by the operator
 	asked := found.Charter{Settings: config.Settings(&given)}
 	ignored := asked.Beyond(status.Charter)
@@ -326,35 +335,23 @@ func (w *bootstrap) result() (Spec, error) {
 	return s, nil
 }
 
-// answerBootstrap replies to a query, and gives a reply to the fence. It runs on the loop.
-func (n *Node) answerBootstrap(l *lane, f *dataplane.Frame) {
-	h, text, drop := l.readBootstrap(f, n.net.id.group, n.net.guard)
-	switch {
-	case drop != paxos.DropNone:
-		n.net.drop(l, f.Peer, drop)
-	case !h.Answer:
-		l.replyBootstrap(f, h, n.charter, n.net.guard)
-	case n.fence != nil:
-		n.fence.Take(h, text)
-	}
-}
-
-// readBootstrap wraps found.Read. Without keys it drops frames from unlisted IP addresses, which
-// anybody on the Internet may have sent.
-func (l *lane) readBootstrap(f *dataplane.Frame, group paxos.Group,
-	g *seal.Guard) (found.Header, []byte, paxos.Drop) {
-	if g == nil && f.Peer == l.unknown && l.roamer.Source(f).IP.IsValid() {
-		return found.Header{}, nil, paxos.DropSource
+// readBootstrap wraps found.Read. Without keys it drops frames from IP addresses of neither a peer
+// nor a seed, which anybody on the Internet may have sent.
+func (l *lane) readBootstrap(f *dataplane.Frame, group paxos.Group, g *seal.Guard,
+	seeds []dataplane.Addr) (found.Header, []byte, paxos.Drop) {
+	if g == nil && f.Peer == l.unknown {
+		from := l.roamer.Source(f).IP
+		isSeed := slices.ContainsFunc(seeds, func(a dataplane.Addr) bool { return a.IP == from })
+		if from.IsValid() && !isSeed {
+			return found.Header{}, nil, paxos.DropSource
+		}
 	}
 	return found.Read(f.Data, group, g)
 }
 
-// replyBootstrap replies to the source address of a query. It keeps no state.
-func (l *lane) replyBootstrap(question *dataplane.Frame, h found.Header, status []byte,
-	g *seal.Guard) {
-	if question.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(question)) {
-		l.sendBootstrap(question.Peer, h.Reply(), status, g)
-	}
+// turnTo makes the peer of a received frame lead to its source, and reports whether it does.
+func (l *lane) turnTo(f *dataplane.Frame) bool {
+	return f.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(f))
 }
 
 // sendBootstrap sends a bootstrap frame at once. It drops the frame if the port is full: queries

@@ -156,7 +156,7 @@ func TestClientTakesTheServersOfTheCharter(t *testing.T) {
 	for i, proposers := range []int{2, 3, 4, 5, 6, 7, 1} { // in the end some must have left
 		c.Servers = append(c.Servers,
 			found.Server{ID: uint16(10 + i), Address: fmt.Sprint("kv", i)})
-		f, err := config.Complete(given, list, c, true)
+		f, err := config.Complete(given, list, found.Status{Charter: c})
 		if err != nil || len(f.Proposers()) != proposers {
 			t.Fatalf("%d servers: %v in\n%s", len(c.Servers), err, f.Encode())
 		}

@@ -23,7 +23,7 @@ func (n *Node) receive(l *lane) int {
 // readFrame checks a frame and puts its messages into the inboxes.
 func (n *Node) readFrame(l *lane, f *dataplane.Frame) {
 	h, rest, drop := wire.ParseFrame(f.Data, n.net.id.cluster, n.net.id.group)
-	if drop == paxos.DropFrameKind && n.charter != nil && found.Is(f.Data) {
+	if drop == paxos.DropFrameKind && n.members != nil && found.Is(f.Data) {
 		n.answerBootstrap(l, f)
 		return
 	}
@@ -61,8 +61,8 @@ func (n *Node) readFrame(l *lane, f *dataplane.Frame) {
 }
 
 // refuse handles a frame that failed a check. A frame from a peer's validated second source address
-// is read after all. An authentic frame from a new address starts path validation. Frames that are
-// not read are counted as dropped.
+// is read after all. An authentic frame from a new address or an older-looking incarnation starts a
+// challenge. Frames that are not read are counted as dropped.
 func (n *Node) refuse(l *lane, f *dataplane.Frame, h *paxos.FrameHeader, messages []byte,
 	why paxos.Drop) {
 	p := n.net.routes[h.Sender%paxos.MaxNodes].link
@@ -75,11 +75,15 @@ func (n *Node) refuse(l *lane, f *dataplane.Frame, h *paxos.FrameHeader, message
 		}
 		if n.net.isAuthentic(p, f, h) {
 			owner := n.net.links.peerAt(l, f.Peer, nil)
-			n.net.handleCandidate(p, from, owner, h.Incarnation, messages)
+			n.net.handleCandidate(p, from, owner, h, messages)
 			if p.listed == (dataplane.Addr{}) && !p.hasDuplicate(n.now) {
 				return // not a drop: this is how an unlisted peer connects
 			}
 		}
+	}
+	if why == paxos.DropReplay && p != nil && n.net.guard.NeedsChallenge(h) &&
+		n.net.isAuthentic(p, f, h) {
+		n.net.handleCandidate(p, p.addr(), nil, h, messages)
 	}
 	if f.Peer != l.unknown {
 		n.net.drop(l, f.Peer, why)
@@ -119,7 +123,9 @@ func (n *Node) readMessages(l *lane, f *dataplane.Frame, h *paxos.FrameHeader,
 		}
 		from, to := rolesFor(&m)
 		if n.net.roles[h.Sender]&from == 0 || !n.enqueue(&m, nodes, to) {
-			n.net.drop(l, f.Peer, paxos.DropRole)
+			if m.Kind != paxos.KindAdmin || !n.takeAdmin(&m) {
+				n.net.drop(l, f.Peer, paxos.DropRole)
+			}
 			continue
 		}
 		n.Counters.Messages++

@@ -75,7 +75,7 @@ func (t *transport) takeDrops() (list []drops) {
 // NIC there may be several.
 func (p *Process) nodesAt(l *lane, from dataplane.Peer) (address string, nodes []paxos.NodeID) {
 	var keys []string
-	for _, e := range p.spec.File.Endpoints() {
+	for _, e := range p.file().Endpoints() {
 		if r := &p.node.net.routes[e.Nodes[0].ID]; r.lane != l || r.peer != from {
 			continue
 		}

@@ -59,7 +59,7 @@ func (t *transport) noteForeign(l *lane, f *dataplane.Frame) {
 
 // addFence sets up the fence, if the cluster was bootstrapped and has had a disaster recovery.
 func (n *Node) addFence(c *Config) {
-	self, err := found.Parse(n.charter)
+	self, err := found.Parse(c.File.Charter)
 	if err != nil || c.File.First == 0 {
 		return
 	}

@@ -139,6 +139,8 @@ func TestFenceNeedsTheKey(t *testing.T) {
 	status := found.Status{Phase: found.Begun, ID: 1, Identity: 1, Charter: found.Charter{
 		Cluster: 1, Servers: []found.Server{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}}}}
 	n.fence = found.NewFence(status, func() uint64 { return 5 })
+	n.members = &follower{}
+	n.members.view.Store(&view{status: status})
 	status.ID, status.Cluster = 2, 0xf
 	for _, g := range []*seal.Guard{nil, seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}}),
 		n.net.guard} {

@@ -62,7 +62,7 @@ func newTrio(t *testing.T) *trio {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Process = &Process{spec: Spec{File: f}, members: f.Members(), node: n}
+		r.Process = &Process{spec: Spec{File: f}, node: n}
 		c.rigs[i] = r
 	}
 	return c

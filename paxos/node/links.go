@@ -16,6 +16,7 @@ import (
 // linkSet holds the links to all processes on other hosts.
 type linkSet struct {
 	peers   []*peer
+	spare   []Way         // as in Config
 	table   link.Table    // their state by node, which the roles read
 	due     paxos.Time    // the earliest deadline of a link
 	unicast paxos.NodeSet // nodes that get no multicast: small MTU, long RTT or congestion
@@ -28,6 +29,7 @@ type linkSet struct {
 // peer is the link to a process on another host.
 type peer struct {
 	*link.Peer
+	key       string // of its endpoint
 	nodes     paxos.NodeSet
 	roles     cluster.Roles // the union of the nodes' roles
 	builder   *builder      // from the first local node to the peer's first

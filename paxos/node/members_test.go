@@ -4,17 +4,19 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
 
 // Node 4 replaces node 3. The list says so only once the low watermark has reached the change.
 func TestVotesOnlyWhenTheChangeHolds(t *testing.T) {
-	p := Process{members: paxos.Members{Acceptors: []paxos.NodeID{1, 2, 3, 4},
-		Proposers: []paxos.NodeID{1}, Spares: paxos.SetOf(4)}}
-	r := paxos.NewProposer(paxos.ProposerConfig{ID: 1, Members: p.members, Window: 64, MTU: 512,
+	f := &cluster.File{Nodes: cluster.Replicas(4)[:4]}
+	f.Nodes[3].Spare = true
+	p, members := Process{spec: Spec{File: f}, node: &Node{}}, f.Members()
+	r := paxos.NewProposer(paxos.ProposerConfig{ID: 1, Members: members, Window: 64, MTU: 512,
 		ValueBytes: 8192, QueueBytes: 8192, Heartbeat: 1e6, LeaderTimeout: 5e7}, 0)
-	first := p.members.FirstMembership()
+	first := members.FirstMembership()
 	next, _ := wire.ApplyChange(&first, &paxos.Change{Epoch: 2, Out: 3, In: 4, Identity: 7}, 0, 64)
 	in := paxos.NewOutbox()
 	outbox.SendMembers(&next, 1, in)

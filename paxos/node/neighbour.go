@@ -35,7 +35,8 @@ func neighbourSocket(e cluster.Endpoint) *net.UnixAddr {
 // serveNeighbours gives a replica's bootstrap status to the processes on its NIC, if it has any.
 func (p *Process) serveNeighbours() {
 	f := p.spec.File
-	if f.Charter == nil || len(onSameNIC(f, p.endpoint, f.Endpoints())) == 0 {
+	if f.Charter == nil || p.endpoint.Nodes[0].Roles == cluster.Client ||
+		len(onSameNIC(f, p.endpoint, f.Endpoints())) == 0 {
 		return
 	}
 	l, err := net.ListenUnix("unix", neighbourSocket(p.endpoint))
@@ -46,7 +47,7 @@ func (p *Process) serveNeighbours() {
 	p.neighbours = l
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			_, _ = c.Write(f.Charter) // it fits the socket's buffer; a client asks again
+			_, _ = c.Write(p.file().Charter) // it fits the socket's buffer; a client asks again
 			_ = c.Close()
 		}
 	}()

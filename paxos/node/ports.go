@@ -22,6 +22,7 @@ type wiring struct {
 	ports     []dataplane.Port
 	ways      map[string]Way         // by Endpoint.Key
 	multicast map[int]dataplane.Peer // as in Config
+	spare     []Way                  // as in Config
 	mtu       int
 	names     *resolver // nil: the transport has no host names
 }
@@ -48,8 +49,12 @@ func newWiring(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
 			far = append(far, e)
 		}
 	}
-	if err := w.openNIC(s, local, far); err != nil {
+	spares := spareEndpoints(s.File)
+	if err := w.openNIC(s, local, append(far, spares...)); err != nil {
 		return nil, err
+	}
+	for _, e := range spares {
+		w.spare = append(w.spare, Way{Peer: w.ways[e.Key].Peer, Multicast: true})
 	}
 	for _, e := range near {
 		port := s.Links[e.Key]
@@ -64,6 +69,14 @@ func newWiring(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
 		w.ports = append(w.ports, port)
 	}
 	return w, s.File.CheckMTU(w.mtu)
+}
+
+// spareEndpoints returns an endpoint without an address for each replica that a roster may add.
+func spareEndpoints(f *cluster.File) (list []cluster.Endpoint) {
+	for i := len(f.Acceptors()); f.Charter != nil && i < paxos.MaxAcceptors; i++ {
+		list = append(list, cluster.Endpoint{Key: fmt.Sprint("spare ", i)})
+	}
+	return list
 }
 
 // shareMAC reports whether frames for one of two endpoints of this host may arrive at the other:

@@ -18,9 +18,7 @@ func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
 			continue
 		}
 		err := s.Repair(f, func(format string, args ...any) {
-			if c.warn != nil {
-				c.warn("node %d: %s", c.Nodes[i], fmt.Sprintf(format, args...))
-			}
+			c.warnf("node %d: %s", c.Nodes[i], fmt.Sprintf(format, args...))
 		})
 		if err != nil {
 			return fmt.Errorf("node %d: %w", c.Nodes[i], err)

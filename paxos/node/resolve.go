@@ -44,6 +44,7 @@ type namedHost struct {
 	port   uint16
 	addr   netip.Addr // from the last successful lookup
 	failed bool       // the last lookup failed, and that was logged
+	quiet  bool       // a failure is not logged
 }
 
 // addresses returns the usable addresses of a name, in the order that all nodes prefer: IPv4 first.
@@ -183,7 +184,7 @@ func (r *resolver) run(ctx context.Context, silent func(dataplane.Peer) bool,
 func (r *resolver) lookup(ctx context.Context, h *namedHost) bool {
 	list, err := addresses(ctx, h.name, lookupTimeout)
 	addr := reachable(list, r.listen)
-	if !addr.IsValid() && !h.failed && ctx.Err() == nil {
+	if !addr.IsValid() && !h.failed && !h.quiet && ctx.Err() == nil {
 		if err == nil {
 			err = errors.New("it has no address that a socket on " + r.listen.String() + " can reach")
 		}
@@ -196,23 +197,73 @@ func (r *resolver) lookup(ctx context.Context, h *namedHost) bool {
 	return !h.failed
 }
 
-// followNames keeps the addresses of named peers up to date, until ctx ends.
+// followNames keeps the addresses of named peers and seeds up to date, until ctx ends.
 func (p *Process) followNames(ctx context.Context) {
+	var changed <-chan struct{}
+	if p.node.members != nil {
+		changed = p.node.members.changed
+	}
+	for p.names != nil && ctx.Err() == nil {
+		round, stop := context.WithCancel(ctx)
+		var lookups sync.WaitGroup
+		lookups.Go(func() { p.namesNow().run(round, p.needsLookup, p.takeLookup) })
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		stop()
+		lookups.Wait()
+	}
+}
+
+// namesNow returns a resolver for the present names. A host's peer is its node id, or MaxNodes plus
+// the position of a seed.
+func (p *Process) namesNow() *resolver {
+	r := &resolver{listen: p.names.listen, warn: p.names.warn}
+	for _, e := range p.file().Endpoints() {
+		if e.Address != "" && !e.Has(p.spec.Nodes[0]) {
+			r.hosts = append(r.hosts,
+				&namedHost{peer: dataplane.Peer(e.Nodes[0].ID), name: e.Address, port: e.Port})
+		}
+	}
+	if m := p.node.members; m != nil {
+		v := m.view.Load()
+		for i, s := range v.seeds {
+			if s.name != "" && v.isWanted(&s) {
+				r.hosts = append(r.hosts, &namedHost{peer: dataplane.Peer(paxos.MaxNodes + i),
+					name: s.name, port: s.addr.IP.Port(), quiet: true})
+			}
+		}
+	}
+	return r
+}
+
+// needsLookup reports whether a host of namesNow may have another address.
+func (p *Process) needsLookup(host dataplane.Peer) (needs bool) {
+	t, m := &p.node.net, p.node.members
+	_ = p.loop.Inspect(func() { // if the loop does not respond, the next round retries
+		if host >= paxos.MaxNodes {
+			needs = m.searching || m.seedAddrs[host-paxos.MaxNodes] == dataplane.Addr{}
+		} else if l := t.routes[host].link; l != nil {
+			needs = t.isUnheard(l, dataplane.Now())
+		}
+	})
+	return needs
+}
+
+// takeLookup gives the loop the address of a host of namesNow.
+func (p *Process) takeLookup(host dataplane.Peer, a dataplane.Addr) {
 	t := &p.node.net
-	linkOf := func(at dataplane.Peer) *peer {
-		return t.links.peerAt(t.ports[0], at,
-			nil)
-	} // the socket
-	p.names.run(ctx, func(at dataplane.Peer) (silent bool) {
-		// If the loop does not respond, the next round retries.
-		_ = p.loop.Inspect(func() { silent = t.isUnheard(linkOf(at), dataplane.Now()) })
-		return silent
-	}, func(at dataplane.Peer, a dataplane.Addr) {
-		_ = p.loop.Inspect(func() { t.setListed(linkOf(at), a, dataplane.Now()) })
+	_ = p.loop.Inspect(func() { // as above
+		if host >= paxos.MaxNodes {
+			p.node.members.seedAddrs[host-paxos.MaxNodes] = a
+		} else if l := t.routes[host].link; l != nil {
+			t.setListed(l, a, dataplane.Now())
+		}
 	})
 }
 
-// setListed records the address that a peer's name now resolves to.
+// setListed records the address at which a peer is expected now.
 func (t *transport) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
 	p.listed, p.roamed = a, a != p.addr()
 	t.returnToListed(p, now)

@@ -9,7 +9,8 @@ import (
 )
 
 // Address migration. As in QUIC, a peer moves to a new address only after path validation by
-// challenge and response: PROTOCOL.md, "Addresses". Frames from its current address skip this file.
+// challenge and response: PROTOCOL.md, "Addresses". The same challenge admits an incarnation that
+// looks older than the last. Other frames from the current address skip this file.
 
 const (
 	// minUnanswered is the number of unanswered challenges before a peer may lose its address.
@@ -58,7 +59,18 @@ func (t *transport) initRoaming(ethernet bool) {
 	}
 }
 
-func (p *peer) addr() dataplane.Addr { return p.builder.lane.roamer.PeerAddr(p.builder.peer) }
+// addr returns the present address. It is zero if the port has none.
+func (p *peer) addr() dataplane.Addr {
+	if p.builder.lane.roamer == nil {
+		return dataplane.Addr{}
+	}
+	return p.builder.lane.roamer.PeerAddr(p.builder.peer)
+}
+
+// isReachable reports whether frames to the peer have an address to go to.
+func (p *peer) isReachable() bool {
+	return p.builder.lane.roamer == nil || p.addr() != dataplane.Addr{}
+}
 
 // isAuthentic reports whether a frame may start the validation of its source address. It must be
 // for this process: a client's key can authenticate frames to that client in any server's name.
@@ -72,11 +84,12 @@ func (t *transport) isAuthentic(p *peer, f *dataplane.Frame, h *paxos.FrameHeade
 	return p.anonymous && (t.guard == nil || t.guard.Open(f.Data, h) == paxos.DropNone)
 }
 
-// handleCandidate handles an authentic frame from a new address. The frame may be a replay, so only
-// challenges and responses count. owner is the peer that has the address now, or nil.
+// handleCandidate handles an authentic frame from a new address, or of an incarnation that needs a
+// challenge. The frame may be a replay, so only challenges and responses count. owner is another
+// peer that has the address now, or nil.
 func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
-	start paxos.Incarnation, messages []byte) {
-	c := &p.candidate
+	h *paxos.FrameHeader, messages []byte) {
+	c, start := &p.candidate, h.Incarnation
 	if c.addr != from || c.incarnation != start {
 		if t.now < c.due {
 			return
@@ -95,6 +108,9 @@ func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 			p.source, *c = from, candidate{}
 			return
 		case token == c.token && t.handleResponse(p, owner):
+			if t.guard != nil {
+				t.guard.Admit(h)
+			}
 			return
 		}
 	}
@@ -135,7 +151,7 @@ func (t *transport) holdTime(p *peer) paxos.Time { return max(t.leaderTimeout, 3
 // hasLeft reports whether nobody answers at a peer's address.
 func (t *transport) hasLeft(p *peer) bool {
 	heardAt, _ := p.HeardAt()
-	return p.Silent || p.addr() == dataplane.Addr{} ||
+	return p.Silent || !p.isReachable() ||
 		heardAt < p.askedAt && p.unanswered >= minUnanswered && t.now-p.askedAt >= t.holdTime(p)
 }
 
@@ -149,6 +165,11 @@ func (t *transport) challenge(p, owner *peer) {
 	c.due = t.now + max(t.holdTime(p)/(minUnanswered+1), p.PTO)
 	if p.hasDuplicate(t.now) {
 		c.due = t.now + t.holdTime(p)
+	}
+	if c.addr == p.addr() { // both incarnations may be there
+		t.ask(p, c.token, c.owed)
+		c.owed = 0
+		return
 	}
 	t.flushLane(l) // before the address of l.unknown changes
 	if !l.roamer.SetPeerAddr(l.unknown, c.addr) {
@@ -164,7 +185,7 @@ func (t *transport) challenge(p, owner *peer) {
 
 // ask sends a challenge to a peer's present address.
 func (t *transport) ask(p *peer, token, owed uint64) {
-	if p.addr() == (dataplane.Addr{}) {
+	if !p.isReachable() {
 		return
 	}
 	heardAt, _ := p.HeardAt()
@@ -196,10 +217,12 @@ func (t *transport) sendChallenge(p *peer, to dataplane.Peer, token, owed uint64
 
 // move changes a peer's address. Frame numbers and the replay window carry over.
 func (t *transport) move(p *peer, to dataplane.Addr) {
-	if p.addr() != (dataplane.Addr{}) {
-		p.moves++
+	if from := p.addr(); from != to {
+		if from != (dataplane.Addr{}) {
+			p.moves++
+		}
+		p.builder.lane.roamer.SetPeerAddr(p.builder.peer, to)
 	}
-	p.builder.lane.roamer.SetPeerAddr(p.builder.peer, to)
 	p.roamed = p.addr() != p.listed // to may have a MAC that the port does not keep
 	p.source, p.candidate, p.unanswered = dataplane.Addr{}, candidate{}, 0
 }

@@ -151,7 +151,7 @@ func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	h.Process = &Process{spec: Spec{File: w.file}, members: w.file.Members(), node: n}
+	h.Process = &Process{spec: Spec{File: w.file}, node: n}
 	w.hosts = append(w.hosts, h)
 	return h
 }

@@ -26,7 +26,7 @@ type refresher interface{ RefreshDriverCounters() error }
 
 // Status reads the state of the process, between two cycles of its loop.
 func (p *Process) Status() (*control.Status, error) {
-	f := p.spec.File
+	f := p.file()
 	s := &control.Status{
 		PID: os.Getpid(), UptimeS: time.Since(p.started).Seconds(),
 		Cluster: fmt.Sprintf("0x%016x", f.Cluster), Group: f.Group,
@@ -84,6 +84,10 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		p.readRole(s, r, now)
 	}
 	s.Unready = p.unready(s, now)
+	if m := p.node.members; m != nil && m.view.Load().removed() { // it explains all else
+		s.Trouble = []string{m.view.Load().removedText()}
+		s.Unready = []string{s.Trouble[0]}
+	}
 }
 
 // explain derives health warnings from a status, off the loop.
@@ -104,7 +108,7 @@ func (p *Process) explain(s *control.Status) {
 		}
 	}
 	recent := p.faults.recent(s)
-	s.Trouble = append(s.Trouble, control.Trouble(p.spec.File, p.spec.KeyFile, recent)...)
+	s.Trouble = append(s.Trouble, control.Trouble(p.file(), p.spec.KeyFile, recent)...)
 }
 
 func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) {
@@ -211,7 +215,7 @@ func seconds(t paxos.Time) float64 { return time.Duration(t).Seconds() }
 
 // evicted returns the learners that a leader no longer waits for.
 func (p *Process) evicted(r *paxos.Proposer) (ids []paxos.NodeID) {
-	for _, id := range p.members.Learners {
+	for _, id := range p.file().Members().Learners {
 		if r.WasLetGo(id) {
 			ids = append(ids, id)
 		}

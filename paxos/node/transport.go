@@ -104,6 +104,7 @@ func (t *transport) connect(c *Config) {
 	}
 	t.thrifty = thrifty.New(nodeSet(c.File.Acceptors()), nodeSet(c.File.Learners()), t.here, delay,
 		&t.links.table)
+	t.links.spare = c.spare
 	t.fillRoutes(c)
 	t.makeBuilders(c.File)
 	t.initRoaming(c.File.LinkLayer() == cluster.LinkEthernet)
@@ -124,15 +125,7 @@ func (t *transport) fillRoutes(c *Config) {
 			t.id.process = r.process
 		}
 		if way, ok := c.Ways[e.Key]; ok {
-			r.lane, r.peer = t.ports[way.Port], way.Peer
-			r.forward, r.ring = way.Forward, way.Ring
-			r.multicast = dataplane.NoPeer
-			if peer, ok := c.Multicast[way.Port]; ok && way.Multicast {
-				r.multicast = peer
-			}
-			if way.Forward {
-				r.lane.forwarders |= 1 << way.Peer
-			}
+			r = t.routeBy(c, way, r.process)
 		}
 		var nodes paxos.NodeSet
 		var roles cluster.Roles
@@ -142,11 +135,25 @@ func (t *transport) fillRoutes(c *Config) {
 		if r.lane != nil && !r.ring {
 			t.paths.Watch(nodes)
 			r.link = t.addPeer(c, &r, nodes, roles)
+			r.link.key = e.Key
 		}
 		for _, node := range e.Nodes {
 			t.roles[node.ID], t.routes[node.ID] = node.Roles, r
 		}
 	}
+}
+
+// routeBy returns the route to a process, without a link.
+func (t *transport) routeBy(c *Config, way Way, process paxos.NodeID) route {
+	r := route{lane: t.ports[way.Port], peer: way.Peer, multicast: dataplane.NoPeer,
+		forward: way.Forward, ring: way.Ring, process: process}
+	if peer, ok := c.Multicast[way.Port]; ok && way.Multicast {
+		r.multicast = peer
+	}
+	if way.Forward {
+		r.lane.forwarders |= 1 << way.Peer
+	}
+	return r
 }
 
 // makeBuilders creates a builder for each destination, and the fanouts if nodes may share frames.

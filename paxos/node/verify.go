@@ -203,10 +203,11 @@ func (p *Process) verifiedLearner() (id paxos.NodeID, found *learnerRole) {
 
 // beginCheck starts a consistency check, and returns an exclusive lower bound for its id.
 func (p *Process) beginCheck(r *learnerRole, keeps bool, keep uint64) (after uint64, err error) {
-	known := keep < paxos.MaxNodes && slices.Contains(p.members.Learners, paxos.NodeID(keep))
+	learners := p.file().Members().Learners
+	known := keep < paxos.MaxNodes && slices.Contains(learners, paxos.NodeID(keep))
 	switch {
 	case keeps && !known:
-		return 0, fmt.Errorf("--keep %d: the learners are %v", keep, p.members.Learners)
+		return 0, fmt.Errorf("--keep %d: the learners are %v", keep, learners)
 	case keeps && r.verifier.machine == nil:
 		return 0, errors.New("--keep: the application of this process has no digest")
 	case r.verifier.machine != nil && !r.Ended():
@@ -225,7 +226,7 @@ func (p *Process) readVerification(to *control.Verification, r *learnerRole) {
 	} else if r.Ended() || r.Quarantined() && r.Stuck() {
 		to.Trouble = append(learnerWarnings(to.Node, r.Learner), verifyWarnings(to.Node, r)...)
 	}
-	for _, id := range p.members.Learners {
+	for _, id := range p.file().Members().Learners {
 		one := control.VerifiedLearner{ID: id, Agreed: r.Agreed(id), State: stateIn(&result, id),
 			Copied: result.Copied.Has(id)}
 		if id == to.Node {

@@ -193,8 +193,8 @@ func TestJoinedMessageStays(t *testing.T) {
 func TestMalformedPieces(t *testing.T) {
 	full := make([]byte, fragmentSize)
 	for name, m := range map[string]paxos.Message{
-		"too long for this process": {Total: mtu, Data: full},
-		"empty":                     {},
+		"too long for any frame": {Total: paxos.MaxMTU, Data: full},
+		"empty":                  {},
 		"past the end": {Offset: 2 * fragmentSize, Total: 2 * fragmentSize,
 			Data: full},
 		"between two pieces": {Offset: 1, Total: 3 * fragmentSize, Data: full},

@@ -1,6 +1,8 @@
 package paths
 
 import (
+	"math/bits"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"
@@ -55,15 +57,19 @@ type name struct {
 	total, size uint32
 }
 
-// NewPieces allocates buffers for frames of mtu bytes, or none if mtu is at most link.BaseMTU.
-func NewPieces(mtu int) Pieces {
-	if mtu <= link.BaseMTU {
-		return Pieces{}
+// NewPieces allocates buffers for frames of mtu bytes, or none if mtu is at most link.BaseMTU. They
+// grow when a peer with a larger mtu sends a longer message.
+func NewPieces(mtu int) (p Pieces) {
+	if mtu > link.BaseMTU {
+		p.cut = make([]byte, max(mtu, widestEthernet)-paxos.FrameHeaderSize)
+		p.resize(len(p.cut))
 	}
-	mtu = max(mtu, widestEthernet)
-	maxBytes := mtu - paxos.FrameHeaderSize
-	return Pieces{maxBytes: maxBytes, cut: make([]byte, maxBytes), slots: make([]reassembly, slots),
-		bytes: make([]byte, slots*maxBytes)}
+	return p
+}
+
+// resize begins anew with space for messages of maxBytes. Complete ones stay valid.
+func (p *Pieces) resize(maxBytes int) {
+	p.maxBytes, p.slots, p.bytes = maxBytes, make([]reassembly, slots), make([]byte, slots*maxBytes)
 }
 
 // Cut returns the first fragment of m, which must fit a frame. Its Data is valid until the next
@@ -104,13 +110,15 @@ func (p *Pieces) Next(piece *paxos.Message) bool {
 }
 
 // Join adds a fragment. With the last missing one it returns the encoded message, which is valid
-// until Release. ok is false if the fragment is malformed, or its message too long for this
-// process.
+// until Release. ok is false if the fragment is malformed.
 func (p *Pieces) Join(m *paxos.Message) (message []byte, ok bool) {
 	size := sizeOf(m)
-	if m.Total > uint32(p.maxBytes) || m.Offset >= m.Total || m.Offset%size != 0 ||
+	if m.Total > paxos.MaxMTU-paxos.FrameHeaderSize || m.Offset >= m.Total || m.Offset%size != 0 ||
 		len(m.Data) != int(min(size, m.Total-m.Offset)) {
 		return nil, false
+	}
+	if m.Total > uint32(p.maxBytes) {
+		p.resize(1 << bits.Len32(m.Total))
 	}
 	at := p.find(name{m.From, m.FromIncarnation, wire.PieceOf(m), m.Total, size})
 	bit := uint64(1) << (m.Offset / size)

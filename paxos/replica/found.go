@@ -27,18 +27,19 @@ import (
 // addresses. The first one uses the directory itself, and each later one its subdirectory group-N.
 func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 	if c.File.Cluster == 0 {
-		c.Node, err = host.Locate(ctx, c.File, c.Node, "")
-		if err != nil {
-			return nil, err
-		}
 		release, err := claimDirectory(&c)
 		if err != nil {
 			return nil, err
 		}
 		defer release()
+		c.Node, err = host.LocateWith(ctx, c.File, c.Node, "", c.StateDir)
+		if err != nil {
+			return nil, err
+		}
 	}
 	s, err := node.Found(ctx, node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir,
-		KeyFile: c.KeyFile, Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log}, c.NoFound)
+		KeyFile: c.KeyFile, Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log, Join: c.Join},
+		c.NoFound)
 	if err != nil {
 		return nil, err
 	}

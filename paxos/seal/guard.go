@@ -32,11 +32,16 @@ type Guard struct {
 
 // peer is the receive state for one sender.
 type peer struct {
-	start   paxos.Incarnation // latest incarnation received
+	start   paxos.Incarnation // the incarnation whose frames are accepted
+	highest paxos.Incarnation // that was ever accepted
 	windows [paxos.MaxNodes]*window
 	opening []opening // ciphers of that incarnation
 	by      int       // the key of the last frame, from 1; 0: none since the keys changed
 	counts  Counts
+
+	// multicast has the highest number that was accepted on the multicast stream of each former
+	// incarnation that used it.
+	multicast map[paxos.Incarnation]uint64
 
 	otherStart paxos.Incarnation // last one seen by Authentic; 0: none since the keys changed
 	other      opening           // ciphers of otherStart
@@ -47,7 +52,7 @@ type Counts struct {
 	Forged   uint64 `json:"forged,omitempty"`   // the tag matches no accepted key
 	Plain    uint64 `json:"plain,omitempty"`    // unauthenticated
 	Replayed uint64 `json:"replayed,omitempty"` // rejected by the anti-replay window
-	// Earlier counts frames of an earlier incarnation since the last accepted frame.
+	// Earlier counts frames of an incarnation that awaits a challenge, since the last accepted one.
 	Earlier uint64 `json:"earlier,omitempty"`
 }
 
@@ -151,7 +156,7 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 		p.by = 1 + slices.Index(g.cfg.Keys, Plain)
 		return paxos.DropNone
 	}
-	if h.Incarnation < p.start {
+	if g.NeedsChallenge(h) {
 		p.counts.Earlier++
 		return paxos.DropReplay
 	}
@@ -182,17 +187,52 @@ func (g *Guard) verify(p *peer, frame []byte, h *paxos.FrameHeader) int {
 	o := g.newOpening(owner, h)
 	by := o.verify(frame, &g.scratch)
 	if by >= 0 && h.Incarnation != p.start {
-		p.start, p.opening = h.Incarnation, p.opening[:0]
-		for _, w := range p.windows {
-			if w != nil {
-				*w = window{}
-			}
-		}
+		p.restart(h.Incarnation)
 	}
 	if h.Incarnation == p.start { // cache after a forgery too, so that the next costs less
 		p.opening = append(p.opening, o)
 	}
 	return by
+}
+
+// restart accepts another incarnation from now on.
+func (p *peer) restart(next paxos.Incarnation) {
+	if w := p.windows[multicastStream]; w != nil && *w != (window{}) {
+		if p.multicast == nil {
+			p.multicast = map[paxos.Incarnation]uint64{}
+		}
+		p.multicast[p.start] = w.top
+	}
+	p.start, p.highest, p.opening = next, max(p.highest, next), p.opening[:0]
+	for _, w := range p.windows {
+		if w != nil {
+			*w = window{}
+		}
+	}
+}
+
+// multicastStream is the stream of frames to the group's address.
+const multicastStream = 0
+
+// NeedsChallenge reports whether a frame is of another incarnation than the accepted one, and not
+// above all that were accepted. It may be a replay, or from a node whose clock went back.
+func (g *Guard) NeedsChallenge(h *paxos.FrameHeader) bool {
+	p := &g.peers[h.Sender]
+	return h.Incarnation != p.start && h.Incarnation <= p.highest
+}
+
+// Admit accepts the incarnation of an authentic frame that answered a fresh challenge. Its frames
+// count from the next one on, so none that was recorded before is accepted.
+func (g *Guard) Admit(h *paxos.FrameHeader) {
+	if !g.NeedsChallenge(h) {
+		return
+	}
+	p := &g.peers[h.Sender]
+	p.restart(h.Incarnation)
+	p.window(h.Stream).takeAll(h.Number)
+	if top, ok := p.multicast[h.Incarnation]; ok {
+		p.window(multicastStream).takeAll(top)
+	}
 }
 
 func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {

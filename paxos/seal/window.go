@@ -29,3 +29,11 @@ func (w *window) take(n uint64) bool {
 	*word |= bit
 	return true
 }
+
+// takeAll records all numbers up to n in an empty window.
+func (w *window) takeAll(n uint64) {
+	for i := range w.words {
+		w.words[i] = 1<<64 - 1
+	}
+	w.top, w.words[n/64%windowWords] = n, (1<<64-1)>>(63-n%64)
+}

@@ -366,3 +366,17 @@ func (t *receiver) due(now paxos.Time) paxos.Time {
 	}
 	return t.askAt
 }
+
+// SetOthers replaces Config.Others. The present sender stays among them, since a snapshot may be
+// under way.
+func (t *Transfer) SetOthers(others []paxos.NodeID) {
+	r, at := &t.receiver, 0
+	others = slices.Clone(others)
+	if r.sender < len(r.others) {
+		if !slices.Contains(others, r.others[r.sender]) {
+			others = append(others, r.others[r.sender])
+		}
+		at = slices.Index(others, r.others[r.sender])
+	}
+	r.others, r.sender = others, at
+}

@@ -65,6 +65,7 @@ local kinds = {
 	{"hash", "instance:8", "bytes"},
 	{"digest", "instance:8", "bytes"},
 	{"ack", "", "bytes"},
+	{"admin", "token:8 sequence:8", "bytes"},
 }
 
 local entries = {

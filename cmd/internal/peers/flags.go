@@ -18,9 +18,11 @@ each with an optional port, mean UDP. Ids count from 1; ID=ADDRESS sets one. A
 node finds itself by its MAC, its address or its host name, and needs --id where
 none is in the list. Storage is "wal" unless --storage says otherwise.
 
-The cluster bootstraps once all peers have started. A node that later starts
-with an empty state directory joins as a new member. If all directories are
-empty at once, a new and empty cluster begins: --no-found forbids that.`
+The cluster bootstraps once all peers have started. From then on it keeps its
+members itself ("wirepaxos admin members"), and the list only says where to look
+for them. A member that starts with an empty state directory rejoins. If all
+directories are empty at once, a new and empty cluster begins: --no-found
+forbids that.`
 
 // Flags name a cluster.
 type Flags struct {
@@ -66,6 +68,12 @@ func (o *Flags) Add(c *cobra.Command, config, usage string) {
 func AddNoFound(c *cobra.Command, noFound *bool) {
 	c.Flags().BoolVar(noFound, "no-found", false,
 		"with --peers, never begin a new cluster: with an empty state directory, wait for the others")
+}
+
+// AddJoin adds --join.
+func AddJoin(c *cobra.Command, join *bool) {
+	c.Flags().BoolVar(join, "join", false,
+		"with --peers, ask the running cluster to add this node if it is no member at its start")
 }
 
 // AddBind adds --bind.

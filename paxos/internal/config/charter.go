@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/found"
 )
@@ -43,48 +45,114 @@ func Charter(f *cluster.File) (found.Charter, error) {
 				"clients, and no spares: make it a replica, or write a file with identities")
 		}
 	}
-	for _, n := range f.Acceptors() {
-		address := addressOf(f, n)
-		if list.At(address).ID != 0 {
-			return list, f.NodeError(n, "", "%s is listed twice: give each replica its own",
-				address)
+	for _, n := range Servers(f) {
+		if list.At(n.Address).ID != 0 {
+			twice, _ := f.Node(n.ID) // the file has it
+			return list, f.NodeError(twice, "", "%s is listed twice: give each replica its own",
+				n.Address)
 		}
-		list.Servers = append(list.Servers, found.Server{ID: n.ID, Address: address})
+		list.Servers = append(list.Servers, n)
 	}
 	return list, nil
 }
 
-// addressOf returns the address of a node as cluster.ParseNode reads it.
-func addressOf(f *cluster.File, n cluster.Node) string {
+// Servers returns the ids and addresses of the file's acceptors.
+func Servers(f *cluster.File) (all []found.Server) {
+	for _, n := range f.Acceptors() {
+		all = append(all, found.Server{ID: n.ID, Address: AddressOf(f, n)})
+	}
+	return all
+}
+
+// Defaults returns the settings with which f founds a cluster: values have at most
+// paxos.MaxValueBytes, unless f sets a limit or has no space for such values.
+func Defaults(f *cluster.File) []string {
+	large := *f
+	large.MaxValue = cmp.Or(f.MaxValue, paxos.MaxValueBytes)
+	if large.Validate() != nil {
+		return Settings(f)
+	}
+	return Settings(&large)
+}
+
+// AddressOf returns the address of a node as cluster.ParseNode reads it.
+func AddressOf(f *cluster.File, n cluster.Node) string {
 	if f.LinkLayer() == cluster.LinkEthernet {
 		return n.MAC.String()
 	}
 	return net.JoinHostPort(n.Advertised(), fmt.Sprint(cmp.Or(n.Port, f.UDPPort)))
 }
 
-// Complete returns a copy of the file with the cluster id, settings, ids and identities of c. An
-// initial member that is no longer listed stays an acceptor, since the first membership names it. A
-// client adopts all servers of c, unlisted ones too, if they fit a cluster file.
-func Complete(given *cluster.File, list, c found.Charter, client bool) (*cluster.File, error) {
+// Complete returns a copy of the file with the cluster id, settings and nodes of s. list is the
+// Charter of the file. s.ID is 0 for a client.
+func Complete(given *cluster.File, list found.Charter, s found.Status) (*cluster.File, error) {
 	f := *given
-	f.Cluster, f.Groups, f.Firsts, f.Nodes = c.Cluster, nil, nil, nil
-	for _, setting := range c.Settings {
+	f.Cluster, f.Groups, f.Firsts, f.Seeds = s.Cluster, nil, nil, given.Acceptors()
+	err := readSettings(&f, s.Settings)
+	if err == nil {
+		err = relist(&f, list, s, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &f, f.Validate()
+}
+
+func readSettings(f *cluster.File, settings []string) error {
+	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
-		for _, s := range pinnedSettings(&f) {
+		for _, s := range pinnedSettings(f) {
 			if s.key == key && json.Unmarshal([]byte(value), s.field) != nil {
-				return nil, fmt.Errorf("this release cannot read the cluster's %s", setting)
+				return fmt.Errorf("this release cannot read the cluster's %s", setting)
 			}
 		}
 	}
-	for _, server := range c.Servers {
-		n, err := given.Node(list.At(server.Address).ID)
-		if err != nil {
-			n, err = cluster.ParseNode("replica@" + server.Address)
-			if err != nil {
-				return nil, fmt.Errorf("node %d of the cluster: %w", server.ID, err)
+	return nil
+}
+
+// Relist returns a copy of one group's file with the nodes of s. The file has those of before.
+func Relist(given *cluster.File, before found.Charter, s found.Status) (*cluster.File, error) {
+	f := *given
+	err := relist(&f, before, s, PortOffset(given, s.Charter))
+	f.Charter = s.Encode()
+	return &f, err
+}
+
+// PortOffset returns how far the UDP ports of the file's group lie above those that c lists.
+func PortOffset(f *cluster.File, c found.Charter) uint16 {
+	var all cluster.File
+	_ = readSettings(&all, c.Settings) // Complete has read them
+	return uint16(max(0, slices.Index(all.Groups, f.Group)))
+}
+
+// relist replaces the replicas of f, whose ids are as in list, by those of s.
+//
+// Without a roster the file says which servers are replicas. A founder that it does not list stays
+// an acceptor, since the first membership names it. A client adopts all servers, if they fit.
+func relist(f *cluster.File, list found.Charter, s found.Status, portOffset uint16) error {
+	given := *f
+	f.Nodes, f.Retired = nil, nil
+	others := 0
+	for _, server := range s.Servers {
+		own, member := server.ID == s.ID, s.Lists(server.ID)
+		if member && !own && s.Roster.Version != 0 {
+			others++ // a removed node keeps a place for itself
+			member = s.ID == 0 || others < paxos.MaxAcceptors
+		}
+		if !member && !own {
+			if server.Identity != 0 {
+				f.Retired = append(f.Retired,
+					cluster.Node{ID: server.ID, Roles: cluster.Acceptor, Identity: server.Identity})
 			}
-			n.Roles |= cluster.Client
-			if !client || len(c.Servers) > cluster.MaxAcceptors {
+			continue
+		}
+		n, err := given.Node(list.At(server.Address).ID)
+		if err != nil || n.Roles == cluster.Acceptor {
+			n, err = ParseAddress(server.Address, portOffset)
+			if err != nil {
+				return fmt.Errorf("node %d of the cluster: %w", server.ID, err)
+			}
+			if s.Roster.Version == 0 && (s.ID != 0 || len(s.Servers) > paxos.MaxAcceptors) {
 				n.Roles = cluster.Acceptor
 			}
 		}
@@ -98,5 +166,15 @@ func Complete(given *cluster.File, list, c found.Charter, client bool) (*cluster
 			f.Nodes = append(f.Nodes, n)
 		}
 	}
-	return &f, f.Validate()
+	return nil
+}
+
+// ParseAddress returns a replica at an address of a list of peers.
+func ParseAddress(address string, portOffset uint16) (cluster.Node, error) {
+	n, err := cluster.ParseNode("replica@" + address)
+	if n.Port != 0 {
+		n.Port += portOffset
+	}
+	n.Roles |= cluster.Client
+	return n, err
 }

@@ -161,3 +161,10 @@ func (hb *Heartbeats) WaitsForDisks(now wire.Time) bool { return now < hb.slowUn
 func (hb *Heartbeats) BeatSoon(now wire.Time) {
 	hb.Next = min(hb.Next, now+hb.group.Heartbeat)
 }
+
+// Reorder follows a change of the list of acceptors.
+func (hb *Heartbeats) Reorder(m *group.Move) {
+	group.Reorder(m, &hb.Acked)
+	group.Reorder(m, &hb.lag)
+	group.Reorder(m, &hb.slowAt)
+}

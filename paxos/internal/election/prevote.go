@@ -228,3 +228,6 @@ func (el *Election) Deadline(stepped wire.Time) wire.Time {
 	// Step often enough to tell a stalled loop from a sleeping one.
 	return min(el.timer, max(stepped, el.Idle.Until)+el.group.LeaderTimeout/4)
 }
+
+// Reorder follows a change of the list of acceptors.
+func (el *Election) Reorder(m *group.Move) { group.Reorder(m, &el.preVote.answers) }

@@ -25,7 +25,9 @@ type Server struct {
 type Charter struct {
 	Cluster  uint64
 	Settings []string // "key=value", without blanks
-	Servers  []Server // by id
+	Servers  []Server // by id; with a roster: its replicas, the founders, and the node itself
+
+	Roster paxos.Roster // the latest that the node knows, without goals
 }
 
 // Status is a server's bootstrap state, which it reports to peers and keeps on disk.
@@ -43,8 +45,12 @@ const (
 
 // Encode returns the status as text: a head line, a line of settings, and a line for each server.
 func (s Status) Encode() []byte {
+	settings := s.Settings
+	if s.Roster.Version != 0 {
+		settings = append(slices.Clip(settings), s.rosterWord())
+	}
 	b := fmt.Appendf(nil, headFormat+"\n%s\n", s.Phase, s.ID, s.Identity, s.Cluster,
-		strings.Join(s.Settings, " "))
+		strings.Join(settings, " "))
 	for _, n := range s.Servers {
 		b = fmt.Appendf(b, serverFormat+"\n", n.ID, n.Identity, n.Address)
 	}
@@ -71,7 +77,7 @@ func Parse(text []byte) (s Status, err error) {
 		}
 		s.Servers, last = append(s.Servers, n), n.ID
 	}
-	if !bytes.Equal(s.Encode(), text) || s.Phase > Begun || s.Identity == 0 ||
+	if !s.takeRoster() || !bytes.Equal(s.Encode(), text) || s.Phase > Begun || s.Identity == 0 ||
 		s.Node(s.ID).ID == 0 || (s.Phase == Listed) != (s.Cluster == 0) {
 		return s, errMalformed
 	}
@@ -132,6 +138,21 @@ func (c Charter) extend(list Charter) Charter {
 		c.Servers = append(c.Servers, n)
 	}
 	slices.SortFunc(c.Servers, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
+	return c
+}
+
+// readdressed returns c with the address that a list gives to each id.
+func (c Charter) readdressed(list Charter) Charter {
+	before := c
+	c.Servers = nil
+	for _, n := range list.Servers {
+		c.add(Server{n.ID, before.Node(n.ID).Identity, n.Address})
+	}
+	for _, n := range before.Servers {
+		if c.Node(n.ID).ID == 0 {
+			c.add(n)
+		}
+	}
 	return c
 }
 

@@ -29,12 +29,16 @@ const (
 
 // Config describes one start of a node.
 type Config struct {
-	List    Charter       // without cluster id and identities
-	Address string        // of this node in the list; "": it is a client
-	NoFound bool          // it may join a cluster but not bootstrap one
-	Lost    bool          // it has lost its pin, which is why NoFound is set
-	Roams   bool          // peers accept this node at an address that they do not list
-	Draw    func() uint64 // returns random bits, never 0
+	List    Charter // without cluster id and identities
+	Address string  // of this node in the list; "": it is a client
+	NoFound bool    // it may join a cluster but not bootstrap one
+	Lost    bool    // it has lost its pin, which is why NoFound is set
+	Roams   bool    // peers accept this node at an address that they do not list
+	Join    bool    // it asks a running cluster to add it, and replaces no listed node
+	// Plain are the settings of List without the defaults of this release. The node founds with
+	// these if another founder has them.
+	Plain []string
+	Draw  func() uint64 // returns random bits, never 0
 }
 
 // Founder is the state of a node that bootstraps or joins. It is not safe for concurrent use.
@@ -53,8 +57,13 @@ func New(c Config, kept *Status) (*Founder, error) {
 	if kept != nil && (kept.Phase >= Pinned || kept.Node(kept.ID).Address == c.Address) {
 		f.status.Identity = kept.Identity
 	}
-	if kept != nil && kept.Phase >= Pinned {
+	if kept != nil && kept.Roster.Version != 0 { // its id is its own, wherever it runs (R4)
+		f.status = kept.movedTo(c.Address)
+	} else if kept != nil && kept.Phase >= Pinned {
 		f.pin(kept.Charter)
+		if f.status.ID != kept.ID && c.List.At(c.Address).ID == kept.ID {
+			f.pin(kept.readdressed(c.List)) // the machines have each other's addresses
+		}
 		if f.status.ID != kept.ID {
 			return nil, fmt.Errorf("it belongs to node %d (%s), and the list makes %s node %d",
 				kept.ID, kept.Node(kept.ID).Address, c.Address, f.status.ID)
@@ -92,6 +101,11 @@ func (f *Founder) Take(i int, nonce uint64, answer Status) {
 		return
 	}
 	f.answers[i] = &answer
+	if f.status.Phase < Pinned && answer.Phase < Pinned && slices.Equal(answer.Settings, f.Plain) &&
+		!slices.Equal(f.List.Settings, f.Plain) {
+		f.List.Settings = f.Plain
+		f.status.Phase, f.status.Charter = Listed, f.List
+	}
 	f.step()
 }
 
@@ -173,7 +187,7 @@ func (f *Founder) propose() {
 func (f *Founder) adopt() bool {
 	for i := range f.answers {
 		a := f.heard(i)
-		if a != nil && a.Phase >= Pinned && f.believes(a) {
+		if a != nil && a.Phase >= Pinned && a.Lists(a.ID) && f.believes(a) {
 			f.pin(a.Charter)
 			return true
 		}
@@ -198,15 +212,35 @@ func (f *Founder) believes(a *Status) bool {
 
 // placeIn returns the server in c that this node is or replaces, or the zero Server.
 func (f *Founder) placeIn(c Charter) Server {
-	if !f.Roams {
+	c = c.Current()
+	if !f.Roams || f.Join && c.Roster.Version != 0 {
 		return c.At(f.Address)
 	}
 	return c.Node(c.extend(f.List).At(f.Address).ID)
 }
 
+// Request returns the text and the roster version of a question to server i: a JoinText if that
+// server's roster has no place for this node.
+func (f *Founder) Request(i int) (text []byte, version uint32) {
+	a := f.heard(i)
+	if a == nil || f.Address == "" || a.Roster.Version == 0 || f.placeIn(a.Charter).ID != 0 {
+		return nil, 0
+	}
+	goal := JoinSpare
+	if f.Join {
+		goal = JoinVoter
+	}
+	return JoinText(goal, f.status.ID, f.Address), a.Roster.Version
+}
+
 func (f *Founder) pin(c Charter) {
 	if f.Address == "" {
 		f.status.Phase, f.status.Charter = Begun, c
+		return
+	}
+	if c.Roster.Version != 0 {
+		f.status.Phase, f.status.ID, f.status.Charter = Pinned, f.placeIn(c).ID, c
+		f.status = f.status.movedTo(f.Address)
 		return
 	}
 	f.status.Phase, f.status.Charter = Pinned, c.extend(f.List)
@@ -217,7 +251,8 @@ func (f *Founder) pin(c Charter) {
 // they or any peer report (PROTOCOL.md, F6).
 func (f *Founder) mayBegin() bool {
 	s := &f.status
-	if f.count(func(a *Status) bool { return a.Cluster == s.Cluster && a.Phase == Begun }) > 0 {
+	if s.Roster.Version != 0 ||
+		f.count(func(a *Status) bool { return a.Cluster == s.Cluster && a.Phase == Begun }) > 0 {
 		return true
 	}
 	return !slices.ContainsFunc(s.founders(), func(n Server) bool {
@@ -279,6 +314,9 @@ func (f *Founder) standing(i int) string {
 		return ""
 	case a.Phase < Pinned:
 		return "waits too"
+	case f.Address != "" && f.placeIn(a.Charter).ID == 0 && a.Roster.Version != 0:
+		return "does not list this node: run `wirepaxos admin members add SOCKET " + f.Address +
+			"` there"
 	case f.Address != "" && f.placeIn(a.Charter).ID == 0:
 		return "does not list this node: restart it with this list"
 	default:

@@ -22,7 +22,7 @@ const (
 	offKind, offCheck, offCovered = 3, 4, 20
 	offNonce, offAnswer, offIndex = 32, 40, 48
 	offOwner, offGroup, offSender = 52, 56, 58
-	offLength                     = 62
+	offRoster, offLength          = 44, 62
 )
 
 var le = binary.LittleEndian
@@ -34,12 +34,13 @@ type Header struct {
 	Index    uint8        // of the server in the requester's list
 	Owner    paxos.NodeID // the requesting client, whose key signs both frames; 0: a server
 	Group    paxos.Group
+	Roster   uint32       // version of the sender's roster; 0: none, or the sender is not on it
 	From, To paxos.NodeID // by the requester's list, only for switches that steer by them
 }
 
 // Reply returns the header of the answer to a request.
 func (h Header) Reply() Header {
-	h.Answer, h.From, h.To = true, h.To, h.From
+	h.Answer, h.From, h.To, h.Roster = true, h.To, h.From, 0
 	return h
 }
 
@@ -50,7 +51,7 @@ func Is(frame []byte) bool {
 }
 
 // Write writes a frame into buf, which has a capacity of FrameSize, and returns it. A request has
-// no status. The guard is nil on a node without keys.
+// no status, but may have a JoinText. The guard is nil on a node without keys.
 func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	buf = buf[:FrameSize]
 	clear(buf)
@@ -58,9 +59,9 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	w.Start(buf, paxos.FrameHeader{Incarnation: paxos.Incarnation(h.Nonce), Group: h.Group,
 		Sender: h.From, Destination: h.To, Stream: uint32(h.Index)})
 	buf[offKind], buf[offOwner] = FrameKind, uint8(h.Owner)
-	if h.Answer {
-		buf[offAnswer] = 1
-		buf = buf[:paxos.FrameHeaderSize+copy(buf[paxos.FrameHeaderSize:], status)]
+	le.PutUint32(buf[offRoster:], h.Roster)
+	if n := copy(buf[paxos.FrameHeaderSize:], status); h.Answer {
+		buf[offAnswer], buf = 1, buf[:paxos.FrameHeaderSize+n]
 	}
 	le.PutUint16(buf[offLength:], uint16(len(buf)-paxos.FrameHeaderSize))
 	if !g.Sign(buf[offCheck:offCovered], buf[offCovered:], h.Owner) {
@@ -74,7 +75,7 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 	h := Header{Answer: frame[offAnswer] != 0, Nonce: le.Uint64(frame[offNonce:]),
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
-		To: paxos.NodeID(frame[paxos.DestinationOffset])}
+		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:])}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

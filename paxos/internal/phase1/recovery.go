@@ -35,6 +35,9 @@ func New(g *group.View, w *window.Window, a *tracker.Acceptors, stored ring.Reas
 	return Recovery{group: g, window: w, acceptors: a, Stored: stored}
 }
 
+// Reorder follows a change of the list of acceptors.
+func (rc *Recovery) Reorder(m *group.Move) { group.Reorder(m, &rc.promises) }
+
 // Lead ends phase 1 and begins the recovery. It defers the instances below skip.
 func (rc *Recovery) Lead(skip wire.Instance) {
 	rc.Reported = max(rc.Reported, rc.window.Low)

@@ -99,7 +99,7 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	if len(next.Firsts) == 1 {
 		next.Firsts = nil
 	}
-	next.Nodes = slices.Clone(f.Nodes)
+	next.Nodes, next.Retired = slices.Clone(f.Nodes), nil
 	for i := range next.Nodes { // the last voters of any group are the initial voters
 		n := &next.Nodes[i]
 		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters[n.ID]

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -77,11 +78,13 @@ func recoveredCharter(f *cluster.File, available []found.Status) found.Charter {
 	if len(voters) == 0 {
 		voters = available
 	}
-	// Ids are never forgotten, so the longest list is the latest.
-	latest := slices.MaxFunc(available,
-		func(a, b found.Status) int { return len(a.Servers) - len(b.Servers) })
+	// Without a roster ids are never forgotten, so the longest list is the latest.
+	latest := slices.MaxFunc(available, func(a, b found.Status) int {
+		return cmp.Or(cmp.Compare(a.Roster.Version, b.Roster.Version),
+			len(a.Servers)-len(b.Servers))
+	})
 	c := found.Charter{Cluster: f.Cluster, Settings: config.Settings(f)}
-	for _, n := range latest.Servers {
+	for _, n := range latest.Current().Including(available).Servers {
 		n.Identity = 0
 		for _, s := range voters {
 			if s.ID == n.ID {

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/crc32c"
+	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
 )
 
@@ -105,4 +106,27 @@ func (p *Pin) Update(ending string, data []byte) error {
 		_, err := w.Write(data)
 		return err
 	})
+}
+
+// RelistFile gives the nodes of s to the copy of the cluster file in a state directory, which a
+// disaster recovery starts from.
+func RelistFile(dir string, s found.Status) error {
+	state, err := cluster.OpenFounded(dir)
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	p := &Pin{State: state}
+	text, err := p.read("toml")
+	if err != nil {
+		return err
+	}
+	f, _, err := cluster.Parse("founded.toml", text)
+	if err == nil {
+		f, err = config.Relist(f, found.Charter{Servers: config.Servers(f)}, s)
+	}
+	if err != nil {
+		return err
+	}
+	return p.Update("toml", f.Encode())
 }

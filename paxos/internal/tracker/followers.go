@@ -54,6 +54,14 @@ func NewFollowers(a *Acceptors, l *Learners, retries *uint64) Followers {
 	return f
 }
 
+// Relist follows a change of the group's lists. Call it after Learners.Relist.
+func (f *Followers) Relist(m *group.Move) {
+	f.all = wire.SetOfAll(f.group.Acceptors) | f.learners.Copies.all
+	f.draining, f.Lagging, f.stalled = f.draining&f.all, f.Lagging&f.all, f.stalled&f.all
+	group.Reorder(m, &f.pausedAt)
+	f.buildDests()
+}
+
 // Lead resets the state that belongs to an earlier ballot.
 func (f *Followers) Lead() {
 	f.stalled, f.pausedAt = 0, [wire.MaxAcceptors]wire.Instance{}

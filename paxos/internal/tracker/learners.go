@@ -33,6 +33,14 @@ func NewLearners(g *group.View, w *window.Window, policy EvictionPolicy) Learner
 		Copies: Copies{group: g, window: w, all: wire.SetOfAll(g.Learners)}}
 }
 
+// Relist follows a change of the group's lists: it forgets the learners that have left.
+func (t *Learners) Relist() {
+	c, all := &t.Copies, wire.SetOfAll(t.group.Learners)
+	c.all, c.plain, c.noSnapshot = all, c.plain&all, c.noSnapshot&all
+	c.witnesses, c.Excused = c.witnesses&all, c.Excused&all
+	t.Leases.Retain(all)
+}
+
 // Lead makes a new leader wait for every learner.
 func (t *Learners) Lead(now wire.Time) {
 	t.Slow = backpressure{}

@@ -114,6 +114,15 @@ func (l *Leases) Remove(id wire.NodeID, incarnation wire.Incarnation) {
 	}
 }
 
+// Retain ends the leases of all other nodes.
+func (l *Leases) Retain(nodes wire.NodeSet) {
+	for i := l.n - 1; i >= 0; i-- {
+		if id := l.list[i]; !nodes.Has(id) {
+			l.drop(id)
+		}
+	}
+}
+
 func (l *Leases) drop(id wire.NodeID) {
 	l.Of[id] = Lease{}
 	for i, e := range l.list[:l.n] {

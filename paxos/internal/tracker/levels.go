@@ -17,6 +17,9 @@ func NewLevels(learners []wire.NodeID, missingAfter wire.Time) Levels {
 	return Levels{ids: learners, missingAfter: missingAfter}
 }
 
+// Relist replaces the list of all learners.
+func (t *Levels) Relist(learners []wire.NodeID) { t.ids = learners }
+
 // Lead restarts the wait for unresponsive learners.
 func (t *Levels) Lead(now wire.Time) { t.since = now }
 

@@ -368,3 +368,8 @@ func (v *Verifier) onDigest(now paxos.Time, m *paxos.Message) bool {
 	p.vote = theirs
 	return true
 }
+
+// SetReplicas replaces the nodes of the Config by a roster's, which all have every role.
+func (v *Verifier) SetReplicas(all paxos.NodeSet) {
+	v.cfg.Others, v.cfg.Replicas, v.cfg.Acceptors = all&^paxos.SetOf(v.cfg.Learner), all, all
+}

@@ -48,6 +48,9 @@ const (
 
 	// ValueLevel raises the feature level. On the wire it is like a ValueChange, but shorter.
 	ValueLevel = NumValueKinds + 3
+
+	// ValueRoster is the next Roster. On the wire it is like a ValueChange, but longer.
+	ValueRoster = NumValueKinds + 4
 )
 
 // TokenSize is the length of a ValueOpen's data: 64 random bits that name the attempt.
@@ -151,7 +154,10 @@ func NextValue(batch []byte, v *Value) (rest []byte, ok bool) {
 		case levelSize:
 			v.Kind = ValueLevel
 		default:
-			return nil, false
+			if !isRoster(v.Data) {
+				return nil, false
+			}
+			v.Kind = ValueRoster
 		}
 		return batch[size:], true
 	}

@@ -66,6 +66,7 @@ var formats = [NumKinds]format{
 	KindHash:           {fixed: 8, data: true},
 	KindDigest:         {fixed: 8, data: true},
 	KindAck:            {data: true},
+	KindAdmin:          {fixed: 16, data: true},
 }
 
 // AcceptOverhead is what a frame with one Accept holds besides the batch: frame header, message
@@ -168,7 +169,7 @@ func encodeFixed(b []byte, m *Message) {
 		PutPair(b[24:], m.Total, 0)
 	case KindStatePart:
 		Put3(b, uint64(m.Instance), m.Token, m.Sequence)
-	case KindRead, KindReadMark, KindWord:
+	case KindRead, KindReadMark, KindWord, KindAdmin:
 		encodeRead(b, m)
 	case KindPath, KindPiece:
 		encodePath(b, m)
@@ -319,7 +320,7 @@ func decodeFixed(b []byte, m *Message) bool {
 		return decodeSession(b, m)
 	case KindStateAsk, KindStatePart:
 		return decodeState(b, m)
-	case KindRead, KindReadMark, KindWord:
+	case KindRead, KindReadMark, KindWord, KindAdmin:
 		return decodeRead(b, m)
 	case KindPath, KindPiece:
 		decodePath(b, m)
@@ -384,6 +385,8 @@ func encodeRead(b []byte, m *Message) {
 		le.PutUint64(b, m.Token)
 	case KindReadMark:
 		Put2(b, m.Token, uint64(m.High))
+	case KindAdmin:
+		Put2(b, m.Token, m.Sequence)
 	case KindWord:
 		Put2(b, m.Token, m.Sequence)
 		PutPair(b[16:], m.Generation, 0)
@@ -395,6 +398,8 @@ func decodeRead(b []byte, m *Message) bool {
 	switch m.Kind {
 	case KindReadMark:
 		m.High = Instance(le.Uint64(b[8:]))
+	case KindAdmin:
+		m.Sequence = le.Uint64(b[8:])
 	case KindWord:
 		m.Sequence, m.Generation = le.Uint64(b[8:]), le.Uint32(b[16:])
 		return le.Uint32(b[20:]) == 0

@@ -19,6 +19,9 @@ const LibraryLevel = 3
 // state record.
 const LevelOneLog = 1
 
+// LevelRoster is the library level from which the log may hold a Roster.
+const LevelRoster = 2
+
 // LevelCommands is the library level from which replicas apply only the values of sessions for
 // commands. From it on a checkpoint may also leave the application's state to its database.
 const LevelCommands = 3

@@ -59,7 +59,8 @@ const (
 	KindHash   // learner → learner: what it has delivered
 	KindDigest // learner → learner: the digest of its application's state
 
-	KindAck // between processes: which frames arrived
+	KindAck   // between processes: which frames arrived
+	KindAdmin // between processes: an operator's request to the leader, or a part of its answer
 	NumKinds
 )
 
@@ -68,7 +69,7 @@ var KindNames = [NumKinds]string{
 	"reply", "hi", "ok", "delete", "repeat", "stored", "trimmed", "refused", "checkpoint-ask",
 	"checkpoint-page", "heard", "probe", "probed", "handover", "submit-part", "session", "members",
 	"state-ask", "state-part", "read", "read-mark", "recall", "word", "path", "piece", "hash",
-	"digest", "ack",
+	"digest", "ack", "admin",
 }
 
 func (k Kind) String() string {

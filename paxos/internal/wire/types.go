@@ -147,11 +147,12 @@ func Quorum(n int) int { return n/2 + 1 }
 // NoInstance is above every instance.
 const NoInstance = ^Instance(0)
 
-// Members lists the nodes of a group by role, from the cluster file. It is fixed while a node runs.
-// Membership says which of the acceptors currently vote.
+// Members lists the nodes of a group by role, from the cluster file or the Roster. Membership says
+// which of the acceptors currently vote.
 type Members struct {
 	Acceptors []NodeID
 	Spares    NodeSet // the acceptors that are not in the first membership
+	Retired   NodeSet // the nodes of the first membership that are not listed any more
 	Proposers []NodeID
 	Learners  []NodeID
 
@@ -173,13 +174,12 @@ func (m *Members) Copies() int {
 	return CopiesAmong(len(m.Learners), m.Durable)
 }
 
-// FirstMembership returns the first membership: all acceptors but the spares.
+// FirstMembership returns the first membership: all acceptors but the spares, and the retired
+// nodes.
 func (m *Members) FirstMembership() Membership {
 	first := Membership{Epoch: FirstEpoch}
-	for _, id := range m.Acceptors {
-		if !m.Spares.Has(id) {
-			AddVoter(&first, Voter{Node: id, Seat: FirstEpoch, Before: true, Now: true})
-		}
+	for rest := SetOfAll(m.Acceptors)&^m.Spares | m.Retired; rest != 0; rest &= rest - 1 {
+		AddVoter(&first, Voter{Node: rest.Least(), Seat: FirstEpoch, Before: true, Now: true})
 	}
 	return first
 }

@@ -1,0 +1,273 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Requests that change the roster: an operator's, and those of a replica that joins or has moved.
+// Each names the desired roster, and is repeated until the leader has it.
+
+const (
+	joinWord = "join"
+	moveWord = "move"
+)
+
+// maxReplicaID is the highest id that a list of peers takes.
+const maxReplicaID = 50
+
+// target is a node as a request names it: by its id, its address, or both.
+type target struct {
+	id      paxos.NodeID
+	address string
+}
+
+// parseTarget reads ID, ADDRESS or ID=ADDRESS. The id 0 is no node.
+func (p *Process) parseTarget(text string) (t target, err error) {
+	number, err := strconv.ParseUint(text, 10, 16)
+	switch {
+	case err == nil && number == 0:
+		return t, nil
+	case err == nil:
+		return p.findTarget(uint16(number))
+	case p.node.members == nil:
+		return t, fmt.Errorf("%q is no node id: want the number of an acceptor", text)
+	}
+	one, err := cluster.FromPeers(text)
+	if err != nil || len(one.Acceptors()) > 1 {
+		return t, fmt.Errorf("%q is neither a node id nor one address of --peers", text)
+	}
+	v := p.node.members.view.Load()
+	trial := *v.file
+	trial.Nodes, trial.Retired = one.Acceptors(), nil
+	trial.UDPPort -= config.PortOffset(v.file, v.status.Charter)
+	t.address = config.AddressOf(&trial, trial.Nodes[0])
+	if trial.Validate() != nil || len(t.address) > wire.MaxAddress {
+		return t, fmt.Errorf("%s is not an address of this cluster's kind, such as %s", text,
+			v.address())
+	}
+	if strings.Contains(text, "=") {
+		t.id = paxos.NodeID(trial.Nodes[0].ID)
+	}
+	return t, nil
+}
+
+// findTarget returns the acceptor with a number: one of the file, or one that has left it.
+func (p *Process) findTarget(number uint16) (target, error) {
+	n, err := p.file().Find(cluster.Acceptor, number)
+	if m := p.node.members; err != nil && m != nil {
+		var votes bool
+		p.Inspect(func() {
+			if m.learner != nil {
+				voters := m.learner.Members()
+				votes = voters.Has(paxos.NodeID(number))
+			}
+		})
+		if votes || m.view.Load().formerAddress(paxos.NodeID(number)) != "" {
+			return target{id: paxos.NodeID(number)}, nil
+		}
+		err = fmt.Errorf("node %d is no member: `wirepaxos admin members list` shows them, and a "+
+			"new one is added by its address", number)
+	}
+	return target{id: paxos.NodeID(n.ID)}, err
+}
+
+// formerAddress returns the last known address of a node, or "".
+func (v *view) formerAddress(id paxos.NodeID) string {
+	for _, s := range slices.Backward(v.seeds) {
+		if s.ID == uint16(id) {
+			return s.Address
+		}
+	}
+	return ""
+}
+
+// changeRoster advances the change "members LEAVES JOINS" by one step, on a leader with a roster.
+func (m *follower) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves, joins target) {
+	r, roster, v := m.proposer.Proposer, m.learner.Roster(), m.view.Load()
+	voters, byAddress := r.Members(), joins.address != ""
+	if leaves.address != "" {
+		leaves.id = roster.At(leaves.address).Node
+	}
+	if joins.id != 0 && !byAddress && !roster.Has(joins.id) {
+		joins.address = v.formerAddress(joins.id)
+	}
+	if joins.address != "" {
+		a.Refused, a.Waits = m.enlist(now, joins, wire.GoalVote, leaves.id)
+		if a.Refused+a.Waits != "" {
+			return
+		}
+		joins.id = roster.At(joins.address).Node
+	}
+	if byAddress && (!voters.Has(joins.id) || leaves.id == joins.id || leaves.id == 0) {
+		a.Added, a.Peers = joins.id, peersText(roster)
+		return
+	}
+	a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
+	e := roster.Of(leaves.id)
+	if a.Refused+a.Waits != "" || leaves.id == joins.id ||
+		e.Node == 0 && !v.status.Roster.Has(leaves.id) {
+		return
+	}
+	a.Waits = fmt.Sprintf("the leader takes node %d off the list of members", leaves.id)
+	if e.Node != 0 && e.Goal != wire.GoalLeave {
+		e.Goal = wire.GoalLeave
+		r.ChangeRoster(now, roster.With(e))
+	}
+}
+
+// enlist advances the addition of a replica to the roster by one step. It returns why that is
+// refused, or what it waits for.
+func (m *follower) enlist(now paxos.Time, t target, goal wire.Goal,
+	replaces paxos.NodeID) (refused, waits string) {
+	roster, voters, v := m.learner.Roster(), m.proposer.Members(), m.view.Load()
+	was := roster.At(t.address)
+	e := was
+	switch {
+	case t.id != 0 && roster.Of(t.id) != was:
+		taken := cmp.Or(roster.Of(t.id), was)
+		return fmt.Sprintf("node %d is %s: choose another id and address, or remove that node first",
+			taken.Node, taken.Address), ""
+	case was.Node == 0 && len(roster.Replicas) == paxos.MaxAcceptors:
+		return fmt.Sprintf("the cluster has %d members, which is the limit: remove one first",
+			paxos.MaxAcceptors), ""
+	case was.Node == 0:
+		e = wire.Replica{Node: cmp.Or(t.id, v.freeID(roster, &voters, t.address)),
+			Since: roster.Version + 1, Address: t.address}
+	}
+	if !voters.Has(e.Node) && goal == wire.GoalVote {
+		if replaces != 0 && !voters.Has(replaces) && e.Replaces != replaces {
+			return fmt.Sprintf("node %d has no vote to give up: remove it, and add the new one",
+				replaces), ""
+		}
+		e.Goal, e.Replaces = goal, cmp.Or(replaces, e.Replaces)
+	}
+	if excess := len(v.status.Adopt(roster.With(e)).Encode()) - found.MaxStatus; excess > 0 {
+		return fmt.Sprintf("the addresses of the members would be %d bytes too long for a frame: "+
+			"use shorter names", excess), ""
+	}
+	if e != was {
+		m.proposer.ChangeRoster(now, roster.With(e))
+	}
+	if e != was || v.status.Roster.Version < roster.Version {
+		return "", "the leader records the address of the new member"
+	}
+	return "", ""
+}
+
+// freeID returns the id for a new replica: the one that its address had, or else the next one. Ids
+// are used again only when they have run out.
+func (v *view) freeID(r paxos.Roster, voters *paxos.Membership, address string) paxos.NodeID {
+	isFree := func(id paxos.NodeID) bool { return !r.Has(id) && voters.Voter(id) == nil }
+	highest := r.Replicas[len(r.Replicas)-1].Node
+	for _, s := range v.seeds {
+		if id := paxos.NodeID(s.ID); s.Address == address && !r.Has(id) && !voters.Has(id) {
+			return id
+		}
+	}
+	for _, s := range v.status.Servers {
+		highest = max(highest, paxos.NodeID(s.ID))
+	}
+	id := highest%maxReplicaID + 1
+	for !isFree(id) {
+		id = id%maxReplicaID + 1
+	}
+	return id
+}
+
+// peersText returns a roster as a list of peers.
+func peersText(r paxos.Roster) string {
+	var items []string
+	for _, e := range r.Replicas {
+		items = append(items, fmt.Sprintf("%d=%s", e.Node, e.Address))
+	}
+	return strings.Join(items, ",")
+}
+
+// requestRoster passes the request of a replica that joins or has moved on to the leader. The
+// replica repeats it until it sees the result.
+func (p *Process) requestRoster(request string) {
+	words := strings.Fields(request)
+	if len(words) == 3 && words[0] == joinWord && words[1] != found.JoinVoter {
+		_, address, _ := strings.Cut(words[2], "=")
+		if !slices.ContainsFunc(p.node.members.view.Load().seeds,
+			func(s seed) bool { return s.given && s.Address == address }) {
+			return
+		}
+	}
+	answered, err := p.relay(request, new(any), membersRelayWait)
+	if !answered {
+		_, err = p.execute(words)
+	}
+	if err != nil && err.Error() != p.refused {
+		p.refused = err.Error()
+		p.spec.warn("the request %q of a replica is refused: %v", request, err)
+	}
+}
+
+// onRoster runs change on the loop, if this process leads and has a roster.
+func (p *Process) onRoster(word string, change func(m *follower, t target) error) (any, error) {
+	t, err := p.parseTarget(word)
+	m := p.node.members
+	if err != nil || m == nil || m.learner == nil || t.address == "" {
+		return nil, err
+	}
+	p.command(func() {
+		if _, leads := m.proposer.Leading(); leads && m.learner.Roster().Version != 0 {
+			err = change(m, t)
+		}
+	})
+	return nil, err
+}
+
+// joinHere handles "join GOAL ID=ADDRESS". The replica gets another id if that one is taken.
+func (p *Process) joinHere(args []string) (any, error) {
+	if len(args) != 2 {
+		return nil, errors.New("join takes a goal and an address")
+	}
+	return p.onRoster(args[1], func(m *follower, t target) error {
+		goal, voters := wire.GoalNone, m.proposer.Members()
+		if args[0] == found.JoinVoter {
+			goal = wire.GoalVote
+		}
+		if r := m.learner.Roster(); r.Has(t.id) || r.At(t.address).Node != 0 || voters.Has(t.id) {
+			t.id = 0
+		}
+		if refused, _ := m.enlist(dataplane.Now(), t, goal, 0); refused != "" {
+			return errors.New(refused)
+		}
+		return nil
+	})
+}
+
+// moveHere handles "move ID=ADDRESS".
+func (p *Process) moveHere(args []string) (any, error) {
+	if len(args) != 1 {
+		return nil, errors.New("move takes an address")
+	}
+	return p.onRoster(args[0], func(m *follower, t target) error {
+		r := m.learner.Roster()
+		if !r.Has(t.id) || r.Of(t.id).Address == t.address {
+			return nil
+		}
+		r = r.Moved(t.id, t.address)
+		anywhere := found.Status{Charter: m.view.Load().status.Charter}
+		if len(anywhere.Adopt(r).Encode()) > found.MaxStatus {
+			return errors.New("the addresses of the members would be too long for a frame")
+		}
+		m.proposer.ChangeRoster(dataplane.Now(), r)
+		return nil
+	})
+}

@@ -1,0 +1,62 @@
+package paxos
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// The lists of nodes change with the roster. They only say whom a role talks to: Membership decides
+// whose votes count. So roles may get a new list at different times, and a wrong one costs progress
+// alone. Call SetMembers between two steps. Members.First, Durable and the first membership stay.
+
+// SetMembers replaces the lists of nodes.
+func (a *Acceptor) SetMembers(m Members) {
+	a.cfg.Members = m
+	a.learner, a.proposer = group.NewIndex(m.Learners), group.NewIndex(m.Proposers)
+	a.leases.Retain(wire.SetOfAll(m.Learners))
+	r := &a.rollback
+	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
+	all := (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
+	if r.asks {
+		r.waits = all &^ r.answered
+	}
+	r.waits &= all
+}
+
+// SetMembers replaces the lists of nodes.
+func (p *Proposer) SetMembers(m Members) {
+	p.cfg.Members = m
+	move := p.group.SetMembers(&m)
+	for i := range p.window.Slots {
+		if s := &p.window.Slots[i]; s.Votes|s.Holders != 0 {
+			s.Votes, s.Holders = move.Bits(s.Votes), move.Bits(s.Holders)
+		}
+	}
+	group.Reorder(&move, &p.acceptors.Of)
+	p.acceptors.Ledger.Reorder(&move)
+	p.recovery.Reorder(&move)
+	p.election.Reorder(&move)
+	p.heartbeats.Reorder(&move)
+	p.learners.Relist()
+	p.followers.Relist(&move)
+	p.levels.Relist(m.Learners)
+}
+
+// SetMembers replaces the lists of nodes.
+func (l *Learner) SetMembers(m Members) {
+	move := group.NewMove(&l.acceptor, m.Acceptors)
+	l.cfg.Members = m
+	l.acceptor, l.proposer = group.NewIndex(m.Acceptors), group.NewIndex(m.Proposers)
+	l.voters.Set(l.voters.Membership, &l.acceptor)
+	for i := range l.slots {
+		if s := &l.slots[i]; s.instance >= l.next && s.votes != [MaxAcceptors]Ballot{} {
+			group.Reorder(&move, &s.votes)
+		}
+	}
+	l.ledger.Reorder(&move)
+	group.Reorder(&move, &l.reads.joinEpochs)
+	group.Reorder(&move, &l.register.rtts)
+	l.register.list(m)
+	l.register.next = 0
+	l.repair.source %= len(m.Acceptors)
+}
