@@ -144,6 +144,7 @@ func (p *Port) SetPeerAddr(peer dataplane.Peer, a dataplane.Addr) bool {
 	known := t.names[:len(t.names)-1]
 	t.names[peer] = name
 	if int(peer) == len(known) {
+		p.discard(peer) // an answer must not go to the next address that asks
 		return true
 	}
 	t.byName.Clear()

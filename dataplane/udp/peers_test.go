@@ -58,3 +58,18 @@ func TestAnAddressHasOnePeer(t *testing.T) {
 		t.Errorf("the frame is of peer %d, and peer 0 is at %v", peer, p.PeerAddr(0))
 	}
 }
+
+// A full send buffer leaves an answer in the queue. It must not go to the next address that asks.
+func TestQueuedAnswerKeepsItsAddress(t *testing.T) {
+	p := mustOpen(t, Config{Listen: freshAddr()})
+	unknown := p.AcceptUnknown()
+	p.SetPeerAddr(unknown, dataplane.Addr{IP: freshAddr()})
+	var f [1]dataplane.Frame
+	p.Alloc(f[:])
+	f[0].Data, f[0].Peer = f[0].Data[:1], unknown
+	p.TxBurst(f[:])
+	p.SetPeerAddr(unknown, dataplane.Addr{IP: freshAddr()})
+	if !p.queue.empty() || len(p.txFree) != int(p.frames) {
+		t.Errorf("%d frames are queued, and %d cells free", len(p.queue.frames), len(p.txFree))
+	}
+}
