@@ -87,7 +87,12 @@ func (n *Node) checkResumed(id paxos.NodeID, resume []client.SessionID) error {
 }
 
 // SetKeys rotates the keys of a node that was started with keys. Call it between two cycles.
-func (n *Node) SetKeys(keys seal.Keys) { n.net.guard.SetKeys(keys) }
+func (n *Node) SetKeys(keys seal.Keys) {
+	n.net.guard.SetKeys(keys)
+	if n.calls != nil {
+		n.calls.SetKeys(keys)
+	}
+}
 
 // loadKeys reads the key file, if there is one, and refuses keys that are not for this endpoint.
 func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {

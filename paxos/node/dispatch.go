@@ -4,6 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -25,6 +26,10 @@ func (n *Node) readFrame(l *lane, f *dataplane.Frame) {
 	h, rest, drop := wire.ParseFrame(f.Data, n.net.id.cluster, n.net.id.group)
 	if drop == paxos.DropFrameKind && n.members != nil && found.Is(f.Data) {
 		n.answerBootstrap(l, f)
+		return
+	}
+	if drop == paxos.DropFrameKind && n.calls != nil && l == n.calls.lane && call.Is(f.Data) {
+		n.readCall(f)
 		return
 	}
 	if n.net.guard != nil {

@@ -176,6 +176,7 @@ func (t *transport) challenge(p, owner *peer) {
 		return
 	}
 	t.sendChallenge(p, l.unknown, c.token, c.owed)
+	t.flushLane(l) // before a reply to a caller changes it again
 	t.ask(p, c.oldToken, c.owed)
 	c.owed = 0
 	if owner != nil {

@@ -3,6 +3,7 @@ package replica
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -43,6 +44,9 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 		return
 	case d.Data[0] == kindVerify:
 		c.digests.deliver(slot, d)
+		return
+	case d.Data[0] == call.ValueKind:
+		c.deliverCalls(slot, d)
 		return
 	case slot == notOurs && d.Data[0] != kindCommand && d.Data[0] != kindPart:
 		if d.Data[0] != kindRead { // another replica's read has no effect by design

@@ -146,7 +146,7 @@ func (s diskState) Sync() (write func(io.Writer) error) {
 		if _, ok := s.sync(); !ok {
 			return nil
 		}
-		prefix := s.withPrefix(func(io.Writer) error { return nil })
+		prefix := s.withPrefix(func(io.Writer) error { return nil }, true)
 		return func(w io.Writer) error {
 			_, err := io.WriteString(w, omission)
 			return cmp.Or(err, prefix(w))

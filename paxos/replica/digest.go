@@ -123,7 +123,7 @@ func (s *digests) freeze(d *digest) {
 	if d.canceled.Load() || s.applier.ahead.Load() {
 		return
 	}
-	write := s.applier.withPrefix(s.machine.Digest())
+	write := s.applier.withPrefix(s.machine.Digest(), false)
 	s.applier.digesting, d.ended = d, make(chan struct{})
 	d.hash.Reset()
 	s.start(func() {

@@ -33,6 +33,22 @@
 //
 // Leading is for work that only one replica should do.
 //
+// # Remote clients
+//
+// Dial returns a Client, which submits commands from any host and gets their results. It needs the
+// address of one replica and the cluster's key, and learns the other members by itself. Every
+// replica with a KeyFile serves clients on its own port, over UDP or AF_XDP, from library level 4
+// on. Calls are authenticated and encrypted. Whoever has the key is trusted like a member, so put a
+// server of your own before clients that you do not trust. The folder examples/sequencer has a
+// service with its client.
+//
+// A command is applied once, and a retry gets the same result, also from another replica. For that
+// the replicas keep each result until its client has acknowledged it, 64 MiB in all. Beyond that a
+// retry, or a result of more than 60 KiB, may end with ErrResultLost. Clients need no ids. The
+// cluster remembers the 16,384 that called last: a command that waits while so many other clients
+// call ends with ErrUnknown. A Client has no Read: submit a command that changes nothing.
+// (client.go, calls.go; paxos/PROTOCOL.md, "Calls")
+//
 // # On disk
 //
 // A DiskMachine keeps its state in a database, and needs storage "wal". The replica never copies
@@ -70,11 +86,11 @@
 //
 // # Values of other clients
 //
-// Submit commands only through a Replica. A value of package client or of "wirepaxos client" is
-// reported to its sender as delivered, but every replica drops it, and counts it as ignored_values
-// in "wirepaxos status". Replicas know their own values by the client session. Below library level
-// 3, as with Config.HoldLevel, they know them by the first byte alone: another client's value that
-// begins with 1 to 4 may then reach Apply.
+// Submit commands only through a Replica or a Client. A value of package client or of "wirepaxos
+// client" is reported to its sender as delivered, but every replica drops it, and counts it as
+// ignored_values in "wirepaxos status". Replicas know their own values by the client session. Below
+// library level 3, as with Config.HoldLevel, they know them by the first byte alone: another
+// client's value that begins with 1 to 4 may then reach Apply.
 //
 // # Verification
 //

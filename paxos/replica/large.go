@@ -31,6 +31,12 @@ const (
 	partWindow, partWindowBytes = outstanding / 2, 4 << 20
 )
 
+func appendPartHeader(b []byte, command uint64, size, offset int) []byte {
+	b = binary.LittleEndian.AppendUint64(append(b, kindPart), command)
+	b = binary.LittleEndian.AppendUint32(b, uint32(size))
+	return binary.LittleEndian.AppendUint32(b, uint32(offset))
+}
+
 // assembly is a partly received command.
 type assembly struct {
 	command uint64
@@ -211,10 +217,8 @@ var partBuffers = sync.Pool{New: func() any { return new([]byte) }}
 func (s *submission) next() *request {
 	for s.at < len(s.command) && len(s.waiting) < min(partWindow, partWindowBytes/s.partBytes) {
 		n := min(s.partBytes, len(s.command)-s.at)
-		value := append(slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n), kindPart)
-		value = binary.LittleEndian.AppendUint64(value, s.key)
-		value = binary.LittleEndian.AppendUint32(value, uint32(len(s.command)))
-		value = binary.LittleEndian.AppendUint32(value, uint32(s.at))
+		value := slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n)
+		value = appendPartHeader(value, s.key, len(s.command), s.at)
 		q := &request{value: append(value, s.command[s.at:s.at+n]...), done: make(chan struct{})}
 		s.queue.add(q)
 		s.waiting, s.at = append(s.waiting, q), s.at+n

@@ -20,6 +20,7 @@ type reads struct {
 	measureAt   paxos.Time   // when to read those again
 
 	verified verify.Machine // nil: the state machine has no digest
+	callee   *callee        // nil: the replica has no key
 	behind   bool           // the learner needs a snapshot
 	ended    bool           // the learner has stopped for good
 }

@@ -243,6 +243,8 @@ type durable struct {
 	file     *cluster.File
 	dirs     []string
 	levels   [3]uint32
+	keyFile  string
+	hold     bool // the level
 	replicas []*Replica
 	machines []*journal
 }
@@ -288,7 +290,7 @@ func (d *durable) open(i int) {
 
 func (d *durable) openWith(i int, m Machine) (err error) {
 	d.replicas[i], err = Open(Config{File: d.file, Node: uint16(i + 1), StateDir: d.dirs[i],
-		Machine: m, Level: d.levels[i]})
+		Machine: m, Level: d.levels[i], KeyFile: d.keyFile, HoldLevel: d.hold})
 	return err
 }
 

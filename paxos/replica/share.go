@@ -53,8 +53,10 @@ func (a *applier) isShort(slot int, value []byte) bool {
 	switch {
 	case slot == job:
 		return a.ran.next.short
-	case slot == setting:
+	case slot == setting || slot == callHead:
 		return true
+	case slot == callRecord:
+		return a.isShortCall(value)
 	}
 	return a.short != nil && value[0] == kindCommand && a.short.IsShort(value[kindSize:])
 }

@@ -302,6 +302,11 @@ function wirepaxos.dissector(tvb, pinfo, root)
 			tvb(40, 1):uint() == 0 and "question" or "answer")
 		return
 	end
+	if tvb(3, 1):uint() == 9 then -- a call frame has a header of its own, and an encrypted body
+		local type = ({"Hello", "Welcome", "Calls", "Answers"})[tvb(4, 1):uint()] or "?"
+		pinfo.cols.info = string.format("caller %s: %s", tvb(8, 8):le_uint64():tohex(), type)
+		return
+	end
 	local kind = tvb(3, 1):uint()
 	local offset = show(tvb, tree, "", layouts[(kind == 2 or kind == 3) and "sealed" or "frame"], 0)
 	local limit, names = offset + tvb(62, 2):le_uint(), {}

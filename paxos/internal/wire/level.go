@@ -13,7 +13,7 @@ type Level struct {
 // LibraryLevel is the highest feature level of this library. A change in how learners apply an
 // entry, or in the format of a state directory, takes the next number. It has effect only once
 // Learner.Level has reached it.
-const LibraryLevel = 3
+const LibraryLevel = 4
 
 // LevelOneLog is the library level from which state directories have format 2: one log and one
 // state record.
@@ -25,6 +25,9 @@ const LevelRoster = 2
 // LevelCommands is the library level from which replicas apply only the values of sessions for
 // commands. From it on a checkpoint may also leave the application's state to its database.
 const LevelCommands = 3
+
+// LevelCalls is the library level from which replicas apply the calls of remote clients.
+const LevelCalls = 4
 
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.

@@ -1,0 +1,289 @@
+package call
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/seal"
+)
+
+const (
+	maxBackoff = 7 // doublings of the timeout
+
+	// The window bounds the bytes in flight. Timeouts halve it, and answers raise it.
+	minWindow, firstWindow, maxWindow = 4 << 10, 32 << 10, 256 << 10
+)
+
+// Call is a call from its start to its outcome.
+type Call struct {
+	Data    []byte          // at most Caller.Largest bytes; the first is not 0
+	Done    func(*Call)     // for the owner of the Caller
+	Context context.Context // likewise
+
+	Status Status // 0: the call was given up
+	Result []byte // after a failure, the fragments that had arrived
+	Sent   bool
+
+	since    paxos.Instance
+	sentAt   paxos.Time
+	weight   int  // in the window; 0: the call is not in flight
+	repeated bool // the last request was sent more than once
+	fetched  int  // the offset of the last request
+}
+
+// Config describes a Caller.
+type Config struct {
+	Cluster paxos.Cluster // 0: that of the first replica that serves
+	Group   paxos.Group
+	Retry   paxos.Time // minimum timeout
+	MTU     int
+	Send    func(peer int, frame []byte) // copies a frame and sends it, or drops it
+}
+
+// Caller is a remote client. Its owner calls Start and Receive, then Step, and takes the Ended.
+type Caller struct {
+	cfg     Config
+	id      uint64
+	key     *signer
+	now     paxos.Time
+	cluster uint64
+	limit   int // of a body
+	foreign bool
+
+	peers             [MaxPeers]peer
+	via, answerer     int
+	delivered         paxos.Instance // the highest watermark of a replica
+	probeAt, probedAt paxos.Time
+
+	waiting      []*Call // waiting[first:] have no sequence yet
+	first        int
+	calls        [Span]*Call // by sequence; nil: it has ended
+	oldest, next uint64
+	unsent       uint64 // all calls below this sequence are in flight or have ended
+	acknowledged uint64 // Head.Oldest of the last frame
+	Ended        []*Call
+
+	inFlight, window  int
+	latency, last     paxos.Time // smoothed, and the last sample
+	backoff, timeouts int        // since the last latency sample, and since the last answer
+	checkAt           paxos.Time // no call times out before
+
+	out  []byte
+	body [MaxValue]byte
+}
+
+// NewCaller returns a caller without peers. It needs SetKeys.
+func NewCaller(cfg Config) *Caller {
+	return &Caller{cfg: cfg, id: random(), cluster: uint64(cfg.Cluster), via: -1,
+		window: firstWindow, out: make([]byte, 0, min(cfg.MTU, FrameSize))}
+}
+
+// SetKeys sets the key for new connections: the one that sends.
+func (c *Caller) SetKeys(keys seal.Keys) error {
+	list := signersOf(keys[:1])
+	if list == nil {
+		return errors.New(`calls need the cluster's key in the line "send", not a client's or "plain"`)
+	}
+	c.key = list[0]
+	return nil
+}
+
+// Largest returns the maximum length of Call.Data. It is fixed once a replica has served.
+func (c *Caller) Largest() int { return c.limit - HeadSize - recordHeader }
+
+// Latency returns the time that the last measured call took.
+func (c *Caller) Latency() paxos.Time { return c.last }
+
+// Deadline returns when Step is due if nothing arrives.
+func (c *Caller) Deadline() paxos.Time {
+	if len(c.Ended) > 0 {
+		return 0
+	}
+	return min(c.checkAt, c.probeAt)
+}
+
+// Start queues calls.
+func (c *Caller) Start(calls ...*Call) { c.waiting = append(c.waiting, calls...) }
+
+// Pending reports whether there are calls that the owner has not taken back.
+func (c *Caller) Pending() bool { return c.oldest < c.next || len(c.waiting)+len(c.Ended) > 0 }
+
+// Busy reports whether the caller expects frames. If not, it needs a Step only once a second.
+func (c *Caller) Busy() bool {
+	if c.Pending() || c.probeAt == 0 {
+		return true
+	}
+	return c.now-c.probedAt < c.timeout() &&
+		slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.asked != 0 })
+}
+
+func (c *Caller) timeout() paxos.Time {
+	base := c.cfg.Retry + 2*c.latency
+	return min(base<<c.backoff, max(2*base, probeNs))
+}
+
+// Step handles timeouts, and sends what is due.
+func (c *Caller) Step(now paxos.Time) {
+	c.now = now
+	if now >= c.checkAt && c.resend(now-c.timeout()) {
+		c.timedOut()
+	}
+	if now >= c.probeAt {
+		c.probe()
+		c.Acknowledge()
+	}
+	for ; c.first < len(c.waiting) && c.next-c.oldest < Span; c.first++ {
+		call := c.waiting[c.first]
+		call.since, c.calls[c.next%Span] = c.delivered, call
+		c.next++
+	}
+	if 2*c.first >= len(c.waiting) {
+		c.waiting, c.first = slices.Delete(c.waiting, 0, c.first), 0
+	}
+	if c.via >= 0 {
+		c.sendCalls()
+	}
+}
+
+// GiveUp ends the calls for which ended reports true.
+func (c *Caller) GiveUp(ended func(*Call) bool) {
+	for s := c.oldest; s < c.next; s++ {
+		if call := c.calls[s%Span]; call != nil && ended(call) {
+			c.end(s, 0)
+		}
+	}
+	left := slices.DeleteFunc(c.waiting[c.first:], func(call *Call) bool {
+		if !ended(call) {
+			return false
+		}
+		c.Ended = append(c.Ended, call)
+		return true
+	})
+	c.waiting = c.waiting[:c.first+len(left)]
+}
+
+// resend has the calls sent again that left up to some time. It reports whether there are any.
+func (c *Caller) resend(upTo paxos.Time) (found bool) {
+	c.checkAt = math.MaxInt64
+	for s := c.oldest; s < c.next; s++ {
+		switch call := c.calls[s%Span]; {
+		case call == nil || call.weight == 0:
+		case call.sentAt <= upTo:
+			c.land(s)
+			found = true
+		default:
+			c.checkAt = min(c.checkAt, max(call.sentAt+c.timeout(), c.now+c.cfg.Retry/4))
+		}
+	}
+	return found
+}
+
+// land takes a call out of the window. Unless it ends, it is sent again.
+func (c *Caller) land(sequence uint64) {
+	call := c.calls[sequence%Span]
+	c.inFlight -= call.weight
+	call.weight, c.unsent = 0, min(c.unsent, sequence)
+}
+
+// timedOut backs off. It avoids a follower that answers at once, and any replica the second time.
+func (c *Caller) timedOut() {
+	c.timeouts++
+	c.backoff, c.window = min(c.backoff+1, maxBackoff), max(c.window/2, minWindow)
+	if c.answerer != c.via || c.timeouts > 1 {
+		c.peers[c.answerer].avoid = c.now + probeNs
+	}
+	c.probeAt = 0
+}
+
+func (c *Caller) sendCalls() {
+	var frame []byte
+	for c.unsent = max(c.unsent, c.oldest); c.unsent < c.next && c.inFlight < c.window; c.unsent++ {
+		call := c.calls[c.unsent%Span]
+		if call == nil || call.weight > 0 {
+			continue
+		}
+		var fetch [fetchSize]byte
+		data := call.Data
+		call.repeated = call.Sent && call.fetched == len(call.Result)
+		call.Sent, call.sentAt = true, c.now
+		call.weight, call.fetched = recordHeader+len(data), len(call.Result)
+		if call.fetched > 0 {
+			data, call.weight = le.AppendUint32(fetch[:1], uint32(call.fetched)), Burst
+		}
+		if frame != nil && len(frame)-headerSize+recordHeader+len(data) > c.limit {
+			c.send(c.via, frame)
+			frame = nil
+		}
+		if frame == nil {
+			frame = c.begin()
+		}
+		frame = le.AppendUint16(frame, uint16(len(data)))
+		frame = append(le.AppendUint16(frame, uint16(c.unsent-c.oldest)), data...)
+		c.inFlight += call.weight
+	}
+	if frame != nil {
+		c.send(c.via, frame)
+		c.checkAt = min(c.checkAt, c.now+c.timeout())
+	}
+}
+
+// begin returns a frame with the head of a value.
+func (c *Caller) begin() []byte {
+	h := Head{c.peers[c.answerer].Node, c.id, c.oldest, c.delivered}
+	if c.oldest < c.next {
+		h.Since = c.calls[c.oldest%Span].since
+	}
+	c.acknowledged = c.oldest
+	return h.append(c.out[:headerSize])
+}
+
+// Acknowledge frees the results of the last calls, which no later call has acknowledged.
+func (c *Caller) Acknowledge() {
+	if c.via >= 0 && c.acknowledged < c.oldest && !c.Pending() {
+		c.send(c.via, c.begin())
+	}
+}
+
+func (c *Caller) readAnswers(body []byte) {
+	var a Answer
+	for rest, ok := a.cut(body); ok; rest, ok = a.cut(rest) {
+		call := c.calls[a.Sequence%Span]
+		if a.Sequence < c.oldest || a.Sequence >= c.next || call == nil {
+			continue
+		}
+		c.timeouts, c.foreign = 0, false
+		inOrder := int(a.Offset) == len(call.Result)
+		if inOrder {
+			c.sample(call)
+			call.Result, call.sentAt = append(call.Result, a.Data...), c.now
+		}
+		switch {
+		case a.Status == Result && inOrder, a.Status > Result && a.Status <= Expired:
+			c.end(a.Sequence, a.Status)
+		case a.Status != more && len(call.Result) > call.fetched: // a burst has ended
+			c.land(a.Sequence)
+		}
+	}
+}
+
+// sample measures the latency of a request that was sent once, at its first answer. The estimate
+// rises faster than it falls, since retries add to an overload.
+func (c *Caller) sample(call *Call) {
+	if !call.repeated && len(call.Result) == call.fetched {
+		c.last = c.now - call.sentAt
+		c.latency += max((c.last-c.latency)/2, (c.last-c.latency)/16)
+		c.backoff, c.window = 0, min(c.window+call.weight, maxWindow)
+	}
+}
+
+func (c *Caller) end(sequence uint64, s Status) {
+	call := c.calls[sequence%Span]
+	c.inFlight -= call.weight
+	call.Status, c.calls[sequence%Span], c.Ended = s, nil, append(c.Ended, call)
+	for c.oldest < c.next && c.calls[c.oldest%Span] == nil {
+		c.oldest++
+	}
+}

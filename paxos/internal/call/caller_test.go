@@ -1,0 +1,178 @@
+package call
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Frames are lost, doubled and delayed, and leaders die and restart.
+func TestEachCallOnce(t *testing.T) {
+	r := newRig(t, 4)
+	r.lossy = true
+	var calls []*Call
+	for round := range 12 {
+		for i, c := range r.callers {
+			for k := range 1 + i*i*20 {
+				calls = append(calls, r.start(c, fmt.Sprint(round, i, k, strings.Repeat("x", k))))
+			}
+		}
+		calls = append(calls, r.start(r.callers[round%4], fmt.Sprint("long ", round)))
+		r.run(3)
+		dead := r.leader
+		r.replicas[dead].down, r.leader = true, (dead+1)%3
+		r.run(400)
+		r.replicas[dead].down = false
+		r.restart(dead)
+	}
+	r.check(t, calls...)
+}
+
+func TestMoreCallsThanTheSpan(t *testing.T) {
+	r := newRig(t, 1)
+	r.lossy = true
+	var calls []*Call
+	for k := range 3 * Span {
+		calls = append(calls, r.start(r.callers[0], fmt.Sprint(k)))
+	}
+	r.check(t, calls...)
+}
+
+// senders returns the replicas that have got and sent frames with a body since some packet.
+func (r *rig) senders(from int) (got, sent []int) {
+	for _, p := range r.seen[from:] {
+		if len(p.data) > overhead && p.outbound {
+			sent = append(sent, p.replica)
+		} else if len(p.data) > overhead {
+			got = append(got, p.replica)
+		}
+	}
+	return slices.Compact(got), slices.Compact(sent)
+}
+
+func TestThreeHops(t *testing.T) {
+	r := newRig(t, 1)
+	from := len(r.seen)
+	r.check(t, r.start(r.callers[0], "a"))
+	if got, sent := r.senders(from); fmt.Sprint(got, sent) != "[0] [1]" {
+		t.Errorf("replicas %v got the call, and %v answered", got, sent)
+	}
+}
+
+func TestLeaderThatIsCutOff(t *testing.T) {
+	r := newRig(t, 1)
+	r.replicas[0].cut = true
+	r.check(t, r.start(r.callers[0], "a"))
+}
+
+func TestLongResultNeedsNoTimeout(t *testing.T) {
+	r := newRig(t, 1)
+	began := r.now
+	r.check(t, r.start(r.callers[0], "long"))
+	if r.now-began >= r.callers[0].cfg.Retry || r.log != 4 {
+		t.Errorf("it took %d ns and %d values", r.now-began, r.log)
+	}
+}
+
+func TestWindowBoundsAStalledCaller(t *testing.T) {
+	r := newRig(t, 1)
+	for _, f := range r.replicas {
+		f.cut = true
+	}
+	for k := range Span {
+		r.start(r.callers[0], fmt.Sprint(k, strings.Repeat("x", 1000)))
+	}
+	from, bytes := len(r.seen), 0
+	r.run(10_000)
+	for _, p := range r.seen[from:] {
+		bytes += len(p.data)
+	}
+	if bytes > 8*firstWindow {
+		t.Errorf("%d bytes in a second without an answer", bytes)
+	}
+}
+
+func TestGiveUp(t *testing.T) {
+	r := newRig(t, 1)
+	c := r.callers[0]
+	r.replicas[0].cut = true
+	var calls []*Call
+	for range Span + 1 {
+		calls = append(calls, &Call{Data: []byte("a")})
+	}
+	c.Start(calls...)
+	r.run(2)
+	c.GiveUp(func(*Call) bool { return true })
+	r.finish(t)
+	if first, last := calls[0], calls[Span]; first.Status != 0 || !first.Sent || last.Sent {
+		t.Errorf("the first call is %+v, and the last %+v", first, last)
+	}
+	r.check(t, r.start(c, "b"))
+}
+
+func TestIdleCallerAcknowledges(t *testing.T) {
+	r := newRig(t, 1)
+	r.check(t, r.start(r.callers[0], "long"))
+	r.run(probeNs/stepNs + 10)
+	if n := r.replicas[2].table.bytes; n != 0 {
+		t.Errorf("%d bytes of results are kept", n)
+	}
+}
+
+// A caller that the table has evicted goes on, since its probes tell it the watermark.
+func TestIdleCallerOutlivesItsEntry(t *testing.T) {
+	r := newRig(t, 1)
+	r.check(t, r.start(r.callers[0], "a"))
+	r.run(probeNs/stepNs + 10)
+	for id := range uint64(MaxCallers) {
+		r.choose((&Head{Caller: id, Since: r.log}).append(nil))
+	}
+	r.run(probeNs/stepNs + 10)
+	r.check(t, r.start(r.callers[0], "b"))
+}
+
+// The result is lost on the way, and the table forgets the caller before the retry.
+func TestEvictedCallIsNotRepeated(t *testing.T) {
+	r := newRig(t, 1)
+	call := r.start(r.callers[0], "a")
+	r.run(2)
+	r.flying = nil
+	for id := range uint64(MaxCallers) {
+		r.choose((&Head{Caller: id, Since: r.log}).append(nil))
+	}
+	r.callers[0].probeAt = 0 // it hears the new watermark first
+	r.check(t)
+	if call.Status != Expired || len(r.applied) != 1 {
+		t.Errorf("status %d after %q", call.Status, r.applied)
+	}
+}
+
+func TestCallerStaysWithItsCluster(t *testing.T) {
+	r := newRig(t, 1)
+	for _, f := range r.replicas {
+		f.Server = NewServer(f, 8, 1, r.keys, 1500)
+	}
+	r.start(r.callers[0], "a")
+	r.run(5000)
+	if len(r.applied) > 0 || !r.callers[0].Foreign() {
+		t.Errorf("another cluster has applied %q", r.applied)
+	}
+}
+
+// FuzzAnswers gives a caller any body, and any frame.
+func FuzzAnswers(f *testing.F) {
+	for _, a := range []Answer{{Status: Result, Data: []byte("a")}, {Status: paused, Offset: 9},
+		{Status: more, Sequence: 1 << 63}, {Status: 99, Data: []byte("b")}} {
+		f.Add(a.appendTo(a.appendTo(nil)))
+	}
+	f.Add(newRig(f, 1).seen[3].data)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r := newRig(t, 1)
+		r.start(r.callers[0], "a")
+		r.run(1)
+		r.callers[0].readAnswers(b)
+		r.callers[0].Receive(r.now, b)
+		r.run(5)
+	})
+}

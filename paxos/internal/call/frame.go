@@ -1,0 +1,212 @@
+// Package call is the protocol between replicas and callers. A caller is a remote client that gets
+// results. It is no node: it has a random id, and no place in any table of the consensus protocol.
+//
+// The life of a call:
+//
+//  1. A Caller packs it into a frame for one replica, the leader if possible (caller.go, peers.go).
+//  2. The Server of that replica opens the frame (server.go). The replica submits the frame's body
+//     as one value (value.go).
+//  3. Each replica looks the call up in its Table (table.go). It applies a new call, and keeps the
+//     result until the caller has acknowledged it.
+//  4. The Server of the replica that the caller has named sends the result.
+//
+// Nothing here does I/O or is safe for concurrent use. PROTOCOL.md, "Calls", has rules and formats.
+package call
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"hash"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/seal"
+)
+
+const (
+	// FrameKind is byte 3 of a call frame.
+	FrameKind = 9
+	// FrameSize is the length of the longest call frame. Every path carries it.
+	FrameSize = 1200
+	// MaxValue is the length of the longest body, and so of a value with calls.
+	MaxValue = FrameSize - overhead
+
+	headerSize = paxos.FrameHeaderSize
+	tagSize    = 16
+	overhead   = headerSize + tagSize
+)
+
+// MaxBody returns the length of the longest body on a port with an MTU.
+func MaxBody(mtu int) int { return min(mtu, FrameSize) - overhead }
+
+// Types of frames.
+const (
+	typeHello = 1 + iota
+	typeWelcome
+	typeCalls
+	typeAnswers
+)
+
+// Flags describe a replica to its callers.
+type Flags uint8
+
+const (
+	Serves   Flags = 1 << iota // it takes calls now
+	Leads                      // its proposer leads
+	Early                      // it is one of three voters, so as a follower it answers first
+	LowLevel                   // the cluster's feature level is too low for calls
+)
+
+// State is what a replica says about itself in each frame.
+type State struct {
+	Node      paxos.NodeID
+	Flags     Flags
+	Limit     uint16         // length of the longest body that it takes
+	Delivered paxos.Instance // its learner's watermark
+}
+
+// ticket names a connection. The replica issues it, and the caller repeats it in each frame.
+type ticket struct{ caller, serial, cluster, cookie uint64 }
+
+type header struct {
+	ticket
+	State
+	kind   uint8
+	number uint64 // of the frame in its direction; in a handshake, the caller's random nonce
+	group  paxos.Group
+	to     paxos.NodeID // the replica, if the caller knows its id; only switches read it
+	peer   uint8        // the replica's index at the caller
+}
+
+// The ticket's place in a header.
+const ticketFrom, ticketTo = 8, 40
+
+var le = binary.LittleEndian
+
+// Is reports whether bytes claim to be a call frame.
+func Is(frame []byte) bool {
+	return len(frame) >= overhead && frame[3] == FrameKind && le.Uint16(frame) == paxos.Magic &&
+		frame[2] == paxos.Version
+}
+
+// put writes the header to the start of a frame. The frame has its body, and no tag yet.
+func (h *header) put(frame []byte) {
+	b := le.AppendUint16(frame[:0], paxos.Magic)
+	b = le.AppendUint16(append(b, paxos.Version, FrameKind, h.kind, byte(h.Flags)), h.Limit)
+	for _, n := range [...]uint64{h.caller, h.serial, h.cluster, h.cookie, h.number,
+		uint64(h.Delivered)} {
+		b = le.AppendUint64(b, n)
+	}
+	b = append(le.AppendUint16(b, uint16(h.group)), byte(h.Node), byte(h.to), h.peer, 0)
+	le.AppendUint16(b, uint16(len(frame)-headerSize+tagSize))
+}
+
+// parse returns the header of a frame, and the frame without padding. That is nil if it is invalid.
+func parse(b []byte) (h header, frame []byte) {
+	if !Is(b) {
+		return h, nil
+	}
+	h = header{kind: b[4], number: le.Uint64(b[40:]), group: paxos.Group(le.Uint16(b[56:])),
+		ticket: ticket{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:])},
+		State: State{paxos.NodeID(b[58]), Flags(b[5]), le.Uint16(b[6:]),
+			paxos.Instance(le.Uint64(b[48:]))},
+		to: paxos.NodeID(b[59]), peer: b[60]}
+	end := headerSize + int(le.Uint16(b[62:]))
+	if end < overhead || end > min(len(b), FrameSize) || h.Node >= paxos.MaxNodes {
+		return h, nil
+	}
+	return h, b[:end]
+}
+
+// signer is an HMAC-SHA-256 with its scratch space. Inputs for different purposes differ in length.
+type signer struct {
+	mac hash.Hash
+	out [sha256.Size]byte
+}
+
+func newSigner(secret []byte) *signer { return &signer{mac: hmac.New(sha256.New, secret)} }
+
+// signersOf returns a signer for each of the keys that is a cluster's.
+func signersOf(keys seal.Keys) (list []*signer) {
+	for _, k := range keys {
+		if secret := k.ForCalls(); secret != nil {
+			list = append(list, newSigner(secret))
+		}
+	}
+	return list
+}
+
+// sum returns 16 bytes, which are valid until the next call.
+func (s *signer) sum(data []byte) []byte {
+	s.mac.Reset()
+	s.mac.Write(data)
+	return s.mac.Sum(s.out[:0])[:tagSize]
+}
+
+// sign writes a Hello or a Welcome into buf, and returns it.
+func (s *signer) sign(buf []byte, h *header) []byte {
+	h.put(buf[:headerSize])
+	return append(buf[:headerSize], s.sum(buf[:headerSize])...)
+}
+
+// signed reports whether sign has written a frame.
+func (s *signer) signed(frame []byte) bool {
+	return hmac.Equal(s.sum(frame[:headerSize]), frame[headerSize:])
+}
+
+// connection is one end of a connection. Each ticket has a key of its own.
+type connection struct {
+	ticket
+	aead  cipher.AEAD // nil: there is no connection
+	sent  uint64      // frames
+	top   uint64      // the highest number received
+	seen  uint64      // bit k: number top-k was received
+	nonce [12]byte
+}
+
+// connect returns the connection of the ticket in a frame.
+func (s *signer) connect(t ticket, frame []byte) connection {
+	block, _ := aes.NewCipher(s.sum(frame[ticketFrom:ticketTo])) // 16 bytes are a valid key
+	aead, _ := cipher.NewGCM(block)                              // AES has the right block size
+	return connection{ticket: t, aead: aead}
+}
+
+func (c *connection) nonceOf(h *header) []byte {
+	le.PutUint64(c.nonce[:], h.number)
+	c.nonce[8] = h.kind
+	return c.nonce[:]
+}
+
+// seal numbers and encrypts a frame in place. The frame has capacity for the tag.
+func (c *connection) seal(frame []byte, h *header) []byte {
+	h.ticket, h.number = c.ticket, c.sent
+	c.sent++
+	h.put(frame)
+	return c.aead.Seal(frame[:headerSize], c.nonceOf(h), frame[headerSize:], frame[:headerSize])
+}
+
+// open decrypts the body of a frame into buf. It accepts each number once.
+func (c *connection) open(buf, frame []byte, h *header) ([]byte, paxos.Drop) {
+	if h.number <= c.top && (c.top-h.number >= 64 || c.seen>>(c.top-h.number)&1 != 0) {
+		return nil, paxos.DropReplay
+	}
+	body, err := c.aead.Open(buf[:0], c.nonceOf(h), frame[headerSize:], frame[:headerSize])
+	if err != nil {
+		return nil, paxos.DropSeal
+	}
+	if h.number > c.top {
+		c.seen, c.top = c.seen<<(h.number-c.top), h.number
+	}
+	c.seen |= 1 << (c.top - h.number)
+	return body, paxos.DropNone
+}
+
+// random returns an unpredictable number other than 0.
+func random() uint64 {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return max(le.Uint64(b[:]), 1)
+}

@@ -1,0 +1,180 @@
+package call
+
+import (
+	"cmp"
+
+	"wirepaxos/paxos"
+)
+
+// MaxPeers is the number of addresses that a Caller may know.
+const MaxPeers = 32
+
+const (
+	// probeNs is the time between two probes of all replicas, and how long a slow one is avoided.
+	probeNs = 1e9
+	// nearNs is the longest round trip at which a follower may answer for the leader.
+	nearNs = 1e6
+)
+
+// peer is a replica, as a caller knows it.
+type peer struct {
+	connection
+	State
+	listed bool
+	hello  uint64     // the nonce of the unanswered Hello; 0: there is none
+	ready  bool       // the replica has the connection too
+	asked  paxos.Time // the first unanswered probe; 0: there is none
+	silent bool       // a probe was unanswered until the next one
+	rtt    paxos.Time // minimum
+	avoid  paxos.Time // until then others are preferred
+}
+
+func (p *peer) serves() bool { return p.ready && !p.silent && p.Flags&Serves != 0 }
+
+// SetPeer says that a peer has a new address, or none any more.
+func (c *Caller) SetPeer(i int, listed bool) {
+	c.peers[i], c.probeAt = peer{listed: listed}, 0
+	if i == c.via || i == c.answerer {
+		c.via = -1
+	}
+}
+
+// Silent reports whether a peer does not answer.
+func (c *Caller) Silent(i int) bool { return !c.peers[i].ready || c.peers[i].silent }
+
+// Via returns the peer that gets the calls, or -1 if no replica serves.
+func (c *Caller) Via() int { return c.via }
+
+// Heard returns the flags that any answering replica has, and reports whether one answers.
+func (c *Caller) Heard() (flags Flags, answers bool) {
+	for i := range c.peers {
+		if !c.Silent(i) {
+			flags, answers = flags|c.peers[i].Flags, true
+		}
+	}
+	return flags, answers
+}
+
+// Foreign reports whether a replica of another cluster has answered since the last call's answer.
+func (c *Caller) Foreign() bool { return c.foreign }
+
+// Accepts reports whether the caller belongs to a cluster, or to none yet.
+func (c *Caller) Accepts(id paxos.Cluster) bool { return c.cluster == 0 || c.cluster == uint64(id) }
+
+// probe asks all replicas for their state. A silent one may have restarted, so it gets a Hello.
+func (c *Caller) probe() {
+	c.probedAt, c.probeAt = c.now, c.now+probeNs
+	for i := range c.peers {
+		p := &c.peers[i]
+		if !p.listed {
+			continue
+		}
+		p.silent = p.asked != 0
+		p.asked = cmp.Or(p.asked, c.now)
+		if p.aead != nil {
+			c.send(i, c.out[:headerSize])
+		}
+		if p.aead == nil || p.silent {
+			p.hello = cmp.Or(p.hello, random())
+			c.cfg.Send(i, c.key.sign(c.out, &header{kind: typeHello, ticket: ticket{caller: c.id},
+				number: p.hello, group: c.cfg.Group, to: p.Node, peer: uint8(i)}))
+		}
+	}
+	c.choose()
+	if c.via < 0 {
+		c.probeAt = c.now + min(c.timeout(), probeNs/4)
+		c.backoff = min(c.backoff+1, maxBackoff)
+	}
+}
+
+func (c *Caller) send(i int, frame []byte) {
+	p := &c.peers[i]
+	c.cfg.Send(i, p.seal(frame, &header{kind: typeCalls, group: c.cfg.Group, to: p.Node,
+		peer: uint8(i)}))
+}
+
+// Receive handles a frame from any address.
+func (c *Caller) Receive(now paxos.Time, frame []byte) {
+	h, frame := parse(frame)
+	if frame == nil || h.caller != c.id || h.peer >= MaxPeers {
+		return
+	}
+	c.now = now
+	p := &c.peers[h.peer]
+	switch {
+	case h.kind == typeWelcome && p.hello != 0 && h.number == p.hello && c.key.signed(frame):
+		p.hello = 0
+		if !c.Accepts(paxos.Cluster(h.cluster)) {
+			c.foreign = true
+			return
+		}
+		p.connection, p.State, p.ready = c.key.connect(h.ticket, frame), h.State, false
+		p.asked, c.probedAt = now, now
+		c.send(int(h.peer), c.out[:headerSize])
+	case h.kind == typeAnswers && p.aead != nil && h.ticket == p.ticket:
+		body, drop := p.open(c.body[:], frame, &h)
+		if drop == paxos.DropNone {
+			c.heard(p, &h, len(body) == 0)
+			c.readAnswers(body)
+		}
+	}
+}
+
+// heard notes an authentic frame. The caller stays with the cluster of the first one that serves.
+func (c *Caller) heard(p *peer, h *header, probed bool) {
+	if probed && p.asked != 0 {
+		p.rtt = min(cmp.Or(p.rtt, c.now-p.asked), c.now-p.asked)
+	}
+	if c.limit == 0 && h.Flags&Serves != 0 { // Receive has checked a configured cluster
+		c.cluster, c.limit, c.backoff = h.cluster, min(int(h.Limit), cap(c.out)-overhead), 0
+		c.latency = p.rtt
+	}
+	if !c.Accepts(paxos.Cluster(h.cluster)) {
+		*p, c.foreign = peer{listed: true}, true
+		return
+	}
+	changed := probed || !p.serves() || p.Flags != h.Flags
+	p.State, p.ready, p.hello, p.asked, p.silent = h.State, true, 0, 0, false
+	if h.Flags&Serves != 0 {
+		c.delivered = max(c.delivered, h.Delivered)
+	}
+	if changed {
+		c.choose()
+	}
+}
+
+// choose selects the replica that submits the calls, and the one that answers them.
+func (c *Caller) choose() {
+	rank := func(i int) paxos.Time { // the lowest wins
+		switch p := &c.peers[i]; {
+		case p.avoid > c.now:
+			return p.avoid
+		case p.Flags&Leads != 0:
+			return -2
+		case i == c.via:
+			return -1
+		}
+		return 0
+	}
+	via := -1
+	for i := range c.peers {
+		if c.peers[i].serves() && (via < 0 || rank(i) < rank(via)) {
+			via = i
+		}
+	}
+	if via != c.via && (c.via < 0 || c.timeouts > 0) {
+		c.resend(c.now)
+	}
+	c.via, c.answerer = via, via
+	if via < 0 || c.peers[via].Flags&Leads == 0 || c.peers[via].rtt > nearNs {
+		return
+	}
+	// All callers prefer the same follower, so that the leader may delay the other's values.
+	for i := range c.peers {
+		p := &c.peers[i]
+		if p.serves() && p.Flags&(Early|Leads) == Early && p.rtt <= nearNs && p.avoid <= c.now &&
+			(c.answerer == via || p.Node < c.peers[c.answerer].Node) {
+			c.answerer = i
+		}
+	}
+}

@@ -1,0 +1,201 @@
+package call
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/seal"
+)
+
+// rig is three replicas on one log, and their callers, in virtual time. A frame takes one step.
+type rig struct {
+	now      paxos.Time
+	keys     seal.Keys
+	replicas []*fakeReplica
+	callers  []*Caller
+	leader   int
+	log      paxos.Instance
+	applied  []string // by the first replica
+	random   *rand.Rand
+	lossy    bool // a tenth each of the frames is lost, doubled and delayed
+	flying   []packet
+	seen     []packet // all that were sent
+}
+
+type packet struct {
+	replica  int
+	caller   dataplane.Addr
+	outbound bool // from the replica
+	data     []byte
+}
+
+type fakeReplica struct {
+	*Server
+	rig   *rig
+	index int
+	table Table
+	count int
+	down  bool
+	cut   bool // it answers probes, but its values are lost
+}
+
+const stepNs = 100_000
+
+func addressOf(caller int) dataplane.Addr {
+	return dataplane.Addr{IP: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(1+caller))}
+}
+
+func newRig(t testing.TB, callers int) *rig {
+	r := &rig{now: 1, keys: seal.Keys{seal.NewKey()}, random: rand.New(rand.NewPCG(1, 2))}
+	for i := range 3 {
+		r.replicas = append(r.replicas, &fakeReplica{rig: r, index: i})
+		r.restart(i)
+	}
+	for range callers {
+		r.addCaller(t, r.keys)
+	}
+	r.run(10)
+	return r
+}
+
+func (r *rig) restart(i int) {
+	r.replicas[i].Server = NewServer(r.replicas[i], 7, 1, r.keys, 1500)
+}
+
+func (r *rig) addCaller(t testing.TB, keys seal.Keys) *Caller {
+	at := addressOf(len(r.callers))
+	c := NewCaller(Config{Group: 1, Retry: 10e6, MTU: 1500, Send: func(peer int, frame []byte) {
+		r.send(packet{peer, at, false, frame})
+	}})
+	if err := c.SetKeys(keys); err != nil {
+		t.Fatal(err)
+	}
+	for i := range r.replicas {
+		c.SetPeer(i, true)
+	}
+	r.callers = append(r.callers, c)
+	return c
+}
+
+func (f *fakeReplica) State() State {
+	s := State{Node: paxos.NodeID(f.index + 1), Flags: Serves | Early, Limit: MaxValue,
+		Delivered: f.rig.log}
+	if f.index == f.rig.leader {
+		s.Flags |= Leads
+	}
+	return s
+}
+
+func (f *fakeReplica) Send(to dataplane.Addr, frame []byte) {
+	f.rig.send(packet{f.index, to, true, frame})
+}
+
+func (r *rig) send(p packet) {
+	p.data = slices.Clone(p.data)
+	r.flying, r.seen = append(r.flying, p), append(r.seen, p)
+}
+
+// resultOf returns the result of the nth command. That of "long" has several bursts.
+func resultOf(command []byte, n int) []byte {
+	result := fmt.Appendf(nil, "%s is %d", command, n)
+	for i := 0; bytes.Contains(command, []byte("long")) && len(result) < 3*Burst; i++ {
+		result = fmt.Append(result, " ", i)
+	}
+	return result
+}
+
+// choose has all replicas apply a value.
+func (r *rig) choose(value []byte) {
+	for _, f := range r.replicas {
+		f.table.Begin(HeadOf(value), r.log)
+		for rest := value[HeadSize:]; len(rest) > 0; {
+			var record Record
+			record, rest = Cut(rest)
+			a := f.table.Apply(record, func(data []byte) (Status, []byte) {
+				if f.index == 0 {
+					r.applied = append(r.applied, string(data))
+				}
+				f.count++
+				return Result, resultOf(data, f.count-1)
+			})
+			if a.Status != 0 && !f.down && int(HeadOf(value).Answerer) == f.index+1 {
+				f.Answer(a.Append(nil))
+			}
+		}
+		f.Flush()
+	}
+	r.log++
+}
+
+func (r *rig) arrive(p packet) {
+	f := r.replicas[p.replica]
+	switch i := int(p.caller.IP.Port()) - 1; {
+	case p.outbound && i < len(r.callers):
+		r.callers[i].Receive(r.now, p.data)
+	case !p.outbound && !f.down:
+		if value, _ := f.Receive(p.data, p.caller); value != nil && !f.cut {
+			r.choose(slices.Clone(value))
+		}
+	}
+}
+
+func (r *rig) run(steps int) {
+	for range steps {
+		r.now += stepNs
+		flying := r.flying
+		r.flying = nil
+		for _, p := range flying {
+			fate := r.random.IntN(10)
+			if r.lossy && fate < 2 {
+				r.flying = append(r.flying, p)
+			}
+			if !r.lossy || fate != 0 && fate != 2 {
+				r.arrive(p)
+			}
+		}
+		for _, c := range r.callers {
+			c.Step(r.now)
+			c.Ended = c.Ended[:0]
+		}
+	}
+}
+
+func (r *rig) start(c *Caller, data string) *Call {
+	call := &Call{Data: []byte(data)}
+	c.Start(call)
+	return call
+}
+
+// finish runs until all calls have ended, for a virtual minute at most.
+func (r *rig) finish(t testing.TB) {
+	t.Helper()
+	for until := r.now + 60e9; slices.ContainsFunc(r.callers, (*Caller).Pending); r.run(1) {
+		if r.now > until {
+			t.Fatal("calls do not end")
+		}
+	}
+}
+
+// check wants each call to be applied once, with the result of that time.
+func (r *rig) check(t testing.TB, calls ...*Call) {
+	t.Helper()
+	r.finish(t)
+	places := map[string]int{}
+	for i, data := range r.applied {
+		if _, twice := places[data]; twice {
+			t.Fatalf("%.20q was applied twice", data)
+		}
+		places[data] = i
+	}
+	for _, k := range calls {
+		if k.Status != Result || !bytes.Equal(k.Result, resultOf(k.Data, places[string(k.Data)])) {
+			t.Fatalf("%.20q has status %d and the result %.40q", k.Data, k.Status, k.Result)
+		}
+	}
+}

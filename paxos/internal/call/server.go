@@ -1,0 +1,219 @@
+package call
+
+import (
+	"crypto/rand"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/seal"
+)
+
+// Callee is the application behind a Server. Its methods run on the loop.
+type Callee interface {
+	// Limit returns the length of the longest value, and reports whether Submit takes any now.
+	Limit() (bytes int, serves bool)
+	// Submit copies a valid value, for the log. It may drop the value: callers retry.
+	Submit(value []byte)
+	// Due reports whether Answer has work.
+	Due() bool
+	// Answer passes the answers that are ready to the server, and returns how many.
+	Answer(now int64, s *Server) int
+}
+
+// Application is a node.Reader that serves calls.
+type Application interface{ Callee() Callee }
+
+// Host is the node that a Server runs on.
+type Host interface {
+	State() State
+	// Send copies a frame and sends it, or drops it.
+	Send(to dataplane.Addr, frame []byte)
+}
+
+// Server is a replica's end of the connections to its callers. It allocates only for a new one.
+type Server struct {
+	host    Host
+	cluster uint64
+	group   paxos.Group
+	keys    []*signer
+	cookies *signer // under a secret of this start
+
+	byCaller map[uint64]*served
+	all      []*served // at most MaxCallers
+	hand     int       // in all: the next candidate for eviction
+	serial   uint64    // of the last ticket
+	revoked  uint64    // tickets up to this serial open no connection
+
+	to   *served // the receiver of out; nil: there is no open frame
+	out  []byte
+	body [MaxValue]byte
+}
+
+// served is the connection to a caller.
+type served struct {
+	connection
+	addr   dataplane.Addr
+	peer   uint8
+	recent bool // it was used since the hand passed it
+}
+
+// NewServer returns a server whose frames have at most mtu bytes.
+func NewServer(h Host, c paxos.Cluster, g paxos.Group, keys seal.Keys, mtu int) *Server {
+	s := &Server{host: h, cluster: uint64(c), group: g, cookies: newSigner([]byte(rand.Text())),
+		out: make([]byte, 0, min(mtu, FrameSize))}
+	s.SetKeys(keys)
+	return s
+}
+
+// SetKeys rotates the keys. It ends all connections, since their key may be gone.
+func (s *Server) SetKeys(keys seal.Keys) {
+	s.keys, s.byCaller, s.all, s.revoked = signersOf(keys), map[uint64]*served{}, nil, s.serial
+}
+
+// Receive handles a frame. It returns the value to submit, if any, which is valid until the next
+// call. A stale ticket, such as one of an earlier start, counts as a wrong destination.
+func (s *Server) Receive(frame []byte, from dataplane.Addr) (value []byte, drop paxos.Drop) {
+	h, frame := parse(frame)
+	switch {
+	case frame == nil:
+		return nil, paxos.DropShort
+	case h.group != s.group:
+		return nil, paxos.DropGroup
+	case h.kind == typeHello:
+		return nil, s.welcome(frame, &h, from)
+	case h.kind != typeCalls:
+		return nil, paxos.DropFrameKind
+	}
+	c := s.byCaller[h.caller]
+	switch {
+	case c != nil && c.ticket == h.ticket && hostOf(c.addr) == hostOf(from):
+		value, drop = c.open(s.body[:], frame, &h)
+	case h.serial <= s.revoked || c != nil && h.serial <= c.serial || h.cluster != s.cluster ||
+		h.cookie != s.cookie(&h.ticket, from):
+		return nil, paxos.DropDestination
+	default:
+		c, value, drop = s.accept(frame, &h)
+	}
+	if drop != paxos.DropNone {
+		return nil, drop
+	}
+	c.addr, c.peer, c.recent = from, h.peer, true
+	if len(value) > 0 && (!Valid(value) || HeadOf(value).Caller != c.caller) {
+		return nil, paxos.DropMessage
+	}
+	if len(value) == 0 || s.host.State().Flags&Serves == 0 {
+		s.begin(c) // a frame without answers tells the state
+		s.Flush()
+		return nil, paxos.DropNone
+	}
+	return value, paxos.DropNone
+}
+
+// hostOf drops the MAC from an IP address: it is that of some router.
+func hostOf(a dataplane.Addr) dataplane.Addr {
+	if a.IP.IsValid() {
+		return dataplane.Addr{IP: a.IP}
+	}
+	return a
+}
+
+// welcome answers a Hello by a frame of the same length, and keeps nothing of it.
+func (s *Server) welcome(frame []byte, h *header, from dataplane.Addr) paxos.Drop {
+	for _, key := range s.keys {
+		if key.signed(frame) {
+			s.serial++
+			h.kind, h.State, h.to = typeWelcome, s.host.State(), 0
+			h.serial, h.cluster = s.serial, s.cluster
+			h.cookie = s.cookie(&h.ticket, from)
+			s.host.Send(from, key.sign(s.body[:], h))
+			return paxos.DropNone
+		}
+	}
+	return paxos.DropSeal
+}
+
+// cookie binds a ticket to an address and to this start of the replica.
+func (s *Server) cookie(t *ticket, a dataplane.Addr) uint64 {
+	a = hostOf(a)
+	ip := a.IP.Addr().As16()
+	b := le.AppendUint64(le.AppendUint64(s.body[:0], t.caller), t.serial)
+	b = le.AppendUint16(append(append(b, a.MAC[:]...), ip[:]...), a.IP.Port())
+	return le.Uint64(s.cookies.sum(b))
+}
+
+// accept opens the first frame with a valid ticket, and keeps its connection.
+func (s *Server) accept(frame []byte, h *header) (*served, []byte, paxos.Drop) {
+	for _, key := range s.keys {
+		fresh := key.connect(h.ticket, frame)
+		value, drop := fresh.open(s.body[:], frame, h)
+		if drop != paxos.DropNone {
+			continue
+		}
+		c := s.byCaller[h.caller]
+		if c == nil {
+			c = s.vacancy()
+			s.byCaller[h.caller] = c
+		}
+		c.connection = fresh
+		return c, value, drop
+	}
+	return nil, nil, paxos.DropSeal
+}
+
+// vacancy returns the place for a connection. It evicts one that was not used recently if it must.
+func (s *Server) vacancy() *served {
+	if len(s.all) < MaxCallers {
+		s.all = append(s.all, &served{})
+		return s.all[len(s.all)-1]
+	}
+	for {
+		c := s.all[s.hand]
+		s.hand = (s.hand + 1) % MaxCallers
+		if !c.recent {
+			delete(s.byCaller, c.caller)
+			s.revoked = max(s.revoked, c.serial)
+			return c
+		}
+		c.recent = false
+	}
+}
+
+// Answer sends what Answer.Append has encoded, if its caller is connected. Consecutive answers to
+// one caller share frames, so call Flush after the last.
+func (s *Server) Answer(encoded []byte) {
+	c := s.to
+	if c == nil || c.caller != le.Uint64(encoded) {
+		c = s.byCaller[le.Uint64(encoded)]
+	}
+	var a Answer
+	a.cut(encoded[8:])
+	for c != nil {
+		free := cap(s.out) - tagSize - answerHeader - len(s.out)
+		if s.to != c || free < len(a.Data) && len(s.out) > headerSize {
+			s.begin(c)
+			continue
+		}
+		if len(a.Data) <= free {
+			s.out = a.appendTo(s.out)
+			return
+		}
+		fragment := a
+		fragment.Status, fragment.Data = more, a.Data[:free]
+		s.out = fragment.appendTo(s.out)
+		a.Offset, a.Data = a.Offset+uint32(free), a.Data[free:]
+	}
+}
+
+func (s *Server) begin(c *served) {
+	s.Flush()
+	s.to, s.out = c, s.out[:headerSize]
+}
+
+// Flush sends the open frame.
+func (s *Server) Flush() {
+	if c := s.to; c != nil {
+		h := header{kind: typeAnswers, State: s.host.State(), group: s.group, peer: c.peer}
+		s.host.Send(c.addr, c.seal(s.out, &h))
+		s.to = nil
+	}
+}

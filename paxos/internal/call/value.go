@@ -1,0 +1,111 @@
+package call
+
+import "wirepaxos/paxos"
+
+const (
+	// ValueKind is the first byte of a value with calls. Package replica has the lower ones.
+	ValueKind = 5
+	// HeadSize is the length of such a value without its calls.
+	HeadSize = 26
+	// Span bounds the sequences of a caller, from its oldest unanswered one on.
+	Span = 1024
+	// Burst is the maximum number of bytes of a result that a replica sends for one request.
+	Burst = 60 << 10
+
+	recordHeader = 4  // length and sequence of a call
+	fetchSize    = 5  // a 0 and an offset
+	answerHeader = 15 // length, status, sequence and offset
+)
+
+// Head is the part of a value that its calls share.
+type Head struct {
+	Answerer paxos.NodeID   // the replica that sends the results
+	Caller   uint64         // its random id
+	Oldest   uint64         // its oldest unanswered sequence; it acknowledges all below
+	Since    paxos.Instance // no call from Oldest on was chosen below this instance
+}
+
+func (h *Head) append(b []byte) []byte {
+	b = le.AppendUint64(append(b, ValueKind, byte(h.Answerer)), h.Caller)
+	return le.AppendUint64(le.AppendUint64(b, h.Oldest), uint64(h.Since))
+}
+
+// HeadOf decodes the first HeadSize bytes of a value.
+func HeadOf(value []byte) Head {
+	return Head{paxos.NodeID(value[1]), le.Uint64(value[2:]), le.Uint64(value[10:]),
+		paxos.Instance(le.Uint64(value[18:]))}
+}
+
+// Valid reports whether a value is a head and whole records. It takes any bytes.
+func Valid(value []byte) bool {
+	if len(value) < HeadSize || len(value) > MaxValue || value[0] != ValueKind ||
+		HeadOf(value).Oldest > paxos.MaxSequence || HeadOf(value).Answerer >= paxos.MaxNodes {
+		return false
+	}
+	for rest := value[HeadSize:]; len(rest) > 0; _, rest = Cut(rest) {
+		if len(rest) < recordHeader {
+			return false
+		}
+		n := int(le.Uint16(rest))
+		if n == 0 || recordHeader+n > len(rest) || le.Uint16(rest[2:]) >= Span ||
+			rest[recordHeader] == 0 && n != fetchSize {
+			return false
+		}
+	}
+	return true
+}
+
+// Record is a call in a valid value, or a fetch: a request for more of a call's result.
+type Record []byte
+
+// Cut returns the first of a valid value's records, and the others.
+func Cut(records []byte) (first Record, rest []byte) {
+	end := recordHeader + int(le.Uint16(records))
+	return records[:end], records[end:]
+}
+
+// Data returns what the caller has submitted. It begins with 0 only in a fetch.
+func (r Record) Data() []byte { return r[recordHeader:] }
+
+func (r Record) sequence(h *Head) uint64 { return h.Oldest + uint64(le.Uint16(r[2:])) }
+
+// Status is the outcome of a call, or the kind of a fragment of its result.
+type Status uint8
+
+const (
+	Result  Status = 1 + iota // applied; these bytes end the result
+	Partial                   // it was a part of a command, and not the last one to arrive
+	Lost                      // applied, but the result is gone
+	Expired                   // the table has forgotten whether it was applied
+
+	more   // a fragment; another follows
+	paused // a fragment that ends a burst; the caller has to fetch the rest
+)
+
+// Answer is the outcome of a call, or up to Burst bytes of its result.
+type Answer struct {
+	Caller, Sequence uint64
+	Status           Status
+	Offset           uint32 // of Data in the result
+	Data             []byte
+}
+
+// appendTo encodes an answer as a frame has it, without the caller.
+func (a *Answer) appendTo(b []byte) []byte {
+	b = append(le.AppendUint16(b, uint16(len(a.Data))), byte(a.Status))
+	return append(le.AppendUint32(le.AppendUint64(b, a.Sequence), a.Offset), a.Data...)
+}
+
+// cut is the reverse of appendTo. It takes any bytes, and reports false if they are too short.
+func (a *Answer) cut(b []byte) (rest []byte, ok bool) {
+	if len(b) < answerHeader || len(b) < answerHeader+int(le.Uint16(b)) {
+		return nil, false
+	}
+	end := answerHeader + int(le.Uint16(b))
+	a.Status, a.Sequence, a.Offset = Status(b[2]), le.Uint64(b[3:]), le.Uint32(b[11:])
+	a.Data = b[answerHeader:end]
+	return b[end:], true
+}
+
+// Append encodes an answer for Server.Answer.
+func (a *Answer) Append(b []byte) []byte { return a.appendTo(le.AppendUint64(b, a.Caller)) }

@@ -1,0 +1,196 @@
+package replica
+
+import (
+	"sync/atomic"
+	"time"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// A replica's side of Dial. The loop submits each frame of calls as one value. The applier looks
+// each call up in the table of callers, and passes the answers back to the loop through a ring.
+
+const (
+	// Slot numbers of the ring: the head of a value with calls, and one of its records.
+	callHead, callRecord = -6, -7
+
+	// maxCallValues bounds the frames of calls that wait for the log. Further ones are dropped.
+	maxCallValues = 2 * outstanding
+	// answerBytes bounds the answers of one cycle.
+	answerBytes = 128 << 10
+)
+
+// callers is the applier's state for remote clients.
+type callers struct {
+	table    call.Table
+	node     paxos.NodeID // 0: this replica answers nobody
+	answers  ring         // from the holder of applier.using to the loop
+	signaled atomic.Bool  // the loop was woken for them
+	encoded  []byte
+}
+
+// callee is the loop's state for remote clients. It implements call.Callee.
+type callee struct {
+	applier  *applier
+	limit    int
+	free     waitlist // requests that are not in use
+	made     int      // all of them
+	expected bool     // the ring has calls that this replica answers
+}
+
+// serveCalls prepares a replica that has a key for remote clients.
+func (c *core) serveCalls(node paxos.NodeID, largestValue int) {
+	c.applier.callers.node, c.applier.callers.answers.buf = node, make([]byte, ringBytes)
+	c.reads.callee = &callee{applier: &c.applier, limit: largestValue,
+		free: waitlist{prompt: func() {}}}
+}
+
+// Callee implements call.Application. The node calls it only if it has keys.
+func (w *reads) Callee() call.Callee {
+	if w.callee == nil {
+		return nil
+	}
+	return w.callee
+}
+
+func (c *callee) Limit() (bytes int, serves bool) {
+	q := c.applier.queue
+	return c.limit, q.caughtUp.Load() && q.refused() == nil
+}
+
+// Submit queues the value as a Job that ends in the list of free requests.
+func (c *callee) Submit(value []byte) {
+	c.free.collect()
+	r := c.free.first
+	switch {
+	case len(value) > c.limit:
+		return
+	case r != nil:
+		c.free.drop()
+	case c.made < maxCallValues:
+		c.made++
+		r = &request{value: make([]byte, call.MaxValue), job: &Job{}}
+	default:
+		return
+	}
+	*r = request{value: append(r.value[:0], value...), job: r.job, settled: &c.free}
+	c.applier.queue.push(r)
+}
+
+// deliverCalls queues a value with calls. It runs on the loop, or in Open.
+func (c *core) deliverCalls(slot int, d *paxos.Delivery) {
+	if slot != notOurs {
+		c.queue.requests[slot].Swap(nil).finish(nil, nil)
+	}
+	if d.Level.Library < wire.LevelCalls || !call.Valid(d.Data) {
+		c.applier.ignored.Add(1)
+		return
+	}
+	if e := c.reads.callee; e != nil && call.HeadOf(d.Data).Answerer == c.applier.callers.node {
+		e.expected = c.applier.shared
+	}
+	c.applier.deliver(callHead, d)
+}
+
+// putCalls gives each call a record of the ring, so that the loop can hand over between two.
+func (a *applier) putCalls(value []byte) {
+	a.put(callHead, value[:call.HeadSize])
+	for rest := value[call.HeadSize:]; len(rest) > 0; {
+		var r call.Record
+		r, rest = call.Cut(rest)
+		a.put(callRecord, r)
+	}
+}
+
+func (a *applier) isShortCall(r call.Record) bool {
+	data := r.Data()
+	return a.short != nil && data[0] == kindCommand && a.short.IsShort(data[kindSize:])
+}
+
+// callFollows is commandFollows for a call. A repeated call does not reach Apply.
+func (a *applier) callFollows() bool {
+	head, heads := a.callers.table.Head(), 0
+	for at := a.next; at != a.end && heads < 2; {
+		slot, value, next := a.record(at)
+		switch slot {
+		case callHead:
+			head, heads = call.HeadOf(value), heads+1
+		case callRecord:
+			r := call.Record(value)
+			return r.Data()[0] == kindCommand && a.callers.table.IsNew(head, r)
+		case filler, setting:
+		default:
+			return false
+		}
+		at = next
+	}
+	return false
+}
+
+// applyCall applies a record of putCalls.
+func (a *applier) applyCall(slot int, value []byte) {
+	c := &a.callers
+	if a.halted() {
+		return
+	}
+	if slot == callHead {
+		c.table.Begin(call.HeadOf(value), a.metadata.instance)
+		return
+	}
+	answer := c.table.Apply(value, a.executeCall)
+	if answer.Status == 0 || c.node == 0 || c.table.Head().Answerer != c.node ||
+		a.failed() != nil || !c.answers.takes(len(answer.Data)) {
+		return
+	}
+	c.encoded = answer.Append(c.encoded[:0])
+	c.answers.put(0, c.encoded)
+	if !c.signaled.Swap(true) {
+		a.wakeLoop()
+	}
+}
+
+func (a *applier) executeCall(value []byte) (call.Status, []byte) {
+	a.enter()
+	a.parts.values++
+	command, whole := value[kindSize:], value[0] == kindCommand
+	if value[0] == kindPart {
+		command, whole = a.parts.add(value)
+	}
+	if !whole {
+		return call.Partial, nil
+	}
+	result, ok := a.execute(Command{Data: command, Time: time.Duration(a.metadata.time),
+		Level: a.metadata.level, Given: value[0] == kindPart && !a.parts.shared})
+	if !ok {
+		return call.Lost, nil
+	}
+	return call.Result, result
+}
+
+func (c *callee) Due() bool { return c.applier.callers.answers.pending() }
+
+// Answer first applies short calls, so that their results leave in the cycle that delivered them.
+func (c *callee) Answer(now int64, s *call.Server) (answered int) {
+	if c.expected {
+		c.expected = false
+		c.applier.turn(now)
+	}
+	from := &c.applier.callers
+	if from.signaled.Load() {
+		from.signaled.Store(false)
+	}
+	bytes := 0
+	from.answers.takeWhile(func(_ int, answer []byte) bool {
+		if bytes >= answerBytes {
+			return false
+		}
+		if c.applier.queue.refused() == nil {
+			s.Answer(answer)
+		}
+		bytes, answered = bytes+len(answer), answered+1
+		return true
+	})
+	return answered
+}

@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/seal"
+)
+
+func writeKeys(t *testing.T, path string, keys ...seal.Key) string {
+	must(t, os.WriteFile(path, []byte(seal.Keys(keys).String()), 0o600))
+	return path
+}
+
+func newKeyFile(t *testing.T) string {
+	return writeKeys(t, filepath.Join(t.TempDir(), "key"), seal.NewKey())
+}
+
+func dial(t *testing.T, cfg ClientConfig) *Client {
+	t.Helper()
+	c, err := Dial(within(t, time.Minute), cfg)
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
+	return c
+}
+
+// newServed returns three replicas with a key, and a client.
+func newServed(t *testing.T, newMachine func(i int) Machine) (*durable, *Client) {
+	d := newDurable(t)
+	d.keyFile = newKeyFile(t)
+	for i := range 3 {
+		must(t, d.openWith(i, newMachine(i)))
+	}
+	return d, dial(t, ClientConfig{File: d.file, KeyFile: d.keyFile})
+}
+
+// Goroutines and callbacks share a client while the leader is restarted.
+func TestClientAcrossFailovers(t *testing.T) {
+	var machines [3]*journal
+	fresh := func(i int) Machine {
+		machines[i] = &journal{}
+		return machines[i]
+	}
+	d, c := newServed(t, fresh)
+	ctx := within(t, 2*time.Minute)
+	var places sync.Map // by result
+	for round := range 3 {
+		var running sync.WaitGroup
+		for s := range 8 {
+			running.Add(41)
+			note := func(line string, result []byte, err error) {
+				if _, twice := places.LoadOrStore(string(result), line); twice || err != nil {
+					t.Errorf("%s got %q, %v", line, result, err)
+				}
+				running.Done()
+			}
+			go func() {
+				defer running.Done()
+				for i := range 20 {
+					a, b := fmt.Sprint(round, s, i, "a"), fmt.Sprint(round, s, i, "b")
+					c.Start(ctx, []byte(a), func(result []byte, err error) { note(a, result, err) })
+					result, err := c.Submit(ctx, []byte(b))
+					note(b, result, err)
+				}
+			}()
+		}
+		leader := max(0, slices.IndexFunc(d.replicas, (*Replica).Leads))
+		d.close(leader)
+		running.Wait()
+		must(t, d.openWith(leader, fresh(leader)))
+	}
+	for i, r := range d.replicas {
+		lines := linesOf(t, r, machines[i])
+		for k, line := range lines {
+			if told, _ := places.Load(fmt.Sprint(k)); told != line || len(lines) != 3*8*40 {
+				t.Fatalf("replica %d has %q as %d of %d, which %q was told", i+1, line, k,
+					len(lines), told)
+			}
+		}
+	}
+}
+
+// mirror returns its command, and for "huge" more than replicas keep.
+type mirror struct{ journal }
+
+func (*mirror) IsShort(command []byte) bool { return len(command)%2 == 1 }
+
+func (*mirror) Apply(c Command) []byte {
+	if string(c.Data) == "huge" {
+		return make([]byte, call.MaxResults)
+	}
+	return c.Data
+}
+
+func TestClient(t *testing.T) {
+	d, c := newServed(t, func(int) Machine { return &mirror{} })
+	ctx := within(t, 2*time.Minute)
+	fails := func(ctx context.Context, command []byte, want ...error) {
+		t.Helper()
+		_, err := c.Submit(ctx, command)
+		for _, w := range want {
+			if !errors.Is(err, w) {
+				t.Errorf("the error is %v, want %v", err, w)
+			}
+		}
+	}
+	long := []byte(strings.Repeat("0123456789abcdefg", 20_000))
+	for _, n := range []int{0, 1, c.largest, c.largest + 1, call.Burst, call.Burst + 1, len(long)} {
+		if result, err := c.Submit(ctx, long[:n]); err != nil || !bytes.Equal(result, long[:n]) {
+			t.Errorf("%d bytes came back as %d: %v", n, len(result), err)
+		}
+	}
+	fails(ctx, []byte("huge"), ErrResultLost)
+	fails(ctx, make([]byte, MaxCommand+1), ErrNotApplied)
+	fails(within(t, 0), nil, ErrNotApplied, context.DeadlineExceeded)
+
+	// The client follows a key rotation.
+	next := seal.NewKey()
+	writeKeys(t, d.keyFile, next)
+	for _, r := range d.replicas {
+		must(t, r.ReloadKeys())
+	}
+	c.members.changed <- struct{}{}
+	_, err := c.Submit(ctx, nil)
+	must(t, err)
+
+	d.close(0)
+	d.close(1)
+	ended := make(chan error, 2)
+	canceled, cancel := context.WithCancel(ctx)
+	c.Start(canceled, nil, func(_ []byte, err error) { ended <- err })
+	c.Start(ctx, long, func(_ []byte, err error) { ended <- err })
+	until(t, "a part is sent", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		sent := false
+		c.caller.GiveUp(func(k *call.Call) bool {
+			sent = sent || k.Sent
+			return false
+		})
+		return sent
+	})
+	cancel()
+	if err := <-ended; !errors.Is(err, ErrUnknown) || !errors.Is(err, context.Canceled) {
+		t.Errorf("a command without a quorum: %v", err)
+	}
+	must(t, c.Close())
+	if err := <-ended; !errors.Is(err, ErrNotApplied) || !errors.Is(err, ErrClosed) {
+		t.Errorf("a command whose last parts have not left: %v", err)
+	}
+	fails(ctx, nil, ErrNotApplied, ErrClosed)
+}
+
+func TestDialSaysWhy(t *testing.T) {
+	defer func(d time.Duration) { levelGrace = d }(levelGrace)
+	levelGrace = 20 * time.Millisecond
+	d := newDurable(t)
+	d.keyFile, d.hold = newKeyFile(t), true
+	for i := range 3 {
+		d.open(i)
+	}
+	client := writeKeys(t, filepath.Join(t.TempDir(), "key"), seal.NewKey().ForClient(51))
+	for want, cfg := range map[string]ClientConfig{
+		"do not hold the level":  {File: d.file, KeyFile: d.keyFile},
+		"no replica answers":     {File: d.file, KeyFile: newKeyFile(t)},
+		"set KeyFile":            {File: d.file},
+		"need the cluster's key": {File: d.file, KeyFile: client},
+		"set Interface":          {Peers: "02:00:00:00:00:01", KeyFile: d.keyFile},
+	} {
+		limit := time.Minute
+		if want == "no replica answers" {
+			limit = 50 * time.Millisecond
+		}
+		ctx := within(t, limit)
+		if _, err := Dial(ctx, cfg); err == nil || !strings.Contains(err.Error(), want) ||
+			limit == time.Minute && ctx.Err() != nil {
+			t.Errorf("the error is %v, want %q", err, want)
+		}
+	}
+}
+
+// A client that was given one member learns the others, and goes on without the first.
+func TestClientLearnsTheMembers(t *testing.T) {
+	port, err := cluster.FreePorts(3)
+	must(t, err)
+	f, err := cluster.FromPeers(fmt.Sprintf("127.0.0.1:%d,localhost:%d,127.0.0.1:%d", port, port+1,
+		port+2), "storage=memory", "window=4096")
+	must(t, err)
+	key, ctx := newKeyFile(t), within(t, time.Minute)
+	var all [3]*Replica
+	var opening sync.WaitGroup
+	for i := range all {
+		own, dir := *f, t.TempDir()
+		opening.Go(func() {
+			r, err := OpenContext(ctx, Config{File: &own, Node: uint16(i + 1), StateDir: dir,
+				KeyFile: key, Machine: &journal{}})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			all[i] = r
+			t.Cleanup(func() { r.Close() })
+		})
+	}
+	opening.Wait()
+	c := dial(t, ClientConfig{Peers: fmt.Sprint("127.0.0.1:", port), KeyFile: key})
+	until(t, "the client reaches the others", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return !c.caller.Silent(1) && !c.caller.Silent(2)
+	})
+	must(t, all[0].Close())
+	if result, err := c.Submit(ctx, nil); err != nil || string(result) != "0" {
+		t.Errorf("the result is %q, %v", result, err)
+	}
+}

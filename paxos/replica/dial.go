@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/seal"
+)
+
+// ClientConfig describes a Client.
+type ClientConfig struct {
+	Peers   string        // as --peers; one member is enough
+	File    *cluster.File // in place of Peers, for a cluster file or other settings
+	KeyFile string        // the cluster's key; it is read again while a replica is silent
+
+	// Interface selects AF_XDP, on a queue of that NIC. No replica may use the NIC. Without an
+	// Interface the client uses the kernel's UDP, so the replicas need IP addresses.
+	Interface string
+	Queue     int
+}
+
+// levelGrace is how long Dial waits for the feature level of a new or upgraded cluster to rise.
+var levelGrace = 5 * time.Second
+
+// Dial connects to a cluster, and waits until a replica serves. ctx has no effect once Dial has
+// returned. Whoever has the key is trusted like a member of the cluster.
+func Dial(ctx context.Context, cfg ClientConfig) (*Client, error) {
+	c, err := newClient(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("replica: dial: %w", err)
+	}
+	defer context.AfterFunc(ctx, c.noteCanceled)()
+	c.mu.Lock()
+	var lowSince time.Time
+	c.drive(func() bool {
+		if flags, _ := c.caller.Heard(); flags&call.LowLevel == 0 {
+			lowSince = time.Now()
+		}
+		return c.caller.Via() >= 0 || ctx.Err() != nil || time.Since(lowSince) > levelGrace
+	})
+	c.largest = c.caller.Largest() - kindSize
+	switch {
+	case c.caller.Via() < 0 && ctx.Err() != nil:
+		err = fmt.Errorf("%w: %s", context.Cause(ctx), c.diagnosis())
+	case c.caller.Via() < 0:
+		err = errors.New(c.diagnosis())
+	case c.largest < partHeader:
+		err = errors.New("max_value of the cluster is too small for calls")
+	}
+	c.mu.Unlock()
+	if err != nil {
+		c.Close()
+		return nil, fmt.Errorf("replica: dial: %w", err)
+	}
+	return c, nil
+}
+
+// newClient opens the port, and starts the client's goroutines.
+func newClient(cfg ClientConfig) (c *Client, err error) {
+	f := cfg.File
+	if f == nil {
+		f, err = cluster.FromPeers(cfg.Peers)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if cfg.KeyFile == "" {
+		return nil, errors.New("replicas serve only clients with the cluster's key: set KeyFile")
+	}
+	keys, err := seal.Load(cfg.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	c = &Client{wake: make(chan struct{}, 1), driven: true} // by Dial
+	c.released.L = &c.mu
+	replicas := slices.DeleteFunc(f.Endpoints(), func(e cluster.Endpoint) bool {
+		return !slices.ContainsFunc(e.Nodes,
+			func(n cluster.Node) bool { return n.Roles.Has(cluster.Learner | cluster.Client) })
+	})
+	replicas = replicas[:min(len(replicas), call.MaxPeers-paxos.MaxAcceptors)]
+	c.port, err = openClientPort(*f, &cfg, replicas)
+	if err != nil {
+		return nil, err
+	}
+	c.caller = call.NewCaller(call.Config{Cluster: paxos.Cluster(f.Cluster),
+		Group: paxos.Group(f.Group), Retry: int64(f.Timing.ClientRetry), MTU: c.port.MTU(),
+		Send: c.send})
+	c.members.init(c, f, cfg.KeyFile, replicas)
+	if err = c.members.setKeys(keys); err != nil {
+		c.port.Close()
+		return nil, fmt.Errorf("key file %s: %w", cfg.KeyFile, err)
+	}
+	c.alarm, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	if err != nil {
+		c.port.Close()
+		return nil, fmt.Errorf("open an eventfd: %w", err)
+	}
+	var running context.Context
+	running, c.stop = context.WithCancel(context.Background())
+	c.running.Go(func() { c.run(running) })
+	c.running.Go(func() { c.members.follow(running) })
+	return c, nil
+}
+
+// openClientPort opens a port with call.MaxPeers peers, the replicas first. It opens that of a
+// client node without an address, in a copy of the file.
+func openClientPort(f cluster.File, cfg *ClientConfig,
+	replicas []cluster.Endpoint) (dataplane.Port, error) {
+	switch {
+	case len(replicas) == 0 || f.Transport == cluster.TransportMem:
+		return nil, fmt.Errorf("%s has no replica on a network", f.Name)
+	case cfg.Interface == "" && f.LinkLayer() == cluster.LinkEthernet:
+		return nil, errors.New("MAC addresses need AF_XDP: set Interface")
+	case cfg.Interface == "":
+		f.Transport = cluster.TransportUDP
+	default:
+		f.Transport, f.Link = cluster.TransportAFXDP, f.LinkLayer()
+	}
+	me := cluster.NewNode(1, cluster.Client)
+	me.Interface, me.Queue = cfg.Interface, cfg.Queue
+	f.Nodes, f.MTU, f.UDPSegment = []cluster.Node{me}, 0, cluster.UDPSegmentOff
+	far := slices.Clone(replicas)
+	for len(far) < call.MaxPeers {
+		far = append(far, cluster.Endpoint{Key: fmt.Sprint(len(far))})
+	}
+	port, _, err := node.OpenPort(node.Spec{File: &f, Nodes: []uint16{me.ID},
+		Core: dataplane.NoCore}, far)
+	if err == nil {
+		port.(dataplane.Roamer).AcceptUnknown() // a replica may answer from another address
+	}
+	return port, err
+}
+
+// run is the client's goroutine. It drives when no Submit does, and once a second for the probes.
+func (c *Client) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.wake:
+		case <-time.After(time.Second):
+		}
+		c.mu.Lock()
+		if !c.driven && !c.closed {
+			c.receive(dataplane.Now()) // a port may skip one burst after a short one
+			c.drive(func() bool { return !c.caller.Busy() })
+		}
+		c.mu.Unlock()
+	}
+}
+
+// diagnosis says why calls get no answer. The caller holds c.mu.
+func (c *Client) diagnosis() string {
+	flags, answers := c.caller.Heard()
+	switch {
+	case !answers && c.caller.Foreign():
+		return "the replicas belong to another cluster now: dial again"
+	case !answers:
+		return "no replica answers: check the addresses, the key, and that the replicas have " +
+			"library level " + fmt.Sprint(wire.LevelCalls)
+	case flags&call.Serves == 0 && flags&call.LowLevel != 0:
+		return fmt.Sprintf("calls need library level %d, and the cluster is below it: start and "+
+			"upgrade all replicas, and do not hold the level", wire.LevelCalls)
+	case flags&call.Serves == 0:
+		return "no replica that answers is ready: see `wirepaxos status`"
+	case flags&call.Leads == 0:
+		return "no replica that answers leads"
+	}
+	return ""
+}
