@@ -1,0 +1,98 @@
+// Sequencer hands out the numbers 1, 2, 3 and so on, each once and without a gap. It is an example
+// of a state machine with remote clients.
+//
+//	(umask 077; wirepaxos key new > cluster.key)
+//	sequencer -peers a,b,c -key cluster.key -state-dir DIR    # on a, b and c
+//	sequencer -peers a,b,c -key cluster.key -take 5           # anywhere: prints five numbers
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/replica"
+)
+
+// sequencer is the state machine. Every command takes the next number.
+type sequencer struct {
+	last   uint64
+	result [8]byte
+}
+
+func (s *sequencer) Apply(replica.Command) []byte {
+	s.last++
+	return binary.BigEndian.AppendUint64(s.result[:0], s.last) // the replica copies it
+}
+
+// IsShort lets the loop apply the commands itself, so that no other thread has to wake up.
+func (s *sequencer) IsShort([]byte) bool { return true }
+
+func (s *sequencer) Checkpoint() func(io.Writer) error {
+	frozen := s.last
+	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, frozen) }
+}
+
+func (s *sequencer) Restore(r io.Reader) error { return binary.Read(r, binary.BigEndian, &s.last) }
+
+// serve runs a replica until ctx ends.
+func serve(ctx context.Context, c replica.Config) error {
+	c.Machine, c.Warn = &sequencer{}, log.Printf
+	r, err := replica.OpenContext(ctx, c)
+	if err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return r.Close()
+}
+
+// take prints n numbers. Submit retries through failovers, and no retry takes a second number.
+func take(ctx context.Context, c replica.ClientConfig, n int) error {
+	client, err := replica.Dial(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for range n {
+		result, err := client.Submit(ctx, nil)
+		if err != nil {
+			return err
+		}
+		fmt.Println(binary.BigEndian.Uint64(result))
+	}
+	return nil
+}
+
+func main() {
+	peers := flag.String("peers", "", "the replicas' addresses, separated by commas")
+	key := flag.String("key", "", "the cluster's key file")
+	n := flag.Int("take", 0, "be a client, and print so many numbers")
+	nic := flag.String("interface", "", "client: use AF_XDP on this NIC")
+	dir := flag.String("state-dir", "", "replica: its state directory")
+	id := flag.Uint("id", 0, "replica: its place in -peers, if several are on this machine")
+	control := flag.String("control", "", `replica: a socket for "wirepaxos status"`)
+	storage := flag.String("storage", "wal", "replica: wal or memory")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	f, err := cluster.FromPeers(*peers, "storage="+*storage)
+	switch {
+	case err != nil:
+	case *n > 0:
+		err = take(ctx, replica.ClientConfig{Peers: *peers, KeyFile: *key, Interface: *nic}, *n)
+	default:
+		err = serve(ctx, replica.Config{File: f, Node: uint16(*id), StateDir: *dir, KeyFile: *key,
+			Control: *control})
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}

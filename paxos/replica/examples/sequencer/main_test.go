@@ -1,0 +1,211 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/bench/netlab"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/seal"
+)
+
+// asProgram in the environment makes the test binary the sequencer.
+const asProgram = "SEQUENCER_TEST_MAIN"
+
+// deadline ends a test that hangs.
+const deadline = 3 * time.Minute
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// rig is three replicas, a process each.
+type rig struct {
+	t          testing.TB
+	lab        *netlab.Lab // nil: all run on loopback
+	dir, peers string
+	kills      [3]func()
+}
+
+func newRig(t testing.TB, lab *netlab.Lab, addresses ...string) *rig {
+	dir, err := os.MkdirTemp("", "seq") // short enough for a socket's name
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	r := &rig{t: t, lab: lab, dir: dir, peers: strings.Join(addresses, ",")}
+	must(t, os.WriteFile(r.path("key", 0), []byte(seal.Keys{seal.NewKey()}.String()), 0o600))
+	return r
+}
+
+func onLoopback(t testing.TB) *rig {
+	port, err := cluster.FreePorts(3)
+	must(t, err)
+	at := func(i uint16) string { return fmt.Sprint("127.0.0.1:", port+i) }
+	return newRig(t, nil, at(0), at(1), at(2))
+}
+
+func (r *rig) path(name string, i int) string { return filepath.Join(r.dir, fmt.Sprint(name, i)) }
+
+func (r *rig) sequencer(args ...string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0], append(args, "-peers", r.peers, "-key", r.path("key", 0))...)
+	cmd.Env = append(os.Environ(), asProgram+"=1")
+	return cmd
+}
+
+// start starts a process on a host of the lab. It ends with the test at the latest.
+func (r *rig) start(host string, cmd *exec.Cmd) (wait func() error, kill func()) {
+	cmd.Stderr = r.t.Output()
+	if r.lab == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+		must(r.t, cmd.Start())
+		wait = sync.OnceValue(cmd.Wait)
+	} else {
+		p, err := r.lab.Start(host, cmd)
+		must(r.t, err)
+		wait = p.Wait
+	}
+	kill = func() {
+		_ = cmd.Process.Kill() // it may have ended
+		_ = wait()
+	}
+	r.t.Cleanup(kill)
+	return wait, kill
+}
+
+func (r *rig) startReplica(i int, args ...string) {
+	_, r.kills[i] = r.start(fmt.Sprint("h", i), r.sequencer(append(args, "-id", fmt.Sprint(i+1),
+		"-state-dir", r.path("state", i), "-control", r.path("control", i))...))
+}
+
+// leader waits until all replicas are ready, and one of them leads.
+func (r *rig) leader() int {
+	for end := time.Now().Add(deadline); time.Now().Before(end); {
+		leader, ready := -1, 0
+		for i := range r.kills {
+			all, _ := control.AskAll[control.Status](r.path("control", i), "status")
+			if len(all) == 1 && len(all[0].Unready) == 0 {
+				ready++
+				if all[0].Proposers[0].Leads {
+					leader = i
+				}
+			}
+		}
+		if ready == len(r.kills) && leader >= 0 {
+			return leader
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	r.t.Fatal("the replicas do not get ready")
+	return 0
+}
+
+// takeUnderKills runs the replicas, and a client process on each of the hosts. It kills the leader
+// at even steps of their progress. Together the clients must get each number once, with no gap.
+func (r *rig) takeUnderKills(hosts []string, each, kills int, args ...string) {
+	for i := range r.kills {
+		r.startReplica(i)
+	}
+	leader := r.leader()
+	in, out, err := os.Pipe()
+	must(r.t, err)
+	defer in.Close()
+	must(r.t, in.SetDeadline(time.Now().Add(deadline)))
+	_, err = unix.FcntlInt(out.Fd(), unix.F_SETPIPE_SZ, 4096) // so no client is far ahead of a kill
+	must(r.t, err)
+	var clients []func() error
+	for _, host := range hosts {
+		cmd := r.sequencer(append(args, "-take", fmt.Sprint(each))...)
+		cmd.Stdout = out
+		wait, _ := r.start(host, cmd)
+		// Clients on the replicas' cores must not starve them. One may have ended already.
+		_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, 15)
+		clients = append(clients, wait)
+	}
+	out.Close()
+	var numbers, killedAt []int
+	total, lines := len(hosts)*each, bufio.NewScanner(in)
+	for lines.Scan() {
+		n, err := strconv.Atoi(lines.Text())
+		must(r.t, err)
+		numbers = append(numbers, n)
+		if len(killedAt) < kills && len(numbers) == (len(killedAt)+1)*total/(kills+2) {
+			r.kills[leader]()
+			killedAt = append(killedAt, n)
+			time.Sleep(200 * time.Millisecond) // the others elect a leader
+			r.startReplica(leader)
+			leader = r.leader()
+		}
+	}
+	must(r.t, lines.Err())
+	for _, wait := range clients {
+		must(r.t, wait())
+	}
+	slices.Sort(numbers)
+	for i, n := range numbers {
+		if n != i+1 || len(numbers) != total {
+			r.t.Fatalf("number %d of %d is %d, and %d were taken", i+1, len(numbers), n, total)
+		}
+	}
+	r.t.Logf("%d clients got 1 to %d, each once; leaders were killed after %v", len(hosts), total,
+		killedAt)
+}
+
+func TestSequencer(t *testing.T) {
+	onLoopback(t).takeUnderKills(make([]string, 12), 200, 1)
+}
+
+// inLab returns replicas on a network that drops, doubles and delays frames. Its other hosts are
+// h3 to h6.
+func inLab(t *testing.T, address func(netlab.Host) string) *rig {
+	netlab.Need(t)
+	spec := netlab.Spec{Name: fmt.Sprint("seq", os.Getpid()), Faults: netlab.Faults{DropPPM: 30_000,
+		DuplicatePPM: 10_000, DelayPPM: 10_000, Delay: 20 * time.Millisecond}}
+	for i := range 7 {
+		spec.Hosts = append(spec.Hosts, netlab.HostSpec{Name: fmt.Sprint("h", i)})
+	}
+	lab, err := netlab.Up(t.Context(), spec)
+	must(t, err)
+	t.Cleanup(func() { must(t, lab.Down()) })
+	h := lab.Hosts()
+	return newRig(t, lab, address(h[0]), address(h[1]), address(h[2]))
+}
+
+func TestLongManyClients(t *testing.T) {
+	r := inLab(t, func(h netlab.Host) string { return h.IP.String() })
+	r.takeUnderKills(slices.Repeat([]string{"h3", "h4", "h5", "h6"}, 50), 100, 5)
+}
+
+func TestLongAFXDP(t *testing.T) {
+	for name, address := range map[string]func(netlab.Host) string{
+		"ethernet": func(h netlab.Host) string { return h.MAC.String() },
+		"udp4":     func(h netlab.Host) string { return h.IP.String() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, address).takeUnderKills([]string{"h3", "h4", "h5", "h6"}, 750, 2,
+				"-interface", netlab.Interface)
+		})
+	}
+}

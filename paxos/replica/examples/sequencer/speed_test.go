@@ -1,0 +1,150 @@
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"wirepaxos/bench"
+	"wirepaxos/paxos/replica"
+)
+
+var (
+	rounds = flag.Int("rounds", 0, "TestAgainstRawLog: measure each system so many times")
+	length = flag.Duration("length", time.Second, "TestAgainstRawLog: of each measurement")
+)
+
+const (
+	commandSize = 64
+	warmup      = 300 * time.Millisecond
+)
+
+// TestAgainstRawLog compares remote calls of the sequencer with "wirepaxos client" on the raw log.
+// Both have three replica processes on loopback, storage "memory" and a key. They take turns.
+func TestAgainstRawLog(t *testing.T) {
+	if *rounds == 0 {
+		t.Skip("a measurement: give -rounds")
+	}
+	program := filepath.Join(t.TempDir(), "wirepaxos")
+	out, err := exec.Command("go", "build", "-trimpath", "-o", program,
+		"wirepaxos/cmd/wirepaxos").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	names := []string{"raw log, median µs", "Submit, median µs", "raw log, 64 in flight, 1/s",
+		"Start, 64 in flight, 1/s", "Submit, 64 goroutines, 1/s"}
+	rows := make([][]float64, len(names))
+	for range *rounds {
+		rawMedian, rawRate := measureRaw(t, program)
+		median, async, blocking := measureCalls(t)
+		for i, x := range []float64{rawMedian, median, rawRate, async, blocking} {
+			rows[i] = append(rows[i], x)
+		}
+	}
+	for i, row := range rows {
+		slices.Sort(row)
+		raw := rows[min(i/2*2, 2)]
+		t.Logf("%-28s %7.0f (%.0f to %.0f), %.2f of the raw log", names[i], row[len(row)/2], row[0],
+			row[len(row)-1], row[len(row)/2]/raw[len(raw)/2])
+	}
+}
+
+func (r *rig) stop() {
+	for _, kill := range r.kills {
+		kill()
+	}
+}
+
+func measureRaw(t *testing.T, program string) (medianUs, perS float64) {
+	r := onLoopback(t)
+	defer r.stop()
+	command := func(args ...string) *exec.Cmd {
+		return exec.Command(program, append(args, "--peers", r.peers, "--key", r.path("key", 0),
+			"--storage", "memory", "--nice", "0", "--quiet")...)
+	}
+	for i := range r.kills {
+		_, r.kills[i] = r.start("", command("replica", "--id", fmt.Sprint(i+1), "--state-dir",
+			r.path("state", i)))
+	}
+	load := func(outstanding int) (report bench.Report) {
+		out, err := command("client", "--id", "1", "--state-dir", r.path("state", 3), "--json",
+			r.path("json", 0), "--outstanding", fmt.Sprint(outstanding), "--size",
+			fmt.Sprint(commandSize), "--warmup", warmup.String(), "--duration",
+			length.String()).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		text, err := os.ReadFile(r.path("json", 0))
+		must(t, err)
+		must(t, json.Unmarshal(text, &report))
+		return report
+	}
+	return load(1).LatencyUs.P50, load(64).ValuesPerS
+}
+
+func measureCalls(t *testing.T) (medianUs, asyncPerS, blockingPerS float64) {
+	r := onLoopback(t)
+	defer r.stop()
+	for i := range r.kills {
+		r.startReplica(i, "-storage", "memory")
+	}
+	ctx, command := t.Context(), make([]byte, commandSize)
+	c, err := replica.Dial(ctx, replica.ClientConfig{Peers: r.peers, KeyFile: r.path("key", 0)})
+	must(t, err)
+	defer c.Close()
+	blocking := func(next func(error) bool) {
+		for more := true; more; {
+			_, err := c.Submit(ctx, command)
+			more = next(err)
+		}
+	}
+	async := func(next func(error) bool) {
+		var done func([]byte, error)
+		done = func(_ []byte, err error) {
+			if next(err) {
+				c.Start(ctx, command, done)
+			}
+		}
+		c.Start(ctx, command, done)
+	}
+	lone := closedLoop(t, 1, blocking)
+	slices.Sort(lone)
+	return float64(lone[len(lone)/2]) / 1e3,
+		float64(len(closedLoop(t, 64, async))) / length.Seconds(),
+		float64(len(closedLoop(t, 64, blocking))) / length.Seconds()
+}
+
+// closedLoop runs n chains of calls, and returns the latencies after the warm-up. A chain calls
+// next after each call, and ends when that reports false.
+func closedLoop(t *testing.T, n int, chain func(next func(error) bool)) []time.Duration {
+	latencies, start := make([][]time.Duration, n), time.Now()
+	var running sync.WaitGroup
+	running.Add(n)
+	for i := range n {
+		var last time.Duration
+		go chain(func(err error) bool {
+			now := time.Since(start)
+			if err != nil {
+				t.Error(err)
+			}
+			if err != nil || now > warmup+*length {
+				running.Done()
+				return false
+			}
+			if now > warmup {
+				latencies[i] = append(latencies[i], now-last)
+			}
+			last = now
+			return true
+		})
+	}
+	running.Wait()
+	return slices.Concat(latencies...)
+}
