@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/seal"
 )
@@ -190,38 +192,59 @@ func TestDialSaysWhy(t *testing.T) {
 	}
 }
 
-// A client that was given one member learns the others, and goes on without the first.
-func TestClientLearnsTheMembers(t *testing.T) {
+// A client that was given one member follows the others as they come and go.
+func TestClientFollowsTheMembers(t *testing.T) {
 	port, err := cluster.FreePorts(3)
 	must(t, err)
-	f, err := cluster.FromPeers(fmt.Sprintf("127.0.0.1:%d,localhost:%d,127.0.0.1:%d", port, port+1,
-		port+2), "storage=memory", "window=4096")
-	must(t, err)
-	key, ctx := newKeyFile(t), within(t, time.Minute)
-	var all [3]*Replica
-	var opening sync.WaitGroup
-	for i := range all {
-		own, dir := *f, t.TempDir()
-		opening.Go(func() {
-			r, err := OpenContext(ctx, Config{File: &own, Node: uint16(i + 1), StateDir: dir,
-				KeyFile: key, Machine: &journal{}})
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			all[i] = r
-			t.Cleanup(func() { r.Close() })
+	addresses := []string{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1),
+		fmt.Sprint("localhost:", port+2)}
+	key, ctx, dir := newKeyFile(t), within(t, 2*time.Minute), t.TempDir()
+	var all []*Replica
+	var sockets []string
+	join := func(i int) {
+		f, err := cluster.FromPeers(strings.Join(addresses[:i+1], ","), "window=4096")
+		must(t, err)
+		sockets = append(sockets, filepath.Join(dir, fmt.Sprint(i)))
+		r, err := OpenContext(ctx, Config{File: f, Node: uint16(i + 1), StateDir: t.TempDir(),
+			KeyFile: key, Machine: &journal{}, Join: i > 0, Control: sockets[i]})
+		must(t, err)
+		t.Cleanup(func() { r.Close() })
+		all = append(all, r)
+		until(t, "it votes", func() bool {
+			m, err := control.AskMembers(sockets, 0)
+			return err == nil && len(m.Acceptors) == i+1 && !m.Changing
 		})
 	}
-	opening.Wait()
-	c := dial(t, ClientConfig{Peers: fmt.Sprint("127.0.0.1:", port), KeyFile: key})
-	until(t, "the client reaches the others", func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return !c.caller.Silent(1) && !c.caller.Silent(2)
-	})
+	join(0)
+	c := dial(t, ClientConfig{Peers: addresses[0], KeyFile: key})
+	awaitPeers := func(want string) {
+		until(t, "the client reaches "+want, func() bool {
+			c.members.changed <- struct{}{} // it need not wait for the next second
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.receive(dataplane.Now())
+			return fmt.Sprint(!c.caller.Silent(1), !c.caller.Silent(2)) == want
+		})
+	}
+	remove := func(i int) {
+		_, err = control.ChangeMembers(sockets, 0, fmt.Sprint(i+1), "0", func(string) {})
+		must(t, err)
+	}
+	join(1)
+	join(2)
+	awaitPeers("true true")
+	remove(0)
 	must(t, all[0].Close())
 	if result, err := c.Submit(ctx, nil); err != nil || string(result) != "0" {
 		t.Errorf("the result is %q, %v", result, err)
 	}
+	remove(1)
+	until(t, "the client drops a member that has left", func() bool {
+		c.members.changed <- struct{}{}
+		_, err := c.Submit(ctx, nil)
+		must(t, err)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.members.peers[1] == member{}
+	})
 }

@@ -106,7 +106,7 @@ func (m *members) reloadKeys() {
 	}
 }
 
-// ask sends a bootstrap query to the replica in use, or to all if there is none.
+// ask sends a bootstrap query to the replica in use, or to all if none leads.
 func (m *members) ask() {
 	c := m.client
 	if m.file.Cluster != 0 || c.closed || c.port.MTU() < found.FrameSize {
@@ -114,8 +114,9 @@ func (m *members) ask() {
 	}
 	query := found.Write(make([]byte, found.FrameSize),
 		found.Header{Nonce: m.nonce, Group: paxos.Group(m.file.Group)}, nil, m.guard)
+	flags, _ := c.caller.Heard()
 	for i := range m.peers {
-		if via := c.caller.Via(); i == via || via < 0 && m.peers[i] != (member{}) {
+		if i == c.caller.Via() || flags&call.Leads == 0 && m.peers[i] != (member{}) {
 			c.send(i, query)
 		}
 	}
@@ -140,9 +141,8 @@ func (m *members) receive(frame []byte) {
 	}
 	m.version = s.Roster.Version
 	var named []member
-	for _, server := range s.Servers {
-		n, err := cluster.ParseNode("replica@" + server.Address)
-		if err == nil && (m.version == 0 || s.Roster.Has(paxos.NodeID(server.ID))) {
+	for _, server := range s.Current().Servers {
+		if n, err := cluster.ParseNode("replica@" + server.Address); err == nil {
 			named = append(named, member{n.MAC, n.Advertised(), n.Port})
 		}
 	}
