@@ -51,11 +51,6 @@ func (r *registration) list(m Members) {
 			}
 		}
 	}
-	for id := range r.answered {
-		if !seen.Has(NodeID(id)) {
-			r.answered[id] = 0
-		}
-	}
 }
 
 // measure updates the round trip to acceptor k. A shorter sample counts at once. A longer one is

@@ -243,7 +243,7 @@ func (s *State) Open(ending string) (io.ReadCloser, error) {
 	var data []byte
 	var err error
 	switch {
-	case ending == keyVerify:
+	case ending == keyVerify, ending == keyPin && s.base != foundedBase:
 		data, err = s.text(ending)
 	case ending == keyPin && s.base == foundedBase:
 		data, err = s.readPin()

@@ -33,6 +33,11 @@ func (c *plan) placeDeployed(r *random) {
 func (f *faults) beginDeployed() {
 	r := newRandom(f.seed, "deployed")
 	f.repeat(300*ms, &r, func() { f.outage(&r) })
+	if f.w.profile.roster {
+		f.beginRoster()
+		f.watchSurvival()
+		return
+	}
 	f.repeat(100*ms, &r, func() { f.changeReplicas(&r) })
 	if aimed := newRandom(f.seed, "bare majority"); aimed.percent(50) {
 		f.replaceOnBareMajority(&aimed)

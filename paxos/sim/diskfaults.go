@@ -106,7 +106,7 @@ func (f *faults) pickFile(m *machine) {
 	if f.misled == m {
 		f.misled = nil
 	}
-	if f.misled != nil || f.w.profile.rots || !f.files.percent(15) {
+	if f.misled != nil || f.w.profile.rots || f.w.profile.roster || !f.files.percent(15) {
 		return
 	}
 	other := *m.file

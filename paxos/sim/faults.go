@@ -41,6 +41,7 @@ type faults struct {
 	complete  paxos.Epoch      // the latest of which a leader has said that it holds
 	behind    paxos.NodeSet    // the minority of replaceOnBareMajority, while that runs
 
+	roster  rosterFaults
 	hostile hostile
 	tearing tearing
 }

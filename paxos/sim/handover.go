@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -57,6 +59,9 @@ func (w *world) askHandover(from proposer, to paxos.NodeID) bool {
 		Underway:     from.role.HandoverTo(),
 	}
 	asked.Refusal = from.role.Handover(from.m.clock.local(w.now), to)
+	if w.profile.roster && strings.Contains(fmt.Sprint(asked.Refusal), "is no proposer") {
+		asked.ToIsProposer = false // only its node knows which roster it follows
+	}
 	w.suite.HandoverAsked(&asked)
 	if asked.Refusal != nil {
 		w.features[handoversRefused]++

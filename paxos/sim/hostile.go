@@ -7,6 +7,7 @@ import (
 	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/stranger"
 )
@@ -35,6 +36,9 @@ func newHostile(w *world, seed uint64) (h hostile) {
 	s := stranger.New(r.next, w.profile.tricks...)
 	h.stranger, h.buffer, h.sent = s, make([]byte, w.plan.file.MTU), digests{}
 	w.net.Tap(func(e simwire.TapEvent) {
+		if found.Is(e.Data) { // it has no nonce, and is not encrypted
+			return
+		}
 		// what others forward stays within their host, and may be forged
 		if h, _, _ := w.parse(e.Data); e.Kind == simwire.Sent && w.home[h.Sender] == e.From {
 			w.faults.hostile.sent.add(e.Data)

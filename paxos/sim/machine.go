@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/sim/check"
@@ -23,6 +24,7 @@ type machine struct {
 	endpoint cluster.Endpoint
 	ids      []uint16
 	file     *cluster.File // that it starts with
+	joined   found.Status  // what it knew of the roster when its disk was new
 	keys     seal.Keys     // cluster keys that it starts with; nil: frames are unauthenticated
 	random   random        // for incarnations and delays
 	clock    clock
@@ -97,14 +99,14 @@ func (m *machine) start() bool {
 	w := m.w
 	m.clock.restart()
 	m.chooseProgram()
-	found := m.expectDamage()
+	damage := m.expectDamage()
 	port, ways, groups := m.openPort()
 	m.writes = m.writes[:0]
 	c := node.Config{
 		File: m.file, Nodes: m.ids, Ports: []dataplane.Port{port}, Ways: ways, Multicast: groups,
 		MTU: w.plan.file.MTU, Now: m.clock.local(w.now),
 		Draw: func() uint64 { return max(1, m.random.next()) }, Keys: m.ownKeys(),
-		Started: uint64(w.now / ms),
+		Started: m.startTime(),
 		State:   m.state, WriteState: m.writeLater,
 		LogStore: m.logStore, LogWaits: m.writeLog, Left: m.onLeft, Scratch: m.disk.scratch,
 		Sizes: w.plan.sizes, VoteDelay: w.plan.voteDelay, Patience: w.plan.coalesceNs,
@@ -112,6 +114,9 @@ func (m *machine) start() bool {
 		Notice: m.onNotice, Observe: m.onStep, BlockFreed: m.onBlockFreed,
 		States:  func(id paxos.NodeID) node.State { return w.registry.learners[id] },
 		Readers: m.newReader, Level: m.level, MissingAfter: w.missingAfter,
+	}
+	if w.profile.roster {
+		c.File = m.listedFile()
 	}
 	for _, id := range m.learners() {
 		w.registry.startLearner(id)
@@ -145,7 +150,7 @@ func (m *machine) start() bool {
 	m.host.share()
 	m.reportStart()
 	m.checkSaved()
-	m.checkDamage(found)
+	m.checkDamage(damage)
 	m.diskLost = false
 	w.trace.event(m, "starts, incarnation %x", uint64(n.Incarnation()))
 	m.starts++

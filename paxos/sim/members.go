@@ -120,6 +120,9 @@ func (f *faults) mayLoseVotes(m *machine) bool {
 			return false
 		}
 	}
+	if c := f.roster.goal; c.In != 0 && !f.holds(after(&latest, c.Out, c.In), lost) {
+		return false
+	}
 	return f.holds(now, lost) && (before == nil || f.holds(before, lost))
 }
 

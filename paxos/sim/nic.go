@@ -78,7 +78,7 @@ func (m *machine) openPort() (*nicPort, map[string]node.Way, map[int]dataplane.P
 		groups = [][]simwire.Address{group}
 		groupPeer = map[int]dataplane.Peer{0: dataplane.Peer(len(peers))}
 	}
-	if m.keys != nil {
+	if m.keys != nil && !w.profile.roster { // there an incarnation that looks older may count
 		port.judge = &judge{m: m, came: digests{}}
 	}
 	var err error

@@ -88,6 +88,9 @@ func newPlan(seed uint64, p *Profile) *plan {
 	if p.deployed {
 		c.placeDeployed(&r)
 	}
+	if p.roster {
+		c.placeRoster()
+	}
 	if lines := newRandom(seed, "line limits"); p.linesNs > 0 {
 		c.drawLines(&lines, p)
 	}

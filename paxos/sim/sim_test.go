@@ -14,7 +14,7 @@ import (
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
-	"deployed": 7, "rot": 7}
+	"deployed": 7, "roster": 5, "rot": 7}
 
 func TestSeeds(t *testing.T) {
 	if testing.Short() {
@@ -103,6 +103,8 @@ func TestFaultsHappen(t *testing.T) {
 		"plain":    {"power cuts after a transfer"},
 		"diverged": {"states with a flaw"},
 		"deployed": {"changes with too few copies"},
+		"roster": {"replicas that joined by themselves", "spares that were removed",
+			"starts with a clock ahead"},
 		"rot": {flippedBit, unreadableBlock, lostWrite, misplacedWrite, lostWrite + inCheckpoints,
 			unreadableBlock + inCheckpoints, holesEverywhere, loneCopies, rangesJoined,
 			cutInRotation, cutInLeaving, cutInCheckpoint, cutInRemoval},

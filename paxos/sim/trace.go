@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/client"
 )
 
@@ -86,6 +87,9 @@ func (w *world) parse(frame []byte) (h paxos.FrameHeader, messages []byte, drop 
 
 // messages describes the messages of a frame.
 func (t *trace) messages(data []byte) (text string) {
+	if found.Is(data) {
+		return " founding frame"
+	}
 	h, rest, drop := t.w.read(data)
 	if drop != paxos.DropNone {
 		return fmt.Sprintf(" %d bytes, damaged: %v", len(data), drop)

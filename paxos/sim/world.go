@@ -69,7 +69,8 @@ func newWorld(cfg *Config) *world {
 	}
 	w.trace = trace{w: w, out: cfg.Trace}
 	w.suite = check.NewSuite(check.Cluster{
-		Members: p.file.Members(), Plain: p.plain, Window: int(p.file.Window),
+		Members: p.file.Members(), Plain: p.plain, Roster: cfg.Profile.roster,
+		Window:        int(p.file.Window),
 		Distance:      paxos.Instance(cmp.Or(p.file.Distance, p.file.Window)),
 		Lease:         int64(p.file.Timing.Lease),
 		LeaderTimeout: int64(p.file.Timing.LeaderTimeout),

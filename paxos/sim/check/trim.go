@@ -18,15 +18,15 @@ import (
 // leaves. Its Hi messages say how far it has delivered.
 type trim struct {
 	ignore
-	suite     *Suite
-	ledger    *ledger // knows who votes
-	learners  []paxos.NodeID
-	plain     paxos.NodeSet
-	durable   bool
-	kept      [paxos.MaxNodes]paxos.Instance // the highest that a learner reported without FlagAway
-	delivered [paxos.MaxNodes]paxos.Instance // the highest that a learner reported
-	gone      [paxos.MaxNodes]bool           // for some proposer
-	low       paxos.Instance                 // the highest low watermark checked
+	suite           *Suite
+	ledger          *ledger // knows who votes
+	learners        []paxos.NodeID
+	plain           paxos.NodeSet
+	durable, roster bool
+	kept            [paxos.MaxNodes]paxos.Instance // the highest that a learner reported without FlagAway
+	delivered       [paxos.MaxNodes]paxos.Instance // the highest that a learner reported
+	gone            [paxos.MaxNodes]bool           // for some proposer
+	low             paxos.Instance                 // the highest low watermark checked
 
 	// The join epoch under which each acceptor has answered the heartbeats of a ballot. A proposer
 	// may trim at the very end of one ballot and announce the trim in the next.
@@ -36,7 +36,7 @@ type trim struct {
 
 func newTrim(s *Suite, c Cluster, l *ledger) *trim {
 	return &trim{suite: s, ledger: l, learners: c.Members.Learners, plain: c.Plain,
-		durable: c.Members.Durable, low: c.Members.First,
+		durable: c.Members.Durable, roster: c.Roster, low: c.Members.First,
 		heard: map[paxos.Ballot]*[paxos.MaxNodes]paxos.Epoch{}}
 }
 
@@ -92,6 +92,7 @@ func (c *trim) answered(a *Actor, voters *membership) (maxVotes int) {
 
 func (c *trim) check(a *Actor, low paxos.Instance) {
 	for _, id := range c.learners {
+		c.gone[id] = c.gone[id] || c.roster && !c.ledger.latest().voters().Has(id)
 		if c.delivered[id] < low && !c.gone[id] {
 			c.suite.Fail("trim",
 				"%v trims below %d, but learner %d, whose lease is valid, delivered only up to %d",
