@@ -77,16 +77,12 @@ func (p *Process) membersHere(args []string) (any, error) {
 				err = errors.New(v.removedText())
 			}
 		case !a.Leads:
-		case m != nil && m.learner.Roster().Version != 0:
-			m.changeRoster(now, a, leaves, joins)
-		case leaves.address+joins.address == "":
+		case m == nil:
 			a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
-		case m.learner.Level().Library >= wire.LevelRoster:
-			a.Waits = "the leader records the addresses of the members"
+		case m.learner.Roster().Version != 0:
+			m.changeRoster(now, a, leaves, joins)
 		default:
-			a.Refused = fmt.Sprintf("members have addresses from library level %d on, and the "+
-				"cluster is at %d: upgrade all nodes, and start them without --hold-level",
-				wire.LevelRoster, m.learner.Level().Library)
+			m.changeWithoutRoster(now, a, leaves, joins)
 		}
 		a.MembersStatus = *p.membersStatus(r, now)
 	})

@@ -94,12 +94,30 @@ func (v *view) formerAddress(id paxos.NodeID) string {
 	return ""
 }
 
+// changeWithoutRoster is changeRoster before the first roster: only votes can change.
+func (m *follower) changeWithoutRoster(now paxos.Time, a *control.MembersAnswer, leaves,
+	joins target) {
+	level, byID := m.learner.Level().Library, leaves.address+joins.address == ""
+	if byID {
+		a.Refused, a.Waits = changeMembers(m.proposer.Proposer, now, leaves.id, joins.id)
+	}
+	switch {
+	case a.Refused+a.Waits != "" || byID && leaves.id == 0:
+	case level >= wire.LevelRoster:
+		a.Waits = "the leader records the addresses of the members"
+	case !byID:
+		a.Refused = fmt.Sprintf("members have addresses from library level %d on, and the cluster "+
+			"is at %d: upgrade all nodes, and start them without --hold-level", wire.LevelRoster,
+			level)
+	}
+}
+
 // changeRoster advances the change "members LEAVES JOINS" by one step, on a leader with a roster.
 func (m *follower) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves, joins target) {
 	r, roster, v := m.proposer.Proposer, m.learner.Roster(), m.view.Load()
 	voters, byAddress := r.Members(), joins.address != ""
 	if leaves.address != "" {
-		leaves.id = roster.At(leaves.address).Node
+		leaves.id = cmp.Or(roster.At(leaves.address).Node, v.status.Roster.At(leaves.address).Node)
 	}
 	if joins.id != 0 && !byAddress && !roster.Has(joins.id) {
 		joins.address = v.formerAddress(joins.id)

@@ -224,6 +224,9 @@ func (t *transport) move(p *peer, to dataplane.Addr) {
 		}
 		p.builder.lane.roamer.SetPeerAddr(p.builder.peer, to)
 	}
+	if p.duplicate == to { // the other one has left
+		p.duplicate = dataplane.Addr{}
+	}
 	p.roamed = p.addr() != p.listed // to may have a MAC that the port does not keep
 	p.source, p.candidate, p.unanswered = dataplane.Addr{}, candidate{}, 0
 }

@@ -39,6 +39,7 @@ type roamingHost struct {
 	fakePort
 	*Process
 	id         uint16
+	ahead      uint64 // its wall clock, at its next start
 	dir        string
 	logs       map[cluster.Roles]*memoryStore
 	at, source dataplane.Addr             // where it receives, and what its frames come from
@@ -119,7 +120,8 @@ func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 	c := Config{File: w.file, Nodes: []uint16{h.id},
 		Ports: []dataplane.Port{roamingPort{&h.fakePort, h}},
 		Ways:  map[string]Way{}, MTU: fakeMTU, Now: w.now, Draw: w.random.Uint64, Keys: w.keys,
-		Started: uint64(w.now / 1e6), WriteState: atOnce, Notice: func(Notice) {}, AllowGaps: true,
+		Started: uint64(w.now/1e6) + h.ahead, WriteState: atOnce, Notice: func(Notice) {},
+		AllowGaps: true,
 		Sizes: Sizes{Inbox: 256, Outbox: 1024, Arena: 1 << 18, Queue: 1 << 16, Rounds: 1 << 12,
 			ProposerBytes: 1 << 17, LogMemory: 1 << 17, LogSegment: segmentBytes},
 		LogWaits: func(*wal.Log) {},

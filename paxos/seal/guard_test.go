@@ -257,3 +257,24 @@ func BenchmarkFrame(b *testing.B) {
 		})
 	}
 }
+
+// An incarnation that looks older counts from its answer to a challenge on. Nothing that was
+// accepted before counts again, of this incarnation or of the higher one.
+func TestAdmit(t *testing.T) {
+	low, high, to := newGuard(start(1), secret), newGuard(start(9), secret), newGuard(1, secret)
+	unicast := func(g *Guard, n uint64) paxos.Drop { return take(to, send(g, 1, 1<<2, 2, n)) }
+	multicast := func(g *Guard, n uint64) paxos.Drop { return take(to, send(g, 1, 3<<2, 0, n)) }
+	expect(t, "the first", unicast(low, 7), paxos.DropNone)
+	expect(t, "its multicast", multicast(low, 300), paxos.DropNone)
+	expect(t, "a higher one", unicast(high, 1), paxos.DropNone)
+	expect(t, "the first again", unicast(low, 70), paxos.DropReplay)
+	to.Admit(&paxos.FrameHeader{Sender: 1, Incarnation: start(1), Stream: 2, Number: 70})
+	for _, n := range []uint64{0, 7, 63, 64, 70} {
+		expect(t, fmt.Sprint("frame ", n), unicast(low, n), paxos.DropReplay)
+	}
+	expect(t, "the next", unicast(low, 71), paxos.DropNone)
+	expect(t, "the old multicast", multicast(low, 300), paxos.DropReplay)
+	expect(t, "the next multicast", multicast(low, 301), paxos.DropNone)
+	expect(t, "the higher one again", unicast(high, 1), paxos.DropReplay)
+	expect(t, "one in between", unicast(newGuard(start(5), secret), 1), paxos.DropReplay)
+}

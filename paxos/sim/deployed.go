@@ -15,7 +15,7 @@ import (
 // users are promised: a minority of the voters may lose their disks, whatever the others have.
 
 // placeDeployed makes 3, 5 or 7 replicas and some spares, each with all four roles.
-func (c *plan) placeDeployed(r *random) {
+func (c *plan) placeDeployed(r *random, p *Profile) {
 	f := c.file
 	f.Nodes, f.SlowLearner, f.Batch = nil, cluster.SlowAuto, cluster.BatchInstance
 	f.MTU, f.Multicast, f.Casting, c.groups, c.shared = simwire.DefaultMTU, false, "", false, false
@@ -26,6 +26,9 @@ func (c *plan) placeDeployed(r *random) {
 		n := cluster.NewNode(uint16(firstAcceptor+k), cluster.Replica|cluster.Client)
 		n.Endpoint, n.Spare = fmt.Sprintf("r%d", n.ID), k >= voters
 		f.Nodes = append(f.Nodes, n)
+	}
+	if p.roster {
+		c.placeRoster()
 	}
 }
 

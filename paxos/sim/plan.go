@@ -86,10 +86,7 @@ func newPlan(seed uint64, p *Profile) *plan {
 	multicast := newRandom(seed, "multicast")
 	c.drawMulticast(&multicast)
 	if p.deployed {
-		c.placeDeployed(&r)
-	}
-	if p.roster {
-		c.placeRoster()
+		c.placeDeployed(&r, p)
 	}
 	if lines := newRandom(seed, "line limits"); p.linesNs > 0 {
 		c.drawLines(&lines, p)

@@ -13,8 +13,8 @@ import (
 )
 
 // The profile "roster" is "deployed" with the members in the log (PROTOCOL.md, "The roster"). An
-// operator adds, replaces and removes replicas, and each machine starts with the roster that its own
-// disk has. Some starts have a clock that is far ahead.
+// operator adds, replaces and removes replicas, and each machine starts with the roster that its
+// own disk has. Some starts have a clock that is far ahead.
 
 // rosterFaults is the state of that operator.
 type rosterFaults struct {

@@ -11,8 +11,8 @@ import (
 
 	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/internal/found"
 )
 
 // trace records everything that happens: always as a running hash, and as text if there is a

@@ -18,15 +18,16 @@ import (
 // leaves. Its Hi messages say how far it has delivered.
 type trim struct {
 	ignore
-	suite           *Suite
-	ledger          *ledger // knows who votes
-	learners        []paxos.NodeID
-	plain           paxos.NodeSet
-	durable, roster bool
-	kept            [paxos.MaxNodes]paxos.Instance // the highest that a learner reported without FlagAway
-	delivered       [paxos.MaxNodes]paxos.Instance // the highest that a learner reported
-	gone            [paxos.MaxNodes]bool           // for some proposer
-	low             paxos.Instance                 // the highest low watermark checked
+	suite     *Suite
+	ledger    *ledger // knows who votes
+	learners  []paxos.NodeID
+	plain     paxos.NodeSet
+	durable   bool
+	roster    bool
+	kept      [paxos.MaxNodes]paxos.Instance // the highest that a learner reported without FlagAway
+	delivered [paxos.MaxNodes]paxos.Instance // the highest that a learner reported
+	gone      [paxos.MaxNodes]bool           // for some proposer
+	low       paxos.Instance                 // the highest low watermark checked
 
 	// The join epoch under which each acceptor has answered the heartbeats of a ballot. A proposer
 	// may trim at the very end of one ballot and announce the trim in the next.

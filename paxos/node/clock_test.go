@@ -1,0 +1,45 @@
+package node
+
+import "testing"
+
+// startAhead starts a host whose wall clock is a day ahead.
+func (w *internet) startAhead(h *roamingHost, at uint16) *roamingHost {
+	h.ahead = 86400e3
+	defer func() { h.ahead = 0 }()
+	return w.start(h, at)
+}
+
+// A replica and a client ran once with a clock that was ahead, and come back with empty disks.
+func TestClockThatWasAheadLocksNobodyOut(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
+		for id := uint16(3); id <= 4; id++ {
+			w.stop(h[id])
+			h[id] = w.startAhead(w.copyOf(h[id]), id)
+			w.awaitValues(h[1:4]...)
+			w.stop(h[id])
+			h[id] = w.start(w.disk(id), id)
+			w.run(50)
+			w.awaitValues(h[1:4]...)
+		}
+	})
+}
+
+// Of two live copies only one is heard, whether they share an address or not. The one that remains
+// gets back in, though it looks older.
+func TestTheCopyThatRemainsIsHeard(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
+		w.stop(h[3])
+		older := w.copyOf(h[3])
+		h[3] = w.startAhead(w.copyOf(h[3]), 3)
+		w.awaitValues(h[1:4]...)
+		w.start(older, uint16(3+10*(w.file.Cluster/2%2)))
+		w.run(1000)
+		for _, other := range h[1:3] {
+			if other.stepped[older.node.net.id.incarnation] {
+				t.Errorf("a role of node %d got a message of the second copy", other.id)
+			}
+		}
+		w.stop(h[3])
+		w.awaitValues(h[1], h[2], older)
+	})
+}
