@@ -20,7 +20,8 @@ type faultHistory struct {
 	samples [samplesKept]*control.Status // the oldest first; nil: the process is younger
 }
 
-// faultCounters returns the counters behind warnings. Their order is fixed for a process.
+// faultCounters returns the counters behind warnings. For a process their order depends only on
+// the peers in Seals.
 func faultCounters(s *control.Status) (all []*uint64) {
 	away, longest := &s.Loop.Away, len(s.Loop.Away.Others)-1
 	all = append(all, &away.Others[longest], &away.Host[longest], &away.Runtime[longest],
@@ -46,9 +47,9 @@ func faultCounters(s *control.Status) (all []*uint64) {
 
 // sampleFaults takes a sample. inspect runs a function on the loop, where it allocates nothing.
 func (p *Process) sampleFaults(inspect func(read func()) error) {
-	endpoints, nodes := p.spec.File.Endpoints(), len(p.spec.Nodes)
+	endpoints, nodes := p.file().Endpoints(), len(p.spec.Nodes)
 	s := &control.Status{Ports: make([]control.PortStatus, len(p.ports)),
-		Seals:     make([]control.SealStatus, 0, len(p.spec.File.Nodes)),
+		Seals:     make([]control.SealStatus, 0, len(p.file().Nodes)),
 		Proposers: make([]control.ProposerStatus, 0, nodes),
 		Learners:  make([]control.LearnerStatus, 0, nodes)}
 	p.checkPrograms()
@@ -93,7 +94,16 @@ func (h *faultHistory) recent(s *control.Status) *control.Status {
 	}
 	c.Ports, c.Seals = slices.Clone(s.Ports), slices.Clone(s.Seals)
 	c.Proposers, c.Learners = slices.Clone(s.Proposers), slices.Clone(s.Learners)
-	before := faultCounters(old)
+	sample := *old
+	sample.Seals = make([]control.SealStatus, len(s.Seals)) // the roster may have changed
+	for i, now := range s.Seals {
+		for _, then := range old.Seals {
+			if then.Node == now.Node {
+				sample.Seals[i] = then
+			}
+		}
+	}
+	before := faultCounters(&sample)
 	for i, n := range faultCounters(&c) {
 		if *n == *before[i] {
 			*n = 0

@@ -64,6 +64,24 @@ func TestEveryCounterWarningEnds(t *testing.T) {
 	}
 }
 
+// The peers change with the roster. Each is compared with its own sample, if it has one.
+func TestWarningsFollowTheRoster(t *testing.T) {
+	peer := func(id paxos.NodeID, forged uint64) control.SealStatus {
+		s := control.SealStatus{Node: id}
+		s.Forged = forged
+		return s
+	}
+	var h faultHistory
+	for range samplesKept {
+		h.add(&control.Status{Seals: []control.SealStatus{peer(1, 7), peer(2, 5)}})
+	}
+	got := h.recent(&control.Status{Seals: []control.SealStatus{peer(2, 5), peer(4, 5), peer(5, 0)}})
+	if want := []control.SealStatus{peer(2, 0), peer(4, 5), peer(5, 0)}; !reflect.DeepEqual(
+		got.Seals, want) {
+		t.Errorf("got %+v, want %+v", got.Seals, want)
+	}
+}
+
 // A running process takes its samples without being asked, and its loop allocates nothing for them.
 func TestWarningsOfAProcessEnd(t *testing.T) {
 	s := newSite(t)
