@@ -17,8 +17,10 @@ func TestLifetime(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		return unix.Madvise(b, unix.MADV_NORMAL) == nil
 	}
-	if !mapped() || !mapped() {
-		t.Fatal("the buffer is gone")
+	for range 3 {
+		if !mapped() {
+			t.Fatal("the buffer is gone")
+		}
 	}
 	runtime.KeepAlive(a)
 	for tries := 0; mapped(); tries++ {

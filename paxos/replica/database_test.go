@@ -60,11 +60,13 @@ type ledgers struct {
 	want []string
 }
 
-// newLedgers returns replicas that run at this library's level.
-func newLedgers(t *testing.T) *ledgers {
-	l := &ledgers{durable: newDurable(t)}
+func newLedgers(t *testing.T) *ledgers { return startLedgers(newDurable(t)) }
+
+// startLedgers returns replicas that run at this library's level.
+func startLedgers(d *durable) *ledgers {
+	l := &ledgers{durable: d}
 	l.start(0, 1, 2)
-	until(t, "the level rises", func() bool { return l.level().Library >= wire.LevelCommands })
+	until(d.t, "the level rises", func() bool { return l.level().Library >= wire.LevelCommands })
 	return l
 }
 

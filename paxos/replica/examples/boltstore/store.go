@@ -40,9 +40,10 @@ func (s *store) open() (err error) {
 // returns the new length.
 func (s *store) Apply(c replica.Command) []byte {
 	if s.tx == nil {
-		if s.tx, s.err = s.db.Begin(true); s.err != nil {
-			return nil
-		}
+		s.tx, s.err = s.db.Begin(true)
+	}
+	if s.err != nil {
+		return nil
 	}
 	b, words := s.tx.Bucket(bucket), bytes.SplitN(slices.Clone(c.Data), []byte(" "), 3)
 	key, value := words[1], words[2]
@@ -87,12 +88,16 @@ func (s *store) Restore(r io.Reader) error {
 	if err := prepare(path+".new", r); err != nil {
 		return err
 	}
+	dir, err := os.Open(s.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
 	if s.db != nil {
 		_ = s.db.Close() // its content is replaced
 	}
-	dir, err := os.Open(s.dir)
-	defer dir.Close()
-	if s.err = cmp.Or(err, os.Rename(path+".new", path), dir.Sync()); s.err == nil {
+	s.err = cmp.Or(os.Rename(path+".new", path), dir.Sync())
+	if s.err == nil {
 		s.err = s.open()
 	}
 	return s.err
