@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -14,16 +12,6 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/internal/call"
-)
-
-// ErrResultLost is the outcome of a Client's command that was applied, but whose result is gone.
-var ErrResultLost = errors.New("it was applied, but the result is lost")
-
-var (
-	errClientClosed = fmt.Errorf("the client is closed%.0w", ErrClosed)
-	errForgotten    = errors.New("the cluster has forgotten this client among too many others")
-	errDropped      = errors.New("the replica has dropped it")
-	errTooManyParts = errors.New("too many large commands came at once: submit it again")
 )
 
 // Client submits commands from any host, and gets their results. It is safe for concurrent use.
@@ -43,12 +31,14 @@ type Client struct {
 	alarm    int   // an eventfd that ends its sleep
 	canceled bool  // the context of a call has ended
 	closed   bool
-	spare    []*call.Call  // for Caller.Ended
+	watched  *watch        // of the last command
 	released sync.Cond     // signals that the driver has left
 	wake     chan struct{} // of the client's goroutine
 
-	woke    atomic.Bool // a Submit has ended in this cycle
-	largest int         // command that fits a frame
+	waking  atomic.Int32 // calls of Submit that have their outcome, and have not returned
+	spinAt  int64        // no driver spins before; belongs to the driver
+	ended   []*pending   // belongs to the driver
+	largest int          // command that fits a frame
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -60,20 +50,12 @@ const spinNs = 250_000
 // ends, also across a failover. An error is ErrNotApplied, ErrUnknown or ErrResultLost, and says
 // why. A command has at most MaxCommand bytes.
 func (c *Client) Submit(ctx context.Context, command []byte) ([]byte, error) {
-	var s struct {
-		sync.WaitGroup
-		ended  bool
-		result []byte
-		err    error
-	}
-	s.Add(1)
-	c.start(ctx, command, &s.ended, func(result []byte, err error) {
-		s.result, s.err, s.ended = result, err, true
-		c.woke.Store(true)
-		s.Done()
-	})
-	s.Wait()
-	return s.result, s.err
+	p := c.prepare(ctx, command, nil)
+	p.waiter.Add(1)
+	c.start(p, true)
+	p.waiter.Wait()
+	c.waking.Add(-1)
+	return p.release()
 }
 
 // Start is the asynchronous form of Submit. It copies the command and returns at once. The client
@@ -82,54 +64,37 @@ func (c *Client) Submit(ctx context.Context, command []byte) ([]byte, error) {
 // done is called once, and owns result. Calls of done run one at a time. They may call Start, but
 // must not block, or call Submit or Close. After Close, Start calls done itself.
 func (c *Client) Start(ctx context.Context, command []byte, done func(result []byte, err error)) {
-	c.start(ctx, command, nil, done)
+	c.start(c.prepare(ctx, command, done), false)
 }
 
-// start queues a command. If ended is not nil and nobody else drives, it drives until *ended.
-func (c *Client) start(ctx context.Context, command []byte, ended *bool, done func([]byte, error)) {
-	var one [1]*call.Call
-	calls, refusal := one[:], ctx.Err()
-	if len(command) > MaxCommand {
-		refusal = fmt.Errorf("it has %d bytes, and at most %d are taken", len(command), MaxCommand)
-	}
-	if refusal == nil && ctx.Done() != nil {
-		stop, report := context.AfterFunc(ctx, c.noteCanceled), done
-		done = func(result []byte, err error) {
-			stop()
-			report(result, err)
-		}
-	}
-	switch {
-	case refusal != nil:
-		one[0] = &call.Call{Done: func(*call.Call) {
-			done(nil, &Error{Outcome: ErrNotApplied, Cause: refusal})
-		}}
-	case len(command) > c.largest:
-		calls = c.split(ctx, command, done)
-	default:
-		data := append(append(make([]byte, 0, kindSize+len(command)), kindCommand), command...)
-		one[0] = &call.Call{Context: ctx, Data: data,
-			Done: func(k *call.Call) { done(c.outcome(k)) }}
-	}
+// start queues a command. If its caller waits and nobody else drives, it drives until the end.
+func (c *Client) start(p *pending, waits bool) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		done(nil, &Error{Outcome: ErrNotApplied, Cause: errClientClosed})
+		p.err = &Error{Outcome: ErrNotApplied, Cause: errClientClosed}
+		c.report(p)
 		return
 	}
 	defer c.mu.Unlock()
-	if refusal != nil {
-		c.caller.Ended = append(c.caller.Ended, calls...)
-	} else {
-		c.caller.Start(calls...)
-		c.canceled = c.canceled || ctx.Err() != nil // noteCanceled may have come too early
+	c.watch(p)
+	for i := range p.calls {
+		if p.err != nil {
+			c.caller.Ended = append(c.caller.Ended, &p.calls[i])
+		} else {
+			c.caller.Start(&p.calls[i])
+		}
 	}
 	if c.driven && c.sleepsTo == 0 {
 		return // the driver's next cycle sends all new calls together
 	}
+	if !c.driven && c.waking.Load() > 0 {
+		c.alert() // likewise, or the last goroutine that wakes up
+		return
+	}
 	c.step(dataplane.Now())
-	if !c.driven && ended != nil {
-		c.drive(func() bool { return *ended })
+	if !c.driven && waits {
+		c.drive(func() bool { return p.left == 0 })
 	} else {
 		c.alert()
 	}
@@ -146,105 +111,59 @@ func (c *Client) noteCanceled() {
 func (c *Client) step(now int64) {
 	if c.canceled {
 		c.canceled = false
-		c.caller.GiveUp(func(k *call.Call) bool { return k.Context.Err() != nil })
+		c.caller.GiveUp(func(k *call.Call) bool { return k.Owner.(*pending).ctx.Err() != nil })
 	}
 	c.caller.Step(now)
 	c.port.Flush()
-}
-
-// split returns the calls for a command that goes in parts: see large.go.
-func (c *Client) split(ctx context.Context, command []byte,
-	done func([]byte, error)) (calls []*call.Call) {
-	var result []byte
-	var failure error
-	whole, left := false, 0
-	collect := func(k *call.Call) {
-		part, err := c.outcome(k)
-		switch {
-		case k.Status == call.Result || len(k.Result) > 0:
-			result, failure, whole = part, err, true
-		case whole || err == nil || errors.Is(failure, ErrNotApplied):
-		case k.Status == call.Lost: // it may have been any part
-			failure = &Error{Outcome: ErrUnknown, Cause: errors.New("its result is lost")}
-		default:
-			failure = err
-		}
-		left--
-		if left == 0 && !whole && failure == nil {
-			failure = &Error{Outcome: ErrNotApplied, Cause: errTooManyParts}
-		}
-		if left == 0 {
-			done(result, failure)
-		}
-	}
-	key, size := rand.Uint64(), c.largest+kindSize-partHeader
-	for at := 0; at < len(command); at += size {
-		part := command[at:min(at+size, len(command))]
-		data := appendPartHeader(make([]byte, 0, partHeader+len(part)), key, len(command), at)
-		calls = append(calls, &call.Call{Context: ctx, Data: append(data, part...), Done: collect})
-	}
-	left = len(calls)
-	return calls
-}
-
-// outcome returns what Submit returns for a call that has ended.
-func (c *Client) outcome(k *call.Call) ([]byte, error) {
-	if k.Status == call.Result || k.Status == call.Partial {
-		return k.Result, nil
-	}
-	e := &Error{Outcome: ErrNotApplied, Cause: k.Context.Err()}
-	switch {
-	case k.Status == call.Lost || len(k.Result) > 0:
-		e.Outcome = ErrResultLost
-	case k.Sent:
-		e.Outcome = ErrUnknown
-	}
-	switch {
-	case k.Status == call.Lost:
-		e.Cause = errDropped
-	case k.Status == call.Expired:
-		e.Cause = errForgotten
-	case e.Cause == nil:
-		e.Cause = errClientClosed
-	default:
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		e.Diagnosis = c.diagnosis()
-	}
-	return nil, e
 }
 
 // drive polls until ended reports true or the client is closed. The caller holds c.mu.
 func (c *Client) drive(ended func() bool) {
 	c.driven = true
 	for worked := dataplane.Now(); !c.closed; {
+		c.gather()
 		now := dataplane.Now()
 		work := c.receive(now)
 		c.step(now)
 		work += c.finish()
-		woke := c.woke.Swap(false)
 		if ended() || c.closed {
 			break
 		}
 		switch {
-		case work > 0 && woke:
-			worked = now
-			c.yield() // the goroutines that were woken add their next commands
 		case work > 0:
 			worked = now
-		case now-worked < spinNs && c.caller.Latency() < spinNs:
-			c.mu.Unlock()
-			_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
-			c.mu.Lock()
-		case c.port.Arm():
-			c.sleep(now)
+		case now-worked < spinNs && c.caller.Latency() < spinNs && now >= c.spinAt, !c.port.Arm():
+			c.yield(now)
 		default:
-			c.yield()
+			c.sleep(now)
 		}
 	}
 	c.driven = false
 	c.released.Broadcast()
 	c.alert()
+}
+
+// gather lets the goroutines that were woken add their next commands, so that they share frames.
+func (c *Client) gather() {
+	if c.waking.Load() == 0 {
+		return
+	}
+	c.mu.Unlock()
+	for end := dataplane.Now() + spinNs; c.waking.Load() > 0 && dataplane.Now() < end; {
+		runtime.Gosched()
+	}
+	c.mu.Lock()
+}
+
+// yield lets other threads run. A CPU-bound one keeps the core for its whole time slice, whereas a
+// wake-up would preempt it. So a slow yield suspends spinning. It releases c.mu meanwhile.
+func (c *Client) yield(now int64) {
+	c.mu.Unlock()
+	_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
+	if took := dataplane.Now() - now; took > 4*spinNs {
+		c.spinAt = now + min(16*took, 1e9)
+	}
+	c.mu.Lock()
 }
 
 // receive reads a burst, and returns its length.
@@ -261,28 +180,27 @@ func (c *Client) receive(now int64) int {
 	return len(frames)
 }
 
-func (c *Client) yield() {
-	c.mu.Unlock()
-	runtime.Gosched()
-	c.mu.Lock()
-}
-
-// finish calls the Done of the calls that have ended, and returns how many. It releases c.mu
-// meanwhile.
-func (c *Client) finish() int {
-	ended := c.caller.Ended
-	if len(ended) == 0 {
-		return 0
+// finish reports the commands that have ended. It releases c.mu meanwhile. It returns how many
+// calls have ended.
+func (c *Client) finish() (calls int) {
+	calls, c.ended = len(c.caller.Ended), c.ended[:0]
+	for _, k := range c.caller.Ended {
+		if p := k.Owner.(*pending); p.collect(c, k) {
+			c.unwatch(p.watch)
+			c.ended = append(c.ended, p)
+		}
 	}
-	c.caller.Ended = c.spare[:0]
-	c.mu.Unlock()
-	for _, k := range ended {
-		k.Done(k)
+	clear(c.caller.Ended)
+	c.caller.Ended = c.caller.Ended[:0]
+	if len(c.ended) > 0 {
+		c.mu.Unlock()
+		for _, p := range c.ended {
+			c.report(p)
+		}
+		clear(c.ended)
+		c.mu.Lock()
 	}
-	clear(ended)
-	c.mu.Lock()
-	c.spare = ended
-	return len(ended)
+	return calls
 }
 
 // sleep waits for a frame, the caller's deadline or an alert. It releases c.mu meanwhile.
@@ -341,6 +259,7 @@ func (c *Client) Close() error {
 	}
 	c.caller.GiveUp(func(*call.Call) bool { return true })
 	c.finish()
+	c.unwatch(c.watched)
 	c.caller.Acknowledge()
 	c.port.Flush()
 	return errors.Join(c.port.Close(), unix.Close(c.alarm))

@@ -154,7 +154,7 @@ func (c *Client) run(ctx context.Context) {
 		c.mu.Lock()
 		if !c.driven && !c.closed {
 			c.receive(dataplane.Now()) // a port may skip one burst after a short one
-			c.drive(func() bool { return !c.caller.Busy() })
+			c.drive(func() bool { return !c.caller.Busy() && c.waking.Load() < 2 })
 		}
 		c.mu.Unlock()
 	}

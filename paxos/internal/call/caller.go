@@ -1,7 +1,6 @@
 package call
 
 import (
-	"context"
 	"errors"
 	"math"
 	"slices"
@@ -19,9 +18,8 @@ const (
 
 // Call is a call from its start to its outcome.
 type Call struct {
-	Data    []byte          // at most Caller.Largest bytes; the first is not 0
-	Done    func(*Call)     // for the owner of the Caller
-	Context context.Context // likewise
+	Data  []byte // at most Caller.Largest bytes; the first is not 0
+	Owner any    // for the owner of the Caller
 
 	Status Status // 0: the call was given up
 	Result []byte // after a failure, the fragments that had arrived
@@ -57,6 +55,7 @@ type Caller struct {
 	via, answerer     int
 	delivered         paxos.Instance // the highest watermark of a replica
 	probeAt, probedAt paxos.Time
+	pause             paxos.Time // between the two
 
 	waiting      []*Call // waiting[first:] have no sequence yet
 	first        int
@@ -105,8 +104,8 @@ func (c *Caller) Deadline() paxos.Time {
 	return min(c.checkAt, c.probeAt)
 }
 
-// Start queues calls.
-func (c *Caller) Start(calls ...*Call) { c.waiting = append(c.waiting, calls...) }
+// Start queues a call.
+func (c *Caller) Start(call *Call) { c.waiting = append(c.waiting, call) }
 
 // Pending reports whether there are calls that the owner has not taken back.
 func (c *Caller) Pending() bool { return c.oldest < c.next || len(c.waiting)+len(c.Ended) > 0 }

@@ -99,9 +99,8 @@ func TestGiveUp(t *testing.T) {
 	r.replicas[0].cut = true
 	var calls []*Call
 	for range Span + 1 {
-		calls = append(calls, &Call{Data: []byte("a")})
+		calls = append(calls, r.start(c, "a"))
 	}
-	c.Start(calls...)
 	r.run(2)
 	c.GiveUp(func(*Call) bool { return true })
 	r.finish(t)

@@ -33,7 +33,7 @@ func (p *peer) serves() bool { return p.ready && !p.silent && p.Flags&Serves != 
 
 // SetPeer says that a peer has a new address, or none any more.
 func (c *Caller) SetPeer(i int, listed bool) {
-	c.peers[i], c.probeAt = peer{listed: listed}, 0
+	c.peers[i], c.probeAt, c.pause = peer{listed: listed}, 0, 0
 	if i == c.via || i == c.answerer {
 		c.via = -1
 	}
@@ -63,7 +63,6 @@ func (c *Caller) Accepts(id paxos.Cluster) bool { return c.cluster == 0 || c.clu
 
 // probe asks all replicas for their state. A silent one may have restarted, so it gets a Hello.
 func (c *Caller) probe() {
-	c.probedAt, c.probeAt = c.now, c.now+probeNs
 	for i := range c.peers {
 		p := &c.peers[i]
 		if !p.listed {
@@ -81,10 +80,12 @@ func (c *Caller) probe() {
 		}
 	}
 	c.choose()
+	// A new caller probes often, until it knows the round trips and the replicas have started.
+	c.pause = min(max(2*c.pause, c.timeout()), probeNs)
 	if c.via < 0 {
-		c.probeAt = c.now + min(c.timeout(), probeNs/4)
-		c.backoff = min(c.backoff+1, maxBackoff)
+		c.pause = min(c.pause, max(probeNs/4, 2*c.latency))
 	}
+	c.probedAt, c.probeAt = c.now, c.now+c.pause
 }
 
 func (c *Caller) send(i int, frame []byte) {
@@ -126,8 +127,8 @@ func (c *Caller) heard(p *peer, h *header, probed bool) {
 		p.rtt = min(cmp.Or(p.rtt, c.now-p.asked), c.now-p.asked)
 	}
 	if c.limit == 0 && h.Flags&Serves != 0 { // Receive has checked a configured cluster
-		c.cluster, c.limit, c.backoff = h.cluster, min(int(h.Limit), cap(c.out)-overhead), 0
-		c.latency = p.rtt
+		c.cluster, c.limit = h.cluster, min(int(h.Limit), cap(c.out)-overhead)
+		c.latency, c.pause, c.probeAt = p.rtt, 0, c.now+c.cfg.Retry+2*p.rtt
 	}
 	if !c.Accepts(paxos.Cluster(h.cluster)) {
 		*p, c.foreign = peer{listed: true}, true

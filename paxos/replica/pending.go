@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+
+	"wirepaxos/paxos/internal/call"
+)
+
+// ErrResultLost is the outcome of a Client's command that was applied, but whose result is gone.
+var ErrResultLost = errors.New("it was applied, but the result is lost")
+
+var (
+	errClientClosed = fmt.Errorf("the client is closed%.0w", ErrClosed)
+	errForgotten    = errors.New("the cluster has forgotten this client among too many others")
+	errDropped      = errors.New("the replica has dropped it")
+	errTooManyParts = errors.New("too many large commands came at once: submit it again")
+)
+
+// pending is a Client's command until it has ended.
+type pending struct {
+	ctx    context.Context
+	watch  *watch              // of ctx; nil: it never ends
+	done   func([]byte, error) // nil: a Submit waits
+	waiter sync.WaitGroup
+
+	calls []call.Call // the command, or its parts
+	left  int         // those that have not ended
+	one   [1]call.Call
+
+	whole  bool // the call that completed the command is known
+	result []byte
+	err    error
+}
+
+var pendings = sync.Pool{New: func() any { return new(pending) }}
+
+// prepare copies a command into calls. If it is too long for one, it goes in parts: see large.go.
+func (c *Client) prepare(ctx context.Context, command []byte, done func([]byte, error)) *pending {
+	p := pendings.Get().(*pending)
+	p.ctx, p.done, p.calls = ctx, done, p.one[:]
+	p.one[0] = call.Call{Owner: p, Data: p.one[0].Data[:0]}
+	switch {
+	case ctx.Err() != nil:
+		p.err = &Error{Outcome: ErrNotApplied, Cause: ctx.Err()}
+	case len(command) > MaxCommand:
+		p.err = &Error{Outcome: ErrNotApplied,
+			Cause: fmt.Errorf("it has %d bytes, and at most %d are taken", len(command), MaxCommand)}
+	case len(command) <= c.largest:
+		p.one[0].Data = append(append(p.one[0].Data, kindCommand), command...)
+	default:
+		p.calls = nil
+		key, size := rand.Uint64(), c.largest+kindSize-partHeader
+		for at := 0; at < len(command); at += size {
+			part := command[at:min(at+size, len(command))]
+			data := appendPartHeader(make([]byte, 0, partHeader+len(part)), key, len(command), at)
+			p.calls = append(p.calls, call.Call{Owner: p, Data: append(data, part...)})
+		}
+	}
+	p.left = len(p.calls)
+	return p
+}
+
+// collect takes the outcome of a call, and reports whether the command has ended. A part that was
+// never sent proves that the command was not applied. The caller holds c.mu.
+func (p *pending) collect(c *Client, k *call.Call) (ended bool) {
+	switch {
+	case k.Status == call.Result:
+		p.result, p.err, p.whole = k.Result, nil, true
+	case k.Status == call.Partial || p.whole || errors.Is(p.err, ErrNotApplied):
+	case len(k.Result) > 0 || k.Status == call.Lost && len(p.calls) == 1:
+		p.err, p.whole = p.failure(c, k, ErrResultLost), true
+	case k.Sent:
+		p.err = p.failure(c, k, ErrUnknown)
+	default:
+		p.err = p.failure(c, k, ErrNotApplied)
+	}
+	p.left--
+	if p.left == 0 && !p.whole && p.err == nil {
+		p.err = &Error{Outcome: ErrNotApplied, Cause: errTooManyParts}
+	}
+	return p.left == 0
+}
+
+func (p *pending) failure(c *Client, k *call.Call, outcome error) error {
+	e := &Error{Outcome: outcome, Cause: p.ctx.Err()}
+	switch {
+	case k.Status == call.Lost:
+		e.Cause = errDropped
+	case k.Status == call.Expired:
+		e.Cause = errForgotten
+	case e.Cause == nil:
+		e.Cause = errClientClosed
+	default:
+		e.Diagnosis = c.diagnosis()
+	}
+	return e
+}
+
+// report gives the outcome to the command's caller.
+func (c *Client) report(p *pending) {
+	if done := p.done; done != nil {
+		done(p.release())
+	} else {
+		c.waking.Add(1)
+		p.waiter.Done()
+	}
+}
+
+// release returns the outcome, and keeps p for another command.
+func (p *pending) release() (result []byte, err error) {
+	result, err = p.result, p.err
+	*p = pending{one: [1]call.Call{{Data: p.one[0].Data}}}
+	pendings.Put(p)
+	return result, err
+}
+
+// watch tells a Client when a context ends. Commands in a row with one context share it, since it
+// costs more than the rest of a call.
+type watch struct {
+	ended <-chan struct{}
+	stop  func() bool
+	users int // commands, and Client.watched
+}
+
+// watch makes a command end with its context. The caller holds c.mu, as for unwatch.
+func (c *Client) watch(p *pending) {
+	ended := p.ctx.Done()
+	if ended == nil {
+		return
+	}
+	if c.watched == nil || c.watched.ended != ended {
+		c.unwatch(c.watched)
+		c.watched = &watch{ended, context.AfterFunc(p.ctx, c.noteCanceled), 1}
+	}
+	p.watch = c.watched
+	p.watch.users++
+	c.canceled = c.canceled || p.ctx.Err() != nil // noteCanceled may have run already
+}
+
+func (c *Client) unwatch(w *watch) {
+	if w != nil {
+		w.users--
+		if w.users == 0 {
+			w.stop()
+		}
+	}
+}
