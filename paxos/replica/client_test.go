@@ -216,30 +216,27 @@ func TestClientFollowsTheMembers(t *testing.T) {
 		})
 	}
 	join(0)
-	c := dial(t, ClientConfig{Peers: addresses[0], KeyFile: key})
-	awaitPeers := func(want string) {
-		until(t, "the client reaches "+want, func() bool {
-			c.members.changed <- struct{}{} // it need not wait for the next second
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.receive(dataplane.Now())
-			return fmt.Sprint(!c.caller.Silent(1), !c.caller.Silent(2)) == want
-		})
-	}
+	join(1)
+	c := dial(t, ClientConfig{Peers: addresses[1], KeyFile: key})
 	remove := func(i int) {
 		_, err = control.ChangeMembers(sockets, 0, fmt.Sprint(i+1), "0", func(string) {})
 		must(t, err)
 	}
-	join(1)
 	join(2)
-	awaitPeers("true true")
-	remove(0)
-	must(t, all[0].Close())
+	until(t, "the client reaches the others", func() bool {
+		c.members.changed <- struct{}{} // it need not wait for the next second
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.receive(dataplane.Now())
+		return !c.caller.Silent(1) && !c.caller.Silent(2)
+	})
+	remove(1)
+	must(t, all[1].Close())
 	if result, err := c.Submit(ctx, nil); err != nil || string(result) != "0" {
 		t.Errorf("the result is %q, %v", result, err)
 	}
-	remove(1)
-	until(t, "the client drops a member that has left", func() bool {
+	remove(0)
+	until(t, "the client drops a founder that has left", func() bool {
 		c.members.changed <- struct{}{}
 		_, err := c.Submit(ctx, nil)
 		must(t, err)

@@ -48,7 +48,7 @@ func (c *Client) prepare(ctx context.Context, command []byte, done func([]byte, 
 		p.err = &Error{Outcome: ErrNotApplied, Cause: ctx.Err()}
 	case len(command) > MaxCommand:
 		p.err = &Error{Outcome: ErrNotApplied,
-			Cause: fmt.Errorf("it has %d bytes, and at most %d are taken", len(command), MaxCommand)}
+			Cause: fmt.Errorf("it has %d bytes: at most %d are taken", len(command), MaxCommand)}
 	case len(command) <= c.largest:
 		p.one[0].Data = append(append(p.one[0].Data, kindCommand), command...)
 	default:

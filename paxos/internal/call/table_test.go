@@ -35,6 +35,14 @@ func TestAcknowledgedCallIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestFetchIsNeverApplied(t *testing.T) {
+	var table Table
+	table.Begin(Head{}, 0)
+	if a := table.Apply(Record{fetchSize, 0, 0, 0, 0, 1, 0, 0, 0}, nil); a.Status != 0 {
+		t.Errorf("a fetch without a call got %+v", a)
+	}
+}
+
 func TestResultsAreBounded(t *testing.T) {
 	var table Table
 	result := make([]byte, MaxResults/4)

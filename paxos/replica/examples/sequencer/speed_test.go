@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,34 +15,29 @@ import (
 	"wirepaxos/paxos/replica"
 )
 
-var (
-	rounds = flag.Int("rounds", 0, "TestAgainstRawLog: measure each system so many times")
-	length = flag.Duration("length", time.Second, "TestAgainstRawLog: of each measurement")
-)
-
 const (
 	commandSize = 64
 	warmup      = 300 * time.Millisecond
+	length      = time.Second
 )
 
-// TestAgainstRawLog compares remote calls of the sequencer with "wirepaxos client" on the raw log.
-// Both have three replica processes on loopback, storage "memory" and a key. They take turns.
-func TestAgainstRawLog(t *testing.T) {
-	if *rounds == 0 {
-		t.Skip("a measurement: give -rounds")
-	}
-	program := filepath.Join(t.TempDir(), "wirepaxos")
+// BenchmarkAgainstRawLog compares calls of the sequencer with "wirepaxos client" on the raw log.
+// Both have three replica processes on loopback, storage "memory" and a key. They take turns:
+//
+//	go test -run - -bench . -benchtime 5x ./paxos/replica/examples/sequencer
+func BenchmarkAgainstRawLog(b *testing.B) {
+	program := filepath.Join(b.TempDir(), "wirepaxos")
 	out, err := exec.Command("go", "build", "-trimpath", "-o", program,
 		"wirepaxos/cmd/wirepaxos").CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		b.Fatalf("%v: %s", err, out)
 	}
 	names := []string{"raw log, median µs", "Submit, median µs", "raw log, 64 in flight, 1/s",
 		"Start, 64 in flight, 1/s", "Submit, 64 goroutines, 1/s"}
 	rows := make([][]float64, len(names))
-	for range *rounds {
-		rawMedian, rawRate := measureRaw(t, program)
-		median, async, blocking := measureCalls(t)
+	for b.Loop() {
+		rawMedian, rawRate := measureRaw(b, program)
+		median, async, blocking := measureCalls(b)
 		for i, x := range []float64{rawMedian, median, rawRate, async, blocking} {
 			rows[i] = append(rows[i], x)
 		}
@@ -51,7 +45,7 @@ func TestAgainstRawLog(t *testing.T) {
 	for i, row := range rows {
 		slices.Sort(row)
 		raw := rows[min(i/2*2, 2)]
-		t.Logf("%-28s %7.0f (%.0f to %.0f), %.2f of the raw log", names[i], row[len(row)/2], row[0],
+		b.Logf("%-28s %7.0f (%.0f to %.0f), %.2f of the raw log", names[i], row[len(row)/2], row[0],
 			row[len(row)-1], row[len(row)/2]/raw[len(raw)/2])
 	}
 }
@@ -62,8 +56,8 @@ func (r *rig) stop() {
 	}
 }
 
-func measureRaw(t *testing.T, program string) (medianUs, perS float64) {
-	r := onLoopback(t)
+func measureRaw(b *testing.B, program string) (medianUs, perS float64) {
+	r := onLoopback(b)
 	defer r.stop()
 	command := func(args ...string) *exec.Cmd {
 		return exec.Command(program, append(args, "--peers", r.peers, "--key", r.path("key", 0),
@@ -79,25 +73,25 @@ func measureRaw(t *testing.T, program string) (medianUs, perS float64) {
 			fmt.Sprint(commandSize), "--warmup", warmup.String(), "--duration",
 			length.String()).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %s", err, out)
+			b.Fatalf("%v: %s", err, out)
 		}
 		text, err := os.ReadFile(r.path("json", 0))
-		must(t, err)
-		must(t, json.Unmarshal(text, &report))
+		must(b, err)
+		must(b, json.Unmarshal(text, &report))
 		return report
 	}
 	return load(1).LatencyUs.P50, load(64).ValuesPerS
 }
 
-func measureCalls(t *testing.T) (medianUs, asyncPerS, blockingPerS float64) {
-	r := onLoopback(t)
+func measureCalls(b *testing.B) (medianUs, asyncPerS, blockingPerS float64) {
+	r := onLoopback(b)
 	defer r.stop()
 	for i := range r.kills {
 		r.startReplica(i, "-storage", "memory")
 	}
-	ctx, command := t.Context(), make([]byte, commandSize)
+	ctx, command := b.Context(), make([]byte, commandSize)
 	c, err := replica.Dial(ctx, replica.ClientConfig{Peers: r.peers, KeyFile: r.path("key", 0)})
-	must(t, err)
+	must(b, err)
 	defer c.Close()
 	blocking := func(next func(error) bool) {
 		for more := true; more; {
@@ -114,16 +108,16 @@ func measureCalls(t *testing.T) (medianUs, asyncPerS, blockingPerS float64) {
 		}
 		c.Start(ctx, command, done)
 	}
-	lone := closedLoop(t, 1, blocking)
+	lone := closedLoop(b, 1, blocking)
 	slices.Sort(lone)
 	return float64(lone[len(lone)/2]) / 1e3,
-		float64(len(closedLoop(t, 64, async))) / length.Seconds(),
-		float64(len(closedLoop(t, 64, blocking))) / length.Seconds()
+		float64(len(closedLoop(b, 64, async))) / length.Seconds(),
+		float64(len(closedLoop(b, 64, blocking))) / length.Seconds()
 }
 
 // closedLoop runs n chains of calls, and returns the latencies after the warm-up. A chain calls
 // next after each call, and ends when that reports false.
-func closedLoop(t *testing.T, n int, chain func(next func(error) bool)) []time.Duration {
+func closedLoop(b *testing.B, n int, chain func(next func(error) bool)) []time.Duration {
 	latencies, start := make([][]time.Duration, n), time.Now()
 	var running sync.WaitGroup
 	running.Add(n)
@@ -132,9 +126,9 @@ func closedLoop(t *testing.T, n int, chain func(next func(error) bool)) []time.D
 		go chain(func(err error) bool {
 			now := time.Since(start)
 			if err != nil {
-				t.Error(err)
+				b.Error(err)
 			}
-			if err != nil || now > warmup+*length {
+			if err != nil || now > warmup+length {
 				running.Done()
 				return false
 			}
