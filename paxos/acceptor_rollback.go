@@ -45,15 +45,23 @@ type rollbackCheck struct {
 // which WAL position it has acknowledged. log is the last group commit of its WAL. Call it before
 // the first step.
 func (a *Acceptor) Recall(log uint64, retry Time) {
-	r, m := &a.rollback, &a.cfg.Members
-	r.asks, r.log, r.reached, r.retry = true, log, log, retry
-	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
-	r.waits = (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
-	r.follow(&a.members)
+	r := &a.rollback
+	r.log, r.reached = log, log
+	a.RecallAgain(retry)
 	r.startFlag = wire.FlagRestarted
 	if a.promised == 0 {
 		r.startFlag = wire.FlagNew
 	}
+}
+
+// RecallAgain repeats the rollback check of a running acceptor. Call it when another process may
+// have voted under its id meanwhile.
+func (a *Acceptor) RecallAgain(retry Time) {
+	r, m := &a.rollback, &a.cfg.Members
+	r.asks, r.answered, r.until, r.retry = true, 0, 0, retry
+	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
+	r.waits = (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
+	r.follow(&a.members)
 }
 
 // Logged gives an acceptor the number of its last group commit on disk. After Recall, call it

@@ -9,7 +9,7 @@ import (
 func (l *Learner) Roster() Roster { return l.roster }
 
 // applyRoster applies a roster that was chosen in instance i, if it is the next version and keeps
-// every replica whose vote may still be needed (R1).
+// every replica whose vote may still be needed (G1).
 func (l *Learner) applyRoster(v *Value, i Instance) {
 	next, ok := wire.DecodeRoster(v.Data)
 	ok = ok && next.Version == l.roster.Version+1 && i >= l.cfg.Members.First &&

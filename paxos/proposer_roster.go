@@ -39,7 +39,7 @@ func (p *Proposer) changesRoster() bool {
 }
 
 // newVoter returns the change that admits a new replica which has caught up, if the voters after it
-// have a quorum (R2).
+// have a quorum (G2).
 func (p *Proposer) newVoter(now Time) Change {
 	if p.change.roster != nil || !p.knowsRoster() {
 		return Change{}
@@ -64,7 +64,7 @@ func (p *Proposer) newVoter(now Time) Change {
 }
 
 // tickRoster proposes the requested roster, or else one without a replica that leaves. The last
-// membership change has ended. A leader that leaves hands over first (R3).
+// membership change has ended. A leader that leaves hands over first (G3).
 func (p *Proposer) tickRoster(now Time, out *Outbox) {
 	c := &p.change
 	if leaving := p.leaving(); c.roster == nil && leaving != 0 && p.knowsRoster() {

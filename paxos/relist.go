@@ -27,8 +27,9 @@ func (a *Acceptor) SetMembers(m Members) {
 func (p *Proposer) SetMembers(m Members) {
 	p.cfg.Members = m
 	move := p.group.SetMembers(&m)
-	for i := range p.window.Slots {
-		if s := &p.window.Slots[i]; s.Votes|s.Holders != 0 {
+	w := &p.window
+	for i := w.Low; i < max(w.Next, p.recovery.Reported) && i-w.Low <= w.Mask; i++ {
+		if s := w.Slot(i); s != nil {
 			s.Votes, s.Holders = move.Bits(s.Votes), move.Bits(s.Holders)
 		}
 	}
@@ -48,8 +49,8 @@ func (l *Learner) SetMembers(m Members) {
 	l.cfg.Members = m
 	l.acceptor, l.proposer = group.NewIndex(m.Acceptors), group.NewIndex(m.Proposers)
 	l.voters.Set(l.voters.Membership, &l.acceptor)
-	for i := range l.slots {
-		if s := &l.slots[i]; s.instance >= l.next && s.votes != [MaxAcceptors]Ballot{} {
+	for i := l.next; i < l.high && i-l.next <= l.mask; i++ {
+		if s := &l.slots[i&l.mask]; s.instance == i {
 			group.Reorder(&move, &s.votes)
 		}
 	}

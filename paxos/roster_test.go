@@ -24,7 +24,7 @@ func ownBatch(data []byte) []byte {
 	return batch
 }
 
-// R1: only the next version counts, at its level, and only if it keeps the voters. A checkpoint and
+// G1: only the next version counts, at its level, and only if it keeps the voters. A checkpoint and
 // the journal both bring it back.
 func TestRosterInTheLog(t *testing.T) {
 	j := newJournaled()
@@ -112,7 +112,8 @@ func TestProposerCountsAcrossANewList(t *testing.T) {
 		return []Message{{Kind: KindPromise, Flags: FlagLast, From: id, FromSeat: FirstEpoch,
 			FromIncarnation: 1, Ballot: b}}
 	}
-	p.Step(2, promise(2), out)
+	p.Step(2, append(promise(2), Message{Kind: KindRefused, Reason: ReasonOutOfWindow, From: 3,
+		FromSeat: FirstEpoch, FromIncarnation: 1}), out)
 	p.SetMembers(after)
 	if p.Step(3, promise(2), out); p.phase != preparing {
 		t.Fatal("it leads by the promise of one acceptor")

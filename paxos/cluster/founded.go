@@ -36,6 +36,10 @@ func OpenFounded(dir string) (s *State, err error) {
 	return s, nil
 }
 
+// Founded returns the files that OpenFounded would for this directory, without a lock. It is for
+// the node that runs there.
+func (s *State) Founded() *State { return s.sibling(foundedBase) }
+
 // KeepIdentity calls the function KeepIdentity for this directory.
 func (s *State) KeepIdentity(identity uint64) error { return KeepIdentity(s.disk, s.dir, identity) }
 

@@ -24,6 +24,26 @@ func TestClockThatWasAheadLocksNobodyOut(t *testing.T) {
 	})
 }
 
+// The original is cut off while a copy of its disk votes. When it is heard again, it must not vote
+// as its old self: it lacks what the copy has promised.
+func TestTheOriginalReturnsAfterItsCopy(t *testing.T) {
+	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
+		w.filter = func(from, to *roamingHost, _ []byte) bool { return from != h[3] && to != h[3] }
+		w.run(20)
+		clone := w.startAhead(w.copyOf(h[3]), 3)
+		w.awaitValues(h[1], h[2], clone)
+		w.await("the copy votes", func() bool { return w.status(clone).Acceptors[0].Votes })
+		w.awaitValues(h[1], h[2], clone)
+		seat := w.status(clone).Acceptors[0].Seat
+		w.stop(clone)
+		w.filter = nil
+		w.awaitValues(h[1:4]...)
+		w.await("the original has a new join epoch", func() bool {
+			return w.status(h[3]).Acceptors[0].Seat > seat
+		})
+	})
+}
+
 // Of two live copies only one is heard, whether they share an address or not. The one that remains
 // gets back in, though it looks older.
 func TestTheCopyThatRemainsIsHeard(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 // Running nodes go on asking each other the questions of the bootstrap. That way a node learns what
 // the log cannot tell it: a client, a replica that was away or is removed, and replicas that have
-// all moved. PROTOCOL.md, R4 to R6. Nothing here allocates until an answer has news.
+// all moved. PROTOCOL.md, G4 to G6. Nothing here allocates until an answer has news.
 
 // The times between two rounds of questions, in nanoseconds. A nonce lasts for askInterval.
 const (

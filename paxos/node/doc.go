@@ -36,10 +36,11 @@
 //
 // # Routes
 //
-// The route to each node is chosen at startup. Nodes of this loop have inboxes. Other processes of
-// this host are reached through rings in shared memory: a switch does not send a frame back to the
-// port that it came from. All others are reached through the NIC. Where processes share a NIC, a
-// frame may arrive on the queue of the wrong one, which forwards it through that ring.
+// The route to each node is chosen at startup, and changes with the roster (roster.go). Nodes of
+// this loop have inboxes. Other processes of this host are reached through rings in shared memory:
+// a switch does not send a frame back to the port that it came from. All others are reached through
+// the NIC. Where processes share a NIC, a frame may arrive on the queue of the wrong one, which
+// forwards it through that ring.
 //
 // Each process on another host has a link (links.go), with congestion control and path MTU
 // discovery. Data beyond the congestion window waits in the link's queue, and flush sends it later.

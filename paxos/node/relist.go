@@ -88,7 +88,7 @@ func (t *transport) connectTo(c *Config, e *cluster.Endpoint) {
 	}
 	t.roles[id], b.roles = roles, roles
 	if p := r.link; p != nil && r.lane.roamer != nil && p.key != e.Key {
-		p.key, p.roles = e.Key, roles
+		p.key = e.Key
 		if e.IP.IsValid() && c.File.LinkLayer() == cluster.LinkUDP4 {
 			t.setListed(p, dataplane.Addr{IP: netip.AddrPortFrom(e.IP, e.Port)}, t.now)
 		} else if !e.MAC.IsZero() {

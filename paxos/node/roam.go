@@ -1,6 +1,9 @@
 package node
 
 import (
+	"encoding/binary"
+	"math"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
@@ -40,11 +43,12 @@ type roaming struct {
 type candidate struct {
 	addr        dataplane.Addr
 	incarnation paxos.Incarnation
-	token       uint64     // sent to addr alone
-	oldToken    uint64     // sent to the peer's present address alone
-	owed        uint64     // the peer's challenge that awaits our response; 0: none
-	due         paxos.Time // of the next challenge
-	answeredAt  paxos.Time // time of the first response; 0: none
+	token       uint64        // sent to addr alone
+	oldToken    uint64        // sent to the peer's present address alone
+	owed        paxos.Message // the response to the peer's challenge; its Kind is 0 if none is owed
+	older       bool          // its incarnation looks older: see answerChallenge
+	due         paxos.Time    // of the next challenge
+	answeredAt  paxos.Time    // time of the first response; 0: none
 }
 
 // initRoaming records the configured address of each peer.
@@ -94,7 +98,8 @@ func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		if t.now < c.due {
 			return
 		}
-		*c = candidate{addr: from, incarnation: start, token: t.token(), oldToken: t.token()}
+		*c = candidate{addr: from, incarnation: start, token: t.token(), oldToken: t.token(),
+			older: t.guard != nil && t.guard.NeedsChallenge(h)}
 	}
 	var m paxos.Message
 	for drop := paxos.DropNone; len(messages) > 0; {
@@ -103,7 +108,8 @@ func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		switch {
 		case drop != paxos.DropNone || m.Kind != paxos.KindPath || token < paths.Challenge:
 		case m.Flags&paxos.FlagLast == 0:
-			c.owed = token
+			c.owed = t.answerChallenge(&m)
+		case c.older && m.Flags&flagOlder == 0: // an earlier release, or another incarnation
 		case token == c.oldToken:
 			p.source, *c = from, candidate{}
 			return
@@ -120,6 +126,35 @@ func (t *transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 	t.challenge(p, owner)
 	if c.answeredAt == 0 { // the peer may be reachable only at its configured address
 		t.returnToListed(p, t.now)
+	}
+}
+
+// flagOlder marks a challenge to an incarnation that looks older, whose number is the Data, and
+// that incarnation's response.
+const flagOlder = paxos.FlagValues
+
+// answerChallenge returns the response to a challenge. If that says that a higher incarnation of
+// this node has run, the acceptors first stop voting, and check whether it has voted (W5).
+func (t *transport) answerChallenge(m *paxos.Message) paxos.Message {
+	response := paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast, To: m.From,
+		Sequence: m.Sequence}
+	if m.Flags&flagOlder != 0 && len(m.Data) == 8 &&
+		paxos.Incarnation(binary.LittleEndian.Uint64(m.Data)) == t.id.incarnation {
+		t.superseded()
+		response.Flags |= flagOlder
+	}
+	return response
+}
+
+// recallAgain makes the durable acceptors repeat their rollback check. It drops the promises and
+// votes that wait for the disk.
+func (n *Node) recallAgain() {
+	for _, s := range n.localRoles {
+		if r, ok := s.role.(*acceptorRole); ok && r.durable != nil {
+			r.RecallAgain(n.net.retry)
+			r.durable.Held.Take(math.MaxUint64)
+			s.due = 0
+		}
 	}
 }
 
@@ -167,25 +202,25 @@ func (t *transport) challenge(p, owner *peer) {
 		c.due = t.now + t.holdTime(p)
 	}
 	if c.addr == p.addr() { // both incarnations may be there
-		t.ask(p, c.token, c.owed)
-		c.owed = 0
+		t.ask(p, c.token)
+		c.owed.Kind = 0
 		return
 	}
 	t.flushLane(l) // before the address of l.unknown changes
 	if !l.roamer.SetPeerAddr(l.unknown, c.addr) {
 		return
 	}
-	t.sendChallenge(p, l.unknown, c.token, c.owed)
+	t.sendChallenge(p, l.unknown, c.token)
 	t.flushLane(l) // before a reply to a caller changes it again
-	t.ask(p, c.oldToken, c.owed)
-	c.owed = 0
+	t.ask(p, c.oldToken)
+	c.owed.Kind = 0
 	if owner != nil {
-		t.ask(owner, 0, 0)
+		t.ask(owner, 0)
 	}
 }
 
 // ask sends a challenge to a peer's present address.
-func (t *transport) ask(p *peer, token, owed uint64) {
+func (t *transport) ask(p *peer, token uint64) {
 	if !p.isReachable() {
 		return
 	}
@@ -194,13 +229,14 @@ func (t *transport) ask(p *peer, token, owed uint64) {
 		p.unanswered, p.askedAt = 0, t.now
 	}
 	p.unanswered++
-	t.sendChallenge(p, p.builder.peer, token, owed)
+	t.sendChallenge(p, p.builder.peer, token)
 }
 
-// sendChallenge sends a challenge, and the response to owed unless that is 0, in a separate frame.
-// The frame is numbered in the peer's stream whatever its address, since the number is a nonce.
-func (t *transport) sendChallenge(p *peer, to dataplane.Peer, token, owed uint64) {
-	b := p.builder
+// sendChallenge sends a challenge, and the response that the candidate is owed, in a separate
+// frame. The frame is numbered in the peer's stream whatever its address, since the number is a
+// nonce.
+func (t *transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
+	b, c := p.builder, &p.candidate
 	if b.open {
 		t.closeFrame(b)
 	}
@@ -208,10 +244,15 @@ func (t *transport) sendChallenge(p *peer, to dataplane.Peer, token, owed uint64
 		return
 	}
 	b.frame.Peer, b.content = to, link.Probe // its loss is no congestion
-	b.w.Append(&paxos.Message{Kind: paxos.KindPath, Sequence: token})
+	m := paxos.Message{Kind: paxos.KindPath, Sequence: token}
+	if c.older && token != 0 {
+		m.Flags = flagOlder
+		m.Data = binary.LittleEndian.AppendUint64(t.links.ack[:0], uint64(c.incarnation))
+	}
+	b.w.Append(&m)
 	b.w.Append(&paxos.Message{Kind: paxos.KindPath}) // 0.2.0 answers only an empty Path
-	if owed != 0 {
-		b.w.Append(&paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast, Sequence: owed})
+	if c.owed.Kind != 0 && token != 0 {
+		b.w.Append(&c.owed)
 	}
 	t.closeFrame(b)
 }

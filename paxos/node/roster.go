@@ -158,7 +158,7 @@ func (m *follower) write(state *cluster.State) error {
 	if err != nil || !m.config.onHostDisk || config.PortOffset(v.file, v.status.Charter) != 0 {
 		return err
 	}
-	return storage.RelistFile(state.Dir(), v.status)
+	return storage.RelistFile(state, v.status)
 }
 
 // tickRoster follows a later roster, and runs the timers of discovery.

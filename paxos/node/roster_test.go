@@ -80,7 +80,7 @@ func withAndWithoutKey(t *testing.T, test func(t *testing.T, s *site)) {
 	}
 }
 
-// R5: a running client, and a replica that was off, learn of members that they never knew. Removed
+// G5: a running client, and a replica that was off, learn of members that they never knew. Removed
 // replicas say so. A disaster recovery then finds the present members.
 func TestEverybodyLearnsOfNewMembers(t *testing.T) {
 	withAndWithoutKey(t, func(t *testing.T, s *site) {
@@ -128,7 +128,7 @@ func (s *site) recoverMembers(all ...*started) {
 	s.awaitVoters(five, "4, 5", 4, 5)
 }
 
-// R4: all machines come back with each other's addresses, and the roster follows.
+// G4: all machines come back with each other's addresses, and the roster follows.
 func TestAllMachinesMove(t *testing.T) {
 	withAndWithoutKey(t, func(t *testing.T, s *site) {
 		all := s.foundThree()
@@ -153,7 +153,7 @@ func TestAllMachinesMove(t *testing.T) {
 	})
 }
 
-// R6: a machine waits until it is added, unless it has Join. That also brings back one that was
+// G6: a machine waits until it is added, unless it has Join. That also brings back one that was
 // removed, but only at its start.
 func TestJoin(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,7 @@ type transport struct {
 	oneMessage    bool // a frame has one message
 	voteDelay     paxos.Time
 	leaderTimeout paxos.Time // of the cluster file
+	retry         paxos.Time // likewise
 	thrifty       thrifty.Policy
 
 	local      []paxos.NodeID
@@ -48,9 +49,10 @@ type transport struct {
 	lastTail   tail
 	guard      *seal.Guard // nil: frames are not authenticated
 
-	random   func() uint64 // Config.Draw
-	notice   func(Notice)
-	counters *control.Counters
+	random     func() uint64 // Config.Draw
+	superseded func()        // see answerChallenge
+	notice     func(Notice)
+	counters   *control.Counters
 }
 
 // identity identifies this process in frame headers.
@@ -80,11 +82,11 @@ func (t *transport) init(c *Config, counters *control.Counters, resume func()) {
 		id: identity{cluster: paxos.Cluster(f.Cluster), group: paxos.Group(f.Group),
 			settings: paxos.Settings(f.Settings()), incarnation: paxos.Incarnation(c.Draw())},
 		now: c.Now, mtu: c.MTU, oneMessage: f.Batch == cluster.BatchOff, voteDelay: c.VoteDelay,
-		leaderTimeout: paxos.Time(f.Timing.LeaderTimeout),
-		links:         linkSet{due: math.MaxInt64, probe: make([]byte, c.MTU), resume: resume},
-		paths:         paths.NewTable(c.MTU, paxos.Time(f.Timing.Retry)),
-		pieces:        paths.NewPieces(c.MTU),
-		random:        c.Draw, notice: c.Notice, counters: counters,
+		leaderTimeout: paxos.Time(f.Timing.LeaderTimeout), retry: paxos.Time(f.Timing.Retry),
+		links:  linkSet{due: math.MaxInt64, probe: make([]byte, c.MTU), resume: resume},
+		paths:  paths.NewTable(c.MTU, paxos.Time(f.Timing.Retry)),
+		pieces: paths.NewPieces(c.MTU),
+		random: c.Draw, notice: c.Notice, counters: counters,
 	}
 	for _, port := range c.Ports {
 		t.ports = append(t.ports, newLane(port, c.MTU))

@@ -57,7 +57,7 @@ func New(c Config, kept *Status) (*Founder, error) {
 	if kept != nil && (kept.Phase >= Pinned || kept.Node(kept.ID).Address == c.Address) {
 		f.status.Identity = kept.Identity
 	}
-	if kept != nil && kept.Roster.Version != 0 { // its id is its own, wherever it runs (R4)
+	if kept != nil && kept.Roster.Version != 0 { // its id is its own, wherever it runs (G4)
 		f.status = kept.movedTo(c.Address)
 	} else if kept != nil && kept.Phase >= Pinned {
 		f.pin(kept.Charter)

@@ -80,7 +80,7 @@ func placeholder(id uint16) string { return fmt.Sprint("-", id) }
 
 // Adopt returns the status with a later roster. The node keeps its own address. If the roster does
 // not have this node, the result has none with its id or its address, so that Lists is false of it
-// from then on (R5). A client has ID 0.
+// from then on (G5). A client has ID 0.
 func (s Status) Adopt(r paxos.Roster) Status {
 	own, id := s.Node(s.ID), paxos.NodeID(s.ID)
 	switch e := r.Of(id); {
@@ -137,7 +137,7 @@ func Peek(text []byte) (id paxos.NodeID, cluster paxos.Cluster) {
 	return paxos.NodeID(field(" node=", 10) % paxos.MaxNodes), paxos.Cluster(field(" cluster=", 16))
 }
 
-// JoinPrefix begins the text of a question by which a node asks to be put on the roster (R6).
+// JoinPrefix begins the text of a question by which a node asks to be put on the roster (G6).
 const JoinPrefix = "join "
 
 // The goals of a node that asks to be put on the roster.

@@ -28,7 +28,7 @@ func founded(t *testing.T) Status {
 	return a.Status().Adopt(rosterOf(1, "1:1:a", "2:1:b", "3:1:c"))
 }
 
-// R5: whatever the roster, a node keeps its address and the founders, and can read its status
+// G5: whatever the roster, a node keeps its address and the founders, and can read its status
 // again.
 func TestAdopt(t *testing.T) {
 	first, long := founded(t), strings.Repeat("x", 200)
@@ -59,7 +59,7 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// R4: with a roster a list neither gives a node its id nor adds members.
+// G4: with a roster a list neither gives a node its id nor adds members.
 func TestListOnlySaysWhereToLook(t *testing.T) {
 	kept := founded(t)
 	for _, list := range [][]string{{"c", "b", "a"}, {"a"}, {"z", "y", "a", "x"}, {"b"}} {
@@ -75,7 +75,7 @@ func TestListOnlySaysWhereToLook(t *testing.T) {
 	}
 }
 
-// R6: an empty node asks for a place, and takes it once a majority has it.
+// G6: an empty node asks for a place, and takes it once a majority has it.
 func TestJoin(t *testing.T) {
 	member := founded(t)
 	f := start(t, listOf("a", "d"), "d", true)

@@ -110,13 +110,8 @@ func (p *Pin) Update(ending string, data []byte) error {
 
 // RelistFile gives the nodes of s to the copy of the cluster file in a state directory, which a
 // disaster recovery starts from.
-func RelistFile(dir string, s found.Status) error {
-	state, err := cluster.OpenFounded(dir)
-	if err != nil {
-		return err
-	}
-	defer state.Close()
-	p := &Pin{State: state}
+func RelistFile(state *cluster.State, s found.Status) error {
+	p := &Pin{State: state.Founded()}
 	text, err := p.read("toml")
 	if err != nil {
 		return err
