@@ -75,10 +75,10 @@ func TestWarningsFollowTheRoster(t *testing.T) {
 	for range samplesKept {
 		h.add(&control.Status{Seals: []control.SealStatus{peer(1, 7), peer(2, 5)}})
 	}
-	got := h.recent(&control.Status{Seals: []control.SealStatus{peer(2, 5), peer(4, 5), peer(5, 0)}})
-	if want := []control.SealStatus{peer(2, 0), peer(4, 5), peer(5, 0)}; !reflect.DeepEqual(
-		got.Seals, want) {
-		t.Errorf("got %+v, want %+v", got.Seals, want)
+	now := []control.SealStatus{peer(2, 5), peer(4, 5), peer(5, 0)}
+	want := []control.SealStatus{peer(2, 0), peer(4, 5), peer(5, 0)}
+	if got := h.recent(&control.Status{Seals: now}).Seals; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
