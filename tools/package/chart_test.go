@@ -17,11 +17,12 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-// These tests need no Kubernetes. `make kube` covers the hooks, and all that the chart looks up.
+// These tests need no Kubernetes. `make kube` covers the hooks, and the lookup of the Secret.
 
 const (
 	monitored = " --set serviceMonitor.enabled=true,alerts.enabled=true"
 	pod       = "StatefulSet kv-paxoskv spec template spec "
+	peerList  = "ConfigMap kv-paxoskv-peers data peers"
 )
 
 func helm(t *testing.T, line string) (string, error) {
@@ -53,7 +54,11 @@ func render(t *testing.T, flags string) map[string]any {
 		if kinds[kind] == nil {
 			kinds[kind] = map[string]any{}
 		}
-		kinds[kind].(map[string]any)[fmt.Sprint(field(object, "metadata name"))] = object
+		name := fmt.Sprint(field(object, "metadata name"))
+		if field(kinds[kind], name) != nil && strings.Contains(flags, "existingSecret") {
+			t.Errorf("%s %s is rendered twice", kind, name)
+		}
+		kinds[kind].(map[string]any)[name] = object
 	}
 	return kinds
 }
@@ -98,7 +103,7 @@ func TestChartLint(t *testing.T) {
 
 func TestChartDefaults(t *testing.T) {
 	release := render(t, "")
-	f, err := cluster.FromPeers(serveFlag(release, "--peers"))
+	f, err := cluster.FromPeers(field(release, peerList).(string))
 	must(t, err)
 	same(t, "node 3", f.Nodes[2].Address, "kv-paxoskv-2.kv-paxoskv-peers")
 	labels := field(release, "StatefulSet kv-paxoskv spec template metadata labels")
@@ -114,6 +119,36 @@ func TestChartDefaults(t *testing.T) {
 		"PrometheusRule":                                           nil,
 	} {
 		same(t, path, field(release, path), want)
+	}
+}
+
+// The replica count changes the list of peers, and restarts no pod. The value peers has no effect.
+func TestChartGrowth(t *testing.T) {
+	const template = "StatefulSet kv-paxoskv spec template"
+	three := render(t, "--set existingSecret=mine")
+	five := render(t, "--set existingSecret=mine,replicas=5")
+	same(t, "pods", field(five, template), field(three, template))
+	same(t, "peers", strings.Count(field(five, peerList).(string), ","), 4)
+	same(t, "with peers", render(t, "--set existingSecret=mine,peers=5"), three)
+	same(t, "as an upgrade", render(t, "--set existingSecret=mine,replicas=5 --is-upgrade"), five)
+}
+
+// Only the generated Secret may depend on what Kubernetes has: `helm template` looks up nothing.
+func TestChartLookups(t *testing.T) {
+	paths, err := filepath.Glob("chart/templates/*")
+	must(t, err)
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		must(t, err)
+		same(t, path, strings.Contains(string(text), "lookup "), filepath.Base(path) == "secret.yaml")
+	}
+}
+
+// A pod has a /tmp although its root is read-only. The user's own takes its place.
+func TestChartTmp(t *testing.T) {
+	for _, flags := range []string{"", "--set extraVolumeMounts[0].mountPath=/tmp"} {
+		mounts := fmt.Sprint(field(render(t, flags), pod+"containers 0 volumeMounts"))
+		same(t, mounts, strings.Count(mounts, "mountPath:/tmp"), 1)
 	}
 }
 
@@ -160,7 +195,7 @@ func TestChartMonitoring(t *testing.T) {
 
 func TestChartAFXDP(t *testing.T) {
 	release := render(t, "-f chart/values-afxdp.yaml")
-	f, err := cluster.FromPeers(serveFlag(release, "--peers"))
+	f, err := cluster.FromPeers(field(release, peerList).(string))
 	must(t, err)
 	same(t, "transport", f.Transport, cluster.TransportAFXDP)
 	same(t, "hostNetwork", field(release, pod+"hostNetwork"), true)
@@ -170,8 +205,7 @@ func TestChartRefusals(t *testing.T) {
 	for values, want := range map[string]string{
 		"resources.limits.memory=4gb": "is no size",
 		"replicas=8":                  "replicas",
-		"peers=2":                     "only 2 peers",
-		"peers=5":                     "once all 5 peers run",
+		"afxdp.macs={a,b}":            "only 2 MACs",
 	} {
 		_, err := helm(t, "template kv chart --set "+values)
 		_, complaint, _ := strings.Cut(fmt.Sprint(err), "Error: ")

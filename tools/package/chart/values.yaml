@@ -9,9 +9,8 @@ imagePullSecrets: []
 fullnameOverride: ""
 clusterDomain: cluster.local
 
-# The number of pods, and of those in --peers (0: the same). README.md says how to change them.
+# The number of pods. Raise it at any time. README.md says what to do before you lower it.
 replicas: 3
-peers: 0
 
 # A Secret of yours with `password` and `cluster.key`. Default: the chart generates one.
 existingSecret: ""

@@ -30,10 +30,10 @@ type clients struct {
 
 // tally has what happened during one step.
 type tally struct {
-	writes map[string]int // by host: answered on the present connection
-	broken map[string]int // by host: connections that have ended
-	waits  []span         // for the answer to each write
-	stalls []span         // of the machine
+	writes map[string]int     // by host: answered on the present connection
+	broken map[string][]error // by host: why connections have ended
+	waits  []span             // for the answer to each write
+	stalls []span             // of the machine
 }
 
 type span struct{ from, to time.Time }
@@ -45,7 +45,7 @@ func (c *clients) reset() tally {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.tally
-	c.tally = tally{writes: map[string]int{}, broken: map[string]int{}}
+	c.tally = tally{writes: map[string]int{}, broken: map[string][]error{}}
 	return old
 }
 
@@ -79,7 +79,7 @@ func (c *clients) push(conn *connection, host string) error {
 	defer c.mu.Unlock()
 	c.waits = append(c.waits, wait)
 	if err != nil {
-		c.broken[host]++
+		c.broken[host] = append(c.broken[host], fmt.Errorf("%s: %w", wait.to.Format(clock), err))
 		c.writes[host] = 0
 		return err
 	}

@@ -24,7 +24,7 @@ var config embed.FS
 
 const (
 	timeout = 3 * time.Minute // of each command and each wait
-	volumes = 16              // none is used twice
+	volumes = 20              // none is used twice
 	api     = "http://127.0.0.1:8001"
 )
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,11 +21,16 @@ const (
 	domain   = ".kv-paxoskv-peers.default.svc.cluster.local"
 	objects  = api + "/api/v1/namespaces/default/"
 	rollout  = "kubectl rollout status statefulset/kv-paxoskv"
+	admin    = "kubectl exec kv-paxoskv-0 -- wirepaxos admin "
+	socket   = "/run/wirepaxos/control"
+	clock    = "15:04:05.000"
 	pauseAim = 100 * time.Millisecond
 )
 
 var (
-	pods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2"} // nodes 1 to 3
+	// pods are those that the release has now, from node 1 on.
+	pods    = allPods[:3]
+	allPods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2", "kv-paxoskv-3", "kv-paxoskv-4"}
 	// The pods fit on a small machine, and a rollout waits no longer than this DNS needs.
 	release = fmt.Sprintf(" kv ./chart --set stopDelaySeconds=%d,resources.requests.memory=64Mi",
 		dnsSeconds)
@@ -38,11 +44,13 @@ type trial struct {
 
 func runSteps() error {
 	t := &trial{clients: clients{answered: map[string]int64{}}, addresses: map[string]string{}}
-	for _, part := range []func() error{t.install, t.restarts, loseAllVolumes, t.installAFXDP} {
+	for _, part := range []func() error{t.install, t.restarts, loseAllVolumes, applyRendered,
+		t.installAFXDP} {
 		err := part()
 		if err != nil {
 			state, _ := output("kubectl describe statefulsets,jobs,pods") // err tells more
-			return errors.Join(err, write("/var/log/describe.log", state))
+			status, _ := output(admin + "status " + socket)
+			return errors.Join(err, write("/var/log/describe.log", state+status))
 		}
 	}
 	say("passed")
@@ -70,7 +78,7 @@ func (t *trial) restarts() error {
 	t.reset()
 	go t.watchMachine(ctx)
 	go t.count(ctx, service)
-	for _, pod := range pods {
+	for _, pod := range allPods {
 		go t.count(ctx, pod+domain)
 	}
 	err := t.settle(pods)
@@ -88,6 +96,9 @@ func (t *trial) restarts() error {
 		{"rollout restart", true, restartAll},
 		{"delete one volume", false, deleteVolume},
 		{"helm upgrade", true, t.upgrade},
+		{"grow to five", false, grow},
+		{"shrink to three", false, shrink},
+		{"grow over kept volumes", false, grow},
 	} {
 		seen, err := t.step(step.do)
 		if err != nil {
@@ -95,7 +106,7 @@ func (t *trial) restarts() error {
 		}
 		pause, net := seen.pauses()
 		say("%-24s longest pause %3d ms at %s; %3d ms without the machine's stalls", step.name,
-			pause.length().Milliseconds(), pause.from.Format("15:04:05.000"), net.Milliseconds())
+			pause.length().Milliseconds(), pause.from.Format(clock), net.Milliseconds())
 		if step.planned {
 			longest = max(longest, pause.length())
 		}
@@ -127,9 +138,10 @@ func (t *trial) step(do func() ([]string, error)) (tally, error) {
 		if err == nil {
 			err = compare(list, answered)
 		}
-		n := seen.broken[pod+domain]
-		if n > 1 || n == 1 && !slices.Contains(replaced, pod) {
-			err = errors.Join(err, errors.New("it refused or dropped its client while it ran"))
+		ends := seen.broken[pod+domain]
+		if len(ends) > 1 || len(ends) == 1 && !slices.Contains(replaced, pod) {
+			err = errors.Join(err,
+				fmt.Errorf("it refused or dropped its client while it ran: %v", ends))
 		}
 		if err != nil {
 			return seen, fmt.Errorf("%s: %w", pod, err)
@@ -149,7 +161,8 @@ func (t *trial) settle(replaced []string) error {
 	err := eventually(func() error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if len(t.writes) <= len(pods) || slices.Min(slices.Collect(maps.Values(t.writes))) < 100 {
+		isSlow := func(pod string) bool { return t.writes[pod+domain] < 100 }
+		if t.writes[service] < 100 || slices.ContainsFunc(pods, isSlow) {
 			return fmt.Errorf("not all clients get answers: %v", t.writes)
 		}
 		return nil
@@ -215,11 +228,7 @@ func deleteVolume() ([]string, error) {
 }
 
 func (t *trial) upgrade() ([]string, error) {
-	err := run("helm upgrade" + release + ",replicas=5")
-	if err == nil || !strings.Contains(err.Error(), "cannot change at once") {
-		return nil, fmt.Errorf("the chart adds pods that the others do not list: %v", err)
-	}
-	err = run("helm upgrade"+release+",resources.limits.memory=1G", rollout)
+	err := run("helm upgrade"+release+",resources.limits.memory=1G", rollout)
 	if err != nil {
 		return nil, err
 	}
@@ -228,6 +237,47 @@ func (t *trial) upgrade() ([]string, error) {
 		err = fmt.Errorf("%v is not 33%% of the new memory limit", setting)
 	}
 	return pods, err
+}
+
+func grow() ([]string, error) { return allPods[3:], scale(5) }
+
+// shrink follows the chart's README. It keeps the volumes.
+func shrink() ([]string, error) {
+	err := run(admin+"members remove "+socket+" 5", admin+"members remove "+socket+" 4")
+	if err == nil {
+		err = scale(3)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, run("kubectl wait --timeout 1h --for delete pod " + strings.Join(allPods[3:], " "))
+}
+
+// scale changes the replica count, and nothing else.
+func scale(replicas int) error {
+	pods = allPods[:replicas]
+	err := run(fmt.Sprint("helm upgrade kv ./chart --reuse-values --set replicas=", replicas))
+	if err != nil {
+		return err
+	}
+	return awaitVoters(replicas)
+}
+
+// awaitVoters waits until the cluster has so many members, and all vote.
+func awaitVoters(replicas int) error {
+	return eventually(func() error {
+		var m control.MembersAnswer
+		list, err := output(admin + "members list --json " + socket)
+		if err == nil {
+			err = json.Unmarshal([]byte(list), &m)
+		}
+		hasNoVote := func(a control.MemberStatus) bool { return !a.Votes }
+		if err == nil && (len(m.Acceptors) != replicas || m.Changing ||
+			slices.ContainsFunc(m.Acceptors, hasNoVote)) {
+			err = fmt.Errorf("want %d voters:\n%s", replicas, list)
+		}
+		return err
+	})
 }
 
 // loseAllVolumes checks that pods do not bootstrap an empty store: the chart must set --no-found.
@@ -246,9 +296,36 @@ func loseAllVolumes() error {
 	})
 }
 
+// applyRendered founds a store without Helm's hooks, and lets it grow from one replica to three.
+func applyRendered() error {
+	say("helm uninstall, and helm template | kubectl apply: one replica, then three")
+	err := run("helm uninstall kv", "kubectl delete pvc --all")
+	if err == nil && run("kubectl get configmap kv-paxoskv-founded") == nil {
+		err = errors.New("the next installation may not found a store")
+	}
+	if err != nil {
+		return err
+	}
+	for _, replicas := range []int{1, 3} {
+		objects, err := output(fmt.Sprint("helm template", release,
+			",existingSecret=kv-paxoskv,replicas=", replicas)) // Helm has kept this Secret
+		err = errors.Join(err, write("/run/rendered.yaml", objects))
+		if err == nil {
+			err = run("kubectl apply -f /run/rendered.yaml", rollout)
+		}
+		if err == nil {
+			err = awaitVoters(replicas)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return run("kubectl delete --cascade=foreground -f /run/rendered.yaml")
+}
+
 // installAFXDP bootstraps a new store under the old name. Only one AF_XDP replica fits on a node.
 func (t *trial) installAFXDP() error {
-	say("helm uninstall, and install one replica with values-afxdp.yaml")
+	say("helm install one replica with values-afxdp.yaml")
 	nic := netlink.NewVeth(netlink.NewLinkAttrs())
 	nic.Name, nic.PeerName, nic.HardwareAddr = "eth1", "switch", net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	err := errors.Join(netlink.LinkAdd(nic), netlink.LinkSetUp(nic),
@@ -256,8 +333,7 @@ func (t *trial) installAFXDP() error {
 	if err != nil {
 		return err
 	}
-	err = run("helm uninstall kv", "kubectl delete pvc --all",
-		"kubectl label node node1 wirepaxos/nic=true",
+	err = run("kubectl delete pvc --all", "kubectl label node node1 wirepaxos/nic=true",
 		"kubectl label namespace default --overwrite pod-security.kubernetes.io/enforce=privileged",
 		"helm install"+release+",resources.requests.cpu=0,replicas=1,afxdp.macs={"+
 			nic.HardwareAddr.String()+"} -f chart/values-afxdp.yaml")

@@ -39,29 +39,6 @@ securityContext: {{ toJson .Values.securityContext }}
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
-{{/* The value of --peers. Its names have no domain, since all must fit into one frame. */}}
-{{- define "paxoskv.peers" -}}
-{{- $name := include "paxoskv.name" . }}
-{{- $replicas := int .Values.replicas }}
-{{- $peers := list }}
-{{- range until (int .Values.peers | default $replicas) }}
-  {{- $peers = append $peers (printf "%s-%d.%s-peers" $name . $name) }}
-{{- end }}
-{{- $peers = .Values.afxdp.macs | default $peers }}
-{{- if lt (len $peers) $replicas }}
-  {{- fail (printf "%d replicas, but only %d peers: raise peers, or add to afxdp.macs" $replicas (len $peers)) }}
-{{- end }}
-{{- if and .Release.IsInstall (gt (len $peers) $replicas) }}
-  {{- fail (printf "a store begins only once all %d peers run: set replicas to that" (len $peers)) }}
-{{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if and (ne (int .spec.replicas) $replicas) (ne (int (get .metadata.annotations "wirepaxos/peers")) (len $peers)) }}
-    {{- fail "replicas and peers cannot change at once: see \"Growing and shrinking\" in the chart's README.md" }}
-  {{- end }}
-{{- end }}
-{{- join "," $peers }}
-{{- end }}
-
 {{/* The value of --max-memory in bytes, or 0 without a memory limit. */}}
 {{- define "paxoskv.maxMemory" -}}
 {{- $limit := ((.Values.resources).limits).memory | default 0 | toString }}

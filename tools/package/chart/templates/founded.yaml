@@ -1,9 +1,7 @@
 {{- /*
 Once the store runs, a hook writes the ConfigMap that sets --no-found. A container reads it at each
 start, so no pod is restarted for it. An upgrade makes up for an installation that timed out.
-*/}}
-{{- $founded := lookup "v1" "ConfigMap" .Release.Namespace (print (include "paxoskv.name" .) "-founded") }}
-{{- if not $founded }}
+*/ -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -30,6 +28,21 @@ spec:
             requests: {cpu: 10m}
             limits: {memory: 64Mi}
 ---
+# A tool that runs hooks deletes this at once. One that does not, such as `kubectl apply`, creates
+# the next ConfigMap before the store exists. This one then stays, and lets the pods found it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "paxoskv.name" . }}-no-hooks
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "paxoskv.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade
+    helm.sh/hook-weight: "1" # after the Job
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  founded: "false"
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -41,10 +54,11 @@ metadata:
     helm.sh/hook-weight: "1" # after the Job
 data:
   founded: "true"
-{{- end }}
+{{- if not .Values.existingSecret }}
 ---
 # Helm does not uninstall hooks. This one replaces the ConfigMap and is then deleted, so that the
-# next installation may found a store.
+# next installation may found a store. Only Helm itself takes an object twice, and other tools need
+# existingSecret.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -54,3 +68,4 @@ metadata:
   annotations:
     helm.sh/hook: post-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}

@@ -1,13 +1,15 @@
+{{- /* The pod template must not depend on the number of replicas: a change restarts all pods. */}}
 {{- $name := include "paxoskv.name" . }}
-{{- $peers := include "paxoskv.peers" . -}}
+{{- $ownTmp := false }}
+{{- range .Values.extraVolumeMounts }}
+  {{- $ownTmp = or $ownTmp (eq (clean .mountPath) "/tmp") }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "paxoskv.labels" . | nindent 4 }}
-  annotations:
-    wirepaxos/peers: {{ splitList "," $peers | len | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
@@ -48,7 +50,8 @@ spec:
           {{- include "paxoskv.container" . | nindent 10 }}
           args:
             - serve
-            - --peers={{ $peers }}
+            - --peers=$(peers)
+            - --no-found=$(founded)
             - --state-dir=/var/lib/paxoskv
             - --key=/etc/paxoskv/cluster.key
             - --password-file=/etc/paxoskv/password
@@ -62,13 +65,15 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          envFrom: # the last wins: see founded.yaml
+            - configMapRef: {name: {{ $name }}-peers}
+            - configMapRef: {name: {{ $name }}-founded, optional: true}
+            - configMapRef: {name: {{ $name }}-no-hooks, optional: true}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            - name: PAXOSKV_NO_FOUND # see founded.yaml
-              valueFrom:
-                configMapKeyRef: {name: {{ $name }}-founded, key: founded, optional: true}
+            - {name: PAXOSKV_JOIN, value: "true"} # an older image would refuse the flag
           ports:
             - {name: redis, containerPort: 6379}
             - {name: read-only, containerPort: 6380}
@@ -92,6 +97,9 @@ spec:
             - {name: data, mountPath: /var/lib/paxoskv}
             - {name: secret, mountPath: /etc/paxoskv, readOnly: true}
             - {name: run, mountPath: /run/wirepaxos}
+            {{- if not $ownTmp }}
+            - {name: paxoskv-tmp, mountPath: /tmp}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -102,6 +110,8 @@ spec:
             defaultMode: 288 # 0440
         - name: run
           emptyDir: {medium: Memory}
+        - name: paxoskv-tmp
+          emptyDir: {}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

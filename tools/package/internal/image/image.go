@@ -50,7 +50,8 @@ func Programs(ctx context.Context, root, tag, path string, architectures ...stri
 		for folder := range writable {
 			err = errors.Join(err, os.MkdirAll(filepath.Join(tree, folder), 0o755))
 		}
-		err = errors.Join(err, os.WriteFile(filepath.Join(tree, "LICENSE"), license, 0o644))
+		err = errors.Join(err, os.Mkdir(filepath.Join(tree, "tmp"), 0o755),
+			os.WriteFile(filepath.Join(tree, "LICENSE"), license, 0o644))
 		if err != nil {
 			return err
 		}
@@ -141,6 +142,8 @@ func archive(folder string) ([]byte, error) {
 			h := &tar.Header{Typeflag: tar.TypeDir, Name: path + "/", Mode: 0o755}
 			if writable[path] {
 				h.Uid, h.Gid, h.Mode = user, user, 0o700
+			} else if path == "tmp" {
+				h.Mode = 0o1777
 			}
 			return w.WriteHeader(h)
 		}

@@ -37,7 +37,8 @@ func tinyRepository(t *testing.T) string {
 	return root
 }
 
-// The archive is a valid OCI image with both programs for both architectures, and not run by root.
+// The archive is a valid OCI image with both programs and a /tmp for both architectures. It is not
+// run by root.
 func TestLongImage(t *testing.T) {
 	root, out := tinyRepository(t), t.TempDir()
 	must(0, Programs(t.Context(), root, "localhost/wirepaxos:1", out+"/a.tar", "arm64", "amd64"))
@@ -50,7 +51,7 @@ func TestLongImage(t *testing.T) {
 	index := must(top.ImageIndex(named.Digest))
 	must(0, validate.Index(index))
 	machines := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
-	programs := 0
+	programs, tmps := 0, 0
 	for _, m := range must(index.IndexManifest()).Manifests {
 		image := must(index.Image(m.Digest))
 		config := must(image.ConfigFile()).Config
@@ -63,6 +64,9 @@ func TestLongImage(t *testing.T) {
 			if (h.Uid == user) != strings.HasPrefix(filepath.Clean(h.Name), "var/lib/") {
 				t.Errorf("%s belongs to %d", h.Name, h.Uid)
 			}
+			if filepath.Clean(h.Name) == "tmp" && h.Mode == 0o1777 {
+				tmps++
+			}
 			if h.Typeflag == tar.TypeReg && h.Mode == 0o755 {
 				programs++
 				f := must(elf.NewFile(bytes.NewReader(must(io.ReadAll(files)))))
@@ -72,8 +76,8 @@ func TestLongImage(t *testing.T) {
 			}
 		}
 	}
-	if programs != 4 {
-		t.Errorf("%d programs, want two for each architecture", programs)
+	if programs != 4 || tmps != 2 {
+		t.Errorf("%d programs and %d /tmp, want two and one for each architecture", programs, tmps)
 	}
 }
 
