@@ -36,15 +36,12 @@ type Client struct {
 	wake     chan struct{} // of the client's goroutine
 
 	waking  atomic.Int32 // calls of Submit that have their outcome, and have not returned
-	spinAt  int64        // no driver spins before; belongs to the driver
+	spinner spinner      // belongs to the driver
 	ended   []*pending   // belongs to the driver
 	largest int          // command that fits a frame
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
-
-// spinNs is how long a driver polls before it sleeps, if answers come that soon.
-const spinNs = 250_000
 
 // Submit applies a command once on all replicas, and returns the result. It retries until ctx
 // ends, also across a failover. An error is ErrNotApplied, ErrUnknown or ErrResultLost, and says
@@ -132,36 +129,34 @@ func (c *Client) drive(ended func() bool) {
 		switch {
 		case work > 0:
 			worked = now
-		case now-worked < spinNs && c.caller.Latency() < spinNs && now >= c.spinAt, !c.port.Arm():
-			c.yield(now)
+		case now-worked < spinNs && c.caller.Latency() < spinNs && now >= c.spinner.resumeAt,
+			!c.port.Arm():
+			c.mu.Unlock()
+			c.spinner.yield()
+			c.mu.Lock()
 		default:
+			c.spinner.end()
 			c.sleep(now)
 		}
 	}
+	c.spinner.end()
 	c.driven = false
 	c.released.Broadcast()
 	c.alert()
 }
+
+// gatherNs bounds the time in gather.
+const gatherNs = 30_000
 
 // gather lets the goroutines that were woken add their next commands, so that they share frames.
 func (c *Client) gather() {
 	if c.waking.Load() == 0 {
 		return
 	}
+	c.spinner.end()
 	c.mu.Unlock()
-	for end := dataplane.Now() + spinNs; c.waking.Load() > 0 && dataplane.Now() < end; {
+	for end := dataplane.Now() + gatherNs; c.waking.Load() > 0 && dataplane.Now() < end; {
 		runtime.Gosched()
-	}
-	c.mu.Lock()
-}
-
-// yield lets other threads run. A CPU-bound one keeps the core for its whole time slice, whereas a
-// wake-up would preempt it. So a slow yield suspends spinning. It releases c.mu meanwhile.
-func (c *Client) yield(now int64) {
-	c.mu.Unlock()
-	_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
-	if took := dataplane.Now() - now; took > 4*spinNs {
-		c.spinAt = now + min(16*took, 1e9)
 	}
 	c.mu.Lock()
 }
@@ -193,6 +188,7 @@ func (c *Client) finish() (calls int) {
 	clear(c.caller.Ended)
 	c.caller.Ended = c.caller.Ended[:0]
 	if len(c.ended) > 0 {
+		c.spinner.end()
 		c.mu.Unlock()
 		for _, p := range c.ended {
 			c.report(p)
