@@ -38,8 +38,9 @@ func (b *bed) admin(args ...string) (status int, out, errors string) {
 func TestAdminHandover(t *testing.T) {
 	t.Parallel()
 	b, leader, other := newLeaderBed(t)
+	asked := b.nodes[leader].Socket // the second time it is a follower
 	for range 2 {
-		status, out, errors := b.admin("handover", b.nodes[leader].Socket, fmt.Sprint(other))
+		status, out, errors := b.admin("handover", asked, fmt.Sprint(other))
 		if status != 0 || !strings.HasPrefix(out, fmt.Sprintf("node %d leads by ballot ", other)) ||
 			errors != "" {
 			t.Fatalf("status %d: %q %q", status, out, errors)
@@ -74,10 +75,8 @@ func TestAdminHandoverRefused(t *testing.T) {
 		{leader, "77", "no proposer 77: choose from proposer 4, 5"},
 		{leader, "x", `"x" is no node id`},
 		{leader, "", "takes one word"},
-		{other, fmt.Sprint(leader),
-			fmt.Sprintf("proposer %d does not lead, node %d does: ask the process of node %d",
-				other, leader, leader)},
-		{1, "4", "no proposer runs in this process"},
+		{other, fmt.Sprint(leader), "leads already"}, // the leader's answer
+		{1, fmt.Sprint(leader), "leads already"},
 	} {
 		status, out, errors := b.admin("handover", b.nodes[c.at].Socket, c.to)
 		if status != 1 || out != "" || strings.Count(errors, "\n") != 1 ||
@@ -92,6 +91,12 @@ func TestAdminHandoverRefused(t *testing.T) {
 	}
 	if now := b.status(leader).Proposers[0]; now.Ballot != led || !now.Leads {
 		t.Errorf("it led by %s, now %+v", led, now)
+	}
+	b.kill(other)
+	b.kill(leader)
+	if status, _, errors := b.admin("handover", b.nodes[1].Socket, "4"); status != 1 ||
+		!strings.Contains(errors, "no proposer runs in this process, and no leader answers it") {
+		t.Errorf("without proposers: status %d: %q", status, errors)
 	}
 }
 

@@ -3,7 +3,9 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +20,7 @@ func newChange(group *uint16, use, short string, nodes int,
 		RunE: func(_ *cobra.Command, args []string) error {
 			sockets := args[:len(args)-nodes]
 			leaves, joins := pick(args[len(sockets):])
+			warnOfExtraNodes(sockets)
 			m, err := control.ChangeMembers(sockets, *group, leaves, joins,
 				func(waits string) { fmt.Fprintln(os.Stderr, waits) })
 			if err != nil {
@@ -28,13 +31,27 @@ func newChange(group *uint16, use, short string, nodes int,
 		}}
 }
 
+// warnOfExtraNodes warns of each word among several sockets that looks like a node. A socket that
+// does not answer is skipped in silence.
+func warnOfExtraNodes(sockets []string) {
+	for _, word := range sockets[1:] {
+		_, err := os.Stat(word)
+		if err != nil && !strings.Contains(word, "/") {
+			warn("%s is no socket, and is ignored: each node needs a command of its own", word)
+		}
+	}
+}
+
 // printChange prints the outcome of a change, and what is left to do.
 func printChange(m *control.MembersAnswer) {
+	isVoter := func(a control.MemberStatus) bool { return a.ID == m.Added && a.Votes }
 	switch {
 	case m.Removed:
 		fmt.Printf("node %d has left the cluster: stop it for good\n", m.Node)
 	case m.Added == 0:
 		fmt.Println(m)
+	case slices.ContainsFunc(m.Acceptors, isVoter):
+		fmt.Printf("node %d is a voter already\n", m.Added)
 	default:
 		fmt.Printf("node %d is a member, and votes once it has caught up. Start it on its machine, "+
 			"with the key and the other flags of the members and:\n", m.Added)

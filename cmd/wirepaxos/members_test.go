@@ -190,9 +190,8 @@ func TestMembersRefused(t *testing.T) {
 		{leader, "remove 77", "no acceptor 77: choose from acceptor 1, 2, 3, 9"},
 		{leader, "remove x", `"x" is no node id`},
 		{leader, "replace 1 2", "acceptor 2 votes already"},
-		{follower, "remove 1",
-			fmt.Sprintf("node %d leads, and runs in none of these processes", leader)},
-		{1, "remove 1", "no proposer runs in this process"},
+		{follower, "add 9", "acceptor 9 does not answer: start it first"}, // the leader's answer
+		{1, "replace 1 2", "acceptor 2 votes already"},
 	} {
 		name, nodes, _ := strings.Cut(c.args, " ")
 		args := append([]string{"members", name, b.nodes[c.at].Socket}, strings.Fields(nodes)...)

@@ -11,13 +11,22 @@ import (
 	"testing"
 )
 
-// commit is the last release, 0.2.0.
-const commit = "47efc6e96bedf2159a99fe9d9c6f4c71a613ec59"
+// release is the commit of the last release, 0.2.0.
+const release = "47efc6e96bedf2159a99fe9d9c6f4c71a613ec59"
+
+// BeforeRoster is a commit that has --peers, and keeps no addresses in the log.
+const BeforeRoster = "6aee49e4411751cba0052f9f1b5421b6592bcd5d"
 
 // Build builds a program of the release, "wirepaxos" or "paxoskv", and returns its path. The
 // program is removed when the test ends. Build skips the test if the history lacks the release, as
 // in a shallow clone.
 func Build(t testing.TB, program string) string {
+	t.Helper()
+	return BuildAt(t, release, program)
+}
+
+// BuildAt is Build for another commit.
+func BuildAt(t testing.TB, commit, program string) string {
 	t.Helper()
 	// The caller may be in a nested module. The main module is the top of the repository.
 	root := strings.TrimSpace(string(run(t,
