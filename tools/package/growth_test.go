@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,14 +45,34 @@ func (m *machines) install() string {
 func (m *machines) handOver(to int) {
 	m.t.Helper()
 	m.eventually(fmt.Sprintf("node %d leads", to), func() bool {
-		leader := max(1, m.leader(nodeSocket, 1, 2, 3, 4, 5))
-		_, _ = m.try(leader, fmt.Sprintf("wirepaxos admin handover %s %d",
-			forNode(nodeSocket, leader), to))
-		return leader == to
+		_, _ = m.try(1, fmt.Sprint("wirepaxos admin handover ", nodeSocket, " ", to))
+		return m.leader(nodeSocket, to) == to
 	})
 }
 
-// A cluster is installed, grows and shrinks as the runbook says, while client 4 submits values.
+// insist repeats an admin command on machine 1, since the leader may change meanwhile.
+func (m *machines) insist(line string) (out string) {
+	m.t.Helper()
+	m.eventually(line, func() bool {
+		var err error
+		out, err = m.try(1, line)
+		return err == nil
+	})
+	return out
+}
+
+// join runs a command that adds a machine, and starts that machine with the printed list.
+func (m *machines) join(id int, add, start string) {
+	m.t.Helper()
+	_, flags, _ := strings.Cut(m.insist(add), "--peers ")
+	list, _, _ := strings.Cut(flags, " ")
+	m.do(id, "echo WIREPAXOS_PEERS="+list+" > /etc/wirepaxos/node-1.env",
+		"echo WIREPAXOS_NO_FOUND=true >> /etc/wirepaxos/node-1.env",
+		strings.Replace(start, "@4", "@1", 1))
+}
+
+// A cluster is installed, grows, shrinks and replaces a machine as the runbook says, while client 4
+// submits values.
 func TestLongGrowAndShrink(t *testing.T) {
 	m := newMachines(t, "grow", 7, netlab.HostSpec{})
 	client := m.install() + " --duration 1h --rate 200 --control /run/client"
@@ -69,56 +88,32 @@ func TestLongGrowAndShrink(t *testing.T) {
 		from := delivered()
 		m.eventually("values go on", func() bool { return delivered() > from+20 })
 	}
-	copyFlags := func(to int) {
-		flags, err := os.ReadFile(m.path(1, "etc/wirepaxos/node-1.env"))
-		must(t, err)
-		must(t, os.WriteFile(m.path(to, forNode("etc/wirepaxos/node-1.env", to)), flags, 0o644))
-	}
-	// atLeader repeats a change of the members, since the leader may change meanwhile.
-	atLeader := func(line string, voting ...int) {
-		t.Helper()
-		m.eventually(line, func() bool {
-			leader := m.leader(nodeSocket, 1, 2, 3, 4, 5)
-			_, err := m.try(max(1, leader), forNode(line, leader))
-			return err == nil
-		})
-		m.vote(nodeSocket, voting...)
-		goesOn()
-	}
 	goesOn()
 
-	grow := manualLines(t, "RUNBOOK.md", "## Growing from three to five", 6)
-	for id := 1; id <= 3; id++ {
-		m.do(id, grow[:3]...)
-		m.vote(nodeSocket, 1, 2, 3)
-	}
-	goesOn()
-	_ = m.end("wirepaxos@7", syscall.SIGTERM) // an interrupted client says so by its status
-	m.start(7, "", strings.Replace(client, "MAC3", "MAC3,MAC4,MAC5", 1))
-	goesOn()
+	grow := manualLines(t, "RUNBOOK.md", "## Growing from three to five", 3)
 	for id := 4; id <= 5; id++ {
-		copyFlags(id)
-		m.do(id, strings.Replace(grow[3], "@4", "@1", 1))
+		m.join(id, grow[id-4], grow[2])
 	}
-	atLeader(grow[4], 1, 2, 3, 4)
-	atLeader(grow[5], 1, 2, 3, 4, 5)
+	m.vote(nodeSocket, 1, 2, 3, 4, 5)
 	m.handOver(5)
 	m.do(1, "systemctl disable wirepaxos@1")
 	m.do(3, "systemctl disable wirepaxos@1") // a majority needs both new nodes
 	goesOn()
-	m.do(1, grow[2])
-	m.do(3, grow[2])
+	m.do(1, "systemctl start wirepaxos@1")
+	m.do(3, "systemctl start wirepaxos@1")
 	m.vote(nodeSocket, 1, 2, 3, 4, 5)
 
-	remove := manualLines(t, "RUNBOOK.md", "## Removing a node", 4)
-	atLeader(remove[0], 1, 3, 4, 5)
+	remove := manualLines(t, "RUNBOOK.md", "## Removing a node", 2)
+	m.insist(remove[0])
+	m.vote(nodeSocket, 1, 3, 4, 5)
 	m.do(2, remove[1])
-	for _, id := range []int{1, 3, 4, 5} {
-		m.do(id, remove[2:]...)
-		m.vote(nodeSocket, 1, 3, 4, 5)
-	}
 	goesOn()
-	m.sh(6, "wirepaxos client --interface eth1 --peers MAC1,3=MAC3,MAC4,MAC5 --id 5")
+
+	m.join(6, strings.Replace(manualLines(t, "RUNBOOK.md", "## A replaced machine", 1)[0], "2 MAC4",
+		"3 MAC6", 1), grow[2])
+	m.vote(nodeSocket, 1, 4, 5, 6)
+	goesOn()
+	m.sh(2, "wirepaxos client --interface eth1 --peers MAC1,MAC4,MAC5 --id 5")
 }
 
 // A store is refused on the queue of a node, and runs beside it as the runbook says. A cluster
@@ -146,9 +141,8 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 	}
 }
 
-// Machine 4 takes the name of machine 2, as the runbook says. There is no key, and no restart.
+// Machine 4 takes the name of machine 2, which needs no command, no key and no restart.
 func TestLongReplacedMachine(t *testing.T) {
-	line := manualLines(t, "RUNBOOK.md", "## A replaced machine", 1)[0]
 	m := newMachines(t, "swap", 4, netlab.HostSpec{})
 	t.Parallel()
 	const list = "echo WIREPAXOS_PEERS=kv1.example,kv2.example,kv3.example > /etc/wirepaxos/node-1.env"
@@ -161,7 +155,7 @@ func TestLongReplacedMachine(t *testing.T) {
 	for id := 1; id <= 4; id++ {
 		m.sh(id, "sed -i '/kv2/d; s/kv4/kv2/' /etc/hosts")
 	}
-	m.do(4, forNode(list, 2), line)
+	m.do(4, forNode(list, 2), "systemctl start wirepaxos@2")
 	m.eventually("the new machine votes", func() bool {
 		s := m.status(4, forNode(nodeSocket, 2))
 		return s.Cluster == before.Cluster && s.Acceptors[0].Why == "" &&

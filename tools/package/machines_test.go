@@ -220,7 +220,7 @@ func (m *machines) vote(socket string, ids ...int) {
 				return false
 			}
 		}
-		all := m.status(m.leader(socket, 1, 2, 3, 4, 5), socket).Proposers
+		all := m.status(m.leader(socket, ids...), socket).Proposers
 		return len(all) > 0 && all[0].Leads && all[0].Members.AllVote() &&
 			voters(all[0].Members) == len(ids)
 	})
