@@ -12,7 +12,7 @@ import (
 // before it does the work. Local reads have a budget at every feature level.
 //
 // Costs must be deterministic, so they may depend only on the request and the replicated state.
-// They must not depend on capacities, tree shapes, list sort keys, whether a string is packed or
+// They must not depend on capacities, tree shapes, list sort keys, whether a value is packed or
 // shared with a snapshot, the script cache, subscribers, or the number of comparisons in a sort.
 
 // work is an amount of time and memory.
@@ -174,17 +174,20 @@ func (c *call) allowance() work {
 	case "eval", "evalsha", "eval_ro", "evalsha_ro":
 		return work{}
 	}
-	seen := map[*entry]int{}
+	seen, shown := map[slot]int{}, new(view)
 	for _, key := range c.command.Keys(c.args) {
-		// Whether a small string has an entry differs between replicas.
-		e := keys.get(borrow(key)).entry()
-		if e == nil || isSmallText(e.value) {
+		s := keys.get(borrow(key))
+		if !s.exists() {
 			continue
 		}
-		seen[e]++
-		switch seen[e] {
+		v := shown.valueOf(s)
+		if isSmallText(v) {
+			continue
+		}
+		seen[s]++
+		switch seen[s] {
 		case 1:
-			elements, bytes = elements+elementsOf(e.value), bytes+e.value.size()
+			elements, bytes = elements+elementsOf(v), bytes+v.size()
 		case 3: // a key given three times: the work may not be linear in its size
 			return work{}
 		}

@@ -161,14 +161,10 @@ func (f *frozen) export(out io.Writer) error {
 		streams = s.kind() == "stream"
 		return !streams
 	})
-	w := rdb.NewWriter(out, streams, time.Now())
+	w, shown := rdb.NewWriter(out, streams, time.Now()), new(view)
 	f.eachAlive(func(database int, s slot) bool {
 		k := rdb.Key{Database: database, Name: s.key(), Deadline: s.expiry().unixMs}
-		if e := s.entry(); e != nil {
-			k.Value = exported(e.value, nil)
-		} else {
-			k.Value = rdb.Value{Kind: "string", Text: s.packed().content()}
-		}
+		k.Value = exported(shown.valueOf(s), nil)
 		return w.Write(&k) == nil // Close returns the error
 	})
 	return w.Close()
@@ -198,13 +194,13 @@ func exported(v value, c *call) rdb.Value {
 	case *text:
 		out.Text = v.bytes
 	case *list:
-		v.elements.Scan(func(e element) bool { return add(e.text) })
+		v.each(add)
 	case *set:
 		v.each(add)
 	case *hash:
 		v.fields.each(func(field, value string) bool { return add(field) && add(value) })
 	case *zset:
-		v.order.Scan(func(s scored) bool {
+		v.each(func(s scored) bool {
 			out.Scores = append(out.Scores, s.score)
 			return add(s.member)
 		})

@@ -45,7 +45,7 @@ func removeElements[T interface {
 	removed := 0
 	if exists(v) {
 		for _, element := range c.args[2:] {
-			if v.remove(string(element)) {
+			if v.remove(borrow(element)) {
 				removed++
 			}
 		}

@@ -30,11 +30,13 @@ type hash struct {
 	bytes  int // of fields and their values
 }
 
-func newHash() *hash         { return &hash{fields: newDict[string]()} }
-func (*hash) kind() string   { return "hash" }
-func (h *hash) len() int     { return h.fields.len() }
-func (h *hash) size() int    { return h.bytes + treeSize + h.len()*itemSize }
-func (h *hash) clone() value { return &hash{h.fields.copy(), h.bytes} }
+func newHash() *hash                 { return new(hash) }
+func (*hash) kind() string           { return "hash" }
+func (*hash) packedKind() packedKind { return packedHash }
+func (h *hash) content() []byte      { return h.fields.small }
+func (h *hash) len() int             { return h.fields.len() }
+func (h *hash) size() int            { return h.bytes + treeSize + h.len()*itemSize }
+func (h *hash) clone() value         { return &hash{h.fields.copy(), h.bytes} }
 
 func (h *hash) save(w *encoder) {
 	w.number(uint64(h.len()))
@@ -48,14 +50,17 @@ func (h *hash) save(w *encoder) {
 func loadHash(d *decoder) value {
 	h := newHash()
 	for n := d.number(); n > 0 && !d.failed; n-- {
-		field := string(d.bytes())
-		h.set(field, string(d.bytes()))
+		field := lent(d.bytes())
+		h.set(field, lent(d.bytes()))
 	}
 	return h
 }
 
 // set reports whether the field is new.
 func (h *hash) set(field, value string) (isNew bool) {
+	if h.fields.reserve(len(field) + len(value)) {
+		field, value = kept(field), kept(value)
+	}
 	old, replaced := h.fields.set(field, value)
 	if !replaced {
 		h.bytes += len(field)
@@ -78,7 +83,7 @@ var noHash = newHash()
 func hasField(c *call) error {
 	h, err := findOr(c, c.args[1], noHash)
 	if err == nil {
-		_, ok := h.fields.get(string(c.args[2]))
+		_, ok := h.fields.get(borrow(c.args[2]))
 		c.out.Bool(ok)
 	}
 	return err
@@ -93,7 +98,7 @@ func getField(c *call) error {
 }
 
 func (c *call) replyField(h *hash, field []byte) {
-	if value, ok := h.fields.get(string(field)); ok {
+	if value, ok := h.fields.get(borrow(field)); ok {
 		c.out.Text(value)
 	} else {
 		c.out.Null()
@@ -139,7 +144,7 @@ func getAllFields(c *call) error {
 func fieldLength(c *call) error {
 	h, err := findOr(c, c.args[1], noHash)
 	if err == nil {
-		value, _ := h.fields.get(string(c.args[2]))
+		value, _ := h.fields.get(borrow(c.args[2]))
 		c.out.Int(int64(len(value)))
 	}
 	return err
@@ -156,7 +161,7 @@ func setFields(c *call) error {
 	}
 	created := 0
 	for i := 2; i < len(c.args); i += 2 {
-		if h.set(string(c.args[i]), string(c.args[i+1])) {
+		if h.set(lent(c.args[i]), lent(c.args[i+1])) {
 			created++
 		}
 	}
@@ -169,7 +174,7 @@ func setFields(c *call) error {
 }
 
 func setNewField(c *call) error {
-	field := string(c.args[2])
+	field := lent(c.args[2])
 	h, err := findOr(c, c.args[1], noHash)
 	if err != nil {
 		return err
@@ -180,7 +185,7 @@ func setNewField(c *call) error {
 		if err != nil {
 			return err
 		}
-		h.set(field, string(c.args[3]))
+		h.set(field, lent(c.args[3]))
 	}
 	c.out.Bool(!exists)
 	return nil
@@ -196,7 +201,7 @@ func incrementField(c *call) error {
 		return err
 	}
 	var old int64
-	if value, ok := h.fields.get(string(c.args[2])); ok {
+	if value, ok := h.fields.get(borrow(c.args[2])); ok {
 		old, err = parseInt([]byte(value[:min(len(value), maxIntLen+1)]))
 		if err != nil {
 			return errors.New("ERR hash value is not an integer")
@@ -222,7 +227,7 @@ func incrementFieldByFloat(c *call) error {
 	if err != nil {
 		return err
 	}
-	value, ok := h.fields.get(string(c.args[2]))
+	value, ok := h.fields.get(borrow(c.args[2]))
 	if !ok {
 		value = "0"
 	}
@@ -241,7 +246,7 @@ func incrementFieldByFloat(c *call) error {
 func (c *call) storeField(value string) error {
 	h, err := edit(c, c.args[1], newHash)
 	if err == nil {
-		h.set(string(c.args[2]), value)
+		h.set(lent(c.args[2]), value)
 	}
 	return err
 }
@@ -255,11 +260,11 @@ func randomFields(c *call) error {
 	if err != nil {
 		return err
 	}
-	replySample(c, d, h.fields, c.out.Text, func(value string) int { return len(value) })
+	replySample(c, d, &h.fields, c.out.Text, func(value string) int { return len(value) })
 	return nil
 }
 
 func scanFields(c *call) error {
-	return scanElements(c, func(h *hash) dict[string] { return h.fields },
+	return scanElements(c, func(h *hash) *dict[string] { return &h.fields },
 		func(value string) string { return value })
 }

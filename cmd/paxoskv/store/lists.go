@@ -2,9 +2,8 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 var listCommands = []Command{
@@ -32,106 +31,6 @@ var listCommands = []Command{
 	{"rpushx", -3, Writes | MayGrow | Fast, 1, 1, 1, pushElements},
 }
 
-// list is the value of a list.
-type list struct {
-	elements *btree.BTreeG[element]
-	bytes    int // of the elements
-}
-
-// element is a list item. Its mark is an internal sort key.
-type element struct {
-	mark int64
-	text string
-}
-
-// markGap is the distance between the sort keys of two elements, so that others fit in between.
-const markGap = 1 << 20
-
-func newList() *list {
-	return &list{elements: newOrdered(func(a, b element) bool { return a.mark < b.mark })}
-}
-
-func (*list) kind() string   { return "list" }
-func (l *list) len() int     { return l.elements.Len() }
-func (l *list) size() int    { return l.bytes + treeSize + l.len()*itemSize }
-func (l *list) clone() value { return &list{l.elements.Copy(), l.bytes} }
-
-func (l *list) save(w *encoder) {
-	w.number(uint64(l.len()))
-	l.elements.Scan(func(e element) bool {
-		w.text(e.text)
-		return true
-	})
-}
-
-func loadList(d *decoder) value {
-	l := newList()
-	for n := d.number(); n > 0 && !d.failed; n-- {
-		l.insert(l.len(), string(d.bytes()))
-	}
-	return l
-}
-
-// insert inserts an element before the given index.
-func (l *list) insert(place int, text string) {
-	before, hasBefore := l.elements.GetAt(place - 1)
-	after, hasAfter := l.elements.GetAt(place)
-	var mark int64
-	switch {
-	case hasBefore && hasAfter:
-		mark = before.mark + (after.mark-before.mark)/2
-	case hasBefore:
-		mark = before.mark + markGap
-	case hasAfter:
-		mark = after.mark - markGap
-	}
-	if hasBefore && mark <= before.mark || hasAfter && mark >= after.mark {
-		l.spread()
-		l.insert(place, text)
-		return
-	}
-	l.elements.Set(element{mark, text})
-	l.bytes += len(text)
-}
-
-// spread renumbers all sort keys once a gap is exhausted.
-func (l *list) spread() {
-	spread, mark := newList(), int64(0)
-	l.elements.Scan(func(e element) bool {
-		spread.elements.Set(element{mark, e.text})
-		mark += markGap
-		return true
-	})
-	l.elements = spread.elements
-}
-
-// push adds an element at the end, or at the beginning.
-func (l *list) push(atEnd bool, text string) {
-	if atEnd {
-		l.insert(l.len(), text)
-	} else {
-		l.insert(0, text)
-	}
-}
-
-// pop removes the last element, or the first.
-func (l *list) pop(atEnd bool) string {
-	pop := l.elements.PopMin
-	if atEnd {
-		pop = l.elements.PopMax
-	}
-	e, _ := pop()
-	l.bytes -= len(e.text)
-	return e.text
-}
-
-// popTo removes the last element, or the first, and writes it.
-func (l *list) popTo(out *Replies, atEnd bool) scored {
-	text := l.pop(atEnd)
-	out.Text(text)
-	return scored{member: text}
-}
-
 // noList stands for the list of a key that is not there. It is never changed.
 var noList = newList()
 
@@ -148,7 +47,7 @@ func pushElements(c *call) error {
 		l = noList
 	default:
 		for _, text := range c.args[2:] {
-			l.push(name[0] == 'r', string(text))
+			l.push(name[0] == 'r', lent(text))
 		}
 	}
 	c.out.Int(int64(l.len()))
@@ -166,8 +65,8 @@ func getElements(c *call) error {
 	}
 	from, to := window(first, last, l.len())
 	c.out.Array(to - from)
-	visit(l.elements, from, to, false, func(e element) bool {
-		c.out.Text(e.text)
+	l.visit(from, to, false, func(text string) bool {
+		c.out.Text(text)
 		return true
 	})
 	return nil
@@ -192,8 +91,7 @@ func getElement(c *call) error {
 		return err
 	}
 	if place, ok := l.place(index); ok {
-		e, _ := l.elements.GetAt(place)
-		c.out.Text(e.text)
+		c.out.Text(l.at(place))
 	} else {
 		c.out.Null()
 	}
@@ -221,9 +119,7 @@ func setElement(c *call) error {
 		return err
 	}
 	c.unshare(l, 1)
-	old, _ := l.elements.GetAt(place)
-	l.elements.Set(element{old.mark, string(c.args[3])})
-	l.bytes += len(c.args[3]) - len(old.text)
+	l.set(place, lent(c.args[3]))
 	c.out.Simple("OK")
 	return nil
 }
@@ -257,7 +153,7 @@ func insertElement(c *call) error {
 		return err
 	}
 	c.unshare(l, 1)
-	l.insert(place+behind, string(c.args[4]))
+	l.insert(place+behind, lent(c.args[4]))
 	c.out.Int(int64(l.len()))
 	return nil
 }
@@ -265,9 +161,9 @@ func insertElement(c *call) error {
 // search returns the index of the first element equal to text, or -1.
 func (l *list) search(c *call, text string) int {
 	place, found := -1, false
-	l.elements.Scan(func(e element) bool {
+	l.each(func(element string) bool {
 		place++
-		found = c.isEqual(e.text, text)
+		found = c.isEqual(element, text)
 		return !found
 	})
 	if !found {
@@ -321,19 +217,26 @@ func removeEqual(c *call) error {
 
 // remove removes elements equal to text: the first count, the last -count, or all if count is 0.
 func (l *list) remove(c *call, text string, count int64) (removed int) {
-	var found []element
-	visit(l.elements, 0, l.len(), count < 0, func(e element) bool {
-		if !c.isEqual(e.text, text) {
+	var found []int
+	place, step := -1, 1
+	if count < 0 {
+		place, step = l.len(), -1
+	}
+	l.visit(0, l.len(), count < 0, func(element string) bool {
+		place += step
+		if !c.isEqual(element, text) {
 			return true
 		}
 		c.spend(2*findSteps(l.len(), 0), argBytes)
-		found = append(found, e)
+		found = append(found, place)
 		return int64(len(found)) != max(count, -count)
 	})
 	c.unshare(l, len(found))
-	for _, e := range found {
-		l.elements.Delete(e)
-		l.bytes -= len(text)
+	if count >= 0 {
+		slices.Reverse(found) // from the end, so that the other indexes stay
+	}
+	for _, place := range found {
+		l.take(place)
 	}
 	return len(found)
 }
@@ -487,13 +390,13 @@ func (l *list) find(c *call, text string, o searchOptions) (found []int) {
 		limit = 1
 	}
 	seen := 0
-	visit(l.elements, 0, l.len(), o.fromEnd, func(e element) bool {
+	l.visit(0, l.len(), o.fromEnd, func(element string) bool {
 		place := seen
 		seen++
 		if o.fromEnd {
 			place = l.len() - seen
 		}
-		if c.isEqual(e.text, text) {
+		if c.isEqual(element, text) {
 			if o.rank > 1 {
 				o.rank--
 			} else {

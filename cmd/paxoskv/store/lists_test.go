@@ -79,6 +79,7 @@ func TestInsertedElements(t *testing.T) {
 func TestMarksEnd(t *testing.T) {
 	for _, atEnd := range []bool{true, false} {
 		l := newList()
+		l.reserve(maxSmallBytes + 1)
 		l.elements.Set(element{math.MaxInt64 - 1, "c"})
 		l.elements.Set(element{math.MinInt64 + 1, "b"})
 		l.insert(1, "x")

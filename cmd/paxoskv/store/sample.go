@@ -80,7 +80,7 @@ func (c *call) sample(d sample, length int) []int {
 
 // replySample writes random items of a dict, or null for a single item of an empty one. For paired
 // samples, write writes a value, and size is a lower bound on its bytes.
-func replySample[V any](c *call, d sample, items dict[V], write func(V), size func(V) int) {
+func replySample[V any](c *call, d sample, items *dict[V], write func(V), size func(V) int) {
 	places, bytes := c.sample(d, items.len()), 0
 	for i := 0; d.count < 0 && i < len(places); i++ {
 		name, value := items.at(places[i])

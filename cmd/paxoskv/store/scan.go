@@ -120,7 +120,8 @@ func findKeys(c *call) error {
 
 // scanElements implements HSCAN, SSCAN and ZSCAN. items returns a value's elements. text, if not
 // nil, formats the value or score that follows each name.
-func scanElements[T value, V any](c *call, items func(T) dict[V], text func(V) string) (err error) {
+func scanElements[T value, V any](c *call, items func(T) *dict[V],
+	text func(V) string) (err error) {
 	var o scanOptions
 	o.cursor, err = parseCursor(c.args[2])
 	if err != nil {

@@ -33,11 +33,13 @@ type set struct {
 	bytes   int // of the members
 }
 
-func newSet() *set          { return &set{members: newDict[struct{}]()} }
-func (*set) kind() string   { return "set" }
-func (s *set) len() int     { return s.members.len() }
-func (s *set) size() int    { return s.bytes + treeSize + s.len()*itemSize }
-func (s *set) clone() value { return &set{s.members.copy(), s.bytes} }
+func newSet() *set                  { return new(set) }
+func (*set) kind() string           { return "set" }
+func (*set) packedKind() packedKind { return packedSet }
+func (s *set) content() []byte      { return s.members.small }
+func (s *set) len() int             { return s.members.len() }
+func (s *set) size() int            { return s.bytes + treeSize + s.len()*itemSize }
+func (s *set) clone() value         { return &set{s.members.copy(), s.bytes} }
 
 func (s *set) save(w *encoder) {
 	w.number(uint64(s.len()))
@@ -50,7 +52,7 @@ func (s *set) save(w *encoder) {
 func loadSet(d *decoder) value {
 	s := newSet()
 	for n := d.number(); n > 0 && !d.failed; n-- {
-		s.add(string(d.bytes()))
+		s.add(lent(d.bytes()))
 	}
 	return s
 }
@@ -67,6 +69,9 @@ func (s *set) has(member string) bool {
 
 // add reports whether the member is new.
 func (s *set) add(member string) bool {
+	if s.members.reserve(len(member)) {
+		member = kept(member)
+	}
 	_, replaced := s.members.set(member, struct{}{})
 	if !replaced {
 		s.bytes += len(member)
@@ -92,7 +97,7 @@ func addMembers(c *call) error {
 	}
 	added := 0
 	for _, member := range c.args[2:] {
-		if s.add(string(member)) {
+		if s.add(lent(member)) {
 			added++
 		}
 	}
@@ -106,7 +111,7 @@ func addMembers(c *call) error {
 func hasMember(c *call) error {
 	s, err := findOr(c, c.args[1], noSet)
 	if err == nil {
-		c.out.Bool(s.has(string(c.args[2])))
+		c.out.Bool(s.has(borrow(c.args[2])))
 	}
 	return err
 }
@@ -118,7 +123,7 @@ func hasMembers(c *call) error {
 	}
 	c.out.Array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
-		c.out.Bool(s.has(string(member)))
+		c.out.Bool(s.has(borrow(member)))
 	}
 	return nil
 }
@@ -140,7 +145,7 @@ func (c *call) replyMembers(s *set) {
 }
 
 func moveMember(c *call) error {
-	member := string(c.args[3])
+	member := lent(c.args[3])
 	from, err := find[*set](c, c.args[1])
 	if err != nil {
 		return err
@@ -189,6 +194,9 @@ func popMembers(c *call) error {
 	popped := make([]string, len(places))
 	for i, place := range places {
 		popped[i], _ = s.members.at(place)
+		if s.members.tree == nil {
+			popped[i] = kept(popped[i])
+		}
 	}
 	switch {
 	case len(c.args) == 3:
@@ -212,12 +220,12 @@ func randomMembers(c *call) error {
 	if err != nil {
 		return err
 	}
-	replySample(c, d, s.members, nil, nil)
+	replySample(c, d, &s.members, nil, nil)
 	return nil
 }
 
 func scanMembers(c *call) error {
-	return scanElements(c, func(s *set) dict[struct{}] { return s.members }, nil)
+	return scanElements(c, func(s *set) *dict[struct{}] { return &s.members }, nil)
 }
 
 // findSets returns the sets of some keys, to be read.

@@ -136,7 +136,9 @@ func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int
 		found := s.databases[database].keys.get(borrow(key))
 		e := found.entry()
 		if e == nil {
-			bytes += found.capacity()
+			if found.exists() {
+				bytes += found.capacity() + found.packed().saving()
+			}
 			continue
 		}
 		h, isHash := e.value.(*hash)
@@ -150,9 +152,7 @@ func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int
 				bytes += len(value)
 			}
 		case isList && c.cost == costsEnds:
-			first, _ := l.elements.Min()
-			final, _ := l.elements.Max()
-			bytes += max(len(first.text), len(final.text))
+			bytes += max(len(l.at(0)), len(l.at(l.len()-1)))
 		}
 	}
 	return bytes

@@ -5,22 +5,25 @@ import (
 	"unsafe"
 )
 
-// slot is a key in a keyTable. It points to a packed string or to an entry. The zero slot is no
+// slot is a key in a keyTable. It points to a packed value or to an entry. The zero slot is no
 // key. Only slotOf and newPacked make slots, so the capacity always tells the pointer's type.
 type slot struct {
-	word    uint64 // high bits: key hash; low bits: packed capacity, or 0 for an entry
+	word    uint64 // high bits: key hash; low bits: packed capacity in units, or 0 for an entry
 	pointer unsafe.Pointer
 }
 
-const capacityBits = 64 - hashBits
+const (
+	capacityBits = 64 - hashBits
+	capacityUnit = 16 // bytes, as the allocator rounds
+)
 
 func slotOf(e *entry) slot { return slot{hashOf(e.key) << capacityBits, unsafe.Pointer(e)} }
 
 func (s slot) exists() bool  { return s.pointer != nil }
 func (s slot) hash() uint64  { return s.word >> capacityBits }
-func (s slot) capacity() int { return int(s.word % (1 << capacityBits)) }
+func (s slot) capacity() int { return int(s.word%(1<<capacityBits)) * capacityUnit }
 
-// entry returns nil if the slot has a packed string, or no key.
+// entry returns nil if the slot has a packed value, or no key.
 func (s slot) entry() *entry {
 	if s.capacity() != 0 {
 		return nil
@@ -47,7 +50,10 @@ func (s slot) kind() string {
 	if e := s.entry(); e != nil {
 		return e.value.kind()
 	}
-	return "string"
+	if !s.exists() {
+		return "none"
+	}
+	return packedKinds[s.packed().kind()].name
 }
 
 func (s slot) expiry() expiry {
@@ -75,66 +81,77 @@ func (s slot) counted() int {
 // borrow returns a key as a string without a copy. Nothing may keep the string.
 func borrow(key []byte) string { return unsafe.String(unsafe.SliceData(key), len(key)) }
 
-// packed is a key with a small string, in one object without pointers:
+// packed is a key with a small string or collection, in one object without pointers:
 //
-//	version (8 bytes), length of the key (1), length of the content and hasExpiry (2), key, content
+//	version (8 bytes), length of the key (1), description (2), key, content
 //
-// An expiry takes the last 16 bytes. The key's bytes never change.
+// The description has the length of the content, the packedKind and hasExpiry. An expiry takes the
+// last 16 bytes. The key's bytes never change, and neither does a collection.
 type packed []byte
 
 const (
 	packedHead = 11
 	expirySize = 16
+	kindShift  = 12
 	hasExpiry  = 1 << 15
 
 	maxPackedKey = 1<<8 - 1
-	maxPacked    = 1 << 10 // bytes in all
-	_            = uint(1<<capacityBits - 1 - maxPacked)
+	maxPacked    = 1 << 10 // bytes in all, with a string
+	_            = uint(1<<kindShift - 1 - maxPackedBytes)
 )
 
-// packedSize returns the capacity for a packed string, or 0 if it is too large. It rounds up as the
-// allocator would.
+// packedSize returns the capacity for a packed string, or 0 if it is too large.
 func packedSize(key string, content []byte, ends expiry) int {
+	size := capacityFor(key, content, ends)
+	if size > maxPacked || len(key) > maxPackedKey {
+		return 0
+	}
+	return size
+}
+
+func capacityFor(key string, content []byte, ends expiry) int {
 	size := packedHead + len(key) + len(content)
 	if ends != (expiry{}) {
 		size += expirySize
 	}
-	if size > maxPacked || len(key) > maxPackedKey {
-		return 0
-	}
-	return (size + 15) &^ 15
+	return (size + capacityUnit - 1) &^ (capacityUnit - 1)
 }
 
-// newPacked returns the slot of a new packed string. Its packedSize must not be 0.
-func newPacked(key string, content []byte, ends expiry, version uint64) slot {
-	p := make(packed, packedSize(key, content, ends))
+// newPacked returns the slot of a new packed value, which must be within the limits of its kind.
+func newPacked(kind packedKind, key string, content []byte, ends expiry, version uint64) slot {
+	p := make(packed, capacityFor(key, content, ends))
 	p[8] = byte(copy(p[packedHead:], key))
-	p.fill(content, ends)
+	p.fill(kind, content, ends)
 	p.setVersion(version)
-	return slot{hashOf(key)<<capacityBits | uint64(len(p)), unsafe.Pointer(&p[0])}
+	return slot{hashOf(key)<<capacityBits | uint64(len(p)/capacityUnit), unsafe.Pointer(&p[0])}
 }
 
 // fill replaces the content and the expiry. They have to fit.
-func (p packed) fill(content []byte, ends expiry) {
-	length := uint16(copy(p[packedHead+int(p[8]):], content))
+func (p packed) fill(kind packedKind, content []byte, ends expiry) {
+	description := uint16(copy(p[packedHead+int(p[8]):], content)) | uint16(kind)<<kindShift
 	if ends != (expiry{}) {
-		length |= hasExpiry
+		description |= hasExpiry
 		binary.LittleEndian.PutUint64(p[len(p)-16:], uint64(ends.deadline))
 		binary.LittleEndian.PutUint64(p[len(p)-8:], uint64(ends.unixMs))
 	}
-	binary.LittleEndian.PutUint16(p[9:], length)
+	binary.LittleEndian.PutUint16(p[9:], description)
 }
 
 func (p packed) version() uint64     { return binary.LittleEndian.Uint64(p) }
 func (p packed) setVersion(n uint64) { binary.LittleEndian.PutUint64(p, n) }
-func (p packed) counted() int        { return len(p.key()) + entrySize + len(p.content()) }
+
+func (p packed) counted() int { return len(p.key()) + entrySize + len(p.content()) + p.saving() }
+
+func (p packed) kind() packedKind {
+	return packedKind(binary.LittleEndian.Uint16(p[9:]) &^ hasExpiry >> kindShift)
+}
 
 // key may be kept, since its bytes never change. It keeps all of p in memory.
 func (p packed) key() string { return borrow(p[packedHead:][:p[8]]) }
 
 // content is valid until the next fill.
 func (p packed) content() []byte {
-	length := binary.LittleEndian.Uint16(p[9:]) &^ hasExpiry
+	length := binary.LittleEndian.Uint16(p[9:]) % (1 << kindShift)
 	return p[packedHead+int(p[8]):][:length:length]
 }
 

@@ -6,13 +6,30 @@ import "slices"
 // packed string, own unpacks it, and settle packs it again. findText and setText are the fast path,
 // and do not allocate for an existing key.
 
-// view shows a packed string as an entry, until the end of the command.
+// view shows a packed value as an entry, until the end of the command.
 type view struct {
 	entry
 	text text
+	list list
+	set  set
+	hash hash
+	zset zset
 }
 
-// view returns a slot's entry, or one that shows its packed string.
+// valueOf returns the value of a slot that exists. It may only be read, until v is used again.
+func (v *view) valueOf(s slot) value {
+	switch p := s.packed(); {
+	case p == nil:
+		return s.entry().value
+	case p.kind() == packedString:
+		v.text.bytes = p.content()
+		return &v.text
+	default:
+		return v.showCollection(p)
+	}
+}
+
+// view returns a slot's entry, or one that shows its packed value.
 func (c *call) view(s slot) *entry {
 	p := s.packed()
 	if p == nil {
@@ -25,9 +42,8 @@ func (c *call) view(s slot) *entry {
 	} else {
 		v = new(view)
 	}
-	v.text.bytes = p.content()
-	v.entry = entry{key: p.key(), value: &v.text, expiry: p.expiry(), version: p.version(),
-		counted: p.counted(), isView: true}
+	v.entry = entry{key: p.key(), value: v.valueOf(s), expiry: p.expiry(), version: p.version(),
+		counted: p.counted(), saving: uint16(p.saving()), isView: true}
 	return &v.entry
 }
 
@@ -40,9 +56,10 @@ func textOf(s slot) ([]byte, error) {
 		return nil, nil
 	}
 	if p := s.packed(); p != nil {
-		return p.content(), nil
-	}
-	if t, ok := s.entry().value.(*text); ok {
+		if p.kind() == packedString {
+			return p.content(), nil
+		}
+	} else if t, ok := s.entry().value.(*text); ok {
 		return t.bytes, nil
 	}
 	return nil, errType
@@ -62,7 +79,7 @@ func (c *call) setText(key, content []byte, ends expiry) {
 		c.setExpiry(key, c.install(&entry{key: string(key), value: c.textFrom(content)}), ends)
 		return
 	default:
-		s = newPacked(name, content, ends, 0)
+		s = newPacked(packedString, name, content, ends, 0)
 		c.replaced(c.database, s.key(), d.put(s))
 	}
 	c.changed = append(c.changed, place{slot: s, database: c.database})
@@ -93,11 +110,11 @@ func (c *call) overwrite(d *database, s slot, size int, content []byte, ends exp
 	}
 	old := s.expiry()
 	if p := s.packed(); p != nil {
-		if !suits(size, len(p)) {
+		if p.kind() != packedString || !suits(size, len(p)) {
 			return false
 		}
 		d.bytes += len(content) - len(p.content())
-		p.fill(content, ends)
+		p.fill(packedString, content, ends)
 		p.setVersion(0)
 	} else {
 		e := s.entry()
@@ -119,6 +136,6 @@ func suits(size, capacity int) bool { return size <= capacity && size > capacity
 func (d *database) pack(s slot) {
 	e := s.entry()
 	if t, ok := e.value.(*text); ok && packedSize(e.key, t.bytes, e.expiry) != 0 && d.keys.has(s) {
-		d.put(newPacked(e.key, t.bytes, e.expiry, e.version))
+		d.put(newPacked(packedString, e.key, t.bytes, e.expiry, e.version))
 	}
 }

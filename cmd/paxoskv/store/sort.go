@@ -138,8 +138,8 @@ func (c *call) elements(key []byte) (all []string, err error) {
 	}
 	switch v := e.value.(type) {
 	case *list:
-		v.elements.Scan(func(e element) bool {
-			all = append(all, e.text)
+		v.each(func(element string) bool {
+			all = append(all, element)
 			return true
 		})
 	case *set:
@@ -149,7 +149,7 @@ func (c *call) elements(key []byte) (all []string, err error) {
 		})
 		c.sortTexts(all)
 	case *zset:
-		v.order.Scan(func(s scored) bool {
+		v.each(func(s scored) bool {
 			all = append(all, s.member)
 			return true
 		})

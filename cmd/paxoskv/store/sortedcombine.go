@@ -55,7 +55,7 @@ func (s source) each(fn func(member string, score float64) bool) {
 		s.plain.each(func(member string) bool { return fn(member, s.weight) })
 		return
 	}
-	s.sorted.order.Scan(func(e scored) bool {
+	s.sorted.each(func(e scored) bool {
 		return fn(e.member, number(float64(e.score*s.weight)))
 	})
 }

@@ -179,7 +179,7 @@ func (c *call) replyScored(z *zset, from, to int, reversed, withScores bool) {
 	} else {
 		c.out.Array(to - from)
 	}
-	visit(z.order, from, to, reversed, func(s scored) bool {
+	z.visit(from, to, reversed, func(s scored) bool {
 		if withScores {
 			c.out.Pair()
 		}
@@ -202,7 +202,7 @@ func storeScoredRange(c *call) error {
 	}
 	part := newZset()
 	from, to := r.places(z)
-	visit(z.order, from, to, false, func(s scored) bool {
+	z.visit(from, to, false, func(s scored) bool {
 		c.collect(part, s.member, s.score)
 		return true
 	})
@@ -234,22 +234,21 @@ func removeRange(c *call) error {
 	if err != nil {
 		return err
 	}
-	var gone []string
+	var from, to int
 	if z != nil {
-		from, to := between(z)
+		from, to = between(z)
 		c.payForRemoval(z, to-from)
-		visit(z.order, from, to, false, func(s scored) bool {
+		z.visit(from, to, false, func(s scored) bool {
 			c.spend(len(s.member), 16)
-			gone = append(gone, s.member)
 			return true
 		})
-		if len(gone) == 0 {
+		if from == to {
 			c.unchanged()
 		}
 	}
-	for _, member := range gone {
-		z.remove(member)
+	for range to - from {
+		z.remove(z.at(from).member)
 	}
-	c.out.Int(int64(len(gone)))
+	c.out.Int(int64(to - from))
 	return nil
 }

@@ -3,10 +3,7 @@ package store
 import (
 	"errors"
 	"math"
-	"sort"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 var sortedSetCommands = []Command{
@@ -47,82 +44,6 @@ var sortedSetCommands = []Command{
 	{"zunionstore", -4, Writes | MayGrow | Movable, 1, 1, 1, combineSortedSets},
 }
 
-// zset is the value of a sorted set.
-type zset struct {
-	scores dict[float64]
-	order  *btree.BTreeG[scored]
-	bytes  int // of the members
-}
-
-// scored is a member of a sorted set. Those of one score are in the order of their bytes.
-type scored struct {
-	score  float64
-	member string
-}
-
-func (a scored) less(b scored) bool {
-	return a.score < b.score || a.score == b.score && a.member < b.member
-}
-
-func newZset() *zset {
-	return &zset{scores: newDict[float64](), order: newOrdered(scored.less)}
-}
-
-func (*zset) kind() string   { return "zset" }
-func (z *zset) len() int     { return z.order.Len() }
-func (z *zset) size() int    { return z.bytes + 2*(treeSize+z.len()*itemSize) }
-func (z *zset) clone() value { return &zset{z.scores.copy(), z.order.Copy(), z.bytes} }
-
-func (z *zset) save(w *encoder) {
-	w.number(uint64(z.len()))
-	z.order.Scan(func(s scored) bool {
-		w.text(s.member)
-		w.number(math.Float64bits(s.score))
-		return true
-	})
-}
-
-func loadZset(d *decoder) value {
-	z := newZset()
-	for n := d.number(); n > 0 && !d.failed; n-- {
-		member := string(d.bytes())
-		z.set(member, math.Float64frombits(d.number()))
-	}
-	return z
-}
-
-// set gives a member a score, and reports whether the member is new.
-func (z *zset) set(member string, score float64) (isNew bool) {
-	if score == 0 {
-		score = 0 // not -0
-	}
-	old, replaced := z.scores.set(member, score)
-	if replaced {
-		z.order.Delete(scored{old, member})
-	} else {
-		z.bytes += len(member)
-	}
-	z.order.Set(scored{score, member})
-	return !replaced
-}
-
-func (z *zset) remove(member string) bool {
-	old, removed := z.scores.remove(member)
-	if removed {
-		z.order.Delete(scored{old, member})
-		z.bytes -= len(member)
-	}
-	return removed
-}
-
-// search returns the first rank for which isBefore is false, or the length.
-func (z *zset) search(isBefore func(s scored) bool) int {
-	return sort.Search(z.len(), func(place int) bool {
-		s, _ := z.order.GetAt(place)
-		return !isBefore(s)
-	})
-}
-
 // noZset stands for the sorted set of a key that is not there. It is never changed.
 var noZset = newZset()
 
@@ -147,7 +68,7 @@ func getScores(c *call) error {
 }
 
 func (c *call) replyScore(z *zset, member []byte) {
-	if score, ok := z.scores.get(string(member)); ok {
+	if score, ok := z.scores.get(borrow(member)); ok {
 		c.out.Double(score)
 	} else {
 		c.out.Null()
@@ -160,7 +81,7 @@ func getRank(c *call) error {
 	if err != nil {
 		return err
 	}
-	member := string(c.args[2])
+	member := borrow(c.args[2])
 	score, ok := z.scores.get(member)
 	if !ok {
 		c.out.Null()
@@ -183,12 +104,12 @@ func randomScored(c *call) error {
 	if err != nil {
 		return err
 	}
-	replySample(c, d, z.scores, c.out.Double, func(float64) int { return 1 })
+	replySample(c, d, &z.scores, c.out.Double, func(float64) int { return 1 })
 	return nil
 }
 
 func scanScores(c *call) error {
-	return scanElements(c, func(z *zset) dict[float64] { return z.scores }, formatDouble)
+	return scanElements(c, func(z *zset) *dict[float64] { return &z.scores }, formatDouble)
 }
 
 // addOptions are the options of ZADD.
@@ -274,7 +195,7 @@ func (c *call) addScored(o addOptions, args [][]byte) error {
 		if z == nil {
 			break
 		}
-		member := string(args[2*i+1])
+		member := lent(args[2*i+1])
 		old, exists := z.scores.get(member)
 		if exists && o.increment && !o.onlyNew {
 			score += old
@@ -347,17 +268,4 @@ func popScored(c *call) error {
 		z.popTo(&c.out, c.command.Name == "zpopmax")
 	}
 	return nil
-}
-
-// popTo removes the member with the highest or the lowest score, and writes both.
-func (z *zset) popTo(out *Replies, isHighest bool) scored {
-	next := z.order.Min
-	if isHighest {
-		next = z.order.Max
-	}
-	s, _ := next()
-	z.remove(s.member)
-	out.Text(s.member)
-	out.Double(s.score)
-	return s
 }

@@ -292,9 +292,4 @@ func (c *call) editQuietly(key []byte) *stream {
 }
 
 // recount accounts for the memory of a stream from editQuietly, once it is changed.
-func (c *call) recount(key []byte) {
-	e := c.entry(key)
-	size := len(key) + entrySize + e.value.size()
-	c.databases[c.database].bytes += size - e.counted
-	e.counted = size
-}
+func (c *call) recount(key []byte) { c.databases[c.database].recount(c.entry(key)) }

@@ -16,7 +16,7 @@ func TestWarmReachesTheKeys(t *testing.T) {
 		t.Errorf("it read %d from an empty table", sum)
 	}
 	for i := range 5000 {
-		table.put(newPacked(fmt.Sprint("key", i), nil, expiry{}, 0))
+		table.put(newPacked(packedString, fmt.Sprint("key", i), nil, expiry{}, 0))
 	}
 	table.put(slotOf(&entry{key: "key7"}))
 	before := table.warm(commands)
