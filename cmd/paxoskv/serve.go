@@ -53,7 +53,7 @@ func newServe() *cobra.Command {
 			if rings {
 				o.File.Transport, o.File.RingFrames = cluster.TransportMem, ringFrames
 			}
-			return server.Run(c.Context(), o)
+			return runInCgroup(c.Context(), o)
 		},
 	}
 	f := c.Flags()
