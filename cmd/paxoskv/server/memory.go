@@ -21,15 +21,23 @@ import (
 // collections itself.
 
 // minGarbage is the amount of garbage that is always tolerated.
-const minGarbage = 32 << 20
+const minGarbage = 6 << 20
 
-// garbageLimit returns how much garbage to tolerate, given the live and scannable heap bytes.
-func garbageLimit(live, scanned uint64) uint64 { return max(minGarbage, live/6, scanned) }
+// emptyScanned is the scannable heap of a replica without keys.
+const emptyScanned = 24 << 20
 
-// Polling intervals of collectEarly for a small or idle heap, and for a growing one.
+// garbageLimit returns how much garbage to tolerate, given the live and scannable heap bytes, and
+// the store's. The heap of a small store is mostly buffers that are not resident.
+func garbageLimit(live, scanned, data uint64) uint64 {
+	return max(minGarbage, min(live/6, data/4), scanned-min(scanned, emptyScanned))
+}
+
+// Polling intervals of collectEarly for an idle heap, for a growing one, and during writes. One
+// script can allocate hundreds of megabytes a second.
 const (
 	idleInterval    = time.Second
 	growingInterval = 100 * time.Millisecond
+	writingInterval = 10 * time.Millisecond
 )
 
 // gcScheduler wraps the store's state machine to keep garbage collections and checkpoints from
@@ -39,12 +47,21 @@ type gcScheduler struct {
 	*store.Store
 	collecting sync.Mutex
 	writing    atomic.Int32 // checkpoints
+	applying   chan int     // wakes collectEarly, with the bytes of the store; it has room for one
 }
 
 var (
 	_ replica.ShortMachine    = (*gcScheduler)(nil)
 	_ replica.VerifiedMachine = (*gcScheduler)(nil)
 )
+
+// Apply implements replica.Machine.
+func (c *gcScheduler) Apply(command replica.Command) []byte {
+	if len(c.applying) < cap(c.applying) { // nobody else sends
+		c.applying <- c.Bytes()
+	}
+	return c.Store.Apply(command)
+}
 
 // Digest implements replica.VerifiedMachine. Like a checkpoint, it excludes collections.
 func (c *gcScheduler) Digest() func(io.Writer) error { return c.Checkpoint() }
@@ -80,18 +97,26 @@ func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}}
-	for before := uint64(0); ctx.Err() == nil; {
+	var live, scanned, before uint64
+	for data := 0; ctx.Err() == nil; {
 		metrics.Read(heap)
-		live, all := heap[0].Value.Uint64(), heap[2].Value.Uint64()
-		limit, pause := garbageLimit(live, heap[1].Value.Uint64()), idleInterval
-		if limit < live && all > before+minGarbage/100 {
+		if heap[0].Value.Uint64() != live { // later on the scannable bytes include garbage
+			live, scanned = heap[0].Value.Uint64(), heap[1].Value.Uint64()
+		}
+		all := heap[2].Value.Uint64()
+		limit, pause := garbageLimit(live, scanned, uint64(data)), idleInterval
+		if limit < live && all > before+minGarbage/20 {
 			pause = growingInterval
 		}
 		before = all
+		begun := time.Now()
 		if limit < live && all > live+limit {
 			c.try(collect, all > live+live/4*3) // urgent shortly before the runtime would collect
 		}
+		// Collections of little garbage get a tenth of the time at most.
+		time.Sleep(min(max(writingInterval, 9*time.Since(begun)), growingInterval))
 		select {
+		case data = <-c.applying:
 		case <-time.After(pause):
 		case <-ctx.Done():
 		}

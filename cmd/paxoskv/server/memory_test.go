@@ -11,14 +11,16 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/paxos/replica"
 )
 
 func TestGarbageRoom(t *testing.T) {
-	for _, test := range []struct{ live, scanned, want uint64 }{ // MB
-		{0, 0, 32}, {80, 1, 32}, {300, 20, 50}, {6000, 100, 1000}, // strings
-		{1000, 500, 500}, {1000, 1000, 1000}, // trees
+	for _, test := range []struct{ live, scanned, data, want uint64 }{ // MB
+		{220, 22, 0, 6}, {260, 30, 40, 10}, {600, 50, 440, 100}, {6000, 100, 6000, 1000}, // packed
+		{1000, 524, 500, 500}, {1200, 1024, 700, 1000}, // trees
 	} {
-		if got := garbageLimit(test.live<<20, test.scanned<<20) >> 20; got != test.want {
+		got := garbageLimit(test.live<<20, test.scanned<<20, test.data<<20) >> 20
+		if got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}
 	}
@@ -41,6 +43,20 @@ func TestCollectsEarly(t *testing.T) {
 	}
 	runtime.KeepAlive(strings)
 	runtime.KeepAlive(more)
+}
+
+// A write wakes the collector, and tells it the size of the store.
+func TestWritesWakeTheCollector(t *testing.T) {
+	c := New(Config{}).gcScheduler.applying
+	s := &gcScheduler{Store: store.New(), applying: c}
+	r := store.Request{Protocol: 2, Commands: [][][]byte{bytes.Fields([]byte("SET a 1"))}}
+	for _, want := range []int{0, 98} {
+		s.Apply(replica.Command{Data: r.Append(nil)})
+		s.Apply(replica.Command{Data: r.Append(nil)}) // it does not wait
+		if len(c) != 1 || <-c != want {
+			t.Fatalf("the collector is not told of %d bytes", want)
+		}
+	}
 }
 
 // announcing is a file that calls a function for each write.

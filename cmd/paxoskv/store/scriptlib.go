@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"strings"
 
 	"wirepaxos/cmd/paxoskv/lua"
@@ -62,18 +63,22 @@ func commandError(text string) *lua.Table {
 	return t
 }
 
-// arguments returns the arguments of a call as those of a command.
+// arguments returns the arguments of a call as those of a command. The slice is valid until the
+// next call.
 func arguments(c lua.Call) (args [][]byte, err error) {
 	if len(c.Args) == 0 {
 		return nil, errScriptEmpty
 	}
+	scripts := &c.Host.(*scriptCall).scripts
+	scripts.args = slices.Grow(scripts.args[:0], len(c.Args))
+	args = scripts.args
 	for _, arg := range c.Args {
 		switch arg := arg.(type) {
 		case string:
 			c.Spend(len(arg) / 4)
-			args = append(args, []byte(arg))
+			args = append(args, bytesOf(arg))
 		case float64:
-			args = append(args, []byte(lua.FormatFloat(arg, 'g', 17)))
+			args = append(args, bytesOf(lua.FormatFloat(arg, 'g', 17)))
 		default:
 			return nil, errScriptArgs
 		}

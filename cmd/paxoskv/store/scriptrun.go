@@ -55,6 +55,7 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 		if cap(c.out.Buffer) <= maxScratch {
 			c.scripts.scratch = c.out.Buffer
 		}
+		c.scripts.args = nil // they may pin large strings
 		c.command, c.args, c.out = outer.command, outer.args, outer.out
 		c.database, c.inScript = outer.database, false
 	}()

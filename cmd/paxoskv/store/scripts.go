@@ -28,7 +28,8 @@ type scripts struct {
 	// compiled has the scripts whose function is kept, in a ring. next is the oldest.
 	compiled [maxCompiled]*knownScript
 	next     int
-	scratch  []byte // buffer for the replies to a script's commands
+	scratch  []byte   // buffer for the replies to a script's commands
+	args     [][]byte // buffer for their arguments
 	paid     round
 }
 

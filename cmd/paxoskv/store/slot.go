@@ -81,6 +81,14 @@ func (s slot) counted() int {
 // borrow returns a key as a string without a copy. Nothing may keep the string.
 func borrow(key []byte) string { return unsafe.String(unsafe.SliceData(key), len(key)) }
 
+// bytesOf returns the bytes of a string without a copy, and never nil. Nothing may change them.
+func bytesOf(s string) []byte {
+	if s == "" {
+		return []byte{}
+	}
+	return unsafe.Slice(unsafe.StringData(s), len(s))
+}
+
 // packed is a key with a small string or collection, in one object without pointers:
 //
 //	version (8 bytes), length of the key (1), description (2), key, content
