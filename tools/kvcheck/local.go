@@ -24,7 +24,8 @@ type local struct {
 	again    func(io.Writer) error // writes it once more, whatever has changed since
 	request  store.Request
 	position uint64
-	heard    []reply // see events
+	heard    []reply      // see events
+	watched  *store.Watch // see watching
 }
 
 func (l *local) run(s session) (replies []reply, err error) {
@@ -41,6 +42,8 @@ func (l *local) run(s session) (replies []reply, err error) {
 			answer = l.checkpoint()
 		case string(c.args[0]) == events:
 			answer = reply{kind: '*', items: l.heard}
+		case string(c.args[0]) == watch, string(c.args[0]) == touched:
+			answer = l.watch(c.args)
 		case scans(c.args):
 			answer, err = scan(c.args, l.ask)
 		default:

@@ -26,6 +26,7 @@ type redis struct {
 	stop func()
 
 	subscriber *redis   // see events
+	watcher    *redis   // see watching
 	mix        *pathMix // nil for Redis
 }
 
@@ -89,11 +90,12 @@ func (r *redis) run(s session) ([]reply, error) {
 		}
 		command := store.Lookup(c.args[0])
 		blocks := command != nil && command.Flags&store.Blocks != 0
+		talks := slices.Contains([]string{events, watch, touched}, string(c.args[0]))
 		switch {
 		case string(c.args[0]) == checkpoint, isCutOff(c.args) && r.mix == nil:
 			r.send([][]byte{[]byte("ping")})
 		case isCutOff(c.args),
-			!blocks && !scans(c.args) && sortedKey(c.args) == nil && string(c.args[0]) != events:
+			!blocks && !scans(c.args) && sortedKey(c.args) == nil && !talks:
 			r.send(c.args)
 		default:
 			replies, err = r.receive(replies, sent)
@@ -128,10 +130,13 @@ func sortedKey(args [][]byte) []byte {
 // it does not block. Redis's SORT fails after any earlier range error, until CONFIG SET clears
 // errno. The first SORT of a small sorted set causes such an error itself if a score is subnormal.
 func (r *redis) talk(args [][]byte) (reply, error) {
-	if scans(args) {
+	switch name := string(args[0]); {
+	case scans(args):
 		return scan(args, r.ask)
-	} else if string(args[0]) == events {
+	case name == events:
 		return r.events()
+	case name == watch, name == touched:
+		return r.watch(args)
 	}
 	if key := sortedKey(args); key != nil {
 		if _, err := r.ask([][]byte{[]byte("sort_ro"), key}); err != nil {

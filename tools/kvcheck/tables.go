@@ -31,6 +31,10 @@ var tables = []table{
 	{"l", 40, listSamples, listWords},
 	{"l", 15, listFills, listWords},
 	{"m", 30, setSamples, setWords},
+	{"h", 2, many(`hset KEY`, `NAME NAME`, `hdel KEY`, `NAME`, `NAME LARGE`), nil},
+	{"l", 2, many(`rpush KEY`, `NAME`, `lpop KEY`, ``, `LARGE`), nil},
+	{"m", 2, many(`sadd KEY`, `NAME`, `srem KEY`, `NAME`, `LARGE`), nil},
+	{"z", 2, many(`zadd KEY`, `NAME NAME`, `zrem KEY`, `NAME`, `1 LARGE`), nil},
 	{"z", 60, sortedSetSamples, sortedSetWords},
 	{"z", 30, sortedSetFills, sortedSetWords},
 	{"x", 60, streamSamples, streamWords},
@@ -39,6 +43,18 @@ var tables = []table{
 	{"", 15, sortSamples, sortWords},
 	{"", 1, storeSamples, keyWords},
 	{"", 10, scriptSamples, scriptWords},
+}
+
+// many returns commands that add or remove up to some hundred elements, or add a large one.
+func many(add, element, remove, name, large string) []sample {
+	repeated := func(form string) string { return " (((" + strings.Repeat(form+" ", 20) + ")+)+)+" }
+	if name == "" {
+		remove += " NAME"
+	} else {
+		remove += repeated(name)
+	}
+	grow := sample{add + repeated(element), exact}
+	return []sample{grow, grow, {remove, exact}, {add + " " + large, exact}}
 }
 
 // words defines the upper-case nonterminals. There are two more: KEY is usually a key of the
@@ -55,7 +71,11 @@ var words = map[string]string{
 	"SECONDS":      `1000|2000|100000|9223372036854775|9223372036854776|0`,
 	"MILLISECONDS": `1000000|2000000|9223372036854775807|9000000000000000000|-1`,
 	"SINCE1970":    `4000000000|5000000000`,
-	"PATTERN":      `"*"|"s*"|"?1"|"[sh]1"|"[^s]?"|"s[1-2]"|"\\s1"|""|"[a"|"**1"|s`,
+	// The store keeps a collection in another form from 128 elements or 2 KB on, and in a third
+	// from twice as much.
+	"NAME":    `{(1|2|3|4|5|6|7|8|9) (0|1|2|3|4|5|6|7|8|9)+}`,
+	"LARGE":   strings.Repeat("v", 1100) + "|" + strings.Repeat("w", 4200),
+	"PATTERN": `"*"|"s*"|"?1"|"[sh]1"|"[^s]?"|"s[1-2]"|"\\s1"|""|"[a"|"**1"|s`,
 }
 
 // wrong has arguments that fit hardly anywhere. None is a small number, which could be a deadline

@@ -256,6 +256,16 @@ func (s *Server) setPause(p *pause) {
 	}
 }
 
+// pausesWrites reports whether CLIENT PAUSE WRITE applies to a request that goes through the log.
+// It is true without a pause.
+func (s *Server) pausesWrites(r *store.Request) bool {
+	writes := true
+	if p := s.pause.Load(); p != nil && p.onlyWrites && time.Now().Before(p.until) {
+		s.replica.Peek(func() { writes = slices.ContainsFunc(r.Commands, s.Store.MayWrite) })
+	}
+	return writes
+}
+
 // waitForPause blocks while CLIENT PAUSE applies to the request.
 func (s *Server) waitForPause(writes bool) {
 	for {

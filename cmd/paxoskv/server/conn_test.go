@@ -1,12 +1,15 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 // Any replica takes any command, and sees what was answered elsewhere.
@@ -62,6 +65,8 @@ func TestConnection(t *testing.T) {
 		CONFIG SET maxmemory 1 => -ERR CONFIG SET needs the store's level 2…
 		COMMAND INFO get nosuch => *2 *10 $3 get :2 ~2 +readonly +fast :1 :1 :1 *0 *0 *0 *0 _
 		COMMAND GETKEYS MSET a 1 b 2 => *2 $1 a $1 b
+		COMMAND GETKEYS EVAL return 0 => *0
+		COMMAND GETKEYS DBSIZE => -ERR The command has no key arguments
 		SELECT 5 => +OK
 		RESET => +RESET
 		GET a => $-1
@@ -126,6 +131,22 @@ func TestPause(t *testing.T) {
 	time.Sleep(20 * time.Millisecond)
 	c.expect("GET a => $1 1\nCLIENT UNPAUSE => +OK")
 	other.expectReply("+OK")
+}
+
+func TestPauseSparesScriptsWithoutWrites(t *testing.T) {
+	all := startRising(t, 0, nil)
+	c := all.dial(0)
+	const script = `"#!lua flags=no-writes\nreturn 7"`
+	hash := strings.TrimPrefix(c.do("SCRIPT LOAD "+script), "$40 ")
+	c.expect("CLIENT PAUSE 600000 WRITE => +OK\nEVAL " + script + " 0 => :7\nMULTI => +OK\n" +
+		"EVALSHA " + hash + " 0 => +QUEUED\nEXEC => *1 :7")
+	for _, line := range []string{"EVAL return 0", "EVALSHA unknown 0", "SET a 1"} {
+		r := store.Request{Commands: [][][]byte{bytes.Fields([]byte("EVALSHA " + hash + " 0")),
+			bytes.Fields([]byte(line))}}
+		if !all.servers[0].pausesWrites(&r) {
+			t.Errorf("%s does not wait", line)
+		}
+	}
 }
 
 // A request that takes long is no reason to believe that the quorum is lost.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -134,8 +133,8 @@ func getKeys(c *conn, args [][]byte) error {
 		return errors.New("ERR Invalid number of arguments specified for command")
 	}
 	keys := command.Keys(args)
-	if len(keys) == 0 {
-		return fmt.Errorf("ERR The command has no key arguments")
+	if len(keys) == 0 && !strings.HasPrefix(command.Name, "eval") { // a script may have none
+		return errors.New("ERR The command has no key arguments")
 	}
 	c.out.Array(len(keys))
 	for _, key := range keys {

@@ -119,8 +119,10 @@ func bitField(c *call) error {
 			differs = true
 		}
 	}
-	if end > 0 {
-		c.announceIf(differs)
+	if grows {
+		c.changed[len(c.changed)-1].silent = !differs
+	} else if end > 0 {
+		c.changedIf(differs)
 	}
 	return nil
 }

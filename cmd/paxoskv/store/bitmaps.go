@@ -56,7 +56,7 @@ func setBit(c *call) error {
 	if err == nil {
 		c.undo.keep(t, int(at/8), int(at/8)+1)
 		mask := byte(1) << (7 - at%8)
-		c.announceIf(int(at/8) >= len(t.bytes) || (t.bytes[at/8]&mask != 0) != (bit == 1))
+		c.changedIf(int(at/8) >= len(t.bytes) || (t.bytes[at/8]&mask != 0) != (bit == 1))
 		t.extend(int(at/8) + 1)
 		c.out.Bool(t.bytes[at/8]&mask != 0)
 		t.bytes[at/8] &^= mask

@@ -18,7 +18,7 @@ import (
 // work is an amount of time and memory.
 type work struct {
 	steps int // one is about a nanosecond
-	bytes int // of new data, replies, temporary values and undo records; nothing is refunded
+	bytes int // of new data, replies, temporary values and undo records: see refund
 }
 
 // defaultBudget allows three million small commands. A script's own values may take 400 MB more.
@@ -62,17 +62,21 @@ var (
 type meter struct {
 	spent, limit work
 	before       work  // what was spent when the innermost command began
+	refunded     int   // bytes that are no longer in spent
 	extended     bool  // the limit includes that command's allowance
 	changing     bool  // something has changed
 	refusal      error // why the budget has stopped a command
 }
+
+// paid returns what was spent, with the memory that was given back.
+func (m *meter) paid() work { return m.spent.plus(work{bytes: m.refunded}) }
 
 // overBudget is the panic that ends a command over its budget.
 type overBudget struct{}
 
 // refill begins a new budget.
 func (c *call) refill() {
-	c.spent, c.limit, c.extended, c.changing = work{}, c.budget, false, false
+	c.spent, c.limit, c.refunded, c.extended, c.changing = work{}, c.budget, 0, false, false
 	if c.refusal != nil { // skips the GC write barrier for most commands
 		c.refusal = nil
 	}
@@ -136,6 +140,8 @@ func (c *call) perform() (err error) {
 	bytes := 0
 	if c.command.Flags&Reads == 0 {
 		bytes = length + argBytes*max(len(c.args)-2, 0)
+	} else if c.inScript && c.level >= 7 { // no request bounds them, and the command may copy them
+		bytes = length
 	}
 	c.before = c.spent
 	c.spend(argSteps*len(c.args)+2*length, bytes)
@@ -226,7 +232,7 @@ func (c *call) isEqual(element, wanted string) bool {
 func (c *call) payForRecord(old *entry, v value) {
 	if _, isText := v.(*text); isText {
 		if old.version <= c.undo.since {
-			c.spend(0, entryBytes)
+			c.retain(0, entryBytes)
 		}
 		return
 	}
@@ -235,7 +241,14 @@ func (c *call) payForRecord(old *entry, v value) {
 	}
 	nodes := nodeBytes(v)
 	first := min(nodes, 2*pathBytes) // the path from the root
-	c.spend(keySteps+first/4, entryBytes+treeSize*treesOf(v)+first)
+	if _, ok := v.(collection); ok && c.level >= 7 {
+		// The small form is copied whole.
+		first = max(first, min(v.size(), maxSmallBytes))
+		if saving := savingOf(v); saving > 0 {
+			first, nodes = v.size()-saving, 0
+		}
+	}
+	c.retain(keySteps+first/4, entryBytes+treeSize*treesOf(v)+first)
 	c.undo.noteShared(v, nodes-first)
 	if s, ok := v.(*stream); ok {
 		c.undo.noteShared(s.blocks, s.bytes-pathBytes)
@@ -284,7 +297,7 @@ func (c *call) unshare(v any, n int) {
 	}
 	if copied := min(c.undo.uncopied[v], n*pathBytes); copied > 0 {
 		c.undo.uncopied[v] -= copied
-		c.allocate(copied)
+		c.retain(copied/2, copied)
 	}
 }
 

@@ -127,8 +127,8 @@ func TestGrowthPaysForMoves(t *testing.T) {
 	const grows = "for i = 1, 100 do redis.call('setrange', 'a', i * 1e5, 'x') end"
 	r := transaction("EVAL script 0")
 	r.Commands[0][1] = []byte(grows)
-	if n := allocatedBy(func() { c.request(r) }); n > 2*uint64(c.call.spent.bytes) {
-		t.Errorf("it allocated %d bytes, and paid for %d", n, c.call.spent.bytes)
+	if n := allocatedBy(func() { c.request(r) }); n > 2*uint64(c.call.paid().bytes) {
+		t.Errorf("it allocated %d bytes, and paid for %d", n, c.call.paid().bytes)
 	}
 }
 

@@ -171,3 +171,20 @@ func TestMemoryOfSmallCollections(t *testing.T) {
 		c.expect("DBSIZE => :5000")
 	}
 }
+
+// From level 7 on maxmemory counts a small collection as packed, also one that is older.
+func TestWhatCollectionsCount(t *testing.T) {
+	c := atLevel(t, 6)
+	c.expect("HSET h f v => :1\nMEMORY USAGE h => :355")
+	c.applies = 7
+	c.expect("MEMORY USAGE h => :105\nZADD z 1 m => :1\nMEMORY USAGE z => :113")
+	c.eval(pushes, "1 l 128")
+	c.expect("MEMORY USAGE l => :631\nRPUSH l x => :129\nMEMORY USAGE l => :8822")
+	if got := c.Bytes() - c.scripts.bytes; got != 105+113+8822 {
+		t.Errorf("the keys count %d bytes", got)
+	}
+	c.expect("DEL h z l => :3")
+	if got := c.Bytes() - c.scripts.bytes; got != 0 {
+		t.Errorf("no keys count %d bytes", got)
+	}
+}

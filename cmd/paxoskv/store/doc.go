@@ -12,9 +12,9 @@
 //  3. After each command, settle counts the memory of what it changed and drops empty values.
 //  4. The replies, in the client's RESP version, are the result of Apply (reply.go, result.go).
 //
-// Work is charged to a budget in advance (budget.go). A script or transaction that hits the budget
-// or another limit is rolled back (undo.go). An expensive burst is left Unfinished, and the server
-// resubmits the rest.
+// Work is charged to a budget in advance (budget.go, refund.go). A script or transaction that hits
+// the budget or another limit is rolled back (undo.go). An expensive burst is left Unfinished, and
+// the server resubmits the rest.
 //
 // Blocked commands are part of the replicated state (waiters.go). The write that adds an element
 // serves them (handoff.go), and the element is put back if the client is gone (giveback.go).
@@ -31,17 +31,18 @@
 // # Keys
 //
 // A database finds its keys in a hash table of small segments (keytable.go). A key with a small
-// string is one object without pointers (slot.go), and SET overwrites it in place. Any other key
-// has an entry with a value. Only expiry times and the elements of values are in trees.
+// string or collection is one object without pointers (slot.go, smallcollections.go), and SET
+// overwrites a string in place. Any other key has an entry with a value. Only expiry times and the
+// elements of large values are in trees.
 //
 // Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
 // That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.
 //
 // Snapshots: Checkpoint copies the root of each table, and all existing data becomes copy-on-write.
 // The first write to a key copies the key, its value, and one segment with its path from the root.
-// Copying a tree is as cheap; copying a string is linear in its length. Snapshots need no release,
-// since the garbage collector frees them. It also frees what DEL and FLUSHALL drop, so their time
-// does not depend on the size of the data.
+// Copying a tree is as cheap; copying a string or a small collection is linear in its length.
+// Snapshots need no release, since the garbage collector frees them. It also frees what DEL and
+// FLUSHALL drop, so their time does not depend on the size of the data.
 //
 // Rollback: during a script or transaction, older keys are also copy-on-write. So the undo log only
 // has to record each replaced slot.

@@ -70,16 +70,30 @@ func TestVersionsWithoutAChange(t *testing.T) {
 	for _, line := range []string{
 		"HSETNX k1 a 2", "HDEL k1 x", "LREM k2 0 x", "LINSERT k2 BEFORE x 1", "LPUSHX x 1",
 		"SADD k3 a", "SREM k3 x", "SMOVE k3 x b", "ZADD k4 1 a", "ZADD k4 NX 2 a", "ZADD k4 XX 2 b",
-		"ZREM k4 x", "ZREMRANGEBYSCORE k4 7 8", "ZINCRBY k5 -inf a",
+		"ZREM k4 x", "ZREMRANGEBYSCORE k4 7 8", "ZINCRBY k5 -inf a", "LPOP k2 0", "SPOP k3 0",
+		"ZPOPMIN k4 0", "SETBIT k6 1 0", "BITFIELD k6 SET u1 7 1",
 	} {
 		c := newClient(t)
 		for _, line := range []string{"HSET k1 a 1", "RPUSH k2 a", "SADD k3 a", "ZADD k4 1 a",
-			"ZADD k5 inf a"} {
+			"ZADD k5 inf a", "SETBIT k6 7 1"} {
 			c.do(line)
 		}
 		before := c.changes
 		if got := c.do(line); c.changes != before {
 			t.Errorf("%s: %s, and a new version", line, got)
+		}
+	}
+}
+
+// An SMOVE that adds nothing leaves the version of its target, from level 7 on.
+func TestMoveOfAMemberThatIsThere(t *testing.T) {
+	for level, stays := range map[uint32]bool{6: false, 7: true} {
+		c := atLevel(t, level)
+		c.expect("SADD a 1 2 => :2\nSADD b 1 => :1")
+		before := c.Version(0, []byte("b"))
+		c.expect("SMOVE a b 1 => :1\nSCARD a => :1")
+		if after := c.Version(0, []byte("b")); stays != (after == before) {
+			t.Errorf("level %d: from version %d to %d", level, before, after)
 		}
 	}
 }

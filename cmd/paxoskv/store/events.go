@@ -78,6 +78,7 @@ func (s *Store) emit(e event, database int, key string) {
 	}
 	// The next spend checks the budget: during expiry there is no command to abort.
 	s.call.spent = s.call.spent.plus(work{2 * (argSteps + len(key)), 2 * (recordBytes + len(key))})
+	s.undo.retained += 2 * (recordBytes + len(key))
 	if s.Publish == nil {
 		return
 	}
@@ -172,10 +173,6 @@ func (c *call) announce() {
 	}
 }
 
-// announceIf suppresses the keyspace notification for the command's last edit unless differs is
-// set. The edit triggers WATCH either way.
-func (c *call) announceIf(differs bool) { c.changed[len(c.changed)-1].silent = !differs }
-
 // eventAt returns the event for one of the command's changes, if that has one.
 func (c *call) eventAt(i int) (e event, ok bool) {
 	either := func(first bool, a, b string) string {
@@ -185,10 +182,6 @@ func (c *call) eventAt(i int) (e event, ok bool) {
 		return b
 	}
 	switch c.command.Name {
-	case "lpop", "rpop", "spop", "zpopmax", "zpopmin":
-		if len(c.args) == 3 && string(c.args[2]) == "0" {
-			return e, false
-		}
 	case "getex":
 		return event{ofKeys, either(c.changed[i].expiry().deadline == 0, "persist", "expire")}, true
 	case "rpoplpush", "brpoplpush":

@@ -188,7 +188,7 @@ func swapDatabases(c *call) error {
 		}
 		swapped[i] = n
 	}
-	c.spend(0, recordBytes)
+	c.retain(0, recordBytes)
 	a, b := &c.databases[swapped[0]], &c.databases[swapped[1]]
 	swap := func() { *a, *b = *b, *a }
 	swap()
@@ -218,7 +218,7 @@ func (c *call) checkFlush(flushed []database) error {
 	}
 	for i := range flushed {
 		if flushed[i].keys.len() > 0 {
-			c.allocate(8 * removedSize)
+			c.retain(4*removedSize, 8*removedSize)
 		}
 	}
 	c.out.Simple("OK")

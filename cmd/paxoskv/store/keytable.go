@@ -43,7 +43,7 @@ func partOf(hash uint64, bits int) uint64 { return hash >> (bits - fanoutBits) %
 func (t *keyTable) len() int { return t.root.count }
 
 // freeze makes existing copies of t immutable and safe to read concurrently. They share entries and
-// packed strings with t.
+// packed values with t.
 func (t *keyTable) freeze() { t.epoch++ }
 
 // get returns the slot of a key, which may not exist.

@@ -7,7 +7,10 @@ import (
 
 // Level is the highest feature level that this store can apply: see "Upgrades" in package replica.
 // Adding a command or changing its effect needs a new level.
-const Level = 6
+const Level = 7
+
+// AppliedLevel returns the feature level of the last request.
+func (s *Store) AppliedLevel() uint32 { return s.level }
 
 // since maps a command to the feature level that introduced it. Below that level it is unknown, as
 // it is to older versions.

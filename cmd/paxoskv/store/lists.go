@@ -146,13 +146,16 @@ func insertElement(c *call) error {
 		c.out.Int(-1)
 		return nil
 	}
-	// Amortized: about one insertion in 20 may renumber, and which one differs between replicas.
-	c.spend(l.len()*findSteps(l.len(), 0)/16, l.len()*argBytes/16)
+	paths := 1 + place*argBytes/pathBytes // the elements before it may be renumbered
+	if c.level < 7 {                      // one insertion in 20 renumbered all
+		paths = 1
+		c.spend(l.len()*findSteps(l.len(), 0)/16, l.len()*argBytes/16)
+	}
 	l, err = edit[*list](c, c.args[1], nil)
 	if err != nil {
 		return err
 	}
-	c.unshare(l, 1)
+	c.unshare(l, paths)
 	l.insert(place+behind, lent(c.args[4]))
 	c.out.Int(int64(l.len()))
 	return nil
@@ -261,6 +264,7 @@ func popElements(c *call) error {
 		c.out.Null()
 	case len(c.args) == 3:
 		n := int(min(count, int64(l.len())))
+		c.changedIf(n > 0)
 		c.payForRemoval(l, n)
 		c.out.Array(n)
 		for range n {

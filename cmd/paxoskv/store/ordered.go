@@ -2,7 +2,7 @@ package store
 
 import "github.com/tidwall/btree"
 
-// Lists and sorted sets are B-trees that can be indexed by position.
+// Large lists and sorted sets are B-trees that can be indexed by position.
 
 func newOrdered[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})

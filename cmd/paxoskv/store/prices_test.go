@@ -275,8 +275,8 @@ func TestCommandsPayForTheirWork(t *testing.T) {
 		if done.steps == 0 {
 			t.Fatal("this build counts no turns")
 		}
-		if !covers(c.call.spent, done) {
-			t.Errorf("%s: paid %+v, and did %+v", form, c.call.spent, done)
+		if !covers(c.call.paid(), done) {
+			t.Errorf("%s: paid %+v, and did %+v", form, c.call.paid(), done)
 		}
 		if strings.HasPrefix(reply, "*1\r\n") && reply[4] != '-' {
 			succeeded[string(args[0])] = true
@@ -314,7 +314,7 @@ func TestBudgetIsAllOrNothing(t *testing.T) {
 			t.Errorf("%s: paid %+v, and after a restore %+v", form, full.call.spent,
 				restored.call.spent)
 		}
-		spent := full.call.spent
+		spent := full.call.paid()
 		short.budget = work{1 + l.random.IntN(spent.steps), 1 + l.random.IntN(2*spent.bytes+1)}
 		r.Atomic = l.random.IntN(2) == 0
 		if r.Atomic && short.budget.steps > 1000 {

@@ -22,7 +22,8 @@ func (c *call) publish(sharded bool) error {
 	if !c.inScript {
 		m.reply, m.sizeAt = len(c.out.Buffer), len(c.sizes)
 	}
-	c.spend(0, recordBytes)
+	c.retain(0, recordBytes)
+	c.undo.retained += len(m.channel) + len(m.text)
 	before, receivers := len(c.out.Buffer), 0
 	if c.undo.number != 0 {
 		c.undo.held = append(c.undo.held, m)

@@ -49,6 +49,25 @@ func parseShebang(text string, level uint32) (f scriptFlags, body string, err er
 	return f, text[len(line):], nil
 }
 
+// MayWrite reports whether a command is neither read-only nor a script with the flag no-writes.
+func (s *Store) MayWrite(args [][]byte) bool {
+	command, err := Check(args)
+	if err != nil {
+		return true
+	}
+	text := ""
+	switch command.Name {
+	case "eval":
+		text = borrow(args[1])
+	case "evalsha":
+		if script, ok := s.scripts.known.get(strings.ToLower(shortName(args[1]))); ok {
+			text = script.text
+		}
+	}
+	flags, _, err := parseShebang(text, s.level)
+	return command.Flags&Reads == 0 && (err != nil || !flags.noWrites)
+}
+
 // refusal returns why a script may not begin, or nil.
 func (f scriptFlags) refusal(readOnly, isFull bool) error {
 	switch {

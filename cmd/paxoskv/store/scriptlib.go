@@ -72,10 +72,12 @@ func arguments(c lua.Call) (args [][]byte, err error) {
 	scripts := &c.Host.(*scriptCall).scripts
 	scripts.args = slices.Grow(scripts.args[:0], len(c.Args))
 	args = scripts.args
-	for _, arg := range c.Args {
+	for i, arg := range c.Args {
 		switch arg := arg.(type) {
 		case string:
-			c.Spend(len(arg) / 4)
+			if i == 0 || c.Level < 7 { // else the command pays
+				c.Spend(len(arg) / 4)
+			}
 			args = append(args, bytesOf(arg))
 		case float64:
 			args = append(args, bytesOf(lua.FormatFloat(arg, 'g', 17)))
@@ -100,7 +102,9 @@ func callCommand(c lua.Call) lua.Value {
 	}
 	if err != nil {
 		charge(c.Run, tableSteps+argumentSteps*len(args))
-		return commandError(err.Error())
+		text := err.Error()
+		chargeNew(c.Run, len(text)) // it may quote an argument
+		return commandError(text)
 	}
 	s.pay(c.Run, len(args), len(reply))
 	r := scriptReader{c, reply}

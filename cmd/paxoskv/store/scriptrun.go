@@ -24,7 +24,9 @@ type scriptCall struct {
 	*call
 	protocol int // of the replies that the script sees
 	readOnly bool
-	spent    int // of commandsSteps
+	spent    int       // of commandsSteps
+	longest  int       // reply, for which the buffer has grown
+	recent   [8]string // the last long strings of replies: see scriptReader.text
 }
 
 // pay charges the script for a command.
@@ -37,13 +39,24 @@ func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
 			steps = scriptSteps + 1
 		}
 	}
-	run.Spend(steps + replyBytes/4)
+	if s.level < 7 { // else scriptReader pays
+		steps += replyBytes / 4
+	}
+	run.Spend(steps)
 }
 
 // charge charges a script for work that is free below feature level 4.
 func charge(run *lua.Run, steps int) {
 	if run.Level >= 4 {
 		run.Spend(steps)
+	}
+}
+
+// chargeNew charges a script for the bytes of a value that a command returns, from feature level 7
+// on. Below it, the script has paid for all arguments and replies.
+func chargeNew(run *lua.Run, bytes int) {
+	if run.Level >= 7 {
+		run.Spend(bytes / 4)
 	}
 }
 
@@ -171,8 +184,12 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 		return nil, errScriptWrites
 	}
 	s.out = Replies{Buffer: s.out.Buffer[:0], Protocol: s.protocol, payer: s.call}
+	before := s.meter.spent.bytes
 	err = s.do(command, args)
 	s.settle()
+	s.undo.retained += max(len(s.out.Buffer)-s.longest, 0)
+	s.longest = max(s.longest, len(s.out.Buffer))
+	s.refund(command, before)
 	if s.level >= 6 && command.Flags&Writes != 0 && err != error(errMemory) {
 		s.mayGrow = true // after its first write a script runs to its end
 	}

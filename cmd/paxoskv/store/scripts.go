@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tidwall/btree"
+
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
@@ -22,6 +24,9 @@ var scriptCommands = []Command{
 type scripts struct {
 	known dict[*knownScript] // by SHA1 in hexadecimal
 	bytes int
+	// evictable has the hashes of the scripts that only EVAL has brought, by knownScript.used.
+	evictable      *btree.Map[uint64, string]
+	evictableBytes int // their part of bytes
 
 	env *lua.Environment
 	run *lua.Run
@@ -47,7 +52,10 @@ type knownScript struct {
 	function   *lua.Function // nil: to be compiled
 	flags      scriptFlags   // set with function
 	paid       uint64        // round.number when it was last charged for compilation
+	used       uint64        // orders evictable scripts by their last use; 0: it stays
 }
+
+func (script *knownScript) size() int { return len(script.text) + entrySize }
 
 const maxCompiled = 256
 
@@ -60,7 +68,8 @@ const (
 
 func newScripts() scripts {
 	env := newEnvironment()
-	return scripts{known: newDict[*knownScript](), env: env, run: env.NewRun()}
+	return scripts{known: newDict[*knownScript](), evictable: new(btree.Map[uint64, string]),
+		env: env, run: env.NewRun()}
 }
 
 func hashScript(text []byte) string {
@@ -77,7 +86,7 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 	}
 	if !ok || script.paid != s.paid.number {
 		length := min(len(script.text), maxScriptLen)
-		c.spend(compileSteps*(100+length), compileBytes*length)
+		c.retain(compileSteps*(100+length), compileBytes*length)
 		s.paid.scripts++
 		if s.paid.scripts > maxCompiled/2 { // renew before the cache evicts a charged script
 			s.paid.renew()
@@ -95,7 +104,7 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 
 func (s *scripts) add(script *knownScript) {
 	s.known.set(script.hash, script)
-	s.bytes += len(script.text) + entrySize
+	s.bytes += script.size()
 }
 
 // compile compiles and caches a script, evicting the oldest.
@@ -157,6 +166,9 @@ func (c *call) eval(byHash, readOnly bool) error {
 	if err != nil {
 		return err
 	}
+	if c.level >= 7 && !c.reading && (!known || script.used != 0) {
+		c.scripts.noteUse(script)
+	}
 	if err := script.flags.refusal(readOnly, isFull); err != nil {
 		return err
 	}
@@ -190,6 +202,7 @@ func manageScripts(c *call) error {
 		if err != nil {
 			return err
 		}
+		c.scripts.pin(script)
 		c.changing = true
 		c.out.Text(script.hash)
 	case "exists":
@@ -206,7 +219,7 @@ func manageScripts(c *call) error {
 		if len(c.args) > 3 || mode != "sync" && mode != "async" {
 			return errors.New("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		}
-		c.spend(200_000, 64<<10) // a new environment
+		c.retain(200_000, 64<<10) // a new environment
 		if old := c.scripts; c.undo.number != 0 {
 			c.undo.add(func() { c.scripts = old })
 		}

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,13 +20,30 @@ type scriptReader struct {
 func (r *scriptReader) line() string {
 	line, rest, _ := bytes.Cut(r.data, []byte("\r\n"))
 	r.data = rest
+	chargeNew(r.Run, len(line)+len("$\r\n"))
 	return string(line)
 }
 
-// text consumes a bulk string of the given size.
+// minShared is the length from which equal strings of replies share their memory.
+const minShared = 64
+
+// text consumes a bulk string of the given size. One that the script has just got takes no memory.
 func (r *scriptReader) text(size int) string {
-	text := string(r.data[:size])
+	content, recent := r.data[:size], r.Host.(*scriptCall).recent[:]
 	r.data = r.data[size+len("\r\n"):]
+	if size < minShared {
+		chargeNew(r.Run, size)
+		return string(content)
+	}
+	i := slices.Index(recent, borrow(content))
+	if i < 0 {
+		chargeNew(r.Run, size)
+		i = len(recent) - 1
+		recent[i] = string(content)
+	}
+	text := recent[i]
+	copy(recent[1:], recent[:i])
+	recent[0] = text
 	return text
 }
 

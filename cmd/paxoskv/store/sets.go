@@ -168,7 +168,7 @@ func moveMember(c *call) error {
 			return err
 		}
 		from.remove(member)
-		c.announceIf(to.add(member))
+		c.changedIf(to.add(member))
 	}
 	c.out.Bool(moves)
 	return nil
@@ -188,6 +188,8 @@ func popMembers(c *call) error {
 	}
 	if s == nil {
 		s = noSet
+	} else {
+		c.changedIf(count > 0)
 	}
 	places := c.sample(sample{count: count}, s.len())
 	c.payForRemoval(s, len(places))

@@ -131,7 +131,7 @@ func memoryUsage(c *call) error {
 		}
 	}
 	if s := c.slot(c.args[2]); s.exists() {
-		c.out.Int(int64(s.counted()))
+		c.out.Int(int64(countedAt(c.level, s.counted(), s.saving())))
 	} else {
 		c.out.Null()
 	}

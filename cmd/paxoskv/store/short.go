@@ -137,7 +137,7 @@ func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int
 		e := found.entry()
 		if e == nil {
 			if found.exists() {
-				bytes += found.capacity() + found.packed().saving()
+				bytes += found.capacity() + found.saving()
 			}
 			continue
 		}

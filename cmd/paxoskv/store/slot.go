@@ -78,6 +78,14 @@ func (s slot) counted() int {
 	return s.packed().counted()
 }
 
+// saving returns the key's part of database.saving.
+func (s slot) saving() int {
+	if e := s.entry(); e != nil {
+		return int(e.saving)
+	}
+	return s.packed().saving()
+}
+
 // borrow returns a key as a string without a copy. Nothing may keep the string.
 func borrow(key []byte) string { return unsafe.String(unsafe.SliceData(key), len(key)) }
 

@@ -62,6 +62,15 @@ func savingOf(v value) int {
 	return saving
 }
 
+// countedAt returns what maxmemory counts of some keys. Below feature level 7 that is their size in
+// trees.
+func countedAt(level uint32, bytes, saving int) int {
+	if level < 7 {
+		return bytes
+	}
+	return bytes - saving
+}
+
 // elements returns the number of elements of a packed collection.
 func (p packed) elements() int { return small(p.content()).len() / packedKinds[p.kind()].strings }
 

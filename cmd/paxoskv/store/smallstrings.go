@@ -71,7 +71,8 @@ func (c *call) setText(key, content []byte, ends expiry) {
 	s, size := d.keys.get(name), packedSize(name, content, ends)
 	c.changing = true
 	if c.undo.number != 0 && (!s.exists() || s.version() <= c.undo.since) {
-		c.spend(0, recordBytes)
+		c.retain(0, recordBytes)
+		c.undo.retained += max(size, len(key)) // the record holds the key
 	}
 	switch {
 	case s.exists() && !c.mayKeep(content) && c.overwrite(d, s, size, content, ends):

@@ -252,7 +252,10 @@ func popScored(c *call) error {
 	switch {
 	case err != nil:
 		return err
-	case z == nil || count == 0:
+	case z == nil:
+		c.out.Array(0)
+	case count == 0:
+		c.changedIf(false)
 		c.out.Array(0)
 	case len(c.args) == 3:
 		n := int(min(count, int64(z.len())))

@@ -14,7 +14,7 @@ func isLimit(err error) bool { return errors.As(err, new(limitError)) }
 
 // undo is the undo log of the running script or transaction.
 //
-// Entries and packed strings older than the undo log are copy-on-write, which is cheap for trees. A
+// Entries and packed values older than the undo log are copy-on-write, which is cheap for trees. A
 // long string is shared instead, and keep records the overwritten bytes.
 type undo struct {
 	// number identifies the active undo log, or is 0. Entries and databases created meanwhile carry
@@ -26,6 +26,7 @@ type undo struct {
 	held   []message      // subscribers get them at the end
 	// uncopied has how many bytes of nodes a large value may still share with an older one.
 	uncopied map[any]int
+	holdings
 }
 
 // longText is the minimum length of a string that is shared instead of copied.
@@ -39,6 +40,8 @@ func (c *call) allOrNothing(run func() error) error {
 	}
 	c.recordings++
 	c.undo.number, c.undo.since = c.recordings, c.changes
+	untouched, _ := c.keyBytes()
+	c.undo.holdings = holdings{retained: c.spent.bytes, untouched: untouched}
 	database := c.database
 	err := run()
 	u := c.undo
@@ -74,6 +77,9 @@ func (s *Store) keepKey(database int, key string, old slot) {
 	if !s.undo.records(d.made) || old.exists() && !s.undo.recordsSlot(old) {
 		return
 	}
+	if old.exists() {
+		s.undo.untouched -= old.counted()
+	}
 	s.undo.add(func() {
 		if old.exists() {
 			d.put(old)
@@ -100,6 +106,7 @@ func (s *Store) keepRemoval(d *database, key string) {
 func (s *Store) keepDatabase(d *database) {
 	if s.undo.records(d.made) {
 		old := *d
+		s.undo.untouched -= d.bytes
 		s.undo.add(func() { *d = old })
 	}
 }
@@ -131,6 +138,7 @@ func (u *undo) noteShared(v any, bytes int) {
 // keep records the length of a string and its bytes in [from, to). A command calls it before it
 // changes a string in place.
 func (u *undo) keep(t *text, from, to int) {
+	u.retained += recordBytes + to - from // on every replica, though a frozen string was copied
 	if !u.shared[t] {
 		return
 	}
