@@ -63,7 +63,8 @@ Keep the store's clients away until the command says "done". SOURCE is one of:
 
 Files may be compressed with gzip or zstd. They are checked before the store gets
 anything of them, and --flush deletes nothing before the source is known to be
-whole. For that a pipe's data or a server's keys are kept in $TMPDIR.
+whole and to fit in maxmemory. For that a pipe's data or a server's keys are kept
+in $TMPDIR.
 
 A server is copied as its replica would copy it, and then its writes are followed.
 When the command says "in step", stop the server's clients and press Ctrl-C. It

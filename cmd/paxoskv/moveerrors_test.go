@@ -129,8 +129,7 @@ func TestBadServers(t *testing.T) {
 	importing(t, from, store, append(access, "--once")...).succeeds("done: the store has 1 key ")
 	exporting(t, filepath.Join(t.TempDir(), "a.rdb"), store, access...).succeeds("has 1 key ")
 	source.Fill(60)
-	importing(t, from, store, append(access, "--flush")...).fails("the store refuses RESTORE of key",
-		"OOM", "the store has only a part")
+	importing(t, from, store, append(access, "--flush")...).fails("its maxmemory is", untouched)
 }
 
 // cutOff returns the address of a proxy that disconnects after n bytes from the server.

@@ -16,6 +16,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 // file is an RDB file, an append-only file, or the first followed by the second.
@@ -48,10 +49,9 @@ func (i *importer) fromFiles(ctx context.Context) error {
 	return i.load(ctx, files)
 }
 
-// load reads the files twice, so that a corrupt file leaves the store untouched.
+// load reads the files twice, so that a corrupt or oversized one leaves the store untouched.
 func (i *importer) load(ctx context.Context, files []file) error {
-	i.checking, i.holding = true, true
-	if err := i.readAll(ctx, files); err != nil {
+	if err := i.validate(ctx, files); err != nil {
 		return err
 	}
 	i.checking, i.holding, i.holds = false, i.commands > 0, false
@@ -67,6 +67,28 @@ func (i *importer) load(ctx context.Context, files []file) error {
 		i.printf("done: %s", summary)
 	}
 	return err
+}
+
+// validate checks that the files are whole, and that the store can take them.
+func (i *importer) validate(ctx context.Context, files []file) error {
+	i.checking, i.holding = true, true
+	if err := i.readAll(ctx, files); err != nil {
+		return err
+	}
+	switch {
+	case i.commands == 0:
+		i.need -= i.stale
+	case !i.edits:
+	case !i.replaces || i.limit == 0: // a trial takes as much memory as a replica
+		return nil
+	default:
+		i.trial, i.need, i.keys, i.commands = store.New(), 0, 0, 0
+		defer func() { i.trial = nil }()
+		if err := i.readAll(ctx, files); err != nil {
+			return err
+		}
+	}
+	return i.admit(true)
 }
 
 func (i *importer) readAll(ctx context.Context, files []file) error {

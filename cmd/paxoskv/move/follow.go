@@ -130,6 +130,10 @@ func (f *follower) copy(ctx, running context.Context) error {
 			return err
 		}
 		defer checked.Close()
+		if err := f.admit(false); err != nil { // the writes that follow need room
+			return err
+		}
+		defer func() { f.forcing = false }()
 		f.checking, f.keys = false, 0
 		from = bufio.NewReaderSize(io.NewSectionReader(checked, 0, checked.size), batchBytes)
 		end = func(int64) error { return nil }

@@ -29,6 +29,7 @@ type Import struct {
 type importer struct {
 	Import
 	progress
+	room
 	target     *link
 	maxCommand int  // size limit of a command
 	replaces   bool // the store had keys
@@ -36,6 +37,7 @@ type importer struct {
 	changed    bool // the store may have been modified
 	holding    bool // see deadlines.go
 	holds      bool // an expiry time has been postponed
+	edits      bool // the source has commands other than RESTORE
 
 	batch    []byte
 	sent     []origin // of each command in batch
@@ -114,7 +116,10 @@ func (i *importer) open(ctx context.Context) (err error) {
 		return fmt.Errorf("the store at %s has %s: --flush deletes all of them first",
 			i.target.name, count(n, "key"))
 	}
-	return i.awaitLevel(ctx)
+	if err := i.awaitLevel(ctx); err != nil {
+		return err
+	}
+	return i.askRoom()
 }
 
 // levelTime is how long a newly started store may take to raise its feature level.
@@ -188,6 +193,15 @@ func (i *importer) add(from origin, commands ...[]string) error {
 		}
 	}
 	if i.checking {
+		for _, args := range commands {
+			i.wide = i.wide || len(args) > maxForced
+			if i.trial == nil {
+				continue
+			}
+			if err := i.try(from, args); err != nil {
+				return err
+			}
+		}
 		return nil
 	}
 	if from.database != i.selected {
@@ -195,7 +209,7 @@ func (i *importer) add(from origin, commands ...[]string) error {
 		commands = append([][]string{{"SELECT", strconv.Itoa(i.selected)}}, commands...)
 	}
 	for _, args := range commands {
-		i.batch, i.sent = resp.Append(i.batch, args...), append(i.sent, from)
+		i.batch, i.sent = resp.Append(i.batch, i.forced(args)...), append(i.sent, from)
 		if len(i.batch) >= batchBytes {
 			if err := i.flush(); err != nil {
 				return err

@@ -19,6 +19,7 @@ func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error
 		case ctx.Err() != nil:
 			return errInterrupted
 		case err == io.EOF:
+			i.backupOf = r.MaxMemory
 			if len(r.Modules) > 0 && !i.checking {
 				i.Warn("paxoskv has no modules: what %q keep outside of keys is left out",
 					r.Modules)
@@ -53,6 +54,9 @@ func (i *importer) put(k *rdb.Key) error {
 	if k.Deadline != 0 && !i.holding && k.Deadline <= time.Now().UnixMilli() {
 		i.expired++
 		return nil
+	}
+	if err := i.weigh(k); err != nil {
+		return err
 	}
 	i.warnOfHyperLogLog(k, string(k.Text[:min(len(k.Text), hyperLogLogHeader)]))
 	first, more := split(k.Name, k.Value)
@@ -125,7 +129,7 @@ var adders = map[string]string{"list": "RPUSH", "set": "SADD", "hash": "HSET", "
 func chunk(elements []string, step int) (n int) {
 	for size := 0; n < len(elements); n += step {
 		size += weight(elements[n : n+step])
-		if size > chunkBytes && n > 0 {
+		if size > chunkBytes && n > 0 || 2*(n+step) > maxForced-2 { // a member has a score too
 			break
 		}
 	}

@@ -85,6 +85,7 @@ func (i *importer) write(name string, args []string) error {
 	case args[0] == "SET":
 		i.warnOfHyperLogLog(&rdb.Key{Database: from.database, Name: from.key}, args[2])
 	}
+	i.edits = true
 	return i.add(from, i.translate(args))
 }
 

@@ -15,6 +15,8 @@ type Reader struct {
 	Modules []string
 	// Selected is the database in which the replication stream after the file begins.
 	Selected int
+	// MaxMemory is the limit of the paxoskv that wrote the file, or 0.
+	MaxMemory int64
 
 	d    decoder
 	last Key // without its value
@@ -91,8 +93,12 @@ func (r *Reader) between(op byte, k *Key) {
 	case opDeadline:
 		k.Deadline = max(signed(d.fixed(4))*1000, 1)
 	case opAux:
-		if name, value := d.text(), d.text(); name == "repl-stream-db" {
+		name, value := d.text(), d.text()
+		switch name {
+		case "repl-stream-db":
 			r.Selected, _ = strconv.Atoi(value)
+		case auxMaxMemory:
+			r.MaxMemory, _ = strconv.ParseInt(value, 10, 64)
 		}
 	case opSlot:
 		d.number()

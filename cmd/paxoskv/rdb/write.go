@@ -34,10 +34,20 @@ func NewWriter(out io.Writer, streams bool, now time.Time) *Writer {
 	w.buffer = bufio.NewWriterSize(&w.out, 1<<16)
 	w.w = encoder{w.buffer}
 	fmt.Fprintf(w.buffer, "REDIS%04d", versionFor(streams))
-	w.w.byte(opAux)
-	w.w.text("ctime")
-	w.w.text(fmt.Sprint(now.Unix()))
+	w.aux("ctime", now.Unix())
 	return w
+}
+
+// auxMaxMemory is an auxiliary field. Redis ignores those that it does not know.
+const auxMaxMemory = "paxoskv-maxmemory"
+
+// WriteMaxMemory writes Reader.MaxMemory.
+func (w *Writer) WriteMaxMemory(bytes int64) { w.aux(auxMaxMemory, bytes) }
+
+func (w *Writer) aux(name string, value int64) {
+	w.w.byte(opAux)
+	w.w.text(name)
+	w.w.text(fmt.Sprint(value))
 }
 
 func versionFor(streams bool) int {

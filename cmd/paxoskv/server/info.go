@@ -92,6 +92,9 @@ var sections = []section{
 		line("maxmemory", maxBytes)
 		line("maxmemory_human", human(int(maxBytes)))
 		line("maxmemory_policy", "noeviction")
+		var level uint32 // it decides how used_memory counts
+		c.server.replica.Peek(func() { level = c.server.Store.AppliedLevel() })
+		line("paxoskv_level", level)
 		ratio := float64(resident) / float64(max(used, 1))
 		line("mem_fragmentation_ratio", fmt.Sprintf("%.2f", ratio))
 	}},

@@ -105,9 +105,11 @@ func checkUsage(option string, arg []byte) error {
 	return nil
 }
 
-func hasLongName(g rdb.Group) bool {
+func hasLongNames(v *rdb.Value) bool {
 	isLong := func(c rdb.Consumer) bool { return len(c.Name) > maxNameLen }
-	return len(g.Name) > maxNameLen || slices.ContainsFunc(g.Consumers, isLong)
+	return v.Stream != nil && slices.ContainsFunc(v.Stream.Groups, func(g rdb.Group) bool {
+		return len(g.Name) > maxNameLen || slices.ContainsFunc(g.Consumers, isLong)
+	})
 }
 
 // payForImport charges for building a value's trees. Its elements' bytes were already charged.
@@ -141,7 +143,7 @@ func (c *call) undump(payload []byte) (value, error) {
 	case err != nil:
 		return nil, errFormat
 	}
-	if v.Stream != nil && slices.ContainsFunc(v.Stream.Groups, hasLongName) {
+	if hasLongNames(&v) {
 		return nil, errName
 	}
 	c.payForImport(&v)
@@ -151,17 +153,41 @@ func (c *call) undump(payload []byte) (value, error) {
 	return nil, errFormat
 }
 
+// Footprint returns the bytes that a key counts towards maxmemory at a feature level, or the error
+// with which RESTORE refuses its value. It builds the value.
+func Footprint(k *rdb.Key, level uint32) (bytes int, err error) {
+	if hasLongNames(&k.Value) {
+		return 0, errName
+	}
+	v, ok := imported(&k.Value)
+	if !ok {
+		return 0, errFormat
+	}
+	e := entry{key: k.Name, value: v}
+	e.count()
+	return countedAt(level, e.counted, int(e.saving)), nil
+}
+
 // Export takes a snapshot as Checkpoint does. write encodes it as an RDB file, and may run
 // concurrently with the store.
-func (s *Store) Export() (write func(io.Writer) error) { return s.freeze().export }
+func (s *Store) Export() (write func(io.Writer) error) { return s.ExportUnder(0) }
 
-func (f *frozen) export(out io.Writer) error {
+// ExportUnder is Export for a server with a Request.MaxMemory. The file names the effective limit.
+func (s *Store) ExportUnder(maxMemory uint64) (write func(io.Writer) error) {
+	f := s.freeze()
+	return func(out io.Writer) error { return f.export(out, f.settings.MaxMemory(maxMemory)) }
+}
+
+func (f *frozen) export(out io.Writer, maxMemory uint64) error {
 	streams := false
 	f.eachAlive(func(_ int, s slot) bool {
 		streams = s.kind() == "stream"
 		return !streams
 	})
 	w, shown := rdb.NewWriter(out, streams, time.Now()), new(view)
+	if maxMemory != 0 {
+		w.WriteMaxMemory(int64(maxMemory))
+	}
 	f.eachAlive(func(database int, s slot) bool {
 		k := rdb.Key{Database: database, Name: s.key(), Deadline: s.expiry().unixMs}
 		k.Value = exported(shown.valueOf(s), nil)

@@ -97,7 +97,7 @@ func TestRestoreStaysAsItIs(t *testing.T) {
 		"\x11" + listpack, "\x12\x01\x02" + listpack,
 		"\x0b\x0c\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x02\x00", "\x0e\x01" + ziplist,
 		"\x1812345678\x01\x00\x01a\x01b", string(stream[:len(stream)-10])}
-	c, sum, taken := newClient(t), sha1.New(), 0
+	c, sum, taken := atLevel(t, 6), sha1.New(), 0
 	try := func(version int, body string) {
 		reply := c.restore("RESTORE k 0 P REPLACE", withChecksum(uint16(version), body))
 		fmt.Fprintln(sum, reply, c.do("DUMP k"), c.Bytes())
@@ -118,6 +118,24 @@ func TestRestoreStaysAsItIs(t *testing.T) {
 	}
 	if got := fmt.Sprintf("%d %x", taken, sum.Sum(nil)); got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Footprint tells what RESTORE would do, without a store.
+func TestFootprint(t *testing.T) {
+	long := &rdb.Stream{Groups: []rdb.Group{{Name: strings.Repeat("g", maxNameLen+1)}}}
+	for _, v := range []rdb.Value{{Kind: "string", Text: []byte("abc")},
+		{Kind: "hash", Elements: []string{"f", "v"}}, {Kind: "set", Elements: []string{"a", "a"}},
+		{Kind: "list", Elements: make([]string, 200)}, {Kind: "stream", Stream: long}} {
+		for _, level := range []uint32{6, 7} {
+			c := atLevel(t, level)
+			reply := c.run([][]byte{[]byte("restore"), []byte("k"), []byte("0"), rdb.Dump(&v)})
+			bytes, err := Footprint(&rdb.Key{Name: "k", Value: v}, level)
+			if bytes != c.Bytes() || (err == nil) != (reply == "+OK") {
+				t.Errorf("a %s at level %d: %d bytes, %v; the store has %d after %s", v.Kind, level,
+					bytes, err, c.Bytes(), reply)
+			}
+		}
 	}
 }
 
