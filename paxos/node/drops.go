@@ -28,7 +28,9 @@ const unknownPeer = "stranger"
 // logDrops logs the frames dropped since the last call. inspect runs a function on the loop.
 func (p *Process) logDrops(inspect func(read func()) error) {
 	var list []drops
-	if p.spec.Log == nil || inspect(func() { list = p.node.net.takeDrops() }) != nil {
+	var routes [paxos.MaxNodes]route // they change with the roster
+	read := func() { list, routes = p.node.net.takeDrops(), p.node.net.routes }
+	if p.spec.Log == nil || inspect(read) != nil {
 		return // the loop hangs; the next call retries
 	}
 	for _, d := range list {
@@ -39,7 +41,7 @@ func (p *Process) logDrops(inspect func(read func()) error) {
 				fields = append(fields, "address", d.port.Stranger) // of the last one
 			}
 		} else {
-			address, peers := p.nodesAt(d.lane, d.from)
+			address, peers := p.nodesAt(&routes, d.lane, d.from)
 			if d.from == d.lane.unknown {
 				address = d.port.Stranger
 			}
@@ -73,10 +75,11 @@ func (t *transport) takeDrops() (list []drops) {
 
 // nodesAt returns the address of a peer as the cluster file has it, and the nodes there. Behind one
 // NIC there may be several.
-func (p *Process) nodesAt(l *lane, from dataplane.Peer) (address string, nodes []paxos.NodeID) {
+func (p *Process) nodesAt(routes *[paxos.MaxNodes]route, l *lane,
+	from dataplane.Peer) (address string, nodes []paxos.NodeID) {
 	var keys []string
 	for _, e := range p.file().Endpoints() {
-		if r := &p.node.net.routes[e.Nodes[0].ID]; r.lane != l || r.peer != from {
+		if r := &routes[e.Nodes[0].ID]; r.lane != l || r.peer != from {
 			continue
 		}
 		keys = append(keys, e.Key)
