@@ -19,9 +19,10 @@
 // message in an Outbox is valid until the role's next step.
 //
 // A role reads no clock, has no random source and does no I/O: time and seed are arguments. It
-// allocates when it is created and never later. No role is safe for concurrent use.
+// allocates when it is created, and later only when the roster changes. No role is safe for
+// concurrent use.
 //
-// PROTOCOL.md describes the format and argues why the protocol is safe.
+// WIRE.md describes the format, and PROTOCOL.md argues why the protocol is safe.
 //
 // This package holds the roles, in files named for role and job. Their parts are in internal
 // packages, listed here from the bottom up. aliases.go re-exports the public names.

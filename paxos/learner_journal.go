@@ -22,7 +22,7 @@ type LearnerState struct {
 	Values     uint64   // delivered
 	Hash       uint64   // over these values
 	Generation uint32   // the latest session generation issued
-	Sessions   []byte   // 168-byte entries (see PROTOCOL.md): metadata first, then sessions
+	Sessions   []byte   // 168-byte entries (see WIRE.md): metadata first, then sessions
 }
 
 // journalState is a learner's bookkeeping for its journal.

@@ -12,9 +12,11 @@ import (
 // rule or heading of PROTOCOL.md. Each rule of PROTOCOL.md has a script.
 func TestScriptsNameTheirRule(t *testing.T) {
 	page, err := os.ReadFile("PROTOCOL.md")
-	if err != nil {
-		t.Fatal(err)
+	format, other := os.ReadFile("WIRE.md")
+	if err != nil || other != nil {
+		t.Fatal(err, other)
 	}
+	page = append(page, format...)
 	known, shown := map[string]bool{}, map[string]bool{}
 	for _, heading := range regexp.MustCompile(`(?m)^##+ (.+)`).FindAllStringSubmatch(string(page),
 		-1) {
@@ -34,7 +36,8 @@ func TestScriptsNameTheirRule(t *testing.T) {
 	name := regexp.MustCompile(`"([^"]+)"|\b([PLR]\d)\b`)
 	for _, file := range files {
 		head := scriptHead(t, file)
-		_, ours, found := strings.Cut(head, "PROTOCOL.md, ")
+		_, ours, found := strings.Cut(strings.ReplaceAll(head, "WIRE.md", "PROTOCOL.md"),
+			"PROTOCOL.md, ")
 		if !found && !paper.MatchString(head) {
 			t.Errorf(
 				"%s: its first comment names neither \"Paxos Made Simple\", section N, nor PROTOCOL.md, followed by a rule or \"heading\"",

@@ -9,7 +9,7 @@ import (
 
 // Settings returns a digest of the settings that must be the same on all nodes. Otherwise learners
 // could deliver different values, or two quorums might not intersect. Every frame carries the
-// digest, and nodes ignore frames with another one. PROTOCOL.md, "Settings", has its bytes.
+// digest, and nodes ignore frames with another one. WIRE.md, "Settings", has its bytes.
 func (f *File) Settings() uint32 {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(f.Window))
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.Sessions))

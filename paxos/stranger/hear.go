@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos/crc32c"
 )
 
-// Offsets in a frame: PROTOCOL.md, "Frame".
+// Offsets in a frame: WIRE.md, "Frame".
 const (
 	offKind      = 3
 	offCheck     = 4

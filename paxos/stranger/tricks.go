@@ -69,7 +69,7 @@ func (s *Stranger) forgeVotes(leader paxos.NodeID) {
 		s.plan(Votes, leader, learner, paxos.Message{Kind: paxos.KindAccept, Epoch: s.epoch,
 			Ballot: ballot, Instance: s.next + i})
 	}
-	votes := make([]byte, 16) // an accepted entry: PROTOCOL.md, "Lists and batches"
+	votes := make([]byte, 16) // an accepted entry: WIRE.md, "Lists and batches"
 	binary.LittleEndian.PutUint64(votes, uint64(s.next))
 	binary.LittleEndian.PutUint32(votes[8:], instancesAhead)
 	for id := range s.nodes {

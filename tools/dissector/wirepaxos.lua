@@ -7,7 +7,7 @@
 -- port by their magic, and without link headers by the first link type for private use. For another
 -- EtherType use "Decode As".
 --
--- paxos/PROTOCOL.md explains the fields. A layout below lists fields in their order, each with its
+-- paxos/WIRE.md explains the fields. A layout below lists fields in their order, each with its
 -- size in bytes. A test compares the layouts with the code.
 
 local addresses = "seat:4 cluster:8 incarnation:8 number:8 stream:4 settings:4 group:2 sender:1 "

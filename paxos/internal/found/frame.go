@@ -17,7 +17,7 @@ const (
 	MaxStatus = FrameSize - paxos.FrameHeaderSize
 )
 
-// Offsets in the header, which has the layout of any frame. PROTOCOL.md, "Founding frames".
+// Offsets in the header, which has the layout of any frame. WIRE.md, "Founding frames".
 const (
 	offKind, offCheck, offCovered = 3, 4, 20
 	offNonce, offAnswer, offIndex = 32, 40, 48

@@ -2,7 +2,7 @@ package wire
 
 // A batch is the content of an instance and of a Submit: values back to back, each after a header.
 // A value that follows one of the same client has a short header, of the first four bytes. An empty
-// batch is a no-op. PROTOCOL.md, "Lists and batches".
+// batch is a no-op. WIRE.md, "Lists and batches".
 const (
 	offValueLength     = 0  // u24
 	OffValueNode       = 3  // u8: the client's node, which gets the reply; upper two bits: the kind

@@ -1,6 +1,6 @@
 package wire
 
-// The message header: PROTOCOL.md, "Message".
+// The message header: WIRE.md, "Message".
 const (
 	offKind   = 0 // u8
 	offFlags  = 1 // u8

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/cespare/xxhash/v2"
 
-// The entries of the lists that messages carry in Data. PROTOCOL.md, "Lists and batches".
+// The entries of the lists that messages carry in Data. WIRE.md, "Lists and batches".
 
 // AcceptedRange is an entry of an Accepted: instances [First, First+Count).
 type AcceptedRange struct {

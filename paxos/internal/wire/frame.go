@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos/crc32c"
 )
 
-// The frame header. All numbers are little-endian. PROTOCOL.md, "Frame".
+// The frame header. All numbers are little-endian. WIRE.md, "Frame".
 const (
 	offMagic       = 0  // u16
 	offVersion     = 2  // u8

@@ -1,6 +1,6 @@
 package wire
 
-// Kind is the kind of a message. PROTOCOL.md says what each kind is for.
+// Kind is the kind of a message. WIRE.md says what each kind is for.
 type Kind uint8
 
 // The kinds of messages.
@@ -79,7 +79,7 @@ func (k Kind) String() string {
 	return KindNames[k]
 }
 
-// Message is a decoded message of any kind. PROTOCOL.md lists the fields of each kind, under the
+// Message is a decoded message of any kind. WIRE.md lists the fields of each kind, under the
 // same names; the others are zero.
 //
 // Data is a view of the received frame or of the sending role's memory. It is valid during the Step

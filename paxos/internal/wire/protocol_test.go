@@ -8,12 +8,16 @@ import (
 	"testing"
 )
 
-// protocolTable reads the table of PROTOCOL.md whose header line begins so: rows of cells.
+// protocolTable reads the table of WIRE.md or PROTOCOL.md whose header line begins so.
 func protocolTable(t *testing.T, header string) (rows [][]string) {
 	t.Helper()
-	text, err := os.ReadFile("../../PROTOCOL.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"../../WIRE.md", "../../PROTOCOL.md"} {
+		page, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	_, after, found := strings.Cut(string(text), "\n| "+header)
 	if !found {

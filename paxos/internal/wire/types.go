@@ -1,5 +1,5 @@
 // Package wire defines the protocol's ids, ballots, messages and frames, and their encoding.
-// PROTOCOL.md specifies the format.
+// WIRE.md specifies the format.
 //
 // A sender appends messages to a frame with a FrameWriter. A receiver calls ParseFrame, then Decode
 // for each message, whose Data aliases the frame. Malformed input yields a Drop, never a panic.

@@ -260,7 +260,7 @@ func (l *ledger) choose(p *proposal, i paxos.Instance) {
 	}
 }
 
-// eachRange decodes the entries of an Accepted (PROTOCOL.md, "Lists and batches"): first instance
+// eachRange decodes the entries of an Accepted (WIRE.md, "Lists and batches"): first instance
 // u64, count u32, zero u32.
 func eachRange(data []byte, visit func(first paxos.Instance, count uint32)) {
 	for ; len(data) >= 16; data = data[16:] {
