@@ -4,44 +4,24 @@ import (
 	"wirepaxos/paxos/internal/election"
 	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/ring"
 	"wirepaxos/paxos/internal/window"
 	"wirepaxos/paxos/internal/wire"
 )
 
-// The public names of the internal packages. Their fields, methods and full documentation are at
-// the definitions, for example `go doc wirepaxos/paxos/internal/wire.Message`.
+// The public names of the internal packages; structs.go has the structs. Their methods are at the
+// definitions, for example `go doc wirepaxos/paxos/internal/wire.Ballot`.
 
 type (
 	// EventKind is the kind of an Event.
 	EventKind = outbox.EventKind
-	// Event is something that operators should know.
-	Event = outbox.Event
 	// Cause says why leadership changed.
 	Cause = outbox.Cause
-	// Leadership says who leads, since when, and why.
-	Leadership = outbox.Leadership
-	// Outbox holds the messages and events of one step of a role.
-	Outbox = outbox.Outbox
 	// RecordKind is the kind of a Record.
 	RecordKind = outbox.RecordKind
-	// Record is a WAL record: one change of an acceptor's state.
-	Record = outbox.Record
-	// LogState is the acceptor's state that a WAL holds besides its votes.
-	LogState = outbox.LogState
-	// FragmentCounters count what became of received fragments.
-	FragmentCounters = ring.FragmentCounters
 	// Times is a histogram of durations with power-of-two buckets.
 	Times = window.Times
 	// ValueKind says whether a value is for the application or changes the client's session.
 	ValueKind = wire.ValueKind
-	// Value is one value of a batch.
-	Value = wire.Value
-	// ReplyRange is an entry of a Reply: the outcome of sequences [First, First+Count) that a
-	// client sent in one generation of its session.
-	ReplyRange = wire.ReplyRange
-	// FrameHeader has the fields of a frame's header that its sender chooses.
-	FrameHeader = wire.FrameHeader
 	// Settings is a digest of the configuration that all nodes of a cluster must share.
 	Settings = wire.Settings
 	// Drop says why received bytes were dropped.
@@ -49,18 +29,8 @@ type (
 	// FrameWriter writes one frame in place: Start, then Append until it reports false, then
 	// Finish.
 	FrameWriter = wire.FrameWriter
-	// Level is a feature level (cluster version), which selects the rules for applying the log.
-	Level = wire.Level
-	// Membership says which acceptors vote in which instance.
-	Membership = wire.Membership
-	// Voter is an acceptor of a Membership.
-	Voter = wire.Voter
-	// Change is a membership change: Out leaves and In joins.
-	Change = wire.Change
 	// Kind is the kind of a message.
 	Kind = wire.Kind
-	// Message is a decoded message of any kind.
-	Message = wire.Message
 	// Reason is why a Busy or Refused refuses something.
 	Reason = wire.Reason
 	// Status is the outcome of a value (Reply), or of a session's open or close (Session).
@@ -86,10 +56,6 @@ type (
 	Time = wire.Time
 	// Ballot is a round and the proposer that owns it: round<<16 | proposer.
 	Ballot = wire.Ballot
-	// Members lists the nodes of a group by role, from the cluster file.
-	Members = wire.Members
-	// Roster lists the replicas of a cluster that bootstrapped itself, with their addresses.
-	Roster = wire.Roster
 )
 
 // LeastProbe is the minimum probe timeout, in nanoseconds, of a leader, client or learner.
