@@ -8,8 +8,8 @@ SOAK     ?= 10m
 PREFIX   ?= /usr/local
 IMAGE    ?= localhost/wirepaxos:devel
 
-# The commit of 0.2.0, whose exported API must keep working.
-RELEASE := 47efc6e9
+# The commit of 0.3.0, whose exported API must keep working.
+RELEASE := 6aee49e4
 
 BINARY := bin/wirepaxos
 STORE  := bin/paxoskv
