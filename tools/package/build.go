@@ -31,7 +31,8 @@ var folders = []struct{ from, to string }{
 
 // documents are files for /usr/share/doc/wirepaxos.
 var documents = []string{"LICENSE", "CHANGELOG.md", "tools/package/RUNBOOK.md",
-	"dataplane/README.md", "paxos/PROTOCOL.md", "paxos/cluster/README.md"}
+	"cmd/paxoskv/README.md", "dataplane/README.md", "paxos/PROTOCOL.md", "paxos/WIRE.md",
+	"paxos/wal/FORMAT.md", "paxos/cluster/README.md"}
 
 // builder collects what the packages have.
 type builder struct {
@@ -67,6 +68,9 @@ func build(root, out string) ([]string, error) {
 			at = "/usr/share/doc/wirepaxos/RUNBOOK.md"
 		}
 		b.add(filepath.Join(root, name), at, 0o644)
+	}
+	if err := b.relink(); err != nil {
+		return nil, err
 	}
 	b.contents = append(b.contents, &files.Content{Destination: "/etc/wirepaxos",
 		Type: files.TypeDir, FileInfo: &files.ContentFileInfo{Mode: 0o755}})

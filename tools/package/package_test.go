@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"strconv"
@@ -87,11 +88,12 @@ func TestLongPackage(t *testing.T) {
 	for _, path := range []string{"/usr/bin/paxoskv", "/usr/share/bash-completion/completions/wirepaxos",
 		"/usr/share/man/man1/wirepaxos-nic-attach.1.gz", "/usr/share/doc/wirepaxos/RUNBOOK.md",
 		"/usr/share/wirepaxos/monitoring/alerts.yml", "/usr/share/wirepaxos/dissector/wirepaxos.lua",
-		"/etc/wirepaxos"} {
+		"/usr/share/doc/wirepaxos/cmd-paxoskv-README.md", "/etc/wirepaxos"} {
 		if _, err := os.Stat(root + path); err != nil {
 			t.Error(err)
 		}
 	}
+	checkLinks(t, root)
 	// Prometheus would take all files there for rules.
 	if _, err := os.Stat(root + "/usr/share/wirepaxos/monitoring/alerts_test.yml"); err == nil {
 		t.Error("the package has tests")
@@ -167,5 +169,24 @@ func TestNextStep(t *testing.T) {
 		if !strings.Contains(out, c.want) {
 			t.Errorf("%s: no %q in %q", c.args, c.want, out)
 		}
+	}
+}
+
+// checkLinks checks that each link in the pages of an unpacked package leads to one of its files.
+func checkLinks(t *testing.T, root string) {
+	pages, _ := filepath.Glob(root + "/usr/share/*/*/*.md") // the pattern is valid
+	links := 0
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		for _, parts := range link.FindAllStringSubmatch(string(text), -1) {
+			_, missing := os.Stat(filepath.Join(filepath.Dir(page), parts[2]))
+			err, links = errors.Join(err, missing), links+1
+		}
+		if err != nil {
+			t.Errorf("%s: %v", page, err)
+		}
+	}
+	if links < 10 {
+		t.Errorf("%d pages have only %d links", len(pages), links)
 	}
 }
