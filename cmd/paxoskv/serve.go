@@ -20,7 +20,7 @@ import (
 const ringFrames = 1024
 
 func newServe() *cobra.Command {
-	o := server.Options{Warn: warn}
+	o := server.Options{Warn: warn, Info: func(line string) { slog.Info(line) }}
 	o.Version, _ = host.ReadBuild()
 	var place placeFlags
 	var memory, log string

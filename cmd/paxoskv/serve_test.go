@@ -51,6 +51,17 @@ func startAlone(t *testing.T, flags ...string) (address string, p *kvtest.Proces
 	return address, p
 }
 
+// A healthy store says once where it serves, and who leads.
+func TestServeSaysWhereItServes(t *testing.T) {
+	address, p := startAlone(t)
+	await(t, "it leads", func() bool { return strings.Contains(p.Said(), "node 1 leads\n") })
+	must(t, p.Stop())
+	if said := p.Said(); strings.Count(said, "takes clients at "+address) != 1 ||
+		strings.Count(said, " leads") != 1 {
+		t.Errorf("it says:\n%s", said)
+	}
+}
+
 // With --log json a store prints only JSON records.
 func TestServeLogJSON(t *testing.T) {
 	_, p := startAlone(t, "--log", "json")

@@ -71,6 +71,11 @@ func TestGrowsAndMoves(t *testing.T) {
 		s.say("voters %v", s.voters)
 	}
 	s.heal()
+	s.await("the last voters are logged", func() error {
+		said, err := os.ReadFile(filepath.Join(s.logs, "log"))
+		logged := strings.Contains(string(said), "the voters are the nodes [6 7 8]")
+		return cmp.Or(err, unless(logged, "no node has logged them"))
+	})
 	s.report()
 	s.readBack()
 }

@@ -38,8 +38,8 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 		Held: paxos.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
 	r.votedBefore = marked
 	if loss.Pending() && (marked || r.noVoteReason != "") {
-		r.noVoteReason = fmt.Sprintf("it has lost promises, since %v: the leader lets it "+
-			"back in while the others are a majority", loss.Err())
+		r.noVoteReason = fmt.Sprintf("%v, so it has lost promises. It rejoins automatically; a "+
+			"majority of the others must stay up until then", loss.Err())
 	}
 	among := c.File.AcceptorsDigest()
 	hasJoined := old != nil && old.State().Seat != 0

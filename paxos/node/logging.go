@@ -54,6 +54,7 @@ const defaultDropInterval = 10 * time.Second
 func (p *Process) report() {
 	drops := time.NewTicker(p.dropInterval)
 	defer drops.Stop()
+	var told toldChanges
 	var disks <-chan time.Time
 	if len(p.node.loggers) > 0 {
 		t := time.NewTicker(diskCheckInterval)
@@ -63,6 +64,9 @@ func (p *Process) report() {
 	for {
 		select {
 		case n, ok := <-p.notices:
+			if ok && p.spec.Info != nil && p.spec.Log == nil {
+				p.tellChange(&n, &told)
+			}
 			switch {
 			case !ok:
 				p.logDrops(func(read func()) error { read(); return nil }) // the loop has ended
@@ -79,6 +83,41 @@ func (p *Process) report() {
 			p.logDrops(p.loop.Inspect)
 		case <-disks:
 			p.reportDisks()
+		}
+	}
+}
+
+// toldChanges is what Spec.Info was told last.
+type toldChanges struct {
+	leader paxos.NodeID
+	voters []paxos.NodeID
+}
+
+// tellChange tells Spec.Info of another leader or other voters. A new ballot alone is no news.
+func (p *Process) tellChange(n *Notice, told *toldChanges) {
+	switch e := &n.Event; e.Kind {
+	case paxos.EventLeading, paxos.EventFollowing:
+		if leader := e.Ballot.Proposer(); leader != told.leader {
+			told.leader = leader
+			p.spec.Info(fmt.Sprintf("node %d leads", leader))
+		}
+	case paxos.EventMembers:
+		var voters []paxos.NodeID
+		_ = p.loop.Inspect(func() { // a loop that does not answer has worse to report
+			p.node.Roles(func(id paxos.NodeID, role any) {
+				if r, ok := role.(*paxos.Proposer); ok && id == n.Node {
+					m := r.Members()
+					for id := range paxos.NodeID(paxos.MaxNodes) {
+						if m.Has(id) {
+							voters = append(voters, id)
+						}
+					}
+				}
+			})
+		})
+		if voters != nil && !slices.Equal(voters, told.voters) {
+			told.voters = voters
+			p.spec.Info(fmt.Sprintf("the voters are the nodes %v", voters))
 		}
 	}
 }

@@ -317,7 +317,7 @@ func TestScrubThatCannotHeal(t *testing.T) {
 		return strings.Contains(fmt.Sprint(s.Trouble), "cannot shorten")
 	})
 	var offset int
-	_, text, _ := strings.Cut(fmt.Sprint(s.Trouble), path+" is missing, or damaged at offset ")
+	_, text, _ := strings.Cut(fmt.Sprint(s.Trouble), path+" is damaged at offset ")
 	_, _ = fmt.Sscanf(text, "%d", &offset)
 	data, err := os.ReadFile(path)
 	x.must(err)

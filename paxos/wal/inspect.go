@@ -156,7 +156,8 @@ func (p *Report) readLearner(r *Recovery, dir string) (err error) {
 		if !errors.As(journal, &lost) && (hole != nil || absent == nil) {
 			errors.As(r.Hole(p.Delivered), &lost)
 		}
-		p.note(cmp.Or(damage, lost, &DamageError{File: checkpoint}), fmt.Sprintf(
+		gone := &DamageError{File: checkpoint, Missing: isMissing(checkpoint)}
+		p.note(cmp.Or(damage, lost, gone), fmt.Sprintf(
 			"The state ends at instance %d, and had reached %d. %s", p.Delivered, p.Saved, fetches))
 	case damage != nil:
 		p.note(damage, "No state is lost: a start replays the log instead.")

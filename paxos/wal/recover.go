@@ -2,8 +2,12 @@ package wal
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
+	"strings"
 
 	"wirepaxos/paxos"
 )
@@ -14,10 +18,20 @@ type DamageError struct {
 	Segment  int    `json:"segment"`
 	Offset   int64  `json:"offset"`             // of the group commit in the segment
 	Sequence uint64 `json:"sequence,omitempty"` // of the group; 0: unknown
+	Missing  bool   `json:"missing,omitempty"`  // the whole file is gone
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s is missing, or damaged at offset %d", e.File, e.Offset)
+	if e.Missing {
+		return e.File + " is missing"
+	}
+	return fmt.Sprintf("%s is damaged at offset %d", e.File, e.Offset)
+}
+
+// isMissing reports whether a name of nameOf is a path at which there is no file.
+func isMissing(name string) bool {
+	_, err := os.Stat(name)
+	return errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(name, "segment ")
 }
 
 // group is a group commit that recovery found on disk.
@@ -258,8 +272,9 @@ func (r *Recovery) damage(at place, sequence uint64) error {
 }
 
 func damageAt(s Store, at place, sequence uint64) error {
-	return &DamageError{File: nameOf(s, int(at.segment)), Segment: int(at.segment),
-		Offset: at.offset(), Sequence: sequence}
+	name := nameOf(s, int(at.segment))
+	return &DamageError{File: name, Segment: int(at.segment), Offset: at.offset(),
+		Sequence: sequence, Missing: isMissing(name)}
 }
 
 // nameOf names a segment in messages.

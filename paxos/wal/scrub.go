@@ -39,7 +39,8 @@ func (l *Log) Scrub(s Store, pause func(read int) error) (found []*DamageError, 
 			}
 		}
 		if !ok && !l.ended.Load() {
-			found = append(found, &DamageError{File: nameOf(s, n), Segment: n, Offset: offset})
+			found = append(found, &DamageError{File: nameOf(s, n), Segment: n, Offset: offset,
+				Missing: isMissing(nameOf(s, n))})
 		}
 	}
 	return found, nil
@@ -175,7 +176,7 @@ func ScrubCheckpoint(path string, pause func(read int) error) (paxos.Instance, e
 	case errors.Is(err, os.ErrPermission):
 		return 0, fmt.Errorf("%s cannot be opened: let this user read it", path)
 	}
-	return 0, &DamageError{File: path, Offset: at}
+	return 0, &DamageError{File: path, Offset: at, Missing: isMissing(path)}
 }
 
 // stepReader reads a file in steps, and has it open only during a step. A replaced file that is

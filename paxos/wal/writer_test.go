@@ -330,7 +330,7 @@ func spoil(t *testing.T, dir string) {
 	}
 	p, err := Inspect(dir, "x")
 	if err != nil || p.Damage == nil ||
-		!strings.HasPrefix(p.Damage.Error(), path+" is missing, or") {
+		!strings.HasPrefix(p.Damage.Error(), path+" is missing") {
 		t.Fatalf("%+v, %v", p, err)
 	}
 }

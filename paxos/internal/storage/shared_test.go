@@ -94,7 +94,7 @@ func TestHoleIsALoss(t *testing.T) {
 	}
 	x.must(x.start())
 	if at := x.l.SavedBelow(); x.Resumed || at > hole || at < hole-3 ||
-		!strings.Contains(fmt.Sprint(x.Corruption), damaged+" is missing, or damaged at offset") {
+		!strings.Contains(fmt.Sprint(x.Corruption), damaged+" is damaged at offset") {
 		t.Fatalf("it starts at %d, with a hole at %d: %v", at, hole, x.Corruption)
 	}
 	for range 300 {
