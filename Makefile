@@ -90,7 +90,7 @@ kube: ## test the Helm chart on a real Kubernetes, as root (keeps 1 GB of progra
 	@$(GO) -C tools/package run ./kube $(KUBEFLAGS)
 
 .PHONY: lint
-lint: ## run go vet, staticcheck, apidiff and this project's own rules
+lint: api ## run go vet, staticcheck, apidiff and this project's own rules
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	for module in bench/peers tools/apidiff tools/kvclients tools/lazydisk tools/package \
@@ -98,6 +98,9 @@ lint: ## run go vet, staticcheck, apidiff and this project's own rules
 		(cd $$module && $(GO) vet ./... && $$($(GO) -C "$(CURDIR)" tool -n staticcheck) ./...) || exit 1; \
 	done
 	$(GO) run ./tools/lint
+
+.PHONY: api
+api: ## check that the exported API of the last release still works
 	$(GO) -C tools/apidiff run . ../.. $(RELEASE)
 
 .PHONY: sim
