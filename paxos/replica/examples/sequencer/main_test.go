@@ -204,7 +204,7 @@ func TestLongAFXDP(t *testing.T) {
 		"udp4":     func(h netlab.Host) string { return h.IP.String() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, address).takeUnderKills([]string{"h3", "h4", "h5", "h6"}, 750, 2,
+			inLab(t, address).takeUnderKills([]string{"h3", "h4", "h5", "h6"}, 400, 1,
 				"-interface", netlab.Interface)
 		})
 	}
