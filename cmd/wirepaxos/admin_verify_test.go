@@ -117,7 +117,7 @@ func TestAdminVerifyPrintsTheScrub(t *testing.T) {
 	}
 	status, text, _ := runProgram(t, "admin", "verify", socket)
 	if status != 0 || !strings.Contains(text, "node 1 has scrubbed its files: they are intact") ||
-		!strings.Contains(text, paths[0]+" is damaged at offset 0; healed: the node") {
+		!strings.Contains(text, paths[0]+" is missing; healed: the node") {
 		t.Errorf("status %d\n%s", status, text)
 	}
 	for _, d := range []control.DiskStatus{{Scrubbing: true}, {DamagesFound: 1}} {
