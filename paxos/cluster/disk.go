@@ -152,7 +152,7 @@ func remedy(err error) string {
 	case errors.Is(err, unix.EROFS):
 		return "mount it for writing, or name another directory"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		return "let this user write there"
+		return "let this user write there, or name another directory with --state-dir"
 	case errors.Is(err, unix.EIO):
 		return "the disk fails, replace it and give the node a new id"
 	}
