@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
 )
 
 // minBytes is the size below which a buffer stays on the heap.
