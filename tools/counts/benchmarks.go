@@ -28,7 +28,7 @@ const threads = "2"
 var hotPackages = []string{"./dataplane/...", "./paxos/...", "./bench/..."}
 
 // coldPackages are skipped: their benchmarks do different work in each iteration.
-var coldPackages = []string{"paxos/sim"}
+var coldPackages = []string{"paxos/sim", "paxos/replica/examples/sequencer"}
 
 // testBinary is the compiled tests of a package.
 type testBinary struct {
