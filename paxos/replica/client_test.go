@@ -140,6 +140,9 @@ func TestClient(t *testing.T) {
 	_, err := c.Submit(ctx, nil)
 	must(t, err)
 
+	for _, r := range d.replicas { // Close fails while a slow replica still applies "huge"
+		must(t, r.Read(ctx, func() {}))
+	}
 	d.close(0)
 	d.close(1)
 	ended := make(chan error, 2)
