@@ -33,8 +33,8 @@ func respectCgroup(ctx context.Context, maxMemory uint64, warn func(string, ...a
 		return
 	}
 	if maxMemory > limit/2 {
-		warn("--max-memory is %d MB, and the memory limit of this process's cgroup is %d MB: a full "+
-			"store may be killed. Set it to a third of the limit, or raise the limit",
+		warn("--max-memory is %d MB, and the memory limit of this process's cgroup is %d MB: "+
+			"a full store may be killed. Set it to a third of the limit, or raise the limit",
 			maxMemory>>20, limit>>20)
 	}
 	if os.Getenv("GOMEMLIMIT") != "" {

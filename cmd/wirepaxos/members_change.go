@@ -53,8 +53,8 @@ func printChange(m *control.MembersAnswer) {
 	case slices.ContainsFunc(m.Acceptors, isVoter):
 		fmt.Printf("node %d is a voter already\n", m.Added)
 	default:
-		fmt.Printf("node %d is a member, and votes once it has caught up. Start it on its machine, "+
-			"with the key and the other flags of the members and:\n", m.Added)
+		fmt.Printf("node %d is a member, and votes once it has caught up. Start it on its "+
+			"machine, with the key and the other flags of the members and:\n", m.Added)
 		fmt.Printf("  --peers %s --id %d --no-found\n", m.Peers, m.Added)
 	}
 }

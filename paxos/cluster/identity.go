@@ -140,8 +140,8 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare && f.bootstraps:
-		return fmt.Sprintf("it is new: it votes once it has caught up, if `wirepaxos admin members "+
-			"add SOCKET` has named it (node %d), or it has --join", n.ID), nil
+		return fmt.Sprintf("it is new: it votes once it has caught up, if `wirepaxos admin "+
+			"members add SOCKET` has named it (node %d), or it has --join", n.ID), nil
 	case n.Spare:
 		return fmt.Sprintf("%s calls it a spare: `wirepaxos admin members add SOCKET %d` lets it in; if "+
 			"it had a vote before it restarted, the leader lets it back in", f.Name, n.ID), nil

@@ -118,6 +118,6 @@ func askLeader(sockets []string, request string) (a *MembersAnswer, elsewhere bo
 		return a, false, fmt.Errorf("node %d knows no leader: `wirepaxos admin status` says why",
 			a.Node)
 	}
-	return a, true, fmt.Errorf("node %d leads, and does not answer these processes: give the socket "+
-		"of its process; a change that was begun goes on there", a.Leader)
+	return a, true, fmt.Errorf("node %d leads, and does not answer these processes: give the "+
+		"socket of its process; a change that was begun goes on there", a.Leader)
 }

@@ -90,8 +90,8 @@ func (p *Process) membersHere(args []string) (any, error) {
 }
 
 func (p *Process) noProposer() error {
-	return fmt.Errorf("no proposer runs in this process, and no leader answers it: ask the process "+
-		"of the one that leads, of proposers %v", p.file().Members().Proposers)
+	return fmt.Errorf("no proposer runs in this process, and no leader answers it: ask the "+
+		"process of the one that leads, of proposers %v", p.file().Members().Proposers)
 }
 
 // changeMembers advances a membership change by one step. It returns why the change is refused, or

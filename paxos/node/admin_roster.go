@@ -156,8 +156,8 @@ func (m *follower) enlist(now paxos.Time, t target, goal wire.Goal,
 	switch {
 	case t.id != 0 && roster.Of(t.id) != was:
 		taken := cmp.Or(roster.Of(t.id), was)
-		return fmt.Sprintf("node %d is %s: choose another id and address, or remove that node first",
-			taken.Node, taken.Address), ""
+		return fmt.Sprintf("node %d is %s: choose another id and address, or remove that "+
+			"node first", taken.Node, taken.Address), ""
 	case was.Node == 0 && len(roster.Replicas) == paxos.MaxAcceptors:
 		return fmt.Sprintf("the cluster has %d members, which is the limit: remove one first",
 			paxos.MaxAcceptors), ""

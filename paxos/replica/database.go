@@ -54,9 +54,9 @@ func (a *applier) openDatabase(m DiskMachine, f *cluster.File) (err error) {
 	}
 	a.ahead.Store(a.stored > 0)
 	if a.stored > 0 && f.Storage != cluster.StorageWAL {
-		return fmt.Errorf(`the database has %d commands, and with storage = "memory" nothing shows `+
-			`that they are this cluster's: use storage = "wal", or start with an empty database`,
-			a.stored)
+		return fmt.Errorf(`the database has %d commands, and with storage = "memory" nothing `+
+			`shows that they are this cluster's: use storage = "wal", or start with an empty `+
+			`database`, a.stored)
 	}
 	return nil
 }
@@ -169,9 +169,9 @@ func (s diskState) Replayed(known bool) error {
 	return s.call(func() error {
 		s.starting = false
 		if logged := max(s.position, s.checkpointed); !known && s.stored > logged {
-			return fmt.Errorf("the database has %d commands, and the state directory has never been "+
-				"used with it and accounts for %d: name the directory that belongs to it; or, %s",
-				s.stored, logged, replaceAdvice)
+			return fmt.Errorf("the database has %d commands, and the state directory has never "+
+				"been used with it and accounts for %d: name the directory that belongs to it; "+
+				"or, %s", s.stored, logged, replaceAdvice)
 		}
 		return nil
 	})()

@@ -140,7 +140,8 @@ func TestChartLookups(t *testing.T) {
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		must(t, err)
-		same(t, path, strings.Contains(string(text), "lookup "), filepath.Base(path) == "secret.yaml")
+		same(t, path, strings.Contains(string(text), "lookup "),
+			filepath.Base(path) == "secret.yaml")
 	}
 }
 

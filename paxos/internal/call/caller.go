@@ -84,7 +84,8 @@ func NewCaller(cfg Config) *Caller {
 func (c *Caller) SetKeys(keys seal.Keys) error {
 	list := signersOf(keys[:1])
 	if list == nil {
-		return errors.New(`calls need the cluster's key in the line "send", not a client's or "plain"`)
+		return errors.New(`calls need the cluster's key in the line "send", ` +
+			`not a client's or "plain"`)
 	}
 	c.key = list[0]
 	return nil

@@ -30,7 +30,8 @@ const (
 var (
 	// pods are those that the release has now, from node 1 on.
 	pods    = allPods[:3]
-	allPods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2", "kv-paxoskv-3", "kv-paxoskv-4"}
+	allPods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2", "kv-paxoskv-3",
+		"kv-paxoskv-4"}
 	// The pods fit on a small machine, and a rollout waits no longer than this DNS needs.
 	release = fmt.Sprintf(" kv ./chart --set stopDelaySeconds=%d,resources.requests.memory=64Mi",
 		dnsSeconds)
