@@ -14,6 +14,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/seal"
 )
@@ -142,7 +143,7 @@ func (m *members) receive(frame []byte) {
 	m.version = s.Roster.Version
 	var named []member
 	for _, server := range s.Current().Servers {
-		if n, err := cluster.ParseNode("replica@" + server.Address); err == nil {
+		if n, err := config.ParseAddress(server.Address, 0); err == nil {
 			named = append(named, member{n.MAC, n.Advertised(), n.Port})
 		}
 	}
