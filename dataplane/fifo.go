@@ -64,7 +64,7 @@ func checkFIFO(cfg *LoopConfig, allowed []int, root string) error {
 	}
 	if r := ReserveOf(root, cfg.Core); r.Percent == 0 {
 		return fmt.Errorf("SCHED_FIFO is refused: a loop that hangs would keep core %d for ever, "+
-			"for %v: `%s`", cfg.Core, r, r.Mend)
+			"since %v: `%s`", cfg.Core, r, r.Mend)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func startFIFO(cfg *LoopConfig) (*fifo, error) {
 	}
 	if err != nil {
 		f.end()
-		return nil, fmt.Errorf("SCHED_FIFO cannot be had: %w: %s", err, whyNoRealTime("/"))
+		return nil, fmt.Errorf("SCHED_FIFO is refused: %w: %s", err, whyNoRealTime("/"))
 	}
 	f.held.Store(true)
 	return f, nil

@@ -227,7 +227,7 @@ func TestLongUpgrade(t *testing.T) {
 	p.expectIdle(0)
 }
 
-const tooOld = "this program is too old for that: install the one that the others have"
+const tooOld = "this program is too old for that: install the release of the other nodes"
 
 // expectIdle checks that a replica does not retry in a busy loop. Each retry allocates.
 func (p *processes) expectIdle(i int) {

@@ -74,7 +74,7 @@ func TestAdminHandoverRefused(t *testing.T) {
 		{leader, "1", "node 1: is acceptor, not proposer: choose from proposer 4, 5"},
 		{leader, "77", "no proposer 77: choose from proposer 4, 5"},
 		{leader, "x", `"x" is no node id`},
-		{leader, "", "takes one word"},
+		{leader, "", "takes one argument"},
 		{other, fmt.Sprint(leader), "leads already"}, // the leader's answer
 		{1, fmt.Sprint(leader), "leads already"},
 	} {

@@ -186,9 +186,9 @@ func TestGroupsOnTheWrongQueue(t *testing.T) {
 		name, old, new, trouble string
 	}{
 		{"one EtherType", "ethertypes  = [0x88B5, 0x88B6]", "ethertype = 0x88B5",
-			"frames of other groups came in here and were dropped"},
+			"frames of other groups arrived on this queue and were dropped"},
 		{"another EtherType", "ethertypes  = [0x88B5, 0x88B6]", "ethertypes = [0x88B5, 0x88B9]",
-			"come in on queues where no process takes them"},
+			"arrive on queues that no process reads"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Groups: 2,

@@ -54,7 +54,7 @@ ones and --peers do. In an older cluster, upgrade all nodes and clients beyond
 				var err error
 				to, err = os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 				if err != nil {
-					return fmt.Errorf("%w: name another file: no key is written over", err)
+					return fmt.Errorf("%w: name another file: a key is never overwritten", err)
 				}
 			}
 			return errors.Join(seal.Keys{seal.NewKey()}.Print(to), to.Close())

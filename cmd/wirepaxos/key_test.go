@@ -95,7 +95,7 @@ func TestKeyFaults(t *testing.T) {
 	}{
 		{string(good), 0o644, "run `chmod 600 " + clusterKey + "`"},
 		{string(good) + string(good), 0o600, `2 lines that begin with "send": keep one`},
-		{string(forClient), 0o600, "give it the cluster's key"},
+		{string(forClient), 0o600, "give a server the cluster's key"},
 		{"take plain\n", 0o600, `no line begins with "send": copy the file`},
 	} {
 		if err := os.WriteFile(clusterKey, []byte(c.text), c.mode); err != nil {

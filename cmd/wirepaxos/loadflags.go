@@ -71,8 +71,7 @@ func (o *loadFlags) complete(l *rig.Load) error {
 		l.Outstanding = paxos.SessionSpan
 	case !given("rate") && given("arrivals"):
 		return errors.New(
-			"--arrivals is about values that are due at times of their own: say how " +
-				"many a second with --rate")
+			"--arrivals needs an open-loop load: set --rate")
 	}
 	return flagged(l.Check())
 }

@@ -78,8 +78,8 @@ func withQuorumWarning(group *uint16, c *cobra.Command) *cobra.Command {
 		}
 		err = remove(c, args)
 		if err == nil && there && mayDie <= 0 && !force {
-			fmt.Fprintf(os.Stderr, "warning: the cluster stops if it loses one more acceptor, of %d: "+
-				"let another one in with `wirepaxos admin members add`\n", votes)
+			fmt.Fprintf(os.Stderr, "warning: the cluster stops if it loses one more acceptor, of "+
+				"%d: add one with `wirepaxos admin members add`\n", votes)
 		}
 		return err
 	}

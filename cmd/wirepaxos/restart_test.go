@@ -310,7 +310,7 @@ func TestLoneLearnerRestartedAfterTrimming(t *testing.T) {
 		b.describe)
 	b.kill(5)
 	b.start(5)
-	b.tells(5, "delivery has stopped: no learner that answers has state for instance 0")
+	b.tells(5, "delivery has stopped: this learner needs a snapshot at instance 0")
 	if l := b.learners()[0]; !l.Stuck || l.Delivered != 0 || l.Sessions != 0 {
 		t.Errorf("the learner: %+v", l)
 	}

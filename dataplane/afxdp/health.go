@@ -100,8 +100,8 @@ func (w *watch) explainUnsteered(n uint64) string {
 	if c.VLAN != 0 {
 		packets += fmt.Sprintf(" --vlan %d", c.VLAN)
 	}
-	return fmt.Sprintf("%d frames came in on queues where no process takes them: if they are for "+
-		"this one, run `wirepaxos nic steer %s %s --queue %d`", n, c.Interface, packets, c.Queue)
+	return fmt.Sprintf("%d frames arrived on queues that no process reads: if they are for this "+
+		"one, run `wirepaxos nic steer %s %s --queue %d`", n, c.Interface, packets, c.Queue)
 }
 
 // update sets the state of the interface and reports what has changed. It ignores mtu unless the

@@ -120,7 +120,8 @@ func (p *Port) groupNote() string {
 		return p.groups.missing
 	}
 	if p.groups.suspended && !p.groups.disabled {
-		return "frames leave one by one: groups of them (UDP_SEGMENT) were lost on the way"
+		return "frames leave one by one: the network drops UDP_SEGMENT groups; no action is " +
+			"needed"
 	}
 	for peer, after := range p.groups.after {
 		if after > p.counters.TxFrames {

@@ -278,7 +278,7 @@ func TestSetSegmenting(t *testing.T) {
 			queueFrames(t, a, 1, 1000, 1000, 1000)
 			a.Flush()
 			want := on && !noSegments
-			told, lost := strings.Contains(a.Info().Note, "lost on the way"), !on && !noSegments
+			told, lost := strings.Contains(a.Info().Note, "network drops"), !on && !noSegments
 			if a.Segmenting() != want || (a.tx.messages == 1) != want || told != lost {
 				t.Errorf("NoSegments %t, set to %t: Segmenting %t, %d messages, note %q",
 					noSegments, on, a.Segmenting(), a.tx.messages, a.Info().Note)

@@ -154,7 +154,7 @@ func remedy(err error) string {
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
 		return "let this user write there, or name another directory with --state-dir"
 	case errors.Is(err, unix.EIO):
-		return "the disk fails, replace it and give the node a new id"
+		return "the disk is failing: replace it, and start the node with an empty directory"
 	}
 	return "name a directory on a disk that survives a reboot"
 }

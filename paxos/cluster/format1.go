@@ -63,7 +63,8 @@ func (s *State) readFormat1() (map[string]string, error) {
 	values := map[string]string{}
 	for _, key := range append([]string{keySessions}, counters...) {
 		value, err := s.readNumberFile(key, "this node keeps the old format",
-			"stop the node and empty its directory, and it rejoins")
+			"if a majority of the others runs, stop the node and empty its directory: it then "+
+				"rejoins")
 		if err != nil {
 			return nil, err
 		}

@@ -135,16 +135,16 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const back = "the leader lets it back in while the others are a majority: start those " +
+	const back = "it rejoins automatically once a majority of the acceptors votes: start those " +
 		`that are down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare && f.bootstraps:
-		return fmt.Sprintf("it is new: it votes once it has caught up, if `wirepaxos admin "+
-			"members add SOCKET` has named it (node %d), or it has --join", n.ID), nil
+		return fmt.Sprintf("it is new: it votes once it is added and has caught up. Add node %d "+
+			"with `wirepaxos admin members add SOCKET`, or start it with --join", n.ID), nil
 	case n.Spare:
-		return fmt.Sprintf("%s calls it a spare: `wirepaxos admin members add SOCKET %d` lets it in; if "+
-			"it had a vote before it restarted, the leader lets it back in", f.Name, n.ID), nil
+		return fmt.Sprintf("%s calls it a spare: `wirepaxos admin members add SOCKET %d` lets it "+
+			"in; if it voted before this restart, it rejoins automatically", f.Name, n.ID), nil
 	case marked:
 		return fmt.Sprintf("it has run before (%s), and its promises were in memory, or their log is "+
 			"lost: %s", s.markerPath(), back), nil

@@ -37,12 +37,12 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 			fmt.Fprintf(w, "%s%s\tnode %d\t%s\t%s\n", group(&a), a.Socket, s.Node, s.Address, line)
 		}
 		for _, line := range a.Status.Keys[1:] {
-			state := "may go: every node was heard by another line"
+			state := "may go: every node sends with another key"
 			switch {
 			case used[line]:
-				state = "must stay: a node was heard by it"
+				state = "must stay: a node still sends with it"
 			case used[""]: // for example, acceptors never send to each other
-				state = "may go if the nodes that were not heard send by another one"
+				state = "may go if the nodes that were not heard send with another key"
 			}
 			fmt.Fprintf(w, "%s%s\tline %q\t%s\n", group(&a), a.Socket, line, state)
 		}

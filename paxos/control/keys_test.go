@@ -17,7 +17,7 @@ func TestWhichKeysMayGo(t *testing.T) {
 		says  string
 	}{
 		{[]string{"send", "take", ""}, "must stay"},
-		{[]string{"send", "send", ""}, "may go if the nodes that were not heard send by another"},
+		{[]string{"send", "send", ""}, "may go if the nodes that were not heard send with another"},
 		{[]string{"send", "send", "send"}, "may go: every node"},
 	} {
 		s := &Status{Keys: []string{"send", "take"}}

@@ -55,15 +55,15 @@ const (
 )
 
 // LostText describes an acceptor that lost its promises.
-const LostText = "restarted without its promises: the leader lets it back in while the others " +
-	"are a majority"
+const LostText = "restarted without its promises: it rejoins automatically while a majority " +
+	"stays up"
 
 func (m *MemberStatus) String() string {
 	switch {
 	case m.State == MemberJoining:
-		return "is joining: it counts once the change holds"
+		return "is joining: it counts once the change takes effect"
 	case m.State == MemberLeaving:
-		return "is leaving: keep it running until the change holds"
+		return "is leaving: keep it running until the change takes effect"
 	case m.CatchingUp && m.State == MemberVotes:
 		return "is catching up: it has its vote, but no copy of the state yet"
 	case m.CatchingUp && m.State == MemberLost:
@@ -83,7 +83,7 @@ func (m *MemberStatus) String() string {
 	case m.Seat == 0:
 		return "has no vote, and is silent"
 	}
-	return "is silent: start it, or let another one in with `wirepaxos admin members replace`"
+	return "is silent: start it, or replace it with `wirepaxos admin members replace`"
 }
 
 // Silence returns a message that explains why the acceptor does not vote.

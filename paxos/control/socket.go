@@ -33,7 +33,7 @@ type Stream interface {
 func NoWords(f func() (any, error)) Answer {
 	return func(words []string) (any, error) {
 		if len(words) > 0 {
-			return nil, fmt.Errorf("this request takes no words, and got %q",
+			return nil, fmt.Errorf("this request takes no arguments, and got %q",
 				strings.Join(words, " "))
 		}
 		return f()

@@ -32,16 +32,16 @@ func (t *warnings) add(format string, args ...any) {
 func dropWarnings(c *Counters) (t warnings) {
 	if n := c.Dropped[paxos.DropSender]; n > 0 {
 		t.add("%d frames came from nodes that the cluster file does not name and were dropped: "+
-			"do all processes run with the same file, and the same --node flags?", n)
+			"give all processes the same file and the same --node flags", n)
 	}
 	if n := c.Dropped[paxos.DropGroup]; n > 0 {
-		t.add("%d frames of other groups came in here and were dropped: where groups share a NIC, "+
-			"each needs its frames on its own queue: give it an EtherType of its own (ethertypes) "+
-			"and steer that (`wirepaxos nic steer`), or take link = \"udp4\"", n)
+		t.add("%d frames of other groups arrived on this queue and were dropped: give each group "+
+			"its own EtherType (ethertypes) and steer it (`wirepaxos nic steer`), or use link = "+
+			"\"udp4\"", n)
 	}
 	if n := c.Dropped[paxos.DropRole]; n > 0 {
-		t.add("%d messages came from a node that has no role to send them, or for one that has no "+
-			"role to take them, and were dropped: do all processes run with the same file?", n)
+		t.add("%d messages did not match the roles of their sender or receiver and were dropped: "+
+			"give all processes the same cluster file", n)
 	}
 	return t
 }
@@ -51,15 +51,16 @@ func roleWarnings(s *Status) (t warnings) {
 	restarted := func(role string, id paxos.NodeID, votes uint64) {
 		if votes > 0 {
 			t.add("%s %d did not count %d messages of acceptors that had voted before they "+
-				"restarted: a state directory was copied or put back; stop that node, and start it "+
-				"with an empty directory while the others are a majority", role, id, votes)
+				"restarted: a state directory was copied or restored. Check that a majority runs "+
+				"without that node, then restart it with an empty directory", role, id, votes)
 		}
 	}
 	for _, p := range s.Proposers {
 		restarted("proposer", p.ID, p.Counters.Reborn)
 		if n := p.Counters.HandoversIgnored; n > 0 {
-			t.add("proposer %d ignored %d requests to take over that did not come from the leader "+
-				"that it follows: they were late, or two nodes run under one id", p.ID, n)
+			t.add("proposer %d ignored %d requests to take over that did not come from the "+
+				"leader that it follows: no action is needed after a change of leader; if this "+
+				"lasts, two nodes run under one id", p.ID, n)
 		}
 	}
 	for _, l := range s.Learners {
@@ -128,16 +129,16 @@ func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 func portWarnings(ports []PortStatus) (t warnings) {
 	for _, p := range ports {
 		if p.Unsteered > 0 {
-			t.add("%s: frames of ours come in on queues where no process takes them and go to the "+
-				"kernel: steer them here, or reduce the NIC to the queues in use", p.Interface)
+			t.add("%s: frames of this cluster arrive on queues that no process reads: steer them "+
+				"(`wirepaxos nic steer`), or reduce the NIC to the queues in use", p.Interface)
 		}
 		if p.TxStalls > 0 && p.BusyPoll == "stalled" { // the port itself warns of a present stall
 			t.add("%s queue %d: packets that were sent stayed with the driver: %s",
 				p.Interface, p.Queue, p.Note)
 		}
 		if p.RxFrames == 0 && p.RxStrangers > 0 {
-			t.add("%s: only frames of unknown peers arrive, the last one from %s: do the addresses in the "+
-				"cluster file match the machines?", p.Interface, p.Stranger)
+			t.add("%s: only frames of unknown peers arrive, the last one from %s: check the "+
+				"addresses in the cluster file", p.Interface, p.Stranger)
 		}
 	}
 	return t
@@ -146,7 +147,7 @@ func portWarnings(ports []PortStatus) (t warnings) {
 // loopWarnings says what kept the loop from running.
 func loopWarnings(s *dataplane.LoopStats, core int) (t warnings) {
 	if s.FIFOGivenBack > 0 {
-		t.add("the loop kept everything else off core %d for seconds and gave SCHED_FIFO back: "+
+		t.add("the loop starved other threads on core %d for seconds and gave SCHED_FIFO back: "+
 			"isolate the core, or run without --fifo", core)
 	}
 	return append(t, stallWarnings(s)...)
@@ -161,13 +162,13 @@ func stallWarnings(s *dataplane.LoopStats) (t warnings) {
 	}{
 		{s.Away.Others[last], "other threads had its core: give it one of its own, or the " +
 			"process more priority (--nice)"},
-		{s.Away.Host[last], "the machine's host gave its core away"},
-		{s.Away.Runtime[last], "it waited: the runtime stopped the world, or memory was not there"},
+		{s.Away.Host[last], "the hypervisor took its core (steal time): use dedicated CPUs"},
+		{s.Away.Runtime[last], "it waited for the Go runtime or a page fault"},
 		{s.Away.Cycle[last], "a single cycle took that long"},
 	} {
 		if c.times > 0 {
-			t.add("the loop was away %d times for 100 ms or more (the longest time of all was "+
-				"%d ms): %s", c.times, s.LongestGapNs/1e6, c.why)
+			t.add("the loop was away %d times for 100 ms or more (the longest stall was %d ms): "+
+				"%s", c.times, s.LongestGapNs/1e6, c.why)
 		}
 	}
 	return t
@@ -192,9 +193,9 @@ func authWarnings(status *Status, keyFile string) (t warnings) {
 				s.Address, keyFile)
 		}
 		if s.Earlier > 0 {
-			t.add("%d frames in the name of node %d (%s) were dropped, for they are of another "+
-				"start, which has not taken over: if this lasts, look for a second process with "+
-				"that id", s.Earlier, s.Node, s.Address)
+			t.add("%d frames in the name of node %d (%s) were dropped: they come from another "+
+				"run of that node. No action is needed after its restart; if this lasts, look "+
+				"for a second process with that id", s.Earlier, s.Node, s.Address)
 		}
 	}
 	return t

@@ -49,8 +49,8 @@ func (p *Process) AnswerMembers(args []string) (any, error) {
 // membersHere is AnswerMembers without the relay.
 func (p *Process) membersHere(args []string) (any, error) {
 	if len(args) != 2 {
-		return nil, fmt.Errorf("members takes two words, the acceptor that leaves and the one that is "+
-			"let in, 0 for none: got %d", len(args))
+		return nil, fmt.Errorf("members takes two arguments, the acceptor that leaves and the "+
+			"one that joins, 0 for none: got %d", len(args))
 	}
 	leaves, err := p.parseTarget(args[0])
 	if err != nil {
@@ -91,7 +91,7 @@ func (p *Process) membersHere(args []string) (any, error) {
 
 func (p *Process) noProposer() error {
 	return fmt.Errorf("no proposer runs in this process, and no leader answers it: ask the "+
-		"process of the one that leads, of proposers %v", p.file().Members().Proposers)
+		"leader's process; the proposers are %v", p.file().Members().Proposers)
 }
 
 // changeMembers advances a membership change by one step. It returns why the change is refused, or
@@ -105,9 +105,9 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 	switch {
 	case leaves|joins == 0:
 	case !r.Wake(now):
-		waits = "the leader was idle, and finds out which acceptors answer"
+		waits = "the leader was idle, and checks which acceptors answer"
 	case r.Changing():
-		waits = "the leader makes sure that a quorum knows of the last change"
+		waits = "the leader waits until a quorum knows of the last change"
 		if m.From > r.Low() {
 			waits = "the leader " + changeText(&m, r.Low())
 		}
@@ -119,7 +119,7 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 		if err != nil {
 			return err.Error(), ""
 		}
-		waits = "the leader begins"
+		waits = "the leader proposes the change"
 	case joins == 0 || r.Voting(now, joins):
 	case r.Stopped():
 		refused = "no quorum is left: `wirepaxos admin status` says why"
@@ -206,8 +206,8 @@ func (r *acceptorRole) whyNoVote(m *paxos.Membership, id paxos.NodeID) string {
 	case r.Seat() == 0:
 		return r.noVoteReason
 	case !m.Has(id):
-		return fmt.Sprintf("epoch %d has taken its vote: `wirepaxos admin members add SOCKET %d` lets "+
-			"it in again", m.Epoch, id)
+		return fmt.Sprintf("epoch %d removed it from the voters: `wirepaxos admin members add "+
+			"SOCKET %d` lets it in again", m.Epoch, id)
 	}
 	return ""
 }
@@ -236,7 +236,7 @@ func (p *Process) AnswerHandover(args []string) (any, error) {
 // handoverHere is AnswerHandover without the relay.
 func (p *Process) handoverHere(args []string) (any, error) {
 	if len(args) != 1 {
-		return nil, fmt.Errorf("handover takes one word, the proposer that shall lead: got %d",
+		return nil, fmt.Errorf("handover takes one argument, the proposer that shall lead: got %d",
 			len(args))
 	}
 	number, err := strconv.ParseUint(args[0], 10, 16)
@@ -274,10 +274,11 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 			return &control.Handover{From: from, To: to, Ballot: now.Ballot.String(),
 				TookMs: float64(time.Since(began).Microseconds()) / 1e3}, nil
 		case over && leads:
-			return nil, fmt.Errorf("node %d did not take over, and node %d leads on by ballot %v: "+
-				"is node %d running, and does it follow node %d?", to, from, now.Ballot, to, from)
+			return nil, fmt.Errorf("node %d did not take over, and node %d still leads by ballot "+
+				"%v: check that node %d runs and follows node %d", to, from, now.Ballot, to, from)
 		case over && now.Leader != 0:
-			return nil, fmt.Errorf("node %d leads by ballot %v: it came before node %d",
+			return nil, fmt.Errorf("node %d leads by ballot %v: it was elected before node %d "+
+				"could take over",
 				now.Leader, now.Ballot, to)
 		case late && over:
 			return nil, fmt.Errorf("node %d no longer leads, and does not know who does: see "+

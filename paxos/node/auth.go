@@ -106,8 +106,9 @@ func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
 	id := uint16(keys.Client())
 	for _, n := range local.Nodes {
 		if id != 0 && (n.ID != id || n.Roles != cluster.Client) {
-			return nil, fmt.Errorf("key file %s speaks for client %d alone, and here runs node %d "+
-				"(%v): give it the cluster's key, or a client its own with `wirepaxos key client`",
+			return nil, fmt.Errorf("key file %s is only for client %d, and this is node %d (%v): "+
+				"give a server the cluster's key, and a client its own from `wirepaxos key "+
+				"client`",
 				s.KeyFile, id, n.ID, n.Roles)
 		}
 	}

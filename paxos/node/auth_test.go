@@ -259,7 +259,7 @@ func TestKeysThatDoNotFit(t *testing.T) {
 		state string
 		says  string
 	}{
-		{acceptor1, forClient, t.TempDir(), "give it the cluster's key"},
+		{acceptor1, forClient, t.TempDir(), "give a server the cluster's key"},
 		{client6, forClient, t.TempDir(), "`wirepaxos key client`"},
 		{client8, forClient, "", "name it with --state-dir"},
 		{client8, forClient, damaged, "must not send authenticated frames: remove it"},
@@ -311,7 +311,7 @@ func TestSealTrouble(t *testing.T) {
 	m.receive(early)
 	got := warning()
 	want := []string{"still sends plain frames", "no key in the.key matches their authentication tag",
-		"of another start"}
+		"from another run"}
 	for i, text := range want {
 		if len(got) != len(want) || !strings.Contains(got[i], text) ||
 			!strings.Contains(got[i], "node 9 (") {

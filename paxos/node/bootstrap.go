@@ -330,7 +330,7 @@ func (w *bootstrap) result() (Spec, error) {
 	f.Charter, s.Nodes = status.Encode(), []uint16{status.ID}
 	err = w.pin.Update("toml", f.Encode())
 	if err != nil {
-		s.warn("the copy of the cluster file is out of date: %v", err)
+		s.warn("founded.toml cannot be updated, and is out of date: %v", err)
 	}
 	return s, nil
 }

@@ -44,7 +44,7 @@ const lastCapture = time.Second
 
 func captureOptions(args []string) (o capture.Options, err error) {
 	if len(args) != 2 {
-		return o, fmt.Errorf("capture takes two words, SNAP and EVERY: got %d", len(args))
+		return o, fmt.Errorf("capture takes two arguments, SNAP and EVERY: got %d", len(args))
 	}
 	o.Snap, _ = strconv.Atoi(args[0]) // 0 is refused
 	o.Every, _ = strconv.Atoi(args[1])

@@ -45,10 +45,10 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 	hasJoined := old != nil && old.State().Seat != 0
 	if hasJoined && old.State().Among != among && (marked || old.State().Promised != 0) {
 		r.durable, ac.Identity = nil, 0 // it must not rejoin either
-		r.noVoteReason = fmt.Sprintf("it has promised among other acceptors than %s names, or they had "+
-			"other identities, or another distance, and its votes could contradict theirs: start it "+
-			"with the file that all others have; if it has that file, remove its state directory, and "+
-			"the leader lets it back in", c.File.Name)
+		r.noVoteReason = fmt.Sprintf("its log was written with other acceptors, identities or "+
+			"distance than %s names. Start it with the file of the other nodes. Only if it has "+
+			"that file and a majority runs, empty its state directory: it then rejoins "+
+			"automatically", c.File.Name)
 		r.begin(ac)
 		return nil
 	}

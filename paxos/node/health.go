@@ -23,17 +23,17 @@ func proposerWarnings(id paxos.NodeID, r *paxos.Proposer, evicted []paxos.NodeID
 		t.add("learner %d holds the cluster back: %d instances behind", slow, behind)
 	}
 	if n := r.LacksLearners(); n > 0 {
-		t.add("learners are missing: %d more must have delivered the log before it is trimmed, and the "+
-			"cluster stops when it is full; start those that are down, or wait until they have caught "+
-			"up; a plain learner is no substitute for one that runs the application", n)
+		t.add("learners are missing: %d more must have delivered the log before it is trimmed, "+
+			"and the cluster stops when it is full. Start those that are down, or wait until "+
+			"they have caught up. A plain learner does not count", n)
 	}
 	if n := r.FewHolders(); n > 0 {
 		t.add("only %d of the learners run the application, so its state may be on a single disk, and "+
 			"is lost with it: with three or more it is on a majority", n)
 	}
 	for _, id := range evicted {
-		t.add("learner %d was evicted, silent or too slow for the others: it does not count until it "+
-			"has caught up", id)
+		t.add("learner %d was evicted, since it fell behind: it counts again when it has caught "+
+			"up. Start it if it is down", id)
 	}
 	return t
 }
@@ -82,18 +82,18 @@ func damageWarning(id paxos.NodeID, what string) string {
 func diskWarnings(r *localRole, s *wal.Stats) (t warnings) {
 	effect := "does not vote"
 	if r.kind == cluster.Learner {
-		effect = "delivers on until it needs a snapshot, and nobody waits for its disk"
+		effect = "stops delivering if it needs a snapshot"
 	}
 	switch diskFaultOf(s) {
 	case diskFailed:
-		t.add("%v %d %s: %s; nobody knows what that write left on the disk: check it, then "+
-			"start the process again", r.kind, r.node, effect, s.Failed)
+		t.add("%v %d %s: %s; the write may be incomplete: check the disk, then restart the "+
+			"process", r.kind, r.node, effect, s.Failed)
 	case diskHangs:
 		t.add("%v %d %s: the disk with %s has not answered for %d ms", r.kind, r.node, effect,
 			r.state.Dir(), s.HangNs/1e6)
 	case diskFull:
-		t.add("%v %d has little room left in its log, and without room it %s: %s; it waits for room, "+
-			"and goes on by itself", r.kind, r.node, effect, s.Full)
+		t.add("%v %d is low on disk space, and without space it %s: %s; it resumes automatically",
+			r.kind, r.node, effect, s.Full)
 	}
 	return t
 }

@@ -32,7 +32,7 @@ func TestStrangersAreTold(t *testing.T) {
 	told := strings.Join(s.Trouble, "\n")
 	for _, want := range []string{
 		"1 frames came from nodes that the cluster file does not name",
-		"1 messages came from a node that has no role to send them",
+		"1 messages did not match the roles of their sender or receiver",
 		"proposer 4 ignored 2 requests to take over",
 	} {
 		if !strings.Contains(told, want) {

@@ -350,7 +350,7 @@ func (r *Recovery) Torn() string {
 	if r.torn == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s: the last group was not written whole, %d bytes at offset %d",
+	return fmt.Sprintf("%s: the last group commit was not written whole, %d bytes at offset %d",
 		nameOf(r.store, int(r.torn.at.segment)), r.torn.size(), r.torn.at.offset())
 }
 

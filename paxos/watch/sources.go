@@ -56,8 +56,8 @@ func (s *Sources) Ask(ctx context.Context) (all []control.ProcessAnswer) {
 	names, queries := s.begin()
 	if len(names) == 0 {
 		what := strings.Join(s.patterns, " ")
-		return []control.ProcessAnswer{{Socket: what, Error: what + ": no socket there: does a process " +
-			"run with --control?"}}
+		return []control.ProcessAnswer{{Socket: what, Error: what + ": no socket there: start " +
+			"the process with --control, or correct the path"}}
 	}
 	for i, name := range names {
 		if queries[i].wait(ctx) {
@@ -65,7 +65,8 @@ func (s *Sources) Ask(ctx context.Context) (all []control.ProcessAnswer) {
 			continue
 		}
 		all = append(all, control.ProcessAnswer{Socket: name, Error: fmt.Sprintf(
-			"%s: no answer within %v: does the process get its core?", name, s.timeout)})
+			"%s: no answer within %v: the process is stopped, or does not get its core",
+			name, s.timeout)})
 	}
 	return all
 }

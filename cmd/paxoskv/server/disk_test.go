@@ -14,7 +14,7 @@ func TestErrorsNameTheFullDisk(t *testing.T) {
 	s.disks.full.Store(&full)
 	s.disks.stopped.Store(true)
 	for own, named := range map[string]string{"": full, "its own": "its own"} {
-		want := "CLUSTERDOWN this replica gets no answer from the cluster: window full; " + named
+		want := "CLUSTERDOWN window full; " + named
 		why := &replica.Error{Cause: context.Canceled, Diagnosis: "window full", FullDisk: own}
 		_, err := s.runWatched(writes, func() (store.Result, error) {
 			return store.Result{}, errDown{reason(why)}

@@ -104,8 +104,8 @@ func (e Event) String() string {
 			"are lost for good, %s", e.Count, lastResort)
 	case EventAmnesia:
 		return fmt.Sprintf(
-			"acceptor %d does not vote: it restarted without its promises, or has no identity; the leader lets it back in "+
-				"while the others are a majority", e.Node)
+			"acceptor %d does not vote: its own status says why. After a restart it rejoins "+
+				"automatically; a majority must stay up until then", e.Node)
 	case EventChanging:
 		return e.change()
 	case EventMembers:
@@ -114,11 +114,13 @@ func (e Event) String() string {
 	case EventLetIn:
 		return fmt.Sprintf("votes: membership %d let it in", e.Count)
 	case EventStoreFull:
-		return fmt.Sprintf("acceptor %d has no room for instance %d: learners hold the low "+
-			"watermark back, value_bytes is too small, or its disk is full", e.Node, e.Instance)
+		return fmt.Sprintf("acceptor %d has no room for instance %d, and the leader retries. If "+
+			"this lasts, `wirepaxos admin status` names the slow learner or the full disk; if "+
+			"neither, raise value_bytes", e.Node, e.Instance)
 	case EventConflict:
 		return fmt.Sprintf(
-			"acceptor %d refused instance %d: another value came with the same ballot %v; two nodes run under one id",
+			"acceptor %d refused instance %d: another value came with the same ballot %v. Two "+
+				"processes run under one id: stop one",
 			e.Node, e.Instance, e.Ballot)
 	case EventLeaseExpired:
 		return fmt.Sprintf("node %d is gone: it did not renew its registration", e.Node)
@@ -127,8 +129,9 @@ func (e Event) String() string {
 	case EventBehind, EventCaughtUp, EventRestored:
 		return e.transferText()
 	case EventNoState:
-		return fmt.Sprintf("delivery has stopped: no learner that answers has state for "+
-			"instance %d; start the replicas that are down, and it resumes automatically",
+		return fmt.Sprintf("delivery has stopped: this learner needs a snapshot at instance %d, "+
+			"and no reachable node has one. Start the replicas that are down; it then resumes "+
+			"automatically",
 			e.Instance)
 	case EventMissed:
 		return fmt.Sprintf("delivery has stopped: %d values were trimmed before the application "+
@@ -148,8 +151,8 @@ func (e Event) String() string {
 	case EventLevel, EventOutdated:
 		return e.levelText()
 	case EventHandoverFailed:
-		return fmt.Sprintf("leads on by ballot %v: node %d did not take over in time; is it running, "+
-			"and does it follow this node?", e.Ballot, e.Node)
+		return fmt.Sprintf("still leads by ballot %v: node %d did not take over in time; check "+
+			"that it runs and follows this node", e.Ballot, e.Node)
 	}
 	return e.checkText()
 }
@@ -159,7 +162,7 @@ func (e Event) transferText() string {
 	switch e.Kind {
 	case EventBehind:
 		return fmt.Sprintf("is behind the low watermark %d: fetches the log or a snapshot from "+
-			"another learner", e.Instance)
+			"another learner; no action is needed", e.Instance)
 	case EventCaughtUp:
 		return fmt.Sprintf("took the log up to instance %d from learner %d", e.Instance, e.Node)
 	}
@@ -200,7 +203,7 @@ func (e *Event) levelText() string {
 	if e.Kind == EventOutdated {
 		return OutdatedError(e.Level).Error()
 	}
-	return fmt.Sprintf("applies the log at level %v behind instance %d", e.Level, e.Instance)
+	return fmt.Sprintf("applies the log at level %v after instance %d", e.Level, e.Instance)
 }
 
 // checkText returns the text of an event from a consistency or link check.
@@ -235,7 +238,7 @@ func (e *Event) checkText() string {
 func (e *Event) change() string {
 	switch {
 	case e.Node == 0:
-		return fmt.Sprintf("takes the vote of acceptor %d", e.Count)
+		return fmt.Sprintf("removes acceptor %d from the voters", e.Count)
 	case e.Count == 0:
 		return fmt.Sprintf("lets acceptor %d in", e.Node)
 	case int(e.Node) == e.Count:
@@ -246,9 +249,8 @@ func (e *Event) change() string {
 
 // RollbackText explains a WAL rollback that a node has revealed.
 func RollbackText(by wire.NodeID) string {
-	return fmt.Sprintf("its log is older than what node %d heard of it, as if a snapshot, a backup or "+
-		"a copy of its state directory had been started; the leader lets it back in while the others "+
-		"are a majority: start those that are down", by)
+	return fmt.Sprintf("its log is older than what node %d heard of it, as after a restore "+
+		"from a backup. It rejoins automatically; a majority must stay up until then", by)
 }
 
 // FencedText says what to do when a recovered cluster yields to that of another node.
@@ -268,8 +270,8 @@ func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 
 // OutdatedError explains that the log needs an unsupported feature level.
 func OutdatedError(needs wire.Level) error {
-	return fmt.Errorf("delivery has stopped: the log goes on at level %v, and this program is too "+
-		"old for that: install the one that the others have, and start it again", needs)
+	return fmt.Errorf("delivery has stopped: the log needs level %v, and this program is too old "+
+		"for that: install the release of the other nodes, and restart it", needs)
 }
 
 func (e *Event) forkText() string {
@@ -277,8 +279,8 @@ func (e *Event) forkText() string {
 	if e.Node != 0 {
 		other = fmt.Sprintf("learner %d", e.Node)
 	}
-	return fmt.Sprintf("delivery has stopped: the log has forked below instance %d, as %s shows; "+
-		"were backups of a majority restored? Both histories are kept: stop all nodes, and choose "+
-		"one with `wirepaxos cluster new --from` (RUNBOOK.md, \"A lost quorum\")",
+	return fmt.Sprintf("delivery has stopped: the log has forked below instance %d, as %s shows. "+
+		"Restored backups of a majority cause this. Both histories are kept: stop all nodes, and "+
+		"choose one with `wirepaxos cluster new --from` (RUNBOOK.md, \"A lost quorum\")",
 		e.Instance, other)
 }

@@ -100,7 +100,7 @@ func (l Leadership) Why() string {
 	case CauseRecovery:
 		return fmt.Sprintf("no acceptor sent a reported value for %v", lasted)
 	case CauseMembers:
-		return "other acceptors vote now"
+		return "the voters have changed"
 	case CauseForgotten:
 		return fmt.Sprintf("learner %d has delivered more than it knows of", l.Node)
 	}

@@ -60,8 +60,9 @@ func (p *Pin) load() (*found.Status, error) {
 	text := data[:max(0, bytes.LastIndex(data, []byte("crc32c=")))]
 	status, err := found.Parse(text)
 	if err != nil || string(data[len(text):]) != fmt.Sprintf(pinSum, crc32c.Update(0, text)) {
-		return nil, errors.New("founded.pin is damaged, or of a later release: empty the directory, " +
-			"and the others let this node back in while they are a majority")
+		return nil, errors.New("founded.pin is damaged, or of a later release: install the " +
+			"release that wrote it. Otherwise, if a majority of the others runs, empty the " +
+			"directory: this node then rejoins")
 	}
 	return &status, nil
 }

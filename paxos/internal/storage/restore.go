@@ -102,8 +102,8 @@ func (j *Journal) writeCheckpoint(application frozen.Write) error {
 // f has. Replay would produce a different history.
 func SettingsMismatch(f *cluster.File) error {
 	return fmt.Errorf("its state was made with other sessions, session_idle, distance or first "+
-		"acceptors than %s names: start it with the file that all others have; if window has changed "+
-		"on all machines, write the old one as distance", f.Name)
+		"acceptors than %s names: start it with the file of the other nodes. If window was "+
+		"changed on all machines, set distance to the old window", f.Name)
 }
 
 // Checkpoint describes the checkpoint that a start found.
