@@ -52,7 +52,7 @@ func TestControl(t *testing.T) {
 	for request, want := range map[string]string{
 		"nonsense 1": `unknown request "nonsense": choose from fault, number, slow, words`,
 		"fault":      "it broke", "": `unknown request ""`,
-		"number 7": `takes no words, and got "7"`,
+		"number 7": `takes no arguments, and got "7"`,
 	} {
 		if err := Ask(path, request, new(int)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", request, err)

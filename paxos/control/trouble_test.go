@@ -68,7 +68,7 @@ func TestAwayTrouble(t *testing.T) {
 	trouble := stallWarnings(&s)
 	if len(trouble) != 2 || !strings.Contains(trouble[0], "2 times") ||
 		!strings.Contains(trouble[0], "250 ms): other threads") ||
-		!strings.Contains(trouble[1], "host") {
+		!strings.Contains(trouble[1], "hypervisor") {
 		t.Errorf("%q", trouble)
 	}
 }
