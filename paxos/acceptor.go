@@ -76,7 +76,7 @@ type Acceptor struct {
 	heard      lastLeader
 	paged      paging
 	clock      logclock.Acceptor
-	votes      votes
+	votes      voteRanges
 	fragments  ring.Reassembler
 	repeated   repeats
 	pending    []pendingRepeat
@@ -133,7 +133,7 @@ func NewAcceptor(cfg AcceptorConfig) *Acceptor {
 		spare:     max(2*ring.RecordSize(largest), uint64(cfg.ValueBytes)/8),
 		learner:   group.NewIndex(cfg.Members.Learners),
 		proposer:  group.NewIndex(cfg.Members.Proposers),
-		votes:     newVotes(cfg.MTU, cfg.Aggregate),
+		votes:     newVoteRanges(cfg.MTU, cfg.Aggregate),
 		fragments: ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, cfg.MaxValue),
 			largest).WithPool(cfg.Pool),
 		pending:  make([]pendingRepeat, 0, maxPendingRepeats),
@@ -366,8 +366,8 @@ func (a *Acceptor) Learners() int { return len(a.leases.Live()) }
 // Fragments counts the fragments of accepted values.
 func (a *Acceptor) Fragments() FragmentCounters { return a.fragments.Counters }
 
-// votes gathers the votes of a step and sends them as ranges of instances.
-type votes struct {
+// voteRanges gathers the votes of a step and sends them as ranges of instances.
+type voteRanges struct {
 	to     NodeID // one node that asked, or everyone
 	ballot Ballot
 	ranges []wire.AcceptedRange
@@ -380,14 +380,14 @@ const everyone NodeID = 0
 // maxRange bounds the length of a range, which has 32 bits on the wire.
 const maxRange = 1 << 31
 
-func newVotes(mtu int, aggregate bool) votes {
-	return votes{ranges: make([]wire.AcceptedRange, 0,
+func newVoteRanges(mtu int, aggregate bool) voteRanges {
+	return voteRanges{ranges: make([]wire.AcceptedRange, 0,
 		wire.Capacity(KindAccepted, mtu)/wire.AcceptedEntrySize), single: !aggregate}
 }
 
 // add adds the vote for an instance. It first flushes the pending votes if they have another
 // receiver or ballot, or fill a frame.
-func (v *votes) add(a *Acceptor, to NodeID, b Ballot, i Instance, out *Outbox) {
+func (v *voteRanges) add(a *Acceptor, to NodeID, b Ballot, i Instance, out *Outbox) {
 	single := v.single && to == everyone
 	if n := len(v.ranges); n > 0 && v.to == to && v.ballot == b {
 		r := &v.ranges[n-1]
@@ -410,7 +410,7 @@ func (v *votes) add(a *Acceptor, to NodeID, b Ballot, i Instance, out *Outbox) {
 
 // flush sends what was gathered. A node that is both proposer and learner gets one message, which
 // it gives to both roles.
-func (v *votes) flush(a *Acceptor, out *Outbox) {
+func (v *voteRanges) flush(a *Acceptor, out *Outbox) {
 	if len(v.ranges) == 0 {
 		return
 	}
@@ -434,7 +434,7 @@ func (v *votes) flush(a *Acceptor, out *Outbox) {
 	}
 }
 
-func (v *votes) send(to NodeID, list []byte, out *Outbox) {
+func (v *voteRanges) send(to NodeID, list []byte, out *Outbox) {
 	m := outbox.SendAfter(out, KindAccepted, to)
 	m.Ballot, m.Data = v.ballot, list
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/repair"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -12,12 +13,12 @@ import (
 
 // Limits on answers, so that no request causes a burst that overruns its sender.
 const (
-	repeatStored  = 64   // values per Repeat
-	repeatScanned = 4096 // instances that one Repeat looks at
+	repeatStored  = repair.MaxStored  // values per Repeat
+	repeatScanned = repair.MaxScanned // instances that one Repeat looks at
 
 	// Bounds for all Repeats of one step together, so that repair does not hold up votes.
 	repeatFrames     = 256 // frames that carry values
-	repeatScannedAll = 4 * repeatScanned
+	repeatScannedAll = repair.MaxScannedAll
 
 	maxPendingRepeats = 1024 // Repeats that wait for link budget
 )

@@ -1,6 +1,8 @@
 package paxos
 
 import (
+	"encoding/binary"
+
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -79,7 +81,7 @@ func (a *Acceptor) logMembers(out *Outbox) bool {
 	}
 	wire.PutPair(b, uint32(a.joinEpoch), 0)
 	n := 8 + a.members.Encode(b[8:])
-	le.PutUint64(b[n:], uint64(a.cfg.Identity))
+	binary.LittleEndian.PutUint64(b[n:], uint64(a.cfg.Identity))
 	outbox.Log(out, Record{Kind: RecordMembers, Ballot: a.promised, Incarnation: a.promisedTo,
 		Data: b[:n+8]})
 	return true

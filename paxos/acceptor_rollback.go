@@ -213,7 +213,7 @@ func (a *Acceptor) Silence() string {
 
 // onRecall answers an acceptor's rollback check if this node has no proposer.
 func (l *Learner) onRecall(m *Message, out *Outbox) {
-	if l.proposer.Of(l.cfg.ID) < 0 {
-		l.ledger.Answer(l.acceptor.Of(m.From), m, out)
+	if l.group.Proposer.Of(l.cfg.ID) < 0 {
+		l.ledger.Answer(l.group.Acceptor.Of(m.From), m, out)
 	}
 }

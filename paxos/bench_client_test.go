@@ -137,24 +137,24 @@ func (b *bench) settle(n int) {
 		for i, id := range b.members.Learners {
 			if l := b.learners[id]; i == 0 {
 				first = l
-			} else if l.next != first.next {
+			} else if l.window.Next() != first.window.Next() {
 				return false
 			}
 		}
-		return first.count >= uint64(n) && first.next == b.check.end
+		return first.history.Values() >= uint64(n) && first.window.Next() == b.check.end
 	}) {
 		for _, id := range b.members.Learners {
 			l := b.learners[id]
-			b.t.Errorf("learner %d: next %d, high %d, low %d, %d values", id, l.next, l.high,
-				l.snapshot.low, l.count)
+			b.t.Errorf("learner %d: next %d, high %d, low %d, %d values", id, l.window.Next(),
+				l.High(), l.window.Low(), l.history.Values())
 		}
 		b.fatalf("learners do not settle at %d values", n)
 	}
 	for _, id := range b.members.Learners {
-		if l := b.learners[id]; l.count != uint64(n) || l.hash != first.hash {
-			b.fatalf(
-				"learner %d: %d values, hash %x, watermark %d; the first has %d, %x, %d; want %d values",
-				id, l.count, l.hash, l.next, first.count, first.hash, first.next, n)
+		next, values, hash := b.learners[id].Delivered()
+		if values != uint64(n) || hash != first.history.Hash() {
+			b.fatalf("learner %d: %d values, hash %x, watermark %d; want %d values, hash %x",
+				id, values, hash, next, n, first.history.Hash())
 		}
 	}
 }

@@ -123,7 +123,7 @@ func (b *bench) leader() (leader *Proposer) {
 func (b *bench) restartLearner() {
 	id := b.any(b.members.Learners)
 	for other, l := range b.learners {
-		if other != id && !l.Behind() && l.next >= b.learners[id].next {
+		if other != id && !l.Behind() && l.window.Next() >= b.learners[id].window.Next() {
 			b.startLearner(id)
 			return
 		}

@@ -58,9 +58,9 @@ func TestLargeValues(t *testing.T) {
 // No role allocates in steady state when values travel in fragments.
 func TestFragmentsAllocateNothing(t *testing.T) {
 	s := newSteady(t, 1, 20_000, BatchInstance)
-	before := s.learner.count
+	before := s.learner.history.Values()
 	noAllocs(t, "a cycle", func() { s.cycle(t, true) })
-	if done := s.learner.count - before; done < 950 || s.learner.Counters.Repeats != 0 ||
+	if done := s.learner.history.Values() - before; done < 950 || s.learner.Counters.Repeats != 0 ||
 		s.learner.Fragments().Assembled < 950 {
 		t.Errorf("no steady state: %d values delivered, %d repeats", done,
 			s.learner.Counters.Repeats)
@@ -183,10 +183,10 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 		High: Instance(instances)}}, learnerOut)
 	const trip = Time(500_000)
 	now := Time(0)
-	for in := []Message(nil); l.next < Instance(instances); now += trip {
+	for in := []Message(nil); l.window.Next() < Instance(instances); now += trip {
 		learnerOut.Reset()
 		if l.Step(now, in, learnerOut); now > 100e9 {
-			tb.Fatalf("%d of %d instances after 100 s", l.next, instances)
+			tb.Fatalf("%d of %d instances after 100 s", l.window.Next(), instances)
 		}
 		in = in[:0]
 		for k, a := range acceptors {

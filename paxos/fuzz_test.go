@@ -267,9 +267,9 @@ func FuzzSessions(f *testing.F) {
 	l.time = logclock.Learner{Now: 5 * Tick}
 	l.time.Begin()
 	l.time.Now, l.time.Ballot = 7*Tick, MakeBallot(3, 4)
-	l.voters.Membership = Membership{Epoch: 9, Since: 8, From: 10}
-	wire.AddVoter(&l.voters.Membership, Voter{Node: 3, Seat: 1, Before: true})
-	wire.AddVoter(&l.voters.Membership, Voter{Node: 4, Seat: 9, Identity: 77, Now: true})
+	l.group.Membership = Membership{Epoch: 9, Since: 8, From: 10}
+	wire.AddVoter(&l.group.Membership, Voter{Node: 3, Seat: 1, Before: true})
+	wire.AddVoter(&l.group.Membership, Voter{Node: 4, Seat: 9, Identity: 77, Now: true})
 	f.Add(l.State(nil).Sessions)
 	out := NewOutbox()
 	f.Fuzz(func(t *testing.T, data []byte) {

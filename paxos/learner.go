@@ -5,13 +5,19 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/level"
+	"wirepaxos/paxos/internal/lineage"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/logclock"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/reads"
+	"wirepaxos/paxos/internal/register"
+	"wirepaxos/paxos/internal/repair"
 	"wirepaxos/paxos/internal/ring"
 	"wirepaxos/paxos/internal/session"
 	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/votes"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -80,54 +86,38 @@ type Delivery struct {
 	Level      Level // the feature level at which to apply it
 }
 
-// Learner is one learner of a group.
+// Learner is one learner of a group. It delivers the chosen instances in order.
 //
-// For each instance it counts the ballot at which each acceptor accepted last, never one that was
-// merely promised. An instance is chosen once a quorum accepted at one ballot ("Paxos Made Simple",
-// section 2.3). The learner delivers instances in order, each only with the value that came with
-// exactly that ballot.
+// Learner applies the log to the replicated state, and coordinates parts that own the rest. The
+// parts point to each other, so a Learner must not be copied.
 type Learner struct {
-	cfg          LearnerConfig
-	next         Instance // the delivered watermark: everything below is delivered
-	high         Instance // above every instance that the learner has heard of
-	mask         Instance
-	slots        []learnerSlot
-	values       ring.Ring
-	fragments    ring.Reassembler
-	sessions     session.Table
-	count        uint64 // of delivered values
-	hash         uint64 // running, over delivered values
-	time         logclock.Learner
-	acceptor     group.Index
-	voters       group.Voters // the membership as of next
-	roster       Roster       // likewise
-	ledger       group.Ledger
-	proposer     group.Index
-	clients      tracker.Leases
-	replies      session.Replies
-	delivery     Delivery
-	register     registration
-	repair       repair
-	catchUp      catchUp
-	fresh        freshness
-	snapshot     snapshotState
-	reads        reads
-	levels       levels
-	history      lineage
-	journal      journalState
-	leader       NodeID
-	leaderBallot Ballot // the highest ballot heard from any leader
-	announce     bool   // the leader has changed, and clients are yet to be told
-	Counters     LearnerCounters
-}
+	cfg LearnerConfig // Members is in group
 
-type learnerSlot struct {
-	instance Instance
-	votes    [MaxAcceptors]Ballot // the ballot at which each acceptor accepted last
-	chosen   Ballot               // at which a quorum accepted; 0: none yet
-	ballot   Ballot               // of the value held; 0: none
-	at       uint64               // position of the value in the ring
-	length   uint32               // of the value
+	// The replicated state, as of the delivered watermark.
+	group    group.View // with the membership
+	history  lineage.History
+	sessions session.Table
+	time     logclock.Learner
+	level    level.State
+	roster   Roster
+
+	window   votes.Window          // votes and values above the watermark
+	ledger   group.Ledger          // whose votes count
+	register register.Registration // the leader, leases, progress reports
+	repair   repair.Repair
+	reads    reads.Index
+	fresh    reads.Freshness
+	snapshot snapshotState
+
+	clients  tracker.Leases
+	replies  session.Replies
+	announce bool // the leader has changed, and clients are yet to be told
+
+	delivery  Delivery
+	deliverAt Time // when to retry a delivery that backpressure stopped
+	copied    bool // deliveries go into Outbox.Log even without durable storage
+	told      struct{ fork, outdated bool }
+	Counters  LearnerCounters
 }
 
 // LearnerCounters count what a learner did.
@@ -161,27 +151,36 @@ func NewLearner(cfg LearnerConfig, now Time) *Learner {
 	checkSessions(&cfg)
 	cfg.Distance = cmp.Or(cfg.Distance, Instance(cfg.Window))
 	l := &Learner{
-		cfg:    cfg,
-		mask:   Instance(cfg.Window - 1),
-		slots:  make([]learnerSlot, cfg.Window),
-		values: ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool),
-		fragments: ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, cfg.MaxValue),
-			largest).WithPool(cfg.Pool),
-		sessions: session.NewTable(cfg.Sessions, cfg.SessionIdle),
-		acceptor: group.NewIndex(cfg.Members.Acceptors),
-		ledger:   group.Ledger{Durable: cfg.Members.Durable},
-		proposer: group.NewIndex(cfg.Members.Proposers),
-		clients:  tracker.NewLeases(),
-		replies:  session.NewReplies(cfg.MTU),
-		register: newRegistration(cfg.Members, now),
-		journal:  journalState{deliverAt: wire.Never},
-		snapshot: snapshotState{incoming: session.NewTable(cfg.Sessions, cfg.SessionIdle)},
-		reads:    reads{due: wire.Never},
+		cfg:       cfg,
+		sessions:  session.NewTable(cfg.Sessions, cfg.SessionIdle),
+		level:     level.New(cfg.Level, cfg.HoldLevel),
+		ledger:    group.Ledger{Durable: cfg.Members.Durable},
+		snapshot:  snapshotState{incoming: session.NewTable(cfg.Sessions, cfg.SessionIdle)},
+		clients:   tracker.NewLeases(),
+		replies:   session.NewReplies(cfg.MTU),
+		deliverAt: wire.Never,
 	}
-	l.voters = group.NewVoters(&cfg.Members, &l.acceptor)
-	l.onLow(cfg.Members.First)
-	l.repair.source = int(cfg.Seed % uint64(len(cfg.Members.Acceptors)))
+	g, w, c := &l.group, &l.window, &l.Counters
+	l.group = group.NewView(cfg.ID, &cfg.Members, cfg.Links, cfg.Seed,
+		group.Timers{Retry: cfg.Retry, LeaderTimeout: cfg.LeaderTimeout, Lease: cfg.Lease})
+	l.window = votes.New(g, cfg.Window, ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool),
+		ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, cfg.MaxValue), largest).WithPool(cfg.Pool),
+		votes.Drops{OutOfWindow: &c.OutOfWindow, StoreFull: &c.StoreFull, Forgotten: &c.Forgotten})
+	l.register = register.New(now, g, w, &l.level, cfg.snapshotFlags(), cfg.ValueBytes)
+	l.repair = repair.New(repair.Config{Wait: cfg.Repair, Patience: cfg.Patience, MTU: cfg.MTU,
+		Seed: cfg.Seed, Repeats: &c.Repeats}, g, w, &l.register)
+	l.reads = reads.New(g, w, &l.register, cfg.Seed)
 	return l
+}
+
+// checkSessions sets the defaults of a configuration and panics if its limits are out of range.
+func checkSessions(cfg *LearnerConfig) {
+	cfg.Sessions = cmp.Or(cfg.Sessions, MaxSessions)
+	cfg.SessionIdle = cmp.Or(cfg.SessionIdle, SessionIdle)
+	if cfg.Sessions < 1 || cfg.Sessions > MaxSessions || cfg.SessionIdle > MaxInstance {
+		panic(fmt.Sprintf("paxos: %d sessions, idle after %d instances: want 1 to %d, and at most %d",
+			cfg.Sessions, cfg.SessionIdle, MaxSessions, MaxInstance))
+	}
 }
 
 // Step handles a burst of messages and delivers what they complete.
@@ -201,17 +200,19 @@ func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 		case KindAccept:
 			l.onAccept(now, m)
 		case KindAccepted:
-			l.onAccepted(m)
+			if k := l.group.Acceptor.Of(m.From); l.admits(k, m) {
+				l.window.CountAccepted(k, m)
+			}
 		case KindStored:
 			l.onStored(now, m)
 		case KindHeartbeat:
 			l.onHeartbeat(now, m, out)
 		case KindTrimmed:
-			if l.acceptor.Of(m.From) >= 0 {
-				l.onLow(m.Low)
+			if l.group.Acceptor.Of(m.From) >= 0 {
+				l.window.NoteLow(m.Low)
 			}
 		case KindOK:
-			l.onOK(now, m, out)
+			l.register.OnOK(now, m, out)
 		case KindHi:
 			l.onHi(now, m, out)
 		case KindDelete:
@@ -219,21 +220,22 @@ func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 				l.clients.Remove(m.From, m.FromIncarnation)
 			}
 		case KindReadMark:
-			l.onReadMark(m)
+			if k := l.group.Acceptor.Of(m.From); l.reads.Awaits(m) && l.admits(k, m) {
+				l.reads.Count(k, m)
+			}
 		case KindHash:
-			l.onHash(m)
+			l.history.Compare(l.window.Next(), m)
 		case KindRecall:
 			l.onRecall(m, out)
 		}
 	}
-	l.deliver(out)
-	ring.EvictStale(&l.values, &l.fragments, l.position)
-	l.journal.deliverAt = wire.Never
-	if l.ready(l.next) {
-		l.journal.deliverAt = now + journalRetry
-	}
-	if l.announce {
-		l.announceLeader(out)
+	l.deliver(now, out)
+	l.window.EvictStale()
+	if l.announce { // else clients would wait for a timeout before they send their values again
+		l.announce = false
+		for _, id := range l.clients.Live() {
+			l.okClient(id, 0, out)
+		}
 	}
 	l.Tick(now, out)
 }
@@ -245,19 +247,17 @@ func (l *Learner) Tick(now Time, out *Outbox) {
 		return
 	}
 	l.clients.Expire(now, out)
-	l.tickRegistration(now, out)
-	if l.reads.served != l.reads.request {
-		l.tickReads(now, out)
-	}
+	l.register.Tick(now, out)
+	l.reads.Tick(now, out)
 	if l.Behind() {
 		if !l.snapshot.told && !l.snapshot.quarantined {
 			l.snapshot.told = true
-			outbox.Emit(out, Event{Kind: EventBehind, Instance: l.snapshot.low})
+			outbox.Emit(out, Event{Kind: EventBehind, Instance: l.window.Low()})
 		}
 		return
 	}
 	l.snapshot.told, l.snapshot.stuck = false, false
-	l.tickRepair(now, out)
+	l.repair.Tick(now, out)
 }
 
 // Deadline returns when the next Tick is due if no message comes.
@@ -265,213 +265,123 @@ func (l *Learner) Deadline() Time {
 	if l.Ended() {
 		return wire.Never
 	}
-	return min(l.register.next, l.repair.deadline(l), l.clients.Next, l.journal.deliverAt,
-		l.reads.due)
+	due := min(l.register.Deadline(), l.clients.Next, l.deliverAt, l.reads.Deadline())
+	if l.Behind() || l.deliverAt != wire.Never { // nothing is repaired meanwhile
+		return due
+	}
+	return min(due, l.repair.Deadline())
+}
+
+// admits reports whether a vote of acceptor k counts. k is negative if the sender is no acceptor.
+func (l *Learner) admits(k int, m *Message) bool {
+	return k >= 0 && l.ledger.Admit(k, m, &l.Counters.Reborn)
 }
 
 // onAccept keeps a proposed value. Votes decide whether it is chosen.
 func (l *Learner) onAccept(now Time, m *Message) {
-	if !l.proposer.OwnBallot(m) {
-		return
+	if l.group.Proposer.OwnBallot(m) {
+		l.hearLeader(now, m)
+		l.repair.NoteAccept(m.Instance)
+		l.hold(now, m)
 	}
-	l.noteLeader(m)
-	l.repair.newest = max(l.repair.newest, m.Instance)
-	l.hold(now, m)
-}
-
-// slot returns the slot of an instance in the window, or nil. It clears a slot that still belongs
-// to an earlier instance.
-func (l *Learner) slot(i Instance) *learnerSlot {
-	if i < l.next {
-		return nil
-	}
-	if i-l.next > l.mask {
-		l.Counters.OutOfWindow++
-		return nil
-	}
-	s := &l.slots[i&l.mask]
-	if s.instance != i {
-		*s = learnerSlot{instance: i}
-	}
-	if i >= l.high {
-		l.high = i + 1
-	}
-	return s
-}
-
-// onAccepted counts the votes of an acceptor. One message costs no more work than the window has
-// instances, whatever its ranges.
-func (l *Learner) onAccepted(m *Message) {
-	k := l.acceptor.Of(m.From)
-	if k < 0 || !l.ledger.Admit(k, m, &l.Counters.Reborn) {
-		return
-	}
-	first, until := l.voters.Span(k, m.FromSeat)
-	budget := l.mask + 1
-	for list := m.Data; len(list) >= wire.AcceptedEntrySize; list = list[wire.AcceptedEntrySize:] {
-		r, ok := wire.AcceptedRangeAt(list)
-		if !ok {
-			return
-		}
-		end := r.First + Instance(r.Count)
-		if limit := l.next + l.mask + 1; end > limit {
-			l.Counters.OutOfWindow++
-			l.high = max(l.high, min(end, MaxInstance))
-			end = limit
-		}
-		end = min(end, until)
-		for i := max(r.First, l.next, first); i < end && budget > 0; i++ {
-			budget--
-			l.vote(i, k, m.Ballot)
-		}
-	}
-}
-
-// vote notes that acceptor k accepted at ballot b.
-func (l *Learner) vote(i Instance, k int, b Ballot) {
-	s := l.slot(i)
-	if s == nil || s.votes[k] >= b {
-		return
-	}
-	s.votes[k] = b
-	// A later quorum may choose the same value at a higher ballot. Switch to it if the value of the
-	// first ballot is missing: acceptors repeat a value only with its last ballot.
-	if (s.chosen == 0 || s.ballot != s.chosen) && s.count(b) >= l.voters.Quorum(i) {
-		s.chosen = b
-	}
-}
-
-// count returns how many acceptors accepted last at ballot b.
-func (s *learnerSlot) count(b Ballot) (n int) {
-	for k := range s.votes {
-		if s.votes[k] == b {
-			n++
-		}
-	}
-	return n
 }
 
 // onStored handles a value that an acceptor has retransmitted, and the vote for it.
 func (l *Learner) onStored(now Time, m *Message) {
-	k := l.acceptor.Of(m.From)
-	if k < 0 || !l.ledger.Admit(k, m, &l.Counters.Reborn) {
+	k := l.group.Acceptor.Of(m.From)
+	if !l.admits(k, m) {
 		return
 	}
-	l.onLow(m.Low)
-	if m.Instance >= l.next && m.Instance-l.next <= l.mask {
-		if first, until := l.voters.Span(k, m.FromSeat); first <= m.Instance && m.Instance < until {
-			l.vote(m.Instance, k, m.Ballot)
-		}
-		if l.hold(now, m) {
-			l.Counters.Repaired++
-			l.repair.noteFrames(wire.FrameCount(KindStored, l.cfg.MTU, int(m.Total)))
-		}
+	l.window.NoteLow(m.Low)
+	if l.window.CountStored(k, m) && l.hold(now, m) {
+		l.Counters.Repaired++
+		l.repair.NoteRepaired(int(m.Total))
 	}
+}
+
+// hold reports whether a message completes a wanted value.
+func (l *Learner) hold(now Time, m *Message) bool {
+	wanted, held := l.window.Hold(now, m)
+	if wanted && !wire.IsWhole(m) {
+		l.repair.NoteFragment(now, m.Instance)
+	}
+	return held
 }
 
 func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
-	if !l.proposer.OwnBallot(m) {
+	if !l.group.Proposer.OwnBallot(m) {
 		return
 	}
-	if m.Epoch < l.voters.Membership.Epoch {
-		outbox.SendMembers(&l.voters.Membership, m.From, out)
+	if m.Epoch < l.group.Membership.Epoch {
+		outbox.SendMembers(&l.group.Membership, m.From, out)
 	}
-	l.noteLeader(m)
-	l.high = max(l.high, m.High)
-	if m.Ballot == l.leaderBallot {
-		l.catchUpBy(now, m)
-		l.fresh.note(now, m.Ballot, l.catchUp.logEnd(m), l.next)
+	l.window.NoteHigh(m.High)
+	if l.hearLeader(now, m) {
+		l.fresh.Note(now, m.Ballot, l.repair.OnHeartbeat(now, m, l.Behind()), l.window.Next())
 	}
 }
 
-// checkSessions sets the defaults of a configuration and panics if its limits are out of range.
-func checkSessions(cfg *LearnerConfig) {
-	cfg.Sessions = cmp.Or(cfg.Sessions, MaxSessions)
-	cfg.SessionIdle = cmp.Or(cfg.SessionIdle, SessionIdle)
-	if cfg.Sessions < 1 || cfg.Sessions > MaxSessions || cfg.SessionIdle > MaxInstance {
-		panic(fmt.Sprintf("paxos: %d sessions, idle after %d instances: want 1 to %d, and at most %d",
-			cfg.Sessions, cfg.SessionIdle, MaxSessions, MaxInstance))
-	}
-}
-
-// wants reports whether the slot should hold the value of ballot b: that of the chosen ballot, or
-// of the highest while none is chosen.
-func (s *learnerSlot) wants(b Ballot) bool {
-	if s.chosen != 0 {
-		return b == s.chosen && b != s.ballot
-	}
-	return b > s.ballot
-}
-
-// hold keeps a wanted value until it is delivered, and reports whether it did. A value in fragments
-// is kept when the last of them has come.
-func (l *Learner) hold(now Time, m *Message) bool {
-	s := l.slot(m.Instance)
-	if s == nil || !s.wants(m.Ballot) {
+// hearLeader reports whether a message is from the leader, and takes its low watermark if so.
+func (l *Learner) hearLeader(now Time, m *Message) bool {
+	was := l.Leader()
+	if !l.register.Leader.Hear(now, m) {
 		return false
 	}
-	value := m.Data
-	if !wire.IsWhole(m) {
-		l.repair.fragmented = max(l.repair.fragmented, m.Instance+1)
-		if m.Instance == l.next {
-			l.repair.since = now // the value is on its way
-		}
-		l.fragments.SetObsolete(l.next, 0)
-		var done bool
-		value, done = l.fragments.Add(now, ring.AcceptKey(m), m)
-		if !done {
-			return false
-		}
+	l.window.NoteLow(m.Low)
+	if was != m.From {
+		l.announce = true
+		l.replies.SetLeader(m.From)
 	}
-	if !l.makeRoom(m.Instance, len(value)) {
-		l.Counters.StoreFull++
-		return false
-	}
-	s.ballot, s.length, s.at = m.Ballot, uint32(len(value)), l.values.Put(m.Instance, value)
 	return true
 }
 
-// makeRoom frees ring space and reports whether a value fits. For the next instance to deliver it
-// drops all other values if necessary: repair fetches them again, and nothing else would free
-// space.
-func (l *Learner) makeRoom(i Instance, length int) bool {
-	l.values.Rewind(l.next, l.position) // a learner's messages never reference the ring
-	if l.values.Fits(length) {
-		return true
+// onHi registers a client's node, which then gets replies. A lagging learner does not answer a
+// client on another host, so that it turns to a learner that answers sooner.
+func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
+	if m.Flags&FlagClient == 0 || l.register.Lagging() && l.group.Link(m.From).RTT > 0 {
+		return
 	}
-	l.values.Reclaim(l.next, l.position)
-	l.values.Release()
-	if !l.values.Fits(length) && i == l.next {
-		l.forget()
-	}
-	return l.values.Fits(length)
+	l.okClient(m.From, l.clients.Renew(now, m, out), out)
 }
 
-// forget drops all held values. An instance that was chosen at several ballots now waits for the
-// value of the highest: acceptors repeat a value only with the last ballot at which they accepted
-// it.
-func (l *Learner) forget() {
-	l.values.Clear()
-	l.values.Release()
-	for at := range l.slots {
-		s := &l.slots[at]
-		s.ballot = 0
-		for _, b := range s.votes {
-			if b > s.chosen && s.count(b) >= l.voters.Quorum(s.instance) {
-				s.chosen = b
-			}
-		}
-	}
-	l.Counters.Forgotten++
+// okClient acknowledges a client's registration and names the leader.
+func (l *Learner) okClient(id NodeID, challenge uint32, out *Outbox) {
+	ok := out.Send(KindOK, id)
+	ok.Flags, ok.Low, ok.Leader, ok.Question = FlagClient, l.window.Next(), l.Leader(), challenge
 }
 
-// position is the learner's ring.PositionFunc.
-func (l *Learner) position(i Instance) *uint64 {
-	if s := &l.slots[i&l.mask]; i >= l.next && s.instance == i && s.ballot != 0 {
-		return &s.at
+// Read requests a read index and returns the request's number. The read may run once Readable
+// returns at least that number.
+func (l *Learner) Read(now Time, out *Outbox) uint64 { return l.reads.Request(now, out) }
+
+// Readable returns the highest request whose read index is delivered. Its reads see every write
+// that completed before they began. It returns 0 while a snapshot is being installed.
+func (l *Learner) Readable() uint64 {
+	if l.snapshot.frozen {
+		return 0
 	}
-	return nil
+	return l.reads.Served()
 }
 
-// Fragments counts the fragments of accepted and repaired values.
-func (l *Learner) Fragments() FragmentCounters { return l.fragments.Counters }
+// SendHash tells another learner what this one has delivered, and whether it knows of a fork.
+func (l *Learner) SendHash(to NodeID, out *Outbox) { l.history.Send(l.window.Next(), to, out) }
+
+// Leave ends the registrations before a shutdown. Otherwise trimming would wait for the leases to
+// end.
+func (l *Learner) Leave(out *Outbox) { l.register.Leave(out) }
+
+// end is called in each step once delivery has ended. The learner unregisters, so that its
+// watermark neither holds the log back nor lets it be trimmed.
+func (l *Learner) end(out *Outbox) {
+	if l.Forked() && !l.told.fork {
+		l.told.fork = true
+		l.Leave(out)
+		outbox.Emit(out, l.Fork())
+	}
+	if l.level.Ended() && !l.told.outdated {
+		l.told.outdated = true
+		l.Leave(out)
+		outbox.Emit(out,
+			Event{Kind: EventOutdated, Instance: l.window.Next(), Level: l.level.Needs()})
+	}
+}

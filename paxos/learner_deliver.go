@@ -1,67 +1,60 @@
 package paxos
 
 import (
-	"math/bits"
-
-	"github.com/cespare/xxhash/v2"
-
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
 
-// ready reports whether an instance can be delivered as soon as all earlier ones are.
-func (l *Learner) ready(i Instance) bool {
-	s := &l.slots[i&l.mask]
-	return s.instance == i && s.chosen != 0 && s.ballot == s.chosen && i < l.high
-}
+// backpressureRetry is the delay before delivery is retried after backpressure.
+const backpressureRetry Time = 1e6
 
 // deliver delivers all instances that are next and ready.
-func (l *Learner) deliver(out *Outbox) {
-	if l.snapshot.frozen || l.Forked() {
-		return
-	}
-	for l.ready(l.next) {
-		s := &l.slots[l.next&l.mask]
-		value := l.values.Get(s.at, s.length)
-		if !l.mayDeliver(l.next, value, out) {
-			break
+func (l *Learner) deliver(now Time, out *Outbox) {
+	w := &l.window
+	if !l.snapshot.frozen && !l.Forked() {
+		for w.Ready(w.Next()) {
+			batch := w.Value()
+			if !l.mayDeliver(batch, out) {
+				break
+			}
+			l.deliverBatch(w.Next(), batch, out)
+			l.register.NoteDelivered(len(batch))
+			w.Advance()
+			l.Counters.Instances++
 		}
-		l.deliverBatch(l.next, value, out)
-		l.register.bytes += uint64(s.length)
-		s.chosen, s.ballot = 0, 0
-		l.next++
-		l.Counters.Instances++
+		l.replies.Flush(w.Next(), out)
 	}
-	l.replies.Flush(l.next, out)
+	l.deliverAt = wire.Never
+	if w.Ready(w.Next()) {
+		l.deliverAt = now + backpressureRetry
+	}
 }
 
-// hashPrime mixes the running hash. It is odd, so that the multiplication loses nothing.
-const hashPrime = 0x9fb21c651e98df25
-
-// addHash adds a run of delivered values, as they lie in their batch, to the running hash.
-func (l *Learner) addHash(values []byte) {
-	if len(values) > 0 {
-		l.hash = (bits.RotateLeft64(l.hash, 29) ^ xxhash.Sum64(values)) * hashPrime
-	}
+// mayDeliver appends the next instance to the journal before its delivery. It reports false if the
+// journal or the application is full; delivery then waits.
+func (l *Learner) mayDeliver(batch []byte, out *Outbox) bool {
+	return l.level.Admits(batch) && (l.cfg.Takes == nil || l.cfg.Takes(len(batch))) &&
+		(!l.group.Durable && !l.copied ||
+			outbox.Log(out, Record{Kind: RecordAccept, Instance: l.window.Next(), Data: batch}))
 }
 
 // deliverBatch delivers the values of a batch that were not delivered before. It hashes them in
 // runs, which costs much less than one by one.
 func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
-	if i == l.cfg.Members.First {
+	if i == l.group.First {
 		l.beginCluster()
 	}
-	if i%sampleEvery == 0 {
-		l.noteSample(i)
-	}
+	l.history.BeginBatch(i)
 	if wire.HasTime(batch) {
 		if !l.time.Take(batch) {
 			l.Counters.Overtaken++
 			return
 		}
 		batch = batch[wire.TimeSize:]
-	} else if level, ok := wire.LevelIn(batch); ok {
-		l.raise(level, i, out)
+	} else if to, ok := wire.LevelIn(batch); ok {
+		if l.level.Raise(to) {
+			outbox.Emit(out, Event{Kind: EventLevel, Instance: i, Level: l.Level()})
+		}
 		return
 	}
 	if len(batch) == 0 {
@@ -69,7 +62,7 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		return
 	}
 	var v Value
-	first := l.count
+	first := l.history.Values()
 	run := batch // begins with the first value that is not hashed yet
 	for len(batch) > 0 {
 		rest, ok := wire.NextValue(batch, &v)
@@ -79,15 +72,19 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 			break
 		}
 		if !l.apply(&v, i, out) {
-			l.addHash(run[:len(run)-len(batch)])
+			l.history.AddRun(run[:len(run)-len(batch)])
 			run = rest
 		}
 		batch = rest
 	}
-	l.addHash(run[:len(run)-len(batch)])
-	if l.time.Ballot != l.history.terms.ballot || first == 0 {
-		l.beginTerm(first)
-	}
+	l.history.AddRun(run[:len(run)-len(batch)])
+	l.history.EndBatch(l.time.Ballot, first)
+}
+
+// beginCluster notes that a new cluster takes over the log. Its ballots start again.
+func (l *Learner) beginCluster() {
+	l.time.Begin()
+	l.history.BeginCluster()
 }
 
 // apply applies a chosen value and answers its client. It reports whether the value was delivered.
@@ -110,10 +107,9 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 	switch {
 	case fresh:
 		d := &l.delivery
-		d.Instance, d.Position, d.Client, d.Sequence, d.Node, d.Data, d.Generation = i, l.count,
+		d.Instance, d.Position, d.Time, d.Level = i, l.history.Count(), l.time.Now, l.Level()
+		d.Client, d.Sequence, d.Node, d.Data, d.Generation =
 			v.Client, v.Sequence, v.Node, v.Data, v.Generation
-		d.Time, d.Level = l.time.Now, l.levels.level
-		l.count++
 		l.Counters.Delivered++
 		if l.cfg.Deliver != nil {
 			l.cfg.Deliver(d)
@@ -147,32 +143,36 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	wire.SetOpenToken(m, a.Token)
 }
 
-// Delivered returns the delivered watermark, how many values were delivered, and the running hash
-// over them. Learners with the same watermark have the same count and hash.
-func (l *Learner) Delivered() (watermark Instance, values, hash uint64) {
-	return l.next, l.count, l.hash
-}
-
 // applyChange applies a membership change that was chosen in instance i, and sends the result to
 // the leader and to the other roles of this node. All other roles learn memberships from learners,
 // directly or not.
 func (l *Learner) applyChange(v *Value, i Instance, out *Outbox) {
 	c := wire.ChangeOf(v.Data)
-	next, ok := wire.ApplyChange(&l.voters.Membership, &c, i, l.cfg.Distance)
-	if !ok || i < l.cfg.Members.First { // below First it belongs to the previous cluster
+	next, ok := wire.ApplyChange(&l.group.Membership, &c, i, l.cfg.Distance)
+	if !ok || i < l.group.First { // below First it belongs to the previous cluster
 		l.Counters.VoidChanges++
 		return
 	}
-	l.voters.Set(next, &l.acceptor)
+	l.group.Set(next, &l.group.Acceptor)
 	l.roster = l.roster.After(&c)
 	outbox.SendMembers(&next, l.cfg.ID, out)
-	if l.leader != 0 && l.leader != l.cfg.ID {
-		outbox.SendMembers(&next, l.leader, out)
+	if l.Leader() != 0 && l.Leader() != l.cfg.ID {
+		outbox.SendMembers(&next, l.Leader(), out)
 	}
 }
 
-// Members returns the latest membership that was delivered.
-func (l *Learner) Members() Membership { return l.voters.Membership }
-
-// Time returns the replicated clock as of the delivered watermark.
-func (l *Learner) Time() Time { return l.time.Now }
+// applyRoster applies a roster that was chosen in instance i, if it is the next version and keeps
+// every replica whose vote may still be needed (G1).
+func (l *Learner) applyRoster(v *Value, i Instance) {
+	next, ok := wire.DecodeRoster(v.Data)
+	ok = ok && next.Version == l.roster.Version+1 && i >= l.group.First &&
+		l.Level().Library >= wire.LevelRoster
+	for _, e := range l.roster.Replicas {
+		ok = ok && (next.Has(e.Node) || !l.group.NodesFrom(i).Has(e.Node))
+	}
+	if !ok {
+		l.Counters.VoidChanges++
+		return
+	}
+	l.roster = next
+}

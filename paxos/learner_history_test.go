@@ -4,8 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/paxos/internal/logclock"
-	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/lineage"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -25,10 +24,10 @@ func (b branch) add(round uint64, fill byte, n int) branch {
 		if fill != 0 {
 			batch = make([]byte, wire.TimeSize+ValueOverhead+1)
 			wire.PutTime(batch, 1, MakeBallot(round, 4))
-			PutValue(batch[wire.TimeSize:], 0, &Value{Client: 9, Sequence: b.count + 1,
-				Oldest: b.count + 1, Generation: 1, Node: 50, Data: []byte{fill}})
+			PutValue(batch[wire.TimeSize:], 0, &Value{Client: 9, Sequence: b.history.Values() + 1,
+				Oldest: b.history.Values() + 1, Generation: 1, Node: 50, Data: []byte{fill}})
 		}
-		b.Redeliver(&Record{Instance: b.next, Data: batch}, b.out)
+		b.Redeliver(&Record{Instance: b.window.Next(), Data: batch}, b.out)
 	}
 	return b
 }
@@ -41,12 +40,12 @@ func (b branch) restarted(t *testing.T) branch {
 
 // withoutTerms returns the learner as it comes back from a checkpoint of 0.2.0.
 func (b branch) withoutTerms(t *testing.T) branch {
-	b.history.terms = terms{}
+	b.history.Restore(&lineage.Log{Values: b.history.Values(), Hash: b.history.Hash()})
 	return b.restarted(t)
 }
 
 func (b branch) hear(other branch) {
-	out := NewOutboxOf(1, hashDataSize)
+	out := NewOutboxOf(1, 64)
 	other.SendHash(6, out)
 	out.Now[0].From = 7
 	b.step(1<<16, out.Now[0])
@@ -84,7 +83,7 @@ func TestForks(t *testing.T) {
 		{"K3: the same ballot again", backup().add(2, 'b', 3).restarted(t),
 			backup().add(2, 'c', 999).restarted(t), true},
 		{"K3: the end of a term is lost", backup().add(1, 'a', 1).restarted(t),
-			manyTerms(backup(), maxTerms-1).restarted(t), true},
+			manyTerms(backup(), lineage.MaxTerms-1).restarted(t), true},
 	} {
 		for range 2 {
 			c.a.hear(c.b)
@@ -103,9 +102,10 @@ func TestForkEndsDelivery(t *testing.T) {
 	out.Now[0].From = 7
 	a.step(1<<16, append(chosen(11, nil), out.Now[0])...)
 	want := Event{Kind: EventForked, Instance: 11, Node: 7}
-	if a.next != 11 || !a.Stuck() || !slices.Equal(a.out.Events, []Event{want}) ||
+	if a.window.Next() != 11 || !a.Stuck() || !slices.Equal(a.out.Events, []Event{want}) ||
 		a.out.Now[0].Kind != KindDelete {
-		t.Errorf("it has delivered up to %d, says %v and sends %v", a.next, a.out.Events, a.out.Now)
+		t.Errorf("it has delivered up to %d, says %v and sends %v", a.window.Next(), a.out.Events,
+			a.out.Now)
 	}
 	if a.CatchUp([]Record{{Instance: 11}}, a.out) != 0 {
 		t.Error("it delivers the tail of a snapshot")
@@ -120,22 +120,5 @@ func TestSnapshotOfAnotherHistory(t *testing.T) {
 	}
 	if a := backup().add(2, 'b', 3); a.Freeze(&ahead) == nil || !a.Forked() || a.Frozen() {
 		t.Error("a learner takes a snapshot of another history")
-	}
-}
-
-// Learners of 0.2.0 take each entry with terms for that of the level.
-func TestTermsInAState(t *testing.T) {
-	b := manyTerms(backup(), 20)
-	b.levels.level = Level{Library: 0, Application: 3}
-	entries := slices.Collect(slices.Chunk(b.State(nil).Sessions, session.EntrySize))
-	if len(entries) != 5 { // the time, 21 terms, a session
-		t.Fatalf("%d entries", len(entries))
-	}
-	for _, entry := range entries[1:4] {
-		_, isTime := logclock.Load(entry)
-		level, ok := loadLevel(entry)
-		if le.Uint64(entry) != 0 || isTime || !ok || level != b.Level() {
-			t.Errorf("an entry reads as level %v, %v", level, ok)
-		}
 	}
 }

@@ -102,10 +102,11 @@ func TestJournalWithAGap(t *testing.T) {
 func TestLearnerRestsWithoutRoom(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
-	j.register.rtt = 1
+	j.step(1 << 16)
+	j.step(1<<16, Message{Kind: KindOK, From: 1}, Message{Kind: KindOK, From: 4})
 	j.step(0, append(chosen(0, batchOf(1, 3, 'x')), chosen(1, batchOf(2, 3, 'x'))...)...)
-	if wait := j.Deadline() - j.now; wait != journalRetry {
-		t.Errorf("it sleeps for %d ns, want %d", wait, journalRetry)
+	if wait := j.Deadline() - j.now; wait != backpressureRetry {
+		t.Errorf("it sleeps for %d ns, want %d", wait, backpressureRetry)
 	}
 }
 
@@ -115,7 +116,7 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
 	reported := func() (i Instance) {
-		j.register.renewal, j.register.next = 0, 0
+		j.register.RenewNow()
 		j.step(1 << 16)
 		for _, m := range j.out.Now {
 			if m.Kind == KindHi {
@@ -125,18 +126,18 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 		return i
 	}
 	j.step(1<<16, chosen(0, batchOf(1, 3, 'x'))...)
-	if i := reported(); i != 0 || j.next != 1 {
-		t.Errorf("delivered below %d, and reports %d before the disk has it", j.next, i)
+	if i := reported(); i != 0 || j.window.Next() != 1 {
+		t.Errorf("delivered below %d, and reports %d before the disk has it", j.window.Next(), i)
 	}
 	if j.Saved(1); reported() != 1 {
 		t.Error("it does not report what is on disk")
 	}
 	j.step(LogSize(0), chosen(1, batchOf(2, 3, 'x'))...)
-	if j.next != 1 || j.Deadline() > j.now+journalRetry {
-		t.Errorf("without room it delivered below %d; it tries again at %d, now is %d", j.next,
-			j.Deadline(), j.now)
+	if j.window.Next() != 1 || j.Deadline() > j.now+backpressureRetry {
+		t.Errorf("without room it delivered below %d; it tries again at %d, now is %d",
+			j.window.Next(), j.Deadline(), j.now)
 	}
-	if j.step(1 << 16); j.next != 2 {
+	if j.step(1 << 16); j.window.Next() != 2 {
 		t.Error("it does not deliver when there is room again")
 	}
 }
@@ -156,36 +157,8 @@ func TestNoRoomIsNoGap(t *testing.T) {
 			}
 		}
 	}
-	if j.next != 0 {
+	if j.window.Next() != 0 {
 		t.Error("it delivered without room")
-	}
-}
-
-// A learner that keeps up uses the beginning of its ring alone. Values that wait there for their
-// votes move along.
-func TestLearnerKeepsItsRingWarm(t *testing.T) {
-	const waiting, size = 20, 300
-	j := newJournaled()
-	openSession(j.Learner, 9)
-	batch := func(i Instance) []byte { return batchOf(uint64(i)+1, size, byte('a'+i%26)) }
-	for i := range Instance(1000) {
-		j.step(1<<16, chosen(i, batch(i))[0])
-		if i >= waiting {
-			j.step(1<<16, chosen(i-waiting, nil)[1:]...)
-		}
-	}
-	if len(j.records) != 1000-waiting {
-		t.Fatalf("%d instances were delivered", len(j.records))
-	}
-	for i, r := range j.records {
-		if !bytes.Equal(r.Data, batch(Instance(i))) {
-			t.Fatalf("instance %d has %q", i, r.Data)
-		}
-	}
-	const header = 16 // of a record
-	quarter := j.values.Size() / 4
-	if rest := j.values.Get(quarter-header, uint32(3*quarter)); slices.Max(rest) != 0 {
-		t.Error("it has used more than a quarter of its ring")
 	}
 }
 
@@ -209,16 +182,5 @@ func TestAcceptorKeepsItsRingWarm(t *testing.T) {
 	quarter := a.values.Size() / 4
 	if rest := a.values.Get(quarter-header, uint32(3*quarter)); slices.Max(rest) != 0 {
 		t.Error("it has used more than a quarter of its ring")
-	}
-}
-
-func TestLearnerReportsLongValuesEarly(t *testing.T) {
-	l := newJournaled()
-	l.cfg.ValueBytes = 64 << 20
-	for size, want := range map[uint64]bool{reportBytes: false, reportBytes + 1: true} {
-		l.register.bytes = size
-		if l.owesReport(0) != want {
-			t.Errorf("after %d bytes a report is due: %v", size, !want)
-		}
 	}
 }

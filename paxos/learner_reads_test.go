@@ -26,36 +26,6 @@ func (r readsOf) ask(high Instance) uint64 {
 	return number
 }
 
-// However many requests are pending, no read runs before its read index, and all run in the end.
-func TestManyReadMarks(t *testing.T) {
-	r := newReadsOf()
-	const n = 3 * maxReadIndexes
-	var numbers [n + 1]uint64
-	for high := Instance(1); high <= n; high++ {
-		numbers[high] = r.ask(high)
-	}
-	for r.next = 0; r.next < n; r.next++ {
-		if readable := r.Readable(); readable > numbers[r.next] {
-			t.Errorf("below %d all is delivered, and reads up to %d may run, want %d at most",
-				r.next, readable, numbers[r.next])
-		}
-	}
-	if readable := r.Readable(); readable != numbers[n] {
-		t.Errorf("reads up to %d may run, want all %d", readable, numbers[n])
-	}
-}
-
-// A later request may get a lower read index, if an acceptor that accepted more did not answer. It
-// is valid for the earlier reads too.
-func TestLowerReadMark(t *testing.T) {
-	r := newReadsOf()
-	r.ask(9)
-	last := r.ask(5)
-	if r.next = 5; r.Readable() != last {
-		t.Errorf("reads up to %d may run, want %d", r.Readable(), last)
-	}
-}
-
 // No read runs while the application installs a snapshot.
 func TestNoReadsWhileFrozen(t *testing.T) {
 	r := newReadsOf()
@@ -89,11 +59,11 @@ func TestReadMarksOfAnEarlierMembership(t *testing.T) {
 		t.Errorf("reads up to %d may run: nobody asked membership %d", readable, r.Members().Epoch)
 	}
 	answer := Message{Kind: KindReadMark, From: 1, FromSeat: 2, Token: 99 + later, High: 20}
-	r.next = 19 // the membership before holds at no instance that is missing
+	r.window.SkipTo(19) // the membership before holds at no instance that is missing
 	if r.Step(1e6, []Message{answer}, r.out); r.Readable() != 0 {
 		t.Error("a read runs before the mark of the new membership")
 	}
-	if r.next = 20; r.Readable() != later {
+	if r.window.SkipTo(20); r.Readable() != later {
 		t.Errorf("reads up to %d may run, want %d", r.Readable(), later)
 	}
 }

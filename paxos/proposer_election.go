@@ -31,10 +31,10 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 }
 
 // SetLearner names the learner of this proposer's node, which runs on the same loop. While that
-// lacks the state, the proposer leaves elections to others.
+// may lack the state, the proposer leaves elections to others.
 func (p *Proposer) SetLearner(l *Learner) {
 	p.learner = l
-	p.election.YieldWhile(l.mayLackState)
+	p.election.YieldWhile(func() bool { return l.Behind() || !l.register.KnowsLow() })
 }
 
 // onHeartbeat follows the sender if its ballot is higher than this proposer's.

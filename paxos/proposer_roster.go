@@ -28,8 +28,8 @@ func (p *Proposer) ChangeRoster(now Time, next Roster) bool {
 // knowsRoster reports whether this node's learner has delivered all that may change the roster.
 func (p *Proposer) knowsRoster() bool {
 	l := p.learner
-	return l != nil && l.next >= p.change.rosterAt && l.levels.level.Library >= wire.LevelRoster &&
-		l.voters.Membership.Epoch == p.group.Membership.Epoch
+	return l != nil && l.window.Next() >= p.change.rosterAt &&
+		l.Level().Library >= wire.LevelRoster && l.Members().Epoch == p.group.Membership.Epoch
 }
 
 // changesRoster reports whether a change of the roster is requested, or may be under way.

@@ -45,19 +45,10 @@ func (p *Proposer) SetMembers(m Members) {
 
 // SetMembers replaces the lists of nodes.
 func (l *Learner) SetMembers(m Members) {
-	move := group.NewMove(&l.acceptor, m.Acceptors)
-	l.cfg.Members = m
-	l.acceptor, l.proposer = group.NewIndex(m.Acceptors), group.NewIndex(m.Proposers)
-	l.voters.Set(l.voters.Membership, &l.acceptor)
-	for i := l.next; i < l.high && i-l.next <= l.mask; i++ {
-		if s := &l.slots[i&l.mask]; s.instance == i {
-			group.Reorder(&move, &s.votes)
-		}
-	}
+	move := l.group.SetMembers(&m)
+	l.window.Reorder(&move)
 	l.ledger.Reorder(&move)
-	group.Reorder(&move, &l.reads.joinEpochs)
-	group.Reorder(&move, &l.register.rtts)
-	l.register.list(m)
-	l.register.next = 0
-	l.repair.source %= len(m.Acceptors)
+	l.reads.Reorder(&move)
+	l.register.Relist(&move)
+	l.repair.Relist()
 }

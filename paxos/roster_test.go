@@ -46,8 +46,9 @@ func TestRosterInTheLog(t *testing.T) {
 		{"without a spare", ownBatch(wire.EncodeRoster(rosterOf(2, voter, 9))), 2},
 	} {
 		j.step(1<<16, chosen(Instance(i), c.batch)...)
-		if j.Roster().Version != c.version || j.next != Instance(i+1) {
-			t.Fatalf("after %s: version %d, instance %d", c.what, j.Roster().Version, j.next)
+		if j.Roster().Version != c.version || j.window.Next() != Instance(i+1) {
+			t.Fatalf("after %s: version %d, instance %d", c.what, j.Roster().Version,
+				j.window.Next())
 		}
 	}
 	for _, state := range []LearnerState{empty, j.State(nil)} {
@@ -90,11 +91,11 @@ func TestLearnerCountsVotesAcrossANewList(t *testing.T) {
 	l.SetMembers(after)
 	for _, c := range []struct {
 		from   NodeID
-		chosen Ballot
-	}{{2, 0}, {3, b}} {
+		chosen bool
+	}{{2, false}, {3, true}} {
 		l.Step(2, voteOf(c.from, b, 0), out)
-		if l.slots[0].chosen != c.chosen {
-			t.Errorf("after the vote of %d the chosen ballot is %v", c.from, l.slots[0].chosen)
+		if chosen, _ := l.window.Has(); chosen != c.chosen {
+			t.Errorf("after the vote of %d chosen is %v", c.from, chosen)
 		}
 	}
 }

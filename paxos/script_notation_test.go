@@ -1,6 +1,7 @@
 package paxos
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,6 +9,8 @@ import (
 
 	"wirepaxos/paxos/internal/wire"
 )
+
+var le = binary.LittleEndian
 
 // Messages in scripts, such as "4#2 accept ballot=1.4 instance=0 batch=9:1:x". testdata/README.md
 // explains the notation.

@@ -64,5 +64,5 @@ func chosen(i Instance, batch []byte) []Message {
 // openSession opens a client's session at a learner, as if that had been chosen long ago.
 func openSession(l *Learner, c ClientID) {
 	v := Value{Client: c, Kind: ValueOpen, Data: make([]byte, TokenSize)}
-	l.sessions.Change(&v, l.next)
+	l.sessions.Change(&v, l.window.Next())
 }

@@ -11,7 +11,7 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 	b = newBench(t, 9, c)
 	b.drive(20, 60e9, nil)
 	slow := b.members.Learners[1]
-	b.learners[slow].register.renewal = 0 // so that its lease is fresh
+	b.learners[slow].register.RenewNow() // so that its lease is fresh
 	b.run(2e6, func() bool { return false })
 	b.cut[slow] = deaf
 	b.drops = func(_ NodeID, m *Message) bool {
@@ -58,7 +58,7 @@ func TestSlowLearnerHolds(t *testing.T) {
 	slow := b.members.Learners[1]
 	node, behind := p.Slow()
 	if p.Counters.LetGo != 0 || p.Counters.HeldBack == 0 ||
-		p.window.Next > b.learners[slow].next+16 || node != slow || behind == 0 {
+		p.window.Next > b.learners[slow].window.Next()+16 || node != slow || behind == 0 {
 		b.fatalf("%+v, next %d, held back by %d, %d behind", p.Counters, p.window.Next, node,
 			behind)
 	}

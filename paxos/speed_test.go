@@ -252,7 +252,7 @@ func BenchmarkLearner(b *testing.B) {
 			out := NewOutbox()
 			l.Step(0, []Message{{Kind: KindHi, From: 6, Flags: FlagClient, FromIncarnation: 1,
 				FromSeat: 1, LeaseMs: 600_000}}, out)
-			fresh, session := *l, *l.sessions.Of(9)
+			session := *l.sessions.Of(9)
 			all := make([]Message, 0, speedRound)
 			for _, f := range speedAccepts(5, 8) {
 				all = speedDecode(b, all, f)
@@ -263,14 +263,15 @@ func BenchmarkLearner(b *testing.B) {
 			cpu := startCPU()
 			for b.Loop() {
 				if at == len(all) {
-					*l = fresh
 					*l.sessions.Of(9) = session
-					clear(l.slots)
+					for i := range all {
+						all[i].Instance += Instance(at)
+					}
 					at = 0
 				}
 				in = append(in[:0], all[at:at+burst]...)
 				wire.PutAcceptedRange(votes,
-					wire.AcceptedRange{First: Instance(at), Count: uint32(burst)})
+					wire.AcceptedRange{First: Instance(n), Count: uint32(burst)})
 				for _, id := range speedMembers.Acceptors {
 					in = append(in, Message{Kind: KindAccepted, FromSeat: 1, From: id,
 						Ballot: MakeBallot(1, 4), Data: votes})
@@ -281,8 +282,8 @@ func BenchmarkLearner(b *testing.B) {
 				n += burst
 			}
 			cpu.report(b, float64(n))
-			if l.count != uint64(at) || l.Counters.Delivered != uint64(at) {
-				b.Fatalf("%d of %d values delivered", l.count, at)
+			if l.Counters.Delivered != uint64(n) {
+				b.Fatalf("%d of %d values delivered", l.Counters.Delivered, n)
 			}
 		})
 	}
@@ -510,7 +511,7 @@ func BenchmarkGroup(b *testing.B) {
 				s.cycle(b, false) // the last votes are counted
 				clear(s.inbox[4])
 				s.inbox[4] = s.inbox[4][:0]
-				before := s.learner.count
+				before := s.learner.history.Values()
 				b.ReportAllocs()
 				cpu := startCPU()
 				for b.Loop() {
@@ -520,7 +521,7 @@ func BenchmarkGroup(b *testing.B) {
 						s.cycle(b, true)
 					}
 				}
-				cpu.report(b, float64(s.learner.count-before))
+				cpu.report(b, float64(s.learner.history.Values()-before))
 				if s.learner.Counters.Repeats != 0 || s.proposer.Counters.Retries != 0 {
 					b.Fatalf("something was lost: %d repeats, %d retries",
 						s.learner.Counters.Repeats, s.proposer.Counters.Retries)

@@ -141,12 +141,13 @@ func noAllocs(t *testing.T, name string, f func()) {
 func TestSteadyStateAllocatesNothing(t *testing.T) {
 	for _, batch := range []BatchMode{BatchInstance, BatchFrame, BatchOff} {
 		s := newSteady(t, 20, 40, batch)
-		before := s.learner.count
+		before := s.learner.history.Values()
 		noAllocs(t, batch.String(), func() { s.cycle(t, true) })
-		if s.learner.count-before < 1000*20*9/10 || s.acceptors[0].low == 0 ||
+		if s.learner.history.Values()-before < 1000*20*9/10 || s.acceptors[0].low == 0 ||
 			s.learner.Counters.Repeats != 0 {
 			t.Errorf("%v: no steady state: %d values delivered, low watermark %d, %d repeats",
-				batch, s.learner.count-before, s.acceptors[0].low, s.learner.Counters.Repeats)
+				batch, s.learner.history.Values()-before, s.acceptors[0].low,
+				s.learner.Counters.Repeats)
 		}
 		noAllocs(t, batch.String()+", idle", func() { s.cycle(t, false) })
 	}

@@ -87,8 +87,9 @@ func TestTimeIsState(t *testing.T) {
 	for _, x := range []*Learner{l, other} {
 		x.Step(0, chosen(1, timed(90, MakeBallot(2, 4), 2)), out)
 		x.Step(0, chosen(2, batchOf(3, 1, 'a')), out)
-		if x.Time() != 70*Tick || x.count != 2 || x.Counters.Overtaken != 1 {
-			t.Errorf("%d values at %d ns, %d overtaken", x.count, x.Time(), x.Counters.Overtaken)
+		if x.Time() != 70*Tick || x.history.Values() != 2 || x.Counters.Overtaken != 1 {
+			t.Errorf("%d values at %d ns, %d overtaken", x.history.Values(), x.Time(),
+				x.Counters.Overtaken)
 		}
 	}
 }
@@ -97,7 +98,7 @@ func TestTimeIsState(t *testing.T) {
 func TestClockOfANewCluster(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
 	l.time = logclock.Learner{Now: 500 * Tick, Ballot: MakeBallot(9, 4)}
-	l.cfg.Members.First = 2
+	l.group.First = 2
 	for i, want := range []Time{500, 500, 503} {
 		b := make([]byte, wire.TimeSize)
 		wire.PutTime(b, 3, MakeBallot(1, 4))

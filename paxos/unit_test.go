@@ -3,16 +3,18 @@ package paxos
 import (
 	"testing"
 
+	"wirepaxos/paxos/internal/register"
+
 	"github.com/cespare/xxhash/v2"
 )
 
-// A learner reports to the leader every reportEvery instances, however large its window is. A new
+// A learner reports to the leader every ReportEvery instances, however large its window is. A new
 // leader then has little to propose again.
 func TestLearnerReportsOften(t *testing.T) {
 	l, out := singleLearner(1<<16), NewOutbox()
 	l.Step(0, nil, out)
 	var told Instance
-	for i := range Instance(3 * reportEvery) {
+	for i := range Instance(3 * register.ReportEvery) {
 		out.Reset()
 		l.Step(1, chosen(i, batchOf(1, 1, 'x')), out)
 		for _, m := range out.Now {
@@ -20,8 +22,8 @@ func TestLearnerReportsOften(t *testing.T) {
 				told = m.Instance
 			}
 		}
-		if l.next != i+1 || l.next-told > reportEvery+1 {
-			t.Fatalf("delivered below %d, and the leader knows of %d", l.next, told)
+		if l.window.Next() != i+1 || l.window.Next()-told > register.ReportEvery+1 {
+			t.Fatalf("delivered below %d, and the leader knows of %d", l.window.Next(), told)
 		}
 	}
 }

@@ -143,8 +143,9 @@ var measuring = regexp.MustCompile(
 	`^cmd/wirepaxos/(bench\w*|client|clusterflags|demo|lab\w*|loadflags|measured|sim)\.go$`)
 
 // core matches the folders of the protocol: package paxos and its parts.
-var core = regexp.MustCompile(`^paxos(/internal/(election|group|intake|logclock|outbox|phase1|` +
-	`ring|session|thrifty|tracker|window|wire))?$`)
+var core = regexp.MustCompile(`^paxos(/internal/(checkpoint|election|group|intake|level|` +
+	`lineage|logclock|outbox|phase1|reads|reconfig|register|repair|ring|rtt|session|thrifty|` +
+	`tracker|votes|window|wire))?$`)
 
 // impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{

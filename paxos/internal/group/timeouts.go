@@ -36,9 +36,12 @@ func (s *Voters) PTOs(links *link.Table, acceptors []wire.NodeID) (quorum, farth
 }
 
 // Timeout returns the effective leader timeout for a wait on a quorum and on node id.
-func (g *View) Timeout(id wire.NodeID) wire.Time {
+func (g *View) Timeout(id wire.NodeID) wire.Time { return max(g.LeaderTimeout, g.PathTimeout(id)) }
+
+// PathTimeout returns the part of Timeout that follows the paths. It is 0 on a LAN.
+func (g *View) PathTimeout(id wire.NodeID) wire.Time {
 	quorum, _ := g.PTOs(g.Links, g.Acceptors)
-	return max(g.LeaderTimeout, PTOsPerTimeout*max(quorum, FarPTO(g.Links, id)))
+	return PTOsPerTimeout * max(quorum, FarPTO(g.Links, id))
 }
 
 // RetryTimeout returns the effective retry time, within which every responsive acceptor can answer.

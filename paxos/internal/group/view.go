@@ -8,13 +8,13 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// Timers are a proposer's configured times: see paxos.ProposerConfig.
+// Timers are a role's configured times: see paxos.ProposerConfig.
 type Timers struct {
 	Heartbeat, Retry, LeaderTimeout, Lease wire.Time
 }
 
-// View is a proposer's view of its group. The proposer updates the voters; its parts share the
-// view, read it, and take random numbers from it.
+// View is a proposer's or learner's view of its group. The role updates the voters; its parts share
+// the view, read it, and take random numbers from it.
 type View struct {
 	ID wire.NodeID
 	wire.Members
@@ -25,7 +25,7 @@ type View struct {
 	Random                      Random
 }
 
-// NewView returns the view of proposer id at the first membership. links may be nil.
+// NewView returns the view of node id at the first membership. links may be nil.
 func NewView(id wire.NodeID, m *wire.Members, links *link.Table, seed uint64, t Timers) View {
 	g := View{ID: id, Members: *m, Timers: t, Links: links, Random: Random(seed),
 		Acceptor: NewIndex(m.Acceptors), Proposer: NewIndex(m.Proposers),

@@ -113,8 +113,8 @@ const (
 // longer than the other kinds.
 func isRoster(data []byte) bool { return len(data) > ChangeSize && le.Uint32(data) == rosterMark }
 
-// RosterSize returns the length of an encoded roster.
-func RosterSize(r Roster) int {
+// rosterSize returns the length of an encoded roster.
+func rosterSize(r Roster) int {
 	n := rosterFixed
 	for _, e := range r.Replicas {
 		n += replicaFixed + len(e.Address)
@@ -124,7 +124,7 @@ func RosterSize(r Roster) int {
 
 // EncodeRoster returns the data of a ValueRoster.
 func EncodeRoster(r Roster) []byte {
-	b := le.AppendUint32(le.AppendUint32(make([]byte, 0, RosterSize(r)), rosterMark), r.Version)
+	b := le.AppendUint32(le.AppendUint32(make([]byte, 0, rosterSize(r)), rosterMark), r.Version)
 	for _, e := range r.Replicas {
 		b = append(b, uint8(e.Node), uint8(e.Goal), uint8(e.Replaces), uint8(len(e.Address)))
 		b = append(le.AppendUint32(b, e.Since), e.Address...)

@@ -1,0 +1,66 @@
+package repair
+
+import (
+	"wirepaxos/paxos/internal/group"
+	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// wait returns the time without progress after which a round starts: a few round trips, with
+// exponential backoff to spare an overloaded cluster. Fragmented values get the configured time,
+// because they take longer and early requests fill the queues on the path. On long or congested
+// links it is at least linkWait.
+func (r *Repair) wait() wire.Time {
+	slow := r.cfg.Wait << min(r.failures, maxBackoff)
+	probe, rtt := r.register.Probe()
+	switch {
+	case r.links > 0 || rtt == 0 || r.failures > 0 || r.fragmented > r.window.Next():
+		return max(r.links, slow)
+	case r.quick == 0 && r.overtaken():
+		return min(rtt/4, slow)
+	}
+	return min(probe<<r.quick+r.heldUp(), slow)
+}
+
+// heldUp returns how late the next instance may be without any loss: a leader coalesces Accepts
+// that are not urgent, and durable acceptors vote after a sync.
+func (r *Repair) heldUp() wire.Time {
+	chosen, value := r.window.Has()
+	switch {
+	case r.group.Durable && !chosen:
+		return r.cfg.Wait
+	case r.newest <= r.window.Next() && !value:
+		return r.cfg.Patience
+	}
+	return 0
+}
+
+// overtaken reports whether a later instance has the votes or the value that the next one still
+// lacks. Frames from one node are seldom reordered, so that indicates loss.
+func (r *Repair) overtaken() bool {
+	next := r.window.Next()
+	chosen, _ := r.window.Has()
+	return r.window.Ready(next+1) || r.newest > next && chosen && !r.window.Ready(next)
+}
+
+// linkWait returns how long a value or its votes may be queued or in retransmission on the links to
+// the leader, a quorum and the repair source. It is 0 unless those are long or congested.
+func (r *Repair) linkWait() wire.Time {
+	g := r.group
+	var byDelay group.Ranking
+	for _, id := range g.Acceptors {
+		byDelay.Add(id, lateBy(g.Link(id)))
+	}
+	wait := max(lateBy(g.Link(r.register.Leader.ID())), lateBy(g.Link(byDelay.Nth(g.QuorumNow))))
+	if r.active {
+		wait = max(wait, lateBy(g.Link(g.Acceptors[r.source])))
+	}
+	return wait
+}
+
+func lateBy(l *link.State) wire.Time {
+	if !l.PeerRepeats && l.FarPTO() == 0 {
+		return 0
+	}
+	return max(3*l.PTO, l.Timeout())
+}
