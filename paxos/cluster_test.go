@@ -112,7 +112,7 @@ func (b *bench) leader() (leader *Proposer) {
 	for _, id := range b.members.Proposers {
 		p := b.proposers[id]
 		if _, leads := p.Leading(); leads &&
-			(leader == nil || p.window.Ballot > leader.window.Ballot) {
+			(leader == nil || p.window.Ballot() > leader.window.Ballot()) {
 			leader = p
 		}
 	}

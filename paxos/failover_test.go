@@ -68,11 +68,11 @@ func TestFailover(t *testing.T) {
 		if c := b.leader().Leadership().Cause; c != CauseSilence {
 			b.fatalf("the new leader leads because: %v", c)
 		}
-		led := b.leader().window.Ballot
+		led := b.leader().window.Ballot()
 		b.cut[id] = false
 		b.pass(300e6)
-		if b.leader().window.Ballot != led || old.Leader() != led.Proposer() {
-			b.fatalf("the old leader disturbs: ballot %v leads, was %v", b.leader().window.Ballot,
+		if b.leader().window.Ballot() != led || old.Leader() != led.Proposer() {
+			b.fatalf("the old leader disturbs: ballot %v leads, was %v", b.leader().window.Ballot(),
 				led)
 		}
 		b.drive(80, 60e9, nil)
@@ -84,14 +84,14 @@ func TestFailover(t *testing.T) {
 // phase 1.
 func TestDeafFollowerDoesNotDisturb(t *testing.T) {
 	b, leader, deaf := newFailover(t, 1)
-	led, before := leader.window.Ballot, b.prepares(0)
+	led, before := leader.window.Ballot(), b.prepares(0)
 	p := b.proposers[deaf]
 	b.drops = func(from NodeID, m *Message) bool { return from == leader.cfg.ID && m.To == deaf }
 	b.pass(2e6)                                  // until the last heartbeats have arrived
 	p.election.Leader, p.election.Highest = 0, 0 // as if it had never heard a leader
 	p.election.History.Start(b.now)
 	b.pass(2e9)
-	if b.leader() != leader || leader.window.Ballot != led || b.prepares(0) != before {
+	if b.leader() != leader || leader.window.Ballot() != led || b.prepares(0) != before {
 		b.fatalf("the leader was disturbed: %v leads", b.leader())
 	}
 	if p.Counters.Undisturbed < 10 || p.Leader() != leader.cfg.ID ||
@@ -103,12 +103,12 @@ func TestDeafFollowerDoesNotDisturb(t *testing.T) {
 // A follower that is cut off from a quorum begins no phase 1, however long that lasts.
 func TestCutOffFollowerRaisesNoRounds(t *testing.T) {
 	b, leader, lonely := newFailover(t, 2)
-	led, before := leader.window.Ballot, b.proposers[lonely].Counters.Prepares
+	led, before := leader.window.Ballot(), b.proposers[lonely].Counters.Prepares
 	b.drops = func(from NodeID, m *Message) bool {
 		return (from == lonely || m.To == lonely) && from != 1 && m.To != 1
 	}
 	b.pass(2e9)
-	if b.leader() != leader || leader.window.Ballot != led ||
+	if b.leader() != leader || leader.window.Ballot() != led ||
 		b.proposers[lonely].Counters.Prepares != before {
 		b.fatalf("it began phase 1")
 	}
@@ -163,7 +163,7 @@ func TestOnlyLeaderThatHung(t *testing.T) {
 func TestFollowerThatHung(t *testing.T) {
 	for seed := range int64(10) {
 		b, leader, sleepy := newFailover(t, seed)
-		led, before := leader.window.Ballot, b.prepares(0)
+		led, before := leader.window.Ballot(), b.prepares(0)
 		b.drops = func(_ NodeID, m *Message) bool { // so no heartbeat waits in its port
 			return m.To == sleepy && b.paused[sleepy] > b.now
 		}
@@ -172,7 +172,7 @@ func TestFollowerThatHung(t *testing.T) {
 			leader.Wake(b.now) // a follower that misses the announcement of a pause has to ask
 			b.pass(100e6)
 		}
-		if b.leader().window.Ballot != led || b.prepares(0) != before {
+		if b.leader().window.Ballot() != led || b.prepares(0) != before {
 			b.fatalf("the follower that hung began phase 1")
 		}
 		if asked := b.proposers[sleepy].Counters.Asked; asked > 1 {
@@ -234,15 +234,15 @@ func TestHandover(t *testing.T) {
 // The leader gives up a handover to a proposer that does not answer, and leads on.
 func TestHandoverInVain(t *testing.T) {
 	b, leader, to := newFailover(t, 1)
-	led := leader.window.Ballot
+	led := leader.window.Ballot()
 	b.cut[to] = true
 	if err := leader.Handover(b.now, to); err != nil {
 		b.fatalf("%v", err)
 	}
 	b.pass(benchTimeout * (election.HandoverTimeouts + 1))
-	if b.leader() != leader || leader.window.Ballot != led || leader.HandoverTo() != 0 ||
+	if b.leader() != leader || leader.window.Ballot() != led || leader.HandoverTo() != 0 ||
 		leader.Counters.HandoversFailed != 1 {
-		b.fatalf("%v leads by %v, %+v", b.leader(), leader.window.Ballot, leader.Counters)
+		b.fatalf("%v leads by %v, %+v", b.leader(), leader.window.Ballot(), leader.Counters)
 	}
 }
 
@@ -268,7 +268,7 @@ func TestBackPressureElectsNobody(t *testing.T) {
 			window: 8 << seed, valueBytes: 1 << 13})
 		b.check.longest = 1300
 		b.drive(20, 60e9, nil)
-		led, before := b.leader().window.Ballot, b.prepares(0)
+		led, before := b.leader().window.Ballot(), b.prepares(0)
 		slow := b.members.Learners[1]
 		// it renews its lease and delivers nothing
 		b.drops = func(_ NodeID, m *Message) bool { return m.To == slow && m.Kind == KindAccepted }
@@ -276,7 +276,7 @@ func TestBackPressureElectsNobody(t *testing.T) {
 			b.submit(n)
 			b.pass(20e6)
 		}
-		if b.leader() == nil || b.leader().window.Ballot != led || b.prepares(0) != before {
+		if b.leader() == nil || b.leader().window.Ballot() != led || b.prepares(0) != before {
 			b.fatalf("%d phases 1 because a learner holds everything back", b.prepares(0)-before)
 		}
 		b.drops = nil
@@ -297,7 +297,7 @@ func TestNoRoomIsNotStuck(t *testing.T) {
 		p.GrantRounds(1, 9)
 		out := NewOutbox()
 		p.prepare(0, election.Reason{Cause: CauseFirst}, out)
-		in := []Message{{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot,
+		in := []Message{{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
 			Flags: FlagLast},
 			{Kind: KindSubmit, From: 50, Data: benchValue}}
 		for now := Time(1e6); now < 80*benchTimeout; now += 1e6 {
@@ -340,7 +340,7 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 		for k := range in {
 			in[k] = m
 			in[k].Kind, in[k].From, in[k].FromIncarnation, in[k].Ballot = kind, NodeID(k+1),
-				p.acceptors.Of[k].Incarnation, p.window.Ballot
+				p.acceptors.Of[k].Incarnation, p.window.Ballot()
 			in[k].FromSeat = FirstEpoch
 		}
 		p.Step(s.now, in, out)
@@ -356,7 +356,7 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 			step(1e6, KindHeard, Message{})
 		}
 		step(0, KindProbed, Message{Sent: s.now, Age: wire.Never})
-		step(0, KindPromise, Message{Instance: p.window.Low, Until: p.window.Low, Low: p.window.Low,
+		step(0, KindPromise, Message{Instance: p.window.Low(), Until: p.window.Low(), Low: p.window.Low(),
 			Flags: FlagLast})
 		if p.phase != leading {
 			t.Fatalf("phase %d", p.phase)

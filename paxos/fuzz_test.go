@@ -199,10 +199,10 @@ func FuzzRoles(f *testing.F) {
 					}
 				}
 			}
-			if a.high < a.low || a.high-a.low > a.mask+1 || p.window.Next < p.window.Low ||
-				p.window.Unchosen < 0 || p.window.ExtraFrames < 0 || p.recovery.Fetches < 0 {
+			if a.high < a.low || a.high-a.low > a.mask+1 || p.window.Next() < p.window.Low() ||
+				p.window.Unchosen() < 0 || p.recovery.Fetches < 0 {
 				t.Fatalf("acceptor [%d, %d); proposer [%d, %d), %d unchosen, %d fetches",
-					a.low, a.high, p.window.Low, p.window.Next, p.window.Unchosen,
+					a.low, a.high, p.window.Low(), p.window.Next(), p.window.Unchosen(),
 					p.recovery.Fetches)
 			}
 		}

@@ -90,7 +90,6 @@ type Proposer struct {
 	nextScan Time     // when to look for retransmissions
 	giveUp   Time     // when phase 1 or the recovery times out, unless it makes progress
 	deferred bool     // a membership or feature-level change did not fit: see proposeOwn
-	ringFull bool     // a recovered value did not fit: the next step compacts the ring
 	padUntil Instance // client values wait until no-ops have filled the instances below
 	handed   Ballot   // ballot of the leader whose handover request it accepted last
 	raisedAt Instance // above the instance of the last proposed feature-level upgrade
@@ -165,7 +164,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 		OnEvict: p.onEvict, HeldBack: &p.Counters.HeldBack, TakenBack: &p.Counters.TakenBack,
 	})
 	p.followers = tracker.NewFollowers(&p.acceptors, &p.learners, &p.Counters.Retries)
-	p.recovery = phase1.New(g, w, &p.acceptors, ring.NewReassembler(mtu, largest))
+	p.recovery = phase1.New(g, w, &p.acceptors, cfg.MTU, ring.NewReassembler(mtu, largest))
 	p.election = election.New(now, g, &p.learners.Leases.Of[cfg.ID])
 	p.heartbeats = election.NewHeartbeats(&p.election, &p.acceptors)
 	p.levels = tracker.NewLevels(cfg.Members.Learners, cfg.MissingAfter)
@@ -227,24 +226,14 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 	p.clients.queue.CopyBorrowed()
 }
 
-// begin measures the time since the last step and frees ring space, which the last step's messages
-// no longer reference.
+// begin measures the time since the last step, and frees ring space.
 func (p *Proposer) begin(now Time) {
-	w := &p.window
 	p.gap, p.stepped, p.clients.backlog =
 		now-max(p.stepped, min(now, p.election.Idle.Until)), now, !p.clients.queue.Empty()
 	if p.wasStalled() {
 		p.learners.Leases.Extend(p.gap)
 	}
-	ring.EvictStale(&w.Values, &p.clients.submits, w.Position)
-	w.Values.Rewind(w.Chosen, w.Position)
-	if p.ringFull {
-		p.ringFull = false
-		w.Values.Reclaim(w.Chosen, w.Position)
-		// Recovered values arrive in any order, which leaves holes between live records.
-		w.Values.Compact(w.Position)
-	}
-	w.Values.Release()
+	p.window.BeginStep(&p.clients.submits)
 }
 
 // wasStalled reports whether this loop was descheduled for so long that others may only seem
@@ -279,7 +268,7 @@ func (p *Proposer) Deadline() Time {
 	case preparing:
 		return p.nextScan
 	}
-	if p.window.Unchosen == 0 {
+	if p.window.Unchosen() == 0 {
 		return min(p.heartbeats.Next, p.followers.Losses.Due)
 	}
 	return min(p.heartbeats.Next, p.nextScan, p.followers.Losses.Due)

@@ -41,7 +41,7 @@ func (p *Proposer) SetLearner(l *Learner) {
 func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	b := m.Ballot
 	if p.group.Proposer.Of(m.From) < 0 || b.Proposer() != m.From || m.From == p.cfg.ID ||
-		b < p.election.Highest || p.phase != following && b < p.window.Ballot {
+		b < p.election.Highest || p.phase != following && b < p.window.Ballot() {
 		return
 	}
 	if p.phase != following {
@@ -54,8 +54,8 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 // activity returns a number that changes when something is proposed or trimmed, and whether work is
 // outstanding.
 func (p *Proposer) activity() (mark Instance, busy bool) {
-	busy = p.window.Unchosen > 0 || !p.clock.Confirmed || p.heartbeats.Handover.To != 0
-	return p.window.Next + p.window.Low, busy
+	busy = p.window.Unchosen() > 0 || !p.clock.Confirmed || p.heartbeats.Handover.To != 0
+	return p.window.Next() + p.window.Low(), busy
 }
 
 // sendHeartbeats tells followers that the leader is alive, and learners where the log ends.
@@ -82,14 +82,14 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 			}
 			m := out.Send(KindHeartbeat, id)
 			m.Ballot, m.Low, m.High, m.Sent, m.Epoch =
-				w.Ballot, w.Low, w.Next, now, p.group.Membership.Epoch
+				w.Ballot(), w.Low(), w.Next(), now, p.group.Membership.Epoch
 			m.Age, m.Flags = now+p.clock.Ahead, flags
 			if p.followers.Lagging.Has(id) { // it gets no votes
 				m.Flags, m.High = flags|FlagTail, p.recovery.ChosenByBallot()
 			}
 		}
 	}
-	if !p.heartbeats.TickHandover(now, w.Ballot, out) {
+	if !p.heartbeats.TickHandover(now, w.Ballot(), out) {
 		p.Counters.HandoversFailed++
 	}
 }
@@ -98,7 +98,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 // the acceptor heard this leader after the heartbeat was sent.
 func (p *Proposer) onHeard(now Time, m *Message, out *Outbox) {
 	k := p.group.Acceptor.Of(m.From)
-	if k < 0 || p.phase != leading || m.Ballot != p.window.Ballot || m.Sent > now ||
+	if k < 0 || p.phase != leading || m.Ballot != p.window.Ballot() || m.Sent > now ||
 		!p.acceptors.Ledger.Admit(k, m, &p.Counters.Reborn) {
 		return
 	}
@@ -128,8 +128,8 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	timeout := max(stuckTimeouts*max(p.cfg.LeaderTimeout, p.group.RetryTimeout()),
 		2*p.window.Pacer.Timeout(p.cfg.Retry))
 	// A recovery that waits for values has a timeout of its own.
-	excused := p.window.Unchosen == 0 || p.recovery.Fetches > 0
-	lasted := p.heartbeats.StuckFor(now, p.Counters.Chosen+uint64(p.window.Chosen), excused)
+	excused := p.window.Unchosen() == 0 || p.recovery.Fetches > 0
+	lasted := p.heartbeats.StuckFor(now, p.Counters.Chosen+uint64(p.window.Chosen()), excused)
 	if lasted > timeout && len(p.cfg.Members.Proposers) > 1 {
 		p.resign(now, election.Reason{Cause: CauseStuck, Lasted: lasted}, out)
 		p.election.PreVoteAt(now + 2*p.election.RandomTimeout()) // a rival may have a better path
@@ -141,7 +141,7 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 // resign steps down without having seen a higher ballot. The proposer may lead again after a
 // pre-vote.
 func (p *Proposer) resign(now Time, why election.Reason, out *Outbox) {
-	outbox.Emit(out, Event{Kind: EventResigned, Ballot: p.window.Ballot,
+	outbox.Emit(out, Event{Kind: EventResigned, Ballot: p.window.Ballot(),
 		Leadership: Leadership{Cause: why.Cause, Node: why.Node, For: why.Lasted}})
 	p.Counters.Resigned++
 	p.stop(now, 0, why, out)
@@ -161,7 +161,7 @@ func (p *Proposer) onPreempted(now Time, m *Message, out *Outbox) {
 		return
 	}
 	p.election.Observe(m.Promised)
-	if p.phase != following && m.Ballot == p.window.Ballot && m.Promised >= p.window.Ballot {
+	if p.phase != following && m.Ballot == p.window.Ballot() && m.Promised >= p.window.Ballot() {
 		p.preempted(now, m.Promised, out)
 	}
 }
@@ -172,7 +172,7 @@ func (p *Proposer) preempted(now Time, b Ballot, out *Outbox) {
 	p.Counters.Preempted++
 	wasPreparing := p.phase == preparing
 	if p.phase == leading {
-		outbox.Emit(out, Event{Kind: EventPreempted, Ballot: p.window.Ballot, Other: b})
+		outbox.Emit(out, Event{Kind: EventPreempted, Ballot: p.window.Ballot(), Other: b})
 	}
 	why := election.Reason{Cause: CausePreempted, Node: b.Proposer()}
 	if p.heartbeats.Handover.To == b.Proposer() {
@@ -196,9 +196,9 @@ func (p *Proposer) preempted(now Time, b Ballot, out *Outbox) {
 func (p *Proposer) stop(now Time, likelyLeader NodeID, why election.Reason, out *Outbox) {
 	p.phase, p.change.wanted = following, Change{}
 	p.heartbeats.CancelHandover()
-	p.election.StepDown(now, p.window.Ballot, likelyLeader, why)
+	p.election.StepDown(now, p.window.Ballot(), likelyLeader, why)
 	p.refuseQueued(out)
-	p.window.Values.Clear()
+	p.window.DropValues()
 }
 
 // isIdle reports whether this leader has nothing to do, and nobody needs its heartbeats.
@@ -209,7 +209,7 @@ func (p *Proposer) isIdle(now Time) bool {
 	}
 	for _, id := range p.learners.Leases.Live() {
 		e := &p.learners.Leases.Of[id]
-		if e.Lagging || e.Delivered < p.window.Next {
+		if e.Lagging || e.Delivered < p.window.Next() {
 			return false
 		}
 	}

@@ -37,9 +37,9 @@ func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
 		return
 	}
 	ok := out.Send(KindOK, m.From)
-	ok.Low, ok.Question = p.window.Low, challenge
+	ok.Low, ok.Question = p.window.Low(), challenge
 	if p.phase == leading {
-		ok.High = p.window.Next
+		ok.High = p.window.Next()
 	}
 }
 
@@ -54,7 +54,7 @@ type reportedGap struct {
 // voters answer, the learner is probably just slow, or cut off from one of them, so the leader
 // first waits for the length of a lease.
 func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
-	if p.phase != leading || m.Instance < p.window.Low || m.Instance >= p.window.Chosen {
+	if p.phase != leading || m.Instance < p.window.Low() || m.Instance >= p.window.Chosen() {
 		return
 	}
 	if m.Instance < p.recovery.Skipped {
@@ -69,7 +69,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	}
 	l := p.group.Link(m.From)
 	costly := l.Window > 0 &&
-		(p.followers.Lagging.Has(m.From) || p.window.LogBytes > tracker.BacklogBytes)
+		(p.followers.Lagging.Has(m.From) || p.window.Exceeds(tracker.BacklogBytes))
 	if costly { // a heartbeat tells the learner what is chosen
 		p.learners.MarkLagging(m.From)
 		p.heartbeats.BeatNow(now)
@@ -94,7 +94,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 	s := p.window.Slot(i)
 	for k, id := range p.cfg.Members.Acceptors {
-		if s == nil || s.Votes&(1<<k) != 0 &&
+		if s == nil || s.Voted(k) &&
 			(p.acceptors.LostVote(k) || id != learner && !p.answers(now, k)) {
 			return false
 		}
@@ -105,7 +105,7 @@ func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 // noteDelivered records a learner's watermark. A leader that has not proposed that far resigns:
 // either a higher ballot has led, or its own quorum has lost values.
 func (p *Proposer) noteDelivered(now Time, m *Message, out *Outbox) {
-	if p.recovery.Furthest.Note(m) && p.phase == leading && m.Instance > p.window.Next {
+	if p.recovery.Furthest.Note(m) && p.phase == leading && m.Instance > p.window.Next() {
 		p.resign(now, election.Reason{Cause: CauseForgotten, Node: m.From}, out)
 	}
 }
@@ -128,10 +128,10 @@ func (p *Proposer) keepsClock(k int, m *Message) {
 // proposed the last values below From.
 func (p *Proposer) trim(now Time) {
 	low, ok := p.learners.Leases.Low()
-	if !ok || low <= p.window.Low || !p.clock.Confirmed || p.learners.Shortfall() > 0 {
+	if !ok || low <= p.window.Low() || !p.clock.Confirmed || p.learners.Shortfall() > 0 {
 		return
 	}
-	if from := p.group.Membership.From; p.window.Low < from && from <= low &&
+	if from := p.group.Membership.From; p.window.Low() < from && from <= low &&
 		!p.clock.Reconfirming {
 		p.clock.Reconfirm(now)
 		p.heartbeats.BeatNow(now)
@@ -151,12 +151,12 @@ func (p *Proposer) onEvict(now Time) {
 // delivered.
 func (p *Proposer) tickLevel(now Time, out *Outbox) {
 	r, next := &p.levels, p.levels.Possible(now)
-	if wire.Covers(r.InForce, next) || p.raisedAt > p.window.Low {
+	if wire.Covers(r.InForce, next) || p.raisedAt > p.window.Low() {
 		return
 	}
 	var batch [wire.LevelBatchSize]byte
 	wire.PutLevelBatch(batch[:], wire.MaxLevel(r.InForce, next))
 	if p.proposeOwn(now, batch[:], out) {
-		p.raisedAt = p.window.Next
+		p.raisedAt = p.window.Next()
 	}
 }

@@ -55,7 +55,7 @@ func (p *Proposer) onMembers(now Time, m *Message, out *Outbox) {
 // tickMembers proposes the next change of the membership, if there is one and the last has ended.
 func (p *Proposer) tickMembers(now Time, out *Outbox) {
 	c := &p.change
-	if !p.changeEnded(now) || c.at > p.window.Low {
+	if !p.changeEnded(now) || c.at > p.window.Low() {
 		return
 	}
 	next := c.wanted
@@ -78,7 +78,7 @@ func (p *Proposer) tickMembers(now Time, out *Outbox) {
 	wire.EncodeChange(&next, data[:])
 	wire.PutValue(batch[:], 0, &Value{Data: data[:]})
 	if p.proposeOwn(now, batch[:], out) {
-		c.at, c.wanted = p.window.Next, Change{}
+		c.at, c.wanted = p.window.Next(), Change{}
 		outbox.Emit(out, Event{Kind: EventChanging, Node: next.In, Count: int(next.Out)})
 	}
 }
@@ -89,7 +89,7 @@ func (p *Proposer) changeEnded(now Time) bool {
 	c := &p.change
 	switch {
 	case c.ended:
-	case p.window.Low < p.group.Membership.From:
+	case p.window.Low() < p.group.Membership.From:
 	case c.passed == 0:
 		c.passed = now // later heartbeats carry that watermark
 	default:
@@ -183,7 +183,7 @@ func (p *Proposer) Change(now Time, leaves, joins NodeID) error {
 // Changing reports whether this leader is about to change the membership, or a change has not ended
 // yet.
 func (p *Proposer) Changing() bool {
-	return p.phase == leading && (p.change.wanted != (Change{}) || p.change.at > p.window.Low ||
+	return p.phase == leading && (p.change.wanted != (Change{}) || p.change.at > p.window.Low() ||
 		!p.change.ended || p.changesRoster())
 }
 
@@ -210,7 +210,7 @@ func (p *Proposer) Redundancy(now Time) (mayFail int, stateless NodeSet) {
 	}
 	voting := p.living(now)
 	for k, id := range p.cfg.Members.Acceptors {
-		if p.window.Low < p.group.Membership.From && p.group.Before[k] != 0 {
+		if p.window.Low() < p.group.Membership.From && p.group.Before[k] != 0 {
 			voting = wire.With(voting, id,
 				p.answers(now, k) && !p.acceptors.MissesEpoch(k, p.group.Before[k]))
 		}

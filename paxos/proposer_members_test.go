@@ -28,7 +28,7 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 			var in []Message
 			for id := NodeID(1); id <= 2; id++ {
 				in = append(in, Message{Kind: kind, Flags: flags, From: id, FromSeat: FirstEpoch,
-					FromIncarnation: 1, Ballot: p.window.Ballot, Sent: now})
+					FromIncarnation: 1, Ballot: p.window.Ballot(), Sent: now})
 			}
 			now += 1e6
 			out.Reset()
@@ -49,7 +49,7 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 	p.Step(now, told.Now, out)
 	steps(9)
 	if p.group.Membership.Epoch != 2 || !p.change.ended {
-		t.Errorf("it leads by %v, and knows membership %d", p.window.Ballot,
+		t.Errorf("it leads by %v, and knows membership %d", p.window.Ballot(),
 			p.group.Membership.Epoch)
 	}
 }

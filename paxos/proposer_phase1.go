@@ -3,7 +3,6 @@ package paxos
 import (
 	"wirepaxos/paxos/internal/election"
 	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/window"
 )
 
 // Phase 1 and recovery: the proposer collects the promises of a quorum, then proposes the reported
@@ -45,7 +44,7 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 // onPromise handles a page of an acceptor's promise.
 func (p *Proposer) onPromise(now Time, m *Message, out *Outbox) {
 	k := p.group.Acceptor.Of(m.From)
-	if k < 0 || p.phase != preparing || m.Ballot != p.window.Ballot ||
+	if k < 0 || p.phase != preparing || m.Ballot != p.window.Ballot() ||
 		m.Epoch > p.group.Membership.Epoch { // ignore it until its membership is known (M3)
 		return
 	}
@@ -87,16 +86,15 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	}
 	p.phase, p.nextScan, p.giveUp = leading, now+p.cfg.Retry/2, now+p.group.RecoveryTimeout()
 	p.change, p.raisedAt = memberChange{wanted: p.change.wanted}, 0
-	p.window.FullAt = 0 // a refusal under an earlier ballot evicts no learner
 	p.clock.Begin(now)
-	p.election.Lead(now, p.window.Ballot)
+	p.election.Lead(now, p.window.Ballot())
 	p.heartbeats.Lead(now)
 	p.recovery.Lead(p.skippable())
-	p.change.rosterAt = p.window.Next
+	p.change.rosterAt = p.window.Next()
 	p.followers.Lead()
 	p.learners.Lead(now)
 	p.levels.Lead(now)
-	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot, Instance: p.window.Next})
+	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot(), Instance: p.window.Next()})
 }
 
 // skippable returns the instance below which a new leader defers recovery. If a lagging learner
@@ -106,12 +104,12 @@ func (p *Proposer) skippable() Instance {
 	for _, id := range p.learners.Leases.Live() {
 		e := &p.learners.Leases.Of[id]
 		if e.Lagging && !p.learners.Copies.Excused.Has(id) &&
-			p.window.Low >= p.group.Membership.From && p.election.Why.Cause != CauseGap {
-			return max(p.window.Low,
+			p.window.Low() >= p.group.Membership.From && p.election.Why.Cause != CauseGap {
+			return max(p.window.Low(),
 				min(p.learners.Leases.Of[p.cfg.ID].Delivered, p.recovery.Reported))
 		}
 	}
-	return p.window.Low
+	return p.window.Low()
 }
 
 // recoverMore fetches reported values and fills holes with no-ops, a bounded number at a time. New
@@ -119,7 +117,7 @@ func (p *Proposer) skippable() Instance {
 // value needs.
 func (p *Proposer) recoverMore(now Time, out *Outbox) {
 	for p.recovery.HasMore() && p.followers.Budget > 0 && len(out.Now) < cap(out.Now)/2 {
-		if s := p.window.Slot(p.recovery.Next); s != nil && s.State == window.Reported {
+		if s := p.window.Reported(p.recovery.Next); s != nil {
 			p.recovery.BeginFetch(now, s, out)
 		} else if !p.propose(now, p.recovery.Next, nil, out) {
 			return

@@ -1,9 +1,9 @@
 package paxos
 
 import (
+	"cmp"
+
 	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/ring"
-	"wirepaxos/paxos/internal/window"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -18,56 +18,53 @@ const bytesPerNoop = 128
 func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	w := &p.window
 	p.clock.Tick(now)
-	for (!p.clients.queue.Empty() || w.Next < p.group.Membership.From) && p.canPropose(out) {
-		if p.clients.queue.Empty() || w.Next < p.padUntil {
-			if !p.propose(now, w.Next, nil, out) {
+	for (!p.clients.queue.Empty() || w.Next() < p.group.Membership.From) && p.canPropose(out) {
+		if p.clients.queue.Empty() || w.Next() < p.padUntil {
+			if !p.propose(now, w.Next(), nil, out) {
 				return
 			}
 			p.Counters.Noops++
-			w.Extend()
 			continue
 		}
-		batch := p.clients.queue.Peek(w.MaxBatch-p.clock.Size(), p.cfg.Batch == BatchInstance)
-		value := p.clock.Stamp(batch, w.Ballot, p.cfg.Pool)
-		if !p.followers.OutboxFits(len(value), out) || !p.propose(now, w.Next, value, out) {
+		batch := p.clients.queue.Peek(w.MaxBatch()-p.clock.Size(), p.cfg.Batch == BatchInstance)
+		value := p.clock.Stamp(batch, w.Ballot(), p.cfg.Pool)
+		i := w.Next()
+		if !p.followers.OutboxFits(len(value), out) || !p.propose(now, i, value, out) {
 			return
 		}
-		p.clock.NoteProposed(w.Next)
-		if len(batch) > w.MaxBatch {
-			p.clients.dedup.Proposed(batch, w.Next)
+		p.clock.NoteProposed(i)
+		if len(batch) > w.MaxBatch() {
+			p.clients.dedup.Proposed(batch, i)
 		}
 		p.clients.queue.Remove(len(batch))
-		p.padUntil = min(w.Next+1+Instance(len(value)/bytesPerNoop), p.group.Membership.From)
-		w.Extend()
+		p.padUntil = min(i+1+Instance(len(value)/bytesPerNoop), p.group.Membership.From)
 	}
 }
 
 // proposeOwn proposes a membership change or a feature-level upgrade, and reports whether it
 // fitted. If not, the leader retries in each step, ahead of client values.
 func (p *Proposer) proposeOwn(now Time, batch []byte, out *Outbox) bool {
-	if !p.canPropose(out) || !p.propose(now, p.window.Next, batch, out) {
+	if !p.canPropose(out) || !p.propose(now, p.window.Next(), batch, out) {
 		p.deferred = true
 		return false
 	}
-	p.window.Extend()
 	return true
 }
 
 func (p *Proposer) canPropose(out *Outbox) bool {
-	w := &p.window
-	return w.Next-w.Low <= w.Mask && p.clock.Confirmed && !p.recovery.Active() &&
-		p.followers.Budget > 0 && w.Unchosen+w.ExtraFrames < w.Pacer.Flight+p.followers.OnLinks &&
+	return p.window.HasRoom(p.followers.OnLinks) && p.followers.Budget > 0 &&
+		p.clock.Confirmed && !p.recovery.Active() &&
 		len(out.Now)+len(p.followers.Dests) < cap(out.Now)-cap(out.Now)/8
 }
 
 // propose sends phase 2a for an instance. It reports false, and sends nothing, if the ring is full.
 func (p *Proposer) propose(now Time, i Instance, value []byte, out *Outbox) bool {
-	if !p.valueFits(i, len(value)) {
-		p.window.Values.Reclaim(p.window.Chosen, p.window.Position)
-		if !p.valueFits(i, len(value)) {
-			p.ringFull = p.recovery.Active()
-			return false
-		}
+	largest := 0
+	if p.recovery.Active() {
+		largest = wire.LargestBatch(p.cfg.MTU, p.cfg.MaxValue)
+	}
+	if !p.window.Fits(i, len(value), largest) {
+		return false
 	}
 	p.heartbeats.BeatSoon(now)
 	s := p.window.Put(now, i, value, p.clients.queue.Taken())
@@ -76,49 +73,28 @@ func (p *Proposer) propose(now Time, i Instance, value []byte, out *Outbox) bool
 	return true
 }
 
-// valueFits reports whether the ring has space for the value of an instance. During a recovery
-// values arrive in any order, so space is reserved for the first unchosen instance: acceptors may
-// refuse all others until they have it. The reserve is doubled for the padding at the end of the
-// buffer.
-func (p *Proposer) valueFits(i Instance, length int) bool {
-	w := &p.window
-	if i != w.Chosen && p.recovery.Active() &&
-		ring.RecordSize(length)+2*ring.RecordSize(wire.LargestBatch(w.MTU, p.cfg.MaxValue)) >
-			w.Values.Free() {
-		return false
-	}
-	return w.Values.Fits(length)
-}
-
 // onAccepted counts votes for the current ballot. The work per message is bounded by the window
 // size.
 func (p *Proposer) onAccepted(now Time, m *Message, out *Outbox) {
 	w := &p.window
 	k := p.group.Acceptor.Of(m.From)
 	if k < 0 || !p.acceptors.Ledger.Admit(k, m, &p.Counters.Reborn) || p.phase != leading ||
-		m.Ballot != w.Ballot {
+		m.Ballot != w.Ballot() {
 		return
 	}
 	p.note(now, k, m, out)
 	p.followers.Unstall(m.From)
-	budget := w.Mask + 1
-	v := &p.acceptors.Of[k]
+	budget, last := w.Size(), &p.acceptors.Of[k].LastVote
 	first, until := p.group.Span(k, m.FromSeat)
 	for list := m.Data; len(list) >= wire.AcceptedEntrySize; list = list[wire.AcceptedEntrySize:] {
 		r, ok := wire.AcceptedRangeAt(list)
 		if !ok {
 			return
 		}
-		end := min(r.First+Instance(r.Count), w.Next, until)
-		for i := max(r.First, w.Chosen, first); i < end && budget > 0; i++ {
+		end := min(r.First+Instance(r.Count), w.Next(), until)
+		for i := max(r.First, w.Chosen(), first); i < end && budget > 0; i++ {
 			budget--
-			s := w.Slot(i)
-			if s == nil || s.State != window.Proposed {
-				continue
-			}
-			v.NoteVote(s)
-			if s.Vote(k) >= p.group.Quorum(i) {
-				w.Choose(now, s)
+			if s := w.Proposed(i); s != nil && w.Vote(now, s, k, p.group.Quorum(i), last) {
 				p.followers.ResetProbes(now)
 				p.clock.NoteChosen(i)
 				p.Counters.Chosen++
@@ -131,7 +107,7 @@ func (p *Proposer) onAccepted(now Time, m *Message, out *Outbox) {
 // setLow raises the low watermark. Everything below was delivered, so it was chosen, even if this
 // proposer did not see the votes.
 func (p *Proposer) setLow(low Instance) {
-	if low <= p.window.Low {
+	if low <= p.window.Low() {
 		return
 	}
 	if p.phase == leading {
@@ -150,23 +126,23 @@ func (p *Proposer) resend(now Time, out *Outbox) {
 	w := &p.window
 	wait := w.Pacer.Timeout(p.cfg.Retry)
 	seen, n := 0, 0
-	for i := w.Chosen; i < w.Next && seen < w.Pacer.Flight && len(out.Now) < cap(out.Now)/2; i++ {
-		s := w.Slot(i)
-		if s == nil || s.State == window.Chosen {
+	for i := w.Chosen(); i < w.Next() && seen < w.Pacer.Flight() &&
+		len(out.Now) < cap(out.Now)/2; i++ {
+		reported := w.Reported(i)
+		s := cmp.Or(reported, w.Proposed(i))
+		if s == nil {
 			continue
 		}
-		seen += w.Frames(int(s.Length))
+		seen += w.Frames(s.Len())
 		switch {
-		case now-s.Sent < wait:
-		case s.State == window.Reported && i >= p.recovery.Next: // not asked for yet
-		case s.State != window.Proposed:
+		case now-s.Sent() < wait:
+		case reported != nil && i >= p.recovery.Next: // not asked for yet
+		case reported != nil:
 			p.recovery.Fetch(now, s, out)
 			n++
-		case p.followers.Reliable && now-w.MovedAt < wait && s.Sent >= w.FullAt &&
-			!p.acceptors.Overtaken(s):
-			// Earlier instances still make progress, so wait (RFC 6298, section 5.3). But an Accept
-			// sent before a refusal was probably refused too, and links retransmit only losses.
-		case p.followers.Reliable && w.AcceptorFull() && i > w.Chosen:
+		case p.followers.Reliable && w.Queued(s, now-wait) && !p.acceptors.Overtaken(s):
+			// The links retransmit what was lost.
+		case p.followers.Reliable && w.AcceptorFull() && i > w.Chosen():
 			// A full acceptor would refuse this Accept, which would also delay the oldest instance.
 		case p.followers.Retransmit(now, s, out):
 			n++
@@ -184,7 +160,7 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 		return
 	}
 	if m.Reason == ReasonNone { // its answer to a heartbeat waits for a slow disk
-		if m.Ballot == p.window.Ballot && m.FromSeat == p.group.Current[k] && !p.wasStalled() {
+		if m.Ballot == p.window.Ballot() && m.FromSeat == p.group.Current[k] && !p.wasStalled() {
 			p.heartbeats.NoteSlowDisk(now, k)
 		}
 		return

@@ -75,7 +75,7 @@ func (p *Proposer) tickRoster(now Time, out *Outbox) {
 		}
 	}
 	if c.roster != nil && p.proposeOwn(now, c.roster, out) {
-		c.roster, c.rosterAt = nil, p.window.Next
+		c.roster, c.rosterAt = nil, p.window.Next()
 	}
 }
 

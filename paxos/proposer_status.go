@@ -9,7 +9,7 @@ import (
 
 // Leading returns this proposer's ballot, and reports whether it believes that it leads. That is
 // not enough for a linearizable read.
-func (p *Proposer) Leading() (Ballot, bool) { return p.window.Ballot, p.phase == leading }
+func (p *Proposer) Leading() (Ballot, bool) { return p.window.Ballot(), p.phase == leading }
 
 // HasLeader reports whether this proposer leads, or has heard a leader within some time.
 func (p *Proposer) HasLeader(now, within Time) bool {
@@ -20,13 +20,13 @@ func (p *Proposer) HasLeader(now, within Time) bool {
 func (p *Proposer) Took() *Times { return &p.window.Took }
 
 // Low returns the low watermark.
-func (p *Proposer) Low() Instance { return p.window.Low }
+func (p *Proposer) Low() Instance { return p.window.Low() }
 
 // ChosenBelow returns the first instance that is not known to be chosen.
-func (p *Proposer) ChosenBelow() Instance { return p.window.Chosen }
+func (p *Proposer) ChosenBelow() Instance { return p.window.Chosen() }
 
 // Next returns the next instance to propose in.
-func (p *Proposer) Next() Instance { return p.window.Next }
+func (p *Proposer) Next() Instance { return p.window.Next() }
 
 // Stopped reports whether so many acceptors have lost their promises that no quorum is left.
 func (p *Proposer) Stopped() bool { return p.acceptors.Stopped }
@@ -133,7 +133,7 @@ func (p *Proposer) Trouble(now Time) string {
 	case p.phase == preparing:
 		return fmt.Sprintf(
 			"proposer %d tries to lead by ballot %v: %d of %d acceptors have promised, it takes %d",
-			p.cfg.ID, p.window.Ballot, p.recovery.Promised(&p.group.Current), all,
+			p.cfg.ID, p.window.Ballot(), p.recovery.Promised(&p.group.Current), all,
 			p.group.QuorumNow)
 	case p.election.InPreVote():
 		answered, silent, _ := p.election.Tally(now)

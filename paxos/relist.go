@@ -27,12 +27,7 @@ func (a *Acceptor) SetMembers(m Members) {
 func (p *Proposer) SetMembers(m Members) {
 	p.cfg.Members = m
 	move := p.group.SetMembers(&m)
-	w := &p.window
-	for i := w.Low; i < max(w.Next, p.recovery.Reported) && i-w.Low <= w.Mask; i++ {
-		if s := w.Slot(i); s != nil {
-			s.Votes, s.Holders = move.Bits(s.Votes), move.Bits(s.Holders)
-		}
-	}
+	p.window.Reorder(&move, p.recovery.Reported)
 	group.Reorder(&move, &p.acceptors.Of)
 	p.acceptors.Ledger.Reorder(&move)
 	p.recovery.Reorder(&move)

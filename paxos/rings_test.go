@@ -163,8 +163,8 @@ func TestAcceptIsUnchangedForTheWholeStep(t *testing.T) {
 	if !shown[0] || len(shown) < 5 || len(shown) > 8 {
 		t.Errorf("shown: %v", shown)
 	}
-	before := p.window.Next
-	if step(); p.window.Next == before {
+	before := p.window.Next()
+	if step(); p.window.Next() == before {
 		t.Error("the next step does not use the reclaimed room either")
 	}
 }

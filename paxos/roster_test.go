@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/level"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -28,7 +29,7 @@ func ownBatch(data []byte) []byte {
 // the journal both bring it back.
 func TestRosterInTheLog(t *testing.T) {
 	j := newJournaled()
-	j.cfg.Level = Level{Library: wire.LevelRoster}
+	j.level = level.New(Level{Library: wire.LevelRoster}, false)
 	empty, voter := j.State(nil), single.Acceptors[0]
 	rise := make([]byte, wire.LevelBatchSize)
 	wire.PutLevelBatch(rise, j.cfg.Level)
@@ -108,7 +109,7 @@ func TestProposerCountsAcrossANewList(t *testing.T) {
 		Lease: 1e9}, 0), NewOutbox()
 	p.GrantRounds(1, 9)
 	p.prepare(1, election.Reason{}, out)
-	b := p.window.Ballot
+	b := p.window.Ballot()
 	promise := func(id NodeID) []Message {
 		return []Message{{Kind: KindPromise, Flags: FlagLast, From: id, FromSeat: FirstEpoch,
 			FromIncarnation: 1, Ballot: b}}
@@ -122,13 +123,12 @@ func TestProposerCountsAcrossANewList(t *testing.T) {
 	if p.Step(4, promise(3), out); p.phase != leading || !p.propose(4, 0, nil, out) {
 		t.Fatal("it does not lead by the promises of two")
 	}
-	p.window.Extend()
 	p.Step(5, voteOf(2, b, 0), out)
 	p.SetMembers(before)
-	if p.Step(6, voteOf(2, b, 0), out); p.window.Chosen != 0 {
+	if p.Step(6, voteOf(2, b, 0), out); p.window.Chosen() != 0 {
 		t.Fatal("the vote of one acceptor has chosen a value")
 	}
-	if p.Step(7, voteOf(3, b, 0), out); p.window.Chosen != 1 {
+	if p.Step(7, voteOf(3, b, 0), out); p.window.Chosen() != 1 {
 		t.Error("the votes of two have not")
 	}
 }

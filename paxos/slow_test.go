@@ -18,12 +18,12 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 		return m.To == slow && (m.Kind == KindAccept || m.Kind == KindStored)
 	}
 	leader = b.proposers[b.members.Proposers[0]]
-	until, since, next := b.now+90e6, b.now, leader.window.Next
+	until, since, next := b.now+90e6, b.now, leader.window.Next()
 	for n := uint64(21); b.now < until; n++ {
 		b.submit(n)
 		b.run(1e6, func() bool { return false })
-		if leader.window.Next != next {
-			since, next = b.now, leader.window.Next
+		if leader.window.Next() != next {
+			since, next = b.now, leader.window.Next()
 		}
 		stalled = max(stalled, b.now-since)
 	}
@@ -34,8 +34,8 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 // With "drop" the leader evicts a slow learner, which installs a snapshot and counts again.
 func TestSlowLearnerIsLetGo(t *testing.T) {
 	b, p, _ := loseLearner(t, benchConfig{window: 16, dropSlow: true}, false)
-	if p.Counters.LetGo == 0 || p.Counters.HeldBack == 0 || p.window.Next < 50 {
-		b.fatalf("%+v, next %d", p.Counters, p.window.Next)
+	if p.Counters.LetGo == 0 || p.Counters.HeldBack == 0 || p.window.Next() < 50 {
+		b.fatalf("%+v, next %d", p.Counters, p.window.Next())
 	}
 	b.returns(p)
 }
@@ -58,8 +58,8 @@ func TestSlowLearnerHolds(t *testing.T) {
 	slow := b.members.Learners[1]
 	node, behind := p.Slow()
 	if p.Counters.LetGo != 0 || p.Counters.HeldBack == 0 ||
-		p.window.Next > b.learners[slow].window.Next()+16 || node != slow || behind == 0 {
-		b.fatalf("%+v, next %d, held back by %d, %d behind", p.Counters, p.window.Next, node,
+		p.window.Next() > b.learners[slow].window.Next()+16 || node != slow || behind == 0 {
+		b.fatalf("%+v, next %d, held back by %d, %d behind", p.Counters, p.window.Next(), node,
 			behind)
 	}
 	b.drive(120, 60e9, nil)

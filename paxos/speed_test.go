@@ -310,19 +310,19 @@ func BenchmarkProposer(b *testing.B) {
 				for b.Loop() {
 					s.now++
 					out.Reset()
-					from := s.proposer.window.Next
+					from := s.proposer.window.Next()
 					s.proposer.Step(s.now, append(in[:0], submit), out)
 					wire.PutAcceptedRange(votes,
 						wire.AcceptedRange{First: from,
-							Count: uint32(s.proposer.window.Next - from)})
+							Count: uint32(s.proposer.window.Next() - from)})
 					in = in[:0]
 					for _, id := range s.members.Acceptors {
 						in = append(in, Message{Kind: KindAccepted, From: id, FromIncarnation: 1,
-							FromSeat: 1, Ballot: s.proposer.window.Ballot, Data: votes})
+							FromSeat: 1, Ballot: s.proposer.window.Ballot(), Data: votes})
 					}
-					if s.proposer.window.Next-s.proposer.window.Low > 1<<11 {
+					if s.proposer.window.Next()-s.proposer.window.Low() > 1<<11 {
 						in = append(in, Message{Kind: KindHi, Flags: FlagUpdate, From: 5,
-							FromIncarnation: 1, FromSeat: 1, Instance: s.proposer.window.Chosen,
+							FromIncarnation: 1, FromSeat: 1, Instance: s.proposer.window.Chosen(),
 							LeaseMs: 600_000})
 					}
 					out.Reset()

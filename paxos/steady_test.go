@@ -197,7 +197,7 @@ func TestRareWorkAllocatesNothing(t *testing.T) {
 		s.now += 1e9
 		s.proposer.prepare(s.now, election.Reason{}, out)
 		s.proposer.Step(s.now, []Message{{Kind: KindPreempted, FromSeat: 1, From: 1,
-			Ballot: s.proposer.window.Ballot, Promised: s.proposer.window.Ballot + 1<<16}}, out)
+			Ballot: s.proposer.window.Ballot(), Promised: s.proposer.window.Ballot() + 1<<16}}, out)
 	})
 	if n := s.proposer.Counters.Prepares - before; n < 1000 {
 		t.Errorf("%d phases 1 begun", n)

@@ -120,20 +120,21 @@ func TestClockIsKeptBeforeFrom(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot, Flags: FlagLast})
-	first := heard(p.window.Ballot, now)
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(), Flags: FlagLast})
+	first := heard(p.window.Ballot(), now)
 	p.group.Membership.From, p.group.QuorumBefore = 10, 1
-	p.group.Before, p.window.Next, p.window.Chosen = p.group.Current, 20, 20
+	p.group.Before = p.group.Current
+	p.window.Lead(20, 20)
 	hi := Message{Kind: KindHi, From: 6, FromIncarnation: 1, Instance: 20, LeaseMs: 1000}
-	if step(hi); p.window.Low != 0 {
-		t.Errorf("low watermark %d before anybody answered", p.window.Low)
+	if step(hi); p.window.Low() != 0 {
+		t.Errorf("low watermark %d before anybody answered", p.window.Low())
 	}
 	step(first)
-	if step(first); p.window.Low != 0 {
-		t.Errorf("low watermark %d by an answer of before", p.window.Low)
+	if step(first); p.window.Low() != 0 {
+		t.Errorf("low watermark %d by an answer of before", p.window.Low())
 	}
-	step(heard(p.window.Ballot, now+1e6))
-	if step(); p.window.Low != 20 {
-		t.Errorf("low watermark %d after another answer", p.window.Low)
+	step(heard(p.window.Ballot(), now+1e6))
+	if step(); p.window.Low() != 20 {
+		t.Errorf("low watermark %d after another answer", p.window.Low())
 	}
 }

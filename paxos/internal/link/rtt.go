@@ -1,6 +1,10 @@
 package link
 
-import "cmp"
+import (
+	"cmp"
+
+	"wirepaxos/paxos/internal/rtt"
+)
 
 const (
 	// maxAckDelay is the longest that an acknowledgement may be held and still give a sample. The
@@ -17,10 +21,10 @@ const (
 // roundTrip estimates the round trip as RFC 9002, section 5 does. No frame is sent twice, so no
 // sample is ambiguous.
 type roundTrip struct {
-	latest, variance int64
-	sampledAt        int64
-	min, periodMin   int64 // minimum RTT of the last two periods; of the current period
-	periodAt         int64
+	rtt.Estimator
+	latest, sampledAt int64
+	min, periodMin    int64 // minimum RTT of the last two periods; of the current period
+	periodAt          int64
 }
 
 // sample records the time from a frame to its acknowledgement, which the peer held for delay. A
@@ -29,8 +33,8 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	r := &p.rtt
 	elapsed = max(elapsed, 1)
 	if r.min == 0 {
-		p.RTT = elapsed
-		*r = roundTrip{variance: elapsed / 2, min: elapsed, periodMin: never, periodAt: now}
+		*r = roundTrip{min: elapsed, periodMin: never, periodAt: now}
+		r.Restart(elapsed)
 	}
 	if delay <= elapsed/8 {
 		r.min, r.periodMin = min(r.min, elapsed), min(r.periodMin, elapsed)
@@ -38,15 +42,14 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 			r.min, r.periodMin, r.periodAt = r.periodMin, elapsed, now
 		}
 	}
-	rtt := max(elapsed-delay, min(r.min, elapsed))
-	p.Recent = min(rtt, cmp.Or(r.latest, rtt))
-	r.latest, r.sampledAt = rtt, now
-	if rtt < p.RTT/staleFactor { // a past stall or queue has inflated the estimate
-		p.RTT, r.variance = 2*rtt, rtt
+	sample := max(elapsed-delay, min(r.min, elapsed))
+	p.Recent = min(sample, cmp.Or(r.latest, sample))
+	r.latest, r.sampledAt = sample, now
+	if sample < r.Smoothed()/staleFactor { // a past stall or queue has inflated the estimate
+		r.Restart(2 * sample)
 	}
-	r.variance += (max(rtt-p.RTT, p.RTT-rtt) - r.variance) / 4
-	p.RTT += (rtt - p.RTT) / 8
-	p.PTO = p.RTT + max(4*r.variance, millisecond)
+	r.Add(sample)
+	p.RTT, p.PTO = r.Smoothed(), r.Timeout(millisecond)
 	p.QueueDelay = p.RTT - r.min
 }
 

@@ -59,7 +59,7 @@ func (r *promise) isDone() bool { return r.done }
 
 // Start sends a Prepare with the window's ballot to every acceptor.
 func (rc *Recovery) Start(now wire.Time, out *outbox.Outbox) {
-	rc.from, rc.Reported, rc.Next, rc.Fetches = rc.window.Low, rc.window.Low, rc.window.Low, 0
+	rc.from, rc.Reported, rc.Next, rc.Fetches = rc.window.Low(), rc.window.Low(), rc.window.Low(), 0
 	rc.Furthest.asked = rc.Furthest.Instance
 	rc.Restart.Missing = 0
 	for k := range rc.group.Acceptors {
@@ -82,13 +82,13 @@ func (rc *Recovery) askPromise(now wire.Time, k int, out *outbox.Outbox) {
 // flight.
 func (rc *Recovery) askPages(k int, out *outbox.Outbox) {
 	r, id := &rc.promises[k], rc.group.Acceptors[k]
-	span := wire.Instance(wire.Capacity(wire.KindPromise,
-		rc.window.MTU) / wire.PromiseEntrySize * wire.PromisePages)
+	span := wire.Instance(wire.Capacity(wire.KindPromise, rc.mtu) / wire.PromiseEntrySize *
+		wire.PromisePages)
 	outbox.SendMembers(&rc.group.Membership, id, out)
 	for r.ahead = max(r.ahead, r.next); r.ahead <=
 		r.next+wire.Instance(r.extra)*span; r.ahead += span {
 		m := out.Send(wire.KindPrepare, id)
-		m.Ballot, m.Instance, m.Epoch = rc.window.Ballot, r.ahead, rc.group.Membership.Epoch
+		m.Ballot, m.Instance, m.Epoch = rc.window.Ballot(), r.ahead, rc.group.Membership.Epoch
 	}
 }
 
@@ -127,7 +127,7 @@ func (rc *Recovery) keepPromised(out *outbox.Outbox) {
 		if r := &rc.promises[k]; r.done {
 			r.next++
 			m := out.Send(wire.KindPrepare, id)
-			m.Ballot, m.Instance, m.Epoch = rc.window.Ballot, r.next, rc.group.Membership.Epoch
+			m.Ballot, m.Instance, m.Epoch = rc.window.Ballot(), r.next, rc.group.Membership.Epoch
 		}
 	}
 }
@@ -161,16 +161,16 @@ func (rc *Recovery) merge(k int, m *wire.Message) bool {
 	for list := m.Data; len(list) > 0; list = list[wire.PromiseEntrySize:] {
 		e := wire.PromiseEntryAt(list)
 		if e.Instance < m.Instance || e.Instance >= m.Until || e.Ballot == 0 ||
-			e.Ballot >= rc.window.Ballot {
+			e.Ballot >= rc.window.Ballot() {
 			return false
 		}
-		if e.Instance >= rc.window.Low && e.Instance-rc.window.Low > rc.window.Mask {
+		if e.Instance >= rc.window.Low()+rc.window.Size() {
 			return false // the acceptor has a larger window than this proposer
 		}
 	}
 	for list := m.Data; len(list) > 0; list = list[wire.PromiseEntrySize:] {
 		e := wire.PromiseEntryAt(list)
-		if e.Instance < rc.window.Low {
+		if e.Instance < rc.window.Low() {
 			continue
 		}
 		rc.window.Report(k, e)
@@ -206,7 +206,7 @@ func (rc *Recovery) count(joinEpochs *[wire.MaxAcceptors]wire.Epoch,
 // the low watermark (M5).
 func (rc *Recovery) quorate(is func(*promise) bool) bool {
 	return rc.count(&rc.group.Current, is) >= rc.group.QuorumNow &&
-		(rc.window.Low >= rc.group.Membership.From ||
+		(rc.window.Low() >= rc.group.Membership.From ||
 			rc.count(&rc.group.Before, is) >= rc.group.QuorumBefore)
 }
 

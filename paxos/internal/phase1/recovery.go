@@ -1,8 +1,6 @@
 package phase1
 
 import (
-	"math/bits"
-
 	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/ring"
@@ -17,6 +15,7 @@ type Recovery struct {
 	group     *group.View
 	window    *window.Window
 	acceptors *tracker.Acceptors
+	mtu       int
 
 	promises [wire.MaxAcceptors]promise
 	Furthest Furthest
@@ -31,8 +30,9 @@ type Recovery struct {
 }
 
 // New returns a Recovery that fills w. stored reassembles the values that it fetches.
-func New(g *group.View, w *window.Window, a *tracker.Acceptors, stored ring.Reassembler) Recovery {
-	return Recovery{group: g, window: w, acceptors: a, Stored: stored}
+func New(g *group.View, w *window.Window, a *tracker.Acceptors, mtu int,
+	stored ring.Reassembler) Recovery {
+	return Recovery{group: g, window: w, acceptors: a, mtu: mtu, Stored: stored}
 }
 
 // Reorder follows a change of the list of acceptors.
@@ -40,7 +40,7 @@ func (rc *Recovery) Reorder(m *group.Move) { group.Reorder(m, &rc.promises) }
 
 // Lead ends phase 1 and begins the recovery. It defers the instances below skip.
 func (rc *Recovery) Lead(skip wire.Instance) {
-	rc.Reported = max(rc.Reported, rc.window.Low)
+	rc.Reported = max(rc.Reported, rc.window.Low())
 	rc.Skipped, rc.Next, rc.Fetches, rc.end = skip, skip, 0, rc.Reported
 	rc.window.Lead(skip, rc.Reported)
 }
@@ -71,65 +71,55 @@ func (rc *Recovery) Advance() { rc.Next++ }
 
 // BeginFetch asks for a reported value for the first time.
 func (rc *Recovery) BeginFetch(now wire.Time, s *window.Slot, out *outbox.Outbox) {
-	rc.Fetches += rc.window.Frames(int(s.Length))
+	rc.Fetches += rc.window.Frames(s.Len())
 	rc.Fetch(now, s, out)
 }
 
 // Fetch requests a value from an acceptor that reported it: a near one first, then any.
 func (rc *Recovery) Fetch(now wire.Time, s *window.Slot, out *outbox.Outbox) {
-	holders := s.Holders
-	for k, id := range rc.group.Acceptors {
-		rest := holders &^ (1 << k)
-		if s.Sent == 0 && rest != 0 && group.FarPTO(rc.group.Links, id) > 0 {
-			holders = rest
+	g, far := rc.group, uint8(0)
+	for k, id := range g.Acceptors {
+		if group.FarPTO(g.Links, id) > 0 {
+			far |= 1 << k
 		}
 	}
-	n := int(rc.group.Random.Below(uint64(bits.OnesCount8(holders))))
-	for k, id := range rc.group.Acceptors {
-		if holders&(1<<k) == 0 {
-			continue
-		}
-		if n == 0 {
-			m := out.Send(wire.KindRepeat, id)
-			m.Flags, m.Instance, m.Until = wire.FlagValues, s.Instance, s.Instance+1
-			break
-		}
-		n--
+	if k, ok := s.Request(now, far, g.Random.Below); ok {
+		m := out.Send(wire.KindRepeat, g.Acceptors[k])
+		m.Flags, m.Instance, m.Until = wire.FlagValues, s.Instance(), s.Instance()+1
 	}
-	s.Requested(now)
 }
 
 // CancelFetches stops waiting for the values of instances below low.
 func (rc *Recovery) CancelFetches(low wire.Instance) {
-	for i := rc.window.Chosen; i < min(low, rc.window.Next, rc.Next); i++ {
-		if s := rc.window.Slot(i); s != nil && s.State == window.Reported {
-			rc.Fetches -= rc.window.Frames(int(s.Length))
+	for i := rc.window.Chosen(); i < min(low, rc.window.Next(), rc.Next); i++ {
+		if s := rc.window.Reported(i); s != nil {
+			rc.Fetches -= rc.window.Frames(s.Len())
 		}
 	}
 }
 
 // Trimmed skips the instances below a new low watermark.
-func (rc *Recovery) Trimmed() { rc.Next = max(rc.Next, rc.window.Low) }
+func (rc *Recovery) Trimmed() { rc.Next = max(rc.Next, rc.window.Low()) }
 
 // TakeValue handles a fetch reply. It returns the value once it is whole and matches the promise.
 func (rc *Recovery) TakeValue(now wire.Time, m *wire.Message) ([]byte, bool) {
-	if m.Instance < rc.window.Chosen || m.Instance >= rc.Next {
+	if m.Instance < rc.window.Chosen() || m.Instance >= rc.Next {
 		return nil, false
 	}
-	s := rc.window.Slot(m.Instance)
-	if s == nil || s.State != window.Reported || s.Found != m.Ballot {
+	s := rc.window.Reported(m.Instance)
+	if s == nil || !s.ReportedAt(m.Ballot) {
 		return nil, false
 	}
 	value := m.Data
 	if !wire.IsWhole(m) {
-		rc.Stored.SetObsolete(rc.window.Chosen, 0)
+		rc.Stored.SetObsolete(rc.window.Chosen(), 0)
 		var done bool
 		value, done = rc.Stored.Add(now, ring.AcceptKey(m), m)
 		if !done {
 			return nil, false
 		}
 	}
-	return value, int(s.Length) == len(value) && s.Digest == wire.Digest(value)
+	return value, s.Matches(value)
 }
 
 // EndFetch records that a fetched value was proposed.
@@ -138,8 +128,8 @@ func (rc *Recovery) EndFetch(value []byte) { rc.Fetches -= rc.window.Frames(len(
 // ChosenByBallot returns the end of the run of instances, from the low watermark on, that were
 // chosen at this leader's ballot.
 func (rc *Recovery) ChosenByBallot() wire.Instance {
-	if rc.Skipped > rc.window.Low {
-		return rc.window.Low
+	if rc.Skipped > rc.window.Low() {
+		return rc.window.Low()
 	}
-	return rc.window.Chosen
+	return rc.window.Chosen()
 }

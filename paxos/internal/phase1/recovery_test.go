@@ -16,7 +16,7 @@ func TestRecoversTheValueOfTheHighestBallot(t *testing.T) {
 	g := group.NewView(4, &wire.Members{Acceptors: []wire.NodeID{1, 2, 3}}, nil, 1, group.Timers{})
 	w, out := window.New(0, 8, 512, 8, ring.New(4096)), outbox.NewOutboxOf(16, 0)
 	a := tracker.NewAcceptors(&g, &w)
-	rc := New(&g, &w, &a, ring.Reassembler{})
+	rc := New(&g, &w, &a, 512, ring.Reassembler{})
 	w.Restart(wire.MakeBallot(9, 4))
 	rc.Start(0, out)
 	stored := []wire.Message{

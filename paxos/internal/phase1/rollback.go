@@ -31,7 +31,7 @@ func (f *Furthest) Note(m *wire.Message) bool {
 // lead: the acceptors would choose different values for delivered instances.
 func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 	f := &rc.Furthest
-	if max(rc.Reported, rc.window.Low) >= f.asked {
+	if max(rc.Reported, rc.window.Low()) >= f.asked {
 		f.Missing = 0
 		return true
 	}
@@ -49,7 +49,7 @@ func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 	g, missing := rc.group, wire.NodeSet(0)
 	for k, id := range g.Acceptors {
 		refuses := rc.acceptors.Of[k].Incarnation != 0 && rc.acceptors.Of[k].JoinEpoch == 0
-		if g.NodesFrom(rc.window.Low).Has(id) && !refuses && !rc.promises[k].done {
+		if g.NodesFrom(rc.window.Low()).Has(id) && !refuses && !rc.promises[k].done {
 			missing |= wire.SetOf(id)
 		}
 	}

@@ -27,22 +27,12 @@ type Acceptor struct {
 	JoinEpoch   wire.Epoch       // in its last message
 	Identity    wire.Incarnation // in its last heartbeat response or refusal
 	Heard       wire.Time        // when it was heard last
-
-	// The most recently sent Accept that it voted for, retransmissions aside.
-	sent  wire.Time
-	voted wire.Instance
+	LastVote    window.LastVote  // for loss detection
 }
 
 // NewAcceptors returns a tracker that has heard from no acceptor.
 func NewAcceptors(g *group.View, w *window.Window) Acceptors {
 	return Acceptors{group: g, window: w, Ledger: group.Ledger{Durable: g.Durable}}
-}
-
-// NoteVote records a vote for loss detection.
-func (v *Acceptor) NoteVote(s *window.Slot) {
-	if !s.Resent && s.Sent >= v.sent {
-		v.sent, v.voted = s.Sent, s.Instance
-	}
 }
 
 // Note records the join epoch and incarnation in a message of acceptor k. It reports whether the
@@ -107,7 +97,7 @@ func (a *Acceptors) MissesEpoch(k int, joinEpoch wire.Epoch) bool {
 func (a *Acceptors) CountVoters(out *outbox.Outbox) {
 	living, gone := a.livingOf(&a.group.Current)
 	stopped := living < a.group.QuorumNow
-	if !stopped && a.window.Low < a.group.Membership.From {
+	if !stopped && a.window.Low() < a.group.Membership.From {
 		living, gone = a.livingOf(&a.group.Before)
 		stopped = living < a.group.QuorumBefore
 	}
@@ -120,7 +110,7 @@ func (a *Acceptors) CountVoters(out *outbox.Outbox) {
 // Trimmed clears Stopped if the low watermark has passed the old membership, and the new one has a
 // quorum.
 func (a *Acceptors) Trimmed() {
-	if a.Stopped && a.window.Low >= a.group.Membership.From {
+	if a.Stopped && a.window.Low() >= a.group.Membership.From {
 		living, _ := a.livingOf(&a.group.Current)
 		a.Stopped = living < a.group.QuorumNow
 	}

@@ -73,7 +73,7 @@ func (c *Copies) minDisks() int { return min(2, wire.CopiesAmong(c.all.Len(), c.
 // change both the old and the new voters need their copies.
 func (c *Copies) Missing(have wire.NodeSet) int {
 	have &^= c.Excused
-	return max(0, -c.surplus(c.group.Nodes(c.window.Low), have), -c.surplus(c.group.NodesNow, have))
+	return max(0, -c.surplus(c.group.Nodes(c.window.Low()), have), -c.surplus(c.group.NodesNow, have))
 }
 
 // FewHolders returns how many learners can send a complete snapshot, if only one of them must have
@@ -89,7 +89,7 @@ func (c *Copies) FewHolders() int {
 // Stateless returns the replicas and learners that are not known to have all that is trimmed. The
 // report of a replica counts only if it is from the same run as its acceptor's last message.
 func (t *Learners) Stateless(a *Acceptors) wire.NodeSet {
-	have := t.Leases.counting(t.window.Low) &^ t.Copies.Excused
+	have := t.Leases.counting(t.window.Low()) &^ t.Copies.Excused
 	for k, id := range t.group.Acceptors {
 		if t.Leases.Of[id].Incarnation != a.Of[k].Incarnation {
 			have &^= wire.SetOf(id)
@@ -102,7 +102,7 @@ func (t *Learners) Stateless(a *Acceptors) wire.NodeSet {
 // copies. voting is the acceptors that answer and have their vote.
 func (t *Learners) MayFail(voting, stateless wire.NodeSet) int {
 	have, n := t.Copies.all&^stateless, wire.MaxAcceptors
-	for _, voters := range [...]wire.NodeSet{t.group.Nodes(t.window.Low), t.group.NodesNow} {
+	for _, voters := range [...]wire.NodeSet{t.group.Nodes(t.window.Low()), t.group.NodesNow} {
 		n = min(n, (voters&voting).Len()-wire.Quorum(voters.Len()),
 			t.Copies.surplus(voters, have&^(voters&^voting)))
 	}

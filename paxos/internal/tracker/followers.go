@@ -84,8 +84,8 @@ func (f *Followers) Track(now wire.Time, waiting int, out *outbox.Outbox) {
 	if f.trackLightLoad(waiting) {
 		return
 	}
-	joinEpochs, quorum := &f.group.Current, f.group.Quorum(f.window.Chosen)
-	if f.window.Chosen < f.group.Membership.From {
+	joinEpochs, quorum := &f.group.Current, f.group.Quorum(f.window.Chosen())
+	if f.window.Chosen() < f.group.Membership.From {
 		joinEpochs = &f.group.Before
 	}
 	var voters, silent wire.NodeSet
@@ -112,8 +112,8 @@ func (f *Followers) Track(now wire.Time, waiting int, out *outbox.Outbox) {
 // trackLightLoad is Track's low-latency path, which skips ranking the links. It reports false
 // unless little is in flight or queued, and every link is short and has budget for it.
 func (f *Followers) trackLightLoad(waiting int) bool {
-	if f.Lagging|f.stalled|f.paused != 0 || waiting > f.window.MaxBatch ||
-		f.window.Unchosen+f.window.ExtraFrames >= f.window.Pacer.Flight/2 {
+	if f.Lagging|f.stalled|f.paused != 0 || waiting > f.window.MaxBatch() ||
+		f.window.Unchosen() >= f.window.Pacer.Flight()/2 {
 		return false
 	}
 	budget := link.Unlimited
@@ -149,13 +149,12 @@ func (f *Followers) findLagging(nodes wire.NodeSet) {
 // findStalled marks the acceptors whose vote for the oldest instance is overdue. It does not if
 // acceptors are full, since another acceptor would not help.
 func (f *Followers) findStalled(now wire.Time) {
-	s := f.window.Slot(f.window.Chosen)
-	if s == nil || s.State != window.Proposed || f.window.AcceptorFull() ||
-		now-max(s.ProposedAt(), f.window.MovedAt) < f.window.Pacer.BaseTimeout(f.group.Retry) {
+	s := f.window.Stalled(now, f.group.Retry)
+	if s == nil {
 		return
 	}
 	for k, id := range f.group.Acceptors {
-		if s.Votes&(1<<k) == 0 && !f.paused.Has(id) {
+		if !s.Voted(k) && !f.paused.Has(id) {
 			f.stalled |= wire.SetOf(id)
 		}
 	}
@@ -223,19 +222,18 @@ func (f *Followers) shareBottleneck(now wire.Time, voters wire.NodeSet, quorum *
 func (f *Followers) setPaused(now wire.Time, paused wire.NodeSet, out *outbox.Outbox) {
 	for k, id := range f.group.Acceptors {
 		if !f.paused.Has(id) {
-			f.pausedAt[k] = f.window.Next
+			f.pausedAt[k] = f.window.Next()
 			continue
 		}
 		if paused.Has(id) || !f.group.Votes(k) {
 			continue
 		}
-		for i := max(f.window.Chosen, f.pausedAt[k]); i < f.window.Next &&
+		for i := max(f.window.Chosen(), f.pausedAt[k]); i < f.window.Next() &&
 			len(out.Now) < cap(out.Now)/2; i++ {
-			s := f.window.Slot(i)
-			if s != nil && s.State == window.Proposed {
+			if s := f.window.Proposed(i); s != nil {
 				s.SendAgain(now)
 				f.sendAccept(f.group.Acceptors[k:k+1], s, out)
-				f.Budget -= int(s.Length)
+				f.Budget -= s.Len()
 			}
 		}
 	}
@@ -246,6 +244,5 @@ func (f *Followers) setPaused(now wire.Time, paused wire.NodeSet, out *outbox.Ou
 // that is chosen, the leader may not even ask again for later values, and a new ballot would only
 // send it once more.
 func (f *Followers) WaitsForLinks() bool {
-	s := f.window.Slot(f.window.Chosen)
-	return f.Budget <= 0 && s != nil && s.State == window.Proposed
+	return f.Budget <= 0 && f.window.Proposed(f.window.Chosen()) != nil
 }

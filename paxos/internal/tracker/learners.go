@@ -90,23 +90,22 @@ const (
 // full, so that clients do not notice its failure. lagging is Followers.Lagging.
 func (t *Learners) WatchSlow(now wire.Time, lagging wire.NodeSet, out *outbox.Outbox) {
 	w := &t.Slow
-	behind := t.window.Next - t.window.Low
-	refused := t.window.FullAt != 0 &&
-		now-t.window.FullAt <= max(t.policy.SlowAfter/4, 2*t.window.Pacer.Timeout(t.group.Retry))
-	if behind > t.window.Mask/2 || refused {
+	behind, size := t.window.Next()-t.window.Low(), t.window.Size()
+	refused := t.window.RefusedRecently(now, t.policy.SlowAfter/4, t.group.Retry)
+	if behind > (size-1)/2 || refused {
 		t.watchSilent(now, out)
 	}
 	if t.policy.MaxLag > 0 &&
-		(behind > t.window.Mask/4*3 || t.window.LogBytes > uint64(t.policy.MaxLag) || refused) {
+		(behind > (size-1)/4*3 || t.window.Exceeds(t.policy.MaxLag) || refused) {
 		t.watchLag(now, lagging, out)
 	}
 	if w.returns != 0 {
 		t.watchReturns(now, out)
 	}
 	switch {
-	case w.since == 0 && behind <= t.window.Mask && !refused:
+	case w.since == 0 && behind < size && !refused:
 		return
-	case t.window.Chosen == t.window.Low || !refused && behind <= (t.window.Mask+1)/8*7:
+	case t.window.Chosen() == t.window.Low() || !refused && behind <= size/8*7:
 		w.since, w.Node = 0, 0 // no stall, or one for lack of a quorum
 		return
 	case w.since == 0:
@@ -124,13 +123,13 @@ func (t *Learners) heldBack(now wire.Time, out *outbox.Outbox) {
 	w := &t.Slow
 	slowest, minimum := t.Leases.slowest()
 	few := t.Shortfall()
-	if few == 0 && minimum >= t.window.Chosen {
+	if few == 0 && minimum >= t.window.Chosen() {
 		return
 	}
 	why := outbox.Event{Kind: outbox.EventFewLearners, Count: few}
 	w.Node = 0
 	if few == 0 {
-		w.Node, w.By = slowest, t.window.Chosen-minimum
+		w.Node, w.By = slowest, t.window.Chosen()-minimum
 		why = outbox.Event{Kind: outbox.EventHeldBack, Node: slowest, Count: int(w.By)}
 	}
 	isNews := few > w.few
@@ -160,13 +159,14 @@ func (t *Learners) heldBack(now wire.Time, out *outbox.Outbox) {
 // still gets Accepts may only be descheduled, and gets a short grace period.
 func (t *Learners) watchLag(now wire.Time, lagging wire.NodeSet, out *outbox.Outbox) {
 	slowest, minimum := t.Leases.slowest()
-	s := t.window.Slot(max(minimum, t.window.Low))
-	if slowest == 0 || s == nil || s.Instance >= t.window.Chosen ||
+	s := t.window.Slot(max(minimum, t.window.Low()))
+	if slowest == 0 || s == nil || s.Instance() >= t.window.Chosen() ||
 		t.Copies.noSnapshot.Has(slowest) ||
-		!lagging.Has(slowest) && now-s.Sent < t.policy.SlowAfter/4+t.group.Link(slowest).Timeout() {
+		!lagging.Has(slowest) &&
+			now-s.Sent() < t.policy.SlowAfter/4+t.group.Link(slowest).Timeout() {
 		return
 	}
-	ahead := t.Leases.counting(s.Instance + (t.window.Next-s.Instance)/2 + 1)
+	ahead := t.Leases.counting(s.Instance() + (t.window.Next()-s.Instance())/2 + 1)
 	if 2*ahead.Len() >= t.Copies.all.Len() && t.Copies.Missing(ahead) == 0 {
 		t.evict(now, slowest, out)
 	}
@@ -195,7 +195,7 @@ func (t *Learners) evict(now wire.Time, id wire.NodeID, out *outbox.Outbox) {
 	e := &t.Leases.Of[id]
 	e.Evicted, e.returnBy = true, 0
 	outbox.Emit(out, outbox.Event{Kind: outbox.EventLetGo, Node: id,
-		Count: int(max(t.window.Chosen, e.Delivered) - e.Delivered)})
+		Count: int(max(t.window.Chosen(), e.Delivered) - e.Delivered)})
 	t.policy.OnEvict(now)
 }
 
@@ -211,10 +211,10 @@ func (t *Learners) Review(now wire.Time, m *wire.Message, out *outbox.Outbox) {
 			t.evict(now, id, out)
 		}
 		e.nextWait = 0 // the low watermark waits as soon as the flag is gone
-	case e.Delivered < t.window.Low && e.returnBy == 0 && now >= e.nextWait:
+	case e.Delivered < t.window.Low() && e.returnBy == 0 && now >= e.nextWait:
 		e.returnBy, e.nextWait = now+t.policy.SlowAfter, now+(1+returnEach)*t.policy.SlowAfter
 		t.Slow.returns |= wire.SetOf(id)
-	case e.Delivered >= t.window.Low:
+	case e.Delivered >= t.window.Low():
 		e.returnBy, e.nextWait = 0, 0
 		t.Slow.returns &^= wire.SetOf(id)
 		if e.Evicted {

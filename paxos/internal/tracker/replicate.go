@@ -15,24 +15,24 @@ func (f *Followers) OutboxFits(length int, out *outbox.Outbox) bool {
 
 // Replicate sends a new proposal to all followers that are not paused, and charges the budget.
 func (f *Followers) Replicate(s *window.Slot, out *outbox.Outbox) {
-	f.Budget -= int(s.Length) + wire.AcceptHeaderSize
-	f.frameBytes += (min(int(s.Length), f.window.MaxBatch) - f.frameBytes) / 8
+	f.Budget -= s.Len() + wire.AcceptHeaderSize
+	f.frameBytes += (min(s.Len(), f.window.MaxBatch()) - f.frameBytes) / 8
 	f.updateDests()
 	f.sendAccept(f.Dests, s, out)
 }
 
 // sendAccept sends the value of a slot to some nodes.
 func (f *Followers) sendAccept(to []wire.NodeID, s *window.Slot, out *outbox.Outbox) {
-	value := f.window.Values.Get(s.At, s.Length)
-	if len(value) > f.window.MaxBatch {
+	value := f.window.Value(s)
+	if len(value) > f.window.MaxBatch() {
 		f.sendFragments(to, s, value, out)
 		return
 	}
 	for _, id := range to {
 		m := out.Send(wire.KindAccept, id)
 		m.Ballot, m.Instance, m.Low, m.Epoch =
-			f.window.Ballot, s.Instance, f.window.Low, f.group.Membership.Epoch
-		m.Total, m.Data = s.Length, value
+			f.window.Ballot(), s.Instance(), f.window.Low(), f.group.Membership.Epoch
+		m.Total, m.Data = uint32(len(value)), value
 	}
 }
 
@@ -41,17 +41,15 @@ func (f *Followers) sendAccept(to []wire.NodeID, s *window.Slot, out *outbox.Out
 func (f *Followers) sendFragments(to []wire.NodeID, s *window.Slot, value []byte,
 	out *outbox.Outbox) {
 	n := f.window.Frames(len(value))
-	size, first := wire.FragmentSize(len(value), n), 0
-	if s.Resent {
-		first = wire.FirstFragment(n, *f.retries)
-	}
+	size, first := wire.FragmentSize(len(value), n), f.window.FirstFragment(s, *f.retries)
 	for i := range n {
 		at := (first + i) % n * size
 		for _, id := range to {
 			m := out.Send(wire.KindAccept, id)
 			m.Ballot, m.Instance, m.Low, m.Epoch =
-				f.window.Ballot, s.Instance, f.window.Low, f.group.Membership.Epoch
-			m.Offset, m.Total, m.Data = uint32(at), s.Length, value[at:min(at+size, len(value))]
+				f.window.Ballot(), s.Instance(), f.window.Low(), f.group.Membership.Epoch
+			m.Offset, m.Total = uint32(at), uint32(len(value))
+			m.Data = value[at:min(at+size, len(value))]
 		}
 	}
 }
@@ -110,39 +108,40 @@ func (f *Followers) ResetProbes(now wire.Time) {
 
 // RetransmitLost sends Accepts again that acceptors seem to have lost.
 func (f *Followers) RetransmitLost(now wire.Time, out *outbox.Outbox) {
-	l := &f.Losses
+	l, w := &f.Losses, f.window
 	l.Due = wire.Never
-	s := &f.window.Slots[f.window.Chosen&f.window.Mask]
-	if f.window.Pacer.SRTT == 0 || f.Reliable || f.window.Chosen == f.window.Next ||
-		f.window.AcceptorFull() || !f.window.InFlight(s) {
+	if w.Chosen() == w.Next() || w.Pacer.RTT() == 0 || f.Reliable || w.AcceptorFull() {
+		return
+	}
+	s := w.Proposed(w.Chosen())
+	if s == nil || s.Len() > w.MaxBatch() {
 		return
 	}
 	if f.acceptors.Overtaken(s) {
-		rtt := max(f.window.Pacer.SRTT, group.LeastProbe/rttsPerProbe)
-		l.Due = s.Sent + rtt + rtt/4
+		rtt := max(w.Pacer.RTT(), group.LeastProbe/rttsPerProbe)
+		l.Due = s.Sent() + rtt + rtt/4
 		if now < l.Due {
 			return
 		}
 		n := 0
-		for i := f.window.Chosen; i < f.window.Next && n < f.window.Pacer.Flight &&
+		for i := w.Chosen(); i < w.Next() && n < w.Pacer.Flight() &&
 			len(out.Now) < cap(out.Now)/2; i++ {
-			if s := &f.window.Slots[i&f.window.Mask]; s.Instance == i && f.window.InFlight(s) &&
-				f.acceptors.Overtaken(s) {
+			if s := w.Proposed(i); s != nil && s.Len() <= w.MaxBatch() && f.acceptors.Overtaken(s) {
 				f.Retransmit(now, s, out)
 				n++
 			}
 		}
-		f.window.Pacer.Cut(now, rtt)
-		if s.Sent != now {
+		w.Pacer.Cut(now, rtt)
+		if s.Sent() != now {
 			l.Due = now + rtt // its link has a backlog
 		}
 		return
 	}
-	wait := max(rttsPerProbe*f.window.Pacer.SRTT, group.LeastProbe) << l.probes
+	wait := max(rttsPerProbe*w.Pacer.RTT(), group.LeastProbe) << l.probes
 	if wait >= f.group.Retry {
 		return
 	}
-	l.Due = max(s.Sent, l.moved) + wait
+	l.Due = max(s.Sent(), l.moved) + wait
 	if now >= l.Due {
 		f.Retransmit(now, s, out)
 		l.probes++
@@ -153,8 +152,7 @@ func (f *Followers) RetransmitLost(now wire.Time, out *outbox.Outbox) {
 // Overtaken reports whether an acceptor has not voted for s but for a later Accept.
 func (a *Acceptors) Overtaken(s *window.Slot) bool {
 	for k := range a.Of {
-		if v := &a.Of[k]; s.Votes&(1<<k) == 0 &&
-			(v.sent > s.Sent || v.sent == s.Sent && v.voted > s.Instance) {
+		if !s.Voted(k) && a.Of[k].LastVote.Overtook(s) {
 			return true
 		}
 	}
@@ -166,7 +164,7 @@ func (a *Acceptors) Overtaken(s *window.Slot) bool {
 func (f *Followers) Retransmit(now wire.Time, s *window.Slot, out *outbox.Outbox) bool {
 	to := make([]wire.NodeID, 0, wire.MaxNodes)
 	for k, id := range f.group.Acceptors {
-		if s.Votes&(1<<k) == 0 && f.group.Votes(k) && f.mayRetransmit(now, id, s) {
+		if !s.Voted(k) && f.group.Votes(k) && f.mayRetransmit(now, id, s) {
 			to = append(to, id)
 		}
 	}

@@ -1,6 +1,9 @@
 package window
 
-import "wirepaxos/paxos/internal/wire"
+import (
+	"wirepaxos/paxos/internal/rtt"
+	"wirepaxos/paxos/internal/wire"
+)
 
 // Pacer is congestion control for the Accepts that no link's window covers: those that wait for a
 // disk, and those sent by multicast, through shared memory or to a node that sends no
@@ -11,35 +14,41 @@ import "wirepaxos/paxos/internal/wire"
 // The retransmission timeout follows the round trip, with exponential backoff (RFC 6298, section
 // 5).
 type Pacer struct {
-	maxFlight int       // upper bound of Flight
-	Flight    int       // frames of unchosen instances that may be in flight
-	grown     int       // frames chosen since Flight last grew
-	SRTT      wire.Time // smoothed time from an accept to its quorum; 0: none was measured
-	backoff   uint      // how often the timeout has doubled
-	cutAt     wire.Time // when Flight was last halved
-	link      wire.Time // the longest timeout of the links to a quorum since an instance was chosen
+	maxFlight int           // upper bound of flight
+	flight    int           // frames of unchosen instances that may be in flight
+	grown     int           // frames chosen since flight last grew
+	rtt       rtt.Estimator // from an Accept to its quorum
+	backoff   uint          // how often the timeout has doubled
+	cutAt     wire.Time     // when flight was last halved
+	link      wire.Time     // the longest timeout of the links to a quorum since an instance was chosen
 }
 
 const (
 	minFlight      = 4
 	maxBackoff     = 6
-	growEach       = 16 // Flight grows by one for each sixteenth of it that is chosen
+	growEach       = 16 // flight grows by one for each sixteenth of it that is chosen
 	rttsPerTimeout = 4
 )
 
-func newPacer(maximum int) Pacer { return Pacer{maxFlight: maximum, Flight: maximum} }
+func newPacer(maximum int) Pacer { return Pacer{maxFlight: maximum, flight: maximum} }
 
 // reset begins a new ballot.
-func (p *Pacer) reset() { p.Flight, p.grown, p.backoff, p.link = p.maxFlight, 0, 0, 0 }
+func (p *Pacer) reset() { p.flight, p.grown, p.backoff, p.link = p.maxFlight, 0, 0, 0 }
+
+// Flight returns how many frames of unchosen instances may be in flight.
+func (p *Pacer) Flight() int { return p.flight }
+
+// RTT returns the smoothed time from an Accept to its quorum; 0: none was measured.
+func (p *Pacer) RTT() wire.Time { return p.rtt.Smoothed() }
 
 // Timeout returns the retransmission timeout. Backoff raises it to at most retry<<maxBackoff.
 func (p *Pacer) Timeout(retry wire.Time) wire.Time {
-	rtts := p.BaseTimeout(retry)
+	rtts := p.baseTimeout(retry)
 	return max(rtts, min(rtts<<p.backoff, retry<<maxBackoff))
 }
 
-func (p *Pacer) BaseTimeout(retry wire.Time) wire.Time {
-	return max(retry, rttsPerTimeout*p.SRTT, p.link)
+func (p *Pacer) baseTimeout(retry wire.Time) wire.Time {
+	return max(retry, rttsPerTimeout*p.RTT(), p.link)
 }
 
 // resetBackoff is called when full acceptors have space again. Their refusals were not losses.
@@ -54,23 +63,21 @@ func (p *Pacer) chosen(frames int, rtt wire.Time) {
 	p.link = 0
 	// An RTT sample resets the backoff (RFC 6298, section 5). So does a value of several frames:
 	// under loss such values are retransmitted, and yield no sample.
-	if rtt > 0 || frames > 1 && p.SRTT > 0 {
+	if rtt > 0 || frames > 1 && p.RTT() > 0 {
 		p.backoff = 0
 	}
-	if rtt > 0 && p.SRTT == 0 {
-		p.SRTT = rtt
-	} else if rtt > 0 {
-		p.SRTT += (rtt - p.SRTT) / 8
+	if rtt > 0 {
+		p.rtt.Add(rtt)
 	} else if frames > 1 {
 		// Large values mostly need a retry and yield few samples, so let a high estimate decay.
-		p.SRTT -= p.SRTT / 16
+		p.rtt.Restart(p.RTT() - p.RTT()/16)
 	}
-	if p.Flight == p.maxFlight {
+	if p.flight == p.maxFlight {
 		return
 	}
 	p.grown += frames
-	if p.grown*growEach >= p.Flight {
-		p.Flight, p.grown = min(p.Flight+min(frames, p.grown*growEach/p.Flight), p.maxFlight), 0
+	if p.grown*growEach >= p.flight {
+		p.flight, p.grown = min(p.flight+min(frames, p.grown*growEach/p.flight), p.maxFlight), 0
 	}
 }
 
@@ -81,12 +88,12 @@ func (p *Pacer) Lost(now, wait wire.Time) {
 	}
 }
 
-// Cut halves Flight, unless the last cut was less than within ago. It reports whether it did.
+// Cut halves flight, unless the last cut was less than within ago. It reports whether it did.
 func (p *Pacer) Cut(now, within wire.Time) bool {
 	if now-p.cutAt < within {
 		return false
 	}
 	p.cutAt, p.grown = now, 0
-	p.Flight = max(p.Flight/2, min(minFlight, p.maxFlight))
+	p.flight = max(p.flight/2, min(minFlight, p.maxFlight))
 	return true
 }

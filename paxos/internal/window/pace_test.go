@@ -16,12 +16,12 @@ func TestPaceBacksOff(t *testing.T) {
 	for range 20 {
 		wait := p.Timeout(retry)
 		now += wait
-		sends += p.Flight
+		sends += p.flight
 		p.Lost(now, wait)
 	}
-	if p.Flight != minFlight || p.Timeout(retry) != retry<<maxBackoff {
+	if p.flight != minFlight || p.Timeout(retry) != retry<<maxBackoff {
 		t.Errorf("after 20 losses in a row the flight is %d and the wait %d ns, want %d and %d",
-			p.Flight, p.Timeout(retry), minFlight, retry<<maxBackoff)
+			p.flight, p.Timeout(retry), minFlight, retry<<maxBackoff)
 	}
 	if sends > 2*512+20*minFlight {
 		t.Errorf("%d accepts were sent into the void", sends)
@@ -31,10 +31,10 @@ func TestPaceBacksOff(t *testing.T) {
 			t.Error("an answer did not end the doubling")
 		}
 	}
-	if p.Flight != 512 || p.Timeout(retry) != retry {
+	if p.flight != 512 || p.Timeout(retry) != retry {
 		t.Errorf(
 			"after 10,000 instances chosen the flight is %d and the wait %d ns, want 512 and %d",
-			p.Flight, p.Timeout(retry), retry)
+			p.flight, p.Timeout(retry), retry)
 	}
 }
 
@@ -44,8 +44,8 @@ func TestPaceCutsOnceAWait(t *testing.T) {
 	for range 100 {
 		p.Lost(20e6, 10e6)
 	}
-	if p.Flight != 256 {
-		t.Errorf("the flight is %d after the losses of one moment, want 256", p.Flight)
+	if p.flight != 256 {
+		t.Errorf("the flight is %d after the losses of one moment, want 256", p.flight)
 	}
 }
 
@@ -67,23 +67,23 @@ func TestPaceFollowsTrips(t *testing.T) {
 // A value of many frames lets the flight grow as much as that many small values.
 func TestPaceGrowsByFrames(t *testing.T) {
 	small, large := newPacer(512), newPacer(512)
-	small.Flight, large.Flight = minFlight, minFlight
+	small.flight, large.flight = minFlight, minFlight
 	for range 20 {
 		large.chosen(47, 0)
 		for range 47 {
 			small.chosen(1, 0)
 		}
 	}
-	if large.Flight < small.Flight || large.Flight > 2*small.Flight {
+	if large.flight < small.flight || large.flight > 2*small.flight {
 		t.Errorf(
 			"after 20 values of 47 frames the flight is %d, after as many frames of small ones %d",
-			large.Flight, small.Flight)
+			large.flight, small.flight)
 	}
 	for range 400 {
 		large.chosen(47, 0)
 	}
-	if large.Flight != 512 {
-		t.Errorf("the flight is %d, want the most, 512", large.Flight)
+	if large.flight != 512 {
+		t.Errorf("the flight is %d, want the most, 512", large.flight)
 	}
 }
 
@@ -132,39 +132,39 @@ func TestRefusedForRoomIsNoLoss(t *testing.T) {
 	for now := wire.Time(0); p.backoff < maxBackoff; now += 1e9 {
 		p.Lost(now, 10e6)
 	}
-	p.SRTT = 100e6 // it does not double what is long by itself
+	p.rtt.Restart(100e6) // it does not double what is long by itself
 	if got := p.Timeout(10e6); got != 640e6 {
 		t.Errorf("the wait is %d ns, want 64 retry times", got)
 	}
-	p.SRTT = 0
+	p.rtt.Restart(0)
 	if p.resetBackoff(); p.Timeout(10e6) != 10e6 {
 		t.Errorf("there is room again, but the wait is %d ns", p.Timeout(10e6))
 	}
 
 	l := New(0, 8, 512, 8, ring.New(4096))
-	l.full, l.Pacer.backoff = l.Low+1, 3
-	if l.Trim(l.Low + 1); l.Pacer.backoff != 0 {
+	l.full, l.Pacer.backoff = l.low+1, 3
+	if l.Trim(l.low + 1); l.Pacer.backoff != 0 {
 		t.Error("the low watermark rose and made room, but the leader waits as long as before")
 	}
 	l.Pacer.backoff = 3
-	if l.Trim(l.Low + 1); l.Pacer.backoff != 3 {
+	if l.Trim(l.low + 1); l.Pacer.backoff != 3 {
 		t.Error("nobody lacked room, but the leader waits less")
 	}
 }
 
 // Retransmitted instances that are chosen in order may just be slow. One that overtakes shows loss.
 func TestOvertakingEndsTheBackoff(t *testing.T) {
-	w := Window{Slots: make([]Slot, 4), Mask: 3, Next: 4, Pacer: newPacer(64)}
-	for i := range w.Next {
-		w.Slots[i] = Slot{Instance: i, State: Proposed, Resent: true}
+	w := New(0, 4, 512, 64, ring.New(4096))
+	for i := range wire.Instance(4) {
+		w.Put(0, i, nil, 0).SendAgain(0)
 	}
 	w.Pacer.backoff = 3
-	w.Choose(1, w.Slot(0))
-	w.Choose(1, w.Slot(1))
+	w.Vote(1, w.Slot(0), 0, 1, &LastVote{})
+	w.Vote(1, w.Slot(1), 0, 1, &LastVote{})
 	if got := w.Pacer.Timeout(10); got != 80 {
 		t.Errorf("after answers in order the timeout is %d, want 80", got)
 	}
-	w.Choose(1, w.Slot(3))
+	w.Vote(1, w.Slot(3), 0, 1, &LastVote{})
 	if got := w.Pacer.Timeout(10); got != 10 {
 		t.Errorf("after an answer out of order the timeout is %d, want 10", got)
 	}

@@ -1,195 +1,273 @@
 // Package window holds the instances that a proposer has in flight.
 //
 // Restart empties the window for a new ballot, Report fills slots from promises, and Lead begins
-// phase 2. A slot then passes through Put, Vote and Choose, until Trim frees it. Other packages
-// read the exported fields, and change them only through methods.
+// phase 2. A slot then passes through Put and Vote, until Trim frees it.
 package window
 
 import (
 	"math/bits"
 
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/ring"
 	"wirepaxos/paxos/internal/wire"
 )
 
-// Window holds a proposer's instances in flight, with their values and votes.
+// Window holds a proposer's instances in flight, with their values and votes. A leader's window
+// keeps Low <= Chosen <= Next, and each proposed value until it is chosen.
 type Window struct {
-	Ballot      wire.Ballot   // of this proposer; slots of another ballot are void
-	Low         wire.Instance // everything below is delivered and trimmed
-	Chosen      wire.Instance // everything below is chosen
-	Next        wire.Instance // the next to propose in
-	Unchosen    int           // instances below Next that are not chosen
-	ExtraFrames int           // frames of their values, beyond one each
-	LogBytes    uint64        // size of the values from Low on, as acceptors store them
-	MovedAt     wire.Time     // when votes last advanced Chosen
-	full        wire.Instance // Low+1 when an acceptor was last full; 0: never
-	FullAt      wire.Time     // when an acceptor last refused this leader; 0: never
+	ballot            wire.Ballot // slots of another ballot are void
+	low, chosen, next wire.Instance
+	unchosen          int           // instances below next that are not chosen
+	extraFrames       int           // frames of their values, beyond one each
+	logBytes          uint64        // size of the values from low on, as acceptors store them
+	movedAt           wire.Time     // when votes last advanced chosen
+	full              wire.Instance // low+1 when an acceptor was last full; 0: never
+	fullAt            wire.Time     // when an acceptor last refused this leader; 0: never
 
-	Slots  []Slot
-	Mask   wire.Instance
-	Values ring.Ring
+	slots    []Slot
+	mask     wire.Instance
+	values   ring.Ring
+	ringFull bool // a recovered value did not fit: the next step compacts the ring
 
-	MTU      int
-	MaxBatch int // largest batch that fits one Accept
-	Pacer    Pacer
-	Took     Times // latency from proposal to chosen
+	mtu, maxBatch int
+	Pacer         Pacer
+	Took          Times // latency from proposal to chosen
 }
-
-// State is the stage of a slot.
-type State uint8
-
-const (
-	Free     State = iota
-	Reported       // phase 1 reported a value, which has not arrived
-	Proposed       // the value is in the ring and was sent
-	Chosen
-)
-
-// Slot is one instance of the window.
-type Slot struct {
-	Instance wire.Instance
-	ballot   wire.Ballot // of this proposer when it filled the slot
-	State    State
-	Votes    uint8       // bit k: acceptor k accepted
-	Holders  uint8       // bit k: acceptor k reported the value at ballot Found
-	Resent   bool        // the accept was sent more than once
-	Length   uint32      // of the value
-	Found    wire.Ballot // the highest ballot reported
-	Digest   uint64      // of the reported value
-	At       uint64      // position of the value in the ring
-	Taken    uint64      // offset of the client queue before the value was proposed
-	Sent     wire.Time
-	first    wire.Time // time of the first send, if Resent
-}
-
-// ProposedAt returns when the Accept was sent for the first time.
-func (s *Slot) ProposedAt() wire.Time {
-	if s.Resent {
-		return s.first
-	}
-	return s.Sent
-}
-
-func (s *Slot) SendAgain(now wire.Time) { s.first, s.Sent, s.Resent = s.ProposedAt(), now, true }
-
-// Vote records the vote of acceptor k and returns the number of votes.
-func (s *Slot) Vote(k int) int {
-	s.Votes |= 1 << k
-	return bits.OnesCount8(s.Votes)
-}
-
-// Requested records when the reported value was last asked for.
-func (s *Slot) Requested(now wire.Time) { s.Sent = now }
 
 // New returns an empty window of size instances, a power of two, that begins at first. At most
-// InFlight frames of unchosen values may be outstanding.
+// inFlight frames of unchosen values may be outstanding.
 func New(first wire.Instance, size, mtu, inFlight int, values ring.Ring) Window {
 	return Window{
-		Low: first, Chosen: first, Next: first,
-		Slots: make([]Slot, size), Mask: wire.Instance(size - 1), Values: values,
-		Pacer: newPacer(inFlight), MTU: mtu, MaxBatch: wire.Capacity(wire.KindAccept, mtu),
+		low: first, chosen: first, next: first,
+		slots: make([]Slot, size), mask: wire.Instance(size - 1), values: values,
+		Pacer: newPacer(inFlight), mtu: mtu, maxBatch: wire.Capacity(wire.KindAccept, mtu),
 	}
 }
 
-// Restart empties the window for phase 1 of a new ballot.
-func (w *Window) Restart(b wire.Ballot) {
-	w.Ballot, w.Next, w.Chosen, w.Unchosen, w.ExtraFrames = b, w.Low, w.Low, 0, 0
+// Ballot returns the proposer's latest ballot.
+func (w *Window) Ballot() wire.Ballot { return w.ballot }
+
+// Low returns the low watermark: everything below is delivered and trimmed.
+func (w *Window) Low() wire.Instance { return w.low }
+
+// Chosen returns the first instance that is not known to be chosen.
+func (w *Window) Chosen() wire.Instance { return w.chosen }
+
+// Next returns the next instance to propose in.
+func (w *Window) Next() wire.Instance { return w.next }
+
+// Size returns how many instances the window holds, from Low on.
+func (w *Window) Size() wire.Instance { return w.mask + 1 }
+
+// MaxBatch returns the length of the largest batch that fits one Accept.
+func (w *Window) MaxBatch() int { return w.maxBatch }
+
+// Frames returns how many frames a value takes to an acceptor.
+func (w *Window) Frames(length int) int {
+	if length <= w.maxBatch {
+		return 1
+	}
+	return wire.FrameCount(wire.KindAccept, w.mtu, length)
 }
 
-// ReportLow takes the low watermark of a promise.
-func (w *Window) ReportLow(low wire.Instance) { w.Low = max(w.Low, low) }
+// Unchosen returns the frames of the instances below Next that are not chosen.
+func (w *Window) Unchosen() int { return w.unchosen + w.extraFrames }
 
-// Lead begins phase 2 with the instances [chosen, next) still to be recovered.
-func (w *Window) Lead(chosen, next wire.Instance) {
-	w.Chosen, w.Next = chosen, next
-	w.Unchosen, w.ExtraFrames, w.LogBytes = int(next-chosen), 0, 0
-	w.Pacer.reset()
+// HasRoom reports whether window and pacer admit another instance. The pacer does not count the
+// frames that links carry.
+func (w *Window) HasRoom(onLinks int) bool {
+	return w.next-w.low <= w.mask && w.Unchosen() < w.Pacer.flight+onLinks
 }
 
-// Reopen counts the skipped instances [from, until) as unchosen again.
-func (w *Window) Reopen(from, until wire.Instance) {
-	w.Unchosen += int(until - from)
-	w.Chosen = from
-}
+// Exceeds reports whether acceptors store more than some bytes for the untrimmed instances.
+func (w *Window) Exceeds(bytes int) bool { return w.logBytes > uint64(bytes) }
 
 // Slot returns the slot of an instance, or nil if it has none under the present ballot.
 func (w *Window) Slot(i wire.Instance) *Slot {
-	s := &w.Slots[i&w.Mask]
-	if s.Instance != i || s.ballot != w.Ballot {
+	s := &w.slots[i&w.mask]
+	if s.instance != i || s.ballot != w.ballot {
 		return nil
 	}
 	return s
 }
 
-// Frames returns how many frames a value takes to an acceptor.
-func (w *Window) Frames(length int) int {
-	if length <= w.MaxBatch {
-		return 1
-	}
-	return wire.FrameCount(wire.KindAccept, w.MTU, length)
-}
+// Reported returns the slot of an instance whose reported value has not arrived, or nil.
+func (w *Window) Reported(i wire.Instance) *Slot { return w.slotIn(reported, i) }
 
-// Position is the window's ring.PositionFunc. A chosen value may be freed, since acceptors have it.
-func (w *Window) Position(i wire.Instance) *uint64 {
-	s := w.Slot(i)
-	if i < w.Low || s == nil || s.State != Proposed {
+// Proposed returns the slot of an instance that is proposed and not chosen, or nil.
+func (w *Window) Proposed(i wire.Instance) *Slot { return w.slotIn(proposed, i) }
+
+func (w *Window) slotIn(state state, i wire.Instance) *Slot {
+	s := &w.slots[i&w.mask]
+	if s.instance != i || s.ballot != w.ballot || s.state != state {
 		return nil
 	}
-	return &s.At
+	return s
 }
 
-// Choose marks a proposed instance as chosen.
-func (w *Window) Choose(now wire.Time, s *Slot) {
-	s.State = Chosen
-	frames, rtt := w.Frames(int(s.Length)), now-s.Sent
-	if s.Resent {
+// Reorder follows a change of the list of acceptors. Promises have reported nothing at or above
+// end.
+func (w *Window) Reorder(m *group.Move, end wire.Instance) {
+	for i := w.low; i < min(max(w.next, end), w.low+w.Size()); i++ {
+		if s := w.Slot(i); s != nil {
+			s.votes, s.holders = m.Bits(s.votes), m.Bits(s.holders)
+		}
+	}
+}
+
+// Restart empties the window for phase 1 of a new ballot.
+func (w *Window) Restart(b wire.Ballot) {
+	w.ballot, w.next, w.chosen, w.unchosen, w.extraFrames = b, w.low, w.low, 0, 0
+}
+
+// ReportLow takes the low watermark of a promise.
+func (w *Window) ReportLow(low wire.Instance) { w.low = max(w.low, low) }
+
+// Report merges an entry of acceptor k's promise into its slot. The highest ballot wins (P2c).
+func (w *Window) Report(k int, e wire.PromiseEntry) {
+	s := &w.slots[e.Instance&w.mask]
+	if s.instance != e.Instance || s.ballot != w.ballot || e.Ballot > s.found {
+		*s = Slot{
+			instance: e.Instance, ballot: w.ballot, state: reported, found: e.Ballot,
+			digest: e.Digest, length: e.Length,
+		}
+	}
+	if e.Ballot == s.found {
+		s.holders |= 1 << k
+	}
+}
+
+// Lead begins phase 2 with the instances [chosen, next) still to be recovered. A refusal under an
+// earlier ballot no longer counts.
+func (w *Window) Lead(chosen, next wire.Instance) {
+	w.chosen, w.next = chosen, next
+	w.unchosen, w.extraFrames, w.logBytes, w.fullAt = int(next-chosen), 0, 0, 0
+	w.Pacer.reset()
+}
+
+// Reopen counts the skipped instances [from, until) as unchosen again.
+func (w *Window) Reopen(from, until wire.Instance) {
+	w.unchosen += int(until - from)
+	w.chosen = from
+}
+
+// Put stores a proposal for Next or for an instance that is being recovered, after Fits. taken is
+// the offset of the client queue.
+func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64) *Slot {
+	s := &w.slots[i&w.mask]
+	*s = Slot{} // then field by field: a literal would be built elsewhere and copied
+	s.instance, s.ballot, s.state, s.sent = i, w.ballot, proposed, now
+	s.length, s.at, s.taken = uint32(len(value)), w.values.Put(i, value), taken
+	if i >= w.next { // the instances below were counted when the recovery began
+		w.unchosen++
+		w.next++
+	}
+	w.extraFrames += w.Frames(len(value)) - 1
+	w.logBytes += ring.RecordSize(len(value))
+	return s
+}
+
+// Taken returns the offset of the client queue before an instance was proposed, if it was.
+func (w *Window) Taken(i wire.Instance) (offset uint64, ok bool) {
+	s := w.Slot(i)
+	if i >= w.next || s == nil || s.state < proposed {
+		return 0, false
+	}
+	return s.taken, true
+}
+
+// SentAfter reports whether an instance was sent after some time, under any ballot.
+func (w *Window) SentAfter(i wire.Instance, t wire.Time) bool {
+	s := &w.slots[i&w.mask]
+	return s.instance == i && s.sent > t
+}
+
+// Vote records the vote of acceptor k for a Proposed slot, and reports whether it completes the
+// quorum. Call Advance after the votes of a message.
+func (w *Window) Vote(now wire.Time, s *Slot, k, quorum int, last *LastVote) bool {
+	if !s.resent && s.sent >= last.sent {
+		last.sent, last.instance = s.sent, s.instance
+	}
+	s.votes |= 1 << k
+	if bits.OnesCount8(s.votes) < quorum {
+		return false
+	}
+	s.state = chosen
+	frames, rtt := w.Frames(s.Len()), now-s.sent
+	if s.resent {
 		rtt = 0 // it is unknown which copy was answered
 		// If s is chosen before its predecessor, Accepts are lost rather than slow. End the backoff
 		// here: with a full window no new instance would yield an RTT sample.
-		before := w.Slot(s.Instance - 1)
-		if before != nil && before.State == Proposed {
+		if w.Proposed(s.instance-1) != nil {
 			w.Pacer.resetBackoff()
 		}
 	}
 	w.Took.add(now - s.ProposedAt())
-	w.Unchosen--
-	w.ExtraFrames -= frames - 1
-	if s.Instance == w.Chosen {
-		w.MovedAt = now
+	w.unchosen--
+	w.extraFrames -= frames - 1
+	if s.instance == w.chosen {
+		w.movedAt = now
 	}
 	w.Pacer.chosen(frames, rtt)
+	return true
 }
 
 // Advance moves Chosen past the instances that are chosen.
 func (w *Window) Advance() {
-	for w.Chosen < w.Next {
-		if s := w.Slot(w.Chosen); s == nil || s.State != Chosen {
-			return
-		}
-		w.Chosen++
+	for w.chosen < w.next && w.slotIn(chosen, w.chosen) != nil {
+		w.chosen++
 	}
+}
+
+// Stalled returns the oldest unchosen slot if it has waited a timeout for its votes, or else nil.
+// It is nil while an acceptor is full, since the votes are then refused and not late.
+func (w *Window) Stalled(now, retry wire.Time) *Slot {
+	s := w.Proposed(w.chosen)
+	if s == nil || w.AcceptorFull() ||
+		now-max(s.ProposedAt(), w.movedAt) < w.Pacer.baseTimeout(retry) {
+		return nil
+	}
+	return s
+}
+
+// Queued reports whether the Accept of s may still wait behind earlier ones, which have made
+// progress since some time (RFC 6298, section 5.3). One that was sent before a refusal was probably
+// refused too.
+func (w *Window) Queued(s *Slot, since wire.Time) bool {
+	return w.movedAt > since && s.sent >= w.fullAt
+}
+
+// NoteFull records that an acceptor refused a value for lack of space.
+func (w *Window) NoteFull(now wire.Time) { w.full, w.fullAt = w.low+1, now }
+
+// AcceptorFull reports whether an acceptor has run out of space since the low watermark rose.
+func (w *Window) AcceptorFull() bool { return w.full == w.low+1 }
+
+// RefusedRecently reports whether an acceptor was full within some time, or within the time of two
+// retransmissions.
+func (w *Window) RefusedRecently(now, within, retry wire.Time) bool {
+	return w.fullAt != 0 && now-w.fullAt <= max(within, 2*w.Pacer.Timeout(retry))
 }
 
 // SettleBelow marks the instances below low as chosen without their votes. A leader calls it before
 // Trim.
 func (w *Window) SettleBelow(low wire.Instance, taken uint64) {
-	end := min(low, w.Next)
-	for i := w.Low; i < end; i++ {
-		if s := w.Slot(i); s != nil && s.State >= Proposed {
-			w.LogBytes -= ring.RecordSize(int(s.Length))
+	end := min(low, w.next)
+	for i := w.low; i < end; i++ {
+		if s := w.Slot(i); s != nil && s.state >= proposed {
+			w.logBytes -= ring.RecordSize(s.Len())
 		}
 	}
-	for i := w.Chosen; i < end; i++ {
-		s := w.Slot(i)
-		if s != nil && s.State == Chosen {
+	for i := w.chosen; i < end; i++ {
+		if w.slotIn(chosen, i) != nil {
 			continue
 		}
-		if s != nil && s.State == Proposed {
-			w.ExtraFrames -= w.Frames(int(s.Length)) - 1
+		if s := w.Proposed(i); s != nil {
+			w.extraFrames -= w.Frames(s.Len()) - 1
 		}
-		w.Unchosen--
-		s = &w.Slots[i&w.Mask]
-		s.Instance, s.ballot, s.State, s.Taken = i, w.Ballot, Chosen, taken
+		w.unchosen--
+		s := &w.slots[i&w.mask]
+		s.instance, s.ballot, s.state, s.taken = i, w.ballot, chosen, taken
 	}
 }
 
@@ -198,48 +276,6 @@ func (w *Window) Trim(low wire.Instance) {
 	if w.AcceptorFull() {
 		w.Pacer.resetBackoff()
 	}
-	w.Low, w.Chosen, w.Next = low, max(w.Chosen, low), max(w.Next, low)
+	w.low, w.chosen, w.next = low, max(w.chosen, low), max(w.next, low)
 	w.Advance()
-}
-
-// Extend moves Next past the instance that was just proposed.
-func (w *Window) Extend() { w.Next++ }
-
-// AcceptorFull reports whether an acceptor has run out of space since the low watermark rose.
-func (w *Window) AcceptorFull() bool { return w.full == w.Low+1 }
-
-// Put stores a proposal in the slot of instance i. The caller has checked that the value fits.
-func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64) *Slot {
-	s := &w.Slots[i&w.Mask]
-	*s = Slot{} // then field by field: a literal would be built elsewhere and copied
-	s.Instance, s.ballot, s.State, s.Sent = i, w.Ballot, Proposed, now
-	s.Length, s.At, s.Taken = uint32(len(value)), w.Values.Put(i, value), taken
-	if i >= w.Next {
-		w.Unchosen++ // the instances below were counted when the recovery began
-	}
-	w.ExtraFrames += w.Frames(len(value)) - 1
-	w.LogBytes += ring.RecordSize(len(value))
-	return s
-}
-
-// NoteFull records that an acceptor refused a value for lack of space.
-func (w *Window) NoteFull(now wire.Time) { w.full, w.FullAt = w.Low+1, now }
-
-// Report merges an entry of acceptor k's promise into its slot. The highest ballot wins (P2c).
-func (w *Window) Report(k int, e wire.PromiseEntry) {
-	s := &w.Slots[e.Instance&w.Mask]
-	if s.Instance != e.Instance || s.ballot != w.Ballot || e.Ballot > s.Found {
-		*s = Slot{
-			Instance: e.Instance, ballot: w.Ballot, State: Reported, Found: e.Ballot,
-			Digest: e.Digest, Length: e.Length,
-		}
-	}
-	if e.Ballot == s.Found {
-		s.Holders |= 1 << k
-	}
-}
-
-// InFlight reports whether s was sent in one frame and is not chosen.
-func (w *Window) InFlight(s *Slot) bool {
-	return s.ballot == w.Ballot && s.State == Proposed && int(s.Length) <= w.MaxBatch
 }
