@@ -332,7 +332,7 @@ var benchValue = func() []byte {
 func TestFailoverAllocatesNothing(t *testing.T) {
 	s := newSteady(t, 20, 40, BatchFrame)
 	p, out := s.proposer, NewOutbox()
-	p.group.Proposer[9], p.cfg.Members.Proposers = 1, []NodeID{4, 9}
+	p.group.Proposer[9], p.group.Proposers = 1, []NodeID{4, 9}
 	in := make([]Message, 2)
 	step := func(d Time, kind Kind, m Message) {
 		out.Reset()
@@ -356,7 +356,8 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 			step(1e6, KindHeard, Message{})
 		}
 		step(0, KindProbed, Message{Sent: s.now, Age: wire.Never})
-		step(0, KindPromise, Message{Instance: p.window.Low(), Until: p.window.Low(), Low: p.window.Low(),
+		step(0, KindPromise, Message{Instance: p.window.Low(), Until: p.window.Low(),
+			Low:   p.window.Low(),
 			Flags: FlagLast})
 		if p.phase != leading {
 			t.Fatalf("phase %d", p.phase)

@@ -81,7 +81,8 @@ func TestRepairHasABudget(t *testing.T) {
 		}
 		batch := make([]byte, 64)
 		in = append(in, Message{Kind: KindAccept, From: 4, FromIncarnation: 1, FromSeat: 1,
-			Ballot: s.proposer.window.Ballot(), Instance: a.high, Low: a.low, Total: 64, Data: batch})
+			Ballot: s.proposer.window.Ballot(), Instance: a.high, Low: a.low, Total: 64,
+			Data: batch})
 		if a.Step(s.now, in, out); out.Dropped != 0 {
 			t.Fatalf("%d messages dropped", out.Dropped)
 		}

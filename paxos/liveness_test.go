@@ -143,7 +143,8 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(), Flags: FlagLast},
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: FlagLast},
 		heard(p.window.Ballot(), now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Fatal("the value was not proposed")
@@ -152,7 +153,8 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 		t.Fatalf("%d fragments of a copy of what is in flight", n)
 	}
 	p.prepare(now, election.Reason{Cause: CauseGap}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(), Flags: FlagLast},
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: FlagLast},
 		heard(p.window.Ballot(), now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Error("nobody has the value, but the leader takes no copy")

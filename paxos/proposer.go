@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos/internal/logclock"
 	"wirepaxos/paxos/internal/phase1"
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/reconfig"
 	"wirepaxos/paxos/internal/ring"
 	"wirepaxos/paxos/internal/tracker"
 	"wirepaxos/paxos/internal/window"
@@ -83,7 +84,7 @@ const (
 // Proposer holds the phase and coordinates parts that own the rest of the state. The parts point to
 // each other, so a Proposer must not be copied.
 type Proposer struct {
-	cfg      ProposerConfig
+	cfg      ProposerConfig // Members is in group
 	phase    phase
 	stepped  Time     // when the last step began
 	gap      Time     // time between the last two steps, less an idle pause
@@ -105,10 +106,9 @@ type Proposer struct {
 	election   election.Election   // who leads, pre-vote, ballots
 	heartbeats election.Heartbeats // a leader's heartbeats, quorum check and handover
 	clients    clients             // values that wait for an instance
-	change     memberChange        // the membership change under way
+	change     reconfig.Planner    // changes of the membership and the roster
 	levels     tracker.Levels      // the learners' feature levels
 	clock      logclock.Leader
-	learner    *Learner // of this node; nil: it has none
 
 	Counters ProposerCounters
 }
@@ -167,6 +167,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 	p.recovery = phase1.New(g, w, &p.acceptors, cfg.MTU, ring.NewReassembler(mtu, largest))
 	p.election = election.New(now, g, &p.learners.Leases.Of[cfg.ID])
 	p.heartbeats = election.NewHeartbeats(&p.election, &p.acceptors)
+	p.change = reconfig.New(g, w, &p.acceptors, &p.learners, &p.heartbeats)
 	p.levels = tracker.NewLevels(cfg.Members.Learners, cfg.MissingAfter)
 	p.clients = clients{
 		queue:   intake.NewQueue(cfg.Memory.Bytes(cfg.QueueBytes)),

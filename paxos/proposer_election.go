@@ -33,7 +33,7 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 // SetLearner names the learner of this proposer's node, which runs on the same loop. While that
 // may lack the state, the proposer leaves elections to others.
 func (p *Proposer) SetLearner(l *Learner) {
-	p.learner = l
+	p.change.Follow(l)
 	p.election.YieldWhile(func() bool { return l.Behind() || !l.register.KnowsLow() })
 }
 
@@ -66,8 +66,8 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 	p.heartbeats.Schedule(now, mark, busy)
 	flags := p.heartbeats.AnnouncePause(now, p.isIdle(now)) | p.recovery.RestartFlag()
 	var told NodeSet
-	for _, role := range [...][]NodeID{p.cfg.Members.Proposers, p.learners.Leases.Live(),
-		p.cfg.Members.Acceptors} {
+	for _, role := range [...][]NodeID{p.group.Proposers, p.learners.Leases.Live(),
+		p.group.Acceptors} {
 		for _, id := range role {
 			self := id == p.cfg.ID && p.group.Learner.Of(id) < 0 && p.group.Acceptor.Of(id) < 0
 			if told.Has(id) || self {
@@ -130,7 +130,7 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	// A recovery that waits for values has a timeout of its own.
 	excused := p.window.Unchosen() == 0 || p.recovery.Fetches > 0
 	lasted := p.heartbeats.StuckFor(now, p.Counters.Chosen+uint64(p.window.Chosen()), excused)
-	if lasted > timeout && len(p.cfg.Members.Proposers) > 1 {
+	if lasted > timeout && len(p.group.Proposers) > 1 {
 		p.resign(now, election.Reason{Cause: CauseStuck, Lasted: lasted}, out)
 		p.election.PreVoteAt(now + 2*p.election.RandomTimeout()) // a rival may have a better path
 		return false
@@ -194,7 +194,8 @@ func (p *Proposer) preempted(now Time, b Ballot, out *Outbox) {
 
 // stop makes the proposer a follower.
 func (p *Proposer) stop(now Time, likelyLeader NodeID, why election.Reason, out *Outbox) {
-	p.phase, p.change.wanted = following, Change{}
+	p.phase = following
+	p.change.Cancel()
 	p.heartbeats.CancelHandover()
 	p.election.StepDown(now, p.window.Ballot(), likelyLeader, why)
 	p.refuseQueued(out)
@@ -204,7 +205,7 @@ func (p *Proposer) stop(now Time, likelyLeader NodeID, why election.Reason, out 
 // isIdle reports whether this leader has nothing to do, and nobody needs its heartbeats.
 func (p *Proposer) isIdle(now Time) bool {
 	if !p.heartbeats.IsQuiet(p.activity()) || !p.clients.queue.Empty() || p.Changing() ||
-		p.leaving() != 0 {
+		p.change.Leaving() != 0 {
 		return false
 	}
 	for _, id := range p.learners.Leases.Live() {
@@ -213,7 +214,7 @@ func (p *Proposer) isIdle(now Time) bool {
 			return false
 		}
 	}
-	for k, id := range p.cfg.Members.Acceptors {
+	for k, id := range p.group.Acceptors {
 		if p.group.Current[k] != 0 && !(p.election.Idle.Able.Has(id) && p.Voting(now, id)) {
 			return false
 		}
@@ -236,7 +237,7 @@ func (p *Proposer) Handover(now Time, to NodeID) error {
 		return p.election.NotLeading()
 	case p.group.Proposer.Of(to) < 0:
 		return fmt.Errorf("node %d is no proposer: choose from proposers %v", to,
-			p.cfg.Members.Proposers)
+			p.group.Proposers)
 	case to == p.cfg.ID:
 		return fmt.Errorf("node %d leads already", to)
 	case p.heartbeats.Handover.To != 0:
@@ -251,13 +252,13 @@ func (p *Proposer) Handover(now Time, to NodeID) error {
 // those in tried. It prefers the node whose learner has delivered most. It returns 0 if no proposer
 // is suitable, or if no quorum would remain.
 func (p *Proposer) Successor(now Time, leaving, tried NodeSet) (best NodeID) {
-	if (p.living(now) &^ leaving).Len() < p.group.QuorumNow {
+	if (p.heartbeats.Living(now) &^ leaving).Len() < p.group.QuorumNow {
 		return 0
 	}
-	tried |= p.leaving()
-	for _, id := range p.cfg.Members.Proposers {
+	tried |= p.change.Leaving()
+	for _, id := range p.group.Proposers {
 		k, lease := p.group.Acceptor.Of(id), &p.learners.Leases.Of[id]
-		silent := k >= 0 && !p.answers(now, k)
+		silent := k >= 0 && !p.heartbeats.Answers(now, k)
 		behind := p.group.Learner.Of(id) >= 0 && (!lease.Live || lease.Evicted || lease.Lagging)
 		if !(leaving | tried).Has(id) && !silent && !behind &&
 			(best == 0 || lease.Delivered > p.learners.Leases.Of[best].Delivered) {

@@ -93,9 +93,9 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 // recently. The learner's own node counts as heard.
 func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 	s := p.window.Slot(i)
-	for k, id := range p.cfg.Members.Acceptors {
+	for k, id := range p.group.Acceptors {
 		if s == nil || s.Voted(k) &&
-			(p.acceptors.LostVote(k) || id != learner && !p.answers(now, k)) {
+			(p.acceptors.LostVote(k) || id != learner && !p.heartbeats.Answers(now, k)) {
 			return false
 		}
 	}

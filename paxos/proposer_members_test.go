@@ -40,15 +40,20 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 			}
 		}
 	}
-	steps(2)
-	p.change.wanted = Change{Out: 3, In: 3}
+	steps(9)
+	lost := Message{Kind: KindRefused, Reason: ReasonAmnesia, From: 3, FromIncarnation: 2}
+	wire.SetAcceptorIdentity(&lost, 7)
+	p.onRefused(now, &lost, out)
+	if err := p.Change(now, 3, 3); err != nil {
+		t.Fatal(err)
+	}
 	next, _ := wire.ApplyChange(&p.group.Membership, &Change{Epoch: 2, Out: 3, In: 3, Identity: 7},
 		0, 0)
 	told := NewOutbox()
 	outbox.SendMembers(&next, 4, told)
 	p.Step(now, told.Now, out)
 	steps(9)
-	if p.group.Membership.Epoch != 2 || !p.change.ended {
+	if p.group.Membership.Epoch != 2 || !p.change.Ended() {
 		t.Errorf("it leads by %v, and knows membership %d", p.window.Ballot(),
 			p.group.Membership.Epoch)
 	}

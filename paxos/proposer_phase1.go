@@ -85,16 +85,17 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 		return
 	}
 	p.phase, p.nextScan, p.giveUp = leading, now+p.cfg.Retry/2, now+p.group.RecoveryTimeout()
-	p.change, p.raisedAt = memberChange{wanted: p.change.wanted}, 0
+	p.raisedAt = 0
 	p.clock.Begin(now)
 	p.election.Lead(now, p.window.Ballot())
 	p.heartbeats.Lead(now)
 	p.recovery.Lead(p.skippable())
-	p.change.rosterAt = p.window.Next()
+	p.change.Lead()
 	p.followers.Lead()
 	p.learners.Lead(now)
 	p.levels.Lead(now)
-	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot(), Instance: p.window.Next()})
+	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot(),
+		Instance: p.window.Next()})
 }
 
 // skippable returns the instance below which a new leader defers recovery. If a lagging learner

@@ -25,7 +25,6 @@ func (a *Acceptor) SetMembers(m Members) {
 
 // SetMembers replaces the lists of nodes.
 func (p *Proposer) SetMembers(m Members) {
-	p.cfg.Members = m
 	move := p.group.SetMembers(&m)
 	p.window.Reorder(&move, p.recovery.Reported)
 	group.Reorder(&move, &p.acceptors.Of)

@@ -29,10 +29,11 @@ func ownBatch(data []byte) []byte {
 // the journal both bring it back.
 func TestRosterInTheLog(t *testing.T) {
 	j := newJournaled()
-	j.level = level.New(Level{Library: wire.LevelRoster}, false)
+	supported := Level{Library: wire.LevelRoster}
+	j.level = level.New(supported, false)
 	empty, voter := j.State(nil), single.Acceptors[0]
 	rise := make([]byte, wire.LevelBatchSize)
-	wire.PutLevelBatch(rise, j.cfg.Level)
+	wire.PutLevelBatch(rise, supported)
 	for i, c := range []struct {
 		what    string
 		batch   []byte
@@ -54,7 +55,7 @@ func TestRosterInTheLog(t *testing.T) {
 	}
 	for _, state := range []LearnerState{empty, j.State(nil)} {
 		back := newJournaled()
-		back.cfg.Level = j.cfg.Level
+		back.level = level.New(supported, false)
 		if err := back.Restore(&state); err != nil {
 			t.Fatal(err)
 		}

@@ -120,7 +120,8 @@ func TestClockIsKeptBeforeFrom(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(), Flags: FlagLast})
+	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: FlagLast})
 	first := heard(p.window.Ballot(), now)
 	p.group.Membership.From, p.group.QuorumBefore = 10, 1
 	p.group.Before = p.group.Current

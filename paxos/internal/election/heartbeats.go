@@ -168,3 +168,20 @@ func (hb *Heartbeats) Reorder(m *group.Move) {
 	group.Reorder(m, &hb.lag)
 	group.Reorder(m, &hb.slowAt)
 }
+
+// Answers reports whether acceptor k was heard recently.
+func (h *Heartbeats) Answers(now wire.Time, k int) bool {
+	v := &h.acceptors.Of[k]
+	return v.Incarnation != 0 &&
+		now-h.election.Idle.SilentSince(v.Heard) < h.group.Timeout(h.group.Acceptors[k])
+}
+
+// Living returns the acceptors of the latest membership that can vote and were heard recently.
+func (h *Heartbeats) Living(now wire.Time) (s wire.NodeSet) {
+	for k, id := range h.group.Acceptors {
+		if h.group.Current[k] != 0 && !h.acceptors.LostVote(k) && h.Answers(now, k) {
+			s |= wire.SetOf(id)
+		}
+	}
+	return s
+}

@@ -73,7 +73,8 @@ func (c *Copies) minDisks() int { return min(2, wire.CopiesAmong(c.all.Len(), c.
 // change both the old and the new voters need their copies.
 func (c *Copies) Missing(have wire.NodeSet) int {
 	have &^= c.Excused
-	return max(0, -c.surplus(c.group.Nodes(c.window.Low()), have), -c.surplus(c.group.NodesNow, have))
+	before := c.group.Nodes(c.window.Low())
+	return max(0, -c.surplus(before, have), -c.surplus(c.group.NodesNow, have))
 }
 
 // FewHolders returns how many learners can send a complete snapshot, if only one of them must have

@@ -20,7 +20,7 @@ type Pacer struct {
 	rtt       rtt.Estimator // from an Accept to its quorum
 	backoff   uint          // how often the timeout has doubled
 	cutAt     wire.Time     // when flight was last halved
-	link      wire.Time     // the longest timeout of the links to a quorum since an instance was chosen
+	link      wire.Time     // longest timeout of the links to a quorum since the last choice
 }
 
 const (
