@@ -26,19 +26,19 @@ func (c *Client) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox) {
 
 // Deadline returns when the next Step is due if nothing arrives.
 func (c *Client) Deadline() paxos.Time {
-	due := min(c.nextHi, c.resendAt, c.flights.due)
+	due := min(c.lease.nextHi, c.retries.resendAt, c.flights.due)
 	if c.unanswered+c.opensPending == 0 { // a scan would find nothing
 		return due
 	}
-	return min(due, c.nextScan, c.wakeDue())
+	return min(due, c.retries.nextScan, c.wakeDue())
 }
 
 // onReply handles the outcomes that a learner reports. Outcomes for another session generation are
 // not about this client's values.
 func (c *Client) onReply(m *paxos.Message) {
-	c.learnerSilent, c.nextWake = c.now, c.now+2*c.cfg.LeaderTimeout
+	c.lease.heard, c.retries.nextWake = c.now, c.now+2*c.cfg.LeaderTimeout
 	if m.Instance >= c.watermark { // else the learner lags, and only a new answer is progress
-		c.noReplySince = c.now
+		c.retries.noReplySince = c.now
 	}
 	c.sample.weight, c.sample.total = -1, 0
 	c.onLeader(m)
@@ -85,10 +85,13 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 		c.Counters.Late++
 		return
 	}
-	c.noReplySince = c.now
-	c.noteAnswer(p, status)
+	c.retries.noReplySince = c.now
+	if status == paxos.StatusDelivered {
+		c.notRefused()
+		c.route.delivered(p.sent)
+	}
 	if p.sends == 1 {
-		c.answeredAt, c.overtaken = c.now, max(c.overtaken, p.sent)
+		c.timeouts.answeredAt, c.timeouts.overtaken = c.now, max(c.timeouts.overtaken, p.sent)
 		c.sample = sample{p.sent, int(p.weight), c.sample.total + int(p.weight)}
 	}
 	if p.length <= c.oneFrame {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/pool"
 )
@@ -79,11 +80,11 @@ type Counters struct {
 
 // Client submits the values of a number of sessions. It belongs to one loop.
 type Client struct {
-	cfg      Config
+	cfg      Config // Proposers are in route, and Learners in lease
 	now      paxos.Time
 	out      *paxos.Outbox
 	full     bool // out filled up in this step
-	seed     uint64
+	random   group.Random
 	oneFrame int // bytes of the largest value that needs no fragments
 
 	sessions     []session
@@ -94,11 +95,7 @@ type Client struct {
 	lostSessions int    // lost permanently
 	changes      uint64 // counts sessions opened, resumed or lost
 
-	// The open batch.
-	batch     []byte // in the outbox or the pool
-	batchSize int
-	lastValue paxos.Value // in the batch, without its data
-
+	batch      openBatch
 	submitting []byte // the value that submitLong is sending
 
 	// Scratch space, to avoid allocations.
@@ -107,39 +104,13 @@ type Client struct {
 	outcome Outcome
 	sample  sample
 
-	// The proposer in use: an index into cfg.Proposers.
-	proposer   int
-	trying     bool         // it is a guess, and has not accepted a value yet
-	refusedAt  paxos.Time   // its last refusal
-	lastReason paxos.Reason // reason of that refusal; cleared when a value is delivered
-	lastLeader paxos.NodeID // the leader named in that refusal
-	stopped    bool         // it said that the cluster has stopped
-	stoppedAt  paxos.Time
-	redirected paxos.Time // when it was chosen because of a redirect
-
-	// The learner in use: an index into cfg.Learners.
-	learner       int
-	registered    bool         // it answered our registration
-	unanswering   int          // learner switches since a learner last answered
-	announced     paxos.NodeID // the leader that it named last; 0: none yet
-	guessed       bool         // the client has turned to other nodes since then
-	learnerSilent paxos.Time   // its last message, or the start of the liveness check
-	nextHi        paxos.Time   // when to register again
-	renewal       paxos.Time   // when to renew the lease
-	search        search
-
-	// Retries.
-	flights      flights
-	window       window
-	timeouts     timeouts
-	nextScan     paxos.Time
-	resendAt     paxos.Time // when to resend what was sent up to refusedAt
-	noReplySince paxos.Time // the last useful reply, or the first unanswered value's submission
-	answeredAt   paxos.Time // time of the last answer to a value that was not retransmitted
-	overtaken    paxos.Time // what was sent up to then should have been answered
-	nextSwitch   paxos.Time // no other proposer or learner is tried before
-	nextWake     paxos.Time // followers are not woken before
-	turns        int        // calls of tryOthers
+	route    route   // the proposer in use
+	lease    lease   // the learner in use
+	search   search  // for a learner that answers sooner
+	flights  flights // early loss detection
+	window   window  // backpressure
+	timeouts timeouts
+	retries  retries
 
 	// Idle sessions are renewed by the progress of the log.
 	watermark paxos.Instance // the highest delivered watermark that a learner reported
@@ -225,8 +196,10 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 		sessions: make([]session, cfg.Sessions),
 		values:   make([]byte, cfg.Sessions*ring*cfg.MaxValue),
 		byID:     make(map[paxos.ClientID]int, cfg.Sessions),
-		flights:  newFlights(cfg.Sessions * ring), resendAt: never, noReplySince: now,
-		redirected: now - cfg.Retry, learnerSilent: now, now: now, seed: cfg.Seed,
+		route:    route{nodes: cfg.Proposers, redirected: now - cfg.Retry},
+		lease:    lease{nodes: cfg.Learners, length: cfg.Lease, heard: now},
+		retries:  retries{resendAt: never, noReplySince: now},
+		flights:  newFlights(cfg.Sessions * ring), now: now, random: group.Random(cfg.Seed),
 		renewAt: paxos.MaxInstance, oneFrame: paxos.MaxValue(cfg.MTU),
 		window: window{limit: defaultLimit},
 	}
@@ -258,13 +231,4 @@ func checkMaxValue(cfg *Config) error {
 	}
 	return fmt.Errorf("client: values of %d bytes, want at most %d: that is max_value of the "+
 		"cluster file", cfg.MaxValue, limit)
-}
-
-// nextRandom returns the next 64 bits of a splitmix64 generator.
-func nextRandom(seed *uint64) uint64 {
-	*seed += 0x9e3779b97f4a7c15
-	z := *seed
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
 }

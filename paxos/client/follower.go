@@ -27,8 +27,8 @@ const (
 // seekLearner runs after each latency sample. If the learner in use is the leader, it probes the
 // followers. If the learner in use is a slow follower, it probes the leader.
 func (c *Client) seekLearner() {
-	s, leader := &c.search, c.announced
-	s.minimum = min(s.minimum, c.timeouts.latency)
+	s, leader := &c.search, c.route.announced
+	s.minimum = min(s.minimum, c.timeouts.latency.Smoothed())
 	if c.now < s.next || !c.cfg.Replicas.Has(leader) {
 		return
 	}
@@ -52,7 +52,8 @@ func (c *Client) seekLearner() {
 
 // followerIsSlow reports whether a learner on another host answers much later than before.
 func (c *Client) followerIsSlow() bool {
-	return c.timeouts.latency > 2*c.search.minimum+c.cfg.Retry && c.link(c.Learner()).RTT > 0
+	return c.timeouts.latency.Smoothed() > 2*c.search.minimum+c.cfg.Retry &&
+		c.link(c.Learner()).RTT > 0
 }
 
 // registerBriefly registers with a lease just long enough for the values in flight. It also cuts a
@@ -72,15 +73,15 @@ func (c *Client) onCandidate(m *paxos.Message) {
 		return
 	}
 	s.asked &^= paxos.SetOf(m.From)
-	place := slices.Index(c.cfg.Learners, m.From)
-	if place < 0 || m.Leader != c.announced || m.Low < s.watermark {
+	place := slices.Index(c.lease.nodes, m.From)
+	if place < 0 || m.Leader != c.route.announced || m.Low < s.watermark {
 		return
 	}
 	if m.From != m.Leader {
 		if !c.isNear(m.From) {
 			return
 		}
-		s.minimum = c.timeouts.latency
+		s.minimum = c.timeouts.latency.Smoothed()
 	}
 	c.registerBriefly(c.Learner())
 	c.useLearner(place)
@@ -89,10 +90,10 @@ func (c *Client) onCandidate(m *paxos.Message) {
 // isNear reports whether a follower is no farther away than the leader, and cannot answer later.
 // The leader's path to it is unknown, but no longer than the path through this client.
 func (c *Client) isNear(follower paxos.NodeID) bool {
-	l, f := c.link(c.announced), c.link(follower)
+	l, f := c.link(c.route.announced), c.link(follower)
 	if l.RTT == 0 || f.RTT == 0 {
 		return f == c.link(c.cfg.Node) // it has no link either: it is on this host
 	}
 	toLeader, toFollower := l.RTT-l.QueueDelay, min(f.RTT-f.QueueDelay, f.Recent)
-	return toFollower <= min(toLeader, c.timeouts.latency-toLeader)+toLeader/8+rttNoiseNs
+	return toFollower <= min(toLeader, c.timeouts.latency.Smoothed()-toLeader)+toLeader/8+rttNoiseNs
 }

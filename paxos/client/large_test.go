@@ -90,7 +90,7 @@ func TestLargeValueIsSentAgain(t *testing.T) {
 // was sent.
 func TestBackoffOfLargeValuesIsBounded(t *testing.T) {
 	r := largeRig(t, 4)
-	r.c.timeouts.latency = 1000 * rigRetry
+	r.c.timeouts.latency.Restart(1000 * rigRetry)
 	r.step(string(make([]byte, 5000)))
 	sent := r.now
 	for tries := 0; tries < 8; {

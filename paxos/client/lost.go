@@ -1,6 +1,9 @@
 package client
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/rtt"
+)
 
 // The client finds lost values long before the retry time. Learners answer mostly in the order in
 // which values were sent. So a value is resent if a later one is answered and its own answer does
@@ -27,7 +30,7 @@ type flight struct {
 type flights struct {
 	ring       []flight // a power of two
 	head, tail uint64   // ring[tail:head] is in use
-	roundTrip  paxos.Time
+	roundTrip  rtt.Estimator
 	newest     paxos.Time // send time of the latest value answered without retransmission
 	due        paxos.Time // when to look next
 	probed     paxos.Time // the last probe
@@ -57,10 +60,7 @@ func (f *flights) answered(now paxos.Time, p *pendingValue) {
 	if p.sends != 1 {
 		return
 	}
-	if f.roundTrip == 0 {
-		f.roundTrip = now - p.sent
-	}
-	f.roundTrip += (now - p.sent - f.roundTrip) / 8
+	f.roundTrip.Add(now - p.sent)
 	f.newest, f.probes = max(f.newest, p.sent), 0
 }
 
@@ -72,7 +72,7 @@ func (c *Client) oldestFlight() (e *session, p *pendingValue) {
 		e = &c.sessions[at.session]
 		p = e.at(at.sequence)
 		if p.sequence == at.sequence && p.sent == at.sent &&
-			at.sent > c.refusedAt && e.generation != 0 {
+			at.sent > c.retries.refusedAt && e.generation != 0 {
 			return e, p
 		}
 	}
@@ -82,26 +82,26 @@ func (c *Client) oldestFlight() (e *session, p *pendingValue) {
 // sendLost resends values that were probably lost, or whose answers were.
 func (c *Client) sendLost() {
 	const maxCount = 64
-	f, repair := &c.flights, c.timeouts.repair
+	f, repair, roundTrip := &c.flights, c.timeouts.repair, c.flights.roundTrip.Smoothed()
 	f.due = never
 	f.allowed = min(f.allowed, maxCount)
 	for range maxCount {
 		e, p := c.oldestFlight()
-		if p == nil || f.roundTrip == 0 {
+		if p == nil || roundTrip == 0 {
 			return
 		}
 		if p.sent < f.newest && f.allowed > 0 {
-			f.due = p.sent + max(f.roundTrip+f.roundTrip/4, repair)
+			f.due = p.sent + max(roundTrip+roundTrip/4, repair)
 			if c.now < f.due {
 				return
 			}
 			f.allowed--
 		} else {
-			wait := max(roundTripsPerProbe*f.roundTrip, paxos.LeastProbe, repair) << f.probes
+			wait := max(roundTripsPerProbe*roundTrip, paxos.LeastProbe, repair) << f.probes
 			if wait >= c.cfg.Retry {
 				return
 			}
-			f.due = max(p.sent, f.probed, c.noReplySince) + wait
+			f.due = max(p.sent, f.probed, c.retries.noReplySince) + wait
 			if c.now < f.due {
 				return
 			}

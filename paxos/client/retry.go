@@ -7,6 +7,23 @@ import (
 	"wirepaxos/paxos"
 )
 
+// retries says when unanswered values are sent again, and when other nodes are tried.
+type retries struct {
+	nextScan     paxos.Time
+	refusedAt    paxos.Time // what was sent up to then is refused or lost
+	resendAt     paxos.Time // when to resend that
+	noReplySince paxos.Time // the last useful reply, or the first unanswered value's submission
+	nextSwitch   paxos.Time // no other proposer or learner is tried before
+	nextWake     paxos.Time // followers are not woken before
+	turns        int        // calls of tryOthers
+}
+
+// resendAll makes this step resend everything unanswered.
+func (r *retries) resendAll(now paxos.Time) { r.refusedAt, r.resendAt = now, now }
+
+// resendBy brings the next resend forward.
+func (r *retries) resendBy(t paxos.Time) { r.resendAt = min(r.resendAt, t) }
+
 // onBusy handles a refusal by the proposer in use: it switches to the leader named in it, or waits
 // a little.
 func (c *Client) onBusy(m *paxos.Message) {
@@ -14,80 +31,63 @@ func (c *Client) onBusy(m *paxos.Message) {
 	if m.From != c.Proposer() {
 		return
 	}
-	c.lastReason, c.lastLeader, c.refusedAt = m.Reason, m.Leader, c.now
-	c.stopped = m.Reason == paxos.ReasonStopped
-	if c.stopped {
-		c.stoppedAt = c.now
-	}
+	c.route.refused(c.now, m)
+	c.retries.refusedAt = c.now
 	switch m.Reason {
 	case paxos.ReasonNotLeader:
 		// Two proposers may name each other for a while, so the second redirect in a row is
 		// followed after a pause.
 		if c.switchProposer(m.Leader) {
-			c.resendAt = min(c.resendAt, max(c.now, c.redirected+c.cfg.Retry/8))
-			c.redirected = c.now
+			c.retries.resendBy(max(c.now, c.route.redirected+c.cfg.Retry/8))
+			c.route.redirected = c.now
 		}
 	case paxos.ReasonNoLeader:
-		c.resendAt = min(c.resendAt, c.now+c.cfg.Retry/8)
+		c.retries.resendBy(c.now + c.cfg.Retry/8)
 	case paxos.ReasonWindowFull:
 		// By then the values that the queue took are answered.
-		c.resendAt = min(c.resendAt, c.now+c.retryAfter()/2)
+		c.retries.resendBy(c.now + c.retryAfter()/2)
 		c.window.refused()
 	}
 }
 
 // onLeader switches to the leader that the learner in use names, and resends everything unanswered:
-// the previous leader may be dead. It does so only when the name changes: a learner may go on
-// naming the previous leader, and proposers know better.
+// the previous leader may be dead.
 func (c *Client) onLeader(m *paxos.Message) {
-	if m.Leader == 0 || m.Leader == c.announced && !c.guessed || m.From != c.Learner() {
+	if m.Leader == 0 || m.From != c.Learner() {
 		return
 	}
-	elected := false
-	if m.Leader != c.announced { // back-off and refusal applied to the previous leader
-		elected = c.lastReason == paxos.ReasonNoLeader || c.trying
-		c.timeouts.backoff, c.lastReason, c.trying = 0, paxos.ReasonNone, false
-		c.search.next, c.search.backoff = c.now, 0
+	follow, changed := c.route.announce(m.Leader)
+	elected := changed && c.route.accepted()
+	if changed { // the back-off applied to the previous leader
+		c.timeouts.backoff, c.search.next, c.search.backoff = 0, c.now, 0
 	}
-	c.announced, c.guessed = m.Leader, false
-	if c.switchProposer(m.Leader) || elected {
-		c.redirected, c.refusedAt, c.resendAt = c.now, c.now, c.now
-	}
-}
-
-// noteAnswer forgets an earlier refusal.
-func (c *Client) noteAnswer(p *pendingValue, status paxos.Status) {
-	if status != paxos.StatusDelivered {
-		return
-	}
-	c.notRefused()
-	if p.sent > c.stoppedAt {
-		c.stopped = false
+	if follow && c.switchProposer(m.Leader) || elected {
+		c.route.redirected = c.now
+		c.retries.resendAll(c.now)
 	}
 }
 
 // notRefused notes that a value or a session-open request was accepted. While there was no leader,
 // only one value was sent, as a probe. All others are sent now.
 func (c *Client) notRefused() {
-	if c.lastReason == paxos.ReasonNoLeader || c.trying {
-		c.resendAt = c.now
+	if c.route.accepted() {
+		c.retries.resendAt = c.now
 	}
-	c.lastReason, c.trying = paxos.ReasonNone, false
 }
 
 // switchProposer turns to a proposer, and gives it time to answer. It reports false if that one is
 // unknown or in use.
 func (c *Client) switchProposer(to paxos.NodeID) bool {
-	i := slices.Index(c.cfg.Proposers, to)
-	if i < 0 || i == c.proposer {
+	if !c.route.isOther(to) {
 		return false
 	}
 	c.sendBatch() // to the previous proposer
-	c.proposer, c.trying, c.window.unloaded = i, false, 0
+	c.route.use(to)
+	c.window.unloaded = 0
 	c.Counters.Redirects++
 	c.readBudget()
 	c.readLinks()
-	c.nextSwitch = c.now + 2*c.baseRetry()
+	c.retries.nextSwitch = c.now + 2*c.baseRetry()
 	return true
 }
 
@@ -95,29 +95,33 @@ func (c *Client) switchProposer(to paxos.NodeID) bool {
 func (c *Client) tick() {
 	c.wakeFollowers()
 	c.watchLearner()
-	c.register()
+	if c.now >= c.lease.nextHi {
+		c.sendHi()
+		c.lease.sent(c.now, c.learnerTimeout())
+	}
 	if c.watermark >= c.renewAt {
 		c.renew()
 	}
 	c.sendWaiting()
 	c.sendLost()
 	maxCount, again := scanFrames, c.cfg.Retry/16
-	if c.lastReason == paxos.ReasonNoLeader || c.trying {
+	if c.route.probing() {
 		maxCount, again = 1, c.cfg.Retry/4 // send a single value, to probe for a leader
 	}
-	if c.now >= c.resendAt {
-		c.resendAt = never
-		_, more := c.scan(c.refusedAt, maxCount)
+	if c.now >= c.retries.resendAt {
+		c.retries.resendAt = never
+		_, more := c.scan(c.retries.refusedAt, maxCount)
 		if more {
-			c.resendAt = c.now + again
+			c.retries.resendAt = c.now + again
 		}
-	} else if c.now >= c.nextScan {
-		c.nextScan = c.now + c.cfg.Retry/4
+	} else if c.now >= c.retries.nextScan {
+		c.retries.nextScan = c.now + c.cfg.Retry/4
 		c.readLinks()
 		until := c.overdue()
 		late, more := c.scan(until, maxCount)
 		if more { // the back-off must not put off the rest
-			c.refusedAt, c.resendAt = max(c.refusedAt, until), min(c.resendAt, c.now+again)
+			c.retries.refusedAt = max(c.retries.refusedAt, until)
+			c.retries.resendBy(c.now + again)
 		}
 		if late {
 			c.expire()
@@ -136,82 +140,50 @@ func (c *Client) onOK(m *paxos.Message) {
 		}
 		return
 	}
-	c.watermark, c.learnerSilent = max(c.watermark, m.Low), c.now
+	c.watermark, c.lease.heard = max(c.watermark, m.Low), c.now
 	c.onLeader(m)
 	if m.Question != 0 {
 		c.sendHi().Question = m.Question
-		return
-	}
-	if c.registered {
-		return
-	}
-	c.registered, c.nextHi = true, c.renewal
-	if c.unanswering > 0 { // this learner answers only what is delivered from now on
-		c.unanswering, c.refusedAt, c.resendAt = 0, c.now, c.now
+	} else if c.lease.confirm() {
+		c.retries.resendAll(c.now)
 	}
 }
 
-// watchLearner registers again with the learner in use if nothing was answered for a retry time. A
-// live learner answers that at once. If it does not within twice its timeout, another takes its
-// place.
+// watchLearner replaces a dead learner, once nothing was answered for a retry time.
 func (c *Client) watchLearner() {
-	if c.unanswered+c.opensPending == 0 || c.now-c.noReplySince < c.cfg.Retry {
-		return
-	}
-	silent, timeout := c.now-c.learnerSilent, c.learnerTimeout()
-	switch {
-	case c.registered && silent >= timeout:
-		c.registered, c.nextHi, c.learnerSilent = false, c.now, c.now
-	case !c.registered && silent >= 2*timeout && len(c.cfg.Learners) > 1:
-		c.switchLearner()
+	if c.unanswered+c.opensPending > 0 && c.now-c.retries.noReplySince >= c.cfg.Retry &&
+		c.lease.isDead(c.now, c.learnerTimeout()) && len(c.lease.nodes) > 1 {
+		c.giveUpLearner(c.lease.at + 1)
 	}
 }
 
-func (c *Client) switchLearner() {
-	c.useLearner((c.learner + 1) % len(c.cfg.Learners))
-	c.guessed = true
-	c.unanswering++
+// giveUpLearner replaces the learner in use, whose replies may have been lost.
+func (c *Client) giveUpLearner(next int) {
+	c.useLearner(next % len(c.lease.nodes))
+	c.route.guessed = true
+	c.lease.unanswering++
 }
 
 // useLearner registers with the learner at an index of Config.Learners.
 func (c *Client) useLearner(place int) {
-	c.learner, c.learnerSilent, c.search.asked = place, c.now, 0
-	c.registered, c.nextHi, c.renewal = false, c.now, c.now
+	c.lease.use(c.now, place)
+	c.search.asked = 0
 	c.Counters.Switches++
 }
 
 // UseFirstLearner returns to the first of Config.Learners. Call it when that learner is known to
 // deliver again.
 func (c *Client) UseFirstLearner() {
-	if c.learner != 0 {
-		c.learner = len(c.cfg.Learners) - 1
-		c.switchLearner()
+	if c.lease.at != 0 {
+		c.giveUpLearner(0)
 	}
 }
 
 // sendHi sends a registration to the learner in use.
 func (c *Client) sendHi() *paxos.Message {
-	m := c.out.Send(paxos.KindHi, c.cfg.Learners[c.learner])
+	m := c.out.Send(paxos.KindHi, c.Learner())
 	m.Flags, m.LeaseMs = paxos.FlagClient, uint32(c.cfg.Lease/1e6)
 	return m
-}
-
-// register registers with the learner in use until it answers, and then renews the lease in time.
-func (c *Client) register() {
-	if c.now < c.nextHi {
-		return
-	}
-	c.sendHi()
-	if c.now >= c.renewal {
-		if c.registered { // count as unregistered until the learner confirms the renewal
-			c.registered, c.learnerSilent = false, c.now
-		}
-		c.renewal = c.now + c.cfg.Lease/4
-	}
-	c.nextHi = c.renewal
-	if !c.registered {
-		c.nextHi = min(c.renewal, c.now+c.learnerTimeout()/4)
-	}
 }
 
 // Leave closes the sessions, unless Keep is set, and unregisters from the learner.
@@ -220,7 +192,7 @@ func (c *Client) Leave(out *paxos.Outbox) {
 	if !c.cfg.Keep {
 		c.closeSessions()
 	}
-	out.Send(paxos.KindDelete, c.cfg.Learners[c.learner]).Flags = paxos.FlagClient
+	out.Send(paxos.KindDelete, c.Learner()).Flags = paxos.FlagClient
 }
 
 // scanFrames is how many frames a scan sends at most, unless it only probes for a leader.
@@ -263,42 +235,42 @@ func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 
 // tryOthers changes the proposer or the learner, in turn. Each gets time to answer.
 func (c *Client) tryOthers() {
-	c.nextSwitch = c.now + 2*c.baseRetry()
-	c.turns++
-	c.guessed = true // so follow what the learner says next
-	if others := len(c.cfg.Proposers) - 1; others > 0 &&
-		(c.turns%2 == 1 || len(c.cfg.Learners) == 1) {
-		c.trying = c.switchProposer(c.cfg.Proposers[(c.proposer+1)%len(c.cfg.Proposers)])
-	} else if len(c.cfg.Learners) > 1 {
-		c.switchLearner()
+	c.retries.nextSwitch = c.now + 2*c.baseRetry()
+	c.retries.turns++
+	c.route.guessed = true // so follow what the learner says next
+	if len(c.route.nodes) > 1 && (c.retries.turns%2 == 1 || len(c.lease.nodes) == 1) {
+		c.route.trying = c.switchProposer(c.route.next())
+	} else if len(c.lease.nodes) > 1 {
+		c.giveUpLearner(c.lease.at + 1)
 	} else {
 		return
 	}
-	c.refusedAt, c.resendAt = c.now, c.now
+	c.retries.resendAll(c.now)
 }
 
 // Stopped reports whether the last proposer that answered said that the cluster has stopped.
-func (c *Client) Stopped() bool { return c.stopped }
+func (c *Client) Stopped() bool { return c.route.stopped }
 
 // Trouble returns a health warning if pending values get no answer, or else "".
 func (c *Client) Trouble(now paxos.Time) string {
-	timeout := max(10*c.cfg.Retry, 2*c.timeouts.path, min(2*c.timeouts.latency, c.retryAfter()))
+	timeout := max(10*c.cfg.Retry, 2*c.timeouts.path, min(2*c.timeouts.latency.Smoothed(),
+		c.retryAfter()))
 	switch {
 	case c.AllLost():
 		return c.Lost().Error()
 	case c.sessions[0].own.tableFull:
 		return c.sessionError(0, paxos.StatusNoRoom).Error()
-	case c.unanswered+c.opensPending == 0 || now-c.noReplySince < timeout:
+	case c.unanswered+c.opensPending == 0 || now-c.retries.noReplySince < timeout:
 		return ""
-	case c.lastReason == paxos.ReasonStopped:
+	case c.route.reason == paxos.ReasonStopped:
 		return "the proposer refuses: cluster stopped: " + c.whyStopped()
-	case c.lastReason == paxos.ReasonNotLeader && c.lastLeader != 0 &&
-		!slices.Contains(c.cfg.Proposers, c.lastLeader):
+	case c.route.reason == paxos.ReasonNotLeader && c.route.named != 0 &&
+		!slices.Contains(c.route.nodes, c.route.named):
 		return fmt.Sprintf("node %d leads, and this client does not know it: restart the client "+
-			"with a list or cluster file that has all replicas", c.lastLeader)
-	case c.lastReason != paxos.ReasonNone:
-		return "the proposer refuses: " + c.lastReason.String()
-	case !c.registered && now-c.learnerSilent >= c.learnerTimeout():
+			"with a list or cluster file that has all replicas", c.route.named)
+	case c.route.reason != paxos.ReasonNone:
+		return "the proposer refuses: " + c.route.reason.String()
+	case !c.lease.registered && now-c.lease.heard >= c.learnerTimeout():
 		return "the learner does not answer: is it running, and its link up?"
 	}
 	return "nobody answers: are the proposer and a quorum of acceptors running, and their links up?"
@@ -316,20 +288,17 @@ func (c *Client) whyStopped() string {
 }
 
 // Proposer returns the proposer in use.
-func (c *Client) Proposer() paxos.NodeID { return c.cfg.Proposers[c.proposer] }
+func (c *Client) Proposer() paxos.NodeID { return c.route.node() }
 
 // Learner returns the learner in use.
-func (c *Client) Learner() paxos.NodeID { return c.cfg.Learners[c.learner] }
+func (c *Client) Learner() paxos.NodeID { return c.lease.node() }
 
 // SetMembers replaces Config.Proposers, Learners and Replicas. Call it between two steps. The
 // client keeps the proposer and the learner in use if they are still there.
 func (c *Client) SetMembers(proposers, learners []paxos.NodeID, replicas paxos.NodeSet) {
-	proposer, learner := slices.Index(proposers, c.Proposer()), slices.Index(learners, c.Learner())
-	c.cfg.Proposers, c.cfg.Learners, c.cfg.Replicas = proposers, learners, replicas
-	c.proposer, c.learner = max(0, proposer), max(0, learner)
-	c.guessed = true // the learner may have named a leader that was unknown
-	if learner < 0 {
-		c.useLearner(0)
-		c.unanswering++
+	c.cfg.Replicas = replicas
+	c.route.relist(proposers)
+	if !c.lease.relist(learners) {
+		c.giveUpLearner(0)
 	}
 }

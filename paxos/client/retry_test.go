@@ -302,7 +302,7 @@ func TestIdleClientDoesNotScan(t *testing.T) {
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
 	r.ok(learnerA)
 	r.after(rigRetry)
-	if due := r.c.Deadline(); due != r.c.renewal {
-		t.Errorf("it sleeps until %d, want %d", due, r.c.renewal)
+	if due := r.c.Deadline(); due != r.c.lease.renewal {
+		t.Errorf("it sleeps until %d, want %d", due, r.c.lease.renewal)
 	}
 }

@@ -84,7 +84,7 @@ const longAgo paxos.Time = -1 << 62
 
 // newID generates the id of a new session.
 func (c *Client) newID() paxos.ClientID {
-	id := paxos.MakeClientID(c.cfg.Node, nextRandom(&c.seed))
+	id := paxos.MakeClientID(c.cfg.Node, c.random.Next())
 	if c.cfg.Commands {
 		return wire.ForCommands(id)
 	}
@@ -101,7 +101,7 @@ func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	pending := e.own.openPending // counted in opensPending
 	*e = session{index: e.index, id: id, next: 1, oldest: 1, ring: e.ring, firstCell: e.firstCell,
 		own: ownership{openPending: pending}}
-	c.requestOpen(e, expected, nextRandom(&c.seed))
+	c.requestOpen(e, expected, c.random.Next())
 }
 
 // requestOpen schedules a session-open request for this step. It is retried until answered.
@@ -111,7 +111,7 @@ func (c *Client) requestOpen(e *session, expected uint32, token uint64) {
 		c.opensPending++
 	}
 	h.openPending, h.openSent, h.openSends, h.expected, h.token = true, longAgo, 0, expected, token
-	c.nextScan = min(c.nextScan, c.now)
+	c.retries.nextScan = min(c.retries.nextScan, c.now)
 }
 
 func (c *Client) sendOpen(e *session) {
@@ -147,7 +147,7 @@ func (c *Client) onSession(m *paxos.Message) {
 	if wire.OpenToken(m) != h.token || h.lost != 0 {
 		return
 	}
-	c.noReplySince = c.now
+	c.retries.noReplySince = c.now
 	c.notRefused()
 	status, late := m.Status, m.Generation < e.generation
 	switch {
@@ -162,7 +162,7 @@ func (c *Client) onSession(m *paxos.Message) {
 	case status == paxos.StatusTaken && e.generation != 0:
 		c.loseSession(s, paxos.StatusFenced)
 	case status == paxos.StatusTaken && c.cfg.TakeOver:
-		c.requestOpen(e, m.Generation, nextRandom(&c.seed))
+		c.requestOpen(e, m.Generation, c.random.Next())
 	case status == paxos.StatusTaken:
 		h.taken = m.Generation
 		c.loseSession(s, status)

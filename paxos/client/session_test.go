@@ -257,7 +257,7 @@ func TestNoRoom(t *testing.T) {
 func TestWaitsForRoom(t *testing.T) {
 	r := newUnopened(t, func(c *Config) { c.Sessions, c.Patient = 1, true })
 	r.step("one")
-	r.c.timeouts.latency = 20 * rigRetry
+	r.c.timeouts.latency.Restart(20 * rigRetry)
 	first := r.values()
 	r.session(0, paxos.StatusNoRoom, 0, 0)
 	r.step()

@@ -32,7 +32,7 @@ func (c *Client) Submit(s int, value []byte) bool {
 	e.unanswered++
 	c.unanswered++
 	if c.unanswered == 1 {
-		c.noReplySince = c.now
+		c.retries.noReplySince = c.now
 	}
 	c.Counters.Submitted++
 	if c.cfg.Pool.Takes(len(value)) && c.cfg.Pool.HasSpare() && e.generation != 0 {
@@ -79,29 +79,35 @@ func (c *Client) send(e *session, p *pendingValue) {
 	c.appendValue(v)
 }
 
+// openBatch is the Submit that takes the values of this step.
+type openBatch struct {
+	bytes []byte      // in the outbox or the pool
+	size  int         // in use
+	last  paxos.Value // without its data
+}
+
 // appendValue writes a value into the open batch. The next sequence of the same session has a short
 // form.
 func (c *Client) appendValue(v *paxos.Value) {
-	need := paxos.ValueOverhead + len(v.Data)
-	last := &c.lastValue
-	if c.batchSize > 0 && v.Follows(last) && len(c.batch)-c.batchSize >= need {
-		c.batchSize = wire.PutNext(c.batch, c.batchSize, v.Data)
+	b, last, need := &c.batch, &c.batch.last, paxos.ValueOverhead+len(v.Data)
+	if b.size > 0 && v.Follows(last) && len(b.bytes)-b.size >= need {
+		b.size = wire.PutNext(b.bytes, b.size, v.Data)
 		last.Sequence++
 		return
 	}
-	if len(c.batch)-c.batchSize < need {
+	if len(b.bytes)-b.size < need {
 		c.sendBatch()
 		size := c.oneFrame + paxos.ValueOverhead // leaves space in an Accept for a timestamp
 		if c.cfg.OneValue {
 			size = need
 		}
-		c.batch = c.newBatch(size, len(v.Data))
-		if c.batch == nil {
+		b.bytes = c.newBatch(size, len(v.Data))
+		if b.bytes == nil {
 			c.unsend(v)
 			return
 		}
 	}
-	c.batchSize = wire.PutValue(c.batch, c.batchSize, v)
+	b.size = wire.PutValue(b.bytes, b.size, v)
 	// field by field: a literal would be copied
 	last.Client, last.Sequence, last.Oldest, last.Generation, last.Kind = v.Client, v.Sequence,
 		v.Oldest, v.Generation, v.Kind
@@ -125,9 +131,10 @@ func (c *Client) unsend(v *paxos.Value) {
 }
 
 func (c *Client) sendBatch() {
-	if c.batchSize > 0 {
-		m := c.out.Send(paxos.KindSubmit, c.cfg.Proposers[c.proposer])
-		m.Data, m.Leader = c.batch[:c.batchSize:c.batchSize], c.Learner()
+	b := &c.batch
+	if b.size > 0 {
+		m := c.out.Send(paxos.KindSubmit, c.Proposer())
+		m.Data, m.Leader = b.bytes[:b.size:b.size], c.Learner()
 	}
-	c.batch, c.batchSize = nil, 0
+	b.bytes, b.size = nil, 0
 }

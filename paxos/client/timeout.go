@@ -6,17 +6,21 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/rtt"
 )
 
 // timeouts says how long the client waits for answers. Config.Retry is the lower bound. The links'
 // timeouts give an estimate before the first answer. The measured latency of values also covers
 // queues, disks, and the leader's own links.
 type timeouts struct {
-	path    paxos.Time // timeout of the links on a value's path
-	repair  paxos.Time // the same if one of them retransmits lost frames; else 0
-	latency paxos.Time // smoothed, of values that were sent once; 0: not measured
-	backoff uint       // doublings since the last sample (RFC 6298, section 5)
-	expired paxos.Time // when a retry was due last
+	path    paxos.Time    // timeout of the links on a value's path
+	repair  paxos.Time    // the same if one of them retransmits lost frames; else 0
+	latency rtt.Estimator // of values that were sent once
+	backoff uint          // doublings since the last sample (RFC 6298, section 5)
+	expired paxos.Time    // when a retry was due last
+
+	answeredAt paxos.Time // time of the last answer to a value that was not retransmitted
+	overtaken  paxos.Time // what was sent up to then should have been answered
 }
 
 const (
@@ -28,7 +32,7 @@ const (
 // plausible caps a link's timeout by the latency of values. A stall inflates the timeout for a long
 // time, since a quiet link is seldom measured.
 func (t *timeouts) plausible(d paxos.Time, backoff uint) paxos.Time {
-	return min(d, cmp.Or(8*t.latency<<backoff, d), maxPathNs)
+	return min(d, cmp.Or(8*t.latency.Smoothed()<<backoff, d), maxPathNs)
 }
 
 // readLinks updates the timeouts from the links to the proposer and the learner.
@@ -52,25 +56,22 @@ func (c *Client) link(to paxos.NodeID) *link.State { return c.cfg.Links.Of(uint1
 // quorumLink returns the link to the replica that completes a majority.
 func (c *Client) quorumLink() *link.State {
 	answering := make([]*link.State, 0, paxos.MaxNodes)
-	for _, id := range c.cfg.Proposers {
+	for _, id := range c.route.nodes {
 		l := c.link(id)
 		if !l.Silent {
 			answering = append(answering, l)
 		}
 	}
-	if len(answering) <= len(c.cfg.Proposers)/2 {
+	if len(answering) <= len(c.route.nodes)/2 {
 		return c.link(c.Proposer())
 	}
 	slices.SortFunc(answering, func(a, b *link.State) int { return int(a.PTO - b.PTO) })
-	return answering[len(c.cfg.Proposers)/2]
+	return answering[len(c.route.nodes)/2]
 }
 
 // sample records the latency of a value that was sent once.
 func (t *timeouts) sample(latency paxos.Time) {
-	if t.latency == 0 {
-		t.latency = latency
-	}
-	t.latency += (latency - t.latency) / 8
+	t.latency.Add(latency)
 	t.backoff = 0
 }
 
@@ -84,15 +85,15 @@ func (c *Client) baseRetry() paxos.Time {
 func (c *Client) retryAfter() paxos.Time {
 	t := &c.timeouts
 	limit := max(c.cfg.Retry<<maxDoublings, 2*t.path)
-	return min(max(c.baseRetry(), 2*t.latency)<<t.backoff, limit)
+	return min(max(c.baseRetry(), 2*t.latency.Smoothed())<<t.backoff, limit)
 }
 
 // overdue returns the send time up to which values must be retried now. While answers arrive, a
 // value counts as queued, not lost, until a later value is answered (RFC 6298, section 5.3).
 func (c *Client) overdue() paxos.Time {
 	until := c.now - c.retryAfter()
-	if c.answeredAt > until {
-		return min(until, c.overtaken-1)
+	if c.timeouts.answeredAt > until {
+		return min(until, c.timeouts.overtaken-1)
 	}
 	return until
 }
@@ -101,8 +102,8 @@ func (c *Client) overdue() paxos.Time {
 // nodes.
 func (c *Client) expire() {
 	t := &c.timeouts
-	if t.expired > c.noReplySince && c.now-c.noReplySince >= 3*c.baseRetry() &&
-		c.now >= c.nextSwitch {
+	if t.expired > c.retries.noReplySince && c.now-c.retries.noReplySince >= 3*c.baseRetry() &&
+		c.now >= c.retries.nextSwitch {
 		c.tryOthers()
 	}
 	t.expired, t.backoff = c.now, min(t.backoff+1, maxBackoff)
@@ -115,5 +116,5 @@ func (c *Client) learnerTimeout() paxos.Time {
 	if l.RTT > 0 {
 		return max(c.cfg.Retry, c.timeouts.plausible(l.FarPTO(), c.timeouts.backoff))
 	}
-	return c.cfg.Retry << min(c.unanswering/len(c.cfg.Learners), maxDoublings)
+	return c.cfg.Retry << min(c.lease.unanswering/len(c.lease.nodes), maxDoublings)
 }

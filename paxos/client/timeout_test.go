@@ -60,15 +60,16 @@ func TestTimesFollowTheLinks(t *testing.T) {
 // Without measured links the back-off lasts until a value that was sent once is answered.
 func TestBackoffEndsWithASample(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Proposers, c.Learners = c.Proposers[:1], c.Learners[:1] })
-	if n := r.write(farTrip); n != 4 || r.c.timeouts.latency != 0 {
-		t.Fatalf("resent %d times, want 4; latency %d, want no sample", n, r.c.timeouts.latency)
+	if n := r.write(farTrip); n != 4 || r.c.timeouts.latency.Smoothed() != 0 {
+		t.Fatalf("resent %d times, want 4; latency %d, want no sample", n,
+			r.c.timeouts.latency.Smoothed())
 	}
 	r.after(rigRetry)
 	r.step("lost")
 	if n := r.write(15 * rigRetry); n != 0 {
 		t.Errorf("%d retries in the back-off", n)
 	}
-	if r.c.timeouts.backoff != 0 || r.c.timeouts.latency != 15*rigRetry {
+	if r.c.timeouts.backoff != 0 || r.c.timeouts.latency.Smoothed() != 15*rigRetry {
 		t.Errorf("after a sample: %+v", r.c.timeouts)
 	}
 }

@@ -36,7 +36,7 @@ func (c *Client) submitLong(e *session, p *pendingValue, value []byte) {
 	c.send(e, p)
 	c.submitting = nil
 	if p.sends == 1 {
-		p.ref = c.cfg.Pool.Hold(c.batch[c.batchSize-p.length:])
+		p.ref = c.cfg.Pool.Hold(c.batch.bytes[c.batch.size-p.length:])
 	}
 	if p.ref == 0 {
 		copy(c.cell(e, p.sequence), value)

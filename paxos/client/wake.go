@@ -11,15 +11,16 @@ func (c *Client) wakeDue() paxos.Time {
 	if c.cfg.LeaderTimeout == 0 || c.unanswered+c.opensPending == 0 {
 		return never
 	}
-	return max(c.noReplySince+c.cfg.Retry, c.nextWake)
+	return max(c.retries.noReplySince+c.cfg.Retry, c.retries.nextWake)
 }
 
 func (c *Client) wakeFollowers() {
 	if c.now < c.wakeDue() {
 		return
 	}
-	c.nextWake = c.now + max(c.baseRetry(), min(c.now-c.noReplySince, c.retryAfter()))
-	for _, id := range c.cfg.Proposers {
+	waited := c.now - c.retries.noReplySince
+	c.retries.nextWake = c.now + max(c.baseRetry(), min(waited, c.retryAfter()))
+	for _, id := range c.route.nodes {
 		if id != c.Proposer() {
 			c.out.Send(paxos.KindSubmit, id).Leader = c.Learner()
 		}

@@ -44,11 +44,16 @@ func (r *Random) Below(n uint64) uint64 {
 	if n == 0 {
 		return 0
 	}
+	return r.Next() % n
+}
+
+// Next returns 64 random bits.
+func (r *Random) Next() uint64 {
 	*r += 0x9e3779b97f4a7c15
 	z := uint64(*r)
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return (z ^ z>>31) % n
+	return z ^ z>>31
 }
 
 // Index maps a node id to its position in a role's list, or to -1.
