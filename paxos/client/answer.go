@@ -95,7 +95,7 @@ func (c *Client) answer(s int, sequence uint64, status paxos.Status) {
 		c.sample = sample{p.sent, int(p.weight), c.sample.total + int(p.weight)}
 	}
 	if p.length <= c.oneFrame {
-		c.flights.answered(c.now, p)
+		c.flights.answered(p)
 	}
 	c.finish(s, p, status)
 }

@@ -1,9 +1,6 @@
 package client
 
-import (
-	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/rtt"
-)
+import "wirepaxos/paxos"
 
 // The client finds lost values long before the retry time. Learners answer mostly in the order in
 // which values were sent. So a value is resent if a later one is answered and its own answer does
@@ -28,9 +25,8 @@ type flight struct {
 // flights holds the transmissions whose values may be unanswered, in order. If the ring is full,
 // the oldest is dropped, and only the retry timer (Client.scan) resends its value.
 type flights struct {
-	ring       []flight // a power of two
-	head, tail uint64   // ring[tail:head] is in use
-	roundTrip  rtt.Estimator
+	ring       []flight   // a power of two
+	head, tail uint64     // ring[tail:head] is in use
 	newest     paxos.Time // send time of the latest value answered without retransmission
 	due        paxos.Time // when to look next
 	probed     paxos.Time // the last probe
@@ -54,14 +50,12 @@ func (f *flights) add(sent paxos.Time, session int32, sequence uint64) {
 	f.head++
 }
 
-// answered records an answer. It samples the round trip only if the value was sent once.
-func (f *flights) answered(now paxos.Time, p *pendingValue) {
+// answered records an answer. Only a value that was sent once tells which ones it overtook.
+func (f *flights) answered(p *pendingValue) {
 	f.allowed++
-	if p.sends != 1 {
-		return
+	if p.sends == 1 {
+		f.newest, f.probes = max(f.newest, p.sent), 0
 	}
-	f.roundTrip.Add(now - p.sent)
-	f.newest, f.probes = max(f.newest, p.sent), 0
 }
 
 // oldestFlight returns the unanswered value that was sent first, or nil.
@@ -82,7 +76,7 @@ func (c *Client) oldestFlight() (e *session, p *pendingValue) {
 // sendLost resends values that were probably lost, or whose answers were.
 func (c *Client) sendLost() {
 	const maxCount = 64
-	f, repair, roundTrip := &c.flights, c.timeouts.repair, c.flights.roundTrip.Smoothed()
+	f, repair, roundTrip := &c.flights, c.timeouts.repair, c.timeouts.latency.Smoothed()
 	f.due = never
 	f.allowed = min(f.allowed, maxCount)
 	for range maxCount {
