@@ -131,7 +131,7 @@ zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 215 MB of pac
 
 .PHONY: mutants
 mutants: ## break the protocol in each known way and check that the simulator notices
-	$(GO) run ./tools/mutants $(MUTANTFLAGS)
+	GOFLAGS="$$($(GO) env GOFLAGS) -trimpath" $(GO) run ./tools/mutants $(MUTANTFLAGS)
 
 .PHONY: bench
 bench: build ## run every benchmark briefly and draw the results in MEASURED (out/measured)

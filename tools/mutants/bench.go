@@ -21,13 +21,15 @@ const simulator = "./tools/mutants/seeds"
 type bench struct {
 	dir     string // for all files that it writes
 	timeout time.Duration
+
+	unchanged string // the simulator without a mutant
 }
 
 // outcome is what the simulator found in the seeds of a mutant.
 type outcome struct {
 	caughtBy string // a checker, "panic", or a test; "": the mutant survived
 	profile  string // the last that ran; "": a test ran
-	seed     uint64 // that failed
+	seed     int    // the last that ran
 	seeds    int    // that ran
 	took     time.Duration
 	timedOut bool
@@ -48,43 +50,22 @@ func (o *outcome) String() string {
 	return fmt.Sprintf("SURVIVED %d seeds, %.0f s", o.seeds, o.took.Seconds())
 }
 
-// runUnchanged checks that the program itself passes as many seeds as any mutant gets, and the
-// tests that mutants name.
-func (b *bench) runUnchanged(ctx context.Context, all []mutant, workers int) error {
-	seeds := map[string]int{}
-	var profiles []string
-	for _, m := range all {
-		if m.test.name != "" {
-			o, err := b.runTest(ctx, m.test)
-			if err == nil && o.caughtBy != "" {
-				err = fmt.Errorf("the unchanged program fails first: %s", o.caughtBy)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		for _, p := range m.profiles {
-			if seeds[p] == 0 {
-				profiles = append(profiles, p)
-			}
-			seeds[p] = max(seeds[p], m.seeds)
-		}
+// judge runs a mutant. What catches it counts only if the unchanged program passes there.
+func (b *bench) judge(ctx context.Context, m *mutant) (outcome, error) {
+	o, err := b.runMutant(ctx, m)
+	if err != nil || o.caughtBy == "" {
+		return o, err
 	}
-	binary := filepath.Join(b.dir, "wirepaxos")
-	if err := build(ctx, "-o", binary, simulator); err != nil {
-		return err
+	var control outcome
+	if m.test.name != "" {
+		control, err = b.runTest(ctx, m.test)
+	} else {
+		control, err = b.simulate(ctx, b.unchanged, o.profile, o.seed, o.seed)
 	}
-	return parallel(workers, len(profiles), func(i int) error {
-		o, err := b.simulate(ctx, binary, profiles[i], seeds[profiles[i]])
-		if err == nil && (o.caughtBy != "" || o.timedOut) {
-			err = fmt.Errorf("the unchanged program fails first: profile %s, seed %d: %s (timed out: %v)",
-				o.profile, o.seed, o.caughtBy, o.timedOut)
-		}
-		if err == nil {
-			fmt.Printf("the unchanged program passes %d seeds of %s\n", o.seeds, o.profile)
-		}
-		return err
-	})
+	if err == nil && (control.caughtBy != "" || control.timedOut) {
+		err = fmt.Errorf("mutant %s: the unchanged program fails too: %v", m.name, &control)
+	}
+	return o, err
 }
 
 // runMutant builds a mutant and runs its profiles in turn until one catches it.
@@ -102,7 +83,7 @@ func (b *bench) runMutant(ctx context.Context, m *mutant) (total outcome, err er
 		return total, fmt.Errorf("mutant %s: %w", m.name, err)
 	}
 	for _, profile := range m.profiles {
-		o, err := b.simulate(ctx, binary, profile, m.seeds)
+		o, err := b.simulate(ctx, binary, profile, 1, m.seeds)
 		o.seeds, o.took = o.seeds+total.seeds, o.took+total.took
 		total = o
 		if err != nil || o.caughtBy != "" {
@@ -182,46 +163,30 @@ func build(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// simulate runs seeds of a profile until one fails.
+// simulate runs the seeds first to last of a profile, until one fails.
 func (b *bench) simulate(ctx context.Context, binary, profile string,
-	seeds int) (o outcome, err error) {
+	first, last int) (o outcome, err error) {
 	start := time.Now()
 	limited, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	report := binary + "-" + profile + ".json"
-	cmd := exec.CommandContext(limited, binary, "--profile", profile, "--seeds", fmt.Sprint(seeds),
-		"--json", report)
+	cmd := exec.CommandContext(limited, binary, "-profile", profile, "-first", fmt.Sprint(first),
+		"-last", fmt.Sprint(last))
 	cmd.Env = append(os.Environ(), "GOGC=400")
 	text, failure := cmd.CombinedOutput()
-	o = outcome{profile: profile, took: time.Since(start)}
-	switch {
-	case ctx.Err() != nil:
-		return o, ctx.Err()
-	case limited.Err() != nil:
-		o.timedOut = true
-		return o, nil
-	case failure != nil && (bytes.Contains(text, []byte("panic:")) ||
-		bytes.Contains(text, []byte("fatal error:"))):
-		o.caughtBy = "panic"
-		return o, nil
-	}
-	var result struct { // of `wirepaxos sim --json`
-		Seeds  int
-		Failed []struct {
-			Seed      uint64
-			Violation struct{ Rule string }
+	o = outcome{profile: profile, took: time.Since(start), timedOut: limited.Err() != nil}
+	for line := range strings.Lines(string(text)) {
+		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		switch word {
+		case "seed":
+			o.seed, o.seeds = first+o.seeds, o.seeds+1
+		case "failed":
+			o.caughtBy = rest
+		case "panic:", "fatal":
+			o.caughtBy = "panic"
 		}
 	}
-	content, err := os.ReadFile(report)
-	if err == nil {
-		err = json.Unmarshal(content, &result)
+	if !o.timedOut && (failure == nil) != (o.caughtBy == "") {
+		return o, fmt.Errorf("%v gives no result (%v)\n%s", cmd, failure, text)
 	}
-	if err != nil || (failure == nil) != (len(result.Failed) == 0) {
-		return o, fmt.Errorf("%v gives no result (%v, %v)\n%s", cmd, failure, err, text)
-	}
-	o.seeds = result.Seeds
-	if len(result.Failed) > 0 {
-		o.seed, o.caughtBy = result.Failed[0].Seed, result.Failed[0].Violation.Rule
-	}
-	return o, nil
+	return o, ctx.Err()
 }

@@ -4,8 +4,8 @@
 // A mutant is a file in the directory "wrong" that describes a bug and the lines to replace. It is
 // built with `go build -overlay`, so the source stays as it is, and runs seeds of its profiles
 // until one fails. If none does, the mutant has survived: the simulator is missing a fault or a
-// checker. The unchanged program must pass as many seeds first. A mutant whose case the simulator
-// cannot reach names a test that must fail.
+// checker. A mutant whose case the simulator cannot reach names a test that must fail. The
+// unchanged program must pass the seed or test that has caught a mutant.
 //
 // The last line is "N caught, N survived". The exit status is 1 if a mutant survived, and 2 after
 // any other error.
@@ -13,11 +13,14 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +33,8 @@ const folder = "tools/mutants/wrong"
 
 type options struct {
 	only      string
+	sample    int
+	seed      string
 	buildOnly bool
 	workers   int
 	timeout   time.Duration
@@ -38,6 +43,8 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.only, "only", "", "run only these mutants: names separated by commas")
+	flag.IntVar(&o.sample, "sample", 0, "run only so many mutants, which -seed selects")
+	flag.StringVar(&o.seed, "seed", "", "any text, such as a commit")
 	flag.BoolVar(&o.buildOnly, "build", false, "only check that the mutants build")
 	flag.IntVar(&o.workers, "workers", 2, "mutants to run at once")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute,
@@ -71,12 +78,15 @@ func run(ctx context.Context, o options) (survived int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if o.sample > 0 {
+		all = sample(all, o.sample, o.seed)
+	}
 	dir, err := os.MkdirTemp("", "mutants")
 	if err != nil {
 		return 0, err
 	}
 	defer os.RemoveAll(dir)
-	b := &bench{dir: dir, timeout: o.timeout}
+	b := &bench{dir: dir, timeout: o.timeout, unchanged: filepath.Join(dir, "unchanged")}
 	if o.buildOnly {
 		err := parallel(o.workers, len(all), func(i int) error { return b.check(ctx, &all[i]) })
 		if err == nil {
@@ -89,12 +99,12 @@ func run(ctx context.Context, o options) (survived int, err error) {
 			return 0, err
 		}
 	}
-	if err := b.runUnchanged(ctx, all, o.workers); err != nil {
+	if err := build(ctx, "-o", b.unchanged, simulator); err != nil {
 		return 0, err
 	}
 	outcomes := make([]outcome, len(all))
 	err = parallel(o.workers, len(all), func(i int) (err error) {
-		outcomes[i], err = b.runMutant(ctx, &all[i])
+		outcomes[i], err = b.judge(ctx, &all[i])
 		if err == nil {
 			fmt.Printf("%-32s %v\n", all[i].name, &outcomes[i])
 		}
@@ -127,6 +137,14 @@ func choose(all []mutant, only string) ([]mutant, error) {
 		chosen = append(chosen, all[i])
 	}
 	return chosen, nil
+}
+
+// sample returns n mutants, the same ones for the same seed.
+func sample(all []mutant, n int, seed string) []mutant {
+	all = slices.Clone(all)
+	random := rand.New(rand.NewChaCha8(sha256.Sum256([]byte(seed))))
+	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all[:min(n, len(all))]
 }
 
 // parallel calls do with 0 to n-1, on at most workers goroutines, and returns all errors.

@@ -1,11 +1,13 @@
 // Command seeds is the part of `wirepaxos sim` that mutants need. It builds in a fraction of the
 // time, which matters because each mutant is built separately.
+//
+// It prints "seed N" before each seed, so that a panic has one too, and "failed RULE" after the
+// first that fails.
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"flag"
+	"fmt"
 	"log"
 	"os"
 
@@ -14,23 +16,18 @@ import (
 
 func main() {
 	name := flag.String("profile", "chaos", "kinds of faults")
-	seeds := flag.Uint64("seeds", 1, "number of seeds, counted up from 1")
-	path := flag.String("json", "", "file to write the results to")
+	first := flag.Uint64("first", 1, "the first seed")
+	last := flag.Uint64("last", 1, "the last seed")
 	flag.Parse()
 	profile, err := sim.FindProfile(*name)
 	if err != nil {
 		log.Fatal(err)
 	}
-	run := sim.Seeds{Profile: profile, First: 1, N: *seeds, Failures: os.Stdout}
-	report := run.Run(context.Background())
-	text, err := json.Marshal(report)
-	if err == nil {
-		err = os.WriteFile(*path, text, 0o600)
-	}
-	if err != nil {
-		log.Fatal(err)
-	}
-	if len(report.Failed) > 0 {
-		os.Exit(1)
+	for seed := *first; seed <= *last; seed++ {
+		fmt.Println("seed", seed)
+		if v := sim.Run(sim.Config{Seed: seed, Profile: profile}).Violation; v != nil {
+			fmt.Println("failed", v.Rule)
+			os.Exit(1)
+		}
 	}
 }
