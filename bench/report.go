@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/atomicfile"
 )
 
 // Report holds the results of a run. Scripts read it as JSON, so fields may be added but never
@@ -251,7 +251,7 @@ func writeHgrm(path string, h *hdrhistogram.Histogram) error {
 
 // writeAtomically writes a new file and renames it, so that a reader sees the old or the new one.
 // It writes directly to what is no regular file, such as a pipe.
-func writeAtomically(path string, write func(io.Writer) error) (err error) {
+func writeAtomically(path string, write func(io.Writer) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
@@ -260,25 +260,8 @@ func writeAtomically(path string, write func(io.Writer) error) (err error) {
 		defer f.Close()
 		return write(f)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
+	if err := atomicfile.Replace(path, 0o644, atomicfile.Unique, write); err != nil {
 		return fmt.Errorf("bench: cannot write %s: %w", path, err)
 	}
-	defer func() {
-		if err != nil {
-			f.Close()
-			os.Remove(f.Name())
-			err = fmt.Errorf("bench: cannot write %s: %w", path, err)
-		}
-	}()
-	if err := write(f); err != nil {
-		return err
-	}
-	if err := f.Chmod(0o644); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return nil
 }

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/atomicfile"
+	"wirepaxos/internal/eintr"
 )
 
 // stateDir holds a file for each lab. It is under /run, since a reboot removes the labs too.
@@ -80,12 +83,7 @@ func locked(fn func() error) error {
 		return fmt.Errorf("directory of labs: %w", err)
 	}
 	defer func() { _ = dir.Close() }() // unlocks
-	for {
-		err = unix.Flock(int(dir.Fd()), unix.LOCK_EX)
-		if !errors.Is(err, unix.EINTR) {
-			break
-		}
-	}
+	err = eintr.Retry(func() error { return unix.Flock(int(dir.Fd()), unix.LOCK_EX) })
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", stateDir, err)
 	}
@@ -115,14 +113,8 @@ func (s *state) write() error {
 	if err != nil {
 		return fmt.Errorf("lab %s: state: %w", s.Name, err)
 	}
-	temporary := statePath(s.Name) + ".new"
-	if err := os.WriteFile(temporary, append(raw, '\n'), 0o644); err != nil {
-		return errors.Join(fmt.Errorf("lab %s: write its state: %w", s.Name, err),
-			removeFile(temporary))
-	}
-	if err := os.Rename(temporary, statePath(s.Name)); err != nil {
-		return errors.Join(fmt.Errorf("lab %s: write its state: %w", s.Name, err),
-			removeFile(temporary))
+	if err := atomicfile.Write(statePath(s.Name), 0o644, 0, append(raw, '\n')); err != nil {
+		return fmt.Errorf("lab %s: write its state: %w", s.Name, err)
 	}
 	return nil
 }

@@ -7,10 +7,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/atomicfile"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -94,33 +94,13 @@ func (s *sessionFile) keep(changes uint64, ids []client.SessionID) error {
 		}
 		fmt.Fprintln(&b, id)
 	}
-	if err := s.replace(b.Bytes()); err != nil {
+	if err := atomicfile.Write(s.path, 0o600, atomicfile.Durable, b.Bytes()); err != nil {
 		return fmt.Errorf(
 			"--session-file %s: %w: the sessions cannot be resumed later, name a file that can be written",
 			s.path, err)
 	}
 	s.seen = changes
 	return nil
-}
-
-func (s *sessionFile) replace(content []byte) error {
-	file, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	err = errors.Join(err, file.Sync(), file.Close())
-	if err == nil {
-		err = os.Rename(file.Name(), s.path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	dir, err := os.Open(filepath.Dir(s.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // advice says what to do about a session that was lost.

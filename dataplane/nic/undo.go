@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/atomicfile"
 )
 
 // undoLog holds the settings that one interface had before we changed them.
@@ -108,7 +109,8 @@ func (d Dirs) writeUndoLog(u *undoLog) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(path, append(text, '\n')); err != nil {
+	err = atomicfile.Write(path, 0o644, atomicfile.Unique|atomicfile.Durable, append(text, '\n'))
+	if err != nil {
 		return fmt.Errorf("save the old settings: %w", err)
 	}
 	return nil
@@ -119,27 +121,4 @@ func removeFile(path string) error {
 		return fmt.Errorf("remove the old settings: %w", err)
 	}
 	return nil
-}
-
-// replaceFile replaces a file as a whole. When it returns, the new one survives a crash of the
-// machine.
-func replaceFile(path string, text []byte) error {
-	folder, name := filepath.Split(path)
-	f, err := os.CreateTemp(folder, name+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	d, err := os.Open(folder)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

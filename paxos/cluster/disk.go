@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/atomicfile"
 	"wirepaxos/paxos/internal/paced"
 )
 
@@ -92,14 +93,7 @@ func (d hostDisk) unlink(path string, do func() error) error {
 	return paced.Unlink(path, do, func() error { return d.SyncDir(filepath.Dir(path)) })
 }
 
-func (hostDisk) SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func (hostDisk) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 // lockFile opens and locks path for this process. The lock (flock(2)) ends with the process, also
 // after kill -9. No child inherits it.

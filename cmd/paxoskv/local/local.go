@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/atomicfile"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -106,10 +107,10 @@ func (l *local) run(ctx context.Context, ready func(serving []Replica)) error {
 		return err
 	}
 	if l.JSON != "" {
-		if err := os.WriteFile(l.JSON+".new", nil, 0o644); err != nil {
+		if err := os.WriteFile(l.JSON+atomicfile.Suffix, nil, 0o644); err != nil {
 			return fmt.Errorf("--json: %w", err)
 		}
-		remove := func() { _, _ = os.Remove(l.JSON), os.Remove(l.JSON+".new") }
+		remove := func() { _, _ = os.Remove(l.JSON), os.Remove(l.JSON+atomicfile.Suffix) }
 		remove() // what a killed run has left
 		defer remove()
 	}

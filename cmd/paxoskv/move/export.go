@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"wirepaxos/cmd/paxoskv/rdb"
+	"wirepaxos/internal/atomicfile"
 )
 
 // Export says what to export.
@@ -41,8 +42,9 @@ func (e Export) Run(ctx context.Context) error {
 		return fmt.Errorf("%s is no regular file: name one, or - for standard output", e.File)
 	}
 	var keys, size int64
-	err := replace(path, func(out io.Writer) (err error) {
-		keys, size, err = e.fetch(ctx, out, &p)
+	const flags = atomicfile.Unique | atomicfile.SyncData
+	err := atomicfile.Replace(path, 0o600, flags, func(file io.Writer) (err error) {
+		keys, size, err = e.copyTo(ctx, file, &p)
 		return err
 	})
 	if failed := (*fs.PathError)(nil); errors.As(err, &failed) && failed.Op != "open" {
@@ -54,7 +56,7 @@ func (e Export) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s was not written: %w", e.File, err)
 	}
-	if err := syncDirectory(filepath.Dir(path)); err != nil {
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("%s was written, but may not survive a power failure: %w", e.File, err)
 	}
 	p.printf("done: %s has %s in %s, after %s", e.File, count(keys, "key"), megabytes(size),
@@ -62,15 +64,22 @@ func (e Export) Run(ctx context.Context) error {
 	return nil
 }
 
+// copyTo is fetch through a buffer.
+func (e Export) copyTo(ctx context.Context, w io.Writer, p *progress) (int64, int64, error) {
+	out := bufio.NewWriterSize(w, batchBytes)
+	keys, size, err := e.fetch(ctx, out, p)
+	if err != nil {
+		return 0, 0, err
+	}
+	return keys, size, out.Flush()
+}
+
 func (e Export) toStdout(ctx context.Context, p *progress) error {
 	if isTerminal(os.Stdout) {
 		return errors.New("standard output is a terminal: redirect it, or name a file")
 	}
-	out := bufio.NewWriterSize(os.Stdout, batchBytes)
-	keys, size, err := e.fetch(ctx, out, p)
-	if err == nil {
-		err = out.Flush()
-	} else if ctx.Err() != nil {
+	keys, size, err := e.copyTo(ctx, os.Stdout, p)
+	if err != nil && ctx.Err() != nil {
 		err = errInterrupted
 	}
 	if err != nil {
@@ -79,36 +88,6 @@ func (e Export) toStdout(ctx context.Context, p *progress) error {
 	p.printf("done: %s in %s, after %s", count(keys, "key"), megabytes(size),
 		p.took())
 	return nil
-}
-
-// replace writes a file under another name, and renames it once it is on the disk.
-func replace(path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".partial-")
-	if err != nil {
-		return fmt.Errorf("%s: %w", filepath.Dir(path), errors.Unwrap(err))
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	out := bufio.NewWriterSize(f, batchBytes)
-	if err := write(out); err != nil {
-		return err
-	}
-	if err := out.Flush(); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
-}
-
-func syncDirectory(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }
 
 // fetch asks for the state as redis-cli --rdb does, and reads each key while it copies the file.
