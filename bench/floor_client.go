@@ -10,6 +10,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 // FloorSystem is the Config.System of the floor, the no-protocol baseline (floor_wire.go).
@@ -122,10 +123,10 @@ func (c *FloorClient) query(now int64) {
 			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // a query's kind is one less
 		}
 	case c.awaited == floorAnswer:
-		c.awaited, c.cpuNs, c.heard = floorAck, processCPUNs(), now
+		c.awaited, c.cpuNs, c.heard = floorAck, sys.ProcessCPUNs(), now
 		c.from, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
 	default:
-		c.awaited, c.cpuNs = 0, processCPUNs()-c.cpuNs
+		c.awaited, c.cpuNs = 0, sys.ProcessCPUNs()-c.cpuNs
 		c.done()
 	}
 }

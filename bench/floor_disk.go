@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"sync/atomic"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/wal"
 )
 
@@ -20,7 +20,6 @@ const floorSegment, floorMaxWrite = 16 << 20, 1 << 20
 type floorDisk struct {
 	wanted, written atomic.Int64 // bytes
 	bell            int          // an eventfd
-	rung            uint64       // 1, to write to it
 	base, acked     int64        // wanted when the run began; of the run
 }
 
@@ -31,7 +30,7 @@ func (r *FloorReplica) Durable(dir string, wake func()) (end func() error, err e
 	if err != nil {
 		return nil, fmt.Errorf("--state-dir: %w", err)
 	}
-	d, ended := &floorDisk{rung: 1}, make(chan error, 1)
+	d, ended := &floorDisk{}, make(chan error, 1)
 	files, err := wal.OpenDir(dir, "floor", floorSegment)
 	if err == nil {
 		err = files.Create(1)
@@ -50,12 +49,10 @@ func (r *FloorReplica) Durable(dir string, wake func()) (end func() error, err e
 	}, nil
 }
 
-// want asks for a total of n bytes, or with -1 for the end. The loop may not enter the scheduler,
-// so the system call is a raw one. The kernel only reads d.rung during the call.
+// want asks for a total of n bytes, or with -1 for the end.
 func (d *floorDisk) want(n int64) {
 	if d.wanted.Swap(n) != n {
-		_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(d.bell),
-			uintptr(unsafe.Pointer(&d.rung)), 8)
+		sys.Ring(d.bell)
 	}
 }
 

@@ -3,9 +3,8 @@ package bench
 import (
 	"math"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 // FloorReplica is a replica of the no-protocol baseline. It serves the client that queried it last.
@@ -91,7 +90,7 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 	if h.kind == floorLastQuery {
 		kind, r.doneAt = floorLastAnswer, now+10*floorRetryNs // the answer may get lost
 	}
-	r.port.send(f.Peer, floorHeader{kind: kind, offset: r.received, extra: processCPUNs()})
+	r.port.send(f.Peer, floorHeader{kind: kind, offset: r.received, extra: sys.ProcessCPUNs()})
 }
 
 func (r *FloorReplica) take(h floorHeader) {
@@ -114,10 +113,4 @@ func (r *FloorReplica) Deadline() int64 {
 		}
 	}
 	return r.doneAt
-}
-
-func processCPUNs() int64 {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // every Linux has this clock
-	return t.Nano()
 }

@@ -8,8 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/host"
 )
 
@@ -66,11 +65,7 @@ func StealSince(from CPUTimes) float64 {
 // ReadMachine asks the kernel and the binary. Fields that they do not know stay empty.
 func ReadMachine() Machine {
 	m := Machine{CPU: cpuModel(), CPUs: runtime.NumCPU(), Go: runtime.Version(),
-		Governor: governor("/sys/devices/system/cpu")}
-	var name unix.Utsname
-	if unix.Uname(&name) == nil {
-		m.Kernel = unix.ByteSliceToString(name.Release[:])
-	}
+		Governor: governor("/sys/devices/system/cpu"), Kernel: sys.KernelRelease()}
 	m.Version, m.Commit = ReadBuild()
 	return m
 }

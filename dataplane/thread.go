@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 // ownThread is the OS thread that a loop is locked to, except while it idles in Go's netpoller.
@@ -15,14 +17,8 @@ type ownThread struct {
 	gaps  gapTracker
 	slack int // timer slack before take, in ns
 
-	sliceNs uint64         // time slice to request; while held, the slice to restore; 0: none
-	attr    unix.SchedAttr // here, so that take allocates nothing
+	slice sys.Slice // to request; while held, the one to restore; 0 ns: none
 }
-
-// shortSliceNs is the shortest time slice that Linux grants. From 6.12 on, a thread that wakes up
-// preempts one with a longer slice, without getting a larger CPU share. That needs no privilege.
-// Older kernels ignore it.
-const shortSliceNs = 100_000
 
 // take locks the calling goroutine to its thread. It turns timer slack off, which would delay every
 // deadline of a sleeping loop by up to 50 µs: paced frames, retries, open-loop load.
@@ -42,15 +38,9 @@ func (t *ownThread) leave() {
 	runtime.UnlockOSThread()
 }
 
-// swapSlice swaps sliceNs with the calling thread's slice. If the kernel refuses, both stay.
 func (t *ownThread) swapSlice() {
-	if t.sliceNs == 0 || !readSchedAttr(&t.attr) || t.attr.Policy != unix.SCHED_NORMAL {
-		return
-	}
-	former := t.attr.Runtime
-	t.attr.Runtime = t.sliceNs
-	if unix.SchedSetAttr(0, &t.attr, 0) == nil {
-		t.sliceNs = former
+	if t.slice.Ns != 0 {
+		t.slice.Swap()
 	}
 }
 

@@ -5,24 +5,26 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 func TestSliceOfALoop(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	read := func() unix.SchedAttr {
-		var attr unix.SchedAttr
-		if !readSchedAttr(&attr) || attr.Policy != unix.SCHED_NORMAL || attr.Runtime == 0 {
+		attr, err := unix.SchedGetAttr(0, 0)
+		if err != nil || attr.Policy != unix.SCHED_NORMAL || attr.Runtime == 0 {
 			t.Skip("this thread has no time slice of its own: that needs Linux 6.12")
 		}
-		return attr
+		return *attr
 	}
 	before := read()
 	for _, c := range []struct {
 		cfg  LoopConfig
 		want uint64
 	}{
-		{LoopConfig{Idle: IdleBlock}, shortSliceNs},
+		{LoopConfig{Idle: IdleBlock}, sys.ShortSliceNs},
 		{LoopConfig{Idle: IdleBlock, FDs: []int{0}}, before.Runtime},
 		{LoopConfig{Idle: IdleSpin}, before.Runtime},
 	} {

@@ -78,11 +78,3 @@ func openSchedstat() int {
 		uintptr(unsafe.Pointer(unsafe.StringData(path))), unix.O_RDONLY|unix.O_CLOEXEC)
 	return int(fd)
 }
-
-// readSchedAttr is unix.SchedGetAttr for the calling thread, without an allocation. The kernel
-// writes no more than the size that it is told.
-func readSchedAttr(attr *unix.SchedAttr) (ok bool) {
-	_, _, errno := syscall.RawSyscall6(unix.SYS_SCHED_GETATTR, 0, uintptr(unsafe.Pointer(attr)),
-		unix.SizeofSchedAttr, 0, 0, 0)
-	return errno == 0
-}

@@ -122,7 +122,7 @@ func (s *delayServer) wait() bool {
 	}
 	var timeout *unix.Timespec
 	if due, ok := s.held.Next(); ok {
-		timeout = new(unix.NsecToTimespec(max(0, due-monotonicNs())))
+		timeout = new(unix.NsecToTimespec(max(0, due-dataplane.Now())))
 	}
 	_, _ = unix.Ppoll(fds, timeout, nil) // a signal only ends the wait early
 	return fds[0].Revents == 0
@@ -149,7 +149,7 @@ func (s *delayServer) advance() {
 	if err != nil {
 		return // the lab is being taken down
 	}
-	before, now := s.released, monotonicNs()
+	before, now := s.released, dataplane.Now() // the XDP program computes due times by this clock
 	for range serverBurst {
 		due, ok := s.held.Next()
 		if !ok || due > now {
@@ -167,14 +167,6 @@ func (s *delayServer) advance() {
 			_ = s.tables.released.Put(uint32(slot), n) // array entries always exist
 		}
 	}
-}
-
-// monotonicNs reads the clock by which the switch's XDP program computes due times.
-func monotonicNs() int64 {
-	var now unix.Timespec
-	// cannot fail: the clock exists and the pointer is good
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
-	return now.Nano()
 }
 
 // send sends a frame to its receivers, except over paths that are cut by now.

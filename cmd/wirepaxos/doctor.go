@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/host"
@@ -107,7 +108,7 @@ func (o *doctorFlags) run() error {
 
 // showsColours reports whether f is a terminal that shows colours (no-color.org).
 func showsColours(f *os.File) bool {
-	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
+	return sys.IsTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
 // need returns the requirements that the flags imply.

@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 )
 
@@ -24,7 +25,7 @@ type loadFlags struct {
 }
 
 // brief reports whether to print a summary. Scripts, which read a pipe, get the full report.
-func (o *loadFlags) brief() bool { return !o.verbose && isTerminal(os.Stdout) }
+func (o *loadFlags) brief() bool { return !o.verbose && sys.IsTerminal(os.Stdout) }
 
 // updates returns the writer for lines of progress.
 func (o *loadFlags) updates() io.Writer {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/sys"
 )
 
 // standardMTU works with native XDP on every driver. Some allow more, such as 3,506 on veth.
@@ -128,7 +129,7 @@ func (n *nic) upperWithProgram() string {
 
 // whyNotNative returns why the driver refused a native program with an error, and what to do.
 func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
-	cause := n.askWhy(prog, rootOf(refused))
+	cause := n.askWhy(prog, sys.KernelError(refused))
 	why := fmt.Sprintf("the driver refuses native XDP (%v)", cause)
 	if _, wordless := cause.(unix.Errno); wordless {
 		why += "; `dmesg` may say more"

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/sys"
 )
 
 // steering holds descriptors of the XDP program on an interface: of its link and its maps.
@@ -56,7 +57,7 @@ func openSteering(n *nic) (*steering, *Error) {
 	case errors.As(err, &known):
 		return nil, known
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
-		return nil, noPrivilege(rootOf(err)) // the library's text advises about locked memory
+		return nil, noPrivilege(sys.KernelError(err))
 	}
 	return nil, fault(ErrProgram, err, "`ip link show dev %s` shows what is attached", n.name)
 }
@@ -96,17 +97,6 @@ func tryOpenSteering(n *nic) (*steering, error) {
 		return s.joined(native), nil
 	}
 	return joinSteering(n, ebpf.ProgramID(id), native)
-}
-
-// rootOf returns the innermost error: the kernel's.
-func rootOf(err error) error {
-	for {
-		inner := errors.Unwrap(err)
-		if inner == nil {
-			return err
-		}
-		err = inner
-	}
 }
 
 // joinSteering opens the program on the interface if it is ours.

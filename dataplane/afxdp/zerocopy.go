@@ -10,6 +10,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/sys"
 )
 
 // The kernel refuses zero-copy in many places with few error numbers. This file finds out what is
@@ -166,13 +167,7 @@ func modeOf(asked string, native, zeroCopy bool) (mode string, refused *Error) {
 }
 
 // kernelRelease returns the release of the running kernel. Tests replace it.
-var kernelRelease = func() string {
-	var u unix.Utsname
-	if unix.Uname(&u) != nil {
-		return ""
-	}
-	return unix.ByteSliceToString(u.Release[:])
-}
+var kernelRelease = sys.KernelRelease
 
 // OlderThan is dataplane.OlderThan.
 func OlderThan(release, than string) bool { return dataplane.OlderThan(release, than) }

@@ -3,7 +3,6 @@
 package doctor
 
 import (
-	"errors"
 	"os"
 	"os/user"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/sys"
 )
 
 // ThisMachine reads the facts of this machine, in the network namespace of the calling thread.
@@ -101,7 +101,7 @@ func tryProgram() error {
 	m, err := ebpf.NewMap(&ebpf.MapSpec{Name: "wirepaxos_try", Type: ebpf.XSKMap, KeySize: 4,
 		ValueSize: 4, MaxEntries: 1})
 	if err != nil {
-		return rootOf(err)
+		return sys.KernelError(err)
 	}
 	defer m.Close()
 	const pass = 2 // XDP_PASS
@@ -110,17 +110,9 @@ func tryProgram() error {
 		Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, pass), asm.Return()},
 	})
 	if err != nil {
-		return rootOf(err)
+		return sys.KernelError(err)
 	}
 	return p.Close()
-}
-
-// rootOf returns the innermost error, the kernel's. The library's text advises about locked memory.
-func rootOf(err error) error {
-	for errors.Unwrap(err) != nil {
-		err = errors.Unwrap(err)
-	}
-	return err
 }
 
 func openDevice(path string) error {

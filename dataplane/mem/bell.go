@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 // bell holds two doorbells: mine, on which this side sleeps, and the peer's. Within a process they
@@ -40,7 +41,7 @@ func newBells() ([2]bell, error) {
 }
 
 // ring wakes the peer. A bell that is full (EAGAIN) wakes it too.
-func (b *bell) ring() { writeRing(b.peers) }
+func (b *bell) ring() { sys.Ring(b.peers) }
 
 // clear drains stale wake-ups.
 func (b *bell) clear() { readRings(b.mine) }

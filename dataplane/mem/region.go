@@ -121,12 +121,6 @@ func heapRegion(l layout) []byte {
 	return region
 }
 
-// writeRing rings a doorbell once. RawSyscall is right because the call never blocks.
-func writeRing(fd int) {
-	one := uint64(1)
-	unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&one)), 8)
-}
-
 // readRings drains pending wake-ups: all from an eventfd, and up to 64 from a FIFO, which never
 // holds more than a few.
 func readRings(fd int) {

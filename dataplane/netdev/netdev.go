@@ -20,7 +20,9 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/dataplane"
 	_ "wirepaxos/internal/linuxonly"
+	"wirepaxos/internal/sys"
 )
 
 // Numbers from include/uapi/linux/netdev.h.
@@ -106,18 +108,7 @@ func HeldQueues(index, queues int) (held []int, err error) {
 
 // TellsHeld reports whether this kernel reports AF_XDP sockets to HeldQueues: 6.15 and later ones
 // do.
-func TellsHeld() bool {
-	var u unix.Utsname
-	if unix.Uname(&u) != nil {
-		return false
-	}
-	var major, minor int
-	if _, err := fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &major,
-		&minor); err != nil {
-		return false
-	}
-	return major > 6 || major == 6 && minor >= 15
-}
+func TellsHeld() bool { return dataplane.OlderThan("6.14", sys.KernelRelease()) }
 
 // Interrupts returns the interrupts of the first queues of an interface, in ascending order, as far
 // as the driver reports them.

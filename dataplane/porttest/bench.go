@@ -6,9 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 // BenchTails compares the CPU time per frame of copying a payload and of attaching it as a
@@ -42,8 +41,7 @@ func BenchTails(b *testing.B, p *Pair, lengths ...int) {
 // which is attached by scatter-gather if attach is set, and copied otherwise.
 func timeBurst(p *Pair, frames []dataplane.Frame, memory []byte, length int, attach bool) int64 {
 	const head = 150
-	var start, end unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &start) // every Linux has this clock
+	start := sys.ThreadCPUNs()
 	port := p.A.(dataplane.Gatherer)
 	frames = frames[:p.A.Alloc(frames)]
 	for i := range frames {
@@ -61,6 +59,5 @@ func timeBurst(p *Pair, frames []dataplane.Frame, memory []byte, length int, att
 		p.B.Free(frames[:n])
 		left -= n
 	}
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &end)
-	return end.Nano() - start.Nano()
+	return sys.ThreadCPUNs() - start
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 // Limits of a cluster file.
@@ -130,7 +131,7 @@ func NewNode(id uint16, roles Roles) Node {
 // New returns a configuration with a random cluster id, defaults, and no nodes.
 func New() *File {
 	f := defaults()
-	f.Cluster, f.SlowLearner = randomID(), SlowAuto
+	f.Cluster, f.SlowLearner = sys.Random(), SlowAuto
 	return f
 }
 

@@ -5,13 +5,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/paxos/crc32c"
 )
 
 // In format 1 each value of the state record is a file, with its key as extension. A number is one
@@ -28,7 +29,7 @@ var counters = []string{keyRounds, keyMarker, keyStarts, keyTicks}
 func (s *State) encode(ending string, value uint64) []byte {
 	line := fmt.Appendf(nil, "wirepaxos %s version=%d %s value=%d", ending,
 		stateVersion, s.id, value)
-	return fmt.Appendf(line, " crc32c=0x%08x\n", crc32.Checksum(line, castagnoli))
+	return fmt.Appendf(line, " crc32c=0x%08x\n", crc32c.Update(0, line))
 }
 
 // decode returns the value of a file that is exactly what encode returns for it.

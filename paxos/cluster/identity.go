@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/internal/sys"
 )
 
 // The right to vote.
@@ -31,23 +31,13 @@ import (
 // logEnding is the extension of an acceptor's WAL segment, without the segment number.
 const logEnding = "log-"
 
-// randomID returns 64 random bits, never 0.
-func randomID() (bits uint64) {
-	for bits == 0 {
-		var b [8]byte
-		rand.Read(b[:]) // never fails: crypto/rand aborts the process instead
-		bits = binary.BigEndian.Uint64(b[:])
-	}
-	return bits
-}
-
 // DrawIdentity generates a random identity and stores it in dir, which it creates if necessary.
 // Existing identities stay.
 func DrawIdentity(dir string) (uint64, error) {
 	if err := makeDir(dir); err != nil {
 		return 0, err
 	}
-	identity := randomID()
+	identity := sys.Random()
 	return identity, KeepIdentity(hostDisk{}, dir, identity)
 }
 
@@ -70,7 +60,7 @@ func (f *File) KeepIdentities(dir string) error {
 			continue
 		}
 		if n.Identity == 0 {
-			n.Identity = randomID()
+			n.Identity = sys.Random()
 		}
 		if err := KeepIdentity(hostDisk{}, dir, n.Identity); err != nil {
 			return err

@@ -5,12 +5,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/paxos/crc32c"
 )
 
 // The state record holds all the small state of a node, in two copies. ../wal/FORMAT.md, "The state
@@ -123,7 +124,7 @@ func encodeRecord(base string, sequence uint64, values map[string]string) []byte
 
 // withSum appends a line with the checksum of text.
 func withSum(text []byte) []byte {
-	return fmt.Appendf(slices.Clip(text), sumFormat, crc32.Checksum(text, castagnoli))
+	return fmt.Appendf(slices.Clip(text), sumFormat, crc32c.Update(0, text))
 }
 
 // decodeRecord is the inverse of encodeRecord. values is nil for any other data. later says that

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -232,8 +231,6 @@ func (s *State) Mark() error {
 	}
 	return s.replace(keyMarker, 1)
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (s *State) path(ending string) string { return filepath.Join(s.dir, s.base+"."+ending) }
 

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -53,7 +54,7 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 		return s, err
 	}
 	w := &bootstrap{spec: s, id: paxos.NodeID(me.ID)}
-	c := found.Config{NoFound: noFound, Join: s.Join, Draw: config.Random}
+	c := found.Config{NoFound: noFound, Join: s.Join, Draw: sys.Random}
 	c.List, err = config.Charter(s.File)
 	if err != nil {
 		return s, err

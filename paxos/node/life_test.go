@@ -9,10 +9,10 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/config"
 )
 
 // Remote nodes are reached through the port to their endpoint. Local nodes have no route.
@@ -41,7 +41,7 @@ func TestRoutes(t *testing.T) {
 // Processes of one host meet in shared memory unless Links has a ring; over UDP they use sockets.
 func TestRoutesToOtherProcesses(t *testing.T) {
 	f := rigFile(t)
-	f.Cluster = config.Random()
+	f.Cluster = sys.Random()
 	open := func(id uint16) *Process {
 		p, err := Open(Spec{File: f, Nodes: []uint16{id}, StateDir: t.TempDir(), Core: CoreOfFile,
 			Idle: cluster.IdleYield})
@@ -183,7 +183,7 @@ func TestStatusHoldsTheLoopOnce(t *testing.T) {
 // Status works after the loop has ended, for the last report.
 func TestStatusAfterTheEnd(t *testing.T) {
 	f := rigFile(t)
-	f.Cluster = config.Random()
+	f.Cluster = sys.Random()
 	p, err := Open(Spec{File: f, Nodes: []uint16{uint16(acceptor1)}, StateDir: t.TempDir(),
 		Core: CoreOfFile, Idle: cluster.IdleYield})
 	if err != nil {

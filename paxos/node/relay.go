@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -106,7 +106,7 @@ func (p *Process) relay(request string, answer any, wait time.Duration) (answere
 	n := p.node
 	n.admin.asking.Lock()
 	defer n.admin.asking.Unlock()
-	token, text := config.Random(), ""
+	token, text := sys.Random(), ""
 	var first paxos.NodeID // the request goes to one leader only, which executes it once
 	retry, end := time.NewTimer(0), time.After(wait)
 	defer retry.Stop()

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 const (
@@ -13,15 +14,14 @@ const (
 	spinNs = 250_000
 	// sharedNs is the time after which a yield must have run another thread.
 	sharedNs = 3_000
-	// shortSliceNs is the time slice of a replica's loop that has no core of its own.
-	shortSliceNs = 100_000
 )
 
 // spinner yields the core between two polls of a Client's driver.
 type spinner struct {
-	resumeAt int64           // it does not spin before
-	shared   bool            // another thread ran during one of the last yields
-	former   *unix.SchedAttr // of the thread while it is locked and has a short slice; else nil
+	resumeAt int64     // it does not spin before
+	shared   bool      // another thread ran during one of the last yields
+	short    bool      // the thread is locked and has a short slice
+	slice    sys.Slice // the one to restore then
 }
 
 // yield lets other threads run. A CPU-bound one keeps the core for its whole time slice, whereas a
@@ -30,7 +30,7 @@ type spinner struct {
 // A yield forfeits the rest of the own slice. On a core that it shares with a replica, the thread
 // takes a slice as short as the replica's, or it would wait for a dozen of that one's yields.
 func (s *spinner) yield() {
-	if s.shared && s.former == nil {
+	if s.shared && !s.short {
 		s.shorten()
 	}
 	began := dataplane.Now()
@@ -44,24 +44,18 @@ func (s *spinner) yield() {
 
 func (s *spinner) shorten() {
 	runtime.LockOSThread()
-	s.shared = false
-	former, err := unix.SchedGetAttr(0, 0)
-	if err == nil && former.Policy == unix.SCHED_NORMAL {
-		short := *former
-		short.Runtime = shortSliceNs
-		if unix.SchedSetAttr(0, &short, 0) == nil {
-			s.former = former
-			return
-		}
+	s.shared, s.slice.Ns = false, sys.ShortSliceNs
+	s.short = s.slice.Swap()
+	if !s.short {
+		runtime.UnlockOSThread()
 	}
-	runtime.UnlockOSThread()
 }
 
 // end gives the thread its slice back. Call it before other code runs on the goroutine.
 func (s *spinner) end() {
-	if s.former != nil {
-		_ = unix.SchedSetAttr(0, s.former, 0) // the kernel took these attributes before
-		s.former = nil
+	if s.short {
+		s.slice.Swap() // the kernel took this slice before
+		s.short = false
 		runtime.UnlockOSThread()
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"wirepaxos/internal/sys"
 )
 
 // Seeds runs many seeds of a profile.
@@ -31,7 +31,7 @@ type Seeds struct {
 func (s *Seeds) Run(ctx context.Context) *Report {
 	r := newReport(s.Profile.Name, s.First)
 	r.Workers = max(s.Workers, 1)
-	start, cpuStart := time.Now(), cpuTime()
+	start, cpuStart := time.Now(), sys.ProcessCPUNs()
 	results := make(chan Result)
 	var next atomic.Uint64
 	var stopped atomic.Bool
@@ -57,7 +57,7 @@ func (s *Seeds) Run(ctx context.Context) *Report {
 		select {
 		case run, ok := <-results:
 			if !ok {
-				r.finish(time.Since(start), cpuTime()-cpuStart)
+				r.finish(time.Since(start), time.Duration(sys.ProcessCPUNs()-cpuStart))
 				return r
 			}
 			r.add(&run)
@@ -75,13 +75,6 @@ func (s *Seeds) Run(ctx context.Context) *Report {
 			ctx = context.Background() // wait for the seeds that run
 		}
 	}
-}
-
-// cpuTime returns the CPU time that the process has used.
-func cpuTime() time.Duration {
-	var u unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &u) // cannot fail
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // Report sums up the results of all seeds.

@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/internal/atomicfile"
+	"wirepaxos/internal/sys"
 )
 
 // Export says what to export.
@@ -75,7 +76,7 @@ func (e Export) copyTo(ctx context.Context, w io.Writer, p *progress) (int64, in
 }
 
 func (e Export) toStdout(ctx context.Context, p *progress) error {
-	if isTerminal(os.Stdout) {
+	if sys.IsTerminal(os.Stdout) {
 		return errors.New("standard output is a terminal: redirect it, or name a file")
 	}
 	keys, size, err := e.copyTo(ctx, os.Stdout, p)

@@ -11,7 +11,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 // spool returns a temporary file with the output of write. The file has no name in its directory,
@@ -43,7 +44,7 @@ func spool(name string, write func(io.Writer) error) (file, error) {
 func (f *file) spoolPipe(ctx context.Context) error {
 	pipe := f.File
 	defer pipe.Close()
-	if isTerminal(pipe) {
+	if sys.IsTerminal(pipe) {
 		return fmt.Errorf("%s is a terminal: pipe a file into the command, or name one", f.name)
 	}
 	r, w := io.Pipe() // nothing interrupts a read of standard input
@@ -59,11 +60,6 @@ func (f *file) spoolPipe(ctx context.Context) error {
 	})
 	*f = spooled
 	return err
-}
-
-func isTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
 }
 
 // maxWindow is the window of `zstd --long=31`, the largest that the program writes.

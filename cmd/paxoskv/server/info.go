@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/sys"
 )
 
 var infoCommands = []command{
@@ -62,7 +63,7 @@ var sections = []section{
 		line("redis_version", redisVersion)
 		line("paxoskv_version", c.server.Version)
 		line("redis_mode", c.mode())
-		line("os", "Linux "+kernel()+" "+runtime.GOARCH)
+		line("os", "Linux "+sys.KernelRelease()+" "+runtime.GOARCH)
 		line("arch_bits", 64)
 		line("process_id", os.Getpid())
 		line("run_id", c.server.sentinel.RunID)
@@ -222,12 +223,6 @@ func (c *conn) ownPort() string {
 	}
 	_, port, _ := net.SplitHostPort(address)
 	return port
-}
-
-func kernel() string {
-	var u unix.Utsname
-	_ = unix.Uname(&u)
-	return unix.ByteSliceToString(u.Release[:])
 }
 
 // residentBytes returns the resident set size of the process.

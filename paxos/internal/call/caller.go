@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/seal"
 )
@@ -76,7 +77,7 @@ type Caller struct {
 
 // NewCaller returns a caller without peers. It needs SetKeys.
 func NewCaller(cfg Config) *Caller {
-	return &Caller{cfg: cfg, id: random(), cluster: uint64(cfg.Cluster), via: -1,
+	return &Caller{cfg: cfg, id: sys.Random(), cluster: uint64(cfg.Cluster), via: -1,
 		window: firstWindow, out: make([]byte, 0, min(cfg.MTU, FrameSize))}
 }
 

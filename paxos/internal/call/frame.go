@@ -17,7 +17,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
@@ -202,11 +201,4 @@ func (c *connection) open(buf, frame []byte, h *header) ([]byte, paxos.Drop) {
 	}
 	c.seen |= 1 << (c.top - h.number)
 	return body, paxos.DropNone
-}
-
-// random returns an unpredictable number other than 0.
-func random() uint64 {
-	var b [8]byte
-	rand.Read(b[:]) // never fails
-	return max(le.Uint64(b[:]), 1)
 }

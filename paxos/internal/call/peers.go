@@ -3,6 +3,7 @@ package call
 import (
 	"cmp"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 )
 
@@ -74,7 +75,7 @@ func (c *Caller) probe() {
 			c.send(i, c.out[:headerSize])
 		}
 		if p.aead == nil || p.silent {
-			p.hello = cmp.Or(p.hello, random())
+			p.hello = cmp.Or(p.hello, sys.Random())
 			c.cfg.Send(i, c.key.sign(c.out, &header{kind: typeHello, ticket: ticket{caller: c.id},
 				number: p.hello, group: c.cfg.Group, to: p.Node, peer: uint8(i)}))
 		}

@@ -3,9 +3,6 @@
 package config
 
 import (
-	"crypto/rand"
-	"encoding/binary"
-
 	"wirepaxos/dataplane/mem"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -77,11 +74,4 @@ func WAL(f *cluster.File, id uint16, s *Sizes, maxBatch int, random func() uint6
 	return wal.Config{Identity: wal.Identity{Cluster: f.Cluster, Group: f.Group, Node: id},
 		Largest: maxBatch, Memory: s.LogMemory, Segment: s.LogSegment, Draw: random,
 		Writes: LogWrites}
-}
-
-// Random returns 64 random bits, never 0.
-func Random() uint64 {
-	var b [8]byte
-	rand.Read(b[:]) // never fails: the runtime ends the process instead
-	return max(1, binary.LittleEndian.Uint64(b[:]))
 }

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -55,7 +56,7 @@ type StateDirs struct {
 func HostDirs(names []string) *StateDirs { return hostDirs(names, config.DefaultSizes()) }
 
 func hostDirs(names []string, sizes config.Sizes) *StateDirs {
-	return &StateDirs{Names: names, Sizes: sizes, Draw: config.Random, onHostDisk: true,
+	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, onHostDisk: true,
 		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
 		Logs:    cluster.Logs, State: cluster.OpenState,
 		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {

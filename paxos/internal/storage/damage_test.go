@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -88,7 +89,7 @@ func (s crashingStore) SetAside() error {
 
 func (x *testLearner) start() (err error) {
 	f, sizes := x.file, config.Sizes{LogMemory: 1 << 14, LogSegment: testSegment}
-	log := &NodeLog{Dir: x.dir, Config: config.WAL(f, 1, &sizes, 256, config.Random),
+	log := &NodeLog{Dir: x.dir, Config: config.WAL(f, 1, &sizes, 256, sys.Random),
 		OpenStore: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
 			files, err := wal.OpenDir(s.Dir(), LogBase(s, role), testSegment)
 			x.must(err)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -27,7 +28,7 @@ func TestCheckpointIsMeasured(t *testing.T) {
 	defer writers.Close()
 	l, sizes := paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), 0), config.DefaultSizes()
 	j, err := OpenJournal(&JournalConfig{File: f, Log: &NodeLog{Dir: dir, OpenStore: writers.Open,
-		Config: config.WAL(f, 1, &sizes, config.MTU(f), config.Random)}}, l)
+		Config: config.WAL(f, 1, &sizes, config.MTU(f), sys.Random)}}, l)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,54 @@
+// Package sys has the small requests to the kernel that several packages make.
+package sys
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
+)
+
+// KernelRelease returns the release of the running kernel, or "".
+func KernelRelease() string {
+	var u unix.Utsname
+	_ = unix.Uname(&u) // an error leaves it empty
+	return unix.ByteSliceToString(u.Release[:])
+}
+
+// ProcessCPUNs returns the CPU time that the process has used.
+func ProcessCPUNs() int64 { return readClock(unix.CLOCK_PROCESS_CPUTIME_ID) }
+
+// ThreadCPUNs returns the CPU time that the calling thread has used.
+func ThreadCPUNs() int64 { return readClock(unix.CLOCK_THREAD_CPUTIME_ID) }
+
+func readClock(clock int32) int64 {
+	var t unix.Timespec
+	_ = unix.ClockGettime(clock, &t) // every Linux has these clocks
+	return t.Nano()
+}
+
+// IsTerminal reports whether f is a terminal.
+func IsTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	return err == nil
+}
+
+// Random returns 64 unpredictable bits, never 0.
+func Random() uint64 {
+	var b [8]byte
+	rand.Read(b[:]) // never fails: the runtime ends the process instead
+	return max(1, binary.LittleEndian.Uint64(b[:]))
+}
+
+// KernelError returns the innermost error. The eBPF library wraps it in advice about locked memory,
+// which is often wrong.
+func KernelError(err error) error {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err
+}
