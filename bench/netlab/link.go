@@ -13,6 +13,8 @@ import (
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+
+	"wirepaxos/internal/wait"
 )
 
 // upTimeout bounds the wait for a link's carrier, which takes from milliseconds to a second.
@@ -163,10 +165,8 @@ func waitUp(ctx context.Context, name string) error {
 		if link.Attrs().OperState == netlink.OperUp {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("interface %s: %w", name, context.Cause(ctx))
-		case <-time.After(upPoll):
+		if err := wait.Sleep(ctx, upPoll); err != nil {
+			return fmt.Errorf("interface %s: %w", name, err)
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"wirepaxos/internal/wait"
 )
 
 // etcdWire carries messages between the nodes, which the library leaves to its user. A connection
@@ -68,7 +70,7 @@ func (w *etcdWire) dial(line *etcdLine, address string, tls credentials) {
 		if err == nil {
 			line.opened <- conn
 			w.up.Add(1)
-			w.knock()
+			wait.Wake(w.arrived)
 			return
 		}
 		time.Sleep(dialPause)
@@ -82,7 +84,7 @@ func (w *etcdWire) accept(listener net.Listener) {
 			return
 		}
 		w.up.Add(1)
-		w.knock()
+		wait.Wake(w.arrived)
 		go w.read(conn)
 	}
 }
@@ -127,15 +129,7 @@ func (w *etcdWire) hand(burst []*pb.Message) {
 	w.mu.Lock()
 	w.inbox = append(w.inbox, burst...)
 	w.mu.Unlock()
-	w.knock()
-}
-
-// knock wakes the loop.
-func (w *etcdWire) knock() {
-	select {
-	case w.arrived <- struct{}{}:
-	default:
-	}
+	wait.Wake(w.arrived)
 }
 
 // take appends the received messages to messages.

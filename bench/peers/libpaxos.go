@@ -20,6 +20,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/wait"
 )
 
 // libpaxos is not linked: its sample programs are run, if they are on PATH. Their client is a
@@ -107,7 +108,7 @@ func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64
 	for id := 1; id <= c.clientID(); id++ {
 		cmd := exec.Command("replica", strconv.Itoa(id-1), conf)
 		if id == c.clientID() {
-			sleep(ctx, libpaxosConnects)
+			wait.Sleep(ctx, libpaxosConnects)
 			cmd = exec.Command("client", conf, "-o", strconv.Itoa(cfg.Outstanding), "-v",
 				strconv.Itoa(cfg.Size), "-p", "0")
 			cmd.Stdout = &out
@@ -123,9 +124,9 @@ func libpaxosRun(ctx context.Context, cfg *runConfig) (text string, busy float64
 	seconds := func(d time.Duration) time.Duration {
 		return (d + time.Second - 1).Truncate(time.Second)
 	}
-	sleep(ctx, seconds(cfg.Warmup))
+	wait.Sleep(ctx, seconds(cfg.Warmup))
 	began, before := time.Now(), cpuTime(pids)
-	sleep(ctx, seconds(cfg.Duration)+time.Second/2)
+	wait.Sleep(ctx, seconds(cfg.Duration)+time.Second/2)
 	busy = float64(cpuTime(pids)-before) / float64(time.Since(began))
 	for _, p := range c.processes {
 		if p.Ended() {

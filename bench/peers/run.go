@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/wait"
 )
 
 // leaderPause is the poll interval while waiting for a leader.
@@ -33,7 +34,7 @@ func (c *cluster) run(ctx context.Context, cfg *runConfig) (*bench.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	sleep(ctx, time.Duration(load.Begin-dataplane.Now()))
+	wait.Sleep(ctx, time.Duration(load.Begin-dataplane.Now()))
 	begin, err := c.askAll(ctx)
 	if err != nil {
 		return nil, err
@@ -90,11 +91,4 @@ func (c *cluster) askAll(ctx context.Context) ([]*answer, error) {
 	}
 	asking.Wait()
 	return all, cmp.Or(faults...)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -173,12 +174,10 @@ func (c *Cluster) allVote(ctx context.Context, killed []*Process) error {
 // outage waits until a value is delivered after the window. It returns nil if the load ends first.
 func (c *Cluster) outage(ctx context.Context, at, window int64) (*bench.StallReport, error) {
 	socket := c.client().Socket
-	wait := time.Duration(at+window-dataplane.Now()) + time.Millisecond
-	for ; ; wait = failoverPause {
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(wait):
+	pause := time.Duration(at+window-dataplane.Now()) + time.Millisecond
+	for ; ; pause = failoverPause {
+		if err := wait.Sleep(ctx, pause); err != nil {
+			return nil, err
 		}
 		finished, stalls := false, &bench.StallReport{}
 		if err := control.Ask(socket, "stalls", stalls); err != nil {

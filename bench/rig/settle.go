@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 )
@@ -78,10 +79,7 @@ func (c *Cluster) sleep(ctx context.Context, d time.Duration) error {
 		if left <= 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(left, watchPause)):
-		}
+		_ = wait.Sleep(ctx, min(left, watchPause)) // watch reports the end of ctx
 	}
 }
 

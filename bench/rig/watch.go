@@ -8,15 +8,14 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/wait"
 )
 
 // Watch prints the servers' status every two seconds, until ctx is done or a server exits.
 func (c *Cluster) Watch(ctx context.Context, to io.Writer) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 2*time.Second) != nil {
 			return nil
-		case <-time.After(2 * time.Second):
 		}
 		all, err := c.Statuses()
 		if err != nil && ctx.Err() == nil {

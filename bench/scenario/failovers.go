@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -72,10 +73,8 @@ func Failovers(ctx context.Context, p *rig.Plan, kills int,
 		return nil, err
 	}
 	for n := range kills {
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(minQuiet + rand.N(maxQuiet-minQuiet)):
+		if err := wait.Sleep(ctx, minQuiet+rand.N(maxQuiet-minQuiet)); err != nil {
+			return nil, err
 		}
 		e, err := c.Strike(ctx, true, outageWindow)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/wait"
 )
 
 const (
@@ -28,14 +29,6 @@ const (
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
-}
-
 // each runs the command of a load on the keys below a number.
 func (s *storeServers) each(ctx context.Context, l *storeLoad, keys int) error {
 	return l.eachKey(ctx, s.addresses[0], s.copies, keys)
@@ -48,7 +41,7 @@ func (s *storeServers) idle(ctx context.Context) (figures, error) {
 		return nil, err
 	}
 	begun := time.Now()
-	if err := pause(ctx, storeIdle); err != nil {
+	if err := wait.Sleep(ctx, storeIdle); err != nil {
 		return nil, err
 	}
 	after, resident, err := s.usage()
@@ -125,7 +118,7 @@ func (s *storeServers) deleteKeys(ctx context.Context) (figures, error) {
 			return figures{"kept_percent": kept, "after_s": took.Seconds(),
 				"memory_mb": resident / 1e6}, nil
 		}
-		if err := pause(ctx, 200*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}
@@ -141,7 +134,7 @@ func (s *storeServers) checkpoints(ctx context.Context, keys int) (figures, erro
 		func(ctx context.Context) (err error) {
 			count, end := s.countCheckpoints(), time.Now().Add(s.scaled(storeSteady))
 			for ; err == nil && time.Now().Before(end); written = count() {
-				err = pause(ctx, 100*time.Millisecond)
+				err = wait.Sleep(ctx, 100*time.Millisecond)
 			}
 			return err
 		})
@@ -163,7 +156,7 @@ func (s *storeServers) largeValues(ctx context.Context) (figures, error) {
 					}
 					times = append(times, milliseconds(time.Since(begun)))
 					// Give the replica outside the quorum time to receive the value.
-					if err := pause(ctx, time.Since(begun)); err != nil {
+					if err := wait.Sleep(ctx, time.Since(begun)); err != nil {
 						return err
 					}
 				}

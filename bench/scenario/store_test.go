@@ -15,6 +15,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/wait"
 )
 
 // fakeRedis answers each command by its name.
@@ -176,7 +177,7 @@ func TestWaitThatIsLongest(t *testing.T) {
 
 	address, _ := fakeRedis(t, map[string]string{"set": "-CLUSTERDOWN no quorum\r\n"})
 	_, err = longestWait(t.Context(), address, 10, 1000,
-		func(ctx context.Context) error { return pause(ctx, time.Hour) })
+		func(ctx context.Context) error { return wait.Sleep(ctx, time.Hour) })
 	if err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN") {
 		t.Errorf("error %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -122,7 +123,7 @@ func awaitLevel(ctx context.Context, c *rig.Cluster) error {
 		}) {
 			return err
 		}
-		if err := pause(ctx, pollPause); err != nil {
+		if err := wait.Sleep(ctx, pollPause); err != nil {
 			return err
 		}
 	}

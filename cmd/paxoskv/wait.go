@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"wirepaxos/internal/wait"
 )
 
 func newWait() *cobra.Command {
@@ -59,10 +61,8 @@ func awaitReady(ctx context.Context, address string) error {
 			reason = err.Error()
 			warn("waiting for %s: %s", address, reason)
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 250*time.Millisecond) != nil {
 			return fmt.Errorf("%s is not ready: %s", address, reason)
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/control"
 )
 
@@ -103,17 +104,7 @@ func (c *Process) Err() error {
 }
 
 // Ended reports whether the process has ended, or was never started.
-func (c *Process) Ended() bool {
-	if c.done == nil {
-		return true
-	}
-	select {
-	case <-c.done:
-		return true
-	default:
-		return false
-	}
-}
+func (c *Process) Ended() bool { return c.done == nil || wait.Poll(c.done) }
 
 // Pause stops the process until Resume, as a machine that hangs does.
 func (c *Process) Pause() { c.Signal(syscall.SIGSTOP) }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 )
 
@@ -143,10 +144,8 @@ func (l *Log) Reopen(ctx context.Context) (*Log, error) {
 		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errNoLog): // it is being made
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, reopenPause) != nil {
 			return nil, ctx.Err()
-		case <-time.After(reopenPause):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/udp"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -161,10 +162,8 @@ func (r *resolver) run(ctx context.Context, silent func(dataplane.Peer) bool,
 	for _, h := range r.hosts {
 		all.Go(func() {
 			for pause := minLookupPause; ; {
-				select {
-				case <-ctx.Done():
+				if wait.Sleep(ctx, pause) != nil {
 					return
-				case <-time.After(pause):
 				}
 				if !silent(h.peer) {
 					pause = minLookupPause

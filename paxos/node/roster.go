@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -250,10 +251,7 @@ func (n *Node) enterView(v *view) {
 		}
 	}
 	n.wakeRoles()
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	wait.Wake(m.changed)
 }
 
 // file returns the cluster as the process knows it now. Any goroutine may call it.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/storage"
@@ -99,10 +100,7 @@ func (s *scrubber) request() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Scrubbing = true
-	select {
-	case s.requested <- struct{}{}:
-	default:
-	}
+	wait.Wake(s.requested)
 }
 
 func (s *scrubber) run(ctx context.Context) {
@@ -190,7 +188,7 @@ func (s *scrubber) read(ctx context.Context) (findings, error) {
 		s.mu.Lock()
 		s.status.ScrubbedBytes += uint64(read)
 		s.mu.Unlock()
-		err := sleep(ctx, min(scrubIdle*time.Since(began), time.Second))
+		err := wait.Sleep(ctx, min(scrubIdle*time.Since(began), time.Second))
 		began = time.Now()
 		return err
 	}
@@ -288,23 +286,15 @@ func (h *healing) wait(ctx context.Context, rewrite, checkpoint bool) (err error
 		err = errors.New("its state is not on disk again: `wirepaxos status` says why")
 	}
 	h.p.loop.Wake()
-	return cmp.Or(stopped, err, sleep(ctx, healPoll))
+	return cmp.Or(stopped, err, wait.Sleep(ctx, healPoll))
 }
 
 // onLoop runs fn between two cycles. It fails only if ctx ends.
 func (s *scrubber) onLoop(ctx context.Context, fn func()) (err error) {
 	for err == nil && s.p.loop.Inspect(fn) != nil {
-		err = sleep(ctx, inspectPause)
+		err = wait.Sleep(ctx, inspectPause)
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }
 
 func (s *scrubber) noteDamage(what error, atStart bool) *control.Damage {

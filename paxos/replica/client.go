@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/internal/call"
 )
 
@@ -221,10 +222,7 @@ func (c *Client) alert() {
 		c.sleepsTo = 0
 		_, _ = unix.Write(c.alarm, binary.NativeEndian.AppendUint64(nil, 1))
 	case !c.driven && c.caller.Busy():
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		wait.Wake(c.wake)
 	}
 }
 

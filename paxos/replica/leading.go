@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
@@ -89,10 +90,7 @@ func (l *leadership) set(now bool) {
 		return
 	}
 	l.changes.Add(1)
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
+	wait.Wake(l.changed)
 }
 
 // run ends each term and begins the next, since the loop must not allocate or lock.

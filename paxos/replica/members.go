@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/call"
@@ -164,10 +165,7 @@ func (m *members) adopt(named []member) {
 		free := slices.Index(m.peers[m.listed:], member{})
 		if free >= 0 && !slices.Contains(m.peers[:], p) {
 			m.peers[m.listed+free] = p
-			select {
-			case m.changed <- struct{}{}:
-			default:
-			}
+			wait.Wake(m.changed)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/wait"
 )
 
 // ShortMachine is a Machine that the loop may apply commands to, so that no other thread has to
@@ -98,10 +99,7 @@ func (a *applier) turn(now int64) (applied int) {
 // handOver makes the applier goroutine the ring's consumer. It never blocks.
 func (a *applier) handOver() {
 	a.handed.Store(true)
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(a.wake)
 }
 
 // announce wakes the goroutine for new records if necessary. byLoop means that the loop added them,

@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/control"
 )
 
@@ -33,10 +34,8 @@ const (
 func (s *Screen) Run(ctx context.Context) (whole bool, err error) {
 	earlier := s.Sources.Ask(ctx)
 	for {
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, time.Second) != nil { // rates need two answers
 			return whole, nil
-		case <-time.After(time.Second): // rates need two answers
 		}
 		now := s.Sources.Ask(ctx)
 		if ctx.Err() != nil {

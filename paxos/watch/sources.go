@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/control"
 )
 
@@ -129,14 +130,7 @@ func askSource(name string) []control.ProcessAnswer {
 	return answers
 }
 
-func (q *query) isAnswered() bool {
-	select {
-	case <-q.answered:
-		return true
-	default:
-		return false
-	}
-}
+func (q *query) isAnswered() bool { return wait.Poll(q.answered) }
 
 // wait waits for the answers until ctx ends. It reports whether they are there.
 func (q *query) wait(ctx context.Context) bool {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/wait"
 )
 
 // CacheFolder returns $WIREPAXOS_CACHE, or the user's cache folder.
@@ -88,10 +90,8 @@ func (c *Cached) lockWhole(ctx context.Context, lock *os.File) error {
 		if waits == 0 {
 			c.Say("waiting for another process that uses %s", lock.Name())
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(100 * time.Millisecond):
+		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"wirepaxos/internal/wait"
 )
 
 func main() {
@@ -83,7 +85,7 @@ func check(ctx context.Context, o options) (err error) {
 			return err
 		}
 		done += sessionLength
-		if isDue(progress) {
+		if wait.Poll(progress.C) {
 			fmt.Fprintf(o.out, "%d of %d commands\n", done, o.commands)
 		}
 		if differs == nil {
@@ -113,13 +115,4 @@ func check(ctx context.Context, o options) (err error) {
 		return replica.mix.report(o.out, done)
 	}
 	return nil
-}
-
-func isDue(t *time.Ticker) bool {
-	select {
-	case <-t.C:
-		return true
-	default:
-		return false
-	}
 }

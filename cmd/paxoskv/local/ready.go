@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/wait"
 )
 
 // awaitReady waits until every replica that can start is serving, and returns those. It returns nil
@@ -28,9 +29,7 @@ func (l *local) awaitReady(ctx context.Context) []Replica {
 			}
 			return serving
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 20*time.Millisecond) != nil {
 			return nil
 		}
 	}

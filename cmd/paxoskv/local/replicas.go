@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/child"
 )
 
@@ -59,9 +60,7 @@ const (
 // keep restarts a replica until ctx ends. An error means that all replicas must stop.
 func (l *local) keep(ctx context.Context, i int) error {
 	for pause := time.Duration(0); ; pause = min(2*pause+100*time.Millisecond, maxBackoff) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, pause) != nil {
 			return nil
 		}
 		began := time.Now()
@@ -170,9 +169,7 @@ func (l *local) note() {
 // keepNoting writes the JSON file again while it is out of date, until ctx ends.
 func (l *local) keepNoting(ctx context.Context) {
 	for l.JSON != "" {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, time.Second) != nil {
 			return
 		}
 		l.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/replica"
 )
 
@@ -76,7 +77,7 @@ func (b *blocking) try() ([]byte, error) {
 	if queues { // enqueue first, so that no change is missed
 		c.server.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args))
 	}
-	drain(b.unparked)
+	wait.Poll(b.unparked)
 	r := store.Park(b.ticket, b.args)
 	r.Waited, b.waited = b.waited, true
 	result, err := c.request(r, !b.takes)
@@ -84,7 +85,7 @@ func (b *blocking) try() ([]byte, error) {
 	if b.parked {
 		c.server.waiters.parks.Store(true)
 		c.server.waiters.dequeue(b.waiter)
-		drain(b.ready)
+		wait.Poll(b.ready)
 	}
 	switch {
 	case !store.IsNull(result.Replies):
@@ -93,16 +94,6 @@ func (b *blocking) try() ([]byte, error) {
 		return b.try()
 	}
 	return nil, nil
-}
-
-// drain receives from c without blocking, and reports whether it succeeded.
-func drain[T any](c chan T) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 // collect removes the blocked command from the store, and returns its reply if it was served.
@@ -164,7 +155,7 @@ const (
 func (b *blocking) await() (reply []byte, err error) {
 	c := b.conn
 	c.updateInfo()
-	drain(c.unblocked) // left over from an earlier wait
+	wait.Poll(c.unblocked) // left over from an earlier wait
 	gone, stop := c.listen()
 	defer stop()
 	c.blocked.Store(true)
@@ -190,7 +181,7 @@ func (b *blocking) await() (reply []byte, err error) {
 		case <-b.ready:
 		case <-b.unparked:
 		}
-		if drain(gone) {
+		if wait.Poll(gone) {
 			c.closing = true
 			return nil, nil
 		}

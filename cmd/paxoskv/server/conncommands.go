@@ -28,7 +28,7 @@ var connectionCommands = []command{
 	row("reset", 1, beforeAuth|whileSubscribed|direct, reset),
 	row("readonly", 1, 0, func(c *conn, _ [][]byte) error { return c.setStale(true) }),
 	row("readwrite", 1, 0, func(c *conn, _ [][]byte) error { return c.setStale(false) }),
-	row("wait", 3, 0, wait),
+	row("wait", 3, 0, countCopies),
 	row("time", 1, 0, func(c *conn, _ [][]byte) error {
 		now := time.Now()
 		c.out.Array(2)
@@ -76,9 +76,9 @@ func (c *conn) setStale(yes bool) error {
 	return c.replyOK()
 }
 
-// wait reports how many other replicas have the client's writes. Every acknowledged write is on a
-// quorum, and waiting longer would reveal nothing more.
-func wait(c *conn, args [][]byte) error {
+// countCopies is WAIT: it reports how many other replicas have the client's writes. Every
+// acknowledged write is on a quorum, and waiting longer would reveal nothing more.
+func countCopies(c *conn, args [][]byte) error {
 	if _, err := strconv.ParseInt(string(args[1]), 10, 64); err != nil {
 		return errNotInteger
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -175,7 +176,7 @@ func (o *others) missing(q *query) (nodes []uint16) {
 func (o *others) giveUpOn(node uint16) {
 	delete(o.live, node)
 	for _, q := range o.open {
-		wake(q.changed)
+		wait.Wake(q.changed)
 	}
 }
 
@@ -183,7 +184,7 @@ func (o *others) giveUpOn(node uint16) {
 func (s *Server) noted(words [][]byte, receivers []int) {
 	if len(words) == 2 && string(words[0]) == noteHello {
 		if s.sentinel.Hear(string(words[1])) {
-			wake(s.others.reannounce)
+			wait.Wake(s.others.reannounce)
 		}
 		return
 	}
@@ -228,12 +229,12 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 			texts[i] = string(item)
 		}
 		q.answers[node] = texts
-		wake(q.changed)
+		wait.Wake(q.changed)
 	}
 	if q != nil || now-number < uint64(s.quorum.atLeast(o.timeout)) {
 		o.live[node] = max(o.live[node], number)
 	} else if _, ok := o.live[node]; !ok {
-		wake(o.reannounce)
+		wait.Wake(o.reannounce)
 	}
 }
 
@@ -280,14 +281,6 @@ func (s *Server) announce() {
 		case <-now.Done():
 		case <-s.ended.Done():
 		}
-	}
-}
-
-// wake does a non-blocking send on a channel of capacity one.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 )
 
 // waiters tracks the blocking commands of this replica's clients. Most wait in the store, which
@@ -112,7 +113,7 @@ func (s *waiters) dequeue(w *waiter) {
 		for _, p := range headed {
 			queue := s.queues[p][w.interest]
 			if queue != nil && s.canServe(p, w.interest) {
-				wake(queue.Front().Value.(*waiter).ready)
+				wait.Wake(queue.Front().Value.(*waiter).ready)
 			}
 		}
 	})
@@ -168,7 +169,7 @@ func (s *waiters) wakeAt(p databaseKey) {
 		has := s.canServe(p, wanted)
 		for has && queue.Len() > 0 {
 			first := queue.Front().Value.(*waiter)
-			wake(first.ready)
+			wait.Wake(first.ready)
 			if wanted.takes {
 				break
 			}
@@ -190,7 +191,7 @@ func (s *waiters) unparked(t store.Ticket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w := s.tickets[t]; w != nil {
-		wake(w.unparked)
+		wait.Wake(w.unparked)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 )
 
 // Movers do not keep a client asleep that waits for their destination, at any level.
@@ -119,7 +120,7 @@ func TestEmptyKeyWakesNoSuccessor(t *testing.T) {
 	}
 	all.remove(line[0])
 	for i, w := range line {
-		if drain(w.ready) {
+		if wait.Poll(w.ready) {
 			t.Errorf("waiter %d was woken", i)
 		}
 	}

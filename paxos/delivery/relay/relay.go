@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/delivery"
 )
 
@@ -123,10 +124,8 @@ const pollInterval = 50 * time.Millisecond
 // follow opens the next log whenever one has ended.
 func (r *Relay) follow(ctx context.Context) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, pollInterval) != nil {
 			return nil
-		case <-time.After(pollInterval):
 		}
 		if !r.log.Ended() {
 			continue

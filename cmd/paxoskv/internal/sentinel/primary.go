@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 )
 
 // primary tracks which replica this one advertises as the master: see store.Primary.
@@ -25,12 +26,7 @@ type primary struct {
 	down    bool          // this replica has no quorum, and finds no primary
 }
 
-func (p *primary) wake() {
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
-}
+func (p *primary) wake() { wait.Wake(p.changed) }
 
 func (p *primary) get() (agreed store.Primary, ends time.Time) {
 	p.mu.Lock()

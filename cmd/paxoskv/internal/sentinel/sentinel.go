@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 )
 
 // Config describes the replica of a Sentinel. Any goroutine may call its functions.
@@ -51,8 +52,4 @@ func (s *Sentinel) Agreed() string {
 	return agreed.Address
 }
 
-func (s *Sentinel) sleep(d time.Duration) {
-	ctx, cancel := context.WithTimeout(s.ended, d)
-	defer cancel()
-	<-ctx.Done()
-}
+func (s *Sentinel) sleep(d time.Duration) { _ = wait.Sleep(s.ended, d) }
