@@ -1,6 +1,10 @@
 package bench
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"wirepaxos/internal/splitmix"
+)
 
 // The bytes of a value are computed from its client and sequence, so that a learner can check them.
 
@@ -21,10 +25,7 @@ const (
 // patternSeed mixes client and sequence over 64 bits, so that values differ in their first byte
 // most of the time.
 func patternSeed(client, sequence uint64) uint64 {
-	z := client ^ sequence*0x9e3779b97f4a7c15
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
+	return splitmix.Mix(client ^ sequence*splitmix.Golden)
 }
 
 // patternWords returns x and the three words after it.

@@ -3,6 +3,8 @@ package simwire
 import (
 	"fmt"
 	"math/bits"
+
+	"wirepaxos/internal/splitmix"
 )
 
 // Faults are the faults injected on a link. PPM fields are probabilities in parts per million.
@@ -46,7 +48,8 @@ func (n *Net) link(from, to Address) *link {
 		f.links = append(f.links, nil)
 	}
 	if f.links[to] == nil {
-		seed := mix(n.config.Seed ^ mix(hash(f.name)^mix(hash(n.nodes[to].name))))
+		names := splitmix.Seed(f.name) ^ splitmix.Mix(splitmix.Seed(n.nodes[to].name))
+		seed := splitmix.Mix(n.config.Seed ^ splitmix.Mix(names))
 		f.links[to] = &link{seed: seed, faults: n.faults}
 	}
 	return f.links[to]
@@ -104,10 +107,12 @@ const (
 // next returns the random seed of the link's next frame.
 func (l *link) next() fate {
 	l.sent++
-	return fate(mix(l.seed + l.sent*golden))
+	return fate(splitmix.Mix(l.seed + l.sent*splitmix.Golden))
 }
 
-func (x fate) random(question uint64) uint64 { return mix(uint64(x) + question*golden) }
+func (x fate) random(question uint64) uint64 {
+	return splitmix.Mix(uint64(x) + question*splitmix.Golden)
+}
 
 // below returns a uniform random number in [0, n) (Lemire, "Fast Random Integer Generation in an
 // Interval", 2019, without the correction for large n).
@@ -156,25 +161,4 @@ func corrupt(data []byte, x fate) []byte {
 		at++
 	}
 	return data
-}
-
-// golden and mix are the increment and output function of SplitMix64 (Steele, Lea, Flood, "Fast
-// Splittable Pseudorandom Number Generators", 2014).
-const golden = 0x9E3779B97F4A7C15
-
-func mix(x uint64) uint64 {
-	x ^= x >> 30
-	x *= 0xBF58476D1CE4E5B9
-	x ^= x >> 27
-	x *= 0x94D049BB133111EB
-	return x ^ x>>31
-}
-
-// hash is FNV-1a.
-func hash(name string) uint64 {
-	h := uint64(14695981039346656037)
-	for i := range len(name) {
-		h = (h ^ uint64(name[i])) * 1099511628211
-	}
-	return h
 }

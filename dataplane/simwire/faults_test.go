@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/splitmix"
 )
 
 var allFaults = Faults{DropPPM: 50_000, DuplicatePPM: 50_000, CorruptPPM: 50_000, TailPPM: 50_000,
@@ -318,7 +319,7 @@ func TestCorruptAlwaysDiffers(t *testing.T) {
 	for length := 1; length <= 300; length++ {
 		for seed := range uint64(50) {
 			sent := bytes.Repeat([]byte{byte(seed)}, length)
-			got := corrupt(bytes.Clone(sent), fate(mix(seed<<20+uint64(length))))
+			got := corrupt(bytes.Clone(sent), fate(splitmix.Mix(seed<<20+uint64(length))))
 			differ := 0
 			for i := range got {
 				if got[i] != sent[i] {
