@@ -141,8 +141,8 @@ func (l *Load) submitDue(now paxos.Time) {
 		if due > now || due >= l.end {
 			return
 		}
-		if due < l.from && now >= l.from {
-			a.skipTo(l.from)
+		if due < l.account.From && now >= l.account.From {
+			a.skipTo(l.account.From)
 			continue
 		}
 		if l.queued == 0 {
@@ -160,7 +160,7 @@ func (l *Load) submitDue(now paxos.Time) {
 		}
 		*a.of(int(s), sequence) = due
 		a.advance()
-		if due >= l.from {
+		if due >= l.account.From {
 			record(a.late, min(now-due, highestNs), 1)
 			if due <= a.fullAt {
 				a.waited++
@@ -183,7 +183,7 @@ func (l *Load) behind() uint64 {
 	} else {
 		until = min(until, l.arrivals.fullAt+1)
 	}
-	return l.arrivals.countUntil(l.from, until)
+	return l.arrivals.countUntil(l.account.From, until)
 }
 
 // result fills in the fields of an open loop.

@@ -281,8 +281,8 @@ func TestOpenLoopAllocatesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(200, cycle); n != 0 {
 		t.Errorf("a step of an open loop allocates %.1f times", n)
 	}
-	if r.load.answered < 200*50 {
-		t.Errorf("nothing was measured: %d values", r.load.answered)
+	if r.load.account.Values() < 200*50 {
+		t.Errorf("nothing was measured: %d values", r.load.account.Values())
 	}
 }
 

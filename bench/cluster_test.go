@@ -281,7 +281,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 
 func TestALearnerReturns(t *testing.T) {
 	f := newField(t, 9, LoadConfig{Sessions: 4, Outstanding: 16, Size: 64, Values: 20_000})
-	f.run(60e9, func() bool { return f.loads[0].answered >= 10_000 })
+	f.run(60e9, func() bool { return f.loads[0].account.Values() >= 10_000 })
 	f.startLearner(fieldLastLearner)
 	v, m := f.verdict()
 	if !v.OK() || m.Values != 20_000 {
@@ -296,10 +296,10 @@ func TestALearnerReturns(t *testing.T) {
 // of the first.
 func TestTheReplyingLearnerReturns(t *testing.T) {
 	f := newField(t, 10, LoadConfig{Sessions: 2, Outstanding: 4, Size: 64, Values: 4000})
-	f.run(60e9, func() bool { return f.loads[0].answered >= 2000 })
+	f.run(60e9, func() bool { return f.loads[0].account.Values() >= 2000 })
 	before := f.now
 	f.startLearner(f.clients[0].Learner())
-	if !f.run(5e9, func() bool { return f.loads[0].answered >= 2100 }) {
+	if !f.run(5e9, func() bool { return f.loads[0].account.Values() >= 2100 }) {
 		t.Fatalf("no answers after the learner restarted: %q", f.clients[0].Trouble(f.now))
 	}
 	t.Logf("100 values later after %d virtual ms", (f.now-before)/1e6)
@@ -311,7 +311,7 @@ func TestTheReplyingLearnerReturns(t *testing.T) {
 // A learner that delivers twice is found out, though its own counts and hash say that all is well.
 func TestTheCheckFindsABrokenLearner(t *testing.T) {
 	f := newField(t, 11, LoadConfig{Sessions: 1, Outstanding: 8, Size: 64, Values: 500})
-	f.run(60e9, func() bool { return f.loads[0].answered >= 100 })
+	f.run(60e9, func() bool { return f.loads[0].account.Values() >= 100 })
 	twice := f.tallies[fieldLearner]
 	e := &twice.entries[0]
 	position := twice.next - 1

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
 )
@@ -31,14 +29,13 @@ type FloorClient struct {
 
 	awaited        uint32 // the frame kind expected next; 0: the run is over
 	heard, retryAt int64  // the last progress; the next query or probe
-	from, until    int64  // of the measurement
+	until          int64  // the end of the measurement
 	cpuNs          int64  // of this process
 
 	sent                int64   // bytes
 	submitted, finished int64   // values
 	times               []int64 // ring: when each outstanding value was submitted
-	last                int64   // when the last value finished
-	measured            *hdrhistogram.Histogram
+	account             *Account
 }
 
 type floorProgress struct {
@@ -53,7 +50,7 @@ func NewFloorClient(cfg LoadConfig, port dataplane.Port, replicas []dataplane.Pe
 	c := &FloorClient{
 		cfg: cfg, port: floorPort{Port: port, run: rand.Uint32() | 1}, peers: replicas, done: done,
 		replicas: make([]floorProgress, len(replicas)), stream: floorStream{peer: replicas[0]},
-		times: make([]int64, cfg.Sessions*cfg.Outstanding), measured: newHistogram(),
+		times: make([]int64, cfg.Sessions*cfg.Outstanding), account: NewAccount(0),
 		awaited: floorAnswer, window: math.MaxInt32,
 	}
 	if p, ok := port.(interface{ RxCapacity() int }); ok { // assume that replicas have the same
@@ -124,7 +121,7 @@ func (c *FloorClient) query(now int64) {
 		}
 	case c.awaited == floorAnswer:
 		c.awaited, c.cpuNs, c.heard = floorAck, sys.ProcessCPUNs(), now
-		c.from, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
+		c.account.From, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
 	default:
 		c.awaited, c.cpuNs = 0, sys.ProcessCPUNs()-c.cpuNs
 		c.done()
@@ -144,13 +141,10 @@ func (c *FloorClient) load(now int64) (work int) {
 		}
 	}
 	for ; (c.finished+1)*size <= acked; c.finished++ {
-		began := c.times[c.finished%places]
-		if began >= c.from {
-			record(c.measured, min(now-began, highestNs), 1)
-		}
-		c.last, c.heard, c.retryAt = now, now, now+floorRetryNs
+		c.account.Answer(c.times[c.finished%places], now, 1)
+		c.heard, c.retryAt = now, now+floorRetryNs
 	}
-	if now < c.until || c.measured.TotalCount() == 0 {
+	if now < c.until || c.account.Values() == 0 {
 		for ; c.submitted-c.finished < places; c.submitted++ {
 			c.times[c.submitted%places] = now
 		}
@@ -192,12 +186,15 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 		}
 		cpuNs, received = cpuNs+r.cpuNs, min(received, r.received)
 	}
-	values := c.measured.TotalCount()
-	m := Merged{Size: c.cfg.Size, Clients: c.cfg.Sessions, Outstanding: c.cfg.Outstanding,
-		DurationNs: c.last - c.from, Values: uint64(values), Measured: c.measured,
-		Bytes: uint64(values) * uint64(c.cfg.Size), Corrected: newHistogram()}
-	m.IntervalNs = m.DurationNs * int64(len(c.times)) / max(values, 1)
-	correct(m.Corrected, m.Measured, m.IntervalNs)
+	result := ClientResult{Size: c.cfg.Size, Clients: c.cfg.Sessions,
+		Outstanding: c.cfg.Outstanding, DurationNs: c.account.Last - c.account.From}
+	if err := c.account.Fill(&result, len(c.times)); err != nil {
+		return nil, err
+	}
+	m, err := Merge([]ClientResult{result})
+	if err != nil {
+		return nil, err
+	}
 	info := c.port.Info()
 	r := &Report{Transport: info.Transport, Mode: info.Mode, Link: info.Link, Equal: true,
 		Acceptors: len(c.replicas), WireHops: 3}

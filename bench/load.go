@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 
@@ -54,10 +55,8 @@ type Load struct {
 	past     []SessionAcks // of sessions that were replaced
 	value    []byte
 
-	from      paxos.Time // begin of the measurement
 	end       paxos.Time // of the submissions
 	stoppedAt paxos.Time
-	last      paxos.Time // of the last measured answer
 	stopped   bool
 	finished  bool
 	open      int
@@ -65,11 +64,8 @@ type Load struct {
 	served    int // sessions that were opened, each counted once
 
 	submitted uint64 // after the warm-up
-	answered  uint64 // of those
 	failed    uint64 // warm-up included
-	delivered uint64 // warm-up included
-	clamped   uint64 // answers later than a minute, recorded as one minute
-	measured  *hdrhistogram.Histogram
+	account   *Account
 	recent    *hdrhistogram.Histogram // the current interval; nil without a Progress
 	stalls    stalls
 }
@@ -107,16 +103,12 @@ func NewLoad(cfg LoadConfig) (*Load, error) {
 			cfg.DurationNs, cfg.WarmupNs, cfg.ReadyNs,
 			cfg.DrainNs)
 	}
-	if cfg.ReadyNs == 0 {
-		cfg.ReadyNs = UsualReadyNs
-	}
-	if cfg.DrainNs == 0 {
-		cfg.DrainNs = defaultDrainNs
-	}
+	cfg.ReadyNs = cmp.Or(cfg.ReadyNs, UsualReadyNs)
+	cfg.DrainNs = cmp.Or(cfg.DrainNs, defaultDrainNs)
 	l := &Load{
 		cfg: cfg, sessions: make([]session, cfg.Sessions), waiting: make([]int32, cfg.Sessions),
 		value: make([]byte, cfg.Size), end: never,
-		measured: newHistogram(),
+		account: NewAccount(0),
 	}
 	for s := range l.sessions {
 		l.sessions[s] = session{first: 1, next: 1, below: 1}
@@ -146,13 +138,15 @@ func (l *Load) Done(now paxos.Time, o *client.Outcome) {
 	e.missing++
 	e.answer(o.Sequence)
 	if o.Status == paxos.StatusDelivered {
-		l.delivered++
 		l.stalls.answer(now)
 		began := o.Submitted
 		if l.arrivals != nil {
 			began = *l.arrivals.of(o.Session, o.Sequence)
 		}
-		l.record(now, began)
+		took := l.account.Answer(began, now, 1)
+		if l.recent != nil {
+			record(l.recent, took, 1)
+		}
 	} else {
 		l.fail(e, o.Sequence)
 	}
@@ -166,23 +160,6 @@ func (l *Load) Done(now paxos.Time, o *client.Outcome) {
 	l.submit(now, int32(o.Session))
 	if l.missedMeasurement() && !e.dead {
 		l.submitOne(now, now, int32(o.Session))
-	}
-}
-
-// record adds the latency of a value that was submitted, or due, at began.
-func (l *Load) record(now, began paxos.Time) {
-	took := max(now-began, 0)
-	if took > highestNs {
-		took = highestNs
-		l.clamped++
-	}
-	if began >= l.from {
-		l.answered++
-		l.last = now
-		record(l.measured, took, 1)
-	}
-	if l.recent != nil {
-		record(l.recent, took, 1)
 	}
 }
 
@@ -233,7 +210,7 @@ func (l *Load) submitOne(now, began paxos.Time, s int32) bool {
 	e.missing--
 	l.open++
 	l.budget--
-	if began >= l.from {
+	if began >= l.account.From {
 		if l.submitted++; l.submitted == l.cfg.Values {
 			l.stop(now)
 		}
@@ -286,15 +263,15 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 		l.finished = true
 		l.events.Add(1)
 		if l.open > 0 && l.stoppedAt < l.end {
-			l.last = now // a run without a duration includes the wait
+			l.account.Last = now // a run without a duration includes the wait
 		}
 	}
 }
 
 // await starts the wait for the first session.
 func (l *Load) await(now paxos.Time) {
-	l.from = now + l.cfg.ReadyNs
-	l.end = l.from
+	l.account.From = now + l.cfg.ReadyNs
+	l.end = l.account.From
 	if l.arrivals != nil {
 		l.arrivals.start(l.end)
 	}
@@ -302,9 +279,9 @@ func (l *Load) await(now paxos.Time) {
 
 // start sets the times of the run, which begins when the first session is open.
 func (l *Load) start(now paxos.Time) {
-	l.from, l.end = now+l.cfg.WarmupNs, never
+	l.account.From, l.end = now+l.cfg.WarmupNs, never
 	if l.cfg.DurationNs > 0 {
-		l.end = l.from + l.cfg.DurationNs
+		l.end = l.account.From + l.cfg.DurationNs
 	}
 	if l.arrivals != nil {
 		l.arrivals.start(now)

@@ -138,7 +138,7 @@ func TestWarmupIsNotMeasured(t *testing.T) {
 		res.Warmup+100 != r.c.Counters.Delivered {
 		t.Errorf("%d values of %d, %d in the warm-up", res.Values, res.Submitted, res.Warmup)
 	}
-	if slowest := r.load.measured.Max(); slowest > 2*rigCycle {
+	if slowest := r.load.account.measured.Max(); slowest > 2*rigCycle {
 		t.Errorf("a value of %d ns was measured: that was in the warm-up", slowest)
 	}
 }
@@ -359,8 +359,8 @@ func TestLoadAllocatesNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(100, cycle); n != 0 {
 			t.Errorf("values of %d bytes: a step of a load allocates %.1f times", size, n)
 		}
-		if r.load.answered < 100*128 {
-			t.Errorf("nothing was measured: %d values", r.load.answered)
+		if r.load.account.Values() < 100*128 {
+			t.Errorf("nothing was measured: %d values", r.load.account.Values())
 		}
 	}
 }

@@ -15,7 +15,7 @@ type Phase struct {
 // Phase returns the state of the load. Only the loop may call it.
 func (l *Load) Phase() Phase {
 	p := Phase{Begun: l.began != 0, Began: l.began, Stopped: l.stopped, Finished: l.finished,
-		From: l.from}
+		From: l.account.From}
 	if l.end != never && l.cfg.Values == 0 {
 		p.End = l.end
 	}
@@ -27,5 +27,5 @@ func (l *Load) Phase() Phase {
 // low rate, and a run has zero values only if the cluster never answers.
 func (l *Load) missedMeasurement() bool {
 	return l.submitted == 0 && l.stopped && !l.finished && l.cfg.DurationNs > 0 &&
-		l.end == l.from+l.cfg.DurationNs
+		l.end == l.account.From+l.cfg.DurationNs
 }

@@ -50,7 +50,7 @@ func (p *Progress) Next(now paxos.Time, inspect func(func()) error) (Interval, e
 	err := inspect(func() {
 		l := p.load
 		p.spare, l.recent = l.recent, p.spare
-		next.delivered, next.failed, open = l.delivered, l.failed, l.open
+		next.delivered, next.failed, open = l.account.Warmup+l.account.Values(), l.failed, l.open
 		if l.client != nil {
 			next.retries = l.client.Counters.Retries
 		}

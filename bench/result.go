@@ -96,35 +96,30 @@ func (e *session) above() []uint64 {
 
 // durationNs returns the length of the measurement.
 func (l *Load) durationNs() int64 {
-	to := l.last
+	to := l.account.Last
 	if l.stopped && l.stoppedAt >= l.end {
 		to = max(to, l.end)
 	}
-	return max(0, to-l.from)
+	return max(0, to-l.account.From)
 }
 
 // Result returns the results. It allocates. Call it in Inspect or after the loop's end.
 func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
-	encoded, err := encodeHistogram(l.measured)
-	if err != nil {
-		return ClientResult{}, err
-	}
 	r := ClientResult{
 		Node: uint16(node), Size: l.cfg.Size, Clients: l.cfg.Sessions,
 		NoSession: l.cfg.Sessions - l.served, Outstanding: l.cfg.Outstanding,
-		DurationNs: l.durationNs(),
-		Submitted:  l.submitted, Values: l.answered, Warmup: l.delivered - l.answered,
-		Failed: l.failed, Unanswered: uint64(l.open),
-		Clamped: l.clamped, HistogramV2: encoded, Acknowledged: l.Acked(),
+		DurationNs: l.durationNs(), Submitted: l.submitted, Failed: l.failed,
+		Unanswered: uint64(l.open), Acknowledged: l.Acked(),
 	}
+	slots := l.served * l.cfg.Outstanding
 	if l.arrivals != nil {
 		if err := l.arrivals.result(&r); err != nil {
 			return ClientResult{}, err
 		}
-		r.Behind = l.behind()
-	} else if l.answered > 0 {
-		places := float64(l.served * l.cfg.Outstanding)
-		r.IntervalNs = int64(float64(r.DurationNs) * places / float64(l.answered))
+		r.Behind, slots = l.behind(), 0
+	}
+	if err := l.account.Fill(&r, slots); err != nil {
+		return ClientResult{}, err
 	}
 	if l.client != nil {
 		c := &l.client.Counters

@@ -10,7 +10,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench"
@@ -31,7 +30,6 @@ const (
 	minSize        = nameBytes
 	maxSize        = 64 << 10
 	maxOutstanding = 1 << 14
-	longestNs      = int64(60e9)      // as in the bench: what took longer counts as a minute
 	drain          = 10 * time.Second // for outstanding values after the measurement
 	writeBytes     = 256 << 10        // of one write, at most: the buffer stays in the cache
 )
@@ -40,16 +38,13 @@ const (
 // with a request ID, made of its slot and the slot's generation. The reply echoes the ID.
 type load struct {
 	loadConfig
-	slots      []slot
-	idle       []uint32 // free slots
-	out        []byte   // buffer for one write: length, value, length, value
-	begin, end int64    // of the measurement
-	due        int64    // of an open loop's next value
-	last       int64    // when the last value of the measurement was answered
-	measured   *hdrhistogram.Histogram
-	values     uint64 // answered, of the measurement
-	warmup     uint64 // answered, of the warm-up
-	strays     uint64 // answered without being outstanding, say twice
+	slots   []slot
+	idle    []uint32 // free slots
+	out     []byte   // buffer for one write: length, value, length, value
+	end     int64    // of the measurement
+	due     int64    // of an open loop's next value
+	account *bench.Account
+	strays  uint64 // answered without being outstanding, say twice
 }
 
 // slot tracks one outstanding value.
@@ -64,9 +59,9 @@ func newLoad(cfg loadConfig, now int64) *load {
 	l := &load{
 		loadConfig: cfg, slots: make([]slot, cfg.Outstanding),
 		out: make([]byte, writeBytes/each*each),
-		due: now, begin: now + int64(cfg.Warmup), measured: hdrhistogram.New(1, longestNs, 3),
+		due: now, account: bench.NewAccount(now + int64(cfg.Warmup)),
 	}
-	l.end = l.begin + int64(cfg.Duration)
+	l.end = l.account.From + int64(cfg.Duration)
 	for i := range uint32(cfg.Outstanding) {
 		l.idle = append(l.idle, i)
 	}
@@ -121,7 +116,7 @@ func (l *load) goesOn(now int64) bool {
 	if l.Rate > 0 {
 		now = l.due
 	}
-	return now < l.end || l.values == 0
+	return now < l.end || l.account.Values() == 0
 }
 
 // submit writes a value for each free slot, in an open loop only those that are due. As in
@@ -129,8 +124,8 @@ func (l *load) goesOn(now int64) bool {
 func (l *load) submit(to io.Writer, now int64) (err error) {
 	if l.Rate == 0 {
 		l.due = now
-	} else if now >= l.begin {
-		l.due = max(l.due, l.begin)
+	} else if now >= l.account.From {
+		l.due = max(l.due, l.account.From)
 	}
 	at, n := 0, 0
 	for ; n < len(l.idle) && l.due <= now && l.goesOn(now) && err == nil; n++ {
@@ -191,32 +186,19 @@ func (l *load) answered(name []byte, now int64) {
 	}
 	p := &l.slots[id]
 	p.busy, l.idle = false, append(l.idle, id)
-	if p.at < l.begin {
-		l.warmup++
-		return
-	}
-	l.values++
-	l.last = now
-	if l.measured.RecordValue(min(now-p.at, longestNs)) != nil {
-		panic("peers: a latency outside its histogram")
-	}
+	l.account.Answer(p.at, now, 1)
 }
 
 // result returns the run, without its costs.
 func (l *load) result() (*bench.Run, error) {
-	encoded, err := l.measured.Encode(hdrhistogram.V2CompressedEncodingCookieBase)
-	if err != nil {
-		return nil, fmt.Errorf("the histogram cannot be encoded: %w", err)
-	}
 	open := uint64(len(l.slots) - len(l.idle))
 	c := bench.ClientResult{
 		Size: l.Size, Clients: 1, Outstanding: l.Outstanding,
-		DurationNs: max(l.end, l.last) - l.begin,
-		Submitted:  l.values + open, Values: l.values, Warmup: l.warmup, Unanswered: open,
-		HistogramV2: string(encoded),
+		DurationNs: max(l.end, l.account.Last) - l.account.From,
+		Submitted:  l.account.Values() + open, Unanswered: open,
 	}
-	if l.values > 0 {
-		c.IntervalNs = int64(float64(c.DurationNs) * float64(l.Outstanding) / float64(l.values))
+	if err := l.account.Fill(&c, l.Outstanding); err != nil {
+		return nil, err
 	}
 	run, err := c.Run()
 	if err != nil {
@@ -225,7 +207,7 @@ func (l *load) result() (*bench.Run, error) {
 	if l.Rate > 0 {
 		run.LatencyCorrectedUs = nil
 	}
-	if l.values == 0 {
+	if l.account.Values() == 0 {
 		run.Problems = append(run.Problems, "no value was committed in the measurement")
 	}
 	if open > 0 {

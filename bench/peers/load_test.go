@@ -41,9 +41,9 @@ func TestLoadCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := []string{"1 values were not answered",
-		"3 values were answered that were not outstanding"}; run.Values != 2 || l.warmup != 4 ||
-		run.LatencyUs.Max != 0.05 || !slices.Equal(run.Problems, want) {
-		t.Errorf("%+v, %d in the warm-up", run, l.warmup)
+		"3 values were answered that were not outstanding"}; run.Values != 2 ||
+		l.account.Warmup != 4 || run.LatencyUs.Max != 0.05 || !slices.Equal(run.Problems, want) {
+		t.Errorf("%+v, %d in the warm-up", run, l.account.Warmup)
 	}
 }
 
@@ -52,8 +52,8 @@ func TestOpenLoad(t *testing.T) {
 	l := newLoad(loadConfig{Outstanding: 1, Size: 16, Rate: 1, Duration: time.Hour}, 1000)
 	early := submitted(t, l, 999, iotest.HalfReader)
 	l.answered(submitted(t, l, 1500, iotest.HalfReader)[0], 2000)
-	if len(early) > 0 || l.measured.Max() != 1000 {
-		t.Errorf("%d values too early, and a latency of %d ns", len(early), l.measured.Max())
+	if run, err := l.result(); err != nil || len(early) > 0 || run.LatencyUs.Max != 1 {
+		t.Errorf("%d values too early, and %+v, %v", len(early), run, err)
 	}
 }
 
@@ -70,9 +70,9 @@ func TestFrontKeepsValuesWhole(t *testing.T) {
 				t.Fatalf("%d bytes: value %d has changed", size, i)
 			}
 		}
-		if int(l.values) != l.Outstanding || l.strays != 0 {
-			t.Errorf("%d bytes: %d of %d values, %d strays", size, l.values, l.Outstanding,
-				l.strays)
+		if int(l.account.Values()) != l.Outstanding || l.strays != 0 {
+			t.Errorf("%d bytes: %d of %d values, %d strays", size, l.account.Values(),
+				l.Outstanding, l.strays)
 		}
 	}
 	readValues(bytes.NewReader(make([]byte, 64)), func([][]byte) { t.Error("an empty value") })

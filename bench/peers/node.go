@@ -113,5 +113,5 @@ func (n *node) submit(cfg loadConfig, front string, tls credentials) (begin int6
 	}
 	n.load = newLoad(cfg, dataplane.Now())
 	go func() { n.loaded <- n.load.run(conn) }()
-	return n.load.begin, nil
+	return n.load.account.From, nil
 }

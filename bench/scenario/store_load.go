@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -14,8 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
@@ -35,19 +32,17 @@ type storeLoad struct {
 const (
 	storeKeys      = 10_000
 	storeValueSize = 64
-	storeLongestNs = int64(60e9)
 )
 
 var storeValue = strings.Repeat("v", storeValueSize)
 
 func storeKey(i int) string { return "key:" + strconv.Itoa(i) }
 
-// storeClient is one connection with what it measured.
+// storeClient is one connection.
 type storeClient struct {
 	net.Conn
-	in       *bufio.Reader
-	out      []byte
-	measured *hdrhistogram.Histogram // by a storeLoad
+	in  *bufio.Reader
+	out []byte
 }
 
 func dialStore(address string) (*storeClient, error) {
@@ -240,19 +235,24 @@ func (l *storeLoad) measure(ctx context.Context, address string, copies int,
 	warmup, duration time.Duration) (*bench.ClientResult, error) {
 	begin := dataplane.Now() + int64(warmup)
 	w := &window{begin: begin, end: begin + int64(duration)}
-	clients := make([]*storeClient, l.clients)
+	accounts := make([]*bench.Account, l.clients)
 	err := eachClient(ctx, address, l.clients, func(i int, c *storeClient) (err error) {
-		clients[i], c.measured = c, hdrhistogram.New(1, storeLongestNs, 3)
+		accounts[i] = bench.NewAccount(begin)
 		_ = c.SetDeadline(time.Now().Add(warmup + duration + storeBound))
 		for err == nil && w.isOpen() {
-			err = l.round(c, copies, w)
+			err = l.round(c, copies, w, accounts[i])
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return l.result(clients, begin, w.ended.Load())
+	for _, a := range accounts[1:] {
+		accounts[0].Add(a)
+	}
+	r := &bench.ClientResult{Size: storeValueSize, Clients: l.clients,
+		Outstanding: l.clients * l.burst, DurationNs: w.ended.Load() - begin}
+	return r, accounts[0].Fill(r, r.Outstanding)
 }
 
 // add appends the command for a key to a client's burst.
@@ -268,7 +268,7 @@ func (l *storeLoad) add(c *storeClient, key int) {
 }
 
 // round sends a burst and waits for its replies.
-func (l *storeLoad) round(c *storeClient, copies int, w *window) error {
+func (l *storeLoad) round(c *storeClient, copies int, w *window, a *bench.Account) error {
 	for range l.burst {
 		l.add(c, rand.IntN(storeKeys))
 	}
@@ -279,29 +279,8 @@ func (l *storeLoad) round(c *storeClient, copies int, w *window) error {
 	if err := c.exchange(l.burst, copies); err != nil {
 		return err
 	}
-	now := dataplane.Now()
-	if !w.counts(sent, now) {
-		return nil
+	if now := dataplane.Now(); w.counts(sent, now) {
+		a.Answer(sent, now, l.burst)
 	}
-	return c.measured.RecordValues(min(now-sent, storeLongestNs), int64(l.burst))
-}
-
-// result joins what the clients measured.
-func (l *storeLoad) result(clients []*storeClient, begin, end int64) (*bench.ClientResult, error) {
-	all := hdrhistogram.New(1, storeLongestNs, 3)
-	for _, c := range clients {
-		all.Merge(c.measured)
-	}
-	encoded, err := all.Encode(hdrhistogram.V2CompressedEncodingCookieBase)
-	if err != nil {
-		return nil, fmt.Errorf("the histogram cannot be encoded: %w", err)
-	}
-	r := &bench.ClientResult{
-		Size: storeValueSize, Clients: l.clients, Outstanding: l.clients * l.burst,
-		DurationNs: end - begin, Values: uint64(all.TotalCount()), HistogramV2: string(encoded),
-	}
-	if r.Values > 0 {
-		r.IntervalNs = int64(float64(r.DurationNs*int64(r.Outstanding)) / float64(r.Values))
-	}
-	return r, nil
+	return nil
 }
