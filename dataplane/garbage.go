@@ -1,9 +1,9 @@
 package dataplane
 
 import (
-	"math"
 	"runtime/debug"
-	"runtime/metrics"
+
+	"wirepaxos/internal/sys"
 )
 
 const (
@@ -21,12 +21,6 @@ func CollectLate(latest bool) {
 		debug.SetGCPercent(gcPercent)
 		return
 	}
-	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
-	metrics.Read(sample)
-	limit := int64(math.MaxInt64)
-	if sample[0].Value.Kind() == metrics.KindUint64 {
-		limit = int64(sample[0].Value.Uint64()) + GarbageRoom
-	}
-	debug.SetMemoryLimit(limit)
+	debug.SetMemoryLimit(int64(sys.Metrics("/memory/classes/total:bytes")[0]) + GarbageRoom)
 	debug.SetGCPercent(-1)
 }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"fmt"
-	"runtime/metrics"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/sys"
 )
 
 // usage is what a process has used since its start.
@@ -26,19 +26,12 @@ func readUsage() (usage, error) {
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &r); err != nil {
 		return usage{}, fmt.Errorf("getrusage: %w", err)
 	}
-	samples := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/allocs:bytes"},
-		{Name: "/gc/cycles/total:gc-cycles"}}
-	metrics.Read(samples)
-	at := func(i int) int64 {
-		if samples[i].Value.Kind() != metrics.KindUint64 {
-			return 0
-		}
-		return int64(samples[i].Value.Uint64())
-	}
+	m := sys.Metrics("/gc/heap/allocs:objects", "/gc/heap/allocs:bytes",
+		"/gc/cycles/total:gc-cycles")
 	cpu := time.Duration(r.Utime.Nano() + r.Stime.Nano())
 	return usage{
-		CPUS: cpu.Seconds(), Voluntary: r.Nvcsw, Involuntary: r.Nivcsw, Objects: at(0),
-		Bytes: at(1), GCCycles: at(2),
+		CPUS: cpu.Seconds(), Voluntary: r.Nvcsw, Involuntary: r.Nivcsw, Objects: int64(m[0]),
+		Bytes: int64(m[1]), GCCycles: int64(m[2]),
 	}, nil
 }
 

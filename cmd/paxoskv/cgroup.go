@@ -5,12 +5,12 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/internal/sys"
 )
 
 // cgroupLimit returns the memory limit of the process's cgroup, or an error if it has none.
@@ -64,8 +64,4 @@ func softLimit(limit, live uint64) int64 {
 	return int64(min(max(limit/10*9, live+minHeadroom), math.MaxInt64))
 }
 
-func liveHeap() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
+func liveHeap() uint64 { return sys.Metrics("/gc/heap/live:bytes")[0] }

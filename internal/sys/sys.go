@@ -1,4 +1,4 @@
-// Package sys has the small requests to the kernel that several packages make.
+// Package sys has the small requests to the kernel and the runtime that several packages make.
 package sys
 
 import (
@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"runtime/metrics"
 
 	"golang.org/x/sys/unix"
 
@@ -29,6 +30,21 @@ func readClock(clock int32) int64 {
 	var t unix.Timespec
 	_ = unix.ClockGettime(clock, &t) // every Linux has these clocks
 	return t.Nano()
+}
+
+// Metrics reads integer metrics of the runtime. One that the runtime does not have is 0.
+func Metrics(names ...string) []uint64 {
+	samples, values := make([]metrics.Sample, len(names)), make([]uint64, len(names))
+	for i, name := range names {
+		samples[i].Name = name
+	}
+	metrics.Read(samples)
+	for i, s := range samples {
+		if s.Value.Kind() == metrics.KindUint64 {
+			values[i] = s.Value.Uint64()
+		}
+	}
+	return values
 }
 
 // IsTerminal reports whether f is a terminal.

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/metrics"
 	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -44,7 +44,7 @@ func (p *Process) Status() (*control.Status, error) {
 		return nil, err
 	}
 	readUsage(&s.Usage)
-	s.HeapAllocs, s.GC = heapAllocs(), readGC(s.Usage.GCCycles)
+	s.HeapAllocs, s.GC = sys.Metrics("/gc/heap/allocs:objects")[0], readGC(s.Usage.GCCycles)
 	p.explain(s)
 	for reason, n := range s.Border.Dropped {
 		if n > 0 {
@@ -225,26 +225,10 @@ func (p *Process) evicted(r *paxos.Proposer) (ids []paxos.NodeID) {
 
 // readGC reads how the garbage collector is set.
 func readGC(cycles uint64) control.GCStatus {
-	s := control.GCStatus{Cycles: cycles}
-	samples := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(samples)
-	if samples[0].Value.Kind() == metrics.KindUint64 {
-		// the runtime returns -1 as an unsigned number
-		s.Percent = max(-1, int64(samples[0].Value.Uint64()))
-	}
-	if samples[1].Value.Kind() == metrics.KindUint64 {
-		if limit := samples[1].Value.Uint64(); limit < math.MaxInt64 {
-			s.LimitBytes = int64(limit)
-		}
+	m := sys.Metrics("/gc/gogc:percent", "/gc/gomemlimit:bytes")
+	s := control.GCStatus{Cycles: cycles, Percent: max(-1, int64(m[0]))} // -1 comes unsigned
+	if m[1] < math.MaxInt64 {
+		s.LimitBytes = int64(m[1])
 	}
 	return s
-}
-
-func heapAllocs() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
-	metrics.Read(sample)
-	if sample[0].Value.Kind() != metrics.KindUint64 {
-		return 0 // a runtime that does not count them
-	}
-	return sample[0].Value.Uint64()
 }

@@ -2,12 +2,12 @@ package node
 
 import (
 	"os"
-	"runtime/metrics"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -76,16 +76,7 @@ func readUsage(u *control.Usage) {
 		u.CPUNs = r.Utime.Nano() + r.Stime.Nano()
 		u.Voluntary, u.Involuntary = int64(r.Nvcsw), int64(r.Nivcsw)
 	}
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/tiny/allocs:objects"},
-		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
-	}
-	metrics.Read(samples)
-	read := func(i int) uint64 {
-		if samples[i].Value.Kind() != metrics.KindUint64 {
-			return 0 // a runtime that does not count it
-		}
-		return samples[i].Value.Uint64()
-	}
-	u.Allocations, u.AllocatedBytes, u.GCCycles = read(0)+read(1), read(2), read(3)
+	m := sys.Metrics("/gc/heap/allocs:objects", "/gc/heap/tiny/allocs:objects",
+		"/gc/heap/allocs:bytes", "/gc/cycles/total:gc-cycles")
+	u.Allocations, u.AllocatedBytes, u.GCCycles = m[0]+m[1], m[2], m[3]
 }
