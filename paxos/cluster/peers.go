@@ -11,9 +11,11 @@ import (
 	toml "github.com/pelletier/go-toml/v2"
 )
 
-// Client N of a cluster that bootstraps itself is node clientBase+N. Replicas never take these ids,
-// so the cluster can grow while its clients run.
-const clientBase, reservedClients = 50, 9
+// MaxReplicaID is the highest id that a list of peers takes. Client N of a cluster that bootstraps
+// itself is node MaxReplicaID+N, so the cluster can grow while its clients run.
+const MaxReplicaID = 50
+
+const reservedClients = 9
 
 // autoID is the value of the key "cluster" if the replicas bootstrap the cluster.
 const autoID = "auto"
@@ -64,9 +66,9 @@ func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 		number, address = strconv.Itoa(int(id)), item
 	}
 	parsed, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || parsed < 1 || parsed > clientBase {
+	if err != nil || parsed < 1 || parsed > MaxReplicaID {
 		return n, fmt.Errorf("id %q of %s is not allowed: write 1 to %d", number, address,
-			clientBase)
+			MaxReplicaID)
 	}
 	n, err = ParseNode("replica@" + address)
 	if err != nil {
@@ -91,7 +93,7 @@ func (f *File) parsePeer(item string, id uint16) (n Node, err error) {
 // reserveClients marks the file for bootstrap, and adds the clients that it does not name.
 func (f *File) reserveClients() {
 	f.bootstraps = true
-	for id := uint16(clientBase + 1); id <= clientBase+reservedClients; id++ {
+	for id := uint16(MaxReplicaID + 1); id <= MaxReplicaID+reservedClients; id++ {
 		if !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.ID == id }) {
 			f.Nodes = append(f.Nodes, NewNode(id, Client))
 		}
@@ -100,13 +102,13 @@ func (f *File) reserveClients() {
 
 // isReserved reports whether reserveClients would add n.
 func (f *File) isReserved(n Node) bool {
-	return f.Cluster == 0 && n.ID > clientBase && n.ID <= clientBase+reservedClients &&
+	return f.Cluster == 0 && n.ID > MaxReplicaID && n.ID <= MaxReplicaID+reservedClients &&
 		n.isUnlisted()
 }
 
 // findClient is Find for a client of a cluster that bootstraps itself.
 func (f *File) findClient(number uint16) (Node, error) {
-	for _, id := range []uint16{number, clientBase + number} {
+	for _, id := range []uint16{number, MaxReplicaID + number} {
 		n, err := f.Node(id)
 		if err == nil && n.Roles == Client {
 			return n, nil

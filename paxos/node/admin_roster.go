@@ -25,9 +25,6 @@ const (
 	moveWord = "move"
 )
 
-// maxReplicaID is the highest id that a list of peers takes.
-const maxReplicaID = 50
-
 // target is a node as a request names it: by its id, its address, or both.
 type target struct {
 	id      paxos.NodeID
@@ -198,9 +195,9 @@ func (v *view) freeID(r paxos.Roster, voters *paxos.Membership, address string) 
 	for _, s := range v.status.Servers {
 		highest = max(highest, paxos.NodeID(s.ID))
 	}
-	id := highest%maxReplicaID + 1
+	id := highest%cluster.MaxReplicaID + 1
 	for !isFree(id) {
-		id = id%maxReplicaID + 1
+		id = id%cluster.MaxReplicaID + 1
 	}
 	return id
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/wal"
 )
 
 // breakDisk makes a disk slow, full or gone for a while. What the node has to write waits. Disks of
@@ -73,7 +73,7 @@ const logHeader = 100
 // because the learner must not rely on state that it has lost.
 func (f *faults) rot() {
 	m := f.pickMachine(&f.disks)
-	file, spared := m.disk.latest, config.LogWrites+1
+	file, spared := m.disk.latest, wal.MaxWrites+1
 	if m.rests() {
 		spared = 2
 	}

@@ -1,12 +1,12 @@
 package wal
 
-// maxWrites is the most that Config.Writes may be.
-const maxWrites = 4
+// MaxWrites is the most that Config.Writes may be.
+const MaxWrites = 4
 
 // flight holds the group commits that are composed and not yet confirmed, oldest first. The disk
 // may complete them in any order. A group is confirmed once it and all before it are on disk.
 type flight struct {
-	writes [maxWrites]write
+	writes [MaxWrites]write
 	oldest int // index into writes
 	count  int
 }
@@ -34,7 +34,7 @@ const (
 )
 
 // at returns the kth oldest write.
-func (f *flight) at(k int) *write { return &f.writes[(f.oldest+k)%maxWrites] }
+func (f *flight) at(k int) *write { return &f.writes[(f.oldest+k)%MaxWrites] }
 
 // first returns the oldest write in a state, or nil.
 func (f *flight) first(state writeState) *write {
@@ -52,7 +52,7 @@ func (f *flight) add() (w *write, slot int) {
 		f.oldest = 0
 	}
 	f.count++
-	return f.at(f.count - 1), (f.oldest + f.count - 1) % maxWrites
+	return f.at(f.count - 1), (f.oldest + f.count - 1) % MaxWrites
 }
 
 // confirm removes and returns the oldest write if it is on disk, or else returns nil.
@@ -61,7 +61,7 @@ func (f *flight) confirm() *write {
 	if f.count == 0 || w.state != onDisk {
 		return nil
 	}
-	f.oldest, f.count = (f.oldest+1)%maxWrites, f.count-1
+	f.oldest, f.count = (f.oldest+1)%MaxWrites, f.count-1
 	return w
 }
 

@@ -61,7 +61,7 @@ func voteTimes(t *testing.T, diskNs int64, serial bool) (medianNs int64, writes 
 	x := &shared{t: t, disk: newMemory(1 << 25)}
 	var err error
 	x.Log, err = New(x.disk, Config{Largest: 100, Memory: 1 << 16, Segment: x.disk.size,
-		Writes: maxWrites, Draw: rand.Uint64}, paxos.LogState{})
+		Writes: MaxWrites, Draw: rand.Uint64}, paxos.LogState{})
 	x.must(err)
 	x.Rotate()
 	x.settle()
@@ -130,7 +130,7 @@ func (s *slowStore) Write(segment int, offset int64, b []byte) error {
 // The workers of a Writer overlap on real files, and leave a closed log with every vote.
 func TestWorkersOverlap(t *testing.T) {
 	c := largeConfig
-	c.Writes = maxWrites
+	c.Writes = MaxWrites
 	files, err := OpenDir(t.TempDir(), "x", c.Segment)
 	if err != nil {
 		t.Fatal(err)

@@ -39,8 +39,8 @@ func (c *Config) check() error {
 	case c.Segment%BlockSize != 0 || c.Segment < 8*max(c.Memory, BlockSize):
 		return fmt.Errorf("wal: segments of %d bytes: want a multiple of %d of at least %d, eight "+
 			"times the memory", c.Segment, BlockSize, 8*max(c.Memory, BlockSize))
-	case c.Writes < 0 || c.Writes > maxWrites:
-		return fmt.Errorf("wal: %d writes at once: want at most %d", c.Writes, maxWrites)
+	case c.Writes < 0 || c.Writes > MaxWrites:
+		return fmt.Errorf("wal: %d writes at once: want at most %d", c.Writes, MaxWrites)
 	}
 	return nil
 }

@@ -371,7 +371,7 @@ func TestCrashes(t *testing.T) {
 		m := newModel(t, seed)
 		m.stalls, m.disk.copies = true, seed%2 == 0
 		if seed%4 > 0 {
-			m.cfg.Writes = maxWrites
+			m.cfg.Writes = MaxWrites
 			m.log.cfg = m.cfg
 			m.learner = &learnerModel{m: m, chosen: map[paxos.Instance][]byte{}}
 		}

@@ -352,7 +352,7 @@ func TestFreeSegmentsServePeers(t *testing.T) {
 
 // inFlight writes votes without waiting for the disk between them, and reports the end of none.
 func (x *shared) inFlight(instances ...paxos.Instance) (ops []Op) {
-	x.cfg.Writes = maxWrites
+	x.cfg.Writes = MaxWrites
 	x.write()
 	for _, i := range instances {
 		x.Append(vote(i, batchOf(i)), 0)
