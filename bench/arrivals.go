@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 
@@ -47,10 +48,7 @@ type arrivals struct {
 }
 
 func newArrivals(cfg *LoadConfig) (*arrivals, error) {
-	spread := cfg.Arrivals
-	if spread == "" {
-		spread = ArrivalsPoisson
-	}
+	spread := cmp.Or(cfg.Arrivals, ArrivalsPoisson)
 	if err := CheckArrivals(cfg.Rate, spread); err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}

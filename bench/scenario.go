@@ -130,11 +130,7 @@ func (c *Costs) add(o *Costs) {
 		{&c.Frames, &o.Frames}, {&c.FrameBytes, &o.FrameBytes}, {&c.LogBytes, &o.LogBytes},
 		{&c.Retries, &o.Retries}, {&c.Drops, &o.Drops},
 	} {
-		if *n.to < 0 || *n.of < 0 {
-			*n.to = -1
-		} else {
-			*n.to += *n.of
-		}
+		*n.to = sum(*n.to, *n.of)
 	}
 }
 

@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -74,9 +75,7 @@ func checkFIFO(cfg *LoopConfig, allowed []int, root string) error {
 func startFIFO(cfg *LoopConfig) (*fifo, error) {
 	f := &fifo{boundNs: cfg.FIFOBoundNs, napNs: max(cfg.MaxNapNs, blockNapNs),
 		thread: unix.Gettid(), setPolicy: cfg.setPolicy, stop: make(chan struct{})}
-	if f.boundNs == 0 {
-		f.boundNs = fifoBoundNs
-	}
+	f.boundNs = cmp.Or(f.boundNs, fifoBoundNs)
 	if f.setPolicy == nil {
 		f.setPolicy = setPolicy
 	}

@@ -84,7 +84,7 @@ func removeNamespace(name string) error {
 		!errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("unmount namespace %s: %w", name, err)
 	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := removeFile(path); err != nil {
 		return fmt.Errorf("remove namespace %s: %w", name, err)
 	}
 	return nil

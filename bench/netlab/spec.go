@@ -1,6 +1,7 @@
 package netlab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -133,9 +134,7 @@ func (s *Spec) validate() error {
 		return fmt.Errorf(
 			"lab %q: name it with at most 24 lower-case letters, digits and underscores", s.Name)
 	}
-	if s.MTU == 0 {
-		s.MTU = DefaultMTU
-	}
+	s.MTU = cmp.Or(s.MTU, DefaultMTU)
 	if s.MTU < MinMTU || s.MTU > MaxMTU {
 		return fmt.Errorf("lab %s: MTU %d: must lie between %d and %d", s.Name, s.MTU,
 			MinMTU, MaxMTU)
@@ -149,9 +148,7 @@ func (s *Spec) validate() error {
 	hosts := make([]HostSpec, len(s.Hosts))
 	seen := make(map[string]bool)
 	for i, h := range s.Hosts {
-		if h.Queues == 0 {
-			h.Queues = 1
-		}
+		h.Queues = cmp.Or(h.Queues, 1)
 		if err := h.validate(); err != nil {
 			return fmt.Errorf("lab %s: %w", s.Name, err)
 		}

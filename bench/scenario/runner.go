@@ -211,10 +211,7 @@ func (r *runner) all(ctx context.Context, list []*Scenario) error {
 // opening prints the machine's description and the plan.
 func (r *runner) opening(first *Scenario) {
 	m := &r.suite.Machine
-	governor := m.Governor
-	if governor == "" {
-		governor = "none to be seen"
-	}
+	governor := cmp.Or(m.Governor, "none to be seen")
 	fmt.Fprintf(r.Output, "kernel %s, %d CPUs, %s, governor %s, %s\n", m.Kernel, m.CPUs, m.CPU,
 		governor, m.Go)
 	if r.of > 0 && !first.shuffles { // the rows of a comparison have times of their own

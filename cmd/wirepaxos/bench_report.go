@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,9 +41,7 @@ func writeReport(args []string, out string) error {
 	if err != nil {
 		return fmt.Errorf("bench report: %w", err)
 	}
-	if out == "" {
-		out = filepath.Join(first, "report")
-	}
+	out = cmp.Or(out, filepath.Join(first, "report"))
 	if err := os.MkdirAll(filepath.Join(out, "plots"), 0o755); err != nil {
 		return fmt.Errorf("bench report: %w: name another directory with --out", err)
 	}

@@ -229,7 +229,7 @@ func (o *demoFlags) over(ctx context.Context) (begun bool, err error) {
 	if err := o.finish(r, nil); err != nil {
 		return true, err
 	}
-	called := "`" + rig.Quote(os.Args[0]) + " "
+	called := "`" + cluster.Quote(os.Args[0]) + " "
 	fmt.Println("\n" + strings.ReplaceAll(o.next(), "`wirepaxos ", called))
 	return true, nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -73,9 +74,7 @@ func (o *simFlags) check() (*sim.Profile, error) {
 	case o.workers < 0 || o.workers > 1024:
 		return nil, fmt.Errorf("--workers %d: want 1 to 1024, or 0 for one a core", o.workers)
 	}
-	if o.workers == 0 {
-		o.workers = runtime.GOMAXPROCS(0)
-	}
+	o.workers = cmp.Or(o.workers, runtime.GOMAXPROCS(0))
 	return sim.FindProfile(o.profile)
 }
 

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -29,10 +30,7 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 		fmt.Fprintf(w, "%s%s\tsends\t%s\n", group(&a), a.Socket, sends)
 		used := map[string]bool{}
 		for _, s := range a.Status.Seals {
-			line := s.Key
-			if line == "" {
-				line = "not heard since the keys changed"
-			}
+			line := cmp.Or(s.Key, "not heard since the keys changed")
 			used[s.Key] = true
 			fmt.Fprintf(w, "%s%s\tnode %d\t%s\t%s\n", group(&a), a.Socket, s.Node, s.Address, line)
 		}

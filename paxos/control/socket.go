@@ -43,7 +43,6 @@ func NoWords(f func() (any, error)) Answer {
 // Control answers requests on a Unix socket until closed.
 type Control struct {
 	listener net.Listener
-	path     string
 	answers  map[string]Answer
 }
 
@@ -67,7 +66,7 @@ func Listen(path string, answers map[string]Answer) (*Control, error) {
 		l.Close()
 		return nil, fmt.Errorf("control socket %s: %w", path, err)
 	}
-	c := &Control{listener: l, path: path, answers: answers}
+	c := &Control{listener: l, answers: answers}
 	go c.serve()
 	return c, nil
 }

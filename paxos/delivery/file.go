@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -22,9 +23,7 @@ func pathOf(dir, name string) (string, error) {
 		return "", fmt.Errorf("ring %q: a name has 1 to 100 letters, digits, dots, dashes and "+
 			"underscores, and no dot in front", name)
 	}
-	if dir == "" {
-		dir = DefaultDir
-	}
+	dir = cmp.Or(dir, DefaultDir)
 	return filepath.Join(dir, "wirepaxos-log-"+name), nil
 }
 

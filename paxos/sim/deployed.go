@@ -67,11 +67,7 @@ func (f *faults) checkSurvival() {
 		lost |= paxos.SetOf(id)
 	}
 	f.w.suite.Survives(func(id paxos.NodeID) map[string][]byte {
-		files := map[string][]byte{}
-		for _, n := range f.w.machines[f.w.home[id]].disk.synced {
-			files[n.path] = n.file.synced
-		}
-		return files
+		return f.w.machines[f.w.home[id]].disk.files()
 	}, lost, f.complete)
 }
 

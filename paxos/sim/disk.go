@@ -13,7 +13,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/transfer"
 )
 
 // disk implements cluster.Disk. A crash may lose any part of what was not synced, names of files
@@ -210,13 +210,13 @@ func (f *openFile) Sync() error {
 
 func (f *openFile) Close() error { return nil }
 
-// scratchFile implements node.Scratch.
+// scratchFile implements transfer.Scratch.
 type scratchFile struct {
 	disk *disk
 	data []byte
 }
 
-func (d *disk) scratch() (node.Scratch, error) { return &scratchFile{disk: d}, d.change() }
+func (d *disk) scratch() (transfer.Scratch, error) { return &scratchFile{disk: d}, d.change() }
 
 func (f *scratchFile) ReadAt(b []byte, at int64) (int, error) {
 	if f.disk.isGone || f.disk.stepsLeft == 0 {

@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/wal"
 )
 
 // machine runs the nodes of one endpoint in one process with one loop. Its clock and its disk
@@ -51,8 +52,8 @@ type machine struct {
 	sessions sessionFile
 	roles    []running[any]
 	actors   []*check.Actor
-	writes   []*node.StateWrite // not yet on disk
-	froze    bool               // the next of them has the state of the application
+	writes   []*wal.Work // not yet on disk
+	froze    bool        // the next of them has the state of the application
 	leases   leases
 	logs     []*logWriter // of its acceptors and learners
 	fragile  fragile
@@ -222,7 +223,7 @@ func (m *machine) state(id uint16) (*cluster.State, error) {
 }
 
 // writeLater does a write of the node after a while, as a disk does.
-func (m *machine) writeLater(e *node.StateWrite) {
+func (m *machine) writeLater(e *wal.Work) {
 	m.writes = append(m.writes, e)
 	start := m.starts
 	delay := m.random.between(50*us, 5*ms) + m.w.faults.delayWrite(m) + m.snapshotDelay()
@@ -231,7 +232,7 @@ func (m *machine) writeLater(e *node.StateWrite) {
 			return
 		}
 		m.writes = slices.DeleteFunc(m.writes,
-			func(other *node.StateWrite) bool { return other == e })
+			func(other *wal.Work) bool { return other == e })
 		if err := e.Do(); err != nil {
 			m.w.trace.event(m, "cannot write: %v", err)
 		}

@@ -18,6 +18,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/wal"
 )
 
 var (
@@ -119,7 +120,7 @@ func (b *testbed) startApp(m *machine, c *node.Config) {
 	c.Level = paxos.Level{Library: paxos.LibraryLevel}
 	c.Client = &node.ClientSpec{Source: a, Sessions: 1, Outstanding: paxos.SessionSpan,
 		MaxValue: b.valueSize, Reopen: true, Patient: true}
-	c.WriteState = func(e *node.StateWrite) { // as fast as the page cache
+	c.WriteState = func(e *wal.Work) { // as fast as the page cache
 		b.events.Add(b.now+100*us, func() {
 			if err := e.Do(); err != nil {
 				b.failure = err.Error()

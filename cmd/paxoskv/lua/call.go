@@ -1,5 +1,7 @@
 package lua
 
+import "cmp"
+
 // Call is a call of a native function.
 type Call struct {
 	*Run
@@ -36,10 +38,7 @@ func (c Call) Raise(v Value) { panic(c.error(0, v)) }
 // failArgument raises Lua's error about an argument, counted from 1.
 func (c Call) failArgument(i int, why string) {
 	at := c.site()
-	name := at.name
-	if name == "" {
-		name = "?"
-	}
+	name := cmp.Or(at.name, "?")
 	if at.kind == "method" {
 		i--
 		if i == 0 {

@@ -7,6 +7,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,9 +53,7 @@ func Open(c Config) (*Relay, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--listen %s: %w: want HOST:PORT", c.Listen, err)
 	}
-	if host == "" {
-		host = "127.0.0.1"
-	}
+	host = cmp.Or(host, "127.0.0.1")
 	l, err := delivery.Open(c.Dir, c.Ring)
 	if err != nil {
 		return nil, err
