@@ -198,8 +198,15 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 // all the same. The recovery from all directories needs no choice, and keeps the answered write.
 func TestLongRestoredMajority(t *testing.T) {
 	s := newStore(t)
-	s.start(1, 2, 3)
+	s.start(1, 2)
 	s.expect(1, "SET early 1", "+OK")
+	s.start(3)
+	// A new cluster soon replaces its first journal by a checkpoint. If the histories forked before
+	// that, the checkpoint might hide a client's value, and the recovery would rightly ask.
+	s.eventually("the first journals are gone", func() bool {
+		first, _ := filepath.Glob(s.here("/var/lib/paxoskv/*.learner.log-*"))
+		return len(first) == 0
+	})
 	s.kill(1, 2)
 	s.sh("mkdir snapshot && cp --sparse=always /var/lib/paxoskv/*-n[12].* snapshot")
 	s.start(1, 2)
