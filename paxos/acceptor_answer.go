@@ -212,7 +212,7 @@ func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
 	ok.Low, ok.High, ok.Question = a.low, a.high, challenge
 }
 
-// readers holds each learner's latest read index request of this step. See learner_reads.go.
+// readers holds each learner's latest read index request of this step. See package reads.
 type readers struct {
 	asked  NodeSet
 	tokens [MaxNodes]uint64

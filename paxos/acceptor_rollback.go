@@ -204,7 +204,7 @@ func (a *Acceptor) Deadline() Time {
 func (a *Acceptor) Silence() string {
 	switch {
 	case a.rollback.asks:
-		return "it has started, and asks the other nodes what they heard of it before: start them"
+		return "it has started, and needs the other nodes to confirm its log: start them"
 	case a.rollback.detected && a.joinEpoch == 0:
 		return outbox.RollbackText(a.rollback.by)
 	}

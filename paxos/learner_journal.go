@@ -2,6 +2,7 @@ package paxos
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"wirepaxos/paxos/internal/checkpoint"
@@ -59,9 +60,11 @@ func (l *Learner) readState(s *LearnerState, t *session.Table) (checkpoint.Head,
 	t.Reset(s.Generation)
 	head, sessions, ok := checkpoint.Read(s.Sessions, l.group.FirstMembership())
 	switch {
+	case ok && len(sessions)/session.EntrySize > l.cfg.Sessions:
+		return head, fmt.Errorf("the checkpoint has more sessions than `sessions` of the cluster "+
+			"file allows: set it to what it was, at least %d", len(sessions)/session.EntrySize)
 	case !ok || !t.Load(sessions):
-		return head, errors.New("the checkpoint has more sessions than `sessions` of the cluster " +
-			"file, or damaged ones")
+		return head, errors.New("the checkpoint has a damaged membership or session")
 	case !l.level.Require(head.Level):
 		return head, l.Outdated()
 	}

@@ -123,13 +123,12 @@ func (p *Proposer) Trouble(now Time) string {
 		return fmt.Sprintf("proposer %d does not lead: %s", p.cfg.ID,
 			outbox.ForgottenText(p.recovery.Furthest.Learner, p.recovery.Furthest.Missing))
 	case p.acceptors.Stopped:
-		return fmt.Sprintf(
-			"proposer %d: the cluster has stopped: more than a minority of its %d acceptors have no identity, or restarted "+
-				"without their promises at once, so nobody can let them in", p.cfg.ID, all)
+		return fmt.Sprintf("proposer %d: the cluster has stopped: no majority of its %d "+
+			"acceptors can vote. `wirepaxos status` of each says why; if they have lost their "+
+			"state, see \"A lost quorum\" in the runbook", p.cfg.ID, all)
 	case p.election.NeedsRounds():
-		return fmt.Sprintf(
-			"proposer %d waits for rounds to be reserved in the state directory, and cannot lead before",
-			p.cfg.ID)
+		return fmt.Sprintf("proposer %d waits for rounds to be reserved in the state directory, "+
+			"and cannot lead until then: check that disk if this lasts", p.cfg.ID)
 	case p.phase == preparing:
 		return fmt.Sprintf(
 			"proposer %d tries to lead by ballot %v: %d of %d acceptors have promised, it takes %d",

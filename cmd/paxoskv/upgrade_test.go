@@ -31,8 +31,8 @@ var nextVersion = []struct{ path, was, is string }{
 		fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel+1)},
 	{"paxos/internal/wire/message.go", "\tNumKinds\n", "\tKindNext\n\tNumKinds\n"},
 	{"paxos/aliases.go", "= wire.KindAck\n", "= wire.KindAck\n\tKindNext = wire.KindNext\n"},
-	{"paxos/learner_register.go", "\tm := out.Send(KindHi, to)\n",
-		"\tout.Send(KindNext, to)\n\tm := out.Send(KindHi, to)\n"},
+	{"paxos/internal/register/register.go", "\tm := out.Send(wire.KindHi, to)\n",
+		"\tout.Send(wire.KindNext, to)\n\tm := out.Send(wire.KindHi, to)\n"},
 	{"paxos/node/local_role.go", "{paxos.KindWord, a | p | l, a},\n",
 		"{paxos.KindWord, a | p | l, a},\n{paxos.KindNext, l, a | p},\n"},
 }

@@ -315,7 +315,7 @@ func demosGroups(t *testing.T, runs ...string) {
 				strings.Fields(flags)...)
 			status, stdout, stderr := runProgram(t, args...)
 			// On a busy machine an election may take so long that the demo warns of it.
-			for tries := 1; tries < 3 && strings.HasSuffix(stderr, "no leader yet\n"); tries++ {
+			for tries := 1; tries < 3 && strings.HasSuffix(stderr, "yet; retry\n"); tries++ {
 				status, stdout, stderr = runProgram(t, args...)
 			}
 			if status != 0 || stderr != "" {

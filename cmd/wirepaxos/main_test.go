@@ -188,7 +188,8 @@ func runProgram(t *testing.T, args ...string) (status int, stdout, stderr string
 // stall is what a client says after a second without an answer. On a busy machine that happens
 // also to a sound cluster.
 var stall = regexp.MustCompile(
-	`(?m)^wirepaxos: (group \d+: )?(nobody answers|the (proposer refuses|learner does not)).*\n`)
+	`(?m)^wirepaxos: (group \d+: )?` +
+		`(nobody answers|no leader is|the (proposer refuses|learner does not)).*\n`)
 
 // eventually waits until something holds; state tells how things are if it never does.
 func eventually(t *testing.T, what string, holds func() bool, state func() string) {

@@ -37,7 +37,7 @@ func TestLoadSaysWhatIsNotReady(t *testing.T) {
 	b.start(b.Client, b.File.Proposers()[0].ID)
 	if _, err := b.Check(t.Context()); err == nil ||
 		!strings.Contains(err.Error(), "no value was delivered") ||
-		!strings.Contains(err.Error(), "client 5: the proposer refuses: no leader yet") ||
+		!strings.Contains(err.Error(), "client 5: no leader is elected yet") ||
 		!strings.Contains(err.Error(), "acceptor+learner 1,2,3: ") {
 		t.Errorf("%v\n%s", err, b.describe())
 	}

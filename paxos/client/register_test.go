@@ -166,7 +166,7 @@ func TestTrouble(t *testing.T) {
 	expect("quorum of acceptors")
 	r.busy(proposerA, paxos.ReasonNoLeader, 0)
 	r.step()
-	expect("no leader yet")
+	expect("no leader is elected yet")
 	r.busy(proposerA, paxos.ReasonNotLeader, 33)
 	r.step()
 	expect("node 33 leads, and this client does not know it")

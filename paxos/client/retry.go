@@ -268,12 +268,14 @@ func (c *Client) Trouble(now paxos.Time) string {
 		!slices.Contains(c.route.nodes, c.route.named):
 		return fmt.Sprintf("node %d leads, and this client does not know it: restart the client "+
 			"with a list or cluster file that has all replicas", c.route.named)
+	case c.route.reason == paxos.ReasonNoLeader:
+		return "no leader is elected yet; retry"
 	case c.route.reason != paxos.ReasonNone:
 		return "the proposer refuses: " + c.route.reason.String()
 	case !c.lease.registered && now-c.lease.heard >= c.learnerTimeout():
-		return "the learner does not answer: is it running, and its link up?"
+		return "the learner does not answer: check that it runs, and that its link is up"
 	}
-	return "nobody answers: are the proposer and a quorum of acceptors running, and their links up?"
+	return "nobody answers: check that the proposer and a quorum of acceptors run, and their links"
 }
 
 func (c *Client) whyStopped() string {

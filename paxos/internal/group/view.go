@@ -4,6 +4,7 @@
 package group
 
 import (
+	"wirepaxos/internal/splitmix"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -48,13 +49,7 @@ func (r *Random) Below(n uint64) uint64 {
 }
 
 // Next returns 64 random bits.
-func (r *Random) Next() uint64 {
-	*r += 0x9e3779b97f4a7c15
-	z := uint64(*r)
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
-}
+func (r *Random) Next() uint64 { return splitmix.Next((*uint64)(r)) }
 
 // Index maps a node id to its position in a role's list, or to -1.
 type Index [wire.MaxNodes]int8

@@ -1,5 +1,5 @@
-// Package level keeps a learner from applying what its program does not understand. PROTOCOL.md
-// has the rules U1 and following.
+// Package level keeps a learner from applying what its program does not understand. PROTOCOL.md,
+// "Level", has the rules.
 package level
 
 import "wirepaxos/paxos/internal/wire"
