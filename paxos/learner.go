@@ -109,9 +109,9 @@ type Learner struct {
 	fresh    reads.Freshness
 	snapshot snapshotState
 
-	clients  tracker.Leases
-	replies  session.Replies
-	announce bool // the leader has changed, and clients are yet to be told
+	clients   tracker.Leases
+	replies   session.Replies
+	announced NodeID // the leader that the clients were told of
 
 	delivery  Delivery
 	deliverAt Time // when to retry a delivery that backpressure stopped
@@ -229,10 +229,12 @@ func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 			l.onRecall(m, out)
 		}
 	}
+	leader := l.Leader()
+	l.replies.SetLeader(leader)
 	l.deliver(now, out)
 	l.window.EvictStale()
-	if l.announce { // else clients would wait for a timeout before they send their values again
-		l.announce = false
+	if leader != l.announced { // else clients would wait for a timeout before they send again
+		l.announced = leader
 		for _, id := range l.clients.Live() {
 			l.okClient(id, 0, out)
 		}
@@ -279,10 +281,13 @@ func (l *Learner) admits(k int, m *Message) bool {
 
 // onAccept keeps a proposed value. Votes decide whether it is chosen.
 func (l *Learner) onAccept(now Time, m *Message) {
-	if l.group.Proposer.OwnBallot(m) {
-		l.hearLeader(now, m)
-		l.repair.NoteAccept(m.Instance)
-		l.hold(now, m)
+	if !l.group.Proposer.OwnBallot(m) {
+		return
+	}
+	l.register.HearLeader(now, m)
+	l.repair.NoteAccept(m.Instance)
+	if wanted, _ := l.window.Hold(now, m); wanted {
+		l.repair.NoteWanted(now, m)
 	}
 }
 
@@ -293,19 +298,17 @@ func (l *Learner) onStored(now Time, m *Message) {
 		return
 	}
 	l.window.NoteLow(m.Low)
-	if l.window.CountStored(k, m) && l.hold(now, m) {
+	if !l.window.CountStored(k, m) {
+		return
+	}
+	wanted, held := l.window.Hold(now, m)
+	if wanted {
+		l.repair.NoteWanted(now, m)
+	}
+	if held {
 		l.Counters.Repaired++
 		l.repair.NoteRepaired(int(m.Total))
 	}
-}
-
-// hold reports whether a message completes a wanted value.
-func (l *Learner) hold(now Time, m *Message) bool {
-	wanted, held := l.window.Hold(now, m)
-	if wanted && !wire.IsWhole(m) {
-		l.repair.NoteFragment(now, m.Instance)
-	}
-	return held
 }
 
 func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
@@ -316,23 +319,9 @@ func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
 		outbox.SendMembers(&l.group.Membership, m.From, out)
 	}
 	l.window.NoteHigh(m.High)
-	if l.hearLeader(now, m) {
+	if l.register.HearLeader(now, m) {
 		l.fresh.Note(now, m.Ballot, l.repair.OnHeartbeat(now, m, l.Behind()), l.window.Next())
 	}
-}
-
-// hearLeader reports whether a message is from the leader, and takes its low watermark if so.
-func (l *Learner) hearLeader(now Time, m *Message) bool {
-	was := l.Leader()
-	if !l.register.Leader.Hear(now, m) {
-		return false
-	}
-	l.window.NoteLow(m.Low)
-	if was != m.From {
-		l.announce = true
-		l.replies.SetLeader(m.From)
-	}
-	return true
 }
 
 // onHi registers a client's node, which then gets replies. A lagging learner does not answer a

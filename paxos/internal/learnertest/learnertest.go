@@ -43,7 +43,7 @@ func New() *Parts {
 // Heartbeat returns a heartbeat of leader 2, which the registration has heard.
 func (p *Parts) Heartbeat(now wire.Time) *wire.Message {
 	m := &wire.Message{Kind: wire.KindHeartbeat, From: 2, Ballot: wire.MakeBallot(1, 2)}
-	p.Register.Leader.Hear(now, m)
+	p.Register.HearLeader(now, m)
 	return m
 }
 

@@ -13,13 +13,15 @@ type Leader struct {
 	idle    bool // it announced a heartbeat pause then
 }
 
-// Hear notes an Accept or Heartbeat with its sender's own ballot. It reports false for a deposed
-// leader.
-func (l *Leader) Hear(now wire.Time, m *wire.Message) bool {
+// HearLeader notes an Accept or Heartbeat with its sender's own ballot, and its low watermark. It
+// ignores a deposed leader, and reports false then.
+func (r *Registration) HearLeader(now wire.Time, m *wire.Message) bool {
+	l := &r.Leader
 	if m.Ballot < l.ballot {
 		return false
 	}
 	l.ballot, l.heardAt, l.idle = m.Ballot, now, m.Flags&wire.FlagIdle != 0
+	r.window.NoteLow(m.Low)
 	return true
 }
 

@@ -76,10 +76,13 @@ func (r *Repair) Relist() { r.source %= len(r.group.Acceptors) }
 // NoteAccept notes that the leader has sent an instance.
 func (r *Repair) NoteAccept(i wire.Instance) { r.newest = max(r.newest, i) }
 
-// NoteFragment notes that a fragment of a wanted value has arrived.
-func (r *Repair) NoteFragment(now wire.Time, i wire.Instance) {
-	r.fragmented = max(r.fragmented, i+1)
-	if i == r.window.Next() {
+// NoteWanted notes that a wanted value has arrived, or a fragment of it.
+func (r *Repair) NoteWanted(now wire.Time, m *wire.Message) {
+	if wire.IsWhole(m) {
+		return
+	}
+	r.fragmented = max(r.fragmented, m.Instance+1)
+	if m.Instance == r.window.Next() {
 		r.since = now // the value is on its way
 	}
 }

@@ -9,8 +9,15 @@ import (
 // chosen ballot, or of the highest while none is chosen. A value in fragments is held when the last
 // of them has come.
 func (w *Window) Hold(now wire.Time, m *wire.Message) (wanted, held bool) {
+	if m.Instance < w.next {
+		return false, false
+	}
+	if m.Instance >= w.End() {
+		*w.drops.OutOfWindow++
+		return false, false
+	}
 	s := w.slot(m.Instance)
-	if s == nil || !s.wants(m.Ballot) {
+	if !s.wants(m.Ballot) {
 		return false, false
 	}
 	value := m.Data

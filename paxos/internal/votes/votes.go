@@ -65,16 +65,9 @@ func (w *Window) NoteLow(low wire.Instance) {
 	}
 }
 
-// slot returns the slot of an instance in the window, or nil. It clears a slot that still belongs
-// to an earlier instance.
+// slot returns the slot of an instance in the window. It clears a slot that still belongs to an
+// earlier instance.
 func (w *Window) slot(i wire.Instance) *slot {
-	if i < w.next {
-		return nil
-	}
-	if i-w.next > w.mask {
-		*w.drops.OutOfWindow++
-		return nil
-	}
 	s := &w.slots[i&w.mask]
 	if s.instance != i {
 		*s = slot{instance: i}
@@ -121,10 +114,10 @@ func (w *Window) CountStored(k int, m *wire.Message) bool {
 	return true
 }
 
-// vote notes that acceptor k accepted at ballot b.
+// vote notes that acceptor k accepted an instance of the window at ballot b.
 func (w *Window) vote(i wire.Instance, k int, b wire.Ballot) {
 	s := w.slot(i)
-	if s == nil || s.votes[k] >= b {
+	if s.votes[k] >= b {
 		return
 	}
 	s.votes[k] = b
