@@ -39,7 +39,8 @@ func (k Key) ForClient(id paxos.NodeID) Key {
 		return k
 	}
 	derived := Key{client: id, encrypt: k.encrypt}
-	copy(derived.secret[:], k.derive(fmt.Sprintf("wirepaxos client %d", id), len(derived.secret)))
+	label := "wirepaxos client " + strconv.Itoa(int(id)) // fmt may take a lock, and a loop must not
+	copy(derived.secret[:], k.derive(label, len(derived.secret)))
 	return derived
 }
 

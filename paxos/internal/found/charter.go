@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"wirepaxos/paxos"
@@ -38,10 +40,18 @@ type Status struct {
 	Charter
 }
 
-const (
-	headFormat   = "founding version=1 phase=%d node=%d identity=%016x cluster=%016x"
-	serverFormat = "%d %016x %s"
-)
+// Encode and Parse run on a loop that must not wait for a lock (dataplane.Task). So they do without
+// package fmt, whose sync.Pool takes one after each garbage collection.
+
+func decimal[T ~uint8 | ~uint16 | ~uint32](n T) string { return strconv.FormatUint(uint64(n), 10) }
+
+func hex16(n uint64) string { return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, n)) }
+
+// number parses a word, or its value if it is "key=value". The caller detects errors.
+func number(word string, base int) uint64 {
+	n, _ := strconv.ParseUint(word[strings.IndexByte(word, '=')+1:], base, 64)
+	return n
+}
 
 // Encode returns the status as text: a head line, a line of settings, and a line for each server.
 func (s Status) Encode() []byte {
@@ -49,10 +59,11 @@ func (s Status) Encode() []byte {
 	if s.Roster.Version != 0 {
 		settings = append(slices.Clip(settings), s.rosterWord())
 	}
-	b := fmt.Appendf(nil, headFormat+"\n%s\n", s.Phase, s.ID, s.Identity, s.Cluster,
-		strings.Join(settings, " "))
+	b := []byte("founding version=1 phase=" + decimal(s.Phase) + " node=" + decimal(s.ID) +
+		" identity=" + hex16(s.Identity) + " cluster=" + hex16(s.Cluster) + "\n" +
+		strings.Join(settings, " ") + "\n")
 	for _, n := range s.Servers {
-		b = fmt.Appendf(b, serverFormat+"\n", n.ID, n.Identity, n.Address)
+		b = append(b, decimal(n.ID)+" "+hex16(n.Identity)+" "+n.Address+"\n"...)
 	}
 	return b
 }
@@ -62,16 +73,18 @@ var errMalformed = errors.New("it is damaged, or of a later version")
 // Parse is the reverse of Encode. It takes any bytes.
 func Parse(text []byte) (s Status, err error) {
 	lines := strings.Split(string(text), "\n")
-	if len(lines) < 3 {
+	head := strings.Fields(lines[0])
+	if len(lines) < 3 || len(head) != 6 {
 		return s, errMalformed
 	}
 	// Scan errors are caught below, where the result is encoded again and compared.
-	_, _ = fmt.Sscanf(lines[0], headFormat, &s.Phase, &s.ID, &s.Identity, &s.Cluster)
+	s.Phase, s.ID = Phase(number(head[2], 10)), uint16(number(head[3], 10))
+	s.Identity, s.Cluster = number(head[4], 16), number(head[5], 16)
 	s.Settings = strings.Fields(lines[1])
 	last := uint16(0)
 	for _, line := range lines[2 : len(lines)-1] {
-		var n Server
-		_, _ = fmt.Sscanf(line, serverFormat, &n.ID, &n.Identity, &n.Address)
+		words := append(strings.Fields(strings.ToValidUTF8(line, "")), "", "", "")
+		n := Server{uint16(number(words[0], 10)), number(words[1], 16), words[2]}
 		if n.ID <= last || n.ID >= paxos.MaxNodes || s.At(n.Address).ID != 0 {
 			return s, errMalformed
 		}

@@ -20,9 +20,9 @@ const rosterKey = "roster="
 func (c Charter) rosterWord() string {
 	var ids []string
 	for _, e := range c.Roster.Replicas {
-		ids = append(ids, fmt.Sprintf("%d:%d", e.Node, e.Since))
+		ids = append(ids, decimal(e.Node)+":"+decimal(e.Since))
 	}
-	return fmt.Sprintf("%s%d/%s", rosterKey, c.Roster.Version, strings.Join(ids, ","))
+	return rosterKey + decimal(c.Roster.Version) + "/" + strings.Join(ids, ",")
 }
 
 // takeRoster moves the roster out of the settings, and reports whether the result is valid.
@@ -33,10 +33,10 @@ func (c *Charter) takeRoster() bool {
 	}
 	version, ids, _ := strings.Cut(c.Settings[last][len(rosterKey):], "/")
 	c.Settings = c.Settings[:last]
-	_, _ = fmt.Sscanf(version, "%d", &c.Roster.Version) // as in Parse
+	c.Roster.Version = uint32(number(version, 10)) // Parse detects errors
 	for _, item := range strings.FieldsFunc(ids, func(r rune) bool { return r == ',' }) {
-		var e wire.Replica
-		_, _ = fmt.Sscanf(item, "%d:%d", &e.Node, &e.Since)
+		node, since, _ := strings.Cut(item, ":")
+		e := wire.Replica{Node: paxos.NodeID(number(node, 10)), Since: uint32(number(since, 10))}
 		e.Address = c.Node(uint16(e.Node)).Address
 		c.Roster.Replicas = append(c.Roster.Replicas, e)
 	}
