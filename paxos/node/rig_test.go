@@ -10,6 +10,9 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
+// Each Open would prefault all memory of the test process, with that of the tests before.
+func init() { populateMemory = func() error { return nil } }
+
 // fakePort receives what a test puts into it, and keeps what it sends.
 type fakePort struct {
 	in       [][]byte // to be received
