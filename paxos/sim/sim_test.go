@@ -9,27 +9,37 @@ import (
 	"testing"
 )
 
-// seedCounts is how many seeds of each profile the default tests run. The long ones run eight times
+// seedCounts is how many seeds of each profile the default tests run. The long ones run five times
 // as many, and `make sim` thousands.
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
 	"deployed": 7, "roster": 5, "rot": 7}
 
+// isSlow reports whether a seed is left to the long tests. Seeds 4 and 8 generate clusters of ten
+// machines and more, and take ten times as long as most. A few profiles run them all the same.
+func isSlow(profile string, seed uint64) bool {
+	return (seed == 4 || seed == 8) &&
+		!slices.Contains([]string{"chaos", "disk", "half", "roster", "deployed", "rot"}, profile)
+}
+
 func TestSeeds(t *testing.T) {
-	if testing.Short() {
-		runSeeds(t, func(baseline uint64) (from, to uint64) { return 1, baseline / 7 })
-		return
-	}
-	runSeeds(t, func(baseline uint64) (from, to uint64) { return 1, baseline })
+	runSeeds(t, func(profile string, seed uint64) bool {
+		if testing.Short() {
+			return seed <= seedCounts[profile]/7
+		}
+		return seed <= seedCounts[profile] && !isSlow(profile, seed)
+	})
 }
 
 func TestLongSeeds(t *testing.T) {
-	runSeeds(t, func(baseline uint64) (from, to uint64) { return baseline + 1, 5 * baseline })
+	runSeeds(t, func(profile string, seed uint64) bool {
+		return seed > seedCounts[profile] || isSlow(profile, seed)
+	})
 }
 
-// runSeeds runs the seeds of each profile that choose returns for the default number of them.
-func runSeeds(t *testing.T, choose func(baseline uint64) (from, to uint64)) {
+// runSeeds runs the chosen seeds of each profile, up to five times the default number.
+func runSeeds(t *testing.T, chosen func(profile string, seed uint64) bool) {
 	t.Helper()
 	for _, p := range Profiles {
 		if seedCounts[p.Name] == 0 {
@@ -37,8 +47,10 @@ func runSeeds(t *testing.T, choose func(baseline uint64) (from, to uint64)) {
 		}
 		t.Run(p.Name, func(t *testing.T) {
 			t.Parallel()
-			from, to := choose(seedCounts[p.Name])
-			for seed := from; seed <= to; seed++ {
+			for seed := uint64(1); seed <= 5*seedCounts[p.Name]; seed++ {
+				if !chosen(p.Name, seed) {
+					continue
+				}
 				if r := outcome(p, seed); r.Violation != nil {
 					t.Fatalf(
 						"seed %d: %v\n%s\nreplay: wirepaxos sim --profile %s --seed %d --trace",
@@ -72,7 +84,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 			if trace.Len() == 0 || fmt.Sprint(a) != fmt.Sprint(b) {
 				t.Errorf("one seed, two runs: %+v and %+v", a, b)
 			}
-			if other := outcome(p, 4); other.Trace == a.Trace {
+			if other := outcome(p, 2); other.Trace == a.Trace {
 				t.Error("two seeds, one run")
 			}
 		})
@@ -139,6 +151,9 @@ func lacking(t *testing.T, names []string, counts func(*Result) []Count,
 			p, err := FindProfile(name)
 			if err != nil {
 				t.Fatal(err)
+			}
+			if isSlow(name, seed) {
+				continue
 			}
 			r := outcome(p, seed)
 			for _, c := range counts(&r) {
