@@ -185,7 +185,7 @@ func (p *Pair) drain(port dataplane.Port, see func(f *dataplane.Frame)) {
 
 func (p *Pair) drainAll(see func(f *dataplane.Frame), ports ...dataplane.Port) {
 	var frames [maxBurst]dataplane.Frame
-	for last := time.Now(); time.Since(last) < p.quiet(); runtime.Gosched() {
+	for last := time.Now(); time.Since(last) < p.quiet(); pause(last) {
 		for _, port := range ports {
 			n := port.RxBurst(frames[:])
 			for i := range frames[:n] {
@@ -199,6 +199,15 @@ func (p *Pair) drainAll(see func(f *dataplane.Frame), ports ...dataplane.Port) {
 				last = time.Now()
 			}
 		}
+	}
+}
+
+// pause yields while frames arrive, and sleeps once the last one is a while ago.
+func pause(last time.Time) {
+	if time.Since(last) < 5*time.Millisecond {
+		runtime.Gosched()
+	} else {
+		time.Sleep(time.Millisecond)
 	}
 }
 
