@@ -11,6 +11,7 @@ import (
 // Two replicas are restored from backups, and take writes before the third one starts. Then all
 // stop and say why, whichever side is further, and each side keeps its writes.
 func TestRestoredMajorityIsNoticed(t *testing.T) {
+	t.Parallel()
 	for _, writes := range [][2]int{{20, 3}, {3, 40}} {
 		t.Run(fmt.Sprint(writes), func(t *testing.T) {
 			t.Parallel()

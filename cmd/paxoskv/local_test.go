@@ -44,6 +44,7 @@ func (l *three) awaitWrite(i int) {
 // Two replicas go on while the third cannot start, at first or later, and while the JSON file
 // cannot be written. That file always has a process for each.
 func TestOneCannotStart(t *testing.T) {
+	t.Parallel()
 	port, state := freePorts(t), t.TempDir()
 	startThree(t, port, state).end()
 	fix := spoil(t, state, 1)
@@ -83,6 +84,7 @@ func TestOneCannotStart(t *testing.T) {
 
 // The start fails if no majority can run, or if a port that was asked for is in use.
 func TestLocalRefuses(t *testing.T) {
+	t.Parallel()
 	port, state := freePorts(t), t.TempDir()
 	fails := func(want string, flags ...string) {
 		t.Helper()

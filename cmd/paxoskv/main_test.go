@@ -162,6 +162,7 @@ func (l *three) failOver(write string) (killed, other local.Replica) {
 // The leader is killed between writes. The others go on within a few leader timeouts, and nothing
 // that was answered is lost. Then all are killed, and it is still there.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	const write, each = "RPUSH list x", 100
 	port, state := freePorts(t), t.TempDir()
 	l := startThree(t, port, state)
@@ -235,6 +236,7 @@ func awaitStop(t *testing.T, pid int) {
 
 // While two replicas hang, the third says what was not applied, and that stays true.
 func TestNoQuorum(t *testing.T) {
+	t.Parallel()
 	l := startThree(t, freePorts(t), t.TempDir())
 	defer l.end()
 	all := l.list().Replicas
@@ -293,6 +295,7 @@ func lockedDirectory(t *testing.T) string {
 
 // Bad input gets one line that says what to do.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer l.Close()

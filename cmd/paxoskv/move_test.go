@@ -130,6 +130,7 @@ var notPassedOn = []string{"seen-time", "active-time", "entries-read", "lag"}
 // Keys of every type come in from a Redis that takes writes all the time. Their export from another
 // replica, loaded into a Redis, is the same.
 func TestMoveInAndOut(t *testing.T) {
+	t.Parallel()
 	source := redistest.Start(t)
 	source.Fill(*movedKeys)
 	l := startThree(t, freePorts(t), t.TempDir())
@@ -160,6 +161,7 @@ func TestMoveInAndOut(t *testing.T) {
 
 // Files of each kind come in, and the store shows what the Redis showed.
 func TestImportFiles(t *testing.T) {
+	t.Parallel()
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--appendonly", "yes", "--appendfsync", "no",
 		"--aof-timestamp-enabled", "yes", "--appendfilename", "my.aof")

@@ -35,6 +35,7 @@ const untouched = "; nothing was imported"
 
 // A bad file leaves the store as it was, also with --flush.
 func TestBadFiles(t *testing.T) {
+	t.Parallel()
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--databases", "20")
 	source.Must("SET first 1", "SELECT 1", "RPUSH last a b c")
@@ -155,6 +156,7 @@ func cutOff(t *testing.T, address string, n int64) string {
 
 // When something ends too early, the line says what the store has.
 func TestBrokenImports(t *testing.T) {
+	t.Parallel()
 	address, process := startAlone(t)
 	source := redistest.Start(t, "--repl-ping-replica-period", "3600")
 	from := "redis://" + source.Address

@@ -38,6 +38,7 @@ func agreed(t *testing.T, all []local.Replica) (at int) {
 // All replicas name one master. When it hangs, the others agree on the next after its grace, and
 // tell their subscribers. The old one names that too when it is back.
 func TestOneNamed(t *testing.T) {
+	t.Parallel()
 	l := startThree(t, freePorts(t), t.TempDir())
 	defer l.end()
 	all := l.list().Replicas

@@ -89,6 +89,7 @@ func (s *services) leader() (at int) {
 // When a replica has ended on SIGTERM, another one leads and is the master already. The leader
 // timeout is so long that a busy machine causes no election.
 func TestSignalHandsOver(t *testing.T) {
+	t.Parallel()
 	s := startServices(t, time.Second)
 	s.awaitLevel(level)
 	restart := func(i int, check func(other int)) {
@@ -129,6 +130,7 @@ func TestSignalHandsOver(t *testing.T) {
 // Each replica in turn loses its disk as soon as all are ready. That would stop the cluster for
 // good if one were ready before it is a voter again. Without a quorum none is ready.
 func TestReadiness(t *testing.T) {
+	t.Parallel()
 	s := startServices(t, leaderTimeout)
 	for i := range s.replicas {
 		insist(t, s.address(i), fmt.Sprintf("SET %d x", i))

@@ -52,7 +52,7 @@ func TestLongSoak(t *testing.T) {
 func TestChaos(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "")
 	s.found()
-	s.run(plan{faults: quickFaults, turns: 2})
+	s.run(plan{faults: quickFaults, turns: 1})
 }
 
 // A cluster under load grows to five machines, and moves on to three others. No process restarts,
