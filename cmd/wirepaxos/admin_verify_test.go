@@ -72,6 +72,7 @@ func awaitVerified(t *testing.T, verify func(...string) (int, string), status in
 }
 
 func TestAdminVerify(t *testing.T) {
+	t.Parallel()
 	var cells [3]cell
 	all, verify := startCells(t, func(i int) replica.Machine { return verifiedCell{&cells[i]} })
 	awaitVerified(t, verify, 0, "replicas [1 2 3] have the same state")
@@ -98,6 +99,7 @@ func TestAdminVerifyWithoutDigests(t *testing.T) {
 }
 
 func TestAdminVerifyPrintsTheScrub(t *testing.T) {
+	t.Parallel()
 	dir, f := shortDir(t), cluster.New()
 	f.Transport, f.Storage = cluster.TransportMem, cluster.StorageWAL
 	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica|cluster.Client)}

@@ -94,6 +94,7 @@ func watched(t *testing.T, sockets []string) {
 
 // All that watches and steers a process works on programs that have a state machine of their own.
 func TestReplicasAreWatched(t *testing.T) {
+	t.Parallel()
 	f, dir, sockets := replicas(t)
 	for i, socket := range sockets {
 		r, err := replica.Open(replica.Config{File: f, Node: f.Nodes[i].ID, Machine: nothing{},
@@ -120,6 +121,7 @@ func (nothing) Restore(io.Reader) error           { return nil }
 
 // So it does on the store, which adds its own numbers, also for Prometheus.
 func TestStoreIsWatched(t *testing.T) {
+	t.Parallel()
 	f, dir, sockets := replicas(t)
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, len(sockets))

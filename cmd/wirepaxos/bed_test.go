@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/paxos/cluster"
@@ -48,6 +50,7 @@ func newBedIn(t *testing.T, c rig.Config, flags ...string) *bed {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.File.Window = 1 << 13 // a change of the acceptors takes as many instances
 	r, err := p.Build(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +71,15 @@ func newBedIn(t *testing.T, c rig.Config, flags ...string) *bed {
 	return b
 }
 
+// fullSpeed returns the load of a closed loop, which takes all the CPU time that it gets.
+func fullSpeed() rig.Load {
+	load := rig.NewLoad()
+	load.Outstanding, load.Duration, load.Warmup = 8, 600*time.Second, 0
+	return load
+}
+
 // complete fills in what a test does not say: a process for each role, and a load without an end.
+// Load and heartbeats are slow, so that a bed leaves the cores to others while its test waits.
 func complete(c rig.Config) rig.Config {
 	usual := rig.NewConfig()
 	c.Batch, c.Idle = or(c.Batch, usual.Batch), or(c.Idle, usual.Idle)
@@ -78,10 +89,10 @@ func complete(c rig.Config) rig.Config {
 	c.Learners = or(c.Learners, usual.Learners)
 	c.Storage = or(c.Storage, usual.Storage)
 	c.LeaderTimeout = or(c.LeaderTimeout, usual.LeaderTimeout)
-	c.Heartbeat = or(c.Heartbeat, usual.Heartbeat)
+	c.Heartbeat = or(c.Heartbeat, 5*time.Millisecond)
 	if c.Load.Size == 0 {
-		c.Load = usual.Load
-		c.Load.Outstanding, c.Load.Duration, c.Load.Warmup = 8, 600*time.Second, 0
+		c.Load = fullSpeed()
+		c.Load.Rate, c.Load.Arrivals = 1000, bench.ArrivalsConstant
 	}
 	return c
 }
@@ -288,6 +299,15 @@ func (b *bed) leader() (id uint16) {
 		return id != 0
 	}, b.describe)
 	return id
+}
+
+// install copies a program. Another process does it: if this one had the copy open while a test
+// forks, running it would fail with ETXTBSY.
+func install(t *testing.T, from, to string) {
+	t.Helper()
+	if said, err := exec.Command("install", "-m", "755", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("install: %v: %s", err, said)
+	}
 }
 
 // programPath is the path of the program under test.

@@ -17,15 +17,15 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// fakePeers is a script in place of the program that runs peers: good counts its runs in a file and
-// tells more from one to the next, poor fails.
+// fakePeers is a script in place of the program that runs peers: good counts its runs in a file
+// beside it and tells more from one to the next, poor fails.
 const fakePeers = `#!/bin/sh
 case "$1" in
 list) echo '[{"name":"good","title":"Good","system":"Good v1","durable":"a disk","tls":true},
  {"name":"poor","title":"Poor","system":"Poor v1"},
  {"name":"away","title":"Away","system":"Away","missing":"it is not here"}]' ;;
-good) [ "$2 $3 $4 $5 $6 $7 $8 $9" = "--outstanding 1 --size 64 --duration 500ms --warmup 50ms" ] || exit 2
- echo "run $*" >> runs; n=$(wc -l < runs)
+good) [ "$2 $3 $4 $5 $6 $7 $8 $9" = "--outstanding 1 --size 64 --duration 250ms --warmup 50ms" ] || exit 2
+ echo "run $*" >> "$0.runs"; n=$(wc -l < "$0.runs")
  echo '{"name":"good","series":"Good","unlike":"the sky; all of it","config":{"system":"Good v1","outstanding":1,"value_size":64},
  "runs":[{"values":10,"values_per_s":'$n'000,"latency_us":{"p50":'$n'00}}]}' ;;
 *) echo "it broke" >&2; exit 1 ;;
@@ -36,9 +36,7 @@ esac
 func writeFake(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(shortDir(t), "wirepaxos-peers")
-	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	install(t, file(t, "script", text), path)
 	return path
 }
 
@@ -74,14 +72,12 @@ func TestBenchPeersRefuses(t *testing.T) {
 }
 
 // Everyone runs in every round; what fails is told and the rest is measured all the same.
-func TestBenchPeersInTurn(t *testing.T) {
+func TestLongBenchPeersInTurn(t *testing.T) {
 	t.Parallel()
-	json := filepath.Join(shortDir(t), "suite.json")
-	p := newProgram(t, "bench", "peers", "--binary", writeFake(t, fakePeers), "--outstanding", "1",
-		"--size", "64", "--rounds", "2", "--duration", "500ms",
+	json, fake := filepath.Join(shortDir(t), "suite.json"), writeFake(t, fakePeers)
+	p := launch(t, "bench", "peers", "--binary", fake, "--outstanding", "1",
+		"--size", "64", "--rounds", "2", "--duration", "250ms",
 		"--warmup", "50ms", "--mtu", "3000", "--json", json)
-	p.cmd.Dir = shortDir(t)
-	p.start()
 	if got := p.status(); got != 1 || !strings.Contains(p.stderr.String(), " of the runs") {
 		t.Errorf("exit status %d: %s", got, p.stderr.String())
 	}
@@ -96,7 +92,7 @@ func TestBenchPeersInTurn(t *testing.T) {
 		own, series = 6, []string{"AF_XDP, replicas", "kernel UDP, replicas", "AF_XDP, packed",
 			"kernel UDP, packed", "AF_XDP, floor", "kernel UDP, floor"}
 		over = "udp on veth (joined by a kernel bridge, MTU 3000)"
-		runs, _ := os.ReadFile(filepath.Join(p.cmd.Dir, "runs"))
+		runs, _ := os.ReadFile(fake + ".runs")
 		if !strings.Contains(string(runs), "--mtu 3000") {
 			t.Errorf("the peer is not told of the links: %s", runs)
 		}
@@ -159,7 +155,7 @@ func TestBenchPeersInterrupted(t *testing.T) {
 	fake := writeFake(t, strings.Replace(fakePeers, "good) [",
 		"good) echo $$ > pid; exec sleep 60; [", 1))
 	p := newProgram(t, "bench", "peers", "--binary", fake, "--peers", "good",
-		"--outstanding", "1", "--size", "64", "--quick", "--duration", "100ms")
+		"--outstanding", "1", "--size", "64", "--quick", "--duration", "100ms", "--warmup", "50ms")
 	p.cmd.Dir = shortDir(t)
 	p.start()
 	var pid int
@@ -180,20 +176,21 @@ func TestBenchPeersInterrupted(t *testing.T) {
 
 // As deployed our own runs have logs and a key, and the floor has a disk.
 func TestBenchPeersDurable(t *testing.T) {
+	t.Parallel()
 	if cluster.Volatile(os.TempDir()) {
 		t.Skipf("needs %s on a disk", os.TempDir())
 	}
-	t.Chdir(shortDir(t)) // where the fake counts its runs
-	s, _ := benched(t, "peers", "--binary", writeFake(t, fakePeers), "--peers", "good", "--durable",
+	fake := writeFake(t, fakePeers)
+	s, _ := benched(t, "peers", "--binary", fake, "--peers", "good", "--durable",
 		"--encrypted", "--mtu", "1500", "--points", "udp|good", "--outstanding", "1",
-		"--size", "64", "--rounds", "1", "--duration", "500ms", "--warmup", "50ms")
+		"--size", "64", "--rounds", "1", "--duration", "250ms", "--warmup", "50ms")
 	points := s.Scenarios[0].Points
 	for _, p := range points[:len(points)-1] {
 		if c := &p.Config; c.Storage != "wal" || c.Encrypted != (c.System == "wirepaxos") {
 			t.Errorf("%s: %+v", p.Name, c)
 		}
 	}
-	runs, _ := os.ReadFile("runs")
+	runs, _ := os.ReadFile(fake + ".runs")
 	if s.Scenarios[0].Name != "peers-durable" || len(points) != 4 ||
 		s.Scenarios[len(s.Scenarios)-1].Aims[0].Bound != 0.55 ||
 		!strings.Contains(string(runs), "--durable=true --encrypted=true") {

@@ -18,6 +18,7 @@ import (
 
 // What cannot be measured is refused in one line, before anything runs.
 func TestBenchRefuses(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		args  string
 		words []string
@@ -254,6 +255,7 @@ func TestBenchSeal(t *testing.T) {
 
 // Without a lab what needs AF_XDP has the reason, and the others run: UDP on 127.0.0.1.
 func TestBenchWithoutLab(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(shortDir(t), "suite.json")
 	if err := os.Chmod(filepath.Dir(path), 0o777); err != nil {
 		t.Fatal(err)
@@ -296,7 +298,7 @@ func TestBenchWithoutLab(t *testing.T) {
 // Ctrl-C at any time ends with status 1 and leaves nothing.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
-	for _, transport := range []string{"afxdp", "udp", "mem"} {
+	for _, transport := range variants(t, 1, "afxdp", "udp", "mem") {
 		for _, after := range []time.Duration{50 * time.Millisecond, time.Second} {
 			t.Run(fmt.Sprint(transport, after), func(t *testing.T) {
 				if transport == "afxdp" {
@@ -362,6 +364,7 @@ func TestBenchAll(t *testing.T) {
 		transport, driver = "udp", "loopback"
 	}
 	s, stdout := benched(t, "all", "--quick", "--idle", "block", "--only", "failover,latency",
+		"--duration", "200ms", "--warmup", "50ms",
 		"--transport", transport, "--points", transport+"(-packed)?$")
 	if len(s.Scenarios) != 2 || s.Scenarios[0].Name != "latency" ||
 		s.Scenarios[1].Name != "failover" || !s.Quick {

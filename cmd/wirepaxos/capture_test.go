@@ -15,12 +15,12 @@ import (
 // Wireshark knows every frame of a demo, over every transport, and calls none malformed.
 func TestCaptureOfADemo(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ flags, below string }{
-		{"--transport afxdp", "eth"},
+	for _, c := range variants(t, 2, []struct{ flags, below string }{
 		{"--transport afxdp --layout shared-nic", "frame"}, // queues of a NIC, and rings
 		{"--transport udp", "udp"},
+		{"--transport afxdp", "eth"},
 		{"--transport mem", "frame"},
-	} {
+	}...) {
 		t.Run(c.flags, func(t *testing.T) {
 			if strings.Contains(c.flags, "afxdp") {
 				netlab.Need(t)
@@ -46,8 +46,8 @@ func TestCaptureOfADemo(t *testing.T) {
 // beside its loops tshark would take minutes. The demo is slow, for tshark reads all packets.
 func captureDemo(t *testing.T, flags []string) (file string) {
 	t.Helper()
-	demo := begin(t, append([]string{"demo", "--duration", "10m", "--nice", "0", "--rate", "1000"},
-		flags...)...)
+	demo := begin(t, append([]string{"demo", "--duration", "10m", "--nice", "0", "--rate", "1000",
+		"--idle", "block", "--warmup", "0s"}, flags...)...)
 	demo.shows("   1 s ")
 	sockets, err := filepath.Glob(filepath.Join(demo.dir, "*", "p1.sock"))
 	if err != nil || len(sockets) != 1 {

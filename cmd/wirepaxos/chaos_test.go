@@ -102,9 +102,8 @@ func liveThroughChaos(t *testing.T, length time.Duration, runs ...chaosRun) {
 			c.bed = newBedIn(t, rig.Config{
 				Transport: r.transport, Multicast: fmt.Sprint(r.multicast), Proposers: 3,
 				Learners: 3, LeaderTimeout: chaosTimeout, Drop: chaosDrop,
+				Heartbeat: time.Millisecond, Load: fullSpeed(),
 			}, "--outstanding", "16", "--clients", "2")
-			c.File.Window = 1 << 13 // so that a change of the acceptors soon holds
-			c.rewrite(string(c.File.Encode()))
 			c.startAll()
 			c.goesOn("the start")
 			end := time.Now().Add(length)

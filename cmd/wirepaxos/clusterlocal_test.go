@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestClusterLocal runs the commands that "cluster new --local" prints, as they are, from another
-// directory.
+// TestClusterLocal runs the commands that "cluster new --local" prints from another directory. It
+// only shortens the client's run.
 func TestClusterLocal(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
@@ -42,7 +42,7 @@ func TestClusterLocal(t *testing.T) {
 	first := shell(commands[0])
 	shell(commands[1])
 	shell(commands[2])
-	client := shell(commands[3])
+	client := shell(strings.TrimSpace(commands[3]) + " --warmup 50ms --duration 300ms")
 	if status := client.status(); status != 0 ||
 		!strings.Contains(client.stdout.String(), "3 acceptors, 3 proposers, 3 learners") {
 		t.Errorf("client: status %d\n%s%s", status, client.stdout.String(), client.stderr.String())

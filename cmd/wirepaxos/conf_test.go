@@ -81,6 +81,7 @@ func (c *confCluster) warned(p *program, words ...string) {
 
 // A libpaxos paxos.conf as it is: UDP sockets; it names no learner and no client, so the flags do.
 func TestLibpaxosConf(t *testing.T) {
+	t.Parallel()
 	first, err := cluster.FreePorts(6)
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +116,7 @@ func TestLibpaxosConf(t *testing.T) {
 // A Kernel Paxos paxos.conf as it is: raw Ethernet over AF_XDP; the interface is a flag, as if_name
 // was there.
 func TestKernelPaxosConf(t *testing.T) {
+	t.Parallel()
 	netlab.Need(t)
 	spec := netlab.Spec{Name: fmt.Sprintf("itconf%d", os.Getpid())}
 	for i := range 6 {
@@ -167,15 +169,9 @@ func asNobody(t *testing.T, args ...string) *program {
 		t.Skip("needs root: to become another user")
 	}
 	p := newProgram(t, args...)
-	self, err := os.ReadFile(p.cmd.Path)
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := shortDir(t) // the test binary's own directory may be closed to others
 	p.cmd.Path = filepath.Join(dir, "wirepaxos")
-	if err := os.WriteFile(p.cmd.Path, self, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	install(t, programPath(t), p.cmd.Path)
 	for _, open := range []string{dir, p.dir} {
 		if err := os.Chmod(open, 0o777); err != nil {
 			t.Fatal(err)
@@ -192,6 +188,7 @@ func asNobody(t *testing.T, args ...string) *program {
 
 // What needs privileges is refused without them, and so is a directory of another user's.
 func TestNoPrivileges(t *testing.T) {
+	t.Parallel()
 	p := unprivileged(t, "demo", "--transport", "udp", "--values", "100", "--warmup", "10ms")
 	if status := p.status(); status != 0 ||
 		!strings.Contains(p.stdout.String(), "127.0.0.1, without a lab") {

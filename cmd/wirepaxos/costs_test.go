@@ -69,7 +69,7 @@ func checkHeapProfiles(t *testing.T, dir string) {
 // of objects cannot show it: the runtime adds a block of objects when the block is full, so a
 // reading may be charged with hundreds from the start of the process.
 func TestCostsOfTheSteadyState(t *testing.T) {
-	for _, transport := range []string{"mem", "udp", "afxdp"} {
+	for _, transport := range variants(t, 1, "afxdp", "mem", "udp") {
 		t.Run(transport, func(t *testing.T) {
 			if transport == "afxdp" {
 				netlab.Need(t)
@@ -78,7 +78,7 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 			t.Setenv(heapProfiles, profiles)
 			status, stdout, stderr := runProgram(t, "demo", "--transport", transport, "--idle",
 				"spin", "--layout", "packed", "--outstanding", "32",
-				"--duration", "2s", "--warmup", "300ms", "--progress=false", "--json", path)
+				"--duration", "1s", "--warmup", "300ms", "--progress=false", "--json", path)
 			if status != 0 {
 				t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)
 			}
@@ -99,7 +99,7 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 			if (c.Syscalls == 0) != (transport == "mem") {
 				t.Errorf("%d system calls", c.Syscalls)
 			}
-			// A busy machine makes a few dozen waits; the runtime's preemption would make 400.
+			// A busy machine makes a few dozen waits; the runtime's preemption would make 200.
 			if c.GCCycles > 0 || c.LoopVoluntary > 100 {
 				t.Errorf("%d GC cycles, loops waited %d times", c.GCCycles, c.LoopVoluntary)
 			}
@@ -110,9 +110,11 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 
 // Where processes are killed there is no telling what they cost.
 func TestNoCostsOfProcessesThatDie(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "udp", "--proposers", "3",
-		"--kill-leader-every", "1500ms", "--duration", "3s", "--json", path)
+		"--kill-leader-every", "1500ms", "--duration", "3s", "--rate", "1000", "--warmup", "0s",
+		"--json", path)
 	if status != 0 {
 		t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)
 	}

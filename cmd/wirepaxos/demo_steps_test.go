@@ -13,6 +13,7 @@ import (
 
 // Without AF_XDP the demo runs over kernel UDP, without that over memory. A line says why.
 func TestDemoFallsBack(t *testing.T) {
+	t.Parallel()
 	t.Run("to UDP", func(t *testing.T) {
 		p := asNobody(t, "demo", "--values", "100", "--warmup", "10ms")
 		p.start()

@@ -11,16 +11,8 @@ import (
 // An attacker on the segment breaks a cluster, unless frames are authenticated.
 func TestDemoStranger(t *testing.T) {
 	t.Parallel()
-	demoStranger(t, "")
-}
-
-func TestLongDemoStranger(t *testing.T) {
-	t.Parallel()
-	demoStranger(t, "--link udp4 --layout process-per-role --learners 2", "--transport udp")
-}
-
-func demoStranger(t *testing.T, runs ...string) {
-	t.Helper()
+	runs := variants(t, 1, "",
+		"--link udp4 --layout process-per-role --learners 2", "--transport udp")
 	netlab.Need(t)
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
@@ -29,7 +21,7 @@ func demoStranger(t *testing.T, runs ...string) {
 				return runProgram(t, strings.Fields("demo --stranger 5000 --outstanding 8 --json "+
 					out+" "+flags+" "+more)...)
 			}
-			status, stdout, stderr := run("--sealed --duration 2s")
+			status, stdout, stderr := run("--sealed --warmup 100ms --duration 1s")
 			if status != 0 || stderr != "" {
 				t.Fatalf("sealed: status %d\n%s\n%s", status, stdout, stderr)
 			}

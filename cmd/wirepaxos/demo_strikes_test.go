@@ -92,18 +92,10 @@ func struck(t *testing.T, duration time.Duration, flags string,
 // The demo kills and pauses leaders under load, and nothing is lost by it.
 func TestDemoTakesLeadersAway(t *testing.T) {
 	t.Parallel()
-	takesLeadersAway(t, "--kill-leader-every 1200ms --pause-leader-every 1s --link udp4")
-}
-
-func TestLongDemoTakesLeadersAway(t *testing.T) {
-	t.Parallel()
-	takesLeadersAway(t, "--kill-leader-every 1s --drop 0.05 --leader-timeout 30ms",
+	runs := variants(t, 1, "--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
+		"--kill-leader-every 1s --drop 0.05 --leader-timeout 30ms",
 		"--kill-leader-every 1s --learners 2 --layout proposers-apart",
 		"--kill-leader-every 1s --transport udp --layout process-per-role --outstanding 32")
-}
-
-func takesLeadersAway(t *testing.T, runs ...string) {
-	t.Helper()
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			enough := func(r *bench.Report) bool {
@@ -131,19 +123,11 @@ func layoutIn(flags, usual string) string {
 // again, and nothing is lost by it.
 func TestDemoKillsAcceptors(t *testing.T) {
 	t.Parallel()
-	killsAcceptors(t, "--storage wal --transport udp --outstanding 32 --learners 2")
-}
-
-func TestLongDemoKillsAcceptors(t *testing.T) {
-	t.Parallel()
-	killsAcceptors(t, "--storage wal --drop 0.05 --size 3000",
+	runs := variants(t, 1, "--storage wal --transport udp --outstanding 32 --learners 2",
+		"--storage wal --drop 0.05 --size 3000",
 		"--storage wal --proposers 3 --kill-leader-every 700ms --leader-timeout 30ms",
 		"--proposers 3 --learners 3", "--layout process-per-role",
 		"--transport udp --proposers 2 --kill-leader-every 900ms --outstanding 32")
-}
-
-func killsAcceptors(t *testing.T, runs ...string) {
-	t.Helper()
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			killed := map[uint16]bool{}
@@ -167,16 +151,8 @@ func killsAcceptors(t *testing.T, runs ...string) {
 // The demo kills all servers at once under load. Everything that a client was told is still there.
 func TestDemoKillsAll(t *testing.T) {
 	t.Parallel()
-	killsAll(t, "--outstanding 64")
-}
-
-func TestLongDemoKillsAll(t *testing.T) {
-	t.Parallel()
-	killsAll(t, "--transport udp --size 3000", "--layout process-per-role --batch frame")
-}
-
-func killsAll(t *testing.T, runs ...string) {
-	t.Helper()
+	runs := variants(t, 1, "--outstanding 64",
+		"--transport udp --size 3000", "--layout process-per-role --batch frame")
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			r := struck(t, 5*time.Second, "--storage wal --proposers 2 --learners 2 "+
@@ -219,16 +195,8 @@ func TestDemoKeepsLogs(t *testing.T) {
 // The bench kills as often as it is told, and ends with the histogram.
 func TestBenchFailover(t *testing.T) {
 	t.Parallel()
-	benchesFailover(t, "--transport afxdp")
-}
-
-func TestLongBenchFailover(t *testing.T) {
-	t.Parallel()
-	benchesFailover(t, "--transport udp", "--transport udp --layout replicas")
-}
-
-func benchesFailover(t *testing.T, runs ...string) {
-	t.Helper()
+	runs := variants(t, 1, "--transport afxdp",
+		"--transport udp", "--transport udp --layout replicas")
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			netlab.Need(t)

@@ -37,41 +37,39 @@ type demoRun struct {
 var demoRuns = []demoRun{
 	{flags: "--duration 500ms --warmup 200ms", hops: -1},
 	{flags: "--layout packed --values 300", layout: "packed", hops: 2},
-	{flags: "--layout replicas --values 300", layout: "replicas", hops: 4},
 	{flags: "--layout replicas --transport udp --acceptors 5 --learners 6 --outstanding 32 --values 1000",
 		transport: "udp", link: "udp4", layout: "replicas", inFlight: 32,
 		acceptors: 5, learners: 6, hops: 4},
-	{flags: "--layout process-per-role --link udp4 --learners 2 --values 300", link: "udp4",
-		layout: "process-per-role", learners: 2, hops: 4},
 	{flags: "--layout shared-nic --link udp4 --proposers 2 --values 300", layout: "shared-nic",
 		link: "udp4", proposers: 2, hops: -1},
 	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 --outstanding 32 --values 1000",
 		layout:    "process-per-role",
 		acceptors: 5, learners: 3, inFlight: 32, hops: 4, unreliable: true},
-	{flags: "--acceptors 1 --values 300", acceptors: 1, hops: -1},
 	{flags: "--outstanding 256 --batch frame --values 5000", inFlight: 256,
 		batch: "frame", hops: -1},
-	{flags: "--outstanding 256 --batch off --values 5000", inFlight: 256, batch: "off", hops: -1},
-	{flags: "--size 1352 --outstanding 8 --values 1000", size: 1352, inFlight: 8, hops: -1},
 	{flags: "--clients 20 --outstanding 4 --proposers 2 --learners 2 --values 2000", clients: 20,
 		inFlight: 4, proposers: 2, learners: 2, hops: -1},
-	{flags: "--transport udp --layout process-per-role --learners 2 --outstanding 32 --values 1000",
-		transport: "udp", link: "udp4",
-		layout: "process-per-role", learners: 2, inFlight: 32, hops: 4},
 	{flags: "--size 65536 --outstanding 4 --learners 2 --drop 0.05 --values 240", size: 65536,
 		inFlight: 4, learners: 2, hops: -1, unreliable: true},
-	{flags: "--transport udp --size 65536 --values 100", transport: "udp", link: "udp4",
-		size: 65536, hops: -1},
 	{flags: "--transport mem --size 65536 --outstanding 64 --batch off --values 200",
 		transport: "mem", link: "none", size: 65536, inFlight: 64,
 		batch: "off", hops: 0},
+
+	// For TestLongVariants:
+	{flags: "--layout replicas --values 300", layout: "replicas", hops: 4},
+	{flags: "--layout process-per-role --link udp4 --learners 2 --values 300", link: "udp4",
+		layout: "process-per-role", learners: 2, hops: 4},
+	{flags: "--acceptors 1 --values 300", acceptors: 1, hops: -1},
+	{flags: "--outstanding 256 --batch off --values 5000", inFlight: 256, batch: "off", hops: -1},
+	{flags: "--size 1352 --outstanding 8 --values 1000", size: 1352, inFlight: 8, hops: -1},
+	{flags: "--transport udp --layout process-per-role --learners 2 --outstanding 32 --values 1000",
+		transport: "udp", link: "udp4",
+		layout: "process-per-role", learners: 2, inFlight: 32, hops: 4},
+	{flags: "--transport udp --size 65536 --values 100", transport: "udp", link: "udp4",
+		size: 65536, hops: -1},
 	{flags: "--transport mem --layout process-per-role --acceptors 5 --learners 3 --outstanding 256 --values 5000",
 		transport: "mem", link: "none",
 		layout: "process-per-role", acceptors: 5, learners: 3, inFlight: 256, hops: 0},
-}
-
-// moreDemoRuns are other combinations.
-var moreDemoRuns = []demoRun{
 	{flags: "--link udp4 --values 300", link: "udp4", hops: -1},
 	{flags: "--layout process-per-role --values 300", layout: "process-per-role", hops: 4},
 	{flags: "--layout shared-nic --values 300", layout: "shared-nic", hops: -1},
@@ -103,17 +101,7 @@ var moreDemoRuns = []demoRun{
 // so in JSON.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	runDemos(t, demoRuns)
-}
-
-func TestLongDemo(t *testing.T) {
-	t.Parallel()
-	runDemos(t, moreDemoRuns)
-}
-
-func runDemos(t *testing.T, runs []demoRun) {
-	t.Helper()
-	for _, r := range runs {
+	for _, r := range variants(t, 9, demoRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || strings.Contains(r.flags, "--drop") {
 				netlab.Need(t)
@@ -268,7 +256,7 @@ func TestDemoOpenLoop(t *testing.T) {
 	out := t.TempDir()
 	path, csv := filepath.Join(out, "r.json"), filepath.Join(out, "r.csv")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--rate", "20000",
-		"--arrivals", "constant", "--clients", "2",
+		"--arrivals", "constant", "--clients", "2", "--idle", "block",
 		"--duration", "1s", "--warmup", "200ms", "--progress=false", "--json", path, "--csv", csv)
 	if status != 0 || stderr != "" {
 		t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)

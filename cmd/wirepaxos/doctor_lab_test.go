@@ -125,6 +125,7 @@ var ills = []ill{
 
 // The doctor finds each fault, and the command on its line makes the line green.
 func TestDoctorsOrders(t *testing.T) {
+	t.Parallel()
 	// a host with two queues, each a proposer's
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3}, 2)
@@ -181,6 +182,7 @@ func cureIn(mend string) string {
 
 // A queue is taken while a role runs, and free afterwards.
 func TestDoctorSeesTakenQueue(t *testing.T) {
+	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP}, 0)
 	node := w.Processes[0].Nodes[0]
 	w.start(node)
@@ -199,6 +201,7 @@ func TestDoctorSeesTakenQueue(t *testing.T) {
 
 // Another XDP program is named, and the command on the page detaches it, in either mode.
 func TestDoctorSeesStrangersProgram(t *testing.T) {
+	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP}, 0)
 	w.seesStranger(unix.XDP_FLAGS_SKB_MODE, "yellow")
 	w.seesStranger(unix.XDP_FLAGS_DRV_MODE, "yellow") // veth has no zero-copy
@@ -257,6 +260,7 @@ func (w *ward) rewrite(old, new string) string {
 
 // The page finds what a cluster file asks for in vain: zero-copy, VLAN tags, cores.
 func TestDoctorReadsTheFile(t *testing.T) {
+	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3}, 2)
 	const first, second = 5, 6 // the nodes of that host
@@ -331,6 +335,7 @@ func worstOf(t *testing.T, core int) string {
 
 // A user without privileges gets a setcap command that makes the page green.
 func TestDoctorAsAnotherUser(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to become another user")
 	}

@@ -146,6 +146,7 @@ func TestDoctorMissesAnIdentity(t *testing.T) {
 
 // The page is about the interface that the nodes bind.
 func TestDoctorInLab(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	ask := func(args ...string) (status int, p doctorPage) {
 		t.Helper()

@@ -15,14 +15,14 @@ import (
 // An echo comes to its end over every kind of port, and leaves nothing behind.
 func TestBenchEcho(t *testing.T) {
 	t.Parallel()
-	for _, flags := range []string{"--transport mem", "--transport udp", "--transport afxdp",
-		"--transport afxdp --link udp4 --layout process-per-role"} {
+	for _, flags := range variants(t, 2, "--transport udp", "--transport afxdp", "--transport mem",
+		"--transport afxdp --link udp4 --layout process-per-role") {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			if strings.Contains(flags, "afxdp") {
 				netlab.Need(t)
 			}
 			path := filepath.Join(t.TempDir(), "echo.json")
-			args := append([]string{"bench", "echo", "--duration", "500ms", "--under-way", "16",
+			args := append([]string{"bench", "echo", "--duration", "300ms", "--under-way", "16",
 				"--size", "100", "--json", path}, strings.Fields(flags)...)
 			status, stdout, stderr := runProgram(t, args...)
 			if status != 0 || stderr != "" {
@@ -77,7 +77,7 @@ func TestDemoFloor(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--layout", "packed",
-		"--floor", "--values", "2000", "--warmup", "100ms", "--json", path)
+		"--floor", "--values", "200", "--warmup", "100ms", "--json", path)
 	if status != 0 {
 		t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)
 	}

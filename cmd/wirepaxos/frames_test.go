@@ -139,6 +139,7 @@ func (b *bed) attack(send func(to uint16, payload []byte)) {
 // Frames of unknown hosts, of other clusters and groups, and bytes that are no frames are dropped
 // and counted by reason, while values go on.
 func TestHostileFramesOverAFXDP(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
 	b.goesOn("the start")
@@ -193,6 +194,7 @@ func packetSocket() (int, error) {
 // The same over UDP, from the client's own address while it is not there; and from one that the
 // cluster file does not name.
 func TestHostileFramesOverUDP(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()
 	b.goesOn("the start")

@@ -86,17 +86,8 @@ func (b *bed) leads(group uint16) (id uint16) {
 // the other.
 func TestGroupsKilledAndBack(t *testing.T) {
 	t.Parallel()
-	groupsKilledAndBack(t, "ethernet", "udp")
-}
-
-func TestLongGroupsKilledAndBack(t *testing.T) {
-	t.Parallel()
-	groupsKilledAndBack(t, "udp4", "mem", "ethernet, two processes a NIC",
+	beds := variants(t, 1, "ethernet", "udp", "udp4", "mem", "ethernet, two processes a NIC",
 		"udp4, two processes a NIC")
-}
-
-func groupsKilledAndBack(t *testing.T, beds ...string) {
-	t.Helper()
 	for _, name := range beds {
 		t.Run(name, func(t *testing.T) {
 			c := groupBeds[name]
@@ -143,7 +134,7 @@ func groupsKilledAndBack(t *testing.T, beds ...string) {
 // another process with the other.
 func TestGroupsInProcessesOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"ethernet", "udp4", "udp", "mem"} {
+	for _, name := range variants(t, 2, "ethernet", "mem", "udp4", "udp") {
 		t.Run(name, func(t *testing.T) {
 			c := groupBeds[name]
 			c.Groups = 2
@@ -285,26 +276,18 @@ func TestGroupsAsked(t *testing.T) {
 // The demo, the lab's file and the bench with several groups; and what cannot be asked of them.
 func TestDemoGroups(t *testing.T) {
 	t.Parallel()
-	demosGroups(t, "--transport mem --groups 2 --layout process-per-role --values 200 --stages 4",
-		"--transport udp --groups 2 --values 500",
-		"--groups 3 --link udp4 --values 500 --multicast",
-		"--groups 2 --values 300 --layout shared-nic")
 	refused(t, []string{"demo", "--groups", "0"}, "--groups 0", "1 to 16")
 	refused(t, []string{"demo", "--groups", "2", "--transport", "mem", "--floor"},
 		"--groups 2", "--floor")
 	refused(t, []string{"demo", "--groups", "2", "--transport", "udp", "--proposers", "2",
 		"--kill-leader-every", "1s"}, "--groups 2", "--kill-leader-every")
-}
-
-func TestLongDemoGroups(t *testing.T) {
-	t.Parallel()
-	demosGroups(t, "--transport mem --groups 3 --values 300",
+	runs := variants(t, 2,
+		"--transport mem --groups 2 --layout process-per-role --values 200 --stages 4",
+		"--groups 3 --link udp4 --values 500 --multicast",
+		"--transport udp --groups 2 --values 500", "--groups 2 --values 300 --layout shared-nic",
+		"--transport mem --groups 3 --values 300",
 		"--groups 2 --values 500 --layout process-per-role --learners 2",
 		"--groups 2 --values 500 --multicast --drop 0.02 --dup 0.02")
-}
-
-func demosGroups(t *testing.T, runs ...string) {
-	t.Helper()
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			if !strings.Contains(flags, "--transport") {

@@ -22,6 +22,7 @@ func initialise(t *testing.T, state string) string {
 // A cluster that people put together by hand, from a file without identities: every process runs,
 // says what is missing, and names the command. What that prints makes the cluster go.
 func TestClusterByHand(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	var bare strings.Builder
 	for line := range strings.Lines(string(b.File.Encode())) {
@@ -56,6 +57,7 @@ func TestClusterByHand(t *testing.T) {
 
 // A start that fails for a flag costs an acceptor nothing.
 func TestVoteOutlivesATypo(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	for _, typo := range [][]string{{"--control", "/nonexistent/s"}, {"--core", "4000"}} {
 		refused(t, append([]string{"acceptor", "--config", rig.FileIn(b.Dir), "--id", "1",

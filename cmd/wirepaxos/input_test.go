@@ -179,6 +179,7 @@ var badFlags = []struct {
 }
 
 func TestBadFlags(t *testing.T) {
+	t.Parallel()
 	good, state := loopbackFile(t), shortDir(t)
 	text, err := os.ReadFile(good)
 	if err != nil {
@@ -196,6 +197,7 @@ func TestBadFlags(t *testing.T) {
 
 // Every mistake in a cluster file is told with its line, whichever the dialect.
 func TestBadClusterFiles(t *testing.T) {
+	t.Parallel()
 	good, err := os.ReadFile(loopbackFile(t))
 	if err != nil {
 		t.Fatal(err)

@@ -73,6 +73,7 @@ const (
 // away, and each time comes back: it is told in a line when it happens and in one when it is over,
 // the status says so meanwhile, and values go on without anything being started again.
 func TestInterfaceGoesAndComesBack(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
 	b.goesOn("the start")
@@ -161,6 +162,7 @@ func (b *bed) unplugged(id uint16, meanwhile func()) {
 // Acceptors that learn by multicast and whose interfaces go one after the other come back to it:
 // values go on while one is away, and when all but one have been, those that came back vote.
 func TestInterfacesGoInTurn(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true"})
 	b.startAll()
 	b.goesOn("the start")
@@ -182,6 +184,7 @@ func TestInterfacesGoInTurn(t *testing.T) {
 // A foreign XDP program keeps a role off the interface, which names it; `nic attach --replace`,
 // which names it too, lets the role on.
 func TestStrangerIsReplaced(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[anAcceptor-1].Name
 	h, err := b.Lab.Host(host)
@@ -219,6 +222,7 @@ func TestStrangerIsReplaced(t *testing.T) {
 
 // Two processes that share an interface both come back to it, and to one program.
 func TestSharedInterfaceGoes(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})
 	const first, second = 5, 6 // proposers, on the third host; another one lives on

@@ -33,6 +33,33 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// variants returns the first n of a test's variants, and under TestLongVariants the others.
+func variants[T any](t *testing.T, n int, all ...T) []T {
+	if strings.HasPrefix(t.Name(), "TestLong") {
+		return all[n:]
+	}
+	return all[:n]
+}
+
+func TestLongVariants(t *testing.T) {
+	for name, test := range map[string]func(*testing.T){
+		"AcceptorsRestarted": TestAcceptorsRestarted, "AnyOrderOfStart": TestAnyOrderOfStart,
+		"BenchEcho": TestBenchEcho, "BenchFailover": TestBenchFailover,
+		"BenchInterrupted": TestBenchInterrupted, "CaptureOfADemo": TestCaptureOfADemo,
+		"CostsOfTheSteadyState": TestCostsOfTheSteadyState, "Demo": TestDemo,
+		"DemoGroups": TestDemoGroups, "DemoKillsAcceptors": TestDemoKillsAcceptors,
+		"DemoKillsAll": TestDemoKillsAll, "DemoMulticast": TestDemoMulticast,
+		"DemoStages": TestDemoStages, "DemoStranger": TestDemoStranger,
+		"DemoTakesLeadersAway":        TestDemoTakesLeadersAway,
+		"GroupsInProcessesOfTheirOwn": TestGroupsInProcessesOfTheirOwn,
+		"GroupsKilledAndBack":         TestGroupsKilledAndBack,
+		"KilledAndStartedAgain":       TestKilledAndStartedAgain,
+		"MulticastOfSome":             TestMulticastOfSome, "SteadyState": TestSteadyState,
+	} {
+		t.Run(name, test)
+	}
+}
+
 // shortDir is a directory of the test's own with a name short enough for sockets in it. It must be
 // empty at the test's end but for what the test itself put there under keep.
 func shortDir(t *testing.T) string {
@@ -164,8 +191,9 @@ func (p *program) left(pid int) (left []string) {
 		found, _ := filepath.Glob(pattern) // the patterns are sound
 		left = append(left, found...)
 	}
-	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, path := range processes {
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	for _, process := range processes {
+		path := process + "/cmdline"
 		if line, err := os.ReadFile(path); err == nil && bytes.Contains(line, []byte(p.dir)) {
 			left = append(left, path+": "+string(bytes.ReplaceAll(line, []byte{0}, []byte{' '})))
 		}
@@ -194,9 +222,11 @@ var stall = regexp.MustCompile(
 // eventually waits until something holds; state tells how things are if it never does.
 func eventually(t *testing.T, what string, holds func() bool, state func() string) {
 	t.Helper()
-	for bound := time.Now().Add(testBound); !holds(); time.Sleep(10 * time.Millisecond) {
+	bound := time.Now().Add(testBound)
+	for pause := 10 * time.Millisecond; !holds(); pause = min(pause*5/4, 40*time.Millisecond) {
 		if time.Now().After(bound) {
 			t.Fatalf("not within %v: %s:\n%s", testBound, what, state())
 		}
+		time.Sleep(pause)
 	}
 }

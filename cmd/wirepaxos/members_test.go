@@ -69,10 +69,14 @@ func (b *bed) gapSince(began int64) time.Duration {
 	return time.Duration(longest.To - longest.From)
 }
 
+func membersConfig(storage cluster.Storage) rig.Config {
+	return rig.Config{Transport: cluster.TransportUDP, Storage: storage, Proposers: 2,
+		Learners: 2, Spares: 1, LeaderTimeout: steady}
+}
+
 func newMembersBed(t *testing.T, storage cluster.Storage) *bed {
 	t.Helper()
-	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: storage, Proposers: 2,
-		Learners: 2, Spares: 1, LeaderTimeout: steady})
+	b := newBed(t, membersConfig(storage))
 	b.startAll()
 	b.goesOn("the start")
 	return b
@@ -156,7 +160,11 @@ func TestRemoveKeepsAQuorum(t *testing.T) {
 // The leader dies while it changes the acceptors: the command goes on with the next one.
 func TestReplaceWithoutItsLeader(t *testing.T) {
 	t.Parallel()
-	b := newMembersBed(t, cluster.StorageMemory)
+	b := newBed(t, membersConfig(cluster.StorageMemory))
+	b.File.Window = cluster.New().Window // so that the change lasts
+	b.rewrite(string(b.File.Encode()))
+	b.startAll()
+	b.goesOn("the start")
 	leader := b.leader()
 	args := append([]string{"admin", "members", "replace"}, b.sockets()...)
 	p := begin(t, append(args, "2", "9")...)

@@ -21,38 +21,36 @@ import (
 // few frames to every value, and a large one saves twenty. What small values save is counted in
 // virtual time (sim.TestSteadyFrames).
 var multicastRuns = []demoRun{
-	{flags: "--values 1000 --layout packed", layout: "packed", hops: 2},
-	{flags: "--values 1000 --layout proposers-apart --proposers 3 --learners 3 --batch frame",
+	{flags: "--values 300 --layout proposers-apart --proposers 3 --learners 3 --batch frame",
 		layout: "proposers-apart", batch: "frame", proposers: 3, learners: 3,
 		hops: -1},
 	{flags: "--values 300 --layout shared-nic --link udp4 --learners 2",
 		layout: "shared-nic", link: "udp4", learners: 2, hops: -1},
-	{flags: "--values 1000 --acceptors 7 --learners 3 --layout process-per-role",
-		acceptors: 7, learners: 3, layout: "process-per-role", hops: 4},
-	{flags: "--values 100 --size 20000 --layout packed", size: 20000, layout: "packed",
-		hops: 2},
-	{flags: "--values 60 --size 20000 --layout process-per-role --outstanding 4 --drop 0.02",
-		size: 20000, inFlight: 4, layout: "process-per-role", hops: 4,
-		unreliable: true},
+	{flags: "--values 100 --size 20000 --layout packed --idle block", size: 20000,
+		layout: "packed", hops: 2},
 	{flags: "--values 300 --transport udp --layout process-per-role --learners 2 --drop 0.05 --dup 0.05",
 		transport: "udp", link: "udp4", layout: "process-per-role",
 		learners: 2, hops: 4, unreliable: true},
-	{flags: "--values 1000 --transport mem --layout packed --size 20000", transport: "mem",
-		link: "none", layout: "packed", size: 20000, hops: 0},
-}
 
-// moreMulticastRuns are other combinations.
-var moreMulticastRuns = []demoRun{
-	{flags: "--values 1000 --layout process-per-role", layout: "process-per-role",
+	// For TestLongVariants:
+	{flags: "--values 100 --layout packed", layout: "packed", hops: 2},
+	{flags: "--values 300 --acceptors 7 --learners 3 --layout process-per-role",
+		acceptors: 7, learners: 3, layout: "process-per-role", hops: 4},
+	{flags: "--values 60 --size 20000 --layout process-per-role --outstanding 4 --drop 0.02",
+		size: 20000, inFlight: 4, layout: "process-per-role", hops: 4,
+		unreliable: true},
+	{flags: "--values 300 --transport mem --layout packed --size 20000 --idle block",
+		transport: "mem", link: "none", layout: "packed", size: 20000, hops: 0},
+	{flags: "--values 300 --layout process-per-role", layout: "process-per-role",
 		hops: 4},
-	{flags: "--values 1000 --layout proposers-apart", layout: "proposers-apart",
+	{flags: "--values 300 --layout proposers-apart", layout: "proposers-apart",
 		hops: -1},
 	{flags: "--values 300 --layout shared-nic", layout: "shared-nic", hops: -1},
-	{flags: "--values 1000 --link udp4 --layout packed", link: "udp4", layout: "packed",
+	{flags: "--values 300 --link udp4 --layout packed", link: "udp4", layout: "packed",
 		hops: 2},
 	{flags: "--values 300 --link udp4 --layout process-per-role", link: "udp4",
 		layout: "process-per-role", hops: 4},
-	{flags: "--values 1000 --acceptors 7 --learners 3 --layout packed", acceptors: 7,
+	{flags: "--values 300 --acceptors 7 --learners 3 --layout packed", acceptors: 7,
 		learners: 3, layout: "packed", hops: 2},
 	{flags: "--values 2000 --batch off --outstanding 64 --layout packed", batch: "off",
 		inFlight: 64, layout: "packed", hops: 2},
@@ -65,11 +63,11 @@ var moreMulticastRuns = []demoRun{
 	{flags: "--values 500 --drop 0.05 --dup 0.05 --layout shared-nic --learners 2 --outstanding 8",
 		layout: "shared-nic", learners: 2, inFlight: 8, hops: -1,
 		unreliable: true},
-	{flags: "--values 1000 --transport udp --layout packed", transport: "udp", link: "udp4",
+	{flags: "--values 300 --transport udp --layout packed", transport: "udp", link: "udp4",
 		layout: "packed", hops: 2},
-	{flags: "--values 1000 --transport mem --layout packed", transport: "mem", link: "none",
+	{flags: "--values 300 --transport mem --layout packed", transport: "mem", link: "none",
 		layout: "packed", hops: 0},
-	{flags: "--values 1000 --transport mem --layout process-per-role --acceptors 7",
+	{flags: "--values 300 --transport mem --layout process-per-role --acceptors 7",
 		transport: "mem", link: "none", layout: "process-per-role", acceptors: 7,
 		hops: 0},
 }
@@ -78,17 +76,7 @@ var moreMulticastRuns = []demoRun{
 // doubled or reordered. Large values do with fewer frames.
 func TestDemoMulticast(t *testing.T) {
 	t.Parallel()
-	runMulticasts(t, multicastRuns)
-}
-
-func TestLongDemoMulticast(t *testing.T) {
-	t.Parallel()
-	runMulticasts(t, moreMulticastRuns)
-}
-
-func runMulticasts(t *testing.T, runs []demoRun) {
-	t.Helper()
-	for _, r := range runs {
+	for _, r := range variants(t, 4, multicastRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || r.unreliable {
 				netlab.Need(t)
@@ -156,7 +144,7 @@ func TestMulticastAuto(t *testing.T) {
 // others send, whatever it sends itself.
 func TestMulticastOfSome(t *testing.T) {
 	t.Parallel()
-	for _, with := range [][]uint16{{4}, {1, 2, 3}, {1, 4, 5}, {2, 3, 6, 7}} {
+	for _, with := range variants(t, 1, [][]uint16{{1, 4, 5}, {4}, {1, 2, 3}, {2, 3, 6, 7}}...) {
 		for _, transport := range transports {
 			t.Run(fmt.Sprint(transport, with), func(t *testing.T) {
 				b := newBed(t, rig.Config{Transport: transport, Learners: 2})

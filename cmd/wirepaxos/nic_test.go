@@ -15,12 +15,14 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/paxos/cluster"
 )
 
 // Commands that cannot run say why in one line. There is no interface of that name.
 func TestNICBadFlags(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		args  string
 		words []string
@@ -98,19 +100,24 @@ func (b *bed) looks(host string) nic.Interface {
 	return all[0]
 }
 
-// pinFolders returns the directories of pins on this machine.
-func pinFolders(t *testing.T) []string {
-	t.Helper()
-	all, err := filepath.Glob(filepath.Join(afxdp.PinDir, "net*_if*"))
+// hasPins reports whether the namespace of a host has a directory of pins.
+func (b *bed) hasPins(host string) bool {
+	b.t.Helper()
+	var all []string
+	err := b.Lab.Do(host, func() (err error) {
+		all, err = filepath.Glob(fmt.Sprintf("%s/net%d_if*", afxdp.PinDir, netdev.Namespace()))
+		return err
+	})
 	if err != nil {
-		t.Fatal(err)
+		b.t.Fatal(err)
 	}
-	return all
+	return len(all) > 0
 }
 
 // Two role processes on one NIC are killed with -9 in any order and started again. When both are
 // dead the XDP program is gone, unless `nic attach` keeps it until `nic detach`.
 func TestKilledOnASharedNIC(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})
 	const first, second = 5, 6 // proposers, on the third host; another one lives on
@@ -142,15 +149,14 @@ func TestKilledOnASharedNIC(t *testing.T) {
 	b.start(second, first)
 	b.goesOn("their return")
 
-	before := pinFolders(t)
 	b.nic(host, "attach", h.Interface)
 	t.Cleanup(func() { // before the lab goes, also when the test fails
-		if len(pinFolders(t)) > len(before) {
+		if b.hasPins(host) {
 			b.nic(host, "detach", h.Interface)
 		}
 	})
 	pinned := b.looks(host)
-	if !pinned.Pinned || len(pinned.Holders) != 2 || len(pinFolders(t)) != len(before)+1 {
+	if !pinned.Pinned || len(pinned.Holders) != 2 || !b.hasPins(host) {
 		t.Fatalf("%+v", pinned)
 	}
 	for _, order := range [][2]uint16{{first, second}, {second, first}} {
@@ -171,8 +177,8 @@ func TestKilledOnASharedNIC(t *testing.T) {
 	b.goesOn("the detaching")
 	killBoth(second, first)
 	gone("nothing is left on the link after the detaching")
-	if now := pinFolders(t); len(now) != len(before) {
-		t.Fatalf("pins are left: %v, were %v", now, before)
+	if b.hasPins(host) {
+		t.Fatal("pins are left")
 	}
 	// The last one killed left the files of their shared ring: the next ones remove them.
 	b.start(first, second)
@@ -181,6 +187,7 @@ func TestKilledOnASharedNIC(t *testing.T) {
 
 // A TCP connection, such as SSH, works over the same interfaces on which roles run.
 func TestTCPBesideARole(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
 	b.goesOn("the start")
@@ -238,31 +245,32 @@ func TestTCPBesideARole(t *testing.T) {
 // A process with mounts of its own, as `ip netns exec` gives it, pins in those of the host, or says
 // that it cannot.
 func TestAttachWithMountsOfItsOwn(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[0].Name
 	h, err := b.Lab.Host(host)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := pinFolders(t)
 	p := newProgram(t, "nic", "attach", h.Interface)
 	p.cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS
 	p.startIn(b.Lab, host)
 	if p.status() == 0 {
-		if i := b.looks(host); !i.Pinned || len(pinFolders(t)) != len(before)+1 {
+		if i := b.looks(host); !i.Pinned || !b.hasPins(host) {
 			t.Errorf("not pinned in the host's mounts: %+v", i)
 		}
 		b.nic(host, "detach", h.Interface)
 		return
 	}
 	p.refuses("mounts of its own", "CAP_SYS_PTRACE")
-	if i := b.looks(host); i.Program != nil || len(pinFolders(t)) != len(before) {
+	if i := b.looks(host); i.Program != nil || b.hasPins(host) {
 		t.Errorf("left behind: %+v", i)
 	}
 }
 
 // With --dry-run a command prints what it would do, changes nothing and succeeds.
 func TestNICDryRun(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[0].Name
 	h, err := b.Lab.Host(host)

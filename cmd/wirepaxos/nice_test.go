@@ -18,6 +18,7 @@ import (
 
 // A role has priority over others on its core, unless it is told otherwise, and status tells.
 func TestRoleHasPriority(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, for a nice value below 0")
 	}
@@ -43,6 +44,7 @@ func TestRoleHasPriority(t *testing.T) {
 
 // Without the privilege everything runs on, and the report has the priority that there was.
 func TestPriorityIsRefused(t *testing.T) {
+	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 // Processes with different settings of their queues form a cluster. Each reports what it got.
 func TestQueueSettings(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Learners: 2})
 	settings := [][]string{
 		{"--chunk", "4096", "--busy-poll", "prefer", "--hugepages", "off"},
@@ -53,6 +54,7 @@ func TestQueueSettings(t *testing.T) {
 
 // Wrong settings are refused with what to do.
 func TestQueueSettingsRefused(t *testing.T) {
+	t.Parallel()
 	path := loopbackFile(t)
 	role := func(flags ...string) []string {
 		return append([]string{"acceptor", "--id", "1", "-f", path, "--state-dir",

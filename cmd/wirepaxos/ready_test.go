@@ -15,6 +15,7 @@ import (
 // The time of a load begins with the first delivered value: a cluster that comes up later than the
 // load would have ended is measured all the same.
 func TestLoadWaitsForTheCluster(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Layout: rig.LayoutPacked,
 		ClientApart: true}, "--duration", "200ms")
 	b.start(b.Client)
@@ -32,6 +33,7 @@ func TestLoadWaitsForTheCluster(t *testing.T) {
 
 // Where no value is delivered at all, a run ends after its bound and says what is not there.
 func TestLoadSaysWhatIsNotReady(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Layout: rig.LayoutPacked,
 		ClientApart: true}, "--ready", "1500ms")
 	b.start(b.Client, b.File.Proposers()[0].ID)

@@ -44,6 +44,7 @@ func beginRing(t *testing.T) (replica *program, ring string, l *delivery.Log) {
 
 // A replica publishes its log, others submit to it, tail prints it, and relay serves it.
 func TestRing(t *testing.T) {
+	t.Parallel()
 	replica, ring, l := beginRing(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testBound)
 	defer cancel()

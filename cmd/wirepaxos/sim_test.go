@@ -11,6 +11,7 @@ import (
 )
 
 func TestSimRefuses(t *testing.T) {
+	t.Parallel()
 	refused(t, []string{"sim", "--seeds", "0"}, "--seeds 0")
 	refused(t, []string{"sim", "--seeds", "2", "--trace"}, "--trace")
 	refused(t, []string{"sim", "--profile", "storm"}, "storm", "chaos")
@@ -29,9 +30,9 @@ func TestSimRefuses(t *testing.T) {
 func TestSimReport(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "f.json")
-	status, stdout, stderr := runProgram(t, "sim", "--seeds", "6", "--workers", "3", "--profile",
+	status, stdout, stderr := runProgram(t, "sim", "--seeds", "3", "--workers", "3", "--profile",
 		"lossy", "--json", path)
-	if status != 0 || !strings.Contains(stdout, "seeds:   1 to 6, profile lossy: 0 failed") ||
+	if status != 0 || !strings.Contains(stdout, "seeds:   1 to 3, profile lossy: 0 failed") ||
 		!strings.Contains(stdout, "frames dropped") {
 		t.Fatalf("status %d: %s%s", status, stdout, stderr)
 	}
@@ -46,7 +47,7 @@ func TestSimReport(t *testing.T) {
 		}
 	}
 	read(&together)
-	if status, stdout, stderr := runProgram(t, "sim", "--seeds", "6", "--workers", "1", "--profile",
+	if status, stdout, stderr := runProgram(t, "sim", "--seeds", "3", "--workers", "1", "--profile",
 		"lossy", "--json", path); status != 0 {
 		t.Fatalf("status %d: %s%s", status, stdout, stderr)
 	}

@@ -5,17 +5,20 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
 
 // In the steady state of real processes nothing is allocated for a burst, and a burst costs at most
 // one system call. What little is allocated is for the lines and answers of other goroutines, and
-// does not grow with the bursts.
+// does not grow with the bursts. The test is not parallel: its loops spin, and would crawl beside
+// others that do.
 func TestSteadyState(t *testing.T) {
-	for _, layout := range []string{rig.LayoutPacked, rig.LayoutProcessPerRole} {
+	for _, layout := range variants(t, 1, rig.LayoutPacked, rig.LayoutProcessPerRole) {
 		t.Run(layout, func(t *testing.T) {
-			b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: layout})
+			b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: layout,
+				Load: fullSpeed(), Nice: dataplane.UsualNice})
 			b.startAll()
 			b.goesOn("the start")
 			var first []*control.Status
