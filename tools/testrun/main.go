@@ -27,9 +27,10 @@ const (
 	// others, so on a slow machine it may last as long as the whole run.
 	packageTimeout = "-timeout=30m"
 
-	// Tests wait far more than they compute, so two cores have time for four packages, and for four
-	// parallel tests per package.
-	together, parallel = "-p=4", "-parallel=4"
+	// Tests wait far more than they compute, so two cores have time for six packages, and for six
+	// parallel tests per package. Jobs that run beside each other take four.
+	togetherAlone, parallelAlone = "-p=6", "-parallel=6"
+	together, parallel           = "-p=4", "-parallel=4"
 
 	longTests = "^TestLong"
 )
@@ -40,23 +41,30 @@ var modules = []string{"bench/peers", "tools/apidiff", "tools/kvclients", "tools
 
 // racePackages are where goroutines or loops share memory.
 var racePackages = []string{
-	"./cmd/paxoskv/server", "./cmd/paxoskv/store",
+	"./dataplane/afxdp", "./cmd/paxoskv/server", "./cmd/paxoskv/store",
 	"./dataplane", "./dataplane/mem", "./dataplane/udp",
-	"./paxos/node", "./paxos/client", "./paxos/replica",
+	"./paxos/node", "./paxos/client", "./paxos/replica", "./paxos/wal",
 	"./paxos/delivery", "./paxos/delivery/relay", "./tools/kvcheck",
 }
 
 // longest are the packages whose tests take minutes. They begin first.
 var longest = []string{"./cmd/wirepaxos", "./paxos/sim", "./cmd/paxoskv"}
 
+// waiting are packages that wait for a minute or so. They begin next, so that the cores do not idle
+// at the end.
+var waiting = []string{"./dataplane/afxdp", "./bench/netlab", "./paxos/node",
+	"./cmd/paxoskv/server", "./paxos/replica"}
+
 // longestFirst returns the packages with the longest ones in front. go test ignores repeats.
 func longestFirst(packages ...string) []string { return slices.Concat(longest, packages) }
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
-// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store.
+// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
+// and of the WAL.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader.*|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestCommandsPayForTheirWork|TestReplicasPayAlike|" +
-	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied)$"
+	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied|" +
+	"TestCrashes|TestRot|TestEachBlockDamaged)$"
 
 func main() {
 	runs := map[string]func(*results){"check": quick, "test": standard, "long": long}
@@ -105,8 +113,8 @@ func standard(r *results) {
 			}
 		}
 	}, func(r *results) {
-		r.test(".", append([]string{together, parallel, "-skip", longTests},
-			longestFirst("./...")...)...)
+		r.test(".", slices.Concat([]string{togetherAlone, parallelAlone, "-skip", longTests},
+			longestFirst(waiting...), []string{"./..."})...)
 	})
 }
 
