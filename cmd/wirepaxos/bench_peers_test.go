@@ -24,7 +24,8 @@ case "$1" in
 list) echo '[{"name":"good","title":"Good","system":"Good v1","durable":"a disk","tls":true},
  {"name":"poor","title":"Poor","system":"Poor v1"},
  {"name":"away","title":"Away","system":"Away","missing":"it is not here"}]' ;;
-good) [ "$2 $3 $4 $5 $6 $7 $8 $9" = "--outstanding 1 --size 64 --duration 250ms --warmup 50ms" ] || exit 2
+good) [ "$2 $3 $4 $5 $6 $7 $8 $9" = "--outstanding 1 --size 64 --duration 250ms --warmup 50ms" ] ||
+ exit 2
  echo "run $*" >> "$0.runs"; n=$(wc -l < "$0.runs")
  echo '{"name":"good","series":"Good","unlike":"the sky; all of it","config":{"system":"Good v1","outstanding":1,"value_size":64},
  "runs":[{"values":10,"values_per_s":'$n'000,"latency_us":{"p50":'$n'00}}]}' ;;

@@ -61,7 +61,7 @@ func longestFirst(packages ...string) []string { return slices.Concat(longest, p
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
 // it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
 // and of the WAL.
-const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader.*|" +
+const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[A-Z].*|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestCommandsPayForTheirWork|TestReplicasPayAlike|" +
 	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied|" +
 	"TestCrashes|TestRot|TestEachBlockDamaged)$"
