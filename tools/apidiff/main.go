@@ -18,10 +18,10 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// mayChange lists the constants whose value is no promise: help texts, and numbers that grow with
-// each release.
+// mayChange lists the constants whose value is no promise: texts for people, and numbers that grow
+// with each release.
 var mayChange = []string{
-	"./bench.PeerAimsNote", "./dataplane/nic.InterfaceFields",
+	"./bench.PeerAimsNote", "./dataplane/nic.InterfaceFields", "./paxos/control.LostText",
 	"./cmd/paxoskv/store.Level", "./paxos.LibraryLevel", "./paxos.NumEvents",
 }
 
