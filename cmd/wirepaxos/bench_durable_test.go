@@ -25,8 +25,11 @@ func TestBenchDurable(t *testing.T) {
 			t.Fatalf("%s: %s", p.Name, p.Failed)
 		}
 		r, isDurable := &p.Runs[0], strings.HasSuffix(p.Name, "-wal")
+		// Readings that are too late give -1. Two that are close may lie between two writes.
+		counted := r.Costs.LogBytes > 0 ||
+			r.Costs.LogBytes == 0 && r.Costs.Values > 2*uint64(p.Config.Outstanding)
 		if (p.Config.Storage == "wal") != isDurable || (r.DiskWriteUs > 0) != isDurable ||
-			r.Costs.LogBytes >= 0 && (r.Costs.LogBytes > 0) != isDurable { // -1: read too late
+			counted && (r.Costs.LogBytes > 0) != isDurable {
 			t.Errorf("%s: %+v, %+v", p.Name, p.Config, r)
 		}
 	}
