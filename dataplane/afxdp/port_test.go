@@ -13,7 +13,7 @@ func TestConformance(t *testing.T) {
 		name, link string
 		cell, mtu  int
 	}{{"ethernet", LinkEthernet, SmallCell, 0}, {"udp4", LinkUDP4, SmallCell, 0},
-		{"large-cells", LinkEthernet, LargeCell, 0}, {"long", LinkEthernet, 0, jumbo}} {
+		{"long", LinkEthernet, 0, jumbo}} {
 		t.Run(c.name, func(t *testing.T) {
 			needAFXDP(t)
 			porttest.Run(t, func(t *testing.T) *porttest.Pair {
@@ -26,6 +26,13 @@ func TestConformance(t *testing.T) {
 		porttest.RunLink(t, func(t *testing.T) *porttest.Pair {
 			return conformancePair(t, LinkUDP4, 0, jumbo)
 		})
+	})
+}
+
+func TestLongConformanceOfLargeCells(t *testing.T) {
+	needAFXDP(t)
+	porttest.Run(t, func(t *testing.T) *porttest.Pair {
+		return conformancePair(t, LinkEthernet, LargeCell, 0)
 	})
 }
 
