@@ -36,7 +36,7 @@ var multicastRuns = []demoRun{
 	{flags: "--values 100 --layout packed", layout: "packed", hops: 2},
 	{flags: "--values 300 --acceptors 7 --learners 3 --layout process-per-role",
 		acceptors: 7, learners: 3, layout: "process-per-role", hops: 4},
-	{flags: "--values 60 --size 20000 --layout process-per-role --outstanding 4 --drop 0.02",
+	{flags: "--values 400 --size 20000 --layout process-per-role --outstanding 4 --drop 0.02",
 		size: 20000, inFlight: 4, layout: "process-per-role", hops: 4,
 		unreliable: true},
 	{flags: "--values 300 --transport mem --layout packed --size 20000 --idle block",

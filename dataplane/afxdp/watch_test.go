@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,11 @@ func (l *lines) expect(t testing.TB, p *Port, words ...string) {
 	seen := func() int {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		// The kernel sets a device down before it removes it, and a port may look in between.
+		if slices.Contains(words, "the interface is gone") {
+			l.all = slices.DeleteFunc(l.all,
+				func(line string) bool { return strings.Contains(line, "was set down") })
+		}
 		return len(l.all)
 	}
 	for start := time.Now(); seen() < len(words); breathe(p) {
