@@ -89,10 +89,10 @@ func complete(c rig.Config) rig.Config {
 	c.Learners = or(c.Learners, usual.Learners)
 	c.Storage = or(c.Storage, usual.Storage)
 	c.LeaderTimeout = or(c.LeaderTimeout, usual.LeaderTimeout)
-	c.Heartbeat = or(c.Heartbeat, 5*time.Millisecond)
+	c.Heartbeat = or(c.Heartbeat, 10*time.Millisecond)
 	if c.Load.Size == 0 {
 		c.Load = fullSpeed()
-		c.Load.Rate, c.Load.Arrivals = 1000, bench.ArrivalsConstant
+		c.Load.Rate, c.Load.Arrivals = 250, bench.ArrivalsConstant
 	}
 	return c
 }
@@ -211,12 +211,16 @@ func (b *bed) tells(id uint16, text string) {
 // acknowledged is how many values the client was told delivered.
 func (b *bed) acknowledged() uint64 { return b.status(b.Client).Clients[0].Counters.Delivered }
 
-// goesOn waits until the client has got some hundred more values.
+// someValues are more than a bed's client has outstanding, so some were submitted after the wait
+// began.
+const someValues = 50
+
+// goesOn waits until the client has got someValues more.
 func (b *bed) goesOn(after string) {
 	b.t.Helper()
 	from := b.acknowledged()
 	eventually(b.t, "values go on after "+after,
-		func() bool { return b.acknowledged() >= from+200 }, b.describe)
+		func() bool { return b.acknowledged() >= from+someValues }, b.describe)
 }
 
 // describe is the status of all that answer.

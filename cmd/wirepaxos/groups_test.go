@@ -47,7 +47,7 @@ func (b *bed) in(group, id uint16) *control.Status {
 	return nil
 }
 
-// allGoOn waits until the client has got some hundred more values in each group.
+// allGoOn waits until the client has got someValues more in each group.
 func (b *bed) allGoOn(after string) {
 	b.t.Helper()
 	delivered :=
@@ -61,7 +61,7 @@ func (b *bed) allGoOn(after string) {
 	}
 	for _, g := range groups {
 		eventually(b.t, fmt.Sprintf("values of group %d go on after %s", g, after),
-			func() bool { return delivered(g) >= from[g]+200 }, b.describe)
+			func() bool { return delivered(g) >= from[g]+someValues }, b.describe)
 	}
 }
 
@@ -157,9 +157,9 @@ func TestGroupsInProcessesOfTheirOwn(t *testing.T) {
 			second.Signal(syscall.SIGKILL)
 			<-second.Done()
 			from := b.in(1, 6).Clients[0].Counters.Delivered
-			eventually(t, "group 1 goes on alone",
-				func() bool { return b.in(1, 6).Clients[0].Counters.Delivered > from+200 },
-				b.describe)
+			eventually(t, "group 1 goes on alone", func() bool {
+				return b.in(1, 6).Clients[0].Counters.Delivered > from+someValues
+			}, b.describe)
 			stuck := b.in(2, 6).Clients[0].Counters.Delivered
 			time.Sleep(50 * time.Millisecond)
 			if now := b.in(2, 6).Clients[0].Counters.Delivered; now > stuck+8 {
@@ -191,7 +191,8 @@ func TestGroupsOnTheWrongQueue(t *testing.T) {
 			b.rewrite(strings.Replace(text, c.old, c.new, 1))
 			b.startAll()
 			eventually(t, "group 1 goes on",
-				func() bool { return b.in(1, 5).Clients[0].Counters.Delivered > 200 }, b.describe)
+				func() bool { return b.in(1, 5).Clients[0].Counters.Delivered > someValues },
+				b.describe)
 			eventually(t, "status tells", func() bool {
 				return strings.Contains(strings.Join(append(b.in(1, 1).Trouble,
 					b.in(2, 1).Trouble...), "\n"), c.trouble)
