@@ -33,7 +33,13 @@ func reserveHugepages(t testing.TB) {
 	if free >= enough {
 		return
 	}
-	restore := fmt.Append(nil, total)
+	// The total includes pages that ports still hold after another test has released them.
+	text, err := os.ReadFile(filepath.Join(hugepagesDir, "surplus_hugepages"))
+	must(t, err)
+	var surplus int
+	_, err = fmt.Sscan(string(text), &surplus)
+	must(t, err)
+	restore := fmt.Append(nil, max(0, total-surplus))
 	t.Cleanup(func() { must(t, os.WriteFile(path, restore, 0)) })
 	must(t, os.WriteFile(path, fmt.Append(nil, total+enough), 0))
 	_, free, err = reservedHugepages(hugepagesDir)
