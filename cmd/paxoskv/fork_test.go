@@ -12,12 +12,12 @@ import (
 // stop and say why, whichever side is further, and each side keeps its writes.
 func TestRestoredMajorityIsNoticed(t *testing.T) {
 	t.Parallel()
-	for _, writes := range [][2]int{{20, 3}, {3, 40}} {
-		t.Run(fmt.Sprint(writes), func(t *testing.T) {
-			t.Parallel()
-			restoreMajority(t, writes[0], writes[1])
-		})
-	}
+	restoreMajority(t, 20, 3)
+}
+
+func TestLongRestoredMajorityIsFurther(t *testing.T) {
+	t.Parallel()
+	restoreMajority(t, 3, 40)
 }
 
 func restoreMajority(t *testing.T, lost, later int) {

@@ -57,7 +57,7 @@ func TestChaos(t *testing.T) {
 
 // A cluster under load grows to five machines, and moves on to three others. No process restarts,
 // and each request goes to a single machine.
-func TestGrowsAndMoves(t *testing.T) {
+func TestLongGrowsAndMoves(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "")
 	for id := len(s.machines) + 1; id <= 8; id++ {
 		s.machines = append(s.machines, newMachine(id, freePorts(t), s.disks))

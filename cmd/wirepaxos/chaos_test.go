@@ -67,11 +67,6 @@ var faults = []struct {
 // Real processes under load on a network that drops a fifth of the frames: leaders, learners and
 // clients are killed with -9 and started again, processes pause, links break and heal, several at
 // once. At the end all learners have delivered the same sequence, and each acknowledged value once.
-func TestChaos(t *testing.T) {
-	t.Parallel()
-	liveThroughChaos(t, 6*time.Second, chaosRun{cluster.TransportAFXDP, false})
-}
-
 func TestLongChaos(t *testing.T) {
 	t.Parallel()
 	liveThroughChaos(t, 18*time.Second, chaosRun{cluster.TransportAFXDP, false},

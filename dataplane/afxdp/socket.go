@@ -129,7 +129,8 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 // process's memory for a while after it exits.
 func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
 	bind func() (*bound, error)) (*socket, *Error) {
-	for start := time.Now(); ; time.Sleep(busyPause) {
+	// Each try pins a whole UMEM, so the pauses grow.
+	for start := time.Now(); ; time.Sleep(max(busyPause, time.Since(start)/8)) {
 		b, err := bind()
 		if err == nil {
 			s := &socket{bound: *b}

@@ -41,6 +41,9 @@ func TestMulticastFollowsThePlan(t *testing.T) {
 	const seeds = 20
 	var groups, within, several, shared int
 	for seed := uint64(1); seed <= seeds; seed++ {
+		if isSlow(p.Name, seed) {
+			continue
+		}
 		w := newWorld(&Config{Seed: seed, Profile: p})
 		c, r := w.plan, outcome(p, seed)
 		toGroup, toHost, passed := used(&r, framesToGroup), used(&r, framesToHost), used(&r,

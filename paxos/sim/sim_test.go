@@ -3,14 +3,15 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 )
 
-// seedCounts is how many seeds of each profile the default tests run. The long ones run five times
-// as many, and `make sim` thousands.
+// seedCounts sets how many seeds of each profile the tests run: five times as many in all, of which
+// isQuick chooses those for the default tests. `make sim` runs thousands.
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
@@ -19,8 +20,16 @@ var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "cra
 // isSlow reports whether a seed is left to the long tests. Seeds 4 and 8 generate clusters of ten
 // machines and more, and take ten times as long as most. A few profiles run them all the same.
 func isSlow(profile string, seed uint64) bool {
-	return (seed == 4 || seed == 8) &&
-		!slices.Contains([]string{"chaos", "disk", "half", "roster", "deployed", "rot"}, profile)
+	return (seed == 4 || seed == 8) && !slices.Contains([]string{"chaos", "disk", "rot"}, profile)
+}
+
+func isQuick(profile string, seed uint64) bool {
+	return seed <= max(3, seedCounts[profile]*2/3) && !isSlow(profile, seed)
+}
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // each run allocates a whole cluster
+	m.Run()
 }
 
 func TestSeeds(t *testing.T) {
@@ -28,14 +37,12 @@ func TestSeeds(t *testing.T) {
 		if testing.Short() {
 			return seed <= seedCounts[profile]/7
 		}
-		return seed <= seedCounts[profile] && !isSlow(profile, seed)
+		return isQuick(profile, seed)
 	})
 }
 
 func TestLongSeeds(t *testing.T) {
-	runSeeds(t, func(profile string, seed uint64) bool {
-		return seed > seedCounts[profile] || isSlow(profile, seed)
-	})
+	runSeeds(t, func(profile string, seed uint64) bool { return !isQuick(profile, seed) })
 }
 
 // runSeeds runs the chosen seeds of each profile, up to five times the default number.
