@@ -178,8 +178,8 @@ func checkSessions(cfg *LearnerConfig) {
 	cfg.Sessions = cmp.Or(cfg.Sessions, MaxSessions)
 	cfg.SessionIdle = cmp.Or(cfg.SessionIdle, SessionIdle)
 	if cfg.Sessions < 1 || cfg.Sessions > MaxSessions || cfg.SessionIdle > MaxInstance {
-		panic(fmt.Sprintf("paxos: %d sessions, idle after %d instances: want 1 to %d, and at most %d",
-			cfg.Sessions, cfg.SessionIdle, MaxSessions, MaxInstance))
+		panic(fmt.Sprintf("paxos: %d sessions, idle after %d instances: want 1 to %d, and at "+
+			"most %d", cfg.Sessions, cfg.SessionIdle, MaxSessions, MaxInstance))
 	}
 }
 

@@ -53,7 +53,7 @@ func TestBenchRefuses(t *testing.T) {
 
 // brief are runs that deliver something also on a machine that is busy: loops that sleep get a core
 // at once, those that spin on a shared one wait.
-var brief = []string{"--duration", "100ms", "--idle", "block", "--warmup", "50ms"}
+var brief = []string{"--duration", "200ms", "--idle", "block", "--warmup", "50ms"}
 
 // benched runs a bench command that must end well, and is the suite that it wrote and what it said.
 func benched(t *testing.T, args ...string) (*bench.Suite, string) {
@@ -140,7 +140,7 @@ func TestBenchLatencyOverMemory(t *testing.T) {
 	}
 	sc := &s.Scenarios[0]
 	if want :=
-		"wirepaxos bench latency --duration 100ms --idle block --points '(packed|role)$' --rounds 2 --transport mem --warmup 50ms"; sc.Command !=
+		"wirepaxos bench latency --duration 200ms --idle block --points '(packed|role)$' --rounds 2 --transport mem --warmup 50ms"; sc.Command !=
 		want {
 		t.Errorf("the scenario's command is %q, want %q", sc.Command, want)
 	}
