@@ -215,7 +215,7 @@ func (m *machines) wait(holds func(voting int) bool) error {
 				continue // it is starting
 			}
 			for _, a := range all[0].Acceptors {
-				if strings.Contains(a.Why, "it has started, and asks") {
+				if strings.Contains(a.Why, "it has started, and needs") {
 					continue // it votes if its WAL reaches every position that it acknowledged
 				}
 				if !a.Votes {
