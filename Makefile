@@ -28,11 +28,11 @@ check: ## before a commit: build, lint, quick tests of what changed (90 s)
 	@$(GO) run ./tools/testrun check
 
 .PHONY: test
-test: ## test every package and every behaviour once (8 to 12 minutes)
+test: ## test every package and every behaviour once (6 minutes)
 	@$(GO) run ./tools/testrun
 
 .PHONY: test-long
-test-long: ## test with races, power cuts, many seeds, a virtual machine (15 minutes)
+test-long: ## test with races, power cuts, many seeds, a virtual machine (20 minutes)
 	@$(GO) run ./tools/testrun long
 
 .PHONY: soak
