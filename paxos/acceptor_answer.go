@@ -11,14 +11,11 @@ import (
 // The acceptor's answers to requests about what it accepted: Prepare, Repeat (retransmission
 // request), Hi (learner registration) and Read (read index request).
 
-// Limits on answers, so that no request causes a burst that overruns its sender.
+// Limits on answers, so that no request causes a burst that overruns its sender. Package repair
+// has those that a learner must know.
 const (
-	repeatStored  = repair.MaxStored  // values per Repeat
-	repeatScanned = repair.MaxScanned // instances that one Repeat looks at
-
-	// Bounds for all Repeats of one step together, so that repair does not hold up votes.
-	repeatFrames     = 256 // frames that carry values
-	repeatScannedAll = repair.MaxScannedAll
+	// A bound for all Repeats of one step together, so that repair does not hold up votes.
+	repeatFrames = 256 // frames that carry values
 
 	maxPendingRepeats = 1024 // Repeats that wait for link budget
 )
@@ -101,7 +98,7 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 		a.tellTrimmed(m.From, out)
 	}
 	from := max(m.Instance, a.low)
-	until := min(m.Until, a.high, from+repeatScanned)
+	until := min(m.Until, a.high, from+repair.MaxScanned)
 	if m.Flags&FlagValues == 0 { // the learner has turned to another acceptor
 		a.pending = slices.DeleteFunc(a.pending,
 			func(o pendingRepeat) bool { return o.to == m.From })
@@ -114,7 +111,7 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	stored := 0
 	for i := from; i < until; i++ {
 		a.repeated.scanned++
-		if a.repeated.scanned > repeatScannedAll {
+		if a.repeated.scanned > repair.MaxScannedAll {
 			a.Counters.Deferred++
 			break
 		}
@@ -128,7 +125,7 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 			continue
 		}
 		stored++
-		if stored > repeatStored {
+		if stored > repair.MaxStored {
 			break
 		}
 		if !a.sendStored(m.From, i, s, out) {

@@ -23,21 +23,21 @@ func (w *Window) BeginStep(submits *ring.Reassembler) {
 // arrive in any order, and largest is the length of the largest batch; else it is 0. Space is then
 // reserved for the first unchosen instance: acceptors may refuse all others until they have it.
 func (w *Window) Fits(i wire.Instance, length, largest int) bool {
-	if largest == 0 && w.values.Fits(length) {
+	if w.fits(i, length, largest) {
 		return true
 	}
-	fits := func() bool { // the reserve is doubled for the padding at the end of the buffer
-		return w.values.Fits(length) && (largest == 0 || i == w.chosen ||
-			ring.RecordSize(length)+2*ring.RecordSize(largest) <= w.values.Free())
-	}
-	if !fits() {
-		w.values.Reclaim(w.chosen, w.position)
-	}
-	if !fits() {
+	w.values.Reclaim(w.chosen, w.position)
+	if !w.fits(i, length, largest) {
 		w.ringFull = largest != 0
 		return false
 	}
 	return true
+}
+
+// fits doubles the reserve, for the padding at the end of the buffer.
+func (w *Window) fits(i wire.Instance, length, largest int) bool {
+	return w.values.Fits(length) && (largest == 0 || i == w.chosen ||
+		ring.RecordSize(length)+2*ring.RecordSize(largest) <= w.values.Free())
 }
 
 // Value returns the value of a Proposed slot.
