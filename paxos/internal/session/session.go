@@ -25,8 +25,8 @@ type session struct {
 	base       uint64        // every sequence below was answered
 	last       wire.Instance // of its last use
 	key        wire.Instance // heap key, a stale copy of last: see Table.oldest
-	generation uint32        // 0: free
-	heapIndex  int32         // in Table.order
+	generation uint32
+	heapIndex  int32 // in Table.order
 	bits       [sessionWords]uint64
 }
 

@@ -40,8 +40,7 @@ func indexSize(n int) int { return 1 << bits.Len(uint(2*n-1)) }
 func (t *Table) Reset(opened uint32) {
 	clear(t.index)
 	t.order, t.free = t.order[:0], t.free[:0]
-	for at := range t.pool {
-		t.pool[at].generation = 0
+	for at := range t.pool { // insert initializes an entry: unused ones take no resident memory
 		t.free = append(t.free, int32(len(t.pool)-1-at))
 	}
 	t.Len, t.Opened = 0, opened
@@ -104,7 +103,6 @@ func (t *Table) remove(s *session) {
 		t.up(place)
 		t.down(place)
 	}
-	s.generation = 0
 }
 
 // oldest returns the least recently used session; ties go to the lowest client id.
