@@ -2,8 +2,8 @@ package paxos
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"wirepaxos/paxos/internal/checkpoint"
 	"wirepaxos/paxos/internal/lineage"
@@ -61,8 +61,9 @@ func (l *Learner) readState(s *LearnerState, t *session.Table) (checkpoint.Head,
 	head, sessions, ok := checkpoint.Read(s.Sessions, l.group.FirstMembership())
 	switch {
 	case ok && len(sessions)/session.EntrySize > l.cfg.Sessions:
-		return head, fmt.Errorf("the checkpoint has more sessions than `sessions` of the cluster "+
-			"file allows: set it to what it was, at least %d", len(sessions)/session.EntrySize)
+		return head, errors.New("the checkpoint has more sessions than `sessions` of the cluster " +
+			"file allows: set it to what it was, at least " +
+			strconv.Itoa(len(sessions)/session.EntrySize))
 	case !ok || !t.Load(sessions):
 		return head, errors.New("the checkpoint has a damaged membership or session")
 	case !l.level.Require(head.Level):

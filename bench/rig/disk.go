@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,11 +19,7 @@ import (
 )
 
 // brake injects hangs into a process's WAL disk.
-type brake struct {
-	disk  sync.RWMutex // held for writing while the disk hangs
-	turn  sync.Mutex   // guards hangs
-	hangs bool
-}
+type brake struct{ hangs atomic.Bool }
 
 // Answers to "disk".
 const (
@@ -32,20 +28,20 @@ const (
 )
 
 func (b *brake) answer(words []string) (any, error) {
-	b.turn.Lock()
-	defer b.turn.Unlock()
 	word := strings.Join(words, " ")
 	if word != diskHangs && word != diskWorks {
 		return nil, fmt.Errorf("disk %s: want %s or %s", word, diskHangs, diskWorks)
 	}
-	switch hangs := word == diskHangs; {
-	case hangs && !b.hangs:
-		b.disk.Lock()
-	case !hangs && b.hangs:
-		b.disk.Unlock()
-	}
-	b.hangs = word == diskHangs
+	b.hangs.Store(word == diskHangs)
 	return true, nil
+}
+
+// wait blocks while the disk hangs, in a system call as a real disk does: on tmpfs the caller is
+// the loop, which must not park.
+func (b *brake) wait() {
+	for b.hangs.Load() {
+		_ = unix.Nanosleep(&unix.Timespec{Nsec: 1e6}, nil)
+	}
 }
 
 // braked is a wal.Store that blocks while the brake is on. It embeds the concrete type, so that the
@@ -57,14 +53,12 @@ type braked struct {
 }
 
 func (s braked) Create(segment int) error {
-	s.brake.disk.RLock()
-	defer s.brake.disk.RUnlock()
+	s.brake.wait()
 	return s.Files.Create(segment)
 }
 
 func (s braked) Write(segment int, offset int64, b []byte) error {
-	s.brake.disk.RLock()
-	defer s.brake.disk.RUnlock()
+	s.brake.wait()
 	if s.writeTime == 0 {
 		return s.Files.Write(segment, offset, b)
 	}

@@ -3,6 +3,7 @@ package afxdp
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -99,7 +100,7 @@ func (p *Port) giveUpBusyPoll() {
 	text := joinNotes("busy polling was given up: the NIC completed nothing that was sent, as if its "+
 		"queue had two NAPI instances; use busy_poll \"off\"", p.nic.unpolled())
 	if err := p.stall.stopBusyPoll(); err != nil {
-		text += fmt.Sprintf(" (it cannot be ended: %v)", err)
+		text += " (it cannot be ended: " + err.Error() + ")"
 	}
 	p.announce(text)
 	if p.tx.needWakeup() {
@@ -116,7 +117,7 @@ func (p *Port) announce(text string) {
 // log reports a line on a goroutine of its own: the loop must not block.
 func (p *Port) log(text string) {
 	if p.stall.tell != nil {
-		go p.stall.tell(fmt.Sprintf("%s queue %d: %s", p.info.Interface, p.info.Queue, text))
+		go p.stall.tell(p.info.Interface + " queue " + strconv.Itoa(p.info.Queue) + ": " + text)
 	}
 }
 
@@ -170,15 +171,15 @@ func (p *Port) setBusyPoll(n *nic, b *BusyPoll) (note string) {
 // unpolled returns a warning for a port that does not busy-poll while interrupts are deferred
 // (Documentation/networking/napi.rst, "IRQ mitigation"), or "" if they are not deferred.
 func (n *nic) unpolled() string {
-	waits := fmt.Sprintf("interrupts are deferred, and packets wait up to %v", n.irqDelay)
+	waits := "interrupts are deferred, and packets wait up to " + n.irqDelay.String()
 	switch n.irqDelay {
 	case 0:
 		return ""
 	case unknownDelay:
 		waits = "if interrupts are deferred, packets wait"
 	}
-	return fmt.Sprintf("%s: run `wirepaxos nic tune %s --defer-hard-irqs 0 --gro-flush-timeout 0`",
-		waits, n.name)
+	return waits + ": run `wirepaxos nic tune " + n.name +
+		" --defer-hard-irqs 0 --gro-flush-timeout 0`"
 }
 
 func (p *Port) setBusyPollOptions(prefer, micros, budget int) error {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 )
 
 // watch is the watcher: a goroutine that monitors an open port's interface through rtnetlink(7)
@@ -40,7 +40,7 @@ type watch struct {
 
 	resolver *resolver // nil: the link is not udp4
 
-	mu       sync.Mutex
+	mu       sys.Mutex // the loop takes it
 	program  *steering // the port's program; nil while the interface is gone
 	before   uint64    // Counters.Unsteered accumulated under earlier XDP programs
 	health   Health

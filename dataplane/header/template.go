@@ -2,7 +2,7 @@ package header
 
 import (
 	"errors"
-	"fmt"
+	"strconv"
 )
 
 const (
@@ -42,8 +42,8 @@ func (l *Link) Template(peer Addr) (Template, error) {
 	}
 	if l.Kind == UDP4 {
 		if !peer.IP.Is4() || peer.Port == 0 {
-			return t, fmt.Errorf("peer %v port %d: udp4 needs an IPv4 address and a port",
-				peer.IP, peer.Port)
+			return t, errors.New("peer " + peer.IP.String() + " port " +
+				strconv.Itoa(int(peer.Port)) + ": udp4 needs an IPv4 address and a port")
 		}
 		t.putUDP4(l, peer)
 	}

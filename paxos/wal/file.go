@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -10,11 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/internal/paced"
 )
 
@@ -24,10 +23,10 @@ type Files struct {
 	dir, base string
 	size      int
 	flags     int              // to open segments with
-	mu        sync.Mutex       // guards open: other goroutines than the writer read segments
+	mu        sys.Mutex        // guards open: other goroutines than the writer read segments
 	open      map[int]*os.File // segments
 
-	writing sync.Mutex  // held by the write that uses the file in open
+	writing sys.Mutex   // held by the write that uses the file in open
 	spare   []spareFile // for writes beside that one; guarded by mu
 
 	filling, filled int // the segment that is being created, or 0, and how many zeros it has
@@ -73,7 +72,7 @@ func numbers(dir, base string) (numbers []int, err error) {
 
 // Path returns the path of a segment.
 func (f *Files) Path(segment int) string {
-	return filepath.Join(f.dir, fmt.Sprintf("%s.log-%d", f.base, segment))
+	return filepath.Join(f.dir, f.base+".log-"+strconv.Itoa(segment))
 }
 
 // Close closes the files.
@@ -263,7 +262,7 @@ func (f *Files) takeSpare(of *os.File) (s spareFile, err error) {
 	if err != nil {
 		return s, err
 	}
-	file, err := os.OpenFile(fmt.Sprint("/proc/self/fd/", of.Fd()), flags&^unix.O_NOFOLLOW, 0)
+	file, err := os.OpenFile("/proc/self/fd/"+strconv.Itoa(int(of.Fd())), flags&^unix.O_NOFOLLOW, 0)
 	return spareFile{of, file}, err
 }
 
@@ -331,5 +330,14 @@ func fault(step, path string, err error) error {
 	if inner := errors.Unwrap(err); inner != nil { // without the path, which is in the text
 		err = inner
 	}
-	return fmt.Errorf("%s of %s: %w: %s", step, path, err, remedy)
+	return &fileError{step + " of " + path + ": " + err.Error() + ": " + remedy, err}
 }
+
+// fileError wraps an error without fmt, which the loop must not call: it writes a log on tmpfs.
+type fileError struct {
+	text string
+	err  error
+}
+
+func (e *fileError) Error() string { return e.text }
+func (e *fileError) Unwrap() error { return e.err }

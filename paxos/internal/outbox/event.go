@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"errors"
 	"fmt"
 
 	"wirepaxos/paxos/internal/wire"
@@ -270,8 +271,9 @@ func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 
 // OutdatedError explains that the log needs an unsupported feature level.
 func OutdatedError(needs wire.Level) error {
-	return fmt.Errorf("delivery has stopped: the log needs level %v, and this program is too old "+
-		"for that: install the release of the other nodes, and restart it", needs)
+	return errors.New("delivery has stopped: the log needs level " + needs.String() +
+		", and this program is too old for that: install the release of the other nodes, and " +
+		"restart it")
 }
 
 func (e *Event) forkText() string {

@@ -1,6 +1,6 @@
 package wire
 
-import "fmt"
+import "strconv"
 
 // Level is a feature level (cluster version), which selects the rules for applying the log. It has
 // one number for this library and one for the application. PROTOCOL.md, "Level", has the rules U1
@@ -34,7 +34,8 @@ const LevelCalls = 4
 const AnyLevel uint32 = 1<<32 - 1
 
 func (l Level) String() string {
-	return fmt.Sprintf("%d (library), %d (application)", l.Library, l.Application)
+	return strconv.Itoa(int(l.Library)) + " (library), " + strconv.Itoa(int(l.Application)) +
+		" (application)"
 }
 
 // MaxLevel returns the component-wise maximum.
