@@ -61,6 +61,25 @@ func TestClientInfo(t *testing.T) {
 	}
 }
 
+// Libraries name themselves with CLIENT SETINFO, and CLIENT KILL takes only filters that it knows.
+func TestClientArguments(t *testing.T) {
+	c := start(t, nil).dial(0)
+	c.expect(`
+		CLIENT SETINFO lib-name go-redis => +OK
+		CLIENT SETINFO LIB-VER 9.1 => +OK
+		CLIENT SETINFO colour red => -ERR Unrecognized option 'colour'
+		CLIENT KILL ID 0 => -ERR client-id should be greater than 0
+		CLIENT KILL USER nobody => -ERR No such user 'nobody'
+		CLIENT KILL USER default SKIPME perhaps => -ERR syntax error
+		CLIENT KILL COLOUR red => -ERR syntax error
+		CLIENT KILL ID 1 SKIPME => -ERR syntax error
+		CLIENT KILL LADDR nowhere:1 => :0
+	`)
+	if info := c.do("CLIENT INFO"); !strings.Contains(info, " lib-name=go-redis lib-ver=9.1") {
+		t.Errorf("got %s", info)
+	}
+}
+
 // Clients write all of a command before they read. The error for one that is too large arrives.
 func TestTooLarge(t *testing.T) {
 	c := start(t, nil).dial(0)

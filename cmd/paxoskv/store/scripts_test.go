@@ -221,3 +221,29 @@ func TestRedisFunctionsPayForTheirMemory(t *testing.T) {
 		}
 	}
 }
+
+// Scripts take and return the types of RESP3. The replies are those of Redis 7.0.15.
+func TestScriptsWithRESP3(t *testing.T) {
+	c := newClient(t)
+	c.expect("HSET h f v => :1\nSADD s m => :1\nZADD z 1.5 m => :1")
+	for _, test := range []struct{ script, resp2, resp3 string }{
+		{`return {double=1.5}`, "$3 1.5", ",1.5"},
+		{`return {map={a=1}}`, "*2 $1 a :1", "%1 $1 a :1"},
+		{`return {set={a=true}}`, "*1 $1 a", "~1 $1 a"},
+		{`return {big_number="123"}`, "$3 123", "(123"},
+		{`return {verbatim_string={format="txt",string="hi"}}`, "$2 hi", "=6 txt:hi"},
+		{`redis.setresp(3) return {true,false}`, "*2 :1 :0", "*2 #t #f"},
+		{`return {true,false}`, "*2 :1 $-1", "*2 :1 _"},
+		{`redis.setresp(3) return redis.call("get","none")`, "$-1", "_"},
+		{`redis.setresp(3) return redis.call("hgetall","h").map.f`, "$1 v", "$1 v"},
+		{`redis.setresp(3) return redis.call("smembers","s").set.m`, ":1", "#t"},
+		{`redis.setresp(3) return redis.call("zscore","z","m").double*2`, ":3", ":3"},
+	} {
+		eval := [][][]byte{{[]byte("eval"), []byte(test.script), []byte("0")}}
+		for protocol, want := range map[int]string{2: test.resp2, 3: test.resp3} {
+			if got := c.request(Request{Protocol: protocol, Commands: eval}); got != want {
+				t.Errorf("%s in RESP%d: got %q, want %q", test.script, protocol, got, want)
+			}
+		}
+	}
+}
