@@ -165,7 +165,7 @@ func realTime(t *testing.T, mode string) (r realTimeReport, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(ctx, self, "-test.run", "^TestRealTime$", "-test.v")
+	cmd := exec.CommandContext(ctx, self, "-test.run", "^TestLongRealTime$", "-test.v")
 	cmd.Env = append(os.Environ(), realTimeChild+"="+mode)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.Output()
@@ -216,7 +216,7 @@ func alone(t *testing.T) {
 
 // The first child shows that the kernel kills one that does not stop. Only that makes the others
 // safe.
-func TestRealTime(t *testing.T) {
+func TestLongRealTime(t *testing.T) {
 	if mode := os.Getenv(realTimeChild); mode != "" {
 		var r realTimeReport
 		m := realTimeModes[mode]

@@ -20,7 +20,7 @@ func TestLengths(t *testing.T) {
 	}
 }
 
-func TestCauseOfGaps(t *testing.T) {
+func TestLongCauseOfGaps(t *testing.T) {
 	const long = 300 * time.Microsecond
 	cores, err := Cores()
 	if err != nil {

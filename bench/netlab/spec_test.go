@@ -80,7 +80,7 @@ func TestAddresses(t *testing.T) {
 }
 
 // The largest lab fits the tables, and the verifier takes its programs.
-func TestLargestLab(t *testing.T) {
+func TestLongLargestLab(t *testing.T) {
 	hosts := make([]HostSpec, MaxHosts)
 	for i := range hosts {
 		hosts[i].Name = fmt.Sprintf("h%d", i)

@@ -99,7 +99,7 @@ func TestListener(t *testing.T) {
 
 // A rate of one in four, by count, also where the classifier decides. With 10,000 frames the bounds
 // lie some ten standard deviations out.
-func TestFaultRates(t *testing.T) {
+func TestLongFaultRates(t *testing.T) {
 	const frames, quarter, slack = 10_000, 2_500, 500
 	near := func(got uint64) bool { return got > quarter-slack && got < quarter+slack }
 	cases := map[string]struct {

@@ -49,7 +49,7 @@ func TestLongSoak(t *testing.T) {
 }
 
 // Replicas are killed and paused in quick succession, often several at once.
-func TestChaos(t *testing.T) {
+func TestLongChaos(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "")
 	s.found()
 	s.run(plan{faults: quickFaults, turns: 1})

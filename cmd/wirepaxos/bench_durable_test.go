@@ -10,7 +10,7 @@ import (
 )
 
 // Runs with and without a log are made in turn, and the table has the aims.
-func TestBenchDurable(t *testing.T) {
+func TestLongBenchDurable(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
 	if cluster.Volatile(dir) {

@@ -119,7 +119,7 @@ var runLine = regexp.MustCompile(
 	`(?m)^\[ *(\d+)/(\d+) +\d+ s, \d+ s to go\] (\w+) (\d+)/(\d+) (\S+) `)
 
 // A scenario makes its runs in turn, tells of each, and leaves a whole suite with files.
-func TestBenchLatencyOverMemory(t *testing.T) {
+func TestLongBenchLatencyOverMemory(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	s, stdout := benched(t, append([]string{"latency", "--transport", "mem", "--rounds", "2",
@@ -171,7 +171,7 @@ func TestBenchLatencyOverMemory(t *testing.T) {
 }
 
 // The other scenarios differ in what their points are.
-func TestBenchScenariosOverMemory(t *testing.T) {
+func TestLongBenchScenariosOverMemory(t *testing.T) {
 	t.Parallel()
 	short := append([]string{"--transport", "mem", "--rounds", "1"}, brief...)
 	neighbours := 0
@@ -320,7 +320,7 @@ func TestBenchInterrupted(t *testing.T) {
 }
 
 // Over AF_XDP a point says what its sockets got, and how far a value's way is.
-func TestBenchHopsOverAFXDP(t *testing.T) {
+func TestLongBenchHopsOverAFXDP(t *testing.T) {
 	t.Parallel()
 	netlab.Need(t)
 	s, _ := benched(t, append([]string{"hops", "--rounds", "1", "--points", "-a3$"}, brief...)...)
@@ -339,7 +339,7 @@ func TestBenchHopsOverAFXDP(t *testing.T) {
 }
 
 // Groups over AF_XDP are clusters of their own: two have two of everything.
-func TestBenchGroupsOverAFXDP(t *testing.T) {
+func TestLongBenchGroupsOverAFXDP(t *testing.T) {
 	t.Parallel()
 	netlab.Need(t)
 	s, stdout := benched(t, "groups", "--transport", "afxdp", "--rounds", "1", "--points", "g2",

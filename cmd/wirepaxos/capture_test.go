@@ -13,14 +13,14 @@ import (
 )
 
 // Wireshark knows every frame of a demo, over every transport, and calls none malformed.
-func TestCaptureOfADemo(t *testing.T) {
+func TestLongCaptureOfADemo(t *testing.T) {
 	t.Parallel()
-	for _, c := range variants(t, 2, []struct{ flags, below string }{
+	for _, c := range []struct{ flags, below string }{
 		{"--transport afxdp --layout shared-nic", "frame"}, // queues of a NIC, and rings
 		{"--transport udp", "udp"},
 		{"--transport afxdp", "eth"},
 		{"--transport mem", "frame"},
-	}...) {
+	} {
 		t.Run(c.flags, func(t *testing.T) {
 			if strings.Contains(c.flags, "afxdp") {
 				netlab.Need(t)

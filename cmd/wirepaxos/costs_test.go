@@ -68,8 +68,8 @@ func checkHeapProfiles(t *testing.T, dir string) {
 // Spinning loops allocate nothing, nothing is collected, and no loop ever waits. The report's count
 // of objects cannot show it: the runtime adds a block of objects when the block is full, so a
 // reading may be charged with hundreds from the start of the process.
-func TestCostsOfTheSteadyState(t *testing.T) {
-	for _, transport := range variants(t, 1, "afxdp", "mem", "udp") {
+func TestLongCostsOfTheSteadyState(t *testing.T) {
+	for _, transport := range []string{"afxdp", "mem", "udp"} {
 		t.Run(transport, func(t *testing.T) {
 			if transport == "afxdp" {
 				netlab.Need(t)
@@ -109,7 +109,7 @@ func TestCostsOfTheSteadyState(t *testing.T) {
 }
 
 // Where processes are killed there is no telling what they cost.
-func TestNoCostsOfProcessesThatDie(t *testing.T) {
+func TestLongNoCostsOfProcessesThatDie(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "udp", "--proposers", "3",

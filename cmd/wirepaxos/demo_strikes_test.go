@@ -121,13 +121,13 @@ func layoutIn(flags, usual string) string {
 
 // The demo kills one acceptor after the other under load, a majority of them in all. They vote
 // again, and nothing is lost by it.
-func TestDemoKillsAcceptors(t *testing.T) {
+func TestLongDemoKillsAcceptors(t *testing.T) {
 	t.Parallel()
-	runs := variants(t, 1, "--storage wal --transport udp --outstanding 32 --learners 2",
+	runs := []string{"--storage wal --transport udp --outstanding 32 --learners 2",
 		"--storage wal --drop 0.05 --size 3000",
 		"--storage wal --proposers 3 --kill-leader-every 700ms --leader-timeout 30ms",
 		"--proposers 3 --learners 3", "--layout process-per-role",
-		"--transport udp --proposers 2 --kill-leader-every 900ms --outstanding 32")
+		"--transport udp --proposers 2 --kill-leader-every 900ms --outstanding 32"}
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			killed := map[uint16]bool{}
@@ -193,10 +193,10 @@ func TestDemoKeepsLogs(t *testing.T) {
 }
 
 // The bench kills as often as it is told, and ends with the histogram.
-func TestBenchFailover(t *testing.T) {
+func TestLongBenchFailover(t *testing.T) {
 	t.Parallel()
-	runs := variants(t, 1, "--transport afxdp",
-		"--transport udp", "--transport udp --layout replicas")
+	runs := []string{"--transport afxdp",
+		"--transport udp", "--transport udp --layout replicas"}
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			netlab.Need(t)
@@ -233,7 +233,7 @@ func TestBenchFailover(t *testing.T) {
 }
 
 // Ctrl-C while a leader is dead or alive ends with status 1 and leaves nothing.
-func TestBenchFailoverInterrupted(t *testing.T) {
+func TestLongBenchFailoverInterrupted(t *testing.T) {
 	t.Parallel()
 	netlab.Need(t)
 	for _, after := range []string{"the leader is killed", "   1 of 1000"} {

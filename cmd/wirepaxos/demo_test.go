@@ -42,13 +42,6 @@ var demoRuns = []demoRun{
 		acceptors: 5, learners: 6, hops: 4},
 	{flags: "--layout shared-nic --link udp4 --proposers 2 --values 300", layout: "shared-nic",
 		link: "udp4", proposers: 2, hops: -1},
-	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 --outstanding 32 --values 1000",
-		layout:    "process-per-role",
-		acceptors: 5, learners: 3, inFlight: 32, hops: 4, unreliable: true},
-	{flags: "--outstanding 256 --batch frame --values 5000", inFlight: 256,
-		batch: "frame", hops: -1},
-	{flags: "--clients 20 --outstanding 4 --proposers 2 --learners 2 --values 2000", clients: 20,
-		inFlight: 4, proposers: 2, learners: 2, hops: -1},
 	{flags: "--size 65536 --outstanding 4 --learners 2 --drop 0.05 --values 240", size: 65536,
 		inFlight: 4, learners: 2, hops: -1, unreliable: true},
 	{flags: "--transport mem --size 65536 --outstanding 64 --batch off --values 200",
@@ -56,6 +49,13 @@ var demoRuns = []demoRun{
 		batch: "off", hops: 0},
 
 	// For TestLongVariants:
+	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 --outstanding 32 --values 1000",
+		layout:    "process-per-role",
+		acceptors: 5, learners: 3, inFlight: 32, hops: 4, unreliable: true},
+	{flags: "--outstanding 256 --batch frame --values 5000", inFlight: 256,
+		batch: "frame", hops: -1},
+	{flags: "--clients 20 --outstanding 4 --proposers 2 --learners 2 --values 2000", clients: 20,
+		inFlight: 4, proposers: 2, learners: 2, hops: -1},
 	{flags: "--layout replicas --values 300", layout: "replicas", hops: 4},
 	{flags: "--layout process-per-role --link udp4 --learners 2 --values 300", link: "udp4",
 		layout: "process-per-role", learners: 2, hops: 4},
@@ -101,7 +101,7 @@ var demoRuns = []demoRun{
 // so in JSON.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	for _, r := range variants(t, 9, demoRuns...) {
+	for _, r := range variants(t, 6, demoRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || strings.Contains(r.flags, "--drop") {
 				netlab.Need(t)
@@ -314,35 +314,37 @@ func TestDemoValueOverTheLimit(t *testing.T) {
 func TestDemoInterrupted(t *testing.T) {
 	t.Parallel()
 	const hangsUp, inFullSwing = 150 * time.Millisecond, 0
-	for transport, moments := range map[string][]time.Duration{
-		"afxdp": {inFullSwing, 30 * time.Millisecond, hangsUp}, "udp": {hangsUp},
-		"mem": {inFullSwing},
-	} {
-		for _, after := range moments {
-			t.Run(fmt.Sprint(transport, after), func(t *testing.T) {
-				if transport == "afxdp" {
-					netlab.Need(t)
-				}
-				p := begin(t, "demo", "--transport", transport, "--duration", "600s", "--layout",
-					"process-per-role")
-				p.shows("client(s) with")
-				if after == inFullSwing {
-					p.shows(" values/s ")
-				}
-				time.Sleep(after)
-				if after == hangsUp && !signal.Ignored(syscall.SIGHUP) { // nohup
-					p.signal(syscall.SIGHUP)
-				} else {
-					p.signal(syscall.SIGINT)
-				}
-				if status := p.status(); status != 1 && status != 2 {
-					t.Errorf("status %d:\n%s", status, p.stderr.String())
-				}
-				if after == inFullSwing && p.stderr.String() != "wirepaxos: interrupted\n" {
-					t.Errorf("it said %q", p.stderr.String())
-				}
-				p.leavesNothing()
-			})
-		}
+	for _, c := range variants(t, 2, []struct {
+		transport string
+		after     time.Duration
+	}{
+		{"afxdp", inFullSwing}, {"udp", hangsUp}, {"afxdp", 30 * time.Millisecond},
+		{"afxdp", hangsUp}, {"mem", inFullSwing},
+	}...) {
+		transport, after := c.transport, c.after
+		t.Run(fmt.Sprint(transport, after), func(t *testing.T) {
+			if transport == "afxdp" {
+				netlab.Need(t)
+			}
+			p := begin(t, "demo", "--transport", transport, "--duration", "600s", "--layout",
+				"process-per-role")
+			p.shows("client(s) with")
+			if after == inFullSwing {
+				p.shows(" values/s ")
+			}
+			time.Sleep(after)
+			if after == hangsUp && !signal.Ignored(syscall.SIGHUP) { // nohup
+				p.signal(syscall.SIGHUP)
+			} else {
+				p.signal(syscall.SIGINT)
+			}
+			if status := p.status(); status != 1 && status != 2 {
+				t.Errorf("status %d:\n%s", status, p.stderr.String())
+			}
+			if after == inFullSwing && p.stderr.String() != "wirepaxos: interrupted\n" {
+				t.Errorf("it said %q", p.stderr.String())
+			}
+			p.leavesNothing()
+		})
 	}
 }

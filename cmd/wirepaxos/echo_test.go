@@ -73,7 +73,7 @@ func TestBenchEchoInterrupted(t *testing.T) {
 }
 
 // The demo holds its median against the hops that its values cross, also between loops over memory.
-func TestDemoFloor(t *testing.T) {
+func TestLongDemoFloor(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--layout", "packed",

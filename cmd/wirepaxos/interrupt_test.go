@@ -16,16 +16,16 @@ import (
 func TestReaderGoesAway(t *testing.T) {
 	t.Parallel()
 	lab := fmt.Sprintf("gone%d", os.Getpid())
-	for _, c := range []struct{ line, last string }{
-		{line: "demo --duration 600s"},
+	for _, c := range variants(t, 3, []struct{ line, last string }{
 		{line: "demo --duration 600s --proposers 2", last: " values/s "},
+		{line: "bench latency --duration 60s"},
+		{line: "lab run --name " + lab},
+		{line: "demo --duration 600s"},
 		{line: "demo --duration 600s --transport udp --progress=false"},
 		{line: "demo --duration 600s --transport mem"},
-		{line: "bench latency --duration 60s"},
 		{line: "bench failover --kills 10000"},
 		{line: "bench echo --duration 600s"},
-		{line: "lab run --name " + lab},
-	} {
+	}...) {
 		t.Run(strings.ReplaceAll(c.line, " ", ""), func(t *testing.T) {
 			netlab.Need(t)
 			r, w, err := os.Pipe()

@@ -28,7 +28,7 @@ func (b *bed) setKeys(keys ...seal.Key) {
 
 // Encryption is turned on, its key is changed, and it is turned off again, under load. Each
 // process changes alone. The client has the key that speaks for it, and the proposer restarts.
-func TestKeysUnderLoad(t *testing.T) {
+func TestLongKeysUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Encrypted: true, Learners: 2})
 	if err := b.WriteKeys(b.Dir, seal.Keys{seal.Plain}); err != nil {

@@ -43,18 +43,23 @@ func variants[T any](t *testing.T, n int, all ...T) []T {
 
 func TestLongVariants(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
-		"AcceptorsRestarted": TestAcceptorsRestarted, "AnyOrderOfStart": TestAnyOrderOfStart,
-		"BenchEcho": TestBenchEcho, "BenchFailover": TestBenchFailover,
-		"BenchInterrupted": TestBenchInterrupted, "CaptureOfADemo": TestCaptureOfADemo,
-		"CostsOfTheSteadyState": TestCostsOfTheSteadyState, "Demo": TestDemo,
-		"DemoGroups": TestDemoGroups, "DemoKillsAcceptors": TestDemoKillsAcceptors,
-		"DemoKillsAll": TestDemoKillsAll, "DemoMulticast": TestDemoMulticast,
-		"DemoStages": TestDemoStages, "DemoStranger": TestDemoStranger,
+		"AcceptorsRestarted":          TestAcceptorsRestarted,
+		"AnyOrderOfStart":             TestAnyOrderOfStart,
+		"BenchEcho":                   TestBenchEcho,
+		"BenchInterrupted":            TestBenchInterrupted,
+		"Demo":                        TestDemo,
+		"DemoGroups":                  TestDemoGroups,
+		"DemoInterrupted":             TestDemoInterrupted,
+		"DemoKillsAll":                TestDemoKillsAll,
+		"DemoMulticast":               TestDemoMulticast,
+		"DemoStranger":                TestDemoStranger,
 		"DemoTakesLeadersAway":        TestDemoTakesLeadersAway,
 		"GroupsInProcessesOfTheirOwn": TestGroupsInProcessesOfTheirOwn,
 		"GroupsKilledAndBack":         TestGroupsKilledAndBack,
 		"KilledAndStartedAgain":       TestKilledAndStartedAgain,
-		"MulticastOfSome":             TestMulticastOfSome, "SteadyState": TestSteadyState,
+		"MulticastOfSome":             TestMulticastOfSome,
+		"ReaderGoesAway":              TestReaderGoesAway,
+		"SteadyState":                 TestSteadyState,
 	} {
 		t.Run(name, test)
 	}

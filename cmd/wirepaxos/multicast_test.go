@@ -76,7 +76,7 @@ var multicastRuns = []demoRun{
 // doubled or reordered. Large values do with fewer frames.
 func TestDemoMulticast(t *testing.T) {
 	t.Parallel()
-	for _, r := range variants(t, 4, multicastRuns...) {
+	for _, r := range variants(t, 2, multicastRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || r.unreliable {
 				netlab.Need(t)
@@ -199,7 +199,7 @@ func (b *bed) listen() {
 
 // Behind one MAC an acceptor dies and the other goes on: what is for both was never in one frame,
 // which would come in where the dead one was.
-func TestSharedNICMulticast(t *testing.T) {
+func TestLongSharedNICMulticast(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Learners: 3, Multicast: "true"})

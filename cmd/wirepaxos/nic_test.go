@@ -116,7 +116,7 @@ func (b *bed) hasPins(host string) bool {
 
 // Two role processes on one NIC are killed with -9 in any order and started again. When both are
 // dead the XDP program is gone, unless `nic attach` keeps it until `nic detach`.
-func TestKilledOnASharedNIC(t *testing.T) {
+func TestLongKilledOnASharedNIC(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})

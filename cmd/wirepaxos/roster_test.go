@@ -234,7 +234,7 @@ func (f *fleet) lead(to int, voters ...int) {
 }
 
 // A client that lists only the first three machines is served until none of them is left.
-func TestMoveOverAFXDP(t *testing.T) {
+func TestLongMoveOverAFXDP(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, cluster.TransportAFXDP)
 	f.found()

@@ -10,12 +10,12 @@ import (
 
 // The stages of a value add up to its whole way, whether roles share a loop or have processes of
 // their own.
-func TestDemoStages(t *testing.T) {
+func TestLongDemoStages(t *testing.T) {
 	t.Parallel()
-	for _, flags := range variants(t, 2,
+	for _, flags := range []string{
 		"--transport mem --layout packed --idle block",
 		"--transport udp --layout process-per-role --outstanding 16 --proposers 2 --learners 2",
-		"--transport afxdp --layout packed --outstanding 16 --batch off --idle block") {
+		"--transport afxdp --layout packed --outstanding 16 --batch off --idle block"} {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			if strings.Contains(flags, "afxdp") {
 				netlab.Need(t)

@@ -222,7 +222,7 @@ func expectNothingLeft(t testing.TB, before leftover) {
 }
 
 // A queue can be opened and closed a hundred times, and nothing is left.
-func TestOpenCloseHundredTimes(t *testing.T) {
+func TestLongOpenCloseHundredTimes(t *testing.T) {
 	for _, pages := range []string{HugepagesOff, HugepagesOn} {
 		t.Run(pages, func(t *testing.T) { openHundredTimes(t, pages) })
 	}

@@ -8,32 +8,37 @@ import (
 	"wirepaxos/dataplane/porttest"
 )
 
+// pairKind is a kind of link between two ports.
+type pairKind struct {
+	name, link string
+	cell, mtu  int
+}
+
+var (
+	ethernetPair = pairKind{"ethernet", LinkEthernet, SmallCell, 0}
+	udpPair      = pairKind{"udp4", LinkUDP4, SmallCell, 0}
+	longPair     = pairKind{"long", LinkEthernet, 0, jumbo}
+	longUDPPair  = pairKind{"long-udp4", LinkUDP4, 0, jumbo}
+	largePair    = pairKind{"large-cells", LinkEthernet, LargeCell, 0}
+)
+
 func TestConformance(t *testing.T) {
-	for _, c := range []struct {
-		name, link string
-		cell, mtu  int
-	}{{"ethernet", LinkEthernet, SmallCell, 0}, {"udp4", LinkUDP4, SmallCell, 0},
-		{"long", LinkEthernet, 0, jumbo}} {
-		t.Run(c.name, func(t *testing.T) {
+	conform(t, porttest.Run, ethernetPair)
+	conform(t, porttest.RunLink, udpPair, longUDPPair)
+}
+
+func TestLongConformance(t *testing.T) { conform(t, porttest.Run, udpPair, longPair, largePair) }
+
+func conform(t *testing.T, suite func(*testing.T, func(*testing.T) *porttest.Pair),
+	kinds ...pairKind) {
+	for _, k := range kinds {
+		t.Run(k.name, func(t *testing.T) {
 			needAFXDP(t)
-			porttest.Run(t, func(t *testing.T) *porttest.Pair {
-				return conformancePair(t, c.link, c.cell, c.mtu)
+			suite(t, func(t *testing.T) *porttest.Pair {
+				return conformancePair(t, k.link, k.cell, k.mtu)
 			})
 		})
 	}
-	t.Run("long-udp4", func(t *testing.T) {
-		needAFXDP(t)
-		porttest.RunLink(t, func(t *testing.T) *porttest.Pair {
-			return conformancePair(t, LinkUDP4, 0, jumbo)
-		})
-	})
-}
-
-func TestLongConformanceOfLargeCells(t *testing.T) {
-	needAFXDP(t)
-	porttest.Run(t, func(t *testing.T) *porttest.Pair {
-		return conformancePair(t, LinkEthernet, LargeCell, 0)
-	})
 }
 
 func conformancePair(t testing.TB, link string, cell, mtu int) *porttest.Pair {

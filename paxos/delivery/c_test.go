@@ -115,15 +115,19 @@ func (r *cReader) awaitReady(t *testing.T) {
 	}
 }
 
-// Eight processes read in C, and valgrind watches them. Some are stopped while the log goes round.
-// Each gets every value once and in order, or learns how many it has lost.
-func TestHeaderReads(t *testing.T) {
-	program := compileReader(t, "gcc", "-std=c11", "-g")
-	command := []string{program}
-	_, missing := exec.LookPath("valgrind")
-	if missing == nil {
-		command = []string{"valgrind", "-q", "--error-exitcode=9", "--leak-check=full", program}
+func TestHeaderReads(t *testing.T) { readInC(t) }
+
+func TestLongHeaderUnderValgrind(t *testing.T) {
+	if _, err := exec.LookPath("valgrind"); err != nil {
+		t.Skip("needs valgrind: ", err)
 	}
+	readInC(t, "valgrind", "--quiet", "--error-exitcode=9", "--leak-check=full")
+}
+
+// Eight processes read in C, each under a wrapper. Some are stopped while the log goes round. Each
+// gets every value once and in order, or learns how many it has lost.
+func readInC(t *testing.T, wrapper ...string) {
+	command := append(wrapper, compileReader(t, "gcc", "-std=c11", "-g"))
 	dir := t.TempDir()
 	w := newWriter(t, dir, 0)
 	readers := make([]*cReader, 8)
@@ -157,9 +161,6 @@ func TestHeaderReads(t *testing.T) {
 	}
 	for i, r := range readers {
 		r.check(t, values, i < len(stopped))
-	}
-	if missing != nil && !t.Failed() {
-		t.Skip("passed, but the memory checks need valgrind: ", missing)
 	}
 }
 

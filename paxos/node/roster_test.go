@@ -66,45 +66,45 @@ func (s *site) replace(at *started, old, machine int, list ...int) *started {
 	return m
 }
 
-func withAndWithoutKey(t *testing.T, test func(t *testing.T, s *site)) {
-	t.Parallel()
-	for _, keyed := range []bool{true, false} {
-		t.Run(fmt.Sprint("key=", keyed), func(t *testing.T) {
-			t.Parallel()
-			s := newSite(t)
-			if keyed {
-				s.writeKey(seal.Keys{seal.NewKey()})
-			}
-			test(t, s)
-		})
+// keyedSite returns a site with a key, and under TestLongRosterWithoutAKey one without.
+func keyedSite(t *testing.T) *site {
+	s := newSite(t)
+	if !strings.HasPrefix(t.Name(), "TestLong") {
+		s.writeKey(seal.Keys{seal.NewKey()})
 	}
+	return s
+}
+
+func TestLongRosterWithoutAKey(t *testing.T) {
+	t.Run("EverybodyLearnsOfNewMembers", TestEverybodyLearnsOfNewMembers)
+	t.Run("AllMachinesMove", TestAllMachinesMove)
 }
 
 // G5: a running client, and a replica that was off, learn of members that they never knew. Removed
 // replicas say so. A disaster recovery then finds the present members.
 func TestEverybodyLearnsOfNewMembers(t *testing.T) {
-	withAndWithoutKey(t, func(t *testing.T, s *site) {
-		all := s.foundThree()
-		c := s.start(s.spec(siteClient, 1, 2, 3), false)
-		s.serves(c)
-		s.awaitVoters(all[0], "1, 2, 3", 1, 2, 3)
-		all[2].stop()
-		four := s.replace(all[1], 1, 4, 1, 2)
-		s.says(all[0], "node 1 was removed")
-		five := s.replace(four, 2, 5, 2, 4)
-		s.says(all[1], "node 2 was removed")
-		all[0].stop()
-		all[1].stop()
-		s.submits(c)
-		list := []int{1, 2, 3}
-		if s.key == "" { // it ignores addresses that it does not know
-			list = []int{3, 4}
-		}
-		three := s.start(s.spec(3, list...), true)
-		s.serves(three)
-		s.awaitVoters(three, "3, 4, 5", 3, 4, 5)
-		s.recoverMembers(four, five, three)
-	})
+	t.Parallel()
+	s := keyedSite(t)
+	all := s.foundThree()
+	c := s.start(s.spec(siteClient, 1, 2, 3), false)
+	s.serves(c)
+	s.awaitVoters(all[0], "1, 2, 3", 1, 2, 3)
+	all[2].stop()
+	four := s.replace(all[1], 1, 4, 1, 2)
+	s.says(all[0], "node 1 was removed")
+	five := s.replace(four, 2, 5, 2, 4)
+	s.says(all[1], "node 2 was removed")
+	all[0].stop()
+	all[1].stop()
+	s.submits(c)
+	list := []int{1, 2, 3}
+	if s.key == "" { // it ignores addresses that it does not know
+		list = []int{3, 4}
+	}
+	three := s.start(s.spec(3, list...), true)
+	s.serves(three)
+	s.awaitVoters(three, "3, 4, 5", 3, 4, 5)
+	s.recoverMembers(four, five, three)
 }
 
 // recoverMembers stops all machines, and begins anew from the directories of the first two.
@@ -130,27 +130,27 @@ func (s *site) recoverMembers(all ...*started) {
 
 // G4: all machines come back with each other's addresses, and the roster follows.
 func TestAllMachinesMove(t *testing.T) {
-	withAndWithoutKey(t, func(t *testing.T, s *site) {
-		all := s.foundThree()
-		for _, m := range all {
-			s.until("the roster is on disk", func() (saved bool) {
-				m.process.Inspect(func() {
-					saved = m.process.node.members.saved.status.Roster.Version != 0
-				})
-				return saved
+	t.Parallel()
+	s := keyedSite(t)
+	all := s.foundThree()
+	for _, m := range all {
+		s.until("the roster is on disk", func() (saved bool) {
+			m.process.Inspect(func() {
+				saved = m.process.node.members.saved.status.Roster.Version != 0
 			})
-		}
-		for _, m := range all {
-			m.stop()
-		}
-		for i := range all {
-			spec := s.spec(i+2, 4, 2, 3)
-			spec.StateDir = s.dir(i + 1)
-			all[i] = s.start(spec, true)
-		}
-		s.serves(all...)
-		s.awaitVoters(all[0], "1, 2, 3", 2, 3, 4)
-	})
+			return saved
+		})
+	}
+	for _, m := range all {
+		m.stop()
+	}
+	for i := range all {
+		spec := s.spec(i+2, 4, 2, 3)
+		spec.StateDir = s.dir(i + 1)
+		all[i] = s.start(spec, true)
+	}
+	s.serves(all...)
+	s.awaitVoters(all[0], "1, 2, 3", 2, 3, 4)
 }
 
 // G6: a machine waits until it is added, unless it has Join. That also brings back one that was

@@ -31,7 +31,7 @@ func TestLongInstallAfterTidy(t *testing.T) {
 }
 
 // A module beside the checkout builds and runs the example.
-func TestOtherModule(t *testing.T) {
+func TestLongOtherModule(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,7 +91,8 @@ func TestLinks(t *testing.T) {
 	t.Run("powered-off", testPoweredOff)
 }
 
-// TestLongLinks repeats TestLinks with further seeds. It sets the flag, so it is not parallel.
+// TestLongLinks repeats TestLinks with further seeds and rates. It sets the flag, so it is not
+// parallel.
 func TestLongLinks(t *testing.T) {
 	defer func(first uint64) { *bedSeed = first }(*bedSeed)
 	for range 3 {
@@ -178,6 +180,9 @@ func testRates(t *testing.T) {
 		mbits, ns int64
 		deep      int
 	}{{20, 4 * s, mib}, {100, 1500 * ms, 2 * mib}, {1000, 300 * ms, 8 * mib}} {
+		if link.mbits != 100 && !strings.HasPrefix(t.Name(), "TestLong") {
+			continue
+		}
 		for _, queue := range []int{64 * kib, link.deep} {
 			for _, size := range []int{kib, 64 * kib} {
 				c := setup{rttNs: 2 * ms, valueSize: size,

@@ -24,7 +24,7 @@ func isSlow(profile string, seed uint64) bool {
 }
 
 func isQuick(profile string, seed uint64) bool {
-	return seed <= max(3, seedCounts[profile]*2/3) && !isSlow(profile, seed)
+	return seed <= max(3, seedCounts[profile]/2) && !isSlow(profile, seed)
 }
 
 func TestMain(m *testing.M) {
@@ -78,10 +78,16 @@ func outcome(p *Profile, seed uint64) Result {
 	return run.(func() Result)()
 }
 
+// traced are the profiles whose traces the default tests write.
+var traced = []string{"chaos", "disk", "hostile", "rot"}
+
+func TestSameSeedSameTrace(t *testing.T)     { sameSeedSameTrace(t, true) }
+func TestLongSameSeedSameTrace(t *testing.T) { sameSeedSameTrace(t, false) }
+
 // A seed always gives the same run and hash, with or without a trace; another seed gives another.
-func TestSameSeedSameTrace(t *testing.T) {
+func sameSeedSameTrace(t *testing.T, quick bool) {
 	for _, p := range Profiles {
-		if p.fixed != nil {
+		if p.fixed != nil || slices.Contains(traced, p.Name) != quick {
 			continue
 		}
 		t.Run(p.Name, func(t *testing.T) {
@@ -99,7 +105,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 }
 
 // Every kind of fault of a profile happens in some seed.
-func TestFaultsHappen(t *testing.T) {
+func TestLongFaultsHappen(t *testing.T) {
 	for name, want := range map[string][]string{
 		"lossy": {"frames dropped", "frames duplicated", "frames corrupted", "bad links",
 			"paths that shrank"},
@@ -147,6 +153,17 @@ func TestFaultsHappen(t *testing.T) {
 	}
 }
 
+// The default tests run further seeds until they have met two rare faults of durable replicas.
+func TestFaultsOfReplicasHappen(t *testing.T) {
+	lacks := lacking(t, []string{"changes with too few copies"},
+		func(r *Result) []Count { return r.Faults }, "deployed")
+	lacks = append(lacks, lacking(t, []string{shortAbsences},
+		func(r *Result) []Count { return r.Features }, "rot")...)
+	if len(lacks) > 0 {
+		t.Errorf("no seed has %q", lacks)
+	}
+}
+
 // lacking returns which of some names no seed counts, of a few of each profile. It looks at no more
 // seeds than it needs.
 func lacking(t *testing.T, names []string, counts func(*Result) []Count,
@@ -172,7 +189,7 @@ func lacking(t *testing.T, names []string, counts func(*Result) []Count,
 }
 
 // Every part of the protocol is used in some seed, except what is too rare for so few.
-func TestFeaturesHappen(t *testing.T) {
+func TestLongFeaturesHappen(t *testing.T) {
 	features := func(r *Result) []Count { return r.Features }
 	lacks := lacking(t, []string{
 		fewSessions, sessionsResumed, sessionsCopied, sessionFenced, sessionTaken, sessionNoRoom,

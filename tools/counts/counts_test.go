@@ -246,7 +246,7 @@ func TestStepsAreCounted(t *testing.T) {
 }
 
 // The client and each of three replicas have to copy a value once. All else adds less than a copy.
-func TestAtMostFiveCopies(t *testing.T) {
+func TestLongAtMostFiveCopies(t *testing.T) {
 	b := testBinary{name: copiesPackage, dir: "../../" + copiesPackage,
 		path: filepath.Join(t.TempDir(), "node.test")}
 	output, err := goCommand(t.Context(), "test", "-c", "-o", b.path, b.dir).CombinedOutput()

@@ -2,7 +2,7 @@
 //
 //	check   what one runs before a commit: build, vet, staticcheck, the project's own rules, and
 //	        the quick tests of the packages that the change touches        (`make check`)
-//	test    every package and every behaviour once; the default            (`make test`)
+//	test    every package, with few seeds and variants; the default        (`make test`)
 //	long    what takes long: tests named TestLong…, the race detector, the virtual machine,
 //	        counts; and vet and staticcheck for all modules                (`make test-long`)
 //
@@ -27,9 +27,10 @@ const (
 	// others, so on a slow machine it may last as long as the whole run.
 	packageTimeout = "-timeout=30m"
 
-	// Tests wait far more than they compute, so two cores have time for six packages, and for six
-	// parallel tests per package. Jobs that run beside each other take four.
-	togetherAlone, parallelAlone = "-p=6", "-parallel=6"
+	// Tests wait more than they compute, so two cores have time for five packages, and for six
+	// parallel tests in each. More would cost CPU time: a cluster that is slowed down runs longer.
+	// Jobs that run beside each other take four.
+	togetherAlone, parallelAlone = "-p=5", "-parallel=6"
 	together, parallel           = "-p=4", "-parallel=4"
 
 	longTests = "^TestLong"
@@ -47,16 +48,13 @@ var racePackages = []string{
 	"./paxos/delivery", "./paxos/delivery/relay", "./tools/kvcheck",
 }
 
-// longest are the packages whose tests take minutes. They begin first.
+// longest are the packages whose long tests take minutes. They begin first; a repeat is ignored.
 var longest = []string{"./cmd/wirepaxos", "./paxos/sim", "./cmd/paxoskv"}
 
-// waiting are packages that wait for a minute or so. They begin next, so that the cores do not idle
-// at the end.
-var waiting = []string{"./dataplane/afxdp", "./bench/netlab", "./paxos/node",
-	"./cmd/paxoskv/server", "./paxos/replica"}
-
-// longestFirst returns the packages with the longest ones in front. go test ignores repeats.
-func longestFirst(packages ...string) []string { return slices.Concat(longest, packages) }
+// waiting are the packages whose default tests last longest. They begin first, so that the others
+// keep the cores busy until the end.
+var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "./cmd/paxoskv",
+	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/server", "./paxos/sim"}
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
 // it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
@@ -83,12 +81,12 @@ func main() {
 	}
 }
 
-// shareBuilds gives -trimpath to all go commands, also to those that tests run. Without it, every
-// checkout recompiles the project, and the libraries are compiled a second time for the programs
-// that are built as `make build` and `make peers` do.
+// shareBuilds sets flags for all go commands, also for those that tests run. Without -trimpath,
+// every checkout recompiles the project, and the libraries are compiled a second time for the
+// programs that are built as `make build` and `make peers` do. Debug symbols double a link's time.
 func shareBuilds() {
 	flags, _ := output("go", "env", "GOFLAGS") // an error shows at the next go command
-	os.Setenv("GOFLAGS", strings.TrimSpace(flags+" -trimpath"))
+	os.Setenv("GOFLAGS", strings.TrimSpace("-ldflags=-w "+flags+" -trimpath"))
 }
 
 func quick(r *results) {
@@ -114,7 +112,7 @@ func standard(r *results) {
 		}
 	}, func(r *results) {
 		r.test(".", slices.Concat([]string{togetherAlone, parallelAlone, "-skip", longTests},
-			longestFirst(waiting...), []string{"./..."})...)
+			waiting, []string{"./..."})...)
 	})
 }
 
@@ -130,8 +128,8 @@ func long(r *results) {
 		r.races()
 		r.check("counts", "go", "run", "./tools/counts")
 	}, func(r *results) {
-		r.test(".", append([]string{together, parallel, "-run", longTests},
-			longestFirst(packages["."]...)...)...)
+		r.test(".", slices.Concat([]string{together, parallel, "-run", longTests}, longest,
+			packages["."])...)
 	}, func(r *results) {
 		for _, module := range modules {
 			if !r.canBuild(module) {

@@ -222,7 +222,7 @@ func TestDissectorEncrypted(t *testing.T) {
 
 // A frame that the capture truncated is not called malformed, and a damaged one does not crash the
 // dissector: Read fails if its script does.
-func TestDissectorDamage(t *testing.T) {
+func TestLongDissectorDamage(t *testing.T) {
 	frames, _, _ := randomFrames(t)
 	cut := record(t, frames, 40, 64, 70, 83, 100, 121, 130, 160, 199, 256)
 	for i, p := range dissector.Read(t, cut) {
