@@ -109,7 +109,11 @@ func startReplicas(t *testing.T) *replicas {
 	}
 	c.client = run(4, "client", "--outstanding", "32", "--size", "10000", "--duration", "1h",
 		"--linger", "--progress=false")
-	c.await("values flow", func() bool { return c.delivered() > 100 })
+	for i := range c.replicas { // two are enough for values to flow, while the third still starts
+		c.await("every replica delivers", func() bool {
+			return c.status(i).Learners[0].Delivered > 100
+		})
+	}
 	return c
 }
 
