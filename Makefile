@@ -32,7 +32,7 @@ test: ## test every package, with few seeds and variants (under 5 minutes)
 	@$(GO) run ./tools/testrun
 
 .PHONY: test-long
-test-long: ## test with races, power cuts, many seeds, a virtual machine (20 minutes)
+test-long: ## test with races, power cuts, many seeds, a virtual machine (20 to 30 minutes)
 	@$(GO) run ./tools/testrun long
 
 .PHONY: soak
