@@ -238,7 +238,7 @@ func TestClientFollowsTheMembers(t *testing.T) {
 		all = append(all, r)
 		until(t, "it votes", func() bool {
 			m, err := control.AskMembers(sockets, 0)
-			return err == nil && len(m.Acceptors) == i+1 && !m.Changing
+			return err == nil && len(m.Acceptors) == i+1 && m.Acceptors[i].Votes && !m.Changing
 		})
 	}
 	join(0)
