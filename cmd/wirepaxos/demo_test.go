@@ -49,7 +49,8 @@ var demoRuns = []demoRun{
 		batch: "off", hops: 0},
 
 	// For TestLongVariants:
-	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 --outstanding 32 --values 1000",
+	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 " +
+		"--outstanding 32 --values 1000",
 		layout:    "process-per-role",
 		acceptors: 5, learners: 3, inFlight: 32, hops: 4, unreliable: true},
 	{flags: "--outstanding 256 --batch frame --values 5000", inFlight: 256,
