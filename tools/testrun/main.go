@@ -20,6 +20,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+
+	"wirepaxos/tools/debian"
 )
 
 const (
@@ -74,6 +76,7 @@ func main() {
 	}
 	shareBuilds()
 	r := &results{out: os.Stdout}
+	r.cache, _ = debian.CacheFolder() // without one, every run links all programs
 	run(r)
 	r.summarize()
 	if r.failed > 0 {

@@ -17,6 +17,7 @@ import (
 type results struct {
 	passed, failed, skipped int
 	out                     io.Writer
+	cache                   string // the folder for keepPrograms; "": none
 	skips                   []skip
 	failures                []failure
 }
@@ -107,7 +108,7 @@ func (r *results) beside(jobs ...func(r *results)) {
 	all := make([]results, len(jobs))
 	out := &sharedWriter{to: r.out}
 	for i, job := range jobs {
-		all[i].out = out
+		all[i].out, all[i].cache = out, r.cache
 		running.Go(func() { job(&all[i]) })
 	}
 	running.Wait()
@@ -231,8 +232,10 @@ type packageRun struct {
 func (r *results) test(module string, args ...string) {
 	before := r.failed
 	running := map[string]*packageRun{}
-	args = append([]string{"-C", module, "test", "-json", "-count=1", "-vet=off", packageTimeout},
-		args...)
+	keep, release := keepPrograms(r.cache, module, args)
+	defer release()
+	args = slices.Concat([]string{"-C", module, "test", "-json", "-count=1", "-vet=off",
+		packageTimeout}, keep, args)
 	err := follow(exec.Command("go", args...), func(line string) {
 		var e event
 		if json.Unmarshal([]byte(line), &e) != nil {
