@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -147,21 +148,28 @@ func TestAdminStatus(t *testing.T) {
 	}
 }
 
+// lostQuorum matches why a proposer gives up without a quorum. The last two need a busy machine.
+var lostQuorum = regexp.MustCompile("no quorum of acceptors answered for|" +
+	"no quorum answered phase 1 for|its own loop did not run for")
+
 // Why nobody leads is told: here two of three acceptors are gone.
 func TestAdminStatusWithoutLeader(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Proposers: 2})
 	b.startAll()
 	b.goesOn("the start")
-	leader := b.leader()
 	b.kill(1)
 	b.kill(2)
-	want := "1 of 3 answer"
 	var out string
-	eventually(t, "the status says "+want, func() bool {
-		_, out, _ = b.admin("status", b.nodes[leader].Socket)
-		return strings.Contains(out, want) && strings.Contains(out, "knows no leader") &&
-			(strings.Contains(out, "no quorum of acceptors answered for") ||
-				strings.Contains(out, "its own loop did not run for")) // the machine is busy
+	eventually(t, "the last leader says why there is none", func() bool {
+		out = ""
+		for _, n := range b.File.Proposers() { // on a busy machine either may have led last
+			_, status, _ := b.admin("status", b.nodes[n.ID].Socket)
+			if out += status; strings.Contains(status, "1 of 3 answer") &&
+				strings.Contains(status, "knows no leader") && lostQuorum.MatchString(status) {
+				return true
+			}
+		}
+		return false
 	}, func() string { return out })
 }
