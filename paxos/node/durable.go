@@ -152,6 +152,6 @@ func (p *Process) Resumed() bool {
 func (c *Config) logConfig(id uint16) wal.Config {
 	maxBatch := paxos.LargestBatch(c.MTU, config.MaxValue(c.File, c.MTU))
 	lc := config.WAL(c.File, id, &c.Sizes, maxBatch, c.Draw)
-	lc.Buffers = c.memory
+	lc.Buffers = c.Memory
 	return lc
 }

@@ -66,7 +66,7 @@ func newNodeRig(t *testing.T, endpoint string, change func(f *cluster.File, c *C
 	dir, drawn := t.TempDir(), uint64(0)
 	c := Config{
 		File: f, Ways: map[string]Way{}, Multicast: map[int]dataplane.Peer{0: groupPeer},
-		MTU: fakeMTU, Now: 1,
+		MTU: fakeMTU, Now: 1, Memory: offHeap(t),
 		Draw: func() uint64 { drawn++; return drawn },
 		State: func(id uint16) (*cluster.State,
 			error) {

@@ -44,7 +44,7 @@ func (t *transport) addPool(c *Config) {
 		}
 	}
 	if memory == nil {
-		memory = c.memory.Bytes(c.Sizes.Pool)
+		memory = c.buffer(c.Sizes.Pool)
 	}
 	largest := paxos.LargestValue(t.mtu, config.MaxValue(c.File, t.mtu)) + paxos.AcceptOverhead
 	t.pool = pool.New(memory, min(minPooled, t.mtu/4), max(t.mtu, largest))

@@ -50,6 +50,7 @@ func newMesh(t testing.TB, size int, change func(*Config)) *mesh {
 		c := Config{
 			File: f, Nodes: []uint16{uint16(i + 1)}, Ports: []dataplane.Port{port}, MTU: mtu,
 			Ways: map[string]Way{}, Now: r.now, Draw: func() uint64 { drawn++; return drawn },
+			Memory: offHeap(t),
 			State: func(id uint16) (*cluster.State, error) {
 				return cluster.OpenState(dir, f.Cluster, f.Group, id)
 			},

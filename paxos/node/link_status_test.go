@@ -44,7 +44,7 @@ func newTrio(t *testing.T) *trio {
 		r := &rig{t: t, ports: map[string]*fakePort{}, now: 1e9}
 		cfg := Config{File: f, Nodes: []uint16{uint16(i + 1)}, Ways: map[string]Way{}, MTU: fakeMTU,
 			OneProgram: true, Now: r.now, Draw: random.Uint64, WriteState: atOnce,
-			Sizes: UsualSizes(), Notice: func(Notice) {},
+			Sizes: UsualSizes(), Memory: offHeap(t), Notice: func(Notice) {},
 			State: func(id uint16) (*cluster.State, error) {
 				return cluster.OpenState(dir, f.Cluster, f.Group, id)
 			}}

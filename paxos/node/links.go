@@ -57,7 +57,7 @@ const (
 func (t *transport) addPeer(c *Config, r *route, nodes paxos.NodeSet, roles cluster.Roles) *peer {
 	lc := link.Config{Incarnation: uint64(t.id.incarnation), MTU: r.lane.mtu,
 		RingFrames: ringFrames, Interval: int64(c.File.Timing.LeaderTimeout), Due: &t.links.due,
-		Memory: c.memory}
+		Memory: c.Memory}
 	if roles != cluster.Client { // clients get no data
 		lc.QueueBytes = max(2*c.Sizes.Queue, minLinkQueue)
 	}

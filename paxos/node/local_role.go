@@ -40,7 +40,7 @@ func newLocalRole(id paxos.NodeID, index int, kind cluster.Roles, r role, c *Con
 	s := &localRole{
 		node: id, index: index, kind: kind, set: paxos.SetOf(id), role: r,
 		inbox: make([]paxos.Message, 0, c.Sizes.Inbox),
-		out:   outbox.NewOutboxIn(c.Sizes.Outbox, c.memory.Bytes(c.Sizes.Arena)),
+		out:   outbox.NewOutboxIn(c.Sizes.Outbox, c.buffer(c.Sizes.Arena)),
 	}
 	if s.log() != nil || kind == cluster.Learner {
 		s.out.Log = make([]paxos.Record, 0, logRecords)

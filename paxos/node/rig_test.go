@@ -1,9 +1,11 @@
 package node
 
 import (
+	"runtime"
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -221,4 +223,12 @@ func (r *rig) kinds(endpoint string) map[paxos.Kind]int {
 		}
 	}
 	return kinds
+}
+
+// offHeap returns a Config.Memory that lasts as long as the test. The heap would clear every
+// buffer, and tests touch little of them.
+func offHeap(t testing.TB) func(int) []byte {
+	arena := new(offheap.Arena)
+	t.Cleanup(func() { runtime.KeepAlive(arena) })
+	return arena.Bytes
 }

@@ -121,6 +121,7 @@ func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 		Ports: []dataplane.Port{roamingPort{&h.fakePort, h}},
 		Ways:  map[string]Way{}, MTU: fakeMTU, Now: w.now, Draw: w.random.Uint64, Keys: w.keys,
 		Started: uint64(w.now/1e6) + h.ahead, WriteState: atOnce, Notice: func(Notice) {},
+		Memory:    offHeap(w.t),
 		AllowGaps: true,
 		Sizes: Sizes{Inbox: 256, Outbox: 1024, Arena: 1 << 18, Queue: 1 << 16, Rounds: 1 << 12,
 			ProposerBytes: 1 << 17, LogMemory: 1 << 17, LogSegment: segmentBytes},

@@ -162,7 +162,7 @@ func (n *Node) newAcceptor(c *Config, id uint16, s *cluster.State) (role, error)
 		ID: paxos.NodeID(id), Members: f.Members(), Window: int(f.Window),
 		ValueBytes: int(f.ValueBytes), MTU: n.net.mtu, Pool: n.net.pool,
 		MaxValue: config.MaxValue(f, n.net.mtu), Aggregate: f.Batch != cluster.BatchOff,
-		Links: &n.net.links.table, Memory: c.memory,
+		Links: &n.net.links.table, Memory: c.Memory,
 	}
 	r := &acceptorRole{}
 	r.noVoteReason, err = s.Barred(f)
@@ -200,7 +200,7 @@ func (n *Node) newProposer(c *Config, id uint16, s *cluster.State) (role, error)
 		LeaderTimeout: int64(f.Timing.LeaderTimeout),
 		Lease:         int64(f.Timing.Lease), Seed: c.Draw(), Confined: n.confined,
 		MissingAfter: c.MissingAfter, Links: &n.net.links.table, Pool: n.net.pool,
-		Memory: c.memory,
+		Memory: c.Memory,
 	}
 	if f.SlowLearner != cluster.SlowHold {
 		pc.MaxLag = int(f.ValueBytes / 4 * 3) // acceptors are full at seven eighths
@@ -227,7 +227,7 @@ func (n *Node) newLearner(c *Config, id uint16, s *cluster.State) (role, error) 
 	lc := config.Learner(c.File, id, n.net.mtu)
 	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.net.thrifty.Delay
 	lc.Links, lc.Pool, lc.HoldLevel = &n.net.links.table, n.net.pool, c.HoldLevel
-	lc.Memory = c.memory
+	lc.Memory = c.Memory
 	var state State
 	if c.States != nil {
 		state = c.States(paxos.NodeID(id))

@@ -88,7 +88,7 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 		return fmt.Errorf("the bootstrap state of %s: %w", c.File.Name, err)
 	}
 	m := &follower{config: *c, changed: make(chan struct{}, 1)}
-	m.config.memory = nil // mapping memory takes a lock, which the loop must not wait for
+	m.config.Memory = nil // mapping memory takes a lock, which the loop must not wait for
 	m.joins, m.heard = c.join, make([]byte, 0, found.MaxStatus)
 	for _, r := range n.localRoles {
 		switch r := r.role.(type) {

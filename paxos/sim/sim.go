@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"io"
+	"runtime"
 	"slices"
 
 	"wirepaxos/dataplane/simwire"
@@ -61,6 +62,7 @@ func (t Tally) Counts() []Count {
 // Run runs one seed.
 func Run(cfg Config) Result {
 	w := newWorld(&cfg)
+	defer runtime.KeepAlive(w.memory)
 	w.play()
 	if w.failure != "" {
 		w.suite.Fail("end", "%s", w.failure)

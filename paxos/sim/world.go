@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/sim/check"
@@ -28,6 +29,9 @@ type world struct {
 	registry registry
 	faults   faults
 	features Tally
+	// Large buffers are mostly untouched, and the heap would clear them for every start. Checkers
+	// may read those of a process that has ended, so they last as long as the world.
+	memory *offheap.Arena
 
 	now      int64
 	quiet    bool   // clients submit nothing new
@@ -63,7 +67,7 @@ const maxTurns = 1 << 27
 func newWorld(cfg *Config) *world {
 	p, network := newPlan(cfg.Seed, cfg.Profile), newRandom(cfg.Seed, "network")
 	w := &world{
-		plan: p, profile: cfg.Profile, features: Tally{},
+		plan: p, profile: cfg.Profile, features: Tally{}, memory: new(offheap.Arena),
 		net: simwire.New(simwire.Config{Seed: network.next(), MTU: p.file.MTU, Queue: p.queue,
 			Cells: p.cells, Wire: wireFrames}),
 	}
