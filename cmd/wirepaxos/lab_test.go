@@ -1,0 +1,71 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"wirepaxos/bench/netlab"
+	"wirepaxos/bench/rig"
+)
+
+// labStatus returns what `lab status --json` says of a lab, or nil.
+func labStatus(t *testing.T, name string) *netlab.Status {
+	t.Helper()
+	var labs []netlab.Status
+	_, out, said := runProgram(t, "lab", "status", "--json")
+	if err := json.Unmarshal([]byte(out), &labs); err != nil {
+		t.Fatalf("%v:\n%s%s", err, out, said)
+	}
+	for i := range labs {
+		if labs[i].Name == name {
+			return &labs[i]
+		}
+	}
+	return nil
+}
+
+// A lab outlasts the command that built it. Commands run on its hosts, and `lab down` leaves
+// nothing, not even the process that delays frames.
+func TestLabByHand(t *testing.T) {
+	t.Parallel()
+	netlab.Need(t)
+	name := fmt.Sprint("hand", os.Getpid())
+	lab := func(wantStatus int, want, command string, more ...string) {
+		t.Helper()
+		status, out, said := runProgram(t,
+			append([]string{"lab", command, "--name", name}, more...)...)
+		if status != wantStatus || !strings.Contains(out+said, want) {
+			t.Fatalf("lab %s %v: status %d, want %d and %q:\n%s%s", command, more, status,
+				wantStatus, want, out, said)
+		}
+	}
+	t.Cleanup(func() { runProgram(t, "lab", "down", "--name", name) })
+	lab(0, "cluster file: "+rig.FileIn(labDir(name)), "up", "--late", "0.01")
+	lab(2, name, "up")
+	var s *netlab.Status
+	eventually(t, "a process delays frames", func() bool {
+		s = labStatus(t, name)
+		return s != nil && s.Server != 0
+	}, func() string { return fmt.Sprintf("%+v", s) })
+	if _, out, _ := runProgram(t, "lab", "status"); !strings.Contains(out, s.Hosts[0].Namespace) {
+		t.Errorf("the status lacks the first host:\n%s", out)
+	}
+
+	lab(0, s.Hosts[0].Interface+":", "exec", "h1", "--", "cat", "/proc/net/dev")
+	lab(0, "Usage:", "exec", "h1", "--", "wirepaxos", "--help")
+	lab(1, "false on h1: exit status 1", "exec", "h1", "--", "false")
+	lab(2, "h99", "exec", "h99", "--", "true")
+
+	lab(0, "", "down")
+	if _, err := os.Stat(labDir(name)); err == nil || labStatus(t, name) != nil {
+		t.Error("the lab or its files are left")
+	}
+	eventually(t, "the process that delays frames ends", func() bool {
+		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.Server))
+		return !strings.Contains(string(line), name)
+	}, func() string { return fmt.Sprint("process ", s.Server) })
+	lab(0, "there is no lab "+name, "down")
+}
