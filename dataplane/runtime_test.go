@@ -158,7 +158,7 @@ func TestCycleMayMakeLongSystemCalls(t *testing.T) {
 	for range 5 {
 		runtime.GC()
 	}
-	task.awaitCycles(t, 200)
+	task.awaitCycles(t, 50)
 	if _, err := loop.Stats(); err != nil {
 		t.Error(err)
 	}

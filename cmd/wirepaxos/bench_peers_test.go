@@ -156,7 +156,8 @@ func TestBenchPeersInterrupted(t *testing.T) {
 	fake := writeFake(t, strings.Replace(fakePeers, "good) [",
 		"good) echo $$ > pid; exec sleep 60; [", 1))
 	p := newProgram(t, "bench", "peers", "--binary", fake, "--peers", "good",
-		"--outstanding", "1", "--size", "64", "--quick", "--duration", "100ms", "--warmup", "50ms")
+		"--points", "good", "--outstanding", "1", "--size", "64", "--quick", "--duration", "100ms",
+		"--warmup", "50ms")
 	p.cmd.Dir = shortDir(t)
 	p.start()
 	var pid int

@@ -14,6 +14,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/longtest"
 )
 
 // What cannot be measured is refused in one line, before anything runs.
@@ -298,7 +299,7 @@ func TestBenchWithoutLab(t *testing.T) {
 // Ctrl-C at any time ends with status 1 and leaves nothing.
 func TestBenchInterrupted(t *testing.T) {
 	t.Parallel()
-	for _, transport := range variants(t, 1, "afxdp", "udp", "mem") {
+	for _, transport := range longtest.Variants(t, 1, "afxdp", "udp", "mem") {
 		for _, after := range []time.Duration{50 * time.Millisecond, time.Second} {
 			t.Run(fmt.Sprint(transport, after), func(t *testing.T) {
 				if transport == "afxdp" {

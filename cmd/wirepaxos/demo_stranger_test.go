@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/longtest"
 )
 
 // An attacker on the segment breaks a cluster, unless frames are authenticated.
 func TestDemoStranger(t *testing.T) {
 	t.Parallel()
-	runs := variants(t, 1, "",
+	runs := longtest.Variants(t, 1, "",
 		"--link udp4 --layout process-per-role --learners 2", "--transport udp")
 	netlab.Need(t)
 	for _, flags := range runs {
@@ -21,7 +22,7 @@ func TestDemoStranger(t *testing.T) {
 				return runProgram(t, strings.Fields("demo --stranger 5000 --outstanding 8 --json "+
 					out+" "+flags+" "+more)...)
 			}
-			status, stdout, stderr := run("--sealed --warmup 100ms --duration 1s")
+			status, stdout, stderr := run("--sealed --rate 1000 --warmup 100ms --duration 1s")
 			if status != 0 || stderr != "" {
 				t.Fatalf("sealed: status %d\n%s\n%s", status, stdout, stderr)
 			}

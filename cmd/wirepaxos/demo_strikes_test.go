@@ -13,6 +13,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/longtest"
 )
 
 // readReport reads what a command wrote with --json.
@@ -92,7 +93,7 @@ func struck(t *testing.T, duration time.Duration, flags string,
 // The demo kills and pauses leaders under load, and nothing is lost by it.
 func TestDemoTakesLeadersAway(t *testing.T) {
 	t.Parallel()
-	runs := variants(t, 1, "--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
+	runs := longtest.Variants(t, 1, "--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
 		"--kill-leader-every 1s --drop 0.05 --leader-timeout 30ms",
 		"--kill-leader-every 1s --learners 2 --layout proposers-apart",
 		"--kill-leader-every 1s --transport udp --layout process-per-role --outstanding 32")
@@ -151,7 +152,7 @@ func TestLongDemoKillsAcceptors(t *testing.T) {
 // The demo kills all servers at once under load. Everything that a client was told is still there.
 func TestDemoKillsAll(t *testing.T) {
 	t.Parallel()
-	runs := variants(t, 1, "--outstanding 64",
+	runs := longtest.Variants(t, 1, "--outstanding 64",
 		"--transport udp --size 3000", "--layout process-per-role --batch frame")
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {

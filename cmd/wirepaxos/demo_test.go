@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/longtest"
 )
 
 // demoRun is one run of the demo and what it must report. Zero fields are the defaults.
@@ -102,7 +103,7 @@ var demoRuns = []demoRun{
 // so in JSON.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	for _, r := range variants(t, 6, demoRuns...) {
+	for _, r := range longtest.Variants(t, 6, demoRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || strings.Contains(r.flags, "--drop") {
 				netlab.Need(t)
@@ -315,7 +316,7 @@ func TestDemoValueOverTheLimit(t *testing.T) {
 func TestDemoInterrupted(t *testing.T) {
 	t.Parallel()
 	const hangsUp, inFullSwing = 150 * time.Millisecond, 0
-	for _, c := range variants(t, 2, []struct {
+	for _, c := range longtest.Variants(t, 2, []struct {
 		transport string
 		after     time.Duration
 	}{
@@ -328,7 +329,7 @@ func TestDemoInterrupted(t *testing.T) {
 				netlab.Need(t)
 			}
 			p := begin(t, "demo", "--transport", transport, "--duration", "600s", "--layout",
-				"process-per-role")
+				"process-per-role", "--rate", "500")
 			p.shows("client(s) with")
 			if after == inFullSwing {
 				p.shows(" values/s ")

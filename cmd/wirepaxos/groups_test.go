@@ -14,6 +14,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -86,7 +87,7 @@ func (b *bed) leads(group uint16) (id uint16) {
 // the other.
 func TestGroupsKilledAndBack(t *testing.T) {
 	t.Parallel()
-	beds := variants(t, 1, "ethernet", "udp", "udp4", "mem", "ethernet, two processes a NIC",
+	beds := longtest.Variants(t, 1, "ethernet", "udp", "udp4", "mem", "ethernet, two processes a NIC",
 		"udp4, two processes a NIC")
 	for _, name := range beds {
 		t.Run(name, func(t *testing.T) {
@@ -134,7 +135,7 @@ func TestGroupsKilledAndBack(t *testing.T) {
 // another process with the other.
 func TestGroupsInProcessesOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	for _, name := range variants(t, 2, "ethernet", "mem", "udp4", "udp") {
+	for _, name := range longtest.Variants(t, 2, "ethernet", "mem", "udp4", "udp") {
 		t.Run(name, func(t *testing.T) {
 			c := groupBeds[name]
 			c.Groups = 2
@@ -282,7 +283,7 @@ func TestDemoGroups(t *testing.T) {
 		"--groups 2", "--floor")
 	refused(t, []string{"demo", "--groups", "2", "--transport", "udp", "--proposers", "2",
 		"--kill-leader-every", "1s"}, "--groups 2", "--kill-leader-every")
-	runs := variants(t, 2,
+	runs := longtest.Variants(t, 2,
 		"--transport mem --groups 2 --layout process-per-role --values 200 --stages 4",
 		"--groups 3 --link udp4 --values 500 --multicast",
 		"--transport udp --groups 2 --values 500", "--groups 2 --values 300 --layout shared-nic",

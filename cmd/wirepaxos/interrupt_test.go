@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/longtest"
 )
 
 // A command whose reader goes away after some lines, as `| head -1` does, ends and takes down what
@@ -16,7 +17,7 @@ import (
 func TestReaderGoesAway(t *testing.T) {
 	t.Parallel()
 	lab := fmt.Sprintf("gone%d", os.Getpid())
-	for _, c := range variants(t, 3, []struct{ line, last string }{
+	for _, c := range longtest.Variants(t, 3, []struct{ line, last string }{
 		{line: "demo --duration 600s --proposers 2", last: " values/s "},
 		{line: "bench latency --duration 60s"},
 		{line: "lab run --name " + lab},

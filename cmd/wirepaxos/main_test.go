@@ -33,14 +33,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// variants returns the first n of a test's variants, and under TestLongVariants the others.
-func variants[T any](t *testing.T, n int, all ...T) []T {
-	if strings.HasPrefix(t.Name(), "TestLong") {
-		return all[n:]
-	}
-	return all[:n]
-}
-
+// TestLongVariants runs the variants that these tests leave out by default.
 func TestLongVariants(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"AcceptorsRestarted":          TestAcceptorsRestarted,
@@ -59,7 +52,6 @@ func TestLongVariants(t *testing.T) {
 		"KilledAndStartedAgain":       TestKilledAndStartedAgain,
 		"MulticastOfSome":             TestMulticastOfSome,
 		"ReaderGoesAway":              TestReaderGoesAway,
-		"SteadyState":                 TestSteadyState,
 	} {
 		t.Run(name, test)
 	}

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -76,7 +77,7 @@ var multicastRuns = []demoRun{
 // doubled or reordered. Large values do with fewer frames.
 func TestDemoMulticast(t *testing.T) {
 	t.Parallel()
-	for _, r := range variants(t, 2, multicastRuns...) {
+	for _, r := range longtest.Variants(t, 2, multicastRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || r.unreliable {
 				netlab.Need(t)
@@ -144,7 +145,8 @@ func TestMulticastAuto(t *testing.T) {
 // others send, whatever it sends itself.
 func TestMulticastOfSome(t *testing.T) {
 	t.Parallel()
-	for _, with := range variants(t, 1, [][]uint16{{1, 4, 5}, {4}, {1, 2, 3}, {2, 3, 6, 7}}...) {
+	sets := [][]uint16{{1, 4, 5}, {4}, {1, 2, 3}, {2, 3, 6, 7}}
+	for _, with := range longtest.Variants(t, 1, sets...) {
 		for _, transport := range transports {
 			t.Run(fmt.Sprint(transport, with), func(t *testing.T) {
 				b := newBed(t, rig.Config{Transport: transport, Learners: 2})

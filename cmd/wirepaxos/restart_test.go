@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -29,7 +30,7 @@ const (
 // and every learner ends with the same count and hash, those that restarted included.
 func TestKilledAndStartedAgain(t *testing.T) {
 	t.Parallel()
-	for _, transport := range variants(t, 1, transports...) {
+	for _, transport := range longtest.Variants(t, 1, transports...) {
 		t.Run(string(transport), func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: transport, Proposers: 2, Learners: 3})
 			b.startAll()
@@ -87,7 +88,7 @@ func TestAnyOrderOfStart(t *testing.T) {
 		"learner last":   {6, 1, 2, 3, 4, 5},
 		"client last":    {5, 4, 3, 2, 1, 6},
 	} {
-		for _, transport := range variants(t, 1, transports...) {
+		for _, transport := range longtest.Variants(t, 1, transports...) {
 			t.Run(name+" over "+string(transport), func(t *testing.T) {
 				b := newBed(t, rig.Config{Transport: transport})
 				b.start(order...)
@@ -103,7 +104,7 @@ func TestAnyOrderOfStart(t *testing.T) {
 // nothing any more.
 func TestAcceptorsRestarted(t *testing.T) {
 	t.Parallel()
-	for _, transport := range variants(t, 1, transports...) {
+	for _, transport := range longtest.Variants(t, 1, transports...) {
 		t.Run(string(transport), func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: transport})
 			b.startAll()

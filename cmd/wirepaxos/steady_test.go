@@ -14,8 +14,8 @@ import (
 // one system call. What little is allocated is for the lines and answers of other goroutines, and
 // does not grow with the bursts. The test is not parallel: its loops spin, and would crawl beside
 // others that do.
-func TestSteadyState(t *testing.T) {
-	for _, layout := range variants(t, 1, rig.LayoutPacked, rig.LayoutProcessPerRole) {
+func TestLongSteadyState(t *testing.T) {
+	for _, layout := range []string{rig.LayoutPacked, rig.LayoutProcessPerRole} {
 		t.Run(layout, func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: layout,
 				Load: fullSpeed(), Nice: dataplane.UsualNice})

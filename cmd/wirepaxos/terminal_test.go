@@ -52,7 +52,7 @@ func TestTerminalGetsASummary(t *testing.T) {
 	}
 	summary := regexp.MustCompile(`(?s)\nrate .*\nlatency +p50 .*#.*\ncheck `)
 	for _, command := range []string{"demo",
-		fmt.Sprintf("client --id 1 --config %s --state-dir %s", file, dir)} {
+		fmt.Sprintf("client --id 1 --rate 1000 --config %s --state-dir %s", file, dir)} {
 		out := atTerminal(t, strings.Fields(command+" --warmup 100ms --duration 1200ms")...)
 		t.Log(out)
 		if strings.Count(out, "\n") > 25 || !summary.MatchString(out) ||

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -69,7 +70,7 @@ func (s *site) replace(at *started, old, machine int, list ...int) *started {
 // keyedSite returns a site with a key, and under TestLongRosterWithoutAKey one without.
 func keyedSite(t *testing.T) *site {
 	s := newSite(t)
-	if !strings.HasPrefix(t.Name(), "TestLong") {
+	if !longtest.Is(t) {
 		s.writeKey(seal.Keys{seal.NewKey()})
 	}
 	return s

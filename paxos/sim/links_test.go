@@ -3,11 +3,11 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -39,12 +39,20 @@ type started struct {
 	followers []*machine
 }
 
-// caseSeeds is the number of consecutive seeds for a case that varies.
+// caseSeeds is the number of consecutive seeds in a long test, for a case that varies.
 const caseSeeds = 3
+
+// cases returns the first of a row's cases, and in a long test all.
+func cases[T any](t *testing.T, all ...T) []T {
+	if longtest.Is(t) {
+		return all
+	}
+	return all[:1]
+}
 
 // linkCase runs one case of a row.
 func linkCase(t *testing.T, name string, c setup, run func(b started)) {
-	if !c.varies {
+	if !c.varies || !longtest.Is(t) {
 		linkSeed(t, name, c, run)
 		return
 	}
@@ -91,17 +99,17 @@ func TestLinks(t *testing.T) {
 	t.Run("powered-off", testPoweredOff)
 }
 
-// TestLongLinks repeats TestLinks with further seeds and rates. It sets the flag, so it is not
+// TestLongLinks runs all cases of TestLinks, with several seeds. It sets the flag, so it is not
 // parallel.
 func TestLongLinks(t *testing.T) {
 	defer func(first uint64) { *bedSeed = first }(*bedSeed)
-	for range 3 {
-		*bedSeed += caseSeeds
+	for range 4 {
 		t.Run(fmt.Sprint("seed-", *bedSeed), TestLinks)
+		*bedSeed += caseSeeds
 	}
 }
 
-var roundTrips = []time.Duration{time.Millisecond, 30 * time.Millisecond, 80 * time.Millisecond,
+var roundTrips = []time.Duration{80 * time.Millisecond, time.Millisecond, 30 * time.Millisecond,
 	300 * time.Millisecond}
 
 // moveAway adds to the round trips between a machine and all others.
@@ -119,7 +127,7 @@ func testRoundTrips(t *testing.T) {
 			"99 %% of the writes take at most %v, aim 1.1 round trips", got.latency(99))
 		b.want(got.elections == 0, "%d elections, aim 0", got.elections)
 	}
-	for _, rtt := range roundTrips {
+	for _, rtt := range cases(t, roundTrips...) {
 		linkCase(t, rtt.String(), setup{rttNs: int64(rtt), valueSize: kib},
 			func(b started) { steady(b, 60*s) })
 	}
@@ -167,7 +175,7 @@ func testRepeats(t *testing.T) {
 		percent := 100 * (1 - needed/sum(got.valuesTo))
 		b.want(percent < 1, "%.1f %% of the values' bytes are repeats, aim under 1", percent)
 	}
-	for _, rtt := range roundTrips {
+	for _, rtt := range cases(t, roundTrips...) {
 		linkCase(t, rtt.String()+"-leader", setup{rttNs: int64(rtt), valueSize: kib},
 			func(b started) { repeats(b, b.leader, 2) })
 		linkCase(t, rtt.String()+"-follower", setup{rttNs: int64(rtt), valueSize: 4 * kib},
@@ -176,14 +184,13 @@ func testRepeats(t *testing.T) {
 }
 
 func testRates(t *testing.T) {
-	for _, link := range []struct {
+	type rate struct {
 		mbits, ns int64
 		deep      int
-	}{{20, 4 * s, mib}, {100, 1500 * ms, 2 * mib}, {1000, 300 * ms, 8 * mib}} {
-		if link.mbits != 100 && !strings.HasPrefix(t.Name(), "TestLong") {
-			continue
-		}
-		for _, queue := range []int{64 * kib, link.deep} {
+	}
+	for _, link := range cases(t, rate{100, 1500 * ms, 2 * mib}, rate{20, 4 * s, mib},
+		rate{1000, 300 * ms, 8 * mib}) {
+		for _, queue := range cases(t, 64*kib, link.deep) {
 			for _, size := range []int{kib, 64 * kib} {
 				c := setup{rttNs: 2 * ms, valueSize: size,
 					line: simwire.Line{BitsPerSecond: link.mbits * mbit, QueueBytes: queue}}
@@ -247,13 +254,14 @@ func testLongLink(t *testing.T) {
 	})
 }
 
-// The first case writes more than value_bytes, which is all that a slow learner can hold back.
+// The case "shallow" writes more than value_bytes, which is all that a slow learner can hold back.
 func testSlowFollower(t *testing.T) {
-	for _, c := range []struct {
+	type load struct {
 		name      string
 		perSecond int64
 		queue     int
-	}{{"shallow", 20_000, 64 * kib}, {"deep", 5000, mib}} {
+	}
+	for _, c := range cases(t, load{"deep", 5000, mib}, load{"shallow", 20_000, 64 * kib}) {
 		linkCase(t, c.name, setup{rttNs: 1 * ms, valueSize: kib}, func(b started) {
 			b.app(b.leader).write(paxos.SessionSpan, c.perSecond)
 			b.pass(200 * ms)
@@ -297,7 +305,7 @@ func testNeededFollower(t *testing.T) {
 
 // A far follower misses a burst of 25 MB and fetches it from the log, in 2 s of its link.
 func testRepair(t *testing.T) {
-	for _, rtt := range []time.Duration{30 * time.Millisecond, 300 * time.Millisecond} {
+	for _, rtt := range cases(t, 300*time.Millisecond, 30*time.Millisecond) {
 		linkCase(t, rtt.String(), setup{rttNs: 200 * us, valueSize: 4 * kib}, func(b started) {
 			far := b.followers[1]
 			line := simwire.Line{BitsPerSecond: 100 * mbit, QueueBytes: 4 * mib,
@@ -342,7 +350,7 @@ func (b started) wantSameLeader(got sample) {
 		got.elections)
 }
 
-var snapshotTrips = []time.Duration{2 * time.Millisecond, 30 * time.Millisecond}
+var snapshotTrips = []time.Duration{30 * time.Millisecond, 2 * time.Millisecond}
 
 func testSnapshot(t *testing.T) {
 	linkCase(t, "300ms", setup{rttNs: 200 * us, valueSize: kib, stateBytes: 10e6}, func(b started) {
@@ -351,7 +359,7 @@ func testSnapshot(t *testing.T) {
 		b.Log(got)
 		b.want(got.ns <= 20*300*ms, "10 MB take %v, aim 20 round trips", time.Duration(got.ns))
 	})
-	for _, rtt := range snapshotTrips {
+	for _, rtt := range cases(t, snapshotTrips...) {
 		c := setup{rttNs: 200 * us, valueSize: kib, stateBytes: 40e6}
 		linkCase(t, rtt.String(), c, func(b started) {
 			a, idealNs := b.returnEmpty(rtt), b.stateBytes*8*s/snapshotLine.BitsPerSecond
@@ -367,7 +375,7 @@ func testSnapshot(t *testing.T) {
 
 // Writes take half of the link. With 80 % of it in use, 30 % are left to catch up with.
 func testCatchUp(t *testing.T) {
-	for _, rtt := range snapshotTrips {
+	for _, rtt := range cases(t, snapshotTrips...) {
 		c := setup{rttNs: 200 * us, valueSize: kib, stateBytes: 15e6}
 		linkCase(t, rtt.String(), c, func(b started) {
 			a, rate := b.returnEmpty(rtt), snapshotLine.BitsPerSecond
@@ -403,12 +411,12 @@ func testPathMTU(t *testing.T) {
 		after := b.measure(200 * ms).perSecond(b.followers[1])
 		b.want(after >= 900, "then %.0f of 1,000 values a second arrive, aim 900", after)
 	}
-	for _, mtu := range []int{1280, 1400, 1450} {
+	for _, mtu := range cases(t, 1280, 1400, 1450) {
 		c := setup{rttNs: 1 * ms, valueSize: fullFrames, line: simwire.Line{MTU: mtu}}
 		linkCase(t, fmt.Sprint(mtu), c, func(b started) { flows(b, func() {}) })
 	}
 	narrow := simwire.Line{MTU: 1280}
-	for _, size := range []int{1300, fullFrames} { // the first fits one frame of 1,500 bytes
+	for _, size := range cases(t, fullFrames, 1300) { // 1,300 bytes fit one frame of 1,500 bytes
 		c := setup{rttNs: 1 * ms, valueSize: size}
 		linkCase(t, fmt.Sprintf("leader-shrinks-%dB", size), c, func(b started) {
 			flows(b, func() { b.setLines(b.leader, narrow, narrow) })
@@ -486,7 +494,7 @@ func testPoweredOff(t *testing.T) {
 // A follower restarts without its promises while writes saturate the leader's link. The membership
 // change needs 65,536 instances. As no-ops for two followers they take 8.4 s on a quarter of it.
 func testReadmission(t *testing.T) {
-	for _, size := range []int{kib, 64 * kib} {
+	for _, size := range cases(t, 64*kib, kib) {
 		c := setup{rttNs: 5 * ms, valueSize: size,
 			line: simwire.Line{BitsPerSecond: 20 * mbit, QueueBytes: 128_000}}
 		linkCase(t, fmt.Sprint(size), c, func(b started) {

@@ -165,7 +165,7 @@ func TestFramesToAGroupCountOnce(t *testing.T) {
 		}
 	})
 	w.faults.begin()
-	w.run(3*s, func() bool { return false })
+	w.run(3*s, func() bool { return w.features[framesToGroup] >= 2000 })
 	n := w.features[framesToGroup]
 	if n < 100 || copies > 4*n || copies < 4*(n-8) || w.features[framesToHost] != 0 {
 		t.Errorf(

@@ -8,7 +8,8 @@ import (
 	"testing/fstest"
 )
 
-func TestRepositoryFollowsItsStyle(t *testing.T) {
+// `make check` runs the same as a command.
+func TestLongRepositoryFollowsItsStyle(t *testing.T) {
 	faults, err := check(os.DirFS("../.."))
 	if err != nil {
 		t.Fatal(err)

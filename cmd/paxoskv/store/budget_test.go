@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos/replica"
 )
 
@@ -175,10 +176,10 @@ func TestLinearCommandsFit(t *testing.T) {
 
 // A hundredth of three million small commands fits a hundredth of the budget.
 func TestSmallCommandsFit(t *testing.T) {
-	for _, call := range []string{"'set', 'user:1000000' .. i, i", "'rpush', 'l', i",
-		"'sadd', 's', i", "'hset', 'h', i, i", "'zadd', 'z', i, i", "'incr', 'key:' .. i",
-		"'get', 'key:' .. i", "'expire', 'key:' .. i, 100", "'del', 'key:' .. i",
-		"'publish', 'news', i"} {
+	for _, call := range longtest.Variants(t, 2, "'set', 'user:1000000' .. i, i",
+		"'zadd', 'z', i, i", "'rpush', 'l', i", "'sadd', 's', i", "'hset', 'h', i, i",
+		"'incr', 'key:' .. i", "'get', 'key:' .. i", "'expire', 'key:' .. i, 100",
+		"'del', 'key:' .. i", "'publish', 'news', i") {
 		c := newClient(t)
 		c.eval("for i = 1, 30000 do redis.call('set', 'key:' .. i, 1) end", "0")
 		c.budget = work{defaultBudget.steps / 100, defaultBudget.bytes / 100}

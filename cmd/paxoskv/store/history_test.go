@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/longtest"
 )
 
 // historyForms are the commands of a history. K is a key, V a value and N a number.
@@ -127,7 +129,9 @@ func TestKeySetTwice(t *testing.T) {
 // Replies, versions, memory counts and checkpoints must not change within a feature level. The
 // digests were recorded at commit 5a861ae8, which kept all keys in a tree.
 func TestRecordedHistories(t *testing.T) {
-	for level, want := range []string{"547e1b9cf361cbd0", "b9e10c93e2b04c5a"} {
+	digests := []string{"547e1b9cf361cbd0", "b9e10c93e2b04c5a"}
+	for _, level := range longtest.Variants(t, 1, 1, 0) {
+		want := digests[level]
 		digest := sha256.New()
 		h := history{client: atLevel(t, uint32(level)), random: rand.New(rand.NewPCG(1, 2)),
 			digest: digest}

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/longtest"
 )
 
 // cutOff ends a script at once: it asks for more memory than a script may have.
@@ -55,7 +57,11 @@ func randomWrite(r *rand.Rand) string {
 // A script that is cut off changes nothing. One that ends does what it does at level 0, where
 // nothing is recorded.
 func TestScriptsAreAllOrNothing(t *testing.T) {
-	for seed := range uint64(20) {
+	seeds := uint64(5)
+	if longtest.Is(t) {
+		seeds = 20
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 2))
 		c, plain := atLevel(t, 1), atLevel(t, 0)
 		const run = "for _, line in ipairs(ARGV) do local w = {} " +
@@ -225,4 +231,10 @@ func BenchmarkScript(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestLongVariants(t *testing.T) {
+	t.Run("ScriptsAreAllOrNothing", TestScriptsAreAllOrNothing)
+	t.Run("RecordedHistories", TestRecordedHistories)
+	t.Run("SmallCommandsFit", TestSmallCommandsFit)
 }

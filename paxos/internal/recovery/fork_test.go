@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,7 +62,7 @@ func (e *ended) files(old uint64) (contents string, others []string) {
 		if !strings.Contains(path, fmt.Sprintf("c%016x", old)) {
 			others = append(others, path)
 		} else if data, _ := os.ReadFile(path); !strings.HasSuffix(path, ".lock") {
-			contents += path + string(bytes.TrimRight(data, "\x00"))
+			contents += fmt.Sprintln(path, crc32.ChecksumIEEE(data))
 		}
 	}
 	return contents, others
