@@ -19,8 +19,11 @@ import (
 	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/local"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/stalltest"
 )
+
+func init() { longtest.SpareDisk() }
 
 const testTimeout = kvtest.Timeout
 

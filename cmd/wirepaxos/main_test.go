@@ -12,7 +12,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/longtest"
 )
+
+func init() { longtest.SpareDisk() }
 
 // asProgram in the environment makes this test binary the program: its processes, and theirs, are
 // then the real thing.

@@ -3,8 +3,11 @@
 package longtest
 
 import (
+	"os"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/sys"
 )
 
 // Is reports whether t is a long test, or runs within one.
@@ -17,3 +20,11 @@ func Variants[T any](t testing.TB, n int, all ...T) []T {
 	}
 	return all[:n]
 }
+
+// SpareDiskVariable is the environment variable that enables SpareDisk. `make test` sets it.
+const SpareDiskVariable = "TEST_SPARE_DISK"
+
+// SpareDisk sets sys.SkipZeros if SpareDiskVariable is set. Packages whose tests start many
+// replicas call it in an init function, which also runs in the processes that they start. Each new
+// replica writes 64 MiB of zeros and more: 25 GB in one run of the default tests.
+func SpareDisk() { sys.SkipZeros = os.Getenv(SpareDiskVariable) != "" }

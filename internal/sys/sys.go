@@ -68,3 +68,7 @@ func KernelError(err error) error {
 	}
 	return err
 }
+
+// SkipZeros makes a log allocate its new segments without writing zeros to them. They read the
+// same, but the first write of each block is slower. Only tests set it: see longtest.SpareDisk.
+var SkipZeros bool

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
@@ -14,6 +15,8 @@ import (
 
 // Each Open would prefault all memory of the test process, with that of the tests before.
 func init() { populateMemory = func() error { return nil } }
+
+func init() { longtest.SpareDisk() }
 
 // fakePort receives what a test puts into it, and keeps what it sends.
 type fakePort struct {

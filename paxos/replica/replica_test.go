@@ -16,8 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos/cluster"
 )
+
+func init() { longtest.SpareDisk() }
 
 // journal is a machine that keeps all commands. Its result is the number of those before.
 type journal struct {

@@ -205,6 +205,9 @@ func (f *Files) fill(segment int) (err error) {
 		f.filling, f.zeros = segment, alignedBytes(min(paced.Step, f.size))
 		flags |= os.O_CREATE | os.O_TRUNC
 	}
+	if f.filled == f.size {
+		return nil
+	}
 	defer func() {
 		if err != nil {
 			f.abandon()
@@ -217,6 +220,9 @@ func (f *Files) fill(segment int) (err error) {
 	defer file.Close()
 	if f.filled == 0 { // if the disk is full, this says so at once
 		err = eintr.Fallocate(int(file.Fd()), int64(f.size))
+		if err == nil && sys.SkipZeros {
+			f.filled = f.size
+		}
 	}
 	if err == nil || errors.Is(err, unix.EOPNOTSUPP) {
 		b := f.zeros[:min(len(f.zeros), f.size-f.filled)]

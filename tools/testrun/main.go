@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/internal/longtest"
 	"wirepaxos/tools/debian"
 )
 
@@ -107,6 +108,7 @@ func quick(r *results) {
 }
 
 func standard(r *results) {
+	os.Setenv(longtest.SpareDiskVariable, "1")
 	r.beside(func(r *results) {
 		for _, module := range modules {
 			if r.canBuild(module) {

@@ -9,12 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
+
+func init() { longtest.SpareDisk() }
 
 // ended is a stopped cluster with WALs. Tests write its nodes' files.
 type ended struct {
