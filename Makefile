@@ -28,7 +28,7 @@ check: ## before a commit: build, lint, quick tests of what changed (90 s)
 	@$(GO) run ./tools/testrun check
 
 .PHONY: test
-test: ## test every package, with few seeds and variants (4 to 6 minutes)
+test: ## test every package, with few seeds and variants (about 4 minutes)
 	@$(GO) run ./tools/testrun
 
 .PHONY: test-long
