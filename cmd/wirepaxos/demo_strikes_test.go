@@ -93,7 +93,8 @@ func struck(t *testing.T, duration time.Duration, flags string,
 // The demo kills and pauses leaders under load, and nothing is lost by it.
 func TestDemoTakesLeadersAway(t *testing.T) {
 	t.Parallel()
-	runs := longtest.Variants(t, 1, "--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
+	runs := longtest.Variants(t, 1,
+		"--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
 		"--kill-leader-every 1s --drop 0.05 --leader-timeout 30ms",
 		"--kill-leader-every 1s --learners 2 --layout proposers-apart",
 		"--kill-leader-every 1s --transport udp --layout process-per-role --outstanding 32")

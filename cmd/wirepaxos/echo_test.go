@@ -16,8 +16,8 @@ import (
 // An echo comes to its end over every kind of port, and leaves nothing behind.
 func TestBenchEcho(t *testing.T) {
 	t.Parallel()
-	for _, flags := range longtest.Variants(t, 2, "--transport udp", "--transport afxdp", "--transport mem",
-		"--transport afxdp --link udp4 --layout process-per-role") {
+	for _, flags := range longtest.Variants(t, 2, "--transport udp", "--transport afxdp",
+		"--transport mem", "--transport afxdp --link udp4 --layout process-per-role") {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			if strings.Contains(flags, "afxdp") {
 				netlab.Need(t)

@@ -87,8 +87,8 @@ func (b *bed) leads(group uint16) (id uint16) {
 // the other.
 func TestGroupsKilledAndBack(t *testing.T) {
 	t.Parallel()
-	beds := longtest.Variants(t, 1, "ethernet", "udp", "udp4", "mem", "ethernet, two processes a NIC",
-		"udp4, two processes a NIC")
+	beds := longtest.Variants(t, 1, "ethernet", "udp", "udp4", "mem",
+		"ethernet, two processes a NIC", "udp4, two processes a NIC")
 	for _, name := range beds {
 		t.Run(name, func(t *testing.T) {
 			c := groupBeds[name]
