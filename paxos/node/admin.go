@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,10 +25,14 @@ import (
 func (p *Process) command(fn func()) {
 	p.Inspect(func() {
 		fn()
-		for _, s := range p.node.localRoles {
-			s.due = min(s.due, s.role.Deadline())
-		}
+		p.node.refreshDeadlines()
 	})
+}
+
+func (n *Node) refreshDeadlines() {
+	for _, s := range n.localRoles {
+		s.due = min(s.due, s.role.Deadline())
+	}
 }
 
 // membersRelayWait is how long a process waits for the leader's answer about members.
@@ -48,50 +53,76 @@ func (p *Process) AnswerMembers(args []string) (any, error) {
 
 // membersHere is AnswerMembers without the relay.
 func (p *Process) membersHere(args []string) (any, error) {
-	if len(args) != 2 {
-		return nil, fmt.Errorf("members takes two arguments, the acceptor that leaves and the "+
-			"one that joins, 0 for none: got %d", len(args))
-	}
-	leaves, err := p.parseTarget(args[0])
+	leaves, joins, err := p.node.parseChange(args)
 	if err != nil {
 		return nil, err
 	}
-	joins, err := p.parseTarget(args[1])
-	if err != nil {
+	var a *control.MembersAnswer
+	p.Inspect(func() { a, err = p.node.answerChange(dataplane.Now(), leaves, joins) })
+	if a == nil {
 		return nil, err
 	}
-	id, r := p.leadingProposer()
-	if r == nil {
-		return nil, p.noProposer()
-	}
-	a, m := &control.MembersAnswer{Node: id}, p.node.members
-	p.command(func() {
-		now := dataplane.Now()
-		_, a.Leads = r.Leading()
-		a.Leader = r.Leader()
-		switch {
-		case m != nil && m.view.Load().removed():
-			v := m.view.Load()
-			a.Removed = true
-			if joins != (target{}) || leaves.id != id && leaves.address != v.address() {
-				err = errors.New(v.removedText())
-			}
-		case !a.Leads:
-		case m == nil:
-			a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
-		case m.learner.Roster().Version != 0:
-			m.changeRoster(now, a, leaves, joins)
-		default:
-			m.changeWithoutRoster(now, a, leaves, joins)
-		}
-		a.MembersStatus = *p.membersStatus(r, now)
-	})
 	return a, err
 }
 
-func (p *Process) noProposer() error {
+// AnswerMembers is Process.AnswerMembers for the owner of a node's loop, between two cycles. It
+// relays no request, and looks up no host name.
+func (n *Node) AnswerMembers(now paxos.Time, args []string) (*control.MembersAnswer, error) {
+	leaves, joins, err := n.parseChange(args)
+	if err != nil {
+		return nil, err
+	}
+	return n.answerChange(now, leaves, joins)
+}
+
+// parseChange reads the arguments of "members". Any goroutine may call it.
+func (n *Node) parseChange(args []string) (leaves, joins target, err error) {
+	if len(args) != 2 {
+		return leaves, joins, fmt.Errorf("members takes two arguments, the acceptor that leaves "+
+			"and the one that joins, 0 for none: got %d", len(args))
+	}
+	leaves, err = n.parseTarget(args[0])
+	if err == nil {
+		joins, err = n.parseTarget(args[1])
+	}
+	return leaves, joins, err
+}
+
+// answerChange advances a change by one step if this node leads. It runs on the loop.
+func (n *Node) answerChange(now paxos.Time, leaves, joins target) (*control.MembersAnswer, error) {
+	err := cmp.Or(n.checkID(leaves), n.checkID(joins))
+	if err != nil {
+		return nil, err
+	}
+	id, r := n.leadingProposer()
+	if r == nil {
+		return nil, n.noProposer()
+	}
+	defer n.refreshDeadlines()
+	a, m := &control.MembersAnswer{Node: id, Leader: r.Leader()}, n.members
+	_, a.Leads = r.Leading()
+	switch {
+	case m != nil && m.view.Load().removed():
+		v := m.view.Load()
+		a.Removed = true
+		if joins != (target{}) || leaves.id != id && leaves.address != v.address() {
+			err = errors.New(v.removedText())
+		}
+	case !a.Leads:
+	case m == nil:
+		a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
+	case m.learner.Roster().Version != 0:
+		m.changeRoster(now, a, leaves, joins)
+	default:
+		m.changeWithoutRoster(now, a, leaves, joins)
+	}
+	a.MembersStatus = *n.membersStatus(r, now)
+	return a, err
+}
+
+func (n *Node) noProposer() error {
 	return fmt.Errorf("no proposer runs in this process, and no leader answers it: ask the "+
-		"leader's process; the proposers are %v", p.file().Members().Proposers)
+		"leader's process; the proposers are %v", n.currentFile().Members().Proposers)
 }
 
 // changeMembers advances a membership change by one step. It returns why the change is refused, or
@@ -132,13 +163,13 @@ func changeMembers(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID
 }
 
 // membersStatus reads the membership that a proposer knows, on its loop.
-func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.MembersStatus {
+func (n *Node) membersStatus(r *paxos.Proposer, now paxos.Time) *control.MembersStatus {
 	m := r.Members()
 	s := &control.MembersStatus{Epoch: m.Epoch, From: m.From, Changing: r.Changing()}
 	if m.From > r.Low() {
 		s.Change = changeText(&m, r.Low())
 	}
-	ids, roster := p.file().Members().Acceptors, p.roster()
+	ids, roster := n.currentFile().Members().Acceptors, n.roster()
 	for _, v := range m.Voters() {
 		if v.Now && !slices.Contains(ids, v.Node) {
 			ids = append(ids, v.Node)
@@ -177,8 +208,8 @@ func (p *Process) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Memb
 }
 
 // roster returns the roster of the local learner, on its loop.
-func (p *Process) roster() paxos.Roster {
-	if m := p.node.members; m != nil && m.learner != nil {
+func (n *Node) roster() paxos.Roster {
+	if m := n.members; m != nil && m.learner != nil {
 		return m.learner.Roster()
 	}
 	return paxos.Roster{}
@@ -253,7 +284,7 @@ func (p *Process) handoverHere(args []string) (any, error) {
 func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 	from, r := p.leadingProposer()
 	if r == nil {
-		return nil, p.noProposer()
+		return nil, p.node.noProposer()
 	}
 	began := time.Now()
 	var err error
@@ -291,17 +322,21 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 	}
 }
 
-// leadingProposer returns the local proposer that leads, or else any local proposer, or nil.
+// leadingProposer is Node.leadingProposer for any goroutine.
 func (p *Process) leadingProposer() (id paxos.NodeID, r *paxos.Proposer) {
-	p.Inspect(func() {
-		for _, s := range p.node.localRoles {
-			if one, ok := s.role.(*proposerRole); ok {
-				if _, leads := one.Leading(); leads || r == nil {
-					id, r = s.node, one.Proposer
-				}
+	p.Inspect(func() { id, r = p.node.leadingProposer() })
+	return id, r
+}
+
+// leadingProposer returns the local proposer that leads, or else any local proposer, or nil.
+func (n *Node) leadingProposer() (id paxos.NodeID, r *paxos.Proposer) {
+	for _, s := range n.localRoles {
+		if one, ok := s.role.(*proposerRole); ok {
+			if _, leads := one.Leading(); leads || r == nil {
+				id, r = s.node, one.Proposer
 			}
 		}
-	})
+	}
 	return id, r
 }
 

@@ -31,22 +31,22 @@ type target struct {
 	address string
 }
 
-// parseTarget reads ID, ADDRESS or ID=ADDRESS. The id 0 is no node.
-func (p *Process) parseTarget(text string) (t target, err error) {
+// parseTarget reads ID, ADDRESS or ID=ADDRESS. The id 0 is no node. Any goroutine may call it.
+func (n *Node) parseTarget(text string) (t target, err error) {
 	number, err := strconv.ParseUint(text, 10, 16)
 	switch {
 	case err == nil && number == 0:
 		return t, nil
 	case err == nil:
-		return p.findTarget(uint16(number))
-	case p.node.members == nil:
+		return n.findTarget(uint16(number))
+	case n.members == nil:
 		return t, fmt.Errorf("%q is no node id: want the number of an acceptor", text)
 	}
 	one, err := cluster.FromPeers(text)
 	if err != nil || len(one.Acceptors()) > 1 {
 		return t, fmt.Errorf("%q is neither a node id nor one address of --peers", text)
 	}
-	v := p.node.members.view.Load()
+	v := n.members.view.Load()
 	trial := *v.file
 	trial.Nodes, trial.Retired = one.Acceptors(), nil
 	trial.UDPPort -= config.PortOffset(v.file, v.status.Charter)
@@ -61,24 +61,27 @@ func (p *Process) parseTarget(text string) (t target, err error) {
 	return t, nil
 }
 
-// findTarget returns the acceptor with a number: one of the file, or one that has left it.
-func (p *Process) findTarget(number uint16) (target, error) {
-	n, err := p.file().Find(cluster.Acceptor, number)
-	if m := p.node.members; err != nil && m != nil {
-		var votes bool
-		p.Inspect(func() {
-			if m.learner != nil {
-				voters := m.learner.Members()
-				votes = voters.Has(paxos.NodeID(number))
-			}
-		})
-		if votes || m.view.Load().formerAddress(paxos.NodeID(number)) != "" {
-			return target{id: paxos.NodeID(number)}, nil
-		}
-		err = fmt.Errorf("node %d is no member: `wirepaxos admin members list` shows them, and a "+
-			"new one is added by its address", number)
+// findTarget returns the acceptor with a number. If the members can change, checkID checks it.
+func (n *Node) findTarget(number uint16) (target, error) {
+	if n.members != nil && number < paxos.MaxNodes {
+		return target{id: paxos.NodeID(number)}, nil
 	}
-	return target{id: paxos.NodeID(n.ID)}, err
+	acceptor, err := n.currentFile().Find(cluster.Acceptor, number)
+	return target{id: paxos.NodeID(acceptor.ID)}, err
+}
+
+// checkID refuses a target that is only an id, unless that is or was a member's.
+func (n *Node) checkID(t target) error {
+	m := n.members
+	if m == nil || m.learner == nil || t.id == 0 || t.address != "" {
+		return nil
+	}
+	v, voters := m.view.Load(), m.learner.Members()
+	if v.status.Lists(uint16(t.id)) || voters.Has(t.id) || v.formerAddress(t.id) != "" {
+		return nil
+	}
+	return fmt.Errorf("node %d is no member: `wirepaxos admin members list` shows them, and a "+
+		"new one is added by its address", t.id)
 }
 
 // formerAddress returns the last known address of a node, or "".
@@ -234,7 +237,7 @@ func (p *Process) requestRoster(request string) {
 
 // onRoster runs change on the loop, if this process leads and has a roster.
 func (p *Process) onRoster(word string, change func(m *follower, t target) error) (any, error) {
-	t, err := p.parseTarget(word)
+	t, err := p.node.parseTarget(word)
 	m := p.node.members
 	if err != nil || m == nil || m.learner == nil || t.address == "" {
 		return nil, err

@@ -8,8 +8,10 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/bootstrap"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/seal"
 )
 
 // Running nodes go on asking each other the questions of the bootstrap. That way a node learns what
@@ -208,4 +210,27 @@ func (n *Node) reportMove(v *view) {
 			n.toAdmin(adminMessage{text: v.moveText})
 		}
 	}
+}
+
+// readBootstrap wraps found.Read. Without keys it drops frames from IP addresses of neither a peer
+// nor a seed, which anybody on the Internet may have sent.
+func (l *lane) readBootstrap(f *dataplane.Frame, group paxos.Group, g *seal.Guard,
+	seeds []dataplane.Addr) (found.Header, []byte, paxos.Drop) {
+	if g == nil && f.Peer == l.unknown {
+		from := l.roamer.Source(f).IP
+		isSeed := slices.ContainsFunc(seeds, func(a dataplane.Addr) bool { return a.IP == from })
+		if from.IsValid() && !isSeed {
+			return found.Header{}, nil, paxos.DropSource
+		}
+	}
+	return found.Read(f.Data, group, g)
+}
+
+// turnTo makes the peer of a received frame lead to its source, and reports whether it does.
+func (l *lane) turnTo(f *dataplane.Frame) bool {
+	return f.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(f))
+}
+
+func (l *lane) sendBootstrap(to dataplane.Peer, h found.Header, status []byte, g *seal.Guard) {
+	bootstrap.Send(l.port, &l.bootstrap, to, h, status, g)
 }

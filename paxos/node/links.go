@@ -16,7 +16,7 @@ import (
 // linkSet holds the links to all processes on other hosts.
 type linkSet struct {
 	peers   []*peer
-	spare   []Way         // as in Config
+	spare   []Way         // for replicas that are added: see Config.Ways
 	table   link.Table    // their state by node, which the roles read
 	due     paxos.Time    // the earliest deadline of a link
 	unicast paxos.NodeSet // nodes that get no multicast: small MTU, long RTT or congestion

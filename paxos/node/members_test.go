@@ -13,7 +13,7 @@ import (
 func TestVotesOnlyWhenTheChangeHolds(t *testing.T) {
 	f := &cluster.File{Nodes: cluster.Replicas(4)[:4]}
 	f.Nodes[3].Spare = true
-	p, members := Process{spec: Spec{File: f}, node: &Node{}}, f.Members()
+	n, members := &Node{file: f}, f.Members()
 	r := paxos.NewProposer(paxos.ProposerConfig{ID: 1, Members: members, Window: 64, MTU: 512,
 		ValueBytes: 8192, QueueBytes: 8192, Heartbeat: 1e6, LeaderTimeout: 5e7}, 0)
 	first := members.FirstMembership()
@@ -28,7 +28,7 @@ func TestVotesOnlyWhenTheChangeHolds(t *testing.T) {
 		"epoch 2: acceptors 1, 2, 4 vote; spare: 3"} {
 		low := paxos.Message{Kind: paxos.KindTrimmed, From: 1, Low: 63 + paxos.Instance(i)}
 		r.Step(1, append(in.Now, low), paxos.NewOutbox())
-		if got := p.membersStatus(r, 1).String(); got != want {
+		if got := n.membersStatus(r, 1).String(); got != want {
 			t.Errorf("below %d: %q, want %q", low.Low, got, want)
 		}
 	}

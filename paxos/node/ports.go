@@ -22,7 +22,6 @@ type wiring struct {
 	ports     []dataplane.Port
 	ways      map[string]Way         // by Endpoint.Key
 	multicast map[int]dataplane.Peer // as in Config
-	spare     []Way                  // as in Config
 	mtu       int
 	names     *resolver // nil: the transport has no host names
 }
@@ -49,12 +48,8 @@ func newWiring(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
 			far = append(far, e)
 		}
 	}
-	spares := spareEndpoints(s.File)
-	if err := w.openNIC(s, local, append(far, spares...)); err != nil {
+	if err := w.openNIC(s, local, append(far, spareEndpoints(s.File)...)); err != nil {
 		return nil, err
-	}
-	for _, e := range spares {
-		w.spare = append(w.spare, Way{Peer: w.ways[e.Key].Peer, Multicast: true})
 	}
 	for _, e := range near {
 		port := s.Links[e.Key]

@@ -2,26 +2,34 @@ package node
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/cluster"
 )
 
 // minLeaderSilence is the minimum time without a leader before a node becomes unready.
 const minLeaderSilence = 2e9
 
-// unready says why the roles of this process cannot serve. It runs on the loop.
+// Unready says why the roles cannot serve; nil: they can. Call it on the loop.
 //
 // Operators restart the next node once all are ready. So an acceptor is ready only if it can take
 // the place of any other one in a quorum.
-func (p *Process) unready(s *control.Status, now paxos.Time) (t warnings) {
-	silence := max(minLeaderSilence, 4*p.spec.File.Timing.LeaderTimeout.Nanoseconds())
-	for _, local := range p.node.localRoles {
+func (n *Node) Unready(now paxos.Time) []string {
+	if m := n.members; m != nil && m.view.Load().removed() { // it explains all else
+		return []string{m.view.Load().removedText()}
+	}
+	var t warnings
+	var roles cluster.Roles
+	for _, local := range n.localRoles {
+		roles |= local.kind
+	}
+	silence := max(minLeaderSilence, 4*n.net.leaderTimeout)
+	for _, local := range n.localRoles {
 		id := local.node
 		switch r := local.role.(type) {
 		case *acceptorRole:
-			hasOtherRoles := len(s.Proposers)+len(s.Learners) > 0
+			hasOtherRoles := roles&(cluster.Proposer|cluster.Learner) != 0
 			m := r.Members()
 			if m.Has(id) || !hasOtherRoles { // a spare replica serves without a vote
-				t = append(t, p.node.acceptorUnready(local, r, r.HeardFor(now) < silence)...)
+				t = append(t, n.acceptorUnready(local, r, r.HeardFor(now) < silence)...)
 			}
 		case *proposerRole:
 			if !r.HasLeader(now, silence) {
@@ -31,7 +39,7 @@ func (p *Process) unready(s *control.Status, now paxos.Time) (t warnings) {
 			t = append(t, learnerUnready(id, r, now)...)
 		case *clientRole:
 			text := r.Trouble(now)
-			if text != "" && len(s.Learners) == 0 { // a learner's warning is more precise
+			if text != "" && !roles.Has(cluster.Learner) { // a learner's warning is more precise
 				t.add("client %d: %s", id, text)
 			}
 		}

@@ -156,7 +156,7 @@ func (m *follower) makeNext() error {
 func (m *follower) write(state *cluster.State) error {
 	v := m.saving
 	err := state.KeepPin(v.file)
-	if err != nil || !m.config.onHostDisk || config.PortOffset(v.file, v.status.Charter) != 0 {
+	if err != nil || config.PortOffset(v.file, v.status.Charter) != 0 {
 		return err
 	}
 	return storage.RelistFile(state, v.status)
@@ -254,10 +254,12 @@ func (n *Node) enterView(v *view) {
 	wait.Wake(m.changed)
 }
 
-// file returns the cluster as the process knows it now. Any goroutine may call it.
-func (p *Process) file() *cluster.File {
-	if m := p.node.members; m != nil {
+// currentFile returns the cluster as the node knows it now. Any goroutine may call it.
+func (n *Node) currentFile() *cluster.File {
+	if m := n.members; m != nil {
 		return m.view.Load().file
 	}
-	return p.spec.File
+	return n.file
 }
+
+func (p *Process) file() *cluster.File { return p.node.currentFile() }

@@ -83,10 +83,9 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		s.Trouble = append(s.Trouble, r.stateWarnings()...)
 		p.readRole(s, r, now)
 	}
-	s.Unready = p.unready(s, now)
+	s.Unready = p.node.Unready(now)
 	if m := p.node.members; m != nil && m.view.Load().removed() { // it explains all else
-		s.Trouble = []string{m.view.Load().removedText()}
-		s.Unready = []string{s.Trouble[0]}
+		s.Trouble = []string{s.Unready[0]}
 	}
 }
 
@@ -123,7 +122,7 @@ func (p *Process) readRole(s *control.Status, local *localRole, now paxos.Time) 
 	case *proposerRole:
 		evicted := p.evicted(r.Proposer)
 		one := proposerStatus(id, r.Proposer, now, evicted)
-		one.Members = p.membersStatus(r.Proposer, now)
+		one.Members = p.node.membersStatus(r.Proposer, now)
 		s.Proposers = append(s.Proposers, one)
 		if text := r.Trouble(now); text != "" {
 			s.Trouble = append(s.Trouble, p.WithLinkFaults(now, text))

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
@@ -106,10 +108,22 @@ func (t *transport) connect(c *Config) {
 	}
 	t.thrifty = thrifty.New(nodeSet(c.File.Acceptors()), nodeSet(c.File.Learners()), t.here, delay,
 		&t.links.table)
-	t.links.spare = c.spare
+	t.links.spare = spareWays(c)
 	t.fillRoutes(c)
 	t.makeBuilders(c.File)
 	t.initRoaming(c.File.LinkLayer() == cluster.LinkEthernet)
+}
+
+// spareWays returns the ways that lead to no endpoint of the file.
+func spareWays(c *Config) (spare []Way) {
+	rest := maps.Clone(c.Ways)
+	for _, e := range c.File.Endpoints() {
+		delete(rest, e.Key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(rest)) {
+		spare = append(spare, Way{Peer: rest[key].Peer, Multicast: true})
+	}
+	return spare
 }
 
 func nodeSet(nodes []cluster.Node) (set paxos.NodeSet) {

@@ -32,11 +32,17 @@ func OpenPin(dir string) (*Pin, *found.Status, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	return ReadPin(state)
+}
+
+// ReadPin is OpenPin for the files of State.Founded, which may be on a simulated disk. After an
+// error it closes them.
+func ReadPin(state *cluster.State) (*Pin, *found.Status, error) {
 	p := &Pin{State: state}
 	saved, err := p.load()
 	if err != nil {
 		p.Close()
-		return nil, nil, fmt.Errorf("state directory %s: %w", dir, err)
+		return nil, nil, fmt.Errorf("state directory %s: %w", p.Dir(), err)
 	}
 	if saved != nil {
 		p.identity = saved.Identity
@@ -47,7 +53,7 @@ func OpenPin(dir string) (*Pin, *found.Status, error) {
 func (p *Pin) load() (*found.Status, error) {
 	data, err := p.read("pin")
 	if errors.Is(err, fs.ErrNotExist) {
-		logs, err := cluster.Logs(p.Dir())
+		logs, err := cluster.LogsOn(p.Disk(), p.Dir())
 		if len(logs) > 0 && !p.Lost() {
 			err = fmt.Errorf("it has the log of a cluster (%s.*) but %w: start it with that "+
 				"cluster's file (--config), or name an empty directory", logs[0], ErrNoPin)
@@ -110,10 +116,13 @@ func (p *Pin) Update(ending string, data []byte) error {
 }
 
 // RelistFile gives the nodes of s to the copy of the cluster file in a state directory, which a
-// disaster recovery starts from.
+// disaster recovery starts from. If that copy is missing, the next start writes it.
 func RelistFile(state *cluster.State, s found.Status) error {
 	p := &Pin{State: state.Founded()}
 	text, err := p.read("toml")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
