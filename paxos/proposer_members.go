@@ -30,7 +30,7 @@ func (p *Proposer) onMembers(now Time, m *Message, out *Outbox) {
 	p.setLow(next.Since)
 	p.change.Cancel() // the request was based on the old membership
 	p.followers.MembersChanged()
-	p.acceptors.CountVoters(out)
+	p.acceptors.ReportStopped(out)
 	outbox.Emit(out, Event{Kind: EventMembers, Count: int(next.Epoch), Instance: next.From})
 	if p.phase != following && !p.prepare(now, election.Reason{Cause: CauseMembers}, out) {
 		p.resign(now, election.Reason{Cause: CauseMembers}, out) // no ballot round is reserved

@@ -115,7 +115,6 @@ func (p *Proposer) setLow(low Instance) {
 		p.window.SettleBelow(low, p.clients.queue.Taken())
 	}
 	p.window.Trim(low)
-	p.acceptors.Trimmed()
 	p.recovery.Trimmed()
 }
 

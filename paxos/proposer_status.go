@@ -29,7 +29,7 @@ func (p *Proposer) ChosenBelow() Instance { return p.window.Chosen() }
 func (p *Proposer) Next() Instance { return p.window.Next() }
 
 // Stopped reports whether so many acceptors have lost their promises that no quorum is left.
-func (p *Proposer) Stopped() bool { return p.acceptors.Stopped }
+func (p *Proposer) Stopped() bool { return p.acceptors.Stopped() }
 
 // Leader returns the node that leads as far as this proposer knows; 0: unknown.
 func (p *Proposer) Leader() NodeID { return p.election.Leader }
@@ -122,7 +122,7 @@ func (p *Proposer) Trouble(now Time) string {
 	case p.recovery.Furthest.Missing != 0:
 		return fmt.Sprintf("proposer %d does not lead: %s", p.cfg.ID,
 			outbox.ForgottenText(p.recovery.Furthest.Learner, p.recovery.Furthest.Missing))
-	case p.acceptors.Stopped:
+	case p.Stopped():
 		return fmt.Sprintf("proposer %d: the cluster has stopped: no majority of its %d "+
 			"acceptors can vote. `wirepaxos status` of each says why; if they have lost their "+
 			"state, see \"A lost quorum\" in the runbook", p.cfg.ID, all)

@@ -14,11 +14,11 @@ import (
 
 // Acceptors tracks whether each acceptor is alive and still has its vote.
 type Acceptors struct {
-	group   *group.View
-	window  *window.Window
-	Of      [wire.MaxAcceptors]Acceptor
-	Ledger  group.Ledger
-	Stopped bool // too few acceptors can vote for a quorum
+	group    *group.View
+	window   *window.Window
+	Of       [wire.MaxAcceptors]Acceptor
+	Ledger   group.Ledger
+	reported bool // that no quorum is left
 }
 
 // Acceptor is the last known state of one acceptor.
@@ -56,7 +56,7 @@ func (a *Acceptors) Note(now wire.Time, k int, m *wire.Message,
 	if a.LostVote(k) && !wasLost {
 		outbox.Emit(out, outbox.Event{Kind: outbox.EventAmnesia, Node: m.From})
 	}
-	a.CountVoters(out)
+	a.ReportStopped(out)
 	return newVoter
 }
 
@@ -92,41 +92,43 @@ func (a *Acceptors) MissesEpoch(k int, joinEpoch wire.Epoch) bool {
 		v.JoinEpoch <= a.group.Membership.Epoch
 }
 
-// CountVoters updates Stopped. Until everything below From is delivered, the old membership needs a
-// quorum too.
-func (a *Acceptors) CountVoters(out *outbox.Outbox) {
-	living, gone := a.livingOf(&a.group.Current)
-	stopped := living < a.group.QuorumNow
-	if !stopped && a.window.Low() < a.group.Membership.From {
-		living, gone = a.livingOf(&a.group.Before)
-		stopped = living < a.group.QuorumBefore
+// Stopped reports whether so many acceptors have lost their votes that no quorum is left.
+func (a *Acceptors) Stopped() bool { return a.lostQuorum() != 0 }
+
+// ReportStopped emits an event if Stopped has become true since the last call.
+func (a *Acceptors) ReportStopped(out *outbox.Outbox) {
+	lost := a.lostQuorum()
+	if lost != 0 && !a.reported {
+		outbox.Emit(out, outbox.Event{Kind: outbox.EventStopped, Count: lost})
 	}
-	if stopped && !a.Stopped {
-		outbox.Emit(out, outbox.Event{Kind: outbox.EventStopped, Count: gone})
-	}
-	a.Stopped = stopped
+	a.reported = lost != 0
 }
 
-// Trimmed clears Stopped if the low watermark has passed the old membership, and the new one has a
-// quorum.
-func (a *Acceptors) Trimmed() {
-	if a.Stopped && a.window.Low() >= a.group.Membership.From {
-		living, _ := a.livingOf(&a.group.Current)
-		a.Stopped = living < a.group.QuorumNow
+// lostQuorum returns how many acceptors have lost their votes, if the rest is no quorum; else 0.
+// Until everything below From is delivered, the old membership needs a quorum too. A voter that is
+// silent, or not on the list of nodes, may still have its vote.
+func (a *Acceptors) lostQuorum() int {
+	g := a.group
+	if lost := a.lostOf(&g.Current); g.NodesNow.Len()-lost < g.QuorumNow {
+		return lost
 	}
+	if a.window.Low() >= g.Membership.From {
+		return 0
+	}
+	if lost := a.lostOf(&g.Before); g.NodesBefore.Len()-lost < g.QuorumBefore {
+		return lost
+	}
+	return 0
 }
 
-// livingOf returns how many acceptors of a membership can still vote, and how many are known to
-// have lost their vote.
-func (a *Acceptors) livingOf(joinEpochs *[wire.MaxAcceptors]wire.Epoch) (living, gone int) {
-	for k, joinEpoch := range joinEpochs {
-		if a.lostEpoch(k, joinEpoch) {
-			gone++
-		} else if joinEpoch != 0 {
-			living++
+// lostOf returns how many acceptors of a membership are known to have lost their vote.
+func (a *Acceptors) lostOf(joinEpochs *[wire.MaxAcceptors]wire.Epoch) (lost int) {
+	for k := range a.group.Acceptors {
+		if a.lostEpoch(k, joinEpochs[k]) {
+			lost++
 		}
 	}
-	return living, gone
+	return lost
 }
 
 // ReportFull reports that an acceptor is out of space: learners may be the cause.
