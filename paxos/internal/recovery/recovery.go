@@ -25,6 +25,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -39,6 +40,9 @@ type StateDirs struct {
 	Logs  func(dir string) (bases []string, err error)
 	State func(dir string, cluster uint64, group, node uint16) (*cluster.State, error)
 	Store func(s *cluster.State, role cluster.Roles) (wal.Store, error) // may be an io.Closer
+	// Founded opens the bootstrap state, as cluster.OpenFounded does. It may be nil, and so may its
+	// result: a directory has none.
+	Founded func(dir string) (*cluster.State, error)
 
 	// Keep is the learner whose history and state are kept. With 0, BeginAnew refuses a fork if two
 	// branches may have client values after it.
@@ -48,15 +52,13 @@ type StateDirs struct {
 	// Housekeeping reports whether replicas submitted a value for themselves, so that no client was
 	// answered for it. It may be nil.
 	Housekeeping func(value []byte) bool
-
-	onHostDisk bool // the directories are not simulated
 }
 
 // HostDirs returns directories of the machine's file system.
 func HostDirs(names []string) *StateDirs { return hostDirs(names, config.DefaultSizes()) }
 
 func hostDirs(names []string, sizes config.Sizes) *StateDirs {
-	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, onHostDisk: true,
+	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, Founded: openFounded,
 		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
 		Logs:    cluster.Logs, State: cluster.OpenState,
 		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
@@ -80,44 +82,61 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 		return nil, fmt.Errorf("%s has several groups, and --before names an instance of one: it "+
 			"takes a file with one group", f.Name)
 	}
-	next := *f
+	all, err := d.openPins()
+	defer all.close()
+	old, latest := f, all.latest(f.Cluster)
+	if err == nil && latest.Roster.Version != 0 {
+		old, err = relisted(f, latest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	next := *old
 	next.Cluster, next.First, next.Firsts = id, 0, nil
-	views, voters := next.Split(), map[uint16]bool{}
-	for i, old := range f.Split() {
-		g := &groupRecovery{dirs: d, old: old, next: views[i], output: output}
+	views, roster := next.Split(), latest.Roster
+	var voters paxos.NodeSet
+	for i, group := range old.Split() {
+		g := &groupRecovery{dirs: d, old: group, next: views[i], pins: all, output: output}
 		defer func() { g.end(err) }()
 		if err = g.run(); err != nil {
 			return nil, err
 		}
 		histories = append(histories, g.history.History)
-		next.Firsts = append(next.Firsts, int64(g.history.First))
-		members := g.history.learner.Members()
+		members, logged := g.history.learner.Members(), g.history.learner.Roster()
 		for _, v := range members.Voters() {
-			voters[uint16(v.Node)] = voters[uint16(v.Node)] || v.Now
+			voters = wire.With(voters, v.Node, v.Now || voters.Has(v.Node))
+		}
+		if i == 0 && logged.Version >= roster.Version { // pins have that of the first group
+			roster = logged
 		}
 	}
-	next.First = next.Firsts[0]
-	if len(next.Firsts) == 1 {
-		next.Firsts = nil
-	}
-	next.Nodes, next.Retired = slices.Clone(f.Nodes), nil
-	for i := range next.Nodes { // the last voters of any group are the initial voters
-		n := &next.Nodes[i]
-		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters[n.ID]
-	}
+	beginAt(&next, histories, voters)
 	text := nextStepsText
-	if d.onHostDisk {
-		repinned, err := repin(f, &next, d.Names)
-		if err != nil {
-			return nil, err
-		}
-		if repinned {
-			text = repinnedText
-		}
+	if len(all) > 0 {
+		text, err = repinnedText, all.repin(old, &next, roster, voters)
+	}
+	if err != nil {
+		return nil, err
 	}
 	fmt.Fprintf(output, onceText+text, f.Cluster)
 	*f = next
 	return histories, nil
+}
+
+// beginAt makes a file begin where the histories end. The last voters of any group are its first.
+func beginAt(f *cluster.File, histories []History, voters paxos.NodeSet) {
+	for _, h := range histories {
+		f.Firsts = append(f.Firsts, int64(h.First))
+	}
+	f.First = f.Firsts[0]
+	if len(f.Firsts) == 1 {
+		f.Firsts = nil
+	}
+	f.Nodes, f.Retired = slices.Clone(f.Nodes), nil
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters.Has(paxos.NodeID(n.ID))
+	}
 }
 
 const onceText = `
@@ -138,6 +157,7 @@ files, c%016x-*, may go, unless you want to inspect what was dropped.
 type groupRecovery struct {
 	dirs      *StateDirs
 	old, next *cluster.File
+	pins      pins
 	output    io.Writer
 	printing  sync.Mutex
 	survivors []*survivor

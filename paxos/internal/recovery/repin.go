@@ -1,97 +1,197 @@
 package recovery
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"slices"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/wire"
 )
+
+// A cluster that bootstrapped itself has a pin in each directory. Its file is then only a hint: the
+// latest roster says which replicas there are. The recovery pins the new cluster with that roster.
 
 const repinnedText = `
 Next: end what still runs of the old cluster. These directories have pinned the
 new one: start their nodes with them, by the same --peers line as before. The
-printed file is not needed for that. Empty the state directories of all other
-replicas, and start them too. They take the state, and are spares until
-"wirepaxos admin members add SOCKET ID" lets each in. When all have the state,
-the old files, c%016x-*, may go.
+printed file is not needed for that. Once they run, empty the state directories
+of all other members, and start them too. They take the state, and are spares
+until "wirepaxos admin members add SOCKET ID" lets each in. When all have the
+state, the old files, c%016x-*, may go.
 `
 
-// repin replaces the bootstrap state in the directories that have one, and reports whether any
-// do. Their nodes become the first membership of f, and all others spares: a replica that returns
-// with an empty disk then needs no identity in a file. The old cluster's file is kept as
-// founded.old.toml, so that the recovery can be repeated after a start has replaced founded.toml.
-func repin(from, f *cluster.File, dirs []string) (repinned bool, err error) {
-	var pins []*storage.Pin
-	var old []found.Status
-	for _, dir := range dirs {
-		if names, _ := fs.Glob(os.DirFS(dir), "founded.*"); len(names) == 0 {
-			continue
-		}
-		p, kept, err := storage.OpenPin(dir)
-		if errors.Is(err, storage.ErrNoPin) {
-			continue
-		}
-		if err != nil {
-			return false, err
-		}
-		defer p.Close()
-		if kept != nil && kept.Phase >= found.Pinned {
-			pins, old = append(pins, p), append(old, *kept)
-		}
-	}
-	if len(pins) == 0 {
-		return false, nil
-	}
-	c := recoveredCharter(f, old)
-	for i, p := range pins {
-		s := old[i]
-		s.Phase, s.Charter = found.Begun, c
-		err = errors.Join(p.Update("old.toml", from.Encode()), p.Save(s))
-		if err != nil {
-			for k := range i + 1 {
-				err = errors.Join(err, pins[k].Save(old[k]))
-			}
-			return false, err
-		}
-	}
-	for i := range f.Nodes {
-		n := &f.Nodes[i]
-		n.Identity = c.Node(n.ID).Identity
-		n.Spare = n.Identity == 0 && n.Roles.Has(cluster.Acceptor)
-	}
-	return true, nil
+// pin is the bootstrap state of a directory.
+type pin struct {
+	file *storage.Pin
+	found.Status
 }
 
-// recoveredCharter returns the bootstrap configuration of f. Its voters are the available nodes
-// that were voters last, or all available nodes if none was.
-func recoveredCharter(f *cluster.File, available []found.Status) found.Charter {
-	voters := slices.DeleteFunc(slices.Clone(available), func(s found.Status) bool {
-		n, err := f.Node(s.ID)
-		return err != nil || n.Spare
-	})
-	if len(voters) == 0 {
-		voters = available
+type pins []pin
+
+// openFounded is cluster.OpenFounded, but adds no file to a directory without bootstrap state.
+func openFounded(dir string) (*cluster.State, error) {
+	if names, _ := fs.Glob(os.DirFS(dir), "founded.*"); len(names) == 0 {
+		return nil, nil
 	}
-	// Without a roster ids are never forgotten, so the longest list is the latest.
-	latest := slices.MaxFunc(available, func(a, b found.Status) int {
-		return cmp.Or(cmp.Compare(a.Roster.Version, b.Roster.Version),
-			len(a.Servers)-len(b.Servers))
-	})
-	c := found.Charter{Cluster: f.Cluster, Settings: config.Settings(f)}
-	for _, n := range latest.Current().Including(available).Servers {
-		n.Identity = 0
-		for _, s := range voters {
-			if s.ID == n.ID {
-				n.Identity = s.Identity
-			}
+	return cluster.OpenFounded(dir)
+}
+
+// openPins locks and reads the pins of the directories that have one. Close them after an error too.
+func (d *StateDirs) openPins() (all pins, err error) {
+	for i := 0; i < len(d.Names) && d.Founded != nil; i++ {
+		state, err := d.Founded(d.Names[i])
+		if err != nil {
+			return all, err
 		}
-		c.Servers = append(c.Servers, n)
+		if state == nil {
+			continue
+		}
+		file, kept, err := storage.ReadPin(state)
+		switch {
+		case errors.Is(err, storage.ErrNoPin):
+		case err != nil:
+			return all, err
+		case kept == nil || kept.Phase < found.Pinned:
+			file.Close()
+		default:
+			all = append(all, pin{file, *kept})
+		}
+	}
+	return all, nil
+}
+
+func (all pins) close() {
+	for _, p := range all {
+		p.file.Close()
+	}
+}
+
+// latest returns the charter with the latest roster of a cluster. Its version is 0 if no pin has
+// one. The pins are of another cluster if a recovery is repeated.
+func (all pins) latest(cluster uint64) (c found.Charter) {
+	for _, p := range all {
+		if p.Cluster == cluster && p.Roster.Version > c.Roster.Version {
+			c = p.Charter
+		}
 	}
 	return c
+}
+
+// relisted returns a copy of f with the members of c.
+func relisted(f *cluster.File, c found.Charter) (*cluster.File, error) {
+	next, err := config.Relist(f, found.Charter{Servers: config.Servers(f)},
+		found.Status{Charter: c})
+	next.Charter = f.Charter
+	return next, err
+}
+
+// nodes returns the nodes of a file, and those of the directories that it lacks.
+func (all pins) nodes(f *cluster.File) []cluster.Node {
+	nodes := slices.Clone(f.Nodes)
+	for _, p := range all {
+		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.ID == p.ID }) {
+			nodes = append(nodes, cluster.NewNode(p.ID, cluster.Replica))
+		}
+	}
+	return nodes
+}
+
+// repin pins the cluster of f in all directories, and gives f its members. roster is the latest of
+// the old cluster, and voters are its last voters.
+//
+// The available members that voted last become the first membership, or all available members if
+// none did. The others are spares: one that returns with an empty disk needs no identity in a file.
+// The old cluster's file is kept as founded.old.toml, so that the recovery can be repeated after a
+// start has replaced founded.toml.
+func (all pins) repin(from, f *cluster.File, roster paxos.Roster, voters paxos.NodeSet) error {
+	c, members := all.members(roster)
+	c.Cluster, c.Settings = f.Cluster, config.Settings(f)
+	voted := func(p pin) bool { return voters.Has(paxos.NodeID(p.ID)) }
+	for i := range c.Servers {
+		n := &c.Servers[i]
+		n.Identity = 0
+		for _, p := range members {
+			if p.ID == n.ID && (voted(p) || !slices.ContainsFunc(members, voted)) {
+				n.Identity = p.Identity
+			}
+		}
+	}
+	next, err := relisted(f, c)
+	for i := 0; i < len(all) && err == nil; i++ {
+		p := all[i]
+		err = errors.Join(p.file.Update("old.toml", from.Encode()), p.file.Save(p.in(c)))
+		for k := 0; k <= i && err != nil; k++ {
+			err = errors.Join(err, all[k].file.Save(all[k].Status))
+		}
+	}
+	*f = *next
+	return err
+}
+
+// members returns the servers and the roster of the new cluster, and the pins of its members. A
+// node that was removed gives its data and stays out, unless no member is left.
+func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
+	if roster.Version == 0 {
+		return all.longestList(), all
+	}
+	for _, e := range roster.Replicas {
+		if e.Goal == wire.GoalLeave {
+			roster = roster.Without(e.Node)
+		}
+	}
+	members := slices.DeleteFunc(slices.Clone(all),
+		func(p pin) bool { return !p.Adopt(roster).Lists(p.ID) })
+	if len(members) == 0 {
+		members = all[:min(len(all), paxos.MaxAcceptors)]
+	}
+	// The log of the new cluster has no roster yet, so its leader proposes this one as the first.
+	first := paxos.Roster{Version: 1}
+	add := func(id paxos.NodeID, address string) {
+		if !first.Has(id) && first.At(address).Node == 0 &&
+			len(first.Replicas) < paxos.MaxAcceptors {
+			first = first.With(wire.Replica{Node: id, Since: 1, Address: address})
+		}
+	}
+	for _, p := range members {
+		id := paxos.NodeID(p.ID)
+		if roster.Has(id) {
+			roster = roster.Moved(id, p.address())
+		}
+		add(id, p.address())
+	}
+	for _, e := range roster.Replicas {
+		add(e.Node, e.Address)
+	}
+	return found.Status{}.Adopt(first).Charter, members
+}
+
+// longestList returns the servers of a cluster without a roster. Ids are never forgotten there, so
+// the longest list is the latest.
+func (all pins) longestList() found.Charter {
+	var available []found.Status
+	for _, p := range all {
+		available = append(available, p.Status)
+	}
+	latest := slices.MaxFunc(available,
+		func(a, b found.Status) int { return len(a.Servers) - len(b.Servers) })
+	return found.Charter{Servers: slices.Clone(latest.Current().Including(available).Servers)}
+}
+
+func (p pin) address() string { return p.Node(p.ID).Address }
+
+// in returns the status of the pin's node in the new cluster.
+func (p pin) in(c found.Charter) found.Status {
+	s := found.Status{Phase: found.Begun, ID: p.ID, Identity: p.Identity, Charter: c}
+	if c.Roster.Version == 0 {
+		return s
+	}
+	own := found.Server{ID: p.ID, Identity: c.Node(p.ID).Identity, Address: p.address()}
+	s.Servers, s.Roster = append([]found.Server{own}, c.Servers...), paxos.Roster{Version: 1}
+	return s.Adopt(c.Roster)
 }

@@ -114,7 +114,7 @@ func (g *groupRecovery) open(dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range g.old.Nodes {
+	for _, n := range g.pins.nodes(g.old) {
 		s := cluster.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID) // only for its file names
 		hasLog := slices.Contains(logs, storage.LogBase(s, cluster.Acceptor))
 		hasOld := slices.Contains(logs, storage.LogBase(s, cluster.Learner))
