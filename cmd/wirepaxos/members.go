@@ -19,7 +19,8 @@ leader. NODE is an id; with --peers it may also be an ADDRESS or ID=ADDRESS.
 
 With --peers, "add" and "replace" take the address of a new machine, and print
 the flags for its start. It then catches up and becomes a voter by itself, and
-the one that it replaces leaves. No other node restarts.
+the one that it replaces leaves. No other node restarts. An address that cannot
+work is refused, and so is one to remove or replace that is no member's.
 
 With a cluster file, write a new acceptor into the file with spare = true. Then
 restart every process with that file, one at a time. Before each, wait until all

@@ -57,6 +57,12 @@ func printChange(m *control.MembersAnswer) {
 			"machine, with the key and the other flags of the members and:\n", m.Added)
 		fmt.Printf("  --peers %s --id %d --no-found\n", m.Peers, m.Added)
 	}
+	if len(m.FewFounders) > 0 {
+		fmt.Fprintf(os.Stderr, "warning: the founders (nodes %v) are a minority now. If they lose "+
+			"their disks, and hear no other member at their next start, they begin a new and "+
+			"empty cluster. Add --no-found to their command lines, or set WIREPAXOS_NO_FOUND=true "+
+			"(a store: PAXOSKV_NO_FOUND=true). They need no restart for that.\n", m.FewFounders)
+	}
 }
 
 // withQuorumWarning makes a removal print the number of remaining voters, and warn if the cluster

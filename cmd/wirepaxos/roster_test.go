@@ -211,7 +211,11 @@ func (f *fleet) moveAway(check func()) {
 	f.startAsPrinted(5, f.admin(at, "members replace SOCKET 1 %s", f.addresses[5]))
 	at = voters(2, 3, 4, 5)
 	f.retire(1)
-	f.startAsPrinted(6, f.admin(at, "members replace SOCKET %s %s", f.addresses[2], f.addresses[6]))
+	out := f.admin(at, "members replace SOCKET %s %s", f.addresses[2], f.addresses[6])
+	if !strings.Contains(out, "the founders (nodes [3]) are a minority") {
+		f.t.Errorf("with one founder among four it printed %q", out)
+	}
+	f.startAsPrinted(6, out)
 	voters(3, 4, 5, 6)
 	f.retire(2)
 	f.lead(3, 3, 4, 5, 6)

@@ -25,6 +25,11 @@ type MembersAnswer struct {
 	// list of peers for its start.
 	Added paxos.NodeID `json:"added,omitempty"`
 	Peers string       `json:"peers,omitempty"`
+	// FewFounders are the nodes that founded the cluster, if they are a minority with that replica.
+	// Unless they have --no-found, the loss of their disks can begin a second cluster.
+	FewFounders []paxos.NodeID `json:"few_founders,omitempty"`
+	// NoMember says that the change is refused because no member has the address that is to leave.
+	NoMember bool `json:"no_member,omitempty"`
 	// Removed says that Node is the one that was to leave, and has left. It knows no leader then.
 	Removed bool `json:"removed,omitempty"`
 }
@@ -57,6 +62,8 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 		a, _, err := askLeader(sockets, request)
 		var waits string
 		switch {
+		case err == nil && a.NoMember && begun && joins == "0": // a new leader never knew it
+			return a, nil
 		case err == nil && a.Refused != "":
 			// In the minutes that a replica may take to catch up, some acceptor will answer late.
 			if !begun || time.Since(led) > membersWait {

@@ -9,20 +9,37 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// A refusal is final at first, but not in the middle of a wait for a replica.
-func TestChangeOutlastsALateAcceptor(t *testing.T) {
-	answers := []MembersAnswer{{Refused: "no"}, {Waits: "node 4"}, {Refused: "late"}, {}}
-	var asked atomic.Int32
-	sockets := []string{filepath.Join(t.TempDir(), "s")}
+// answering returns the socket of a leader that gives these answers, and counts the requests.
+func answering(t *testing.T, answers ...MembersAnswer) (sockets []string, asked *atomic.Int32) {
+	sockets, asked = []string{filepath.Join(t.TempDir(), "s")}, new(atomic.Int32)
 	c, err := Listen(sockets[0], map[string]Answer{"members": func([]string) (any, error) {
-		a := answers[asked.Add(1)-1]
+		a := answers[min(int(asked.Add(1)), len(answers))-1]
 		a.Leads = true
 		return a, nil
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
+	return sockets, asked
+}
+
+// An address that is no member is an error, unless the removal that has begun took it off.
+func TestRemovalOutlastsARestartOfTheLeader(t *testing.T) {
+	unknown := MembersAnswer{Refused: "kv2 is no member", NoMember: true}
+	sockets, asked := answering(t, unknown, MembersAnswer{Waits: "node 2"}, unknown)
+	for _, refused := range []bool{true, false} {
+		_, err := ChangeMembers(sockets, 0, "kv2", "0", func(string) {})
+		if (err != nil) != refused {
+			t.Fatalf("after %d answers: %v", asked.Load(), err)
+		}
+	}
+}
+
+// A refusal is final at first, but not in the middle of a wait for a replica.
+func TestChangeOutlastsALateAcceptor(t *testing.T) {
+	sockets, asked := answering(t,
+		[]MembersAnswer{{Refused: "no"}, {Waits: "node 4"}, {Refused: "late"}, {}}...)
 	for _, refused := range []bool{true, false} {
 		if _, err := ChangeMembers(sockets, 0, "0", "4", func(string) {}); (err != nil) != refused {
 			t.Fatalf("after %d answers: %v", asked.Load(), err)

@@ -54,6 +54,9 @@ func (p *Process) AnswerMembers(args []string) (any, error) {
 // membersHere is AnswerMembers without the relay.
 func (p *Process) membersHere(args []string) (any, error) {
 	leaves, joins, err := p.node.parseChange(args)
+	if err == nil {
+		err = p.checkNewAddress(joins.address)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +105,11 @@ func (n *Node) answerChange(now paxos.Time, leaves, joins target) (*control.Memb
 	a, m := &control.MembersAnswer{Node: id, Leader: r.Leader()}, n.members
 	_, a.Leads = r.Leading()
 	switch {
-	case m != nil && m.view.Load().removed():
+	case n.exclusion() != nil:
 		v := m.view.Load()
-		a.Removed = true
-		if joins != (target{}) || leaves.id != id && leaves.address != v.address() {
-			err = errors.New(v.removedText())
+		a.Removed = v.removed()
+		if !a.Removed || joins != (target{}) || leaves.id != id && leaves.address != v.address() {
+			err = v.exclusion
 		}
 	case !a.Leads:
 	case m == nil:
@@ -173,6 +176,11 @@ func (n *Node) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Members
 	for _, v := range m.Voters() {
 		if v.Now && !slices.Contains(ids, v.Node) {
 			ids = append(ids, v.Node)
+		}
+	}
+	for _, e := range roster.Replicas { // the file lacks one whose address it cannot have
+		if !slices.Contains(ids, e.Node) && n.members.view.Load().status.Roster.Has(e.Node) {
+			ids = append(ids, e.Node)
 		}
 	}
 	mayFail, stateless := r.Redundancy(now)

@@ -117,7 +117,12 @@ func (m *follower) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves
 	r, roster, v := m.proposer.Proposer, m.learner.Roster(), m.view.Load()
 	voters, byAddress := r.Members(), joins.address != ""
 	if leaves.address != "" {
-		leaves.id = cmp.Or(roster.At(leaves.address).Node, v.status.Roster.At(leaves.address).Node)
+		id := cmp.Or(roster.At(leaves.address).Node, v.status.Roster.At(leaves.address).Node)
+		a.Refused, a.NoMember = v.checkLeaving(leaves, id, joins, roster)
+		if a.Refused != "" {
+			return
+		}
+		leaves.id = id
 	}
 	if joins.id != 0 && !byAddress && !roster.Has(joins.id) {
 		joins.address = v.formerAddress(joins.id)
@@ -130,7 +135,7 @@ func (m *follower) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves
 		joins.id = roster.At(joins.address).Node
 	}
 	if byAddress && (!voters.Has(joins.id) || leaves.id == joins.id || leaves.id == 0) {
-		a.Added, a.Peers = joins.id, peersText(roster)
+		a.Added, a.Peers, a.FewFounders = joins.id, peersText(roster), v.fewFounders(roster)
 		return
 	}
 	a.Refused, a.Waits = changeMembers(r, now, leaves.id, joins.id)
@@ -144,6 +149,43 @@ func (m *follower) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves
 		e.Goal = wire.GoalLeave
 		r.ChangeRoster(now, roster.With(e))
 	}
+}
+
+// checkLeaving returns why a node that is named by its address cannot leave, and whether that is
+// because no member has the address. id is the member that has it, or 0. A former member has left
+// already, so a request may be repeated; but it has no vote for a new one to take.
+func (v *view) checkLeaving(leaves target, id paxos.NodeID, joins target,
+	roster paxos.Roster) (refused string, noMember bool) {
+	wasMember := slices.ContainsFunc(v.seeds,
+		func(s seed) bool { return s.member && s.Address == leaves.address })
+	isNew := joins != target{} && !roster.Has(joins.id) && roster.At(joins.address).Node == 0
+	switch {
+	case id != 0 && leaves.id != 0 && leaves.id != id:
+		return fmt.Sprintf("%s is node %d, not node %d", leaves.address, id, leaves.id), false
+	case id == 0 && (!wasMember || isNew):
+		return fmt.Sprintf("%s is no member; the members are %s", leaves.address,
+			peersText(roster)), true
+	}
+	return "", false
+}
+
+// fewFounders returns the founders that remain, if they are a minority once all goals are reached.
+func (v *view) fewFounders(roster paxos.Roster) (founders []paxos.NodeID) {
+	rest := roster
+	for _, e := range roster.Replicas {
+		if rest = rest.Without(e.Replaces); e.Goal == wire.GoalLeave {
+			rest = rest.Without(e.Node)
+		}
+	}
+	for _, e := range rest.Replicas {
+		if e.Since == 1 && v.status.Node(uint16(e.Node)).Identity != 0 {
+			founders = append(founders, e.Node)
+		}
+	}
+	if 2*len(founders) >= len(rest.Replicas) {
+		return nil
+	}
+	return founders
 }
 
 // enlist advances the addition of a replica to the roster by one step. It returns why that is
@@ -235,9 +277,14 @@ func (p *Process) requestRoster(request string) {
 	}
 }
 
-// onRoster runs change on the loop, if this process leads and has a roster.
-func (p *Process) onRoster(word string, change func(m *follower, t target) error) (any, error) {
+// onRoster runs change on the loop, if this process leads and has a roster. isNew says that
+// word names a replica that is to be added.
+func (p *Process) onRoster(word string, isNew bool,
+	change func(m *follower, t target) error) (any, error) {
 	t, err := p.node.parseTarget(word)
+	if err == nil && isNew {
+		err = p.checkNewAddress(t.address)
+	}
 	m := p.node.members
 	if err != nil || m == nil || m.learner == nil || t.address == "" {
 		return nil, err
@@ -255,7 +302,7 @@ func (p *Process) joinHere(args []string) (any, error) {
 	if len(args) != 2 {
 		return nil, errors.New("join takes a goal and an address")
 	}
-	return p.onRoster(args[1], func(m *follower, t target) error {
+	return p.onRoster(args[1], true, func(m *follower, t target) error {
 		goal, voters := wire.GoalNone, m.proposer.Members()
 		if args[0] == found.JoinVoter {
 			goal = wire.GoalVote
@@ -275,7 +322,7 @@ func (p *Process) moveHere(args []string) (any, error) {
 	if len(args) != 1 {
 		return nil, errors.New("move takes an address")
 	}
-	return p.onRoster(args[0], func(m *follower, t target) error {
+	return p.onRoster(args[0], false, func(m *follower, t target) error {
 		r := m.learner.Roster()
 		if !r.Has(t.id) || r.Of(t.id).Address == t.address {
 			return nil

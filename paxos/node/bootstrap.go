@@ -32,11 +32,12 @@ const (
 // Found bootstraps a cluster: it completes, for Open, a Spec whose File has no cluster id and no
 // identities. It returns any other Spec unchanged. Nodes names one node, by its id in File.
 //
-// At its first start a replica creates the cluster together with all other replicas of the file, or
-// discovers their cluster and joins it as a new member. With noFound it only joins. Later starts
-// need no other node. A client discovers the cluster at each start, from a majority or from a
-// replica on its own NIC. Found blocks until that is done or ctx ends, and reports the awaited
-// nodes to Warn or Log. PROTOCOL.md, "Founding", has the rules.
+// At its first start a replica joins a running cluster that has it as a member, whatever the file
+// lists. If it hears none for a moment, it creates the cluster together with all other replicas of
+// the file. With noFound it only joins. Later starts need no other node. A client discovers the
+// cluster at each start, from a member that has a leader or from a replica on its own NIC. Found
+// blocks until that is done or ctx ends, and reports the awaited nodes to Warn or Log. PROTOCOL.md,
+// "Founding", has the rules.
 //
 // The result has a copy of File with all its groups, and the node's persistent id in Nodes. That id
 // differs from the given one if the list was reordered. Open the node soon: the other replicas may
@@ -97,6 +98,11 @@ type founding struct {
 // wait exchanges bootstrap frames until the cluster has started.
 func (w *founding) wait(ctx context.Context) (err error) {
 	err = w.open()
+	if errors.Is(err, errNoNetwork) && len(w.List.Servers) == 1 { // no cluster can claim it
+		if failed := w.SetListening(false); failed != nil || w.Done() {
+			return failed
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -128,6 +134,9 @@ func (w *founding) wait(ctx context.Context) (err error) {
 	return nil
 }
 
+var errNoNetwork = fmt.Errorf("founding needs a network with frames of %d bytes: raise mtu, or "+
+	"write a cluster file with identities", found.FrameSize)
+
 // open opens the port of the first group, with the other replicas as its peers.
 func (w *founding) open() error {
 	s := w.spec
@@ -147,11 +156,11 @@ func (w *founding) open() error {
 	far := slices.DeleteFunc(s.File.Endpoints(), func(e cluster.Endpoint) bool {
 		return e.Key == local.Key || w.List.Node(e.Nodes[0].ID).ID == 0
 	})
-	wires := &wiring{ways: map[string]Way{}, multicast: map[int]dataplane.Peer{}}
+	wires := &wiring{ways: map[string]Way{}, multicast: map[int]dataplane.Peer{},
+		hints: w.NoFound || w.Join || w.Address == ""}
 	err = wires.openNIC(&s, local, far)
 	if err == nil && (len(wires.ports) == 0 || wires.ports[0].MTU() < found.FrameSize) {
-		err = fmt.Errorf("%s: founding needs a network with frames of %d bytes: raise mtu, or write "+
-			"a cluster file with identities", s.File.Name, found.FrameSize)
+		err = fmt.Errorf("%s: %w", s.File.Name, errNoNetwork)
 	}
 	if err != nil {
 		wires.close()
@@ -220,7 +229,8 @@ func (w *founding) report() error {
 		return conflict
 	}
 	text := w.waits()
-	if text != w.text {
+	onlyListens := w.Listens && len(w.List.Servers) == 1 && w.Refused() == paxos.DropNone
+	if text != w.text || onlyListens {
 		w.text, w.reportDue = text, time.Now().Add(firstReport)
 	} else if time.Now().After(w.reportDue) {
 		w.reportDue = time.Now().Add(reportPause)
@@ -234,7 +244,10 @@ func (w *founding) waits() string {
 	if w.port.Counters().Unsteered > 0 {
 		text += "; frames come in on other queues of the NIC: steer them (`wirepaxos nic steer`)"
 	}
-	if w.Refused() != paxos.DropNone {
+	if w.Refused() == paxos.DropSource {
+		text += "; frames came from addresses that are not listed, which takes a key: list a " +
+			"running member, or give all nodes --key"
+	} else if w.Refused() != paxos.DropNone {
 		text += fmt.Sprintf("; frames were dropped (%v): give all nodes the same key and release",
 			w.Refused())
 	}

@@ -90,7 +90,10 @@ func (m *started) Deadline() paxos.Time             { return 1<<63 - 1 }
 func (s *site) start(spec Spec, noFound bool) *started {
 	m := &started{opened: make(chan struct{})}
 	m.said.Store("")
-	spec.Warn = func(format string, args ...any) { m.said.Store(fmt.Sprintf(format, args...)) }
+	spec.Warn = func(format string, args ...any) {
+		m.said.Store(fmt.Sprintf(format, args...))
+		s.t.Logf("%s: %s", filepath.Base(spec.StateDir), m.said.Load())
+	}
 	spec.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 64, Source: m, Patient: true}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

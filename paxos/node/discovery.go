@@ -27,9 +27,10 @@ const (
 // seed is an address at which a replica runs or ran: one of the list of peers, or of a roster.
 type seed struct {
 	found.Server
-	given bool           // it is in the list of peers
-	name  string         // its host name; "": addr has the address
-	addr  dataplane.Addr // only the port, if it has a name
+	given  bool           // it is in the list of peers
+	member bool           // it is or was a member's
+	name   string         // its host name; "": addr has the address
+	addr   dataplane.Addr // only the port, if it has a name
 }
 
 const maxSeeds = 128
@@ -42,9 +43,9 @@ func withSeeds(seeds []seed, servers []found.Server, given bool, portOffset uint
 		n, err := config.ParseAddress(s.Address, portOffset)
 		switch {
 		case i >= 0:
-			seeds[i].ID = s.ID
+			seeds[i].ID, seeds[i].member = s.ID, !given
 		case err == nil && len(seeds) < maxSeeds && (n.Port != 0 || !n.MAC.IsZero()):
-			seeds = append(seeds, seed{s, given, n.Address,
+			seeds = append(seeds, seed{s, given, !given, n.Address,
 				dataplane.Addr{MAC: [6]byte(n.MAC), IP: netip.AddrPortFrom(n.IP, n.Port)}})
 		}
 	}
@@ -64,6 +65,10 @@ type discovery struct {
 	seedAddrs        [maxSeeds]dataplane.Addr // zero: its name has not resolved
 	heard            []byte                   // the last answer with a later roster
 	heardVersion     uint32
+
+	claims    *found.Claims // nil: the node has not founded its cluster
+	askedBack paxos.NodeSet // see mayBeClaim
+	claim     []byte        // the answer by which another cluster has claimed the node
 
 	joins    bool   // Spec.Join, until an answer shows that this node is a member
 	joinText []byte // what its questions say while it is removed
@@ -88,7 +93,11 @@ func (d *discovery) enter(v *view) {
 func (n *Node) askPeers(v *view) {
 	m, t := n.members, &n.net
 	if n.now >= m.nonceEnds {
-		m.nonce, m.nonceEnds = t.random(), n.now+askInterval
+		m.nonce, m.nonceEnds, m.askedBack = t.random(), n.now+askInterval, 0
+	}
+	if v.claim != nil {
+		m.askAt = n.now + askInterval
+		return
 	}
 	m.searching = v.removed()
 	for _, p := range t.links.peers {
@@ -152,51 +161,98 @@ func (n *Node) ask(l *lane, at dataplane.Peer, to paxos.NodeID, v *view) {
 func (n *Node) answerBootstrap(l *lane, f *dataplane.Frame) {
 	m := n.members
 	v := m.view.Load()
-	h, text, drop := l.readBootstrap(f, n.net.id.group, n.net.guard, m.seedAddrs[:len(v.seeds)])
-	version, isClient := v.status.Roster.Version, v.status.ID == 0
+	h, text, drop := found.Read(f.Data, n.net.id.group, n.net.guard)
+	stranger := n.isStranger(l, f, v)
+	hasNews := h.Roster > v.status.Roster.Version && (v.status.ID == 0 || h.Owner == 0)
 	switch {
 	case drop != paxos.DropNone:
 		n.net.drop(l, f.Peer, drop)
+	case v.claim != nil:
 	case h.Answer:
-		if n.fence != nil {
-			n.fence.Take(h, text)
-		}
-		if h.Nonce == m.nonce && (isClient || h.Owner == 0) {
-			n.takeStatus(l, f, h.Roster, text, v)
-		}
-	case h.Roster > version && (isClient || h.Owner == 0):
+		n.takeAnswer(l, f, h, text, stranger)
+	case hasNews || m.mayBeClaim(h, f.Peer == l.unknown, v):
 		if l.turnTo(f) { // in place of the answer, so that nothing is amplified
 			n.ask(l, f.Peer, h.From, v)
 		}
-	case !isClient:
-		if h.Owner == 0 && h.Roster == version && bytes.HasPrefix(text, []byte(found.JoinPrefix)) {
-			n.toAdmin(adminMessage{text: string(bytes.TrimRight(text, "\x00"))})
-		}
-		reply := h.Reply()
-		if !v.removed() {
-			reply.Roster = version
-		}
-		if l.turnTo(f) {
-			l.sendBootstrap(f.Peer, reply, v.file.Charter, n.net.guard)
-		}
+	case stranger:
+		n.net.drop(l, f.Peer, paxos.DropSource)
+	case v.status.ID != 0:
+		n.answer(l, f, h, text, v)
 	}
 }
 
-// takeStatus handles the answer to a question of this round.
-func (n *Node) takeStatus(l *lane, f *dataplane.Frame, version uint32, text []byte, v *view) {
-	m, own := n.members, v.status.Roster.Version
+// isStranger reports whether a node without keys got a frame from the IP address of neither a peer
+// nor a seed. It never tells a stranger the cluster id, so only a member's answer can have that.
+func (n *Node) isStranger(l *lane, f *dataplane.Frame, v *view) bool {
+	if n.net.guard != nil || f.Peer != l.unknown {
+		return false
+	}
+	from := l.roamer.Source(f).IP
+	return from.IsValid() && !slices.ContainsFunc(n.members.seedAddrs[:len(v.seeds)],
+		func(a dataplane.Addr) bool { return a.IP == from })
+}
+
+// mayBeClaim reports whether a question without news may be from another cluster that has this node
+// as a member (F8). That has a roster of the same version after a disaster recovery. It reports so
+// once a second for each sender, since a node that joins or has left needs its answer.
+func (m *follower) mayBeClaim(h found.Header, unknownSource bool, v *view) bool {
+	if m.claims == nil || !unknownSource || h.Roster != v.status.Roster.Version || h.Roster == 0 ||
+		h.Owner != 0 || h.From >= paxos.MaxNodes || v.status.Roster.Has(h.From) ||
+		m.askedBack.Has(h.From) {
+		return false
+	}
+	m.askedBack |= paxos.SetOf(h.From)
+	return true
+}
+
+// answer answers a question, and passes on a request to join.
+func (n *Node) answer(l *lane, f *dataplane.Frame, h found.Header, text []byte, v *view) {
+	version := v.status.Roster.Version
+	if h.Owner == 0 && h.Roster == version && bytes.HasPrefix(text, []byte(found.JoinPrefix)) {
+		n.toAdmin(adminMessage{text: string(bytes.TrimRight(text, "\x00"))})
+	}
+	reply := h.Reply()
+	reply.Leadership = found.Leaderless
+	if !v.removed() {
+		reply.Roster = version
+	}
+	if p := n.members.proposer; p != nil && p.HasLeader(n.now, n.leaderSilence()) {
+		reply.Leadership = found.Led
+	}
+	if l.turnTo(f) {
+		l.sendBootstrap(f.Peer, reply, v.file.Charter, n.net.guard)
+	}
+}
+
+// takeAnswer handles the answer to a question.
+func (n *Node) takeAnswer(l *lane, f *dataplane.Frame, h found.Header, text []byte, stranger bool) {
+	m := n.members
+	v := m.view.Load()
+	if n.fence != nil && !stranger {
+		n.fence.Take(h, text)
+	}
 	id, c := found.Peek(text)
-	if c != n.net.id.cluster || version == 0 && own != 0 {
+	own := v.status.Roster.Version
+	switch {
+	case h.Nonce != m.nonce || v.status.ID != 0 && h.Owner != 0:
+		return
+	case c != n.net.id.cluster:
+		if m.claims != nil && f.Peer == l.unknown &&
+			!(stranger && bootstrap.IsPublic(l.roamer.Source(f))) && m.claims.Take(n.now, h, text) {
+			m.claim, m.due = append(m.claim[:0], text...), 0
+		}
+		return
+	case h.Roster == 0 && own != 0:
 		return
 	}
-	if version > max(own, m.heardVersion) {
-		m.heard, m.heardVersion, m.due = append(m.heard[:0], text...), version, 0
+	if h.Roster > max(own, m.heardVersion) {
+		m.heard, m.heardVersion, m.due = append(m.heard[:0], text...), h.Roster, 0
 	}
-	if version == own && own != 0 && !v.removed() {
+	if h.Roster == own && own != 0 && !v.removed() {
 		m.joins = false
 	}
 	p := n.net.routes[id].link
-	if p != nil && p.builder.lane == l && l.roamer != nil && !p.pinned &&
+	if p != nil && p.builder.lane == l && l.roamer != nil && !p.pinned && !stranger &&
 		(p.Silent || !p.isReachable()) {
 		n.net.setListed(p, l.roamer.Source(f), n.now)
 	}
@@ -210,20 +266,6 @@ func (n *Node) reportMove(v *view) {
 			n.toAdmin(adminMessage{text: v.moveText})
 		}
 	}
-}
-
-// readBootstrap wraps found.Read. Without keys it drops frames from IP addresses of neither a peer
-// nor a seed, which anybody on the Internet may have sent.
-func (l *lane) readBootstrap(f *dataplane.Frame, group paxos.Group, g *seal.Guard,
-	seeds []dataplane.Addr) (found.Header, []byte, paxos.Drop) {
-	if g == nil && f.Peer == l.unknown {
-		from := l.roamer.Source(f).IP
-		isSeed := slices.ContainsFunc(seeds, func(a dataplane.Addr) bool { return a.IP == from })
-		if from.IsValid() && !isSeed {
-			return found.Header{}, nil, paxos.DropSource
-		}
-	}
-	return found.Read(f.Data, group, g)
 }
 
 // turnTo makes the peer of a received frame lead to its source, and reports whether it does.

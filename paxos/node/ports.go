@@ -24,12 +24,14 @@ type wiring struct {
 	multicast map[int]dataplane.Peer // as in Config
 	mtu       int
 	names     *resolver // nil: the transport has no host names
+	hints     bool      // the addresses are only hints: one that cannot be used is a silent peer
 }
 
 // newWiring opens the ports that reach all other endpoints. On an error it leaves nothing open.
 func newWiring(s *Spec, local cluster.Endpoint) (w *wiring, err error) {
 	opening := &wiring{
 		ways: map[string]Way{}, multicast: map[int]dataplane.Peer{}, mtu: MTU(s.File),
+		hints: s.File.Charter != nil,
 	}
 	w = opening
 	defer func() {

@@ -8,20 +8,22 @@ import (
 // minLeaderSilence is the minimum time without a leader before a node becomes unready.
 const minLeaderSilence = 2e9
 
+func (n *Node) leaderSilence() paxos.Time { return max(minLeaderSilence, 4*n.net.leaderTimeout) }
+
 // Unready says why the roles cannot serve; nil: they can. Call it on the loop.
 //
 // Operators restart the next node once all are ready. So an acceptor is ready only if it can take
 // the place of any other one in a quorum.
 func (n *Node) Unready(now paxos.Time) []string {
-	if m := n.members; m != nil && m.view.Load().removed() { // it explains all else
-		return []string{m.view.Load().removedText()}
+	if why := n.exclusion(); why != nil { // it explains all else
+		return []string{why.Error()}
 	}
 	var t warnings
 	var roles cluster.Roles
 	for _, local := range n.localRoles {
 		roles |= local.kind
 	}
-	silence := max(minLeaderSilence, 4*n.net.leaderTimeout)
+	silence := n.leaderSilence()
 	for _, local := range n.localRoles {
 		id := local.node
 		switch r := local.role.(type) {
@@ -34,6 +36,8 @@ func (n *Node) Unready(now paxos.Time) []string {
 		case *proposerRole:
 			if !r.HasLeader(now, silence) {
 				t.add("proposer %d knows no leader: most acceptors must run and vote", id)
+			} else if r.Stopped() {
+				t.add("proposer %d takes no values: most acceptors have lost their votes", id)
 			}
 		case *learnerRole:
 			t = append(t, learnerUnready(id, r, now)...)

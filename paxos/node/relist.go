@@ -15,7 +15,7 @@ import (
 // may be. A node id keeps its stream and its link for the life of the process, so that no frame
 // number, and so no nonce, is used twice.
 
-// relist gives the transport the routes of a view. A node that was removed has none.
+// relist gives the transport the routes of a view. A node that serves nothing has none.
 func (t *transport) relist(c *Config, v *view) {
 	for _, b := range t.openFrames {
 		if b.open {
@@ -31,7 +31,7 @@ func (t *transport) relist(c *Config, v *view) {
 		}
 	}
 	all := wire.SetOfAll(v.members.Acceptors)
-	if v.removed() {
+	if v.exclusion != nil {
 		all = t.here
 	}
 	for _, p := range slices.Clone(t.links.peers) {

@@ -100,6 +100,13 @@ func (w *wiring) openUDP(s *Spec, local cluster.Endpoint,
 	if err != nil {
 		return nil, err
 	}
+	for i, e := range far {
+		if e.IP.IsValid() && port.PeerAddr(dataplane.Peer(i)) == (dataplane.Addr{}) {
+			s.warn("node %d is at %v, which a socket on %v cannot reach, so it counts as silent: "+
+				"remove it, or start all members with --bind ::", e.Nodes[0].ID, e.IP,
+				port.LocalAddr().Addr())
+		}
+	}
 	if local.Bind == "" && local.IP.IsValid() && port.LocalAddr().Addr() != local.IP {
 		s.warn("this machine does not have the address %v of node %d, so it listens on %v: if that "+
 			"is a published address, say so with --bind; else check --id", local.IP,
@@ -142,9 +149,12 @@ func (w *wiring) configUDP(s *Spec, listen netip.AddrPort, far []cluster.Endpoin
 			at = netip.AddrPortFrom(reachable(found[i], listen.Addr()), e.Port)
 			w.names.hosts = append(w.names.hosts,
 				&namedHost{peer: dataplane.Peer(i), name: e.Address, port: e.Port, addr: at.Addr()})
-			if slices.Contains(c.Peers, at) { // a stale record: a later lookup decides
-				at = netip.AddrPort{}
+			isListed := func(o cluster.Endpoint) bool { return netip.AddrPortFrom(o.IP, o.Port) == at }
+			if slices.Contains(c.Peers, at) || slices.ContainsFunc(far, isListed) {
+				at = netip.AddrPort{} // a stale record: a later lookup decides
 			}
+		} else if w.hints && !reachable([]netip.Addr{e.IP}, listen.Addr()).IsValid() {
+			at = netip.AddrPort{}
 		}
 		c.Peers = append(c.Peers, at)
 	}

@@ -31,6 +31,9 @@ type view struct {
 
 	joinText []byte // the requests of this replica for its place and its address on the roster
 	moveText string
+
+	exclusion error  // why the node serves nothing; nil: it serves
+	claim     []byte // the answer by which another cluster has claimed it (claims.go); nil: none
 }
 
 func newView(s found.Status, f *cluster.File, seeds []seed) *view {
@@ -38,6 +41,11 @@ func newView(s found.Status, f *cluster.File, seeds []seed) *view {
 	v.seeds = withSeeds(seeds, s.Servers, false, config.PortOffset(f, s.Charter))
 	v.joinText = found.JoinText(found.JoinVoter, s.ID, v.address())
 	v.moveText = fmt.Sprintf("%s %d=%s", moveWord, s.ID, v.address())
+	if v.removed() {
+		v.exclusion = fmt.Errorf("node %d was removed from the cluster, and serves nothing: stop it "+
+			"for good, or add it again with `wirepaxos admin members add SOCKET %[1]d=%s`", s.ID,
+			v.address())
+	}
 	return v
 }
 
@@ -47,16 +55,25 @@ func (v *view) removed() bool { return v.status.ID != 0 && !v.status.Lists(v.sta
 // address returns the address of this node.
 func (v *view) address() string { return v.status.Node(v.status.ID).Address }
 
-func (v *view) removedText() string {
-	return fmt.Sprintf("node %d was removed from the cluster, and serves nothing: stop it for "+
-		"good, or add it again with `wirepaxos admin members add SOCKET %[1]d=%s`", v.status.ID,
-		v.address())
+// exclusion returns why the node serves nothing, or nil. Any goroutine may call it.
+func (n *Node) exclusion() error {
+	if n.members == nil {
+		return nil
+	}
+	return n.members.view.Load().exclusion
+}
+
+// excludable is a Reader whose application refuses its clients while the node serves nothing.
+type excludable interface {
+	// Exclude gets the reason, or nil when the node is a member again. It must not block.
+	Exclude(why error)
 }
 
 // follower is the state of a node that follows the roster. Only view is for other goroutines.
 type follower struct {
 	view    atomic.Pointer[view]
 	config  Config
+	state   *cluster.State
 	due     paxos.Time    // of the next tickRoster
 	changed chan struct{} // signalled after each new view
 	discovery
@@ -65,8 +82,9 @@ type follower struct {
 	learner  *learnerRole
 	proposer *proposerRole
 
-	// prepare makes next from delivered, or else from reported.
+	// prepare makes next from claimed, delivered or reported: the first that is set.
 	prepare   *wal.Work
+	claimed   []byte
 	delivered paxos.Roster
 	reported  []byte
 	next      *view
@@ -87,7 +105,7 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 	if err != nil {
 		return fmt.Errorf("the bootstrap state of %s: %w", c.File.Name, err)
 	}
-	m := &follower{config: *c, changed: make(chan struct{}, 1)}
+	m := &follower{config: *c, state: state, changed: make(chan struct{}, 1)}
 	m.config.Memory = nil // mapping memory takes a lock, which the loop must not wait for
 	m.joins, m.heard = c.join, make([]byte, 0, found.MaxStatus)
 	for _, r := range n.localRoles {
@@ -108,20 +126,25 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 	given := *c.File
 	given.Nodes, given.UDPPort = c.File.Seeds, c.File.UDPPort-offset
 	v := newView(s, c.File, withSeeds(nil, config.Servers(&given), true, offset))
+	if mayBeClaimed(s, c.File) {
+		m.claims = found.NewClaims(s)
+		if v, err = v.withKeptClaim(state); err != nil {
+			return fmt.Errorf("node %d: %w", s.ID, err)
+		}
+	}
 	m.view.Store(v)
 	name := fmt.Sprint("node ", c.Nodes[0])
 	m.prepare = wal.NewWork(name, "cannot follow a change of the members", m.makeNext)
 	if s.ID != 0 {
 		m.saved = v
-		m.save = wal.NewWork(name, "cannot record the members", func() error {
-			return m.write(state)
-		})
+		m.save = wal.NewWork(name, "cannot record the members", m.write)
 	}
 	n.members = m
 	m.enter(v)
-	if v.removed() {
+	if v.exclusion != nil {
 		n.net.relist(c, v)
-		c.warnf("%s", v.removedText())
+		n.exclude(v)
+		c.warnf("%v", v.exclusion)
 	}
 	return nil
 }
@@ -130,6 +153,11 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 func (m *follower) makeNext() error {
 	v, r := m.view.Load(), m.delivered
 	m.next = nil
+	if m.claimed != nil {
+		m.next = v.claimedBy(m.claimed, m.state)
+		m.config.warnf("%v", m.next.exclusion)
+		return nil
+	}
 	if r.Version == 0 {
 		s, err := found.Parse(m.reported)
 		if err != nil {
@@ -147,14 +175,17 @@ func (m *follower) makeNext() error {
 	}
 	m.next = newView(s, f, v.seeds)
 	if m.next.removed() && !v.removed() {
-		m.config.warnf("%s", m.next.removedText())
+		m.config.warnf("%v", m.next.exclusion)
 	}
 	return nil
 }
 
 // write records the view in saving, off the loop.
-func (m *follower) write(state *cluster.State) error {
-	v := m.saving
+func (m *follower) write() error {
+	v, state := m.saving, m.state
+	if v.claim != nil {
+		return keepClaim(state, v.claim)
+	}
 	err := state.KeepPin(v.file)
 	if err != nil || config.PortOffset(v.file, v.status.Charter) != 0 {
 		return err
@@ -169,9 +200,12 @@ func (n *Node) tickRoster() {
 		n.enterView(m.next)
 	}
 	v := m.view.Load()
-	if m.prepare.Idle(n.now) {
+	if m.prepare.Idle(n.now) && v.claim == nil {
 		m.delivered = paxos.Roster{}
-		if m.learner != nil && m.learner.Roster().Version > v.status.Roster.Version {
+		if m.claim != nil {
+			m.claimed = slices.Clone(m.claim)
+			m.prepare.Begin(n.startWrite)
+		} else if m.learner != nil && m.learner.Roster().Version > v.status.Roster.Version {
 			m.delivered = m.learner.Roster()
 			m.prepare.Begin(n.startWrite)
 		} else if m.heardVersion > v.status.Roster.Version {
@@ -179,7 +213,7 @@ func (n *Node) tickRoster() {
 			m.prepare.Begin(n.startWrite)
 		}
 	}
-	if m.save != nil && m.saved != v && n.recordWork == nil {
+	if m.save != nil && m.saved != v && (n.recordWork == nil || v.claim != nil) {
 		if !m.save.Running() {
 			m.saving = v
 		}
@@ -250,8 +284,26 @@ func (n *Node) enterView(v *view) {
 			r.SetMembers(all, all, n.net.thrifty.ClientReplicas)
 		}
 	}
+	n.exclude(v)
 	n.wakeRoles()
 	wait.Wake(m.changed)
+}
+
+// exclude tells the application whether the node serves. A node that another cluster has claimed
+// also stops voting: it may be a quorum by itself, and have remote clients.
+func (n *Node) exclude(v *view) {
+	for _, s := range n.localRoles {
+		switch r := s.role.(type) {
+		case *acceptorRole:
+			if v.claim != nil {
+				n.fenced, n.claimed = s, true
+			}
+		case *learnerRole:
+			if application, ok := r.reader.(excludable); ok {
+				application.Exclude(v.exclusion)
+			}
+		}
+	}
 }
 
 // currentFile returns the cluster as the node knows it now. Any goroutine may call it.

@@ -98,11 +98,7 @@ func TestEverybodyLearnsOfNewMembers(t *testing.T) {
 	all[0].stop()
 	all[1].stop()
 	s.submits(c)
-	list := []int{1, 2, 3}
-	if s.key == "" { // it ignores addresses that it does not know
-		list = []int{3, 4}
-	}
-	three := s.start(s.spec(3, list...), true)
+	three := s.start(s.spec(3, 1, 2, 3), true)
 	s.serves(three)
 	s.awaitVoters(three, "3, 4, 5", 3, 4, 5)
 	s.recoverMembers(four, five, three)
@@ -204,11 +200,7 @@ func TestAdminAtAFollower(t *testing.T) {
 		{"0", "02:00:00:00:00:01", "not an address of this cluster's kind"},
 		{"0", "a,b", "nor one address"}, {"0", "2=kv9", "node 2 is " + s.peer(2)},
 		{"0", "kv9", "7 members, which is the limit"}} {
-		s.until("the leader says "+c[2], func() bool {
-			answer, err := follower().process.AnswerMembers(c[:2])
-			return err != nil && strings.Contains(err.Error(), c[2]) ||
-				err == nil && strings.Contains(answer.(*control.MembersAnswer).Refused, c[2])
-		})
+		s.refuses(follower(), c[0], c[1], c[2])
 	}
 }
 

@@ -84,8 +84,8 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		p.readRole(s, r, now)
 	}
 	s.Unready = p.node.Unready(now)
-	if m := p.node.members; m != nil && m.view.Load().removed() { // it explains all else
-		s.Trouble = []string{s.Unready[0]}
+	if why := p.node.exclusion(); why != nil { // it explains all else
+		s.Trouble = []string{why.Error()}
 	}
 }
 

@@ -84,10 +84,10 @@ func (s *digests) Latest() verify.Check {
 // Refuse implements verify.Machine.
 func (s *digests) Refuse(why *paxos.Event) {
 	if why == nil {
-		s.queue.refuse(nil, false)
+		s.queue.refuse(byState, nil, false)
 		return
 	}
-	s.queue.refuse(eventError{"this replica ", *why}, why.Kind == paxos.EventDiverged)
+	s.queue.refuse(byState, eventError{"this replica ", *why}, why.Kind == paxos.EventDiverged)
 }
 
 // eventError is an event as an error. Its text is made off the loop, which must not take locks.

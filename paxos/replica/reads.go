@@ -28,6 +28,9 @@ type reads struct {
 // Verified implements verify.Application.
 func (w *reads) Verified() verify.Machine { return w.verified }
 
+// Exclude is called by the node when it is removed from the cluster, or added again.
+func (w *reads) Exclude(why error) { w.queue.refuse(byExclusion, why, true) }
+
 // Read implements node.Reader.
 func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due paxos.Time) {
 	if now >= w.measureAt {
@@ -43,7 +46,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		if l.Forked() {
 			why = eventError{event: l.Fork()}
 		}
-		w.queue.refuse(why, true)
+		w.queue.refuse(byState, why, true)
 	}
 	// A frozen learner has not installed its part of the snapshot yet.
 	if w.queue.jumped.Load() && !l.Frozen() && !w.ended {

@@ -20,9 +20,9 @@ none is in the list. Storage is "wal" unless --storage says otherwise.
 
 The cluster bootstraps once all peers have started. From then on it keeps its
 members itself ("wirepaxos admin members"), and the list only says where to look
-for them. A member that starts with an empty state directory rejoins. If all
-directories are empty at once, a new and empty cluster begins: --no-found
-forbids that.`
+for them. A member that starts with an empty state directory rejoins. If the
+directories of all listed peers are empty at once, and they hear no other
+member, a new and empty cluster begins: --no-found forbids that.`
 
 // Flags name a cluster.
 type Flags struct {

@@ -47,6 +47,8 @@ type Run struct {
 
 	askedNonce uint64
 	askAt      paxos.Time
+	began      paxos.Time // the first Step
+	listenFor  paxos.Time // from then on
 	refused    paxos.Drop // the first reason for which a frame was dropped
 }
 
@@ -57,7 +59,8 @@ func New(c Config) (*Run, error) {
 		return nil, err
 	}
 	r := &Run{config: c}
-	fc := found.Config{List: list, Plain: list.Settings, Join: c.Join, Draw: c.Draw}
+	fc := found.Config{List: list, Plain: list.Settings, Join: c.Join, Draw: c.Draw,
+		Listens: true}
 	fc.List.Settings = config.Defaults(c.File)
 	if c.Pin == nil {
 		r.owner = paxos.NodeID(c.Node)
@@ -104,10 +107,26 @@ func (r *Run) Result() (*cluster.File, uint16, error) {
 	if ignored != "" {
 		c.Warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(asked))
 	}
+	if !c.NoFound && r.listsMinority() {
+		c.Warn("--peers names only a minority of the members. If those lose their state " +
+			"directories and hear no other member at their start, they begin a new, empty " +
+			"cluster: add --no-found")
+	}
 	f.Charter = status.Encode()
 	err = c.Pin.Update("toml", f.Encode())
 	if err != nil {
 		c.Warn("founded.toml cannot be updated, and is out of date: %v", err)
 	}
 	return f, status.ID, nil
+}
+
+// listsMinority reports whether the members in the node's list are a minority of the roster.
+func (r *Run) listsMinority() bool {
+	roster, listed := r.Status().Roster, 0
+	for _, n := range r.List.Servers {
+		if roster.At(n.Address).Node != 0 {
+			listed++
+		}
+	}
+	return listed > 0 && 2*listed < len(roster.Replicas)
 }

@@ -2,22 +2,35 @@ package bootstrap
 
 import (
 	"cmp"
+	"net/netip"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/seal"
 )
 
 // AskInterval is the time between two rounds of questions, in nanoseconds. Step is due that often.
 const AskInterval = 50e6
 
+// How long a node listens before it founds (F7), in nanoseconds. A cluster asks its members each
+// second, and four times as often once it misses one. Its other frames come still more often.
+const (
+	listenAlone    = 1500e6 // it is the only founder
+	listenTogether = 500e6  // all founders must hear nothing
+	listenLong     = 3e9    // it has heard frames of some cluster
+)
+
 // Connect gives the run its port. peers has the port's peer for each server of the list, and NoPeer
 // for this node. guard is nil on a node without keys.
 func (r *Run) Connect(port dataplane.Port, peers []dataplane.Peer, guard *seal.Guard) {
 	r.port, r.peers, r.guard, r.Roams = port, peers, guard, guard != nil
 	r.roamer, _ = port.(dataplane.Roamer)
-	r.unknown = dataplane.NoPeer
+	r.unknown, r.listenFor = dataplane.NoPeer, listenTogether
+	if len(peers) == 1 {
+		r.listenFor = listenAlone
+	}
 	if r.roamer != nil {
 		r.unknown = r.roamer.AcceptUnknown()
 	}
@@ -26,6 +39,7 @@ func (r *Run) Connect(port dataplane.Port, peers []dataplane.Peer, guard *seal.G
 // Step sends the questions that are due, and handles a burst of frames. It reports whether the
 // caller may sleep on the port.
 func (r *Run) Step(now paxos.Time) (idle bool, err error) {
+	r.began = cmp.Or(r.began, now)
 	if r.Nonce() != r.askedNonce || now >= r.askAt {
 		r.askedNonce, r.askAt = r.Nonce(), now+AskInterval
 		r.askList()
@@ -35,44 +49,86 @@ func (r *Run) Step(now paxos.Time) (idle bool, err error) {
 	defer r.port.Free(frames)
 	for i := 0; i < len(frames) && err == nil; i++ {
 		if found.Is(frames[i].Data) {
-			err = r.handle(&frames[i])
+			err = r.handle(now, &frames[i])
+		} else if _, ok := wire.ParseAny(frames[i].Data); ok {
+			r.listenFor = max(r.listenFor, listenLong)
 		}
 	}
+	if err == nil && len(frames) == 0 { // a claim may wait in the port after a stall
+		err = r.SetListening(now-r.began < r.listenFor)
+	}
 	return len(frames) == 0 && r.port.Arm(), err
+}
+
+// SetListening is for Step, and for the only founder of a cluster that has no network.
+func (r *Run) SetListening(listens bool) error {
+	if listens == r.Listens {
+		return nil
+	}
+	r.Listen(listens)
+	return r.config.Pin.Save(r.Kept())
 }
 
 func (r *Run) askList() {
 	for i, peer := range r.peers {
 		if peer != dataplane.NoPeer {
 			text, version := r.Request(i)
-			r.send(peer, found.Header{Nonce: r.Nonce(), Index: uint8(i), Owner: r.owner,
-				Group: paxos.Group(r.config.File.Group), Roster: version,
-				From: paxos.NodeID(r.config.Node), To: paxos.NodeID(r.List.Servers[i].ID)}, text)
+			h := r.question(uint8(i), paxos.NodeID(r.List.Servers[i].ID))
+			h.Roster = version
+			r.send(peer, h, text)
 		}
 	}
 }
 
+func (r *Run) question(index uint8, to paxos.NodeID) found.Header {
+	return found.Header{Nonce: r.Nonce(), Index: index, Owner: r.owner,
+		Group: paxos.Group(r.config.File.Group), From: paxos.NodeID(r.config.Node), To: to}
+}
+
 // handle answers a question, or takes an answer.
-func (r *Run) handle(f *dataplane.Frame) error {
+func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	h, text, drop := found.Read(f.Data, paxos.Group(r.config.File.Group), r.guard)
-	if r.guard == nil && f.Peer == r.unknown && r.roamer.Source(f).IP.IsValid() {
-		drop = paxos.DropSource
+	var from dataplane.Addr // of an unlisted node
+	if f.Peer == r.unknown {
+		from = r.roamer.Source(f)
 	}
+	stranger := r.guard == nil && from.IP.IsValid()
+	mayClaim := f.Peer == r.unknown && r.config.Pin != nil && h.Owner == 0 &&
+		(h.Roster != 0 && !h.Answer || h.Answer && h.Index == found.Unlisted)
 	switch {
+	case stranger && (!mayClaim || IsPublic(from)):
+		if mayClaim && drop == paxos.DropNone { // it is not believed, but may be right
+			r.listenFor = now - r.began + listenLong
+		}
+		r.refused = cmp.Or(r.refused, paxos.DropSource)
 	case drop != paxos.DropNone:
 		r.refused = cmp.Or(r.refused, drop)
-	case !h.Answer && r.config.Pin != nil && r.turnTo(f):
+	case !h.Answer && (r.config.Pin == nil || !r.turnTo(f)):
+	case !h.Answer && mayClaim: // in place of the answer, so that nothing is amplified
+		r.send(f.Peer, r.question(found.Unlisted, h.From), nil)
+	case !h.Answer:
 		r.send(f.Peer, h.Reply(), r.Status().Encode())
-	case h.Answer && h.Owner == r.owner: // a replica ignores replies under a client's key
+	case h.Owner == r.owner: // a replica ignores replies under a client's key
 		answer, err := found.Parse(text)
 		if err != nil {
 			r.refused = cmp.Or(r.refused, paxos.DropMessage)
 			return nil
 		}
+		answer.Leadership = h.Leadership
 		r.Take(int(h.Index), h.Nonce, answer)
 		return r.config.Pin.Save(r.Kept())
 	}
 	return nil
+}
+
+// sharedSpace is the addresses of RFC 6598, which clouds and overlay networks use as private ones.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// IsPublic reports whether any host on the Internet may have an address. Without a key no node
+// believes what an unlisted one says there of another cluster.
+func IsPublic(a dataplane.Addr) bool {
+	ip := a.IP.Addr()
+	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip)
 }
 
 // turnTo makes the peer of a received frame lead to its source, and reports whether it does.

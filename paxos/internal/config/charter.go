@@ -129,44 +129,90 @@ func PortOffset(f *cluster.File, c found.Charter) uint16 {
 //
 // Without a roster the file says which servers are replicas. A founder that it does not list stays
 // an acceptor, since the first membership names it. A client adopts all servers, if they fit.
+//
+// Nothing on a roster may keep a node from starting. So a replica whose address the file cannot
+// have is left out, and is as good as silent.
 func relist(f *cluster.File, list found.Charter, s found.Status, portOffset uint16) error {
 	given := *f
 	f.Nodes, f.Retired = nil, nil
-	others := 0
-	for _, server := range s.Servers {
-		own, member := server.ID == s.ID, s.Lists(server.ID)
-		if member && !own && s.Roster.Version != 0 {
-			others++ // a removed node keeps a place for itself
-			member = s.ID == 0 || others < paxos.MaxAcceptors
-		}
-		if !member && !own {
-			if server.Identity != 0 {
-				f.Retired = append(f.Retired,
-					cluster.Node{ID: server.ID, Roles: cluster.Acceptor, Identity: server.Identity})
-			}
-			continue
-		}
+	for _, server := range byAge(s) {
+		own, hasRoster := server.ID == s.ID, s.Roster.Version != 0
 		n, err := given.Node(list.At(server.Address).ID)
 		if err != nil || n.Roles == cluster.Acceptor {
 			n, err = ParseAddress(server.Address, portOffset)
-			if err != nil {
-				return fmt.Errorf("node %d of the cluster: %w", server.ID, err)
-			}
-			if s.Roster.Version == 0 && (s.ID != 0 || len(s.Servers) > paxos.MaxAcceptors) {
+			if !hasRoster && (s.ID != 0 || len(s.Servers) > paxos.MaxAcceptors) {
 				n.Roles = cluster.Acceptor
 			}
 		}
 		n.ID, n.Identity, n.Spare = server.ID, server.Identity, server.Identity == 0
-		if !n.Spare || n.Roles != cluster.Acceptor {
+		switch {
+		case !own && hasRoster && (!s.Lists(n.ID) || err != nil || !fits(f, n)):
+			if !n.Spare {
+				f.Retired = append(f.Retired,
+					cluster.Node{ID: n.ID, Roles: cluster.Acceptor, Identity: n.Identity})
+			}
+		case err != nil:
+			return fmt.Errorf("node %d of the cluster: %w", n.ID, err)
+		case !n.Spare || n.Roles != cluster.Acceptor:
 			f.Nodes = append(f.Nodes, n)
 		}
 	}
+	byID := func(a, b cluster.Node) int { return cmp.Compare(a.ID, b.ID) }
+	slices.SortFunc(f.Nodes, byID)
+	slices.SortFunc(f.Retired, byID)
 	for _, n := range given.Nodes {
 		if n.Roles == cluster.Client {
 			f.Nodes = append(f.Nodes, n)
 		}
 	}
 	return nil
+}
+
+// byAge returns the servers of s: the node itself, and then the others as they were added.
+func byAge(s found.Status) []found.Server {
+	age := func(n found.Server) int {
+		if n.ID == s.ID {
+			return -1
+		}
+		return int(s.Roster.Of(paxos.NodeID(n.ID)).Since)
+	}
+	return slices.SortedStableFunc(slices.Values(s.Servers),
+		func(a, b found.Server) int { return cmp.Compare(age(a), age(b)) })
+}
+
+// fits reports whether f, which has only replicas so far, can have n at an endpoint of its own. A
+// node that was removed keeps a place for itself, so the last of seven others does not fit.
+func fits(f *cluster.File, n cluster.Node) bool {
+	isValid := func(nodes []cluster.Node) bool {
+		trial := *f
+		trial.Nodes, trial.Retired = slices.Clone(nodes), nil
+		for i := range nodes {
+			trial.Nodes[i].Spare = false // a file needs a voter, and all founders may have left
+		}
+		return trial.Validate() == nil && len(trial.Endpoints()) == len(nodes)
+	}
+	return isValid(append(slices.Clip(f.Nodes), n)) || !isValid(f.Nodes) // n is not the cause
+}
+
+// CheckNew returns an error if the nodes of a cluster could not have a new replica at an address.
+// f is the file of one group, and has the members of c.
+func CheckNew(f *cluster.File, c found.Charter, address string) error {
+	all := *f
+	all.UDPPort -= PortOffset(f, c)
+	all.Nodes, all.Retired = nil, nil
+	err := readSettings(&all, c.Settings) // it has all groups again
+	for i, server := range append(c.Current().Servers, found.Server{Address: address}) {
+		n, wrong := ParseAddress(server.Address, 0)
+		n.ID = uint16(i + 1)
+		switch isNew := server.ID == 0; {
+		case wrong == nil && fits(&all, n):
+			all.Nodes = append(all.Nodes, n)
+		case isNew && i < paxos.MaxAcceptors:
+			return fmt.Errorf("%s would share a port or a queue with a member, in one of the "+
+				"cluster's groups: give the new member an address of its own", address)
+		}
+	}
+	return err
 }
 
 // ParseAddress returns a replica at an address of a list of peers.

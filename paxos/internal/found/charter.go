@@ -38,6 +38,8 @@ type Status struct {
 	ID       uint16
 	Identity uint64 // that this state directory generated
 	Charter
+
+	Leadership Leadership // from the header of an answer; Encode leaves it out
 }
 
 // Encode and Parse run on a loop that must not wait for a lock (dataplane.Task). So they do without

@@ -1,12 +1,13 @@
 // Package found implements cluster bootstrap: the listed servers agree on an initial configuration
 // (Charter), and empty nodes and clients discover it. PROTOCOL.md, "Founding", has the rules F1 to
-// F6 and their proof.
+// F8 and their proof.
 //
 // The package is pure. Its caller makes a Founder, and repeats these steps until it has Begun:
 //
 //  1. It writes Kept to disk, if that has changed.
 //  2. It asks the other servers of the list with Nonce, and answers their requests with Status.
-//  3. It gives each answer to Take.
+//  3. It asks back any other node that has a roster, under the index Unlisted.
+//  4. It gives each answer to Take, and calls Listen(false) when it has heard no cluster for a while.
 package found
 
 import (
@@ -35,6 +36,8 @@ type Config struct {
 	Lost    bool    // it has lost its pin, which is why NoFound is set
 	Roams   bool    // peers accept this node at an address that they do not list
 	Join    bool    // it asks a running cluster to add it, and replaces no listed node
+	// Listens says that the node founds nothing yet: a running cluster may be about to claim it.
+	Listens bool
 	// Plain are the settings of List without the defaults of this release. The node founds with
 	// these if another founder has them.
 	Plain []string
@@ -44,10 +47,18 @@ type Config struct {
 // Founder is the state of a node that bootstraps or joins. It is not safe for concurrent use.
 type Founder struct {
 	Config
-	status  Status
-	nonce   uint64
-	answers []*Status // to nonce, by index in the list; nil: none has come
+	status Status
+	nonce  uint64
+	// answers are those to nonce, by index in the list; nil: none has come. Behind them are those
+	// of unlisted nodes that claim this one.
+	answers []*Status
 }
+
+// Unlisted is the index of a question to a node that is not in the list.
+const Unlisted = 255
+
+// maxAnswers bounds the answers that a Founder keeps.
+const maxAnswers = 64
 
 // New returns a node that resumes from its stored status; nil: its directory is empty.
 func New(c Config, kept *Status) (*Founder, error) {
@@ -95,9 +106,12 @@ func (f *Founder) newRound() {
 	f.nonce, f.answers = f.Draw(), make([]*Status, len(f.List.Servers))
 }
 
-// Take handles the answer to a request that went to server i of the list.
+// Take handles the answer to a request that went to server i of the list, or to an Unlisted one.
 func (f *Founder) Take(i int, nonce uint64, answer Status) {
-	if nonce != f.nonce || i < 0 || i >= len(f.answers) {
+	if nonce == f.nonce && i == Unlisted {
+		f.takeUnlisted(&answer)
+	}
+	if nonce != f.nonce || i < 0 || i >= len(f.List.Servers) {
 		return
 	}
 	f.answers[i] = &answer
@@ -109,6 +123,30 @@ func (f *Founder) Take(i int, nonce uint64, answer Status) {
 	f.step()
 }
 
+// takeUnlisted keeps the answer of an unlisted node if it claims this one (F7).
+func (f *Founder) takeUnlisted(a *Status) {
+	listed := len(f.List.Servers)
+	rest := slices.DeleteFunc(f.answers[listed:],
+		func(b *Status) bool { return b.ID == a.ID && b.Cluster == a.Cluster })
+	f.answers = f.answers[:listed+len(rest)]
+	if a.claims(f.Address) && len(f.answers) < maxAnswers {
+		f.answers = append(f.answers, a)
+		f.step()
+	}
+}
+
+// claimed reports whether an unlisted node has claimed this one. A listed one needs no such rule:
+// its pin keeps this node from proposing (F3).
+func (f *Founder) claimed() bool { return len(f.answers) > len(f.List.Servers) }
+
+// Listen sets Listens.
+func (f *Founder) Listen(listens bool) {
+	if f.Listens != listens {
+		f.Listens = listens
+		f.step()
+	}
+}
+
 // TakeFromNeighbour handles the status of a server on a client's own NIC. The client believes that
 // server alone, because the other servers' answers arrive on its queue (F5).
 func (f *Founder) TakeFromNeighbour(s Status) {
@@ -118,7 +156,11 @@ func (f *Founder) TakeFromNeighbour(s Status) {
 }
 
 func (f *Founder) step() {
-	if f.status.Phase < Pinned && !f.adopt() && f.Address != "" && !f.NoFound {
+	switch {
+	case f.status.Phase >= Pinned || f.adopt() || f.Address == "" || f.NoFound:
+	case f.Listens || f.claimed():
+		f.status.Phase, f.status.Charter = Listed, f.List
+	default:
 		f.propose()
 	}
 	if f.status.Phase == Pinned && f.mayBegin() {
@@ -130,7 +172,8 @@ func (f *Founder) step() {
 // addresses in its own way.
 func (f *Founder) heard(i int) *Status {
 	a := f.answers[i]
-	if a == nil || f.Address != "" && a.Node(a.ID).Address != f.List.Servers[i].Address {
+	if a == nil || f.Address != "" && i < len(f.List.Servers) &&
+		a.Node(a.ID).Address != f.List.Servers[i].Address {
 		return nil
 	}
 	return a
@@ -187,7 +230,8 @@ func (f *Founder) propose() {
 func (f *Founder) adopt() bool {
 	for i := range f.answers {
 		a := f.heard(i)
-		if a != nil && a.Phase >= Pinned && a.Lists(a.ID) && f.believes(a) {
+		if a != nil && a.Phase >= Pinned && a.Lists(a.ID) && (a.Phase == Begun || !f.claimed()) &&
+			f.believes(a) {
 			f.pin(a.Charter)
 			return true
 		}
@@ -202,12 +246,17 @@ func (f *Founder) believes(a *Status) bool {
 		return b.Phase >= Pinned && b.Cluster == a.Cluster && f.placeIn(b.Charter).ID == me.ID &&
 			(f.Address != "" || b.Phase == Begun)
 	}
-	majority := 2*f.count(same) > min(len(a.founders()), len(f.List.Servers))
-	if f.Address == "" {
-		return majority
+	switch {
+	case f.Address != "" && me.ID == 0:
+		return false
+	case f.Address != "" && me.Identity == f.status.Identity:
+		return true
+	case a.Roster.Version != 0 && a.Leadership != Untold: // the roster takes the list's place
+		return a.Leadership == Led || 2*f.count(same) > len(a.Roster.Replicas)
 	}
-	return me.ID != 0 && (me.Identity == f.status.Identity || majority ||
-		f.all(func(b *Status) bool { return b.Phase < Pinned || same(b) }))
+	majority := 2*f.count(same) > min(len(a.founders()), len(f.List.Servers))
+	return majority ||
+		f.Address != "" && f.all(func(b *Status) bool { return b.Phase < Pinned || same(b) })
 }
 
 // placeIn returns the server in c that this node is or replaces, or the zero Server.
@@ -287,6 +336,11 @@ func (f *Founder) Waits() string {
 	case f.status.Phase == Pinned:
 		goal = fmt.Sprintf("waiting until all founders have pinned cluster 0x%016x",
 			f.status.Cluster)
+	case f.claimed():
+		a := f.answers[len(f.answers)-1]
+		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, which has no leader: node %d (%s) "+
+			"has this node as a member. Start the other members. Only if that cluster is over for "+
+			"good, stop its nodes and restart this one", a.Cluster, a.ID, a.Node(a.ID).Address)
 	case f.Lost:
 		goal = "waiting to rejoin the cluster, since both copies of the state record are lost"
 	case f.NoFound:
@@ -319,6 +373,10 @@ func (f *Founder) standing(i int) string {
 			"` there"
 	case f.Address != "" && f.placeIn(a.Charter).ID == 0:
 		return "does not list this node: restart it with this list"
+	case !a.Lists(a.ID):
+		return "was removed from its cluster"
+	case a.Leadership == Leaderless:
+		return fmt.Sprintf("runs cluster 0x%016x, and hears no leader", a.Cluster)
 	default:
 		return fmt.Sprintf("has pinned cluster 0x%016x", a.Cluster)
 	}

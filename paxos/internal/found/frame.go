@@ -19,10 +19,10 @@ const (
 
 // Offsets in the header, which has the layout of any frame. WIRE.md, "Founding frames".
 const (
-	offKind, offCheck, offCovered = 3, 4, 20
-	offNonce, offAnswer, offIndex = 32, 40, 48
-	offOwner, offGroup, offSender = 52, 56, 58
-	offRoster, offLength          = 44, 62
+	offKind, offCheck, offCovered       = 3, 4, 20
+	offNonce, offAnswer, offIndex       = 32, 40, 48
+	offOwner, offGroup, offSender       = 52, 56, 58
+	offLeadership, offRoster, offLength = 41, 44, 62
 )
 
 var le = binary.LittleEndian
@@ -35,7 +35,9 @@ type Header struct {
 	Owner    paxos.NodeID // the requesting client, whose key signs both frames; 0: a server
 	Group    paxos.Group
 	Roster   uint32       // version of the sender's roster; 0: none, or the sender is not on it
-	From, To paxos.NodeID // by the requester's list, only for switches that steer by them
+	From, To paxos.NodeID // by the requester's list; switches steer by them
+
+	Leadership Leadership // in an answer
 }
 
 // Reply returns the header of the answer to a request.
@@ -61,6 +63,7 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	buf[offKind], buf[offOwner] = FrameKind, uint8(h.Owner)
 	le.PutUint32(buf[offRoster:], h.Roster)
 	if n := copy(buf[paxos.FrameHeaderSize:], status); h.Answer {
+		buf[offLeadership] = uint8(h.Leadership)
 		buf[offAnswer], buf = 1, buf[:paxos.FrameHeaderSize+n]
 	}
 	le.PutUint16(buf[offLength:], uint16(len(buf)-paxos.FrameHeaderSize))
@@ -75,7 +78,8 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 	h := Header{Answer: frame[offAnswer] != 0, Nonce: le.Uint64(frame[offNonce:]),
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
-		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:])}
+		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:]),
+		Leadership: Leadership(frame[offLeadership])}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

@@ -1,0 +1,156 @@
+package bootstrap
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/seal"
+)
+
+// port has one unlisted host at its other end.
+type port struct {
+	dataplane.Port
+	host    dataplane.Addr
+	in, out [][]byte
+}
+
+const unknown = 9
+
+func (p *port) MTU() int                                        { return found.FrameSize }
+func (p *port) Flush()                                          {}
+func (p *port) Free([]dataplane.Frame)                          {}
+func (p *port) Arm() bool                                       { return true }
+func (p *port) AcceptUnknown() dataplane.Peer                   { return unknown }
+func (p *port) Source(*dataplane.Frame) dataplane.Addr          { return p.host }
+func (p *port) PeerAddr(dataplane.Peer) dataplane.Addr          { return p.host }
+func (p *port) SetPeerAddr(dataplane.Peer, dataplane.Addr) bool { return true }
+
+func (p *port) RxBurst(frames []dataplane.Frame) int {
+	if len(p.in) == 0 {
+		return 0
+	}
+	frames[0], p.in = dataplane.Frame{Peer: unknown, Data: p.in[0]}, p.in[1:]
+	return 1
+}
+
+func (p *port) Alloc(frames []dataplane.Frame) int {
+	frames[0].Data = make([]byte, found.FrameSize)
+	return 1
+}
+
+func (p *port) TxBurst(frames []dataplane.Frame) int {
+	p.out = append(p.out, frames[0].Data)
+	return 1
+}
+
+// grown returns the status of a node in a cluster that 10.0.0.1 founded alone, and that has three.
+func grown(id uint16) found.Status {
+	roster := paxos.Roster{Version: 5}
+	for n := range paxos.NodeID(3) {
+		roster = roster.With(wire.Replica{Node: n + 1, Since: 1,
+			Address: fmt.Sprintf("10.0.0.%d:7471", n+1)})
+	}
+	s := found.Status{Phase: found.Begun, Identity: 7, Charter: found.Charter{Cluster: 77,
+		Servers: []found.Server{{ID: 1, Identity: 7}}}}.Adopt(roster)
+	s.ID = id
+	return s
+}
+
+// firstNode starts the founder of that cluster with its first command line.
+func firstNode(t *testing.T, c Config) *Run {
+	var err error
+	c.File, err = cluster.FromPeers("10.0.0.1")
+	if err == nil {
+		c.Pin, _, err = storage.OpenPin(t.TempDir())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Pin.Close() })
+	c.Node, c.Draw = 1, rand.Uint64
+	r, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// Without a key a claim from a public address is not believed, but keeps the node from founding.
+func TestWhoMayClaim(t *testing.T) {
+	key := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
+	for _, c := range []struct {
+		host  string
+		guard *seal.Guard
+		joins bool
+	}{{"10.0.0.2", nil, true}, {"100.64.0.2", nil, true}, {"fd00::2", nil, true},
+		{"192.0.2.2", nil, false}, {"2001:db8::2", nil, false}, {"192.0.2.2", key, true}} {
+		r := firstNode(t, Config{})
+		p := &port{host: dataplane.Addr{IP: netip.AddrPortFrom(netip.MustParseAddr(c.host), 7471)}}
+		r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, c.guard)
+		send := func(h found.Header, text []byte) {
+			p.in = append(p.in, found.Write(make([]byte, found.FrameSize), h, text, c.guard))
+		}
+		for now := paxos.Time(1); now < 20e9 && !r.Done(); now += AskInterval {
+			if now%1e9 == 1 {
+				send(found.Header{Group: 1, Roster: 5, From: 2, To: 1}, nil)
+			}
+			if _, err := r.Step(now); err != nil {
+				t.Fatal(err)
+			}
+			for ; len(p.out) > 0; p.out = p.out[1:] {
+				h, _, _ := found.Read(p.out[0], 1, c.guard)
+				h = h.Reply()
+				h.Leadership = found.Led
+				send(h, grown(2).Encode())
+			}
+		}
+		if got := r.Status().Cluster; (got == 77) != c.joins || r.Done() != c.joins ||
+			(r.Refused() == paxos.DropSource) == c.joins {
+			t.Errorf("%s, key %v: cluster %d, refused %v", c.host, c.guard != nil, got, r.Refused())
+		}
+	}
+}
+
+// Frames of a running cluster make a node listen for longer, but not for ever.
+func TestListensBeforeItFounds(t *testing.T) {
+	var w paxos.FrameWriter
+	heartbeat := make([]byte, found.FrameSize)
+	w.Start(heartbeat, paxos.FrameHeader{Cluster: 77, Group: 1, Sender: 2, Destination: 1})
+	w.Append(&paxos.Message{Kind: paxos.KindPath})
+	heartbeat = heartbeat[:w.Finish()]
+	for want, frames := range map[paxos.Time][][]byte{listenAlone: nil, listenLong: {heartbeat}} {
+		r, p, now := firstNode(t, Config{}), &port{}, paxos.Time(1)
+		r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, nil)
+		for ; now < 20e9 && !r.Done(); now += AskInterval {
+			p.in = frames
+			for idle := false; !idle; {
+				idle, _ = r.Step(now)
+			}
+		}
+		if now < want || now > want+2*AskInterval {
+			t.Errorf("with %d frames it founds after %d ns, want %d", len(frames), now, want)
+		}
+	}
+}
+
+// A cluster that grows by --join has no operator to warn, so the founder warns at its start.
+func TestWarnsOfAListThatCouldFoundAgain(t *testing.T) {
+	for _, noFound := range []bool{false, true} {
+		kept, said := grown(1), ""
+		r := firstNode(t, Config{Kept: &kept, NoFound: noFound,
+			Warn: func(format string, args ...any) { said += fmt.Sprintf(format, args...) }})
+		_, _, err := r.Result()
+		if err != nil || strings.Contains(said, "add --no-found") == noFound {
+			t.Errorf("with NoFound %v it says %q, %v", noFound, said, err)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package node
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// refuses waits until the leader refuses a request with a text.
+func (s *site) refuses(at *started, leaves, joins, text string) {
+	s.t.Helper()
+	s.until("the leader says "+text, func() bool {
+		answer, err := at.process.AnswerMembers([]string{leaves, joins})
+		return err != nil && strings.Contains(err.Error(), text) ||
+			err == nil && strings.Contains(answer.(*control.MembersAnswer).Refused, text)
+	})
+}
+
+// foundOne starts a cluster of one machine, and waits until it has a roster.
+func (s *site) foundOne(spec Spec) *started {
+	m := s.start(spec, false)
+	s.serves(m)
+	s.awaitVoters(m, "1", 1)
+	return m
+}
+
+func TestAddRefusesWhatCannotWork(t *testing.T) {
+	s, dns := newSite(t), newFakeDNS(t)
+	dns.records.Store("alias.test", s.address(1).Addr())
+	dns.records.Store("six.test", netip.IPv6Loopback())
+	m := s.foundOne(s.spec(1, 1))
+	for address, text := range map[string]string{
+		"[::1]:7471":                        "another address family",
+		"six.test":                          "another address family",
+		fmt.Sprint("alias.test:", s.port+1): "the address of node 1",
+		"192.0.2.1":                         "cannot reach",
+	} {
+		s.refuses(m, "0", address, text)
+	}
+	s.refuses(m, s.peer(3), "0", "is no member")
+	s.refuses(m, s.peer(3), s.peer(2), "is no member")
+	s.refuses(m, "2="+s.peer(1), "0", "is node 1, not node 2")
+	s.awaitVoters(m, "1", 1)
+
+	if a := s.members(m, "0", "later.test"); a.FewFounders != nil { // it does not resolve yet
+		t.Errorf("one founder of two is a minority: %+v", a.FewFounders)
+	}
+	if a := s.members(m, "0", fmt.Sprint("alias.test:", s.port+2)); len(a.FewFounders) != 1 {
+		t.Errorf("one founder of three is no minority: %+v", a.FewFounders)
+	}
+	s.members(m, "later.test", "0")
+	s.members(m, "later.test", "0") // a request may be repeated
+	s.refuses(m, "later.test", s.peer(4), "is no member")
+}
+
+func TestLoopbackAddressInALAN(t *testing.T) {
+	lan, own := netip.MustParseAddr("192.0.2.1"), []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	if err := checkReach("localhost:7471", own, []netip.Addr{lan}, lan); err == nil {
+		t.Error("it is accepted")
+	}
+	six := []netip.Addr{netip.MustParseAddr("2001:db8::1")}
+	if err := checkReach("kv2", six, []netip.Addr{lan}, netip.IPv6Unspecified()); err != nil {
+		t.Errorf("members that listen on :: reach both families: %v", err)
+	}
+}
+
+// Earlier releases put any address on the roster. The cluster starts with those, and removes them.
+func TestUnusableAddressesOnTheRoster(t *testing.T) {
+	s, dns := newSite(t), newFakeDNS(t)
+	dns.records.Store("alias.test", netip.MustParseAddr("127.0.0.2"))
+	m := s.foundOne(s.spec(1, 1))
+	unusable := []string{"[::1]:7471", fmt.Sprint("alias.test:", s.port),
+		fmt.Sprint("127.0.0.2:", s.port), "02:00:00:00:00:01"}
+	s.until("they are on disk", func() (done bool) {
+		m.process.command(func() {
+			f := m.process.node.members
+			roster := f.learner.Roster()
+			for i, a := range unusable {
+				roster = roster.With(wire.Replica{Node: paxos.NodeID(i + 10), Since: 2, Address: a})
+			}
+			if roster.Version == 1 {
+				f.proposer.ChangeRoster(dataplane.Now(), roster)
+			}
+			done = f.saved.status.Roster.Version == 2
+		})
+		return done
+	})
+	m.stop()
+	m = s.start(s.spec(1, 1), true)
+	s.serves(m)
+	s.until("all are listed", func() bool {
+		return len(s.members(m, "0", "0").Acceptors) == 1+len(unusable)
+	})
+	s.members(m, unusable[0], "0")
+	for i := range unusable {
+		s.members(m, fmt.Sprint(i+10), "0")
+	}
+	s.awaitVoters(m, "1", 1)
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// fromAddress makes all frames of a port come from one address.
+type fromAddress struct {
+	dataplane.Roamer
+	ip string
+}
+
+func (r fromAddress) Source(*dataplane.Frame) dataplane.Addr {
+	return dataplane.Addr{IP: netip.MustParseAddrPort(r.ip)}
+}
+
+// F8: without a key no host on the Internet can stop a node. A node that is claimed does not vote.
+func TestClaimFromAPublicAddressNeedsAKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	m := s.foundOne(s.spec(1, 1))
+	n := m.process.node
+	answer := found.Status{Phase: found.Begun, Identity: 7, Charter: found.Charter{Cluster: 77}}.
+		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
+			{Node: 1, Since: 1, Address: s.peer(1)}, {Node: 2, Since: 2, Address: s.peer(2)}}})
+	answer.ID = 2
+	claimedFrom := func(ip string) (claimed bool) {
+		m.process.command(func() {
+			l := n.net.ports[0]
+			defer func(r dataplane.Roamer) { l.roamer = r }(l.roamer)
+			l.roamer = fromAddress{l.roamer, ip}
+			h := found.Header{Answer: true, Nonce: n.members.nonce, Group: n.net.id.group}
+			n.answerBootstrap(l, &dataplane.Frame{Peer: l.unknown,
+				Data: found.Write(make([]byte, found.FrameSize), h, answer.Encode(), nil)})
+			claimed = n.members.claim != nil
+		})
+		return claimed
+	}
+	if claimedFrom("192.0.2.2:7471") || !claimedFrom("10.0.0.2:7471") {
+		t.Fatal("want a claim from the private address alone")
+	}
+	s.says(m, "is a member of cluster 0x000000000000004d")
+	s.until("it stops voting, and so leading", func() bool {
+		status := s.status(m)
+		return !status.Proposers[0].Leads && strings.Contains(status.Unready[0], "serves nothing")
+	})
+}
