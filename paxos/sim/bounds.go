@@ -29,6 +29,9 @@ const maxClientDownNs = 40 * ms
 // If a value has more fragments than a port's queue holds, it takes several attempts. On far or
 // slow lines the times are those in force there.
 func (c *plan) recoveryBoundNs() int64 {
+	if c.settings != nil {
+		return historyBoundNs
+	}
 	t := c.timing(1)
 	retry, client := int64(t.Retry), int64(t.ClientRetry)
 	attempts := int64(1)

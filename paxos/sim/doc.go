@@ -18,6 +18,9 @@
 //  4. Package check sees every step, delivery and answer. The first violated invariant ends the
 //     run.
 //
+// The profile "history" has a run of its own: servers found a cluster from their command lines, and
+// live through changes of the members and what follows them (history.go).
+//
 // A seed always gives the same run, to the byte: a run reads no clock and no random source, does
 // not depend on the order of a map, and has one goroutine. Result.Trace, a hash of everything that
 // happened, shows it. Seeds runs many seeds at once (seeds.go).

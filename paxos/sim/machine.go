@@ -130,13 +130,8 @@ func (m *machine) start() bool {
 	} else if m.has(cluster.Client) && m.host == nil {
 		c.Client, err = m.clientSpec()
 	}
-	var n *node.Node
 	if err == nil {
-		n, err = node.New(c)
-	}
-	if err == nil {
-		m.loop, err = dataplane.NewLoop(dataplane.LoopConfig{Name: m.name, Core: dataplane.NoCore,
-			Idle: dataplane.IdleBlock, Ports: c.Ports}, n)
+		err = m.run(c, port)
 	}
 	if err != nil {
 		port.Close()
@@ -144,21 +139,39 @@ func (m *machine) start() bool {
 		w.trace.event(m, "does not start: %v", err)
 		return false
 	}
-	m.node, m.port, m.roles = n, port, nil
-	n.Roles(func(id paxos.NodeID, role any) {
-		m.roles = append(m.roles, running[any]{m, id, role})
-	})
-	m.openLogs()
 	m.host.share()
 	m.reportStart()
 	m.checkSaved()
 	m.checkDamage(damage)
 	m.diskLost = false
-	w.trace.event(m, "starts, incarnation %x", uint64(n.Incarnation()))
+	m.launch()
+	return true
+}
+
+// run makes the node and the loop of a process.
+func (m *machine) run(c node.Config, port *nicPort) error {
+	n, err := node.New(c)
+	if err == nil {
+		m.loop, err = dataplane.NewLoop(dataplane.LoopConfig{Name: m.name, Core: dataplane.NoCore,
+			Idle: dataplane.IdleBlock, Ports: c.Ports}, n)
+	}
+	if err != nil {
+		return err
+	}
+	m.node, m.port, m.roles = n, port, nil
+	n.Roles(func(id paxos.NodeID, role any) {
+		m.roles = append(m.roles, running[any]{m, id, role})
+	})
+	m.openLogs()
+	return nil
+}
+
+// launch ends a start, and schedules the first turn.
+func (m *machine) launch() {
+	m.w.trace.event(m, "starts, incarnation %x", uint64(m.node.Incarnation()))
 	m.starts++
 	m.busyUntil = 0
-	m.wake(w.now)
-	return true
+	m.wake(m.w.now)
 }
 
 // reportStart tells the checkers which roles start.

@@ -28,6 +28,10 @@ type plan struct {
 
 	lines lineLimits
 
+	// Of a history, whose machines make their own files.
+	settings []string // as --set has them
+	founded  string   // describes the founding
+
 	runNs    int64 // how long the faults last
 	delayNs  int64 // of a link without faults
 	jitterNs int64
@@ -49,6 +53,13 @@ type plan struct {
 }
 
 func newPlan(seed uint64, p *Profile) *plan {
+	if p.history {
+		return newHistoryPlan(seed)
+	}
+	return drawPlan(seed, p)
+}
+
+func drawPlan(seed uint64, p *Profile) *plan {
 	r := newRandom(seed, "cluster")
 	f := cluster.New()
 	f.Name, f.Cluster = "simulated", r.next()|1 // replaces the id that New drew
@@ -334,6 +345,9 @@ func (c *plan) drawSessions(r *random, canBeFew bool) {
 
 // String describes the plan in one line.
 func (c *plan) String() string {
+	if c.settings != nil {
+		return fmt.Sprint(c.founded, ", settings ", c.settings)
+	}
 	f, t := c.file, c.file.Timing
 	multicast := "no multicast"
 	if f.Multicast {

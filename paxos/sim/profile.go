@@ -76,6 +76,7 @@ type Profile struct {
 	plain        bool     // one learner runs no replica: see plain.go
 	deployed     bool     // every node has all roles: see deployed.go
 	roster       bool     // deployed, with the members in the log: see roster.go
+	history      bool     // servers found the cluster themselves: see history.go
 	rots         bool     // deployed, with damaged disks in place of its faults: see rot.go
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames exceed every path's MTU from the start
@@ -181,6 +182,9 @@ var Profiles = []*Profile{
 		lossPPM: 10_000, partitionNs: 1500 * ms, pauseNs: 800 * ms, crashNs: 600 * ms,
 		powerNs: 3000 * ms, handoverNs: 500 * ms, behindNs: 800 * ms, keysNs: 300 * ms,
 		deployed: true, roster: true},
+	{Name: "history",
+		Help:   "--peers clusters change members, and then restart, lose disks and are recovered",
+		skewed: true, history: true, lossPPM: 10_000, duplicatePPM: 10_000},
 	{Name: "rot", Help: "3 or 5 replicas whose logs and checkpoints are damaged, several at once",
 		runNs: [2]int64{500 * ms, 1000 * ms}, skewed: true, durable: true, replicas: true,
 		lossPPM: 10_000, partitionNs: 2000 * ms, pauseNs: 1500 * ms, powerNs: 2000 * ms,

@@ -59,11 +59,21 @@ func (t Tally) Counts() []Count {
 	return list
 }
 
+func play(cfg *Config) (w *world) {
+	if cfg.Profile.history {
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed).play()
+	} else {
+		w = newWorld(cfg)
+		w.play()
+	}
+	return w
+}
+
 // Run runs one seed.
 func Run(cfg Config) Result {
-	w := newWorld(&cfg)
+	w := play(&cfg)
 	defer runtime.KeepAlive(w.memory)
-	w.play()
 	if w.failure != "" {
 		w.suite.Fail("end", "%s", w.failure)
 	}

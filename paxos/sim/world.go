@@ -64,7 +64,8 @@ const wireFrames = 1 << 20
 // maxTurns ends a run in which a loop always finds something to do.
 const maxTurns = 1 << 27
 
-func newWorld(cfg *Config) *world {
+// emptyWorld returns a world with a plan and a network, and without machines.
+func emptyWorld(cfg *Config) *world {
 	p, network := newPlan(cfg.Seed, cfg.Profile), newRandom(cfg.Seed, "network")
 	w := &world{
 		plan: p, profile: cfg.Profile, features: Tally{}, memory: new(offheap.Arena),
@@ -83,6 +84,12 @@ func newWorld(cfg *Config) *world {
 		Sessions:         p.file.Sessions, SessionIdle: paxos.Instance(p.file.SessionIdle),
 		Now: func() int64 { return w.now }, Acknowledged: w.acknowledged,
 	})
+	return w
+}
+
+func newWorld(cfg *Config) *world {
+	w := emptyWorld(cfg)
+	p := w.plan
 	w.registry = newRegistry(w)
 	w.net.Tap(w.onFrame)
 	random := newRandom(cfg.Seed, "machines")

@@ -1,0 +1,196 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/wal"
+)
+
+// The ordinary events of a history. Each ends when all members serve and vote again.
+
+// suffer lets one event happen.
+func (h *history) suffer() {
+	h.pause(1 * s)
+	if h.random.percent(20) {
+		h.switchOnFormerMember()
+	}
+	kind := h.random.below(10)
+	if kind < 2 && len(h.members) > 1 {
+		h.recoverFromDisaster()
+		return
+	}
+	if away := h.away; away != nil {
+		h.away = nil
+		away.boot()
+		h.heal("an absence")
+	}
+	switch minority := (len(h.members) - 1) / 2; {
+	case kind < 5 && h.mayFoundAgain(minority):
+		h.foundAgain()
+	case kind < 8 && minority > 0:
+		h.loseDisks(int(h.random.between(1, int64(minority))))
+	case h.random.percent(50):
+		h.restart("restarts of one", pick(&h.random, h.members...))
+	default:
+		h.restart("restarts of all", h.members...)
+	}
+}
+
+// switchOnFormerMember starts a machine that has left, with the disk that it had. It may not know
+// that it was removed, and may belong to a cluster that a disaster recovery has ended.
+func (h *history) switchOnFormerMember() {
+	for _, v := range h.shuffled(except(h.servers, h.members...)) {
+		if len(v.disk.names) > 0 && v.isOff() {
+			h.note("former members that came back", v)
+			v.boot()
+			return
+		}
+	}
+}
+
+func (h *history) restart(event string, servers ...*server) {
+	h.note(event, servers)
+	for _, v := range servers {
+		v.halt()
+	}
+	h.pause(pick(&h.random, 0, 3*s))
+	h.boot(servers...)
+	h.heal(event)
+}
+
+// loseDisks empties the disks of a minority, often of the founders, and sometimes restarts the
+// others too. An empty node starts while a member runs: see foundAgain for the other case.
+func (h *history) loseDisks(count int) {
+	lost := h.shuffled(h.members)
+	if h.random.percent(60) {
+		founders := slices.DeleteFunc(slices.Clone(lost),
+			func(v *server) bool { return !h.isFounder(v) })
+		lost = append(founders, except(lost, founders...)...)
+	}
+	lost, rest := lost[:count], lost[count:]
+	h.note("minorities that lost their disks", lost)
+	for _, v := range lost {
+		v.wipe()
+	}
+	if h.random.percent(30) {
+		for _, v := range rest {
+			v.halt()
+		}
+		rest[0].boot()
+	}
+	h.pause(pick(&h.random, 0, 3*s))
+	h.boot(lost...)
+	h.pause(3 * s)
+	h.boot(rest...)
+	h.heal("the loss of disks")
+}
+
+// mayFoundAgain reports whether all founders are members, and a minority.
+func (h *history) mayFoundAgain(minority int) bool {
+	return len(h.founders) <= minority &&
+		!slices.ContainsFunc(h.founders, func(v *server) bool { return !h.isFounder(v) })
+}
+
+// foundAgain is the case that no protocol closes: the founders start empty, and hear nobody. They
+// must stop serving when the members return, also after a restart, until they are emptied again.
+func (h *history) foundAgain() {
+	h.note("second foundings")
+	for _, v := range h.servers {
+		v.halt()
+	}
+	h.w.run(h.w.now+1*s, func() bool { return false }) // no frame is in flight
+	for _, v := range h.founders {
+		v.wipe()
+		v.astray = true
+	}
+	h.boot(h.founders...)
+	h.awaitServing("the second founding", h.founders)
+	rest := except(h.members, h.founders...)
+	h.boot(rest...)
+	h.awaitServing("the second founding", rest)
+	for _, v := range h.founders {
+		h.awaitRefusal(v, "has founded a second cluster")
+	}
+	h.pause(1 * s)
+	h.w.run(h.w.now+100*ms, func() bool { return false }) // that is on disk
+	for _, v := range h.servers {
+		v.halt()
+	}
+	h.boot(h.founders...)
+	for _, v := range h.founders {
+		h.awaitRefusal(v, "has founded a second cluster and restarted")
+		v.wipe()
+	}
+	h.boot(rest...)
+	h.boot(h.founders...)
+	h.heal("a second founding")
+}
+
+// recoverFromDisaster loses the disks of at least half of the members, and goes on as the runbook
+// says. The clients pause first, so that the survivors have every answered write.
+func (h *history) recoverFromDisaster() {
+	h.w.quiet = true
+	h.w.run(h.w.now+2*s, func() bool { return false })
+	survivors := h.shuffled(h.present())[:h.random.between(1, int64(len(h.members)/2))]
+	if h.away != nil && h.random.percent(70) { // its directory has former members
+		survivors = h.shuffled(append(survivors, h.away))
+	}
+	lost := except(h.members, survivors...)
+	h.note("disaster recoveries", survivors)
+	for _, v := range h.servers {
+		v.halt()
+	}
+	for _, v := range lost {
+		v.wipe()
+	}
+	h.away, h.w.quiet = nil, false
+	err := h.beginAnew(survivors)
+	if err != nil {
+		h.w.suite.Fail("anew", "no recovery from %v: %v", survivors, err)
+	}
+	h.boot(survivors...)
+	h.boot(lost...)
+	h.awaitServing("a disaster recovery", h.members)
+	for _, v := range lost {
+		if !h.w.over() {
+			h.request("0", fmt.Sprint(v.ids[0]))
+		}
+	}
+	h.heal("a disaster recovery")
+}
+
+// beginAnew does what `wirepaxos cluster new --from FILE --state DIR...` does, with the file of the
+// first survivor.
+func (h *history) beginAnew(survivors []*server) error {
+	text, err := survivors[0].disk.Read(filepath.Join(stateDir, "founded.toml"))
+	if err != nil {
+		return err
+	}
+	f, _, err := cluster.Parse("founded.toml", text)
+	if err != nil {
+		return err
+	}
+	byName, byDisk := map[string]*server{}, map[cluster.Disk]*server{}
+	dirs := node.StateDirs{Sizes: h.w.plan.sizes, Draw: survivors[0].draw,
+		Largest: paxos.LargestBatch(f.MTU, int(f.MaxValue)),
+		Logs:    func(dir string) ([]string, error) { return cluster.LogsOn(byName[dir].disk, dir) },
+		State: func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
+			return cluster.NewState(byName[dir].disk, stateDir, id, group, node), nil
+		},
+		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+			return byDisk[s.Disk()].logStore(s, role)
+		},
+		Founded: func(dir string) (*cluster.State, error) { return byName[dir].founded(), nil }}
+	for _, v := range survivors {
+		byName[v.name], byDisk[v.disk], dirs.Names = v, v, append(dirs.Names, v.name)
+	}
+	h.begin(h.random.next() | 1)
+	_, err = dirs.BeginAnew(f, h.cluster, io.Discard)
+	return err
+}

@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"encoding/binary"
+	"io"
+
+	"wirepaxos/internal/splitmix"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/replica"
+)
+
+// ledger is the application of a history, and its client. The state has a hash for each write,
+// which covers all writes up to that one. It implements replica.Machine.
+type ledger struct {
+	v       *server
+	replica *replica.Passive
+	hashes  []uint64
+
+	call       *replica.Call // nil: none is under way
+	mustSee    int           // the writes that had been answered when that call began
+	seen       int           // the writes that it has seen, with its own
+	begun      int64
+	readySince int64 // since when the node has called itself ready; never: it does not
+	answeredAt int64 // when the last call began that was answered
+	refusedAt  int64 // and the last that was refused
+}
+
+// newLedger makes the application of a process that starts with c.
+func newLedger(v *server, c *node.Config) *ledger {
+	l := &ledger{v: v, readySince: never}
+	r := replica.NewPassive(c.File, l, func(client.SessionID, uint64, []byte) {})
+	l.replica, c.Takes = r, r.Takes
+	c.Deliver = func(_ paxos.NodeID, d *paxos.Delivery) {
+		r.Deliver(d)
+		if !v.up() { // the log is replayed
+			r.Apply()
+		}
+	}
+	c.States = func(paxos.NodeID) node.State { return r }
+	c.Readers = func(paxos.NodeID) node.Reader { return r.Reader }
+	c.Client = &node.ClientSpec{Source: r.Source, Sessions: 1, Outstanding: hostOutstanding,
+		MaxValue: minPartValue, Reopen: true, Patient: true, Commands: true}
+	return l
+}
+
+// Apply implements replica.Machine. The result is the number of writes so far.
+func (l *ledger) Apply(c replica.Command) []byte {
+	hash := binary.LittleEndian.Uint64(c.Data)
+	if n := len(l.hashes); n > 0 {
+		hash ^= l.hashes[n-1]
+	}
+	l.hashes = append(l.hashes, splitmix.Next(&hash))
+	return binary.LittleEndian.AppendUint64(nil, uint64(len(l.hashes)))
+}
+
+// Checkpoint implements replica.Machine.
+func (l *ledger) Checkpoint() func(io.Writer) error {
+	frozen := l.hashes
+	return func(w io.Writer) error { return binary.Write(w, binary.LittleEndian, frozen) }
+}
+
+// Restore implements replica.Machine.
+func (l *ledger) Restore(r io.Reader) error {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	l.hashes = make([]uint64, len(data)/8)
+	_, err = binary.Decode(data, binary.LittleEndian, l.hashes)
+	return err
+}
+
+// readyServesNs is how long a node may call itself ready while a call gets no answer. A node needs
+// up to four leader timeouts to notice that it has no quorum, and a leader as long again.
+const readyServesNs = 10 * s
+
+// tick applies what was delivered, checks the call that has ended, and begins the next.
+func (l *ledger) tick() {
+	v, now := l.v, l.v.w.now
+	l.replica.Apply()
+	l.readySince = min(l.readySince, now)
+	if v.unready() != nil {
+		l.readySince = never
+	}
+	if l.call != nil {
+		l.collect()
+	}
+	if l.call != nil && now-max(l.begun, l.readySince) > readyServesNs {
+		v.w.suite.Fail("ready", "%v says that it is ready, and has not served for %d s: %s", v,
+			readyServesNs/s, v.w.describe())
+	}
+	if l.call == nil && !v.w.quiet && v.random.percent(25) {
+		l.begin()
+	}
+	v.node.Prompt()
+	v.wake(now)
+}
+
+func (l *ledger) begin() {
+	v := l.v
+	l.begun, l.mustSee = v.w.now, len(v.h.answered)
+	if v.random.percent(30) {
+		l.call = new(l.replica.Read(func() { l.seen = len(l.hashes) }))
+	} else {
+		l.call = new(l.replica.Submit(binary.LittleEndian.AppendUint64(nil, v.random.next())))
+	}
+}
+
+func (l *ledger) collect() {
+	result, err, ended := l.call.Ended()
+	if !ended {
+		return
+	}
+	l.call = nil
+	if err != nil {
+		l.refusedAt = l.begun
+		return
+	}
+	if result != nil {
+		l.seen = int(binary.LittleEndian.Uint64(result))
+	}
+	l.answeredAt = l.begun
+	if !l.v.astray {
+		l.v.h.checkAnswer(l.v, l.hashes[:l.seen], l.mustSee)
+	}
+}
