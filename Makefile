@@ -37,7 +37,7 @@ test-long: ## test with races, power cuts, many seeds, a virtual machine (20 to 
 
 .PHONY: soak
 soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run
-	$(GO) test -trimpath ./cmd/paxoskv -v -failfast -timeout 0 -run TestLongSoak \
+	$(GO) test -trimpath ./cmd/paxoskv -v -failfast -timeout 0 -run 'TestLong(Soak|Histories)' \
 		-soak=$(SOAK) -soak.seed=$(or $(SEED),0) $(SOAKFLAGS)
 
 # A static binary also runs in a virtual machine's initramfs. Reports name its commit, unless git

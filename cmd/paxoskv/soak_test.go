@@ -27,7 +27,8 @@ import (
 )
 
 var (
-	soakFor     = flag.Duration("soak", 2*time.Minute, "length of TestLongSoak; 0: each fault once")
+	soakFor = flag.Duration("soak", 2*time.Minute,
+		"length of TestLongSoak and TestLongHistories together; 0: each fault once, four histories")
 	soakSeed    = flag.Uint64("soak.seed", 0, "seed of the faults; 0: a random one")
 	soakFaults  = flag.String("soak.faults", "", "inject only these faults, separated by commas")
 	soakProgram = flag.String("soak.program", "", "absolute path of another paxoskv to test")
@@ -35,14 +36,14 @@ var (
 
 // Clusters as people deploy them keep every answered write under every kind of fault.
 func TestLongSoak(t *testing.T) {
-	seed, p := drawSeed(), plan{faults: *soakFaults, length: *soakFor / 2, large: true}
+	seed, p := drawSeed(), plan{faults: *soakFaults, length: *soakFor / 4, large: true}
 	if p.length == 0 {
 		p.turns = 1
 	}
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := newSoak(t, seed, size, "")
-			s.found()
+			s.found(setup{})
 			s.run(p)
 		})
 	}
@@ -51,7 +52,7 @@ func TestLongSoak(t *testing.T) {
 // Replicas are killed and paused in quick succession, often several at once.
 func TestLongChaos(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "")
-	s.found()
+	s.found(setup{})
 	s.run(plan{faults: quickFaults, turns: 1})
 }
 
@@ -59,10 +60,8 @@ func TestLongChaos(t *testing.T) {
 // and each request goes to a single machine.
 func TestLongGrowsAndMoves(t *testing.T) {
 	s := newSoak(t, drawSeed(), 3, "")
-	for id := len(s.machines) + 1; id <= 8; id++ {
-		s.machines = append(s.machines, newMachine(id, freePorts(t), s.disks))
-	}
-	s.found()
+	s.provide(8)
+	s.found(setup{})
 	defer s.startClients()()
 	m := append([]*machine{nil}, s.machines...)
 	for _, step := range [][2]int{{0, 4}, {0, 5}, {1, 6}, {2, 7}, {3, 8}, {4, 0}, {5, 0}} {
@@ -118,11 +117,11 @@ type soak struct {
 	log   *log.Logger // for faults and the output of all processes
 
 	size     int        // number of founders
-	machines []*machine // the founders and two more
+	machines []*machine // the founders and at least two more
 	voters   []*machine
 	next     []*machine // the voters after the change that is under way; nil: none is
 	flags    []string   // of all machines
-	listed   bool       // they start with --peers
+	cluster  string     // the id that all voters must report; "": none has reported one yet
 
 	faults, deck []fault // all of this run, and those that are due before any repeats
 	injected     map[string]int
@@ -146,9 +145,7 @@ func newSoak(t *testing.T, seed uint64, size int, parent string) *soak {
 	file, err := os.Create(filepath.Join(s.logs, "log"))
 	must(t, err)
 	s.log = log.New(file, "", log.Lmicroseconds)
-	for id := 1; id <= size+2; id++ {
-		s.machines = append(s.machines, newMachine(id, freePorts(t), s.disks))
-	}
+	s.provide(size + 2)
 	s.voters = slices.Clone(s.machines[:size])
 	repeat := fmt.Sprintf("go test ./cmd/paxoskv -v -timeout 0 -run %s -soak.seed=%d",
 		t.Name(), seed)
@@ -203,13 +200,17 @@ func (s *soak) run(p plan) {
 	s.readBack()
 }
 
-// injectRound deals faults from a shuffled deck, so that a short run has them all.
 func (s *soak) injectRound() {
-	if !s.injectNext() {
-		s.deck = shuffled(s.rand, s.faults)
+	s.deal()
+	for range s.rand.IntN(roundFaults) {
 		s.injectNext()
 	}
-	for range s.rand.IntN(roundFaults) {
+}
+
+// deal injects a fault from a shuffled deck, so that a short run has them all.
+func (s *soak) deal() {
+	if !s.injectNext() {
+		s.deck = shuffled(s.rand, s.faults)
 		s.injectNext()
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/child"
 	"wirepaxos/paxos/control"
 )
 
@@ -32,7 +32,7 @@ type fault struct {
 const absence = 3 * time.Second
 
 var faults = []fault{
-	{"kill", func(s *soak) { s.kill(s.victim(s.voters)) }, nil, absence},
+	{"kill", (*soak).killOne, nil, absence},
 	{"stop", (*soak).stopOne, nil, time.Second},
 	{"pause", func(s *soak) { s.pause(s.victim(s.voters)) }, nil, absence},
 	{"kill-all", (*soak).killAll, nil, 300 * time.Millisecond},
@@ -87,15 +87,8 @@ func (s *soak) victim(among []*machine) *machine {
 	return m
 }
 
-// stopOne ends a replica by SIGTERM.
-func (s *soak) stopOne() {
-	m := s.victim(s.voters)
-	s.expectAlive()
-	s.start(m)
-	s.log.Print("-- stop ", m)
-	child.End(m.process)
-	m.process = nil
-}
+func (s *soak) stopOne() { s.stop(s.victim(s.voters)) }
+func (s *soak) killOne() { s.kill(s.victim(s.voters)) }
 
 func (s *soak) killAll() {
 	s.kill(s.machines...)
@@ -368,53 +361,69 @@ func (s *soak) disturb() {
 	}
 }
 
-// change does what `wirepaxos admin members` does at one of the machines, and repeats it after an
-// error. Either machine may be nil. The one that leaves is destroyed as soon as it is no member any
-// more, and meanwhile has returned.
+// change changes the members. Either machine may be nil. The one that leaves is destroyed as soon
+// as it is no member any more, and meanwhile has returned.
 func (s *soak) change(leaves, joins *machine, meanwhile func()) {
+	s.changeVoters(leaves, joins, meanwhile)
+	if leaves != nil {
+		s.retire(leaves)
+	}
+}
+
+// changeVoters follows the runbook: a machine that joins starts with the list that is printed.
+func (s *soak) changeVoters(leaves, joins *machine, meanwhile func()) {
 	s.log.Printf("-- %v leaves, %v joins", leaves, joins)
 	all := without(append(slices.Clone(s.voters), joins), nil)
 	s.next = without(all, leaves)
 	if leaves != nil && leaves.lost && !leaves.runs() {
 		all = s.next // a dead machine stays dead
 	}
-	s.start(all...)
-	asked, next := sockets([]*machine{s.oneOf(without(all, joins))}), s.next
-	request := func() error {
-		_, err := control.ChangeMembers(asked, 0, leaves.String(), joins.target(),
-			func(waits string) { s.log.Print("-- the change waits: ", waits) })
-		return err
+	old := without(all, joins)
+	s.start(old...)
+	answer := s.request(s.oneOf(old), leaves.String(), joins.target())
+	if joins != nil {
+		joins.peers = answer().Peers
+		s.start(joins)
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for err := request(); err != nil && s.t.Context().Err() == nil; err = request() {
-			s.log.Print("-- the change fails: ", err)
-			time.Sleep(200 * time.Millisecond)
-			if a, err := control.AskMembers(sockets(next), 0); err == nil &&
-				s.hasMembers(a, next) == nil {
-				return // the machine that was asked has left
-			}
-		}
-	}()
 	meanwhile()
 	s.start(all...)
+	answer()
 	s.await("the change of members is complete", func() error {
-		select {
-		case <-done:
-		default:
-			return fmt.Errorf("from %v to %v", s.voters, s.next)
-		}
 		time.Sleep(20 * time.Millisecond)
-		a, err := control.AskMembers(sockets(next), 0)
+		a, err := control.AskMembers(sockets(s.next), 0)
 		if err != nil {
 			return err
 		}
-		return s.hasMembers(a, next)
+		return s.hasMembers(a, s.next)
 	})
 	s.voters, s.next = s.next, nil
-	if leaves != nil {
-		s.wipe(leaves)
-		leaves.lost = false // from now on it is a new machine
+}
+
+// request does what `wirepaxos admin members` does at a machine, in the background, and repeats it
+// after an error. It returns a function that waits for the answer.
+func (s *soak) request(at *machine, leaves, joins string) func() *control.MembersAnswer {
+	var answer atomic.Pointer[control.MembersAnswer]
+	next := s.next
+	go func() {
+		for s.t.Context().Err() == nil {
+			a, err := control.ChangeMembers([]string{at.control}, 0, leaves, joins,
+				func(waits string) { s.log.Print("-- the change waits: ", waits) })
+			if err != nil {
+				s.log.Print("-- the change fails: ", err)
+				time.Sleep(200 * time.Millisecond)
+				a, err = control.AskMembers(sockets(next), 0) // the machine may have left
+				if err != nil || s.hasMembers(a, next) != nil {
+					continue
+				}
+			}
+			answer.Store(a)
+			return
+		}
+	}()
+	return func() *control.MembersAnswer {
+		s.await(fmt.Sprintf(`node %v answers "members %s %s"`, at, leaves, joins), func() error {
+			return unless(answer.Load() != nil, "the log says why not")
+		})
+		return answer.Load()
 	}
 }

@@ -24,7 +24,10 @@ type machine struct {
 	id            int
 	address, peer string // for clients, and for the other replicas
 	dir, control  string
-	peers         string // its list: that of the first start on its disk, however stale
+
+	// The command line stays as at the first start, also without a disk, until the machine retires.
+	peers   string // "": it has no --peers
+	founder bool   // it has no --no-found
 
 	process   *child.Process // nil: it is off
 	pid       int
@@ -43,6 +46,13 @@ func newMachine(id, port int, parent string) *machine {
 		peer:    fmt.Sprint("127.0.0.1:", port+ports.Above)}
 }
 
+// provide adds machines until there are n.
+func (s *soak) provide(n int) {
+	for id := len(s.machines) + 1; id <= n; id++ {
+		s.machines = append(s.machines, newMachine(id, freePorts(s.t), s.disks))
+	}
+}
+
 // String returns the node's id, or "0" for no machine.
 func (m *machine) String() string {
 	if m == nil {
@@ -51,8 +61,9 @@ func (m *machine) String() string {
 	return fmt.Sprint(m.id)
 }
 
-func (m *machine) runs() bool   { return m.process != nil && !m.paused }
-func (m *machine) isLost() bool { return m.lost }
+func (m *machine) runs() bool      { return m.process != nil && !m.paused }
+func (m *machine) isLost() bool    { return m.lost }
+func (m *machine) isFounder() bool { return m.founder }
 
 // status returns a status with all roles. It pauses first, since polling is work for the loop.
 func (m *machine) status() (s control.Status, err error) {
@@ -78,16 +89,26 @@ func sockets(machines []*machine) (paths []string) {
 	return paths
 }
 
+// setup is how a cluster differs from the one of most tests.
+type setup struct{ noKey, defaultSettings bool }
+
 // found founds a cluster.
-func (s *soak) found() {
-	key := writeFile(s.t, "key", "send cluster:"+strings.Repeat("5e", 32)+"\n")
-	window := []int{4096, 65536}[s.rand.IntN(2)]
-	// The timing suits replicas that share a few cores.
-	s.flags = []string{"--key", key, "--set", fmt.Sprint("window=", window),
-		"--set", "heartbeat=10ms", "--set", fmt.Sprint("leader_timeout=", leaderTimeout)}
-	s.listed = true
+func (s *soak) found(with setup) {
+	if !with.defaultSettings {
+		window := []int{4096, 65536}[s.rand.IntN(2)]
+		// The timing suits replicas that share a few cores.
+		s.flags = []string{"--set", fmt.Sprint("window=", window),
+			"--set", "heartbeat=10ms", "--set", fmt.Sprint("leader_timeout=", leaderTimeout)}
+	}
+	if !with.noKey {
+		key := writeFile(s.t, "key", "send cluster:"+strings.Repeat("5e", 32)+"\n")
+		s.flags = append(s.flags, "--key", key)
+	}
+	for _, m := range s.voters {
+		m.peers, m.founder = peersOf(s.voters), true
+	}
+	s.say("%v found a cluster with %v", s.voters, s.flags)
 	s.heal()
-	s.flags = append(s.flags, "--no-found")
 }
 
 // peersOf returns a list of peers.
@@ -123,18 +144,36 @@ func (s *soak) start(machines ...*machine) {
 		if m.process != nil {
 			continue
 		}
-		s.log.Print("-- start ", m)
 		c := command(append([]string{"serve", "--id", m.String(), "--listen", m.address,
 			"--control", m.control, "--state-dir", m.dir}, s.flags...)...)
-		if s.listed {
-			members := slices.Concat(s.voters, without(s.next, s.voters...))
-			m.peers = cmp.Or(m.peers, peersOf(members))
+		if m.peers != "" {
 			c.Args = append(c.Args, "--peers", m.peers)
+			if !m.founder {
+				c.Args = append(c.Args, "--no-found")
+			}
 		}
+		s.log.Print("-- start ", m, " ", c.Args[1:])
 		c.Path = cmp.Or(*soakProgram, c.Path)
 		p := new(child.Process)
 		must(s.t, p.Begin("node "+m.String(), logWriter{s.log}, c, nil))
 		m.process, m.pid, m.snapshots = p, c.Process.Pid, 0
+	}
+}
+
+// revive starts machines. Founders that have lost their disks wait until an intact voter answers:
+// if all founders are empty and hear no member, they found another cluster. The faults of
+// TestLongSoak never empty all founders, so they may use start.
+func (s *soak) revive(machines ...*machine) {
+	empty := those(machines, func(m *machine) bool { return m.founder && m.lost })
+	s.start(without(machines, empty...)...)
+	if len(empty) > 0 {
+		s.await("a voter with an intact disk answers", func() error {
+			return unless(slices.ContainsFunc(s.voters, func(m *machine) bool {
+				_, err := m.status()
+				return !m.lost && err == nil
+			}), "none does")
+		})
+		s.start(empty...)
 	}
 }
 
@@ -158,6 +197,18 @@ func (s *soak) kill(machines ...*machine) {
 		m.process.Kill()
 		m.process, m.paused = nil, false
 	}
+}
+
+// stop ends machines by SIGTERM, all at once. It starts those that do not run first.
+func (s *soak) stop(machines ...*machine) {
+	s.expectAlive()
+	s.start(machines...)
+	var processes []*child.Process
+	for _, m := range machines {
+		s.log.Print("-- stop ", m)
+		processes, m.process = append(processes, m.process), nil
+	}
+	child.End(processes...)
 }
 
 // expectAlive fails the test if a process has ended by itself.
@@ -185,7 +236,7 @@ func (s *soak) lose(machines ...*machine) {
 	}
 	s.kill(machines...)
 	for _, m := range machines {
-		m.lost, m.peers = true, ""
+		m.lost = true
 	}
 }
 
@@ -195,6 +246,12 @@ func (s *soak) wipe(machines ...*machine) {
 		s.log.Print("-- wipe ", m)
 		must(s.t, os.RemoveAll(m.dir))
 	}
+}
+
+// retire destroys a machine that has left the cluster. From then on it is a new machine.
+func (s *soak) retire(m *machine) {
+	s.wipe(m)
+	m.lost, m.peers, m.founder = false, "", false
 }
 
 // fileLimit has room for a segment of a log, but not for a checkpoint of soakKeys values.
@@ -210,7 +267,7 @@ func (s *soak) blockCheckpoints(m *machine) {
 
 // heal starts all voters, and waits until the cluster reports that any minority may fail.
 func (s *soak) heal() {
-	s.start(s.voters...)
+	s.revive(s.voters...)
 	s.await("all have state and vote", s.health)
 	s.log.Print("-- all have state and vote")
 	for _, m := range s.voters {
@@ -225,6 +282,7 @@ func (s *soak) health() error {
 		if err != nil {
 			return err
 		}
+		s.expectCluster(m, status)
 		if len(status.Unready) > 0 {
 			return fmt.Errorf("node %v is not ready: %q", m, status.Unready)
 		}
@@ -242,6 +300,15 @@ func (s *soak) health() error {
 		return fmt.Errorf("node %d says that %d may fail", a.Node, *a.MayFail)
 	}
 	return unless(!a.Changing, "node %d changes the members", a.Node)
+}
+
+// expectCluster ends the test if a machine is in another cluster than the others are or were.
+func (s *soak) expectCluster(m *machine, status control.Status) {
+	s.cluster = cmp.Or(s.cluster, status.Cluster)
+	if status.Cluster != s.cluster {
+		s.t.Fatalf("there are two clusters: node %v is in %s, not in %s", m, status.Cluster,
+			s.cluster)
+	}
 }
 
 // hasMembers returns an error unless these machines vote, and there are no other members.
