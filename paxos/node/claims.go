@@ -17,7 +17,7 @@ import (
 // claimEnding is the extension of the file that keeps the answer by which a node was claimed.
 const claimEnding = "claimed"
 
-// mayBeClaimed reports whether a node has founded its cluster. No other can have done so by mistake.
+// mayBeClaimed reports whether a node has founded its cluster, which may have been a mistake.
 func mayBeClaimed(s found.Status, f *cluster.File) bool {
 	return f.First == 0 && s.ID != 0 && s.Node(s.ID).Identity == s.Identity
 }
@@ -25,13 +25,13 @@ func mayBeClaimed(s found.Status, f *cluster.File) bool {
 // claimedBy returns a copy of the view in which another cluster has claimed the node.
 func (v *view) claimedBy(answer []byte, state *cluster.State) *view {
 	id, other := found.Peek(answer)
-	next := *v
+	next, path := *v, filepath.Join(state.Dir(), state.Base()+"."+claimEnding)
 	next.claim = answer
 	next.exclusion = fmt.Errorf("node %d serves nothing: it has founded cluster 0x%016x, but is a "+
 		"member of cluster 0x%016x, as node %d of that one says. Stop it, move its state "+
 		"directory aside, and start it with --no-found: it then rejoins. Only if that cluster is "+
 		"over for good, stop its nodes, delete %s and restart this node", v.status.ID,
-		v.status.Cluster, uint64(other), id, filepath.Join(state.Dir(), state.Base()+"."+claimEnding))
+		v.status.Cluster, uint64(other), id, path)
 	return &next
 }
 

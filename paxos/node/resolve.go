@@ -149,8 +149,8 @@ func (w *wiring) configUDP(s *Spec, listen netip.AddrPort, far []cluster.Endpoin
 			at = netip.AddrPortFrom(reachable(found[i], listen.Addr()), e.Port)
 			w.names.hosts = append(w.names.hosts,
 				&namedHost{peer: dataplane.Peer(i), name: e.Address, port: e.Port, addr: at.Addr()})
-			isListed := func(o cluster.Endpoint) bool { return netip.AddrPortFrom(o.IP, o.Port) == at }
-			if slices.Contains(c.Peers, at) || slices.ContainsFunc(far, isListed) {
+			has := func(o cluster.Endpoint) bool { return netip.AddrPortFrom(o.IP, o.Port) == at }
+			if slices.Contains(c.Peers, at) || slices.ContainsFunc(far, has) {
 				at = netip.AddrPort{} // a stale record: a later lookup decides
 			}
 		} else if w.hints && !reachable([]netip.Addr{e.IP}, listen.Addr()).IsValid() {

@@ -31,8 +31,9 @@ func (h *history) suffer() {
 		h.heal("an absence")
 	}
 	switch minority := (len(h.members) - 1) / 2; {
-	case kind < 5 && h.mayFoundAgain(minority):
+	case kind < 5 && len(h.founders) <= minority && h.hasFounders(h.members):
 		h.foundAgain()
+		h.heal("a second founding")
 	case kind < 8 && minority > 0:
 		h.loseDisks(int(h.random.between(1, int64(minority))))
 	case h.random.percent(50):
@@ -91,10 +92,10 @@ func (h *history) loseDisks(count int) {
 	h.heal("the loss of disks")
 }
 
-// mayFoundAgain reports whether all founders are members, and a minority.
-func (h *history) mayFoundAgain(minority int) bool {
-	return len(h.founders) <= minority &&
-		!slices.ContainsFunc(h.founders, func(v *server) bool { return !h.isFounder(v) })
+// hasFounders reports whether all founders are among some members.
+func (h *history) hasFounders(members []*server) bool {
+	return !slices.ContainsFunc(h.founders,
+		func(v *server) bool { return !h.isFounder(v) || !slices.Contains(members, v) })
 }
 
 // foundAgain is the case that no protocol closes: the founders start empty, and hear nobody. They
@@ -129,7 +130,6 @@ func (h *history) foundAgain() {
 	}
 	h.boot(rest...)
 	h.boot(h.founders...)
-	h.heal("a second founding")
 }
 
 // recoverFromDisaster loses the disks of at least half of the members, and goes on as the runbook
@@ -153,6 +153,9 @@ func (h *history) recoverFromDisaster() {
 	err := h.beginAnew(survivors)
 	if err != nil {
 		h.w.suite.Fail("anew", "no recovery from %v: %v", survivors, err)
+	}
+	if h.hasFounders(lost) && h.random.percent(60) { // they start before the survivors
+		h.foundAgain()
 	}
 	h.boot(survivors...)
 	h.boot(lost...)
@@ -179,7 +182,9 @@ func (h *history) beginAnew(survivors []*server) error {
 	byName, byDisk := map[string]*server{}, map[cluster.Disk]*server{}
 	dirs := node.StateDirs{Sizes: h.w.plan.sizes, Draw: survivors[0].draw,
 		Largest: paxos.LargestBatch(f.MTU, int(f.MaxValue)),
-		Logs:    func(dir string) ([]string, error) { return cluster.LogsOn(byName[dir].disk, dir) },
+		Logs: func(dir string) ([]string, error) {
+			return cluster.LogsOn(byName[dir].disk, dir)
+		},
 		State: func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
 			return cluster.NewState(byName[dir].disk, stateDir, id, group, node), nil
 		},

@@ -39,14 +39,14 @@ type claim struct {
 	text    []byte
 	at      paxos.Time
 	cluster uint64 // that claims this node; 0: none
-	members int    // of that cluster
+	enough  int    // answers of that cluster, if it has no leader
 }
 
 // NewClaims returns the Claims of a running node.
 func NewClaims(self Status) *Claims { return &Claims{self: self} }
 
 // Take handles the answer of a node that is no peer of this one. It reports whether this node must
-// stop serving: the other cluster has it on its roster, and has a leader or a majority with it.
+// stop serving: the other cluster has it on its roster, and has a leader or enough members.
 func (c *Claims) Take(now paxos.Time, h Header, text []byte) bool {
 	id, _ := Peek(text)
 	last := &c.by[id]
@@ -56,15 +56,26 @@ func (c *Claims) Take(now paxos.Time, h Header, text []byte) bool {
 		a, err := Parse(text)
 		if err == nil && a.Cluster != c.self.Cluster && a.claims(own.Address) &&
 			a.Roster.At(own.Address).Node == paxos.NodeID(own.ID) {
-			last.cluster, last.members = a.Cluster, len(a.Roster.Replicas)
+			last.cluster, last.enough = a.Cluster, a.enoughClaims()
 		}
 	}
 	last.at = now
-	count := 1 // this node
+	count := 0
 	for i := range c.by {
 		if other := &c.by[i]; other.cluster == last.cluster && now-other.at < claimLasts {
 			count++
 		}
 	}
-	return last.cluster != 0 && (h.Leadership == Led || 2*count > last.members)
+	return last.cluster != 0 && (h.Leadership == Led || count >= last.enough)
+}
+
+// enoughClaims returns how many members make a majority with the node that they claim. Under the
+// first roster a quorum of the founders is enough: after a disaster recovery they are the only
+// voters, and the claimed node's cluster may keep them from electing a leader (N4).
+func (c Charter) enoughClaims() int {
+	enough := paxos.Quorum(len(c.Roster.Replicas)) - 1
+	if c.Roster.Version == 1 {
+		enough = min(enough, paxos.Quorum(len(c.founders())))
+	}
+	return enough
 }

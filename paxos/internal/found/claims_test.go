@@ -51,6 +51,18 @@ func TestClaimedNodeFoundsNothing(t *testing.T) {
 	}
 }
 
+// Two members with different lists may lose their disks at once. That is no conflict of founders.
+func TestNoConflictWhileListening(t *testing.T) {
+	f := listening(t, "a", "a", "b")
+	talk(f, start(t, listOf("a", "b", "c", "d", "e"), "b", true))
+	if err := f.Conflict(); err != nil {
+		t.Error(err)
+	}
+	if f.Listen(false); f.Conflict() == nil {
+		t.Error("no conflict when it has heard no cluster")
+	}
+}
+
 // A claim that comes in the middle of a founding ends it, also if another founder has pinned.
 func TestClaimEndsAFounding(t *testing.T) {
 	list := listOf("a", "b")
@@ -97,6 +109,8 @@ func TestWhoseClaimCounts(t *testing.T) {
 	five := func(cluster uint64, id uint16) Status {
 		return memberOf(cluster, id, Leaderless, "a", "b", "c", "d", "e")
 	}
+	recovered := five(1, 2) // from the directory of node 2
+	recovered.Roster.Version, recovered.Servers[0].Identity, recovered.Servers[1].Identity = 1, 0, 7
 	for name, c := range map[string]struct {
 		answers []Status
 		apart   paxos.Time
@@ -104,6 +118,7 @@ func TestWhoseClaimCounts(t *testing.T) {
 	}{
 		"a leader":           {[]Status{memberOf(1, 2, Led, "a", "b", "c", "d")}, 0, true},
 		"a majority with it": {[]Status{five(1, 2), five(1, 3)}, 0, true},
+		"its only voter":     {[]Status{recovered}, 0, true},
 		"one node twice":     {[]Status{five(1, 2), five(1, 2)}, 0, false},
 		"two clusters":       {[]Status{five(1, 2), five(2, 3)}, 0, false},
 		"an old answer":      {[]Status{five(1, 2), five(1, 3)}, claimLasts, false},
@@ -112,7 +127,8 @@ func TestWhoseClaimCounts(t *testing.T) {
 	} {
 		claims, yields := NewClaims(self), false
 		for i, a := range c.answers {
-			yields = claims.Take(paxos.Time(i)*c.apart, Header{Leadership: a.Leadership}, a.Encode())
+			h := Header{Leadership: a.Leadership}
+			yields = claims.Take(paxos.Time(i)*c.apart, h, a.Encode())
 		}
 		if yields != c.yields {
 			t.Errorf("%s: it yields: %v", name, yields)

@@ -7,7 +7,7 @@
 //  1. It writes Kept to disk, if that has changed.
 //  2. It asks the other servers of the list with Nonce, and answers their requests with Status.
 //  3. It asks back any other node that has a roster, under the index Unlisted.
-//  4. It gives each answer to Take, and calls Listen(false) when it has heard no cluster for a while.
+//  4. It gives each answer to Take, and calls Listen(false) when no cluster was heard for a while.
 package found
 
 import (
@@ -314,8 +314,9 @@ func (f *Founder) mayBegin() bool {
 // Conflict returns an error if this node can only bootstrap a cluster, and another founder was
 // started with another list or other settings.
 func (f *Founder) Conflict() error {
-	if f.status.Phase >= Pinned || f.Address == "" || f.NoFound || slices.ContainsFunc(f.answers,
-		func(a *Status) bool { return a != nil && a.Phase >= Pinned }) {
+	hasPin := func(a *Status) bool { return a != nil && a.Phase >= Pinned }
+	if f.status.Phase >= Pinned || f.Address == "" || f.NoFound || f.Listens ||
+		slices.ContainsFunc(f.answers, hasPin) {
 		return nil
 	}
 	for i, a := range f.answers {

@@ -42,7 +42,7 @@ func openFounded(dir string) (*cluster.State, error) {
 	return cluster.OpenFounded(dir)
 }
 
-// openPins locks and reads the pins of the directories that have one. Close them after an error too.
+// openPins locks and reads the pins that the directories have. Close them after an error too.
 func (d *StateDirs) openPins() (all pins, err error) {
 	for i := 0; i < len(d.Names) && d.Founded != nil; i++ {
 		state, err := d.Founded(d.Names[i])
