@@ -19,6 +19,11 @@ func newChange(group *uint16, use, short string, nodes int,
 	return &cobra.Command{Use: use, Short: short, Args: cobra.MinimumNArgs(nodes + 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			sockets := args[:len(args)-nodes]
+			for _, node := range args[len(sockets):] {
+				if len(strings.Fields(node)) != 1 || nodes == 1 && node == "0" {
+					return fmt.Errorf("%q is no node: name one by its id or its address", node)
+				}
+			}
 			leaves, joins := pick(args[len(sockets):])
 			warnOfExtraNodes(sockets)
 			m, err := control.ChangeMembers(sockets, *group, leaves, joins,

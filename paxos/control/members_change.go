@@ -62,7 +62,8 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 		a, _, err := askLeader(sockets, request)
 		var waits string
 		switch {
-		case err == nil && a.NoMember && begun && joins == "0": // a new leader never knew it
+		case err == nil && a.NoMember && begun && joins == "0":
+			// The node has left, and the leader has restarted since and forgotten it.
 			return a, nil
 		case err == nil && a.Refused != "":
 			// In the minutes that a replica may take to catch up, some acceptor will answer late.

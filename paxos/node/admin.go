@@ -55,7 +55,7 @@ func (p *Process) AnswerMembers(args []string) (any, error) {
 func (p *Process) membersHere(args []string) (any, error) {
 	leaves, joins, err := p.node.parseChange(args)
 	if err == nil {
-		err = p.checkNewAddress(joins.address)
+		err = p.checkNewAddress(joins)
 	}
 	if err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func (n *Node) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Members
 	for _, id := range ids {
 		answers, lost := r.Standing(now, id)
 		one := control.MemberStatus{ID: id, Votes: r.Voting(now, id), State: control.MemberVotes,
-			CatchingUp: answers && stateless.Has(id), Address: roster.Of(id).Address,
+			CatchingUp: answers && stateless.Has(id), Address: n.addressOf(id),
 			Added: roster.Of(id).Goal == wire.GoalVote}
 		v := m.Voter(id)
 		if m.Has(id) {
@@ -221,6 +221,16 @@ func (n *Node) roster() paxos.Roster {
 		return m.learner.Roster()
 	}
 	return paxos.Roster{}
+}
+
+// addressOf returns the address of a member, or "". After a disaster recovery the view has a roster
+// before the learner.
+func (n *Node) addressOf(id paxos.NodeID) string {
+	roster := n.roster()
+	if roster.Version == 0 && n.members != nil {
+		roster = n.members.view.Load().status.Roster
+	}
+	return roster.Of(id).Address
 }
 
 // changeText describes the last membership change and when it takes effect.

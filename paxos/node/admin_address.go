@@ -17,16 +17,19 @@ import (
 // addLookupTimeout lets the answer reach a process that has relayed the request.
 const addLookupTimeout = membersRelayWait / 2
 
-// checkNewAddress returns why no new member can have an address, or nil. It looks names up.
-func (p *Process) checkNewAddress(address string) error {
+// checkNewAddress returns why a target cannot be a new member, or nil. It looks names up.
+func (p *Process) checkNewAddress(t target) error {
 	m := p.node.members
-	if m == nil || address == "" {
+	if m == nil {
 		return nil
 	}
-	v := m.view.Load()
+	v, address := m.view.Load(), t.address
+	if address == "" && t.id != 0 && !v.status.Lists(uint16(t.id)) {
+		address = v.formerAddress(t.id)
+	}
 	current := v.status.Current()
 	members := current.Servers
-	if current.At(address).ID != 0 {
+	if address == "" || current.At(address).ID != 0 {
 		return nil
 	}
 	if err := config.CheckNew(v.file, v.status.Charter, address); err != nil || p.names == nil {

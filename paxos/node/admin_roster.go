@@ -43,7 +43,10 @@ func (n *Node) parseTarget(text string) (t target, err error) {
 		return t, fmt.Errorf("%q is no node id: want the number of an acceptor", text)
 	}
 	one, err := cluster.FromPeers(text)
-	if err != nil || len(one.Acceptors()) > 1 {
+	if err != nil {
+		return t, fmt.Errorf("%q is neither a node id nor one address of %w", text, err)
+	}
+	if len(one.Acceptors()) > 1 {
 		return t, fmt.Errorf("%q is neither a node id nor one address of --peers", text)
 	}
 	v := n.members.view.Load()
@@ -170,7 +173,11 @@ func (v *view) checkLeaving(leaves target, id paxos.NodeID, joins target,
 }
 
 // fewFounders returns the founders that remain, if they are a minority once all goals are reached.
+// A recovered cluster does not know which nodes founded the first.
 func (v *view) fewFounders(roster paxos.Roster) (founders []paxos.NodeID) {
+	if v.file.First != 0 {
+		return nil
+	}
 	rest := roster
 	for _, e := range roster.Replicas {
 		if rest = rest.Without(e.Replaces); e.Goal == wire.GoalLeave {
@@ -262,8 +269,9 @@ func (p *Process) requestRoster(request string) {
 	words := strings.Fields(request)
 	if len(words) == 3 && words[0] == joinWord && words[1] != found.JoinVoter {
 		_, address, _ := strings.Cut(words[2], "=")
+		// A list that still has a removed node must not bring it back.
 		if !slices.ContainsFunc(p.node.members.view.Load().seeds,
-			func(s seed) bool { return s.given && s.Address == address }) {
+			func(s seed) bool { return s.given && !s.member && s.Address == address }) {
 			return
 		}
 	}
@@ -283,7 +291,7 @@ func (p *Process) onRoster(word string, isNew bool,
 	change func(m *follower, t target) error) (any, error) {
 	t, err := p.node.parseTarget(word)
 	if err == nil && isNew {
-		err = p.checkNewAddress(t.address)
+		err = p.checkNewAddress(t)
 	}
 	m := p.node.members
 	if err != nil || m == nil || m.learner == nil || t.address == "" {

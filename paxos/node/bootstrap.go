@@ -13,7 +13,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/bootstrap"
 	"wirepaxos/paxos/internal/found"
@@ -229,8 +228,7 @@ func (w *founding) report() error {
 		return conflict
 	}
 	text := w.waits()
-	onlyListens := w.Listens && len(w.List.Servers) == 1 && w.Refused() == paxos.DropNone
-	if text != w.text || onlyListens {
+	if text != w.text || w.OnlyListens() {
 		w.text, w.reportDue = text, time.Now().Add(firstReport)
 	} else if time.Now().After(w.reportDue) {
 		w.reportDue = time.Now().Add(reportPause)
@@ -243,13 +241,6 @@ func (w *founding) waits() string {
 	text := w.Waits()
 	if w.port.Counters().Unsteered > 0 {
 		text += "; frames come in on other queues of the NIC: steer them (`wirepaxos nic steer`)"
-	}
-	if w.Refused() == paxos.DropSource {
-		text += "; frames came from addresses that are not listed, which takes a key: list a " +
-			"running member, or give all nodes --key"
-	} else if w.Refused() != paxos.DropNone {
-		text += fmt.Sprintf("; frames were dropped (%v): give all nodes the same key and release",
-			w.Refused())
 	}
 	if w.keysErr != nil {
 		text += fmt.Sprintf("; the old keys stay: %v", w.keysErr)

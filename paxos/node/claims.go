@@ -7,31 +7,63 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/found"
 )
 
-// A member that has lost its disk and hears nobody founds a second cluster. When the first one
-// reaches it, it stops serving until an operator has decided between the two. PROTOCOL.md, F8.
+// Members that have lost their disks and hear nobody found a second cluster. When the first cluster
+// reaches one of them, it claims that node. The node tells its peers, and they all stop serving
+// until an operator has decided between the two clusters. PROTOCOL.md, F8.
 
-// claimEnding is the extension of the file that keeps the answer by which a node was claimed.
+// claimEnding is the extension of the file that keeps the answer by which a node learned that.
 const claimEnding = "claimed"
 
-// mayBeClaimed reports whether a node has founded its cluster, which may have been a mistake.
-func mayBeClaimed(s found.Status, f *cluster.File) bool {
+// isFounder reports whether a node has founded its cluster, which may have been a mistake.
+func isFounder(s found.Status, f *cluster.File) bool {
 	return f.First == 0 && s.ID != 0 && s.Node(s.ID).Identity == s.Identity
 }
 
-// claimedBy returns a copy of the view in which another cluster has claimed the node.
+// mayBringClaim reports whether to ask an unknown node back that has this node's roster version.
+// The first cluster normally has a later version, but starts at 1 again after a disaster recovery.
+// Each sender is asked once in a round, because a node that joins or has left needs its answers.
+func (m *follower) mayBringClaim(h found.Header, v *view) bool {
+	return m.claims != nil && h.Roster != 0 && h.Roster == v.status.Roster.Version &&
+		h.Owner == 0 && h.From < paxos.MaxNodes && !m.askedBack.Has(h.From)
+}
+
+// noteClaim has tickRoster end the node's service.
+func (m *follower) noteClaim(answer []byte) {
+	m.claimHeard, m.due = append(m.claimHeard[:0], answer...), 0
+}
+
+// answerClaimed tells the other members of a second cluster what it is.
+func (n *Node) answerClaimed(l *lane, f *dataplane.Frame, h found.Header, v *view) {
+	if !h.Answer && h.Owner == 0 && v.status.Lists(uint16(h.From)) && l.turnTo(f) {
+		reply := h.Reply()
+		reply.Leadership = found.Claimed
+		l.sendBootstrap(f.Peer, reply, v.file.Charter, n.net.guard)
+	}
+}
+
+// claimedBy returns a copy of the view for a node whose cluster is a second one. answer is that of
+// a member of the first cluster, or of a peer that knows of it.
 func (v *view) claimedBy(answer []byte, state *cluster.State) *view {
-	id, other := found.Peek(answer)
-	next, path := *v, filepath.Join(state.Dir(), state.Base()+"."+claimEnding)
+	a, _ := found.Parse(answer) // a damaged file leaves zeros in the text
+	sender := fmt.Sprintf("node %d (%s)", a.ID, a.Node(a.ID).Address)
+	why := fmt.Sprintf("this node belongs to cluster 0x%016x, as its %s says. To rejoin that, "+
+		"stop this node, move its state directory aside, and start it with --no-found", a.Cluster,
+		sender)
+	if a.Cluster == v.status.Cluster {
+		why = sender + " says so. Stop this node, and move its state directory aside"
+	}
+	next := *v
 	next.claim = answer
-	next.exclusion = fmt.Errorf("node %d serves nothing: it has founded cluster 0x%016x, but is a "+
-		"member of cluster 0x%016x, as node %d of that one says. Stop it, move its state "+
-		"directory aside, and start it with --no-found: it then rejoins. Only if that cluster is "+
-		"over for good, stop its nodes, delete %s and restart this node", v.status.ID,
-		v.status.Cluster, uint64(other), id, path)
+	next.exclusion = fmt.Errorf("node %d serves nothing, since its cluster 0x%016x is a second "+
+		"one: %s. If you meant to begin a new cluster, see \"A second cluster\" in the runbook: "+
+		"the mark is %s", v.status.ID, v.status.Cluster, why,
+		filepath.Join(state.Dir(), state.Base()+"."+claimEnding))
 	return &next
 }
 

@@ -36,17 +36,18 @@ func TestClaimFromAPublicAddressNeedsAKey(t *testing.T) {
 			l := n.net.ports[0]
 			defer func(r dataplane.Roamer) { l.roamer = r }(l.roamer)
 			l.roamer = fromAddress{l.roamer, ip}
-			h := found.Header{Answer: true, Nonce: n.members.nonce, Group: n.net.id.group}
+			h := found.Header{Answer: true, Nonce: n.members.nonce, Group: n.net.id.group,
+				Leadership: found.Led}
 			n.answerBootstrap(l, &dataplane.Frame{Peer: l.unknown,
 				Data: found.Write(make([]byte, found.FrameSize), h, answer.Encode(), nil)})
-			claimed = n.members.claim != nil
+			claimed = n.members.claimHeard != nil
 		})
 		return claimed
 	}
 	if claimedFrom("192.0.2.2:7471") || !claimedFrom("10.0.0.2:7471") {
 		t.Fatal("want a claim from the private address alone")
 	}
-	s.says(m, "is a member of cluster 0x000000000000004d")
+	s.says(m, "belongs to cluster 0x000000000000004d")
 	s.until("it stops voting, and so leading", func() bool {
 		status := s.status(m)
 		return !status.Proposers[0].Leads && strings.Contains(status.Unready[0], "serves nothing")

@@ -66,9 +66,9 @@ type discovery struct {
 	heard            []byte                   // the last answer with a later roster
 	heardVersion     uint32
 
-	claims    *found.Claims // nil: the node has not founded its cluster
-	askedBack paxos.NodeSet // see mayBeClaim
-	claim     []byte        // the answer by which another cluster has claimed the node
+	claims     *found.Claims // nil: the node has not founded its cluster
+	askedBack  paxos.NodeSet // in this round: see mayBringClaim
+	claimHeard []byte        // the last answer that shows this cluster to be a second one
 
 	joins    bool   // Spec.Join, until an answer shows that this node is a member
 	joinText []byte // what its questions say while it is removed
@@ -168,16 +168,27 @@ func (n *Node) answerBootstrap(l *lane, f *dataplane.Frame) {
 	case drop != paxos.DropNone:
 		n.net.drop(l, f.Peer, drop)
 	case v.claim != nil:
+		if !stranger {
+			n.answerClaimed(l, f, h, v)
+		}
 	case h.Answer:
 		n.takeAnswer(l, f, h, text, stranger)
-	case hasNews || m.mayBeClaim(h, f.Peer == l.unknown, v):
-		if l.turnTo(f) { // in place of the answer, so that nothing is amplified
-			n.ask(l, f.Peer, h.From, v)
-		}
+	case hasNews:
+		n.askBack(l, f, h, v)
+	case f.Peer == l.unknown && m.mayBringClaim(h, v):
+		m.askedBack |= paxos.SetOf(h.From)
+		n.askBack(l, f, h, v)
 	case stranger:
 		n.net.drop(l, f.Peer, paxos.DropSource)
 	case v.status.ID != 0:
 		n.answer(l, f, h, text, v)
+	}
+}
+
+// askBack asks the sender of a question in place of the answer, so that nothing is amplified.
+func (n *Node) askBack(l *lane, f *dataplane.Frame, h found.Header, v *view) {
+	if l.turnTo(f) {
+		n.ask(l, f.Peer, h.From, v)
 	}
 }
 
@@ -190,19 +201,6 @@ func (n *Node) isStranger(l *lane, f *dataplane.Frame, v *view) bool {
 	from := l.roamer.Source(f).IP
 	return from.IsValid() && !slices.ContainsFunc(n.members.seedAddrs[:len(v.seeds)],
 		func(a dataplane.Addr) bool { return a.IP == from })
-}
-
-// mayBeClaim reports whether a question without news may be from another cluster that has this node
-// as a member (F8). That has a roster of the same version after a disaster recovery. It reports so
-// once a second for each sender, since a node that joins or has left needs its answer.
-func (m *follower) mayBeClaim(h found.Header, unknownSource bool, v *view) bool {
-	if m.claims == nil || !unknownSource || h.Roster != v.status.Roster.Version || h.Roster == 0 ||
-		h.Owner != 0 || h.From >= paxos.MaxNodes || v.status.Roster.Has(h.From) ||
-		m.askedBack.Has(h.From) {
-		return false
-	}
-	m.askedBack |= paxos.SetOf(h.From)
-	return true
 }
 
 // answer answers a question, and passes on a request to join.
@@ -228,7 +226,7 @@ func (n *Node) answer(l *lane, f *dataplane.Frame, h found.Header, text []byte, 
 func (n *Node) takeAnswer(l *lane, f *dataplane.Frame, h found.Header, text []byte, stranger bool) {
 	m := n.members
 	v := m.view.Load()
-	if n.fence != nil && !stranger {
+	if n.fence != nil && !stranger && h.Leadership != found.Claimed {
 		n.fence.Take(h, text)
 	}
 	id, c := found.Peek(text)
@@ -239,8 +237,11 @@ func (n *Node) takeAnswer(l *lane, f *dataplane.Frame, h found.Header, text []by
 	case c != n.net.id.cluster:
 		if m.claims != nil && f.Peer == l.unknown &&
 			!(stranger && bootstrap.IsPublic(l.roamer.Source(f))) && m.claims.Take(n.now, h, text) {
-			m.claim, m.due = append(m.claim[:0], text...), 0
+			m.noteClaim(text)
 		}
+		return
+	case h.Leadership == found.Claimed && v.status.ID != 0:
+		m.noteClaim(text)
 		return
 	case h.Roster == 0 && own != 0:
 		return
@@ -270,7 +271,7 @@ func (n *Node) reportMove(v *view) {
 
 // turnTo makes the peer of a received frame lead to its source, and reports whether it does.
 func (l *lane) turnTo(f *dataplane.Frame) bool {
-	return f.Peer != l.unknown || l.roamer.SetPeerAddr(l.unknown, l.roamer.Source(f))
+	return bootstrap.TurnTo(l.roamer, l.unknown, f)
 }
 
 func (l *lane) sendBootstrap(to dataplane.Peer, h found.Header, status []byte, g *seal.Guard) {

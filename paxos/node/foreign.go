@@ -96,8 +96,8 @@ func isFencedOff(m paxos.Message) bool {
 
 // whyNoVote says why an acceptor does not vote, or returns "". It includes the fence.
 func (n *Node) whyNoVote(id paxos.NodeID, r *acceptorRole) string {
-	if n.claimed {
-		return "another cluster has its node as a member"
+	if n.retired {
+		return "its cluster is a second one"
 	}
 	if n.fence != nil && n.fence.Rival() != 0 {
 		return outbox.FencedText(n.fence.Rival())

@@ -33,7 +33,7 @@ type view struct {
 	moveText string
 
 	exclusion error  // why the node serves nothing; nil: it serves
-	claim     []byte // the answer by which another cluster has claimed it (claims.go); nil: none
+	claim     []byte // the answer that shows its cluster to be a second one: see claims.go
 }
 
 func newView(s found.Status, f *cluster.File, seeds []seed) *view {
@@ -82,9 +82,9 @@ type follower struct {
 	learner  *learnerRole
 	proposer *proposerRole
 
-	// prepare makes next from claimed, delivered or reported: the first that is set.
+	// prepare makes next from claim, delivered or reported: the first that is set.
 	prepare   *wal.Work
-	claimed   []byte
+	claim     []byte
 	delivered paxos.Roster
 	reported  []byte
 	next      *view
@@ -126,8 +126,10 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 	given := *c.File
 	given.Nodes, given.UDPPort = c.File.Seeds, c.File.UDPPort-offset
 	v := newView(s, c.File, withSeeds(nil, config.Servers(&given), true, offset))
-	if mayBeClaimed(s, c.File) {
+	if isFounder(s, c.File) {
 		m.claims = found.NewClaims(s)
+	}
+	if s.ID != 0 {
 		if v, err = v.withKeptClaim(state); err != nil {
 			return fmt.Errorf("node %d: %w", s.ID, err)
 		}
@@ -153,8 +155,8 @@ func (n *Node) followRoster(c *Config, state *cluster.State) error {
 func (m *follower) makeNext() error {
 	v, r := m.view.Load(), m.delivered
 	m.next = nil
-	if m.claimed != nil {
-		m.next = v.claimedBy(m.claimed, m.state)
+	if m.claim != nil {
+		m.next = v.claimedBy(m.claim, m.state)
 		m.config.warnf("%v", m.next.exclusion)
 		return nil
 	}
@@ -202,8 +204,8 @@ func (n *Node) tickRoster() {
 	v := m.view.Load()
 	if m.prepare.Idle(n.now) && v.claim == nil {
 		m.delivered = paxos.Roster{}
-		if m.claim != nil {
-			m.claimed = slices.Clone(m.claim)
+		if m.claimHeard != nil {
+			m.claim = slices.Clone(m.claimHeard)
 			m.prepare.Begin(n.startWrite)
 		} else if m.learner != nil && m.learner.Roster().Version > v.status.Roster.Version {
 			m.delivered = m.learner.Roster()
@@ -289,14 +291,14 @@ func (n *Node) enterView(v *view) {
 	wait.Wake(m.changed)
 }
 
-// exclude tells the application whether the node serves. A node that another cluster has claimed
+// exclude tells the application whether the node serves. A node of a second cluster
 // also stops voting: it may be a quorum by itself, and have remote clients.
 func (n *Node) exclude(v *view) {
 	for _, s := range n.localRoles {
 		switch r := s.role.(type) {
 		case *acceptorRole:
 			if v.claim != nil {
-				n.fenced, n.claimed = s, true
+				n.fenced, n.retired = s, true
 			}
 		case *learnerRole:
 			if application, ok := r.reader.(excludable); ok {

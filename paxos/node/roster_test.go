@@ -181,6 +181,19 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+// G6: a removed founder that starts empty stays out, although the members' lists still have it.
+func TestStaleListBringsNobodyBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	all := s.foundThree()
+	s.awaitVoters(all[0], "1, 2, 3", 1, 2, 3)
+	s.members(all[0], "3", "0")
+	s.awaitVoters(all[0], "1, 2")
+	s.wipe(all[2])
+	s.says(s.start(s.spec(3, 1, 2, 3), false), "does not list this node")
+	s.awaitVoters(all[0], "1, 2")
+}
+
 // A follower passes requests on to the leader, and its refusals back.
 func TestAdminAtAFollower(t *testing.T) {
 	t.Parallel()

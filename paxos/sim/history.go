@@ -110,6 +110,13 @@ func (h *history) tick() {
 func (h *history) found(size int) {
 	h.founders, h.members = h.servers[:size], slices.Clone(h.servers[:size])
 	h.w.plan.founded = fmt.Sprintf("%d founders, key: %v", size, h.keys != nil)
+	h.installFounders()
+	h.boot(h.founders...)
+	h.heal("the founding")
+}
+
+// installFounders gives the founders their first command lines.
+func (h *history) installFounders() {
 	var list []string
 	for _, v := range h.founders {
 		list = append(list, v.address().String())
@@ -117,8 +124,6 @@ func (h *history) found(size int) {
 	for i, v := range h.founders {
 		v.line = commandLine{peers: strings.Join(list, ","), id: uint16(i + 1)}
 	}
-	h.boot(h.founders...)
-	h.heal("the founding")
 }
 
 // boot starts servers in random order, all within a second.

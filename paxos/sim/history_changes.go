@@ -135,10 +135,16 @@ func (h *history) request(leaves, joins string) (done control.MembersAnswer) {
 // mistype names a machine that never was a member. The leader must refuse.
 func (h *history) mistype() {
 	joins := pick(&h.random, "0", "10.0.1.2")
-	a, err := h.ask("10.0.1.1", joins)
-	if err == nil && a != nil && a.Refused == "" {
-		h.w.suite.Fail("members", "`members 10.0.1.1 %s` is not refused: %+v", joins, a)
-	}
+	h.await("answer to a mistyped request", historyBoundNs, func() string {
+		a, err := h.ask("10.0.1.1", joins)
+		switch {
+		case err != nil || a == nil:
+			return fmt.Sprint("no leader answers: ", err)
+		case a.Refused+a.Waits == "":
+			h.w.suite.Fail("members", "`members 10.0.1.1 %s` is not refused: %+v", joins, a)
+		}
+		return a.Waits
+	})
 }
 
 // differences compares the leader's members with the operator's, of which some must vote and have

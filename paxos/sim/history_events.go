@@ -31,7 +31,7 @@ func (h *history) suffer() {
 		h.heal("an absence")
 	}
 	switch minority := (len(h.members) - 1) / 2; {
-	case kind < 5 && len(h.founders) <= minority && h.hasFounders(h.members):
+	case kind < 5 && h.mayFoundAgain(h.members, minority):
 		h.foundAgain()
 		h.heal("a second founding")
 	case kind < 8 && minority > 0:
@@ -92,14 +92,17 @@ func (h *history) loseDisks(count int) {
 	h.heal("the loss of disks")
 }
 
-// hasFounders reports whether all founders are among some members.
-func (h *history) hasFounders(members []*server) bool {
-	return !slices.ContainsFunc(h.founders,
-		func(v *server) bool { return !h.isFounder(v) || !slices.Contains(members, v) })
+// mayFoundAgain reports whether the founders could all start empty with their first command lines.
+// Those that are still members must be among some servers, and at least one and at most limit.
+func (h *history) mayFoundAgain(among []*server, limit int) bool {
+	members := except(h.founders, except(h.founders, h.members...)...)
+	return len(members) > 0 && len(members) <= limit && !slices.ContainsFunc(members,
+		func(v *server) bool { return !h.isFounder(v) || !slices.Contains(among, v) })
 }
 
-// foundAgain is the case that no protocol closes: the founders start empty, and hear nobody. They
-// must stop serving when the members return, also after a restart, until they are emptied again.
+// foundAgain is the case that no protocol closes: the founders start empty, and hear nobody. All of
+// them must stop serving when the other members return, also after a restart. Those that are
+// members must rejoin the first cluster when they are emptied again.
 func (h *history) foundAgain() {
 	h.note("second foundings")
 	for _, v := range h.servers {
@@ -110,6 +113,7 @@ func (h *history) foundAgain() {
 		v.wipe()
 		v.astray = true
 	}
+	h.installFounders()
 	h.boot(h.founders...)
 	h.awaitServing("the second founding", h.founders)
 	rest := except(h.members, h.founders...)
@@ -118,7 +122,6 @@ func (h *history) foundAgain() {
 	for _, v := range h.founders {
 		h.awaitRefusal(v, "has founded a second cluster")
 	}
-	h.pause(1 * s)
 	h.w.run(h.w.now+100*ms, func() bool { return false }) // that is on disk
 	for _, v := range h.servers {
 		v.halt()
@@ -126,10 +129,16 @@ func (h *history) foundAgain() {
 	h.boot(h.founders...)
 	for _, v := range h.founders {
 		h.awaitRefusal(v, "has founded a second cluster and restarted")
-		v.wipe()
 	}
 	h.boot(rest...)
-	h.boot(h.founders...)
+	for _, v := range except(h.members, rest...) {
+		v.wipe()
+		v.boot()
+	}
+	h.awaitServing("the repair of a second founding", h.members)
+	for _, v := range except(h.founders, h.members...) {
+		v.wipe()
+	}
 }
 
 // recoverFromDisaster loses the disks of at least half of the members, and goes on as the runbook
@@ -154,7 +163,7 @@ func (h *history) recoverFromDisaster() {
 	if err != nil {
 		h.w.suite.Fail("anew", "no recovery from %v: %v", survivors, err)
 	}
-	if h.hasFounders(lost) && h.random.percent(60) { // they start before the survivors
+	if h.mayFoundAgain(lost, len(lost)) && h.random.percent(60) { // they start before the survivors
 		h.foundAgain()
 	}
 	h.boot(survivors...)

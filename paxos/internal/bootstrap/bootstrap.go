@@ -47,9 +47,10 @@ type Run struct {
 
 	askedNonce uint64
 	askAt      paxos.Time
-	began      paxos.Time // the first Step
-	listenFor  paxos.Time // from then on
-	refused    paxos.Drop // the first reason for which a frame was dropped
+	began      paxos.Time     // the first Step
+	listenFor  paxos.Time     // from then on
+	refused    paxos.Drop     // the first reason for which a frame was dropped
+	doubted    dataplane.Addr // of the last member of a cluster that asked, and was not believed
 }
 
 // New resumes the bootstrap of a node, and writes its identity into the pin.
@@ -83,8 +84,29 @@ func New(c Config) (*Run, error) {
 // Done reports whether the node may run its roles.
 func (r *Run) Done() bool { return r.Status().Phase == found.Begun }
 
-// Refused returns the first reason for which a frame was dropped, or DropNone.
-func (r *Run) Refused() paxos.Drop { return r.refused }
+// OnlyListens reports whether the node waits for nothing but the end of its listening time.
+func (r *Run) OnlyListens() bool {
+	return r.Listens && len(r.List.Servers) == 1 && r.refused == paxos.DropNone
+}
+
+// Waits describes what the node waits for, and what may be wrong with its key.
+func (r *Run) Waits() string {
+	text, dropped := r.Founder.Waits(), fmt.Sprintf("frames were dropped (%v)", r.refused)
+	if r.Listens && r.doubted != (dataplane.Addr{}) {
+		text += fmt.Sprintf("; it founds nothing while a running cluster asks for it from %v",
+			r.doubted)
+	}
+	switch {
+	case r.refused == paxos.DropSource:
+		text += "; " + dropped + ": without a key, list a running member in --peers"
+	case r.refused != paxos.DropNone:
+		text += "; " + dropped + ": give all nodes the same key and release"
+	case r.guard == nil && r.Join && r.config.File.LinkLayer() != cluster.LinkEthernet:
+		text += "; without a key members do not answer a new address, so --join has no effect: " +
+			"run `wirepaxos admin members add SOCKET " + r.Address + "` on a member"
+	}
+	return text
+}
 
 // Result returns a copy of the file with the cluster's id, settings and members, and the node's
 // persistent id. Call it once the run is Done.

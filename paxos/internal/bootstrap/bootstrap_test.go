@@ -84,18 +84,22 @@ func firstNode(t *testing.T, c Config) *Run {
 	return r
 }
 
-// Without a key a claim from a public address is not believed, but keeps the node from founding.
+// A claim under another key, or without a key from a public address, is not believed. It keeps the
+// node from founding all the same.
 func TestWhoMayClaim(t *testing.T) {
 	key := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
+	other := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
 	for _, c := range []struct {
-		host  string
-		guard *seal.Guard
-		joins bool
-	}{{"10.0.0.2", nil, true}, {"100.64.0.2", nil, true}, {"fd00::2", nil, true},
-		{"192.0.2.2", nil, false}, {"2001:db8::2", nil, false}, {"192.0.2.2", key, true}} {
+		host       string
+		guard, own *seal.Guard
+		joins      bool
+	}{{"10.0.0.2", nil, nil, true}, {"100.64.0.2", nil, nil, true}, {"fd00::2", nil, nil, true},
+		{"192.0.2.2", nil, nil, false}, {"2001:db8::2", nil, nil, false},
+		{"192.0.2.2", key, key, true}, {"10.0.0.2", key, other, false},
+		{"10.0.0.2", key, nil, false}, {"10.0.0.2", nil, key, false}} {
 		r := firstNode(t, Config{})
 		p := &port{host: dataplane.Addr{IP: netip.AddrPortFrom(netip.MustParseAddr(c.host), 7471)}}
-		r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, c.guard)
+		r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, c.own)
 		send := func(h found.Header, text []byte) {
 			p.in = append(p.in, found.Write(make([]byte, found.FrameSize), h, text, c.guard))
 		}
@@ -113,9 +117,9 @@ func TestWhoMayClaim(t *testing.T) {
 				send(h, grown(2).Encode())
 			}
 		}
-		if got := r.Status().Cluster; (got == 77) != c.joins || r.Done() != c.joins ||
-			(r.Refused() == paxos.DropSource) == c.joins {
-			t.Errorf("%s, key %v: cluster %d, refused %v", c.host, c.guard != nil, got, r.Refused())
+		if (r.Status().Cluster == 77) != c.joins || r.Done() != c.joins ||
+			strings.Contains(r.Waits(), c.host) == c.joins {
+			t.Errorf("%+v: cluster %d, and it says %q", c, r.Status().Cluster, r.Waits())
 		}
 	}
 }

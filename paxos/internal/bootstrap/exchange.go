@@ -88,26 +88,25 @@ func (r *Run) question(index uint8, to paxos.NodeID) found.Header {
 // handle answers a question, or takes an answer.
 func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	h, text, drop := found.Read(f.Data, paxos.Group(r.config.File.Group), r.guard)
-	var from dataplane.Addr // of an unlisted node
-	if f.Peer == r.unknown {
-		from = r.roamer.Source(f)
-	}
-	stranger := r.guard == nil && from.IP.IsValid()
-	mayClaim := f.Peer == r.unknown && r.config.Pin != nil && h.Owner == 0 &&
-		(h.Roster != 0 && !h.Answer || h.Answer && h.Index == found.Unlisted)
-	switch {
-	case stranger && (!mayClaim || IsPublic(from)):
-		if mayClaim && drop == paxos.DropNone { // it is not believed, but may be right
-			r.listenFor = now - r.began + listenLong
+	unlisted := f.Peer == r.unknown && r.config.Pin != nil && h.Owner == 0
+	fromMember := unlisted && !h.Answer && h.Roster != 0
+	if r.guard == nil && f.Peer == r.unknown {
+		from := r.roamer.Source(f)
+		mayClaim := fromMember || unlisted && h.Answer && h.Index == found.Unlisted
+		if from.IP.IsValid() && (!mayClaim || IsPublic(from)) {
+			drop = cmp.Or(drop, paxos.DropSource)
 		}
-		r.refused = cmp.Or(r.refused, paxos.DropSource)
+	}
+	switch {
 	case drop != paxos.DropNone:
 		r.refused = cmp.Or(r.refused, drop)
-	case !h.Answer && (r.config.Pin == nil || !r.turnTo(f)):
-	case !h.Answer && mayClaim: // in place of the answer, so that nothing is amplified
-		r.send(f.Peer, r.question(found.Unlisted, h.From), nil)
+		// This node may be a member that has lost its key with its disk. It cannot believe the
+		// cluster that asks, but must not found another.
+		if fromMember && drop != paxos.DropGroup {
+			r.listenFor, r.doubted = now-r.began+listenLong, r.roamer.Source(f)
+		}
 	case !h.Answer:
-		r.send(f.Peer, h.Reply(), r.Status().Encode())
+		r.answer(f, h, fromMember)
 	case h.Owner == r.owner: // a replica ignores replies under a client's key
 		answer, err := found.Parse(text)
 		if err != nil {
@@ -121,6 +120,19 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	return nil
 }
 
+// answer replies to a question. It asks an unlisted member of a cluster back in place of the
+// answer, so that nothing is amplified.
+func (r *Run) answer(f *dataplane.Frame, h found.Header, fromMember bool) {
+	if r.config.Pin == nil || !TurnTo(r.roamer, r.unknown, f) {
+		return
+	}
+	if fromMember {
+		r.send(f.Peer, r.question(found.Unlisted, h.From), nil)
+	} else {
+		r.send(f.Peer, h.Reply(), r.Status().Encode())
+	}
+}
+
 // sharedSpace is the addresses of RFC 6598, which clouds and overlay networks use as private ones.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
@@ -131,9 +143,10 @@ func IsPublic(a dataplane.Addr) bool {
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip)
 }
 
-// turnTo makes the peer of a received frame lead to its source, and reports whether it does.
-func (r *Run) turnTo(f *dataplane.Frame) bool {
-	return f.Peer != r.unknown || r.roamer.SetPeerAddr(r.unknown, r.roamer.Source(f))
+// TurnTo makes the peer of a received frame lead to its source, and reports whether it does.
+// unknown is the port's peer for unknown addresses.
+func TurnTo(port dataplane.Roamer, unknown dataplane.Peer, f *dataplane.Frame) bool {
+	return f.Peer != unknown || port.SetPeerAddr(unknown, port.Source(f))
 }
 
 func (r *Run) send(to dataplane.Peer, h found.Header, text []byte) {

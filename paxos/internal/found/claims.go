@@ -16,7 +16,8 @@ type Leadership uint8
 const (
 	Untold     Leadership = iota // it is of an earlier release, or does not run its roles yet
 	Leaderless                   // it has heard no leader lately
-	Led
+	Led                          // it has
+	Claimed                      // its cluster is a second one, and must not serve (F8)
 )
 
 // claims reports whether an answer is from a member of a cluster whose roster has an address.
@@ -46,16 +47,17 @@ type claim struct {
 func NewClaims(self Status) *Claims { return &Claims{self: self} }
 
 // Take handles the answer of a node that is no peer of this one. It reports whether this node must
-// stop serving: the other cluster has it on its roster, and has a leader or enough members.
+// stop serving: the other cluster has had its address on the roster from the beginning, and could
+// serve. An address that was added later may be a typing error, and has no list that founds.
 func (c *Claims) Take(now paxos.Time, h Header, text []byte) bool {
 	id, _ := Peek(text)
 	last := &c.by[id]
 	if !bytes.Equal(last.text, text) {
 		*last = claim{text: append(last.text[:0], text...)}
-		own := c.self.Node(c.self.ID)
+		own := c.self.Node(c.self.ID).Address
 		a, err := Parse(text)
-		if err == nil && a.Cluster != c.self.Cluster && a.claims(own.Address) &&
-			a.Roster.At(own.Address).Node == paxos.NodeID(own.ID) {
+		if err == nil && a.Cluster != c.self.Cluster && a.claims(own) &&
+			a.Roster.At(own).Since == 1 {
 			last.cluster, last.enough = a.Cluster, a.enoughClaims()
 		}
 	}
@@ -69,11 +71,12 @@ func (c *Claims) Take(now paxos.Time, h Header, text []byte) bool {
 	return last.cluster != 0 && (h.Leadership == Led || count >= last.enough)
 }
 
-// enoughClaims returns how many members make a majority with the node that they claim. Under the
-// first roster a quorum of the founders is enough: after a disaster recovery they are the only
-// voters, and the claimed node's cluster may keep them from electing a leader (N4).
+// enoughClaims returns how many members must answer if none has a leader: a majority, so that one
+// forgotten machine stops nothing. Under the first roster the founders are the only voters, and a
+// majority of them is enough. After a disaster recovery they may have no leader only because the
+// second cluster fences them (N4).
 func (c Charter) enoughClaims() int {
-	enough := paxos.Quorum(len(c.Roster.Replicas)) - 1
+	enough := paxos.Quorum(len(c.Roster.Replicas))
 	if c.Roster.Version == 1 {
 		enough = min(enough, paxos.Quorum(len(c.founders())))
 	}

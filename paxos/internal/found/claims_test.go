@@ -85,6 +85,8 @@ func TestRosterReplacesTheList(t *testing.T) {
 		f := listening(t, address, "a", "b", "x", "y", "z")
 		f.Take(1, f.Nonce(), memberOf(1, 2, Leaderless, members...))
 		want(t, f, Listed, "node 2 (b) runs cluster 0x0000000000000001, and hears no leader")
+		f.Take(1, f.Nonce(), memberOf(2, 2, Claimed, "a", "b"))
+		want(t, f, Listed, "node 2 (b) is in a second cluster")
 		f.Take(1, f.Nonce(), memberOf(1, 2, Led, members...))
 		want(t, f, Begun, "")
 	}
@@ -111,19 +113,22 @@ func TestWhoseClaimCounts(t *testing.T) {
 	}
 	recovered := five(1, 2) // from the directory of node 2
 	recovered.Roster.Version, recovered.Servers[0].Identity, recovered.Servers[1].Identity = 1, 0, 7
+	mistyped := memberOf(1, 2, Led, "a", "b")
+	mistyped.Roster.Replicas[0].Since = 5
 	for name, c := range map[string]struct {
 		answers []Status
 		apart   paxos.Time
 		yields  bool
 	}{
-		"a leader":           {[]Status{memberOf(1, 2, Led, "a", "b", "c", "d")}, 0, true},
-		"a majority with it": {[]Status{five(1, 2), five(1, 3)}, 0, true},
-		"its only voter":     {[]Status{recovered}, 0, true},
-		"one node twice":     {[]Status{five(1, 2), five(1, 2)}, 0, false},
-		"two clusters":       {[]Status{five(1, 2), five(2, 3)}, 0, false},
-		"an old answer":      {[]Status{five(1, 2), five(1, 3)}, claimLasts, false},
-		"another address":    {[]Status{memberOf(1, 2, Led, "x", "b")}, 0, false},
-		"a mistyped add":     {[]Status{memberOf(1, 2, Led, "x", "b", "a")}, 0, false},
+		"a leader":        {[]Status{memberOf(1, 2, Led, "a", "b", "c", "d")}, 0, true},
+		"a majority":      {[]Status{five(1, 2), five(1, 3), five(1, 4)}, 0, true},
+		"its only voter":  {[]Status{recovered}, 0, true},
+		"a minority":      {[]Status{memberOf(1, 2, Leaderless, "a", "b", "c")}, 0, false},
+		"one node twice":  {[]Status{five(1, 2), five(1, 2), five(1, 3)}, 0, false},
+		"two clusters":    {[]Status{five(1, 2), five(2, 3), five(1, 4)}, 0, false},
+		"an old answer":   {[]Status{five(1, 2), five(1, 3), five(1, 4)}, claimLasts / 2, false},
+		"another address": {[]Status{memberOf(1, 2, Led, "x", "b")}, 0, false},
+		"a mistyped add":  {[]Status{mistyped}, 0, false},
 	} {
 		claims, yields := NewClaims(self), false
 		for i, a := range c.answers {

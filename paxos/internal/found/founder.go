@@ -156,11 +156,7 @@ func (f *Founder) TakeFromNeighbour(s Status) {
 }
 
 func (f *Founder) step() {
-	switch {
-	case f.status.Phase >= Pinned || f.adopt() || f.Address == "" || f.NoFound:
-	case f.Listens || f.claimed():
-		f.status.Phase, f.status.Charter = Listed, f.List
-	default:
+	if f.status.Phase < Pinned && !f.adopt() && f.Address != "" && !f.NoFound {
 		f.propose()
 	}
 	if f.status.Phase == Pinned && f.mayBegin() {
@@ -204,6 +200,10 @@ func (f *Founder) count(ok func(a *Status) bool) int {
 
 // propose proposes the identities of all initial members (F3), and commits once all agree (F4).
 func (f *Founder) propose() {
+	if f.Listens || f.claimed() { // F7
+		f.status.Phase, f.status.Charter = Listed, f.List
+		return
+	}
 	agrees := func(a *Status) bool { return a.Phase < Pinned && f.List.difference(a.Charter) == "" }
 	if !f.all(agrees) {
 		return
@@ -247,12 +247,13 @@ func (f *Founder) believes(a *Status) bool {
 			(f.Address != "" || b.Phase == Begun)
 	}
 	switch {
-	case f.Address != "" && me.ID == 0:
+	case f.Address != "" && me.ID == 0, a.Leadership == Claimed:
 		return false
 	case f.Address != "" && me.Identity == f.status.Identity:
 		return true
 	case a.Roster.Version != 0 && a.Leadership != Untold: // the roster takes the list's place
-		return a.Leadership == Led || 2*f.count(same) > len(a.Roster.Replicas)
+		members := f.count(func(b *Status) bool { return same(b) && a.Lists(b.ID) })
+		return a.Leadership == Led || 2*members > len(a.Roster.Replicas)
 	}
 	majority := 2*f.count(same) > min(len(a.founders()), len(f.List.Servers))
 	return majority ||
@@ -337,7 +338,7 @@ func (f *Founder) Waits() string {
 	case f.status.Phase == Pinned:
 		goal = fmt.Sprintf("waiting until all founders have pinned cluster 0x%016x",
 			f.status.Cluster)
-	case f.claimed():
+	case f.claimed() && f.status.Phase < Pinned:
 		a := f.answers[len(f.answers)-1]
 		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, which has no leader: node %d (%s) "+
 			"has this node as a member. Start the other members. Only if that cluster is over for "+
@@ -376,6 +377,8 @@ func (f *Founder) standing(i int) string {
 		return "does not list this node: restart it with this list"
 	case !a.Lists(a.ID):
 		return "was removed from its cluster"
+	case a.Leadership == Claimed:
+		return "is in a second cluster, and serves nothing"
 	case a.Leadership == Leaderless:
 		return fmt.Sprintf("runs cluster 0x%016x, and hears no leader", a.Cluster)
 	default:
