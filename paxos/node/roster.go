@@ -291,8 +291,8 @@ func (n *Node) enterView(v *view) {
 	wait.Wake(m.changed)
 }
 
-// exclude tells the application whether the node serves. A node of a second cluster
-// also stops voting: it may be a quorum by itself, and have remote clients.
+// exclude tells the application whether the node serves. A node of a second cluster also stops
+// voting: it may be a quorum by itself, and have remote clients.
 func (n *Node) exclude(v *view) {
 	for _, s := range n.localRoles {
 		switch r := s.role.(type) {

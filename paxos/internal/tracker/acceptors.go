@@ -92,8 +92,9 @@ func (a *Acceptors) MissesEpoch(k int, joinEpoch wire.Epoch) bool {
 		v.JoinEpoch <= a.group.Membership.Epoch
 }
 
-// Stopped reports whether so many acceptors have lost their votes that no quorum is left.
-func (a *Acceptors) Stopped() bool { return a.lostQuorum() != 0 }
+// Stopped reports whether so many acceptors have lost their votes that no quorum is left. A leader
+// asks for each Submit, so it counts only after a report: a loss always comes with a message.
+func (a *Acceptors) Stopped() bool { return a.reported && a.lostQuorum() != 0 }
 
 // ReportStopped emits an event if Stopped has become true since the last call.
 func (a *Acceptors) ReportStopped(out *outbox.Outbox) {
