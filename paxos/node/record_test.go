@@ -81,7 +81,7 @@ func TestNodeWithoutItsRecordRejoins(t *testing.T) {
 	}
 }
 
-// A single replica could bootstrap at once.
+// A single replica could bootstrap without any other.
 func TestNoClusterIsFoundedOverALostRecord(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -91,7 +91,16 @@ func TestNoClusterIsFoundedOverALostRecord(t *testing.T) {
 	m.stop()
 	s.remove(1, "*.state-?")
 	for range 2 { // the first start writes a new identity and founded.pin
-		refuses(t, s.spec(1, 1), "both copies of the state record are lost")
+		m = s.start(s.spec(1, 1), false)
+		s.until("it has listened, and waits", func() bool {
+			select {
+			case <-m.opened:
+				t.Fatalf("Found has returned: %v", m.err)
+			default:
+			}
+			return strings.Contains(m.said.Load().(string), "copies of the state record are lost")
+		})
+		m.stop()
 	}
 }
 
