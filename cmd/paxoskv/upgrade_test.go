@@ -210,7 +210,7 @@ func TestLongUpgrade(t *testing.T) {
 	})
 	await(t, "the old version has no quorum", func() bool {
 		quorum, known := p.status(0).Application["quorum"]
-		return known && quorum == 0
+		return known && quorum == 0 && !strings.HasPrefix(ask(p.address(0), "PING"), "-LOADING")
 	})
 	reply := ask(p.address(0), "SET a 1")
 	if !strings.HasPrefix(reply, "-CLUSTERDOWN ") || !strings.Contains(reply, tooOld) {

@@ -82,8 +82,8 @@ func checkReach(address string, own, members []netip.Addr, listen netip.Addr) er
 	case len(own) == 0:
 	case !ip.IsValid():
 		return fmt.Errorf("%s is of another address family than %v, on which the leader listens: "+
-			"use an address of that family, or first restart each member with --bind ::", address,
-			listen)
+			"use an address of that family, or restart each member with `--bind ::` first",
+			address, listen)
 	case ip.IsLoopback() && len(members) > 0 &&
 		!slices.ContainsFunc(members, netip.Addr.IsLoopback):
 		return fmt.Errorf("%s is a loopback address, and the members have others: use the one at "+
