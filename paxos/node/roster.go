@@ -42,9 +42,9 @@ func newView(s found.Status, f *cluster.File, seeds []seed) *view {
 	v.joinText = found.JoinText(found.JoinVoter, s.ID, v.address())
 	v.moveText = fmt.Sprintf("%s %d=%s", moveWord, s.ID, v.address())
 	if v.removed() {
-		v.exclusion = fmt.Errorf("node %d was removed from the cluster, and serves nothing: stop it "+
-			"for good, or add it again with `wirepaxos admin members add SOCKET %[1]d=%s`", s.ID,
-			v.address())
+		v.exclusion = fmt.Errorf("node %d was removed from the cluster, and serves nothing: "+
+			"stop it for good, or add it again with `wirepaxos admin members add SOCKET %[1]d=%s`",
+			s.ID, v.address())
 	}
 	return v
 }
