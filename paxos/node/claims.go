@@ -25,6 +25,9 @@ func isFounder(s found.Status, f *cluster.File) bool {
 	return f.First == 0 && s.ID != 0 && s.Node(s.ID).Identity == s.Identity
 }
 
+// isClaimed reports whether the node knows that its cluster is a second one.
+func (n *Node) isClaimed() bool { return n.members != nil && n.members.view.Load().claim != nil }
+
 // mayBringClaim reports whether to ask an unknown node back that has this node's roster version.
 // The first cluster normally has a later version, but starts at 1 again after a disaster recovery.
 // Each sender is asked once in a round, because a node that joins or has left needs its answers.

@@ -96,7 +96,7 @@ func isFencedOff(m paxos.Message) bool {
 
 // whyNoVote says why an acceptor does not vote, or returns "". It includes the fence.
 func (n *Node) whyNoVote(id paxos.NodeID, r *acceptorRole) string {
-	if n.retired {
+	if n.isClaimed() {
 		return "its cluster is a second one"
 	}
 	if n.fence != nil && n.fence.Rival() != 0 {

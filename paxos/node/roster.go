@@ -298,7 +298,7 @@ func (n *Node) exclude(v *view) {
 		switch r := s.role.(type) {
 		case *acceptorRole:
 			if v.claim != nil {
-				n.fenced, n.retired = s, true
+				n.fenced = s
 			}
 		case *learnerRole:
 			if application, ok := r.reader.(excludable); ok {

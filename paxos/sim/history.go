@@ -135,7 +135,7 @@ func (h *history) boot(servers ...*server) {
 }
 
 func (h *history) pause(limit int64) {
-	h.w.run(h.w.now+h.random.below(limit+1), func() bool { return false })
+	h.w.pass(h.random.below(limit + 1))
 }
 
 func (h *history) shuffled(servers []*server) (all []*server) {
@@ -172,7 +172,7 @@ func (h *history) await(goal string, bound int64, try func() string) {
 			h.w.suite.Fail("progress", "no %s within %d s: %s%s", goal, bound/s, missing,
 				h.w.describe())
 		}
-		h.w.run(h.w.now+20*ms, func() bool { return false })
+		h.w.pass(20 * ms)
 	}
 }
 

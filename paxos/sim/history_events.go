@@ -108,7 +108,7 @@ func (h *history) foundAgain() {
 	for _, v := range h.servers {
 		v.halt()
 	}
-	h.w.run(h.w.now+1*s, func() bool { return false }) // no frame is in flight
+	h.w.pass(1 * s) // no frame is in flight
 	for _, v := range h.founders {
 		v.wipe()
 		v.astray = true
@@ -122,7 +122,7 @@ func (h *history) foundAgain() {
 	for _, v := range h.founders {
 		h.awaitRefusal(v, "has founded a second cluster")
 	}
-	h.w.run(h.w.now+100*ms, func() bool { return false }) // that is on disk
+	h.w.pass(100 * ms) // that is on disk
 	for _, v := range h.servers {
 		v.halt()
 	}
@@ -145,7 +145,7 @@ func (h *history) foundAgain() {
 // says. The clients pause first, so that the survivors have every answered write.
 func (h *history) recoverFromDisaster() {
 	h.w.quiet = true
-	h.w.run(h.w.now+2*s, func() bool { return false })
+	h.w.pass(2 * s)
 	survivors := h.shuffled(h.present())[:h.random.between(1, int64(len(h.members)/2))]
 	if h.away != nil && h.random.percent(70) { // its directory has former members
 		survivors = h.shuffled(append(survivors, h.away))

@@ -141,10 +141,8 @@ func (f *Founder) claimed() bool { return len(f.answers) > len(f.List.Servers) }
 
 // Listen sets Listens.
 func (f *Founder) Listen(listens bool) {
-	if f.Listens != listens {
-		f.Listens = listens
-		f.step()
-	}
+	f.Listens = listens
+	f.step()
 }
 
 // TakeFromNeighbour handles the status of a server on a client's own NIC. The client believes that
