@@ -244,11 +244,24 @@ func TestDatabaseFails(t *testing.T) {
 	l.want, l.replicas[2] = append(l.want, "2:x"), nil
 	l.submit(2)
 	l.check()
+	until(t, "Done reports the failure", func() bool { return isDone(r) })
+	if isDone(l.replicas[0]) {
+		t.Error("Done reports the end of a replica that runs")
+	}
 	if !errors.Is(r.Refusal(), broken) || !errors.Is(r.Close(), broken) {
 		t.Errorf("Refusal returns %v, and Close %v", r.Refusal(), r.Close())
 	}
 	if n := len(l.all[2].lines); n != 3 {
 		t.Errorf("the database has got %d commands", n)
+	}
+}
+
+func isDone(r *Replica) bool {
+	select {
+	case <-r.Done():
+		return true
+	default:
+		return false
 	}
 }
 
