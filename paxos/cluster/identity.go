@@ -133,8 +133,12 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 		`that are down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
-	case n.Spare && f.wasAdded(n.ID):
-		return "it is new, and was added: it votes once it has caught up. No action is needed", nil
+	case n.Spare && f.listedSince(n.ID) > 1:
+		return "it is new, and was added: it votes once it has caught up. No action is needed, " +
+			"unless `wirepaxos admin status` calls it a spare", nil
+	case n.Spare && f.listedSince(n.ID) == 1: // as after a disaster recovery
+		return fmt.Sprintf("it is a spare: run `wirepaxos admin members add %d` to give it a "+
+			"vote. If that was done before, it rejoins automatically", n.ID), nil
 	case n.Spare && f.bootstraps:
 		return fmt.Sprintf("it is new: it votes once it is added and has caught up. Add it with "+
 			"`wirepaxos admin members add %d`, or start it with --join", n.ID), nil
@@ -292,8 +296,12 @@ func identities(d Disk, dir string) (held map[uint64]bool, err error) {
 	return held, cmp.Or(err, failed)
 }
 
-// wasAdded reports whether the cluster that bootstrapped itself has a node as a member.
-func (f *File) wasAdded(id uint16) bool {
+// listedSince returns the version of the roster that made a node a member, or 0 if it is none. The
+// first roster only lists the nodes that are there, and gets none of them a vote.
+func (f *File) listedSince(id uint16) uint32 {
 	status, err := found.Parse(f.Charter)
-	return err == nil && status.Roster.Has(paxos.NodeID(id))
+	if err != nil {
+		return 0
+	}
+	return status.Roster.Of(paxos.NodeID(id)).Since
 }

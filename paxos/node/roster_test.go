@@ -125,6 +125,12 @@ func (s *site) recoverMembers(all ...*started) {
 	}
 	four, five := s.start(s.spec(4, 3, 4, 5), true), s.start(s.spec(5, 3, 4, 5), true)
 	s.serves(four, five)
+	s.wipe(all[2])
+	spare := s.start(s.spec(3, 3, 4, 5), true)
+	s.serves(spare)
+	if why := s.status(spare).Acceptors[0].Why; !strings.Contains(why, "members add 3") {
+		s.t.Errorf("the spare says %q", why)
+	}
 	s.members(five, "3", "0")
 	s.awaitVoters(five, "4, 5", 4, 5)
 }
