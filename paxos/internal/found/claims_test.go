@@ -74,6 +74,7 @@ func TestClaimEndsAFounding(t *testing.T) {
 	a.Take(Unlisted, a.Nonce(), memberOf(1, 3, Leaderless, "a", "b", "c", "d", "e"))
 	talk(a, b)
 	want(t, a, Listed, "waiting to rejoin")
+	want(t, a, Listed, "A lost quorum")
 	want(t, b, Pinned, "")
 }
 
@@ -85,6 +86,9 @@ func TestRosterReplacesTheList(t *testing.T) {
 		f := listening(t, address, "a", "b", "x", "y", "z")
 		f.Take(1, f.Nonce(), memberOf(1, 2, Leaderless, members...))
 		want(t, f, Listed, "node 2 (b) runs cluster 0x0000000000000001, and hears no leader")
+		if address != "" {
+			want(t, f, Listed, "A lost quorum")
+		}
 		f.Take(1, f.Nonce(), memberOf(2, 2, Claimed, "a", "b"))
 		want(t, f, Listed, "node 2 (b) is in a second cluster")
 		f.Take(1, f.Nonce(), memberOf(1, 2, Led, members...))

@@ -339,8 +339,9 @@ func (f *Founder) Waits() string {
 	case f.claimed() && f.status.Phase < Pinned:
 		a := f.answers[len(f.answers)-1]
 		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, which has no leader: node %d (%s) "+
-			"has this node as a member. Start the other members. Only if that cluster is over for "+
-			"good, stop its nodes and restart this one", a.Cluster, a.ID, a.Node(a.ID).Address)
+			"has this node as a member. Start the other members. %s. Only if that cluster is over "+
+			"for good, stop its nodes and restart this one", a.Cluster, a.ID, a.Node(a.ID).Address,
+			recoveryAdvice)
 	case f.Lost:
 		goal = "waiting to rejoin the cluster, since both copies of the state record are lost"
 	case f.NoFound:
@@ -354,8 +355,17 @@ func (f *Founder) Waits() string {
 				cmp.Or(f.status.At(n.Address).ID, n.ID), n.Address, why))
 		}
 	}
-	return goal + ": " + cmp.Or(strings.Join(others, "; "), "no other node is listed")
+	text := goal + ": " + cmp.Or(strings.Join(others, "; "), "no other node is listed")
+	isLeaderless := func(a *Status) bool { return a.Leadership == Leaderless }
+	if f.Address != "" && f.status.Phase < Pinned && f.count(isLeaderless) > 0 {
+		text += ". " + recoveryAdvice
+	}
+	return text
 }
+
+// recoveryAdvice is for an empty replica whose cluster has no leader to let it in.
+const recoveryAdvice = `If a majority has lost its state for good, see "A lost quorum" in the ` +
+	"runbook"
 
 // standing describes the state of server i, or returns "" if it has done its part.
 func (f *Founder) standing(i int) string {

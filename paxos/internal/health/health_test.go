@@ -3,6 +3,7 @@ package health
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos/internal/outbox"
@@ -70,6 +71,25 @@ func TestSeparateRoles(t *testing.T) {
 		h, _ := table.Status(10*Interval, func(wire.NodeID) string { return "" })
 		if got := fmt.Sprint(h.Verdict, h.MayFail, told); got != c.want {
 			t.Errorf("without %b: %s, want %s", c.down, got, c.want)
+		}
+	}
+}
+
+// Empty nodes that are a majority never get back in by themselves.
+func TestEmptyMajorityNeedsTheRunbook(t *testing.T) {
+	for _, empty := range []wire.NodeSet{0x8, 0xc} {
+		table := New(Config{Patience: 1, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0xe)
+		for id := wire.NodeID(1); id <= 3; id++ {
+			if empty.Has(id) {
+				table.Observe(1, id, Contact{Obstacle: Empty})
+			} else {
+				table.Take(1, id, 1, &Report{Hears: 0xe, Voters: 0xe, Epoch: 1, Votes: true})
+			}
+		}
+		h, _ := table.Status(2, func(wire.NodeID) string { return "" })
+		if strings.Contains(h.Causes[0], "A lost quorum") != (empty.Len() == 2) {
+			t.Errorf("%b are empty: %q", empty, h.Causes)
 		}
 	}
 }

@@ -89,9 +89,11 @@ var texts = [...]struct {
 // The advice for members that are down: in general, without a quorum, and for new ones.
 const (
 	restartAdvice = "start what is down, or use `admin members replace`"
-	quorumAdvice  = `start what is down. Only if a majority is lost for good, see "A lost ` +
-		`quorum" in the runbook`
-	joinAdvice = "start what was added, or take it back with `admin members remove`"
+	quorumAdvice  = "start what is down. " + recoveryAdvice
+	joinAdvice    = "start what was added, or take it back with `admin members remove`"
 )
+
+// recoveryAdvice ends the advice for members whose loss has cost the quorum.
+const recoveryAdvice = `Only if a majority is lost for good, see "A lost quorum" in the runbook`
 
 func (s State) String() string { return texts[s].name }

@@ -155,6 +155,8 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 			return s == State(state) && !(m.Local && text.warned)
 		})
 		switch {
+		case !v.quorum && (State(state) == Empty || State(state) == NoVote):
+			text.advice += ". " + recoveryAdvice
 		case text.advice != restartAdvice:
 		case !v.quorum:
 			text.advice = quorumAdvice
