@@ -271,6 +271,7 @@ func (p *Process) readHealth(s *control.Status, endpoints []cluster.Endpoint, no
 		return
 	}
 	n.takeOwnReports(now)
+	n.expectJoiners()
 	h, explained := n.reports.Status(now, func(id paxos.NodeID) string {
 		i := slices.IndexFunc(endpoints, func(e cluster.Endpoint) bool { return e.Has(uint16(id)) })
 		if address := n.roster.AddressOf(id); address != "" || i < 0 {

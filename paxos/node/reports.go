@@ -80,6 +80,15 @@ func (n *Node) observeMembers() paxos.NodeID {
 	return leader
 }
 
+// expectJoiners gives the table the members that were added since the last tick.
+func (n *Node) expectJoiners() {
+	for _, e := range n.roster.Roster().Replicas {
+		if e.Goal == wire.GoalVote {
+			n.reports.Expect(e.Node)
+		}
+	}
+}
+
 func (n *Node) takeOwnReports(now paxos.Time) (leader paxos.NodeID) {
 	for _, l := range n.nodes {
 		if n.net.Roles(l.id)&cluster.Replica != 0 {

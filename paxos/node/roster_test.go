@@ -224,7 +224,11 @@ func TestAdminAtAFollower(t *testing.T) {
 		return err == nil && uint16(answer.(*control.Handover).To) == m.spec.Nodes[0]
 	})
 	for id := 10; id < 10+paxos.MaxAcceptors-3; id++ {
-		s.members(follower(), "0", fmt.Sprintf("%d=127.0.1.%[1]d:%d", id, s.port))
+		a := s.members(follower(), "0", fmt.Sprintf("%d=127.0.1.%[1]d:%d", id, s.port))
+		h := s.status(all[a.Node-1]).Health
+		if h.Verdict == control.Well || h.Members[len(h.Members)-1].ID != a.Added {
+			t.Errorf("node %d was added, and never heard: %+v", id, h)
+		}
 	}
 	for _, c := range [][3]string{{"9", "0", "node 9 is no member"},
 		{"0", "02:00:00:00:00:01", "not an address of this cluster's kind"},

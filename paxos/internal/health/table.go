@@ -63,6 +63,12 @@ func (t *Table) Keep(ids wire.NodeSet) {
 	t.all = ids
 }
 
+// Expect notes a member that is to become a voter, ahead of the next Keep and Observe.
+func (t *Table) Expect(id wire.NodeID) {
+	t.all |= wire.SetOf(id)
+	t.members[id].Joins = true
+}
+
 // Observe updates a member. Call it once in each Interval for each one that Keep has named.
 func (t *Table) Observe(now wire.Time, id wire.NodeID, c Contact) {
 	m := &t.members[id]
