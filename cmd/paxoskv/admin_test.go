@@ -79,6 +79,7 @@ func TestLongNoSocketToName(t *testing.T) {
 	serve(1, peers+" --id 1")
 	waits := "node 2 (" + address(2, 10_000) + ") does not answer"
 	s.says("admin status", "starting: ", waits)
+	s.says("admin status --id 1", "starting: node 1 is waiting")
 	pages := map[string]string{"/readyz": waits, "/status": waits, "/healthz": "ok"}
 	for path, want := range pages {
 		reply, err := http.Get("http://" + address(1, 1) + path)

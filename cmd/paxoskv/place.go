@@ -64,7 +64,7 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 	}
 	s, err := node.Found(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
 		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log,
-		Join: p.join, Waits: p.socket.Waits}, p.noFound)
+		Join: p.join, Waits: p.socket.WaitsAs(o.Node)}, p.noFound)
 	p.socket.Reads(o.StateDir)
 	o.File, o.Node, o.Join = s.File, s.Nodes[0], p.join
 	return err

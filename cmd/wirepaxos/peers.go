@@ -37,7 +37,7 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 		return nil, nil, err
 	}
 	s := o.spec(f, false)
-	s.File, s.Nodes, s.Waits = f, ids, o.socket.Waits
+	s.File, s.Nodes, s.Waits = f, ids, o.socket.WaitsAs(ids[0])
 	founded, err := wait.Call(ctx, func() (node.Spec, error) {
 		return node.Found(ctx, s, o.noFound)
 	})

@@ -159,6 +159,9 @@ func describe(paths []string) (all []localNode) {
 			}
 		case strings.Contains(a.Error, "starting: "):
 			n.cluster = "(starting)"
+			if id := sockets.WaitingID(a.Error); id != "" {
+				n.ids = slices.Compact(append(n.ids, id))
+			}
 		case strings.Contains(a.Error, fs.ErrPermission.Error()):
 			n.cluster = "(another user's: ask as root)"
 		}

@@ -111,6 +111,23 @@ func name(c *cobra.Command, try int) string {
 // Waits sets what the node is doing, or waits for.
 func (s *Socket) Waits(text string) { s.state.Store(new("starting: " + text)) }
 
+// WaitsAs returns Waits for a node that waits for its cluster. The texts begin with "waiting". They
+// get the node's id in its list of peers, for WaitingID: the path has one only with --id.
+func (s *Socket) WaitsAs(id uint16) func(text string) {
+	return func(text string) { s.Waits(fmt.Sprintf("node %d is %s", id, text)) }
+}
+
+var waitingNode = regexp.MustCompile(`starting: node (\d+) is waiting`)
+
+// WaitingID returns the id in the error of a node that waits for its cluster, or "".
+func WaitingID(text string) string {
+	m := waitingNode.FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	return m[1]
+}
+
 // Reads says that the node has its cluster, and opens its state.
 func (s *Socket) Reads(stateDir string) { s.Waits("it reads its state directory " + stateDir) }
 
