@@ -146,4 +146,8 @@ func PrintMembers(to io.Writer, m *MembersAnswer) {
 	if m.Change != "" {
 		fmt.Fprintf(to, "node %d %s\n", m.Node, m.Change)
 	}
+	if !m.Leads {
+		fmt.Fprintln(to, "No leader answers, so this list may be out of date, also by changes "+
+			"from before a restart. `wirepaxos admin status` says whether there is a quorum.")
+	}
 }
