@@ -215,6 +215,9 @@ func (f *fleet) moveAway(check func()) {
 	if !strings.Contains(out, "the founders (nodes [3]) are a minority") {
 		f.t.Errorf("with one founder among four it printed %q", out)
 	}
+	if strings.Contains(out, "wirepaxos@") || !strings.Contains(out, "Stop it for good once") {
+		f.t.Errorf("at a socket that is not the package's it printed %q", out)
+	}
 	f.startAsPrinted(6, out)
 	voters(3, 4, 5, 6)
 	f.retire(2)

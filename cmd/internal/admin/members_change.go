@@ -39,7 +39,7 @@ func change(sockets []string, group uint16, leaves, joins string) error {
 	if err != nil {
 		return control.Failed("%w", err)
 	}
-	printChange(m, sockets[0])
+	printChange(m, sockets[0], leaves)
 	return nil
 }
 
@@ -54,7 +54,7 @@ func warnOfExtraNodes(sockets []string) {
 }
 
 // printChange prints the outcome of a change, and what is left to do.
-func printChange(m *control.MembersAnswer, socket string) {
+func printChange(m *control.MembersAnswer, socket, leaves string) {
 	isVoter := func(a control.MemberStatus) bool { return a.ID == m.Added && a.Votes }
 	switch {
 	case m.Removed:
@@ -68,6 +68,11 @@ func printChange(m *control.MembersAnswer, socket string) {
 			"its machine, with the key and the other flags of the members and:\n", m.Added)
 		fmt.Fprintf(stdout, "  --peers %s --id %d --no-found\n", m.Peers, m.Added)
 		printUnit(m, socket)
+		if leaves != "0" {
+			fmt.Fprintf(stdout, "Node %s stays a voter until node %d takes its vote, and then "+
+				"leaves the cluster by itself. Stop it for good once `wirepaxos admin members "+
+				"list` no longer has it.\n", leaves, m.Added)
+		}
 	}
 	if len(m.FewFounders) > 0 {
 		fmt.Fprintf(stderr, "warning: the founders (nodes %v) are a minority now. If they lose "+
@@ -78,9 +83,15 @@ func printChange(m *control.MembersAnswer, socket string) {
 }
 
 // printUnit prints how to start an added node with the package. The socket's path tells a store
-// from a plain node, as either program may ask both.
+// from a plain node, as either program may ask both. Any other path may be that of a service on the
+// library, which has no unit in the package.
 func printUnit(m *control.MembersAnswer, socket string) {
 	unit, _ := sockets.Describe(socket)
+	if unit == "" && program == "wirepaxos" {
+		fmt.Fprintf(stdout, "A service on the library sets replica.Config instead: File from "+
+			"cluster.FromPeers with that list, Node %d, and NoFound.\n", m.Added)
+		return
+	}
 	unit = cmp.Or(unit, program)
 	file := unit
 	if unit == "wirepaxos" {
