@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -25,6 +26,7 @@ type doctorFlags struct {
 	state        string
 	group        uint16
 	interfaces   []string
+	queues       []int
 	json, strict bool
 	hold         holdFlags
 	rings        queueFlags
@@ -71,6 +73,8 @@ if all lines about it are green.`,
 	addState(flags, &o.state)
 	flags.Uint16Var(&o.group, "group", 0, "group of the cluster file; 0: all")
 	flags.StringArrayVarP(&o.interfaces, "interface", "i", nil, "interface; may be repeated")
+	flags.IntSliceVar(&o.queues, "queue", nil,
+		"queue of the nodes' interface, in place of the file's, as for a role")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.BoolVar(&o.strict, "strict", false, "make yellow red")
 	o.command, o.flags = c, flags
@@ -125,6 +129,9 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 		if err := f.Validate(); err != nil {
 			return nil, err
 		}
+		if err := o.applyQueue(f); err != nil {
+			return nil, err
+		}
 		f, err = chooseGroup(f, o.group)
 		if err != nil {
 			return nil, err
@@ -148,6 +155,8 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 	case slices.ContainsFunc(queueFlagNames, o.flags.Changed):
 		return nil, fmt.Errorf("--%s are about a cluster file's nodes: name it with --config",
 			strings.Join(queueFlagNames, ", --"))
+	case len(o.queues) > 0:
+		return nil, errors.New("--queue is about a cluster's nodes: add --config or --peers")
 	default:
 		need = o.hold.need()
 		need.Bare = len(o.interfaces) == 0
@@ -157,6 +166,24 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 		need.NICs = append(need.NICs, doctor.NIC{Interface: name, Queue: doctor.NoQueue})
 	}
 	return need, nil
+}
+
+// applyQueue gives the nodes that the page is about the queues of --queue.
+func (o *doctorFlags) applyQueue(f *cluster.File) error {
+	if len(o.queues) == 0 {
+		return nil
+	}
+	ends, err := o.endpoints(f.Split()[0])
+	if err != nil {
+		return err
+	}
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		if slices.ContainsFunc(ends, func(e cluster.Endpoint) bool { return e.Has(n.ID) }) {
+			n.Queue, n.Queues = eachOr(o.queues)
+		}
+	}
+	return f.Validate()
 }
 
 // endpoints returns the endpoints of the nodes of --id, or without it those of this machine.

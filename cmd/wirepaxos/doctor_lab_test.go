@@ -188,13 +188,13 @@ func TestDoctorSeesTakenQueue(t *testing.T) {
 	w.start(node)
 	p, pid := w.page(), w.status(node).Usage.PID
 	grade, text, _ := p.find("wp0 queue")
-	if grade != "red" || !strings.Contains(text, "0 is taken") ||
+	if grade != "green" || !strings.Contains(text, "0 is taken by a running node") ||
 		!strings.Contains(text, fmt.Sprintf("(pid %d)", pid)) {
 		t.Errorf("%s: %s", grade, text)
 	}
 	w.kill(node)
 	p = w.page()
-	if grade, text, _ := p.find("wp0 queue"); grade != "green" {
+	if grade, text, _ := p.find("wp0 queue"); !strings.Contains(text, "0 is free") {
 		t.Errorf("the role is dead: %s: %s", grade, text)
 	}
 }

@@ -29,6 +29,8 @@ func TestDoctorBadFlags(t *testing.T) {
 		{"doctor extra", []string{`"extra"`}},
 		{"doctor --id 1", []string{"--id 1", "--config"}},
 		{"doctor --mode copy", []string{"--mode", "cluster file", "--config"}},
+		{"doctor --queue 1", []string{"--queue", "--config or --peers"}},
+		{"doctor --config GOOD --id 1 --queue 5000", []string{"queue", "5000"}},
 		{"doctor --config GOOD --mode fast", []string{"mode", `"fast"`}},
 		{"doctor --config GOOD --id x", []string{"--id x", "number"}},
 		{"doctor --config GOOD --id 60", []string{"no node 60"}},

@@ -55,7 +55,13 @@ func (e *exam) nic(n NIC) {
 
 func (e *exam) queue(n *NIC, i *seen) {
 	what, queues := n.Interface+" queue", i.Queues.Usable()
-	if h := e.holder(n, i); h != nil {
+	h := e.holder(n, i)
+	if h != nil && i.Program != nil && i.Program.Ours { // which serves only the sockets of nodes
+		e.green(what, fmt.Sprintf("%d is taken by a running node, %s; no second one can start on it",
+			n.Queue, who(h)))
+		return
+	}
+	if h != nil {
 		e.red(what, fmt.Sprintf("%d is taken by %s", n.Queue, who(h)),
 			"end that process, or choose another queue = in the cluster file")
 		return

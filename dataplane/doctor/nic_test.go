@@ -63,6 +63,10 @@ var nicFindings = []nicFinding{
 	{"queue taken by an invisible process", func(i *nic.Interface, _ *Settings, _ *NIC) {
 		i.Holders = []nic.Holder{{Queue: 0}}
 	}, "eth1 queue", Red, "not visible", "another queue"},
+	{"queue taken by a running node", func(i *nic.Interface, _ *Settings, _ *NIC) {
+		i.Holders = []nic.Holder{{Queue: 0, Processes: []nic.Process{{PID: 7, Command: "app"}}}}
+		i.Program = &afxdp.Program{ID: 7, Native: true, Ours: true}
+	}, "eth1 queue", Green, "a running node, app (pid 7)", ""},
 	{"another queue taken", func(i *nic.Interface, _ *Settings, _ *NIC) {
 		i.Holders = []nic.Holder{{Queue: 1}}
 	}, "eth1 queue", Green, "0 is free", ""},
@@ -125,6 +129,9 @@ var nicFindings = []nicFinding{
 	{"another queue", func(i *nic.Interface, _ *Settings, n *NIC) {
 		i.Queues.Combined, n.Queue = 4, 2
 	}, "eth1 steering", Yellow, "queue 2", "nic steer"},
+	{"another queue of a veth", func(i *nic.Interface, _ *Settings, n *NIC) {
+		i.Driver, i.Queues.Combined, n.Queue = "veth", 4, 2
+	}, "eth1 steering", Yellow, "no rules", "queue 0 of a veth of its own"},
 	{"UDP over several queues", func(i *nic.Interface, _ *Settings, n *NIC) {
 		i.Queues.Combined, n.UDP = 4, true
 	}, "eth1 steering", Yellow, "spreads UDP", "nic steer"},

@@ -42,6 +42,11 @@ func (e *exam) steering(n *NIC, i *seen) {
 			"than %d take %s", queues, below, n.Queue, slowPath), steerBelow(*n, below))
 		return
 	}
+	if i.Driver == "veth" {
+		e.yellow(what, fmt.Sprintf("%d queues: a veth has no rules, and may deliver frames on any; "+
+			"those on other queues than %d take %s", queues, n.Queue, slowPath), vethAdvice(n))
+		return
+	}
 	here := 0
 	for _, queue := range i.Indirection {
 		if int(queue) == n.Queue {
@@ -70,6 +75,15 @@ func (e *exam) steering(n *NIC, i *seen) {
 		e.yellow(what, fmt.Sprintf("%d queues: frames arrive on queue %d only if they are steered "+
 			"there; until then all take %s", queues, n.Queue, slowPath), fix)
 	}
+}
+
+// vethAdvice returns the only way to have all frames of a veth on one queue.
+func vethAdvice(n *NIC) string {
+	tune := "wirepaxos nic tune " + n.Interface + " --queues 1"
+	if n.Queue == 0 {
+		return tune + ", if no other loop uses this veth"
+	}
+	return "give each loop queue 0 of a veth of its own, then: " + tune
 }
 
 // steerBelow returns the steering command for packets that arrive on the interface's lower devices.

@@ -59,7 +59,7 @@ func TestVeth(t *testing.T) {
 	expect(t, page, veth+" queue", Green, "0 is free", "0 to 1")
 	expect(t, page, veth+" mode", Green, "veth", "copy mode")
 	expect(t, page, veth+" program", Green, "none")
-	expect(t, page, veth+" steering", Yellow, "2 queues")
+	expect(t, page, veth+" steering", Yellow, "2 queues", "no rules", "--queues 1")
 
 	if s := readSettings(&nic.Interface{Name: veth, Index: a.Attrs().Index}); s.maxMTU != 65535 {
 		t.Errorf("the maximum MTU is %d", s.maxMTU)
