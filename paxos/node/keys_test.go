@@ -133,6 +133,10 @@ func TestKeysThatDoNotFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	forCallers, err := testKeys.ForCallers()
+	if err != nil {
+		t.Fatal(err)
+	}
 	damaged := t.TempDir()
 	state := cluster.NewState(nil, damaged, f.Cluster, f.Group, uint16(client8)).Base() + ".starts"
 	if err := os.WriteFile(filepath.Join(damaged, state), []byte("x"), 0o600); err != nil {
@@ -146,6 +150,8 @@ func TestKeysThatDoNotFit(t *testing.T) {
 	}{
 		{acceptor1, forClient, t.TempDir(), "give a server the cluster's key"},
 		{client6, forClient, t.TempDir(), "`wirepaxos key client`"},
+		{acceptor1, forCallers, t.TempDir(), "replica.Dial: give this server the cluster's key"},
+		{client8, forCallers, t.TempDir(), "`wirepaxos key client`"},
 		{client8, forClient, "", "name it with --state-dir"},
 		{client8, forClient, damaged, "must not send authenticated frames: remove it"},
 		{client8, forClient, t.TempDir(), ""},

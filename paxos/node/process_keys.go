@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
@@ -20,9 +21,13 @@ func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
 		return nil, err
 	}
 	if keys.OnlyCalls() {
-		return nil, fmt.Errorf("key file %s is only for the remote clients of replica.Dial: give "+
-			"a server the cluster's key, and a client its own from `wirepaxos key client`",
-			s.KeyFile)
+		advice := "give this server the cluster's key, from which that one was derived"
+		isServer := func(n cluster.Node) bool { return n.Roles != cluster.Client }
+		if !slices.ContainsFunc(local.Nodes, isServer) {
+			advice = "this client is a node, and needs its own key from `wirepaxos key client`"
+		}
+		return nil, fmt.Errorf("key file %s is from `wirepaxos key caller`, and only for the "+
+			"remote clients of replica.Dial: %s", s.KeyFile, advice)
 	}
 	id := uint16(keys.Client())
 	for _, n := range local.Nodes {
