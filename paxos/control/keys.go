@@ -18,6 +18,7 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	group := groupColumn(answers)
 	all = true
+	unused := false // some line may go
 	for _, a := range answers {
 		switch {
 		case a.Status == nil:
@@ -58,12 +59,24 @@ func PrintKeys(to io.Writer, answers []ProcessAnswer) (all bool) {
 			case used[""]: // for example, acceptors never send to each other
 				state = "may go if the nodes that were not heard send with another key"
 			}
+			unused = unused || !used[line] && a.Status.Callers[line] == 0
 			fmt.Fprintf(w, "%s%s\tline %q\t%s\n", group(&a), a.Socket, line, state)
 		}
 	}
 	w.Flush()
+	if unused {
+		fmt.Fprint(to, nextKeyStep)
+	}
 	return all
 }
+
+// nextKeyStep explains a line that may go. A process cannot tell a key that is no longer in use
+// from one that is not yet.
+const nextKeyStep = `
+The next step depends on the key in a line that may go:
+- The new key: keep it. Once all machines take it, swap "send" and "take", and reload.
+- The old key: once all machines say that it may go, delete the line, and reload.
+`
 
 // isUnusedClient reports whether a node is only an id that clients without an address may take, and
 // none has while this process runs. A list of peers reserves nine of those.

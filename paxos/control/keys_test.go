@@ -30,6 +30,9 @@ func TestWhichKeysMayGo(t *testing.T) {
 			!strings.Contains(text.String(), c.says) {
 			t.Errorf("heard by %q: it says\n%swant %q", c.heard, text.String(), c.says)
 		}
+		if strings.Contains(text.String(), "The new key: keep it") == (c.says == "must stay") {
+			t.Errorf("heard by %q: the next step is wrong in\n%s", c.heard, text.String())
+		}
 	}
 }
 
