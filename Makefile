@@ -11,6 +11,9 @@ IMAGE    ?= localhost/wirepaxos:devel
 # The commit of the last release, whose exported API must keep working.
 RELEASE = $(lastword $(shell grep -Eo '[0-9a-f]{40}' internal/releasetest/releasetest.go))
 
+# With these settings a target reuses the packages that another has compiled.
+SHARED = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) -trimpath"
+
 BINARY := bin/wirepaxos
 STORE  := bin/paxoskv
 PEERS  := bin/wirepaxos-peers
@@ -25,15 +28,15 @@ demo: build ## run a cluster on this machine for ten seconds and measure it
 
 .PHONY: check
 check: ## before a commit: build, lint, quick tests of what changed (90 s)
-	@$(GO) run ./tools/testrun check
+	@$(SHARED) $(GO) run ./tools/testrun check
 
 .PHONY: test
 test: ## test every package, with few seeds and variants (about 4 minutes)
-	@$(GO) run ./tools/testrun
+	@$(SHARED) $(GO) run ./tools/testrun
 
 .PHONY: test-long
 test-long: ## test with races, power cuts, many seeds, a virtual machine (20 to 30 minutes)
-	@$(GO) run ./tools/testrun long
+	@$(SHARED) $(GO) run ./tools/testrun long
 
 .PHONY: soak
 soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run
@@ -101,7 +104,7 @@ lint: api ## run go vet, staticcheck, apidiff and this project's own rules
 
 .PHONY: api
 api: ## check that the exported API of the last release still works
-	$(GO) -C tools/apidiff run . ../.. $(RELEASE)
+	$(SHARED) $(GO) -C tools/apidiff run . ../.. $(RELEASE)
 
 .PHONY: sim
 sim: build ## simulate SEEDS (2000) clusters under every kind of fault and check each
@@ -131,7 +134,7 @@ zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 215 MB of pac
 
 .PHONY: mutants
 mutants: ## break the protocol in each known way and check that the simulator notices
-	GOFLAGS="$$($(GO) env GOFLAGS) -trimpath" $(GO) run ./tools/mutants $(MUTANTFLAGS)
+	$(SHARED) $(GO) run ./tools/mutants $(MUTANTFLAGS)
 
 .PHONY: bench
 bench: build ## run every benchmark briefly and draw the results in MEASURED (out/measured)
@@ -140,7 +143,7 @@ bench: build ## run every benchmark briefly and draw the results in MEASURED (ou
 
 .PHONY: bench-check
 bench-check: ## compare counts with bench/counts.txt; UPDATE=1 rewrites it
-	@$(GO) run ./tools/counts $(if $(filter 1,$(UPDATE)),-update)
+	@$(SHARED) $(GO) run ./tools/counts $(if $(filter 1,$(UPDATE)),-update)
 
 .PHONY: lab-up
 lab-up: build ## build the lab: a namespace and a link for each node, and a switch

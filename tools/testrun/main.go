@@ -61,12 +61,15 @@ var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "
 	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/server", "./paxos/sim"}
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
-// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
-// and of the WAL.
+// it allocates and does not instrument C. Others are slow single-goroutine tests of the store, its
+// parser and the WAL. And there a costly burst can outlast the server's limit for a busy store.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[A-Z].*|" +
 	"TestQuestionsAllocateNothing|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestCommandsPayForTheirWork|TestReplicasPayAlike|" +
 	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied|" +
+	"TestFormsOfCollectionsDoNotShow|TestDigestIsCanonical|TestMemoryOfSmallCollections|" +
+	"TestRefusedMemoryIsFreed|TestStoreAnswersAsRedisDoes|TestInput|" +
+	"TestCostlyBurstTakesSeveralEntries|" +
 	"TestCrashes|TestRot|TestEachBlockDamaged)$"
 
 func main() {
@@ -87,12 +90,13 @@ func main() {
 	}
 }
 
-// shareBuilds sets flags for all go commands, also for those that tests run. Without -trimpath,
-// every checkout recompiles the project, and the libraries are compiled a second time for the
-// programs that are built as `make build` and `make peers` do. Debug symbols double a link's time.
+// shareBuilds sets flags for all go commands, also for those that tests run. With -trimpath and
+// without cgo, all checkouts, the tests, the mutants and the programs of `make build` share their
+// compiled packages. Debug symbols double a link's time.
 func shareBuilds() {
 	flags := goEnv("GOFLAGS")
 	os.Setenv("GOFLAGS", strings.TrimSpace("-ldflags=-w "+flags+" -trimpath"))
+	os.Setenv("CGO_ENABLED", "0")
 }
 
 func quick(r *results) {
@@ -167,8 +171,10 @@ func (r *results) races() {
 		r.skip("race detector", "needs the C compiler "+compiler)
 		return
 	}
-	r.test(".", append([]string{"-race", together, "-skip", notRaced + "|" + longTests},
-		racePackages...)...)
+	// The detector needs cgo. The programs that its tests build do not.
+	r.env = []string{"CGO_ENABLED=1"}
+	r.test(".", append([]string{"-race", "-exec=env CGO_ENABLED=0", together,
+		"-skip", notRaced + "|" + longTests}, racePackages...)...)
 }
 
 // lint runs go vet and staticcheck.
