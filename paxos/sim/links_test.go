@@ -103,7 +103,7 @@ func TestLinks(t *testing.T) {
 // parallel.
 func TestLongLinks(t *testing.T) {
 	defer func(first uint64) { *bedSeed = first }(*bedSeed)
-	for range 4 {
+	for range *seedRounds {
 		t.Run(fmt.Sprint("seed-", *bedSeed), TestLinks)
 		*bedSeed += caseSeeds
 	}
