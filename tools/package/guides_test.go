@@ -33,16 +33,13 @@ func guideScript(t *testing.T) string {
 	text, err := os.ReadFile(page)
 	must(t, err)
 	_, session, _ := strings.Cut(string(text), "## Three replicas\n")
+	session, _, _ = strings.Cut(session, "\n#")
 	session = printed.ReplaceAllString(session, `    test "$$($1)" = $2`)
 	lines := regexp.MustCompile(`(?m)^    .*`).FindAllString(session, -1)
 	install := manualLines(t, "../../docs/getting-started.md", "## Without a checkout", 5)
-	// With -n the go command resolves all imports of both programs. Compiling the store from a new
-	// version of the module would take minutes.
-	install[4] = strings.Replace(install[4], "install", "install -n", 1) + " 2> plan; " +
-		"grep -q bin/paxoskv plan; go install wirepaxos/cmd/wirepaxos"
 	script := strings.Join([]string{
 		"set -x; trap 'kill -9 $(jobs -p) || true' EXIT",
-		strings.Join(install, "\n"), "cd ..",
+		strings.Join(install, "\n"), "cd ..", "paxoskv --version",
 		strings.Join(manualLines(t, page, "## The module", 4), "\n"),
 		writeFiles(t, page), strings.Join(lines, "\n"),
 	}, "\n")
