@@ -68,6 +68,7 @@ var badFlags = []struct {
 	{"status a b", []string{"`wirepaxos status [SOCKET] [flags]`", "such as `wirepaxos status`"}},
 	{"admin verify http://127.0.0.1:1", []string{"is a URL", "needs a control socket"}},
 	{"admin members remove 2 3", []string{"2 is no socket", "a command of its own"}},
+	{"admin members add 4 ./node1.sock", []string{"the socket comes before the node"}},
 	{"admin status a.sock --id 2", []string{"--id 2 and a.sock", "leave one out"}},
 	{"key new GOOD", []string{"cluster.toml", "file exists", "name another"}},
 	{"lab nonsense", []string{`unknown command "nonsense"`, "lab --help"}},

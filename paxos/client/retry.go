@@ -268,6 +268,8 @@ func (c *Client) Trouble(now paxos.Time) string {
 		!slices.Contains(c.route.nodes, c.route.named):
 		return fmt.Sprintf("node %d leads, and this client does not know it: restart the client "+
 			"with a list or cluster file that has all replicas", c.route.named)
+	case c.route.reason == paxos.ReasonNotLeader:
+		return "no leader answers, so the cluster may have lost its quorum"
 	case c.route.reason == paxos.ReasonNoLeader:
 		return "no leader is elected yet; retry"
 	case c.route.reason != paxos.ReasonNone:

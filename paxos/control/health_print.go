@@ -83,6 +83,12 @@ func printGroup(to io.Writer, group []ProcessAnswer) Verdict {
 	if len(notes) == 0 && s.verdict() != Well {
 		notes = s.Unready
 	}
+	for _, m := range s.Health.Members {
+		if m.Role == "spare" && s.verdict() == Well && s.Health.MayFail == 0 {
+			notes = append(notes, fmt.Sprintf("node %d is a spare: once it runs, `admin members "+
+				"add %[1]d` makes it a voter", m.ID))
+		}
+	}
 	for i, note := range notes {
 		if !slices.Contains(notes[:i], note) {
 			printNote(to, note)
@@ -132,7 +138,7 @@ func (s *Status) headline() string {
 	h := s.Health
 	switch {
 	case s.verdict() == Well:
-		return fmt.Sprintf("the cluster serves, node %d leads, and all members are ok", h.Leader)
+		return fmt.Sprintf("the cluster serves, node %d leads, and all voters are ok", h.Leader)
 	case s.verdict() == Degraded:
 		return fmt.Sprintf("the cluster serves, and node %d leads", h.Leader)
 	case h.isExcluded():

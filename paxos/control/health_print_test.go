@@ -25,6 +25,7 @@ func TestPrintHealth(t *testing.T) {
 		{[]ProcessAnswer{well, status(1, Degraded, "voter")}, Degraded, "address"},
 		{[]ProcessAnswer{status(1, Well, "voter", "loading")}, Degraded, "degraded: "},
 		{[]ProcessAnswer{status(1, Well, "spare", "no vote")}, Well, "well: "},
+		{[]ProcessAnswer{status(1, Well, "spare")}, Well, "`admin members add 1` makes it a voter"},
 		{[]ProcessAnswer{dead, well}, Unknown, "unknown: the node is starting: it waits\n"},
 		{[]ProcessAnswer{dead, well, status(2, Down, "voter")}, Down, "group 2\ndown: "},
 		{[]ProcessAnswer{{Status: &Status{}}}, Unknown, "of a release without verdicts"},

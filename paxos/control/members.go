@@ -65,7 +65,7 @@ func (m *MemberStatus) String() string {
 	case m.State == MemberLeaving:
 		return "is leaving: keep it running until the change takes effect"
 	case m.CatchingUp && m.State == MemberVotes:
-		return "is catching up: it has its vote, but no copy of the state yet"
+		return "has its vote, but no copy of the state: it is catching up, or its disk is full"
 	case m.CatchingUp && m.State == MemberLost:
 		return "restarted without its promises, and is catching up: then it rejoins automatically"
 	case m.Added && m.State == MemberSilent:

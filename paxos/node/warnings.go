@@ -119,7 +119,7 @@ func diskWarnings(r *localRole, s *wal.Stats) (t warnings) {
 		t.add("%v %d %s: the disk with %s has not answered for %d ms", r.kind, r.node, effect,
 			r.state.Dir(), s.HangNs/1e6)
 	case diskFull:
-		cause := "is low on disk space, and without space it"
+		cause := "is low on disk space, and once its reserve is used up it"
 		if !strings.Contains(s.Full, syscall.ENOSPC.Error()) &&
 			!strings.Contains(s.Full, syscall.EDQUOT.Error()) {
 			cause = "cannot extend its log, and once that is used up it"

@@ -211,8 +211,8 @@ func (c *Client) diagnosis() string {
 		return "a replica answers, but its key or its cluster is another: check the key file " +
 			c.members.keyFile
 	case !answers:
-		return "no replica answers: check the addresses, and that the replicas run with a key " +
-			"and are of release 0.4.0 or later"
+		return "no replica answers: check that the replicas run at these addresses, with a key " +
+			"and release 0.4.0 or later"
 	case flags&call.Serves == 0 && flags&call.LowLevel != 0:
 		return fmt.Sprintf("calls need library level %d, and the cluster is below it: start and "+
 			"upgrade all replicas, and do not hold the level", wire.LevelCalls)

@@ -98,8 +98,11 @@ func (f *finder) run(nodes int, fn func(sockets, nodes []string) error) {
 				c.UseLine())
 		}
 		if nodes > 0 && len(named) > 0 && !slices.ContainsFunc(named, isSocket) {
-			return fmt.Errorf("%s is no socket, and each node needs a command of its own: "+
-				"want `%s`", named[0], c.UseLine())
+			cause := "each node needs a command of its own"
+			if slices.ContainsFunc(ids, isSocket) {
+				cause = "the socket comes before the node"
+			}
+			return fmt.Errorf("%s is no socket, and %s: want `%s`", named[0], cause, c.UseLine())
 		}
 		sockets, err := f.sockets(named)
 		if err != nil {

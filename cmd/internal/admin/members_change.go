@@ -77,8 +77,9 @@ func printChange(m *control.MembersAnswer, socket, leaves string) {
 	if len(m.FewFounders) > 0 {
 		fmt.Fprintf(stderr, "warning: the founders (nodes %v) are a minority now. If they lose "+
 			"their disks, and hear no other member at their next start, they begin a new and "+
-			"empty cluster. Add --no-found to their command lines, or set WIREPAXOS_NO_FOUND=true "+
-			"(a store: PAXOSKV_NO_FOUND=true). They need no restart for that.\n", m.FewFounders)
+			"empty cluster. Unless they have it, add --no-found to their command lines, or set "+
+			"WIREPAXOS_NO_FOUND=true (a store: PAXOSKV_NO_FOUND=true). They need no restart for "+
+			"that.\n", m.FewFounders)
 	}
 }
 
@@ -97,7 +98,8 @@ func printUnit(m *control.MembersAnswer, socket string) {
 	if unit == "wirepaxos" {
 		file = "node"
 	}
-	fmt.Fprintf(stdout, `With the package, write these lines into /etc/wirepaxos/%s-%d.env instead:
+	fmt.Fprintf(stdout, `With the package, copy a member's .env file to /etc/wirepaxos/%s-%d.env,
+set these variables in it:
   %s_PEERS=%s
   %[3]s_NO_FOUND=true
 and run:
@@ -126,7 +128,7 @@ func remove(sockets []string, group uint16, node string, force bool) error {
 	switch {
 	case err != nil || !there:
 	case mayDie > 0:
-		fmt.Fprintf(stderr, "%d acceptors vote then, and the cluster needs %d of them.\n",
+		fmt.Fprintf(stderr, "The cluster keeps %d voters, and needs %d of them.\n",
 			votes, paxos.Quorum(votes))
 	case !force:
 		fmt.Fprintf(stderr, "warning: the cluster stops if it loses one more acceptor, of "+

@@ -95,7 +95,7 @@ const lastResort = "force a new cluster with `wirepaxos cluster new --from` " +
 
 // ForeignAdvice says what to do about a listed peer that belongs to another cluster.
 const ForeignAdvice = "that node or this one has the wrong state directory, peers or cluster " +
-	`file; restart it with the right ones (RUNBOOK.md, "WirepaxosForeignPeer")`
+	`file, or was left out of a disaster recovery: see RUNBOOK.md, "WirepaxosForeignPeer"`
 
 func (e Event) String() string {
 	switch e.Kind {

@@ -18,12 +18,12 @@ import (
 // latest roster says which replicas there are. The recovery pins the new cluster with that roster.
 
 const repinnedText = `
-Next: end what still runs of the old cluster. These directories have pinned the
-new one: start their nodes with them, by the same --peers line as before. The
-printed file is not needed for that. Once they run, empty the state directories
-of all other members, and start them too. They take the state, and are spares
-until "wirepaxos admin members add ID" lets each in. Give all nodes
---no-found. When all have the state, the old files, c%016x-*, may go.
+Next: stop what still runs of the old cluster. These directories now hold the
+new cluster: start their nodes by the same --peers line as before. They need
+no cluster file. Once they run, empty the state directories of all other
+members, and start those too. They fetch the state, and are spares until
+"admin members add ID" gives each a vote. Give all nodes --no-found. When all
+have the state, you may delete the old files, c%016x-*.
 `
 
 // pin is the bootstrap state of a directory.
