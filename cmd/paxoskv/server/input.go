@@ -161,11 +161,13 @@ func parseLength(b []byte) (n, size int) {
 	if len(b) > 1 && b[1] == '-' {
 		first, sign = 2, -1
 	}
+	// An incomplete line is parsed again after each read, so the digits need a limit.
+	const maxDigits = 32
 	end := first
-	for ; end < len(b) && b[end]-'0' <= 9; end++ {
+	for last := min(len(b), first+maxDigits); end < last && b[end]-'0' <= 9; end++ {
 		n = min(10*n+int(b[end]-'0'), 1<<40) // beyond all limits
 	}
-	if end == first || end+1 >= maxLine || !bytes.HasPrefix(b[end:], []byte("\r\n")) {
+	if end == first || !bytes.HasPrefix(b[end:], []byte("\r\n")) {
 		return 0, 0
 	}
 	return sign * n, end + len("\r\n")

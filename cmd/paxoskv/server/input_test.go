@@ -55,6 +55,7 @@ func TestInput(t *testing.T) {
 		{"'a'b\n", protocol + "unbalanced quotes in request"},
 		{"a'b'\n", protocol + "unbalanced quotes in request"},
 		{"*1\r\n$1\r\nab\r\n", protocol + "invalid bulk length"},
+		{"*" + strings.Repeat("0", 32) + "1\r\n", protocol + "invalid multibulk length"},
 		{"*x\r\n", protocol + "invalid multibulk length"},
 		{"*1\r\n$x\r\n", protocol + "invalid bulk length"},
 		{"*1\r\n$-2\r\n", protocol + "invalid bulk length"},
@@ -66,9 +67,6 @@ func TestInput(t *testing.T) {
 		{"*" + strings.Repeat("1", maxLine), protocol + "too big multibulk count string"},
 	} {
 		for _, limit := range []int{1, 7, 1 << 20} {
-			if limit == 1 && len(c.data) > maxLine {
-				continue
-			}
 			got := strings.Join(readAll([]byte(c.data), func() int { return limit }), " ")
 			if got != c.want {
 				t.Errorf("%.60q, %d bytes at a time: got %s, want %s", c.data, limit, got, c.want)
