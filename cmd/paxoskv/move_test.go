@@ -160,7 +160,7 @@ func TestMoveInAndOut(t *testing.T) {
 }
 
 // Files of each kind come in, and the store shows what the Redis showed.
-func TestImportFiles(t *testing.T) {
+func TestLongImportFiles(t *testing.T) {
 	t.Parallel()
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--appendonly", "yes", "--appendfsync", "no",

@@ -13,7 +13,7 @@ import (
 )
 
 // The bounds are those of the links: a busy machine only moves the figures away from them.
-func TestBenchLinks(t *testing.T) {
+func TestLongBenchLinks(t *testing.T) {
 	netlab.Need(t)
 	t.Parallel()
 	path := filepath.Join(shortDir(t), "suite.json")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestBenchMicro(t *testing.T) {
+func TestLongBenchMicro(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("needs the go command: %v", err)

@@ -178,7 +178,7 @@ func TestBenchPeersInterrupted(t *testing.T) {
 }
 
 // As deployed our own runs have logs and a key, and the floor has a disk.
-func TestBenchPeersDurable(t *testing.T) {
+func TestLongBenchPeersDurable(t *testing.T) {
 	t.Parallel()
 	if cluster.Volatile(os.TempDir()) {
 		t.Skipf("needs %s on a disk", os.TempDir())

@@ -358,7 +358,7 @@ func TestLongBenchGroupsOverAFXDP(t *testing.T) {
 }
 
 // All scenarios make one suite; failover is among them, with its kills.
-func TestBenchAll(t *testing.T) {
+func TestLongBenchAll(t *testing.T) {
 	t.Parallel()
 	transport, driver := "afxdp", "veth"
 	if netlab.Supported() != nil {

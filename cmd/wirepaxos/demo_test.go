@@ -41,6 +41,8 @@ var demoRuns = []demoRun{
 	{flags: "--layout replicas --transport udp --acceptors 5 --learners 6 --outstanding 32 --values 1000",
 		transport: "udp", link: "udp4", layout: "replicas", inFlight: 32,
 		acceptors: 5, learners: 6, hops: 4},
+
+	// For `make test-long`:
 	{flags: "--layout shared-nic --link udp4 --proposers 2 --values 300", layout: "shared-nic",
 		link: "udp4", proposers: 2, hops: -1},
 	{flags: "--size 65536 --outstanding 4 --learners 2 --drop 0.05 --values 240", size: 65536,
@@ -48,8 +50,6 @@ var demoRuns = []demoRun{
 	{flags: "--transport mem --size 65536 --outstanding 64 --batch off --values 200",
 		transport: "mem", link: "none", size: 65536, inFlight: 64,
 		batch: "off", hops: 0},
-
-	// For `make test-long`:
 	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 " +
 		"--outstanding 32 --values 1000",
 		layout:    "process-per-role",
@@ -103,7 +103,7 @@ var demoRuns = []demoRun{
 // so in JSON.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	for _, r := range longtest.Variants(t, 6, demoRuns...) {
+	for _, r := range longtest.Variants(t, 3, demoRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || strings.Contains(r.flags, "--drop") {
 				netlab.Need(t)

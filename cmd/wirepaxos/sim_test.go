@@ -59,7 +59,7 @@ func TestSimReport(t *testing.T) {
 }
 
 // A seed always prints the same trace.
-func TestSimTrace(t *testing.T) {
+func TestLongSimTrace(t *testing.T) {
 	t.Parallel()
 	args := []string{"sim", "--seed", "3", "--profile", "crash", "--trace"}
 	trace := func() string {

@@ -33,7 +33,7 @@ func groupNICs(w *world) int {
 
 // About half of the plans have multicast, some only to several nodes behind one NIC. There frames
 // go to several nodes at once and are forwarded; in other runs they never are.
-func TestMulticastFollowsThePlan(t *testing.T) {
+func TestLongMulticastFollowsThePlan(t *testing.T) {
 	p, err := FindProfile("calm")
 	if err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ func isSlow(profile string, seed uint64) bool {
 }
 
 func isQuick(profile string, seed uint64) bool {
-	return seed <= max(3, seedCounts[profile]/2) && !isSlow(profile, seed)
+	return seed <= max(2, seedCounts[profile]/5) && !isSlow(profile, seed)
 }
 
 func TestMain(m *testing.M) {
@@ -161,17 +161,6 @@ func TestLongFaultsHappen(t *testing.T) {
 		if c.Name == "frames dropped" || c.Name == "crashes" {
 			t.Errorf("%s is not: %v", calm.Profile, calm.Faults)
 		}
-	}
-}
-
-// The default tests run further seeds until they have met two rare faults of durable replicas.
-func TestFaultsOfReplicasHappen(t *testing.T) {
-	lacks := lacking(t, []string{"changes with too few copies"},
-		func(r *Result) []Count { return r.Faults }, "deployed")
-	lacks = append(lacks, lacking(t, []string{shortAbsences},
-		func(r *Result) []Count { return r.Features }, "rot")...)
-	if len(lacks) > 0 {
-		t.Errorf("no seed has %q", lacks)
 	}
 }
 

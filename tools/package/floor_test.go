@@ -8,7 +8,7 @@ import (
 )
 
 // Three lines of docs/performance.md measure the floor, and then a cluster on the same machines.
-func TestReadmeOfTheFloor(t *testing.T) {
+func TestLongReadmeOfTheFloor(t *testing.T) {
 	lines := manualLines(t, "../../docs/performance.md", "## On your own machines", 3)
 	m := newMachines(t, "floor", 4, netlab.HostSpec{})
 	t.Parallel()

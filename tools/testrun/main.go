@@ -61,16 +61,14 @@ var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "
 	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/server", "./paxos/sim"}
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
-// it allocates and does not instrument C. Others are slow single-goroutine tests of the store, its
-// parser and the WAL. And there a costly burst can outlast the server's limit for a busy store.
+// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
+// and of the WAL.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[A-Z].*|" +
 	"TestQuestionsAllocateNothing|" +
-	"TestRecordedHistories|Test.*AllOrNothing|TestCommandsPayForTheirWork|TestReplicasPayAlike|" +
+	"TestRecordedHistories|Test.*AllOrNothing|TestReplicasPayAlike|" +
 	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied|" +
 	"TestFormsOfCollectionsDoNotShow|TestDigestIsCanonical|TestMemoryOfSmallCollections|" +
-	"TestRefusedMemoryIsFreed|TestStoreAnswersAsRedisDoes|TestInput|" +
-	"TestCostlyBurstTakesSeveralEntries|" +
-	"TestCrashes|TestRot|TestEachBlockDamaged)$"
+	"TestRefusedMemoryIsFreed|TestCrashes|TestRot|TestEachBlockDamaged)$"
 
 func main() {
 	runs := map[string]func(*results){"check": quick, "test": standard, "long": long}

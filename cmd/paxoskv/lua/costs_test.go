@@ -191,9 +191,9 @@ func repeated(f *Function, steps int) *Function {
 	})
 }
 
-// TestWorkIsPaidFor runs each operation with costly values. A script with too few steps must end
-// before it does the work.
-func TestWorkIsPaidFor(t *testing.T) {
+// TestLongWorkIsPaidFor runs each operation with costly values. A script with too few steps must
+// end before it does the work.
+func TestLongWorkIsPaidFor(t *testing.T) {
 	const few = 5000
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

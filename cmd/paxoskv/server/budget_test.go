@@ -12,7 +12,7 @@ import (
 
 // A burst that costs too much for one entry takes several. Its client does not notice, whether the
 // loop or a goroutine serves it: each command runs once, in order, in the client's database.
-func TestCostlyBurstTakesSeveralEntries(t *testing.T) {
+func TestLongCostlyBurstTakesSeveralEntries(t *testing.T) {
 	const size, pairs = 10 << 20, 10
 	all := startRising(t, 0, nil).heavy()
 	c, n := all.dial(0), 0

@@ -263,7 +263,7 @@ func covers(paid, done work) bool {
 
 // Each command pays for the work that it does, and pays first: with a small budget it does little.
 // The work is counted without the store's help.
-func TestCommandsPayForTheirWork(t *testing.T) {
+func TestLongCommandsPayForTheirWork(t *testing.T) {
 	if os.Getenv("STORE_COUNTS_TURNS") == "" {
 		runCounting(t)
 		return
