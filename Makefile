@@ -35,8 +35,8 @@ test: ## test every package, with few seeds and variants (about 4 minutes)
 	@$(SHARED) $(GO) run ./tools/testrun
 
 .PHONY: test-long
-test-long: ## test with races, power cuts, many seeds, a virtual machine (20 to 30 minutes)
-	@$(SHARED) $(GO) run ./tools/testrun long
+test-long: ## races, power cuts, many seeds, a virtual machine (up to 40 minutes); HALF=1 or 2
+	@$(SHARED) $(GO) run ./tools/testrun long $(HALF)
 
 .PHONY: soak
 soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run

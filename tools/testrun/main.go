@@ -5,6 +5,7 @@
 //	test    every package, with few seeds and variants; the default        (`make test`)
 //	long    what takes long: tests named TestLong…, further variants, the race detector, the
 //	        virtual machine, counts; and vet and staticcheck               (`make test-long`)
+//	long 1  one half of that, and with 2 the other                         (`make test-long HALF=1`)
 //
 // A quick test is one that does not skip itself under -short. What this machine cannot do is
 // skipped. The output ends with what was skipped and why, the last lines of what failed, and
@@ -71,11 +72,11 @@ const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[
 	"TestRefusedMemoryIsFreed|TestCrashes|TestRot|TestEachBlockDamaged)$"
 
 func main() {
-	runs := map[string]func(*results){"check": quick, "test": standard, "long": long}
-	which := append(os.Args[1:], "test")[0]
-	run, known := runs[which]
-	if !known || len(os.Args) > 2 {
-		fmt.Fprintln(os.Stderr, "usage: testrun [check|test|long]")
+	runs := map[string]func(*results){"": standard, "test": standard, "check": quick,
+		"long": both.long, "long 1": first.long, "long 2": second.long}
+	run, known := runs[strings.Join(os.Args[1:], " ")]
+	if !known {
+		fmt.Fprintln(os.Stderr, "usage: testrun [check|test|long [1|2]]")
 		os.Exit(2)
 	}
 	shareBuilds()
@@ -128,16 +129,18 @@ func standard(r *results) {
 
 // long has three jobs side by side. The first computes; the other two mostly wait for clusters that
 // run for a fixed time. The virtual machine needs both cores, and comes last.
-func long(r *results) {
-	packages, pattern, err := findLongTests(".")
+func (h half) long(r *results) {
+	packages, pattern, err := findLongTests(".", h)
 	if err != nil {
 		r.fail("which packages have long tests", err)
 	}
 	asLong := []string{longtest.Variable + "=1"} // not for the race detector's default tests
 	r.beside(func(r *results) {
 		r.lint()
-		r.races()
-		r.check("counts", "go", "run", "./tools/counts")
+		if h.has(first) {
+			r.races()
+			r.check("counts", "go", "run", "./tools/counts")
+		}
 	}, func(r *results) {
 		r.env = asLong
 		r.test(".", slices.Concat([]string{together, parallel, "-run", pattern}, longest,
@@ -154,9 +157,11 @@ func long(r *results) {
 			}
 		}
 	})
-	if os.Getenv("WIREPAXOS_VMLAB") == "0" {
+	switch {
+	case !h.has(second):
+	case os.Getenv("WIREPAXOS_VMLAB") == "0":
 		r.skip("zerocopy", "switched off by WIREPAXOS_VMLAB=0")
-	} else {
+	default:
 		// The guest with igb would add minutes to a first run.
 		r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -68,10 +69,24 @@ var (
 	varies   = regexp.MustCompile(`longtest\.(Is|Variants)\(`)
 )
 
-// findLongTests returns the packages that have long tests, and a pattern for `go test -run` that
-// matches those tests. Building the other packages' tests would take minutes.
-func findLongTests(root string) (found byModule, pattern string, err error) {
-	found, pattern = byModule{}, longTests
+// half is the part of the long tests that runs.
+type half int
+
+const (
+	both half = iota
+	first
+	second
+)
+
+func (h half) has(part half) bool { return h == both || h == part }
+
+// findLongTests returns the packages that have long tests of a half, and a pattern for `go test
+// -run` that matches those tests. Building the other packages' tests would take minutes.
+//
+// The tests go to the halves in turn, so each half gets about half of every package. Tests of the
+// same name share a half, since the pattern cannot tell them apart.
+func findLongTests(root string, h half) (found byModule, pattern string, err error) {
+	found, halves := byModule{}, map[string]half{}
 	err = fs.WalkDir(os.DirFS(root), ".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
@@ -81,18 +96,19 @@ func findLongTests(root string) (found byModule, pattern string, err error) {
 			body, name := f[0], f[1]
 			isTest := strings.HasPrefix(name, "Test")
 			switch {
-			case strings.HasPrefix(name, "TestLong"):
-				found.add(filepath.Dir(path))
-			case isTest && varies.MatchString(body):
-				found.add(filepath.Dir(path))
-				pattern += "|^" + name + "$"
+			case strings.HasPrefix(name, "TestLong") || isTest && varies.MatchString(body):
+				halves[name] = cmp.Or(halves[name], first+half(len(halves)%2))
+				if h.has(halves[name]) {
+					found.add(filepath.Dir(path))
+				}
 			case !isTest && strings.Contains(body, "longtest.Variants("):
 				return fmt.Errorf("%s: call longtest.Variants in a test, not in a helper", path)
 			}
 		}
 		return err
 	})
-	return found, pattern, err
+	maps.DeleteFunc(halves, func(_ string, part half) bool { return !h.has(part) })
+	return found, "^(" + strings.Join(slices.Sorted(maps.Keys(halves)), "|") + ")$", err
 }
 
 // names returns the modules that have packages, in a fixed order.
