@@ -51,7 +51,7 @@ var demoRuns = []demoRun{
 		transport: "mem", link: "none", size: 65536, inFlight: 64,
 		batch: "off", hops: 0},
 	{flags: "--drop 0.05 --dup 0.05 --layout process-per-role --acceptors 5 --learners 3 " +
-		"--outstanding 32 --values 1000",
+		"--outstanding 32 --values 5000", // over 300 frames of the client, so some are lost
 		layout:    "process-per-role",
 		acceptors: 5, learners: 3, inFlight: 32, hops: 4, unreliable: true},
 	{flags: "--outstanding 256 --batch frame --values 5000", inFlight: 256,
