@@ -43,7 +43,7 @@ func (l *three) awaitWrite(i int) {
 
 // Two replicas go on while the third cannot start, at first or later, and while the JSON file
 // cannot be written. That file always has a process for each.
-func TestOneCannotStart(t *testing.T) {
+func TestLongOneCannotStart(t *testing.T) {
 	t.Parallel()
 	port, state := freePorts(t), t.TempDir()
 	startThree(t, port, state).end()

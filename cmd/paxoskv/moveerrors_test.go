@@ -155,7 +155,7 @@ func cutOff(t *testing.T, address string, n int64) string {
 }
 
 // When something ends too early, the line says what the store has.
-func TestBrokenImports(t *testing.T) {
+func TestLongBrokenImports(t *testing.T) {
 	t.Parallel()
 	address, process := startAlone(t)
 	source := redistest.Start(t, "--repl-ping-replica-period", "3600")

@@ -13,7 +13,7 @@ import (
 
 // Local replicas talk through rings, which go at the end, or at the next start after a kill. A copy
 // of their directory runs beside them.
-func TestRings(t *testing.T) {
+func TestLongRings(t *testing.T) {
 	t.Parallel()
 	var shm unix.Statfs_t
 	if unix.Statfs("/dev/shm", &shm) != nil || shm.Bavail*uint64(shm.Bsize) < 1<<30 {

@@ -62,7 +62,7 @@ func TestAdminHandover(t *testing.T) {
 
 // A handover that cannot be is refused with one line that says why and what to do, and changes
 // nothing.
-func TestAdminHandoverRefused(t *testing.T) {
+func TestLongAdminHandoverRefused(t *testing.T) {
 	t.Parallel()
 	b, leader, other := newLeaderBed(t)
 	led := b.status(leader).Proposers[0].Ballot

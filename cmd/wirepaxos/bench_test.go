@@ -255,7 +255,7 @@ func TestBenchSeal(t *testing.T) {
 }
 
 // Without a lab what needs AF_XDP has the reason, and the others run: UDP on 127.0.0.1.
-func TestBenchWithoutLab(t *testing.T) {
+func TestLongBenchWithoutLab(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(shortDir(t), "suite.json")
 	if err := os.Chmod(filepath.Dir(path), 0o777); err != nil {

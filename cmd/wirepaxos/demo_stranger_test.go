@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
-	"wirepaxos/internal/longtest"
 )
 
 // An attacker on the segment breaks a cluster, unless frames are authenticated.
-func TestDemoStranger(t *testing.T) {
+func TestLongDemoStranger(t *testing.T) {
 	t.Parallel()
-	runs := longtest.Variants(t, 1, "",
-		"--link udp4 --layout process-per-role --learners 2", "--transport udp")
+	runs := []string{"",
+		"--link udp4 --layout process-per-role --learners 2", "--transport udp"}
 	netlab.Need(t)
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {

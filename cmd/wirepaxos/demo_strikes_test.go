@@ -13,7 +13,6 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/longtest"
 )
 
 // readReport reads what a command wrote with --json.
@@ -91,13 +90,13 @@ func struck(t *testing.T, duration time.Duration, flags string,
 }
 
 // The demo kills and pauses leaders under load, and nothing is lost by it.
-func TestDemoTakesLeadersAway(t *testing.T) {
+func TestLongDemoTakesLeadersAway(t *testing.T) {
 	t.Parallel()
-	runs := longtest.Variants(t, 1,
+	runs := []string{
 		"--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
 		"--kill-leader-every 1s --drop 0.05 --leader-timeout 30ms",
 		"--kill-leader-every 1s --learners 2 --layout proposers-apart",
-		"--kill-leader-every 1s --transport udp --layout process-per-role --outstanding 32")
+		"--kill-leader-every 1s --transport udp --layout process-per-role --outstanding 32"}
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			enough := func(r *bench.Report) bool {
@@ -151,10 +150,10 @@ func TestLongDemoKillsAcceptors(t *testing.T) {
 }
 
 // The demo kills all servers at once under load. Everything that a client was told is still there.
-func TestDemoKillsAll(t *testing.T) {
+func TestLongDemoKillsAll(t *testing.T) {
 	t.Parallel()
-	runs := longtest.Variants(t, 1, "--outstanding 64",
-		"--transport udp --size 3000", "--layout process-per-role --batch frame")
+	runs := []string{"--outstanding 64",
+		"--transport udp --size 3000", "--layout process-per-role --batch frame"}
 	for _, flags := range runs {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			r := struck(t, 5*time.Second, "--storage wal --proposers 2 --learners 2 "+

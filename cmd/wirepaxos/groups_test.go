@@ -133,9 +133,9 @@ func TestGroupsKilledAndBack(t *testing.T) {
 
 // A process for each group does as well: --group runs one of them, on its queue and port, beside
 // another process with the other.
-func TestGroupsInProcessesOfTheirOwn(t *testing.T) {
+func TestLongGroupsInProcessesOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	for _, name := range longtest.Variants(t, 2, "ethernet", "mem", "udp4", "udp") {
+	for _, name := range []string{"ethernet", "mem", "udp4", "udp"} {
 		t.Run(name, func(t *testing.T) {
 			c := groupBeds[name]
 			c.Groups = 2
@@ -172,7 +172,7 @@ func TestGroupsInProcessesOfTheirOwn(t *testing.T) {
 
 // The network takes the frames of group 2 to the queue of group 1. With the same EtherType they are
 // dropped there, and with another one they take the slow path. Status says what to do.
-func TestGroupsOnTheWrongQueue(t *testing.T) {
+func TestLongGroupsOnTheWrongQueue(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, old, new, trouble string
@@ -232,7 +232,7 @@ func TestGroupsStartTogether(t *testing.T) {
 }
 
 // The commands that ask a process know its groups.
-func TestGroupsAsked(t *testing.T) {
+func TestLongGroupsAsked(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Groups: 2, Proposers: 2,
 		LeaderTimeout: steady}, "--outstanding", "2")

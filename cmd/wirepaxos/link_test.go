@@ -161,7 +161,7 @@ func (b *bed) unplugged(id uint16, meanwhile func()) {
 
 // Acceptors that learn by multicast and whose interfaces go one after the other come back to it:
 // values go on while one is away, and when all but one have been, those that came back vote.
-func TestInterfacesGoInTurn(t *testing.T) {
+func TestLongInterfacesGoInTurn(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true"})
 	b.startAll()
@@ -183,7 +183,7 @@ func TestInterfacesGoInTurn(t *testing.T) {
 
 // A foreign XDP program keeps a role off the interface, which names it; `nic attach --replace`,
 // which names it too, lets the role on.
-func TestStrangerIsReplaced(t *testing.T) {
+func TestLongStrangerIsReplaced(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[anAcceptor-1].Name
@@ -221,7 +221,7 @@ func TestStrangerIsReplaced(t *testing.T) {
 }
 
 // Two processes that share an interface both come back to it, and to one program.
-func TestSharedInterfaceGoes(t *testing.T) {
+func TestLongSharedInterfaceGoes(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})
@@ -246,7 +246,7 @@ func TestSharedInterfaceGoes(t *testing.T) {
 }
 
 // An acceptor of another cluster sends nothing by itself. Both sides name each other all the same.
-func TestForeignAcceptorOverAFXDP(t *testing.T) {
+func TestLongForeignAcceptorOverAFXDP(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutProcessPerRole})
 	b.startAll()

@@ -109,7 +109,7 @@ func TestReplaceUnderLoad(t *testing.T) {
 
 // An acceptor leaves, and rejoins in a later epoch. A removal that leaves no acceptor to spare
 // gets a warning, unless --force is given.
-func TestRemoveAndAdd(t *testing.T) {
+func TestLongRemoveAndAdd(t *testing.T) {
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	for _, step := range []struct {
@@ -139,7 +139,7 @@ func TestRemoveAndAdd(t *testing.T) {
 }
 
 // A removal that would stop the cluster at once is refused, also with --force.
-func TestRemoveKeepsAQuorum(t *testing.T) {
+func TestLongRemoveKeepsAQuorum(t *testing.T) {
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	b.allVote("the start")
@@ -158,7 +158,7 @@ func TestRemoveKeepsAQuorum(t *testing.T) {
 }
 
 // The leader dies while it changes the acceptors: the command goes on with the next one.
-func TestReplaceWithoutItsLeader(t *testing.T) {
+func TestLongReplaceWithoutItsLeader(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, membersConfig(cluster.StorageMemory))
 	b.File.Window = cluster.New().Window // so that the change lasts
@@ -265,7 +265,7 @@ func (b *bed) loseDisk(id uint16) {
 
 // An acceptor whose state directory is lost does not take that for its first start. It votes once
 // the leader has let it back in: then values need no more than it and one other.
-func TestStateDirectoryLost(t *testing.T) {
+func TestLongStateDirectoryLost(t *testing.T) {
 	t.Parallel()
 	for _, storage := range []cluster.Storage{cluster.StorageMemory, cluster.StorageWAL} {
 		t.Run(string(storage), func(t *testing.T) {
@@ -287,7 +287,7 @@ func TestStateDirectoryLost(t *testing.T) {
 
 // A machine that the first cluster file did not name takes the place of another: all processes
 // start again with a file that has it, one after the other, and values go on.
-func TestNewMachine(t *testing.T) {
+func TestLongNewMachine(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Learners: 2, Spares: 1})
 	spare := b.nodes[uint16(len(b.File.Nodes))]

@@ -11,7 +11,6 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/longtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -32,8 +31,6 @@ var multicastRuns = []demoRun{
 	{flags: "--values 300 --transport udp --layout process-per-role --learners 2 --drop 0.05 --dup 0.05",
 		transport: "udp", link: "udp4", layout: "process-per-role",
 		learners: 2, hops: 4, unreliable: true},
-
-	// For `make test-long`:
 	{flags: "--values 100 --layout packed", layout: "packed", hops: 2},
 	{flags: "--values 300 --acceptors 7 --learners 3 --layout process-per-role",
 		acceptors: 7, learners: 3, layout: "process-per-role", hops: 4},
@@ -75,9 +72,9 @@ var multicastRuns = []demoRun{
 
 // With multicast every combination ends as it does without: learners that agree, nothing lost,
 // doubled or reordered. Large values do with fewer frames.
-func TestDemoMulticast(t *testing.T) {
+func TestLongDemoMulticast(t *testing.T) {
 	t.Parallel()
-	for _, r := range longtest.Variants(t, 2, multicastRuns...) {
+	for _, r := range multicastRuns {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || r.unreliable {
 				netlab.Need(t)
@@ -119,7 +116,7 @@ func (r *demoRun) multicast(t *testing.T, flag string) *bench.Report {
 
 // With "auto" a leader finds out whom the group's address reaches: those that answer its
 // heartbeats. One that is gone is not among them for long.
-func TestMulticastAuto(t *testing.T) {
+func TestLongMulticastAuto(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "auto"})
 	b.startAll()
@@ -143,10 +140,10 @@ func TestMulticastAuto(t *testing.T) {
 
 // Processes of which some have multicast and some have not work together: each takes what the
 // others send, whatever it sends itself.
-func TestMulticastOfSome(t *testing.T) {
+func TestLongMulticastOfSome(t *testing.T) {
 	t.Parallel()
 	sets := [][]uint16{{1, 4, 5}, {4}, {1, 2, 3}, {2, 3, 6, 7}}
-	for _, with := range longtest.Variants(t, 1, sets...) {
+	for _, with := range sets {
 		for _, transport := range transports {
 			t.Run(fmt.Sprint(transport, with), func(t *testing.T) {
 				b := newBed(t, rig.Config{Transport: transport, Learners: 2})
@@ -165,7 +162,7 @@ func TestMulticastOfSome(t *testing.T) {
 }
 
 // The same of a file that says multicast and processes that are told otherwise.
-func TestMulticastRefusedBySome(t *testing.T) {
+func TestLongMulticastRefusedBySome(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true", Learners: 2})
 	for _, id := range []uint16{1, 5} {
@@ -221,7 +218,7 @@ func TestLongSharedNICMulticast(t *testing.T) {
 
 // A process of whose nodes none is named by what comes to all counts it, and tells so; it is no
 // drop.
-func TestIgnoredIsTold(t *testing.T) {
+func TestLongIgnoredIsTold(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true"})
 	b.startAll()

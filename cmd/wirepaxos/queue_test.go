@@ -9,7 +9,7 @@ import (
 )
 
 // Processes with different settings of their queues form a cluster. Each reports what it got.
-func TestQueueSettings(t *testing.T) {
+func TestLongQueueSettings(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Learners: 2})
 	settings := [][]string{

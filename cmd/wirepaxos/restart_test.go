@@ -61,7 +61,7 @@ func TestKilledAndStartedAgain(t *testing.T) {
 }
 
 // What restarted leads or follows by a ballot that it never used before.
-func TestRestartedProposerUsesNewRounds(t *testing.T) {
+func TestLongRestartedProposerUsesNewRounds(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()
@@ -80,7 +80,7 @@ func TestRestartedProposerUsesNewRounds(t *testing.T) {
 }
 
 // Roles start in any order, each kind once last, the client first.
-func TestAnyOrderOfStart(t *testing.T) {
+func TestLongAnyOrderOfStart(t *testing.T) {
 	t.Parallel()
 	for name, order := range map[string][]uint16{
 		"acceptors last": {6, 5, 4, 1, 2, 3},
@@ -88,7 +88,7 @@ func TestAnyOrderOfStart(t *testing.T) {
 		"learner last":   {6, 1, 2, 3, 4, 5},
 		"client last":    {5, 4, 3, 2, 1, 6},
 	} {
-		for _, transport := range longtest.Variants(t, 1, transports...) {
+		for _, transport := range transports {
 			t.Run(name+" over "+string(transport), func(t *testing.T) {
 				b := newBed(t, rig.Config{Transport: transport})
 				b.start(order...)
@@ -147,7 +147,7 @@ func TestAcceptorsRestarted(t *testing.T) {
 
 // With a log the acceptors vote again, also if all of them were killed with -9 at once. One whose
 // log is gone says so, and the others let it back in.
-func TestDurableAcceptorsRestarted(t *testing.T) {
+func TestLongDurableAcceptorsRestarted(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL})
 	b.startAll()
@@ -168,7 +168,7 @@ func TestDurableAcceptorsRestarted(t *testing.T) {
 }
 
 // An acceptor whose disk returns zeros does not take that for its first start.
-func TestZeroedLog(t *testing.T) {
+func TestLongZeroedLog(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL})
 	b.startAll()
@@ -224,7 +224,7 @@ func (b *bed) beginAnew(flags ...string) string {
 
 // A durable cluster that lost two of three acceptors for good is recovered with all that was
 // delivered.
-func TestBeginsAnewWithItsState(t *testing.T) {
+func TestLongBeginsAnewWithItsState(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL,
 		Learners: 3})
@@ -271,7 +271,7 @@ func (b *bed) loseState(id uint16) {
 }
 
 // A learner that took state skipped positions. The check allows that also after its next restart.
-func TestCheckOfALearnerThatTookState(t *testing.T) {
+func TestLongCheckOfALearnerThatTookState(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL,
 		Learners: 2})

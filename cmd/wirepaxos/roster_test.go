@@ -280,7 +280,7 @@ func TestMoveOverUDP(t *testing.T) {
 }
 
 // The steps from before the roster still work: longer lists, a start, and an addition by id.
-func TestGrowByRestarts(t *testing.T) {
+func TestLongGrowByRestarts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, cluster.TransportUDP)
 	f.found()

@@ -50,7 +50,7 @@ func atTerminal(t *testing.T, args ...string) string {
 	return regexp.MustCompile(".*"+regexp.QuoteMeta(eraseLine)).ReplaceAllString(string(text), "")
 }
 
-func TestTerminalGetsASummary(t *testing.T) {
+func TestLongTerminalGetsASummary(t *testing.T) {
 	notShort(t)
 	t.Parallel()
 	f, dir := cluster.New(), shortDir(t)

@@ -39,7 +39,7 @@ func openTo(t *testing.T, dir string) {
 
 // After `nic attach --user` a role of that user needs CAP_NET_RAW only, and `doctor` knows it.
 // Before, both say what to do.
-func TestRoleWithOneCapability(t *testing.T) {
+func TestLongRoleWithOneCapability(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	openTo(t, b.Dir)

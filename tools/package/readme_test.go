@@ -15,7 +15,7 @@ import (
 const readmeLines = 7
 
 // The README's lines for raw Ethernet found a cluster. It outlasts a power cut and a lost disk.
-func TestReadmeOverEthernet(t *testing.T) {
+func TestLongReadmeOverEthernet(t *testing.T) {
 	lines := manualLines(t, "../../README.md", "## Run a cluster", readmeLines)[4:]
 	replica, status, client := lines[0], lines[1], lines[2]
 	const socket = "/run/wirepaxos/control"

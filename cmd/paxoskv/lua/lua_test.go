@@ -80,8 +80,8 @@ func testScripts(t *testing.T, level uint32) {
 	}
 }
 
-// TestHostileScripts has scripts that would run for ever, or take all memory or stack.
-func TestHostileScripts(t *testing.T) { atLevels(t, testHostileScripts) }
+// TestLongHostileScripts has scripts that would run for ever, or take all memory or stack.
+func TestLongHostileScripts(t *testing.T) { atLevels(t, testHostileScripts) }
 
 func testHostileScripts(t *testing.T, level uint32) {
 	data, err := os.ReadFile("testdata/hostile.lua")

@@ -298,7 +298,7 @@ func TestLongCommandsPayForTheirWork(t *testing.T) {
 
 // Whatever its budget, a command does all or nothing, alone and in a transaction. A replica that
 // has just loaded a checkpoint pays the same, and ends the same.
-func TestBudgetIsAllOrNothing(t *testing.T) {
+func TestLongBudgetIsAllOrNothing(t *testing.T) {
 	l, refused := newLab(t, 2), 0
 	l.eachForm(func(form string, args [][]byte) {
 		full, short, restored := l.store(form), l.store(form), newClient(t)
