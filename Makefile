@@ -31,7 +31,7 @@ check: ## before a commit: build, lint, quick tests of what changed (90 s)
 	@$(SHARED) $(GO) run ./tools/testrun check
 
 .PHONY: test
-test: ## test every package, with few seeds and variants (about 4 minutes)
+test: ## test every package, with few seeds and variants (up to 5 minutes)
 	@$(SHARED) $(GO) run ./tools/testrun
 
 .PHONY: test-long

@@ -216,7 +216,7 @@ func TestLongFeaturesHappen(t *testing.T) {
 }
 
 // Catching up from a log has not replaced all snapshots where replicas have logs.
-func TestSnapshotsHappenWithLogs(t *testing.T) {
+func TestLongSnapshotsHappenWithLogs(t *testing.T) {
 	features := func(r *Result) []Count { return r.Features }
 	for _, name := range []string{"disk", "plain", "diverged", "wan", "deployed", "rot"} {
 		if lacks := lacking(t, []string{statesTaken}, features, name); len(lacks) > 0 {
