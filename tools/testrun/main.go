@@ -137,8 +137,10 @@ func (h half) long(r *results) {
 	asLong := []string{longtest.Variable + "=1"} // not for the race detector's default tests
 	r.beside(func(r *results) {
 		r.lint()
-		if h.has(first) {
+		if h.has(second) {
 			r.races()
+		}
+		if h.has(first) {
 			r.check("counts", "go", "run", "./tools/counts")
 		}
 	}, func(r *results) {
