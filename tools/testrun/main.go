@@ -45,12 +45,12 @@ const (
 var modules = []string{"bench/peers", "tools/apidiff", "tools/kvclients", "tools/lazydisk",
 	"tools/package", "paxos/replica/examples/boltstore"}
 
-// racePackages are where goroutines or loops share memory.
+// racePackages are where goroutines or loops share memory. Those that last longest begin first.
 var racePackages = []string{
-	"./dataplane/afxdp", "./cmd/paxoskv/server", "./cmd/paxoskv/store",
-	"./dataplane", "./dataplane/mem", "./dataplane/udp",
-	"./paxos/node", "./paxos/client", "./paxos/replica", "./paxos/wal",
-	"./paxos/delivery", "./paxos/delivery/relay", "./tools/kvcheck",
+	"./paxos/node", "./cmd/paxoskv/server", "./paxos/replica", "./paxos/wal",
+	"./dataplane/afxdp", "./cmd/paxoskv/store", "./tools/kvcheck",
+	"./dataplane", "./dataplane/mem", "./dataplane/udp", "./paxos/client",
+	"./paxos/delivery", "./paxos/delivery/relay",
 }
 
 // longest are the packages whose long tests take minutes. They begin first; a repeat is ignored.
