@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/wire"
@@ -244,8 +245,8 @@ func TestDatabaseFails(t *testing.T) {
 	l.want, l.replicas[2] = append(l.want, "2:x"), nil
 	l.submit(2)
 	l.check()
-	until(t, "Done reports the failure", func() bool { return isDone(r) })
-	if isDone(l.replicas[0]) {
+	until(t, "Done reports the failure", func() bool { return wait.Poll(r.Done()) })
+	if wait.Poll(l.replicas[0].Done()) {
 		t.Error("Done reports the end of a replica that runs")
 	}
 	if !errors.Is(r.Refusal(), broken) || !errors.Is(r.Close(), broken) {
@@ -253,15 +254,6 @@ func TestDatabaseFails(t *testing.T) {
 	}
 	if n := len(l.all[2].lines); n != 3 {
 		t.Errorf("the database has got %d commands", n)
-	}
-}
-
-func isDone(r *Replica) bool {
-	select {
-	case <-r.Done():
-		return true
-	default:
-		return false
 	}
 }
 
