@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,12 @@ const operations = "100x"
 
 // threads is GOMAXPROCS of the benchmarks; their names end with it.
 const threads = "2"
+
+// hung is the time after which one run of benchmarks counts as hung. A run takes seconds on an idle
+// machine. Compiling has no such limit: it cannot hang, and takes minutes beside spinning nodes.
+const hung = 10 * time.Minute
+
+var errHung = fmt.Errorf("it still ran after %v", hung)
 
 // hotPackages are searched for benchmarks.
 var hotPackages = []string{"./dataplane/...", "./paxos/...", "./bench/..."}
@@ -71,7 +78,7 @@ func count(ctx context.Context, kept counts, progress func(what string)) (counts
 	countInstructions(ctx, &now, kept, binaries, progress)
 	progress("bytes copied")
 	err = countCopies(ctx, &now, binaries)
-	return now, errors.Join(err, ctx.Err())
+	return now, cmp.Or(context.Cause(ctx), err)
 }
 
 // buildBenchmarks compiles the tests of each package that has benchmarks.
@@ -96,7 +103,8 @@ func buildBenchmarks(ctx context.Context, folder string) (binaries []testBinary,
 			path: filepath.Join(folder, path.Base(importPath)+".test")})
 	}
 	if output, err := goCommand(ctx, args...).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("cannot build the benchmarks: %w\n%s", err, output)
+		return nil, fmt.Errorf("cannot build the benchmarks: %w\n%s",
+			cmp.Or(context.Cause(ctx), err), output)
 	}
 	return binaries, nil
 }
@@ -112,8 +120,7 @@ func hasBenchmarks(dir string, files []string) bool {
 
 // run runs all benchmarks of a package.
 func (b *testBinary) run(ctx context.Context) (output []byte, err error) {
-	const timeout = 2 * time.Minute // they take a second on an idle machine
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, hung, errHung)
 	defer cancel()
 	cmd := command(ctx, b.path, "-test.run", "^$", "-test.bench", ".", "-test.benchtime",
 		operations, "-test.cpu", threads,
@@ -121,7 +128,8 @@ func (b *testBinary) run(ctx context.Context) (output []byte, err error) {
 	cmd.Dir = b.dir
 	output, err = cmd.CombinedOutput()
 	if err != nil {
-		return nil, fmt.Errorf("the benchmarks of %s failed: %w\n%s", b.name, err, output)
+		return nil, fmt.Errorf("the benchmarks of %s failed: %w\n%s", b.name,
+			cmp.Or(context.Cause(ctx), err), output)
 	}
 	return output, nil
 }

@@ -191,15 +191,15 @@ func add(n int) {
 	}
 }
 
-func BenchmarkTen(b *testing.B)    { for b.Loop() { add(10) } }
-func BenchmarkTwenty(b *testing.B) { for b.Loop() { add(20) } }
+func BenchmarkTen(b *testing.B)    { b.TempDir(); for b.Loop() { add(10) } }
+func BenchmarkTwenty(b *testing.B) { b.TempDir(); for b.Loop() { add(20) } }
 func BenchmarkOld(b *testing.B)    { for range b.N { add(10) } }
 func BenchmarkWaits(b *testing.B)  { for b.Loop() { time.Sleep(time.Hour) } }
 func BenchmarkEnds(b *testing.B) { for b.Loop() { b.Fatal("so it is") } }
 `
 
 // Counts are reproducible and grow with the work by the instruction. Benchmarks that cannot be
-// counted are refused, and leave no process.
+// counted are refused. None leaves a process or a file.
 func TestStepsAreCounted(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"go.mod": "module stepped\n\ngo 1.26\n",
@@ -214,9 +214,11 @@ func TestStepsAreCounted(t *testing.T) {
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
 	count := func(benchmark string, operations int) int {
 		t.Helper()
-		n, err := stepsInTime(t.Context(), b, benchmark, operations)
+		n, err := steps(t.Context(), b, pattern(benchmark), operations)
 		if errors.Is(err, errNoTrace) {
 			t.Skip(err)
 		} else if err != nil {
@@ -234,14 +236,17 @@ func TestStepsAreCounted(t *testing.T) {
 	if each < 30 || each > 100 || most < 20 || most > each {
 		t.Errorf("%d instructions an operation, %d more for 10 additions more", each, most)
 	}
-	for benchmark, patience := range map[string]time.Duration{"Old": 5 * time.Minute,
-		"None": 5 * time.Minute, "Ends": 5 * time.Minute, "Waits": 2 * time.Second} {
+	for benchmark, patience := range map[string]time.Duration{"Old": hung, "None": hung,
+		"Ends": hung, "Waits": 2 * time.Second} {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		if n, err := steps(ctx, b, pattern(benchmark), 10); err == nil ||
 			!strings.Contains(err.Error(), "b.Loop") {
 			t.Errorf("%s: %d instructions, %v", benchmark, n, err)
 		}
 		cancel()
+	}
+	if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
 
@@ -253,10 +258,8 @@ func TestLongAtMostFiveCopies(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
 	var now counts
-	if err := countCopies(ctx, &now, []testBinary{b}); err != nil {
+	if err := countCopies(t.Context(), &now, []testBinary{b}); err != nil {
 		t.Fatal(err)
 	}
 	if len(now.skips) > 0 {

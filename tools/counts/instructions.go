@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // stepped lists the benchmarks whose instructions are counted, and for how many operations: 100,000
@@ -40,13 +39,9 @@ var stepped = []struct {
 	{"bench", "Record", 20},
 }
 
-const (
-	// maxTries is how often a count that differs is repeated. The runtime may have asked the
-	// benchmark to yield just before, which adds some thousand instructions once.
-	maxTries = 2
-	// maxStepping is the longest time for one count.
-	maxStepping = 40 * time.Second
-)
+// maxTries is how often a count that differs is repeated. The runtime may have asked the benchmark
+// to yield just before, which adds some thousand instructions once.
+const maxTries = 2
 
 // errNoTrace says that this machine does not allow ptrace(2).
 var errNoTrace = errors.New("no process may trace another here (ptrace)")
@@ -94,7 +89,7 @@ func countInstructions(ctx context.Context, now *counts, kept counts, binaries [
 func minInstructions(ctx context.Context, b *testBinary, benchmark string, operations int,
 	kept figure) (lowest float64, err error) {
 	for try := range maxTries {
-		n, err := stepsInTime(ctx, b, benchmark, operations)
+		n, err := steps(ctx, b, pattern(benchmark), operations)
 		if err != nil {
 			return 0, err
 		}
@@ -107,13 +102,6 @@ func minInstructions(ctx context.Context, b *testBinary, benchmark string, opera
 		}
 	}
 	return lowest, nil
-}
-
-func stepsInTime(ctx context.Context, b *testBinary, benchmark string,
-	operations int) (int, error) {
-	ctx, cancel := context.WithTimeout(ctx, maxStepping)
-	defer cancel()
-	return steps(ctx, b, pattern(benchmark), operations)
 }
 
 // pattern returns the -test.bench argument that selects one benchmark.

@@ -15,6 +15,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -27,12 +28,15 @@ import (
 func main() {
 	path := flag.String("file", "bench/counts.txt", "file with the expected counts")
 	update := flag.Bool("update", false, "write the file instead of comparing")
-	budget := flag.Duration("budget", 5*time.Minute, "longest time for everything")
+	budget := flag.Duration("budget", 0, "longest time for everything, compiling included; 0: any")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, *budget)
-	defer cancel()
+	if *budget > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, *budget, errors.New("-budget is used up"))
+		defer cancel()
+	}
 	same, err := run(ctx, *path, *update, os.Stdout)
 	switch {
 	case err != nil:

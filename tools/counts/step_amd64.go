@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -60,11 +62,16 @@ func trace(ctx context.Context, b *testBinary, bench string, operations int,
 	if err != nil {
 		return 0, err
 	}
-	output, err := os.CreateTemp("", "wirepaxos-counts-*.txt")
+	// The benchmark is killed before its own clean-up, so it gets a temporary folder of ours.
+	folder, err := os.MkdirTemp("", "wirepaxos-counts-")
 	if err != nil {
 		return 0, fmt.Errorf("nowhere to write to: %w", err)
 	}
-	defer os.Remove(output.Name())
+	defer os.RemoveAll(folder)
+	output, err := os.CreateTemp(folder, "")
+	if err != nil {
+		return 0, fmt.Errorf("nowhere to write to: %w", err)
+	}
 	defer output.Close()
 
 	// All requests about a tracee must come from the thread that traces it.
@@ -74,7 +81,7 @@ func trace(ctx context.Context, b *testBinary, bench string, operations int,
 		b.path, "-test.run", "^$", "-test.bench", bench, "-test.benchtime",
 		strconv.Itoa(operations) + "x",
 	}, &os.ProcAttr{
-		Dir: b.dir, Env: append(os.Environ(), stepEnvironment...),
+		Dir: b.dir, Env: environment(folder),
 		Files: []*os.File{nil, output, output}, Sys: &syscall.SysProcAttr{Ptrace: true},
 	})
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EACCES) {
@@ -85,14 +92,24 @@ func trace(ctx context.Context, b *testBinary, bench string, operations int,
 	t := &tracee{pid: process.Pid, threads: map[int]bool{process.Pid: true}}
 	_ = process.Release() // the tracer waits for its threads one by one
 	defer t.end()
+	ctx, cancel := context.WithTimeoutCause(ctx, hung, errHung)
+	defer cancel()
 	stop := context.AfterFunc(ctx, t.kill)
 	defer stop()
 	n, err = t.count(at, m)
 	if err != nil {
 		text, _ := os.ReadFile(output.Name())
-		return 0, fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(text)))
+		return 0, fmt.Errorf("%w\n%s", errors.Join(context.Cause(ctx), err),
+			strings.TrimSpace(string(text)))
 	}
 	return n, nil
+}
+
+// environment returns the environment of a traced benchmark whose temporary files go to a folder.
+// os.StartProcess would pass a repeated variable on, and Go programs read the first.
+func environment(folder string) []string {
+	env := slices.Concat(os.Environ(), stepEnvironment, []string{"TMPDIR=" + folder})
+	return (&exec.Cmd{Env: env}).Environ()
 }
 
 // addressOf returns the address of a function in a program that is not relocated.
