@@ -71,6 +71,8 @@ same state, and others get a snapshot from them.
 For a cluster that was started with --peers, name founded.toml of a state
 directory as the file. The command then pins the new cluster in each --state
 directory. Start those nodes as before, and all others with empty directories.
+A repeated recovery, from founded.old.toml, lacks what clients have written
+since the first one. If they have written, the command refuses without --keep.
 
 Directories that were restored from snapshots may hold different histories. The
 command then reports where they fork and what follows on each side. If only one

@@ -88,22 +88,23 @@ func TestLivePeerIsNotForeign(t *testing.T) {
 }
 
 // recoverFrom runs one disaster recovery, by a file in the first machine's directory.
-func (s *site) recoverFrom(file string, id uint64, machines ...int) {
-	s.t.Helper()
+func (s *site) recoverFrom(file string, id uint64, keep uint16, machines ...int) error {
 	var dirs []string
 	for _, m := range machines {
 		dirs = append(dirs, s.dir(m))
 	}
 	f, _, err := cluster.Load(filepath.Join(dirs[0], file))
-	if err == nil {
-		err = BeginAnew(f, id, dirs, io.Discard)
-	}
 	if err != nil {
-		s.t.Fatal(err)
+		return err
 	}
+	d := HostDirs(dirs)
+	d.Keep = keep
+	_, err = d.BeginAnew(f, id, io.Discard)
+	return err
 }
 
-// Survivors that were recovered separately do not both serve, and can still be recovered together.
+// Survivors that were recovered separately do not both serve. They can still be recovered together,
+// if the operator gives up what clients have written since.
 func TestRecoveredSeparately(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -117,8 +118,11 @@ func TestRecoveredSeparately(t *testing.T) {
 	for _, m := range all {
 		m.stop()
 	}
-	s.recoverFrom("founded.toml", 71, 1)
-	s.recoverFrom("founded.toml", 72, 2)
+	for m := 1; m <= 2; m++ {
+		if err := s.recoverFrom("founded.toml", uint64(70+m), 0, m); err != nil {
+			t.Fatal(err)
+		}
+	}
 	a := s.start(s.spec(1, 1, 2, 3), true)
 	s.serves(a)
 	b := s.start(s.spec(2, 1, 2, 3), true)
@@ -138,7 +142,13 @@ func TestRecoveredSeparately(t *testing.T) {
 	}
 	a.stop()
 	b.stop()
-	s.recoverFrom("founded.old.toml", 73, 1, 2)
+	err := s.recoverFrom("founded.old.toml", 73, 0, 1, 2)
+	if !strings.Contains(fmt.Sprint(err), "clients have written at least 1 values") {
+		t.Fatalf("a recovery that drops an acknowledged value: %v", err)
+	}
+	if err := s.recoverFrom("founded.old.toml", 73, 1, 1, 2); err != nil {
+		t.Fatal(err)
+	}
 	a, b = s.start(s.spec(1, 1, 2, 3), true), s.start(s.spec(2, 1, 2, 3), true)
 	s.serves(a, b)
 }

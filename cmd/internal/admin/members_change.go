@@ -68,6 +68,8 @@ func printChange(m *control.MembersAnswer, socket, leaves string) {
 			"its machine, with the key and the other flags of the members and:\n", m.Added)
 		fmt.Fprintf(stdout, "  --peers %s --id %d --no-found\n", m.Peers, m.Added)
 		printUnit(m, socket)
+		fmt.Fprintln(stdout, "If its state directory is from another cluster, or from before a "+
+			"disaster recovery, empty it first.")
 		if leaves != "0" {
 			fmt.Fprintf(stdout, "Node %s stays a voter until node %d takes its vote, and then "+
 				"leaves the cluster by itself. Stop it for good once `wirepaxos admin members "+

@@ -196,6 +196,8 @@ func (s *branch) votersOf(m *paxos.Membership, i paxos.Instance) (all, absent []
 			absent = append(absent, v.Node)
 		}
 	}
+	slices.Sort(all)
+	slices.Sort(absent)
 	return all, absent
 }
 

@@ -12,6 +12,7 @@
 //     (cluster.File.First). The other learners catch up by snapshot transfer.
 //
 // The old cluster's files are not modified, except that the bootstrap state is replaced (repin.go).
+// That may end another cluster (others.go).
 package recovery
 
 import (
@@ -219,6 +220,9 @@ func (g *groupRecovery) run() error {
 		return err
 	}
 	h, err := s.chooseHistory()
+	if err == nil {
+		err = g.checkOthers(h.base.id)
+	}
 	if err != nil {
 		return err
 	}

@@ -39,8 +39,8 @@ func newView(s found.Status, f *cluster.File, seeds []seed) *View {
 	v.moveText = fmt.Sprintf("%s %d=%s", MoveWord, s.ID, v.address())
 	if v.Removed() {
 		v.exclusion = fmt.Errorf("node %d was removed from the cluster, and serves nothing: "+
-			"stop it for good, or add it again with `wirepaxos admin members add %[1]d=%s`",
-			s.ID, v.address())
+			"stop it for good, or add it again with `wirepaxos admin members add %[1]d=%s`. After "+
+			"a disaster recovery, also empty its state directory", s.ID, v.address())
 	}
 	return v
 }

@@ -1,0 +1,114 @@
+package recovery
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/storage"
+)
+
+// recoveredOnce returns the cluster that a recovery has made of replica 1, and the file of the old
+// cluster, which had bootstrapped itself. The new cluster begins at instance 10.
+func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
+	e := newEnded(t)
+	given, err := cluster.FromPeers("10.0.0.1,10.0.0.2,10.0.0.3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := config.Charter(given)
+	if err != nil {
+		t.Fatal(err)
+	}
+	status := found.Status{Phase: found.Begun, ID: 1, Identity: 101, Charter: list}
+	status.Cluster, status.Servers = 66, slices.Clone(list.Servers)
+	for i := range status.Servers {
+		status.Servers[i].Identity = uint64(101 + i)
+	}
+	if e.file, err = config.Complete(given, list, status); err != nil {
+		t.Fatal(err)
+	}
+	e.pins(status)
+	e.leaves(1, cluster.Learner, 0, records(0, 10, 0)...)
+	old := *e.file
+	if err := e.recover(); err != nil {
+		t.Fatal(err)
+	}
+	e.told.Reset()
+	return e, &old
+}
+
+// pins writes the bootstrap state of the directory.
+func (e *ended) pins(status found.Status) {
+	e.t.Helper()
+	state, err := cluster.OpenFounded(e.dir)
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	pin, _, err := storage.ReadPin(state)
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	defer pin.Close()
+	if err := pin.Save(status); err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+// A recovery that is repeated loses no write of a client in silence.
+func TestRepeatedRecovery(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		since func(e *ended)
+		loss  string // "": nothing is lost
+	}{
+		{"no node has run", func(*ended) {}, ""},
+		{"only replicas have written",
+			func(e *ended) { e.continues(1, restarted(10, 14, "hello")...) }, ""},
+		{"clients have written",
+			func(e *ended) { e.continues(1, restarted(10, 14, "set")...) }, "at least 3 values"},
+		{"only votes have the writes",
+			func(e *ended) { e.leaves(1, cluster.Acceptor, 10, restarted(10, 13, "set")...) },
+			"at least 2 values"},
+		{"only a checkpoint has the writes", func(e *ended) {
+			e.checkpoints(1, "state", append(records(0, 10, 0), restarted(10, 14, "set")...)...)
+		}, "its log is trimmed"},
+		{"the journal lacks what an acceptor has trimmed",
+			func(e *ended) { e.leaves(1, cluster.Acceptor, 20, noOps(20, 22)...) },
+			"its log is trimmed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			e, old := recoveredOnce(t)
+			c.since(e)
+			pin := func() []byte {
+				data, _ := os.ReadFile(filepath.Join(e.dir, "founded.pin")) // compared below
+				return data
+			}
+			d, before := e.dirs(), pin()
+			d.Housekeeping = func(v []byte) bool { return bytes.HasPrefix(v, []byte("hello")) }
+			_, err := d.BeginAnew(old, 88, &e.told)
+			if c.loss != "" {
+				if text := fmt.Sprint(err); !strings.Contains(text, c.loss) ||
+					!strings.Contains(text, "with --keep 1;") || !bytes.Equal(pin(), before) {
+					t.Fatalf("without --keep the error is %v, and the pin is\n%s", err, pin())
+				}
+				d.Keep = 1
+				_, err = d.BeginAnew(old, 88, &e.told)
+			}
+			told := e.told.String()
+			if err != nil || old.First != 10 || bytes.Equal(pin(), before) ||
+				strings.Contains(told, "another cluster") != (c.loss != "") {
+				t.Errorf("the error is %v, the file begins at %d, and the report is\n%s", err,
+					old.First, told)
+			}
+		})
+	}
+}
