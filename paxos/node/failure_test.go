@@ -100,7 +100,7 @@ func TestTrustEndsADoubt(t *testing.T) {
 	local := r.roleOf(acceptor1, cluster.Acceptor)
 	a := local.owner.acceptor
 	a.Doubt()
-	unready := func() bool { return len(r.node.acceptorUnready(a, true)) > 0 }
+	unready := func() bool { return len(r.node.acceptorUnready(a, r.now, true)) > 0 }
 	if !unready() {
 		t.Error("a doubtful acceptor is ready")
 	}

@@ -83,9 +83,9 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 	var effects []string
 	for _, r := range p.node.localRoles {
 		if p.node.sharesLog(r) && diskFault(r.reported.Load()) != diskWorks {
-			effects = append(effects, r.stateWarnings()...)
+			effects = append(effects, r.stateWarnings(now)...)
 		} else {
-			s.Trouble = append(s.Trouble, r.stateWarnings()...)
+			s.Trouble = append(s.Trouble, r.stateWarnings(now)...)
 		}
 		effects = append(effects, p.readRole(s, r, now)...)
 	}

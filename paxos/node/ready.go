@@ -40,7 +40,7 @@ func (n *Node) Unready(now paxos.Time) []string {
 		if r := l.acceptor; r != nil {
 			hasOtherRoles := roles&(cluster.Proposer|cluster.Learner) != 0
 			if m := r.Members(); m.Has(l.id) || !hasOtherRoles { // a spare replica needs no vote
-				t = append(t, n.acceptorUnready(r, r.HeardFor(now) < silence)...)
+				t = append(t, n.acceptorUnready(r, now, r.HeardFor(now) < silence)...)
 			}
 		}
 		if l.learner != nil {
@@ -50,7 +50,7 @@ func (n *Node) Unready(now paxos.Time) []string {
 	return t
 }
 
-func (n *Node) acceptorUnready(r *acceptorRole, hearsLeader bool) (t warnings) {
+func (n *Node) acceptorUnready(r *acceptorRole, now paxos.Time, hearsLeader bool) (t warnings) {
 	id, m := r.node, r.Members()
 	switch why := n.whyNoVote(r); {
 	case why != "":
@@ -63,7 +63,7 @@ func (n *Node) acceptorUnready(r *acceptorRole, hearsLeader bool) (t warnings) {
 		t.add("acceptor %d waits for epoch %d of the membership: %d instances to go", id, m.Epoch,
 			m.From-r.Low())
 	}
-	return append(t, r.stateWarnings()...)
+	return append(t, r.stateWarnings(now)...)
 }
 
 func learnerUnready(r *learnerRole, now paxos.Time) warnings {

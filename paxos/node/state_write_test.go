@@ -103,13 +103,13 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		step(1000)
 	}
 	step(wal.RetryWork)
-	if disk.tries != 2 || len(s.stateWarnings()) != 1 {
-		t.Errorf("%d tries, trouble %q", disk.tries, s.stateWarnings())
+	if disk.tries != 2 || len(s.stateWarnings(r.now)) != 1 {
+		t.Errorf("%d tries, trouble %q", disk.tries, s.stateWarnings(r.now))
 	}
 	disk.full = false
 	step(wal.RetryWork)
-	if _, want := p.WantRounds(); want || len(s.stateWarnings()) != 0 {
-		t.Errorf("wants rounds: %v, trouble %q", want, s.stateWarnings())
+	if _, want := p.WantRounds(); want || len(s.stateWarnings(r.now)) != 0 {
+		t.Errorf("wants rounds: %v, trouble %q", want, s.stateWarnings(r.now))
 	}
 	const want = "proposer 4 cannot lead: no space left on device; it keeps trying\n" +
 		"proposer 4: the state directory can be written again\n"

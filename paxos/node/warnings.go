@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/health"
@@ -62,9 +61,9 @@ func learnerWarnings(id paxos.NodeID, r *paxos.Learner) (t warnings) {
 }
 
 // stateWarnings returns the health warnings about a role's state directory.
-func (s *localRole) stateWarnings() (t warnings) {
+func (s *localRole) stateWarnings(now paxos.Time) (t warnings) {
 	if s.log() != nil {
-		t = append(t, logWarnings(s)...)
+		t = append(t, logWarnings(s, now)...)
 	}
 	if text := s.stateWrite.Trouble(); text != "" {
 		t = append(t, text)
@@ -73,8 +72,8 @@ func (s *localRole) stateWarnings() (t warnings) {
 }
 
 // logWarnings says what is wrong with the log of an acceptor or learner.
-func logWarnings(r *localRole) warnings {
-	s := r.log().WAL.Health(dataplane.Now())
+func logWarnings(r *localRole, now paxos.Time) warnings {
+	s := r.log().WAL.Health(now)
 	t := diskWarnings(r, &s)
 	if r.kind != cluster.Learner {
 		return t

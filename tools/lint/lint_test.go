@@ -76,6 +76,13 @@ var ruleTests = []struct {
 		"paxos/a.go:4: imports net: the protocol is pure, time and seed are its arguments",
 		"paxos/internal/wire/a.go:3: imports os: the protocol is pure, time and seed are its arguments",
 	}},
+	{"simulated code has no clock", map[string]string{
+		"paxos/node/a.go":       "package node\n\nvar a = dataplane.Now\nvar b = time.Second\n",
+		"paxos/node/a_test.go":  "package node\n\nvar c = time.Now()\n",
+		"paxos/node/process.go": "package node\n\nvar d = time.Now()\n",
+	}, []string{
+		"paxos/node/a.go:3: uses dataplane.Now: the simulator runs this code, so time is an argument",
+	}},
 	{"unsafe", map[string]string{
 		"dataplane/ring.go":   "package dataplane\n\nimport _ \"unsafe\"\n",
 		"dataplane/unsafe.go": "package dataplane\n\nimport _ \"unsafe\"\n",

@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/format"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"regexp"
 	"slices"
@@ -43,8 +44,8 @@ func checkTopLevel(tree fs.FS) ([]fault, error) {
 
 // sourceRules look at one Go file at a time.
 var sourceRules = []func(*source) []fault{
-	checkFormat, checkFileLength, checkFunctionLength, checkColumns, checkImports, checkWords,
-	checkSkips, checkComments,
+	checkFormat, checkFileLength, checkFunctionLength, checkColumns, checkImports, checkClock,
+	checkWords, checkSkips, checkComments,
 }
 
 func checkFormat(s *source) []fault {
@@ -173,6 +174,34 @@ func checkImports(s *source) []fault {
 		case core.MatchString(s.folder) && slices.ContainsFunc(impure, isImpure):
 			faults = append(faults, s.faultAt(spec.Pos(),
 				"imports %s: the protocol is pure, time and seed are its arguments", imported))
+		}
+	}
+	return faults
+}
+
+// simulated matches the files around the core that also run in the simulator, and realTime those
+// among them that only a real process uses.
+var (
+	simulated = regexp.MustCompile(`^paxos/(client|internal|node|paths|seal|transfer|wal)/`)
+	realTime  = regexp.MustCompile(
+		`^paxos/(node/process\w*|node/internal/wiring/\w+|wal/(beside|writer)|` +
+			`internal/recovery/recovery)\.go$`)
+)
+
+// clocks are the functions that read the machine's clock.
+var clocks = []string{"dataplane.Now", "time.Now", "time.Since", "time.Until"}
+
+// checkClock keeps the machine's clock out of simulations, where a seed must always give one run.
+func checkClock(s *source) []fault {
+	if s.isTest || !simulated.MatchString(s.path) || realTime.MatchString(s.path) {
+		return nil
+	}
+	var faults []fault
+	for n := range ast.Preorder(s.tree) {
+		if e, ok := n.(*ast.SelectorExpr); ok && slices.Contains(clocks, types.ExprString(e)) {
+			faults = append(faults, s.faultAt(e.Pos(),
+				"uses %s: the simulator runs this code, so time is an argument",
+				types.ExprString(e)))
 		}
 	}
 	return faults
