@@ -38,8 +38,10 @@ func (h *Holdings) HarmTo(after *Holdings, files map[string][]byte) (harm Harm) 
 	}
 	newest, end := h.newest(), after.newest()
 	next := end.Offset + len(end.Blocks)
-	if hidesGroup(files[end.File][next:]) {
+	if end.hidesNext(files) {
 		harm = VotesUnsure
+	} else if h.hidesEnd { // the only sign of an earlier damage was overwritten
+		return Unseen
 	}
 	if end.sequence() != newest.sequence() &&
 		(harm == VotesKept || newest.File != end.File || newest.Offset != next) {
@@ -73,9 +75,9 @@ func (h *Holdings) HarmTo(after *Holdings, files map[string][]byte) (harm Harm) 
 	return harm
 }
 
-// hidesGroup reports whether the groups with which b begins cannot be read, wholly or in part.
-func hidesGroup(b []byte) bool {
-	size := 0
+// hidesNext reports whether the groups right behind g cannot be read, wholly or in part.
+func (g Group) hidesNext(files map[string][]byte) bool {
+	b, size := files[g.File][g.Offset+len(g.Blocks):], 0
 	for n := 0; n < 4 && bytes.HasPrefix(b[size:], []byte("WPLG")); n++ { // so many writes overlap
 		length := int(headerBytes(b[size:])) + int(le.Uint32(b[size+96:]))
 		size = min(len(b), size+(length+logBlock-1)&^(logBlock-1))

@@ -23,6 +23,8 @@ type Holdings struct {
 
 	votes  map[paxos.Instance][]byte // the acceptor's batches that are not trimmed
 	copies map[paxos.Instance]bool   // the log has the batch, and says that it is chosen
+
+	hidesEnd bool // blocks behind the newest group cannot be read
 }
 
 var le = binary.LittleEndian
@@ -42,6 +44,7 @@ func ReadHoldings(files map[string][]byte) *Holdings {
 		}
 	}
 	h.State, h.Groups = h.Checkpoint, readGroups(files, log)
+	h.hidesEnd = len(h.Groups) > 0 && h.newest().hidesNext(files)
 	eachRecord(readGroups(files, journal), func(r record, needed bool) {
 		if needed && r.instance == h.State {
 			h.State++
