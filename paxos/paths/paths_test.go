@@ -135,18 +135,22 @@ func cutAll(p *Pieces, r *rand.Rand, from paxos.NodeID, size int) ([]byte, []pax
 	return data, all
 }
 
-// Pieces of two senders with the same numbers come mixed and twice. Each message is joined once.
+// Pieces with the same numbers come mixed and twice, from two nodes and from two incarnations of
+// one. Each message is joined once.
 func TestPiecesInAnyOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	senders, receiver := []Pieces{NewPieces(paxos.MaxMTU), NewPieces(paxos.MaxMTU)},
-		NewPieces(paxos.MaxMTU)
+	receiver := NewPieces(paxos.MaxMTU)
+	senders := []Pieces{NewPieces(paxos.MaxMTU), NewPieces(paxos.MaxMTU), NewPieces(paxos.MaxMTU)}
 	for range 20 {
 		var pieces []paxos.Message
 		sent := map[string]bool{}
 		sizes := []int{2*fragmentSize - 8, 2*fragmentSize - 7, 1<<16 - 9, 1400 + r.IntN(9000)}
 		for _, size := range sizes {
 			for i := range senders {
-				data, all := cutAll(&senders[i], r, paxos.NodeID(1+i), size)
+				data, all := cutAll(&senders[i], r, paxos.NodeID(1+i%2), size)
+				for k := range all {
+					all[k].FromIncarnation = paxos.Incarnation(1 + i/2)
+				}
 				sent[string(data)], pieces = true, append(append(pieces, all...), all...)
 			}
 		}
