@@ -81,7 +81,8 @@ var ruleTests = []struct {
 		"paxos/node/a_test.go":  "package node\n\nvar c = time.Now()\n",
 		"paxos/node/process.go": "package node\n\nvar d = time.Now()\n",
 	}, []string{
-		"paxos/node/a.go:3: uses dataplane.Now: the simulator runs this code, so time is an argument",
+		"paxos/node/a.go:3: uses dataplane.Now: the simulator runs this code, so time is an " +
+			"argument",
 	}},
 	{"unsafe", map[string]string{
 		"dataplane/ring.go":   "package dataplane\n\nimport _ \"unsafe\"\n",

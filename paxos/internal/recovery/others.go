@@ -61,10 +61,8 @@ func (g *groupRecovery) countOther(c found.Charter) (count, error) {
 	}
 	other := &groupRecovery{dirs: g.dirs, old: groups[k], pins: g.pins, output: io.Discard}
 	defer other.close()
-	for _, dir := range g.dirs.Names {
-		if err := other.open(dir); err != nil {
-			return count{}, err
-		}
+	if err := other.openAll(); err != nil {
+		return count{}, err
 	}
 	branches, err := other.findBranches()
 	for _, s := range branches {

@@ -209,11 +209,19 @@ func (g *groupRecovery) close() {
 	}
 }
 
-func (g *groupRecovery) run() error {
+// openAll reads the files of the group's nodes in all directories.
+func (g *groupRecovery) openAll() error {
 	for _, dir := range g.dirs.Names {
 		if err := g.open(dir); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (g *groupRecovery) run() error {
+	if err := g.openAll(); err != nil {
+		return err
 	}
 	s, err := g.chooseBranch()
 	if err != nil {
