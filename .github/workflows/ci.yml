@@ -9,10 +9,6 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        half: [1, 2] # of the long tests
     steps:
       - uses: actions/checkout@v4
         with:
@@ -23,4 +19,4 @@ jobs:
       - name: Run all tests as root, which AF_XDP and network namespaces need
         run: |
           sudo git config --global --add safe.directory "$PWD"
-          sudo env "PATH=$PATH" HALF=${{ matrix.half }} .ci/run
+          sudo env "PATH=$PATH" .ci/run
