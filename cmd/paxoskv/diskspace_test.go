@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 const mb = 1_000_000
@@ -135,9 +136,9 @@ func (c *sizedCluster) fill(machines []*machine, spared int, meanwhile func()) {
 }
 
 func (c *sizedCluster) free(m *machine) int64 {
-	var disk unix.Statfs_t
-	must(c.t, eintr.Statfs(m.dir, &disk))
-	return int64(disk.Bavail) * int64(disk.Bsize)
+	free, err := sys.FreeBytes(m.dir)
+	must(c.t, err)
+	return free
 }
 
 func (c *sizedCluster) sayUsage() {

@@ -6,8 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -15,8 +14,7 @@ import (
 // of their directory runs beside them.
 func TestLongRings(t *testing.T) {
 	t.Parallel()
-	var shm unix.Statfs_t
-	if unix.Statfs("/dev/shm", &shm) != nil || shm.Bavail*uint64(shm.Bsize) < 1<<30 {
+	if free, err := sys.FreeBytes("/dev/shm"); err != nil || free < 1<<30 {
 		t.Skip("needs 1 GB free in /dev/shm")
 	}
 	port, state, copied := freePorts(t), t.TempDir(), t.TempDir()

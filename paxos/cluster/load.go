@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"wirepaxos/internal/sys"
 )
 
 // Load reads the file at path: a cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos. A
@@ -29,7 +29,7 @@ func Load(path string) (*File, []Warning, error) {
 	}
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, MaxFileBytes+1))
-	if errors.Is(err, unix.EIO) {
+	if sys.IsBadBlock(err) {
 		return nil, nil, &Error{File: path,
 			Text: fmt.Sprintf("cannot be read: %v", withRemedy(path, err))}
 	}

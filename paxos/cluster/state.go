@@ -17,6 +17,7 @@ import (
 
 	"wirepaxos/internal/atomicfile"
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 // MaxRound is above every round that ReserveRounds returns: a ballot has 48 bits for the round.
@@ -94,7 +95,7 @@ func makeDir(dir string) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), errors.Is(err, unix.EIO):
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), sys.IsBadBlock(err):
 		return fmt.Errorf("state directory %s: %w", dir, withRemedy(dir, err))
 	}
 	return fmt.Errorf("state directory %s: %w: name one that this user can write with --state-dir",

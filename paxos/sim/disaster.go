@@ -10,8 +10,6 @@ import (
 	"reflect"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
@@ -38,7 +36,7 @@ func (f *faults) recoverDisaster(r *random) {
 // recovery refuses.
 func (f *faults) checkDisaster(left *leftover, id uint64, r *random) *node.History {
 	file, h, err := left.recover(id, 0, 0, r)
-	if errors.Is(err, unix.EIO) || adviceOf(err) != 0 && !left.isEnough {
+	if isBadBlock(err) || adviceOf(err) != 0 && !left.isEnough {
 		f.tally["recoveries that needed --keep"]++
 		file, h, err = left.acceptLoss(id, r)
 	}

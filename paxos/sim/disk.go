@@ -33,6 +33,7 @@ type disk struct {
 	failing diskError
 	observe func(verb verbs, path string) // sees each operation before it fails; may be nil
 	random  random                        // for what a failed operation leaves
+	errnos  uint64                        // calls of badBlock
 
 	saved [paxos.MaxNodes]paxos.Instance // each learner's durable watermark at its last exit
 }
@@ -108,7 +109,7 @@ func (d *disk) Open(path string) (io.ReadCloser, error) {
 	var r io.Reader = bytes.NewReader(data)
 	if i := find(d.names, path); err == nil && d.names[i].file.unreadable > 0 {
 		r = io.MultiReader(io.LimitReader(r, int64(d.names[i].file.unreadable-1)),
-			iotest.ErrReader(unix.EIO))
+			iotest.ErrReader(d.badBlock()))
 	}
 	return io.NopCloser(&fileReader{d, path, r}), err
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"math/bits"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -60,11 +61,28 @@ type diskError struct {
 }
 
 var (
-	errIO = error(unix.EIO)
+	// errIO lets operations fail with each of badBlockErrors in turn.
+	errIO = errors.New("errors of a bad block")
 
-	// errBlocks lets the read of a segment succeed, with some blocks marked as unreadable.
+	// errBlocks lets the read of a segment succeed, with some blocks marked as unreadable. An end
+	// record stays unreadable until its whole block is overwritten.
 	errBlocks = errors.New("unreadable blocks")
 )
+
+// badBlockErrors are what Linux reports for a block that it cannot read. The simulator has its own
+// list, so that it notices an error that the product does not know.
+var badBlockErrors = []error{unix.EIO, unix.ENODATA, unix.EILSEQ, unix.EREMOTEIO, unix.EBADMSG,
+	unix.EUCLEAN}
+
+func isBadBlock(err error) bool {
+	return slices.ContainsFunc(badBlockErrors, func(e error) bool { return errors.Is(err, e) })
+}
+
+// badBlock returns the next of badBlockErrors. It draws no random number.
+func (d *disk) badBlock() error {
+	d.errnos++
+	return badBlockErrors[(d.random.state+d.errnos)%uint64(len(badBlockErrors))]
+}
 
 // attempt begins an operation, and returns its injected error. The path of a rename is the new one.
 func (d *disk) attempt(verb verbs, path string) error {
@@ -81,13 +99,16 @@ func (d *disk) attempt(verb verbs, path string) error {
 	if verb&readingOps != 0 {
 		clear(d.saved[:]) // a learner may start without the state that it cannot read
 	}
+	if e.err == errIO {
+		return d.badBlock()
+	}
 	return e.err
 }
 
 // takesEffect reports whether an operation with this outcome changes the disk. One that fails with
-// EIO may have failed only in its last step, such as the sync of the directory.
+// errIO may have failed only in its last step, such as the sync of the directory.
 func (d *disk) takesEffect(err error) bool {
-	return err == nil || err == errIO && d.random.percent(50)
+	return err == nil || isBadBlock(err) && d.random.percent(50)
 }
 
 // written returns the part of b that a write with this outcome leaves.

@@ -224,13 +224,26 @@ func (d *logDisk) endPath() string { return strings.TrimSuffix(d.path, "log-") +
 func (d *logDisk) ReadEnd() ([]byte, error) {
 	disk := d.m.disk
 	err := disk.access(opRead, d.endPath())
-	if i := find(disk.names, d.endPath()); i >= 0 && err == nil {
-		return bytes.Clone(disk.names[i].file.written), nil
+	if err != nil && err != errBlocks {
+		return nil, err
 	}
-	return nil, err
+	i := find(disk.names, d.endPath())
+	if i < 0 {
+		return nil, nil
+	}
+	f := disk.names[i].file
+	if err == errBlocks || f.unreadable > 0 {
+		f.unreadable = 1
+		return nil, disk.badBlock()
+	}
+	return bytes.Clone(f.written), nil
 }
 
-// WriteEnd overwrites the record of the log's end. A failed write leaves it old, new or torn.
+// endRecordBytes is the size of the end record without its padding.
+const endRecordBytes = 32
+
+// WriteEnd overwrites the record of the log's end. A failed write leaves it old, new or torn. To
+// write a part of a block, the kernel has to read it first.
 func (d *logDisk) WriteEnd(b []byte) error {
 	disk, path := d.m.disk, d.endPath()
 	if find(disk.names, path) < 0 {
@@ -240,12 +253,19 @@ func (d *logDisk) WriteEnd(b []byte) error {
 		disk.names = append(disk.names, name{path, &inode{}})
 		disk.synced = slices.Clone(disk.names)
 	}
-	err := d.overwrite(path)
-	if err != errGone {
-		f, part := disk.names[find(disk.names, path)].file, disk.written(b, err)
-		f.written = slices.Concat(part, f.written[min(len(part), len(f.written)):])
-		f.synced = f.written
+	err, f := d.overwrite(path), disk.names[find(disk.names, path)].file
+	switch {
+	case err == errGone:
+		return err
+	case f.unreadable > 0 && len(b) < wal.BlockSize:
+		return cmp.Or(err, disk.badBlock())
+	case err == nil:
+		f.unreadable = 0
+	default:
+		b = disk.written(b[:endRecordBytes], err)
 	}
+	f.written = slices.Concat(b, f.written[min(len(b), len(f.written)):])
+	f.synced = f.written
 	return err
 }
 
@@ -260,6 +280,9 @@ func (d *logDisk) overwrite(path string) error {
 
 // Write writes blocks. If that fails, each of them is old, new or torn.
 func (d *logDisk) Write(segment int, offset int64, b []byte) error {
+	if offset%wal.BlockSize != 0 || len(b)%wal.BlockSize != 0 {
+		panic("a write to " + d.name(segment) + " covers a part of a block")
+	}
 	err, f := d.overwrite(d.name(segment)), d.file(segment)
 	if err == errGone || f == nil {
 		return err

@@ -112,6 +112,9 @@ func errorsOf(o fileOperation) []diskError {
 		diskError{verbs: readingOps | changingOps, err: errIO}
 	verb := o.verb
 	switch {
+	case verb == opRead && o.file == "end":
+		return []diskError{reads, {verbs: opRead, err: errIO, ending: o.file},
+			{verbs: opRead, err: errBlocks, ending: o.file}}
 	case verb == opRead:
 		return []diskError{reads, {verbs: opRead, err: errIO, ending: o.file}}
 	case verb == opLoad:
@@ -210,6 +213,7 @@ var alwaysSampled = []string{
 	"writes,create,log,1,ENOSPC,while,all",
 	"restart,read,checkpoint,3,EIO,file,all",
 	"restart,load,log,1,blocks,while,all",
+	"restart,read,end,1,blocks,file,all",
 }
 
 func TestErrorSweep(t *testing.T)     { errorSweep(t) }

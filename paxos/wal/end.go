@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/crc32c"
 )
 
@@ -18,7 +17,7 @@ import (
 // endStore is a Store with a place for the end record.
 type endStore interface {
 	ReadEnd() ([]byte, error) // empty: there is none
-	WriteEnd(b []byte) error  // in place; durable when it returns nil
+	WriteEnd(b []byte) error  // a whole block, in place; durable when it returns nil
 }
 
 // Offsets in the end record.
@@ -50,7 +49,7 @@ func (e *endRecord) put(b []byte) {
 	if e.doubt {
 		b[offEndDoubt] = 1
 	}
-	le.PutUint32(b[offEndCheck:], crc32c.Update(endMagic, b[offEndLog:]))
+	le.PutUint32(b[offEndCheck:], crc32c.Update(endMagic, b[offEndLog:endSize]))
 }
 
 // decodeEnd reads an end record, and ignores any bytes behind it. A damaged one may have recorded a
@@ -77,7 +76,7 @@ func (r *Recovery) readEnd(log uint64) error {
 	}
 	b, err := s.ReadEnd()
 	r.end = decodeEnd(b, log)
-	if errors.Is(err, unix.EIO) {
+	if sys.IsBadBlock(err) {
 		r.end, err = endRecord{doubt: true}, nil
 	}
 	return err
@@ -195,7 +194,10 @@ type endState struct {
 	written endRecord // on disk
 	trusted uint64    // Log.trusted when the next header was loaded
 	retryAt int64     // after a write to a full disk; 0: none has failed
-	buf     [endSize]byte
+
+	// The record is padded to a block. To write less the kernel would first read the block, which
+	// fails if its sector is bad. A write of all of it makes the disk replace that sector.
+	buf [BlockSize]byte
 }
 
 // nextEnd returns the end record that should be on disk.
@@ -217,7 +219,7 @@ func (l *Log) endIsDue() bool {
 func (l *Log) endOp() Op {
 	e := l.nextEnd()
 	e.put(l.end.buf[:])
-	return Op{end: &l.end.buf}
+	return Op{end: l.end.buf[:]}
 }
 
 // settles reports whether a next group commit that has the records below a position ends a doubt.

@@ -194,7 +194,7 @@ func readBlocks(r io.ReaderAt, b []byte) (err error) {
 		}
 		for k := 0; k < len(step); k += BlockSize {
 			block := step[k:min(k+BlockSize, len(step))]
-			if _, err = r.ReadAt(block, int64(at+k)); errors.Is(err, unix.EIO) {
+			if _, err = r.ReadAt(block, int64(at+k)); sys.IsBadBlock(err) {
 				clear(block[copy(block, unreadable):])
 				failed += len(block)
 			} else if err != nil {

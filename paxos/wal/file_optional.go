@@ -9,21 +9,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 // This file has the optional methods of a Store: those of spaceStore and endStore.
 
 // Free returns the bytes that this user may still take on the disk.
 func (f *Files) Free() (int64, error) {
-	var disk unix.Statfs_t
-	if err := eintr.Statfs(f.dir, &disk); err != nil {
-		return 0, fault("statfs", f.dir, err)
-	}
-	if disk.Blocks == 0 { // such as ramfs, and some FUSE file systems
-		return 0, errors.ErrUnsupported
-	}
-	return int64(disk.Bavail) * int64(disk.Bsize), nil
+	free, err := sys.FreeBytes(f.dir)
+	return free, fault("statfs", f.dir, err)
 }
 
 // Discard makes a segment a sparse file of zeros. It keeps name and size, since earlier releases

@@ -290,11 +290,11 @@ func (l *Log) Replaced(checkpoint int64) {
 type Op struct {
 	segment uint32
 	offset  int64
-	data    []byte         // write a group commit
-	slot    int            // of that group in the flight
-	discard bool           // discard the segment
-	end     *[endSize]byte // write the end record
-	beside  bool           // group commits go on meanwhile: see Writer.runBeside
+	data    []byte // write a group commit
+	slot    int    // of that group in the flight
+	discard bool   // discard the segment
+	end     []byte // write the end record
+	beside  bool   // group commits go on meanwhile: see Writer.runBeside
 
 	partial       bool  // only take a step towards the creation
 	size, reserve int64 // do not take it unless the disk has space for both
@@ -311,7 +311,7 @@ func (op *Op) Do(s Store) error {
 	case op.data != nil:
 		return s.Write(int(op.segment), op.offset, op.data)
 	case op.end != nil:
-		return writeEnd(s, op.end[:])
+		return writeEnd(s, op.end)
 	case op.discard:
 		return discard(s, int(op.segment))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/paced"
 )
@@ -191,9 +192,9 @@ func ScrubCheckpoint(path string, pause func(read int) error) (paxos.Instance, e
 		return state.Instance, nil
 	case file.replaced || file.ended != nil:
 		return 0, file.ended
-	case errors.Is(err, ErrCheckpoint), errors.Is(err, unix.EIO), isMissing(path):
+	case errors.Is(err, ErrCheckpoint), sys.IsBadBlock(err), isMissing(path):
 		return 0, &DamageError{File: path, Offset: at, Missing: isMissing(path),
-			Unreadable: errors.Is(err, unix.EIO)}
+			Unreadable: sys.IsBadBlock(err)}
 	}
 	return 0, fault("read", path, err)
 }

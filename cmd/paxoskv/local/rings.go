@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/node"
 )
 
@@ -22,9 +23,7 @@ const minSharedMemory = 200 << 20
 // state directory is running. The replicas then use UDP.
 func claimRings(cluster uint64) *os.File {
 	removeOrphans()
-	var disk unix.Statfs_t
-	if unix.Statfs(mem.DefaultDir, &disk) != nil ||
-		disk.Bavail*uint64(disk.Bsize) < minSharedMemory {
+	if free, err := sys.FreeBytes(mem.DefaultDir); err != nil || free < minSharedMemory {
 		return nil
 	}
 	return tryLock(filepath.Join(mem.DefaultDir, fmt.Sprintf(ringLock, cluster)), os.O_CREATE)

@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/remedy"
 	"wirepaxos/paxos/internal/storage"
@@ -74,14 +74,14 @@ func (g *groupRecovery) checkReadable(f *file) error {
 	if !g.tolerates(err) {
 		return err
 	}
-	g.printf("%s is left out where it cannot be read: %v", f.path, syscall.EIO)
+	g.printf("%s is left out where it cannot be read: %v", f.path, sys.KernelError(err))
 	f.unreadable = true
 	return nil
 }
 
 // tolerates reports whether the recovery goes on after an error in reading a file.
 func (g *groupRecovery) tolerates(err error) bool {
-	return g.dirs.Keep != 0 && errors.Is(err, syscall.EIO)
+	return g.dirs.Keep != 0 && sys.IsBadBlock(err)
 }
 
 func (f *file) copyTo(w io.Writer) error {
@@ -127,7 +127,7 @@ func (f *file) readSegment(b []byte) error {
 	if err == nil || err == io.EOF || err == io.ErrUnexpectedEOF {
 		return nil
 	}
-	if !f.unreadable || !errors.Is(err, syscall.EIO) {
+	if !f.unreadable || !sys.IsBadBlock(err) {
 		return &readError{f.path, err}
 	}
 	blocks, ok := r.(io.ReaderAt)
@@ -151,7 +151,7 @@ func (e *readError) Error() string {
 	if errors.As(cause, &withPath) {
 		cause = withPath.Err
 	}
-	if errors.Is(cause, syscall.EIO) {
+	if sys.IsBadBlock(cause) {
 		advice += ". If it fails for good, name a learner with --keep to go on without those parts"
 	}
 	return fmt.Sprintf("%s cannot be read: %v: %s; nothing was changed", e.path, cause, advice)

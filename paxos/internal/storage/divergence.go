@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/frozen"
@@ -157,11 +157,11 @@ func (e *Evidence) keep(s *cluster.State, write frozen.Write) error {
 
 // checkFreeSpace keeps a copy that cannot fit from filling the disk of the acceptor's log.
 func checkFreeSpace(dir string, bytes uint64) error {
-	var disk unix.Statfs_t
-	if err := eintr.Statfs(dir, &disk); err != nil {
-		return fmt.Errorf("%s: %w", dir, err)
+	free, err := sys.FreeBytes(dir)
+	if err != nil {
+		return fmt.Errorf("the free space of %s is not known: %w", dir, err)
 	}
-	if free := disk.Bavail * uint64(disk.Bsize); free < bytes {
+	if uint64(free) < bytes {
 		return fmt.Errorf("that takes about %d MB, and %s has %d MB free: %w", bytes/1e6, dir,
 			free/1e6, unix.ENOSPC)
 	}
