@@ -205,7 +205,7 @@ func (e *ended) dirsOn(disk faultyDisk) *StateDirs {
 	return d
 }
 
-// A file that cannot be read ends the recovery with the cause. --keep goes on after EIO only.
+// A file that cannot be read ends the recovery with the cause. --keep goes on after a bad block.
 func TestBeginAnewWithAnUnreadableFile(t *testing.T) {
 	t.Parallel()
 	e, original := newEnded(t), records(0, 30, 0)
@@ -213,8 +213,11 @@ func TestBeginAnewWithAnUnreadableFile(t *testing.T) {
 	e.holds(learner7, original, 20, 20)
 	e.leaves(acceptor1, cluster.Acceptor, 30)
 	e.must(os.WriteFile(e.path(learner7, "log-1.damaged"), make([]byte, 99), 0o600))
-	for _, ending := range []string{"n7.checkpoint", "n7.learner.log-2", "n1.log-1", ".damaged"} {
-		for _, cause := range []error{syscall.EIO, syscall.EACCES, syscall.EMFILE} {
+	e.must(os.WriteFile(e.path(learner7, "learner-loss"), []byte("resolved\n"), 0o600))
+	for _, ending := range []string{"n7.checkpoint", "n7.learner.log-2", "n1.log-1", ".damaged",
+		"n7.learner-loss"} {
+		for _, cause := range []error{syscall.EIO, syscall.EACCES, syscall.EMFILE,
+			syscall.ENOLINK} {
 			d := e.dirsOn(faultyDisk{reads: ending, err: cause})
 			if cause != syscall.EIO {
 				d.Keep = uint16(learner7)
@@ -227,7 +230,7 @@ func TestBeginAnewWithAnUnreadableFile(t *testing.T) {
 			}
 		}
 	}
-	d := e.dirsOn(faultyDisk{reads: "n7.checkpoint", err: syscall.EIO})
+	d := e.dirsOn(faultyDisk{reads: "n7.checkpoint", err: syscall.ENODATA})
 	d.Keep = uint16(learner7)
 	_, err := d.BeginAnew(e.file, 77, &e.told)
 	e.must(err)

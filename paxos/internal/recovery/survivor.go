@@ -228,6 +228,9 @@ func (r *survivor) count(role cluster.Roles) (n int) {
 // loss returns what an earlier start found that a role has lost, or "".
 func (g *groupRecovery) loss(r *survivor, role cluster.Roles) (string, error) {
 	loss, err := storage.ReadLoss(r.State, role, r.id)
+	if err == nil {
+		err = loss.Unread
+	}
 	lost := err
 	switch {
 	case g.tolerates(err):

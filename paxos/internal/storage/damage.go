@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/wal"
@@ -32,9 +33,13 @@ type Loss struct {
 	record  string // the first damage that was found, resolvedLoss, or "" without a file
 	resolve *wal.Work
 	files   []string // name prefixes of the files that this role sets aside
+
+	// Unread is the error of a bad block under the record, until the record is replaced.
+	Unread error
 }
 
-// ReadLoss reads the loss record of a role of node id.
+// ReadLoss reads the loss record of a role of node id. A record that is damaged or has a bad block
+// counts as a pending loss: that keeps all files, and ends with a new record.
 func ReadLoss(s *cluster.State, role cluster.Roles, id uint16) (*Loss, error) {
 	l := &Loss{dir: s, role: role, files: []string{segmentPrefix(s, role)}}
 	if role == cluster.Learner {
@@ -52,7 +57,12 @@ func ReadLoss(s *cluster.State, role cluster.Roles, id uint16) (*Loss, error) {
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, maxLossBytes))
 	l.record = cmp.Or(strings.TrimSpace(string(text)), "a file was damaged")
-	return l, withRemedy(l.path(s.Base()+"."+l.ending()), err)
+	err = withRemedy(l.path(s.Base()+"."+l.ending()), err)
+	if sys.IsBadBlock(err) {
+		l.record, l.Unread = "the record of an earlier loss cannot be read: "+err.Error(), err
+		return l, nil
+	}
+	return l, err
 }
 
 func (l *Loss) ending() string { return l.role.String() + "-loss" }
@@ -66,6 +76,9 @@ func (l *Loss) write(record string) error {
 
 // Pending reports whether the role has lost state, and that state is not safe again yet.
 func (l *Loss) Pending() bool { return l.record != "" && l.record != resolvedLoss }
+
+// isRecorded reports whether the disk is known to have a pending loss.
+func (l *Loss) isRecorded() bool { return l.Pending() && l.Unread == nil }
 
 // Err describes a pending loss and names the files that are kept. It is nil if none is pending.
 func (l *Loss) Err() error {
@@ -86,7 +99,7 @@ func (l *Loss) checkpoint() string { return l.dir.Base() + "." + CheckpointFile 
 
 // begin records a loss, unless one is pending. It first removes the files of a resolved loss.
 func (l *Loss) begin(cause error) error {
-	if l.Pending() {
+	if l.isRecorded() {
 		return nil
 	}
 	names, err := l.dir.Disk().List(l.dir.Dir())
@@ -100,7 +113,7 @@ func (l *Loss) begin(cause error) error {
 	if err != nil {
 		return err
 	}
-	l.record = cause.Error()
+	l.record, l.Unread = cause.Error(), nil
 	return l.write(l.record)
 }
 
@@ -123,7 +136,7 @@ func (l *Loss) copySegment(damage *wal.DamageError) error {
 		return err
 	}
 	kept, err := l.readable(ending + damagedEnding)
-	if err == nil && l.Pending() && bytes.Equal(kept, content) {
+	if err == nil && l.isRecorded() && bytes.Equal(kept, content) {
 		return l.dir.Disk().SyncDir(l.dir.Dir()) // an earlier start made the copy, and then failed
 	}
 	if err := l.prepare(l.dir.Base()+"."+ending, damage); err != nil {
@@ -184,7 +197,7 @@ func (l *Loss) prepare(prefix string, cause error) error {
 // then. start runs work off the loop.
 func (l *Loss) Resolve(now paxos.Time, start func(*wal.Work)) bool {
 	if l.resolve.Poll(now, start) {
-		l.record = resolvedLoss
+		l.record, l.Unread = resolvedLoss, nil
 	}
 	return !l.Pending()
 }

@@ -36,6 +36,7 @@ type testLearner struct {
 
 	free       int64 // bytes that the disk reports
 	unreadable bool  // reads of the checkpoint fail
+	lossErr    error // of reads of the loss record
 }
 
 func newTestLearner(t *testing.T) *testLearner {
@@ -80,6 +81,9 @@ func (d crashingDisk) Rename(from, to string) error {
 func (d crashingDisk) Open(path string) (io.ReadCloser, error) {
 	if d.x.unreadable && strings.HasSuffix(path, CheckpointFile) {
 		return io.NopCloser(iotest.ErrReader(unix.EIO)), nil
+	}
+	if d.x.lossErr != nil && strings.HasSuffix(path, "-loss") {
+		return io.NopCloser(iotest.ErrReader(d.x.lossErr)), nil
 	}
 	return d.Disk.Open(path)
 }
@@ -293,5 +297,27 @@ func TestJournalWithoutHeaders(t *testing.T) {
 		if x.Resumed || !x.has(content) {
 			t.Errorf("full of %q: resumed: %v, kept: %v", fill, x.Resumed, x.has(content))
 		}
+	}
+}
+
+// A loss record with a bad block counts as pending. A new loss is still written to it.
+func TestUnreadableLossRecord(t *testing.T) {
+	x := newTestLearner(t)
+	x.fill("value", 1)
+	x.checkpoint()
+	x.must(x.Loss.write(resolvedLoss))
+	x.lossErr = unix.ENOMEM
+	if _, err := ReadLoss(x.dir, cluster.Learner, 1); !errors.Is(err, unix.ENOMEM) {
+		t.Errorf("an error that is no bad block: %v", err)
+	}
+	x.lossErr = unix.EIO
+	if x.must(x.start()); !x.Loss.Pending() {
+		t.Error("no loss is pending")
+	}
+	x.flip(CheckpointFile)
+	x.must(x.start())
+	x.lossErr = nil
+	if x.must(x.start()); !strings.Contains(fmt.Sprint(x.Loss.Err()), CheckpointFile) {
+		t.Errorf("the new loss is not on disk: %v", x.Loss.Err())
 	}
 }
