@@ -42,6 +42,33 @@ func TestLongDiskOperations(t *testing.T) {
 	}
 }
 
+// Each file of a replica in turn has a bad first block at a start. The replica comes back with all
+// answered writes. The segments come first, since their loss leaves more files.
+func TestLongDiskBlocks(t *testing.T) {
+	disk, s := startLazyDisks(t, 1)[0], newSoak(t, drawSeed(), 3, "")
+	sick := s.voters[0]
+	s.supervised, sick.dir = true, disk.dir
+	s.found(setup{})
+	s.await("the replica has a checkpoint, and no journal", func() error {
+		return unless(sick.sizeOf("*.checkpoint") > 0 && sick.sizeOf("*.learner.log-*") == 0, "no")
+	})
+	errnos := strings.Fields("ENODATA EILSEQ EIO EREMOTEIO EBADMSG EUCLEAN")
+	for i, pattern := range []string{segments, "*.checkpoint", "*.learner-loss", "*.end",
+		"*.state-1", "*.state-2", "c*.lock", "founded.toml"} {
+		s.check(s.voters)
+		s.stop(sick)
+		paths, err := filepath.Glob(filepath.Join(sick.dir, pattern))
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no file is named %s: %s", pattern, disk.names())
+		}
+		s.say("%s has a bad block", paths[0])
+		disk.do(fmt.Sprintf("spoil %s 0 %s", filepath.Base(paths[0]), errnos[i%len(errnos)]))
+		s.start(sick)
+		s.heal()
+	}
+	s.check(s.voters)
+}
+
 // operationSweep is a cluster whose replicas have a lazydisk each.
 type operationSweep struct {
 	*soak

@@ -30,6 +30,7 @@ type disk struct {
 	resumed *sync.Cond // signalled when a hang ends
 	lies    bool       // syncs succeed and save nothing
 	full    bool
+	isOff   bool   // every operation fails
 	failIn  int    // countdown to a failing write or sync: 1 is the next, 0 none
 	cuts    uint64 // power cuts; also the file handle, so a cut invalidates old ones
 	refusal refusal
@@ -98,7 +99,7 @@ func (d *disk) cut() {
 	for _, name := range d.now.list() {
 		d.lostBlocks += d.now[name].fail(d.random)
 	}
-	d.hangs, d.lies = false, false
+	d.hangs, d.lies, d.isOff = false, false, false
 	d.resumed.Broadcast()
 }
 
@@ -122,8 +123,8 @@ func (d *disk) reach(f *file, handle uint64) fuse.Status {
 	return fuse.EIO
 }
 
-const commands = "cut, fail N, refuse N COUNT ERROR, trace, list, hang, go on, lie, full, room, " +
-	"stats"
+const commands = "cut, off, on, fail N, refuse N COUNT ERROR, spoil NAME OFFSET ERROR, trace, " +
+	"list, hang, go on, lie, full, room, stats"
 
 // command carries out a line of the input and returns the answer.
 func (d *disk) command(line string) string {
@@ -141,13 +142,19 @@ func (d *disk) command(line string) string {
 	if words, ok := strings.CutPrefix(line, "refuse "); ok {
 		return d.refuse(words)
 	}
+	if words, ok := strings.CutPrefix(line, "spoil "); ok {
+		return d.spoil(words)
+	}
 	switch line {
 	case "list":
 		return strings.Join(append([]string{"ok"}, d.now.list()...), " ")
 	case "trace":
 		return strings.Join(append([]string{"ok"}, d.refusal.trace...), " ")
-	case "cut":
+	case "cut", "off":
 		d.cut()
+		d.isOff = line == "off"
+	case "on":
+		d.isOff = false
 	case "hang":
 		d.hangs = true
 	case "go on":

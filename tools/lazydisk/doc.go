@@ -9,9 +9,13 @@
 // a line. Each is answered with one line, "ok…" or "error: why":
 //
 //	cut      the power fails and comes back
+//	off      the power fails, and every operation returns EIO
+//	on       it comes back
 //	fail N   the Nth write or sync from now on returns EIO
 //	refuse N COUNT ERROR [PATTERN]
-//	         the Nth operation from now on and COUNT-1 more return EIO or ENOSPC
+//	         the Nth operation from now on and COUNT-1 more return ERROR
+//	spoil NAME OFFSET ERROR
+//	         the block with that byte of a file is bad
 //	trace    lists the operations since the last refuse, as KIND:NAME; a refused one ends in "!"
 //	list     lists the files, which counts as no operation
 //	hang     writes and syncs wait
@@ -21,14 +25,22 @@
 //	room     files get new blocks again
 //	stats    counts writes, syncs and cuts, and the blocks and names that cuts and failures lost
 //
-// End the programs that use the directory before a cut. What they have open returns EIO afterwards.
-// To cut in the middle of a write, let the disk hang, kill the program, then cut: as with a real
+// No program outlives a real power cut. One that does here gets EIO for what it has open, but can
+// open its files again and go on with what the cut has left of them. So end the programs that use
+// the directory before a cut, or while the power is off. To cut in the middle of a write, let the
+// disk hang, kill the program, switch off, wait for the program, and switch on: as with a real
 // disk, a process does not end before its write does.
+//
+// # Errors
+//
+// ERROR is ENOSPC, or one that Linux reports for a bad block: EIO, ENODATA, EILSEQ, EREMOTEIO,
+// EBADMSG or EUCLEAN. A read of a bad block fails, and so does a write of a part of it. A write of
+// the whole block makes it good.
 //
 // # What refuse counts
 //
-// With EIO it counts lookup, open, create, list, read, write, fsync, fallocate, truncate, rename
-// and unlink. With ENOSPC it counts those that may need space: create, write, fsync, fallocate and
+// It counts lookup, open, create, list, read, write, fsync, fallocate, truncate, rename and unlink.
+// With ENOSPC it counts only those that may need space: create, write, fsync, fallocate and
 // rename. A refused operation has no effect, except that a write or fsync(2) damages its file as a
 // cut would. A COUNT of 0 refuses nothing, and ends an earlier refuse. With a PATTERN, N counts
 // only the operations whose KIND:NAME matches that regular expression.

@@ -196,6 +196,7 @@ func TestRefuse(t *testing.T) {
 	for words, want := range map[string]string{
 		"2 2 EIO":        " write:a read:a! fsync:a! fsync:a fsync:a",
 		"1 1 EIO ^fsync": " write:a read:a fsync:a! fsync:a fsync:a",
+		"3 1 ENODATA":    " write:a read:a fsync:a! fsync:a fsync:a",
 		"2 2 ENOSPC":     " write:a fsync:a! fsync:a! fsync:a",
 	} {
 		p.do("refuse " + words)
@@ -210,6 +211,48 @@ func TestRefuse(t *testing.T) {
 		p.must(f.Sync())
 		if got := p.do("trace"); got != want {
 			t.Errorf("%s: %q, want %q", words, got, want)
+		}
+	}
+}
+
+// A program that outlives the power cannot reach its files, not even by their names.
+func TestOff(t *testing.T) {
+	p := start(t)
+	p.write("a", oldBlock)
+	p.sync("a")
+	p.sync(".")
+	p.do("off")
+	for _, err := range []error{os.WriteFile(p.path("a"), nil, 0o600), os.Remove(p.path("a")),
+		os.Rename(p.path("a"), p.path("b"))} {
+		if !errors.Is(err, unix.EIO) {
+			t.Errorf("%v, want EIO", err)
+		}
+	}
+	if p.do("on"); p.read("a") != oldBlock {
+		t.Error("the file has changed")
+	}
+}
+
+func TestSpoil(t *testing.T) {
+	p := start(t)
+	p.write("a", oldBlock+oldBlock+oldBlock)
+	f, b := p.open("a", os.O_RDWR), make([]byte, 2*blockSize)
+	p.do("spoil a 5000 ENODATA")
+	for _, c := range []struct {
+		do       func([]byte, int64) (int, error)
+		at, size int64
+		want     error
+	}{
+		{f.ReadAt, 0, blockSize, nil},
+		{f.ReadAt, 2 * blockSize, blockSize, nil},
+		{f.ReadAt, 0, blockSize + 1, unix.ENODATA},
+		{f.WriteAt, blockSize, 32, unix.ENODATA},
+		{f.WriteAt, blockSize + 1, 2*blockSize - 1, unix.ENODATA},
+		{f.WriteAt, blockSize - 1, blockSize + 2, nil},
+		{f.ReadAt, blockSize, blockSize, nil},
+	} {
+		if _, err := c.do(b[:c.size], c.at); !errors.Is(err, c.want) {
+			t.Errorf("%d bytes at %d: %v, want %v", c.size, c.at, err, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -26,7 +27,10 @@ func (d *data) value() data {
 
 // block has what programs read and what is on disk. Once it is synced both are the same pointer,
 // and the next write makes a copy.
-type block struct{ now, disk *data }
+type block struct {
+	now, disk *data
+	bad       fuse.Status // the error of a read
+}
 
 func (b *block) isSynced() bool { return b.now == b.disk }
 
@@ -77,9 +81,26 @@ func (f *file) reserve(from, to int64, full bool) fuse.Status {
 	return fuse.OK
 }
 
+// readable returns the error of the first bad block with a byte in [from, to).
+func (f *file) readable(from, to int64) fuse.Status {
+	for i := int(from / blockSize); from < to && i < min(blocksOf(to), len(f.blocks)); i++ {
+		if !f.blocks[i].bad.Ok() {
+			return f.blocks[i].bad
+		}
+	}
+	return fuse.OK
+}
+
+// edgesReadable is readable for the blocks of which [from, to) covers only a part. A kernel reads
+// these before it writes them.
+func (f *file) edgesReadable(from, to int64) fuse.Status {
+	return cmp.Or(f.readable(from&^(blockSize-1), from), f.readable(to&^(blockSize-1), to))
+}
+
 // write writes to blocks that reserve has filled.
 func (f *file) write(offset int64, b []byte) {
 	for len(b) > 0 {
+		f.blocks[offset/blockSize].bad = fuse.OK
 		n := copy(f.blocks[offset/blockSize].writable()[offset%blockSize:], b)
 		b, offset = b[n:], offset+int64(n)
 	}
@@ -105,7 +126,7 @@ func (f *file) truncate(size int64) fuse.Status {
 	// Bytes past the end are zeros, also when the file grows again.
 	if size < f.size {
 		for i := blocksOf(size); i < len(f.blocks); i++ {
-			f.blocks[i].now = nil
+			f.blocks[i].now, f.blocks[i].bad = nil, fuse.OK
 		}
 		if end := size % blockSize; end > 0 && f.blocks[size/blockSize].now != nil {
 			clear(f.blocks[size/blockSize].writable()[end:])

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 
 	"wirepaxos/paxos"
@@ -20,15 +23,82 @@ func TestLog(t *testing.T) {
 		for range 5 {
 			l.recover()
 			l.fill()
-			l.do("cut")
-			l.writer.Stop()
-			l.store.Close()
+			l.cut()
 		}
 		torn += l.torn
 		l.end()
 	}
 	if torn == 0 {
 		t.Error("no write was torn")
+	}
+}
+
+// The power fails before each operation by which the writer creates a segment, with all its zeros
+// or in a hurry. The next start has all records, and creates the segment again if it is missing.
+func TestLongCutWhileCreating(t *testing.T) {
+	p, cuts := start(t), 0
+	for round := range 4 {
+		for step, over := 1, false; !over; step++ {
+			for _, name := range strings.Fields(p.do("list")) {
+				p.must(os.Remove(p.path(name)))
+			}
+			l := acceptorLog{program: p}
+			l.recover()
+			l.do(fmt.Sprintf(`refuse %d 1000000 EIO log-3|^fsync:\.$`, step))
+			for !l.traceHas("log-3", "!") {
+				l.acceptOne()
+			}
+			if round%2 == 1 {
+				l.log.Close() // the writer leaves out the remaining zeros
+			}
+			await(t, "the creation has ended", func() bool { return l.traceHas("fsync:.", "!") })
+			over = !l.traceHas("!")
+			l.cut()
+			l.do("refuse 1 0 EIO")
+			l.recover()
+			if info, err := os.Stat(l.path("acceptor.log-3")); err == nil &&
+				info.Size() != int64(logConfig.Segment) {
+				t.Fatalf("a cut at step %d leaves a segment of %d bytes", step, info.Size())
+			}
+			for !strings.Contains(l.do("list")+" ", "log-3 ") {
+				l.acceptOne()
+			}
+			l.stop()
+			cuts++
+		}
+	}
+	t.Logf("%d cuts", cuts)
+}
+
+// A bad block under the end record or in an unused part of a segment does not stop the log, with
+// whichever error the disk reports it. The next end record makes its block good.
+func TestLogOnBadBlocks(t *testing.T) {
+	l := acceptorLog{program: start(t)}
+	l.recover()
+	l.log.Rotate()
+	l.acceptOne()
+	l.stop()
+	for errno := range strings.FieldsSeq("EIO ENODATA EILSEQ EREMOTEIO EBADMSG EUCLEAN") {
+		if errno == "ENODATA" { // earlier releases wrote no padding
+			l.must(os.Truncate(l.path("acceptor.end"), 32))
+		}
+		l.do("spoil acceptor.end 0 " + errno)
+		l.do(fmt.Sprintf("spoil acceptor.log-2 %d %s", logConfig.Segment-1, errno))
+		l.recover()
+		l.acceptOne()
+		l.stop()
+		if _, err := os.ReadFile(l.path("acceptor.end")); err != nil || l.onDisk != l.last {
+			t.Fatalf("%s: %v, and the log says %q", errno, err, l.log.Stats(0).Failed)
+		}
+		l.write("checkpoint", "state")
+		l.do("spoil checkpoint 0 " + errno)
+		_, err := wal.ScrubCheckpoint(l.path("checkpoint"), func(int) error { return nil })
+		if damage := new(wal.DamageError); !errors.As(err, &damage) || !damage.Unreadable {
+			t.Errorf("%s: a scrub of the checkpoint says %v", errno, err)
+		}
+	}
+	if free, err := l.store.Free(); free != maxSize {
+		t.Errorf("%d bytes are free, want %d: %v", free, int64(maxSize), err)
 	}
 }
 
@@ -81,15 +151,50 @@ func (l *acceptorLog) recover() {
 	l.writer = wal.Start(l.log, l.store, false, func() {})
 }
 
+func (l *acceptorLog) stop() {
+	l.writer.Stop()
+	l.store.Close()
+}
+
+// cut cuts the power. That stays off until the writer has ended: its goroutine that creates a
+// segment opens the file for each step, and would give a file that the cut has shortened its name.
+func (l *acceptorLog) cut() {
+	l.do("off")
+	l.stop()
+	l.do("on")
+}
+
+// traceHas reports whether the disk's trace contains any of some texts.
+func (l *acceptorLog) traceHas(texts ...string) bool {
+	trace := l.do("trace")
+	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(trace, s) })
+}
+
+// accept accepts the next instance, and returns the position behind its record.
+func (l *acceptorLog) accept() uint64 {
+	l.last++
+	l.log.Append([]paxos.Record{{Kind: paxos.RecordAccept, Ballot: 1, Incarnation: 1,
+		Instance: l.last, Data: valueOf(l.last)}}, max(l.last, 100)-99)
+	l.writer.Wake()
+	return l.log.Appended()
+}
+
+// acceptOne accepts the next instance, and waits until that is on disk or the disk has failed.
+func (l *acceptorLog) acceptOne() {
+	for end := l.accept(); l.log.Written() < end; runtime.Gosched() {
+		if l.log.Stats(0).Failed != "" || l.traceHas("!") {
+			return
+		}
+	}
+	l.onDisk = l.last
+}
+
 // fill accepts some instances, lets the disk hang, accepts some more, and notes what is on disk.
 func (l *acceptorLog) fill() {
 	ends := map[paxos.Instance]uint64{}
 	accept := func() {
-		l.last++
-		l.log.Append([]paxos.Record{{Kind: paxos.RecordAccept, Ballot: 1, Incarnation: 1,
-			Instance: l.last, Data: valueOf(l.last)}}, max(l.last, 100)-99)
-		ends[l.last] = l.log.Appended()
-		l.writer.Wake()
+		end := l.accept()
+		ends[l.last] = end
 	}
 	for range rand.IntN(1000) {
 		for l.log.Room() < logConfig.Memory/2 {

@@ -179,10 +179,11 @@ func (m *machines) powerOff() {
 	for _, p := range m.powered {
 		p.Signal(unix.SIGKILL)
 	}
-	m.disk.do("cut")
+	m.disk.do("off")
 	for _, p := range m.powered {
 		<-p.Done()
 	}
+	m.disk.do("on")
 }
 
 // delivered returns how many values the client was told to be delivered. On a loaded machine, it

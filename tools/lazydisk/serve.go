@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
@@ -136,7 +138,11 @@ func (d *disk) Read(_ <-chan struct{}, in *fuse.ReadIn, b []byte) (fuse.ReadResu
 	if isMisaligned(in.Flags, in.Offset, len(b)) {
 		return nil, fuse.EINVAL
 	}
-	n := d.files[in.NodeId].read(int64(in.Offset), b)
+	f, from := d.files[in.NodeId], int64(in.Offset)
+	if status := f.readable(from, min(from+int64(len(b)), f.size)); !status.Ok() {
+		return nil, status
+	}
+	n := f.read(from, b)
 	return fuse.ReadResultData(b[:n]), fuse.OK
 }
 
@@ -154,7 +160,7 @@ func (d *disk) Write(_ <-chan struct{}, in *fuse.WriteIn, b []byte) (uint32, fus
 		return 0, fuse.EINVAL
 	}
 	f, from, to := d.files[in.NodeId], int64(in.Offset), int64(in.Offset)+int64(len(b))
-	if status := f.reserve(from, to, d.full); !status.Ok() {
+	if status := cmp.Or(f.reserve(from, to, d.full), f.edgesReadable(from, to)); !status.Ok() {
 		return 0, status
 	}
 	f.write(from, b)
@@ -274,7 +280,8 @@ func (d *disk) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 func (d *disk) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	*out = fuse.StatfsOut{NameLen: 255, Bsize: blockSize, Frsize: blockSize,
+	// As on virtiofs, the best size of a transfer is not the unit of the counts.
+	*out = fuse.StatfsOut{NameLen: 255, Bsize: 1 << 20, Frsize: blockSize,
 		Blocks: maxSize / blockSize}
 	if !d.full {
 		out.Bfree, out.Bavail = out.Blocks, out.Blocks

@@ -169,10 +169,11 @@ func (c *testCluster) cut(machines ...*machine) {
 	time.Sleep(rand.N(10 * time.Millisecond))
 	for _, m := range machines {
 		m.process.Process.Kill()
-		m.disk("cut")
+		m.disk("off")
 	}
 	for _, m := range machines {
 		c.reap(m)
+		m.disk("on")
 		c.start(m)
 	}
 }
