@@ -88,6 +88,10 @@ apply: "wirepaxos status" and the log name its instance. That needs a checkpoint
 at or before the instance, or a journal from the start of the log. Replicas with
 a database record which command it was: those ahead of it in its instance stay.
 
+--drill tries out a backup of a cluster that runs with --peers, and that goes on.
+The node of the first directory becomes the only member of the new cluster, so
+it never contacts the old one. Name a copy: the command writes into it.
+
 With --groups the file has several groups. Each is a Paxos of its own, and a
 process runs all of them, each on a loop with its own queue, UDP port and core:
 the next ones after the first group's, or those that a node lists (queues = [0,

@@ -19,10 +19,12 @@ func addRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) {
 		"learner whose history and state to keep; also accepts a loss")
 	c.Flags().Uint64Var((*uint64)(&dirs.Before), "before", 0,
 		"drop the log from this instance on")
+	c.Flags().BoolVar(&dirs.Drill, "drill", false,
+		"try out a backup: the first directory's node becomes the only member")
 }
 
 func checkRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) error {
-	for _, name := range []string{"keep", "before"} {
+	for _, name := range []string{"keep", "before", "drill"} {
 		switch f := c.Flags().Lookup(name); {
 		case f.Changed && len(dirs.Names) == 0:
 			return fmt.Errorf("--%s takes --from and --state: name the old cluster's file and state "+

@@ -15,7 +15,13 @@ func TestClaimedNodeDoesNotVote(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	m, other := s.foundOne(s.spec(1, 1)), s.listen(2)
-	answer := found.Status{Phase: found.Begun, Identity: 7, Charter: found.Charter{Cluster: 77}}.
+	own, err := found.Parse(m.spec.File.Charter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := found.Charter{Cluster: 77,
+		Origin: found.Origin{Root: 77, Born: own.Origin.Born - 1, Homes: own.Origin.Homes}}
+	answer := found.Status{Phase: found.Begun, Identity: 7, Charter: older}.
 		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
 			{Node: 1, Since: 1, Address: s.peer(1)}, {Node: 2, Since: 2, Address: s.peer(2)}}})
 	answer.ID = 2

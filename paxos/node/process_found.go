@@ -59,7 +59,8 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 	w := &founding{spec: s}
 	defer w.spec.queueLog().Flush()
 	c := bootstrap.Config{File: s.File, Node: me.ID, NoFound: noFound, Join: s.Join,
-		Draw: sys.Random, Warn: w.spec.warn}
+		Draw: sys.Random, Warn: w.spec.warn,
+		Now: func() uint64 { return uint64(time.Now().UnixMilli()) }}
 	if me.Roles != cluster.Client {
 		c.Pin, c.Kept, err = storage.OpenPin(s.StateDir)
 		if err != nil {

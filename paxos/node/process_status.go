@@ -89,6 +89,7 @@ func (p *Process) readStatus(s *control.Status, endpoints []cluster.Endpoint, no
 		}
 		effects = append(effects, p.readRole(s, r, now)...)
 	}
+	s.Trouble = append(s.Trouble, p.node.roster.Warnings(now)...)
 	s.Trouble = append(s.Trouble, effects...)
 	p.readHealth(s, endpoints, now, effects)
 	s.Unready = p.node.Unready(now)

@@ -23,7 +23,7 @@ type server struct {
 	founding *bootstrap.Run // nil: it is off, or runs its roles
 	waitsOn  *addressedPort // the port of founding
 	app      *ledger        // of the running process
-	astray   bool           // it was started so that it must found a second cluster
+	astray   bool           // it runs another cluster than the members do
 }
 
 // commandLine is the flags of a server. The zero value is that of a machine that is not installed.
@@ -46,6 +46,7 @@ func (v *server) boot() {
 	v.clock.restart()
 	f, err := cluster.FromPeers(v.line.peers, v.w.plan.settings...)
 	c := bootstrap.Config{File: f, Node: v.line.id, NoFound: v.line.noFound, Draw: v.draw,
+		Now:  func() uint64 { return 1 + uint64(v.w.now/ms) },
 		Warn: func(format string, args ...any) { v.w.trace.event(v.machine, format, args...) }}
 	if err == nil {
 		c.Pin, c.Kept, err = storage.ReadPin(v.founded())

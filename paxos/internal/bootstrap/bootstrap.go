@@ -28,6 +28,7 @@ type Config struct {
 
 	NoFound, Join bool          // as in found.Config
 	Draw          func() uint64 // returns random bits, never 0
+	Now           func() uint64 // as in found.Config
 	Warn          func(format string, args ...any)
 }
 
@@ -60,7 +61,7 @@ func New(c Config) (*Run, error) {
 		return nil, err
 	}
 	r := &Run{config: c}
-	fc := found.Config{List: list, Plain: list.Settings, Join: c.Join, Draw: c.Draw,
+	fc := found.Config{List: list, Plain: list.Settings, Join: c.Join, Draw: c.Draw, Now: c.Now,
 		Listens: true}
 	fc.List.Settings = config.Defaults(c.File)
 	if c.Pin == nil {

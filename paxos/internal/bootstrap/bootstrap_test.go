@@ -158,3 +158,46 @@ func TestWarnsOfAListThatCouldFoundAgain(t *testing.T) {
 		}
 	}
 }
+
+// F5: a node joins a recovered cluster once the old one has been silent for a while.
+func TestStoppedClusterIsForgotten(t *testing.T) {
+	r := firstNode(t, Config{NoFound: true})
+	p := &port{host: dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")}}
+	r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, nil)
+	old, recovered := grown(3), grown(2)
+	old.Leadership, recovered.Leadership = found.Leaderless, found.Led
+	recovered.Cluster, recovered.Settings = 78, []string{"first=9"}
+	const oldStops = 10e9
+	now := paxos.Time(1)
+	for ; now < 3*oldStops && !r.Done(); now += AskInterval {
+		r.Take(found.Unlisted, r.Nonce(), recovered)
+		if now < oldStops {
+			r.Take(found.Unlisted, r.Nonce(), old)
+		}
+		if _, err := r.Step(now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if now < oldStops || r.Status().Cluster != 78 {
+		t.Errorf("after %d ns it is in cluster %d", now, r.Status().Cluster)
+	}
+}
+
+// F5: of a recovered cluster and a copy of it, both unlisted, a node joins the first.
+func TestTornNodeJoinsTheOriginal(t *testing.T) {
+	r := firstNode(t, Config{NoFound: true})
+	r.Connect(&port{}, []dataplane.Peer{dataplane.NoPeer}, nil)
+	original, drill := grown(3), grown(2)
+	original.Leadership, original.Settings = found.Led, []string{"first=5"}
+	drill.Leadership, drill.Cluster, drill.Settings = found.Led, 78, []string{"first=9"}
+	for now := paxos.Time(1); now < 20e9 && !r.Done(); now += AskInterval {
+		r.Take(found.Unlisted, r.Nonce(), drill)
+		r.Take(found.Unlisted, r.Nonce(), original)
+		if _, err := r.Step(now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r.Status().Cluster != 77 {
+		t.Errorf("it is in cluster %d, and says %q", r.Status().Cluster, r.Waits())
+	}
+}

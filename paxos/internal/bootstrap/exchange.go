@@ -56,6 +56,10 @@ func (r *Run) Step(now paxos.Time) (idle bool, err error) {
 	}
 	if err == nil && len(frames) == 0 { // a claim may wait in the port after a stall
 		err = r.SetListening(now-r.began < r.listenFor)
+		if !r.Listens && r.Torn() {
+			r.ListenAgain()
+			r.listenFor = now - r.began + listenLong
+		}
 	}
 	return len(frames) == 0 && r.port.Arm(), err
 }

@@ -30,6 +30,7 @@ type Charter struct {
 	Servers  []Server // by id; with a roster: its replicas, the founders, and the node itself
 
 	Roster paxos.Roster // the latest that the node knows, without goals
+	Origin Origin       // zero until the cluster has begun
 }
 
 // Status is a server's bootstrap state, which it reports to peers and keeps on disk.
@@ -53,8 +54,12 @@ func number(word string, base int) uint64 {
 }
 
 // Encode returns the status as text: a head line, a line of settings, and a line for each server.
+// It leaves the origin out if an answer would have no space for it.
 func (s Status) Encode() []byte {
 	settings := s.Settings
+	if s.Origin.isKnown() {
+		settings = append(slices.Clip(settings), s.Origin.word())
+	}
 	if s.Roster.Version != 0 {
 		settings = append(slices.Clip(settings), s.rosterWord())
 	}
@@ -63,6 +68,10 @@ func (s Status) Encode() []byte {
 		strings.Join(settings, " ") + "\n")
 	for _, n := range s.Servers {
 		b = append(b, decimal(n.ID)+" "+hex16(n.Identity)+" "+n.Address+"\n"...)
+	}
+	if len(b) > MaxStatus && s.Origin.isKnown() {
+		s.Origin = Origin{}
+		return s.Encode()
 	}
 	return b
 }
@@ -89,7 +98,9 @@ func Parse(text []byte) (s Status, err error) {
 		}
 		s.Servers, last = append(s.Servers, n), n.ID
 	}
-	if !s.takeRoster() || !bytes.Equal(s.Encode(), text) || s.Phase > Begun || s.Identity == 0 ||
+	valid := s.takeRoster()
+	s.takeOrigin()
+	if !valid || !bytes.Equal(s.Encode(), text) || s.Phase > Begun || s.Identity == 0 ||
 		s.Node(s.ID).ID == 0 || (s.Phase == Listed) != (s.Cluster == 0) {
 		return s, errMalformed
 	}

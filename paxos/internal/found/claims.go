@@ -2,12 +2,13 @@ package found
 
 import (
 	"bytes"
+	"fmt"
 
 	"wirepaxos/paxos"
 )
 
 // A running cluster asks all its members each second (G4). So it reaches a member that has lost its
-// disk, whatever that node's list says. PROTOCOL.md, F7 and F8.
+// disk, whatever that node's list says. PROTOCOL.md, F7 to F9.
 
 // Leadership is what the sender of an answer knows of its cluster's leader.
 type Leadership uint8
@@ -25,60 +26,99 @@ func (s *Status) claims(address string) bool {
 	return s.Phase == Begun && s.Lists(s.ID) && s.Roster.At(address).Node != 0
 }
 
-// claimLasts is how long a member's answer counts for Claims, in nanoseconds.
+// claimLasts is how long an answer counts for Claims, in nanoseconds.
 const claimLasts = 5e9
 
-// Claims tells a node that has founded a cluster that it is a member of an earlier one (F8). It
-// allocates only when an answer changes.
+// Claims has what other clusters have lately answered a running node. It tells a second cluster,
+// which must stop (F8), from any other conflict, which is worth a warning (F9). It allocates only
+// when an answer changes. The zero value is ready for use.
 type Claims struct {
-	self Status
-	by   [paxos.MaxNodes]claim // by the id of the sender
+	heard [2 * paxos.MaxAcceptors]claim
 }
 
 // claim is the last answer of a node.
 type claim struct {
 	text    []byte
+	answer  Status // zero if the text is malformed
 	at      paxos.Time
-	cluster uint64 // that claims this node; 0: none
-	enough  int    // answers of that cluster, if it has no leader
+	overlap bool // one of the two clusters has a member at the address of the other's node
+	second  bool // this node's cluster is second to the sender's
 }
 
-// NewClaims returns the Claims of a running node.
-func NewClaims(self Status) *Claims { return &Claims{self: self} }
+// Forget must be called when the node's own status has changed.
+func (c *Claims) Forget() {
+	for i := range c.heard {
+		c.heard[i].text = c.heard[i].text[:0]
+		c.heard[i].second = false
+	}
+}
 
-// Take handles the answer of a node that is no peer of this one. It reports whether this node must
-// stop serving: the other cluster has had its address on the roster from the beginning, and could
-// serve. An address that was added later may be a typing error, and has no list that founds.
-func (c *Claims) Take(now paxos.Time, h Header, text []byte) bool {
-	id, _ := Peek(text)
-	last := &c.by[id]
+// Take handles an answer of another cluster. It reports whether this node must stop serving: its
+// cluster is second to that one, and that one could serve. So one forgotten machine stops nothing.
+func (c *Claims) Take(now paxos.Time, self *Status, h Header, text []byte) bool {
+	last := c.slot(text)
 	if !bytes.Equal(last.text, text) {
 		*last = claim{text: append(last.text[:0], text...)}
-		own := c.self.Node(c.self.ID).Address
-		a, err := Parse(text)
-		if err == nil && a.Cluster != c.self.Cluster && a.claims(own) &&
-			a.Roster.At(own).Since == 1 {
-			last.cluster, last.enough = a.Cluster, a.enoughClaims()
+		if a, err := Parse(text); err == nil {
+			last.answer, last.second = a, self.IsSecondTo(&a)
+			last.overlap = a.claims(self.Node(self.ID).Address) ||
+				a.Phase == Begun && self.claims(a.Node(a.ID).Address)
 		}
 	}
 	last.at = now
 	count := 0
-	for i := range c.by {
-		if other := &c.by[i]; other.cluster == last.cluster && now-other.at < claimLasts {
+	for i := range c.heard {
+		other := &c.heard[i]
+		if other.second && other.answer.Cluster == last.answer.Cluster &&
+			now-other.at < claimLasts {
 			count++
 		}
 	}
-	return last.cluster != 0 && (h.Leadership == Led || count >= last.enough)
+	return last.second &&
+		(h.Leadership == Led || count >= paxos.Quorum(len(last.answer.Roster.Replicas)))
 }
 
-// enoughClaims returns how many members must answer if none has a leader: a majority, so that one
-// forgotten machine stops nothing. Under the first roster the founders are the only voters, and a
-// majority of them is enough. After a disaster recovery they may have no leader only because the
-// second cluster fences them (N4).
-func (c Charter) enoughClaims() int {
-	enough := paxos.Quorum(len(c.Roster.Replicas))
-	if c.Roster.Version == 1 {
-		enough = min(enough, paxos.Quorum(len(c.founders())))
+// slot returns the last answer of the sender of a text, or else the oldest answer.
+func (c *Claims) slot(text []byte) *claim {
+	id, cluster := Peek(text)
+	oldest := &c.heard[0]
+	for i := range c.heard {
+		other := &c.heard[i]
+		if other.answer.ID == uint16(id) && other.answer.Cluster == uint64(cluster) {
+			return other
+		}
+		if other.at < oldest.at {
+			oldest = other
+		}
 	}
-	return enough
+	return oldest
+}
+
+// Conflict returns a recent answer of a cluster that shares an address with this node's, or nil.
+// The result is valid until the next Take.
+func (c *Claims) Conflict(now paxos.Time) *Status {
+	for i := range c.heard {
+		if other := &c.heard[i]; other.overlap && now-other.at < claimLasts {
+			return &other.answer
+		}
+	}
+	return nil
+}
+
+// DescribeConflict returns the warning for a result of Conflict.
+func (s *Status) DescribeConflict(a *Status) string {
+	kin := "another cluster"
+	switch {
+	case a.Origin.Parent == s.Cluster || a.Origin.Root == s.Cluster:
+		kin = "a recovered copy of this cluster"
+	case s.Origin.Parent == a.Cluster || s.Origin.Root == a.Cluster:
+		kin = "the cluster that this one was recovered from"
+	}
+	overlap := "has this node's address among its members"
+	if !a.claims(s.Node(s.ID).Address) {
+		overlap = "runs at the address of a member of this cluster"
+	}
+	return fmt.Sprintf("node %d (%s) of %s, 0x%016x, %s. The two clusters share no writes: make "+
+		"sure that clients reach only the right one (RUNBOOK.md, \"Two clusters that meet\")", a.ID,
+		a.Node(a.ID).Address, kin, a.Cluster, overlap)
 }

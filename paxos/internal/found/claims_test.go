@@ -109,35 +109,29 @@ func TestEarlierReleaseClaims(t *testing.T) {
 	want(t, f, Begun, "")
 }
 
-// F8: a node that has founded yields to a cluster that could serve, and to no other.
+// F8: a second cluster yields only to a cluster that could serve.
 func TestWhoseClaimCounts(t *testing.T) {
-	self := start(t, listOf("a"), "a", false).Status()
-	five := func(cluster uint64, id uint16) Status {
-		return memberOf(cluster, id, Leaderless, "a", "b", "c", "d", "e")
-	}
-	recovered := five(1, 2) // from the directory of node 2
-	recovered.Roster.Version, recovered.Servers[0].Identity, recovered.Servers[1].Identity = 1, 0, 7
-	mistyped := memberOf(1, 2, Led, "a", "b")
-	mistyped.Roster.Replicas[0].Since = 5
+	self := foundedAt(t, 20, "a")
+	one, two := foundedAt(t, 10, "a").grown("b", "c", "d", "e"), foundedAt(t, 10, "a", "b", "c")
+	of := func(id uint16) Status { return one.at(id, Leaderless) }
 	for name, c := range map[string]struct {
 		answers []Status
 		apart   paxos.Time
 		yields  bool
 	}{
-		"a leader":        {[]Status{memberOf(1, 2, Led, "a", "b", "c", "d")}, 0, true},
-		"a majority":      {[]Status{five(1, 2), five(1, 3), five(1, 4)}, 0, true},
-		"its only voter":  {[]Status{recovered}, 0, true},
-		"a minority":      {[]Status{memberOf(1, 2, Leaderless, "a", "b", "c")}, 0, false},
-		"one node twice":  {[]Status{five(1, 2), five(1, 2), five(1, 3)}, 0, false},
-		"two clusters":    {[]Status{five(1, 2), five(2, 3), five(1, 4)}, 0, false},
-		"an old answer":   {[]Status{five(1, 2), five(1, 3), five(1, 4)}, claimLasts / 2, false},
-		"another address": {[]Status{memberOf(1, 2, Led, "x", "b")}, 0, false},
-		"a mistyped add":  {[]Status{mistyped}, 0, false},
+		"a leader":        {[]Status{one.at(2, Led)}, 0, true},
+		"a majority":      {[]Status{of(2), of(3), of(4)}, 0, true},
+		"a minority":      {[]Status{two.at(2, Leaderless)}, 0, false},
+		"one node twice":  {[]Status{of(2), of(2), of(3)}, 0, false},
+		"two clusters":    {[]Status{of(2), two.at(3, Leaderless), of(4)}, 0, false},
+		"an old answer":   {[]Status{of(2), of(3), of(4)}, claimLasts / 2, false},
+		"another address": {[]Status{foundedAt(t, 10, "x", "b").at(2, Led)}, 0, false},
 	} {
-		claims, yields := NewClaims(self), false
+		var claims Claims
+		yields := false
 		for i, a := range c.answers {
 			h := Header{Leadership: a.Leadership}
-			yields = claims.Take(paxos.Time(i)*c.apart, h, a.Encode())
+			yields = claims.Take(1+paxos.Time(i)*c.apart, &self, h, a.Encode())
 		}
 		if yields != c.yields {
 			t.Errorf("%s: it yields: %v", name, yields)

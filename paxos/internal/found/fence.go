@@ -17,8 +17,8 @@ const (
 )
 
 // Fence keeps an acceptor of a recovered cluster from voting while listed servers form the quorum
-// of another cluster, a rival. That happens if survivors were recovered separately. PROTOCOL.md,
-// N4, has the rule. A Fence allocates only when a server's answer changes.
+// of a rival: a cluster that was recovered separately, from other survivors. PROTOCOL.md, N4, has
+// the rule. A Fence allocates only when a server's answer changes.
 type Fence struct {
 	self   Status
 	draw   func() uint64
@@ -36,7 +36,7 @@ type Fence struct {
 type witness struct {
 	text     []byte
 	round    int
-	cluster  uint64 // that it runs; 0: none, or the answer does not count
+	cluster  uint64 // that it runs; 0: none that could be a rival
 	founders int
 }
 
@@ -89,8 +89,9 @@ func (f *Fence) Take(h Header, text []byte) {
 	if !bytes.Equal(w.text, text) {
 		*w = witness{text: append(w.text[:0], text...)}
 		a, err := Parse(text)
-		if err == nil && a.Phase == Begun &&
-			a.Node(a.ID).Address == f.self.Servers[h.Index].Address {
+		asked := f.self.Servers[h.Index]
+		if err == nil && a.Phase == Begun && f.self.isSiblingOf(&a) && f.self.Lists(asked.ID) &&
+			a.ID == asked.ID && a.Node(a.ID).Address == asked.Address {
 			w.cluster, w.founders = a.Cluster, len(a.founders())
 		}
 	}
@@ -107,7 +108,7 @@ func (f *Fence) findRival() paxos.NodeID {
 				count++
 			}
 		}
-		if w.cluster != 0 && w.cluster != f.self.Cluster && 2*count > w.founders &&
+		if w.cluster != 0 && 2*count > w.founders &&
 			count >= f.quorum {
 			return paxos.NodeID(f.self.Servers[i].ID)
 		}

@@ -6,12 +6,13 @@ import (
 	"testing"
 )
 
-// running returns the status of one of five servers, in a cluster with that many founders.
+// running returns the status of one of five servers, in a recovered cluster with some founders.
 func running(id uint16, cluster uint64, founders int) Status {
-	s := Status{Phase: Begun, ID: id, Identity: 1, Charter: Charter{Cluster: cluster}}
+	s := Status{Phase: Begun, ID: id, Identity: cluster << 8,
+		Charter: Charter{Cluster: cluster, Settings: []string{"first=9"}}}
 	for i := range 5 {
 		s.Servers = append(s.Servers, Server{ID: uint16(i + 1), Address: fmt.Sprint("kv", i+1),
-			Identity: uint64(max(0, founders-i))})
+			Identity: cluster * 1000 * uint64(max(0, founders-i))})
 	}
 	return s
 }

@@ -1,6 +1,6 @@
 // Package found implements cluster bootstrap: the listed servers agree on an initial configuration
 // (Charter), and empty nodes and clients discover it. PROTOCOL.md, "Founding", has the rules F1 to
-// F8 and their proof.
+// F9 and their proof.
 //
 // The package is pure. Its caller makes a Founder, and repeats these steps until it has Begun:
 //
@@ -8,6 +8,7 @@
 //  2. It asks the other servers of the list with Nonce, and answers their requests with Status.
 //  3. It asks back any other node that has a roster, under the index Unlisted.
 //  4. It gives each answer to Take, and calls Listen(false) when no cluster was heard for a while.
+//     If the node is Torn then, it calls ListenAgain.
 package found
 
 import (
@@ -42,6 +43,7 @@ type Config struct {
 	// these if another founder has them.
 	Plain []string
 	Draw  func() uint64 // returns random bits, never 0
+	Now   func() uint64 // returns the time in Unix milliseconds; nil: it is unknown
 }
 
 // Founder is the state of a node that bootstraps or joins. It is not safe for concurrent use.
@@ -145,6 +147,18 @@ func (f *Founder) Listen(listens bool) {
 	f.step()
 }
 
+// Torn reports whether the node does not join a cluster because another one has a better right.
+func (f *Founder) Torn() bool {
+	a, _ := f.contest()
+	return a != nil
+}
+
+// ListenAgain forgets all answers, so that a node that has stopped no longer counts.
+func (f *Founder) ListenAgain() {
+	f.Listens = true
+	f.newRound()
+}
+
 // TakeFromNeighbour handles the status of a server on a client's own NIC. The client believes that
 // server alone, because the other servers' answers arrive on its queue (F5).
 func (f *Founder) TakeFromNeighbour(s Status) {
@@ -158,7 +172,17 @@ func (f *Founder) step() {
 		f.propose()
 	}
 	if f.status.Phase == Pinned && f.mayBegin() {
-		f.status.Phase = Begun
+		f.begin()
+	}
+}
+
+// begin lets the node run. A founder records the origin, unless a peer has given it one.
+func (f *Founder) begin() {
+	s := &f.status
+	s.Phase = Begun
+	if !s.Origin.isKnown() && s.Node(s.ID).Identity == s.Identity && f.Now != nil {
+		s.Origin = s.origin()
+		s.Origin.Born = f.Now()
 	}
 }
 
@@ -229,12 +253,53 @@ func (f *Founder) adopt() bool {
 	for i := range f.answers {
 		a := f.heard(i)
 		if a != nil && a.Phase >= Pinned && a.Lists(a.ID) && (a.Phase == Begun || !f.claimed()) &&
-			f.believes(a) {
+			f.believes(a) && !f.hesitates(a) {
 			f.pin(a.Charter)
 			return true
 		}
 	}
 	return false
+}
+
+// hesitates reports whether the node may belong to another cluster than the one that answers (F5).
+func (f *Founder) hesitates(a *Status) bool {
+	return f.isDoubtful(a) && (f.Listens || f.contestant(a) != nil)
+}
+
+// isDoubtful reports whether an answer may be from a neighbour that has taken over a listed
+// address, or from a backup that is tried out on a spare machine.
+func (f *Founder) isDoubtful(a *Status) bool {
+	if f.Address == "" || a.Roster.Version == 0 || f.placeIn(a.Charter).ID == 0 {
+		return false
+	}
+	return !a.claims(f.Address) || a.first() != 0 && f.List.At(a.Node(a.ID).Address).ID != a.ID
+}
+
+// contestant returns the answer of a cluster with a better right to this node than the doubtful a,
+// or nil. That cluster has this node's address, and a has not, or seems to be recovered from it.
+func (f *Founder) contestant(a *Status) *Status {
+	for _, b := range f.answers {
+		if b == nil || b.Cluster == a.Cluster || b.Leadership == Claimed || !b.claims(f.Address) {
+			continue
+		}
+		// A forgotten former member of a cluster that is over does not count.
+		lives := b.Leadership == Led || a.claims(b.Node(b.ID).Address) ||
+			a.Node(b.ID).Identity == b.Identity
+		if !a.claims(f.Address) || b.first() < a.first() && lives {
+			return b
+		}
+	}
+	return nil
+}
+
+// contest returns a doubtful answer and its contestant, or nil twice.
+func (f *Founder) contest() (a, b *Status) {
+	for _, a := range f.answers {
+		if a != nil && f.status.Phase < Pinned && f.isDoubtful(a) && f.contestant(a) != nil {
+			return a, f.contestant(a)
+		}
+	}
+	return nil, nil
 }
 
 // believes reports whether enough servers vouch for the committed configuration in an answer.
@@ -330,7 +395,12 @@ func (f *Founder) Conflict() error {
 // Waits describes what the node waits for, and the state of each other server.
 func (f *Founder) Waits() string {
 	goal := "waiting to found the cluster, which takes all listed nodes, or to join it"
-	switch {
+	switch a, b := f.contest(); {
+	case a != nil:
+		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, whose node %d (%s) has this node as "+
+			"a member: start its other members. To join cluster 0x%016x of node %d (%s) instead, "+
+			"stop the nodes of the first one", b.Cluster, b.ID, b.Node(b.ID).Address, a.Cluster,
+			a.ID, a.Node(a.ID).Address)
 	case f.Address == "":
 		goal = "waiting for a majority of the cluster"
 	case f.status.Phase == Pinned:

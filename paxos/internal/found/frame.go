@@ -23,6 +23,7 @@ const (
 	offNonce, offAnswer, offIndex       = 32, 40, 48
 	offOwner, offGroup, offSender       = 52, 56, 58
 	offLeadership, offRoster, offLength = 41, 44, 62
+	offByOrigin                         = 42
 )
 
 var le = binary.LittleEndian
@@ -38,6 +39,9 @@ type Header struct {
 	From, To paxos.NodeID // by the requester's list; switches steer by them
 
 	Leadership Leadership // in an answer
+	// ByOrigin goes with Claimed: the sender has decided by IsSecondTo. Release 0.5.0 decides by
+	// present addresses, and may be wrong.
+	ByOrigin bool
 }
 
 // Reply returns the header of the answer to a request.
@@ -64,6 +68,9 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	le.PutUint32(buf[offRoster:], h.Roster)
 	if n := copy(buf[paxos.FrameHeaderSize:], status); h.Answer {
 		buf[offLeadership] = uint8(h.Leadership)
+		if h.ByOrigin {
+			buf[offByOrigin] = 1
+		}
 		buf[offAnswer], buf = 1, buf[:paxos.FrameHeaderSize+n]
 	}
 	le.PutUint16(buf[offLength:], uint16(len(buf)-paxos.FrameHeaderSize))
@@ -79,7 +86,7 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
 		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:]),
-		Leadership: Leadership(frame[offLeadership])}
+		Leadership: Leadership(frame[offLeadership]), ByOrigin: frame[offByOrigin] != 0}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

@@ -103,6 +103,7 @@ func (s Status) Adopt(r paxos.Roster) Status {
 			s.add(n)
 		}
 	}
+	s.leaveHomes()
 	for i, n := range s.Servers {
 		if n.ID != s.ID && !s.Lists(n.ID) && len(s.Encode()) > MaxStatus {
 			s.Servers[i].Address = placeholder(n.ID)

@@ -320,7 +320,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 		return status.Cluster
 	}
 	discarded := false
-	err = all.repin(f, &next, paxos.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
+	err = new(StateDirs).repin(all, f, &next, paxos.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
 		func() { discarded = pinned(all[0]) == 77 })
 	if !errors.Is(err, syscall.ENOSPC) || !discarded || pinned(all[0]) != 5 || pinned(all[1]) != 5 {
 		t.Errorf("the error is %v; discarded first: %v; the first pin is %d", err, discarded,

@@ -56,7 +56,12 @@ type StateDirs struct {
 	// answered for it. It may be nil.
 	Housekeeping func(value []byte) bool
 
+	// Drill is for trying out a backup. The node of the first directory becomes the only member, so
+	// the new cluster never contacts the machines of the old one, which may go on.
+	Drill bool
+
 	list func(dir string) ([]string, error) // finds nodes that have no log in use; may be nil
+	now  uint64                             // in Unix milliseconds; 0: unknown
 }
 
 // HostDirs returns directories of the machine's file system.
@@ -66,6 +71,7 @@ func hostDirs(names []string, sizes config.Sizes) *StateDirs {
 	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, Founded: openFounded,
 		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
 		Logs:    cluster.Logs, State: cluster.OpenState, list: listDir,
+		now: uint64(time.Now().UnixMilli()),
 		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
 			files, err := wal.OpenDir(s.Dir(), storage.LogBase(s, role), sizes.LogSegment)
 			if err != nil {
@@ -130,14 +136,13 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 		}
 	}
 	beginAt(&next, histories, voters)
-	text := nextStepsText
 	if len(all) > 0 {
-		text, err = repinnedText, all.repin(old, &next, roster, voters, discard)
+		err = d.repin(all, old, &next, roster, voters, discard)
 	}
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(output, onceText+text, f.Cluster)
+	fmt.Fprint(output, d.nextSteps(all, f.Cluster))
 	*f = next
 	return histories, nil
 }
@@ -156,6 +161,17 @@ func beginAt(f *cluster.File, histories []History, voters paxos.NodeSet) {
 		n := &f.Nodes[i]
 		n.Spare = n.Roles.Has(cluster.Acceptor) && !voters.Has(paxos.NodeID(n.ID))
 	}
+}
+
+// nextSteps tells the operator how to go on from the cluster old.
+func (d *StateDirs) nextSteps(all pins, old uint64) string {
+	switch {
+	case d.Drill:
+		return fmt.Sprintf(drillText, all[0].ID, all[0].file.Dir())
+	case len(all) > 0:
+		return fmt.Sprintf(onceText+repinnedText, old)
+	}
+	return fmt.Sprintf(onceText+nextStepsText, old)
 }
 
 const onceText = `

@@ -24,6 +24,13 @@ no cluster file. Once they run, empty the state directories of all other
 members, and start those too. They fetch the state, and are spares until
 "admin members add ID" gives each a vote. Give all nodes --no-found. When all
 have the state, you may delete the old files, c%016x-*.
+If you only try out a backup, do none of this: recover a new copy with --drill.
+`
+
+const drillText = `
+Next: start node %d on this machine, from %s,
+with --no-found and with only its new address in --peers. It is the only member
+of a cluster of its own. Change nothing on the machines of the original cluster.
 `
 
 // pin is the bootstrap state of a directory.
@@ -67,6 +74,10 @@ func (d *StateDirs) openPins() (all pins, err error) {
 		default:
 			all = append(all, pin{file, *kept})
 		}
+	}
+	if d.Drill && len(all) == 0 {
+		return nil, errors.New("--drill takes the directory of a node that ran with --peers. " +
+			"With a cluster file, leave it out, and give the nodes other addresses in the new file")
 	}
 	return all, nil
 }
@@ -116,10 +127,15 @@ func (all pins) nodes(f *cluster.File) []cluster.Node {
 // start has replaced founded.toml.
 //
 // After an error it calls discard, which frees space, and then restores the pins.
-func (all pins) repin(from, f *cluster.File, roster paxos.Roster, voters paxos.NodeSet,
-	discard func()) error {
+func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
+	voters paxos.NodeSet, discard func()) error {
+	if d.Drill {
+		roster = paxos.Roster{Version: 1}.With(
+			wire.Replica{Node: paxos.NodeID(all[0].ID), Since: 1, Address: all[0].address()})
+	}
 	c, members := all.members(roster)
 	c.Cluster, c.Settings = f.Cluster, config.Settings(f)
+	c.Origin = all.origin(from.Cluster, d.now)
 	voted := func(p pin) bool { return voters.Has(paxos.NodeID(p.ID)) }
 	for i := range c.Servers {
 		n := &c.Servers[i]
@@ -142,6 +158,15 @@ func (all pins) repin(from, f *cluster.File, roster paxos.Roster, voters paxos.N
 	}
 	*f = *next
 	return err
+}
+
+// origin returns the origin of a cluster that is recovered from the cluster old. The pin with the
+// latest roster knows best which founders have moved or left.
+func (all pins) origin(old, now uint64) found.Origin {
+	if c := all.latest(old); c.Roster.Version != 0 {
+		return c.OriginOfRecovery(old, now)
+	}
+	return all[0].OriginOfRecovery(old, now)
 }
 
 // restore pins the old cluster again after an error, which it returns.

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos/internal/bootstrap"
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/node/internal/transport"
+	"wirepaxos/paxos/wal"
 )
 
 // Running nodes go on asking each other the questions of the bootstrap. That way nodes learn the
@@ -32,9 +33,13 @@ type discovery struct {
 	heard            []byte                   // the last answer with a later roster
 	heardVersion     uint32
 
-	claims     *found.Claims // nil: the node has not founded its cluster
+	claims     found.Claims
 	askedBack  paxos.NodeSet // in this round: see mayBringClaim
 	claimHeard []byte        // the last answer that shows this cluster to be a second one
+
+	report   *wal.Work    // logs conflict
+	conflict found.Status // the loop does not touch it while report runs
+	reportAt paxos.Time   // the earliest time of the next report
 
 	joins    bool   // Config.Join, until an answer shows that this node is a member
 	joinText []byte // the text of its questions while it is removed
@@ -47,6 +52,7 @@ func (d *discovery) enter(v *View) {
 			d.seedAddrs[i] = s.addr
 		}
 	}
+	d.claims.Forget()
 	d.joinText = nil
 	if d.joins && v.Removed() {
 		d.joinText = v.joinText
@@ -116,8 +122,7 @@ func (m *Tracker) Receive(now paxos.Time, in *transport.Input) {
 	case hasNews:
 		m.askBack(h, v)
 	case in.Unknown && m.mayBringClaim(h, v):
-		m.askedBack |= paxos.SetOf(h.From)
-		m.askBack(h, v)
+		m.askWhose(h, v)
 	case stranger:
 		m.net.Reject(paxos.DropSource)
 	case v.status.ID != 0:
@@ -171,12 +176,11 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	case h.Nonce != m.nonce || v.status.ID != 0 && h.Owner != 0:
 		return
 	case c != paxos.Cluster(v.file.Cluster):
-		if m.claims != nil && in.Unknown &&
-			!(stranger && bootstrap.IsPublic(in.Source)) && m.claims.Take(m.now, h, text) {
-			m.noteClaim(text)
+		if !stranger || !bootstrap.IsPublic(in.Source) {
+			m.takeForeign(in, v)
 		}
 		return
-	case h.Leadership == found.Claimed && v.status.ID != 0:
+	case h.Leadership == found.Claimed && h.ByOrigin && v.status.ID != 0:
 		m.noteClaim(text)
 		return
 	case h.Roster == 0 && own != 0:

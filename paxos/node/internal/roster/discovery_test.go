@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,6 +44,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 	for i := range p.own.Servers {
 		p.own.Servers[i].Identity = uint64(i + 1)
 	}
+	p.own.Origin = originAt(t, 5)
 	f, err := config.Complete(given, charter, p.own)
 	must(t, err)
 	f.Charter = p.own.Encode()
@@ -74,6 +76,29 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 
 const nonce = 5
 
+// originAt returns the origin of a cluster that node 1 has founded alone.
+func originAt(t *testing.T, cluster uint64) found.Origin {
+	address := fakeport.Addr(1).String()
+	f, err := found.New(found.Config{Address: address, Draw: func() uint64 { return 1 },
+		List: found.Charter{Servers: []found.Server{{ID: 1, Address: address}}},
+		Now:  func() uint64 { return 0 }}, nil)
+	must(t, err)
+	o := f.Status().Origin
+	o.Root = cluster
+	return o
+}
+
+// otherCluster returns the answer of node 2 of cluster 77, which has node 1's address too.
+func otherCluster(origin found.Origin) found.Status {
+	s := found.Status{Phase: found.Begun, Identity: 7,
+		Charter: found.Charter{Cluster: 77, Origin: origin}}.
+		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
+			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
+			{Node: 2, Since: 2, Address: fakeport.Addr(2).String()}}})
+	s.ID = 2
+	return s
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -101,11 +126,7 @@ func (p *peer1) hear(h found.Header, s found.Status, g *seal.Guard, from datapla
 // F8: without a key no host on the Internet can stop a node.
 func TestClaimFromAPublicAddressNeedsAKey(t *testing.T) {
 	p := newPeer1(t, 1, nil, false)
-	answer := found.Status{Phase: found.Begun, Identity: 7, Charter: found.Charter{Cluster: 77}}.
-		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
-			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
-			{Node: 2, Since: 2, Address: fakeport.Addr(2).String()}}})
-	answer.ID = 2
+	answer := otherCluster(originAt(t, 77))
 	claimedFrom := func(ip string) bool {
 		p.hear(found.Header{Answer: true, Leadership: found.Led}, answer, nil,
 			dataplane.Addr{IP: netip.MustParseAddrPort(ip)})
@@ -116,14 +137,65 @@ func TestClaimFromAPublicAddressNeedsAKey(t *testing.T) {
 	}
 }
 
+// F9: a node beside a copy of its cluster serves, warns while it hears the copy, and logs it once.
+func TestConflictIsOnlyAWarning(t *testing.T) {
+	p, logged := newPeer1(t, 1, nil, false), 0
+	p.config.Warn = func(string, ...any) { logged++ }
+	for range 3 {
+		p.hear(found.Header{Answer: true, Leadership: found.Led}, otherCluster(originAt(t, 5)), nil,
+			dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")})
+	}
+	if p.View().IsClaimed() || logged != 1 || len(p.Warnings(2)) != 1 || p.Warnings(9e9) != nil {
+		t.Errorf("claimed: %v; %d lines; warnings %q", p.View().IsClaimed(), logged, p.Warnings(2))
+	}
+}
+
+// F8: a peer of release 0.5.0 may have stopped for a wrong reason.
+func TestOnlyACheckedClaimSpreads(t *testing.T) {
+	for _, checked := range []bool{false, true} {
+		p := newPeer1(t, 2, nil, false)
+		peer := p.own
+		peer.ID = 2
+		p.hear(found.Header{Answer: true, Leadership: found.Claimed, ByOrigin: checked}, peer, nil,
+			fakeport.Addr(2))
+		if p.View().IsClaimed() != checked {
+			t.Errorf("a claim by origin: %v; it stops: %v", checked, !checked)
+		}
+	}
+}
+
+// F8: a start checks the marks of release 0.5.0 again, and obeys all others.
+func TestOldMarkIsChecked(t *testing.T) {
+	p := newPeer1(t, 1, nil, false)
+	for name, c := range map[string]struct {
+		mark  string
+		stops bool
+	}{
+		"a true claim":      {string(otherCluster(originAt(t, 77)).Encode()), true},
+		"a drill":           {string(otherCluster(found.Origin{}).Encode()), false},
+		"a peer's word":     {string(p.own.Encode()), false},
+		"the same, checked": {string(p.own.Encode()) + byOrigin, true},
+		"damage":            {"found", true},
+	} {
+		must(t, p.config.State.Replace(claimEnding, func(w io.Writer) error {
+			_, err := io.WriteString(w, c.mark)
+			return err
+		}))
+		v, err := p.View().withKeptClaim(p.config.State, t.Logf)
+		if err != nil || v.IsClaimed() != c.stops {
+			t.Errorf("%s: %v, %v", name, v.Exclusion(), err)
+		}
+	}
+}
+
 // Only answers under the cluster's key close the fence.
 func TestFenceNeedsTheKey(t *testing.T) {
 	keys := seal.Keys{seal.NewKey()}
 	p, own := newPeer1(t, 2, keys, true), seal.New(seal.Config{Keys: keys})
 	rival, fence := p.own, p.config.Fence
-	rival.ID, rival.Identity, rival.Cluster = 2, 2, 0xf
+	rival.ID, rival.Identity, rival.Cluster, rival.Settings = 2, 9, 0xf, []string{"first=9"}
 	rival.Servers = slices.Clone(rival.Servers)
-	rival.Servers[0].Identity = 0 // it was recovered from the second disk alone
+	rival.Servers[0].Identity, rival.Servers[1].Identity = 0, 9 // recovered from the second disk
 	other := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
 	for _, g := range []*seal.Guard{nil, other, own} {
 		p.hear(found.Header{Answer: true, Index: 1}, rival, g, fakeport.Addr(2))

@@ -47,8 +47,8 @@ type Config struct {
 // The roster version of its view never falls, and a claimed view is the last one. So neither a late
 // answer nor a learner that lags brings back a member that has left.
 //
-// A cluster with a static member list has no roster. Roster, AddressOf and CheckID accept a
-// nil Tracker for it.
+// A cluster with a static member list has no roster. Roster, AddressOf, CheckID and Warnings
+// accept a nil Tracker for it.
 type Tracker struct {
 	view    atomic.Pointer[View]
 	changed chan struct{} // signalled after each new view
@@ -97,13 +97,11 @@ func New(c Config) (*Tracker, error) {
 	given := *c.File
 	given.Nodes, given.UDPPort = c.File.Seeds, c.File.UDPPort-offset
 	v := newView(s, c.File, withSeeds(nil, config.Servers(&given), true, offset))
-	if isFounder(s, c.File) {
-		m.claims = found.NewClaims(s)
-	}
 	name := fmt.Sprint("node ", c.Node)
 	m.prepare = wal.NewWork(name, "cannot follow a change of the members", m.makeNext)
+	m.report = wal.NewWork(name, "cannot log", m.logConflict)
 	if s.ID != 0 {
-		v, err = v.withKeptClaim(c.State)
+		v, err = v.withKeptClaim(c.State, c.Warn)
 		if err != nil {
 			return nil, fmt.Errorf("node %d: %w", s.ID, err)
 		}
