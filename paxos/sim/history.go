@@ -90,6 +90,7 @@ func newHistory(w *world, seed uint64) *history {
 func (h *history) play() {
 	h.tick()
 	h.found(pick(&h.random, 1, 1, 2, 3, 3, 5))
+	h.meetNeighbour() // while the roster is no later than that of a copy
 	if size := 2*len(h.founders) + 1; size <= paxos.MaxAcceptors && h.random.percent(40) {
 		h.grow(size) // the founders are a minority
 		h.suffer()

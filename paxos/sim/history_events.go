@@ -30,6 +30,7 @@ func (h *history) suffer() {
 		away.boot()
 		h.heal("an absence")
 	}
+	h.meetNeighbour()
 	switch minority := (len(h.members) - 1) / 2; {
 	case kind < 5 && h.mayFoundAgain(h.members, minority):
 		h.foundAgain()
