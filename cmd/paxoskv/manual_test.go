@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ type manual struct {
 	folder string
 	here   *strings.Replacer
 	store  string
+	peer   string // its address for other replicas
 }
 
 // lines returns the commands below a heading, up to the next one.
@@ -44,7 +46,8 @@ func (m *manual) start(line string) *moving {
 	for _, place := range places.FindAllString(line, -1) {
 		place = strings.TrimSpace(place)
 		if !strings.HasPrefix(place, m.folder) &&
-			place != "/dev/null" && place != m.store && !strings.Contains(line, "redis://"+place) {
+			place != "/dev/null" && place != m.store && place != m.peer &&
+			!strings.Contains(line, "redis://"+place) {
 			m.t.Fatalf("%s: %s is not the test's", line, place)
 		}
 	}
@@ -79,7 +82,7 @@ func TestReadmeMoves(t *testing.T) {
 	source := redistest.Start(t, "--appendonly", "yes")
 	source.Must("HSET h f 1", "XADD s 1-1 f v", "SET a 1 EX 90000")
 	m := &manual{t, source.Dir, strings.NewReplacer("127.0.0.1:6379", source.Address,
-		"127.0.0.1:7001", address), address}
+		"127.0.0.1:7001", address), address, ""}
 	lines := m.lines("../../docs/store-reference.md", "## Moving in, moving out, backups", 5)
 	m.follow(lines[0], source)
 	source.Save()
@@ -103,7 +106,7 @@ func TestRunbookMoves(t *testing.T) {
 		address, _ := startAlone(t, "--password-file", secret)
 		return &manual{t, folder, strings.NewReplacer("10.0.0.9:6379", source.Address, "10.0.0.1:6379",
 			address, "/etc/wirepaxos", folder, "/etc/cron.d", folder, "/var/backups", folder+"/backups"),
-			address}
+			address, ""}
 	}
 	m := newStore()
 	m.follow(m.lines(page, "### Moving in", 1)[0], source)
@@ -127,4 +130,46 @@ func TestRunbookMoves(t *testing.T) {
 	m.start(m.lines(page, "### Restoring a backup", 1)[0]).succeeds("done: ")
 	m.start(m.lines(page, "### Moving out", 1)[0]).succeeds("done: ")
 	redistest.Load(t, folder+"/dump.rdb").Has(source.Describe())
+}
+
+// The copy has the data of the backup, and the cluster goes on without hearing of it.
+func TestLongRunbookTriesBackup(t *testing.T) {
+	folder, tool := t.TempDir(), buildTool(t)
+	s := newSoak(t, drawSeed(), 3, "")
+	s.found(setup{})
+	do := func(m *machine, command, want string) {
+		s.through(m, "answers "+command, func(c *session) bool {
+			reply, _ := c.do(command)
+			return strings.Contains(reply, want)
+		})
+	}
+	do(s.voters[1], "SET k before", "OK")
+	s.backUp(s.voters[1], folder+"/backup")
+	do(s.voters[1], "SET k after", "OK")
+
+	spare := s.machines[3]
+	m := &manual{t: t, folder: folder, store: spare.address, peer: spare.peer,
+		here: strings.NewReplacer("/var/backups/paxoskv-state", folder+"/backup",
+			"/var/tmp", folder, "127.0.0.1:7001", spare.address, "127.0.0.1:7571", spare.peer)}
+	t.Setenv("PATH", filepath.Dir(tool)+":"+os.Getenv("PATH"))
+	lines := m.lines("../../docs/RUNBOOK.md", "## Trying out a backup", 5)
+	m.start(lines[0]).succeeds()
+	m.start(lines[1]).succeeds("Next: start node 2", "Change nothing")
+	drill := m.start(lines[2])
+	do(spare, "GET k", "before")
+	m.start(lines[3]).succeeds("done: ")
+	do(spare, "SET k drill", "OK")
+
+	s.wipe(s.voters[0])
+	s.heal()
+	for _, v := range s.voters {
+		do(v, "GET k", "after")
+		status, err := v.status()
+		if err != nil || strings.Contains(fmt.Sprint(status.Trouble), "recovered copy") {
+			t.Errorf("node %v says %q, %v", v, status.Trouble, err)
+		}
+	}
+	drill.signal(os.Interrupt)
+	drill.succeeds()
+	m.start(lines[4]).succeeds()
 }

@@ -27,14 +27,13 @@ func TestLongHistories(t *testing.T) {
 		t.Skip("-soak.faults chooses among the faults of TestLongSoak")
 	}
 	end := time.Now().Add(*soakFor / 2)
-	tool := filepath.Join(t.TempDir(), "wirepaxos")
-	mustRun(t, "go", "build", "-buildvcs=false", "-o", tool, "../wirepaxos")
+	tool := buildTool(t)
 	first, n := drawSeed(), uint64(len(founderCounts))
 	for seed, ran := first, true; ran && (seed < first+n || time.Now().Before(end)); seed++ {
 		ran = false // -run may skip it
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ran = true
-			l := life{soak: newSoak(t, seed, founderCounts[seed%n], ""), tool: tool}
+			l := life{soak: newSoak(t, seed, founderCounts[seed%n], ""), tool: tool, seed: seed}
 			if *soakFor != 0 {
 				due := max(1, int(first+n-seed)) // the first n share the time that is left
 				l.end = time.Now().Add(min(*soakFor/8, time.Until(end)/time.Duration(due)))
@@ -42,6 +41,13 @@ func TestLongHistories(t *testing.T) {
 			l.live()
 		})
 	}
+}
+
+// buildTool returns the path of the program wirepaxos.
+func buildTool(t *testing.T) string {
+	tool := filepath.Join(t.TempDir(), "wirepaxos")
+	mustRun(t, "go", "build", "-buildvcs=false", "-o", tool, "../wirepaxos")
+	return tool
 }
 
 func mustRun(t *testing.T, program string, args ...string) (said string) {
@@ -58,8 +64,10 @@ func mustRun(t *testing.T, program string, args ...string) (said string) {
 // life is a cluster that goes through a history.
 type life struct {
 	*soak
-	tool string    // path of wirepaxos
-	end  time.Time // no change begins later; zero: no limit
+	seed  uint64
+	tool  string    // path of wirepaxos
+	end   time.Time // no change begins later; zero: no limit
+	other *soak     // see neighbours
 }
 
 // events returns the ordinary events. Each finds all voters healthy, and may leave them off.
@@ -74,6 +82,8 @@ func (l *life) events() []fault {
 			(*soak).hasDiskToLose, 0},
 		{"recover", func(*soak) { l.forceNewCluster() },
 			func(s *soak) bool { return len(s.voters) > 1 }, 0},
+		{"try-backup", func(*soak) { l.tryBackup() }, nil, 0},
+		{"swap-addresses", func(*soak) { l.swapAddresses() }, (*soak).hasKey, 0},
 	}
 }
 
