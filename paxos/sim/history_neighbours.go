@@ -14,6 +14,7 @@ import (
 // meetNeighbour sometimes lets one of them happen.
 func (h *history) meetNeighbour() {
 	switch kind := h.random.below(100); {
+	case h.w.over():
 	case kind < 12:
 		h.tryBackup()
 	case kind < 24 && h.keys != nil: // without a key all members would need a new list
@@ -65,6 +66,9 @@ func (h *history) swapAddresses() {
 	h.boot(others...)
 	h.keepServing("the founding of a neighbour", others)
 	for range h.random.between(1, 2) {
+		if h.w.over() { // a server may never have run
+			return
+		}
 		a, b := h.members[i], others[k]
 		a.halt()
 		b.halt()
