@@ -197,6 +197,7 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 			p.election.SuspectIdleLeader(now)
 			p.onSubmitPart(now, m, out)
 		case KindAccepted:
+			p.recovery.Witness.Hear(m)
 			p.onAccepted(now, m, out)
 		case KindPromise:
 			p.onPromise(now, m, out)
@@ -221,12 +222,14 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 		case KindMembers:
 			p.onMembers(now, m, out)
 		case KindHi:
+			p.recovery.Witness.Hear(m)
 			p.onHi(now, m, out)
 		case KindRecall:
 			p.acceptors.Ledger.Answer(p.group.Acceptor.Of(m.From), m, out)
 		case KindDelete:
 			if m.Flags&FlagClient == 0 {
 				p.learners.Leases.Remove(m.From, m.FromIncarnation)
+				p.recovery.Witness.Leave(&p.group, m.From)
 			}
 		}
 	}

@@ -49,6 +49,7 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	}
 	p.election.HearLeader(now, m, out)
 	p.recovery.Doubt.Missing = 0 // that proposer has found its quorum
+	p.recovery.Witness.SeeLeader(&p.group, now, b, m.High, m.Flags&FlagTail == 0)
 	p.setLow(p.lowIn(m))
 }
 
@@ -66,6 +67,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 	mark, busy := p.activity()
 	p.heartbeats.Schedule(now, mark, busy)
 	flags := p.heartbeats.AnnouncePause(now, p.isIdle(now)) | p.recovery.RestartFlag()
+	p.recovery.Witness.SeeLeader(&p.group, now, w.Ballot(), w.Next(), true)
 	var told NodeSet
 	for _, role := range [...][]NodeID{p.group.Proposers, p.learners.Leases.Live(),
 		p.group.Acceptors} {

@@ -16,6 +16,7 @@ func (p *Proposer) prepare(now Time, why election.Reason, out *Outbox) bool {
 	}
 	p.phase, p.giveUp, p.nextScan = preparing, now+p.election.Phase1Timeout(), now+p.cfg.Retry
 	p.Counters.Prepares++
+	p.recovery.Witness.EndBallot(p.window.Ballot(), p.window.Next())
 	p.window.Restart(b)
 	p.clients.dedup.ForgetProposed()
 	p.clock.Restart()

@@ -129,6 +129,11 @@ func (s *script) configure(t *testing.T, d *datadriven.TestData) {
 			g.failover = true
 		case "clock":
 			g.failover, g.clock = true, true
+		case "acceptors":
+			g.members.Acceptors = nil
+			for _, v := range a.Vals {
+				g.members.Acceptors = append(g.members.Acceptors, nodeOf(v))
+			}
 		case "proposers":
 			g.members.Proposers = nil
 			for _, v := range a.Vals {

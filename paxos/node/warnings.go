@@ -92,10 +92,10 @@ func logWarnings(r *localRole, now paxos.Time) warnings {
 
 // doubtWarning is the warning of an acceptor that may lack its last votes.
 func doubtWarning(id paxos.NodeID, cause error) string {
-	return fmt.Sprintf("acceptor %d: %v. That write may have been answered, so this node counts "+
-		"only beside a majority of the others, or all of them: start the voters that are down. If "+
-		"their disks are lost for good, `wirepaxos admin trust-log` on this node accepts "+
-		"the loss of that write", id, cause)
+	return fmt.Sprintf("acceptor %d: %v. That write may have been answered, so a bare majority "+
+		"with this node may have to wait for another voter. No action is needed once the cluster "+
+		"serves; until then start the voters that are down. If their disks are lost for good, "+
+		"`wirepaxos admin trust-log` on this node accepts the loss of that write", id, cause)
 }
 
 // damageWarning is the warning for damage that a scrub has found.

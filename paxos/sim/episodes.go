@@ -155,7 +155,8 @@ func (e *episodes) switchOff(machines []*machine, ns int64) {
 
 // aimAtLastGroup lets a bare majority choose a value, and cuts the power of all just after its
 // answer. One holder of the value then has a flipped bit in its last group, and the others start
-// late. So the first majority that runs has no intact copy of the value.
+// late. So the first majority that runs has no intact copy of the value. Sometimes the minority
+// keeps its power, and may include the former leader: it must not vouch for the doubtful log.
 func (e *episodes) aimAtLastGroup() {
 	w := e.w
 	voters, _ := e.healthyReplicas(&e.random)
@@ -163,13 +164,19 @@ func (e *episodes) aimAtLastGroup() {
 		func(m *machine) bool { return !m.isReady() || !m.hasOneLog() || m.doubts() }) {
 		return
 	}
-	behind := slices.DeleteFunc(slices.Clone(voters), (*machine).leads)[:(len(voters)-1)/2]
+	keepsPower, waitNs := e.percent(50), 50*ms
+	behind := slices.Clone(voters[:(len(voters)-1)/2])
+	if !keepsPower {
+		behind = slices.DeleteFunc(slices.Clone(voters), (*machine).leads)[:len(behind)]
+	} else if slices.ContainsFunc(behind, (*machine).leads) {
+		waitNs += 3 * int64(w.plan.file.Timing.LeaderTimeout)
+	}
 	holders := slices.DeleteFunc(voters,
 		func(m *machine) bool { return slices.Contains(behind, m) })
 	for _, m := range behind {
 		e.cutOff(m, false, 1)
 	}
-	values, giveUp := w.values+2, w.now+50*ms // the next value may have been chosen by all
+	values, giveUp := w.values+2, w.now+waitNs // the next value may have been chosen by all
 	var watch func()
 	watch = func() {
 		if w.values < values && w.now < giveUp {
@@ -180,7 +187,10 @@ func (e *episodes) aimAtLastGroup() {
 			e.cutOff(m, false, -1)
 		}
 		if w.values >= values && !slices.ContainsFunc(w.machines, (*machine).isDown) {
-			e.switchOff(append(behind, holders[0]), 1*ms)
+			if !keepsPower {
+				e.switchOff(behind, 1*ms)
+			}
+			e.switchOff(holders[:1], 1*ms)
 			// After a restart of all, a proposer waits two leases for the missing voters.
 			e.switchOff(holders[1:], int64(w.plan.file.Timing.Lease)*e.between(2, 4))
 			e.flipLastGroup(holders[0])

@@ -67,21 +67,6 @@ func (r *Restart) Warning(now wire.Time) string {
 		list(r.Missing), max(0, r.until-now)/1e9+1)
 }
 
-// Doubt is the wait of a quorum that needs an acceptor whose WAL may lack its last votes. It has no
-// timeout. PROTOCOL.md, "A doubtful log".
-type Doubt struct {
-	Doubtful wire.NodeSet
-	Missing  wire.NodeSet // the voters that the quorum waits for; 0: it does not wait
-}
-
-// Warning says what a role waits for, and how an operator ends that.
-func (d *Doubt) Warning() string {
-	return fmt.Sprintf("waits for the acceptors %v, since the last write of the acceptors %v is "+
-		"torn or damaged, and may have been answered: start the nodes %[1]v with their disks. If "+
-		"those are lost for good, `wirepaxos admin trust-log` on the nodes %[2]v accepts "+
-		"the loss of that write", list(d.Missing), list(d.Doubtful))
-}
-
 func list(set wire.NodeSet) (ids []wire.NodeID) {
 	for rest := set; rest != 0; rest &= rest - 1 {
 		ids = append(ids, rest.Least())

@@ -62,7 +62,8 @@ var texts = [...]struct {
 	NoVote: {"no vote", "does not vote", "do not vote", "a node that has lost its disk rejoins " +
 		"by itself while a majority stays up; otherwise " + askThere, true},
 	Doubtful: {"doubtful", "may lack its last write", "may lack their last writes",
-		`start all voters, or see "A doubtful last write" in the runbook`, true},
+		`that ends by itself once the cluster serves; until then start the voters that are down, ` +
+			`or see "A doubtful last write" in the runbook`, true},
 	DiskFull: {"disk full", "cannot extend its log", "cannot extend their logs",
 		"free some disk space there; otherwise " + askThere, true},
 	DiskHangs: {"disk hangs", "has a disk that does not answer", "have disks that do not answer",

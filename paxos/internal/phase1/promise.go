@@ -25,6 +25,9 @@ type promise struct {
 	early [maxExtraPrepares + 1]pageRange
 	n     int // length of early
 
+	high   wire.Instance // nothing is accepted at or above; valid once done
+	leader wire.Ballot   // the last leader that the acceptor has answered
+
 	ahead    wire.Instance // where the next Prepare begins
 	extra    int           // Prepares that may be in flight besides the first
 	activeAt wire.Time     // when next last advanced, or was last requested
@@ -151,6 +154,7 @@ func (rc *Recovery) TakePage(now wire.Time, k int, m *wire.Message,
 	if !rc.merge(k, m) {
 		return false, false, false
 	}
+	r.high, r.leader = max(r.high, m.Until), max(r.leader, m.Promised)
 	before := r.next
 	r.cover(m.Instance, m.Until, m.Flags&wire.FlagLast != 0)
 	if r.next > before {

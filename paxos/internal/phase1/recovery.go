@@ -21,6 +21,7 @@ type Recovery struct {
 	Furthest Furthest
 	Restart  group.Restart
 	Doubt    group.Doubt
+	Witness  Witness
 	began    wire.Time     // of phase 1
 	from     wire.Instance // phase 1 covers the instances from here on
 	Reported wire.Instance // no acceptor reported this instance or a higher one
@@ -109,7 +110,7 @@ func (rc *Recovery) TakeValue(now wire.Time, m *wire.Message) ([]byte, bool) {
 		return nil, false
 	}
 	s := rc.window.Reported(m.Instance)
-	if s == nil || !s.ReportedAt(m.Ballot) {
+	if s == nil || s.ReportedBallot() != m.Ballot {
 		return nil, false
 	}
 	value := m.Data

@@ -43,27 +43,25 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 	return false
 }
 
-// AwaitsVoters reports whether phase 1 goes on although a quorum has promised: because that quorum
-// needs a doubtful promise (E2), or after a restart of all (S2). Only the former waits for an
-// acceptor that has lost its votes: going on without them is an operator's decision.
+// AwaitsVoters reports whether phase 1 goes on although a quorum has promised: because of a
+// doubtful promise (E2, E5), or after a restart of all (S2). Only the former waits for an acceptor
+// that has lost its votes: going on without them is an operator's decision.
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
-	g, missing, refusing := rc.group, wire.NodeSet(0), wire.NodeSet(0)
-	rc.Doubt = group.Doubt{}
+	g, low := rc.group, rc.window.Low()
+	var missing, refusing, doubtful wire.NodeSet
 	for k, id := range g.Acceptors {
-		if g.NodesFrom(rc.window.Low()).Has(id) && !rc.promises[k].done {
-			missing |= wire.SetOf(id)
-		}
-		if a := &rc.acceptors.Of[k]; a.Incarnation != 0 && a.JoinEpoch == 0 {
-			refusing |= wire.SetOf(id)
-		}
-		if rc.promises[k].doubt {
-			rc.Doubt.Doubtful |= wire.SetOf(id)
-		}
+		r, a := &rc.promises[k], &rc.acceptors.Of[k]
+		missing = wire.With(missing, id, g.NodesFrom(low).Has(id) && !r.done)
+		refusing = wire.With(refusing, id, a.Incarnation != 0 && a.JoinEpoch == 0)
+		doubtful = wire.With(doubtful, id, r.done && r.doubt)
 	}
-	if missing != 0 && !rc.quorate(func(r *promise) bool { return r.done && !r.doubt }) {
-		rc.Doubt.Missing, rc.Restart.Missing = missing, 0
+	rc.Doubt = group.Doubt{Doubtful: doubtful, Missing: missing}
+	if g.MayHide(low, rc.Doubt) &&
+		g.MayHide(low, group.Doubt{Doubtful: doubtful, Missing: missing &^ rc.excused(missing)}) {
+		rc.Restart.Missing = 0
 		return true
 	}
+	rc.Doubt.Missing = 0
 	return rc.Restart.Waits(now, group.RestartWait(g.Lease), missing&^refusing)
 }
 

@@ -139,7 +139,7 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 	case !r.asking:
 	case r.unsure && r.restart.Over(): // that answer may be from before the leader's recovery
 		r.begin(now, out)
-	case r.hasQuorum(0) && !r.awaitsVoters(now):
+	case r.hasQuorum() && !r.awaitsVoters(now):
 		r.note(result{r.request, r.high})
 		r.asking, r.due = false, wire.Never
 		if r.wanted {
@@ -151,11 +151,11 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 }
 
 // hasQuorum reports whether a quorum has answered in each membership that may govern an undelivered
-// instance. Some acceptors do not count.
-func (r *Index) hasQuorum(without wire.NodeSet) bool {
+// instance.
+func (r *Index) hasQuorum() bool {
 	g, before, now := r.group, 0, 0
 	for k, joinEpoch := range r.joinEpochs {
-		if joinEpoch == 0 || without != 0 && without.Has(g.Acceptors[k]) {
+		if joinEpoch == 0 {
 			continue
 		}
 		if g.Before[k] == joinEpoch {
@@ -174,8 +174,7 @@ func (r *Index) hasQuorum(without wire.NodeSet) bool {
 // first leader finds.
 func (r *Index) awaitsVoters(now wire.Time) bool {
 	g, missing := r.group, wire.NodeSet(0)
-	doubts := r.doubtful != 0 && !r.hasQuorum(r.doubtful)
-	if !doubts && !r.restart.Active() {
+	if r.doubtful == 0 && !r.restart.Active() {
 		return false
 	}
 	for k, id := range g.Acceptors {
@@ -183,7 +182,8 @@ func (r *Index) awaitsVoters(now wire.Time) bool {
 			missing |= wire.SetOf(id)
 		}
 	}
-	return doubts && missing != 0 || r.restart.Waits(now, 2*group.RestartWait(g.Lease), missing)
+	return g.MayHide(r.window.Next(), group.Doubt{Doubtful: r.doubtful, Missing: missing}) ||
+		r.restart.Waits(now, 2*group.RestartWait(g.Lease), missing)
 }
 
 // note adds a read index. It replaces those that are not lower: their reads began earlier, so the

@@ -84,8 +84,8 @@ func (s *Slot) Request(now wire.Time, far uint8, random func(n uint64) uint64) (
 	return bits.TrailingZeros8(holders), holders != 0
 }
 
-// ReportedAt reports whether b is the ballot of the reported value.
-func (s *Slot) ReportedAt(b wire.Ballot) bool { return s.found == b }
+// ReportedBallot returns the highest ballot at which a promise has reported the instance.
+func (s *Slot) ReportedBallot() wire.Ballot { return s.found }
 
 // Matches reports whether value is the one that was reported.
 func (s *Slot) Matches(value []byte) bool {
