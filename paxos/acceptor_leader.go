@@ -12,20 +12,23 @@ import (
 //
 // An acceptor without a vote answers Refused, so proposers notice it even when they are idle.
 
-// lastLeader is the leader that the acceptor heard last, by a Heartbeat, an Accept or a long phase
-// 1.
+// lastLeader is the leader that the acceptor heard last, by a Heartbeat or an Accept.
 type lastLeader struct {
 	leader Ballot // 0: none yet
 	at     Time
-	idle   bool // it announced a heartbeat pause
-	due    Time // when its answer to the first wake-up request is due; 0: none was sent
+
+	candidate   Ballot // heard in a long phase 1 since then; 0: none
+	candidateAt Time
+
+	idle bool // it announced a heartbeat pause
+	due  Time // when its answer to the first wake-up request is due; 0: none was sent
 }
 
-// hearPrepare counts a Prepare for further pages as a sign of a leader, so that nobody interrupts a
+// hearPrepare counts a Prepare for further pages as a sign of life, so that nobody interrupts a
 // long phase 1. A first or repeated Prepare does not count: its sender may get no answers.
 func (a *Acceptor) hearPrepare(now Time, m *Message) {
 	if m.Ballot == a.paged.ballot && m.Instance != a.paged.from {
-		a.heard = lastLeader{leader: m.Ballot, at: now}
+		a.heard.candidate, a.heard.candidateAt = m.Ballot, now
 	}
 	a.paged = paging{m.Ballot, m.Instance}
 }
@@ -72,8 +75,8 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 	wire.SetAcceptorIdentity(h, a.cfg.Identity)
 }
 
-// onPreVote tells a follower how long ago a leader was heard. It sends a duration because the two
-// clocks differ.
+// onPreVote tells a follower how long ago a leader or a candidate was heard. It sends a duration
+// because the two clocks differ.
 func (a *Acceptor) onPreVote(now Time, m *Message, out *Outbox) {
 	switch {
 	case a.proposer.Of(m.From) < 0:
@@ -87,7 +90,9 @@ func (a *Acceptor) onPreVote(now Time, m *Message, out *Outbox) {
 	p := outbox.SendAfter(out, KindProbed, m.From)
 	p.Ballot, p.Promised = a.heard.leader, a.promised
 	p.Sent, p.Age = m.Sent, a.HeardFor(now)
-	if a.heard.idle && a.heard.leader >= a.promised {
+	if h := &a.heard; h.candidate != 0 {
+		p.Flags, p.Ballot, p.Age = wire.FlagCandidate, h.candidate, max(0, now-h.candidateAt)
+	} else if h.idle && h.leader >= a.promised {
 		p.Flags, p.Age = wire.FlagWake, a.wakeLeader(now, out)
 	}
 }

@@ -22,7 +22,8 @@ func nodeOf(text string) NodeID {
 
 var flagNames = map[string]uint8{"last": FlagLast, "values": FlagValues, "update": FlagUpdate,
 	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain,
-	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt}
+	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt,
+	"candidate": wire.FlagCandidate}
 
 func parseMessage(line string) (m Message, err error) {
 	words := strings.Fields(line)
@@ -328,6 +329,9 @@ func formatMessage(m *Message) string {
 	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
 	if m.Kind == KindPromise || m.Kind == KindReadMark || m.Kind == KindHeartbeat {
 		names[1], names[2], names[4] = "new", "restarted", "doubt"
+	}
+	if m.Kind == KindProbed {
+		names[6] = "candidate"
 	}
 	for _, name := range names {
 		if m.Flags&flagNames[name] != 0 {

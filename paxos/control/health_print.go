@@ -57,15 +57,30 @@ func byGroup(answers []ProcessAnswer) [][]ProcessAnswer {
 	return append(groups, silent...)
 }
 
-// printGroup prints the answers of one group. The table is that of the process with the worst
-// verdict.
-func printGroup(to io.Writer, group []ProcessAnswer) Verdict {
-	var s *Status
+// Judge returns the verdict that PrintHealth gives the answers of one group, and the sentence that
+// follows it. The sentence is "" if the verdict is Unknown.
+func Judge(group []ProcessAnswer) (Verdict, string) {
+	s := worstStatus(group)
+	if s == nil {
+		return Unknown, ""
+	}
+	return s.verdict(), s.headline()
+}
+
+// worstStatus returns the status with the worst verdict, or nil if none has one.
+func worstStatus(group []ProcessAnswer) (s *Status) {
 	for _, a := range group {
 		if o := a.Status; o != nil && o.Health != nil && (s == nil || o.verdict() > s.verdict()) {
 			s = o
 		}
 	}
+	return s
+}
+
+// printGroup prints the answers of one group. The table is that of the process with the worst
+// verdict.
+func printGroup(to io.Writer, group []ProcessAnswer) Verdict {
+	s := worstStatus(group)
 	if s == nil {
 		printUnknown(to, group)
 		return Unknown

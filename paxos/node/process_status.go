@@ -268,12 +268,7 @@ func (p *Process) WithLinkFaults(now paxos.Time, text string) string {
 func (p *Process) readHealth(s *control.Status, endpoints []cluster.Endpoint, now paxos.Time,
 	effects []string) {
 	n := p.node
-	if n.reports == nil {
-		return
-	}
-	n.takeOwnReports(now)
-	n.expectJoiners()
-	h, explained := n.reports.Status(now, func(id paxos.NodeID) string {
+	h, explained := n.health(now, func(id paxos.NodeID) string {
 		i := slices.IndexFunc(endpoints, func(e cluster.Endpoint) bool { return e.Has(uint16(id)) })
 		if address := n.roster.AddressOf(id); address != "" || i < 0 {
 			return address

@@ -4,6 +4,7 @@ import (
 	"wirepaxos/internal/version"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/health"
 	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/internal/wire"
@@ -20,6 +21,11 @@ type reporter struct {
 	version [48]byte
 	encoded [health.ReportSize]byte
 	message paxos.Message
+
+	window   paxos.Instance
+	patience int            // as in health.Config
+	chosen   paxos.Instance // the local leader's watermark at the last tick
+	stuck    int            // ticks in a row in which it could not raise that
 }
 
 // stallable is a Reader whose application can hang while the loop runs.
@@ -30,7 +36,7 @@ type stallable interface {
 
 // addReporter starts the reports, unless all local nodes are clients.
 func (n *Node) addReporter(c *Config) {
-	if !c.reports || n.servers()&n.here == 0 {
+	if !c.Reports || n.servers()&n.here == 0 {
 		return
 	}
 	copies, members := 1, c.File.Members()
@@ -39,9 +45,10 @@ func (n *Node) addReporter(c *Config) {
 	}
 	self := (n.servers() & n.here).Least()
 	role := n.net.Roles(self) & cluster.Replica
-	n.reports = &reporter{Table: health.New(health.Config{Copies: copies,
-		Patience: int((n.leaderSilence() + health.Interval - 1) / health.Interval),
-		Emit:     func(e paxos.Event) { n.notice(Notice{Node: self, Role: role, Event: e}) }})}
+	patience := int((n.leaderSilence() + health.Interval - 1) / health.Interval)
+	n.reports = &reporter{window: paxos.Instance(c.File.Window), patience: patience,
+		Table: health.New(health.Config{Copies: copies, Patience: patience,
+			Emit: func(e paxos.Event) { n.notice(Notice{Node: self, Role: role, Event: e}) }})}
 	copy(n.reports.version[:], version.Library())
 }
 
@@ -59,25 +66,63 @@ func (n *Node) servers() (ids paxos.NodeSet) {
 func (n *Node) tickReports() {
 	r := n.reports
 	r.due = n.now + health.Interval
-	leader := n.observeMembers()
+	n.watchProgress()
+	n.observeMembers()
 	if n.exclusion() == nil {
-		r.CheckQuorum(n.now, leader)
+		r.CheckQuorum(n.now)
 	}
 	n.sendReports(n.servers(), false)
 }
 
-// observeMembers updates the table, and returns the leader that a local node hears.
-func (n *Node) observeMembers() paxos.NodeID {
+// watchProgress counts the ticks in which a local leader has got nothing chosen, although values
+// are in flight or its window is full.
+func (n *Node) watchProgress() {
+	r := n.reports
+	for _, l := range n.nodes {
+		if p := l.proposer; p != nil && p.Leader() == l.id {
+			r.stuck++
+			if !r.isStuck(p.Proposer) {
+				r.chosen, r.stuck = p.ChosenBelow(), 0
+			}
+			return
+		}
+	}
+	r.stuck = 0
+}
+
+func (r *reporter) isStuck(p *paxos.Proposer) bool {
+	return p.ChosenBelow() == r.chosen && (p.Next() > r.chosen || p.Next()-p.Low() >= r.window)
+}
+
+// Health returns the verdict of `admin status` and the state of the members, without their
+// addresses. It returns nil without Config.Reports, or if all local nodes are clients. Call it on
+// the loop.
+func (n *Node) Health(now paxos.Time) *control.ClusterHealth {
+	h, _ := n.health(now, func(paxos.NodeID) string { return "" })
+	return h
+}
+
+func (n *Node) health(now paxos.Time, address func(paxos.NodeID) string) (
+	h *control.ClusterHealth, explained bool) {
+	if n.reports == nil {
+		return nil, false
+	}
+	n.takeOwnReports(now)
+	n.expectJoiners()
+	return n.reports.Status(now, address)
+}
+
+// observeMembers updates the table.
+func (n *Node) observeMembers() {
 	servers := n.servers()
 	n.reports.Keep(servers)
-	leader := n.takeOwnReports(n.now)
+	n.takeOwnReports(n.now)
 	for ; servers != 0; servers &= servers - 1 {
 		id := servers.Least()
 		c := n.net.Contact(id, n.leaderSilence())
 		c.Joins = n.roster.Roster().Of(id).Goal == wire.GoalVote
 		n.reports.Observe(n.now, id, c)
 	}
-	return leader
 }
 
 // expectJoiners gives the table the members that were added since the last tick.
@@ -89,15 +134,13 @@ func (n *Node) expectJoiners() {
 	}
 }
 
-func (n *Node) takeOwnReports(now paxos.Time) (leader paxos.NodeID) {
+func (n *Node) takeOwnReports(now paxos.Time) {
 	for _, l := range n.nodes {
 		if n.net.Roles(l.id)&cluster.Replica != 0 {
 			report := n.ownReport(now, l)
 			n.reports.Take(now, l.id, n.incarnation, &report)
-			leader = max(leader, report.Leader)
 		}
 	}
-	return leader
 }
 
 // sendReports sends the report of each local server to the processes of some members.
@@ -174,7 +217,11 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 	}
 	if role := l.proposer; role != nil {
 		know(role.Members())
-		r.Leader = role.Leader()
+		if role.HasLeader(now, n.leaderSilence()) {
+			r.Leader = role.Leader()
+		}
+		r.Blocked = r.Leader == l.id && n.reports.stuck >= n.reports.patience &&
+			n.reports.isStuck(role.Proposer)
 	}
 	if role := l.acceptor; role != nil {
 		know(role.Members())

@@ -22,13 +22,17 @@ type outage struct {
 	h                     [5]*roamingHost
 	leader, first, second *roamingHost // at the start; the others follow
 	told                  map[uint16][]paxos.Event
+	refusing              paxos.NodeSet // their applications take no values
 }
 
 func newOutage(t *testing.T, seed uint64, keyed bool) *outage {
 	o := &outage{internet: newInternet(t, seed, keyed, cluster.LinkEthernet),
 		told: map[uint16][]paxos.Event{}}
 	o.change = func(c *Config) {
-		c.reports = true
+		c.Reports = true
+		c.Deliver = func(paxos.NodeID, *paxos.Delivery) {}
+		c.States = func(paxos.NodeID) State { return &diary{} }
+		c.Takes = func(int) bool { return !o.refusing.Has(paxos.NodeID(c.Nodes[0])) }
 		c.Notice = func(n Notice) {
 			if n.Event.Kind >= paxos.EventPeerLost {
 				o.told[c.Nodes[0]] = append(o.told[c.Nodes[0]], n.Event)
@@ -222,6 +226,47 @@ func TestFullDisksShowAtEveryMember(t *testing.T) {
 	o.run(1100)
 	o.expect("down, 0 may fail: ok, disk full, disk full", o.h[1:4]...)
 	o.expectTold("quorum-lost", o.h[1:4]...)
+}
+
+// A leader that has its quorum still answers nobody once its window is full, and too few replicas
+// have the state to trim it.
+func TestBlockedLeaderIsAnOutage(t *testing.T) {
+	o := newOutage(t, 1, false)
+	o.refusing = paxos.SetOf(paxos.NodeID(o.first.id)) | paxos.SetOf(paxos.NodeID(o.second.id))
+	o.await("the window is full", func() bool {
+		p := o.status(o.leader).Proposers[0]
+		return p.Next-p.Low == paxos.Instance(o.file.Window)
+	})
+	o.run(3100)
+	for _, h := range o.h[1:4] {
+		if text := o.printed(h); !strings.HasPrefix(text, "down: ") ||
+			!strings.Contains(text, fmt.Sprintf("node %d leads, but", o.leader.id)) {
+			t.Errorf("node %d says:\n%s", h.id, text)
+		}
+	}
+	o.refusing = 0
+	o.awaitValues(o.h[1:4]...)
+	o.run(3000)
+	o.expect("well, 1 may fail: ok, ok, ok", o.h[1:4]...)
+}
+
+// Two of three that wait for the third because of a torn write serve nobody, and have no leader.
+func TestWaitForADoubtIsAnOutage(t *testing.T) {
+	o := newOutage(t, 1, false)
+	for _, h := range o.h[1:4] {
+		o.stop(h)
+	}
+	a, b := o.start(o.copyOf(o.leader), o.leader.id), o.start(o.copyOf(o.first), o.first.id)
+	a.node.acceptors[0].Doubt()
+	for range 100 {
+		o.run(100)
+		for _, h := range []*roamingHost{a, b} {
+			if s := o.status(h); s.Health.Verdict != control.Down || s.Proposers[0].Leader != 0 {
+				t.Fatalf("node %d follows %d:\n%s", h.id, s.Proposers[0].Leader, o.printed(h))
+			}
+		}
+	}
+	o.expectTold("peer-lost quorum-lost", a, b)
 }
 
 // An earlier release sends no reports, so it may be anything but down.

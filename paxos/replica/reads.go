@@ -32,8 +32,10 @@ func (w *reads) Verified() verify.Machine { return w.verified }
 // Exclude is called by the node when it is removed from the cluster, or added again.
 func (w *reads) Exclude(why error) { w.queue.refuse(byExclusion, why, true) }
 
-// Stalled is called by the node for its health report.
-func (w *reads) Stalled() bool { return w.watchdog.stall.Load() != nil || w.watchdog.lags.Load() }
+// Stalled is called by the node for its health report. A Passive has no watchdog.
+func (w *reads) Stalled() bool {
+	return w.watchdog != nil && (w.watchdog.stall.Load() != nil || w.watchdog.lags.Load())
+}
 
 // Read implements node.Reader.
 func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due paxos.Time) {

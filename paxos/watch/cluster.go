@@ -14,7 +14,9 @@ type Cluster struct {
 	Cluster string `json:"cluster"`
 	Group   uint16 `json:"group"`
 
-	Trouble []Trouble `json:"trouble"` // health warnings
+	Verdict  control.Verdict `json:"verdict"`            // as in `admin status`
+	Headline string          `json:"headline,omitempty"` // the sentence that follows it there
+	Trouble  []Trouble       `json:"trouble"`            // health warnings
 
 	Leader  paxos.NodeID `json:"leader"` // 0: none of these processes leads
 	Ballot  string       `json:"ballot,omitempty"`
@@ -58,6 +60,7 @@ type Node struct {
 // the same processes. Processes that do not answer become warnings of an unnamed Cluster.
 func Clusters(earlier, now []control.ProcessAnswer) []*Cluster {
 	var all []*Cluster
+	answers := map[*Cluster][]control.ProcessAnswer{}
 	for _, a := range now {
 		name, group := "", uint16(0)
 		if a.Status != nil {
@@ -73,8 +76,10 @@ func Clusters(earlier, now []control.ProcessAnswer) []*Cluster {
 			continue
 		}
 		all[i].add(&a, since(earlier, &a))
+		answers[all[i]] = append(answers[all[i]], a)
 	}
 	for _, c := range all {
+		c.Verdict, c.Headline = control.Judge(answers[c])
 		slices.SortStableFunc(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	slices.SortFunc(all, func(a, b *Cluster) int {

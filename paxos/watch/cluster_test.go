@@ -47,6 +47,21 @@ func TestClusters(t *testing.T) {
 	}
 }
 
+// The screen has the verdict of `admin status`, also if a proposer believes that it leads.
+func TestScreenHasTheVerdict(t *testing.T) {
+	earlier, now := pictures()
+	now[0].Status.Health = &control.ClusterHealth{Verdict: control.Degraded, Leader: 1}
+	now[1].Status.Health = &control.ClusterHealth{Verdict: control.Down, Voters: 3, Working: 1}
+	var status, screen strings.Builder
+	control.PrintHealth(&status, now[:2])
+	c := Clusters(earlier, now)[1]
+	c.text(&screen)
+	first, _, _ := strings.Cut(status.String(), "\n")
+	if c.Verdict != control.Down || !strings.Contains(screen.String(), "\n"+first+"\n") {
+		t.Errorf("the verdict is %v, and %q is not in:\n%s", c.Verdict, first, &screen)
+	}
+}
+
 // The screen begins with what does not work. A process has the name that differs from others.
 func TestScreen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node-1", "control")

@@ -75,10 +75,13 @@ func (s *Screen) print(clusters []*Cluster) error {
 	return err
 }
 
-// text renders the cluster, health warnings first.
+// text renders the cluster, the verdict and the health warnings first.
 func (c *Cluster) text(b *strings.Builder) {
 	if c.Cluster != "" {
 		fmt.Fprintf(b, "cluster %s, group %d\n", c.Cluster, c.Group)
+	}
+	if c.Headline != "" {
+		fmt.Fprintf(b, "%v: %s\n", c.Verdict, c.Headline)
 	}
 	for _, t := range c.Trouble {
 		names := make([]string, len(t.Sources))

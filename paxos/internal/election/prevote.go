@@ -33,6 +33,7 @@ type preVoteAnswer struct {
 	leader    wire.Ballot // of the leader heard last; 0: none
 	age       wire.Time   // how long before its answer the acceptor heard that leader
 	waking    bool        // that leader is idle, and the acceptor is waking it
+	candidate bool        // that ballot is still in phase 1
 }
 
 // PreVoteResult is the outcome of a pre-vote.
@@ -110,7 +111,7 @@ func (el *Election) TakeAnswer(now wire.Time, k int, m *wire.Message) bool {
 		e.came = now
 	}
 	e.valid, e.joinEpoch, e.asked, e.leader, e.age = true, m.FromSeat, m.Sent, m.Ballot, m.Age
-	e.waking = m.Flags&wire.FlagWake != 0
+	e.waking, e.candidate = m.Flags&wire.FlagWake != 0, m.Flags&wire.FlagCandidate != 0
 	return true
 }
 
@@ -122,7 +123,8 @@ func (el *Election) answerWithin(now wire.Time, acceptor wire.NodeID) wire.Time 
 }
 
 // Decide evaluates the pre-vote. If it is won, the caller starts phase 1 with the returned reason.
-// If it is lost, this proposer follows the leader that the acceptors hear.
+// If it is lost, this proposer follows the leader that the acceptors hear, or waits for their
+// candidate.
 func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Reason) {
 	answered, silent, heard := el.Tally(now)
 	switch {
@@ -140,7 +142,11 @@ func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Re
 	case answered-silent > el.group.Membership.Size()-el.group.QuorumNow:
 		el.preVote.on = false
 		el.timer = now + el.RandomTimeout()
-		el.follow(now, heard, outbox.CauseTold, out)
+		if el.hasLed(heard) {
+			el.follow(now, heard, outbox.CauseTold, out)
+		} else {
+			el.awaitCandidate(now, heard)
+		}
 		return PreVoteLost, Reason{}
 	}
 	return PreVotePending, Reason{}
@@ -178,6 +184,27 @@ func (el *Election) Tally(now wire.Time) (answered, silent int, heard wire.Ballo
 		}
 	}
 	return answered, silent, heard
+}
+
+// hasLed reports whether an acceptor has heard a ballot lead, and not only campaign.
+func (el *Election) hasLed(b wire.Ballot) bool {
+	for k := range el.preVote.answers {
+		if e := &el.preVote.answers[k]; e.leader == b && !e.candidate {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitCandidate records that nobody leads while ballot b is in a long phase 1.
+func (el *Election) awaitCandidate(now wire.Time, b wire.Ballot) {
+	el.History.record(outbox.Leadership{Ballot: el.Highest, Since: now, Cause: outbox.CauseSilence,
+		Node: el.Leader, For: now - el.HeardAt})
+	el.Leader = 0
+	if el.group.Proposer.Of(b.Proposer()) >= 0 {
+		el.likelyLeader = b.Proposer()
+	}
+	el.requestRounds()
 }
 
 // follow records that another proposer leads with ballot b, unless a higher ballot has led.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -13,7 +14,7 @@ import (
 func FuzzDecode(f *testing.F) {
 	var b [ReportSize]byte
 	want := Report{Delivered: 1, Behind: 2, Hears: 6, Voters: 14, Epoch: 5, Leader: 3,
-		State: Doubtful, Votes: true, Version: [48]byte{'v', '1'}}
+		State: Doubtful, Votes: true, Blocked: true, Version: [48]byte{'v', '1'}}
 	want.Encode(&b)
 	if got, ok := Decode(append(b[:], 9)); !ok || got != want {
 		f.Fatalf("decoded %+v, want %+v", got, want)
@@ -71,6 +72,22 @@ func TestSeparateRoles(t *testing.T) {
 		h, _ := table.Status(10*Interval, func(wire.NodeID) string { return "" })
 		if got := fmt.Sprint(h.Verdict, h.MayFail, told); got != c.want {
 			t.Errorf("without %b: %s, want %s", c.down, got, c.want)
+		}
+	}
+}
+
+// An earlier release reports a candidate as its leader. The candidate knows better.
+func TestLeaderMustAgree(t *testing.T) {
+	for own, want := range map[wire.NodeID]control.Verdict{0: control.Down, 2: control.Well} {
+		table := New(Config{Patience: 4, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0x6)
+		for id, leader := range map[wire.NodeID]wire.NodeID{1: 2, 2: own} {
+			table.Observe(1, id, Contact{Local: id == 2, Proposer: true, Learner: true})
+			table.Take(1, id, 1, &Report{Hears: 0x6, Voters: 0x6, Epoch: 1, Votes: true,
+				Leader: leader})
+		}
+		if h, _ := table.Status(2, func(wire.NodeID) string { return "" }); h.Verdict != want {
+			t.Errorf("node 2 names the leader %d, and the verdict is %v", own, h.Verdict)
 		}
 	}
 }

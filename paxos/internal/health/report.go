@@ -30,6 +30,7 @@ type Report struct {
 	Leader    wire.NodeID   // 0: it knows of none
 	State     State
 	Votes     bool     // its acceptor can vote
+	Blocked   bool     // it leads, but gets no value chosen
 	Version   [48]byte // of the program, padded with zeros
 }
 
@@ -38,7 +39,8 @@ const ReportSize = offVersion + 48
 
 const (
 	offBehind, offHears, offVoters, offEpoch  = 8, 16, 24, 32
-	offLeader, offState, offVotes, offVersion = 36, 37, 38, 40
+	offLeader, offState, offVotes, offBlocked = 36, 37, 38, 39
+	offVersion                                = 40
 )
 
 var le = binary.LittleEndian
@@ -54,6 +56,9 @@ func (r *Report) Encode(b *[ReportSize]byte) {
 	if r.Votes {
 		b[offVotes] = 1
 	}
+	if r.Blocked {
+		b[offBlocked] = 1
+	}
 	copy(b[offVersion:], r.Version[:])
 }
 
@@ -68,7 +73,8 @@ func Decode(b []byte) (r Report, ok bool) {
 		Hears:  wire.NodeSet(le.Uint64(b[offHears:])),
 		Voters: wire.NodeSet(le.Uint64(b[offVoters:])) &^ 1, // there is no node 0
 		Epoch:  wire.Epoch(le.Uint32(b[offEpoch:])), Leader: wire.NodeID(b[offLeader]),
-		State: min(State(b[offState]), Unready), Votes: b[offVotes] != 0}
+		State: min(State(b[offState]), Unready), Votes: b[offVotes] != 0,
+		Blocked: b[offBlocked] != 0}
 	for i, c := range b[offVersion:ReportSize] {
 		if c <= ' ' || c > '~' {
 			break

@@ -46,7 +46,7 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	h.Verdict, h.MayFail = control.Well, v.mayFail()
 	excluded := v.where(func(m *member, s State) bool { return s == Excluded && m.Local }) != 0
 	switch {
-	case v.leader == 0 || excluded ||
+	case v.leader == 0 || excluded || v.isBlocked() ||
 		v.where(func(m *member, s State) bool { return m.Learner && s.delivers() }) == 0:
 		h.Verdict, h.MayFail = control.Down, 0
 	case faulty != 0:
@@ -58,14 +58,28 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	return h, faulty&v.where(func(_ *member, s State) bool { return s.explains() }) != 0
 }
 
-// leader returns the leader that this process knows, or else one that another member has reported.
+// leader returns the leader that this process hears, or else one that another member has reported.
+// A learner remembers a leader that has stepped down, and an earlier release takes a candidate for
+// one. So their word does not count against that node's own report.
 func (t *Table) leader() (leader wire.NodeID) {
-	for rest := t.reporting(); rest != 0; rest &= rest - 1 {
-		if m := &t.members[rest.Least()]; m.report.Leader != 0 && (leader == 0 || m.Local) {
-			leader = m.report.Leader
+	reporting := t.reporting()
+	for rest := reporting; rest != 0; rest &= rest - 1 {
+		m := &t.members[rest.Least()]
+		id := m.report.Leader
+		switch {
+		case id == 0:
+		case m.Local && (m.Proposer || !m.Learner):
+			return id
+		case leader == 0 && (!reporting.Has(id) || t.members[id].report.Leader == id):
+			leader = id
 		}
 	}
 	return leader
+}
+
+// isBlocked reports whether the leader says that it gets no value chosen.
+func (v *view) isBlocked() bool {
+	return v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Blocked
 }
 
 // state returns the state of a member. It is cut off unless all deciders that are in order hear it:
@@ -150,6 +164,10 @@ func (v *view) role(id wire.NodeID) string {
 
 // causes has a sentence for each state of the faulty members.
 func (v *view) causes(faulty wire.NodeSet) (list []string) {
+	if v.isBlocked() {
+		list = append(list, fmt.Sprintf("node %d leads, but has got no value chosen for seconds: %s",
+			v.leader, askThere))
+	}
 	for state, text := range slices.Backward(texts[:]) {
 		ids := faulty & v.where(func(m *member, s State) bool {
 			return s == State(state) && !(m.Local && text.warned)

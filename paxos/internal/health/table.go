@@ -192,10 +192,9 @@ func (t *Table) working(voters wire.NodeSet) (ids wire.NodeSet) {
 	return ids
 }
 
-// CheckQuorum tells of a quorum that is lost or back. Call it once in each Interval, with the
-// leader that this process hears.
-func (t *Table) CheckQuorum(now wire.Time, leader wire.NodeID) {
-	voters := t.voters()
+// CheckQuorum tells of a quorum that is lost or back. Call it once in each Interval.
+func (t *Table) CheckQuorum(now wire.Time) {
+	voters, leader := t.voters(), t.leader()
 	missing := max(0, wire.Quorum(voters.Len())-t.working(voters).Len())
 	if leader != 0 && missing == 0 {
 		if t.lost {
