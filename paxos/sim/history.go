@@ -22,6 +22,7 @@ import (
 //   - "answered": each answer shows every write that was answered before its call began.
 //   - "progress": every member that reaches a majority comes back by itself.
 //   - "ready": a node that says that it is ready serves.
+//   - "serves" and "status": see history_service.go.
 //   - "start": every start succeeds.
 
 // history is the state of such a run.
@@ -37,6 +38,7 @@ type history struct {
 
 	cluster  uint64   // 0: none has begun
 	answered []uint64 // the longest state of a ledger that an answer has shown
+	service  service
 
 	// Only with remote clients: see callers.go.
 	shown  int            // the most writes that one of them has seen
@@ -89,6 +91,7 @@ func newHistory(w *world, seed uint64) *history {
 // play is the whole run.
 func (h *history) play() {
 	h.tick()
+	h.watchService()
 	h.found(pick(&h.random, 1, 1, 2, 3, 3, 5))
 	h.meetNeighbour() // while the roster is no later than that of a copy
 	if size := 2*len(h.founders) + 1; size <= paxos.MaxAcceptors && h.random.percent(40) {
@@ -188,6 +191,9 @@ func (h *history) heal(after string) {
 	h.await("complete membership after "+after, historyBoundNs, func() string {
 		return h.differences(h.present())
 	})
+	for _, v := range h.present() {
+		v.votedWith = v.disk
+	}
 }
 
 // awaitServing waits until some servers are ready, and have answered a new call.

@@ -31,6 +31,9 @@ func (h *history) suffer() {
 		h.heal("an absence")
 	}
 	h.meetNeighbour()
+	if len(h.members) >= 3 && !h.w.profile.callers && h.random.percent(35) {
+		h.losePower()
+	}
 	switch minority := (len(h.members) - 1) / 2; {
 	case kind < 5 && h.mayFoundAgain(h.members, minority):
 		h.foundAgain()

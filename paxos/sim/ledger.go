@@ -25,11 +25,13 @@ type ledger struct {
 	readySince int64 // since when the node has called itself ready; never: it does not
 	answeredAt int64 // when the last call began that was answered
 	refusedAt  int64 // and the last that was refused
+	startedAt  int64
+	untrueNs   int64 // see checkVerdict
 }
 
 // newLedger makes the application of a process that starts with c.
 func newLedger(v *server, c *node.Config) *ledger {
-	l := &ledger{v: v, readySince: never}
+	l := &ledger{v: v, readySince: never, startedAt: v.w.now}
 	r := replica.NewPassive(c.File, l, func(client.SessionID, uint64, []byte) {})
 	l.replica, c.Takes = r, r.Takes
 	c.Deliver = func(_ paxos.NodeID, d *paxos.Delivery) {
@@ -140,6 +142,7 @@ func (l *ledger) collect() {
 	}
 	l.answeredAt = l.begun
 	if !l.v.astray {
+		l.v.h.service.answeredAt = l.v.w.now
 		l.v.h.checkAnswer(l.v, l.hashes[:l.seen], l.mustSee)
 	}
 }

@@ -24,6 +24,8 @@ type server struct {
 	waitsOn  *addressedPort // the port of founding
 	app      *ledger        // of the running process
 	astray   bool           // it runs another cluster than the members do
+
+	votedWith *disk // the disk that it had when it was last seen to vote
 }
 
 // commandLine is the flags of a server. The zero value is that of a machine that is not installed.
@@ -137,7 +139,7 @@ func (v *server) open(r *bootstrap.Run) error {
 		WriteState: v.writeLater, LogStore: v.logStore, LogWaits: v.writeLog,
 		Scratch: v.disk.scratch, Sizes: v.w.plan.sizes, Memory: v.w.memory.Bytes,
 		Patience: v.w.plan.coalesceNs, Level: paxos.Level{Library: paxos.LibraryLevel},
-		Notice: v.onNotice,
+		Notice: v.onNotice, Reports: true,
 	}
 	v.app = newLedger(v, &c)
 	err = v.run(c, &nicPort{Port: port.Port, m: v.machine})
