@@ -252,6 +252,7 @@ func (s *soak) check(machines []*machine) {
 	s.clients.Lock()
 	defer s.clients.Unlock()
 	s.serve(machines...)
+	s.awaitVerdict(true, machines...)
 	s.history.check(s.logs)
 	if s.t.Failed() {
 		s.t.FailNow()

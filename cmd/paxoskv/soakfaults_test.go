@@ -40,6 +40,8 @@ var faults = []fault{
 	{"flap", (*soak).flap, nil, 0},
 	{"no-quorum", (*soak).noQuorum, nil, 0},
 	{"bare-majority", (*soak).bareMajority, nil, time.Second},
+	{"power-cut", (*soak).powerCut, nil, 0},
+	{"cut-in-maintenance", (*soak).cutInMaintenance, nil, 0},
 	{"wipe", (*soak).wipeOne, (*soak).hasDiskToLose, time.Second},
 	{"wipe-in-turn", (*soak).wipeInTurn, nil, time.Second},
 	{"wipe-ahead", (*soak).wipeAhead, nil, 0},
@@ -142,6 +144,7 @@ func (s *soak) noQuorum() {
 		})
 	}
 	lonely.Wait()
+	s.awaitVerdict(false, all[0])
 	s.start(all...)
 }
 
@@ -152,6 +155,7 @@ func (s *soak) bareMajority() {
 	s.kill(without(s.voters, rest...)...)
 	s.start(rest...)
 	s.serve(rest...)
+	s.awaitVerdict(true, rest...)
 }
 
 // disksToLose returns the voters with an intact disk of which any one may lose it.
