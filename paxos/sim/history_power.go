@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/sim/check"
 )
 
 // The power cuts of a history tear writes, and a minority is away when the others return.
@@ -12,6 +13,7 @@ const (
 	cutsOfAll         = "power cuts of all, of which some stay off"
 	cutsInMaintenance = "power cuts while members are away"
 	cutsOfFollowers   = "power cuts of followers, of which some stay off"
+	tornWrites        = "torn writes"
 	documentedWaits   = "bare majorities that may wait"
 )
 
@@ -61,8 +63,8 @@ func (h *history) cutInMaintenance(away, rest []*server) {
 		v.halt()
 	}
 	h.awaitServing("a minority has gone", rest)
-	h.w.pass(2 * int64(h.w.plan.file.Timing.Lease))
 	for range h.random.between(1, 3) {
+		h.w.pass(2 * int64(h.w.plan.file.Timing.Lease)) // each sees that they are away
 		cut := h.shuffled(rest)[:h.random.between(1, int64(len(rest)-1))]
 		h.tear(cut)
 		h.boot(cut...)
@@ -90,9 +92,23 @@ func (h *history) tear(servers []*server) {
 	before := acceptor.High()
 	w.run(w.now+1*s, func() bool { return acceptor.High() > before && len(v.logs[0].ops) > 0 })
 	for _, v := range servers {
-		v.halt()
+		v.tear()
 	}
 	h.pause(pick(&h.random, 0, 6*s))
+}
+
+// tear cuts the power. Left to chance, a short write that is under way is seldom torn.
+func (v *server) tear() {
+	lastGroup := func() check.Group {
+		groups := check.ReadHoldings(v.disk.files()).Groups
+		return groups[len(groups)-1]
+	}
+	before := lastGroup()
+	v.halt()
+	if g := lastGroup(); g.File != before.File || g.Offset != before.Offset {
+		v.w.faults.tally[tornWrites]++
+		g.Blocks[v.random.below(400)] ^= 1
+	}
 }
 
 // awaitAnswer waits for an answer from any member. The check "serves" bounds that.
