@@ -35,7 +35,11 @@ func (h *history) watchService() {
 	if c.excused || w.quiet || len(h.withState()) < paxos.Quorum(len(h.members)) {
 		c.owedSince = w.now
 	}
-	if w.now-max(c.owedSince, c.answeredAt) > owedNs {
+	waitedNs := w.now - max(c.owedSince, c.answeredAt)
+	if waitedNs > owedNs/2 {
+		h.trustLastSurvivors()
+	}
+	if waitedNs > owedNs {
 		w.suite.Fail("serves", "%v of %v run with their state, and no client has had an answer "+
 			"for %d s: %s", h.withState(), h.members, owedNs/s, w.describe())
 	}
@@ -53,6 +57,23 @@ func (h *history) watchService() {
 func (h *history) withState() []*server {
 	return slices.DeleteFunc(slices.Clone(h.members),
 		func(v *server) bool { return v.isOff() || v.votedWith != v.disk })
+}
+
+// trustLastSurvivors is the operator in the one exception that no start can end: a write of a bare
+// majority was torn, and all other members have lost their disks.
+func (h *history) trustLastSurvivors() {
+	survivors := h.withState()
+	lost := except(h.members, survivors...)
+	if len(survivors) != len(lost)+1 ||
+		slices.ContainsFunc(lost, func(v *server) bool { return v.votedWith == v.disk }) {
+		return
+	}
+	for _, v := range survivors {
+		if v.up() && v.doubts() {
+			h.note("doubtful logs that an operator trusts", v)
+			roleOf[*paxos.Acceptor](v.machine, v.replicaID()).Trust()
+		}
+	}
 }
 
 // checkVerdict compares what `admin status` says at a member with what the clients get.
