@@ -63,7 +63,7 @@ func (c *Client) onReply(m *paxos.Message) {
 		}
 	}
 	s := &c.sample
-	if s.weight >= 0 {
+	if s.weight >= 0 && c.timeouts.latency.Admit(c.now, c.now-s.sent) {
 		c.timeouts.sample(c.now - s.sent)
 		c.window.adapt(c.now-s.sent, s)
 		c.seekLearner()

@@ -156,3 +156,15 @@ func TestGuessedProposerGetsOneValue(t *testing.T) {
 		t.Errorf("sent %v after the answer, want the others", sequences(r.values()))
 	}
 }
+
+// The client is suspended while the answer arrives.
+func TestStallIsNoLatency(t *testing.T) {
+	r := newRig(t, nil)
+	r.write(1e6)
+	r.step("value")
+	r.now += 10e9
+	r.reply(r.c.Learner(), 2, 1, paxos.StatusDelivered)
+	if r.step(); r.c.Open(0) != 0 || r.c.retryAfter() != rigRetry {
+		t.Errorf("%d values are open, and the next waits for %d ns", r.c.Open(0), r.c.retryAfter())
+	}
+}

@@ -306,3 +306,27 @@ func FuzzAnswers(f *testing.F) {
 		r.run(5)
 	})
 }
+
+// A caller is suspended with an answer in its socket: the first to a probe, or one to a command.
+func TestStallIsNoLatency(t *testing.T) {
+	r := newRig(t, 0)
+	c := r.addCaller(t, forCallers(t, r.keys[0]))
+	stall := func() {
+		r.frozen = true
+		r.run(3)
+		r.now, r.frozen = r.now+10e9, false
+		r.run(1)
+		if timeout := c.lanes[Command].timeout(); timeout > 2*c.cfg.Retry {
+			t.Errorf("after a stall a command times out in %d ns", timeout)
+		}
+	}
+	for c.peers[0].aead == nil {
+		r.run(1)
+	}
+	stall()
+	r.check(t, r.start(c, "a"))
+	call := r.start(c, "b")
+	r.run(1)
+	stall()
+	r.check(t, call)
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/rtt"
 )
 
 const (
@@ -42,6 +43,7 @@ type lane struct {
 	latency           paxos.Time // smoothed
 	backoff, timeouts int        // since the last latency sample, and since the last answer
 	checkAt           paxos.Time // no call times out before
+	stalls            rtt.StallFilter
 }
 
 func (l *lane) timeout() paxos.Time {
@@ -172,7 +174,9 @@ func (l *lane) take(a *Answer, from State) {
 // sample measures the latency of a request that was sent once, at its first answer. The estimate
 // rises faster than it falls, since retries add to an overload.
 func (l *lane) sample(call *Call) {
-	if c := l.c; !call.repeated && len(call.Result) == call.fetched {
+	c := l.c
+	if !call.repeated && len(call.Result) == call.fetched &&
+		l.stalls.Admit(c.now, c.now-call.sentAt, l.latency) {
 		c.last = c.now - call.sentAt
 		l.latency += max((c.last-l.latency)/2, (c.last-l.latency)/16)
 		l.backoff, l.window = 0, min(l.window+call.weight, maxWindow)

@@ -192,10 +192,12 @@ func (c *Caller) heard(p *peer, h *header, probed bool) {
 	}
 	if c.limit == 0 && h.Flags&Serves != 0 { // Receive has checked a configured cluster
 		c.cluster, c.limit = h.cluster, min(int(h.Limit), cap(c.out)-overhead)
-		c.pause, c.probeAt = 0, c.now+c.cfg.Retry+2*p.rtt
 		for i := range c.lanes {
-			c.lanes[i].latency = p.rtt
+			if l := &c.lanes[i]; l.stalls.Admit(c.now, p.rtt, 0) {
+				l.latency = p.rtt
+			}
 		}
+		c.pause, c.probeAt = 0, c.now+c.cfg.Retry+2*c.lanes[Command].latency
 	}
 	if !c.Accepts(paxos.Cluster(h.cluster)) {
 		*p, c.foreign = peer{listed: true}, true

@@ -86,9 +86,40 @@ func TestRoundTripFollowsThePath(t *testing.T) {
 	}
 }
 
+// stallTwice inflates the estimate: the second sample confirms the first.
+func (p *Peer) stallTwice(now, ns int64) {
+	p.sample(now-ns, ns, 0)
+	p.sample(now, ns, 0)
+}
+
+// One end stalls with frames in its socket. Each acknowledgement then looks like a long round trip.
+func TestStallIsNoRoundTrip(t *testing.T) {
+	for _, stalled := range []string{"sender", "receiver"} {
+		w := newWire(t, 20*microsecond).connect()
+		before := w.a.State
+		for range 5 {
+			w.a.request = true
+			w.send(&w.a, packet{length: 100})
+			w.now += 2 * w.oneWay
+			if stalled == "sender" {
+				w.receive(&w.b, &w.a)
+				w.serve(&w.b)
+			}
+		}
+		w.now += 10_000 * millisecond
+		w.receive(&w.b, &w.a)
+		w.serve(&w.b)
+		w.now += w.oneWay
+		w.receive(&w.a, &w.b)
+		if w.a.flight.acked.next != w.a.number || w.a.RTT != before.RTT || w.a.PTO != before.PTO {
+			t.Errorf("the %s stalled: before %+v, after %+v", stalled, before, w.a.State)
+		}
+	}
+}
+
 func TestStallOfThePeerIsSoonForgotten(t *testing.T) {
 	w := newWire(t, 20*microsecond).connect()
-	w.a.sample(w.now, 2000*millisecond, 0)
+	w.a.stallTwice(w.now, 2000*millisecond)
 	for range 60 {
 		w.a.Heard(w.now)
 		w.send(&w.a, packet{length: 100})
@@ -101,7 +132,7 @@ func TestStallOfThePeerIsSoonForgotten(t *testing.T) {
 
 func TestStallOfThePeerDoesNotPutOffTheTailProbe(t *testing.T) {
 	w := newWire(t, 20*microsecond).connect()
-	w.a.sample(w.now, 2000*millisecond, 0)
+	w.a.stallTwice(w.now, 2000*millisecond)
 	w.lose = func(*packet) bool { return true }
 	w.saturate()
 	w.run(millisecond, nil)
@@ -128,7 +159,7 @@ func TestTimersIgnoreOneStall(t *testing.T) {
 	for i, c := range []struct {
 		rtt int64
 		far bool
-	}{{1000 * millisecond, false}, {1000 * millisecond, true}, {50 * microsecond, false}} {
+	}{{200 * millisecond, false}, {200 * millisecond, true}, {50 * microsecond, false}} {
 		p.sample(0, c.rtt, 0)
 		if got := p.FarPTO(); c.far && got < c.rtt || !c.far && got != 0 {
 			t.Errorf("after sample %d, of %d ns, timers follow %d ns", i, c.rtt, got)

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/rtt"
 )
 
 const (
@@ -94,7 +95,8 @@ func (p *Peer) Restart(incarnation uint64) {
 	p.control, p.flight.reorder = congestion{}, minReorder
 	p.health = health{sampledAt: longAgo, resolved: p.flight.oldest, lost: p.Counters.Lost}
 	p.path = pathMTU{proven: p.baseMTU(), due: never}
-	p.rtt.min = 0 // it may be on another host: the next sample replaces the estimate
+	// It may be on another host: the next sample replaces the estimate.
+	p.rtt.min, p.rtt.Estimator = 0, rtt.Estimator{}
 }
 
 // forget drops all that is queued or in flight.

@@ -32,6 +32,9 @@ type roundTrip struct {
 func (p *Peer) sample(now, elapsed, delay int64) {
 	r := &p.rtt
 	elapsed = max(elapsed, 1)
+	if !r.Admit(now, elapsed) {
+		return
+	}
 	if r.min == 0 {
 		*r = roundTrip{min: elapsed, periodMin: never, periodAt: now}
 		r.Restart(elapsed)

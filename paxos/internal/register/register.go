@@ -195,7 +195,7 @@ func (r *Registration) OnOK(now wire.Time, m *wire.Message, out *outbox.Outbox) 
 	if k >= 0 && r.timed.Has(m.From) {
 		r.timed &^= wire.SetOf(m.From) // only the first OK is a sample
 		// On a long path the answer may belong to an earlier Hi.
-		r.measure(k, max(1, now-r.asked, group.FarPTO(r.group.Links, m.From)))
+		r.measure(now, k, max(1, now-r.asked, group.FarPTO(r.group.Links, m.From)))
 	}
 	r.window.NoteHigh(m.High)
 	r.window.NoteLow(m.Low)
@@ -203,7 +203,10 @@ func (r *Registration) OnOK(now wire.Time, m *wire.Message, out *outbox.Outbox) 
 
 // measure records a round trip to acceptor k. A shorter sample counts at once. A longer one is
 // smoothed, since a descheduled loop may have caused it.
-func (r *Registration) measure(k int, sample wire.Time) {
+func (r *Registration) measure(now wire.Time, k int, sample wire.Time) {
+	if !r.rtts[k].Admit(now, sample) {
+		return
+	}
 	if sample < r.rtts[k].Smoothed() {
 		r.rtts[k].Restart(sample)
 	}

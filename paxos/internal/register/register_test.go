@@ -102,6 +102,7 @@ func TestRoundTrip(t *testing.T) {
 	r := rig{learnertest.New()}
 	for round, c := range []struct{ first, second, want wire.Time }{
 		{100, 800, 800}, {100, 8800, 1800}, {100, 400, 400},
+		{100, 10e9, 400}, // a stall
 	} {
 		now := wire.Time(round) * learnertest.Lease
 		r.tick(now)

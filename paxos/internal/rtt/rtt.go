@@ -4,7 +4,14 @@ package rtt
 
 // Estimator is the moving average and mean deviation of RFC 9002, section 5.3, in nanoseconds. The
 // zero value has no estimate.
-type Estimator struct{ smoothed, deviation int64 }
+type Estimator struct {
+	smoothed, deviation int64
+	stalls              StallFilter
+}
+
+// Admit reports whether a sample that ends now is a round trip, rather than the stall of a process.
+// Call it once for each sample, before any use of the sample.
+func (e *Estimator) Admit(now, sample int64) bool { return e.stalls.Admit(now, sample, e.smoothed) }
 
 // Add records a sample. The first one becomes the estimate.
 func (e *Estimator) Add(sample int64) {

@@ -169,3 +169,13 @@ func TestOvertakingEndsTheBackoff(t *testing.T) {
 		t.Errorf("after an answer out of order the timeout is %d, want 10", got)
 	}
 }
+
+func TestStallIsNoRoundTrip(t *testing.T) {
+	w := New(0, 4, 512, 64, ring.New(4096))
+	w.Put(0, 0, nil, 0)
+	w.Put(0, 1, nil, 0)
+	w.Vote(1e6, w.Slot(0), 0, 1, &LastVote{})
+	if !w.Vote(10e9, w.Slot(1), 0, 1, &LastVote{}) || w.Pacer.RTT() != 1e6 {
+		t.Errorf("after a stall of 10 s the round trip is %d ns", w.Pacer.RTT())
+	}
+}

@@ -201,6 +201,8 @@ func (w *Window) Vote(now wire.Time, s *Slot, k, quorum int, last *LastVote) boo
 		if w.Proposed(s.instance-1) != nil {
 			w.Pacer.resetBackoff()
 		}
+	} else if !w.Pacer.rtt.Admit(now, rtt) {
+		rtt = 0
 	}
 	w.Took.add(now - s.ProposedAt())
 	w.unchosen--

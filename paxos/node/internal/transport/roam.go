@@ -17,6 +17,9 @@ import (
 const (
 	// minUnanswered is the number of unanswered challenges before a peer may lose its address.
 	minUnanswered = 3
+	// maxChallengePTO caps the probe timeout of challenges. Only answers lower an estimate, and a
+	// peer that has left gives none: its successor must not wait for whatever it was last.
+	maxChallengePTO = 1e9
 	// duplicateNs is how long status reports a second process after its last answer.
 	duplicateNs = 60e9
 )
@@ -168,7 +171,9 @@ func (t *Transport) handleResponse(p, owner *peer) bool {
 }
 
 // holdTime is how long a peer keeps an address that does not answer.
-func (t *Transport) holdTime(p *peer) paxos.Time { return max(t.leaderTimeout, 3*p.PTO) }
+func (t *Transport) holdTime(p *peer) paxos.Time { return max(t.leaderTimeout, 3*p.challengePTO()) }
+
+func (p *peer) challengePTO() paxos.Time { return min(p.PTO, maxChallengePTO) }
 
 // hasLeft reports whether nobody answers at a peer's address.
 func (t *Transport) hasLeft(p *peer) bool {
@@ -184,7 +189,7 @@ func (p *peer) hasDuplicate(now paxos.Time) bool {
 // challenge sends challenges to the candidate, the peer's current address, and owner if any.
 func (t *Transport) challenge(p, owner *peer) {
 	c, l := &p.candidate, p.builder.lane
-	c.due = t.now + max(t.holdTime(p)/(minUnanswered+1), p.PTO)
+	c.due = t.now + max(t.holdTime(p)/(minUnanswered+1), p.challengePTO())
 	if p.hasDuplicate(t.now) {
 		c.due = t.now + t.holdTime(p)
 	}

@@ -270,3 +270,46 @@ func TestOlderIncarnationIsToldOfTheLater(t *testing.T) {
 		}
 	})
 }
+
+// awaitSuccessor starts the client again at another address, and returns how long it is locked out.
+func (w *internet) awaitSuccessor(h [5]*host) paxos.Time {
+	began := w.now
+	w.awaitContact(h[1], h[2], h[3], w.start(4, 14))
+	return w.now - began
+}
+
+// The replicas are suspended for ten seconds, and the client ends meanwhile.
+func TestRoamingAfterAStall(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkUDP4)
+	h := w.startAll()
+	w.awaitContact(h[1:]...)
+	for _, replica := range h[1:4] {
+		replica.Send(0, &paxos.Message{Kind: paxos.KindHeartbeat, To: 4})
+	}
+	w.run(1)
+	for range 20 { // the client acknowledges, and its frames wait
+		w.now += 1e6
+		w.cycle(h[4])
+	}
+	w.now += 10e9
+	w.run(1)
+	w.stop(h[4])
+	w.run(1)
+	if took := w.awaitSuccessor(h); took > 500e6 {
+		t.Errorf("the next client has waited for %d ms", took/1e6)
+	}
+}
+
+func TestRoamingOutlastsAnyEstimate(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkUDP4)
+	h := w.startAll()
+	w.awaitContact(h[1:]...)
+	w.stop(h[4])
+	w.run(10)
+	for _, replica := range h[1:4] {
+		replica.routes[4].link.PTO = 60e9
+	}
+	if took := w.awaitSuccessor(h); took < 3e9 || took > 5e9 {
+		t.Errorf("the next client has waited for %d ms, want 3 to 5 s", took/1e6)
+	}
+}
