@@ -352,6 +352,10 @@ func (l *Learner) Readable() uint64 {
 	return l.reads.Served()
 }
 
+// ReadAnswered returns the highest request of Read that a quorum has answered. Its read index may
+// not be delivered yet.
+func (l *Learner) ReadAnswered() uint64 { return l.reads.Answered() }
+
 // SendHash tells another learner what this one has delivered, and whether it knows of a fork.
 func (l *Learner) SendHash(to NodeID, out *Outbox) { l.history.Send(l.window.Next(), to, out) }
 

@@ -49,6 +49,12 @@ func (c *Client) Submit(s int, value []byte) bool {
 // Open returns how many values of session s are unanswered.
 func (c *Client) Open(s int) int { return c.sessions[s].unanswered }
 
+// Waits reports whether backpressure holds a value of session s back. Later values wait behind it.
+func (c *Client) Waits(s int, sequence uint64) bool {
+	p := c.sessions[s].at(sequence)
+	return p.sequence == sequence && p.waits
+}
+
 // at returns the entry of a sequence in the ring.
 func (e *session) at(sequence uint64) *pendingValue { return &e.ring[e.slotOf(sequence)] }
 

@@ -27,7 +27,8 @@ func newFeed(t *testing.T) *feed {
 	var err error
 	f.c, err = client.New(client.Config{Node: 1, Proposers: []paxos.NodeID{1},
 		Learners: []paxos.NodeID{1, 2}, MTU: 1472, Retry: 16e6, Lease: 800e6, Seed: 7, Sessions: 1,
-		Outstanding: outstanding, MaxValue: 100, Reopen: true, Done: f.q.Done}, f.now)
+		Outstanding: outstanding, MaxValue: 60_000, ClusterMax: 60_000, Reopen: true,
+		Done: f.q.Done}, f.now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,5 +200,33 @@ func TestClientReturnsToOwnLearner(t *testing.T) {
 	f.deliver(id, 2)
 	if f.step(); f.c.Learner() != 1 {
 		t.Error("it stays with the other learner")
+	}
+}
+
+// While the client's window is full, a command waits behind one part of a large command, not all.
+func TestCommandPassesParts(t *testing.T) {
+	f := newFeed(t)
+	id := f.open(1)
+	var kinds []byte
+	f.q.onSend = func(_ client.SessionID, _ uint64, value []byte) { kinds = append(kinds, value[0]) }
+	const parts, partBytes = 60, 50_000
+	s := submission{queue: f.q, command: make([]byte, parts*partBytes), partBytes: partBytes}
+	s.next()
+	f.step()
+	f.q.add(newRequest(kindCommand, nil))
+	f.step()
+	command := uint64(len(kinds))
+	if command > parts/2 || kinds[command-1] != kindCommand || f.c.Waits(0, command-2) {
+		t.Fatalf("the client has got values of the kinds %v", kinds)
+	}
+	for sequence := range uint64(parts + 1) {
+		r := f.deliver(id, sequence+1)
+		if sequence+1 != command {
+			if r != s.waiting[0] {
+				t.Fatalf("value %d is not the next part", sequence+1)
+			}
+			s.answered(nil)
+		}
+		f.step(reply(id, sequence+1, 1, paxos.StatusDelivered))
 	}
 }

@@ -20,6 +20,8 @@ type reads struct {
 	quorum      atomic.Int64 // of the learner's membership
 	measureAt   paxos.Time   // when to read those again
 
+	advance advance
+
 	verified verify.Machine // nil: the state machine has no digest
 	callee   *callee        // nil: the replica has no key
 	behind   bool           // the learner needs a snapshot
@@ -45,6 +47,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		members := l.Members()
 		w.quorum.Store(int64(paxos.Quorum(members.Size())))
 	}
+	w.advance.note(l, w.queue.returned)
 	w.behind = l.Behind()
 	if l.Ended() && !w.ended {
 		w.ended = true

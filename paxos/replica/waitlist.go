@@ -55,6 +55,14 @@ func (w *waitlist) prepend(r *request) {
 	}
 }
 
+// prependAll puts the collected requests of another list first.
+func (w *waitlist) prependAll(other *waitlist) {
+	if other.first != nil {
+		w.prepend(other.last)
+		w.first = other.first
+	}
+}
+
 // drop removes the first request.
 func (w *waitlist) drop() {
 	r := w.first

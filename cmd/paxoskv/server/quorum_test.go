@@ -3,46 +3,74 @@ package server
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 // A probe gives up after probeTimeout, not counting the time in which it could not be answered.
+// Progress starts that time again.
 func TestProbe(t *testing.T) {
-	const never, long = time.Hour, 5 * time.Second
-	timeout := func() time.Duration { return probeTimeout }
+	const never, long, minute = time.Hour, 5 * time.Second, time.Minute
 	for name, c := range map[string]struct {
-		busy, stall time.Duration // of the store, and of the process, from the start on
-		answer      time.Duration
-		want        error
-		took        time.Duration
+		// From the start on, the store is busy, the process stalls, the replica advances, and
+		// clients get answers for so long.
+		busy, stall, advances, serves time.Duration
+
+		answer time.Duration // of the first read
+		later  bool          // other reads are answered at once
+		lost   bool
+		took   time.Duration
 	}{
-		"answered":                 {0, 0, time.Millisecond, nil, time.Millisecond},
-		"no quorum":                {0, 0, never, context.Canceled, probeTimeout},
-		"behind a long request":    {long, 0, long + time.Second, nil, long + time.Second},
-		"after a stall":            {0, long, long + time.Second, nil, long + time.Second},
-		"no quorum behind it":      {long, 0, never, context.Canceled, long + probeTimeout},
-		"a store that never rests": {never, 0, never, context.Canceled, 40 * time.Second},
+		"answered":                 {answer: time.Millisecond, took: time.Millisecond},
+		"no quorum":                {answer: never, lost: true, took: probeTimeout},
+		"behind a long request":    {busy: long, answer: long + time.Second, took: long + time.Second},
+		"after a stall":            {stall: long, answer: long + time.Second, took: long + time.Second},
+		"no quorum behind it":      {busy: long, answer: never, lost: true, took: long + probeTimeout},
+		"a store that never rests": {busy: never, answer: never, lost: true, took: 40 * time.Second},
+		"a hung store, a live log": {busy: never, advances: never, answer: never, lost: true,
+			took: 40 * time.Second},
+		"a busy store that serves": {busy: never, serves: never, answer: minute, took: minute},
+		"behind a slow link":       {advances: never, answer: minute, took: minute},
+		"cut off while advancing": {advances: long, answer: never, lost: true,
+			took: long + probeTimeout},
+		"cut off while serving": {serves: long, answer: never, lost: true,
+			took: long + probeTimeout},
+		"a later read is answered": {advances: never, answer: never, later: true, took: peekTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := probe(t.Context(), timeout, func(ctx context.Context) error {
-				select {
-				case <-time.After(c.answer):
-				case <-ctx.Done():
-				}
-				return ctx.Err()
-			}, func() bool {
-				time.Sleep(c.stall - time.Since(began))
-				busy := time.Since(began) < c.busy
-				if busy {
-					time.Sleep(peekTimeout) // as peek does
-				}
-				return !busy
-			})
-			if took := time.Since(began); err != c.want || took != c.took {
-				t.Errorf("%s: %v after %v, want %v after %v", name, err, took, c.want, c.took)
+			var reads atomic.Int64
+			p := prober{
+				timeout: func() time.Duration { return probeTimeout },
+				read: func(ctx context.Context) error {
+					if reads.Add(1) > 1 && c.later {
+						return nil
+					}
+					select {
+					case <-time.After(c.answer):
+					case <-ctx.Done():
+					}
+					return ctx.Err()
+				},
+				idle: func() bool {
+					time.Sleep(c.stall - time.Since(began))
+					busy := time.Since(began) < c.busy
+					if busy {
+						time.Sleep(peekTimeout) // as peek does
+					}
+					return !busy
+				},
+				answered: func() uint64 { return uint64(min(time.Since(began), c.serves)) },
+				progress: func() uint64 { // each step takes a new read
+					asked := time.Duration(reads.Load()) * peekTimeout
+					return uint64(min(time.Since(began), c.advances, asked))
+				},
+			}
+			err := p.probe(t.Context())
+			if took := time.Since(began); (err != nil) != c.lost || took != c.took {
+				t.Errorf("%s: %v after %v, want an end after %v", name, err, took, c.took)
 			}
 		})
 	}

@@ -39,6 +39,8 @@ type Index struct {
 	pending [maxPending]result // not yet reached, in ascending order
 	n       int
 	served  uint64 // reads of requests up to this one may run
+
+	answered uint64 // the latest request that has a read index
 }
 
 // result is the read index of a request that a quorum has answered.
@@ -77,6 +79,9 @@ func (r *Index) Served() uint64 {
 	}
 	return r.served
 }
+
+// Answered returns the highest request that a quorum has answered.
+func (r *Index) Answered() uint64 { return r.answered }
 
 // begin sends a new request on behalf of all waiting reads.
 func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
@@ -141,7 +146,7 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 		r.begin(now, out)
 	case r.hasQuorum() && !r.awaitsVoters(now):
 		r.note(result{r.request, r.high})
-		r.asking, r.due = false, wire.Never
+		r.asking, r.due, r.answered = false, wire.Never, r.request
 		if r.wanted {
 			r.begin(now, out)
 		}
