@@ -208,7 +208,7 @@ func TestCommandPassesParts(t *testing.T) {
 	f := newFeed(t)
 	id := f.open(1)
 	var kinds []byte
-	f.q.onSend = func(_ client.SessionID, _ uint64, value []byte) { kinds = append(kinds, value[0]) }
+	f.q.onSend = func(_ client.SessionID, _ uint64, v []byte) { kinds = append(kinds, v[0]) }
 	const parts, partBytes = 60, 50_000
 	s := submission{queue: f.q, command: make([]byte, parts*partBytes), partBytes: partBytes}
 	s.next()

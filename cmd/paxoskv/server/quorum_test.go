@@ -13,31 +13,32 @@ import (
 // Progress starts that time again.
 func TestProbe(t *testing.T) {
 	const never, long, minute = time.Hour, 5 * time.Second, time.Minute
+	const later, told, bound = long + time.Second, long + probeTimeout, 40 * time.Second
 	for name, c := range map[string]struct {
 		// From the start on, the store is busy, the process stalls, the replica advances, and
 		// clients get answers for so long.
 		busy, stall, advances, serves time.Duration
 
 		answer time.Duration // of the first read
-		later  bool          // other reads are answered at once
+		others bool          // other reads are answered at once
 		lost   bool
 		took   time.Duration
 	}{
-		"answered":                 {answer: time.Millisecond, took: time.Millisecond},
-		"no quorum":                {answer: never, lost: true, took: probeTimeout},
-		"behind a long request":    {busy: long, answer: long + time.Second, took: long + time.Second},
-		"after a stall":            {stall: long, answer: long + time.Second, took: long + time.Second},
-		"no quorum behind it":      {busy: long, answer: never, lost: true, took: long + probeTimeout},
-		"a store that never rests": {busy: never, answer: never, lost: true, took: 40 * time.Second},
-		"a hung store, a live log": {busy: never, advances: never, answer: never, lost: true,
-			took: 40 * time.Second},
-		"a busy store that serves": {busy: never, serves: never, answer: minute, took: minute},
-		"behind a slow link":       {advances: never, answer: minute, took: minute},
-		"cut off while advancing": {advances: long, answer: never, lost: true,
-			took: long + probeTimeout},
-		"cut off while serving": {serves: long, answer: never, lost: true,
-			took: long + probeTimeout},
-		"a later read is answered": {advances: never, answer: never, later: true, took: peekTimeout},
+		"answered":  {answer: time.Millisecond, took: time.Millisecond},
+		"no quorum": {answer: never, lost: true, took: probeTimeout},
+
+		"behind a long request": {busy: long, answer: later, took: later},
+		"after a stall":         {stall: long, answer: later, took: later},
+		"no quorum behind it":   {busy: long, answer: never, lost: true, took: told},
+		"hung store":            {busy: never, answer: never, lost: true, took: bound},
+		"hung store, live log": {busy: never, advances: never, answer: never, lost: true,
+			took: bound},
+		"busy store that serves": {busy: never, serves: never, answer: minute, took: minute},
+
+		"behind a slow link":     {advances: never, answer: minute, took: minute},
+		"advances, then cut off": {advances: long, answer: never, lost: true, took: told},
+		"serves, then cut off":   {serves: long, answer: never, lost: true, took: told},
+		"another passes":         {advances: never, answer: never, others: true, took: peekTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -45,7 +46,7 @@ func TestProbe(t *testing.T) {
 			p := prober{
 				timeout: func() time.Duration { return probeTimeout },
 				read: func(ctx context.Context) error {
-					if reads.Add(1) > 1 && c.later {
+					if reads.Add(1) > 1 && c.others {
 						return nil
 					}
 					select {

@@ -31,7 +31,7 @@ func TestStallFilter(t *testing.T) {
 		"a queue":          {1, []sample{{250, 250, true}}},
 		"a far path":       {300, []sample{{1200, 1200, true}, {2500, 1300, false}}},
 		"no estimate":      {0, []sample{{1000, 1000, true}, {9000, 8000, false}}},
-		"one stall":        {1, []sample{{9000, 9000, false}, {9000, 8000, false}, {9001, 500, false}}},
+		"one stall":        {1, []sample{{900, 900, false}, {900, 800, false}, {901, 500, false}}},
 		"a later stall":    {1, []sample{{900, 900, false}, {901, 1, true}, {2000, 900, false}}},
 		"a slower path":    {1, []sample{{300, 300, false}, {400, 300, false}, {600, 300, true}}},
 		"a stall after it": {1, []sample{{300, 300, false}, {600, 300, true}, {9600, 9000, false}}},
