@@ -103,6 +103,7 @@ func (e *episodes) failDisks() {
 		diskError{verbs: readingOps | changingOps, err: errIO},
 		diskError{verbs: readingOps, err: errIO}, diskError{verbs: opRead, err: errIO},
 		diskError{verbs: opRead, err: errIO, ending: checkpointEnding},
+		diskError{verbs: opRead, err: errBlocks, ending: ".end"},
 		diskError{verbs: opLoad, err: errBlocks})
 	restarts := failing.verbs&changingOps == 0 || e.percent(30)
 	for _, m := range e.some() {
