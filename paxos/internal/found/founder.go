@@ -263,7 +263,20 @@ func (f *Founder) adopt() bool {
 
 // hesitates reports whether the node may belong to another cluster than the one that answers (F5).
 func (f *Founder) hesitates(a *Status) bool {
-	return f.isDoubtful(a) && (f.Listens || f.contestant(a) != nil)
+	return f.isForeign(a) || f.isDoubtful(a) && (f.Listens || f.contestant(a) != nil)
+}
+
+// isForeign reports whether the list was written for another cluster than the one that answers. It
+// names other nodes, but none of that cluster. A list of that cluster, however old, would name a
+// founder that has never moved.
+func (f *Founder) isForeign(a *Status) bool {
+	anyOther := func(is func(address string) bool, among []Server) bool {
+		return slices.ContainsFunc(among,
+			func(n Server) bool { return n.Address != f.Address && is(n.Address) })
+	}
+	isKnown := func(address string) bool { return a.At(address).ID != 0 }
+	return f.Address != "" && len(f.List.Servers) > 1 && anyOther(a.isHome, a.Servers) &&
+		!anyOther(isKnown, f.List.Servers)
 }
 
 // isDoubtful reports whether an answer may be from a neighbour that has taken over a listed
@@ -279,7 +292,8 @@ func (f *Founder) isDoubtful(a *Status) bool {
 // or nil. That cluster has this node's address, and a has not, or seems to be recovered from it.
 func (f *Founder) contestant(a *Status) *Status {
 	for _, b := range f.answers {
-		if b == nil || b.Cluster == a.Cluster || b.Leadership == Claimed || !b.claims(f.Address) {
+		if b == nil || b.Cluster == a.Cluster || b.Leadership == Claimed || !b.claims(f.Address) ||
+			f.isForeign(b) {
 			continue
 		}
 		// A forgotten former member of a cluster that is over does not count.
@@ -408,6 +422,12 @@ func (f *Founder) Waits() string {
 			f.status.Cluster)
 	case f.claimed() && f.status.Phase < Pinned:
 		a := f.answers[len(f.answers)-1]
+		if f.isForeign(a) {
+			return fmt.Sprintf("waiting for the listed nodes: start them. Node %d (%s) of cluster "+
+				"0x%016x has this address among its members, but the list names no other node of "+
+				"that cluster. To join it all the same, list one", a.ID, a.Node(a.ID).Address,
+				a.Cluster)
+		}
 		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, which has no leader: node %d (%s) "+
 			"has this node as a member. Start the other members. %s. Only if that cluster is over "+
 			"for good, stop its nodes and restart this one", a.Cluster, a.ID, a.Node(a.ID).Address,

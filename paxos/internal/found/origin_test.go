@@ -198,6 +198,25 @@ func TestEmptyNodeKnowsItsCluster(t *testing.T) {
 	}
 }
 
+// F5: an empty machine at the former address of a neighbour's member waits for its own cluster.
+func TestEmptyNodeJoinsNoForeignCluster(t *testing.T) {
+	neighbour := foundedAt(t, 5, "x", "y", "c").at(1, Led)
+	own := foundedAt(t, 10, "a", "b", "z").moved(3, "c").at(1, Led)
+	f := listening(t, "c", "a", "b", "c")
+	f.Take(Unlisted, f.Nonce(), neighbour)
+	f.Listen(false)
+	want(t, f, Listed, "the list names no other node of that cluster")
+	if f.Take(0, f.Nonce(), own); f.Status().Cluster != own.Cluster {
+		t.Errorf("it runs %+v", f.Status())
+	}
+	// A list may be stale in every other address, if the cluster has no founder at its first one.
+	f = listening(t, "c", "a", "b", "c")
+	f.Take(Unlisted, f.Nonce(), neighbour.moved(1, "v").moved(2, "w").movedTo("v"))
+	if f.Listen(false); f.Status().Cluster != neighbour.Cluster {
+		t.Errorf("with a stale list: %s", f.Waits())
+	}
+}
+
 // N4: only a cluster that was recovered separately closes the fence, and only from its own place.
 func TestOnlyASiblingIsARival(t *testing.T) {
 	old := foundedAt(t, 10, "a", "b", "c")
