@@ -163,7 +163,7 @@ func (s *Status) headline() string {
 	case h.Leader == 0:
 		return "nobody leads, and clients get no answer"
 	}
-	return "no replica applies commands, and clients get no answer"
+	return fmt.Sprintf("node %d leads, but clients get no answer here", h.Leader)
 }
 
 // isExcluded reports whether the node that answers is no member, and so hears none.

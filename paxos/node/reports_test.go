@@ -179,7 +179,14 @@ func TestCutOffFromTheLeader(t *testing.T) {
 	}
 	o.run(4000)
 	o.expect("degraded, 0 may fail: ok, ok, down", o.leader)
-	o.expect("degraded, 0 may fail: ok, ok, cut off", o.first, o.second)
+	o.expect("degraded, 0 may fail: ok, ok, cut off", o.first)
+	o.expect("down, 0 may fail: ok, ok, cut off", o.second) // its own clients get no answer
+	o.filter = func(from, to *roamingHost, _ []byte) bool { return from == o.first || to == o.first }
+	o.run(4000)
+	if text := o.printed(o.second); !strings.HasPrefix(text, "down: ") ||
+		strings.Contains(text, "members replace") {
+		t.Errorf("without the leader's frames it says:\n%s", text)
+	}
 }
 
 // The leader must not be restarted while its followers cannot hear each other.
@@ -267,6 +274,10 @@ func TestWaitForADoubtIsAnOutage(t *testing.T) {
 		}
 	}
 	o.expectTold("peer-lost quorum-lost", a, b)
+	if causes := o.status(b).Health.Causes; len(causes) != 1 ||
+		!strings.Contains(causes[0], "A doubtful last write") {
+		t.Errorf("the advice is %q", causes)
+	}
 }
 
 // An earlier release sends no reports, so it may be anything but down.

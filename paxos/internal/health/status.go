@@ -46,7 +46,7 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	h.Verdict, h.MayFail = control.Well, v.mayFail()
 	excluded := v.where(func(m *member, s State) bool { return s == Excluded && m.Local }) != 0
 	switch {
-	case v.leader == 0 || excluded || v.isBlocked() ||
+	case v.leader == 0 || excluded || v.isBlocked() || v.missesLeader() ||
 		v.where(func(m *member, s State) bool { return m.Learner && s.delivers() }) == 0:
 		h.Verdict, h.MayFail = control.Down, 0
 	case faulty != 0:
@@ -80,6 +80,14 @@ func (t *Table) leader() (leader wire.NodeID) {
 // isBlocked reports whether the leader says that it gets no value chosen.
 func (v *view) isBlocked() bool {
 	return v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Blocked
+}
+
+// missesLeader reports whether a local learner and the leader do not both hear each other. Its
+// clients then get no answer, although those of other members may.
+func (v *view) missesLeader() bool {
+	local := v.where(func(m *member, _ State) bool { return m.Local && m.Learner })
+	return v.leader != 0 && local != 0 && (!v.Hears().Has(v.leader) ||
+		v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Hears&local == 0)
 }
 
 // state returns the state of a member. It is cut off unless all deciders that are in order hear it:
@@ -162,11 +170,33 @@ func (v *view) role(id wire.NodeID) string {
 	return "proposer"
 }
 
-// causes has a sentence for each state of the faulty members.
+// outage returns the cause of an outage that no single member's state explains, or "". final says
+// that the advice for the members' states would mislead.
+func (v *view) outage() (text string, final bool) {
+	doubtful := v.where(func(_ *member, s State) bool { return s == Doubtful })
+	switch {
+	case v.missesLeader():
+		return fmt.Sprintf("node %d leads, but it and this node do not both hear each other: "+
+			"send clients to another member, and check the network between the two", v.leader), true
+	case v.isBlocked():
+		return fmt.Sprintf("node %d leads, but has got no value chosen for seconds: %s", v.leader,
+			askThere), false
+	case v.quorum && v.leader == 0 && doubtful != 0 && v.working(v.voters) != v.voters:
+		return fmt.Sprintf("a quorum runs, but waits for one more voter, since the last write of "+
+			"node %d is torn: start a missing voter with its disk. If those disks are lost for "+
+			`good, see "A doubtful last write" in the runbook`, doubtful.Least()), true
+	}
+	return "", false
+}
+
+// causes has a sentence for an outage, and for each state of the faulty members.
 func (v *view) causes(faulty wire.NodeSet) (list []string) {
-	if v.isBlocked() {
-		list = append(list, fmt.Sprintf("node %d leads, but has got no value chosen for seconds: %s",
-			v.leader, askThere))
+	outage, final := v.outage()
+	if outage != "" {
+		list = append(list, outage)
+	}
+	if final {
+		return list
 	}
 	for state, text := range slices.Backward(texts[:]) {
 		ids := faulty & v.where(func(m *member, s State) bool {
