@@ -21,7 +21,7 @@ type logDisk struct {
 	path string // of a segment, without its number
 }
 
-// logWriter writes a log in virtual time. Writes that overlap may end in any order.
+// logWriter writes a log in virtual time.
 type logWriter struct {
 	log    *wal.Log
 	store  wal.Store

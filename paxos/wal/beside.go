@@ -8,7 +8,7 @@ import (
 )
 
 // This file creates and discards the segments of a log on a disk. A Writer does that on another
-// goroutine, for one segment at a time, while its workers go on with group commits.
+// goroutine, for one segment at a time, while it goes on with group commits.
 
 const (
 	// fillStep is how many zeros are written at once. A vote may queue behind them in the device,
@@ -44,7 +44,7 @@ func (w *Writer) runBeside(op Op) {
 		err = w.create(op)
 	}
 	w.inTurn(func() { w.log.Finish(op, dataplane.Now(), err) })
-	w.rouseAll()
+	w.rouse()
 	w.wake()
 }
 
@@ -72,7 +72,7 @@ func (w *Writer) create(op Op) error {
 			}
 		})
 		if first {
-			w.rouseAll() // see awaitsSpace
+			w.rouse() // see awaitsSpace
 		}
 		if fills && step == fillStep {
 			time.Sleep(time.Duration(min(fillPauses*(now-began), maxFillPauseNs)))
@@ -91,7 +91,7 @@ func (l *Log) noteStep(now int64) {
 	l.filled += fillStep
 }
 
-// inTurn calls f as a worker calls the log.
+// inTurn calls f as the writer calls the log.
 func (w *Writer) inTurn(f func()) {
 	w.alone.RLock()
 	defer w.alone.RUnlock()

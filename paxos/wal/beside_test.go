@@ -149,7 +149,7 @@ func TestVotesAwaitTheSpaceOfASegment(t *testing.T) {
 	x.voteUntil(x.starved)
 	writes := false
 	x.await("end of the write", func() bool {
-		if x.running.Load() > 0 {
+		if x.running.Load() {
 			return false
 		}
 		x.vote()
@@ -181,7 +181,7 @@ func TestStopAwaitsASegment(t *testing.T) {
 // The files of an ended log must not be removed while a segment is being created.
 func TestEndAwaitsASegment(t *testing.T) {
 	x := newGatedLog(t)
-	x.await("idle writer", func() bool { return !x.unclosed && x.running.Load() == 0 })
+	x.await("idle writer", func() bool { return !x.unclosed && !x.running.Load() })
 	if x.End() {
 		t.Error("the log has ended during a step")
 	}

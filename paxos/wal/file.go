@@ -27,8 +27,9 @@ type Files struct {
 	mu        sync.Mutex       // guards open: other goroutines than the writer read segments
 	open      map[int]*os.File // segments
 
-	writing sync.Mutex  // held by the write that uses the file in open
-	spare   []spareFile // for writes beside that one; guarded by mu
+	// Linux reports a failed writeback only once for each descriptor. So of two writes at once, the
+	// one that failed could report success.
+	writing sync.Mutex
 
 	filling, filled int // the segment that is being created, or 0, and how many zeros it has
 	zeros           []byte
@@ -38,10 +39,6 @@ type Files struct {
 	naming sync.Mutex // held while a segment's name or size may not be that of its open file
 	end    *os.File   // the end record, once it was read or written
 }
-
-// spareFile is a second descriptor of a segment. Linux reports a failed writeback only once for
-// each descriptor, so of two writes that share one, the one that failed could report success.
-type spareFile struct{ of, file *os.File }
 
 // OpenDir opens the segments that are there, which may be none. No other process may use them.
 func OpenDir(dir, base string, segmentBytes int) (*Files, error) {
@@ -90,12 +87,9 @@ func (f *Files) Close() error {
 	for _, file := range f.open {
 		err = errors.Join(err, file.Close())
 	}
-	for _, s := range f.spare {
-		err = errors.Join(err, s.file.Close())
-	}
 	_ = f.end.Close() // it may be nil, and its writes were synced
 	clear(f.open)
-	f.spare, f.end = nil, nil
+	f.end = nil
 	f.abandon()
 	return err
 }
@@ -281,45 +275,12 @@ func (f *Files) fill(segment, zeros int) (whole bool, err error) {
 
 // Write implements Store. It is safe for concurrent use.
 func (f *Files) Write(segment int, offset int64, b []byte) error {
-	file := f.file(segment)
-	if f.writing.TryLock() {
-		defer f.writing.Unlock()
-	} else if s, err := f.takeSpare(file); err == nil {
-		defer f.putSpare(s)
-		file = s.file
-	} else {
-		f.writing.Lock()
-		defer f.writing.Unlock()
-	}
-	if _, err := (direct{file}).WriteAt(b, offset); err != nil {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if _, err := (direct{f.file(segment)}).WriteAt(b, offset); err != nil {
 		return fault("write", f.Path(segment), err)
 	}
 	return nil
-}
-
-// takeSpare returns another descriptor of an open segment, whatever has its name by now.
-func (f *Files) takeSpare(of *os.File) (s spareFile, err error) {
-	f.mu.Lock()
-	if last := len(f.spare) - 1; last >= 0 {
-		s, f.spare = f.spare[last], f.spare[:last]
-	}
-	f.mu.Unlock()
-	if s.file != nil && s.of == of {
-		return s, nil
-	}
-	_ = s.file.Close() // nil, or of another segment
-	flags, err := unix.FcntlInt(of.Fd(), unix.F_GETFL, 0)
-	if err != nil {
-		return s, err
-	}
-	file, err := os.OpenFile("/proc/self/fd/"+strconv.Itoa(int(of.Fd())), flags&^unix.O_NOFOLLOW, 0)
-	return spareFile{of, file}, err
-}
-
-func (f *Files) putSpare(s spareFile) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.spare = append(f.spare, s)
 }
 
 // Sync implements Store. It makes names durable too.

@@ -25,8 +25,7 @@ type Config struct {
 	// is larger. It is for a log that nobody waits for.
 	PauseNs int64
 
-	// Writes is how many group commits of a Shared log may be under way at once, 4 at most; 0 means
-	// 1. Above 1, Store.Write must be safe for concurrent use.
+	// Writes has no effect: a log writes one group commit at a time. It may be 0 to MaxWrites.
 	Writes int
 
 	// Reserve returns how many bytes of the disk a new segment must leave free, given the bytes of
@@ -35,6 +34,10 @@ type Config struct {
 
 	Buffers pool.Memory // for the records that wait; nil: the heap
 }
+
+// MaxWrites is how many group commits the writer of release 0.5.0 had under way at most. A recovery
+// may find so many of them torn.
+const MaxWrites = 4
 
 func (c *Config) check() error {
 	switch {
@@ -111,17 +114,15 @@ type Log struct {
 	total    atomic.Int64  // bytes of all group commits of this run
 	shared   atomic.Bool   // a group of version 2 is on disk
 	refuses  atomic.Bool   // the disk is full or has failed
-	running  atomic.Int32  // operations under way; changes under the lock
-	overlaps atomic.Bool   // see diskTimes
+	running  atomic.Bool   // an operation is under way; changes under the lock
 
 	// When the present step of an operation beside the group commits began; 0: there is none. It
-	// changes under the lock, and running does not count that operation.
+	// changes under the lock, and that operation does not set running.
 	busySince atomic.Int64
 
 	next     header // of the next group commit; at and previous are its place and the one before
 	op       Op     // the last that Next returned
-	flight   flight
-	disk     diskTimes
+	write    write
 	end      endState
 	shadow   bool   // the next group must be empty: see Recovery.Log
 	unclosed bool   // the last group has records, and no later group proves it durable
@@ -135,7 +136,7 @@ type Log struct {
 	mu sync.Mutex // guards what follows; the writer reads the segments without it
 	segments
 	stats Stats
-	since int64 // when the oldest operation under way began; 0: none is
+	since int64 // when the operation under way began; 0: none is
 	times *hdrhistogram.Histogram
 }
 
@@ -240,7 +241,7 @@ func (l *Log) End() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ended.Store(true)
-	return l.running.Load() == 0 && !l.isBusy()
+	return !l.running.Load() && !l.isBusy()
 }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
@@ -291,7 +292,6 @@ type Op struct {
 	segment uint32
 	offset  int64
 	data    []byte // write a group commit
-	slot    int    // of that group in the flight
 	discard bool   // discard the segment
 	end     []byte // write the end record
 	beside  bool   // group commits go on meanwhile: see Writer.runBeside

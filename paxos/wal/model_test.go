@@ -40,8 +40,6 @@ type model struct {
 	told    paxos.Instance   // the low watermark that the log was told last
 	stalls  bool             // the writer does, while the acceptor goes on
 
-	ops []Op // under way
-
 	learner *learnerModel // shares the log; may be nil
 
 	recoveries, torn, cut, rewrites int // how often it happened
@@ -243,29 +241,36 @@ func (m *model) next() (Op, bool) {
 			}
 		}
 	}
-	m.log.overlaps.Store(m.cfg.Writes > 1 && m.log.Shared()) // whatever the disk's times are
 	return m.log.Next(m.now)
 }
 
-// write lets the writer start its next operation, if there is one, and end any that is under way.
+// write lets the writer do its next operation, and reports whether there was one.
 func (m *model) write() bool {
 	m.now += int64(m.random.IntN(3e6))
-	if op, ok := m.next(); ok {
-		m.ops = append(m.ops, op)
-		if m.cfg.Writes > 1 && m.random.IntN(3) > 0 {
-			return true
-		}
-	}
-	if len(m.ops) == 0 {
+	op, ok := m.next()
+	if !ok {
 		return false
 	}
-	k := m.random.IntN(len(m.ops))
-	op := m.ops[k]
-	m.ops = slices.Delete(m.ops, k, k+1)
 	err := op.Do(m.disk)
 	m.now += int64(m.random.IntN(1e6))
 	m.log.Finish(op, m.now, err)
 	return true
+}
+
+// lastOps returns the operations that a crash interrupts. Sometimes they overlap: see Log.overlap.
+func (m *model) lastOps() []Op {
+	op, ok := m.next()
+	if !ok {
+		return nil
+	}
+	ops, flight := []Op{op}, []write{m.log.write}
+	for ok = op.data != nil && m.log.againAt == 0 && m.random.IntN(4) > 0; ok; {
+		m.step()
+		if flight, ok = m.log.overlap(flight); ok {
+			ops = append(ops, m.log.op)
+		}
+	}
+	return ops
 }
 
 // crash ends the acceptor, perhaps during operations of the writer, and starts it again.
@@ -273,17 +278,13 @@ func (m *model) crash() {
 	for range m.random.IntN(8) {
 		m.step()
 	}
-	if op, ok := m.next(); ok {
-		m.ops = append(m.ops, op)
-	}
-	for _, op := range m.ops {
+	for _, op := range m.lastOps() {
 		if m.random.IntN(4) > 1 {
 			m.disk.crash(&op, m.random)
 		} else {
 			_ = op.Do(m.disk) // but nobody is told
 		}
 	}
-	m.ops = nil
 	r, err := Recover(m.disk, m.cfg)
 	if err != nil {
 		m.t.Fatal(err)
@@ -371,8 +372,6 @@ func TestCrashes(t *testing.T) {
 		m := newModel(t, seed)
 		m.stalls, m.disk.copies = true, seed%2 == 0
 		if seed%4 > 0 {
-			m.cfg.Writes = MaxWrites
-			m.log.cfg = m.cfg
 			m.learner = &learnerModel{m: m, chosen: map[paxos.Instance][]byte{}}
 		}
 		for range 40 {

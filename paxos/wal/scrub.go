@@ -172,7 +172,7 @@ func (r *renewal) do(s Store, op Op) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.running.Add(-1)
+	r.running.Store(false)
 	return err
 }
 

@@ -359,55 +359,6 @@ func TestFreeSegmentsServePeers(t *testing.T) {
 	}
 }
 
-// inFlight writes votes without waiting for the disk between them, and reports the end of none.
-func (x *shared) inFlight(instances ...paxos.Instance) (ops []Op) {
-	x.cfg.Writes = MaxWrites
-	x.write()
-	for _, i := range instances {
-		x.Append(vote(i, batchOf(i)), 0)
-		x.overlaps.Store(true)
-		x.now += minSpacingNs
-		op, ok := x.Next(x.now)
-		if !ok {
-			x.t.Fatalf("no write for instance %d", i)
-		}
-		x.must(op.Do(x.disk))
-		ops = append(ops, op)
-	}
-	x.must(x.disk.Sync())
-	return ops
-}
-
-// Of several writes in flight any may be torn. The log ends before the first of those, and what
-// was cut never comes back. Once a later header confirms a write, its loss is damage.
-func TestWritesInFlight(t *testing.T) {
-	votes := func(r *Recovery) (list []paxos.Instance) {
-		_ = r.Replay(func(r *paxos.Record) error { list = append(list, r.Instance); return nil })
-		return list
-	}
-	x := newShared(t)
-	x.inFlight(0, 1, 2, 3)
-	clear(x.find(batchOf(1)))
-	r := x.salvage()
-	if r.Lost() != nil || r.Torn() == "" || !slices.Equal(votes(r), []paxos.Instance{0}) {
-		t.Fatalf("votes %v, lost: %v", votes(r), r.Lost())
-	}
-	x.Log = r.Log()
-	x.inFlight(7)
-	if r = x.salvage(); r.Lost() != nil || !slices.Equal(votes(r), []paxos.Instance{0, 7}) {
-		t.Fatalf("votes %v, lost: %v", votes(r), r.Lost())
-	}
-	x.Log = r.Log()
-	for _, op := range x.inFlight(8, 9) {
-		x.Finish(op, x.now, nil)
-	}
-	x.settle()
-	clear(x.find(batchOf(8)))
-	if x.salvage().Lost() == nil {
-		t.Error("a confirmed write is lost in silence")
-	}
-}
-
 // badBlocks is a file of which some bytes cannot be read.
 type badBlocks struct{ from, to int64 }
 

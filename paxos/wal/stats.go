@@ -32,9 +32,7 @@ const (
 // count notes the outcome of an operation. The caller holds the lock.
 func (l *Log) count(op *Op, now int64, err error) {
 	s, took := &l.stats, now-l.since
-	if op.data != nil {
-		took = now - l.flight.writes[op.slot].since
-	} else if op.beside {
+	if op.beside {
 		took = now - l.busySince.Load()
 	}
 	if took > hangNs {

@@ -14,19 +14,27 @@ const (
 	writeAgainNs  = 1e8  // between two tries to write a group commit to a full disk
 )
 
+// write is the last group commit that was composed.
+type write struct {
+	op      Op
+	buf     []byte
+	header  header
+	adds    contents
+	end     uint64 // position behind its records
+	records uint64 // Log.records after it
+	settles bool   // it ends a doubt
+}
+
 // Next returns the writer's next operation, usually a group commit. The writer performs it and then
-// calls Finish. If there is nothing to do, ok is false. With Config.Writes it may return a group
-// commit while others are under way.
+// calls Finish. If there is nothing to do, or an operation is under way, ok is false.
 //
 // Whatever happens, a group with a new low watermark must find a place, because that may free a
 // segment. So while no segment is free, the last block of the current one is kept for a group that
 // frees one.
 func (l *Log) Next(now int64) (op Op, ok bool) {
 	switch {
-	case l.stopped():
+	case l.stopped() || l.running.Load():
 		return Op{}, false
-	case l.running.Load() > 0:
-		return l.overlap(now)
 	case l.againAt != 0 || l.endIsDue():
 		return l.unblock(now)
 	case l.awaitsSpace():
@@ -75,7 +83,7 @@ func (l *Log) unblock(now int64) (op Op, ok bool) {
 	case now < l.blockedUntil():
 		return Op{}, false
 	case l.againAt != 0:
-		l.op = l.flight.first(refused).op
+		l.op = l.write.op
 	default:
 		l.op = l.endOp()
 	}
@@ -84,28 +92,6 @@ func (l *Log) unblock(now int64) (op Op, ok bool) {
 
 // blockedUntil returns when a write that a full disk has refused is tried again, or else 0.
 func (l *Log) blockedUntil() int64 { return max(l.againAt, l.end.retryAt) }
-
-// overlap is Next while an operation is under way.
-func (l *Log) overlap(now int64) (op Op, ok bool) {
-	if now < l.overlapAt() {
-		return Op{}, false
-	}
-	appended, _ := l.load()
-	l.compose(appended)
-	return l.op, l.begin(now)
-}
-
-// overlapAt returns when the pending records may be written beside the operations under way. Only
-// groups of one segment overlap, and not its first: so a recovery cuts none in another segment.
-func (l *Log) overlapAt() int64 {
-	f := &l.flight
-	if !l.overlaps.Load() || f.count == 0 || f.count >= l.cfg.Writes || l.againAt != 0 ||
-		f.at(0).op.offset == 0 || l.needsSegment() && !l.isBusy() || l.awaitsSpace() ||
-		!l.isUrgent() || l.next.bytes()+l.sizeAt(l.taken.Load()) > l.space() {
-		return math.MaxInt64
-	}
-	return f.at(f.count-1).since + l.disk.spacingNs(l.cfg.Writes)
-}
 
 // load copies what the loop has published to the next header. It returns the position behind the
 // last record, and whether the next group commit frees a segment.
@@ -148,13 +134,8 @@ func (l *Log) begin(now int64) bool {
 		l.busySince.Store(now)
 		return true
 	}
-	alone := l.running.Add(1) == 1
-	if alone {
-		l.since = now
-	}
-	if w := &l.flight.writes[l.op.slot]; l.op.data != nil {
-		w.state, w.since, w.alone = underWay, now, alone
-	}
+	l.running.Store(true)
+	l.since = now
 	return true
 }
 
@@ -164,11 +145,8 @@ func (l *Log) leave(op *Op) {
 		l.busySince.Store(0)
 		return
 	}
-	l.running.Add(-1)
+	l.running.Store(false)
 	l.since = 0
-	if w := l.flight.first(underWay); w != nil {
-		l.since = w.since
-	}
 }
 
 // stall lets tests run the loop between two reads of what it has published.
@@ -201,7 +179,7 @@ func (l *Log) Finish(op Op, now int64, err error) {
 	case op.data == nil:
 		l.createAt, l.filled = now+createAgainNs, 0
 	default:
-		l.finishWrite(&l.flight.writes[op.slot], now, err)
+		l.finishWrite(now, err)
 	}
 	if isFull(err) && (op.data != nil || op.end != nil) {
 		l.Shrink()
@@ -215,21 +193,14 @@ func (l *Log) Finish(op Op, now int64, err error) {
 	l.publish()
 }
 
-// finishWrite confirms the group commits that no longer wait for w.
-func (l *Log) finishWrite(w *write, now int64, err error) {
+// finishWrite notes the outcome of a group commit.
+func (l *Log) finishWrite(now int64, err error) {
 	if err != nil {
-		w.state, l.againAt = refused, now+writeAgainNs
+		l.againAt = now + writeAgainNs
 		return
 	}
-	w.state = onDisk
-	l.disk.note(now-w.since, w.alone)
-	for w := l.flight.confirm(); w != nil; w = l.flight.confirm() {
-		l.advance(w)
-	}
-	if l.flight.first(refused) == nil {
-		l.againAt = 0
-	}
-	l.overlaps.Store(l.cfg.Writes > 1 && l.Shared() && l.disk.overlaps())
+	l.advance(&l.write)
+	l.againAt = 0
 	l.closeAt = now + closeAfterNs
 	l.resumes.Store(now + l.pauseNs())
 }
@@ -300,10 +271,8 @@ func (l *Log) publish() {
 func (l *Log) IdleAt() int64 {
 	at := int64(math.MaxInt64)
 	switch {
-	case l.stopped():
+	case l.stopped() || l.running.Load():
 		return at
-	case l.running.Load() > 0:
-		return l.overlapAt()
 	case l.againAt != 0 || l.endIsDue():
 		return l.blockedUntil()
 	case l.pauses():
@@ -326,9 +295,8 @@ func (l *Log) pauses() bool {
 // sizeAt returns the size of the record at a position.
 func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
 
-// compose builds the next group commit from as many pending records as fit, and adds it to the
-// flight. It ends after half of the ring, so that records wait for a second group in the
-// simulator's small logs as in real ones.
+// compose builds the next group commit from as many pending records as fit. It ends after half of
+// the ring, so that records wait for a second group in the simulator's small logs as in real ones.
 func (l *Log) compose(appended uint64) {
 	h, from := &l.next, l.taken.Load()
 	end, maxBytes := from, l.space()-h.bytes()
@@ -336,7 +304,7 @@ func (l *Log) compose(appended uint64) {
 	if h.version == version2 && h.at.block == 0 {
 		appended = from // an older program can read an empty group, and so finds the version
 	}
-	w, slot := l.flight.add()
+	w := &l.write
 	if w.buf == nil {
 		w.buf = alignedBytes(roundUp(headerSize2 + len(l.ring)/2 + paxos.LogSize(l.cfg.Largest)))
 	}
@@ -362,9 +330,9 @@ func (l *Log) compose(appended uint64) {
 	clear(group[h.bytes()+h.length:])
 	w.header, w.end, w.records = *h, end, l.records
 	w.settles = l.settles(end)
-	h.confirmed = l.flight.at(0).header.previousSequence
+	h.confirmed = h.previousSequence
 	h.put(group)
-	w.op = Op{segment: h.at.segment, offset: h.at.offset(), data: group, slot: slot}
+	w.op = Op{segment: h.at.segment, offset: h.at.offset(), data: group}
 	l.op = w.op
 	h.follow(w.adds)
 	l.taken.Store(end)

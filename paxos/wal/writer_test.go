@@ -346,7 +346,7 @@ func TestWriterEndsWithNothingLeft(t *testing.T) {
 	w := &Writer{log: l, store: memory, wake: func() {}}
 	l.Append(vote(1, nil), 0)
 	w.stopping.Store(true)
-	for !w.rest(&w.states[0]) {
+	for !w.rest() {
 	}
 	if l.Written() != l.Appended() {
 		t.Errorf("%d of %d bytes are written", l.Written(), l.Appended())

@@ -91,6 +91,5 @@ func Learner(f *cluster.File, id uint16, mtu int) paxos.LearnerConfig {
 // WAL returns the configuration of a node's logs. maxBatch is in bytes.
 func WAL(f *cluster.File, id uint16, s *Sizes, maxBatch int, random func() uint64) wal.Config {
 	return wal.Config{Identity: wal.Identity{Cluster: f.Cluster, Group: f.Group, Node: id},
-		Largest: maxBatch, Memory: s.LogMemory, Segment: s.LogSegment, Draw: random,
-		Writes: wal.MaxWrites}
+		Largest: maxBatch, Memory: s.LogMemory, Segment: s.LogSegment, Draw: random}
 }
