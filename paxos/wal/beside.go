@@ -15,6 +15,9 @@ const (
 	// so they should take about as long as its own write.
 	fillStep = 64 << 10
 
+	// A group commit above busyGroup shows a load, from which zeros would take the disk.
+	busyGroup = fillStep / 4
+
 	// After a step the disk is left alone for fillPauses times as long, maxFillPauseNs at most.
 	fillPauses     = 4
 	maxFillPauseNs = 10e6
@@ -27,12 +30,12 @@ func (l *Log) isBusy() bool { return l.busySince.Load() != 0 }
 // space. If the disk is full, the log needs the rest of the current segment: see publish.
 func (l *Log) awaitsSpace() bool { return l.isBusy() && l.filled == 0 && l.starved() }
 
-// hurries reports whether the log cannot wait for the remaining zeros of a new segment: it is half
-// a segment into its reserve, has met a full disk, or is about to end.
+// hurries reports whether the log does without the remaining zeros of a new segment: it is under
+// load, is half a segment into its reserve, has met a full disk, or is about to end.
 func (l *Log) hurries() bool {
 	ahead := len(l.free)*l.cfg.Segment + l.rest()
 	return ahead < max(1, l.reserved())*l.cfg.Segment-l.cfg.Segment/2 ||
-		l.createAt != 0 || l.closing.Load() || l.stopped()
+		len(l.write.op.data) > busyGroup || l.createAt != 0 || l.closing.Load() || l.stopped()
 }
 
 // runBeside performs an operation that creates or discards a segment.

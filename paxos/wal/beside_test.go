@@ -142,6 +142,27 @@ func TestVotesPassABlockedSegment(t *testing.T) {
 	x.wantVotes()
 }
 
+// Zeros help a lone value. Under load they only take the disk from the votes.
+func TestLoadEndsTheZeros(t *testing.T) {
+	for _, votes := range []int{1, 2 * busyGroup / largeConfig.Largest} {
+		disk := newMemory(largeConfig.Segment)
+		l, err := New(disk, largeConfig, paxos.LogState{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range votes {
+			l.Append(vote(paxos.Instance(i), make([]byte, largeConfig.Largest)), 0)
+		}
+		for l.Written() == 0 {
+			op, _ := l.Next(0)
+			l.Done(0, op.Do(disk))
+		}
+		if l.hurries() != (votes > 1) {
+			t.Errorf("after a group of %d votes it leaves the zeros out: %v", votes, l.hurries())
+		}
+	}
+}
+
 // Votes leave the second half of the last segment alone until the disk has answered. If it is full,
 // the log says so and tries again.
 func TestVotesAwaitTheSpaceOfASegment(t *testing.T) {
