@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"math"
 	"runtime"
 	"testing"
 )
@@ -120,3 +121,22 @@ func TestWakerHidesNoSleep(t *testing.T) {
 		}
 	}
 }
+
+// A loop under load spins before it sleeps, unless its task waits for something slow.
+func TestNoLingerWhileTheTaskWaits(t *testing.T) {
+	for _, waits := range []bool{false, true} {
+		i := newIdler(&LoopConfig{Idle: IdleBlock, MaxNapNs: 2 * minNapNs,
+			Waits: func() bool { return waits }}, -1)
+		i.linger.short = briskPauses
+		i.rest(Now(), unhurried{}, true)
+		if slept := i.naps == 1 && i.yields == 0; slept != waits {
+			t.Errorf("the task waits: %v; %d sleeps and %d yields", waits, i.naps, i.yields)
+		}
+	}
+}
+
+// unhurried is a task without work or deadlines.
+type unhurried struct{}
+
+func (unhurried) Cycle(int64) int { return 0 }
+func (unhurried) Deadline() int64 { return math.MaxInt64 }

@@ -129,6 +129,16 @@ func (n *Node) startWriting() {
 	}
 }
 
+// waitsForDisk reports whether a vote or a promise waits for its group commit.
+func (n *Node) waitsForDisk() bool {
+	for _, r := range n.acceptors {
+		if r.durable != nil && r.durable.Held.Len() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Logs calls visit with each WAL of the local nodes. The caller runs their writers.
 func (n *Node) Logs(visit func(l *wal.Log, s wal.Store)) {
 	for _, l := range n.logs {
