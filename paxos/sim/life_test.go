@@ -112,9 +112,22 @@ func (l *life) until(goal string, machines []*machine, done func(*machine) bool)
 // found waits until the new cluster has changed to the current format.
 func (l *life) found() { l.until("every replica has one log", l.machines, (*machine).hasOneLog) }
 
-// write lets the clients write until the log's growth has made every replica write a checkpoint.
+// write lets the clients write until the log's growth has made every replica write a checkpoint,
+// and has made one create a segment.
 func (l *life) write() {
+	before := l.segments()
 	l.until("every replica has a new checkpoint", l.machines, hasCheckpointPast(l.suite.Answered()))
+	l.until("a log has grown", l.machines[:1], func(*machine) bool { return l.segments() > before })
+}
+
+// segments counts those of all running logs.
+func (l *life) segments() (n int) {
+	for _, m := range l.machines {
+		for _, w := range m.logs {
+			n += w.log.Stats(0).Segments
+		}
+	}
+	return n
 }
 
 func hasCheckpointPast(position paxos.Instance) func(*machine) bool {
