@@ -181,7 +181,9 @@ func TestCutOffFromTheLeader(t *testing.T) {
 	o.expect("degraded, 0 may fail: ok, ok, down", o.leader)
 	o.expect("degraded, 0 may fail: ok, ok, cut off", o.first)
 	o.expect("down, 0 may fail: ok, ok, cut off", o.second) // its own clients get no answer
-	o.filter = func(from, to *roamingHost, _ []byte) bool { return from == o.first || to == o.first }
+	o.filter = func(from, to *roamingHost, _ []byte) bool {
+		return from == o.first || to == o.first
+	}
 	o.run(4000)
 	if text := o.printed(o.second); !strings.HasPrefix(text, "down: ") ||
 		strings.Contains(text, "members replace") {

@@ -241,7 +241,7 @@ const (
 	FlagNew       = FlagValues // Promise, ReadMark: it had promised nothing
 )
 
-// FlagCandidate, in a Probed, says that the ballot was heard in a long phase 1, and has not led yet.
+// FlagCandidate, in a Probed, says that the ballot is in a long phase 1, and has not led yet.
 const FlagCandidate = FlagTail
 
 // FlagDoubt, in a Promise or ReadMark, says that the acceptor's WAL may lack its last votes.
