@@ -148,8 +148,12 @@ func (r *Recovery) open(oldest uint64) *Log {
 	return l
 }
 
-// isDiscarded reports whether a segment holds nothing, and lacks its space on the disk.
+// isDiscarded reports whether a segment holds nothing, and lacks its space on the disk. A sparse
+// file that shows no group may still have some, in blocks that cannot be read now.
 func (r *Recovery) isDiscarded(s *segment) bool {
+	if r.unusable[place{s.number, 0}] {
+		return false
+	}
 	disk, ok := r.store.(spaceStore)
 	_, isShort := r.lengths[s.number]
 	return s.last == 0 && (isShort && s.until == 0 || ok && disk.Discarded(int(s.number)))
