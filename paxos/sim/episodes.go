@@ -178,6 +178,7 @@ func (e *episodes) aimAtLastGroup() {
 		e.cutOff(m, false, 1)
 	}
 	values, giveUp := w.values+2, w.now+waitNs // the next value may have been chosen by all
+	known := holders[0].lastGroup()            // a node that keeps its power may have heard of that one
 	var watch func()
 	watch = func() {
 		if w.values < values && w.now < giveUp {
@@ -194,7 +195,9 @@ func (e *episodes) aimAtLastGroup() {
 			e.switchOff(holders[:1], 1*ms)
 			// After a restart of all, a proposer waits two leases for the missing voters.
 			e.switchOff(holders[1:], int64(w.plan.file.Timing.Lease)*e.between(2, 4))
-			e.flipLastGroup(holders[0])
+			if !keepsPower || !samePlace(holders[0].lastGroup(), known) {
+				e.flipLastGroup(holders[0])
+			}
 		}
 	}
 	watch()
@@ -204,17 +207,29 @@ func (m *machine) isDown() bool { return !m.up() }
 
 func (m *machine) doubts() bool { return roleOf[*paxos.Acceptor](m, m.replicaID()).Doubts() }
 
+// lastGroup returns the last intact group on the machine's disk.
+func (m *machine) lastGroup() check.Group {
+	groups := check.ReadHoldings(m.disk.files()).Groups
+	return groups[len(groups)-1]
+}
+
+func samePlace(a, b check.Group) bool { return a.File == b.File && a.Offset == b.Offset }
+
 // flipLastGroup flips a bit in the last intact group of a machine that is off.
 func (e *episodes) flipLastGroup(m *machine) {
 	before := check.ReadHoldings(m.disk.files())
 	g := before.Groups[len(before.Groups)-1]
 	e.tally[lastGroups]++
-	if e.w.suite.Forget(m.replicaID(), before) {
+	at := e.below(pick(&e.random, 400, int64(len(g.Blocks))))
+	bit := byte(1) << e.below(8)
+	e.w.trace.event(m, "has a flipped bit in %s at offset %d + %d", g.File, g.Offset, at)
+	g.Blocks[at] ^= bit
+	isLost := !samePlace(m.lastGroup(), g) // a bit in the padding does no harm
+	g.Blocks[at] ^= bit                    // Forget reads the group
+	if isLost && e.w.suite.Forget(m.replicaID(), before) {
 		e.tally[lastVotes]++
 	}
-	at := e.below(pick(&e.random, 400, int64(len(g.Blocks))))
-	e.w.trace.event(m, "has a flipped bit in %s at offset %d + %d", g.File, g.Offset, at)
-	g.Blocks[at] ^= 1 << e.below(8)
+	g.Blocks[at] ^= bit
 	m.damaged.ever = true
 	clear(m.disk.saved[:])
 }

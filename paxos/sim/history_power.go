@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/sim/check"
 )
 
 // The power cuts of a history tear writes, and a minority is away when the others return.
@@ -99,13 +98,9 @@ func (h *history) tear(servers []*server) {
 
 // tear cuts the power. Left to chance, a short write that is under way is seldom torn.
 func (v *server) tear() {
-	lastGroup := func() check.Group {
-		groups := check.ReadHoldings(v.disk.files()).Groups
-		return groups[len(groups)-1]
-	}
-	before := lastGroup()
+	before := v.lastGroup()
 	v.halt()
-	if g := lastGroup(); g.File != before.File || g.Offset != before.Offset {
+	if g := v.lastGroup(); !samePlace(g, before) {
 		v.w.faults.tally[tornWrites]++
 		g.Blocks[v.random.below(400)] ^= 1
 	}

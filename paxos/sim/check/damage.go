@@ -144,9 +144,21 @@ func (s *Suite) Forget(id paxos.NodeID, h *Holdings) (wasAnswered bool) {
 	e.clock = min(e.clock, paxos.Ballot(le.Uint64(before[280:])))
 	for r := range h.newest().records {
 		if paxos.RecordKind(r.kind).IsVote() && e.told.voteIn(r.instance) != 0 {
-			e.told.votes[r.instance] = 0
+			e.told.votes[r.instance] = h.earlierVote(r.instance)
 			wasAnswered = wasAnswered || r.instance < s.Answered()
 		}
 	}
 	return wasAnswered
+}
+
+// earlierVote returns the ballot of the last vote in an instance before the newest group, or 0.
+func (h *Holdings) earlierVote(i paxos.Instance) (b paxos.Ballot) {
+	for _, g := range h.Groups[:len(h.Groups)-1] {
+		for r := range g.records {
+			if paxos.RecordKind(r.kind).IsVote() && r.instance == i {
+				b = r.ballot
+			}
+		}
+	}
+	return b
 }

@@ -126,13 +126,15 @@ func (g Group) IsShared() bool { return le.Uint32(g.Blocks[100:]) == 2 }
 type record struct {
 	kind     byte
 	instance paxos.Instance
+	ballot   paxos.Ballot
 	data     []byte
 }
 
 func (g Group) records(yield func(record) bool) {
 	for r := g.Blocks[headerBytes(g.Blocks):][:le.Uint32(g.Blocks[96:])]; len(r) > 0; {
 		length := le.Uint32(r[4:])
-		if !yield(record{r[0], paxos.Instance(le.Uint64(r[8:])), r[recordHeader:][:length]}) {
+		if !yield(record{r[0], paxos.Instance(le.Uint64(r[8:])), paxos.Ballot(le.Uint64(r[16:])),
+			r[recordHeader:][:length]}) {
 			return
 		}
 		r = r[recordHeader+(length+7)&^7:]
