@@ -178,7 +178,7 @@ func (e *episodes) aimAtLastGroup() {
 		e.cutOff(m, false, 1)
 	}
 	values, giveUp := w.values+2, w.now+waitNs // the next value may have been chosen by all
-	known := holders[0].lastGroup()            // a node that keeps its power may have heard of that one
+	known := holders[0].lastGroup()            // a running node may have heard of it
 	var watch func()
 	watch = func() {
 		if w.values < values && w.now < giveUp {
