@@ -17,6 +17,10 @@ type Aim struct {
 	ValueSize int     `json:"value_size,omitempty"`
 	UDP       *Spread `json:"udp,omitempty"`  // the same figure over kernel UDP
 	Peer      string  `json:"peer,omitempty"` // the system that the figure is a ratio to
+	// the open loops that are left out since they did not keep up: "udp-replicas and etcd"
+	Behind string `json:"behind,omitempty"`
+	// of a 99th percentile: the highest steal time of the runs that it compares
+	StealPercent float64 `json:"steal_percent,omitempty"`
 
 	Other *Spread `json:"other,omitempty"` // of `bench links`: the same figure of etcd/raft
 
@@ -24,6 +28,9 @@ type Aim struct {
 }
 
 func (a *Aim) verdict() string {
+	if a.Measured.N == 0 && a.Behind != "" {
+		return a.Behind + " did not keep up"
+	}
 	if a.Measured.N == 0 {
 		return "not measured"
 	}

@@ -33,11 +33,10 @@ func (s *Scenario) columns(points []*Point) []column {
 	case "stages":
 		return append(append(columns, rate, p50), stageColumns(points)...)
 	case "peers":
+		columns = append(columns, rate, p50, p99, cpuColumn)
 		if len(points) > 0 && points[0].Config.RatePerS > 0 {
-			columns = append(columns, rate, p50, p99, cpuColumn)
 			break
 		}
-		columns = append(columns, rate, p50, p99, cpuColumn)
 		for _, c := range []column{
 			ofFloor(points),
 			versusPeers("rate / best peer", points, (*Run).Rate),
@@ -87,6 +86,8 @@ func medianUs(r *Run) float64 {
 
 // p99Us returns the 99th percentile, or NaN for a system that reports no percentiles.
 func p99Us(r *Run) float64 { return cmp.Or(r.LatencyUs.P99, math.NaN()) }
+
+func steal(r *Run) float64 { return r.StealPercent }
 
 // perMedianUs returns the inverse of the median latency, so that higher is better.
 func perMedianUs(r *Run) float64 { return 1 / medianUs(r) }
@@ -203,8 +204,8 @@ func occasionalColumns(points []*Point, floor bool) (columns []column) {
 			func(r *Run) float64 { return cmp.Or(r.Figures[TrimmedMB], math.NaN()) }))
 	add(func(r *Run) bool { return r.Behind > 0 },
 		median("behind", grouped, func(r *Run) float64 { return float64(r.Behind) }))
-	add(func(r *Run) bool { return r.StealPercent >= 1 },
-		median("steal %", whole, func(r *Run) float64 { return r.StealPercent }))
+	add(func(r *Run) bool { return r.StealPercent >= minStealPercent },
+		median("steal %", whole, steal))
 	return columns
 }
 

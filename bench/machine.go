@@ -62,6 +62,17 @@ func StealSince(from CPUTimes) float64 {
 	return 100 * float64(now.Steal-from.Steal) / float64(now.Total-from.Total)
 }
 
+// minStealPercent is the steal time from which stops of the machine can decide a 99th percentile.
+const minStealPercent = 1
+
+// stoodStill returns the remark that follows a 99th percentile, or "" if there was little steal.
+func stoodStill(stealPercent float64) string {
+	if stealPercent < minStealPercent {
+		return ""
+	}
+	return "; machine stood still " + percent(stealPercent/100)
+}
+
 // ReadMachine asks the kernel and the binary. Fields that they do not know stay empty.
 func ReadMachine() Machine {
 	m := Machine{CPU: cpuModel(), CPUs: runtime.NumCPU(), Go: runtime.Version(),

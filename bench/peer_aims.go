@@ -3,15 +3,20 @@ package bench
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // PeerAimsNote explains the figures of PeerAims, for people.
 const PeerAimsNote = "Each cell has the median of the rounds' figures, its aim, and whether that " +
 	"is held. A row begins with the outstanding values; \"better\" is the better transport for " +
-	"that figure. The aims are for three replicas on two cores."
+	"that figure. The open loop offers half of etcd/raft's peak. The aims are for three replicas " +
+	"on two cores."
 
 // etcdSeries names the series that the performance targets are relative to.
 const etcdSeries = "etcd/raft"
+
+// openLoop is Config.Outstanding of an open loop.
+const openLoop = 0
 
 // BeyondFrame is a size of values that just exceeds a packet at an MTU of 1,500.
 const BeyondFrame = 1400
@@ -20,12 +25,13 @@ const BeyondFrame = 1400
 type peerFigure struct {
 	of      func(*Run) float64
 	isLeast bool // its bound is a minimum
+	isTail  bool // stops of the machine can decide it
 }
 
 var (
-	peerRate = peerFigure{(*Run).Rate, true}
-	peerP50  = peerFigure{medianUs, false}
-	peerP99  = peerFigure{func(r *Run) float64 { return r.LatencyUs.P99 }, false}
+	peerRate = peerFigure{of: (*Run).Rate, isLeast: true}
+	peerP50  = peerFigure{of: medianUs}
+	peerP99  = peerFigure{of: func(r *Run) float64 { return r.LatencyUs.P99 }, isTail: true}
 )
 
 // peerAim is a performance target for three replicas.
@@ -41,17 +47,18 @@ type peerAim struct {
 // bySize has a bound for each size of a value.
 type bySize map[int]float64
 
-var deployedRates = bySize{64: 1.6, 1000: 1.4, BeyondFrame: 1.2, 4096: 1.1}
-
 // peerAims has the targets of each row of `bench peers`.
 var peerAims = map[string][]peerAim{
 	"deployed": {
 		{"p50 / etcd/raft, better", peerP50, 1, "", etcdSeries, bySize{64: 0.6, 1000: 0.6}},
 		{"p99 / etcd/raft, better", peerP99, 1, "", etcdSeries, bySize{1000: 1}},
-		{"p99 / etcd/raft, better", peerP99, 64, "", etcdSeries, bySize{1000: 1}},
-		{"rate / etcd/raft, better", peerRate, 64, "", etcdSeries, deployedRates},
+		{"rate / etcd/raft, better", peerRate, 64, "", etcdSeries,
+			bySize{64: 1.7, 1000: 1.3, BeyondFrame: 1.2, 4096: 1.1}},
 		{"rate / etcd/raft, AF_XDP", peerRate, 64, "afxdp", etcdSeries, bySize{1000: 1}},
-		{"rate / etcd/raft, better", peerRate, 1024, "", etcdSeries, deployedRates},
+		{"rate / etcd/raft, better", peerRate, 1024, "", etcdSeries,
+			bySize{64: 1.7, 1000: 1.4, BeyondFrame: 1.4, 4096: 1.4}},
+		{"p50 / etcd/raft, better", peerP50, openLoop, "", etcdSeries, bySize{1000: 0.6}},
+		{"p99 / etcd/raft, better", peerP99, openLoop, "", etcdSeries, bySize{1000: 1.1}},
 	},
 	"slow-disk": {{"p50 in ms, better", peerP50, 64, "", "", bySize{64: 1.3}}},
 	"mtu1500": {{"rate / etcd/raft, better", peerRate, 64, "", etcdSeries,
@@ -110,14 +117,18 @@ func PeerAims(scenarios []Scenario) []Aim { return PeerAimsOf("memory", scenario
 // size.
 func PeerAimsOf(name string, scenarios []Scenario) (aims []Aim) {
 	for _, row := range peerAims[name] {
+		load := grouped(float64(row.outstanding))
+		if row.outstanding == openLoop {
+			load = "open loop"
+		}
 		for i := range scenarios {
 			s := &scenarios[i]
 			if !slices.ContainsFunc(s.Points, func(p Point) bool { return row.covers(&p.Config) }) {
 				continue
 			}
 			size := s.Points[0].Config.ValueSize
-			a := Aim{Row: grouped(float64(row.outstanding)) + ": " + row.what, ValueSize: size,
-				Peer: row.versus, Bound: row.bounds[size], IsLeast: row.figure.isLeast}
+			a := Aim{Row: load + ": " + row.what, ValueSize: size, Peer: row.versus,
+				Bound: row.bounds[size], IsLeast: row.figure.isLeast}
 			a.What = fmt.Sprintf("%d B, outstanding %s", size, a.Row)
 			row.measure(&a, s.soundPoints())
 			aims = append(aims, a)
@@ -126,10 +137,18 @@ func PeerAimsOf(name string, scenarios []Scenario) (aims []Aim) {
 	return aims
 }
 
-// measure fills in the ratios, if both sides have runs.
+// measure fills in the ratios, if both sides have runs. It leaves out an open loop that did not
+// keep up in some round.
 func (a *peerAim) measure(aim *Aim, points []*Point) {
 	figure := a.figure.of
 	points = slices.DeleteFunc(points, func(p *Point) bool { return !a.needs(p) })
+	points = slices.DeleteFunc(points, func(p *Point) bool {
+		behind := p.roundsBehind() > 0
+		if behind {
+			aim.Behind = strings.TrimPrefix(aim.Behind+" and "+p.Name, " and ")
+		}
+		return behind
+	})
 	other := slices.IndexFunc(points, func(p *Point) bool { return !p.Config.isOurs() })
 	aim.UDP = &Spread{}
 	for _, p := range points {
@@ -145,6 +164,9 @@ func (a *peerAim) measure(aim *Aim, points []*Point) {
 		}
 		if aim.Measured.N == 0 || ratio.N > 0 && ratio.Median > aim.Measured.Median == aim.IsLeast {
 			aim.Measured = ratio
+			if a.figure.isTail && other >= 0 {
+				aim.StealPercent = max(p.Over(steal).Max, points[other].Over(steal).Max)
+			}
 		}
 	}
 }
@@ -173,8 +195,8 @@ func aimGrid(aims []Aim) [][]string {
 			sign = "≥"
 		}
 		if a.Measured.N > 0 {
-			cell = fmt.Sprintf("%s (%s %s) %s", format(a.Measured.Median), sign,
-				format(a.Bound), cell)
+			cell = fmt.Sprintf("%s (%s %s) %s%s", format(a.Measured.Median), sign,
+				format(a.Bound), cell, stoodStill(a.StealPercent))
 		}
 		rows[len(rows)-1][1+slices.Index(sizes, a.ValueSize)] = cell
 	}

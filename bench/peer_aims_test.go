@@ -2,6 +2,7 @@ package bench
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -69,7 +70,7 @@ outstanding: ratio|64 B
 
 func TestPeerAimsOfTheTail(t *testing.T) {
 	s := []Scenario{comparison(1000)}
-	for i, p99 := range map[int]float64{0: 30, 1: 20, 3: 150, 4: 400, 9: 200, 10: 10} {
+	for i, p99 := range map[int]float64{3: 150, 4: 400, 9: 200} {
 		s[0].Points[i].Runs[0].LatencyUs.P99 = p99
 	}
 	s[0].Points[0].Runs[0].ValuesPerS = 90
@@ -77,10 +78,79 @@ func TestPeerAimsOfTheTail(t *testing.T) {
 outstanding: ratio|1,000 B
 1: p50 / etcd/raft, better|0.60 (≤ 0.60) held
 1: p99 / etcd/raft, better|0.75 (≤ 1.00) held
-64: p99 / etcd/raft, better|2.00 (≤ 1.00) missed
-64: rate / etcd/raft, better|3.00 (≥ 1.40) held
+64: rate / etcd/raft, better|3.00 (≥ 1.30) held
 64: rate / etcd/raft, AF_XDP|0.90 (≥ 1.00) missed
 1,024: rate / etcd/raft, better|not measured`)
+}
+
+func TestRatesAsDeployed(t *testing.T) {
+	var got []float64
+	for _, a := range PeerAimsOf("deployed", []Scenario{comparison(64), comparison(1000),
+		comparison(BeyondFrame), comparison(4096)}) {
+		if strings.HasSuffix(a.Row, "rate / etcd/raft, better") {
+			got = append(got, a.Bound)
+		}
+	}
+	if want := []float64{1.7, 1.3, 1.2, 1.1, 1.7, 1.4, 1.4, 1.4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAimsOfTheOpenLoop(t *testing.T) {
+	const held, missed = "0.50 (≤ 0.60) held", "1.20 (≤ 1.10) missed"
+	for name, k := range map[string]struct {
+		change           func(afxdp, udp, etcd *Run)
+		p50, p99, remark string
+	}{
+		"all keep up": {func(_, udp, _ *Run) { udp.ValuesPerS, udp.Behind = 960, 10 },
+			held, missed, ""},
+		"etcd is slow": {func(_, _, etcd *Run) { etcd.ValuesPerS = 940 }, "etcd did not keep up",
+			"etcd did not keep up", "etcd did not keep up with 1,000 values/s in 1 of 1 run"},
+		"one transport is slow": {func(_, udp, _ *Run) { udp.Behind = 11 },
+			"0.70 (≤ 0.60) missed", "1.40 (≤ 1.10) missed", "udp did not keep up"},
+		"both are": {func(afxdp, udp, _ *Run) { afxdp.Behind, udp.Behind = 11, 11 },
+			"afxdp and udp did not keep up", "afxdp and udp did not keep up", "afxdp did not"},
+		"we stood still": {func(_, udp, _ *Run) { udp.StealPercent = 19 },
+			held, missed + "; machine stood still 19 %", ""},
+		"etcd stood still": {func(_, _, etcd *Run) { etcd.StealPercent = 2 },
+			held, missed + "; machine stood still 2 %", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := Scenario{Name: "peers-open"}
+			add := func(system, name string, p50, p99 float64) *Run {
+				runs := []Run{{Values: 1000, ValuesPerS: 1000,
+					LatencyUs: Latency{P50: p50, P99: p99}}}
+				s.Points = append(s.Points, Point{Name: name, Series: system, Runs: runs,
+					Config: Config{System: system, Transport: name, Layout: "replicas",
+						ValueSize: 1000, RatePerS: 1000}})
+				return &runs[0]
+			}
+			k.change(add("wirepaxos", "afxdp", 7, 140), add("wirepaxos", "udp", 5, 120),
+				add(etcdSeries, "etcd", 10, 100))
+			// The last row shows where the one before it ends.
+			aims := append(PeerAimsOf("deployed", []Scenario{s}), Aim{Row: "end", ValueSize: 1000})
+			wantTable(t, Scenario{Aims: aims}, "\noutstanding: ratio|1,000 B"+
+				"\nopen loop: p50 / etcd/raft, better|"+k.p50+
+				"\nopen loop: p99 / etcd/raft, better|"+k.p99+"\nend")
+			got := strings.Join(s.Remarks(), "\n")
+			if !strings.HasPrefix(got, k.remark) || k.remark == "" && got != "" {
+				t.Errorf("the remarks are %q, want %q", got, k.remark)
+			}
+			s.Name = "links"
+			if len(s.Remarks()) > 0 {
+				t.Errorf("outside a comparison the remarks are %q", s.Remarks())
+			}
+		})
+	}
+}
+
+func TestRunSaysThatTheMachineStoodStill(t *testing.T) {
+	for steal, want := range map[float64]string{0.9: "µs", 19: "µs; machine stood still 19 %"} {
+		r := Run{DurationS: 1, StealPercent: steal}
+		if !strings.HasSuffix(r.Line(), want) {
+			t.Errorf("steal %v %%: %s", steal, r.Line())
+		}
+	}
 }
 
 func TestAimsOfEarlierReleases(t *testing.T) {

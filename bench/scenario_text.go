@@ -99,8 +99,15 @@ func (s *Scenario) Remarks() (lines []string) {
 		lines = append(lines, "skipped: "+s.Skipped)
 	}
 	for i := range s.Points {
-		if p := &s.Points[i]; p.Failed != "" {
+		p := s.Points[i].Sound()
+		if p.Failed != "" {
 			lines = append(lines, p.Name+": "+p.Failed)
+		}
+		// Other open loops may have so few values that chance decides their rate.
+		if strings.HasPrefix(s.Name, "peers") && p.roundsBehind() > 0 {
+			lines = append(lines, fmt.Sprintf("%s did not keep up with %s values/s in %d of %s: "+
+				"its latencies are not comparable", p.Name, grouped(p.Config.RatePerS),
+				p.roundsBehind(), count(len(p.Runs), "run")))
 		}
 	}
 	for i := range s.Failovers {

@@ -263,6 +263,18 @@ func (p *Point) Sound() *Point {
 	return &q
 }
 
+// roundsBehind counts the runs of an open loop that did not keep up. Such a run delivered less than
+// 95 % of the offered rate, or never submitted enough values to decide its 99th percentile.
+func (p *Point) roundsBehind() (n int) {
+	for i := range p.Runs {
+		r := &p.Runs[i]
+		if r.ValuesPerS < 0.95*p.Config.RatePerS || r.Behind > r.Values/100 {
+			n++
+		}
+	}
+	return n
+}
+
 // WriteJSON writes the suite to a file atomically.
 func (s *Suite) WriteJSON(path string) error { return WriteJSON(path, s) }
 
@@ -318,5 +330,5 @@ func (r *Run) Line() string {
 		return strings.Join(list, "  ")
 	}
 	return fmt.Sprintf("%9s/s  p50 %s  p99 %s µs", grouped(r.ValuesPerS), decimals(r.LatencyUs.P50),
-		decimals(r.LatencyUs.P99))
+		decimals(r.LatencyUs.P99)) + stoodStill(r.StealPercent)
 }

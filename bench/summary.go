@@ -43,7 +43,7 @@ func (r *Report) Summary(w io.Writer) error {
 		count(r.NoSession, "client"))
 	row(r.Behind > 0, "warning", "%d due values were never sent: latencies are a lower bound",
 		r.Behind)
-	row(r.StealPercent >= 1, "warning", "the hypervisor took %.0f %% of the CPU time",
+	row(r.StealPercent >= minStealPercent, "warning", "the hypervisor took %.0f %% of the CPU time",
 		r.StealPercent)
 	b.WriteByte('\n')
 	plot(&b, "latency", r.measured, summaryRows)

@@ -103,7 +103,7 @@ func (r *Report) conditions(b *strings.Builder) {
 	}
 	list(b, named("kernel", r.Kernel), count(r.CPUs, "CPU"), r.Go)
 	list(b, r.CPU)
-	if r.StealPercent >= 1 {
+	if r.StealPercent >= minStealPercent {
 		list(b,
 			fmt.Sprintf(
 				"the host gave %.0f %% of the CPU time to other machines: take the figures for what they are",

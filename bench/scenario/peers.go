@@ -50,7 +50,7 @@ const (
 	aimsRounds, aimsDuration = 3, 800 * time.Millisecond
 	// In this time a log is trimmed, and its segments are used again.
 	deployedDuration, deployedWarmup = 4 * time.Second, time.Second
-	aimsDeployedDuration             = 3 * time.Second // keeps all aims within ten minutes
+	aimsDeployedDuration             = 3 * time.Second
 
 	// PeersMostBytes is the maximum total size of all outstanding values, for every system.
 	PeersMostBytes = 4 << 20

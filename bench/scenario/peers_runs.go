@@ -41,6 +41,9 @@ const floorNote = "The floor is a fan-out of the same bytes with no protocol and
 // openOutstanding limits the values in flight of an open loop.
 const openOutstanding = 1024
 
+// etcdSeries is the system whose peak sets the rate of the open loop of the aims.
+const etcdSeries = "etcd/raft"
+
 func (c *comparison) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(c.notes, text) {
 		c.notes = append(c.notes, text)
@@ -75,7 +78,10 @@ func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, e
 			}
 			closed, open := c.scenarios()
 			all = slices.Concat(all, closed, open)
-			aims = append(aims, c.aims(closed)...)
+			if !c.Aims {
+				open = nil // their rate is not that of the aims
+			}
+			aims = append(aims, c.aims(slices.Concat(closed, open))...)
 		}
 	}
 	switch {
@@ -142,7 +148,7 @@ func (c *comparison) scenarios() (closed, open []*Scenario) {
 			suffix = fmt.Sprint("-", size)
 		}
 		points := slices.DeleteFunc(c.points(size, c.outstandingOf(size)), func(p *point) bool {
-			return !c.only.MatchString(p.name) || c.Aims && !p.measured.InPeerAimsOf(c.row.name)
+			return !c.only.MatchString(p.name) || c.Aims && !c.inAims(p)
 		})
 		if len(points) == 0 {
 			continue
@@ -153,12 +159,23 @@ func (c *comparison) scenarios() (closed, open []*Scenario) {
 		s := c.named("peers"+suffix, fmt.Sprintf("%d-byte values, closed loop", size))
 		s.x = "outstanding"
 		closed = append(closed, c.withPoints(s, points, nil))
-		if c.Open {
+		offered := c.openPoints(size, points)
+		if c.Open || c.Aims && slices.ContainsFunc(offered, func(p *point) bool {
+			return p.series == etcdSeries && c.inAims(p)
+		}) {
 			s := c.named("peers-open"+suffix, fmt.Sprintf("%d-byte values, open loop", size))
-			open = append(open, c.withPoints(s, c.openPoints(size, points), points))
+			open = append(open, c.withPoints(s, offered, points))
 		}
 	}
 	return closed, open
+}
+
+// inAims reports whether PeersOptions.Aims runs a point. As deployed the floor has no aim, and runs
+// under one load only.
+func (c *comparison) inAims(p *point) bool {
+	load := &p.measured.Config
+	return p.measured.InPeerAimsOf(c.row.name) || c.row.name == "deployed" &&
+		load.System == bench.FloorSystem && load.Outstanding == 64 && load.ValueSize == 1000
 }
 
 // openPoints returns a point for each system of some closed loops. The floor and libpaxos have no
@@ -166,21 +183,21 @@ func (c *comparison) scenarios() (closed, open []*Scenario) {
 func (c *comparison) openPoints(size int, closed []*point) []*point {
 	limit := PeersOptions{Outstanding: []int{openOutstanding}}
 	return slices.DeleteFunc(c.points(size, limit.outstandingOf(size)), func(p *point) bool {
-		p.name = p.name[:strings.LastIndex(p.name, "-")]
+		p.name, p.measured.Config.Outstanding = p.name[:strings.LastIndex(p.name, "-")], 0
 		return p.system == floorSystem{} || p.name == "libpaxos" ||
 			!slices.ContainsFunc(closed, func(q *point) bool { return q.series == p.series })
 	})
 }
 
-// withPoints completes a scenario. If there are closed loops, its points are offered half of the
-// slowest one's peak.
+// withPoints completes a scenario. If there are closed loops, its points are offered half of a
+// peak of those.
 func (c *comparison) withPoints(s *Scenario, points, closed []*point) *Scenario {
 	cores := c.cores
 	s.points, s.shuffles = func(*Options) []*point { return slices.Clone(points) }, true
 	s.run = func(ctx context.Context, r *runner, out *bench.Scenario) error {
 		out.Notes = slices.Clone(c.notes)
 		if closed != nil && len(points) > 0 {
-			out.Notes = append(out.Notes, offerHalf(points, closed))
+			out.Notes = append(out.Notes, c.offerHalf(points, closed))
 		}
 		restore, err := cores.confine()
 		if err != nil {
@@ -192,27 +209,32 @@ func (c *comparison) withPoints(s *Scenario, points, closed []*point) *Scenario 
 	return s
 }
 
-// offerHalf sets the rate of the open loops, and returns a note about it.
-func offerHalf(open, closed []*point) string {
+// offerHalf sets the rate of the open loops, and returns a note about it. The rate is half of the
+// slowest system's peak, or for the aims half of etcd/raft's.
+func (c *comparison) offerHalf(open, closed []*point) string {
 	peaks := map[string]float64{}
 	for _, p := range closed {
 		peaks[p.series] = max(peaks[p.series], p.measured.Sound().Over((*bench.Run).Rate).Median)
 	}
-	slowest := slices.MinFunc(open,
+	base := slices.MinFunc(open,
 		func(a, b *point) int { return cmp.Compare(peaks[a.series], peaks[b.series]) }).series
-	for _, p := range open {
-		p.offer(peaks[slowest]/2, slowest+" has no run")
+	_, hasEtcd := peaks[etcdSeries]
+	if c.Aims && hasEtcd {
+		base = etcdSeries
 	}
-	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s, the "+
-		"slowest. A latency counts from when the value was due.", peaks[slowest]/2, slowest)
+	for _, p := range open {
+		p.offer(peaks[base]/2, base+" has no run")
+	}
+	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s in the "+
+		"closed loops above. A latency counts from when the value was due.", peaks[base]/2, base)
 }
 
-// aims returns the scenario that judges a row's closed loops, if they have aims.
-func (c *comparison) aims(closed []*Scenario) []*Scenario {
+// aims returns the scenario that judges a row's scenarios, if they have aims.
+func (c *comparison) aims(list []*Scenario) []*Scenario {
 	row := c.row.name
 	judge := func() []bench.Aim {
-		measured := make([]bench.Scenario, len(closed))
-		for i, s := range closed {
+		measured := make([]bench.Scenario, len(list))
+		for i, s := range list {
 			for _, p := range s.points(nil) {
 				measured[i].Points = append(measured[i].Points, p.measured)
 			}

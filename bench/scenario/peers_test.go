@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
 )
 
 func TestSpreadOver(t *testing.T) {
@@ -70,7 +72,8 @@ func TestPointsOfTheAims(t *testing.T) {
 	}
 }
 
-// The default of --aims has three replicas and etcd/raft, and neither floors nor other layouts.
+// The default of --aims has three replicas and etcd/raft. As deployed it adds the floor under one
+// load, and one open loop.
 func TestRowsOfTheAims(t *testing.T) {
 	o := &PeersOptions{Aims: true, Outstanding: []int{1, 64, 256, 1024}}
 	if err := o.check(); err != nil {
@@ -80,10 +83,9 @@ func TestRowsOfTheAims(t *testing.T) {
 		peers: []listedPeer{{Name: "etcd", Title: "etcd/raft", System: "etcd/raft v3"},
 			{Name: "b", System: "b"}}}
 	rows, _ := o.rows()
-	got, allowed := map[string]int{}, regexp.MustCompile(`^(afxdp-replicas|udp-replicas|etcd)-`)
+	got, allowed := map[string]int{}, regexp.MustCompile(`-replicas|^etcd|-floor-64$`)
 	for _, c.row = range rows {
-		closed, _ := c.scenarios()
-		for _, s := range closed {
+		for _, s := range slices.Concat(c.scenarios()) {
 			for _, p := range s.points(nil) {
 				got[c.row.name]++
 				if !allowed.MatchString(p.name) {
@@ -92,8 +94,39 @@ func TestRowsOfTheAims(t *testing.T) {
 			}
 		}
 	}
-	if want := map[string]int{"deployed": 30, "mtu1500": 12, "busy": 2}; !maps.Equal(got, want) {
+	if want := map[string]int{"deployed": 35, "mtu1500": 12, "busy": 2}; !maps.Equal(got, want) {
 		t.Errorf("points by row: %v, want %v", got, want)
+	}
+}
+
+// The aims offer half of etcd/raft's peak even if we are slower, and judge no other rate.
+func TestRateOfTheOpenLoop(t *testing.T) {
+	t.Setenv("TMPDIR", ".") // on a disk, or the row is refused; nothing is written
+	if cluster.Volatile(".") {
+		t.Skip("needs the sources on a disk")
+	}
+	for aims, want := range map[bool]float64{true: 400, false: 50} {
+		c := comparison{only: regexp.MustCompile("udp-replicas|etcd"), PeersOptions: &PeersOptions{
+			Aims: aims, Open: !aims, Acceptors: 3, Rows: []string{"deployed"},
+			Outstanding: []int{64, 1024}, Sizes: []int{1000}}}
+		list, err := c.plan([]listedPeer{{Name: "etcd", Title: etcdSeries, System: "etcd/raft v3",
+			Durable: "a disk", TLS: true}}, []coreSet{{}})
+		if err != nil || len(list) != 3 {
+			t.Fatalf("aims %v: %d scenarios, %v", aims, len(list), err)
+		}
+		closed, open := list[0].points(nil), list[1].points(nil)
+		for i, rate := range []float64{90, 100, 800, 700} { // ours, then etcd/raft
+			closed[i].measured.Runs = []bench.Run{{ValuesPerS: rate}}
+		}
+		c.offerHalf(open, closed)
+		if len(open) != 2 || open[0].trial.Load.Rate != want || open[1].trial.Load.Rate != want {
+			t.Errorf("aims %v: want %v values/s for both of %+v", aims, want, open)
+		}
+		var out bench.Scenario
+		err = list[2].run(t.Context(), nil, &out)
+		if err != nil || strings.HasPrefix(out.Aims[len(out.Aims)-1].Row, "open loop") != aims {
+			t.Errorf("aims %v: %+v, %v", aims, out.Aims, err)
+		}
 	}
 }
 

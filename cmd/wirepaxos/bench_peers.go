@@ -37,7 +37,10 @@ to etcd/raft and to the floor, each with its aim. --rows selects set-ups:
 
 --aims runs only the points that have an aim, on two cores. Its rows are
 deployed, mtu1500 and busy, unless --rows names others. Its runs take 3s after
-1s as deployed, and 800ms after 300ms in memory.
+1s as deployed, and 800ms after 300ms in memory. As deployed with 1,000 bytes it
+adds the floor at 64 outstanding, and an open loop that offers both systems half
+of etcd/raft's peak. A system that does not keep up is named and not compared.
+From 1 % of steal time, a 99th percentile is marked "machine stood still".
 
 As root every process has a network namespace of its own, on veth links with the
 same MTU and offloads. Otherwise all are on the loopback, without AF_XDP. On a
@@ -58,6 +61,7 @@ With --durable every system syncs its log to the temporary directory before it
 answers. Exit status 1 if a run failed or is implausible. A ratio that misses
 its aim is only reported.`,
 		Example: `  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
+  wirepaxos bench peers --aims --rows deployed
   wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64 --points udp
   wirepaxos bench peers --aims --rows memory,slow-disk
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --mtu 1500 --rounds 3`,
@@ -74,11 +78,12 @@ func addPeers(f *pflag.FlagSet, o *scenario.PeersOptions) {
 	f.BoolVar(&o.Quick, "quick", false,
 		"short runs, not to quote; some ten minutes on two cores, in place of 40")
 	f.BoolVar(&o.Aims, "aims", false,
-		"only what the aims need, in 3 rounds; under ten minutes on an idle machine")
+		"only what the aims need, in 3 rounds; some ten minutes on an idle machine")
 	f.StringSliceVar(&o.Rows, "rows", nil,
 		"set-ups to run, with commas: deployed, slow-disk, mtu1500, busy, memory")
 	f.BoolVar(&o.Open, "open", false,
-		"an open loop too: the same rate for all systems, half of the slowest one's peak")
+		"an open loop too: the same rate for all systems, half of the slowest one's peak "+
+			"(with --aims, of etcd/raft's)")
 	f.StringVar(&o.Points, "points", "",
 		"only the points whose name has a match of this regular expression: "+
 			"udp-(replicas|floor)-64")
