@@ -14,10 +14,18 @@ import (
 	"time"
 )
 
+// withoutHurry sets timers that suit a busy machine and the race detector. A loop then needs
+// seconds for the megabytes in its rings. With a much shorter leader timeout no leader lasts.
+func withoutHurry(c *Config) {
+	t := &c.File.Timing
+	t.Retry, t.ClientRetry, t.LeaderTimeout = time.Second, 5*time.Second, 20*time.Second
+	t.Lease, t.SlowAfter = time.Minute, time.Minute
+}
+
 // Commands of megabytes arrive whole, beside small ones, on every replica.
 func TestLargeCommands(t *testing.T) {
-	all, machines := local(t, 3)
-	ctx := within(t, 2*time.Minute)
+	all, machines := localWith(t, 3, withoutHurry)
+	ctx := within(t, 15*time.Minute)
 	want := map[string]bool{}
 	var running sync.WaitGroup
 	for i, r := range all {

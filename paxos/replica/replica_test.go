@@ -85,9 +85,15 @@ func until(t *testing.T, what string, holds func() bool) {
 // local starts n replicas with journals.
 func local(t *testing.T, n int) (all []*Replica, machines []*journal) {
 	t.Helper()
-	all, err := Local(n, func() Machine {
+	return localWith(t, n, func(*Config) {})
+}
+
+func localWith(t *testing.T, n int, change func(*Config)) (all []*Replica, machines []*journal) {
+	t.Helper()
+	all, err := LocalWith(n, func(c *Config) {
 		machines = append(machines, &journal{})
-		return machines[len(machines)-1]
+		c.Machine = machines[len(machines)-1]
+		change(c)
 	})
 	if err != nil {
 		t.Fatal(err)
