@@ -62,14 +62,15 @@ var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "
 	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/server", "./paxos/sim"}
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
-// it allocates and does not instrument C. The rest are slow single-goroutine tests of the store
-// and of the WAL.
+// it allocates and does not instrument C. The rest are slow tests of the store and of the WAL,
+// which have one goroutine or share only atomic values.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[A-Z].*|" +
 	"TestQuestionsAllocateNothing|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestReplicasPayAlike|" +
 	"TestSmallCommandsFit|TestFloatsArePortable|TestLargeRepliesAreNotCopied|" +
 	"TestFormsOfCollectionsDoNotShow|TestDigestIsCanonical|TestMemoryOfSmallCollections|" +
-	"TestRefusedMemoryIsFreed|TestCrashes|TestRot|TestEachBlockDamaged)$"
+	"TestRefusedMemoryIsFreed|TestCrashes|TestRot|TestEachBlockDamaged|" +
+	"TestWriterRestsForAPause)$"
 
 func main() {
 	runs := map[string]func(*results){"": standard, "test": standard, "check": quick,
