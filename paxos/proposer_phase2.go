@@ -152,7 +152,7 @@ func (p *Proposer) resend(now Time, out *Outbox) {
 		}
 	}
 	if n > 0 {
-		w.Pacer.Lost(now, wait)
+		w.Pacer.Lost(now, wait, p.followers.Covered())
 	}
 }
 
@@ -170,6 +170,7 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	}
 	p.Counters.Refused++
 	p.acceptors.Identify(k, m)
+	p.acceptors.NoteRefusal(now, k)
 	p.note(now, k, m, out)
 	switch m.Reason {
 	case ReasonOutOfWindow:

@@ -172,7 +172,8 @@ func (s *script) link(t *testing.T, d *datadriven.TestData) {
 		d.MaybeScanArgs(t, "in-flight", &l.InFlight)
 		d.MaybeScanArgs(t, "queued", &l.Queued)
 		d.MaybeScanArgs(t, "reached", &l.Reached)
-		l.Reached *= 1e6
+		l.Tracked = d.MaybeScanArgs(t, "loss-at", &l.LossAt)
+		l.Reached, l.LossAt = l.Reached*1e6, l.LossAt*1e6
 		s.links[id] = l
 	}
 }

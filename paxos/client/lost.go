@@ -7,7 +7,8 @@ import "wirepaxos/paxos"
 // not come within five quarters of a round trip (RFC 8985, section 6.2). If no later value is
 // answered, the oldest one is resent as a probe after three round trips, then after twice as long,
 // and so on. Once that reaches the retry time, scan resends everything. Large and refused values
-// are left to scan. Where a link retransmits lost frames, it gets the time for that first.
+// are left to scan. Where a link retransmits lost frames, it gets the time for that first. If
+// the links know of no loss, they send the probe instead: see isSlow.
 //
 // A cluster that is slow looks like one that loses values, and resending them makes it slower. So
 // each answer allows one value to be resent (RFC 6937 does so for TCP); beyond that only probes
@@ -101,6 +102,9 @@ func (c *Client) sendLost() {
 			}
 			f.probed = c.now
 			f.probes++
+			if c.isSlow(p) {
+				break
+			}
 		}
 		f.tail++
 		c.Counters.Retries++

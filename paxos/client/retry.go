@@ -215,7 +215,7 @@ func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 		}
 		for q := e.oldest; q < e.next && n < maxCount; q++ {
 			p := e.at(q)
-			if p.sequence == 0 || p.sent > until || p.waits {
+			if p.sequence == 0 || p.sent > until || p.waits || c.isSlow(p) {
 				continue
 			}
 			if !c.mayResend() {

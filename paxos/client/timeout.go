@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/rtt"
 )
 
@@ -96,6 +97,26 @@ func (c *Client) overdue() paxos.Time {
 		return min(until, c.timeouts.overtaken-1)
 	}
 	return until
+}
+
+// isSlow reports whether the answer to a value is probably just late: the links to the proposer and
+// the learner have lost nothing, and no later value was answered. If so, it asks the links to make
+// sure. A value can still be dropped behind a link, so that holds only for its first attempt, and
+// for a leader timeout beyond the retry time.
+func (c *Client) isSlow(p *pendingValue) bool {
+	t := &c.timeouts
+	if p.sends != 1 || p.sent < t.overtaken || p.sent <= c.retries.refusedAt ||
+		c.now-max(p.sent, t.answeredAt) >= c.cfg.LeaderTimeout+c.retryAfter() {
+		return false
+	}
+	for _, id := range [...]paxos.NodeID{c.Proposer(), c.Learner()} {
+		if id != c.cfg.Node && !c.link(id).Intact(c.now, p.sent) {
+			return false
+		}
+	}
+	outbox.AskLink(c.out, c.Proposer())
+	outbox.AskLink(c.out, c.Learner())
+	return true
 }
 
 // expire backs off after a retry. If an earlier retry brought no answer either, it tries other

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/outbox"
 )
 
 const farTrip paxos.Time = 300e6
@@ -166,5 +167,45 @@ func TestStallIsNoLatency(t *testing.T) {
 	r.reply(r.c.Learner(), 2, 1, paxos.StatusDelivered)
 	if r.step(); r.c.Open(0) != 0 || r.c.retryAfter() != rigRetry {
 		t.Errorf("%d values are open, and the next waits for %d ns", r.c.Open(0), r.c.retryAfter())
+	}
+}
+
+// While the links have lost nothing, a value waits a leader timeout longer for its first retry.
+func TestSlowAnswerIsNoLoss(t *testing.T) {
+	const leaderTimeout = 5 * rigRetry
+	for name, c := range map[string]struct {
+		event  func(r *rig, toProposer, toLearner *link.State)
+		resent bool
+	}{
+		"nothing":   {func(*rig, *link.State, *link.State) {}, false},
+		"no acks":   {func(_ *rig, p, _ *link.State) { p.Tracked = false }, true},
+		"lost":      {func(r *rig, p, _ *link.State) { p.LossAt = r.now }, true},
+		"no reply":  {func(r *rig, _, l *link.State) { l.LossAt = r.now }, true},
+		"silent":    {func(_ *rig, _, l *link.State) { l.Silent = true }, true},
+		"overtaken": {func(r *rig, _, _ *link.State) { r.write(rigRetry / 4) }, true},
+		"refused": {func(r *rig, _, _ *link.State) {
+			r.in = append(r.in, paxos.Message{Kind: paxos.KindBusy, From: proposerA,
+				Reason: paxos.ReasonWindowFull})
+		}, true},
+	} {
+		toProposer, toLearner := &link.State{Tracked: true}, &link.State{Tracked: true}
+		r := newRig(t, func(c *Config) {
+			c.Links = &link.Table{proposerA: toProposer, learnerA: toLearner}
+			c.Learners, c.LeaderTimeout = c.Learners[:1], leaderTimeout
+		})
+		r.write(rigRetry / 16)
+		r.step("value")
+		r.after(1)
+		c.event(r, toProposer, toLearner)
+		r.after(leaderTimeout)
+		if resent := r.c.Counters.Retries > 0; resent != c.resent {
+			t.Errorf("%s: resent within a leader timeout: %v", name, resent)
+		}
+		if asked := outbox.TakeAsked(r.out); !c.resent && asked.Len() != 2 {
+			t.Errorf("%s: it asks %d links, want both", name, asked.Len())
+		}
+		if r.after(2 * rigRetry); r.c.Counters.Retries == 0 {
+			t.Errorf("%s: a value that was dropped behind the link is not resent", name)
+		}
 	}
 }

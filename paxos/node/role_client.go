@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/outbox"
 )
 
 // Source gives a client values to submit. The loop calls it, so no method may block.
@@ -33,7 +34,13 @@ func (c *clientRole) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox)
 }
 
 func (c *clientRole) before(*Node) bool { return true }
-func (c *clientRole) after(*Node) bool  { return false }
+
+func (c *clientRole) after(n *Node) bool {
+	if nodes := outbox.TakeAsked(c.out); nodes != 0 {
+		n.net.Ask(nodes)
+	}
+	return false
+}
 
 func (c *clientRole) Deadline() paxos.Time { return min(c.Client.Deadline(), c.source.Deadline()) }
 

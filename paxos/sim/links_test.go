@@ -86,6 +86,8 @@ func TestLinks(t *testing.T) {
 	t.Run("failover", testFailover)
 	t.Run("timers", testTimers)
 	t.Run("repeats", testRepeats)
+	t.Run("slow-answers", testSlowAnswers)
+	t.Run("first-loss", testFirstLoss)
 	t.Run("rate", testRates)
 	t.Run("long-link", testLongLink)
 	t.Run("slow-follower", testSlowFollower)

@@ -50,6 +50,12 @@ func (g *View) RetryTimeout() wire.Time {
 	return max(g.Retry, farthest)
 }
 
+// Intact reports whether nothing that was exchanged with a node since some time is lost: see
+// link.State.Intact. That always holds among the roles of one node.
+func (g *View) Intact(id wire.NodeID, now, since wire.Time) bool {
+	return id == g.ID || g.Link(id).Intact(now, since)
+}
+
 // RecoveryTimeout returns how long a new leader waits for a fetched value before repeating phase 1.
 func (g *View) RecoveryTimeout() wire.Time {
 	return max(recoveryRetries*g.Retry, 16*g.RetryTimeout())

@@ -79,6 +79,9 @@ type inbound struct {
 // is its length if it carries data, else 0.
 func (p *Peer) Received(now int64, number uint64, data int) {
 	in := &p.inbound
+	if number > in.next {
+		p.LossAt = now
+	}
 	if in.add(number) {
 		in.arrivedAt = now
 	}
@@ -141,7 +144,7 @@ func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 		return false
 	}
 	if !p.acks {
-		p.acks = true
+		p.acks, p.Tracked, p.trackedAt = true, !p.cfg.Multicast, now
 		p.startWindow()
 		p.searchMTU(now)
 	}

@@ -14,7 +14,8 @@
 //     the window and of the queue. The queued messages of a lost one are queued again.
 //
 // This is not a reliable stream. It orders nothing, and forgets its queue when the peer restarts or
-// falls silent. Roles retry unanswered messages; State tells them how long to wait.
+// falls silent. Roles retry unanswered messages; State tells them whether anything was lost, and
+// how long to wait.
 //
 // The package has no I/O and no clock, allocates only in NewPeer, and belongs to one loop. Times
 // are nanoseconds.

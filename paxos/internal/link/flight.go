@@ -114,7 +114,7 @@ func (p *Peer) resolve(now int64) {
 			p.grow(now, r)
 		case !arrived && r.content <= Data:
 			p.Counters.Lost++
-			f.lastLost = f.oldest + 1
+			f.lastLost, p.LossAt = f.oldest+1, now
 			p.shrink(now, r)
 		}
 		p.notePath(now, r, arrived)

@@ -27,6 +27,7 @@ type Config struct {
 	RingFrames  int    // capacity of a receiver's ring
 	Interval    int64  // minimum time between two requests to a quiet peer
 	Groups      bool   // the port uses UDP segmentation offload, which needs probing
+	Multicast   bool   // data may bypass the link
 	Joins       bool   // this process takes long frames
 	TakesBatch  int    // longest batch that its roles can hold, at most longframe.MaxBatch
 	SendsBatch  int    // longest batch that its roles may send in one message, likewise
@@ -73,6 +74,7 @@ type Counters struct {
 // NewPeer allocates a link.
 func NewPeer(c Config) *Peer {
 	p := &Peer{cfg: c, requestAt: longAgo, heardAt: longAgo}
+	p.LossAt = longAgo
 	doublings := bits.Len(uint(c.QueueBytes / bytesPerRecord / minRecords))
 	p.flight.frames = make([]frame, minRecords<<doublings)
 	p.queues[lostData].buf = c.Memory.Bytes(c.QueueBytes / 2)
@@ -90,6 +92,7 @@ func NewPeer(c Config) *Peer {
 func (p *Peer) Restart(incarnation uint64) {
 	p.forget()
 	p.acks, p.requests, p.Window, p.Repeats, p.PeerRepeats = false, 0, 0, false, false
+	p.Tracked = false
 	p.quietUntil, p.lengths, p.Batch, p.Takes = math.MinInt64, lengths{clean: maxClean}, 0, 0
 	p.inbound = inbound{incarnation: uint32(incarnation), due: never}
 	p.control, p.flight.reorder = congestion{}, minReorder
@@ -121,6 +124,15 @@ func (p *Peer) Direct() bool { return !p.Repeats && p.Queued == 0 && p.Budget() 
 
 // Heard notes that a frame of the peer arrived.
 func (p *Peer) Heard(now int64) { p.heardAt, p.unanswered, p.Silent = now, 0, false }
+
+// Dropped notes that a message to the peer was dropped before it was in a frame.
+func (p *Peer) Dropped(now int64) { p.LossAt = now }
+
+// Ask requests an acknowledgement at once. It shows the loss of the last frames in both directions.
+func (p *Peer) Ask(now int64) {
+	p.request = true
+	p.wake(now)
+}
 
 // Doubted reports whether the peer has not been heard since the last periodic request.
 func (p *Peer) Doubted() bool { return p.unanswered > 0 }
@@ -160,14 +172,14 @@ func (p *Peer) requestIfDue(now int64) {
 		}
 		return
 	}
-	p.request, p.requestAt = true, now
-	p.wake(now)
+	p.Ask(now)
+	p.requestAt = now
 	p.requests++
 	if now-p.heardAt >= p.cfg.Interval {
 		p.unanswered++
 	}
 	if p.unanswered > silentAfter && !p.Silent {
-		p.Silent = true
+		p.Silent, p.LossAt = true, now
 		p.forget()
 	}
 }

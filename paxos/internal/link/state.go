@@ -18,6 +18,11 @@ type State struct {
 
 	Reached int64 // when the newest acknowledged data left: the peer has heard this process since
 
+	// LossAt is when a frame in either direction was last found to be lost, or this end dropped a
+	// message. It is valid if Tracked.
+	LossAt    int64
+	trackedAt int64 // when the peer's first acknowledgement arrived; earlier data may be lost
+
 	Window   int // bytes of data that may be in flight; 0: no limit
 	InFlight int // bytes of data that were sent and are not acknowledged
 	Queued   int // bytes of data that wait for the window
@@ -26,6 +31,7 @@ type State struct {
 	Batch int // the longest that one message may carry now
 	Takes int // the longest that the other end can hold, however it arrives
 
+	Tracked     bool // all data passes the window, and the link finds each loss
 	Repeats     bool // this end retransmits lost data: the path has a high RTT, or is congested
 	PeerRepeats bool // the other end does so
 	Silent      bool // the other end does not answer, and gets only probes
@@ -44,6 +50,14 @@ func (s *State) Budget() int {
 		return Unlimited
 	}
 	return s.Window - s.InFlight - s.Queued
+}
+
+// Intact reports whether data that was sent at some time, and the answer to it, have arrived or are
+// on their way. A missing answer is then slow, and not lost. The link needs a further round trip to
+// find the loss of a last frame, so after a recent loss only acknowledged data counts as intact.
+func (s *State) Intact(now, sent int64) bool {
+	return s.Tracked && !s.Silent && max(s.LossAt, s.trackedAt) < sent &&
+		(s.Reached >= sent || now-s.LossAt >= lossyFor)
 }
 
 // Timeout returns how long the answer to data that is sent now may take, if the link loses nothing

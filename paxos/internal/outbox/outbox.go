@@ -27,7 +27,8 @@ type Outbox struct {
 	Dropped       uint64 // messages that did not fit, or that an acceptor retracted
 	EventsDropped uint64 // events that did not fit
 
-	arena []byte // for lists in messages
+	asked wire.NodeSet // see AskLink
+	arena []byte       // for lists in messages
 	used  int
 	sink  wire.Message // stands in for a message that does not fit
 }
@@ -69,6 +70,15 @@ func (o *Outbox) Send(kind wire.Kind, to wire.NodeID) *wire.Message {
 // SendAfter is Outbox.Send for the list After.
 func SendAfter(o *Outbox, kind wire.Kind, to wire.NodeID) *wire.Message {
 	return o.push(&o.After, kind, to)
+}
+
+// AskLink asks the link to a node to find out whether its last frames were lost.
+func AskLink(o *Outbox, to wire.NodeID) { o.asked |= wire.SetOf(to) }
+
+// TakeAsked returns the nodes of AskLink since the last call.
+func TakeAsked(o *Outbox) (nodes wire.NodeSet) {
+	nodes, o.asked = o.asked, 0
+	return nodes
 }
 
 func (o *Outbox) push(list *[]wire.Message, kind wire.Kind, to wire.NodeID) *wire.Message {

@@ -58,6 +58,7 @@ type Repair struct {
 	ahead    wire.Instance // how far past the delivered watermark to ask; grows with answers
 	weight   int           // frames of a value, averaged, in units of 1/weightUnit
 	links    wire.Time     // linkWait, as of the last Tick
+	isSlow   bool          // seemsSlow, as of the last Tick that found the next instance late
 
 	newest     wire.Instance // highest instance for which an Accept arrived
 	fragmented wire.Instance // above every instance whose value arrived in fragments
@@ -107,7 +108,7 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 		r.active, r.caughtUp, r.next, r.failures, r.quick = false, true, next, 0, 0
 		return
 	}
-	r.links = r.linkWait()
+	r.links, r.isSlow = r.linkWait(), false
 	// A missing instance may still be in flight. A ready one only waits for backpressure to end.
 	if r.caughtUp || next != r.next || r.window.Ready(next) {
 		r.caughtUp, r.since, r.next, r.failures, r.quick = false, now, next, 0, 0
@@ -120,7 +121,10 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 		}
 		r.ahead = min(2*r.ahead, limit)
 	} else if wait := r.wait(); now-r.since >= wait {
-		r.beginRound(now, wait, out)
+		r.isSlow = r.seemsSlow(now)
+		if !r.isSlow || now-r.since >= r.wait() {
+			r.beginRound(now, wait, out)
+		}
 	}
 	if r.active && next >= r.end && r.tail.on {
 		r.end = r.tail.chosen // the next round
@@ -135,6 +139,7 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 func (r *Repair) beginRound(now, waited wire.Time, out *outbox.Outbox) {
 	hears := r.register.Leader.HeardAfter(r.since)
 	r.active, r.since, r.asked, r.end, r.ahead = true, now, r.window.Next(), r.roundEnd(), minAhead
+	r.isSlow = false
 	r.nextSource()
 	if waited < r.cfg.Wait {
 		r.quick++

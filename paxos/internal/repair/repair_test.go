@@ -106,3 +106,32 @@ func TestLaggingEndsSoonAfterAStall(t *testing.T) {
 		t.Error("it has caught up over a short path, and still lags")
 	}
 }
+
+// While nothing points to a loss, the first round begins a leader timeout later.
+func TestSlowInstanceIsNoLoss(t *testing.T) {
+	const start wire.Time = 2e9
+	for name, c := range map[string]struct {
+		event func(r *rig)
+		waits wire.Time
+	}{
+		"nothing": {func(*rig) {}, wait + learnertest.LeaderTimeout},
+		"silent acceptor": {func(r *rig) { r.Links[3] = &link.State{Silent: true} },
+			wait + learnertest.LeaderTimeout},
+		"leader's link":   {func(r *rig) { r.Links[2].LossAt = start + 1 }, wait},
+		"acceptor's link": {func(r *rig) { r.Links[3].LossAt = start + 1 }, wait},
+		"later accept":    {func(r *rig) { r.NoteAccept(1) }, wait},
+		"lagging":         {func(r *rig) { r.tail.on = true }, wait},
+	} {
+		r, now := newRig(), start
+		r.Links[2], r.Links[3] = &link.State{Tracked: true}, &link.State{Tracked: true}
+		r.Heartbeat(now)
+		r.Window.NoteHigh(2)
+		r.Tick(now, r.Out)
+		for c.event(r); *r.cfg.Repeats == 0; r.Tick(now, r.Out) {
+			now = r.Deadline()
+		}
+		if now-start != c.waits {
+			t.Errorf("%s: the round begins after %d ns, want %d", name, now-start, c.waits)
+		}
+	}
+}

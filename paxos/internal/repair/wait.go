@@ -9,17 +9,36 @@ import (
 // wait returns the time without progress after which a round starts: a few round trips, with
 // exponential backoff to spare an overloaded cluster. Fragmented values get the configured time,
 // because they take longer and early requests fill the queues on the path. On long or congested
-// links it is at least linkWait.
+// links it is at least linkWait. If nothing points to a loss, it is a leader timeout longer.
 func (r *Repair) wait() wire.Time {
 	slow := r.cfg.Wait << min(r.failures, maxBackoff)
 	probe, rtt := r.register.Probe()
 	switch {
+	case r.isSlow:
+		return r.group.LeaderTimeout + max(r.links, slow)
 	case r.links > 0 || rtt == 0 || r.failures > 0 || r.fragmented > r.window.Next():
 		return max(r.links, slow)
 	case r.quick == 0 && r.overtaken():
 		return min(rtt/4, slow)
 	}
 	return min(probe<<r.quick+r.heldUp(), slow)
+}
+
+// seemsSlow reports whether the next instance is probably just late: the learner gets all Accepts,
+// nothing has overtaken this one, and no link to the leader or a live acceptor has lost a frame.
+func (r *Repair) seemsSlow(now wire.Time) bool {
+	g := r.group
+	_, value := r.window.Has()
+	if r.active || r.tail.on || r.overtaken() || !value && r.newest > r.window.Next() ||
+		!g.Intact(r.register.Leader.ID(), now, r.since) {
+		return false
+	}
+	for k, id := range g.Acceptors {
+		if g.Votes(k) && !g.Link(id).Silent && !g.Intact(id, now, r.since) {
+			return false
+		}
+	}
+	return true
 }
 
 // heldUp returns how late the next instance may be without any loss: a leader coalesces Accepts

@@ -28,6 +28,7 @@ type Acceptor struct {
 	Identity    wire.Incarnation // in its last heartbeat response or refusal
 	Heard       wire.Time        // when it was heard last
 	LastVote    window.LastVote  // for loss detection
+	refusedAt   wire.Time        // when it last refused a message; 0: never
 }
 
 // NewAcceptors returns a tracker that has heard from no acceptor.
@@ -64,6 +65,9 @@ func (a *Acceptors) Note(now wire.Time, k int, m *wire.Message,
 func (a *Acceptors) Identify(k int, m *wire.Message) {
 	a.Of[k].Identity = wire.AcceptorIdentity(m)
 }
+
+// NoteRefusal records that acceptor k has refused a message.
+func (a *Acceptors) NoteRefusal(now wire.Time, k int) { a.Of[k].refusedAt = now }
 
 // LostVote reports whether acceptor k is a member but has restarted without its promises.
 func (a *Acceptors) LostVote(k int) bool { return a.lostEpoch(k, a.group.Current[k]) }

@@ -93,6 +93,8 @@ func (f *Followers) MembersChanged() { f.Dests = f.Dests[:0] }
 //
 // Once the backoff reaches the retry time, the proposer's timeout retransmits everything. Only that
 // timeout applies to fragmented values, before the first RTT sample, and on links that retransmit.
+//
+// Neither timer repeats an Accept to a node whose link has lost nothing: see isSlow.
 
 const rttsPerProbe = 2
 
@@ -133,7 +135,9 @@ func (f *Followers) RetransmitLost(now wire.Time, out *outbox.Outbox) {
 				n++
 			}
 		}
-		w.Pacer.Cut(now, rtt)
+		if !f.Covered() {
+			w.Pacer.Cut(now, rtt)
+		}
 		if s.Sent() != now {
 			l.Due = now + rtt // its link has a backlog
 		}
@@ -162,11 +166,12 @@ func (a *Acceptors) Overtaken(s *window.Slot) bool {
 }
 
 // Retransmit sends the Accept of an instance again, to the acceptors that have not voted and to the
-// learners. It reports false, and sends nothing, if none of those acceptors may get it yet.
+// learners that may have lost it. It reports false, and sends nothing, if none of those acceptors
+// may get it yet.
 func (f *Followers) Retransmit(now wire.Time, s *window.Slot, out *outbox.Outbox) bool {
 	to := make([]wire.NodeID, 0, wire.MaxNodes)
 	for k, id := range f.group.Acceptors {
-		if !s.Voted(k) && f.group.Votes(k) && f.mayRetransmit(now, id, s) {
+		if !s.Voted(k) && f.group.Votes(k) && f.mayRetransmit(now, id, s) && !f.isSlow(now, k, s) {
 			to = append(to, id)
 		}
 	}
@@ -176,7 +181,7 @@ func (f *Followers) Retransmit(now wire.Time, s *window.Slot, out *outbox.Outbox
 	}
 	f.updateDests()
 	for _, id := range f.Dests[f.learning:] {
-		if f.mayRetransmit(now, id, s) {
+		if f.mayRetransmit(now, id, s) && !f.group.Intact(id, now, s.ProposedAt()) {
 			to = append(to, id)
 		}
 	}
@@ -195,4 +200,25 @@ func (f *Followers) mayRetransmit(now wire.Time, id wire.NodeID, s *window.Slot)
 	l := f.group.Link(id)
 	return !f.paused.Has(id) && l.Queued <= l.Window &&
 		(!l.Repeats || now-s.ProposedAt() >= l.Timeout())
+}
+
+// isSlow reports whether the missing vote of acceptor k is probably just late: the link has lost
+// nothing, and the acceptor has neither refused an Accept nor voted for a later one. An Accept can
+// still be dropped behind the link, so that holds only for a leader timeout beyond the usual one.
+func (f *Followers) isSlow(now wire.Time, k int, s *window.Slot) bool {
+	g, a := f.group, &f.acceptors.Of[k]
+	return g.Intact(g.Acceptors[k], now, s.ProposedAt()) && a.refusedAt < s.ProposedAt() &&
+		!a.LastVote.Overtook(s) &&
+		f.window.Waited(now, s) < g.LeaderTimeout+f.window.Pacer.Timeout(g.Retry)
+}
+
+// Covered reports whether the links' windows are the congestion control of all Accepts.
+func (f *Followers) Covered() bool {
+	for k, id := range f.group.Acceptors {
+		l := f.group.Link(id)
+		if f.group.Votes(k) && id != f.group.ID && !l.Tracked && !l.Silent {
+			return false
+		}
+	}
+	return true
 }

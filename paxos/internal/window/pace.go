@@ -5,10 +5,10 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// Pacer is congestion control for the Accepts that no link's window covers: those that wait for a
-// disk, and those sent by multicast, through shared memory or to a node that sends no
-// acknowledgements. Without it an overload collapses: acceptors drop Accepts, and the retries add
-// to their load.
+// Pacer bounds the Accepts that are in no link's window: those that wait for a disk, and those sent
+// by multicast, through shared memory or to a node that sends no acknowledgements. For the last
+// three it is also the congestion control. Without that an overload collapses: acceptors drop
+// Accepts, and the retries add to their load.
 //
 // The limit halves on a retransmission (RFC 5681, section 3.1) and grows as instances are chosen.
 // The retransmission timeout follows the round trip, with exponential backoff (RFC 6298, section
@@ -19,7 +19,7 @@ type Pacer struct {
 	grown     int           // frames chosen since flight last grew
 	rtt       rtt.Estimator // from an Accept to its quorum
 	backoff   uint          // how often the timeout has doubled
-	cutAt     wire.Time     // when flight was last halved
+	cutAt     wire.Time     // of the last loss that was acted on
 	link      wire.Time     // longest timeout of the links to a quorum since the last choice
 }
 
@@ -81,19 +81,22 @@ func (p *Pacer) chosen(frames int, rtt wire.Time) {
 	}
 }
 
-// Lost records a retransmission. Several within wait count as one.
-func (p *Pacer) Lost(now, wait wire.Time) {
-	if p.Cut(now, wait) {
-		p.backoff = min(p.backoff+1, maxBackoff)
+// Lost records a retransmission after a timeout. Several within wait count as one. If the links'
+// windows cover the Accepts, only the timeout backs off.
+func (p *Pacer) Lost(now, wait wire.Time, covered bool) {
+	if now-p.cutAt < wait {
+		return
 	}
+	if !covered {
+		p.Cut(now, wait)
+	}
+	p.cutAt, p.backoff = now, min(p.backoff+1, maxBackoff)
 }
 
-// Cut halves flight, unless the last cut was less than within ago. It reports whether it did.
-func (p *Pacer) Cut(now, within wire.Time) bool {
-	if now-p.cutAt < within {
-		return false
+// Cut halves flight, unless the last cut was less than within ago.
+func (p *Pacer) Cut(now, within wire.Time) {
+	if now-p.cutAt >= within {
+		p.cutAt, p.grown = now, 0
+		p.flight = max(p.flight/2, min(minFlight, p.maxFlight))
 	}
-	p.cutAt, p.grown = now, 0
-	p.flight = max(p.flight/2, min(minFlight, p.maxFlight))
-	return true
 }

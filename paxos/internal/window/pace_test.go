@@ -17,7 +17,7 @@ func TestPaceBacksOff(t *testing.T) {
 		wait := p.Timeout(retry)
 		now += wait
 		sends += p.flight
-		p.Lost(now, wait)
+		p.Lost(now, wait, false)
 	}
 	if p.flight != minFlight || p.Timeout(retry) != retry<<maxBackoff {
 		t.Errorf("after 20 losses in a row the flight is %d and the wait %d ns, want %d and %d",
@@ -42,7 +42,7 @@ func TestPaceBacksOff(t *testing.T) {
 func TestPaceCutsOnceAWait(t *testing.T) {
 	p := newPacer(512)
 	for range 100 {
-		p.Lost(20e6, 10e6)
+		p.Lost(20e6, 10e6, false)
 	}
 	if p.flight != 256 {
 		t.Errorf("the flight is %d after the losses of one moment, want 256", p.flight)
@@ -96,7 +96,7 @@ func TestPaceBacksOffUntilItMeasures(t *testing.T) {
 			sent, answer := now, now+trip
 			for wait := p.Timeout(retry); now+wait < answer; wait = p.Timeout(retry) {
 				now += wait
-				p.Lost(now, wait)
+				p.Lost(now, wait, false)
 				repeats++
 			}
 			if now == sent {
@@ -118,7 +118,7 @@ func TestPaceDoesNotBackOffForLossyLargeValues(t *testing.T) {
 	p := newPacer(512)
 	p.chosen(1, 1e5)
 	for i := range wire.Time(20) {
-		p.Lost((i+1)*1e9, p.Timeout(retry))
+		p.Lost((i+1)*1e9, p.Timeout(retry), false)
 		p.chosen(47, 0)
 	}
 	if got := p.Timeout(retry); got != retry {
@@ -130,7 +130,7 @@ func TestPaceDoesNotBackOffForLossyLargeValues(t *testing.T) {
 func TestRefusedForRoomIsNoLoss(t *testing.T) {
 	p := newPacer(512)
 	for now := wire.Time(0); p.backoff < maxBackoff; now += 1e9 {
-		p.Lost(now, 10e6)
+		p.Lost(now, 10e6, false)
 	}
 	p.rtt.Restart(100e6) // it does not double what is long by itself
 	if got := p.Timeout(10e6); got != 640e6 {
@@ -177,5 +177,14 @@ func TestStallIsNoRoundTrip(t *testing.T) {
 	w.Vote(1e6, w.Slot(0), 0, 1, &LastVote{})
 	if !w.Vote(10e9, w.Slot(1), 0, 1, &LastVote{}) || w.Pacer.RTT() != 1e6 {
 		t.Errorf("after a stall of 10 s the round trip is %d ns", w.Pacer.RTT())
+	}
+}
+
+// Where the links' windows cover the Accepts, a timeout only backs off.
+func TestPaceLeavesCoveredAcceptsAlone(t *testing.T) {
+	const retry = wire.Time(10e6)
+	p := newPacer(512)
+	if p.Lost(2*retry, retry, true); p.flight != 512 || p.Timeout(retry) != 2*retry {
+		t.Errorf("the flight is %d and the wait %d ns", p.flight, p.Timeout(retry))
 	}
 }

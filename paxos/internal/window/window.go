@@ -225,11 +225,15 @@ func (w *Window) Advance() {
 // It is nil while an acceptor is full, since the votes are then refused and not late.
 func (w *Window) Stalled(now, retry wire.Time) *Slot {
 	s := w.Proposed(w.chosen)
-	if s == nil || w.AcceptorFull() ||
-		now-max(s.ProposedAt(), w.movedAt) < w.Pacer.baseTimeout(retry) {
+	if s == nil || w.AcceptorFull() || w.Waited(now, s) < w.Pacer.baseTimeout(retry) {
 		return nil
 	}
 	return s
+}
+
+// Waited returns how long s has waited for its votes since an earlier instance was last chosen.
+func (w *Window) Waited(now wire.Time, s *Slot) wire.Time {
+	return now - max(s.ProposedAt(), w.movedAt)
 }
 
 // Queued reports whether the Accept of s may still wait behind earlier ones, which have made

@@ -56,7 +56,8 @@ func (t *Transport) addPeer(r *route, nodes paxos.NodeSet, roles cluster.Roles) 
 	lc := link.Config{Incarnation: uint64(t.id.incarnation), MTU: r.lane.mtu,
 		RingFrames: ringFrames, Interval: t.leaderTimeout, Due: &t.links.due,
 		Memory: t.config.Memory, Joins: t.joiner != nil, TakesBatch: t.config.LongBatch,
-		SendsBatch: t.sentBatch()}
+		SendsBatch: t.sentBatch(),
+		Multicast:  t.config.File.Multicast || t.config.File.Casting == cluster.CastingAuto}
 	var long []byte
 	if roles != cluster.Client { // clients get no data
 		lc.QueueBytes = max(t.config.QueueBytes, minLinkQueue)
@@ -102,12 +103,9 @@ func (t *Transport) handleAck(m *paxos.Message) paxos.Drop {
 	if p == nil {
 		return paxos.DropNone
 	}
-	first, arrived := !p.Acks(), t.now
+	first := !p.Acks()
 	// An RTT sample that is too short would make all others look like queueing.
-	if t.links.clock != nil {
-		arrived = t.links.clock()
-	}
-	if !p.OnAck(t.now, arrived, m.Data) {
+	if !p.OnAck(t.now, t.readClock(), m.Data) {
 		return paxos.DropMessage
 	}
 	udp := p.builder.lane.udp
@@ -115,6 +113,31 @@ func (t *Transport) handleAck(m *paxos.Message) paxos.Drop {
 		p.setFragmenting(udp.UnfragmentedMTU() < link.BaseMTU)
 	}
 	return paxos.DropNone
+}
+
+// readClock returns the present time, which is later than t.now in a long cycle.
+func (t *Transport) readClock() paxos.Time {
+	if t.links.clock == nil {
+		return t.now
+	}
+	return t.links.clock()
+}
+
+// dropped tells the link of a builder about a message that was not sent. No gap in the frame
+// numbers shows that loss.
+func (t *Transport) dropped(b *builder) {
+	if b.link != nil {
+		b.link.Dropped(t.readClock())
+	}
+}
+
+// Ask makes the links to some nodes find out whether their last frames were lost.
+func (t *Transport) Ask(nodes paxos.NodeSet) {
+	for ; nodes != 0; nodes &= nodes - 1 {
+		if p := t.routes[nodes.Least()].link; p != nil && p.Tracked && !p.Silent {
+			p.Ask(t.now)
+		}
+	}
 }
 
 // resumeIfFree calls Config.Resume if a link was blocked and can send again.
@@ -145,6 +168,7 @@ func (t *Transport) divert(b *builder, m *paxos.Message) bool {
 		return false
 	case p.Silent && (isData(m) || !p.RequestDue(t.now)):
 		p.Request(t.now)
+		t.dropped(b)
 		return true
 	case !isData(m) || p.Direct() && !isPart(m):
 		return false
@@ -162,6 +186,7 @@ const queuedHeader = 8 + 4 + 1
 // queue encodes a message into buf, a slot of a link's queue. buf is nil if the queue is full.
 func (t *Transport) queue(buf []byte, b *builder, m *paxos.Message) {
 	if buf == nil {
+		t.dropped(b)
 		return
 	}
 	binary.LittleEndian.PutUint64(buf, uint64(b.nodes))
@@ -227,6 +252,7 @@ func (t *Transport) drain(p *peer) {
 			t.closeFrame(b) // it is empty, and was opened with a smaller path MTU
 		case !t.openFrame(b, p.MTU()):
 			t.counters.NoFrame++
+			t.dropped(b)
 			p.Skip()
 		}
 	}

@@ -236,3 +236,44 @@ func TestUDPPortFallsBack(t *testing.T) {
 		}
 	}
 }
+
+// Each way to lose a message shows in the link's state, at both ends if it was in a frame.
+func TestLinksKnowOfEachLoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		drop        func(l *linked)
+		here, there bool // intact
+	}{
+		"nothing":    {func(*linked) {}, true, true},
+		"last frame": {func(l *linked) { l.lose = func(int) bool { return true } }, false, false},
+		"no frame": {func(l *linked) {
+			l.udp.Cells, l.here.routes[6].lane.empty = -1, nil
+		}, false, true},
+	} {
+		l := newLinked(t, nil)
+		toThere, toHere := l.here.routes[6].link, l.there.routes[4].link
+		toThere.Tracked, toHere.Tracked = true, true // as without multicast
+		l.turns(12_000)                              // the start is long ago
+		sent := l.here.now
+		c.drop(l)
+		l.say(accept(0))
+		l.turns(1)
+		l.lose, l.udp.Cells = nil, 0
+		l.here.Ask(paxos.SetOf(6))
+		l.turns(20)
+		here, there := toThere.Intact(l.here.now, sent), toHere.Intact(l.there.now, sent)
+		if here != c.here || there != c.there {
+			t.Errorf("%s: intact at the sender: %v, at the receiver: %v", name, here, there)
+		}
+	}
+}
+
+// A link does not see the frames that go by multicast, and so vouches for nothing.
+func TestMulticastIsNotTracked(t *testing.T) {
+	for _, multicast := range []bool{false, true} {
+		p := newProcess(t, "m", func(f *cluster.File, _ *Config) { f.Multicast = multicast })
+		l := p.routes[6].link
+		if l.OnAck(p.now, p.now, make([]byte, link.AckSize)); l.Tracked == multicast {
+			t.Errorf("multicast %v: tracked %v", multicast, l.Tracked)
+		}
+	}
+}

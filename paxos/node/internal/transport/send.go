@@ -80,6 +80,7 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 	}
 	if !t.openFrame(b, limit) {
 		t.counters.NoFrame++
+		t.dropped(b)
 		return
 	}
 	if !t.write(b, m) && !(t.lengthen(b, m) && t.write(b, m)) {
