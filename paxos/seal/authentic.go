@@ -10,5 +10,5 @@ func (g *Guard) Authentic(frame []byte, h *paxos.FrameHeader) bool {
 	if p.otherStart != h.Incarnation || p.other.owner != owner || p.otherStart == 0 {
 		p.otherStart, p.other = h.Incarnation, g.newOpening(owner, h)
 	}
-	return p.other.verify(frame, &g.scratch) >= 0
+	return p.other.verify(nil, frame, &g.scratch) >= 0
 }

@@ -27,16 +27,24 @@ func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
 // coveredHeader is how many bytes of a header follow the tag.
 const coveredHeader = 44
 
-// open reports whether a frame's tag verifies under c. If so, it decrypts the messages in place. If
-// not, the frame stays as it was, for the next key.
-func (s *scratch) open(c cipher.AEAD, frame []byte) bool {
+// open reports whether a frame's tag verifies under c. If so, it decrypts the messages: into to, or
+// in place if that is nil. If not, the frame stays as it was, for the next key.
+func (s *scratch) open(c cipher.AEAD, to, frame []byte) bool {
 	tag, number, covered := paxos.SealParts(frame)
 	if !paxos.IsEncrypted(frame) {
 		_, err := c.Open(nil, number, tag, covered)
 		return err == nil
 	}
 	header, messages := covered[:coveredHeader], covered[coveredHeader:]
-	sealed := append(append(s[:0], messages...), tag...)
+	sealed := messages
+	if to == nil || cap(messages)-len(messages) < len(tag) {
+		sealed = append(s[:0], messages...)
+	}
+	sealed = append(sealed, tag...)
+	if to != nil {
+		_, err := c.Open(to[:0], number, sealed, header)
+		return err == nil
+	}
 	_, err := c.Open(messages[:0], number, sealed, header)
 	if err != nil {
 		copy(messages, sealed) // a failed Open clears its output

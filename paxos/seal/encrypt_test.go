@@ -44,6 +44,26 @@ func TestDecryptionByTheLastKey(t *testing.T) {
 	}
 }
 
+// OpenInto leaves a frame as it was for the next key, and writes nothing beyond its capacity.
+func TestDecryptionIntoAnotherBuffer(t *testing.T) {
+	want := send(newGuard(start(1), Plain), 1, 1<<2, 2, 1)[paxos.FrameHeaderSize:]
+	sent := send(newGuard(start(1), encrypting), 1, 1<<2, 2, 1)
+	for spare := range 20 {
+		memory := append(bytes.Clone(sent), make([]byte, 20)...)
+		frame, messages := memory[:len(sent):len(sent)+spare], make([]byte, len(want))
+		h, _, _ := paxos.ParseSealed(frame, 5, 1)
+		to := newGuard(start(1), NewKey(), NewKey(), secret)
+		expect(t, "the third key", to.OpenInto(messages, frame, &h), paxos.DropNone)
+		beyond := memory[len(sent)+spare:]
+		if !bytes.Equal(messages, want) || !bytes.Equal(frame, sent) ||
+			bytes.Count(beyond, []byte{0}) != len(beyond) {
+			t.Errorf("%d spare bytes: messages %x, memory %x", spare, messages, memory)
+		}
+		frame[len(frame)-1]++
+		expect(t, "altered", to.OpenInto(messages, frame, &h), paxos.DropSeal)
+	}
+}
+
 func TestWhatTurnsEncryptionOn(t *testing.T) {
 	line := Keys{secret}.String()
 	for _, c := range []struct {

@@ -147,6 +147,12 @@ func (g *Guard) sealer(from paxos.NodeID, to paxos.NodeSet) cipher.AEAD {
 // Open returns the reason to drop a valid frame with the header h, or DropNone. It decrypts in
 // place, so a frame can be opened only once, and must not be forwarded afterwards.
 func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
+	return g.OpenInto(nil, frame, h)
+}
+
+// OpenInto is Open, but writes the messages of an encrypted frame to a buffer of their length,
+// unless that is nil. It saves a copy if frame has spare capacity, which it then overwrites.
+func (g *Guard) OpenInto(to, frame []byte, h *paxos.FrameHeader) paxos.Drop {
 	p := &g.peers[h.Sender]
 	if !paxos.IsSealed(frame) {
 		if !g.acceptsPlain {
@@ -160,7 +166,7 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 		p.counts.Earlier++
 		return paxos.DropReplay
 	}
-	by := g.verify(p, frame, h)
+	by := g.verify(p, to, frame, h)
 	if by < 0 {
 		p.counts.Forged++
 		return paxos.DropSeal
@@ -175,17 +181,17 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 
 // verify returns the index of the key under which a frame's tag verifies, or -1. An authentic
 // frame of a new incarnation resets the sender's anti-replay windows.
-func (g *Guard) verify(p *peer, frame []byte, h *paxos.FrameHeader) int {
+func (g *Guard) verify(p *peer, to, frame []byte, h *paxos.FrameHeader) int {
 	owner := g.owner(h.Sender, h.Nodes())
 	if h.Incarnation == p.start {
 		for i := range p.opening {
 			if o := &p.opening[i]; o.owner == owner {
-				return o.verify(frame, &g.scratch)
+				return o.verify(to, frame, &g.scratch)
 			}
 		}
 	}
 	o := g.newOpening(owner, h)
-	by := o.verify(frame, &g.scratch)
+	by := o.verify(to, frame, &g.scratch)
 	if by >= 0 && h.Incarnation != p.start {
 		p.restart(h.Incarnation)
 	}
@@ -244,13 +250,13 @@ func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
 }
 
 // verify tries each key, starting with the last match.
-func (o *opening) verify(frame []byte, s *scratch) int {
+func (o *opening) verify(to, frame []byte, s *scratch) int {
 	for i := range o.by {
 		k := (o.last + i) % maxKeys
 		if o.by[k] == nil {
 			continue
 		}
-		if s.open(o.by[k], frame) {
+		if s.open(o.by[k], to, frame) {
 			o.last = k
 			return k
 		}

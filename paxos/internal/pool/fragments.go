@@ -13,10 +13,10 @@ type joining struct {
 }
 
 // Place copies a fragment into the pool and returns the copy. data lies at offset in a value of
-// total bytes. Place returns data itself if it is already in the pool, does not follow its sender's
-// last fragment, or does not fit.
+// total bytes. Place returns data itself if it is a whole value in the pool, does not follow its
+// sender's last fragment, or does not fit.
 func (p *Pool) Place(sender int, data []byte, offset, total int) []byte {
-	if p.Contains(data) || offset+len(data) > total {
+	if len(data) == total && p.Contains(data) || offset+len(data) > total {
 		return data
 	}
 	j := &p.joining[sender]

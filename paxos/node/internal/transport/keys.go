@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"slices"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/seal"
@@ -29,12 +31,29 @@ func (t *Transport) authenticate(l *lane, f *dataplane.Frame, h *paxos.FrameHead
 		t.forward(l, f, h, paxos.FrameHeaderSize+len(messages))
 		return nil, drop
 	}
-	drop = t.guard.Open(f.Data, h)
+	messages, drop = t.open(f, h, messages)
 	p := t.routes[h.Sender].link
 	if drop == paxos.DropNone && p != nil {
 		p.encrypted = paxos.IsEncrypted(f.Data)
 	}
 	return messages, drop
+}
+
+// open verifies a frame, and returns its messages. It decrypts long ones into the pool, where the
+// roles can keep their values without a copy.
+func (t *Transport) open(f *dataplane.Frame, h *paxos.FrameHeader, messages []byte) ([]byte,
+	paxos.Drop) {
+	frame, to := f.Data, []byte(nil)
+	if paxos.IsEncrypted(frame) && t.pool.Takes(len(messages)) {
+		to = t.pool.Alloc(len(messages))
+	}
+	if to != nil {
+		messages = to
+	}
+	if !t.isJoined(f) { // the bytes behind a packet may be those of the next
+		frame = slices.Clip(frame)
+	}
+	return messages, t.guard.OpenInto(to, frame, h)
 }
 
 // noteBadKey records a frame that has the tag of another key, or whose sender or receiver has none.

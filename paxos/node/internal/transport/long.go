@@ -142,14 +142,18 @@ func (t *Transport) admitPacket(l *lane, f *dataplane.Frame, sender paxos.NodeID
 	return paxos.DropSource
 }
 
+// isJoined reports whether the current frame is a long one, and so lies in a buffer of the joiner.
+func (t *Transport) isJoined(f *dataplane.Frame) bool {
+	return len(t.joined) > 0 && t.joined[len(t.joined)-1].in == f
+}
+
 // sourceOf returns the source address of the current frame. A port knows only its own packets.
 func (t *Transport) sourceOf(l *lane, f *dataplane.Frame) dataplane.Addr {
-	last := len(t.joined) - 1
-	if last < 0 || t.joined[last].in != f {
+	if !t.isJoined(f) {
 		return l.roamer.Source(f)
 	}
 	frame := f.Data
-	f.Data = t.joined[last].packet
+	f.Data = t.joined[len(t.joined)-1].packet
 	from := l.roamer.Source(f)
 	f.Data = frame
 	return from
