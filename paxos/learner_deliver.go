@@ -45,6 +45,7 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		l.beginCluster()
 	}
 	l.history.BeginBatch(i)
+	whole := len(batch)
 	if wire.HasTime(batch) {
 		if !l.time.Take(batch) {
 			l.Counters.Overtaken++
@@ -77,7 +78,11 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		}
 		batch = rest
 	}
-	l.history.AddRun(run[:len(run)-len(batch)])
+	run = run[:len(run)-len(batch)]
+	digest := l.history.AddRun(run)
+	if len(run) == whole { // the common case: the commit record needs the same digest
+		outbox.NoteDigest(out, i, digest)
+	}
 	l.history.EndBatch(l.time.Ballot, first)
 }
 

@@ -1,9 +1,8 @@
 package wal
 
 import (
-	"github.com/cespare/xxhash/v2"
-
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/outbox"
 )
 
 // This file is the learner's side of a shared log. history.go reads it back.
@@ -40,7 +39,7 @@ func (l *Log) AppendDelivered(records []paxos.Record, voted func(*paxos.Record) 
 		}
 		at := l.putHeader(kindCommit, &records[0], n*digestSize)
 		for k := range n {
-			l.put(at+uint64(k*digestSize), xxhash.Sum64(records[k].Data))
+			l.put(at+uint64(k*digestSize), outbox.DigestOf(&records[k]))
 		}
 		records = records[n:]
 	}

@@ -10,8 +10,6 @@ package lineage
 import (
 	"math/bits"
 
-	"github.com/cespare/xxhash/v2"
-
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -83,11 +81,14 @@ func (h *History) Count() uint64 {
 	return h.log.Values - 1
 }
 
-// AddRun adds a run of delivered values, as they lie in their batch, to the running hash.
-func (h *History) AddRun(values []byte) {
+// AddRun adds a run of delivered values, as they lie in their batch, to the running hash. It
+// returns the run's digest, or 0 if the run is empty.
+func (h *History) AddRun(values []byte) (digest uint64) {
 	if len(values) > 0 {
-		h.log.Hash = (bits.RotateLeft64(h.log.Hash, 29) ^ xxhash.Sum64(values)) * hashPrime
+		digest = wire.Digest(values)
+		h.log.Hash = (bits.RotateLeft64(h.log.Hash, 29) ^ digest) * hashPrime
 	}
+	return digest
 }
 
 // EndBatch follows a batch of ballot b. first is the number of values before it.

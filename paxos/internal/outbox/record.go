@@ -34,6 +34,23 @@ type Record struct {
 	Incarnation wire.Incarnation
 	Instance    wire.Instance
 	Data        []byte // a view of the acceptor's memory; of RecordAccept: the value
+
+	digest uint64 // of Data; 0: not known
+}
+
+// NoteDigest records the digest of the value in the last record, if that is of instance i.
+func NoteDigest(o *Outbox, i wire.Instance, digest uint64) {
+	if n := len(o.Log); n > 0 && o.Log[n-1].Instance == i {
+		o.Log[n-1].digest = digest
+	}
+}
+
+// DigestOf returns the digest of a record's Data. It hashes them unless NoteDigest has spared that.
+func DigestOf(r *Record) uint64 {
+	if r.digest != 0 {
+		return r.digest
+	}
+	return wire.Digest(r.Data)
 }
 
 // LogState is the acceptor's state that a WAL holds besides its votes.
