@@ -27,8 +27,10 @@ type mesh struct {
 	delivered               uint64 // by all replicas together
 }
 
-func newMesh(t testing.TB, size int, change func(*Config)) *mesh {
-	const mtu = 8972
+// The payloads of a UDP packet at the MTUs 9,000 and 1,500.
+const jumboPayload, ethernetPayload = 8972, 1472
+
+func newMesh(t testing.TB, mtu, size int, change func(*Config)) *mesh {
 	r := &mesh{t: t, now: benchStart, size: size}
 	for len(r.pattern) < size+256 {
 		r.pattern = binary.LittleEndian.AppendUint32(r.pattern, uint32(len(r.pattern))*0x9e3779b1)
@@ -50,7 +52,7 @@ func newMesh(t testing.TB, size int, change func(*Config)) *mesh {
 		c := Config{
 			File: f, Nodes: []uint16{uint16(i + 1)}, Ports: []dataplane.Port{port}, MTU: mtu,
 			Ways: map[string]Way{}, Now: r.now, Draw: func() uint64 { drawn++; return drawn },
-			Memory: offHeap(t),
+			Memory: offHeap(t), Level: paxos.Level{Library: paxos.LibraryLevel},
 			State: func(id uint16) (*cluster.State, error) {
 				return cluster.OpenState(dir, f.Cluster, f.Group, id)
 			},
@@ -119,6 +121,7 @@ func (r *mesh) run(values uint64) {
 	r.wanted += values
 	for begun := r.now; r.done < r.wanted || r.delivered < 3*r.wanted; r.now += 10_000 {
 		for _, n := range r.nodes {
+			beginRole(roleOf(n))
 			n.Cycle(r.now)
 		}
 		if r.now-begun > 30e9 {
@@ -135,10 +138,13 @@ func TestPooledValues(t *testing.T) {
 		"sealed":    func(c *Config) { c.Keys, c.File.Encrypt = keys, false },
 		"encrypted": func(c *Config) { c.Keys, c.File.Encrypt = keys, true },
 	} {
-		for _, size := range []int{4096, paxos.MaxValueBytes} {
-			t.Run(fmt.Sprint(name, "/", size), func(t *testing.T) {
-				r := newMesh(t, size, change)
-				r.run(uint64(10 << 20 / size)) // more than the pool
+		for _, shape := range []struct{ mtu, size int }{
+			{jumboPayload, 4096}, {jumboPayload, paxos.MaxValueBytes},
+			{ethernetPayload, 1000}, {ethernetPayload, paxos.MaxValueBytes},
+		} {
+			t.Run(fmt.Sprint(name, "/", shape.mtu, "/", shape.size), func(t *testing.T) {
+				r := newMesh(t, shape.mtu, shape.size, change)
+				r.run(uint64(10 << 20 / shape.size)) // more than the pool
 				if n := testing.AllocsPerRun(4, func() { r.run(16) }); n != 0 {
 					t.Errorf("%v allocations for 16 values", n)
 				}
@@ -156,7 +162,7 @@ func TestPooledValues(t *testing.T) {
 func BenchmarkReplicas(b *testing.B) {
 	for _, size := range []int{1000, 4096, paxos.MaxValueBytes} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			r := newMesh(b, size, func(*Config) {})
+			r := newMesh(b, jumboPayload, size, func(*Config) {})
 			r.run(1024)
 			b.ReportAllocs()
 			b.SetBytes(int64(64 * size))

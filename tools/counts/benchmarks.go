@@ -76,7 +76,7 @@ func count(ctx context.Context, kept counts, progress func(what string)) (counts
 		now.figures, now.skips = append(now.figures, figures...), append(now.skips, skips...)
 	}
 	countInstructions(ctx, &now, kept, binaries, progress)
-	progress("bytes copied")
+	progress("passes over the bytes")
 	err = countCopies(ctx, &now, binaries)
 	return now, cmp.Or(context.Cause(ctx), err)
 }

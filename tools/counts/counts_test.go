@@ -266,8 +266,8 @@ func TestLongAtMostFiveCopies(t *testing.T) {
 		t.Skip(now.skips[0].reason)
 	}
 	for _, f := range now.figures {
-		t.Logf("%s copies each byte %.2f times", f.name, f.value)
-		if f.value < 4 || f.value > 5 {
+		t.Logf("%s: %.2f %s", f.name, f.value, f.unit)
+		if strings.Contains(f.name, "Replicas") && (f.value < 4 || f.value > 5) {
 			t.Error("want 4 to 5")
 		}
 	}

@@ -4,7 +4,7 @@
 //	frames, messages, bytes, turns   of a value, in the simulator (sim.Steady)
 //	allocations, system calls        of an operation, in every Go benchmark of the hot packages
 //	instructions                     of an operation, in some benchmarks, by single steps under ptrace(2)
-//	bytes copied                     for each byte delivered, by a breakpoint in runtime.memmove
+//	copies and other passes          over each byte delivered, by breakpoints in memmove and others
 //
 // Times are not compared: machines differ. Instructions depend on the compiler, which the file
 // names.

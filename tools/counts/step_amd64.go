@@ -28,6 +28,9 @@ var stepEnvironment = []string{
 	"GODEBUG=asyncpreemptoff=1,cpu.all=off,cpu.sse3=on,cpu.ssse3=on,cpu.sse41=on,cpu.sse42=on,cpu.popcnt=on,cpu.pclmulqdq=on",
 }
 
+// passEnvironment leaves the processor's features on: without them the cipher makes copies.
+var passEnvironment = []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=asyncpreemptoff=1"}
+
 const (
 	maxSteps   = 3_000_000
 	breakpoint = 0xCC // INT3
@@ -38,25 +41,66 @@ const (
 
 // steps counts the instructions of a benchmark between the first and the last call of b.Loop.
 func steps(ctx context.Context, b *testBinary, bench string, operations int) (int, error) {
-	return trace(ctx, b, bench, operations, (*tracee).stepTo)
+	return trace(ctx, b, bench, operations, stepEnvironment, (*tracee).stepTo)
 }
 
-// copiedBytes counts the bytes that runtime.memmove moves in one operation of a benchmark.
-func copiedBytes(ctx context.Context, b *testBinary, bench string) (int, error) {
-	memmove, err := addressOf(b.path, "runtime.memmove")
-	if err != nil {
-		return 0, err
+// touchedBytes counts the bytes that each role passes over in one operation of a benchmark.
+func touchedBytes(ctx context.Context, b *testBinary, bench string) (n touched, err error) {
+	probes := map[uint64]probe{}
+	for _, p := range append(passProbes, roleProbe) {
+		at, err := addressOf(b.path, p.function)
+		if err != nil {
+			return n, err
+		}
+		probes[at] = p
 	}
-	return trace(ctx, b, bench, 1, func(t *tracee, thread int, end uint64) (int, error) {
-		return t.copiesTo(thread, end, memmove)
-	})
+	_, err = trace(ctx, b, bench, 1, passEnvironment,
+		func(t *tracee, thread int, end uint64) (int, error) {
+			return 0, t.probeTo(thread, end, probes, &n)
+		})
+	return n, err
+}
+
+// probe is a function that passes over bytes, or the one that names the role.
+type probe struct {
+	function string
+	kind     pass
+	// argument returns the length of the bytes, or the role, at the function's first instruction.
+	// Go's register ABI passes arguments in AX, BX, CX and so on, a slice in three of them.
+	argument func(thread int, r *syscall.PtraceRegs) (uint64, error)
+}
+
+var roleProbe = probe{function: "wirepaxos/" + copiesPackage + ".beginRole",
+	argument: func(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rax, nil }}
+
+var passProbes = []probe{
+	{"runtime.memmove", copyPass, func(_ int, r *syscall.PtraceRegs) (uint64, error) {
+		if r.Rax == r.Rbx { // onto itself
+			return 0, nil
+		}
+		return r.Rcx, nil
+	}},
+	{"crypto/internal/fips140/aes/gcm.seal", cipherPass, firstSlice},
+	{"crypto/internal/fips140/aes/gcm.open", cipherPass, firstSlice},
+	{"wirepaxos/paxos/crc32c.Update", checksumPass,
+		func(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rcx, nil }},
+	{"github.com/cespare/xxhash/v2.Sum64.abi0", hashPass, firstSliceOnStack},
+}
+
+func firstSlice(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rbx, nil }
+
+// firstSliceOnStack is for assembly. The length lies above the return address and the pointer.
+func firstSliceOnStack(thread int, r *syscall.PtraceRegs) (uint64, error) {
+	var length [8]byte
+	_, err := syscall.PtracePeekData(thread, uintptr(r.Rsp+16), length[:])
+	return binary.LittleEndian.Uint64(length[:]), err
 }
 
 // meter counts something while a thread runs to an address.
 type meter func(t *tracee, thread int, end uint64) (int, error)
 
 // trace runs a meter between a benchmark's first and last call of b.Loop.
-func trace(ctx context.Context, b *testBinary, bench string, operations int,
+func trace(ctx context.Context, b *testBinary, bench string, operations int, env []string,
 	m meter) (n int, err error) {
 	at, err := addressOf(b.path, loopEnd)
 	if err != nil {
@@ -81,7 +125,7 @@ func trace(ctx context.Context, b *testBinary, bench string, operations int,
 		b.path, "-test.run", "^$", "-test.bench", bench, "-test.benchtime",
 		strconv.Itoa(operations) + "x",
 	}, &os.ProcAttr{
-		Dir: b.dir, Env: environment(folder),
+		Dir: b.dir, Env: environment(env, folder),
 		Files: []*os.File{nil, output, output}, Sys: &syscall.SysProcAttr{Ptrace: true},
 	})
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EACCES) {
@@ -107,8 +151,8 @@ func trace(ctx context.Context, b *testBinary, bench string, operations int,
 
 // environment returns the environment of a traced benchmark whose temporary files go to a folder.
 // os.StartProcess would pass a repeated variable on, and Go programs read the first.
-func environment(folder string) []string {
-	env := slices.Concat(os.Environ(), stepEnvironment, []string{"TMPDIR=" + folder})
+func environment(settings []string, folder string) []string {
+	env := slices.Concat(os.Environ(), settings, []string{"TMPDIR=" + folder})
 	return (&exec.Cmd{Env: env}).Environ()
 }
 
@@ -136,7 +180,7 @@ func addressOf(program, function string) (uint64, error) {
 	}
 	return 0,
 		fmt.Errorf(
-			"%s has no function %s: this Go version implements b.Loop differently; update tools/counts",
+			"%s has no function %s: this version of Go or of a library has another; update tools/counts",
 			program, function)
 }
 
@@ -271,29 +315,38 @@ func (t *tracee) resume(thread int, request func(int) error, r *syscall.PtraceRe
 	return nil
 }
 
-// copiesTo runs a thread until it reaches end, and sums the lengths with which it calls memmove.
-// Go's register ABI passes destination, source and length in AX, BX and CX.
-func (t *tracee) copiesTo(thread int, end, memmove uint64) (n int, err error) {
+// probeTo runs a thread until it reaches end, and adds its calls of the probes to n.
+func (t *tracee) probeTo(thread int, end uint64, probes map[uint64]probe, n *touched) (err error) {
 	poke := func(at uint64, b byte) error {
 		_, err := syscall.PtracePokeText(thread, uintptr(at), []byte{b})
 		return err
 	}
-	run := func(thread int) error { return syscall.PtraceCont(thread, 0) }
-	_, err = syscall.PtracePeekText(thread, uintptr(memmove), t.under[:])
+	under := map[uint64]byte{}
+	for at := range probes {
+		_, peekErr := syscall.PtracePeekText(thread, uintptr(at), t.under[:])
+		under[at], err = t.under[0], errors.Join(err, peekErr, poke(at, breakpoint))
+	}
 	err = errors.Join(err, poke(end, breakpoint))
+	run := func(thread int) error { return syscall.PtraceCont(thread, 0) }
+	role := uint64(0)
 	for r := (syscall.PtraceRegs{}); err == nil && r.Rip != end+1; {
-		err = errors.Join(poke(memmove, breakpoint), t.resume(thread, run, &r))
-		if err != nil || r.Rip != memmove+1 {
+		err = t.resume(thread, run, &r)
+		at := r.Rip - 1
+		p, isProbe := probes[at]
+		if err != nil || !isProbe {
 			continue
 		}
-		if r.Rax != r.Rbx {
-			n += int(r.Rcx)
+		argument, readErr := p.argument(thread, &r)
+		if p.function == roleProbe.function {
+			role = argument
+		} else {
+			n[role][p.kind] += int(argument)
 		}
-		r.Rip = memmove
-		err = errors.Join(poke(memmove, t.under[0]), syscall.PtraceSetRegs(thread, &r),
-			t.resume(thread, syscall.PtraceSingleStep, &r))
+		r.Rip = at
+		err = errors.Join(readErr, poke(at, under[at]), syscall.PtraceSetRegs(thread, &r),
+			t.resume(thread, syscall.PtraceSingleStep, &r), poke(at, breakpoint))
 	}
-	return n, err
+	return err
 }
 
 // stop is a thread that stopped, and why.

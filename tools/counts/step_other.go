@@ -14,6 +14,6 @@ func steps(context.Context, *testBinary, string, int) (int, error) {
 		runtime.GOARCH)
 }
 
-func copiedBytes(context.Context, *testBinary, string) (int, error) {
-	return 0, fmt.Errorf("%w: copies are counted on amd64, this is %s", errNoTrace, runtime.GOARCH)
+func touchedBytes(context.Context, *testBinary, string) (n touched, err error) {
+	return n, fmt.Errorf("%w: passes are counted on amd64, this is %s", errNoTrace, runtime.GOARCH)
 }

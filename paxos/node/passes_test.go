@@ -1,0 +1,77 @@
+package node
+
+import (
+	"fmt"
+	"io"
+	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/seal"
+	"wirepaxos/paxos/wal"
+)
+
+// beginRole tells tools/counts, which has a breakpoint here, whose cycle follows.
+//
+//go:noinline
+func beginRole(int) {}
+
+// roleOf returns 0 for the leader, 1 for a follower and 2 for a client.
+func roleOf(n *Node) int {
+	if len(n.proposers) == 0 {
+		return 2
+	}
+	if _, leads := n.proposers[0].Leading(); leads {
+		return 0
+	}
+	return 1
+}
+
+// voidStore is a disk that keeps nothing. Like a real one it makes no pass over the bytes in user
+// space.
+type voidStore struct{}
+
+func (voidStore) Segments() ([]int, error)       { return nil, nil }
+func (voidStore) Read(int, []byte) error         { return nil }
+func (voidStore) Create(int) error               { return nil }
+func (voidStore) Write(int, int64, []byte) error { return nil }
+func (voidStore) Sync() error                    { return nil }
+func (voidStore) SetAside() error                { return nil }
+
+// voidState is an application that keeps nothing.
+type voidState struct{}
+
+func (voidState) Restore(io.Reader) error { return nil }
+func (voidState) Checkpoint() func(io.Writer) error {
+	return func(io.Writer) error { return nil }
+}
+
+// BenchmarkDeployed delivers 64 values an operation, with a log, encryption and an MTU of 1,500.
+// tools/counts counts the passes over their bytes.
+func BenchmarkDeployed(b *testing.B) {
+	keys := seal.Keys{seal.NewKey()}
+	for _, size := range []int{1000, 4096} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			var r *mesh
+			r = newMesh(b, ethernetPayload, size, func(c *Config) {
+				c.Keys, c.File.Encrypt, c.File.Storage = keys, true, cluster.StorageWAL
+				c.States = func(paxos.NodeID) State { return voidState{} }
+				c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
+					return voidStore{}, nil
+				}
+				c.LogWaits = func(l *wal.Log) {
+					for op, ok := l.Next(r.now); ok; op, ok = l.Next(r.now) {
+						l.Finish(op, r.now, op.Do(voidStore{}))
+					}
+				}
+			})
+			for range 64 { // the windows open, and the level rises
+				r.run(64)
+			}
+			b.SetBytes(int64(64 * size))
+			for b.Loop() {
+				r.run(64)
+			}
+		})
+	}
+}
