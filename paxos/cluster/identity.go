@@ -129,8 +129,9 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	if err != nil && !holdsOwn && !n.Spare && !marked { // else the files of others do not matter
 		return "", err
 	}
-	const back = "it rejoins automatically once a majority of the acceptors votes: start those " +
-		`that are down (if a majority is lost for good, see RUNBOOK.md, "A lost quorum")`
+	const back = "it rejoins automatically once a majority of the acceptors votes. If they run, " +
+		"no action is needed. Otherwise start those that are down (if a majority is lost for " +
+		`good, see RUNBOOK.md, "A lost quorum")`
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare && f.listedSince(n.ID) > 1:
