@@ -42,7 +42,10 @@ func (s *Scenario) Conditions() []string {
 	if runs > 0 {
 		line += fmt.Sprintf(", %s of %.3g s a point, in turn", count(runs, "run"), longest)
 	}
-	lines := []string{line + fmt.Sprintf(", %.0f s in all", s.TookS)}
+	if len(s.Points) > 0 { // a table of aims measures nothing itself
+		line += fmt.Sprintf(", %.0f s in all", s.TookS)
+	}
+	lines := []string{line}
 	if shared := s.shared(); len(shared) > 0 {
 		lines = append(lines, strings.Join(shared, ", "))
 	}

@@ -197,7 +197,7 @@ func (c *comparison) withPoints(s *Scenario, points, closed []*point) *Scenario 
 	s.run = func(ctx context.Context, r *runner, out *bench.Scenario) error {
 		out.Notes = slices.Clone(c.notes)
 		if closed != nil && len(points) > 0 {
-			out.Notes = append(out.Notes, c.offerHalf(points, closed))
+			out.Notes = slices.Insert(out.Notes, 0, c.offerHalf(points, closed))
 		}
 		restore, err := cores.confine()
 		if err != nil {
@@ -226,7 +226,9 @@ func (c *comparison) offerHalf(open, closed []*point) string {
 		p.offer(peaks[base]/2, base+" has no run")
 	}
 	return fmt.Sprintf("%.0f values/s are due at random times: half of the peak of %s in the "+
-		"closed loops above. A latency counts from when the value was due.", peaks[base]/2, base)
+		"closed loops above, where each answer frees the next value. All systems get this rate, "+
+		"so compare their latencies. A latency counts from when the value was due.",
+		peaks[base]/2, base)
 }
 
 // aims returns the scenario that judges a row's scenarios, if they have aims.

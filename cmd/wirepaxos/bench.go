@@ -87,8 +87,13 @@ func addFiles(f *pflag.FlagSet, json, out *string) {
 		"latencies as .hgrm and .csv")
 }
 
+// commandLine returns this command as a shell takes it.
 func commandLine() string {
-	return strings.Join(append([]string{"wirepaxos"}, os.Args[1:]...), " ")
+	line := "wirepaxos"
+	for _, word := range os.Args[1:] {
+		line += " " + cluster.Quote(word)
+	}
+	return line
 }
 
 // commandFor returns the command line that runs one scenario with the given flags.

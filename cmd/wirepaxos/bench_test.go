@@ -15,6 +15,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/longtest"
+	"wirepaxos/paxos/cluster"
 )
 
 // What cannot be measured is refused in one line, before anything runs.
@@ -76,8 +77,11 @@ func benchedBy(t *testing.T, run func(*testing.T, ...string) (int, string, strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Command != "wirepaxos bench "+strings.Join(args, " ") || s.Kernel == "" || s.CPUs == 0 ||
-		s.TookS <= 0 || s.Began.IsZero() {
+	want := "wirepaxos bench"
+	for _, word := range args {
+		want += " " + cluster.Quote(word)
+	}
+	if s.Command != want || s.Kernel == "" || s.CPUs == 0 || s.TookS <= 0 || s.Began.IsZero() {
 		t.Errorf("a suite of %q on %+v, begun %v, %v s", s.Command, s.Machine, s.Began, s.TookS)
 	}
 	return s, stdout
