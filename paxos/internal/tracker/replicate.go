@@ -204,12 +204,11 @@ func (f *Followers) mayRetransmit(now wire.Time, id wire.NodeID, s *window.Slot)
 
 // isSlow reports whether the missing vote of acceptor k is probably just late: the link has lost
 // nothing, and the acceptor has neither refused an Accept nor voted for a later one. An Accept can
-// still be dropped behind the link, so that holds only for a leader timeout beyond the usual one.
+// still be dropped behind the link, so that holds only for a leader timeout beyond the retry time.
 func (f *Followers) isSlow(now wire.Time, k int, s *window.Slot) bool {
 	g, a := f.group, &f.acceptors.Of[k]
 	return g.Intact(g.Acceptors[k], now, s.ProposedAt()) && a.refusedAt < s.ProposedAt() &&
-		!a.LastVote.Overtook(s) &&
-		f.window.Waited(now, s) < g.LeaderTimeout+f.window.Pacer.Timeout(g.Retry)
+		!a.LastVote.Overtook(s) && f.window.Waited(now, s) < g.LeaderTimeout+g.Retry
 }
 
 // Covered reports whether the links' windows are the congestion control of all Accepts.
