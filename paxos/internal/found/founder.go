@@ -280,25 +280,27 @@ func (f *Founder) isForeign(a *Status) bool {
 }
 
 // isDoubtful reports whether an answer may be from a neighbour that has taken over a listed
-// address, or from a backup that is tried out on a spare machine.
+// address, or from a backup that is tried out.
 func (f *Founder) isDoubtful(a *Status) bool {
 	if f.Address == "" || a.Roster.Version == 0 || f.placeIn(a.Charter).ID == 0 {
 		return false
 	}
-	return !a.claims(f.Address) || a.first() != 0 && f.List.At(a.Node(a.ID).Address).ID != a.ID
+	return !a.claims(f.Address) || a.first() != 0
 }
 
 // contestant returns the answer of a cluster with a better right to this node than the doubtful a,
 // or nil. That cluster has this node's address, and a has not, or seems to be recovered from it.
 func (f *Founder) contestant(a *Status) *Status {
+	// A real recovery runs at a listed address, and what is left of the old cluster has no leader.
+	isSpare := f.List.At(a.Node(a.ID).Address).ID != a.ID
 	for _, b := range f.answers {
 		if b == nil || b.Cluster == a.Cluster || b.Leadership == Claimed || !b.claims(f.Address) ||
 			f.isForeign(b) {
 			continue
 		}
 		// A forgotten former member of a cluster that is over does not count.
-		lives := b.Leadership == Led || a.claims(b.Node(b.ID).Address) ||
-			a.Node(b.ID).Identity == b.Identity
+		lives := b.Leadership == Led ||
+			isSpare && (a.claims(b.Node(b.ID).Address) || a.Node(b.ID).Identity == b.Identity)
 		if !a.claims(f.Address) || b.first() < a.first() && lives {
 			return b
 		}

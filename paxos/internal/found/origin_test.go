@@ -198,6 +198,21 @@ func TestEmptyNodeKnowsItsCluster(t *testing.T) {
 	}
 }
 
+// F5: a recovered cluster at a listed address is a backup only if the original has a leader.
+func TestRecoveryAtAListedAddress(t *testing.T) {
+	own := foundedAt(t, 10, "a", "b", "c")
+	recovered := own.at(3, Led).recovered(20)
+	for leadership, cluster := range map[Leadership]uint64{Led: own.Cluster,
+		Leaderless: recovered.Cluster} {
+		f := listening(t, "a", "a", "b", "c")
+		f.Take(2, f.Nonce(), recovered)
+		f.Take(1, f.Nonce(), own.at(2, leadership))
+		if f.Listen(false); f.Status().Cluster != cluster {
+			t.Errorf("beside an original with leadership %v it runs %+v", leadership, f.Status())
+		}
+	}
+}
+
 // F5: an empty machine at the former address of a neighbour's member waits for its own cluster.
 func TestEmptyNodeJoinsNoForeignCluster(t *testing.T) {
 	neighbour := foundedAt(t, 5, "x", "y", "c").at(1, Led)
