@@ -189,6 +189,9 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	if h.Roster > max(own, m.heardVersion) {
 		m.heard, m.heardVersion, m.due = append(m.heard[:0], text...), h.Roster, 0
 	}
+	if h.Roster < own && in.Unknown { // a former member, whose question askWhose left unanswered
+		m.askBack(h, v)
+	}
 	if h.Roster == own && own != 0 && !v.Removed() {
 		m.joins = false
 	}

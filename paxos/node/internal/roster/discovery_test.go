@@ -206,6 +206,26 @@ func TestFenceNeedsTheKey(t *testing.T) {
 	}
 }
 
+// G5: a removed node that asks once in a round gets only the question of F8. Its answer to that
+// must bring it the news.
+func TestFormerMemberIsToldOfTheRoster(t *testing.T) {
+	keys := seal.Keys{seal.NewKey()}
+	p, g := newPeer1(t, 2, keys, false), seal.New(seal.Config{Keys: keys})
+	alone := p.own.Adopt(paxos.Roster{Version: 4,
+		Replicas: []wire.Replica{{Node: 1, Since: 1, Address: fakeport.Addr(1).String()}}})
+	p.hear(found.Header{Answer: true, Roster: 4}, alone, g, fakeport.Addr(2))
+	p.port.Sent = nil
+	former := p.own
+	former.ID = 2
+	p.hear(found.Header{Answer: true, From: 2, Roster: 3}, former, g, fakeport.Addr(9))
+	if len(p.port.Sent) != 1 {
+		t.Fatalf("it sends %d frames", len(p.port.Sent))
+	}
+	if h, _, _ := found.Read(p.port.Sent[0], 1, g); h.Answer || h.Roster != 4 {
+		t.Errorf("it sends %+v", h)
+	}
+}
+
 // A later roster in an answer changes the view and the routes. An earlier one changes nothing.
 func TestOnlyALaterRosterIsFollowed(t *testing.T) {
 	p := newPeer1(t, 3, nil, false)
