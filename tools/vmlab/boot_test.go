@@ -120,6 +120,15 @@ func TestBootIsBounded(t *testing.T) {
 	}
 }
 
+// The timeout is for each step, so a slow host may need longer for all of them.
+func TestSlowMachineGoesOn(t *testing.T) {
+	const slow = `tell up; for i in $(seq 60); do tell begin one; sleep 0.1; done; ` + allWell
+	told, _, err := bootFake(t, t.Context(), &options{accel: "tcg", timeout: 5 * time.Second}, slow)
+	if err != nil {
+		t.Errorf("%v:\n%s", err, told)
+	}
+}
+
 // KVM is tried once after each boot of the host.
 func TestKVMMark(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mark")

@@ -56,7 +56,8 @@ func main() {
 		"Debian suite that has the kernel, besides those of the machine")
 	flag.StringVar(&o.steps, "steps", ".",
 		"do only the steps whose names match this regular expression")
-	flag.DurationVar(&o.timeout, "timeout", 6*time.Minute, "longest time for the virtual machine")
+	flag.DurationVar(&o.timeout, "timeout", 6*time.Minute,
+		"longest time for one step of the virtual machine")
 	flag.DurationVar(&o.fetch, "fetch-timeout", 10*time.Minute,
 		"longest time to fetch the packages")
 	flag.BoolVar(&o.igb, "igb", true, "also boot the guest with igb NICs")
@@ -166,11 +167,18 @@ const machines = 3
 // boot runs the machine, with KVM if that works. If it does not boot or a NIC breaks, another one
 // goes on with the next step.
 func (o *options) boot(ctx context.Context, m *machine, r *report, noKVM string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, o.timeout,
-		fmt.Errorf("%w: the virtual machine was not done within %v (-timeout)",
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	hung := time.AfterFunc(o.timeout, func() {
+		cancel(fmt.Errorf("%w: the virtual machine ended no step within %v (-timeout)",
 			errFailed, o.timeout))
-	defer cancel()
-	m.heard, m.output, m.accel = r.heard, r.output, o.accel
+	})
+	defer hung.Stop()
+	m.output, m.accel = r.output, o.accel
+	m.heard = func(e script.Event) {
+		hung.Reset(o.timeout) // a slow host is no failure
+		r.heard(e)
+	}
 	if o.accel == "auto" {
 		m.accel = "kvm"
 		if !hasKVM() || isMarked(noKVM) {
