@@ -225,7 +225,7 @@ func TestLongBenchPeersBuilds(t *testing.T) {
 		t.Fatalf("exit status %d:\n%s\n%s", got, p.stdout.String(), p.stderr.String())
 	}
 	for _, want := range []string{"Building wirepaxos-peers", `\* etcd/raft: one RawNode`,
-		`1/1 etcd-8 +[\d,]+/s  p50 .* µs\n`, `peers-open 1/1 etcd +[\d,]+/s`} {
+		`1/1 etcd-8 +[\d,]+/s  p50 .* µs`, `peers-open 1/1 etcd +[\d,]+/s`} {
 		if !regexp.MustCompile(want).MatchString(p.stdout.String()) {
 			t.Errorf("it does not say %q:\n%s", want, p.stdout.String())
 		}
