@@ -103,6 +103,7 @@ func (c *Client) sendLost() {
 			f.probed = c.now
 			f.probes++
 			if c.isSlow(p) {
+				c.askLinks()
 				break
 			}
 		}

@@ -215,7 +215,11 @@ func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 		}
 		for q := e.oldest; q < e.next && n < maxCount; q++ {
 			p := e.at(q)
-			if p.sequence == 0 || p.sent > until || p.waits || c.isSlow(p) {
+			if p.sequence == 0 || p.sent > until || p.waits {
+				continue
+			}
+			if c.isSlow(p) {
+				c.askLinks()
 				continue
 			}
 			if !c.mayResend() {

@@ -100,9 +100,9 @@ func (c *Client) overdue() paxos.Time {
 }
 
 // isSlow reports whether the answer to a value is probably just late: the links to the proposer and
-// the learner have lost nothing, and no later value was answered. If so, it asks the links to make
-// sure. A value can still be dropped behind a link, so that holds only for its first attempt, and
-// for a leader timeout beyond the retry time.
+// the learner have lost nothing, and no later value was answered. A value can still be dropped
+// behind a link, so that holds only for its first attempt, and for a leader timeout beyond the
+// retry time.
 func (c *Client) isSlow(p *pendingValue) bool {
 	t := &c.timeouts
 	if p.sends != 1 || p.sent < t.overtaken || p.sent <= c.retries.refusedAt ||
@@ -114,9 +114,13 @@ func (c *Client) isSlow(p *pendingValue) bool {
 			return false
 		}
 	}
+	return true
+}
+
+// askLinks has the links make sure that they have lost nothing, in place of a retry.
+func (c *Client) askLinks() {
 	outbox.AskLink(c.out, c.Proposer())
 	outbox.AskLink(c.out, c.Learner())
-	return true
 }
 
 // expire backs off after a retry. If an earlier retry brought no answer either, it tries other

@@ -25,7 +25,8 @@ const loopEnd = "testing.(*B).loopSlowPath"
 // and no processor features of the last ten years.
 var stepEnvironment = []string{
 	"GOMAXPROCS=1", "GOGC=off",
-	"GODEBUG=asyncpreemptoff=1,cpu.all=off,cpu.sse3=on,cpu.ssse3=on,cpu.sse41=on,cpu.sse42=on,cpu.popcnt=on,cpu.pclmulqdq=on",
+	"GODEBUG=asyncpreemptoff=1,cpu.all=off,cpu.sse3=on,cpu.ssse3=on," +
+		"cpu.sse41=on,cpu.sse42=on,cpu.popcnt=on,cpu.pclmulqdq=on",
 }
 
 // passEnvironment leaves the processor's features on: without them the cipher makes copies.

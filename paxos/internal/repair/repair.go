@@ -58,7 +58,7 @@ type Repair struct {
 	ahead    wire.Instance // how far past the delivered watermark to ask; grows with answers
 	weight   int           // frames of a value, averaged, in units of 1/weightUnit
 	links    wire.Time     // linkWait, as of the last Tick
-	isSlow   bool          // seemsSlow, as of the last Tick that found the next instance late
+	patient  wire.Time     // no round starts before this, if the last Tick found seemsSlow
 
 	newest     wire.Instance // highest instance for which an Accept arrived
 	fragmented wire.Instance // above every instance whose value arrived in fragments
@@ -98,7 +98,7 @@ func (r *Repair) Deadline() wire.Time {
 	if r.window.Next() >= r.window.High() {
 		return wire.Never
 	}
-	return r.since + r.wait()
+	return max(r.since+r.wait(), r.patient)
 }
 
 // Tick begins, continues or ends a round.
@@ -108,7 +108,7 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 		r.active, r.caughtUp, r.next, r.failures, r.quick = false, true, next, 0, 0
 		return
 	}
-	r.links, r.isSlow = r.linkWait(), false
+	r.links, r.patient = r.linkWait(), 0
 	// A missing instance may still be in flight. A ready one only waits for backpressure to end.
 	if r.caughtUp || next != r.next || r.window.Ready(next) {
 		r.caughtUp, r.since, r.next, r.failures, r.quick = false, now, next, 0, 0
@@ -121,8 +121,9 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 		}
 		r.ahead = min(2*r.ahead, limit)
 	} else if wait := r.wait(); now-r.since >= wait {
-		r.isSlow = r.seemsSlow(now)
-		if !r.isSlow || now-r.since >= r.wait() {
+		if until := r.since + r.slowWait(); now < until && r.seemsSlow(now) {
+			r.patient = until
+		} else {
 			r.beginRound(now, wait, out)
 		}
 	}
@@ -139,7 +140,6 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 func (r *Repair) beginRound(now, waited wire.Time, out *outbox.Outbox) {
 	hears := r.register.Leader.HeardAfter(r.since)
 	r.active, r.since, r.asked, r.end, r.ahead = true, now, r.window.Next(), r.roundEnd(), minAhead
-	r.isSlow = false
 	r.nextSource()
 	if waited < r.cfg.Wait {
 		r.quick++

@@ -9,19 +9,24 @@ import (
 // wait returns the time without progress after which a round starts: a few round trips, with
 // exponential backoff to spare an overloaded cluster. Fragmented values get the configured time,
 // because they take longer and early requests fill the queues on the path. On long or congested
-// links it is at least linkWait. If nothing points to a loss, it is a leader timeout longer.
+// links it is at least linkWait.
 func (r *Repair) wait() wire.Time {
-	slow := r.cfg.Wait << min(r.failures, maxBackoff)
+	slow := r.backedOff()
 	probe, rtt := r.register.Probe()
 	switch {
-	case r.isSlow:
-		return r.group.LeaderTimeout + max(r.links, slow)
 	case r.links > 0 || rtt == 0 || r.failures > 0 || r.fragmented > r.window.Next():
 		return max(r.links, slow)
 	case r.quick == 0 && r.overtaken():
 		return min(rtt/4, slow)
 	}
 	return min(probe<<r.quick+r.heldUp(), slow)
+}
+
+func (r *Repair) backedOff() wire.Time { return r.cfg.Wait << min(r.failures, maxBackoff) }
+
+// slowWait replaces wait while nothing points to a loss.
+func (r *Repair) slowWait() wire.Time {
+	return r.group.LeaderTimeout + max(r.links, r.backedOff())
 }
 
 // seemsSlow reports whether the next instance is probably just late: the learner gets all Accepts,

@@ -88,7 +88,7 @@ func (p *Pacer) Lost(now, wait wire.Time, covered bool) {
 		return
 	}
 	if !covered {
-		p.Cut(now, wait)
+		p.halve()
 	}
 	p.cutAt, p.backoff = now, min(p.backoff+1, maxBackoff)
 }
@@ -96,7 +96,9 @@ func (p *Pacer) Lost(now, wait wire.Time, covered bool) {
 // Cut halves flight, unless the last cut was less than within ago.
 func (p *Pacer) Cut(now, within wire.Time) {
 	if now-p.cutAt >= within {
-		p.cutAt, p.grown = now, 0
-		p.flight = max(p.flight/2, min(minFlight, p.maxFlight))
+		p.cutAt = now
+		p.halve()
 	}
 }
+
+func (p *Pacer) halve() { p.flight, p.grown = max(p.flight/2, min(minFlight, p.maxFlight)), 0 }
