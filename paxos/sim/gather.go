@@ -4,6 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/paxos/internal/config"
 )
 
 // The checker "pool": no block of a buffer pool is reused while a port or a role holds it. Freed
@@ -26,7 +27,7 @@ type sentTail struct {
 
 // drawPool draws small pools, so that they fill up and evict, and now and then none.
 func (c *plan) drawPool(r *random) {
-	block := 2 * (max(c.file.MTU, int(c.file.MaxValue)) + 256)
+	block := 2 * (max(c.file.MTU, int(c.file.MaxValue), config.LongBatch(c.file, &c.sizes)) + 256)
 	c.sizes.Pool = block * pick(r, 0, 4, 4, 8, 16)
 	c.completeAfter = pick(r, 0, 2, 30)
 }
