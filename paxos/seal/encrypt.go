@@ -4,11 +4,18 @@ import (
 	"crypto/cipher"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
-// scratch is a buffer for the messages and the tag of any frame. A cipher.AEAD wants the tag after
-// the ciphertext, and a frame has it in its header, so that encryption does not change its length.
-type scratch [paxos.MaxMTU]byte
+// scratch has the buffers that the cipher's arguments need.
+type scratch struct {
+	// large is for the messages and the tag of any frame. A cipher.AEAD wants the tag after the
+	// ciphertext, and a frame has it in its header, so that encryption does not change its length.
+	large [paxos.MaxMTU]byte
+	small [coveredHeader + wire.TrailerSize]byte // for the nonce or additional data of shared.go
+}
+
+const tagSize = 16
 
 // encrypt writes the encrypted messages and the tag of the frame that begins buf. It needs the
 // scratch only if buf has no space for a tag after the frame.
@@ -17,7 +24,7 @@ func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
 	messages := buf[paxos.FrameHeaderSize:]
 	to := messages
 	if len(messages) < len(plaintext)+len(tag) {
-		to = s[:]
+		to = s.large[:]
 	}
 	sealed := c.Seal(to[:0], number, plaintext, covered[:coveredHeader])
 	copy(messages, sealed[:len(plaintext)]) // free if the slices are the same
@@ -30,6 +37,9 @@ const coveredHeader = 44
 // open reports whether a frame's tag verifies under c. If so, it decrypts the messages: into to, or
 // in place if that is nil. If not, the frame stays as it was, for the next key.
 func (s *scratch) open(c cipher.AEAD, to, frame []byte) bool {
+	if wire.IsShared(frame) {
+		return s.openShared(c, to, frame)
+	}
 	tag, number, covered := paxos.SealParts(frame)
 	if !paxos.IsEncrypted(frame) {
 		_, err := c.Open(nil, number, tag, covered)
@@ -38,7 +48,7 @@ func (s *scratch) open(c cipher.AEAD, to, frame []byte) bool {
 	header, messages := covered[:coveredHeader], covered[coveredHeader:]
 	sealed := messages
 	if to == nil || cap(messages)-len(messages) < len(tag) {
-		sealed = append(s[:0], messages...)
+		sealed = append(s.large[:0], messages...)
 	}
 	sealed = append(sealed, tag...)
 	if to != nil {

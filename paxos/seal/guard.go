@@ -27,6 +27,7 @@ type Guard struct {
 	// send ciphers, by sender and key owner; nil: not made yet
 	sealing  [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
 	derivers [maxKeys][paxos.MaxNodes]*deriver // by key and owner; nil: not made yet, or impossible
+	shares   uint64                            // numbers the shared parts; never reset
 	scratch  scratch
 }
 

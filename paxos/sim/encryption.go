@@ -2,11 +2,13 @@ package sim
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 
 	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -65,12 +67,13 @@ func (w *world) checkSealed(h *paxos.FrameHeader, frame []byte) {
 	if m.keys == nil {
 		return
 	}
-	n, digest := nonce{h.Sender, h.Stream, h.Incarnation, h.Number}, xxhash.Sum64(frame)
-	earlier, used := hostile.nonces[n]
-	if used && earlier != digest {
-		w.suite.Fail("nonce", "%s seals two frames with one nonce: %+v", m.name, n)
+	w.useNonce(m, nonce{h.Sender, h.Stream, h.Incarnation, h.Number}, frame)
+	if wire.IsShared(frame) {
+		w.features[framesShared]++
+		_, shared, trailer := wire.SplitShared(frame[paxos.FrameHeaderSize:])
+		number := binary.LittleEndian.Uint64(trailer[wire.OffSharedNumber:])
+		w.useNonce(m, nonce{h.Sender, math.MaxUint32, h.Incarnation, number}, shared)
 	}
-	hostile.nonces[n] = digest
 	step := hostile.step
 	if m.index < hostile.ahead {
 		step++
@@ -79,4 +82,13 @@ func (w *world) checkSealed(h *paxos.FrameHeader, frame []byte) {
 	if paxos.IsEncrypted(frame) != want {
 		w.suite.Fail("encryption", "%s encrypts: %v, want %v", m.name, !want, want)
 	}
+}
+
+// useNonce checks that a nonce was not used for other bytes.
+func (w *world) useNonce(m *machine, n nonce, sealed []byte) {
+	digest := xxhash.Sum64(sealed)
+	if earlier, used := w.faults.hostile.nonces[n]; used && earlier != digest {
+		w.suite.Fail("nonce", "%s seals two texts with one nonce: %+v", m.name, n)
+	}
+	w.faults.hostile.nonces[n] = digest
 }

@@ -36,6 +36,7 @@ const (
 	framesToHost     = "frames for several nodes of a host"
 	framesForwarded  = "frames forwarded"
 	framesJoined     = "long frames joined"
+	framesShared     = "frames with a shared part"
 	framesGathered   = "frames gathered"
 	blocksFreed      = "pool blocks freed"
 	singleCrash      = "one crash while all is well"

@@ -15,7 +15,7 @@ local addresses = "seat:4 cluster:8 incarnation:8 number:8 stream:4 settings:4 g
 
 local layouts = {
 	frame = "magic:2 version:1 frame_kind:1 check:4 zeros:12 " .. addresses,
-	sealed = "magic:2 version:1 frame_kind:1 seal:16 " .. addresses, -- frame kinds 2 and 3
+	sealed = "magic:2 version:1 frame_kind:1 seal:16 " .. addresses, -- frame kinds 2, 3, 11
 	packet = "magic:2 version:1 frame_kind:1 start:4 number:3 sender:1 length:2 index:1 count:1",
 	message = "kind:1 flags:1 size:2 leader:2 reason:1 zero:1",
 	message_epoch = "kind:1 flags:1 size:2 epoch:4",
@@ -96,7 +96,8 @@ for number, kind in ipairs(kinds) do kind_names[number] = kind[1] end
 
 local wirepaxos = Proto("wirepaxos", "wirepaxos")
 local fields = {}
-local texts = {frame_kind = {"messages", "sealed messages", "encrypted messages"},
+local texts = {frame_kind = {"messages", "sealed messages", "encrypted messages",
+		[11] = "encrypted messages with a shared part"},
 	kind = kind_names, reason = reasons, status = statuses, ["reply.status"] = statuses}
 local hexadecimal = {magic = true, check = true, cluster = true, incarnation = true, also = true,
 	settings = true, flags = true, client = true, token = true, hash = true, identity = true,
@@ -340,13 +341,14 @@ function wirepaxos.dissector(tvb, pinfo, root)
 		return
 	end
 	local kind = tvb(3, 1):uint()
-	local offset = show(tvb, tree, "", layouts[(kind == 2 or kind == 3) and "sealed" or "frame"], 0)
+	local encrypted = kind == 3 or kind == 11
+	local offset = show(tvb, tree, "", layouts[(kind == 2 or encrypted) and "sealed" or "frame"], 0)
 	local limit, names = offset + tvb(62, 2):le_uint(), {}
 	if limit > tvb:reported_len() then
 		tree:add_proto_expert_info(malformed)
 		return
 	end
-	if kind == 3 then offset, names = limit, {(limit - offset) .. " encrypted bytes"} end
+	if encrypted then offset, names = limit, {(limit - offset) .. " encrypted bytes"} end
 	while offset and offset < limit do
 		offset, names[#names + 1] = show_message(tvb, tree, offset, limit)
 	end

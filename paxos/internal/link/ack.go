@@ -13,6 +13,7 @@ const (
 	flagRequest = 1 << iota // acknowledge this frame at once
 	flagRepeats             // the sender retransmits lost data, so acknowledge all data at once
 	flagJoins               // the sender takes long frames
+	flagShares              // the sender takes shared frames
 
 	takesShift = 16 // the upper half of the flags is Config.TakesBatch
 )
@@ -151,6 +152,7 @@ func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 	flags := le.Uint32(b[28:])
 	p.requests, p.PeerRepeats = 0, flags&flagRepeats != 0
 	p.lengths.joins, p.Takes = flags&flagJoins != 0, int(flags>>takesShift)
+	p.lengths.shares = flags&flagShares != 0
 	if flags&flagRequest != 0 {
 		p.inbound.urgent = true
 		p.wake(now)

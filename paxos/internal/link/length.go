@@ -27,10 +27,14 @@ const (
 // have one packet.
 func (p *Peer) FrameLimit() int { return p.lengths.frame }
 
+// TakesShared reports whether the peer can read a frame with a shared part.
+func (p *Peer) TakesShared() bool { return p.lengths.shares }
+
 type lengths struct {
-	joins bool // the peer takes long frames
-	clean int  // bytes that have lately arrived between two losses; negative: a debt
-	frame int
+	joins  bool // the peer takes long frames
+	shares bool // and shared ones
+	clean  int  // bytes that have lately arrived between two losses; negative: a debt
+	frame  int
 }
 
 // note counts the bytes of a frame that arrived. A loss halves the count, and that of a long frame

@@ -28,7 +28,7 @@ type Config struct {
 	Interval    int64  // minimum time between two requests to a quiet peer
 	Groups      bool   // the port uses UDP segmentation offload, which needs probing
 	Multicast   bool   // data may bypass the link
-	Joins       bool   // this process takes long frames
+	Joins       bool   // this process takes long frames and shared ones
 	TakesBatch  int    // longest batch that its roles can hold, at most longframe.MaxBatch
 	SendsBatch  int    // longest batch that its roles may send in one message, likewise
 	// Due is shared by the peers of a loop. Each lowers it to when its next Tick is due.
@@ -81,7 +81,7 @@ func NewPeer(c Config) *Peer {
 	p.queues[newData].buf = c.Memory.Bytes(c.QueueBytes)
 	p.abilities = uint32(c.TakesBatch) << takesShift
 	if c.Joins {
-		p.abilities |= flagJoins
+		p.abilities |= flagJoins | flagShares
 	}
 	p.Restart(0)
 	return p

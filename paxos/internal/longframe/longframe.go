@@ -61,11 +61,23 @@ func (h *Header) Share() int { return (int(h.Length) + int(h.Count) - 1) / int(h
 
 // Append appends packet number index of a frame to buf.
 func (h *Header) Append(buf, frame []byte, index int) []byte {
+	return h.AppendSplit(buf, frame, nil, index)
+}
+
+// AppendSplit is Append for a frame that consists of head and rest.
+func (h *Header) AppendSplit(buf, head, rest []byte, index int) []byte {
 	buf = le.AppendUint64(buf, uint64(prefix)|uint64(h.Start)<<32)
 	buf = le.AppendUint64(buf, uint64(h.Number<<8>>8)|uint64(h.Sender)<<24|uint64(h.Length)<<32|
 		uint64(index)<<48|uint64(h.Count)<<56)
-	share := h.Share()
-	return append(buf, frame[index*share:min((index+1)*share, len(frame))]...)
+	share, n := h.Share(), len(head)
+	from, to := index*share, min((index+1)*share, n+len(rest))
+	if from < n {
+		buf = append(buf, head[from:min(to, n)]...)
+	}
+	if to > n {
+		buf = append(buf, rest[max(from, n)-n:to-n]...)
+	}
+	return buf
 }
 
 // Is reports whether a packet says that it is part of a long frame.

@@ -188,9 +188,11 @@ func TestDissector(t *testing.T) {
 // The dissector shows only the header of an encrypted frame.
 func TestDissectorEncrypted(t *testing.T) {
 	frames, headers, _ := randomFrames(t)
-	frames[0][offFrameKind] = FrameEncrypted
-	packets := dissector.Read(t, dissector.Record(t, frames[:1], MaxMTU))
-	compareFrame(t, &packets[0], frames[0], &headers[0], nil)
+	frames[0][offFrameKind], frames[1][offFrameKind] = FrameEncrypted, FrameShared
+	packets := dissector.Read(t, dissector.Record(t, frames[:2], MaxMTU))
+	for i := range 2 {
+		compareFrame(t, &packets[i], frames[i], &headers[i], nil)
+	}
 }
 
 // A frame that the capture truncated is not called malformed, and a damaged one does not crash the

@@ -150,10 +150,17 @@ func ParseSealed(data []byte, cluster Cluster, group Group) (
 	h FrameHeader, messages []byte, drop Drop) {
 	kind := uint8(FrameSealed)
 	if len(data) >= FrameHeaderSize && IsEncrypted(data) {
-		kind = FrameEncrypted
+		kind = data[offFrameKind]
 	}
 	messages, drop = parseFrame(&h, data, cluster, group, kind)
-	return h, messages, drop
+	if drop != DropNone || kind != FrameShared {
+		return h, messages, drop
+	}
+	own, shared, _ := SplitShared(messages)
+	if own == nil {
+		return h, nil, DropShort
+	}
+	return h, messages[:len(own)+len(shared)], DropNone
 }
 
 // ParseAny returns the header of a frame of any cluster and group, and reports whether the frame is
@@ -213,7 +220,14 @@ func parseFrame(h *FrameHeader, data []byte, cluster Cluster, group Group, kind 
 func IsSealed(frame []byte) bool { return frame[offFrameKind] == FrameSealed || IsEncrypted(frame) }
 
 // IsEncrypted reports whether a valid frame was sent with encrypted messages.
-func IsEncrypted(frame []byte) bool { return frame[offFrameKind] == FrameEncrypted }
+func IsEncrypted(frame []byte) bool {
+	return frame[offFrameKind] == FrameEncrypted || IsShared(frame)
+}
+
+// Unpadded returns a valid frame without the padding of the link layer.
+func Unpadded(frame []byte) []byte {
+	return frame[:FrameHeaderSize+int(le.Uint16(frame[offLength:]))]
+}
 
 // SealParts returns the authentication tag, the nonce and the authenticated bytes of a frame. It
 // omits link-layer padding. Magic and version are the same in all such frames, and the frame kind
@@ -269,10 +283,10 @@ func (w *FrameWriter) Start(buf []byte, h FrameHeader) {
 	w.buf, w.n, w.Messages, w.tail.size = buf, FrameHeaderSize, 0, 0
 }
 
-// MoveFrame makes w go on in buf, which holds what it has written. The frame must have no tail.
+// MoveFrame makes w go on in buf, which holds what it has written and its tail.
 func MoveFrame(w *FrameWriter, buf []byte) {
 	copy(buf[:w.n], w.buf)
-	w.buf = buf
+	w.buf = buf[:len(buf)-w.tail.size]
 }
 
 // Append adds m to the frame. If there is no room, it writes nothing and reports false.

@@ -3,12 +3,12 @@ package transport
 import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
-// forward sends a frame of length bytes on to the other processes of this host that it names. It
-// reports whether the frame is for local nodes too.
-func (t *Transport) forward(l *lane, f *dataplane.Frame, h *paxos.FrameHeader,
-	length int) (local bool) {
+// forward sends a frame on to the other processes of this host that it names. It reports
+// whether the frame is for local nodes too.
+func (t *Transport) forward(l *lane, f *dataplane.Frame, h *paxos.FrameHeader) (local bool) {
 	nodes, forwarded := h.Nodes(), false
 	for rest := nodes &^ t.here; rest != 0; {
 		id := rest.Least()
@@ -32,7 +32,7 @@ func (t *Transport) forward(l *lane, f *dataplane.Frame, h *paxos.FrameHeader,
 			t.drop(l, f.Peer, paxos.DropDestination) // nobody sends such a frame: see fanout.go
 			continue
 		}
-		t.forwardTo(r, f.Data[:length], nodes, there)
+		t.forwardTo(r, wire.Unpadded(f.Data), nodes, there)
 	}
 	switch {
 	case nodes&t.here != 0:

@@ -9,9 +9,6 @@ import (
 // Scatter-gather transmission. A large value is copied once, into the loop's buffer pool. Roles
 // refer to it there. A frame refers to it as its tail, which the port or the cipher reads in place.
 
-// maxSpliced is the maximum length of the messages before the tail of an encrypted frame.
-const maxSpliced = 256
-
 // tail is a frame's scatter-gather payload: its last segment, stored in the pool.
 type tail struct {
 	data  []byte // nil: there is none
@@ -59,12 +56,12 @@ func (t *Transport) write(b *builder, m *paxos.Message) bool {
 	if b.tail.data != nil {
 		t.copyTail(b) // values stay in order
 	}
-	if !t.wantsTail(b, m.Data) || !b.w.AppendTail(m) {
+	if !t.wantsTail(b, m) || !b.w.AppendTail(m) {
 		return b.w.Append(m)
 	}
 	t.pool.Hold(m.Data)
 	last := &t.lastTail // the same bytes go to several nodes in a row
-	if len(last.data) != len(m.Data) || &last.data[0] != &m.Data[0] {
+	if !isSame(last.data, m.Data) {
 		last.data = m.Data
 		if t.guard == nil {
 			last.check = crc32c.Update(0, m.Data)
@@ -74,14 +71,15 @@ func (t *Transport) write(b *builder, m *paxos.Message) bool {
 	return true
 }
 
-func (t *Transport) wantsTail(b *builder, data []byte) bool {
-	if b.packet != nil {
-		return false
-	}
+// isSame reports whether two slices, of which b is not empty, are the same memory.
+func isSame(a, b []byte) bool { return len(a) == len(b) && &a[0] == &b[0] }
+
+func (t *Transport) wantsTail(b *builder, m *paxos.Message) bool {
 	if t.guard != nil {
-		return !b.ring && t.guard.Encrypts() && t.pool.Contains(data)
+		return t.wantsSharing(b, m) && t.pool.Contains(m.Data)
 	}
-	return b.lane.gatherer != nil && len(data) >= b.lane.minTail && t.pool.Contains(data)
+	return b.packet == nil && b.lane.gatherer != nil && len(m.Data) >= b.lane.minTail &&
+		t.pool.Contains(m.Data)
 }
 
 // copyTail linearizes the frame: it copies the tail into it.
@@ -91,39 +89,12 @@ func (t *Transport) copyTail(b *builder) {
 	b.tail.data = nil
 }
 
-// finishTail completes a scatter-gather frame. If it reports false, it has only linearized it.
-func (t *Transport) finishTail(b *builder) bool {
+// attachTail is finish for a frame whose tail the port sends from the pool, and then releases.
+func (t *Transport) attachTail(b *builder) (frame []byte) {
 	data := b.tail.data
-	switch {
-	case t.guard == nil && !b.lane.tapped:
-		b.w.CloseTail(len(data))
-		b.frame.Data = b.frame.Data[:b.w.FinishTail(len(data), b.tail.check)]
-		b.lane.gatherer.Attach(&b.frame, data) // the port releases it
-	case t.guard != nil && t.encryptTail(b):
-		t.pool.ReleaseBytes(data)
-	default:
-		t.copyTail(b)
-		return false
-	}
 	b.tail.data = nil
-	return true
-}
-
-// encryptTail encrypts a frame's messages from the pool into the frame, and reports whether it did.
-// The cipher needs contiguous input, so the messages before the tail temporarily overwrite the pool
-// bytes before it. Nothing reads those meanwhile: with keys no port sends from the pool.
-func (t *Transport) encryptTail(b *builder) bool {
-	head := b.w.Len() - paxos.FrameHeaderSize - len(b.tail.data)
-	messages := t.pool.Preceding(head, b.tail.data)
-	if messages == nil || head > maxSpliced || !t.guard.Encrypts() {
-		return false
-	}
-	b.w.CloseTail(len(b.tail.data))
-	var saved [maxSpliced]byte
-	copy(saved[:], messages[:head])
-	copy(messages[:head], b.frame.Data[paxos.FrameHeaderSize:])
-	length := t.guard.Encrypt(&b.w, b.frame.Data, messages, t.local[b.sender], b.nodes)
-	copy(messages, saved[:head])
-	b.frame.Data = b.frame.Data[:length]
-	return true
+	b.w.CloseTail(len(data))
+	b.frame.Data = b.frame.Data[:b.w.FinishTail(len(data), b.tail.check)]
+	b.lane.gatherer.Attach(&b.frame, data)
+	return b.frame.Data
 }

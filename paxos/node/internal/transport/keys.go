@@ -9,7 +9,10 @@ import (
 )
 
 // SetKeys rotates the keys of a transport that has keys. Call it between two cycles.
-func (t *Transport) SetKeys(keys seal.Keys) { t.guard.SetKeys(keys) }
+func (t *Transport) SetKeys(keys seal.Keys) {
+	t.forgetShared()
+	t.guard.SetKeys(keys)
+}
 
 // Encrypts reports whether frames to other hosts are encrypted.
 func (t *Transport) Encrypts() bool { return t.guard != nil && t.guard.Encrypts() }
@@ -28,7 +31,7 @@ func (t *Transport) authenticate(l *lane, f *dataplane.Frame, h *paxos.FrameHead
 	}
 	nodes := h.Nodes()
 	if nodes&t.here == 0 && (h.Also == 0 || t.routes[h.Destination].forward) {
-		t.forward(l, f, h, paxos.FrameHeaderSize+len(messages))
+		t.forward(l, f, h)
 		return nil, drop
 	}
 	messages, drop = t.open(f, h, messages)
@@ -47,13 +50,14 @@ func (t *Transport) open(f *dataplane.Frame, h *paxos.FrameHeader, messages []by
 	if paxos.IsEncrypted(frame) && t.pool.Takes(len(messages)) {
 		to = t.pool.Alloc(len(messages))
 	}
-	if to != nil {
-		messages = to
-	}
 	if !t.isJoined(f) { // the bytes behind a packet may be those of the next
 		frame = slices.Clip(frame)
 	}
-	return messages, t.guard.OpenInto(to, frame, h)
+	drop := t.guard.OpenInto(to, frame, h)
+	if drop == paxos.DropNone && to != nil { // refuse decrypts a dropped frame in place
+		messages = to
+	}
+	return messages, drop
 }
 
 // noteBadKey records a frame that has the tag of another key, or whose sender or receiver has none.

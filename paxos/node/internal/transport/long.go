@@ -72,20 +72,19 @@ func (t *Transport) lengthen(b *builder, m *paxos.Message) bool {
 	return true
 }
 
-// closeLong is the end of closeFrame for a long frame: it seals the frame and sends its packets.
-func (t *Transport) closeLong(b *builder, number uint64) {
+// closeLong is the end of closeFrame for a long frame. It sends what finish has returned.
+func (t *Transport) closeLong(b *builder, number uint64, frame, rest []byte) {
 	p := b.link
 	h := longframe.Header{Start: longframe.StartOf(t.id.incarnation), Number: uint32(number),
 		Sender: t.id.process, Length: uint16(b.w.Len()), Count: longframe.Count(b.w.Len(), p.MTU())}
 	p.SentLong(t.now, int(h.Count), longframe.HeaderSize+h.Share(), b.content)
-	frame := b.frame.Data[:t.finish(b)]
 	t.counters.Cut++
 	b.frame.Data, p.longUser, b.packet = b.packet, nil, nil
-	t.cut(b, &h, frame)
+	t.cut(b, &h, frame, rest)
 }
 
 // cut sends the packets of a frame. The first takes the buffer in which the frame began.
-func (t *Transport) cut(b *builder, h *longframe.Header, frame []byte) {
+func (t *Transport) cut(b *builder, h *longframe.Header, frame, rest []byte) {
 	buf, cell := b.frame.Data, b.frame.Cell
 	for i := range int(h.Count) {
 		if i > 0 {
@@ -96,7 +95,7 @@ func (t *Transport) cut(b *builder, h *longframe.Header, frame []byte) {
 			}
 			buf, cell = f.Data, f.Cell
 		}
-		buf = h.Append(buf[:0], frame, i)
+		buf = h.AppendSplit(buf[:0], frame, rest, i)
 		t.addToBurst(b.lane, dataplane.Frame{Data: buf, Peer: b.peer, Cell: cell})
 		t.counters.CutPackets++
 	}

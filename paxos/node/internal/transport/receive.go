@@ -93,7 +93,7 @@ func (t *Transport) NextFrame(in *Input) Kind {
 		return Nothing
 	}
 	in.To, in.Roles = h.Nodes(), t.roles[h.Sender]
-	if in.To&^t.here != 0 && !t.forward(l, f, h, paxos.FrameHeaderSize+len(rest)) {
+	if in.To&^t.here != 0 && !t.forward(l, f, h) {
 		return Nothing
 	}
 	m, p := &in.Message, t.routes[h.Sender].link

@@ -195,15 +195,14 @@ func (t *Transport) closeFrame(b *builder) {
 	b.w.SetNumber(number)
 	b.stream.next++
 	t.counters.Frames++
+	frame, rest := t.finish(b)
 	if b.packet != nil {
-		t.closeLong(b, number)
+		t.closeLong(b, number, frame, rest)
 		return
 	}
+	b.frame.Data = append(frame, rest...)
 	if b.link != nil {
 		b.link.Sent(t.now, b.w.Len(), b.content)
-	}
-	if b.tail.data == nil || !t.finishTail(b) {
-		b.frame.Data = b.frame.Data[:t.finish(b)]
 	}
 	if b.w.Len() > paths.ShortMTU {
 		t.wantLong(b)
@@ -211,12 +210,22 @@ func (t *Transport) closeFrame(b *builder) {
 	t.addToBurst(b.lane, b.frame)
 }
 
-// finish adds the checksum or the authentication tag to a frame, and returns its length.
-func (t *Transport) finish(b *builder) int {
-	if t.guard == nil || b.ring {
-		return b.w.Finish()
+// finish adds the checksum or the authentication tag to a frame. It returns the frame's bytes in
+// its own buffer, and the shared part that follows them, if there is one.
+func (t *Transport) finish(b *builder) (frame, rest []byte) {
+	switch {
+	case b.tail.data == nil:
+	case t.guard == nil && !b.lane.tapped:
+		return t.attachTail(b), nil
+	case t.shares(b) && b.fitsTrailer():
+		return t.finishShared(b)
+	default:
+		t.copyTail(b)
 	}
-	return t.guard.Finish(&b.w, b.frame.Data, t.local[b.sender], b.nodes)
+	if t.guard == nil || b.ring {
+		return b.frame.Data[:b.w.Finish()], nil
+	}
+	return b.frame.Data[:t.guard.Finish(&b.w, b.frame.Data, t.local[b.sender], b.nodes)], nil
 }
 
 // Flush ends the cycle: it runs the timers, closes the frames that are due, transmits and flushes
@@ -264,6 +273,7 @@ func (t *Transport) flush() {
 	}
 	t.pieces.Release()
 	t.lastTail.data = nil // its block may be recycled
+	t.forgetShared()
 }
 
 // closeDue closes the open frames that are due.

@@ -109,6 +109,7 @@ type Transport struct {
 	openFrames []*builder
 	pool       *pool.Pool // may be nil
 	lastTail   tail
+	shared     sharedPart
 	guard      *seal.Guard // nil: frames are not authenticated
 
 	bootstraps bool // see AcceptBootstrap
@@ -156,6 +157,7 @@ func New(c Config) *Transport {
 			Incarnation: c.Incarnation, Clients: c.Confined, Keys: c.Keys, Encrypt: f.Encrypt})
 	}
 	t.addPool()
+	t.addSharing()
 	delay := c.CoalesceDelay
 	if t.oneMessage {
 		delay = 0

@@ -1,0 +1,71 @@
+package transport
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// Shared frames. The tail of an encrypted frame is encrypted apart from the rest, straight from the
+// pool, and the frames to all followers end with the same ciphertext. Each frame keeps its own
+// number, tag and acknowledgement, so the links work as with any other frame.
+
+// minShared is the length from which a batch is worth a second call of the cipher at each follower.
+const minShared = 2048
+
+// sharedPart is the tail that was encrypted last.
+type sharedPart struct {
+	data   []byte // it is held in the pool, so its address identifies its bytes; nil: none
+	sender int
+	sealed []byte // the ciphertext and the trailer; nil: this process shares nothing
+}
+
+// addSharing allocates the buffer of the shared part, if this process may send Accepts with a key.
+func (t *Transport) addSharing() {
+	if t.guard != nil && t.pool != nil && t.here&nodeSet(t.config.File.Proposers()) != 0 {
+		t.shared.sealed = pool.Memory(t.config.Memory).Bytes(max(t.mtu, longframe.MaxLength))
+	}
+}
+
+// shares reports whether frames of a builder may have a shared part.
+func (t *Transport) shares(b *builder) bool {
+	return t.shared.sealed != nil && b.link != nil && b.link.TakesShared() &&
+		b.roles != cluster.Client && t.guard.Encrypts()
+}
+
+// wantsSharing is wantsTail for a transport with keys.
+func (t *Transport) wantsSharing(b *builder, m *paxos.Message) bool {
+	return m.Kind == paxos.KindAccept && len(m.Data) >= minShared && t.shares(b)
+}
+
+// fitsTrailer reports whether the open frame may grow by the trailer of a shared part.
+func (b *builder) fitsTrailer() bool {
+	limit := len(b.frame.Data)
+	if b.packet != nil {
+		limit = b.link.FrameLimit()
+	}
+	return b.w.Len()+wire.TrailerSize <= limit
+}
+
+// finishShared is finish for a frame whose tail becomes its shared part.
+func (t *Transport) finishShared(b *builder) (frame, rest []byte) {
+	s, data, from := &t.shared, b.tail.data, t.local[b.sender]
+	if s.sender == b.sender && isSame(s.data, data) {
+		t.pool.ReleaseBytes(data)
+	} else {
+		t.forgetShared()
+		s.data, s.sender, s.sealed = data, b.sender, t.guard.Share(s.sealed, data, from)
+	}
+	b.tail.data = nil
+	return b.frame.Data[:t.guard.FinishShared(&b.w, b.frame.Data, s.sealed, from)], s.sealed
+}
+
+// forgetShared releases the tail that was encrypted last.
+func (t *Transport) forgetShared() {
+	if t.shared.data != nil {
+		t.pool.ReleaseBytes(t.shared.data)
+		t.shared.data = nil
+	}
+}
