@@ -78,8 +78,8 @@ func TestPeerAimsOfTheTail(t *testing.T) {
 outstanding: ratio|1,000 B
 1: p50 / etcd/raft, better|0.60 (≤ 0.60) held
 1: p99 / etcd/raft, better|0.75 (≤ 1.00) held
-64: rate / etcd/raft, better|3.00 (≥ 1.30) held
-64: rate / etcd/raft, AF_XDP|0.90 (≥ 1.00) missed
+64: rate / etcd/raft, better|3.00 (≥ 1.50) held
+64: rate / etcd/raft, AF_XDP|0.90 (≥ 1.20) missed
 1,024: rate / etcd/raft, better|not measured`)
 }
 
@@ -91,7 +91,7 @@ func TestRatesAsDeployed(t *testing.T) {
 			got = append(got, a.Bound)
 		}
 	}
-	if want := []float64{1.7, 1.3, 1.2, 1.1, 1.7, 1.4, 1.4, 1.4}; !slices.Equal(got, want) {
+	if want := []float64{1.8, 1.5, 1.4, 1.3, 1.7, 1.4, 1.4, 1.4}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
