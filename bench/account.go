@@ -43,10 +43,16 @@ func (a *Account) Add(o *Account) {
 // Fill sets the values and latencies of a result that has its duration. slots is the number of
 // values that a closed loop keeps outstanding, and 0 for an open loop.
 func (a *Account) Fill(r *ClientResult, slots int) (err error) {
+	return a.fill(r, slots, newHistogram())
+}
+
+// fill is Fill with a histogram of further latencies, which it changes.
+func (a *Account) fill(r *ClientResult, slots int, all *hdrhistogram.Histogram) (err error) {
 	r.Values, r.Warmup, r.Clamped = a.Values(), a.Warmup, a.clamped
 	if r.Values > 0 {
 		r.IntervalNs = int64(float64(r.DurationNs) * float64(slots) / float64(r.Values))
 	}
-	r.HistogramV2, err = encodeHistogram(a.measured)
+	all.Merge(a.measured)
+	r.HistogramV2, err = encodeHistogram(all)
 	return err
 }

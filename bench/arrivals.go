@@ -113,24 +113,6 @@ func (s *schedule) advance() {
 // gap returns a random inter-arrival time.
 func (s *schedule) gap() float64 { return s.draw.ExpFloat64() * s.meanNs }
 
-// countUntil counts the times between from and until. Past some ten million draws, which take a
-// second, it estimates the rest by the mean.
-func (s schedule) countUntil(from, until paxos.Time) (n uint64) {
-	const most = 1 << 24
-	s.draw = rand.New(&s.pcg) // leave the original's random source unchanged
-	for range most {
-		due := s.due()
-		if due >= until {
-			return n
-		}
-		if due >= from {
-			n++
-		}
-		s.advance()
-	}
-	return n + uint64(float64(until-max(from, s.due()))/s.meanNs)
-}
-
 // submitDue submits the due values round-robin, until all sessions are full.
 func (l *Load) submitDue(now paxos.Time) {
 	a := l.arrivals
@@ -171,17 +153,9 @@ func (l *Load) submitDue(now paxos.Time) {
 }
 
 // behind returns how many values were due within the measurement and never submitted.
-func (l *Load) behind() uint64 {
-	if l.client == nil || l.cfg.Values > 0 && l.submitted >= l.cfg.Values {
-		return 0
-	}
-	until := l.end
-	if l.stopped {
-		until = min(until, l.stoppedAt)
-	} else {
-		until = min(until, l.arrivals.fullAt+1)
-	}
-	return l.arrivals.countUntil(l.account.From, until)
+func (l *Load) behind() (all uint64) {
+	l.eachUnsent(func(_ paxos.Time, n uint64) { all += n })
+	return all
 }
 
 // result fills in the fields of an open loop.

@@ -233,7 +233,7 @@ func TestCountUntil(t *testing.T) {
 		want        uint64
 	}{{0, 1000, 0}, {0, 1001, 1}, {1000, 1100, 10}, {1050, 1100, 5}, {1051, 1100, 4},
 		{2000, 1500, 0}, {0, 1000 + 1e10, 1e9}} {
-		if n := s.countUntil(c.from, c.until); n != c.want {
+		if n := countUntil(s, c.from, c.until); n != c.want {
 			t.Errorf("from %d until %d there are %d, want %d", c.from, c.until, n, c.want)
 		}
 	}
@@ -242,11 +242,11 @@ func TestCountUntil(t *testing.T) {
 	}
 	s = newSchedule(10, true, 3)
 	s.start(0)
-	whole := s.countUntil(0, 10_000)
+	whole := countUntil(s, 0, 10_000)
 	for range 100 {
 		s.advance()
 	}
-	if n := s.countUntil(0, 10_000); n != whole-100 {
+	if n := countUntil(s, 0, 10_000); n != whole-100 {
 		t.Errorf("%d of %d are left behind the first 100", n, whole)
 	}
 }
@@ -302,4 +302,9 @@ func BenchmarkGap(b *testing.B) {
 	for b.Loop() {
 		s.advance()
 	}
+}
+
+func countUntil(s *schedule, from, until paxos.Time) (all uint64) {
+	s.each(from, until, func(_ paxos.Time, n uint64) { all += n })
+	return all
 }

@@ -55,13 +55,14 @@ type Load struct {
 	past     []SessionAcks // of sessions that were replaced
 	value    []byte
 
-	end       paxos.Time // of the submissions
-	stoppedAt paxos.Time
-	stopped   bool
-	finished  bool
-	open      int
-	dead      int
-	served    int // sessions that were opened, each counted once
+	end        paxos.Time // of the submissions
+	stoppedAt  paxos.Time
+	finishedAt paxos.Time
+	stopped    bool
+	finished   bool
+	open       int
+	dead       int
+	served     int // sessions that were opened, each counted once
 
 	submitted uint64 // after the warm-up
 	failed    uint64 // warm-up included
@@ -260,7 +261,7 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 	}
 	l.budget = l.stepBudget()
 	if l.stopped && (l.open == 0 || now >= l.stoppedAt+l.cfg.DrainNs) && !l.finished {
-		l.finished = true
+		l.finished, l.finishedAt = true, now
 		l.events.Add(1)
 		if l.open > 0 && l.stoppedAt < l.end {
 			l.account.Last = now // a run without a duration includes the wait

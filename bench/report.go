@@ -5,12 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/atomicfile"
 )
 
 // Report holds the results of a run. Scripts read it as JSON, so fields may be added but never
@@ -50,7 +48,8 @@ type Report struct {
 	Failed      uint64  `json:"failed"`     // answered as not delivered
 	Unanswered  uint64  `json:"unanswered"` // at the end of the drain
 
-	// measured from the submission in a closed loop, from the due time in an open loop
+	// measured from the submission in a closed loop, from the due time in an open loop; unanswered
+	// and unsent values count with their age at the end of the run
 	LatencyUs           Latency `json:"latency_us"`
 	LatencyCorrectedUs  Latency `json:"latency_corrected_us"`  // corrected for coordinated omission
 	CorrectedIntervalUs float64 `json:"corrected_interval_us"` // with this expected interval
@@ -247,21 +246,4 @@ func writeHgrm(path string, h *hdrhistogram.Histogram) error {
 		_, err := h.PercentilesPrint(w, ticksPerHalf, nsPerUs)
 		return err
 	})
-}
-
-// writeAtomically writes a new file and renames it, so that a reader sees the old or the new one.
-// It writes directly to what is no regular file, such as a pipe.
-func writeAtomically(path string, write func(io.Writer) error) error {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			return fmt.Errorf("bench: %w", err)
-		}
-		defer f.Close()
-		return write(f)
-	}
-	if err := atomicfile.Replace(path, 0o644, atomicfile.Unique, write); err != nil {
-		return fmt.Errorf("bench: cannot write %s: %w", path, err)
-	}
-	return nil
 }

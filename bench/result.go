@@ -36,7 +36,7 @@ type ClientResult struct {
 	// from the begin of the measurement to the last answer, at least the configured time
 	DurationNs int64  `json:"duration_ns"`
 	Submitted  uint64 `json:"submitted"` // in the measurement
-	// of those, the delivered ones: all in the histogram
+	// of those, the delivered ones; the histogram also has the unanswered and the unsent ones
 	Values     uint64 `json:"values"`
 	Warmup     uint64 `json:"warmup"` // values delivered besides, not measured
 	Failed     uint64 `json:"failed"` // answered as not delivered
@@ -118,7 +118,7 @@ func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
 		}
 		r.Behind, slots = l.behind(), 0
 	}
-	if err := l.account.Fill(&r, slots); err != nil {
+	if err := l.account.fill(&r, slots, l.unansweredAges()); err != nil {
 		return ClientResult{}, err
 	}
 	if l.client != nil {

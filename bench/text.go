@@ -62,7 +62,8 @@ func (r *Report) Conclude(w io.Writer) error {
 	return r.failure()
 }
 
-// failure returns an error if the check failed or no value was delivered.
+// failure returns an error if the check failed, no value was delivered, or the run ended in an
+// outage.
 func (r *Report) failure() error {
 	switch {
 	case len(r.Problems) > 0 || !r.Equal:
@@ -70,6 +71,9 @@ func (r *Report) failure() error {
 	case r.Values == 0:
 		return Failed("no value was delivered: is the cluster running, with a quorum of " +
 			"acceptors that vote?")
+	case r.Unanswered > 0:
+		return Failed("the run ended in an outage: %s got no answer, and the latencies have only "+
+			"their age at the end", count(int(r.Unanswered), "value"))
 	}
 	return nil
 }
@@ -253,7 +257,7 @@ func (r *Report) openLoop(b *strings.Builder) {
 	if r.Behind > 0 {
 		fmt.Fprintf(b, "  %s values were due and never submitted: the cluster did not take\n",
 			grouped(float64(r.Behind)))
-		fmt.Fprintf(b, "  %s values/s, and these latencies are a lower bound\n",
+		fmt.Fprintf(b, "  %s values/s. They count with their age at the end, a lower bound\n",
 			grouped(r.RatePerS))
 	}
 }

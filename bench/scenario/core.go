@@ -40,6 +40,9 @@ func Core(ctx context.Context, o CoreOptions) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := CheckFiles(o.JSON, ""); err != nil {
+		return err
+	}
 	if o.CPUProfile != "" {
 		stop, failed := startProfile(o.CPUProfile)
 		if failed != nil {

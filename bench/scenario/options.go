@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -102,11 +101,8 @@ func CheckFiles(json, out string) error {
 			return fmt.Errorf("out %s: %w", out, err)
 		}
 	}
-	if json == "" {
-		return nil
-	}
-	if info, err := os.Stat(filepath.Dir(json)); err != nil || !info.IsDir() {
-		return fmt.Errorf("json %s: there is no directory %s", json, filepath.Dir(json))
+	if err := bench.CheckFile(json); err != nil {
+		return fmt.Errorf("json %s: %w", json, err)
 	}
 	return nil
 }

@@ -21,7 +21,8 @@ func newBenchEcho() *cobra.Command {
 	var inFlight int
 	var duration time.Duration
 	var json string
-	c := &cobra.Command{
+	var c *cobra.Command
+	c = &cobra.Command{
 		Use:   "echo",
 		Short: "Measure the baseline latency: an echo between two loops, with no protocol",
 		Long: `Runs two loops with the demo's ports, pinning and network. One sends frames as
@@ -34,6 +35,9 @@ With --floor the demo runs this first, and compares its median latency with it.`
   wirepaxos bench echo --transport udp --under-way 256 --json echo.json`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
+			if err := checkResultFiles(c.Flags()); err != nil {
+				return err
+			}
 			return runEcho(ctx, o, duration, inFlight, json)
 		}),
 	}

@@ -19,7 +19,8 @@ func newBenchFailover() *cobra.Command {
 	var kills int
 	var verbose bool
 	var json, hgrm string
-	c := &cobra.Command{
+	var c *cobra.Command
+	c = &cobra.Command{
 		Use:   "failover",
 		Short: "Measure failover time by killing the leader repeatedly",
 		Long: `Runs a cluster under load, with each proposer in its own process. It kills the
@@ -38,6 +39,9 @@ only if that holds.`,
   wirepaxos bench failover --transport udp --leader-timeout 50ms --json failover.json`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
+			if err := checkResultFiles(c.Flags()); err != nil {
+				return err
+			}
 			if verbose {
 				o.Verbose = os.Stderr
 			}

@@ -28,6 +28,10 @@ latency counts from then, even if it has to wait because --outstanding values
 are unanswered. A loop that sleeps (--idle block, backoff) submits late; the
 report says how late.
 
+At the end the client waits two seconds for the last answers. A value that has
+none by then, or was due and never sent, counts with its age at that time. If
+values are unanswered, the run has ended in an outage, and the exit status is 1.
+
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and shuts out any other client
 that still uses them.

@@ -74,7 +74,18 @@ func (o *loadFlags) complete(l *rig.Load) error {
 		return errors.New(
 			"--arrivals needs an open-loop load: set --rate")
 	}
-	return flagged(l.Check())
+	return cmp.Or(flagged(l.Check()), checkResultFiles(o.flags))
+}
+
+// checkResultFiles checks the files that flags name for results, so that no run is in vain.
+func checkResultFiles(flags *pflag.FlagSet) error {
+	for _, name := range []string{"json", "hgrm", "csv"} {
+		path, _ := flags.GetString(name) // empty if the command has no such flag
+		if err := bench.CheckFile(path); err != nil {
+			return fmt.Errorf("--%s %s: %w", name, path, err)
+		}
+	}
+	return nil
 }
 
 // flagged prefixes "--" to an error whose text begins with a flag's name.
@@ -107,16 +118,14 @@ func (o *loadFlags) finish(r *bench.Report, err error) error {
 }
 
 // write writes the files that were asked for.
-func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) error {
+func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) (err error) {
 	for _, f := range []struct {
 		path  string
 		write func(string) error
 	}{{o.hgrm, r.WriteHgrm}, {o.csv, r.WriteCSV}, {o.json, writeJSON}} {
 		if f.path != "" {
-			if err := f.write(f.path); err != nil {
-				return err
-			}
+			err = errors.Join(err, f.write(f.path))
 		}
 	}
-	return nil
+	return err
 }

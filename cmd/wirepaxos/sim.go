@@ -74,6 +74,9 @@ func (o *simFlags) check() (*sim.Profile, error) {
 	case o.workers < 0 || o.workers > 1024:
 		return nil, fmt.Errorf("--workers %d: want 1 to 1024, or 0 for one a core", o.workers)
 	}
+	if err := bench.CheckFile(o.jsonPath); err != nil {
+		return nil, fmt.Errorf("--json %s: %w", o.jsonPath, err)
+	}
 	o.workers = cmp.Or(o.workers, runtime.GOMAXPROCS(0))
 	return sim.FindProfile(o.profile)
 }

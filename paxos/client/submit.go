@@ -55,6 +55,15 @@ func (c *Client) Waits(s int, sequence uint64) bool {
 	return p.sequence == sequence && p.waits
 }
 
+// SubmittedAt returns when a value of session s was submitted, and whether it is unanswered.
+func (c *Client) SubmittedAt(s int, sequence uint64) (at paxos.Time, unanswered bool) {
+	e := &c.sessions[s]
+	if sequence < e.oldest || sequence >= e.next || e.at(sequence).sequence != sequence {
+		return 0, false
+	}
+	return e.at(sequence).submitted, true
+}
+
 // at returns the entry of a sequence in the ring.
 func (e *session) at(sequence uint64) *pendingValue { return &e.ring[e.slotOf(sequence)] }
 

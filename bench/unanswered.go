@@ -1,0 +1,75 @@
+package bench
+
+import (
+	"math/rand/v2"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"wirepaxos/paxos"
+)
+
+// A value that got no answer, or was never sent, counts with its age at the end of the run. If it
+// were left out, a run that ends in an outage would have a better tail than one that recovers.
+
+// unansweredAges returns the ages of the values that a finished load has given up.
+func (l *Load) unansweredAges() *hdrhistogram.Histogram {
+	ages := newHistogram()
+	if !l.finished {
+		return ages
+	}
+	add := func(began paxos.Time, n uint64) {
+		if from := max(began, l.account.From); from < l.finishedAt { // the warm-up does not count
+			record(ages, min(l.finishedAt-from, highestNs), int64(n))
+		}
+	}
+	for s := range l.sessions {
+		e := &l.sessions[s]
+		for sequence := e.below; sequence < e.next; sequence++ {
+			began, open := l.client.SubmittedAt(s, sequence)
+			if open && l.arrivals != nil {
+				began = *l.arrivals.of(s, sequence)
+			}
+			if open {
+				add(began, 1)
+			}
+		}
+	}
+	l.eachUnsent(add)
+	return ages
+}
+
+// eachUnsent visits the values of an open loop that were due within the measurement and never
+// submitted, n at a time.
+func (l *Load) eachUnsent(visit func(due paxos.Time, n uint64)) {
+	if l.arrivals == nil || l.client == nil || l.cfg.Values > 0 && l.submitted >= l.cfg.Values {
+		return
+	}
+	until := min(l.end, l.arrivals.fullAt+1)
+	if l.stopped {
+		until = min(l.end, l.stoppedAt)
+	}
+	l.arrivals.each(l.account.From, until, visit)
+}
+
+// each visits the times between from and until. Past some ten million draws, which take a second,
+// it spreads the rest evenly.
+func (s schedule) each(from, until paxos.Time, visit func(due paxos.Time, n uint64)) {
+	const most, parts = 1 << 24, 1 << 10
+	s.draw = rand.New(&s.pcg) // leave the original's random source unchanged
+	for range most {
+		due := s.due()
+		if due >= until {
+			return
+		}
+		if due >= from {
+			visit(due, 1)
+		}
+		s.advance()
+	}
+	from = max(from, s.due())
+	span := float64(max(0, until-from)) / parts
+	for i := range parts {
+		before, after := float64(i)*span, float64(i+1)*span
+		visit(from+paxos.Time(before+span/2), uint64(after/s.meanNs)-uint64(before/s.meanNs))
+	}
+}
