@@ -55,14 +55,14 @@ type Load struct {
 	past     []SessionAcks // of sessions that were replaced
 	value    []byte
 
-	end        paxos.Time // of the submissions
-	stoppedAt  paxos.Time
-	finishedAt paxos.Time
-	stopped    bool
-	finished   bool
-	open       int
-	dead       int
-	served     int // sessions that were opened, each counted once
+	end       paxos.Time // of the submissions
+	stoppedAt paxos.Time
+	now       paxos.Time // of the last Fill, or of the one that finished the load
+	stopped   bool
+	finished  bool
+	open      int
+	dead      int
+	served    int // sessions that were opened, each counted once
 
 	submitted uint64 // after the warm-up
 	failed    uint64 // warm-up included
@@ -243,6 +243,9 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 		l.client = c
 		l.await(now)
 	}
+	if !l.finished {
+		l.now = now
+	}
 	if n := c.Changes(); n != l.changes {
 		l.changes = n
 		l.follow(now)
@@ -261,7 +264,7 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 	}
 	l.budget = l.stepBudget()
 	if l.stopped && (l.open == 0 || now >= l.stoppedAt+l.cfg.DrainNs) && !l.finished {
-		l.finished, l.finishedAt = true, now
+		l.finished = true
 		l.events.Add(1)
 		if l.open > 0 && l.stoppedAt < l.end {
 			l.account.Last = now // a run without a duration includes the wait

@@ -47,6 +47,8 @@ type Report struct {
 	Instances   uint64  `json:"instances"`
 	Failed      uint64  `json:"failed"`     // answered as not delivered
 	Unanswered  uint64  `json:"unanswered"` // at the end of the drain
+	// values were given up, or had waited for a second when the run was interrupted
+	Outage bool `json:"outage,omitempty"`
 
 	// measured from the submission in a closed loop, from the due time in an open loop; unanswered
 	// and unsent values count with their age at the end of the run
@@ -153,7 +155,7 @@ type SocketUse struct {
 // TakeClients fills in the results of the clients.
 func (r *Report) TakeClients(m *Merged) {
 	r.ValueSize, r.Outstanding, r.Clients = m.Size, m.Outstanding, m.Clients
-	r.NoSession, r.DurationS = m.NoSession, float64(m.DurationNs)/1e9
+	r.NoSession, r.DurationS, r.Outage = m.NoSession, float64(m.DurationNs)/1e9, m.Outage
 	r.Values, r.Failed, r.Unanswered, r.Retries = m.Values, m.Failed, m.Unanswered, m.Retries
 	if m.DurationNs > 0 {
 		r.ValuesPerS = float64(m.Values) / r.DurationS

@@ -41,7 +41,8 @@ type ClientResult struct {
 	Warmup     uint64 `json:"warmup"` // values delivered besides, not measured
 	Failed     uint64 `json:"failed"` // answered as not delivered
 	Unanswered uint64 `json:"unanswered"`
-	Clamped    uint64 `json:"clamped"` // answers later than a minute, counted as one minute
+	Outage     bool   `json:"outage,omitempty"` // as in Report
+	Clamped    uint64 `json:"clamped"`          // later than a minute, counted as one
 	Retries    uint64 `json:"retries"`
 	Late       uint64 `json:"late"`
 	Refused    uint64 `json:"refused"`
@@ -99,6 +100,8 @@ func (l *Load) durationNs() int64 {
 	to := l.account.Last
 	if l.stopped && l.stoppedAt >= l.end {
 		to = max(to, l.end)
+	} else if l.inOutage() {
+		to = max(to, l.now)
 	}
 	return max(0, to-l.account.From)
 }
@@ -109,7 +112,7 @@ func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
 		Node: uint16(node), Size: l.cfg.Size, Clients: l.cfg.Sessions,
 		NoSession: l.cfg.Sessions - l.served, Outstanding: l.cfg.Outstanding,
 		DurationNs: l.durationNs(), Submitted: l.submitted, Failed: l.failed,
-		Unanswered: uint64(l.open), Acknowledged: l.Acked(),
+		Unanswered: uint64(l.open), Outage: l.inOutage(), Acknowledged: l.Acked(),
 	}
 	slots := l.served * l.cfg.Outstanding
 	if l.arrivals != nil {
@@ -139,6 +142,7 @@ type Merged struct {
 	Values       uint64
 	Failed       uint64
 	Unanswered   uint64
+	Outage       bool
 	Clamped      uint64
 	Retries      uint64
 	Bytes        uint64 // of the values
@@ -183,6 +187,7 @@ func Merge(results []ClientResult) (Merged, error) {
 		m.Values += r.Values
 		m.Failed += r.Failed
 		m.Unanswered += r.Unanswered
+		m.Outage = m.Outage || r.Outage
 		m.Clamped += r.Clamped
 		m.Retries += r.Retries
 		m.Bytes += r.Values * uint64(r.Size)

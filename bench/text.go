@@ -71,7 +71,7 @@ func (r *Report) failure() error {
 	case r.Values == 0:
 		return Failed("no value was delivered: is the cluster running, with a quorum of " +
 			"acceptors that vote?")
-	case r.Unanswered > 0:
+	case r.Outage:
 		return Failed("the run ended in an outage: %s got no answer, and the latencies have only "+
 			"their age at the end", count(int(r.Unanswered), "value"))
 	}

@@ -11,31 +11,47 @@ import (
 // A value that got no answer, or was never sent, counts with its age at the end of the run. If it
 // were left out, a run that ends in an outage would have a better tail than one that recovers.
 
-// unansweredAges returns the ages of the values that a finished load has given up.
+// overdueNs is the age from which a value shows an outage, if the run is interrupted.
+const overdueNs = 1e9
+
+// inOutage reports whether the load has given values up, or has waited long for one.
+func (l *Load) inOutage() (outage bool) {
+	l.eachOpen(func(submitted, _ paxos.Time) {
+		outage = outage || l.finished || l.now-submitted >= overdueNs
+	})
+	return outage
+}
+
+// unansweredAges returns the ages of the unsent values, and in an outage of the unanswered ones.
+// Otherwise those are merely in flight.
 func (l *Load) unansweredAges() *hdrhistogram.Histogram {
 	ages := newHistogram()
-	if !l.finished {
-		return ages
-	}
 	add := func(began paxos.Time, n uint64) {
-		if from := max(began, l.account.From); from < l.finishedAt { // the warm-up does not count
-			record(ages, min(l.finishedAt-from, highestNs), int64(n))
+		if from := max(began, l.account.From); from < l.now { // the warm-up does not count
+			record(ages, min(l.now-from, highestNs), int64(n))
 		}
 	}
-	for s := range l.sessions {
-		e := &l.sessions[s]
-		for sequence := e.below; sequence < e.next; sequence++ {
-			began, open := l.client.SubmittedAt(s, sequence)
-			if open && l.arrivals != nil {
-				began = *l.arrivals.of(s, sequence)
-			}
-			if open {
-				add(began, 1)
-			}
-		}
+	if l.inOutage() {
+		l.eachOpen(func(_, began paxos.Time) { add(began, 1) })
 	}
 	l.eachUnsent(add)
 	return ages
+}
+
+// eachOpen visits the unanswered values. In an open loop a value begins when it is due.
+func (l *Load) eachOpen(visit func(submitted, began paxos.Time)) {
+	for s := range l.sessions {
+		e := &l.sessions[s]
+		for sequence := e.below; sequence < e.next; sequence++ {
+			switch submitted, open := l.client.SubmittedAt(s, sequence); {
+			case !open:
+			case l.arrivals != nil:
+				visit(submitted, *l.arrivals.of(s, sequence))
+			default:
+				visit(submitted, submitted)
+			}
+		}
+	}
 }
 
 // eachUnsent visits the values of an open loop that were due within the measurement and never

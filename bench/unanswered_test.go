@@ -44,3 +44,20 @@ func TestOutageAtTheEndIsInTheHistogram(t *testing.T) {
 		}
 	}
 }
+
+// Ctrl-C finds values in flight. They show an outage only if one has waited for long.
+func TestInterruptedRun(t *testing.T) {
+	r := newRig(t, LoadConfig{Sessions: 1, Outstanding: 2, Size: 8, DurationNs: 60e9})
+	for range 10 {
+		r.answerAll()
+		r.step()
+	}
+	if m := mustMerge(t, r.result()); m.Unanswered != 2 || m.Outage {
+		t.Errorf("all is well: %d unanswered, outage: %v", m.Unanswered, m.Outage)
+	}
+	r.now += 3e9
+	r.step()
+	if m := mustMerge(t, r.result()); !m.Outage || m.Measured.Max() < 3e9 || m.DurationNs < 3e9 {
+		t.Errorf("outage: %v, at most %d ns, in %d ns", m.Outage, m.Measured.Max(), m.DurationNs)
+	}
+}

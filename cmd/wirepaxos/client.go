@@ -31,6 +31,8 @@ report says how late.
 At the end the client waits two seconds for the last answers. A value that has
 none by then, or was due and never sent, counts with its age at that time. If
 values are unanswered, the run has ended in an outage, and the exit status is 1.
+Ctrl-C ends a run at once; then a value that has waited for a second shows an
+outage.
 
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and shuts out any other client

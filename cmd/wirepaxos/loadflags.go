@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -79,11 +80,16 @@ func (o *loadFlags) complete(l *rig.Load) error {
 
 // checkResultFiles checks the files that flags name for results, so that no run is in vain.
 func checkResultFiles(flags *pflag.FlagSet) error {
+	named := map[string]string{}
 	for _, name := range []string{"json", "hgrm", "csv"} {
 		path, _ := flags.GetString(name) // empty if the command has no such flag
 		if err := bench.CheckFile(path); err != nil {
 			return fmt.Errorf("--%s %s: %w", name, path, err)
 		}
+		if other := named[path]; other != "" && path != "" && !strings.HasPrefix(path, "/dev/") {
+			return fmt.Errorf("--%s %s: --%s names the same file", name, path, other)
+		}
+		named[path] = name
 	}
 	return nil
 }
