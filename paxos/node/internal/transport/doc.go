@@ -15,8 +15,8 @@
 // A received message points into its frame, so it is valid until Flush. A sent message is copied
 // before Send returns, unless it lies in the loop's buffer pool. A value or batch of 512 bytes or
 // more is copied there once, from its frames, and frames that carry it on point to it (gather.go).
-// With a key that holds only for a long batch that is encrypted, which happens once for all its
-// receivers (shared.go). Other frames, and messages that wait in a link's queue, have a copy.
+// With a key, only an encrypted frame points to a long batch, which is encrypted once for all its
+// receivers (shared.go). Other frames with a key, and messages in a link's queue, have a copy.
 //
 // A frame that outgrows its packet may become a long one, which is cut into packets when it closes.
 // NextFrame returns Nothing for each of them but the last (long.go).
