@@ -152,12 +152,6 @@ func (l *Load) submitDue(now paxos.Time) {
 	}
 }
 
-// behind returns how many values were due within the measurement and never submitted.
-func (l *Load) behind() (all uint64) {
-	l.eachUnsent(func(_ paxos.Time, n uint64) { all += n })
-	return all
-}
-
 // result fills in the fields of an open loop.
 func (a *arrivals) result(r *ClientResult) (err error) {
 	r.RatePerS, r.Arrivals, r.Waited = 1e9/a.meanNs, ArrivalsConstant, a.waited

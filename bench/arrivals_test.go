@@ -51,7 +51,7 @@ func TestOpenLoopMeasuresFromWhenAValueWasDue(t *testing.T) {
 	if r.load.open != 10 || r.load.Deadline() != r.load.end {
 		t.Fatalf("%d in flight, the next Fill due at %d", r.load.open, r.load.Deadline()-r.now)
 	}
-	if n := r.load.behind(); n != 490 {
+	if n := r.result().Behind; n != 490 {
 		t.Errorf("in the middle %d values wait, want 490", n)
 	}
 	for range 499 { // answered in the cycle behind the submission from now on
@@ -172,7 +172,7 @@ func TestOpenLoopPassesOverASessionThatIsHeldBack(t *testing.T) {
 		}
 		r.step()
 	}
-	if e := r.load.behind(); e != 0 {
+	if e := r.result().Behind; e != 0 {
 		t.Errorf("%d values wait though a session has room", e)
 	}
 	before := r.load.submitted

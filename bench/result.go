@@ -96,11 +96,11 @@ func (e *session) above() []uint64 {
 }
 
 // durationNs returns the length of the measurement.
-func (l *Load) durationNs() int64 {
+func (l *Load) durationNs(outage bool) int64 {
 	to := l.account.Last
 	if l.stopped && l.stoppedAt >= l.end {
 		to = max(to, l.end)
-	} else if l.inOutage() {
+	} else if outage {
 		to = max(to, l.now)
 	}
 	return max(0, to-l.account.From)
@@ -108,20 +108,22 @@ func (l *Load) durationNs() int64 {
 
 // Result returns the results. It allocates. Call it in Inspect or after the loop's end.
 func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
+	outage := l.inOutage()
+	ages, unsent := l.unansweredAges(outage)
 	r := ClientResult{
 		Node: uint16(node), Size: l.cfg.Size, Clients: l.cfg.Sessions,
 		NoSession: l.cfg.Sessions - l.served, Outstanding: l.cfg.Outstanding,
-		DurationNs: l.durationNs(), Submitted: l.submitted, Failed: l.failed,
-		Unanswered: uint64(l.open), Outage: l.inOutage(), Acknowledged: l.Acked(),
+		DurationNs: l.durationNs(outage), Submitted: l.submitted, Failed: l.failed,
+		Unanswered: uint64(l.open), Outage: outage, Behind: unsent, Acknowledged: l.Acked(),
 	}
 	slots := l.served * l.cfg.Outstanding
 	if l.arrivals != nil {
 		if err := l.arrivals.result(&r); err != nil {
 			return ClientResult{}, err
 		}
-		r.Behind, slots = l.behind(), 0
+		slots = 0
 	}
-	if err := l.account.fill(&r, slots, l.unansweredAges()); err != nil {
+	if err := l.account.fill(&r, slots, ages); err != nil {
 		return ClientResult{}, err
 	}
 	if l.client != nil {

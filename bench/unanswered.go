@@ -23,19 +23,22 @@ func (l *Load) inOutage() (outage bool) {
 }
 
 // unansweredAges returns the ages of the unsent values, and in an outage of the unanswered ones.
-// Otherwise those are merely in flight.
-func (l *Load) unansweredAges() *hdrhistogram.Histogram {
-	ages := newHistogram()
+// Otherwise those are merely in flight. It also returns the number of unsent values.
+func (l *Load) unansweredAges(outage bool) (ages *hdrhistogram.Histogram, unsent uint64) {
+	ages = newHistogram()
 	add := func(began paxos.Time, n uint64) {
 		if from := max(began, l.account.From); from < l.now { // the warm-up does not count
 			record(ages, min(l.now-from, highestNs), int64(n))
 		}
 	}
-	if l.inOutage() {
+	if outage {
 		l.eachOpen(func(_, began paxos.Time) { add(began, 1) })
 	}
-	l.eachUnsent(add)
-	return ages
+	l.eachUnsent(func(due paxos.Time, n uint64) {
+		unsent += n
+		add(due, n)
+	})
+	return ages, unsent
 }
 
 // eachOpen visits the unanswered values. In an open loop a value begins when it is due.
