@@ -35,6 +35,8 @@ type disk struct {
 	random  random                        // for what a failed operation leaves
 	errnos  uint64                        // calls of badBlock
 
+	blockSeed uint64 // chooses the blocks that errBlocks makes unreadable
+
 	saved [paxos.MaxNodes]paxos.Instance // each learner's durable watermark at its last exit
 }
 

@@ -84,6 +84,14 @@ func (d *disk) badBlock() error {
 	return badBlockErrors[(d.random.state+d.errnos)%uint64(len(badBlockErrors))]
 }
 
+// inject begins a fault.
+func (d *disk) inject(e diskError) {
+	d.failing = e
+	if e.err == errBlocks {
+		d.blockSeed = d.random.next()
+	}
+}
+
 // attempt begins an operation, and returns its injected error. The path of a rename is the new one.
 func (d *disk) attempt(verb verbs, path string) error {
 	if d.observe != nil {
@@ -120,11 +128,12 @@ func (d *disk) written(b []byte, err error) []byte {
 }
 
 // markUnreadable marks some blocks of a segment that was read, as wal.Files does. Each read marks
-// others, so two reads in one start may disagree.
-func (d *disk) markUnreadable(b []byte) {
-	percent := pick(&d.random, int64(10), 30, 80)
+// the same ones, until another fault begins.
+func (d *disk) markUnreadable(b []byte, path string) {
+	r := newRandom(d.blockSeed, path)
+	percent := pick(&r, int64(10), 30, 80)
 	for ; len(b) > 0; b = b[wal.BlockSize:] {
-		if d.random.percent(percent) {
+		if r.percent(percent) {
 			clear(b[copy(b, check.Unreadable):wal.BlockSize])
 		}
 	}

@@ -110,7 +110,7 @@ func (e *episodes) failDisks() {
 		e.tally[errorEpisodes]++
 		e.w.trace.event(m, "has a disk that fails %v of *%s: %v", failing.verbs, failing.ending,
 			failing.err)
-		m.disk.failing = failing
+		m.disk.inject(failing)
 		if restarts && m.up() {
 			e.tally[errorsAtStart]++
 			m.stop()

@@ -150,7 +150,7 @@ func (d *logDisk) Read(segment int, b []byte) error {
 	}
 	copy(b, f.written)
 	if err == errBlocks {
-		d.m.disk.markUnreadable(b)
+		d.m.disk.markUnreadable(b, d.name(segment))
 	}
 	return nil
 }

@@ -173,7 +173,8 @@ func (p point) run(trace io.Writer) error {
 	hit := func(m *machine) {
 		isHit[m.index] = true
 		l.trace.event(m, "has the fault %v", p)
-		m.disk.failing, m.disk.random = p.diskError, newRandom(uint64(m.index), p.String())
+		m.disk.random = newRandom(uint64(m.index), p.String())
+		m.disk.inject(p.diskError)
 		l.faultEnd = l.now + 1
 		if !p.once {
 			l.faultEnd += whileNs
