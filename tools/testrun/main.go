@@ -173,7 +173,7 @@ func (s suite) run(r *results) {
 // long has three jobs side by side. The first computes; the other two mostly wait for clusters that
 // run for a fixed time. The virtual machine needs both cores, and comes last.
 func long(r *results) {
-	packages, pattern, err := findLongTests(".")
+	packages, pattern, err := findLongTests()
 	if err != nil {
 		r.fail("which packages have long tests", err)
 	}

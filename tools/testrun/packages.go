@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -76,34 +74,43 @@ func git(args ...string) (lines []string, err error) {
 	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), nil
 }
 
-var (
-	function = regexp.MustCompile(`(?ms)^func (\w*)(?:[^\n]*\}$|.*?^\}$)`)
-	varies   = regexp.MustCompile(`longtest\.(Is|Variants)\(`)
-)
-
 // findLongTests returns the packages that have long tests, and a pattern for `go test -run` that
 // matches those tests. Building the other packages' tests would take minutes.
-func findLongTests(root string) (found byModule, pattern string, err error) {
+func findLongTests() (found byModule, pattern string, err error) {
 	found, names := byModule{}, map[string]bool{}
-	err = fs.WalkDir(os.DirFS(root), ".", func(path string, e fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		text, err := os.ReadFile(filepath.Join(root, path))
-		for _, f := range function.FindAllStringSubmatch(string(text), -1) {
-			body, name := f[0], f[1]
-			isTest := strings.HasPrefix(name, "Test")
+	err = eachFolder(func(folder string) error {
+		u, err := readUses(folder)
+		for name, used := range u {
+			hasVariants := slices.Contains(used, "longtest.Variants")
 			switch {
-			case strings.HasPrefix(name, "TestLong") || isTest && varies.MatchString(body):
+			case !testName.MatchString(name):
+				if hasVariants {
+					return fmt.Errorf("%s: call longtest.Variants in a test, not in %s",
+						folder, name)
+				}
+			case strings.HasPrefix(name, "TestLong"), hasVariants,
+				slices.Contains(used, "longtest.Is"):
 				names[name] = true
-				found.add(filepath.Dir(path))
-			case !isTest && strings.Contains(body, "longtest.Variants("):
-				return fmt.Errorf("%s: call longtest.Variants in a test, not in a helper", path)
+				found.add(folder)
 			}
 		}
 		return err
 	})
 	return found, "^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$", err
+}
+
+// eachFolder visits the folders in which the go command looks for packages.
+func eachFolder(visit func(folder string) error) error {
+	return filepath.WalkDir(".", func(folder string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		name := e.Name()
+		if name == "testdata" || folder != "." && strings.Contains("._", name[:1]) {
+			return fs.SkipDir
+		}
+		return visit(folder)
+	})
 }
 
 // names returns the modules that have packages, in a fixed order.

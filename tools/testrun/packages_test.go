@@ -64,19 +64,19 @@ func TestTouchedPackages(t *testing.T) {
 }
 
 func TestFindLongTests(t *testing.T) {
-	const variants = "() {\n\tlongtest." + "Variants(t, 1, 2, 3)\n}\n"
+	const variants = "() {\n\tlongtest.Variants(t, 1, 2, 3)\n}\n"
 	checkout(t, map[string]string{
-		"one/a_test.go":           "func TestLongRun() {}\n",
-		"two/b_test.go":           "func TestShort() {\n} // no TestLong\n",
-		"three/c_test.go":         "func TestBrief() {}\nfunc TestSizes" + variants,
-		"tools/package/p_test.go": "func TestLong() {}\n"})
+		"one/a_test.go":           "package p\nfunc TestLongRun() {}\n",
+		"two/b_test.go":           "package p\nfunc TestShort() {\n} // no TestLong\n",
+		"three/c_test.go":         "package p\nfunc TestBrief() {}\nfunc TestSizes" + variants,
+		"tools/package/p_test.go": "package p\nfunc TestLong() {}\n"})
 	const want = "map[.:[./one ./three] tools/package:[./.]] ^(TestLong|TestLongRun|TestSizes)$"
-	got, pattern, err := findLongTests(".")
+	got, pattern, err := findLongTests()
 	if err != nil || fmt.Sprint(got, " ", pattern) != want {
 		t.Errorf("%v %s %v, want %s", got, pattern, err, want)
 	}
-	write(t, map[string]string{"two/b_test.go": "func (r *rig) helper" + variants})
-	if _, _, err := findLongTests("."); err == nil {
+	write(t, map[string]string{"two/b_test.go": "package p\nfunc (r *rig) helper" + variants})
+	if _, _, err := findLongTests(); err == nil {
 		t.Error("variants in a helper are accepted, although no long test may run them")
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -53,14 +52,7 @@ func (s suite) testsIn(root, folder string) (tests []string, err error) {
 
 // walk calls each for every folder that has tests of the suite.
 func (s suite) walk(each func(folder string, tests []string)) error {
-	return filepath.WalkDir(".", func(folder string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() {
-			return err
-		}
-		name := e.Name()
-		if name == "testdata" || folder != "." && strings.Contains("._", name[:1]) {
-			return fs.SkipDir // as the go command does
-		}
+	return eachFolder(func(folder string) error {
 		tests, err := s.testsIn(".", folder)
 		if len(tests) > 0 {
 			each(folder, tests)
