@@ -108,8 +108,8 @@ func Salvage(s Store, c Config) (*Recovery, error) {
 }
 
 func read(s Store, c Config) (*Recovery, error) {
-	r := &Recovery{store: s, cfg: c, buf: alignedBytes(c.Segment), unusable: map[place]bool{},
-		lengths: map[uint32]uint32{}, remnants: map[place]remnant{}}
+	r := &Recovery{store: s, cfg: c, unusable: map[place]bool{}, lengths: map[uint32]uint32{},
+		remnants: map[place]remnant{}}
 	if err := s.Sync(); err != nil {
 		return nil, err
 	}
@@ -118,6 +118,10 @@ func read(s Store, c Config) (*Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(r.made) == 0 {
+		return nil, ErrNone
+	}
+	r.buf = alignedBytes(c.Segment)
 	var all []*groupCommit
 	for _, segment := range r.made {
 		if err := s.Read(segment, r.buf); err != nil {
