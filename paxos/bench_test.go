@@ -148,6 +148,7 @@ func (b *bench) startLearner(id NodeID) {
 		ID: id, Members: b.members, Window: b.cfg.window, ValueBytes: b.cfg.valueBytes,
 		MTU: benchMTU, MaxValue: b.cfg.maxValue, Lease: 100e6, Retry: 4e6, Repair: 2e6,
 		Seed: b.rng.Uint64(), Deliver: func(d *Delivery) { b.check.delivered(id, d) },
+		Sessions: 16 * benchSessions, // the default table takes megabytes
 	}, b.now)
 }
 

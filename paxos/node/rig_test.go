@@ -143,12 +143,12 @@ func (r *rig) cycle() {
 
 // roleOf returns a role of a local node.
 func (r *rig) roleOf(id paxos.NodeID, kind cluster.Roles) *localRole {
-	r.t.Helper()
 	for _, s := range r.node.localRoles {
 		if s.node == id && s.kind == kind {
 			return s
 		}
 	}
+	r.t.Helper() // only here, since it walks the stack
 	r.t.Fatalf("node %d has no %v here", id, kind)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -172,7 +173,7 @@ func (x *exchange) pass(ids ...paxos.NodeID) {
 			if to == id {
 				continue
 			}
-			for _, data := range r.ports[fmt.Sprint("e", to)].Sent {
+			for _, data := range r.ports["e"+strconv.Itoa(int(to))].Sent {
 				x.delayed = append(x.delayed, delayedFrame{x.now + x.late, id, to, data})
 			}
 		}

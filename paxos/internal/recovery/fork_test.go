@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,11 +62,21 @@ func (e *ended) files(old uint64) (contents string, others []string) {
 	for _, path := range paths {
 		if !strings.Contains(path, fmt.Sprintf("c%016x", old)) {
 			others = append(others, path)
-		} else if data, _ := os.ReadFile(path); !strings.HasSuffix(path, ".lock") {
-			contents += fmt.Sprintln(path, crc32.ChecksumIEEE(data))
+		} else if !strings.HasSuffix(path, ".lock") {
+			contents += fmt.Sprintln(path, checksum(path))
 		}
 	}
 	return contents, others
+}
+
+// checksum covers what can be read of a file: some tests make one unreadable.
+func checksum(path string) uint32 {
+	sum := crc32.NewIEEE()
+	if f, err := os.Open(path); err == nil {
+		defer f.Close()
+		_, _ = io.Copy(sum, f)
+	}
+	return sum.Sum32()
 }
 
 // recovery is a run of BeginAnew, and what must come of it.

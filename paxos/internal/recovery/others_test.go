@@ -23,6 +23,7 @@ func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	given.Window, given.ValueBytes, given.Sessions = 1<<12, 1<<22, 64
 	list, err := config.Charter(given)
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ const (
 
 func newFile(t *testing.T) *cluster.File {
 	f := cluster.New()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportMem, 1<<12, 1<<20
+	f.Transport, f.Window, f.ValueBytes, f.Sessions = cluster.TransportMem, 1<<12, 1<<20, 64
 	for i, role := range []cluster.Roles{cluster.Acceptor, cluster.Acceptor, cluster.Acceptor,
 		cluster.Proposer, cluster.Learner, cluster.Client, cluster.Learner, cluster.Client,
 		cluster.Proposer} {
