@@ -19,7 +19,7 @@ func TestHeapIsSmall(t *testing.T) {
 	d.file.Window, d.file.ValueBytes = defaults.Window, defaults.ValueBytes
 	before := heap()
 	d.open(0)
-	if mb := (heap() - before) / 1e6; mb > 64 {
+	if mb := (heap() - before) / 1e6; mb > 57 {
 		t.Errorf("a replica has %d MB of heap", mb)
 	}
 }

@@ -44,13 +44,15 @@ const (
 func NewOutbox() *Outbox { return NewOutboxOf(OutboxSize, ArenaSize) }
 
 // NewOutboxOf allocates an outbox for that many messages in each list, and bytes of arena.
-func NewOutboxOf(messages, arena int) *Outbox { return NewOutboxIn(messages, make([]byte, arena)) }
+func NewOutboxOf(messages, arena int) *Outbox {
+	return NewOutboxIn(messages, messages, make([]byte, arena))
+}
 
-// NewOutboxIn is NewOutboxOf with a given arena.
-func NewOutboxIn(messages int, arena []byte) *Outbox {
+// NewOutboxIn is NewOutboxOf with a size for each list, and a given arena.
+func NewOutboxIn(now, after int, arena []byte) *Outbox {
 	return &Outbox{
-		Now:    make([]wire.Message, 0, messages),
-		After:  make([]wire.Message, 0, messages),
+		Now:    make([]wire.Message, 0, now),
+		After:  make([]wire.Message, 0, after),
 		Events: make([]Event, 0, eventsSize),
 		arena:  arena,
 	}
@@ -67,7 +69,7 @@ func (o *Outbox) Send(kind wire.Kind, to wire.NodeID) *wire.Message {
 	return o.push(&o.Now, kind, to)
 }
 
-// SendAfter is Outbox.Send for the list After.
+// SendAfter is Outbox.Send for the list After. In a node, only an acceptor has that list.
 func SendAfter(o *Outbox, kind wire.Kind, to wire.NodeID) *wire.Message {
 	return o.push(&o.After, kind, to)
 }
