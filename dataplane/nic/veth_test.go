@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -19,6 +18,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/stalltest"
 )
 
 const nameA, nameB = vethtest.A, vethtest.B
@@ -111,13 +111,10 @@ func TestTuneBesideASocket(t *testing.T) {
 		t.Errorf("%+v", i)
 	}
 	must(t, port.Close())
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		// The kernel frees the queue a moment later.
-		if err = Tune(o, nameA, tuning); err == nil || time.Since(start) > 5*time.Minute {
-			break
-		}
-	}
-	must(t, err)
+	stalltest.Await(t, "the kernel has freed the queue", func() bool {
+		err = Tune(o, nameA, tuning)
+		return err == nil
+	}, func() string { return err.Error() })
 	if i := list(t, o, nameA); i.Queues.Usable() != 2 || i.Changed != 3 {
 		t.Errorf("%+v", i)
 	}
@@ -211,11 +208,8 @@ func TestListHolders(t *testing.T) {
 		t.Errorf("the JSON differs:\n%s%s", i.String(), back.String())
 	}
 	must(t, port.Close())
-	for start := time.Now(); len(list(t, o, nameA).Holders) != 0; time.Sleep(time.Millisecond) {
-		if time.Since(start) > 5*time.Minute {
-			t.Fatal("the queue is held after the port was closed")
-		}
-	}
+	stalltest.Await(t, "the queue is free",
+		func() bool { return len(list(t, o, nameA).Holders) == 0 })
 }
 
 // Attach names a program that is not ours and leaves it alone.

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/stalltest"
 )
 
 // The made-up headers name both ends, in both directions. A frame to nobody has none.
@@ -33,11 +33,7 @@ func TestHeaders(t *testing.T) {
 	a.TxBurst(one)
 	check(a, &one[0], true)
 	a.Flush()
-	for start := time.Now(); b.RxBurst(one) == 0; time.Sleep(time.Millisecond) {
-		if time.Since(start) > time.Minute {
-			t.Fatal("the frame did not come")
-		}
-	}
+	stalltest.Await(t, "the frame arrives", func() bool { return b.RxBurst(one) > 0 })
 	check(b, &one[0], false)
 	b.Free(one)
 	if got := a.Headers(&dataplane.Frame{Peer: dataplane.NoPeer}, true); got != nil {

@@ -3,9 +3,9 @@ package udp
 import (
 	"net/netip"
 	"testing"
-	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/stalltest"
 )
 
 // cross sends a frame to a peer, and returns the Peer and the source that it arrives with.
@@ -16,11 +16,8 @@ func cross(t *testing.T, from, to *Port, peer dataplane.Peer) (dataplane.Peer, n
 	f[0].Data, f[0].Peer = f[0].Data[:1], peer
 	from.TxBurst(f[:])
 	from.Flush()
-	for end := time.Now().Add(time.Minute); to.RxBurst(f[:]) == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("nothing arrives from %v", from.LocalAddr())
-		}
-	}
+	stalltest.Await(t, "a frame from "+from.LocalAddr().String(),
+		func() bool { return to.RxBurst(f[:]) > 0 })
 	defer to.Free(f[:])
 	return f[0].Peer, to.Source(&f[0]).IP
 }

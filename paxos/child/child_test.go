@@ -9,7 +9,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
-	"time"
+
+	"wirepaxos/internal/stalltest"
 )
 
 // onEndingThread calls do on a thread that ends afterwards, and sends that thread's id.
@@ -37,9 +38,10 @@ func TestChildOutlivesThreads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, err := os.Stat(task); !errors.Is(err, fs.ErrNotExist); _, err = os.Stat(task) {
-		time.Sleep(time.Millisecond)
-	}
+	stalltest.Await(t, "the thread has ended", func() bool {
+		_, err := os.Stat(task)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 	p.Signal(syscall.SIGTERM)
 	<-p.Done()
 	var exit *exec.ExitError

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/stalltest"
 )
 
 func init() { socketCheckInterval = 20 * time.Millisecond }
@@ -28,11 +30,8 @@ func TestRemovedSocketComesBack(t *testing.T) {
 		if err := os.Rename(removed, filepath.Join(t.TempDir(), "gone")); err != nil {
 			t.Fatal(err)
 		}
-		for end := time.Now().Add(5 * time.Minute); Ask(path, "number", &number) != nil; {
-			if time.Sleep(time.Millisecond); time.Now().After(end) {
-				t.Fatalf("no answer after %s was removed", removed)
-			}
-		}
+		stalltest.Await(t, "an answer after the removal of "+removed,
+			func() bool { return Ask(path, "number", &number) == nil })
 		if st, err := os.Stat(path); err != nil || st.Mode().Perm() != 0o600 || number != 7 {
 			t.Errorf("the new socket: %v, %v, answer %d", st, err, number)
 		}

@@ -142,9 +142,7 @@ func TestCaptureRefuses(t *testing.T) {
 		_, err := Capture(ctx, socket, os.DevNull, time.Hour, everything)
 		first <- err
 	}()
-	for !r.isTapped() {
-		time.Sleep(time.Millisecond)
-	}
+	stalltest.Await(t, "the first capture runs", r.isTapped)
 	refused("another capture of this process runs", socket, os.DevNull, time.Second, everything)
 	cancel()
 	if err := <-first; err != nil {

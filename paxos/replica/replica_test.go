@@ -310,17 +310,13 @@ func TestErrorNamesSilentPeers(t *testing.T) {
 	d := newDurable(t)
 	d.open(0)
 	const want = "node 2 has never been heard; node 3 has never been heard"
-	for end := time.Now().Add(time.Minute); ; {
+	var err error
+	stalltest.Await(t, "the error says: "+want, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		err := d.replicas[0].Read(ctx, func() {})
-		cancel()
-		if err != nil && strings.Contains(err.Error(), want) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the error is %v", err)
-		}
-	}
+		defer cancel()
+		err = d.replicas[0].Read(ctx, func() {})
+		return err != nil && strings.Contains(err.Error(), want)
+	}, func() string { return fmt.Sprint(err) })
 }
 
 // Replicas restart one after the other, twice, and all at once, while others submit. All

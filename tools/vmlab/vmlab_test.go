@@ -13,6 +13,7 @@ import (
 
 	"net"
 
+	"wirepaxos/internal/stalltest"
 	"wirepaxos/tools/vmlab/script"
 )
 
@@ -82,13 +83,10 @@ func TestWire(t *testing.T) {
 	if in, _ := w.carried(); in > wireQueue+202 {
 		t.Errorf("%d frames came in", in)
 	}
-	for start := time.Now(); ; time.Sleep(time.Millisecond) {
-		if in, dropped := w.carried(); in == wireQueue+202 && dropped > 0 {
-			break
-		} else if time.Since(start) > 5*time.Minute {
-			t.Fatalf("%d came in, %d were dropped", in, dropped)
-		}
-	}
+	stalltest.Await(t, "all frames have come in, and some were dropped", func() bool {
+		in, dropped := w.carried()
+		return in == wireQueue+202 && dropped > 0
+	})
 	send(1, 2, "still there")
 	hears(2, "still there")
 }

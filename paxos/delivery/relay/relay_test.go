@@ -14,6 +14,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
 	"wirepaxos/paxos/node"
@@ -248,12 +249,7 @@ func TestBlockedReads(t *testing.T) {
 		all = append(all, c)
 	}
 	all[0].Close()
-	for deadline := time.Now().Add(testTimeout); r.listener.Len() != clients-1; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d clients are there, and one of %d has gone", r.listener.Len(), clients)
-		}
-		time.Sleep(time.Millisecond)
-	}
+	stalltest.Await(t, "one client has gone", func() bool { return r.listener.Len() == clients-1 })
 	dial(t, r).expect("0-1", "XADD log * v x")
 	for _, c := range all[1:] {
 		if got := c.reply(); got != "[[log [[0-1 [v x]]]]]" {
@@ -301,16 +297,14 @@ func TestLearnerRestarts(t *testing.T) {
 	l.stop()
 	l.start()
 	other := dial(t, r)
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
+	stalltest.Await(t, "the relay takes values again", func() bool {
 		other.send("XADD", "log", "*", "v", "two")
 		got := other.reply()
-		if got == "1-1" {
-			break
-		}
-		if !strings.HasPrefix(got, "-NOTAPPLIED") || time.Now().After(deadline) {
+		if got != "1-1" && !strings.HasPrefix(got, "-NOTAPPLIED") {
 			t.Fatal(got)
 		}
-	}
+		return got == "1-1"
+	})
 	if got := c.reply(); got != "[[log [[1-1 [v two]]]]]" {
 		t.Errorf("a client that waited got %s", got)
 	}
