@@ -6,7 +6,17 @@ import (
 )
 
 // Level is the highest feature level that this store can apply: see "Upgrades" in package replica.
-// Adding a command or changing its effect needs a new level.
+// Adding a command or changing its effect needs a new level. Each level brought these changes:
+//
+//  1. CLIENT TRACKING exists, the replicas agree on a master, and an aborted script is rolled back.
+//  2. Streams, CONFIG SET and MEMORY USAGE exist.
+//  3. A key no longer expires up to a millisecond early.
+//  4. Writes have a budget, and Lua's floating-point results do not depend on the CPU.
+//  5. On SIGTERM the master for Sentinel clients hands that role to another replica.
+//  6. The replicas share one queue of blocked clients. Scripts can have #!lua flags, and an OOM
+//     error no longer rolls one back halfway through.
+//  7. Small collections count towards maxmemory as packed, and scripts can be evicted. Freed memory
+//     returns to the budget. Fewer writes that change nothing abort a transaction under WATCH.
 const Level = 7
 
 // AppliedLevel returns the feature level of the last request.
