@@ -31,7 +31,7 @@ check: ## before a commit: build, lint, quick tests of what changed (90 s)
 	@$(SHARED) $(GO) run ./tools/testrun check
 
 .PHONY: test
-test: ## test the library and the store; needs only Go (2 minutes, at first 4)
+test: ## test the library and the store; needs only Go (2 to 5 minutes)
 	@$(SHARED) $(GO) run ./tools/testrun
 
 .PHONY: test-system
