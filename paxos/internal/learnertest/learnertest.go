@@ -34,7 +34,7 @@ func New() *Parts {
 	ids, drops := []wire.NodeID{1, 2, 3}, new(uint64)
 	p.Group = group.NewView(1, &wire.Members{Acceptors: ids, Proposers: ids, Learners: ids},
 		&p.Links, 0, group.Timers{Retry: Retry, LeaderTimeout: LeaderTimeout, Lease: Lease})
-	p.Window = votes.New(&p.Group, 1<<13, ring.New(1<<16), ring.NewReassembler(nil, 512, 512),
+	p.Window = votes.New(&p.Group, 1<<13, ring.New(1<<16), ring.NewReassembler(512, 512),
 		votes.Drops{OutOfWindow: drops, StoreFull: drops, Forgotten: drops})
 	p.Register = register.New(0, &p.Group, &p.Window, &level.State{}, 0, 64<<20)
 	return p

@@ -73,13 +73,13 @@ type fragmentSet struct {
 
 // NewReassembler allocates for batches of up to largest bytes. If all of them fit a frame of mtu
 // bytes, it allocates nothing, and every fragment is malformed.
-func NewReassembler(memory pool.Memory, mtu, largest int) Reassembler {
+func NewReassembler(mtu, largest int) Reassembler {
 	if largest <= wire.Capacity(wire.KindAccept, mtu) {
 		return Reassembler{}
 	}
 	return Reassembler{
 		keys: make([]Key, FragmentSets), sets: make([]fragmentSet, FragmentSets),
-		bytes: memory.Bytes(FragmentSets * largest), largest: largest,
+		bytes: make([]byte, FragmentSets*largest), largest: largest,
 	}
 }
 

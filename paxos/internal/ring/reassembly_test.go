@@ -19,7 +19,7 @@ func pieceOf(batch []byte, at, n int) *wire.Message {
 func TestFragmentsJoin(t *testing.T) {
 	const largest = 9000
 	rng := rand.New(rand.NewSource(1))
-	f := NewReassembler(nil, 1500, largest)
+	f := NewReassembler(1500, largest)
 	for round := range 200 {
 		type piece struct {
 			name uint64
@@ -60,7 +60,7 @@ func TestFragmentsJoin(t *testing.T) {
 // Fragments that are invalid, or contradict the length of their value, are counted and dropped.
 func TestMalformedFragmentsAreDropped(t *testing.T) {
 	batch := make([]byte, 5000)
-	f := NewReassembler(nil, 1500, 5000)
+	f := NewReassembler(1500, 5000)
 	lie := func(m *wire.Message, offset, total uint32) *wire.Message {
 		m.Offset, m.Total = offset, total
 		return m
@@ -80,7 +80,7 @@ func TestMalformedFragmentsAreDropped(t *testing.T) {
 	if f.Counters.Fragments != 2 { // the one with another total is malformed only beside the first
 		t.Errorf("%d fragments taken", f.Counters.Fragments)
 	}
-	none := NewReassembler(nil, 1500, wire.Capacity(wire.KindAccept, 1500))
+	none := NewReassembler(1500, wire.Capacity(wire.KindAccept, 1500))
 	if _, done := none.Add(0, Key{1, 1}, pieceOf(batch, 0, 64)); done ||
 		none.bytes != nil || none.Counters.Malformed != 1 {
 		t.Error("fragments where every value fits a frame")
@@ -91,7 +91,7 @@ func TestMalformedFragmentsAreDropped(t *testing.T) {
 // that made progress recently.
 func TestWhichValueLosesItsPlace(t *testing.T) {
 	batch := make([]byte, 5000)
-	f := NewReassembler(nil, 1500, 5000)
+	f := NewReassembler(1500, 5000)
 	now := wire.Time(0)
 	begin := func(a, b uint64) { f.Add(now, Key{a, b}, pieceOf(batch, 0, 1408)) }
 	for i := range uint64(FragmentSets) {

@@ -110,7 +110,7 @@ func TestOldValuesLeaveThePool(t *testing.T) {
 	const size, values = 1024, 200
 	p := pool.New(make([]byte, 20*size), 100, size)
 	p.OnFree = func(block []byte) { clear(block) }
-	r, f := New(1<<18).WithPool(p), NewReassembler(nil, wire.MinMTU, size).WithPool(p)
+	r, f := New(1<<18).WithPool(p), NewReassembler(wire.MinMTU, size).WithPool(p)
 	value := func(i wire.Instance) []byte { return bytes.Repeat([]byte{byte(i + 1)}, size) }
 	f.Add(0, Key{1}, &wire.Message{Total: size, Data: p.Place(1, value(0)[:64], 0, size)})
 	var at [values]uint64

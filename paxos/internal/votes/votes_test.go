@@ -19,7 +19,7 @@ type rig struct {
 func newRig() *rig {
 	g, r := group.NewView(6, &wire.Members{Acceptors: []wire.NodeID{1, 2, 3}}, nil, 0,
 		group.Timers{}), &rig{}
-	r.Window = New(&g, 8, ring.New(1024), ring.NewReassembler(nil, 256, 256),
+	r.Window = New(&g, 8, ring.New(1024), ring.NewReassembler(256, 256),
 		Drops{&r.beyond, &r.full, &r.forgotten})
 	return r
 }
