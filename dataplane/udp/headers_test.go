@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
@@ -33,7 +34,8 @@ func TestHeaders(t *testing.T) {
 	a.TxBurst(one)
 	check(a, &one[0], true)
 	a.Flush()
-	stalltest.Await(t, "the frame arrives", func() bool { return b.RxBurst(one) > 0 })
+	stalltest.Poll{Timeout: time.Minute}.Await(t, "the frame arrives",
+		func() bool { return b.RxBurst(one) > 0 })
 	check(b, &one[0], false)
 	b.Free(one)
 	if got := a.Headers(&dataplane.Frame{Peer: dataplane.NoPeer}, true); got != nil {

@@ -3,6 +3,7 @@ package udp
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/stalltest"
@@ -16,7 +17,7 @@ func cross(t *testing.T, from, to *Port, peer dataplane.Peer) (dataplane.Peer, n
 	f[0].Data, f[0].Peer = f[0].Data[:1], peer
 	from.TxBurst(f[:])
 	from.Flush()
-	stalltest.Await(t, "a frame from "+from.LocalAddr().String(),
+	stalltest.Poll{Timeout: time.Minute}.Await(t, "a frame from "+from.LocalAddr().String(),
 		func() bool { return to.RxBurst(f[:]) > 0 })
 	defer to.Free(f[:])
 	return f[0].Peer, to.Source(&f[0]).IP

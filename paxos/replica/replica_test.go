@@ -311,7 +311,7 @@ func TestErrorNamesSilentPeers(t *testing.T) {
 	d.open(0)
 	const want = "node 2 has never been heard; node 3 has never been heard"
 	var err error
-	stalltest.Await(t, "the error says: "+want, func() bool {
+	stalltest.Poll{Timeout: time.Minute}.Await(t, "the error says: "+want, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		err = d.replicas[0].Read(ctx, func() {})

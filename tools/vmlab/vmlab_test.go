@@ -86,6 +86,9 @@ func TestWire(t *testing.T) {
 	stalltest.Await(t, "all frames have come in, and some were dropped", func() bool {
 		in, dropped := w.carried()
 		return in == wireQueue+202 && dropped > 0
+	}, func() string {
+		in, dropped := w.carried()
+		return fmt.Sprintf("%d came in, %d were dropped", in, dropped)
 	})
 	send(1, 2, "still there")
 	hears(2, "still there")

@@ -249,7 +249,9 @@ func TestBlockedReads(t *testing.T) {
 		all = append(all, c)
 	}
 	all[0].Close()
-	stalltest.Await(t, "one client has gone", func() bool { return r.listener.Len() == clients-1 })
+	stalltest.Poll{Timeout: testTimeout}.Await(t, "one client has gone",
+		func() bool { return r.listener.Len() == clients-1 },
+		func() string { return fmt.Sprintf("%d of %d are there", r.listener.Len(), clients) })
 	dial(t, r).expect("0-1", "XADD log * v x")
 	for _, c := range all[1:] {
 		if got := c.reply(); got != "[[log [[0-1 [v x]]]]]" {
@@ -297,14 +299,15 @@ func TestLearnerRestarts(t *testing.T) {
 	l.stop()
 	l.start()
 	other := dial(t, r)
-	stalltest.Await(t, "the relay takes values again", func() bool {
+	var got string
+	stalltest.Poll{Timeout: testTimeout}.Await(t, "the relay takes values again", func() bool {
 		other.send("XADD", "log", "*", "v", "two")
-		got := other.reply()
+		got = other.reply()
 		if got != "1-1" && !strings.HasPrefix(got, "-NOTAPPLIED") {
 			t.Fatal(got)
 		}
 		return got == "1-1"
-	})
+	}, func() string { return got })
 	if got := c.reply(); got != "[[log [[1-1 [v two]]]]]" {
 		t.Errorf("a client that waited got %s", got)
 	}
