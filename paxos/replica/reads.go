@@ -36,7 +36,7 @@ func (w *reads) Exclude(why error) { w.queue.refuse(byExclusion, why, true) }
 
 // Stalled is called by the node for its health report. A Passive has no watchdog.
 func (w *reads) Stalled() bool {
-	return w.watchdog != nil && (w.watchdog.stall.Load() != nil || w.watchdog.lags.Load())
+	return w.watchdog != nil && (w.watchdog.current() != nil || w.watchdog.lags.Load())
 }
 
 // Read implements node.Reader.

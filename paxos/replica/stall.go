@@ -69,6 +69,7 @@ const (
 // stall is a command that has been applying for over a second.
 type stall struct {
 	instance paxos.Instance
+	taken    uint64 // its position in the ring
 	since    time.Time
 }
 
@@ -90,7 +91,7 @@ func (s *stall) Error() string {
 type watchdog struct {
 	config  *Config
 	applier *applier
-	stall   atomic.Pointer[stall] // nil: there is none
+	stall   atomic.Pointer[stall] // as of the latest sample: see current
 	stuck   stuckFile
 
 	// The latest sample, when it first appeared, and how often it has repeated.
@@ -137,9 +138,19 @@ func (w *watchdog) run(ended <-chan struct{}) {
 		case <-tick.C:
 			w.sample()
 		case <-ended:
+			w.sample() // reports the end of a stall
 			return
 		}
 	}
+}
+
+// current returns the stall whose command is still being applied, or nil.
+func (w *watchdog) current() *stall {
+	s := w.stall.Load()
+	if s == nil || w.applier.applying.Load() == 0 || w.applier.taken.Load() != s.taken {
+		return nil
+	}
+	return s
 }
 
 func (w *watchdog) sample() {
@@ -154,7 +165,7 @@ func (w *watchdog) sample() {
 	if applying != 0 && applying == w.applying && taken == w.taken {
 		w.repeats++
 		if w.repeats == stallSamples {
-			w.begin(&stall{paxos.Instance(applying - 1), w.since})
+			w.begin(&stall{paxos.Instance(applying - 1), taken, w.since})
 		}
 		return
 	}
@@ -209,7 +220,7 @@ func (w *watchdog) warn(format string, args ...any) {
 
 // status answers for the replica's loop, also if the command that stalls is on that loop.
 func (w *watchdog) status(l *host.Loop) (*control.Status, error) {
-	holdsLoop := func() bool { return w.stall.Load() != nil && w.applier.onLoop.Load() }
+	holdsLoop := func() bool { return w.current() != nil && w.applier.onLoop.Load() }
 	if holdsLoop() {
 		return w.bareStatus(), nil
 	}
@@ -232,7 +243,7 @@ func (w *watchdog) bareStatus() *control.Status {
 
 // complete adds the stall, and the application's part.
 func (w *watchdog) complete(to *control.Status) *control.Status {
-	if s := w.stall.Load(); s != nil {
+	if s := w.current(); s != nil {
 		to.Stalled = &control.StallStatus{Instance: s.instance, ForS: time.Since(s.since).Seconds()}
 		to.Trouble, to.Unready = append(to.Trouble, s.Error()), append(to.Unready, s.Error())
 	} else if w.lags.Load() {
@@ -261,7 +272,7 @@ func (w *watchdog) await(done <-chan struct{}) error {
 		if samples == closeSamples {
 			w.applier.halting.Store(true)
 		}
-		if s := w.stall.Load(); s != nil {
+		if s := w.current(); s != nil {
 			w.applier.halting.Store(true)
 			return s
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"wirepaxos/paxos"
@@ -144,6 +145,45 @@ func TestWatchdogSamples(t *testing.T) {
 		!told.logged("instance 7 has ended") {
 		t.Errorf("the log is %q", told.log)
 	}
+}
+
+// A stall is over when its command ends, also if no sample follows, as in a replica that closes.
+func TestStallEndsWithItsCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newWedging()
+		a, w, told := watched(m)
+		expect := func(stalled bool, when string) {
+			t.Helper()
+			synctest.Wait()
+			inStatus, inHealth := w.bareStatus().Stalled != nil, (&reads{watchdog: w}).Stalled()
+			if inStatus != stalled || inHealth != stalled {
+				t.Errorf("%s: stalled is %v in the status, %v for peers", when, inStatus, inHealth)
+			}
+		}
+		deliverAt(a, 7, "wedge")
+		deliverAt(a, 7, "wedge")
+		go a.drain()
+		<-m.entered
+		for range stallSamples + 1 {
+			w.sample()
+		}
+		expect(true, "in the command")
+		m.gate <- struct{}{}
+		expect(false, "in the next command of the instance")
+		close(m.gate)
+		expect(false, "after both")
+
+		released := make(chan struct{})
+		time.AfterFunc(time.Minute, func() { close(released) })
+		if err := w.await(released); err != nil {
+			t.Errorf("a slow Close returns %v", err)
+		}
+		<-released
+		w.run(released)
+		if len(told.stalls) != 2 || <-told.stalls == nil || <-told.stalls != nil {
+			t.Error("the program was not told of the stall and of its end")
+		}
+	})
 }
 
 func TestPanicNamesItsInstance(t *testing.T) {

@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/replica"
 )
 
 // A server that stops answers the write that it has read. Idle and blocked clients do not delay it.
@@ -93,5 +95,16 @@ func TestSupervise(t *testing.T) {
 			}
 			time.Sleep(time.Hour)
 		})
+	}
+}
+
+// Once a slow command has ended, PING does not get BUSY, and a signal leads to an orderly end.
+func TestStallEndsBeforeTheReply(t *testing.T) {
+	s := New(Config{})
+	s.setStalled(errors.New("it stalls"))
+	r := store.Request{Protocol: 2, Commands: [][][]byte{{[]byte("INCR"), []byte("n")}}}
+	reply := stallClearer{&s.gcScheduler, s}.Apply(replica.Command{Data: r.Append(nil)})
+	if !strings.Contains(string(reply), ":1") || s.stalled() != nil {
+		t.Errorf("the reply is %q, and the stall %v", reply, s.stalled())
 	}
 }
