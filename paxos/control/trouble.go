@@ -119,9 +119,9 @@ func copiesWarnings(f *cluster.File, proposers []ProposerStatus) (t warnings) {
 		t.add("only one replica votes, so answered values may be on a single disk, and are lost " +
 			"with it: add voters with `wirepaxos admin members add`")
 	default:
-		t.add("%s names %d learners, so what is trimmed may be on a single disk, and is lost "+
-			"with it: with three learners or more it is on a majority; "+
-			"if there is an application, three must run it", f.Name, len(m.Learners))
+		t.add("%s names fewer than three learners, so what is trimmed may be on a single disk, "+
+			"and is lost with it: with three learners or more it is on a majority; "+
+			"if there is an application, three must run it", f.Name)
 	}
 	return t
 }

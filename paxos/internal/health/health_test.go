@@ -110,3 +110,22 @@ func TestEmptyMajorityNeedsTheRunbook(t *testing.T) {
 		}
 	}
 }
+
+// A node that is cut off looks as if it were down, unlike one that has said that it stops.
+func TestSilenceMayBeTheNetwork(t *testing.T) {
+	for _, last := range []State{OK, Stopped} {
+		table := New(Config{Patience: 4, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0xe)
+		table.Take(1, 3, 1, &Report{State: last})
+		report := Report{Hears: 0x6, Voters: 0xe, Epoch: 1, Leader: 1, Votes: true}
+		for now := Interval; now < 10*Interval; now += Interval {
+			table.Take(now, 1, 1, &report)
+			table.Take(now, 2, 1, &report)
+			table.Observe(now, 3, Contact{})
+		}
+		h, _ := table.Status(10*Interval, func(wire.NodeID) string { return "" })
+		if len(h.Causes) != 1 || strings.Contains(h.Causes[0], "network") != (last == OK) {
+			t.Errorf("node 3 was last %v: %q", last, h.Causes)
+		}
+	}
+}

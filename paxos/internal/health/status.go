@@ -210,6 +210,8 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 			text.advice = quorumAdvice
 		case ids&^v.where(func(m *member, _ State) bool { return m.Joins }) == 0:
 			text.advice = joinAdvice
+		case State(state) == Silent:
+			text.advice += ". If such a node is running, check the network between the members"
 		}
 		switch {
 		case ids == 0 || text.one == "" || State(state) == Leaderless && v.leader == 0:
