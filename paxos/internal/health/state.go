@@ -58,7 +58,8 @@ var texts = [...]struct {
 	Changing: {"changing", "waits for a change of the members", "wait for a change of the members",
 		"restart no node until it has taken effect", false},
 	CatchingUp: {"catching up", "is catching up", "are catching up",
-		"no action is needed, but restart no other node meanwhile", false},
+		"restart no other node meanwhile; if `behind` keeps growing, check the link and the disk",
+		false},
 	NoVote: {"no vote", "does not vote", "do not vote", "a node that has lost its disk rejoins " +
 		"by itself while a majority stays up; otherwise " + askThere, true},
 	Doubtful: {"doubtful", "may lack its last write", "may lack their last writes",
