@@ -311,7 +311,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 		status := found.Status{Phase: found.Begun, ID: uint16(i + 1), Identity: uint64(i + 1),
 			Charter: old}
 		e.must(file.Save(status))
-		all = append(all, pin{file, status})
+		all = append(all, pin{file: file, Status: status})
 	}
 	disks[1].creates, f.Cluster = "founded.pin.new", 77
 	next, pinned := *f, func(p pin) uint64 {
@@ -320,7 +320,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 		return status.Cluster
 	}
 	discarded := false
-	err = new(StateDirs).repin(all, f, &next, paxos.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
+	_, err = new(StateDirs).repin(all, f, &next, paxos.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
 		func() { discarded = pinned(all[0]) == 77 })
 	if !errors.Is(err, syscall.ENOSPC) || !discarded || pinned(all[0]) != 5 || pinned(all[1]) != 5 {
 		t.Errorf("the error is %v; discarded first: %v; the first pin is %d", err, discarded,

@@ -113,3 +113,40 @@ func TestRepeatedRecovery(t *testing.T) {
 		})
 	}
 }
+
+// Node 2 has joined the recovered cluster with an empty disk, and then its old disk turns up. The
+// vote goes to the directory that gets the state, in whichever order the two are named.
+func TestTwoDirectoriesOfANode(t *testing.T) {
+	for _, foundAt := range []int{1, 2} {
+		e, old := recoveredOnce(t)
+		first, refilled, turnedUp := e.dir, t.TempDir(), t.TempDir()
+		status := e.pinned()
+		status.ID, status.Identity, e.dir = 2, 202, refilled
+		e.pins(status)
+		status.Cluster, status.Identity, e.dir, e.file = old.Cluster, 102, turnedUp, old
+		e.pins(status)
+		e.leaves(2, cluster.Learner, 0, records(0, 12, 0)...)
+
+		d := e.dirs()
+		d.Names = slices.Insert([]string{first, refilled}, foundAt, turnedUp)
+		_, err := d.BeginAnew(old, 88, &e.told)
+		e.must(err)
+		if voter := e.pinned().Node(2).Identity; voter != 102 || old.First != 12 {
+			t.Errorf("node 2 votes with the identity %d from instance %d on", voter, old.First)
+		}
+		want := fmt.Sprintf("Start node 2 from %s, and never from %s.", turnedUp, refilled)
+		if told := e.told.String(); !strings.Contains(told, want) ||
+			strings.Count(told, "never from") != 1 {
+			t.Errorf("the report is\n%s", told)
+		}
+	}
+}
+
+// pinned reads the bootstrap state of the directory.
+func (e *ended) pinned() found.Status {
+	e.t.Helper()
+	all, err := e.dirs().openPins()
+	defer all.close()
+	e.must(err)
+	return all[0].Status
+}

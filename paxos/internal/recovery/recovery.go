@@ -136,13 +136,14 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 		}
 	}
 	beginAt(&next, histories, voters)
+	var members pins
 	if len(all) > 0 {
-		err = d.repin(all, old, &next, roster, voters, discard)
+		members, err = d.repin(all, old, &next, roster, voters, discard)
 	}
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprint(output, d.nextSteps(all, f.Cluster))
+	fmt.Fprint(output, d.nextSteps(members, f.Cluster), all.whichToStart(members))
 	*f = next
 	return histories, nil
 }
@@ -164,11 +165,11 @@ func beginAt(f *cluster.File, histories []History, voters paxos.NodeSet) {
 }
 
 // nextSteps tells the operator how to go on from the cluster old.
-func (d *StateDirs) nextSteps(all pins, old uint64) string {
+func (d *StateDirs) nextSteps(members pins, old uint64) string {
 	switch {
 	case d.Drill:
-		return fmt.Sprintf(drillText, all[0].ID, all[0].file.Dir())
-	case len(all) > 0:
+		return fmt.Sprintf(drillText, members[0].ID, members[0].file.Dir())
+	case len(members) > 0:
 		return fmt.Sprintf(onceText+repinnedText, old)
 	}
 	return fmt.Sprintf(onceText+nextStepsText, old)
@@ -303,6 +304,7 @@ func (g *groupRecovery) write(r *survivor) error {
 		return err
 	}
 	g.made = append(g.made, s)
+	g.pins.noteState(s.Dir())
 	if h.base.checkpoint != nil {
 		if err := s.Replace(storage.CheckpointFile, h.base.saved.copyTo); err != nil {
 			return err

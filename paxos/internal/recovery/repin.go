@@ -23,7 +23,8 @@ new cluster: start their nodes by the same --peers line as before. They need
 no cluster file. Once they run, empty the state directories of all other
 members, and start those too. They fetch the state, and are spares until
 "admin members add ID" gives each a vote. Give all nodes --no-found. When all
-have the state, you may delete the old files, c%016x-*.
+have the state, you may delete the old files, c%016x-*,
+unless another disk of the old cluster may still turn up.
 If you only try out a backup, do none of this: recover a new copy with --drill.
 `
 
@@ -37,6 +38,7 @@ of a cluster of its own. Change nothing on the machines of the original cluster.
 type pin struct {
 	file *storage.Pin
 	found.Status
+	hasState bool // the recovery has written the state of the new cluster there
 }
 
 type pins []pin
@@ -72,7 +74,7 @@ func (d *StateDirs) openPins() (all pins, err error) {
 		case kept == nil || kept.Phase < found.Pinned:
 			file.Close()
 		default:
-			all = append(all, pin{file, *kept})
+			all = append(all, pin{file: file, Status: *kept})
 		}
 	}
 	if d.Drill && len(all) == 0 {
@@ -119,7 +121,7 @@ func (all pins) nodes(f *cluster.File) []cluster.Node {
 }
 
 // repin pins the cluster of f in all directories, and gives f its members. roster is the latest of
-// the old cluster, and voters are its last voters.
+// the old cluster, and voters are its last voters. It returns the pins of the members.
 //
 // The available members that voted last become the first membership, or all available members if
 // none did. The others are spares: one that returns with an empty disk needs no identity in a file.
@@ -128,7 +130,7 @@ func (all pins) nodes(f *cluster.File) []cluster.Node {
 //
 // After an error it calls discard, which frees space, and then restores the pins.
 func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
-	voters paxos.NodeSet, discard func()) error {
+	voters paxos.NodeSet, discard func()) (pins, error) {
 	if d.Drill {
 		roster = paxos.Roster{Version: 1}.With(
 			wire.Replica{Node: paxos.NodeID(all[0].ID), Since: 1, Address: all[0].address()})
@@ -153,11 +155,11 @@ func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
 	for i := 0; i < len(all) && err == nil; i++ {
 		if err = all[i].file.Save(all[i].in(c)); err != nil {
 			discard()
-			return all[:i+1].restore(err)
+			return nil, all[:i+1].restore(err)
 		}
 	}
 	*f = *next
-	return err
+	return members, err
 }
 
 // origin returns the origin of a cluster that is recovered from the cluster old. The pin with the
@@ -184,7 +186,7 @@ func (all pins) restore(err error) error {
 // node that was removed gives its data and stays out, unless no member is left.
 func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
 	if roster.Version == 0 {
-		return all.longestList(), all
+		return all.longestList(), all.onePerNode()
 	}
 	for _, e := range roster.Replicas {
 		if e.Goal == wire.GoalLeave {
@@ -192,9 +194,10 @@ func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
 		}
 	}
 	members := slices.DeleteFunc(slices.Clone(all),
-		func(p pin) bool { return !p.Adopt(roster).Lists(p.ID) })
+		func(p pin) bool { return !p.Adopt(roster).Lists(p.ID) }).onePerNode()
 	if len(members) == 0 {
-		members = all[:min(len(all), paxos.MaxAcceptors)]
+		members = all.onePerNode()
+		members = members[:min(len(members), paxos.MaxAcceptors)]
 	}
 	// The log of the new cluster has no roster yet, so its leader proposes this one as the first.
 	first := paxos.Roster{Version: 1}
@@ -215,6 +218,42 @@ func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
 		add(e.Node, e.Address)
 	}
 	return found.Status{}.Adopt(first).Charter, members
+}
+
+// onePerNode chooses among the directories of each node, since only one of them can vote. It takes
+// the last one that has the state, or else the last one.
+func (all pins) onePerNode() (chosen pins) {
+	for _, p := range all {
+		i := slices.IndexFunc(chosen, func(c pin) bool { return c.ID == p.ID })
+		if i < 0 {
+			chosen = append(chosen, p)
+		} else if p.hasState || !chosen[i].hasState {
+			chosen[i] = p
+		}
+	}
+	return chosen
+}
+
+// noteState records that a directory has got the state of the new cluster.
+func (all pins) noteState(dir string) {
+	for i := range all {
+		if all[i].file.Dir() == dir {
+			all[i].hasState = true
+		}
+	}
+}
+
+// whichToStart has a line for each further directory of a member.
+func (all pins) whichToStart(members pins) (text string) {
+	for _, m := range members {
+		for _, p := range all {
+			if p.ID == m.ID && p.file != m.file {
+				text += fmt.Sprintf("Start node %d from %s, and never from %s.\n", m.ID,
+					m.file.Dir(), p.file.Dir())
+			}
+		}
+	}
+	return text
 }
 
 // longestList returns the servers of a cluster without a roster. Ids are never forgotten there, so
