@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"wirepaxos/paxos/replica"
 )
 
 // shutdownPoll is the polling interval while connections drain.
@@ -46,22 +44,6 @@ func (s *Server) mayAnswer() bool { return s.stalled() == nil && s.quorum.lost()
 
 // setStalled is replica.Config.Stalled.
 func (s *Server) setStalled(why error) { s.stall.Store(&why) }
-
-// stallClearer wraps the state machine to clear a stall before the command's reply leaves. The
-// replica reports the end of a stall only at its next sample.
-type stallClearer struct {
-	*gcScheduler
-	server *Server
-}
-
-// Apply implements replica.Machine.
-func (m stallClearer) Apply(command replica.Command) []byte {
-	result := m.gcScheduler.Apply(command)
-	if m.server.stalled() != nil {
-		m.server.stall.Store(nil)
-	}
-	return result
-}
 
 // stalled returns an error while a command has been applying for over a second.
 func (s *Server) stalled() error {

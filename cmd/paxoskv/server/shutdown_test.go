@@ -103,7 +103,7 @@ func TestStallEndsBeforeTheReply(t *testing.T) {
 	s := New(Config{})
 	s.setStalled(errors.New("it stalls"))
 	r := store.Request{Protocol: 2, Commands: [][][]byte{{[]byte("INCR"), []byte("n")}}}
-	reply := stallClearer{&s.gcScheduler, s}.Apply(replica.Command{Data: r.Append(nil)})
+	reply := s.gcScheduler.Apply(replica.Command{Data: r.Append(nil)})
 	if !strings.Contains(string(reply), ":1") || s.stalled() != nil {
 		t.Errorf("the reply is %q, and the stall %v", reply, s.stalled())
 	}
