@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/host"
 )
 
@@ -75,7 +77,8 @@ func stoodStill(stealPercent float64) string {
 
 // ReadMachine asks the kernel and the binary. Fields that they do not know stay empty.
 func ReadMachine() Machine {
-	m := Machine{CPU: cpuModel(), CPUs: runtime.NumCPU(), Go: runtime.Version(),
+	cores := topology.Usable(dataplane.Cores())
+	m := Machine{CPU: cpuModel(), CPUs: len(cores), Go: runtime.Version(),
 		Governor: governor("/sys/devices/system/cpu"), Kernel: sys.KernelRelease()}
 	m.Version, m.Commit = ReadBuild()
 	return m

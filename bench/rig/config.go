@@ -72,7 +72,7 @@ type Config struct {
 	// Ethernet's MTU and no setting in the file.
 	MTU    int
 	Bridge bool  // more than two hosts are joined by the kernel's bridge, as in netlab.Spec
-	Cores  []int // that loops may be pinned to; nil: all that this process may use
+	Cores  []int // that loops take, in this order; nil: all usable ones, isolated ones first
 
 	ClientApart bool // the client has a process and a host of its own in every layout
 	Loopback    bool // over UDP: on 127.0.0.1, also where a lab can be built

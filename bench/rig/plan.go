@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
@@ -75,7 +75,7 @@ func (c Config) Plan() (*Plan, error) {
 	if err := p.arrange(acceptors, others, spares); err != nil {
 		return nil, err
 	}
-	p.pin()
+	pin(p)
 	c.Load.raiseMaxValue(f)
 	return p, nil
 }
@@ -87,7 +87,7 @@ func (c *Config) layout() string {
 		return c.Layout
 	case c.Strikes.Any():
 		return LayoutReplicas
-	case runtime.NumCPU() > c.Acceptors+c.Proposers+c.Learners:
+	case c.coresFor(max(c.Groups, 1)*(c.Acceptors+c.Spares+c.Proposers+c.Learners+1)) != nil:
 		return LayoutProcessPerRole
 	case c.Transport == cluster.TransportMem: // no replica has a process of its own
 		return LayoutPacked
@@ -199,7 +199,7 @@ func (p *Plan) assignHosts(perHost int) {
 	groups := len(p.File.AllGroups())
 	for i := range p.procs {
 		q := &p.procs[i]
-		q.host, q.queue, q.core = i/perHost, i%perHost*groups, dataplane.NoCore
+		q.host, q.queue = i/perHost, i%perHost*groups
 		if q.queue == 0 {
 			p.hosts = append(p.hosts, netlab.HostSpec{Name: fmt.Sprintf("h%d", q.host+1)})
 		}
@@ -245,31 +245,41 @@ func steerTo(link cluster.Link, node uint16, queue int) netlab.Rule {
 	return netlab.Rule{Offset: offset, Bytes: []byte{byte(node)}, Queue: queue}
 }
 
-// pin gives each loop a core of its own if there are enough, with one left for the threads that
-// write logs, and one for an attacker. Otherwise loops share the cores, and sleep when there is
-// nothing to do.
-func (p *Plan) pin() {
-	set, err := dataplane.Cores()
-	if p.Config.Cores != nil {
-		set.Allowed, err = p.Config.Cores, nil
+// coresFor returns a core for each loop, or nil if there are too few. One more must be left for the
+// threads that write logs, and one for an attacker.
+func (c *Config) coresFor(loops int) []int {
+	cores, busy := c.Cores, loops
+	if cores == nil { // a lab has only veths
+		cores = topology.Choose(topology.Usable(dataplane.Cores()), topology.NoNode)
 	}
-	groups := len(p.File.AllGroups())
-	busy := groups * len(p.procs)
-	if p.File.Storage == cluster.StorageWAL {
+	if c.Storage == cluster.StorageWAL {
 		busy++
 	}
-	if p.Config.Stranger > 0 {
+	if c.Stranger > 0 {
 		busy++
 	}
-	if err != nil || len(set.Allowed) < busy {
-		return
+	if len(cores) < busy {
+		return nil
 	}
-	for i := range p.procs {
-		q := &p.procs[i]
-		q.core = set.Allowed[i]
-		for g := range groups {
-			q.cores = append(q.cores, set.Allowed[g*len(p.procs)+i])
+	return cores[:loops]
+}
+
+// pin gives each loop of the plans a core of its own, if the first plan's Config has enough.
+// Otherwise loops share the cores, and sleep when there is nothing to do.
+func pin(plans ...*Plan) {
+	var loops []*proc // a process appears once for each group
+	for _, p := range plans {
+		for range p.File.AllGroups() {
+			for i := range p.procs {
+				p.procs[i].core, p.procs[i].cores = dataplane.NoCore, nil
+				loops = append(loops, &p.procs[i])
+			}
 		}
+	}
+	for i, core := range plans[0].Config.coresFor(len(loops)) {
+		q := loops[i]
+		q.cores = append(q.cores, core)
+		q.core = q.cores[0]
 	}
 }
 
@@ -279,25 +289,10 @@ func SideBySide(plans []*Plan) error {
 	if len(plans) < 2 {
 		return nil
 	}
-	set, err := dataplane.Cores()
-	if err != nil {
-		return err
-	}
-	procs := 0
-	for _, p := range plans {
-		procs += len(p.procs)
-	}
-	next := 0
 	for g, p := range plans {
 		p.File.Group = uint16(g + 1)
-		for i := range p.procs {
-			p.procs[i].core, p.procs[i].cores = dataplane.NoCore, nil
-			if procs <= len(set.Allowed) {
-				p.procs[i].core = set.Allowed[next]
-				next++
-			}
-		}
 	}
+	pin(plans...)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -20,6 +22,7 @@ func TestPlanOfGroupsInOneProcess(t *testing.T) {
 	} {
 		config := NewConfig()
 		config.Groups, config.Layout, config.Link = 3, LayoutPacked, link
+		config.Cores = []int{0, 1, 2, 3, 4, 5}
 		p, err := config.Plan()
 		if err != nil {
 			t.Fatal(err)
@@ -36,8 +39,6 @@ func TestPlanOfGroupsInOneProcess(t *testing.T) {
 				MAC: []byte{2, 0, 0, 0, 0, byte(i + 1)},
 				IP:  netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})})
 		}
-		p.procs[0].core, p.procs[0].cores = 0, []int{0, 2, 4}
-		p.procs[1].core, p.procs[1].cores = 1, []int{1, 3, 5}
 		if err := p.address(hosts, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -84,17 +85,58 @@ func TestPlanOfReplicas(t *testing.T) {
 	}
 }
 
+// onMachine plans for a fake machine, whose cores are isolated from firstIsolated on.
+func onMachine(t *testing.T, cores, firstIsolated int) {
+	former := topology.Usable
+	t.Cleanup(func() { topology.Usable = former })
+	topology.Usable = func(topology.CoreSet, error) (m topology.Machine) {
+		for id := range cores {
+			m = append(m, topology.Core{ID: id, Physical: id, Isolated: id >= firstIsolated})
+		}
+		return m
+	}
+}
+
+// By default each role has a process only if each loop then has a core. Isolated cores count.
+func TestPlanFitsTheMachine(t *testing.T) {
+	for _, c := range []struct {
+		cores, firstIsolated, groups int
+		storage                      cluster.Storage
+		want                         string
+	}{
+		{3, 3, 1, cluster.StorageMemory, "replicas []"},
+		{5, 3, 1, cluster.StorageMemory, "replicas [3 4 1 2]"},
+		{6, 1, 1, cluster.StorageMemory, "process-per-role [1 2 3 4 5 0]"},
+		{6, 6, 1, cluster.StorageWAL, "replicas [1 2 3 4]"},
+		{9, 9, 2, cluster.StorageMemory, "replicas [1 5 2 6 3 7 4 8]"},
+		{64, 60, 1, cluster.StorageWAL, "process-per-role [60 61 62 63 1 2]"},
+	} {
+		onMachine(t, c.cores, c.firstIsolated)
+		config := NewConfig()
+		config.Groups, config.Storage = c.groups, c.storage
+		p, err := config.Plan()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var cores []int
+		for _, q := range p.procs {
+			cores = append(cores, q.cores...)
+		}
+		if got := fmt.Sprint(p.Layout, " ", cores); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
 // Clusters side by side differ in their group. Either each loop has a core of its own, or none has.
 func TestSideBySide(t *testing.T) {
-	set, err := dataplane.Cores()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range []int{1, 2, 40} {
+	onMachine(t, 4, 4)
+	for _, n := range []int{1, 2, 3} {
 		plans := make([]*Plan, n)
 		for i := range plans {
 			c := NewConfig()
 			c.Transport, c.Layout = cluster.TransportMem, LayoutPacked
+			var err error
 			plans[i], err = c.Plan()
 			if err != nil {
 				t.Fatal(err)
@@ -112,12 +154,11 @@ func TestSideBySide(t *testing.T) {
 				cores[q.core]++
 			}
 		}
-		enough := 2*n <= len(set.Allowed)
+		enough := 2*n <= 4
 		for core, loops := range cores {
 			if enough && (core == dataplane.NoCore || loops > 1) ||
 				!enough && core != dataplane.NoCore {
-				t.Errorf("%d groups on %d cores: %d loops on core %d", n, len(set.Allowed), loops,
-					core)
+				t.Errorf("%d groups: %d loops on core %d", n, loops, core)
 			}
 		}
 	}

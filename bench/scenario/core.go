@@ -9,8 +9,12 @@ import (
 	"runtime"
 	"runtime/pprof"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/bench"
 	"wirepaxos/bench/internal/core"
+	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 )
 
 // CoreOptions are the flags of `wirepaxos bench core`. None has a default.
@@ -55,6 +59,7 @@ func Core(ctx context.Context, o CoreOptions) (err error) {
 		}()
 	}
 	report := core.Begin(o.Output, o.Command, points[0], o.Rounds)
+	defer pinThread()()
 	var memory core.Memory
 	var interrupted error
 	for _, p := range points {
@@ -117,4 +122,21 @@ func startProfile(path string) (stop func() error, err error) {
 		pprof.StopCPUProfile()
 		return f.Close()
 	}, nil
+}
+
+// pinThread moves the calling goroutine to the best core for a loop, until restore is called. If
+// the kernel refuses, the measurement is only noisier.
+func pinThread() (restore func()) {
+	runtime.LockOSThread()
+	var former, mask unix.CPUSet
+	cores := topology.Choose(topology.Usable(dataplane.Cores()), topology.NoNode)
+	if len(cores) == 0 || unix.SchedGetaffinity(0, &former) != nil {
+		return runtime.UnlockOSThread
+	}
+	mask.Set(cores[0])
+	_ = unix.SchedSetaffinity(0, &mask)
+	return func() {
+		_ = unix.SchedSetaffinity(0, &former)
+		runtime.UnlockOSThread()
+	}
 }

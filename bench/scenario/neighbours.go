@@ -10,6 +10,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 )
 
 func neighbours() *Scenario {
@@ -56,8 +57,8 @@ func shares(before string, aim int) func(*bench.Scenario) []string {
 	}
 }
 
-// startNeighbours starts a busy process on each core that this one may use. end ends them.
-func startNeighbours() (n int, end func(), err error) {
+// startNeighbours starts a busy process on each core; nil means all usable ones. end ends them.
+func startNeighbours(cores []int) (n int, end func(), err error) {
 	var running []*rig.Child
 	end = func() {
 		for _, c := range running {
@@ -68,11 +69,10 @@ func startNeighbours() (n int, end func(), err error) {
 	if err != nil {
 		return 0, end, fmt.Errorf("cannot find the program to start as a neighbour: %w", err)
 	}
-	cores, err := dataplane.Cores()
-	if err != nil {
-		return 0, end, err
+	if cores == nil {
+		cores = topology.Usable(dataplane.Cores()).IDs()
 	}
-	for _, core := range cores.Allowed {
+	for _, core := range cores {
 		c := &rig.Child{Name: fmt.Sprintf("the neighbour on core %d", core)}
 		if err := c.Start(exec.Command(self, "bench", "neighbour", strconv.Itoa(core)), nil,
 			""); err != nil {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"runtime"
 	"slices"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos"
 )
 
@@ -243,8 +243,8 @@ func newComparison(o *PeersOptions) (*comparison, []coreSet, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("points %s is no regular expression: %w", o.Points, err)
 	}
-	sets, err := coreSets()
-	return &comparison{PeersOptions: o, only: only, lab: rig.NoLab()}, sets, err
+	sets := coreSetsOf(topology.Usable(dataplane.Cores()))
+	return &comparison{PeersOptions: o, only: only, lab: rig.NoLab()}, sets, nil
 }
 
 // run prints the notes, and runs the scenarios.
@@ -258,7 +258,7 @@ func (c *comparison) run(ctx context.Context, scenarios []*Scenario) error {
 	}
 	if load := readLoad(); load >= 1 {
 		c.note("this machine was busy as it began (load %.1f on %d CPUs): loops that spin lose "+
-			"more by that than processes that sleep", load, runtime.NumCPU())
+			"more by that than processes that sleep", load, len(topology.Usable(dataplane.Cores())))
 	}
 	for _, note := range c.notes {
 		fmt.Fprintln(o.Output, "note: "+note)

@@ -7,47 +7,51 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/topology"
 )
 
 // coreSet is the cores that all systems of a comparison run on.
 type coreSet struct {
-	cores       []int
+	cores       []int  // for pinned loops, the best first
+	unpinned    []int  // of those, the cores for all other threads
 	name, title string // suffixes for its scenarios
 }
 
-// coreSets returns the sets of cores to compare on, of those that this process runs on.
-func coreSets() ([]coreSet, error) {
-	var mask unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &mask); err != nil {
-		return nil, fmt.Errorf("read which cores this process may use: %w", err)
-	}
-	var cores []int
-	for core := 0; len(cores) < mask.Count(); core++ {
-		if mask.IsSet(core) {
-			cores = append(cores, core)
-		}
-	}
-	return coreSetsOf(cores), nil
-}
-
 // coreSetsOf returns the set of all cores. If there are enough for three replicas and a client, it
-// adds a set of only the first two.
-func coreSetsOf(cores []int) []coreSet {
+// adds a set of two. Those are not isolated, since the kernel must spread threads over them.
+func coreSetsOf(m topology.Machine) []coreSet {
 	const loops = 4
-	sets := []coreSet{{cores: cores, title: fmt.Sprintf(", on %d core(s)", len(cores))}}
-	if len(cores) >= loops {
-		sets = append(sets, coreSet{cores[:2], "-two-cores", ", all on 2 cores"})
+	unpinned := topology.Choose(m.Housekeeping(), topology.NoNode)
+	sets := []coreSet{{cores: topology.Choose(m, topology.NoNode), unpinned: unpinned,
+		title: fmt.Sprintf(", on %d core(s)", len(m))}}
+	switch {
+	case len(m) < loops:
+		return sets
+	case len(unpinned) == 1:
+		return append(sets, coreSet{unpinned, unpinned, "-one-core", ", all on 1 core"})
 	}
-	return sets
+	return append(sets, coreSet{unpinned[:2], unpinned[:2], "-two-cores", ", all on 2 cores"})
 }
 
-// confine keeps this process on the cores, and so all that it starts, until restore is called.
+// caveats returns a note if the set favours pinned loops.
+func (s *coreSet) caveats() []string {
+	if len(s.unpinned) == len(s.cores) {
+		return nil
+	}
+	return []string{fmt.Sprintf("Only pinned loops use isolated cores, so the other systems have "+
+		"%d of the %d cores. To compare on equal terms, boot without isolcpus.", len(s.unpinned),
+		len(s.cores))}
+}
+
+// confine keeps this process, and so all that it starts, on the cores for unpinned threads until
+// restore is called. A loop can still pin itself to an isolated core.
 func (s *coreSet) confine() (restore func() error, err error) {
 	var former, mask unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &former); err != nil {
 		return nil, fmt.Errorf("read which cores this process may use: %w", err)
 	}
-	for _, core := range s.cores {
+	for _, core := range s.unpinned {
 		mask.Set(core)
 	}
 	return func() error { return setAffinity(&former) }, setAffinity(&mask)

@@ -205,7 +205,7 @@ func (c *comparison) withPoints(s *Scenario, points, closed []*point) *Scenario 
 	cores := c.cores
 	s.points, s.shuffles = func(*Options) []*point { return slices.Clone(points) }, true
 	s.run = func(ctx context.Context, r *runner, out *bench.Scenario) error {
-		out.Notes = slices.Clone(c.notes)
+		out.Notes = slices.Concat(c.notes, cores.caveats())
 		if closed != nil && len(points) > 0 {
 			out.Notes = slices.Insert(out.Notes, 0, c.offerHalf(points, closed))
 		}

@@ -1,16 +1,22 @@
 package scenario
 
 import (
+	"fmt"
 	"maps"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -147,7 +153,10 @@ func TestUsualMTU(t *testing.T) {
 
 // With four cores or more, replicas and client have one each, and then share two.
 func TestPlansByCores(t *testing.T) {
-	cores := []int{2, 3, 8, 9, 10, 11}
+	var cores topology.Machine
+	for _, id := range []int{2, 3, 8, 9, 10, 11} {
+		cores = append(cores, topology.Core{ID: id, Physical: id})
+	}
 	for n, want := range map[int][]string{2: {""}, 3: {""}, 4: {"2389", ""}, 6: {"2389", ""}} {
 		var got []string
 		for i, set := range coreSetsOf(cores[:n]) {
@@ -163,7 +172,7 @@ func TestPlansByCores(t *testing.T) {
 			}
 			got = append(got, pinned)
 			if f := plan.File; f.MTU != 8972 || f.MaxValue != 65536 ||
-				i > 0 && !slices.Equal(set.cores, cores[:2]) {
+				i > 0 && !slices.Equal(set.cores, cores[:2].IDs()) {
 				t.Errorf("%d cores: on %v, mtu %d, max_value %d", n, set.cores, f.MTU, f.MaxValue)
 			}
 		}
@@ -173,11 +182,44 @@ func TestPlansByCores(t *testing.T) {
 	}
 }
 
-func TestChildrenAreConfined(t *testing.T) {
-	sets, err := coreSets()
-	if err != nil {
-		t.Fatal(err)
+// Pinned loops get isolated cores, and the report says that other systems do not.
+func TestComparisonOnIsolatedCores(t *testing.T) {
+	for firstIsolated, want := range map[int]string{
+		1: "[1 2 3 4 0] [0] 1; -one-core[0] [0] 0; ",
+		3: "[3 4 1 2 0] [1 2 0] 1; -two-cores[1 2] [1 2] 0; ",
+		5: "[1 2 3 4 0] [1 2 3 4 0] 0; -two-cores[1 2] [1 2] 0; ",
+	} {
+		var m topology.Machine
+		for id := range 5 {
+			m = append(m, topology.Core{ID: id, Physical: id, Isolated: id >= firstIsolated})
+		}
+		got := ""
+		for _, s := range coreSetsOf(m) {
+			got += fmt.Sprint(s.name, s.cores, s.unpinned, len(s.caveats()), "; ")
+		}
+		if got != want {
+			t.Errorf("isolated from core %d on: %q, want %q", firstIsolated, got, want)
+		}
 	}
+}
+
+func TestModelRunsOnTheBestCore(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var before, during, after, want unix.CPUSet
+	want.Set(topology.Choose(topology.Usable(dataplane.Cores()), topology.NoNode)[0])
+	_ = unix.SchedGetaffinity(0, &before)
+	restore := pinThread()
+	_ = unix.SchedGetaffinity(0, &during)
+	restore()
+	_ = unix.SchedGetaffinity(0, &after)
+	if during != want || after != before {
+		t.Errorf("the affinity is %x and then %x, want %x and %x", during, after, want, before)
+	}
+}
+
+func TestChildrenAreConfined(t *testing.T) {
+	all := topology.Usable(dataplane.Cores()).IDs()
 	allowed := func() string {
 		out, err := exec.Command("grep", "Cpus_allowed_list", "/proc/self/status").Output()
 		if err != nil {
@@ -185,13 +227,13 @@ func TestChildrenAreConfined(t *testing.T) {
 		}
 		return strings.Fields(string(out))[1]
 	}
-	before, one := allowed(), coreSet{cores: sets[0].cores[:1]}
+	before, one := allowed(), coreSet{cores: all, unpinned: all[:1]}
 	restore, err := one.confine()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := allowed(); got != strconv.Itoa(one.cores[0]) {
-		t.Errorf("a child may use cores %s, want %v", got, one.cores)
+		t.Errorf("a child may use cores %s, want %v", got, one.unpinned)
 	}
 	if err := restore(); err != nil || allowed() != before {
 		t.Errorf("afterwards %s, want %s: %v", allowed(), before, err)

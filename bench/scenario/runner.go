@@ -342,7 +342,7 @@ func (p *point) load(ctx context.Context, y system) (*bench.Point, error) {
 	if !p.trial.neighbours {
 		return y.load(ctx, p)
 	}
-	n, end, err := startNeighbours()
+	n, end, err := startNeighbours(p.trial.Cores)
 	defer end()
 	if err != nil {
 		return nil, err

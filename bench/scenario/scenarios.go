@@ -7,6 +7,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -357,8 +358,8 @@ func groupNotes(s *bench.Scenario) (notes []string) {
 	largest := slices.MaxFunc(append(s.Points, bench.Point{}), func(a, b bench.Point) int {
 		return a.Config.Groups - b.Config.Groups
 	})
-	set, err := dataplane.Cores()
-	if cores, loops := len(set.Allowed), len(largest.Cores); err == nil && loops > cores {
+	cores, loops := len(topology.Usable(dataplane.Cores())), len(largest.Cores)
+	if loops > cores {
 		groups := largest.Config.Groups
 		notes = append(notes, fmt.Sprintf("%d groups have %d loops, and there are %d cores: from "+
 			"group %d on the loops share cores and sleep between values. So this shows what sharing "+

@@ -27,8 +27,8 @@ clients are added. Each client has one value in flight. It measures:
 With six cores, each acceptor, the proposer, the learner and the client are a
 process that spins on a core of its own. With fewer, the roles are packed into
 two such processes, and a value takes two hops in place of four. The replicas
-are pinned from four cores on. taskset chooses the cores, and the output names
-them.
+are pinned from four cores on. Loops take isolated cores first, then others that
+taskset allows. The output names them.
 
 It prints a table, and writes a report with the plot into --out.`
 

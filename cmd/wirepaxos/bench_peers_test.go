@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -84,10 +83,7 @@ func TestLongBenchPeersInTurn(t *testing.T) {
 		t.Errorf("exit status %d: %s", got, p.Stderr.String())
 	}
 	p.leavesNothing()
-	out, sets := strings.Join(strings.Fields(p.Stdout.String()), " "), 1
-	if runtime.NumCPU() >= 4 {
-		sets = 2
-	}
+	out := strings.Join(strings.Fields(p.Stdout.String()), " ")
 	own, series := 3, []string{"kernel UDP, replicas", "kernel UDP, packed", "kernel UDP, floor"}
 	over := "all systems are on the loopback"
 	if netlab.Supported() == nil {
@@ -102,7 +98,7 @@ func TestLongBenchPeersInTurn(t *testing.T) {
 	for _, want := range []string{
 		"Away is not in the comparison: it is not here", "it broke",
 		"* Good: the sky; all of it",
-		fmt.Sprintf("%d/%d", sets*2*(own+2), sets*2*(own+2)), over,
+		fmt.Sprintf("%d/%d", 2*(own+2), 2*(own+2)), over,
 		"1: p50 / etcd/raft, AF_XDP not measured", "of floor", "the bytes of one value in 16",
 	} {
 		if !strings.Contains(out, want) {
@@ -114,7 +110,7 @@ func TestLongBenchPeersInTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	points := s.Scenarios[0].Points
-	if len(s.Scenarios) != 2*sets || s.Scenarios[0].Name != "peers" ||
+	if len(s.Scenarios) != 2 || s.Scenarios[0].Name != "peers" ||
 		s.Scenarios[0].X != "outstanding" || len(points) != own+2 {
 		t.Fatalf("%+v", s.Scenarios)
 	}

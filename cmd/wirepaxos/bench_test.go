@@ -15,6 +15,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -184,10 +185,7 @@ func TestLongBenchScenariosOverMemory(t *testing.T) {
 	t.Parallel()
 	short := append([]string{"--transport", "mem", "--rounds", "1"}, brief...)
 	neighbours := 0
-	cores, err := dataplane.Cores()
-	if err != nil {
-		t.Fatal(err)
-	}
+	cores := topology.Usable(dataplane.Cores())
 	for _, c := range []struct {
 		scenario, points string
 		names            []string
@@ -219,7 +217,7 @@ func TestLongBenchScenariosOverMemory(t *testing.T) {
 			}},
 		{"neighbours", "", []string{"mem-quiet", "mem-neighbours"},
 			func(c *bench.Config, _ *bench.Run) bool {
-				defer func() { neighbours = len(cores.Allowed) }() // of the second point
+				defer func() { neighbours = len(cores) }() // of the second point
 				return c.Neighbours == neighbours
 			}},
 		{"open", "(10|50)pct", []string{"mem-10pct", "mem-50pct"},

@@ -182,7 +182,7 @@ func TestDemoKeepsLogs(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--storage", "wal",
-		"--state-dir", dir, "--values", "500", "--warmup", "10ms")
+		"--layout", "packed", "--state-dir", dir, "--values", "500", "--warmup", "10ms")
 	if status != 0 || !strings.Contains(stdout, " log inspect "+dir) {
 		t.Errorf("status %d\n%s\n%s", status, stdout, stderr)
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -317,7 +318,8 @@ func TestDoctorReadsTheFile(t *testing.T) {
 			line+fmt.Sprintf("core = %d\n", core)))
 	}
 	expect(both(0), "core 0", "yellow", "share it")
-	if runtime.NumCPU() == 2 {
+	cores, _ := dataplane.Cores()
+	if slices.Equal(cores.Allowed, []int{0, 1}) {
 		expect(both(1), "other cores", "yellow", "runs on the cores of loops")
 		expect(both(1), "other cores", "red", "lock the machine up", "--fifo")
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,7 +26,7 @@ func TestRoleUnderFIFO(t *testing.T) {
 		t.Skipf("needs prlimit, so that the kernel ends what goes wrong: %v", err)
 	}
 	cores, err := dataplane.Cores()
-	if err != nil || len(cores.Allowed) < 2 || runtime.NumCPU() < 2 {
+	if err != nil || len(cores.Allowed) < 2 {
 		t.Skipf("needs two cores, has %v (%v)", cores.Allowed, err)
 	}
 	var alone net.Listener // an abstract socket: it goes with this process

@@ -15,6 +15,7 @@ import (
 	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/topology"
 )
 
 func init() { longtest.SpareDisk() }
@@ -27,7 +28,19 @@ const asProgram = "TEST_AS_WIREPAXOS"
 // slow and shared.
 const testBound = stalltest.Timeout
 
+// planForTwoCores gives demos, labs and benchmarks the same layout on every larger machine.
+// Otherwise the loops of all parallel tests would spin on the same few cores. The tests of
+// bench/rig and bench/scenario plan for other machines.
+func planForTwoCores() {
+	usable := topology.Usable
+	topology.Usable = func(set topology.CoreSet, err error) topology.Machine {
+		all := usable(set, err)
+		return all[:min(2, len(all))]
+	}
+}
+
 func TestMain(m *testing.M) {
+	planForTwoCores()
 	if os.Getenv(asProgram) != "" {
 		writeProfile := profileHeap()
 		status := run(os.Args[1:])
