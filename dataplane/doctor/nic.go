@@ -105,6 +105,10 @@ func who(h *nic.Holder) string { return cmp.Or(h.Who(), "a process that is not v
 const noZeroCopyAdvice = "use a NIC whose driver has it, such as ice, i40e, ixgbe or mlx5, or say that copy mode is meant: mode = " +
 	"\"copy\" in the cluster file, or --mode copy"
 
+// gveAdvice follows gve_set_netdev_xdp_features in gve_main.c.
+const gveAdvice = "boot a recent kernel on a machine type whose queue format is GQI QPL or " +
+	"DQO RDA: dmesg | grep 'queue format'"
+
 // hasZeroCopy reports whether the driver binds the queue in zero-copy mode. gve compares a cell
 // with the device's maximum MTU, whatever MTU is set (gve_xsk_pool_enable in gve_main.c).
 func (e *exam) hasZeroCopy(n *NIC, i *seen) bool {
@@ -130,6 +134,8 @@ func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 		}
 		return fmt.Sprintf("%s has zero-copy only if a cell holds the device's maximum MTU of %d",
 			i.Driver, i.maxMTU), fix
+	case i.Driver == "gve":
+		return "gve has no zero-copy in this device's queue format", gveAdvice
 	case since != "" && afxdp.OlderThan(release, since):
 		return fmt.Sprintf("%s has no zero-copy before kernel %s", i.Driver, since),
 			fmt.Sprintf("boot %s or later, or mode = \"copy\"", since)
@@ -158,6 +164,10 @@ func (e *exam) mode(n *NIC, i *seen) {
 	case i.Program != nil && !i.Program.Native:
 		bad(what, "the program on it runs in generic mode: every packet becomes a socket buffer first",
 			takeOff(i.Interface))
+	case driver == "gve" && !i.XDP.Known && i.Program == nil: // Google's own module may have it
+		e.yellow(what, "the gve of this kernel has no native XDP: expect generic mode", gveAdvice)
+	case driver == "gve" && i.XDP.Known && !i.XDP.Native: // fewer queues would not help
+		bad(what, "gve has no native XDP in this device's queue format (generic mode)", gveAdvice)
 	case limit > 0 && i.Queues.Usable() > limit:
 		bad(what, fmt.Sprintf("%s needs as many free queues as it uses for native XDP, and uses %d "+
 			"of %d: every packet becomes a socket buffer first (generic mode)", driver,

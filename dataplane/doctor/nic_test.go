@@ -302,6 +302,11 @@ func TestMisleadingDrivers(t *testing.T) {
 			"maximum MTU of 8896", `mode = "copy"`},
 		{"gve that allows jumbo frames, copy mode", gve(8896, 0, "copy"), "eth1 mode", Green,
 			"as asked for", ""},
+		{"gve of an old kernel", gveWith(nic.XDP{}, 4), "eth1 mode", Yellow, "generic", "kernel"},
+		{"gve in a format without XDP", gveWith(nic.XDP{Known: true}, 4), "eth1 mode", Yellow,
+			"queue format", "GQI QPL"},
+		{"gve in a format without zero-copy", gveWith(nic.XDP{Known: true, Native: true}, 2),
+			"eth1 mode", Yellow, "no zero-copy", "GQI QPL"},
 		{"gve that fills a cell", gve(1778, 0, "auto"), "eth1 mode", Green, "zero-copy", ""},
 		{"gve that needs large cells", gve(1779, 0, "auto"), "eth1 mode", Yellow, "copies",
 			"chunk = 4096"},
@@ -434,5 +439,13 @@ func TestNetlinkFails(t *testing.T) {
 	}
 	if l := Examine(cluster(), from).line(t, "eth1"); l.Grade != Red || l.Text != "no netlink" {
 		t.Errorf("%v, %v", l.Grade, l)
+	}
+}
+
+// gveWith returns a gve that reports these features, and uses so many of its four queues.
+func gveWith(xdp nic.XDP, queues int) func(*machine, *Need) {
+	return func(m *machine, _ *Need) {
+		m.nic.Driver, m.nic.XDP, m.settings.Indirection = "gve", xdp, []uint32{0, 0}
+		m.nic.Queues = nic.Queues{Rx: queues, Tx: queues, MaxRx: 4, MaxTx: 4, FromDriver: true}
 	}
 }
