@@ -4,6 +4,8 @@ package nic
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
@@ -37,6 +39,8 @@ type driver interface {
 	interrupts() []int // of the interface's device
 	affinity(irq int) (cores string, err error)
 	setAffinity(irq int, cores string) error
+	numaNode() int // -1: none
+	root() fs.FS   // for the host's /proc and /sys
 }
 
 // kernel is the driver of a real interface, in the network namespace of the calling thread.
@@ -57,6 +61,12 @@ func openKernel(a *netlink.LinkAttrs) (*kernel, error) {
 		return nil, fmt.Errorf("open a socket for ethtool: %w", err)
 	}
 	return &kernel{Ethtool: e, link: a, sysfs: s}, nil
+}
+
+// openDriver is openKernel, unless a test has replaced it.
+var openDriver = func(a *netlink.LinkAttrs) (d driver, done func(), err error) {
+	k, err := openKernel(a)
+	return k, k.close, err
 }
 
 func (k *kernel) close() {
@@ -83,6 +93,9 @@ func (k *kernel) interrupts() []int {
 	}
 	return netdev.Interrupts(k.link.Index, k.link.NumRxQueues)
 }
+
+func (k *kernel) numaNode() int { return k.sysfs.NUMANode() }
+func (k *kernel) root() fs.FS   { return os.DirFS("/") }
 
 func affinityFile(irq int) string { return fmt.Sprintf("/proc/irq/%d/smp_affinity_list", irq) }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
@@ -30,6 +32,8 @@ type fake struct {
 	down     bool             // the kernel reports no queues
 	irqs     map[int]string
 	managed  []int // interrupts that only the kernel may move
+	host     fstest.MapFS
+	node     int // NUMA node
 	table    []uint32
 	rules    map[uint32]rxnfc // by place
 	size     uint32           // of the table of rules
@@ -59,6 +63,9 @@ func get[T any](value *T) (T, error) {
 }
 
 func (f *fake) name() string { return "eth7" }
+
+func (f *fake) numaNode() int { return f.node }
+func (f *fake) root() fs.FS   { return f.host }
 
 func (f *fake) DriverName(string) (string, error) { return f.driver, nil }
 

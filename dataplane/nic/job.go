@@ -61,7 +61,7 @@ func (j *job) plan(changes []change, s setting, value string) []change {
 		j.logf("%s is skipped: the driver does not have it", s.name())
 	case err != nil:
 		j.refused++
-		j.logf("%s cannot be read: %v%s", s.name(), err, advice(s, err))
+		j.logf("%s cannot be read: %v%s", s.name(), err, j.advice(s, err))
 	case old == value:
 		j.logf("%s is %s already", s.name(), shorten(value))
 	default:
@@ -133,14 +133,14 @@ func (j *job) logChange(s setting, old, new string) {
 
 // set makes one change and reports whether the driver took it.
 func (j *job) set(c change) bool {
-	err := c.setting.set(j.driver, c.new)
+	err := j.put(c.setting, c.new)
 	if unsupported(err) {
-		j.logf("%s is skipped: the driver refuses it (%v)%s", label(c), err, advice(c, err))
+		j.logf("%s is skipped: the driver refuses it (%v)%s", label(c), err, j.advice(c, err))
 		return false
 	}
 	if err != nil {
 		j.refused++
-		j.logf("%s stays %s: %v%s", label(c), shorten(c.old), err, advice(c, err))
+		j.logf("%s stays %s: %v%s", label(c), shorten(c.old), err, j.advice(c, err))
 		return false
 	}
 	if _, isRule := c.setting.(ruleSetting); isRule {
@@ -150,6 +150,32 @@ func (j *job) set(c change) bool {
 		j.logf("%s: the driver made it %s", label(c), shorten(now))
 	}
 	return true
+}
+
+// put sets one value, and leaves the others as they are.
+func (j *job) put(s setting, value string) error {
+	if _, rebuilds := s.(queuesSetting); rebuilds {
+		defer j.keepCoalescing()()
+	}
+	return s.set(j.driver, value)
+}
+
+// keepCoalescing reads the coalescing, and returns a function that sets it again if the driver has
+// reset it. i40e does so whenever it rebuilds its rings: for an XDP program, or for other queues.
+func (j *job) keepCoalescing() (again func()) {
+	before, unread := j.GetCoalesce(j.name())
+	return func() {
+		now, err := j.GetCoalesce(j.name())
+		if unread != nil || err != nil || now == before {
+			return
+		}
+		if _, err := j.SetCoalesce(j.name(), before); err != nil {
+			j.refused++
+			j.logf("the driver has reset its coalescing, and refuses the former values: %v", err)
+			return
+		}
+		j.logf("the driver has reset its coalescing: the former values are set again")
+	}
 }
 
 // result returns ErrPartly if a change was refused.
@@ -215,8 +241,8 @@ func (j *job) putBack(o oldValue) bool {
 	if _, hidden := s.(deferralSetting); j.DryRun || same && !hidden {
 		return true
 	}
-	if err := s.set(j.driver, o.Value); err != nil && !unsupported(err) {
-		j.logf("%s stays %s: %v%s", label(s), shorten(now), err, advice(s, err))
+	if err := j.put(s, o.Value); err != nil && !unsupported(err) {
+		j.logf("%s stays %s: %v%s", label(s), shorten(now), err, j.advice(s, err))
 		return false
 	}
 	return true
@@ -239,7 +265,8 @@ func shorten(value string) string {
 }
 
 // advice returns what to do about a refusal. The reasons are from the kernel's source.
-func advice(s setting, err error) string {
+func (j *job) advice(s setting, err error) string {
+	driver, _ := j.DriverName(j.name())
 	kind, _, _ := strings.Cut(s.name(), "/")
 	is := func(kinds ...error) bool {
 		return slices.ContainsFunc(kinds, func(k error) bool { return errors.Is(err, k) })
@@ -247,8 +274,13 @@ func advice(s setting, err error) string {
 	switch {
 	case is(unix.ENODEV):
 		return ": the interface is gone, or its device sleeps"
+	case kind == "irq" && is(unix.EOPNOTSUPP):
+		return ": give the loop another core, or the NIC fewer queues"
 	case is(unix.EPERM, unix.EACCES):
 		return ": run as root, or with CAP_NET_ADMIN"
+	case kind == "queues" && driver == "ice" && is(unix.EBUSY): // ice_set_channels, ice_ethtool.c
+		return ": ice refuses that while its RDMA driver is bound: keep the queues and use " +
+			"`wirepaxos nic steer`, or run `modprobe -r irdma` if nothing needs RDMA"
 	case kind == "queues" && is(unix.EINVAL, unix.EBUSY):
 		return ": a queue to be removed has an AF_XDP socket or packets steered to it: end the " +
 			"role there (`wirepaxos nic list`), or undo the steering first"

@@ -3,10 +3,8 @@ package nic
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"os"
 	"time"
-
-	"wirepaxos/dataplane"
 )
 
 // Tuning says what Tune sets. A field that is nil, false or empty leaves its setting alone.
@@ -73,6 +71,9 @@ func (j *job) tune(t *Tuning) error {
 	}
 	if err := j.apply(j.planSettings(t)); err != nil {
 		return err
+	}
+	if t.CoalesceUsecs != nil {
+		j.warnOfReset()
 	}
 	if len(t.LoopCores) > 0 {
 		changes, err := j.planInterrupts(t.LoopCores)
@@ -146,35 +147,12 @@ func (j *job) planSettings(t *Tuning) (changes []change) {
 	return j.planDeferral(changes, t)
 }
 
-// planInterrupts keeps the NIC's interrupts off the cores of loops. It skips an interrupt whose
-// affinity includes no other core.
-func (j *job) planInterrupts(loops []int) (changes []change, err error) {
-	irqs := j.interrupts()
-	if len(irqs) == 0 {
-		j.logf("irq affinity is skipped: the kernel reports no interrupts of this interface")
+// warnOfReset reports that a node will undo the coalescing, unless Attach has pinned the program.
+func (j *job) warnOfReset() {
+	driver, _ := j.DriverName(j.name())
+	_, err := os.Stat(j.pins(j.link.Attrs().Index))
+	if driver == "i40e" && err != nil { // i40e_xdp_setup leads to i40e_alloc_rings, i40e_main.c
+		j.logf("i40e resets coalescing when a node attaches the XDP program: run `wirepaxos nic "+
+			"attach %s` before any node starts", j.name())
 	}
-	for _, irq := range irqs {
-		s := irqSetting(irq)
-		text, err := s.get(j.driver)
-		if unsupported(err) {
-			continue // a vector that is not in use
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: read the cores of interrupt %d: %w", j.name(), irq, err)
-		}
-		cores, err := dataplane.ParseCores(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: read the cores of interrupt %d: %w", j.name(), irq, err)
-		}
-		others := slices.DeleteFunc(slices.Clone(cores),
-			func(core int) bool { return slices.Contains(loops, core) })
-		switch {
-		case len(others) == 0:
-			j.logf("irq/%d is skipped: it may run only on %s", irq, text)
-		case len(others) < len(cores):
-			changes = append(changes,
-				change{setting: s, old: text, new: dataplane.FormatCores(others)})
-		}
-	}
-	return changes, nil
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/safchain/ethtool"
@@ -26,6 +27,7 @@ func fullNIC() *fake {
 			vlanFilter.feature: {Available: true, Active: true}},
 		files: map[string]string{"napi_defer_hard_irqs": "0", "gro_flush_timeout": "0"},
 		irqs:  map[int]string{30: "0-3", 31: "2", 32: "0-1", 33: "1-3"}, managed: []int{33},
+		host: host("0-3", ""),
 	}
 }
 
@@ -48,7 +50,8 @@ func TestTuneAndRestore(t *testing.T) {
 	w := newTrial(t, f)
 	must(t, w.tune(everything()))
 	w.expectChanges(t, "queues", "ring", "ring", "coalesce", "coalesce", "coalesce", "feature",
-		"feature", "file napi_defer_hard_irqs=2", "file gro_flush_timeout=200000", "irq 30=0-1")
+		"feature", "file napi_defer_hard_irqs=2", "file gro_flush_timeout=200000", "irq 30=0-1",
+		"irq 31=0-1")
 	if f.channels.CombinedCount != 2 || f.ring.RxPending != 1024 || f.ring.TxPending != 1024 ||
 		f.ring.RxMaxPending != 4096 || f.features[stripTags.feature].Active ||
 		f.features[vlanFilter.feature].Active ||
@@ -57,8 +60,8 @@ func TestTuneAndRestore(t *testing.T) {
 	}
 	w.expectLine(t, "coalesce/adaptive-tx is 0 already")
 	w.expectLine(t, "queues: rx 0 tx 0 combined 4 -> rx 0 tx 0 combined 2")
-	w.expectLine(t, "irq/31 is skipped", "may run only on 2")
-	w.expectLine(t, "irq/33 is skipped", "the kernel places this interrupt itself")
+	w.expectLine(t, "irq/31: 2 -> 0-1")
+	w.expectLine(t, "irq/33 is skipped", "the kernel places this interrupt itself", "another core")
 	must(t, w.restore())
 	if got, want := settingsOf(f), settingsOf(fullNIC()); got != want {
 		t.Errorf("restored\n%s\nwant\n%s", got, want)
@@ -212,7 +215,7 @@ func TestUndoLogOfAnother(t *testing.T) {
 // For each setting and each reason to refuse it: Tune says which one and why, makes the other
 // changes, and keeps no old value of it.
 func TestEachRefusal(t *testing.T) {
-	const all = 11
+	const all = 12
 	for _, k := range []struct {
 		kind   string
 		names  []string // settings of that kind that everything changes
@@ -227,7 +230,7 @@ func TestEachRefusal(t *testing.T) {
 		{"feature", []string{"rx-vlan-offload", "rx-vlan-filter"}, map[error]string{unix.EBUSY: "end the roles"}},
 		{"file", []string{"napi_defer_hard_irqs", "gro_flush_timeout"},
 			map[error]string{unix.EBUSY: "end the roles", unix.EPERM: "run as root"}},
-		{"irq", []string{"irq/30"}, map[error]string{unix.ENOSPC: "interrupt vector",
+		{"irq", []string{"irq/30", "irq/31"}, map[error]string{unix.ENOSPC: "interrupt vector",
 			unix.EBUSY: "end the roles"}},
 	} {
 		for _, errno := range []error{unix.EOPNOTSUPP, unix.EINVAL, unix.EBUSY, unix.EPERM,
@@ -314,4 +317,68 @@ func TestSettingOf(t *testing.T) {
 			t.Errorf("%s: %v", name, s)
 		}
 	}
+}
+
+// host has up to eight cores. Neighbours are siblings, and a NUMA node has four cores.
+func host(online, isolated string) fstest.MapFS {
+	const dir = "sys/devices/system/cpu/"
+	files := fstest.MapFS{dir + "online": {Data: []byte(online + "\n")},
+		dir + "isolated": {Data: []byte(isolated + "\n")}}
+	for id := range 8 {
+		core := fmt.Sprint(dir, "cpu", id)
+		files[fmt.Sprint(core, "/node", id/4)] = &fstest.MapFile{}
+		files[core+"/topology/thread_siblings_list"] = &fstest.MapFile{
+			Data: fmt.Appendf(nil, "%d-%d\n", id&^1, id|1)}
+	}
+	return files
+}
+
+func TestInterruptLeavesItsOnlyCore(t *testing.T) {
+	for _, c := range []struct {
+		online, isolated string
+		node             int
+		want, line       string
+	}{
+		{"0-7", "", -1, "0-1,4-7", "->"}, {"0-7", "", 1, "4-7", "->"}, {"0-7", "1-7", 1, "0", "->"},
+		{"2-3", "3", 0, "3", "->"}, {"2", "", 0, "2", "leaves no core"},
+	} {
+		w := newTrial(t, &fake{irqs: map[int]string{30: "2"}, node: c.node,
+			host: host(c.online, c.isolated)})
+		must(t, w.tune(&Tuning{LoopCores: []int{2}}))
+		w.expectLine(t, "irq/30", c.line)
+		if w.irqs[30] != c.want || len(w.lines) != 1 {
+			t.Errorf("%+v: it is on %s: %q", c, w.irqs[30], w.lines)
+		}
+	}
+}
+
+func TestTuneWarnsOfIRQBalance(t *testing.T) {
+	w := newTrial(t, fullNIC())
+	w.host["proc/77/comm"] = &fstest.MapFile{Data: []byte("irqbalance\n")}
+	must(t, w.tune(&Tuning{LoopCores: []int{2}}))
+	w.expectLine(t, "systemctl stop irqbalance")
+}
+
+func TestQueuesBusyWithRDMA(t *testing.T) {
+	for driver, want := range map[string]string{"ice": "irdma", "igb": "AF_XDP socket"} {
+		w := newTrial(t, &fake{driver: driver, channels: queues(4, 4), refuse: unix.EBUSY})
+		expect(t, w.tune(&Tuning{Queues: new(uint32(1))}), "1 refused")
+		w.expectLine(t, "queues stays", want)
+	}
+}
+
+// i40e resets its coalescing with the number of queues, after Tune has found it to be right.
+func TestCoalescingOutlastsNewQueues(t *testing.T) {
+	f := &fake{driver: "i40e", channels: queues(4, 4), coalesce: &ethtool.Coalesce{}}
+	w := newTrial(t, f)
+	w.job.driver = &spy{f, func() { f.coalesce.RxCoalesceUsecs = 50 }}
+	must(t, w.tune(&Tuning{Queues: new(uint32(1)), CoalesceUsecs: new(uint32(0))}))
+	w.expectLine(t, "i40e resets coalescing", "wirepaxos nic attach eth7")
+	tuned := f.coalesce.RxCoalesceUsecs
+	must(t, w.restore())
+	if tuned != 0 || f.coalesce.RxCoalesceUsecs != 0 {
+		t.Errorf("rx-usecs is %d, and after Restore %d, want 0", tuned, f.coalesce.RxCoalesceUsecs)
+	}
+	f.refuses = map[string]error{"coalesce": unix.EINVAL}
+	expect(t, w.tune(&Tuning{Queues: new(uint32(1))}), "1 refused")
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -302,4 +303,31 @@ func TestDefaultRouteIsGuarded(t *testing.T) {
 		must(t, netlink.RouteDel(route))
 		reported()
 	}
+}
+
+// resetsOnAttach is a driver that resets its coalescing when it gets an XDP program, as i40e does.
+type resetsOnAttach struct {
+	*fake
+	attached func() bool
+}
+
+func (r resetsOnAttach) GetCoalesce(name string) (ethtool.Coalesce, error) {
+	if r.attached() && len(r.did) == 0 {
+		*r.coalesce = ethtool.Coalesce{RxCoalesceUsecs: 50, UseAdaptiveRxCoalesce: 1}
+	}
+	return r.fake.GetCoalesce(name)
+}
+
+func TestAttachKeepsCoalescing(t *testing.T) {
+	o, _ := newNet(t)
+	tuned, former := ethtool.Coalesce{TxCoalesceUsecs: 2}, openDriver
+	d := resetsOnAttach{&fake{coalesce: new(tuned)},
+		func() bool { return list(t, o, nameA).Program != nil }}
+	openDriver = func(*netlink.LinkAttrs) (driver, func(), error) { return d, func() {}, nil }
+	defer func() { openDriver = former }()
+	must(t, Attach(o, nameA))
+	if now, _ := d.GetCoalesce(nameA); now != tuned {
+		t.Errorf("the coalescing is %+v, want %+v", now, tuned)
+	}
+	must(t, Detach(o, nameA))
 }
