@@ -31,9 +31,10 @@ type Election struct {
 	failures     int       // consecutive campaigns that were preempted
 	timedOut     int       // consecutive campaigns that timed out
 
-	timer   wire.Time // election timer: when a follower starts a pre-vote
-	HeardAt wire.Time // when a leader was heard last
-	grace   bool      // the timer was extended because this loop was stalled
+	timer   wire.Time   // election timer: when a follower starts a pre-vote
+	HeardAt wire.Time   // when a leader was heard last
+	grace   bool        // the timer was extended because this loop was stalled
+	cutFrom wire.Ballot // of a leader that an acceptor has heard while this proposer did not
 	preVote preVote
 	History History
 }

@@ -127,6 +127,9 @@ func (el *Election) answerWithin(now wire.Time, acceptor wire.NodeID) wire.Time 
 // candidate.
 func (el *Election) Decide(now wire.Time, out *outbox.Outbox) (PreVoteResult, Reason) {
 	answered, silent, heard := el.Tally(now)
+	if heard != 0 && el.hasLed(heard) {
+		el.cutFrom = heard
+	}
 	switch {
 	case silent >= el.group.QuorumNow:
 		if el.yields(now) || now < el.preVote.hold {
@@ -178,12 +181,26 @@ func (el *Election) Tally(now wire.Time) (answered, silent int, heard wire.Ballo
 		}
 		leader := e.leader.Proposer()
 		if e.leader == 0 || leader == el.group.ID || e.age >= el.group.Timeout(leader)/2 {
-			answered, silent = answered+1, silent+1
+			if !el.leavesToOthers(e) {
+				answered, silent = answered+1, silent+1
+			}
 		} else if !e.waking { // else it does not know yet
 			answered, heard = answered+1, max(heard, e.leader)
 		}
 	}
 	return answered, silent, heard
+}
+
+// cutOffTimeouts is for how many leader timeouts a leader must be silent before a proposer that is
+// cut off from it campaigns. That is more than the RandomTimeout of a follower that keeps up.
+const cutOffTimeouts = 2
+
+// leavesToOthers reports whether the silence in an answer is too short for a proposer that is cut
+// off from that leader. Such a proposer asks all the time, so it would win at each short stall. The
+// former leader would then be cut off, and do the same.
+func (el *Election) leavesToOthers(e *preVoteAnswer) bool {
+	return e.leader != 0 && e.leader == el.cutFrom &&
+		e.age < cutOffTimeouts*el.group.Timeout(e.leader.Proposer())
 }
 
 // hasLed reports whether an acceptor has heard a ballot lead, and not only campaign.
@@ -228,7 +245,7 @@ func (el *Election) follow(now wire.Time, b wire.Ballot, cause outbox.Cause, out
 
 // HearLeader follows the sender of a heartbeat and restarts the election timer.
 func (el *Election) HearLeader(now wire.Time, m *wire.Message, out *outbox.Outbox) {
-	el.preVote.on, el.grace = false, false
+	el.preVote.on, el.grace, el.cutFrom = false, false, 0
 	el.follow(now, m.Ballot, outbox.CauseHeard, out)
 	el.timer = now + el.RandomTimeout()
 	el.hearPause(now, m)
