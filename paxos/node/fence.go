@@ -2,16 +2,17 @@ package node
 
 import (
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/found"
 )
 
-// The fence keeps a cluster that was recovered from a disaster from serving beside a rival that was
-// recovered from other disks. Package found has its rules.
+// The fence keeps a cluster that was recovered from a disaster from serving beside another cluster
+// with the same past. Package found has its rules.
 
 // addFence sets up the fence, if the cluster was bootstrapped and has had a disaster recovery.
 func (n *Node) addFence(c *Config) {
 	self, err := found.Parse(c.File.Charter)
-	if err != nil || c.File.First == 0 {
+	if err != nil || !self.IsRecovered() {
 		return
 	}
 	for _, r := range n.acceptors {
@@ -22,15 +23,35 @@ func (n *Node) addFence(c *Config) {
 // tickFence asks the other replicas for their cluster, and reports a rival.
 func (n *Node) tickFence() {
 	s, before := n.fenced, n.fence.Rival()
-	m, voters := s.owner.acceptor.Members(), 0
-	if m.Has(s.node) {
-		voters = m.Size()
-	}
-	n.fence.Tick(n.now, voters, func(h found.Header) { n.net.SendBootstrap(h, nil) })
+	n.fence.Tick(n.now, n.voters(), func(h found.Header) { n.net.SendBootstrap(h, nil) })
 	if n.fence.Rival() != before {
 		n.notice(Notice{Node: s.node, Role: s.kind,
 			Event: paxos.Event{Kind: paxos.EventFenced, Node: n.fence.Rival()}})
 	}
+}
+
+// voters returns the size of the membership, or 0 if no local acceptor is in it.
+func (n *Node) voters() int {
+	for _, r := range n.acceptors {
+		if m := r.Members(); m.Has(r.node) {
+			return m.Size()
+		}
+	}
+	return 0
+}
+
+// noteRival adds another cluster with the same past to the verdict. Health warnings have the rest.
+func (n *Node) noteRival(now paxos.Time, h *control.ClusterHealth) {
+	switch {
+	case n.fence.Rival() != 0: // the advice for a lost quorum would mislead
+		h.Causes = []string{"this recovered cluster pauses while another with the same past runs"}
+	case n.roster.HasRival(now):
+		h.Causes = append(h.Causes, "nodes of another cluster with the same past are running, "+
+			`and may answer clients: see "Two clusters that meet" in the runbook`)
+	default:
+		return
+	}
+	h.Verdict = max(h.Verdict, control.Degraded)
 }
 
 // isFencedOff reports whether a closed fence drops a message. The rollback check goes on behind it.

@@ -110,7 +110,7 @@ func TestRecoveredSeparately(t *testing.T) {
 	s := newSite(t)
 	s.writeKey(seal.Keys{seal.NewKey()})
 	all := s.foundThree()
-	for _, m := range all { // a cluster that is recovered from an empty log has no fence
+	for _, m := range all {
 		s.until("its values are on disk", func() bool {
 			return s.status(m).Learners[0].Log.Saved > 0
 		})

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/health"
 )
 
 // minLeaderSilence is the minimum time without a leader before a node becomes unready.
@@ -46,6 +47,9 @@ func (n *Node) Unready(now paxos.Time) []string {
 		if l.learner != nil {
 			t = append(t, learnerUnready(l.learner, now)...)
 		}
+	}
+	if len(t) == 0 && n.isCutOff() { // its roles hear the leader, but are not heard
+		t.add("%v", health.ErrCutOff)
 	}
 	return t
 }

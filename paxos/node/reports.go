@@ -34,6 +34,12 @@ type stallable interface {
 	Stalled() bool
 }
 
+// redirecting is a Reader whose application can send its clients to other members.
+type redirecting interface {
+	// SetCutOff says whether the node is cut off from the leader. It must not block.
+	SetCutOff(bool)
+}
+
 // addReporter starts the reports, unless all local nodes are clients.
 func (n *Node) addReporter(c *Config) {
 	if !c.Reports || n.servers()&n.here == 0 {
@@ -71,7 +77,17 @@ func (n *Node) tickReports() {
 	if n.exclusion() == nil {
 		r.CheckQuorum(n.now)
 	}
+	for _, l := range n.learners {
+		if application, ok := l.reader.(redirecting); ok {
+			application.SetCutOff(n.isCutOff())
+		}
+	}
 	n.sendReports(n.servers(), false)
+}
+
+// isCutOff reports whether the node is a member that reaches a quorum, but not the leader.
+func (n *Node) isCutOff() bool {
+	return n.reports != nil && n.reports.IsCutOff() && n.exclusion() == nil
 }
 
 // watchProgress counts the ticks in which a local leader has got nothing chosen, although values
@@ -109,7 +125,9 @@ func (n *Node) health(now paxos.Time, address func(paxos.NodeID) string) (
 	}
 	n.takeOwnReports(now)
 	n.expectJoiners()
-	return n.reports.Status(now, address)
+	h, explained = n.reports.Status(now, address)
+	n.noteRival(now, h)
+	return h, explained
 }
 
 // observeMembers updates the table.
@@ -257,7 +275,7 @@ func (r *acceptorRole) canLog(fault diskFault) bool {
 // acceptorState is whyNoVote and acceptorUnready without their texts.
 func (n *Node) acceptorState(r *acceptorRole) health.State {
 	switch m := r.Members(); {
-	case n.fence != nil && n.fence.Rival() != 0, r.durable != nil && r.durable.NodeLog.IsHeld():
+	case n.fence.Rival() != 0, r.durable != nil && r.durable.NodeLog.IsHeld():
 		return health.NoVote
 	case r.Asks():
 		return health.Starting

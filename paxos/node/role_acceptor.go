@@ -8,7 +8,6 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -149,8 +148,8 @@ func (n *Node) whyNoVote(r *acceptorRole) string {
 	if n.isClaimed() {
 		return "its cluster is a second one"
 	}
-	if n.fence != nil && n.fence.Rival() != 0 {
-		return outbox.FencedText(n.fence.Rival())
+	if n.fence.Rival() != 0 {
+		return n.fence.Describe()
 	}
 	return cmp.Or(r.heldBy(), r.whyNoVote())
 }

@@ -38,11 +38,13 @@ type Claims struct {
 
 // claim is the last answer of a node.
 type claim struct {
-	text    []byte
-	answer  Status // zero if the text is malformed
-	at      paxos.Time
-	overlap bool // one of the two clusters has a member at the address of the other's node
-	second  bool // this node's cluster is second to the sender's
+	text     []byte
+	answer   Status // zero if the text is malformed
+	at       paxos.Time
+	overlap  bool // one of the two clusters has a member at the address of the other's node
+	second   bool // this node's cluster is second to the sender's
+	related  bool // the two clusters have the same root
+	namesake bool // the sender has the address of a member of this node's cluster
 }
 
 // Forget must be called when the node's own status has changed.
@@ -55,14 +57,17 @@ func (c *Claims) Forget() {
 
 // Take handles an answer of another cluster. It reports whether this node must stop serving: its
 // cluster is second to that one, and that one could serve. So one forgotten machine stops nothing.
+// Nor does a sender with the address of one of this cluster's members: a host name may stand for
+// another machine in each cluster.
 func (c *Claims) Take(now paxos.Time, self *Status, h Header, text []byte) bool {
 	last := c.slot(text)
 	if !bytes.Equal(last.text, text) {
 		*last = claim{text: append(last.text[:0], text...)}
 		if a, err := Parse(text); err == nil {
 			last.answer, last.second = a, self.IsSecondTo(&a)
-			last.overlap = a.claims(self.Node(self.ID).Address) ||
-				a.Phase == Begun && self.claims(a.Node(a.ID).Address)
+			last.namesake = a.Phase == Begun && self.claims(a.Node(a.ID).Address)
+			last.overlap = a.claims(self.Node(self.ID).Address) || last.namesake
+			last.related = self.isRelatedTo(&a)
 		}
 	}
 	last.at = now
@@ -74,7 +79,7 @@ func (c *Claims) Take(now paxos.Time, self *Status, h Header, text []byte) bool 
 			count++
 		}
 	}
-	return last.second &&
+	return last.second && !last.namesake &&
 		(h.Leadership == Led || count >= paxos.Quorum(len(last.answer.Roster.Replicas)))
 }
 
@@ -105,20 +110,23 @@ func (c *Claims) Conflict(now paxos.Time) *Status {
 	return nil
 }
 
+// HasRival reports whether one of the clusters in conflict has the same root as this node's.
+func (c *Claims) HasRival(now paxos.Time) bool {
+	for i := range c.heard {
+		if other := &c.heard[i]; other.overlap && other.related && now-other.at < claimLasts {
+			return true
+		}
+	}
+	return false
+}
+
 // DescribeConflict returns the warning for a result of Conflict.
 func (s *Status) DescribeConflict(a *Status) string {
-	kin := "another cluster"
-	switch {
-	case a.Origin.Parent == s.Cluster || a.Origin.Root == s.Cluster:
-		kin = "a recovered copy of this cluster"
-	case s.Origin.Parent == a.Cluster || s.Origin.Root == a.Cluster:
-		kin = "the cluster that this one was recovered from"
-	}
 	overlap := "has this node's address among its members"
 	if !a.claims(s.Node(s.ID).Address) {
 		overlap = "runs at the address of a member of this cluster"
 	}
 	return fmt.Sprintf("node %d (%s) of %s, 0x%016x, %s. The two clusters share no writes: make "+
 		"sure that clients reach only the right one (RUNBOOK.md, \"Two clusters that meet\")", a.ID,
-		a.Node(a.ID).Address, kin, a.Cluster, overlap)
+		a.Node(a.ID).Address, s.relationOf(a), a.Cluster, overlap)
 }

@@ -19,6 +19,7 @@ func running(id uint16, cluster uint64, founders int) Status {
 
 func TestFence(t *testing.T) {
 	rival := []Status{running(2, 9, 1)}
+	oneOfFive := []Status{running(2, 9, 5)}
 	waiting := running(2, 9, 1)
 	waiting.Phase = Pinned
 	for name, c := range map[string]struct {
@@ -39,18 +40,24 @@ func TestFence(t *testing.T) {
 		"a node that does not run": {1, []Status{waiting}, nil, false},
 		"an old nonce":             {1, rival, func(h *Header) { h.Nonce++ }, false},
 		"a client's key":           {1, rival, func(h *Header) { h.Owner = 51 }, false},
-		"another address":          {1, rival, func(h *Header) { h.Index++ }, false},
-		"no such server":           {1, rival, func(h *Header) { h.Index = 5 }, false},
+		"no such server":           {1, rival, func(h *Header) { h.From = 99 }, false},
+		"a rival that has grown":   {1, rival, func(h *Header) { h.Voters = 3 }, false},
+		"a rival that has shrunk":  {1, oneOfFive, func(h *Header) { h.Voters = 1 }, true},
+		"a rival's spare":          {1, rival, func(h *Header) { h.Voters = NoVoter }, false},
+		"a quorum off the list":    {2, oneOfFive, func(h *Header) { h.Leadership = Led }, true},
+		"a smaller one that leads": {2, rival, func(h *Header) { h.Leadership = Led }, false},
+		"a complete cluster":       {5, oneOfFive, func(h *Header) { h.Leadership = Led }, false},
 	} {
 		f := NewFence(running(1, 7, 1), rand.Uint64)
 		for range 2 * answerRounds * asksPerRound {
 			f.Tick(f.Deadline(), c.voters, func(h Header) {
+				reply := h.Reply()
 				if c.change != nil {
-					c.change(&h)
+					c.change(&reply)
 				}
 				for _, s := range c.others {
 					if s.ID == uint16(h.To) {
-						f.Take(h.Reply(), s.Encode())
+						f.Take(reply, s.Encode())
 					}
 				}
 			})

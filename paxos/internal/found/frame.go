@@ -23,7 +23,7 @@ const (
 	offNonce, offAnswer, offIndex       = 32, 40, 48
 	offOwner, offGroup, offSender       = 52, 56, 58
 	offLeadership, offRoster, offLength = 41, 44, 62
-	offByOrigin                         = 42
+	offByOrigin, offVoters              = 42, 43
 )
 
 var le = binary.LittleEndian
@@ -42,7 +42,12 @@ type Header struct {
 	// ByOrigin goes with Claimed: the sender has decided by IsSecondTo. Release 0.5.0 decides by
 	// present addresses, and may be wrong.
 	ByOrigin bool
+	// Voters is the size of the sender's membership in an answer, or NoVoter; 0: it does not tell.
+	Voters uint8
 }
+
+// NoVoter is Header.Voters of a node that is not in the membership.
+const NoVoter = 255
 
 // Reply returns the header of the answer to a request.
 func (h Header) Reply() Header {
@@ -67,7 +72,7 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	buf[offKind], buf[offOwner] = FrameKind, uint8(h.Owner)
 	le.PutUint32(buf[offRoster:], h.Roster)
 	if n := copy(buf[paxos.FrameHeaderSize:], status); h.Answer {
-		buf[offLeadership] = uint8(h.Leadership)
+		buf[offLeadership], buf[offVoters] = uint8(h.Leadership), h.Voters
 		if h.ByOrigin {
 			buf[offByOrigin] = 1
 		}
@@ -86,7 +91,8 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
 		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:]),
-		Leadership: Leadership(frame[offLeadership]), ByOrigin: frame[offByOrigin] != 0}
+		Leadership: Leadership(frame[offLeadership]), ByOrigin: frame[offByOrigin] != 0,
+		Voters: frame[offVoters]}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

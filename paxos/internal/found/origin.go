@@ -125,9 +125,33 @@ func (s *Status) IsSecondTo(a *Status) bool {
 	return foundedHere && wasTheirs && !related && older && a.Roster.Version >= s.Roster.Version
 }
 
-// isSiblingOf reports whether two clusters were recovered from different directories of one cluster
-// (N4). If an older release has recovered both, their parents are unknown, and count as equal.
-func (s *Status) isSiblingOf(a *Status) bool {
-	return a.Cluster != s.Cluster && a.first() != 0 && a.Origin.Parent == s.Origin.Parent &&
-		!s.sharesDirectory(a)
+// IsRecovered reports whether the cluster began by a disaster recovery.
+func (c Charter) IsRecovered() bool { return c.first() != 0 || c.Origin.Parent != 0 }
+
+// isRelatedTo reports whether a is another cluster with the same root (N4). Release 0.5.0 recorded
+// no roots, so parents and directories count too. Clusters that it recovered all have parent 0.
+func (s *Status) isRelatedTo(a *Status) bool {
+	ours, theirs := s.origin(), a.origin()
+	switch {
+	case a.Cluster == s.Cluster:
+		return false
+	case ours.Root != 0 && theirs.Root != 0:
+		return ours.Root == theirs.Root
+	}
+	siblings := s.IsRecovered() && a.IsRecovered() && ours.Parent == theirs.Parent
+	return siblings || ours.Parent == a.Cluster || theirs.Parent == s.Cluster ||
+		s.sharesDirectory(a)
+}
+
+// relationOf names the cluster of a for an operator of this one.
+func (s *Status) relationOf(a *Status) string {
+	switch {
+	case a.Origin.Parent == s.Cluster || a.Origin.Root == s.Cluster:
+		return "a recovered copy of this cluster"
+	case s.Origin.Parent == a.Cluster || s.Origin.Root == a.Cluster:
+		return "the cluster that this one was recovered from"
+	case s.isRelatedTo(a):
+		return "another cluster with the same past"
+	}
+	return "another cluster"
 }

@@ -96,6 +96,7 @@ func TestWhoYields(t *testing.T) {
 		"beside an earlier release":    {self, legacy, true},
 		"both of an earlier release":   {legacySelf, legacy, true},
 		"another founder has moved":    {self, older.grown("c").at(3, Led).moved(2, "y"), true},
+		"the same host names":          {foundedAt(t, 20, "a", "b"), older, false},
 		"a younger cluster":            {self, foundedAt(t, 30, "a", "b").at(2, Led), false},
 		"younger than a release":       {legacySelf, older, false},
 		"an old backup is tried out":   {self, older.recovered(30), false},
@@ -249,36 +250,57 @@ func TestEmptyNodeJoinsNoForeignCluster(t *testing.T) {
 	}
 }
 
-// N4: only a cluster that was recovered separately closes the fence, and only from its own place.
-func TestOnlyASiblingIsARival(t *testing.T) {
-	old := foundedAt(t, 10, "a", "b", "c")
+// N4: each cluster with the same root closes the fence from a listed address, and no other does.
+func TestWhoIsARival(t *testing.T) {
+	old, neighbour := foundedAt(t, 10, "a", "b", "c"), foundedAt(t, 5, "x", "b").at(2, Led)
 	self, sibling := old.recovered(20), old.at(2, Led).recovered(20)
-	withOurs, founded, shrunk := sibling, sibling, self
-	founded.Settings, shrunk.Roster = old.Settings, self.Roster.Without(2)
-	withOurs.Identity = self.Identity
+	shrunk := self.changed(self.Roster.Without(2))
+	mistyped := shrunk.changed(shrunk.Roster.With(wire.Replica{Node: 2, Since: 3, Address: "b"}))
 	for name, c := range map[string]struct {
 		self, other Status
 		closed      bool
 	}{
-		"recovered separately":   {self, sibling, true},
-		"both by 0.5.0":          {self.withoutOrigin(), sibling.withoutOrigin(), true},
-		"a founded cluster":      {self.withoutOrigin(), founded.withoutOrigin(), false},
-		"its own backup":         {self, self.at(2, Led).recovered(30), false},
-		"a recovered neighbour":  {self, foundedAt(t, 5, "x", "b").at(2, Led).recovered(6), false},
-		"a copy of a directory":  {self, withOurs, false},
-		"a drill of another one": {self, old.at(3, Led).recovered(30).movedTo("b"), false},
-		"a former member":        {shrunk, sibling, false},
+		"recovered separately":    {self, sibling, true},
+		"both by 0.5.0":           {self.withoutOrigin(), sibling.withoutOrigin(), true},
+		"its original":            {self, old.at(2, Led), true},
+		"the same under 0.5.0":    {self.withoutOrigin(), old.at(2, Led).withoutOrigin(), true},
+		"the same backup":         {self, old.recovered(20).movedTo("b"), true},
+		"its own backup":          {self, self.at(2, Led).recovered(30), true},
+		"a later recovery":        {self, sibling.recovered(30), true},
+		"a neighbour":             {self, neighbour, false},
+		"a neighbour under 0.5.0": {self.withoutOrigin(), neighbour.withoutOrigin(), false},
+		"a recovered neighbour":   {self, neighbour.recovered(6), false},
+		"a former member":         {shrunk, sibling, false},
+		"a mistyped add":          {mistyped, sibling, false},
 	} {
-		f := NewFence(c.self, rand.Uint64)
+		f := NewFence(self, rand.Uint64)
+		f.Follow(c.self)
 		for range 2 * asksPerRound {
 			f.Tick(f.Deadline(), 1, func(h Header) {
 				if h.To == 2 {
+					h.Leadership = Led
 					f.Take(h.Reply(), c.other.Encode())
 				}
 			})
 		}
 		if f.Closed() != c.closed {
 			t.Errorf("%s: closed is %t", name, f.Closed())
+		} else if c.closed && !strings.Contains(f.Describe(), "To keep this cluster, stop b:") {
+			t.Errorf("%s: %s", name, f.Describe())
 		}
+	}
+}
+
+// Only a cluster with the same past changes the verdict, and only while it is heard.
+func TestRivalInTheVerdict(t *testing.T) {
+	var claims Claims
+	self := foundedAt(t, 10, "a", "b")
+	claims.Take(1, &self, Header{}, foundedAt(t, 20, "x", "a").Encode())
+	if claims.Conflict(1) == nil || claims.HasRival(1) {
+		t.Error("a neighbour must be a conflict, and no rival")
+	}
+	claims.Take(1, &self, Header{}, self.at(2, Led).recovered(20).movedTo("y").Encode())
+	if !claims.HasRival(1) || claims.HasRival(1+claimLasts) {
+		t.Error("a copy must be a rival until its answer expires")
 	}
 }

@@ -129,3 +129,50 @@ func TestSilenceMayBeTheNetwork(t *testing.T) {
 		}
 	}
 }
+
+// Node 1 sends its clients away while its link to the leader is cut, but not for one stale report.
+func TestCutOffFromTheLeader(t *testing.T) {
+	for _, hearsLeader := range []bool{false, true} {
+		table := New(Config{Patience: 2, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0xe)
+		now := Interval
+		run := func(ticks int, cut, want bool) {
+			t.Helper()
+			for range ticks {
+				now += Interval
+				report := Report{Hears: 0xe, Voters: 0xe, Epoch: 1, Leader: 2, Votes: true}
+				table.Take(now, 1, 1, &report)
+				table.Take(now, 3, 1, &report)
+				report.Hears = wire.With(report.Hears, 1, !cut)
+				if hearsLeader || !cut {
+					table.Take(now, 2, 1, &report)
+				}
+				table.Observe(now, 1, Contact{Local: true, Learner: true, Incarnation: 1})
+				table.Observe(now, 2, Contact{})
+				table.CheckQuorum(now)
+			}
+			if table.IsCutOff() != want {
+				t.Errorf("it hears the leader: %t; cut off: %t", hearsLeader, !want)
+			}
+		}
+		run(5, false, false)
+		run(2, true, false)
+		run(2, true, true)
+		run(1, false, false)
+	}
+}
+
+// A spare may be down, but it must not run another cluster.
+func TestSpareOfAnotherCluster(t *testing.T) {
+	for state, want := range map[State]control.Verdict{Silent: control.Well,
+		OtherCluster: control.Degraded} {
+		table := New(Config{Patience: 1, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0x6)
+		table.Observe(1, 1, Contact{Local: true, Proposer: true, Learner: true})
+		table.Take(1, 1, 1, &Report{Hears: 0x2, Voters: 0x2, Epoch: 1, Leader: 1, Votes: true})
+		table.Observe(1, 2, Contact{Acceptor: true, Obstacle: state})
+		if h, _ := table.Status(2, func(wire.NodeID) string { return "" }); h.Verdict != want {
+			t.Errorf("with a spare that is %q the verdict is %v", state, h.Verdict)
+		}
+	}
+}

@@ -46,7 +46,7 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	h.Verdict, h.MayFail = control.Well, v.mayFail()
 	excluded := v.where(func(m *member, s State) bool { return s == Excluded && m.Local }) != 0
 	switch {
-	case v.leader == 0 || excluded || v.isBlocked() || v.missesLeader() ||
+	case v.leader == 0 || excluded || v.isBlocked() || v.misses(v.leader) ||
 		v.where(func(m *member, s State) bool { return m.Learner && s.delivers() }) == 0:
 		h.Verdict, h.MayFail = control.Down, 0
 	case faulty != 0:
@@ -80,14 +80,6 @@ func (t *Table) leader() (leader wire.NodeID) {
 // isBlocked reports whether the leader says that it gets no value chosen.
 func (v *view) isBlocked() bool {
 	return v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Blocked
-}
-
-// missesLeader reports whether a local learner and the leader do not both hear each other. Its
-// clients then get no answer, although those of other members may.
-func (v *view) missesLeader() bool {
-	local := v.where(func(m *member, _ State) bool { return m.Local && m.Learner })
-	return v.leader != 0 && local != 0 && (!v.Hears().Has(v.leader) ||
-		v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Hears&local == 0)
 }
 
 // state returns the state of a member. It is cut off unless all deciders that are in order hear it:
@@ -124,8 +116,11 @@ func (v *view) where(is func(*member, State) bool) (ids wire.NodeSet) {
 	return ids
 }
 
+// spares returns the members whose state does not count. One that runs another cluster does count,
+// since it may answer the clients of this one.
 func (v *view) spares() wire.NodeSet {
-	return v.where(func(m *member, _ State) bool { return m.isSpare(false) }) &^ v.voters
+	isSpare := func(m *member, s State) bool { return m.isSpare(false) && s != OtherCluster }
+	return v.where(isSpare) &^ v.voters
 }
 
 // mayFail is the smallest surplus of voters, of proposers and of learners.
@@ -175,9 +170,9 @@ func (v *view) role(id wire.NodeID) string {
 func (v *view) outage() (text string, final bool) {
 	doubtful := v.where(func(_ *member, s State) bool { return s == Doubtful })
 	switch {
-	case v.missesLeader():
-		return fmt.Sprintf("node %d leads, but it and this node do not both hear each other: "+
-			"send clients to another member, and check the network between the two", v.leader), true
+	case v.misses(v.leader):
+		return fmt.Sprintf("node %d leads, but it and this node do not both hear each other: %s",
+			v.leader, cutAdvice), true
 	case v.isBlocked():
 		return fmt.Sprintf("node %d leads, but has got no value chosen for seconds: %s", v.leader,
 			askThere), false

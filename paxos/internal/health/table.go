@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"errors"
 
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
@@ -26,6 +27,7 @@ type Table struct {
 	without    int         // ticks in a row without a quorum
 	lost       bool        // an event has told of that
 	lostAt     wire.Time   // when the quorum was lost
+	cutTicks   int         // ticks in a row in which it has missed lastLeader, which others follow
 }
 
 // Contact is what a process knows of a member without its reports.
@@ -196,6 +198,10 @@ func (t *Table) working(voters wire.NodeSet) (ids wire.NodeSet) {
 func (t *Table) CheckQuorum(now wire.Time) {
 	voters, leader := t.voters(), t.leader()
 	missing := max(0, wire.Quorum(voters.Len())-t.working(voters).Len())
+	t.cutTicks++
+	if missing > 0 || leader != t.lastLeader || !t.misses(leader) {
+		t.cutTicks = 0
+	}
 	if leader != 0 && missing == 0 {
 		if t.lost {
 			t.cfg.Emit(outbox.Event{Kind: outbox.EventQuorumBack, Node: leader,
@@ -216,6 +222,30 @@ func (t *Table) CheckQuorum(now wire.Time) {
 		t.cfg.Emit(outbox.Event{Kind: outbox.EventQuorumLost, Node: t.lastLeader, Count: missing})
 	}
 }
+
+// misses reports whether a local learner and a leader do not both hear each other. Its clients then
+// get no answer, although those of other members may.
+func (t *Table) misses(leader wire.NodeID) bool {
+	var local wire.NodeSet
+	for rest := t.all; rest != 0; rest &= rest - 1 {
+		m := &t.members[rest.Least()]
+		local = wire.With(local, rest.Least(), m.Local && m.Learner)
+	}
+	return leader != 0 && local != 0 && (!t.Hears().Has(leader) ||
+		t.reporting().Has(leader) && t.members[leader].report.Hears&local == 0)
+}
+
+// minCutTicks outlasts the reports from before a start, a pause or the death of a leader.
+const minCutTicks = 3
+
+// IsCutOff reports whether a local learner has missed the leader for several Intervals, although
+// it hears a quorum.
+func (t *Table) IsCutOff() bool { return t.cutTicks >= minCutTicks }
+
+// ErrCutOff explains IsCutOff.
+var ErrCutOff = errors.New("this node and the leader do not both hear each other: " + cutAdvice)
+
+const cutAdvice = "send clients to another member, and check the network between the two"
 
 // lastLoss returns when a voter was last heard whose absence has just been noticed, or else now.
 func (t *Table) lastLoss(now wire.Time, voters wire.NodeSet) wire.Time {

@@ -235,7 +235,8 @@ func (e *Event) checkText() string {
 		if e.Node == 0 {
 			return "votes again: no other cluster has a quorum among the listed nodes"
 		}
-		return "does not vote: " + FencedText(e.Node)
+		return fmt.Sprintf("does not vote: a cluster with the same past runs at the address of "+
+			"node %d, and has a quorum too. `admin status` says which machines to stop", e.Node)
 	case EventGroupsLost:
 		return fmt.Sprintf("turns UDP segmentation off: groups of frames do not reach node %d, and "+
 			"single frames do; write `udp_segment = \"off\"` to start that way", e.Node)
@@ -298,13 +299,6 @@ func (e *Event) change() string {
 func RollbackText(by wire.NodeID) string {
 	return fmt.Sprintf("its log is older than what node %d heard of it, as after a restore "+
 		"from a backup. It rejoins automatically; a majority must stay up until then", by)
-}
-
-// FencedText says what to do when a recovered cluster yields to that of another node.
-func FencedText(rival wire.NodeID) string {
-	return fmt.Sprintf("node %d belongs to another cluster that has a quorum too. Disaster "+
-		"recovery is run once, for all survivors together. Stop the nodes of one cluster, and "+
-		"the other resumes (RUNBOOK.md, \"WirepaxosForeignPeer\")", rival)
 }
 
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.

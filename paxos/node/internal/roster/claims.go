@@ -74,6 +74,9 @@ func (m *Tracker) Warnings(now paxos.Time) []string {
 	return []string{m.view.Load().status.DescribeConflict(m.claims.Conflict(now))}
 }
 
+// HasRival reports whether such a cluster has the same past as this one.
+func (m *Tracker) HasRival(now paxos.Time) bool { return m != nil && m.claims.HasRival(now) }
+
 // noteClaim has Tick end the node's service.
 func (m *Tracker) noteClaim(answer []byte) {
 	m.claimHeard, m.due = append(m.claimHeard[:0], answer...), 0
@@ -102,7 +105,9 @@ func (v *View) claimedBy(answer []byte, state *cluster.State) *View {
 	next.claim = answer
 	next.exclusion = fmt.Errorf("node %d serves nothing, since its cluster 0x%016x is a second "+
 		"one: %s. Keep the state directories of both clusters, since each has writes that the other "+
-		"lacks, and choose one as in \"A second cluster\" in the runbook: the mark is %s",
+		"lacks, and choose one as in \"A second cluster\" in the runbook. If both are meant to "+
+		"run, and only have the same host names, each needs its own key: see there too. The mark "+
+		"is %s",
 		v.status.ID, v.status.Cluster, why, claimPath(state))
 	return &next
 }

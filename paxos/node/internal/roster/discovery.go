@@ -2,6 +2,7 @@ package roster
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"wirepaxos/dataplane"
@@ -154,6 +155,7 @@ func (m *Tracker) answer(h found.Header, text []byte, v *View) {
 	}
 	reply := h.Reply()
 	reply.Leadership = found.Leaderless
+	reply.Voters = uint8(cmp.Or(m.config.Voters(), found.NoVoter))
 	if !v.Removed() {
 		reply.Roster = version
 	}

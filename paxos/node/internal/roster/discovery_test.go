@@ -61,7 +61,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 	draw := func() uint64 { return nonce }
 	c := Config{File: f, Node: 1, State: state, Keyed: keys != nil, Draw: draw,
 		Learner: paxos.NewLearner(config.Learner(f, 1, fakeport.MTU), 0), Warn: t.Logf,
-		Start: func(w *wal.Work) { _ = w.Do() },
+		Start: func(w *wal.Work) { _ = w.Do() }, Voters: func() int { return int(founders) },
 		Net: transport.New(transport.Config{File: f, Nodes: []uint16{1}, Ways: ways, Keys: keys,
 			Ports: []dataplane.Port{p.port}, MTU: fakeport.MTU, Links: new(link.Table),
 			Counters: new(control.Counters)})}
@@ -198,7 +198,7 @@ func TestFenceNeedsTheKey(t *testing.T) {
 	rival.Servers[0].Identity, rival.Servers[1].Identity = 0, 9 // recovered from the second disk
 	other := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
 	for _, g := range []*seal.Guard{nil, other, own} {
-		p.hear(found.Header{Answer: true, Index: 1}, rival, g, fakeport.Addr(2))
+		p.hear(found.Header{Answer: true, From: 2}, rival, g, fakeport.Addr(2))
 		fence.Tick(1, 1, func(found.Header) {})
 		if (fence.Rival() != 0) != (g == own) {
 			t.Errorf("the cluster's key: %t, rival: %d", g == own, fence.Rival())

@@ -37,6 +37,7 @@ type Config struct {
 	// These run on the loop and must not block.
 	Start   func(w *wal.Work)    // schedules w.Do on another goroutine
 	Request func(request string) // forwards a join or move request to the leader
+	Voters  func() int           // the size of the membership; 0: this node is not in it
 	Wake    func()               // makes the roles step
 
 	Warn func(format string, args ...any) // runs off the loop
@@ -47,8 +48,8 @@ type Config struct {
 // The roster version of its view never falls, and a claimed view is the last one. So neither a late
 // answer nor a learner that lags brings back a member that has left.
 //
-// A cluster with a static member list has no roster. Roster, AddressOf, CheckID and Warnings
-// accept a nil Tracker for it.
+// A cluster with a static member list has no roster. Roster, AddressOf, CheckID, Warnings and
+// HasRival accept a nil Tracker for it.
 type Tracker struct {
 	view    atomic.Pointer[View]
 	changed chan struct{} // signalled after each new view
@@ -144,6 +145,9 @@ func (m *Tracker) Advance(now paxos.Time) *View {
 	m.now = now
 	m.view.Store(v)
 	m.enter(v)
+	if m.config.Fence != nil {
+		m.config.Fence.Follow(v.status)
+	}
 	m.askRoutes(v, true) // before relist, so that removed replicas learn of the new roster
 	m.relist(v)
 	wait.Wake(m.changed)
