@@ -77,7 +77,8 @@ func (c *callee) Limit(now paxos.Time) (bytes int, flags call.Flags) {
 	if c.applier.callers.machine != nil {
 		flags |= call.Queries
 	}
-	if c.standsStill(now) || c.unansweredAt != 0 && now >= c.unansweredAt {
+	if c.standsStill(now) || c.unansweredAt != 0 && now >= c.unansweredAt ||
+		c.applier.queue.cutOff.Load() {
 		flags |= call.Stalled
 	}
 	return c.limit, flags

@@ -34,6 +34,9 @@ func (w *reads) Verified() verify.Machine { return w.verified }
 // Exclude is called by the node when it is removed from the cluster, or added again.
 func (w *reads) Exclude(why error) { w.queue.refuse(byExclusion, why, true) }
 
+// SetCutOff is called by the node with each health report.
+func (w *reads) SetCutOff(is bool) { w.queue.cutOff.Store(is) }
+
 // Stalled is called by the node for its health report. A Passive has no watchdog.
 func (w *reads) Stalled() bool {
 	return w.watchdog != nil && (w.watchdog.current() != nil || w.watchdog.lags.Load())

@@ -145,12 +145,15 @@ func (s *Sentinel) ChoosePrimary() {
 				best = other
 			}
 		}
+		deposed := agrees && p.address != "" && p.node == s.Node
+		if best.address == "" && deposed && p.agreed.Node != s.Node { // behind a cut link
+			best = peer{node: p.agreed.Node, address: p.agreed.Address}
+		}
 		if best.address == "" {
 			return
 		}
-		deposed := agrees && p.address != "" && p.node == s.Node
 		s.name(best.node, best.address)
-		p.down = false
+		p.down = best.health == ""
 		if deposed {
 			s.Deposed()
 		}

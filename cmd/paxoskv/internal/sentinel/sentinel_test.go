@@ -182,3 +182,17 @@ func TestFullPeerIsUp(t *testing.T) {
 		t.Errorf("it is %q", got)
 	}
 }
+
+// A master that is cut off from its successor alone learns of it from the log.
+func TestSuccessorBehindACutLink(t *testing.T) {
+	s := idle(t)
+	s.Claimed(store.Primary{Epoch: 1, Node: 1, Address: "a:1"}, 0)
+	s.lost = io.EOF
+	s.setHealth(2, down)
+	s.setHealth(3, up)
+	s.Claimed(store.Primary{Epoch: 2, Node: 2, Address: "b:2"}, 0)
+	s.expect(View.DescribePrimary, false, "b:2 s_down,master")
+	if got := fmt.Sprint(s.events); got != "[mymaster a 1 b 2 deposed]" {
+		t.Error(got)
+	}
+}
