@@ -23,6 +23,8 @@ import (
 //   - "progress": every member that reaches a majority comes back by itself.
 //   - "ready": a node that says that it is ready serves.
 //   - "serves" and "status": see history_service.go.
+//   - "split": see history_rivals.go.
+//   - "cut": see history_cut.go.
 //   - "start": every start succeeds.
 
 // history is the state of such a run.
@@ -39,6 +41,8 @@ type history struct {
 	cluster  uint64   // 0: none has begun
 	answered []uint64 // the longest state of a ledger that an answer has shown
 	service  service
+	split    split
+	cut      []*server // the ends of a link that is cut
 
 	// Only with remote clients: see callers.go.
 	shown  int            // the most writes that one of them has seen
@@ -72,7 +76,7 @@ func newHistoryPlan(seed uint64) *plan {
 }
 
 func newHistory(w *world, seed uint64) *history {
-	h := &history{w: w, random: newRandom(seed, "history")}
+	h := &history{w: w, random: newRandom(seed, "history"), split: split{}}
 	w.faults = newFaults(w, seed)
 	w.faults.ended = true // the events of a history take their place
 	w.net.SetAllFaults(w.faults.link)
@@ -105,6 +109,12 @@ func (h *history) play() {
 		for range h.random.between(1, 2) {
 			h.suffer()
 		}
+	}
+	if h.random.percent(40) {
+		h.cutLink()
+	}
+	if h.random.percent(60) {
+		h.recoverByMistake()
 	}
 }
 

@@ -6,9 +6,10 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
 )
 
-// The events of a history in which its cluster meets another one. Neither may stop the other, and
+// The events of a history in which its cluster meets another one. That must not stop it, and
 // a member that loses its disk meanwhile must return to its own.
 
 // meetNeighbour sometimes lets one of them happen.
@@ -28,7 +29,7 @@ func (h *history) tryBackup() {
 	v := pick(&h.random, h.members...)
 	h.note("backups that were tried out", v)
 	v.halt()
-	backup, id := v.disk.copy(), v.ids[0]
+	backup, id, called := v.disk.copy(), v.ids[0], except(h.members, v)
 	v.boot()
 	h.heal("a backup")
 	if h.random.percent(30) {
@@ -44,9 +45,19 @@ func (h *history) tryBackup() {
 	spare.boot()
 	h.keepServing("the start of a recovered copy", h.members)
 	h.loseDiskBesideNeighbour()
+	for _, v := range h.members { // the copy may pause while it hears the original
+		h.sever(v, spare)
+	}
 	h.awaitServing("its recovery from a backup", []*server{spare})
 	h.recordMove(spare)
+	h.w.net.HealAll()
 	h.keepServing("the move of a recovered copy", h.members)
+	for _, v := range h.members {
+		if !h.w.over() && h.keys != nil && slices.Contains(called, v) &&
+			v.verdict() == control.Well {
+			h.w.suite.Fail("status", "%v says that all is well beside the copy %v", v, spare)
+		}
+	}
 	spare.wipe()
 }
 

@@ -28,7 +28,7 @@ const (
 	untrueNs      = 2 * s  // how long a verdict may be wrong, once a member can know better
 )
 
-// watchService runs both checks.
+// watchService runs both checks, and the check "split".
 func (h *history) watchService() {
 	w, c := h.w, &h.service
 	w.events.Add(w.now+serviceTickNs, h.watchService)
@@ -46,8 +46,9 @@ func (h *history) watchService() {
 	if serves := w.now-c.answeredAt < answerGapNs; serves != c.serves || w.quiet {
 		c.serves, c.since = serves, w.now
 	}
+	h.checkSplit()
 	for _, v := range h.members {
-		if v.up() && !v.astray {
+		if v.up() && !v.astray && !slices.Contains(h.cut, v) {
 			h.checkVerdict(v)
 		}
 	}
