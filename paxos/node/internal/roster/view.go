@@ -19,7 +19,7 @@ type View struct {
 	file      *cluster.File
 	endpoints []cluster.Endpoint
 	members   paxos.Members
-	seeds     []seed // each view has those of the last one, at the same positions
+	seeds     []seed // those that the last view had too are at the same positions
 
 	addresses string // of the members, separated by blanks
 	joinText  []byte // this replica's request for a place on the roster
@@ -91,9 +91,24 @@ func withSeeds(seeds []seed, servers []found.Server, given bool, portOffset uint
 		switch {
 		case i >= 0:
 			seeds[i].ID, seeds[i].member = s.ID, !given
-		case err == nil && len(seeds) < maxSeeds && (n.Port != 0 || !n.MAC.IsZero()):
-			seeds = append(seeds, seed{s, given, !given, n.Address,
+		case err == nil && (n.Port != 0 || !n.MAC.IsZero()):
+			seeds = addSeed(seeds, servers, seed{s, given, !given, n.Address,
 				dataplane.Addr{MAC: [6]byte(n.MAC), IP: netip.AddrPortFrom(n.IP, n.Port)}})
+		}
+	}
+	return seeds
+}
+
+// addSeed adds a seed. In a full table it replaces an address that the members have left.
+func addSeed(seeds []seed, members []found.Server, s seed) []seed {
+	if len(seeds) < maxSeeds {
+		return append(seeds, s)
+	}
+	for i, old := range seeds {
+		isThere := func(m found.Server) bool { return m.Address == old.Address }
+		if !old.given && !slices.ContainsFunc(members, isThere) {
+			seeds[i] = s
+			break
 		}
 	}
 	return seeds
