@@ -133,7 +133,7 @@ func (s *Server) noteRefusal(at *endpoint, clients int, why string) {
 	d := &s.door
 	d.mu.Lock()
 	first := d.full == nil
-	d.full, d.why, d.last = at, "new clients are refused: "+why, time.Now()
+	d.full, d.why, d.last = at, refusing+why, time.Now()
 	if first {
 		d.since, d.refused = d.last, 0
 	}
@@ -145,14 +145,21 @@ func (s *Server) noteRefusal(at *endpoint, clients int, why string) {
 	}
 }
 
-// trouble returns the warning for the status during a series of refusals, or nil.
-func (d *door) trouble() []string {
+const refusing = "new clients are refused: "
+
+// whyRefusing returns the warning for the status during a series of refusals, or if the next client
+// would begin one. Otherwise it returns "".
+func (s *Server) whyRefusing() string {
+	d, files := &s.door, s.readFiles()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.full == nil {
-		return nil
+	if d.full != nil {
+		return d.why
 	}
-	return []string{d.why}
+	if why := s.whyFull(&s.endpoint, files); why != "" {
+		return refusing + why
+	}
+	return ""
 }
 
 // refusalGap is the time without a refusal that ends a series. A replica that hovers at its limit

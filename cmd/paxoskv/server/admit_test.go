@@ -33,9 +33,13 @@ func TestMaxClients(t *testing.T) {
 		t.Error("while the replica is full, its log is not one line")
 	}
 	warns := func() bool {
-		var status control.Status
+		status := control.Status{Health: &control.ClusterHealth{}}
 		s.status(&status)
-		return strings.Contains(fmt.Sprint(status.Trouble), "--maxclients is 3")
+		warned := strings.Contains(fmt.Sprint(status.Trouble), "--maxclients is 3")
+		if warned != (status.Health.Verdict == control.Degraded) {
+			t.Errorf("the verdict is %v, with %q", status.Health.Verdict, status.Trouble)
+		}
+		return warned
 	}
 	if !warns() {
 		t.Error("the status does not show the refusals")
@@ -45,9 +49,12 @@ func TestMaxClients(t *testing.T) {
 		s.checkClients(time.Now().Add(refusalGap))
 		return log.count("accepted again", "5 were refused") == 1
 	})
-	all.dial(0).expect("PING => +PONG")
 	if warns() {
 		t.Error("the status still shows the refusals")
+	}
+	all.dial(0).expect("PING => +PONG")
+	if !warns() {
+		t.Error("the status does not show that the next client would be refused")
 	}
 }
 

@@ -27,7 +27,12 @@ func (s *Server) status(to *control.Status) {
 		"client_input_bytes":    float64(s.buffers.input.Load()),
 		"client_output_bytes":   float64(s.buffers.output.Load()),
 	}
-	to.Trouble = append(to.Trouble, s.door.trouble()...)
+	if why := s.whyRefusing(); why != "" {
+		to.Trouble = append(to.Trouble, why)
+		if h := to.Health; h != nil {
+			h.Verdict, h.Causes = max(h.Verdict, control.Degraded), append(h.Causes, why)
+		}
+	}
 	for reason := range s.stats.evicted {
 		to.Application["evicted_clients_total"] += float64(s.stats.evicted[reason].Load())
 	}
