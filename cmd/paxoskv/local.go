@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/internal/admin"
+	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/logs"
@@ -56,7 +57,7 @@ With --background the command returns as soon as the replicas take commands.
 				}
 			}
 			logs.Detach()
-			ctx, stop := signal.NotifyContext(c.Context(), endSignals()...)
+			ctx, stop := signal.NotifyContext(c.Context(), cli.EndSignals()...)
 			defer stop()
 			return local.Serve(ctx, o, func(serving []local.Replica) {
 				if !c.Flags().Changed("background") {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/paxoskv/move"
 )
 
@@ -106,18 +106,9 @@ func storeFlags(f *pflag.FlagSet, name string, s *move.Server) {
 		"PEM file with the certificates to trust for rediss:// (default: those of the system)")
 }
 
-// endSignals returns the signals that end a command which belongs to its terminal.
-func endSignals() []os.Signal {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signals
-}
-
 // untilSignal calls run with a context that ends at a signal. A second one ends the process.
 func untilSignal(ctx context.Context, run func(context.Context) error) error {
-	ctx, stop := signal.NotifyContext(ctx, endSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cli.EndSignals()...)
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	return run(ctx)

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/signal"
-	"syscall"
 
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/internal/wait"
@@ -19,7 +17,7 @@ import (
 // found locates this process's node in a cluster that has no cluster id yet, and waits for the
 // bootstrap. It returns the complete file and the node's id in it.
 func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, []uint16, error) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), endSignals(role)...)
 	defer stop()
 	if o.ready > 0 {
 		ctx, stop = context.WithTimeoutCause(ctx, o.ready, fmt.Errorf("--ready %v passed", o.ready))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/dataplane"
@@ -130,7 +131,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 	open func(files []*cluster.File, ids []uint16) (running, error)) (h running, stop func(),
 	err error) {
 	hangUps := make(chan os.Signal, 1)
-	if role != cluster.Client { // a client ends with its terminal
+	if role != cluster.Client {
 		signal.Notify(hangUps, syscall.SIGHUP)
 		logs.Detach()
 	}
@@ -168,7 +169,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 		}
 	}
 	checks.Attach(h.Status)
-	forget := stopOnSignal(h, checks) // before logging: a reader of the log may signal
+	forget := stopOnSignal(h, role, checks) // before logging: a reader of the log may signal
 	go o.reloadKeys(h, hangUps)
 	if !o.quiet {
 		for _, line := range h.Describe() {
@@ -260,11 +261,19 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 // stepDownBound is how long a leader that stops waits for its successor.
 const stepDownBound = 2 * time.Second
 
+// endSignals returns the signals that end a process. Only a client ends with its terminal.
+func endSignals(role cluster.Roles) []os.Signal {
+	if role == cluster.Client {
+		return cli.EndSignals()
+	}
+	return []os.Signal{os.Interrupt, syscall.SIGTERM}
+}
+
 // stopOnSignal transfers leadership and stops the host on the first signal, and ends the process on
 // the second, until forget is called.
-func stopOnSignal(h running, checks *watch.Service) (forget func()) {
+func stopOnSignal(h running, role cluster.Roles, checks *watch.Service) (forget func()) {
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signal.Notify(signals, endSignals(role)...)
 	done := make(chan struct{})
 	go func() {
 		select {
@@ -279,10 +288,15 @@ func stopOnSignal(h running, checks *watch.Service) (forget func()) {
 		case <-done:
 			return
 		}
-		select {
-		case <-signals:
-			os.Exit(1)
-		case <-done:
+		for {
+			select {
+			case second := <-signals:
+				if second != syscall.SIGHUP { // both the shell and the kernel send one
+					os.Exit(1)
+				}
+			case <-done:
+				return
+			}
 		}
 	}()
 	return func() {

@@ -2,7 +2,9 @@ package main
 
 import (
 	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"wirepaxos/bench/rig"
@@ -75,4 +77,21 @@ func TestSessionsOutliveTheirClient(t *testing.T) {
 		t.Errorf("sessions %v were taken over as %v", second, third)
 	}
 	b.agree()
+}
+
+// A client whose terminal closes leaves no session behind.
+func TestClientClosesItsSessionsAtHangUp(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("SIGHUP is ignored, as under nohup")
+	}
+	t.Parallel()
+	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Learners: 2})
+	b.startAll()
+	b.goesOn("the start")
+	b.signal(b.Client, syscall.SIGHUP)
+	b.gone(b.Client)
+	eventually(t, "the sessions are closed", func() bool {
+		all := b.learners()
+		return len(all) > 0 && all[0].Sessions == 0
+	}, b.describe)
 }

@@ -13,6 +13,15 @@ import (
 	"wirepaxos/paxos/control"
 )
 
+// EndSignals returns the signals that end a command which belongs to its terminal.
+func EndSignals() []os.Signal {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}
+
 // Interruptible wraps a command's function. It cancels the context on Ctrl-C, on SIGTERM, when the
 // terminal closes, and when the output's reader exits, as `| head -3` does. The function then
 // cleans up. A write to a broken pipe fails instead of killing the process.
@@ -22,10 +31,7 @@ func Interruptible(run func(context.Context) error) func(*cobra.Command, []strin
 		defer end(nil)
 		interrupted := control.Failed("interrupted")
 		signals := make(chan os.Signal, 1)
-		signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-		if !signal.Ignored(syscall.SIGHUP) { // nohup
-			signal.Notify(signals, syscall.SIGHUP)
-		}
+		signal.Notify(signals, EndSignals()...)
 		defer signal.Stop(signals)
 		// A handler, unlike signal.Ignore, is not inherited by the programs that we start.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
