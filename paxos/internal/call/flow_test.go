@@ -182,11 +182,32 @@ func TestPartsOfAnotherRun(t *testing.T) {
 	r.checkQueries(t, k)
 }
 
-// Queries wait for space in their order, and none runs twice, however long a fetch takes.
+// A query leaves a replica whose store is full, and the caller returns once there is space.
+func TestQueriesLeaveAFullStore(t *testing.T) {
+	r := newRig(t, 1)
+	c, s := r.callers[0], r.replicas[1].store
+	r.run(probeNs / stepNs)
+	s.queryBytes.Add(MaxResults)
+	began := r.now
+	if r.checkQueries(t, r.ask(c, Query, 2)); r.now-began > 2*c.cfg.Retry {
+		t.Errorf("the query took %d ns", r.now-began)
+	}
+	s.queryBytes.Add(-MaxResults)
+	if r.run(3 * probeNs / stepNs); c.reader != 1 {
+		t.Errorf("the reader is %d", c.reader)
+	}
+	r.checkEmpty(t)
+}
+
+// If all stores are full, queries wait for space in their order. None runs twice, however long a
+// fetch takes.
 func TestQueriesWaitForSpace(t *testing.T) {
 	r := newRig(t, 4)
 	s := r.replicas[1].store
 	r.line = &line{mbit: 1, queueKiB: 8}
+	r.replicas[0].store.queryBytes.Add(MaxResults)
+	r.replicas[2].store.queryBytes.Add(MaxResults)
+	r.run(2 * probeNs / stepNs)
 	s.queryBytes.Add(MaxResults - 1)
 	var calls []*Call
 	for i, c := range r.callers {

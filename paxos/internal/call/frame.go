@@ -86,7 +86,7 @@ const (
 	Queries                    // its state machine has queries
 	Lists                      // it has a roster, and answers typeMembers
 	Parts                      // it answers typeParts, and sends receipts
-	Stalled                    // it hears no quorum, lags, or its state machine stands still
+	Stalled                    // it hears no quorum, lags, or can run no query now
 )
 
 // The flags of a caller's frame. With takesParts, State.Limit is its credit.

@@ -9,7 +9,7 @@ import (
 const maxDeferred = 4096
 
 // Runner runs one replica's queries on the applier, each once. While the Store is full of results,
-// new queries wait in the order of their arrival.
+// new queries wait in the order of their arrival. The Server declines them meanwhile.
 type Runner struct {
 	Store  *Store
 	Query  func(data []byte) (Status, []byte) // returns Result or Failed
@@ -38,7 +38,7 @@ func (q *Runner) Begin(h Head) {
 
 // Run answers a record, now or in a later Resume.
 func (q *Runner) Run(r Record) {
-	if len(q.deferred) == 0 && q.hasSpace() || !q.isNew(r) {
+	if len(q.deferred) == 0 && q.Store.hasSpace() || !q.isNew(r) {
 		q.Answer(q.answerTo(r))
 		return
 	}
@@ -54,16 +54,12 @@ func (q *Runner) Run(r Record) {
 	q.keys[key], q.deferred = true, append(q.deferred, deferredQuery{h, slices.Clone(r)})
 }
 
-// hasSpace reports whether a query may run. The length of its result is not known in advance, so
-// the last one may exceed the limit.
-func (q *Runner) hasSpace() bool { return q.Store.queryBytes.Load() < MaxResults }
-
 func (q *Runner) isNew(r Record) bool {
 	return r.Data()[0] != 0 && q.table.current.isNew(r.sequence(&q.table.head))
 }
 
 // Resumable reports whether a query waits although there is space now. It runs on the loop.
-func (q *Runner) Resumable() bool { return q.waits.Load() && q.hasSpace() }
+func (q *Runner) Resumable() bool { return q.waits.Load() && q.Store.hasSpace() }
 
 // Schedule says, after Resumable, that the applier will call Resume once. It runs on the loop.
 func (q *Runner) Schedule() { q.waits.Store(false) }

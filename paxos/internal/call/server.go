@@ -155,10 +155,20 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 	return value, Kind(kind), paxos.DropNone
 }
 
+// state returns what the replica says about itself. Without space for a result it runs no query,
+// so it is stalled.
+func (s *Server) state() State {
+	state := s.host.State()
+	if !s.store.hasSpace() {
+		state.Flags |= Stalled
+	}
+	return state
+}
+
 // admit reports whether the replica takes a value. If not, or if the caller wants receipts, it
 // replies at once. A query that runs is never declined: it would stall the next replica too.
 func (s *Server) admit(c *served, value []byte, kind Kind) bool {
-	flags := s.host.State().Flags
+	flags := s.state().Flags
 	takes := len(value) > 0 && flags&Serves != 0 && (kind == Command || flags&Queries != 0)
 	receipts := len(value) > 0 && kind != Command && c.flags&wantsReceipt != 0 && flags&Parts != 0
 	if takes && !receipts {
@@ -211,7 +221,7 @@ func (s *Server) welcome(frame []byte, h *header, from dataplane.Addr) paxos.Dro
 	for _, key := range s.keys {
 		if h.group == s.group && key.signed(frame) {
 			s.serial++
-			h.kind, h.State, h.to = typeWelcome, s.host.State(), 0
+			h.kind, h.State, h.to = typeWelcome, s.state(), 0
 			h.serial, h.cluster = s.serial, s.cluster
 			h.cookie = s.cookie(&h.ticket, from)
 			s.host.Send(from, key.sign(s.body[:], h))
@@ -351,7 +361,7 @@ func (s *Server) Flush() { s.flush(typeAnswers) }
 
 func (s *Server) flush(kind uint8) {
 	if c := s.to; c != nil {
-		h := header{kind: kind, State: s.host.State(), group: s.group, peer: c.peer}
+		h := header{kind: kind, State: s.state(), group: s.group, peer: c.peer}
 		s.host.Send(c.addr, c.seal(s.out, &h))
 		s.to, s.sent = nil, s.sent+uint64(len(s.out))
 	}

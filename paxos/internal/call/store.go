@@ -113,6 +113,10 @@ func (s *Store) accountOf(sequence uint64) *atomic.Int64 {
 	return &s.queryBytes
 }
 
+// hasSpace reports whether a query may run. The length of its result is not known in advance, so
+// the last one may exceed the limit.
+func (s *Store) hasSpace() bool { return s.queryBytes.Load() < MaxResults }
+
 // put copies a result for the loop.
 func (s *Store) put(caller, sequence uint64, result []byte, account *atomic.Int64) {
 	it := newItem(caller, sequence, len(result), account)
