@@ -38,8 +38,8 @@ type LearnerConfig struct {
 	LeaderTimeout Time
 	Seed          uint64 // random, or answers to an earlier run might count for a read
 
-	// Sessions is the capacity of the session table. SessionIdle is for how many instances a
-	// session must be unused before a new one may replace it. 0 stands for MaxSessions and
+	// Sessions is the capacity of the session table. SessionIdle is after how many instances a
+	// new session may replace an unused one, whatever the time. 0 stands for MaxSessions and
 	// SessionIdle. Both affect the replicated state, so all learners of a group need the same.
 	Sessions    int
 	SessionIdle Instance

@@ -51,11 +51,10 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 			l.Counters.Overtaken++
 			return
 		}
+		l.timeSessions()
 		batch = batch[wire.TimeSize:]
 	} else if to, ok := wire.LevelIn(batch); ok {
-		if l.level.Raise(to) {
-			outbox.Emit(out, Event{Kind: EventLevel, Instance: i, Level: l.Level()})
-		}
+		l.raiseLevel(to, i, out)
 		return
 	}
 	if len(batch) == 0 {
@@ -84,6 +83,23 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		outbox.NoteDigest(out, i, digest)
 	}
 	l.history.EndBatch(l.time.Ballot, first)
+}
+
+// raiseLevel applies a level upgrade that was chosen in instance i.
+func (l *Learner) raiseLevel(to Level, i Instance, out *Outbox) {
+	if l.Level().Library < wire.LevelEviction && to.Library >= wire.LevelEviction {
+		l.sessions.Upgrade(l.time.Now)
+	}
+	if l.level.Raise(to) {
+		outbox.Emit(out, Event{Kind: EventLevel, Instance: i, Level: l.Level()})
+	}
+}
+
+// timeSessions passes the replicated clock on to the session table.
+func (l *Learner) timeSessions() {
+	if l.Level().Library >= wire.LevelEviction {
+		l.sessions.SetTime(l.time.Now)
+	}
 }
 
 // beginCluster notes that a new cluster takes over the log. Its ballots start again.

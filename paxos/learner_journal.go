@@ -79,6 +79,7 @@ func (l *Learner) install(s *LearnerState, h *checkpoint.Head) {
 	l.history.Restore(&lineage.Log{Values: s.Values, Hash: s.Hash, Terms: h.Terms})
 	l.level.Restore(h.Level)
 	l.time = h.Time
+	l.timeSessions()
 	if s.Instance > l.group.First {
 		l.group.Set(h.Members, &l.group.Acceptor)
 		l.roster = h.Roster

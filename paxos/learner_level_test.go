@@ -1,6 +1,7 @@
 package paxos
 
 import (
+	"bytes"
 	"testing"
 
 	"wirepaxos/paxos/internal/level"
@@ -63,5 +64,29 @@ func TestHoldLevel(t *testing.T) {
 		if l.Tick(0, out); wire.SupportedLevel(&out.Now[0]) != want || l.HoldsLevel() != hold {
 			t.Errorf("with hold %v it sends %+v", hold, out.Now[0])
 		}
+	}
+}
+
+// A restored learner evicts by the clock of its checkpoint, before the log has another timestamp.
+func TestSessionsKeepTheirClockInACheckpoint(t *testing.T) {
+	raised := Level{Library: wire.LevelEviction}
+	j, restored := newJournaled(), newJournaled()
+	j.level, restored.level = level.New(raised, false), level.New(raised, false)
+	openSession(j.Learner, 9)
+	var rise [wire.LevelBatchSize]byte
+	var stamp [wire.TimeSize]byte
+	wire.PutLevelBatch(rise[:], raised)
+	wire.PutTime(stamp[:], 20_000, 1)
+	j.step(1<<16, chosen(0, rise[:])...)
+	j.step(1<<16, chosen(1, stamp[:])...)
+	state := j.State(nil)
+	if err := restored.Restore(&state); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range []*Learner{j.Learner, restored.Learner} {
+		l.Redeliver(&Record{Instance: 2, Data: batchOf(1, 3, 'x')}, j.out)
+	}
+	if got, want := restored.State(nil).Sessions, j.State(nil).Sessions; !bytes.Equal(got, want) {
+		t.Errorf("the restored learner has\n%x, want\n%x", got, want)
 	}
 }

@@ -29,6 +29,12 @@ func (l *Learner) Time() Time { return l.time.Now }
 // Sessions returns the number of client sessions.
 func (l *Learner) Sessions() int { return l.sessions.Len }
 
+// RefusesSessions reports whether a new client would get no session, if the replicated clock had
+// run on for some time since Time.
+func (l *Learner) RefusesSessions(after Time) bool {
+	return l.sessions.Refuses(l.window.Next(), l.time.Now+after)
+}
+
 // Expects reports whether the learner may still deliver a value that a client has sent. It will not
 // if a snapshot covered the value.
 func (l *Learner) Expects(client ClientID, generation uint32, sequence uint64) bool {

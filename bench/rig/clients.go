@@ -60,7 +60,8 @@ type clientLoop struct {
 func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*clientLoop,
 	*node.ClientSpec, error) {
 	s := &node.ClientSpec{Proposer: c.cfg.Proposer, TakeOver: c.cfg.TakeOver,
-		Keep: c.cfg.SessionFile != "", Reopen: c.cfg.SessionFile == ""}
+		Keep: c.cfg.SessionFile != "", Reopen: c.cfg.SessionFile == "",
+		Patient: c.cfg.SessionFile == ""} // the file is written only once all are open
 	l := &clientLoop{group: f.Group}
 	l.id = paxos.NodeID(nodes[slices.IndexFunc(nodes, isClient(f))])
 	load := c.cfg.Load

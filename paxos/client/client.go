@@ -9,6 +9,7 @@ import (
 	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Config describes a client. Times are nanoseconds.
@@ -89,6 +90,7 @@ type Client struct {
 	whole    int // the same for a first attempt in this step: more, if the link has long frames
 
 	sessions     []session
+	startToken   uint64 // of all new sessions: it tells learners that earlier starts have ended
 	byID         map[paxos.ClientID]int
 	values       []byte // a cell of MaxValue bytes for each entry of each session's ring
 	unanswered   int    // values of all sessions
@@ -206,6 +208,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 		window: window{limit: defaultLimit},
 	}
 	c.cfg.SessionIdle = cmp.Or(cfg.SessionIdle, paxos.SessionIdle)
+	c.startToken = wire.StartToken(c.random.Next())
 	for i := range c.sessions {
 		c.sessions[i] = session{index: int32(i), ring: make([]pendingValue, ring),
 			firstCell: i * ring}

@@ -74,7 +74,8 @@ func (e *SessionError) Error() string {
 			"unanswered may have been delivered or not", e.ID)
 	case paxos.StatusNoRoom:
 		return fmt.Sprintf("session %v was not opened: the learners keep no more sessions, and all "+
-			"are in use; raise sessions in the cluster file, or end other clients", e.ID)
+			"are in use; end other clients, or retry in %d s if some were killed", e.ID,
+			wire.SessionActiveSeconds+1)
 	}
 	return fmt.Sprintf("session %v is lost: %v", e.ID, e.Status)
 }
@@ -101,7 +102,11 @@ func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	pending := e.own.openPending // counted in opensPending
 	*e = session{index: e.index, id: id, next: 1, oldest: 1, ring: e.ring, firstCell: e.firstCell,
 		own: ownership{openPending: pending}}
-	c.requestOpen(e, expected, c.random.Next())
+	token := c.random.Next()
+	if expected == 0 { // the id is new, so no other attempt has the same id and token
+		token = c.startToken
+	}
+	c.requestOpen(e, expected, token)
 }
 
 // requestOpen schedules a session-open request for this step. It is retried until answered.

@@ -40,7 +40,7 @@ func TestSessionsAreOpenedFirst(t *testing.T) {
 	}
 	again := r.after(rigRetry + rigRetry/2)
 	if len(again) != 2 || tokenOf(again[0]) != tokenOf(opens[0]) ||
-		tokenOf(again[0]) == tokenOf(again[1]) {
+		tokenOf(again[1]) != tokenOf(opens[1]) {
 		t.Fatalf("sent again %+v, want the same attempts", again)
 	}
 	r.session(0, paxos.StatusOpened, 4, 1)
@@ -244,7 +244,7 @@ func TestNoRoom(t *testing.T) {
 	r.session(0, paxos.StatusNoRoom, 0, 0)
 	r.step()
 	if err := r.c.Lost(); err == nil ||
-		!strings.Contains(err.Error(), "raise sessions in the cluster file") {
+		!strings.Contains(err.Error(), "end other clients, or retry in 11 s") {
 		t.Errorf("lost: %v", err)
 	}
 	if len(r.outcomes) != 1 || r.outcomes[0].Status != paxos.StatusNoRoom {
@@ -261,7 +261,7 @@ func TestWaitsForRoom(t *testing.T) {
 	first := r.values()
 	r.session(0, paxos.StatusNoRoom, 0, 0)
 	r.step()
-	if text := r.c.Trouble(r.now); !strings.Contains(text, "raise sessions in the cluster file") {
+	if text := r.c.Trouble(r.now); !strings.Contains(text, "end other clients, or retry in 11 s") {
 		t.Errorf("trouble: %q", text)
 	}
 	again := r.after(tableFullPause*rigRetry + rigRetry*3/2)

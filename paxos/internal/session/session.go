@@ -26,7 +26,10 @@ type session struct {
 	last       wire.Instance // of its last use
 	key        wire.Instance // heap key, a stale copy of last: see Table.oldest
 	generation uint32
-	heapIndex  int32 // in Table.order
+	heapIndex  int32  // in Table.order
+	second     uint32 // of its last use, by the replicated clock
+	class      class
+	keyClass   class // heap key, a stale copy of class
 	bits       [sessionWords]uint64
 }
 
@@ -54,7 +57,7 @@ func (t *Table) Apply(v *wire.Value, i wire.Instance) (fresh bool, status wire.S
 	case v.Generation < s.generation:
 		return false, wire.StatusFenced
 	}
-	s.last = i
+	t.use(s, i)
 	s.advance(v.Oldest)
 	switch {
 	case v.Sequence < s.base:
@@ -84,6 +87,9 @@ func (t *Table) Change(v *wire.Value, i wire.Instance) Answer {
 func (t *Table) open(v *wire.Value, i wire.Instance) Answer {
 	a := Answer{Token: le.Uint64(v.Data)}
 	s := t.Of(v.Client)
+	if s == nil && v.Generation == 0 {
+		t.orphan(v.Client.Node(), a.Token)
+	}
 	switch {
 	case s != nil && s.token == a.Token:
 	case s == nil && v.Generation != 0:
@@ -101,8 +107,9 @@ func (t *Table) open(v *wire.Value, i wire.Instance) Answer {
 		}
 		t.Opened++
 		s.token, s.generation, a.Fresh = a.Token, t.Opened, true
+		t.classify(s)
 	}
-	s.last = i
+	t.use(s, i)
 	a.Status, a.Generation, a.Next = wire.StatusOpened, s.generation, s.next()
 	return a
 }
@@ -120,20 +127,6 @@ func (t *Table) close(v *wire.Value) Answer {
 		t.remove(s)
 	}
 	return a
-}
-
-// makeRoom reports whether another session fits. In a full table it evicts the least recently used
-// one, if that has been unused for t.idle instances.
-func (t *Table) makeRoom(i wire.Instance) bool {
-	if t.Len < len(t.pool) {
-		return true
-	}
-	s := t.oldest()
-	if i < s.last+t.idle {
-		return false
-	}
-	t.remove(s)
-	return true
 }
 
 // expects reports whether a value of the session can still be delivered.
@@ -168,7 +161,7 @@ func (s *session) advance(oldest uint64) {
 	}
 }
 
-// equals reports whether a checkpoint would have the same entry for both sessions. o may be nil.
+// equals reports whether two sessions agree in all that only a use changes. o may be nil.
 func (s *session) equals(o *session) bool {
 	return o != nil && s.token == o.token && s.base == o.base && s.last == o.last &&
 		s.generation == o.generation && s.bits == o.bits

@@ -13,14 +13,20 @@ type Table struct {
 	pool   []session
 	free   []int32 // unused indexes of pool
 	index  []int32 // linear probing; index in pool plus one, or 0 if free
-	order  []int32 // heap of pool indexes by key, then by client
+	order  []int32 // heap of pool indexes by keyClass, key and client
 	Len    int
 	Opened uint32 // the latest generation issued
 	idle   wire.Instance
+
+	timed  bool   // wire.LevelEviction is in force
+	second uint32 // of the replicated clock; 0 unless timed
+
+	// starts has, by node, a token for which orphan would find nothing, or 0. It only saves time.
+	starts [wire.MaxNodes]uint64
 }
 
 // EntrySize is the length of a session in a checkpoint: client u64, token u64, base u64, last u64,
-// generation u32, 0 u32, bits.
+// generation u32, second and class u32, bits.
 const EntrySize = 40 + wire.SessionSpan/8
 
 // NewTable allocates a table of n sessions. One that is unused for idle instances may be replaced.
@@ -43,7 +49,8 @@ func (t *Table) Reset(opened uint32) {
 	for at := range t.pool { // insert initializes an entry: unused ones take no resident memory
 		t.free = append(t.free, int32(len(t.pool)-1-at))
 	}
-	t.Len, t.Opened = 0, opened
+	clear(t.starts[:])
+	t.Len, t.Opened, t.timed, t.second = 0, opened, false, 0
 }
 
 // home returns the bucket at which the search for a client begins.
@@ -105,23 +112,26 @@ func (t *Table) remove(s *session) {
 	}
 }
 
-// oldest returns the least recently used session; ties go to the lowest client id.
+// oldest returns the least recently used session of the lowest class; ties go to the lowest id.
 //
 // The heap is updated lazily, so that values cost nothing here. The top is re-sorted until its key
 // equals its last use. No key is above its last use, so that session is the oldest.
 func (t *Table) oldest() *session {
 	for {
 		s := &t.pool[t.order[0]]
-		if s.key == s.last {
+		if s.key == s.last && s.keyClass == s.class {
 			return s
 		}
-		s.key = s.last
+		s.key, s.keyClass = s.last, s.class
 		t.down(0)
 	}
 }
 
 func (t *Table) before(a, b int) bool {
 	x, y := &t.pool[t.order[a]], &t.pool[t.order[b]]
+	if x.keyClass != y.keyClass {
+		return x.keyClass < y.keyClass
+	}
 	return x.key < y.key || x.key == y.key && x.client < y.client
 }
 
@@ -161,7 +171,7 @@ func (t *Table) Save(b []byte) int {
 		e := b[n : n+EntrySize]
 		wire.Put3(e, uint64(s.client), s.token, s.base)
 		le.PutUint64(e[24:], uint64(s.last))
-		wire.PutPair(e[32:], s.generation, 0)
+		wire.PutPair(e[32:], s.generation, s.second|uint32(s.class)<<secondBits)
 		for w, word := range s.bits {
 			le.PutUint64(e[40+8*w:], word)
 		}
@@ -176,16 +186,19 @@ func (t *Table) Load(b []byte) bool {
 	for ; len(b) >= EntrySize; b = b[EntrySize:] {
 		client, base, last := wire.ClientID(le.Uint64(b)), le.Uint64(b[16:]),
 			wire.Instance(le.Uint64(b[24:]))
-		generation := le.Uint32(b[32:])
+		generation, use := le.Uint32(b[32:]), le.Uint32(b[36:])
+		c := class(int32(use) >> secondBits)
 		if t.Len == len(t.pool) || t.Of(client) != nil || base == 0 || base > wire.MaxSequence ||
 			last > wire.MaxInstance {
 			return false
 		}
-		if generation == 0 || generation > t.Opened {
+		if generation == 0 || generation > t.Opened || c < orphaned {
 			return false
 		}
 		s := t.insert(client, last)
 		s.token, s.base, s.generation = le.Uint64(b[8:]), base, generation
+		s.second = use & secondMask
+		t.setClass(s, c)
 		for w := range s.bits {
 			s.bits[w] = le.Uint64(b[40+8*w:])
 		}

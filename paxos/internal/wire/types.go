@@ -88,6 +88,15 @@ func SubmitsCommands(c ClientID) bool { return c&tagMask == commandsTag }
 // Node returns the node that opened the session.
 func (c ClientID) Node() NodeID { return NodeID(c >> 58) }
 
+// startTag is the upper half of a token that names a start. Other tokens are random.
+const startTag = 0x74727473
+
+// StartToken returns the token for all new sessions of one start of a client node.
+func StartToken(random uint64) uint64 { return startTag<<32 | random>>32 }
+
+// NamesStart reports whether a token is from StartToken.
+func NamesStart(token uint64) bool { return token>>32 == startTag }
+
 // Time is nanoseconds on a monotonic clock of the caller. The core never reads a clock.
 type Time = int64
 
@@ -128,6 +137,8 @@ const (
 
 	// SessionIdle is the default number of instances after which an unused session may be replaced.
 	SessionIdle = 1 << 20
+	// SessionActiveSeconds is how long a session counts as active after a use: see LevelEviction.
+	SessionActiveSeconds = 10
 
 	// MaxInstance bounds instances, so that no sum of an instance and a span wraps.
 	MaxInstance Instance = 1<<62 - 1

@@ -1,7 +1,10 @@
 package check
 
 import (
+	"cmp"
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -22,6 +25,8 @@ type sessions struct {
 
 	next        paxos.Instance // all below are applied
 	leader      paxos.Ballot   // of the last timestamp; batches stamped by a lower ballot are void
+	second      uint64         // of the replicated clock
+	evicts      bool           // library level 6 is in force
 	generations uint32         // given so far
 	table       map[paxos.ClientID]*session
 	passed      []passedValue      // by position
@@ -37,6 +42,8 @@ type session struct {
 	base       uint64 // all below are answered
 	top        uint64 // above all that were delivered
 	lastUse    paxos.Instance
+	usedSecond uint64
+	isOrphan   bool // its node has started again since its last use
 	done       map[uint64]bool
 }
 
@@ -84,8 +91,14 @@ func (c *sessions) catchUp() {
 		if !ok {
 			return
 		}
-		if _, leader, _, ok := timeIn(batch); !ok || leader >= c.leader {
-			c.leader = max(c.leader, leader)
+		if level, ok := riseIn(batch); ok && level.Library >= 6 && !c.evicts {
+			c.evicts = true
+			for _, e := range c.table {
+				e.usedSecond = c.second
+			}
+		}
+		if ms, leader, _, ok := timeIn(batch); !ok || leader >= c.leader {
+			c.leader, c.second = max(c.leader, leader), max(c.second, ms/1000)
 			for v, rest, ok := valueAt(batch, value{}); ok; v, rest, ok = valueAt(rest, v) {
 				c.apply(&v)
 			}
@@ -121,7 +134,8 @@ func (c *sessions) use(v *value) (status paxos.Status, isNew bool) {
 	case v.generation < e.generation:
 		return paxos.StatusFenced, false
 	}
-	e.lastUse, e.base = c.next, max(e.base, v.oldest)
+	c.touch(e)
+	e.base = max(e.base, v.oldest)
 	switch {
 	case v.sequence < e.base:
 		return paxos.StatusOld, false
@@ -134,11 +148,24 @@ func (c *sessions) use(v *value) (status paxos.Status, isNew bool) {
 	return paxos.StatusDelivered, true
 }
 
+func (c *sessions) touch(e *session) {
+	e.lastUse, e.usedSecond, e.isOrphan = c.next, c.second, false
+}
+
+func namesStart(token uint64) bool { return token>>32 == 0x74727473 }
+
 func (c *sessions) open(v *value) {
 	e, h := c.table[v.client], c.historyOf(v.client)
+	if c.evicts && e == nil && v.generation == 0 && namesStart(v.token) {
+		for id, o := range c.table {
+			if id.Node() == v.client.Node() && namesStart(o.token) && o.token != v.token {
+				o.isOrphan = true
+			}
+		}
+	}
 	switch {
 	case e != nil && e.token == v.token:
-		e.lastUse = c.next
+		c.touch(e)
 		return
 	case e == nil && v.generation != 0:
 		h.refused[paxos.StatusUnknown] = true
@@ -154,26 +181,37 @@ func (c *sessions) open(v *value) {
 		c.table[v.client] = e
 	}
 	c.generations++
-	e.token, e.generation, e.lastUse = v.token, c.generations, c.next
+	e.token, e.generation = v.token, c.generations
+	c.touch(e)
 	e.top = max(e.top, e.base)
 	h.latest = c.generations
 	c.grants[c.generations] = grant{client: v.client, token: v.token, next: e.top}
 }
 
-// freeSlot removes the session that was idle longest from a full table, if it was idle long enough.
-// It reports whether a slot is free.
+// rank is -1 for a session of an earlier start, 1 for a replica's present one, and else 0.
+func (c *sessions) rank(id paxos.ClientID) int {
+	switch e := c.table[id]; {
+	case e.isOrphan:
+		return -1
+	case c.evicts && namesStart(e.token) && uint16(id>>42) == 0xc0de:
+		return 1
+	}
+	return 0
+}
+
+// freeSlot removes the idlest session of the lowest rank from a full table, if it has expired. It
+// reports whether a slot is free.
 func (c *sessions) freeSlot() bool {
 	if len(c.table) < c.size {
 		return true
 	}
-	var oldest paxos.ClientID
-	for id, e := range c.table { // the minimum does not depend on the map's order
-		if o := c.table[oldest]; o == nil || e.lastUse < o.lastUse ||
-			e.lastUse == o.lastUse && id < oldest {
-			oldest = id
-		}
-	}
-	if c.next < c.table[oldest].lastUse+c.idle {
+	oldest := slices.MinFunc(slices.Collect(maps.Keys(c.table)), func(a, b paxos.ClientID) int {
+		return cmp.Or(c.rank(a)-c.rank(b), cmp.Compare(c.table[a].lastUse, c.table[b].lastUse),
+			cmp.Compare(a, b))
+	})
+	e := c.table[oldest]
+	timedOut := c.evicts && c.rank(oldest) == 0 && c.second > e.usedSecond+10
+	if !e.isOrphan && !timedOut && c.next < e.lastUse+c.idle {
 		return false
 	}
 	c.remove(oldest)
