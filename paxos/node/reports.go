@@ -26,6 +26,19 @@ type reporter struct {
 	patience int            // as in health.Config
 	chosen   paxos.Instance // the local leader's watermark at the last tick
 	stuck    int            // ticks in a row in which it could not raise that
+
+	clocks [paxos.MaxNodes]clockReading // of the local learners
+}
+
+// clockReading is a learner's replicated clock, which moves only with an entry of the log.
+type clockReading struct{ shows, since paxos.Time }
+
+// age returns for how long the clock has shown a time. The next entry adds about that much.
+func (c *clockReading) age(now, shows paxos.Time) paxos.Time {
+	if c.shows != shows || c.since == 0 {
+		c.shows, c.since = shows, now
+	}
+	return max(0, now-c.since)
 }
 
 // stallable is a Reader whose application can hang while the loop runs.
@@ -256,6 +269,7 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 		r.Delivered, _, _ = role.Delivered()
 		r.Behind = max(role.High(), r.Delivered) - r.Delivered
 		r.State = max(r.State, learnerState(now, role))
+		r.Refuses = role.RefusesSessions(n.reports.clocks[l.id].age(now, role.Time()))
 		if l.proposer == nil && r.Leader == 0 {
 			r.Leader = role.Leader()
 		}

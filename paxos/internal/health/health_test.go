@@ -176,3 +176,25 @@ func TestSpareOfAnotherCluster(t *testing.T) {
 		}
 	}
 }
+
+// A node without a learner hears of a full session table too. An earlier release does not tell.
+func TestFullSessionTableIsNotWell(t *testing.T) {
+	for size, want := range map[int]control.Verdict{ReportSize: control.Degraded,
+		offRefuses: control.Well} {
+		table := New(Config{Patience: 4, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0x6)
+		table.Observe(1, 1, Contact{Local: true, Acceptor: true, Proposer: true})
+		table.Observe(1, 2, Contact{Learner: true})
+		report := Report{Hears: 0x6, Voters: 0x2, Epoch: 1, Leader: 1, Votes: true}
+		table.Take(1, 1, 1, &report)
+		var b [ReportSize]byte
+		report.Refuses = true
+		report.Encode(&b)
+		report, _ = Decode(b[:size])
+		table.Take(1, 2, 1, &report)
+		h, _ := table.Status(2, func(wire.NodeID) string { return "" })
+		if h.Verdict != want || (len(h.Causes) == 0) != (want == control.Well) {
+			t.Errorf("after a report of %d bytes: %v, %q", size, h.Verdict, h.Causes)
+		}
+	}
+}

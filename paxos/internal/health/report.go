@@ -31,16 +31,17 @@ type Report struct {
 	State     State
 	Votes     bool     // its acceptor can vote
 	Blocked   bool     // it leads, but gets no value chosen
+	Refuses   bool     // its learner would give a new client no session
 	Version   [48]byte // of the program, padded with zeros
 }
 
 // ReportSize is the length of an encoded Report. A later release may append to it.
-const ReportSize = offVersion + 48
+const ReportSize = offRefuses + 1
 
 const (
 	offBehind, offHears, offVoters, offEpoch  = 8, 16, 24, 32
 	offLeader, offState, offVotes, offBlocked = 36, 37, 38, 39
-	offVersion                                = 40
+	offVersion, offRefuses                    = 40, 88 // earlier releases end before the last
 )
 
 var le = binary.LittleEndian
@@ -59,13 +60,16 @@ func (r *Report) Encode(b *[ReportSize]byte) {
 	if r.Blocked {
 		b[offBlocked] = 1
 	}
+	if r.Refuses {
+		b[offRefuses] = 1
+	}
 	copy(b[offVersion:], r.Version[:])
 }
 
 // Decode reads a report, and reports whether b is one. A state of a later release becomes Unready,
 // and the version ends before the first byte that is not safe to print.
 func Decode(b []byte) (r Report, ok bool) {
-	if len(b) < ReportSize || b[offLeader] >= wire.MaxNodes {
+	if len(b) < offRefuses || b[offLeader] >= wire.MaxNodes {
 		return r, false
 	}
 	r = Report{Delivered: wire.Instance(le.Uint64(b)),
@@ -74,8 +78,8 @@ func Decode(b []byte) (r Report, ok bool) {
 		Voters: wire.NodeSet(le.Uint64(b[offVoters:])) &^ 1, // there is no node 0
 		Epoch:  wire.Epoch(le.Uint32(b[offEpoch:])), Leader: wire.NodeID(b[offLeader]),
 		State: min(State(b[offState]), Unready), Votes: b[offVotes] != 0,
-		Blocked: b[offBlocked] != 0}
-	for i, c := range b[offVersion:ReportSize] {
+		Blocked: b[offBlocked] != 0, Refuses: len(b) > offRefuses && b[offRefuses] != 0}
+	for i, c := range b[offVersion:offRefuses] {
 		if c <= ' ' || c > '~' {
 			break
 		}

@@ -49,7 +49,7 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	case v.leader == 0 || excluded || v.isBlocked() || v.misses(v.leader) ||
 		v.where(func(m *member, s State) bool { return m.Learner && s.delivers() }) == 0:
 		h.Verdict, h.MayFail = control.Down, 0
-	case faulty != 0:
+	case faulty != 0 || v.refusesClients():
 		h.Verdict = control.Degraded
 	}
 	if !excluded { // else it has no routes, and hears nobody
@@ -75,6 +75,11 @@ func (t *Table) leader() (leader wire.NodeID) {
 		}
 	}
 	return leader
+}
+
+// refusesClients reports whether a learner that is up to date has no room for a session.
+func (v *view) refusesClients() bool {
+	return v.where(func(m *member, s State) bool { return s == OK && m.report.Refuses }) != 0
 }
 
 // isBlocked reports whether the leader says that it gets no value chosen.
@@ -192,6 +197,11 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 	}
 	if final {
 		return list
+	}
+	if v.refusesClients() {
+		list = append(list, fmt.Sprintf("new clients are refused, since the table of sessions is "+
+			"full: end some clients. From library level %d on, the sessions of a killed client "+
+			"give way after %d s", wire.LevelEviction, wire.SessionActiveSeconds+1))
 	}
 	for state, text := range slices.Backward(texts[:]) {
 		ids := faulty & v.where(func(m *member, s State) bool {
