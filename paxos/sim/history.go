@@ -25,6 +25,7 @@ import (
 //   - "serves" and "status": see history_service.go.
 //   - "split": see history_rivals.go.
 //   - "cut": see history_cut.go.
+//   - "newcomer": see history_visitors.go.
 //   - "start": every start succeeds.
 
 // history is the state of such a run.
@@ -43,6 +44,9 @@ type history struct {
 	service  service
 	split    split
 	cut      []*server // the ends of a link that is cut
+
+	visitors    []*server
+	visitRandom random
 
 	// Only with remote clients: see callers.go.
 	shown  int            // the most writes that one of them has seen
@@ -77,6 +81,7 @@ func newHistoryPlan(seed uint64) *plan {
 
 func newHistory(w *world, seed uint64) *history {
 	h := &history{w: w, random: newRandom(seed, "history"), split: split{}}
+	h.visitRandom = newRandom(seed, "visitors")
 	w.faults = newFaults(w, seed)
 	w.faults.ended = true // the events of a history take their place
 	w.net.SetAllFaults(w.faults.link)
@@ -96,6 +101,7 @@ func newHistory(w *world, seed uint64) *history {
 
 // play is the whole run.
 func (h *history) play() {
+	h.addVisitors()
 	h.tick()
 	h.watchService()
 	h.found(pick(&h.random, 1, 1, 2, 3, 3, 5))
@@ -103,11 +109,13 @@ func (h *history) play() {
 	if size := 2*len(h.founders) + 1; size <= paxos.MaxAcceptors && h.random.percent(40) {
 		h.grow(size) // the founders are a minority
 		h.suffer()
+		h.receiveVisitors()
 	}
 	for rounds := h.random.between(2, 5); rounds > 0 && !h.w.over(); rounds-- {
 		h.changeMembers()
 		for range h.random.between(1, 2) {
 			h.suffer()
+			h.receiveVisitors()
 		}
 	}
 	if h.random.percent(40) {

@@ -23,6 +23,7 @@ type server struct {
 	founding *bootstrap.Run // nil: it is off, or runs its roles
 	waitsOn  *addressedPort // the port of founding
 	app      *ledger        // of the running process
+	visit    *visit         // of a visitor, in place of app
 	astray   bool           // it runs another cluster than the members do
 
 	votedWith *disk // the disk that it had when it was last seen to vote
@@ -50,7 +51,7 @@ func (v *server) boot() {
 	c := bootstrap.Config{File: f, Node: v.line.id, NoFound: v.line.noFound, Draw: v.draw,
 		Now:  func() uint64 { return 1 + uint64(v.w.now/ms) },
 		Warn: func(format string, args ...any) { v.w.trace.event(v.machine, format, args...) }}
-	if err == nil {
+	if err == nil && v.visit == nil {
 		c.Pin, c.Kept, err = storage.ReadPin(v.founded())
 	}
 	var r *bootstrap.Run
@@ -141,7 +142,11 @@ func (v *server) open(r *bootstrap.Run) error {
 		Patience: v.w.plan.coalesceNs, Level: paxos.Level{Library: paxos.LibraryLevel},
 		Notice: v.onNotice, Reports: true,
 	}
-	v.app = newLedger(v, &c)
+	if v.visit != nil {
+		c.Client = v.visit.spec()
+	} else {
+		v.app = newLedger(v, &c)
+	}
 	err = v.run(c, &nicPort{Port: port.Port, m: v.machine})
 	if err != nil {
 		port.Close()

@@ -137,6 +137,7 @@ func TestLongFaultsHappen(t *testing.T) {
 		"history": {"clusters without a founder", "members that were away", "restarts of all",
 			"restarts of one", "minorities that lost their disks", "disaster recoveries",
 			"former members that came back", "second foundings", "backups that were tried out",
+			"new clients", "clients that died",
 			"swaps of addresses", "lost disks beside another cluster",
 			cutsOfAll, cutsInMaintenance, cutsOfFollowers, tornWrites, documentedWaits,
 			backupsEverywhere, oldMajorities, repeatedRecoveries, cutLinks},
