@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 
+	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/dataplane/vethtest"
 )
 
@@ -50,4 +53,45 @@ func TestLocalBeyondTheLoopback(t *testing.T) {
 		}
 		awaitAgreedPrimary(t, r.Sentinel)
 	}
+}
+
+// One direction of the link between the master and the leader is cut. The master can still read.
+func TestMasterCutFromTheLeader(t *testing.T) {
+	t.Parallel()
+	onOwnMachine(t)
+	p := &processes{t: t, port: 7001, state: t.TempDir()}
+	startThree(t, p.port, p.state).end() // its replicas talk through shared memory
+	p.run(0, 1, 2)
+	var all []local.Replica
+	for i := range p.replicas {
+		all = append(all, local.Replica{Addr: p.address(i), Sentinel: p.address(i)})
+	}
+	var master, leader int
+	await(t, "another replica than the master leads", func() bool {
+		master, leader = agreed(t, all), slices.IndexFunc(all, leads)
+		if leader == master { // after an error the next round tries again
+			_ = command("admin", "handover", p.control(leader), fmt.Sprint((leader+1)%3+1)).Run()
+		}
+		return leader >= 0 && leader != master
+	})
+	dropUDP(t, uint16(17001+master), uint16(17001+leader))
+	await(t, "each Sentinel names a replica that takes writes", func() bool {
+		return !slices.ContainsFunc(all, func(r local.Replica) bool {
+			return ask(named(t, r.Sentinel), "SET a 1") != "+OK"
+		})
+	})
+}
+
+// dropUDP drops the packets from one port to another. Call it only after onOwnMachine.
+func dropUDP(t *testing.T, from, to uint16) {
+	deliver, drop := netlink.NewRule(), netlink.NewRule()
+	drop.Priority, drop.Type, drop.IPProto = 1, syscall.RTN_UNREACHABLE, syscall.IPPROTO_UDP
+	drop.Sport, drop.Dport = netlink.NewRulePortRange(from, from), netlink.NewRulePortRange(to, to)
+	if err := netlink.RuleAdd(drop); err != nil {
+		t.Skipf("this kernel has no routing rules for ports: %v", err)
+	}
+	deliver.Priority, deliver.Table = 2, syscall.RT_TABLE_LOCAL
+	must(t, netlink.RuleAdd(deliver))
+	deliver.Priority = 0 // the kernel's own rule, which precedes all others
+	must(t, netlink.RuleDel(deliver))
 }

@@ -229,6 +229,8 @@ func TestReplicaSaysThatItIsStalled(t *testing.T) {
 	says(stalledNs, true, "behind a slow record")
 	f.step()
 	says(0, false, "after it")
+	f.SetCutOff(true)
+	says(0, true, "while it is cut off from the leader")
 }
 
 // Together the results exceed the replica's memory for them.
