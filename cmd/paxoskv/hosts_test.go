@@ -56,7 +56,7 @@ func TestLocalBeyondTheLoopback(t *testing.T) {
 }
 
 // One direction of the link between the master and the leader is cut. The master can still read.
-func TestMasterCutFromTheLeader(t *testing.T) {
+func TestPrimaryCutFromTheLeader(t *testing.T) {
 	t.Parallel()
 	onOwnMachine(t)
 	p := &processes{t: t, port: 7001, state: t.TempDir()}
@@ -66,15 +66,15 @@ func TestMasterCutFromTheLeader(t *testing.T) {
 	for i := range p.replicas {
 		all = append(all, local.Replica{Addr: p.address(i), Sentinel: p.address(i)})
 	}
-	var master, leader int
-	await(t, "another replica than the master leads", func() bool {
-		master, leader = agreed(t, all), slices.IndexFunc(all, leads)
-		if leader == master { // after an error the next round tries again
+	var primary, leader int
+	await(t, "another replica than the primary leads", func() bool {
+		primary, leader = agreed(t, all), slices.IndexFunc(all, leads)
+		if leader == primary { // after an error the next round tries again
 			_ = command("admin", "handover", p.control(leader), fmt.Sprint((leader+1)%3+1)).Run()
 		}
-		return leader >= 0 && leader != master
+		return leader >= 0 && leader != primary
 	})
-	dropUDP(t, uint16(17001+master), uint16(17001+leader))
+	dropUDP(t, uint16(17001+primary), uint16(17001+leader))
 	await(t, "each Sentinel names a replica that takes writes", func() bool {
 		return !slices.ContainsFunc(all, func(r local.Replica) bool {
 			return ask(named(t, r.Sentinel), "SET a 1") != "+OK"

@@ -181,7 +181,7 @@ func TestCutOffFromTheLeader(t *testing.T) {
 	o.expect("degraded, 0 may fail: ok, ok, down", o.leader)
 	o.expect("degraded, 0 may fail: ok, ok, cut off", o.first)
 	o.expect("down, 0 may fail: ok, ok, cut off", o.second) // its own clients get no answer
-	for range 30 { // some heartbeats still arrive
+	for range 30 {                                          // some heartbeats still arrive
 		o.Run(100)
 		if o.status(o.second).Unready == nil || o.status(o.first).Unready != nil {
 			t.Fatal("the follower that is cut off, and only that one, must not be ready")
