@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/offheap"
+	"wirepaxos/internal/sys"
 )
 
 // hugePage is the size of the kernel's transparent huge pages on amd64, and on arm64 with pages of
@@ -21,9 +22,8 @@ const hugePage = 2 << 20
 // allocated, before it is used. Otherwise the first use of each page causes a page fault on the hot
 // path.
 //
-// It takes some tens of milliseconds, and all allocated memory becomes resident. On a kernel
-// without these calls it does nothing and returns nil. After an error, pages already populated stay
-// resident.
+// It takes some tens of milliseconds, and all allocated memory becomes resident. After an error,
+// pages already populated stay resident.
 func PopulateMemory() error {
 	defer offheap.Hold()()
 	f, err := os.Open("/proc/self/maps")
@@ -35,6 +35,9 @@ func PopulateMemory() error {
 		// Sound also for memory of the Go runtime: content and protection stay.
 		for _, advice := range []uintptr{unix.MADV_HUGEPAGE, unix.MADV_POPULATE_WRITE} {
 			_, _, errno := unix.Syscall(unix.SYS_MADVISE, r.from, r.to-r.from, advice)
+			if errno == unix.EINVAL && advice == unix.MADV_POPULATE_WRITE { // before Linux 5.14
+				r.touch()
+			}
 			switch errno {
 			case 0, unix.EINVAL: // EINVAL: the kernel does not know the advice
 			case unix.ENOMEM: // the range was unmapped meanwhile, or memory is short
@@ -53,6 +56,15 @@ func PopulateMemory() error {
 
 // span is the address range [from, to).
 type span struct{ from, to uintptr }
+
+// touch prefaults each page by having the kernel add 0 to its first word (futex(2), FUTEX_WAKE_OP).
+// That is atomic, and unlike a store of ours it cannot crash on a page that was unmapped meanwhile.
+func (r span) touch() {
+	const wakeOpPrivate, addZero = 5 | 128, 1 << 28
+	for at := r.from; at < r.to; at += uintptr(os.Getpagesize()) {
+		_, _, _ = unix.Syscall6(unix.SYS_FUTEX, at, wakeOpPrivate, 0, 0, at, addZero)
+	}
+}
 
 // anonymousMemory parses proc_pid_maps(5) and returns the whole huge pages within private, writable
 // memory without a file.
@@ -105,11 +117,4 @@ func MayLockAll() bool {
 }
 
 // mayLock reports whether this process has CAP_IPC_LOCK, which lifts the limit.
-func mayLock() bool {
-	var data [2]unix.CapUserData // version 3 has two words of 32 bits
-	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	if unix.Capget(&header, &data[0]) != nil {
-		return false
-	}
-	return data[0].Effective&(1<<unix.CAP_IPC_LOCK) != 0
-}
+func mayLock() bool { return sys.Capable(unix.CAP_IPC_LOCK) }

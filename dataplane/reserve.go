@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/internal/sys"
 )
 
 // Reserve is the share of a core that the kernel guarantees to normal threads when a real-time
@@ -140,13 +142,4 @@ func readNumber(path string) (n int64, ok bool) {
 
 // OlderThan compares the first two numbers of two kernel releases. One that cannot be parsed is not
 // older.
-func OlderThan(release, than string) bool {
-	var a, b [2]int
-	if n, _ := fmt.Sscanf(release, "%d.%d", &a[0], &a[1]); n != 2 {
-		return false
-	}
-	if n, _ := fmt.Sscanf(than, "%d.%d", &b[0], &b[1]); n != 2 {
-		return false
-	}
-	return a[0] < b[0] || a[0] == b[0] && a[1] < b[1]
-}
+func OlderThan(release, than string) bool { return sys.OlderThan(release, than) }

@@ -4,9 +4,11 @@ package afxdp
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,63 +19,55 @@ import (
 )
 
 // github.com/asavie/xdp creates the socket, allocates and registers a UMEM in ordinary pages, sizes
-// the rings and binds. We use its FD, GetFrame and Close, but not its methods for the rings. This
-// file works around the following:
+// and maps the rings, and binds. We use its FD, GetFrame and Close, but not its methods for the
+// rings. This file works around the following:
 //
 //   - Its bind flags are a package variable, so openLock allows one open at a time.
 //   - It creates the descriptor without close-on-exec. syscall.ForkLock keeps a child from being
 //     started meanwhile, which would hold the queue.
-//   - It never unmaps the four rings, neither in Close nor after a failed bind. A mapping keeps the
-//     socket, and so the queue, until the process ends. We unmap them at once and use our own.
+//   - It neither exports the mappings of the four rings nor unmaps them, in Close or after a failed
+//     bind. A mapping keeps the socket, and so the queue. We find them in /proc/self/maps and take
+//     them over. openLock keeps other sockets from mapping their rings meanwhile.
 //   - It returns the kernel's errors as text, which errnoOf reads back.
 
 var openLock sync.Mutex
 
 // bindOrdinary binds a socket whose UMEM lies in ordinary pages.
-func bindOrdinary(index int, c *Config, flags uint16,
-	offsets *unix.XDPMmapOffsets) (*bound, error) {
-	options := &xdp.SocketOptions{
-		NumFrames: c.Cells, FrameSize: c.CellSize,
-		FillRingNumDescs: c.FillRing, CompletionRingNumDescs: c.CompletionRing,
-		RxRingNumDescs: c.rxRingSize(), TxRingNumDescs: c.TxRing,
-	}
-	xsk, err := newSocket(index, c.Queue, options, flags, offsets)
-	if err != nil {
-		if errno := errnoOf(err); errno != 0 {
-			return nil, fmt.Errorf("%s: %w", strings.TrimSuffix(err.Error(), ": "+errno.Error()),
-				errno)
-		}
-		return nil, err
-	}
-	return &bound{fd: xsk.FD(), umem: xsk.GetFrame(xdp.Desc{Len: uint32(c.Cells * c.CellSize)}),
-		free: xsk.Close}, nil
-}
-
-// newSocket calls xdp.NewSocket and unmaps the rings that it leaves behind.
-func newSocket(index, queue int, options *xdp.SocketOptions, flags uint16,
-	offsets *unix.XDPMmapOffsets) (*xdp.Socket, error) {
+func bindOrdinary(index int, c *Config, flags uint16) (*bound, error) {
 	openLock.Lock()
 	defer openLock.Unlock()
 	before, err := socketMappings()
 	if err != nil {
 		return nil, err
 	}
-	known := make(map[uint64]bool)
-	for _, m := range before {
-		known[m.inode] = true
+	xsk, refused := newSocket(index, c, flags)
+	rings, err := newRings(before, c)
+	if refused != nil || err != nil {
+		rings.unmap()
+		if refused == nil {
+			_ = xsk.Close() // keep the original error
+		}
+		return nil, cmp.Or(refused, err)
 	}
+	return &bound{fd: xsk.FD(), umem: xsk.GetFrame(xdp.Desc{Len: uint32(c.Cells * c.CellSize)}),
+		rings: rings, free: xsk.Close}, nil
+}
+
+// newSocket calls xdp.NewSocket. The caller holds openLock.
+func newSocket(index int, c *Config, flags uint16) (*xdp.Socket, error) {
 	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	xdp.DefaultSocketFlags = flags
-	xsk, err := xdp.NewSocket(index, queue, options)
+	xsk, err := xdp.NewSocket(index, c.Queue, &xdp.SocketOptions{
+		NumFrames: c.Cells, FrameSize: c.CellSize,
+		FillRingNumDescs: c.FillRing, CompletionRingNumDescs: c.CompletionRing,
+		RxRingNumDescs: c.rxRingSize(), TxRingNumDescs: c.TxRing,
+	})
 	xdp.DefaultSocketFlags = 0
 	if err == nil {
 		unix.CloseOnExec(xsk.FD())
-	}
-	syscall.ForkLock.RUnlock()
-	leak := unmapRings(func(inode uint64) bool { return !known[inode] }, options, offsets)
-	if err == nil && leak != nil {
-		_ = xsk.Close() // keep the original error
-		return nil, leak
+	} else if errno := errnoOf(err); errno != 0 {
+		err = fmt.Errorf("%s: %w", strings.TrimSuffix(err.Error(), ": "+errno.Error()), errno)
 	}
 	return xsk, err
 }
@@ -113,34 +107,26 @@ func socketMappings() ([]mapping, error) {
 	return all, lines.Err()
 }
 
-// unmapRings unmaps the rings of each socket for which mine(inode) is true.
-func unmapRings(mine func(inode uint64) bool, options *xdp.SocketOptions,
-	offsets *unix.XDPMmapOffsets) error {
-	lengths := map[uint64]int{
-		unix.XDP_UMEM_PGOFF_FILL_RING: ringBytes(offsets.Fr, options.FillRingNumDescs,
-			addressSize),
-		unix.XDP_UMEM_PGOFF_COMPLETION_RING: ringBytes(offsets.Cr, options.CompletionRingNumDescs,
-			addressSize),
-		unix.XDP_PGOFF_RX_RING: ringBytes(offsets.Rx, options.RxRingNumDescs,
-			descriptorSize),
-		unix.XDP_PGOFF_TX_RING: ringBytes(offsets.Tx, options.TxRingNumDescs,
-			descriptorSize),
-	}
+// newRings returns the rings of the AF_XDP socket that is not among the mappings before. With an
+// error it returns those that it found. Only AF_XDP has a fill ring, which asavie/xdp maps first.
+func newRings(before []mapping, c *Config) (rings ringMaps, err error) {
 	all, err := socketMappings()
 	if err != nil {
-		return err
+		return rings, err
 	}
-	for _, m := range all {
-		length, ok := lengths[m.offset]
-		if !ok || !mine(m.inode) {
-			continue
+	fill := slices.IndexFunc(all, func(m mapping) bool {
+		return m.offset == unix.XDP_UMEM_PGOFF_FILL_RING && !slices.Contains(before, m)
+	})
+	for i, r := range c.ringSpecs() {
+		at := slices.IndexFunc(all, func(m mapping) bool {
+			return fill >= 0 && m.inode == all[fill].inode && m.offset == uint64(r.offset)
+		})
+		if at < 0 {
+			return rings, fmt.Errorf("/proc/self/maps does not list the %s ring", r.name)
 		}
-		// EINVAL: package syscall did not make this mapping, so neither did asavie/xdp.
-		if e := unmapForeign(m.begin, length); e != nil && !errors.Is(e, unix.EINVAL) {
-			err = errors.Join(err, fmt.Errorf("unmap a ring: %w", e))
-		}
+		rings[i] = mappedAt(all[at].begin, r.bytes())
 	}
-	return err
+	return rings, nil
 }
 
 // knownErrnos are the errors of an open that we act on.

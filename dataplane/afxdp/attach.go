@@ -20,10 +20,13 @@ const standardMTU = 1500
 
 // attachSteering creates maps and program and attaches the program.
 func attachSteering(n *nic) (_ *steering, err error) {
-	s := &steering{}
+	s, limit := &steering{}, sys.RaiseBPFLimit()
 	defer func() {
 		if err != nil {
 			s.closeDescriptors()
+		}
+		if limit != "" && errors.Is(err, unix.EPERM) {
+			err = fault(ErrLockedMemory, unix.EPERM, "%s", limit)
 		}
 	}()
 	for _, spec := range mapSpecs(n.maxQueues) {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/topology"
 )
 
 // The benchmarks measure two spinning threads, each on a core of its own, over a veth pair in copy
@@ -29,7 +30,7 @@ func pin(b testing.TB, n int) {
 		b.Skip("needs two cores")
 	}
 	var set unix.CPUSet
-	set.Set(cores.Allowed[n])
+	set.Set(topology.Choose(topology.Usable(cores, nil), topology.NoNode)[n])
 	must(b, unix.SchedSetaffinity(0, &set))
 }
 

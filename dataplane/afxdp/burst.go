@@ -149,10 +149,21 @@ func (p *Port) wakeDriver() {
 }
 
 // kickReceive wakes the driver's receive side: recvfrom(2) without a buffer. It never blocks, so a
-// raw system call is safe.
+// raw system call is safe. Before Linux 5.11 the socket has no recvfrom, and poll(2) wakes it.
 func (p *Port) kickReceive() {
 	p.counters.RxSyscalls++
-	_, _, _ = unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(p.fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+	if !p.kicksByPoll {
+		p.kicksByPoll = kick(unix.SYS_RECVFROM, p.fd) == unix.EOPNOTSUPP
+	}
+	if p.kicksByPoll {
+		pollOnce(p.fd)
+	}
+}
+
+// kick calls recvfrom(2) or sendto(2) without a buffer.
+func kick(call uintptr, fd int) unix.Errno {
+	_, _, errno := unix.RawSyscall6(call, uintptr(fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+	return errno
 }
 
 // Alloc implements dataplane.Port. A frame's payload begins at payloadAt in its cell.
@@ -304,8 +315,7 @@ func (p *Port) kickSend() {
 		return
 	}
 	p.counters.TxSyscalls++
-	_, _, p.lastKick = unix.RawSyscall6(unix.SYS_SENDTO, uintptr(p.fd), 0, 0,
-		unix.MSG_DONTWAIT, 0, 0)
+	p.lastKick = kick(unix.SYS_SENDTO, p.fd)
 	if p.lastKick == unix.EBUSY {
 		p.counters.TxErrors++
 	}

@@ -132,6 +132,9 @@ func start(t *testing.T, c child) *running {
 		cmd.Path = "/proc/self/exe" // the test's folder is root's
 		cmd.SysProcAttr = &syscall.SysProcAttr{AmbientCaps: []uintptr{unix.CAP_NET_RAW},
 			Credential: &syscall.Credential{Uid: c.User, Gid: c.User}}
+		if OlderThan(kernelRelease(), "5.19") { // see sys.PinsAdvice
+			cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_NET_RAW, unix.CAP_BPF}
+		}
 	}
 	stdin, err := cmd.StdinPipe()
 	must(t, err)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
 )
@@ -138,6 +140,8 @@ type Config struct {
 	adjacent bool   // RX cells overlap (adjacent.go)
 	memory   []byte // an existing UMEM; nil: Open makes one
 	long     bool   // multi-buffer packets are enabled
+
+	offsets unix.XDPMmapOffsets // this kernel's layout of the rings
 
 	Cells          int    // number of UMEM cells; power of two
 	CellSize       int    // SmallCell (if 0; some NICs get large ones: CellFor) or LargeCell

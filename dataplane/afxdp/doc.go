@@ -4,10 +4,10 @@
 // # A port
 //
 // Open reads the interface (nic.go), attaches or joins the XDP program that redirects our packets
-// to sockets (steering.go, attach.go, program.go), binds a socket and maps its rings (socket.go,
-// unsafe.go). If it fails it leaves nothing behind, and its Error says what to do. Close undoes it.
-// The kernel detaches the program when the last process that uses it ends, however it ends, unless
-// the program is pinned (pin.go).
+// to sockets (steering.go, attach.go, program.go), maps a socket's rings and binds it (socket.go,
+// ringmaps.go). If it fails it leaves nothing behind, and its Error says what to do. Close undoes
+// it. The kernel detaches the program when the last process that uses it ends, however it ends,
+// unless the program is pinned (pin.go).
 //
 // A port outlives its interface. A watcher goroutine (watch.go) reports when the interface goes
 // down or disappears, and binds the queue again when it is back. The loop takes over the new rings

@@ -143,7 +143,7 @@ func TestNoPrivilege(t *testing.T) {
 	refused(child{Config: ca, Drop: []int{unix.CAP_NET_RAW}}, ErrNoPrivilege, "run as root")
 	refused(child{Config: ca, Drop: []int{unix.CAP_BPF, unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN}},
 		ErrNoPrivilege, "run as root")
-	refused(child{Config: ca, Drop: []int{unix.CAP_IPC_LOCK}, LockedKiB: 64},
+	refused(child{Config: ca, Drop: []int{unix.CAP_IPC_LOCK, unix.CAP_SYS_RESOURCE}, LockedKiB: 64},
 		ErrLockedMemory, "ulimit -l")
 	eventually(t, "detaching", func() bool { return attached(t, nameA) == 0 })
 	openPort(t, ca)

@@ -3,8 +3,6 @@ package afxdp
 import (
 	"fmt"
 	"math/bits"
-
-	"golang.org/x/sys/unix"
 )
 
 // In zero-copy mode the driver takes a cell (UMEM chunk) from the fill ring for each descriptor of
@@ -24,23 +22,22 @@ func (c *Config) rxRingSize() int { return c.FillRing }
 
 // openSized opens the socket. If mayGrow, it enlarges the UMEM and the receiving rings in c for the
 // NIC's RX ring, provided that it gets the memory. note says if they are too small for the NIC.
-func openSized(n *nic, c *Config, mayGrow bool, flags uint16,
-	offsets *unix.XDPMmapOffsets) (s *socket, note string, err *Error) {
+func openSized(n *nic, c *Config, mayGrow bool, flags uint16) (s *socket, note string, err *Error) {
 	fill := fillFor(n.rxRing)
 	if c.Mode == ModeCopy || fill <= min(c.FillRing, c.Cells/2) {
-		s, err = openSocket(n, c, flags, offsets)
+		s, err = openSocket(n, c, flags)
 		return s, "", err
 	}
 	if mayGrow {
 		large := *c
 		large.Cells, large.FillRing, large.RxRing = 2*fill, fill, fill
-		s, err = openSocket(n, &large, flags, offsets)
+		s, err = openSocket(n, &large, flags)
 		if err == nil || err.Kind != ErrLockedMemory && err.Kind != ErrNoHugepages {
 			*c = large
 			return s, "", err
 		}
 	}
-	s, err = openSocket(n, c, flags, offsets)
+	s, err = openSocket(n, c, flags)
 	return s, fmt.Sprintf("the NIC's RX ring of %d descriptors needs a UMEM of %d MiB, or bursts "+
 		"make system calls: allow that much locked memory and hugepages, or run `wirepaxos nic tune "+
 		"%s --rx-ring %d`", n.rxRing, 2*fill*c.CellSize>>20, n.name, DefaultFillRing-fillSpare), err

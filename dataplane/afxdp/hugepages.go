@@ -76,37 +76,29 @@ func bindOver(index int, memory []byte, c *Config, flags uint16) (*bound, error)
 	if err != nil {
 		return nil, fmt.Errorf("open the socket: %w", err)
 	}
-	if err := bind(fd, index, memory, c, flags); err != nil {
+	b := &bound{fd: fd, umem: memory, free: func() error { return unix.Close(fd) }}
+	if err := b.bind(index, c, flags); err != nil {
+		b.rings.unmap()
 		_ = unix.Close(fd) // keep the original error
 		return nil, err
 	}
-	return &bound{fd: fd, umem: memory, free: func() error { return unix.Close(fd) }}, nil
+	return b, nil
 }
 
-// bind registers the UMEM ("XDP_UMEM_REG setsockopt"), sizes the rings and binds.
-func bind(fd, index int, memory []byte, c *Config, flags uint16) error {
-	err := registerUMEM(fd, memory, c.CellSize, c.adjacent)
+// bind registers the UMEM ("XDP_UMEM_REG setsockopt"), creates the rings and binds.
+func (b *bound) bind(index int, c *Config, flags uint16) error {
+	err := registerUMEM(b.fd, b.umem, c.CellSize, c.adjacent)
 	switch {
 	case errors.Is(err, unix.EFAULT), errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOMEM):
 		return fmt.Errorf("%w: %w", errNoUMEM, err)
 	case err != nil:
 		return fmt.Errorf("register the UMEM: %w", err)
 	}
-	for _, ring := range []struct {
-		name      string
-		option, n int
-	}{
-		{"fill", unix.XDP_UMEM_FILL_RING, c.FillRing},
-		{"completion", unix.XDP_UMEM_COMPLETION_RING, c.CompletionRing},
-		{"RX", unix.XDP_RX_RING, c.rxRingSize()},
-		{"TX", unix.XDP_TX_RING, c.TxRing},
-	} {
-		if err := unix.SetsockoptInt(fd, unix.SOL_XDP, ring.option, ring.n); err != nil {
-			return fmt.Errorf("size the %s ring: %w", ring.name, err)
-		}
+	if err := b.rings.create(b.fd, c); err != nil {
+		return err
 	}
 	address := &unix.SockaddrXDP{Flags: flags, Ifindex: uint32(index), QueueID: uint32(c.Queue)}
-	if err := unix.Bind(fd, address); err != nil {
+	if err := unix.Bind(b.fd, address); err != nil {
 		return fmt.Errorf("bind: %w", err)
 	}
 	return nil

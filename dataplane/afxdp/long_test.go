@@ -339,6 +339,7 @@ func TestKernelWithoutLongPackets(t *testing.T) {
 // The program for long packets finds the headers also if the driver leaves none of them in the
 // first buffer.
 func TestHeadersInFragments(t *testing.T) {
+	needKernel(t, "5.18")
 	newNet(t, 1)
 	a, _ := ends(LinkEthernet)
 	s := openPort(t, a).steering

@@ -41,7 +41,6 @@ type nic struct {
 	virtioMissing []string      // QEMU options that virtio is missing for zero-copy
 	numaNode      int           // of the device, or anyNode
 	irqDelay      time.Duration // interrupt deferral for busy polling, or unknownDelay
-	coalescing    string        // netdev.CoalescingOf
 }
 
 // lookNIC finds an interface that is up and has the queue. Not every driver checks the queue:
@@ -117,8 +116,6 @@ func (n *nic) readDriver() {
 	if e, err := ethtool.NewEthtool(); err == nil {
 		n.driver, _ = driverOf(e, n.name)
 		n.rxRing = rxRingOf(e, n)
-		c, _ := coalesceOf(e, n.name) // zero if the driver has none
-		n.coalescing = netdev.CoalescingOf(n.driver, c)
 		e.Close()
 	}
 	n.numaNode, n.irqDelay = anyNode, unknownDelay
@@ -130,6 +127,18 @@ func (n *nic) readDriver() {
 	n.numaNode, n.virtioMissing = max(files.NUMANode(), anyNode), files.VirtioLacks()
 	n.rxStep = rxStepOf(files, n.features.ZeroCopy())
 	n.readDeferral(files.Number)
+}
+
+// coalescing returns netdev.CoalescingOf. Call it once the program is attached: i40e resets its
+// coalescing then.
+func (n *nic) coalescing() string {
+	e, err := ethtool.NewEthtool()
+	if err != nil {
+		return ""
+	}
+	defer e.Close()
+	c, _ := coalesceOf(e, n.name) // zero if the driver has none
+	return netdev.CoalescingOf(n.driver, c)
 }
 
 // readQueueDeferral prefers the queue's own deferral to the interface's. Call it after the bind: a

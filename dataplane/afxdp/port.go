@@ -46,6 +46,8 @@ type Port struct {
 	tails     tails
 	slow      slowPath
 
+	kicksByPoll bool // see kickReceive
+
 	credit     credit
 	maxBacklog int // cells that may wait in the RX ring
 
@@ -102,7 +104,7 @@ func open(config Config) (*Port, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := probeAFXDP()
+	c.offsets, err = probeAFXDP()
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +131,7 @@ func open(config Config) (*Port, *Error) {
 	}
 	flags = c.layOut(n, flags)
 	defaultSizes := config.Cells == 0 && config.FillRing == 0 && config.RxRing == 0
-	s, tooSmall, err := openSized(n, &c, defaultSizes, flags, &offsets)
+	s, tooSmall, err := openSized(n, &c, defaultSizes, flags)
 	if err != nil {
 		p.steering.closeDescriptors()
 		return nil, err
@@ -236,9 +238,10 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	}
 	p.nic.readQueueDeferral()
 	notes := []string{note, p.setBusyPoll(&p.nic, &c.BusyPoll)}
-	if !p.busyPoll && n.coalescing != "" {
+	coalescing := n.coalescing()
+	if !p.busyPoll && coalescing != "" {
 		notes = append(notes, fmt.Sprintf("%s: run `wirepaxos nic tune %s --coalesce-usecs 0`",
-			n.coalescing, n.name))
+			coalescing, n.name))
 	}
 	p.watchStalls(c)
 	p.refill()

@@ -32,10 +32,13 @@ func openAgain(config *Config, link *header.Link, memory []byte) (*Port, *Error)
 	return open(c)
 }
 
-// isUnbound reports whether the socket has lost its interface: the kernel answers a kick to receive
-// with ENXIO.
+// isUnbound reports whether the socket has lost its interface: the kernel answers a kick with
+// ENXIO.
 func isUnbound(fd int) bool {
-	_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), 0, 0, unix.MSG_DONTWAIT, 0, 0)
+	errno := kick(unix.SYS_RECVFROM, fd)
+	if errno == unix.EOPNOTSUPP { // before Linux 5.11
+		errno = kick(unix.SYS_SENDTO, fd)
+	}
 	return errno == unix.ENXIO
 }
 

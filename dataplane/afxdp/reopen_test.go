@@ -398,7 +398,8 @@ func openResetting(t *testing.T, c Config) *Port {
 	if refused != nil {
 		t.Fatal(refused)
 	}
-	holder, refused := openSocket(n, &full, 0, &offsets)
+	full.offsets = offsets
+	holder, refused := openSocket(n, &full, 0)
 	if refused != nil {
 		t.Fatal(refused)
 	}

@@ -6,15 +6,18 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 // bound is a socket that is bound to its queue, with its UMEM. bindOrdinary (asavie.go) and
 // bindMapped and bindOver (hugepages.go) make one.
 type bound struct {
-	fd   int
-	umem []byte
-	huge bool         // the UMEM lies in hugepages
-	free func() error // closes the socket and releases the UMEM
+	fd    int
+	umem  []byte
+	rings ringMaps     // until setUp hands them to the socket's rings
+	huge  bool         // the UMEM lies in hugepages
+	free  func() error // closes the socket and releases the UMEM
 }
 
 // socket is a bound AF_XDP socket with its four rings.
@@ -39,7 +42,7 @@ func probeAFXDP() (unix.XDPMmapOffsets, *Error) {
 	offsets, err := getOption[unix.XDPMmapOffsets](fd, unix.SOL_XDP, unix.XDP_MMAP_OFFSETS)
 	if err != nil || offsets.Fr.Flags == 0 {
 		return offsets, fault(ErrNoAFXDP, err,
-			"the kernel's AF_XDP has no need_wakeup: boot 5.11 or later, or use another transport")
+			"the kernel's AF_XDP has no need_wakeup: boot 5.10 or later, or use another transport")
 	}
 	return offsets, nil
 }
@@ -48,7 +51,7 @@ func explainProbe(err error) *Error {
 	switch {
 	case errors.Is(err, unix.EAFNOSUPPORT):
 		return fault(ErrNoAFXDP, err,
-			"boot 5.11 or later with CONFIG_XDP_SOCKETS, or use another transport")
+			"boot 5.10 or later with CONFIG_XDP_SOCKETS, or use another transport")
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		return noPrivilege(err)
 	}
@@ -57,21 +60,21 @@ func explainProbe(err error) *Error {
 
 func noPrivilege(cause error) *Error {
 	return fault(ErrNoPrivilege, cause,
-		"run as root, or with CAP_NET_RAW after `wirepaxos nic attach INTERFACE --user NAME`")
+		"run as root, or with CAP_NET_RAW after `wirepaxos nic attach INTERFACE --user NAME`%s",
+		sys.PinsAdvice())
 }
 
 // openSocket binds a socket to the queue, with a UMEM as c asks for it, and maps its rings.
-func openSocket(n *nic, c *Config, flags uint16,
-	offsets *unix.XDPMmapOffsets) (s *socket, refused *Error) {
+func openSocket(n *nic, c *Config, flags uint16) (s *socket, refused *Error) {
 	node := wantedNode("/", c.Cores, n.numaNode)
 	flags |= unix.XDP_USE_NEED_WAKEUP
 	if c.long {
 		flags |= unix.XDP_USE_SG
 	}
-	onNode(node, func() { s, refused = bindWithUMEM(n, c, flags, offsets) })
+	onNode(node, func() { s, refused = bindWithUMEM(n, c, flags) })
 	if refused != nil && c.memory == nil && c.TailBytes > 0 && refused.Kind != ErrQueueTaken {
 		c.TailBytes = 0 // retry without scatter-gather memory
-		return openSocket(n, c, flags, offsets)
+		return openSocket(n, c, flags)
 	}
 	if refused != nil && refused.Kind == errNoUMEM {
 		refused.Kind = ErrSocket
@@ -84,18 +87,17 @@ func openSocket(n *nic, c *Config, flags uint16,
 
 // bindWithUMEM uses c.memory if there is some, else hugepages if c allows them and enough are free,
 // else ordinary pages.
-func bindWithUMEM(n *nic, c *Config, flags uint16,
-	offsets *unix.XDPMmapOffsets) (*socket, *Error) {
+func bindWithUMEM(n *nic, c *Config, flags uint16) (*socket, *Error) {
 	if c.memory != nil {
-		return bindQueue(n, c, offsets,
+		return bindQueue(n, c,
 			func() (*bound, error) { return bindOver(n.index, c.memory, c, flags) })
 	}
 	ordinary := func() (*socket, *Error) {
-		return bindQueue(n, c, offsets, func() (*bound, error) {
+		return bindQueue(n, c, func() (*bound, error) {
 			if c.adjacent || c.TailBytes > 0 {
 				return bindOwnPages(n.index, c, flags)
 			}
-			return bindOrdinary(n.index, c, flags, offsets)
+			return bindOrdinary(n.index, c, flags)
 		})
 	}
 	size := c.Cells * c.CellSize
@@ -109,7 +111,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 		}
 		return ordinary()
 	}
-	s, refused := bindQueue(n, c, offsets,
+	s, refused := bindQueue(n, c,
 		func() (*bound, error) { return bindMapped(n.index, memory, c, flags, true) })
 	if refused == nil {
 		return s, nil
@@ -127,14 +129,13 @@ func bindWithUMEM(n *nic, c *Config, flags uint16,
 // bindQueue binds a socket and maps its rings. It retries for c.BusyRetry if the queue is busy or
 // the user's other processes have exhausted the locked-memory limit: the kernel keeps charging a
 // process's memory for a while after it exits.
-func bindQueue(n *nic, c *Config, offsets *unix.XDPMmapOffsets,
-	bind func() (*bound, error)) (*socket, *Error) {
+func bindQueue(n *nic, c *Config, bind func() (*bound, error)) (*socket, *Error) {
 	// Each try pins a whole UMEM, so the pauses grow.
 	for start := time.Now(); ; time.Sleep(max(busyPause, time.Since(start)/8)) {
 		b, err := bind()
 		if err == nil {
 			s := &socket{bound: *b}
-			if err = s.setUp(c, offsets); err != nil {
+			if err = s.setUp(c); err != nil {
 				_ = s.close() // keep the original error
 				return nil, fault(ErrSocket, err, "")
 			}
@@ -155,22 +156,12 @@ func mayLock(c *Config) bool {
 		uint64(c.Cells)*uint64(c.CellSize) <= limit.Cur
 }
 
-// setUp maps the rings and sets options that save kicks.
-func (s *socket) setUp(c *Config, o *unix.XDPMmapOffsets) error {
-	var err error
-	ring := func(offset int64, layout unix.XDPRingOffset, n, size int) (r ringMemory) {
-		if err == nil {
-			r, err = mapRing(s.fd, offset, layout, n, size)
-		}
-		return r
-	}
-	s.fill.ringMemory = ring(unix.XDP_UMEM_PGOFF_FILL_RING, o.Fr, c.FillRing, addressSize)
-	s.comp.ringMemory = ring(unix.XDP_UMEM_PGOFF_COMPLETION_RING, o.Cr, c.CompletionRing,
-		addressSize)
-	s.rx.ringMemory = ring(unix.XDP_PGOFF_RX_RING, o.Rx, c.rxRingSize(), descriptorSize)
-	s.tx.ringMemory = ring(unix.XDP_PGOFF_TX_RING, o.Tx, c.TxRing, descriptorSize)
-	if err != nil {
-		return err
+// setUp prepares the rings and sets options that save kicks.
+func (s *socket) setUp(c *Config) error {
+	specs := c.ringSpecs()
+	for i, r := range []*ringMemory{&s.fill.ringMemory, &s.comp.ringMemory, &s.rx.ringMemory,
+		&s.tx.ringMemory} {
+		*r, s.rings[i] = ringIn(s.rings[i], specs[i]), nil
 	}
 	s.fill.mask, s.comp.mask = uint32(c.FillRing-1), uint32(c.CompletionRing-1)
 	s.rx.mask, s.tx.mask = uint32(c.rxRingSize()-1), uint32(c.TxRing-1)

@@ -157,6 +157,9 @@ func (p *Port) setBusyPoll(n *nic, b *BusyPoll) (note string) {
 		if errors.Is(err, unix.EPERM) { // sk_setsockopt in the kernel's net/core/sock.c
 			why = "it needs CAP_NET_ADMIN"
 		}
+		if errors.Is(err, unix.ENOPROTOOPT) {
+			why = "it needs SO_PREFER_BUSY_POLL, of Linux 5.11"
+		}
 		return joinNotes("no busy polling: "+why, n.unpolled())
 	}
 	p.busyPoll = b.Prefer

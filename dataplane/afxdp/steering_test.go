@@ -293,6 +293,7 @@ func TestDroppedIsCounted(t *testing.T) {
 
 // A port works whether or not busy polling is available.
 func TestBusyPoll(t *testing.T) {
+	needKernel(t, "5.11")
 	newNet(t, 1)
 	ca, cb := ends(LinkEthernet)
 	ca.BusyPoll = BusyPoll{Prefer: true}

@@ -1,7 +1,6 @@
 package afxdp
 
 import (
-	"fmt"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -38,18 +37,13 @@ type ringMemory struct {
 	memory      []byte // the mapping; nil once unmapped
 }
 
-// mapRing maps a ring of fd with n entries of entrySize bytes.
+// ringIn returns the ring in a mapping.
 //
 // Sound because the kernel reports the offsets (XDP_MMAP_OFFSETS), aligns indices to 4 and entries
 // to 8 bytes, and refuses to map more than the ring has; because the mapping lives until unmap,
 // after which ringMemory is empty; and because atomic.Uint32 is nothing but a uint32.
-func mapRing(fd int, offset int64, o unix.XDPRingOffset, n, entrySize int) (ringMemory, error) {
-	size := ringBytes(o, n, entrySize)
-	memory, err := unix.Mmap(fd, offset, size, unix.PROT_READ|unix.PROT_WRITE,
-		unix.MAP_SHARED|unix.MAP_POPULATE)
-	if err != nil {
-		return ringMemory{}, fmt.Errorf("map ring at offset %#x: %w", offset, err)
-	}
+func ringIn(memory []byte, spec ringSpec) ringMemory {
+	o, n := spec.layout, spec.entries
 	base := unsafe.Pointer(unsafe.SliceData(memory))
 	r := ringMemory{
 		producer: (*atomic.Uint32)(unsafe.Add(base, o.Producer)),
@@ -57,31 +51,35 @@ func mapRing(fd int, offset int64, o unix.XDPRingOffset, n, entrySize int) (ring
 		flags:    (*atomic.Uint32)(unsafe.Add(base, o.Flags)),
 		memory:   memory,
 	}
-	if entrySize == descriptorSize {
+	if spec.entrySize == descriptorSize {
 		r.descriptors = unsafe.Slice((*descriptor)(unsafe.Add(base, o.Desc)), n)
 	} else {
 		r.addresses = unsafe.Slice((*uint64)(unsafe.Add(base, o.Desc)), n)
 	}
-	return r, nil
+	return r
 }
-
-// ringBytes returns the length of a ring's mapping.
-func ringBytes(o unix.XDPRingOffset, n, entrySize int) int { return int(o.Desc) + n*entrySize }
 
 func (r *ringMemory) unmap() {
 	if r.memory != nil {
-		_ = unix.Munmap(r.memory) // does not fail for a mapping that we made
+		_ = syscall.Munmap(r.memory) // does not fail for one of ringMaps
 		*r = ringMemory{}
 	}
 }
 
-// unmapForeign unmaps memory that another package mapped with syscall.Mmap.
+// mappedAt returns memory that another package has mapped.
 //
-// Sound because nothing reads or writes through the slice: syscall.Munmap looks it up among its own
-// mappings and refuses one that it does not know.
-func unmapForeign(address uintptr, length int) error {
-	p := *(*unsafe.Pointer)(unsafe.Pointer(&address))
-	return syscall.Munmap(unsafe.Slice((*byte)(p), length))
+// Sound because the caller found the range in /proc/self/maps, outside the Go heap.
+func mappedAt(address uintptr, length int) []byte {
+	return unsafe.Slice(*(**byte)(unsafe.Pointer(&address)), length)
+}
+
+// pollOnce polls a socket without waiting, so a raw system call is safe.
+//
+// Sound because the kernel uses both structs only during the call.
+func pollOnce(fd int) {
+	one, noWait := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}, unix.Timespec{}
+	_, _, _ = unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&one)), 1,
+		uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
 }
 
 // remapOrdinary replaces a part of a mapping by empty ordinary pages.

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"runtime/metrics"
 
@@ -18,6 +19,19 @@ func KernelRelease() string {
 	var u unix.Utsname
 	_ = unix.Uname(&u) // an error leaves it empty
 	return unix.ByteSliceToString(u.Release[:])
+}
+
+// OlderThan compares the first two numbers of two kernel releases. One that cannot be parsed is not
+// older.
+func OlderThan(release, than string) bool {
+	var a, b [2]int
+	if n, _ := fmt.Sscanf(release, "%d.%d", &a[0], &a[1]); n != 2 {
+		return false
+	}
+	if n, _ := fmt.Sscanf(than, "%d.%d", &b[0], &b[1]); n != 2 {
+		return false
+	}
+	return a[0] < b[0] || a[0] == b[0] && a[1] < b[1]
 }
 
 // ProcessCPUNs returns the CPU time that the process has used.
