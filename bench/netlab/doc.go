@@ -22,7 +22,7 @@
 //     file.
 //
 // On a kernel that cannot delay, duplicate, cut or steer, the lab works without that; a call that
-// asks for it returns an error.
+// asks for it returns an error. Before Linux 5.14 the classifier forwards every frame.
 //
 // Two hosts with one queue each and no faults share one veth pair, without a switch. With
 // Spec.Bridge a bridge of the kernel takes the place of the switch.

@@ -49,7 +49,7 @@ func (t *tables) connect(spec *Spec, hosts []Host) error {
 				endName(slot), err)
 		}
 		target := uint32(slot)
-		if host.Queues > 1 {
+		if host.Queues > 1 || can&onlyClassify != 0 {
 			target |= targetSteered
 		}
 		if err := t.addresses.Put(addressKey(host.MAC), target); err != nil {
@@ -78,7 +78,7 @@ func (t *tables) connect(spec *Spec, hosts []Host) error {
 // or frames are longer than a page: the devmap's broadcast supports none of these.
 func (s *settings) setClassified(hosts []Host, mtu int) {
 	classified := uint64(targetSteered)
-	if mtu > pageMTU {
+	if mtu > pageMTU || s.abilities()&onlyClassify != 0 {
 		classified |= targetEveryone
 	}
 	for slot, host := range hosts {

@@ -1,6 +1,7 @@
 package netlab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/sys"
 )
 
 // Supported builds a small lab in a namespace of its own, to find out whether that works here. The
@@ -85,17 +87,12 @@ func trySocket() error {
 
 // privileged checks the capabilities of this thread.
 func privileged() error {
-	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	var data [2]unix.CapUserData
-	if err := unix.Capget(&header, &data[0]); err != nil {
-		return fmt.Errorf("read this process's capabilities: %w", err)
-	}
 	for _, need := range []struct {
 		bit  int
 		name string
 	}{{unix.CAP_NET_ADMIN, "CAP_NET_ADMIN"}, {unix.CAP_SYS_ADMIN, "CAP_SYS_ADMIN"},
 		{unix.CAP_NET_RAW, "CAP_NET_RAW"}} {
-		if data[need.bit/32].Effective&(1<<(need.bit%32)) != 0 {
+		if sys.Capable(need.bit) {
 			continue
 		}
 		if os.Geteuid() == 0 {
@@ -125,7 +122,8 @@ func probe() error {
 		}
 		t, err := buildSwitch(spec, hosts)
 		if err != nil {
-			return &refusal{"this kernel refuses the lab's switch: try Linux 5.18 or later", err}
+			return &refusal{"this kernel refuses the lab's switch: " +
+				cmp.Or(sys.RaiseBPFLimit(), "it needs Linux 5.10 with XDP and cls_bpf"), err}
 		}
 		t.close()
 		for slot := range hosts {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cilium/ebpf"
+
+	"wirepaxos/internal/sys"
 )
 
 // The switch's tables are BPF maps that the programs of all its ports share. They are not pinned:
@@ -29,7 +31,7 @@ const (
 const (
 	targetSlotMask = MaxHosts - 1
 	targetEveryone = 1 << 6 // multicast and broadcast; no slot
-	targetSteered  = 1 << 8 // the host has several queues
+	targetSteered  = 1 << 8 // the host has several queues, or see onlyClassify
 )
 
 // Offsets into the entry of mapSettings. Fields are uint64 in host byte order, except for the
@@ -105,6 +107,7 @@ func newTables() (*tables, error) {
 		mapDelays:    {Type: ebpf.RingBuf, MaxEntries: delayRingBytes},
 		mapReleased:  {Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: MaxHosts},
 	}
+	sys.RaiseBPFLimit()
 	t := new(tables)
 	for name, place := range t.named() {
 		spec := specs[name]
