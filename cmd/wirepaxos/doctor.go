@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -27,6 +28,7 @@ type doctorFlags struct {
 	group        uint16
 	interfaces   []string
 	queues       []int
+	cores        []int
 	json, strict bool
 	hold         holdFlags
 	rings        queueFlags
@@ -44,12 +46,13 @@ func newDoctor() *cobra.Command {
 		Long: `Checks kernel, privileges, memory, cores and NICs, and prints a line for each
 finding. Green is good, yellow costs speed or adds jitter, and red prevents a
 node from starting or working. Each yellow or red line is followed by a fix,
-usually a command. doctor changes nothing.
+usually a command. doctor changes nothing: as root it tries an AF_XDP port on a
+link of its own, and it says what it could not try.
 
 With --config or --peers the page is about what the nodes of a cluster need. --id chooses the nodes;
 without it they are those whose MAC or IP this machine has. --interface adds an interface. With
 neither, the page is about the machine in general. Give the flags that a role would get
-(--state-dir, --lock-memory, --mode and so on): the page is then about what they need.
+(--state-dir, --core, --mode and so on): the page is then about what they need.
 
 --json prints one object. New fields may be added:
   grade                 the worst of the lines: "green", "yellow" or "red"
@@ -75,6 +78,8 @@ if all lines about it are green.`,
 	flags.StringArrayVarP(&o.interfaces, "interface", "i", nil, "interface; may be repeated")
 	flags.IntSliceVar(&o.queues, "queue", nil,
 		"queue of the nodes' interface, in place of the file's, as for a role")
+	flags.IntSliceVar(&o.cores, "core", nil,
+		"core of the nodes' loop, in place of the file's, as for a role; without nodes, any cores")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.BoolVar(&o.strict, "strict", false, "make yellow red")
 	o.command, o.flags = c, flags
@@ -129,7 +134,7 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 		if err := f.Validate(); err != nil {
 			return nil, err
 		}
-		if err := o.applyQueue(f); err != nil {
+		if err := o.place(f); err != nil {
 			return nil, err
 		}
 		f, err = chooseGroup(f, o.group)
@@ -160,6 +165,10 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 	default:
 		need = o.hold.need()
 		need.Bare = len(o.interfaces) == 0
+		for _, core := range o.cores {
+			need.Loops = append(need.Loops, doctor.Loop{Name: "a loop", Core: core, Spins: true,
+				Interface: cmp.Or(o.interfaces...)})
+		}
 	}
 	for _, name := range o.interfaces {
 		need.AFXDP = true
@@ -168,9 +177,9 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 	return need, nil
 }
 
-// applyQueue gives the nodes that the page is about the queues of --queue.
-func (o *doctorFlags) applyQueue(f *cluster.File) error {
-	if len(o.queues) == 0 {
+// place gives the nodes that the page is about the queues of --queue and the cores of --core.
+func (o *doctorFlags) place(f *cluster.File) error {
+	if len(o.queues)+len(o.cores) == 0 {
 		return nil
 	}
 	ends, err := o.endpoints(f.Split()[0])
@@ -179,8 +188,12 @@ func (o *doctorFlags) applyQueue(f *cluster.File) error {
 	}
 	for i := range f.Nodes {
 		n := &f.Nodes[i]
-		if slices.ContainsFunc(ends, func(e cluster.Endpoint) bool { return e.Has(n.ID) }) {
+		here := slices.ContainsFunc(ends, func(e cluster.Endpoint) bool { return e.Has(n.ID) })
+		if here && len(o.queues) > 0 {
 			n.Queue, n.Queues = eachOr(o.queues)
+		}
+		if here && len(o.cores) > 0 {
+			n.Core, n.Cores = eachOr(o.cores)
 		}
 	}
 	return f.Validate()

@@ -21,6 +21,15 @@ import (
 	"wirepaxos/paxos/control"
 )
 
+func TestDoctorTakesCore(t *testing.T) {
+	for _, args := range [][]string{{}, {"--config", loopbackFile(t), "--id", "1"}} {
+		_, out, _ := runProgram(t, append([]string{"doctor", "--core", "1000"}, args...)...)
+		if !strings.Contains(out, "may not run there") {
+			t.Errorf("%v:\n%s", args, out)
+		}
+	}
+}
+
 func TestDoctorBadFlags(t *testing.T) {
 	good, state := loopbackFile(t), shortDir(t)
 	for _, c := range []struct {

@@ -135,6 +135,8 @@ func (e *exam) candidates() {
 
 func bestMode(x *nic.XDP) string {
 	switch {
+	case !x.Known:
+		return "mode unknown before Linux 6.3"
 	case x.ZeroCopy:
 		return "zero-copy"
 	case x.Native:

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 // busyPolling checks that the socket may busy-poll, and that interrupts are deferred if and only if
@@ -21,11 +23,15 @@ func (e *exam) busyPolling(n *NIC, i *seen) {
 	}
 	undo := tune("--defer-hard-irqs 0 --gro-flush-timeout 0")
 	have, known := e.capabilities()
+	release, ok := e.read("/proc/sys/kernel/osrelease")
 	switch {
 	case !n.BusyPoll && (wait == 0 || n.Name == ""):
 	case !n.BusyPoll:
 		e.yellow(what, fmt.Sprintf("off, but interrupts are deferred for it: packets for %s wait up "+
 			"to %v", n.Name, wait), undo)
+	case ok && sys.OlderThan(release, "5.11"):
+		e.yellow(what, "it needs SO_PREFER_BUSY_POLL, of Linux 5.11",
+			"busy_poll = \"off\" in the cluster file, and "+undo)
 	case known && !e.allows(have, unix.CAP_NET_ADMIN, Yellow): // SO_PREFER_BUSY_POLL
 		text, off := "it needs CAP_NET_ADMIN", ""
 		if wait > 0 {

@@ -40,10 +40,10 @@ const (
 var findings = []finding{
 	{"all is sound", func(*machine, *Need) {}, "kernel", Green, "6.18.44", ""},
 
-	{"old kernel", write("/proc/sys/kernel/osrelease", "5.10.0-9\n"), "kernel", Yellow,
-		"5.10", "5.18"},
+	{"old kernel", write("/proc/sys/kernel/osrelease", "5.9.0-9\n"), "kernel", Yellow,
+		"5.9", "5.10"},
 	{"kernel without AF_XDP", write("/proc/sys/kernel/osrelease", "4.19.0\n"), "kernel", Red,
-		"4.19.0", "5.18"},
+		"4.19.0", "5.10"},
 	{"no /proc", remove("/proc/sys/kernel/osrelease"), "kernel", Yellow, "", "mount"},
 
 	{"no CAP_NET_RAW", without("000001ffffffdfff"), "CAP_NET_RAW", Red, "AF_XDP", "setcap"},

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,8 +19,8 @@ type Source struct {
 	// Interfaces describes the named interfaces, or all of them.
 	Interfaces func(names ...string) ([]nic.Interface, error)
 	Settings   func(i *nic.Interface) Settings
-	// Try does what an AF_XDP process does first, and undoes it: it opens a socket and, unless the
-	// program is there already, loads one.
+	// Try does what an AF_XDP process does first, and undoes it: it opens a socket, loads a program
+	// unless one is there already, and opens a port on a link of its own.
 	Try     func(load bool) []Attempt
 	Open    func(path string) error // opens a device for writing and closes it
 	Cores   []int                   // that this process may use
@@ -57,6 +58,9 @@ type Attempt struct {
 	Mend string // the fix, if it failed
 	Err  error
 }
+
+// errNotTried marks an Attempt that needs more privileges than a node does.
+var errNotTried = errors.New("not tried")
 
 // exam is one examination.
 type exam struct {

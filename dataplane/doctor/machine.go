@@ -8,11 +8,11 @@ import (
 	"wirepaxos/dataplane/afxdp"
 )
 
-// Kernel versions. The minimum has AF_XDP with need_wakeup. The tested one also has bpf_link for
-// XDP and everything that netlab needs.
+// Kernel versions. The minimum has bpf_link for XDP. The tested one is the oldest that tools/vmlab
+// runs.
 const (
-	minKernel    = "5.4"
-	testedKernel = "5.18"
+	minKernel    = "5.9"
+	testedKernel = "5.10"
 )
 
 func (e *exam) kernel() {
@@ -22,7 +22,7 @@ func (e *exam) kernel() {
 	case !ok:
 		e.yellow(what, "its version is unknown", "mount /proc: mount -t proc proc /proc")
 	case afxdp.OlderThan(release, minKernel) && e.need.usesAFXDP():
-		e.red(what, release+" has no AF_XDP with need_wakeup", "boot "+testedKernel+" or later")
+		e.red(what, release+" has no bpf_link for XDP", "boot "+testedKernel+" or later")
 	case afxdp.OlderThan(release, testedKernel):
 		e.yellow(what, release+" is older than any tested kernel", "boot "+testedKernel+" or later")
 	default:

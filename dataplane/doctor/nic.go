@@ -75,6 +75,9 @@ func (e *exam) queue(n *NIC, i *seen) {
 		e.red(what, fmt.Sprintf("%s needs queue %d, which does not exist (it has 0 to %d)", n.Name,
 			n.Queue, queues-1), fmt.Sprintf("wirepaxos nic tune %s --queues %d, or another queue = in "+
 			"the cluster file", n.Interface, n.Queue+1))
+	case i.HoldersUnknown:
+		e.green(what, fmt.Sprintf("0 to %d; not checked which are taken: that needs "+
+			"`modprobe xsk_diag` or Linux 6.15", queues-1))
 	case n.Queue != NoQueue:
 		e.green(what, fmt.Sprintf("%d is free (it has 0 to %d)", n.Queue, queues-1))
 	default:
@@ -174,7 +177,8 @@ func (e *exam) mode(n *NIC, i *seen) {
 			i.Queues.Usable(), i.Queues.All()),
 			fmt.Sprintf("wirepaxos nic tune %s --queues %d", n.Interface, limit))
 	case !i.XDP.Known:
-		e.yellow(what, driver+": this kernel does not report what drivers support (6.3 does)",
+		e.yellow(what, driver+": this kernel does not report what drivers support (6.3 does), "+
+			"and a trial could reset the link",
 			"start a role and read the mode in its first lines")
 	case !i.XDP.Native:
 		bad(what, driver+" has no native XDP: every packet becomes a socket buffer first (generic mode)",

@@ -2,12 +2,15 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/sys"
 )
 
 // capability is one of capabilities(7).
@@ -53,7 +56,8 @@ func (e *exam) joinsByPins() bool {
 
 // attachFor returns the command with which root lets this process join the program on an interface.
 func (e *exam) attachFor(name string) string {
-	return fmt.Sprintf("once as root: wirepaxos nic attach %s --user %s", name, e.from.User)
+	return fmt.Sprintf("once as root: wirepaxos nic attach %s --user %s", name, e.from.User) +
+		sys.PinsAdvice()
 }
 
 // privileges checks the capabilities of this process, and tries what AF_XDP needs.
@@ -92,11 +96,14 @@ func (e *exam) privileges() {
 		return
 	}
 	for _, a := range e.from.Try(!joins) {
-		if a.Err != nil {
+		switch {
+		case a.Err == nil:
+			e.green(a.What, "tried, and it works")
+		case errors.Is(a.Err, errNotTried):
+			e.green(a.What, a.Err.Error())
+		default:
 			e.red(a.What, "tried, and refused: "+a.Err.Error(), a.Mend)
-			continue
 		}
-		e.green(a.What, "tried, and it works")
 	}
 }
 

@@ -7,8 +7,6 @@ import (
 	"os/user"
 	"time"
 
-	"github.com/cilium/ebpf"
-	"github.com/cilium/ebpf/asm"
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -17,7 +15,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
-	"wirepaxos/internal/sys"
 )
 
 // ThisMachine reads the facts of this machine, in the network namespace of the calling thread.
@@ -98,43 +95,6 @@ func (s *Settings) readEthtool(i *nic.Interface) {
 			s.VLANs = append(s.VLANs, v.VlanId)
 		}
 	}
-}
-
-// tryAFXDP opens a socket without binding it, and loads a program without attaching it.
-func tryAFXDP(load bool) []Attempt {
-	all := []Attempt{{What: "AF_XDP socket", Err: trySocket(), Mend: "run as root, or with " +
-		"CAP_NET_RAW; otherwise boot a kernel with CONFIG_XDP_SOCKETS"}}
-	if load {
-		all = append(all, Attempt{What: "XDP program", Err: tryProgram(), Mend: "run as root, or " +
-			"with CAP_BPF and CAP_NET_ADMIN; a container may have to allow bpf(2)"})
-	}
-	return all
-}
-
-func trySocket() error {
-	fd, err := unix.Socket(unix.AF_XDP, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	return unix.Close(fd)
-}
-
-func tryProgram() error {
-	m, err := ebpf.NewMap(&ebpf.MapSpec{Name: "wirepaxos_try", Type: ebpf.XSKMap, KeySize: 4,
-		ValueSize: 4, MaxEntries: 1})
-	if err != nil {
-		return sys.KernelError(err)
-	}
-	defer m.Close()
-	const pass = 2 // XDP_PASS
-	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
-		Name: "wirepaxos_try", Type: ebpf.XDP, License: "Apache-2.0",
-		Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, pass), asm.Return()},
-	})
-	if err != nil {
-		return sys.KernelError(err)
-	}
-	return p.Close()
 }
 
 func openDevice(path string) error {

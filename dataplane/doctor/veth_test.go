@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -168,4 +169,29 @@ func TestThisMachine(t *testing.T) {
 		"C-states", "frequency", "NICs"} {
 		page.line(t, what)
 	}
+}
+
+// The trial opens a whole port, and leaves the thread in its namespace.
+func TestTriesAPort(t *testing.T) {
+	vethtest.New(t, 1)
+	expect(t, Examine(&Need{AFXDP: true}, ThisMachine()), "AF_XDP port", Green, "it works")
+	vethtest.Link(t, veth)
+	if err := tryPort("nosuch0"); !errors.Is(err, afxdp.ErrNoInterface) {
+		t.Errorf("without a link: %v", err)
+	}
+}
+
+// What could not be tried or read is not reported as a fact.
+func TestSaysWhatItDoesNotKnow(t *testing.T) {
+	from := ThisMachine()
+	from.Try = func(bool) []Attempt { return []Attempt{{What: "AF_XDP port", Err: errNotTried}} }
+	from.Settings = func(*nic.Interface) Settings { return Settings{} }
+	from.Interfaces = func(...string) ([]nic.Interface, error) {
+		return []nic.Interface{{Name: "nic1", Kind: "device", Bus: "0", Driver: "igb", Up: true,
+			Queues: nic.Queues{Combined: 1}, HoldersUnknown: true}}, nil
+	}
+	page := Examine(&Need{Bare: true, NICs: []NIC{{Interface: "nic1"}}}, from)
+	expect(t, page, "AF_XDP port", Green, "not tried")
+	expect(t, page, "nic1 queue", Green, "not checked")
+	expect(t, page, "NICs", Green, "igb, mode unknown")
 }

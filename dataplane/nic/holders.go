@@ -53,16 +53,18 @@ func Holders(index, queues int) ([]Holder, error) {
 		return exactHolders(index, sockets), nil
 	}
 	held, err := netdev.HeldQueues(index, queues)
-	if err != nil {
-		return nil, err
-	}
-	if len(held) == 0 && netdev.TellsHeld() {
+	if err == nil && len(held) == 0 && netdev.TellsHeld() {
 		return nil, nil
 	}
+	const untold = "who holds which queue: this kernel does not say " +
+		"(6.15 does, or CONFIG_XDP_SOCKETS_DIAG)"
 	candidates := processesWithRings(nil)
-	if len(held) == 0 && len(candidates) > 0 {
-		return nil, fmt.Errorf("who holds which queue: this kernel does not say "+
-			"(6.15 does, or CONFIG_XDP_SOCKETS_DIAG); %s has AF_XDP sockets", candidates[0])
+	switch {
+	case len(held) > 0:
+	case len(candidates) > 0:
+		return nil, fmt.Errorf("%s; %s has AF_XDP sockets", untold, candidates[0])
+	case os.Geteuid() != 0: // other users' processes are not visible
+		return nil, errors.New(untold)
 	}
 	var all []Holder
 	for _, q := range held {

@@ -37,6 +37,9 @@ type Interface struct {
 	DefaultRoute bool           `json:"default_route"`
 	Changed      int            `json:"changed"` // settings that Restore would put back
 	Notes        []string       `json:"notes"`   // what could not be read, and why
+
+	// HoldersUnknown says that Holders may be incomplete. Notes has the reason.
+	HoldersUnknown bool `json:"-"`
 }
 
 // Queues are the counts of `ethtool -l`. If the driver does not report them they are what the
@@ -129,7 +132,7 @@ func describe(l netlink.Link, d Dirs) Interface {
 	note(err)
 	holders, err := Holders(a.Index, a.NumRxQueues)
 	note(err)
-	i.Holders = append(i.Holders, holders...)
+	i.Holders, i.HoldersUnknown = append(i.Holders, holders...), err != nil
 	rules, err := Rules(a.Name)
 	note(err)
 	i.Rules = append(i.Rules, rules...)
