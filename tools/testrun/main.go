@@ -199,11 +199,11 @@ func long(r *results) {
 		}
 	})
 	if os.Getenv("WIREPAXOS_VMLAB") == "0" {
-		r.skip("zerocopy", "switched off by WIREPAXOS_VMLAB=0")
+		r.skip("zerocopy and kernels", "switched off by WIREPAXOS_VMLAB=0")
 		return
 	}
-	// The guest with igb would add minutes to a first run.
-	r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
+	r.check("zerocopy", "go", "run", "./tools/vmlab")
+	r.check("oldest kernel", "go", "run", "./tools/vmlab", "-kernel=oldest")
 }
 
 // races runs the tests of racePackages under the race detector.

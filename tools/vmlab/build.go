@@ -12,14 +12,34 @@ import (
 	"wirepaxos/tools/vmlab/script"
 )
 
-// programs are the static programs of the guest, and how each is built.
-var programs = []struct {
-	name string // in the guest
-	args []string
-}{
-	{"/init", []string{"build", "./tools/vmlab/guest"}},
-	{"/bin/nictest", []string{"test", "-c", "./tools/vmlab/nictest"}},
-	{"/bin/wirepaxos", []string{"build", "./cmd/wirepaxos"}},
+// programsOf returns the static programs of a guest, each with the go command that builds it.
+func programsOf(s *script.Script) map[string][]string {
+	all := map[string][]string{
+		"init":          {"build", "./tools/vmlab/guest"},
+		"bin/wirepaxos": {"build", "./cmd/wirepaxos"},
+	}
+	if s.Disk {
+		all["bin/paxoskv"] = []string{"build", "./cmd/paxoskv"}
+	}
+	for _, step := range s.Steps {
+		if step.Package != "" {
+			all["bin/"+filepath.Base(step.Package)] = []string{"test", "-c", step.Package}
+		}
+	}
+	return all
+}
+
+// makeDisk writes an empty ext4 into a sparse file in folder, and returns its path.
+func makeDisk(ctx context.Context, folder string) (string, error) {
+	const mkfs = "/sbin/mkfs.ext4" // not in every user's PATH
+	if _, err := exec.LookPath(mkfs); err != nil {
+		return "", missing("its disk needs %s", mkfs)
+	}
+	disk := filepath.Join(folder, "disk")
+	if said, err := exec.CommandContext(ctx, mkfs, "-qF", disk, "8G").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%s: %w: %s", mkfs, err, said)
+	}
+	return disk, nil
 }
 
 // buildInitramfs writes the guest's file system to a file in folder, and returns its path.
@@ -30,20 +50,19 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		a.folder(name)
 	}
 	a.device("dev/console", 5, 1) // process 1 begins with it as standard input and output
-	for _, p := range programs {
-		built := filepath.Join(folder, filepath.Base(p.name))
-		content, err := build(ctx, built, p.args)
+	for name, args := range programsOf(s) {
+		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), args)
 		if err != nil {
 			return "", err
 		}
-		a.file(p.name[1:], 0o755, content)
+		a.file(name, 0o755, content)
 	}
-	for _, name := range k.lab.modules {
-		content, err := os.ReadFile(k.module(name))
+	for _, name := range k.modulesIn(k.folder+"/modules", filepath.Base) {
+		content, err := os.ReadFile(name)
 		if err != nil {
 			return "", err
 		}
-		file := "/lib/" + filepath.Base(k.module(name))
+		file := "/lib/" + filepath.Base(name)
 		a.file(file[1:], 0o644, content)
 		s.Modules = append(s.Modules, file)
 	}

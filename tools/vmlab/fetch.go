@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,10 +38,17 @@ const kitForm = 1
 var minKernel = [2]int{6, 14}
 
 func (k *kit) kernelImage() string { return filepath.Join(k.folder, "vmlinuz") }
-func (k *kit) module(name string) string {
-	return filepath.Join(k.folder, "modules", filepath.Base(name)+".ko.xz")
+func (k *kit) root() string        { return filepath.Join(k.folder, "root") }
+
+// modulesIn returns the files of the lab's modules in a folder, compressed or not, in order. A
+// module that is built into the kernel has none.
+func (k *kit) modulesIn(folder string, place func(string) string) (files []string) {
+	for _, module := range k.lab.modules {
+		found, _ := filepath.Glob(filepath.Join(folder, place(module)+".ko*"))
+		files = append(files, found...)
+	}
+	return files
 }
-func (k *kit) root() string { return filepath.Join(k.folder, "root") }
 
 // obtainKit returns the kit in the cache, and fetches it first if necessary. Other processes wait
 // meanwhile.
@@ -52,7 +60,7 @@ func (l *lab) obtainKit(ctx context.Context, cache, suite string, longest time.D
 			return err == nil
 		},
 		Fill: func(ctx context.Context, folder string) error {
-			return l.fetchKit(ctx, folder, suite, say)
+			return l.fetchKit(ctx, folder, cmp.Or(l.suite, suite), say)
 		}}
 	folder, err := c.Obtain(ctx)
 	if errors.Is(err, debian.ErrMissing) {
@@ -98,7 +106,7 @@ func (l *lab) fetchKit(ctx context.Context, folder, suite string, say func(strin
 	if err := a.Update(ctx); err != nil {
 		return err
 	}
-	kernel, err := l.newestKernel(ctx, a, suite)
+	kernel, packages, err := l.findKernel(ctx, a, suite)
 	if err != nil {
 		return err
 	}
@@ -106,7 +114,7 @@ func (l *lab) fetchKit(ctx context.Context, folder, suite string, say func(strin
 	if err := os.MkdirAll(filepath.Join(k.folder, "modules"), 0o755); err != nil {
 		return err
 	}
-	packages, err := l.download(ctx, a, kernel, say)
+	packages, err = l.download(ctx, a, packages, say)
 	if err != nil {
 		return err
 	}
@@ -146,10 +154,9 @@ func (k *kit) takeKernel() error {
 	if _, err := os.Stat(k.kernelImage()); err != nil {
 		return fmt.Errorf("no kernel in the packages of %s", k.Kernel)
 	}
-	for _, place := range k.lab.modules {
-		if err := os.Rename(filepath.Join(tree, "kernel", place+".ko.xz"),
-			k.module(place)); err != nil {
-			return fmt.Errorf("module %s of kernel %s: %w", place, k.Kernel, err)
+	for _, file := range k.modulesIn(tree+"/kernel", filepath.Clean) {
+		if err := os.Rename(file, k.folder+"/modules/"+filepath.Base(file)); err != nil {
+			return err
 		}
 	}
 	return os.RemoveAll(tree)
@@ -174,8 +181,11 @@ func findQEMU(k *kit) (*qemu, error) {
 			"lib/x86_64-linux-gnu"),
 			"QEMU_MODULE_DIR="+filepath.Join(libraries, "qemu")),
 	}
-	if k.lab.newQEMU {
-		q.command = []string{filepath.Join(libraries, "ld-linux-x86-64.so.2"), q.command[0]}
+	for _, folder := range []string{libraries, filepath.Join(root, "lib/x86_64-linux-gnu")} {
+		loader := filepath.Join(folder, "ld-linux-x86-64.so.2") // if QEMU has brought its own libc
+		if _, err := os.Stat(loader); err == nil && len(q.command) == 1 {
+			q.command = []string{loader, q.command[0]}
+		}
 	}
 	cmd := exec.Command(q.command[0], append(q.command[1:], "--version")...)
 	cmd.Env = q.env

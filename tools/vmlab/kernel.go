@@ -9,6 +9,23 @@ import (
 	"wirepaxos/tools/debian"
 )
 
+var imagePackage = regexp.MustCompile(`Depends: (linux-image-(\S+))`)
+
+// findKernel returns the version of the lab's kernel, and its packages.
+func (l *lab) findKernel(ctx context.Context, a *debian.Apt, suite string) (version string,
+	packages []string, err error) {
+	if !l.isStock() {
+		version, err = l.newestKernel(ctx, a, suite)
+		return version, []string{"linux-binary-" + version, "linux-modules-" + version}, err
+	}
+	output, _ := a.Run(ctx, "apt-cache", "depends", "linux-image"+l.flavour+"/"+suite)
+	found := imagePackage.FindStringSubmatch(string(output))
+	if found == nil {
+		return "", nil, missing("%s has no kernel: %s", suite, debian.LastLine(output))
+	}
+	return found[2], found[1:2], nil
+}
+
 // newestKernel returns the version of the newest kernel in the lists.
 func (l *lab) newestKernel(ctx context.Context, a *debian.Apt, suite string) (string, error) {
 	output, err := a.Run(ctx, "apt-cache", "search", "--names-only",
@@ -40,7 +57,7 @@ func (l *lab) newestKernel(ctx context.Context, a *debian.Apt, suite string) (st
 var packageURI = regexp.MustCompile(`(?m)^'[^']+' (\S+\.deb) (\d+) `)
 
 // download fetches the kernel and QEMU with its missing libraries, and returns the files.
-func (l *lab) download(ctx context.Context, a *debian.Apt, kernel string,
+func (l *lab) download(ctx context.Context, a *debian.Apt, kernel []string,
 	say func(string, ...any)) ([]string, error) {
 	install := []string{"-qq", "-y", "--reinstall", "install", "qemu-system-x86"}
 	if l.newQEMU { // nothing counts as installed, so libc comes along
@@ -49,7 +66,7 @@ func (l *lab) download(ctx context.Context, a *debian.Apt, kernel string,
 	total := 0.0
 	lists := [][]string{
 		append([]string{"--print-uris"}, install...),
-		{"-qq", "--print-uris", "download", "linux-binary-" + kernel, "linux-modules-" + kernel},
+		append([]string{"-qq", "--print-uris", "download"}, kernel...),
 	}
 	for _, args := range lists {
 		output, err := a.Run(ctx, "apt-get", args...)

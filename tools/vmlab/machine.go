@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type machine struct {
 	kit    *kit
 	accel  string // "kvm" or "tcg"
 	image  string // the initramfs
+	disk   string // its file, or ""
 	folder string // with the wire's sockets
 	taps   *taps  // of the machine that runs; nil: the guest has no NICs on taps
 	first  int    // the step that it begins with
@@ -46,13 +48,17 @@ var (
 
 // arguments returns QEMU's arguments, and the files that it inherits.
 func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
-	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic %s %s%d",
-		m.kit.lab.kernel, script.FirstArgument, m.first)
+	shape := shapes[cmp.Or(m.kit.lab.shape, "small")]
+	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic %s %s %s%d",
+		m.kit.lab.kernel, shape.kernel, script.FirstArgument, m.first)
 	args = append([]string{"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none",
 		"-monitor", "none",
 		"-chardev", "stdio,id=console,signal=off", "-serial", "chardev:console", "-M", "q35",
-		"-smp", fmt.Sprint(cores), "-m", "2048",
 		"-kernel", m.kit.kernelImage(), "-initrd", m.image, "-append", kernel}, q.args...)
+	args = append(args, strings.Fields(shape.qemu)...)
+	if m.disk != "" {
+		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+m.disk)
+	}
 	if m.accel == "kvm" {
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	} else {

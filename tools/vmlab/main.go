@@ -1,4 +1,5 @@
-// Command vmlab is `make zerocopy`: it tests zero-copy in a virtual machine.
+// Command vmlab tests in virtual machines what this machine cannot: zero-copy (`make zerocopy`),
+// and the kernels of distributions (`make kernels`).
 //
 // veth has only copy mode, and few machines have a NIC with zero-copy. virtio_net has zero-copy
 // since Linux 6.13, and QEMU emulates that device even without KVM. vmlab fetches QEMU and a kernel
@@ -15,11 +16,15 @@
 // README.md on NICs that nobody has tuned, counts the kicks, and pings a machine whose replica is
 // stopped. It needs a newer QEMU and another kernel.
 //
+// With -kernel the guest has a stock kernel of Debian, a disk and no NIC (stock.go). It runs doctor,
+// the ports' conformance tests, the demo and a durable store; or, with -test, any package's tests.
+//
 // Where the packages cannot be fetched, vmlab prints "skipped: " and the reason, and succeeds. The
 // exit status is 1 if a step failed, 2 after any other error.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,6 +35,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -46,6 +52,9 @@ type options struct {
 	fetch   time.Duration
 	verbose bool
 	igb     bool
+	kernel  string
+	shape   string
+	test    string
 }
 
 func main() {
@@ -61,6 +70,12 @@ func main() {
 	flag.DurationVar(&o.fetch, "fetch-timeout", 10*time.Minute,
 		"longest time to fetch the packages")
 	flag.BoolVar(&o.igb, "igb", true, "also boot the guest with igb NICs")
+	flag.StringVar(&o.kernel, "kernel", "", "test a stock kernel in place of zero-copy: "+
+		"5.10, 6.1, 6.12, all, or the oldest that can be fetched")
+	flag.StringVar(&o.shape, "shape", "small", "with -kernel, a list of machines: small (2 cores), "+
+		"server (8 cores with siblings, 2 NUMA nodes, 6 isolated cores)")
+	flag.StringVar(&o.test, "test", "", "with -kernel, run only the tests of these packages, "+
+		"separated by blanks: ./FOLDER or ./FOLDER:PATTERN")
 	flag.BoolVar(&o.verbose, "v", false, "print all output of the guest")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -91,6 +106,9 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 	if runtime.GOARCH != "amd64" {
 		return missing("its QEMU and kernel are for amd64, and this is %s", runtime.GOARCH)
 	}
+	if o.kernel != "" {
+		return o.checkStock(ctx, steps, out)
+	}
 	for _, l := range []*lab{virtioLab, igbLab} {
 		own := slices.DeleteFunc(slices.Clone(steps),
 			func(s script.Step) bool { return s.IGB != (l == igbLab) })
@@ -99,6 +117,37 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 		}
 	}
 	return err
+}
+
+// checkStock does steps on stock kernels. It goes on after one that fails or cannot be fetched.
+func (o *options) checkStock(ctx context.Context, steps []script.Step, out io.Writer) error {
+	labs, err := o.stockLabs()
+	if err != nil {
+		return err
+	}
+	var failed []error
+	ran := "" // the suite of the last guest
+	for _, l := range labs {
+		if o.kernel == "oldest" && ran != "" && ran != l.suite {
+			break
+		}
+		fmt.Fprintf(out, "== the kernel of %s, shape %s\n", l.suite, l.shape)
+		err = o.checkIn(ctx, l, steps, out)
+		switch {
+		case errors.Is(err, errMissing):
+			fmt.Fprintf(out, "left out: %v\n", err)
+			continue
+		case errors.Is(err, errFailed):
+			failed = append(failed, fmt.Errorf("%s, %s: %w", l.suite, l.shape, err))
+		case err != nil:
+			return err
+		}
+		ran = l.suite
+	}
+	if ran == "" {
+		return err
+	}
+	return errors.Join(failed...)
 }
 
 // checkIn does steps in one kind of guest.
@@ -123,7 +172,7 @@ func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out 
 		steps = slices.DeleteFunc(steps, func(s script.Step) bool { return s.Taps })
 	}
 	t.close() // each machine gets new ones: queues that QEMU has closed stay closed
-	s := &script.Script{Steps: steps}
+	s := &script.Script{Steps: steps, Disk: l.isStock()}
 	for _, n := range l.present(t) {
 		s.NICs = append(s.NICs, script.NIC{MAC: n.mac, Name: n.name})
 	}
@@ -134,6 +183,12 @@ func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out 
 	}
 	say("built what the guest runs in %.0f s", time.Since(begun).Seconds())
 	m := &machine{kit: k, image: image, folder: folder, taps: t}
+	if s.Disk {
+		m.disk, err = makeDisk(ctx, folder)
+		if err != nil {
+			return err
+		}
+	}
 	return o.boot(ctx, m, newReport(say, steps, o.verbose), kvmMark(cache))
 }
 
@@ -146,9 +201,21 @@ func (o *options) chosen() ([]script.Step, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-steps: %w", err)
 	}
-	var steps []script.Step
+	var all, steps []script.Step
+	switch {
+	case o.kernel == "" && (o.test != "" || cmp.Or(o.shape, "small") != "small"):
+		return nil, errors.New("-shape and -test need -kernel")
+	case o.kernel == "":
+		all = allSteps()
+	case o.test == "":
+		all = stockSteps()
+	}
+	for word := range strings.FieldsSeq(o.test) {
+		folder, tests, _ := strings.Cut(word, ":")
+		all = append(all, packageStep(word, "its tests", folder, tests))
+	}
 	names := ""
-	for _, s := range allSteps() {
+	for _, s := range all {
 		names += " " + s.Name
 		if pattern.MatchString(s.Name) && (o.igb || !s.IGB) {
 			steps = append(steps, s)

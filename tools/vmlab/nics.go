@@ -38,7 +38,11 @@ type lab struct {
 	kernel  string   // parameters
 	newQEMU bool     // QEMU is of the kernel's Debian release, with all its libraries
 	nics    []machineNIC
+	suite   string // of a stock kernel; "": the newest kernel of -suite
+	shape   string // a key of shapes; "": small
 }
+
+func (l *lab) isStock() bool { return l.suite != "" }
 
 var (
 	virtioLab = &lab{name: "vmlab", flavour: "-cloud-amd64", nics: nics,

@@ -94,13 +94,12 @@ func (r *report) heard(e script.Event) {
 	}
 }
 
-// end handles the end of a step. A skipped test counts as a failure, because everything it needs is
-// here.
+// end handles the end of a step. A skipped test counts as a failure, unless the step allows it.
 func (r *report) end(e script.Event) {
-	title := e.Step
+	title, maySkip := e.Step, false
 	for _, s := range r.steps {
 		if s.Name == e.Step {
-			title += ": " + s.Title
+			title, maySkip = title+": "+s.Title, s.MaySkip
 		}
 	}
 	wrong := e.Text
@@ -118,8 +117,16 @@ func (r *report) end(e script.Event) {
 		r.results[e.Step] = result
 	}
 	for _, line := range r.now {
-		if strings.Contains(line, "--- SKIP") && wrong == "" {
+		if strings.Contains(line, "--- SKIP") && wrong == "" && !maySkip {
 			wrong = strings.TrimSpace(line)
+		}
+	}
+	if maySkip {
+		all := strings.Join(r.now, "\n")
+		passed := strings.Count(all, "--- PASS")
+		title += fmt.Sprintf(": %d passed, %d skipped", passed, strings.Count(all, "--- SKIP"))
+		if passed == 0 && wrong == "" {
+			wrong = "no test passed"
 		}
 	}
 	if wrong == "" {
@@ -161,7 +168,7 @@ func (r *report) close(err error, machines int) error {
 	}
 	if kicks := r.figures["kicks/frame"]; len(kicks) > 0 {
 		r.say("the replicas made %.2f kicks (sendto) a frame", median(kicks))
-	} else {
+	} else if r.wireIn > 0 {
 		r.say("the switch carried %d frames and dropped %d because a NIC's queue was full",
 			r.wireIn, r.wireDropped)
 	}

@@ -13,7 +13,7 @@ const stepTimeS = 120
 func allSteps() []script.Step {
 	test := func(nics, name, title, pattern string, env ...string) script.Step {
 		return script.Step{
-			Name: name, Title: title, TimeoutS: stepTimeS,
+			Name: name, Title: title, TimeoutS: stepTimeS, Package: "./tools/vmlab/nictest",
 			Commands: [][]string{{"/bin/nictest", "-test.v", "-test.failfast", "-test.run",
 				"^(" + pattern + ")$",
 				"-test.timeout", fmt.Sprintf("%ds", stepTimeS-5)}},

@@ -190,7 +190,8 @@ func TestReport(t *testing.T) {
 
 func TestFlagsAreChecked(t *testing.T) {
 	for _, o := range []options{{accel: "xen", steps: "."}, {accel: "tcg", steps: "("},
-		{accel: "tcg", steps: "nothing"}} {
+		{accel: "tcg", steps: "nothing"}, {accel: "tcg", shape: "server"},
+		{accel: "tcg", kernel: "4.19", shape: "small"}, {accel: "tcg", kernel: "all", shape: "x"}} {
 		if err := check(t.Context(), &o, &bytes.Buffer{}); err == nil ||
 			errors.Is(err, errMissing) || errors.Is(err, errFailed) {
 			t.Errorf("%+v: %v", o, err)

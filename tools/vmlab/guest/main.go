@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -63,6 +64,12 @@ func live() error {
 			return err
 		}
 	}
+	if s.Disk {
+		err = cmp.Or(os.Mkdir(script.Disk, 0o755), unix.Mount("/dev/vda", script.Disk, "ext4", 0, ""))
+		if err != nil {
+			return fmt.Errorf("mount the disk: %w", err)
+		}
+	}
 	if err := setUp("lo", "lo"); err != nil {
 		return err
 	}
@@ -116,8 +123,11 @@ func loadModule(name string) error {
 		return err
 	}
 	defer f.Close()
-	if err := unix.FinitModule(int(f.Fd()), "", unix.MODULE_INIT_COMPRESSED_FILE); err != nil &&
-		!errors.Is(err, unix.EEXIST) {
+	flags := 0
+	if strings.HasSuffix(name, ".xz") {
+		flags = unix.MODULE_INIT_COMPRESSED_FILE
+	}
+	if err := unix.FinitModule(int(f.Fd()), "", flags); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("load module %s: %w", name, err)
 	}
 	return nil

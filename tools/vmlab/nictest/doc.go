@@ -4,7 +4,8 @@
 // WIREPAXOS_NICS=NAME,NAME names the two NICs. WIREPAXOS_PLAIN_NICS=NAME=OPTION+OPTION,... names
 // those without zero-copy, with the QEMU options that they lack. WIREPAXOS_PROGRAM is the path of
 // wirepaxos. With WIREPAXOS_README, the path of the project's README.md, WIREPAXOS_NICS names four
-// NICs. Tests that lack what they need are skipped.
+// NICs. WIREPAXOS_DISK is a directory on the disk of a guest with a stock kernel, whose tests need
+// no NIC. Tests that lack what they need are skipped.
 //
 // virtio_net as a module has a bug in Linux 6.13 to at least 7.3. The header of every packet that a
 // zero-copy socket sends is a variable of the module, but is mapped as if it were in the kernel's

@@ -26,9 +26,9 @@ func runREADME(t *testing.T, hosts []*host, address func(*host) string,
 	flags string) (sum dataplane.Counters) {
 	peers := strings.Join([]string{address(hosts[0]), address(hosts[1]), address(hosts[2])}, ",")
 	for _, h := range hosts[:3] {
-		h.start("replica --interface", peers, flags+patient+" --state-dir "+t.TempDir())
+		h.start("replica", peers, flags+patient+" --state-dir "+t.TempDir())
 	}
-	must(t, hosts[3].start("client --interface", peers,
+	must(t, hosts[3].start("client", peers,
 		flags+patient+" --values 200 --warmup 0s --ready 1h").Wait())
 	for _, h := range hosts[:3] {
 		h.awaitWell() // a majority may have done without it
@@ -77,7 +77,7 @@ func TestREADMEOverUDP4(t *testing.T) {
 func TestStoppedReplica(t *testing.T) {
 	hosts := newHosts(t)
 	machine, other := hosts[0], hosts[1]
-	replica := machine.start("replica --interface", machine.mac.String(),
+	replica := machine.start("replica", machine.mac.String(),
 		patient+" --state-dir "+t.TempDir())
 	machine.awaitWell()
 	must(t, replica.Process.Signal(syscall.SIGSTOP))

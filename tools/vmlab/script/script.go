@@ -11,6 +11,9 @@ import (
 // File is the path of the script in the guest.
 const File = "/script.json"
 
+// Disk is where a guest that has a disk mounts it.
+const Disk = "/disk"
+
 // FirstArgument is the kernel parameter with the number of the guest's first step, so that a new
 // virtual machine can resume where a broken one stopped.
 const FirstArgument = "vmlab.first="
@@ -30,6 +33,7 @@ func First(commandLine string) int {
 type Script struct {
 	Modules []string `json:"modules"` // files to load
 	NICs    []NIC    `json:"nics"`
+	Disk    bool     `json:"disk"` // /dev/vda has an ext4
 	Steps   []Step   `json:"steps"`
 }
 
@@ -49,6 +53,8 @@ type Step struct {
 	TimeoutS int        `json:"timeout_s"`
 	Taps     bool       `json:"taps,omitempty"` // it needs the NICs on taps
 	IGB      bool       `json:"igb,omitempty"`  // it runs in the guest with igb NICs
+	Package  string     `json:"-"`              // whose tests it needs as a program
+	MaySkip  bool       `json:"-"`              // some of its tests may be skipped
 	// a file that the step writes; the End event carries it
 	Show string `json:"show,omitempty"`
 }

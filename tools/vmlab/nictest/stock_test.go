@@ -1,0 +1,110 @@
+package nictest
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/systemtest"
+)
+
+// stockDisk returns the directory of the guest's disk, or skips the test.
+func stockDisk(t *testing.T) string {
+	disk := os.Getenv("WIREPAXOS_DISK")
+	if disk == "" {
+		t.Skip("needs a guest with a stock kernel: `make kernels` boots them")
+	}
+	return disk
+}
+
+func TestStockDoctor(t *testing.T) {
+	stockDisk(t)
+	said := succeed(t, []string{"core 1 NUMA node"}, "doctor", "--core", "1")
+	if !regexp.MustCompile(`AF_XDP port +tried, and it works`).MatchString(said) {
+		t.Error("it has not tried a port")
+	}
+	vethtest.New(t, 1)
+	args := []string{"doctor", "-i", vethtest.A, "--peers", vethtest.MACA.String()}
+	succeed(t, []string{"0 is free"}, args...)
+	replica := systemtest.Start(t, exec.Command("wirepaxos", append([]string{"replica",
+		"--storage", "memory", "--state-dir", t.TempDir()}, args[1:]...)...))
+	stalltest.Await(t, "the replica's port",
+		func() bool { return replica.Ended() || strings.Contains(replica.Said(), "port: afxdp") })
+	if strings.Contains(succeed(t, nil, args...), "is free") {
+		t.Error("it calls the queue of a replica free")
+	}
+}
+
+// The demo checks by itself that no value is lost, and that the cluster recovers from each kill.
+func TestStockDemo(t *testing.T) {
+	stockDisk(t)
+	said := ""
+	// On a slow machine the load may end before the first kill.
+	for d := 15 * time.Second; !strings.Contains(said, "killed with -9") && !t.Failed(); d *= 2 {
+		said = succeed(t, []string{"afxdp (copy mode)"}, strings.Fields("demo --transport afxdp "+
+			"--layout proposers-apart --proposers 2 --idle block --nice 0 --heartbeat 100ms "+
+			"--leader-timeout 700ms --kill-leader-every 6s --rate 20 --warmup 0s --ready 3m "+
+			"--duration "+d.String())...)
+	}
+	cores, err := dataplane.Cores()
+	must(t, err)
+	pinned := regexp.MustCompile(`on core (\d+)`).FindAllStringSubmatch(said, -1)
+	if len(cores.Isolated) > 0 && len(pinned) == 0 {
+		t.Error("no loop is pinned")
+	}
+	for _, found := range pinned {
+		core, _ := strconv.Atoi(found[1])
+		if len(cores.Isolated) > 0 && !slices.Contains(cores.Isolated, core) {
+			t.Errorf("a loop is on core %d, and %v are isolated", core, cores.Isolated)
+		}
+	}
+}
+
+func TestStockStore(t *testing.T) {
+	disk := stockDisk(t)
+	succeed(t, nil, "key", "new", disk+"/key")
+	const writes = 20
+	for start := range 2 {
+		var replicas []*systemtest.Process
+		for id := 1; id <= 3; id++ {
+			line := fmt.Sprintf("serve --peers 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 "+
+				"--id %d --listen 127.0.0.1:600%[1]d --key %s/key --state-dir %[2]s/state%[1]d "+
+				"--set heartbeat=200ms --set leader_timeout=3s", id, disk)
+			replicas = append(replicas,
+				systemtest.Start(t, exec.Command("paxoskv", strings.Fields(line)...)))
+		}
+		c := awaitStore(t, fmt.Sprintf("127.0.0.1:600%d", 1+start), replicas[start])
+		for i := range writes {
+			if got, want := fmt.Sprint(c.Must("INCR n")), start*writes+i+1; got != fmt.Sprint(want) {
+				t.Fatalf("start %d: the counter is %s, want %d", start, got, want)
+			}
+		}
+		for _, r := range replicas {
+			r.Kill()
+		}
+		must(t, os.WriteFile("/proc/sys/vm/drop_caches", []byte("1"), 0))
+	}
+}
+
+// awaitStore returns a client of a replica that takes writes.
+func awaitStore(t *testing.T, address string, replica *systemtest.Process) *redistest.Client {
+	stalltest.Await(t, "the store's listener", func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	}, replica.Output)
+	c := redistest.Dial(t, address)
+	stalltest.Await(t, "a write", func() bool { return fmt.Sprint(c.Do("SET", "k", "v")) == "OK" },
+		replica.Output)
+	return c
+}
