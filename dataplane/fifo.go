@@ -25,6 +25,9 @@ import (
 //   - A task that hangs inside a cycle never reaches that check. The kernel still gives normal
 //     threads a share of the core, usually 5 % of each second. The watchdog then runs, sees that
 //     the loop has not checked for boundNs, and demotes it.
+//
+// The watchdog of a dedicated loop would disturb its core, so it runs with the process's other
+// threads. It demotes the loop if it hangs, or if the kernel's reserve on that core is removed.
 type fifo struct {
 	boundNs     int64
 	napNs       int64        // the longest sleep of the loop, which is not a hang
@@ -82,7 +85,7 @@ func startFIFO(cfg *LoopConfig) (*fifo, error) {
 	f.watchdogRan.Store(Now())
 	f.checked.Store(Now())
 	pinned := make(chan error, 1)
-	f.watchdog.Go(func() { f.watch(cfg.Core, pinned) })
+	f.watchdog.Go(func() { f.watch(cfg, pinned) })
 	err := <-pinned
 	if err == nil {
 		err = f.setPolicy(f.thread, true)
@@ -95,17 +98,25 @@ func startFIFO(cfg *LoopConfig) (*fifo, error) {
 	return f, nil
 }
 
+// reserveOf is a variable so that tests can replace it.
+var reserveOf = ReserveOf
+
 // watch is the watchdog.
-func (f *fifo) watch(core int, pinned chan<- error) {
-	// Never unlocked: the thread is pinned to the core, and must end with the goroutine.
+func (f *fifo) watch(cfg *LoopConfig, pinned chan<- error) {
 	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	core, reserveRead := cfg.Core, Now()
+	if cfg.dedicated {
+		core = NoCore
+	}
 	pause := unix.NsecToTimespec(max(min(f.boundNs/fifoNotes, fifoNoteNs), 1_000_000))
 	hangNs := f.boundNs + f.napNs
-	_, err := pinThread(core)
+	restore, err := pinThread(core, false)
 	pinned <- err
 	if err != nil {
 		return
 	}
+	defer restore()
 	for {
 		select {
 		case <-f.stop:
@@ -116,6 +127,12 @@ func (f *fifo) watch(core int, pinned chan<- error) {
 		f.watchdogRan.Store(now)
 		if now-f.checked.Load() > hangNs {
 			f.giveBack()
+		}
+		if cfg.dedicated && now-reserveRead > f.boundNs {
+			reserveRead = now
+			if reserveOf("/", cfg.Core).Percent == 0 {
+				f.giveBack()
+			}
 		}
 		_ = unix.Nanosleep(&pause, nil) // an early wake-up by a signal is harmless
 	}

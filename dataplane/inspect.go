@@ -32,6 +32,9 @@ func (r *inspection) run() {
 // two seconds. Do not call Inspect from the loop itself.
 func (l *Loop) Inspect(fn func()) error {
 	request := &inspection{fn: fn, done: make(chan struct{})}
+	if l.cfg.dedicated {
+		return l.poll(request)
+	}
 	bound := time.NewTimer(inspectBound)
 	defer bound.Stop()
 	queue := l.requests
@@ -47,6 +50,38 @@ func (l *Loop) Inspect(fn func()) error {
 		case <-bound.C:
 			return l.withdraw(request, errHangs)
 		}
+	}
+}
+
+// poll is Inspect for a dedicated loop. The caller never blocks on a channel, because the loop
+// would need a system call to wake it.
+func (l *Loop) poll(request *inspection) error {
+	queue := l.requests
+	for began := time.Now(); time.Since(began) < inspectBound; {
+		select {
+		case queue <- request:
+			queue = nil
+			l.interrupt()
+		default:
+		}
+		time.Sleep(100 * time.Microsecond)
+		switch {
+		case isClosed(request.done):
+			return nil
+		case isClosed(l.ended):
+			return l.withdraw(request, errEnded)
+		}
+	}
+	return l.withdraw(request, errHangs)
+}
+
+// isClosed does not take the channel's lock, as a select with several cases would.
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 

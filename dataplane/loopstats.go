@@ -25,6 +25,9 @@ type LoopStats struct {
 	Nice          int    // of the loop's thread
 	FIFO          bool   // the loop's thread runs under SCHED_FIFO
 	FIFOGivenBack uint64 // times that it left SCHED_FIFO because other threads starved
+
+	// NotQuiet says what DedicateCores could not do for this loop.
+	NotQuiet string `json:",omitempty"`
 }
 
 // Stats returns the loop's counters through Inspect, or their final values if the loop has ended.
@@ -56,19 +59,26 @@ func (l *Loop) ReadStats() LoopStats {
 func (l *Loop) readStats() LoopStats {
 	stats := l.stats
 	stats.Yields, stats.Naps = l.idle.yields, l.idle.naps
-	stats.VoluntarySwitches, stats.InvoluntarySwitches = l.thread.gaps.switches()
-	stats.GCCycles = l.readGCCycles() - l.gcAtStart
-	stats.Nice, _ = readNice(0) // it cannot fail for the calling thread
+	if l.monitor != nil {
+		l.monitor.read(&stats)
+	} else {
+		stats.VoluntarySwitches, stats.InvoluntarySwitches = l.thread.gaps.switches()
+		stats.GCCycles = l.readGCCycles()
+		stats.Nice, _ = readNice(0) // it cannot fail for the calling thread
+	}
+	stats.GCCycles -= l.gcAtStart
 	if l.fifo != nil {
 		stats.FIFO, stats.FIFOGivenBack = l.fifo.held.Load(), l.fifo.givenBack.Load()
 	}
 	return stats
 }
 
+const gcCycles = "/gc/cycles/total:gc-cycles"
+
 // readGCCycles returns the garbage collections of this process so far.
 func (l *Loop) readGCCycles() uint64 {
 	sample := l.gcSample[:]
-	sample[0].Name = "/gc/cycles/total:gc-cycles"
+	sample[0].Name = gcCycles
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
 }

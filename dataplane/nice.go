@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,29 +22,17 @@ func SetNice(nice int) error {
 	if nice < -20 || nice > 19 {
 		return fmt.Errorf("nice %d does not exist: choose -20 to 19", nice)
 	}
-	// setpriority(2) affects one thread. A starting thread may inherit the old value and appear in
-	// /proc only a moment later. So repeat until several scans in a row find no thread to change.
-	for unchanged := 0; unchanged < 3; unchanged++ {
-		time.Sleep(time.Millisecond)
-		threads, err := os.ReadDir("/proc/self/task")
-		if err != nil {
-			return fmt.Errorf("nice %d: list the threads of this process: %w", nice, err)
+	return changeThreads(func(thread int) (bool, error) { // setpriority(2) affects one thread
+		if now, err := readNice(thread); err != nil || now == nice {
+			return false, nil // an error means that the thread has ended
 		}
-		for _, t := range threads {
-			thread, _ := strconv.Atoi(t.Name())
-			if now, err := readNice(thread); err != nil || now == nice {
-				continue // an error means that the thread has ended
-			}
-			switch err := unix.Setpriority(unix.PRIO_PROCESS, thread, nice); {
-			case err == nil:
-				unchanged = -1
-			case !errors.Is(err, unix.ESRCH):
-				return fmt.Errorf("nice %d is refused (%w): run as root, or give CAP_SYS_NICE",
-					nice, err)
-			}
+		err := unix.Setpriority(unix.PRIO_PROCESS, thread, nice)
+		if err != nil && !errors.Is(err, unix.ESRCH) {
+			return false, fmt.Errorf("nice %d is refused (%w): run as root, or give CAP_SYS_NICE",
+				nice, err)
 		}
-	}
-	return nil
+		return err == nil, nil
+	})
 }
 
 // Nice returns the nice value of this process, which is that of its first thread.

@@ -87,7 +87,7 @@ func hog(core int, over *atomic.Bool) error {
 	pinned := make(chan error)
 	go func() {
 		runtime.LockOSThread()
-		_, err := pinThread(core)
+		_, err := pinThread(core, false)
 		pinned <- err
 		for end := Now() + int64(realTimeWait); err == nil && !over.Load() && Now() < end; {
 			continue

@@ -1,6 +1,10 @@
 package dataplane
 
-import "golang.org/x/sys/unix"
+import (
+	"bytes"
+
+	"golang.org/x/sys/unix"
+)
 
 // Away counts loop stalls by cause. A stall is a gap of at least 100 µs between two cycles,
 // excluding sleeps and Loop.Inspect callbacks.
@@ -16,12 +20,13 @@ type Lengths [4]uint64
 
 const minStallNs = 100_000
 
-func (l *Lengths) add(ns int64) {
-	at := 0
-	for limit := int64(10 * minStallNs); ns >= limit && at < len(l)-1; limit *= 10 {
+func (l *Lengths) add(ns int64) { l[bucketOf(ns)]++ }
+
+func bucketOf(ns int64) (at int) {
+	for limit := int64(10 * minStallNs); ns >= limit && at < len(Lengths{})-1; limit *= 10 {
 		at++
 	}
-	l[at]++
+	return at
 }
 
 // gapTracker finds the cause of a stall. It compares the thread's scheduler statistics after the
@@ -101,24 +106,20 @@ func (g *gapTracker) sample(now int64) threadSample {
 	// Neither call can fail for the calling thread.
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &g.cpu)
 	_ = unix.Getrusage(unix.RUSAGE_THREAD, &g.usage)
-	s := threadSample{at: now, ranNs: g.cpu.Nano(), waits: g.usage.Nvcsw}
-	if g.schedstat >= 0 {
-		n, _ := unix.Pread(g.schedstat, g.text[:], 0)
-		s.readyNs = secondNumber(g.text[:max(n, 0)])
-	}
-	return s
+	return threadSample{at: now, ranNs: g.cpu.Nano(), waits: g.usage.Nvcsw,
+		readyNs: readyNs(g.schedstat, g.text[:])}
 }
 
-// secondNumber parses the second of several numbers separated by blanks.
-func secondNumber(text []byte) (n int64) {
-	field := 0
-	for _, c := range text {
-		switch {
-		case c == ' ':
-			field++
-		case field == 1 && c >= '0' && c <= '9':
-			n = 10*n + int64(c-'0')
-		}
+// readyNs reads a thread's time on the run queue, the second number of its schedstat, or returns 0.
+func readyNs(schedstat int, buffer []byte) int64 {
+	n, _ := unix.Pread(schedstat, buffer, 0)
+	_, rest, _ := bytes.Cut(buffer[:max(n, 0)], []byte(" "))
+	return leadingNumber(rest)
+}
+
+func leadingNumber(text []byte) (n int64) {
+	for ; len(text) > 0 && text[0] >= '0' && text[0] <= '9'; text = text[1:] {
+		n = 10*n + int64(text[0]-'0')
 	}
 	return n
 }
@@ -138,15 +139,36 @@ func (g *gapTracker) cause(away *Away, now, gapNs int64) *Lengths {
 func (g *gapTracker) findCause(away *Away, now, gapNs int64) *Lengths {
 	before := g.last
 	g.last = g.sample(now)
-	ready := g.last.readyNs - before.readyNs
-	offCore := now - before.at - (g.last.ranNs - before.ranNs)
-	switch {
-	case ready >= gapNs/2:
-		return &away.Others
-	case g.sleeps || offCore < gapNs/2:
-		return &away.Cycle
-	case g.last.waits != before.waits:
-		return &away.Runtime
+	period := g.last.since(before)
+	if g.sleeps {
+		period.offCoreNs = 0
 	}
-	return &away.Host
+	return period.explain(away, gapNs)
+}
+
+// threadPeriod is what happened to a thread between two samples.
+type threadPeriod struct {
+	readyNs, offCoreNs int64
+	waited             bool
+}
+
+func (s threadSample) since(before threadSample) threadPeriod {
+	return threadPeriod{readyNs: s.readyNs - before.readyNs, waited: s.waits != before.waits,
+		offCoreNs: s.at - before.at - (s.ranNs - before.ranNs)}
+}
+
+// explain returns the histogram in away for stalls of ns in all, and deducts them from the period.
+func (p *threadPeriod) explain(away *Away, ns int64) *Lengths {
+	cause := &away.Host
+	switch {
+	case p.readyNs >= ns/2:
+		cause = &away.Others
+		p.readyNs -= ns
+	case p.offCoreNs < ns/2:
+		return &away.Cycle
+	case p.waited:
+		cause = &away.Runtime
+	}
+	p.offCoreNs -= ns
+	return cause
 }

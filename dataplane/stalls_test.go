@@ -48,7 +48,7 @@ func TestLongCauseOfGaps(t *testing.T) {
 			if c.shared {
 				go func() {
 					runtime.LockOSThread() // never unlocked: pinThread narrows the thread
-					if _, err := pinThread(core); err != nil {
+					if _, err := pinThread(core, false); err != nil {
 						t.Error(err)
 					}
 					for !stop.Load() {

@@ -1,7 +1,6 @@
 package dataplane
 
 import (
-	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -42,26 +41,6 @@ func (t *ownThread) swapSlice() {
 	if t.slice.Ns != 0 {
 		t.slice.Swap()
 	}
-}
-
-// pinThread pins the calling thread, which must be locked to its goroutine, to one core. restore
-// resets its affinity.
-func pinThread(core int) (restore func(), err error) {
-	if core == NoCore {
-		return func() {}, nil
-	}
-	var former, wanted unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &former); err != nil {
-		return nil, fmt.Errorf("cannot read the thread's cores (sched_getaffinity): %w", err)
-	}
-	wanted.Set(core)
-	if err := unix.SchedSetaffinity(0, &wanted); err != nil {
-		return nil, fmt.Errorf(
-			"cannot pin the thread to core %d (sched_setaffinity; allowed at start: %s): %w",
-			core, FormatCores(coresAtStart.Allowed), err)
-	}
-	// Restoring fails only if a cpuset changed meanwhile. Nothing can be done about that.
-	return func() { _ = unix.SchedSetaffinity(0, &former) }, nil
 }
 
 // procsHeld counts the goroutines that keep a P of the Go runtime: loops, and others that called

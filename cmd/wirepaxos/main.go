@@ -12,16 +12,18 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"wirepaxos/cmd/internal/admin"
 	"wirepaxos/cmd/usage"
+	"wirepaxos/dataplane"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/node"
-
-	"github.com/spf13/cobra"
 )
 
 func main() {
+	dataplane.DedicateCores()
 	os.Exit(run(os.Args[1:]))
 }
 
