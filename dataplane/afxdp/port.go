@@ -333,28 +333,50 @@ func (p *Port) FD() int { return p.fd }
 
 // RefreshDriverCounters reads the kernel's counters into the port's: RxDropped, and invalid
 // descriptors, which it adds to TxErrors. Unsteered becomes what CheckProgram counted last. It also
-// checks whether sending has stalled. Only the owning loop may call it. It makes a system call:
-// once a second is enough.
+// checks whether sending has stalled. Only the owning loop may call it. It makes system calls,
+// unless CheckProgram has just made them for it: once a second is enough.
 func (p *Port) RefreshDriverCounters() error {
 	if p.steering == nil {
 		return nil // the interface is gone; its last counts stay
 	}
-	s, err := getOption[unix.XDPStatistics](p.fd, unix.SOL_XDP, unix.XDP_STATISTICS)
-	if err != nil {
+	s := p.watch.reading.Swap(nil)
+	if s == nil || s.of != p.steering || dataplane.Now()-s.at > maxReadingAgeNs {
+		s = new(p.readKernel(p.steering))
+	}
+	if s.err != nil {
 		return fmt.Errorf("afxdp: %s queue %d: read XDP_STATISTICS: %w", p.info.Interface,
-			p.info.Queue, err)
+			p.info.Queue, s.err)
 	}
 	if p.outstanding() > 0 {
 		p.stall.waits++ // nothing else counts waits if the driver needs no kicks
 		p.checkStall()
 	}
 	p.grantCredit()
-	p.countDrops(p.slow.takeDrops())
-	p.counters.RxDropped = p.base.rxDropped + s.Rx_dropped + s.Rx_ring_full
-	p.counters.TxErrors += s.Tx_invalid_descs - p.base.invalidTx
-	p.base.invalidTx = s.Tx_invalid_descs
+	p.countDrops(p.watch.slowDrops.Swap(0))
+	// Two readings may overtake each other, and no counter may fall.
+	p.counters.RxDropped = max(p.counters.RxDropped, p.base.rxDropped+s.Rx_dropped+s.Rx_ring_full)
+	invalid := max(s.Tx_invalid_descs, p.base.invalidTx)
+	p.counters.TxErrors += invalid - p.base.invalidTx
+	p.base.invalidTx = invalid
 	p.counters.Unsteered = p.watch.unsteered.Load()
 	return nil
+}
+
+// kernelReading is the statistics of a socket at one time.
+type kernelReading struct {
+	unix.XDPStatistics
+	err error
+	of  *steering // each socket of the port has its own
+	at  int64
+}
+
+const maxReadingAgeNs = 100_000_000
+
+// readKernel makes the system calls for RefreshDriverCounters. Any goroutine may call it.
+func (p *Port) readKernel(of *steering) kernelReading {
+	p.watch.slowDrops.Add(p.slow.takeDrops())
+	s, err := getOption[unix.XDPStatistics](p.fd, unix.SOL_XDP, unix.XDP_STATISTICS)
+	return kernelReading{s, err, of, dataplane.Now()}
 }
 
 // countDrops counts lost packets that the socket's statistics do not include.

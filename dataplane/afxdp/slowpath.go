@@ -37,8 +37,7 @@ type slowPath struct {
 	arrival arrival // its slot stays ours until all is taken, so that poll(2) reports it
 	joined  []byte  // buffer for a joined packet; nil: the port cannot split them
 
-	udp    int // socket that holds our UDP port, or -1
-	unread int // packets taken since it was last emptied
+	releaseUDP func() // of holdUDPPort
 
 	missing string // why the port has no slow path although it needs one
 }
@@ -76,7 +75,7 @@ func (s *slowPath) open(index int, link *header.Link, packets, size int) error {
 		return err
 	}
 	*s = slowPath{status: wordAt(ring, 0), ring: ring, slot: slot, fd: fd, joined: joined,
-		udp: holdUDPPort(link)}
+		releaseUDP: holdUDPPort(link)}
 	if err = s.bind(index); err != nil {
 		s.close()
 	}
@@ -112,44 +111,8 @@ func (s *slowPath) close() {
 		return
 	}
 	_, _ = unix.Munmap(s.ring), unix.Close(s.fd) // neither fails for what we have made
-	if s.udp >= 0 {
-		_ = unix.Close(s.udp)
-	}
+	s.releaseUDP()
 	*s = slowPath{}
-}
-
-// holdUDPPort binds a socket to the link's UDP port. The packets of the slow path also go up the
-// kernel's stack, which would answer them with ICMP errors. It returns -1 on a raw link, and if the
-// address is taken or not local: the kernel sends no errors then.
-func holdUDPPort(link *header.Link) int {
-	if link.Kind != header.UDP4 {
-		return -1
-	}
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return -1
-	}
-	if unix.Bind(fd, &unix.SockaddrInet4{Addr: link.IP.As4(), Port: int(link.Port)}) != nil {
-		_ = unix.Close(fd)
-		return -1
-	}
-	enlargeBuffer(fd)
-	return fd
-}
-
-// discardBurst is how many datagrams gather in the socket of holdUDPPort before it is emptied.
-const discardBurst = 16
-
-// emptyUDPSocket discards the stack's copies of our packets. If a filter or a full buffer dropped
-// them, the kernel would count each as a UDP error of the host. It reads more than it expects, to
-// catch up with copies that came late.
-func (p *Port) emptyUDPSocket() {
-	for s := &p.slow; s.unread > 0; s.unread = max(s.unread-discardBurst, 0) {
-		p.counters.RxSyscalls++
-		if discardDatagrams(s.udp) < 2*discardBurst {
-			s.unread = 0
-		}
-	}
 }
 
 // openSlowPath opens the slow path, unless all packets must reach the AF_XDP socket. If the
@@ -206,9 +169,6 @@ func (p *Port) receiveSlow(frames []dataplane.Frame) (n int) {
 			n++
 		}
 	}
-	if s.unread >= discardBurst {
-		p.emptyUDPSocket()
-	}
 	if n > 0 {
 		if p.counters.RxSlow == 0 {
 			p.watch.slowUsed.Store(true)
@@ -242,9 +202,6 @@ func (s *slowPath) take(to []byte, vlan uint16) []byte {
 	packet := s.arrival.next(to, vlan)
 	if len(s.arrival.rest) == 0 {
 		s.release()
-	}
-	if s.udp >= 0 {
-		s.unread++
 	}
 	return packet
 }

@@ -133,6 +133,9 @@ func TestSlowPathCausesNoICMP(t *testing.T) {
 		counts = strings.Fields(string(text[strings.LastIndex(string(text), "\nUdp: "):]))[1:4]
 		return len(strings.Join(counts, "")) >= len("100"+"0"+"0")
 	})
+	if n := a.Counters().RxSyscalls; n != 0 {
+		t.Errorf("the loop made %d system calls to receive", n)
+	}
 	if counts[1] != "0" || counts[2] != "0" {
 		t.Errorf("%s datagrams came for a closed port, and %s were errors", counts[1], counts[2])
 	}
@@ -168,8 +171,10 @@ func TestSlowPathSplitsJoinedPackets(t *testing.T) {
 	must(t, b.steering.sockets.Delete(uint32(0))) // the kernel may send on either queue
 	must(t, netlink.NeighSet(&netlink.Neigh{LinkIndex: byName(t, nameA).Attrs().Index,
 		State: netlink.NUD_PERMANENT, IP: ipB.AsSlice(), HardwareAddr: macB[:]}))
-	sender := holdUDPPort(&header.Link{Kind: header.UDP4, IP: ipA, Port: cb.UDPPort})
+	sender, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	must(t, err)
 	defer unix.Close(sender)
+	must(t, unix.Bind(sender, &unix.SockaddrInet4{Addr: ipA.As4(), Port: int(cb.UDPPort)}))
 	for _, size := range []int{100, 1400} {
 		must(t, unix.SetsockoptInt(sender, unix.SOL_UDP, unix.UDP_SEGMENT, size))
 		eventually(t, "a joined packet", func() (joined bool) {

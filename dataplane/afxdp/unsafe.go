@@ -159,17 +159,16 @@ func getOption[T unix.XDPMmapOffsets | unix.XDPStatistics | unix.TpacketStats](f
 	return value, nil
 }
 
-// discardDatagrams drops up to 2*discardBurst datagrams of a socket, and returns how many, or -1.
-// It never blocks, so a raw system call is safe.
+// discardDatagrams waits for a datagram, drops up to discardBurst, and returns how many, or -1.
 //
 // Sound because the headers (struct mmsghdr) name no buffers, so the kernel writes only to them.
 func discardDatagrams(fd int) int {
-	var headers [2 * discardBurst]struct {
+	var headers [discardBurst]struct {
 		_ unix.Msghdr
 		_ uint32
 	}
-	n, _, _ := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(unsafe.Pointer(&headers)),
-		uintptr(len(headers)), unix.MSG_DONTWAIT, 0, 0)
+	n, _, _ := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(unsafe.Pointer(&headers)),
+		uintptr(len(headers)), unix.MSG_WAITFORONE, 0, 0)
 	return int(n)
 }
 

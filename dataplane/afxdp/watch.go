@@ -40,6 +40,9 @@ type watch struct {
 	stop    atomic.Bool
 	done    chan struct{}
 
+	reading   atomic.Pointer[kernelReading] // from CheckProgram, until the loop takes it
+	slowDrops atomic.Uint64                 // likewise
+
 	resolver *resolver // nil: the link is not udp4
 
 	mu       sync.Mutex
@@ -215,10 +218,10 @@ func (w *watch) concerns(message []byte) bool {
 	return len(message) >= at+4 && int(binary.NativeEndian.Uint32(message[at:])) == w.index
 }
 
-// CheckProgram counts the packets for us on queues without a socket, for RefreshDriverCounters, and
-// logs the first ones. It also checks whether our program is still attached, and has it attached
-// again if not. It is safe for concurrent use until Close, so its system calls need not block the
-// loop.
+// CheckProgram reads the kernel's counters for RefreshDriverCounters, and logs the first packets
+// for us on queues without a socket. It also checks whether our program is still attached, and has
+// it attached again if not. It is safe for concurrent use until Close, so its system calls need not
+// block the loop.
 func (p *Port) CheckProgram() error {
 	w := p.watch
 	before, slowUsed := w.unsteered.Load(), w.slowUsed.Load()
@@ -241,6 +244,7 @@ func (w *watch) checkProgram() error {
 	if w.program == nil {
 		return nil // the interface is gone; its last count stays
 	}
+	w.reading.Store(new(w.port.readKernel(w.program)))
 	n, err := w.program.countUnsteered()
 	if err != nil {
 		return fmt.Errorf("afxdp: %s queue %d: %w", w.config.Interface, w.config.Queue, err)

@@ -13,6 +13,7 @@ import (
 // Usage returns the resource usage of the process, also after the loop has ended.
 func (p *Process) Usage() (*control.Usage, error) {
 	u := &control.Usage{}
+	p.checkPrograms()
 	if err := p.inspectOnce(func() {
 		stats := p.loop.ReadStats()
 		p.node.readUsage(u, &stats, dataplane.Now())
