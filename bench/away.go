@@ -12,10 +12,6 @@ func awayText(b *strings.Builder, loops []CoreUse) {
 	rows := [][]string{{"loops were away, times", "0.1 ms+", "1 ms+", "10 ms+", "100 ms+"}}
 	for i := range loops {
 		l := &loops[i]
-		name := fmt.Sprintf("core %d", l.Core)
-		if l.Core < 0 {
-			name, _, _ = strings.Cut(l.Runs, ",")
-		}
 		for _, c := range []struct {
 			why   string
 			times *dataplane.Lengths
@@ -26,7 +22,7 @@ func awayText(b *strings.Builder, loops []CoreUse) {
 			if *c.times == (dataplane.Lengths{}) {
 				continue
 			}
-			row := []string{groupOf(l.Group) + name + ": " + c.why}
+			row := []string{l.name() + ": " + c.why}
 			for _, n := range c.times {
 				row = append(row, grouped(float64(n)))
 			}
@@ -37,4 +33,31 @@ func awayText(b *strings.Builder, loops []CoreUse) {
 		writeTable(b, rows)
 		b.WriteByte('\n')
 	}
+}
+
+// quietText writes how often each loop left user space, and why a core was not quiet.
+func quietText(b *strings.Builder, loops []CoreUse) {
+	rows, reasons := [][]string{{"loops, in a second", "switches", "system calls of ports"}}, ""
+	counted := false // not by earlier releases
+	for i := range loops {
+		l := &loops[i]
+		rows = append(rows, []string{l.name(), grouped(l.SwitchesPerS), grouped(l.SyscallsPerS)})
+		counted = counted || l.SwitchesPerS+l.SyscallsPerS > 0
+		if l.NotQuiet != "" {
+			reasons += "  " + l.NotQuiet + "\n"
+		}
+	}
+	if counted {
+		writeTable(b, rows)
+		b.WriteString(reasons + "\n")
+	}
+}
+
+// name names a loop by its core, or else by its first role.
+func (l *CoreUse) name() string {
+	name := fmt.Sprintf("core %d", l.Core)
+	if l.Core < 0 {
+		name, _, _ = strings.Cut(l.Runs, ",")
+	}
+	return groupOf(l.Group) + name
 }

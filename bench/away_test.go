@@ -34,3 +34,12 @@ func TestAwayText(t *testing.T) {
 		t.Errorf("of a loop that was never away: %q", b.String())
 	}
 }
+
+func TestQuietText(t *testing.T) {
+	var b strings.Builder
+	quietText(&b, []CoreUse{{Core: 2, SwitchesPerS: 90, SyscallsPerS: 50000, NotQuiet: "why"}})
+	if got := strings.Join(strings.Fields(b.String()), " "); !strings.HasSuffix(got,
+		"core 2 90 50,000 why") {
+		t.Error(got)
+	}
+}

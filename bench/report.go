@@ -140,6 +140,11 @@ type CoreUse struct {
 	// stalls of the loop since its start
 	Away          dataplane.Away `json:"away"`
 	LongestAwayUs float64        `json:"longest_away_us"`
+
+	// as in control.Quietness, at the end of the run
+	SwitchesPerS float64 `json:"switches_per_s"`
+	SyscallsPerS float64 `json:"syscalls_per_s"`
+	NotQuiet     string  `json:"not_quiet,omitempty"`
 }
 
 // SocketUse says what a port got from the kernel.

@@ -24,6 +24,7 @@ func (r *Report) Text(w io.Writer) error {
 		r.Costs.text(&b)
 	}
 	awayText(&b, r.Cores)
+	quietText(&b, r.Cores)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

@@ -96,7 +96,8 @@ func (o *outcome) report() (*bench.Report, error) {
 		r.Voting = max(r.Voting, voting(s))
 		frames += takePorts(r, s)
 		r.Cores = append(r.Cores, bench.CoreUse{Core: s.Core, Runs: runs(s), Away: s.Loop.Away,
-			LongestAwayUs: float64(s.Loop.LongestGapNs) / 1e3})
+			LongestAwayUs: float64(s.Loop.LongestGapNs) / 1e3, NotQuiet: s.Quiet.Why,
+			SwitchesPerS: s.Quiet.SwitchesPerS, SyscallsPerS: s.Quiet.SyscallsPerS})
 		for _, l := range s.Learners {
 			r.Instances = max(r.Instances, l.Counters.Instances)
 		}

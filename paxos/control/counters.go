@@ -80,3 +80,13 @@ type Usage struct {
 	Retries         uint64 `json:"retries"`   // of clients
 	Drops           uint64 `json:"drops"`     // by ports, and between frames and roles
 }
+
+// Quietness says how often a loop has left user space, over the last 20 to 30 seconds or since the
+// start of its process.
+type Quietness struct {
+	SwitchesPerS float64 `json:"switches_per_s"` // context switches of its thread
+	SyscallsPerS float64 `json:"syscalls_per_s"` // of its ports; over AF_XDP these are kicks
+
+	// Why is one line if the loop is pinned and spins, but does not have its core to itself.
+	Why string `json:"why,omitempty"`
+}

@@ -104,6 +104,11 @@ func printGroup(to io.Writer, group []ProcessAnswer) Verdict {
 				"add %[1]d` makes it a voter", m.ID))
 		}
 	}
+	for _, a := range group {
+		if why := a.Status.Quiet.Why; why != "" {
+			notes = append(notes, why)
+		}
+	}
 	for i, note := range notes {
 		if !slices.Contains(notes[:i], note) {
 			printNote(to, note)

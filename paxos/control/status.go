@@ -42,6 +42,7 @@ type Status struct {
 	Keys       []string            `json:"keys,omitempty"`  // how Seals names the keys in use
 	Seals      []SealStatus        `json:"seals,omitempty"` // authentication, by remote node
 	Loop       dataplane.LoopStats `json:"loop"`
+	Quiet      Quietness           `json:"quiet"`
 	GC         GCStatus            `json:"gc"`
 	Usage      Usage               `json:"usage"`
 	HeapAllocs uint64              `json:"heap_allocs"` // objects, by the whole process

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
@@ -51,6 +52,7 @@ func faultCounters(s *control.Status) (all []*uint64) {
 func (p *Process) sampleFaults(inspect func(read func()) error) {
 	endpoints, nodes := p.file().Endpoints(), len(p.spec.Nodes)
 	s := &control.Status{Ports: make([]control.PortStatus, len(p.ports)),
+		UptimeS:   time.Since(p.started).Seconds(),
 		Seals:     make([]control.SealStatus, 0, len(p.file().Nodes)),
 		Proposers: make([]control.ProposerStatus, 0, nodes),
 		Learners:  make([]control.LearnerStatus, 0, nodes)}

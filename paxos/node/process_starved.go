@@ -9,6 +9,7 @@ import (
 
 // Go's scheduler preempts a spinning loop every 10 ms, and queues it behind all runnable
 // goroutines. A core of its own does not help, and Go has no priorities. So a node can only warn.
+// That also holds after dataplane.DedicateCores, while goroutines wait for a P.
 
 // warnIfStarved warns once if a spinning loop has waited for other goroutines.
 func (p *Process) warnIfStarved(s *dataplane.LoopStats) {

@@ -81,6 +81,7 @@ func (p *Process) explain(s *control.Status) {
 			}
 		}
 	}
+	s.Quiet = p.faults.quietness(s)
 	recent := p.faults.recent(s)
 	s.Trouble = append(s.Trouble, control.Trouble(p.file(), p.spec.KeyFile, recent)...)
 }

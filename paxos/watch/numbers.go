@@ -57,6 +57,7 @@ var (
 		"Status.PID": true, "Status.Group": true, "Status.Incarnation": true, "Usage.PID": true,
 		"LearnerStatus.Hash": true, "Info.Queue": true,
 		"Counters.Dropped":       true,                                 // Status.Dropped
+		"Status.Quiet":           true,                                 // Usage
 		"Status.Application":     true,                                 // see application
 		"DiskStatus.Damages":     true,                                 // DamagesFound
 		"ProposerStatus.Changes": true,                                 // Causes
