@@ -52,7 +52,7 @@ func (can ability) forFaults(f Faults) error {
 	return nil
 }
 
-// forHosts returns an error if this kernel cannot forward, steer or mirror frames as the hosts need.
+// forHosts returns an error if this kernel cannot forward, steer or mirror frames for the hosts.
 func (can ability) forHosts(hosts []HostSpec) error {
 	for _, h := range hosts {
 		if h.Hears && can&onlyClassify != 0 {

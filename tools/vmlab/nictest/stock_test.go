@@ -86,7 +86,8 @@ func TestStockStore(t *testing.T) {
 		}
 		c := awaitStore(t, fmt.Sprintf("127.0.0.1:600%d", 1+start), replicas[start])
 		for i := range writes {
-			if got, want := fmt.Sprint(c.Must("INCR n")), start*writes+i+1; got != fmt.Sprint(want) {
+			got, want := fmt.Sprint(c.Must("INCR n")), start*writes+i+1
+			if got != fmt.Sprint(want) {
 				t.Fatalf("start %d: the counter is %s, want %d", start, got, want)
 			}
 		}
