@@ -50,6 +50,7 @@ func allSteps() []script.Step {
 		test(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
 			"TestTails"),
 		test(hub, "pinned", "a loop on the isolated core", "TestPinned"),
+		test(hub, "quiet", "the system calls of a replica's loop under load", "TestQuiet", program),
 		test(hub, "busypoll",
 			"busy-polled zero-copy sockets lose nothing, also where the driver stalls",
 			"TestBusyPoll", program),
