@@ -32,19 +32,6 @@ damaged
 
 // Memory is resident before its first use.
 func TestPopulateMemory(t *testing.T) {
-	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE,
-		unix.MAP_PRIVATE|unix.MAP_ANON)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := unix.Munmap(page); err != nil {
-			t.Error(err)
-		}
-	}()
-	if err := unix.Madvise(page, unix.MADV_POPULATE_WRITE); err != nil {
-		t.Skipf("this kernel does not populate memory: %v", err)
-	}
 	block := make([]byte, 64<<20)
 	resident := func() (pages int) {
 		in := make([]byte, len(block)/os.Getpagesize())
@@ -67,6 +54,25 @@ func TestPopulateMemory(t *testing.T) {
 			len(block)/os.Getpagesize(), before, least)
 	}
 	runtime.KeepAlive(block)
+}
+
+// The fallback for kernels before 5.14 faults pages in, and leaves their content alone.
+func TestTouch(t *testing.T) {
+	const pages = 8
+	b, err := unix.Mmap(-1, 0, pages*os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(b)
+	b[0] = 7
+	from := uintptr(unsafe.Pointer(&b[0]))
+	span{from, from + uintptr(len(b))}.touch()
+	var in [pages]byte
+	_, _, _ = unix.Syscall(unix.SYS_MINCORE, from, uintptr(len(b)), uintptr(unsafe.Pointer(&in)))
+	if b[0] != 7 || in != [pages]byte{1, 1, 1, 1, 1, 1, 1, 1} {
+		t.Errorf("the first byte is %d, and these pages are resident: %v", b[0], in)
+	}
 }
 
 func TestPopulateMemoryAsksForHugePages(t *testing.T) {

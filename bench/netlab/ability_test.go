@@ -8,7 +8,7 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/asm"
 
-	"wirepaxos/internal/sys"
+	"wirepaxos/internal/systemtest"
 )
 
 // onPoorKernel simulates a kernel that has only the given optional features.
@@ -21,9 +21,7 @@ func onPoorKernel(t *testing.T, can ability) {
 
 // A minimal kernel still forwards, drops and multicasts. Errors name the missing feature.
 func TestPoorKernel(t *testing.T) {
-	if sys.OlderThan(sys.KernelRelease(), "5.14") {
-		t.Skip("needs Linux 5.14 to forward frames without the classifier")
-	}
+	systemtest.NeedKernel(t, "5.14", "forwarding without the classifier")
 	onPoorKernel(t, 0)
 	lab := up(t, Spec{Hosts: hostsNamed("a", "b", "c")})
 	a, b := plug(t, lab, "a", etherTypeTest), plug(t, lab, "b", etherTypeTest)

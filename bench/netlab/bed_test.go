@@ -17,6 +17,7 @@ import (
 
 	"wirepaxos/internal/eintr"
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/systemtest"
 )
 
 // testBound is how long any one test waits for anything before it fails.
@@ -36,6 +37,9 @@ func within(t *testing.T) context.Context {
 func up(t *testing.T, spec Spec) *Lab {
 	t.Helper()
 	Need(t)
+	if spec.Faults.DelayPPM > 0 || spec.MTU > pageMTU && !spec.Bridge {
+		systemtest.NeedKernel(t, "5.18", "delayed and long frames")
+	}
 	if spec.Name == "" {
 		spec.Name = nameFor(t)
 	}

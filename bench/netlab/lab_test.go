@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/systemtest"
 )
 
 // openFiles counts this process's descriptors.
@@ -115,6 +116,7 @@ func linksIn(t *testing.T, namespace int) (names []string) {
 
 // A switch disables offloads on every link; a direct pair keeps them. Up waits for the carrier.
 func TestLinks(t *testing.T) {
+	systemtest.NeedKernel(t, "5.14", "veth's offloads")
 	for name, force := range map[string]bool{"direct": false, "switch": true} {
 		t.Run(name, func(t *testing.T) {
 			lab := up(t, Spec{Hosts: hostsNamed("a", "b"), ForceSwitch: force, MTU: 1400})
@@ -173,6 +175,7 @@ func TestLinks(t *testing.T) {
 
 // A bridge leaves the links their offloads, and has no faults.
 func TestBridge(t *testing.T) {
+	systemtest.NeedKernel(t, "5.14", "veth's offloads")
 	spec := Spec{Hosts: hostsNamed("a", "b", "c"), Bridge: true}
 	lab := up(t, spec)
 	for namespace, end := range map[string]string{"a": Interface, switchName: endName(0)} {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/systemtest"
 )
 
 var everyone = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
@@ -341,6 +342,7 @@ func TestCutHoldsForDelayedFrames(t *testing.T) {
 // The rules of a host with several queues choose, tag or not; queue 0 gets the rest. What has its
 // own queue gets no other frame.
 func TestSteering(t *testing.T) {
+	systemtest.NeedKernel(t, "5.18", "delayed frames")
 	const queues = 3
 	lab := up(t, Spec{Hosts: []HostSpec{
 		{Name: "a"},

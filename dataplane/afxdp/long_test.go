@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/systemtest"
 )
 
 // jumbo is the MTU of most networks with jumbo frames.
@@ -339,7 +340,7 @@ func TestKernelWithoutLongPackets(t *testing.T) {
 // The program for long packets finds the headers also if the driver leaves none of them in the
 // first buffer.
 func TestHeadersInFragments(t *testing.T) {
-	needKernel(t, "5.18")
+	systemtest.NeedKernel(t, "5.18", "multi-buffer XDP")
 	newNet(t, 1)
 	a, _ := ends(LinkEthernet)
 	s := openPort(t, a).steering

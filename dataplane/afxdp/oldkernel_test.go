@@ -46,9 +46,3 @@ func TestPinsNeedCapBPF(t *testing.T) {
 		t.Error(said)
 	}
 }
-
-func needKernel(t *testing.T, version string) {
-	if OlderThan(kernelRelease(), version) {
-		t.Skip("needs Linux " + version)
-	}
-}

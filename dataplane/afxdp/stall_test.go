@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/systemtest"
 )
 
 // stalling is a zero-copy port whose driver, while it is busy-polled, never sends.
@@ -293,6 +294,7 @@ func withoutNetAdmin(t *testing.T, fn func()) {
 // If nobody polls while interrupts are deferred, packets wait for a timer. A port that does not
 // poll says so, for whatever reason it does not.
 func TestNobodyPolls(t *testing.T) {
+	systemtest.NeedKernel(t, "5.11", "busy polling")
 	const undo = "wirepaxos nic tune wpa --defer-hard-irqs 0 --gro-flush-timeout 0"
 	newNet(t, 1)
 	deferIRQs(t, nameA)

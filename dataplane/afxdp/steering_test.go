@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/systemtest"
 )
 
 // giveAddress gives an end of the pair an IPv4 address.
@@ -245,6 +247,10 @@ func TestSystemCallsPerBurst(t *testing.T) {
 // One Flush sends everything that TxBurst took, beyond the kernel's default budget for a call.
 func TestOneKickSendsAll(t *testing.T) {
 	a, b := openPair(t, LinkEthernet)
+	if err := unix.SetsockoptInt(a.fd, unix.SOL_XDP, unix.XDP_MAX_TX_SKB_BUDGET, 0); err ==
+		unix.ENOPROTOOPT { // a kernel that has the option refuses the value
+		t.Skip("needs XDP_MAX_TX_SKB_BUDGET")
+	}
 	const n = 200
 	var tx [n]dataplane.Frame
 	if a.Alloc(tx[:]) != n {
@@ -293,7 +299,7 @@ func TestDroppedIsCounted(t *testing.T) {
 
 // A port works whether or not busy polling is available.
 func TestBusyPoll(t *testing.T) {
-	needKernel(t, "5.11")
+	systemtest.NeedKernel(t, "5.11", "busy polling")
 	newNet(t, 1)
 	ca, cb := ends(LinkEthernet)
 	ca.BusyPoll = BusyPoll{Prefer: true}
