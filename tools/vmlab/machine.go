@@ -49,7 +49,10 @@ var (
 // arguments returns QEMU's arguments, and the files that it inherits.
 func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 	shape := shapes[cmp.Or(m.kit.lab.shape, "small")]
-	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic %s %s %s%d",
+	// On a busy host the kernel would distrust its timers. It would then read the time from an
+	// emulated device, which holds up all cores.
+	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic "+
+		"no_timer_check tsc=reliable %s %s %s%d",
 		m.kit.lab.kernel, shape.kernel, script.FirstArgument, m.first)
 	args = append([]string{"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none",
 		"-monitor", "none",

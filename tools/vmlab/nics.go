@@ -51,7 +51,7 @@ var (
 		// mem and nokaslr: see the bug in virtio_net in the doc of nictest.
 		kernel: fmt.Sprintf("nokaslr mem=1G isolcpus=%d nohz_full=%[1]d hugepages=64", cores-1)}
 	// QEMU emulates Intel's 82576 from 8.0 on.
-	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true, kernel: "no_timer_check",
+	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true,
 		modules: []string{"drivers/dca/dca", "drivers/i2c/algos/i2c-algo-bit",
 			"drivers/net/ethernet/intel/igb/igb"},
 		nics: []machineNIC{

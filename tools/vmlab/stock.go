@@ -52,8 +52,7 @@ func (o *options) stockLabs() (labs []*lab, err error) {
 					strings.Join(slices.Sorted(maps.Keys(shapes)), " or "))
 			}
 			labs = append(labs, &lab{name: "vmlab_" + k.suite, suite: k.suite, shape: name,
-				flavour: "-cloud-amd64", modules: stockModules,
-				kernel: "no_timer_check tsc=reliable"})
+				flavour: "-cloud-amd64", modules: stockModules})
 		}
 	}
 	if len(labs) == 0 {

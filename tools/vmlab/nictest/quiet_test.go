@@ -27,7 +27,7 @@ func TestQuiet(t *testing.T) {
 		a.name+" --storage memory --state-dir "+t.TempDir()+" --control "+socket+common)...))
 	stalltest.Await(t, "a leader", func() bool { return strings.Contains(replica.Said(), "leads") })
 	trace := traceThread(t, threadOn(t, replica.Cmd.Process.Pid, 1), func() {
-		succeed(t, []string{"zerocopy"}, strings.Fields("client --id 2 --rate 100 --duration 10s "+
+		succeed(t, []string{"zerocopy"}, strings.Fields("client --id 2 --rate 50 --duration 10s "+
 			"--warmup 0s --ready 1h -i "+b.name+common)...)
 		succeed(t, nil, "status", socket)
 	})
@@ -68,7 +68,7 @@ func threadOn(t *testing.T, pid, core int) string {
 }
 
 // traceThread returns the kernel's trace of a thread's system calls during a function. It leaves
-// out clock_gettime, which is a system call only because an emulated machine has no stable TSC.
+// out clock_gettime, which is a system call only on a machine without a stable TSC.
 func traceThread(t *testing.T, thread string, during func()) string {
 	root := t.TempDir()
 	must(t, unix.Mount("tracefs", root, "tracefs", 0, ""))
