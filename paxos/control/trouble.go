@@ -169,8 +169,8 @@ func stallWarnings(s *dataplane.LoopStats) (t warnings) {
 		{s.Away.Others[last], "other threads had its core: give it one of its own, or the " +
 			"process more priority (a lower nice value)"},
 		{s.Away.Host[last], "the hypervisor took its core (steal time): use dedicated CPUs"},
-		{s.Away.Runtime[last], "it waited for the Go runtime or a page fault: if the program " +
-			"has CPU-bound goroutines, run the node in a process of its own"},
+		{s.Away.Runtime[last], "it was stopped, or waited for the Go runtime or a page fault: " +
+			"if the program has CPU-bound goroutines, run the node in a process of its own"},
 		{s.Away.Cycle[last], "a single cycle took that long"},
 	} {
 		if c.times > 0 {

@@ -44,7 +44,7 @@ func (n *Node) voters() int {
 func (n *Node) noteRival(now paxos.Time, h *control.ClusterHealth) {
 	switch {
 	case n.fence.Rival() != 0: // the advice for a lost quorum would mislead
-		h.Causes = []string{"this recovered cluster pauses while another with the same past runs"}
+		h.Causes = []string{n.fence.Describe()}
 	case n.roster.HasRival(now):
 		h.Causes = append(h.Causes, "nodes of another cluster with the same past are running, "+
 			`and may answer clients: see "Two clusters that meet" in the runbook`)

@@ -137,6 +137,7 @@ func TestRecoveredSeparately(t *testing.T) {
 		s.until("it yields, and the alert fires", func() bool {
 			status := s.status(m)
 			return strings.Contains(fmt.Sprint(status.Unready), "has a quorum too") &&
+				strings.Contains(fmt.Sprint(status.Health.Causes), "this cluster, stop") &&
 				status.Peers[0].Foreign && !status.Proposers[0].Leads
 		})
 	}
