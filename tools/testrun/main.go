@@ -171,7 +171,7 @@ func (s suite) run(r *results) {
 }
 
 // long has three jobs side by side. The first computes; the other two mostly wait for clusters that
-// run for a fixed time. The virtual machine needs both cores, and comes last.
+// run for a fixed time. The virtual machines need both cores, and come last, two at a time.
 func long(r *results) {
 	packages, pattern, err := findLongTests()
 	if err != nil {
@@ -202,8 +202,12 @@ func long(r *results) {
 		r.skip("zerocopy and kernels", "switched off by WIREPAXOS_VMLAB=0")
 		return
 	}
-	r.check("zerocopy", "go", "run", "./tools/vmlab")
-	r.check("oldest kernel", "go", "run", "./tools/vmlab", "-kernel=oldest")
+	r.beside(func(r *results) {
+		r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
+	}, func(r *results) {
+		r.check("oldest kernel", "go", "run", "./tools/vmlab", "-kernel=oldest")
+		r.check("zerocopy on igb", "go", "run", "./tools/vmlab", "-steps=^igb")
+	})
 }
 
 // races runs the tests of racePackages under the race detector.

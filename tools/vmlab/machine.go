@@ -38,7 +38,7 @@ type machine struct {
 
 // bootTime is the first guest's boot timeout. It doubles with each retry, since the host may be
 // busy. An emulated machine takes 4 s on an idle host.
-var bootTime = map[string]time.Duration{"kvm": 8 * time.Second, "tcg": 25 * time.Second}
+var bootTime = map[string]time.Duration{"kvm": 8 * time.Second, "tcg": time.Minute}
 
 var (
 	errNoBoot   = errors.New("the guest does not boot")

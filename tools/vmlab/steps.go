@@ -7,7 +7,7 @@ import (
 )
 
 // stepTimeS is the longest time for a step, many times what it takes on an idle machine.
-const stepTimeS = 120
+const stepTimeS = 340
 
 // allSteps returns what the guest does.
 func allSteps() []script.Step {
@@ -41,8 +41,7 @@ func allSteps() []script.Step {
 	queues.Taps = true
 	igb := func(name, title, pattern string) script.Step {
 		s := test("igb1,igb2,igb3,igb4", name, title, pattern, "WIREPAXOS_README=/etc/README.md")
-		s.IGB, s.TimeoutS = true, 300 // four processes populate their memory
-		s.Commands[0] = append(s.Commands[0], "-test.timeout=0")
+		s.IGB = true
 		return s
 	}
 	return append(steps,

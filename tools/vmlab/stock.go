@@ -84,6 +84,7 @@ func stockSteps() []script.Step {
 
 // packageStep returns a step that runs tests of a package. They may skip what the kernel lacks.
 func packageStep(name, title, folder, pattern string) script.Step {
-	return script.Step{Name: name, Title: title, TimeoutS: 300, Package: folder, MaySkip: true,
+	return script.Step{Name: name, Title: title, TimeoutS: stepTimeS,
+		Package: folder, MaySkip: true,
 		Commands: [][]string{{"/bin/" + path.Base(folder), "-test.v", "-test.run", pattern}}}
 }
