@@ -62,9 +62,12 @@ func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 	if m.disk != "" {
 		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+m.disk)
 	}
-	if m.accel == "kvm" {
+	switch {
+	case m.accel == "kvm":
 		args = append(args, "-accel", "kvm", "-cpu", "host")
-	} else {
+	case m.kit.lab.isStock(): // more threads than the host has cores would spin for each other
+		args = append(args, "-accel", "tcg,thread=single", "-cpu", "max")
+	default:
 		args = append(args, "-accel", "tcg,thread=multi", "-cpu", "max")
 	}
 	ofNICs, files := m.kit.lab.nicArguments(m.folder, m.taps)
