@@ -1,6 +1,7 @@
 package nictest
 
 import (
+	"bufio"
 	"fmt"
 	"net"
 	"os"
@@ -80,7 +81,7 @@ func TestStockStore(t *testing.T) {
 		for id := 1; id <= 3; id++ {
 			line := fmt.Sprintf("serve --peers 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 "+
 				"--id %d --listen 127.0.0.1:600%[1]d --key %s/key --state-dir %[2]s/state%[1]d "+
-				"--set heartbeat=200ms --set leader_timeout=3s", id, disk)
+				"--set heartbeat=500ms --set leader_timeout=5s", id, disk)
 			replicas = append(replicas,
 				systemtest.Start(t, exec.Command("paxoskv", strings.Fields(line)...)))
 		}
@@ -98,14 +99,17 @@ func TestStockStore(t *testing.T) {
 	}
 }
 
-// awaitStore returns a client of a replica that takes writes.
+// awaitStore returns a client of a replica that takes writes. Until then it may close connections.
 func awaitStore(t *testing.T, address string, replica *systemtest.Process) *redistest.Client {
-	stalltest.Await(t, "the store's listener", func() bool {
+	stalltest.Poll{Pause: time.Second}.Await(t, "a write", func() bool {
 		c, err := net.Dial("tcp", address)
-		return err == nil && c.Close() == nil
+		if err != nil {
+			return false
+		}
+		defer c.Close()
+		fmt.Fprint(c, "SET k v\r\n")
+		reply, _ := bufio.NewReader(c).ReadString('\n')
+		return reply == "+OK\r\n"
 	}, replica.Output)
-	c := redistest.Dial(t, address)
-	stalltest.Await(t, "a write", func() bool { return fmt.Sprint(c.Do("SET", "k", "v")) == "OK" },
-		replica.Output)
-	return c
+	return redistest.Dial(t, address)
 }
