@@ -15,7 +15,7 @@ func (h *faultHistory) quietness(s *control.Status) control.Quietness {
 	if old == nil || old.UptimeS >= s.UptimeS {
 		old = &control.Status{}
 	}
-	seconds := s.UptimeS - old.UptimeS
+	seconds := max(s.UptimeS-old.UptimeS, 1e-3) // JSON has no NaN
 	sleeps := float64(s.Loop.VoluntarySwitches - old.Loop.VoluntarySwitches)
 	preemptions := float64(s.Loop.InvoluntarySwitches - old.Loop.InvoluntarySwitches)
 	q := control.Quietness{SwitchesPerS: (sleeps + preemptions) / seconds,
