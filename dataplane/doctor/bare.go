@@ -135,12 +135,12 @@ func (e *exam) candidates() {
 
 func bestMode(x *nic.XDP) string {
 	switch {
-	case !x.Known:
-		return "mode unknown before Linux 6.3"
 	case x.ZeroCopy:
 		return "zero-copy"
 	case x.Native:
 		return "copy mode"
+	case !x.Known:
+		return "mode unknown before Linux 6.3"
 	}
 	return "generic XDP"
 }

@@ -39,7 +39,7 @@ type Interface struct {
 	Notes        []string       `json:"notes"`   // what could not be read, and why
 
 	// HoldersUnknown says that Holders may be incomplete. Notes has the reason.
-	HoldersUnknown bool `json:"-"`
+	HoldersUnknown bool `json:"holders_unknown"`
 }
 
 // Queues are the counts of `ethtool -l`. If the driver does not report them they are what the
