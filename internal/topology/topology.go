@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	_ "wirepaxos/internal/linuxonly"
 )
 
 // NoNode is the NUMA node of a NIC that has none, such as a veth.
