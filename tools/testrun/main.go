@@ -171,7 +171,7 @@ func (s suite) run(r *results) {
 }
 
 // long has three jobs side by side. The first computes; the other two mostly wait for clusters that
-// run for a fixed time. The virtual machines need both cores, and come last, two at a time.
+// run for a fixed time. The virtual machines need both cores, and come last, side by side.
 func long(r *results) {
 	packages, pattern, err := findLongTests()
 	if err != nil {
@@ -206,6 +206,7 @@ func long(r *results) {
 		r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
 	}, func(r *results) {
 		r.check("oldest kernel", "go", "run", "./tools/vmlab", "-kernel=oldest")
+	}, func(r *results) {
 		r.check("zerocopy on igb", "go", "run", "./tools/vmlab", "-steps=^igb")
 	})
 }
