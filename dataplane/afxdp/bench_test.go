@@ -48,16 +48,21 @@ func unpin(b testing.TB) {
 // beside runs step in a loop on the second core until stop is called.
 func beside(b testing.TB, step func()) (stop func()) {
 	var done atomic.Bool
-	ended := make(chan struct{})
+	pinned, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		// never unlocked: the thread ends with the goroutine, and its pinning with it
 		runtime.LockOSThread()
 		pin(b, 1)
+		close(pinned)
 		for !done.Load() {
 			step()
 		}
 	}()
+	select { // pin allocates, which must not count for the benchmark
+	case <-pinned:
+	case <-ended:
+	}
 	return func() { done.Store(true); <-ended }
 }
 
