@@ -65,7 +65,8 @@ func live() error {
 		}
 	}
 	if s.Disk {
-		err = cmp.Or(os.Mkdir(script.Disk, 0o755), unix.Mount("/dev/vda", script.Disk, "ext4", 0, ""))
+		err = cmp.Or(os.Mkdir(script.Disk, 0o755),
+			unix.Mount("/dev/vda", script.Disk, "ext4", 0, ""))
 		if err != nil {
 			return fmt.Errorf("mount the disk: %w", err)
 		}
