@@ -17,8 +17,8 @@
 //
 // # What a latency is
 //
-// The time from the cycle that submitted the value to the cycle that got its reply. A loop reads
-// the clock once a cycle, at its start, so both ends are exact to one cycle. Histograms keep three
+// The time from a value's submission to its answer. A client reads the clock once in each of its
+// steps, after the answers have arrived and before it submits values. Histograms keep three
 // significant digits.
 //
 // In an open loop the latency begins when the value was due. The first cycle from then on submits
@@ -34,7 +34,7 @@
 //
 // # Where the time goes
 //
-// StageNotes sample one value in N: each loop notes the cycle in which the value passed the client,
+// StageNotes sample one value in N: each loop notes the time at which the value passed the client,
 // the proposer, an acceptor, the learner, and the client again. JoinStages joins the notes of all
 // loops of a host.
 //

@@ -16,7 +16,7 @@ import (
 //  2. Latency, with one frame in flight: a round trip is two hops.
 //  3. Throughput, with many frames in flight: how many return in a second.
 //
-// A round trip is from the cycle that sent a frame to the one that got it back, as in a run.
+// A round trip is from before a frame is sent until after it is received, as in a run.
 
 // EchoConfig describes an echo. Times are nanoseconds.
 type EchoConfig struct {
@@ -38,7 +38,7 @@ type EchoResult struct {
 	Lost     uint64  `json:"lost"`
 }
 
-// Frames of an echo: a sequence and the time of the cycle that sent it.
+// Frames of an echo: a sequence and the time at which it was sent.
 const (
 	offEchoSequence = 0
 	offEchoSent     = 8
@@ -69,6 +69,9 @@ const (
 
 // Echo is the end that sends. It implements dataplane.Task.
 type Echo struct {
+	// Clock is read when frames have arrived. If it is nil, time stands still during a cycle.
+	Clock func() int64
+
 	cfg  EchoConfig
 	port dataplane.Port
 	peer dataplane.Peer
@@ -113,7 +116,7 @@ func (e *Echo) Cycle(now int64) (work int) {
 	if e.part == echoOver {
 		return 0
 	}
-	work = e.receive(now)
+	work, now = e.receive(now)
 	e.advance(now)
 	if e.part != echoOver {
 		work += e.send(now)
@@ -149,9 +152,13 @@ func (e *Echo) partNs() int64 {
 		echoRate: e.cfg.RateNs}[e.part]
 }
 
-func (e *Echo) receive(now int64) (n int) {
+// receive returns the number of frames, and the time after the last has arrived.
+func (e *Echo) receive(now int64) (n int, after int64) {
 	for range 4 {
 		got := e.port.RxBurst(e.rx)
+		if got > 0 && e.Clock != nil {
+			now = e.Clock()
+		}
 		for i := range got {
 			e.take(now, e.rx[i].Data)
 		}
@@ -161,7 +168,7 @@ func (e *Echo) receive(now int64) (n int) {
 			break
 		}
 	}
-	return n
+	return n, now
 }
 
 func (e *Echo) take(now int64, frame []byte) {

@@ -197,3 +197,17 @@ func BenchmarkEcho(b *testing.B) {
 		r.step()
 	}
 }
+
+// A loop may lose its core between the start of a cycle and its port. The round trips stay exact.
+func TestEchoTimesArrivals(t *testing.T) {
+	r := newEchoRig(t, EchoConfig{Size: 64, UnderWay: 1, HopNs: 1, RateNs: 1})
+	r.echo.Clock = func() int64 { return r.now }
+	for i := int64(0); !r.over; i++ {
+		r.now += rigCycle
+		r.echo.Cycle(r.now - i%2*rigCycle/2)
+		r.reflector.Cycle(r.now)
+	}
+	if got, err := r.echo.Result(); err != nil || got.RoundUs.Min != 1 || got.RoundUs.Max != 1 {
+		t.Errorf("round trips of 1 µs were measured as %+v, %v", got.RoundUs, err)
+	}
+}

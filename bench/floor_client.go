@@ -19,6 +19,8 @@ const maxFloorLoss = 0.01
 
 // FloorClient is the closed-loop client of the no-protocol baseline. It implements dataplane.Task.
 type FloorClient struct {
+	Clock func() int64 // as in Echo
+
 	cfg      LoadConfig
 	port     floorPort
 	peers    []dataplane.Peer
@@ -65,6 +67,9 @@ func (c *FloorClient) Cycle(now int64) (work int) {
 		c.heard = now
 	}
 	work = c.receive()
+	if work > 0 && c.Clock != nil {
+		now = c.Clock()
+	}
 	switch c.awaited {
 	case floorAck:
 		work += c.load(now)

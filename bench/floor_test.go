@@ -18,6 +18,7 @@ type floorRig struct {
 	replicas     []*FloorReplica
 	client       *FloorClient
 	over, served int
+	earlyNs      int64 // every other cycle of the client begins so long before it polls
 }
 
 // smallRing is a port that tells how few frames it can receive at once.
@@ -57,7 +58,7 @@ func (r *floorRig) load(size, outstanding int) {
 func (r *floorRig) step(hops int) {
 	for range hops {
 		r.net.AdvanceTo(r.net.Now() + floorHopNs)
-		for r.client.Cycle(r.net.Now()) > 0 {
+		for r.client.Cycle(r.net.Now()-r.net.Now()/floorHopNs%2*r.earlyNs) > 0 {
 		}
 		for _, replica := range r.replicas {
 			for replica.Cycle(r.net.Now()) > 0 {
@@ -143,5 +144,14 @@ func TestFloorIgnoresOtherFrames(t *testing.T) {
 	other.send(1, floorHeader{kind: floorData, length: 9, extra: 64})
 	if _, err := r.finish(); err != nil || r.replicas[1].received != r.client.sent {
 		t.Errorf("%v: received %d of %d bytes", err, r.replicas[1].received, r.client.sent)
+	}
+}
+
+func TestFloorTimesArrivals(t *testing.T) {
+	r := newFloorRig(t, 64, 1)
+	r.client.Clock, r.earlyNs = r.net.Now, floorHopNs/2
+	got, err := r.finish()
+	if err != nil || got.LatencyUs.Min < 299 || got.LatencyUs.Max > 301 {
+		t.Errorf("three hops of 100 µs were measured as %+v, %v", got, err)
 	}
 }

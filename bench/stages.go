@@ -15,9 +15,8 @@ import (
 // Latency breakdown: each process records a timestamp (StageNote) when a sampled value passes one
 // of its roles, and JoinStages joins them. All processes must run on one host, with one clock.
 //
-// The time of a note is that of the cycle's start. Two roles that handle a value in one cycle have
-// one time, and the work of the cycle counts as part of the way to the next loop. A loop may lose
-// its core after it read the clock and then find messages that were sent later: such a stage is 0.
+// A server's note has the time at which its role's step ended. A client's has the time at which
+// the step began, as its latencies do.
 
 // StagePoint is a point on a value's way, in order.
 type StagePoint uint8
@@ -223,5 +222,5 @@ func stagesText(b *strings.Builder, stages []Stage) {
 		b.WriteString(
 			"  no sampled value was seen all its way; values in fragments are not followed\n")
 	}
-	b.WriteString("  from cycle to cycle of the loops; two roles in one cycle have one time\n\n")
+	b.WriteString("  a stage ends when the second role has handled the value\n\n")
 }

@@ -48,6 +48,7 @@ type clientLoop struct {
 	load    *bench.Load
 	id      paxos.NodeID
 	group   uint16
+	now     paxos.Time // of the client's latest step; owned by the loop
 
 	sessions *sessionFile // nil: sessions are not persisted
 	progress *bench.Progress
@@ -92,9 +93,14 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		return nil, nil, err
 	}
 	s.Sessions, s.Outstanding, s.MaxValue = load.Clients, load.Outstanding, load.Size
-	s.Source = l.load
+	s.Source, s.Clock = l.load, l.readClock
 	c.loops = append(c.loops, l)
 	return l, s, nil
+}
+
+func (l *clientLoop) readClock() paxos.Time {
+	l.now = dataplane.Now()
+	return l.now
 }
 
 // lookPause is the interval at which the loads are polled.

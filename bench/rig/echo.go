@@ -260,6 +260,7 @@ func (e *EchoEnd) send(port dataplane.Port) (*EchoResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	echo.Clock = dataplane.Now
 	loop, err = newLoop("echo", e.Idle, e.Core, port, echo)
 	if err != nil {
 		return nil, err

@@ -142,6 +142,7 @@ func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) 
 			"with its own", e.local.Key)
 	}
 	client := bench.NewFloorClient(l.config(), e.port, e.replicas, func() { e.loop.Stop() })
+	client.Clock = dataplane.Now
 	if err := e.run(ctx, client, client.Stop); err != nil {
 		return nil, err
 	}

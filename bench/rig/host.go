@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -145,9 +146,18 @@ func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 		if err != nil {
 			return err
 		}
-		s.Observe = func(t node.Stepped) { l.notes.Observe(t.Now, t.Node, t.Role, t.In, t.Out) }
+		s.Observe = l.observe
 	}
 	return nil
+}
+
+// observe traces a step. A client's records have the same times as its latencies.
+func (l *hostLoop) observe(t node.Stepped) {
+	now := dataplane.Now()
+	if t.Role == cluster.Client && l.client != nil {
+		now = l.client.now
+	}
+	l.notes.Observe(now, t.Node, t.Role, t.In, t.Out)
 }
 
 // attach instruments the open process and registers its control handlers.

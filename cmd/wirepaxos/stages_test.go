@@ -40,8 +40,6 @@ func TestLongDemoStages(t *testing.T) {
 				// 5,000 values, one in 7; those of a slow start may be left out
 				t.Errorf("%d values were followed", whole.Samples)
 			}
-			// A loop that loses its core between its clock and its ports gets what was sent later:
-			// such a stage counts as 0, and the sum is more.
 			if sum < 0.99*whole.LatencyUs.Mean-0.01 {
 				t.Errorf("the stages take %g µs in the mean, the whole way %g", sum,
 					whole.LatencyUs.Mean)

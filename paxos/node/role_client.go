@@ -44,6 +44,17 @@ func (c *clientRole) after(n *Node) bool {
 
 func (c *clientRole) Deadline() paxos.Time { return min(c.Client.Deadline(), c.source.Deadline()) }
 
+// timedClient is a client with a ClientSpec.Clock. It reads the clock after the step's answers
+// have arrived, and before its values are submitted.
+type timedClient struct {
+	*clientRole
+	clock func() paxos.Time
+}
+
+func (c *timedClient) Step(_ paxos.Time, in []paxos.Message, out *paxos.Outbox) {
+	c.clientRole.Step(c.clock(), in, out)
+}
+
 // addClient adds nothing for a client that has no values to submit.
 func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 	spec, f := c.Client, c.File
@@ -82,6 +93,9 @@ func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 	n.clients = append(n.clients, r)
 	l.client = &clientRole{Client: r, source: spec.Source}
 	l.client.localRole = n.addRole(c, l, cluster.Client, l.client, s)
+	if spec.Clock != nil {
+		l.client.role = &timedClient{l.client, spec.Clock}
+	}
 	return nil
 }
 
