@@ -118,7 +118,7 @@ func (b *blocking) cancel() {
 
 // unpark runs a store.Collect or store.Cancel request, even during CLIENT PAUSE.
 func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
-	r.Wall = time.Duration(time.Now().UnixNano())
+	r.Wall = s.wallTime(time.Now())
 	result, err := s.runWatched(writes, func() (store.Result, error) { return s.run(r, writes) })
 	return result.Replies, err
 }

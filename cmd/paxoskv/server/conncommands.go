@@ -30,7 +30,7 @@ var connectionCommands = []command{
 	row("readwrite", 1, 0, func(c *conn, _ [][]byte) error { return c.setStale(false) }),
 	row("wait", 3, 0, countCopies),
 	row("time", 1, 0, func(c *conn, _ [][]byte) error {
-		now := time.Now()
+		now := time.Unix(0, int64(c.server.wallTime(time.Now())))
 		c.out.Array(2)
 		c.out.Text(strconv.FormatInt(now.Unix(), 10))
 		c.out.Text(strconv.Itoa(now.Nanosecond() / 1000))

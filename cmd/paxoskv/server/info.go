@@ -68,7 +68,7 @@ var sections = []section{
 		line("process_id", os.Getpid())
 		line("run_id", c.server.sentinel.RunID)
 		line("tcp_port", c.ownPort())
-		line("server_time_usec", time.Now().UnixMicro())
+		line("server_time_usec", c.server.wallTime(time.Now()).Microseconds())
 		line("uptime_in_seconds", uptime)
 		line("uptime_in_days", uptime/86400)
 	}},

@@ -41,7 +41,7 @@ const answerTimeout = time.Second
 type others struct {
 	enabled    atomic.Bool   // the cluster's feature level supports control messages
 	asked      chan request  // unanswered queries from peers
-	reannounce chan struct{} // a peer has started, or one considered dead has answered late
+	reannounce chan struct{} // a peer has started or has answered late; see watchClock too
 
 	mu          sync.Mutex
 	timeout     time.Duration
@@ -69,7 +69,7 @@ func (s *Server) initNotes() {
 	o.asked, o.reannounce = make(chan request, maxQueries), make(chan struct{}, 1)
 	o.timeout, o.live, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*query{}
 	o.quiet, o.announcedAt = map[uint16]bool{}, map[uint16]uint64{}
-	s.Store.Noted = s.noted
+	s.Store.Noted, s.clock.peers = s.noted, map[uint16]clockLead{}
 }
 
 // expectOthers marks the replicas of a cluster file as live, before the replica opens.
@@ -83,7 +83,7 @@ func (s *Server) expectOthers(f *cluster.File) {
 
 // nextNumber returns a strictly increasing timestamp. The caller holds others.mu.
 func (s *Server) nextNumber() uint64 {
-	s.others.last = max(s.others.last+1, uint64(s.started.UnixNano()+int64(time.Since(s.started))))
+	s.others.last = max(s.others.last+1, uint64(s.steadyTime(time.Now())))
 	return s.others.last
 }
 
@@ -94,6 +94,9 @@ func (s *Server) newQuery(words ...[]byte) (q *query, note [][]byte) {
 	q = &query{s.nextNumber(), string(words[0]) == receiversQuery, map[uint16][]string{},
 		make(chan struct{}, 1)}
 	s.others.open[q.number] = q
+	if string(words[0]) == livenessQuery {
+		s.clock.asked = q.number
+	}
 	return q, append(store.Note([]byte(noteAsk), decimal(s.Node), decimal(q.number)), words...)
 }
 
@@ -223,6 +226,10 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now, q := s.nextNumber(), o.open[number]
+	if number == s.clock.asked && len(items) > 0 {
+		showed, _ := strconv.ParseInt(string(items[0]), 10, 64)
+		s.clock.hear(node, time.Duration(showed), time.Duration(now))
+	}
 	if q != nil {
 		texts := make([]string, len(items))
 		for i, item := range items {
@@ -238,7 +245,8 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 	}
 }
 
-// livenessQuery announces that its sender is live. The answers are empty.
+// livenessQuery announces that its sender is live. An answer has the Unix nanoseconds by its
+// machine's clock, or is empty up to release 0.6.0.
 const livenessQuery = "roll"
 
 // announceLive sends a livenessQuery, once after each time that this replica has regained its
@@ -316,6 +324,7 @@ type request struct {
 	number    uint64
 	args      [][]byte // a command in localHandlers; if nil, receivers is the answer
 	receivers []int
+	liveness  bool // it is a livenessQuery
 }
 
 // maxQueries bounds the queue of unanswered queries. Further ones are dropped.
@@ -329,6 +338,7 @@ func (s *Server) takeQuery(asker uint16, number uint64, words [][]byte, receiver
 	r := request{asker: asker, number: number}
 	switch string(words[0]) {
 	case livenessQuery:
+		r.liveness = true
 		s.others.mu.Lock()
 		s.others.live[asker] = s.nextNumber()
 		s.others.announcedAt[asker], s.others.quiet[asker] = number, false
@@ -392,6 +402,9 @@ func (s *Server) answer(r request) [][]byte {
 	words := [][]byte{decimal(r.asker), decimal(r.number), nil}
 	for _, n := range r.receivers {
 		words = append(words, decimal(n))
+	}
+	if r.liveness {
+		words = append(words, decimal(uint64(s.machineTime(time.Now()))))
 	}
 	if r.args != nil {
 		// A newer version may send an unknown query. It gets an empty answer.

@@ -46,8 +46,13 @@ func parseExpireConditions(args [][]byte) (o expireConditions, err error) {
 	return o, nil
 }
 
-// hold reports whether the conditions allow changing an expiry time from old (0: none) to new.
-func (o *expireConditions) hold(old, new int64) bool {
+// hold reports whether the conditions allow changing an expiry time. It compares Unix times if
+// byWall is set, and otherwise times of the replicated clock.
+func (o *expireConditions) hold(from, to expiry, byWall bool) bool {
+	old, new := from.deadline, to.deadline
+	if byWall {
+		old, new = from.unixMs, to.unixMs
+	}
 	isSet := old != 0
 	return !(o.none && isSet || o.some && !isSet || o.later && (!isSet || new <= old) ||
 		o.earlier && isSet && new >= old)
@@ -77,7 +82,7 @@ func expireIn(unit int64, absolute bool) func(c *call) error {
 			at += c.wall()
 		}
 		e := c.entry(key)
-		if e == nil || !o.hold(e.unixMs, at) {
+		if e == nil || !o.hold(e.expiry, c.expireAt(at), absolute || c.level < 8) {
 			c.out.Bool(false)
 			return nil
 		}

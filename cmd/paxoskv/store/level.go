@@ -17,7 +17,8 @@ import (
 //     error no longer rolls one back halfway through.
 //  7. Small collections count towards maxmemory as packed, and scripts can be evicted. Freed memory
 //     returns to the budget. Fewer writes that change nothing abort a transaction under WATCH.
-const Level = 7
+//  8. GT and LT of EXPIRE and PEXPIRE compare by the replicated clock.
+const Level = 8
 
 // AppliedLevel returns the feature level of the last request.
 func (s *Store) AppliedLevel() uint32 { return s.level }
