@@ -7,6 +7,7 @@
 //     two turns the testbed copies the packets to their receivers, as a NIC's DMA would.
 //  3. A round submits a fixed number of values and ends with the last reply. The floor runs after
 //     each round, so that both see the same machine.
-//  4. A figure is the lower quartile of the rounds, because other processes only add time.
+//  4. A figure is the lower quartile of the rounds, because other processes only add time. For the
+//     path of a lone value, each round gives the median of its values.
 //  5. At the end every replica must have delivered every value, once and in order.
 package core

@@ -3,6 +3,8 @@ package core
 import (
 	"crypto/aes"
 	"crypto/cipher"
+
+	"wirepaxos/dataplane"
 )
 
 const (
@@ -34,12 +36,12 @@ func newFloor() (*floor, error) {
 
 // measure returns the nanoseconds for one byte.
 func (f *floor) measure() float64 {
-	watch := startStopwatch()
+	start := dataplane.Now()
 	for range floorRuns {
 		if _, err := f.cipher.Open(f.plain[:0], f.nonce, f.sealed, nil); err != nil {
 			panic("core: the floor cannot decrypt its own bytes")
 		}
 		f.cipher.Seal(f.sealed[:0], f.nonce, f.plain, nil)
 	}
-	return float64(watch.elapsedNs()) / (floorRuns * floorRunBytes)
+	return float64(dataplane.Now()-start) / (floorRuns * floorRunBytes)
 }

@@ -78,6 +78,7 @@ type Result struct {
 	FloorNs  float64 `json:"floor_ns_per_value"`
 	Ratio    float64 `json:"leader_to_floor"`
 	Dropped  uint64  `json:"dropped_packets"` // by full ports
+	Path     *Path   `json:"path,omitempty"`  // only with one outstanding value
 }
 
 // Measure runs warmup rounds and then times rounds, at least one of each. The Point must pass
@@ -152,12 +153,19 @@ func (t *testbed) measure(ctx context.Context, p Point, rounds int) (Result, err
 	}
 	var ns [replicas + 1][]float64
 	var floorNs []float64
+	var path []*host
+	if p.Outstanding == 1 {
+		path = t.followPath(leader)
+	}
 	for range rounds {
 		if err := errors.Join(ctx.Err(), t.round(values)); err != nil {
 			return Result{}, err
 		}
 		for i, h := range t.hosts {
 			ns[i], h.spentNs = append(ns[i], float64(h.spentNs)/float64(values)), 0
+		}
+		for _, h := range path {
+			h.endRound(t.now - turnNs)
 		}
 		pprof.SetGoroutineLabels(floorLabels)
 		floorNs = append(floorNs, f.measure()*float64(p.Size))
@@ -166,8 +174,10 @@ func (t *testbed) measure(ctx context.Context, p Point, rounds int) (Result, err
 		return Result{}, bench.Failed("the leader changed during the run")
 	}
 	r := Result{Point: p, Values: rounds * values, FloorNs: lowerQuartile(floorNs)}
+	packets := 0.0
 	for i, h := range t.hosts {
 		c := costOf(lowerQuartile(ns[i]), &before[i], &h.port.counters, r.Values)
+		packets += c.Out.Packets
 		r.Dropped += h.port.counters.RxDropped - before[i].RxDropped
 		switch {
 		case i == leader:
@@ -178,12 +188,16 @@ func (t *testbed) measure(ctx context.Context, p Point, rounds int) (Result, err
 			r.Follower = c
 		}
 	}
+	r.Path = pathOf(path, packets)
 	return r, nil
 }
 
-func lowerQuartile(list []float64) float64 {
+func lowerQuartile(list []float64) float64 { return quantile(list, 4) }
+
+// quantile sorts a list, and returns the element that follows the lowest of so many parts.
+func quantile(list []float64, parts int) float64 {
 	slices.Sort(list)
-	return list[len(list)/4]
+	return list[len(list)/parts]
 }
 
 func costOf(ns float64, from, to *dataplane.Counters, values int) Cost {

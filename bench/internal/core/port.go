@@ -21,6 +21,8 @@ type port struct {
 	rx, tx         []dataplane.Frame
 	taken          int // rx[:taken] have been received
 	counters       dataplane.Counters
+
+	handedAt [replicas + 1]int64 // by peer: when TxBurst took its first packet of this turn
 }
 
 func newPort(mtu int, memory func(n int) []byte) *port {
@@ -82,8 +84,12 @@ func (p *port) Alloc(frames []dataplane.Frame) int {
 }
 
 func (p *port) TxBurst(frames []dataplane.Frame) int {
+	now := dataplane.Now()
 	for i := range frames {
 		p.disown(frames[i].Cell)
+		if to := frames[i].Peer; int(to) < len(p.handedAt) && p.handedAt[to] == 0 {
+			p.handedAt[to] = now
+		}
 	}
 	p.tx = append(p.tx, frames...)
 	return len(frames)
@@ -110,6 +116,7 @@ func (p *port) transmit(all []*port, self dataplane.Peer) {
 		p.free = append(p.free, f.Cell)
 	}
 	p.tx = p.tx[:0]
+	clear(p.handedAt[:])
 }
 
 // isValid reports whether the payload fits a packet and begins where Alloc put it.

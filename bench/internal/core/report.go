@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"wirepaxos/bench"
 )
@@ -65,6 +66,12 @@ func (r *Report) Add(result Result) {
 		result.Leader.text("leader"), result.FloorNs, result.Ratio)
 	fmt.Fprintf(r.output, "%14s%s\n", "", result.Follower.text("follower"))
 	fmt.Fprintf(r.output, "%14s%s\n", "", result.Client.text("client"))
+	if p := result.Path; p != nil {
+		fmt.Fprintf(r.output, "%14spath     %7.0f = client %.0f + leader %.0f + follower %.0f; "+
+			"%.2f packets\n", "", p.Ns, p.Client.Ns, p.Leader.Ns, p.Follower.Ns, p.Packets)
+		fmt.Fprintf(r.output, "%14san empty cycle:    client %.0f, leader %.0f, follower %.0f\n", "",
+			p.Client.EmptyNs, p.Leader.EmptyNs, p.Follower.EmptyNs)
+	}
 	if result.Dropped > 0 {
 		fmt.Fprintf(r.output, "%14sfull ports dropped %d packets\n", "", result.Dropped)
 	}
@@ -84,6 +91,11 @@ func (r *Report) End() {
 		verdict = fmt.Sprintf("%.2f, met", r.Aim.Measured)
 	default:
 		verdict = fmt.Sprintf("%.2f, missed", r.Aim.Measured)
+	}
+	if slices.ContainsFunc(r.Results, func(r Result) bool { return r.Path != nil }) {
+		fmt.Fprint(r.output, `
+The path is a lone value's: at each hop, the ns from the start of the cycle until the port has the
+packet that the value waits for. Before that, a packet waits for half of an empty cycle.`)
 	}
 	fmt.Fprintf(r.output, `
 Gbit/s are on the wire, if that node's core is never idle. The follower is the busier of two.

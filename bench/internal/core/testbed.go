@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"runtime/pprof"
+	"slices"
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
@@ -30,6 +31,7 @@ type host struct {
 	node    *node.Node
 	port    *port
 	checker checker
+	hop     hopTimer
 	spentNs int64           // in cycles that had work
 	labels  context.Context // of its cycles in a CPU profile
 }
@@ -166,7 +168,7 @@ func (t *testbed) runUntil(count *uint64) bool {
 // makes none.
 func (h *host) turn(now paxos.Time) {
 	received := h.port.counters.RxFrames
-	watch, work := startStopwatch(), 0
+	start, work := dataplane.Now(), 0
 	for {
 		waiting := h.port.waiting()
 		work += h.node.Cycle(now)
@@ -175,23 +177,27 @@ func (h *host) turn(now paxos.Time) {
 		}
 	}
 	if work > 0 || h.port.counters.RxFrames > received || len(h.port.tx) > 0 {
-		h.spentNs += watch.elapsedNs()
+		h.spentNs += dataplane.Now() - start
 	}
+	h.hop.note(start, h.port)
 }
 
 // leader returns the index of the host that leads, or -1.
 func (t *testbed) leader() int {
-	leader := -1
-	for i, h := range t.hosts {
-		h.node.Roles(func(_ paxos.NodeID, role any) {
-			if p, ok := role.(*paxos.Proposer); ok {
-				if _, leads := p.Leading(); leads {
-					leader = i
-				}
-			}
-		})
-	}
-	return leader
+	return slices.IndexFunc(t.hosts[:replicas], func(h *host) bool {
+		_, leads := roleOf[*paxos.Proposer](h).Leading()
+		return leads
+	})
+}
+
+// roleOf returns a host's role of type T.
+func roleOf[T any](h *host) (found T) {
+	h.node.Roles(func(_ paxos.NodeID, role any) {
+		if r, ok := role.(T); ok {
+			found = r
+		}
+	})
+	return found
 }
 
 // verify lets the replicas catch up, and fails unless each has delivered exactly the load's values.
