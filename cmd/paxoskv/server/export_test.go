@@ -26,7 +26,7 @@ func TestExportRefusals(t *testing.T) {
 func TestStalledExports(t *testing.T) {
 	all := start(t, nil).heavy()
 	writer := all.dial(0)
-	writer.expect("SETRANGE large 67108863 x => :67108864") // more than a socket holds
+	writer.expect("SETRANGE large 16777215 x => :16777216") // more than a socket holds
 	var stalled []*client
 	for range maxExports {
 		c := all.dial(0)

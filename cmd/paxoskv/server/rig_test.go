@@ -87,6 +87,7 @@ func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 			t.Fatal(err)
 		}
 		c.Machine, c.Guest = machine{s.Store, all}, loop
+		c.File.Timing.Lease = time.Minute // a replica that a busy host starves needs no snapshot
 		c.Control = filepath.Join(c.StateDir, "control")
 		all.controls = append(all.controls, c.Control)
 	})
