@@ -72,8 +72,8 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 		}
 		p.held[cell] = true
 		at := int(cell) * p.stride
-		frames[n] = dataplane.Frame{Data: p.peer.cells[at : at+length : at+p.mtu],
-			Peer: 0, Cell: cell}
+		f := &frames[n] // field by field: a literal would be built elsewhere and copied
+		f.Data, f.Peer, f.Cell = p.peer.cells[at:at+length:at+p.mtu], 0, cell
 		n++
 		bytes += length
 	}
@@ -100,8 +100,8 @@ func (p *Port) Alloc(frames []dataplane.Frame) int {
 		p.free = p.free[:last]
 		p.state[cell] = cellCaller
 		at := int(cell) * p.stride
-		frames[i] = dataplane.Frame{Data: p.me.cells[at : at : at+p.mtu], Peer: dataplane.NoPeer,
-			Cell: p.frames + uint64(cell)}
+		f := &frames[i]
+		f.Data, f.Peer, f.Cell = p.me.cells[at:at:at+p.mtu], dataplane.NoPeer, p.frames+uint64(cell)
 	}
 	p.counters.AllocFailed += uint64(len(frames) - n)
 	return n

@@ -83,7 +83,9 @@ func (p *Peer) Received(now int64, number uint64, data int) {
 	if number > in.next {
 		p.LossAt = now
 	}
-	if in.add(number) {
+	if number == in.next && in.bitmap == math.MaxUint64 && in.run < math.MaxUint32 {
+		in.next, in.run, in.arrivedAt = number+1, in.run+1, now // as add, while nothing is lost
+	} else if in.add(number) {
 		in.arrivedAt = now
 	}
 	if !p.acks {

@@ -1,6 +1,8 @@
 package repair
 
 import (
+	"slices"
+
 	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"
@@ -71,6 +73,9 @@ func (r *Repair) overtaken() bool {
 // the leader, a quorum and the repair source. It is 0 unless those are long or congested.
 func (r *Repair) linkWait() wire.Time {
 	g := r.group
+	if !slices.ContainsFunc(g.Acceptors, func(id wire.NodeID) bool { return isLate(g.Link(id)) }) {
+		return lateBy(g.Link(r.register.Leader.ID()))
+	}
 	var byDelay group.Ranking
 	for _, id := range g.Acceptors {
 		byDelay.Add(id, lateBy(g.Link(id)))
@@ -82,8 +87,10 @@ func (r *Repair) linkWait() wire.Time {
 	return wait
 }
 
+func isLate(l *link.State) bool { return l.PeerRepeats || l.FarPTO() != 0 }
+
 func lateBy(l *link.State) wire.Time {
-	if !l.PeerRepeats && l.FarPTO() == 0 {
+	if !isLate(l) {
 		return 0
 	}
 	return max(3*l.PTO, l.Timeout())

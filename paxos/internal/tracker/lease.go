@@ -148,9 +148,12 @@ func (l *Leases) Extend(gap wire.Time) {
 
 // Expire drops the leases that have ended.
 func (l *Leases) Expire(now wire.Time, out *outbox.Outbox) {
-	if now < l.Next {
-		return
+	if now >= l.Next { // inlined into every step
+		l.expire(now, out)
 	}
+}
+
+func (l *Leases) expire(now wire.Time, out *outbox.Outbox) {
 	l.Next = wire.Never
 	for i := l.n - 1; i >= 0; i-- {
 		id := l.list[i]
