@@ -233,7 +233,7 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 			}
 		}
 	}
-	p.tick(now, out)
+	p.tick(now, !wire.OnlyValues(in), out)
 	p.clients.queue.CopyBorrowed()
 }
 
@@ -254,10 +254,12 @@ func (p *Proposer) wasStalled() bool { return p.gap >= p.cfg.LeaderTimeout/2 }
 // Tick runs the timers for heartbeats, retries and elections. Then it proposes queued values.
 func (p *Proposer) Tick(now Time, out *Outbox) {
 	p.begin(now)
-	p.tick(now, out)
+	p.tick(now, true, out)
 }
 
-func (p *Proposer) tick(now Time, out *Outbox) {
+// tick ends a step. news says that the step was for anything but values and their votes.
+func (p *Proposer) tick(now Time, news bool, out *Outbox) {
+	news = news || now >= p.learners.Leases.Next
 	p.learners.Leases.Expire(now, out)
 	switch p.phase {
 	case following:
@@ -267,7 +269,7 @@ func (p *Proposer) tick(now Time, out *Outbox) {
 	case preparing:
 		p.tickPreparing(now, out)
 	case leading:
-		p.tickLeading(now, out)
+		p.tickLeading(now, news, out)
 	}
 }
 
@@ -285,9 +287,17 @@ func (p *Proposer) Deadline() Time {
 	return min(p.heartbeats.Next, p.nextScan, p.followers.Losses.Due)
 }
 
-func (p *Proposer) tickLeading(now Time, out *Outbox) {
-	p.trim(now)
-	p.followers.MayBeLong = p.levels.InForce.Library >= wire.LevelLongBatches
+// tickLeading runs the timers that are due, and proposes. It reviews the learners when they report
+// and at each heartbeat. It does so for each value only while they lag by half of the window.
+func (p *Proposer) tickLeading(now Time, news bool, out *Outbox) {
+	review := news || now >= p.heartbeats.Next || p.isHalfFull()
+	if review {
+		p.trim(now)
+		p.followers.MayBeLong = p.levels.InForce.Library >= wire.LevelLongBatches
+	} else if p.hasChosenAll() {
+		p.followers.Losses.Due = wire.Never
+		return
+	}
 	p.followers.Track(now, p.clients.queue.Size(), out)
 	if p.election.Idle.On && !p.isIdle(now) {
 		p.heartbeats.Wake(now, true)
@@ -326,7 +336,17 @@ func (p *Proposer) tickLeading(now Time, out *Outbox) {
 		p.tickLevel(now, out)
 	}
 	p.proposeQueued(now, out)
-	p.learners.WatchSlow(now, p.followers.Lagging, out)
+	if review || p.isHalfFull() {
+		p.learners.WatchSlow(now, p.followers.Lagging, out)
+	}
+}
+
+func (p *Proposer) isHalfFull() bool { return p.window.Next()-p.window.Low() >= p.window.Size()/2 }
+
+// hasChosenAll reports whether an active leader has nothing in flight and nothing to propose.
+func (p *Proposer) hasChosenAll() bool {
+	return p.clients.queue.Empty() && p.window.Chosen() == p.window.Next() && !p.deferred &&
+		p.window.Next() >= p.group.Membership.From && !p.recovery.Active() && !p.election.Idle.On
 }
 
 // missingAfter is how long, by default, an unresponsive learner blocks a feature-level upgrade.

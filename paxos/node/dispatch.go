@@ -3,6 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/node/internal/transport"
 )
 
@@ -41,30 +42,47 @@ func (n *Node) readFrame() {
 
 // enqueue appends m to the inbox of each local role whose node is in nodes and whose kind is in to.
 // It reports whether there is such a role.
-func (n *Node) enqueue(m *paxos.Message, nodes paxos.NodeSet, to cluster.Roles) bool {
+func (n *Node) enqueue(m *paxos.Message, nodes paxos.NodeSet, to cluster.Roles) (found bool) {
 	n.net.Observe(m)
-	found := false
-	for _, s := range n.localRoles {
-		if nodes&s.set == 0 || to&s.kind == 0 {
-			continue
+	for nodes &= n.here; nodes != 0; nodes &= nodes - 1 {
+		for _, s := range n.receivers[nodes.Least()%paxos.MaxNodes][to%roleSets] {
+			found = true
+			k := len(s.inbox)
+			if k == cap(s.inbox) {
+				n.Counters.InboxFull++
+				continue
+			}
+			s.inbox = s.inbox[:k+1]
+			kept := &s.inbox[k]
+			*kept = *m // append would copy it twice
+			kept.To = s.node
 		}
-		found = true
-		if len(s.inbox) == cap(s.inbox) {
-			n.Counters.InboxFull++
-			continue
-		}
-		m.To = s.node
-		k := len(s.inbox)
-		s.inbox = s.inbox[:k+1]
-		s.inbox[k] = *m // append would copy it twice
 	}
 	return found
 }
 
+// roleSets is the number of values of cluster.Roles.
+const roleSets = (cluster.Acceptor | cluster.Proposer | cluster.Learner | cluster.Client) + 1
+
+// receivers has, for each set of roles, those that a local node has.
+type receivers [roleSets][]*localRole
+
+func (r *receivers) add(s *localRole) {
+	for set := range roleSets {
+		if set&s.kind != 0 {
+			r[set] = append(r[set], s)
+		}
+	}
+}
+
 // sendOutbox sends what a role wrote in its last step.
 func (n *Node) sendOutbox(s *localRole) {
-	n.send(s, s.out.Now)
-	n.send(s, s.out.After)
+	if len(s.out.Now) > 0 {
+		n.send(s, s.out.Now)
+	}
+	if len(s.out.After) > 0 {
+		n.send(s, s.out.After)
+	}
 	for _, e := range s.out.Events {
 		n.notice(Notice{Node: s.node, Role: s.kind, Event: e})
 	}
@@ -73,40 +91,29 @@ func (n *Node) sendOutbox(s *localRole) {
 // send sends a role's messages. Consecutive messages that differ only in their destination are sent
 // once for each route.
 func (n *Node) send(s *localRole, list []paxos.Message) {
-	for i := 0; i < len(list); {
-		m := &list[i]
+	for len(list) > 0 {
+		m := &list[0]
 		m.From, m.FromIncarnation = s.node, n.incarnation
 		m.FromSeat = s.owner.joinEpoch
-		i++
-		if !n.net.SharesFrames() || i == len(list) || !m.SameContent(&list[i]) {
-			n.sendOne(s, m)
-			continue
+		nodes, copies := paxos.SetOf(m.To), 1
+		if len(list) > 1 && n.net.SharesFrames() {
+			nodes, copies = wire.Destinations(list)
 		}
-		nodes := paxos.SetOf(m.To)
-		for ; i < len(list) && m.SameContent(&list[i]); i++ {
-			nodes |= paxos.SetOf(list[i].To)
+		list = list[copies:]
+		here, there := nodes&n.here, nodes&^n.here
+		if there&n.early.later != 0 {
+			there = n.postpone(s.index, m, there)
 		}
-		n.sendMany(s, m, nodes)
-	}
-}
-
-// sendOne sends a message to the node m.To.
-func (n *Node) sendOne(s *localRole, m *paxos.Message) {
-	if nodes := paxos.SetOf(m.To); nodes&n.here != 0 {
-		n.Counters.LocalMessage++
-		_, to := rolesFor(m)
-		n.enqueue(m, nodes, to)
-		return
-	}
-	n.net.Send(s.index, m)
-}
-
-// sendMany sends a message to several nodes.
-func (n *Node) sendMany(s *localRole, m *paxos.Message, nodes paxos.NodeSet) {
-	n.net.SendMany(s.index, m, nodes&^n.here)
-	if here := nodes & n.here; here != 0 {
-		n.Counters.LocalMessage += uint64(here.Len())
-		_, to := rolesFor(m)
-		n.enqueue(m, here, to)
+		switch {
+		case copies == 1 && there == nodes:
+			n.net.Send(s.index, m)
+		case there != 0:
+			n.net.SendMany(s.index, m, there)
+		}
+		if here != 0 {
+			n.Counters.LocalMessage += uint64(here.Len())
+			_, to := rolesFor(m)
+			n.enqueue(m, here, to)
+		}
 	}
 }

@@ -25,7 +25,7 @@
 //
 // # A cycle
 //
-// Each cycle runs to completion (node.go, dispatch.go):
+// Each cycle runs to completion (node.go, step.go, dispatch.go):
 //
 //  1. sendHeld sends the promises and votes whose records have reached the disk.
 //  2. receive pulls a burst from each port of the transport, and puts its messages into the inboxes
@@ -33,7 +33,8 @@
 //     application.
 //  3. step steps each role that has messages or whose deadline has come. Its outbox is sent at
 //     once: to a role on this loop through its inbox, which is read in the same cycle, and to any
-//     other through the transport.
+//     other through the transport. Without a backlog, the frame that a value waits for leaves
+//     between two steps (early.go).
 //  4. The timers of roster and health reports run, and the writers of the logs are woken.
 //  5. Transport.Flush transmits the frames of the cycle, and frees the received ones.
 //

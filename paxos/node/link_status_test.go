@@ -152,6 +152,7 @@ func TestFreedLinkWakesTheRoles(t *testing.T) {
 		n.net.Send(0, &paxos.Message{Kind: paxos.KindStatePart, To: 2, Data: make([]byte, 1000)})
 	}
 	n.localRoles = []*localRole{client.localRole} // the others would send more
+	n.fromAcceptor = nil
 	woken := false
 	n.observe = func(s Stepped) { woken = woken || len(s.In) == 0 && n.links.Of(2).Budget() > 0 }
 	for range 20 {

@@ -27,7 +27,8 @@ type role interface {
 	before(n *Node) bool
 	Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox)
 	Deadline() paxos.Time
-	// after runs after a step. It reports whether promises and votes are held for a WAL sync.
+	// after runs after a step, and sets when the next is due. It reports whether promises and votes
+	// are held for a WAL sync.
 	after(n *Node) (held bool)
 }
 
@@ -39,12 +40,13 @@ type localRole struct {
 	node  paxos.NodeID
 	index int           // of the node in Config.Nodes
 	kind  cluster.Roles // a single one
-	set   paxos.NodeSet // holds node alone
 	owner *localNode
 	role  role
 	inbox []paxos.Message
 	out   *paxos.Outbox
 	due   paxos.Time
+
+	pushes bool // an early flush may follow its step
 
 	state      *cluster.State // of the node; nil: it needs none
 	stateWrite *wal.Work      // writes to state; nil: the role never does

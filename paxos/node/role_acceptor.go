@@ -97,6 +97,7 @@ func (r *acceptorRole) before(n *Node) bool {
 }
 
 func (r *acceptorRole) after(n *Node) (held bool) {
+	r.due = r.Deadline()
 	if r.owner.joinEpoch != r.Seat() {
 		n.setJoinEpoch(r)
 	}
@@ -116,6 +117,7 @@ func (r *acceptorRole) after(n *Node) (held bool) {
 // setJoinEpoch switches the node's frames to the acceptor's join epoch. A message must be
 // sent in the epoch in which it was made (M4), so messages held for a WAL sync are dropped.
 func (n *Node) setJoinEpoch(r *acceptorRole) {
+	n.sendPostponed()
 	r.owner.joinEpoch = r.Seat()
 	n.net.SetJoinEpoch(r.index, r.Seat())
 	if r.durable != nil {

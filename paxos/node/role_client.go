@@ -36,6 +36,7 @@ func (c *clientRole) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox)
 func (c *clientRole) before(*Node) bool { return true }
 
 func (c *clientRole) after(n *Node) bool {
+	c.due = c.Deadline()
 	if nodes := outbox.TakeAsked(c.out); nodes != 0 {
 		n.net.Ask(nodes)
 	}

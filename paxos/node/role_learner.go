@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -119,9 +120,16 @@ func (r *learnerRole) before(n *Node) bool {
 
 func (r *learnerRole) after(n *Node) bool {
 	j := r.journal
-	r.due = min(r.due, r.transfer.Step(n.now, r.Learner, r.inbox, r.out,
-		transfer.Disk{Saving: r.snapshotMustWait(), Saved: j.Complete(r.Learner)}))
-	r.due = min(r.due, n.verifyStep(r))
+	r.due = r.Deadline()
+	news := !wire.OnlyValues(r.inbox) || r.Behind() || r.Ended()
+	if news || !r.transfer.Idle() {
+		r.due = min(r.due, r.transfer.Step(n.now, r.Learner, r.inbox, r.out,
+			transfer.Disk{Saving: r.snapshotMustWait(), Saved: j.Complete(r.Learner)}))
+	}
+	if v := r.verifier; news || v.machine != nil || n.now >= v.due {
+		v.due = n.verifyStep(r)
+	}
+	r.due = min(r.due, r.verifier.due)
 	if r.reader != nil {
 		due := r.reader.Read(n.now, r.Learner, r.out)
 		if due <= n.now {

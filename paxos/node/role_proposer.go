@@ -81,6 +81,7 @@ func firstRounds(p *paxos.Proposer, s *cluster.State, block uint64) error {
 func (r *proposerRole) before(*Node) bool { return true }
 
 func (r *proposerRole) after(n *Node) bool {
+	r.due = r.Deadline()
 	n.grantRounds(r)
 	return false
 }

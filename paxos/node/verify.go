@@ -17,6 +17,7 @@ import (
 type verifier struct {
 	*verify.Verifier
 	machine verify.Machine // nil: only the log is compared
+	due     paxos.Time     // of the next verifyStep; a machine is also polled after each step
 
 	// These are set only for a learner with a journal and a state machine.
 	save           *wal.Work

@@ -112,6 +112,10 @@ func (x *Transfer) Restrict(withhold bool, sources paxos.NodeSet) {
 	x.sender.withheld, x.receiver.sources = withhold, sources
 }
 
+// Idle reports whether no snapshot is being sent or received. Step then has nothing to do, unless
+// the learner is behind or a request has arrived.
+func (x *Transfer) Idle() bool { return x.sender.snapshot == nil && !x.Taking() }
+
 // Writing reports whether the application has a frozen state for another learner.
 func (x *Transfer) Writing() bool { return x.sender.writes() }
 

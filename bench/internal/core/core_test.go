@@ -107,3 +107,18 @@ func TestAim(t *testing.T) {
 		}
 	}
 }
+
+// Only a lone value has a path. It takes six packets, and a share of the votes between followers.
+func TestPath(t *testing.T) {
+	for outstanding, has := range map[int]bool{1: true, 2: false} {
+		r, err := Measure(t.Context(), Point{Size: 64, Outstanding: outstanding, MTU: 1500},
+			&memory, 1, 2)
+		if err != nil || (r.Path != nil) != has {
+			t.Fatalf("%d outstanding: path %+v, %v", outstanding, r.Path, err)
+		}
+		if p := r.Path; has && (p.Packets < 6 || p.Packets >= 7 ||
+			p.Ns != p.Client.Ns+p.Leader.Ns+p.Follower.Ns) {
+			t.Errorf("%+v", p)
+		}
+	}
+}

@@ -74,13 +74,22 @@ func (p *Policy) MayDelay(now wire.Time, m *wire.Message, to wire.NodeSet) bool 
 	case wire.KindAccept:
 		return to&p.urgent(now) == 0
 	case wire.KindAccepted:
-		leader := m.Ballot.Proposer()
-		if leader == m.From {
+		if m.Ballot.Proposer() == m.From {
 			return to&p.urgent(now) == 0
 		}
-		return p.needed == 1 && !to.Has(leader) && p.replicas.Has(leader)
+		return p.IsThirdVote(m, to)
 	}
 	return false
+}
+
+// DecidesAlone reports whether a node is another replica whose vote makes a quorum with this one's.
+func (p *Policy) DecidesAlone(id wire.NodeID) bool { return p.needed == 1 && p.replicas.Has(id) }
+
+// IsThirdVote reports whether a vote goes from one follower of three replicas to the other, which
+// has a quorum without it: the leader's vote and its own.
+func (p *Policy) IsThirdVote(m *wire.Message, to wire.NodeSet) bool {
+	leader := m.Ballot.Proposer()
+	return p.DecidesAlone(leader) && to&^p.replicas == 0 && !to.Has(leader)
 }
 
 // urgent returns the replicas that get values at once: those with active clients, and enough others

@@ -85,7 +85,7 @@ func (h *FrameHeader) SetNodes(set NodeSet) (rest NodeSet) {
 
 // Nodes returns all nodes that the frame is addressed to.
 func (h *FrameHeader) Nodes() NodeSet {
-	return SetOf(h.Destination) | NodeSet(h.Also)<<(h.Destination+1)
+	return (1 | NodeSet(h.Also)<<1) << h.Destination
 }
 
 // alsoBits is how many nodes above the lowest a frame can name.
@@ -148,19 +148,26 @@ func ReadFrame(h *FrameHeader, data []byte, cluster Cluster, group Group) ([]byt
 // seal, which also decrypts encrypted messages.
 func ParseSealed(data []byte, cluster Cluster, group Group) (
 	h FrameHeader, messages []byte, drop Drop) {
+	messages, drop = ReadSealed(&h, data, cluster, group)
+	return h, messages, drop
+}
+
+// ReadSealed is ParseSealed into h.
+func ReadSealed(h *FrameHeader, data []byte, cluster Cluster, group Group) (
+	messages []byte, drop Drop) {
 	kind := uint8(FrameSealed)
 	if len(data) >= FrameHeaderSize && IsEncrypted(data) {
 		kind = data[offFrameKind]
 	}
-	messages, drop = parseFrame(&h, data, cluster, group, kind)
+	messages, drop = parseFrame(h, data, cluster, group, kind)
 	if drop != DropNone || kind != FrameShared {
-		return h, messages, drop
+		return messages, drop
 	}
 	own, shared, _ := SplitShared(messages)
 	if own == nil {
-		return h, nil, DropShort
+		return nil, DropShort
 	}
-	return h, messages[:len(own)+len(shared)], DropNone
+	return messages[:len(own)+len(shared)], DropNone
 }
 
 // ParseAny returns the header of a frame of any cluster and group, and reports whether the frame is
@@ -264,9 +271,11 @@ type FrameWriter struct {
 
 // Start begins a frame in buf, which has at least FrameHeaderSize bytes. Bytes past MaxMTU are not
 // used.
-func (w *FrameWriter) Start(buf []byte, h FrameHeader) {
-	buf = buf[:min(len(buf), MaxMTU)]
-	_ = buf[FrameHeaderSize-1]
+func (w *FrameWriter) Start(buf []byte, h FrameHeader) { StartFrame(w, buf, &h) }
+
+// StartFrame is FrameWriter.Start without a copy of the header.
+func StartFrame(w *FrameWriter, frame []byte, h *FrameHeader) {
+	buf := (*[FrameHeaderSize]byte)(frame)
 	le.PutUint16(buf[offMagic:], Magic)
 	buf[offVersion] = Version
 	buf[offFrameKind] = FrameMessages
@@ -280,7 +289,7 @@ func (w *FrameWriter) Start(buf []byte, h FrameHeader) {
 	le.PutUint32(buf[offStream:], h.Stream)
 	le.PutUint64(buf[offNumber:], h.Number)
 	clear(buf[offCheck+4 : offJoinEpoch])
-	w.buf, w.n, w.Messages, w.tail.size = buf, FrameHeaderSize, 0, 0
+	w.buf, w.n, w.Messages, w.tail.size = frame[:min(len(frame), MaxMTU)], FrameHeaderSize, 0, 0
 }
 
 // MoveFrame makes w go on in buf, which holds what it has written and its tail.
@@ -306,12 +315,16 @@ func (w *FrameWriter) Len() int { return w.n + w.tail.size }
 
 // SetNumber sets the frame's number in its stream. Frames are numbered as they leave, not as they
 // were begun.
-func (w *FrameWriter) SetNumber(n uint64) { le.PutUint64(w.buf[offNumber:], n) }
+func (w *FrameWriter) SetNumber(n uint64) { le.PutUint64(w.header()[offNumber:], n) }
+
+// header returns the header as an array, whose fields need no bounds checks.
+func (w *FrameWriter) header() *[FrameHeaderSize]byte { return (*[FrameHeaderSize]byte)(w.buf) }
 
 // Finish completes the header and returns the frame's length.
 func (w *FrameWriter) Finish() int {
-	le.PutUint16(w.buf[offLength:], uint16(w.n-FrameHeaderSize))
-	le.PutUint32(w.buf[offCheck:], FrameCheck(w.buf[:w.n]))
+	h := w.header()
+	le.PutUint16(h[offLength:], uint16(w.n-FrameHeaderSize))
+	le.PutUint32(h[offCheck:], FrameCheck(w.buf[:w.n]))
 	return w.n
 }
 

@@ -130,18 +130,47 @@ type Message struct {
 // SameContent reports whether m and o differ only in sender and destination. Data is the same if it
 // is the same memory.
 func (m *Message) SameContent(o *Message) bool {
-	return m.Instance == o.Instance && m.Kind == o.Kind && m.Offset == o.Offset &&
-		len(m.Data) == len(o.Data) && (len(m.Data) == 0 || &m.Data[0] == &o.Data[0]) &&
-		m.Ballot == o.Ballot && m.Epoch == o.Epoch && m.Total == o.Total && m.Low == o.Low &&
-		m.Flags == o.Flags && m.Reason == o.Reason && m.Leader == o.Leader &&
-		(m.Kind == KindAccept || m.sameRest(o)) // an Accept has no other fields
+	if m.Kind != o.Kind || m.Instance != o.Instance || m.Ballot != o.Ballot ||
+		m.Flags != o.Flags || m.Reason != o.Reason || m.Leader != o.Leader || m.Epoch != o.Epoch ||
+		len(m.Data) != len(o.Data) || len(m.Data) > 0 && &m.Data[0] != &o.Data[0] {
+		return false
+	}
+	if m.Offset != o.Offset || m.Total != o.Total || m.Low != o.Low || m.Sequence != o.Sequence {
+		return false
+	}
+	if m.Kind == KindAccept || m.Kind == KindAccepted { // they have no other fields
+		return true
+	}
+	return m.sameRest(o)
 }
 
 func (m *Message) sameRest(o *Message) bool {
 	return m.Until == o.Until && m.High == o.High && m.Promised == o.Promised &&
-		m.Client == o.Client && m.Sequence == o.Sequence && m.Generation == o.Generation &&
+		m.Client == o.Client && m.Generation == o.Generation &&
 		m.Sent == o.Sent && m.Age == o.Age && m.Question == o.Question &&
 		m.LeaseMs == o.LeaseMs && m.Status == o.Status && m.Token == o.Token
+}
+
+// Destinations returns how many messages at the start of a list have the same content, and where
+// they go. The list is not empty.
+func Destinations(list []Message) (nodes NodeSet, n int) {
+	m := &list[0]
+	for nodes, n = SetOf(m.To), 1; n < len(list) && m.SameContent(&list[n]); n++ {
+		nodes |= SetOf(list[n].To)
+	}
+	return nodes, n
+}
+
+// OnlyValues reports whether a step's messages are all values or their votes, and there are some.
+// Such a step changes no lease and starts no transfer, so those wait until their timers are due.
+func OnlyValues(in []Message) bool {
+	const kinds = 1<<KindSubmit | 1<<KindAccept | 1<<KindAccepted
+	for i := range in {
+		if uint64(kinds)>>(in[i].Kind%64)&1 == 0 {
+			return false
+		}
+	}
+	return len(in) > 0
 }
 
 // The flags of messages. In a Hi (lease request), FlagLast says that the learner cannot install a

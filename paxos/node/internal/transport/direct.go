@@ -105,7 +105,7 @@ func (t *Transport) SendBootstrapTo(to dataplane.Addr, h found.Header, text []by
 
 // ReplyBootstrap sends a bootstrap frame to the source of the current frame.
 func (t *Transport) ReplyBootstrap(h found.Header, text []byte) {
-	pt, f := t.rx.port, t.rx.frame()
+	pt, f := t.rx.port, t.rx.frame
 	if f.Peer != pt.unknown || t.aimAt(pt, pt.roamer.Source(f)) {
 		t.sendBootstrap(pt, f.Peer, h, text)
 	}

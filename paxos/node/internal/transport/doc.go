@@ -9,6 +9,7 @@
 //     another process of this host too. NextMessage decodes its messages (receive.go). Invalid
 //     input is dropped and counted by reason.
 //  3. Send and SendMany write a message into the frame that is open to its destination (send.go).
+//     Push may send the frames that are due before the cycle ends.
 //  4. Flush closes the open frames, transmits them, flushes each port once, and frees the received
 //     frames. Messages that nobody waits for may stay in an open frame, to share it with more.
 //

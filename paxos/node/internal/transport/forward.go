@@ -49,14 +49,14 @@ func (t *Transport) forward(pt *port, f *dataplane.Frame, h *paxos.FrameHeader) 
 // forwardTo sends a copy of a frame to one process. The copy names only the nodes there, so that
 // process forwards it to nobody.
 func (t *Transport) forwardTo(r *route, data []byte, nodes, there paxos.NodeSet) {
-	f, ok := t.allocFrame(r.port)
-	if !ok {
+	f := t.allocFrame(r.port)
+	if f == nil {
 		t.counters.NoFrame++
 		return
 	}
 	if len(data) > cap(f.Data) {
 		t.counters.TooLong++ // this host has a smaller mtu than the sender
-		r.port.empty = append(r.port.empty, f)
+		r.port.empty = append(r.port.empty, *f)
 		return
 	}
 	f.Data = f.Data[:copy(f.Data[:cap(f.Data)], data)]

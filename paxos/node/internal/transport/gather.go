@@ -90,11 +90,11 @@ func (t *Transport) copyTail(b *builder) {
 }
 
 // attachTail is finish for a frame whose tail the port sends from the pool, and then releases.
-func (t *Transport) attachTail(b *builder) (frame []byte) {
+func (t *Transport) attachTail(b *builder) (length int) {
 	data := b.tail.data
 	b.tail.data = nil
 	b.w.CloseTail(len(data))
 	b.frame.Data = b.frame.Data[:b.w.FinishTail(len(data), b.tail.check)]
 	b.port.gatherer.Attach(&b.frame, data)
-	return b.frame.Data
+	return len(b.frame.Data)
 }

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -23,7 +24,7 @@ func (t *Transport) Encrypts() bool { return t.guard != nil && t.guard.Encrypts(
 func (t *Transport) authenticate(pt *port, f *dataplane.Frame, h *paxos.FrameHeader,
 	messages []byte, drop paxos.Drop) ([]byte, paxos.Drop) {
 	if drop == paxos.DropFrameKind {
-		*h, messages, drop = paxos.ParseSealed(f.Data, t.id.cluster, t.id.group)
+		messages, drop = wire.ReadSealed(h, f.Data, t.id.cluster, t.id.group)
 	}
 	if drop != paxos.DropNone || t.roles[h.Sender] == 0 || !t.comesFrom(pt, f.Peer, h.Sender) ||
 		t.routes[h.Sender].ring {

@@ -21,7 +21,7 @@ func (t *Transport) SetListed(id paxos.NodeID, a dataplane.Addr, now paxos.Time)
 func (t *Transport) ListAtSource(id paxos.NodeID) {
 	pt, p := t.rx.port, t.routes[id].link
 	if p != nil && p.builder.port == pt && pt.roamer != nil && !p.pinned && p.isMissing() {
-		t.setListed(p, pt.roamer.Source(t.rx.frame()), t.now)
+		t.setListed(p, pt.roamer.Source(t.rx.frame), t.now)
 	}
 }
 

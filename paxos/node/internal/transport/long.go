@@ -88,15 +88,15 @@ func (t *Transport) cut(b *builder, h *longframe.Header, frame, rest []byte) {
 	buf, cell := b.frame.Data, b.frame.Cell
 	for i := range int(h.Count) {
 		if i > 0 {
-			f, ok := t.allocFrame(b.port)
-			if !ok {
+			f := t.allocFrame(b.port)
+			if f == nil {
 				t.counters.NoFrame++
 				return
 			}
 			buf, cell = f.Data, f.Cell
 		}
 		buf = h.AppendSplit(buf[:0], frame, rest, i)
-		t.addToBurst(b.port, dataplane.Frame{Data: buf, Peer: b.peer, Cell: cell})
+		t.addToBurst(b.port, &dataplane.Frame{Data: buf, Peer: b.peer, Cell: cell})
 		t.counters.CutPackets++
 	}
 }

@@ -77,8 +77,9 @@ type udpPort interface {
 	UnfragmentedMTU() int
 }
 
-// allocFrame returns an empty frame. If the port has none, it first transmits what is closed.
-func (t *Transport) allocFrame(pt *port) (f dataplane.Frame, ok bool) {
+// allocFrame returns an empty frame, which is valid until the next call, or nil. If the port has
+// none, it first transmits what is closed.
+func (t *Transport) allocFrame(pt *port) *dataplane.Frame {
 	if len(pt.empty) == 0 {
 		got := pt.device.Alloc(pt.empty[:cap(pt.empty)])
 		if got == 0 {
@@ -87,22 +88,24 @@ func (t *Transport) allocFrame(pt *port) (f dataplane.Frame, ok bool) {
 		}
 		pt.empty = pt.empty[:got]
 		if got == 0 {
-			return f, false
+			return nil
 		}
 	}
 	last := len(pt.empty) - 1
-	f = pt.empty[last]
+	f := &pt.empty[last]
 	pt.empty = pt.empty[:last]
-	return f, true
+	return f
 }
 
 // addToBurst adds a closed frame to the TX burst. A full burst is sent at once, so that the
 // receiver works on it during the rest of this cycle.
-func (t *Transport) addToBurst(pt *port, f dataplane.Frame) {
+func (t *Transport) addToBurst(pt *port, f *dataplane.Frame) {
 	if len(pt.tx) == cap(pt.tx) {
 		t.flushPort(pt)
 	}
-	pt.tx = append(pt.tx, f)
+	pt.tx = pt.tx[:len(pt.tx)+1]
+	last := &pt.tx[len(pt.tx)-1] // field by field: wider loads would wait for the stores to f
+	last.Data, last.Peer, last.Cell = f.Data, f.Peer, f.Cell
 }
 
 func (t *Transport) flushPort(pt *port) {

@@ -37,6 +37,7 @@ type Input struct {
 // cursor is the position in the burst of the last Poll.
 type cursor struct {
 	port   *port
+	frame  *dataplane.Frame  // the current one
 	next   int               // index of the next frame in port.rx
 	header paxos.FrameHeader // of the current frame; undefined if that frame is malformed
 	rest   []byte            // its messages that are not yet decoded
@@ -47,9 +48,6 @@ type cursor struct {
 	blocked bool  // the link could not send when the frame arrived
 	hasData bool  // it has a message that counts for the congestion window
 }
-
-// frame returns the current frame.
-func (c *cursor) frame() *dataplane.Frame { return &c.port.rx[c.next-1] }
 
 // Poll reads a burst from a port, by its index in Config.Ports, and returns the number of frames.
 // Call NextFrame once for each. Poll each port at most once in a cycle.
@@ -64,9 +62,8 @@ func (t *Transport) Poll(port int) int {
 // NextMessage until it reports false.
 func (t *Transport) NextFrame(in *Input) Kind {
 	c := &t.rx
-	c.next++
-	pt, f := c.port, c.frame()
-	h := &c.header
+	pt, f, h := c.port, &c.port.rx[c.next], &c.header
+	c.frame, c.next = f, c.next+1
 	rest, drop := wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
 	if drop == paxos.DropFrameKind && t.isDirect(pt, f) {
 		return t.readDirect(pt, f, in)
@@ -130,18 +127,20 @@ func (t *Transport) NextMessage(m *paxos.Message) bool {
 	if p := c.link; p != nil {
 		data := 0
 		if c.hasData {
-			data = len(c.frame().Data)
+			data = len(c.frame.Data)
 		}
 		if c.header.Stream == uint32(t.id.process) {
 			p.Received(t.now, c.header.Number, data)
 		}
-		t.links.resumeIfFree(p, c.blocked)
+		if c.blocked {
+			t.links.resumeIfFree(p, true)
+		}
 	}
 	return false
 }
 
 // Reject counts the current frame, or its current message, as dropped.
-func (t *Transport) Reject(why paxos.Drop) { t.drop(t.rx.port, t.rx.frame().Peer, why) }
+func (t *Transport) Reject(why paxos.Drop) { t.drop(t.rx.port, t.rx.frame.Peer, why) }
 
 // refuse handles a frame that failed a check, and reports whether to read it again: it does for a
 // frame from a peer's validated second source address. An authentic frame from a new address or an

@@ -5,6 +5,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/thrifty"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/paths"
 )
@@ -137,13 +138,18 @@ const maxDelayedVotes = 16
 // written accounts for m in the open frame. The frame is sent at the end of this cycle, unless all
 // its messages may be delayed: non-urgent ones (package thrifty), or votes for a proposer. Votes
 // may wait for voteDelay, since learners answer clients without the proposer. The proposer needs
-// them only to free its window, and gets them long before it would retry.
+// them only to free its window, and gets them long before it would retry. So may the votes between
+// the followers of three replicas, except with a log: the leader's disk may be the slowest.
 func (t *Transport) written(b *builder, m *paxos.Message) {
 	t.counters.Sent++
 	if isData(m) {
 		b.content = link.Data
 	}
-	if t.voteDelay > 0 && m.Kind == paxos.KindAccepted && !b.roles.Has(cluster.Learner) {
+	if m.Kind == paxos.KindReply {
+		t.answersUntil = t.now + thrifty.Recent
+	}
+	if t.voteDelay > 0 && m.Kind == paxos.KindAccepted && (!b.roles.Has(cluster.Learner) ||
+		!t.durable && t.thrifty.IsThirdVote(m, b.nodes)) {
 		b.votes += paxos.CountAccepted(m.Data)
 		if b.votes < maxDelayedVotes {
 			return
@@ -157,19 +163,19 @@ func (t *Transport) written(b *builder, m *paxos.Message) {
 
 // openFrame starts a frame of at most limit bytes. It reports false if the port has none left.
 func (t *Transport) openFrame(b *builder, limit int) bool {
-	f, ok := t.allocFrame(b.port)
-	if !ok {
+	f := t.allocFrame(b.port)
+	if f == nil {
 		return false
 	}
-	f.Peer = b.peer
-	f.Data = f.Data[:min(cap(f.Data), limit)]
-	b.frame, b.open, b.votes, b.due = f, true, 0, t.now+max(t.voteDelay, t.thrifty.Delay)
-	b.content = link.Control
-	h := paxos.FrameHeader{Cluster: t.id.cluster, Incarnation: t.id.incarnation, Group: t.id.group,
-		Sender: t.local[b.sender], Seat: t.joinEpochs[b.sender], Settings: t.id.settings,
-		Stream: b.stream.id}
+	b.frame.Data, b.frame.Peer, b.frame.Cell = f.Data[:min(cap(f.Data), limit)], b.peer, f.Cell
+	b.open, b.content = true, link.Control
+	b.votes, b.due = 0, t.now+max(t.voteDelay, t.thrifty.Delay)
+	var h paxos.FrameHeader // field by field: a literal would be copied
+	h.Cluster, h.Incarnation, h.Group, h.Settings = t.id.cluster, t.id.incarnation, t.id.group,
+		t.id.settings
+	h.Sender, h.Seat, h.Stream = t.local[b.sender], t.joinEpochs[b.sender], b.stream.id
 	h.SetNodes(b.nodes)
-	b.w.Start(f.Data, h)
+	wire.StartFrame(&b.w, b.frame.Data, &h)
 	if !b.listed {
 		b.listed = true
 		t.openFrames = append(t.openFrames, b)
@@ -200,21 +206,24 @@ func (t *Transport) closeFrame(b *builder) {
 	b.w.SetNumber(number)
 	b.stream.next++
 	t.counters.Frames++
-	frame, rest := t.finish(b)
+	length, rest := t.finish(b)
 	if b.packet != nil {
-		t.closeLong(b, number, frame, rest)
+		t.closeLong(b, number, b.frame.Data[:length], rest)
 		return
 	}
-	b.frame.Data = append(frame, rest...)
+	b.frame.Data = b.frame.Data[:length]
+	if rest != nil {
+		b.frame.Data = append(b.frame.Data, rest...)
+	}
 	if b.link != nil {
 		b.link.Sent(t.now, b.w.Len(), b.content)
 	}
-	t.addToBurst(b.port, b.frame)
+	t.addToBurst(b.port, &b.frame)
 }
 
-// finish adds the checksum or the authentication tag to a frame. It returns the frame's bytes in
+// finish adds the checksum or the authentication tag to a frame. It returns the frame's length in
 // its own buffer, and the shared part that follows them, if there is one.
-func (t *Transport) finish(b *builder) (frame, rest []byte) {
+func (t *Transport) finish(b *builder) (length int, rest []byte) {
 	switch {
 	case b.tail.data == nil:
 	case t.guard == nil && !b.port.tapped:
@@ -225,9 +234,40 @@ func (t *Transport) finish(b *builder) (frame, rest []byte) {
 		t.copyTail(b)
 	}
 	if t.guard == nil || b.ring {
-		return b.frame.Data[:b.w.Finish()], nil
+		return b.w.Finish(), nil
 	}
-	return b.frame.Data[:t.guard.Finish(&b.w, b.frame.Data, t.local[b.sender], b.nodes)], nil
+	return t.guard.Finish(&b.w, b.frame.Data, t.local[b.sender], b.nodes), nil
+}
+
+// BehindReply returns the nodes whose votes may follow the Reply to a value: all, if this process
+// has lately answered a client of another.
+func (t *Transport) BehindReply() paxos.NodeSet {
+	if t.now >= t.answersUntil {
+		return 0
+	}
+	return ^t.here
+}
+
+// BehindFollower returns the nodes that may get the value of a Submit after the follower that
+// answers it. There are none if one multicast frame may reach both.
+func (t *Transport) BehindFollower(submit *paxos.Message) paxos.NodeSet {
+	if !t.thrifty.DecidesAlone(submit.Leader) || t.reach.nodes.Has(submit.Leader) {
+		return 0
+	}
+	return ^(t.here | paxos.SetOf(submit.Leader))
+}
+
+// Push sends the frames that are due in the middle of a cycle, and reports whether there were any.
+// The links' timers wait for Flush.
+func (t *Transport) Push() (sent bool) {
+	t.closeDue()
+	for _, pt := range t.ports {
+		if len(pt.tx) > 0 {
+			t.flushPort(pt)
+			sent = true
+		}
+	}
+	return sent
 }
 
 // FlushAll is Flush before the process ends: delayed messages leave too.

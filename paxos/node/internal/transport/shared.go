@@ -50,7 +50,7 @@ func (b *builder) fitsTrailer() bool {
 }
 
 // finishShared is finish for a frame whose tail becomes its shared part.
-func (t *Transport) finishShared(b *builder) (frame, rest []byte) {
+func (t *Transport) finishShared(b *builder) (length int, rest []byte) {
 	s, data, from := &t.shared, b.tail.data, t.local[b.sender]
 	if s.sender == b.sender && isSame(s.data, data) {
 		t.pool.ReleaseBytes(data)
@@ -59,7 +59,7 @@ func (t *Transport) finishShared(b *builder) (frame, rest []byte) {
 		s.data, s.sender, s.sealed = data, b.sender, t.guard.Share(s.sealed, data, from)
 	}
 	b.tail.data = nil
-	return b.frame.Data[:t.guard.FinishShared(&b.w, b.frame.Data, s.sealed, from)], s.sealed
+	return t.guard.FinishShared(&b.w, b.frame.Data, s.sealed, from), s.sealed
 }
 
 // forgetShared releases the tail that was encrypted last.

@@ -36,7 +36,7 @@ type Config struct {
 	Now  paxos.Time
 	Draw func() uint64 // returns random bits
 
-	VoteDelay     paxos.Time // maximum delay of votes for proposers; 0: none
+	VoteDelay     paxos.Time // maximum delay of votes that no client waits for; 0: none
 	CoalesceDelay paxos.Time // maximum delay of non-urgent messages (package thrifty); 0: none
 
 	QueueBytes int                // capacity of the queue of a link to a server
@@ -80,9 +80,11 @@ type Transport struct {
 	mtu           int
 	longest       int  // a frame with the longest message of a role
 	oneMessage    bool // a frame has one message
+	durable       bool // votes wait for a log
 	voteDelay     paxos.Time
 	leaderTimeout paxos.Time // of the cluster file
 	thrifty       thrifty.Policy
+	answersUntil  paxos.Time // see BehindReply
 
 	local      []paxos.NodeID
 	joinEpochs []paxos.Epoch // of the local nodes' acceptors
@@ -140,6 +142,7 @@ func New(c Config) *Transport {
 		links: linkSet{table: c.Links, spare: spareWays(&c), due: math.MaxInt64,
 			probe: make([]byte, c.MTU), resume: c.Resume},
 		pieces:   paths.NewPieces(longest),
+		durable:  f.Storage == cluster.StorageWAL,
 		counters: c.Counters, config: c,
 	}
 	for _, device := range c.Ports {
