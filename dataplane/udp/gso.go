@@ -97,6 +97,9 @@ func (p *Port) SetPadding(peer dataplane.Peer, on bool) { p.gso.padded[peer] = o
 // refused frame is dropped with all others to that peer, which would be refused too, so that no
 // other peer's frames have to wait for them. A frame that is too long is dropped alone.
 func (p *Port) refused(errno unix.Errno) int {
+	if sent := p.sendWithoutSource(errno); sent > 0 {
+		return sent
+	}
 	peer := p.queue.frames[0].peer
 	if p.tx.framesIn(1) > 1 {
 		p.gso.after[peer] = p.counters.TxFrames + singles

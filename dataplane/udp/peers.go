@@ -41,13 +41,14 @@ func (s *sockaddr) addrPort() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
+const hashFactor = 0x9E3779B97F4A7C15 // of Fibonacci hashing
+
 // key returns the first 8 bytes, which are all of an IPv4 address, or a hash of an IPv6 address.
 func (s *sockaddr) key() uint64 {
-	const odd = 0x9E3779B97F4A7C15
 	key := binary.NativeEndian.Uint64(s[:])
 	if s.family() == unix.AF_INET6 {
-		key = key*odd + binary.BigEndian.Uint64(s[8:])
-		key = (key*odd+binary.BigEndian.Uint64(s[16:]))<<1 | 1
+		key = key*hashFactor + binary.BigEndian.Uint64(s[8:])
+		key = (key*hashFactor+binary.BigEndian.Uint64(s[16:]))<<1 | 1
 	}
 	return key
 }

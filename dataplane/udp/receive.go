@@ -105,10 +105,9 @@ func (p *Port) unpack(frames []dataplane.Frame) (n int, whole bool) {
 // inspect reads what arrived in entry i, and reports whether it may hold frames for the caller.
 func (p *Port) inspect(i int) bool {
 	a := &p.arrived
-	drops, segment := p.rx.notes(i)
-	if drops != 0 {
-		p.counters.RxDropped += uint64(drops - p.dropsSeen) // the 32 bits may wrap
-		p.dropsSeen = drops
+	rare, segment := p.rx.notes(i)
+	if rare != 0 {
+		p.takeNotes(i, rare)
 	}
 	length, truncated := p.rx.datagram(i)
 	if truncated || length == 0 {
@@ -128,6 +127,16 @@ func (p *Port) inspect(i int) bool {
 	}
 	p.neighbours[a.peer] = neighbour{credit: p.share}
 	return true
+}
+
+func (p *Port) takeNotes(i int, rare rareNotes) {
+	if drops := uint32(rare); drops != 0 {
+		p.counters.RxDropped += uint64(drops - p.dropsSeen) // the 32 bits may wrap
+		p.dropsSeen = drops
+	}
+	if size := int(rare >> 32); size != 0 {
+		p.learnSource(&p.rx.names[i], p.rx.destination(i, size))
+	}
 }
 
 // prepare makes the first n entries ready for the next system call.

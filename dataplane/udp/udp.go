@@ -106,6 +106,7 @@ type Port struct {
 	share      int         // each peer's share of the send buffer, in bytes
 	arp        arpRequest
 	rxCapacity int
+	matching   *matching // nil: the kernel chooses the source address
 }
 
 // Open binds a socket to c.Listen. If it fails it leaves nothing open.

@@ -2,6 +2,7 @@ package udp
 
 import (
 	"encoding/binary"
+	"net/netip"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,7 +22,8 @@ type mmsghdr struct {
 const (
 	nameBytes = unix.SizeofSockaddrInet6 // the kernel takes that for IPv4, too
 	// Space for SO_RXQ_OVFL and UDP_GRO, or for UDP_SEGMENT: CmsgSpace is at most 24 for each.
-	controlBytes  = 48
+	// IP_PKTINFO or IPV6_PKTINFO follows with at most 40. A power of two is the cheapest to index.
+	controlBytes  = 128
 	groBatchBytes = 1 << 16 // the longest GRO batch: GRO_LEGACY_MAX_SIZE in the kernel
 )
 
@@ -69,27 +71,42 @@ func (v *rxVectors) datagram(i int) (length int, truncated bool) {
 	return int(v.hdrs[i].len), v.hdrs[i].hdr.Flags&unix.MSG_TRUNC != 0
 }
 
-// notes parses the control messages of entry i. drops is the socket's drop counter (see SO_RXQ_OVFL
-// in socket(7)), 0 while nothing was dropped. segment is the length of the frames in a GRO batch
+// rareNotes holds what most datagrams lack, in one word, so that one comparison skips it all. The
+// lower half is the socket's drop counter (see SO_RXQ_OVFL in socket(7)), 0 while nothing was
+// dropped. The upper half is the size of the packet info that ends the control messages, or 0.
+type rareNotes uint64
+
+// notes parses the control messages of entry i. segment is the length of the frames in a GRO batch
 // (see UDP_GRO in udp(7)), 0 for a datagram that came alone.
-func (v *rxVectors) notes(i int) (drops uint32, segment int) {
+func (v *rxVectors) notes(i int) (rare rareNotes, segment int) {
 	control := v.controls[i][:]
 	for left := int(v.hdrs[i].hdr.Controllen); left >= unix.SizeofCmsghdr+4; {
-		// Aligned: a control has 48 bytes, all that precedes controls in the struct is a multiple
+		// Aligned: a control has 128 bytes, all that precedes controls in the struct is a multiple
 		// of 8 long, and so is CmsgSpace.
 		h := (*unix.Cmsghdr)(unsafe.Pointer(&control[0]))
 		value := binary.NativeEndian.Uint32(control[unix.SizeofCmsghdr:])
 		switch {
 		case h.Level == unix.SOL_SOCKET && h.Type == unix.SO_RXQ_OVFL:
-			drops = value
+			rare = rareNotes(value)
 		case h.Level == unix.SOL_UDP && h.Type == unix.UDP_GRO:
 			segment = int(value)
+		case h.Level == unix.SOL_IP || h.Level == unix.SOL_IPV6: // the kernel writes these last
+			return rare | rareNotes(left)<<32, segment
 		}
 		space := unix.CmsgSpace(4) // both values have 4 bytes
 		left -= space
 		control = control[min(space, len(control)):]
 	}
-	return drops, segment
+	return rare, segment
+}
+
+// destination returns the local address of entry i from its packet info, which has that size.
+func (v *rxVectors) destination(i, size int) netip.Addr {
+	info := v.controls[i][int(v.hdrs[i].hdr.Controllen)-size+unix.SizeofCmsghdr:]
+	if v.names[i].family() == unix.AF_INET {
+		return netip.AddrFrom4([4]byte(info[4:])) // ipi_spec_dst
+	}
+	return netip.AddrFrom16([16]byte(info)).Unmap()
 }
 
 // txVectors are the headers that sendmmsg reads: a message for each frame or GSO batch.
@@ -109,7 +126,7 @@ func (v *txVectors) init(size int) {
 	for i := range v.hdrs {
 		v.hdrs[i].hdr.Namelen = nameBytes
 		v.hdrs[i].hdr.Control = &v.controls[i][0]
-		// Aligned: a control has 48 bytes, and the slice begins where Go allocated it.
+		// Aligned: a control has 128 bytes, and the slice begins where Go allocated it.
 		h := (*unix.Cmsghdr)(unsafe.Pointer(&v.controls[i]))
 		h.Level, h.Type = unix.SOL_UDP, unix.UDP_SEGMENT
 		h.SetLen(unix.CmsgLen(2))
@@ -120,17 +137,47 @@ func (v *txVectors) clear() { v.messages, v.parts = 0, 0 }
 
 // begin adds a message for n frames. Several are a GSO batch with segments of size bytes.
 func (v *txVectors) begin(to *sockaddr, n, size int) {
-	h := &v.hdrs[v.messages].hdr
+	i := v.messages
+	h := &v.hdrs[i].hdr
 	h.Name = &to[0]
 	h.Iov = &v.iovs[v.parts]
 	h.SetIovlen(0)
 	h.SetControllen(0)
 	if n > 1 {
-		binary.NativeEndian.PutUint16(v.controls[v.messages][unix.SizeofCmsghdr:], uint16(size))
+		binary.NativeEndian.PutUint16(v.controls[i][unix.SizeofCmsghdr:], uint16(size))
 		h.SetControllen(unix.CmsgSpace(2))
 	}
-	v.frames[v.messages] = n
-	v.messages++
+	v.frames[i] = n
+	v.messages = i + 1
+}
+
+// setSource makes message i leave from a local address.
+func (v *txVectors) setSource(i int, from netip.Addr, ipv6 bool) {
+	if v.frames[i] == 1 { // a segment size of 0 means no GSO
+		binary.NativeEndian.PutUint16(v.controls[i][unix.SizeofCmsghdr:], 0)
+	}
+	control := v.controls[i][unix.CmsgSpace(2):]
+	h := (*unix.Cmsghdr)(unsafe.Pointer(&control[0])) // CmsgSpace keeps the alignment
+	info, size := control[unix.SizeofCmsghdr:], unix.SizeofInet4Pktinfo
+	if ipv6 {
+		h.Level, h.Type, size = unix.SOL_IPV6, unix.IPV6_PKTINFO, unix.SizeofInet6Pktinfo
+		*(*[16]byte)(info) = from.As16()
+	} else {
+		h.Level, h.Type = unix.SOL_IP, unix.IP_PKTINFO
+		*(*[4]byte)(info[4:]) = from.As4()
+	}
+	h.SetLen(unix.CmsgLen(size))
+	v.hdrs[i].hdr.SetControllen(unix.CmsgSpace(2) + unix.CmsgSpace(size))
+}
+
+// clearSource undoes setSource for the first message, and reports whether that had a source.
+func (v *txVectors) clearSource() bool {
+	h := &v.hdrs[0].hdr
+	if int(h.Controllen) <= unix.CmsgSpace(2) {
+		return false
+	}
+	h.SetControllen(unix.CmsgSpace(2))
+	return true
 }
 
 // add appends bytes to the last message.
@@ -138,8 +185,9 @@ func (v *txVectors) add(part []byte) {
 	if len(part) == 0 {
 		return
 	}
-	v.iovs[v.parts].Base = &part[0]
-	v.iovs[v.parts].SetLen(len(part))
+	iov := &v.iovs[v.parts]
+	iov.Base = &part[0]
+	iov.SetLen(len(part))
 	v.parts++
 	h := &v.hdrs[v.messages-1].hdr
 	h.SetIovlen(int(h.Iovlen) + 1)
@@ -148,8 +196,8 @@ func (v *txVectors) add(part []byte) {
 // framesIn returns the number of frames in the first n messages.
 func (v *txVectors) framesIn(n int) int {
 	frames := 0
-	for i := range n {
-		frames += v.frames[i]
+	for _, count := range v.frames[:n] {
+		frames += count
 	}
 	return frames
 }

@@ -102,3 +102,29 @@ func TestNamesAreLookedUpAgain(t *testing.T) {
 		return s.Acceptors[0].Votes && s.Acceptors[0].Seat > 1
 	})
 }
+
+// Replicas on wildcard sockets hear each other without a key, though the kernel would send from
+// 127.0.0.1.
+func TestWildcardSendsFromTheListedAddress(t *testing.T) {
+	dns, f, dir := newFakeDNS(t), cluster.New(), t.TempDir()
+	f.Transport, f.Window, f.ValueBytes = cluster.TransportUDP, 1<<10, 1<<20
+	base, err := cluster.FreePorts(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id := range uint16(2) {
+		n := cluster.NewNode(id+1, cluster.Replica)
+		n.Address, n.Port = fmt.Sprintf("kv%d.test", id+1), base+id
+		n.Identity, n.Bind = uint64(id+1), "0.0.0.0"
+		f.Nodes = append(f.Nodes, n)
+		dns.move(n.Address)
+	}
+	if err := errors.Join(f.Validate(), f.KeepIdentities(dir)); err != nil {
+		t.Fatal(err)
+	}
+	runProcess(t, Spec{File: f, Nodes: []uint16{2}, StateDir: dir, AllowGaps: true})
+	first, _ := runProcess(t, Spec{File: f, Nodes: []uint16{1}, StateDir: dir, AllowGaps: true})
+	awaitStatus(t, first, "node 2 is heard", func(s *control.Status) bool {
+		return s.Peers[0].Heard
+	})
+}

@@ -31,6 +31,7 @@ func (w *Wiring) openUDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	lookups.Wait()
 	var port *udp.Port
 	var err error
+	listed := reachable(found[0], netip.IPv6Unspecified())
 	for _, listen := range listenOn(local, found[0], slices.Concat(found[1:]...)) {
 		port, err = udp.Open(w.configUDP(listen, far, found[1:]))
 		if !errors.Is(err, unix.EADDRNOTAVAIL) && !errors.Is(err, unix.EAFNOSUPPORT) {
@@ -39,6 +40,9 @@ func (w *Wiring) openUDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if local.Listed() {
+		port.MatchSources(listed)
 	}
 	for i, e := range far {
 		if e.IP.IsValid() && port.PeerAddr(dataplane.Peer(i)) == (dataplane.Addr{}) {
