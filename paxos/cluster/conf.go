@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"wirepaxos/dataplane"
 )
@@ -190,42 +189,6 @@ func (c *confReader) readAddress(n *Node, words []string) (err error) {
 		return fmt.Errorf("port %q is not allowed: write 1 to 65535", words[1])
 	}
 	n.Port = uint16(port)
-	return nil
-}
-
-// confIgnored has the options of the two systems without an effect here, and the reason.
-var confIgnored = map[string]string{
-	"proposer-preexec-window": "phase 1 covers all instances at once",
-	"learner-catch-up":        "a learner always catches up by snapshot transfer",
-	"tcp-nodelay":             "there is no TCP",
-	"acceptor-trash-files":    "acceptors never delete their promises",
-	"lmdb-sync":               "there is no LMDB",
-	"lmdb-env-path":           "there is no LMDB",
-	"lmdb-mapsize":            "there is no LMDB",
-}
-
-// readOption reads an option. Validate checks the value.
-func (c *confReader) readOption(key string, values []string) error {
-	if reason, ok := confIgnored[key]; ok {
-		c.warn("%s has no effect here: %s", key, reason)
-		return nil
-	}
-	value := strings.ToLower(strings.Join(values, " "))
-	switch key {
-	case "verbosity":
-		c.f.Verbosity, c.f.lines["verbosity"] = value, c.line
-	case "storage-backend":
-		c.f.Storage, c.f.lines["storage"] = Storage(value), c.line
-	case "proposer-timeout": // the proposer sends again after that time
-		seconds, err := strconv.ParseUint(value, 10, 12)
-		if err != nil || seconds == 0 || seconds > 3600 {
-			return fmt.Errorf("proposer-timeout %q is not allowed: write 1 to 3600 seconds", value)
-		}
-		c.f.Timing.Retry, c.f.lines["timing.retry"] = time.Duration(seconds)*time.Second, c.line
-	default:
-		return fmt.Errorf("%q is neither a role nor an option of paxos.conf: "+
-			"take it out, or correct its spelling", key)
-	}
 	return nil
 }
 

@@ -164,7 +164,8 @@ func TestFind(t *testing.T) {
 		{conf, Learner, 49, 49, ""},
 		// node 3 is acceptor 2
 		{conf, Acceptor, 3, 0, "paxos.conf: no acceptor 3: choose from acceptor 0, 2, 1"},
-		{conf, Client, 0, 0, "paxos.conf: no client 0: the file names none, add a [[node]]"},
+		{conf, Client, 0, 0, "paxos.conf: no client 0: the file names none, add one with " +
+			"--node ROLE@ADDRESS on all machines"},
 	} {
 		n, err := c.f.Find(c.roles, c.number)
 		if n.ID != c.id || err == nil && c.err != "" || err != nil && err.Error() != c.err {

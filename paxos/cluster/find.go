@@ -17,7 +17,7 @@ func (f *File) Node(id uint16) (Node, error) {
 		}
 	}
 	return Node{}, &Error{File: f.Name, Text: fmt.Sprintf("no node %d: %s", id,
-		choices("nodes", f.having(0)))}
+		f.choices("nodes", f.having(0)))}
 }
 
 // Find returns the node that a user calls "acceptor 2": the node with that id and all of roles. In
@@ -38,7 +38,7 @@ func (f *File) Find(roles Roles, number uint16) (Node, error) {
 	}
 	if n, err := f.Node(number); err == nil && f.names == nil {
 		return Node{}, f.NodeError(n, "roles", "is %s, not %s: %s", n.Roles, roles,
-			choices(roles.String(), known))
+			f.choices(roles.String(), known))
 	}
 	for i, n := range known {
 		if name, ok := f.confNameOf(n); ok {
@@ -46,11 +46,14 @@ func (f *File) Find(roles Roles, number uint16) (Node, error) {
 		}
 	}
 	return Node{}, &Error{File: f.Name, Text: fmt.Sprintf("no %s %d: %s", roles, number,
-		choices(roles.String(), known))}
+		f.choices(roles.String(), known))}
 }
 
 // choices tells a user which ids to choose from.
-func choices(what string, nodes []Node) string {
+func (f *File) choices(what string, nodes []Node) string {
+	if len(nodes) == 0 && f.names != nil {
+		return "the file names none, add one with --node ROLE@ADDRESS on all machines"
+	}
 	if len(nodes) == 0 {
 		return "the file names none, add a [[node]]"
 	}

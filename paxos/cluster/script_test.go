@@ -71,6 +71,9 @@ func outcome(t *testing.T, name, text string) string {
 	}
 	fmt.Fprintf(&b, "cluster 0x%016x %s retry %s verbosity %q\n", f.Cluster, f.Transport,
 		f.Timing.Retry, f.Verbosity)
+	if f.Storage == StorageWAL {
+		fmt.Fprintln(&b, "the log is on disk")
+	}
 	for _, n := range f.Nodes {
 		conf, _ := f.confNameOf(n)
 		fmt.Fprintf(&b, "%s %d -> node %d %s %s %s\n", conf.roles, conf.number, n.ID,
