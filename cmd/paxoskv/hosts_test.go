@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -94,4 +95,17 @@ func dropUDP(t *testing.T, from, to uint16) {
 	must(t, netlink.RuleAdd(deliver))
 	deliver.Priority = 0 // the kernel's own rule, which precedes all others
 	must(t, netlink.RuleDel(deliver))
+}
+
+func TestLocalhostAsIPv6(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		t.Skip("needs IPv6: ", err)
+	}
+	l.Close()
+	address, _ := startAlone(t)
+	await(t, "it answers on ::1", func() bool {
+		return ask(strings.Replace(address, "127.0.0.1", "[::1]", 1), "PING") == "+PONG"
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"wirepaxos/cmd/paxoskv/internal/hostip"
+	"wirepaxos/internal/loopback"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -86,6 +87,11 @@ func (o *Options) listen(address string, open opener) (all []net.Listener, port 
 		}
 		if l != nil { // the port may have been 0
 			all, port = append(all, l), strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+		}
+	}
+	if len(all) == 1 {
+		if twin := loopback.Twin(all[0]); twin != nil {
+			all = append(all, twin)
 		}
 	}
 	return all, port, nil

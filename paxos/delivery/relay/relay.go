@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/connlimit"
+	"wirepaxos/internal/loopback"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/delivery"
@@ -28,7 +29,7 @@ const UsualAddress = "127.0.0.1:6380"
 type Config struct {
 	Dir    string // as in delivery.Open
 	Ring   string // the name of the log
-	Listen string // address; without a host 127.0.0.1
+	Listen string // address; without a host 127.0.0.1, which includes ::1
 }
 
 // maxClients bounds the connections, as Redis does by default. The limit on files may be lower.
@@ -66,6 +67,7 @@ func Open(c Config) (*Relay, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("--listen %s: %w", c.Listen, err), l.Close())
 	}
+	listener = loopback.WithTwin(listener)
 	return &Relay{log: l, listener: &connlimit.Listener{Listener: listener, Grace: leakedAfter,
 		Max:     func() int { return min(maxClients, sys.ReadFiles().Clients) },
 		Refusal: "-ERR max number of clients reached\r\n"}}, nil

@@ -331,3 +331,21 @@ func TestRedisCLI(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalhostAsIPv6(t *testing.T) {
+	l, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		t.Skip("needs IPv6: ", err)
+	}
+	l.Close()
+	r := newRelay(t, newLearner(t))
+	c, err := net.Dial("tcp", fmt.Sprint("[::1]:", r.Addr().(*net.TCPAddr).Port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	fmt.Fprint(c, "PING\r\n")
+	if line, err := bufio.NewReader(c).ReadString('\n'); line != "+PONG\r\n" {
+		t.Errorf("%q, %v", line, err)
+	}
+}
