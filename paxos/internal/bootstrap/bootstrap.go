@@ -42,6 +42,7 @@ type Run struct {
 	roamer  dataplane.Roamer // nil: the port takes only frames of its peers
 	unknown dataplane.Peer   // of frames from other addresses
 	peers   []dataplane.Peer // by index in the list; NoPeer: this node
+	detours []detour         // by index in the list
 	guard   *seal.Guard      // nil: the node has no keys
 	rx      [32]dataplane.Frame
 	tx      [1]dataplane.Frame
@@ -93,6 +94,7 @@ func (r *Run) OnlyListens() bool {
 // Waits describes what the node waits for, and what may be wrong with its key.
 func (r *Run) Waits() string {
 	text, dropped := r.Founder.Waits(), fmt.Sprintf("frames were dropped (%v)", r.refused)
+	text += r.describeDetours()
 	if r.Listens && r.doubted != (dataplane.Addr{}) {
 		text += fmt.Sprintf("; it founds nothing while a running cluster asks for it from %v",
 			r.doubted)

@@ -66,9 +66,11 @@ func grown(id uint16) found.Status {
 }
 
 // firstNode starts the founder of that cluster with its first command line.
-func firstNode(t *testing.T, c Config) *Run {
+func firstNode(t *testing.T, c Config) *Run { return startNode(t, c, "10.0.0.1", 1) }
+
+func startNode(t *testing.T, c Config, list string, id uint16) *Run {
 	var err error
-	c.File, err = cluster.FromPeers("10.0.0.1")
+	c.File, err = cluster.FromPeers(list)
 	if err == nil {
 		c.Pin, _, err = storage.OpenPin(t.TempDir())
 	}
@@ -76,7 +78,7 @@ func firstNode(t *testing.T, c Config) *Run {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Pin.Close() })
-	c.Node, c.Draw = 1, rand.Uint64
+	c.Node, c.Draw = id, rand.Uint64
 	r, err := New(c)
 	if err != nil {
 		t.Fatal(err)

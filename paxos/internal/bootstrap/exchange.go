@@ -26,6 +26,7 @@ const (
 // for this node. guard is nil on a node without keys.
 func (r *Run) Connect(port dataplane.Port, peers []dataplane.Peer, guard *seal.Guard) {
 	r.port, r.peers, r.guard, r.Roams = port, peers, guard, guard != nil
+	r.detours = make([]detour, len(peers))
 	r.roamer, _ = port.(dataplane.Roamer)
 	r.unknown, r.listenFor = dataplane.NoPeer, listenTogether
 	if len(peers) == 1 {
@@ -76,12 +77,17 @@ func (r *Run) SetListening(listens bool) error {
 func (r *Run) askList() {
 	for i, peer := range r.peers {
 		if peer != dataplane.NoPeer {
-			text, version := r.Request(i)
-			h := r.question(uint8(i), paxos.NodeID(r.List.Servers[i].ID))
-			h.Roster = version
-			r.send(peer, h, text)
+			r.ask(peer, i)
 		}
 	}
+}
+
+// ask sends the question for server i of the list.
+func (r *Run) ask(peer dataplane.Peer, i int) {
+	text, version := r.Request(i)
+	h := r.question(uint8(i), paxos.NodeID(r.List.Servers[i].ID))
+	h.Roster = version
+	r.send(peer, h, text)
 }
 
 func (r *Run) question(index uint8, to paxos.NodeID) found.Header {
@@ -94,7 +100,8 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	h, text, drop := found.Read(f.Data, paxos.Group(r.config.File.Group), r.guard)
 	unlisted := f.Peer == r.unknown && r.config.Pin != nil && h.Owner == 0
 	fromMember := unlisted && !h.Answer && h.Roster != 0
-	if r.guard == nil && f.Peer == r.unknown {
+	translated := r.translatedSender(f, h)
+	if r.guard == nil && f.Peer == r.unknown && translated < 0 {
 		from := r.roamer.Source(f)
 		mayClaim := fromMember || unlisted && h.Answer && h.Index == found.Unlisted
 		if from.IP.IsValid() && (!mayClaim || IsPublic(from)) {
@@ -109,6 +116,8 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 		if fromMember && drop != paxos.DropGroup {
 			r.listenFor, r.doubted = now-r.began+listenLong, r.roamer.Source(f)
 		}
+	case !h.Answer && !fromMember && translated >= 0 && now >= r.detours[translated].askAt:
+		r.askAtSource(now, f, translated)
 	case !h.Answer:
 		r.answer(f, h, fromMember)
 	case h.Owner == r.owner: // a replica ignores replies under a client's key
@@ -116,6 +125,10 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 		if err != nil {
 			r.refused = cmp.Or(r.refused, paxos.DropMessage)
 			return nil
+		}
+		if translated == int(h.Index) &&
+			answer.Node(answer.ID).Address != r.List.Servers[translated].Address {
+			return nil // another node of that machine
 		}
 		answer.Leadership = h.Leadership
 		r.Take(int(h.Index), h.Nonce, answer)

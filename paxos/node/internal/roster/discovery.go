@@ -17,7 +17,7 @@ import (
 // Running nodes go on asking each other the questions of the bootstrap. That way nodes learn the
 // roster when the log cannot reach them: clients, replicas that were away or are removed, and
 // replicas that have all moved. PROTOCOL.md, G4 to G6. Nothing here allocates until an answer has a
-// later roster.
+// later roster, or comes from a translated port.
 
 // The times between two rounds of questions, in nanoseconds. A nonce lasts for askInterval.
 const (
@@ -112,6 +112,8 @@ func (m *Tracker) Receive(now paxos.Time, in *transport.Input) {
 	m.now = now
 	v, h := m.view.Load(), in.Header
 	stranger := m.isStranger(in, v)
+	translated := in.Unknown && h.Owner == 0 && h.From < paxos.MaxNodes &&
+		m.net.IsTranslated(h.From)
 	hasNews := h.Roster > v.status.Roster.Version && (v.status.ID == 0 || h.Owner == 0)
 	switch {
 	case v.claim != nil:
@@ -124,7 +126,9 @@ func (m *Tracker) Receive(now paxos.Time, in *transport.Input) {
 		m.askBack(h, v)
 	case in.Unknown && m.mayBringClaim(h, v):
 		m.askWhose(h, v)
-	case stranger:
+	case translated && !m.askedBack.Has(h.From):
+		m.askWhose(h, v)
+	case stranger && !translated:
 		m.net.Reject(paxos.DropSource)
 	case v.status.ID != 0:
 		m.answer(h, in.Data, v)
@@ -197,9 +201,16 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	if h.Roster == own && own != 0 && !v.Removed() {
 		m.joins = false
 	}
-	if !stranger {
+	if !stranger || m.net.IsTranslated(id) && v.isUnmoved(text) {
 		m.net.ListAtSource(id)
 	}
+}
+
+// isUnmoved reports whether an answer's sender has the address that this node knows for it. A copy
+// of that member, started at another port of its machine, has not.
+func (v *View) isUnmoved(answer []byte) bool {
+	a, err := found.Parse(answer)
+	return err == nil && a.Node(a.ID).Address == v.status.Node(a.ID).Address
 }
 
 // reportMove asks the leader to record this node's address, if the roster has another.

@@ -248,3 +248,50 @@ func TestOnlyALaterRosterIsFollowed(t *testing.T) {
 		}
 	}
 }
+
+// hearMember passes an ordinary frame of a member to the transport.
+func (p *peer1) hearMember(id paxos.NodeID) {
+	var w paxos.FrameWriter
+	frame := make([]byte, fakeport.MTU)
+	w.Start(frame, paxos.FrameHeader{Cluster: 5, Group: 1, Sender: id, Destination: 1,
+		Incarnation: 1, Settings: wire.Settings(p.config.File.Settings())})
+	w.Append(&paxos.Message{Kind: paxos.KindPath})
+	p.port.Inject(frame[:w.Finish()], fakeport.Addr(uint16(id)))
+	p.net.Poll(0)
+	p.net.NextFrame(new(transport.Input))
+}
+
+// H6: without a key, a node follows an unheard member to another port of its address.
+func TestFollowsATranslatedPort(t *testing.T) {
+	for _, c := range []struct {
+		source, own    string // of node 2: in its frames, and by its list
+		now            paxos.Time
+		asked, follows bool
+	}{
+		{"10.0.0.2:999", "10.0.0.2:7471", 60e9, true, true},
+		{"10.0.0.2:999", "10.0.0.2:999", 60e9, true, false},
+		{"10.0.0.9:999", "10.0.0.2:7471", 60e9, false, false},
+		{"10.0.0.2:999", "10.0.0.2:7471", 1, false, false},
+	} {
+		p := newPeer1(t, 2, nil, false)
+		p.hearMember(2)
+		p.net.SetNow(c.now)
+		peer, source := p.own, dataplane.Addr{IP: netip.MustParseAddrPort(c.source)}
+		peer.ID, peer.Servers = 2, slices.Clone(peer.Servers)
+		peer.Servers[1].Address = c.own
+		var answers []bool
+		for range 2 {
+			p.hear(found.Header{From: 2, To: 1}, peer, nil, source)
+		}
+		p.port.Take(func(frame []byte, at dataplane.Addr) {
+			if h, _, _ := found.Read(frame, 1, nil); at == source {
+				answers = append(answers, h.Answer)
+			}
+		})
+		p.hear(found.Header{Answer: true, From: 2, To: 1}, peer, nil, source)
+		if c.asked != slices.Equal(answers, []bool{false, true}) || !c.asked && answers != nil ||
+			c.follows != (p.port.Addrs[2] == source) {
+			t.Errorf("%+v: answers: %v; node 2 is at %v", c, answers, p.port.Addrs[2])
+		}
+	}
+}

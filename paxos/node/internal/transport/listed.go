@@ -4,6 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/bootstrap"
 )
 
 // A peer's listed address is the one at which it is expected: by the cluster file, the roster or
@@ -17,12 +18,21 @@ func (t *Transport) SetListed(id paxos.NodeID, a dataplane.Addr, now paxos.Time)
 }
 
 // ListAtSource makes the source of the current frame the listed address of a node, if that node is
-// silent or has no address.
+// silent or has no address, or if IsTranslated holds.
 func (t *Transport) ListAtSource(id paxos.NodeID) {
 	pt, p := t.rx.port, t.routes[id].link
-	if p != nil && p.builder.port == pt && pt.roamer != nil && !p.pinned && p.isMissing() {
+	if p != nil && p.builder.port == pt && pt.roamer != nil && !p.pinned &&
+		(p.isMissing() || t.IsTranslated(id)) {
 		t.setListed(p, pt.roamer.Source(t.rx.frame), t.now)
 	}
+}
+
+// IsTranslated reports whether the current frame comes from another port at the address of an
+// unheard node (PROTOCOL.md, H6). With keys it reports false, since challenges find such a node.
+func (t *Transport) IsTranslated(id paxos.NodeID) bool {
+	pt, p := t.rx.port, t.routes[id].link
+	return t.guard == nil && p != nil && pt.roamer != nil && t.isUnheard(p, t.now) &&
+		bootstrap.IsTranslated(pt.roamer.Source(t.rx.frame), p.addr(), false)
 }
 
 // RetryListed moves the servers that are silent or have no address back to their listed addresses.
