@@ -46,6 +46,12 @@ func (b *bell) ring() { sys.Ring(b.peers) }
 // clear drains stale wake-ups.
 func (b *bell) clear() { readRings(b.mine) }
 
+// replace makes b's descriptors lead to the doorbells of next.
+func (b *bell) replace(next bell) error {
+	return errors.Join(unix.Dup3(next.mine, b.mine, unix.O_CLOEXEC),
+		unix.Dup3(next.peers, b.peers, unix.O_CLOEXEC))
+}
+
 func (b *bell) close() error {
 	err := errors.Join(unix.Close(b.mine), unix.Close(b.peers))
 	b.mine, b.peers = -1, -1

@@ -128,3 +128,10 @@ func readRings(fd int) {
 	unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&rings)),
 		uintptr(len(rings)))
 }
+
+// mapOver makes a whole mapping show another file of its size. Slices of it stay valid.
+func mapOver(memory []byte, fd int) error {
+	_, err := unix.MmapPtr(fd, 0, unsafe.Pointer(&memory[0]), uintptr(len(memory)),
+		unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE|unix.MAP_FIXED)
+	return err
+}

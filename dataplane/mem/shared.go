@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 // sharedFile is a side's handle to a ring's file: the mapping, and the locks of an open file
@@ -97,7 +98,7 @@ func openAdvice(err error) string {
 }
 
 func (f *sharedFile) hold(side Side) error {
-	var st, named unix.Stat_t
+	var st unix.Stat_t
 	if err := unix.Fstat(f.fd, &st); err != nil {
 		return f.errorf("%w", err)
 	}
@@ -108,7 +109,7 @@ func (f *sharedFile) hold(side Side) error {
 		return f.errorf("another process has been starting or leaving for %v: is it stopped?",
 			startTimeout)
 	}
-	if err := unix.Lstat(f.path, &named); err != nil || named.Ino != st.Ino || named.Dev != st.Dev {
+	if !sys.IsAt(f.fd, f.path) {
 		return errReplaced
 	}
 	switch err := f.lock(int64(side)); {
@@ -268,7 +269,7 @@ func (p *Port) leave() error {
 		return f.abandon() // the peer is suspended in its start-up: leave the files in place
 	}
 	var errs []error
-	if f.lock(int64(1-p.side)) == nil {
+	if f.lock(int64(1-p.side)) == nil && sys.IsAt(f.fd, f.path) {
 		for _, path := range append(fifoPaths(f.path), f.path) {
 			if err := unix.Unlink(path); err != nil && !errors.Is(err, unix.ENOENT) {
 				errs = append(errs, fmt.Errorf("mem: remove %s: %w", path, err))

@@ -32,3 +32,16 @@ func divideFiles(limit int) Files {
 	reserve := min(limit/2, max(minFileReserve, limit/8))
 	return Files{Limit: limit, Clients: limit - reserve, Operators: max(1, reserve/8)}
 }
+
+// IsAt reports whether a path still names an open file.
+func IsAt(fd int, path string) bool {
+	var open, named unix.Stat_t
+	return unix.Fstat(fd, &open) == nil && unix.Lstat(path, &named) == nil &&
+		open.Ino == named.Ino && open.Dev == named.Dev
+}
+
+// IsLocked reports whether another open file description holds a lock on a byte of a file.
+func IsLocked(fd int, at int64) bool {
+	l := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: 1}
+	return unix.FcntlFlock(uintptr(fd), unix.F_OFD_GETLK, &l) == nil && l.Type != unix.F_UNLCK
+}

@@ -32,3 +32,20 @@ func Poll[T any](c <-chan T) bool {
 		return false
 	}
 }
+
+// Every calls f on another goroutine after each pause. stop ends the context of f, and waits for a
+// call that is under way.
+func Every(pause time.Duration, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for Sleep(ctx, pause) == nil {
+			f(ctx)
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/internal/sys"
 )
 
 // DefaultDir is the default directory for logs. It is in memory.
@@ -55,10 +56,7 @@ func (f *file) lock(at int) bool {
 }
 
 // isLocked reports whether another open file holds the lock on a byte.
-func (f *file) isLocked(at int) bool {
-	l := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(at), Len: 1}
-	return unix.FcntlFlock(uintptr(f.fd), unix.F_OFD_GETLK, &l) == nil && l.Type != unix.F_UNLCK
-}
+func (f *file) isLocked(at int) bool { return sys.IsLocked(f.fd, int64(at)) }
 
 // mapPart maps a part of the file. All of its pages exist.
 func (f *file) mapPart(from, to, protection int) (memory, error) {
@@ -110,9 +108,8 @@ func holdFile(path string, want layout) (f *file, found bool, err error) {
 			unix.Close(f.fd)
 			return nil, false, f.errorf("another learner writes it: choose another name")
 		}
-		var st, named unix.Stat_t
-		err = errors.Join(unix.Fstat(f.fd, &st), unix.Lstat(path, &named))
-		if err == nil && st.Ino == named.Ino {
+		var st unix.Stat_t
+		if unix.Fstat(f.fd, &st) == nil && sys.IsAt(f.fd, path) {
 			if st.Size == 0 {
 				return f, false, f.make(want)
 			}
@@ -131,18 +128,13 @@ func holdFile(path string, want layout) (f *file, found bool, err error) {
 		"program cleaning up the directory?", path)
 }
 
-// make initializes a new file. It allocates all pages now, so that a full file system is an error
-// here and not a signal later.
+// make allocates all pages of a new file, so that a full file system is an error here and not a
+// signal later. Nobody can open the log until its layout is written.
 func (f *file) make(want layout) error {
 	f.layout = want
 	err := eintr.Fallocate(f.fd, int64(want.size()))
 	if err == nil {
-		var header memory
-		header, err = f.mapPart(0, headerBytes, unix.PROT_READ|unix.PROT_WRITE)
-		if err == nil {
-			want.write(header)
-			return unix.Munmap(header)
-		}
+		return nil
 	}
 	err = f.errorf("allocate %d bytes: %w: free some space, or use a smaller ring", want.size(),
 		err)
@@ -164,5 +156,7 @@ func (f *file) end() {
 			_ = unix.Munmap(m)
 		}
 	}
-	_ = os.Remove(f.path)
+	if sys.IsAt(f.fd, f.path) {
+		_ = os.Remove(f.path)
+	}
 }

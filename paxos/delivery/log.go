@@ -32,6 +32,8 @@ type Log struct {
 	ended   *atomic.Uint32
 	arrived bell
 
+	stopWatch func()
+
 	claim     sync.Mutex
 	submitter *submitter // nil: nothing was submitted yet
 }
@@ -92,6 +94,7 @@ func Open(dir, name string) (*Log, error) {
 		unix.Close(f.fd)
 		return nil, err
 	}
+	l.stopWatch = wait.Every(watchInterval, func(context.Context) { f.endIfOrphaned() })
 	return l, nil
 }
 
@@ -118,11 +121,14 @@ func (l *Log) open() (err error) {
 
 // Close releases the log. No other call may be under way.
 func (l *Log) Close() error {
+	l.stopWatch()
 	if l.submitter != nil {
 		l.submitter.close()
 	}
-	return errors.Join(unix.Munmap(l.memory), unix.Munmap(l.shared), unix.Close(l.file.fd))
+	return errors.Join(l.unmap(), unix.Close(l.file.fd))
 }
+
+func (l *Log) unmap() error { return errors.Join(unix.Munmap(l.memory), unix.Munmap(l.shared)) }
 
 // reopenPause is the polling interval of Reopen.
 const reopenPause = 50 * time.Millisecond

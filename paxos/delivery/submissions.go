@@ -94,15 +94,22 @@ type submissions struct {
 
 // sent is a value that has no answer yet. Sequence 0: there is none.
 type sent struct {
-	sequence   uint64
-	session    client.SessionID
-	tray, cell int
-	due        paxos.Time // when to answer with NoPosition; 0: not delivered anywhere yet
+	sequence uint64
+	session  client.SessionID
+	tray     *tray
+	cell     int
+	due      paxos.Time // when to answer with NoPosition; 0: not delivered anywhere yet
 }
 
 func newSubmissions(shared memory, f *layout) *submissions {
-	s := &submissions{shared: shared, submitted: shared.word32(atSubmitted), waiting: true,
-		again: 1<<63 - 1}
+	s := &submissions{again: 1<<63 - 1}
+	s.attach(shared, f)
+	return s
+}
+
+// attach takes further submissions from a file. Earlier ones are answered where they were made.
+func (s *submissions) attach(shared memory, f *layout) {
+	s.shared, s.submitted, s.trays, s.waiting = shared, shared.word32(atSubmitted), nil, true
 	for i := range f.trays {
 		t := shared.tray(f, i)
 		s.trays = append(s.trays, t)
@@ -112,7 +119,6 @@ func newSubmissions(shared memory, f *layout) *submissions {
 			}
 		}
 	}
-	return s
 }
 
 // wakeOnSubmit wakes the loop for new submissions, until close.
@@ -169,10 +175,9 @@ func (s *submissions) Deadline() paxos.Time {
 func (s *submissions) submitAll() bool {
 	s.first++
 	for i := range s.trays {
-		at := (s.first + i) % len(s.trays)
-		t := &s.trays[at]
+		t := &s.trays[(s.first+i)%len(s.trays)]
 		for cell := range t.layout.cells {
-			if t.state(cell).Load() == cellAsked && !s.submit(at, cell) {
+			if t.state(cell).Load() == cellAsked && !s.submit(t, cell) {
 				return false
 			}
 		}
@@ -181,13 +186,12 @@ func (s *submissions) submitAll() bool {
 }
 
 // submit submits the value in a submission slot. It returns false under backpressure.
-func (s *submissions) submit(at, cell int) bool {
+func (s *submissions) submit(t *tray, cell int) bool {
 	id, sequence := s.client.Next(0)
 	slot := &s.sent[sequence%slots]
 	if id.Generation == 0 || slot.sequence != 0 || s.client.Open(0) >= outstanding {
 		return false
 	}
-	t := &s.trays[at]
 	if !t.state(cell).CompareAndSwap(cellAsked, cellTaken) {
 		return true // canceled by its submitter
 	}
@@ -197,7 +201,7 @@ func (s *submissions) submit(at, cell int) bool {
 		t.state(cell).Swap(cellAsked)
 		return false
 	}
-	*slot = sent{sequence: sequence, session: id, tray: at, cell: cell}
+	*slot = sent{sequence: sequence, session: id, tray: t, cell: cell}
 	return true
 }
 
@@ -215,7 +219,7 @@ func (s *submissions) finish(slot *sent, status Status, position uint64) {
 		s.late--
 	}
 	slot.sequence = 0
-	s.trays[slot.tray].answer(slot.cell, status, position)
+	slot.tray.answer(slot.cell, status, position)
 }
 
 // Done implements node.Source. A delivered value gets its position from the learner of this

@@ -155,7 +155,7 @@ func TestSubmitWithoutPosition(t *testing.T) {
 	w := newWriterWithTrays(t, t.TempDir())
 	defer w.Close()
 	s, tray := w.submissions, &w.submissions.trays[0]
-	s.sent[5] = sent{sequence: 5}
+	s.sent[5] = sent{tray: tray, sequence: 5}
 	tray.state(0).Store(cellTaken)
 	s.Done(10, &client.Outcome{Sequence: 5, Status: paxos.StatusDelivered})
 	if s.Fill(s.Deadline()-1, nil); tray.state(0).Load() != cellTaken {

@@ -130,11 +130,35 @@ static inline struct timespec *wirepaxos_deadline(struct timespec *deadline, int
 	return deadline;
 }
 
-/* Sleeps until the bell rings, if it has the same beat. Returns 0 at the deadline. */
-static inline int wirepaxos_sleep(char *bell, uint32_t beat, const struct timespec *deadline)
+/* Ends a removed log whose learner is dead, and returns whether it did. */
+static inline int wirepaxos_end_orphan(wirepaxos *log)
 {
-	return syscall(SYS_futex, bell, 9 /* FUTEX_WAIT_BITSET */, beat, deadline, NULL, -1) == 0 ||
-	       errno != ETIMEDOUT;
+	const uint32_t ended = 1;
+	struct stat st;
+	struct flock lock;
+	memset(&lock, 0, sizeof(lock));
+	lock.l_type = F_WRLCK;
+	lock.l_len = 1;
+	return fstat(log->file, &st) == 0 && st.st_nlink == 0 &&
+	       fcntl(log->file, 36 /* F_OFD_GETLK */, &lock) == 0 && lock.l_type == F_UNLCK &&
+	       lseek(log->file, 392, SEEK_SET) == 392 && write(log->file, &ended, 4) == 4;
+}
+
+/* Sleeps until the bell rings, if it has the same beat. Returns 0 at the deadline. */
+static inline int wirepaxos_sleep(wirepaxos *log, char *bell, uint32_t beat,
+				  const struct timespec *deadline)
+{
+	for (;;) {
+		struct timespec check;
+		const struct timespec *until = wirepaxos_deadline(&check, 500);
+		if (deadline != NULL && deadline->tv_sec <= check.tv_sec)
+			until = deadline;
+		if (syscall(SYS_futex, bell, 9 /* FUTEX_WAIT_BITSET */, beat, until, NULL, -1) == 0 ||
+		    errno != ETIMEDOUT || wirepaxos_end_orphan(log))
+			return 1;
+		if (until == deadline)
+			return 0;
+	}
 }
 
 static inline void wirepaxos_ring(char *bell)
@@ -300,7 +324,7 @@ static inline void wirepaxos_wait(wirepaxos *log, int timeout_ms)
 	if (log->position >= wirepaxos_get64(log->memory + 128) &&
 	    log->position >= wirepaxos_get64(log->memory + 256) &&
 	    wirepaxos_get32(log->memory + 392) == 0)
-		wirepaxos_sleep(log->shared, beat, limit);
+		wirepaxos_sleep(log, log->shared, beat, limit);
 }
 
 /* Takes a tray, and frees what its last owner has left. Returns 0 or an errno. */
@@ -363,7 +387,7 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 			break;
 		if (wirepaxos_get32(log->memory + 392) != 0)
 			error = ESHUTDOWN;
-		else if (!wirepaxos_sleep(log->tray, beat, limit))
+		else if (!wirepaxos_sleep(log, log->tray, beat, limit))
 			error = ETIMEDOUT;
 		if (error != 0 && wirepaxos_get32(state) != 3) {
 			status = wirepaxos_change(state, 1, 0) ? WIREPAXOS_NOT_APPLIED : WIREPAXOS_UNKNOWN;

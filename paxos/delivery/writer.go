@@ -25,19 +25,29 @@ type Config struct {
 
 // Writer publishes the log of a learner. Its loop calls it.
 type Writer struct {
+	output
+	learner paxos.NodeID // the one of the process that is published
+
+	submissions *submissions // nil: the process has no client node
+	prompt      func()       // wakes the loop for submissions; nil: that is not needed
+	waking      sync.WaitGroup
+
+	warn      func(text string)
+	moving    sync.Mutex // keeps Restore, which may run off the loop, apart from a change of output
+	stopWatch func()     // nil before Attend
+}
+
+// output is a log file that is mapped for writing.
+type output struct {
 	file    *file
 	memory  memory
 	entries []entry
 	words   []uint64 // the ring of values
 	arrived bell
-	learner paxos.NodeID // the one of the process that is published
 
 	// Local copies of the file's header fields.
 	next, oldest uint64
 	end          uint64 // bytes ever written
-
-	submissions *submissions // nil: the process has no client node
-	waking      sync.WaitGroup
 }
 
 // Publish prepares a log for the learner among the nodes of s, and has s deliver into it. If there
@@ -56,7 +66,7 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 		return nil, fmt.Errorf("ring %s: %d bytes: want a power of two from %d to %d", c.Name,
 			c.Bytes, minBytes, maxBytes)
 	}
-	w := &Writer{}
+	w := &Writer{warn: warnerOf(s)}
 	largest := 0
 	for _, id := range s.Nodes {
 		n, err := s.File.Node(id)
@@ -104,6 +114,8 @@ func (s state) Checkpoint() func(io.Writer) error {
 func (s state) Restore(r io.Reader) error {
 	var words [2]uint64
 	err := binary.Read(r, binary.LittleEndian, &words)
+	s.w.moving.Lock()
+	defer s.w.moving.Unlock()
 	if err == nil && words[0] == magic && words[1] > s.w.next && s.id == s.w.learner {
 		s.w.jump(words[1])
 	}
@@ -114,6 +126,16 @@ func (s state) Restore(r io.Reader) error {
 }
 
 func (w *Writer) open(path string, want layout) error {
+	if err := w.hold(path, want); err != nil {
+		return err
+	}
+	want.write(w.memory)
+	w.memory.word64(atStarts).Add(1)
+	return nil
+}
+
+// hold locks and maps the log's file.
+func (w *Writer) hold(path string, want layout) error {
 	f, found, err := holdFile(path, want)
 	if err != nil {
 		return err
@@ -129,7 +151,6 @@ func (w *Writer) open(path string, want layout) error {
 	if found {
 		w.resume()
 	}
-	m.word64(atStarts).Add(1)
 	return nil
 }
 
@@ -218,24 +239,40 @@ func (w *Writer) drop(below uint64) {
 	w.oldest = oldest.Load()
 }
 
-// Attend makes the process serve submissions from other processes. Call it before the process runs.
-// It returns at once.
+// Attend makes the process serve submissions from other processes, and publishes the log again if
+// its file is removed. Call it before the process runs. It returns at once.
 func (w *Writer) Attend(p *node.Process) {
 	switch idle := p.Idle(); {
 	case w.submissions == nil:
 	case idle == dataplane.IdleSpin || idle == dataplane.IdleYield:
 		w.submissions.polls = true
 	default:
-		w.waking.Go(func() { w.submissions.wakeOnSubmit(p.Prompt) })
+		w.prompt = p.Prompt
+	}
+	w.startWaking()
+	w.watch(p.Loop().Inspect)
+}
+
+func (w *Writer) startWaking() {
+	if w.prompt != nil {
+		w.submissions.ended.Store(false)
+		w.waking.Go(func() { w.submissions.wakeOnSubmit(w.prompt) })
+	}
+}
+
+func (w *Writer) stopWaking() {
+	if w.prompt != nil {
+		w.submissions.close()
+		w.waking.Wait()
 	}
 }
 
 // Close ends the log and removes its file. Readers can still read what was published.
 func (w *Writer) Close() error {
-	if w.submissions != nil {
-		w.submissions.close()
-		w.waking.Wait()
+	if w.stopWatch != nil {
+		w.stopWatch()
 	}
+	w.stopWaking()
 	w.file.end()
 	if err := errors.Join(unix.Munmap(w.memory), unix.Close(w.file.fd)); err != nil {
 		return w.file.errorf("close: %w", err)

@@ -102,6 +102,7 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 	l := &local{Config: c, file: path, held: []*os.File{held}}
 	if rings := claimRings(id); rings != nil {
 		defer releaseRings(id, rings)
+		defer keepClaim(rings.Name())()
 		l.held, l.rings = append(l.held, rings), true
 	}
 	return l.run(ctx, ready)

@@ -1,14 +1,17 @@
 package local
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/mem"
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/node"
 )
 
@@ -27,6 +30,21 @@ func claimRings(cluster uint64) *os.File {
 		return nil
 	}
 	return tryLock(filepath.Join(mem.DefaultDir, fmt.Sprintf(ringLock, cluster)), os.O_CREATE)
+}
+
+// keepClaim makes and locks the file of claimRings again whenever it was removed, until stop.
+func keepClaim(path string) (stop func()) {
+	var held *os.File // Close accepts nil
+	end := wait.Every(time.Second, func(context.Context) {
+		if next := tryLock(path, os.O_CREATE); next != nil {
+			held.Close()
+			held = next
+		}
+	})
+	return func() {
+		end()
+		held.Close()
+	}
 }
 
 // removeOrphans removes the rings that killed runs have left.
