@@ -113,7 +113,8 @@ func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 	if c.Proposer() == c.Learner() {
 		t.Fatal("the leader answers")
 	}
-	for i, id := range []paxos.NodeID{c.Proposer(), c.Learner(), 6 - c.Proposer() - c.Learner(), 4} {
+	other := 1 + 2 + 3 - c.Proposer() - c.Learner()
+	for i, id := range []paxos.NodeID{c.Proposer(), c.Learner(), other, 4} {
 		p.nodes[i+1], p.ports[id].place = byID[id], i+1
 	}
 	return p
