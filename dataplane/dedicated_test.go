@@ -131,12 +131,20 @@ func TestDedicatedLoopStarvesNoGoroutine(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	loop, _ := startDedicated(t, LoopConfig{}, nil)
 	var ran atomic.Bool
-	for range 2 {
+	defer ran.Store(true)
+	var busy sync.WaitGroup
+	for range 4 * runtime.GOMAXPROCS(0) { // no P is ever idle, so none steals from the loop's
+		busy.Add(1)
 		go func() {
-			for !ran.Load() {
+			for busy.Done(); !ran.Load(); {
 			}
 		}()
 	}
+	busy.Wait()
+	// A stall of the loop would also let the goroutine run, so look for the cause too.
+	awaitStats(t, loop, "the end of the lease", func(LoopStats) bool {
+		return Now() >= leaseEnds.Load()
+	})
 	for loop.Inspect(func() { go ran.Store(true) }) != nil {
 	}
 	stalltest.Await(t, "the goroutine", ran.Load)
