@@ -45,6 +45,8 @@ func (c *confReader) readOption(key string, values []string) error {
 		c.f.Verbosity, c.f.lines["verbosity"] = value, c.line
 	case "storage-backend", "stable-storage-backend": // the second is a fork's
 		if isConfDisk(value) {
+			c.warn("%s %s stands for storage = %q, a log in the state directory: an existing "+
+				"database is not read", key, value, StorageWAL)
 			value = string(StorageWAL)
 		}
 		c.f.Storage, c.f.lines["storage"] = Storage(value), c.line
