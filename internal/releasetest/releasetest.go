@@ -22,6 +22,7 @@ var releases = []release{
 	{"0.3.0", "6aee49e4411751cba0052f9f1b5421b6592bcd5d"},
 	{"0.4.0", "80bd905fed25436f4bf49c75cfef3faea3544b58"},
 	{"0.5.0", "60a9acec42404a480e27ac777242c40940a48e7c"},
+	{"0.6.0", "ae7a0c49bb63def5ca7dbfe2fd8a9ad55eafae94"},
 }
 
 // Build builds a program of the last release, "wirepaxos" or "paxoskv", and returns its path. The
