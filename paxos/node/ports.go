@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/mem"
@@ -32,8 +33,8 @@ func Join(f *cluster.File, keys []string) ([]map[string]dataplane.Port, error) {
 	for i := range keys {
 		links[i] = map[string]dataplane.Port{}
 		for k := range i {
-			a, b, err := mem.NewPair(mem.Config{Name: keys[k] + "-" + keys[i], MTU: MTU(f),
-				Frames: joinFrames})
+			name := strings.ReplaceAll(keys[k]+"-"+keys[i], ":", "_") // a key may have a port
+			a, b, err := mem.NewPair(mem.Config{Name: name, MTU: MTU(f), Frames: joinFrames})
 			if err != nil {
 				for _, ports := range links {
 					for _, port := range ports {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"sync/atomic"
-	"time"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
@@ -200,8 +199,7 @@ func (a *applier) executeCall(value []byte) (call.Status, []byte) {
 	if !whole {
 		return call.Partial, nil
 	}
-	result, ok := a.execute(Command{Data: command, Time: time.Duration(a.metadata.time),
-		Level: a.metadata.level, Given: value[0] == kindPart && !a.parts.shared})
+	result, ok := a.execute(Command{Data: command, Given: value[0] == kindPart && !a.parts.shared})
 	if !ok {
 		return call.Lost, nil
 	}

@@ -21,6 +21,7 @@ func (c *core) init(f *cluster.File, m Machine) {
 	c.applier.init(m, &c.queue)
 	c.reads = reads{applier: &c.applier, queue: &c.queue, retry: int64(f.Timing.ClientRetry)}
 	c.reads.follow(0)
+	c.reads.ticker.init()
 	c.digests = digests{applier: &c.applier, queue: &c.queue, start: func(f func()) { go f() }}
 	if verified, ok := m.(VerifiedMachine); ok {
 		c.digests.machine, c.reads.verified = verified, &c.digests
@@ -48,6 +49,7 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 	case d.Data[0] == call.ValueKind:
 		c.deliverCalls(slot, d)
 		return
+	case string(d.Data) == tickValue: // every replica applies it
 	case slot == notOurs && d.Data[0] != kindCommand && d.Data[0] != kindPart:
 		if d.Data[0] != kindRead { // another replica's read has no effect by design
 			c.applier.ignored.Add(1)

@@ -23,8 +23,8 @@ type DiskMachine interface {
 	// Sync makes all that Apply and Restore have done durable, and returns the position. Open calls
 	// it first. An error stops the replica.
 	Sync() (position uint64, err error)
-	// Err is called after each Apply and Restore. An error says that the database has failed. The
-	// replica then drops the result and stops, and the other replicas go on.
+	// Err is called after each Apply, Expire and Restore. An error says that the database has
+	// failed. The replica then drops the result and stops, and the other replicas go on.
 	Err() error
 }
 
@@ -37,6 +37,9 @@ type database struct {
 	disk   DiskMachine // nil: the state is in memory
 	stored uint64      // the database's position after the start or the last Restore
 	ahead  atomic.Bool // stored is above applier.position
+	// current says that a value of this run came back since the last Restore. Until then the
+	// database may be ahead by ticks, which its position does not show.
+	current bool
 
 	starting     bool   // Restore gets this replica's own checkpoint
 	checkpointed uint64 // the position in that checkpoint
@@ -84,10 +87,16 @@ func (d *database) failed() error {
 // checkHistory is called for each value that this run has submitted. Such a value follows all
 // commands of earlier runs in the log, unless the cluster has lost some.
 func (a *applier) checkHistory() {
+	a.current = true
 	if a.position < a.stored && !a.halted() {
 		a.works(fmt.Errorf("it has %d commands, and the cluster has lost the last %d: %s", a.stored,
 			a.stored-a.position, replaceAdvice))
 	}
+}
+
+// mayBeAhead reports whether the database may hold the effect of records that are yet to come.
+func (a *applier) mayBeAhead() bool {
+	return a.ahead.Load() || a.disk != nil && a.timed != nil && !a.current && a.position == a.stored
 }
 
 const replaceAdvice = "if another replica has the state, start this one with an empty database"
@@ -105,6 +114,7 @@ func (a *applier) sync() (position uint64, ok bool) {
 // restoreDisk gives the database a state, unless a start finds it far enough. A checkpoint that
 // omits the state gets here only in that case: see Lacks.
 func (a *applier) restoreDisk(r io.Reader) error {
+	a.current = false
 	if !a.starting || a.stored < a.position {
 		err := a.disk.Restore(r)
 		if !a.works(a.disk.Err()) || err != nil {

@@ -131,7 +131,8 @@ func openClientPort(f cluster.File, cfg *ClientConfig,
 	replicas []cluster.Endpoint) (dataplane.Port, error) {
 	switch {
 	case len(replicas) == 0 || f.Transport == cluster.TransportMem:
-		return nil, fmt.Errorf("%s has no replica on a network", f.Name)
+		return nil, fmt.Errorf("%s has no replica on a network; a test can start some with "+
+			"LocalWithClients", f.Name)
 	case cfg.Interface == "" && f.LinkLayer() == cluster.LinkEthernet:
 		return nil, errors.New("MAC addresses need AF_XDP: set Interface")
 	case cfg.Interface == "":

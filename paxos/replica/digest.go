@@ -120,7 +120,7 @@ func (s *digests) deliver(slot int, marker *paxos.Delivery) {
 // freeze runs at the consistency-check entry's position among the commands.
 func (s *digests) freeze(d *digest) {
 	s.applier.endDigest()
-	if d.canceled.Load() || s.applier.ahead.Load() {
+	if d.canceled.Load() || s.applier.mayBeAhead() {
 		return
 	}
 	write := s.applier.withPrefix(s.machine.Digest(), false)

@@ -22,8 +22,6 @@
 // Replica.PathTimeout goes through the log after all, as a no-op, and runs when the replica applies
 // it.
 //
-// State machines have no clock of their own. Expiry, such as that of a lock, must use Command.Time.
-//
 // With Config.Control a replica answers "wirepaxos status", "top", "metrics" and "admin" as every
 // process of a cluster does, with the application's metrics added to its own.
 //
@@ -33,6 +31,21 @@
 // A replica whose state machine is two seconds behind its log reports that it is not ready.
 //
 // Leading is for work that only one replica should do.
+//
+// # Deadlines
+//
+// A state machine's only clock is the replicated one, Command.Time, which moves with the entries of
+// the log. A DeadlineMachine names its next deadline. When that has passed, the leader submits a
+// tick, an entry without a command, and every replica calls Expire. If a command comes first,
+// Expire is called before it. So a lease ends about one round of consensus after its time, and
+// never early. Until then a read still shows it. (deadline.go; paxos/PROTOCOL.md, "Deadlines")
+//
+// While a deadline is pending, the log gets an entry every three seconds. So a crash of all
+// replicas delays a deadline by about that much at most, plus the time for which they were down.
+// Without a deadline there are no ticks.
+//
+// Giving deadlines to the state machine of a running cluster needs a feature level: Expire must do
+// nothing while Tick.Level is below it. See "Upgrades".
 //
 // # Remote clients
 //

@@ -48,7 +48,7 @@ func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 		return nil, err
 	}
 	c.File, c.Node = s.File, s.Nodes[0]
-	return open(c, node.Spec{})
+	return open(c, node.Spec{}, nil)
 }
 
 // opening has the clusters that this program is opening, by state directory. Their bootstrap state

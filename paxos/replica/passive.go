@@ -28,6 +28,7 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 	value []byte)) *Passive {
 	p := &Passive{}
 	p.init(f, m)
+	p.applier.openDeadlines()
 	p.begin(func() {})
 	p.queue.onSend, p.digests.start = sent, func(digest func()) { digest() }
 	p.Reader, p.Source = &p.reads, &p.queue

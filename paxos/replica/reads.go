@@ -21,6 +21,7 @@ type reads struct {
 	measureAt   paxos.Time   // when to read those again
 
 	advance advance
+	ticker  ticker
 
 	verified verify.Machine // nil: the state machine has no digest
 	callee   *callee        // nil: the replica has no key
@@ -76,6 +77,10 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		return never
 	}
 	due = w.step(now, l, out)
+	if w.applier.timed != nil {
+		grace := tickGrace + w.pathTimeout.Load()
+		due = min(due, w.ticker.step(now, l.Time(), grace, &w.applier.expireAt, w.queue))
+	}
 	if w.callee != nil {
 		due = min(due, w.callee.stepQueries(now, l, out, w.timeout))
 	}

@@ -51,7 +51,7 @@ func (s *share) wakeLoop() {
 	}
 }
 
-// isShort reports whether the loop may apply the next record.
+// isShort reports whether the loop may apply the next record. It never calls Expire.
 func (a *applier) isShort(r record) bool {
 	switch r.kind {
 	case recordTask:
@@ -59,11 +59,12 @@ func (a *applier) isShort(r record) bool {
 	case recordMetadata, recordPlace, recordCallHead, recordQueryHead:
 		return true
 	case recordCall:
-		return a.isShortCall(r.value)
+		return !a.overdue() && a.isShortCall(r.value)
 	case recordQuery:
 		return a.isShortQuery(r.value)
 	}
-	return a.short != nil && r.value[0] == kindCommand && a.short.IsShort(r.value[kindSize:])
+	return a.short != nil && r.value[0] == kindCommand && !a.overdue() &&
+		a.short.IsShort(r.value[kindSize:])
 }
 
 // due reports whether turn has something to do.

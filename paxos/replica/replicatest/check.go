@@ -24,7 +24,7 @@ import (
 // at least one of them. It does not compare checkpoints, which may differ for equal states.
 type Config struct {
 	// New returns an empty state machine that shares nothing with the earlier ones. It is called
-	// up to eighty times. If it opens a database, let testing.T.Cleanup close that.
+	// up to 120 times. If it opens a database, let testing.T.Cleanup close that.
 	New func() replica.Machine
 	// Commands should create, change and delete every kind of data that the state can hold.
 	Commands []string
@@ -46,6 +46,8 @@ type Config struct {
 //   - Apply or Query panics, also on empty or truncated bytes.
 //   - Checkpoint fails, changes the state, does not freeze it, or hides an error of its writer.
 //   - Restore fails, loses part of the state, keeps part of the former one, or needs full reads.
+//   - Deadline or Expire of a replica.DeadlineMachine makes one of these mistakes, or Expire never
+//     gets past a deadline. Deadlines pass between the commands, and up to 32 more after them.
 func Check(c Config) error {
 	if c.New == nil || len(c.Commands) == 0 {
 		return errors.New("replicatest: Config needs New and Commands")
@@ -58,8 +60,12 @@ func Check(c Config) error {
 	}{
 		{s.record, "the commands cannot be tried"},
 		{s.repeat, "Apply or Query depends on more than the state and the command, such as a " +
-			"clock, random numbers, the order of a map or a global variable"},
+			"clock, random numbers, the order of a map or a global variable; or Deadline or " +
+			"Expire does"},
 		{s.omitQueries, "reading the state changes it"},
+		{s.recordTicks, "Expire must handle a deadline that has passed"},
+		{s.repeatTicks, "Deadline or Expire depends on more than the state and the Tick"},
+		{s.expireOnDisk, "Expire of a DiskMachine must handle all deadlines that have passed"},
 		{s.reuseMemory, "Apply keeps or modifies Command.Data, which the replica reuses: copy it"},
 		{s.setHints,
 			"Apply depends on Command.Given or Command.More, which differ between replicas"},
@@ -92,7 +98,8 @@ func guard(fn func() error) (err error) {
 type script struct {
 	Config
 	results []string
-	stops   []stop // the first is before all commands, and the last after them
+	ticks   []time.Duration // see deadlines.go
+	stops   []stop          // the first is before all commands, and the last after them
 }
 
 // stop is a position at which states are compared and checkpoints taken.
@@ -120,7 +127,8 @@ func (s *script) record() error {
 			return err
 		}
 		s.stops = append(s.stops, stop{position: r.position, state: state})
-		changes = changes || !slices.Equal(state, s.stops[0].state)
+		shown := len(state) - 1 // without the deadline
+		changes = changes || !slices.Equal(state[:shown], s.stops[0].state[:shown])
 	}
 	if !changes {
 		return errors.New("no change of the state is visible: give Queries or a View that show " +

@@ -26,15 +26,21 @@ func (r *run) apply(data []byte, more bool) string {
 	c := replica.Command{Data: data, Position: uint64(r.position), Level: r.Level,
 		Time: time.Duration(r.position+1) * r.Step, Given: r.hints, More: r.hints && more}
 	r.position++
+	r.expire(c.Time)
 	return string(r.machine.Apply(c))
 }
 
-// advance applies the commands before a position, and compares their results with the record.
+// advance applies the script up to a position, and compares the results with the record.
 func (r *run) advance(position int) error {
 	for i := r.position; i < position; i++ {
+		if i >= len(r.Commands) {
+			r.expire(r.ticks[i-len(r.Commands)])
+			r.position++
+			continue
+		}
 		command := r.Commands[i]
 		data := []byte(command)
-		if got := r.apply(data, i+1 < position); got != r.results[i] {
+		if got := r.apply(data, i+1 < min(position, len(r.Commands))); got != r.results[i] {
 			return difference(fmt.Sprintf("the result of Commands[%d], %.60q,", i, command), got,
 				r.results[i])
 		}
@@ -63,12 +69,18 @@ func (r *run) visit(stops ...stop) error {
 		}
 		for i, got := range state {
 			if got != at.state[i] {
-				return difference(fmt.Sprintf("after %d of the commands %s", at.position, got.name),
-					got.value, at.state[i].value)
+				return difference(r.when()+" "+got.name, got.value, at.state[i].value)
 			}
 		}
 	}
 	return nil
+}
+
+func (r *run) when() string {
+	if ticks := r.position - len(r.Commands); ticks > 0 {
+		return fmt.Sprintf("after the commands and Expire at %v", r.ticks[ticks-1])
+	}
+	return fmt.Sprintf("after %d of the commands", r.position)
 }
 
 func (r *run) read() (state []reading, err error) {
@@ -76,8 +88,9 @@ func (r *run) read() (state []reading, err error) {
 		if err := m.Err(); err != nil {
 			return nil, fmt.Errorf("the database has failed: %w", err)
 		}
-		if position, err := m.Sync(); err != nil || position != uint64(r.position) {
-			return nil, fmt.Errorf("at position %d Sync returns %d, %v", r.position, position, err)
+		applied := min(r.position, len(r.Commands))
+		if position, err := m.Sync(); err != nil || position != uint64(applied) {
+			return nil, fmt.Errorf("at position %d Sync returns %d, %v", applied, position, err)
 		}
 	}
 	for _, query := range r.Queries {
@@ -95,7 +108,11 @@ func (r *run) read() (state []reading, err error) {
 		}
 		state = append(state, reading{"the digest's hash", fmt.Sprintf("%.8x", hash.Sum(nil))})
 	}
-	return state, nil
+	deadline := "none"
+	if at, ok := r.deadline(); ok {
+		deadline = at.String()
+	}
+	return append(state, reading{"the deadline", deadline}), nil
 }
 
 // difference shows two texts from shortly before the first byte in which they differ.
