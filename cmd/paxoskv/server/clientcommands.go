@@ -253,7 +253,15 @@ func unpauseHere(s *Server, _ *conn, _ [][]byte) ([]string, error) {
 	return nil, nil
 }
 
+// setPause also pauses the expiry of keys in an idle store, as Redis does.
 func (s *Server) setPause(p *pause) {
+	s.pausing.Lock()
+	defer s.pausing.Unlock()
+	var left time.Duration
+	if p != nil {
+		left = time.Until(p.until)
+	}
+	s.replica.PauseTicks(left)
 	if before := s.pause.Swap(p); before != nil {
 		close(before.over)
 	}

@@ -11,15 +11,21 @@ const (
 	expiryGrace    = time.Second            // extra wait of followers; the leader may run no store
 )
 
-// expireKeys submits an empty request when a key's expiry time passes in an idle store. That
-// advances the replicated clock, the only clock that expires keys. Normally only the leader does
-// this.
+// expireKeys submits an empty request when a key's expiry time passes in an idle store. Normally
+// only the leader does this. It ends at feature level 8, at which Store.Expire takes over.
 func (s *Server) expireKeys() {
 	var before time.Duration // the replicated clock
 	var since time.Time      // when it was first seen
 	for removing := false; s.ended.Err() == nil; {
 		var now, at time.Duration
-		s.replica.Peek(func() { now, at, _ = s.Store.NextExpiry() })
+		var level uint32
+		s.replica.Peek(func() {
+			now, at, _ = s.Store.NextExpiry()
+			level = s.Store.AppliedLevel()
+		})
+		if level >= 8 {
+			return
+		}
 		if now != before || since.IsZero() {
 			before, since = now, time.Now()
 		}

@@ -50,6 +50,7 @@ type gcScheduler struct {
 }
 
 var (
+	_ replica.DeadlineMachine = (*gcScheduler)(nil)
 	_ replica.ShortMachine    = (*gcScheduler)(nil)
 	_ replica.VerifiedMachine = (*gcScheduler)(nil)
 )

@@ -55,6 +55,11 @@ func (m machine) Apply(c replica.Command) []byte {
 	return result
 }
 
+func (m machine) Expire(t replica.Tick) {
+	t.Level = m.AppliedLevel()
+	m.Store.Expire(t)
+}
+
 // start starts a trio at level 0.
 func start(t *testing.T, change func(c *Config)) *trio {
 	t.Helper()

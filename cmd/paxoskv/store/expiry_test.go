@@ -1,8 +1,11 @@
 package store
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"wirepaxos/paxos/replica"
 )
 
 // From level 8 on, GT and LT compare a TTL with the key's, whatever the senders' clocks show.
@@ -16,6 +19,33 @@ func TestConditionsIgnoreWallClocks(t *testing.T) {
 			c.do("SET a 1 EX 100")
 			c.wall = wall
 			c.expect(line + " => " + reply + "\nEXPIRE a 300 GT => :1\nEXPIRE a 10 LT => :1")
+		}
+	}
+}
+
+// From level 8 on, ticks remove all expired keys. Below it they leave the state as it is, since
+// older releases ignore them.
+func TestTicks(t *testing.T) {
+	for level, want := range map[uint32]int{7: 2501, 8: 1} {
+		c := atLevel(t, level)
+		c.do("SET far 1 PXAT 9000000000000000000")
+		for i := range 2500 {
+			c.do(fmt.Sprintf("SET %d x PX 50", i))
+		}
+		now, seen := 101*time.Millisecond, map[time.Duration]bool{}
+		for range 3 {
+			at, ok := c.Deadline()
+			now += 5 * time.Millisecond
+			tick := replica.Tick{Time: now, Level: level}
+			if !ok || !tick.Passed(at) || seen[at] && level == 8 {
+				t.Fatalf("at %v the deadline is %v, %v", now, at, ok)
+			}
+			seen[at] = true
+			c.Expire(tick)
+		}
+		_, pending := c.Deadline()
+		if keys, _ := c.Keys(0); keys != want || pending != (level < 8) || pending && c.now != 0 {
+			t.Errorf("level %d: %d keys at %v, and a deadline: %v", level, keys, c.now, pending)
 		}
 	}
 }

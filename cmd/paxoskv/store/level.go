@@ -17,7 +17,8 @@ import (
 //     error no longer rolls one back halfway through.
 //  7. Small collections count towards maxmemory as packed, and scripts can be evicted. Freed memory
 //     returns to the budget. Fewer writes that change nothing abort a transaction under WATCH.
-//  8. GT and LT of EXPIRE and PEXPIRE compare by the replicated clock.
+//  8. GT and LT of EXPIRE and PEXPIRE compare by the replicated clock. Keys expire without a
+//     request: see Store.Expire.
 const Level = 8
 
 // AppliedLevel returns the feature level of the last request.

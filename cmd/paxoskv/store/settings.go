@@ -104,13 +104,14 @@ func loadSettings(d *decoder) (s Settings) {
 	return s
 }
 
-// NextExpiry returns the replicated clock and the log time at which the next key expires. Only a
-// request advances that clock. isOn reports whether the "expired" notification is enabled.
+// NextExpiry returns the replicated clock and the log time at which the next key expires. isOn
+// reports whether the "expired" notification is enabled.
 func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
 	const far = math.MaxInt64 / int64(time.Millisecond)
 	first := far
 	for i := range s.databases {
-		if next, ok := s.databases[i].deadlines.Min(); ok {
+		if all := s.databases[i].deadlines; all.Len() > 0 {
+			next, _ := all.Min()
 			first = min(first-1, next.deadline) + 1 // see lastExpired
 		}
 	}

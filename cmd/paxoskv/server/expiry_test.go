@@ -1,0 +1,47 @@
+package server
+
+import (
+	"bytes"
+	"math"
+	"testing"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
+)
+
+// At any level an idle store removes its expired keys, but not during CLIENT PAUSE.
+func TestPauseHoldsExpiry(t *testing.T) {
+	for _, rise := range []uint64{0, math.MaxUint64} {
+		all := startRising(t, rise, nil)
+		s := all.servers[0]
+		state := func() (keys int, position uint64) {
+			s.replica.Peek(func() {
+				keys, _ = s.Store.Keys(0)
+				position = all.applied.Load()
+			})
+			return keys, position
+		}
+		for _, s := range all.servers {
+			s.setPause(&pause{until: time.Now().Add(time.Hour), over: make(chan struct{})})
+		}
+		all.await(func() bool { // again if a control message has expired the key
+			set := store.Request{Protocol: 2,
+				Commands: [][][]byte{bytes.Fields([]byte("SET a 1 PX 1"))}}
+			_, before := state()
+			_, err := s.run(&set, writes)
+			time.Sleep(3 * expiryInterval)
+			keys, after := state()
+			if err == nil && keys == 0 && after == before+1 {
+				t.Fatal("the key has expired during the pause")
+			}
+			return keys == 1
+		})
+		for _, s := range all.servers {
+			s.setPause(nil)
+		}
+		all.await(func() bool {
+			keys, _ := state()
+			return keys == 0
+		})
+	}
+}
