@@ -51,7 +51,7 @@ func (s *share) wakeLoop() {
 	}
 }
 
-// isShort reports whether the loop may apply the next record. It never calls Expire.
+// isShort reports whether the loop may apply the next record. The loop never calls Expire.
 func (a *applier) isShort(r record) bool {
 	switch r.kind {
 	case recordTask:

@@ -24,7 +24,8 @@ import (
 // at least one of them. It does not compare checkpoints, which may differ for equal states.
 type Config struct {
 	// New returns an empty state machine that shares nothing with the earlier ones. It is called
-	// up to 120 times. If it opens a database, let testing.T.Cleanup close that.
+	// up to eighty times, or 120 with deadlines. If it opens a database, let testing.T.Cleanup
+	// close that.
 	New func() replica.Machine
 	// Commands should create, change and delete every kind of data that the state can hold.
 	Commands []string
@@ -98,6 +99,7 @@ func guard(fn func() error) (err error) {
 type script struct {
 	Config
 	results []string
+	pending bool            // the commands leave a deadline
 	ticks   []time.Duration // see deadlines.go
 	stops   []stop          // the first is before all commands, and the last after them
 }
@@ -130,6 +132,7 @@ func (s *script) record() error {
 		shown := len(state) - 1 // without the deadline
 		changes = changes || !slices.Equal(state[:shown], s.stops[0].state[:shown])
 	}
+	_, s.pending = r.deadline()
 	if !changes {
 		return errors.New("no change of the state is visible: give Queries or a View that show " +
 			"what the commands write")

@@ -37,6 +37,9 @@ func (r *run) expire(now time.Duration) {
 
 // recordTicks lets the deadlines pass that the commands have left.
 func (s *script) recordTicks() error {
+	if !s.pending {
+		return nil
+	}
 	r, now := s.start(), time.Duration(len(s.Commands))*s.Step
 	if err := r.advance(len(s.Commands)); err != nil {
 		return err
@@ -65,7 +68,7 @@ func (s *script) recordTicks() error {
 }
 
 func (s *script) repeatTicks() error {
-	if len(s.ticks) == 0 {
+	if !s.pending {
 		return nil
 	}
 	return s.repeat()
@@ -73,8 +76,11 @@ func (s *script) repeatTicks() error {
 
 // expireOnDisk lets all those deadlines of a replica.DiskMachine pass at once.
 func (s *script) expireOnDisk() error {
+	if len(s.ticks) == 0 {
+		return nil
+	}
 	r := s.start()
-	if _, ok := r.machine.(replica.DiskMachine); !ok || len(s.ticks) == 0 {
+	if _, ok := r.machine.(replica.DiskMachine); !ok {
 		return nil
 	}
 	if err := r.advance(len(s.Commands)); err != nil {
