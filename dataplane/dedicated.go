@@ -47,6 +47,8 @@ type monitor struct {
 	mu        sync.Mutex
 	published LoopStats
 
+	coreWaitNs atomic.Int64 // as in LoopTimes
+
 	// Owned by the monitor's goroutine.
 	stats                     LoopStats
 	thread, schedstat, status int
@@ -148,6 +150,7 @@ func (m *monitor) update(running bool) {
 	m.stats.GCCycles = m.runtime[0].Value.Uint64()
 	m.stats.Nice, _ = readNice(m.thread) // it cannot fail for a thread of our own
 	sample := m.sample()
+	m.coreWaitNs.Store(sample.readyNs)
 	if running {
 		m.attribute(sample.since(m.last))
 		m.last = sample

@@ -58,6 +58,7 @@ func (l *Loop) ReadStats() LoopStats {
 // readStats must run on the loop's own thread.
 func (l *Loop) readStats() LoopStats {
 	stats := l.stats
+	stats.LongestGapNs = max(stats.LongestGapNs, l.times.earlierGapNs)
 	stats.Yields, stats.Naps = l.idle.yields, l.idle.naps
 	if l.monitor != nil {
 		l.monitor.read(&stats)

@@ -149,14 +149,8 @@ func (n *nic) readQueueDeferral() {
 
 // readDeferral sets irqDelay, unless a setting cannot be read.
 func (n *nic) readDeferral(setting func(name string) (int, error)) {
-	polls, err1 := setting("napi_defer_hard_irqs")
-	timeout, err2 := setting("gro_flush_timeout")
-	switch {
-	case err1 != nil || err2 != nil:
-	case polls == 0:
-		n.irqDelay = 0
-	default:
-		n.irqDelay = time.Duration(timeout)
+	if delay, ok := netdev.Deferral(setting); ok {
+		n.irqDelay = delay
 	}
 }
 

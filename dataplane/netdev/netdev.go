@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -148,6 +149,17 @@ func NAPISetting(index, queue int, name string) (int, error) {
 		return 0, fmt.Errorf("napi-get: the kernel has no %s for one queue (6.13 has)", name)
 	}
 	return int(number(value)), nil
+}
+
+// Deferral returns for how long interrupts are deferred, and whether that is known. setting reads
+// a setting of a queue or of its interface.
+func Deferral(setting func(name string) (int, error)) (delay time.Duration, known bool) {
+	polls, err1 := setting("napi_defer_hard_irqs")
+	timeout, err2 := setting("gro_flush_timeout")
+	if polls > 0 {
+		delay = time.Duration(timeout)
+	}
+	return delay, err1 == nil && err2 == nil
 }
 
 // SetNAPISetting changes a NAPISetting. It needs CAP_NET_ADMIN. A write to the interface's file in

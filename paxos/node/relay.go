@@ -25,19 +25,30 @@ type adminMessage struct {
 // adminAnswer is the flag of an answer. Its last part also has paxos.FlagLast.
 const adminAnswer = paxos.FlagValues
 
+// adminSurvey is the flag of a request for a survey (process_survey.go).
+const adminSurvey = paxos.FlagClient
+
 // adminQueues connects the loop with the goroutines that handle Admin messages.
 type adminQueues struct {
 	requests, answers chan adminMessage // nil: the node has no such goroutines
 	asking            sync.Mutex        // held while a request awaits its answer
+
+	surveys chan adminMessage     // requests; apart, so that clients cannot crowd operators out
+	pauses  [paxos.MaxNodes]int64 // the longest since each node's last survey; the loop owns them
 }
 
 func (q *adminQueues) open() {
 	q.requests, q.answers = make(chan adminMessage, 8), make(chan adminMessage, 64)
+	q.surveys = make(chan adminMessage, 8)
 }
 
 // takeAdmin takes an Admin message from a server. A request must name this incarnation, so that one
-// from before a restart cannot be replayed.
+// from before a restart cannot be replayed. A client may only ask for a survey, which has no text.
 func (n *Node) takeAdmin(m *paxos.Message) bool {
+	if m.Flags == adminSurvey {
+		n.toAdmin(adminMessage{from: m.From, flags: adminSurvey, token: m.Token})
+		return true
+	}
 	if n.net.Roles(m.From)&cluster.Replica == 0 {
 		return false
 	}
@@ -55,6 +66,8 @@ func (n *Node) toAdmin(m adminMessage) {
 	queue := n.admin.requests
 	if m.flags&adminAnswer != 0 {
 		queue = n.admin.answers
+	} else if m.flags == adminSurvey {
+		queue = n.admin.surveys
 	}
 	select {
 	case queue <- m:

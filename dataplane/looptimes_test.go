@@ -1,0 +1,38 @@
+package dataplane
+
+import (
+	"testing"
+	"time"
+)
+
+// One long cycle with work counts as busy time, and as the longest gap of its own period only.
+func TestLoopTimes(t *testing.T) {
+	for _, idle := range []IdleKind{IdleSpin, IdleBackoff} {
+		task, long := &countingTask{}, time.Duration(0)
+		task.each = func(int64) {
+			time.Sleep(long)
+			task.work, long = int(long), 0
+		}
+		loop := startLoop(t, LoopConfig{Core: NoCore, Idle: idle}, task)
+		var first, second LoopTimes
+		var stats LoopStats
+		inspect := func(fn func()) {
+			task.awaitCycles(t, 3)
+			for loop.Inspect(fn) != nil {
+				t.Log("the loop stands still")
+			}
+		}
+		inspect(func() { first, long = loop.TakeTimes(), 5*time.Millisecond })
+		if first.BusyNs != 0 {
+			t.Errorf("%v: without work: %+v", idle, first)
+		}
+		inspect(func() {
+			first, second, stats = loop.TakeTimes(), loop.TakeTimes(), loop.ReadStats()
+		})
+		if first.BusyNs < 5e6 || first.LongestGapNs < 5e6 || stats.LongestGapNs < 5e6 ||
+			second != (LoopTimes{BusyNs: first.BusyNs}) {
+			t.Errorf("%v: %+v, then %+v, and in all %d ns", idle, first, second, stats.LongestGapNs)
+		}
+		loop.Stop()
+	}
+}

@@ -1,0 +1,134 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
+	"wirepaxos/internal/wait"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+)
+
+// A client asks the servers for the figures that explain a measurement. PROTOCOL.md, "Surveys".
+
+const (
+	surveyTries = 10                    // each waits for relayRetry
+	surveyPause = 10 * time.Millisecond // between two answers: clients cannot keep a loop busy
+)
+
+// Survey returns the figures of the processes that run some nodes, this one included. It leaves out
+// those that do not answer within about a second, as releases before 0.7 never do. It holds each
+// loop up for some ten microseconds, and returns early when the local loop ends.
+func (p *Process) Survey(nodes paxos.NodeSet) map[paxos.NodeID]*control.Survey {
+	n := p.node
+	n.admin.asking.Lock()
+	defer n.admin.asking.Unlock()
+	all := map[paxos.NodeID]*control.Survey{}
+	if own := nodes & n.here; own != 0 {
+		if s := p.readSurvey(own.Least()); s != nil {
+			all[own.Least()] = s
+		}
+	}
+	// The token names the node that was asked, since another node of its process may answer.
+	token, texts := sys.Random(), map[paxos.NodeID]string{}
+	retry := time.NewTimer(0)
+	defer retry.Stop()
+	for missing, tries := nodes&^n.here, 0; missing != 0; {
+		select {
+		case <-retry.C:
+			tries++
+			ask := func() { n.askSurveys(missing, token) }
+			if tries > surveyTries || p.loop.Inspect(ask) != nil {
+				return all
+			}
+			retry.Reset(relayRetry)
+		case m := <-n.admin.answers:
+			id := paxos.NodeID(m.token - token)
+			if m.token-token >= paxos.MaxNodes || m.sequence != uint64(len(texts[id])) {
+				continue
+			}
+			texts[id] += m.text
+			s := &control.Survey{}
+			if m.flags&paxos.FlagLast != 0 && json.Unmarshal([]byte(texts[id]), s) == nil {
+				all[id], missing = s, missing&^paxos.SetOf(id)
+			}
+		}
+	}
+	return all
+}
+
+func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64) {
+	for ; nodes != 0; nodes &= nodes - 1 {
+		id := nodes.Least()
+		n.sendAdmin(id, adminMessage{flags: adminSurvey, token: token + uint64(id)})
+	}
+}
+
+// serveSurveys answers requests until ctx ends.
+func (p *Process) serveSurveys(ctx context.Context) {
+	var last [paxos.MaxNodes]adminMessage // the answer to each node, for its retries
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-p.node.admin.surveys:
+			if last[m.from].token != m.token {
+				s := p.readSurvey(m.from)
+				if s == nil {
+					continue
+				}
+				text, _ := json.Marshal(s) // it has only integers and strings
+				last[m.from] = adminMessage{token: m.token, text: string(text)}
+			}
+			_ = p.loop.Inspect(func() { p.node.sendAnswer(m.from, last[m.from]) }) // it asks again
+			_ = wait.Sleep(ctx, surveyPause)
+		}
+	}
+}
+
+// readSurvey reads the figures of this process for a node. It returns nil if the loop does not run.
+func (p *Process) readSurvey(asker paxos.NodeID) *control.Survey {
+	s := &control.Survey{Incarnation: uint64(p.node.incarnation),
+		Setup: control.Setup{Core: dataplane.NoCore, Idle: p.idle.String()}}
+	if cores := coresOf(&p.spec, p.endpoint); cores != nil {
+		s.Setup.Core = cores[0]
+	}
+	p.checkPrograms()
+	if p.loop.Inspect(func() {
+		s.ReadLoop(p.loop, p.ports...)
+		p.node.readActivity(&s.Activity, asker)
+	}) != nil {
+		return nil
+	}
+	s.Setup.ReadMachine()
+	return s
+}
+
+// readActivity adds the counters of roles and links, and the longest pause that is new to asker.
+func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
+	pauses := &n.admin.pauses
+	for id := range pauses {
+		pauses[id] = max(pauses[id], a.LongestPauseNs)
+	}
+	a.LongestPauseNs, pauses[asker] = pauses[asker], 0
+	a.Drops += n.Counters.Lost()
+	var links control.Status
+	n.net.ReadStatus(&links, nil, a.Ns)
+	for _, peer := range links.Peers {
+		a.Retransmissions += peer.Lost
+	}
+	for _, c := range n.clients {
+		a.Retransmissions += c.Counters.Retries
+	}
+	for _, r := range n.proposers {
+		a.Retransmissions += r.Counters.Retries
+		a.IgnoredVotes += r.Counters.Reborn
+	}
+	for _, r := range n.learners {
+		a.Retransmissions += r.Counters.Repeats
+		a.IgnoredVotes += r.Counters.Reborn
+	}
+}
