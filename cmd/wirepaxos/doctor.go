@@ -25,6 +25,7 @@ type doctorFlags struct {
 	source       peers.Flags
 	ids          string
 	state        string
+	experiment   bool
 	group        uint16
 	interfaces   []string
 	queues       []int
@@ -74,6 +75,7 @@ if all lines about it are green.`,
 	o.source.Add(c, "", "cluster file")
 	flags.StringVar(&o.ids, "id", "", "nodes of the cluster file: 1,2,3 (default: this machine's)")
 	addState(flags, &o.state)
+	addExperiment(flags, &o.experiment)
 	flags.Uint16Var(&o.group, "group", 0, "group of the cluster file; 0: all")
 	flags.StringArrayVarP(&o.interfaces, "interface", "i", nil, "interface; may be repeated")
 	flags.IntSliceVar(&o.queues, "queue", nil,
@@ -150,7 +152,7 @@ func (o *doctorFlags) need() (*doctor.Need, error) {
 				return nil, err
 			}
 			host.AddNeed(need, f, ends, len(files))
-			if i == 0 { // an identity counts for all groups
+			if i == 0 && !o.experiment { // an identity counts for all groups
 				o.identities = identityLines(f, ends, o.state)
 			}
 		}

@@ -21,6 +21,8 @@ type nodeFlags struct {
 	source                 peers.Flags
 	noFound, join          bool
 	state                  string
+	experiment             bool
+	scratch                string // the state directory of an experiment
 	key, http, bind        string
 	ids                    string
 	iface, idle            string
@@ -65,6 +67,7 @@ func (o *nodeFlags) add(c *cobra.Command) {
 	flags.StringVar(&o.ids, "id", "",
 		"node to run, or several of one endpoint: 1,2,3 (in a paxos.conf: the role's number)")
 	addState(flags, &o.state)
+	addExperiment(flags, &o.experiment)
 	flags.StringVar(&o.key, "key", "",
 		"key file, to authenticate and encrypt frames between machines: see \"wirepaxos key\"")
 	sockets.AddFlag(c)

@@ -39,6 +39,10 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 	founded, err := wait.Call(ctx, func() (node.Spec, error) {
 		return node.Found(ctx, s, o.noFound)
 	})
+	if err == nil && o.experiment && founded.File.Storage != cluster.StorageMemory {
+		err = errors.New("--experiment: these peers run a cluster with a log on disk: stop it, " +
+			"or name other addresses")
+	}
 	return founded.File, founded.Nodes, err
 }
 
@@ -93,6 +97,9 @@ func (o *nodeFlags) checkFounding(f *cluster.File, id uint16) error {
 // load returns the cluster to examine. If it has no cluster id, load finds this machine's replica.
 func (o *doctorFlags) load() (*cluster.File, error) {
 	f, err := o.source.Load(warn)
+	if err == nil && o.experiment {
+		err = asExperiment(f, o.command.Flags())
+	}
 	if err != nil {
 		return nil, err
 	}

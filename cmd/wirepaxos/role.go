@@ -28,7 +28,8 @@ import (
 const restartText = `With storage = "memory" an acceptor that restarts has lost its promises. It
 rejoins automatically if the others are a majority. If too many restart at once,
 the cluster stops: force a new one with "wirepaxos cluster new --from
-cluster.toml". With storage = "wal" all of them may restart.`
+cluster.toml". With storage = "wal" all of them may restart. To repeat a
+measurement in memory, use --experiment.`
 
 var roleTexts = map[string]struct{ short, long string }{
 	"acceptor": {"Run an acceptor",
@@ -149,6 +150,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 	defer func() {
 		if err != nil {
 			o.socket.Close()
+			o.closeExperiment()
 		}
 	}()
 	checks.Attach(o.socket.Status)
@@ -181,6 +183,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 		checks.Close()
 		o.socket.Close()
 		h.Close()
+		o.closeExperiment()
 	}, nil
 }
 
@@ -231,6 +234,9 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 		return nil, nil, err
 	}
 	f, err := o.load()
+	if err == nil && o.experiment {
+		err = o.openExperiment(f)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
