@@ -46,6 +46,9 @@ func (s *Scenario) columns(points []*Point) []column {
 				columns = append(columns, c)
 			}
 		}
+	case SweepScenario:
+		load := column{head: "load", cell: func(p *Point) string { return p.Config.LoadText() }}
+		columns = append(columns, load, rate, p50, p99, p999)
 	case "paper":
 		columns = append(columns, rate, p50, p99)
 	case "hops":

@@ -38,6 +38,12 @@
 // the proposer, an acceptor, the learner, and the client again. JoinStages joins the notes of all
 // loops of a host.
 //
+// # Nodes and sweeps
+//
+// The client of a running cluster holds its Load in the warm-up until it has surveyed all nodes,
+// and surveys them again after the last answer. A Node is the difference, from which the warnings
+// follow. A sweep is a Scenario with a Point for each such run.
+//
 // # The floor
 //
 // An Echo sends frames the size of a one-value Accept to a Reflector, over the same kind of ports,

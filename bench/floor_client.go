@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/control"
 )
 
 // FloorSystem is the Config.System of the floor, the no-protocol baseline (floor_wire.go).
@@ -19,7 +21,10 @@ const maxFloorLoss = 0.01
 
 // FloorClient is the closed-loop client of the no-protocol baseline. It implements dataplane.Task.
 type FloorClient struct {
-	Clock func() int64 // as in Echo
+	Clock  func() int64           // as in Echo
+	Survey func() *control.Survey // as in FloorReplica
+
+	before, after *control.Survey
 
 	cfg      LoadConfig
 	port     floorPort
@@ -43,6 +48,7 @@ type FloorClient struct {
 type floorProgress struct {
 	answer                 uint32 // frame kind of the replica's last answer
 	acked, received, cpuNs int64
+	before, after          *control.Survey
 }
 
 // NewFloorClient makes the client of two replicas or more, the leader first. cfg is a valid closed
@@ -113,12 +119,29 @@ func (c *FloorClient) receive() int {
 			r.acked = max(r.acked, h.offset)
 		case h.kind == floorAnswer:
 			r.answer, r.cpuNs = h.kind, h.extra
+			r.before = parseSurvey(frames[i].Data, h)
 		case r.answer != floorLastAnswer:
 			r.answer, r.cpuNs, r.received = h.kind, h.extra-r.cpuNs, h.offset
+			r.after = parseSurvey(frames[i].Data, h)
 		}
 	}
 	c.port.Free(frames)
 	return len(frames)
+}
+
+// parseSurvey returns the survey in an answer, or nil.
+func parseSurvey(frame []byte, h floorHeader) (s *control.Survey) {
+	if json.Unmarshal(frame[floorHeaderLen:][:h.length], &s) != nil {
+		return nil
+	}
+	return s
+}
+
+func (c *FloorClient) survey() *control.Survey {
+	if c.Survey == nil {
+		return nil
+	}
+	return c.Survey()
 }
 
 // query asks the replicas until all have answered, and then begins or ends the run.
@@ -134,10 +157,12 @@ func (c *FloorClient) query(now int64) {
 			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // a query's kind is one less
 		}
 	case c.awaited == floorAnswer:
+		c.before = c.survey()
 		c.awaited, c.cpuNs, c.heard = floorAck, sys.ProcessCPUNs(), now
 		c.account.From, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
 	default:
 		c.awaited, c.cpuNs = 0, sys.ProcessCPUNs()-c.cpuNs
+		c.after = c.survey()
 		c.done()
 	}
 }
@@ -213,6 +238,11 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 	r := &Report{Transport: info.Transport, Mode: info.Mode, Link: info.Link, Equal: true,
 		Acceptors: len(c.replicas), WireHops: 3}
 	r.TakeClients(&m)
+	for i, p := range c.replicas {
+		name, _, _ := strings.Cut(names[i], " (") // without its address
+		r.Nodes = append(r.Nodes, NewNode(name, p.before, p.after, uint64(c.finished)))
+	}
+	r.Nodes = append(r.Nodes, NewNode("client", c.before, c.after, uint64(c.finished)))
 	costs := r.counted()
 	costs.Values, costs.CPUS = uint64(c.finished), float64(cpuNs)/1e9
 	costs.Frames, costs.Syscalls, costs.Drops = -1, -1, -1
@@ -235,5 +265,6 @@ func (r *Report) FloorText() string {
 		fine(r.Costs.PerMillion(r.Costs.CPUS)))
 	r.latencies(&b)
 	plot(&b, "measured", r.measured, plotRows)
+	r.nodesText(&b)
 	return b.String()
 }

@@ -1,15 +1,23 @@
 package bench
 
 import (
+	"encoding/json"
 	"math"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/control"
 )
 
 // FloorReplica is a replica of the no-protocol baseline. It serves the client that queried it last.
 // It implements dataplane.Task.
 type FloorReplica struct {
+	// Survey, if not nil, describes this process. The loop calls it before and after a run.
+	Survey func() *control.Survey
+
+	surveyed floorHeader // the query that survey answers; a retry gets the same
+	survey   []byte
+
 	port      floorPort
 	followers []floorStream
 	roamer    dataplane.Roamer // nil: the port lists all clients
@@ -79,6 +87,7 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 	}
 	if h.run != r.port.run {
 		r.port.run, r.client, r.end, r.received = h.run, f.Peer, 0, 0
+		r.doneAt = math.MaxInt64 // the next step of a sweep
 		for i := range r.followers {
 			r.followers[i].unsent = 0
 		}
@@ -90,7 +99,15 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 	if h.kind == floorLastQuery {
 		kind, r.doneAt = floorLastAnswer, now+10*floorRetryNs // the answer may get lost
 	}
-	r.port.send(f.Peer, floorHeader{kind: kind, offset: r.received, extra: sys.ProcessCPUNs()})
+	if r.Survey != nil && h != r.surveyed {
+		r.surveyed = h
+		r.survey, _ = json.Marshal(r.Survey()) // it has only integers and strings
+		if int64(len(r.survey)) > r.port.maxPayload() {
+			r.survey = nil
+		}
+	}
+	r.port.send(f.Peer, floorHeader{kind: kind, length: int64(len(r.survey)), offset: r.received,
+		extra: sys.ProcessCPUNs()}, r.survey...)
 }
 
 func (r *FloorReplica) take(h floorHeader) {

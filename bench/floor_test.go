@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/simwire"
+	"wirepaxos/paxos/control"
 )
 
 const floorHopNs = 100_000
@@ -153,5 +154,25 @@ func TestFloorTimesArrivals(t *testing.T) {
 	got, err := r.finish()
 	if err != nil || got.LatencyUs.Min < 299 || got.LatencyUs.Max > 301 {
 		t.Errorf("three hops of 100 µs were measured as %+v, %v", got, err)
+	}
+}
+
+// Replicas describe themselves around each run, and do not end between the steps of a sweep.
+func TestFloorSweep(t *testing.T) {
+	r, asked := newFloorRig(t, 64, 1), uint64(0)
+	r.replicas[1].Survey = func() *control.Survey {
+		asked++
+		return &control.Survey{Activity: control.Activity{Drops: asked}}
+	}
+	for range 3 {
+		r.load(64, 1)
+		r.client.cfg.DurationNs = 11 * floorRetryNs
+		got, err := r.finish()
+		if err != nil || got.Nodes[0].Setup != nil || got.Nodes[1].Activity.Drops != 1 {
+			t.Fatalf("%+v, %v", got, err)
+		}
+	}
+	if r.served != 0 {
+		t.Errorf("replicas ended %d times", r.served)
 	}
 }

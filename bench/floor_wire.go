@@ -15,7 +15,9 @@ import (
 //  4. Each follower acknowledges to the client. A value is done when all of them have.
 //  5. A last query collects the bytes received and the CPU time.
 //
-// Nobody writes, reads or stores a payload. Lost bytes are counted, and not sent again.
+// The answers to both queries have the replica's control.Survey, as JSON.
+//
+// Nobody writes, reads or stores a value. Lost bytes are counted, and not sent again.
 //
 // In a durable floor (floor_disk.go) each replica writes as many bytes to its disk before it
 // acknowledges them. The leader does too, and a value is done when a majority has.
@@ -64,8 +66,8 @@ type floorPort struct {
 
 func (p *floorPort) maxPayload() int64 { return int64(min(p.MTU(), paxos.MaxMTU) - floorHeaderLen) }
 
-// send reports whether the port took the frame.
-func (p *floorPort) send(to dataplane.Peer, h floorHeader) bool {
+// send reports whether the port took the frame. text, if any, is the payload.
+func (p *floorPort) send(to dataplane.Peer, h floorHeader, text ...byte) bool {
 	if p.Alloc(p.tx[:]) == 0 {
 		return false
 	}
@@ -76,6 +78,7 @@ func (p *floorPort) send(to dataplane.Peer, h floorHeader) bool {
 	le.PutUint32(f.Data[8:], uint32(h.length))
 	le.PutUint64(f.Data[12:], uint64(h.offset))
 	le.PutUint64(f.Data[20:], uint64(h.extra))
+	copy(f.Data[floorHeaderLen:], text)
 	if p.TxBurst(p.tx[:]) == 0 {
 		p.Free(p.tx[:])
 		return false

@@ -40,7 +40,7 @@ func JoinGroups(ends []GroupEnd) (*Report, error) {
 	joined.TakeClients(&merged)
 	joined.Group, joined.Wire, joined.Costs, joined.Stages = 0, nil, nil, nil
 	joined.Learners, joined.Problems, joined.Notes = nil, nil, nil
-	joined.Cores, joined.Sockets = nil, nil
+	joined.Cores, joined.Sockets, joined.Nodes = nil, nil, nil
 	joined.ValuesPerS, joined.MbitPerS, joined.Instances, joined.FramesPerValue = 0, 0, 0, 0
 	joined.Drops, joined.Syscalls = 0, 0
 	joined.Lost, joined.Duplicated, joined.Reordered, joined.Equal = 0, 0, 0, true
@@ -82,6 +82,10 @@ func (r *Report) add(one *Report) {
 	for _, c := range one.Cores {
 		c.Group = one.Group
 		r.Cores = append(r.Cores, c)
+	}
+	for _, n := range one.Nodes {
+		n.Group = one.Group
+		r.Nodes = append(r.Nodes, n)
 	}
 	for _, s := range one.Sockets {
 		s.Group = one.Group

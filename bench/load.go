@@ -42,7 +42,8 @@ const (
 // another in its place.
 type Load struct {
 	cfg      LoadConfig
-	client   *client.Client // as of the first Fill
+	client   *client.Client  // as of the first Fill
+	before   client.Counters // at that time
 	sessions []session
 	waiting  []int32       // ring of sessions that may submit
 	first    int           // of the ring
@@ -58,6 +59,7 @@ type Load struct {
 	end       paxos.Time // of the submissions
 	stoppedAt paxos.Time
 	now       paxos.Time // of the last Fill, or of the one that finished the load
+	held      bool       // see Hold
 	stopped   bool
 	finished  bool
 	open      int
@@ -240,7 +242,8 @@ func (l *Load) next() int32 {
 // once in every step, between the client's Step or Tick and its End.
 func (l *Load) Fill(now paxos.Time, c *client.Client) {
 	if l.client == nil {
-		l.client = c
+		l.client, l.before = c, c.Counters
+		c.OpenSessions(len(l.sessions))
 		l.await(now)
 	}
 	if !l.finished {
@@ -250,6 +253,9 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 		l.changes = n
 		l.follow(now)
 		l.events.Add(1)
+	}
+	if l.isPaused() {
+		l.budget = 0
 	}
 	if l.arrivals != nil {
 		l.submitDue(now) // also what was due just before the end
@@ -283,12 +289,19 @@ func (l *Load) await(now paxos.Time) {
 
 // start sets the times of the run, which begins when the first session is open.
 func (l *Load) start(now paxos.Time) {
-	l.account.From, l.end = now+l.cfg.WarmupNs, never
-	if l.cfg.DurationNs > 0 {
-		l.end = l.account.From + l.cfg.DurationNs
+	l.account.From, l.end = never, never
+	if !l.held {
+		l.measureFrom(now + l.cfg.WarmupNs)
 	}
 	if l.arrivals != nil {
 		l.arrivals.start(now)
+	}
+}
+
+func (l *Load) measureFrom(from paxos.Time) {
+	l.account.From = from
+	if l.cfg.DurationNs > 0 {
+		l.end = from + l.cfg.DurationNs
 	}
 }
 
@@ -358,7 +371,7 @@ func (l *Load) Deadline() paxos.Time {
 		return 0
 	case l.stopped:
 		return l.stoppedAt + l.cfg.DrainNs
-	case l.queued == 0:
+	case l.queued == 0 || l.isPaused():
 		return l.end
 	case l.arrivals != nil:
 		return min(l.end, l.arrivals.due())

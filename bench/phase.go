@@ -29,3 +29,24 @@ func (l *Load) missedMeasurement() bool {
 	return l.submitted == 0 && l.stopped && !l.finished && l.cfg.DurationNs > 0 &&
 		l.end == l.account.From+l.cfg.DurationNs
 }
+
+// Hold makes the warm-up last until Release. A load without a warm-up submits nothing until then.
+// Call it before the first Fill.
+func (l *Load) Hold() { l.held = true }
+
+func (l *Load) isPaused() bool { return l.held && l.cfg.WarmupNs == 0 }
+
+// settleNs is the rest of the warm-up after Release, in which the cluster recovers from a survey.
+const settleNs = 10e6
+
+// Release begins the measurement of a load that was held. Call it on the loop, and Fill soon after.
+func (l *Load) Release(now paxos.Time) {
+	l.held = false
+	switch {
+	case l.began == 0 || l.stopped:
+	case l.cfg.WarmupNs == 0:
+		l.start(now)
+	default:
+		l.measureFrom(now + min(l.cfg.WarmupNs, settleNs))
+	}
+}

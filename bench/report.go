@@ -121,6 +121,7 @@ type Report struct {
 	Machine
 	Cores   []CoreUse   `json:"cores"`
 	Sockets []SocketUse `json:"sockets"`
+	Nodes   []Node      `json:"nodes,omitempty"` // of a client that loaded a running cluster
 
 	Group uint16 `json:"group,omitempty"` // set in the reports in Groups
 	// one for each of several groups; the rest of this report is then of all together

@@ -127,9 +127,9 @@ func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
 		return ClientResult{}, err
 	}
 	if l.client != nil {
-		c := &l.client.Counters
-		r.Retries, r.Late, r.Refused, r.Redirects, r.Switches = c.Retries, c.Late, c.Refused,
-			c.Redirects, c.Switches
+		c, b := &l.client.Counters, &l.before
+		r.Retries, r.Late, r.Refused = c.Retries-b.Retries, c.Late-b.Late, c.Refused-b.Refused
+		r.Redirects, r.Switches = c.Redirects-b.Redirects, c.Switches-b.Switches
 	}
 	return r, nil
 }

@@ -20,8 +20,11 @@ func (s *Scenario) Text(w io.Writer) error {
 	b.WriteByte('\n')
 	for _, table := range s.Tables(textWidth) {
 		writeTable(&b, table)
+		if s.IsOfClient() {
+			b.WriteByte('\n')
+		}
 	}
-	for _, line := range s.Remarks() {
+	for _, line := range append(s.Remarks(), s.Warnings()...) {
 		b.WriteString(wrapped("  * ", line, textWidth))
 	}
 	_, err := io.WriteString(w, b.String())
@@ -31,7 +34,7 @@ func (s *Scenario) Text(w io.Writer) error {
 // Conditions returns a line each: the command with the length of its runs, the configuration that
 // all points share, the modes that the sockets got, and how the loops ran.
 func (s *Scenario) Conditions() []string {
-	if s.Name == RunsScenario {
+	if s.IsOfClient() {
 		return s.runConditions()
 	}
 	line := s.Command
@@ -160,7 +163,7 @@ func (s *Scenario) Tables(width int) (tables [][][]string) {
 			tables = append(tables, rows)
 		}
 	}
-	return tables
+	return append(tables, s.nodeTables()...)
 }
 
 func (s *Scenario) pointRows(width int) [][]string {

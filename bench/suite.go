@@ -58,6 +58,7 @@ type Point struct {
 
 	Cores   []CoreUse   `json:"cores,omitempty"`   // of the last run
 	Sockets []SocketUse `json:"sockets,omitempty"` // of the last run
+	Nodes   []Node      `json:"nodes,omitempty"`   // as in Report
 }
 
 // modeRank orders the modes of AF_XDP. A run reports the lowest mode of its sockets.
@@ -268,7 +269,7 @@ func (p *Point) Sound() *Point {
 func (p *Point) roundsBehind() (n int) {
 	for i := range p.Runs {
 		r := &p.Runs[i]
-		if r.ValuesPerS < 0.95*p.Config.RatePerS || r.Behind > r.Values/100 {
+		if r.ValuesPerS < 0.95*p.Config.RatePerS || r.fellBehind() {
 			n++
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // ReadSuites reads the suites that paths name: files, or folders with the files of suites. It also
-// returns the folder of the first. Files of single runs together make one more suite.
+// returns the folder of the first. The files of clients together make one more suite.
 func ReadSuites(names []string) (suites []*Suite, folder string, err error) {
 	var paths []string
 	for _, name := range names {
@@ -34,7 +34,7 @@ func ReadSuites(names []string) (suites []*Suite, folder string, err error) {
 		if slices.Contains(paths[:i], path) {
 			continue
 		}
-		single, err := runs.addRun(path, runName(path, paths))
+		single, err := runs.addFile(path, runName(path, paths))
 		if err != nil {
 			return nil, "", err
 		}

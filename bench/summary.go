@@ -45,6 +45,7 @@ func (r *Report) Summary(w io.Writer) error {
 		r.Behind)
 	row(r.StealPercent >= minStealPercent, "warning", "the hypervisor took %.0f %% of the CPU time",
 		r.StealPercent)
+	r.warningsText(&b)
 	b.WriteByte('\n')
 	plot(&b, "latency", r.measured, summaryRows)
 	r.stages(&b)

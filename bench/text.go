@@ -25,6 +25,7 @@ func (r *Report) Text(w io.Writer) error {
 	}
 	awayText(&b, r.Cores)
 	quietText(&b, r.Cores)
+	r.nodesText(&b)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

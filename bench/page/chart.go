@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"html"
+	"slices"
 	"strings"
 
 	"wirepaxos/bench"
@@ -13,13 +14,15 @@ import (
 type chart struct {
 	name, title    string
 	xLabel, yLabel string
-	nines          int // number of nines on a percentile x axis; 0: a numeric axis
+	nines          int    // number of nines on a percentile x axis; 0: a numeric axis
+	x, y           *scale // nil: they follow from the lines
 	lines          []line
 }
 
 type line struct {
-	label string
-	marks []mark
+	label  string
+	marks  []mark
+	dashed []mark // a second curve in the same colour, with hollow markers
 }
 
 // mark is a data point. With a tooltip, it also gets a marker and shows the range of its runs.
@@ -99,11 +102,22 @@ func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
 	}
 	colour := look % len(colours)
 	fmt.Fprintf(b, `<g class="c%d" fill="%s" stroke="%[2]s">`, colour, colours[colour])
-	b.WriteString(`<path fill="none" stroke-width="2" d="M`)
-	for _, m := range l.marks {
-		fmt.Fprintf(b, "%.1f %.1f ", x.at(m.x.Median), y.at(m.y.Median))
+	curve := func(style string, marks []mark) {
+		fmt.Fprintf(b, `<path fill="none" %s d="M`, style)
+		for _, m := range marks {
+			fmt.Fprintf(b, "%.1f %.1f ", x.at(m.x.Median), y.at(m.y.Median))
+		}
+		b.WriteString(`"/>`)
 	}
-	b.WriteString(`"/>`)
+	curve(`stroke-width="2"`, l.marks)
+	if len(l.dashed) > 0 {
+		curve(`stroke-dasharray="5 4"`, l.dashed)
+		b.WriteString(`<g fill-opacity="0">`)
+		for _, m := range l.dashed {
+			marker(x.at(m.x.Median), y.at(m.y.Median), m.tip)
+		}
+		b.WriteString("</g>")
+	}
 	for _, m := range l.marks {
 		if m.tip == "" {
 			continue
@@ -125,9 +139,12 @@ func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
 
 // scales returns the scales of both axes, wide enough for every range.
 func (c *chart) scales() (x, y *scale) {
+	if c.x != nil {
+		return c.x, c.y
+	}
 	var xs, ys []float64
 	for _, l := range c.lines {
-		for _, m := range l.marks {
+		for _, m := range slices.Concat(l.marks, l.dashed) {
 			xs = append(xs, m.x.Median, m.x.Max)
 			ys = append(ys, m.y.Median, m.y.Max)
 			if m.x.N > 1 {

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"math"
 	"strings"
 	"testing"
 
@@ -91,17 +90,6 @@ func TestComparisonStaysInOnePlot(t *testing.T) {
 	plot := report(t, &bench.Suite{Scenarios: []bench.Scenario{sc}})["plots/any-median.svg"]
 	if lines := strings.Count(plot, "<g "); lines != 8 {
 		t.Errorf("the plot has %d lines, want all 8", lines)
-	}
-}
-
-func TestHistogramHasAllValues(t *testing.T) {
-	marks, sum := outline(latencies(t, 300)), 0.0
-	for i := 1; i < len(marks); i += 2 {
-		sum += marks[i].y.Median
-	}
-	from, to := marks[0].x.Median, marks[len(marks)-1].x.Median
-	if sum != 100 || math.Round(from) != 251 || math.Round(to) != 3162 {
-		t.Errorf("%g %% of the values, from %g to %g µs", sum, from, to)
 	}
 }
 

@@ -36,7 +36,7 @@ type view struct {
 	Style    template.CSS
 	Quick    bool
 	Suites   []*bench.Suite // of bench commands
-	Runs     *bench.Suite   // of single runs, on any machines; nil: none
+	Runs     *bench.Suite   // of clients, on any machines; nil: none
 	Findings []*finding
 	Sections []section
 }
@@ -57,7 +57,7 @@ func Files(suites []*bench.Suite) ([]File, error) {
 	files := make([]File, 1)
 	ids := map[string]int{}
 	for _, s := range suites {
-		if len(s.Scenarios) == 1 && s.Scenarios[0].Name == bench.RunsScenario {
+		if len(s.Scenarios) > 0 && s.Scenarios[0].IsOfClient() {
 			v.Runs = s
 		} else {
 			v.Suites = append(v.Suites, s)

@@ -30,6 +30,9 @@ func plotsOf(sc *bench.Scenario) (plots []*chart, err error) {
 	if sc.Name == bench.RunsScenario {
 		return runPlots(seriesOf(sc))
 	}
+	if sc.Name == bench.SweepScenario {
+		return sweepPlots(seriesOf(sc))
+	}
 	plots, err = deployedPlots(sc)
 	if err != nil {
 		return nil, err

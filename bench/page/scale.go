@@ -2,6 +2,7 @@ package page
 
 import (
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -70,6 +71,21 @@ func newScale(figures []float64) *scale {
 		}
 		s.ticks = append(s.ticks, s.hi)
 	}
+	return s
+}
+
+// spanScale returns a logarithmic scale from exactly lo to hi, which are positive and differ.
+func spanScale(lo, hi float64) *scale {
+	s := &scale{logarithmic: true, lo: lo, hi: hi, label: tick}
+	ticks := newScale([]float64{lo, max(hi, 13*lo)}).ticks
+	if hi < 6*lo {
+		step := newScale([]float64{(hi - lo) * 0.7}).ticks[1]
+		ticks = nil
+		for n := math.Ceil(lo / step); n*step <= hi; n++ {
+			ticks = append(ticks, n*step)
+		}
+	}
+	s.ticks = slices.DeleteFunc(ticks, func(v float64) bool { return v < lo || v > hi })
 	return s
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"slices"
 	"time"
 
@@ -19,9 +20,11 @@ import (
 // ClientConfig says what the client of a Host does. Each group gets the same load.
 type ClientConfig struct {
 	Load     Load
-	Proposer uint16    // tried first; 0: any
-	Progress io.Writer // if not nil, gets one line per second
-	Linger   bool      // keep running after the load ends, until Stop
+	Proposer uint16     // tried first; 0: any
+	Progress io.Writer  // if not nil, gets one line per second
+	Linger   bool       // keep running after the load ends, until Stop
+	Survey   bool       // the report describes every node; not with Linger
+	Sweep    *LoadSweep // if not nil, Load is its first step; not with Linger or SessionFile
 
 	// SessionFile persists client sessions across runs; "" disables that. With several groups, each
 	// has its own file, with the suffix -g and the group number.
@@ -34,28 +37,36 @@ type ClientConfig struct {
 type clients struct {
 	cfg     *ClientConfig
 	loops   []*clientLoop
+	held    bool           // the loads wait for the first survey
+	done    bool           // the last load has ended
 	counted bool           // progress reporting has started
 	cpu     bench.CPUTimes // CPU times at the start
 }
 
 func newClients(cfg *ClientConfig) *clients {
-	return &clients{cfg: cfg, cpu: bench.ReadCPUTimes()}
+	return &clients{cfg: cfg, held: cfg.Survey, cpu: bench.ReadCPUTimes()}
 }
 
 // clientLoop is the client of one group.
 type clientLoop struct {
 	process *node.Process
-	load    *bench.Load
+	load    *source
 	id      paxos.NodeID
 	group   uint16
 	now     paxos.Time // of the client's latest step; owned by the loop
 
 	sessions *sessionFile // nil: sessions are not persisted
 	progress *bench.Progress
-	events   uint64 // the load's event count at the last poll
-	begun    bool
+	events   uint64     // the load's event count at the last poll
+	began    paxos.Time // as in bench.Phase
 	over     bool
+
+	names         map[paxos.NodeID]string // see namesOf
+	before, after survey
 }
+
+// source is the node.Source of a client. A sweep replaces its load, on the loop.
+type source struct{ *bench.Load }
 
 // add creates the client of group i and returns it with its node.ClientSpec.
 func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*clientLoop,
@@ -65,7 +76,15 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		Patient: c.cfg.SessionFile == ""} // the file is written only once all are open
 	l := &clientLoop{group: f.Group}
 	l.id = paxos.NodeID(nodes[slices.IndexFunc(nodes, isClient(f))])
+	l.names = namesOf(f, l.id)
 	load := c.cfg.Load
+	if sweep := c.cfg.Sweep; sweep != nil {
+		if err := sweep.plan(load, f.Sessions); err != nil {
+			return nil, nil, err
+		}
+		load = sweep.load()
+		s.Unopened = sweep.loads[len(sweep.loads)-1].Clients - load.Clients
+	}
 	if path := c.cfg.SessionFile; path != "" {
 		if several {
 			path += fmt.Sprintf("-g%d", f.Group)
@@ -82,20 +101,28 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		}
 		load.Clients = max(load.Clients, len(s.Resume))
 	}
-	if load.Clients > f.Sessions {
+	s.Sessions, s.Outstanding, s.MaxValue = load.Clients+s.Unopened, load.Outstanding, load.Size
+	if s.Sessions > f.Sessions {
 		return nil, nil, fmt.Errorf("--clients %d: %s keeps %d sessions: raise sessions there, or "+
-			"take fewer", load.Clients, f.Name, f.Sessions)
+			"take fewer", s.Sessions, f.Name, f.Sessions)
 	}
-	// Each client and group gets its own seed for open-loop arrivals.
-	var err error
-	l.load, err = load.start(uint64(l.id) + uint64(i)<<16)
+	first, err := c.newLoad(load, l.id, i)
 	if err != nil {
 		return nil, nil, err
 	}
-	s.Sessions, s.Outstanding, s.MaxValue = load.Clients, load.Outstanding, load.Size
+	l.load = &source{first}
 	s.Source, s.Clock = l.load, l.readClock
 	c.loops = append(c.loops, l)
 	return l, s, nil
+}
+
+// newLoad returns the load of a client in group i. Each gets its own seed for open-loop arrivals.
+func (c *clients) newLoad(load Load, id paxos.NodeID, i int) (*bench.Load, error) {
+	l, err := load.start(uint64(id) + uint64(i)<<16)
+	if err == nil && c.cfg.Survey {
+		l.Hold()
+	}
+	return l, err
 }
 
 func (l *clientLoop) readClock() paxos.Time {
@@ -108,17 +135,17 @@ const lookPause = 20 * time.Millisecond
 
 // run runs the loops of a Host until all loads have ended, or something else ends the loops. It
 // persists the sessions and prints progress every second.
-func (c *clients) run(loops func() error, stop func()) error {
+func (c *clients) run(h *Host) error {
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
 	if c.cfg.Progress == nil {
 		second.Stop()
 	}
 	for _, l := range c.loops {
-		l.progress = bench.NewProgress(l.load, dataplane.Now())
+		l.progress = bench.NewProgress(l.load.Load, dataplane.Now())
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- loops() }()
+	go func() { ended <- h.Serve() }()
 	poll := time.NewTicker(lookPause)
 	defer poll.Stop()
 	for n := 1; ; {
@@ -126,13 +153,9 @@ func (c *clients) run(loops func() error, stop func()) error {
 		case err := <-ended:
 			return errors.Join(err, c.keep())
 		case <-poll.C:
-			over, err := c.look()
-			if err != nil {
-				stop()
+			if err := c.advance(h); err != nil {
+				h.Stop()
 				return errors.Join(err, <-ended)
-			}
-			if over && !c.cfg.Linger {
-				stop()
 			}
 			if c.cfg.Progress != nil && !c.counted && c.begun() {
 				c.line(0) // discard the interval before the first value
@@ -147,8 +170,56 @@ func (c *clients) run(loops func() error, stop func()) error {
 	}
 }
 
+// advance takes the surveys that are due. After a load it starts the next, or stops the loops.
+func (c *clients) advance(h *Host) error {
+	over, err := c.look()
+	if err != nil || c.done {
+		return err
+	}
+	c.surveyBefore()
+	if !over || c.cfg.Linger {
+		return nil
+	}
+	if c.cfg.Survey {
+		c.eachBegun(func(l *clientLoop) { l.after = l.survey() })
+	}
+	if s := c.cfg.Sweep; s != nil {
+		r, err := h.Report()
+		if err == nil {
+			err = s.add("wirepaxos", r)
+		}
+		if err != nil {
+			return err
+		}
+		if !s.over {
+			return c.nextStep(s.load())
+		}
+	}
+	c.done = true
+	h.Stop()
+	return nil
+}
+
+// nextStep gives all groups a new load. Ports and sessions stay open: a NIC may reset its link
+// whenever a queue is bound.
+func (c *clients) nextStep(load Load) error {
+	for i, l := range c.loops {
+		next, err := c.newLoad(load, l.id, i)
+		if err != nil {
+			return err
+		}
+		l.progress = bench.NewProgress(next, dataplane.Now())
+		runtime.GC() // now, so that the last step's garbage causes none in this one
+		l.process.Inspect(func() { l.load.Load = next })
+		l.process.Prompt()
+		l.events, l.began, l.over, l.before, l.after = 0, 0, false, survey{}, survey{}
+	}
+	c.held = c.cfg.Survey
+	return nil
+}
+
 func (c *clients) begun() bool {
-	return slices.ContainsFunc(c.loops, func(l *clientLoop) bool { return l.begun })
+	return slices.ContainsFunc(c.loops, func(l *clientLoop) bool { return l.began != 0 })
 }
 
 // look persists the sessions of all groups, and reports whether all loads have ended.
@@ -172,7 +243,7 @@ func (l *clientLoop) look() error {
 		return err
 	}
 	err := l.process.Loop().Inspect(func() {
-		l.over, l.begun = l.load.Finished(), l.load.Phase().Begun
+		l.over, l.began = l.load.Finished(), l.load.Phase().Began
 	})
 	if err == nil { // else the loop is ending
 		l.events = events
@@ -274,7 +345,7 @@ func (h *Host) Report() (*bench.Report, error) {
 		unknown = unknown || len(status.Learners) == 0
 		ends.groups = append(ends.groups, &outcome{cpu: h.clients.cpu, file: l.Spec.File,
 			results: []bench.ClientResult{result}, statuses: []*control.Status{status},
-			tallies: l.accounts()})
+			tallies: l.accounts(), nodes: c.nodes()})
 	}
 	r, err := ends.report()
 	if err == nil && unknown {

@@ -1,10 +1,13 @@
 package rig
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
+	"wirepaxos/bench"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -43,5 +46,39 @@ func TestValueAnsweredWithinACycleTakesTime(t *testing.T) {
 	}
 	if r, err := h.Report(); err != nil || r.Values != 500 || r.LatencyUs.Min <= 0 {
 		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestSweepKeepsItsStepsApart(t *testing.T) {
+	s := &LoadSweep{Steps: []int{1, 3}, Result: bench.NewSweep(""), Progress: io.Discard}
+	h := openAlone(t, &ClientConfig{Sweep: s, Survey: true,
+		Load: Load{Size: 64, Outstanding: 1, Clients: 1, Values: 500}})
+	c := h.loops[0].Process.Clients()[0]
+	if n := len(c.SessionIDs()); n != 1 {
+		t.Errorf("the first step has %d sessions", n)
+	}
+	if err := cmp.Or(h.Run(), s.Finish()); err != nil || s.Result.Problems() != nil {
+		t.Fatal(err, s.Result.Problems())
+	}
+	for i, clients := range s.Steps {
+		p := s.Result.Scenarios[0].Points[i]
+		// The surveys enclose exactly the measured values.
+		if p.Config.Clients != clients || p.Runs[0].Values != 500 ||
+			p.Nodes[0].Activity != nil && p.Nodes[0].Values != 500 {
+			t.Errorf("step %d is %+v", i+1, p)
+		}
+	}
+}
+
+func TestSweepDoublesUpToItsLimits(t *testing.T) {
+	for _, c := range []struct{ size, sessions, last int }{
+		{64, 16384, 4096}, {64, 100, 32}, {1 << 16, 16384, 1024}, {64, 1, 1},
+	} {
+		s, l := &LoadSweep{}, NewLoad()
+		l.Size = c.size
+		if err := s.plan(l, c.sessions); err != nil || 1<<(len(s.loads)-1) != c.last ||
+			s.loads[len(s.loads)-1].Clients != c.last {
+			t.Errorf("%+v: %v, %v", c, s.loads, err)
+		}
 	}
 }

@@ -12,7 +12,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/node"
 )
 
@@ -51,7 +53,9 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 			return nil, ended(ctx, q.Failure())
 		}
 		point = &bench.Point{}
-		return point, json.Unmarshal(text, point)
+		err = json.Unmarshal(text, point)
+		point.Nodes = nil // the plan has set them up
+		return point, err
 	}
 }
 
@@ -61,6 +65,7 @@ type FloorEnd struct {
 	Dir string // a replica makes synchronous writes below it; "": none
 
 	local    cluster.Endpoint
+	setup    control.Setup
 	port     dataplane.Port
 	loop     *dataplane.Loop
 	replicas []dataplane.Peer // excluding this process
@@ -106,6 +111,9 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 		return nil, err
 	}
 	e.port, e.replicas = port, peers[:len(replicas)]
+	e.setup = control.Setup{Core: local.Core, Idle: string(idleOn(local.Core, local.Idle)),
+		Interface: port.Info().Interface, Queue: port.Info().Queue}
+	e.setup.ReadMachine()
 	return e, nil
 }
 
@@ -124,6 +132,7 @@ func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 			e.loop.Stop()
 		}
 	})
+	r.Survey = e.survey
 	if e.Dir == "" {
 		return e.run(ctx, r, nil)
 	}
@@ -142,7 +151,7 @@ func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) 
 			"with its own", e.local.Key)
 	}
 	client := bench.NewFloorClient(l.config(), e.port, e.replicas, func() { e.loop.Stop() })
-	client.Clock = dataplane.Now
+	client.Clock, client.Survey = dataplane.Now, e.survey
 	if err := e.run(ctx, client, client.Stop); err != nil {
 		return nil, err
 	}
@@ -151,6 +160,26 @@ func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) 
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return r, context.Cause(ctx)
+}
+
+// Sweep is Measure for each step of a sweep that begins with a load.
+func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
+	err := s.plan(first, paxos.MaxSessions)
+	for err == nil && !s.over {
+		var r *bench.Report
+		r, err = e.Measure(ctx, new(s.load()))
+		if err == nil {
+			err = s.add(bench.FloorSystem, r)
+		}
+	}
+	return err
+}
+
+// survey describes this process. It runs on the loop.
+func (e *FloorEnd) survey() *control.Survey {
+	s := &control.Survey{Incarnation: uint64(os.Getpid()), Setup: e.setup}
+	s.ReadLoop(e.loop, e.port)
+	return s
 }
 
 // run runs the loop. When ctx ends it calls drain on the loop, or stops the loop if drain is nil.

@@ -219,7 +219,7 @@ func (h *Host) Run() error {
 	if h.clients == nil {
 		return h.Serve()
 	}
-	return h.clients.run(h.Serve, h.Stop)
+	return h.clients.run(h)
 }
 
 // Close releases the resources of all loops.

@@ -20,6 +20,7 @@ type outcome struct {
 	stateDir string
 	results  []bench.ClientResult
 	statuses []*control.Status
+	nodes    []bench.Node // nil without surveys
 	tallies  map[paxos.NodeID]bench.TallyReport
 	cpu      bench.CPUTimes // when it began
 	costs    *bench.Costs   // nil: not taken
@@ -81,7 +82,7 @@ func (o *outcome) report() (*bench.Report, error) {
 	if o.file.Multicast && r.Multicast == "" {
 		r.Multicast = bench.MulticastOn
 	}
-	r.Costs, r.Stages = o.costs, o.stages
+	r.Costs, r.Stages, r.Nodes = o.costs, o.stages, o.nodes
 	r.StealPercent = bench.StealSince(o.cpu)
 	r.TakeClients(&merged)
 	var learners []bench.LearnerEnd

@@ -62,7 +62,7 @@ func newFloorReplica() *cobra.Command {
 		}),
 	}
 	o.add(c)
-	c.Flags().BoolVar(&once, "once", false, "end after one complete run of a client")
+	c.Flags().BoolVar(&once, "once", false, "end after one complete run or sweep of a client")
 	c.Flags().BoolVar(&durable, "durable", false,
 		"acknowledge bytes after a synchronous write of as many to a temporary file in --state-dir")
 	hideFromFloor(c)
@@ -82,11 +82,12 @@ func newFloorClient() *cobra.Command {
 			"--id 4 -o 64",
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
-			if load.Rate != 0 || load.Values != 0 {
+			if load.Rate != 0 || load.Values != 0 || l.sweep == "rate" {
 				return errors.New("--rate, --values: the floor is a closed loop that ends by " +
 					"time: use --outstanding and --duration")
 			}
-			if err := l.complete(&load); err != nil {
+			sweep, err := l.completeSweep(&load)
+			if err != nil {
 				return err
 			}
 			e, err := o.openFloor(ctx, cluster.Client)
@@ -94,6 +95,9 @@ func newFloorClient() *cobra.Command {
 				return err
 			}
 			defer e.Close()
+			if sweep != nil {
+				return l.finishSweep(sweep, e.Sweep(ctx, sweep, load))
+			}
 			r, err := e.Measure(ctx, &load)
 			if r == nil {
 				return err
@@ -103,6 +107,7 @@ func newFloorClient() *cobra.Command {
 	}
 	o.add(c)
 	l.add(c.Flags(), &load)
+	l.addSweep(c, "clients")
 	hideFromFloor(c)
 	return c
 }
@@ -111,7 +116,7 @@ func newFloorClient() *cobra.Command {
 func hideFromFloor(c *cobra.Command) {
 	for name := range strings.FieldsSeq(`no-found state-dir key control http batch multicast
 		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
-		rate arrivals values progress`) {
+		rate arrivals values progress experiment`) {
 		_ = c.Flags().MarkHidden(name) // a replica lacks the load flags
 	}
 }
@@ -146,17 +151,13 @@ func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.Flo
 // finishFloor prints the baseline's report and writes the files. Its JSON is a bench.Point.
 func (o *loadFlags) finishFloor(r *bench.Report) error {
 	fmt.Print(r.FloorText())
-	run, err := r.Run(1)
+	p, err := r.Point(bench.FloorSystem)
 	if err != nil {
 		return err
 	}
-	p := bench.Point{Name: bench.FloorSystem, Series: bench.FloorSystem, Runs: []bench.Run{run},
-		Config: bench.Config{System: bench.FloorSystem, Clients: r.Clients,
-			Outstanding: r.Clients * r.Outstanding}}
-	r.Config(&p.Config)
 	err = o.write(r, func(path string) error { return bench.WriteJSON(path, p) })
-	if err == nil && len(run.Problems) > 0 {
-		return bench.Failed("%s", run.Problems[0])
+	if err == nil && len(p.Runs[0].Problems) > 0 {
+		return bench.Failed("%s", p.Runs[0].Problems[0])
 	}
 	return err
 }

@@ -24,7 +24,9 @@ reads every suite in *.json and *.json.gz.
 
 It also takes the --json files of single runs: of client, demo and bench floor
 client. It draws their latencies together, in plots/runs-histogram.svg and
-plots/runs-percentiles.svg.
+plots/runs-percentiles.svg. The files of --sweep are drawn together too, as
+latency against throughput, in plots/sweep-curve.svg. It prints what spoiled a
+run, and the page has the figures of every node.
 
 If bench peers has measured the deployed layout (a log on disk and a key), the
 page leads with it, and draws its latency histogram beside that of etcd/raft.`,
@@ -58,8 +60,18 @@ func writeReport(args []string, out string) error {
 		if err := os.WriteFile(filepath.Join(out, f.Name), f.Data, 0o644); err != nil {
 			return fmt.Errorf("bench report: %w", err)
 		}
+		if f.Name == "plots/sweep-curve.svg" {
+			fmt.Println(filepath.Join(out, f.Name) + ": latency against throughput")
+		}
 	}
 	fmt.Printf("%s: the report of %d suite(s), with %d plots beside it\n",
 		filepath.Join(out, "index.html"), len(suites), len(files)-1)
+	for _, s := range suites {
+		for i := range s.Scenarios {
+			for _, line := range s.Scenarios[i].Warnings() {
+				fmt.Println("warning: " + line)
+			}
+		}
+	}
 	return nil
 }

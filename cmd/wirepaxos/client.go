@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os/signal"
 	"syscall"
 
@@ -36,7 +37,13 @@ values are unanswered, the run has ended in an outage, and the exit status is 1.
 Ctrl-C ends a run at once; then a value that has waited for a second shows an
 outage.
 
-"wirepaxos bench report FILE..." plots the histograms of --json files.
+With --sweep it doubles --clients or --rate until the cluster is saturated: two
+steps in a row gain less than 10 %, or 1 % of the due values are never sent.
+Ctrl-C keeps the finished steps.
+
+Before and after the measured time the client asks every node for its set-up and
+its counters, and warns of what spoiled the run. "wirepaxos bench report
+FILE..." plots the histograms and curves of --json files.
 
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and shuts out any other client
@@ -69,14 +76,16 @@ func newClient() *cobra.Command {
 		Long:  clientText,
 		Example: `  wirepaxos client --id 6 --outstanding 64 --duration 10s --json result.json
   wirepaxos client --id 6 --rate 200000 --duration 30s --csv latency.csv
+  wirepaxos client --id 6 --sweep clients --json curve.json
   wirepaxos client --interface eth1 --peers MAC1,MAC2,MAC3 --id 4
   wirepaxos client --via 127.0.0.1:6380 --clients 50`,
 		Args: cobra.NoArgs,
-		RunE: func(command *cobra.Command, args []string) error {
-			if err := l.complete(&c.Load); err != nil {
+		RunE: func(command *cobra.Command, args []string) (err error) {
+			c.Sweep, err = l.completeSweep(&c.Load)
+			if err != nil {
 				return err
 			}
-			if l.brief() {
+			if l.brief() && c.Sweep == nil {
 				fmt.Printf("%v.\n", c.Load)
 			}
 			if via != "" {
@@ -94,6 +103,7 @@ func newClient() *cobra.Command {
 	f.Lookup("join").Hidden, f.Lookup("no-found").Hidden = true, true // a client does neither
 	f.Lookup("control").Usage = `Unix socket for the commands "status" and "top" (default: none)`
 	l.add(f, &c.Load)
+	l.addSweep(command, "clients or rate")
 	f.Uint16VarP(&c.Proposer, "proposer", "p", 0, "node id of the proposer to try first")
 	f.BoolVar(&l.verbose, "verbose", false, "print the full report at a terminal too")
 	f.BoolVar(&check, "check", false, "local learners record every delivery for the final check")
@@ -113,8 +123,10 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 		return errors.New("--take-over: name the sessions to resume with --session-file")
 	}
 	c.AllowMore, c.Load.Sampled = !l.flags.Changed("clients"), o.sampled
-	o.ready = c.Load.Ready
-	if l.progress {
+	o.ready, c.Survey = c.Load.Ready, !c.Linger
+	if l.progress && c.Sweep != nil {
+		c.Progress = io.Discard // it prints a line for each step, and still warns of a stall
+	} else if l.progress {
 		c.Progress = l.updates()
 	}
 	if c.Linger { // its parent still asks for the results if the reader of their output has ended
@@ -126,6 +138,9 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 		return err
 	}
 	defer stop()
+	if c.Sweep != nil {
+		return l.finishSweep(c.Sweep, h.Run())
+	}
 	if err := h.Run(); err != nil || c.Linger {
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 // loadFlags fill a rig.Load, and say where its results go.
 type loadFlags struct {
 	json, hgrm, csv string
+	sweep           string
+	steps           []int
 	progress        bool
 	verbose         bool
 	flags           *pflag.FlagSet

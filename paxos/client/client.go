@@ -30,6 +30,7 @@ type Config struct {
 	Replicas paxos.NodeSet
 
 	Sessions    int  // each with a sequence of its own
+	Unopened    int  // the last so many of them wait for OpenSessions, and cost no time until then
 	Outstanding int  // max unanswered values of a session; 1 to paxos.SessionSpan
 	MaxValue    int  // largest value that is submitted
 	ClusterMax  int  // max_value of the cluster file; 0: what fits a frame
@@ -178,6 +179,10 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 	if cfg.Sessions < 1 || cfg.Sessions > paxos.MaxSessions {
 		return nil, fmt.Errorf("client: %d clients, want 1 to %d", cfg.Sessions, paxos.MaxSessions)
 	}
+	if cfg.Unopened < 0 || cfg.Sessions-cfg.Unopened < max(1, len(cfg.Resume)) {
+		return nil, fmt.Errorf("client: %d of %d sessions cannot stay unopened", cfg.Unopened,
+			cfg.Sessions)
+	}
 	if err := checkMaxValue(&cfg); err != nil {
 		return nil, err
 	}
@@ -212,8 +217,9 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 	for i := range c.sessions {
 		c.sessions[i] = session{index: int32(i), ring: make([]pendingValue, ring),
 			firstCell: i * ring}
-		c.startSession(i, c.newID(), 0)
 	}
+	c.sessions = c.sessions[:0]
+	c.OpenSessions(cfg.Sessions - cfg.Unopened)
 	for i, id := range cfg.Resume {
 		if _, twice := c.byID[id.Client]; twice {
 			return nil, fmt.Errorf("client: session %v is to be resumed twice", id)

@@ -92,6 +92,15 @@ func (c *Client) newID() paxos.ClientID {
 	return id
 }
 
+// OpenSessions opens those of the first n sessions that Config.Unopened has left out, from the next
+// step on. n is at most Config.Sessions.
+func (c *Client) OpenSessions(n int) {
+	for s := len(c.sessions); s < n; s++ {
+		c.sessions = c.sessions[:s+1]
+		c.startSession(s, c.newID(), 0)
+	}
+}
+
 // startSession resets session s and opens it as id. expected is the generation to resume, or 0.
 func (c *Client) startSession(s int, id paxos.ClientID, expected uint32) {
 	e := &c.sessions[s]

@@ -79,7 +79,7 @@ func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 	n.preferLocal(m.Learners, 0)
 	r, err := client.New(client.Config{
 		Node: l.id, Proposers: m.Proposers, Learners: m.Learners,
-		Sessions: spec.Sessions, Outstanding: spec.Outstanding,
+		Sessions: spec.Sessions, Outstanding: spec.Outstanding, Unopened: spec.Unopened,
 		MaxValue: spec.MaxValue, ClusterMax: config.MaxValue(f, n.mtu), MTU: n.mtu,
 		OneValue: f.Batch == cluster.BatchOff, Retry: int64(f.Timing.ClientRetry),
 		Lease: int64(f.Timing.Lease), Seed: c.Draw(), Done: spec.Source.Done,

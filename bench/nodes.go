@@ -1,0 +1,121 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"wirepaxos/paxos/control"
+)
+
+// Node describes one loop of a run, from the surveys before and after the measured time.
+type Node struct {
+	Group     uint16            `json:"group,omitempty"` // set if the run has several groups
+	Name      string            `json:"name"`            // "acceptor 2", "proposer 4 + learner 5"
+	Setup     *control.Setup    `json:"setup"`           // nil: it answered neither survey
+	Activity  *control.Activity `json:"activity"`        // between the two; nil: unknown
+	Values    uint64            `json:"values"`          // that the client got delivered meanwhile
+	Restarted bool              `json:"restarted,omitempty"`
+}
+
+// NewNode joins two surveys. Each is nil if the node did not answer it.
+func NewNode(name string, before, after *control.Survey, values uint64) Node {
+	n := Node{Name: name}
+	if latest := cmp.Or(after, before); latest != nil {
+		n.Setup = &latest.Setup
+	}
+	switch {
+	case before == nil || after == nil:
+	case before.Incarnation != after.Incarnation:
+		n.Restarted = true
+	default:
+		n.Activity, n.Values = new(after.Activity.Since(before.Activity)), values
+	}
+	return n
+}
+
+func (n *Node) name() string { return groupOf(n.Group) + n.Name }
+
+// nodeRows returns a table with a row for each node. cells returns nil for an unknown one.
+func nodeRows(head []string, nodes []Node, cells func(*Node) []string) [][]string {
+	rows := [][]string{head}
+	for i := range nodes {
+		row := make([]string, len(head))
+		row[0], row[1] = nodes[i].name(), "unknown"
+		copy(row[1:], cells(&nodes[i]))
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func setupRows(title string, nodes []Node) [][]string {
+	head := []string{title, "kernel", "driver", "mode", "busy polling", "core", "idle"}
+	return nodeRows(head, nodes, func(n *Node) []string {
+		s := n.Setup
+		if s == nil {
+			return nil
+		}
+		core := "any"
+		if s.Core >= 0 {
+			core = fmt.Sprint(s.Core)
+		}
+		return []string{s.Kernel, cmp.Or(s.Driver, "-"), cmp.Or(s.Mode, s.Transport, "-"),
+			cmp.Or(s.BusyPoll, "-"), core, s.Idle}
+	})
+}
+
+// activityRows says where the time went.
+func activityRows(title string, nodes []Node) [][]string {
+	head := []string{title, "busy", "µs/value", "max pause µs", "drops", "resent", "slow path"}
+	return nodeRows(head, nodes, func(n *Node) []string {
+		a := n.Activity
+		if a == nil {
+			return nil
+		}
+		return []string{percent(shareOf(a.BusyNs, a.Ns)),
+			fine(shareOf(a.BusyNs, int64(n.Values)) / 1e3),
+			decimals(float64(a.LongestPauseNs) / 1e3), grouped(float64(a.Drops)),
+			grouped(float64(a.Retransmissions)), grouped(float64(a.Slow))}
+	})
+}
+
+func shareOf[T int64 | uint64](part, all T) float64 { return float64(part) / float64(max(all, 1)) }
+
+// nodesText writes the tables of the nodes, and what spoiled the run.
+func (r *Report) nodesText(b *strings.Builder) {
+	if len(r.Nodes) == 0 {
+		return
+	}
+	for _, rows := range [][][]string{setupRows("set-up", r.Nodes),
+		activityRows("in the run", r.Nodes)} {
+		writeTable(b, rows)
+		b.WriteByte('\n')
+	}
+	r.warningsText(b)
+}
+
+func (r *Report) warningsText(b *strings.Builder) {
+	for _, line := range warningsOf([]surveyed{{nodes: r.Nodes}}) {
+		b.WriteString(wrapped("warning   ", line, 80))
+	}
+}
+
+// nodeTables returns for each series its set-up, and its activity under the first load and at the
+// highest rate.
+func (s *Scenario) nodeTables() (tables [][][]string) {
+	rate := func(p *Point) float64 { return p.Sound().Over((*Run).Rate).Median }
+	for _, points := range s.bySeries() {
+		if len(points[0].Nodes) == 0 {
+			continue
+		}
+		peak := slices.MaxFunc(points, func(a, b *Point) int {
+			return cmp.Compare(rate(a), rate(b))
+		})
+		tables = append(tables, setupRows(peak.Series, peak.Nodes))
+		for _, p := range slices.Compact([]*Point{points[0], peak}) {
+			tables = append(tables, activityRows("with "+p.Config.LoadText(), p.Nodes))
+		}
+	}
+	return tables
+}

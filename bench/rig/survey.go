@@ -1,0 +1,98 @@
+package rig
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"wirepaxos/bench"
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+)
+
+// A client surveys all nodes at the end of the warm-up, and again after the last answer. Its load
+// stays in the warm-up until the first survey is complete, so no survey falls into the measurement.
+
+// survey has the answers of one round, by the keys of namesOf.
+type survey struct {
+	answers   map[paxos.NodeID]*control.Survey
+	delivered uint64 // values of the client when the round began
+}
+
+// namesOf names this process, and the others that have a server. The key is a node of each.
+func namesOf(f *cluster.File, client paxos.NodeID) map[paxos.NodeID]string {
+	names := map[paxos.NodeID]string{}
+	for _, e := range f.Endpoints() {
+		var list []string
+		for _, n := range e.Nodes {
+			roles := n.Roles & cluster.Replica
+			if n.ID == uint16(client) {
+				roles = n.Roles
+			}
+			if roles != 0 {
+				list = append(list, fmt.Sprintf("%v %d", roles, n.ID))
+			}
+		}
+		id := paxos.NodeID(e.Nodes[0].ID)
+		if e.Has(uint16(client)) {
+			id = client
+		}
+		if list != nil {
+			names[id] = strings.Join(list, " + ")
+		}
+	}
+	return names
+}
+
+// survey asks all processes, or the second time those that answered the first.
+func (l *clientLoop) survey() (s survey) {
+	var nodes paxos.NodeSet
+	for id := range l.names {
+		if l.before.answers == nil || l.before.answers[id] != nil {
+			nodes |= paxos.SetOf(id)
+		}
+	}
+	l.process.Inspect(func() { s.delivered = l.process.Clients()[0].Counters.Delivered })
+	s.answers = l.process.Survey(nodes)
+	return s
+}
+
+// surveyBefore ends the warm-up of all groups once each has had its time, or has ended.
+func (c *clients) surveyBefore() {
+	for _, l := range c.loops {
+		warm := l.began != 0 && dataplane.Now() >= l.began+int64(c.cfg.Load.Warmup)
+		if !c.held || !warm && !l.over {
+			return
+		}
+	}
+	c.eachBegun(func(l *clientLoop) { l.before = l.survey() })
+	c.held, c.cpu = false, bench.ReadCPUTimes()
+	for _, l := range c.loops {
+		l.process.Inspect(func() { l.load.Release(dataplane.Now()) })
+		l.process.Prompt()
+	}
+}
+
+// eachBegun calls do for all groups whose cluster has answered, concurrently.
+func (c *clients) eachBegun(do func(*clientLoop)) {
+	var all sync.WaitGroup
+	for _, l := range c.loops {
+		if l.began != 0 {
+			all.Go(func() { do(l) })
+		}
+	}
+	all.Wait()
+}
+
+// nodes describes the processes of the run, or returns nil if there was no survey.
+func (l *clientLoop) nodes() (nodes []bench.Node) {
+	for id := range paxos.NodeID(paxos.MaxNodes) {
+		if name := l.names[id]; name != "" && l.before.answers != nil {
+			nodes = append(nodes, bench.NewNode(name, l.before.answers[id], l.after.answers[id],
+				l.after.delivered-l.before.delivered))
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,57 @@
+package bench
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// SweepScenario names the scenario of a sweep: a point for each load that one client put on a
+// running cluster. ReadSuites collects the sweeps of all files in one such scenario.
+const SweepScenario = "sweep"
+
+// NewSweep returns a suite whose only scenario is a sweep without steps.
+func NewSweep(command string) *Suite {
+	return &Suite{Schema: SuiteSchema, Command: command, Began: time.Now(), Machine: ReadMachine(),
+		Scenarios: []Scenario{{Name: SweepScenario, Title: "latency against throughput",
+			Command: command}}}
+}
+
+// A closed loop is saturated once flatSteps steps in a row have each stayed below minGain times the
+// best rate before them. A single such step may be noise.
+const (
+	flatSteps = 2
+	minGain   = 1.1
+)
+
+// Saturated reports whether a higher load than that of a sweep's last step would deliver no more.
+func (s *Scenario) Saturated() bool {
+	best, flat := 0.0, 0
+	for i := range s.Points {
+		p := &s.Points[i]
+		if slices.ContainsFunc(p.Runs, func(r Run) bool { return r.fellBehind() }) {
+			return true
+		}
+		rate := p.Over((*Run).Rate).Median
+		flat++
+		if rate >= minGain*best {
+			flat = 0
+		}
+		best = max(best, rate)
+	}
+	return flat >= flatSteps
+}
+
+// fellBehind reports whether an open loop left enough values unsent to decide its 99th percentile.
+func (r *Run) fellBehind() bool { return r.Behind > r.Values/100 }
+
+// LoadText describes the load: "16 clients", "2 clients x 8", "2,000 values/s offered".
+func (c *Config) LoadText() string {
+	switch {
+	case c.RatePerS > 0:
+		return grouped(c.RatePerS) + " values/s offered"
+	case c.Clients > 0 && c.Outstanding > c.Clients:
+		return fmt.Sprintf("%s x %d", count(c.Clients, "client"), c.Outstanding/c.Clients)
+	}
+	return count(c.Clients, "client")
+}

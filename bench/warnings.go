@@ -1,0 +1,211 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"wirepaxos/paxos/control"
+)
+
+// A warning names what spoiled a run: the cause, the nodes that it hit, and the fix.
+
+const (
+	// minTimeShare is the share of a run from which stalls can decide a 99th percentile.
+	minTimeShare = 0.01
+	// minFrameShare is the share of a node's frames from which delayed ones show in the tail.
+	minFrameShare = 0.001
+)
+
+// cause is one thing that spoils a run.
+type cause struct {
+	what, fix string // the names of the nodes follow what
+	find      finder
+}
+
+// finder returns how badly a cause hit a node, or 0, and the evidence.
+type finder func(n *Node, all []Node) (weight float64, evidence string)
+
+// causes are in the order in which to fix them, since earlier ones lead to later ones.
+var causes = []cause{
+	{"XDP ran in generic mode, outside the driver, on",
+		"run `wirepaxos doctor` there to see what keeps the program out of the driver",
+		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+			return s.Mode == "generic", s.Note
+		})},
+	{"AF_XDP ran in copy mode on",
+		"start it with --mode zerocopy, which says what is missing",
+		ofSetup(func(s *control.Setup, all []Node) (bool, string) {
+			expected := s.HasZeroCopy || slices.ContainsFunc(all, isZeroCopy)
+			return s.Mode == "copy" && expected, s.Note
+		})},
+	{"Interrupts were deferred without busy polling on",
+		"run `wirepaxos nic tune NIC --defer-hard-irqs 0 --gro-flush-timeout 0` there",
+		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+			return s.BusyPoll != "prefer" && s.DeferralNs > 0,
+				fmt.Sprint("packets wait up to ", time.Duration(s.DeferralNs))
+		})},
+	{"Busy polling did not replace the interrupts of",
+		"run `wirepaxos nic tune NIC --busy-poll` there, and start it with --busy-poll prefer",
+		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+			return s.BusyPoll == "prefer" && s.DeferralNs == 0 ||
+				s.BusyPoll == "off" && s.Mode == "zerocopy", ""
+		})},
+	{"Other threads took the core of",
+		"give each loop a core that nothing else uses (--core, and isolcpus at boot)",
+		ofTime(func(a *control.Activity) int64 { return a.OthersNs })},
+	{"The hypervisor took the core of", "use dedicated CPUs",
+		ofTime(func(a *control.Activity) int64 { return a.HostNs })},
+	{"A signal, page faults or Go's runtime stopped", "start it with --lock-memory and --gc off",
+		ofTime(func(a *control.Activity) int64 { return a.RuntimeNs })},
+	{"A long pause stopped", "run `wirepaxos doctor --core N` there, and measure again", longPause},
+	{"Wake-ups or the scheduler delayed", "pin each loop to a free core, with --core and --idle spin",
+		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+			if s.Core < 0 {
+				return true, "not pinned"
+			}
+			return s.Idle != "spin", "idle " + s.Idle
+		})},
+	{"Frames took the slow path through the kernel to",
+		"run `wirepaxos nic tune NIC --queues 1` there, or `wirepaxos nic steer`",
+		ofFrames(func(a *control.Activity) uint64 { return a.Slow })},
+	{"Frames were dropped by", "lower the load, or read the reasons in `wirepaxos status` there",
+		ofFrames(func(a *control.Activity) uint64 { return a.Drops })},
+	{"Messages had to be sent again for",
+		"unless a node paused or dropped frames, check the links and the switch for loss",
+		ofFrames(func(a *control.Activity) uint64 { return a.Retransmissions })},
+	{"The votes of a restarted acceptor were ignored by",
+		"read `wirepaxos admin status` there, or with --experiment restart all nodes together",
+		ofFrames(func(a *control.Activity) uint64 { return a.IgnoredVotes })},
+	{"A restart interrupted", "read its log, and measure again",
+		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Restarted), "" }},
+	{"The figures are unknown for",
+		"check that it runs, with release 0.7 or later, and let the run end by itself",
+		func(n *Node, _ []Node) (float64, string) {
+			return weightOf(n.Activity == nil && !n.Restarted), ""
+		}},
+}
+
+func isZeroCopy(n Node) bool { return n.Setup != nil && n.Setup.Mode == "zerocopy" }
+
+func weightOf(hit bool) float64 {
+	if hit {
+		return 1
+	}
+	return 0
+}
+
+func ofSetup(find func(*control.Setup, []Node) (bool, string)) finder {
+	return func(n *Node, all []Node) (float64, string) {
+		if n.Setup == nil {
+			return 0, ""
+		}
+		hit, evidence := find(n.Setup, all)
+		return weightOf(hit), evidence
+	}
+}
+
+func ofTime(lostNs func(*control.Activity) int64) finder {
+	return func(n *Node, _ []Node) (float64, string) {
+		if n.Activity == nil {
+			return 0, ""
+		}
+		share := shareOf(lostNs(n.Activity), n.Activity.Ns)
+		return share * weightOf(share >= minTimeShare), percent(share) + " of the time"
+	}
+}
+
+func ofFrames(counter func(*control.Activity) uint64) finder {
+	return func(n *Node, _ []Node) (float64, string) {
+		if n.Activity == nil {
+			return 0, ""
+		}
+		times := counter(n.Activity)
+		share := shareOf(times, n.Activity.Frames)
+		return share * weightOf(share >= minFrameShare), grouped(float64(times)) + " times"
+	}
+}
+
+// longPause finds a pause that no other warning explains.
+func longPause(n *Node, _ []Node) (float64, string) {
+	a := n.Activity
+	if a == nil || shareOf(max(a.OthersNs, a.HostNs, a.RuntimeNs), a.Ns) >= minTimeShare {
+		return 0, ""
+	}
+	ms := float64(a.LongestPauseNs) / 1e6
+	return ms * weightOf(shareOf(a.LongestPauseNs, a.Ns) >= minTimeShare), decimals(ms) + " ms"
+}
+
+// surveyed is a single run, or a step of a sweep.
+type surveyed struct {
+	load  string
+	nodes []Node
+}
+
+// hit is a cause at one node.
+type hit struct {
+	name, evidence string
+	weight         float64
+}
+
+// warningsOf returns a sentence for each cause that hit any of the runs.
+func warningsOf(runs []surveyed) (lines []string) {
+	for _, c := range causes {
+		var hits []hit
+		var loads []string
+		for _, r := range runs {
+			for i := range r.nodes {
+				if weight, evidence := c.find(&r.nodes[i], r.nodes); weight > 0 {
+					hits = append(hits, hit{r.nodes[i].name(), evidence, weight})
+					loads = addNew(loads, r.load)
+				}
+			}
+		}
+		when := ""
+		if len(loads) > 0 && len(loads) < len(runs) {
+			when = ", with " + strings.Join(loads, ", ")
+		}
+		if len(hits) > 0 {
+			lines = append(lines, fmt.Sprintf("%s %s%s: %s.", c.what, listHits(hits), when, c.fix))
+		}
+	}
+	return lines
+}
+
+// listHits names each node once, with its worst evidence. The worst node is the first.
+func listHits(hits []hit) string {
+	slices.SortStableFunc(hits, func(a, b hit) int { return cmp.Compare(b.weight, a.weight) })
+	seen := map[string]bool{}
+	hits = slices.DeleteFunc(hits, func(h hit) (again bool) {
+		again, seen[h.name] = seen[h.name], true
+		return again
+	})
+	names := make([]string, len(hits))
+	for i, h := range hits {
+		names[i] = h.name
+		switch {
+		case h.evidence == "" || i+1 < len(hits) && hits[i+1].evidence == h.evidence:
+		case i > 0 && hits[i-1].evidence == h.evidence:
+			names[i] += " (each: " + h.evidence + ")"
+		default:
+			names[i] += " (" + h.evidence + ")"
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Warnings says what spoiled the runs of a client's files, in a sentence for each file and cause.
+func (s *Scenario) Warnings() (lines []string) {
+	for _, points := range s.bySeries() {
+		var runs []surveyed
+		for _, p := range points {
+			runs = append(runs, surveyed{p.Config.LoadText(), p.Nodes})
+		}
+		for _, line := range warningsOf(runs) {
+			lines = append(lines, points[0].Series+": "+line)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,71 @@
+package bench
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/control"
+)
+
+// surveyedNode returns a tuned node that had faults before its run, and the given one in it.
+func surveyedNode(name string, fault func(*control.Survey)) Node {
+	before := control.Survey{
+		Setup: control.Setup{Core: 2, Idle: "spin", Mode: "zerocopy", BusyPoll: "prefer",
+			DeferralNs: 200e3},
+		Activity: control.Activity{Ns: 9e9, BusyNs: 1e9, OthersNs: 1e9, HostNs: 1e9, RuntimeNs: 1e9,
+			LongestPauseNs: 1e9, Slow: 1e6, Drops: 1e6, Retransmissions: 1e6, IgnoredVotes: 1e6},
+	}
+	after := before
+	a := &after.Activity
+	a.Ns, a.BusyNs, a.Frames, a.LongestPauseNs = 10e9, 1.25e9, 1e5, 30e3
+	a.Drops, a.OthersNs = a.Drops+1, a.OthersNs+1e6 // too little to matter
+	fault(&after)
+	return NewNode(name, &before, &after, 1e5)
+}
+
+func TestWarningNamesNodeAndCause(t *testing.T) {
+	type survey = *control.Survey
+	sound := surveyedNode("acceptor 1", func(survey) {})
+	for want, fault := range map[string]func(survey){
+		"generic mode":       func(s survey) { s.Setup.Mode = "generic" },
+		"copy mode":          func(s survey) { s.Setup.Mode = "copy" },
+		"wait up to 200µs":   func(s survey) { s.Setup.BusyPoll = "stalled" },
+		"did not replace":    func(s survey) { s.Setup.DeferralNs = 0 },
+		"--busy-poll prefer": func(s survey) { s.Setup.BusyPoll, s.Setup.DeferralNs = "off", 0 },
+		"not pinned":         func(s survey) { s.Setup.Core = -1 },
+		"idle block":         func(s survey) { s.Setup.Idle = "block" },
+		"50 % of the time":   func(s survey) { s.Activity.OthersNs += 5e8 },
+		"hypervisor":         func(s survey) { s.Activity.HostNs += 2e7 },
+		"page faults":        func(s survey) { s.Activity.RuntimeNs += 2e7 },
+		"50.0 ms":            func(s survey) { s.Activity.LongestPauseNs = 5e7 },
+		"slow path":          func(s survey) { s.Activity.Slow += 200 },
+		"dropped by":         func(s survey) { s.Activity.Drops += 200 },
+		"sent again":         func(s survey) { s.Activity.Retransmissions += 200 },
+		"were ignored":       func(s survey) { s.Activity.IgnoredVotes += 200 },
+		"A restart":          func(s survey) { s.Incarnation++ },
+	} {
+		s := Scenario{Points: []Point{{Config: Config{Clients: 1}, Nodes: []Node{sound}},
+			{Config: Config{Clients: 2}, Nodes: []Node{sound, surveyedNode("acceptor 2", fault)}}}}
+		got := s.Warnings()
+		has := func(text string) bool { return strings.Contains(got[0], text) }
+		if len(got) != 1 || !has(want) || !has("acceptor 2") || has("acceptor 1") ||
+			!has(", with 2 clients: ") {
+			t.Errorf("%s: the warnings are %q", want, got)
+		}
+	}
+}
+
+func TestSilentNodeIsUnknown(t *testing.T) {
+	nodes := []Node{surveyedNode("a", func(*control.Survey) {}), NewNode("b", nil, nil, 1),
+		NewNode("c", &control.Survey{Setup: control.Setup{Kernel: "6.1", Idle: "spin"}}, nil, 1)}
+	setup, run := setupRows("", nodes), activityRows("", nodes)
+	if !slices.Equal(run[1], []string{"a", "25 %", "2.50", "30.0", "1", "0", "0"}) ||
+		setup[2][1] != "unknown" || setup[3][1] != "6.1" || run[3][1] != "unknown" {
+		t.Errorf("the tables are %q and %q", setup, run)
+	}
+	got := warningsOf([]surveyed{{nodes: nodes}})
+	if len(got) != 1 || !strings.Contains(got[0], "unknown for b, c:") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
