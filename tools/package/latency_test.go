@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -18,19 +19,14 @@ const latencyPage = "../../docs/latency.md"
 // roleMachines are the six machines of the page. The client is on the last.
 type roleMachines struct{ *machines }
 
-// newRoleMachines follows steps 1 and 2, and writes the page's files on all machines.
+// newRoleMachines follows step 1, and writes the page's files on all machines.
 func newRoleMachines(t *testing.T, name string) roleMachines {
 	m := roleMachines{newMachines(t, name, 6, netlab.HostSpec{})}
 	t.Parallel()
 	m.each(manualLines(t, latencyPage, "## 1. Check and tune the NIC", 3)...)
-	generate := manualLines(t, latencyPage, "## 2. Describe the cluster", 1)[0]
 	words := []string{"core = 2", "core = 0"}
 	for i, h := range m.lab.Hosts() {
 		words = append(words, fmt.Sprint("IP", i+1), h.IP.String())
-		if i < 3 {
-			identity := regexp.MustCompile(`0x\w+`).FindString(m.sh(i+1, generate))
-			words = append(words, fmt.Sprint("ID", i+1), identity)
-		}
 	}
 	m.each(strings.NewReplacer(words...).Replace(writeFiles(t, latencyPage)))
 	return m
@@ -56,46 +52,86 @@ func (m roleMachines) measured(file, transport string) {
 // briefly precedes a client's line. The machines already shorten its duration.
 const briefly = "export WIREPAXOS_WARMUP=50ms WIREPAXOS_READY=1h\n"
 
-// plots checks that the report's histogram has a line for each run.
-func (m *machines) plots(id int, runs ...string) {
+// twoSteps precedes the line of a sweep.
+const twoSteps = briefly + "export WIREPAXOS_STEPS=1,4\n"
+
+// plots checks that a plot of the report has a line for each run.
+func (m *machines) plots(id int, file string, runs ...string) {
 	m.t.Helper()
-	plot := m.sh(id, "cat report/plots/runs-histogram.svg")
+	plot := m.sh(id, "cat report/plots/"+file+".svg")
 	for _, name := range runs {
-		if !strings.Contains(plot, ">"+name+": p50 ") {
-			m.t.Errorf("the histogram has no line %q:\n%s", name, plot)
+		if !strings.Contains(plot, ">"+name+": ") {
+			m.t.Errorf("%s has no line %q:\n%s", file, name, plot)
 		}
 	}
 }
 
-// The page's steps lead to a plot of pinned role processes over AF_XDP, and again over UDP.
-func TestLongLatencyPage(t *testing.T) {
-	start := manualLines(t, latencyPage, "## 3. Start the roles", 8)
-	load := manualLines(t, latencyPage, "## 4. Load the cluster, and plot", 4)
-	m := newRoleMachines(t, "roles")
-	for _, transport := range []string{"afxdp", "udp"} {
-		file := m.sh(1, "sed -i s/afxdp/"+transport+"/ nodes.toml\n"+start[0]+"\ncat cluster.toml")
-		m.each("cat > cluster.toml <<'END'\n"+file+"END", start[1])
-		for i, line := range start[2:7] {
-			m.start(i+1, "", line)
-		}
-		m.shows(4, start[7], `^well: `)
-		m.sh(6, briefly+strings.Join(load, "\n"))
-		m.measured("one.json", transport)
-		over := " (wirepaxos, " + transport + ")"
-		m.plots(6, "one"+over, "many"+over, "open"+over)
-		for id := 1; id <= 5; id++ {
-			if status := m.sh(id, "wirepaxos status"); !strings.Contains(status, `"core": 0`) {
-				t.Errorf("node %d is not pinned:\n%s", id, status)
-			}
-			must(t, m.end(fmt.Sprint("wirepaxos@", id), syscall.SIGINT))
-		}
+// during runs the lines on the first machines while do runs.
+func (m roleMachines) during(lines []string, flags string, do func()) {
+	for i, line := range lines {
+		m.start(i+1, "", line+flags)
 	}
+	do()
+	for i := range lines {
+		must(m.t, m.end(fmt.Sprint("wirepaxos@", i+1), syscall.SIGINT))
+	}
+}
+
+// The page's steps lead to one plot of pinned roles over AF_XDP, over UDP, and their floor.
+func TestLongLatencyPage(t *testing.T) {
+	start := manualLines(t, latencyPage, "## 3. Start the roles", 6)
+	sweep := manualLines(t, latencyPage, "## 4. Measure the curve", 1)[0]
+	others := manualLines(t, latencyPage, "## 5. Measure the floor and UDP", 6)
+	loads := manualLines(t, latencyPage, "## Other loads", 3)
+	m := newRoleMachines(t, "roles")
+	m.each(manualLines(t, latencyPage, "## 2. Describe the cluster", 1)...)
+	m.during(start[:5], "", func() {
+		m.shows(4, start[5], `^well: `)
+		m.shows(6, twoSteps+sweep, `(.* veth +copy +(prefer|without effect) +0 +block\n){6}`)
+		m.shows(6, briefly+loads[0]+" --steps 500,1000", "1,000 values/s offered")
+		m.sh(6, briefly+loads[1]+"\n"+loads[2])
+		m.measured("one.json", "afxdp")
+		m.plots(6, "runs-histogram", "one (wirepaxos, afxdp)")
+	})
+	m.during(others[:3], "", func() { m.shows(6, twoSteps+others[3], `(.* veth +copy .*\n){4}`) })
+	m.during(start[:5], " --transport udp", func() {
+		const deferred = "Interrupts were deferred"
+		m.shows(6, twoSteps+others[5], deferred)
+		m.each(others[4])
+		m.shows(6, twoSteps+others[5], `(.* veth +udp +- +0 +block\n){6}`)
+		if out := m.sh(6, "wirepaxos bench report udp.json"); strings.Contains(out, deferred) {
+			t.Errorf("UDP is measured with deferred interrupts:\n%s", out)
+		}
+	})
+	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
+	m.plots(6, "sweep-curve", "afxdp (wirepaxos, afxdp)", "udp (wirepaxos, udp)",
+		"floor (floor, afxdp)")
 	text, err := os.ReadFile(latencyPage)
 	must(t, err)
 	for _, file := range regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(text, -1) {
 		m.sh(6, "test -s "+string(file[1]))
 	}
-	m.each(manualLines(t, latencyPage, "## 5. Clean up", 1)...)
+	m.each(manualLines(t, latencyPage, "## 7. Clean up", 1)...)
+}
+
+// Acceptor 2 runs on a bridge, which has no native XDP. Acceptor 3 spins beside a busy process.
+func TestLongReportNamesWhatSpoiledARun(t *testing.T) {
+	for _, program := range []string{"ip", "taskset"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("needs %s: %v", program, err)
+		}
+	}
+	start := manualLines(t, latencyPage, "## 3. Start the roles", 6)
+	m := newRoleMachines(t, "spoil")
+	m.sh(2, "ip link add br0 address MAC2 up type bridge; ip link set eth1 master br0")
+	start[1], start[2] = start[1]+" --interface br0", start[2]+" --idle spin"
+	m.during(start[:5], " --nice 0", func() {
+		m.start(3, "", "taskset -c 0 sh -c 'while :; do :; done'")
+		m.shows(6, briefly+manualLines(t, latencyPage, "## Other loads", 3)[1]+
+			" > /dev/null\nwirepaxos bench report one.json", `generic mode.* on acceptor 2 \(`+
+			`(?s:.*)Other threads took the core of.* acceptor 3\b`)
+		_ = m.end("taskset@3", syscall.SIGKILL)
+	})
 }
 
 func TestLongLatencyPageFromKernelPaxos(t *testing.T) {
@@ -106,7 +142,7 @@ func TestLongLatencyPageFromKernelPaxos(t *testing.T) {
 	}
 	m.sh(6, briefly+lines[0]+"\n"+strings.Join(lines[6:], "\n"))
 	m.measured("conf.json", "afxdp")
-	m.shows(6, "wirepaxos cluster check nodes.toml", `(?s)node 1: acceptor.*node 17: proposer`)
+	m.shows(6, "wirepaxos cluster check cluster.toml", `(?s)node 1: acceptor.*node 17: proposer`)
 }
 
 // The lab is built on a machine of the test, so its default name meets no other lab.
@@ -120,23 +156,18 @@ func TestLongLatencyPageOnOneMachine(t *testing.T) {
 	}
 }
 
-// Four lines measure the floor, and then a cluster on the same machines.
+// Five lines measure the floor, and then a cluster on the same machines.
 func TestLongLatencyPageOnFewerMachines(t *testing.T) {
-	lines := manualLines(t, latencyPage, "## On fewer machines", 4)
+	lines := manualLines(t, latencyPage, "## On fewer machines", 5)
 	m := newMachines(t, "floor", 4, netlab.HostSpec{})
 	t.Parallel()
-	floor, replica, _ := strings.Cut(lines[0], "&&")
+	floor, replica, _ := strings.Cut(lines[1], "&&")
 	for id := 1; id <= 3; id++ {
-		m.start(id, "export TMPDIR="+m.folder+"\n"+floor+"|| exit", replica)
+		m.start(id, lines[0]+"\n"+floor+"|| exit", replica)
 	}
-	for i, head := range []string{"the floor over afxdp", "storage memory"} {
-		out := m.sh(4, briefly+lines[1+i])
-		for _, want := range []string{head, "1 outstanding, 64-byte", "values/s", "from (µs)"} {
-			if !strings.Contains(out, want) {
-				t.Errorf("%s does not say %q:\n%s", lines[1+i], want, out)
-			}
-		}
-	}
-	m.sh(4, lines[3])
-	m.plots(4, "floor (floor, afxdp)", "replicas (wirepaxos, afxdp)")
+	// One step, since a replica with --once does not wait for a client that stands still.
+	m.sh(4, briefly+lines[0]+"\n"+lines[2]+" --steps 1")
+	m.shows(4, twoSteps+lines[0]+"\n"+lines[3], `(?s)storage memory.*(replica \d +\S+ +veth.*){3}`)
+	m.sh(4, lines[4])
+	m.plots(4, "sweep-curve", "floor (floor, afxdp)", "replicas (wirepaxos, afxdp)")
 }

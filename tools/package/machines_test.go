@@ -101,7 +101,7 @@ func (m *machines) command(id int, line string) *exec.Cmd {
 	// The machines share few cores, so their loops sleep and wait longer for a leader.
 	c.Env = []string{"PATH=" + m.bin + ":" + os.Getenv("PATH"), "WIREPAXOS_IDLE=block",
 		"WIREPAXOS_HEARTBEAT=20ms", "WIREPAXOS_LEADER_TIMEOUT=300ms", "WIREPAXOS_DURATION=200ms",
-		"WIREPAXOS_RUN_DIR=/run/wirepaxos"} // they share /tmp
+		"TMPDIR=" + m.folder, "WIREPAXOS_RUN_DIR=/run/wirepaxos"} // they share /tmp
 	return c
 }
 

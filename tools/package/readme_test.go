@@ -14,15 +14,18 @@ import (
 // readmeLines is the number of commands below "Run the store".
 const readmeLines = 4
 
-// The README's lines for raw Ethernet found a cluster. Without the flags for a log in memory, it
+// The README's lines for raw Ethernet found a cluster. Without the flag for an experiment, it
 // outlasts a power cut and a lost disk.
 func TestLongReadmeOverEthernet(t *testing.T) {
-	lines := manualLines(t, "../../README.md", "## Measure your NIC", 3)
-	replica, status, client := lines[0], lines[1], lines[2]
+	lines := manualLines(t, "../../README.md", "## Measure your NIC", 5)
+	replica, status, client := lines[1], lines[2], lines[3]
 	const socket = "/run/wirepaxos/control"
 	const setUp = "mkdir -p /run/wirepaxos; export WIREPAXOS_CONTROL=" + socket
 	m := newMachines(t, "eth", 4, netlab.HostSpec{})
 	t.Parallel()
+	for id := 1; id <= 4; id++ {
+		m.sh(id, lines[0])
+	}
 	m.says(m.start(1, "", replica), "node 3 ("+m.words.Replace("MAC3")+") does not answer")
 	must(t, m.end("wirepaxos@1", syscall.SIGTERM)) // a node that waits ends in good order
 	startAll := func() {
@@ -38,9 +41,12 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 	}
 	startAll()
 	m.shows(1, status, `^well: `)
-	m.sh(4, client)
 	killAll()
-	replica, _, _ = strings.Cut(replica, " --storage memory")
+	startAll() // the same lines make a new cluster
+	m.shows(4, twoSteps+client+"\n"+lines[4], "sweep-curve.svg")
+	killAll()
+	replica, _, _ = strings.Cut(replica, " --experiment")
+	client, _, _ = strings.Cut(client, " --sweep")
 	client += " --duration 2s"
 	startAll()
 	m.sh(4, client)
@@ -60,6 +66,9 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 	has(1)
 
 	_ = m.end("wirepaxos@2", syscall.SIGKILL)
+	if out, _ := m.try(2, lines[1]); !strings.Contains(out, "a cluster with a log on disk") {
+		t.Errorf("an experiment in the place of a member:\n%s", out)
+	}
 	must(t, os.RemoveAll(m.path(2, "var/lib/wirepaxos")))
 	m.start(2, setUp, replica)
 	m.vote(socket, 1, 2, 3)

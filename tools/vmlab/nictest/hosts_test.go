@@ -99,14 +99,15 @@ func (h *host) inside(run func()) {
 }
 
 // start starts the README's line that begins with a command, with other peers and more flags. The
-// loops get no core, since the guest has two. The caller chooses the storage.
+// loops get no core, since the guest has two. The NICs are not tuned for busy polling. The
+// caller chooses the storage and the load.
 func (h *host) start(command, peers, more string) *exec.Cmd {
-	text := regexp.MustCompile(`(?m)^    wirepaxos ` + command + ` [^#\n]*`).Find(h.readme)
+	text := regexp.MustCompile(`(?m)^    wirepaxos ` + command + ` [^#\\\n]*`).Find(h.readme)
 	if text == nil {
 		h.t.Fatalf("the README has no line `wirepaxos %s`", command)
 	}
 	line := strings.NewReplacer("eth1", h.nic, "--core 2", "", "MAC1,MAC2,MAC3", peers,
-		"--storage memory --state-dir run1", "")
+		"--busy-poll prefer", "", "--experiment", "")
 	cmd := h.command(strings.Fields(line.Replace(string(text)) + more)...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stdout
 	h.inside(func() { must(h.t, cmd.Start()) })
