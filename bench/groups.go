@@ -42,7 +42,7 @@ func JoinGroups(ends []GroupEnd) (*Report, error) {
 	joined.Learners, joined.Problems, joined.Notes = nil, nil, nil
 	joined.Cores, joined.Sockets, joined.Nodes = nil, nil, nil
 	joined.ValuesPerS, joined.MbitPerS, joined.Instances, joined.FramesPerValue = 0, 0, 0, 0
-	joined.Drops, joined.Syscalls = 0, 0
+	joined.Drops, joined.Syscalls, joined.LostFrames = 0, 0, 0
 	joined.Lost, joined.Duplicated, joined.Reordered, joined.Equal = 0, 0, 0, true
 	for i := range ends {
 		joined.add(ends[i].Report)
@@ -61,6 +61,7 @@ func (r *Report) add(one *Report) {
 	r.Instances += one.Instances
 	r.FramesPerValue += one.FramesPerValue * float64(one.Values)
 	r.Drops += one.Drops
+	r.LostFrames += one.LostFrames
 	r.Syscalls += one.Syscalls
 	r.Lost += one.Lost
 	r.Duplicated += one.Duplicated

@@ -80,6 +80,8 @@ type Report struct {
 	Retries        uint64  `json:"retries"`
 	Drops          uint64  `json:"drops"`    // frames that ports or roles dropped
 	Syscalls       uint64  `json:"syscalls"` // on the hot path, of all ports
+	// by the links' count. A link may repeat them itself, so that no client retries
+	LostFrames uint64 `json:"lost_frames,omitempty"`
 
 	// nil if the run lost processes, or saw only one of several
 	Costs *Costs `json:"costs,omitempty"`

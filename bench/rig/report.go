@@ -181,6 +181,9 @@ func takePorts(r *bench.Report, s *control.Status) (frames uint64) {
 	for _, n := range s.Dropped {
 		r.Drops += n
 	}
+	for _, peer := range s.Peers {
+		r.LostFrames += peer.Lost
+	}
 	b := &s.Border
 	r.Drops += b.InboxFull + b.NoFrame + b.TxDropped + b.NoRoute + b.TooLong
 	return frames

@@ -30,7 +30,7 @@ type demoRun struct {
 	proposers  int
 	learners   int
 	hops       float64 // -1: any
-	unreliable bool    // frames are lost: retries must show
+	unreliable bool    // frames are lost: the report must show it
 }
 
 // demoRuns have every transport, link, layout and batch mode, large and small values, several of
@@ -210,8 +210,8 @@ func (r *demoRun) checkCounts(t *testing.T, got *bench.Report, raw map[string]an
 	if hops >= 0 && got.WireHops != hops {
 		t.Errorf("wire_hops is %v, want %v", got.WireHops, hops)
 	}
-	if r.unreliable && got.Retries == 0 {
-		t.Error("frames were lost, but no value was ever sent again")
+	if r.unreliable && got.LostFrames == 0 {
+		t.Error("the switch drops frames, but no link has lost any")
 	}
 	latency, _ := raw["latency_us"].(map[string]any)
 	last := 0.0
