@@ -41,14 +41,15 @@ func guideScript(t *testing.T) string {
 		"set -x; trap 'kill -9 $(jobs -p) || true' EXIT",
 		strings.Join(install, "\n"), "cd ..", "paxoskv --version",
 		strings.Join(manualLines(t, page, "## The module", 4), "\n"),
-		writeFiles(t, page), strings.Join(lines, "\n"),
+		"THE-FILES", strings.Join(lines, "\n"),
 	}, "\n")
 	port, err := cluster.FreePorts(3)
 	must(t, err)
 	// A replica that has ended fails the wait for the cluster, and so does each half of a line.
 	return strings.NewReplacer("HOST/PATH", "git.invalid/wirepaxos", " && ", "; ",
 		"do sleep 1", "do kill -0 %1; kill -0 %2; kill -0 %3; sleep 1", "7471", fmt.Sprint(port),
-		"7472", fmt.Sprint(port+1), "7473", fmt.Sprint(port+2)).Replace(script)
+		"7472", fmt.Sprint(port+1), "7473", fmt.Sprint(port+2),
+		"THE-FILES", writeFiles(t, page)).Replace(script) // nothing is replaced in them
 }
 
 // A store is installed, gets a new key, grows, and recovers from a lost quorum, as the manual says.
