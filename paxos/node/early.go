@@ -25,10 +25,10 @@ type postponed struct {
 	to     paxos.NodeSet
 }
 
-// planEarlyFlush decides whether the node flushes early. A loop that sleeps shares its core, where
-// a second flush costs more than it gains. With a log, votes wait for the disk anyway.
+// planEarlyFlush decides whether the node flushes early. Only a loop that spins has the time for a
+// second flush; any other shares its core. With a log, votes wait for the disk anyway.
 func (n *Node) planEarlyFlush(c *Config) {
-	if c.Patience != 0 || len(n.nodeLogs) > 0 || len(n.acceptors) == 0 || len(n.learners) == 0 {
+	if c.VoteDelay == 0 || len(n.nodeLogs) > 0 || len(n.acceptors) == 0 || len(n.learners) == 0 {
 		return
 	}
 	n.early.possible = true

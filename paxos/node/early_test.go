@@ -173,10 +173,10 @@ func TestVoteLeavesBeforeDelivery(t *testing.T) {
 	}
 }
 
-// A cycle flushes once, at its end, if it has a backlog or its loop sleeps.
+// A cycle flushes once, at its end, if it has a backlog or its loop does not spin.
 func TestOneFlushUnderLoad(t *testing.T) {
 	for values, change := range map[int]func(*Config){
-		1: func(c *Config) { c.VoteDelay, c.Patience = 0, sleepCoalesceDelay },
+		1: func(c *Config) { c.VoteDelay = 0 },
 		2: func(*Config) {},
 	} {
 		p := newLonePath(t, change)
