@@ -196,12 +196,13 @@ func explainBind(err error, n *nic, c *Config) *Error {
 	_ = errors.As(err, &errno) // 0 if it is not from the kernel
 	switch errno {
 	case unix.EBUSY:
+		const fix = "if this node is not running already, stop the process that holds it"
 		if n.queues == 1 {
 			return fault(ErrQueueTaken, errno,
-				"stop the process that holds it; %s has no other queue", n.name)
+				"%s; %s has no other queue", fix, n.name)
 		}
 		return fault(ErrQueueTaken, errno,
-			"stop the process that holds it, or use another of the queues 0 to %d", n.queues-1)
+			"%s, or use another of the queues 0 to %d", fix, n.queues-1)
 	case unix.EPERM, unix.EACCES:
 		return noPrivilege(errno)
 	case unix.ENOBUFS:

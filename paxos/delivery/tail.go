@@ -73,7 +73,7 @@ func (t *Tail) Run(ctx context.Context) error {
 				err = l.Wait(ctx, at)
 			}
 		case err == ErrEnded:
-			t.Warn("%v: waiting until it starts again", err)
+			t.Warn("%v, or its log was removed: waiting until it starts again", err)
 			var next *Log
 			next, err = l.Reopen(ctx)
 			if err == nil {

@@ -32,6 +32,9 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	}
 	if !local.MAC.IsZero() {
 		c.LocalMAC = slices.Clone(local.MAC[:])
+		if nic, err := net.InterfaceByName(local.Interface); err == nil { // else Open says why
+			w.checkMAC(nic)
+		}
 	}
 	for _, e := range far {
 		p := afxdp.PeerAddr{}
@@ -54,6 +57,19 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		}
 	}
 	return afxdp.Open(c)
+}
+
+// checkMAC warns if the node will send from an address that is not its NIC's. A copy of a node on
+// another machine does so, and the peers cannot tell the two apart.
+func (w *Wiring) checkMAC(nic *net.Interface) {
+	local := w.config.Local
+	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 ||
+		slices.Equal(nic.HardwareAddr, local.MAC[:]) {
+		return
+	}
+	w.config.Warn("node %d is listed with the address %v, but %s has %v: if that node runs on "+
+		"another machine, stop this process now", local.Nodes[0].ID, local.MAC, nic.Name,
+		nic.HardwareAddr)
 }
 
 // listensToMulticast reports whether an endpoint receives frames to the group's multicast address:
