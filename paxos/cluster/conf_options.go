@@ -48,6 +48,9 @@ func (c *confReader) readOption(key string, values []string) error {
 			c.warn("%s %s stands for storage = %q, a log in the state directory: an existing "+
 				"database is not read", key, value, StorageWAL)
 			value = string(StorageWAL)
+		} else if s := Storage(value); s != StorageMemory && s != StorageWAL {
+			return fmt.Errorf("%s %q is not allowed: write memory, or lmdb for a log on disk", key,
+				value)
 		}
 		c.f.Storage, c.f.lines["storage"] = Storage(value), c.line
 	case "proposer-timeout": // the proposer sends again after that time
