@@ -1,0 +1,40 @@
+package node
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
+)
+
+// askSurveys sends the requests of Process.Survey.
+func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64) {
+	for ; nodes != 0; nodes &= nodes - 1 {
+		id := nodes.Least()
+		n.sendAdmin(id, adminMessage{flags: adminSurvey, token: token + uint64(id)})
+	}
+}
+
+// readActivity adds the counters of roles and links, and the longest pause that is new to asker.
+func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
+	pauses := &n.admin.pauses
+	for id := range pauses {
+		pauses[id] = max(pauses[id], a.LongestPauseNs)
+	}
+	a.LongestPauseNs, pauses[asker] = pauses[asker], 0
+	a.Drops += n.Counters.Lost()
+	var links control.Status
+	n.net.ReadStatus(&links, nil, a.Ns)
+	for _, peer := range links.Peers {
+		a.Retransmissions += peer.Lost
+	}
+	for _, c := range n.clients {
+		a.Retransmissions += c.Counters.Retries
+	}
+	for _, r := range n.proposers {
+		a.Retransmissions += r.Counters.Retries
+		a.IgnoredVotes += r.Counters.Reborn
+	}
+	for _, r := range n.learners {
+		a.Retransmissions += r.Counters.Repeats
+		a.IgnoredVotes += r.Counters.Reborn
+	}
+}
