@@ -61,7 +61,8 @@ var causes = []cause{
 	{"A signal, page faults or Go's runtime stopped", "start it with --lock-memory and --gc off",
 		ofTime(func(a *control.Activity) int64 { return a.RuntimeNs })},
 	{"A long pause stopped", "run `wirepaxos doctor --core N` there, and measure again", longPause},
-	{"Wake-ups or the scheduler delayed", "pin each loop to a free core, with --core and --idle spin",
+	{"Wake-ups or the scheduler delayed",
+		"pin each loop to a free core, with --core and --idle spin",
 		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
 			if s.Core < 0 {
 				return true, "not pinned"

@@ -70,8 +70,9 @@ func (s *LoadSweep) add(system string, r *bench.Report) error {
 	sc, run := &s.Result.Scenarios[0], &p.Runs[0]
 	p.Name = p.Config.LoadText()
 	if r.Failed+r.Unanswered > 0 || r.NoSession > 0 {
-		run.Problems = append(run.Problems, fmt.Sprintf("%d values failed, %d got no answer, and %d "+
-			"clients had no session", r.Failed, r.Unanswered, r.NoSession))
+		run.Problems = append(run.Problems, fmt.Sprintf(
+			"%d values failed, %d got no answer, and %d "+
+				"clients had no session", r.Failed, r.Unanswered, r.NoSession))
 	}
 	run.Costs.Frames, run.Costs.Syscalls, run.Costs.Drops = -1, -1, -1 // they include earlier steps
 	sc.Points, sc.TookS = append(sc.Points, p), time.Since(s.Result.Began).Seconds()

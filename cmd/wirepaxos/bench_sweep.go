@@ -27,7 +27,8 @@ const (
 // addSweep adds the flags of a sweep to a command that has those of a load.
 func (o *loadFlags) addSweep(c *cobra.Command, kinds string) {
 	c.Flags().StringVar(&o.sweep, "sweep", "", kinds+": double that, for 2s each, until saturation")
-	c.Flags().IntSliceVar(&o.steps, "steps", nil, "with --sweep, measure these steps instead: 1,4,16")
+	c.Flags().IntSliceVar(&o.steps, "steps", nil,
+		"with --sweep, measure these steps instead: 1,4,16")
 }
 
 // completeSweep is complete for a command that can sweep. It returns nil without --sweep.

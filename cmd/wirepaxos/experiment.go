@@ -15,8 +15,9 @@ import (
 // harm another cluster: it uses only a temporary directory, and never has the id of a cluster file.
 
 func addExperiment(flags *pflag.FlagSet, on *bool) {
-	flags.BoolVar(on, "experiment", false, "a throwaway cluster in memory, without identities or a "+
-		"state directory; give it to all nodes, and restart them together for a new one")
+	flags.BoolVar(on, "experiment", false,
+		"a throwaway cluster in memory, without identities or a "+
+			"state directory; give it to all nodes, and restart them together for a new one")
 }
 
 // asExperiment gives a cluster the storage, the id and the identities of an experiment. A cluster

@@ -77,8 +77,8 @@ func (c *confReader) readUnknown(key, name string, values []string) error {
 	near := confNearMiss(name)
 	switch {
 	case slices.Contains([]string{"learner", "l", "client", "c"}, name):
-		return fmt.Errorf("%q names a learner or a client, which a paxos.conf cannot do here: take "+
-			"the line out, and add the node with --node ROLE@ADDRESS on all machines", key)
+		return fmt.Errorf("%q names a learner or a client, which a paxos.conf cannot do here: "+
+			"take the line out, and add the node with --node ROLE@ADDRESS on all machines", key)
 	case near != "":
 		return fmt.Errorf("%q is neither a role nor an option of paxos.conf: write %s, or take it "+
 			"out", key, near)

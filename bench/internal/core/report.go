@@ -69,8 +69,8 @@ func (r *Report) Add(result Result) {
 	if p := result.Path; p != nil {
 		fmt.Fprintf(r.output, "%14spath     %7.0f = client %.0f + leader %.0f + follower %.0f; "+
 			"%.2f packets\n", "", p.Ns, p.Client.Ns, p.Leader.Ns, p.Follower.Ns, p.Packets)
-		fmt.Fprintf(r.output, "%14san empty cycle:    client %.0f, leader %.0f, follower %.0f\n", "",
-			p.Client.EmptyNs, p.Leader.EmptyNs, p.Follower.EmptyNs)
+		fmt.Fprintf(r.output, "%14san empty cycle:    client %.0f, leader %.0f, follower %.0f\n",
+			"", p.Client.EmptyNs, p.Leader.EmptyNs, p.Follower.EmptyNs)
 	}
 	if result.Dropped > 0 {
 		fmt.Fprintf(r.output, "%14sfull ports dropped %d packets\n", "", result.Dropped)
