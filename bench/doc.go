@@ -1,5 +1,5 @@
-// Package bench serves the programs' benchmarks: it loads a cluster, measures it, and checks that
-// no value was lost, duplicated or reordered.
+// Package bench serves only the programs' benchmarks: it loads a cluster, measures it, and checks
+// that no value was lost, duplicated or reordered.
 //
 // The life of a measurement:
 //

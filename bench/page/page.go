@@ -1,5 +1,5 @@
-// Package page serves "wirepaxos bench report": it renders benchmark results as HTML and SVG. It
-// does no I/O, and the same suites give the same bytes.
+// Package page serves only "wirepaxos bench report": it renders benchmark results as HTML and SVG.
+// It does no I/O, and the same suites give the same bytes.
 //
 // The page opens with up to five findings. A section for each scenario follows, with its tables and
 // plots. The deployed layout comes first in both. Runs that failed the check are listed, and left

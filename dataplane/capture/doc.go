@@ -1,5 +1,5 @@
 // Package capture records the packets of ports in a file for Wireshark. tcpdump cannot see AF_XDP
-// traffic.
+// traffic. The package serves only this module's packages and programs.
 //
 //  1. NewRing allocates the capture buffer for one loop. Tap wraps a port of that loop.
 //  2. The loop uses the taps instead of its ports. A tap passes everything on and copies each

@@ -1,4 +1,4 @@
-// Package disktest makes file systems for tests.
+// Package disktest serves only this project's tests: it makes file systems for them.
 package disktest
 
 import (

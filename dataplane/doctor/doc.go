@@ -1,6 +1,6 @@
 // Package doctor examines whether poll-mode processes will run well on a machine: kernel,
 // privileges, memory, cores and NICs. It changes nothing, and opens a port only on a link of its
-// own.
+// own. The package serves only this module's packages and programs.
 //
 // A Need describes the workload: loops on cores, and interface queues. Examine checks its
 // requirements in start-up order and returns a report (Page) of findings (Line). Every finding that

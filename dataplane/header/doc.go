@@ -1,4 +1,5 @@
-// Package header puts link headers in front of payloads, and checks and removes them.
+// Package header puts link headers in front of payloads, and checks and removes them. It serves
+// only this module's packages and programs.
 //
 // To send: a port builds one Template per peer when it opens. Template.Put copies it in front of a
 // payload and fills in what depends on the length: nothing for raw Ethernet, two lengths and the

@@ -1,5 +1,6 @@
 // Package netdev reads properties of a network interface that rtnetlink and ethtool do not have.
-// All functions refer to the network namespace of the calling thread.
+// All functions refer to the network namespace of the calling thread. The package serves only this
+// module's packages and programs.
 //
 //   - XDP, HeldQueues and Interrupts ask the generic netlink family netdev
 //     (Documentation/netlink/specs/netdev.yaml) for the driver's XDP features, for queues with an

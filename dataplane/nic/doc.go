@@ -1,5 +1,6 @@
 // Package nic shows network interfaces as a poll-mode program sees them, and sets one up for poll
-// loops. `wirepaxos nic` prints what it does.
+// loops. `wirepaxos nic` prints what it does. The package serves only this module's packages and
+// programs.
 //
 //   - List reads driver, queues, XDP support, steering rules, and who holds which queue.
 //   - Attach pins our XDP program, so that it stays while no node runs; Detach removes the pins.

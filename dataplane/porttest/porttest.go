@@ -1,4 +1,5 @@
-// Package porttest is the conformance suite for implementations of dataplane.Port.
+// Package porttest is the conformance suite for implementations of dataplane.Port. It serves only
+// those who write a port.
 //
 // The test of a port gives Run a function that opens a linked pair. Each rule is a subtest with a
 // pair of its own:

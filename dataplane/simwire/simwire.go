@@ -1,6 +1,7 @@
 // Package simwire simulates a network in virtual time. Its links delay, reorder, lose, duplicate
 // and corrupt frames and can be cut, all determined by one seed. The simulator runs a whole cluster
-// on it in one goroutine, with the same code above the ports as on a NIC.
+// on it in one goroutine, with the same code above the ports as on a NIC. The package serves only
+// this project's simulator and tests.
 //
 // The life of a frame. A Net has one pool of frame buffers (cells), and a cell is always in one of
 // these places:

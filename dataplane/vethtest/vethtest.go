@@ -1,4 +1,5 @@
-// Package vethtest gives a test a veth pair in a network namespace of its own.
+// Package vethtest gives a test a veth pair in a network namespace of its own. It serves only this
+// project's tests.
 package vethtest
 
 import (

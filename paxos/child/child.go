@@ -1,4 +1,4 @@
-// Package child serves wirepaxos's own programs: it runs child processes that die with their
+// Package child serves only wirepaxos's own programs: it runs child processes that die with their
 // parent.
 package child
 

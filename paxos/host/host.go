@@ -1,4 +1,5 @@
-// Package host runs the loops of one process, and serves its control socket.
+// Package host runs the loops of one process, and serves its control socket. It serves only this
+// module's nodes and programs; applications use package replica.
 //
 // A process has a loop for each group, and over memory one for each endpoint in each group. They
 // start and end together. Open opens them, Listen opens the control socket that answers for all

@@ -1,6 +1,6 @@
 // Package paths splits messages into path-MTU fragments (Piece messages), and reassembles them.
 // PROTOCOL.md, "Links", has the rules. The package has no I/O and no clock, and belongs to one
-// loop.
+// loop. It serves only this module's packages and programs.
 package paths
 
 import (

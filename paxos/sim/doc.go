@@ -1,4 +1,5 @@
-// Package sim runs whole clusters in virtual time under faults, and checks what they promise.
+// Package sim runs whole clusters in virtual time under faults, and checks what they promise. It
+// serves only this project's tests and `wirepaxos sim`.
 //
 // It runs the production code: paxos/node on dataplane.Loop, with all roles and clients. Only the
 // machines are simulated: the network (dataplane/simwire), clocks that are set wrong and drift,

@@ -1,5 +1,5 @@
-// Package stranger serves wirepaxos's simulator and demo: it models an attacker without a key on
-// the cluster's network segment. The attacker sees every frame, and forges, alters and replays
+// Package stranger serves only wirepaxos's simulator and demo: it models an attacker without a key
+// on the cluster's network segment. The attacker sees every frame, and forges, alters and replays
 // frames.
 //
 // The life of a hostile frame:

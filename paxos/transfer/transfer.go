@@ -1,5 +1,6 @@
 // Package transfer implements snapshot transfer: it sends the state of a learner and its
-// application to another learner.
+// application to another learner. It serves only this module's nodes and programs; applications use
+// package replica.
 //
 //	sender                                             receiver
 //	Checkpoint() freezes the state at an instance,     keeps its parts in a file,

@@ -1,5 +1,6 @@
 // Package wal is a node's write-ahead log: its acceptor's promises and votes survive a crash, and
-// so does what its learner has delivered.
+// so does what its learner has delivered. It serves only this module's nodes and programs;
+// applications use package replica.
 //
 // The life of a record:
 //

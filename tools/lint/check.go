@@ -39,6 +39,12 @@ type source struct {
 
 func (s *source) line(at token.Pos) int { return s.files.Position(at).Line }
 
+// isImportable reports whether another module can import the file's package.
+func (s *source) isImportable() bool {
+	return !s.isTest && s.tree.Name.Name != "main" &&
+		!slices.Contains(strings.Split(s.folder, "/"), "internal")
+}
+
 func (s *source) faultAt(at token.Pos, format string, args ...any) fault {
 	return fault{path: s.path, line: s.line(at), text: fmt.Sprintf(format, args...)}
 }
@@ -46,7 +52,7 @@ func (s *source) faultAt(at token.Pos, format string, args ...any) fault {
 // textFile matches the files besides Go that are searched for unfinished work.
 var textFile = regexp.MustCompile(`\.(md|toml|lua|sh|yml)$|^Makefile$|^\.ci/run$`)
 
-// check applies all rules to the tree and returns the faults in the order of paths.
+// check applies all rules to the tree and returns the faults.
 func check(tree fs.FS) ([]fault, error) {
 	faults, err := checkTopLevel(tree)
 	if err != nil {
@@ -54,6 +60,7 @@ func check(tree fs.FS) ([]fault, error) {
 	}
 	faults = append(faults, checkMap(tree)...)
 	unsafeFiles := map[string]string{} // by folder
+	comments := map[string]string{}    // of importable packages, by folder
 	err = fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -86,6 +93,9 @@ func check(tree fs.FS) ([]fault, error) {
 		for _, rule := range sourceRules {
 			faults = append(faults, rule(s)...)
 		}
+		if s.isImportable() {
+			comments[s.folder] += s.tree.Doc.Text()
+		}
 		if !s.isTest && importsUnsafe(s) {
 			if other := unsafeFiles[s.folder]; other != "" {
 				faults = append(faults, fault{path: name,
@@ -95,7 +105,7 @@ func check(tree fs.FS) ([]fault, error) {
 		}
 		return nil
 	})
-	return faults, err
+	return append(faults, checkAudience(tree, comments)...), err
 }
 
 // isIgnored reports whether a folder holds no source of this project: hidden, built, or test input.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -53,6 +54,30 @@ func checkMap(tree fs.FS) []fault {
 				faults = append(faults, fault{path: folder,
 					text: "is not in " + mapPage + ": say there in a line what it is for"})
 			}
+		}
+	}
+	return faults
+}
+
+// The page whose last section, "Packages", lists the packages for users.
+const usersPage = "docs/library.md"
+
+var servesOnly = regexp.MustCompile(`serves\s+only|only\s+serves`)
+
+// checkAudience finds importable packages that are neither listed in usersPage, nor say in the
+// first paragraph of their comment whom they serve. comments has each such package, by folder.
+func checkAudience(tree fs.FS, comments map[string]string) []fault {
+	page, err := fs.ReadFile(tree, usersPage)
+	if err != nil {
+		return nil // the small repositories of tests have none
+	}
+	_, table, _ := strings.Cut(string(page), "\n## Packages\n")
+	var faults []fault
+	for _, folder := range slices.Sorted(maps.Keys(comments)) {
+		opening, _, _ := strings.Cut(comments[folder], "\n\n")
+		if strings.Contains(table, "`"+folder+"`") == servesOnly.MatchString(opening) {
+			faults = append(faults, fault{path: folder, text: "either list it in " + usersPage +
+				`, or open its comment with whom it "serves only"`})
 		}
 	}
 	return faults

@@ -138,6 +138,18 @@ var ruleTests = []struct {
 	}, []string{
 		"paxos/b: is not in docs/ARCHITECTURE.md: say there in a line what it is for",
 	}},
+	{"audience of packages", map[string]string{
+		"docs/library.md":       "`paxos/c`\n## Packages\n`paxos/a`\n",
+		"paxos/a/a.go":          "package a\n",
+		"paxos/b/a.go":          "package b\n",
+		"paxos/b/b.go":          "// Package b serves\n// only tests.\npackage b\n",
+		"paxos/c/c.go":          "// Package c adds.\n//\n// It serves only tests.\npackage c\n",
+		"paxos/d/d.go":          "package main\n",
+		"paxos/internal/e/e.go": "package e\n",
+	}, []string{
+		`paxos/c: either list it in docs/library.md, or open its comment with whom it ` +
+			`"serves only"`,
+	}},
 	{"unfinished", map[string]string{
 		"cmd/a.go":       "package cmd\n\n// TO" + "DO: more\nconst x = \"TO" + "DO\"\n",
 		"README.md":      "a\nb FIX" + "ME\n",

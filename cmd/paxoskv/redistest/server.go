@@ -1,6 +1,6 @@
-// Package redistest is for tests that compare with a real Redis: it starts one (server.go), fills
-// it with keys of every type and form (fill.go), and describes the keys of any server by ordinary
-// commands (describe.go). The Redis is the redis-server in PATH.
+// Package redistest serves only tests that compare with a real Redis: it starts one (server.go),
+// fills it with keys of every type and form (fill.go), and describes the keys of any server by
+// ordinary commands (describe.go). The Redis is the redis-server in PATH.
 package redistest
 
 import (

@@ -1,4 +1,5 @@
-// Package relay serves the log of a local learner to Redis clients, as a stream.
+// Package relay offers the log of a local learner to Redis clients, as a stream. It serves only
+// this module's programs; users run `wirepaxos relay`.
 //
 // Each client has two goroutines: one reads its commands (connection.go), the other one answers
 // them (commands.go). Reads copy from the shared memory that package delivery maps (stream.go). All

@@ -1,5 +1,5 @@
-// Package nictest tests ports on real drivers, which vmlab does in a virtual machine: two NICs with
-// zero-copy on one wire, and others without.
+// Package nictest serves only vmlab. It tests ports on real drivers in a virtual machine: two NICs
+// with zero-copy on one wire, and others without.
 //
 // WIREPAXOS_NICS=NAME,NAME names the two NICs. WIREPAXOS_PLAIN_NICS=NAME=OPTION+OPTION,... names
 // those without zero-copy, with the QEMU options that they lack. WIREPAXOS_PROGRAM is the path of
