@@ -44,7 +44,7 @@ test-long: ## races, power cuts, many seeds, a virtual machine (up to 40 minutes
 
 .PHONY: soak
 soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run
-	$(GO) test -trimpath ./cmd/paxoskv -v -failfast -timeout 0 -run 'TestLong(Soak|Histories|Disk)' \
+	$(GO) test -trimpath -tags long ./cmd/paxoskv -v -failfast -timeout 0 -run 'TestLong(Soak|Histories|Disk)' \
 		-soak=$(SOAK) -soak.disks -soak.seed=$(or $(SEED),0) $(SOAKFLAGS)
 
 # A static binary also runs in a virtual machine's initramfs. Reports name its commit, unless git
@@ -121,7 +121,7 @@ fuzz: ## run each fuzz target for FUZZTIME (10s)
 	while IFS=: read -r file target; do \
 		target="$${target#func }"; folder="$$(dirname "$$file")"; \
 		echo "== $$target in $$folder for $(FUZZTIME)"; \
-		$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "./$$folder" || exit 1; \
+		$(GO) test -tags system -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "./$$folder" || exit 1; \
 	done
 
 .PHONY: model

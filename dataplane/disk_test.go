@@ -8,9 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/tier"
 )
 
 func TestCopiesOnWrite(t *testing.T) {
+	tier.System(t)
 	if name, _ := CopiesOnWrite("/proc/none/of/these"); name != "" {
 		t.Errorf("/proc is %s", name)
 	}

@@ -11,6 +11,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // Only private memory without a file counts, and of that only whole huge pages.
@@ -105,6 +107,7 @@ const lockChild = "WIREPAXOS_LOCK_CHILD"
 
 // The test runs in child processes, since a process cannot undo LockMemory.
 func TestLockMemory(t *testing.T) {
+	tier.System(t)
 	if want := os.Getenv(lockChild); want != "" {
 		testLockMemory(t, want)
 		return

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // niceChild is an environment variable that makes TestNice renice its process.
@@ -27,6 +29,7 @@ type niceReport struct {
 
 // The test runs in a child process, since SetNice cannot be undone without a privilege.
 func TestNice(t *testing.T) {
+	tier.System(t)
 	if os.Getenv(niceChild) != "" {
 		reportNice(t)
 		return

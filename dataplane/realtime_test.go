@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // These loops really run under SCHED_FIFO. The machine stays safe:
@@ -217,6 +219,7 @@ func alone(t *testing.T) {
 // The first child shows that the kernel kills one that does not stop. Only that makes the others
 // safe.
 func TestLongRealTime(t *testing.T) {
+	tier.Long(t)
 	if mode := os.Getenv(realTimeChild); mode != "" {
 		var r realTimeReport
 		m := realTimeModes[mode]

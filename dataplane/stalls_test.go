@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestLengths(t *testing.T) {
@@ -21,6 +23,7 @@ func TestLengths(t *testing.T) {
 }
 
 func TestLongCauseOfGaps(t *testing.T) {
+	tier.Long(t)
 	const long = 300 * time.Microsecond
 	cores, err := Cores()
 	if err != nil {

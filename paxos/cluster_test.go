@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/internal/election"
 )
 
@@ -30,7 +31,10 @@ func TestClusterAgrees(t *testing.T) {
 // proposers and learners, partitions, stalled loops, handovers and spurious campaigns.
 func TestTrouble(t *testing.T) { troubles(t, 0, 40) }
 
-func TestLongTrouble(t *testing.T) { troubles(t, 40, *seeds) }
+func TestLongTrouble(t *testing.T) {
+	tier.Long(t)
+	troubles(t, 40, *seeds)
+}
 
 func troubles(t *testing.T, first, end int64) {
 	for seed := first; seed < end; seed++ {

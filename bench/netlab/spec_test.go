@@ -1,3 +1,5 @@
+//go:build system || long
+
 package netlab
 
 import (
@@ -7,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestSpecIsChecked(t *testing.T) {
@@ -81,6 +85,7 @@ func TestAddresses(t *testing.T) {
 
 // The largest lab fits the tables, and the verifier takes its programs.
 func TestLongLargestLab(t *testing.T) {
+	tier.Long(t)
 	hosts := make([]HostSpec, MaxHosts)
 	for i := range hosts {
 		hosts[i].Name = fmt.Sprintf("h%d", i)

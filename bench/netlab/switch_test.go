@@ -1,3 +1,5 @@
+//go:build system || long
+
 package netlab
 
 import (
@@ -16,6 +18,7 @@ import (
 
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 var everyone = net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
@@ -103,6 +106,7 @@ func TestListener(t *testing.T) {
 // A rate of one in four, by count, also where the classifier decides. With 10,000 frames the bounds
 // lie some ten standard deviations out.
 func TestLongFaultRates(t *testing.T) {
+	tier.Long(t)
 	const frames, quarter, slack = 10_000, 2_500, 500
 	near := func(got uint64) bool { return got > quarter-slack && got < quarter+slack }
 	cases := map[string]struct {

@@ -18,6 +18,7 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // asProgram in the environment makes this test binary the program. Nodes do not need it.
@@ -37,6 +38,7 @@ func TestMain(m *testing.M) {
 // Every value comes back, all of them are in the histogram, and nothing is left behind: with each
 // peer, in memory with TLS in a lab, and on a disk on the loopback.
 func TestLongPeers(t *testing.T) {
+	tier.Long(t)
 	for i := range libraries {
 		for _, durable := range []bool{false, true} {
 			p := &libraries[i]

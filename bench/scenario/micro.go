@@ -167,7 +167,7 @@ func runMicro(ctx context.Context, r *runner, s *bench.Scenario) error {
 		p.program = filepath.Join(dir, strings.ReplaceAll(strings.TrimPrefix(p.folder, tree+"/"),
 			"/", "-")+".test")
 		began := time.Now()
-		if _, err := rig.Run(ctx, tree, "go", "test", "-c", "-o", p.program,
+		if _, err := rig.Run(ctx, tree, "go", "test", "-tags=system", "-c", "-o", p.program,
 			"./"+strings.TrimPrefix(p.folder, tree+"/")); err != nil {
 			return err
 		}

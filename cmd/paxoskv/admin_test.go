@@ -15,6 +15,7 @@ import (
 
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // localSite runs commands that see only each other's control sockets.
@@ -60,6 +61,7 @@ func (s *localSite) says(line string, texts ...string) (out string) {
 // A store without --control is watched while it founds, grows, and loses its quorum. No command
 // names a socket or needs the other program.
 func TestLongNoSocketToName(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := newLocalSite(t)
 	ports := []int{freePorts(t), freePorts(t), freePorts(t)}
@@ -120,6 +122,7 @@ func TestLongNoSocketToName(t *testing.T) {
 
 // A replica refuses a wrong flag at once, and not when the last founder has started.
 func TestFlagsAreCheckedBeforeTheWait(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	s, port := newLocalSite(t), freePorts(t)
 	for flags, want := range map[string]string{
@@ -144,6 +147,7 @@ func TestFlagsAreCheckedBeforeTheWait(t *testing.T) {
 }
 
 func TestHelpIsGroupedAndNamesThisProgram(t *testing.T) {
+	tier.System(t)
 	var check func(c *cobra.Command)
 	check = func(c *cobra.Command) {
 		text := c.Long + c.Example + c.Flags().FlagUsages()
@@ -162,6 +166,7 @@ func TestHelpIsGroupedAndNamesThisProgram(t *testing.T) {
 
 // The early check of the flags leaves a password in a pipe to the replica.
 func TestLongPasswordFromAPipe(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s, port := newLocalSite(t), freePorts(t)
 	c := s.command(fmt.Sprintf("serve --peers 127.0.0.1:%d --state-dir %s --listen 127.0.0.1:%d "+

@@ -8,9 +8,12 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestCgroupLimit(t *testing.T) {
+	tier.System(t)
 	const gb, none = 1 << 30, math.MaxInt64
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	defer func(own func() (uint64, error)) { cgroupLimit = own }(cgroupLimit)

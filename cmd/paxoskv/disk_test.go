@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/tier"
 )
 
 // smallDisk returns the directory of a new file system, which ends with the test's process at the
@@ -42,6 +43,7 @@ func (p *processes) ownDisk(i int) (dir string) {
 // When two replicas' disks are full, clients of all three get an error. Writes resume once space is
 // freed.
 func TestLongFullDisks(t *testing.T) {
+	tier.Long(t)
 	p := startProcesses(t)
 	fills := []string{filepath.Join(p.ownDisk(0), "fill"), filepath.Join(p.ownDisk(1), "fill")}
 	for _, path := range fills {

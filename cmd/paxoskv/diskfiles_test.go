@@ -20,14 +20,18 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestDiskFiles(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	sweepFiles(t, false, "records/foreign/all", "spare/shorter/all", "current/missing/one")
 }
 
 func TestLongDiskFiles(t *testing.T) {
+	tier.Long(t)
 	if atFullLength(t) {
 		sweepFiles(t, true)
 		return

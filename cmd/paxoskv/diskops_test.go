@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // Whatever fails during a start, the cluster has all answered writes once the disks work again.
 func TestLongDiskOperations(t *testing.T) {
+	tier.Long(t)
 	length := time.Duration(0)
 	if atFullLength(t) {
 		length = *soakFor / 4
@@ -43,6 +45,7 @@ func TestLongDiskOperations(t *testing.T) {
 // Each file of a replica in turn has a bad first block at a start. The replica comes back with all
 // answered writes. The segments come first, since their loss leaves more files.
 func TestLongDiskBlocks(t *testing.T) {
+	tier.Long(t)
 	disk, s := startLazyDisks(t, 1)[0], newSoak(t, drawSeed(), 3, "")
 	sick := s.voters[0]
 	s.supervised, sick.dir = true, disk.Dir

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/internal/eintr"
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/tier"
 )
 
 const mb = 1_000_000
@@ -21,6 +22,7 @@ const mb = 1_000_000
 // Replicas have disks of the size that the runbook asks for. Those fill up for a while, and
 // replicas miss so much that they need a snapshot. Afterwards each has all answered writes.
 func TestLongDiskSpace(t *testing.T) {
+	tier.Long(t)
 	seed, states := drawSeed(), []int{50}
 	p := plan{turns: 1, large: true}
 	if atFullLength(t) {

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane/capture"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 )
 
@@ -73,6 +74,7 @@ func (p *processes) leaks() bool {
 
 // Replicas begin to encrypt one by one, without a restart.
 func TestEncryptionIsSwitchedOn(t *testing.T) {
+	tier.System(t)
 	p := newCluster(t, leaderTimeout)
 	p.startWithKeys()
 	if !p.leaks() {
@@ -93,6 +95,7 @@ func TestEncryptionIsSwitchedOn(t *testing.T) {
 }
 
 func TestEncryptionIsTheDefaultWithPeers(t *testing.T) {
+	tier.System(t)
 	p := newCluster(t, leaderTimeout)
 	peers := p.address(10000) + "," + p.address(10001) + "," + p.address(10002)
 	for i := range p.replicas {

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
 // Keys expire in an idle store at each stage of an upgrade from the last release without ticks,
 // and none early. The replicas' states stay equal.
 func TestLongKeysExpireDuringUpgrade(t *testing.T) {
+	tier.Long(t)
 	release, p := releasetest.BuildAt(t, "0.6.0", "paxoskv"), newCluster(t, leaderTimeout)
 	p.programs = [3]string{release, release, release}
 	p.run(0, 1, 2)

@@ -6,16 +6,20 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // Two replicas are restored from backups, and take writes before the third one starts. Then all
 // stop and say why, whichever side is further, and each side keeps its writes.
 func TestRestoredMajorityIsNoticed(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	restoreMajority(t, 20, 3)
 }
 
 func TestLongRestoredMajorityIsFurther(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	restoreMajority(t, 3, 40)
 }

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
 // At level 0 release 0.5.0 writes format 1, and this version format 2. The release takes back both
 // a new directory and a converted one, with their values and their votes.
 func TestLongReleaseTakesFormat2Back(t *testing.T) {
+	tier.Long(t)
 	release, p := releasetest.BuildAt(t, "0.5.0", "paxoskv"), newCluster(t, leaderTimeout)
 	count := func(pattern string) int {
 		paths, err := filepath.Glob(filepath.Join(p.state, "replica?", pattern))

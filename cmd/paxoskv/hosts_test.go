@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/tier"
 )
 
 // onOwnMachine moves the test's goroutine to a network namespace with the address 192.0.2.1. It
@@ -39,12 +40,14 @@ func awaitAgreedPrimary(t *testing.T, sentinel string) {
 
 // Neither --listen nor the cluster file has an IP address, so the machine's is announced.
 func TestAnnouncesTheMachine(t *testing.T) {
+	tier.System(t)
 	startAlone(t, "--password-file", onOwnMachine(t), "--listen", ":6379",
 		"--sentinel-listen", ":26379")
 	awaitAgreedPrimary(t, "127.0.0.1:26379")
 }
 
 func TestLocalBeyondTheLoopback(t *testing.T) {
+	tier.System(t)
 	l := startThree(t, 7001, t.TempDir(), "--password-file", onOwnMachine(t), "--host", "0.0.0.0")
 	defer l.end()
 	for i, r := range l.list().Replicas {
@@ -58,6 +61,7 @@ func TestLocalBeyondTheLoopback(t *testing.T) {
 
 // One direction of the link between the master and the leader is cut. The master can still read.
 func TestPrimaryCutFromTheLeader(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	onOwnMachine(t)
 	p := &processes{t: t, port: 7001, state: t.TempDir()}
@@ -98,6 +102,7 @@ func dropUDP(t *testing.T, from, to uint16) {
 }
 
 func TestLocalhostAsIPv6(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {

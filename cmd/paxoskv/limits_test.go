@@ -12,10 +12,12 @@ import (
 
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/tier"
 )
 
 // The flags set the limits, and the defaults that --help names are the real ones.
 func TestLongLimitFlags(t *testing.T) {
+	tier.Long(t)
 	address, _ := startAlone(t, "--maxclients", "99", "--idle-timeout", "10m")
 	c := redistest.Dial(t, address)
 	got := fmt.Sprint(c.Must("CONFIG GET maxclients timeout"))
@@ -33,6 +35,7 @@ func TestLongLimitFlags(t *testing.T) {
 
 // Leaked connections leave a replica its descriptors, and the idle timeout ends the leak.
 func TestLongLeakedConnections(t *testing.T) {
+	tier.Long(t)
 	address, p := startAlone(t)
 	few := unix.Rlimit{Cur: 128, Max: 128}
 	must(t, unix.Prlimit(p.Cmd.Process.Pid, unix.RLIMIT_NOFILE, &few, nil))

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // spoil keeps a replica from starting until fix is called, by replacing its directory with a file.
@@ -44,6 +46,7 @@ func (l *three) awaitWrite(i int) {
 // Two replicas go on while the third cannot start, at first or later, and while the JSON file
 // cannot be written. That file always has a process for each.
 func TestLongOneCannotStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	port, state := freePorts(t), t.TempDir()
 	startThree(t, port, state).end()
@@ -84,6 +87,7 @@ func TestLongOneCannotStart(t *testing.T) {
 
 // The start fails if no majority can run, or if a port that was asked for is in use.
 func TestLocalRefuses(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	port, state := freePorts(t), t.TempDir()
 	fails := func(want string, flags ...string) {

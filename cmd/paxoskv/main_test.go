@@ -19,12 +19,12 @@ import (
 	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/local"
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
-func init() { longtest.SpareDisk() }
+func init() { tier.ManyReplicas() }
 
 const testTimeout = stalltest.Timeout
 
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		dropRoot()
 		os.Exit(run(os.Args[1:]))
 	}
-	longtest.HideNodes()
+	tier.HideNodes()
 	os.Exit(m.Run())
 }
 
@@ -199,6 +199,7 @@ func TestKill(t *testing.T) {
 
 // `paxoskv local --background` returns when the replicas are ready, and says how to stop them.
 func TestBackground(t *testing.T) {
+	tier.System(t)
 	port := freePorts(t)
 	state := filepath.Join(t.TempDir(), "it's here")
 	c := command("local", "--background", "--port", fmt.Sprint(port), "--state-dir", state)
@@ -255,6 +256,7 @@ func awaitStop(t *testing.T, pid int) {
 
 // While two replicas hang, the third says what was not applied, and that stays true.
 func TestNoQuorum(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	l := startThree(t, freePorts(t), t.TempDir())
 	defer l.end()
@@ -314,6 +316,7 @@ func lockedDirectory(t *testing.T) string {
 
 // Bad input gets one line that says what to do.
 func TestRefusals(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -375,6 +378,7 @@ roles = ["client"]
 }
 
 func TestParseBytes(t *testing.T) {
+	tier.System(t)
 	for text, want := range map[string]uint64{"0": 0, "100": 100, "4gb": 4 << 30,
 		"512MB": 512 << 20, "1kb": 1024, "1g": 1e9, "1tb": 1 << 40} {
 		if got, err := parseBytes(text); got != want || err != nil {
@@ -390,6 +394,7 @@ func TestParseBytes(t *testing.T) {
 
 // Data in memory does not go into a directory that another user has made before.
 func TestForeignDirectory(t *testing.T) {
+	tier.System(t)
 	dir := t.TempDir()
 	if err := os.Chown(dir, 12345, -1); err != nil {
 		t.Skip("only root can give a directory away")

@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // manual runs the lines of a page in a folder, with the test's servers in the place of the page's.
@@ -79,6 +80,7 @@ func (m *manual) follow(line string, source *redistest.Server) {
 }
 
 func TestReadmeMoves(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--appendonly", "yes")
 	source.Must("HSET h f 1", "XADD s 1-1 f v", "SET a 1 EX 90000")
@@ -92,6 +94,7 @@ func TestReadmeMoves(t *testing.T) {
 }
 
 func TestRunbookMoves(t *testing.T) {
+	tier.System(t)
 	const page = "../../docs/store.md"
 	secret := writeFile(t, "paxoskv.password", "new\n")
 	folder := filepath.Dir(secret)
@@ -130,6 +133,7 @@ func TestRunbookMoves(t *testing.T) {
 
 // The copy has the data of the backup, and the cluster goes on without hearing of it.
 func TestLongRunbookTriesBackup(t *testing.T) {
+	tier.Long(t)
 	folder, tool := t.TempDir(), systemtest.Program(t, "cmd/wirepaxos")
 	s := newSoak(t, drawSeed(), 3, "")
 	s.found(setup{})

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 var movedKeys = flag.Int("keys", 1200, "how many keys TestMoveInAndOut moves")
@@ -130,6 +131,7 @@ var notPassedOn = []string{"seen-time", "active-time", "entries-read", "lag"}
 // Keys of every type come in from a Redis that takes writes all the time. Their export from another
 // replica, loaded into a Redis, is the same.
 func TestMoveInAndOut(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	source := redistest.Start(t)
 	source.Fill(*movedKeys)
@@ -161,6 +163,7 @@ func TestMoveInAndOut(t *testing.T) {
 
 // Files of each kind come in, and the store shows what the Redis showed.
 func TestLongImportFiles(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--appendonly", "yes", "--appendfsync", "no",
@@ -215,6 +218,7 @@ func read(t *testing.T, path string) []byte {
 
 // A key whose TTL was extended survives, however late the store receives the extension.
 func TestLateExtension(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--repl-diskless-sync", "no")
 	m := importing(t, "unix://"+source.Socket, address)
@@ -232,6 +236,7 @@ func TestLateExtension(t *testing.T) {
 
 // Redis's tools move keys in and out: MIGRATE, DUMP with RESTORE, and redis-cli --rdb.
 func TestRedisTools(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	source, store := redistest.Start(t), redistest.Dial(t, address)
 	source.Fill(60)
@@ -267,6 +272,7 @@ func TestRedisTools(t *testing.T) {
 
 // A value that is larger than any command goes out and comes in again.
 func TestLongLargeValues(t *testing.T) {
+	tier.Long(t)
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--rdbcompression", "no")
 	source.Must("SETRANGE text 70000000 x", "PEXPIREAT text "+fmt.Sprint(redistest.Far))

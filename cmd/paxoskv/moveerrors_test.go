@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/tier"
 )
 
 // writeFile writes a file into a new directory.
@@ -35,6 +36,7 @@ const untouched = "; nothing was imported"
 
 // A bad file leaves the store as it was, also with --flush.
 func TestBadFiles(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	address, _ := startAlone(t)
 	source := redistest.Start(t, "--databases", "20")
@@ -99,6 +101,7 @@ func TestBadFiles(t *testing.T) {
 
 // A server that cannot be copied gets one line, and passwords are never shown.
 func TestBadServers(t *testing.T) {
+	tier.System(t)
 	certificate, key := selfSigned(t)
 	ca, secret := writeFile(t, "cert.pem", string(certificate)), writeFile(t, "secret", "s3cret\n")
 	address, _ := startAlone(t, "--password-file", secret, "--max-memory", "1kb", "--tls-cert", ca,
@@ -156,6 +159,7 @@ func cutOff(t *testing.T, address string, n int64) string {
 
 // When something ends too early, the line says what the store has.
 func TestLongBrokenImports(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	address, process := startAlone(t)
 	source := redistest.Start(t, "--repl-ping-replica-period", "3600")
@@ -216,6 +220,7 @@ func TestLongBrokenImports(t *testing.T) {
 
 // An export that fails leaves the file before it, and nothing else.
 func TestBrokenExports(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	await(t, "the store serves", func() bool {
 		return ask(address, "SETRANGE a 3000000 x") == ":3000001"

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/tier"
 )
 
 // A store that is above its limit restores its own backup. Other sources that are too large, or
 // that it would refuse, delete nothing.
 func TestImportsAndMaxMemory(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t, "--max-memory", "100kb")
 	c, backup := redistest.Dial(t, address), filepath.Join(t.TempDir(), "backup.rdb")
 	importing(t, writeFile(t, "a", appendOnly("SET a 1")), address).succeeds() // awaits the level

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 func gzipped(text string) string {
@@ -36,6 +37,7 @@ func piping(t *testing.T, text, store string, env ...string) *moving {
 }
 
 func TestBackupForms(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	source, store := redistest.Start(t), redistest.Dial(t, address)
 	source.Must("SET a HYLL", "PFADD seen x")
@@ -65,6 +67,7 @@ func TestBackupForms(t *testing.T) {
 }
 
 func TestSourceWantsCertificate(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	certificate, private := selfSigned(t)
 	ca, key := writeFile(t, "cert", string(certificate)), writeFile(t, "key", string(private))
@@ -78,6 +81,7 @@ func TestSourceWantsCertificate(t *testing.T) {
 }
 
 func TestSourceWithoutPSYNC(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	source, store := redistest.Start(t, "--rename-command", "PSYNC", ""), redistest.Dial(t, address)
 	from := "redis://" + source.Address
@@ -105,6 +109,7 @@ func TestSourceWithoutPSYNC(t *testing.T) {
 
 // Of five entries group g has 2 to 4 pending, and group h has 2. Neither has read the fifth.
 func TestNewerStreamWrites(t *testing.T) {
+	tier.System(t)
 	address, _ := startAlone(t)
 	store := redistest.Dial(t, address)
 	before := appendOnly("XADD x 1 f v", "XADD x 2 f v", "XADD x 3 f v", "XADD x 4 f v",

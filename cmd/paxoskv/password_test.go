@@ -4,10 +4,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // The store accepts each interpretation of its password file, and its tools try each of theirs.
 func TestBlanksAroundThePassword(t *testing.T) {
+	tier.System(t)
 	for file, passwords := range map[string]map[string]bool{
 		"\ufeff s3cret\t\r\n": {"s3cret": true, " s3cret\t": true, "\ufeff s3cret\t": true,
 			"s3cret ": false, "": false},

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // Local replicas talk through rings, which go at the end, or at the next start after a kill. A copy
 // of their directory runs beside them.
 func TestLongRings(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if free, err := sys.FreeBytes("/dev/shm"); err != nil || free < 1<<30 {
 		t.Skip("needs 1 GB free in /dev/shm")

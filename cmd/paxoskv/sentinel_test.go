@@ -10,6 +10,7 @@ import (
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/local"
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/tier"
 )
 
 // named returns the address that a Sentinel gives as that of the master, or "".
@@ -38,6 +39,7 @@ func agreed(t *testing.T, all []local.Replica) (at int) {
 // All replicas name one master. When it hangs, the others agree on the next after its grace, and
 // tell their subscribers. The old one names that too when it is back.
 func TestOneNamed(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	l := startThree(t, freePorts(t), t.TempDir())
 	defer l.end()
@@ -73,6 +75,7 @@ func TestOneNamed(t *testing.T) {
 // A master stays while it can write to the log, although no other replica reaches its address. That
 // may be so behind a NAT.
 func TestLongUnreachableAddress(t *testing.T) {
+	tier.Long(t)
 	p := &processes{t: t, port: freePorts(t), state: t.TempDir()}
 	startThree(t, p.port, p.state).end()
 	for i := range p.replicas {

@@ -21,6 +21,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -54,6 +55,7 @@ func startAlone(t *testing.T, flags ...string) (address string, p *systemtest.Pr
 
 // A healthy store says once where it serves, and who leads.
 func TestServeSaysWhereItServes(t *testing.T) {
+	tier.System(t)
 	address, p := startAlone(t)
 	await(t, "it leads", func() bool { return strings.Contains(p.Said(), "node 1 leads\n") })
 	must(t, p.Stop())
@@ -65,6 +67,7 @@ func TestServeSaysWhereItServes(t *testing.T) {
 
 // With --log json a store prints only JSON records.
 func TestServeLogJSON(t *testing.T) {
+	tier.System(t)
 	_, p := startAlone(t, "--log", "json")
 	p.Signal(syscall.SIGHUP) // there is nothing to reload
 	await(t, "it leads", func() bool { return strings.Contains(p.Said(), `"leading"`) })
@@ -85,6 +88,7 @@ func TestServeLogJSON(t *testing.T) {
 
 // A store of one replica serves clients with a password over TLS, and refuses what is too much.
 func TestServe(t *testing.T) {
+	tier.System(t)
 	certificate, key := selfSigned(t)
 	address, p := startAlone(t, "--password-file", writeFile(t, "password", "secret\n"),
 		"--tls-cert", writeFile(t, "cert.pem", string(certificate)),
@@ -121,6 +125,7 @@ func TestServe(t *testing.T) {
 
 // SIGHUP replaces password and certificate, but not with files that are not valid.
 func TestReload(t *testing.T) {
+	tier.System(t)
 	oldCert, oldKey := selfSigned(t)
 	newCert, newKey := selfSigned(t)
 	files := []string{writeFile(t, "password", "old\n"), writeFile(t, "cert.pem", string(oldCert)),

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -90,6 +91,7 @@ func (s *services) leader() (at int) {
 // When a replica has ended on SIGTERM, another one leads and is the master already. The leader
 // timeout is so long that a busy machine causes no election.
 func TestSignalHandsOver(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	s := startServices(t, time.Second)
 	s.awaitLevel(level)
@@ -131,6 +133,7 @@ func TestSignalHandsOver(t *testing.T) {
 // Each replica in turn loses its disk as soon as all are ready. That would stop the cluster for
 // good if one were ready before it is a voter again. Without a quorum none is ready.
 func TestReadiness(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	s := startServices(t, leaderTimeout)
 	for i := range s.replicas {
@@ -186,6 +189,7 @@ func (p *processes) passJob(from, to int) {
 // With --hold-level all replicas are upgraded, and go back to the last release with their data.
 // Without it the level rises, if this version has a higher one.
 func TestLongHoldLevel(t *testing.T) {
+	tier.Long(t)
 	release, p := releasetest.Build(t, "paxoskv"), newCluster(t, leaderTimeout)
 	old, writes := paxos.Level{}, 0
 	install := func(program string, flags ...string) {
@@ -227,6 +231,7 @@ func TestLongHoldLevel(t *testing.T) {
 
 // A new cluster begins at level 0, so --hold-level has an effect whatever the last release's level.
 func TestHoldLevelOfNewCluster(t *testing.T) {
+	tier.System(t)
 	socket := filepath.Join(t.TempDir(), "control")
 	address, _ := startAlone(t, "--hold-level", "--control", socket)
 	insist(t, address, "SET a 1")
@@ -241,6 +246,7 @@ func TestHoldLevelOfNewCluster(t *testing.T) {
 // A replica that waits for a paused write ends by the second signal. It does not wait for long, so
 // a busy machine may need another try.
 func TestSecondSignal(t *testing.T) {
+	tier.System(t)
 	for range 10 {
 		address, p := startAlone(t)
 		insist(t, address, "CLIENT PAUSE 600000 WRITE")

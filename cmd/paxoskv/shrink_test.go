@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // diskOf returns the megabytes that the files below a directory take.
@@ -24,6 +26,7 @@ func diskOf(dir string) (mb int) {
 // Nine keys of ten are deleted. The replica's memory and its checkpoint shrink without any further
 // write, and the survivors are there after a restart.
 func TestLongDeletedDataGivesSpaceBack(t *testing.T) {
+	tier.Long(t)
 	port, state := freePorts(t), t.TempDir()
 	l := startThree(t, port, state)
 	address, dir := fmt.Sprint("127.0.0.1:", port), filepath.Join(state, "replica1")

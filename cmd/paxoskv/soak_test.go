@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -38,6 +39,7 @@ var (
 
 // Clusters as people deploy them keep every answered write under every kind of fault.
 func TestLongSoak(t *testing.T) {
+	tier.Long(t)
 	seed, p := drawSeed(), plan{faults: *soakFaults, length: *soakFor / 4, large: true}
 	if p.length == 0 {
 		p.turns = 1
@@ -53,6 +55,7 @@ func TestLongSoak(t *testing.T) {
 
 // Replicas are killed and paused in quick succession, often several at once.
 func TestLongChaos(t *testing.T) {
+	tier.Long(t)
 	s := newSoak(t, drawSeed(), 3, "")
 	s.found(setup{})
 	s.run(plan{faults: quickFaults, turns: 1})
@@ -61,6 +64,7 @@ func TestLongChaos(t *testing.T) {
 // A cluster under load grows to five machines, and moves on to three others. No process restarts,
 // and each request goes to a single machine.
 func TestLongGrowsAndMoves(t *testing.T) {
+	tier.Long(t)
 	s := newSoak(t, drawSeed(), 3, "")
 	s.provide(8)
 	s.found(setup{})
@@ -83,6 +87,7 @@ func TestLongGrowsAndMoves(t *testing.T) {
 
 // The same holds with a cluster file, and with logs and rings in memory.
 func TestLongChaosInMemory(t *testing.T) {
+	tier.Long(t)
 	s := newSoak(t, drawSeed(), 3, "/dev/shm")
 	startThree(t, freePorts(t), s.disks).end() // it has made the cluster
 	path := filepath.Join(s.disks, "cluster.toml")
@@ -153,7 +158,7 @@ func newSoak(t *testing.T, seed uint64, size int, parent string) *soak {
 	s.log = log.New(file, "", log.Lmicroseconds)
 	s.provide(size + 2)
 	s.voters = slices.Clone(s.machines[:size])
-	repeat := fmt.Sprintf("go test ./cmd/paxoskv -v -timeout 0 -run %s -soak.seed=%d",
+	repeat := fmt.Sprintf("go test -tags long ./cmd/paxoskv -v -timeout 0 -run %s -soak.seed=%d",
 		t.Name(), seed)
 	flag.Visit(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "soak") && f.Name != "soak.seed" {

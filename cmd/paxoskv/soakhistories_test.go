@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
@@ -29,6 +30,7 @@ var founderCounts = []int{1, 2, 3, 5}
 // answers, since it may found a new cluster if it hears none. Before a recovery the clients pause
 // and the survivors catch up, since a recovery may lose the last writes.
 func TestLongHistories(t *testing.T) {
+	tier.Long(t)
 	if *soakFaults != "" {
 		t.Skip("-soak.faults chooses among the faults of TestLongSoak")
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 )
 
@@ -101,6 +102,7 @@ func fullFIFO(t *testing.T) string {
 }
 
 func TestLongLogReaderEndsAndComesBack(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for form, report := range map[string]string{"text": "paxoskv: the log was closed",
 		"json": `"level":"WARN","msg":"the log was closed`} {
@@ -123,6 +125,7 @@ func TestLongLogReaderEndsAndComesBack(t *testing.T) {
 }
 
 func TestLongStalledLog(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	l := startLone(t, "exec 2>"+fullFIFO(t))
 	l.awaitReady()
@@ -132,6 +135,7 @@ func TestLongStalledLog(t *testing.T) {
 }
 
 func TestLongLocalWithStalledOutput(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	port := freePorts(t)
 	c := command("local", "--port", fmt.Sprint(port), "--state-dir", t.TempDir())
@@ -149,6 +153,7 @@ func TestLongLocalWithStalledOutput(t *testing.T) {
 }
 
 func TestLongPasswordFileHangs(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	l := startLone(t, "true")
 	l.awaitReady()
@@ -166,6 +171,7 @@ func TestLongPasswordFileHangs(t *testing.T) {
 }
 
 func TestLongSignalEndsAStartThatHangs(t *testing.T) {
+	tier.Long(t)
 	for _, flag := range []string{"--password-file", "--key"} {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
@@ -182,6 +188,7 @@ func TestLongSignalEndsAStartThatHangs(t *testing.T) {
 }
 
 func TestLongSystemdDoesNotRead(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "systemd")
 	systemd, err := net.ListenPacket("unixgram", path)
@@ -199,6 +206,7 @@ func TestLongSystemdDoesNotRead(t *testing.T) {
 }
 
 func TestLongLeakedOperatorConnections(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const limit = 128
 	l := startLone(t, fmt.Sprint("ulimit -n ", limit))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 )
@@ -182,6 +183,7 @@ func (p *processes) awaitLevel(want paxos.Level) {
 // before all have the next version. Then the level rises, at the same write on every replica. A
 // replica that goes back to the old version serves nobody, and says what to do.
 func TestLongUpgrade(t *testing.T) {
+	tier.Long(t)
 	next := buildNext(t)
 	p := startProcesses(t)
 	p.awaitLevel(level) // a new cluster begins at level 0

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // `paxoskv wait` succeeds only once the replica is ready, and says why it is not.
 func TestWait(t *testing.T) {
+	tier.System(t)
 	var refusals atomic.Int64
 	replica := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/readyz" || refusals.Add(-1) >= 0 {

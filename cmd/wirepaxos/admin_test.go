@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -37,6 +38,7 @@ func (b *bed) admin(args ...string) (status int, out, errors string) {
 
 // Leadership is handed over and back while values flow; each side says why it changed.
 func TestAdminHandover(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b, leader, other := newLeaderBed(t)
 	asked := b.nodes[leader].Socket // the second time it is a follower
@@ -63,6 +65,7 @@ func TestAdminHandover(t *testing.T) {
 // A handover that cannot be is refused with one line that says why and what to do, and changes
 // nothing.
 func TestLongAdminHandoverRefused(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b, leader, other := newLeaderBed(t)
 	led := b.status(leader).Proposers[0].Ballot
@@ -104,6 +107,7 @@ func TestLongAdminHandoverRefused(t *testing.T) {
 // Status shows all processes side by side; one that does not answer is named, and the others are
 // shown all the same.
 func TestAdminStatus(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b, leader, other := newLeaderBed(t)
 	sockets := []string{b.nodes[1].Socket, b.nodes[4].Socket, b.nodes[5].Socket}
@@ -154,6 +158,7 @@ var lostQuorum = regexp.MustCompile("no quorum of acceptors answered for|" +
 
 // Why nobody leads is told: here two of three acceptors are gone.
 func TestAdminStatusWithoutLeader(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Proposers: 2})
 	b.startAll()

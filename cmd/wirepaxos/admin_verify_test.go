@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/replica"
 )
@@ -71,6 +72,7 @@ func awaitVerified(t *testing.T, verify func(...string) (int, string), status in
 }
 
 func TestAdminVerify(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	var cells [3]cell
 	all, verify := startCells(t, func(i int) replica.Machine { return verifiedCell{&cells[i]} })
@@ -93,11 +95,13 @@ func TestAdminVerify(t *testing.T) {
 }
 
 func TestAdminVerifyWithoutDigests(t *testing.T) {
+	tier.System(t)
 	_, verify := startCells(t, func(int) replica.Machine { return new(cell) })
 	awaitVerified(t, verify, 0, "all learners have the same log")
 }
 
 func TestAdminVerifyPrintsTheScrub(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	dir, f := shortDir(t), cluster.New()
 	f.Transport, f.Storage = cluster.TransportMem, cluster.StorageWAL

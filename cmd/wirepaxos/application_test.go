@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/replica"
@@ -94,6 +95,7 @@ func watched(t *testing.T, sockets []string) {
 
 // All that watches and steers a process works on programs that have a state machine of their own.
 func TestReplicasAreWatched(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	f, dir, sockets := replicas(t)
 	for i, socket := range sockets {
@@ -121,6 +123,7 @@ func (nothing) Restore(io.Reader) error           { return nil }
 
 // So it does on the store, which adds its own numbers, also for Prometheus.
 func TestStoreIsWatched(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	f, dir, sockets := replicas(t)
 	ctx, stop := context.WithCancel(context.Background())

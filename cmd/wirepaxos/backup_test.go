@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // An acceptor that is started from a backup of its state directory says so and does not vote until
 // the others let it in again. If a majority is, the cluster has stopped, and says how to go on.
 func TestLongStartedFromABackup(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL})
 	b.startAll()

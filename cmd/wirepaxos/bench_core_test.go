@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestBenchCore(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	result, profile := filepath.Join(t.TempDir(), "json"), filepath.Join(t.TempDir(), "profile")
 	status, stdout, stderr := runProgram(t, "bench", "core", "--size", "1000", "--key", "yes",

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // Runs with and without a log are made in turn, and the table has the aims.
 func TestLongBenchDurable(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := shortDir(t)
 	if cluster.Volatile(dir) {

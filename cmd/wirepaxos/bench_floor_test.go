@@ -6,11 +6,13 @@ import (
 	"syscall"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // Over UDP the replicas serve clients that they do not list, one after another, until a signal.
 func TestBenchFloorOverUDP(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	port, err := cluster.FreePorts(2)
 	if err != nil {

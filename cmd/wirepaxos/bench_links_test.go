@@ -10,10 +10,12 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // The bounds are those of the links: a busy machine only moves the figures away from them.
 func TestLongBenchLinks(t *testing.T) {
+	tier.Long(t)
 	netlab.Need(t)
 	t.Parallel()
 	path := filepath.Join(shortDir(t), "suite.json")
@@ -37,6 +39,7 @@ func TestLongBenchLinks(t *testing.T) {
 }
 
 func TestDemoWithOneFarNode(t *testing.T) {
+	tier.System(t)
 	netlab.Need(t)
 	t.Parallel()
 	path := filepath.Join(shortDir(t), "run.json")

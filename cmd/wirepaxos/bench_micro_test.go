@@ -3,9 +3,12 @@ package main
 import (
 	"os/exec"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestLongBenchMicro(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("needs the go command: %v", err)

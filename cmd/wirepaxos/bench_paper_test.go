@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // One command leads to one plot, whose legend has each system of the table with its latency.
 func TestLongBenchPaper(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	names := strings.NewReplacer("good", "etcd", "Good", "etcd/raft", "away", "libpaxos")
 	out := t.TempDir()

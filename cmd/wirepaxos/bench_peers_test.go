@@ -14,6 +14,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/internal/buildtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -42,6 +43,7 @@ func writeFake(t *testing.T, text string) string {
 }
 
 func TestBenchPeersRefuses(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	fake := writeFake(t, fakePeers)
 	for words, want := range map[string]string{
@@ -74,6 +76,7 @@ func TestBenchPeersRefuses(t *testing.T) {
 
 // Everyone runs in every round; what fails is told and the rest is measured all the same.
 func TestLongBenchPeersInTurn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	json, fake := filepath.Join(shortDir(t), "suite.json"), writeFake(t, fakePeers)
 	p := launch(t, "bench", "peers", "--binary", fake, "--outstanding", "1",
@@ -149,6 +152,7 @@ func checkEntrants(t *testing.T, points []bench.Point, series []string) {
 }
 
 func TestBenchPeersInterrupted(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	fake := writeFake(t, strings.Replace(fakePeers, "good) [",
 		"good) echo $$ > pid; exec sleep 60; [", 1))
@@ -175,6 +179,7 @@ func TestBenchPeersInterrupted(t *testing.T) {
 
 // As deployed our own runs have logs and a key, and the floor has a disk.
 func TestLongBenchPeersDurable(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if cluster.Volatile(os.TempDir()) {
 		t.Skipf("needs %s on a disk", os.TempDir())
@@ -199,6 +204,7 @@ func TestLongBenchPeersDurable(t *testing.T) {
 
 // The real thing, built from its sources: where go has all modules at hand.
 func TestLongBenchPeersBuilds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("needs the go command: %v", err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/tier"
 )
 
 // writeSuite writes a small suite, of made-up figures.
@@ -30,6 +31,7 @@ func writeSuite(t *testing.T, path string, rates ...float64) {
 }
 
 func TestBenchReport(t *testing.T) {
+	tier.System(t)
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "su[i]tes*"), 0o755); err != nil {
 		t.Fatal(err)
@@ -64,6 +66,7 @@ func TestBenchReport(t *testing.T) {
 }
 
 func TestBenchCompare(t *testing.T) {
+	tier.System(t)
 	dir := t.TempDir()
 	a, b, result := filepath.Join(dir, "a.json"), filepath.Join(dir, "b.json"),
 		filepath.Join(dir, "result.json")
@@ -86,6 +89,7 @@ func TestBenchCompare(t *testing.T) {
 }
 
 func TestBadSuitesAreRefused(t *testing.T) {
+	tier.System(t)
 	dir, empty := t.TempDir(), t.TempDir()
 	writeSuite(t, filepath.Join(dir, "a.json"), 1)
 	writeSuite(t, filepath.Join(dir, "b.json"), 1)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -30,6 +31,7 @@ func runUnstalled(t *testing.T, args ...string) (status int, stdout, stderr stri
 }
 
 func TestLongBenchStore(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("needs the go command to build paxoskv: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -25,6 +26,7 @@ node = [{id = 1, roles = ["replica", "client"]}]`), 0o600); err != nil {
 }
 
 func TestInterruptedSweepIsDrawn(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	file := aloneFile(t)
 	steps := "200"
@@ -49,6 +51,7 @@ func TestInterruptedSweepIsDrawn(t *testing.T) {
 }
 
 func TestSweepAndExperimentRefuse(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	line := "client --id 1 --experiment -f " + aloneFile(t) + " "
 	for flags, want := range map[string]string{
@@ -64,6 +67,7 @@ func TestSweepAndExperimentRefuse(t *testing.T) {
 
 // The file's own cluster drops frames with another id, so an experiment cannot vote there.
 func TestExperimentHasAnotherID(t *testing.T) {
+	tier.System(t)
 	f, _, err := cluster.Load(aloneFile(t))
 	if err == nil {
 		err = asExperiment(f, &pflag.FlagSet{})

@@ -14,13 +14,14 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/internal/topology"
 	"wirepaxos/paxos/cluster"
 )
 
 // What cannot be measured is refused in one line, before anything runs.
 func TestBenchRefuses(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	for _, c := range []struct {
 		args  string
@@ -130,6 +131,7 @@ var runLine = regexp.MustCompile(
 
 // A scenario makes its runs in turn, tells of each, and leaves a whole suite with files.
 func TestLongBenchLatencyOverMemory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	out := t.TempDir()
 	s, stdout := benched(t, append([]string{"latency", "--transport", "mem", "--rounds", "2",
@@ -182,6 +184,7 @@ func TestLongBenchLatencyOverMemory(t *testing.T) {
 
 // The other scenarios differ in what their points are.
 func TestLongBenchScenariosOverMemory(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	short := append([]string{"--transport", "mem", "--rounds", "1"}, brief...)
 	neighbours := 0
@@ -250,6 +253,7 @@ func TestLongBenchScenariosOverMemory(t *testing.T) {
 
 // Runs with seals are held against those without.
 func TestBenchSeal(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	s, stdout := benched(t, append([]string{"seal", "--transport", "udp", "--rounds", "1",
 		"--points", "o1-"}, brief...)...)
@@ -262,6 +266,7 @@ func TestBenchSeal(t *testing.T) {
 
 // Without a lab what needs AF_XDP has the reason, and the others run: UDP on 127.0.0.1.
 func TestLongBenchWithoutLab(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	path := filepath.Join(shortDir(t), "suite.json")
 	if err := os.Chmod(filepath.Dir(path), 0o777); err != nil {
@@ -304,8 +309,9 @@ func TestLongBenchWithoutLab(t *testing.T) {
 
 // Ctrl-C at any time ends with status 1 and leaves nothing.
 func TestBenchInterrupted(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
-	for _, transport := range longtest.Variants(t, 1, "afxdp", "udp", "mem") {
+	for _, transport := range tier.Variants(t, 1, "afxdp", "udp", "mem") {
 		for _, after := range []time.Duration{50 * time.Millisecond, time.Second} {
 			t.Run(fmt.Sprint(transport, after), func(t *testing.T) {
 				if transport == "afxdp" {
@@ -328,6 +334,7 @@ func TestBenchInterrupted(t *testing.T) {
 
 // Over AF_XDP a point says what its sockets got, and how far a value's way is.
 func TestLongBenchHopsOverAFXDP(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	netlab.Need(t)
 	s, _ := benched(t, append([]string{"hops", "--rounds", "1", "--points", "-a3$"}, brief...)...)
@@ -347,6 +354,7 @@ func TestLongBenchHopsOverAFXDP(t *testing.T) {
 
 // Groups over AF_XDP are clusters of their own: two have two of everything.
 func TestLongBenchGroupsOverAFXDP(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	netlab.Need(t)
 	s, stdout := benched(t, "groups", "--transport", "afxdp", "--rounds", "1", "--points", "g2",
@@ -365,6 +373,7 @@ func TestLongBenchGroupsOverAFXDP(t *testing.T) {
 
 // All scenarios make one suite; failover is among them, with its kills.
 func TestLongBenchAll(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	transport, driver := "afxdp", "veth"
 	if netlab.Supported() != nil {

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 	"wirepaxos/tools/dissector"
 )
 
 // Wireshark knows every frame of a demo, over every transport, and calls none malformed.
 func TestLongCaptureOfADemo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, c := range []struct{ flags, below string }{
 		{"--transport afxdp --layout shared-nic", "frame"}, // queues of a NIC, and rings
@@ -71,6 +73,7 @@ func captureDemo(t *testing.T, flags []string) (file string) {
 
 // A socket that is gone, and flags out of range, are one line.
 func TestCaptureOfNobody(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "f")
 	for want, args := range map[string][]string{

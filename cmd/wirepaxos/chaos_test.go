@@ -12,6 +12,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -68,6 +69,7 @@ var faults = []struct {
 // clients are killed with -9 and started again, processes pause, links break and heal, several at
 // once. At the end all learners have delivered the same sequence, and each acknowledged value once.
 func TestLongChaos(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	liveThroughChaos(t, 18*time.Second, chaosRun{cluster.TransportAFXDP, false},
 		chaosRun{cluster.TransportUDP, false}, chaosRun{cluster.TransportAFXDP, true})

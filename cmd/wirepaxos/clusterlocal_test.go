@@ -6,11 +6,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // TestClusterLocal runs the commands that "cluster new --local" prints from another directory. It
 // only shortens the client's run.
 func TestClusterLocal(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	dir := shortDir(t)
 	file, err := os.Create(filepath.Join(dir, "my cluster.toml"))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -81,6 +82,7 @@ func (c *confCluster) warned(p *program, words ...string) {
 
 // A libpaxos paxos.conf as it is: UDP sockets; it names no learner and no client, so the flags do.
 func TestLibpaxosConf(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	first, err := cluster.FreePorts(6)
 	if err != nil {
@@ -116,6 +118,7 @@ func TestLibpaxosConf(t *testing.T) {
 // A Kernel Paxos paxos.conf as it is: raw Ethernet over AF_XDP; the interface is a flag, as if_name
 // was there.
 func TestKernelPaxosConf(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	netlab.Need(t)
 	spec := netlab.Spec{Name: fmt.Sprintf("itconf%d", os.Getpid())}
@@ -188,6 +191,7 @@ func asNobody(t *testing.T, args ...string) *program {
 
 // What needs privileges is refused without them, and so is a directory of another user's.
 func TestNoPrivileges(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	p := unprivileged(t, "demo", "--transport", "udp", "--values", "100", "--warmup", "10ms")
 	if status := p.status(); status != 0 ||

@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // heapProfiles in the environment is a folder. Each process of the program leaves a file there,
@@ -92,6 +93,7 @@ func spinWithCosts(t *testing.T, transport string) (r bench.Report, seconds int6
 // of objects cannot show it: the runtime adds a block of objects when the block is full, so a
 // reading may be charged with hundreds from the start of the process.
 func TestLongCostsOfTheSteadyState(t *testing.T) {
+	tier.Long(t)
 	for _, transport := range []string{"afxdp", "mem", "udp"} {
 		t.Run(transport, func(t *testing.T) {
 			if transport == "afxdp" {
@@ -124,6 +126,7 @@ func TestLongCostsOfTheSteadyState(t *testing.T) {
 
 // Where processes are killed there is no telling what they cost.
 func TestLongNoCostsOfProcessesThatDie(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "udp", "--proposers", "3",

@@ -9,10 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // Without AF_XDP the demo runs over kernel UDP, without that over memory. A line says why.
 func TestDemoFallsBack(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	t.Run("to UDP", func(t *testing.T) {
 		p := asNobody(t, "demo", "--values", "100", "--warmup", "10ms")
@@ -49,6 +51,7 @@ func fellBack(t *testing.T, p *program, first string, others ...string) {
 // Root is not told to become root. Where the lab can be built and a socket not, UDP runs in the
 // lab.
 func TestDemoFallsBackForRoot(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	netlab.Need(t)
 	for _, c := range []struct {

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // An attacker on the segment breaks a cluster, unless frames are authenticated.
 func TestLongDemoStranger(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runs := []string{"",
 		"--link udp4 --layout process-per-role --learners 2", "--transport udp"}

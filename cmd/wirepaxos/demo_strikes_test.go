@@ -13,6 +13,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 )
 
 // readReport reads what a command wrote with --json.
@@ -91,6 +92,7 @@ func struck(t *testing.T, duration time.Duration, flags string,
 
 // The demo kills and pauses leaders under load, and nothing is lost by it.
 func TestLongDemoTakesLeadersAway(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runs := []string{
 		"--kill-leader-every 1200ms --pause-leader-every 1s --link udp4",
@@ -123,6 +125,7 @@ func layoutIn(flags, usual string) string {
 // The demo kills one acceptor after the other under load, a majority of them in all. They vote
 // again, and nothing is lost by it.
 func TestLongDemoKillsAcceptors(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runs := []string{"--storage wal --transport udp --outstanding 32 --learners 2",
 		"--storage wal --drop 0.05 --size 3000",
@@ -151,6 +154,7 @@ func TestLongDemoKillsAcceptors(t *testing.T) {
 
 // The demo kills all servers at once under load. Everything that a client was told is still there.
 func TestLongDemoKillsAll(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runs := []string{"--outstanding 64",
 		"--transport udp --size 3000", "--layout process-per-role --batch frame"}
@@ -168,6 +172,7 @@ func TestLongDemoKillsAll(t *testing.T) {
 
 // The demo lets one disk after the other hang under load. Values go on, and nothing is lost by it.
 func TestLongDemoHangsDisks(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	r := struck(t, 8*time.Second, "--storage wal --transport udp --outstanding 32 --learners 3 "+
 		"--hang-disk-every 500ms", func(r *bench.Report) bool { return r.DiskHangs > 0 })
@@ -179,6 +184,7 @@ func TestLongDemoHangsDisks(t *testing.T) {
 
 // The logs of a demo stay in the directory that was named: one for each of three nodes.
 func TestDemoKeepsLogs(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	dir := shortDir(t)
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--storage", "wal",
@@ -194,6 +200,7 @@ func TestDemoKeepsLogs(t *testing.T) {
 
 // The bench kills as often as it is told, and ends with the histogram.
 func TestLongBenchFailover(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	runs := []string{"--transport afxdp",
 		"--transport udp", "--transport udp --layout replicas"}
@@ -234,6 +241,7 @@ func TestLongBenchFailover(t *testing.T) {
 
 // Ctrl-C while a leader is dead or alive ends with status 1 and leaves nothing.
 func TestLongBenchFailoverInterrupted(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	netlab.Need(t)
 	for _, after := range []string{"the leader is killed", "   1 of 1000"} {

@@ -13,7 +13,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 )
 
 // demoRun is one run of the demo and what it must report. Zero fields are the defaults.
@@ -103,7 +103,7 @@ var demoRuns = []demoRun{
 // so in JSON.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	for _, r := range longtest.Variants(t, 3, demoRuns...) {
+	for _, r := range tier.Variants(t, 3, demoRuns...) {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
 			if r.transport == "" || strings.Contains(r.flags, "--drop") {
 				netlab.Need(t)
@@ -254,6 +254,7 @@ func or[T comparable](v, otherwise T) T {
 // An open loop says so, and how exact it was; its latencies are from when values were due. Every
 // file that was asked for is there.
 func TestDemoOpenLoop(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	out := t.TempDir()
 	path, csv := filepath.Join(out, "r.json"), filepath.Join(out, "r.csv")
@@ -302,6 +303,7 @@ func TestDemoOpenLoop(t *testing.T) {
 // A value over what any cluster takes is refused before anything runs. Below that the demo sets
 // max_value: one byte more than a frame takes goes in fragments.
 func TestDemoValueOverTheLimit(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	refused(t, []string{"demo", "--values", "1", "--size", "65537"}, "--size 65537",
 		"at most 65536 bytes", "max_value")
@@ -314,9 +316,10 @@ func TestDemoValueOverTheLimit(t *testing.T) {
 
 // Ctrl-C at any time ends with status 1 and leaves nothing. So does a terminal that closes.
 func TestDemoInterrupted(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	const hangsUp, inFullSwing = 150 * time.Millisecond, 0
-	for _, c := range longtest.Variants(t, 2, []struct {
+	for _, c := range tier.Variants(t, 2, []struct {
 		transport string
 		after     time.Duration
 	}{

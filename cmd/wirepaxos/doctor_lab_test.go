@@ -19,6 +19,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -126,6 +127,7 @@ var ills = []ill{
 
 // The doctor finds each fault, and the command on its line makes the line green.
 func TestDoctorsOrders(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	// a host with two queues, each a proposer's
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
@@ -183,6 +185,7 @@ func cureIn(mend string) string {
 
 // A queue is taken while a role runs, and free afterwards.
 func TestDoctorSeesTakenQueue(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP}, 0)
 	node := w.Processes[0].Nodes[0]
@@ -202,6 +205,7 @@ func TestDoctorSeesTakenQueue(t *testing.T) {
 
 // Another XDP program is named, and the command on the page detaches it, in either mode.
 func TestDoctorSeesStrangersProgram(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP}, 0)
 	w.seesStranger(unix.XDP_FLAGS_SKB_MODE, "yellow")
@@ -261,6 +265,7 @@ func (w *ward) rewrite(old, new string) string {
 
 // The page finds what a cluster file asks for in vain: zero-copy, VLAN tags, cores.
 func TestDoctorReadsTheFile(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	w := newWard(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3}, 2)
@@ -337,6 +342,7 @@ func worstOf(t *testing.T, core int) string {
 
 // A user without privileges gets a setcap command that makes the page green.
 func TestDoctorAsAnotherUser(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to become another user")

@@ -17,11 +17,13 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
 
 func TestDoctorTakesCore(t *testing.T) {
+	tier.System(t)
 	for _, args := range [][]string{{}, {"--config", loopbackFile(t), "--id", "1"}} {
 		_, out, _ := runProgram(t, append([]string{"doctor", "--core", "1000"}, args...)...)
 		if !strings.Contains(out, "may not run there") {
@@ -31,6 +33,7 @@ func TestDoctorTakesCore(t *testing.T) {
 }
 
 func TestDoctorBadFlags(t *testing.T) {
+	tier.System(t)
 	good, state := loopbackFile(t), shortDir(t)
 	for _, c := range []struct {
 		args  string
@@ -94,6 +97,7 @@ func (p *doctorPage) line(what string) (grade, text string) {
 }
 
 func TestDoctor(t *testing.T) {
+	tier.System(t)
 	_, bare := examine(t)
 	if grade, _ := bare.line("kernel"); grade == "" {
 		t.Errorf("nothing about the kernel: %+v", bare)
@@ -113,6 +117,7 @@ func TestDoctor(t *testing.T) {
 
 // Without --id the page is about the nodes whose address this machine has.
 func TestDoctorFindsItsNodes(t *testing.T) {
+	tier.System(t)
 	good := loopbackFile(t)
 	_, here := examine(t, "--config", good)
 	_, one := examine(t, "--config", good, "--id", "5")
@@ -135,6 +140,7 @@ func TestDoctorFindsItsNodes(t *testing.T) {
 }
 
 func TestDoctorMissesAnIdentity(t *testing.T) {
+	tier.System(t)
 	path := filepath.Join(t.TempDir(), "cluster.toml")
 	f := cluster.New()
 	f.Transport = cluster.TransportMem
@@ -158,6 +164,7 @@ func TestDoctorMissesAnIdentity(t *testing.T) {
 
 // The page is about the interface that the nodes bind.
 func TestDoctorInLab(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	ask := func(args ...string) (status int, p doctorPage) {
@@ -213,6 +220,7 @@ func withoutCapabilities(t *testing.T, cmd *exec.Cmd, dropped ...uintptr) {
 
 // A process without privileges gets red lines: for each capability, and for what was tried.
 func TestDoctorWithoutPrivileges(t *testing.T) {
+	tier.System(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -242,6 +250,7 @@ func TestDoctorWithoutPrivileges(t *testing.T) {
 
 // A role with --strict starts only if the page is green. It holds what its flags say.
 func TestRoleHoldsItsMachine(t *testing.T) {
+	tier.System(t)
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	dir, good := shortDir(t), file(t, "cluster.toml", string(b.File.Encode()))
 	socket := filepath.Join(dir, "c")

@@ -10,13 +10,14 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 )
 
 // An echo comes to its end over every kind of port, and leaves nothing behind.
 func TestBenchEcho(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
-	for _, flags := range longtest.Variants(t, 2, "--transport udp", "--transport afxdp",
+	for _, flags := range tier.Variants(t, 2, "--transport udp", "--transport afxdp",
 		"--transport mem", "--transport afxdp --link udp4 --layout process-per-role") {
 		t.Run(strings.ReplaceAll(flags, " ", ""), func(t *testing.T) {
 			if strings.Contains(flags, "afxdp") {
@@ -55,6 +56,7 @@ func TestBenchEcho(t *testing.T) {
 }
 
 func TestBenchEchoInterrupted(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	for _, transport := range []string{"mem", "udp", "afxdp"} {
 		t.Run(transport, func(t *testing.T) {
@@ -75,6 +77,7 @@ func TestBenchEchoInterrupted(t *testing.T) {
 
 // The demo holds its median against the hops that its values cross, also between loops over memory.
 func TestLongDemoFloor(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.json")
 	status, stdout, stderr := runProgram(t, "demo", "--transport", "mem", "--layout", "packed",
@@ -94,6 +97,7 @@ func TestLongDemoFloor(t *testing.T) {
 }
 
 func TestEchoEndsSayWhatIsWrong(t *testing.T) {
+	tier.System(t)
 	refused(t, []string{"bench", "echo-end", "x"}, "echo", "cannot be read")
 	refused(t, []string{"bench", "echo-end",
 		`{"transport":"afxdp","link":"ethernet","mode":"auto","interface":"nonexistent0"}`},

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 )
 
@@ -21,6 +22,7 @@ import (
 // kernel ends it once the loop has been real-time for 5 s (RLIMIT_RTTIME), whatever becomes of
 // this test.
 func TestRoleUnderFIFO(t *testing.T) {
+	tier.System(t)
 	limit, err := exec.LookPath("prlimit")
 	if err != nil {
 		t.Skipf("needs prlimit, so that the kernel ends what goes wrong: %v", err)

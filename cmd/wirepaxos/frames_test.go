@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -139,6 +140,7 @@ func (b *bed) attack(send func(to uint16, payload []byte)) {
 // Frames of unknown hosts, of other clusters and groups, and bytes that are no frames are dropped
 // and counted by reason, while values go on.
 func TestHostileFramesOverAFXDP(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
@@ -194,6 +196,7 @@ func packetSocket() (int, error) {
 // The same over UDP, from the client's own address while it is not there; and from one that the
 // cluster file does not name.
 func TestHostileFramesOverUDP(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()

@@ -14,8 +14,8 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -87,8 +87,9 @@ func (b *bed) leads(group uint16) (id uint16) {
 // at the end each group's learners agree, each by its own account, and no value of one group is in
 // the other.
 func TestGroupsKilledAndBack(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
-	beds := longtest.Variants(t, 1, "ethernet", "udp", "udp4", "mem",
+	beds := tier.Variants(t, 1, "ethernet", "udp", "udp4", "mem",
 		"ethernet, two processes a NIC", "udp4, two processes a NIC")
 	for _, name := range beds {
 		t.Run(name, func(t *testing.T) {
@@ -135,6 +136,7 @@ func TestGroupsKilledAndBack(t *testing.T) {
 // A process for each group does as well: --group runs one of them, on its queue and port, beside
 // another process with the other.
 func TestLongGroupsInProcessesOfTheirOwn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, name := range []string{"ethernet", "mem", "udp4", "udp"} {
 		t.Run(name, func(t *testing.T) {
@@ -174,6 +176,7 @@ func TestLongGroupsInProcessesOfTheirOwn(t *testing.T) {
 // The network takes the frames of group 2 to the queue of group 1. With the same EtherType they are
 // dropped there, and with another one they take the slow path. Status says what to do.
 func TestLongGroupsOnTheWrongQueue(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name, old, new, trouble string
@@ -210,6 +213,7 @@ func TestLongGroupsOnTheWrongQueue(t *testing.T) {
 // One group that cannot start ends the others: nothing of the process is left, and the line says
 // which and why.
 func TestGroupsStartTogether(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Groups: 2})
 	taken := begin(t, "acceptor", "--config", rig.FileIn(b.Dir), "--id", "1", "--group", "2",
@@ -234,6 +238,7 @@ func TestGroupsStartTogether(t *testing.T) {
 
 // The commands that ask a process know its groups.
 func TestLongGroupsAsked(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Groups: 2, Proposers: 2,
 		LeaderTimeout: steady}, "--outstanding", "2")
@@ -279,13 +284,14 @@ func TestLongGroupsAsked(t *testing.T) {
 
 // The demo, the lab's file and the bench with several groups; and what cannot be asked of them.
 func TestDemoGroups(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	refused(t, []string{"demo", "--groups", "0"}, "--groups 0", "1 to 16")
 	refused(t, []string{"demo", "--groups", "2", "--transport", "mem", "--floor"},
 		"--groups 2", "--floor")
 	refused(t, []string{"demo", "--groups", "2", "--transport", "udp", "--proposers", "2",
 		"--kill-leader-every", "1s"}, "--groups 2", "--kill-leader-every")
-	runs := longtest.Variants(t, 2,
+	runs := tier.Variants(t, 2,
 		"--transport mem --groups 2 --layout process-per-role --values 200 --stages 4",
 		"--groups 3 --link udp4 --values 500 --multicast",
 		"--transport udp --groups 2 --values 500", "--groups 2 --values 300 --layout shared-nic",
@@ -341,6 +347,7 @@ func TestDemoGroups(t *testing.T) {
 // A file of several groups is made, explained, and refused with the line; --group picks one, and
 // flags with a number for each group have as many.
 func TestGroupsInCommands(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	_, text, _ := runProgram(t, "cluster", "new", "--groups", "3")
 	path := file(t, "cluster.toml", text)
@@ -411,6 +418,7 @@ func TestGroupsInCommands(t *testing.T) {
 
 // The sessions of each group outlive their client in a file of the group's own.
 func TestGroupsKeepSessions(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Groups: 2},
 		"--outstanding", "2")

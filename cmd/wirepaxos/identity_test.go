@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -22,6 +23,7 @@ func initialise(t *testing.T, state string) string {
 // A cluster that people put together by hand, from a file without identities: every process runs,
 // says what is missing, and names the command. What that prints makes the cluster go.
 func TestClusterByHand(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	var bare strings.Builder
@@ -57,6 +59,7 @@ func TestClusterByHand(t *testing.T) {
 
 // A start that fails for a flag costs an acceptor nothing.
 func TestVoteOutlivesATypo(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	for _, typo := range [][]string{{"--control", "/nonexistent/s"}, {"--core", "4000"}} {

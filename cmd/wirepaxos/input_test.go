@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -188,6 +189,7 @@ var badFlags = []struct {
 }
 
 func TestBadFlags(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	good, state := loopbackFile(t), shortDir(t)
 	text, err := os.ReadFile(good)
@@ -206,6 +208,7 @@ func TestBadFlags(t *testing.T) {
 
 // Every mistake in a cluster file is told with its line, whichever the dialect.
 func TestBadClusterFiles(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	good, err := os.ReadFile(loopbackFile(t))
 	if err != nil {
@@ -239,6 +242,7 @@ func TestBadClusterFiles(t *testing.T) {
 
 // Nodes that cannot reach each other are refused at start.
 func TestNoPath(t *testing.T) {
+	tier.System(t)
 	for _, c := range []struct {
 		transport cluster.Transport
 		words     []string
@@ -277,6 +281,7 @@ func (p *program) startIn(lab *netlab.Lab, host string) {
 // What is wrong with an interface or a queue is told, and a process that runs there is not
 // disturbed.
 func TestBadInterfaces(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
@@ -328,6 +333,7 @@ func addDownLink(t *testing.T, lab *netlab.Lab, host string) {
 
 // What this user cannot read is there all the same: nobody is told to recreate it, or to start it.
 func TestUnreadable(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	path := file(t, "cluster.toml", "send plain\n") // in a directory of root's
 	for args, wrong := range map[string]string{

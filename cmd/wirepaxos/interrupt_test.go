@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"wirepaxos/bench/netlab"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 )
 
 // A command whose reader goes away after some lines, as `| head -1` does, ends and takes down what
 // it built.
 func TestReaderGoesAway(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	lab := fmt.Sprintf("gone%d", os.Getpid())
-	for _, c := range longtest.Variants(t, 3, []struct{ line, last string }{
+	for _, c := range tier.Variants(t, 3, []struct{ line, last string }{
 		{line: "demo --duration 600s --proposers 2 --warmup 0s --json r", last: " values/s "},
 		{line: "bench latency --duration 60s"},
 		{line: "lab run --name " + lab},
@@ -91,10 +92,11 @@ func interrupted(t *testing.T, text string, args ...string) string {
 var hasValues = regexp.MustCompile(`"values": [1-9]`).MatchString
 
 func TestInterruptKeepsResults(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	const demo = "demo --duration 1h --warmup 0s --rate 500 --idle block "
 	const checked = `(?s)"values": [1-9].*"equal": true.*"problems": \[\]`
-	for _, c := range longtest.Variants(t, 2, []struct{ line, shown, want string }{
+	for _, c := range tier.Variants(t, 2, []struct{ line, shown, want string }{
 		{demo, " values/s ", checked},
 		{"bench latency --points ^mem-packed-own --rounds 1000 " + strings.Join(brief, " "), " p50 ",
 			`(?s)"values": [1-9].*Interrupted`},

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
 )
@@ -29,6 +30,7 @@ func (b *bed) setKeys(keys ...seal.Key) {
 // Encryption is turned on, its key is changed, and it is turned off again, under load. Each
 // process changes alone. The client has the key that speaks for it, and the proposer restarts.
 func TestLongKeysUnderLoad(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Encrypted: true, Learners: 2})
 	if err := b.WriteKeys(b.Dir, seal.Keys{seal.Plain}); err != nil {
@@ -75,6 +77,7 @@ func TestLongKeysUnderLoad(t *testing.T) {
 
 // Each fault of a key file and its use is one line that says what to do, and changes nothing.
 func TestKeyFaults(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Sealed: true})
 	b.startAll()
@@ -130,6 +133,7 @@ func TestKeyFaults(t *testing.T) {
 
 // New cluster files encrypt. One that is made from an old file stays readable for its release.
 func TestNewClustersEncrypt(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	const old = "../../paxos/cluster/testdata/released/cluster.toml"
 	for flags, want := range map[string]bool{"": true, "--peers a,b,c": true,

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 )
 
 // labStatus returns what `lab status --json` says of a lab, or nil.
@@ -30,6 +31,7 @@ func labStatus(t *testing.T, name string) *netlab.Status {
 // A lab outlasts the command that built it. Commands run on its hosts, and `lab down` leaves
 // nothing, not even the process that delays frames.
 func TestLabByHand(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	netlab.Need(t)
 	name := fmt.Sprint("hand", os.Getpid())

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -73,6 +74,7 @@ const (
 // away, and each time comes back: it is told in a line when it happens and in one when it is over,
 // the status says so meanwhile, and values go on without anything being started again.
 func TestInterfaceGoesAndComesBack(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
@@ -162,6 +164,7 @@ func (b *bed) unplugged(id uint16, meanwhile func()) {
 // Acceptors that learn by multicast and whose interfaces go one after the other come back to it:
 // values go on while one is away, and when all but one have been, those that came back vote.
 func TestLongInterfacesGoInTurn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true"})
 	b.startAll()
@@ -184,6 +187,7 @@ func TestLongInterfacesGoInTurn(t *testing.T) {
 // A foreign XDP program keeps a role off the interface, which names it; `nic attach --replace`,
 // which names it too, lets the role on.
 func TestLongStrangerIsReplaced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[anAcceptor-1].Name
@@ -222,6 +226,7 @@ func TestLongStrangerIsReplaced(t *testing.T) {
 
 // Two processes that share an interface both come back to it, and to one program.
 func TestLongSharedInterfaceGoes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})
@@ -247,6 +252,7 @@ func TestLongSharedInterfaceGoes(t *testing.T) {
 
 // An acceptor of another cluster sends nothing by itself. Both sides name each other all the same.
 func TestLongForeignAcceptorOverAFXDP(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutProcessPerRole})
 	b.startAll()

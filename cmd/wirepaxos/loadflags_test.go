@@ -3,10 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // Each command that measures refuses such files before it begins.
 func TestResultFilesAreCheckedFirst(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	for line, want := range map[string]string{
 		"demo --hgrm missing/a":           "--hgrm missing/a: there is no directory missing",

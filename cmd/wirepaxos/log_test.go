@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/wal"
 )
@@ -38,6 +39,7 @@ func writeLog(t *testing.T, dir string, node uint16, instances int) (path string
 
 // The commands tell of every log in a directory. Damage is status 1, and found in both.
 func TestLogs(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	dir := shortDir(t)
 	writeLog(t, dir, 1, 7)

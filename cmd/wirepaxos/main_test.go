@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/internal/topology"
 )
 
-func init() { longtest.SpareDisk() }
+func init() { tier.ManyReplicas() }
 
 // asProgram in the environment makes this test binary the program: its processes, and theirs, are
 // then the real thing.
@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 		os.Exit(status)
 	}
 	os.Setenv(asProgram, "1")
-	longtest.HideNodes()
+	tier.HideNodes()
 	os.Exit(m.Run())
 }
 

@@ -13,6 +13,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -85,6 +86,7 @@ func newMembersBed(t *testing.T, storage cluster.Storage) *bed {
 // A spare takes the place of an acceptor under load, and the machine of that one may go. With
 // another acceptor dead too, values need the vote of the spare.
 func TestReplaceUnderLoad(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	for _, storage := range []cluster.Storage{cluster.StorageMemory, cluster.StorageWAL} {
 		t.Run(string(storage), func(t *testing.T) {
@@ -110,6 +112,7 @@ func TestReplaceUnderLoad(t *testing.T) {
 // An acceptor leaves, and rejoins in a later epoch. A removal that leaves no acceptor to spare
 // gets a warning, unless --force is given.
 func TestLongRemoveAndAdd(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	for _, step := range []struct {
@@ -140,6 +143,7 @@ func TestLongRemoveAndAdd(t *testing.T) {
 
 // A removal that would stop the cluster at once is refused, also with --force.
 func TestLongRemoveKeepsAQuorum(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	b.allVote("the start")
@@ -159,6 +163,7 @@ func TestLongRemoveKeepsAQuorum(t *testing.T) {
 
 // The leader dies while it changes the acceptors: the command goes on with the next one.
 func TestLongReplaceWithoutItsLeader(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, membersConfig(cluster.StorageMemory))
 	b.File.Window = cluster.New().Window // so that the change lasts
@@ -180,6 +185,7 @@ func TestLongReplaceWithoutItsLeader(t *testing.T) {
 
 // What cannot be is refused in one line, and changes nothing.
 func TestMembersRefused(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	leader := b.leader()
@@ -218,6 +224,7 @@ func TestMembersRefused(t *testing.T) {
 // list and status say which acceptor restarted, and that the leader lets it back in; and who is
 // silent.
 func TestMembersList(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newMembersBed(t, cluster.StorageMemory)
 	list := func(flags ...string) string {
@@ -266,6 +273,7 @@ func (b *bed) loseDisk(id uint16) {
 // An acceptor whose state directory is lost does not take that for its first start. It votes once
 // the leader has let it back in: then values need no more than it and one other.
 func TestLongStateDirectoryLost(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, storage := range []cluster.Storage{cluster.StorageMemory, cluster.StorageWAL} {
 		t.Run(string(storage), func(t *testing.T) {
@@ -288,6 +296,7 @@ func TestLongStateDirectoryLost(t *testing.T) {
 // A machine that the first cluster file did not name takes the place of another: all processes
 // start again with a file that has it, one after the other, and values go on.
 func TestLongNewMachine(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Learners: 2, Spares: 1})
 	spare := b.nodes[uint16(len(b.File.Nodes))]

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -73,6 +74,7 @@ var multicastRuns = []demoRun{
 // With multicast every combination ends as it does without: learners that agree, nothing lost,
 // doubled or reordered. Large values do with fewer frames.
 func TestLongDemoMulticast(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, r := range multicastRuns {
 		t.Run(strings.ReplaceAll(r.flags, " ", ""), func(t *testing.T) {
@@ -117,6 +119,7 @@ func (r *demoRun) multicast(t *testing.T, flag string) *bench.Report {
 // With "auto" a leader finds out whom the multicast address reaches: those that answer its
 // heartbeats. One that is gone is not among them for long.
 func TestLongMulticastAuto(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "auto"})
 	b.startAll()
@@ -141,6 +144,7 @@ func TestLongMulticastAuto(t *testing.T) {
 // Processes of which some have multicast and some have not work together: each takes what the
 // others send, whatever it sends itself.
 func TestLongMulticastOfSome(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	sets := [][]uint16{{1, 4, 5}, {4}, {1, 2, 3}, {2, 3, 6, 7}}
 	for _, with := range sets {
@@ -163,6 +167,7 @@ func TestLongMulticastOfSome(t *testing.T) {
 
 // The same of a file that says multicast and processes that are told otherwise.
 func TestLongMulticastRefusedBySome(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true", Learners: 2})
 	for _, id := range []uint16{1, 5} {
@@ -199,6 +204,7 @@ func (b *bed) listen() {
 // Behind one MAC an acceptor dies and the other goes on: what is for both was never in one frame,
 // which would come in where the dead one was.
 func TestLongSharedNICMulticast(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Learners: 3, Multicast: "true"})
@@ -219,6 +225,7 @@ func TestLongSharedNICMulticast(t *testing.T) {
 // A process of whose nodes none is named by what comes to all counts it, and tells so; it is no
 // drop.
 func TestLongIgnoredIsTold(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Multicast: "true"})
 	b.startAll()

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/tier"
 )
 
 // The help documents exactly the fields of the JSON.
 func TestNICListFields(t *testing.T) {
+	tier.System(t)
 	var documented []string
 	for line := range strings.Lines(nic.InterfaceFields) {
 		if !strings.HasPrefix(line, "  ") {
@@ -60,6 +62,7 @@ func fieldPaths(of reflect.Type, before string) (paths []string) {
 
 // Every field is there on any machine, and no list is null.
 func TestNICListShape(t *testing.T) {
+	tier.System(t)
 	status, text, stderr := runProgram(t, "nic", "list", "--json")
 	if status != 0 {
 		t.Fatalf("status %d: %s", status, stderr)

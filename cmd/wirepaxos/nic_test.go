@@ -17,11 +17,13 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // Commands that cannot run say why in one line. There is no interface of that name.
 func TestNICBadFlags(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	for _, c := range []struct {
 		args  string
@@ -52,6 +54,7 @@ func TestNICBadFlags(t *testing.T) {
 
 // list works on any machine, also without root, and shows every interface but the loopback.
 func TestNICListHere(t *testing.T) {
+	tier.System(t)
 	p := begin(t, "nic", "list", "--json")
 	if status := p.status(); status != 0 {
 		t.Fatalf("status %d: %s", status, p.Stderr.String())
@@ -118,6 +121,7 @@ func (b *bed) hasPins(host string) bool {
 // Two role processes on one NIC are killed with -9 in any order and started again. When both are
 // dead the XDP program is gone, unless `nic attach` keeps it until `nic detach`.
 func TestLongKilledOnASharedNIC(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Proposers: 3})
@@ -188,6 +192,7 @@ func TestLongKilledOnASharedNIC(t *testing.T) {
 
 // A TCP connection, such as SSH, works over the same interfaces on which roles run.
 func TestTCPBesideARole(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	b.startAll()
@@ -246,6 +251,7 @@ func TestTCPBesideARole(t *testing.T) {
 // A process with mounts of its own, as `ip netns exec` gives it, pins in those of the host, or says
 // that it cannot.
 func TestAttachWithMountsOfItsOwn(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[0].Name
@@ -271,6 +277,7 @@ func TestAttachWithMountsOfItsOwn(t *testing.T) {
 
 // With --dry-run a command prints what it would do, changes nothing and succeeds.
 func TestNICDryRun(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	host := b.Hosts()[0].Name

@@ -14,11 +14,13 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 )
 
 // A role has priority over others on its core, unless it is told otherwise, and status tells.
 func TestRoleHasPriority(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root, for a nice value below 0")
@@ -45,6 +47,7 @@ func TestRoleHasPriority(t *testing.T) {
 
 // Without the privilege everything runs on, and the report has the priority that there was.
 func TestPriorityIsRefused(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {

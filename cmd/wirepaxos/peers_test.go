@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
 )
 
 func TestReadyLimitsDiscovery(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
 	port, err := cluster.FreePorts(1)

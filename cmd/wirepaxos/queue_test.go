@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // Processes with different settings of their queues form a cluster. Each reports what it got.
 func TestLongQueueSettings(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Learners: 2})
 	settings := [][]string{
@@ -54,6 +56,7 @@ func TestLongQueueSettings(t *testing.T) {
 
 // Wrong settings are refused with what to do.
 func TestQueueSettingsRefused(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	path := loopbackFile(t)
 	role := func(flags ...string) []string {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -15,6 +16,7 @@ import (
 // The time of a load begins with the first delivered value: a cluster that comes up later than the
 // load would have ended is measured all the same.
 func TestLoadWaitsForTheCluster(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Layout: rig.LayoutPacked,
 		ClientApart: true}, "--duration", "200ms")
@@ -33,6 +35,7 @@ func TestLoadWaitsForTheCluster(t *testing.T) {
 
 // Where no value is delivered at all, a run ends after its bound and says what is not there.
 func TestLoadSaysWhatIsNotReady(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Layout: rig.LayoutPacked,
 		ClientApart: true}, "--ready", "1500ms")
@@ -48,6 +51,7 @@ func TestLoadSaysWhatIsNotReady(t *testing.T) {
 
 // A role tells systemd that it runs, and answers then.
 func TestRoleTellsSystemd(t *testing.T) {
+	tier.System(t)
 	dir := shortDir(t)
 	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "systemd"))
 	if err != nil {

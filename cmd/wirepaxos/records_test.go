@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -35,6 +36,7 @@ func (p *program) records() (list []record) {
 
 // With --log json a role writes nothing but records, also of the frames that it dropped.
 func TestLogJSON(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	dir, path := shortDir(t), loopbackFile(t)
 	f, _, err := cluster.Load(path)
@@ -91,6 +93,7 @@ func TestLogJSON(t *testing.T) {
 
 // An error is a record too.
 func TestLogJSONError(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	p := begin(t, "acceptor", "--config", loopbackFile(t), "--id", "9", "--log", "json")
 	if status, list := p.status(), p.records(); status != 2 || len(list) != 1 ||

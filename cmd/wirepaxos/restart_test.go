@@ -12,7 +12,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -29,8 +29,9 @@ const (
 // Proposers, learners and clients are killed with -9 and started again under load: values go on,
 // and every learner ends with the same count and hash, those that restarted included.
 func TestKilledAndStartedAgain(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
-	for _, transport := range longtest.Variants(t, 1, transports...) {
+	for _, transport := range tier.Variants(t, 1, transports...) {
 		t.Run(string(transport), func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: transport, Proposers: 2, Learners: 3})
 			b.startAll()
@@ -62,6 +63,7 @@ func TestKilledAndStartedAgain(t *testing.T) {
 
 // What restarted leads or follows by a ballot that it never used before.
 func TestLongRestartedProposerUsesNewRounds(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()
@@ -81,6 +83,7 @@ func TestLongRestartedProposerUsesNewRounds(t *testing.T) {
 
 // Roles start in any order, each kind once last, the client first.
 func TestLongAnyOrderOfStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, order := range map[string][]uint16{
 		"acceptors last": {6, 5, 4, 1, 2, 3},
@@ -103,8 +106,9 @@ func TestLongAnyOrderOfStart(t *testing.T) {
 // majority restarts at once, the cluster has stopped, says so and how to recover, and delivers
 // nothing any more.
 func TestAcceptorsRestarted(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
-	for _, transport := range longtest.Variants(t, 1, transports...) {
+	for _, transport := range tier.Variants(t, 1, transports...) {
 		t.Run(string(transport), func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: transport})
 			b.startAll()
@@ -148,6 +152,7 @@ func TestAcceptorsRestarted(t *testing.T) {
 // With a log the acceptors vote again, also if all of them were killed with -9 at once. One whose
 // log is gone says so, and the others let it back in.
 func TestLongDurableAcceptorsRestarted(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL})
 	b.startAll()
@@ -169,6 +174,7 @@ func TestLongDurableAcceptorsRestarted(t *testing.T) {
 
 // An acceptor whose disk returns zeros does not take that for its first start.
 func TestLongZeroedLog(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL})
 	b.startAll()
@@ -225,6 +231,7 @@ func (b *bed) beginAnew(flags ...string) string {
 // A durable cluster that lost two of three acceptors for good is recovered with all that was
 // delivered.
 func TestLongBeginsAnewWithItsState(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL,
 		Learners: 3})
@@ -272,6 +279,7 @@ func (b *bed) loseState(id uint16) {
 
 // A learner that took state skipped positions. The check allows that also after its next restart.
 func TestLongCheckOfALearnerThatTookState(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Storage: cluster.StorageWAL,
 		Learners: 2})
@@ -303,6 +311,7 @@ func TestLongCheckOfALearnerThatTookState(t *testing.T) {
 // Where no learner with state lives, delivery stops and says so; it never begins again with an
 // empty table of sessions.
 func TestLoneLearnerRestartedAfterTrimming(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()
@@ -320,6 +329,7 @@ func TestLoneLearnerRestartedAfterTrimming(t *testing.T) {
 // Two processes behind one MAC: one is killed with -9 and the other goes on; the XDP program goes
 // with the last.
 func TestSharedNIC(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: rig.LayoutSharedNIC,
 		Learners: 2})
@@ -370,6 +380,7 @@ func (b *bed) attached(id uint16) (attached bool) {
 
 // A node that runs already cannot be started a second time, and the first is not disturbed.
 func TestNodeRunsTwice(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP})
 	b.startAll()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
 )
@@ -44,6 +45,7 @@ func beginRing(t *testing.T) (replica *program, ring string, l *delivery.Log) {
 
 // A replica publishes its log, others submit to it, tail prints it, and relay serves it.
 func TestRing(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	replica, ring, l := beginRing(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testBound)

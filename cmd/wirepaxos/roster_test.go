@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -237,6 +238,7 @@ func (f *fleet) lead(to int, voters ...int) {
 
 // A client that lists only the first three machines is served until none of them is left.
 func TestLongMoveOverAFXDP(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f := newFleet(t, cluster.TransportAFXDP)
 	f.found()
@@ -259,6 +261,7 @@ func TestLongMoveOverAFXDP(t *testing.T) {
 
 // Without a key a node takes frames only from addresses that it knows.
 func TestMoveOverUDP(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	f := newFleet(t, cluster.TransportUDP)
 	f.found()
@@ -276,6 +279,7 @@ func TestMoveOverUDP(t *testing.T) {
 
 // The steps from before the roster still work: longer lists, a start, and an addition by id.
 func TestLongGrowByRestarts(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f := newFleet(t, cluster.TransportUDP)
 	f.found()
@@ -292,6 +296,7 @@ func TestLongGrowByRestarts(t *testing.T) {
 // A cluster that was founded without a roster gets one by a rolling upgrade, and then grows by one
 // command.
 func TestLongGrowAfterUpgrade(t *testing.T) {
+	tier.Long(t)
 	f := newFleet(t, cluster.TransportUDP)
 	f.installed = releasetest.Build(t, "wirepaxos")
 	for id := 1; id <= 3; id++ { // level 0 has no roster

@@ -8,11 +8,13 @@ import (
 
 	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 // A replica is ready only with a quorum. A leader that gets SIGTERM has a successor before it ends.
 func TestService(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Layout: rig.LayoutReplicas,
 		Acceptors: 3, Proposers: 3, Learners: 3, ClientApart: true, LeaderTimeout: time.Second})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 )
@@ -30,6 +31,7 @@ func (b *bed) sessionsIn(path string, before []client.SessionID) (ids []client.S
 // life and what it sends in the second is delivered once. A file of an earlier generation is
 // refused, unless the sessions are to be taken over.
 func TestSessionsOutliveTheirClient(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportUDP, Learners: 2})
 	id := b.Client
@@ -81,6 +83,7 @@ func TestSessionsOutliveTheirClient(t *testing.T) {
 
 // A client whose terminal closes leaves no session behind.
 func TestClientClosesItsSessionsAtHangUp(t *testing.T) {
+	tier.System(t)
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("SIGHUP is ignored, as under nohup")
 	}

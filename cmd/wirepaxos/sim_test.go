@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/sim"
 )
 
 func TestSimRefuses(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	refused(t, []string{"sim", "--seeds", "0"}, "--seeds 0")
 	refused(t, []string{"sim", "--seeds", "2", "--trace"}, "--trace")
@@ -28,6 +30,7 @@ func TestSimRefuses(t *testing.T) {
 
 // Seeds give the same results one by one and at once, and the file has them.
 func TestSimReport(t *testing.T) {
+	tier.System(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "f.json")
 	status, stdout, stderr := runProgram(t, "sim", "--seeds", "3", "--workers", "3", "--profile",
@@ -60,6 +63,7 @@ func TestSimReport(t *testing.T) {
 
 // A seed always prints the same trace.
 func TestLongSimTrace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	args := []string{"sim", "--seed", "3", "--profile", "crash", "--trace"}
 	trace := func() string {

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // The stages of a value add up to its whole way, whether roles share a loop or have processes of
 // their own.
 func TestLongDemoStages(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, flags := range []string{
 		"--transport mem --layout packed --idle block",

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -15,6 +16,7 @@ import (
 // does not grow with the bursts. The test is not parallel: its loops spin, and would crawl beside
 // others that do.
 func TestLongSteadyState(t *testing.T) {
+	tier.Long(t)
 	for _, layout := range []string{rig.LayoutPacked, rig.LayoutProcessPerRole} {
 		t.Run(layout, func(t *testing.T) {
 			b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP, Layout: layout,

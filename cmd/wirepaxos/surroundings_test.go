@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // beginUnread starts a server, reads its address, and closes the pipe of its output.
@@ -49,6 +51,7 @@ func firstLine(t *testing.T, address, request string) string {
 
 // The exporter and the relay outlast their log's reader, SIGHUP and leaked connections.
 func TestLongServersOutlastTheirSurroundings(t *testing.T) {
+	tier.Long(t)
 	const files = 64
 	replica, ring, _ := beginRing(t) // not in parallel: TestRing has the same ring
 	defer func() {

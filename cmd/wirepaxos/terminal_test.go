@@ -15,6 +15,7 @@ import (
 	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -51,6 +52,7 @@ func atTerminal(t *testing.T, args ...string) string {
 }
 
 func TestLongTerminalGetsASummary(t *testing.T) {
+	tier.Long(t)
 	notShort(t)
 	t.Parallel()
 	f, dir := cluster.New(), shortDir(t)
@@ -79,6 +81,7 @@ func TestLongTerminalGetsASummary(t *testing.T) {
 
 // top finds a replica without --control, follows the size of its terminal, and restores it on q.
 func TestLongTopInATerminal(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := shortDir(t)
 	port, release, err := ports.Reserve()
@@ -122,6 +125,7 @@ func TestLongTopInATerminal(t *testing.T) {
 }
 
 func TestEveryCommandHasAGroup(t *testing.T) {
+	tier.System(t)
 	for _, c := range newRoot().Commands() {
 		if c.IsAvailableCommand() && c.GroupID == "" {
 			t.Errorf("%s is in no group of the help", c.Name())

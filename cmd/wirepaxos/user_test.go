@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
@@ -40,6 +41,7 @@ func openTo(t *testing.T, dir string) {
 // After `nic attach --user` a role of that user needs CAP_NET_RAW only, and `doctor` knows it.
 // Before, both say what to do.
 func TestLongRoleWithOneCapability(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	b := newBed(t, rig.Config{Transport: cluster.TransportAFXDP})
 	openTo(t, b.Dir)

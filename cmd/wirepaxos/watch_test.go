@@ -15,6 +15,7 @@ import (
 	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/tools/debian"
 )
@@ -79,6 +80,7 @@ scrape_configs: [{job_name: wirepaxos, static_configs: [{targets: [%q]}]}]
 // Prometheus takes the page of a running cluster as it is. When a quorum of acceptors has ended, it
 // raises the alert that nobody leads.
 func TestLongMetricsOfACluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tree, err := debian.Program(t.Context(), "prometheus", t.Logf)
 	if errors.Is(err, debian.ErrMissing) {

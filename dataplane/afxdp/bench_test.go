@@ -1,3 +1,5 @@
+//go:build system || long
+
 package afxdp
 
 import (
@@ -19,7 +21,7 @@ import (
 // mode with a native program. There the sender's sendto runs the whole receive path of the other
 // end, on the sender's core. They are run like this:
 //
-//	go test -run '^$' -bench . -benchtime 2s -count 5 ./dataplane/afxdp
+//	go test -tags system -run '^$' -bench . -benchtime 2s -count 5 ./dataplane/afxdp
 
 // pin pins the calling thread to the n-th core that this process may use.
 func pin(b testing.TB, n int) {

@@ -1,3 +1,5 @@
+//go:build system || long
+
 package afxdp
 
 import (
@@ -10,6 +12,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 func contains(s, part string) bool { return strings.Contains(s, part) }
@@ -223,6 +227,7 @@ func expectNothingLeft(t testing.TB, before leftover) {
 
 // A queue can be opened and closed a hundred times, and nothing is left.
 func TestLongOpenCloseHundredTimes(t *testing.T) {
+	tier.Long(t)
 	for _, pages := range []string{HugepagesOff, HugepagesOn} {
 		t.Run(pages, func(t *testing.T) { openHundredTimes(t, pages) })
 	}

@@ -1,3 +1,5 @@
+//go:build system || long
+
 package afxdp
 
 import (
@@ -6,6 +8,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/porttest"
+	"wirepaxos/internal/tier"
 )
 
 // pairKind is a kind of link between two ports.
@@ -31,6 +34,7 @@ func TestConformance(t *testing.T) {
 }
 
 func TestLongConformance(t *testing.T) {
+	tier.Long(t)
 	conform(t, porttest.Run, udpPair, longPair, largePair, slowPair, slowLongPair)
 }
 

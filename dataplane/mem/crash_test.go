@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // peerDir is an environment variable that makes this binary the peer of TestKilledProcess.
@@ -110,6 +111,7 @@ func (t *traffic) check(data []byte) error {
 // Side B is another process, which is killed amid its traffic and started again; sometimes A
 // restarts too. No frame is ever torn, no cell is lost, and each new incarnation is heard.
 func TestKilledProcess(t *testing.T) {
+	tier.System(t)
 	c := Config{Dir: t.TempDir(), Side: A, Frames: 64, MTU: 256}
 	a := mustShared(t, c)
 	var own traffic

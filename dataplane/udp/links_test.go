@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -60,6 +61,7 @@ func flushAll(t *testing.T, p *Port) {
 
 // Frames that wait for ARP leave room in the send buffer for those to living hosts.
 func TestPoweredOffHosts(t *testing.T) {
+	tier.System(t)
 	link := newNetwork(t, 1500)
 	a := mustOpen(t, Config{Listen: hostAt(1), SocketBytes: 128 << 10,
 		Peers: []netip.AddrPort{hostAt(2), hostAt(3), hostAt(4), hostAt(5)}})
@@ -89,6 +91,7 @@ func TestPoweredOffHosts(t *testing.T) {
 
 // An unresolved host gets a frame now and then, which makes the kernel ask for it again.
 func TestUnresolvedHostIsRetried(t *testing.T) {
+	tier.System(t)
 	newNetwork(t, 1500)
 	a := mustOpen(t, Config{Listen: hostAt(1), Peers: []netip.AddrPort{hostAt(3)}})
 	queueFrames(t, a, 1, 100)
@@ -107,6 +110,7 @@ func TestUnresolvedHostIsRetried(t *testing.T) {
 // The kernel fragments by the path MTU that it knows, unless that is turned off for the peer.
 // A frame that is too long for the interface takes no other frame with it.
 func TestSetFragmenting(t *testing.T) {
+	tier.System(t)
 	link := newNetwork(t, 1460)
 	resolve(t, link, 3)
 	resolve(t, link, 4)

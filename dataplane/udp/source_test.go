@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 )
 
 // onWildcards runs a test with a port on each wildcard address, and its only peer.
@@ -91,6 +92,7 @@ func TestUnheardPeerGetsBothSources(t *testing.T) {
 
 // No frame is lost while the machine lacks the address.
 func TestListedSourceComesAndGoes(t *testing.T) {
+	tier.System(t)
 	for _, c := range [][3]string{{"0.0.0.0:7001", "10.9.1.1", "10.9.1.2"},
 		{"[::]:7001", "10.9.1.1", "10.9.1.2"}, {"[::]:7001", "fd00::1", "fd00::2"}} {
 		t.Run(c[0]+c[1], func(t *testing.T) {

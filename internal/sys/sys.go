@@ -84,5 +84,5 @@ func KernelError(err error) error {
 }
 
 // SkipZeros makes the logs that are opened from now on allocate new segments without writing zeros.
-// They read the same, but the first write of each block is slower. Only longtest.SpareDisk sets it.
+// They read the same, but the first write of each block is slower. Only tier.ManyReplicas sets it.
 var SkipZeros bool

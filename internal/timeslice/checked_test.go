@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -31,6 +33,7 @@ func TestCheckRefusesWrongOffsets(t *testing.T) {
 }
 
 func TestOffsetsMatchDebugInformation(t *testing.T) {
+	tier.System(t)
 	program := filepath.Join(t.TempDir(), "empty")
 	must(t, os.WriteFile(program+".go", []byte("package main\nfunc main() {}\n"), 0o644))
 	must(t, exec.Command("go", "build", "-ldflags=-w=0", "-o", program, program+".go").Run())

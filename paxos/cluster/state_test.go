@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 func open(t *testing.T, dir string, cluster uint64, group, node uint16) *State {
@@ -226,6 +227,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestLock(t *testing.T) {
+	tier.System(t)
 	dir := t.TempDir()
 	cmd := systemtest.Self(lockedEnv + "=" + dir)
 	if _, err := cmd.StdinPipe(); err != nil { // the child ends with its input

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/tier"
 )
 
 // flakyDisk fails its reads from number from on, and before number to.
@@ -147,6 +148,7 @@ func TestAbandonedTemporaries(t *testing.T) {
 }
 
 func TestRecordOnADiskWithoutAFreeBlock(t *testing.T) {
+	tier.System(t)
 	dir, f := t.TempDir(), recordFile(StorageWAL)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
 		t.Skipf("needs to mount a tmpfs: %v", err)

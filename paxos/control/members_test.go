@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -68,6 +69,7 @@ func TestWarnsOfASingleVoter(t *testing.T) {
 
 // Progress that lasts is told once, and an error that is retried is only returned.
 func TestLongChangeSaysEachTextOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	waits := slices.Repeat([]MembersAnswer{{Waits: "node 4"}}, int(3*membersTell/membersPoll))
 	sockets, _ := answering(t, append(waits, MembersAnswer{Refused: "late"})...)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 )
 
 func init() { socketCheckInterval = 20 * time.Millisecond }
@@ -58,6 +59,7 @@ func TestSocketOfAnotherProcessStays(t *testing.T) {
 }
 
 func TestNoSocketInAnotherUsersDirectory(t *testing.T) {
+	tier.System(t)
 	dir := t.TempDir()
 	s, err := openSocketFile(filepath.Join(dir, "s"))
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -28,10 +29,14 @@ func compileReader(t *testing.T, compiler string, flags ...string) string {
 }
 
 func TestHeaderInCPlusPlus(t *testing.T) {
+	tier.System(t)
 	submitFrom(t, compileReader(t, "g++", "-x", "c++", "-std=c++11"))
 }
 
-func TestHeaderSubmits(t *testing.T) { submitFrom(t, compileReader(t, "gcc", "-std=c11")) }
+func TestHeaderSubmits(t *testing.T) {
+	tier.System(t)
+	submitFrom(t, compileReader(t, "gcc", "-std=c11"))
+}
 
 // submitFrom has two processes submit values to a cluster and read them.
 func submitFrom(t *testing.T, program string) {
@@ -55,6 +60,7 @@ func submitFrom(t *testing.T, program string) {
 
 // The tray of a process that was killed is free again.
 func TestKilledSubmitter(t *testing.T) {
+	tier.System(t)
 	program := compileReader(t, "gcc", "-std=c11")
 	f, state := newFile(t, cluster.Replica|cluster.Client)
 	dir := t.TempDir()
@@ -90,9 +96,13 @@ func awaitReader(t *testing.T, r *systemtest.Process) {
 	}
 }
 
-func TestHeaderReads(t *testing.T) { readInC(t) }
+func TestHeaderReads(t *testing.T) {
+	tier.System(t)
+	readInC(t)
+}
 
 func TestLongHeaderUnderValgrind(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("valgrind"); err != nil {
 		t.Skip("needs valgrind: ", err)
 	}

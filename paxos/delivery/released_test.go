@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // releasedLog puts the log that a killed learner of a build before 0.1.0 left into a directory. It
@@ -69,6 +71,7 @@ func TestReleasedLog(t *testing.T) {
 
 // A program in C reads that log too, and what a learner of today adds to it.
 func TestReleasedLogInC(t *testing.T) {
+	tier.System(t)
 	program := compileReader(t, "gcc", "-std=c11")
 	dir, layout := releasedLog(t)
 	w := &Writer{learner: 1}

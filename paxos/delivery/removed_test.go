@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -82,6 +83,7 @@ func TestReaderLeavesARemovedLogWithoutALearner(t *testing.T) {
 }
 
 func TestHeaderLeavesARemovedLogWithoutALearner(t *testing.T) {
+	tier.System(t)
 	program, dir := compileReader(t, "gcc", "-std=c11"), t.TempDir()
 	w := newWriter(t, dir, 0)
 	r := startReader(t, dir, program)

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -55,6 +56,7 @@ func TestNodeFindsItself(t *testing.T) {
 
 // An alternative name, short or long, finds the node, is valid in its file, and opens its port.
 func TestAlternativeNames(t *testing.T) {
+	tier.System(t)
 	vethtest.New(t, 1)
 	for _, name := range []string{"enp1s0", "a-name-of-more-than-15-bytes"} {
 		if err := netlink.LinkAddAltName(vethtest.Link(t, vethtest.A), name); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/mem"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -127,7 +127,7 @@ func packedRuns() (all []struct {
 // The steady state allocates nothing: not for values, nor for heartbeats, leases, trimming and
 // retries.
 func TestCyclesDoNotAllocate(t *testing.T) {
-	for _, c := range longtest.Variants(t, 2, packedRuns()...) {
+	for _, c := range tier.Variants(t, 2, packedRuns()...) {
 		for _, outstanding := range []int{1, 256} {
 			t.Run(fmt.Sprint(c.batch, c.multicast, outstanding), func(t *testing.T) {
 				p := newPacked(t, c.batch, c.multicast, outstanding)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 
 	"github.com/vishvananda/netns"
@@ -52,11 +53,13 @@ func foundAndOpen(t *testing.T, s Spec, between func()) *Process {
 }
 
 func TestClientOnTheNICOfAReplica(t *testing.T) {
+	tier.System(t)
 	foundAndOpen(t, onVeth(t, vethtest.A, 1), func() {})
 }
 
 // Many drivers reset their link whenever a program is attached or detached.
 func TestProgramStaysFromFoundToOpen(t *testing.T) {
+	tier.System(t)
 	program := func() uint32 { return vethtest.Link(t, vethtest.B).Attrs().Xdp.ProgId }
 	first := uint32(0)
 	p := foundAndOpen(t, onVeth(t, vethtest.B, 0), func() { first = program() })
@@ -69,6 +72,7 @@ func TestProgramStaysFromFoundToOpen(t *testing.T) {
 // Two replicas found a cluster although all their frames arrive on the other one's wrong queue.
 // Each says so, with the command that steers them.
 func TestClusterOnTheSlowPath(t *testing.T) {
+	tier.System(t)
 	vethtest.New(t, 2)
 	here, err := netns.Get()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/disktest"
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/node/internal/wiring"
@@ -55,6 +56,7 @@ func TestFramesTooSmall(t *testing.T) {
 
 // A process with logs on a file system that copies on write says at its start what that means.
 func TestLogsOnBtrfs(t *testing.T) {
+	tier.System(t)
 	f := rigFile(t)
 	f.Storage = cluster.StorageWAL
 	var told toldLog

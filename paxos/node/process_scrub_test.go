@@ -15,6 +15,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -223,6 +224,7 @@ func TestScrubHeals(t *testing.T) {
 }
 
 func TestLongScrubHeals(t *testing.T) {
+	tier.Long(t)
 	testHealing(t, []healCase{
 		{"deleted segment", oneReplica, logFiles, soloValue, remove},
 		{"truncated segment", oneReplica, logFiles, soloValue, os.Truncate},

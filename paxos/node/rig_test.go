@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/offheap"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -17,7 +17,7 @@ import (
 // Each Open would prefault all memory of the test process, with that of the tests before.
 func init() { populateMemory = func() error { return nil } }
 
-func init() { longtest.SpareDisk() }
+func init() { tier.ManyReplicas() }
 
 // Nodes of the rig's cluster: one of each role on endpoint "m", and one of each on an endpoint of
 // its own.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -74,13 +74,14 @@ func (s *site) replace(at *started, old, machine int, list ...int) *started {
 // keyedSite returns a site with a key, and under TestLongRosterWithoutAKey one without.
 func keyedSite(t *testing.T) *site {
 	s := newSite(t)
-	if !longtest.Is(t) {
+	if !tier.IsLong(t) {
 		s.writeKey(seal.Keys{seal.NewKey()})
 	}
 	return s
 }
 
 func TestLongRosterWithoutAKey(t *testing.T) {
+	tier.Long(t)
 	t.Run("EverybodyLearnsOfNewMembers", TestEverybodyLearnsOfNewMembers)
 	t.Run("AllMachinesMove", TestAllMachinesMove)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -125,6 +126,7 @@ func TestCallersKeyCannotJoin(t *testing.T) {
 
 // The runbook's rotation: `key status` keeps the old key while a caller uses it.
 func TestLongCallersFollowAKeyRotation(t *testing.T) {
+	tier.Long(t)
 	old, next := seal.NewKey(), seal.NewKey()
 	key := writeKeys(t, filepath.Join(t.TempDir(), "key"), old)
 	r, address, _ := openAlone(t, key, &journal{})

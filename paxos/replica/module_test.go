@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"wirepaxos/internal/buildtest"
+	"wirepaxos/internal/tier"
 )
 
 // After go mod tidy, a module that imports only this package still has what the program needs.
 func TestLongInstallAfterTidy(t *testing.T) {
+	tier.Long(t)
 	root, err := filepath.Abs("../..")
 	must(t, err)
 	dir := t.TempDir()

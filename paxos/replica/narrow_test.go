@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -55,6 +56,7 @@ func openOnVeth(t *testing.T, fileMTU int, mtus [2]int) (all []*Replica) {
 
 // Replicas start on interfaces with a small MTU, and take values as large as on any Ethernet.
 func TestNarrowInterfaces(t *testing.T) {
+	tier.System(t)
 	for name, c := range map[string]struct {
 		fileMTU int
 		mtus    [2]int

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/internal/wire"
@@ -235,6 +236,7 @@ func TestReplicaSaysThatItIsStalled(t *testing.T) {
 
 // Together the results exceed the replica's memory for them.
 func TestLongResultsAtOnce(t *testing.T) {
+	tier.Long(t)
 	const clients, size = 12, call.MaxResults / 8
 	d, _ := newServed(t, func(int) Machine { return &counted{} })
 	ctx := within(t, 5*time.Minute)

@@ -11,11 +11,13 @@ import (
 	"wirepaxos/internal/buildtest"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // Clients and replicas of 0.5.0 have no parts and no receipts. They work with ours, also in a mixed
 // cluster.
 func TestLongCallsAcrossReleases(t *testing.T) {
+	tier.Long(t)
 	old := releasetest.BuildAgainst(t, "0.5.0", "testdata/echo")
 	ours := filepath.Join(t.TempDir(), "echo")
 	buildtest.Run(t, exec.Command("go", "build", "-trimpath", "-o", ours, "./testdata/echo"))

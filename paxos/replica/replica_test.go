@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
-func init() { longtest.SpareDisk() }
+func init() { tier.ManyReplicas() }
 
 // journal is a machine that keeps all commands. Its result is the number of those before.
 type journal struct {

@@ -3,6 +3,8 @@ package replica
 import (
 	"log/slog"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // stuckLog is a log whose calls return when the channel is closed.
@@ -11,6 +13,7 @@ type stuckLog chan struct{}
 func (s stuckLog) Write(b []byte) (int, error) { <-s; return len(b), nil }
 
 func TestLongStuckLogHoldsNothingUp(t *testing.T) {
+	tier.Long(t)
 	stuck := make(stuckLog)
 	defer close(stuck)
 	all, err := LocalWith(2, func(c *Config) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane/simwire"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -44,7 +44,7 @@ const caseSeeds = 3
 
 // cases returns the first of a row's cases, and in a long test all.
 func cases[T any](t *testing.T, all ...T) []T {
-	if longtest.Is(t) {
+	if tier.IsLong(t) {
 		return all
 	}
 	return all[:1]
@@ -52,7 +52,7 @@ func cases[T any](t *testing.T, all ...T) []T {
 
 // linkCase runs one case of a row.
 func linkCase(t *testing.T, name string, c setup, run func(b started)) {
-	if !c.varies || !longtest.Is(t) {
+	if !c.varies || !tier.IsLong(t) {
 		linkSeed(t, name, c, run)
 		return
 	}
@@ -104,6 +104,7 @@ func TestLinks(t *testing.T) {
 // TestLongLinks runs all cases of TestLinks, with several seeds. It sets the flag, so it is not
 // parallel.
 func TestLongLinks(t *testing.T) {
+	tier.Long(t)
 	defer func(first uint64) { *bedSeed = first }(*bedSeed)
 	for range 4 * *seedRounds {
 		t.Run(fmt.Sprint("seed-", *bedSeed), TestLinks)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -34,6 +35,7 @@ func listeningNICs(w *world) int {
 // About half of the plans have multicast, some only to several nodes behind one NIC. There frames
 // go to several nodes at once and are forwarded; in other runs they never are.
 func TestLongMulticastFollowsThePlan(t *testing.T) {
+	tier.Long(t)
 	p, err := FindProfile("calm")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // seedRounds scales the long tests: TestLongSeeds and TestLongLinks take time in proportion.
@@ -46,6 +48,7 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestLongSeeds(t *testing.T) {
+	tier.Long(t)
 	runSeeds(t, func(profile string, seed uint64) bool { return !isQuick(profile, seed) })
 }
 
@@ -85,8 +88,11 @@ func outcome(p *Profile, seed uint64) Result {
 // traced are the profiles whose traces the default tests write.
 var traced = []string{"chaos", "disk", "hostile", "rot"}
 
-func TestSameSeedSameTrace(t *testing.T)     { sameSeedSameTrace(t, true) }
-func TestLongSameSeedSameTrace(t *testing.T) { sameSeedSameTrace(t, false) }
+func TestSameSeedSameTrace(t *testing.T) { sameSeedSameTrace(t, true) }
+func TestLongSameSeedSameTrace(t *testing.T) {
+	tier.Long(t)
+	sameSeedSameTrace(t, false)
+}
 
 // A seed always gives the same run and hash, with or without a trace; another seed gives another.
 func sameSeedSameTrace(t *testing.T, quick bool) {
@@ -110,6 +116,7 @@ func sameSeedSameTrace(t *testing.T, quick bool) {
 
 // Every kind of fault of a profile happens in some seed.
 func TestLongFaultsHappen(t *testing.T) {
+	tier.Long(t)
 	for name, want := range map[string][]string{
 		"lossy": {"frames dropped", "frames duplicated", "frames corrupted", "bad links",
 			"paths that shrank"},
@@ -195,6 +202,7 @@ func lacking(t *testing.T, names []string, counts func(*Result) []Count,
 
 // Every part of the protocol is used in some seed, except what is too rare for so few.
 func TestLongFeaturesHappen(t *testing.T) {
+	tier.Long(t)
 	features := func(r *Result) []Count { return r.Features }
 	lacks := lacking(t, []string{
 		fewSessions, sessionsResumed, sessionsCopied, sessionFenced, sessionTaken, sessionNoRoom,
@@ -222,6 +230,7 @@ func TestLongFeaturesHappen(t *testing.T) {
 
 // Catching up from a log has not replaced all snapshots where replicas have logs.
 func TestLongSnapshotsHappenWithLogs(t *testing.T) {
+	tier.Long(t)
 	features := func(r *Result) []Count { return r.Features }
 	for _, name := range []string{"disk", "plain", "diverged", "wan", "deployed", "rot"} {
 		if lacks := lacking(t, []string{statesTaken}, features, name); len(lacks) > 0 {

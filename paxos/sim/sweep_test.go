@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
@@ -217,8 +217,11 @@ var alwaysSampled = []string{
 	"restart,read,end,1,blocks,file,all",
 }
 
-func TestErrorSweep(t *testing.T)     { errorSweep(t) }
-func TestLongErrorSweep(t *testing.T) { errorSweep(t) }
+func TestErrorSweep(t *testing.T) { errorSweep(t) }
+func TestLongErrorSweep(t *testing.T) {
+	tier.Long(t)
+	errorSweep(t)
+}
 
 func errorSweep(t *testing.T) {
 	r := faultless()
@@ -228,7 +231,7 @@ func errorSweep(t *testing.T) {
 	points := r.points()
 	t.Logf("%d operations, %d points", len(slices.Concat(r.operations[:]...)), len(points))
 	for i, p := range points {
-		if i%sampleEvery != 0 && !slices.Contains(alwaysSampled, p.String()) && !longtest.Is(t) {
+		if i%sampleEvery != 0 && !slices.Contains(alwaysSampled, p.String()) && !tier.IsLong(t) {
 			continue
 		}
 		t.Run(p.String(), func(t *testing.T) {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
 // On a full btrfs, which copies on write, a log waits. It goes on when there is room again.
 func TestFullBtrfs(t *testing.T) {
+	tier.System(t)
 	dir := disktest.Btrfs(t)
 	f, err := OpenDir(dir, "x", largeConfig.Segment)
 	if err != nil {

@@ -83,14 +83,14 @@ func count(ctx context.Context, kept counts, progress func(what string)) (counts
 
 // buildBenchmarks compiles the tests of each package that has benchmarks.
 func buildBenchmarks(ctx context.Context, folder string) (binaries []testBinary, err error) {
-	list := goCommand(ctx, append([]string{"list", "-f",
+	list := goCommand(ctx, append([]string{"list", "-tags=system", "-f",
 		"{{.ImportPath}}\t{{.Dir}}\t{{range .TestGoFiles}}{{.}} {{end}}{{range .XTestGoFiles}}{{.}} {{end}}"},
 		hotPackages...)...)
 	output, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the packages: %w%s", err, complaint(err))
 	}
-	args := []string{"test", "-c", "-o", folder + "/"}
+	args := []string{"test", "-tags=system", "-c", "-o", folder + "/"}
 	for line := range strings.Lines(string(output)) {
 		fields := strings.SplitN(strings.TrimRight(line, "\n"), "\t", 3)
 		importPath, dir := fields[0], fields[1]

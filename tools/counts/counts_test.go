@@ -1,3 +1,5 @@
+//go:build system || long
+
 package main
 
 import (
@@ -10,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestBenchmarksAreParsed(t *testing.T) {
@@ -252,6 +256,7 @@ func TestStepsAreCounted(t *testing.T) {
 
 // The client and each of three replicas have to copy a value once. All else adds less than a copy.
 func TestLongAtMostFiveCopies(t *testing.T) {
+	tier.Long(t)
 	b := testBinary{name: copiesPackage, dir: "../../" + copiesPackage,
 		path: filepath.Join(t.TempDir(), "node.test")}
 	output, err := goCommand(t.Context(), "test", "-c", "-o", b.path, b.dir).CombinedOutput()

@@ -1,3 +1,5 @@
+//go:build system || long
+
 package main
 
 import (
@@ -11,6 +13,7 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/tier"
 )
 
 // TestStoreAnswersAsRedisDoes does what `make kv-check` does, for a few seconds and always with the
@@ -27,6 +30,7 @@ func TestStoreAnswersAsRedisDoes(t *testing.T) {
 }
 
 func TestLongReplicasAnswerAsRedisDoes(t *testing.T) {
+	tier.Long(t)
 	for _, storage := range []string{"memory", "disk"} {
 		var told strings.Builder
 		err := check(t.Context(), options{commands: 2000, seed: 1, differences: 1, out: &told,

@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"wirepaxos/internal/tier"
 )
 
 // go-redis writes a whole pipeline before it reads the first reply.
 func TestLongPipeline(t *testing.T) {
+	tier.Long(t)
 	const commands = 1_000_000
 	c := redis.NewClient(&redis.Options{Addr: startStore(t).replicas()[0].Addr, MaxRetries: -1,
 		ReadTimeout: 5 * testTimeout})

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // application adds jobs to a queue at one replica, and works on them. In the middle of a job it
@@ -23,6 +24,7 @@ type application func(t *testing.T, address string, interrupt func()) (accepted 
 
 // Queues that need streams or MEMORY USAGE lose no job when their replica is killed.
 func TestLongQueues(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t)
 	for i, a := range []struct {
 		name string

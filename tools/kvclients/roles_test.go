@@ -19,6 +19,7 @@ import (
 
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 // library runs clients of one library side by side. It gets two lists of Sentinels: their own
@@ -172,6 +173,7 @@ func (c *crowd) start(t *testing.T, l library, dir string, own, shared []string)
 // Clients that rely on +switch-master and on roles go on when their replica is killed and stays
 // dead, and when the master hangs.
 func TestLongRoles(t *testing.T) {
+	tier.Long(t)
 	s, dir := startStore(t), t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
 		t.Fatal(err)

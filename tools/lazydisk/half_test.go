@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -23,6 +24,7 @@ import (
 // died: they keep their leader, and lose nothing. The replica names its disk, and delivers on until
 // it needs a snapshot, for which it has no disk. It counts again when the disk works.
 func TestLongHalfAlive(t *testing.T) {
+	tier.Long(t)
 	c := startReplicas(t)
 	sick := c.follower()
 	disk := c.disks[sick]

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/wal"
 )
@@ -36,6 +37,7 @@ func TestLog(t *testing.T) {
 // The power fails before each operation by which the writer creates a segment, with all its zeros
 // or in a hurry. The next start has all records, and creates the segment again if it is missing.
 func TestLongCutWhileCreating(t *testing.T) {
+	tier.Long(t)
 	p, cuts := start(t), 0
 	for round := range 4 {
 		for step, over := 1, false; !over; step++ {

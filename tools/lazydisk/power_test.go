@@ -16,6 +16,7 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -28,6 +29,7 @@ const (
 // The power of all machines but the client's fails again and again under load. Nothing is lost,
 // doubled or reordered, all acceptors vote in the end, and all logs are sound.
 func TestLongPower(t *testing.T) {
+	tier.Long(t)
 	m := startMachines(t)
 	if err := m.outlive(powerCuts); err != nil {
 		t.Error(err)
@@ -41,6 +43,7 @@ func TestLongPower(t *testing.T) {
 
 // The same test notices a disk that loses synced data, after a single cut.
 func TestLongPowerOfLyingDisk(t *testing.T) {
+	tier.Long(t)
 	m := startMachines(t)
 	m.disk.Do("lie")
 	err := m.outlive(1)

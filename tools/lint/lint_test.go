@@ -1,3 +1,5 @@
+//go:build system || long
+
 package main
 
 import (
@@ -6,10 +8,13 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"wirepaxos/internal/tier"
 )
 
 // `make check` runs the same as a command.
 func TestLongRepositoryFollowsItsStyle(t *testing.T) {
+	tier.Long(t)
 	faults, err := check(os.DirFS("../.."))
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build system || long
+
 package main
 
 import (
@@ -7,10 +9,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // TestLongModel does what `make model` does.
 func TestLongModel(t *testing.T) {
+	tier.Long(t)
 	var told strings.Builder
 	err := check(t.Context(), "../../paxos/model", false, &told)
 	if errors.Is(err, errMissing) {

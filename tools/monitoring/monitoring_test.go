@@ -1,3 +1,5 @@
+//go:build system || long
+
 // Package monitoring holds Prometheus alerts and a Grafana dashboard for `wirepaxos metrics`.
 package monitoring
 
@@ -17,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"wirepaxos/internal/pagetest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
 	"wirepaxos/tools/debian"
@@ -97,7 +100,8 @@ func TestReference(t *testing.T) {
 		sections[heading] = append(sections[heading], row)
 	}
 	for heading, rows := range sections {
-		pagetest.Table(t, "./tools/monitoring", "../../docs/metrics.md", heading, rows)
+		pagetest.Table(t, "-tags system ./tools/monitoring", "../../docs/metrics.md", heading,
+			rows)
 	}
 }
 
@@ -154,6 +158,7 @@ func TestRunbook(t *testing.T) {
 
 // The alerts fire when they should, and not before. Prometheus understands all of the dashboard.
 func TestLongAlerts(t *testing.T) {
+	tier.Long(t)
 	tree, err := debian.Program(t.Context(), "prometheus", t.Logf)
 	if errors.Is(err, debian.ErrMissing) {
 		t.Skip("needs promtool: ", err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 const (
@@ -78,6 +79,7 @@ func (m *machines) join(id int, add, start string) {
 // A cluster is installed, grows, shrinks and replaces a machine as the runbook says, while client 4
 // submits values.
 func TestLongGrowAndShrink(t *testing.T) {
+	tier.Long(t)
 	m := newMachines(t, "grow", 7, netlab.HostSpec{})
 	client := m.install() + " --duration 1h --rate 200 --control /run/client"
 	m.start(7, "", client)
@@ -123,6 +125,7 @@ func TestLongGrowAndShrink(t *testing.T) {
 // A store is refused on the queue of a node, and runs beside it as the runbook says. A cluster
 // changes from its list to the equivalent file.
 func TestLongTwoServicesAndAFile(t *testing.T) {
+	tier.Long(t)
 	m := newMachines(t, "share", 3, netlab.HostSpec{Queues: 2,
 		Steer: []netlab.Rule{{Offset: 12, Bytes: []byte{0x88, 0xB6}, Queue: 1}}})
 	m.install()
@@ -147,6 +150,7 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 
 // Machine 4 takes the name of machine 2, which needs no command, no key and no restart.
 func TestLongReplacedMachine(t *testing.T) {
+	tier.Long(t)
 	m := newMachines(t, "swap", 4, netlab.HostSpec{})
 	t.Parallel()
 	const list = "echo WIREPAXOS_PEERS=kv1.example,kv2.example,kv3.example > /etc/wirepaxos/node-1.env"

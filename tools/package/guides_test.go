@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -54,6 +55,7 @@ func guideScript(t *testing.T) string {
 
 // A store is installed, gets a new key, grows, and recovers from a lost quorum, as the manual says.
 func TestLongStoreManual(t *testing.T) {
+	tier.Long(t)
 	const page, socket = "../../docs/store.md", "/run/wirepaxos/paxoskv-1/control"
 	m := newMachines(t, "store", 4, netlab.HostSpec{})
 	t.Parallel()

@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 const latencyPage = "../../docs/latency.md"
@@ -79,6 +80,7 @@ func (m roleMachines) during(lines []string, flags string, do func()) {
 
 // The page's steps lead to one plot of pinned roles over AF_XDP, over UDP, and their floor.
 func TestLongLatencyPage(t *testing.T) {
+	tier.Long(t)
 	start := manualLines(t, latencyPage, "## 3. Start the roles", 6)
 	sweep := manualLines(t, latencyPage, "## 4. Measure the curve", 1)[0]
 	others := manualLines(t, latencyPage, "## 5. Measure the floor and UDP", 6)
@@ -116,6 +118,7 @@ func TestLongLatencyPage(t *testing.T) {
 
 // Acceptor 2 runs on a bridge, which has no native XDP. Acceptor 3 spins beside a busy process.
 func TestLongReportNamesWhatSpoiledARun(t *testing.T) {
+	tier.Long(t)
 	for _, program := range []string{"ip", "taskset"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("needs %s: %v", program, err)
@@ -135,6 +138,7 @@ func TestLongReportNamesWhatSpoiledARun(t *testing.T) {
 }
 
 func TestLongLatencyPageFromKernelPaxos(t *testing.T) {
+	tier.Long(t)
 	lines := manualLines(t, latencyPage, "## From Kernel Paxos", 9)
 	m := newRoleMachines(t, "conf")
 	for id := 1; id <= 5; id++ {
@@ -147,6 +151,7 @@ func TestLongLatencyPageFromKernelPaxos(t *testing.T) {
 
 // The lab is built on a machine of the test, so its default name meets no other lab.
 func TestLongLatencyPageOnOneMachine(t *testing.T) {
+	tier.Long(t)
 	lines := manualLines(t, latencyPage, "## On one machine", 3)
 	m := newMachines(t, "one", 2, netlab.HostSpec{})
 	t.Parallel()
@@ -158,6 +163,7 @@ func TestLongLatencyPageOnOneMachine(t *testing.T) {
 
 // Five lines measure the floor, and then a cluster on the same machines.
 func TestLongLatencyPageOnFewerMachines(t *testing.T) {
+	tier.Long(t)
 	lines := manualLines(t, latencyPage, "## On fewer machines", 5)
 	m := newMachines(t, "floor", 4, netlab.HostSpec{})
 	t.Parallel()

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/internal/version"
 	"wirepaxos/tools/debian"
 )
@@ -37,7 +37,7 @@ func run(t *testing.T, name string, args ...string) string {
 // buildPrograms returns a folder with both programs.
 func buildPrograms(t *testing.T) string {
 	t.Helper()
-	longtest.HideNodes()
+	tier.HideNodes()
 	return systemtest.Programs(t, "cmd/wirepaxos", "cmd/paxoskv")
 }
 
@@ -47,7 +47,7 @@ func unpacked(t *testing.T) string {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skipf("needs dpkg-deb: %v", err)
 	}
-	longtest.HideNodes()
+	tier.HideNodes()
 	// A package takes the programs in bin, and its version from their commit.
 	run(t, "env", "CGO_ENABLED=0", "go", "-C", "../..", "build", "-trimpath", "-o", "bin/",
 		"./cmd/wirepaxos", "./cmd/paxoskv")
@@ -84,6 +84,7 @@ var (
 
 // The package has what its units name, and systemd finds no fault with them.
 func TestLongPackage(t *testing.T) {
+	tier.Long(t)
 	root := unpacked(t)
 	for _, path := range []string{"/usr/bin/paxoskv", "/usr/share/bash-completion/completions/wirepaxos",
 		"/usr/share/man/man1/wirepaxos-nic-attach.1.gz", "/usr/share/doc/wirepaxos/RUNBOOK.md",
@@ -256,6 +257,7 @@ func TestUnitsPauseAfterAFailedStart(t *testing.T) {
 
 // Each variable of the examples is a flag, also those in comments.
 func TestLongExamples(t *testing.T) {
+	tier.Long(t)
 	bin := buildPrograms(t)
 	for file, command := range map[string][2]string{"node": {"wirepaxos", "replica"},
 		"paxoskv": {"paxoskv", "serve"}} {

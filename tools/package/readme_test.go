@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/tier"
 )
 
 // readmeLines is the number of commands below "Run the store".
@@ -17,6 +18,7 @@ const readmeLines = 4
 // The README's lines for raw Ethernet found a cluster. Without the flag for an experiment, it
 // outlasts a power cut and a lost disk.
 func TestLongReadmeOverEthernet(t *testing.T) {
+	tier.Long(t)
 	lines := manualLines(t, "../../README.md", "## Measure your NIC", 5)
 	replica, status, client := lines[1], lines[2], lines[3]
 	const socket = "/run/wirepaxos/control"
@@ -140,6 +142,7 @@ func (m *machines) shows(id int, line, pattern string) (out string) {
 // With the README's lines and no further flag, each survivor shows a dead node and a lost quorum in
 // its status and its log, and the store grows.
 func TestLongReadmeOutage(t *testing.T) {
+	tier.Long(t)
 	lines := manualLines(t, "../../README.md", "## Run the store", readmeLines)
 	serve, status, add := lines[1], lines[2], lines[3]
 	m := newMachines(t, "outage", 4, netlab.HostSpec{})

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/bench/ports"
 	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/tier"
 )
 
 // store is a site whose three replicas are those of paxoskv. They share one state directory.
@@ -126,6 +127,7 @@ func (s *store) awaitSaved(ids ...int) {
 // replicas name the instance, end on SIGTERM, and the runbook's steps bring the store back with all
 // that came before.
 func TestLongCommandThatNeverEnds(t *testing.T) {
+	tier.Long(t)
 	s := newStore(t)
 	// The release does not know "auto" and "encrypt".
 	s.sh(`sed -i 's/^slow_learner .*/slow_learner = "hold"/' /etc/wirepaxos/paxoskv.toml`)
@@ -197,6 +199,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 // Two of three replicas are restored from snapshots and run without a client. They write to the log
 // all the same. The recovery from all directories needs no choice, and keeps the answered write.
 func TestLongRestoredMajority(t *testing.T) {
+	tier.Long(t)
 	s := newStore(t)
 	s.start(1, 2)
 	s.expect(1, "SET early 1", "+OK")

@@ -16,6 +16,7 @@ import (
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 )
 
@@ -238,6 +239,7 @@ func commands(t *testing.T, heading string) (lines []string) {
 // submits values of several frames: old and new programs work together, and all learners deliver
 // the same. Then the other commands of the runbook run on that cluster.
 func TestLongRunbook(t *testing.T) {
+	tier.Long(t)
 	program := buildPrograms(t) + "/wirepaxos"
 	release := releasetest.Build(t, "wirepaxos")
 	s := newSite(t, release)
@@ -351,6 +353,7 @@ func (s *site) askMetrics() {
 
 // The program knows each command of the runbook, with its flags.
 func TestLongCommandsExist(t *testing.T) {
+	tier.Long(t)
 	bin := buildPrograms(t)
 	for _, line := range commands(t, "") {
 		name := "wirepaxos"

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // someone is a user who does not run this test.
@@ -25,6 +27,7 @@ func trust(t *testing.T, all bool) {
 // `make install` builds a checkout that belongs to another user, and its programs name their
 // commit. `make uninstall` leaves nothing.
 func TestLongMakeInstall(t *testing.T) {
+	tier.Long(t)
 	trust(t, true)
 	source, prefix := filepath.Join(t.TempDir(), "wirepaxos"), t.TempDir()
 	run(t, "git", "clone", "--quiet", "../..", source)
@@ -62,6 +65,7 @@ func TestLongMakeInstall(t *testing.T) {
 // Both programs install from a git server, and the library's guide runs as printed, without a
 // checkout. The server is a folder here, and other modules come from the cache.
 func TestLongGuideFromGit(t *testing.T) {
+	tier.Long(t)
 	trust(t, true)
 	server, module := t.TempDir(), t.TempDir()
 	run(t, "git", "clone", "--quiet", "--bare", "../..", server+"/wirepaxos.git")

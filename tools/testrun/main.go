@@ -27,7 +27,7 @@ import (
 	"syscall"
 
 	"wirepaxos/internal/buildtest"
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/tools/debian"
 )
 
@@ -155,8 +155,7 @@ func (s suite) run(r *results) {
 		return
 	}
 	os.Setenv(rootVariable, root)
-	os.Setenv(longtest.SpareDiskVariable, "1")
-	longtest.HideNodes()
+	tier.HideNodes()
 	r.notRun = notRun[s]
 	r.beside(func(r *results) {
 		for _, module := range modules {
@@ -165,7 +164,7 @@ func (s suite) run(r *results) {
 			}
 		}
 	}, func(r *results) {
-		r.test(".", append([]string{only, togetherAlone, parallelAlone},
+		r.test(".", append([]string{only, "-tags=system", togetherAlone, parallelAlone},
 			packages.inOrder(".", waiting)...)...)
 	})
 }
@@ -177,7 +176,7 @@ func long(r *results) {
 	if err != nil {
 		r.fail("which packages have long tests", err)
 	}
-	asLong := []string{longtest.Variable + "=1"} // not for the race detector's default tests
+	asLong := []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " -tags=long"}
 	r.beside(func(r *results) {
 		r.lint()
 		r.races()
@@ -220,7 +219,7 @@ func (r *results) races() {
 	}
 	// The detector needs cgo. The programs that its tests build do not.
 	r.env = []string{"CGO_ENABLED=1"}
-	r.test(".", append([]string{"-race", "-exec=env CGO_ENABLED=0", together,
+	r.test(".", append([]string{"-race", "-tags=system", "-exec=env CGO_ENABLED=0", together,
 		"-skip", notRaced + "|" + longTests}, racePackages...)...)
 }
 

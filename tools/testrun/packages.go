@@ -81,15 +81,15 @@ func findLongTests() (found byModule, pattern string, err error) {
 	err = eachFolder(func(folder string) error {
 		u, err := readUses(folder)
 		for name, used := range u {
-			hasVariants := slices.Contains(used, "longtest.Variants")
+			hasVariants := slices.Contains(used, "tier.Variants")
 			switch {
 			case !testName.MatchString(name):
 				if hasVariants {
-					return fmt.Errorf("%s: call longtest.Variants in a test, not in %s",
+					return fmt.Errorf("%s: call tier.Variants in a test, not in %s",
 						folder, name)
 				}
 			case strings.HasPrefix(name, "TestLong"), hasVariants,
-				slices.Contains(used, "longtest.Is"):
+				slices.Contains(used, "tier.IsLong"):
 				names[name] = true
 				found.add(folder)
 			}

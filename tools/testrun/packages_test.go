@@ -1,3 +1,5 @@
+//go:build system || long
+
 package main
 
 import (
@@ -64,7 +66,7 @@ func TestTouchedPackages(t *testing.T) {
 }
 
 func TestFindLongTests(t *testing.T) {
-	const variants = "() {\n\tlongtest.Variants(t, 1, 2, 3)\n}\n"
+	const variants = "() {\n\ttier.Variants(t, 1, 2, 3)\n}\n"
 	checkout(t, map[string]string{
 		"one/a_test.go":           "package p\nfunc TestLongRun() {}\n",
 		"two/b_test.go":           "package p\nfunc TestShort() {\n} // no TestLong\n",

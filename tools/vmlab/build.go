@@ -23,7 +23,8 @@ func programsOf(s *script.Script) map[string][]string {
 	}
 	for _, step := range s.Steps {
 		if step.Package != "" {
-			all["bin/"+filepath.Base(step.Package)] = []string{"test", "-c", step.Package}
+			all["bin/"+filepath.Base(step.Package)] = []string{"test", "-tags=system", "-c",
+				step.Package}
 		}
 	}
 	return all

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 // The sizes in testdata/costs.txt.
@@ -194,6 +196,7 @@ func repeated(f *Function, steps int) *Function {
 // TestLongWorkIsPaidFor runs each operation with costly values. A script with too few steps must
 // end before it does the work.
 func TestLongWorkIsPaidFor(t *testing.T) {
+	tier.Long(t)
 	const few = 5000
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

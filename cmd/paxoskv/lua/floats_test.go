@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // buildDigest builds the program in testdata/digest with more variables in the environment.
@@ -41,6 +43,7 @@ func checkDigest(t *testing.T, command ...string) {
 }
 
 func TestFloatsWithAndWithoutFMA(t *testing.T) {
+	tier.System(t)
 	checkDigest(t, buildDigest(t))
 	if runtime.GOARCH == "amd64" {
 		checkDigest(t, "env", "GODEBUG=cpu.fma=off", buildDigest(t, "GOAMD64=v1"))
@@ -48,6 +51,7 @@ func TestFloatsWithAndWithoutFMA(t *testing.T) {
 }
 
 func TestLongFloatsOnARM64(t *testing.T) {
+	tier.Long(t)
 	qemu, err := exec.LookPath("qemu-aarch64")
 	if err != nil {
 		t.Skip("needs qemu-aarch64, from the package qemu-user")

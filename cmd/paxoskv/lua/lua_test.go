@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // do runs a script and returns what it returned, or its error, as text.
@@ -81,7 +83,10 @@ func testScripts(t *testing.T, level uint32) {
 }
 
 // TestLongHostileScripts has scripts that would run for ever, or take all memory or stack.
-func TestLongHostileScripts(t *testing.T) { atLevels(t, testHostileScripts) }
+func TestLongHostileScripts(t *testing.T) {
+	tier.Long(t)
+	atLevels(t, testHostileScripts)
+}
 
 func testHostileScripts(t *testing.T, level uint32) {
 	data, err := os.ReadFile("testdata/hostile.lua")

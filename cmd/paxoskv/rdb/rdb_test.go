@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/tier"
 )
 
 func must(t testing.TB, err error) {
@@ -52,6 +53,7 @@ func saved(t testing.TB, s *redistest.Server) []byte {
 // What a Redis has saved, in any of its forms, is the same to another Redis after it was read and
 // written here: as a file, and key by key.
 func TestWithRedis(t *testing.T) {
+	tier.System(t)
 	for _, flags := range []string{"", "--rdbcompression no --rdbchecksum no " +
 		"--maxmemory-policy allkeys-lfu --hash-max-ziplist-value 100000 " +
 		"--zset-max-ziplist-value 100000",
@@ -258,6 +260,7 @@ func smallFile(t *testing.T) []byte {
 
 // No file that is cut off or has a wrong bit passes.
 func TestDamagedFiles(t *testing.T) {
+	tier.System(t)
 	file := smallFile(t)
 	for n := range file {
 		if _, err := readAll(file[:n]); !errors.Is(err, ErrCutOff) {
@@ -288,6 +291,7 @@ func checkPayload(t *testing.T, payload []byte) (taken bool) {
 // If a corrupted payload with a valid checksum is accepted, Redis accepts its re-encoding. So no
 // RESTORE can corrupt an export.
 func TestHostilePayloads(t *testing.T) {
+	tier.System(t)
 	s, r := redistest.Start(t, "--sanitize-dump-payload", "yes"), rand.New(rand.NewPCG(1, 2))
 	s.Fill(36)
 	var bodies []string

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
+	"wirepaxos/internal/tier"
 )
 
 // A burst that costs too much for one entry takes several. Its client does not notice, whether the
 // loop or a goroutine serves it: each command runs once, in order, in the client's database.
 func TestLongCostlyBurstTakesSeveralEntries(t *testing.T) {
+	tier.Long(t)
 	const size, pairs = 10 << 20, 10
 	all := startRising(t, 0, nil).heavy()
 	c, n := all.dial(0), 0
@@ -44,6 +46,7 @@ func TestLongCostlyBurstTakesSeveralEntries(t *testing.T) {
 
 // A subscriber cannot make its replica compare a long pattern at each byte of a channel.
 func TestLongSearchesAreRefused(t *testing.T) {
+	tier.Long(t)
 	c, long := start(t, nil).dial(0), strings.Repeat("a", maxSearchPattern)
 	c.expect("PSUBSCRIBE a* *" + long + "* => -" + errSearch.Error() +
 		"\nPUBSUB CHANNELS *" + long + "* => -" + errSearch.Error() +

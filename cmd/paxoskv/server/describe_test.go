@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/redistest"
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/tier"
 )
 
 // topics maps patterns of unsupported Redis commands to their names in the reference.
@@ -36,6 +37,7 @@ func works(c *client, name string) bool {
 
 // The reference's line of what is missing is made from a real Redis's commands that do not work.
 func TestWhatIsMissing(t *testing.T) {
+	tier.System(t)
 	names := redistest.Dial(t, redistest.Start(t).Address).Must("COMMAND LIST").([]any)
 	c, lacks := startRising(t, 0, nil).dial(0), make([]bool, len(topics))
 	for _, name := range names {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"wirepaxos/internal/tier"
 )
 
 func plain(l net.Listener) net.Listener { return l }
@@ -116,6 +118,7 @@ func TestQueuedRepliesOutliveTheInput(t *testing.T) {
 
 // A blocked client may send more than one request can hold.
 func TestLongPipelineWhileBlocked(t *testing.T) {
+	tier.Long(t)
 	all := start(t, nil).heavy()
 	c, line := all.dial(0), "EXISTS "+strings.Repeat("k", 10_000)+"\r\nINCR n\r\n"
 	pairs := (maxFrame + 4<<20) / len(line)

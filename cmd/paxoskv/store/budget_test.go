@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
 
@@ -176,7 +176,7 @@ func TestLinearCommandsFit(t *testing.T) {
 
 // A hundredth of three million small commands fits a hundredth of the budget.
 func TestSmallCommandsFit(t *testing.T) {
-	for _, call := range longtest.Variants(t, 2, "'set', 'user:1000000' .. i, i",
+	for _, call := range tier.Variants(t, 2, "'set', 'user:1000000' .. i, i",
 		"'zadd', 'z', i, i", "'rpush', 'l', i", "'sadd', 's', i", "'hset', 'h', i, i",
 		"'incr', 'key:' .. i", "'get', 'key:' .. i", "'expire', 'key:' .. i, 100",
 		"'del', 'key:' .. i", "'publish', 'news', i") {

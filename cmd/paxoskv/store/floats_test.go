@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // exactFunctions of package math give the same result on every CPU.
@@ -27,6 +29,7 @@ var truncating = strings.Fields(`store.onlyInScripts store.parseTimeout libm.exp
 // TestFloatsArePortable reads the code that applies log entries. It looks for floating point whose
 // result depends on the CPU or on the compiler.
 func TestFloatsArePortable(t *testing.T) {
+	tier.System(t)
 	const format = "{{.ImportPath}}\t{{.Export}}\t{{.DepOnly}}\t{{.Dir}}\t{{join .GoFiles \"\\t\"}}"
 	list, err := exec.Command("go", "list", "-export", "-deps", "-f", format,
 		".", "../rdb", "../lua/...").Output()

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 )
 
 // historyForms are the commands of a history. K is a key, V a value and N a number.
@@ -130,7 +130,7 @@ func TestKeySetTwice(t *testing.T) {
 // digests were recorded at commit 5a861ae8, which kept all keys in a tree.
 func TestRecordedHistories(t *testing.T) {
 	digests := []string{"547e1b9cf361cbd0", "b9e10c93e2b04c5a"}
-	for _, level := range longtest.Variants(t, 1, 1, 0) {
+	for _, level := range tier.Variants(t, 1, 1, 0) {
 		want := digests[level]
 		digest := sha256.New()
 		h := history{client: atLevel(t, uint32(level)), random: rand.New(rand.NewPCG(1, 2)),

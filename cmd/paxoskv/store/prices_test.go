@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/rdb"
+	"wirepaxos/internal/tier"
 )
 
 // costlyForms has each command with the arguments that cost the most. The keys are those of
@@ -264,6 +265,7 @@ func covers(paid, done work) bool {
 // Each command pays for the work that it does, and pays first: with a small budget it does little.
 // The work is counted without the store's help.
 func TestLongCommandsPayForTheirWork(t *testing.T) {
+	tier.Long(t)
 	if os.Getenv("STORE_COUNTS_TURNS") == "" {
 		runCounting(t)
 		return
@@ -299,6 +301,7 @@ func TestLongCommandsPayForTheirWork(t *testing.T) {
 // Whatever its budget, a command does all or nothing, alone and in a transaction. A replica that
 // has just loaded a checkpoint pays the same, and ends the same.
 func TestLongBudgetIsAllOrNothing(t *testing.T) {
+	tier.Long(t)
 	l, refused := newLab(t, 2), 0
 	l.eachForm(func(form string, args [][]byte) {
 		full, short, restored := l.store(form), l.store(form), newClient(t)

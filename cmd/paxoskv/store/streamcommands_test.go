@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/rdb"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
 
@@ -166,6 +167,7 @@ func withStream(t *testing.T, n int) *client {
 // A long stream takes little memory. Beside a checkpoint, a step of a queue copies about as little
 // of it as of a short one, and the checkpoint does not notice.
 func TestLongStream(t *testing.T) {
+	tier.Long(t)
 	const entries = 1_000_000
 	var long *client
 	_, kept := heapOf(func() { long = withStream(t, entries) })

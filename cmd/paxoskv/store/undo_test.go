@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 )
 
 // cutOff ends a script at once: it asks for more memory than a script may have.
@@ -57,10 +57,7 @@ func randomWrite(r *rand.Rand) string {
 // A script that is cut off changes nothing. One that ends does what it does at level 0, where
 // nothing is recorded.
 func TestScriptsAreAllOrNothing(t *testing.T) {
-	seeds := uint64(5)
-	if longtest.Is(t) {
-		seeds = 20
-	}
+	seeds := tier.Variants[uint64](t, 1, 5, 20)[0]
 	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 2))
 		c, plain := atLevel(t, 1), atLevel(t, 0)
@@ -180,6 +177,7 @@ const pushes = "for i = 1, ARGV[1] + 0 do redis.call('rpush', KEYS[1], i) end " 
 
 // From level 1 on a script may run a million commands. The exact limit is fixed for each level.
 func TestLongMillionCommands(t *testing.T) {
+	tier.Long(t)
 	c := atLevel(t, 0)
 	c.eval(pushes, "1 l 1000000")
 	c.expect("LLEN l => :349721")

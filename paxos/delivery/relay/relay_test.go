@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
 	"wirepaxos/paxos/node"
@@ -314,6 +315,7 @@ func TestLearnerRestarts(t *testing.T) {
 }
 
 func TestRedisCLI(t *testing.T) {
+	tier.System(t)
 	program, err := exec.LookPath("redis-cli")
 	if err != nil {
 		t.Skip("needs redis-cli, of Debian's redis-tools: ", err)

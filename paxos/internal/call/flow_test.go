@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )
 
@@ -86,7 +86,7 @@ func TestResultsFillALink(t *testing.T) {
 		inFlight, kib int
 		want          int64
 	}
-	for _, c := range longtest.Variants(t, 2, load{Query, 1, 1024, 80}, load{Query, 128, 32, 80},
+	for _, c := range tier.Variants(t, 2, load{Query, 1, 1024, 80}, load{Query, 128, 32, 80},
 		load{Command, 1, 1024, 80}, load{Command, 128, 32, 80}, load{Query, 128, 4, 80},
 		load{Command, 128, 1, 75}, load{Query, 1024, 1, 75}) {
 		for _, l := range []line{{mbit: 20, rtt: 10e6}, {mbit: 100, rtt: 2e6}, {mbit: 100}} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/tools/dissector"
 )
@@ -107,6 +108,7 @@ func TestIncompleteFramesHarmNoOtherSender(t *testing.T) {
 
 // Wireshark shows the messages of a long frame with the packet that completes it.
 func TestDissectorJoins(t *testing.T) {
+	tier.System(t)
 	var w wire.FrameWriter
 	frame := make([]byte, 4000)
 	w.Start(frame, wire.FrameHeader{Sender: 1, Destination: 2})

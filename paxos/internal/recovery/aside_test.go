@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/found"
@@ -95,7 +95,7 @@ func TestBeginAnewReadsWhatWasSetAside(t *testing.T) {
 		e.holds(learner7, original[:25], 25, 25)
 		e.setsAside(learner7, "checkpoint", ".damaged-2")
 	}
-	for _, c := range longtest.Variants(t, 5, []recovery{
+	for _, c := range tier.Variants(t, 5, []recovery{
 		{name: "a whole log, and none in use", leave: short, want: original,
 			told: []string{"has 30 delivered instances"}},
 		{name: "a hole", leave: hole, told: []string{"below instance 30", "has instance 20"}},

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/internal/storage"
@@ -38,7 +38,7 @@ func TestBeginAnewWithDatabases(t *testing.T) {
 			e.stores(learner7, original, oldest7, 25)
 		}
 	}
-	for _, c := range longtest.Variants(t, 3, []recovery{
+	for _, c := range tier.Variants(t, 3, []recovery{
 		{name: "the earliest checkpoint", leave: leave(15), want: original, state: omitted(5),
 			told: []string{"at least one from learners [5 7]"}},
 		{name: "no checkpoint", leave: leave(0), want: original},
@@ -107,7 +107,7 @@ func TestBeginAnewBeforeWithDatabases(t *testing.T) {
 		}
 	}
 	refused := []string{"may have commands from instance 20 on", "start a replica until it names"}
-	for _, c := range longtest.Variants(t, 2, []recovery{
+	for _, c := range tier.Variants(t, 2, []recovery{
 		{name: "the furthest of two", leave: leave(8, 20, 21), want: batch(2),
 			told: []string{"at least one from learners [5 7]"}},
 		{name: "no replica has stopped there", leave: leave(8), told: refused},

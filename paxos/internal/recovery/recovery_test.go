@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/longtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
@@ -17,7 +17,7 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-func init() { longtest.SpareDisk() }
+func init() { tier.ManyReplicas() }
 
 // ended is a stopped cluster with WALs. Tests write its nodes' files.
 type ended struct {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/tier"
 )
 
 func TestEachCauseHasItsAdvice(t *testing.T) {
@@ -24,6 +26,7 @@ func TestEachCauseHasItsAdvice(t *testing.T) {
 }
 
 func TestOwner(t *testing.T) {
+	tier.System(t)
 	path, want := "/", "it is owned by root, and this process runs as user "
 	if os.Geteuid() == 0 {
 		path = t.TempDir()

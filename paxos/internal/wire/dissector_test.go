@@ -12,6 +12,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/tools/dissector"
 )
 
@@ -172,6 +173,7 @@ func randomFrames(t *testing.T) (frames [][]byte, headers []FrameHeader, message
 // A dissected capture says of every kind of message what the codec says: each field of each
 // message, of each entry and of each value.
 func TestDissector(t *testing.T) {
+	tier.System(t)
 	frames, headers, messages := randomFrames(t)
 	packets := dissector.Read(t, dissector.Record(t, frames, MaxMTU))
 	if len(packets) != len(frames) {
@@ -187,6 +189,7 @@ func TestDissector(t *testing.T) {
 
 // The dissector shows only the header of an encrypted frame.
 func TestDissectorEncrypted(t *testing.T) {
+	tier.System(t)
 	frames, headers, _ := randomFrames(t)
 	frames[0][offFrameKind], frames[1][offFrameKind] = FrameEncrypted, FrameShared
 	packets := dissector.Read(t, dissector.Record(t, frames[:2], MaxMTU))
@@ -198,6 +201,7 @@ func TestDissectorEncrypted(t *testing.T) {
 // A frame that the capture truncated is not called malformed, and a damaged one does not crash the
 // dissector: Read fails if its script does.
 func TestLongDissectorDamage(t *testing.T) {
+	tier.Long(t)
 	frames, _, _ := randomFrames(t)
 	cut := dissector.Record(t, frames, 40, 64, 70, 83, 100, 121, 130, 160, 199, 256)
 	for i, p := range dissector.Read(t, cut) {
@@ -421,6 +425,7 @@ func parts(layout lua.LValue) (fields map[string]part, length int) {
 // The dissector knows every kind of message, and has each field where the codec writes it. A kind
 // or a name that is only in the code shows here, also where there is no tshark.
 func TestDissectorLayouts(t *testing.T) {
+	tier.System(t)
 	all := dissectorTables(t)
 	kinds := all.RawGetString("kinds").(*lua.LTable)
 	if kinds.Len() != int(NumKinds)-1 {

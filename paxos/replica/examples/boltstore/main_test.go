@@ -19,6 +19,7 @@ import (
 	"wirepaxos/bench/ports"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 )
 
 const asProgram = "BOLTSTORE_TEST_AS_PROGRAM"
@@ -48,6 +49,7 @@ func TestKill(t *testing.T) {
 // The power of one machine or of all fails again and again. Large values make the replicas sync
 // their databases and reuse their logs. Twice a database is lost, and a snapshot replaces it.
 func TestLongPower(t *testing.T) {
+	tier.Long(t)
 	program := systemtest.Program(t, "tools/lazydisk")
 	c := newTestCluster(t, func() (string, func(string) string) {
 		seed := fmt.Sprint("--seed=", rand.Uint64())

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/replica"
@@ -135,6 +136,7 @@ func (r *rig) replaceFirst(t *testing.T, address string) {
 // Clients with the callers' key write and query while datagrams are lost, and replicas are paused,
 // killed and replaced.
 func TestLongHistoryIsLinearizable(t *testing.T) {
+	tier.Long(t)
 	t.Setenv(withLoss, "1")
 	port, err := cluster.FreePorts(4)
 	must(t, err)

@@ -16,6 +16,7 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/internal/systemtest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/seal"
@@ -168,6 +169,7 @@ func (r *rig) takeUnderKills(hosts []string, each, kills int, args ...string) {
 }
 
 func TestSequencer(t *testing.T) {
+	tier.System(t)
 	r := onLoopback(t)
 	r.takeUnderKills(make([]string, 12), 200, 1)
 	if out, err := r.sequencer("-last").Output(); err != nil || string(out) != "2400\n" {
@@ -192,11 +194,13 @@ func inLab(t *testing.T, address func(netlab.Host) string) *rig {
 }
 
 func TestLongManyClients(t *testing.T) {
+	tier.Long(t)
 	r := inLab(t, func(h netlab.Host) string { return h.IP.String() })
 	r.takeUnderKills(slices.Repeat([]string{"h3", "h4", "h5", "h6"}, 50), 100, 5)
 }
 
 func TestLongAFXDP(t *testing.T) {
+	tier.Long(t)
 	for name, address := range map[string]func(netlab.Host) string{
 		"ethernet": func(h netlab.Host) string { return h.MAC.String() },
 		"udp4":     func(h netlab.Host) string { return h.IP.String() },

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"wirepaxos/internal/tier"
 )
 
 func must[T any](value T, err error) T {
@@ -40,6 +42,7 @@ func tinyRepository(t *testing.T) string {
 // The archive is a valid OCI image with both programs and a /tmp for both architectures. It is not
 // run by root.
 func TestLongImage(t *testing.T) {
+	tier.Long(t)
 	root, out := tinyRepository(t), t.TempDir()
 	must(0, Programs(t.Context(), root, "localhost/wirepaxos:1", out+"/a.tar", "arm64", "amd64"))
 	must(0, exec.Command("tar", "-xf", out+"/a.tar", "-C", out).Run())
