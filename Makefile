@@ -27,20 +27,20 @@ demo: build ## run a cluster on this machine for ten seconds and measure it
 	$(BINARY) demo
 
 .PHONY: check
-check: ## before a commit: build, lint, quick tests of what changed (90 s)
-	@$(SHARED) $(GO) run ./tools/testrun check
+check: ## before a commit: lint, and quick tests of what changed (90 s)
+	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: test
-test: ## test the library and the store; needs only Go (2 to 5 minutes)
-	@$(SHARED) $(GO) run ./tools/testrun
+test: ## the tests of `go test ./...`, with TESTFLAGS; needs only Go (2 to 5 minutes)
+	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: test-system
-test-system: ## the tests that need processes, root or other programs (3 minutes)
-	@$(SHARED) $(GO) run ./tools/testrun system
+test-system: ## those, and the tests that need processes, root or other programs (6 minutes)
+	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: test-long
 test-long: ## races, power cuts, many seeds, a virtual machine (up to 40 minutes)
-	@$(SHARED) $(GO) run ./tools/testrun long
+	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: soak
 soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults of a run
@@ -97,14 +97,8 @@ kube: ## test the Helm chart on a real Kubernetes, as root (keeps 1 GB of progra
 	@$(GO) -C tools/package run ./kube $(KUBEFLAGS)
 
 .PHONY: lint
-lint: api ## run go vet, staticcheck, apidiff and this project's own rules
-	$(GO) vet ./...
-	$(GO) tool staticcheck ./...
-	for module in bench/peers tools/apidiff tools/kvclients tools/lazydisk tools/package \
-		paxos/replica/examples/boltstore; do \
-		(cd $$module && $(GO) vet ./... && $$($(GO) -C "$(CURDIR)" tool -n staticcheck) ./...) || exit 1; \
-	done
-	$(GO) run ./tools/lint
+lint: ## run this project's own rules, go vet and staticcheck in all modules, and apidiff
+	@$(SHARED) $(GO) run ./tools/testrun $@
 
 .PHONY: api
 api: ## check that the exported API of the last release still works

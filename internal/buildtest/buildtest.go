@@ -10,6 +10,9 @@ import (
 	"testing"
 )
 
+// LessGC in the environment saves the compiler, the linker and vet a quarter of their CPU time.
+const LessGC = "GOGC=400"
+
 var fetchError = regexp.MustCompile(`disabled by GOPROXY=off|(Get "|reading )(https?|file)://`)
 
 // CannotFetch reports whether the output of a failed go command says that a download failed.
@@ -19,7 +22,7 @@ func CannotFetch(output string) bool { return fetchError.MatchString(output) }
 func Run(t testing.TB, c *exec.Cmd) []byte {
 	t.Helper()
 	var stderr bytes.Buffer
-	c.Stderr = &stderr
+	c.Stderr, c.Env = &stderr, append(c.Environ(), LessGC)
 	out, err := c.Output()
 	if err != nil && CannotFetch(stderr.String()) {
 		t.Skipf("needs modules that cannot be fetched: %s\n%s", c, &stderr)

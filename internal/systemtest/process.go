@@ -1,6 +1,6 @@
 // Package systemtest runs processes for tests. Program builds a program of this repository, and
 // Start runs any command. The test reads the output, and pauses, stops or kills the process. The
-// end of the test kills what still runs, and a failed test logs the standard error of each process.
+// end of the test kills what still runs, and a failed test logs the output of each process.
 //
 // Every wait fails the test after stalltest.Timeout. The package imports nothing of the product, so
 // the tests of every package can use it.
@@ -105,8 +105,10 @@ func (p *Process) Follow(wait func() error) {
 	}()
 	p.t.Cleanup(func() {
 		p.Kill()
-		if p.t.Failed() && p.Said() != "" {
-			p.t.Logf("%v:\n%s", p.Cmd, p.Said())
+		if p.t.Failed() && p.Output() != "" {
+			const maxStdout = 64 << 10 // it may be a whole log of values
+			out := p.Stdout.String()
+			p.t.Logf("%v:\n%s%s", p.Cmd, out[max(0, len(out)-maxStdout):], p.Said())
 		}
 	})
 }

@@ -59,6 +59,7 @@ func TestNoOrphans(t *testing.T) {
 	case "failure":
 		grandchild, _ := shell(t, "echo $((6*7)) words >&2; sleep 600 & echo $!; wait").Line()
 		fmt.Println(grandchild)
+		_ = shell(t, "echo $((6*8)) words").Wait()
 		t.FailNow()
 	case "crash":
 		fmt.Println(shell(t, "exec sleep 600").Cmd.Process.Pid)
@@ -69,6 +70,9 @@ func TestNoOrphans(t *testing.T) {
 		pid, _ := p.Line()
 		if p.ExitCode() != 1 || !p.Prints(logged) || strings.Trim(pid, "0123456789") != "" {
 			t.Errorf("after a %s: %v\n%s", end, p.Wait(), p.Output())
+		}
+		if end == "failure" && !p.Prints("48 words") {
+			t.Errorf("the log lacks the standard output of a process:\n%s", p.Output())
 		}
 		awaitState(t, pid, "Z")
 	}

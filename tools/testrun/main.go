@@ -1,52 +1,28 @@
-// Command testrun runs the checks and tests of the repository. Its argument says which:
+// Command testrun runs the checks and tests of a target of the Makefile:
 //
-//	check   what one runs before a commit: build, vet, staticcheck, the project's own rules, and
-//	        the quick tests of the packages that the change touches        (`make check`)
-//	test    the tests of the library and the store that run in one process, and a few of the real
-//	        programs; the default                                          (`make test`)
-//	system  the tests that need processes, root, other programs or a nested module, and those of
-//	        the commands, benchmarks and tools                             (`make test-system`)
-//	long    what takes long: tests named TestLong…, further variants, the race detector, the
-//	        virtual machine, counts; and vet and staticcheck               (`make test-long`)
-//	list    print which tests `test` runs, and which `system`
+//	testrun check|lint|test|test-system|test-long [flags of go test]
 //
-// A quick test is one that does not skip itself under -short. What this machine cannot do is
-// skipped. The output ends with what was skipped and why, the last lines of what failed, and
-//
-//	N passed, N failed, N skipped
-//
-// that counts tests and checks. The exit status is 1 if anything failed.
+// gotestsum runs the tests, prints them and keeps their logs. testrun adds the nested modules, the
+// checks that are no tests, and one summary. That says what was skipped and why, how to repeat each
+// failure, and in its last line "N passed, N failed, N skipped". The exit status is 1 if anything
+// failed.
 package main
 
 import (
-	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
-	"syscall"
+	"sync"
 
 	"wirepaxos/internal/buildtest"
-	"wirepaxos/internal/tier"
 	"wirepaxos/tools/debian"
 )
 
-const (
-	// The timeout aborts hung tests and prints the stacks. A package shares the cores with all
-	// others, so on a slow machine it may last as long as the whole run.
-	packageTimeout = "-timeout=70m"
-
-	// Tests wait more than they compute, so two cores have time for five packages, and for six
-	// parallel tests in each. More would cost CPU time: a cluster that is slowed down runs longer.
-	// Jobs that run beside each other take four.
-	togetherAlone, parallelAlone = "-p=5", "-parallel=6"
-	together, parallel           = "-p=4", "-parallel=4"
-
-	longTests = "^TestLong"
-)
-
-// modules are the folders with a go.mod of their own.
-var modules = []string{"bench/peers", "tools/apidiff", "tools/kvclients", "tools/lazydisk",
+// modules are the folders with a go.mod and packages.
+var modules = []string{".", "bench/peers", "tools/apidiff", "tools/kvclients", "tools/lazydisk",
 	"tools/package", "paxos/replica/examples/boltstore"}
 
 // racePackages are where goroutines or loops share memory. Those that last longest begin first.
@@ -78,95 +54,79 @@ const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[
 	"TestRefusedMemoryIsFreed|TestCrashes|TestRot|TestEachBlockDamaged|" +
 	"TestWriterRestsForAPause)$"
 
-func main() {
-	var err error
-	args := os.Args[1:]
-	runs := map[string]func(*results){"": basic.run, "test": basic.run, "system": system.run,
-		"check": quick, "long": long}
-	which := strings.Join(args, " ")
-	switch {
-	case runs[which] != nil:
-		report(runs[which])
-	case which == "list":
-		err = list()
-	case len(args) > 2 && args[0] == "exec":
-		err = suite(args[1]).exec(args[2:])
-	default:
-		err = errors.New("usage: testrun [check|test|system|long|list]")
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(2)
-	}
-}
+var targets = map[string]func(*results){"check": quick, "lint": lint, "test": basic,
+	"test-system": system, "test-long": long}
 
-// report calls run, prints the summary, and exits if anything has failed.
-func report(run func(*results)) {
-	shareBuilds()
-	r := &results{out: os.Stdout}
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) < 2 || targets[os.Args[1]] == nil {
+		log.Fatal("usage: testrun check|lint|test|test-system|test-long [flags of go test]")
+	}
+	r := &results{out: os.Stdout, flags: os.Args[2:],
+		gotestsum: must(output("go", "-C", "tools/gotestsum", "tool", "-n", "gotestsum")),
+		logs:      must(os.MkdirTemp("", "wirepaxos-"+os.Args[1]+"-"))}
 	r.cache, _ = debian.CacheFolder() // without one, every run links all programs
-	run(r)
+	// Debug symbols double a link's time, also for the programs that tests build.
+	os.Setenv("GOFLAGS", "-ldflags=-w "+must(output("go", "env", "GOFLAGS")))
+	targets[os.Args[1]](r)
 	r.summarize()
 	if r.failed > 0 {
 		os.Exit(1)
 	}
 }
 
-// shareBuilds sets flags for all go commands, also for those that tests run. With -trimpath and
-// without cgo, all checkouts, the tests, the mutants and the programs of `make build` share their
-// compiled packages. Debug symbols double a link's time.
-func shareBuilds() {
-	flags := goEnv("GOFLAGS")
-	os.Setenv("GOFLAGS", strings.TrimSpace("-ldflags=-w "+flags+" -trimpath"))
-	os.Setenv("CGO_ENABLED", "0")
-}
-
+// quick checks the main module, and checks and tests what the change touches.
 func quick(r *results) {
-	r.check("go build", "go", "build", "./...")
-	r.lint()
 	r.check("lint", "go", "run", "./tools/lint")
-	changed, err := touched()
-	if err != nil {
-		r.fail("what the change touches", err)
-	}
-	for _, module := range changed.names() {
-		r.test(module, append([]string{"-short", together, "-skip", longTests},
-			changed[module]...)...)
+	changed := must(touched())
+	for _, module := range modules {
+		if module == "." || len(changed[module]) > 0 {
+			r.vet(module)
+			r.test(run{module: module, tag: "system", packages: changed[module]}, "-short", "-p=4")
+		}
 	}
 }
 
-// notRun is what a suite says at its end.
-var notRun = map[suite]string{
-	basic: "  make test-system  tests that need processes, root or other programs, " +
-		"such as AF_XDP's;\n" +
-		"                    those of the commands, benchmarks, packages and tools\n" + longNotRun,
-	system: "  make test         the library and the store in one process\n" + longNotRun,
+func lint(r *results) {
+	r.check("lint", "go", "run", "./tools/lint")
+	for _, module := range modules {
+		r.vet(module)
+	}
+	r.check("vet without tags", "env", buildtest.LessGC, "go", "vet", "./...")
+	r.check("api", "env", buildtest.LessGC, "make", "-s", "api")
 }
 
-const longNotRun = "  make test-long    the race detector, power cuts, more seeds, " +
-	"a virtual machine\n"
-
-func (s suite) run(r *results) {
-	packages, errFind := s.packages()
-	only, errFlag := s.execFlag()
-	root, errRoot := syscall.Getwd()
-	if err := errors.Join(errFind, errFlag, errRoot); err != nil {
-		r.fail("which tests to run", err)
+// vet runs go vet and staticcheck on all files of a module.
+func (r *results) vet(module string) {
+	const tags = "-tags=system,long"
+	if !r.canBuild(module) {
 		return
 	}
-	os.Setenv(rootVariable, root)
-	tier.HideNodes()
-	r.notRun = notRun[s]
-	r.beside(func(r *results) {
-		for _, module := range modules {
-			if len(packages[module]) > 0 && r.canBuild(module) {
-				r.test(module, append([]string{only}, packages[module]...)...)
-			}
+	r.check("vet "+module, "env", buildtest.LessGC, "go", "-C", module, "vet", tags, "./...")
+	linter := must(output("go", "tool", "-n", "staticcheck"))
+	r.check("staticcheck "+module, "env", "-C", module, buildtest.LessGC, linter, tags, "./...")
+}
+
+// Tests wait more than they compute, so two cores have time for five packages. More would cost CPU
+// time: a cluster that is slowed down runs longer.
+func basic(r *results) { r.testAll(".", "", "-p=5") }
+
+func system(r *results) {
+	beside(func() { r.testAll(".", "system", "-p=5") }, func() {
+		for _, module := range modules[1:] {
+			r.testAll(module, "system")
 		}
-	}, func(r *results) {
-		r.test(".", append([]string{only, "-tags=system", togetherAlone, parallelAlone},
-			packages.inOrder(".", waiting)...)...)
 	})
+}
+
+// testAll runs all tests of a module that a tag enables.
+func (r *results) testAll(module, tag string, flags ...string) {
+	if !r.canBuild(module) {
+		return
+	}
+	const format = `{{if or .TestGoFiles .XTestGoFiles}}.{{slice .Dir (len .Module.Dir)}}{{end}}`
+	all := must(output("go", "-C", module, "list", "-e", "-tags="+tag, "-f", format, "./..."))
+	r.test(run{module: module, tag: tag, packages: inOrder(strings.Fields(all), waiting)}, flags...)
 }
 
 // long has three jobs side by side. The first computes; the other two mostly wait for clusters that
@@ -174,26 +134,19 @@ func (s suite) run(r *results) {
 func long(r *results) {
 	packages, pattern, err := findLongTests()
 	if err != nil {
-		r.fail("which packages have long tests", err)
+		log.Fatal(err)
 	}
-	asLong := []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " -tags=long"}
-	r.beside(func(r *results) {
-		r.lint()
+	beside(func() {
 		r.races()
 		r.check("counts", "go", "run", "./tools/counts")
-	}, func(r *results) {
-		r.env = asLong
-		r.test(".", append([]string{together, parallel, "-run", pattern},
-			packages.inOrder(".", longest)...)...)
-	}, func(r *results) {
-		r.env = asLong
-		for _, module := range modules {
-			if !r.canBuild(module) {
-				continue
-			}
-			r.check(module+": go vet", "go", "-C", module, "vet", "./...")
-			if len(packages[module]) > 0 {
-				r.test(module, append([]string{"-run", pattern}, packages[module]...)...)
+	}, func() {
+		r.test(run{module: ".", tag: "long", packages: inOrder(packages["."], longest)},
+			"-p=4", "-parallel=4", "-run", pattern)
+	}, func() {
+		for _, module := range modules[1:] {
+			if r.canBuild(module) {
+				r.test(run{module: module, tag: "long", packages: packages[module]},
+					"-run", pattern)
 			}
 		}
 	})
@@ -201,64 +154,61 @@ func long(r *results) {
 		r.skip("zerocopy and kernels", "switched off by WIREPAXOS_VMLAB=0")
 		return
 	}
-	r.beside(func(r *results) {
-		r.check("zerocopy", "go", "run", "./tools/vmlab", "-igb=false")
-	}, func(r *results) {
-		r.check("oldest kernel", "go", "run", "./tools/vmlab", "-kernel=oldest")
-	}, func(r *results) {
-		r.check("zerocopy on igb", "go", "run", "./tools/vmlab", "-steps=^igb")
-	})
+	guest := func(name, flag string) func() {
+		return func() { r.check(name, "go", "run", "./tools/vmlab", flag) }
+	}
+	beside(guest("zerocopy", "-igb=false"), guest("oldest kernel", "-kernel=oldest"),
+		guest("zerocopy on igb", "-steps=^igb"))
 }
 
-// races runs the tests of racePackages under the race detector.
+// races runs the default and system tests of racePackages under the race detector. It makes them
+// compute more than they wait.
 func (r *results) races() {
-	compiler := goEnv("CC")
-	if !isInstalled(compiler) {
+	compiler, _, _ := strings.Cut(must(output("go", "env", "CC")), " ")
+	if _, err := exec.LookPath(compiler); err != nil {
 		r.skip("race detector", "needs the C compiler "+compiler)
 		return
 	}
-	// The detector needs cgo. The programs that its tests build do not.
-	r.env = []string{"CGO_ENABLED=1"}
-	r.test(".", append([]string{"-race", "-tags=system", "-exec=env CGO_ENABLED=0", together,
-		"-skip", notRaced + "|" + longTests}, racePackages...)...)
+	r.test(run{module: ".", tag: "system", race: true, packages: racePackages},
+		"-p=4", fmt.Sprint("-parallel=", runtime.GOMAXPROCS(0)), "-skip", notRaced)
 }
 
-// lint runs go vet and staticcheck.
-func (r *results) lint() {
-	r.check("go vet", "go", "vet", "./...")
-	if linter, ok := r.prepare("staticcheck", "tool", "-n", "staticcheck"); ok {
-		r.check("staticcheck", linter, "./...")
-	}
-}
-
-// canBuild reports whether the dependencies of a module are available.
+// canBuild skips a nested module whose dependencies cannot be fetched. Any other error shows at the
+// next go command.
 func (r *results) canBuild(module string) bool {
-	_, ok := r.prepare(module, "-C", module, "mod", "download")
-	return ok
-}
-
-// prepare runs a go command that a check needs, and returns its last line. The check is skipped if
-// modules cannot be fetched, and fails for any other error.
-func (r *results) prepare(name string, args ...string) (last string, ok bool) {
-	text, err := exec.Command("go", args...).CombinedOutput()
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	last = lines[len(lines)-1]
-	if err != nil && buildtest.CannotFetch(string(text)) {
-		r.skip(name, "its modules cannot be fetched: "+last)
-	} else if err != nil {
-		r.fail(name, err, lines...)
+	if module == "." {
+		return true
 	}
-	return last, err == nil
+	_, err := output("go", "-C", module, "mod", "download")
+	if err != nil && buildtest.CannotFetch(err.Error()) {
+		r.skip(module, "its modules cannot be fetched")
+		return false
+	}
+	return true
 }
 
-// goEnv returns a variable of the go command. An error shows at the next go command.
-func goEnv(name string) string {
-	value, _ := exec.Command("go", "env", name).Output()
-	return strings.TrimSpace(string(value))
+// beside runs jobs concurrently.
+func beside(jobs ...func()) {
+	var running sync.WaitGroup
+	for _, job := range jobs {
+		running.Go(job)
+	}
+	running.Wait()
 }
 
-func isInstalled(compiler string) bool {
-	program, _, _ := strings.Cut(compiler, " ")
-	_, err := exec.LookPath(program)
-	return err == nil
+// output returns the standard output of a command, without its last newline.
+func output(program string, args ...string) (string, error) {
+	cmd := exec.Command(program, args...)
+	out, err := cmd.Output()
+	if exit, ok := err.(*exec.ExitError); ok {
+		err = fmt.Errorf("%v: %w\n%s", cmd, err, exit.Stderr)
+	}
+	return strings.TrimSuffix(string(out), "\n"), err
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
 }

@@ -3,9 +3,12 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,10 +39,10 @@ func moduleOf(folder string) string {
 	return "."
 }
 
-// inOrder returns the packages of a module, beginning with those that are in first.
-func (b byModule) inOrder(module string, first []string) []string {
+// inOrder returns packages, beginning with those that are in first.
+func inOrder(packages, first []string) []string {
 	rank := func(name string) uint { return uint(slices.Index(first, name)) } // -1 comes last
-	return slices.SortedStableFunc(slices.Values(b[module]),
+	return slices.SortedStableFunc(slices.Values(packages),
 		func(x, y string) int { return cmp.Compare(rank(x), rank(y)) })
 }
 
@@ -67,51 +70,50 @@ func touched() (byModule, error) {
 // git runs a git command and returns the NUL-separated entries of its output. args must include -z,
 // which also keeps git from quoting file names.
 func git(args ...string) (lines []string, err error) {
-	out, err := exec.Command("git", args...).Output()
-	if err != nil {
-		return nil, fmt.Errorf("git %s: %w", args[0], err)
-	}
-	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), nil
+	out, err := output("git", args...)
+	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 }), err
 }
 
-// findLongTests returns the packages that have long tests, and a pattern for `go test -run` that
-// matches those tests. Building the other packages' tests would take minutes.
+// findLongTests returns the packages whose tests call tier.Long or tier.Variants, and a pattern for
+// -run that matches those tests. The tag alone would run the other tiers again.
 func findLongTests() (found byModule, pattern string, err error) {
 	found, names := byModule{}, map[string]bool{}
-	err = eachFolder(func(folder string) error {
-		u, err := readUses(folder)
-		for name, used := range u {
-			hasVariants := slices.Contains(used, "tier.Variants")
-			switch {
-			case !testName.MatchString(name):
-				if hasVariants {
-					return fmt.Errorf("%s: call tier.Variants in a test, not in %s",
-						folder, name)
-				}
-			case strings.HasPrefix(name, "TestLong"), hasVariants,
-				slices.Contains(used, "tier.IsLong"):
-				names[name] = true
-				found.add(folder)
-			}
+	err = filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || path == "." {
+			return err
 		}
-		return err
+		if e.IsDir() && (e.Name() == "testdata" || strings.Contains("._", e.Name()[:1])) {
+			return fs.SkipDir
+		}
+		if !strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		for _, decl := range file.Decls {
+			if !isLong(decl) {
+				continue
+			}
+			f, ok := decl.(*ast.FuncDecl)
+			if !ok || !strings.HasPrefix(f.Name.Name, "Test") {
+				return fmt.Errorf("%s: call tier.Long and tier.Variants in the test itself", path)
+			}
+			names[f.Name.Name] = true
+			found.add(filepath.Dir(path))
+		}
+		return nil
 	})
 	return found, "^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$", err
 }
 
-// eachFolder visits the folders in which the go command looks for packages.
-func eachFolder(visit func(folder string) error) error {
-	return filepath.WalkDir(".", func(folder string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() {
-			return err
+func isLong(decl ast.Decl) bool {
+	for node := range ast.Preorder(decl) {
+		e, ok := node.(*ast.SelectorExpr)
+		if ok && slices.Contains([]string{"tier.Long", "tier.Variants"}, types.ExprString(e)) {
+			return true
 		}
-		name := e.Name()
-		if name == "testdata" || folder != "." && strings.Contains("._", name[:1]) {
-			return fs.SkipDir
-		}
-		return visit(folder)
-	})
+	}
+	return false
 }
-
-// names returns the modules that have packages, in a fixed order.
-func (b byModule) names() []string { return slices.Sorted(maps.Keys(b)) }

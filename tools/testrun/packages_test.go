@@ -68,11 +68,11 @@ func TestTouchedPackages(t *testing.T) {
 func TestFindLongTests(t *testing.T) {
 	const variants = "() {\n\ttier.Variants(t, 1, 2, 3)\n}\n"
 	checkout(t, map[string]string{
-		"one/a_test.go":           "package p\nfunc TestLongRun() {}\n",
-		"two/b_test.go":           "package p\nfunc TestShort() {\n} // no TestLong\n",
+		"one/a_test.go":           "package p\nfunc TestRun() { tier.Long(t) }\n",
+		"two/b_test.go":           "package p\nfunc TestLongKey() {\n} // no tier.Long(t)\n",
 		"three/c_test.go":         "package p\nfunc TestBrief() {}\nfunc TestSizes" + variants,
-		"tools/package/p_test.go": "package p\nfunc TestLong() {}\n"})
-	const want = "map[.:[./one ./three] tools/package:[./.]] ^(TestLong|TestLongRun|TestSizes)$"
+		"tools/package/p_test.go": "package p\nfunc TestLong() { tier.Long(t) }\n"})
+	const want = "map[.:[./one ./three] tools/package:[./.]] ^(TestLong|TestRun|TestSizes)$"
 	got, pattern, err := findLongTests()
 	if err != nil || fmt.Sprint(got, " ", pattern) != want {
 		t.Errorf("%v %s %v, want %s", got, pattern, err, want)
@@ -80,5 +80,18 @@ func TestFindLongTests(t *testing.T) {
 	write(t, map[string]string{"two/b_test.go": "package p\nfunc (r *rig) helper" + variants})
 	if _, _, err := findLongTests(); err == nil {
 		t.Error("variants in a helper are accepted, although no long test may run them")
+	}
+}
+
+func TestAllModulesAreListed(t *testing.T) {
+	t.Chdir("../..")
+	files, err := git("ls-files", "-z", "*go.mod", ":!*/testdata/*", ":!tools/gotestsum")
+	if err != nil {
+		t.Skip("needs a git checkout: ", err)
+	}
+	for _, file := range files {
+		if folder := filepath.Dir(file); moduleOf(folder) != folder {
+			t.Errorf("no target checks or tests %s: add it to modules", folder)
+		}
 	}
 }

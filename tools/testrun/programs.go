@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,11 +14,8 @@ import (
 //
 // The programs are locked until release is called, or another checkout could replace one that is
 // about to run. There are no flags if they are locked already, or cannot be kept.
-func keepPrograms(cache, module string, args []string) (flags []string, release func()) {
-	folder := filepath.Join(cache, "tests", module)
-	if slices.Contains(args, "-race") {
-		folder = filepath.Join(folder, "race")
-	}
+func keepPrograms(cache string, c run) (flags []string, release func()) {
+	folder := filepath.Join(cache, "tests", c.name())
 	if cache == "" || os.MkdirAll(folder, 0o755) != nil {
 		return nil, func() {}
 	}

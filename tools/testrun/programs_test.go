@@ -11,9 +11,10 @@ import (
 
 // A kept program runs again without being linked, but never after its sources have changed.
 func TestProgramsAreKept(t *testing.T) {
+	fresh := newResults(t)
 	t.Chdir(t.TempDir())
 	cache := t.TempDir()
-	run := func(body string) (failed int, links bool) {
+	try := func(body string) (failed int, links bool) {
 		t.Helper()
 		for name, text := range map[string]string{"go.mod": "module kept\n",
 			"a_test.go": "package a\nimport \"testing\"\nfunc TestA(t *testing.T) {" + body + "}"} {
@@ -21,44 +22,46 @@ func TestProgramsAreKept(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		var out strings.Builder
-		r := &results{out: &out, cache: cache}
-		r.beside(func(r *results) { r.test(".", "-x", ".") })
+		r, out := fresh()
+		r.cache = cache
+		r.test(run{module: ".", packages: []string{"."}}, "-x")
 		if r.passed+r.failed != 1 {
 			t.Fatalf("%d passed, %d failed:\n%s", r.passed, r.failed, out.String())
 		}
-		return r.failed, strings.Contains(out.String(), "/link -o ")
+		events := must(os.ReadFile(filepath.Join(r.logs, "test.json")))
+		return r.failed, strings.Contains(out.String()+string(events), "/link -o ")
 	}
-	if failed, links := run(""); failed != 0 || !links {
+	if failed, links := try(""); failed != 0 || !links {
 		t.Errorf("the first run: %d failed, links: %v", failed, links)
 	}
-	if failed, links := run(""); failed != 0 || links {
+	if failed, links := try(""); failed != 0 || links {
 		t.Errorf("the second run: %d failed, links: %v", failed, links)
 	}
-	if failed, _ := run("t.Fail()"); failed != 1 {
+	if failed, _ := try("t.Fail()"); failed != 1 {
 		t.Error("the program of the former sources ran")
 	}
 }
 
 func TestProgramsHaveOneUser(t *testing.T) {
 	cache := t.TempDir()
-	keeps := func(cache, module string, args ...string) bool {
-		flags, release := keepPrograms(cache, module, args)
+	keeps := func(cache string, c run) bool {
+		flags, release := keepPrograms(cache, c)
 		defer release()
 		return flags != nil
 	}
-	_, release := keepPrograms(cache, ".", nil)
-	if keeps(cache, ".") {
+	_, release := keepPrograms(cache, run{})
+	if keeps(cache, run{}) {
 		t.Error("two runs share their programs")
 	}
-	if !keeps(cache, ".", "-race") || !keeps(cache, "tools/package") {
+	if !keeps(cache, run{race: true}) || !keeps(cache, run{tag: "long"}) ||
+		!keeps(cache, run{module: "tools/package"}) {
 		t.Error("runs of other programs keep none")
 	}
 	release()
-	if !keeps(cache, ".") {
+	if !keeps(cache, run{}) {
 		t.Error("the programs stay locked")
 	}
-	if keeps("", ".") || keeps(filepath.Join(os.DevNull, "cache"), ".") {
+	if keeps("", run{}) || keeps(filepath.Join(os.DevNull, "cache"), run{}) {
 		t.Error("programs are kept without a folder")
 	}
 }

@@ -1,11 +1,10 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -13,41 +12,96 @@ import (
 	"sync"
 )
 
-// results counts tests and checks, and prints their output.
+// results sums up tests and checks, which may run concurrently.
 type results struct {
-	passed, failed, skipped int
-	out                     io.Writer
-	cache                   string   // the folder for keepPrograms; "": none
-	env                     []string // further variables for tests
-	notRun                  string   // lines that name the other targets
-	skips                   []skip
-	failures                []failure
+	out       io.Writer
+	gotestsum string   // the program
+	flags     []string // the user's flags for go test
+	logs      string   // the folder for logs
+	cache     string   // the folder for keepPrograms; "": none
+
+	mu                                 sync.Mutex
+	passed, failed, skipped, otherTier int
+	skips                              map[string][]string // names by reason
+	failures                           []string
 }
 
-// skip is a reason and what was skipped for it.
-type skip struct {
-	reason string
-	names  []string
+func (r *results) count(counter *int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	*counter++
 }
 
 func (r *results) skip(name, reason string) {
-	r.skipped++
-	i := slices.IndexFunc(r.skips, func(s skip) bool { return s.reason == reason })
-	if i < 0 {
-		i = len(r.skips)
-		r.skips = append(r.skips, skip{reason: reason})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.skips == nil {
+		r.skips = map[string][]string{}
 	}
-	r.skips[i].names = append(r.skips[i].names, name)
+	r.skipped++
+	r.skips[reason] = append(r.skips[reason], name)
 }
 
-// failure is a test or a check that failed, with its last lines.
-type failure struct {
-	name string
-	last tail
+// fail counts a failure, and writes its whole output to a file. The summary quotes from message.
+func (r *results) fail(name, message, whole, repeat string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failed++
+	file := fmt.Sprintf("%s/failure-%d.txt", r.logs, r.failed)
+	if err := os.WriteFile(file, []byte(repeat+"\n\n"+whole), 0o644); err != nil {
+		file = err.Error()
+	}
+	lines := []string{name}
+	if r.failed <= maxQuoted {
+		lines = append(lines, excerpt(message)...)
+	}
+	text := strings.Join(append(lines, "repeat: "+repeat, "output: "+file), "\n")
+	r.failures = append(r.failures, "! "+strings.ReplaceAll(text, "\n", "\n!   ")+"\n")
+}
+
+// check runs a command that counts as one test and prints its output. The command skips a part of
+// its work by the line "skipped: PART: REASON", and all of it if that is its last line.
+func (r *results) check(name string, command ...string) {
+	var said strings.Builder
+	cmd, both := exec.Command(command[0], command[1:]...), io.MultiWriter(r.out, &said)
+	cmd.Stdout, cmd.Stderr = both, both
+	err := cmd.Run()
+	reason, isSkipped := "", false
+	for line := range strings.Lines(said.String()) {
+		reason, isSkipped = strings.CutPrefix(line, "skipped: ")
+		if isSkipped {
+			r.skip(name, strings.TrimSpace(reason))
+		}
+	}
+	switch {
+	case err != nil:
+		fmt.Fprintf(both, "%s: %v\n", name, err)
+		r.fail(name, said.String(), said.String(), strings.Join(command, " "))
+	case !isSkipped:
+		r.count(&r.passed)
+		fmt.Fprintln(r.out, "PASS", name)
+	}
+}
+
+// summarize prints what was skipped, what failed, and the counts. Failures are repeated for those
+// who see only the end of the output; .ci/run finds them by the mark "! ".
+func (r *results) summarize() {
+	fmt.Fprintf(r.out, "\nlogs: %s\n", r.logs)
+	if r.otherTier > 0 {
+		fmt.Fprintln(r.out, "not counted below: tests of other tiers, which `make help` lists")
+	}
+	for _, reason := range slices.Sorted(maps.Keys(r.skips)) {
+		fmt.Fprintf(r.out, "skipped: %s: %s\n", strings.Join(r.skips[reason], ", "), reason)
+	}
+	fmt.Fprint(r.out, strings.Join(r.failures[:min(r.failed, maxNamed)], ""))
+	if r.failed > maxNamed {
+		fmt.Fprintf(r.out, "! and %d more in %s\n", r.failed-maxNamed, r.logs)
+	}
+	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 }
 
 // Limits of the failure summary at the end of the output.
-const maxRepeated, tailLines, tailColumns = 5, 15, 240
+const maxQuoted, maxNamed, tailLines, tailColumns = 5, 15, 15, 240
 
 // tail holds the last lines of an output. For a panic it holds the first lines, before the stacks.
 type tail []string
@@ -91,222 +145,4 @@ func excerpt(log string) tail {
 	}
 	earlier = slices.DeleteFunc(earlier, func(l string) bool { return slices.Contains(last, l) })
 	return append(earlier, last...)
-}
-
-// count counts a failure.
-func (r *results) count(name string, last tail) {
-	r.failed++
-	r.failures = append(r.failures, failure{name, last})
-}
-
-func (r *results) fail(name string, err error, last ...string) {
-	r.count(name, append(last, err.Error()))
-	fmt.Fprintf(r.out, "FAIL\t%s: %v\n", name, err)
-}
-
-// beside runs jobs concurrently. They print whole lines, in any order.
-func (r *results) beside(jobs ...func(r *results)) {
-	var running sync.WaitGroup
-	all := make([]results, len(jobs))
-	out := &sharedWriter{to: r.out}
-	for i, job := range jobs {
-		all[i].out, all[i].cache = out, r.cache
-		running.Go(func() { job(&all[i]) })
-	}
-	running.Wait()
-	for i := range all {
-		r.passed += all[i].passed
-		r.failed += all[i].failed
-		r.failures = append(r.failures, all[i].failures...)
-		for _, s := range all[i].skips {
-			for _, name := range s.names {
-				r.skip(name, s.reason)
-			}
-		}
-	}
-}
-
-// sharedWriter serializes writes from several goroutines.
-type sharedWriter struct {
-	mu sync.Mutex
-	to io.Writer
-}
-
-func (w *sharedWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.to.Write(p)
-}
-
-// summarize prints what was skipped, what failed, and the counts. Failures are repeated for those
-// who see only the end of the output; .ci/run finds them by the mark "! ".
-func (r *results) summarize() {
-	if r.skipped > 0 {
-		fmt.Fprintln(r.out, "\nskipped:")
-	}
-	for _, s := range r.skips {
-		fmt.Fprintf(r.out, "  %s: %s\n", strings.Join(s.names, ", "), s.reason)
-	}
-	if r.notRun != "" {
-		fmt.Fprint(r.out, "\nnot run:\n", r.notRun)
-	}
-	if r.failed > 0 {
-		fmt.Fprintln(r.out, "\nfailed:")
-	}
-	// A test whose subtest has failed has nothing to add.
-	told := slices.DeleteFunc(slices.Clone(r.failures), func(f failure) bool {
-		return len(f.last) == 0 && slices.ContainsFunc(r.failures, func(sub failure) bool {
-			return strings.HasPrefix(sub.name, f.name+"/")
-		})
-	})
-	for _, f := range told[:min(len(told), maxRepeated)] {
-		fmt.Fprintf(r.out, "! %s\n", strings.Join(append([]string{f.name}, f.last...), "\n!   "))
-	}
-	if more := len(told) - maxRepeated; more > 0 {
-		fmt.Fprintf(r.out, "! and %d more\n", more)
-	}
-	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
-}
-
-// check runs a command that counts as one test and prints its output. The command skips a part of
-// its work by the line "skipped: PART: REASON", and all of it if that is its last line.
-func (r *results) check(name, program string, args ...string) {
-	isSkipped, last := false, tail{}
-	err := follow(exec.Command(program, args...), func(line string) {
-		var reason string
-		reason, isSkipped = strings.CutPrefix(line, "skipped: ")
-		if isSkipped {
-			r.skip(name, reason)
-		} else {
-			last.add(line)
-			fmt.Fprintln(r.out, line)
-		}
-	})
-	switch {
-	case err != nil:
-		r.fail(name, err, last...)
-	case !isSkipped:
-		r.passed++
-		fmt.Fprintf(r.out, "ok  \t%s\n", name)
-	}
-}
-
-// follow runs a command and hands over its lines as they come.
-func follow(cmd *exec.Cmd, handle func(line string)) error {
-	reader, writer := io.Pipe()
-	cmd.Stdout, cmd.Stderr = writer, writer
-	ended := make(chan error, 1)
-	go func() {
-		err := cmd.Run()
-		writer.Close()
-		ended <- err
-	}()
-	for lines := bufio.NewReader(reader); ; {
-		line, err := lines.ReadString('\n')
-		if line != "" {
-			handle(strings.TrimSuffix(line, "\n"))
-		}
-		if err != nil {
-			return <-ended
-		}
-	}
-}
-
-// event is a line of `go test -json` (go doc cmd/test2json).
-type event struct {
-	Action, Package, Test, Output string
-	Elapsed                       float64 // seconds
-	ImportPath                    string  // the package that build output refers to
-	FailedBuild                   string  // the ImportPath that kept the package from running
-}
-
-func (e *event) name() string {
-	return strings.TrimSpace(strings.TrimPrefix(e.Package, "wirepaxos/") + " " + e.Test)
-}
-
-// packageRun is a package whose tests run. Several do at a time.
-type packageRun struct {
-	logs   map[string]string // output of tests that have not ended
-	last   tail              // output outside any test
-	failed bool
-}
-
-// test runs `go test` in a module and counts its tests and subtests. It prints what go test prints:
-// a line a package, and the output of tests that failed. It leaves vet to lint, which runs
-// all of it once.
-func (r *results) test(module string, args ...string) {
-	before := r.failed
-	running := map[string]*packageRun{}
-	keep, release := keepPrograms(r.cache, module, args)
-	defer release()
-	args = slices.Concat([]string{"-C", module, "test", "-json", "-count=1", "-vet=off",
-		packageTimeout}, keep, args)
-	cmd := exec.Command("go", args...)
-	cmd.Env = append(cmd.Environ(), r.env...)
-	err := follow(cmd, func(line string) {
-		var e event
-		if json.Unmarshal([]byte(line), &e) != nil {
-			fmt.Fprintln(r.out, line)
-			return
-		}
-		key := cmp.Or(e.ImportPath, e.FailedBuild, e.Package)
-		p := running[key]
-		if p == nil {
-			p = &packageRun{logs: map[string]string{}}
-			running[key] = p
-		}
-		r.handle(&e, p)
-	})
-	if err != nil && r.failed == before {
-		r.fail("go test", err)
-	}
-}
-
-func (r *results) handle(e *event, p *packageRun) {
-	isResult := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
-	switch {
-	case isResult && e.Test != "":
-		r.endTest(e, p.logs[e.Test])
-		p.failed = p.failed || e.Action == "fail"
-		delete(p.logs, e.Test)
-	case isResult: // of the package
-		for _, log := range p.logs {
-			p.last.add(log)
-			fmt.Fprint(r.out, log)
-		}
-		if e.Action == "fail" && !p.failed {
-			r.count(e.name(), p.last) // it did not build, panicked, or ran out of time
-		}
-	case e.Test != "":
-		p.logs[e.Test] += e.Output
-	case e.Output != "PASS\n" && e.Output != "FAIL\n":
-		p.last.add(e.Output)
-		fmt.Fprint(r.out, e.Output)
-	}
-}
-
-// slow is the duration in seconds from which a passing test is listed.
-const slow = 10
-
-func (r *results) endTest(e *event, log string) {
-	switch e.Action {
-	case "pass":
-		r.passed++
-		if e.Elapsed >= slow {
-			fmt.Fprintf(r.out, "    \t%s\t%.0fs\n", e.Test, e.Elapsed)
-		}
-	case "fail":
-		r.count(e.name(), excerpt(log))
-		fmt.Fprint(r.out, log)
-	case "skip":
-		r.skip(e.name(), skipReason(log))
-	}
-}
-
-// noise is what testing adds to the lines that a test logs.
-var noise = regexp.MustCompile(`(?m)^(=== |--- |\s+--- ).*|^\s+\S+\.go:\d+: `)
-
-// skipReason returns what a test logged, in one line.
-func skipReason(log string) string {
-	return strings.Join(strings.Fields(noise.ReplaceAllString(log, "")), " ")
 }

@@ -4,9 +4,13 @@ package main
 
 import (
 	"os"
-	"path/filepath"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/buildtest"
+	"wirepaxos/internal/tier"
 )
 
 // fixture is a module with a package for each way in which tests can end.
@@ -23,6 +27,7 @@ import "testing"
 func TestGood(t *testing.T) { t.Log("chatter") }
 func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("x broke") }) }
 func TestRoot(t *testing.T) { t.Skip("needs root:\nsudo make test") }
+func TestOtherTier(t *testing.T) { t.Skip("` + tier.Skipped + `long") }
 func TestRoots(t *testing.T) { t.Skip("needs root:\nsudo make test") }
 `,
 	"panics/a_test.go": `package panics
@@ -42,114 +47,116 @@ func TestA(t *testing.T) {
 	t.Fatal("it never comes true")
 }
 `,
+	"seeded/a_test.go": `//go:build system
+package seeded
+import ("os"; "testing")
+func TestOther(t *testing.T) { t.Log("chatter") }
+func TestA(t *testing.T) {
+	defer t.Log("words of a process")
+	t.Run("good", func(t *testing.T) { t.Log("WIREPAXOS_X_SEED=6") })
+	t.Run("it's (a+b)", func(t *testing.T) {
+		t.Fatal("WIREPAXOS_X_SEED=7 brings it back; given:", os.Getenv("WIREPAXOS_X_SEED"))
+	})
+}
+`,
 	"hangs/a_test.go": `package hangs
 import "testing"
 func TestHang(t *testing.T) { select {} }
 `,
 }
 
+// newResults returns a function that makes empty results. Call it before leaving this folder.
+func newResults(t *testing.T) func() (*results, *strings.Builder) {
+	path := buildtest.Run(t, exec.Command("go", "-C", "../gotestsum", "tool", "-n", "gotestsum"))
+	return func() (*results, *strings.Builder) {
+		out := &strings.Builder{}
+		return &results{out: out, gotestsum: strings.TrimSpace(string(path)),
+			logs: t.TempDir()}, out
+	}
+}
+
+func summary(r *results) string {
+	var out strings.Builder
+	r.out = &out
+	r.summarize()
+	return out.String()
+}
+
+func expect(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) || strings.Contains(text, "chatter") {
+			t.Errorf("want %q and no chatter in\n%s", part, text)
+		}
+	}
+}
+
 func TestResults(t *testing.T) {
-	root := t.TempDir()
-	for name, text := range fixture {
-		file := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, c := range []struct {
-		folder, want string
-		says         []string
-	}{
-		{"none", "0 passed, 0 failed, 0 skipped", []string{"no test files"}},
-		{"broken", "0 passed, 1 failed, 0 skipped", []string{"a.go:3", "FAIL\twirepaxos/broken"}},
-		{"mixed", "1 passed, 2 failed, 2 skipped", []string{"x broke", "FAIL\twirepaxos/mixed",
-			"\nskipped:\n  mixed TestRoot, mixed TestRoots: needs root: sudo make test\n"}},
-		{"panics", "1 passed, 1 failed, 0 skipped", []string{"out of the window"}},
-		{"dies", "1 passed, 1 failed, 0 skipped", []string{"left a link behind"}},
-		{"buries", "0 passed, 1 failed, 0 skipped", []string{"it never comes true"}},
-		{"hangs", "0 passed, 1 failed, 0 skipped", []string{"timed out", "TestHang"}},
-		{"nowhere", "0 passed, 1 failed, 0 skipped", []string{"nowhere"}},
+	fresh := newResults(t)
+	t.Chdir(t.TempDir())
+	write(t, fixture)
+	for args, want := range map[string][]string{
+		"none":   {"\n0 passed, 0 failed, 0 skipped\n"},
+		"broken": {"\n0 passed, 1 failed, 0 skipped\n", "a.go:3"},
+		"mixed": {"\n1 passed, 1 failed, 2 skipped\n", "! mixed TestBad/x\n", "x broke",
+			"skipped: mixed TestRoot, mixed TestRoots: needs root: sudo make test\n"},
+		"panics":            {"\n1 passed, 1 failed, 0 skipped\n", "out of the window"},
+		"dies":              {"\n1 passed, 1 failed, 0 skipped\n", "left a link behind"},
+		"buries":            {"\n0 passed, 1 failed, 0 skipped\n", "it never comes true"},
+		"hangs -timeout=2s": {"\n0 passed, 1 failed, 0 skipped\n", "timed out", "TestHang"},
+		"nowhere":           {"\n0 passed, 1 failed, 0 skipped\n", "nowhere"},
+		"mixed -count=x":    {"\n0 passed, 1 failed, 0 skipped\n", "invalid value"},
 	} {
-		t.Run(c.folder, func(t *testing.T) {
-			var out strings.Builder
-			r := &results{out: &out}
-			r.test(root, "-timeout=2s", "./"+c.folder)
-			r.summarize()
-			text := out.String()
-			if !strings.HasSuffix(text, "\n\n"+c.want+"\n") || strings.Contains(text, "chatter") {
-				t.Errorf("want %s in\n%s", c.want, text)
-			}
-			for _, part := range c.says {
-				if !strings.Contains(text, part) {
-					t.Errorf("it does not say %q:\n%s", part, text)
-				}
-			}
-			_, end, _ := strings.Cut(text, "\nfailed:\n")
-			if c.folder != "none" && !strings.Contains(end, c.says[0]) {
-				t.Errorf("the end does not repeat %q:\n%s", c.says[0], text)
-			}
-		})
+		r, _ := fresh()
+		words := strings.Fields("./" + args)
+		r.flags = words[1:]
+		r.test(run{module: ".", packages: words[:1]})
+		expect(t, summary(r), want...)
 	}
+}
+
+func TestFailureLeavesEvidence(t *testing.T) {
+	r, _ := newResults(t)()
+	t.Chdir(t.TempDir())
+	write(t, fixture)
+	r.flags = []string{"-shuffle=on"}
+	r.test(run{module: ".", tag: "system", packages: []string{"./seeded"}})
+	lines := regexp.MustCompile(`repeat: (.*)\n.*order: (.* -shuffle=\d+)\n.*output: (.*)`).
+		FindStringSubmatch(summary(r))
+	if lines == nil {
+		t.Fatal(summary(r))
+	}
+	for _, command := range lines[1:3] {
+		said, _ := exec.Command("sh", "-c", command).CombinedOutput()
+		expect(t, string(said), "given: 7")
+	}
+	kept, _ := os.ReadFile(lines[3])
+	expect(t, string(kept), "brings it back", "words of a process")
 }
 
 func TestChecks(t *testing.T) {
-	for _, c := range []struct{ script, want string }{
-		{"echo table", "table\nok  \tcheck\n\n1 passed, 0 failed, 0 skipped\n"},
-		{"echo 'skipped: a part: no root'; echo table", "table\nok  \tcheck\n" +
-			"\nskipped:\n  check: a part: no root\n\n1 passed, 0 failed, 1 skipped\n"},
-		{"echo 'skipped: no root'",
-			"\nskipped:\n  check: no root\n\n0 passed, 0 failed, 1 skipped\n"},
-		{"echo why >&2; exit 1",
-			"why\nFAIL\tcheck: exit status 1\n\nfailed:\n! check\n!   why\n!   exit status 1\n" +
-				"\n0 passed, 1 failed, 0 skipped\n"},
+	fresh := newResults(t)
+	for script, want := range map[string][]string{
+		"echo table": {"1 passed, 0 failed, 0 skipped"},
+		"echo 'skipped: a part: no root'; echo table": {"skipped: check: a part: no root\n",
+			"1 passed, 0 failed, 1 skipped"},
+		"echo 'skipped: no root'": {"0 passed, 0 failed, 1 skipped"},
+		"echo why >&2; exit 1":    {"! check\n!   why\n", "0 passed, 1 failed, 0 skipped"},
 	} {
-		var out strings.Builder
-		r := &results{out: &out}
-		r.check("check", "sh", "-c", c.script)
-		r.summarize()
-		if out.String() != c.want {
-			t.Errorf("%s: got\n%s\nwant\n%s", c.script, out.String(), c.want)
-		}
+		r, _ := fresh()
+		r.check("check", "sh", "-c", script)
+		expect(t, summary(r), want...)
 	}
 }
 
-func TestBeside(t *testing.T) {
-	var out strings.Builder
-	r := &results{out: &out, passed: 1}
-	both := make(chan bool)
-	r.beside(func(r *results) {
-		both <- true // only another one that runs takes it
-		r.skip("a", "no root")
-		r.check("first", "echo", "one line")
-	}, func(r *results) {
-		<-both
-		r.skip("b", "no root")
-		r.fail("second", os.ErrNotExist)
-	})
-	r.summarize()
-	text := out.String()
-	if !strings.HasSuffix(text, "no root\n\nfailed:\n! second\n!   file does not exist\n"+
-		"\n2 passed, 1 failed, 2 skipped\n") ||
-		!strings.Contains(text, "one line\n") || !strings.Contains(text, "FAIL\tsecond") {
-		t.Error(text)
-	}
-}
-
-func TestRepeatsAreBounded(t *testing.T) {
-	var out strings.Builder
-	r := &results{out: &out}
+func TestSummaryIsBounded(t *testing.T) {
+	r := &results{logs: t.TempDir()}
 	log := strings.Repeat(strings.Repeat("x", 1000)+"\n", 100) + "the reason\n"
-	for range 20 {
-		r.endTest(&event{Action: "fail", Package: "p", Test: "TestA/b"}, log)
+	for range maxNamed + 7 {
+		r.fail("p TestA", log, log, "go test")
 	}
-	r.endTest(&event{Action: "fail", Package: "p", Test: "TestA"}, "--- FAIL: TestA\n")
-	out.Reset()
-	r.summarize()
-	if text := out.String(); len(text) > 20_000 || !strings.Contains(text, "! and 15 more\n") ||
-		strings.Count(text, "!   the reason\n") != maxRepeated {
+	if text := summary(r); len(text) > 25_000 || !strings.Contains(text, "! and 7 more") ||
+		strings.Count(text, "!   the reason\n") != maxQuoted {
 		t.Error(text)
 	}
 }

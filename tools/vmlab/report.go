@@ -117,7 +117,8 @@ func (r *report) end(e script.Event) {
 		r.results[e.Step] = result
 	}
 	for _, line := range r.now {
-		if strings.Contains(line, "--- SKIP") && wrong == "" && !maySkip {
+		isSkip := strings.Contains(line, "--- SKIP") && !maySkip
+		if wrong == "" && (isSkip || strings.Contains(line, "no tests to run")) {
 			wrong = strings.TrimSpace(line)
 		}
 	}

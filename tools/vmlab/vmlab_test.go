@@ -165,6 +165,7 @@ func TestReport(t *testing.T) {
 	}{
 		{"echo", []string{"frame 7 is missing"}, script.Event{Text: "exit status 1", Status: 1},
 			"frame 7 is missing"},
+		{"echo", []string{"testing: warning: no tests to run", "PASS"}, script.Event{}, "no tests"},
 		{"echo", []string{"--- SKIP: TestEcho (0.00s)"}, script.Event{}, "FAIL  echo: 20,000"},
 		{"cluster-zerocopy-1-a", nil, script.Event{Shown: `{"mode":"copy"}`},
 			`mode "copy", not "zerocopy"`},
