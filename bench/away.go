@@ -9,15 +9,15 @@ import (
 
 // awayText writes how often each loop was kept from running, a line for each cause that occurred.
 func awayText(b *strings.Builder, loops []CoreUse) {
-	rows := [][]string{{"loops were away, times", "0.1 ms+", "1 ms+", "10 ms+", "100 ms+"}}
+	rows := [][]string{{"stalls of the loops", "0.1 ms+", "1 ms+", "10 ms+", "100 ms+"}}
 	for i := range loops {
 		l := &loops[i]
 		for _, c := range []struct {
 			why   string
 			times *dataplane.Lengths
 		}{
-			{"others had the core", &l.Away.Others}, {"stop-the-world", &l.Away.Runtime},
-			{"a kick or long cycle", &l.Away.Cycle}, {"the host", &l.Away.Host},
+			{"other threads", &l.Away.Others}, {"Go's runtime", &l.Away.Runtime},
+			{"own work or kernel", &l.Away.Cycle}, {"the hypervisor", &l.Away.Host},
 		} {
 			if *c.times == (dataplane.Lengths{}) {
 				continue

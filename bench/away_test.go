@@ -21,11 +21,11 @@ func TestAwayText(t *testing.T) {
 			Away: dataplane.Away{Cycle: dataplane.Lengths{7}, Host: dataplane.Lengths{0, 8}}},
 	})
 	want := `
-  loops were away, times                    0.1 ms+  1 ms+  10 ms+  100 ms+
-  core 2: others had the core                 1,500     20       3        0
-  core 2: stop-the-world                          0      0       0        1
-  group 2: learner 4: a kick or long cycle        7      0       0        0
-  group 2: learner 4: the host                    0      8       0        0
+  stalls of the loops                     0.1 ms+  1 ms+  10 ms+  100 ms+
+  core 2: other threads                     1,500     20       3        0
+  core 2: Go's runtime                          0      0       0        1
+  group 2: learner 4: own work or kernel        7      0       0        0
+  group 2: learner 4: the hypervisor            0      8       0        0
 
 `
 	if "\n"+b.String() != want {
