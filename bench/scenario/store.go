@@ -34,7 +34,8 @@ the aims, each the median over the rounds. --rows chooses among these:
   durable      SET with the data in --state-dir, beside Redis with appendfsync always
   keys         --keys keys: the time to write them, their memory, the restart of a replica
   delete       the memory after those keys are deleted
-  checkpoints  the longest wait at 20,000 SET/s, with a fifth of --keys and with twice as many
+  checkpoints  the longest wait at 20,000 SET/s, with a fifth of --keys and with twice as many.
+               It takes 3 minutes a round, and below --keys 1000000 it runs only if --rows names it
   large        SET of 0.8 and of 16 MB, the longest wait of other clients meanwhile, and GET of 1 MB
   space        500 MB in values of 1,000 bytes: the memory, also after 90 % are deleted, ` +
 			`and the disk

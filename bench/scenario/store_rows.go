@@ -32,9 +32,18 @@ func (o *Options) checkStore() error {
 	return nil
 }
 
+// hasRow reports whether a row runs. The row "checkpoints" takes minutes at any size, so a short
+// run has it only on request.
 func (o *Options) hasRow(row string) bool {
-	return len(o.Rows) == 0 || slices.Contains(o.Rows, row)
+	if len(o.Rows) == 0 {
+		return row != "checkpoints" || o.Keys >= boundKeys
+	}
+	return slices.Contains(o.Rows, row)
 }
+
+// steadyTime returns the length of a load in the row "checkpoints". It does not shrink with the
+// keys, since even a small store writes a checkpoint only after 48 MiB of log.
+func (o *Options) steadyTime() time.Duration { return max(storeSteady, o.scaled(storeSteady)) }
 
 // scaled scales d from boundKeys to o.Keys. The result is at least o.Duration.
 func (o *Options) scaled(d time.Duration) time.Duration {
@@ -88,7 +97,7 @@ func (o *Options) storeTurns() (turns []*storeServers) {
 	few, many := o.checkpointKeys()
 	for _, keys := range []int{few, many} {
 		turn(ownInMemory, storeStep{"checkpoints", fmt.Sprint("checkpoints-", keys),
-			writing(keys) + o.scaled(storeSteady), nil,
+			writing(keys) + o.steadyTime(), nil,
 			func(s *storeServers, ctx context.Context) (figures, error) {
 				return s.checkpoints(ctx, keys)
 			}})

@@ -134,7 +134,7 @@ func (s *storeServers) checkpoints(ctx context.Context, keys int) (figures, erro
 	written := 0
 	longest, err := longestWait(ctx, s.addresses[0], keys, storeRate,
 		func(ctx context.Context) (err error) {
-			count, end := s.countCheckpoints(), time.Now().Add(s.scaled(storeSteady))
+			count, end := s.countCheckpoints(), time.Now().Add(s.steadyTime())
 			for ; err == nil && time.Now().Before(end); written = count() {
 				err = wait.Sleep(ctx, 100*time.Millisecond)
 			}
