@@ -24,7 +24,8 @@ summary with a latency histogram. With --verbose, or into a pipe, it prints a
 line a second and the full report.
 
 A cluster that runs an application, such as paxoskv, ignores these values. Do
-not load one below library level 3: it may mistake some for commands.
+not load one whose feature level is still that of release 0.3.0 or earlier
+(upgrading.md): it may mistake some values for commands.
 
 With --rate it is an open loop: each value is due at a time of its own, and its
 latency counts from then, even if it has to wait because --outstanding values
@@ -52,7 +53,8 @@ that still uses them.
 With --peers the client learns the cluster from a majority of the replicas. Each
 client that runs needs an --id of its own, from 1 to 9. Client 4 is node 54 in
 the status and for "wirepaxos key client", so no replica ever has its id. Over
-UDP it needs the cluster's --key.
+UDP it needs a --key. That command derives one, which has far fewer rights than
+the cluster's key (cluster-files.md).
 
 --id 6,4,5 runs nodes 4 and 5 on the same loop as client 6, if the cluster file
 gives them the same address.

@@ -58,39 +58,15 @@ this machine, over UDP on the loopback. It needs no root and no NIC. The
 replicas' identities go into a state directory beside the file, and the commands
 that start the processes are printed too.
 
---from is for disaster recovery: it prints that file with a new cluster id,
-which forces a new cluster. That cluster is empty, unless --state names state
-directories of an old one with storage "wal". Stop all its nodes first.
+--from is for disaster recovery, which can lose answered writes. It forces a new
+cluster from the state directories of --state, or an empty one without them.
+Stop all nodes first, and run it ONCE, for all survivors together. The command
+writes into the directories. Follow the steps in RUNBOOK.md, which the package
+installs in /usr/share/doc/wirepaxos:
 
-Run the recovery ONCE, for all survivors together: copy all surviving state
-directories to one machine, and name each with --state. A run on each machine
-would make a separate cluster of each. The command reports what may be missing,
-and changes no log of the old cluster. All learners in these directories get the
-same state, and others get a snapshot from them.
-
-For a cluster that was started with --peers, name founded.toml of a state
-directory as the file. The command then pins the new cluster in each --state
-directory. Start those nodes as before, and all others with empty directories.
-A repeated recovery, from founded.old.toml, lacks what clients have written
-since the first one. If they have written, the command refuses without --keep.
-
-Directories that were restored from snapshots may hold different histories. The
-command then reports where they fork and what follows on each side. If only one
-side has client values after the fork, it keeps that side. Otherwise it changes
-nothing until --keep names the learner whose history and state to keep.
-
-The command also reads what nodes have set aside as damaged. It refuses if
-delivered values are certainly missing, or if a file cannot be read. --keep
-accepts the loss, and skips the blocks that a failing disk cannot read.
-
---before drops the log from an instance on, for a command that no replica can
-apply: "wirepaxos status" and the log name its instance. That needs a checkpoint
-at or before the instance, or a journal from the start of the log. Replicas with
-a database record which command it was: those ahead of it in its instance stay.
-
---drill tries out a backup of a cluster that runs with --peers, and that goes on.
-The node of the first directory becomes the only member of the new cluster, so
-it never contacts the old one. Name a copy: the command writes into it.
+  --from, --state, --keep  "A lost quorum"
+  --before                 "A command that never ends"
+  --drill                  "Trying out a backup"
 
 With --groups the file has several groups. Each is a Paxos of its own, and a
 process runs all of them, each on a loop with its own queue, UDP port and core:

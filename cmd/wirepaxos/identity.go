@@ -24,8 +24,9 @@ Write the line under the acceptor's [[node]], and give all machines the same
 file. Disaster recovery ("wirepaxos cluster new --from") keeps the identities.
 With a paxos.conf, which cannot name them, any identity in the directory counts.
 
-Never copy a state directory, never put an old one back, and never make one part
-of an image: an acceptor that votes twice can lose chosen values.`,
+Never start a node on a copy of a state directory, such as a backup or an image:
+an acceptor that votes twice can lose chosen values. A copy needs a disaster
+recovery first (operations.md, "Snapshots and backups").`,
 		Example: "  wirepaxos " + role + " init --state-dir " + defaultState,
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

@@ -17,9 +17,10 @@ func newLog() *cobra.Command {
 		Short: "Inspect the write-ahead logs of stopped nodes",
 		Long: `With storage = "wal" a node keeps a log in its state directory: its acceptor's
 promises and votes, and what its learner has delivered since the checkpoint.
-Below level 1 the learner has a log of its own, NAME.learner. These commands
-read all logs in a directory and change nothing. End the nodes first: a log that
-is being written may look damaged. "admin verify" checks a running node.
+In a directory of release 0.3.0 or earlier, the learner has a log of its own,
+NAME.learner. These commands read all logs in a directory and change nothing.
+End the nodes first: a log that is being written may look damaged.
+"admin verify" checks a running node.
 
 For each damage they name file and offset, and say what the next start does. A
 learner fetches lost state from another node. An acceptor that has lost votes

@@ -104,8 +104,9 @@ func newNICSteer() *cobra.Command {
 	var by string
 	c := nicCommand(&cobra.Command{
 		Use: "steer", Short: "Make a group's frames arrive on its queue",
-		Long: `A role receives only what arrives on its own queue. NICs deliver raw Ethernet frames on queue 0 and
-spread IP packets over all queues by a hash.
+		Long: `A frame that arrives on another queue than its node's takes a slow path through the
+kernel (nic.md, "Several queues"). Most NICs deliver raw Ethernet frames on queue 0, and spread IP
+packets over all queues by a hash.
 
 steer adds an ntuple rule, as ethtool -N does: for raw Ethernet frames by EtherType, for UDP by
 destination port. If the NIC has no such rules, --by rss sends all IP packets to the queue; raw

@@ -37,8 +37,9 @@ func newSim() *cobra.Command {
 with simulated clocks and disks. Faults happen for about a second; then the cluster must
 serve every client again and bring all learners to the same state.
 
-Checkers that share no code with the protocol see every step. They check agreement, order,
-exactly-once delivery, acknowledged values, ballots, promises, trimming and linearizability.
+Checkers see every step, and share only types and a few helpers with the protocol. They
+check agreement, order, exactly-once delivery, acknowledged values, ballots, promises,
+trimming and linearizability.
 
 A seed always gives the same run, to the byte. For a seed that fails, the command that
 replays it is printed, and the exit status is 1.

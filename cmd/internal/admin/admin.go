@@ -55,9 +55,9 @@ func newAdminTrust() *cobra.Command {
 		Use:   "trust-log [SOCKET]",
 		Short: "Go on without a node that may have the last write",
 		Long: `A node that starts with a torn or damaged last write cannot tell whether that
-write was answered. The cluster then waits for a majority of the other nodes, or
-for all of them, and "admin status" names the nodes to start. Start them with
-their disks if you can: then nothing is lost.
+write was answered. If only a bare majority runs, such as two nodes of three,
+the cluster may have to wait. Start any one of the missing nodes with its disk
+if you can: then nothing is lost (RUNBOOK.md, "A doubtful last write").
 
 If those disks are lost for good, run this on the node with the bad write. The
 cluster goes on at once. After a power failure that write was most likely never

@@ -32,8 +32,7 @@ with it and still accept the old one; drop the old one. For each step edit and
 reload the files on all machines.
 
 A key also encrypts the frames if the cluster file says encrypt = true, as new
-ones and --peers do. In an older cluster, upgrade all nodes and clients beyond
-0.2.0. Then add the line "encrypt" to each key file and reload it.`,
+ones and --peers do. Otherwise see upgrading.md, "Encrypting an older cluster".`,
 		Example: `  wirepaxos key new cluster.key
   wirepaxos key client --id 54 cluster.key > client4.key
   wirepaxos key caller cluster.key > caller.key    # for replica.Dial`,

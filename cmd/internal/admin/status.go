@@ -28,14 +28,14 @@ func newAdminStatus() *cobra.Command {
 		Use:   "status [SOCKET|ADDRESS...]",
 		Short: "Show whether the cluster is well, and the state of each member",
 		Long: `Prints a verdict, a row for each member, how many more machines may fail, and the
-cause of each fault. Every member gives the same answer, and adds its own health
-warnings. ADDRESS is the --http address of a member on any machine.
+cause of each fault. Any member can answer, and adds its own health warnings
+(operations.md, "The status"). ADDRESS is a member's --http address.
 
 With --check the exit status is the verdict:
 
-  0  well      the cluster serves, and every member is ok
-  1  degraded  it serves, but a member is down or cannot serve
-  2  down      clients get no answer
+  0  well      the cluster serves, and every voter is ok; spares do not count
+  1  degraded  it serves, but needs attention: for example, a voter is down
+  2  down      clients get no answer, or this member is cut off from the leader
   3  unknown   the process does not answer, is starting, or is too old to tell
 
 Without it the exit status is 1 if a process does not answer, and else 0.`,
