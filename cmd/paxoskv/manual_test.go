@@ -126,7 +126,7 @@ func TestRunbookMoves(t *testing.T) {
 	}
 	must(t, os.Rename(files[0], folder+"/backups/paxoskv/Mon.rdb"))
 	m = newStore()
-	m.start(m.lines(page, "### Restoring a backup", 1)[0]).succeeds("done: ")
+	m.start(m.lines("../../docs/RUNBOOK.md", "## Restoring a backup", 1)[0]).succeeds("done: ")
 	m.start(m.lines(page, "### Moving out", 1)[0]).succeeds("done: ")
 	redistest.Load(t, folder+"/dump.rdb").Has(source.Describe())
 }

@@ -37,12 +37,15 @@ func checkLinks(tree fs.FS, name string, text []byte) []fault {
 // The page that says where things are.
 const mapPage = "docs/ARCHITECTURE.md"
 
-// checkMap finds packages that mapPage does not name. Folders below a package belong to it.
+// checkMap finds packages that neither mapPage nor usersPage names. Folders below a package belong
+// to it.
 func checkMap(tree fs.FS) []fault {
 	page, err := fs.ReadFile(tree, mapPage)
 	if err != nil {
 		return nil // the small repositories of tests have none
 	}
+	forUsers, _ := fs.ReadFile(tree, usersPage) // if it is missing, it names no package
+	page = append(page, forUsers...)
 	var faults []fault
 	for _, top := range layers {
 		files, _ := fs.Glob(tree, top+"/*/*.go")

@@ -42,8 +42,8 @@ func fill(v reflect.Value) {
 	}
 }
 
-// exported returns the names of all metrics, and the row of each in the reference.
-func exported(t *testing.T) (names map[string]bool, rows [][]string) {
+// exported returns the names of all metrics, and their rows in the reference by heading.
+func exported(t *testing.T) (names map[string]bool, rows map[string][][]string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	c, err := control.Listen(path, map[string]control.Answer{
@@ -66,16 +66,16 @@ func exported(t *testing.T) (names map[string]bool, rows [][]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names = map[string]bool{}
+	names, rows = map[string]bool{}, map[string][][]string{}
 	for _, f := range families {
 		var labels []string
 		for _, l := range f.GetMetric()[0].GetLabel() {
-			if !slices.Contains([]string{"cluster", "group", "socket"}, l.GetName()) {
-				labels = append(labels, l.GetName())
-			}
+			labels = append(labels, l.GetName())
 		}
-		rows = append(rows, []string{"`" + f.GetName() + "`",
-			strings.ToLower(f.GetType().String()), strings.Join(labels, ", ")})
+		s := sections[strings.Split(f.GetName(), "_")[1]]
+		heading := cmp.Or(s.heading, "Process")
+		rows[heading] = append(rows[heading], []string{s.cell(t, f.GetName(),
+			strings.ToLower(f.GetType().String()), labels)})
 		names[f.GetName()] = true
 		if f.GetType().String() == "HISTOGRAM" {
 			names[f.GetName()+"_bucket"] = true
@@ -84,24 +84,47 @@ func exported(t *testing.T) (names map[string]bool, rows [][]string) {
 	return names, rows
 }
 
+// section is a table of the reference, with the labels that the page promises for all its metrics.
+type section struct{ heading, labels string }
+
+// sections are keyed by the second word of a metric's name.
+var sections = map[string]section{"acceptor": {"Acceptor", "node"}, "client": {"Client", "node"},
+	"proposer": {"Proposer", "node"}, "learner": {"Learner", "node"}, "disk": {"Scrubbing", "node"},
+	"peer": {"Links", "peer"}, "sender": {"Links", "peer"}, "loop": {"Poll loop", ""},
+	"port": {"Ports", "interface port queue"}}
+
+// cell returns a metric's name, with the labels and the type that the page's rules do not imply.
+func (s section) cell(t *testing.T, name, kind string, labels []string) string {
+	for _, promised := range strings.Fields("cluster group socket " + s.labels) {
+		if !slices.Contains(labels, promised) {
+			t.Errorf("%s lacks the label %s", name, promised)
+		}
+		labels = slices.DeleteFunc(labels, func(l string) bool { return l == promised })
+	}
+	implied := "gauge"
+	if strings.HasSuffix(name, "_total") {
+		implied = "counter"
+	}
+	if len(labels) > 0 {
+		name += "{" + strings.Join(labels, ",") + "}"
+	}
+	if kind != implied {
+		return "`" + name + "` (" + kind + ")"
+	}
+	return "`" + name + "`"
+}
+
 // Metrics are named after the fields of control.Status. The reference pins their names, types and
 // labels, so that renaming a field cannot rename a metric unnoticed.
 func TestReference(t *testing.T) {
-	headings := map[string]string{"acceptor": "Acceptor", "proposer": "Proposer",
-		"learner": "Learner", "client": "Client", "peer": "Links", "sender": "Links",
-		"port": "Ports", "loop": "Poll loop", "disk": "Scrubbing"}
-	sections := map[string][][]string{}
-	for _, heading := range headings {
-		sections[heading] = nil
-	}
 	_, rows := exported(t)
-	for _, row := range rows {
-		heading := cmp.Or(headings[strings.Split(row[0], "_")[1]], "Process")
-		sections[heading] = append(sections[heading], row)
+	for _, s := range sections {
+		if rows[s.heading] == nil {
+			t.Errorf("no metric is left below %q", s.heading)
+		}
 	}
-	for heading, rows := range sections {
-		pagetest.Table(t, "-tags system ./tools/monitoring", "../../docs/metrics.md", heading,
-			rows)
+	for heading, rows := range rows {
+		pagetest.Table(t, "./tools/monitoring", "../../docs/metrics.md", heading, rows)
 	}
 }
 

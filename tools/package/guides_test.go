@@ -106,9 +106,11 @@ func TestLongStoreManual(t *testing.T) {
 		_ = m.end(fmt.Sprint("paxoskv@", id), syscall.SIGKILL)
 		must(t, os.RemoveAll(m.path(id, "var/lib/paxoskv")))
 	}
-	recovery := manualLines(t, "../../docs/RUNBOOK.md", "## A lost quorum", 4)
-	m.do(1, recovery[0], strings.TrimPrefix(recovery[1], "sudo -u wirepaxos "), recovery[2])
-	m.do(2, recovery[2])
-	m.insist(recovery[3])
+	recovery := manualLines(t, "../../docs/RUNBOOK.md", "## A lost quorum", 9)
+	recovery[2] = strings.TrimPrefix(recovery[2], "sudo -u wirepaxos ")
+	m.do(1, recovery[:5]...)
+	m.do(2, recovery[3], recovery[5], recovery[6])
+	m.shows(1, recovery[7], `\n2 .* spare +ok `)
+	m.insist(recovery[8])
 	m.expect(2, auth+"STRLEN k", ":4")
 }

@@ -83,10 +83,10 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 // "Getting started" serves the same data.
 func TestReadmeOverNames(t *testing.T) {
 	lines := manualLines(t, "../../README.md", "## Run the store", readmeLines)
-	own := manualLines(t, "../../docs/getting-started.md", "## On three machines", 3)
+	own := manualLines(t, "../../docs/getting-started.md", "## On three machines", 2)
 	m := newMachines(t, "names", 4, netlab.HostSpec{})
 	t.Parallel()
-	m.sh(1, own[0]+"\n"+own[1])
+	m.sh(1, own[0])
 	m.sh(1, lines[0])
 	for id := 2; id <= 4; id++ {
 		run(t, "cp", "-a", m.path(1, "home"), m.path(id, ""))
@@ -111,13 +111,13 @@ func TestReadmeOverNames(t *testing.T) {
 	}
 	const socket, setUp = "/run/kv.sock", "export PAXOSKV_CONTROL=/run/kv.sock"
 	for id := 1; id <= 3; id++ {
-		m.start(id, setUp, own[2])
+		m.start(id, setUp, own[1])
 	}
 	m.expect(2, auth+"STRLEN k", ":4")
 
 	_ = m.end("paxoskv@1", syscall.SIGKILL)
 	must(t, os.RemoveAll(m.path(1, "var/lib/paxoskv")))
-	m.start(1, setUp, own[2])
+	m.start(1, setUp, own[1])
 	m.vote(socket, 1, 2, 3)
 	_ = m.end("paxoskv@3", syscall.SIGKILL) // commands need the vote of node 1 now
 	m.expect(1, auth+"SET other 1", "+OK")

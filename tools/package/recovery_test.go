@@ -223,8 +223,7 @@ func TestLongRestoredMajority(t *testing.T) {
 	s.awaitSaved(1, 2)
 	s.kill(1, 2)
 
-	told := s.do(strings.NewReplacer("cluster.toml", "paxoskv.toml", "lib/wirepaxos",
-		"lib/paxoskv").Replace(commands(t, "## Recovery with a cluster file")[0]))
+	told := s.do(commands(t, "## Recovery with a cluster file")[0])
 	if !strings.Contains(told, "the history of learner 3 goes on") ||
 		strings.Contains(told, "nothing that was delivered is missing") {
 		t.Errorf("the recovery says:\n%s", told)

@@ -208,8 +208,8 @@ func forNode(line string, id int) string {
 }
 
 // asNode returns a command of the store for a plain replica.
-var asNode = strings.NewReplacer("paxoskv.key", "cluster.key", "paxoskv", "wirepaxos",
-	"kv4.example", "MAC4", "kv5.example", "MAC5").Replace
+var asNode = strings.NewReplacer("paxoskv.key", "cluster.key", "paxoskv.toml", "cluster.toml",
+	"paxoskv", "wirepaxos", "kv4.example", "MAC4", "kv5.example", "MAC5").Replace
 
 // commands returns the commands of the operators' pages below a heading, or all.
 func commands(t *testing.T, heading string) (lines []string) {
@@ -300,10 +300,6 @@ func TestLongRunbook(t *testing.T) {
 	}
 	s.follow("### WirepaxosDisk")
 	s.follow("## Recovery with a cluster file")
-	s.sh("mv new.toml /etc/wirepaxos/cluster.toml")
-	for id := 1; id <= 3; id++ {
-		s.start(fmt.Sprintf("wirepaxos@%d", id))
-	}
 	s.allVote()
 }
 
