@@ -67,15 +67,24 @@ func exported(t *testing.T) (names map[string]bool, rows map[string][][]string) 
 		t.Fatal(err)
 	}
 	names, rows = map[string]bool{}, map[string][][]string{}
+	rowOf := map[string][]string{}
 	for _, f := range families {
 		var labels []string
 		for _, l := range f.GetMetric()[0].GetLabel() {
 			labels = append(labels, l.GetName())
 		}
 		s := sections[strings.Split(f.GetName(), "_")[1]]
-		heading := cmp.Or(s.heading, "Process")
-		rows[heading] = append(rows[heading], []string{s.cell(t, f.GetName(),
-			strings.ToLower(f.GetType().String()), labels)})
+		cell := s.cell(t, f.GetName(), strings.ToLower(f.GetType().String()), labels)
+		heading, key := cmp.Or(s.heading, "Process"), cell
+		if part := ofSeveralRoles.FindString(f.GetName()); part != "" && s.labels == "node" {
+			heading, key = "Logs and fragments of several roles", part
+		}
+		if row := rowOf[key]; row != nil {
+			row[0] += ", " + cell
+		} else {
+			rowOf[key] = []string{cell}
+			rows[heading] = append(rows[heading], rowOf[key])
+		}
 		names[f.GetName()] = true
 		if f.GetType().String() == "HISTOGRAM" {
 			names[f.GetName()+"_bucket"] = true
@@ -92,6 +101,9 @@ var sections = map[string]section{"acceptor": {"Acceptor", "node"}, "client": {"
 	"proposer": {"Proposer", "node"}, "learner": {"Learner", "node"}, "disk": {"Scrubbing", "node"},
 	"peer": {"Links", "peer"}, "sender": {"Links", "peer"}, "loop": {"Poll loop", ""},
 	"port": {"Ports", "interface port queue"}}
+
+// ofSeveralRoles matches the common ending of metrics that share a row.
+var ofSeveralRoles = regexp.MustCompile(`_(log|fragments)_.*`)
 
 // cell returns a metric's name, with the labels and the type that the page's rules do not imply.
 func (s section) cell(t *testing.T, name, kind string, labels []string) string {
