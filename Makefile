@@ -85,8 +85,8 @@ lazydisk: ## build bin/lazydisk, a directory that loses what was not synced
 	CGO_ENABLED=0 $(GO) -C tools/lazydisk build -trimpath -o ../../bin/lazydisk .
 
 .PHONY: package
-package: build ## pack a .deb and an .rpm with units for systemd into out/package
-	@$(GO) -C tools/package run .
+package: build ## pack a .deb and an .rpm for GOARCH, with units for systemd, into out/package
+	@GOARCH=$$($(GO) env GOHOSTARCH) $(GO) -C tools/package run .
 
 .PHONY: image
 image: ## write an OCI image named IMAGE, for amd64 and arm64, into out/image

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
@@ -38,8 +39,9 @@ var documents = []string{"LICENSE", "CHANGELOG.md", ".github/SECURITY.md", "paxo
 
 // builder collects what the packages have.
 type builder struct {
-	root, stage, version string
-	contents             files.Contents
+	root, stage   string
+	version, arch string // of the programs
+	contents      files.Contents
 }
 
 // build writes both packages into out and returns their paths.
@@ -50,10 +52,6 @@ func build(root, out string) ([]string, error) {
 	}
 	defer os.RemoveAll(stage)
 	b := &builder{root: root, stage: stage}
-	b.version, err = versionOf(filepath.Join(root, "bin", programs[0]))
-	if err != nil {
-		return nil, err
-	}
 	for _, name := range programs {
 		if err := b.addProgram(name); err != nil {
 			return nil, err
@@ -86,15 +84,26 @@ func build(root, out string) ([]string, error) {
 	return written, nil
 }
 
-// versionOf returns a program's version, such as 0.3.0~dev+20261224101112.0123456789ab. In both deb
-// and rpm, such versions sort by time and before the release.
-func versionOf(program string) (string, error) {
+// label takes the architecture and the version of the packages from a program. In both deb and rpm,
+// versions such as 0.3.0~dev+20261224101112.0123456789ab sort by time and before the release.
+func (b *builder) label(program string) error {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
-		return "", fmt.Errorf("%w: run `make build` first", err)
+		return fmt.Errorf("%w: run `make build` first", err)
+	}
+	var arch string
+	for _, s := range info.Settings {
+		if s.Key == "GOARCH" {
+			arch = s.Value
+		}
+	}
+	if b.arch != "" && arch != b.arch {
+		return fmt.Errorf("%s is for %s, and %s for %s: run `make build` again", program, arch,
+			programs[0], b.arch)
 	}
 	number := strings.Replace(strings.TrimPrefix(version.Of(info.Main), "v"), "-", "~", 1)
-	return strings.ReplaceAll(number, "-", "."), nil
+	b.arch, b.version = arch, strings.ReplaceAll(number, "-", ".")
+	return nil
 }
 
 func (b *builder) add(from, to string, mode fs.FileMode) *files.Content {
@@ -110,9 +119,17 @@ func (b *builder) addProgram(name string) error {
 	if err != nil {
 		return err
 	}
+	if err := b.label(program); err != nil {
+		return err
+	}
 	b.add(program, "/usr/bin/"+name, 0o755)
 	share := filepath.Join(b.stage, name)
-	if out, err := exec.Command(program, "share", share).CombinedOutput(); err != nil {
+	c := exec.Command(program, "share", share)
+	if b.arch != runtime.GOARCH { // this machine cannot run the program
+		c = exec.Command("go", "-C", b.root, "run", "-trimpath", "./cmd/"+name, "share", share)
+		c.Env = append(os.Environ(), "GOARCH="+runtime.GOARCH, "CGO_ENABLED=0")
+	}
+	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s share: %w: %s", name, err, out)
 	}
 	return filepath.WalkDir(share, func(path string, e fs.DirEntry, err error) error {
@@ -161,7 +178,7 @@ func (b *builder) addFolder(from, to string) error {
 // pack writes one package and returns its path.
 func (b *builder) pack(format, out string) (string, error) {
 	info := nfpm.WithDefaults(&nfpm.Info{
-		Name: "wirepaxos", Arch: "amd64", Version: b.version, VersionSchema: "none",
+		Name: "wirepaxos", Arch: b.arch, Version: b.version, VersionSchema: "none",
 		Section: "net", Maintainer: "The wirepaxos maintainers", License: "Apache-2.0",
 		Description: "Multi-Paxos in user space over AF_XDP, and a replicated store",
 		Overridables: nfpm.Overridables{Contents: b.contents, Scripts: nfpm.Scripts{

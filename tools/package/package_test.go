@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -62,13 +63,49 @@ func unpacked(t *testing.T) string {
 	run(t, "dpkg-deb", "-x", written[0], root)
 	control := run(t, "dpkg-deb", "-f", written[0])
 	number, _, _ := strings.Cut(version.Of(debug.Module{Path: "wirepaxos"})[1:], "-")
-	for _, field := range []string{"Package: wirepaxos", "Architecture: amd64",
+	for _, field := range []string{"Package: wirepaxos", "Architecture: " + runtime.GOARCH,
 		"Version: " + number} {
 		if !strings.Contains(control, field) {
 			t.Errorf("no %q in:\n%s", field, control)
 		}
 	}
 	return root
+}
+
+// Packages have the architecture of their programs, which need not run on this machine.
+func TestOtherArchitecture(t *testing.T) {
+	other, inRPM := "arm64", "aarch64"
+	if runtime.GOARCH == other {
+		other, inRPM = "amd64", "x86_64"
+	}
+	b := &builder{root: t.TempDir(), stage: t.TempDir()}
+	write := func(name, text string) {
+		must(t, os.MkdirAll(filepath.Dir(b.root+name), 0o755))
+		must(t, os.WriteFile(b.root+name, []byte(text), 0o600))
+	}
+	write("/go.mod", "module m\n")
+	write("/cmd/wirepaxos/main.go", `package main; import "os"
+		func main() { os.Mkdir(os.Args[2], 0o700); os.Create(os.Args[2] + "/page") }`)
+	must(t, os.CopyFS(b.root+"/tools/package/scripts", os.DirFS("scripts")))
+	run(t, "go", "-C", b.root, "build", "-o", "bin/paxoskv", "./cmd/wirepaxos")
+	native, err := os.ReadFile(b.root + "/bin/paxoskv")
+	must(t, err)
+	// A relabelled copy that is not executable saves a cross-compilation.
+	write("/bin/wirepaxos",
+		strings.ReplaceAll(string(native), "GOARCH="+runtime.GOARCH, "GOARCH="+other))
+	must(t, b.addProgram("wirepaxos"))
+	if !b.contents.ContainsDestination("/usr/share/page") {
+		t.Errorf("the program's page is not in %v", b.contents)
+	}
+	for format, arch := range map[string]string{"deb": other, "rpm": inRPM} {
+		path, err := b.pack(format, t.TempDir())
+		if err != nil || !strings.HasSuffix(path, arch+"."+format) {
+			t.Errorf("the %s for %s is %q: %v", format, arch, path, err)
+		}
+	}
+	if err := b.addProgram("paxoskv"); err == nil || !strings.Contains(err.Error(), other) {
+		t.Errorf("programs of two architectures: %v", err)
+	}
 }
 
 // units are those that an operator starts.
