@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
 )
@@ -19,6 +19,7 @@ type network struct {
 	lab *netlab.Lab // nil: the loopback
 	// of each node: where the others reach it, and where the client does
 	addresses, fronts []string
+	releases          []func() // of the ports on the loopback
 }
 
 // clientID is the number of the client's host. Those of the nodes begin with 1.
@@ -28,11 +29,7 @@ func (n *network) clientID() int { return len(n.addresses) + 1 }
 func newNetwork(ctx context.Context, cfg *runConfig) (*network, error) {
 	nodes, mtu, links := cfg.nodes, cfg.mtu, cfg.links
 	if mtu == 0 {
-		free, err := freeAddresses(2 * nodes)
-		if err != nil {
-			return nil, err
-		}
-		return &network{addresses: free[:nodes], fronts: free[nodes:]}, nil
+		return onLoopback(nodes)
 	}
 	spec := netlab.Spec{Name: fmt.Sprintf("peers%d", os.Getpid()), MTU: mtu, Bridge: links == nil}
 	for id := 1; id <= nodes+1; id++ {
@@ -68,17 +65,19 @@ func unpaced() error {
 
 func hostName(id int) string { return fmt.Sprintf("h%d", id) }
 
-// freeAddresses are ports of 127.0.0.1 that nobody listens on at the moment.
-func freeAddresses(n int) (addresses []string, err error) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+// onLoopback reserves ports of 127.0.0.1 until the network is closed.
+func onLoopback(nodes int) (*network, error) {
+	n := &network{}
+	for range nodes {
+		port, release, err := ports.Reserve()
 		if err != nil {
-			return nil, err
+			return nil, errors.Join(err, n.close())
 		}
-		defer l.Close() // only when all were found, or the same would be found again
-		addresses = append(addresses, l.Addr().String())
+		n.releases = append(n.releases, release)
+		n.addresses = append(n.addresses, fmt.Sprint("127.0.0.1:", port))
+		n.fronts = append(n.fronts, fmt.Sprint("127.0.0.1:", port+1))
 	}
-	return addresses, nil
+	return n, nil
 }
 
 // start starts a program on a host. The kernel kills it if this process dies.
@@ -91,6 +90,9 @@ func (n *network) start(id int, cmd *exec.Cmd) (*rig.Child, error) {
 }
 
 func (n *network) close() error {
+	for _, release := range n.releases {
+		release()
+	}
 	if n.lab == nil {
 		return nil
 	}

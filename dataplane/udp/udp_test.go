@@ -15,11 +15,12 @@ import (
 	"wirepaxos/dataplane/porttest"
 )
 
-// freshAddr returns a random address of the loopback network, which is probably free.
+// freshAddr returns one of three billion loopback endpoints. Its port is below those of
+// cluster.FreePorts and of the kernel, which other tests may bind on all addresses.
 func freshAddr() netip.AddrPort {
 	addr := netip.AddrFrom4([4]byte{127, byte(16 + rand.IntN(200)), byte(rand.IntN(256)),
 		byte(1 + rand.IntN(250))})
-	return netip.AddrPortFrom(addr, uint16(20000+rand.IntN(10000)))
+	return netip.AddrPortFrom(addr, uint16(7200+rand.IntN(256)))
 }
 
 func mustOpen(t testing.TB, c Config) *Port {

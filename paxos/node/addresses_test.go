@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -24,8 +23,18 @@ type udpCluster struct {
 	port     uint16
 }
 
+// freePorts claims n UDP ports in a row, and returns the first.
+func freePorts(t *testing.T, n int) uint16 {
+	t.Helper()
+	port, err := cluster.FreePorts(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return port
+}
+
 func newUDPCluster(t *testing.T, keyed bool) *udpCluster {
-	c := &udpCluster{t: t, dir: t.TempDir(), port: uint16(20000 + rand.IntN(10000))}
+	c := &udpCluster{t: t, dir: t.TempDir(), port: freePorts(t, 3)}
 	if keyed {
 		c.key = filepath.Join(t.TempDir(), "key")
 		err := os.WriteFile(c.key, fmt.Appendf(nil, "send %v\n", seal.NewKey()), 0o600)
@@ -85,13 +94,9 @@ func TestAddressesOfIPv6(t *testing.T) {
 	}
 	probe.Close()
 	c := newUDPCluster(t, false)
-	port, err := cluster.FreePorts(3)
-	if err != nil {
-		t.Fatal(err)
-	}
 	newFakeDNS(t).records.Store("six.test", netip.IPv6Loopback())
-	f := c.file(fmt.Sprint("::1\nport = ", port), fmt.Sprint("::1\nport = ", port+1),
-		fmt.Sprint("six.test\nport = ", port+2))
+	f := c.file(fmt.Sprint("::1\nport = ", c.port), fmt.Sprint("::1\nport = ", c.port+1),
+		fmt.Sprint("six.test\nport = ", c.port+2))
 	c.start(f, 1)
 	c.start(f, 2)
 	third, _ := c.start(f, 3)

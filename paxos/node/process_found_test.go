@@ -32,11 +32,7 @@ type site struct {
 const siteClient = 6 // the machine that is a client, and its node id
 
 func newSite(t *testing.T) *site {
-	port, err := cluster.FreePorts(siteClient + 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &site{t: t, port: port, root: t.TempDir()}
+	return &site{t: t, port: freePorts(t, siteClient+1), root: t.TempDir()}
 }
 
 func (s *site) dir(machine int) string { return filepath.Join(s.root, fmt.Sprint(machine)) }

@@ -74,7 +74,7 @@ func describeStatus(p *Process) string {
 func TestNamesAreLookedUpAgain(t *testing.T) {
 	dns, f, dir := newFakeDNS(t), cluster.New(), t.TempDir()
 	f.Transport, f.Window, f.ValueBytes = cluster.TransportUDP, 1<<10, 1<<20
-	f.Storage, f.UDPPort = cluster.StorageWAL, uint16(20000+rand.IntN(10000))
+	f.Storage, f.UDPPort = cluster.StorageWAL, freePorts(t, 1)
 	for id := range uint16(3) {
 		n := cluster.NewNode(id+1, cluster.Replica)
 		n.Address, n.Identity = fmt.Sprintf("kv%d.test", id+1), uint64(id+1)

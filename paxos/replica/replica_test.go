@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -256,15 +255,12 @@ func newDurable(t *testing.T) *durable {
 		machines: make([]*journal, 3)}
 	d.file.Transport, d.file.Storage = cluster.TransportUDP, cluster.StorageWAL
 	d.file.Window, d.file.ValueBytes = 1<<12, 1<<22
+	port, err := cluster.FreePorts(3)
+	must(t, err)
 	for i := range 3 {
 		n := cluster.NewNode(uint16(i+1), cluster.Replica|cluster.Client)
 		n.IP = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-		c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: n.IP.AsSlice()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		n.Port = c.LocalAddr().(*net.UDPAddr).AddrPort().Port()
+		n.Port = port + uint16(i)
 		d.dirs = append(d.dirs, t.TempDir())
 		if n.Identity, err = cluster.DrawIdentity(d.dirs[i]); err != nil {
 			t.Fatal(err)
