@@ -10,6 +10,9 @@ import (
 
 func remove(t *testing.T, dir, pattern string) {
 	paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+	if len(paths) == 0 {
+		t.Fatalf("no file matches %s", pattern)
+	}
 	for _, path := range paths {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)

@@ -267,6 +267,9 @@ func TestUnfinishedFiles(t *testing.T) {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		mustShared(t, on(c, A)).Close()
+		a, b := mustShared(t, on(c, A)), mustShared(t, on(c, B))
+		meet(t, a, b)
+		a.Close()
+		b.Close()
 	}
 }

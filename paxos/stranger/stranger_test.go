@@ -88,17 +88,24 @@ func TestTricks(t *testing.T) {
 	}
 }
 
-// Whatever goes by, the attacker writes frames no longer than what it heard, and does not fail.
+// Whatever goes by, the attacker goes on writing frames that fit its buffer.
 func TestHearsAnything(t *testing.T) {
 	s, random := listening(), rand.New(rand.NewPCG(3, 4))
-	buf := make([]byte, 600)
+	buf, written := make([]byte, 600), 0
 	for range 50_000 {
 		f, ok := s.Next(buf)
 		if !ok {
 			continue
 		}
+		written++
+		if len(f.Data) > len(buf) {
+			t.Fatalf("%v: a frame of %d bytes", f.Trick, len(f.Data))
+		}
 		f.Data[random.IntN(len(f.Data))] ^= byte(random.Uint32())
 		s.Hear(f.Data[:random.IntN(len(f.Data)+1)])
 		s.Hear(f.Data)
+	}
+	if written < 25_000 {
+		t.Errorf("only %d of 50,000 calls wrote a frame", written)
 	}
 }

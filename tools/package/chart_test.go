@@ -136,7 +136,9 @@ func TestChartGrowth(t *testing.T) {
 // Only the generated Secret may depend on what Kubernetes has: `helm template` looks up nothing.
 func TestChartLookups(t *testing.T) {
 	paths, err := filepath.Glob("chart/templates/*")
-	must(t, err)
+	if len(paths) == 0 {
+		t.Fatalf("no templates: %v", err)
+	}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		must(t, err)

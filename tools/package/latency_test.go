@@ -110,7 +110,11 @@ func TestLongLatencyPage(t *testing.T) {
 		"floor (floor, afxdp)")
 	text, err := os.ReadFile(latencyPage)
 	must(t, err)
-	for _, file := range regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(text, -1) {
+	files := regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(text, -1)
+	if len(files) == 0 {
+		t.Error("the page lists no files")
+	}
+	for _, file := range files {
 		m.sh(6, "test -s "+string(file[1]))
 	}
 	m.each(manualLines(t, latencyPage, "## 7. Clean up", 1)...)

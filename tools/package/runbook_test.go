@@ -363,7 +363,13 @@ func TestLongCommandsExist(t *testing.T) {
 		}
 		line, _, _ = strings.Cut(line, " > ")
 		t.Run(line, func(t *testing.T) {
-			run(t, program, append(strings.Fields(line), "--help")...)
+			help := run(t, program, append(strings.Fields(line), "--help")...)
+			// An unknown subcommand gets the help of its group, and no error.
+			words, _, _ := strings.Cut(name+" "+line, " -")
+			if strings.Contains(help, " [command]\n") &&
+				!strings.Contains(help, words+" [command]\n") {
+				t.Errorf("there is no such command:\n%s", help)
+			}
 		})
 	}
 }

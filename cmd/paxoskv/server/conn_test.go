@@ -152,7 +152,14 @@ func TestLongRequest(t *testing.T) {
 	all := start(t, nil)
 	c, resume := all.dial(0), all.stall(0)
 	c.send("SET a 1")
+	q := &all.servers[0].quorum
+	q.answered.Add(1) // a probe forgets how long it has waited before the stall
+	q.timeout.Store(int64(probeTimeout))
 	time.Sleep(probeInterval + 2*probeTimeout)
+	if err := q.lost(); err != nil {
+		t.Errorf("the quorum is lost: %v", err)
+	}
+	all.setProbeTimeout(testTimeout)
 	resume()
 	c.expectReply("+OK")
 }

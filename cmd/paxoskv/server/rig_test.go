@@ -268,8 +268,11 @@ func (c *client) expect(script string) {
 	c.t.Helper()
 	for line := range strings.Lines(script) {
 		command, want, found := strings.Cut(strings.TrimSpace(line), " => ")
-		if !found {
+		if command == "" {
 			continue
+		}
+		if !found {
+			c.t.Fatalf("the line %q has no reply", command)
 		}
 		c.check(command, c.do(command), want)
 	}

@@ -52,8 +52,11 @@ func (c *client) expect(script string) {
 	c.t.Helper()
 	for line := range strings.Lines(script) {
 		command, want, found := strings.Cut(strings.TrimSpace(line), " => ")
-		if !found {
+		if command == "" {
 			continue
+		}
+		if !found {
+			c.t.Fatalf("the line %q has no reply", command)
 		}
 		if got := c.do(command); got != want {
 			c.t.Errorf("%s: got %q, want %q", command, got, want)

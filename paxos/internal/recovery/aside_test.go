@@ -35,6 +35,9 @@ func (e *ended) path(id paxos.NodeID, ending string) string {
 // setsAside appends a suffix to the names of the node's files that match a pattern.
 func (e *ended) setsAside(id paxos.NodeID, pattern, suffix string) {
 	paths, _ := filepath.Glob(e.path(id, pattern))
+	if len(paths) == 0 {
+		e.t.Fatalf("no file matches %s", pattern)
+	}
 	for _, path := range paths {
 		e.must(os.Rename(path, path+suffix))
 	}

@@ -12,6 +12,9 @@ import (
 
 func (x *testLearner) remove(pattern string) {
 	paths, _ := filepath.Glob(x.path(pattern))
+	if len(paths) == 0 {
+		x.t.Fatalf("no file matches %s", pattern)
+	}
 	for _, path := range paths {
 		x.must(os.Remove(path))
 	}
@@ -20,7 +23,7 @@ func (x *testLearner) remove(pattern string) {
 // toFormat1 replaces the node's log by an empty one of version 1, and an old journal with the
 // instances behind the checkpoint. Sixteen of them fill a segment.
 func (x *testLearner) toFormat1(batches ...string) {
-	x.remove("end")
+	x.must(os.RemoveAll(x.path("end"))) // a log need not have one
 	var sink *wal.Sink
 	for _, role := range []cluster.Roles{cluster.Acceptor, cluster.Learner} {
 		store, err := x.nodeLog.OpenStore(x.dir, role)
