@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// inspectBound is the timeout of Inspect.
-const inspectBound = 2 * time.Second
+// inspectBound is the timeout of Inspect. Only tests change it.
+var inspectBound = 2 * time.Second
 
 // inspection is a pending Inspect callback. The loop sets taken to run it, and the caller sets
 // taken to cancel it. The first to do so wins.

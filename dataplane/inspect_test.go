@@ -9,6 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// A busy machine can keep a loop off its core for longer than the real timeout.
+func init() { inspectBound = soon }
+
 func TestInspectRunsOnTheLoopsThread(t *testing.T) {
 	for kind := range IdleKind(len(idleNames)) {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -72,7 +75,9 @@ func TestInspectGivesUpOnATaskThatHangs(t *testing.T) {
 	loop := startLoop(t, LoopConfig{Core: NoCore}, task)
 	task.awaitFirst(t)
 	ran := false
+	inspectBound = 10 * time.Millisecond
 	err := loop.Inspect(func() { ran = true })
+	inspectBound = soon
 	if err == nil || !strings.Contains(err.Error(), "did not answer") {
 		t.Errorf("got %v", err)
 	}

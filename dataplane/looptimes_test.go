@@ -18,8 +18,8 @@ func TestLoopTimes(t *testing.T) {
 		var stats LoopStats
 		inspect := func(fn func()) {
 			task.awaitCycles(t, 3)
-			for loop.Inspect(fn) != nil {
-				t.Log("the loop stands still")
+			if err := loop.Inspect(fn); err != nil {
+				t.Fatal(err)
 			}
 		}
 		inspect(func() { first, long = loop.TakeTimes(), 5*time.Millisecond })

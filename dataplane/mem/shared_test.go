@@ -2,16 +2,17 @@ package mem
 
 import (
 	"encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/porttest"
+	"wirepaxos/internal/stalltest"
 )
 
 func mustShared(t testing.TB, c Config) *Port {
@@ -237,7 +238,7 @@ func TestFileIsReplacedDuringStart(t *testing.T) {
 // waitForDescriptor waits until this process has a file open n times.
 func waitForDescriptor(t *testing.T, path string, n int) {
 	t.Helper()
-	for begin := time.Now(); time.Since(begin) < 4*time.Second; time.Sleep(time.Millisecond) {
+	stalltest.Await(t, fmt.Sprintf("%s is open %d times", path, n), func() bool {
 		open := 0
 		entries, err := os.ReadDir("/proc/self/fd")
 		if err != nil {
@@ -248,11 +249,8 @@ func waitForDescriptor(t *testing.T, path string, n int) {
 				open++
 			}
 		}
-		if open == n {
-			return
-		}
-	}
-	t.Fatalf("%s is not open %d times", path, n)
+		return open == n
+	})
 }
 
 // If a side died while it created the file, the next one finishes it.

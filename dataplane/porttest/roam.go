@@ -31,7 +31,8 @@ func checkRoaming(t *testing.T, p *Pair) {
 	b.SetPeerAddr(unknown, addr)
 	sendBurst(t, p.B, unknown, 2, 1, short)
 	receive(t, p, p.B, p.A, p.AtoB, 2, 1)
-	if n := testing.AllocsPerRun(1, func() {
+	// The mean of many runs leaves out what other goroutines allocate.
+	if n := testing.AllocsPerRun(100, func() {
 		b.SetPeerAddr(p.BtoA, dataplane.Addr{})
 		b.SetPeerAddr(p.BtoA, addr)
 	}); n != 0 {

@@ -211,7 +211,11 @@ func TestNoQuorum(t *testing.T) {
 	}
 	all[1].Close()
 	all[2].Close()
-	_, err := all[0].Submit(within(t, 300*time.Millisecond), []byte("lost"))
+	var err error
+	until(t, "the loop sends a command before its deadline", func() bool {
+		_, err = all[0].Submit(within(t, 300*time.Millisecond), []byte("lost"))
+		return !errors.Is(err, ErrNotApplied)
+	})
 	if !errors.Is(err, ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a command without a quorum: %v", err)
 	}
