@@ -3,15 +3,14 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -20,11 +19,10 @@ import (
 // What a run of chaos is made of. Nodes: acceptors 1 to 3, proposers 4 to 6, learners 7 to 9,
 // client 10.
 const (
-	chaosDrop     = 0.2 // of the frames
-	chaosTimeout  = 20 * time.Millisecond
-	chaosAtOnce   = 3  // faults
-	chaosCalm     = 25 // random steps until all faults are healed and values must flow
-	chaosSeedName = "WIREPAXOS_CHAOS_SEED"
+	chaosDrop    = 0.2 // of the frames
+	chaosTimeout = 20 * time.Millisecond
+	chaosAtOnce  = 3  // faults
+	chaosCalm    = 25 // random steps until all faults are healed and values must flow
 )
 
 // chaos is a bed on which processes die and pause and links break, as a seed has it.
@@ -85,16 +83,7 @@ func liveThroughChaos(t *testing.T, length time.Duration, runs ...chaosRun) {
 	t.Helper()
 	for _, r := range runs {
 		t.Run(fmt.Sprintf("%s multicast=%t", r.transport, r.multicast), func(t *testing.T) {
-			seed := rand.Uint64()
-			if text := os.Getenv(chaosSeedName); text != "" {
-				var err error
-				seed, err = strconv.ParseUint(text, 10, 64)
-				if err != nil {
-					t.Fatalf("%s: %v", chaosSeedName, err)
-				}
-			}
-			t.Logf("the schedule is of seed %d: %s=%d brings it back", seed, chaosSeedName, seed)
-			c := &chaos{rand: rand.New(rand.NewPCG(seed, 0)), away: map[uint16]bool{},
+			c := &chaos{rand: seedtest.Rand(t), away: map[uint16]bool{},
 				counts: map[string]int{}}
 			c.bed = newBedIn(t, rig.Config{
 				Transport: r.transport, Multicast: fmt.Sprint(r.multicast), Proposers: 3,

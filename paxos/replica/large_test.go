@@ -6,12 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"wirepaxos/internal/seedtest"
 )
 
 // withoutHurry sets timers that suit a busy machine and the race detector. A loop then needs
@@ -128,7 +129,8 @@ func TestPartsRestore(t *testing.T) {
 	for key := range uint64(50) {
 		values = append(values, partsOf(key, 100+int(key)*70)...)
 	}
-	rand.Shuffle(len(values), func(i, j int) { values[i], values[j] = values[j], values[i] })
+	seedtest.Rand(t).Shuffle(len(values),
+		func(i, j int) { values[i], values[j] = values[j], values[i] })
 	for i, v := range values {
 		if a.values++; i%20 == 0 {
 			var state bytes.Buffer

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/wal"
@@ -18,12 +19,12 @@ import (
 
 // Records that an acceptor's WAL reported as durable survive a power cut in the middle of a write.
 func TestLog(t *testing.T) {
-	torn := 0
+	torn, random := 0, seedtest.Rand(t)
 	for seed := range 20 {
 		l := acceptorLog{program: start(t, fmt.Sprintf("--seed=%d", seed))}
 		for range 5 {
 			l.recover()
-			l.fill()
+			l.fill(random.IntN(1000))
 			l.cut()
 		}
 		torn += l.torn
@@ -191,14 +192,14 @@ func (l *acceptorLog) acceptOne() {
 	l.onDisk = l.last
 }
 
-// fill accepts some instances, lets the disk hang, accepts some more, and notes what is on disk.
-func (l *acceptorLog) fill() {
+// fill accepts n instances, lets the disk hang, accepts some more, and notes what is on disk.
+func (l *acceptorLog) fill(n int) {
 	ends := map[paxos.Instance]uint64{}
 	accept := func() {
 		end := l.accept()
 		ends[l.last] = end
 	}
-	for range rand.IntN(1000) {
+	for range n {
 		for l.log.Room() < logConfig.Memory/2 {
 			runtime.Gosched()
 		}

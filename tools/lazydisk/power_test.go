@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )
 
 const (
-	powerCuts     = 30
-	powerBound    = 5 * time.Minute // of a test, on a machine that is slow and shared
-	powerSeedName = "WIREPAXOS_POWER_SEED"
+	powerCuts  = 30
+	powerBound = 5 * time.Minute // of a test, on a machine that is slow and shared
 )
 
 // The power of all machines but the client's fails again and again under load. Nothing is lost,
@@ -66,15 +65,7 @@ type machines struct {
 
 func startMachines(t *testing.T) *machines {
 	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv(powerSeedName); text != "" {
-		var err error
-		seed, err = strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("%s: %v", powerSeedName, err)
-		}
-	}
-	t.Logf("the cuts are of seed %d: %s=%d brings them back", seed, powerSeedName, seed)
+	seed := seedtest.Seed(t)
 	m := &machines{t: t, disk: start(t, fmt.Sprintf("--seed=%d", seed)),
 		random: rand.New(rand.NewPCG(seed, 0))}
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"wirepaxos/bench/ports"
+	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
@@ -50,9 +51,9 @@ func TestKill(t *testing.T) {
 // their databases and reuse their logs. Twice a database is lost, and a snapshot replaces it.
 func TestLongPower(t *testing.T) {
 	tier.Long(t)
-	program := systemtest.Program(t, "tools/lazydisk")
+	program, random := systemtest.Program(t, "tools/lazydisk"), seedtest.Rand(t)
 	c := newTestCluster(t, func() (string, func(string) string) {
-		seed := fmt.Sprint("--seed=", rand.Uint64())
+		seed := fmt.Sprint("--seed=", random.Uint64())
 		disk := systemtest.Mount(t, exec.Command(program, "--mmap", seed))
 		return disk.Dir, disk.Do
 	})
@@ -60,7 +61,7 @@ func TestLongPower(t *testing.T) {
 	for round := range 16 {
 		c.await(200)
 		time.Sleep(rand.N(200 * time.Millisecond))
-		one := c.machines[rand.N(3)]
+		one := c.machines[random.IntN(3)]
 		switch round {
 		case 8, 12:
 			c.loseDatabase(one)
