@@ -162,7 +162,7 @@ func TestMemoryOfSmallCollections(t *testing.T) {
 			line = strings.Replace(line, "#", fmt.Sprint(i), 1)
 		}
 		c := newClient(t)
-		empty := memory()
+		empty := memoryAtStart()
 		c.eachKey(keys, line)
 		c.do("DBSIZE")
 		if bytes := float64(memory().HeapAlloc-empty.HeapAlloc) / keys; bytes > maxBytes {

@@ -39,6 +39,13 @@ func appendKey(b []byte, i int) []byte {
 
 var setSmall = "SET key " + strings.Repeat("v", 64)
 
+// memoryAtStart is memory without the buffers that earlier tests have left in a pool. They survive
+// one collection, and would be subtracted from what a test measures.
+func memoryAtStart() runtime.MemStats {
+	runtime.GC()
+	return memory()
+}
+
 func memory() (m runtime.MemStats) {
 	runtime.GC()
 	runtime.ReadMemStats(&m)
@@ -64,7 +71,7 @@ func TestCommonCommandsAllocateNothing(t *testing.T) {
 func TestMemoryOfSmallStrings(t *testing.T) {
 	const keys = 100_000
 	c := newClient(t)
-	empty := memory()
+	empty := memoryAtStart()
 	check := func(when string, maxBytes, maxObjects float64) {
 		m := memory()
 		bytes := (float64(m.HeapAlloc) - float64(empty.HeapAlloc)) / keys

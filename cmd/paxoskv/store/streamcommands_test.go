@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -140,12 +139,9 @@ func TestGroupsWhenMemoryIsFull(t *testing.T) {
 
 // heapOf returns how many bytes fn allocates, and how many more are in use after it.
 func heapOf(fn func()) (allocated, kept int64) {
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	before := memoryAtStart()
 	fn()
-	runtime.GC()
-	runtime.ReadMemStats(&after)
+	after := memory()
 	return int64(after.TotalAlloc - before.TotalAlloc), int64(after.HeapAlloc - before.HeapAlloc)
 }
 
