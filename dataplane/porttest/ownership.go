@@ -3,7 +3,6 @@ package porttest
 import (
 	"runtime"
 	"testing"
-	"time"
 
 	"wirepaxos/dataplane"
 )
@@ -65,10 +64,10 @@ func checkHoldAll(t *testing.T, p *Pair) {
 		held = append(held, frames[:p.B.RxBurst(frames[:])]...)
 		p.B.Flush()
 	}
-	for last := time.Now(); time.Since(last) < p.quiet(); runtime.Gosched() {
+	for s := newSilence(); s.length() < p.quiet(); runtime.Gosched() {
 		if n := p.B.RxBurst(frames[:]); n > 0 { // frames that were still on their way
 			held = append(held, frames[:n]...)
-			last = time.Now()
+			s = newSilence()
 		}
 		p.A.Flush()
 		p.B.Flush()

@@ -185,7 +185,7 @@ func (p *Pair) drain(port dataplane.Port, see func(f *dataplane.Frame)) {
 
 func (p *Pair) drainAll(see func(f *dataplane.Frame), ports ...dataplane.Port) {
 	var frames [maxBurst]dataplane.Frame
-	for last := time.Now(); time.Since(last) < p.quiet(); pause(last) {
+	for s := newSilence(); s.length() < p.quiet(); s.pause() {
 		for _, port := range ports {
 			n := port.RxBurst(frames[:])
 			for i := range frames[:n] {
@@ -196,15 +196,31 @@ func (p *Pair) drainAll(see func(f *dataplane.Frame), ports ...dataplane.Port) {
 			port.Free(frames[:n])
 			port.Flush()
 			if n > 0 {
-				last = time.Now()
+				s = newSilence()
 			}
 		}
 	}
 }
 
+// silence measures for how long polls have found no frame. A stall of the test counts as a short
+// pause, since frames may be waiting after it.
+type silence struct {
+	polled time.Time
+	total  time.Duration
+}
+
+func newSilence() silence { return silence{polled: time.Now()} }
+
+// length must be called before each poll.
+func (s *silence) length() time.Duration {
+	s.total += min(time.Since(s.polled), quiet/10)
+	s.polled = time.Now()
+	return s.total
+}
+
 // pause yields while frames arrive, and sleeps once the last one is a while ago.
-func pause(last time.Time) {
-	if time.Since(last) < 5*time.Millisecond {
+func (s *silence) pause() {
+	if s.total < 5*time.Millisecond {
 		runtime.Gosched()
 	} else {
 		time.Sleep(time.Millisecond)
@@ -223,8 +239,8 @@ func settle(t *testing.T, p *Pair) {
 			if trySend(from, peer, 0, stampBytes) {
 				sent++
 			}
-			for last := time.Now(); (arrived == 0 || arrived < sent) &&
-				time.Since(last) < p.quiet()/5; runtime.Gosched() {
+			for s := newSilence(); (arrived == 0 || arrived < sent) &&
+				s.length() < p.quiet()/5; runtime.Gosched() {
 				n := to.RxBurst(frames[:])
 				to.Free(frames[:n])
 				arrived += n
