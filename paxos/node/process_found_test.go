@@ -73,7 +73,7 @@ type started struct {
 	process   *Process
 	opened    chan struct{} // closed when the fields above are set
 	stop      func()
-	said      atomic.Value // its last warning
+	said      atomic.Value // all its warnings, a line each
 	submitted bool
 	answered  atomic.Bool
 }
@@ -87,9 +87,13 @@ func (m *started) Deadline() paxos.Time             { return 1<<63 - 1 }
 func (s *site) start(spec Spec, noFound bool) *started {
 	m := &started{opened: make(chan struct{})}
 	m.said.Store("")
+	var mu sync.Mutex
 	spec.Warn = func(format string, args ...any) {
-		m.said.Store(fmt.Sprintf(format, args...))
-		s.t.Logf("%s: %s", filepath.Base(spec.StateDir), m.said.Load())
+		mu.Lock()
+		defer mu.Unlock()
+		line := fmt.Sprintf(format, args...)
+		m.said.Store(fmt.Sprint(m.said.Load(), line, "\n"))
+		s.t.Logf("%s: %s", filepath.Base(spec.StateDir), line)
 	}
 	spec.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 64, Source: m, Patient: true}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -242,7 +246,7 @@ func TestFoundRestartsAlone(t *testing.T) {
 	}
 	spec, warning := s.spec(1, 4, 3, 1, 5), ""
 	spec.File.Window = 128
-	spec.Warn = func(format string, args ...any) { warning = fmt.Sprintf(format, args...) }
+	spec.Warn = func(format string, args ...any) { warning += fmt.Sprintf(format, args...) }
 	spec.File.Nodes[0].ID = 4
 	spec.File.Nodes[3].ID = 5
 	ended, cancel := context.WithCancel(context.Background())

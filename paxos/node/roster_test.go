@@ -188,6 +188,7 @@ func TestJoin(t *testing.T) {
 			})
 			return !joins
 		})
+		m.said.Store("") // its second start has warned of the first removal
 		if a := s.members(m, s.peer(4), "0"); a.Leads && len(a.Acceptors) != 3 {
 			t.Errorf("after the removal: %v", a)
 		}
