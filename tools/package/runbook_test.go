@@ -357,8 +357,8 @@ func TestLongCommandsExist(t *testing.T) {
 			name = "paxoskv"
 		}
 		program := bin + "/" + name
-		_, line, found := strings.Cut(strings.TrimPrefix(line, "sudo -u wirepaxos "), name+" ")
-		if !found || strings.HasPrefix(line, "_") {
+		line, found := strings.CutPrefix(strings.TrimPrefix(line, "sudo -u wirepaxos "), name+" ")
+		if !found {
 			continue
 		}
 		line, _, _ = strings.Cut(line, " > ")
