@@ -54,6 +54,7 @@ func newServed(t *testing.T, newMachine func(i int) Machine) (*durable, *Client)
 
 // Goroutines and callbacks share a client while the leader is restarted.
 func TestClientAcrossFailovers(t *testing.T) {
+	t.Parallel()
 	var machines [3]*journal
 	fresh := func(i int) Machine {
 		machines[i] = &journal{}
@@ -229,6 +230,7 @@ func TestDialSaysWhy(t *testing.T) {
 
 // A client that was given one member follows the others as they come and go.
 func TestClientFollowsTheMembers(t *testing.T) {
+	t.Parallel()
 	port, err := cluster.FreePorts(3)
 	must(t, err)
 	addresses := []string{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1),

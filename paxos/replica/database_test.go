@@ -146,6 +146,7 @@ func (l *ledgers) checkpoint() {
 
 // A restart applies just what the database has lost. Nothing copies the state.
 func TestDatabaseRestarts(t *testing.T) {
+	t.Parallel()
 	l := newLedgers(t)
 	l.submit(10)
 	l.check()
@@ -173,6 +174,7 @@ func TestDatabaseRestarts(t *testing.T) {
 
 // A database that is ahead of its replica's log gets no command twice, and misses none.
 func TestDatabaseAheadOfLog(t *testing.T) {
+	t.Parallel()
 	l := newLedgers(t)
 	l.submit(10)
 	l.close(2)
@@ -190,6 +192,7 @@ func TestDatabaseAheadOfLog(t *testing.T) {
 
 // A replica that has lost its database does not go on from its checkpoint. It gets the state again.
 func TestDatabaseLost(t *testing.T) {
+	t.Parallel()
 	l := newLedgers(t)
 	l.submit(10)
 	l.checkpoint()
@@ -207,6 +210,7 @@ func TestDatabaseLost(t *testing.T) {
 
 // A new state directory takes only an empty database.
 func TestDatabaseInNewDirectory(t *testing.T) {
+	t.Parallel()
 	l := newLedgers(t)
 	l.submit(10)
 	l.checkpoint()

@@ -202,6 +202,7 @@ func TestTickTimes(t *testing.T) {
 // Alarms ring without further commands, alike on all replicas and never early, although the leader
 // stops or all restart. While one is set, the idle time reaches the log.
 func TestDeadlinesAcrossFailures(t *testing.T) {
+	t.Parallel()
 	d, machines := newDurable(t), [3]*alarms{}
 	restart := func(replicas ...int) {
 		for _, i := range replicas {

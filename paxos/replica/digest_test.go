@@ -69,6 +69,7 @@ func (d *durable) obstruct(i int, ending string) (remove func()) {
 // A periodic check finds a wrong state. The replica is not repaired until it has kept its files,
 // and a restart does not make it serve meanwhile.
 func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
+	t.Parallel()
 	d := newDurable(t)
 	d.file.Timing.Lease = time.Minute // nobody needs a snapshot because the machine is busy
 	for i := range 3 {
@@ -104,6 +105,7 @@ func TestDivergedReplicaKeepsItsFiles(t *testing.T) {
 // A dispute that could not be recorded is recorded at Close. It leaves no health warning behind
 // once the disk works again.
 func TestRecordIsWrittenAfterAFailure(t *testing.T) {
+	t.Parallel()
 	d := newDurable(t)
 	d.file.Timing.Lease = time.Minute // nobody needs a snapshot because the machine is busy
 	var remove [2]func()

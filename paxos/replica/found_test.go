@@ -13,6 +13,7 @@ import (
 
 // Two clusters begin at once in the same directories. Each finds its state again, in any order.
 func TestGroupsShareDirectories(t *testing.T) {
+	t.Parallel()
 	port, err := cluster.FreePorts(4)
 	must(t, err)
 	dirs := []string{t.TempDir(), t.TempDir()}

@@ -100,6 +100,7 @@ func openAlone(t *testing.T, keyFile string, m Machine) (r *Replica, address, fr
 
 // A host with the cluster's key can add itself: see TestClientFollowsTheMembers.
 func TestCallersKeyCannotJoin(t *testing.T) {
+	t.Parallel()
 	key := newKeyFile(t)
 	member, address, free := openAlone(t, key, &journal{})
 	f, err := cluster.FromPeers(address+","+free, "window=4096")

@@ -322,6 +322,7 @@ func TestErrorNamesSilentPeers(t *testing.T) {
 // Replicas restart one after the other, twice, and all at once, while others submit. All
 // that was answered is there afterwards, once.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	d := newDurable(t)
 	for i := range 3 {
 		d.open(i)

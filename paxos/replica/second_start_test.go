@@ -12,6 +12,7 @@ import (
 
 // A second start on a running node's directory, at another address, leaves no trace of that one.
 func TestSecondStartRecordsNoMove(t *testing.T) {
+	t.Parallel()
 	port, err := cluster.FreePorts(2)
 	must(t, err)
 	dir, other := t.TempDir(), fmt.Sprint("127.0.0.1:", port+1)

@@ -46,7 +46,6 @@ func TestLongCostlyBurstTakesSeveralEntries(t *testing.T) {
 
 // A subscriber cannot make its replica compare a long pattern at each byte of a channel.
 func TestLongSearchesAreRefused(t *testing.T) {
-	tier.Long(t)
 	c, long := start(t, nil).dial(0), strings.Repeat("a", maxSearchPattern)
 	c.expect("PSUBSCRIBE a* *" + long + "* => -" + errSearch.Error() +
 		"\nPUBSUB CHANNELS *" + long + "* => -" + errSearch.Error() +

@@ -34,6 +34,7 @@ func (c *client) exportedDeadline() int64 {
 
 // One clock that is an hour off changes no answer. The store follows if all clocks are set.
 func TestWrongClock(t *testing.T) {
+	t.Parallel()
 	var warned atomic.Bool
 	all := startRising(t, 0, func(c *Config) {
 		c.Warn = func(format string, _ ...any) {

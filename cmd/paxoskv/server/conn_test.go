@@ -35,6 +35,7 @@ func TestBurst(t *testing.T) {
 
 // The replicated clock decides whether a key is still there, also if nobody writes.
 func TestExpiry(t *testing.T) {
+	t.Parallel()
 	all := start(t, nil)
 	c := all.dial(0)
 	c.expect("SET a 1 PX 1000 => +OK")
@@ -166,6 +167,7 @@ func TestLongRequest(t *testing.T) {
 
 // Without a quorum clients are told so, and what they were told is true.
 func TestQuorum(t *testing.T) {
+	t.Parallel()
 	all := start(t, nil)
 	c := all.dial(0)
 	c.expect("SET a 1 => +OK")

@@ -35,6 +35,7 @@ func startAlone(t *testing.T, f *cluster.File, dir string) *trio {
 
 // Without a quorum a replica serves stale reads only if it has not lost its state.
 func TestLostStateIsNotServed(t *testing.T) {
+	t.Parallel()
 	f, dir := cluster.New(), t.TempDir()
 	f.Transport, f.Storage = cluster.TransportMem, cluster.StorageWAL
 	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica|cluster.Client)}

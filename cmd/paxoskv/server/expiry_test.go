@@ -11,6 +11,7 @@ import (
 
 // At any level an idle store removes its expired keys, but not during CLIENT PAUSE.
 func TestPauseHoldsExpiry(t *testing.T) {
+	t.Parallel()
 	for _, rise := range []uint64{0, math.MaxUint64} {
 		all := startRising(t, rise, nil)
 		s := all.servers[0]

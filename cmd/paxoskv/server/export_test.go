@@ -46,6 +46,7 @@ func TestStalledExports(t *testing.T) {
 
 // Without a quorum there is an export only of what the replica has, and only if that is asked for.
 func TestExportWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	all := start(t, nil)
 	c := all.dial(0)
 	c.expect("SET a value => +OK\n" + askExport)

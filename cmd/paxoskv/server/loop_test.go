@@ -180,6 +180,7 @@ func TestLoopClientsEnd(t *testing.T) {
 
 // When the quorum is lost, a read is rejected, and a write's outcome is unknown.
 func TestLoopClientsLoseTheQuorum(t *testing.T) {
+	t.Parallel()
 	all := start(t, nil)
 	reader, writer, late := all.loopClient(0), all.loopClient(0), all.loopClient(0)
 	all.stop(1)

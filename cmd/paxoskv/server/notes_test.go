@@ -232,6 +232,7 @@ func TestOldQuestions(t *testing.T) {
 }
 
 func TestWithoutQuorumAnswersAreLocal(t *testing.T) {
+	t.Parallel()
 	all := startAsking(t)
 	all.subscriber(0, "SUBSCRIBE here")
 	all.subscriber(1, "SUBSCRIBE there")

@@ -20,8 +20,11 @@ import (
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
 	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
+
+func init() { tier.ManyReplicas() }
 
 const testTimeout = stalltest.Timeout
 

@@ -45,6 +45,7 @@ func TestShutdownAnswersCommandsInFlight(t *testing.T) {
 
 // What a Sentinel calls the quorum is a majority of the present acceptors.
 func TestSentinelQuorumFollowsTheMembership(t *testing.T) {
+	t.Parallel()
 	all := start(t, nil)
 	all.awaitReply(0, "SENTINEL MASTER mymaster", "quorum $1 2")
 	for _, id := range []int{3, 2} {

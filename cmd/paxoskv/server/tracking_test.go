@@ -126,6 +126,7 @@ func TestInvalidationOrder(t *testing.T) {
 }
 
 func TestTrackingWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	all := startRising(t, 0, nil)
 	c := all.tracking("")
 	all.stop(1)

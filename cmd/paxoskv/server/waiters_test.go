@@ -58,6 +58,7 @@ func TestWaitAcrossLevels(t *testing.T) {
 
 // An element that was handed to the client of a dead replica goes to a living one.
 func TestWaitersOfDeadReplica(t *testing.T) {
+	t.Parallel()
 	all := startRising(t, 0, nil)
 	const dead = 9
 	park := store.Park(dead, [][]byte{[]byte("blpop"), []byte("q"), []byte("0")})
