@@ -94,7 +94,8 @@ func load(dir string) (*apidiff.Module, error) {
 		if len(p.Errors) > 0 {
 			return nil, p.Errors[0]
 		}
-		if p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
+		isEmpty := p.Types.Scope().Len() == 0 // a folder with only tests
+		if !isEmpty && p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
 			m.Packages = append(m.Packages, p.Types)
 		}
 	}
