@@ -38,7 +38,7 @@ func benchFile(b *testing.B, batch cluster.Batch) *cluster.File {
 
 // newBenchNode makes the node of an endpoint, with a port to the other one and a fixed random seed.
 func newBenchNode(b *testing.B, f *cluster.File, endpoint string, port dataplane.Port,
-	spec *ClientSpec) *Node {
+	spec *ClientSpec, voteDelay paxos.Time) *Node {
 	b.Helper()
 	drawn, dir := uint64(0), b.TempDir()
 	if err := f.KeepIdentities(dir); err != nil {
@@ -53,7 +53,7 @@ func newBenchNode(b *testing.B, f *cluster.File, endpoint string, port dataplane
 		},
 		WriteState: atOnce,
 		Sizes:      UsualSizes(), Client: spec, Deliver: func(paxos.NodeID, *paxos.Delivery) {},
-		Notice: func(Notice) {},
+		Notice: func(Notice) {}, VoteDelay: voteDelay,
 	}
 	for _, e := range f.Endpoints() {
 		if e.Nodes[0].Endpoint != endpoint {
@@ -82,12 +82,13 @@ type round struct {
 	now       paxos.Time
 }
 
-func newRound(b *testing.B, outstanding int, near, far dataplane.Port) *round {
+func newRound(b *testing.B, outstanding int, near, far dataplane.Port,
+	voteDelay paxos.Time) *round {
 	f := benchFile(b, cluster.BatchInstance)
 	r := &round{b: b, source: &steady{}, now: benchStart}
-	r.far = newBenchNode(b, f, "far", far, nil)
+	r.far = newBenchNode(b, f, "far", far, nil, voteDelay)
 	r.near = newBenchNode(b, f, "near", near, &ClientSpec{Sessions: 1, Outstanding: outstanding,
-		MaxValue: 64, Source: r.source})
+		MaxValue: 64, Source: r.source}, voteDelay)
 	r.until(1000)
 	return r
 }
@@ -123,19 +124,24 @@ func (r *round) measure(outstanding uint64, syscalls func() uint64) {
 	}
 }
 
-// BenchmarkCycle measures a value from submission to reply, through the cycles of two nodes.
+// BenchmarkCycle measures a value from submission to reply, through the cycles of two nodes. Only in
+// "spin" do they delay votes, as loops that spin do.
 func BenchmarkCycle(b *testing.B) {
-	for _, outstanding := range []int{1, 64} {
-		b.Run(fmt.Sprint("mem/", outstanding), func(b *testing.B) {
+	inMemory := func(outstanding int, voteDelay paxos.Time) func(*testing.B) {
+		return func(b *testing.B) {
 			near, far, err := mem.NewPair(mem.Config{Frames: 2048})
 			if err != nil {
 				b.Fatal(err)
 			}
-			newRound(b, outstanding, near, far).measure(uint64(outstanding), nil)
-		})
+			newRound(b, outstanding, near, far, voteDelay).measure(uint64(outstanding), nil)
+		}
+	}
+	b.Run("spin/1", inMemory(1, spinVoteDelay))
+	for _, outstanding := range []int{1, 64} {
+		b.Run(fmt.Sprint("mem/", outstanding), inMemory(outstanding, 0))
 		b.Run(fmt.Sprint("udp/", outstanding), func(b *testing.B) {
 			near, far := newUDPPair(b)
-			newRound(b, outstanding, near, far).measure(uint64(outstanding), func() uint64 {
+			newRound(b, outstanding, near, far, 0).measure(uint64(outstanding), func() uint64 {
 				return near.Counters().Syscalls() + far.Counters().Syscalls()
 			})
 		})
@@ -221,7 +227,7 @@ func BenchmarkReceive(b *testing.B) {
 	for _, messages := range benchBatches {
 		b.Run(fmt.Sprint(messages, "-messages"), func(b *testing.B) {
 			port := newNullPort()
-			n := newBenchNode(b, benchFile(b, cluster.BatchFrame), "far", port, nil)
+			n := newBenchNode(b, benchFile(b, cluster.BatchFrame), "far", port, nil, 0)
 			data := make([]byte, mem.DefaultMTU)
 			value := make([]byte, paxos.ValueOverhead+64)
 			var w paxos.FrameWriter
@@ -262,7 +268,7 @@ func BenchmarkTransmit(b *testing.B) {
 			if err := f.SetMulticast(string(cluster.CastingApart)); err != nil {
 				b.Fatal(err)
 			}
-			n := newBenchNode(b, f, "near", port, nil)
+			n := newBenchNode(b, f, "near", port, nil, 0)
 			value := make([]byte, paxos.ValueOverhead+64)
 			s := n.localRoles[0]
 			b.ReportAllocs()

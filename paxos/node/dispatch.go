@@ -44,35 +44,22 @@ func (n *Node) readFrame() {
 // It reports whether there is such a role.
 func (n *Node) enqueue(m *paxos.Message, nodes paxos.NodeSet, to cluster.Roles) (found bool) {
 	n.net.Observe(m)
-	for nodes &= n.here; nodes != 0; nodes &= nodes - 1 {
-		for _, s := range n.receivers[nodes.Least()%paxos.MaxNodes][to%roleSets] {
-			found = true
-			k := len(s.inbox)
-			if k == cap(s.inbox) {
-				n.Counters.InboxFull++
-				continue
-			}
-			s.inbox = s.inbox[:k+1]
-			kept := &s.inbox[k]
-			*kept = *m // append would copy it twice
-			kept.To = s.node
+	for _, s := range n.localRoles {
+		if to&s.kind == 0 || nodes&s.set == 0 {
+			continue
 		}
+		found = true
+		k := len(s.inbox)
+		if k == cap(s.inbox) {
+			n.Counters.InboxFull++
+			continue
+		}
+		s.inbox = s.inbox[:k+1]
+		kept := &s.inbox[k]
+		*kept = *m // append would copy it twice
+		kept.To = s.node
 	}
 	return found
-}
-
-// roleSets is the number of values of cluster.Roles.
-const roleSets = (cluster.Acceptor | cluster.Proposer | cluster.Learner | cluster.Client) + 1
-
-// receivers has, for each set of roles, those that a local node has.
-type receivers [roleSets][]*localRole
-
-func (r *receivers) add(s *localRole) {
-	for set := range roleSets {
-		if set&s.kind != 0 {
-			r[set] = append(r[set], s)
-		}
-	}
 }
 
 // sendOutbox sends what a role wrote in its last step.

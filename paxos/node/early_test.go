@@ -214,3 +214,45 @@ func TestPostponedKeepTheirOrder(t *testing.T) {
 		t.Errorf("the instances arrive as %v", got)
 	}
 }
+
+// A vote carries the join epoch in which it was cast, also if it has waited.
+func TestPostponedKeepTheirJoinEpoch(t *testing.T) {
+	p := newLonePath(t, func(*Config) {})
+	n, leader := p.nodes[2], p.nodes[1]
+	a, to := n.acceptors[0], leader.here.Least()
+	castIn := a.Seat() + 1
+	n.net.SetJoinEpoch(a.index, castIn)
+	n.early.later = leader.here
+	n.send(a.localRole, []paxos.Message{{Kind: paxos.KindAccepted, To: to,
+		Ballot: paxos.MakeBallot(1, to)}})
+	n.setJoinEpoch(a)
+	p.cycle(2)
+	leader.receive(0)
+	if in := leader.proposers[0].inbox; len(in) != 1 || in[0].FromSeat != castIn {
+		t.Errorf("the leader gets %+v, want one vote of epoch %d", in, castIn)
+	}
+}
+
+// A message points into its sender's outbox. So the receiver steps before the sender does again,
+// also if a cycle runs out of passes and the next one brings work for the acceptor.
+func TestLeftMessagesAreReadFirst(t *testing.T) {
+	p := newLonePath(t, func(*Config) {})
+	n := p.nodes[1]
+	proposer, acceptor := n.proposers[0].localRole, n.acceptors[0].localRole
+	give := func(s *localRole) { s.inbox = append(s.inbox, paxos.Message{}) }
+	n.observe = func(s Stepped) { // the two answer each other without end
+		switch s.Role {
+		case cluster.Proposer:
+			give(acceptor)
+		case cluster.Acceptor:
+			if len(proposer.inbox) > 0 {
+				t.Error("the acceptor has overwritten a message that the proposer has not read")
+			}
+			give(proposer)
+		}
+	}
+	give(proposer)
+	p.cycle(1)
+	give(acceptor)
+	p.cycle(1)
+}

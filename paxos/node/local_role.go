@@ -38,6 +38,7 @@ type role interface {
 // which is valid until that role steps again. So each pass over the roles empties every inbox.
 type localRole struct {
 	node  paxos.NodeID
+	set   paxos.NodeSet // of that node alone
 	index int           // of the node in Config.Nodes
 	kind  cluster.Roles // a single one
 	owner *localNode

@@ -69,6 +69,9 @@ func TestVotesForProposersWait(t *testing.T) {
 	v.expect("another", 1, 0)
 	v.now += spinVoteDelay
 	v.cycle()
+	if got := v.kinds("p")[paxos.KindAccepted]; got != 1 {
+		t.Errorf("two consecutive votes take %d messages, want 1", got)
+	}
 	v.expect("after their time", 0, 1)
 	v.cycle()
 	v.expect("with nothing to say", 0, 0)

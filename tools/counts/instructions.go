@@ -34,6 +34,7 @@ var stepped = []struct {
 	{"paxos/node", "Transmit/8-messages", 1},
 	{"paxos/node", "Cycle/mem/1", 1},
 	{"paxos/node", "Cycle/mem/64", 1},
+	{"paxos/node", "Cycle/spin/1", 1},
 	{"paxos/client", "Value/burst-1", 10},
 	{"paxos/client", "Value/burst-64", 1},
 	{"bench", "Record", 20},

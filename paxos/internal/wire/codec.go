@@ -93,10 +93,7 @@ func StatePartSize(mtu int) int { return Capacity(KindStatePart, mtu) }
 
 // Encode writes m into b, which has exactly EncodedSize(m) bytes.
 func Encode(b []byte, m *Message) {
-	le.PutUint64(b, uint64(m.Kind)<<(8*offKind)|uint64(m.Flags)<<(8*offFlags)|
-		uint64(uint16(len(b)))<<(8*offSize)|
-		uint64(m.Leader)<<(8*offLeader)|uint64(m.Reason)<<(8*offReason)|
-		uint64(m.Epoch)<<(8*offKnown))
+	le.PutUint64(b, messageHeader(m, len(b)))
 	fixed := MessageHeaderSize + formats[m.Kind].fixed
 	if m.Kind == KindAccept { // the most frequent kind needs no look-up
 		encodeAccept((*[32]byte)(b[MessageHeaderSize:fixed]), m)
@@ -104,6 +101,14 @@ func Encode(b []byte, m *Message) {
 		encodeFixed(b[MessageHeaderSize:fixed], m)
 	}
 	copy(b[fixed:], m.Data)
+}
+
+// messageHeader returns the header of m, whose encoding has size bytes.
+func messageHeader(m *Message, size int) uint64 {
+	return uint64(m.Kind)<<(8*offKind) | uint64(m.Flags)<<(8*offFlags) |
+		uint64(uint16(size))<<(8*offSize) |
+		uint64(m.Leader)<<(8*offLeader) | uint64(m.Reason)<<(8*offReason) |
+		uint64(m.Epoch)<<(8*offKnown)
 }
 
 func encodeAccept(p *[32]byte, m *Message) {

@@ -310,6 +310,26 @@ func (w *FrameWriter) Append(m *Message) bool {
 	return true
 }
 
+// ExtendVotes adds the Accepted m to a frame by lengthening a range, and reports whether it could.
+// The frame must hold nothing but an Accepted whose only range ends where m's only range begins.
+// The two must agree in all other fields.
+func ExtendVotes(w *FrameWriter, m *Message) bool {
+	const ballot, position, first, count, size = 8, 16, 24, 32, 40 // offsets in the message
+	if m.Kind != KindAccepted || w.n != FrameHeaderSize+size || len(m.Data) != AcceptedEntrySize {
+		return false
+	}
+	old := (*[size]byte)(w.buf[FrameHeaderSize:])
+	has := le.Uint32(old[count:])
+	more, _ := AcceptedRangeAt(m.Data)
+	if le.Uint64(old[:]) != messageHeader(m, size) || Ballot(le.Uint64(old[ballot:])) != m.Ballot ||
+		le.Uint64(old[position:]) != m.Sequence ||
+		Instance(le.Uint64(old[first:]))+Instance(has) != more.First || has+more.Count < has {
+		return false
+	}
+	le.PutUint32(old[count:], has+more.Count)
+	return true
+}
+
 // Len returns the length of the frame so far.
 func (w *FrameWriter) Len() int { return w.n + w.tail.size }
 

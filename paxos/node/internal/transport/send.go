@@ -60,6 +60,11 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 	if b.link != nil && !b.link.Clear() && t.divert(b, m) {
 		return
 	}
+	if b.open && b.votes > 0 && wire.ExtendVotes(&b.w, m) {
+		t.written(b, m)
+		t.counters.Sent-- // the receiver reads one message, as after a burst
+		return
+	}
 	if b.open && (t.write(b, m) || t.lengthen(b, m) && t.write(b, m)) {
 		t.written(b, m)
 		return
