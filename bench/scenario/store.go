@@ -35,7 +35,7 @@ the aims, each the median over the rounds. --rows chooses among these:
   keys         --keys keys: the time to write them, their memory, the restart of a replica
   delete       the memory after those keys are deleted
   checkpoints  the longest wait at 20,000 SET/s, with a fifth of --keys and with twice as many.
-               It takes 3 minutes a round, and below --keys 1000000 it runs only if --rows names it
+               Below the default of --keys it may end before a checkpoint; it says how many it saw
   large        SET of 0.8 and of 16 MB, the longest wait of other clients meanwhile, and GET of 1 MB
   space        500 MB in values of 1,000 bytes: the memory, also after 90 % are deleted, ` +
 			`and the disk

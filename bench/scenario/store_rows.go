@@ -32,18 +32,15 @@ func (o *Options) checkStore() error {
 	return nil
 }
 
-// hasRow reports whether a row runs. The row "checkpoints" takes minutes at any size, so a short
-// run has it only on request.
 func (o *Options) hasRow(row string) bool {
-	if len(o.Rows) == 0 {
-		return row != "checkpoints" || o.Keys >= boundKeys
-	}
-	return slices.Contains(o.Rows, row)
+	return len(o.Rows) == 0 || slices.Contains(o.Rows, row)
 }
 
-// steadyTime returns the length of a load in the row "checkpoints". It does not shrink with the
-// keys, since even a small store writes a checkpoint only after 48 MiB of log.
-func (o *Options) steadyTime() time.Duration { return max(storeSteady, o.scaled(storeSteady)) }
+// steadyTime returns the length of a load in the row "checkpoints". Even a small store writes a
+// checkpoint only after 48 MiB of log, so a run of the default size lasts long enough for that.
+func (o *Options) steadyTime() time.Duration {
+	return max(o.scaled(storeSteady), o.spaceTime(storeSteady/2))
+}
 
 // scaled scales d from boundKeys to o.Keys. The result is at least o.Duration.
 func (o *Options) scaled(d time.Duration) time.Duration {

@@ -126,15 +126,11 @@ func TestStoreRows(t *testing.T) {
 	}
 }
 
-// A load of the row "checkpoints" writes enough for a checkpoint, or does not run.
+// A load of the row "checkpoints" writes enough for a checkpoint.
 func TestCheckpointsRow(t *testing.T) {
-	for o, want := range map[*Options]int{{Keys: defaultKeys}: 0, {Keys: boundKeys}: 2,
-		{Keys: defaultKeys, Rows: []string{"checkpoints"}}: 2} {
-		turns := slices.DeleteFunc(o.storeTurns(),
-			func(s *storeServers) bool { return s.steps[0].row != "checkpoints" })
-		bytes := int(o.steadyTime().Seconds()) * storeRate * len(storeValue)
-		if len(turns) != want || bytes < 48<<20 {
-			t.Errorf("%d keys, rows %q: %d loads of %d bytes", o.Keys, o.Rows, len(turns), bytes)
+	for _, o := range []*Options{{Keys: defaultKeys}, {Keys: boundKeys}} {
+		if bytes := int(o.steadyTime().Seconds()) * storeRate * len(storeValue); bytes < 48<<20 {
+			t.Errorf("%d keys: a load of %d bytes", o.Keys, bytes)
 		}
 	}
 }
