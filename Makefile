@@ -35,7 +35,7 @@ test: ## the tests of `go test ./...`, with TESTFLAGS; needs only Go (2 to 5 min
 	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: test-system
-test-system: ## those, and the tests that need processes, root or other programs (6 minutes)
+test-system: ## the tests that need processes, root or other programs (3 minutes)
 	@$(SHARED) $(GO) run ./tools/testrun $@ $(TESTFLAGS)
 
 .PHONY: test-long

@@ -30,7 +30,8 @@ const zerosVariable = "TEST_WRITE_ZEROS"
 // longTests holds the names of the tests that have called Long.
 var longTests sync.Map
 
-// System marks a test that needs processes, root or other programs.
+// System marks a test that needs processes, root or other programs. Call it in the test's own
+// function, where `make test-system` looks for it.
 func System(t testing.TB) {
 	t.Helper()
 	if !hasTag("system") && !hasTag("long") && !isSelected() {
@@ -67,10 +68,12 @@ func Variants[T any](t testing.TB, n int, all ...T) []T {
 
 // hasTag reports whether the test was built with a tag. With a constant in tagged files, each tier
 // would compile all tests anew.
-func hasTag(tag string) bool {
+func hasTag(tag string) bool { return isBuiltWith("-tags", tag) }
+
+func isBuiltWith(key, value string) bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
-		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), tag)
+		return s.Key == key && slices.Contains(strings.Split(s.Value, ","), value)
 	})
 }
 
@@ -91,12 +94,13 @@ func HideNodes() { os.Setenv("WIREPAXOS_RUN_DIR", "none") }
 // which also runs in the processes that the tests start.
 //
 // Such tests wait more than they compute, so -parallel is at least 6 unless it is given. Replicas
-// allocate log segments without writing zeros, except in long tests and benchmarks. The default
-// tests would otherwise write 25 GB.
+// allocate log segments without writing zeros, except in long tests, in benchmarks and under the
+// race detector. The default tests would otherwise write 25 GB.
 func ManyReplicas() {
 	testing.Init()
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // Init defines it
 	measures := slices.ContainsFunc(os.Args,
 		func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })
-	sys.SkipZeros = !measures && !hasTag("long") && os.Getenv(zerosVariable) == ""
+	sys.SkipZeros = !measures && !hasTag("long") && !isBuiltWith("-race", "true") &&
+		os.Getenv(zerosVariable) == ""
 }

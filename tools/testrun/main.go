@@ -109,47 +109,41 @@ func (r *results) vet(module string) {
 
 // Tests wait more than they compute, so two cores have time for five packages. More would cost CPU
 // time: a cluster that is slowed down runs longer.
-func basic(r *results) { r.testAll(".", "", "-p=5") }
-
-func system(r *results) {
-	beside(func() { r.testAll(".", "system", "-p=5") }, func() {
-		for _, module := range modules[1:] {
-			r.testAll(module, "system")
-		}
-	})
+func basic(r *results) {
+	const format = `{{if or .TestGoFiles .XTestGoFiles}}.{{slice .Dir (len .Module.Dir)}}{{end}}`
+	all := strings.Fields(must(output("go", "list", "-e", "-f", format, "./...")))
+	r.test(run{module: ".", packages: inOrder(all, waiting)}, "-p=5")
 }
 
-// testAll runs all tests of a module that a tag enables.
-func (r *results) testAll(module, tag string, flags ...string) {
-	if !r.canBuild(module) {
+func system(r *results) { r.testTier("system", waiting, "-p=5") }
+
+// testTier runs the tests of one tier, those of the nested modules beside the others. first and
+// flags are for the main module.
+func (r *results) testTier(tag string, first []string, flags ...string) {
+	packages, pattern, err := findTests(tag)
+	if err != nil {
+		r.fail("the tests of the tier "+tag, err.Error(), err.Error(), "make test-"+tag)
 		return
 	}
-	const format = `{{if or .TestGoFiles .XTestGoFiles}}.{{slice .Dir (len .Module.Dir)}}{{end}}`
-	all := must(output("go", "-C", module, "list", "-e", "-tags="+tag, "-f", format, "./..."))
-	r.test(run{module: module, tag: tag, packages: inOrder(strings.Fields(all), waiting)}, flags...)
-}
-
-// long has three jobs side by side. The first computes; the other two mostly wait for clusters that
-// run for a fixed time. The virtual machines need both cores, and come last, side by side.
-func long(r *results) {
-	packages, pattern, err := findLongTests()
-	if err != nil {
-		log.Fatal(err)
-	}
 	beside(func() {
-		r.races()
-		r.check("counts", "go", "run", "./tools/counts")
-	}, func() {
-		r.test(run{module: ".", tag: "long", packages: inOrder(packages["."], longest)},
-			"-p=4", "-parallel=4", "-run", pattern)
+		r.test(run{module: ".", tag: tag, packages: inOrder(packages["."], first)},
+			append(flags, "-run", pattern)...)
 	}, func() {
 		for _, module := range modules[1:] {
 			if r.canBuild(module) {
-				r.test(run{module: module, tag: "long", packages: packages[module]},
-					"-run", pattern)
+				r.test(run{module: module, tag: tag, packages: packages[module]}, "-run", pattern)
 			}
 		}
 	})
+}
+
+// long runs the race detector, which computes, beside the long tests, which mostly wait for
+// clusters. The virtual machines need both cores, and come last, side by side.
+func long(r *results) {
+	beside(func() {
+		r.races()
+		r.check("counts", "go", "run", "./tools/counts")
+	}, func() { r.testTier("long", longest, "-p=4", "-parallel=4") })
 	if os.Getenv("WIREPAXOS_VMLAB") == "0" {
 		r.skip("zerocopy and kernels", "switched off by WIREPAXOS_VMLAB=0")
 		return

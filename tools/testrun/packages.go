@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -74,9 +75,9 @@ func git(args ...string) (lines []string, err error) {
 	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 }), err
 }
 
-// findLongTests returns the packages whose tests call tier.Long or tier.Variants, and a pattern for
-// -run that matches those tests. The tag alone would run the other tiers again.
-func findLongTests() (found byModule, pattern string, err error) {
+// findTests returns the packages that have tests of the tier "system" or "long", and a pattern for
+// -run that matches those tests. The tag alone would run the lower tiers again.
+func findTests(tag string) (found byModule, pattern string, err error) {
 	found, names := byModule{}, map[string]bool{}
 	err = filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || path == "." {
@@ -88,30 +89,50 @@ func findLongTests() (found byModule, pattern string, err error) {
 		if !strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		for _, decl := range file.Decls {
-			if !isLong(decl) {
-				continue
-			}
-			f, ok := decl.(*ast.FuncDecl)
-			if !ok || !strings.HasPrefix(f.Name.Name, "Test") {
-				return fmt.Errorf("%s: call tier.Long and tier.Variants in the test itself", path)
-			}
-			names[f.Name.Name] = true
+		tests, err := testsOf(path, tag)
+		for _, name := range tests {
+			names[name] = true
 			found.add(filepath.Dir(path))
 		}
-		return nil
+		return err
 	})
 	return found, "^(" + strings.Join(slices.Sorted(maps.Keys(names)), "|") + ")$", err
 }
 
-func isLong(decl ast.Decl) bool {
+// testName matches the functions that -run chooses from.
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+
+// testsOf returns the tests of a tier in one file.
+func testsOf(path, tag string) (names []string, err error) {
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil,
+		parser.SkipObjectResolution|parser.ParseComments)
+	if err != nil {
+		return nil, err
+	}
+	tagged := moduleOf(path) != "." || slices.ContainsFunc(file.Comments,
+		func(c *ast.CommentGroup) bool { return systemTag.MatchString(c.List[0].Text) })
+	for _, decl := range file.Decls {
+		system, long := mentions(decl, "tier.System"), mentions(decl, "tier.Long")
+		variants := mentions(decl, "tier.Variants")
+		f, ok := decl.(*ast.FuncDecl)
+		switch {
+		case !ok || !testName.MatchString(f.Name.Name):
+			if system || long || variants {
+				return nil, fmt.Errorf("%s: declare a tier in the test itself", path)
+			}
+		case tag == "long" && (long || variants), tag == "system" && (system || tagged && !long):
+			names = append(names, f.Name.Name)
+		}
+	}
+	return names, nil
+}
+
+var systemTag = regexp.MustCompile(`^//go:build .*\bsystem\b`)
+
+func mentions(decl ast.Decl, name string) bool {
 	for node := range ast.Preorder(decl) {
 		e, ok := node.(*ast.SelectorExpr)
-		if ok && slices.Contains([]string{"tier.Long", "tier.Variants"}, types.ExprString(e)) {
+		if ok && types.ExprString(e) == name {
 			return true
 		}
 	}

@@ -65,20 +65,27 @@ func TestTouchedPackages(t *testing.T) {
 	expect("with changes", "map[.:[./one ./new ö]]")
 }
 
-func TestFindLongTests(t *testing.T) {
+func TestFindTests(t *testing.T) {
 	const variants = "() {\n\ttier.Variants(t, 1, 2, 3)\n}\n"
 	checkout(t, map[string]string{
-		"one/a_test.go":           "package p\nfunc TestRun() { tier.Long(t) }\n",
-		"two/b_test.go":           "package p\nfunc TestLongKey() {\n} // no tier.Long(t)\n",
-		"three/c_test.go":         "package p\nfunc TestBrief() {}\nfunc TestSizes" + variants,
-		"tools/package/p_test.go": "package p\nfunc TestLong() { tier.Long(t) }\n"})
-	const want = "map[.:[./one ./three] tools/package:[./.]] ^(TestLong|TestRun|TestSizes)$"
-	got, pattern, err := findLongTests()
-	if err != nil || fmt.Sprint(got, " ", pattern) != want {
-		t.Errorf("%v %s %v, want %s", got, pattern, err, want)
+		"one/a_test.go":   "package p\nfunc TestRun() { tier.Long(t) }\n",
+		"two/b_test.go":   "package p\nfunc TestLongKey() {\n} // no tier.Long(t)\n",
+		"three/c_test.go": "package p\nfunc TestBrief() {}\nfunc TestSizes" + variants,
+		"three/d_test.go": "package p\nfunc TestRoot() { tier.System(t) }\n",
+		"four/e_test.go":  "//go:build system || long\n\npackage p\nfunc FuzzIt() {}\n",
+		"tools/package/p_test.go": "package p\nfunc TestLong() { tier.Long(t) }\n" +
+			"func TestPack() {}\n"})
+	for tag, want := range map[string]string{
+		"long":   "map[.:[./one ./three] tools/package:[./.]] ^(TestLong|TestRun|TestSizes)$",
+		"system": "map[.:[./four ./three] tools/package:[./.]] ^(FuzzIt|TestPack|TestRoot)$",
+	} {
+		got, pattern, err := findTests(tag)
+		if err != nil || fmt.Sprint(got, " ", pattern) != want {
+			t.Errorf("%v %s %v, want %s", got, pattern, err, want)
+		}
 	}
 	write(t, map[string]string{"two/b_test.go": "package p\nfunc (r *rig) helper" + variants})
-	if _, _, err := findLongTests(); err == nil {
+	if _, _, err := findTests("long"); err == nil {
 		t.Error("variants in a helper are accepted, although no long test may run them")
 	}
 }
