@@ -83,7 +83,7 @@ var causes = []cause{
 	{"A restart interrupted", "read its log, and measure again",
 		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Restarted), "" }},
 	{"The figures are unknown for",
-		"check that it runs, with release 0.7 or later, and let the run end by itself",
+		"start it before the client, with release 0.7 or later, and let the run end by itself",
 		func(n *Node, _ []Node) (float64, string) {
 			return weightOf(n.Activity == nil && !n.Restarted), ""
 		}},
