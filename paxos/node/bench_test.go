@@ -124,8 +124,8 @@ func (r *round) measure(outstanding uint64, syscalls func() uint64) {
 	}
 }
 
-// BenchmarkCycle measures a value from submission to reply, through the cycles of two nodes. Only in
-// "spin" do they delay votes, as loops that spin do.
+// BenchmarkCycle measures a value from submission to reply, through the cycles of two nodes. Only
+// in "spin" do they delay votes, as loops that spin do.
 func BenchmarkCycle(b *testing.B) {
 	inMemory := func(outstanding int, voteDelay paxos.Time) func(*testing.B) {
 		return func(b *testing.B) {
