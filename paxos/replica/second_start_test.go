@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -23,12 +22,19 @@ func TestSecondStartRecordsNoMove(t *testing.T) {
 	}
 	r, err := open(fmt.Sprint("127.0.0.1:", port))
 	must(t, err)
-	defer r.Close()
+	// The test holds the node's lock in its place, since a running node may rewrite the file.
+	must(t, r.Close())
+	path := filepath.Join(dir, "founded.toml")
+	f, _, err := cluster.Load(path)
+	must(t, err)
+	state, err := cluster.OpenState(dir, f.Cluster, f.Group, 1)
+	must(t, err)
+	defer state.Close()
 	if _, err := open(other); !strings.Contains(fmt.Sprint(err), "is run by") {
 		t.Fatalf("the second start: %v", err)
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "founded.toml"))
-	if must(t, err); !strings.Contains(string(text), fmt.Sprint(port)) {
-		t.Errorf("the node has moved:\n%s", text)
+	f, _, err = cluster.Load(path)
+	if must(t, err); int(f.Nodes[0].Port) == int(port)+1 {
+		t.Errorf("the node has moved to %s", other)
 	}
 }
