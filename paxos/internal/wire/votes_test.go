@@ -38,7 +38,7 @@ func TestExtendVotes(t *testing.T) {
 				Sequence: uint64(seldom()), Flags: uint8(seldom()),
 				Data: make([]byte, (1+seldom())*AcceptedEntrySize)}
 			for entry := range slices.Chunk(m.Data, AcceptedEntrySize) {
-				gap := Instance(seldom()*(random.IntN(3)-1))
+				gap := Instance(seldom() * (random.IntN(3) - 1))
 				r := AcceptedRange{next + gap, uint32(1 + seldom())}
 				PutAcceptedRange(entry, r)
 				next = r.First + Instance(r.Count)
