@@ -7,6 +7,7 @@
 package systemtest
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -103,14 +104,30 @@ func (p *Process) Follow(wait func() error) {
 		p.err = wait()
 		close(p.done)
 	}()
+	// The -timeout of go test runs no cleanups, and drops what the test has logged.
+	if t, ok := p.t.(*testing.T); ok {
+		if deadline, ok := t.Deadline(); ok {
+			timer := time.AfterFunc(time.Until(deadline)-beforeTimeout,
+				func() { fmt.Fprintf(os.Stderr, "%s runs out of time: %s\n", t.Name(), p.report()) })
+			t.Cleanup(func() { timer.Stop() })
+		}
+	}
 	p.t.Cleanup(func() {
 		p.Kill()
 		if p.t.Failed() && p.Output() != "" {
-			const maxStdout = 64 << 10 // it may be a whole log of values
-			out := p.Stdout.String()
-			p.t.Logf("%v:\n%s%s", p.Cmd, out[max(0, len(out)-maxStdout):], p.Said())
+			p.t.Log(p.report())
 		}
 	})
+}
+
+// beforeTimeout is how long before the timeout of go test the output of processes is printed.
+var beforeTimeout = 2 * time.Second
+
+// report returns the command and its output.
+func (p *Process) report() string {
+	const maxStdout = 64 << 10 // it may be a whole log of values
+	out := p.Stdout.String()
+	return fmt.Sprintf("%v:\n%s%s", p.Cmd, out[max(0, len(out)-maxStdout):], p.Said())
 }
 
 // Said returns the standard error so far.

@@ -78,6 +78,19 @@ func TestNoOrphans(t *testing.T) {
 	}
 }
 
+func TestOutputBeforeTimeout(t *testing.T) {
+	if os.Getenv("TEST_END") == "timeout" {
+		beforeTimeout = time.Hour
+		p := New(t, exec.Command("sleep", "600"))
+		fmt.Fprint(&p.Stderr, "last words")
+		p.Start()
+		select {}
+	}
+	p := Start(t, Self("TEST_END=timeout", "-test.run=^"+t.Name()+"$", "-test.timeout=1h"))
+	stalltest.Await(t, "a test that hangs prints the output of its process",
+		func() bool { return strings.Contains(p.Said(), "sleep 600:\nlast words") })
+}
+
 // The runtime never ends the main thread, so no test may get it.
 func init() { runtime.LockOSThread() }
 
