@@ -1,7 +1,7 @@
 # Everything here needs Go and make. AF_XDP also needs root, the model spin and a C compiler.
 
 GO       ?= go
-FUZZTIME ?= 10s
+FUZZTIME ?= 20000x
 MEASURED ?= out/measured
 SEEDS    ?= 2000
 SOAK     ?= 10m
@@ -108,9 +108,10 @@ api: ## check that the exported API of the last release still works
 sim: build ## simulate SEEDS (2000) clusters under every kind of fault and check each
 	$(BINARY) sim --profile chaos --seeds $(SEEDS)
 
-# The go command fuzzes one target at a time.
+# The go command fuzzes one target at a time. The default is a count, because Go 1.26 can report the
+# end of a time as the failure "context deadline exceeded".
 .PHONY: fuzz
-fuzz: ## run each fuzz target for FUZZTIME (10s)
+fuzz: ## run each fuzz target for FUZZTIME: a count of inputs (20000x), or a time
 	@grep -rEo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]+' cmd dataplane paxos tools | sort | \
 	while IFS=: read -r file target; do \
 		target="$${target#func }"; folder="$$(dirname "$$file")"; \
