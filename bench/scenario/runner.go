@@ -135,6 +135,10 @@ func newRunner(o *Options, list []*Scenario, lab error) (*runner, error) {
 			}
 		}
 	}
+	if points == 0 && len(list) == 1 && list[0].rows {
+		return nil, fmt.Errorf("points %s: the points of %s are measured together: "+
+			"choose with --rows", o.Points, list[0].Name)
+	}
 	if points == 0 {
 		return nil, fmt.Errorf(
 			"points %s: no point has such a name: a run without it shows the names",

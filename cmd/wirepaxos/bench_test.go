@@ -43,6 +43,7 @@ func TestBenchRefuses(t *testing.T) {
 		{"bench all --only latency,nonsense", []string{"--only nonsense does not exist",
 			"latency, peak"}},
 		{"bench store --rows set,fast", []string{"--rows fast", "checkpoints"}},
+		{"bench store --points paxoskv-set", []string{"--points paxoskv-set", "--rows"}},
 		{"bench paper --clients 1,300", []string{"--clients 300", "1 to 256"}},
 		{"bench paper --batch x", []string{"--batch x", "frame or off"}},
 		{"bench paper --rounds 0", []string{"--rounds 0"}},
