@@ -8,18 +8,23 @@ import (
 
 type logged struct {
 	testing.TB
-	line string
+	name, line string
 }
+
+func (l *logged) Name() string { return l.name }
 
 func (l *logged) Logf(format string, args ...any) { l.line = fmt.Sprintf(format, args...) }
 
 func TestLoggedSeedRepeats(t *testing.T) {
 	t.Setenv(variable, "")
-	log := &logged{TB: t}
-	first, other := Rand(log).Uint64(), Rand(t).Uint64()
-	name, value, _ := strings.Cut(strings.Fields(log.line)[0], "=")
+	a, b := &logged{TB: t, name: "a"}, &logged{TB: t, name: "b"}
+	draw := func() [3]uint64 { return [3]uint64{Seed(a), Seed(b), Rand(b).Uint64()} }
+	first := draw()
+	name, value, _ := strings.Cut(strings.Fields(a.line)[0], "=")
+	drawn++ // as in another process
+	other := draw()
 	t.Setenv(name, value)
-	if again := Rand(t).Uint64(); again != first || other == first {
-		t.Errorf("first %d, then %d, and %d after %q", first, other, again, log.line)
+	if again := draw(); again != first || other == first || first[0] == first[1] {
+		t.Errorf("first %d, then %d, and %d after %q", first, other, again, a.line)
 	}
 }
