@@ -109,11 +109,14 @@ type tail []string
 var (
 	progress = regexp.MustCompile(`^\s*(=== |--- |FAIL\b|$)`)
 	crash    = regexp.MustCompile(`^(panic|fatal error): `)
+	// ownFrame matches the lines of a stack that are the same for every test.
+	ownFrame = regexp.MustCompile(`^(goroutine \d|created by |(testing|runtime)\.|main\.main\()|` +
+		`^\t((\S*/src/)?(testing|runtime|time)/\w+|_testmain)\.go:`)
 )
 
 func (t *tail) add(text string) {
 	for line := range strings.SplitSeq(text, "\n") {
-		if progress.MatchString(line) {
+		if progress.MatchString(line) || ownFrame.MatchString(line) {
 			continue
 		}
 		if len(*t) == tailLines {

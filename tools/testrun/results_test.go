@@ -103,7 +103,7 @@ func TestResults(t *testing.T) {
 		"panics":            {"\n1 passed, 1 failed, 0 skipped\n", "out of the window"},
 		"dies":              {"\n1 passed, 1 failed, 0 skipped\n", "left a link behind"},
 		"buries":            {"\n0 passed, 1 failed, 0 skipped\n", "it never comes true"},
-		"hangs -timeout=2s": {"\n0 passed, 1 failed, 0 skipped\n", "timed out", "TestHang"},
+		"hangs -timeout=2s": {"\n0 passed, 1 failed, 0 skipped\n", "timed out", "a_test.go:3"},
 		"nowhere":           {"\n0 passed, 1 failed, 0 skipped\n", "nowhere"},
 		"mixed -count=x":    {"\n0 passed, 1 failed, 0 skipped\n", "invalid value"},
 	} {
