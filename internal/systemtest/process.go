@@ -107,8 +107,9 @@ func (p *Process) Follow(wait func() error) {
 	// The -timeout of go test runs no cleanups, and drops what the test has logged.
 	if t, ok := p.t.(*testing.T); ok {
 		if deadline, ok := t.Deadline(); ok {
-			timer := time.AfterFunc(time.Until(deadline)-beforeTimeout,
-				func() { fmt.Fprintf(os.Stderr, "%s runs out of time: %s\n", t.Name(), p.report()) })
+			timer := time.AfterFunc(time.Until(deadline)-beforeTimeout, func() {
+				fmt.Fprintf(os.Stderr, "%s runs out of time: %s\n", t.Name(), p.report())
+			})
 			t.Cleanup(func() { timer.Stop() })
 		}
 	}
