@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/stalltest"
 )
 
@@ -230,7 +231,7 @@ func TestCycleAllocatesNothing(t *testing.T) {
 	for kind := range IdleKind(len(idleNames)) {
 		t.Run(kind.String(), func(t *testing.T) {
 			cycles, left := idleCycles(t, kind)
-			if allocs := testing.AllocsPerRun(5, func() { cycles(1000) }); allocs != 0 {
+			if allocs := alloctest.PerRun(5, func() { cycles(1000) }); allocs != 0 {
 				t.Errorf("%v allocations in 1,000 cycles", allocs)
 			}
 			if *left != 0 {

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
@@ -134,7 +135,7 @@ func TestCyclesDoNotAllocate(t *testing.T) {
 				p.until(1000)
 				before := p.source.done
 				cycles := uint64(2000 / max(1, outstanding/32))
-				perRun := testing.AllocsPerRun(5, func() {
+				perRun := alloctest.PerRun(5, func() {
 					for range cycles {
 						p.cycle()
 					}

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/udp"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -145,7 +146,7 @@ func TestPooledValues(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", shape.mtu, "/", shape.size), func(t *testing.T) {
 				r := newMesh(t, shape.mtu, shape.size, change)
 				r.run(uint64(10 << 20 / shape.size)) // more than the pool
-				if n := testing.AllocsPerRun(4, func() { r.run(16) }); n != 0 {
+				if n := alloctest.PerRun(4, func() { r.run(16) }); n != 0 {
 					t.Errorf("%v allocations for 16 values", n)
 				}
 				for i, n := range r.nodes {

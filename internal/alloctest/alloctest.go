@@ -1,0 +1,50 @@
+// Package alloctest counts the allocations of a function that runs for long. testing.AllocsPerRun
+// counts those of the whole process, to which the runtime and other goroutines add over time.
+package alloctest
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// PerRun is testing.AllocsPerRun for the calling goroutine alone. It reads the heap profile, in
+// which tiny objects that share 16 bytes count once. Parallel tests must not call it.
+func PerRun(runs int, f func()) int {
+	f()
+	before, rate := profiled(), runtime.MemProfileRate
+	runtime.MemProfileRate = 1
+	defer func() { runtime.MemProfileRate = rate }()
+	repeat(runs, f)
+	return (profiled() - before) / runs
+}
+
+// repeat marks the stacks that count.
+//
+//go:noinline
+func repeat(runs int, f func()) {
+	for range runs {
+		f()
+	}
+}
+
+// profiled returns the number of objects that were ever allocated below repeat. A truncated stack
+// may lack that frame, and counts too.
+func profiled() (objects int) {
+	runtime.GC() // publishes the profile
+	var records []runtime.MemProfileRecord
+	for n, fits := 0, false; !fits; {
+		records = make([]runtime.MemProfileRecord, 2*n)
+		n, fits = runtime.MemProfile(records, true)
+	}
+	for _, r := range records {
+		if len(r.Stack()) == len(r.Stack0) || slices.ContainsFunc(r.Stack(), isRepeat) {
+			objects += int(r.AllocObjects)
+		}
+	}
+	return objects
+}
+
+func isRepeat(pc uintptr) bool {
+	return strings.HasSuffix(runtime.FuncForPC(pc).Name(), "/alloctest.repeat")
+}

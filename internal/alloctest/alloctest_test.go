@@ -1,0 +1,42 @@
+package alloctest
+
+import (
+	"runtime"
+	"sync/atomic"
+	"testing"
+)
+
+var sink atomic.Pointer[[64]byte]
+
+func allocateAt(depth int) {
+	if depth > 0 {
+		allocateAt(depth - 1)
+		return
+	}
+	sink.Store(new([64]byte))
+}
+
+func TestCountsOwnAllocations(t *testing.T) {
+	if n := PerRun(5, func() { allocateAt(0); allocateAt(100) }); n != 2 {
+		t.Errorf("%d allocations, want 2", n)
+	}
+}
+
+func TestLeavesOutOtherGoroutines(t *testing.T) {
+	asked := make(chan bool, 1)
+	defer close(asked)
+	go func() {
+		for range asked {
+			allocateAt(0)
+		}
+	}()
+	if n := PerRun(5, func() {
+		sink.Store(nil)
+		asked <- true
+		for sink.Load() == nil {
+			runtime.Gosched()
+		}
+	}); n != 0 {
+		t.Errorf("%d allocations, want 0", n)
+	}
+}
