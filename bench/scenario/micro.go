@@ -111,8 +111,8 @@ func microPackages(only *regexp.Regexp) (list []*microPackage, tree string, err 
 				switch {
 				case err != nil:
 					return err
-				case e.IsDir() && e.Name() == "sim":
-					// its benchmark is a whole simulation, and no hot function
+				case e.IsDir() && (e.Name() == "sim" || e.Name() == "examples"):
+					// They measure whole clusters, and an example may be a module of its own.
 					return filepath.SkipDir
 				case e.IsDir() || !strings.HasSuffix(file, "_test.go"):
 					return nil

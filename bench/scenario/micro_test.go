@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"os/exec"
 	"reflect"
 	"regexp"
 	"slices"
@@ -62,6 +63,20 @@ func TestMicroPackages(t *testing.T) {
 }
 
 // Without sources there is nothing to run, and the scenario says so.
+func TestMicroPackagesAreOfThisModule(t *testing.T) {
+	packages, tree, err := microPackages(regexp.MustCompile(""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := exec.Command("go", "-C", tree, "list", "-find")
+	for _, p := range packages {
+		list.Args = append(list.Args, p.folder)
+	}
+	if out, err := list.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestMicroWithoutSources(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if _, err := sourceTree(); err == nil {
