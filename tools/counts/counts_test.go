@@ -195,6 +195,10 @@ func add(n int) {
 	}
 }
 
+//go:noinline
+func mayYield() { add(10) }
+
+func BenchmarkCalls(b *testing.B)  { for b.Loop() { mayYield() } }
 func BenchmarkTen(b *testing.B)    { b.TempDir(); for b.Loop() { add(10) } }
 func BenchmarkTwenty(b *testing.B) { b.TempDir(); for b.Loop() { add(20) } }
 func BenchmarkOld(b *testing.B)    { for range b.N { add(10) } }
@@ -239,6 +243,13 @@ func TestStepsAreCounted(t *testing.T) {
 	}
 	if each < 30 || each > 100 || most < 20 || most > each {
 		t.Errorf("%d instructions an operation, %d more for 10 additions more", each, most)
+	}
+	prompt := count("Calls", 10)
+	tracerDelay = 100 * time.Millisecond
+	late := count("Calls", 10)
+	tracerDelay = 0
+	if late != prompt {
+		t.Errorf("%d instructions, and %d if the tracer is late", prompt, late)
 	}
 	for benchmark, patience := range map[string]time.Duration{"Old": hung, "None": hung,
 		"Ends": hung, "Waits": 2 * time.Second} {

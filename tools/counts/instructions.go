@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // stepped lists the benchmarks whose instructions are counted, and for how many operations: 100,000
@@ -40,9 +41,12 @@ var stepped = []struct {
 	{"bench", "Record", 20},
 }
 
-// maxTries is how often a count that differs is repeated. The runtime may have asked the benchmark
-// to yield just before, which adds some thousand instructions once.
+// maxTries is how often a count that differs is repeated. The runtime may do work of its own on
+// the benchmark's thread.
 const maxTries = 2
+
+// tracerDelay lets a test keep a benchmark at its breakpoint, as a busy machine does.
+var tracerDelay time.Duration
 
 // errNoTrace says that this machine does not allow ptrace(2).
 var errNoTrace = errors.New("no process may trace another here (ptrace)")

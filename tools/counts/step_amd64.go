@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -217,6 +218,7 @@ func (t *tracee) count(loop uint64, m meter) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	time.Sleep(tracerDelay)
 	if err := t.stopOthers(thread); err != nil {
 		return 0, err
 	}
@@ -288,7 +290,14 @@ func (t *tracee) stopOthers(thread int) error {
 // stepTo single-steps a thread until it reaches an address, and returns the number of steps.
 func (t *tracee) stepTo(thread int, at uint64) (n int, err error) {
 	var r syscall.PtraceRegs
+	if err := syscall.PtraceGetRegs(thread, &r); err != nil {
+		return 0, t.ended(err)
+	}
+	goroutine := uintptr(r.R14) // by Go's register ABI
 	for n = 0; n < maxSteps; n++ {
+		if err := cancelYield(thread, goroutine); err != nil {
+			return 0, t.ended(err)
+		}
 		if err := t.resume(thread, syscall.PtraceSingleStep, &r); err != nil {
 			return 0, err
 		}
@@ -399,4 +408,29 @@ func (t *tracee) end() {
 			return
 		}
 	}
+}
+
+// These are from runtime/stack.go. A goroutine begins with the two bounds of its stack and a guard,
+// which each function compares with the stack pointer.
+const (
+	guardOffset  = 16
+	stackGuard   = 928          // the guard's distance from the lower bound
+	stackPreempt = 1<<64 - 1314 // the guard of a goroutine that is asked to yield
+)
+
+// cancelYield withdraws the runtime's request that a goroutine yield, or the scheduler's
+// instructions would count as the benchmark's. The runtime asks after 10 ms at a breakpoint, and
+// some of its functions renew the request.
+func cancelYield(thread int, goroutine uintptr) error {
+	var word [8]byte
+	_, err := syscall.PtracePeekData(thread, goroutine+guardOffset, word[:])
+	if err != nil || binary.LittleEndian.Uint64(word[:]) != stackPreempt {
+		return err
+	}
+	if _, err := syscall.PtracePeekData(thread, goroutine, word[:]); err != nil {
+		return err
+	}
+	binary.LittleEndian.PutUint64(word[:], binary.LittleEndian.Uint64(word[:])+stackGuard)
+	_, err = syscall.PtracePokeData(thread, goroutine+guardOffset, word[:])
+	return err
 }
