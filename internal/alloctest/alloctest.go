@@ -15,20 +15,19 @@ func PerRun(runs int, f func()) int {
 	before, rate := profiled(), runtime.MemProfileRate
 	runtime.MemProfileRate = 1
 	defer func() { runtime.MemProfileRate = rate }()
-	repeat(runs, f)
+	for range runs {
+		runtime.GC() // so that a run's first tiny object begins a block, and counts
+		measure(f)
+	}
 	return (profiled() - before) / runs
 }
 
-// repeat marks the stacks that count.
+// measure marks the stacks that count.
 //
 //go:noinline
-func repeat(runs int, f func()) {
-	for range runs {
-		f()
-	}
-}
+func measure(f func()) { f() }
 
-// profiled returns the number of objects that were ever allocated below repeat. A truncated stack
+// profiled returns the number of objects that were ever allocated below measure. A truncated stack
 // may lack that frame, and counts too.
 func profiled() (objects int) {
 	runtime.GC() // publishes the profile
@@ -38,13 +37,13 @@ func profiled() (objects int) {
 		n, fits = runtime.MemProfile(records, true)
 	}
 	for _, r := range records {
-		if len(r.Stack()) == len(r.Stack0) || slices.ContainsFunc(r.Stack(), isRepeat) {
+		if len(r.Stack()) == len(r.Stack0) || slices.ContainsFunc(r.Stack(), isMeasure) {
 			objects += int(r.AllocObjects)
 		}
 	}
 	return objects
 }
 
-func isRepeat(pc uintptr) bool {
-	return strings.HasSuffix(runtime.FuncForPC(pc).Name(), "/alloctest.repeat")
+func isMeasure(pc uintptr) bool {
+	return strings.HasSuffix(runtime.FuncForPC(pc).Name(), "/alloctest.measure")
 }

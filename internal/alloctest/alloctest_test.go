@@ -40,3 +40,11 @@ func TestLeavesOutOtherGoroutines(t *testing.T) {
 		t.Errorf("%d allocations, want 0", n)
 	}
 }
+
+var tinySink *byte
+
+func TestCountsOneTinyObject(t *testing.T) {
+	if n := PerRun(5, func() { tinySink = new(byte) }); n != 1 || tinySink == nil {
+		t.Errorf("%d allocations, want 1", n)
+	}
+}
