@@ -43,13 +43,18 @@ func TestParseBenchmark(t *testing.T) {
 
 // The hot packages have benchmarks, each package once, and the simulator's are no hot functions.
 func TestMicroPackages(t *testing.T) {
-	packages, _, err := microPackages(regexp.MustCompile(""))
+	packages, tree, err := microPackages(regexp.MustCompile(""))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var names []string
+	list := exec.Command("go", "-C", tree, "list", "-find")
 	for _, p := range packages {
 		names = append(names, p.name)
+		list.Args = append(list.Args, p.folder)
+	}
+	if out, err := list.CombinedOutput(); err != nil {
+		t.Errorf("not all are packages of this module: %v\n%s", err, out)
 	}
 	for _, want := range []string{"afxdp", "mem", "udp", "node", "paxos"} {
 		if n := len(slices.DeleteFunc(slices.Clone(names),
@@ -63,20 +68,6 @@ func TestMicroPackages(t *testing.T) {
 }
 
 // Without sources there is nothing to run, and the scenario says so.
-func TestMicroPackagesAreOfThisModule(t *testing.T) {
-	packages, tree, err := microPackages(regexp.MustCompile(""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := exec.Command("go", "-C", tree, "list", "-find")
-	for _, p := range packages {
-		list.Args = append(list.Args, p.folder)
-	}
-	if out, err := list.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 func TestMicroWithoutSources(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if _, err := sourceTree(); err == nil {

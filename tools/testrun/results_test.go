@@ -100,12 +100,13 @@ func TestResults(t *testing.T) {
 		"broken": {"\n0 passed, 1 failed, 0 skipped\n", "a.go:3"},
 		"mixed": {"\n1 passed, 1 failed, 2 skipped\n", "! mixed TestBad/x\n", "x broke",
 			"skipped: mixed TestRoot, mixed TestRoots: needs root: sudo make test\n"},
-		"panics":            {"\n1 passed, 1 failed, 0 skipped\n", "out of the window"},
-		"dies":              {"\n1 passed, 1 failed, 0 skipped\n", "left a link behind"},
-		"buries":            {"\n0 passed, 1 failed, 0 skipped\n", "it never comes true"},
-		"hangs -timeout=2s": {"\n0 passed, 1 failed, 0 skipped\n", "timed out", "a_test.go:3"},
-		"nowhere":           {"\n0 passed, 1 failed, 0 skipped\n", "nowhere"},
-		"mixed -count=x":    {"\n0 passed, 1 failed, 0 skipped\n", "invalid value"},
+		"panics": {"\n1 passed, 1 failed, 0 skipped\n", "out of the window"},
+		"dies":   {"\n1 passed, 1 failed, 0 skipped\n", "left a link behind"},
+		"buries": {"\n0 passed, 1 failed, 0 skipped\n", "it never comes true"},
+		"hangs -timeout=2s": {"\n0 passed, 1 failed, 0 skipped\n", "timed out", "TestHang",
+			"a_test.go:3"},
+		"nowhere":        {"\n0 passed, 1 failed, 0 skipped\n", "nowhere"},
+		"mixed -count=x": {"\n0 passed, 1 failed, 0 skipped\n", "invalid value"},
 	} {
 		r, _ := fresh()
 		words := strings.Fields("./" + args)
