@@ -40,6 +40,17 @@ func (n *Node) voters() int {
 	return 0
 }
 
+// votersIfVoting is voters for the answers to other clusters' fences: it returns 0 for a member
+// that has lost its vote. An acceptor in its rollback check has not, and may vote at any moment.
+func (n *Node) votersIfVoting() int {
+	for _, r := range n.acceptors {
+		if r.Seat() != 0 {
+			return n.voters()
+		}
+	}
+	return 0
+}
+
 // noteRival adds another cluster with the same past to the verdict. Health warnings have the rest.
 func (n *Node) noteRival(now paxos.Time, h *control.ClusterHealth) {
 	switch {

@@ -23,7 +23,7 @@ func (n *Node) addRoster(c *Config, state *cluster.State) (err error) {
 	}
 	rc := roster.Config{File: c.File, Node: paxos.NodeID(c.Nodes[0]), State: state, Net: n.net,
 		Keyed: c.Keys != nil, Join: c.join, Fence: n.fence, LeaderSilence: n.leaderSilence(),
-		Draw: c.Draw, Wake: n.wakeRoles, Warn: c.warnf, Voters: n.voters,
+		Draw: c.Draw, Wake: n.wakeRoles, Warn: c.warnf, Voters: n.votersIfVoting,
 		Start:   func(w *wal.Work) { n.startWrite(w) },
 		Request: func(text string) { n.toAdmin(adminMessage{text: text}) }}
 	for _, l := range n.nodes {

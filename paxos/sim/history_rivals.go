@@ -68,7 +68,8 @@ func (h *history) recoverByMistake() {
 	for _, v := range h.members {
 		v.line = lineAmong(h.members, v)
 	}
-	mistake := pick(&h.random, h.restoreEverywhere, h.giveUpMajority, h.recoverTwice)
+	mistake := pick(&h.random, h.restoreEverywhere, h.giveUpMajority, h.recoverTwice,
+		h.outliveMajority)
 	sides := mistake(h.shuffled(h.members))
 	h.watchRivals(sides)
 	kept := pick(&h.random, sides...)

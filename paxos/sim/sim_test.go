@@ -147,7 +147,7 @@ func TestLongFaultsHappen(t *testing.T) {
 			"new clients", "clients that died",
 			"swaps of addresses", "lost disks beside another cluster",
 			cutsOfAll, cutsInMaintenance, cutsOfFollowers, tornWrites, documentedWaits,
-			backupsEverywhere, oldMajorities, repeatedRecoveries, cutLinks},
+			backupsEverywhere, oldMajorities, repeatedRecoveries, votelessMajorities, cutLinks},
 		"callers": {"frames dropped", "pauses", "pauses of callers", "partitions",
 			"slow queries", "slow links of callers", "reordering for callers", "cut-off replicas",
 			"restarts of one", "changes of members"},

@@ -2,6 +2,7 @@ package found
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -144,6 +145,7 @@ func (f *Fence) rivalsBy(w *witness, quorum int) (members paxos.NodeSet) {
 		return 0
 	}
 	var voting paxos.NodeSet
+	told := 0 // the largest membership that one of them names
 	for rest := f.asked; rest != 0; rest &= rest - 1 {
 		other := &f.others[rest.Least()]
 		if !f.counts(other) || other.cluster != w.cluster {
@@ -152,11 +154,12 @@ func (f *Fence) rivalsBy(w *witness, quorum int) (members paxos.NodeSet) {
 		members |= paxos.SetOf(rest.Least())
 		if other.header.Voters != NoVoter {
 			voting |= paxos.SetOf(other.id)
+			told = max(told, int(other.header.Voters))
 		}
 	}
 	theirs := paxos.Quorum(int(w.header.Voters))
 	if w.header.Voters == 0 || w.header.Voters == NoVoter {
-		theirs = paxos.Quorum(max(w.voters, voting.Len()))
+		theirs = paxos.Quorum(cmp.Or(told, max(w.voters, voting.Len())))
 	}
 	canServe := w.header.Leadership == Led || voting.Len() >= theirs
 	if !canServe || theirs < quorum {
@@ -175,7 +178,8 @@ func (f *Fence) Describe() string {
 	return fmt.Sprintf("%s has a quorum too, so this cluster pauses. A further recovery of this "+
 		"node alone does not help. To keep this cluster, stop %s: it then resumes, without the "+
 		"writes that only they have. To keep the other, stop the nodes of this cluster, which "+
-		"loses the writes that only it has. Empty the stopped nodes before they start again, but "+
-		"save their data first (RUNBOOK.md, \"A recovered cluster that pauses\")",
+		"loses the writes that only it has. Keep the state directories of the stopped nodes "+
+		"until the cluster that you have chosen serves and has your data (RUNBOOK.md, "+
+		"\"A recovered cluster that pauses\")",
 		f.self.relationOf(&a), strings.Join(addresses, " and "))
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"wirepaxos/paxos"
 )
 
 // running returns the status of one of five servers, in a recovered cluster with some founders.
@@ -17,9 +19,21 @@ func running(id uint16, cluster uint64, founders int) Status {
 	return s
 }
 
+// answersOf makes answers name a number of voters. One node may have lost its vote.
+func answersOf(voters uint8, voteless paxos.NodeID) func(*Header) {
+	return func(h *Header) {
+		h.Voters = voters
+		if h.From == voteless {
+			h.Voters = NoVoter
+		}
+	}
+}
+
 func TestFence(t *testing.T) {
 	rival := []Status{running(2, 9, 1)}
 	oneOfFive := []Status{running(2, 9, 5)}
+	majority := []Status{running(2, 9, 5), running(3, 9, 5), running(4, 9, 5)}
+	grown := []Status{running(2, 9, 1), running(3, 9, 1)}
 	waiting := running(2, 9, 1)
 	waiting.Phase = Pinned
 	for name, c := range map[string]struct {
@@ -46,6 +60,10 @@ func TestFence(t *testing.T) {
 		"a rival's spare":          {1, rival, func(h *Header) { h.Voters = NoVoter }, false},
 		"a quorum off the list":    {2, oneOfFive, func(h *Header) { h.Leadership = Led }, true},
 		"a smaller one that leads": {2, rival, func(h *Header) { h.Leadership = Led }, false},
+		"an old majority":          {1, majority, answersOf(5, 0), true},
+		"one of it has no vote":    {1, majority, answersOf(5, 3), false},
+		"the rest is a quorum":     {1, majority, answersOf(3, 3), true},
+		"grown, and one vote left": {1, grown, answersOf(3, 3), false},
 		"a complete cluster":       {5, oneOfFive, func(h *Header) { h.Leadership = Led }, false},
 	} {
 		f := NewFence(running(1, 7, 1), rand.Uint64)

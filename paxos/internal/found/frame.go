@@ -46,7 +46,7 @@ type Header struct {
 	Voters uint8
 }
 
-// NoVoter is Header.Voters of a node that is not in the membership.
+// NoVoter is Header.Voters of a node that is not in the membership, or has lost its vote.
 const NoVoter = 255
 
 // Reply returns the header of the answer to a request.

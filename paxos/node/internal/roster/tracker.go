@@ -37,7 +37,7 @@ type Config struct {
 	// These run on the loop and must not block.
 	Start   func(w *wal.Work)    // schedules w.Do on another goroutine
 	Request func(request string) // forwards a join or move request to the leader
-	Voters  func() int           // the size of the membership; 0: this node is not in it
+	Voters  func() int           // the size of the membership; 0: this node has no vote in it
 	Wake    func()               // makes the roles step
 
 	Warn func(format string, args ...any) // runs off the loop
