@@ -47,6 +47,11 @@ var causes = []cause{
 			return s.BusyPoll != "prefer" && s.DeferralNs > 0,
 				fmt.Sprint("packets wait up to ", time.Duration(s.DeferralNs))
 		})},
+	{"Busy polling was asked for in vain by",
+		"the figures are those of interrupts, unless you remove that cause",
+		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+			return s.BusyPoll == "without effect" || s.BusyPoll == "stalled", s.Note
+		})},
 	{"Busy polling did not replace the interrupts of",
 		"run `wirepaxos nic tune NIC --busy-poll` there, and start it with --busy-poll prefer",
 		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
@@ -70,7 +75,7 @@ var causes = []cause{
 			return s.Idle != "spin", "idle " + s.Idle
 		})},
 	{"Frames took the slow path through the kernel to",
-		"run `wirepaxos nic tune NIC --queues 1` there, or `wirepaxos nic steer`",
+		"run the `wirepaxos nic steer` command that `wirepaxos admin status` prints there",
 		ofFrames(func(a *control.Activity) uint64 { return a.Slow })},
 	{"Frames were dropped by", "lower the load, or read the reasons in `wirepaxos status` there",
 		ofFrames(func(a *control.Activity) uint64 { return a.Drops })},

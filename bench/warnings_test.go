@@ -30,9 +30,12 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 	type survey = *control.Survey
 	sound := surveyedNode("acceptor 1", func(survey) {})
 	for want, fault := range map[string]func(survey){
-		"generic mode":       func(s survey) { s.Setup.Mode = "generic" },
-		"copy mode":          func(s survey) { s.Setup.Mode = "copy" },
-		"wait up to 200µs":   func(s survey) { s.Setup.BusyPoll = "stalled" },
+		"generic mode":     func(s survey) { s.Setup.Mode = "generic" },
+		"copy mode":        func(s survey) { s.Setup.Mode = "copy" },
+		"wait up to 200µs": func(s survey) { s.Setup.BusyPoll = "" },
+		"in vain": func(s survey) {
+			s.Setup.BusyPoll, s.Setup.DeferralNs = "stalled", 0
+		},
 		"did not replace":    func(s survey) { s.Setup.DeferralNs = 0 },
 		"--busy-poll prefer": func(s survey) { s.Setup.BusyPoll, s.Setup.DeferralNs = "off", 0 },
 		"not pinned":         func(s survey) { s.Setup.Core = -1 },

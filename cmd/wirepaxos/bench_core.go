@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 )
 
 func newBenchCore() *cobra.Command {
@@ -44,6 +45,7 @@ only reported.`,
 		"yes, no or both")
 	f.IntVarP(&o.Outstanding, "outstanding", "o", 256, "values in flight")
 	f.IntVar(&o.MTU, "mtu", 1500, "payload of a packet, in bytes")
+	usage.OnlyFromCommandLine(c, "key") // the variable names a role's key file
 	f.IntVar(&o.Rounds, "rounds", 32, "timed rounds of each point, of some milliseconds each")
 	f.StringVar(&o.JSON, "json", "", "write the result to this file, as one JSON object")
 	f.StringVar(&o.CPUProfile, "cpuprofile", "", "write a CPU profile to this file")

@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 )
 
 func newBenchPeers() *cobra.Command {
@@ -71,6 +72,8 @@ its aim is only reported.`,
 		}),
 	}
 	addPeers(c.Flags(), &o)
+	usage.OnlyFromCommandLine(c, "peers") // the variable lists a role's replicas
+	usage.OnlyFromCommandLine(c, "mtu")   // the variable is a role's largest payload
 	return c
 }
 

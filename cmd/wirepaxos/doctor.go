@@ -25,6 +25,7 @@ type doctorFlags struct {
 	source       peers.Flags
 	ids          string
 	state        string
+	key          string
 	experiment   bool
 	group        uint16
 	interfaces   []string
@@ -76,6 +77,7 @@ if all lines about it are green.`,
 	flags.StringVar(&o.ids, "id", "", "nodes of the cluster file: 1,2,3 (default: this machine's)")
 	addState(flags, &o.state)
 	addExperiment(flags, &o.experiment)
+	flags.StringVar(&o.key, "key", "", "key file, as for a role")
 	flags.Uint16Var(&o.group, "group", 0, "group of the cluster file; 0: all")
 	flags.StringArrayVarP(&o.interfaces, "interface", "i", nil, "interface; may be repeated")
 	flags.IntSliceVar(&o.queues, "queue", nil,
@@ -96,7 +98,7 @@ func (o *doctorFlags) run() error {
 		return err
 	}
 	page := doctor.Examine(need, doctor.ThisMachine())
-	page.Lines = append(o.identities, page.Lines...)
+	page.Lines = slices.Concat(o.identities, keyLines(o.key), page.Lines)
 	if o.strict {
 		page.Harden()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/seal"
 )
 
 // identityLines reports the acceptors among some endpoints that would start without a vote, since
@@ -29,4 +30,21 @@ func identityLines(f *cluster.File, ends []cluster.Endpoint, dir string) (lines 
 		}
 	}
 	return lines
+}
+
+// keyLines returns a line about the key file, if there is one.
+func keyLines(path string) []doctor.Line {
+	if path == "" {
+		return nil
+	}
+	_, err := seal.Load(path)
+	if err == nil {
+		return []doctor.Line{{Grade: doctor.Green, What: "key", Text: path + " is a key file"}}
+	}
+	line := doctor.Line{Grade: doctor.Red, What: "key", Text: err.Error(),
+		Mend: "give this machine the cluster's key file, readable only by the node's user"}
+	if errors.Is(err, fs.ErrPermission) { // the node may run as another user
+		line.Grade = doctor.Yellow
+	}
+	return []doctor.Line{line}
 }

@@ -295,10 +295,10 @@ func TestDoctorReadsTheFile(t *testing.T) {
 	w.do("wirepaxos nic restore wp0")
 
 	polling := w.rewrite(`busy_poll   = "off"`, `busy_poll   = "prefer"`)
-	w.do(cureIn(expect(polling, "wp0 busy polling", "yellow", "napi_defer_hard_irqs 0")))
-	expect(polling, "wp0 busy polling", "green", "interrupts are deferred")
+	expect(polling, "wp0 busy polling", "yellow", "the loop sleeps")
+	w.do("wirepaxos nic tune wp0 --defer-hard-irqs 2 --gro-flush-timeout 200us")
+	w.do(cureIn(expect(rig.FileIn(w.Dir), "wp0 busy polling", "yellow", "wait up to 200µs")))
 	w.do("wirepaxos nic restore wp0")
-	expect(polling, "wp0 busy polling", "yellow", "gro_flush_timeout 0")
 
 	if free, _ := os.ReadFile(
 		"/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages"); strings.TrimSpace(

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
 
@@ -30,7 +32,7 @@ func newNIC() *cobra.Command {
 All but list need root, print each change before they make it, and refuse an interface that carries
 the default route unless --force is given. --dry-run only prints. No change survives a reboot.`,
 		Example: `  wirepaxos nic list
-  wirepaxos nic tune eth1 --queues 2 --busy-poll --loop-cores 2,3
+  wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --busy-poll
   wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
   wirepaxos nic restore eth1`,
 	}
@@ -144,15 +146,46 @@ both.`,
 
 func newNICTune() *cobra.Command {
 	var t nic.Tuning
+	var busyPoll string
 	c := nicCommand(&cobra.Command{
 		Use: "tune", Short: "Set an interface up for poll loops",
 		Long: `Changes only what is asked for. Settings that the driver does not have are skipped. Most drivers
-refuse another number of queues while a role holds one.`,
-		Example: `  wirepaxos nic tune eth1 --queues 1
+refuse another number of queues while a role holds one.
+
+--busy-poll defers interrupts only if a loop can poll the queue, and otherwise says why not. It adds
+queues if the driver needs more for that. A role that runs as root ends this deferral if it does not
+poll, and makes it again if it does. It leaves a deferral alone that was set without --busy-poll.`,
+		Example: `  wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --coalesce-usecs 0 --busy-poll
   wirepaxos nic tune eth1 --busy-poll --queue 1 --coalesce-usecs 0 --loop-cores 2,3
   wirepaxos nic tune eth1 --rx-ring 4096 --tx-ring 4096 --dry-run`,
-	}, func(o nic.Options, name string) error { return nic.Tune(o, name, t) })
-	f := c.Flags()
+	}, func(o nic.Options, name string) error {
+		if err := tuneForPolling(&t, busyPoll); err != nil {
+			return err
+		}
+		return nic.Tune(o, name, t)
+	})
+	addTuningFlags(c.Flags(), &t, &busyPoll)
+	return c
+}
+
+// tuneForPolling applies the value of --busy-poll. It takes the words of a role's flag, since both
+// read one environment variable.
+func tuneForPolling(t *nic.Tuning, value string) error {
+	on, err := strconv.ParseBool(value)
+	switch {
+	case value == "":
+	case on || value == string(cluster.BusyPollPrefer) || value == "on":
+		t.BusyPolling()
+	case err != nil && value != string(cluster.BusyPollOff):
+		return fmt.Errorf("--busy-poll=%s: want prefer, which is the default, or off", value)
+	case t.DeferHardIRQs == nil && t.GroFlushTimeout == nil:
+		t.DeferHardIRQs = new(uint32(0))
+		t.GroFlushTimeout = new(time.Duration(0))
+	}
+	return nil
+}
+
+func addTuningFlags(f *pflag.FlagSet, t *nic.Tuning, busyPoll *string) {
 	number := func(name string, value **uint32, usage string) {
 		f.Func(name, usage, func(text string) error {
 			n, err := strconv.ParseUint(text, 10, 32)
@@ -168,10 +201,15 @@ refuse another number of queues while a role holds one.`,
 	number("tx-ring", &t.TxRing, "`DESCRIPTORS` of a transmit ring")
 	number("coalesce-usecs", &t.CoalesceUsecs, "`MICROSECONDS` that an interrupt waits for more "+
 		"packets, in both directions; turns adaptive coalescing off")
-	f.BoolFunc("busy-poll", "defer interrupts for busy polling: --defer-hard-irqs 2 "+
-		"--gro-flush-timeout 200us", func(string) error { t.BusyPolling(); return nil })
-	number("queue", &t.Queue,
-		"defer interrupts only on this `QUEUE`, the loop's; on all if not given")
+	f.BoolFunc("busy-poll", "defer interrupts for busy polling, by default with --defer-hard-irqs 2 "+
+		"--gro-flush-timeout 200us; --busy-poll=off ends a deferral", func(text string) error {
+		*busyPoll = text
+		return nil
+	})
+	number("loop-queue", &t.LoopQueue, "`QUEUE` of a loop over raw Ethernet, usually 0: IP traffic "+
+		"goes to the other queues, and only this one is deferred")
+	number("queue", &t.Queue, "defer interrupts only on this `QUEUE`, the loop's; without it and "+
+		"--loop-queue, on all")
 	number("defer-hard-irqs", &t.DeferHardIRQs, "`NUMBER` of empty polls before interrupts are "+
 		"enabled again (napi_defer_hard_irqs)")
 	f.Func("gro-flush-timeout", "`DURATION` for which interrupts are deferred (gro_flush_timeout)",
@@ -191,5 +229,4 @@ refuse another number of queues while a role holds one.`,
 			}
 			return nil
 		})
-	return c
 }

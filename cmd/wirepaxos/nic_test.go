@@ -38,6 +38,8 @@ func TestNICBadFlags(t *testing.T) {
 		{"nic restore wpx9", []string{`"wpx9"`, "does not exist"}},
 		{"nic tune wpx9", []string{"say what to set", "--busy-poll"}},
 		{"nic tune wpx9 --queue 1", []string{"--busy-poll", "--queues"}},
+		{"nic tune wpx9 --busy-poll=often", []string{"prefer", "off"}},
+		{"nic tune wpx9 --loop-queue 2 --queues 2", []string{"--loop-queue 2", "0 to 1"}},
 		{"nic tune wpx9 --busy-poll", []string{`"wpx9"`, "does not exist"}},
 		{"nic tune wpx9 --queues 0", []string{"--queues 0"}},
 		{"nic tune wpx9 --loop-cores 3-1", []string{"--loop-cores", "3-1", "0-3,8"}},
@@ -286,7 +288,8 @@ func TestNICDryRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, says string }{
-		{"tune %s --busy-poll --dry-run", "gro_flush_timeout: 0 -> 200000"},
+		{"tune %s --gro-flush-timeout 200us --dry-run", "gro_flush_timeout: 0 -> 200000"},
+		{"tune %s --busy-poll=off --dry-run", "gro_flush_timeout is 0 already"},
 		{"attach %s --dry-run", "attach our XDP program"},
 		{"detach %s --dry-run", "nothing is pinned"},
 		{"restore %s --dry-run", "no setting was changed"},
@@ -299,7 +302,7 @@ func TestNICDryRun(t *testing.T) {
 	if i := b.looks(host); i.Program != nil || i.Changed != 0 {
 		t.Errorf("%+v", i)
 	}
-	b.nic(host, "tune", h.Interface, "--busy-poll")
+	b.nic(host, "tune", h.Interface, "--defer-hard-irqs", "2", "--gro-flush-timeout", "200us")
 	if i := b.looks(host); i.Changed != 2 {
 		t.Errorf("%+v", i)
 	}

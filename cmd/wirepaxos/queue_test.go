@@ -23,6 +23,7 @@ func TestLongQueueSettings(t *testing.T) {
 	for i, p := range b.Processes {
 		id := p.Nodes[0]
 		b.nodes[id].Args = append(b.nodes[id].Args, settings[i%len(settings)]...)
+		b.nodes[id].Args = append(b.nodes[id].Args, "--idle", "block")
 	}
 	b.startAll()
 	b.goesOn("the start")
@@ -36,8 +37,8 @@ func TestLongQueueSettings(t *testing.T) {
 			want.cell, want.line = 4096, "cells of 4096 bytes in "
 		}
 		if strings.Contains(flags, "prefer") {
-			want.busyPoll = "prefer"
-			b.tells(id, "busy polling does not stop interrupts")
+			want.busyPoll = "without effect"
+			b.tells(id, "no busy polling: the loop sleeps")
 		}
 		b.tells(id, want.line)
 		ports := b.status(id).Ports
@@ -45,8 +46,7 @@ func TestLongQueueSettings(t *testing.T) {
 			t.Fatalf("node %d: %+v", id, ports)
 		}
 		got := ports[0].Info
-		if got.Cell != want.cell || got.BusyPoll != want.busyPoll &&
-			!(want.busyPoll == "prefer" && got.BusyPoll == "without effect") ||
+		if got.Cell != want.cell || got.BusyPoll != want.busyPoll ||
 			strings.Contains(flags, "off") && got.Pages != "ordinary" || got.Pages == "" {
 			t.Errorf("node %d with %s: %+v", id, flags, got)
 		}

@@ -22,7 +22,7 @@ func (q *queueFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&q.hugepages, "hugepages", "", "AF_XDP: that memory lies in reserved hugepages: "+
 		"auto (if there are enough), on (or fail), off")
 	flags.StringVar(&q.busyPoll, "busy-poll", "", "AF_XDP: off, or prefer: the loop runs the NIC's "+
-		"driver; needs \"wirepaxos nic tune --busy-poll\"")
+		"driver; needs --core and \"wirepaxos nic tune --busy-poll\"")
 }
 
 // apply changes the file as the given flags say.

@@ -275,8 +275,12 @@ func (p *Port) Flush() {
 	}
 	p.tx.publish()
 	switch {
+	case p.busyPoll:
+		// need_wakeup does not count. mlx5 clears it while a send is not completed, and relies on
+		// an interrupt, which is deferred (mlx5e_napi_xsk_post in en_txrx.c).
+		p.kickSend()
 	case !p.tx.needWakeup():
-	case !p.zeroCopy || p.busyPoll || p.backoff.due(dataplane.Now()):
+	case !p.zeroCopy || p.backoff.due(dataplane.Now()):
 		p.kickSend()
 	default:
 		p.countWait()

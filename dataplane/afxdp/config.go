@@ -87,7 +87,8 @@ type PeerAddr struct {
 // BusyPoll makes the kernel run the driver's receive side inside our system calls
 // (Documentation/networking/napi.rst, "IRQ mitigation"). An RxBurst that finds nothing then makes a
 // system call. It needs napi_defer_hard_irqs and gro_flush_timeout on the queue, which
-// `wirepaxos nic tune --busy-poll` sets. The zero value is off.
+// `wirepaxos nic tune --busy-poll` sets. If Prefer can have no effect, the port works without it,
+// and Info says why. The zero value is off.
 type BusyPoll struct {
 	Prefer bool // SO_PREFER_BUSY_POLL
 	Micros int  // SO_BUSY_POLL, microseconds; 0 with Prefer: 20
@@ -127,6 +128,15 @@ type Config struct {
 	// block.
 	Tell func(line string) `json:"-"`
 
+	// Retune is an optional callback that adapts the NIC to whether the port busy-polls, as
+	// nic.Retune does. It is called once the queue is bound, and after each change of the link or
+	// of the polling. It runs in the interface's network namespace, not on the loop, and may block.
+	// name is the interface's primary name.
+	Retune func(name string, polls bool) `json:"-"`
+
+	// Sleeps says that the port's loop sleeps when it is idle. Such a port does not busy-poll.
+	Sleeps bool
+
 	// MTU is the largest payload that the port must carry. If that does not fit CellSize, Open uses
 	// large cells or, if the kernel supports them, multi-buffer packets.
 	MTU int
@@ -140,6 +150,8 @@ type Config struct {
 	adjacent bool   // RX cells overlap (adjacent.go)
 	memory   []byte // an existing UMEM; nil: Open makes one
 	long     bool   // multi-buffer packets are enabled
+
+	unstableNAPI bool // the port has replaced its socket maxRebinds times in a row
 
 	offsets unix.XDPMmapOffsets // this kernel's layout of the rings
 

@@ -11,7 +11,8 @@
 //
 // A port outlives its interface. A watcher goroutine (watch.go) reports when the interface goes
 // down or disappears, and binds the queue again when it is back. The loop takes over the new rings
-// between two bursts (handover.go).
+// between two bursts (handover.go). It also replaces a socket that can no longer busy-poll
+// (polling.go).
 //
 // # A frame
 //
@@ -46,7 +47,8 @@
 //
 // The hot path makes a system call, a kick, only if a ring's need_wakeup flag is set
 // ("XDP_USE_NEED_WAKEUP bind flag"). In copy mode that of the TX ring always is. So it is with
-// Intel's drivers in zero-copy mode, where new packets get one kick (kickBackoff).
+// Intel's drivers in zero-copy mode, where new packets get one kick (kickBackoff). A port that
+// busy-polls always kicks, since its system calls run the driver.
 //
 // # Limits
 //

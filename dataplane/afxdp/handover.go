@@ -62,6 +62,7 @@ func (p *Port) exchange(q *Port) {
 	p.credit, q.credit = q.credit, p.credit
 	p.listener, q.listener = q.listener, p.listener
 	p.busyPoll = q.busyPoll
+	p.stall.certain = q.stall.certain
 	p.txPending, p.gathered = false, gathered{}
 	p.stall.end()
 	p.stall.reported, p.stall.hasNAPI = false, false
@@ -70,6 +71,7 @@ func (p *Port) exchange(q *Port) {
 	}
 	q.info.Pages, q.info.Node = p.info.Pages, p.info.Node // the memory has not moved
 	p.info = q.info
+	p.polling = q.polling
 	p.base = driverCounters{rxDropped: p.counters.RxDropped}
 	p.cells.reclaim()
 	p.reclaimTails()

@@ -10,7 +10,7 @@ import (
 
 // Health is the state of a port's interface.
 type Health struct {
-	State    string  `json:"state"`    // LinkUp, LinkDown, LinkNoCarrier, LinkGone or LinkNoProgram
+	State    string  `json:"state"`    // one of the states below
 	ForS     float64 `json:"for_s"`    // seconds since it went up, or ceased to be up
 	Losses   uint64  `json:"losses"`   // times that it ceased to be up
 	AwayS    float64 `json:"away_s"`   // total downtime in seconds
@@ -25,10 +25,14 @@ const (
 	LinkNoCarrier = "no carrier" // the other end of the wire is down
 	LinkGone      = "gone"       // removed; the socket is unbound
 	LinkNoProgram = "no program" // our XDP program was detached
+
+	linkRebinding = "rebinding" // the port replaces its socket, for busy polling
 )
 
 // bound reports whether the socket is bound to the interface and receives from it.
-func (h *Health) bound() bool { return h.State != LinkGone && h.State != LinkNoProgram }
+func (h *Health) bound() bool {
+	return h.State != LinkGone && h.State != LinkNoProgram && h.State != linkRebinding
+}
 
 // Health returns the state of the interface. It is safe for concurrent use.
 func (p *Port) Health() Health {
@@ -55,6 +59,9 @@ func (p *Port) Trouble() (lines []string) {
 	if w.obstacle.text != "" {
 		lines = append(lines, w.line("%s", w.obstacle.text))
 	}
+	if d := w.polling.decided.Load(); d != nil && d.why != "" {
+		lines = append(lines, w.line("%s", d.why))
+	}
 	if p.stall.stuck.Load() {
 		lines = append(lines, w.line("%s", stuckText))
 	}
@@ -76,6 +83,9 @@ func (w *watch) explainState(state string) string {
 		return "the interface is gone: waiting for one of that name"
 	case LinkNoProgram:
 		return "our XDP program was taken off the interface: nothing is received without it"
+	case linkRebinding:
+		return "the driver may have new NAPI instances, so busy polling needs a new socket: no " +
+			"action is needed"
 	}
 	return ""
 }
@@ -162,8 +172,11 @@ func (w *watch) update(state string, mtu int) {
 func (w *watch) reopened(mode string, mtu int) {
 	what := "the interface is back"
 	w.mu.Lock()
-	if w.health.State == LinkNoProgram {
+	switch w.health.State {
+	case LinkNoProgram:
 		what = "our XDP program is on the interface again"
+	case linkRebinding:
+		what = "the new socket is ready"
 	}
 	downtime := time.Duration(dataplane.Now() - w.since)
 	// Assume a healthy link; the next refresh corrects that.

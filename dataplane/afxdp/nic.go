@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"time"
 
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
@@ -34,13 +33,12 @@ type nic struct {
 	// Set by readDriver. Unreported values are zero.
 	driver        string
 	features      netdev.Features
-	hasFeatures   bool          // the kernel reports features
-	segments      int           // buffers that the driver takes for a zero-copy packet
-	rxStep        int           // netdev.Sysfs.RxStep; 0: 1
-	rxRing        int           // descriptors of the NIC's RX ring, if it may have zero-copy
-	virtioMissing []string      // QEMU options that virtio is missing for zero-copy
-	numaNode      int           // of the device, or anyNode
-	irqDelay      time.Duration // interrupt deferral for busy polling, or unknownDelay
+	hasFeatures   bool     // the kernel reports features
+	segments      int      // buffers that the driver takes for a zero-copy packet
+	rxStep        int      // netdev.Sysfs.RxStep; 0: 1
+	rxRing        int      // descriptors of the NIC's RX ring, if it may have zero-copy
+	virtioMissing []string // QEMU options that virtio is missing for zero-copy
+	numaNode      int      // of the device, or anyNode
 }
 
 // lookNIC finds an interface that is up and has the queue. Not every driver checks the queue:
@@ -89,15 +87,12 @@ func usableQueues(name string, allocated int) (now, all int) {
 		int(c.MaxCombined + min(c.MaxRx, c.MaxTx))
 }
 
-const unknownDelay = -1
-
 // Tests replace these to simulate another NIC.
 var (
 	driverOf   = (*ethtool.Ethtool).DriverName
 	rxStepOf   = (*netdev.Sysfs).RxStep
 	rxRingOf   = readRxRing
 	coalesceOf = (*ethtool.Ethtool).GetCoalesce
-	napiOf     = netdev.NAPISetting
 )
 
 // readRxRing returns the size of the NIC's RX ring; 0 if it is unknown or there is no zero-copy.
@@ -109,7 +104,7 @@ func readRxRing(e *ethtool.Ethtool, n *nic) int {
 	return int(ring.RxPending)
 }
 
-// readDriver reads what driver and device report about zero-copy, NUMA and interrupts.
+// readDriver reads what driver and device report about zero-copy and NUMA.
 func (n *nic) readDriver() {
 	features, segments, err := netdev.XDP(n.index)
 	n.features, n.hasFeatures, n.segments = features, err == nil, segments
@@ -118,7 +113,7 @@ func (n *nic) readDriver() {
 		n.rxRing = rxRingOf(e, n)
 		e.Close()
 	}
-	n.numaNode, n.irqDelay = anyNode, unknownDelay
+	n.numaNode = anyNode
 	files, err := netdev.OpenSysfs(n.name, n.index)
 	if err != nil {
 		return
@@ -126,7 +121,6 @@ func (n *nic) readDriver() {
 	defer files.Close()
 	n.numaNode, n.virtioMissing = max(files.NUMANode(), anyNode), files.VirtioLacks()
 	n.rxStep = rxStepOf(files, n.features.ZeroCopy())
-	n.readDeferral(files.Number)
 }
 
 // coalescing returns netdev.CoalescingOf. Call it once the program is attached: i40e resets its
@@ -139,19 +133,6 @@ func (n *nic) coalescing() string {
 	defer e.Close()
 	c, _ := coalesceOf(e, n.name) // zero if the driver has none
 	return netdev.CoalescingOf(n.driver, c)
-}
-
-// readQueueDeferral prefers the queue's own deferral to the interface's. Call it after the bind: a
-// driver that creates its NAPI instances again for XDP may lose their settings.
-func (n *nic) readQueueDeferral() {
-	n.readDeferral(func(name string) (int, error) { return napiOf(n.index, n.queue, name) })
-}
-
-// readDeferral sets irqDelay, unless a setting cannot be read.
-func (n *nic) readDeferral(setting func(name string) (int, error)) {
-	if delay, ok := netdev.Deferral(setting); ok {
-		n.irqDelay = delay
-	}
 }
 
 // attachedProgram returns the id of the XDP program on the interface, or 0, and whether it runs in

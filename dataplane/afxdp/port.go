@@ -56,6 +56,7 @@ type Port struct {
 	steering    *steering
 	listener    int // socket that keeps the NIC's multicast addresses, or -1
 	info        dataplane.Info
+	polling     polling
 	lastUnknown uint64 // key of the last unknown sender, or 0
 
 	addrs          []dataplane.Addr // by peer; the last is for answers to unknown addresses
@@ -236,10 +237,11 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	if refused != nil {
 		return refused
 	}
-	p.nic.readQueueDeferral()
-	notes := []string{note, p.setBusyPoll(&p.nic, &c.BusyPoll)}
+	p.polling = p.startPolling(n, c)
+	notes := []string{note}
 	coalescing := n.coalescing()
-	if !p.busyPoll && coalescing != "" {
+	isDelayed := !p.busyPoll || netdev.CoalescesWhilePolled(n.driver)
+	if coalescing != "" && isDelayed {
 		notes = append(notes, fmt.Sprintf("%s: run `wirepaxos nic tune %s --coalesce-usecs 0`",
 			coalescing, n.name))
 	}
@@ -272,13 +274,9 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	p.info = dataplane.Info{
 		Transport: "afxdp", Mode: mode, Link: p.link.Kind.String(), Interface: n.name,
 		Queue: c.Queue, Cell: c.CellSize, Pages: "ordinary", Node: nodeText(p.node),
-		BusyPoll: "off",
 	}
 	if p.huge {
 		p.info.Pages = "huge"
-	}
-	if p.busyPoll {
-		p.info.BusyPoll = "prefer"
 	}
 	if p.wantedNode != anyNode && p.node != p.wantedNode {
 		notes = append(notes, fmt.Sprintf(
@@ -312,7 +310,11 @@ func (p *Port) Headers(f *dataplane.Frame, _ bool) []byte {
 // program runs in the driver.
 func (p *Port) Info() dataplane.Info {
 	info := p.info
-	info.Note = joinNotes(info.Note, p.slow.missing)
+	info.BusyPoll = p.polling.state
+	info.Note = joinNotes(info.Note, p.polling.why, p.slow.missing)
+	if p.watch != nil {
+		info.Note = joinNotes(info.Note, p.watch.deferralWarning())
+	}
 	if p.counters.RxSlow > 0 {
 		info.Steer = p.watch.slowPathCure()
 	}

@@ -27,7 +27,6 @@ func openAgain(config *Config, link *header.Link, memory []byte) (*Port, *Error)
 	c := *config
 	c.Peers = nil // the loop has them, and the neighbour table may have gone with the interface
 	c.LocalIP = link.IP
-	c.BusyRetry = -1 // the watcher retries
 	c.memory = memory
 	return open(c)
 }

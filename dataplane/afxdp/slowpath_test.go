@@ -17,7 +17,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/eintr"
-	"wirepaxos/internal/systemtest"
 )
 
 // crossed opens a on queue 0 and b on queue 1. A veth delivers a packet on the queue of the same
@@ -150,7 +149,7 @@ func TestSlowPathCausesNoICMP(t *testing.T) {
 
 // Only a packet on the AF_XDP socket tells the kernel what to poll.
 func TestSlowPathKeepsBusyPolling(t *testing.T) {
-	systemtest.NeedKernel(t, "5.11", "busy polling")
+	pretendNAPI(t, 0)
 	a, b := crossed(t, LinkEthernet, func(c *Config) { c.BusyPoll.Prefer = true })
 	exchange(t, a, b)
 	breathe(b)

@@ -1,10 +1,7 @@
 package afxdp
 
 import (
-	"errors"
-	"fmt"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -12,13 +9,9 @@ import (
 	"wirepaxos/dataplane"
 )
 
-// Busy polling can fail in two ways. The port detects both at run time and turns it off.
-//
-//   - With SO_PREFER_BUSY_POLL a kick of a zero-copy socket polls the NAPI instance of its receive
-//     queue and wakes nobody. A driver whose transmit queue has another instance (virtio_net) never
-//     hears that packets are waiting: they are never completed. The port counts kicks and failed
-//     allocations since the last completion, and reads the clock only when there are many.
-//   - A driver that does not tell the kernel its NAPI instance (veth since 6.13) is not polled.
+// A zero-copy driver may never complete packets: the device is stuck, or the port busy-polls and
+// the driver sends in another NAPI instance. The port counts kicks and failed allocations since the
+// last completion, and reads the clock only when there are many.
 
 // stall detects packets that are never completed.
 type stall struct {
@@ -29,6 +22,7 @@ type stall struct {
 	stuck atomic.Bool // such a stall lasts
 
 	hasNAPI bool // the kernel knows which NAPI instance to poll
+	certain bool // netdev.Polling.Certain
 
 	linkUp       func() bool  // nil: always up
 	stopBusyPoll func() error // of the socket
@@ -38,6 +32,10 @@ type stall struct {
 const (
 	waitsPerCheck = 64
 	stallNs       = 50_000_000 // longer than an Ethernet flow-control pause
+
+	// certainStallNs applies while the port busy-polls a queue for which the kernel has ruled out
+	// the second cause. The NAPI instance may wait that long for ksoftirqd on a shared core.
+	certainStallNs = 2_000_000_000
 
 	stuckText = "the NIC completes nothing that is sent: if that lasts, set the interface down " +
 		"and up, or use another queue or mode \"" + ModeCopy + "\""
@@ -76,7 +74,7 @@ func (p *Port) checkStall() {
 	switch {
 	case s.since == 0:
 		s.since = now
-	case now-s.since < stallNs:
+	case now-s.since < p.stallLimitNs():
 	case s.linkUp != nil && !s.linkUp():
 		s.since = 0
 	case p.busyPoll:
@@ -91,26 +89,21 @@ func (p *Port) checkStall() {
 	}
 }
 
+func (p *Port) stallLimitNs() int64 {
+	if p.busyPoll && p.stall.certain {
+		return certainStallNs
+	}
+	return stallNs
+}
+
 // giveUpBusyPoll turns busy polling off, so that kicks wake the driver again, and kicks it.
 func (p *Port) giveUpBusyPoll() {
 	p.counters.TxStalls++
-	p.busyPoll = false
-	p.info.BusyPoll = "stalled"
-	text := joinNotes("busy polling was given up: the NIC completed nothing that was sent, as if its "+
-		"queue had two NAPI instances; use busy_poll \"off\"", p.nic.unpolled())
-	if err := p.stall.stopBusyPoll(); err != nil {
-		text += " (it cannot be ended: " + err.Error() + ")"
-	}
-	p.announce(text)
+	p.endPolling(pollingStalled, "busy polling was given up: the NIC completed nothing that was "+
+		"sent, as if its queue had two NAPI instances")
 	if p.tx.needWakeup() {
 		p.kickSend()
 	}
-}
-
-// announce adds a line to Info and logs it.
-func (p *Port) announce(text string) {
-	p.info.Note = joinNotes(p.info.Note, text)
-	p.log(text)
 }
 
 // log reports a line on a goroutine of its own: the loop must not block.
@@ -120,87 +113,12 @@ func (p *Port) log(text string) {
 	}
 }
 
-// checkNAPI ends busy polling if the kernel does not know what to poll. It learns that from the
-// first packet that the socket receives. Those of the slow path do not count.
-func (p *Port) checkNAPI() {
-	if p.rx.next == 0 {
-		return
-	}
-	id, err := unix.GetsockoptInt(p.fd, unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID)
-	p.stall.hasNAPI = err != nil || id != 0
-	if p.stall.hasNAPI {
-		return
-	}
-	p.busyPoll = false
-	p.info.BusyPoll = "without effect"
-	_ = p.stall.stopBusyPoll() // harmless if it fails
-	p.announce(joinNotes("busy polling has no effect: the driver does not say what to poll",
-		p.nic.unpolled()))
-}
-
-// setBusyPoll sets the socket options for b. If the kernel refuses them the port works without.
-// note says what is missing.
-func (p *Port) setBusyPoll(n *nic, b *BusyPoll) (note string) {
-	if *b == (BusyPoll{}) {
-		if n.irqDelay == unknownDelay {
-			return ""
-		}
-		return n.unpolled()
-	}
-	prefer := 0
-	if b.Prefer {
-		prefer = 1
-	}
-	if err := p.setBusyPollOptions(prefer, b.Micros, b.Budget); err != nil {
-		_ = p.setBusyPollOptions(0, 0, 0) // undo any options that were set
-		why := strings.ReplaceAll(err.Error(), "\n", ", ")
-		if errors.Is(err, unix.EPERM) { // sk_setsockopt in the kernel's net/core/sock.c
-			why = "it needs CAP_NET_ADMIN"
-		}
-		if errors.Is(err, unix.ENOPROTOOPT) {
-			why = "it needs SO_PREFER_BUSY_POLL, of Linux 5.11"
-		}
-		return joinNotes("no busy polling: "+why, n.unpolled())
-	}
-	p.busyPoll = b.Prefer
-	if !b.Prefer || n.irqDelay != 0 {
-		return ""
-	}
-	return fmt.Sprintf("busy polling does not stop interrupts: `wirepaxos nic tune %s --busy-poll "+
-		"--queue %d` defers them", n.name, n.queue)
-}
-
-// unpolled returns a warning for a port that does not busy-poll while interrupts are deferred
-// (Documentation/networking/napi.rst, "IRQ mitigation"), or "" if they are not deferred.
-func (n *nic) unpolled() string {
-	waits := "interrupts are deferred, and packets wait up to " + n.irqDelay.String()
-	switch n.irqDelay {
-	case 0:
-		return ""
-	case unknownDelay:
-		waits = "if interrupts are deferred, packets wait"
-	}
-	return waits + ": run `wirepaxos nic tune " + n.name +
-		" --defer-hard-irqs 0 --gro-flush-timeout 0 --queue " + strconv.Itoa(n.queue) + "`"
-}
-
-func (p *Port) setBusyPollOptions(prefer, micros, budget int) error {
-	err := errors.Join(
-		unix.SetsockoptInt(p.fd, unix.SOL_SOCKET, unix.SO_PREFER_BUSY_POLL, prefer),
-		unix.SetsockoptInt(p.fd, unix.SOL_SOCKET, unix.SO_BUSY_POLL, micros),
-	)
-	if budget > 0 {
-		err = errors.Join(err,
-			unix.SetsockoptInt(p.fd, unix.SOL_SOCKET, unix.SO_BUSY_POLL_BUDGET, budget))
-	}
-	return err
-}
-
 // watchStalls prepares the detection for a new socket.
 func (p *Port) watchStalls(c *Config) {
 	p.stall = stall{
+		certain:      p.polling.facts.Certain(),
 		linkUp:       func() bool { return p.Health().State == LinkUp },
-		stopBusyPoll: func() error { return p.setBusyPollOptions(0, 0, 0) },
+		stopBusyPoll: func() error { return p.setBusyPollOptions(BusyPoll{}) },
 		tell:         c.Tell,
 	}
 }

@@ -5,17 +5,13 @@ package afxdp
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/safchain/ethtool"
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/netdev"
-	"wirepaxos/internal/systemtest"
 )
 
 // stalling is a zero-copy port whose driver, while it is busy-polled, never sends.
@@ -32,7 +28,8 @@ func newStalling(t *testing.T) *stalling {
 	s := &stalling{told: make(chan string, 8), up: true}
 	s.p, s.k = newFake(t)
 	s.p.zeroCopy, s.p.busyPoll, s.p.stall.hasNAPI = true, true, true
-	s.p.info = dataplane.Info{Interface: "eth1", BusyPoll: "prefer"}
+	s.p.info = dataplane.Info{Interface: "eth1"}
+	s.p.polling.state = pollingOn
 	s.p.tx.flags.Store(unix.XDP_RING_NEED_WAKEUP)
 	s.p.stall.linkUp = func() bool { return s.up }
 	s.p.stall.stopBusyPoll = func() error { s.calms++; return nil }
@@ -158,6 +155,24 @@ func TestCoalescingIsNoted(t *testing.T) {
 	}
 }
 
+// Coalescing delays a busy-polled queue only on some NICs.
+func TestCoalescingUnderPolling(t *testing.T) {
+	realCoalescing, realDriver := coalesceOf, driverOf
+	t.Cleanup(func() { coalesceOf, driverOf = realCoalescing, realDriver })
+	coalesceOf = func(*ethtool.Ethtool, string) (ethtool.Coalesce, error) {
+		return ethtool.Coalesce{RxCoalesceUsecs: 50}, nil
+	}
+	for driver, delays := range map[string]bool{"ice": true, "mlx5_core": false} {
+		t.Run(driver, func(t *testing.T) {
+			driverOf = func(*ethtool.Ethtool, string) (string, error) { return driver, nil }
+			note := newPolled(t, 9).a.Info().Note
+			if contains(note, "--coalesce-usecs 0") != delays {
+				t.Error(note)
+			}
+		})
+	}
+}
+
 // Failed allocations also lead to a check, for a driver may take packets without kicks.
 func TestStallOfAllCells(t *testing.T) {
 	s := newStalling(t)
@@ -230,155 +245,32 @@ func TestFallBackRefused(t *testing.T) {
 	}
 }
 
-// If the kernel does not know the NAPI instance after the first packet, busy polling ends.
-func TestNothingToPoll(t *testing.T) {
-	newNet(t, 1)
-	deferIRQs(t, nameA)
-	ca, cb := ends(LinkEthernet)
-	ca.BusyPoll.Prefer = true
-	told := make(chan string, 4)
-	ca.Tell = func(line string) { told <- line }
-	a, b := openPort(t, ca), openPort(t, cb)
-	if !a.busyPoll {
-		t.Skipf("needs a kernel with busy-polling: %s", a.Info().Note)
+// A queue for which the kernel has vouched is not given up for a short stall.
+func TestCertainPollingOutlastsAShortStall(t *testing.T) {
+	s := newStalling(t)
+	s.p.stall.certain = true
+	send(t, s.p, 3)
+	s.kicks(0)
+	s.kicks(2 * stallNs)
+	if !s.p.busyPoll {
+		t.Fatalf("given up at once: %+v", s.p.Info())
 	}
-	var one [1]dataplane.Frame
-	a.RxBurst(one[:])
-	if !a.busyPoll || a.Info().BusyPoll != "prefer" {
-		t.Fatalf("before the first packet: %+v", a.Info())
-	}
-	exchange(t, a, b)
-	id, err := unix.GetsockoptInt(a.fd, unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID)
-	must(t, err)
-	calls := a.counters.RxSyscalls
-	a.RxBurst(one[:])
-	a.RxBurst(one[:])
-	if id != 0 {
-		if !a.busyPoll || !a.stall.hasNAPI || a.counters.RxSyscalls != calls+2 {
-			t.Fatalf("NAPI %d: %+v", id, a.Info())
-		}
-		return
-	}
-	if a.busyPoll || a.Info().BusyPoll != "without effect" ||
-		!contains(a.Info().Note, "busy polling has no effect") || a.counters.RxSyscalls > calls+1 {
-		t.Fatalf("no NAPI: %+v, %d calls", a.Info(), a.counters.RxSyscalls-calls)
-	}
-	if line := <-told; !contains(line, "wpa queue 0: busy polling has no effect") ||
-		!contains(line, "nic tune wpa --defer-hard-irqs 0") || contains(line, "\n") {
-		t.Fatal(line)
-	}
-	exchange(t, a, b)
-}
-
-// deferIRQs makes interrupts of an end of the pair wait, as `wirepaxos nic tune --busy-poll` does.
-func deferIRQs(t *testing.T, name string) {
-	t.Helper()
-	files, err := netdev.OpenSysfs(name, byName(t, name).Attrs().Index)
-	must(t, err)
-	defer files.Close()
-	must(t, files.Write("napi_defer_hard_irqs", "2"))
-	must(t, files.Write("gro_flush_timeout", "200000"))
-}
-
-// withoutNetAdmin runs fn while the calling thread, which is locked, lacks CAP_NET_ADMIN.
-func withoutNetAdmin(t *testing.T, fn func()) {
-	t.Helper()
-	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	var all, fewer [2]unix.CapUserData
-	must(t, unix.Capget(&head, &all[0]))
-	fewer = all
-	fewer[0].Effective &^= 1 << unix.CAP_NET_ADMIN
-	must(t, unix.Capset(&head, &fewer[0]))
-	fn()
-	must(t, unix.Capset(&head, &all[0]))
-}
-
-// If nobody polls while interrupts are deferred, packets wait for a timer. A port that does not
-// poll says so, for whatever reason it does not.
-func TestNobodyPolls(t *testing.T) {
-	systemtest.NeedKernel(t, "5.11", "busy polling")
-	const undo = "wirepaxos nic tune wpa --defer-hard-irqs 0 --gro-flush-timeout 0"
-	newNet(t, 1)
-	deferIRQs(t, nameA)
-	ca, cb := ends(LinkEthernet)
-	a, b := openPort(t, ca), openPort(t, cb)
-	if note := a.Info().Note; !contains(note, "wait up to 200µs") || !contains(note, undo) {
-		t.Errorf("not asked for: %q", note)
-	}
-	if note := b.Info().Note; contains(note, "wait") {
-		t.Errorf("interrupts come at once: %q", note)
-	}
-	withoutNetAdmin(t, func() {
-		note := a.setBusyPoll(&a.nic, &BusyPoll{Prefer: true, Micros: 20, Budget: 64})
-		if !contains(note, "CAP_NET_ADMIN") || !contains(note, undo) || a.busyPoll {
-			t.Errorf("refused: %q", note)
-		}
-	})
-	// Newer kernels allow this option to all; it has no use alone.
-	if got, err := unix.GetsockoptInt(a.fd, unix.SOL_SOCKET, unix.SO_BUSY_POLL); got != 0 {
-		t.Errorf("SO_BUSY_POLL is %d, %v", got, err)
-	}
-	if note := a.setBusyPoll(&a.nic, &BusyPoll{Prefer: true, Micros: 20, Budget: 64}); note != "" {
-		t.Skipf("needs a kernel with busy-polling: %s", note)
-	}
-	a.giveUpBusyPoll()
-	if note := a.Info().Note; !contains(note, "was given up") || strings.Count(note, undo) != 2 {
-		t.Errorf("given up: %q", note)
+	s.kicks(certainStallNs)
+	if s.p.busyPoll {
+		t.Fatal("never given up")
 	}
 }
 
-// The deferral of a port's own queue counts, not that of the interface.
-func TestDeferralOfTheQueue(t *testing.T) {
-	own := napiOf
-	t.Cleanup(func() { napiOf = own })
-	napiOf = func(_, queue int, _ string) (int, error) { return queue * 5000, nil }
-	newNet(t, 2)
-	deferIRQs(t, nameB)
-	ca, cb := ends(LinkEthernet)
-	ca.Queue = 1
-	note := openPort(t, ca).Info().Note
-	if !contains(note, "wait up to 5µs") || !contains(note, "--gro-flush-timeout 0 --queue 1") {
-		t.Errorf("only the queue is deferred: %q", note)
-	}
-	if note := openPort(t, cb).Info().Note; contains(note, "wait") {
-		t.Errorf("only other queues are deferred: %q", note)
-	}
-}
-
-// Busy polling can be turned off on a socket that has it.
-func TestBusyPollEnds(t *testing.T) {
-	newNet(t, 1)
-	ca, cb := ends(LinkEthernet)
-	ca.BusyPoll = BusyPoll{Prefer: true, Micros: 20, Budget: 64}
-	a, b := openPort(t, ca), openPort(t, cb)
-	if !a.busyPoll {
-		t.Skipf("needs a kernel with busy-polling: %s", a.Info().Note)
-	}
-	if a.Info().BusyPoll != "prefer" || b.Info().BusyPoll != "off" {
-		t.Fatalf("%+v, %+v", a.Info(), b.Info())
-	}
-	// A new interface does not defer interrupts, which the port notes.
-	if !contains(a.Info().Note, "nic tune wpa --busy-poll --queue 0") {
-		t.Errorf("%+v", a.Info())
-	}
-	deferred := &nic{irqDelay: time.Microsecond}
-	if note := a.setBusyPoll(deferred, &ca.BusyPoll); note != "" {
-		t.Error(note)
-	}
-	exchange(t, a, b)
-	a.giveUpBusyPoll()
-	for _, option := range []int{unix.SO_PREFER_BUSY_POLL, unix.SO_BUSY_POLL} {
-		if got, err := unix.GetsockoptInt(a.fd, unix.SOL_SOCKET, option); err != nil || got != 0 {
-			t.Errorf("option %d is %d afterwards, %v", option, got, err)
+// mlx5 asks for no kick while a send is not completed, but only a kick runs a deferred driver.
+func TestPollingAlwaysKicks(t *testing.T) {
+	for _, polls := range []bool{true, false} {
+		s := newStalling(t)
+		s.p.busyPoll = polls
+		s.p.tx.flags.Store(0)
+		send(t, s.p, 1)
+		s.p.Flush()
+		if kicked := s.p.counters.TxSyscalls > 0; kicked != polls {
+			t.Errorf("busy polling %t: %d kicks", polls, s.p.counters.TxSyscalls)
 		}
 	}
-	if a.Info().BusyPoll != "stalled" {
-		t.Errorf("%+v", a.Info())
-	}
-	exchange(t, a, b)
-	if !a.stall.linkUp() {
-		t.Error("the interface is up, and is told to be down")
-	}
-	must(t, netlink.LinkSetDown(byName(t, nameA)))
-	eventually(t, "the interface being told to be down", func() bool { return !a.stall.linkUp() })
 }

@@ -306,7 +306,7 @@ func TestBusyPoll(t *testing.T) {
 	ca, cb := ends(LinkEthernet)
 	ca.BusyPoll = BusyPoll{Prefer: true}
 	a, b := openPort(t, ca), openPort(t, cb)
-	if a.busyPoll == contains(a.Info().Note, "no busy-polling") {
+	if a.busyPoll == contains(a.Info().Note, "no busy polling") {
 		t.Fatalf("busy-polling %v, but %+v", a.busyPoll, a.Info())
 	}
 	t.Logf("busy-polling %v %s", a.busyPoll, a.Info().Note)

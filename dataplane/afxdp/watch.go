@@ -1,6 +1,7 @@
 package afxdp
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type watch struct {
 	retry  bool   // refresh again soon, even without an event
 
 	detached  atomic.Bool   // our program was found detached: the kernel sends no event
+	woken     atomic.Bool   // wake was called
 	noCarrier atomic.Bool   // the state is LinkNoCarrier
 	unsteered atomic.Uint64 // for Counters.Unsteered
 	slowUsed  atomic.Bool   // the slow path has received a frame
@@ -44,6 +46,7 @@ type watch struct {
 	slowDrops atomic.Uint64                 // likewise
 
 	resolver *resolver // nil: the link is not udp4
+	polling  pollingWatch
 
 	mu       sync.Mutex
 	program  *steering // the port's program; nil while the interface is gone
@@ -60,6 +63,8 @@ type watch struct {
 const (
 	retryPause    = 200 * time.Millisecond // between two tries to open the port again
 	handoverPause = 2 * time.Millisecond   // poll interval while the loop swaps rings
+
+	noRetry = -1 // as Config.BusyRetry, where the watcher retries by itself
 
 	// An interface that comes back needs a moment to get its settings: a failure to reopen is
 	// reported only after this time.
@@ -80,6 +85,8 @@ func (p *Port) attend(config Config) *Error {
 		if late { // the watcher reports the link's return, even if it never sees it down
 			p.watch.update(LinkNoCarrier, p.nic.mtu)
 		}
+		p.watch.polling.follow(p.polling)
+		p.watch.retune() // Info has its warning
 		err = p.watch.start()
 	}
 	if err == nil && c.Link == LinkUDP4 {
@@ -197,13 +204,16 @@ func (w *watch) wait() bool {
 	}
 	_ = w.events.SetReadDeadline(deadline) // if the file is closed, Read fails too
 	for {
-		if w.detached.Load() {
+		if w.woken.Swap(false) {
 			return !w.stop.Load()
 		}
 		n, err := w.events.Read(w.message[:])
 		switch {
 		case err == nil && !w.parked && !w.concerns(w.message[:n]):
 			continue
+		case err == nil && isSetDown(w.message[:n]): // refresh may find it up again
+			w.polling.noteLinkLoss(LinkDown)
+			return !w.stop.Load()
 		case err == nil, errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, unix.ENOBUFS):
 			return !w.stop.Load() // ENOBUFS: events were lost
 		}
@@ -216,6 +226,19 @@ func (w *watch) wait() bool {
 func (w *watch) concerns(message []byte) bool {
 	const at = unix.SizeofNlMsghdr + 4
 	return len(message) >= at+4 && int(binary.NativeEndian.Uint32(message[at:])) == w.index
+}
+
+// isSetDown reports whether a message is about an interface that is administratively down. The
+// flags follow the index.
+func isSetDown(message []byte) bool {
+	const at = unix.SizeofNlMsghdr + 8
+	return len(message) >= at+4 && binary.NativeEndian.Uint32(message[at:])&unix.IFF_UP == 0
+}
+
+// wake makes the watcher look at the interface without an event.
+func (w *watch) wake() {
+	w.woken.Store(true)
+	_ = w.events.SetReadDeadline(time.Now()) // ends the wait; a later one sees woken
 }
 
 // CheckProgram reads the kernel's counters for RefreshDriverCounters, and logs the first packets
@@ -252,7 +275,7 @@ func (w *watch) checkProgram() error {
 	w.unsteered.Store(w.before + n - w.program.baseline)
 	if w.program.isDetached() {
 		w.detached.Store(true)
-		_ = w.events.SetReadDeadline(time.Now()) // ends the wait; a later one sees detached
+		w.wake()
 	}
 	return nil
 }
@@ -267,7 +290,7 @@ func (w *watch) setProgram(s *steering) {
 // refresh reads the state of the interface and acts on it.
 func (w *watch) refresh() {
 	if w.parked {
-		w.reopen()
+		w.reopen(noRetry)
 		return
 	}
 	detached := w.detached.Swap(false)
@@ -288,11 +311,19 @@ func (w *watch) refresh() {
 	a := link.Attrs()
 	switch {
 	case a.RawFlags&unix.IFF_UP == 0:
+		w.polling.noteLinkLoss(LinkDown)
 		w.update(LinkDown, a.MTU)
 	case !hasCarrier(link):
+		w.polling.noteLinkLoss(LinkNoCarrier)
 		w.update(LinkNoCarrier, a.MTU)
+	case w.needsNewSocket():
+		w.rebind()
+		return
 	default:
 		w.update(LinkUp, a.MTU)
+		if warning := w.retune(); warning != "" {
+			w.tell("%s", warning)
+		}
 	}
 	w.port.handover.changes.Add(1) // the loop may kick again
 }
@@ -307,6 +338,10 @@ func (w *watch) park(state string) {
 		return
 	}
 	w.parked = true
+	if state == linkRebinding { // detaching the program could reset the link
+		q.steering.keep(PinFolder(cmp.Or(w.config.Pins, PinDir), w.index))
+		q.steering = nil
+	}
 	q.release()
 	if err := replaceByUnbound(w.port.fd); err != nil {
 		w.tell("the old socket stays open: %v", err) // harmless
@@ -314,8 +349,10 @@ func (w *watch) park(state string) {
 }
 
 // reopen opens the port again if it can, and gives the loop the new rings.
-func (w *watch) reopen() {
-	q, err := openAgain(&w.config, &w.port.link, w.memory)
+func (w *watch) reopen(busyRetry time.Duration) {
+	c := w.config
+	c.BusyRetry = busyRetry
+	q, err := openAgain(&c, &w.port.link, w.memory)
 	if err != nil {
 		w.cannotReopen(err)
 		return
@@ -332,6 +369,7 @@ func (w *watch) reopen() {
 		}
 	}
 	mode, mtu, program := q.info.Mode, q.nic.mtu, q.steering
+	w.polling.follow(q.polling)
 	taken := w.hand(q)
 	q.release() // the placeholder rings or, if the port was closed, the new ones
 	if !taken {

@@ -272,7 +272,7 @@ func TestReadDriver(t *testing.T) {
 		t.Skip("needs a kernel that reports XDP features (6.3)")
 	}
 	if !n.features.Native() || n.features.ZeroCopy() || n.driver != "veth" ||
-		len(n.virtioMissing) > 0 || n.numaNode != anyNode || n.irqDelay != 0 {
+		len(n.virtioMissing) > 0 || n.numaNode != anyNode {
 		t.Errorf("%+v", n)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 )
 
@@ -50,6 +51,8 @@ type Settings struct {
 
 	// napi is netdev.NAPISetting for this interface. It may be nil.
 	napi func(queue int, name string) (int, error)
+	// polling is netdev.ReadPolling for this interface. It may be nil.
+	polling func(queue int) netdev.Polling
 }
 
 // Attempt is the result of a trial operation.
@@ -97,6 +100,9 @@ func Examine(need *Need, from *Source) *Page {
 	e.sessions()
 	for _, n := range need.NICs {
 		e.nic(n)
+	}
+	for _, name := range need.UDPInterfaces {
+		e.udpDeferral(name)
 	}
 	if need.Bare {
 		e.candidates()

@@ -17,6 +17,8 @@ type Need struct {
 	Loops []Loop // pinned or not
 	NICs  []NIC
 
+	UDPInterfaces []string // on which its UDP sockets receive
+
 	LockMemory bool // it locks its memory
 	HugePages  bool // the UMEM of each queue must lie in reserved hugepages
 	Cell       int  // size of a UMEM cell in bytes; 0: afxdp.SmallCell
@@ -49,6 +51,7 @@ type NIC struct {
 	MTU       int              // largest payload, in bytes
 	VLAN      int              // tag of every packet; 0: none
 	BusyPoll  bool             // the socket prefers busy polling
+	Sleeps    bool             // the loop sleeps when it is idle
 }
 
 // NoQueue is the Queue of a NIC if no queue is chosen.

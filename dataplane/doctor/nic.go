@@ -45,8 +45,9 @@ func (e *exam) nic(n NIC) {
 	e.steering(&n, i)
 	e.mtu(&n, i)
 	e.offloads(&n, i)
-	e.busyPolling(&n, i)
-	if i.Coalescing != "" && !n.BusyPoll {
+	polls := e.busyPolling(&n, i)
+	isDelayed := !polls || netdev.CoalescesWhilePolled(i.Driver)
+	if i.Coalescing != "" && isDelayed {
 		e.yellow(n.Interface+" interrupts", i.Coalescing,
 			"wirepaxos nic tune "+n.Interface+" --coalesce-usecs 0")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 )
 
@@ -37,6 +38,19 @@ func polling(queue, deferred int) func(*nic.Interface, *Settings, *NIC) {
 		n.BusyPoll, n.Queue = true, queue
 		s.napi = func(queue int, _ string) (int, error) {
 			return map[int]int{deferred: 2}[queue], nil
+		}
+	}
+}
+
+// splitQueue has the loop busy-poll a queue with a NAPI instance for each direction.
+func splitQueue(mode string) func(*nic.Interface, *Settings, *NIC) {
+	return func(i *nic.Interface, s *Settings, n *NIC) {
+		polling(0, 0)(i, s, n)
+		n.Mode = mode
+		i.XDP.ZeroCopy = mode != afxdp.ModeCopy
+		s.polling = func(int) netdev.Polling {
+			return netdev.Polling{Kernel: "7.3", Driver: "igb", Reported: true, RxNAPI: 9,
+				TxNAPI: 10, Queues: 2, MaxQueues: 8}
 		}
 	}
 }
@@ -125,9 +139,11 @@ var nicFindings = []nicFinding{
 		i.Queues.Combined, s.Indirection = 4, []uint32{0, 0, 0}
 	}, "eth1 steering", Green, "queue 0", ""},
 	{"several queues, some traffic to ours", func(i *nic.Interface, s *Settings, _ *NIC) {
+		i.Queues.Combined, s.Indirection = 4, []uint32{0, 1, 2, 0}
+	}, "eth1 steering", Yellow, "queue 0", "wirepaxos nic tune eth1 --loop-queue 0"},
+	{"several queues, other traffic to the others", func(i *nic.Interface, s *Settings, _ *NIC) {
 		i.Queues.Combined, s.Indirection = 4, []uint32{0, 1, 2}
-	}, "eth1 steering", Yellow, "queue 0", "wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 0, " +
-		"or leave it one queue: wirepaxos nic tune eth1 --queues 1"},
+	}, "eth1 steering", Green, "IP traffic on the other queues", ""},
 	{"another queue", func(i *nic.Interface, _ *Settings, n *NIC) {
 		i.Queues.Combined, n.Queue = 4, 2
 	}, "eth1 steering", Yellow, "queue 2", "nic steer"},
@@ -179,6 +195,19 @@ var nicFindings = []nicFinding{
 	{"busy polling, our queue deferred", polling(1, 1), "eth1 busy polling", Green, "2 polls", ""},
 	{"busy polling, another queue deferred", polling(1, 0), "eth1 busy polling", Yellow,
 		"not deferred", "wirepaxos nic tune eth1 --busy-poll --queue 1"},
+
+	{"busy polling by a loop that sleeps", func(i *nic.Interface, s *Settings, n *NIC) {
+		polling(0, 0)(i, s, n)
+		n.Sleeps = true
+	}, "eth1 busy polling", Yellow, "the loop sleeps", undoDeferral},
+	{"busy polling of a split queue", splitQueue(afxdp.ModeAuto), "eth1 busy polling", Yellow,
+		"fewer than 5 queues", "without --queues"},
+	{"busy polling of a split queue in copy mode", splitQueue(afxdp.ModeCopy), "eth1 busy polling",
+		Green, "2 polls", ""},
+	{"coalescing under busy polling", func(i *nic.Interface, s *Settings, n *NIC) {
+		polling(0, 0)(i, s, n)
+		s.Coalescing = "50 µs"
+	}, "eth1 interrupts", Yellow, "50 µs", "wirepaxos nic tune eth1 --coalesce-usecs 0"},
 
 	{"interrupts deferred, and nobody polls", func(_ *nic.Interface, s *Settings, _ *NIC) {
 		s.DeferHardIRQs, s.GroFlushNs = 2, 200000
@@ -351,11 +380,11 @@ func TestDriverFindings(t *testing.T) {
 			m.nic.Driver, m.nic.Queues.Combined = "i40e", 4
 			m.settings.Indirection = []uint32{0, 1, 2, 3}
 		}, "eth1 steering", Yellow, "spreads raw Ethernet frames",
-			"nic steer eth1 --ethertype 0x88B5 --queue 0, or leave it one queue"},
+			"nic tune eth1 --loop-queue 0"},
 		{"an X710 that sends all elsewhere", func(m *machine, _ *Need) {
 			m.nic.Driver, m.nic.Queues.Combined = "i40e", 4
 			m.settings.Indirection = []uint32{1, 1}
-		}, "eth1 steering", Yellow, "about 100 % miss queue 0", "nic steer eth1 --ethertype"},
+		}, "eth1 steering", Yellow, "about 100 % miss queue 0", "nic tune eth1 --loop-queue 0"},
 		{"an X710 for two loops", func(m *machine, n *Need) {
 			m.nic.Driver, m.nic.Queues.Combined = "i40e", 4
 			other := n.NICs[0]
@@ -429,6 +458,23 @@ func TestBusyPollingNeedsPrivilege(t *testing.T) {
 			undoDeferral},
 		{"and interrupts are not deferred", unit, "eth1 busy polling", Yellow, "needs CAP_NET_ADMIN",
 			"AmbientCapabilities=CAP_NET_ADMIN"},
+	} {
+		t.Run(c.name, c.check)
+	}
+}
+
+// A UDP socket receives from every queue.
+func TestUDPOnDeferredQueue(t *testing.T) {
+	overUDP := func(deferred int) func(*machine, *Need) {
+		return func(m *machine, n *Need) {
+			polling(0, deferred)(&m.nic, &m.settings, &NIC{})
+			*n = Need{UDPInterfaces: []string{"eth1"}}
+		}
+	}
+	for _, c := range []finding{
+		{"the second queue", overUDP(1), "eth1 interrupts", Yellow, "are deferred",
+			"wirepaxos nic tune eth1 --defer-hard-irqs 0 --gro-flush-timeout 0"},
+		{"no queue", overUDP(-1), "eth1 interrupts", Green, "not deferred", ""},
 	} {
 		t.Run(c.name, c.check)
 	}

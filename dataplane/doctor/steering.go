@@ -54,7 +54,7 @@ func (e *exam) steering(n *NIC, i *seen) {
 		}
 	}
 	hashesRaw := netdev.HashesRaw(i.Driver)
-	fix, spread := e.steeringAdvice(n, hashesRaw), "raw Ethernet frames"
+	fix, spread := e.steeringAdvice(n, i), "raw Ethernet frames"
 	if n.UDP {
 		spread = "UDP packets"
 	}
@@ -68,6 +68,8 @@ func (e *exam) steering(n *NIC, i *seen) {
 	case n.UDP || hashesRaw:
 		e.yellow(what, fmt.Sprintf("the NIC spreads %s over %d queues by addresses: most miss "+
 			"queue %d and take %s", spread, queues, n.Queue, slowPath), fix)
+	case n.Queue == 0 && cells > 1 && !slices.Contains(i.Indirection[1:], 0):
+		e.green(what, "raw Ethernet frames arrive on queue 0, and IP traffic on the other queues")
 	case n.Queue == 0:
 		e.yellow(what, fmt.Sprintf("%d queues: most NICs deliver raw Ethernet frames on queue 0; "+
 			"on others they take %s", queues, slowPath), fix)
@@ -95,7 +97,7 @@ func steerBelow(n NIC, below string) string {
 	return "for each port: " + steerCommand(&n)
 }
 
-func (e *exam) steeringAdvice(n *NIC, hashesRaw bool) string {
+func (e *exam) steeringAdvice(n *NIC, i *seen) string {
 	shared, alike := false, false // other loops use the NIC; it cannot tell their frames from ours
 	for _, other := range e.need.NICs {
 		if other.Interface == n.Interface && other.Queue != n.Queue {
@@ -104,15 +106,18 @@ func (e *exam) steeringAdvice(n *NIC, hashesRaw bool) string {
 		}
 	}
 	switch {
-	case shared && hashesRaw && !n.UDP:
+	case shared && netdev.HashesRaw(i.Driver) && !n.UDP:
 		return "link = \"udp4\" and a port = for each node, in the cluster file: the NIC has no rules " +
 			"for raw Ethernet frames"
 	case alike:
 		return "link = \"udp4\" and a port = for each node, or ethertypes = [...] for groups, in the " +
 			"cluster file: the NIC cannot tell these frames apart"
-	case !shared && n.Queue == 0:
+	case shared || n.Queue != 0:
+	case len(i.Indirection) == 0:
 		return fmt.Sprintf("%s, or leave it one queue: wirepaxos nic tune %s --queues 1",
 			steerCommand(n), n.Interface)
+	case !n.UDP:
+		return fmt.Sprintf("wirepaxos nic tune %s --loop-queue 0", n.Interface)
 	}
 	return steerCommand(n)
 }

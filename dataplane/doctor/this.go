@@ -43,6 +43,7 @@ func readSettings(i *nic.Interface) Settings {
 	s.napi = func(queue int, name string) (int, error) {
 		return netdev.NAPISetting(i.Index, queue, name)
 	}
+	s.polling = func(queue int) netdev.Polling { return netdev.ReadPolling(i.Name, i.Index, queue) }
 	s.Indirection, _ = nic.Indirection(i.Name)
 	s.readEthtool(i)
 	files, err := netdev.OpenSysfs(i.Name, i.Index)

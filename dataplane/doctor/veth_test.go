@@ -14,8 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/sys"
 )
 
 const veth = vethtest.A
@@ -106,17 +108,26 @@ func TestVethPrograms(t *testing.T) {
 	expect(t, lookAt(sound), veth+" program", Green, "ours")
 }
 
-// The advice about busy polling is what `wirepaxos nic tune --busy-poll` does.
+// doctor and `wirepaxos nic tune --busy-poll` agree on whether a veth can be polled. From Linux
+// 6.13 on it cannot.
 func TestVethBusyPolling(t *testing.T) {
 	vethtest.New(t, 2)
 	n := NIC{Mode: afxdp.ModeCopy, MTU: 1400, BusyPoll: true}
 	const what = veth + " busy polling"
-	expect(t, lookAt(n), what, Yellow, "napi_defer_hard_irqs 0",
-		"wirepaxos nic tune "+veth+" --busy-poll --queue 0")
 	tuning := nic.Tuning{Queue: new(uint32(0))} // veth falls back to all queues
 	tuning.BusyPolling()
 	dir := t.TempDir()
 	o := nic.Options{Dirs: nic.Dirs{Pins: dir + "/bpf", Undo: dir}, Logf: t.Logf}
+	if !sys.OlderThan(sys.KernelRelease(), "6.13") {
+		must(t, nic.Tune(o, veth, tuning))
+		expect(t, lookAt(n), what, Yellow, "no NAPI instance")
+		if d := netdev.ReadDeferral(veth, netdev.AnyQueue); d != 0 {
+			t.Errorf("interrupts are deferred by %v", d)
+		}
+		return
+	}
+	expect(t, lookAt(n), what, Yellow, "napi_defer_hard_irqs 0",
+		"wirepaxos nic tune "+veth+" --busy-poll --queue 0")
 	must(t, nic.Tune(o, veth, tuning))
 	expect(t, lookAt(n), what, Green, "2 polls, 200000 ns")
 	must(t, nic.Restore(o, veth))

@@ -8,6 +8,8 @@
 //     and interrupts since 6.8, and AF_XDP sockets since 6.15.
 //   - NAPISetting and SetNAPISetting read and change the interrupt deferral of one queue, through
 //     the same family.
+//   - Polling decides whether a loop can busy-poll a queue, and ReadDeferral says whether the
+//     queue's interrupts wait for one.
 //   - OpenSysfs gives access to the interface's files in sysfs.
 //
 // A driver may still refuse a feature that it reports, because of its MTU, queues or settings.
@@ -20,7 +22,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -53,6 +54,7 @@ const (
 	napiIRQ = 3
 
 	queueTypeRx = 0
+	queueTypeTx = 1
 )
 
 var (
@@ -109,7 +111,7 @@ func XDP(index int) (f Features, segments int, err error) {
 // returns none if the interface is down, or if the kernel does not report them (TellsHeld).
 func HeldQueues(index, queues int) (held []int, err error) {
 	for q := range queues {
-		a, err := askQueue(index, q)
+		a, err := askQueue(index, queueTypeRx, q)
 		if errors.Is(err, ErrNone) {
 			return nil, err
 		}
@@ -145,22 +147,16 @@ func NAPISetting(index, queue int, name string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	value, ok := n[napiSettings[name]]
+	return settingIn(n, name)
+}
+
+// settingIn returns a setting from the answer to napi-get.
+func settingIn(napi map[uint16][]byte, name string) (int, error) {
+	value, ok := napi[napiSettings[name]]
 	if !ok {
 		return 0, fmt.Errorf("napi-get: the kernel has no %s for one queue (6.13 has)", name)
 	}
 	return int(number(value)), nil
-}
-
-// Deferral returns for how long interrupts are deferred, and whether that is known. setting reads
-// a setting of a queue or of its interface.
-func Deferral(setting func(name string) (int, error)) (delay time.Duration, known bool) {
-	polls, err1 := setting("napi_defer_hard_irqs")
-	timeout, err2 := setting("gro_flush_timeout")
-	if polls > 0 {
-		delay = time.Duration(timeout)
-	}
-	return delay, err1 == nil && err2 == nil
 }
 
 // SetNAPISetting changes a NAPISetting. It needs CAP_NET_ADMIN. A write to the interface's file in
@@ -187,7 +183,7 @@ func askNAPI(index, queue int) (map[uint16][]byte, error) {
 
 // napiOf returns the id of an RX queue's NAPI instance. Tests replace it: veth names none.
 var napiOf = func(index, queue int) (int, error) {
-	a, err := askQueue(index, queue)
+	a, err := askQueue(index, queueTypeRx, queue)
 	id := int(number(a[queueNAPI]))
 	if err == nil && id == 0 {
 		err = errors.New("queue-get: the driver does not name the queue's NAPI instance")
@@ -201,8 +197,8 @@ type attribute struct {
 	value int
 }
 
-func askQueue(index, queue int) (map[uint16][]byte, error) {
-	return ask(queueGet, attribute{queueIfindex, index}, attribute{queueType, queueTypeRx},
+func askQueue(index, direction, queue int) (map[uint16][]byte, error) {
+	return ask(queueGet, attribute{queueIfindex, index}, attribute{queueType, direction},
 		attribute{queueID, queue})
 }
 

@@ -18,7 +18,8 @@ import (
 const linkTimeout = 60 * time.Second
 
 // Attach pins our XDP program and its maps for an interface. They persist while no node runs, and
-// nodes that open a port on the interface use them. It keeps the NIC's interrupt coalescing.
+// nodes that open a port on the interface use them. It keeps the NIC's interrupt coalescing, and
+// its interrupts off the cores of loops.
 func Attach(o Options, name string) error {
 	owner, err := o.owner()
 	if err != nil {
@@ -58,11 +59,16 @@ func Attach(o Options, name string) error {
 		return nil
 	}
 	return o.locked(func() error {
-		// Coalescing only costs time, so a failure to keep it must not keep nodes from starting.
+		// The tuning only saves time, so a failure to keep it must not keep nodes from starting.
 		if d, done, err := openDriver(link.Attrs()); err == nil {
 			defer done()
 			j := &job{Options: o, link: link, driver: d}
 			defer j.keepCoalescing()()
+			defer func() {
+				if err := j.keepInterruptsOff(); err != nil {
+					o.Logf("%v", err)
+				}
+			}()
 		}
 		return o.inHostMounts(func() error {
 			err := o.attach(link, replace, folder, owner)

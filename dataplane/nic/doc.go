@@ -8,6 +8,7 @@
 //     indirection table.
 //   - Tune sets queues, rings, coalescing and what busy polling needs, and keeps the NIC's
 //     interrupts off the cores of loops.
+//   - Retune keeps that true while a node runs: drivers forget settings, and a loop may not poll.
 //   - Restore undoes Steer and Tune.
 //
 // Steer and Tune write the old values to an undo log and sync it before their first change
@@ -20,6 +21,5 @@
 // Every change is reported before it is made. An interface that carries the default route is
 // changed only with Options.Force.
 //
-// Tested on veth (kernel 6.18) and virtio_net (kernel 7.3). Rules, indirection tables and
-// Tuning.Queue were tested against a fake driver only, not on a NIC.
+// Tested on veth, and on virtio_net and igb in QEMU. Rules were tested against a fake driver only.
 package nic

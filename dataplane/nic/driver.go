@@ -36,6 +36,9 @@ type driver interface {
 	napiSetting(queue int, file string) (int, error) // netdev.NAPISetting
 	setNAPISetting(queue int, file string, value int) error
 
+	polling(queue int) netdev.Polling // for a socket in zero-copy mode, if the driver has that
+	holders() ([]Holder, error)
+
 	interrupts() []int // of the interface's device
 	affinity(irq int) (cores string, err error)
 	setAffinity(irq int, cores string) error
@@ -86,6 +89,16 @@ func (k *kernel) napiSetting(queue int, file string) (int, error) {
 func (k *kernel) setNAPISetting(queue int, file string, value int) error {
 	return netdev.SetNAPISetting(k.link.Index, queue, file, value)
 }
+
+func (k *kernel) polling(queue int) netdev.Polling {
+	p := netdev.ReadPolling(k.link.Name, k.link.Index, queue)
+	features, _, err := netdev.XDP(k.link.Index)
+	mayHaveZeroCopy := err != nil || features.ZeroCopy()
+	p.ZeroCopy = mayHaveZeroCopy && len(k.sysfs.VirtioLacks()) == 0
+	return p
+}
+
+func (k *kernel) holders() ([]Holder, error) { return Holders(k.link.Index, k.link.NumRxQueues) }
 
 func (k *kernel) interrupts() []int {
 	if all := k.sysfs.Interrupts(); len(all) > 0 {

@@ -19,6 +19,8 @@ import (
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane/netdev"
 )
 
 // fake is a driver with the settings that a test gives it. It lists the changes that it is asked
@@ -32,6 +34,8 @@ type fake struct {
 	files    map[string]string
 	napis    map[string][]int // the files' values by queue
 	down     bool             // the kernel reports no queues
+	facts    netdev.Polling   // without the number of queues
+	bound    []Holder
 	irqs     map[int]string
 	managed  []int // interrupts that only the kernel may move
 	host     fstest.MapFS
@@ -150,6 +154,18 @@ func (f *fake) setNAPISetting(queue int, file string, value int) error {
 	}
 	return err
 }
+
+func (f *fake) polling(int) netdev.Polling {
+	p := f.facts
+	p.Driver = f.driver
+	if f.channels != nil {
+		p.Queues = int(f.channels.CombinedCount)
+		p.MaxQueues = int(f.channels.MaxCombined)
+	}
+	return p
+}
+
+func (f *fake) holders() ([]Holder, error) { return f.bound, f.refuses["holders"] }
 
 func (f *fake) interrupts() []int { return slices.Sorted(maps.Keys(f.irqs)) }
 

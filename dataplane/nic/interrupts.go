@@ -10,6 +10,18 @@ import (
 	"wirepaxos/internal/topology"
 )
 
+// tuneInterrupts moves the NIC's interrupts off the cores of loops, and records that for Retune.
+func (j *job) tuneInterrupts(loops []int) error {
+	changes, err := j.planInterrupts(loops)
+	if err != nil {
+		return err
+	}
+	if err := j.apply(changes); err != nil || len(j.interrupts()) == 0 {
+		return err
+	}
+	return j.remember(func(l *lasting) { l.LoopCores = loops })
+}
+
 // planInterrupts keeps the NIC's interrupts off the cores of loops. An interrupt keeps its other
 // cores. If it has none, as mlx5 and irqbalance leave it, it moves to the spare cores.
 func (j *job) planInterrupts(loops []int) (changes []change, err error) {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane/netdev"
 )
 
 // ErrPartly says that some changes were made and others were refused.
@@ -82,12 +84,9 @@ func (j *job) apply(changes []change) error {
 		}
 		return nil
 	}
-	undo, err := j.currentUndoLog()
+	undo, err := j.undoLogToChange()
 	if err != nil {
 		return err
-	}
-	if undo == nil {
-		undo = newUndoLog(j.link)
 	}
 	added := make([]bool, len(changes))
 	for i, c := range changes {
@@ -127,6 +126,15 @@ func (j *job) currentUndoLog() (*undoLog, error) {
 	return undo, nil
 }
 
+// undoLogToChange returns the log of this interface, or a new one.
+func (j *job) undoLogToChange() (*undoLog, error) {
+	undo, err := j.currentUndoLog()
+	if err == nil && undo == nil {
+		undo = newUndoLog(j.link)
+	}
+	return undo, err
+}
+
 func (j *job) logChange(s setting, old, new string) {
 	j.logf("%s: %s -> %s", label(s), shorten(old), shorten(new))
 }
@@ -154,7 +162,8 @@ func (j *job) set(c change) bool {
 
 // put sets one value, and leaves the others as they are.
 func (j *job) put(s setting, value string) error {
-	if _, rebuilds := s.(queuesSetting); rebuilds {
+	_, rebuilds := s.(queuesSetting)
+	if rebuilds && !netdev.PairsQueues(j.driverName()) { // there tx-usecs comes and goes
 		defer j.keepCoalescing()()
 	}
 	return s.set(j.driver, value)
@@ -214,6 +223,7 @@ func (j *job) restore() error {
 	}
 	slices.Reverse(left)
 	undo.Old = left
+	undo.lasting = lasting{}
 	if err := j.writeUndoLog(undo); err != nil || len(left) == 0 {
 		return err
 	}

@@ -1,6 +1,7 @@
 package nic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -22,12 +23,22 @@ type Tuning struct {
 	// queues do not wait. If the kernel or the driver cannot do that, Tune says why and sets them
 	// for all queues.
 	Queue *uint32
+
+	// LoopQueue is the queue of a loop that receives raw Ethernet frames. The RSS table sends IP
+	// traffic to the other queues, where the NIC allows that. It is also the default for Queue.
+	LoopQueue *uint32
+
+	forPolling bool // the deferral is for busy polling
 }
 
 // BusyPolling defers interrupts as busy polling needs it, where t does not say otherwise. The
 // values are from the kernel patches that introduced it (https://lwn.net/Articles/837010/); what
 // they mean is in Documentation/networking/napi.rst, "Software IRQ coalescing".
+//
+// Tune then defers nothing if no loop could poll the queue, and says why. It adds queues if the
+// driver needs more for busy polling and Queues is nil. Retune lets the deferral follow the loop.
 func (t *Tuning) BusyPolling() {
+	t.forPolling = true
 	if t.DeferHardIRQs == nil {
 		t.DeferHardIRQs = new(uint32(2))
 	}
@@ -36,13 +47,16 @@ func (t *Tuning) BusyPolling() {
 	}
 }
 
+// queue returns the queue whose interrupts t defers, or nil for all.
+func (t *Tuning) queue() *uint32 { return cmp.Or(t.Queue, t.LoopQueue) }
+
 func (t *Tuning) check() error {
 	switch {
-	case t.Queue != nil && t.DeferHardIRQs == nil && t.GroFlushTimeout == nil:
+	case t.Queue != nil && len(t.deferral()) == 0:
 		return errors.New("--queue names the queue for --busy-poll, --defer-hard-irqs or " +
 			"--gro-flush-timeout: add one of them, or set the number of queues with --queues")
-	case t.Queues == nil && t.RxRing == nil && t.TxRing == nil && t.CoalesceUsecs == nil &&
-		t.DeferHardIRQs == nil && t.GroFlushTimeout == nil && !t.KeepTags && len(t.LoopCores) == 0:
+	case cmp.Or(t.Queues, t.RxRing, t.TxRing, t.CoalesceUsecs, t.LoopQueue) == nil &&
+		len(t.deferral()) == 0 && !t.KeepTags && len(t.LoopCores) == 0:
 		return errors.New("say what to set: --busy-poll, --queues N, --loop-cores LIST or " +
 			"another flag of `wirepaxos nic tune --help`")
 	case t.Queues != nil && *t.Queues == 0:
@@ -50,6 +64,9 @@ func (t *Tuning) check() error {
 	case t.Queue != nil && t.Queues != nil && *t.Queue >= *t.Queues:
 		return fmt.Errorf("--queue %d: want 0 to %d with --queues %d", *t.Queue, *t.Queues-1,
 			*t.Queues)
+	case t.LoopQueue != nil && t.Queues != nil && *t.LoopQueue >= *t.Queues:
+		return fmt.Errorf("--loop-queue %d: want 0 to %d with --queues %d", *t.LoopQueue,
+			*t.Queues-1, *t.Queues)
 	case t.GroFlushTimeout != nil && *t.GroFlushTimeout < 0:
 		return fmt.Errorf("--gro-flush-timeout %v: want 0 or more", *t.GroFlushTimeout)
 	}
@@ -64,23 +81,29 @@ func Tune(o Options, name string, t Tuning) error {
 	return run(o, name, func(j *job) error { return j.tune(&t) })
 }
 
-// tune plans the interrupts last: they change with the number of queues.
+// tune plans the RSS table, the deferral and the interrupts only once the number of queues is set:
+// they change with it.
 func (j *job) tune(t *Tuning) error {
 	if err := j.checkLimits(t); err != nil {
 		return err
 	}
-	if err := j.apply(j.planSettings(t)); err != nil {
+	queues := j.queuesToSet(t)
+	if err := j.apply(j.planSettings(t, queues)); err != nil {
+		return err
+	}
+	if t.LoopQueue != nil {
+		if err := j.apply(j.planLoopQueue(*t.LoopQueue)); err != nil {
+			return err
+		}
+	}
+	if err := j.tuneDeferral(t, queues); err != nil {
 		return err
 	}
 	if t.CoalesceUsecs != nil {
 		j.warnOfReset()
 	}
 	if len(t.LoopCores) > 0 {
-		changes, err := j.planInterrupts(t.LoopCores)
-		if err != nil {
-			return err
-		}
-		if err := j.apply(changes); err != nil {
+		if err := j.tuneInterrupts(t.LoopCores); err != nil {
 			return err
 		}
 	}
@@ -107,8 +130,8 @@ func (j *job) checkLimits(t *Tuning) error {
 				c.limit, c.value)
 		}
 	}
-	if t.Queue != nil && t.Queues == nil {
-		return j.checkQueue(int(*t.Queue))
+	if t.queue() != nil && t.Queues == nil {
+		return j.checkQueue(int(max(valueOf(t.Queue), valueOf(t.LoopQueue))))
 	}
 	return nil
 }
@@ -120,31 +143,33 @@ func valueOf(n *uint32) uint32 {
 	return *n
 }
 
-func (j *job) planSettings(t *Tuning) (changes []change) {
+func (j *job) planSettings(t *Tuning, queues *uint32) (changes []change) {
 	number := func(s setting, value *uint32) {
 		if value != nil {
 			changes = j.plan(changes, s, formatNumber(*value))
 		}
 	}
-	if t.Queues != nil {
-		value, _ := queuesFor(j.driver, *t.Queues)
-		changes = j.plan(changes, queuesSetting{}, value)
-	}
-	number(ringRx, t.RxRing)
-	number(ringTx, t.TxRing)
+	// Coalescing comes before the queues, so that Restore sets it with the former queues: a driver
+	// that pairs its queues has no tx-usecs while it does.
 	if t.CoalesceUsecs != nil {
 		number(adaptiveRx, new(uint32(0)))
 		number(adaptiveTx, new(uint32(0)))
 	}
 	number(coalesceRx, t.CoalesceUsecs)
 	number(coalesceTx, t.CoalesceUsecs)
+	if queues != nil {
+		value, _ := queuesFor(j.driver, *queues)
+		changes = j.plan(changes, queuesSetting{}, value)
+	}
+	number(ringRx, t.RxRing)
+	number(ringTx, t.TxRing)
 	if t.KeepTags {
 		changes = j.plan(changes, stripTags, "off")
 		// With the filter on, the NIC drops packets whose id no VLAN interface has registered (the
 		// kernel's mlx5/core/en_fs.c; VIRTIO_NET_F_CTRL_VLAN in virtio_net.c).
 		changes = j.plan(changes, vlanFilter, "off")
 	}
-	return j.planDeferral(changes, t)
+	return changes
 }
 
 // warnOfReset reports that a node will undo the coalescing, unless Attach has pinned the program.

@@ -51,7 +51,7 @@ func TestTuneAndRestore(t *testing.T) {
 	f := fullNIC()
 	w := newTrial(t, f)
 	must(t, w.tune(everything()))
-	w.expectChanges(t, "queues", "ring", "ring", "coalesce", "coalesce", "coalesce", "feature",
+	w.expectChanges(t, "coalesce", "coalesce", "coalesce", "queues", "ring", "ring", "feature",
 		"feature", "file napi_defer_hard_irqs=2", "file gro_flush_timeout=200000", "irq 30=0-1",
 		"irq 31=0-1")
 	if f.channels.CombinedCount != 2 || f.ring.RxPending != 1024 || f.ring.TxPending != 1024 ||
@@ -68,7 +68,7 @@ func TestTuneAndRestore(t *testing.T) {
 	if got, want := settingsOf(f), settingsOf(fullNIC()); got != want {
 		t.Errorf("restored\n%s\nwant\n%s", got, want)
 	}
-	if last := f.did[len(f.did)-1]; last != "queues" {
+	if last := f.did[len(f.did)-1]; last != "coalesce" {
 		t.Errorf("restored last: %s, want the first change", last)
 	}
 	must(t, w.restore())
@@ -96,7 +96,7 @@ func TestOldValuesAreSavedBeforeTheFirstChange(t *testing.T) {
 		}
 	}}
 	must(t, w.tune(everything()))
-	if saved != 10 { // all but the interrupts, which change with the queues
+	if saved != 8 { // all but the deferral and the interrupts, which depend on the queues
 		t.Errorf("%d values were saved before the first change", saved)
 	}
 }

@@ -24,6 +24,7 @@ type undoLog struct {
 	Boot      string     `json:"boot"`
 	Began     time.Time  `json:"began"`
 	Old       []oldValue `json:"old"` // in the order of the changes; each setting once
+	lasting
 }
 
 // oldValue is the value of a setting before our first change of it.
@@ -99,10 +100,10 @@ func (d Dirs) readUndoLog(name string) (*undoLog, error) {
 	return u, nil
 }
 
-// writeUndoLog replaces the log and syncs it. A log without values is removed.
+// writeUndoLog replaces the log and syncs it. A log that holds nothing is removed.
 func (d Dirs) writeUndoLog(u *undoLog) error {
 	path := d.undoPath(u.Interface)
-	if len(u.Old) == 0 {
+	if len(u.Old) == 0 && u.lasting.isEmpty() {
 		return removeFile(path)
 	}
 	text, err := json.MarshalIndent(u, "", "  ")

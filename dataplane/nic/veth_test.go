@@ -58,12 +58,18 @@ func sysfsFile(t *testing.T, name, file string) string {
 	return text
 }
 
+// deferAnyway defers interrupts, although a veth may not allow busy polling.
+func deferAnyway(t *Tuning) {
+	t.BusyPolling()
+	t.forPolling = false
+}
+
 // On veth, Tune changes what the driver has and skips the rest, and Restore puts it back.
 func TestTuneVeth(t *testing.T) {
 	o, reported := newNet(t)
 	tuning := Tuning{Queues: new(uint32(2)), RxRing: new(uint32(512)),
 		CoalesceUsecs: new(uint32(0)), KeepTags: true, LoopCores: []int{0}}
-	tuning.BusyPolling()
+	deferAnyway(&tuning)
 	must(t, Tune(o, nameA, tuning))
 	text := reported()
 	for _, line := range []string{"queues: rx 4 tx 4 combined 0 -> rx 2 tx 2 combined 0",
@@ -104,7 +110,7 @@ func TestTuneBesideASocket(t *testing.T) {
 	must(t, err)
 	defer port.Close()
 	tuning := Tuning{Queues: new(uint32(2))}
-	tuning.BusyPolling()
+	deferAnyway(&tuning)
 	expect(t, Tune(o, nameA, tuning), "not everything could be done (1 refused")
 	if text := reported(); !strings.Contains(text, "queues stays rx 4 tx 4") ||
 		!strings.Contains(text, "a queue to be removed has an AF_XDP socket") {
@@ -277,7 +283,7 @@ func TestDefaultRouteIsGuarded(t *testing.T) {
 			Scope: netlink.SCOPE_LINK, Table: 77}
 		must(t, netlink.RouteAdd(route))
 		tuning := Tuning{}
-		tuning.BusyPolling()
+		deferAnyway(&tuning)
 		for what, err := range map[string]error{
 			"attach": Attach(o, nameA), "detach": Detach(o, nameA), "tune": Tune(o, nameA, tuning),
 			"restore": Restore(o, nameA),

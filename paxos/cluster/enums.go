@@ -115,3 +115,17 @@ const (
 	IdleBackoff Idle = "backoff"
 	IdleBlock   Idle = "block"
 )
+
+// Resolve replaces IdleAuto by the strategy of a loop that is pinned to a core, or is not.
+func (i Idle) Resolve(pinned bool) Idle {
+	switch {
+	case i != IdleAuto:
+		return i
+	case pinned:
+		return IdleSpin
+	}
+	return IdleBlock
+}
+
+// Sleeps reports whether an idle loop with this resolved strategy stops polling its ports.
+func (i Idle) Sleeps() bool { return i == IdleBackoff || i == IdleBlock }

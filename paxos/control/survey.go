@@ -100,20 +100,11 @@ func (s *Setup) ReadMachine() {
 	s.Driver, _ = ethtool.DriverName(link.Name) // the loopback interface has none
 	features, _, err := netdev.XDP(link.Index)
 	s.HasZeroCopy = err == nil && features.ZeroCopy()
-	files, err := netdev.OpenSysfs(link.Name, link.Index)
-	if err != nil {
-		return
+	queue := s.Queue
+	if s.Transport == "udp" {
+		queue = netdev.AnyQueue
 	}
-	defer files.Close()
-	setting := func(name string) (int, error) {
-		if n, err := netdev.NAPISetting(link.Index, s.Queue, name); err == nil {
-			return n, nil
-		}
-		return files.Number(name)
-	}
-	if delay, ok := netdev.Deferral(setting); ok {
-		s.DeferralNs = int64(delay)
-	}
+	s.DeferralNs = int64(netdev.ReadDeferral(link.Name, queue))
 }
 
 // Since returns the activity since an earlier survey of the same incarnation.

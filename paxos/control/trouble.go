@@ -138,10 +138,6 @@ func portWarnings(ports []PortStatus) (t warnings) {
 				"reaches this one: steer them (`wirepaxos nic steer`), or reduce the NIC to the "+
 				"queues in use", p.Interface)
 		}
-		if p.TxStalls > 0 && p.BusyPoll == "stalled" { // the port itself warns of a present stall
-			t.add("%s queue %d: packets that were sent stayed with the driver: %s",
-				p.Interface, p.Queue, p.Note)
-		}
 		if p.RxFrames == 0 && p.RxStrangers > 0 {
 			t.add("%s: only frames of unknown peers arrive, the last one from %s: check the "+
 				"addresses in the cluster file", p.Interface, p.Stranger)

@@ -29,17 +29,40 @@ func AddNeed(need *doctor.Need, f *cluster.File, ends []cluster.Endpoint, groups
 	for i := range ends {
 		e := &ends[i]
 		name := nodesOf(e) + place
-		loop := doctor.Loop{Name: name, Core: dataplane.NoCore, Spins: e.Idle == cluster.IdleSpin}
-		if e.Core != dataplane.NoCore {
-			loop.Core, loop.Spins = e.Core, loop.Spins || e.Idle == cluster.IdleAuto
-		}
+		idle := e.Idle.Resolve(e.Core != dataplane.NoCore)
+		loop := doctor.Loop{Name: name, Core: e.Core, Spins: idle == cluster.IdleSpin}
 		if need.AFXDP {
 			loop.Interface = e.Interface
 			need.HugePages, need.Cell = f.Hugepages == cluster.HugepagesOn, f.Chunk
-			need.NICs = append(need.NICs, nicOf(f, e, name))
+			n := nicOf(f, e, name)
+			n.Sleeps = idle.Sleeps()
+			need.NICs = append(need.NICs, n)
+		}
+		if f.Transport == cluster.TransportUDP {
+			need.UDPInterfaces = append(need.UDPInterfaces, udpInterfaces(e)...)
 		}
 		need.Loops = append(need.Loops, loop)
 	}
+}
+
+// udpInterfaces returns the interfaces on which an endpoint's UDP socket may receive: the one with
+// its address, or else all that have an address. It leaves the loopback interface out.
+func udpInterfaces(e *cluster.Endpoint) (names []string) {
+	m, err := thisMachine("")
+	if err != nil || e.IP.IsLoopback() {
+		return nil
+	}
+	if name := m.interfaces[e.IP.String()]; name != "" {
+		return []string{name}
+	}
+	for address, name := range m.interfaces {
+		ip, err := netip.ParseAddr(address)
+		if err == nil && ip.IsGlobalUnicast() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // nodesOf names the nodes of an endpoint: "node 1,2".

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -74,7 +75,12 @@ func OpenPort(s Spec, far []cluster.Endpoint) (dataplane.Port, []dataplane.Peer,
 // wiring returns the configuration of the Spec's ports.
 func (s *Spec) wiring(local cluster.Endpoint, hints bool) wiring.Config {
 	return wiring.Config{File: s.File, Local: local, Links: s.Links, Cores: coresOf(s, local),
-		Hints: hints, Warn: s.warn}
+		Sleeps: idleOf(s, local).Sleeps(), Hints: hints, Warn: s.warn}
+}
+
+// idleOf returns the idle strategy of the loop.
+func idleOf(s *Spec, local cluster.Endpoint) cluster.Idle {
+	return cmp.Or(s.Idle, local.Idle).Resolve(coresOf(s, local) != nil)
 }
 
 // coresOf returns the core that the loop will be pinned to, if any.

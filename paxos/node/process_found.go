@@ -204,7 +204,9 @@ func (w *founding) open() error {
 	far := slices.DeleteFunc(s.File.Endpoints(), func(e cluster.Endpoint) bool {
 		return e.Key == local.Key || w.List.Node(e.Nodes[0].ID).ID == 0
 	})
-	wires, err := wiring.OpenNIC(s.wiring(local, w.NoFound || w.Join || w.Address == ""), far)
+	config := s.wiring(local, w.NoFound || w.Join || w.Address == "")
+	config.Brief = true
+	wires, err := wiring.OpenNIC(config, far)
 	if err != nil {
 		return err
 	}

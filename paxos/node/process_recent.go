@@ -33,7 +33,7 @@ func faultCounters(s *control.Status) (all []*uint64) {
 	}
 	for i := range s.Ports {
 		p := &s.Ports[i]
-		all = append(all, &p.Unsteered, &p.RxStrangers, &p.TxStalls, &p.RxSlow)
+		all = append(all, &p.Unsteered, &p.RxStrangers, &p.RxSlow)
 	}
 	for i := range s.Seals {
 		all = append(all, &s.Seals[i].Plain, &s.Seals[i].Forged, &s.Seals[i].Earlier)

@@ -39,7 +39,7 @@ func TestEveryCounterWarningEnds(t *testing.T) {
 	status := func(faults uint64) *control.Status {
 		s := &control.Status{}
 		setCounters(reflect.ValueOf(s).Elem(), faults)
-		s.Ports[0].RxFrames, s.Ports[0].BusyPoll = 0, "stalled"
+		s.Ports[0].RxFrames = 0
 		s.Keys, s.Senders[0].Differs = nil, true
 		s.Loop.FIFOGivenBack = 0 // that lasts until a restart
 		return s
@@ -50,7 +50,7 @@ func TestEveryCounterWarningEnds(t *testing.T) {
 	}
 	all := len(trouble(status(1)))
 	for i := range samplesKept {
-		if got := trouble(status(1)); len(got) != all || all < 18 {
+		if got := trouble(status(1)); len(got) != all || all < 17 {
 			t.Fatalf("after %d samples: %q", i, got)
 		}
 		h.add(status(1))

@@ -12,6 +12,7 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/node/internal/wiring"
 )
 
 // watched is a port that watches its interface.
@@ -71,6 +72,9 @@ func (p *Process) explain(s *control.Status) {
 			h := w.Health()
 			s.Ports[i].Health = &h
 			s.Trouble = append(s.Trouble, w.Trouble()...)
+		}
+		if warning := wiring.DeferralWarning(s.Ports[i].Info); warning != "" {
+			s.Trouble = append(s.Trouble, warning)
 		}
 	}
 	s.Disks = p.diskStatus()

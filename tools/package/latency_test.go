@@ -98,6 +98,7 @@ func TestLongLatencyPage(t *testing.T) {
 	m.during(others[:3], "", func() { m.shows(6, twoSteps+others[3], `(.* veth +copy .*\n){4}`) })
 	m.during(start[:5], " --transport udp", func() {
 		const deferred = "Interrupts were deferred"
+		m.each("wirepaxos nic tune eth1 --defer-hard-irqs 2 --gro-flush-timeout 200us")
 		m.shows(6, twoSteps+others[5], deferred)
 		m.each(others[4])
 		m.shows(6, twoSteps+others[5], `(.* veth +udp +- +0 +block\n){6}`)

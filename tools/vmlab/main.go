@@ -12,9 +12,9 @@
 // NICs on a hub inside QEMU, which is faster. NICs with several queues are on taps, which need
 // root. All figures compare the modes with each other; they say nothing about a real NIC.
 //
-// A second guest has Linux's igb driver on an emulated Intel 82576. It runs the --peers lines of
-// README.md on NICs that nobody has tuned, counts the kicks, and pings a machine whose replica is
-// stopped. It needs a newer QEMU and another kernel.
+// A second guest has Linux's igb driver on an emulated Intel 82576. It runs the lines for a NIC of
+// README.md, which busy-poll. It also runs a cluster on NICs that nobody has tuned, counts the
+// kicks, and pings a machine whose replica is stopped. It needs a newer QEMU and another kernel.
 //
 // With -kernel the guest has a stock kernel of Debian, a disk and no NIC (stock.go). It runs
 // doctor, the ports' conformance tests, the demo and a durable store. With -test it runs the tests
@@ -74,7 +74,7 @@ func main() {
 	flag.StringVar(&o.kernel, "kernel", "", "test a stock kernel in place of zero-copy: "+
 		"5.10, 6.1, 6.12, all, or the oldest that can be fetched")
 	flag.StringVar(&o.shape, "shape", "small", "with -kernel, a list of machines: small (2 cores), "+
-		"server (8 cores with siblings, 2 NUMA nodes, 6 isolated cores)")
+		"triple (3), server (8 cores with siblings, 2 NUMA nodes, 6 isolated cores)")
 	flag.StringVar(&o.test, "test", "", "with -kernel, run only the tests of these packages, "+
 		"separated by blanks: ./FOLDER or ./FOLDER:PATTERN")
 	flag.BoolVar(&o.verbose, "v", false, "print all output of the guest")

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"strings"
 )
 
 // What a NIC is connected to. Values above plugHubs are hubs inside QEMU.
@@ -50,15 +51,19 @@ var (
 			"drivers/net/virtio_net"},
 		// mem and nokaslr: see the bug in virtio_net in the doc of nictest.
 		kernel: fmt.Sprintf("nokaslr mem=1G isolcpus=%d nohz_full=%[1]d hugepages=64", cores-1)}
-	// QEMU emulates Intel's 82576 from 8.0 on.
-	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true,
+	// The name of each NIC begins with its model.
+	// QEMU emulates Intel's 82576 from 8.0 on. The driver e1000e gets a new NAPI id whenever its
+	// interface comes up.
+	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true, shape: "triple",
 		modules: []string{"drivers/dca/dca", "drivers/i2c/algos/i2c-algo-bit",
-			"drivers/net/ethernet/intel/igb/igb"},
+			"drivers/net/ethernet/intel/igb/igb", "drivers/net/ethernet/intel/e1000e/e1000e"},
 		nics: []machineNIC{
-			{"igb1", "02:00:00:00:00:01", plugHubs + 1, ""},
-			{"igb2", "02:00:00:00:00:02", plugHubs + 1, ""},
-			{"igb3", "02:00:00:00:00:03", plugHubs + 1, ""},
-			{"igb4", "02:00:00:00:00:04", plugHubs + 1, ""},
+			{"igb-1", "02:00:00:00:00:01", plugHubs + 1, ""},
+			{"igb-2", "02:00:00:00:00:02", plugHubs + 1, ""},
+			{"igb-3", "02:00:00:00:00:03", plugHubs + 1, ""},
+			{"igb-4", "02:00:00:00:00:04", plugHubs + 1, ""},
+			{"e1000e-1", "02:00:00:00:00:05", plugHubs + 2, ""},
+			{"e1000e-2", "02:00:00:00:00:06", plugHubs + 2, ""},
 		}}
 )
 
@@ -88,7 +93,8 @@ func (l *lab) nicArguments(folder string, t *taps) (args []string, files []*os.F
 			n.mac, n.flags)
 		if l == igbLab { // on one bus their virtual functions would collide
 			args = append(args, "-device", fmt.Sprintf("pcie-root-port,id=p%d,chassis=%[1]d", i))
-			device = fmt.Sprintf("igb,bus=p%d,netdev=n%[1]d,mac=%s,romfile=", i, n.mac)
+			model := n.name[:strings.LastIndex(n.name, "-")]
+			device = fmt.Sprintf("%s,bus=p%d,netdev=n%[2]d,mac=%s,romfile=", model, i, n.mac)
 		}
 		netdev := fmt.Sprintf("hubport,id=n%d,hubid=%d", i, n.plug-plugHubs)
 		switch n.plug {

@@ -9,67 +9,84 @@ import (
 // stepTimeS is the longest time for a step, many times what it takes on an idle machine.
 const stepTimeS = 340
 
+// nicStep returns a step that runs tests of nictest on some NICs.
+func nicStep(nics, name, title, pattern string, env ...string) script.Step {
+	return script.Step{
+		Name: name, Title: title, TimeoutS: stepTimeS, Package: "./tools/vmlab/nictest",
+		Commands: [][]string{{"/bin/nictest", "-test.v", "-test.failfast", "-test.run",
+			"^(" + pattern + ")$",
+			"-test.timeout", fmt.Sprintf("%ds", stepTimeS-5)}},
+		Env: append([]string{"WIREPAXOS_NICS=" + nics}, env...),
+	}
+}
+
+const readme = "WIREPAXOS_README=/etc/README.md"
+
 // allSteps returns what the guest does.
 func allSteps() []script.Step {
-	test := func(nics, name, title, pattern string, env ...string) script.Step {
-		return script.Step{
-			Name: name, Title: title, TimeoutS: stepTimeS, Package: "./tools/vmlab/nictest",
-			Commands: [][]string{{"/bin/nictest", "-test.v", "-test.failfast", "-test.run",
-				"^(" + pattern + ")$",
-				"-test.timeout", fmt.Sprintf("%ds", stepTimeS-5)}},
-			Env: append([]string{"WIREPAXOS_NICS=" + nics}, env...),
-		}
-	}
 	const wire, hub, pair = "wire0,wire1", "hub0,hub1", "pair0,pair1"
 	const plain = "WIREPAXOS_PLAIN_NICS=plain0=iommu_platform+queue_reset,unmapped0=iommu_platform,noreset0=queue_reset"
 	const program = "WIREPAXOS_PROGRAM=/bin/wirepaxos"
 	steps := []script.Step{
-		test(wire, "conformance", "the conformance suite of all ports, on zero-copy sockets",
+		nicStep(wire, "conformance", "the conformance suite of all ports, on zero-copy sockets",
 			"TestConformance"),
-		test(wire, "echo",
+		nicStep(wire, "echo",
 			"20,000 frames of every length through the host's wire and back, none lost",
 			"TestEcho"),
-		test(hub, "rate", "frames a second, copy and zero-copy in turn", "TestRate"),
+		nicStep(hub, "rate", "frames a second, copy and zero-copy in turn", "TestRate"),
 	}
 	for i, r := range clusterRuns() {
 		steps = append(steps, r.step(i))
 	}
-	queues := test(pair, "queues",
+	queues := nicStep(pair, "queues",
 		"64 UDP flows on the two queues of one NIC, none lost; and a queue taken away",
 		"TestQueues|TestNICQueues",
 		program)
 	queues.Taps = true
-	igb := func(name, title, pattern string) script.Step {
-		s := test("igb1,igb2,igb3,igb4", name, title, pattern, "WIREPAXOS_README=/etc/README.md")
-		s.IGB = true
-		return s
-	}
-	return append(steps,
-		test(hub, "hugepages", "the UMEM in hugepages, cells of both sizes", "TestHugepages"),
-		test(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
+	steps = append(steps,
+		nicStep(hub, "hugepages", "the UMEM in hugepages, cells of both sizes", "TestHugepages"),
+		nicStep(hub, "tails", "long packets and tails, in copy mode: the driver has no other for them",
 			"TestTails"),
-		test(hub, "pinned", "a loop on the isolated core", "TestPinned"),
-		test(hub, "quiet", "the system calls of a replica's loop under load", "TestQuiet", program),
-		test(hub, "busypoll",
-			"busy-polled zero-copy sockets lose nothing, also where the driver stalls",
-			"TestBusyPoll", program),
+		nicStep(hub, "pinned", "a loop on the isolated core", "TestPinned"),
+		nicStep(hub,
+			"quiet", "the system calls of a replica's loop under load", "TestQuiet", program),
+		nicStep(hub, "busypoll", "zero-copy sockets do not busy-poll a driver that would stall, and "+
+			"the README's lines say so", "TestBusyPoll|TestREADMEWithoutPolling", program, readme),
 		queues,
-		test(wire, "queue", "a queue that does not exist is refused", "TestQueueThatDoesNotExist"),
-		test(wire, "plain",
+		nicStep(wire, "queue", "a queue that does not exist is refused", "TestQueueThatDoesNotExist"),
+		nicStep(wire, "plain",
 			"a NIC without zero-copy: refused with what is missing, or copy and told so",
 			"TestPlainNIC", plain),
-		test(hub, "reopen", "a queue comes back after its socket is closed, in both modes",
+		nicStep(hub, "reopen", "a queue comes back after its socket is closed, in both modes",
 			"TestReopen"),
-		test(hub, "life",
+		nicStep(hub, "life",
 			"a NIC that is set down and up, and one that is taken from its driver, under zero-copy sockets",
 			"TestLinkDown|TestUnplugged"),
-		test(hub, "tools", "wirepaxos doctor, and nic list, tune, steer and restore",
+		nicStep(hub, "tools", "wirepaxos doctor, and nic list, tune, steer and restore",
 			"TestDoctor|TestNICList|TestNICTune", program, plain),
-		igb("igb", "the README's replicas and client in zero-copy mode on igb with four queues "+
-			"and no tuning, with their kicks counted", "TestREADME"),
-		igb("igb-udp4", "the same over udp4, which the NIC spreads over its queues",
-			"TestREADMEOverUDP4"),
-		igb("igb-stopped", "a machine answers pings while its replica is stopped, and the RX "+
-			"ring never fills", "TestStoppedReplica"),
 	)
+	return append(steps, igbSteps()...)
+}
+
+// igbSteps returns what the guest with Intel's NICs does.
+func igbSteps() []script.Step {
+	const igb = "igb-1,igb-2,igb-3,igb-4"
+	steps := []script.Step{
+		nicStep(igb, "igb-readme", "the README's lines busy-poll igb in zero-copy mode, also "+
+			"after the links went down and up", "TestREADME", readme),
+		nicStep(igb, "igb-retune", "a replica ends the deferral of `nic tune` unless it polls",
+			"TestRetune", readme),
+		nicStep("e1000e-1,e1000e-2", "igb-napi",
+			"busy polling goes on after e1000e has got a new NAPI id", "TestNewNAPI"),
+		nicStep(igb, "igb", "replicas and a client in zero-copy mode on igb with four queues and "+
+			"no tuning, with their kicks counted", "TestUntuned", readme),
+		nicStep(igb, "igb-udp4", "the same over udp4, which the NIC spreads over its queues",
+			"TestUntunedOverUDP4", readme),
+		nicStep(igb, "igb-stopped", "a machine answers pings while its replica is stopped, and "+
+			"the RX ring never fills", "TestStoppedReplica", readme),
+	}
+	for i := range steps {
+		steps[i].IGB = true
+	}
+	return steps
 }

@@ -31,7 +31,8 @@ type shape struct {
 
 // shapes are the values of -shape. In a server, cores 2n and 2n+1 are siblings.
 var shapes = map[string]shape{
-	"small": {qemu: fmt.Sprintf("-smp %d -m 2048", cores)},
+	"small":  {qemu: fmt.Sprintf("-smp %d -m 2048", cores)},
+	"triple": {qemu: "-smp 3 -m 2048"}, // the README pins its loops to core 2
 	"server": {kernel: "isolcpus=2-7", qemu: "-smp 8,sockets=2,cores=2,threads=2 -m 4096 " +
 		"-global max-x86_64-cpu.vendor=GenuineIntel " + // QEMU emulates no siblings for AMD
 		"-object memory-backend-ram,id=m0,size=2G -numa node,memdev=m0,cpus=0-3 " +

@@ -1,6 +1,6 @@
 # Replicas talk raw Ethernet over AF_XDP, on a dedicated NIC of each node. Clients still use TCP.
 #
-# - On each of those nodes bring the NIC up. `wirepaxos nic tune eth1 --queues 1` makes it faster.
+# - On each of those nodes bring the NIC up. `wirepaxos nic tune eth1 --loop-queue 0` may help.
 # - Label them: `kubectl label node NODE wirepaxos/nic=true`.
 # - Pods use the node's network, with its TCP ports 6379, 6380, 26379 and 9464. So the namespace
 #   needs the label pod-security.kubernetes.io/enforce=privileged.

@@ -3,57 +3,70 @@
 package nictest
 
 import (
+	"strings"
 	"testing"
-	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/netdev"
 )
 
-// Busy-polled zero-copy sockets lose nothing. virtio_net does not complete sent packets when only
-// the receive side is polled: the port notices, reports it, and goes on without busy-polling.
+func openPolling(t *testing.T, na, nb nic, mode string) (a, b *afxdp.Port) {
+	ca, cb := ends(na, nb, afxdp.LinkEthernet, mode)
+	ca.BusyPoll.Prefer = true
+	cb.BusyPoll.Prefer = true
+	return open(t, ca), open(t, cb)
+}
+
+// virtio_net completes no zero-copy packet while only its receive side is polled. The port knows
+// that before the first packet. In copy mode the port sends by itself, and can poll.
 func TestBusyPoll(t *testing.T) {
 	na, nb := pair(t)
-	for _, tuned := range []bool{false, true} {
-		name := "as it is"
-		if tuned {
-			name = "interrupts deferred"
-		}
-		t.Run(name, func(t *testing.T) {
-			if tuned {
-				for _, n := range []nic{na, nb} {
-					succeed(t, nil, "nic", "tune", n.name, "--busy-poll", "--queue", "0")
-					t.Cleanup(func() { succeed(t, nil, "nic", "restore", n.name) })
-				}
-			}
-			ca, cb := ends(na, nb, afxdp.LinkEthernet, afxdp.ModeZeroCopy)
-			ca.BusyPoll, cb.BusyPoll = afxdp.BusyPoll{Prefer: true}, afxdp.BusyPoll{Prefer: true}
-			a, b := open(t, ca), open(t, cb)
-			looked := time.Now()
-			look := func() {
-				if time.Since(looked) < 20*time.Millisecond {
-					return
-				}
-				looked = time.Now()
-				must(t, a.RefreshDriverCounters())
-				must(t, b.RefreshDriverCounters())
-			}
-			play(t, a, 2000, func() {
-				reflect(b)
-				look()
-			})
+	for mode, want := range map[string]string{
+		afxdp.ModeZeroCopy: "without effect",
+		afxdp.ModeCopy:     "prefer",
+	} {
+		t.Run(mode, func(t *testing.T) {
+			a, b := openPolling(t, na, nb, mode)
+			play(t, a, 2000, func() { reflect(b) })
 			for _, p := range []*afxdp.Port{a, b} {
 				i := p.Info()
-				t.Logf("%s: busy-polling %q, %d stalls, note %q", i.Interface, i.BusyPoll,
-					p.Counters().TxStalls, i.Note)
-				stalled := i.BusyPoll == "stalled"
-				if i.BusyPoll != "prefer" && !stalled {
-					t.Errorf("%s: asked for busy-polling: %+v", i.Interface, i)
-				}
-				if stalled != (p.Counters().TxStalls > 0) || stalled && i.Note == "" {
-					t.Errorf("%s: %d stalls, and it tells %+v", i.Interface,
-						p.Counters().TxStalls, i)
+				saysWhy := strings.Contains(i.Note, "another NAPI instance")
+				if i.BusyPoll != want || saysWhy != (want != "prefer") {
+					t.Errorf("%s: want %q: %+v", i.Interface, want, i)
 				}
 			}
 		})
+	}
+}
+
+// A socket keeps its NAPI id, so the port needs a new socket once the driver has a new id.
+func TestNewNAPI(t *testing.T) {
+	na, nb := pair(t)
+	a, b := openPolling(t, na, nb, afxdp.ModeAuto)
+	link, err := netlink.LinkByName(na.name)
+	must(t, err)
+	ofQueue := func() int { return netdev.ReadPolling(na.name, link.Attrs().Index, 0).RxNAPI }
+	pollsQueue := func() bool {
+		reflect(a) // the loop takes new rings over
+		id, _ := unix.GetsockoptInt(a.FD(), unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID)
+		return id != 0 && id == ofQueue() && a.Health().State == afxdp.LinkUp
+	}
+	exchange(t, a, b)
+	before := ofQueue()
+	if !pollsQueue() {
+		t.Fatalf("the socket does not poll %d: %+v", before, a.Info())
+	}
+	must(t, netlink.LinkSetDown(link))
+	must(t, netlink.LinkSetUp(link))
+	if ofQueue() == before {
+		t.Fatalf("the NAPI id is still %d: the test proves nothing", before)
+	}
+	waitFor(t, "a socket that polls the new instance", pollsQueue)
+	exchange(t, a, b)
+	if a.Info().BusyPoll != "prefer" {
+		t.Errorf("%+v", a.Info())
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
@@ -28,7 +28,8 @@ type host struct {
 	nic    string
 	mac    net.HardwareAddr
 	ip     net.IP
-	runDir string // for its control socket
+	runDir string   // for its control socket and its results
+	env    []string // of its commands
 }
 
 // hostQueues is the number of queues that igb has by default on a machine with as many cores.
@@ -38,7 +39,7 @@ const hostQueues = 4
 func newHosts(t *testing.T) (hosts []*host) {
 	readme, err := os.ReadFile(os.Getenv("WIREPAXOS_README"))
 	if err != nil {
-		t.Skip("needs four NICs on one wire: `make zerocopy` makes them in a virtual machine")
+		t.Skip("needs NICs on one wire: `make zerocopy` makes them in a virtual machine")
 	}
 	for i, name := range strings.Split(os.Getenv("WIREPAXOS_NICS"), ",") {
 		h := &host{t: t, readme: readme, nic: name, ip: net.IPv4(10, 99, 0, byte(i+1))}
@@ -48,10 +49,7 @@ func newHosts(t *testing.T) (hosts []*host) {
 		hosts = append(hosts, h)
 	}
 	for _, h := range hosts {
-		waitFor(t, "the carrier of "+h.nic, func() (up bool) {
-			h.inside(func() { up = h.link().Attrs().OperState == netlink.OperUp })
-			return up
-		})
+		h.awaitCarrier()
 	}
 	return hosts
 }
@@ -76,7 +74,7 @@ func (h *host) takeNIC() {
 		defer e.Close()
 		channels, err := e.GetChannels(h.nic)
 		must(t, err)
-		channels.CombinedCount = hostQueues
+		channels.CombinedCount = min(hostQueues, channels.MaxCombined)
 		_, err = e.SetChannels(h.nic, channels)
 		address := &netlink.Addr{IPNet: &net.IPNet{IP: h.ip, Mask: net.CIDRMask(24, 32)}}
 		must(t, errors.Join(err, netlink.AddrAdd(h.link(), address), netlink.LinkSetUp(h.link())))
@@ -100,26 +98,47 @@ func (h *host) inside(run func()) {
 	run()
 }
 
-// start starts the README's line that begins with a command, with other peers and more flags. The
-// loops get no core, since the guest has two. The NICs are not tuned for busy polling. The
-// caller chooses the storage and the load.
-func (h *host) start(command, peers, more string) *exec.Cmd {
-	text := regexp.MustCompile(`(?m)^    wirepaxos ` + command + ` [^#\\\n]*`).Find(h.readme)
-	if text == nil {
-		h.t.Fatalf("the README has no line `wirepaxos %s`", command)
-	}
-	line := strings.NewReplacer("eth1", h.nic, "--core 2", "", "MAC1,MAC2,MAC3", peers,
-		"--busy-poll prefer", "", "--experiment", "")
-	cmd := h.command(strings.Fields(line.Replace(string(text)) + more)...)
+// start starts a command line on the host.
+func (h *host) start(line string) *exec.Cmd {
+	cmd := h.command(strings.Fields(line)...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stdout
 	h.inside(func() { must(h.t, cmd.Start()) })
 	h.t.Cleanup(func() { _ = cmd.Wait() }) // it is killed by then
 	return cmd
 }
 
+// run runs a command line that must succeed, and returns its output.
+func (h *host) run(line string) string {
+	h.t.Helper()
+	var said []byte
+	var err error
+	h.inside(func() { said, err = h.command(strings.Fields(line)...).CombinedOutput() })
+	h.t.Logf("%s\n%s", line, said)
+	must(h.t, err)
+	return string(said)
+}
+
+// awaitWell waits until the host's replica calls the cluster well.
+func (h *host) awaitWell() {
+	for h.start("wirepaxos admin status --check").Wait() != nil {
+		time.Sleep(time.Second)
+	}
+}
+
+func (h *host) awaitCarrier() {
+	waitFor(h.t, "the carrier of "+h.nic, func() (up bool) {
+		h.inside(func() { up = h.link().Attrs().OperState == netlink.OperUp })
+		return up
+	})
+}
+
+// command returns a command whose environment suits an emulated machine, which has long pauses.
 func (h *host) command(words ...string) *exec.Cmd {
 	cmd := exec.CommandContext(h.t.Context(), words[0], words[1:]...)
-	cmd.Env = []string{"WIREPAXOS_RUN_DIR=" + h.runDir}
+	cmd.Dir = h.runDir
+	cmd.Env = []string{"WIREPAXOS_RUN_DIR=" + h.runDir, "WIREPAXOS_READY=1h",
+		"WIREPAXOS_HEARTBEAT=200ms", "WIREPAXOS_LEADER_TIMEOUT=3s"}
+	cmd.Env = append(cmd.Env, h.env...)
 	return cmd
 }
 

@@ -24,6 +24,7 @@ import (
 func TestQuiet(t *testing.T) {
 	a, b := pair(t)
 	socket := t.TempDir() + "/sock"
+	const patient = " --mode zerocopy --nice 0 --set heartbeat=200ms --set leader_timeout=3s"
 	common := fmt.Sprintf(" --peers %v%s", net.HardwareAddr(a.mac[:]), patient)
 	replica := systemtest.Start(t, exec.Command("wirepaxos", strings.Fields("replica --core 1 -i "+
 		a.name+" --storage memory --state-dir "+t.TempDir()+" --control "+socket+common)...))

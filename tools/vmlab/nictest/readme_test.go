@@ -3,150 +3,170 @@
 package nictest
 
 import (
-	"fmt"
-	"net"
-	"path/filepath"
+	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-	"unsafe"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/netdev"
+	niccommands "wirepaxos/dataplane/nic"
 )
 
-// An emulated machine has long pauses.
-const patient = " --mode zerocopy --nice 0 --set heartbeat=200ms --set leader_timeout=3s"
-
-// runREADME runs the README's lines for AF_XDP: three replicas and a client, each on a NIC of its
-// own that nobody has tuned. It returns the sums of the replicas' counters.
-func runREADME(t *testing.T, hosts []*host, address func(*host) string,
-	flags string) (sum dataplane.Counters) {
-	peers := strings.Join([]string{address(hosts[0]), address(hosts[1]), address(hosts[2])}, ",")
-	for _, h := range hosts[:3] {
-		h.start("replica", peers, flags+patient+" --state-dir "+t.TempDir())
+// line returns the README's line that begins with a command, with the host's NIC and the addresses
+// of the replicas.
+func (h *host) line(command string, replicas ...*host) string {
+	joined := strings.ReplaceAll(string(h.readme), "\\\n", "")
+	text := regexp.MustCompile(`(?m)^    wirepaxos ` + command + `\b[^#\n]*`).FindString(joined)
+	if text == "" {
+		h.t.Fatalf("the README has no line `wirepaxos %s`", command)
 	}
-	must(t, hosts[3].start("client", peers,
-		flags+patient+" --values 200 --warmup 0s --ready 1h").Wait())
-	for _, h := range hosts[:3] {
-		h.awaitWell() // a majority may have done without it
-		p := h.port()
-		if p.Mode != afxdp.ModeZeroCopy {
-			t.Errorf("%s: %+v", h.nic, p)
+	var macs []string
+	for _, r := range replicas {
+		macs = append(macs, r.mac.String())
+	}
+	words := strings.NewReplacer("eth1", h.nic, "MAC1,MAC2,MAC3", strings.Join(macs, ","))
+	return words.Replace(text)
+}
+
+// tune runs the README's line that tunes the NIC, and undoes it at the end of the test.
+func (h *host) tune() string {
+	h.t.Cleanup(func() {
+		o := niccommands.Options{Dirs: niccommands.DefaultDirs(), Logf: h.t.Logf}
+		h.inside(func() { must(h.t, niccommands.Restore(o, h.nic)) })
+	})
+	said := h.run(h.line("nic tune"))
+	h.awaitCarrier()
+	return said
+}
+
+func (h *host) deferral(queue int) (d time.Duration) {
+	h.inside(func() { d = netdev.ReadDeferral(h.nic, queue) })
+	return d
+}
+
+// expectPolling checks that a replica busy-polls the NAPI instance that serves its queue now.
+func (h *host) expectPolling(replica *exec.Cmd) {
+	t := h.t
+	t.Helper()
+	h.awaitWell()
+	p := h.port()
+	t.Logf("%s: %+v", h.nic, p.Counters)
+	if p.BusyPoll != "prefer" || p.Mode != afxdp.ModeZeroCopy || p.RxSlow != 0 {
+		t.Errorf("%s: %+v", h.nic, p)
+	}
+	var queue netdev.Polling
+	h.inside(func() { queue = netdev.ReadPolling(h.nic, h.link().Attrs().Index, 0) })
+	withXDPSocket(t, replica.Process.Pid, func(fd int) {
+		id, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_INCOMING_NAPI_ID)
+		if err != nil || id != queue.RxNAPI || id != queue.TxNAPI {
+			t.Errorf("%s: the socket polls %d (%v), and the queue is %+v", h.nic, id, err, queue)
 		}
-		sum.TxSyscalls, sum.TxFrames = sum.TxSyscalls+p.TxSyscalls, sum.TxFrames+p.TxFrames
-		sum.RxSlow, sum.RxFrames = sum.RxSlow+p.RxSlow, sum.RxFrames+p.RxFrames
-	}
-	return sum
-}
-
-func (h *host) awaitWell() {
-	for h.start("admin status", "", " --check").Wait() != nil {
-		time.Sleep(time.Second)
+	})
+	if h.deferral(0) == 0 || h.deferral(1) != 0 {
+		t.Errorf("%s: queue 0 is deferred by %v, queue 1 by %v", h.nic, h.deferral(0),
+			h.deferral(1))
 	}
 }
 
+// The README's lines for a NIC run as they are printed, and the replicas busy-poll.
 func TestREADME(t *testing.T) {
-	sum := runREADME(t, newHosts(t), func(h *host) string { return h.mac.String() }, "")
-	kicks, frames := sum.TxSyscalls, sum.TxFrames
-	fmt.Printf("figure kicks/frame %.2f\n", float64(kicks)/float64(frames))
-	// A frame gets its ninth kick after 190 ms. A kick in every cycle makes dozens.
-	if kicks > 8*frames {
-		t.Errorf("%d kicks for %d frames", kicks, frames)
-	}
-}
-
-// The NIC spreads the nine flows to the replicas over its queues.
-func TestREADMEOverUDP4(t *testing.T) {
 	hosts := newHosts(t)
-	key := filepath.Join(t.TempDir(), "key") // over UDP a client needs one
-	must(t, hosts[0].command("wirepaxos", "key", "new", key).Run())
-	sum := runREADME(t, hosts, func(h *host) string { return h.ip.String() },
-		" --transport afxdp --link udp4 --key "+key)
-	fmt.Printf("figure slow/frame %.2f\n", float64(sum.RxSlow)/float64(sum.RxFrames))
-	if sum.RxSlow == 0 {
-		t.Error("no frame took the slow path: the test proves nothing")
+	replicas, client := hosts[:3], hosts[3]
+	for _, h := range hosts {
+		// All four loops share core 2 of one emulated machine, so they yield it, and the sweep is
+		// short. TestRetune has a loop that spins.
+		h.env = []string{"WIREPAXOS_IDLE=yield", "WIREPAXOS_STEPS=1", "WIREPAXOS_DURATION=5s"}
+		h.tune()
 	}
-}
-
-// A machine answers pings while its replica is stopped and frames for it keep coming. The ping
-// needs ARP, which arrives on the replica's queue. igb survives a full RX ring, but other drivers
-// do not, so the socket's statistics must show none.
-func TestStoppedReplica(t *testing.T) {
-	hosts := newHosts(t)
-	machine, other := hosts[0], hosts[1]
-	replica := machine.start("replica", machine.mac.String(),
-		patient+" --state-dir "+t.TempDir())
-	machine.awaitWell()
-	must(t, replica.Process.Signal(syscall.SIGSTOP))
-	starved := xdpStatistics(t, replica.Process.Pid).Rx_fill_ring_empty_descs // during the bind
-	frame := packet(t, afxdp.LinkEthernet, header.Addr{MAC: header.MAC(other.mac)},
-		header.Addr{MAC: header.MAC(machine.mac)}, make([]byte, 64))
-	other.inside(func() {
-		send := rawSocket(t, other.nic)
-		for i := range 3 * afxdp.DefaultFillRing {
-			_ = send(frame) // the count of drops below shows that enough have arrived
-			if i%32 == 0 {
-				time.Sleep(10 * time.Millisecond)
+	client.inside(func() {
+		table, err := niccommands.Indirection(client.nic)
+		for i, queue := range table {
+			if queue == 0 && i > 0 {
+				t.Fatalf("IP traffic arrives on the loop's queue: %v", table)
 			}
 		}
+		must(t, err)
 	})
-	const pings = 5
-	for range pings {
-		waitFor(t, "the answer to a ping", func() bool { return other.ping(machine.ip) })
+	var processes []*exec.Cmd
+	for _, h := range replicas {
+		processes = append(processes, h.start(h.line("replica", replicas...)))
 	}
-	s := xdpStatistics(t, replica.Process.Pid)
-	if s.Rx_ring_full != 0 || s.Rx_fill_ring_empty_descs != starved {
-		t.Errorf("the driver met a full RX ring or an empty fill ring: %+v", s)
-	}
-	must(t, replica.Process.Signal(syscall.SIGCONT))
-	machine.awaitWell()
-	if p := machine.port(); p.Mode != afxdp.ModeZeroCopy || p.RxDropped == 0 {
-		t.Errorf("the backlog of a zero-copy socket never reached its limit: %+v", p)
-	}
-}
-
-// xdpStatistics returns the statistics of another process's AF_XDP socket.
-func xdpStatistics(t *testing.T, pid int) (s unix.XDPStatistics) {
-	process, err := unix.PidfdOpen(pid, 0)
-	must(t, err)
-	defer unix.Close(process)
-	for number := range 256 {
-		fd, err := unix.PidfdGetfd(process, number, 0)
-		if err != nil {
-			continue
+	measure := func() {
+		replicas[0].awaitWell()
+		replicas[0].run(replicas[0].line("admin status"))
+		said := client.run(client.line("client", replicas...))
+		if strings.Count(said, " prefer ") != len(hosts) {
+			t.Errorf("the result does not say that all four loops busy-poll")
 		}
-		size := uint32(unsafe.Sizeof(s)) // the kernel writes no more
-		_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_XDP,
-			unix.XDP_STATISTICS, uintptr(unsafe.Pointer(&s)), uintptr(unsafe.Pointer(&size)), 0)
-		must(t, unix.Close(fd))
-		if errno == 0 {
-			return s
+		for i, h := range replicas {
+			h.expectPolling(processes[i])
 		}
 	}
-	t.Fatalf("process %d has no AF_XDP socket", pid)
-	return s
+	measure()
+	client.run(client.line("bench report"))
+	for _, h := range replicas {
+		h.inside(func() {
+			must(t, netlink.LinkSetDown(h.link()))
+			must(t, netlink.LinkSetUp(h.link()))
+		})
+		h.awaitCarrier()
+	}
+	measure()
 }
 
-// ping sends an ICMP echo request, and reports whether a reply comes within a second.
-func (h *host) ping(to net.IP) bool {
-	var c net.PacketConn
-	h.inside(func() {
-		var err error
-		c, err = net.ListenPacket("ip4:icmp", h.ip.String())
-		must(h.t, err)
-	})
-	defer c.Close()
-	const echoRequest, echoReply = 8, 0
-	message := []byte{echoRequest, 0, 0xF7, 0xFF, 0, 0, 0, 0} // with its checksum
-	must(h.t, c.SetDeadline(time.Now().Add(time.Second)))
-	_, err := c.WriteTo(message, &net.IPAddr{IP: to})
-	must(h.t, err)
-	reply := make([]byte, 1500)
-	_, _, err = c.ReadFrom(reply)
-	return err == nil && reply[0] == echoReply
+// Nothing is deferred for a queue that cannot be polled, and a deferral follows the loop.
+func TestRetune(t *testing.T) {
+	h := newHosts(t)[0]
+	const split = "with fewer than 5 queues"
+	said := h.run(h.line("nic tune") + " --queues 1")
+	if !strings.Contains(said, split) || h.deferral(netdev.AnyQueue) != 0 {
+		t.Errorf("one queue is deferred by %v", h.deferral(netdev.AnyQueue))
+	}
+	h.awaitCarrier()
+	doctor := strings.Replace(h.line("replica", h), "replica", "doctor", 1)
+	if !strings.Contains(strings.Join(strings.Fields(h.run(doctor)), " "), split) {
+		t.Error("doctor does not foresee that one queue cannot be polled")
+	}
+	h.tune()
+	replica := h.start(h.line("replica", h) + " --idle block")
+	h.awaitWell()
+	if p := h.port(); p.BusyPoll != "without effect" || h.deferral(netdev.AnyQueue) != 0 {
+		t.Errorf("a loop that sleeps is deferred by %v: %+v", h.deferral(netdev.AnyQueue), p)
+	}
+	must(t, replica.Process.Signal(syscall.SIGTERM))
+	must(t, replica.Wait())
+	h.expectPolling(h.start(h.line("replica", h)))
+}
+
+// On virtio_net the README's lines defer nothing, and say why the loops do not poll. The guest has
+// two cores, so the loops take core 1, as the manual says for one machine.
+func TestREADMEWithoutPolling(t *testing.T) {
+	const cause = "sends in another NAPI instance"
+	hosts := newHosts(t)
+	replica, client := hosts[0], hosts[1]
+	onCoreOne := strings.NewReplacer("--core 2", "--core 1").Replace
+	for _, h := range hosts {
+		if !strings.Contains(h.tune(), cause) {
+			t.Errorf("`nic tune` does not say why it defers nothing")
+		}
+	}
+	replica.start(onCoreOne(replica.line("replica", replica)))
+	replica.awaitWell()
+	result := client.run(onCoreOne(client.line("client", replica)) + " --steps 1")
+	for _, said := range []string{result, replica.run(replica.line("admin status"))} {
+		if !strings.Contains(strings.Join(strings.Fields(said), " "), cause) {
+			t.Errorf("the cause is missing in:\n%s", said)
+		}
+	}
+	p := replica.port()
+	deferral := replica.deferral(netdev.AnyQueue)
+	if p.BusyPoll != "without effect" || p.Mode != afxdp.ModeZeroCopy || deferral != 0 {
+		t.Errorf("deferred by %v: %+v", deferral, p)
+	}
 }

@@ -150,8 +150,8 @@ func TestNICTune(t *testing.T) {
 	succeed(t, []string{a + ": ring/rx: 256 -> 128", a + ": napi_defer_hard_irqs: 0 -> 2",
 		a + ": gro_flush_timeout: 0 -> 200000",
 		a + ": coalesce/rx-usecs is skipped: the driver refuses it"},
-		"nic", "tune", a, "--busy-poll", "--coalesce-usecs", "8", "--rx-ring", "128",
-		"--tx-ring", "128")
+		"nic", "tune", a, "--defer-hard-irqs", "2", "--gro-flush-timeout", "200us",
+		"--coalesce-usecs", "8", "--rx-ring", "128", "--tx-ring", "128")
 	if l := list(t, a); l.Changed == 0 {
 		t.Errorf("changed, and not told: %+v", l)
 	}

@@ -1,12 +1,17 @@
 package wiring
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/transport"
 )
@@ -27,13 +32,17 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		Link: string(f.LinkLayer()), EtherType: f.EtherType, VLAN: f.VLAN,
 		UDPPort: local.Port, LocalIP: local.IP, Cores: w.config.Cores,
 		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages), TailBytes: umemTailBytes,
-		BusyPoll: afxdp.BusyPoll{Prefer: f.BusyPoll == cluster.BusyPollPrefer},
-		Tell:     func(line string) { w.config.Warn("%s", line) },
+		Sleeps: w.config.Sleeps,
+		Tell:   func(line string) { w.config.Warn("%s", line) },
+	}
+	if !w.config.Brief {
+		c.BusyPoll.Prefer = f.BusyPoll == cluster.BusyPollPrefer
+		c.Retune = w.retune
 	}
 	if !local.MAC.IsZero() {
 		c.LocalMAC = slices.Clone(local.MAC[:])
-		if nic, err := net.InterfaceByName(local.Interface); err == nil { // else Open says why
-			w.checkMAC(nic)
+		if link, err := net.InterfaceByName(local.Interface); err == nil { // else Open says why
+			w.checkMAC(link)
 		}
 	}
 	for _, e := range far {
@@ -59,17 +68,28 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	return afxdp.Open(c)
 }
 
+// retune keeps the settings of `wirepaxos nic tune` true for the port. A process that may not
+// change them says nothing here: the port warns of a deferral that does not suit it.
+func (w *Wiring) retune(name string, polls bool) {
+	options := nic.Options{Dirs: nic.DefaultDirs(), Logf: w.config.Warn}
+	err := nic.Retune(options, name, w.config.Local.Queue, polls)
+	isForbidden := errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
+	if err != nil && !isForbidden {
+		w.config.Warn("the tuning of %s could not be kept up: %v", name, err)
+	}
+}
+
 // checkMAC warns if the node will send from an address that is not its NIC's. A copy of a node on
 // another machine does so, and the peers cannot tell the two apart.
-func (w *Wiring) checkMAC(nic *net.Interface) {
+func (w *Wiring) checkMAC(link *net.Interface) {
 	local := w.config.Local
-	if nic.Flags&net.FlagUp == 0 || len(nic.HardwareAddr) == 0 ||
-		slices.Equal(nic.HardwareAddr, local.MAC[:]) {
+	if link.Flags&net.FlagUp == 0 || len(link.HardwareAddr) == 0 ||
+		slices.Equal(link.HardwareAddr, local.MAC[:]) {
 		return
 	}
 	w.config.Warn("node %d is listed with the address %v, but %s has %v: if that node runs on "+
-		"another machine, stop this process now", local.Nodes[0].ID, local.MAC, nic.Name,
-		nic.HardwareAddr)
+		"another machine, stop this process now", local.Nodes[0].ID, local.MAC, link.Name,
+		link.HardwareAddr)
 }
 
 // listensToMulticast reports whether an endpoint receives frames to the group's multicast address:

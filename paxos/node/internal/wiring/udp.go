@@ -56,6 +56,9 @@ func (w *Wiring) openUDP(far []cluster.Endpoint) (dataplane.Port, error) {
 			"if that is a published address, say so with --bind; else check --id", local.IP,
 			local.Nodes[0].ID, port.LocalAddr())
 	}
+	if warning := DeferralWarning(port.Info()); warning != "" && !w.config.Brief {
+		w.config.Warn("%s", warning)
+	}
 	return port, nil
 }
 

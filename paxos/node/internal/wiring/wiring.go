@@ -24,6 +24,11 @@ type Config struct {
 	// Links are rings to endpoints that run in this program too, by Endpoint.Key.
 	Links map[string]dataplane.Port
 	Cores []int // to which the loop will be pinned; nil: none
+	// Sleeps says that the loop will sleep when it is idle.
+	Sleeps bool
+	// Brief says that the port is open only until the process's own is. It does not busy-poll, and
+	// leaves the NIC's tuning alone.
+	Brief bool
 	// Hints says that the addresses of the file are only hints, as those of a roster are. One that
 	// cannot be used is then a silent peer, and no error.
 	Hints bool

@@ -1,0 +1,90 @@
+//go:build system || long
+
+package netdev
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestObstacle(t *testing.T) {
+	reported := func(driver string, rx, tx int) Polling {
+		return Polling{Kernel: "7.3.8", Driver: driver, Reported: true, RxNAPI: rx, TxNAPI: tx,
+			Queues: 4, MaxQueues: 8, ZeroCopy: true}
+	}
+	old := func(driver string, rx, tx int) Polling {
+		p := reported(driver, rx, tx)
+		p.Kernel = "6.12.117"
+		return p
+	}
+	with := func(p Polling, change func(*Polling)) Polling {
+		change(&p)
+		return p
+	}
+	const noNAPI, split = "no NAPI instance", "in zero-copy mode"
+	for name, c := range map[string]struct {
+		Polling
+		want string
+	}{
+		"one instance":           {reported("mlx5_core", 9, 9), ""},
+		"none named":             {reported("i40e", 0, 0), noNAPI},
+		"none named before 6.13": {old("i40e", 0, 0), ""},
+		"named, not passed on":   {old("bnxt_en", 9, 9), noNAPI},
+		"passed on from 6.13":    {reported("bnxt_en", 9, 9), ""},
+		"two instances":          {reported("idpf", 9, 10), split},
+		"two, one without an id": {reported("virtio_net", 9, 0), split},
+		"two, and RX sends":      {reported("gve", 9, 10), ""},
+		"two, in copy mode": {with(reported("virtio_net", 9, 10),
+			func(p *Polling) { p.ZeroCopy = false }), ""},
+		"too few queues":             {reported("igb", 9, 10), "fewer than 5 queues"},
+		"too few queues before 6.13": {old("igc", 0, 0), "fewer than 5 queues"},
+		"enough queues before 6.13": {with(old("igc", 0, 0),
+			func(p *Polling) { p.Queues = 5 }), ""},
+		"a chip that never pairs": {with(reported("igb", 9, 10),
+			func(p *Polling) { p.Queues = 8 }), split},
+		"the interface is down": {with(reported("ice", 0, 0),
+			func(p *Polling) { p.Reported = false }), ""},
+		"a loop that sleeps": {with(reported("ice", 9, 9),
+			func(p *Polling) { p.Sleeps = true }), "sleeps"},
+	} {
+		got := ""
+		if o := c.Obstacle(); o != nil {
+			got = o.String()
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// A queue's own deferral overrides the interface's.
+func TestReadDeferral(t *testing.T) {
+	a := newVeth(t)
+	files, err := OpenSysfs(a.Name, a.Index)
+	must(t, err)
+	defer files.Close()
+	must(t, files.Write("napi_defer_hard_irqs", "2"))
+	must(t, files.Write("gro_flush_timeout", "5000"))
+	expect := func(queue int, want time.Duration) {
+		t.Helper()
+		if got := ReadDeferral(a.Name, queue); got != want {
+			t.Errorf("queue %d is deferred by %v, want %v", queue, got, want)
+		}
+	}
+	expect(0, 5000)
+	expect(AnyQueue, 5000)
+	if got := ReadDeferral("wpnone", 0); got != UnknownDeferral {
+		t.Errorf("an interface that does not exist: %v", got)
+	}
+	id := anyNAPI(t, a)
+	defer func(own func(int, int) (int, error)) { napiOf = own }(napiOf)
+	napiOf = func(_, queue int) (int, error) { return id, nil }
+	if err := SetNAPISetting(a.Index, 0, "gro_flush_timeout", 7000); err != nil {
+		t.Skipf("needs settings for one NAPI instance, of kernel 6.13: %v", err)
+	}
+	expect(0, 7000)
+	napiOf = func(_, queue int) (int, error) { return id * (1 - queue), nil }
+	expect(1, 5000)
+	expect(AnyQueue, 7000)
+}

@@ -1,0 +1,169 @@
+package nic
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/netdev"
+)
+
+// lasting has the parts of a Tuning that Retune keeps true. It is saved with the undo log.
+type lasting struct {
+	LoopCores []int `json:"loop_cores,omitempty"`
+
+	// Deferrals has the settings that Tune made for busy polling, by queue or netdev.AnyQueue. An
+	// entry without settings stands for a queue that was given explicit values.
+	Deferrals map[int]map[deferralSetting]int `json:"deferrals,omitempty"`
+}
+
+func (l *lasting) isEmpty() bool { return len(l.LoopCores) == 0 && len(l.Deferrals) == 0 }
+
+// setDeferral records a deferral of a queue or of netdev.AnyQueue. settings is nil unless it is for
+// busy polling.
+func (l *lasting) setDeferral(queue int, settings map[deferralSetting]int) {
+	if queue == netdev.AnyQueue || l.Deferrals == nil {
+		l.Deferrals = map[int]map[deferralSetting]int{}
+	}
+	l.Deferrals[queue] = settings
+	if settings == nil && l.Deferrals[netdev.AnyQueue] == nil {
+		delete(l.Deferrals, queue) // it has nothing to override
+	}
+}
+
+func (l *lasting) deferralOf(queue int) map[deferralSetting]int {
+	if own, ok := l.Deferrals[queue]; ok {
+		return own
+	}
+	return l.Deferrals[netdev.AnyQueue]
+}
+
+// remember changes what Retune keeps true.
+func (j *job) remember(change func(*lasting)) error {
+	if j.DryRun {
+		return nil
+	}
+	undo, err := j.undoLogToChange()
+	if err != nil {
+		return err
+	}
+	change(&undo.lasting)
+	return j.writeUndoLog(undo)
+}
+
+// Retune keeps an earlier Tune true for the loop on a queue. Call it once the queue is bound, and
+// whenever the link or the loop's polling has changed.
+//
+//   - The deferral of Tuning.BusyPolling ends if the loop does not poll, and is made again if it
+//     does. A deferral that somebody else has set, or that another loop may need, stays.
+//   - Interrupts that the driver has moved back leave Tuning.LoopCores again.
+//
+// Retune logs a line for each of the two that it has to do. It needs root, and does nothing on an
+// interface that Tune has not changed.
+func Retune(o Options, name string, queue int, polls bool) error {
+	undo, err := o.readUndoLog(name)
+	if err != nil || undo == nil || undo.lasting.isEmpty() {
+		return err
+	}
+	o.Force = true // Tune was allowed to change the interface
+	return run(o, name, func(j *job) error { return j.retune(queue, polls) })
+}
+
+func (j *job) retune(queue int, polls bool) error {
+	if err := j.followLoop(queue, polls); err != nil {
+		return err
+	}
+	return j.keepInterruptsOff()
+}
+
+// quietly returns a job that logs nothing.
+func (j *job) quietly() *job {
+	quiet := *j
+	quiet.Logf = func(string, ...any) {}
+	return &quiet
+}
+
+// followLoop makes or ends the deferral that Tune has recorded for a queue.
+func (j *job) followLoop(queue int, polls bool) error {
+	undo, err := j.quietly().currentUndoLog()
+	if err != nil || undo == nil || j.DryRun {
+		return err
+	}
+	changed := false
+	for s, tuned := range undo.deferralOf(queue) {
+		untuned, ours := undo.deferralBefore(s, queue)
+		from, to := tuned, untuned
+		if polls {
+			from, to = untuned, tuned
+		}
+		if !ours || from == to {
+			continue
+		}
+		did, err := j.swapDeferral(s, queue, from, to, polls)
+		if err != nil {
+			return fmt.Errorf("%s: set %s: %w", j.name(), s.name(), err)
+		}
+		changed = changed || did
+	}
+	switch {
+	case changed && polls:
+		j.logf("interrupts are deferred again as `nic tune` asked, since a loop polls queue %d",
+			queue)
+	case changed:
+		j.logf("the deferral of interrupts that `nic tune` made has ended, since no loop polls "+
+			"queue %d", queue)
+	}
+	return nil
+}
+
+// swapDeferral sets a queue's setting if it has the value from, and reports whether it did. Any
+// other value was set by hand.
+func (j *job) swapDeferral(s deferralSetting, queue, from, to int, polls bool) (bool, error) {
+	own, err := j.napiSetting(queue, s.name())
+	if err == nil {
+		if own != from {
+			return false, nil
+		}
+		return true, j.setNAPISetting(queue, s.name(), to)
+	}
+	all, err := j.read(s.name())
+	if err != nil || all != strconv.Itoa(from) {
+		return false, err
+	}
+	if !polls && j.othersMayPoll(queue) {
+		return false, nil
+	}
+	return true, j.write(s.name(), strconv.Itoa(to))
+}
+
+// othersMayPoll reports whether another queue has an AF_XDP socket, or whether that is unknown.
+func (j *job) othersMayPoll(queue int) bool {
+	holders, err := j.holders()
+	isOther := func(h Holder) bool { return h.Queue != queue }
+	return err != nil || slices.ContainsFunc(holders, isOther)
+}
+
+// keepInterruptsOff moves interrupts off the loops' cores again. Some drivers request their
+// interrupts anew for an XDP program or when the interface comes up (ixgbe_setup_tc,
+// ena_request_io_irq, bnxt_request_irq).
+func (j *job) keepInterruptsOff() error {
+	quiet := j.quietly()
+	undo, err := quiet.currentUndoLog()
+	if err != nil || undo == nil || len(undo.LoopCores) == 0 {
+		return err
+	}
+	changes, err := quiet.planInterrupts(undo.LoopCores)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	if err := quiet.apply(changes); err != nil {
+		return err
+	}
+	left, err := quiet.planInterrupts(undo.LoopCores) // those that only the kernel may move
+	if len(left) < len(changes) {
+		j.logf("the driver has moved interrupts to the loops' cores (%s): they are moved off again",
+			dataplane.FormatCores(undo.LoopCores))
+	}
+	return err
+}
