@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 
-	"wirepaxos/paxos/internal/logclock"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -83,7 +82,7 @@ func (a *Acceptor) Restore(s LogState) {
 	a.promised, a.promisedTo, a.low = s.Promised, s.PromisedTo, max(a.low, s.Low)
 	a.high = a.low
 	a.joinEpoch, a.members, a.cfg.Identity = s.Seat, s.Members, s.Identity
-	a.clock = logclock.Acceptor{Ballot: s.Clock, Ahead: s.Time} // resume makes it relative
+	a.clock.Restore(s.Clock, s.Time)
 	a.wal.restored, a.wal.changing = true, a.low < a.members.From
 }
 

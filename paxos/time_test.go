@@ -39,7 +39,7 @@ func TestClockIsLogged(t *testing.T) {
 	d.step(1<<20, acceptOf(beat.Ballot, 0, batchOf(1, 1, 'a')))
 	d.step(1<<20, acceptOf(beat.Ballot, 1, batchOf(2, 1, 'b')))
 	of, at, n := d.lastClock()
-	if n != 2 || at != 5000+clockLogInterval+1 {
+	if n != 2 || at != 5000+clockLogInterval*999/1000+1 {
 		t.Errorf("after a pause the log has %d clocks, the last at %d", n, at)
 	}
 	a, out := NewAcceptor(d.cfg), NewOutbox()

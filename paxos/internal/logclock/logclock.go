@@ -10,10 +10,25 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
+// maxDrift is the assumption on the clocks of machines: none gains more than one part in maxDrift
+// on another.
+const maxDrift = 1000
+
+// reading is what another machine's log clock showed, and the local time at which that arrived.
+type reading struct{ shown, at wire.Time }
+
+// earliest returns a time that the other clock has surely reached. It runs slow by maxDrift, so it
+// is never ahead, however old the reading is.
+func (r reading) earliest(now wire.Time) wire.Time {
+	elapsed := now - r.at
+	return r.shown + elapsed - elapsed/maxDrift
+}
+
 // Leader is the log clock of one ballot's leader. It tracks which tick the log already has.
 type Leader struct {
-	ballot wire.Ballot // in phase 1: the highest ballot whose clock was reported; 0: none
-	Ahead  wire.Time   // log clock minus local clock
+	ballot   wire.Ballot // in phase 1: the highest ballot whose clock was reported; 0: none
+	reported reading     // the latest of that ballot
+	Ahead    wire.Time   // log clock minus local clock
 
 	Confirmed    bool      // a quorum keeps this clock, so every later leader continues it
 	Since        wire.Time // answers to earlier heartbeats do not confirm it
@@ -34,17 +49,19 @@ func (c *Leader) Restart() { c.ballot = 0 }
 
 // Report merges the clock in a promise. The highest ballot wins, then the latest time.
 func (c *Leader) Report(now wire.Time, m *wire.Message) {
-	of, ahead := m.Promised, m.Age-now
-	if of > c.ballot || of == c.ballot && of != 0 && ahead > c.Ahead {
-		c.ballot, c.Ahead = of, ahead
+	isLater := m.Promised == c.ballot && m.Age > c.reported.earliest(now)
+	if m.Promised > c.ballot || isLater {
+		c.ballot = m.Promised
+		c.reported = reading{shown: m.Age, at: now}
 	}
 }
 
 // Begin starts the clock of a new leader. Without a reported clock it starts at 0, which needs no
 // timestamp.
 func (c *Leader) Begin(now wire.Time) {
-	if c.ballot == 0 {
-		c.Ahead = -now
+	c.Ahead = -now
+	if c.ballot != 0 {
+		c.Ahead += c.reported.earliest(now)
 	}
 	c.Confirmed, c.Reconfirming, c.Since = false, false, 0
 	c.ticks, c.Until, c.first, c.chosen = 0, wire.Tick-c.Ahead, wire.NoInstance, true
@@ -100,12 +117,12 @@ func (c *Leader) Reconfirm(now wire.Time) {
 	c.Confirmed, c.Reconfirming, c.Since = false, true, now
 }
 
-// Acceptor is an acceptor's copy of the last leader's clock, kept for the next leader. It advances
-// with local time.
+// Acceptor is an acceptor's copy of the last leader's clock, kept for the next leader. Between
+// heartbeats it runs a little slower than local time.
 type Acceptor struct {
 	Ballot wire.Ballot // the leader's; 0: none
-	Ahead  wire.Time   // log clock minus local clock
-	told   wire.Time   // the leader's clock in its latest heartbeat
+	last   reading     // from its latest heartbeat, or from the WAL
+	told   wire.Time   // the leader's clock in that heartbeat; 0: none since the start
 }
 
 // Read returns the replicated clock, 0 if there is none.
@@ -113,18 +130,23 @@ func (c *Acceptor) Read(now wire.Time) wire.Time {
 	if c.Ballot == 0 {
 		return 0
 	}
-	return now + c.Ahead
+	return c.last.earliest(now)
 }
 
 // Follow adopts the clock in a heartbeat, unless that is reordered or from a deposed leader.
 func (c *Acceptor) Follow(now wire.Time, m *wire.Message) {
 	if m.Ballot > c.Ballot || m.Ballot == c.Ballot && m.Age >= c.told {
-		c.Ballot, c.Ahead, c.told = m.Ballot, m.Age-now, m.Age
+		*c = Acceptor{Ballot: m.Ballot, last: reading{shown: m.Age, at: now}, told: m.Age}
 	}
 }
 
-// Resume lets a restored clock, whose Ahead is the logged time, run on from now.
-func (c *Acceptor) Resume(now wire.Time) { c.Ahead -= now }
+// Restore takes the clock that the WAL has. Call Resume before it is read.
+func (c *Acceptor) Restore(of wire.Ballot, logged wire.Time) {
+	*c = Acceptor{Ballot: of, last: reading{shown: logged}}
+}
+
+// Resume lets a restored clock run on from now.
+func (c *Acceptor) Resume(now wire.Time) { c.last.at = now }
 
 // Learner is the log clock as delivered. It is part of the replicated state.
 type Learner struct {

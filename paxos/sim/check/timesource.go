@@ -29,7 +29,11 @@ type clockReport struct {
 	from   paxos.NodeID
 	ballot paxos.Ballot // 0: the acceptor keeps no clock
 	ahead  int64        // of the proposer's own clock
+	at     int64        // when it arrived, by that clock
 }
+
+// minAhead returns how far the reported clock is still ahead, if it has run 0.1 % slow since.
+func (r clockReport) minAhead(now int64) int64 { return r.ahead - (now-r.at)/1000 - 1 }
 
 func (c *timeSource) onStart(a *Actor) {
 	if a.Role == cluster.Proposer {
@@ -44,7 +48,7 @@ func (c *timeSource) onStep(a *Actor, in []paxos.Message) {
 	}
 	for i := range in {
 		if m := &in[i]; m.Kind == paxos.KindPromise && m.Ballot == p.ballot {
-			p.list = append(p.list, clockReport{m.From, m.Promised, m.Age - a.Now})
+			p.list = append(p.list, clockReport{m.From, m.Promised, m.Age - a.Now, a.Now})
 		}
 	}
 }
@@ -61,8 +65,8 @@ func (c *timeSource) onSent(a *Actor, m *paxos.Message) {
 	p.checked = true
 	ahead := m.Age - a.Now
 	isSource := func(r clockReport) bool {
-		return (ahead == r.ahead || r.ballot == 0 && ahead < r.ahead) &&
-			c.ledger.isAnyQuorum(p.upTo(r))
+		isBehind := r.ballot != 0 && ahead < r.minAhead(a.Now)
+		return !isBehind && ahead <= r.ahead && c.ledger.isAnyQuorum(p.upTo(r, a.Now))
 	}
 	if !slices.ContainsFunc(p.list, isSource) {
 		c.suite.Fail("time source",
@@ -72,9 +76,10 @@ func (c *timeSource) onSent(a *Actor, m *paxos.Message) {
 }
 
 // upTo returns the acceptors that reported a clock that does not take precedence over r.
-func (p *clockReports) upTo(r clockReport) (nodes paxos.NodeSet) {
+func (p *clockReports) upTo(r clockReport, now int64) (nodes paxos.NodeSet) {
 	for _, o := range p.list {
-		if o.ballot == 0 || o.ballot < r.ballot || o.ballot == r.ballot && o.ahead <= r.ahead {
+		isEarlier := o.ballot == r.ballot && o.minAhead(now) <= r.ahead
+		if o.ballot == 0 || o.ballot < r.ballot || isEarlier {
 			nodes |= paxos.SetOf(o.from)
 		}
 	}
