@@ -49,7 +49,7 @@ func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
 	case d.Data[0] == call.ValueKind:
 		c.deliverCalls(slot, d)
 		return
-	case string(d.Data) == tickValue: // every replica applies it
+	case isTick(d): // every replica applies it
 	case slot == notOurs && d.Data[0] != kindCommand && d.Data[0] != kindPart:
 		if d.Data[0] != kindRead { // another replica's read has no effect by design
 			c.applier.ignored.Add(1)

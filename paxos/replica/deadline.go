@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // DeadlineMachine is a Machine that acts when a time has passed, also while nobody submits a
@@ -17,8 +18,9 @@ type DeadlineMachine interface {
 	Deadline() (at time.Duration, ok bool)
 	// Expire is called once that deadline has passed, before any later command, at the same point
 	// of the log on every replica. It must be deterministic, like Apply. It handles the deadlines
-	// for which t.Passed is true. It may leave some to later calls, and commands may then come
-	// first. A DiskMachine must leave none, and must store the whole effect atomically.
+	// for which t.Passed is true. It may leave some to later calls, which follow at once. Commands
+	// may come between them. A DiskMachine must leave none, and must store the whole effect
+	// atomically.
 	Expire(t Tick)
 }
 
@@ -33,7 +35,29 @@ type Tick struct {
 func (t Tick) Passed(deadline time.Duration) bool { return deadline <= t.Time-time.Millisecond }
 
 // tickValue is the log entry that only brings the time. Older releases take it for a no-op.
+// A long tick has a third byte n, and calls Expire up to 2^n times.
 const tickValue = string(rune(kindRead)) + "t"
+
+// maxTickShift is the highest n of a long tick. Changing it needs a new library level.
+const maxTickShift = 14
+
+// tickShift returns the n of a long tick, or 0 for a plain one. ok is false for any other value.
+func tickShift(value []byte) (shift int, ok bool) {
+	const plain = len(tickValue)
+	if len(value) == plain+1 && string(value[:plain]) == tickValue {
+		return min(int(value[plain]), maxTickShift), true
+	}
+	return 0, string(value) == tickValue
+}
+
+// isTick reports whether a value is a tick at the level of its instance.
+func isTick(d *paxos.Delivery) bool {
+	if d.Level.Library < wire.LevelLongTicks {
+		return string(d.Data) == tickValue
+	}
+	_, ok := tickShift(d.Data)
+	return ok
+}
 
 const (
 	// clockInterval bounds the time without a log entry while a deadline is pending. Acceptors
@@ -43,8 +67,18 @@ const (
 	tickGrace paxos.Time = 250e6
 	// minTickPause is the minimum time between two ticks of a replica.
 	minTickPause paxos.Time = 5e6
-	// tickBackoff adds to that pause for each tick in a row that has not moved a passed deadline.
-	tickBackoff paxos.Time = 1e6
+	// tickWork is how long the calls of a long tick should take at most. Commands wait for them.
+	tickWork paxos.Time = 5e6
+	// tickBackoff adds to the pause for each tick of a state machine that is stuck.
+	tickBackoff paxos.Time = 10e6
+)
+
+// A replica cannot see whether a call of Expire that leaves the deadline has made progress. It
+// assumes so for this many calls or ticks. After that the state machine counts as stuck, until
+// Expire moves the deadline. A command that moves it proves nothing.
+const (
+	stuckAfterCalls = 1 << 22
+	stuckAfterTicks = 1 << 11
 )
 
 // deadlines is what the applier knows about a DeadlineMachine.
@@ -52,6 +86,10 @@ type deadlines struct {
 	timed    DeadlineMachine // nil: the state machine is none
 	deadline time.Duration   // its earliest one, or never
 	expireAt atomic.Int64    // the time of the log at which that has passed, or never
+
+	calls, ticks int          // since Expire has last moved the deadline
+	backoff      atomic.Int64 // the pause between ticks while it is stuck; 0: it is not
+	nextShift    atomic.Int32 // the n that the next long tick should have
 }
 
 // openDeadlines asks a DeadlineMachine for its first deadline. Call it before anything runs.
@@ -75,6 +113,9 @@ func (a *applier) askDeadline() {
 	before := a.expireAt.Load()
 	if at == before {
 		return
+	}
+	if !a.overdue() {
+		a.nextShift.Store(0)
 	}
 	a.expireAt.Store(at)
 	if at < min(before, a.metadata.time+clockInterval) { // the ticker finds a later one in time
@@ -104,14 +145,49 @@ func (a *applier) expire() bool {
 		return true
 	}
 	a.timed.Expire(a.now())
-	return a.disk == nil || a.works(a.disk.Err())
+	if a.disk != nil && !a.works(a.disk.Err()) {
+		return false
+	}
+	before := a.deadline
+	a.askDeadline()
+	a.calls++
+	if a.deadline != before {
+		a.calls, a.ticks = 0, 0
+		a.backoff.Store(0)
+	}
+	return true
 }
 
-// applyTick applies a tickValue. r is nil unless this replica has submitted it.
-func (a *applier) applyTick(r *request) {
+// expireRepeatedly calls Expire up to 2^shift times, and plans the next tick. That makes twice or
+// half as many calls, so that it takes up to tickWork.
+func (a *applier) expireRepeatedly(shift int) {
+	began := a.clock()
+	for n := 1 << shift; n > 0 && a.overdue(); n-- {
+		if !a.expire() {
+			return
+		}
+	}
+	if !a.overdue() {
+		return
+	}
+	took := a.clock() - began
+	if took < tickWork/2 {
+		shift = min(shift+1, maxTickShift)
+	} else if took > tickWork {
+		shift = max(shift-1, 0)
+	}
+	a.nextShift.Store(int32(shift))
+	a.ticks++
+	if a.calls > stuckAfterCalls || a.ticks > stuckAfterTicks {
+		a.backoff.Store(min(a.backoff.Load()+tickBackoff, clockInterval))
+	}
+}
+
+// applyTick applies a tick. r is nil unless this replica has submitted it.
+func (a *applier) applyTick(r *request, shift int) {
 	a.enter()
-	if a.position >= a.stored && a.expire() {
-		a.askDeadline()
+	if a.position >= a.stored {
+		a.expireRepeatedly(shift)
 	}
 	if r != nil {
 		r.finish(nil, nil)
@@ -127,11 +203,11 @@ type ticker struct {
 	heldUntil atomic.Int64 // see Replica.PauseTicks
 
 	tick     Job
+	value    [len(tickValue) + 1]byte
 	applied  waitlist // gets the tick back
 	inFlight bool
 	sentAt   paxos.Time
 	sentFor  paxos.Time // deadlines.expireAt then
-	repeats  int64      // see tickBackoff
 	behind   bool       // the last tick has left work, which a follower continues without grace
 
 	ahead paxos.Time // the leader's clock minus the local one, as the timestamps show it
@@ -139,26 +215,20 @@ type ticker struct {
 
 func (t *ticker) init() {
 	t.leads, t.applied.prompt, t.ahead = func() bool { return false }, func() {}, -never
-	t.tick.value = []byte(tickValue)
+	copy(t.value[:], tickValue)
 }
 
-// step runs after each step of the learner, whose clock shows logged. expireAt is as in deadlines.
-func (t *ticker) step(now, logged, grace paxos.Time, expireAt *atomic.Int64,
+// step runs after each step of the learner, whose clock shows logged, at a library level.
+func (t *ticker) step(now, logged, grace paxos.Time, level uint32, d *deadlines,
 	q *queue) (due paxos.Time) {
 	ended := t.inFlight && t.applied.collect() != nil
-	at := expireAt.Load() // after the tick's effect
+	at := d.expireAt.Load() // after the tick's effect
 	t.behind = (t.behind || ended) && at <= logged
-	if at != t.sentFor {
-		t.repeats = 0
-	}
 	if ended {
 		t.applied.drop()
 		t.inFlight = false
 		if t.tick.err == nil {
 			t.ahead = min(t.ahead, logged-t.sentAt) // the leader's clock may have stood still
-		}
-		if t.behind {
-			t.repeats++
 		}
 	}
 	t.ahead = max(t.ahead, logged-now)
@@ -169,13 +239,19 @@ func (t *ticker) step(now, logged, grace paxos.Time, expireAt *atomic.Int64,
 	if !t.leads() && !t.behind {
 		due += grace
 	}
-	pause := min(minTickPause+t.repeats*tickBackoff, clockInterval)
+	pause := minTickPause
+	if at == t.sentFor { // a new deadline gets its first tick in time
+		pause = max(pause, d.backoff.Load())
+	}
 	due = max(due, t.sentAt+pause, t.heldUntil.Load())
 	if now < due {
 		return due
 	}
 	r := &t.tick.request
-	*r = request{value: r.value, job: &t.tick, settled: &t.applied, internal: true}
+	*r = request{value: t.value[:len(tickValue)], job: &t.tick, settled: &t.applied, internal: true}
+	if shift := d.nextShift.Load(); shift > 0 && level >= wire.LevelLongTicks {
+		r.value = append(r.value, byte(shift))
+	}
 	q.append(r, r) // add would wake the loop, and that takes a lock
 	t.inFlight, t.sentAt, t.sentFor = true, now, at
 	return now

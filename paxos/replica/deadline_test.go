@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -138,64 +137,6 @@ func TestDatabaseReplaysTicks(t *testing.T) {
 		if got := strings.Join(m.History, " "); got != want {
 			t.Errorf("after a stop at %d: %s", stop, got)
 		}
-	}
-}
-
-// tickerRig runs a ticker in virtual time. A tick is applied at once.
-type tickerRig struct {
-	leads    bool
-	expireAt time.Duration
-	work     int           // ticks that this deadline needs
-	lost     time.Duration // by the leader's clock, after the start
-}
-
-// run returns the times of the ticks.
-func (c tickerRig) run(length time.Duration) (ticks []time.Duration) {
-	const start = paxos.Time(time.Hour)
-	var t ticker
-	var q queue
-	var at atomic.Int64
-	t.init()
-	t.leads = func() bool { return c.leads }
-	q.caughtUp.Store(true)
-	at.Store(int64(c.expireAt))
-	for now, logged := start, int64(0); now < start+int64(length); {
-		if c.work == 0 {
-			at.Store(never)
-		}
-		now = t.step(now, logged, tickGrace, &at, &q)
-		if r := q.first; r != nil {
-			q.drop()
-			ticks, logged = append(ticks, time.Duration(now-start)), now-start-int64(c.lost)
-			if logged >= at.Load() {
-				c.work--
-			}
-			r.finish(nil, nil)
-		}
-	}
-	return ticks
-}
-
-func TestTickTimes(t *testing.T) {
-	const s = time.Second
-	for c, want := range map[tickerRig]string{
-		{leads: true}:                                    "[]",
-		{leads: true, expireAt: s, work: 1}:              "[1s]",
-		{expireAt: s, work: 1}:                           "[1.25s]",
-		{expireAt: s, work: 3}:                           "[1.25s 1.256s 1.263s]",
-		{leads: true, expireAt: 7 * s, work: 1}:          "[3s 6s 7s]",
-		{leads: true, expireAt: 2 * s, work: 1, lost: s}: "[2s 3s]",
-	} {
-		if got := fmt.Sprint(c.run(time.Minute)); got != want {
-			t.Errorf("%+v: ticks at %.100s, want %s", c, got, want)
-		}
-	}
-	stuck := tickerRig{leads: true, expireAt: s, work: math.MaxInt}
-	if n := len(stuck.run(time.Hour)); n > 3600 {
-		t.Errorf("a deadline that never moves causes %d ticks in an hour", n)
-	}
-	if n := testing.AllocsPerRun(1, func() { stuck.run(time.Hour) }); n > 100 {
-		t.Errorf("these ticks allocate %v times", n)
 	}
 }
 

@@ -40,6 +40,10 @@
 // Expire is called before it. So a lease ends about one round of consensus after its time, and
 // never early. Until then a read still shows it. (deadline.go; paxos/PROTOCOL.md, "Deadlines")
 //
+// If many deadlines pass at once, Expire may handle a portion of any size. It is called again at
+// once, and commands get their turn about every 5 ms. If it leaves one deadline for 2,048 ticks or
+// four million calls, it counts as stuck: ticks then slow down to one in three seconds.
+//
 // While a deadline is pending, the log gets an entry every three seconds. So a crash of all
 // replicas delays a deadline by about that much at most, plus the time for which they were down.
 // Without a deadline there are no ticks.

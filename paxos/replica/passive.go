@@ -28,6 +28,7 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 	value []byte)) *Passive {
 	p := &Passive{}
 	p.init(f, m)
+	p.applier.clock = func() int64 { return 0 } // its owner has the time: see Share
 	p.applier.openDeadlines()
 	p.begin(func() {})
 	p.queue.onSend, p.digests.start = sent, func(digest func()) { digest() }

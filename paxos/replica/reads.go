@@ -79,7 +79,8 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 	due = w.step(now, l, out)
 	if w.applier.timed != nil {
 		grace := tickGrace + w.pathTimeout.Load()
-		due = min(due, w.ticker.step(now, l.Time(), grace, &w.applier.expireAt, w.queue))
+		level := l.Level().Library
+		due = min(due, w.ticker.step(now, l.Time(), grace, level, &w.applier.deadlines, w.queue))
 	}
 	if w.callee != nil {
 		due = min(due, w.callee.stepQueries(now, l, out, w.timeout))

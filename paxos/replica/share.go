@@ -3,7 +3,6 @@ package replica
 import (
 	"sync/atomic"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/internal/wait"
 )
 
@@ -26,7 +25,7 @@ type share struct {
 	handed  atomic.Bool  // the goroutine is in charge of the ring
 	onLoop  atomic.Bool  // the loop applies
 	wakeUp  atomic.Pointer[func()]
-	clock   func() int64 // limits a turn to turnNs
+	clock   func() int64 // limits a turn to turnNs, and a tick to tickWork
 	settled waitlist     // jobs that have their result, for the loop
 	owners  owners
 
@@ -40,7 +39,7 @@ const turnNs = 500_000
 
 // shareWithLoop allows the loop to apply commands. Call it before anything runs.
 func (a *applier) shareWithLoop() {
-	a.shared, a.clock = true, dataplane.Now
+	a.shared = true
 	a.short, _ = a.machine.(ShortMachine)
 	a.settled.prompt = a.wakeLoop
 }

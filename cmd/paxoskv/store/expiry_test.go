@@ -32,20 +32,35 @@ func TestTicks(t *testing.T) {
 		for i := range 2500 {
 			c.do(fmt.Sprintf("SET %d x PX 50", i))
 		}
-		now, seen := 101*time.Millisecond, map[time.Duration]bool{}
+		now := 101 * time.Millisecond
 		for range 3 {
 			at, ok := c.Deadline()
 			now += 5 * time.Millisecond
 			tick := replica.Tick{Time: now, Level: level}
-			if !ok || !tick.Passed(at) || seen[at] && level == 8 {
+			if !ok || !tick.Passed(at) {
 				t.Fatalf("at %v the deadline is %v, %v", now, at, ok)
 			}
-			seen[at] = true
 			c.Expire(tick)
 		}
 		_, pending := c.Deadline()
 		if keys, _ := c.Keys(0); keys != want || pending != (level < 8) || pending && c.now != 0 {
 			t.Errorf("level %d: %d keys at %v, and a deadline: %v", level, keys, c.now, pending)
+		}
+	}
+}
+
+// Keys that a request has left expired are due at any time from then on, as in release 0.7.0. So
+// replicas of both releases call Expire at the same points of the log.
+func TestLeftoversAreDueAtOnce(t *testing.T) {
+	c := atLevel(t, 8)
+	for i := range 3*expireAtOnce + 1 {
+		c.do(fmt.Sprintf("SET %d x PX 50", i))
+	}
+	for _, now := range []time.Duration{51, 51, 70} {
+		tick := replica.Tick{Time: now * time.Millisecond, Level: 8}
+		c.Expire(tick)
+		if at, ok := c.Deadline(); !ok || !tick.Passed(at) || at != 50*time.Millisecond {
+			t.Errorf("at %v the deadline is %v, %v", tick.Time, at, ok)
 		}
 	}
 }
