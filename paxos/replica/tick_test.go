@@ -150,7 +150,7 @@ func TestTicksFollowTheCost(t *testing.T) {
 
 // Below their level no replica submits long ticks, and none has an effect: an older release takes
 // them for reads. Plain ticks still follow each other without a backoff.
-func TestLongTicksNeedTheirLevel(t *testing.T) {
+func TestTicksOfSeveralCallsNeedTheirLevel(t *testing.T) {
 	const calls = 1000
 	rig := newTickerRig(backlog{left: calls})
 	rig.level = wire.LevelLongTicks - 1

@@ -29,6 +29,7 @@ func (m *machine) onStep(s node.Stepped) {
 	m.watchParts(&s)
 	m.watchTails(&s)
 	m.watchGaps(&s)
+	m.watchStepOrder(&s)
 	m.w.watchPauses(&s)
 	m.checkWithheld(&s)
 	a := m.actor(s.Node, s.Role)

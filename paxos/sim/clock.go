@@ -8,6 +8,15 @@ type clock struct {
 
 const driftUnit = 1 << 20 // nanoseconds: about a millisecond
 
+// maxDrift keeps the rates of any two clocks within 0.1 %, as PROTOCOL.md assumes under "Time".
+const maxDrift int64 = 500
+
+// setDrift changes the rate from a virtual time on.
+func (c *clock) setDrift(world, drift int64) {
+	c.offset += world / driftUnit * (c.drift - drift)
+	c.drift = drift
+}
+
 // restart resets the clock to another offset, as a reboot does to a monotonic clock.
 func (c *clock) restart() { c.offset = 1*s + c.offset*7919%(3600*s) }
 

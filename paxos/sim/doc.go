@@ -28,6 +28,10 @@
 // (supervisor.go). The error sweep checks the same promise systematically: it fails each file
 // operation of one scripted life in turn (sweep_test.go).
 //
+// In the profiles "spin" and "leases" the replicas end leases at their deadlines (deadlines.go),
+// also after a link was cut for long while clocks drifted (longcut.go). The first of them sends as
+// loops that spin do (spin.go).
+//
 // A seed always gives the same run, to the byte: a run reads no clock and no random source, does
 // not depend on the order of a map, and has one goroutine. Result.Trace, a hash of everything that
 // happened, shows it. Seeds runs many seeds at once (seeds.go).

@@ -25,6 +25,7 @@ type host struct {
 	m          *machine
 	replica    *replica.Passive
 	app        application
+	timed      *timedApplication // around app; nil unless the profile is timed
 	checked    checked
 	all        *registers  // of the same learner
 	reader     node.Reader // the learner's register reader (reads.go); may be nil
@@ -67,7 +68,7 @@ func (m *machine) startHost(c *node.Config) {
 	h := &host{m: m, random: r, all: m.w.registry.learners[id], reader: m.newReader(id),
 		app: application{w: m.w}, sessions: map[uint64]client.SessionID{},
 		dueAt: m.clock.local(m.w.now), isPatient: r.percent(50)}
-	h.replica = replica.NewPassive(m.file, &h.app, h.onSend)
+	h.replica = replica.NewPassive(m.file, h.stateMachine(), h.onSend)
 	m.host, c.Takes = h, h.replica.Takes
 	c.States = func(paxos.NodeID) node.State { return h }
 	c.Readers = func(paxos.NodeID) node.Reader { return h }
@@ -250,6 +251,8 @@ func (h *host) onSend(id client.SessionID, sequence uint64, value []byte) {
 	w, op := h.m.w, noOperation
 	if len(value) > commandHeader {
 		op = int(binary.LittleEndian.Uint32(value[1:]))
+	} else {
+		w.countTick(value)
 	}
 	h.sessions[sequence] = id
 	w.registry.bind(op, valueID{id.Client, id.Generation, sequence})

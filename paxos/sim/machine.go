@@ -63,6 +63,7 @@ type machine struct {
 	acked    [paxos.MaxNodes]uint64 // acknowledged WAL positions of remote acceptors
 	parts    parts
 	inFlight inFlight
+	order    turnOrder
 
 	busyUntil   int64 // with its last turn
 	pausedUntil int64
@@ -84,7 +85,7 @@ func newMachine(w *world, index int, e cluster.Endpoint, r *random) *machine {
 	}
 	m.clock = clock{offset: int64(1+index) * s}
 	if w.profile.skewed {
-		m.clock = clock{offset: r.between(1*s, 3600*s), drift: r.between(-500, 500)}
+		m.clock = clock{offset: r.between(1*s, 3600*s), drift: r.between(-maxDrift, maxDrift)}
 	}
 	return m
 }

@@ -97,9 +97,7 @@ func drawPlan(seed uint64, p *Profile) *plan {
 	c.place(n, layout)
 	multicast := newRandom(seed, "multicast")
 	c.drawMulticast(&multicast)
-	if p.deployed {
-		c.placeDeployed(&r, p)
-	}
+	c.placeReplicas(&r, p)
 	if lines := newRandom(seed, "line limits"); p.linesNs > 0 {
 		c.drawLines(&lines, p)
 	}
@@ -128,6 +126,16 @@ func drawPlan(seed uint64, p *Profile) *plan {
 		panic(fmt.Sprintf("sim: seed %d: %v", seed, err))
 	}
 	return c
+}
+
+// placeReplicas replaces the nodes that were drawn, if the profile has a shape of its own.
+func (c *plan) placeReplicas(r *random, p *Profile) {
+	switch {
+	case p.deployed:
+		c.placeDeployed(r, p)
+	case p.timed:
+		c.placeTimed(r, p)
+	}
 }
 
 func (c *plan) drawIdentities(r random) {

@@ -75,6 +75,7 @@ type Profile struct {
 	small        bool     // queues, windows and rings may be very small
 	durable      bool     // acceptors have a log
 	replicas     bool     // all learners run replicas: see host
+	timed        bool     // their commands take leases: see deadlines.go and spin.go
 	plain        bool     // one learner runs no replica: see plain.go
 	deployed     bool     // every node has all roles: see deployed.go
 	roster       bool     // deployed, with the members in the log: see roster.go
@@ -138,6 +139,16 @@ var Profiles = []*Profile{
 		runNs: [2]int64{1000 * ms, 2500 * ms}, skewed: true, replicas: true,
 		lossPPM: 10_000, tailPPM: 10_000, pauseNs: 400 * ms, clientNs: 300 * ms,
 		handoverNs: 300 * ms, behindNs: 150 * ms},
+	{Name: "spin",
+		Help:  "3 replicas in memory flush early, delay votes and end leases while clocks drift",
+		runNs: [2]int64{400 * ms, 800 * ms}, largePercent: 10, skewed: true, replicas: true,
+		lossPPM: 20_000, duplicatePPM: 10_000, tailPPM: 10_000, partitionNs: 400 * ms,
+		pauseNs: 300 * ms, crashNs: 300 * ms, handoverNs: 200 * ms, timed: true},
+	{Name: "leases",
+		Help:  "3 or 5 replicas with logs end leases through power cuts while clocks drift",
+		runNs: [2]int64{400 * ms, 800 * ms}, skewed: true, replicas: true, durable: true,
+		lossPPM: 20_000, tailPPM: 10_000, partitionNs: 400 * ms, pauseNs: 300 * ms,
+		crashNs: 300 * ms, powerNs: 500 * ms, handoverNs: 200 * ms, timed: true},
 	{Name: "narrow", Help: "messages in path-MTU fragments, from processes that restart often",
 		runNs: [2]int64{400 * ms, 800 * ms}, largePercent: 100, skewed: true, narrow: true,
 		lossPPM: 150_000, crashNs: 100 * ms, clientNs: 50 * ms},

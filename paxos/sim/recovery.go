@@ -38,6 +38,10 @@ func (w *world) checkRecovery() {
 			w.crashOne(&r)
 		}
 	}
+	if w.profile.timed {
+		w.quiet = true
+		w.awaitLeases()
+	}
 	w.quiet, w.quietAt = true, w.now
 	w.await("all learners are level and nothing is unanswered", bound, w.settled)
 	if !w.over() {

@@ -35,6 +35,8 @@ type operation struct {
 	answered  bool
 	refused   bool // its caller was told that it will not be applied
 
+	leaseEnd leaseEnd // in a timed profile; zero: it has not ended
+
 	parts int    // number of values that carry it; 0: one
 	came  int    // how many of them were delivered
 	last  uint64 // position of the last one

@@ -11,14 +11,22 @@ type sharing struct {
 
 // share lets two in three replicas apply short commands on the loop. Call it after startup.
 func (h *host) share() {
-	if h == nil || h.random.percent(33) {
+	if h == nil {
+		return
+	}
+	if h.timed == nil && h.random.percent(33) { // only a shared replica can wake its ticker
 		return
 	}
 	m := h.m
 	h.app.onLoop, h.app.longPercent = &h.onLoop, pick[uint32](&h.random, 5, 50)
 	// Now and then commands seem to have taken so long that the turn of the loop ends.
 	clock := func() int64 { return m.clock.local(m.w.now) + pick(&h.random, 0, 0, 0, 1*ms) }
-	h.hook = h.replica.Share(clock, func() { m.wake(m.w.now) })
+	h.hook = h.replica.Share(clock, func() {
+		if h.timed != nil {
+			m.node.Prompt()
+		}
+		m.wake(m.w.now)
+	})
 }
 
 // cycle runs the replica's part of a turn of the loop.

@@ -126,6 +126,7 @@ func newWorld(cfg *Config) *world {
 // onFrame sees every event of the network.
 func (w *world) onFrame(e simwire.TapEvent) {
 	w.watchContact(&e)
+	w.watchFrameOrder(&e)
 	switch {
 	case e.Kind == simwire.Delivered:
 		w.watchLeases(&e)
@@ -158,6 +159,9 @@ func (w *world) play() {
 	}
 	w.faults.end()
 	w.healedAt, w.leadersInFaults = w.now, w.leaders
+	if w.profile.timed {
+		w.cutForLong()
+	}
 	if w.profile.half {
 		w.halfAlive()
 		w.stallAllDisks()
