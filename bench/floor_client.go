@@ -238,11 +238,12 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 	r := &Report{Transport: info.Transport, Mode: info.Mode, Link: info.Link, Equal: true,
 		Acceptors: len(c.replicas), WireHops: 3}
 	r.TakeClients(&m)
+	var nodes []Node
 	for i, p := range c.replicas {
 		name, _, _ := strings.Cut(names[i], " (") // without its address
-		r.Nodes = append(r.Nodes, NewNode(name, p.before, p.after, uint64(c.finished)))
+		nodes = append(nodes, NewNode(name, p.before, p.after, uint64(c.finished)))
 	}
-	r.Nodes = append(r.Nodes, NewNode("client", c.before, c.after, uint64(c.finished)))
+	r.TakeNodes(append(nodes, NewNode("client", c.before, c.after, uint64(c.finished))))
 	costs := r.counted()
 	costs.Values, costs.CPUS = uint64(c.finished), float64(cpuNs)/1e9
 	costs.Frames, costs.Syscalls, costs.Drops = -1, -1, -1

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 
 	"wirepaxos/dataplane"
@@ -36,22 +35,7 @@ type CPUTimes struct{ Total, Steal uint64 }
 
 // ReadCPUTimes reads the CPU times; zero if the kernel does not show them.
 func ReadCPUTimes() (t CPUTimes) {
-	text, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return t
-	}
-	line, _, _ := strings.Cut(string(text), "\n")
-	const stealField, fields = 8, 8 // the guest times after it are part of the others
-	for i, word := range strings.Fields(line) {
-		n, err := strconv.ParseUint(word, 10, 64)
-		if err != nil || i > fields {
-			continue
-		}
-		t.Total += n
-		if i == stealField {
-			t.Steal = n
-		}
-	}
+	t.Total, t.Steal = sys.CPUTicks()
 	return t
 }
 

@@ -17,6 +17,10 @@ type Node struct {
 	Activity  *control.Activity `json:"activity"`        // between the two; nil: unknown
 	Values    uint64            `json:"values"`          // that the client got delivered meanwhile
 	Restarted bool              `json:"restarted,omitempty"`
+	// It answered an earlier survey of the client, but not the one after this run.
+	Stopped bool `json:"stopped,omitempty"`
+	// It leads, with another ballot than at its last survey before this run.
+	Elected bool `json:"elected,omitempty"`
 }
 
 // NewNode joins two surveys. Each is nil if the node did not answer it.
@@ -33,6 +37,32 @@ func NewNode(name string, before, after *control.Survey, values uint64) Node {
 		n.Activity, n.Values = new(after.Activity.Since(before.Activity)), values
 	}
 	return n
+}
+
+// Since notes what has happened to the node between two surveys, which may lie further apart than
+// those of NewNode. Each is nil if the node did not answer it.
+func (n *Node) Since(earlier, latest *control.Survey) {
+	switch {
+	case earlier == nil:
+	case latest == nil:
+		n.Stopped = true
+	default:
+		n.Restarted = n.Restarted || latest.Incarnation != earlier.Incarnation
+		n.Elected = latest.Ballot != 0 && latest.Ballot != earlier.Ballot
+	}
+}
+
+// isClient reports whether the loop runs a client and nothing else.
+func (n *Node) isClient() bool {
+	return strings.HasPrefix(n.Name, "client") && !strings.Contains(n.Name, "+")
+}
+
+// stealShare returns the share of its machine's CPU time that a hypervisor gave to others.
+func (n *Node) stealShare() float64 {
+	if n.Activity == nil {
+		return 0
+	}
+	return shareOf(n.Activity.StealTicks, n.Activity.Ticks)
 }
 
 func (n *Node) name() string { return groupOf(n.Group) + n.Name }
@@ -96,7 +126,13 @@ func (r *Report) nodesText(b *strings.Builder) {
 }
 
 func (r *Report) warningsText(b *strings.Builder) {
-	for _, line := range warningsOf([]surveyed{{nodes: r.Nodes}}) {
+	for _, w := range warningsOf([]surveyed{{nodes: r.Nodes}}) {
+		b.WriteString(wrapped("warning   ", w.text, 80))
+	}
+}
+
+func (r *Report) differencesText(b *strings.Builder) {
+	for _, line := range nodeDifferences(r.Nodes) {
 		b.WriteString(wrapped("warning   ", line, 80))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"wirepaxos/paxos/control"
 )
 
 // RunsScenario names the scenario in which ReadSuites collects the files of single runs.
@@ -16,8 +18,8 @@ const RunsScenario = "runs"
 func (s *Scenario) IsOfClient() bool { return s.Name == RunsScenario || s.Name == SweepScenario }
 
 // addFile adds the file of a client to the suite. That is a Report, the Point of a floor's client,
-// or a sweep. It reports false for any other file.
-func (s *Suite) addFile(path, name string) (bool, error) {
+// or a sweep. It reports false for any other file. all has the paths of all files.
+func (s *Suite) addFile(path string, all []string) (bool, error) {
 	text, err := ReadText(path)
 	if err != nil {
 		return false, err
@@ -49,33 +51,46 @@ func (s *Suite) addFile(path, name string) (bool, error) {
 	if r.Outage {
 		suffix, file.Notes = ", outage", []string{r.failure().Error()}
 	}
-	s.addSeries(&file, name, suffix)
+	s.addSeries(&file, runName(path, all), suffix, len(all) == 1)
 	return true, nil
 }
 
-// addSeries adds the points of a file to the scenario of their kind, as one series.
-func (s *Suite) addSeries(file *Scenario, name, suffix string) {
+// addSeries adds the points of a file to the scenario of their kind. They are one series with the
+// file's name, unless the file names its own.
+func (s *Suite) addSeries(file *Scenario, name, suffix string, alone bool) {
 	at := slices.IndexFunc(s.Scenarios, func(sc Scenario) bool { return sc.Name == file.Name })
 	if at < 0 {
 		at, s.Scenarios = len(s.Scenarios), append(s.Scenarios,
 			Scenario{Name: file.Name, Title: file.Title})
 	}
 	sc := &s.Scenarios[at]
-	prefix := fmt.Sprint("file-", len(sc.bySeries())+1) // by which `bench compare` pairs points
+	hasNames := slices.ContainsFunc(file.Points,
+		func(p Point) bool { return p.Series != p.Config.System })
 	for _, p := range file.Points {
-		p.Name = prefix
+		switch {
+		case !hasNames:
+			p.Series = name + suffix
+		case alone:
+			p.setup = p.Series
+		default:
+			p.setup, p.Series = p.Series, name+": "+p.Series
+		}
+		p.Name = p.Series
 		if file.Name == SweepScenario {
 			p.Name += ", " + p.Config.LoadText()
 		}
-		p.Series = fmt.Sprintf("%s (%s, %s)%s", name, p.Config.System, p.Config.Transport, suffix)
 		sc.Points = append(sc.Points, p)
 	}
+	if hasNames && alone {
+		sc.Command, sc.Notes = file.Command, file.Notes
+		return
+	}
 	for _, note := range file.Notes {
-		sc.Notes = append(sc.Notes, name+": "+note)
+		sc.AddNote(name, note)
 	}
 }
 
-// bySeries returns the points of each file.
+// bySeries returns the points of each series.
 func (s *Scenario) bySeries() (all [][]*Point) {
 	for i := range s.Points {
 		if i == 0 || s.Points[i].Series != s.Points[i-1].Series {
@@ -93,7 +108,11 @@ func (r *Report) Point(system string) (Point, error) {
 	if r.Arrivals == "" {
 		p.Config.Outstanding = r.Clients * r.Outstanding
 	}
-	r.Config(&p.Config)
+	c := &p.Config
+	r.Config(c)
+	c.Key, c.BusyPoll, c.Driver = r.Key, r.BusyPoll, r.Driver
+	c.Encrypted = r.Key == control.KeyEncrypts
+	c.Sealed = c.Encrypted || r.Key == control.KeyAuthenticates
 	run, err := r.Run(1)
 	p.Runs, p.Cores, p.Sockets = []Run{run}, r.Cores, r.Sockets
 	return p, err
@@ -121,8 +140,8 @@ func (s *Scenario) runConditions() (lines []string) {
 		}
 		line := fmt.Sprintf("%s: %d-byte values, %s, %.3g s, %s", p.Series, p.Config.ValueSize,
 			load, p.Over(func(r *Run) float64 { return r.DurationS }).Median, p.Config.sockets())
-		if p.Config.Storage != "" {
-			line += fmt.Sprintf(", storage %s, idle %s", p.Config.Storage, p.Config.Idle)
+		if settings := p.Config.settingsText(); settings != "" {
+			line += ", " + settings
 		}
 		lines = append(lines, line)
 	}

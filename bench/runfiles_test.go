@@ -28,7 +28,7 @@ func TestSingleRunsMakeOneSuite(t *testing.T) {
 	for i, suffix := range []string{"", ", outage"} {
 		p := sc.Points[i].Sound()
 		h, err := p.Histogram()
-		if err != nil || h.TotalCount() != 7 || p.Series != paths[i]+" (wirepaxos, udp)"+suffix {
+		if err != nil || h.TotalCount() != 7 || p.Series != paths[i]+suffix {
 			t.Errorf("file %d is %+v, %v", i+1, p, err)
 		}
 	}

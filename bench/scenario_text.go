@@ -14,6 +14,9 @@ import (
 func (s *Scenario) Text(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", s.Name, s.Title)
+	for _, line := range s.Differences() {
+		b.WriteString(wrapped("  warning: ", line, textWidth))
+	}
 	for _, line := range s.Conditions() {
 		b.WriteString(wrapped("  ", line, textWidth))
 	}

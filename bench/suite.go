@@ -59,6 +59,8 @@ type Point struct {
 	Cores   []CoreUse   `json:"cores,omitempty"`   // of the last run
 	Sockets []SocketUse `json:"sockets,omitempty"` // of the last run
 	Nodes   []Node      `json:"nodes,omitempty"`   // as in Report
+
+	setup string // its series in a file that has several, such as that of `bench hosts`
 }
 
 // modeRank orders the modes of AF_XDP. A run reports the lowest mode of its sockets.
@@ -116,6 +118,8 @@ type Config struct {
 	// and encrypted; other systems used mutual TLS
 	Encrypted bool `json:"encrypted,omitempty"`
 	// as in Report
+	Key      string  `json:"key,omitempty"`
+	BusyPoll string  `json:"busy_poll,omitempty"`
 	WireHops float64 `json:"wire_hops"`
 	// of the interfaces: "veth" in a lab, "loopback" outside, or ""
 	Driver string `json:"driver"`
@@ -150,6 +154,8 @@ type Run struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 	// failures of the check; a run with any is left out of all figures
 	Problems []string `json:"problems,omitempty"`
+	// of a client's sweep in several rounds; else only the Point has them
+	Nodes []Node `json:"nodes,omitempty"`
 }
 
 // TrimmedMB names the figure of a durable run that says how much checkpoints freed of a log.
@@ -269,7 +275,7 @@ func (p *Point) Sound() *Point {
 func (p *Point) roundsBehind() (n int) {
 	for i := range p.Runs {
 		r := &p.Runs[i]
-		if r.ValuesPerS < 0.95*p.Config.RatePerS || r.fellBehind() {
+		if r.ValuesPerS < 0.95*p.Config.RatePerS || r.FellBehind() {
 			n++
 		}
 	}

@@ -34,7 +34,7 @@ func ReadSuites(names []string) (suites []*Suite, folder string, err error) {
 		if slices.Contains(paths[:i], path) {
 			continue
 		}
-		single, err := runs.addFile(path, runName(path, paths))
+		single, err := runs.addFile(path, paths)
 		if err != nil {
 			return nil, "", err
 		}

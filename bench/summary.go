@@ -19,9 +19,10 @@ func (r *Report) Summary(w io.Writer) error {
 			fmt.Fprintf(&b, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 		}
 	}
+	r.differencesText(&b)
 	b.WriteString("rate      ")
 	list(&b, grouped(r.ValuesPerS)+" values/s over "+r.Transport, named("mode", r.Mode),
-		named("storage", r.Storage))
+		named("storage", r.Storage), keyText(r.Key))
 	l := &r.LatencyUs
 	row(r.Values > 0, "latency", "p50 %s  p90 %s  p99 %s  p99.9 %s  max %s µs", decimals(l.P50),
 		decimals(l.P90), decimals(l.P99), decimals(l.P999), decimals(l.Max))
@@ -43,8 +44,8 @@ func (r *Report) Summary(w io.Writer) error {
 		count(r.NoSession, "client"))
 	row(r.Behind > 0, "warning", "%d due values were never sent: latencies are a lower bound",
 		r.Behind)
-	row(r.StealPercent >= minStealPercent, "warning", "the hypervisor took %.0f %% of the CPU time",
-		r.StealPercent)
+	row(r.StealPercent >= minStealPercent && len(r.Nodes) == 0, "warning",
+		"the hypervisor took %.0f %% of the CPU time", r.StealPercent)
 	r.warningsText(&b)
 	b.WriteByte('\n')
 	plot(&b, "latency", r.measured, summaryRows)

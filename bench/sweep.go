@@ -29,7 +29,7 @@ func (s *Scenario) Saturated() bool {
 	best, flat := 0.0, 0
 	for i := range s.Points {
 		p := &s.Points[i]
-		if slices.ContainsFunc(p.Runs, func(r Run) bool { return r.fellBehind() }) {
+		if slices.ContainsFunc(p.Runs, func(r Run) bool { return r.FellBehind() }) {
 			return true
 		}
 		rate := p.Over((*Run).Rate).Median
@@ -42,8 +42,35 @@ func (s *Scenario) Saturated() bool {
 	return flat >= flatSteps
 }
 
-// fellBehind reports whether an open loop left enough values unsent to decide its 99th percentile.
-func (r *Run) fellBehind() bool { return r.Behind > r.Values/100 }
+// FellBehind reports whether an open loop left enough values unsent to decide its 99th percentile.
+func (r *Run) FellBehind() bool { return r.Behind > r.Values/100 }
+
+// Improves reports whether the repetition of an open loop kept up, or delivered clearly more.
+func (r *Run) Improves(before *Run) bool {
+	return !r.FellBehind() || r.Rate() >= minGain*before.Rate()
+}
+
+// A loop that is busy for more than fullShare of the time limits the rate, if all others stay below
+// spareShare.
+const fullShare, spareShare = 0.9, 0.7
+
+// ClientWasLimit reports whether the client's loop had no time left while all servers had some.
+func (p *Point) ClientWasLimit() bool {
+	full := false
+	for i := range p.Nodes {
+		n := &p.Nodes[i]
+		if n.Activity == nil {
+			return false
+		}
+		busy := shareOf(n.Activity.BusyNs, n.Activity.Ns)
+		if n.isClient() {
+			full = busy > fullShare
+		} else if busy >= spareShare {
+			return false
+		}
+	}
+	return full
+}
 
 // LoadText describes the load: "16 clients", "2 clients x 8", "2,000 values/s offered".
 func (c *Config) LoadText() string {

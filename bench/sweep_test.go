@@ -2,7 +2,11 @@
 
 package bench
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/control"
+)
 
 func TestSaturation(t *testing.T) {
 	for _, rates := range [][]float64{{10, 20, 21, 22}, {10, 9, 30, 60, 20, 50}} {
@@ -41,6 +45,21 @@ func TestHeldLoadMeasuresNothing(t *testing.T) {
 		r.finish(100)
 		if got := r.result(); got.Values != 20 || got.Behind != 0 {
 			t.Errorf("%+v, released: %+v", c, got)
+		}
+	}
+}
+
+func TestClientAsTheLimit(t *testing.T) {
+	busy := func(name string, percent int64) Node {
+		return Node{Name: name, Activity: &control.Activity{Ns: 100, BusyNs: percent}}
+	}
+	for _, c := range []struct {
+		client, server int64
+		want           bool
+	}{{99, 40, true}, {99, 95, false}, {50, 40, false}} {
+		p := Point{Nodes: []Node{busy("replica 1", c.server), busy("client 4", c.client)}}
+		if p.ClientWasLimit() != c.want {
+			t.Errorf("%+v: got the opposite", c)
 		}
 	}
 }

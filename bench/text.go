@@ -13,6 +13,7 @@ import (
 // Text writes the report for people, in 80 columns.
 func (r *Report) Text(w io.Writer) error {
 	var b strings.Builder
+	r.differencesText(&b)
 	r.conditions(&b)
 	r.amounts(&b)
 	r.groupLines(&b)
@@ -94,7 +95,7 @@ func (r *Report) conditions(b *strings.Builder) {
 		list(b, count(r.Acceptors, "acceptor"), count(r.Proposers, "proposer"),
 			count(r.learners(), "learner"), r.groupsText(), fmt.Sprintf("nice %d", r.Nice))
 	}
-	list(b, named("storage", r.Storage))
+	list(b, named("storage", r.Storage), keyText(r.Key))
 	if r.Load == "open" {
 		list(b, fmt.Sprintf("open loop: %s values/s due, %s", grouped(r.RatePerS), r.Arrivals))
 		list(b, fmt.Sprintf("%s x %d in flight at most, %d-byte values", count(r.Clients, "client"),

@@ -30,6 +30,11 @@ type finder func(n *Node, all []Node) (weight float64, evidence string)
 
 // causes are in the order in which to fix them, since earlier ones lead to later ones.
 var causes = []cause{
+	{"The cluster was measured without a node that had stopped answering:",
+		"read its log, and measure again",
+		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Stopped), "" }},
+	{"The leader changed to", "unless a node failed, raise --leader-timeout, and measure again",
+		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Elected), "" }},
 	{"XDP ran in generic mode, outside the driver, on",
 		"run `wirepaxos doctor` there to see what keeps the program out of the driver",
 		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
@@ -62,7 +67,7 @@ var causes = []cause{
 		"give each loop a core that nothing else uses (--core, and isolcpus at boot)",
 		ofTime(func(a *control.Activity) int64 { return a.OthersNs })},
 	{"The hypervisor took the core of", "use dedicated CPUs",
-		ofTime(func(a *control.Activity) int64 { return a.HostNs })},
+		ofTime(stolenNs)},
 	{"A signal, page faults or Go's runtime stopped", "start it with --lock-memory and --gc off",
 		ofTime(func(a *control.Activity) int64 { return a.RuntimeNs })},
 	{"A long pause stopped", "run `wirepaxos doctor --core N` there, and measure again", longPause},
@@ -90,7 +95,7 @@ var causes = []cause{
 	{"The figures are unknown for",
 		"start it before the client, with release 0.7 or later, and let the run end by itself",
 		func(n *Node, _ []Node) (float64, string) {
-			return weightOf(n.Activity == nil && !n.Restarted), ""
+			return weightOf(n.Activity == nil && !n.Restarted && !n.Stopped), ""
 		}},
 }
 
@@ -134,20 +139,43 @@ func ofFrames(counter func(*control.Activity) uint64) finder {
 	}
 }
 
+// stolenNs estimates for how long a hypervisor had a loop's core: from the loop's stalls, or from
+// the steal time of its machine.
+func stolenNs(a *control.Activity) int64 {
+	return max(a.HostNs, int64(shareOf(a.StealTicks, a.Ticks)*float64(a.Ns)))
+}
+
 // longPause finds a pause that no other warning explains.
 func longPause(n *Node, _ []Node) (float64, string) {
 	a := n.Activity
-	if a == nil || shareOf(max(a.OthersNs, a.HostNs, a.RuntimeNs), a.Ns) >= minTimeShare {
+	if a == nil || shareOf(max(a.OthersNs, stolenNs(a), a.RuntimeNs), a.Ns) >= minTimeShare {
 		return 0, ""
 	}
 	ms := float64(a.LongestPauseNs) / 1e6
 	return ms * weightOf(shareOf(a.LongestPauseNs, a.Ns) >= minTimeShare), decimals(ms) + " ms"
 }
 
-// surveyed is a single run, or a step of a sweep.
+// surveyed is a single run, or a step of a sweep in one round.
 type surveyed struct {
-	load  string
-	nodes []Node
+	series, load string
+	nodes        []Node
+}
+
+// surveyed returns the runs of all series.
+func (s *Scenario) surveyed() (runs []surveyed) {
+	for i := range s.Points {
+		p := &s.Points[i]
+		before := len(runs)
+		for k := range p.Runs {
+			if nodes := p.Runs[k].Nodes; nodes != nil {
+				runs = append(runs, surveyed{p.Series, p.Config.LoadText(), nodes})
+			}
+		}
+		if len(runs) == before {
+			runs = append(runs, surveyed{p.Series, p.Config.LoadText(), p.Nodes})
+		}
+	}
+	return runs
 }
 
 // hit is a cause at one node.
@@ -156,28 +184,59 @@ type hit struct {
 	weight         float64
 }
 
-// warningsOf returns a sentence for each cause that hit any of the runs.
-func warningsOf(runs []surveyed) (lines []string) {
+// warning is the sentence about one cause.
+type warning struct {
+	text   string
+	series []string // that it hit
+}
+
+// warningsOf returns a warning for each cause that hit any of the runs.
+func warningsOf(runs []surveyed) (all []warning) {
 	for _, c := range causes {
 		var hits []hit
-		var loads []string
+		var spoiled []surveyed
+		var series []string
 		for _, r := range runs {
+			before := len(hits)
 			for i := range r.nodes {
 				if weight, evidence := c.find(&r.nodes[i], r.nodes); weight > 0 {
 					hits = append(hits, hit{r.nodes[i].name(), evidence, weight})
-					loads = addNew(loads, r.load)
 				}
 			}
-		}
-		when := ""
-		if len(loads) > 0 && len(loads) < len(runs) {
-			when = ", with " + strings.Join(loads, ", ")
+			if len(hits) > before {
+				spoiled, series = append(spoiled, r), addNew(series, r.series)
+			}
 		}
 		if len(hits) > 0 {
-			lines = append(lines, fmt.Sprintf("%s %s%s: %s.", c.what, listHits(hits), when, c.fix))
+			text := fmt.Sprintf("%s %s%s: %s.", c.what, listHits(hits), when(spoiled, runs), c.fix)
+			all = append(all, warning{text, series})
 		}
 	}
-	return lines
+	return all
+}
+
+// maxLoads is the number of loads that a warning lists.
+const maxLoads = 3
+
+// when says which runs were spoiled, or returns "" if all runs of their series were.
+func when(spoiled, runs []surveyed) string {
+	var loads []string
+	for _, r := range spoiled {
+		loads = addNew(loads, r.load)
+	}
+	all := 0
+	for _, r := range runs {
+		if slices.ContainsFunc(spoiled, func(s surveyed) bool { return s.series == r.series }) {
+			all++
+		}
+	}
+	switch {
+	case len(spoiled) == all:
+		return ""
+	case len(loads) > maxLoads:
+		return fmt.Sprintf(", in %d of %d runs", len(spoiled), all)
+	}
+	return ", with " + strings.Join(loads, ", ")
 }
 
 // listHits names each node once, with its worst evidence. The worst node is the first.
@@ -202,16 +261,18 @@ func listHits(hits []hit) string {
 	return strings.Join(names, ", ")
 }
 
-// Warnings says what spoiled the runs of a client's files, in a sentence for each file and cause.
+// Warnings says what spoiled the runs of a client's files, in one sentence for each cause.
 func (s *Scenario) Warnings() (lines []string) {
-	for _, points := range s.bySeries() {
-		var runs []surveyed
-		for _, p := range points {
-			runs = append(runs, surveyed{p.Config.LoadText(), p.Nodes})
-		}
-		for _, line := range warningsOf(runs) {
-			lines = append(lines, points[0].Series+": "+line)
-		}
+	for _, w := range warningsOf(s.surveyed()) {
+		lines = append(lines, s.prefixFor(w.series)+w.text)
 	}
 	return lines
+}
+
+// prefixFor names the series that a sentence is about, unless it is about all.
+func (s *Scenario) prefixFor(series []string) string {
+	if len(series) == len(s.bySeries()) {
+		return ""
+	}
+	return strings.Join(series, ", ") + ": "
 }

@@ -42,6 +42,7 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 		"idle block":         func(s survey) { s.Setup.Idle = "block" },
 		"50 % of the time":   func(s survey) { s.Activity.OthersNs += 5e8 },
 		"hypervisor":         func(s survey) { s.Activity.HostNs += 2e7 },
+		"(20 % of the time)": func(s survey) { s.Activity.Ticks, s.Activity.StealTicks = 100, 20 },
 		"page faults":        func(s survey) { s.Activity.RuntimeNs += 2e7 },
 		"50.0 ms":            func(s survey) { s.Activity.LongestPauseNs = 5e7 },
 		"slow path":          func(s survey) { s.Activity.Slow += 200 },
@@ -70,7 +71,38 @@ func TestSilentNodeIsUnknown(t *testing.T) {
 		t.Errorf("the tables are %q and %q", setup, run)
 	}
 	got := warningsOf([]surveyed{{nodes: nodes}})
-	if len(got) != 1 || !strings.Contains(got[0], "unknown for b, c:") {
+	if len(got) != 1 || !strings.Contains(got[0].text, "unknown for b, c:") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestLostNodeAndNewLeaderAreNamed(t *testing.T) {
+	follows := &control.Survey{Setup: control.Setup{Idle: "spin"}}
+	leads := &control.Survey{Setup: follows.Setup, Ballot: 7}
+	nodes := []Node{NewNode("replica 1", nil, nil, 1), NewNode("replica 2", leads, leads, 1),
+		NewNode("replica 3", leads, leads, 1)}
+	nodes[0].Since(leads, nil)
+	nodes[1].Since(follows, leads)
+	nodes[2].Since(leads, leads)
+	got := (&Scenario{Points: []Point{{Nodes: nodes}}}).Warnings()
+	if len(got) != 2 || !strings.Contains(got[0], "stopped answering: replica 1:") ||
+		!strings.Contains(got[1], "leader changed to replica 2:") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+// A warning is said once for all series, also if only an early round has its cause.
+func TestWarningIsSaidOnce(t *testing.T) {
+	sound := []Node{surveyedNode("a", func(*control.Survey) {})}
+	spoiled := []Node{surveyedNode("a", func(s *control.Survey) { s.Setup.Core = -1 })}
+	s := Scenario{Name: SweepScenario}
+	for round, nodes := range [][]Node{spoiled, sound} {
+		for _, series := range []string{"one", "two"} {
+			s.AddRound(series, round+1, []Point{{Nodes: nodes, Runs: []Run{{}}}})
+		}
+		s.AddRound("three", round+1, []Point{{Nodes: sound, Runs: []Run{{}}}})
+	}
+	if got := s.Warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "one, two: Wake-ups") {
 		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 // chart is a plot with two axes, drawn as SVG.
 type chart struct {
 	name, title    string
+	caption        string // a line below the title; may be empty
 	xLabel, yLabel string
 	nines          int    // number of nines on a percentile x axis; 0: a numeric axis
 	x, y           *scale // nil: they follow from the lines
@@ -29,7 +30,11 @@ type line struct {
 type mark struct {
 	x, y bench.Spread
 	tip  string
+	note string // written beside the marker where there is space
 }
+
+// latencyAxis begins the label of an axis whose figures are µs. Its ticks name their own units.
+const latencyAxis = "latency"
 
 // plotStyle is the dark theme. The light one is in attributes, which every SVG viewer understands.
 //
@@ -57,7 +62,11 @@ const (
 // svg draws the chart: title, legend, then the lines between their axes.
 func (c *chart) svg() string {
 	var b strings.Builder
-	top := float64(titleHeight + lineStep*(len(c.lines)+1) + 10)
+	legend := titleHeight
+	if c.caption != "" {
+		legend += lineStep
+	}
+	top := float64(legend + lineStep*(len(c.lines)+1) + 10)
 	bottom := top + plotHeight
 	height := bottom + belowPlot
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%g" `+
@@ -67,10 +76,20 @@ func (c *chart) svg() string {
 	b.WriteString(`<rect width="100%" height="100%" class="back" fill="#fff"/>`)
 	fmt.Fprintf(&b, `<text x="10" y="20" font-size="15" font-weight="600">%s</text>`,
 		html.EscapeString(c.title))
+	if c.caption != "" {
+		fmt.Fprintf(&b, `<text x="10" y="39" font-size="11.5">%s</text>`,
+			html.EscapeString(c.caption))
+	}
 	write(&b, width-right, bottom+36, "end", c.xLabel)
 	write(&b, 10, top-14, "start", c.yLabel)
 	x, y := c.scales()
 	x.from, x.to, y.from, y.to = left, width-right, bottom, top
+	if strings.HasPrefix(c.xLabel, latencyAxis) {
+		x.label = timeTick
+	}
+	if strings.HasPrefix(c.yLabel, latencyAxis) {
+		y.label = timeTick
+	}
 	for _, v := range y.ticks {
 		fmt.Fprintf(&b, `<path d="M%d %.1fH%d" class="grid" stroke="#dfe3e8"/>`,
 			left, y.at(v), width-right)
@@ -82,8 +101,9 @@ func (c *chart) svg() string {
 		write(&b, x.at(v), bottom+17, "middle", x.label(v))
 	}
 	for i := range c.lines {
-		c.lines[i].draw(&b, i, x, y)
+		c.lines[i].draw(&b, i, float64(legend+lineStep*(i+1)-6), x, y)
 	}
+	c.writeNotes(&b, x, y)
 	b.WriteString("</svg>")
 	return b.String()
 }
@@ -93,8 +113,8 @@ func write(b *strings.Builder, x, y float64, anchor, text string) {
 		html.EscapeString(text))
 }
 
-// draw adds a line with its markers, and its entry in the legend.
-func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
+// draw adds a line with its markers, and its entry in the legend at a height.
+func (l *line) draw(b *strings.Builder, number int, legend float64, x, y *scale) {
 	look := number % len(markers)
 	marker := func(atX, atY float64, tip string) {
 		fmt.Fprintf(b, `<path transform="translate(%.1f %.1f)" d="%s"><title>%s</title></path>`,
@@ -131,7 +151,6 @@ func (l *line) draw(b *strings.Builder, number int, x, y *scale) {
 		}
 		marker(atX, atY, m.tip)
 	}
-	legend := float64(titleHeight + lineStep*(number+1) - 6)
 	marker(16, legend-4, l.label)
 	b.WriteString("</g>")
 	write(b, 28, legend, "start", l.label)

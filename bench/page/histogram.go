@@ -24,7 +24,7 @@ const (
 func histogram(points []*bench.Point) (*chart, error) {
 	outstanding := points[0].Config.Outstanding
 	c := &chart{name: fmt.Sprint("histogram-", outstanding),
-		xLabel: fmt.Sprintf("µs, up to the highest %dth percentile", shownPercentile),
+		xLabel: fmt.Sprintf("%s, up to the highest %dth percentile", latencyAxis, shownPercentile),
 		title:  fmt.Sprintf("Latency histogram, %d outstanding", outstanding)}
 	var all []*hdrhistogram.Histogram
 	for _, p := range points {

@@ -1,9 +1,9 @@
 // Package page serves only "wirepaxos bench report": it renders benchmark results as HTML and SVG.
 // It does no I/O, and the same suites give the same bytes.
 //
-// The page opens with up to five findings. A section for each scenario follows, with its tables and
-// plots. The deployed layout comes first in both. Runs that failed the check are listed, and left
-// out of all figures.
+// The page opens with the set-ups that clients measured, side by side, and up to five findings. A
+// section for each scenario follows, with its tables and plots. The deployed layout comes first in
+// both. Runs that failed the check are listed, and left out of all figures.
 package page
 
 import (

@@ -27,11 +27,8 @@ var splitBy = []string{"value_size", "batch", "layout"}
 // plotsOf returns the plots of a scenario: none if nothing was measured, or only failovers and Go
 // benchmarks.
 func plotsOf(sc *bench.Scenario) (plots []*chart, err error) {
-	if sc.Name == bench.RunsScenario {
-		return runPlots(seriesOf(sc))
-	}
-	if sc.Name == bench.SweepScenario {
-		return sweepPlots(seriesOf(sc))
+	if sc.IsOfClient() {
+		return clientPlots(sc)
 	}
 	plots, err = deployedPlots(sc)
 	if err != nil {
@@ -92,7 +89,8 @@ func seriesOf(sc *bench.Scenario) (list []series) {
 		if len(p.Runs) == 0 {
 			continue
 		}
-		if p.Config.System == "wirepaxos" && !strings.Contains(p.Series, "wirepaxos") {
+		unnamed := p.Config.System == "wirepaxos" && !strings.Contains(p.Series, "wirepaxos")
+		if unnamed && !sc.IsOfClient() {
 			p.Series = "wirepaxos, " + p.Series
 		}
 		at := slices.IndexFunc(list, func(s series) bool { return s.name == p.Series })
@@ -158,7 +156,8 @@ func figures(panel []series, x string) []*chart {
 	label := strings.ReplaceAll(x, "_", " ")
 	if x == "clients" || x == "outstanding" {
 		c := plot(panel, x, rate, latency)
-		c.name, c.title, c.yLabel = "median", "Median latency against throughput", "µs"
+		c.name, c.title = "median", "Median latency against throughput"
+		c.yLabel = latencyAxis
 		for i, s := range panel {
 			c.lines[i].label += ": " + s.extremes()
 		}
@@ -171,7 +170,8 @@ func figures(panel []series, x string) []*chart {
 	}
 	rates, latencies := plot(panel, x, own, rate), plot(panel, x, own, latency)
 	rates.name, rates.title, rates.yLabel = "throughput", "Throughput by "+label, "values/s"
-	latencies.name, latencies.title, latencies.yLabel = "median", "Median latency by "+label, "µs"
+	latencies.name, latencies.title = "median", "Median latency by "+label
+	latencies.yLabel = latencyAxis
 	rates.xLabel, latencies.xLabel = label, label
 	return []*chart{rates, latencies}
 }
@@ -209,7 +209,7 @@ func percentiles(panel []series, x string) (plots []*chart, err error) {
 	const nines = 5 // the axis reaches at least 99.999 %
 	for _, last := range []bool{false, true} {
 		c := &chart{name: "percentiles", title: "Latency by percentile", xLabel: "percentile",
-			yLabel: "µs", nines: nines}
+			yLabel: latencyAxis, nines: nines}
 		for _, s := range panel {
 			p, label := s.points[0], s.name
 			if last {

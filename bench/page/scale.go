@@ -113,3 +113,16 @@ func tick(v float64) string {
 	}
 	return strconv.FormatFloat(v, 'g', 4, 64)
 }
+
+// timeTick writes a round number of µs with its unit: "50 µs", "500 ms".
+func timeTick(us float64) string {
+	switch {
+	case us == 0:
+		return "0"
+	case us >= 1e6:
+		return tick(us/1e6) + " s"
+	case us >= 1e3:
+		return tick(us/1e3) + " ms"
+	}
+	return tick(us) + " µs"
+}

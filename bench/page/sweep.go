@@ -2,31 +2,56 @@ package page
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"wirepaxos/bench"
 )
+
+// clientPlots draws the files of clients. Each plot names their settings, since it may be published
+// without the page.
+func clientPlots(sc *bench.Scenario) ([]*chart, error) {
+	draw := runPlots
+	if sc.Name == bench.SweepScenario {
+		draw = sweepPlots
+	}
+	plots, err := draw(seriesOf(sc))
+	for _, c := range plots {
+		c.caption = sc.SharedSettings()
+	}
+	return plots, err
+}
 
 // sweepPlots draws the curves of all sweeps together, and then the latencies of their first steps.
 func sweepPlots(sweeps []series) ([]*chart, error) {
 	if len(sweeps) == 0 {
 		return nil, nil
 	}
-	c := &chart{name: "curve", xLabel: "values/s", yLabel: "µs",
+	c := &chart{name: "curve", yLabel: latencyAxis,
 		title: "Latency against throughput: median (solid), 99th percentile (dashed)"}
 	var firsts []series
+	var units []string
 	for _, s := range sweeps {
 		l := line{label: s.name + ": " + s.extremes()}
 		for _, p := range s.points {
 			tip := fmt.Sprintf("%s, %s: %v values/s, p50 %v, p99 %v µs", s.name,
 				p.Config.LoadText(), rate(p), latency(p), tail(p))
-			l.marks = append(l.marks, mark{rate(p), latency(p), tip})
-			l.dashed = append(l.dashed, mark{rate(p), tail(p), tip})
+			load, unit := fmt.Sprint(p.Config.Clients), "clients"
+			if p.Config.RatePerS > 0 {
+				load, unit = tick(p.Config.RatePerS)+"/s", "offered rate"
+			}
+			if !slices.Contains(units, unit) {
+				units = append(units, unit)
+			}
+			l.marks = append(l.marks, mark{x: rate(p), y: latency(p), tip: tip, note: load})
+			l.dashed = append(l.dashed, mark{x: rate(p), y: tail(p), tip: tip})
 		}
 		c.lines = append(c.lines, l)
 		first := *s.points[0]
 		first.Series += ", " + first.Config.LoadText()
 		firsts = append(firsts, series{first.Series, []*bench.Point{&first}})
 	}
+	c.xLabel = "values/s; beside each point its " + strings.Join(units, " or ")
 	more, err := runPlots(firsts)
 	return append([]*chart{c}, more...), err
 }

@@ -63,6 +63,7 @@ type clientLoop struct {
 
 	names         map[paxos.NodeID]string // see namesOf
 	before, after survey
+	earlier       map[paxos.NodeID]*control.Survey // the last answers in earlier steps of a sweep
 }
 
 // source is the node.Source of a client. A sweep replaces its load, on the loop.
@@ -74,7 +75,7 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 	s := &node.ClientSpec{Proposer: c.cfg.Proposer, TakeOver: c.cfg.TakeOver,
 		Keep: c.cfg.SessionFile != "", Reopen: c.cfg.SessionFile == "",
 		Patient: c.cfg.SessionFile == ""} // the file is written only once all are open
-	l := &clientLoop{group: f.Group}
+	l := &clientLoop{group: f.Group, earlier: map[paxos.NodeID]*control.Survey{}}
 	l.id = paxos.NodeID(nodes[slices.IndexFunc(nodes, isClient(f))])
 	l.names = namesOf(f, l.id)
 	load := c.cfg.Load
@@ -82,8 +83,8 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		if err := sweep.plan(load, f.Sessions); err != nil {
 			return nil, nil, err
 		}
-		load = sweep.load()
-		s.Unopened = sweep.loads[len(sweep.loads)-1].Clients - load.Clients
+		load = sweep.next
+		s.Unopened = sweep.maxClients - load.Clients
 	}
 	if path := c.cfg.SessionFile; path != "" {
 		if several {
@@ -192,7 +193,7 @@ func (c *clients) advance(h *Host) error {
 			return err
 		}
 		if !s.over {
-			return c.nextStep(s.load())
+			return c.nextStep(s.next)
 		}
 	}
 	c.done = true
@@ -212,7 +213,9 @@ func (c *clients) nextStep(load Load) error {
 		runtime.GC() // now, so that the last step's garbage causes none in this one
 		l.process.Inspect(func() { l.load.Load = next })
 		l.process.Prompt()
-		l.events, l.began, l.over, l.before, l.after = 0, 0, false, survey{}, survey{}
+		l.events, l.began = 0, 0
+		l.over = false
+		l.forgetSurveys()
 	}
 	c.held = c.cfg.Survey
 	return nil

@@ -71,16 +71,3 @@ func TestSweepKeepsItsStepsApart(t *testing.T) {
 		}
 	}
 }
-
-func TestSweepDoublesUpToItsLimits(t *testing.T) {
-	for _, c := range []struct{ size, sessions, last int }{
-		{64, 16384, 4096}, {64, 100, 32}, {1 << 16, 16384, 1024}, {64, 1, 1},
-	} {
-		s, l := &LoadSweep{}, NewLoad()
-		l.Size = c.size
-		if err := s.plan(l, c.sessions); err != nil || 1<<(len(s.loads)-1) != c.last ||
-			s.loads[len(s.loads)-1].Clients != c.last {
-			t.Errorf("%+v: %v, %v", c, s.loads, err)
-		}
-	}
-}

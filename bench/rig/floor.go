@@ -55,6 +55,7 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 		point = &bench.Point{}
 		err = json.Unmarshal(text, point)
 		point.Nodes = nil // the plan has set them up
+		point.Config.Idle, point.Config.BusyPoll = "", ""
 		return point, err
 	}
 }
@@ -70,6 +71,7 @@ type FloorEnd struct {
 	loop     *dataplane.Loop
 	replicas []dataplane.Peer // excluding this process
 	names    []string         // indexed like replicas
+	roles    []string         // the replicas and then this process, as a cluster's run names them
 	place    int              // index among all replicas; -1: not a replica
 	unlisted bool             // the file has clients without an address
 }
@@ -96,6 +98,7 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 		case votes:
 			replicas = append(replicas, end)
 			e.names = append(e.names, fmt.Sprintf("node %d (%s)", end.Nodes[0].ID, end.Key))
+			e.roles = append(e.roles, nameOf(&end, 0))
 		case end.Listed():
 			others = append(others, end)
 		default:
@@ -110,6 +113,7 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.roles = append(e.roles, nameOf(&local, paxos.NodeID(s.Nodes[0])))
 	e.port, e.replicas = port, peers[:len(replicas)]
 	e.setup = control.Setup{Core: local.Core, Idle: string(idleOn(local.Core, local.Idle)),
 		Interface: port.Info().Interface, Queue: port.Info().Queue}
@@ -134,8 +138,10 @@ func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 	})
 	r.Survey = e.survey
 	if e.Dir == "" {
+		e.setup.Storage = string(cluster.StorageMemory)
 		return e.run(ctx, r, nil)
 	}
+	e.setup.Storage = cluster.StorageWAL.In(e.Dir)
 	end, err := r.Durable(e.Dir, func() { e.loop.Wake() })
 	if err != nil {
 		return err
@@ -159,6 +165,9 @@ func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) 
 	if err != nil || r.Values == 0 && ctx.Err() != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
+	for i := range r.Nodes {
+		r.Nodes[i].Name = cmp.Or(e.roles[i], r.Nodes[i].Name)
+	}
 	return r, context.Cause(ctx)
 }
 
@@ -167,7 +176,7 @@ func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
 	err := s.plan(first, paxos.MaxSessions)
 	for err == nil && !s.over {
 		var r *bench.Report
-		r, err = e.Measure(ctx, new(s.load()))
+		r, err = e.Measure(ctx, new(s.next))
 		if err == nil {
 			err = s.add(bench.FloorSystem, r)
 		}
@@ -179,6 +188,7 @@ func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
 func (e *FloorEnd) survey() *control.Survey {
 	s := &control.Survey{Incarnation: uint64(os.Getpid()), Setup: e.setup}
 	s.ReadLoop(e.loop, e.port)
+	s.Activity.ReadTicks()
 	return s
 }
 

@@ -73,16 +73,13 @@ func (o *outcome) report() (*bench.Report, error) {
 	}
 	r := &bench.Report{
 		Transport: string(o.file.Transport), Link: string(o.file.LinkLayer()),
-		Batch: string(o.file.Batch), Storage: string(o.file.Storage),
+		Batch:     string(o.file.Batch),
 		Acceptors: len(o.file.FirstAcceptors()), Proposers: len(o.file.Proposers()),
 		LearnerNodes: len(o.file.Learners()),
 		Machine:      bench.ReadMachine(),
 	}
-	r.Multicast = string(o.file.Casting)
-	if o.file.Multicast && r.Multicast == "" {
-		r.Multicast = bench.MulticastOn
-	}
-	r.Costs, r.Stages, r.Nodes = o.costs, o.stages, o.nodes
+	r.Multicast = o.file.MulticastText()
+	r.Costs, r.Stages = o.costs, o.stages
 	r.StealPercent = bench.StealSince(o.cpu)
 	r.TakeClients(&merged)
 	var learners []bench.LearnerEnd
@@ -125,14 +122,15 @@ func (o *outcome) report() (*bench.Report, error) {
 		r.Notes = append(r.Notes,
 			"frames, drops and system calls of processes that were killed are not in the counts")
 	}
-	if r.Storage == string(cluster.StorageWAL) && cluster.Volatile(o.stateDir) {
-		r.Storage += " on tmpfs"
+	r.Storage = o.file.Storage.In(o.stateDir)
+	if r.Storage != string(o.file.Storage) {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s is in memory, where a log does not outlive the "+
 			"machine: name a directory on a disk with --state-dir", o.stateDir))
 	}
 	t := &o.file.Timing
 	r.HeartbeatMs, r.LeaderTimeoutMs, r.ClientRetryMs = milliseconds(t.Heartbeat),
 		milliseconds(t.LeaderTimeout), milliseconds(t.ClientRetry)
+	r.TakeNodes(o.nodes)
 	return r, nil
 }
 

@@ -1,7 +1,9 @@
 package rig
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 
@@ -25,25 +27,30 @@ type survey struct {
 func namesOf(f *cluster.File, client paxos.NodeID) map[paxos.NodeID]string {
 	names := map[paxos.NodeID]string{}
 	for _, e := range f.Endpoints() {
-		var list []string
-		for _, n := range e.Nodes {
-			roles := n.Roles & cluster.Replica
-			if n.ID == uint16(client) {
-				roles = n.Roles
-			}
-			if roles != 0 {
-				list = append(list, fmt.Sprintf("%v %d", roles, n.ID))
-			}
-		}
 		id := paxos.NodeID(e.Nodes[0].ID)
 		if e.Has(uint16(client)) {
 			id = client
 		}
-		if list != nil {
-			names[id] = strings.Join(list, " + ")
+		if name := nameOf(&e, client); name != "" {
+			names[id] = name
 		}
 	}
 	return names
+}
+
+// nameOf lists the servers of an endpoint, and the client if it is there: "proposer 4 + client 6".
+func nameOf(e *cluster.Endpoint, client paxos.NodeID) string {
+	var list []string
+	for _, n := range e.Nodes {
+		roles := n.Roles & cluster.Replica
+		if n.ID == uint16(client) {
+			roles = n.Roles
+		}
+		if roles != 0 {
+			list = append(list, fmt.Sprintf("%v %d", roles, n.ID))
+		}
+	}
+	return strings.Join(list, " + ")
 }
 
 // survey asks all processes, or the second time those that answered the first.
@@ -89,10 +96,23 @@ func (c *clients) eachBegun(do func(*clientLoop)) {
 // nodes describes the processes of the run, or returns nil if there was no survey.
 func (l *clientLoop) nodes() (nodes []bench.Node) {
 	for id := range paxos.NodeID(paxos.MaxNodes) {
-		if name := l.names[id]; name != "" && l.before.answers != nil {
-			nodes = append(nodes, bench.NewNode(name, l.before.answers[id], l.after.answers[id],
-				l.after.delivered-l.before.delivered))
+		name := l.names[id]
+		if name == "" || l.before.answers == nil {
+			continue
 		}
+		before, after := l.before.answers[id], l.after.answers[id]
+		n := bench.NewNode(name, before, after, l.after.delivered-l.before.delivered)
+		if l.after.answers != nil { // else the run was interrupted
+			n.Since(cmp.Or(l.earlier[id], before), after)
+		}
+		nodes = append(nodes, n)
 	}
 	return nodes
+}
+
+// forgetSurveys prepares the next step of a sweep. It keeps the last answer of each node.
+func (l *clientLoop) forgetSurveys() {
+	maps.Copy(l.earlier, l.before.answers)
+	maps.Copy(l.earlier, l.after.answers)
+	l.before, l.after = survey{}, survey{}
 }

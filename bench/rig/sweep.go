@@ -16,50 +16,59 @@ type LoadSweep struct {
 	Result   *bench.Suite // from bench.NewSweep; it gets each finished step
 	Progress io.Writer    // gets a line for each
 
-	loads []Load
-	over  bool
+	next       Load // of the step that is to run
+	maxClients int  // of any step
+	repeats    bool // next repeats the last step, with more clients
+	widens     bool // an open loop has needed more clients, so they double with its rate
+	over       bool
 }
 
 // Bounds of a sweep without Steps.
 const (
 	maxSweepClients = 4096
+	maxOpenClients  = 64       // of an open loop, in which each has many values in flight
 	maxSweepBytes   = 64 << 20 // in flight
 )
 
-// plan derives the loads from the first. A cluster keeps at most so many sessions.
+// plan checks the steps, and sets the first load. A cluster keeps at most so many sessions.
 func (s *LoadSweep) plan(l Load, sessions int) error {
-	s.loads = nil
+	s.next = l
 	for i, step := range s.Steps {
-		if l.Rate != 0 {
-			l.Rate = float64(step)
-		} else {
-			l.Clients = step
-		}
 		if step < 1 || i > 0 && step <= s.Steps[i-1] {
 			return fmt.Errorf("--steps: %d: want numbers from 1 on, in rising order", step)
 		}
+		l = l.at(step)
 		if err := l.Check(); err != nil {
 			return fmt.Errorf("--steps: %w", err)
 		}
-		s.loads = append(s.loads, l)
 	}
-	limit := max(l.Clients, min(sessions/2, maxSweepClients, maxSweepBytes/(l.Size*l.Outstanding)))
-	for len(s.Steps) == 0 && l.Clients <= limit && l.Check() == nil {
-		s.loads = append(s.loads, l)
-		if l.Rate != 0 {
-			l.Rate *= 2
-		} else {
-			l.Clients *= 2
-		}
+	s.maxClients = l.Clients
+	if len(s.Steps) > 0 {
+		s.next = l.at(s.Steps[0])
+		return nil
 	}
-	if len(s.loads) == 0 {
-		return l.Check()
+	if err := l.Check(); err != nil {
+		return err
+	}
+	limit := min(sessions/2, maxSweepClients, maxSweepBytes/(l.Size*l.Outstanding))
+	if l.Rate != 0 {
+		limit = min(limit, maxOpenClients)
+	}
+	for 2*s.maxClients <= limit {
+		s.maxClients *= 2
 	}
 	return nil
 }
 
-// load returns the load of the step that is to run.
-func (s *LoadSweep) load() Load { return s.loads[len(s.Result.Scenarios[0].Points)] }
+// at returns the load of a step: its rate in an open loop, else its number of clients.
+func (l Load) at(step int) Load {
+	if l.Rate != 0 {
+		l.Rate = float64(step)
+	} else {
+		l.Clients = step
+	}
+	return l
+}
 
 // add records a finished step, and decides whether another follows.
 func (s *LoadSweep) add(system string, r *bench.Report) error {
@@ -75,21 +84,72 @@ func (s *LoadSweep) add(system string, r *bench.Report) error {
 				"clients had no session", r.Failed, r.Unanswered, r.NoSession))
 	}
 	run.Costs.Frames, run.Costs.Syscalls, run.Costs.Drops = -1, -1, -1 // they include earlier steps
-	sc.Points, sc.TookS = append(sc.Points, p), time.Since(s.Result.Began).Seconds()
+	sc.TookS = time.Since(s.Result.Began).Seconds()
 	s.Result.TookS = sc.TookS
-	fmt.Fprintf(s.Progress, "%26s  %s\n", p.Name, run.Line())
+	line := run.Line()
+	if s.repeats {
+		line += fmt.Sprintf("; again, with %d clients", r.Clients)
+	}
+	fmt.Fprintf(s.Progress, "%26s  %s\n", p.Name, line)
+	if s.repeats {
+		last := &sc.Points[len(sc.Points)-1]
+		if !run.Improves(&last.Runs[0]) {
+			s.end(saturation(last))
+			return nil
+		}
+		sc.Points, s.widens = sc.Points[:len(sc.Points)-1], true
+	}
+	sc.Points, s.repeats = append(sc.Points, p), false
 	switch {
 	case len(run.Problems) > 0:
 		s.end("the sweep ended at a step that failed")
-	case len(s.Steps) == 0 && sc.Saturated():
-		s.end("saturated: a higher load delivered little more, or less")
-	case len(sc.Points) < len(s.loads):
 	case len(s.Steps) == 0:
-		s.end("not saturated at the limit of clients: raise --outstanding, or name --steps")
+		s.raise(sc, r)
+	case len(sc.Points) < len(s.Steps):
+		s.next = s.next.at(s.Steps[len(sc.Points)])
 	default:
 		s.over = true
 	}
 	return nil
+}
+
+// raise doubles the load, or ends the sweep. If an open loop fell behind with all its sessions
+// full, the limit may be the client's own. Then the step is repeated with twice the clients.
+func (s *LoadSweep) raise(sc *bench.Scenario, r *bench.Report) {
+	last, next := &sc.Points[len(sc.Points)-1], &s.next
+	canWiden := next.Clients < s.maxClients
+	wasFull := last.Runs[0].FellBehind() && r.Waited > 0
+	switch {
+	case wasFull && canWiden:
+		next.Clients *= 2
+		s.repeats = true
+	case wasFull:
+		s.end(fmt.Sprintf("the client had its limit of %d values in flight, so the cluster may "+
+			"deliver more: raise --clients", next.Clients*next.Outstanding))
+	case sc.Saturated():
+		s.end(saturation(last))
+	case next.Rate != 0:
+		next.Rate *= 2
+		if s.widens && canWiden {
+			next.Clients *= 2
+		}
+		if next.Check() != nil {
+			s.end("not saturated at the highest rate that a client offers")
+		}
+	case canWiden:
+		next.Clients *= 2
+	default:
+		s.end("not saturated at the limit of clients: raise --outstanding, or name --steps")
+	}
+}
+
+// saturation says why the rate does not rise beyond that of a step.
+func saturation(last *bench.Point) string {
+	if last.ClientWasLimit() {
+		return "the client's loop was busy all the time and no server's was, so the cluster may " +
+			"deliver more: run clients on several machines"
+	}
+	return "saturated: a higher load delivered little more, or less"
 }
 
 func (s *LoadSweep) end(why string) {

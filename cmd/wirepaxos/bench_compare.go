@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,11 +25,16 @@ the runs, the change in percent, and a verdict:
   within noise    they do
   no verdict      one of them has one run alone
 
+The file of a client has one run of each load. To get a verdict, measure several
+times, and give each side as a directory of sweeps, or as files with commas.
+Files with the same settings count as runs of one set-up.
+
 Go benchmarks are compared by ns/op. Runs that failed the check are left out.
 The exit status is 0 whatever the verdicts are.`,
 		Example: `  wirepaxos bench peak --rounds 10 --json before.json    # then change something
   wirepaxos bench peak --rounds 10 --json after.json
-  wirepaxos bench compare before.json after.json`,
+  wirepaxos bench compare before.json after.json
+  wirepaxos bench compare a1.json,a2.json b1.json,b2.json`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(_ *cobra.Command,
 			args []string) error {
@@ -42,7 +48,11 @@ The exit status is 0 whatever the verdicts are.`,
 func compareSuites(a, b, path string) error {
 	var sides [2]*bench.Suite
 	for i, arg := range []string{a, b} {
-		suites, _, err := bench.ReadSuites([]string{arg})
+		names := []string{arg}
+		if _, err := os.Stat(arg); err != nil {
+			names = strings.Split(arg, ",")
+		}
+		suites, _, err := bench.ReadSuites(names)
 		if err != nil {
 			return err
 		}
@@ -50,6 +60,9 @@ func compareSuites(a, b, path string) error {
 			return errors.New("bench compare: " + arg + " has several suites: name the file")
 		}
 		sides[i] = suites[0]
+		for k := range sides[i].Scenarios {
+			sides[i].Scenarios[k].JoinRepeats()
+		}
 	}
 	r := comparison.Suites(sides[0], sides[1])
 	if err := r.Text(os.Stdout); err != nil {

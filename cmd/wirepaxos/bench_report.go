@@ -68,7 +68,8 @@ func writeReport(args []string, out string) error {
 		filepath.Join(out, "index.html"), len(suites), len(files)-1)
 	for _, s := range suites {
 		for i := range s.Scenarios {
-			for _, line := range s.Scenarios[i].Warnings() {
+			sc := &s.Scenarios[i]
+			for _, line := range append(sc.Differences(), sc.Warnings()...) {
 				fmt.Println("warning: " + line)
 			}
 		}

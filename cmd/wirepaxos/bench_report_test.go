@@ -118,3 +118,60 @@ func TestBadSuitesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// writeSweep writes the file of a client's sweep, of made-up figures.
+func writeSweep(t *testing.T, path string, c bench.Config, latencyUs float64) {
+	t.Helper()
+	s := bench.NewSweep("wirepaxos client")
+	c.System = "wirepaxos"
+	for _, c.Clients = range []int{1, 8} {
+		c.Outstanding = c.Clients
+		run := bench.Run{Round: 1, ValuesPerS: float64(c.Clients) * 1e6 / latencyUs,
+			LatencyUs: bench.Latency{P50: latencyUs, P99: 4000 * latencyUs}}
+		s.Scenarios[0].Points = append(s.Scenarios[0].Points,
+			bench.Point{Series: c.System, Config: c, Runs: []bench.Run{run}})
+	}
+	s.Scenarios[0].Notes = []string{"a note of each file"}
+	if err := s.WriteJSON(path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCompareJudgesRepeatedSweeps(t *testing.T) {
+	tier.System(t)
+	a, b := t.TempDir(), t.TempDir()
+	for i, name := range []string{"/1.json", "/2.json"} {
+		writeSweep(t, a+name, bench.Config{Transport: "afxdp"}, float64(100+i))
+		writeSweep(t, b+name, bench.Config{Transport: "afxdp"}, float64(50+i))
+	}
+	writeSweep(t, a+"/3.json", bench.Config{Transport: "udp"}, 10) // no run of the same set-up
+	for _, before := range []string{a, a + "/1.json," + a + "/2.json"} {
+		_, stdout, stderr := runProgram(t, "bench", "compare", before, b)
+		if !strings.Contains(stdout, "6 figures: 6 better") {
+			t.Errorf("%s:\n%s%s", before, stdout, stderr)
+		}
+	}
+}
+
+func TestReportOfUnequalSweeps(t *testing.T) {
+	tier.System(t)
+	dir := t.TempDir()
+	writeSweep(t, dir+"/afxdp.json", bench.Config{Transport: "afxdp", Key: "none"}, 50)
+	writeSweep(t, dir+"/udp.json", bench.Config{Transport: "udp", Key: "encrypted"}, 100)
+	_, stdout, stderr := runProgram(t, "bench", "report", dir)
+	const differ = "The set-ups differ in key: none (afxdp) against encrypted (udp)."
+	if !strings.Contains(stdout, differ) {
+		t.Errorf("the output lacks the difference:\n%s%s", stdout, stderr)
+	}
+	page, _ := os.ReadFile(dir + "/report/index.html")
+	rest := string(page)
+	for _, want := range []string{differ, "<th>afxdp</th><th>udp</th>",
+		"afxdp has the lowest latency, 50 % below that of udp; one run", "<svg", "Unequal in key",
+		">500 ms<", ">afxdp: from 50.0 µs", ">8</text>", "afxdp, udp: a note of each file"} {
+		var found bool
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
+			t.Fatalf("the page lacks %q, or has it too early:\n%s", want, page)
+		}
+	}
+}

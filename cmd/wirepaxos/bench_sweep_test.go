@@ -9,8 +9,11 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"wirepaxos/bench"
+	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 )
 
 // aloneFile writes the file of a cluster with one node, which is its client too.
@@ -74,5 +77,71 @@ func TestExperimentHasAnotherID(t *testing.T) {
 	}
 	if err != nil || f.Cluster == 7 {
 		t.Errorf("%+v, %v", f, err)
+	}
+}
+
+// The client's own flags differ from those of the replicas, of which the leader dies in the sweep.
+func TestSweepDescribesTheCluster(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	dir := shortDir(t)
+	first, err := cluster.FreePorts(4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := "cluster = \"0x0000000000000007\"\ntransport = \"udp\"\nstorage = \"memory\"\n" +
+		"encrypt = true\n"
+	for i, role := range []string{"replica", "replica", "replica", "client"} {
+		text += fmt.Sprintf("[[node]]\nid = %d\nroles = [%q]\nip = \"127.0.0.1\"\nport = %d\n",
+			i+1, role, int(first)+i)
+	}
+	if err := os.WriteFile(dir+"/c.toml", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	runProgram(t, "key", "new", dir+"/key")
+	line := func(format string, args ...any) []string {
+		return strings.Fields(fmt.Sprintf(format, args...) + " --experiment -f " + dir +
+			"/c.toml --key " + dir + "/key --leader-timeout 300ms")
+	}
+	var replicas []*program
+	for id := 1; id <= 3; id++ {
+		replicas = append(replicas,
+			launch(t, line("replica --id %d --batch off --control %s/%[1]d", id, dir)...))
+	}
+	leader := 0
+	stalltest.Await(t, "all replicas run, and one leads", func() bool {
+		for i := range replicas {
+			var s control.Status
+			if control.Ask(fmt.Sprint(dir, "/", i+1), "status", &s) != nil {
+				return false
+			}
+			if s.Proposers[0].Leads {
+				leader = i + 1
+			}
+		}
+		return leader != 0
+	})
+	client := launch(t, line("client --id 4 --sweep clients --steps 1,2,3 --duration 1s "+
+		"--warmup 10ms --ready 1h --json %s/s.json", dir)...)
+	stalltest.Await(t, "the first step", func() bool {
+		return strings.Contains(client.Stdout.String(), "1 client ")
+	})
+	_ = replicas[leader-1].Cmd.Process.Kill()
+	client.status()
+	said := strings.Join(strings.Fields(client.Stdout.String()), " ")
+	for _, want := range []string{"The nodes differ in batch: off (replica 1, replica 2, replica 3) " +
+		"against instance (client 4)", "storage memory, batch off, encrypted",
+		fmt.Sprint("had stopped answering: replica ", leader), "The leader changed to"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the output lacks %q:\n%s", want, client.Stdout.String())
+		}
+	}
+	s, err := bench.ReadSuite(dir + "/s.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &s.Scenarios[0].Points[0]
+	if c := p.Config; c.Batch != "off" || !c.Encrypted || p.Nodes[0].Activity.Ticks == 0 {
+		t.Errorf("the first step is %+v, with %+v", c, p.Nodes[0].Activity)
 	}
 }

@@ -40,11 +40,13 @@ outage.
 
 With --sweep it doubles --clients or --rate until the cluster is saturated: two
 steps in a row gain less than 10 %, or 1 % of the due values are never sent.
-Ctrl-C keeps the finished steps.
+If they waited for the client's own limit of values in flight, it first repeats
+that step with more clients. Ctrl-C keeps the finished steps.
 
 Before and after the measured time the client asks every node for its set-up and
-its counters, and warns of what spoiled the run. "wirepaxos bench report
-FILE..." plots the histograms and curves of --json files.
+its counters. It labels the result with their settings, and warns of what
+spoiled the run. "wirepaxos bench report FILE..." plots the histograms and
+curves of --json files.
 
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and shuts out any other client

@@ -182,6 +182,14 @@ func (f *File) SetMulticast(value string) error {
 	return nil
 }
 
+// MulticastText describes the multicast setting for results: "on", a Casting, or "" for none.
+func (f *File) MulticastText() string {
+	if f.Multicast && f.Casting == "" {
+		return "on"
+	}
+	return string(f.Casting)
+}
+
 // LinkLayer returns the link layer that the transport uses: LinkUDP4 for UDP sockets, "" for
 // memory.
 func (f *File) LinkLayer() Link {

@@ -156,6 +156,15 @@ func Volatile(dir string) bool {
 	return st.Type == unix.TMPFS_MAGIC || st.Type == unix.RAMFS_MAGIC
 }
 
+// In describes the storage of an acceptor with a state directory: "memory", "wal", or "wal on
+// tmpfs", which is not durable.
+func (s Storage) In(dir string) string {
+	if s == StorageWAL && Volatile(dir) {
+		return string(s) + " on tmpfs"
+	}
+	return string(s)
+}
+
 // ReserveRounds reserves n rounds for this proposer, [first, limit), none below atLeast or 1. They
 // are on disk before it returns, and no later call returns any of them, not even after a crash. A
 // damaged file is an error, not a start from round 1. After an error it may be called again.

@@ -19,7 +19,15 @@ type Survey struct {
 	Incarnation uint64   `json:"incarnation"`
 	Setup       Setup    `json:"setup"`
 	Activity    Activity `json:"activity"`
+	Ballot      uint64   `json:"ballot,omitempty"` // with which a proposer of the loop leads, or 0
 }
+
+// Values of Setup.Key.
+const (
+	KeyNone          = "none"
+	KeyAuthenticates = "authenticated"
+	KeyEncrypts      = "encrypted"
+)
 
 // Setup is what a loop and its network port really got.
 type Setup struct {
@@ -39,6 +47,15 @@ type Setup struct {
 	Driver      string `json:"driver"`        // "": unknown
 	HasZeroCopy bool   `json:"has_zero_copy"` // the kernel says that the driver has it
 	DeferralNs  int64  `json:"deferral_ns"`   // of the queue's interrupts; 0: none; -1: unknown
+
+	// The settings of the protocol. Releases before 0.8 report none of them.
+	Batch           string `json:"batch,omitempty"`
+	Storage         string `json:"storage,omitempty"`   // of its acceptors, as cluster.Storage.In
+	Key             string `json:"key,omitempty"`       // what protects its frames
+	Multicast       string `json:"multicast,omitempty"` // as cluster.File.MulticastText
+	Nice            int    `json:"nice,omitempty"`
+	HeartbeatNs     int64  `json:"heartbeat_ns,omitempty"`
+	LeaderTimeoutNs int64  `json:"leader_timeout_ns,omitempty"`
 }
 
 // Activity has the counters of a loop and its ports. Only their differences have a meaning.
@@ -59,11 +76,17 @@ type Activity struct {
 	// again, and the frames that links found lost.
 	Retransmissions uint64 `json:"retransmissions"`
 	IgnoredVotes    uint64 `json:"ignored_votes"` // of acceptors that had lost their promises
+
+	// The CPU time of the whole machine, and the part of it that a hypervisor gave to others.
+	Ticks      uint64 `json:"ticks,omitempty"`
+	StealTicks uint64 `json:"steal_ticks,omitempty"`
 }
 
 // ReadLoop reads a loop and its ports, of which the first is the network's. Call it on the loop.
 func (s *Survey) ReadLoop(loop *dataplane.Loop, ports ...dataplane.Port) {
-	times, away := loop.TakeTimes(), loop.ReadStats().Away
+	times, stats := loop.TakeTimes(), loop.ReadStats()
+	away := stats.Away
+	s.Setup.Nice = stats.Nice
 	s.Activity = Activity{Ns: dataplane.Now(), BusyNs: times.BusyNs, OthersNs: times.CoreWaitNs,
 		HostNs: minStalledNs(away.Host), RuntimeNs: minStalledNs(away.Runtime),
 		LongestPauseNs: times.LongestGapNs}
@@ -89,6 +112,9 @@ func (s *Survey) ReadLoop(loop *dataplane.Loop, ports ...dataplane.Port) {
 func minStalledNs(l dataplane.Lengths) int64 {
 	return int64(l[0]*1e5 + l[1]*1e6 + l[2]*1e7 + l[3]*1e8)
 }
+
+// ReadTicks reads the machine's CPU times. Call it after ReadLoop.
+func (a *Activity) ReadTicks() { a.Ticks, a.StealTicks = sys.CPUTicks() }
 
 // ReadMachine asks the kernel about itself, and about Interface and Queue. It may block.
 func (s *Setup) ReadMachine() {
@@ -116,5 +142,6 @@ func (a Activity) Since(b Activity) Activity {
 		LongestPauseNs: a.LongestPauseNs, Frames: rise(a.Frames, b.Frames),
 		Slow: rise(a.Slow, b.Slow), Drops: rise(a.Drops, b.Drops),
 		Retransmissions: rise(a.Retransmissions, b.Retransmissions),
-		IgnoredVotes:    rise(a.IgnoredVotes, b.IgnoredVotes)}
+		IgnoredVotes:    rise(a.IgnoredVotes, b.IgnoredVotes),
+		Ticks:           rise(a.Ticks, b.Ticks), StealTicks: rise(a.StealTicks, b.StealTicks)}
 }

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )
 
@@ -93,9 +95,19 @@ func (p *Process) readSurvey(asker paxos.NodeID) *control.Survey {
 	if p.loop.Inspect(func() {
 		s.ReadLoop(p.loop, p.ports...)
 		p.node.readActivity(&s.Activity, asker)
+		p.node.readProtocol(s)
 	}) != nil {
 		return nil
 	}
-	s.Setup.ReadMachine()
+	f, to := p.spec.File, &s.Setup
+	to.Batch, to.Multicast = string(f.Batch), f.MulticastText()
+	to.HeartbeatNs, to.LeaderTimeoutNs = int64(f.Timing.Heartbeat), int64(f.Timing.LeaderTimeout)
+	if slices.ContainsFunc(p.endpoint.Nodes, isAcceptor) {
+		to.Storage = f.Storage.In(p.spec.StateDir)
+	}
+	to.ReadMachine()
+	s.Activity.ReadTicks()
 	return s
 }
+
+func isAcceptor(n cluster.Node) bool { return n.Roles.Has(cluster.Acceptor) }

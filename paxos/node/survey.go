@@ -38,3 +38,20 @@ func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
 		a.IgnoredVotes += r.Counters.Reborn
 	}
 }
+
+// readProtocol adds whether a local proposer leads, and what protects the frames.
+func (n *Node) readProtocol(s *control.Survey) {
+	for _, r := range n.proposers {
+		if ballot, leads := r.Leading(); leads {
+			s.Ballot = uint64(ballot)
+		}
+	}
+	switch {
+	case n.net.Encrypts():
+		s.Setup.Key = control.KeyEncrypts
+	case n.net.Authenticates():
+		s.Setup.Key = control.KeyAuthenticates
+	default:
+		s.Setup.Key = control.KeyNone
+	}
+}

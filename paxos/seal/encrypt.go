@@ -62,5 +62,8 @@ func (s *scratch) open(c cipher.AEAD, to, frame []byte) bool {
 	return err == nil
 }
 
+// Seals reports whether Finish gives frames an authentication tag.
+func (g *Guard) Seals() bool { return !g.sendsPlain }
+
 // Encrypts reports whether Finish encrypts frames.
 func (g *Guard) Encrypts() bool { return !g.sendsPlain && (g.cfg.Encrypt || g.cfg.Keys[0].encrypt) }

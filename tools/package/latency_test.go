@@ -93,7 +93,7 @@ func TestLongLatencyPage(t *testing.T) {
 		m.shows(6, briefly+loads[0]+" --steps 500,1000", "1,000 values/s offered")
 		m.sh(6, briefly+loads[1]+"\n"+loads[2])
 		m.measured("one.json", "afxdp")
-		m.plots(6, "runs-histogram", "one (wirepaxos, afxdp)")
+		m.plots(6, "runs-histogram", "one")
 	})
 	m.during(others[:3], "", func() { m.shows(6, twoSteps+others[3], `(.* veth +copy .*\n){4}`) })
 	m.during(start[:5], " --transport udp", func() {
@@ -107,8 +107,7 @@ func TestLongLatencyPage(t *testing.T) {
 		}
 	})
 	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
-	m.plots(6, "sweep-curve", "afxdp (wirepaxos, afxdp)", "udp (wirepaxos, udp)",
-		"floor (floor, afxdp)")
+	m.plots(6, "sweep-curve", "afxdp", "udp", "floor")
 	text, err := os.ReadFile(latencyPage)
 	must(t, err)
 	files := regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(text, -1)
@@ -180,5 +179,5 @@ func TestLongLatencyPageOnFewerMachines(t *testing.T) {
 	m.sh(4, briefly+lines[0]+"\n"+lines[2]+" --steps 1")
 	m.shows(4, twoSteps+lines[0]+"\n"+lines[3], `(?s)storage memory.*(replica \d +\S+ +veth.*){3}`)
 	m.sh(4, lines[4])
-	m.plots(4, "sweep-curve", "floor (floor, afxdp)", "replicas (wirepaxos, afxdp)")
+	m.plots(4, "sweep-curve", "floor", "replicas")
 }

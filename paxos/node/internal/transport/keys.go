@@ -15,6 +15,9 @@ func (t *Transport) SetKeys(keys seal.Keys) {
 	t.guard.SetKeys(keys)
 }
 
+// Authenticates reports whether frames to other hosts have an authentication tag.
+func (t *Transport) Authenticates() bool { return t.guard != nil && t.guard.Seals() }
+
 // Encrypts reports whether frames to other hosts are encrypted.
 func (t *Transport) Encrypts() bool { return t.guard != nil && t.guard.Encrypts() }
 

@@ -1,0 +1,177 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Setup is one series of a client's scenario: the steps of a sweep, or a single run. Its points
+// have only runs that passed the check.
+type Setup struct {
+	Name        string
+	First, Peak *Point // under the lightest load, and with the highest rate
+}
+
+// Setups returns the series that have any run that passed the check.
+func (s *Scenario) Setups() (all []Setup) {
+	if !s.IsOfClient() {
+		return nil
+	}
+	for _, p := range s.soundPoints() {
+		if len(all) == 0 || all[len(all)-1].Name != p.Series {
+			all = append(all, Setup{Name: p.Series, First: p, Peak: p})
+		}
+		if last := &all[len(all)-1]; p.Over((*Run).Rate).Median > last.rate().Median {
+			last.Peak = p
+		}
+	}
+	return all
+}
+
+func (s *Setup) latency() Spread { return s.First.Over(medianUs) }
+func (s *Setup) rate() Spread    { return s.Peak.Over((*Run).Rate) }
+
+// Overview returns a table with the set-ups side by side: a row for each figure, and then for each
+// setting. It is nil unless a client measured the scenario.
+func (s *Scenario) Overview() (rows [][]string) {
+	setups := s.Setups()
+	if len(setups) == 0 {
+		return nil
+	}
+	add := func(head string, cell func(*Setup) string) {
+		row, known := []string{head}, false
+		for i := range setups {
+			text := cell(&setups[i])
+			known = known || text != ""
+			row = append(row, cmp.Or(text, "-"))
+		}
+		if known {
+			rows = append(rows, row)
+		}
+	}
+	add("", func(u *Setup) string { return u.Name })
+	add("median latency, µs", func(u *Setup) string { return u.latency().String() })
+	add("99th percentile, µs", func(u *Setup) string { return u.First.Over(p99Us).String() })
+	add("both with", func(u *Setup) string { return u.First.Config.LoadText() })
+	add("highest rate, values/s", func(u *Setup) string { return u.rate().text(grouped) })
+	add("reached with", func(u *Setup) string { return u.Peak.Config.LoadText() })
+	add("runs", func(u *Setup) string {
+		seconds := u.First.Over(func(r *Run) float64 { return r.DurationS }).Median
+		return fmt.Sprintf("%d of %.2g s", len(u.First.Runs), seconds)
+	})
+	add("system", func(u *Setup) string { return u.First.Config.System })
+	add("transport", func(u *Setup) string { return u.First.Config.Transport })
+	add("mode", func(u *Setup) string { return u.First.Config.Mode })
+	add("busy polling", func(u *Setup) string { return u.First.Config.BusyPoll })
+	for _, l := range labels {
+		if l.ofFile != nil {
+			add(l.name, func(u *Setup) string { return l.ofFile(&u.First.Config) })
+		}
+	}
+	return rows
+}
+
+// contenders returns the set-ups other than the floor, the one with the lowest latency first. It
+// returns none if their lightest loads differ.
+func (s *Scenario) contenders() []Setup {
+	all := slices.DeleteFunc(s.Setups(),
+		func(u Setup) bool { return u.First.Config.System == FloorSystem })
+	for i := range all {
+		if all[i].First.Config.LoadText() != all[0].First.Config.LoadText() {
+			return nil
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Setup) int {
+		return cmp.Compare(a.latency().Median, b.latency().Median)
+	})
+	return all
+}
+
+// Fastest names the set-up with the lowest median latency under the lightest load, or returns "".
+func (s *Scenario) Fastest() string {
+	if all := s.contenders(); len(all) > 0 {
+		return all[0].Name
+	}
+	return ""
+}
+
+// Winners says which set-up of a sweep has the lowest latency and which the highest rate, by how
+// much, and whether that exceeds the spread of the runs.
+func (s *Scenario) Winners() []string {
+	all := s.contenders()
+	if len(all) < 2 || s.Name != SweepScenario {
+		return nil
+	}
+	a, b := all[0].latency(), all[1].latency()
+	latency := fmt.Sprintf("%s has the lowest latency, %s below that of %s; %s.", all[0].Name,
+		percent(1-a.Median/b.Median), all[1].Name, beyondSpread(a, b))
+	slices.SortStableFunc(all, func(a, b Setup) int {
+		return cmp.Compare(b.rate().Median, a.rate().Median)
+	})
+	a, b = all[0].rate(), all[1].rate()
+	rate := fmt.Sprintf("%s has the highest rate, %s above that of %s; %s.", all[0].Name,
+		percent(a.Median/b.Median-1), all[1].Name, beyondSpread(a, b))
+	return []string{latency, rate}
+}
+
+// beyondSpread judges a difference by the rule of `bench compare`.
+func beyondSpread(a, b Spread) string {
+	switch {
+	case a.N < 2 || b.N < 2:
+		return "one run does not show whether that is noise"
+	case a.Min > b.Max || b.Min > a.Max:
+		return "the ranges of their runs do not overlap"
+	}
+	return "that is within noise, since the ranges of their runs overlap"
+}
+
+// OverviewText returns the figures of Overview with a row for each set-up, and the winners.
+func (s *Scenario) OverviewText() string {
+	setups := s.Setups()
+	if len(setups) == 0 {
+		return ""
+	}
+	rows := [][]string{{"", "mode", "with", "p50 µs", "p99 µs", "highest values/s"}}
+	for i := range setups {
+		u := &setups[i]
+		rows = append(rows, []string{u.Name, cmp.Or(u.First.Config.Mode, "-"),
+			u.First.Config.LoadText(), u.latency().String(), u.First.Over(p99Us).String(),
+			u.rate().text(grouped)})
+	}
+	var b strings.Builder
+	writeTable(&b, rows)
+	b.WriteByte('\n')
+	for _, line := range s.Winners() {
+		b.WriteString(wrapped("", line, textWidth))
+	}
+	return b.String()
+}
+
+// SharedSettings names the settings that all set-ups have in common, for the caption of a plot.
+func (s *Scenario) SharedSettings() string {
+	var shared, unequal []string
+	for _, l := range labels {
+		var values []string
+		for _, u := range s.Setups() {
+			if l.ofFile != nil {
+				values = addNew(values, l.ofFile(&u.First.Config))
+			}
+		}
+		switch {
+		case len(values) > 1:
+			unequal = append(unequal, l.name)
+		case len(values) == 0, l.name == "nodes", values[0] == "off" && l.name == "multicast":
+		case l.name == "key":
+			shared = append(shared, keyText(values[0]))
+		default:
+			shared = append(shared, l.name+" "+values[0])
+		}
+	}
+	text := strings.Join(shared, ", ")
+	if len(unequal) > 0 {
+		return "Unequal in " + strings.Join(unequal, ", ") + "; " + text
+	}
+	return text
+}
