@@ -74,9 +74,11 @@ type label struct {
 	ofFile func(*Config) string        // nil: files need not agree
 }
 
+const rolesLabel = "acceptors/proposers/learners"
+
 var labels = []label{
 	{"value size", nil, func(c *Config) string { return fmt.Sprint(c.ValueSize, " bytes") }},
-	{"nodes", nil, (*Config).nodesText},
+	{rolesLabel, nil, (*Config).nodesText},
 	{"storage", func(s *control.Setup) string { return s.Storage },
 		func(c *Config) string { return c.Storage }},
 	{"batch", func(s *control.Setup) string { return s.Batch },
@@ -98,13 +100,12 @@ func orOff(setting, batch string) string {
 	return cmp.Or(setting, "off")
 }
 
-// nodesText counts the servers: "3 acceptors, 1 proposer, 1 learner".
+// nodesText counts the servers: "3/1/1".
 func (c *Config) nodesText() string {
 	if c.Proposers == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, %s", count(c.Acceptors, "acceptor"), count(c.Proposers, "proposer"),
-		count(c.Learners, "learner"))
+	return fmt.Sprintf("%d/%d/%d", c.Acceptors, c.Proposers, c.Learners)
 }
 
 // settingsText names the settings that are known: "storage memory, batch off, encrypted".

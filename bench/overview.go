@@ -33,6 +33,12 @@ func (s *Scenario) Setups() (all []Setup) {
 func (s *Setup) latency() Spread { return s.First.Over(medianUs) }
 func (s *Setup) rate() Spread    { return s.Peak.Over((*Run).Rate) }
 
+// Line returns the latency under the lightest load and the highest rate, in one line.
+func (s *Setup) Line() string {
+	return fmt.Sprintf("p50 %v µs with %s, %s values/s with %s", s.latency(),
+		s.First.Config.LoadText(), s.rate().text(grouped), s.Peak.Config.LoadText())
+}
+
 // Overview returns a table with the set-ups side by side: a row for each figure, and then for each
 // setting. It is nil unless a client measured the scenario.
 func (s *Scenario) Overview() (rows [][]string) {
@@ -142,8 +148,10 @@ func (s *Scenario) OverviewText() string {
 	}
 	var b strings.Builder
 	writeTable(&b, rows)
-	b.WriteByte('\n')
-	for _, line := range s.Winners() {
+	for i, line := range s.Winners() {
+		if i == 0 {
+			b.WriteByte('\n')
+		}
 		b.WriteString(wrapped("", line, textWidth))
 	}
 	return b.String()
@@ -162,7 +170,8 @@ func (s *Scenario) SharedSettings() string {
 		switch {
 		case len(values) > 1:
 			unequal = append(unequal, l.name)
-		case len(values) == 0, l.name == "nodes", values[0] == "off" && l.name == "multicast":
+		case len(values) == 0, l.name == rolesLabel:
+		case l.name == "multicast" && values[0] == "off":
 		case l.name == "key":
 			shared = append(shared, keyText(values[0]))
 		default:

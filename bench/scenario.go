@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
@@ -158,7 +159,7 @@ func (s *Suite) WriteFiles(dir string) error {
 			if p := &sc.Points[k]; len(p.Runs) > 0 {
 				all, err := p.Histogram()
 				errs = append(errs, err,
-					writeDistribution(filepath.Join(dir, sc.Name+"-"+p.Name), all))
+					writeDistribution(filepath.Join(dir, sc.Name+"-"+fileName(p.Name)), all))
 			}
 		}
 		for k := range sc.Failovers {
@@ -171,6 +172,9 @@ func (s *Suite) WriteFiles(dir string) error {
 	}
 	return errors.Join(append(errs, s.WriteJSON(filepath.Join(dir, "suite.json")))...)
 }
+
+// fileName makes the name of a sweep's point fit for a shell: "UDP-4-clients".
+func fileName(point string) string { return strings.NewReplacer(",", "", " ", "-").Replace(point) }
 
 // writeDistribution writes path.hgrm and path.csv.
 func writeDistribution(path string, h *hdrhistogram.Histogram) error {

@@ -168,7 +168,7 @@ func (s *Scenario) surveyed() (runs []surveyed) {
 		before := len(runs)
 		for k := range p.Runs {
 			if nodes := p.Runs[k].Nodes; nodes != nil {
-				runs = append(runs, surveyed{p.Series, p.Config.LoadText(), nodes})
+				runs = append(runs, surveyed{p.Series, p.Config.LoadText(), p.asMeant(nodes)})
 			}
 		}
 		if len(runs) == before {
@@ -176,6 +176,19 @@ func (s *Scenario) surveyed() (runs []surveyed) {
 		}
 	}
 	return runs
+}
+
+// asMeant hides from the warnings that a node does not poll, if its set-up is one of several that
+// were measured in order to compare them.
+func (p *Point) asMeant(nodes []Node) []Node {
+	nodes = slices.Clone(nodes)
+	for i, n := range nodes {
+		if p.setup != "" && n.Setup != nil && n.Setup.BusyPoll == "off" {
+			nodes[i].Setup = new(*n.Setup)
+			nodes[i].Setup.BusyPoll = ""
+		}
+	}
+	return nodes
 }
 
 // hit is a cause at one node.

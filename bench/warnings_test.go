@@ -106,3 +106,13 @@ func TestWarningIsSaidOnce(t *testing.T) {
 		t.Errorf("the warnings are %q", got)
 	}
 }
+
+func TestSetupWithInterruptsGetsNoAdviceToPoll(t *testing.T) {
+	nodes := []Node{surveyedNode("a", func(s *control.Survey) {
+		s.Setup.BusyPoll, s.Setup.DeferralNs = "off", 0
+	})}
+	s := Scenario{Points: []Point{{setup: "with interrupts", Runs: []Run{{Nodes: nodes}}}}}
+	if got := s.Warnings(); got != nil || nodes[0].Setup.BusyPoll != "off" {
+		t.Errorf("the warnings are %q", got)
+	}
+}

@@ -40,6 +40,8 @@ func (c *chart) writeNotes(b *strings.Builder, x, y *scale) {
 					continue
 				}
 				taken = append(taken, at)
+				fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%g" class="back" `+
+					`fill="#fff" opacity=".8"/>`, at.left, at.top, at.right-at.left, noteHeight)
 				fmt.Fprintf(b, `<text x="%.1f" y="%.1f" font-size="9.5" fill="%s">%s</text>`,
 					at.left, at.bottom-1, colours[colour], html.EscapeString(m.note))
 				break

@@ -51,7 +51,7 @@ func sweepPlots(sweeps []series) ([]*chart, error) {
 		first.Series += ", " + first.Config.LoadText()
 		firsts = append(firsts, series{first.Series, []*bench.Point{&first}})
 	}
-	c.xLabel = "values/s; beside each point its " + strings.Join(units, " or ")
+	c.xLabel = "values/s (beside the points: " + strings.Join(units, " or ") + ")"
 	more, err := runPlots(firsts)
 	return append([]*chart{c}, more...), err
 }

@@ -324,6 +324,15 @@ func (p *Plan) address(hosts []netlab.Host, loopback uint16) error {
 	return p.File.Validate()
 }
 
+// Place puts each process of the plan on a machine of its own and on a core, in the order of the
+// nodes. The caller starts them there.
+func (p *Plan) Place(hosts []netlab.Host, cores []int) error {
+	for i := range p.procs {
+		p.procs[i].core = cores[i]
+	}
+	return p.address(hosts, 0)
+}
+
 func (p *Plan) write(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

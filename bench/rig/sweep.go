@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/paxos"
 )
 
 // LoadSweep measures rising loads, one after the other.
@@ -29,6 +30,9 @@ const (
 	maxOpenClients  = 64       // of an open loop, in which each has many values in flight
 	maxSweepBytes   = 64 << 20 // in flight
 )
+
+// Check returns an error unless the sweep can begin with a load.
+func (s *LoadSweep) Check(first Load) error { return s.plan(first, paxos.MaxSessions) }
 
 // plan checks the steps, and sets the first load. A cluster keeps at most so many sessions.
 func (s *LoadSweep) plan(l Load, sessions int) error {

@@ -22,11 +22,11 @@ import (
 func newBench() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure one property of a cluster on this machine, or all",
+		Short: "Measure a cluster on this machine, or on others by ssh",
 	}
 	c.AddCommand(newBenchAll(), newBenchFailover(), newBenchEcho(), newBenchFloor(),
 		newBenchPeers(), newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(),
-		newBenchCore(), newBenchPaper(), newNeighbour())
+		newBenchCore(), newBenchPaper(), newNeighbour(), newBenchHosts(), newHostsAgent())
 	for _, s := range scenario.All() {
 		if s.Short != "" { // the others have a command with its own flags
 			c.AddCommand(newScenario(s))

@@ -12,17 +12,22 @@ import (
 
 // addCluster adds the flags that fill a rig.Config. The values that it has are their defaults.
 func addCluster(f *pflag.FlagSet, c *rig.Config) {
-	f.StringVar((*string)(&c.Link), "link", string(c.Link),
-		"link layer under AF_XDP: ethernet or udp4")
+	addFrames(f, c)
 	addLayout(f, &c.Layout)
-	f.StringVar((*string)(&c.Batch), "batch", string(c.Batch), "instance: values of a burst share "+
-		"an instance; frame: one value an instance; off: and one message a frame")
 	addMulticast(f, &c.Multicast)
 	f.IntVar(&c.Acceptors, "acceptors", c.Acceptors, "number of acceptors; each replica is one")
 	f.IntVar(&c.Proposers, "proposers", c.Proposers,
 		"number of proposers; each replica is one, others run apart")
 	f.IntVar(&c.Learners, "learners", c.Learners,
 		"number of learners; each replica is one, others run apart")
+}
+
+// addFrames adds the flags that say how messages travel.
+func addFrames(f *pflag.FlagSet, c *rig.Config) {
+	f.StringVar((*string)(&c.Link), "link", string(c.Link),
+		"link layer under AF_XDP: ethernet or udp4")
+	f.StringVar((*string)(&c.Batch), "batch", string(c.Batch), "instance: values of a burst share "+
+		"an instance; frame: one value an instance; off: and one message a frame")
 	f.BoolVar(&c.Sealed, "sealed", false,
 		"authenticate all frames between processes with a new key")
 	f.BoolVar(&c.Encrypted, "encrypted", false, "as --sealed, and encrypt the frames too")

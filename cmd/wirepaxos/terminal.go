@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 )
@@ -28,6 +29,21 @@ func (p *progressLine) Write(text []byte) (int, error) {
 		}
 	}
 	return len(text), nil
+}
+
+// above returns a writer for lines that stay. It erases the row before each.
+func (p *progressLine) above() io.Writer { return aboveLine{p} }
+
+type aboveLine struct{ *progressLine }
+
+func (a aboveLine) Write(text []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.shown {
+		fmt.Print(eraseLine)
+	}
+	a.shown = false
+	return os.Stdout.Write(text)
 }
 
 // end erases the row. Later lines are dropped.

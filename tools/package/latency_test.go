@@ -78,6 +78,19 @@ func (m roleMachines) during(lines []string, flags string, do func()) {
 	}
 }
 
+// listedFiles returns the files of a report that the page lists.
+func listedFiles(t *testing.T) (files []string) {
+	text, err := os.ReadFile(latencyPage)
+	must(t, err)
+	for _, match := range regexp.MustCompile("(?m)^\\| `(report/.*?)`").FindAllSubmatch(text, -1) {
+		files = append(files, string(match[1]))
+	}
+	if len(files) == 0 {
+		t.Error("the page lists no files")
+	}
+	return files
+}
+
 // The page's steps lead to one plot of pinned roles over AF_XDP, over UDP, and their floor.
 func TestLongLatencyPage(t *testing.T) {
 	tier.Long(t)
@@ -108,14 +121,8 @@ func TestLongLatencyPage(t *testing.T) {
 	})
 	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
 	m.plots(6, "sweep-curve", "afxdp", "udp", "floor")
-	text, err := os.ReadFile(latencyPage)
-	must(t, err)
-	files := regexp.MustCompile("(?m)^\\| `(.*?)`").FindAllSubmatch(text, -1)
-	if len(files) == 0 {
-		t.Error("the page lists no files")
-	}
-	for _, file := range files {
-		m.sh(6, "test -s "+string(file[1]))
+	for _, file := range listedFiles(t) {
+		m.sh(6, "test -s "+file)
 	}
 	m.each(manualLines(t, latencyPage, "## 7. Clean up", 1)...)
 }

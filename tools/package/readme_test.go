@@ -15,11 +15,14 @@ import (
 // readmeLines is the number of commands below "Run the store".
 const readmeLines = 4
 
+// readmeNICLines is the number below "Measure your NIC": the one command, and the lines by hand.
+const readmeNICLines = 6
+
 // The README's lines for raw Ethernet found a cluster. Without the flag for an experiment, it
 // outlasts a power cut and a lost disk.
 func TestLongReadmeOverEthernet(t *testing.T) {
 	tier.Long(t)
-	lines := manualLines(t, "../../README.md", "## Measure your NIC", 5)
+	lines := manualLines(t, "../../README.md", "## Measure your NIC", readmeNICLines)[1:]
 	replica, status, client := lines[1], lines[2], lines[3]
 	const socket = "/run/wirepaxos/control"
 	const setUp = "mkdir -p /run/wirepaxos; export WIREPAXOS_CONTROL=" + socket

@@ -1,0 +1,19 @@
+// Package hosts serves only "wirepaxos bench hosts": it measures a cluster on machines that it
+// reaches by ssh, and leaves nothing on them.
+//
+// The life of a measurement:
+//
+//  1. Run opens one ssh connection to each host (ssh.go). A shell script there copies this program
+//     into a private directory, and starts it as root. That process is the agent (agent.go).
+//  2. Each agent inspects its machine, and changes nothing (inspect.go). Run reports the faults of
+//     all hosts together. If there are none, it chooses the cores and says what it will change.
+//  3. The agents tune their NICs (tuning.go).
+//  4. For each round and set-up, Run plans a cluster with package rig (setups.go). Each agent runs
+//     one of its processes as a child. The client sweeps, and its agent returns the result.
+//  5. Run closes the connections. Each agent ends its child, restores the NIC, and removes its
+//     directory.
+//
+// Step 5 needs nothing from Run: an agent also takes it when its input ends or stays silent, or
+// when it gets a signal. If the agent itself is killed, its child dies with it, and the script
+// starts another agent that only cleans up.
+package hosts

@@ -1,0 +1,176 @@
+//go:build system || long
+
+package hosts
+
+import (
+	"io"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"wirepaxos/bench"
+	"wirepaxos/paxos/control"
+)
+
+func TestBadConfigIsRefused(t *testing.T) {
+	for want, spoil := range map[string]func(*Config){
+		`"-v" is no host`:      func(c *Config) { c.Hosts[0] = "-v" },
+		`"a b" is no host`:     func(c *Config) { c.Hosts[0] = "a b" },
+		`"" is no host`:        func(c *Config) { c.Hosts[3] = "" },
+		"named twice":          func(c *Config) { c.Hosts[1] = "a" },
+		"5 hosts: want 4":      func(c *Config) { c.Hosts = append(c.Hosts, "e") },
+		"--interface is":       func(c *Config) { c.Interfaces = nil },
+		"or 4 with commas":     func(c *Config) { c.Interfaces = []string{"x", "y"} },
+		"--setups tcp":         func(c *Config) { c.Setups = []string{"tcp"} },
+		"--rounds 0":           func(c *Config) { c.Rounds = 0 },
+		"rising order":         func(c *Config) { c.Steps = []int{4, 2} },
+		"--size 0":             func(c *Config) { c.Cluster.Load.Size = 0 },
+		"absolute path":        func(c *Config) { c.Cluster.StateDir = "logs" },
+		"a build of wirepaxos": func(c *Config) { c.Program = "doc.go" },
+	} {
+		c := NewConfig()
+		c.Hosts, c.Interfaces = []string{"a", "user@b", "fe80::1%x", "d"}, []string{"eth1"}
+		c.SSH = []string{"false"}
+		spoil(&c)
+		if _, err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+}
+
+func TestScriptLeavesNoFile(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, since the script would call sudo")
+	}
+	own, err := readProgram("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, p := range map[string]*program{
+		"could not be copied":          {make([]byte, 100), own.archs},
+		"the program is for Linux vax": {make([]byte, 5), []string{"vax"}},
+	} {
+		dir := t.TempDir()
+		c := exec.Command("sh", "-c", p.command())
+		c.Env, c.Stdin = append(os.Environ(), "TMPDIR="+dir), strings.NewReader("short")
+		out, err := c.CombinedOutput()
+		left, _ := os.ReadDir(dir)
+		if err == nil || !strings.Contains(string(out), want) || len(left) > 0 {
+			t.Errorf("want %q, got %s, %v, and the files %v", want, out, err, left)
+		}
+	}
+	if strings.ContainsAny(script, "'!") {
+		t.Error("a login shell would change the script")
+	}
+}
+
+func TestSilenceEndsAChannel(t *testing.T) {
+	_, blocked := io.Pipe()
+	defer blocked.Close()
+	c := &channel{to: blocked}
+	if err := c.keepAlive(t.Context(), time.Millisecond); err != errSilent {
+		t.Errorf("got %v", err)
+	}
+	var got []string
+	c.receive(strings.NewReader("Welcome!\n{}\n"+`{"kind":"hello"}`+"\n"),
+		func(m message) { got = append(got, m.Kind) })
+	if !slices.Equal(got, []string{kindHello}) || c.silent.Load() != 0 {
+		t.Errorf("got %q, and %d silent heartbeats", got, c.silent.Load())
+	}
+}
+
+func TestEachLoopGetsAFreeCore(t *testing.T) {
+	on := func(boot string, cores ...int) *host {
+		return &host{name: boot, facts: facts{Boot: boot, Cores: cores}}
+	}
+	hosts := []*host{on("own", 5, 0), on("large", 2, 1, 0), on("large", 2, 1, 0),
+		on("small", 1, 0), on("small", 1, 0), on("single", 0)}
+	cores := func() (all []int) {
+		for _, h := range hosts {
+			all = append(all, h.core)
+		}
+		return all
+	}
+	crowded := chooseCores(hosts, nil)
+	if !slices.Equal(cores(), []int{5, 2, 1, -1, -1, -1}) || len(crowded) != 3 {
+		t.Errorf("the cores are %v, and %q have none", cores(), crowded)
+	}
+	chooseCores(hosts, new(0))
+	if slices.Max(cores()) != 0 || slices.Min(cores()) != 0 {
+		t.Errorf("with --core 0 the cores are %v", cores())
+	}
+}
+
+func TestPortOfABondCarriesItsVLAN(t *testing.T) {
+	links := []netlink.Link{
+		&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1, MasterIndex: 2}},
+		&netlink.Bond{LinkAttrs: netlink.LinkAttrs{Index: 2}},
+		&netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Index: 3, ParentIndex: 2, NetNsID: -1}},
+		&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Index: 4, ParentIndex: 1, NetNsID: -1}},
+	}
+	if !isBelow(links, 1, 3) || isBelow(links, 3, 1) || isBelow(links, 1, 4) {
+		t.Error("want only the port below the VLAN")
+	}
+}
+
+// fourHosts returns a measurement of inspected machines with a core each.
+func fourHosts() *measurement {
+	c := NewConfig()
+	c.Hosts = []string{"a", "b", "c", "d"}
+	m := &measurement{Config: c, setups: c.setups(), suite: bench.NewSweep("")}
+	for i, name := range c.Hosts {
+		n := byte(i + 1)
+		m.hosts = append(m.hosts, &host{index: i, name: name, iface: "eth1", facts: facts{
+			Boot: name, Cores: []int{2, 0}, MTU: 1500, MAC: []byte{2, 0, 0, 0, 0, n},
+			IP: netip.AddrFrom4([4]byte{10, 0, 0, n})}})
+	}
+	return m
+}
+
+// A veth cannot be polled, so no test with hosts runs these set-ups.
+func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
+	m := fourHosts()
+	m.adapt()
+	for _, s := range m.setups {
+		jobs, err := m.jobs(s, m.Cluster.Load)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := strings.HasSuffix(s.series, "with busy polling")
+		recipe := strings.Join(m.recipe(m.hosts[0], s), "\n")
+		for _, j := range jobs {
+			polls := strings.Contains(string(j.Cluster), `= "prefer"`)
+			if polls != want || j.Tuning.BusyPoll != want || j.Tuning.Core != 2 {
+				t.Errorf("%s: %s has %+v and\n%s", s.series, j.Name, j.Tuning, j.Cluster)
+			}
+		}
+		if strings.Contains(recipe, "--core 2 --busy-poll prefer") != want {
+			t.Errorf("%s:\n%s", s.series, recipe)
+		}
+	}
+	polls := bench.Node{Setup: &control.Setup{BusyPoll: "prefer"}}
+	nodes := []bench.Node{polls, polls, polls, polls}
+	if err := m.whyNoPolling(nodes); err != nil || len(m.setups) != 5 {
+		t.Errorf("%d set-ups, %v", len(m.setups), err)
+	}
+	nodes[2].Setup = &control.Setup{BusyPoll: "stalled"}
+	if err := m.whyNoPolling(nodes); err == nil || !strings.HasPrefix(err.Error(), "c: ") {
+		t.Errorf("with one node that does not poll: %v", err)
+	}
+}
+
+func TestMeasurementAdaptsToTheHosts(t *testing.T) {
+	m := fourHosts()
+	m.hosts[1].facts.IP, m.hosts[2].facts.MTU = netip.Addr{}, 1400
+	m.adapt()
+	p, err := m.place(m.setups[0])
+	if err != nil || p.File.MTU != 1400 || slices.ContainsFunc(m.setups, (*setup).usesUDP) {
+		t.Errorf("%v, with the notes %q", err, m.sweep().Notes)
+	}
+}

@@ -1,0 +1,197 @@
+package hosts
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/doctor"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/sys"
+	"wirepaxos/internal/topology"
+	"wirepaxos/paxos"
+)
+
+// need is what the measurement asks of a host.
+type need struct {
+	Interface string
+	Force     bool     // the interface may carry the default route or the connection
+	AFXDP     bool     // any set-up uses it
+	Frames    nic.Rule // matches the frames of AF_XDP
+	Core      *int     // nil: any
+	LogDir    string   // "": nothing is written to a disk
+}
+
+// facts describe a host. With Faults, the other fields may be empty.
+type facts struct {
+	Faults []string // each keeps the measurement from starting
+
+	Boot   string // hosts with the same share a kernel, and so their cores
+	Cores  []int  // the best for a loop first
+	Kernel string
+	Driver string
+	MAC    net.HardwareAddr
+	IP     netip.Addr // zero: the interface has no IPv4 address
+	MTU    int
+}
+
+func (f *facts) fault(format string, args ...any) {
+	f.Faults = append(f.Faults, fmt.Sprintf(format, args...))
+}
+
+// inspect reads the facts of this host. It changes nothing.
+func (a *agent) inspect() *facts {
+	f, name := &facts{Kernel: sys.KernelRelease()}, a.need.Interface
+	f.Boot, _ = netdev.ReadText("/proc/sys/kernel/random/boot_id") // unknown hosts count as one
+	all, err := nic.List(nic.DefaultDirs())
+	if err != nil {
+		f.fault("%v", err)
+		return f
+	}
+	at := slices.IndexFunc(all, func(i nic.Interface) bool { return i.Name == name })
+	if at < 0 {
+		f.fault("there is no interface %s: name one of %s with --interface", name, namesOf(all))
+		return f
+	}
+	i := &all[at]
+	f.Driver, f.MTU = i.Driver, i.MTU
+	f.MAC, _ = net.ParseMAC(i.MAC) // checkInterface reports a missing one
+	f.IP = addressOf(i.Index)
+	f.Cores = topology.Choose(topology.Usable(dataplane.Cores()), i.NUMANode)
+	a.checkInterface(i, f)
+	if core := a.need.Core; core != nil && *core >= 0 && !slices.Contains(f.Cores, *core) {
+		f.fault("--core %d: its cores are %s", *core,
+			dataplane.FormatCores(slices.Sorted(slices.Values(f.Cores))))
+	}
+	if dir := a.need.LogDir; dir != "" && !isWritableDir(dir) {
+		f.fault("--state-dir %s: want a directory that exists and can be written", dir)
+	}
+	f.Faults = append(f.Faults, a.examine(doctor.Red, nil)...)
+	return f
+}
+
+func isWritableDir(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.IsDir() && unix.Access(dir, unix.W_OK) == nil
+}
+
+func namesOf(all []nic.Interface) string {
+	var names []string
+	for i := range all {
+		names = append(names, all[i].Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// addressOf returns the first IPv4 address of an interface.
+func addressOf(index int) netip.Addr {
+	link := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
+	all, _ := netlink.AddrList(link, netlink.FAMILY_V4) // without one, UDP is left out
+	if len(all) == 0 {
+		return netip.Addr{}
+	}
+	ip, _ := netip.AddrFromSlice(all[0].IP.To4())
+	return ip
+}
+
+// checkInterface finds the reasons not to touch an interface, and claims it.
+func (a *agent) checkInterface(i *nic.Interface, f *facts) {
+	const risk = "and tuning it may cut the host off: take another interface, or add --force"
+	switch {
+	case a.need.Force:
+	case carriesSession(i.Index, a.session):
+		f.fault("%s carries this ssh connection, %s", i.Name, risk)
+	case i.DefaultRoute:
+		f.fault("%s carries the default route, %s", i.Name, risk)
+	}
+	if len(f.MAC) != 6 {
+		f.fault("%s is no Ethernet interface: take another", i.Name)
+	}
+	if !a.need.AFXDP && !i.Running { // else the doctor says so
+		f.fault("%s has no link: set it up, and plug the cable in", i.Name)
+	}
+	// An abstract socket has no file, belongs to the network namespace, and ends with its process.
+	claim, err := net.ListenPacket("unixgram", fmt.Sprint("@", dirPrefix, i.Index))
+	if err != nil {
+		f.fault("another `wirepaxos bench hosts` uses %s, or the list names this host twice",
+			i.Name)
+		return
+	}
+	a.claim = claim
+	if len(i.Holders) > 0 {
+		f.fault("%s has an AF_XDP socket on queue %d: end its process, which `wirepaxos nic list` "+
+			"shows", i.Name, i.Holders[0].Queue)
+	}
+}
+
+// carriesSession reports whether the packets of an ssh session cross an interface. session is
+// "CLIENT PORT SERVER PORT".
+func carriesSession(index int, session string) bool {
+	words := strings.Fields(session)
+	if len(words) != 4 {
+		return false
+	}
+	parse := func(word string) net.IP {
+		address, _, _ := strings.Cut(word, "%") // without its zone
+		return net.ParseIP(address)
+	}
+	client, server := parse(words[0]), parse(words[2])
+	var used []int
+	routes, _ := netlink.RouteGetWithOptions(client, &netlink.RouteGetOptions{SrcAddr: server})
+	for _, r := range routes {
+		used = append(used, r.LinkIndex)
+	}
+	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_ALL) // on an error, the route decides
+	for _, a := range addresses {
+		if a.IP.Equal(server) {
+			used = append(used, a.LinkIndex)
+		}
+	}
+	links, _ := netlink.LinkList() // on an error, only the interfaces themselves count
+	return slices.ContainsFunc(used, func(upper int) bool { return isBelow(links, index, upper) })
+}
+
+// isBelow reports whether an interface is another or lies below it: as a port of a bond or bridge,
+// or as the parent of a VLAN.
+func isBelow(links []netlink.Link, index, upper int) bool {
+	if index == upper || upper == 0 {
+		return index == upper
+	}
+	return slices.ContainsFunc(links, func(l netlink.Link) bool {
+		a := l.Attrs()
+		if a.MasterIndex == upper {
+			return isBelow(links, index, a.Index)
+		}
+		stacked := slices.Contains([]string{"vlan", "macvlan", "ipvlan", "macsec"}, l.Type())
+		hasParentHere := stacked && a.NetNsID < 0
+		return a.Index == upper && hasParentHere && isBelow(links, index, a.ParentIndex)
+	})
+}
+
+// examine returns the doctor's findings of a grade, each with its fix. t is nil before the tuning.
+func (a *agent) examine(grade doctor.Grade, t *tuning) (lines []string) {
+	n := &doctor.Need{AFXDP: a.need.AFXDP, LogDir: a.need.LogDir, Nice: dataplane.UsualNice}
+	if t != nil && t.Core != dataplane.NoCore {
+		n.Loops = []doctor.Loop{{Name: "the loop", Core: t.Core, Interface: a.need.Interface,
+			Spins: t.Spins}}
+	}
+	if frames := &a.need.Frames; n.AFXDP {
+		n.NICs = []doctor.NIC{{Name: "the loop", Interface: a.need.Interface, MTU: paxos.MinMTU,
+			EtherType: frames.EtherType, UDP: frames.UDPPort != 0, Port: frames.UDPPort}}
+	}
+	for _, l := range doctor.Examine(n, doctor.ThisMachine()).Lines {
+		steers := l.What == a.need.Interface+" steering"
+		if l.Grade == grade && (grade == doctor.Red || !steers) { // each set-up steers for itself
+			lines = append(lines, fmt.Sprintf("%s: %s. Fix: %s", l.What, l.Text, l.Mend))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,224 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/nic"
+	"wirepaxos/paxos/cluster"
+)
+
+// inspect connects to all hosts and reads their facts. It returns the faults of all together.
+func (m *measurement) inspect(ctx context.Context, p *program) error {
+	plan, err := m.plan(cluster.TransportAFXDP)
+	if err != nil {
+		return err
+	}
+	wanted := need{Force: m.Force, Core: m.Core, Frames: nic.Rule{EtherType: plan.File.EtherType},
+		AFXDP: slices.ContainsFunc(m.setups, (*setup).usesAFXDP)}
+	if m.Cluster.Link == cluster.LinkUDP4 {
+		wanted.Frames = nic.Rule{UDPPort: plan.File.UDPPort}
+	}
+	for i, h := range m.hosts {
+		h.role = fmt.Sprint(plan.File.Nodes[i].Roles, " ", i+1)
+	}
+	m.say("Copying wirepaxos to %d hosts, and checking them.", len(m.hosts))
+	return m.each(ctx, m.hosts, func(h *host) (err error) {
+		h.connection, err = dial(m.SSH, h.name, p, func(news message) { m.notify(h, news) })
+		if err != nil {
+			return err
+		}
+		if err := h.greet(ctx); err != nil {
+			return err
+		}
+		own := wanted
+		own.Interface = h.iface
+		if m.Cluster.Storage == cluster.StorageWAL {
+			own.LogDir = m.Cluster.StateDir
+		}
+		reply, err := h.call(ctx, message{Kind: kindInspect, Need: &own})
+		if err != nil {
+			return err
+		}
+		h.facts = *reply.Facts
+		return m.faultsOf(h)
+	})
+}
+
+// faultsOf returns the faults of an inspected host, a line each.
+func (m *measurement) faultsOf(h *host) error {
+	faults := h.facts.Faults
+	needsIP := m.Cluster.Link == cluster.LinkUDP4 ||
+		!slices.ContainsFunc(m.setups, (*setup).usesAFXDP)
+	if needsIP && h.facts.MAC != nil && !h.facts.IP.IsValid() {
+		faults = append(faults, h.iface+" has no IPv4 address: give it one with `ip address add`")
+	}
+	if len(faults) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(faults, "\n"))
+}
+
+// adapt fits the measurement to the facts of the hosts.
+func (m *measurement) adapt() {
+	var mtus []int
+	var noIP []string
+	for _, h := range m.hosts {
+		mtus = append(mtus, h.facts.MTU)
+		if !h.facts.IP.IsValid() {
+			noIP = append(noIP, h.name)
+		}
+	}
+	if smallest := slices.Min(mtus); smallest != slices.Max(mtus) {
+		m.Cluster.MTU = smallest
+		m.note("The interfaces differ in their MTU, so all nodes use %d.", smallest)
+	}
+	if noIP != nil && slices.ContainsFunc(m.setups, (*setup).usesUDP) {
+		m.setups = slices.DeleteFunc(m.setups, (*setup).usesUDP)
+		m.note("UDP is left out, since the interface has no IPv4 address on %s.",
+			strings.Join(noIP, ", "))
+	}
+	if crowded := chooseCores(m.hosts, m.Core); crowded != nil {
+		m.note("There is no free core for a loop on %s. Those loops are not pinned, and their "+
+			"wake-ups dominate the latency.", strings.Join(crowded, ", "))
+	}
+	for _, group := range byMachine(m.hosts) {
+		if len(group) > 1 {
+			m.note("%s share one machine and its cores, so this measures no network.",
+				strings.Join(hostNames(group), ", "))
+		}
+	}
+}
+
+// byMachine groups the hosts that run on one kernel, as namespaces and containers do.
+func byMachine(hosts []*host) (groups [][]*host) {
+	for _, h := range hosts {
+		at := slices.IndexFunc(groups,
+			func(g []*host) bool { return g[0].facts.Boot == h.facts.Boot })
+		if at < 0 {
+			at, groups = len(groups), append(groups, nil)
+		}
+		groups[at] = append(groups[at], h)
+	}
+	return groups
+}
+
+func hostNames(hosts []*host) (names []string) {
+	for _, h := range hosts {
+		names = append(names, h.name)
+	}
+	return names
+}
+
+// chooseCores gives each loop the wanted core, or else the best free one of its machine. One core
+// must be left for interrupts and other threads. It names the hosts whose loops get none.
+func chooseCores(hosts []*host, wanted *int) (crowded []string) {
+	if wanted != nil {
+		for _, h := range hosts {
+			h.core = max(*wanted, dataplane.NoCore)
+		}
+		return nil
+	}
+	for _, group := range byMachine(hosts) {
+		var taken []int
+		for _, h := range group {
+			free := slices.DeleteFunc(slices.Clone(h.facts.Cores),
+				func(core int) bool { return slices.Contains(taken, core) })
+			if len(free) > 1 {
+				h.core, taken = free[0], append(taken, free[0])
+			}
+		}
+		if len(taken) == len(group) {
+			continue
+		}
+		for _, h := range group {
+			h.core, crowded = dataplane.NoCore, append(crowded, h.name)
+		}
+	}
+	return crowded
+}
+
+// announce says what will run on each host, and what will change there.
+func (m *measurement) announce(ctx context.Context) error {
+	if _, err := m.place(m.setups[0]); err != nil {
+		return fmt.Errorf("the hosts make no cluster: %w", err)
+	}
+	all := setup{transport: m.setups[0].transport,
+		busyPoll: slices.ContainsFunc(m.setups, (*setup).polls)}
+	changes, err := m.ask(ctx, kindPlan, &all)
+	if err != nil {
+		return err
+	}
+	m.say("")
+	var places []string
+	for _, h := range m.hosts {
+		core := "not pinned"
+		if h.core != dataplane.NoCore {
+			core = fmt.Sprint("core ", h.core)
+		}
+		m.say("  %s: %s, %s, %s (%s, %v), Linux %s", h.name, h.role, core, h.iface, h.facts.Driver,
+			h.facts.MAC, h.facts.Kernel)
+		places = append(places, h.role+" on "+h.name)
+	}
+	for _, note := range m.sweep().Notes {
+		m.say("  %s", note)
+	}
+	m.sweep().Notes = append(m.sweep().Notes, "The hosts were: "+strings.Join(places, ", ")+".")
+	m.say("\nThese changes last until the end of the measurement:")
+	m.say("  all hosts: a temporary directory, and the processes of wirepaxos")
+	if all.usesAFXDP() {
+		m.say("  all hosts: an XDP program on the interface; a driver may reset the link for it")
+	}
+	for _, line := range changes {
+		m.say("  %s", line)
+	}
+	return nil
+}
+
+// tune makes the changes that all set-ups share.
+func (m *measurement) tune(ctx context.Context) error {
+	remarks, err := m.ask(ctx, kindTune, m.setups[0])
+	if len(remarks) > 0 {
+		m.say("\nThese findings of `wirepaxos doctor` may cost speed:")
+	}
+	for _, line := range remarks {
+		m.say("  %s", line)
+	}
+	return err
+}
+
+// ask sends each host its tuning for a set-up. It returns each line of the replies once, after the
+// names of its hosts.
+func (m *measurement) ask(ctx context.Context, kind string, s *setup) ([]string, error) {
+	replies := make([]message, len(m.hosts))
+	err := m.each(ctx, m.hosts, func(h *host) (err error) {
+		replies[h.index], err = h.call(ctx, message{Kind: kind, Tuning: new(m.tuningOf(h, s))})
+		return err
+	})
+	return m.merge(func(h *host) []string { return replies[h.index].Lines }), err
+}
+
+// merge returns each line of the hosts once, after the names of those that have it.
+func (m *measurement) merge(linesOf func(*host) []string) (lines []string) {
+	owners := map[string][]string{}
+	for _, h := range m.hosts {
+		for _, line := range linesOf(h) {
+			if owners[line] == nil {
+				lines = append(lines, line)
+			}
+			owners[line] = append(owners[line], h.name)
+		}
+	}
+	for i, line := range lines {
+		names := strings.Join(owners[line], ", ")
+		if len(owners[line]) == len(m.hosts) {
+			names = "all hosts"
+		}
+		lines[i] = names + ": " + line
+	}
+	return lines
+}

@@ -1,0 +1,264 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"wirepaxos/bench"
+)
+
+// Result is what Run has measured.
+type Result struct {
+	Suite *bench.Suite // one sweep, with a series for each set-up
+	// Recipe has the commands that run the set-up with the lowest latency, after their hosts.
+	Recipe []string
+}
+
+// measurement is one call of Run.
+type measurement struct {
+	Config
+	hosts  []*host
+	setups []*setup
+	suite  *bench.Suite
+	exits  chan *host // whose jobs have ended by themselves
+}
+
+// host is one machine of a measurement.
+type host struct {
+	*connection // nil if ssh did not start
+	index       int
+	name, iface string
+	role        string // "replica 1"
+	facts       facts
+	core        int
+}
+
+// Run measures the hosts, and returns when they are as they were. After an error, and when ctx
+// ends, the result has the steps that were finished; it is nil if there are none. An error after
+// the first change is a bench.Failure.
+func Run(ctx context.Context, c Config) (*Result, error) {
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	p, err := readProgram(c.Program)
+	if err != nil {
+		return nil, err
+	}
+	m := &measurement{Config: c, setups: c.setups(), suite: bench.NewSweep(c.Command),
+		exits: make(chan *host, len(c.Hosts))}
+	for i, name := range c.Hosts {
+		m.hosts = append(m.hosts, &host{index: i, name: name,
+			iface: c.Interfaces[i%len(c.Interfaces)]})
+	}
+	err = m.inspect(ctx, p)
+	if err == nil {
+		m.adapt()
+		err = m.announce(ctx)
+	}
+	if err != nil || c.DryRun {
+		return nil, m.unchanged(ctx, err)
+	}
+	err = m.measure(ctx)
+	m.say("\nCleaning up.")
+	if unclean := m.close(); unclean != nil {
+		err = errors.Join(err, unclean)
+	} else {
+		m.say("All hosts are as they were.")
+	}
+	if err != nil {
+		err = bench.Failed("%w", err)
+	}
+	return m.result(), err
+}
+
+// unchanged ends a measurement that has not begun, because of err or as a dry run.
+func (m *measurement) unchanged(ctx context.Context, err error) error {
+	unclean := m.close()
+	switch {
+	case ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case err != nil:
+		err = fmt.Errorf("nothing was changed, since the hosts are not ready:\n%w", err)
+	default:
+		m.say("\nThis was a dry run: nothing was changed.")
+	}
+	return errors.Join(err, unclean)
+}
+
+func (m *measurement) close() error {
+	return m.each(context.Background(), m.hosts, func(h *host) error {
+		if h.connection == nil {
+			return nil
+		}
+		return h.close()
+	})
+}
+
+// each calls do for some hosts at once. Its error has each line of theirs once, after the names of
+// the hosts. If ctx has ended, the error is its cause.
+func (m *measurement) each(ctx context.Context, hosts []*host, do func(*host) error) error {
+	lines := make([][]string, len(m.hosts))
+	var all sync.WaitGroup
+	for _, h := range hosts {
+		all.Go(func() {
+			if err := do(h); err != nil {
+				lines[h.index] = strings.Split(err.Error(), "\n")
+			}
+		})
+	}
+	all.Wait()
+	merged := m.merge(func(h *host) []string { return lines[h.index] })
+	switch {
+	case merged == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return errors.New(strings.Join(merged, "\n"))
+}
+
+func (m *measurement) say(format string, args ...any) {
+	fmt.Fprintf(m.Output, format+"\n", args...)
+}
+
+func (m *measurement) sweep() *bench.Scenario { return &m.suite.Scenarios[0] }
+
+// note adds a remark to the result, and returns it.
+func (m *measurement) note(format string, args ...any) string {
+	text := fmt.Sprintf(format, args...)
+	m.sweep().Notes = append(m.sweep().Notes, text)
+	return text
+}
+
+// notify takes a message that is no reply. It runs on the connection's goroutine.
+func (m *measurement) notify(h *host, news message) {
+	switch news.Kind {
+	case kindStep:
+		fmt.Fprintln(m.Progress, news.Text)
+	case kindExit:
+		m.exits <- h // a host has one job at a time
+	}
+}
+
+// measure runs all rounds. It ends early with ctx, or when a host is lost. A set-up that fails is
+// left out of the later rounds.
+func (m *measurement) measure(ctx context.Context) error {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	for _, h := range m.hosts {
+		go func() {
+			<-h.ended
+			abort(fmt.Errorf("%s: %w", h.name, h.failure()))
+		}()
+	}
+	if err := m.tune(ctx); err != nil {
+		return err
+	}
+	m.say("")
+	m.tryBusyPolling(ctx)
+	var failures []error
+	for round := 1; round <= m.Rounds; round++ {
+		for _, s := range m.setups {
+			if s.failed || ctx.Err() != nil {
+				continue
+			}
+			if err := m.measureRound(ctx, s, round); err != nil && ctx.Err() == nil {
+				s.failed = true
+				failures = append(failures, fmt.Errorf("%s failed: %w", s.series, err))
+				m.say("  %s", m.note("%s failed in round %d: %v", s.series, round, err))
+			}
+		}
+	}
+	if ctx.Err() != nil {
+		m.note("The measurement ended early: %v.", context.Cause(ctx))
+	} else if len(m.setups) == 0 {
+		return errors.New("no set-up is left to measure: choose others with --setups")
+	}
+	if problems := m.suite.Problems(); len(problems) > 0 {
+		failures = append(failures, errors.New(problems[0]))
+	}
+	return errors.Join(append(failures, context.Cause(ctx))...)
+}
+
+// measureRound sweeps a set-up once. Its later rounds repeat the steps of its first.
+func (m *measurement) measureRound(ctx context.Context, s *setup, round int) error {
+	m.say("Round %d of %d: %s", round, m.Rounds, s.series)
+	result, err := m.runSweep(ctx, s, m.Cluster.Load)
+	if result == nil {
+		return err
+	}
+	own := &result.Scenarios[0]
+	m.suite.Machine = result.Machine
+	m.sweep().AddRound(s.series, round, own.Points)
+	if err == nil {
+		for _, note := range own.Notes {
+			m.sweep().AddNote(s.series, note)
+		}
+	}
+	s.steps = nil
+	for i := range own.Points {
+		s.steps = append(s.steps, own.Points[i].Config.Clients)
+	}
+	for _, u := range own.Setups() {
+		m.say("  %s", u.Line())
+	}
+	return err
+}
+
+// tryBusyPolling runs a cluster that polls for a moment, and leaves such set-ups out unless all
+// nodes report that they do.
+func (m *measurement) tryBusyPolling(ctx context.Context) {
+	at := slices.IndexFunc(m.setups, (*setup).polls)
+	if at < 0 {
+		return
+	}
+	m.say("Trying busy polling")
+	trial, load := *m.setups[at], m.Cluster.Load
+	trial.steps, load.Duration = []int{1}, min(load.Duration, 200*time.Millisecond)
+	result, err := m.runSweep(ctx, &trial, load)
+	if err == nil {
+		err = m.whyNoPolling(result.Scenarios[0].Points[0].Nodes)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.setups = slices.DeleteFunc(m.setups, (*setup).polls)
+		m.say("  %s", m.note("Busy polling is left out: %v.", err))
+	}
+}
+
+// whyNoPolling returns what the nodes say that do not poll their NIC. Node i is on host i.
+func (m *measurement) whyNoPolling(nodes []bench.Node) error {
+	lines := m.merge(func(h *host) []string {
+		switch s := nodes[h.index].Setup; {
+		case s == nil:
+			return []string{"the node did not say whether it polls"}
+		case s.BusyPoll != "prefer":
+			return []string{fmt.Sprintf("the node reports %q (%s)", s.BusyPoll, s.Note)}
+		}
+		return nil
+	})
+	if lines == nil {
+		return nil
+	}
+	return errors.New(strings.Join(lines, "; "))
+}
+
+func (m *measurement) result() *Result {
+	sc := m.sweep()
+	if len(sc.Points) == 0 {
+		return nil
+	}
+	sc.TookS = time.Since(m.suite.Began).Seconds()
+	m.suite.TookS = sc.TookS
+	r := &Result{Suite: m.suite}
+	for _, s := range m.setups {
+		if s.series == sc.Fastest() {
+			r.Recipe = m.merge(func(h *host) []string { return m.recipe(h, s) })
+		}
+	}
+	return r
+}

@@ -1,0 +1,163 @@
+package hosts
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/doctor"
+	"wirepaxos/dataplane/nic"
+)
+
+// The changes of a NIC are two layers, each with an undo log of its own in the agent's home. So a
+// restore returns to the state before the measurement, also if the owner had tuned the NIC.
+const (
+	baseLayer  = "base"   // for all set-ups
+	setupLayer = "set-up" // for the one that runs
+)
+
+// tuning is what a host's NIC is tuned for.
+type tuning struct {
+	Core     int // of the loop, or dataplane.NoCore
+	Spins    bool
+	AFXDP    bool
+	BusyPoll bool
+}
+
+// prompt returns the settings with which a packet's interrupt comes at once, on another core.
+func (t *tuning) prompt() nic.Tuning {
+	settings := nic.Tuning{CoalesceUsecs: new(uint32(0))}
+	if t.Core != dataplane.NoCore {
+		settings.LoopCores = []int{t.Core}
+	}
+	return settings
+}
+
+// layer makes the changes of one layer, and collects what package nic reports.
+type layer struct {
+	nic.Options
+	name  string // of the interface
+	lines []string
+}
+
+// layer returns a layer. It sets Force, since the inspection has refused what must not be changed.
+func (h home) layer(which, name string) *layer {
+	l := &layer{name: name}
+	l.Dirs = nic.Dirs{Pins: afxdp.PinDir, Undo: h.path(which)}
+	l.Force = true
+	l.Logf = func(format string, args ...any) {
+		l.lines = append(l.lines, fmt.Sprintf(format, args...))
+	}
+	return l
+}
+
+// tune is nic.Tune. A setting that the driver refuses only costs speed, and l.lines report it.
+func (l *layer) tune(t nic.Tuning) error {
+	if err := nic.Tune(l.Options, l.name, t); !errors.Is(err, nic.ErrPartly) {
+		return err
+	}
+	return nil
+}
+
+// tuneBase also ends any deferral of interrupts, which would delay all set-ups that do not poll.
+func (l *layer) tuneBase(t *tuning) error {
+	settings := t.prompt()
+	settings.DeferHardIRQs, settings.GroFlushTimeout = new(uint32(0)), new(time.Duration(0))
+	return l.tune(settings)
+}
+
+// tuneSetup makes the changes that only one set-up needs. The loop has queue 0.
+func (a *agent) tuneSetup(l *layer, t *tuning) error {
+	if !t.AFXDP {
+		return nil
+	}
+	settings := t.prompt()
+	isRaw := a.need.Frames.UDPPort == 0
+	if isRaw {
+		settings.LoopQueue = new(uint32(0))
+	}
+	if t.BusyPoll {
+		settings.BusyPolling()
+		settings.Queue = new(uint32(0))
+	}
+	if err := l.tune(settings); err != nil || isRaw {
+		return err
+	}
+	// If the NIC cannot steer, frames take the slow path, and the result warns of that.
+	_ = nic.Steer(l.Options, l.name, a.need.Frames, nic.SteerAuto)
+	return nil
+}
+
+// plan returns the changes that the measurement will make.
+func (a *agent) plan(t *tuning) (changes []string, err error) {
+	base := a.home.layer(baseLayer, a.need.Interface)
+	setup := a.home.layer(setupLayer, a.need.Interface)
+	base.DryRun, setup.DryRun = true, true
+	err = errors.Join(base.tuneBase(t), a.tuneSetup(setup, t))
+	for _, line := range slices.Concat(base.lines, setup.lines) {
+		if !strings.Contains(line, " -> ") || slices.Contains(changes, line) {
+			continue
+		}
+		if !slices.Contains(base.lines, line) {
+			line += ", only while a set-up needs it"
+		}
+		changes = append(changes, line)
+	}
+	return changes, err
+}
+
+// tune makes the changes that all set-ups share. It returns what may still slow the host down.
+func (a *agent) tune(t *tuning) (remarks []string, err error) {
+	err = os.WriteFile(a.home.path(interfaceFile), []byte(a.need.Interface), 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.home.layer(baseLayer, a.need.Interface).tuneBase(t); err != nil {
+		return nil, err
+	}
+	return a.examine(doctor.Yellow, t), nil
+}
+
+// restore undoes a layer. No job runs.
+func (h home) restore(which string) error {
+	name, err := os.ReadFile(h.path(interfaceFile))
+	if err != nil { // nothing was changed
+		return nil
+	}
+	link, err := net.InterfaceByName(string(name))
+	if err != nil { // its settings are gone with it
+		return nil
+	}
+	awaitDetach(link.Index)
+	l := h.layer(which, link.Name)
+	err = nic.Restore(l.Options, link.Name)
+	if errors.Is(err, nic.ErrPartly) {
+		return fmt.Errorf("the driver refused to restore a setting: %s",
+			strings.Join(l.lines, "; "))
+	}
+	return err
+}
+
+// programOn returns the XDP program of an interface, or nil.
+func programOn(index int) *afxdp.Program {
+	p, _ := afxdp.ProgramOn(index, afxdp.PinFolder(afxdp.PinDir, index)) // unknown counts as none
+	return p
+}
+
+// awaitDetach waits until the XDP program of an ended job is gone, since a driver may reset its
+// settings then. A program that the owner has pinned stays.
+func awaitDetach(index int) {
+	const tries, pause = 500, 10 * time.Millisecond
+	for range tries {
+		if p := programOn(index); p == nil || !p.Ours || p.ByPins {
+			return
+		}
+		time.Sleep(pause)
+	}
+}

@@ -1,0 +1,220 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"wirepaxos/bench"
+	"wirepaxos/internal/tier"
+	"wirepaxos/internal/wait"
+)
+
+// shortRounds precedes a line of bench hosts. The machines already shorten its steps.
+const shortRounds = twoSteps + "export WIREPAXOS_ROUNDS=2 WIREPAXOS_LEADER_TIMEOUT=2s\n"
+
+func (h *sshHosts) printed(out string, patterns ...string) {
+	h.t.Helper()
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			h.t.Errorf("the output lacks %q:\n%s", pattern, out)
+		}
+	}
+}
+
+// sweep returns the result in a directory of the desk.
+func (h *sshHosts) sweep(dir string) *bench.Scenario {
+	h.t.Helper()
+	s, err := bench.ReadSuite(h.path(h.desk, "home/"+dir+"/suite.json"))
+	must(h.t, err)
+	return &s.Scenarios[0]
+}
+
+func exitStatus(err error) int {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit.ExitCode()
+	}
+	return 0
+}
+
+// The README's line measures four hosts, none of which may run a program in its /tmp.
+func TestHostsWithOneCommand(t *testing.T) {
+	line := manualLines(t, "../../README.md", "## Measure your NIC", readmeNICLines)[0]
+	if own := manualLines(t, latencyPage, "## With one command", 1)[0]; own != line {
+		t.Errorf("the README has %q, and the page %q", line, own)
+	}
+	h := newSSHHosts(t, "ssh", 4, "mount -n -o remount,bind,noexec /tmp")
+	out := h.sh(h.desk, shortRounds+line)
+	h.isClean()
+	h.printed(out, `(?s)gro_flush_timeout: 50000 -> 0.*Round 1 of 2: AF_XDP with interrupts`+
+		`.*Round 1 of 2: UDP.*Round 1 of 2: floor.*Round 2 of 2: AF_XDP with interrupts`,
+		"a, b, c, d share one machine", `has the lowest latency, \d+ % below`, "give the node --transport")
+	sc := h.sweep("measured")
+	setups := 5
+	if strings.Contains(out, "Busy polling is left out: ") { // the kernel decides that for a veth
+		setups = 3
+	}
+	if len(sc.Points) != 2*setups {
+		t.Errorf("%d points, want two steps of %d set-ups", len(sc.Points), setups)
+	}
+	for _, p := range sc.Points {
+		overUDP := p.Config.Transport == "udp"
+		if len(p.Runs) != 2 || len(p.Nodes) != 4 || overUDP != (p.Series == "UDP") {
+			t.Errorf("%s has %d runs on %d nodes: %+v", p.Name, len(p.Runs), len(p.Nodes), p.Config)
+		}
+		polls := strings.HasSuffix(p.Series, "with busy polling")
+		for _, n := range p.Nodes {
+			s := n.Setup
+			if s != nil && (polls != (s.BusyPoll == "prefer") || polls != (s.DeferralNs > 0)) {
+				t.Errorf("%s: %s had %+v", p.Name, n.Name, s)
+			}
+		}
+	}
+	h.printed(h.sh(h.desk, "cat measured/report/plots/sweep-curve.svg"),
+		">AF_XDP with interrupts: from", ">UDP: from", ">floor: from")
+	for _, file := range listedFiles(t) {
+		h.sh(h.desk, "test -s measured/"+file)
+	}
+}
+
+func TestHostsAreCheckedFirst(t *testing.T) {
+	h := newSSHHosts(t, "sshno", 4, "")
+	refused := func(args string, patterns ...string) {
+		t.Helper()
+		out, err := h.try(h.desk, "wirepaxos bench hosts "+args)
+		if exitStatus(err) != 2 {
+			t.Errorf("%s: %v, want exit status 2", args, err)
+		}
+		h.printed(out, patterns...)
+		h.isClean()
+	}
+	h.ip(4, "route add default dev wp0")
+	refused("unknown,guest@a,a,b,c,d -i wp0,wp0,wp0,ssh0,eth7,wp0", "nothing was changed",
+		"unknown: Host key verification failed", "guest@a: user guest is not root, and sudo -n",
+		"b: ssh0 carries this ssh connection", "c: there is no interface eth7: name one of wp0",
+		"d: wp0 carries the default route")
+	refused("a,root@a,c,d -i wp0 --force", "a: another .* or the list names this host twice")
+	h.printed(h.sh(h.desk, "wirepaxos bench hosts a,b,c,d -i wp0,ssh0,wp0,wp0 --force --dry-run"),
+		"a, c, d: wp0: napi_defer_hard_irqs: 1 -> 0", "dry run: nothing was changed")
+	h.isClean()
+	if _, err := os.Stat(h.path(h.desk, "home/measured")); err == nil {
+		t.Error("there is a directory of results")
+	}
+}
+
+const deskLog = "wirepaxos@5.log"
+
+// midSweep starts a measurement of four hosts that does not end, and returns after two steps.
+func midSweep(t *testing.T, name string) *sshHosts {
+	h := newSSHHosts(t, name, 4, "")
+	steps := "1"
+	for n := 2; n <= 4000; n++ {
+		steps += fmt.Sprint(",", n)
+	}
+	h.start(h.desk, shortRounds, "wirepaxos bench hosts a,b,c,d -i wp0 --setups afxdp,udp "+
+		"--storage wal --steps "+steps)
+	h.says(deskLog, " 2 clients ")
+	if now := h.traces(); !strings.Contains(now, "XDP: true\n0\n0\n") {
+		t.Fatalf("the hosts show no measurement:\n%s", now)
+	}
+	return h
+}
+
+// failed waits for the end of the command, which must have kept its finished steps.
+func (h *sshHosts) failed(patterns ...string) {
+	h.t.Helper()
+	p := h.running[deskLog]
+	delete(h.running, deskLog)
+	await(h.t, "the command ends", func() bool { return wait.Poll(p.Done()) })
+	if err := p.Wait(); exitStatus(err) != 1 {
+		h.t.Errorf("%v, want exit status 1", err)
+	}
+	h.printed(h.log(deskLog), append(patterns, "sweep-curve.svg")...)
+	if points := h.sweep("measured").Points; len(points) < 2 {
+		h.t.Errorf("%d steps were kept", len(points))
+	}
+}
+
+// kill kills the process of a host whose command line matches. The test's sshd has started it.
+func (h *sshHosts) kill(id int, pattern string) {
+	h.t.Helper()
+	for pid, line := range h.processes(id) {
+		if regexp.MustCompile(pattern).MatchString(line) {
+			must(h.t, syscall.Kill(pid, syscall.SIGKILL))
+			return
+		}
+	}
+	h.t.Fatalf("host %d has no process %q: %v", id, pattern, h.processes(id))
+}
+
+func TestHostsAfterCtrlC(t *testing.T) {
+	h := midSweep(t, "sshint")
+	must(t, syscall.Kill(-h.running[deskLog].PID, syscall.SIGINT)) // the group, as a terminal does
+	h.failed("All hosts are as they were", "wirepaxos: interrupted")
+	h.isClean()
+}
+
+func TestLongHostsAfterKill(t *testing.T) {
+	tier.Long(t)
+	h := midSweep(t, "sshkill")
+	_ = h.end("wirepaxos@5", syscall.SIGKILL)
+	h.awaitClean()
+}
+
+// On one host the process that would clean up is killed.
+func TestLongHostsAfterAFailedHost(t *testing.T) {
+	tier.Long(t)
+	h := midSweep(t, "sshfail")
+	h.kill(2, `^\S+/wirepaxos bench hosts-agent`)
+	h.failed("All hosts are as they were", "wirepaxos: b: wirepaxos was ended there")
+	h.isClean()
+}
+
+// No end of the connection is told that it is lost.
+func TestLongHostsAfterALostConnection(t *testing.T) {
+	tier.Long(t)
+	h := midSweep(t, "sshlost")
+	h.ip(h.desk, "link set ssh2 down")
+	h.failed("wirepaxos: b: the connection has", "b: it did not confirm its clean-up")
+	h.awaitClean()
+}
+
+func TestLongHostsGoOnAfterAFailedSetup(t *testing.T) {
+	tier.Long(t)
+	h := midSweep(t, "sshrole")
+	h.kill(3, `^\S+/wirepaxos replica`)
+	h.says(deskLog, "Round 1 of 2: UDP\n")
+	h.running[deskLog].Signal(syscall.SIGINT)
+	h.failed("AF_XDP with interrupts failed: c: replica 3 has ended by signal: killed")
+	h.isClean()
+}
+
+// The page's other lines run as a user who needs sudo.
+func TestLongHostsWithSeparateRoles(t *testing.T) {
+	tier.Long(t)
+	lines := manualLines(t, latencyPage, "### Options", 3)
+	h := newSSHHosts(t, "sshsix", 6, "")
+	const asAdmin = shortRounds + "export WIREPAXOS_SSH='ssh -l admin' WIREPAXOS_ROUNDS=1\n"
+	h.printed(h.sh(h.desk, asAdmin+lines[0]), "dry run")
+	h.printed(h.sh(h.desk, asAdmin+lines[1]), "c: acceptor 3", "d: proposer 4", "e: learner 5",
+		"f: client 6")
+	h.isClean()
+	h.printed(h.log("sshd@6.log"), "Accepted publickey for admin")
+	setups := h.sweep("durable").Setups()
+	if len(setups) != 3 {
+		t.Fatalf("the set-ups are %+v", setups)
+	}
+	for i, s := range setups {
+		c, isFloor := s.First.Config, i == 2
+		if c.ValueSize != 1024 || !strings.HasPrefix(c.Storage, "wal") || c.Encrypted == isFloor {
+			t.Errorf("%s was %+v", s.Name, c)
+		}
+	}
+	h.sh(h.desk, "cp -r durable before; cp -r durable after")
+	h.printed(h.sh(h.desk, lines[2]), "UDP, 4 clients", "18 figures")
+}
