@@ -17,9 +17,35 @@ var placement = struct {
 	sync.Mutex
 	pinned    map[int]bool // by thread
 	dedicated map[int]int  // the core of each dedicated loop, by thread
-	others    unix.CPUSet  // the cores of the other threads before there was such a loop
-	crowded   atomic.Bool  // they have no core left, and stay on those of the loops
-}{pinned: map[int]bool{}, dedicated: map[int]int{}}
+	crowded   atomic.Bool  // a thread has no core left, and stays on those of the loops
+
+	// Empty while no loop is dedicated.
+	placed  map[int]threadCores         // by thread
+	widened map[unix.CPUSet]unix.CPUSet // own by given, for new threads that inherit given
+}{pinned: map[int]bool{}, dedicated: map[int]int{}, placed: map[int]threadCores{},
+	widened: map[unix.CPUSet]unix.CPUSet{}}
+
+// threadCores is the affinity of a thread.
+type threadCores struct {
+	own   unix.CPUSet // as the program has set it, or the thread would have inherited it
+	given unix.CPUSet // as it is now
+}
+
+// coresOf reads the affinity of a thread. One that differs from what placeOthers has left is the
+// program's own choice. The caller holds the lock of placement.
+func coresOf(thread int) (c threadCores, err error) {
+	err = unix.SchedGetaffinity(thread, &c.given)
+	c.own = c.given
+	last, known := placement.placed[thread]
+	wide, inherited := placement.widened[c.given]
+	switch {
+	case known && last.given == c.given:
+		c.own = last.own
+	case !known && inherited:
+		c.own = wide
+	}
+	return c, err
+}
 
 // pinThread pins the calling thread, which must be locked to its goroutine, to one core. If the
 // core is dedicated, the threads that are not pinned leave it. restore undoes both.
@@ -30,13 +56,14 @@ func pinThread(core int, dedicated bool) (restore func(), err error) {
 	p, thread := &placement, unix.Gettid()
 	p.Lock()
 	defer p.Unlock()
-	var former, wanted unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &former); err != nil {
+	former, err := coresOf(thread)
+	if err != nil {
 		return nil, fmt.Errorf("cannot read the thread's cores (sched_getaffinity): %w", err)
 	}
 	if dedicated { // or the runtime would follow the affinity, perhaps down to the loop's own P
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	}
+	var wanted unix.CPUSet
 	wanted.Set(core)
 	if err := unix.SchedSetaffinity(0, &wanted); err != nil {
 		return nil, fmt.Errorf(
@@ -44,10 +71,6 @@ func pinThread(core int, dedicated bool) (restore func(), err error) {
 			core, FormatCores(coresAtStart.Allowed), err)
 	}
 	p.pinned[thread] = true
-	if len(p.dedicated) == 0 {
-		p.others = former
-	}
-	former = p.others
 	if dedicated {
 		p.dedicated[thread] = core
 		placeOthers()
@@ -58,33 +81,63 @@ func pinThread(core int, dedicated bool) (restore func(), err error) {
 		delete(p.pinned, thread)
 		delete(p.dedicated, thread)
 		// Restoring fails only if a cpuset changed meanwhile. Nothing can be done about that.
-		_ = unix.SchedSetaffinity(0, &former)
+		_ = unix.SchedSetaffinity(0, &former.own)
 		if dedicated || len(p.dedicated) > 0 {
+			p.placed[thread] = threadCores{own: former.own, given: former.own}
 			placeOthers()
 		}
 	}, nil
 }
 
-// placeOthers keeps the threads that are not pinned off the dedicated cores. Later threads inherit
-// that, also from a loop: the runtime starts those through its template thread.
+// placeOthers takes the dedicated cores from the threads that are not pinned, and gives back those
+// that are no longer dedicated. Later threads inherit that, also from a loop: the runtime starts
+// those through its template thread.
 func placeOthers() {
 	p := &placement
-	wanted := p.others
-	for _, core := range p.dedicated {
-		wanted.Clear(core)
-	}
-	p.crowded.Store(wanted.Count() == 0)
-	if p.crowded.Load() {
-		wanted = p.others
-	}
-	moved := map[int]bool{}
-	_ = changeThreads(func(thread int) (bool, error) { // without /proc they stay
-		if p.pinned[thread] || moved[thread] {
+	// Note all threads before any changes: afterwards an own affinity may look like an inherited
+	// one. Without /proc the threads stay where they are.
+	_ = changeThreads(func(thread int) (bool, error) {
+		if c, err := coresOf(thread); err == nil {
+			p.placed[thread] = c
+		}
+		return false, nil
+	})
+	crowded, moved := false, map[int]bool{}
+	_ = changeThreads(func(thread int) (bool, error) {
+		c, err := coresOf(thread)
+		if err != nil || p.pinned[thread] || moved[thread] { // it may have ended
 			return false, nil
 		}
 		moved[thread] = true
-		return unix.SchedSetaffinity(thread, &wanted) == nil, nil // it may have ended
+		wanted, fits := withoutDedicated(c.own)
+		crowded = crowded || !fits
+		if wanted == c.given || unix.SchedSetaffinity(thread, &wanted) != nil {
+			return false, nil
+		}
+		p.placed[thread] = threadCores{own: c.own, given: wanted}
+		if wanted != c.own {
+			p.widened[wanted] = c.own
+		}
+		return true, nil
 	})
+	p.crowded.Store(crowded)
+	if len(p.dedicated) == 0 {
+		clear(p.placed)
+		clear(p.widened)
+	}
+}
+
+// withoutDedicated returns the cores of a set that are not dedicated. If there is none, it returns
+// the whole set and false.
+func withoutDedicated(set unix.CPUSet) (rest unix.CPUSet, ok bool) {
+	rest = set
+	for _, core := range placement.dedicated {
+		rest.Clear(core)
+	}
+	if rest.Count() == 0 {
+		return set, false
+	}
+	return rest, true
 }
 
 // changeThreads calls change for all threads of this process. A starting thread may inherit an old

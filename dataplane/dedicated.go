@@ -15,9 +15,11 @@ import (
 
 // DedicateCores gives each later loop that is pinned and spins its core to itself:
 //
-//   - Go's scheduler does not preempt it. LoopStats.NotQuiet says if that is not possible.
-//   - The process's other threads leave its core, if they have another. Child processes inherit
-//     that, and GOMAXPROCS no longer follows the affinity or the CPU quota.
+//   - Go's scheduler does not preempt it, unless goroutines have waited for a P for 30 ms.
+//     LoopStats.NotQuiet says if that lasts, or if preemption cannot be prevented.
+//   - The process's other threads leave its core, if they have another, and get it back when the
+//     loop ends. No thread gets a core that it did not have. Child processes inherit the smaller
+//     set, and GOMAXPROCS no longer follows the affinity or the CPU quota.
 //   - It makes no system call for statistics or for Inspect. Its context switches and stalls are up
 //     to 100 ms old, and Inspect takes about a millisecond.
 //
@@ -31,7 +33,8 @@ var checkTimeSlice = sync.OnceValue(timeslice.Check)
 
 // A P that never schedules leaves its timers and its woken goroutines to idle Ps. They would starve
 // while all other Ps are busy. So loops renew their time slices only until leaseEnds. A monitor
-// extends that lease whenever it finds no goroutine waiting for a P.
+// extends that lease whenever it finds no goroutine waiting for a P. So the lease bounds how much
+// longer than beside an ordinary loop a goroutine can wait.
 var leaseEnds atomic.Int64
 
 // monitor does the bookkeeping of a dedicated loop, on another thread.
@@ -54,7 +57,7 @@ type monitor struct {
 	thread, schedstat, status int
 	last                      threadSample
 	atStart                   unix.Rusage
-	runtime                   [2]metrics.Sample
+	gcCycles, runnable        [1]metrics.Sample
 	text                      [8 << 10]byte
 
 	stop  chan struct{}
@@ -62,15 +65,17 @@ type monitor struct {
 }
 
 const (
-	leaseNs      = 5 * sampleIntervalNs
-	cycledStepNs = 1_000_000
+	extendIntervalNs = 10_000_000
+	leaseNs          = 3 * extendIntervalNs // it outlasts one extension that fails
+	notQuietAfterNs  = 500_000_000          // a shorter time without a lease is not reported
+	cycledStepNs     = 1_000_000
 )
 
 // startMonitor monitors the calling thread, whose tracker it replaces until end.
 func startMonitor(g *gapTracker) *monitor {
 	m := &monitor{thread: unix.Gettid(), schedstat: g.schedstat, stop: make(chan struct{}),
-		runtime: [...]metrics.Sample{{Name: gcCycles},
-			{Name: "/sched/goroutines/runnable:goroutines"}}}
+		gcCycles: [1]metrics.Sample{{Name: gcCycles}},
+		runnable: [1]metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}}
 	if err := checkTimeSlice(); err != nil {
 		m.refusal = preempted + err.Error()
 	} else {
@@ -80,20 +85,48 @@ func startMonitor(g *gapTracker) *monitor {
 	_ = unix.Getrusage(unix.RUSAGE_THREAD, &m.atStart) // it cannot fail for the calling thread
 	m.update(true)
 	m.taken = m.stats
-	m.ended.Go(func() {
-		tick := time.NewTicker(sampleIntervalNs)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				runtime.Gosched() // goroutines that woke at the same tick are not waiting
-				m.update(Now()-m.cycled.Load() < 10*cycledStepNs)
-			case <-m.stop:
-				return
-			}
-		}
-	})
+	m.ended.Go(m.run)
 	return m
+}
+
+// run is the monitor's goroutine.
+func (m *monitor) run() {
+	interval := time.Duration(extendIntervalNs)
+	if m.refusal != "" {
+		interval = sampleIntervalNs
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for updated := Now(); ; {
+		select {
+		case <-tick.C:
+		case <-m.stop:
+			return
+		}
+		if m.refusal == "" {
+			m.extendLease()
+		}
+		if now := Now(); now-updated >= sampleIntervalNs-int64(interval)/2 {
+			updated = now
+			m.update(now-m.cycled.Load() < 10*cycledStepNs)
+		}
+	}
+}
+
+// extendLease extends the lease unless a goroutine waits for a P. It allocates nothing.
+func (m *monitor) extendLease() {
+	if m.othersWait() {
+		runtime.Gosched() // goroutines that woke at the same tick are not waiting
+		if m.othersWait() {
+			return
+		}
+	}
+	leaseEnds.Store(Now() + leaseNs)
+}
+
+func (m *monitor) othersWait() bool {
+	metrics.Read(m.runnable[:])
+	return m.runnable[0].Value.Uint64() != 0
 }
 
 // end stops the monitor after a last update. It runs on the loop.
@@ -134,20 +167,17 @@ func (m *monitor) read(s *LoopStats) {
 	case m.refusal != "":
 		s.NotQuiet = m.refusal
 	case placement.crowded.Load():
-		s.NotQuiet = "the process has no other core for its other threads: allow it one more"
-	case Now() >= leaseEnds.Load():
+		s.NotQuiet = "other threads of the process have no other core: allow them one more"
+	case Now() >= leaseEnds.Load()+notQuietAfterNs:
 		s.NotQuiet = preempted + "other goroutines of the process are waiting for a core"
 	}
 }
 
-// update extends the lease and publishes new figures. It allocates nothing. Unless the loop is
-// running it keeps the last sample, which the stall in progress must be compared with.
+// update publishes new figures. It allocates nothing. Unless the loop is running it keeps the last
+// sample, which the stall in progress must be compared with.
 func (m *monitor) update(running bool) {
-	metrics.Read(m.runtime[:])
-	if m.refusal == "" && m.runtime[1].Value.Uint64() == 0 {
-		leaseEnds.Store(Now() + leaseNs)
-	}
-	m.stats.GCCycles = m.runtime[0].Value.Uint64()
+	metrics.Read(m.gcCycles[:])
+	m.stats.GCCycles = m.gcCycles[0].Value.Uint64()
 	m.stats.Nice, _ = readNice(m.thread) // it cannot fail for a thread of our own
 	sample := m.sample()
 	m.coreWaitNs.Store(sample.readyNs)

@@ -57,6 +57,16 @@ func awaitStats(t *testing.T, loop *Loop, what string, holds func(s LoopStats) b
 	}, func() string { return fmt.Sprintf("%+v", s) })
 }
 
+// keepOthersOff raises the priority of a loop's thread. On a shared core the loop may be away for
+// 10 ms, which Go's scheduler takes for a time slice.
+func keepOthersOff(t *testing.T, thread int) {
+	former, _ := readNice(thread) // it cannot fail for a thread of our own
+	if err := unix.Setpriority(unix.PRIO_PROCESS, thread, -20); err != nil {
+		t.Skipf("needs CAP_SYS_NICE to keep other processes off the core: %v", err)
+	}
+	t.Cleanup(func() { _ = unix.Setpriority(unix.PRIO_PROCESS, thread, former) })
+}
+
 // A busy machine can cause a preemption. But only a dedicated loop ever gets through thirty time
 // slices without one.
 func TestDedicatedLoopNeverSleeps(t *testing.T) {
@@ -73,11 +83,7 @@ func TestDedicatedLoopNeverSleeps(t *testing.T) {
 		runtime.GC()
 		pprof.StopCPUProfile()
 	}
-	// On a shared core the loop may be away for 10 ms, which Go's scheduler takes for a time slice.
-	if err := unix.Setpriority(unix.PRIO_PROCESS, thread, -20); err != nil {
-		t.Skipf("needs CAP_SYS_NICE to keep other processes off the core: %v", err)
-	}
-	defer unix.Setpriority(unix.PRIO_PROCESS, thread, loop.monitor.taken.Nice)
+	keepOthersOff(t, thread)
 	stalltest.Await(t, "300 ms without a sleep", func() bool {
 		sleeps := threadCount(t, thread, "status", "voluntary_ctxt_switches")
 		for from := ranNs.Load(); ranNs.Load()-from < 300e6; time.Sleep(20 * time.Millisecond) {
@@ -117,6 +123,70 @@ func TestOtherThreadsLeaveADedicatedCore(t *testing.T) {
 	}
 }
 
+// lockThread returns a thread that runs nothing else. It gets all cores when the test ends.
+func lockThread(t *testing.T, all unix.CPUSet) int {
+	thread := make(chan int)
+	var locked sync.WaitGroup
+	locked.Go(func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		thread <- unix.Gettid()
+		<-t.Context().Done()
+		_ = unix.SchedSetaffinity(0, &all) // it had them before
+	})
+	t.Cleanup(locked.Wait)
+	return <-thread
+}
+
+func pin(t *testing.T, thread int, set unix.CPUSet) {
+	if err := unix.SchedSetaffinity(thread, &set); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The program's own pinning outlasts a loop. A thread that only inherited the smaller set looks the
+// same, and gets all cores.
+func TestDedicatedLoopKeepsThePinningOfOtherThreads(t *testing.T) {
+	all := affinity(0)
+	if all.Count() < 2 {
+		t.Skip("needs two cores")
+	}
+	var loops unix.CPUSet // the core that startDedicated takes
+	rest := all
+	for core := 0; loops.Count() == 0; core++ {
+		if all.IsSet(core) {
+			loops.Set(core)
+			rest.Clear(core)
+		}
+	}
+	apart := lockThread(t, all)
+	beside := lockThread(t, all)
+	late := lockThread(t, all)
+	pin(t, apart, rest)
+	pin(t, beside, loops)
+	loop, _ := startDedicated(t, LoopConfig{}, nil)
+	pin(t, late, loops)
+	want := map[int]unix.CPUSet{apart: rest, beside: loops, late: loops}
+	check := func(when string) {
+		for thread, set := range want {
+			if got := affinity(thread); got != set {
+				t.Errorf("%s, thread %d has the cores %b, want %b", when, thread, got[0], set[0])
+			}
+		}
+	}
+	check("beside the loop")
+	if !placement.crowded.Load() {
+		t.Error("the thread that stays on the loop's core is not reported")
+	}
+	threads, _ := os.ReadDir("/proc/self/task")
+	for range len(threads) + 1 { // at least one is new
+		want[lockThread(t, all)] = all
+	}
+	loop.Stop()
+	within(t, loop.ended)
+	check("after the loop")
+}
+
 func TestDedicatedLoopFallsBack(t *testing.T) {
 	defer func(check func() error) { checkTimeSlice = check }(checkTimeSlice)
 	checkTimeSlice = func() error { return errors.New("unknown release") }
@@ -148,6 +218,37 @@ func TestDedicatedLoopStarvesNoGoroutine(t *testing.T) {
 	for loop.Inspect(func() { go ran.Store(true) }) != nil {
 	}
 	stalltest.Await(t, "the goroutine", ran.Load)
+}
+
+// A goroutine that the loop wakes just as all other Ps get busy waits only for a short lease.
+func TestWokenGoroutineWaitsForAShortLease(t *testing.T) {
+	if err := checkTimeSlice(); err != nil {
+		t.Skip(err)
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	var wake atomic.Bool
+	var renewals, waited atomic.Int64 // milliseconds in which the loop could renew its time slice
+	last := int64(0)
+	_, thread := startDedicated(t, LoopConfig{}, func(now int64) {
+		if now-last >= cycledStepNs && now < leaseEnds.Load() {
+			last = now
+			renewals.Add(1)
+		}
+		if wake.Swap(false) {
+			before := renewals.Load()
+			go func() { waited.Store(renewals.Load() - before) }()
+		}
+	})
+	keepOthersOff(t, thread)
+	for range 5 {
+		stalltest.Await(t, "a lease", func() bool { return Now() < leaseEnds.Load() })
+		waited.Store(-1)
+		for wake.Store(true); waited.Load() < 0; { // this keeps the other P busy
+		}
+		if n := waited.Load(); n > 100 {
+			t.Fatalf("the loop renewed its time slice %d times while the goroutine waited", n)
+		}
+	}
 }
 
 func TestMonitorFindsTheCauseOfAStall(t *testing.T) {
