@@ -61,8 +61,12 @@ var peerAims = map[string][]peerAim{
 		{"p99 / etcd/raft, better", peerP99, openLoop, "", etcdSeries, bySize{1000: 1.1}},
 	},
 	"slow-disk": {{"p50 in ms, better", peerP50, 64, "", "", bySize{64: 1.3}}},
-	"mtu1500": {{"rate / etcd/raft, better", peerRate, 64, "", etcdSeries,
-		bySize{64: 3.5, 1000: 1.7, BeyondFrame: 1.7, 4096: 1.3}}},
+	"mtu1500": {
+		{"rate / etcd/raft, better", peerRate, 64, "", etcdSeries,
+			bySize{64: 3.5, 1000: 1.7, BeyondFrame: 1.7, 4096: 1.3}},
+		// In copy mode each packet costs a softirq, so even the floor is slower than etcd/raft.
+		{"rate / floor, AF_XDP", peerRate, 64, "afxdp", FloorSystem, bySize{4096: 0.8}},
+	},
 	"busy": {{"rate / etcd/raft, AF_XDP", peerRate, 1, "afxdp", etcdSeries, bySize{64: 1.5}}},
 	"memory": {
 		{"p50 / etcd/raft, AF_XDP", peerP50, 1, "afxdp", etcdSeries,

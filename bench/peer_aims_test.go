@@ -60,6 +60,15 @@ outstanding: ratio|64 B|65,536 B
 1,024: rate / etcd/raft, better|not measured|`)
 }
 
+// AF_XDP's large values are held to its own floor, and smaller ones need no floor.
+func TestLargeValuesOverAFXDPAreHeldToTheFloor(t *testing.T) {
+	s := []Scenario{comparison(1000), comparison(4096)}
+	wantTable(t, Scenario{Aims: PeerAimsOf("mtu1500", s)}, `
+outstanding: ratio|1,000 B|4,096 B
+64: rate / etcd/raft, better|3.00 (≥ 1.70) held|3.00 (≥ 1.30) held
+64: rate / floor, AF_XDP||80 % (≥ 80 %) held`)
+}
+
 // The better transport has the lower latency.
 func TestPeerAimsOnDisk(t *testing.T) {
 	s := []Scenario{comparison(64)}

@@ -102,7 +102,7 @@ func TestRowsOfTheAims(t *testing.T) {
 			}
 		}
 	}
-	if want := map[string]int{"deployed": 35, "mtu1500": 12, "busy": 2}; !maps.Equal(got, want) {
+	if want := map[string]int{"deployed": 35, "mtu1500": 13, "busy": 2}; !maps.Equal(got, want) {
 		t.Errorf("points by row: %v, want %v", got, want)
 	}
 }

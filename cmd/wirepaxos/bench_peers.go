@@ -41,6 +41,7 @@ deployed, mtu1500 and busy, unless --rows names others. Its runs take 3s after
 1s as deployed, and 800ms after 300ms in memory. As deployed with 1,000 bytes it
 adds the floor at 64 outstanding, and an open loop that offers both systems half
 of etcd/raft's peak. A system that does not keep up is named and not compared.
+In memory with 4,096 bytes it holds AF_XDP to that transport's own floor.
 From 1 % of steal time, a 99th percentile is marked "machine stood still".
 
 As root every process has a network namespace of its own, on veth links with the
