@@ -45,7 +45,7 @@ func TestTheOriginalReturnsAfterItsCopy(t *testing.T) {
 }
 
 // Of two live copies only one is heard, whether they share an address or not. The one that remains
-// gets back in, though it looks older.
+// gets back in, though it looks older. At an address of its own it yields, and is emptied first.
 func TestTheCopyThatRemainsIsHeard(t *testing.T) {
 	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
 		w.Stop(h[3])
@@ -60,6 +60,11 @@ func TestTheCopyThatRemainsIsHeard(t *testing.T) {
 			}
 		}
 		w.Stop(h[3])
+		if older.At != h[3].At {
+			w.Await("the copy has yielded", older.hasYielded)
+			w.Stop(older)
+			older = w.start(w.disk(3), 13)
+		}
 		w.awaitValues(h[1], h[2], older)
 	})
 }

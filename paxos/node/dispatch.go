@@ -23,7 +23,13 @@ func (n *Node) receive(port int) int {
 // if its sender has a role that may send it.
 func (n *Node) readFrame() {
 	in, m := &n.in, &n.in.Message
-	switch n.net.NextFrame(in) {
+	kind := n.net.NextFrame(in)
+	if n.audible == 0 {
+		for kind == transport.Messages && n.net.NextMessage(m) { // the transport takes its own
+		}
+		return
+	}
+	switch kind {
 	case transport.Messages:
 		for n.net.NextMessage(m) {
 			from, to := rolesFor(m)
@@ -87,14 +93,16 @@ func (n *Node) send(s *localRole, list []paxos.Message) {
 			nodes, copies = wire.Destinations(list)
 		}
 		list = list[copies:]
+		nodes &= n.audible
 		here, there := nodes&n.here, nodes&^n.here
 		if there&n.early.later != 0 {
 			there = n.postpone(s.index, m, there)
 		}
 		switch {
-		case copies == 1 && there == nodes:
+		case there == 0:
+		case copies == 1:
 			n.net.Send(s.index, m)
-		case there != 0:
+		default:
 			n.net.SendMany(s.index, m, there)
 		}
 		if here != 0 {

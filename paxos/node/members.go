@@ -74,7 +74,7 @@ func (n *Node) setMembers(l *localNode, m paxos.Members) {
 	}
 }
 
-// exclude tells the application whether the node serves. A node of a second cluster also stops
+// exclude makes the node serve or not, as a view says. A node of a second cluster also stops
 // voting: it may be a quorum by itself, and have remote clients.
 func (n *Node) exclude(v *roster.View) {
 	for _, r := range n.acceptors {
@@ -82,15 +82,23 @@ func (n *Node) exclude(v *roster.View) {
 			n.fenced = r.localRole
 		}
 	}
+	n.tellExclusion()
+}
+
+// tellExclusion tells the application whether the node serves.
+func (n *Node) tellExclusion() {
 	for _, r := range n.learners {
 		if application, ok := r.reader.(excludable); ok {
-			application.Exclude(v.Exclusion())
+			application.Exclude(n.exclusion())
 		}
 	}
 }
 
 // exclusion returns why the node serves nothing, or nil. Any goroutine may call it.
 func (n *Node) exclusion() error {
+	if n.duplicates.yielded.Load() {
+		return n.duplicates.why
+	}
 	if n.roster == nil {
 		return nil
 	}

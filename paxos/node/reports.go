@@ -140,6 +140,7 @@ func (n *Node) health(now paxos.Time, address func(paxos.NodeID) string) (
 	n.expectJoiners()
 	h, explained = n.reports.Status(now, address)
 	n.noteRival(now, h)
+	n.addDuplicatesTo(now, h)
 	return h, explained
 }
 
@@ -218,6 +219,7 @@ func (n *Node) ownReport(now paxos.Time, l *localNode) health.Report {
 	switch {
 	case n.exclusion() != nil:
 		r.Leader, r.State = 0, health.Excluded
+		r.Votes = r.Votes && !n.duplicates.yielded.Load()
 	case !r.Hears.Has(r.Leader): // a learner remembers a leader that has died
 		r.Leader, r.State = 0, max(r.State, health.Leaderless)
 	case r.State == health.Leaderless && r.Behind > 0:

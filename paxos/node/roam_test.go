@@ -44,7 +44,7 @@ func TestRoamingReadmitsAReplacedMachine(t *testing.T) {
 }
 
 // Two copies of one state directory start at once. The one at the listed address keeps it, though
-// the other is the later start. When it ends, the other one is followed.
+// the other is the later start. When it ends, the other one stays out until it is emptied.
 func TestOnlyOneCopyServes(t *testing.T) {
 	eachSeed(t, func(t *testing.T, w *internet, h [5]*roamingHost) {
 		w.Stop(h[3])
@@ -65,7 +65,10 @@ func TestOnlyOneCopyServes(t *testing.T) {
 			t.Errorf("health warnings: %s", warning)
 		}
 		w.Stop(h[3])
-		w.awaitValues(h[1], h[2], second)
+		w.Run(1000)
+		w.expectAt(h, 3, true)
+		w.Stop(second)
+		w.awaitValues(h[1], h[2], w.start(w.disk(3), 13))
 		w.Run(1000)
 		w.Now += 60e9
 		w.expectAt(h, 13, false)

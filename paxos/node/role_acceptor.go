@@ -147,6 +147,9 @@ func (n *Node) markVoter(r *acceptorRole) bool {
 
 // whyNoVote says why an acceptor does not vote, or returns "". It includes the fence.
 func (n *Node) whyNoVote(r *acceptorRole) string {
+	if n.duplicates.yielded.Load() {
+		return "it is a copy, and has yielded to another process"
+	}
 	if n.isClaimed() {
 		return "its cluster is a second one"
 	}

@@ -41,6 +41,9 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 	if why := n.exclusion(); why != nil { // it explains all else
 		s.Trouble, s.Effects = []string{why.Error()}, nil
 	}
+	if n.duplicates.yielded.Load() { // its peers ignore it, which is no fault of the links
+		s.Peers = nil
+	}
 }
 
 // readRole adds a role and its own faults to a status. It returns its warnings of a stall, which

@@ -20,6 +20,9 @@ type addressedPort struct {
 
 // address returns the IP address and port of a machine.
 func (m *machine) address() netip.AddrPort {
+	if m.published.IsValid() {
+		return m.published
+	}
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(m.index + 1)}), 7471)
 }
 

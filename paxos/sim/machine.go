@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"wirepaxos/dataplane"
@@ -40,6 +41,8 @@ type machine struct {
 	starts   int
 	isGone   bool        // switched off permanently
 	level    paxos.Level // feature level of its program, from the next start on
+
+	published netip.AddrPort // of a container: a port of another machine's address
 
 	isSupervised bool // see supervise
 	isHeldOff    bool // its supervisor starts nothing for now

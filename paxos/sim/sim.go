@@ -64,6 +64,9 @@ func play(cfg *Config) (w *world) {
 	case cfg.Profile.callers:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed).playCallers()
+	case cfg.Profile.duplicates:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed).playDuplicates()
 	case cfg.Profile.history:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed).play()

@@ -64,7 +64,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 		Start: func(w *wal.Work) { _ = w.Do() }, Voters: func() int { return int(founders) },
 		Net: transport.New(transport.Config{File: f, Nodes: []uint16{1}, Ways: ways, Keys: keys,
 			Ports: []dataplane.Port{p.port}, MTU: fakeport.MTU, Links: new(link.Table),
-			Counters: new(control.Counters)})}
+			Counters: new(control.Counters), Draw: draw})}
 	if fenced {
 		c.Fence = found.NewFence(p.own, draw)
 	}
@@ -250,33 +250,42 @@ func TestOnlyALaterRosterIsFollowed(t *testing.T) {
 }
 
 // hearMember passes an ordinary frame of a member to the transport.
-func (p *peer1) hearMember(id paxos.NodeID) {
+func (p *peer1) hearMember(id paxos.NodeID, from dataplane.Addr) {
 	var w paxos.FrameWriter
 	frame := make([]byte, fakeport.MTU)
 	w.Start(frame, paxos.FrameHeader{Cluster: 5, Group: 1, Sender: id, Destination: 1,
 		Incarnation: 1, Settings: wire.Settings(p.config.File.Settings())})
 	w.Append(&paxos.Message{Kind: paxos.KindPath})
-	p.port.Inject(frame[:w.Finish()], fakeport.Addr(uint16(id)))
+	p.port.Inject(frame[:w.Finish()], from)
 	p.net.Poll(0)
 	p.net.NextFrame(new(transport.Input))
+	p.net.Flush()
 }
 
-// H6: without a key, a node follows an unheard member to another port of its address.
+// H6: without a key, a node follows a member to another port of its address, once challenges to
+// the listed port go unanswered.
 func TestFollowsATranslatedPort(t *testing.T) {
 	for _, c := range []struct {
 		source, own    string // of node 2: in its frames, and by its list
 		now            paxos.Time
+		challenges     int
 		asked, follows bool
 	}{
-		{"10.0.0.2:999", "10.0.0.2:7471", 60e9, true, true},
-		{"10.0.0.2:999", "10.0.0.2:999", 60e9, true, false},
-		{"10.0.0.9:999", "10.0.0.2:7471", 60e9, false, false},
-		{"10.0.0.2:999", "10.0.0.2:7471", 1, false, false},
+		{"10.0.0.2:999", "10.0.0.2:7471", 60e9, 3, true, true},
+		{"10.0.0.2:999", "10.0.0.2:7471", 60e9, 1, true, false},
+		{"10.0.0.2:999", "10.0.0.2:999", 60e9, 3, true, false},
+		{"10.0.0.9:999", "10.0.0.2:7471", 60e9, 3, false, false},
+		{"10.0.0.2:999", "10.0.0.2:7471", 1, 0, false, false},
 	} {
 		p := newPeer1(t, 2, nil, false)
-		p.hearMember(2)
-		p.net.SetNow(c.now)
+		p.hearMember(2, fakeport.Addr(2))
 		peer, source := p.own, dataplane.Addr{IP: netip.MustParseAddrPort(c.source)}
+		for i := range paxos.Time(c.challenges) {
+			p.net.SetNow(c.now - 3e9 + i*1e9)
+			p.hearMember(2, source)
+		}
+		p.port.Take(func([]byte, dataplane.Addr) {})
+		p.net.SetNow(c.now)
 		peer.ID, peer.Servers = 2, slices.Clone(peer.Servers)
 		peer.Servers[1].Address = c.own
 		var answers []bool

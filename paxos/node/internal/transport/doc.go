@@ -34,5 +34,5 @@
 //
 // Each process on another host has a link (links.go), with congestion control and path MTU
 // discovery. Data beyond the congestion window waits in the link's queue, and Flush sends it later.
-// Such a peer may move to another address (roam.go).
+// Such a peer may move to another address (roam.go), or run twice (duplicates.go).
 package transport

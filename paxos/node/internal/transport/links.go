@@ -27,6 +27,10 @@ type linkSet struct {
 	probe   []byte       // an acknowledgement, then padding
 	clock   func() int64 // see SetClock; may be nil
 	resume  func()       // Config.Resume
+
+	response paxos.Message      // to a challenge; a field, so that it does not escape to the heap
+	standing [standingSize]byte // its data
+	notice   [noticeSize]byte
 }
 
 // peer is the link to a process on another host.
@@ -84,6 +88,7 @@ func (t *Transport) restartLink(h *paxos.FrameHeader) {
 	if p != nil {
 		blocked := p.Budget() <= 0
 		p.Restart(uint64(h.Incarnation))
+		p.yielded = false
 		p.setFragmenting(true) // until its first acknowledgement, frames may exceed the path MTU
 		t.links.resumeIfFree(p, blocked)
 	}

@@ -18,11 +18,15 @@ func (t *Transport) SetListed(id paxos.NodeID, a dataplane.Addr, now paxos.Time)
 }
 
 // ListAtSource makes the source of the current frame the listed address of a node, if that node is
-// silent or has no address, or if IsTranslated holds.
+// silent or has no address, or if IsTranslated holds and the node has left its address. Being
+// unheard is not enough, since the source may be a copy of that node.
 func (t *Transport) ListAtSource(id paxos.NodeID) {
 	pt, p := t.rx.port, t.routes[id].link
-	if p != nil && p.builder.port == pt && pt.roamer != nil && !p.pinned &&
-		(p.isMissing() || t.IsTranslated(id)) {
+	if p == nil || p.builder.port != pt || pt.roamer == nil || p.pinned {
+		return
+	}
+	isHidden := t.IsTranslated(id) && t.hasLeft(p)
+	if p.isMissing() || isHidden {
 		t.setListed(p, pt.roamer.Source(t.rx.frame), t.now)
 	}
 }
@@ -53,7 +57,7 @@ func (t *Transport) IsUnheard(id paxos.NodeID, now paxos.Time) bool {
 	return p != nil && t.isUnheard(p, now)
 }
 
-func (p *peer) isMissing() bool { return p.Silent || !p.isReachable() }
+func (p *peer) isMissing() bool { return p.Silent || p.yielded || !p.isReachable() }
 
 func (t *Transport) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
 	p.listed, p.roamed = a, a != p.addr()
@@ -67,7 +71,7 @@ func (t *Transport) isUnheard(p *peer, now paxos.Time) bool {
 	if !p.Doubted() {
 		heardAt += paxos.IdlePause(t.leaderTimeout)
 	}
-	return now-heardAt >= t.leaderTimeout
+	return p.yielded || now-heardAt >= t.leaderTimeout
 }
 
 // returnToListed moves a peer back to its listed address, unless it or that address's owner

@@ -161,6 +161,8 @@ func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, m
 			if p.listed == (dataplane.Addr{}) && !p.hasDuplicate(t.now) {
 				return false // not a drop: this is how an unlisted peer connects
 			}
+		} else if t.isSuspect(p, from, h) {
+			t.handleCandidate(p, from, nil, h, messages)
 		}
 	}
 	if why == paxos.DropReplay && p != nil && t.guard.NeedsChallenge(h) && t.isAuthentic(p, f, h) {
@@ -214,9 +216,12 @@ func (t *Transport) handleLinkLayer(m *paxos.Message) (whole bool) {
 // handlePath answers a challenge, or a path MTU probe. Release 0.5.0 sends such probes until the
 // first acknowledgement. One that is longer than the local MTU gets no answer.
 func (t *Transport) handlePath(m *paxos.Message) {
-	if probe := wire.PathProbe(m); m.Flags&paxos.FlagLast == 0 &&
-		(probe <= uint64(t.mtu) || probe >= paths.Challenge) {
-		*m = t.answerChallenge(m)
-		t.Send(0, m)
+	probe := wire.PathProbe(m)
+	switch {
+	case m.Flags&paxos.FlagLast != 0:
+		t.handlePathAnswer(m)
+	case probe <= uint64(t.mtu) || probe >= paths.Challenge:
+		t.links.response = t.answerChallenge(m) // m keeps the sender for the rest of its frame
+		t.Send(0, &t.links.response)
 	}
 }

@@ -133,7 +133,8 @@ func configOf(f *cluster.File, e cluster.Endpoint) Config {
 	c := Config{File: f, Incarnation: 1, Ways: map[string]Way{}, MTU: fakeport.MTU, Now: 1,
 		Draw: rand.New(rand.NewPCG(1, 2)).Uint64, QueueBytes: 1 << 20, Links: new(link.Table),
 		Counters: new(control.Counters), Notice: func(paxos.Event) {}, Resume: func() {},
-		Superseded: func() {}}
+		Superseded: func() {}, Standing: func() Standing { return Standing{} },
+		Duplicate: func(Duplicate) {}}
 	for _, n := range e.Nodes {
 		c.Nodes = append(c.Nodes, n.ID)
 	}

@@ -6,13 +6,13 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/paths"
 )
 
 // Address migration. As in QUIC, a peer moves to a new address only after path validation by
 // challenge and response: PROTOCOL.md, "Addresses". The same challenge admits an incarnation that
-// looks older than the last. Other frames from the current address skip this file.
+// looks older than the last, and finds duplicates (duplicates.go). Other frames from the current
+// address skip this file.
 
 const (
 	// minUnanswered is the number of unanswered challenges before a peer may lose its address.
@@ -39,6 +39,7 @@ type roaming struct {
 
 	duplicate   dataplane.Addr // of a second process that responds with the same node id
 	duplicateAt paxos.Time
+	yielded     bool // the process at its address has yielded to another one
 }
 
 // candidate is a new source address of a peer that is being validated.
@@ -50,7 +51,8 @@ type candidate struct {
 	owed        paxos.Message // the response to the peer's challenge; its Kind is 0 if none is owed
 	older       bool          // its incarnation looks older: see answerChallenge
 	due         paxos.Time    // of the next challenge
-	answeredAt  paxos.Time    // time of the first response; 0: none
+
+	own, present responder // the candidate, and the process at the peer's present address
 }
 
 // initRoaming records the listed address of each peer.
@@ -97,7 +99,7 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 	h *paxos.FrameHeader, messages []byte) {
 	c, start := &p.candidate, h.Incarnation
 	if c.addr != from || c.incarnation != start {
-		if t.now < c.due {
+		if t.keepsCandidate(p) {
 			return
 		}
 		*c = candidate{addr: from, incarnation: start, token: t.token(), oldToken: t.token(),
@@ -106,16 +108,16 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 	var m paxos.Message
 	for drop := paxos.DropNone; len(messages) > 0; {
 		messages, drop = paxos.Decode(messages, &m)
-		token := wire.PathProbe(&m)
+		token, standing := responseIn(&m)
 		switch {
 		case drop != paxos.DropNone || m.Kind != paxos.KindPath || token < paths.Challenge:
 		case m.Flags&paxos.FlagLast == 0:
 			c.owed = t.answerChallenge(&m)
 		case c.older && m.Flags&flagOlder == 0: // an earlier release, or another incarnation
-		case token == c.oldToken:
+		case token == c.oldToken && t.mayFollow(p):
 			p.source, *c = from, candidate{}
 			return
-		case token == c.token && t.handleResponse(p, owner):
+		case token == c.token && t.handleResponse(p, owner, standing):
 			if t.guard != nil {
 				t.guard.Admit(h)
 			}
@@ -126,7 +128,7 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		return
 	}
 	t.challenge(p, owner)
-	if c.answeredAt == 0 { // the peer may be reachable only at its listed address
+	if c.own.incarnation == 0 { // the peer may be reachable only at its listed address
 		t.returnToListed(p, t.now)
 	}
 }
@@ -145,26 +147,32 @@ func (t *Transport) answerChallenge(m *paxos.Message) paxos.Message {
 		t.config.Superseded()
 		response.Flags |= flagOlder
 	}
+	if m.Sequence >= paths.Challenge {
+		t.addStanding(&response)
+	}
 	return response
 }
 
 func (t *Transport) token() uint64 { return t.config.Draw() | paths.Challenge }
 
+// mayFollow reports whether a response is enough to accept a peer's frames from another address.
+func (t *Transport) mayFollow(p *peer) bool { return t.guard != nil || p.anonymous }
+
 // handleResponse handles the candidate's response, and reports whether the peer has migrated.
-func (t *Transport) handleResponse(p, owner *peer) bool {
+func (t *Transport) handleResponse(p, owner *peer, s Standing) bool {
 	c := &p.candidate
 	same := c.incarnation == t.senders[p.nodes.Least()].incarnation
-	if (same || t.hasLeft(p)) && (owner == nil || !owner.pinned && t.hasLeft(owner)) {
+	succeeds := same || t.hasLeft(p)
+	isFree := owner == nil || !owner.pinned && t.hasLeft(owner)
+	if t.mayFollow(p) && !s.Yielded && succeeds && isFree {
 		t.move(p, c.addr)
 		p.Heard(t.now)
 		return true
 	}
 	c.token = t.token()
-	if c.answeredAt == 0 {
-		c.answeredAt = t.now
-	}
+	t.noteResponse(p, &c.own, c.incarnation, s)
 	heardAt, _ := p.HeardAt()
-	if !same && heardAt-c.answeredAt >= t.holdTime(p) {
+	if !same && heardAt-c.own.firstAt >= t.holdTime(p) {
 		p.duplicate, p.duplicateAt = c.addr, t.now
 	}
 	return false
@@ -190,7 +198,7 @@ func (p *peer) hasDuplicate(now paxos.Time) bool {
 func (t *Transport) challenge(p, owner *peer) {
 	c, pt := &p.candidate, p.builder.port
 	c.due = t.now + max(t.holdTime(p)/(minUnanswered+1), p.challengePTO())
-	if p.hasDuplicate(t.now) {
+	if p.hasDuplicate(t.now) && !t.isOnTrial(p) {
 		c.due = t.now + t.holdTime(p)
 	}
 	if c.addr == p.addr() { // both incarnations may be there
@@ -244,6 +252,9 @@ func (t *Transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
 	if c.owed.Kind != 0 && token != 0 {
 		b.w.Append(&c.owed)
 	}
+	if token != 0 && t.isProven(p) {
+		t.addNotice(p, token == c.token)
+	}
 	t.closeFrame(b)
 }
 
@@ -254,6 +265,7 @@ func (t *Transport) move(p *peer, to dataplane.Addr) {
 			p.moves++
 		}
 		p.builder.port.roamer.SetPeerAddr(p.builder.peer, to)
+		p.yielded = false
 	}
 	if p.duplicate == to { // the other one has left
 		p.duplicate = dataplane.Addr{}

@@ -54,6 +54,8 @@ type Config struct {
 	Notice     func(e paxos.Event) // gets events for operators
 	Resume     func()              // a link that was blocked can send again
 	Superseded func()              // a peer has heard a later incarnation of this process
+	Standing   func() Standing     // of this process, for its responses to challenges
+	Duplicate  func(d Duplicate)   // a node runs twice; called again and again while that lasts
 }
 
 // Way is the route to an endpoint.

@@ -1,0 +1,206 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"sync/atomic"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/node/internal/transport"
+	"wirepaxos/paxos/wal"
+)
+
+// Of two processes of one node, the one whose log is behind yields: it cuts its roles off, and
+// marks its state directory, so that it does not get the other's place at a later restart. The
+// transport finds such pairs. PROTOCOL.md, "Duplicates".
+
+// yieldedEnding is the extension of the mark.
+const yieldedEnding = "yielded"
+
+// minDuplicateNs is the minimum time for which a duplicate counts after it was last seen.
+const minDuplicateNs = 5e9
+
+// duplicates is the loop's state of the nodes that run twice.
+type duplicates struct {
+	due  paxos.Time // of tickDuplicates
+	seen [paxos.MaxNodes]sighting
+
+	untold  paxos.NodeSet // are yet to be logged
+	tell    *wal.Work
+	telling transport.Duplicate // the loop does not touch it while tell runs
+
+	// These are about the first local acceptor, which speaks for the process.
+	hadVote   bool // in this run
+	confirmed bool // it has passed a rollback check
+	yielded   atomic.Bool
+	why       error     // the exclusion of a process that has yielded
+	mark      *wal.Work // nil: the mark is on disk
+}
+
+type sighting struct {
+	transport.Duplicate
+	until paxos.Time
+}
+
+// addDuplicates prepares the reports, and obeys the mark of an earlier run.
+func (n *Node) addDuplicates(c *Config) error {
+	d, name := &n.duplicates, fmt.Sprint("node ", c.Nodes[0])
+	d.due = math.MaxInt64
+	warn := c.warn
+	d.tell = wal.NewWork(name, "cannot log", func() error {
+		if warn != nil {
+			warn("%s", n.describeDuplicate(&d.telling))
+		}
+		return nil
+	})
+	if len(n.acceptors) == 0 {
+		return nil
+	}
+	state := n.acceptors[0].state
+	d.hadVote = n.acceptors[0].Seat() != 0
+	d.why = yieldedError(name, state)
+	d.mark = wal.NewWork(name, "cannot mark its state directory as a copy", func() error {
+		return state.Replace(yieldedEnding, func(w io.Writer) error {
+			_, err := fmt.Fprintln(w, d.why)
+			return err
+		})
+	})
+	file, err := state.Open(yieldedEnding)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	d.mark = nil
+	n.yield()
+	c.warnf("%v", d.why)
+	return file.Close()
+}
+
+func yieldedError(name string, state *cluster.State) error {
+	return fmt.Errorf("%s serves nothing, since it is a copy: another process has run as %[1]s at "+
+		"the same time, with a log at least as new. Stop this process. To let it replace the "+
+		"other, stop both, and start it with an empty state directory: see "+
+		`"WirepaxosDuplicateNode" in the runbook. The mark is %s`, name,
+		filepath.Join(state.Dir(), state.Base()+"."+yieldedEnding))
+}
+
+// standing returns what the process says of itself in the response to a challenge.
+func (n *Node) standing() transport.Standing {
+	d := &n.duplicates
+	if len(n.acceptors) == 0 || d.yielded.Load() {
+		return transport.Standing{Yielded: d.yielded.Load()}
+	}
+	r := n.acceptors[0]
+	d.confirmed = d.confirmed || !r.Asks()
+	return transport.Standing{JoinEpoch: r.Seat(), Promised: r.Promised(), High: r.High(),
+		Confirmed: d.confirmed}
+}
+
+// isBehind reports whether a process must yield to another one of its node (B2). No process can
+// raise its standing without its peers, and no two are behind each other.
+func isBehind(own, other transport.Standing) bool {
+	switch {
+	case own.JoinEpoch != other.JoinEpoch || own.JoinEpoch == 0:
+		return own.JoinEpoch < other.JoinEpoch
+	case own.Promised == other.Promised && own.High == other.High:
+		return other.Confirmed && !own.Confirmed
+	}
+	return own.Promised <= other.Promised && own.High <= other.High
+}
+
+// noteDuplicate handles the transport's report that a node runs twice.
+func (n *Node) noteDuplicate(found transport.Duplicate) {
+	d := &n.duplicates
+	s := &d.seen[found.Node]
+	isNews := n.now >= s.until
+	*s = sighting{found, n.now + max(minDuplicateNs, n.leaderSilence())}
+	own := n.standing()
+	// A process that has started without a vote has no old votes to bring back. It may be a
+	// replacement that was started early, so it waits for its turn.
+	mayYield := own.JoinEpoch != 0 || d.hadVote
+	if n.here.Has(found.Node) && mayYield && !own.Yielded && isBehind(own, found.Other) {
+		n.yield()
+		isNews = true
+	}
+	if isNews {
+		d.untold |= paxos.SetOf(found.Node)
+		d.due = 0
+	}
+}
+
+// yield ends the service of the process for good. Its roles get no more messages, not even each
+// other's, so its log stays as it is.
+func (n *Node) yield() {
+	n.duplicates.yielded.Store(true)
+	n.audible = 0
+	for _, s := range n.localRoles {
+		s.inbox = s.inbox[:0]
+	}
+	n.tellExclusion()
+}
+
+// tickDuplicates writes the mark and the log lines, off the loop.
+func (n *Node) tickDuplicates() {
+	d := &n.duplicates
+	if d.yielded.Load() && d.mark != nil && d.mark.Poll(n.now, n.startWrite) {
+		d.mark = nil
+	}
+	d.tell.Ended(n.now)
+	if d.untold != 0 && d.tell.Idle(n.now) {
+		d.telling = d.seen[d.untold.Least()].Duplicate
+		d.untold &= d.untold - 1
+		d.tell.Begin(n.startWrite)
+	}
+	d.due = math.MaxInt64
+	if unmarked := d.yielded.Load() && d.mark != nil; unmarked || d.untold != 0 {
+		d.due = n.now + wal.RetryWork
+	}
+}
+
+// describeDuplicate returns the health warning about a duplicate. Any goroutine may call it.
+func (n *Node) describeDuplicate(d *transport.Duplicate) string {
+	const advice = `see "WirepaxosDuplicateNode" in the runbook`
+	switch none := (dataplane.Addr{}); {
+	case !n.here.Has(d.Node):
+		return fmt.Sprintf("node %d runs twice: at %v, and as a copy at %v, which is ignored. Stop "+
+			"the copy: %s", d.Node, d.Heard, d.Ignored, advice)
+	case n.duplicates.yielded.Load():
+		other := d.Heard
+		if other == none {
+			other = d.Ignored
+		}
+		return fmt.Sprintf("%v. The other process is at %v", n.duplicates.why, other)
+	case d.Heard == none:
+		return fmt.Sprintf("node %d runs twice: here, and as a copy at %v, which is ignored. Stop "+
+			"the copy: %s", d.Node, d.Ignored, advice)
+	}
+	return fmt.Sprintf("node %d runs twice, and its peers ignore this process as long as the one "+
+		"at %v answers. Stop one of them: %s", d.Node, d.Heard, advice)
+}
+
+// addDuplicatesTo adds the nodes that run twice to the verdict.
+func (n *Node) addDuplicatesTo(now paxos.Time, h *control.ClusterHealth) {
+	for id := range n.duplicates.seen {
+		s := &n.duplicates.seen[id]
+		if now >= s.until || n.exclusion() != nil {
+			continue
+		}
+		h.Verdict = max(h.Verdict, control.Degraded)
+		if !n.here.Has(s.Node) { // the link to that node has a health warning
+			continue
+		}
+		if s.Heard != (dataplane.Addr{}) { // it gets no reports, so the other causes are wrong
+			h.Causes = nil
+		}
+		h.Causes = append(h.Causes, n.describeDuplicate(&s.Duplicate))
+	}
+}
