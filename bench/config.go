@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -17,10 +18,15 @@ func (c *Config) Field(name string) (value any) {
 	return value
 }
 
+// reportedFields are empty in the files of clients before release 0.8, whatever the nodes had.
+var reportedFields = []string{"key", "busy_poll", "driver"}
+
 // Differences names the fields in which two configurations differ, each with both values.
 func (c *Config) Differences(other *Config) (list []string) {
 	c.fields(func(name string, before any) {
-		if after := other.Field(name); after != before {
+		after := other.Field(name)
+		isUnknown := slices.Contains(reportedFields, name) && (before == "" || after == "")
+		if after != before && !isUnknown {
 			list = append(list, fmt.Sprintf("%s: %v before, %v after", name, before, after))
 		}
 	})

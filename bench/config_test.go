@@ -38,3 +38,13 @@ func TestSoundRuns(t *testing.T) {
 		t.Error("the point itself was changed")
 	}
 }
+
+func TestUnknownLabelIsNoDifference(t *testing.T) {
+	old, plain := &Config{}, &Config{Key: "none", Driver: "ice"}
+	if got := old.Differences(plain); got != nil {
+		t.Errorf("beside the file of an earlier release: %q", got)
+	}
+	if got := plain.Differences(&Config{Key: "encrypted", Driver: "ice"}); len(got) != 1 {
+		t.Errorf("beside an encrypted run: %q", got)
+	}
+}

@@ -58,6 +58,7 @@ func TestHostsWithOneCommand(t *testing.T) {
 	setups := 5
 	if strings.Contains(out, "Busy polling is left out: ") { // the kernel decides that for a veth
 		setups = 3
+		h.printed(out, "Busy polling is left out: .*: the node ")
 	}
 	if len(sc.Points) != 2*setups {
 		t.Errorf("%d points, want two steps of %d set-ups", len(sc.Points), setups)
