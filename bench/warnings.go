@@ -58,7 +58,8 @@ var causes = []cause{
 			return s.BusyPoll == "without effect" || s.BusyPoll == "stalled", s.Note
 		})},
 	{"Busy polling did not replace the interrupts of",
-		"run `wirepaxos nic tune NIC --busy-poll` there, and start it with --busy-poll prefer",
+		"run `wirepaxos nic tune NIC --busy-poll` there, and start it with --core and " +
+			"--busy-poll prefer",
 		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
 			return s.BusyPoll == "prefer" && s.DeferralNs == 0 ||
 				s.BusyPoll == "off" && s.Mode == "zerocopy", ""
@@ -221,11 +222,28 @@ func warningsOf(runs []surveyed) (all []warning) {
 			}
 		}
 		if len(hits) > 0 {
-			text := fmt.Sprintf("%s %s%s: %s.", c.what, listHits(hits), when(spoiled, runs), c.fix)
+			fix := withInterface(c.fix, spoiled)
+			text := fmt.Sprintf("%s %s%s: %s.", c.what, listHits(hits), when(spoiled, runs), fix)
 			all = append(all, warning{text, series})
 		}
 	}
 	return all
+}
+
+// withInterface puts the interface's name into the commands of a fix, if all nodes have the same.
+func withInterface(fix string, runs []surveyed) string {
+	var names []string
+	for _, r := range runs {
+		for _, n := range r.nodes {
+			if n.Setup != nil {
+				names = addNew(names, n.Setup.Interface)
+			}
+		}
+	}
+	if len(names) != 1 || names[0] == "" {
+		return fix
+	}
+	return strings.ReplaceAll(fix, "tune NIC", "tune "+names[0])
 }
 
 // maxLoads is the number of loads that a warning lists.

@@ -13,7 +13,8 @@ import (
 // surveyedNode returns a tuned node that had faults before its run, and the given one in it.
 func surveyedNode(name string, fault func(*control.Survey)) Node {
 	before := control.Survey{
-		Setup: control.Setup{Core: 2, Idle: "spin", Mode: "zerocopy", BusyPoll: "prefer",
+		Setup: control.Setup{Interface: "eth1", Core: 2, Idle: "spin",
+			Mode: "zerocopy", BusyPoll: "prefer",
 			DeferralNs: 200e3},
 		Activity: control.Activity{Ns: 9e9, BusyNs: 1e9, OthersNs: 1e9, HostNs: 1e9, RuntimeNs: 1e9,
 			LongestPauseNs: 1e9, Slow: 1e6, Drops: 1e6, Retransmissions: 1e6, IgnoredVotes: 1e6},
@@ -36,6 +37,7 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 		"in vain": func(s survey) {
 			s.Setup.BusyPoll, s.Setup.DeferralNs = "stalled", 0
 		},
+		"tune eth1 --defer":  func(s survey) { s.Setup.BusyPoll = "" },
 		"did not replace":    func(s survey) { s.Setup.DeferralNs = 0 },
 		"--busy-poll prefer": func(s survey) { s.Setup.BusyPoll, s.Setup.DeferralNs = "off", 0 },
 		"not pinned":         func(s survey) { s.Setup.Core = -1 },

@@ -164,6 +164,13 @@ poll, and makes it again if it does. It leaves a deferral alone that was set wit
 		}
 		return nic.Tune(o, name, t)
 	})
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 2 && c.Flags().Changed("busy-poll") {
+			return errors.New("name one interface; a value for --busy-poll needs an equals sign " +
+				"here, as in --busy-poll=off")
+		}
+		return cobra.ExactArgs(1)(c, args)
+	}
 	addTuningFlags(c.Flags(), &t, &busyPoll)
 	return c
 }

@@ -38,6 +38,7 @@ func TestNICBadFlags(t *testing.T) {
 		{"nic restore wpx9", []string{`"wpx9"`, "does not exist"}},
 		{"nic tune wpx9", []string{"say what to set", "--busy-poll"}},
 		{"nic tune wpx9 --queue 1", []string{"--busy-poll", "--queues"}},
+		{"nic tune wpx9 --busy-poll off", []string{"--busy-poll=off"}},
 		{"nic tune wpx9 --busy-poll=often", []string{"prefer", "off"}},
 		{"nic tune wpx9 --loop-queue 2 --queues 2", []string{"--loop-queue 2", "0 to 1"}},
 		{"nic tune wpx9 --busy-poll", []string{`"wpx9"`, "does not exist"}},

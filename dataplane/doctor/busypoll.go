@@ -19,7 +19,12 @@ func (e *exam) busyPolling(n *NIC, i *seen) bool {
 	wait := i.wait(queue)
 	undo := netdev.EndDeferralCommand(n.Interface, queue)
 	if !n.BusyPoll {
-		if wait > 0 && n.Name != "" {
+		switch {
+		case wait == 0:
+		case n.Name == "":
+			e.green(what, fmt.Sprintf("interrupts of queue %d are deferred by %v, which suits only a "+
+				"role with --busy-poll prefer", queue, wait))
+		default:
 			e.yellow(what, fmt.Sprintf("off, but interrupts are deferred for it: packets for %s "+
 				"wait up to %v", n.Name, wait), undo)
 		}

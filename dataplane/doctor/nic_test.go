@@ -214,7 +214,7 @@ var nicFindings = []nicFinding{
 	}, "eth1 busy polling", Yellow, "packets for node 1 wait up to 200µs", undoDeferral},
 	{"interrupts deferred, no role yet", func(_ *nic.Interface, s *Settings, n *NIC) {
 		s.DeferHardIRQs, s.GroFlushNs, n.Name = 2, 200000, ""
-	}, "eth1 MTU", Green, "", ""},
+	}, "eth1 busy polling", Green, "deferred by 200µs", ""},
 
 	{"coalescing", func(_ *nic.Interface, s *Settings, _ *NIC) { s.Coalescing = "50 µs" },
 		"eth1 interrupts", Yellow, "50 µs", "wirepaxos nic tune eth1 --coalesce-usecs 0"},

@@ -4,6 +4,7 @@ package netdev
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"time"
 
@@ -31,7 +32,7 @@ func Deferral(setting func(name string) (int, error)) (delay time.Duration, know
 // AnyQueue it returns the longest time of all queues.
 func ReadDeferral(name string, queue int) time.Duration {
 	link, err := netlink.LinkByName(name)
-	if err != nil {
+	if err != nil || link.Attrs().Flags&net.FlagUp == 0 { // the kernel then reports no queue
 		return UnknownDeferral
 	}
 	a := link.Attrs()

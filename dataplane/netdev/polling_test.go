@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vishvananda/netlink"
 )
 
 func TestObstacle(t *testing.T) {
@@ -77,6 +79,9 @@ func TestReadDeferral(t *testing.T) {
 	if got := ReadDeferral("wpnone", 0); got != UnknownDeferral {
 		t.Errorf("an interface that does not exist: %v", got)
 	}
+	must(t, netlink.LinkSetDown(&netlink.Dummy{LinkAttrs: *a}))
+	expect(0, UnknownDeferral)
+	must(t, netlink.LinkSetUp(&netlink.Dummy{LinkAttrs: *a}))
 	id := anyNAPI(t, a)
 	defer func(own func(int, int) (int, error)) { napiOf = own }(napiOf)
 	napiOf = func(_, queue int) (int, error) { return id, nil }

@@ -91,6 +91,10 @@ func (j *job) apply(changes []change) error {
 	added := make([]bool, len(changes))
 	for i, c := range changes {
 		added[i] = undo.add(c.name(), c.old)
+		if added[i] && c.name() == (indirectionSetting{}).name() {
+			table, _ := readIndirection(j.driver) // it has just been read
+			undo.Old[len(undo.Old)-1].DefaultTable = spreadsEvenly(j.driver, table)
+		}
 	}
 	if err := j.writeUndoLog(undo); err != nil {
 		return err
@@ -249,6 +253,9 @@ func (j *job) putBack(o oldValue) bool {
 	}
 	// Queues that are down or removed keep a deferral of their own, and do not report it.
 	if _, hidden := s.(deferralSetting); j.DryRun || same && !hidden {
+		return true
+	}
+	if o.DefaultTable && writeIndirection(j.driver, nil) == nil {
 		return true
 	}
 	if err := j.put(s, o.Value); err != nil && !unsupported(err) {

@@ -33,7 +33,7 @@ func (j *job) canPoll(t *Tuning, queues *uint32) bool {
 	}
 	obstacle := p.Obstacle()
 	if obstacle != nil {
-		j.logf("interrupts are not deferred, since a loop cannot busy-poll: %v", obstacle)
+		j.logf("--busy-poll defers nothing, since a loop cannot poll: %v", obstacle)
 	}
 	return obstacle == nil
 }

@@ -16,7 +16,7 @@ func TestNothingIsDeferredInVain(t *testing.T) {
 	w := napiTrial(t)
 	w.facts = netdev.Polling{Kernel: "7.3", Reported: true}
 	must(t, w.tune(pollOn(0)))
-	w.expectLine(t, "not deferred", "no NAPI instance")
+	w.expectLine(t, "defers nothing", "no NAPI instance")
 	w.expectChanges(t)
 	must(t, w.tune(&Tuning{DeferHardIRQs: new(uint32(2))})) // explicit values need no loop
 	w.expectPolls(t, "2", 2, 2)
@@ -38,7 +38,7 @@ func TestQueuesArePairedForPolling(t *testing.T) {
 	one := pollOn(0)
 	one.Queues = new(uint32(1))
 	must(t, w.tune(one))
-	w.expectLine(t, "not deferred", "fewer than 5 queues")
+	w.expectLine(t, "defers nothing", "fewer than 5 queues")
 	w.expectPolls(t, "0", 0)
 }
 
@@ -67,6 +67,18 @@ func TestLoopQueue(t *testing.T) {
 		polls[c.queue] = 2
 		w.expectPolls(t, "0", polls...)
 	}
+}
+
+// The driver's own table comes back as such, also if somebody has added queues meanwhile. With any
+// other table the kernel refuses fewer queues.
+func TestDefaultTableIsRestored(t *testing.T) {
+	w := napiTrial(t)
+	w.table = []uint32{0, 1, 2, 3, 0, 1, 2, 3}
+	must(t, w.tune(&Tuning{LoopQueue: new(uint32(0))}))
+	w.channels.CombinedCount = 8
+	w.did = nil
+	must(t, w.restore())
+	w.expectChanges(t, "indirection []")
 }
 
 // The deferral of one queue follows its loop, and leaves the other queues alone.
@@ -108,6 +120,12 @@ func TestDeferralByHandStays(t *testing.T) {
 		"other values afterwards": {func(w *trial) error {
 			return errors.Join(w.tune(pollOn(0)), w.write(deferIRQs.name(), "9"))
 		}, false, 9},
+		"the same values for all queues afterwards": {func(w *trial) error {
+			return errors.Join(w.tune(pollOn(0)), w.write(deferIRQs.name(), "2"))
+		}, false, 2},
+		"another timeout afterwards": {func(w *trial) error {
+			return errors.Join(w.tune(pollOn(0)), w.setNAPISetting(0, flushTimeout.name(), 9))
+		}, false, 2},
 		"explicit values": {func(w *trial) error {
 			return errors.Join(w.tune(pollOn(0)), w.tune(explicit(2)))
 		}, false, 2},

@@ -90,51 +90,61 @@ func (j *job) followLoop(queue int, polls bool) error {
 	if err != nil || undo == nil || j.DryRun {
 		return err
 	}
-	changed := false
-	for s, tuned := range undo.deferralOf(queue) {
-		untuned, ours := undo.deferralBefore(s, queue)
-		from, to := tuned, untuned
-		if polls {
-			from, to = untuned, tuned
+	values := j.deferralToSet(undo, queue, polls)
+	_, shared := j.napiSetting(queue, deferIRQs.name()) // nil if the queue has its own
+	mayBeNeeded := !polls && shared != nil && len(values) > 0 && j.othersMayPoll(queue)
+	if len(values) == 0 || mayBeNeeded {
+		return nil
+	}
+	for s, value := range values {
+		if shared == nil {
+			err = j.setNAPISetting(queue, s.name(), value)
+		} else {
+			err = j.write(s.name(), strconv.Itoa(value))
 		}
-		if !ours || from == to {
-			continue
-		}
-		did, err := j.swapDeferral(s, queue, from, to, polls)
 		if err != nil {
 			return fmt.Errorf("%s: set %s: %w", j.name(), s.name(), err)
 		}
-		changed = changed || did
 	}
-	switch {
-	case changed && polls:
+	if polls {
 		j.logf("interrupts are deferred again as `nic tune` asked, since a loop polls queue %d",
 			queue)
-	case changed:
+	} else {
 		j.logf("the deferral of interrupts that `nic tune` made has ended, since no loop polls "+
 			"queue %d", queue)
 	}
 	return nil
 }
 
-// swapDeferral sets a queue's setting if it has the value from, and reports whether it did. Any
-// other value was set by hand.
-func (j *job) swapDeferral(s deferralSetting, queue, from, to int, polls bool) (bool, error) {
-	own, err := j.napiSetting(queue, s.name())
-	if err == nil {
-		if own != from {
-			return false, nil
+// deferralToSet returns the settings that a queue needs for a loop that polls, or for one that does
+// not. It returns none if somebody has set the deferral by hand since Tune.
+func (j *job) deferralToSet(undo *undoLog, queue int, polls bool) map[deferralSetting]int {
+	values := map[deferralSetting]int{}
+	for s, tuned := range undo.deferralOf(queue) {
+		untuned, ours := undo.deferralBefore(s, queue)
+		if !ours || untuned == tuned {
+			continue
 		}
-		return true, j.setNAPISetting(queue, s.name(), to)
+		text, _ := j.read(s.name())
+		all, unread := strconv.Atoi(text)
+		now, shared := j.napiSetting(queue, s.name())
+		if shared != nil {
+			now = all
+		}
+		isOtherValue := now != tuned && now != untuned
+		isWidened := all == tuned && undo.Deferrals[netdev.AnyQueue] == nil // to all queues
+		if unread != nil || isOtherValue || isWidened {
+			return nil
+		}
+		want := untuned
+		if polls {
+			want = tuned
+		}
+		if now != want {
+			values[s] = want
+		}
 	}
-	all, err := j.read(s.name())
-	if err != nil || all != strconv.Itoa(from) {
-		return false, err
-	}
-	if !polls && j.othersMayPoll(queue) {
-		return false, nil
-	}
-	return true, j.write(s.name(), strconv.Itoa(to))
+	return values
 }
 
 // othersMayPoll reports whether another queue has an AF_XDP socket, or whether that is unknown.

@@ -31,6 +31,8 @@ type undoLog struct {
 type oldValue struct {
 	Setting string `json:"setting"`
 	Value   string `json:"value"`
+	// DefaultTable says that Value was the driver's own RSS table for the queues of that time.
+	DefaultTable bool `json:"default_table,omitempty"`
 }
 
 func bootID() string {
