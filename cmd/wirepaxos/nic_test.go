@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -308,13 +309,12 @@ func TestNICDryRun(t *testing.T) {
 		t.Errorf("%+v", i)
 	}
 	b.nic(host, "restore", h.Interface)
-	if left, _ := filepath.Glob(filepath.Join(nic.DefaultDirs().Undo,
-		h.Interface+"@*")); len(left) > 0 {
-		for _, path := range left {
-			if text, err := os.ReadFile(path); err == nil &&
-				strings.Contains(string(text), h.MAC.String()) {
-				t.Errorf("%s is left: %s", path, text)
-			}
-		}
+	err = b.Lab.Do(host, func() error { // other labs have interfaces of the same name and address
+		name := fmt.Sprintf("%s@net%d.json", h.Interface, netdev.Namespace())
+		_, err := os.Stat(filepath.Join(nic.DefaultDirs().Undo, name))
+		return err
+	})
+	if !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the undo log is left: %v", err)
 	}
 }
