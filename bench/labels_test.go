@@ -55,4 +55,9 @@ func TestWinnersAreJudgedByTheSpread(t *testing.T) {
 	if !strings.HasPrefix(got, want) || s.Fastest() != "b" {
 		t.Errorf("%s is the fastest:\n%s", s.Fastest(), got)
 	}
+	s.Incomplete = []string{"b"}
+	if text := s.OverviewText(); s.Fastest() != "a" || !strings.Contains(text, "b (incomplete)") ||
+		strings.Contains(text, "has the") {
+		t.Errorf("an incomplete set-up is ranked:\n%s", text)
+	}
 }

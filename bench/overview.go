@@ -57,7 +57,7 @@ func (s *Scenario) Overview() (rows [][]string) {
 			rows = append(rows, row)
 		}
 	}
-	add("", func(u *Setup) string { return u.Name })
+	add("", s.titleOf)
 	add("median latency, µs", func(u *Setup) string { return u.latency().String() })
 	add("99th percentile, µs", func(u *Setup) string { return u.First.Over(p99Us).String() })
 	add("both with", func(u *Setup) string { return u.First.Config.LoadText() })
@@ -79,11 +79,20 @@ func (s *Scenario) Overview() (rows [][]string) {
 	return rows
 }
 
-// contenders returns the set-ups other than the floor, the one with the lowest latency first. It
-// returns none if their lightest loads differ.
+// titleOf returns the name of a set-up for a table.
+func (s *Scenario) titleOf(u *Setup) string {
+	if slices.Contains(s.Incomplete, u.Name) {
+		return u.Name + " (incomplete)"
+	}
+	return u.Name
+}
+
+// contenders returns the complete set-ups other than the floor, the one with the lowest latency
+// first. It returns none if their lightest loads differ.
 func (s *Scenario) contenders() []Setup {
-	all := slices.DeleteFunc(s.Setups(),
-		func(u Setup) bool { return u.First.Config.System == FloorSystem })
+	all := slices.DeleteFunc(s.Setups(), func(u Setup) bool {
+		return u.First.Config.System == FloorSystem || slices.Contains(s.Incomplete, u.Name)
+	})
 	for i := range all {
 		if all[i].First.Config.LoadText() != all[0].First.Config.LoadText() {
 			return nil
@@ -142,7 +151,7 @@ func (s *Scenario) OverviewText() string {
 	rows := [][]string{{"", "mode", "with", "p50 µs", "p99 µs", "highest values/s"}}
 	for i := range setups {
 		u := &setups[i]
-		rows = append(rows, []string{u.Name, cmp.Or(u.First.Config.Mode, "-"),
+		rows = append(rows, []string{s.titleOf(u), cmp.Or(u.First.Config.Mode, "-"),
 			u.First.Config.LoadText(), u.latency().String(), u.First.Over(p99Us).String(),
 			u.rate().text(grouped)})
 	}

@@ -40,6 +40,8 @@ type Scenario struct {
 	Points  []Point  `json:"points,omitempty"`
 	Micro   []Micro  `json:"micro,omitempty"`
 	Notes   []string `json:"notes,omitempty"`
+	// Incomplete names the series of a sweep that failed or were cut short. They are not ranked.
+	Incomplete []string `json:"incomplete,omitempty"`
 
 	Failovers []FailoverPoint `json:"failovers,omitempty"`
 	Aims      []Aim           `json:"aims,omitempty"`

@@ -125,7 +125,7 @@ func ofTime(lostNs func(*control.Activity) int64) finder {
 			return 0, ""
 		}
 		share := shareOf(lostNs(n.Activity), n.Activity.Ns)
-		return share * weightOf(share >= minTimeShare), percent(share) + " of the time"
+		return share * weightOf(share >= minTimeShare), "up to " + percent(share) + " of the time"
 	}
 }
 

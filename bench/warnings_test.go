@@ -44,7 +44,7 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 		"idle block":         func(s survey) { s.Setup.Idle = "block" },
 		"50 % of the time":   func(s survey) { s.Activity.OthersNs += 5e8 },
 		"hypervisor":         func(s survey) { s.Activity.HostNs += 2e7 },
-		"(20 % of the time)": func(s survey) { s.Activity.Ticks, s.Activity.StealTicks = 100, 20 },
+		"20 % of the time)":  func(s survey) { s.Activity.Ticks, s.Activity.StealTicks = 100, 20 },
 		"page faults":        func(s survey) { s.Activity.RuntimeNs += 2e7 },
 		"50.0 ms":            func(s survey) { s.Activity.LongestPauseNs = 5e7 },
 		"slow path":          func(s survey) { s.Activity.Slow += 200 },

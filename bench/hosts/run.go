@@ -17,6 +17,7 @@ type Result struct {
 	Suite *bench.Suite // one sweep, with a series for each set-up
 	// Recipe has the commands that run the set-up with the lowest latency, after their hosts.
 	Recipe []string
+	Legend string // explains the floor, if it was measured
 }
 
 // measurement is one call of Run.
@@ -193,6 +194,12 @@ func (m *measurement) measureRound(ctx context.Context, s *setup, round int) err
 		return err
 	}
 	own := &result.Scenarios[0]
+	if err == nil {
+		err = checkAllAnswered(own.Points)
+	}
+	if err != nil && (round == 1 || ctx.Err() == nil) { // Ctrl-C leaves earlier rounds whole
+		m.sweep().Incomplete = append(m.sweep().Incomplete, s.series)
+	}
 	m.suite.Machine = result.Machine
 	m.sweep().AddRound(s.series, round, own.Points)
 	if err == nil {
@@ -208,6 +215,22 @@ func (m *measurement) measureRound(ctx context.Context, s *setup, round int) err
 		m.say("  %s", u.Line())
 	}
 	return err
+}
+
+// checkAllAnswered returns an error if a node answered the client in no step of a sweep. A majority
+// serves without it, but that is not the cluster that was to be measured.
+func checkAllAnswered(steps []bench.Point) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	for i, n := range steps[0].Nodes {
+		answered := func(p bench.Point) bool { return i < len(p.Nodes) && p.Nodes[i].Setup != nil }
+		if !slices.ContainsFunc(steps, answered) {
+			return fmt.Errorf("%s never answered the client: check that the NIC of its host reaches "+
+				"the others", n.Name)
+		}
+	}
+	return nil
 }
 
 // tryBusyPolling runs a cluster that polls for a moment, and leaves such set-ups out unless all
@@ -255,6 +278,9 @@ func (m *measurement) result() *Result {
 	sc.TookS = time.Since(m.suite.Began).Seconds()
 	m.suite.TookS = sc.TookS
 	r := &Result{Suite: m.suite}
+	if slices.ContainsFunc(m.setups, func(s *setup) bool { return s.floor }) {
+		r.Legend = m.note("The floor sends the same bytes over the same hops with no protocol.")
+	}
 	for _, s := range m.setups {
 		if s.series == sc.Fastest() {
 			r.Recipe = m.merge(func(h *host) []string { return m.recipe(h, s) })

@@ -134,7 +134,7 @@ func runHosts(ctx context.Context, config hosts.Config, out string) error {
 }
 
 // chooseHostsOut returns the directory for the results. It checks that the directory can be
-// written, so that no measurement is in vain.
+// written and has no result, so that no measurement is in vain or lost.
 func chooseHostsOut(out string) (string, error) {
 	for n := 1; out == ""; n++ {
 		name := defaultHostsOut
@@ -149,6 +149,9 @@ func chooseHostsOut(out string) (string, error) {
 	if _, err := os.Stat(out); err == nil {
 		file = filepath.Join(out, "suite.json")
 	}
+	if _, err := os.Stat(filepath.Join(out, "suite.json")); err == nil {
+		return "", fmt.Errorf("--out %s has a result already: name another directory", out)
+	}
 	if err := bench.CheckFile(file); err != nil {
 		return "", fmt.Errorf("--out %s: %w", out, err)
 	}
@@ -159,9 +162,12 @@ func chooseHostsOut(out string) (string, error) {
 func printHosts(w io.Writer, r *hosts.Result) {
 	sc := &r.Suite.Scenarios[0]
 	fmt.Fprint(w, "\n", sc.OverviewText())
+	if r.Legend != "" {
+		fmt.Fprintln(w, r.Legend)
+	}
 	if r.Recipe != nil {
-		fmt.Fprintf(w, "\nTo run %s yourself:\n  %s\n", sc.Fastest(),
-			strings.Join(r.Recipe, "\n  "))
+		fmt.Fprintf(w, "\nTo run %s yourself, with --peers or a cluster file:\n  %s\n",
+			sc.Fastest(), strings.Join(r.Recipe, "\n  "))
 	}
 }
 

@@ -191,8 +191,27 @@ func TestLongHostsGoOnAfterAFailedSetup(t *testing.T) {
 	h.kill(3, `^\S+/wirepaxos replica`)
 	h.says(deskLog, "Round 1 of 2: UDP\n")
 	h.running[deskLog].Signal(syscall.SIGINT)
-	h.failed("AF_XDP with interrupts failed: c: replica 3 has ended by signal: killed")
+	h.failed("AF_XDP with interrupts failed: c: replica 3 has ended by signal: killed",
+		`AF_XDP with interrupts \(incomplete\)`)
 	h.isClean()
+}
+
+// A majority serves without a replica that is cut off, but its figures are not the cluster's.
+func TestLongHostsWithASilentReplica(t *testing.T) {
+	tier.Long(t)
+	h := newSSHHosts(t, "sshcut", 4, "")
+	for _, other := range []string{"m1", "m3", "m4"} {
+		must(t, errors.Join(h.lab.Cut("m2", other), h.lab.Cut(other, "m2")))
+	}
+	const line = "wirepaxos bench hosts a,b,c,d -i wp0 --setups afxdp --out cut"
+	out, err := h.try(h.desk, shortRounds+line)
+	if exitStatus(err) != 1 {
+		t.Errorf("%v, want exit status 1", err)
+	}
+	h.printed(out, "replica 2 never answered the client", `\(incomplete\)`)
+	h.isClean()
+	out, _ = h.try(h.desk, line)
+	h.printed(out, "--out cut has a result already")
 }
 
 // The page's other lines run as a user who needs sudo.
