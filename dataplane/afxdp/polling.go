@@ -39,9 +39,10 @@ type pollingWatch struct {
 	decided  atomic.Pointer[polling]
 	deferral atomic.Pointer[string] // netdev.DeferralWarning, as of the last change
 
-	boundAt int64 // when the socket was bound
-	bounced bool  // the link has been down since, not by the port's own doing
-	rebinds int   // new sockets in a row, each soon after the one before
+	checked *polling // the decision that deferral is about
+	boundAt int64    // when the socket was bound
+	bounced bool     // the link has been down since, not by the port's own doing
+	rebinds int      // new sockets in a row, each soon after the one before
 }
 
 // maxRebinds ends an endless exchange: gve renews the NAPI instances of all queues for each bind
@@ -197,10 +198,15 @@ func (w *watch) rebind() {
 // begun to disagree.
 func (w *watch) retune() (warning string) {
 	name, queue := w.port.nic.name, w.config.Queue
-	polls := w.polling.decided.Load().state == pollingOn
-	if w.config.Retune != nil {
+	d := w.polling.decided.Load()
+	polls := d.state == pollingOn
+	switch {
+	case w.config.Retune != nil:
 		w.config.Retune(name, polls)
+	case d == w.polling.checked: // the port has changed nothing, and reading the deferral allocates
+		return ""
 	}
+	w.polling.checked = d
 	text := netdev.DeferralWarning(name, queue, netdev.ReadDeferral(name, queue), polls)
 	before := w.polling.deferral.Swap(&text)
 	if before != nil && *before == text {
