@@ -62,7 +62,9 @@ func (s *Scenario) JoinRepeats() {
 	for _, points := range s.bySeries() {
 		kind := points[0].Config
 		if s.Name == SweepScenario {
-			kind.Clients, kind.Outstanding, kind.RatePerS = 0, 0, 0
+			kind.Clients = 0
+			kind.Outstanding = 0
+			kind.RatePerS = 0
 		}
 		name := points[0].setup
 		if name == "" {

@@ -110,7 +110,9 @@ func (r *Report) Point(system string) (Point, error) {
 	}
 	c := &p.Config
 	r.Config(c)
-	c.Key, c.BusyPoll, c.Driver = r.Key, r.BusyPoll, r.Driver
+	c.Key = r.Key
+	c.BusyPoll = r.BusyPoll
+	c.Driver = r.Driver
 	c.Encrypted = r.Key == control.KeyEncrypts
 	c.Sealed = c.Encrypted || r.Key == control.KeyAuthenticates
 	run, err := r.Run(1)

@@ -161,7 +161,8 @@ func (n *Node) tickDuplicates() {
 		d.tell.Begin(n.startWrite)
 	}
 	d.due = math.MaxInt64
-	if unmarked := d.yielded.Load() && d.mark != nil; unmarked || d.untold != 0 {
+	unmarked := d.yielded.Load() && d.mark != nil
+	if unmarked || d.untold != 0 {
 		d.due = n.now + wal.RetryWork
 	}
 }

@@ -125,11 +125,19 @@ func (t *Transport) handlePathAnswer(m *paxos.Message) {
 
 // The layouts of a standing and a notice: WIRE.md, "Duplicates".
 const (
-	offPromised, offHigh, offJoinEpoch, offConfirmed, offYielded = 0, 8, 16, 20, 21
-	standingSize                                                 = 24
+	offPromised  = 0
+	offHigh      = 8
+	offJoinEpoch = 16
+	offConfirmed = 20
+	offYielded   = 21
+	standingSize = 24
 
-	offAddressee, offIP, offPort, offMAC, offIgnored = 24, 32, 48, 50, 56
-	noticeSize                                       = 57
+	offAddressee = 24
+	offIP        = 32
+	offPort      = 48
+	offMAC       = 50
+	offIgnored   = 56
+	noticeSize   = 57
 
 	flagNotice = paxos.FlagUpdate
 )
@@ -187,7 +195,8 @@ func responseIn(m *paxos.Message) (token uint64, s Standing) {
 // addNotice tells one of two processes of the other, in the frame of a challenge.
 func (t *Transport) addNotice(p *peer, toCandidate bool) {
 	c, b := &p.candidate, t.links.notice[:]
-	to, other, at := &c.present, &c.own, c.addr
+	to, other := &c.present, &c.own
+	at := c.addr
 	if toCandidate {
 		to, other = other, to
 		at = p.addr()
