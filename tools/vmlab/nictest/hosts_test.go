@@ -66,6 +66,7 @@ func (h *host) takeNIC() {
 	must(t, netlink.LinkSetNsFd(h.link(), int(h.ns)))
 	t.Cleanup(func() {
 		h.inside(func() { must(t, netlink.LinkSetNsFd(h.link(), int(home))) })
+		must(t, netlink.LinkSetUp(h.link())) // the move has set it down, and later tests use it
 		must(t, errors.Join(h.ns.Close(), home.Close()))
 	})
 	h.inside(func() {
