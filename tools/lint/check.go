@@ -59,6 +59,11 @@ func check(tree fs.FS) ([]fault, error) {
 		return nil, err
 	}
 	faults = append(faults, checkMap(tree)...)
+	listed, err := readDenseList(tree)
+	if err != nil {
+		return nil, err
+	}
+	var dense []fault
 	unsafeFiles := map[string]string{} // by folder
 	comments := map[string]string{}    // of importable packages, by folder
 	err = fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -93,6 +98,7 @@ func check(tree fs.FS) ([]fault, error) {
 		for _, rule := range sourceRules {
 			faults = append(faults, rule(s)...)
 		}
+		dense = append(dense, findDense(s)...)
 		if s.isImportable() {
 			comments[s.folder] += s.tree.Doc.Text()
 		}
@@ -105,6 +111,7 @@ func check(tree fs.FS) ([]fault, error) {
 		}
 		return nil
 	})
+	faults = append(faults, checkDense(dense, listed)...)
 	return append(faults, checkAudience(tree, comments)...), err
 }
 
