@@ -53,6 +53,47 @@ func guideScript(t *testing.T) string {
 		"THE-FILES", writeFiles(t, page)).Replace(script) // nothing is replaced in them
 }
 
+// The library's guide and the store's page lead to replicas over AF_XDP, on pinned loops.
+func TestLongGuidesOverAFXDP(t *testing.T) {
+	tier.Long(t)
+	const page = "../../docs/library.md"
+	service := manualLines(t, page, "## AF_XDP and a pinned core", 3)
+	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 1)[0]
+	m := newMachines(t, "xdp", 4, netlab.HostSpec{})
+	t.Parallel()
+	m.sh(1, writeFiles(t, page)+"wirepaxos key new cluster.key\n"+
+		"umask 077; wirepaxos key caller cluster.key > caller.key")
+	home := m.path(1, "home")
+	run(t, "go", "build", "-C", "../..", "-o", home+"/counters", home+"/main.go",
+		home+"/machine.go")
+	for id := 2; id <= 4; id++ {
+		run(t, "cp", "-a", home, m.path(id, ""))
+	}
+	// The machines share few cores, so only the first one pins its loop.
+	unpinned := strings.NewReplacer(" -core 2", "", " --core 2", "").Replace
+	start := func(setUp, line string) {
+		m.start(1, setUp, strings.Replace(line, "core 2", "core 0", 1))
+		m.start(2, setUp, unpinned(line))
+		m.start(3, setUp, unpinned(line))
+	}
+	checkAndEnd := func(program, socket string) {
+		t.Helper()
+		m.shows(1, "wirepaxos status "+socket,
+			`(?s)"transport": "afxdp",.*"idle": "spin",\s+"core": 0,`)
+		for id := 1; id <= 3; id++ {
+			_ = m.end(fmt.Sprint(program, "@", id), syscall.SIGKILL)
+		}
+	}
+	start(service[0], service[1])
+	m.shows(4, service[0]+"\n"+service[2], `^\d+\n$`)
+	checkAndEnd("counters", "state.sock")
+
+	start("export PAXOSKV_CONTROL=kv.sock", store)
+	m.expect(1, "SET k four", "+OK")
+	m.expect(2, "STRLEN k", ":4")
+	checkAndEnd("paxoskv", "kv.sock")
+}
+
 // A store is installed, gets a new key, grows, and recovers from a lost quorum, as the manual says.
 func TestLongStoreManual(t *testing.T) {
 	tier.Long(t)

@@ -82,8 +82,8 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 	m.sh(4, client)
 }
 
-// The README's lines for host names start a store. After a restart, the line of
-// "Getting started" serves the same data.
+// The README's lines for host names start a store. After a restart with the variables of
+// "Getting started", it serves the same data.
 func TestReadmeOverNames(t *testing.T) {
 	lines := manualLines(t, "../../README.md", "## Run the store", readmeLines)
 	own := manualLines(t, "../../docs/getting-started.md", "## On three machines", 2)
@@ -112,15 +112,16 @@ func TestReadmeOverNames(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		_ = m.end(fmt.Sprint("paxoskv@", id), syscall.SIGKILL)
 	}
-	const socket, setUp = "/run/kv.sock", "export PAXOSKV_CONTROL=/run/kv.sock"
+	const socket = "/run/kv.sock"
+	setUp := own[1] + " PAXOSKV_CONTROL=" + socket
 	for id := 1; id <= 3; id++ {
-		m.start(id, setUp, own[1])
+		m.start(id, setUp, lines[1])
 	}
 	m.expect(2, auth+"STRLEN k", ":4")
 
 	_ = m.end("paxoskv@1", syscall.SIGKILL)
 	must(t, os.RemoveAll(m.path(1, "var/lib/paxoskv")))
-	m.start(1, setUp, own[1])
+	m.start(1, setUp, lines[1])
 	m.vote(socket, 1, 2, 3)
 	_ = m.end("paxoskv@3", syscall.SIGKILL) // commands need the vote of node 1 now
 	m.expect(1, auth+"SET other 1", "+OK")
