@@ -172,19 +172,26 @@ func TestLongLatencyPageOnOneMachine(t *testing.T) {
 	}
 }
 
-// Five lines measure the floor, and then a cluster on the same machines.
+// With three replicas in the file, the page's steps compare AF_XDP, UDP and the floor.
 func TestLongLatencyPageOnFewerMachines(t *testing.T) {
 	tier.Long(t)
-	lines := manualLines(t, latencyPage, "## On fewer machines", 5)
-	m := newMachines(t, "floor", 4, netlab.HostSpec{})
-	t.Parallel()
-	floor, replica, _ := strings.Cut(lines[1], "&&")
+	lines := manualLines(t, latencyPage, "## On fewer machines", 4)
+	sweep := manualLines(t, latencyPage, "## 4. Measure the curve", 1)[0]
+	others := manualLines(t, latencyPage, "## 5. Measure the floor and UDP", 6)
+	const replicas = `(?s)storage memory.*(replica \d +\S+ +veth.*){3}`
+	m := newRoleMachines(t, "floor")
+	m.each(lines[0])
+	m.during(lines[1:], "", func() { m.shows(6, twoSteps+sweep, replicas) })
 	for id := 1; id <= 3; id++ {
-		m.start(id, lines[0]+"\n"+floor+"|| exit", replica)
+		m.start(id, "", others[id-1]+" --once")
 	}
 	// One step, since a replica with --once does not wait for a client that stands still.
-	m.sh(4, briefly+lines[0]+"\n"+lines[2]+" --steps 1")
-	m.shows(4, twoSteps+lines[0]+"\n"+lines[3], `(?s)storage memory.*(replica \d +\S+ +veth.*){3}`)
-	m.sh(4, lines[4])
-	m.plots(4, "sweep-curve", "floor", "replicas")
+	m.sh(6, briefly+others[3]+" --steps 1")
+	for id := 1; id <= 3; id++ {
+		must(t, m.end(fmt.Sprint("wirepaxos@", id), 0)) // no signal: it ends by itself
+	}
+	m.each(others[4])
+	m.during(lines[1:], " --transport udp", func() { m.shows(6, twoSteps+others[5], replicas) })
+	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
+	m.plots(6, "sweep-curve", "afxdp", "udp", "floor")
 }
