@@ -35,7 +35,7 @@ func checkLinks(tree fs.FS, name string, text []byte) []fault {
 }
 
 // The page that says where things are.
-const mapPage = "docs/ARCHITECTURE.md"
+const mapPage = ".github/CONTRIBUTING.md"
 
 // checkMap finds packages that neither mapPage nor usersPage names. Folders below a package belong
 // to it.

@@ -139,11 +139,11 @@ var ruleTests = []struct {
 		"cmd/a.md:6: links to a.go, which is not there",
 	}},
 	{"map of packages", map[string]string{
-		"docs/ARCHITECTURE.md": "`paxos/a`\n", "paxos/a/a.go": "package a\n",
+		".github/CONTRIBUTING.md": "`paxos/a`\n", "paxos/a/a.go": "package a\n",
 		"paxos/b/a.go": "package b\n", "paxos/b/b.go": "package b\n",
 		"paxos/a/c/c.go": "package c\n", "paxos/c/README.md": "no package\n",
 	}, []string{
-		"paxos/b: is not in docs/ARCHITECTURE.md: say there in a line what it is for",
+		"paxos/b: is not in .github/CONTRIBUTING.md: say there in a line what it is for",
 	}},
 	{"audience of packages", map[string]string{
 		"docs/library.md":       "`paxos/c`\n## Packages\n`paxos/a`\n",
