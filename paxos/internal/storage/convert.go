@@ -49,8 +49,8 @@ func (j *Journal) replayOld(each func(*paxos.Record) error, used bool) error {
 	}
 	segments, err := store.Segments()
 	if len(segments) > 0 {
-		j.wanted = true
-		j.removeOld = wal.NewWork(fmt.Sprintf("learner %d", nodeLog.Config.Identity.Node),
+		j.due.wanted = true
+		j.opening.removeOld = wal.NewWork(fmt.Sprintf("learner %d", nodeLog.Config.Identity.Node),
 			"cannot remove its old journal", func() error { return removeOldJournal(nodeLog.Dir) })
 	}
 	return err

@@ -32,7 +32,8 @@ func (x *testLearner) toFormat1(batches ...string) {
 		x.must(err)
 	}
 	for i, batch := range batches {
-		x.must(sink.Add(&paxos.Record{Kind: paxos.RecordAccept, Instance: x.at + paxos.Instance(i),
+		instance := x.last.at + paxos.Instance(i)
+		x.must(sink.Add(&paxos.Record{Kind: paxos.RecordAccept, Instance: instance,
 			Data: []byte(batch)}))
 		x.must(sink.Close())
 	}
@@ -53,7 +54,8 @@ func (x *testLearner) crashStart(steps int) bool {
 // The process ends after any step of the change of format. The next one has all that was saved, and
 // completes the change.
 func TestChangeOfFormatIsCut(t *testing.T) {
-	for steps, turns, done := 0, 0, false; !done; steps++ {
+	turns := 0
+	for steps, done := 0, false; !done; steps++ {
 		x, saved := newTestLearner(t), paxos.Instance(3)
 		x.toFormat1("a", "b", "c")
 		x.remove("log-*") // as after a disaster recovery, which leaves the most steps
@@ -61,10 +63,12 @@ func TestChangeOfFormatIsCut(t *testing.T) {
 			for range turns {
 				x.turn()
 			}
-			turns, saved, done = turns+1, x.l.SavedBelow(), !x.hasOldJournal()
+			turns++
+			saved = x.l.SavedBelow()
+			done = !x.hasOldJournal()
 		}
 		if x.Saving() {
-			x.must(x.save.Do()) // the checkpoint is there, and the removal has begun
+			x.must(x.save.work.Do()) // the checkpoint is there, and the removal has begun
 			x.remove("learner.log-1")
 		}
 		x.must(x.start())

@@ -42,7 +42,10 @@ type testLearner struct {
 
 func newTestLearner(t *testing.T) *testLearner {
 	f := cluster.New()
-	f.Storage, f.Window, f.ValueBytes, f.Sessions = cluster.StorageWAL, 1<<8, 1<<20, 16
+	f.Storage = cluster.StorageWAL
+	f.Window = 1 << 8
+	f.ValueBytes = 1 << 20
+	f.Sessions = 16
 	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica)}
 	x := &testLearner{t: t, file: f, steps: -1, free: 1 << 40}
 	host, err := cluster.OpenState(t.TempDir(), f.Cluster, f.Group, 1)

@@ -93,7 +93,9 @@ func (e *Evidence) IsMissing(r verify.Record) bool {
 // frozen state.
 func (e *Evidence) Freeze(check paxos.Instance, l *paxos.Learner, app transfer.State) {
 	if !e.frozen {
-		e.check, e.learner, e.write = check, l.State(nil), app.Checkpoint()
+		e.check = check
+		e.learner = l.State(nil)
+		e.write = app.Checkpoint()
 		e.frozen = true
 	}
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"io"
 	"sync/atomic"
 
@@ -16,56 +17,81 @@ import (
 // cluster has to wait for it. Once the write buffer is full, it delivers without journaling, which
 // leaves a gap. When the disk recovers, a checkpoint closes the gap and the learner counts again.
 type Journal struct {
-	nodeLog *NodeLog
-	voted   func(*paxos.Record) bool
-
 	Loss       *Loss
 	State      transfer.State // nil: there is no application
-	marks      []mark
-	Corruption error // why a part of the state is lost; nil: none is, or it is safe again
-	Resumed    bool  // the start found state on disk, and no part of it is lost
+	Corruption error          // why a part of the state is lost; nil: none is, or it is safe again
+	Resumed    bool           // the start found state on disk, and no part of it is lost
 
-	disk    DiskState      // State, or nil
-	timed   timedState     // likewise
-	applied paxos.Time     // its ApplyTime when the last checkpoint began
-	size    int64          // of the last checkpoint
-	at      paxos.Instance // likewise: it has everything below
-	limit   int64          // likewise: see logLimit
-	growth  int64          // of the node's log when it began
-	segment int64          // bytes of a segment of that log
-	wanted  bool           // a checkpoint is due, so that damaged files are no longer needed
+	nodeLog *NodeLog
+	voted   func(*paxos.Record) bool
+	disk    DiskState  // State, or nil
+	timed   timedState // likewise
 
-	removeOld *wal.Work // removes the journal of format 1; nil: there is none
-	compacted bool      // a checkpoint of this run has replaced all records before it
+	marks     []mark // in the order of the log
+	gaps      uint64 // so far
+	transfers uint64 // gaps caused by installing a snapshot
 
-	openedAt paxos.Time
-	safeAt   paxos.Instance // a loss ends when all below is on disk; 0: not known yet
+	last, next checkpoint // the one on disk, and the one in progress
+	save       save
+	due        triggers
+	stall      stall
+	opening    opening
+}
 
-	save      *wal.Work
-	saving    bool
-	failed    bool               // the last checkpoint was not written, so another one is due
-	compacts  bool               // the checkpoint in progress frees the journal before it
-	learner   paxos.LearnerState // of the checkpoint in progress
-	write     func(io.Writer) error
-	nextSize  int64
-	nextLimit int64
-	beganAt   paxos.Time // of the checkpoint in progress
-	retryAt   paxos.Time // after it has failed
-	keeps     bool       // see keepCheckpoint
+// checkpoint describes a checkpoint of the learner.
+type checkpoint struct {
+	at   paxos.Instance // it has everything below
+	gaps uint64         // how many of the journal's gaps it covers
 
-	// The number of gaps so far, and how many of them the last checkpoint and the one in progress
-	// cover.
-	gaps, covered, covers uint64
-	transfers             uint64      // gaps caused by installing a snapshot
-	level                 paxos.Level // cluster version of the last checkpoint
+	// While the checkpoint is in progress, these belong to the goroutine that writes it.
+	size  int64
+	limit int64 // see logLimit
+}
 
-	stallTimeout paxos.Time // time without write progress until the disk counts as stalled
-	stalled      bool
-	lagging      bool // set by a stall with a backlog, until the journal is complete again
+// save is the writing of the next checkpoint.
+type save struct {
+	work     *wal.Work
+	active   bool
+	failed   bool // the last checkpoint was not written, so another one is due
+	compacts bool // this one frees the journal before it
+	beganAt  paxos.Time
+	retryAt  paxos.Time // after it has failed
+
+	// The frozen states of the learner and the application.
+	learner paxos.LearnerState
+	write   func(io.Writer) error
+}
+
+// triggers are what makes a checkpoint due.
+type triggers struct {
+	wanted  bool  // one is due, so that damaged files are no longer needed
+	segment int64 // bytes of a segment of the node's log
+
+	// As of the beginning of the last checkpoint.
+	growth  int64       // of the node's log
+	applied paxos.Time  // timedState.ApplyTime
+	level   paxos.Level // the cluster version
+}
+
+// stall tracks a disk that takes no writes.
+type stall struct {
+	timeout paxos.Time // time without write progress until the disk counts as stalled
+	active  bool
+	lagging bool // set by a stall with a backlog, until the journal is complete again
 
 	// The backlog limits: half of what acceptors retain.
 	maxUnsynced      paxos.Instance
 	maxUnsyncedBytes uint64
+}
+
+// opening is what OpenJournal has left for the running learner to finish.
+type opening struct {
+	at     paxos.Time
+	safeAt paxos.Instance // a loss ends when all below is on disk; 0: not known yet
+	keeps  bool           // see keepCheckpoint
+
+	removeOld *wal.Work // removes the journal of format 1; nil: there is none
+	compacted bool      // a checkpoint of this run has replaced all records before it
 }
 
 // countingWriter counts what is written.
@@ -122,8 +148,8 @@ func (j *Journal) BeforeStep(now paxos.Time, l *paxos.Learner, out *paxos.Outbox
 	}
 	j.nodeLog.WAL.NoteSaved(l.SavedBelow())
 	room, works := j.nodeLog.WAL.DeliveryRoom()
-	j.stalled = log.stalledFor(now) >= j.stallTimeout || !works
-	if !j.stalled {
+	j.stall.active = log.stalledFor(now) >= j.stall.timeout || !works
+	if !j.stall.active {
 		out.Room = room
 	}
 }
@@ -150,31 +176,39 @@ func (j *Journal) AfterStep(l *paxos.Learner, out *paxos.Outbox) {
 // WantsCheckpoint reports whether a checkpoint is due: to close a gap, to compact the log, to
 // shorten its replay, to replace damaged or old files, or to record a new cluster version.
 func (j *Journal) WantsCheckpoint(l *paxos.Learner) bool {
-	if j.keeps && !l.Fresh(j.openedAt) {
+	switch {
+	case j.opening.keeps && !l.Fresh(j.opening.at):
 		return false
-	}
-	if j.wanted && j.size == 0 && l.High() == 0 {
+	case j.due.wanted && j.last.size == 0 && l.High() == 0:
 		return false // an empty state would tie the directory to settings that may be wrong
+	case j.save.failed:
+		return true
+	case j.HasGap() && !j.stall.active:
+		return true
+	case j.logIsFull(l):
+		return true
+	case j.due.level != l.Level():
+		return true
+	case j.Loss.Pending():
+		return false // no checkpoint compacts the journal now
 	}
-	return j.failed || j.HasGap() && !j.stalled || j.logIsFull(l) ||
-		(j.logIsLong(l) || j.replayIsLong() || j.wanted) && !j.Loss.Pending() ||
-		j.level != l.Level()
+	return j.logIsLong(l) || j.replayIsLong() || j.due.wanted
 }
 
 // logIsFull reports whether the log cannot grow, and a checkpoint would let it reuse segments.
 func (j *Journal) logIsFull(l *paxos.Learner) bool {
-	if !j.stalled {
+	if !j.stall.active {
 		return false
 	}
 	delivered, _, _ := l.Delivered()
-	return delivered > j.at && j.Log().WAL.IsFull()
+	return delivered > j.last.at && j.Log().WAL.IsFull()
 }
 
 // logIsLong reports whether a checkpoint would free enough of the log.
 func (j *Journal) logIsLong(l *paxos.Learner) bool {
 	delivered, _, _ := l.Delivered()
-	return delivered > j.at &&
-		j.nodeLog.WAL.Growth()-j.growth >= max(minSegments*j.segment, j.limit)
+	return delivered > j.last.at &&
+		j.nodeLog.WAL.Growth()-j.due.growth >= max(minSegments*j.due.segment, j.last.limit)
 }
 
 // logLimit returns by how much the log may grow after a checkpoint of some size: by that size, or
@@ -190,7 +224,7 @@ func (j *Journal) logLimit(size int64) int64 {
 // if the log does not reach that far. cheap says that a snapshot would be no better.
 func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
 	h = j.nodeLog.WAL.History(j.nodeLog.Store, from)
-	return h, h != nil && (from >= j.at || h.Bytes() <= j.size || j.disk != nil)
+	return h, h != nil && (from >= j.last.at || h.Bytes() <= j.last.size || j.disk != nil)
 }
 
 // timedState is an application that measures its work.
@@ -201,73 +235,95 @@ type timedState interface {
 
 // replayIsLong reports whether a restart would repeat much more work than a checkpoint costs.
 func (j *Journal) replayIsLong() bool {
-	return j.timed != nil && j.timed.ApplyTime()-j.applied >= maxReplayNs+j.size*replayNsPerByte
+	if j.timed == nil {
+		return false
+	}
+	replay := j.timed.ApplyTime() - j.due.applied
+	return replay >= maxReplayNs+j.last.size*replayNsPerByte
 }
 
 // Saving reports whether a checkpoint is being written.
-func (j *Journal) Saving() bool { return j.saving }
+func (j *Journal) Saving() bool { return j.save.active }
 
 // Lagging reports whether the cluster should stop waiting for this learner's disk.
-func (j *Journal) Lagging() bool { return j.lagging }
+func (j *Journal) Lagging() bool { return j.stall.lagging }
 
 // Warning says why the checkpoint cannot be written, or returns "".
-func (j *Journal) Warning() string { return j.save.Trouble() }
+func (j *Journal) Warning() string { return j.save.work.Trouble() }
 
 // Poll advances the checkpoint in progress and updates Lagging. start runs work off the loop.
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
+	j.pollCheckpoint(now, l, start)
 	switch {
-	case !j.saving:
-	case j.failed: // a frozen state is written once: the next try freezes another
-		j.saving, j.write = !j.save.Idle(now) || now < j.retryAt, nil
-	case !j.save.Running():
-		j.beganAt = now
-		j.save.Begin(start)
-	case !j.save.Ended(now):
-	case j.save.Err() != nil: // each try may fill the disk again, so most of the time has none
-		j.failed, j.retryAt = true, now+min(retryFactor*(now-j.beganAt), maxRetryNs)
-	default:
-		j.saving, j.write = false, nil // the frozen state may hold much memory
-		j.size, j.limit, j.at = j.nextSize, j.nextLimit, j.learner.Instance
-		if j.compacts {
-			j.nodeLog.WAL.NoteCheckpoint(j.at)
-			j.compacted = true
-		}
-		l.Saved(j.learner.Instance)
-		j.covered = j.covers
-		j.addMark(l)
+	case j.stall.active:
+		j.stall.lagging = j.stall.lagging || j.backlogged(l)
+	case !j.HasGap():
+		j.stall.lagging = false
 	}
-	j.lagging = j.stalled && j.backlogged(l) || j.lagging && (j.stalled || j.HasGap())
 	if j.Loss.Pending() && j.isSafe(l) && j.Loss.Resolve(now, start) {
-		j.Corruption, j.wanted = nil, true
+		j.Corruption = nil
+		j.due.wanted = true
 	}
-	if j.removeOld != nil && j.compacted && j.removeOld.Poll(now, start) {
-		j.removeOld = nil
+	if o := &j.opening; o.removeOld != nil && o.compacted && o.removeOld.Poll(now, start) {
+		o.removeOld = nil
 	}
+}
+
+func (j *Journal) pollCheckpoint(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {
+	s := &j.save
+	switch {
+	case !s.active:
+	case s.failed: // a frozen state is written once: the next try freezes another
+		s.active = !s.work.Idle(now) || now < s.retryAt
+		s.write = nil
+	case !s.work.Running():
+		s.beganAt = now
+		s.work.Begin(start)
+	case !s.work.Ended(now):
+	case s.work.Err() != nil: // each try may fill the disk again, so most of the time has none
+		s.failed = true
+		s.retryAt = now + min(retryFactor*(now-s.beganAt), maxRetryNs)
+	default:
+		j.endCheckpoint(l)
+	}
+}
+
+// endCheckpoint notes that the checkpoint in progress is on disk.
+func (j *Journal) endCheckpoint(l *paxos.Learner) {
+	j.save.active = false
+	j.save.write = nil // the frozen state may hold much memory
+	j.last = j.next
+	if j.save.compacts {
+		j.nodeLog.WAL.NoteCheckpoint(j.last.at)
+		j.opening.compacted = true
+	}
+	l.Saved(j.last.at)
+	j.addMark(l)
 }
 
 // isSafe reports whether the learner has caught up with a leader since it started, and has that
 // state on disk.
 func (j *Journal) isSafe(l *paxos.Learner) bool {
-	if !l.Fresh(j.openedAt) {
+	if !l.Fresh(j.opening.at) {
 		return false
 	}
-	if j.safeAt == 0 {
-		j.safeAt, _, _ = l.Delivered()
+	if j.opening.safeAt == 0 {
+		j.opening.safeAt, _, _ = l.Delivered()
 	}
-	return l.SavedBelow() >= j.safeAt
+	return l.SavedBelow() >= j.opening.safeAt
 }
 
 // backlogged reports whether the unsynced backlog will soon hold the cluster back.
 func (j *Journal) backlogged(l *paxos.Learner) bool {
 	log := j.Log().WAL
-	return j.HasGap() || log.Appended()-log.Written() > j.maxUnsyncedBytes ||
-		l.High()-l.SavedBelow() > j.maxUnsynced
+	return j.HasGap() || log.Appended()-log.Written() > j.stall.maxUnsyncedBytes ||
+		l.High()-l.SavedBelow() > j.stall.maxUnsynced
 }
 
 // accepts reports whether to append the records of a step. While the disk is stalled, they must fit
 // the write buffer and must not follow a gap.
 func (j *Journal) accepts(records []paxos.Record) bool {
-	if !j.stalled {
+	if !j.stall.active {
 		return true
 	}
 	size := 0
@@ -286,11 +342,14 @@ func (j *Journal) skip() {
 
 // Complete reports whether the journal has all that the learner delivered. It is true if j is nil.
 func (j *Journal) Complete(l *paxos.Learner) bool {
-	return j == nil || !j.HasGap() && j.transfers == l.Counters.Transfers
+	if j == nil {
+		return true
+	}
+	return !j.HasGap() && j.transfers == l.Counters.Transfers
 }
 
 // HasGap reports whether delivered instances are in neither the journal nor the checkpoint.
-func (j *Journal) HasGap() bool { return j.covered != j.gaps }
+func (j *Journal) HasGap() bool { return j.last.gaps != j.gaps }
 
 // addMark records the delivered watermark at the end of the journal, unless there is a gap.
 func (j *Journal) addMark(l *paxos.Learner) {
@@ -306,14 +365,23 @@ func (j *Journal) addMark(l *paxos.Learner) {
 
 // BeginCheckpoint freezes the state of learner and application. Another goroutine writes it.
 func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
-	j.compacts = !j.Loss.Pending() // the journal behind a damaged checkpoint may reach further
-	if j.compacts {
-		j.wanted, j.growth = false, j.nodeLog.WAL.Growth()
+	s := &j.save
+	if s.work.Running() {
+		panic(fmt.Sprintf("storage: a checkpoint begins while that of instance %d is written",
+			j.next.at))
 	}
-	j.learner, j.write, j.covers = l.State(j.learner.Sessions[:0]), j.freeze(l), j.gaps
-	j.level = l.Level()
+	s.compacts = !j.Loss.Pending() // the journal behind a damaged checkpoint may reach further
+	if s.compacts {
+		j.due.wanted = false
+		j.due.growth = j.nodeLog.WAL.Growth()
+	}
+	s.learner = l.State(s.learner.Sessions[:0])
+	s.write = j.freeze(l)
+	j.next = checkpoint{at: s.learner.Instance, gaps: j.gaps}
+	j.due.level = l.Level()
 	if j.timed != nil {
-		j.applied = j.timed.ApplyTime()
+		j.due.applied = j.timed.ApplyTime()
 	}
-	j.saving, j.failed = true, false
+	s.active = true
+	s.failed = false
 }

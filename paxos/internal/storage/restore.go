@@ -49,8 +49,10 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	}
 	if err == nil {
 		j.nodeLog.space.checkpoint.Store(found.Size)
-		j.level, j.size, j.at = l.Level(), found.Size, l.SavedBelow()
-		j.limit = j.logLimit(j.size)
+		j.due.level = l.Level()
+		j.last.size = found.Size
+		j.last.at = l.SavedBelow()
+		j.last.limit = j.logLimit(j.last.size)
 		err = j.replay(c, l, same)
 	}
 	if err == nil && j.disk != nil {
@@ -60,7 +62,8 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 		err = j.nodeLog.Convert(l.SavedBelow())
 	}
 	if err == nil {
-		j.Corruption, j.Resumed = j.Loss.Err(), !j.Loss.Pending() && l.SavedBelow() > 0
+		j.Corruption = j.Loss.Err()
+		j.Resumed = !j.Loss.Pending() && l.SavedBelow() > 0
 		mark := s.MarkSessions
 		if at, _, _ := l.Delivered(); at > 0 && at <= paxos.Instance(c.File.First) {
 			mark = s.MarkBeginning // it has delivered nothing of this cluster yet
@@ -71,21 +74,24 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 }
 
 func newJournal(c *JournalConfig) *Journal {
-	j := &Journal{nodeLog: c.Log, State: c.State, marks: make([]mark, 0, maxMarks), openedAt: c.Now,
-		segment:          int64(c.Log.Config.Segment),
-		stallTimeout:     stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
+	j := &Journal{nodeLog: c.Log, State: c.State, marks: make([]mark, 0, maxMarks)}
+	j.opening.at = c.Now
+	j.due.segment = int64(c.Log.Config.Segment)
+	j.stall = stall{
+		timeout:          stallTimeouts * paxos.Time(c.File.Timing.LeaderTimeout),
 		maxUnsynced:      paxos.Instance(c.File.Window / 2),
-		maxUnsyncedBytes: uint64(min(int64(c.Log.Config.Memory), c.File.ValueBytes) / 2)}
+		maxUnsyncedBytes: uint64(min(int64(c.Log.Config.Memory), c.File.ValueBytes) / 2),
+	}
 	j.disk, _ = c.State.(DiskState)
 	if j.disk == nil { // a replay skips what the database has
 		j.timed, _ = c.State.(timedState)
 	}
 	a := c.Acceptor
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
-	j.save = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
+	j.save.work = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
 		"cannot shorten its journal", func() error {
-			err := frozen.Use(j.write, j.writeCheckpoint)
-			j.nextLimit = j.logLimit(j.nextSize)
+			err := frozen.Use(j.save.write, j.writeCheckpoint)
+			j.next.limit = j.logLimit(j.next.size)
 			return err
 		})
 	return j
@@ -98,11 +104,11 @@ func (j *Journal) writeCheckpoint(application frozen.Write) error {
 	space := &j.nodeLog.space
 	defer space.saving.Store(0)
 	err := j.nodeLog.Dir.Replace(CheckpointFile, func(w io.Writer) error {
-		return wal.WriteCheckpoint(countingWriter{w, &space.saving}, &j.learner, application)
+		return wal.WriteCheckpoint(countingWriter{w, &space.saving}, &j.save.learner, application)
 	})
-	j.nextSize = space.saving.Load()
-	if err == nil || j.nextSize > space.checkpoint.Load() { // a failed one shows a lower bound
-		space.checkpoint.Store(j.nextSize)
+	j.next.size = space.saving.Load()
+	if err == nil || j.next.size > space.checkpoint.Load() { // a failed one shows a lower bound
+		space.checkpoint.Store(j.next.size)
 	}
 	return err
 }
@@ -172,12 +178,12 @@ func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) error {
 		return nil
 	}
 	log, found := j.nodeLog.WAL, j.nodeLog.found
-	log.NoteCheckpoint(j.at)
+	log.NoteCheckpoint(j.last.at)
 	if err := j.replayOld(each, same); err != nil || !log.Shared() {
 		return err
 	}
 	history := found.History(l.SavedBelow())
-	j.growth = -history.Bytes()
+	j.due.growth = -history.Bytes()
 	if err := history.Replay(each); err != nil {
 		return err
 	}

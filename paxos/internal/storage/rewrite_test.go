@@ -9,7 +9,11 @@ import (
 
 // A rewrite is longer than the WAL's ring, and the disk takes nothing. The acceptor still votes.
 func TestVotesDuringARewrite(t *testing.T) {
-	const size, held, memory = 1000, 100, 1 << 16
+	const (
+		size   = 1000
+		held   = 100
+		memory = 1 << 16
+	)
 	files, err := wal.OpenDir(t.TempDir(), "acceptor", 8*memory)
 	if err != nil {
 		t.Fatal(err)

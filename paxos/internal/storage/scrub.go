@@ -20,14 +20,14 @@ func (d *AcceptorLog) Rewrite(a *paxos.Acceptor) bool {
 }
 
 // RequestCheckpoint makes a checkpoint due.
-func (j *Journal) RequestCheckpoint() { j.wanted = true }
+func (j *Journal) RequestCheckpoint() { j.due.wanted = true }
 
 // CheckpointPending reports whether a requested checkpoint is not on disk yet.
-func (j *Journal) CheckpointPending() bool { return j.wanted || j.saving }
+func (j *Journal) CheckpointPending() bool { return j.due.wanted || j.save.active }
 
 // CheckpointPath returns the path of the checkpoint, or "" if the learner has none.
 func (j *Journal) CheckpointPath() string {
-	if j.size == 0 {
+	if j.last.size == 0 {
 		return ""
 	}
 	return checkpointPath(j.nodeLog.Dir)

@@ -70,8 +70,8 @@ func TestHoleIsALoss(t *testing.T) {
 	for range 5 {
 		x.turn()
 	}
-	if x.Corruption != nil || x.at <= hole {
-		t.Errorf("the checkpoint is at %d: %v", x.at, x.Corruption)
+	if x.Corruption != nil || x.last.at <= hole {
+		t.Errorf("the checkpoint is at %d: %v", x.last.at, x.Corruption)
 	}
 }
 
@@ -95,13 +95,13 @@ func TestCheckpointIsDueBySize(t *testing.T) {
 		x.must(x.start())
 		x.free = c.free
 		x.settle()
-		at, from := x.at, x.growth
-		for turns := 0; x.at == at && turns < 10_000; turns++ {
+		at, from := x.last.at, x.due.growth
+		for turns := 0; x.last.at == at && turns < 10_000; turns++ {
 			x.turn()
 		}
-		if over := x.growth - from - c.times*x.size; over < 0 || over > testSegment {
+		if over := x.due.growth - from - c.times*x.last.size; over < 0 || over > testSegment {
 			t.Errorf("with %d bytes free a checkpoint of %d is due after %d bytes of log", c.free,
-				x.size, x.growth-from)
+				x.last.size, x.due.growth-from)
 		}
 	}
 }

@@ -32,13 +32,13 @@ func TestFullLogGetsACheckpoint(t *testing.T) {
 	x.app = new(worker)
 	x.must(x.start())
 	x.settle()
-	at := x.at
-	x.free = x.size
+	at := x.last.at
+	x.free = x.last.size
 	for range 200 {
 		x.turn()
 	}
-	if x.at == at || x.nodeLog.WAL.Stats(0).DiskBytes > 5*testSegment {
-		t.Errorf("the checkpoint stays at %d: %+v", x.at, x.nodeLog.WAL.Stats(0))
+	if x.last.at == at || x.nodeLog.WAL.Stats(0).DiskBytes > 5*testSegment {
+		t.Errorf("the checkpoint stays at %d: %+v", x.last.at, x.nodeLog.WAL.Stats(0))
 	}
 }
 
@@ -52,7 +52,7 @@ func TestCheckpointWaitsForASnapshot(t *testing.T) {
 	x.must(err)
 	_, err = file.WriteAt(make([]byte, 1000), 0)
 	x.must(err)
-	x.free = x.size - 1
+	x.free = x.last.size - 1
 	write := func(io.Writer) error { return nil }
 	if x.writeCheckpoint(write) == nil {
 		t.Error("the checkpoint begins")

@@ -36,7 +36,7 @@ func TestCheckpointIsMeasured(t *testing.T) {
 	for _, size := range []int64{300_000, 1000} {
 		j.BeginCheckpoint(l)
 		failure := errors.New("no space left on device")
-		j.write = func(w io.Writer) error {
+		j.save.write = func(w io.Writer) error {
 			_, err := w.Write(make([]byte, size))
 			err, failure = cmp.Or(failure, err), nil
 			return err
@@ -45,10 +45,10 @@ func TestCheckpointIsMeasured(t *testing.T) {
 			now += 1e6
 			j.Poll(now, l, func(w *wal.Work) { _ = w.Do() }) // Poll reads the outcome
 		}
-		if got := j.nextSize; j.Saving() || got < size || got > size+1000 {
+		if got := j.next.size; j.Saving() || got < size || got > size+1000 {
 			t.Errorf("%d bytes are counted of a state of %d; under way: %v", got, size, j.Saving())
 		}
-		if j.write != nil {
+		if j.save.write != nil {
 			t.Error("the frozen state stays in memory")
 		}
 	}

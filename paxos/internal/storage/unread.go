@@ -139,7 +139,7 @@ func (j *Journal) keepUnread(cause error) error {
 // keepCheckpoint starts a learner without its checkpoint. The next start may be able to use that,
 // so it stays until the learner has caught up with a leader.
 func (j *Journal) keepCheckpoint(cause error) error {
-	j.keeps = true
+	j.opening.keeps = true
 	return j.Loss.begin(cause)
 }
 
