@@ -24,18 +24,20 @@ const (
 )
 
 // isBusy reports whether a segment is being created or discarded beside the group commits.
-func (l *Log) isBusy() bool { return l.busySince.Load() != 0 }
+func (l *Log) isBusy() bool { return l.progress.busySince.Load() != 0 }
 
 // awaitsSpace reports whether group commits must wait until the disk has granted the next segment's
 // space. If the disk is full, the log needs the rest of the current segment: see publish.
-func (l *Log) awaitsSpace() bool { return l.isBusy() && l.filled == 0 && l.starved() }
+func (l *Log) awaitsSpace() bool { return l.isBusy() && l.creation.filled == 0 && l.starved() }
 
 // hurries reports whether the log does without the remaining zeros of a new segment: it is under
 // load, is half a segment into its reserve, has met a full disk, or is about to end.
 func (l *Log) hurries() bool {
 	ahead := len(l.free)*l.cfg.Segment + l.rest()
-	return ahead < max(1, l.reserved())*l.cfg.Segment-l.cfg.Segment/2 ||
-		len(l.write.op.data) > busyCommitBytes || l.createAt != 0 || l.closing.Load() || l.stopped()
+	usesReserve := ahead < max(1, l.reserved())*l.cfg.Segment-l.cfg.Segment/2
+	underLoad := len(l.write.op.data) > busyCommitBytes
+	ends := l.asked.close.Load() || l.stopped()
+	return underLoad || usesReserve || l.creation.retryAt != 0 || ends
 }
 
 // runBeside performs an operation that creates or discards a segment.
@@ -88,10 +90,10 @@ func (w *Writer) create(op Op) error {
 func (l *Log) noteStep(now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now-l.busySince.Swap(now) > hangNs {
-		l.stats.Hangs++
+	if now-l.progress.busySince.Swap(now) > hangNs {
+		l.meter.stats.Hangs++
 	}
-	l.filled += fillStep
+	l.creation.filled += fillStep
 }
 
 // inTurn calls f as the writer calls the log.

@@ -170,7 +170,7 @@ func TestVotesAwaitTheSpaceOfASegment(t *testing.T) {
 	x.voteUntil(x.starved)
 	writes := false
 	x.await("end of the write", func() bool {
-		if x.running.Load() {
+		if x.progress.running.Load() {
 			return false
 		}
 		x.vote()
@@ -202,7 +202,7 @@ func TestStopAwaitsASegment(t *testing.T) {
 // The files of an ended log must not be removed while a segment is being created.
 func TestEndAwaitsASegment(t *testing.T) {
 	x := newGatedLog(t)
-	x.await("idle writer", func() bool { return !x.unclosed && !x.running.Load() })
+	x.await("idle writer", func() bool { return !x.tail.unclosed && !x.progress.running.Load() })
 	if x.End() {
 		t.Error("the log has ended during a step")
 	}

@@ -13,7 +13,7 @@ const commitBytes = 256 << 10
 // DeliveryRoom is Room for AppendDelivered. It leaves half of paxos.LogReserve to the acceptor. ok
 // is false while the disk is full or has failed: the learner must append nothing then.
 func (l *Log) DeliveryRoom() (n int, ok bool) {
-	return max(0, l.Room()-paxos.LogReserve(l.cfg.Largest)/2), !l.refuses.Load()
+	return max(0, l.Room()-paxos.LogReserve(l.cfg.Largest)/2), !l.usage.refuses.Load()
 }
 
 // AppendDelivered appends the instances that a learner has delivered to a log that is Shared.
@@ -43,19 +43,19 @@ func (l *Log) AppendDelivered(records []paxos.Record, voted func(*paxos.Record) 
 		}
 		records = records[n:]
 	}
-	l.committed.Store(max(l.committed.Load(), below))
-	l.appended.Store(l.head)
-	if l.head-l.taken.Load() >= uint64(min(commitBytes, len(l.ring)/4)) {
-		l.urgent.Store(l.head) // they are worth a write of their own
+	l.input.committed.Store(max(l.input.committed.Load(), below))
+	l.input.appended.Store(l.head)
+	if l.head-l.taken() >= uint64(min(commitBytes, len(l.ring)/4)) {
+		l.input.urgent.Store(l.head) // they are worth a write of their own
 	}
 }
 
 // NoteSaved tells the log that the learner has everything below an instance on disk. Headers record
 // that, so that a start notices what is lost.
-func (l *Log) NoteSaved(below paxos.Instance) { l.saved.Store(uint64(below)) }
+func (l *Log) NoteSaved(below paxos.Instance) { l.input.saved.Store(uint64(below)) }
 
 // NoteCheckpoint tells the log that a durable checkpoint has everything below an instance.
-func (l *Log) NoteCheckpoint(below paxos.Instance) { l.covered.Store(uint64(below)) }
+func (l *Log) NoteCheckpoint(below paxos.Instance) { l.input.covered.Store(uint64(below)) }
 
 // Growth returns the bytes of all group commits since the log was opened.
-func (l *Log) Growth() int64 { return l.total.Load() }
+func (l *Log) Growth() int64 { return l.progress.total.Load() }

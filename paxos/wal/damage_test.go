@@ -13,7 +13,7 @@ import (
 func grown(t *testing.T, seed uint64) (*model, *Recovery) {
 	m := newModel(t, seed)
 	m.until(func() bool {
-		return m.log.inUse.Load() >= 3*int64(m.cfg.Segment) && m.log.next.at.block >= 3
+		return m.log.usage.inUse.Load() >= 3*int64(m.cfg.Segment) && m.log.next.at.block >= 3
 	})
 	r, err := Recover(m.disk, m.cfg)
 	if err != nil {
@@ -117,7 +117,11 @@ func TestImitations(t *testing.T) {
 		name   string
 		change func(h *header)
 	}{
-		{"of another log", func(h *header) { h.log, h.at, h.sequence = 1, free, h.sequence+5 }},
+		{"of another log", func(h *header) {
+			h.log = 1
+			h.at = free
+			h.sequence = h.sequence + 5
+		}},
 		{"of another place", func(h *header) { h.sequence += 5 }},
 		{"that an earlier recovery has cut", func(h *header) { h.at = free }},
 	} {

@@ -127,10 +127,10 @@ func (r *Recovery) checkEnd(all []*groupCommit) error {
 		}
 	}
 	rest, remains := r.remnants[next]
-	remains = remains && (rest.previousCheck == newest.check ||
-		rest.log == newest.log && rest.sequence > newest.sequence)
-	if remains || r.torn != nil &&
-		(r.torn.length > 0 || r.torn.previousSequence != newest.sequence) {
+	isLater := rest.log == newest.log && rest.sequence > newest.sequence
+	remains = remains && (rest.previousCheck == newest.check || isLater)
+	tornVotes := r.torn != nil && (r.torn.length > 0 || r.torn.previousSequence != newest.sequence)
+	if remains || tornVotes {
 		r.doubt = fmt.Errorf("the last write to %s, at offset %d, is torn or damaged",
 			nameOf(r.store, int(next.segment)), next.offset())
 	} else if r.end.doubt {
@@ -167,7 +167,8 @@ func (r *Recovery) tornIsUnread(next place) bool {
 func (r *Recovery) unseenSegment(all []*groupCommit) uint32 {
 	for n := uint32(1); n <= r.lastSegment(); n++ {
 		length, isShort := r.lengths[n]
-		unseen := !slices.Contains(r.made, int(n)) || isShort && length == 0
+		isEmpty := isShort && length == 0
+		unseen := !slices.Contains(r.made, int(n)) || isEmpty
 		if (unseen || r.unusable[place{n, 0}]) &&
 			!slices.ContainsFunc(all, func(g *groupCommit) bool { return g.at.segment == n }) {
 			return n
@@ -183,11 +184,11 @@ func (r *Recovery) Doubt() error { return r.doubt }
 
 // EndDoubt says that the votes which Recovery.Doubt is about no longer matter. The doubt ends on
 // disk after its reason has: the records and the low watermark that were appended so far.
-func (l *Log) EndDoubt() { l.trusted.Store(l.head + 1) }
+func (l *Log) EndDoubt() { l.input.trusted.Store(l.head + 1) }
 
 // Close tells the writer that nothing is appended any more. Once it has written the rest, it
 // records the exact end of the log.
-func (l *Log) Close() { l.closing.Store(true) }
+func (l *Log) Close() { l.asked.close.Store(true) }
 
 // endState is the writer's side of the end record.
 type endState struct {
@@ -205,8 +206,8 @@ type endState struct {
 // nextEnd returns the end record that should be on disk.
 func (l *Log) nextEnd() endRecord {
 	e := l.end.want
-	if l.closing.Load() && l.appended.Load() == l.written.Load() {
-		e.sequence = max(e.sequence, l.newest.Load())
+	if l.asked.close.Load() && l.input.appended.Load() == l.progress.written.Load() {
+		e.sequence = max(e.sequence, l.progress.newest.Load())
 	}
 	return e
 }

@@ -229,7 +229,9 @@ func (f *Files) abandon() {
 	if f.filling != 0 {
 		_ = os.Remove(f.temporary())
 	}
-	f.filling, f.filled, f.zeros = 0, 0, nil
+	f.filling = 0
+	f.filled = 0
+	f.zeros = nil
 }
 
 // fill writes the next zeros of a new segment, paced.Step at most, and reports whether it is whole

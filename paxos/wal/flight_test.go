@@ -13,7 +13,7 @@ import (
 // false if that release would have waited.
 func (l *Log) overlap(flight []write) ([]write, bool) {
 	if len(flight) >= MaxWrites || !l.Shared() || flight[0].op.offset == 0 || !l.isUrgent() ||
-		l.needsSegment() || l.next.bytes()+l.sizeAt(l.taken.Load()) > l.space() {
+		l.needsSegment() || l.next.bytes()+l.sizeAt(l.taken()) > l.space() {
 		return flight, false
 	}
 	appended, _ := l.load()
@@ -28,7 +28,7 @@ func (l *Log) overlap(flight []write) ([]write, bool) {
 // inFlight writes votes without waiting for the disk between them, and reports the end of none.
 func (x *shared) inFlight(instances ...paxos.Instance) (flight []write) {
 	ok := false
-	if !x.running.Load() {
+	if !x.progress.running.Load() {
 		x.write()
 	} else {
 		flight = append(flight, x.Log.write)

@@ -186,7 +186,9 @@ func readHeader(b []byte, at place) (h header, ok bool) {
 	h.state.Members, _ = paxos.DecodeMembership(b[offMembers:offAmong])
 	ok = h.at == at && h.length <= len(b)-h.bytes()
 	if h.version != version2 {
-		h.previousSequence, h.confirmed, h.voted = h.sequence-1, h.sequence-1, h.sequence-1
+		h.previousSequence = h.sequence - 1
+		h.confirmed = h.sequence - 1
+		h.voted = h.sequence - 1
 		h.high = noInstance
 		return h, ok
 	}
@@ -233,8 +235,8 @@ func nextRecord(b []byte, r *paxos.Record) (rest []byte, ok bool) {
 		Incarnation: paxos.Incarnation(le.Uint64(b[offIncarnation:])),
 		Instance:    paxos.Instance(le.Uint64(b[offInstance:])),
 		Data:        b[paxos.RecordOverhead : paxos.RecordOverhead+n : paxos.RecordOverhead+n]}
-	return b[size:], r.Kind.IsKnown() || r.Kind == kindChosen ||
-		r.Kind == kindCommit && n%digestSize == 0
+	isCommit := r.Kind == kindCommit && n%digestSize == 0
+	return b[size:], r.Kind.IsKnown() || r.Kind == kindChosen || isCommit
 }
 
 // contents summarizes the records of a group commit or a segment.
@@ -255,7 +257,9 @@ func (c *contents) add(kind paxos.RecordKind, i paxos.Instance, n int) {
 	case kind == kindChosen:
 		c.from, c.until = min(c.from, i), max(c.until, i+1)
 	case kind.IsVote():
-		c.acceptor, c.from, c.above = true, min(c.from, i), max(c.above, i+1)
+		c.acceptor = true
+		c.from = min(c.from, i)
+		c.above = max(c.above, i+1)
 	default:
 		c.acceptor = true
 	}

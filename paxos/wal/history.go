@@ -48,7 +48,7 @@ func (r *Recovery) Hole(i paxos.Instance) error {
 // History returns the delivered instances at or above from that are on disk now, or nil if the log
 // does not reach that far. Replay may run while the log is written.
 func (l *Log) History(s Store, from paxos.Instance) *History {
-	committed := paxos.Instance(l.committed.Load())
+	committed := paxos.Instance(l.input.committed.Load())
 	if from >= committed {
 		return nil
 	}

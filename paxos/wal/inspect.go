@@ -184,7 +184,9 @@ func (p *Report) read(r *Recovery) error {
 	h, state := &r.newest().header, r.State()
 	p.Cluster = fmt.Sprintf("0x%016x", h.identity.Cluster)
 	p.Group, p.Node = h.identity.Group, h.identity.Node
-	p.First, p.Last, p.Low = h.first, h.sequence, state.Low
+	p.First = h.first
+	p.Last = h.sequence
+	p.Low = state.Low
 	p.Promised, p.PromisedTo = state.Promised.String(), fmt.Sprintf("0x%016x", state.PromisedTo)
 	p.Torn, p.Version = r.Torn(), int(h.version)
 	switch {

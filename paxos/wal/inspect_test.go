@@ -94,7 +94,8 @@ func (d nodeDir) expect(base, file string, delivered paxos.Instance, said string
 	d.t.Helper()
 	p, err := Inspect(d.dir, base)
 	d.must(err)
-	if (p.Damage == nil) != (file == "") || p.Damage != nil && p.Damage.File != d.path(file) ||
+	wrongFile := p.Damage != nil && p.Damage.File != d.path(file)
+	if (p.Damage == nil) != (file == "") || wrongFile ||
 		p.Delivered != delivered || p.VotesLost != (said == rejoins) ||
 		!strings.Contains(p.Size(), said) || !strings.Contains(p.Contents(), said) {
 		d.t.Errorf("want %q, %d, %q:\n%s\n%+v", file, delivered, said, p.Size(), p)

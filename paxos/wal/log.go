@@ -79,65 +79,92 @@ type Log struct {
 	discards bool // the store is a spaceStore
 	beside   bool // a Writer creates and discards segments beside the group commits
 
-	// Written by the loop.
-	head     uint64
-	low      paxos.Instance
-	rewrite  rewrite
+	// These belong to the loop.
+	head    uint64
+	low     paxos.Instance
+	rewrite rewrite
+
+	// Loop and writer write to cache lines of their own.
 	_        [64]byte
-	appended atomic.Uint64
-	members  atomic.Pointer[paxos.LogState] // join epoch and membership; nil: unchanged
-	lowest   atomic.Uint64                  // the low watermark, stored after its membership
-	// records below this position, less 1, were rewritten; 0: none
-	superseded atomic.Uint64
-	urgent     atomic.Uint64 // somebody waits for the records below this position
-	committed  atomic.Uint64 // above all instances that the learner appended; stored before lowest
-	saved      atomic.Uint64 // see NoteSaved
-	covered    atomic.Uint64 // likewise
-	rotate     atomic.Bool   // see Rotate; the writer clears it
-	ended      atomic.Bool   // see End
-	paused     atomic.Bool   // see Paused
-	trusted    atomic.Uint64 // 1 + the position at EndDoubt; 0: it was not called
-	shrink     atomic.Bool   // see Shrink; the writer clears it
-	closing    atomic.Bool   // nothing is appended any more
-	_          [64]byte
+	input    input
+	asked    requests
+	_        [64]byte
+	progress progress
+	usage    usage
 
-	// Written by the writer.
-	taken    atomic.Uint64 // everything below was copied out of the ring
-	written  atomic.Uint64 // everything below is on disk
-	newest   atomic.Uint64 // the last group commit with the acceptor's records that is on disk
-	maxBytes atomic.Int64  // current limit on pending bytes
-	onDisk   atomic.Int64  // bytes of all segments
-	inUse    atomic.Int64  // bytes of those that the acceptor needs
-	pinned   atomic.Int64  // bytes of those that are not free
-	resumes  atomic.Int64  // when the pause ends: see Config.PauseNs
-	heeded   atomic.Uint64 // the value of superseded that inUse reflects
-	total    atomic.Int64  // bytes of all group commits of this run
-	shared   atomic.Bool   // a group commit of version 2 is on disk
-	refuses  atomic.Bool   // the disk is full or has failed
-	running  atomic.Bool   // an operation is under way; changes under the lock
-
-	// When the present step of an operation beside the group commits began; 0: there is none. It
-	// changes under the lock, and that operation does not set running.
-	busySince atomic.Int64
-
+	// These belong to the writer.
 	next     header // of the next group commit; at and previous are its place and the one before
 	op       Op     // the last that Next returned
 	write    write
 	end      endState
-	shadow   bool   // the next group commit must be empty: see Recovery.Log
-	unclosed bool   // the last group commit has records, and no later one proves it durable
-	closeAt  int64  // when an empty group commit shall follow it
-	createAt int64  // when to retry creating a segment; 0: no retry is pending
-	filled   int    // bytes of that segment which partial operations have written
-	againAt  int64  // when to retry a group commit after a full disk; 0: no retry is pending
-	records  uint64 // ever written
+	tail     tail
+	creation creation
 	stalls   func() // test hook; may be nil
 
 	mu sync.Mutex // guards what follows; the writer reads the segments without it
 	segments
-	stats Stats
-	since int64 // when the operation under way began; 0: none is
-	times *hdrhistogram.Histogram
+	meter meter
+}
+
+// input is what the loop publishes for the writer.
+type input struct {
+	members atomic.Pointer[paxos.LogState] // join epoch and membership; nil: unchanged
+
+	appended   atomic.Uint64 // the position behind the last record
+	lowest     atomic.Uint64 // the low watermark, stored after its membership
+	superseded atomic.Uint64 // records below this position, less 1, were rewritten; 0: none
+	urgent     atomic.Uint64 // somebody waits for the records below this position
+	committed  atomic.Uint64 // above all instances that the learner appended; stored before lowest
+	saved      atomic.Uint64 // see NoteSaved
+	covered    atomic.Uint64 // see NoteCheckpoint
+	trusted    atomic.Uint64 // 1 + the position at EndDoubt; 0: it was not called
+}
+
+// requests are what the writer is asked to do besides group commits.
+type requests struct {
+	rotate atomic.Bool // see Rotate; the writer clears it
+	shrink atomic.Bool // see Shrink; likewise
+	pause  atomic.Bool // see Paused
+	close  atomic.Bool // see Close
+	end    atomic.Bool // see End
+}
+
+// progress is what the writer publishes about its work.
+type progress struct {
+	taken   atomic.Uint64 // everything below was copied out of the ring
+	written atomic.Uint64 // everything below is on disk
+	newest  atomic.Uint64 // the last group commit with the acceptor's records that is on disk
+	resumes atomic.Int64  // when the pause ends: see Config.PauseNs
+	total   atomic.Int64  // bytes of all group commits of this run
+	shared  atomic.Bool   // a group commit of version 2 is on disk
+	running atomic.Bool   // an operation is under way; changes under the lock
+
+	// When the present step of an operation beside the group commits began; 0: there is none. It
+	// changes under the lock, and that operation does not set running.
+	busySince atomic.Int64
+}
+
+// usage is what the writer publishes about the log's space.
+type usage struct {
+	maxBytes atomic.Int64  // current limit on pending bytes
+	refuses  atomic.Bool   // the disk is full or has failed
+	onDisk   atomic.Int64  // bytes of all segments
+	pinned   atomic.Int64  // bytes of those that are not free
+	inUse    atomic.Int64  // bytes of those that the acceptor needs
+	heeded   atomic.Uint64 // the value of input.superseded that inUse reflects
+}
+
+// tail says when the log needs an empty group commit.
+type tail struct {
+	shadow   bool  // the next group commit must be empty: see Recovery.Log
+	unclosed bool  // the last group commit has records, and no later one proves it durable
+	closeAt  int64 // when an empty group commit shall follow it
+}
+
+// creation is the making of the next segment.
+type creation struct {
+	retryAt int64 // 0: no retry is pending
+	filled  int   // bytes of that segment which partial operations have written
 }
 
 // rewrite tracks a compaction, in which the acceptor logs its whole state again.
@@ -154,14 +181,14 @@ func newLog(s Store, c Config, id uint64) *Log {
 	_, l.discards = s.(spaceStore)
 	_, l.end.kept = s.(endStore)
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
-	l.times = hdrhistogram.New(1e3, longestNs, 2)
+	l.meter.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l
 }
 
 // Room returns the free capacity for Append in bytes, for backpressure. While the disk is full,
 // that is at most one value of the largest size. After a write has failed, it is 0.
 func (l *Log) Room() int {
-	return int(max(0, l.maxBytes.Load()-int64(l.head-l.taken.Load())))
+	return int(max(0, l.usage.maxBytes.Load()-int64(l.head-l.taken())))
 }
 
 // Append copies the records of a step to the log, and notes the acceptor's low watermark. The
@@ -173,17 +200,17 @@ func (l *Log) Append(records []paxos.Record, low paxos.Instance) {
 		if r.Kind == paxos.RecordMembers {
 			s := new(paxos.LogState)
 			s.TakeMembers(r.Data)
-			l.members.Store(s)
+			l.input.members.Store(s)
 		}
 	}
 	if low > l.low {
 		l.low = low
-		l.lowest.Store(uint64(low))
+		l.input.lowest.Store(uint64(low))
 	}
 	if len(records) > 0 {
-		l.appended.Store(l.head)
+		l.input.appended.Store(l.head)
 		if l.cfg.PauseNs == 0 {
-			l.urgent.Store(l.head)
+			l.input.urgent.Store(l.head)
 		}
 	}
 }
@@ -198,7 +225,7 @@ func (l *Log) putRecord(kind paxos.RecordKind, r *paxos.Record) {
 func (l *Log) putHeader(kind paxos.RecordKind, r *paxos.Record, n int) uint64 {
 	at := l.head
 	l.head += uint64(paxos.LogSize(n))
-	if l.head > l.taken.Load()+uint64(len(l.ring)) {
+	if l.head > l.taken()+uint64(len(l.ring)) {
 		panic(fmt.Sprintf("wal: no room for %v", r))
 	}
 	l.put(at+offKind, uint64(kind)|uint64(n)<<32)
@@ -218,30 +245,33 @@ func (l *Log) get(at uint64) uint64 { return le.Uint64(l.ring[at&l.mask():]) }
 func (l *Log) Appended() uint64 { return l.head }
 
 // Written returns the position up to which all records are on disk.
-func (l *Log) Written() uint64 { return l.written.Load() }
+func (l *Log) Written() uint64 { return l.progress.written.Load() }
+
+// taken returns the position up to which the writer has copied the records out of the ring.
+func (l *Log) taken() uint64 { return l.progress.taken.Load() }
 
 // PauseEnds returns when the writer's latest pause ends: see Config.PauseNs.
-func (l *Log) PauseEnds() int64 { return l.resumes.Load() }
+func (l *Log) PauseEnds() int64 { return l.progress.resumes.Load() }
 
 // Newest returns the sequence of the last group commit on disk that has a record of Append. Call it
 // after Written: it then covers all records below that position. Recovery never ends before that
 // group commit.
-func (l *Log) Newest() uint64 { return l.newest.Load() }
+func (l *Log) Newest() uint64 { return l.progress.newest.Load() }
 
 // Rotate makes the writer continue in another segment, in version 2 of the format. From then on a
 // program that reads only version 1 refuses the log.
-func (l *Log) Rotate() { l.rotate.Store(true) }
+func (l *Log) Rotate() { l.asked.rotate.Store(true) }
 
 // Shared reports whether the log has version 2, which takes a learner's records too.
-func (l *Log) Shared() bool { return l.shared.Load() }
+func (l *Log) Shared() bool { return l.progress.shared.Load() }
 
 // End makes the writer stop for good, and reports whether its last operation is over. The files may
 // be removed then.
 func (l *Log) End() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ended.Store(true)
-	return !l.running.Load() && !l.isBusy()
+	l.asked.end.Store(true)
+	return !l.progress.running.Load() && !l.isBusy()
 }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
@@ -253,30 +283,36 @@ const minRewriteSegments = 4
 // more than twice as long as this one.
 func (l *Log) WantsRewrite() bool {
 	r := &l.rewrite
-	if r.running || r.ended && l.Written() < r.end {
+	awaitsDisk := r.ended && l.Written() < r.end
+	if r.running || awaitsDisk {
 		return false
 	}
 	if r.ended {
 		r.ended = false
 		r.dueAt = max(minRewriteSegments*int64(l.cfg.Segment), r.outside/2) + 2*int64(r.end-r.begin)
-		l.superseded.Store(r.begin + 1)
+		l.input.superseded.Store(r.begin + 1)
 	}
-	return l.heeded.Load() == l.superseded.Load() && l.inUse.Load() >= r.dueAt
+	return l.usage.heeded.Load() == l.input.superseded.Load() && l.usage.inUse.Load() >= r.dueAt
 }
 
 // RewriteRoom returns how many bytes a rewrite may add now. It keeps paxos.LogReserve free, and a
 // quarter of the remaining ring for votes.
 func (l *Log) RewriteRoom() int {
 	share := max(1, (len(l.ring)-paxos.LogReserve(l.cfg.Largest))/4*3)
-	return share - int(l.head-l.taken.Load())
+	return share - int(l.head-l.taken())
 }
 
 // RewriteBegins records that the acceptor logs its whole state from the next Append on.
-func (l *Log) RewriteBegins() { l.rewrite.running, l.rewrite.begin = true, l.head }
+func (l *Log) RewriteBegins() {
+	l.rewrite.running = true
+	l.rewrite.begin = l.head
+}
 
 // RewriteEnded records that the last Append completed the rewrite.
 func (l *Log) RewriteEnded() {
-	l.rewrite.running, l.rewrite.ended, l.rewrite.end = false, true, l.head
+	l.rewrite.running = false
+	l.rewrite.ended = true
+	l.rewrite.end = l.head
 }
 
 // Replaced is RewriteEnded for a learner's log: a checkpoint of the given size covers everything

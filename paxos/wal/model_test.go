@@ -158,7 +158,9 @@ func (m *model) change() {
 	case m.random.IntN(10) == 0:
 		r.Kind, r.Instance = paxos.RecordPromise, 0
 	case m.random.IntN(40) == 0:
-		r.Kind, r.Instance, r.Data = paxos.RecordMembers, 0, m.membership()
+		r.Kind = paxos.RecordMembers
+		r.Instance = 0
+		r.Data = m.membership()
 	case m.random.IntN(20) == 0:
 		r.Kind, r.Instance = paxos.RecordClock, 0
 		r.Data = le.AppendUint64(le.AppendUint64(nil, m.random.Uint64()), m.random.Uint64())
@@ -190,8 +192,11 @@ func (m *model) membership() []byte {
 // promises and to the instance at the low watermark.
 func (m *model) add(r *paxos.Record) bool {
 	size := paxos.LogSize(len(r.Data))
-	if size > m.room || r.Kind.IsVote() && r.Instance != m.state.Low &&
-		size+paxos.LogSize(m.cfg.Largest) > m.room {
+	reserve := 0
+	if r.Kind.IsVote() && r.Instance != m.state.Low {
+		reserve = paxos.LogSize(m.cfg.Largest)
+	}
+	if size+reserve > m.room {
 		return false
 	}
 	m.room -= size
@@ -264,7 +269,7 @@ func (m *model) lastOps() []Op {
 		return nil
 	}
 	ops, flight := []Op{op}, []write{m.log.write}
-	for ok = op.data != nil && m.log.againAt == 0 && m.random.IntN(4) > 0; ok; {
+	for ok = op.data != nil && m.log.write.againAt == 0 && m.random.IntN(4) > 0; ok; {
 		m.step()
 		if flight, ok = m.log.overlap(flight); ok {
 			ops = append(ops, m.log.op)
@@ -320,8 +325,13 @@ func (m *model) crash() {
 	if r.lastRecords() < m.log.Newest() {
 		m.t.Errorf("the log ends at group %d, and %d was on disk", r.lastRecords(), m.log.Newest())
 	}
-	m.log, m.state, m.start = r.Log(), found, found.clone()
-	m.history, m.rewrite, m.running, m.told = nil, nil, false, found.Low
+	m.log = r.Log()
+	m.state = found
+	m.start = found.clone()
+	m.history = nil
+	m.rewrite = nil
+	m.running = false
+	m.told = found.Low
 	if m.learner != nil {
 		m.learner.restart(r)
 	}

@@ -49,7 +49,7 @@ func (l *Log) start(s Store) error {
 	l.switchSegment()
 	l.next.first = l.next.sequence
 	if l.Paused() {
-		l.shadow = true
+		l.tail.shadow = true
 		l.publish()
 		return nil
 	}
@@ -65,8 +65,8 @@ func (r *Recovery) Log() *Log {
 	newest, oldest := r.newest(), r.groupCommits[0].sequence
 	l := r.open(oldest)
 	l.low = newest.state.Low
-	l.lowest.Store(uint64(l.low))
-	l.newest.Store(r.lastRecords())
+	l.input.lowest.Store(uint64(l.low))
+	l.progress.newest.Store(r.lastRecords())
 	l.next = newest.header
 	if !r.Shared() {
 		l.next.high = 0
@@ -75,12 +75,12 @@ func (r *Recovery) Log() *Log {
 		}
 	}
 	l.next.follow(newest.contents)
-	l.next.voted = l.newest.Load()
+	l.next.voted = l.progress.newest.Load()
 	if r.Shared() {
 		l.next.sequence = r.latest.sequence + 1 // group commits that were cut keep their numbers
-		l.shadow = r.cutIntact                  // a higher sequence before them hides them for good
+		l.tail.shadow = r.cutIntact             // a higher sequence before them hides them for good
 	}
-	l.shadow = l.shadow || r.doubt != nil // so that the next start does not find it again
+	l.tail.shadow = l.tail.shadow || r.doubt != nil // so that the next start does not find it again
 	l.end.want = endRecord{log: l.id, sequence: max(r.end.sequence, r.segmentBegan),
 		segment: newest.at.segment, doubt: r.doubt != nil}
 	l.next.made = r.lastSegment()
@@ -89,7 +89,7 @@ func (r *Recovery) Log() *Log {
 			l.discarded = append(l.discarded, n)
 		}
 	}
-	l.unclosed = newest.length > 0
+	l.tail.unclosed = newest.length > 0
 	l.publish()
 	return l
 }
@@ -101,7 +101,7 @@ func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
 		return New(r.store, r.cfg, state)
 	}
 	l := r.open(^uint64(0))
-	l.paused.Store(r.lost != nil && len(r.unusable) > 0)
+	l.asked.pause.Store(r.lost != nil && len(r.unusable) > 0)
 	// A group commit that cannot be read now may come back, and must not pass for a later one.
 	last := r.lastSegment()
 	unseen := uint64(last) * uint64(r.cfg.Segment/BlockSize)
@@ -128,10 +128,10 @@ func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
 func (r *Recovery) open(oldest uint64) *Log {
 	l := newLog(r.store, r.cfg, r.latest.log)
 	l.end.written = r.end
-	l.shared.Store(r.Shared())
-	l.saved.Store(uint64(r.Saved()))
+	l.progress.shared.Store(r.Shared())
+	l.input.saved.Store(uint64(r.Saved()))
 	for _, s := range r.found {
-		l.committed.Store(max(l.committed.Load(), uint64(s.until)))
+		l.input.committed.Store(max(l.input.committed.Load(), uint64(s.until)))
 		if r.isDiscarded(&s) {
 			l.discarded = append(l.discarded, s.number)
 			continue
@@ -152,9 +152,14 @@ func (r *Recovery) isDiscarded(s *segment) bool {
 	if r.unusable[place{s.number, 0}] {
 		return false
 	}
+	if s.last != 0 {
+		return false
+	}
+	if _, isShort := r.lengths[s.number]; isShort && s.until == 0 {
+		return true
+	}
 	disk, ok := r.store.(spaceStore)
-	_, isShort := r.lengths[s.number]
-	return s.last == 0 && (isShort && s.until == 0 || ok && disk.Discarded(int(s.number)))
+	return ok && disk.Discarded(int(s.number))
 }
 
 // survey summarizes each segment. all is in the order of places.
@@ -200,7 +205,8 @@ func (r *Recovery) survey(all []*groupCommit) {
 
 // add adds the next intact group commit of a segment.
 func (s *segment) add(g *groupCommit) {
-	if s.hole <= 1 && (g.at.block != s.blocks || s.last != 0 && g.previousSequence != s.last) {
+	skipsSequence := s.last != 0 && g.previousSequence != s.last
+	if s.hole <= 1 && (g.at.block != s.blocks || skipsSequence) {
 		s.hole = s.blocks + 1
 	}
 	s.merge(g.contents)

@@ -17,7 +17,9 @@ func TestVotesPassANewSegment(t *testing.T) {
 		}
 	}
 	c := largeConfig
-	c.Largest, c.Memory, c.Segment = 100_000, 1<<18, 4*paced.Step
+	c.Largest = 100_000
+	c.Memory = 1 << 18
+	c.Segment = 4 * paced.Step
 	files, err := OpenDir(t.TempDir(), "n", c.Segment)
 	must(err)
 	defer files.Close()
@@ -43,8 +45,9 @@ func TestVotesPassANewSegment(t *testing.T) {
 		case ops != "":
 			ops += "v"
 		}
-		if files.filled != l.filled {
-			t.Fatalf("after %q the file has %d zeros, want %d", ops, files.filled, l.filled)
+		if files.filled != l.creation.filled {
+			t.Fatalf("after %q the file has %d zeros, want %d", ops, files.filled,
+				l.creation.filled)
 		}
 	}
 	if want := "sv!vsvsvsvs"; ops != want {

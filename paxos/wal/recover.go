@@ -156,7 +156,9 @@ func (r *Recovery) scan(segment uint32, all []*groupCommit) []*groupCommit {
 			r.lengths[segment], r.used = here.block, true
 			break
 		}
-		r.used = r.used || at > 0 && !isZero(b[:BlockSize])
+		if !r.used && at > 0 {
+			r.used = !isZero(b[:BlockSize])
+		}
 		if h, ok := readHeader(b, here); ok {
 			g := &groupCommit{header: h}
 			g.contents, g.intact = check(&h, b)
@@ -182,6 +184,14 @@ func check(h *header, b []byte) (c contents, ok bool) {
 	return c, ok
 }
 
+// isAnchor reports whether a header is at a place where no value can imitate one: see own.
+func (h *header) isAnchor() bool {
+	if h.version == version2 {
+		return h.at.block <= 1
+	}
+	return h.at.block == 0
+}
+
 // own returns the group commits that belong to this log.
 //
 // A segment never begins in the middle of a group commit. So those at offset 0 give the log's true
@@ -189,9 +199,11 @@ func check(h *header, b []byte) (c contents, ok bool) {
 func (r *Recovery) own(all []*groupCommit) ([]*groupCommit, error) {
 	var anchor *groupCommit
 	for _, g := range all {
-		begins := g.at.block == 0 || g.at.block == 1 && g.version == version2
-		if begins && g.intact && (anchor == nil || g.at.block < anchor.at.block ||
-			g.at.block == anchor.at.block && g.sequence > anchor.sequence) {
+		switch {
+		case !g.isAnchor() || !g.intact:
+		case anchor == nil || g.at.block < anchor.at.block:
+			anchor = g
+		case g.at.block == anchor.at.block && g.sequence > anchor.sequence:
 			anchor = g
 		}
 	}
@@ -260,7 +272,8 @@ func (r *Recovery) misfit() error {
 // of the log is lost. Only group commits above confirmed can be torn.
 func newestOf(intact map[uint64]*groupCommit, confirmed uint64) (newest *groupCommit) {
 	for _, g := range intact {
-		if g.sequence < confirmed || newest != nil && g.sequence < newest.sequence {
+		isOlder := newest != nil && g.sequence < newest.sequence
+		if g.sequence < confirmed || isOlder {
 			continue
 		}
 		oldest := g

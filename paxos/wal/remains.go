@@ -79,7 +79,7 @@ func (r *Remains) note(file int, h *header, blocks []byte) {
 		r.Files = append(r.Files, file)
 	}
 	r.newest[file] = max(r.newest[file], h.sequence)
-	r.anchored = r.anchored || h.at.block == 0 || h.at.block == 1 && h.version == version2
+	r.anchored = r.anchored || h.isAnchor()
 	if h.state.Among == r.among {
 		r.low = max(r.low, h.state.Low)
 	}

@@ -27,7 +27,10 @@ func (l *Log) Scrub(s Store, pause func(read int) error) (found []*DamageError, 
 	l.mu.Unlock()
 	files, onFiles := s.(*Files)
 	for _, one := range all {
-		n, offset, ok, isRead := int(one.number), int64(0), true, true
+		n := int(one.number)
+		offset := int64(0)
+		ok := true
+		isRead := true
 		if onFiles {
 			offset, ok = files.isWhole(n)
 		}
@@ -38,12 +41,14 @@ func (l *Log) Scrub(s Store, pause func(read int) error) (found []*DamageError, 
 				at, ok = one.walk(buf, l.id)
 				isRead = !bytes.HasPrefix(buf[at.offset():], unreadable)
 			}
-			offset, ok = at.offset(), ok && isRead || !l.uses(&one)
+			intact := ok && isRead
+			offset = at.offset()
+			ok = intact || !l.uses(&one)
 			if err := pause(len(buf)); err != nil {
 				return nil, err
 			}
 		}
-		if !ok && !l.ended.Load() {
+		if !ok && !l.asked.end.Load() {
 			found = append(found, &DamageError{File: nameOf(s, n), Segment: n, Offset: offset,
 				Missing: isMissing(nameOf(s, n)), Unreadable: !isRead})
 		}
@@ -123,22 +128,23 @@ func (r *renewal) step(s Store) (live, kept bool, err error) {
 	switch {
 	case r.stopped():
 		return false, false, errors.New("the log is not written any more")
-	case r.againAt != 0, r.endIsDue(), r.isBusy(), r.filled > 0 && r.needsSegment(): // not now
+	case r.write.againAt != 0, r.endIsDue(), r.isBusy(): // not now
+	case r.creation.filled > 0 && r.needsSegment(): // likewise
 	case discarded >= 0:
 		err = r.do(s, Op{segment: r.discarded[discarded], discard: true})
 	case free >= 0:
 		err = r.replace(s, free)
 	case leave && len(r.free) == 0:
-		r.createAt = max(r.createAt, 1) // the writer makes a segment
+		r.creation.retryAt = max(r.creation.retryAt, 1) // the writer makes a segment
 	case leave:
 		r.switchSegment()
-		r.unclosed = true
+		r.tail.unclosed = true
 	}
 	if r.isLeft(r.live[len(r.live)-1]) { // a rewrite would go to the damaged segment
 		return false, false, err
 	}
-	if first, _ := r.needed(r.superseded.Load()); first > r.live[0].first {
-		r.unclosed = true // only a group commit retires segments, and an idle log has none
+	if first, _ := r.needed(r.input.superseded.Load()); first > r.live[0].first {
+		r.tail.unclosed = true // only a group commit retires segments, and an idle log has none
 	}
 	live = slices.ContainsFunc(r.live, r.isLeft)
 	return live, !live && slices.ContainsFunc(r.kept, r.isLeft), err
@@ -147,7 +153,7 @@ func (r *renewal) step(s Store) (live, kept bool, err error) {
 // replace writes the next paced.Step bytes of the file that replaces free[i].
 func (r *renewal) replace(s Store, i int) error {
 	n := r.free[i].number
-	r.zeros, r.filled = r.zeros+paced.Step, 0 // a store fills one file at a time
+	r.zeros, r.creation.filled = r.zeros+paced.Step, 0 // a store fills one file at a time
 	err := r.do(s, Op{segment: n, partial: r.zeros < r.cfg.Segment})
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,7 +178,7 @@ func (r *renewal) do(s Store, op Op) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.running.Store(false)
+	r.progress.running.Store(false)
 	return err
 }
 

@@ -38,7 +38,7 @@ func byAge(a, b segment) int { return cmp.Compare(a.last, b.last) }
 const reservedSegments = 2
 
 func (l *Log) reserved() int {
-	if l.committed.Load() > 0 {
+	if l.input.committed.Load() > 0 {
 		return reservedSegments
 	}
 	return 0
@@ -64,8 +64,9 @@ func (l *Log) starved() bool { return len(l.free) == 0 && l.rest() < l.cfg.Segme
 // quarter earlier if none is free, so that they need not wait: see awaitsSpace.
 func (l *Log) needsSegment() bool {
 	wanted := l.reserved()
-	if l.rest() < l.cfg.Segment/2 || l.createAt != 0 || l.rotate.Load() ||
-		l.beside && len(l.free) == 0 && l.rest() < l.cfg.Segment/4*3 {
+	halfFull := l.rest() < l.cfg.Segment/2
+	early := l.beside && len(l.free) == 0 && l.rest() < l.cfg.Segment/4*3
+	if halfFull || early || l.creation.retryAt != 0 || l.asked.rotate.Load() {
 		wanted++
 	}
 	return len(l.free) < wanted
@@ -86,7 +87,9 @@ func (l *Log) switchSegment() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := emptySegment(l.free[0].number)
-	s.first, s.last, l.next.at = l.next.sequence, l.next.sequence, place{segment: s.number}
+	s.first = l.next.sequence
+	s.last = l.next.sequence
+	l.next.at = place{segment: s.number}
 	l.live, l.free = append(l.live, s), slices.Delete(l.free, 0, 1)
 }
 
@@ -99,7 +102,7 @@ func (l *Log) needed(superseded uint64) (first uint64, frees bool) {
 		if s.above > l.next.state.Low && s.end >= superseded {
 			return s.first, frees
 		}
-		s.commit(paxos.Instance(l.committed.Load()))
+		s.commit(paxos.Instance(l.input.committed.Load()))
 		frees = frees || s.until <= l.released
 	}
 	return l.live[last].first, frees
@@ -111,7 +114,7 @@ func (l *Log) retire(first uint64) {
 	for len(l.live) > 0 && l.live[0].first < first {
 		s := l.live[0]
 		l.live = slices.Delete(l.live, 0, 1)
-		s.commit(paxos.Instance(l.committed.Load()))
+		s.commit(paxos.Instance(l.input.committed.Load()))
 		l.shelve(s)
 	}
 }
@@ -127,7 +130,7 @@ func (s *segments) shelve(one segment) {
 
 // release frees the segments that the learner's checkpoint covers.
 func (l *Log) release() {
-	covered := paxos.Instance(l.covered.Load())
+	covered := paxos.Instance(l.input.covered.Load())
 	if covered == l.released {
 		return
 	}
@@ -143,7 +146,8 @@ func (l *Log) release() {
 
 // created adds a new segment, which is the first to be used.
 func (l *Log) created(number uint32) {
-	l.createAt, l.filled, l.next.made = 0, 0, max(l.next.made, number)
+	l.creation = creation{}
+	l.next.made = max(l.next.made, number)
 	l.free = slices.Insert(l.free, 0, emptySegment(number))
 	l.discarded = slices.DeleteFunc(l.discarded, func(n uint32) bool { return n == number })
 }

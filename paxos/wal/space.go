@@ -57,7 +57,7 @@ func (l *Log) reserve() int64 {
 	if l.cfg.Reserve == nil {
 		return 0
 	}
-	return l.cfg.Reserve(l.pinned.Load())
+	return l.cfg.Reserve(l.usage.pinned.Load())
 }
 
 // IsShort reports whether the disk has less space than Config.Reserve asks for. Any goroutine may
@@ -70,22 +70,22 @@ func (l *Log) IsShort(s Store) bool {
 // FreeSegments returns how many segments wait for reuse, and their size. Any goroutine may call it.
 func (l *Log) FreeSegments() (count, size int64) {
 	size = int64(l.cfg.Segment)
-	return (l.onDisk.Load() - l.pinned.Load()) / size, size
+	return (l.usage.onDisk.Load() - l.usage.pinned.Load()) / size, size
 }
 
 // Shrink makes the writer discard the free segments that it does not need next. Any goroutine may
 // call it, and must then wake the writer.
-func (l *Log) Shrink() { l.shrink.Store(l.discards) }
+func (l *Log) Shrink() { l.asked.shrink.Store(l.discards) }
 
 // shrinks reports whether a segment is to be discarded now.
 func (l *Log) shrinks() bool {
-	if !l.shrink.Load() || l.isBusy() {
+	if !l.asked.shrink.Load() || l.isBusy() {
 		return false
 	}
 	if len(l.free) > l.reserved()+1 {
 		return true
 	}
-	l.shrink.Store(false)
+	l.asked.shrink.Store(false)
 	return false
 }
 
@@ -102,11 +102,11 @@ func (l *Log) discardOp() Op {
 // is one.
 func (l *Log) createOp(step int) Op {
 	op := Op{segment: l.next.made + 1, beside: l.beside}
-	op.partial = !op.beside && l.filled+step < l.cfg.Segment
+	op.partial = !op.beside && l.creation.filled+step < l.cfg.Segment
 	if len(l.discarded) > 0 {
 		op.segment = l.discarded[0]
 	}
-	if l.filled == 0 {
+	if l.creation.filled == 0 {
 		op.size, op.reserve = int64(l.cfg.Segment), l.reserve()
 	}
 	return op
@@ -114,4 +114,4 @@ func (l *Log) createOp(step int) Op {
 
 // IsFull reports whether the log takes no records of a learner for lack of space. Any goroutine may
 // call it.
-func (l *Log) IsFull() bool { return l.refuses.Load() && !l.stopped() }
+func (l *Log) IsFull() bool { return l.usage.refuses.Load() && !l.stopped() }

@@ -1,6 +1,10 @@
 package wal
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
 
 // Stats holds the statistics of a log.
 type Stats struct {
@@ -24,6 +28,13 @@ type Stats struct {
 	Failed string `json:"failed,omitempty"` // why the log writes nothing any more
 }
 
+// meter collects the statistics.
+type meter struct {
+	stats Stats
+	since int64 // when the operation under way began; 0: none is
+	times *hdrhistogram.Histogram
+}
+
 const (
 	hangNs    = 1e9
 	longestNs = 600e9 // longer writes count as this long
@@ -31,9 +42,9 @@ const (
 
 // count notes the outcome of an operation. The caller holds the lock.
 func (l *Log) count(op *Op, now int64, err error) {
-	s, took := &l.stats, now-l.since
+	s, took := &l.meter.stats, now-l.meter.since
 	if op.beside {
-		took = now - l.busySince.Load()
+		took = now - l.progress.busySince.Load()
 	}
 	if took > hangNs {
 		s.Hangs++
@@ -47,7 +58,7 @@ func (l *Log) count(op *Op, now int64, err error) {
 	default:
 		s.Groups++
 		s.Bytes += uint64(len(op.data))
-		_ = l.times.RecordValue(min(took, longestNs)) // it is in range
+		_ = l.meter.times.RecordValue(min(took, longestNs)) // it is in range
 	}
 }
 
@@ -57,11 +68,12 @@ func (l *Log) Stats(now int64) Stats {
 	s := l.Health(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.MedianNs, s.P99Ns = l.times.ValueAtQuantile(50), l.times.ValueAtQuantile(99)
-	s.MaxNs = l.times.Max()
-	written := l.written.Load()
-	s.Waiting = l.appended.Load() - written
-	s.InUse, s.DiskBytes = int64(len(l.live)+len(l.kept))*int64(l.cfg.Segment), l.onDisk.Load()
+	s.MedianNs, s.P99Ns = l.meter.times.ValueAtQuantile(50), l.meter.times.ValueAtQuantile(99)
+	s.MaxNs = l.meter.times.Max()
+	written := l.progress.written.Load()
+	s.Waiting = l.input.appended.Load() - written
+	s.InUse = int64(len(l.live)+len(l.kept)) * int64(l.cfg.Segment)
+	s.DiskBytes = l.usage.onDisk.Load()
 	s.Segments = int(s.DiskBytes / int64(l.cfg.Segment))
 	return s
 }
@@ -70,8 +82,8 @@ func (l *Log) Stats(now int64) Stats {
 func (l *Log) Health(now int64) Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.stats
-	since := min(cmp.Or(l.since, now), cmp.Or(l.busySince.Load(), now))
+	s := l.meter.stats
+	since := min(cmp.Or(l.meter.since, now), cmp.Or(l.progress.busySince.Load(), now))
 	if hang := now - since; hang > hangNs {
 		s.Hangs++
 		s.HangNs = hang

@@ -25,7 +25,9 @@ func (r *Recovery) Unreadable() error {
 // Reread returns a function that tries these blocks again, and returns nil if the disk reads any of
 // them now. The function may run while the log is written, and keeps no memory of r alive.
 func (r *Recovery) Reread() func() error {
-	store, size, cause := r.store, r.cfg.Segment, r.Unreadable()
+	store := r.store
+	size := r.cfg.Segment
+	cause := r.Unreadable()
 	blocks := map[uint32][]place{}
 	for at := range r.unusable {
 		blocks[at.segment] = append(blocks[at.segment], at)
@@ -44,7 +46,7 @@ func (r *Recovery) Reread() func() error {
 
 // Paused reports whether the log has written nothing since Recovery.Reset, because the acceptor's
 // votes may still be there in blocks that cannot be read. Nothing may be appended meanwhile.
-func (l *Log) Paused() bool { return l.paused.Load() }
+func (l *Log) Paused() bool { return l.asked.pause.Load() }
 
 // Resume ends that pause, and so gives those votes up. The caller must then wake the writer.
-func (l *Log) Resume() { l.paused.Store(false) }
+func (l *Log) Resume() { l.asked.pause.Store(false) }

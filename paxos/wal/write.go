@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"fmt"
 	"math"
 
 	"wirepaxos/paxos"
@@ -21,8 +22,9 @@ type write struct {
 	header  header
 	adds    contents
 	end     uint64 // position behind its records
-	records uint64 // Log.records after it
+	records uint64 // in it and in all earlier ones of this run
 	settles bool   // it ends a doubt
+	againAt int64  // when to retry it after a full disk; 0: no retry is pending
 }
 
 // Next returns the writer's next operation, usually a group commit. The writer performs it and then
@@ -33,40 +35,40 @@ type write struct {
 // group commit that frees one.
 func (l *Log) Next(now int64) (op Op, ok bool) {
 	switch {
-	case l.stopped() || l.running.Load():
+	case l.stopped() || l.progress.running.Load():
 		return Op{}, false
-	case l.againAt != 0 || l.endIsDue():
+	case l.write.againAt != 0 || l.endIsDue():
 		return l.unblock(now)
 	case l.awaitsSpace():
 		return Op{}, false
 	}
 	appended, frees := l.load()
-	waits := appended != l.taken.Load() && (l.isUrgent() || now >= l.PauseEnds())
+	waits := appended != l.taken() && (l.isUrgent() || now >= l.PauseEnds())
 	needs := l.needsSegment()
 	frees = frees && (l.rest() > 0 || len(l.free) > 0)
 	switch {
-	case l.shadow && l.reach(0):
-		l.shadow = false
-		l.compose(l.taken.Load())
-	case l.rotate.Load() && len(l.free) > 0:
-		l.rotate.Store(false)
+	case l.tail.shadow && l.reach(0):
+		l.tail.shadow = false
+		l.compose(l.taken())
+	case l.asked.rotate.Load() && len(l.free) > 0:
+		l.asked.rotate.Store(false)
 		l.next.version = version2
 		l.switchSegment()
 		l.compose(appended)
-	case (l.op.partial || l.op.discard) && waits && l.reach(l.sizeAt(l.taken.Load())):
+	case (l.op.partial || l.op.discard) && waits && l.reach(l.sizeAt(l.taken())):
 		l.compose(appended) // a vote waits for one step of background work at most
-	case needs && !frees && now >= l.createAt && !l.isBusy():
+	case needs && !frees && now >= l.creation.retryAt && !l.isBusy():
 		l.op = l.createOp(paced.Step)
 	case l.shrinks():
 		l.op = l.discardOp()
-	case waits && l.reach(l.sizeAt(l.taken.Load())):
+	case waits && l.reach(l.sizeAt(l.taken())):
 		l.compose(appended)
-	case l.settles(l.taken.Load()) && l.reach(0):
-		l.compose(l.taken.Load())
+	case l.settles(l.taken()) && l.reach(0):
+		l.compose(l.taken())
 	case needs && frees && (l.rest() > 0 || l.reach(0)):
-		l.compose(l.taken.Load())
-	case !l.starved() && !waits && l.unclosed && now >= l.closeAt && l.reach(0):
-		l.compose(l.taken.Load())
+		l.compose(l.taken())
+	case !l.starved() && !waits && l.tail.unclosed && now >= l.tail.closeAt && l.reach(0):
+		l.compose(l.taken())
 	default:
 		return Op{}, false
 	}
@@ -82,7 +84,7 @@ func (l *Log) unblock(now int64) (op Op, ok bool) {
 		l.op = l.discardOp()
 	case now < l.blockedUntil():
 		return Op{}, false
-	case l.againAt != 0:
+	case l.write.againAt != 0:
 		l.op = l.write.op
 	default:
 		l.op = l.endOp()
@@ -91,62 +93,64 @@ func (l *Log) unblock(now int64) (op Op, ok bool) {
 }
 
 // blockedUntil returns when a write that a full disk has refused is tried again, or else 0.
-func (l *Log) blockedUntil() int64 { return max(l.againAt, l.end.retryAt) }
+func (l *Log) blockedUntil() int64 { return max(l.write.againAt, l.end.retryAt) }
 
 // load copies what the loop has published to the next header. It returns the position behind the
 // last record, and whether the next group commit frees a segment.
 func (l *Log) load() (appended uint64, frees bool) {
 	// Load in the reverse of the order in which the loop stores: see Log.
-	l.end.trusted = l.trusted.Load()
-	superseded := l.superseded.Load()
+	l.end.trusted = l.input.trusted.Load()
+	superseded := l.input.superseded.Load()
 	l.stall()
-	appended = l.appended.Load()
+	appended = l.input.appended.Load()
 	l.stall()
-	l.next.state.Low = paxos.Instance(l.lowest.Load())
+	l.next.state.Low = paxos.Instance(l.input.lowest.Load())
 	l.stall()
-	if s := l.members.Load(); s != nil { // at least as new as the low watermark (M3)
+	if s := l.input.members.Load(); s != nil { // at least as new as the low watermark (M3)
 		l.next.state.Seat, l.next.state.Identity = s.Seat, s.Identity
 		l.next.state.Members = s.Members
 	}
-	l.next.saved = paxos.Instance(l.saved.Load())
+	l.next.saved = paxos.Instance(l.input.saved.Load())
 	l.release()
 	l.next.first, frees = l.needed(superseded)
 	if l.next.first == l.live[0].first {
-		l.heeded.Store(superseded)
+		l.usage.heeded.Store(superseded)
 	}
 	return appended, frees
 }
 
 // stopped reports whether the log writes nothing, for now or for good.
-func (l *Log) stopped() bool { return l.maxBytes.Load() == 0 || l.ended.Load() || l.Paused() }
+func (l *Log) stopped() bool {
+	return l.usage.maxBytes.Load() == 0 || l.asked.end.Load() || l.Paused()
+}
 
 // isUrgent reports whether pending records must not wait for the end of the pause.
-func (l *Log) isUrgent() bool { return l.urgent.Load() > l.taken.Load() }
+func (l *Log) isUrgent() bool { return l.input.urgent.Load() > l.taken() }
 
 // begin notes that l.op is under way, unless End has been called.
 func (l *Log) begin(now int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended.Load() {
+	if l.asked.end.Load() {
 		return false
 	}
 	if l.op.beside {
-		l.busySince.Store(now)
+		l.progress.busySince.Store(now)
 		return true
 	}
-	l.running.Store(true)
-	l.since = now
+	l.progress.running.Store(true)
+	l.meter.since = now
 	return true
 }
 
 // leave notes that an operation is no longer under way. The caller holds the lock.
 func (l *Log) leave(op *Op) {
 	if op.beside {
-		l.busySince.Store(0)
+		l.progress.busySince.Store(0)
 		return
 	}
-	l.running.Store(false)
-	l.since = 0
+	l.progress.running.Store(false)
+	l.meter.since = 0
 }
 
 // stall lets tests run the loop between two reads of what it has published.
@@ -173,11 +177,11 @@ func (l *Log) Finish(op Op, now int64, err error) {
 		l.finishEnd(now, err)
 	case op.discard: // after an error the file keeps its space until it is created again
 	case op.partial && err == nil:
-		l.filled += paced.Step
+		l.creation.filled += paced.Step
 	case op.data == nil && err == nil:
 		l.created(op.segment)
 	case op.data == nil:
-		l.createAt, l.filled = now+createAgainNs, 0
+		l.creation = creation{retryAt: now + createAgainNs}
 	default:
 		l.finishWrite(now, err)
 	}
@@ -185,9 +189,9 @@ func (l *Log) Finish(op Op, now int64, err error) {
 		l.Shrink()
 	}
 	l.leave(&op)
-	if l.stats.Failed != "" {
-		l.maxBytes.Store(0)
-		l.refuses.Store(true)
+	if l.meter.stats.Failed != "" {
+		l.usage.maxBytes.Store(0)
+		l.usage.refuses.Store(true)
 		return
 	}
 	l.publish()
@@ -196,13 +200,13 @@ func (l *Log) Finish(op Op, now int64, err error) {
 // finishWrite notes the outcome of a group commit.
 func (l *Log) finishWrite(now int64, err error) {
 	if err != nil {
-		l.againAt = now + writeAgainNs
+		l.write.againAt = now + writeAgainNs
 		return
 	}
 	l.advance(&l.write)
-	l.againAt = 0
-	l.closeAt = now + closeAfterNs
-	l.resumes.Store(now + l.pauseNs())
+	l.write.againAt = 0
+	l.tail.closeAt = now + closeAfterNs
+	l.progress.resumes.Store(now + l.pauseNs())
 }
 
 // pauseNs returns how long after a write the records wait that nobody waits for.
@@ -216,19 +220,23 @@ func (l *Log) pauseNs() int64 {
 // advance moves past a confirmed group commit, and retires the segments that it no longer needs.
 func (l *Log) advance(w *write) {
 	h, s := &w.header, &l.live[len(l.live)-1]
-	l.unclosed = h.length > 0
+	if written := l.Written(); w.end < written || w.end > l.taken() {
+		panic(fmt.Sprintf("wal: group commit %d ends at %d, but %d is written and %d taken",
+			h.sequence, w.end, written, l.taken()))
+	}
+	l.tail.unclosed = h.length > 0
 	if w.adds.acceptor {
-		l.newest.Store(h.sequence)
+		l.progress.newest.Store(h.sequence)
 		s.end = w.end
 	}
 	if h.at.block == 0 {
 		l.end.want = endRecord{l.id, h.sequence, h.at.segment, l.end.want.doubt}
 	}
 	l.end.want.doubt = l.end.want.doubt && !w.settles
-	l.written.Store(w.end)
-	l.stats.Records = w.records
-	l.total.Add(int64(len(w.op.data)))
-	l.shared.Store(h.version == version2)
+	l.progress.written.Store(w.end)
+	l.meter.stats.Records = w.records
+	l.progress.total.Add(int64(len(w.op.data)))
+	l.progress.shared.Store(h.version == version2)
 	s.merge(w.adds)
 	s.blocks, s.last = h.end().block, h.sequence
 	l.retire(h.first)
@@ -236,7 +244,9 @@ func (l *Log) advance(w *write) {
 
 // follow turns the header of a group commit into that of the next one.
 func (h *header) follow(c contents) {
-	h.previous, h.previousCheck, h.previousSequence = h.at, h.check, h.sequence
+	h.previous = h.at
+	h.previousCheck = h.check
+	h.previousSequence = h.sequence
 	if c.acceptor {
 		h.voted = h.sequence
 	}
@@ -251,45 +261,45 @@ func (h *header) follow(c contents) {
 // watermark can then rise and free a segment. A journal of version 1 uses the rest up at once.
 func (l *Log) publish() {
 	if !l.needsSegment() {
-		l.createAt = 0
+		l.creation.retryAt = 0
 	}
-	if l.createAt == 0 && l.blockedUntil() == 0 {
-		l.stats.Full = ""
+	if l.creation.retryAt == 0 && l.blockedUntil() == 0 {
+		l.meter.stats.Full = ""
 	}
-	l.inUse.Store(int64(len(l.live)) * int64(l.cfg.Segment))
-	l.pinned.Store(int64(len(l.live)+len(l.kept)) * int64(l.cfg.Segment))
-	l.onDisk.Store(int64(len(l.live)+len(l.kept)+len(l.free)) * int64(l.cfg.Segment))
-	maxBytes, full := l.cfg.Memory, l.stats.Full != ""
+	l.usage.inUse.Store(int64(len(l.live)) * int64(l.cfg.Segment))
+	l.usage.pinned.Store(int64(len(l.live)+len(l.kept)) * int64(l.cfg.Segment))
+	l.usage.onDisk.Store(int64(len(l.live)+len(l.kept)+len(l.free)) * int64(l.cfg.Segment))
+	maxBytes, full := l.cfg.Memory, l.meter.stats.Full != ""
 	if full && l.cfg.PauseNs == 0 && (l.starved() || l.blockedUntil() != 0) {
 		maxBytes = paxos.LogSize(l.cfg.Largest)
 	}
-	l.maxBytes.Store(int64(maxBytes))
-	l.refuses.Store(full || l.Paused())
+	l.usage.maxBytes.Store(int64(maxBytes))
+	l.usage.refuses.Store(full || l.Paused())
 }
 
 // IdleAt returns when Next may have something to do although nothing was appended.
 func (l *Log) IdleAt() int64 {
 	at := int64(math.MaxInt64)
 	switch {
-	case l.stopped() || l.running.Load():
+	case l.stopped() || l.progress.running.Load():
 		return at
-	case l.againAt != 0 || l.endIsDue():
+	case l.write.againAt != 0 || l.endIsDue():
 		return l.blockedUntil()
 	case l.pauses():
 		at = l.PauseEnds()
-	case l.unclosed && !l.starved() && l.appended.Load() == l.taken.Load():
-		at = l.closeAt
+	case l.tail.unclosed && !l.starved() && l.input.appended.Load() == l.taken():
+		at = l.tail.closeAt
 	}
 	if l.needsSegment() && !l.isBusy() {
-		return min(at, l.createAt)
+		return min(at, l.creation.retryAt)
 	}
 	return at
 }
 
 // pauses reports whether records are pending only because nobody waits for them.
 func (l *Log) pauses() bool {
-	return l.pauseNs() > 0 && l.appended.Load() != l.taken.Load() && !l.isUrgent() &&
-		!l.starved() && l.againAt == 0
+	return l.pauseNs() > 0 && l.input.appended.Load() != l.taken() && !l.isUrgent() &&
+		!l.starved() && l.write.againAt == 0
 }
 
 // sizeAt returns the size of the record at a position.
@@ -299,7 +309,7 @@ func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind)
 // the ring, so that records wait for a second group commit in the simulator's small logs as in real
 // ones.
 func (l *Log) compose(appended uint64) {
-	h, from := &l.next, l.taken.Load()
+	h, from := &l.next, l.taken()
 	end, maxBytes := from, l.space()-h.bytes()
 	appended = min(appended, from+uint64(len(l.ring)/2))
 	if h.version == version2 && h.at.block == 0 {
@@ -322,19 +332,24 @@ func (l *Log) compose(appended uint64) {
 		}
 		w.adds.add(paxos.RecordKind(word), paxos.Instance(l.get(end+offInstance)), int(word>>32))
 		end += uint64(l.sizeAt(end))
-		l.records++
+		w.records++
 	}
 	h.length = int(end - from)
+	if h.size() > l.rest() {
+		panic(fmt.Sprintf("wal: group commit %d has %d bytes, and segment %d has %d left",
+			h.sequence, h.size(), h.at.segment, l.rest()))
+	}
 	blocks := w.buf[:h.size()]
 	records := blocks[h.bytes() : h.bytes()+h.length]
 	copy(records[copy(records, l.ring[from&l.mask():]):], l.ring)
 	clear(blocks[h.bytes()+h.length:])
-	w.header, w.end, w.records = *h, end, l.records
+	w.header = *h
+	w.end = end
 	w.settles = l.settles(end)
 	h.confirmed = h.previousSequence
 	h.put(blocks)
 	w.op = Op{segment: h.at.segment, offset: h.at.offset(), data: blocks}
 	l.op = w.op
 	h.follow(w.adds)
-	l.taken.Store(end)
+	l.progress.taken.Store(end)
 }

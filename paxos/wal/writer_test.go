@@ -38,7 +38,7 @@ func TestLoopAndWriter(t *testing.T) {
 func awaitRoom(t *testing.T, l *Log, w *Writer, n int) {
 	t.Helper()
 	for l.Room() < paxos.LogSize(n) {
-		if w.Wake(); l.maxBytes.Load() == 0 {
+		if w.Wake(); l.usage.maxBytes.Load() == 0 {
 			t.Fatalf("%+v", l.Stats(dataplane.Now()))
 		}
 		time.Sleep(10 * time.Microsecond)
@@ -67,7 +67,8 @@ func loopAndWriter(t *testing.T, inMemory bool) {
 		w.Wake()
 	}
 	w.Stop()
-	if l.Written() != l.Appended() || woken.Load() == 0 && !inMemory {
+	missedWake := woken.Load() == 0 && !inMemory
+	if l.Written() != l.Appended() || missedWake {
 		t.Fatalf("%d of %d bytes written, woken %d times", l.Written(), l.Appended(), woken.Load())
 	}
 	if r, err := Recover(disk, largeConfig); err != nil || r.newest().length != 0 {
@@ -84,8 +85,8 @@ func TestWriterRestsForAPause(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.resumes.Store(5)
-	l.closeAt = 7
+	l.progress.resumes.Store(5)
+	l.tail.closeAt = 7
 	w, over := &Writer{log: l}, make(chan struct{})
 	appends := sync.WaitGroup{}
 	appends.Go(func() {
@@ -94,21 +95,21 @@ func TestWriterRestsForAPause(t *testing.T) {
 			case <-over:
 				return
 			default:
-				if l.appended.Load() == l.taken.Load() {
-					l.appended.Add(100)
+				if l.input.appended.Load() == l.taken() {
+					l.input.appended.Add(100)
 				}
 			}
 		}
 	})
 	for i := range 10_000_000 {
-		if l.unclosed = i%2 == 0; i%1000 == 0 {
+		if l.tail.unclosed = i%2 == 0; i%1000 == 0 {
 			runtime.Gosched()
 		}
 		if until, state := w.plan(); state == resting && until != l.PauseEnds() {
 			t.Errorf("it rests until %d", until)
 			break
 		}
-		l.taken.Store(l.appended.Load())
+		l.progress.taken.Store(l.input.appended.Load())
 	}
 	close(over)
 	appends.Wait()
@@ -146,7 +147,9 @@ func TestNoAllocations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	low, now, records := paxos.Instance(0), int64(0), vote(0, make([]byte, 100))
+	low := paxos.Instance(0)
+	now := int64(0)
+	records := vote(0, make([]byte, 100))
 	step := func() {
 		records[0].Instance = low + 10
 		l.Append(records, low)
