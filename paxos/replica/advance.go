@@ -23,7 +23,8 @@ type advance struct {
 func (a *advance) note(l *paxos.Learner, returned uint64) {
 	watermark, _, _ := l.Delivered()
 	answered := l.ReadAnswered()
-	if returned != a.returned || answered != a.answered && watermark != a.watermark {
+	advancedAfterRead := answered != a.answered && watermark != a.watermark
+	if returned != a.returned || advancedAfterRead {
 		a.returned, a.answered = returned, answered
 		a.count.Add(1)
 	}

@@ -97,7 +97,7 @@ func TestMore(t *testing.T) {
 	}
 	a.drain()
 	a.feeder.put(record{recordValue, notOurs, []byte{kindCommand, 'h'}})
-	a.onLoop.Store(true)
+	a.share.onLoop.Store(true)
 	a.drain()
 	if want := "ab.|c.def.g.h."; seen.String() != want {
 		t.Errorf("the batches are %s, want %s", seen.String(), want)

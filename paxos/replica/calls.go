@@ -76,8 +76,8 @@ func (c *callee) Limit(now paxos.Time) (bytes int, flags call.Flags) {
 	if c.applier.callers.machine != nil {
 		flags |= call.Queries
 	}
-	if c.standsStill(now) || c.unansweredAt != 0 && now >= c.unansweredAt ||
-		c.applier.queue.cutOff.Load() {
+	hearsNoQuorum := c.unansweredAt != 0 && now >= c.unansweredAt
+	if c.standsStill(now) || hearsNoQuorum || c.applier.queue.cutOff.Load() {
 		flags |= call.Stalled
 	}
 	return c.limit, flags
@@ -85,8 +85,8 @@ func (c *callee) Limit(now paxos.Time) (bytes int, flags call.Flags) {
 
 // standsStill reports whether earlier calls have found the applier at its record for stalledNs.
 func (c *callee) standsStill(now paxos.Time) bool {
-	at := c.applier.taken.Load() + 1
-	if at > c.applier.published.Load() {
+	at := c.applier.ring.taken.Load() + 1
+	if at > c.applier.ring.published.Load() {
 		at = 0
 	}
 	if at != c.stoodAt {
@@ -130,21 +130,21 @@ func (c *core) deliverCalls(slot int, d *paxos.Delivery) {
 		return
 	}
 	if e := c.reads.callee; e != nil && call.HeadOf(d.Data).Answerer == c.applier.callers.node {
-		e.expected = c.applier.shared
+		e.expected = c.applier.share.shared
 	}
 	c.applier.feeder.deliver(recordCallHead, notOurs, d)
 }
 
 func (a *applier) isShortCall(r call.Record) bool {
 	data := r.Data()
-	return a.short != nil && data[0] == kindCommand && a.short.IsShort(data[kindSize:])
+	return a.share.short != nil && data[0] == kindCommand && a.share.short.IsShort(data[kindSize:])
 }
 
 // callFollows is commandFollows for a call. A repeated call does not reach Apply.
 func (a *applier) callFollows() bool {
 	head, heads := a.callers.table.Head(), 0
-	for at := a.next; at != a.end && heads < 2; {
-		following, next := a.recordAt(at)
+	for at := a.ring.next; at != a.ring.end && heads < 2; {
+		following, next := a.ring.recordAt(at)
 		switch following.kind {
 		case recordCallHead:
 			head, heads = call.HeadOf(following.value), heads+1
@@ -179,13 +179,13 @@ func (a *applier) applyCall(kind recordKind, value []byte) {
 // answer passes an answer to the loop. It drops it if the ring is full: the caller retries.
 func (a *applier) answer(answer call.Answer) {
 	c := &a.callers
-	if a.failed() != nil || !c.toLoop.takes(len(answer.Data)) {
+	if a.database.failed() != nil || !c.toLoop.takes(len(answer.Data)) {
 		return
 	}
 	c.encoded = answer.Append(c.encoded[:0])
 	c.toLoop.put(record{kind: recordAnswer, value: c.encoded})
 	if !c.signaled.Swap(true) {
-		a.wakeLoop()
+		a.share.wakeLoop()
 	}
 }
 

@@ -221,8 +221,9 @@ func TestDialSaysWhy(t *testing.T) {
 			limit = 50 * time.Millisecond
 		}
 		ctx := within(t, limit)
-		if _, err := Dial(ctx, cfg); err == nil || !strings.Contains(err.Error(), want) ||
-			limit == time.Minute && ctx.Err() != nil {
+		_, err := Dial(ctx, cfg)
+		waitedOut := limit == time.Minute && ctx.Err() != nil
+		if err == nil || !strings.Contains(err.Error(), want) || waitedOut {
 			t.Errorf("the error is %v, want %q", err, want)
 		}
 	}
@@ -235,7 +236,9 @@ func TestClientFollowsTheMembers(t *testing.T) {
 	must(t, err)
 	addresses := []string{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1),
 		fmt.Sprint("localhost:", port+2)}
-	key, ctx, dir := newKeyFile(t), within(t, 2*time.Minute), t.TempDir()
+	key := newKeyFile(t)
+	ctx := within(t, 2*time.Minute)
+	dir := t.TempDir()
 	var all []*Replica
 	var sockets []string
 	join := func(i int) {

@@ -31,7 +31,7 @@ func (c *core) init(f *cluster.File, m Machine) {
 // begin is called when the node is open. prompt wakes its loop to collect requests.
 func (c *core) begin(prompt func()) {
 	c.applier.feeder.live = true
-	c.applier.wakeUp.Store(&prompt)
+	c.applier.share.wakeUp.Store(&prompt)
 	c.queue.prompt, c.reads.prompt = prompt, prompt
 	c.queue.jumped.Store(true)
 }

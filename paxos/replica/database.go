@@ -50,28 +50,30 @@ type database struct {
 
 // openDatabase reads the position of a DiskMachine. Call it before anything runs.
 func (a *applier) openDatabase(m DiskMachine, f *cluster.File) (err error) {
-	a.disk, a.stops, a.starting = m, make(chan struct{}), f.Storage == cluster.StorageWAL
-	a.stored, err = m.Sync()
+	a.database.disk = m
+	a.database.stops = make(chan struct{})
+	a.database.starting = f.Storage == cluster.StorageWAL
+	a.database.stored, err = m.Sync()
 	if err != nil {
 		return fmt.Errorf("the database cannot be synced: %w", err)
 	}
-	a.ahead.Store(a.stored > 0)
-	if a.stored > 0 && f.Storage != cluster.StorageWAL {
+	a.database.ahead.Store(a.database.stored > 0)
+	if a.database.stored > 0 && f.Storage != cluster.StorageWAL {
 		return fmt.Errorf(`the database has %d commands, and with storage = "memory" nothing `+
 			`shows that they are this cluster's: use storage = "wal", or start with an empty `+
-			`database`, a.stored)
+			`database`, a.database.stored)
 	}
 	return nil
 }
 
 // works reports whether err is nil. Otherwise it halts the applier, and has the replica stop.
 func (a *applier) works(err error) bool {
-	if err != nil && a.failed() == nil {
+	if err != nil && a.database.failed() == nil {
 		failure := fmt.Errorf("its database has failed: %w", err)
-		a.failure.Store(&failure)
+		a.database.failure.Store(&failure)
 		a.more = false
 		a.halting.Store(true)
-		close(a.stops)
+		close(a.database.stops)
 	}
 	return err == nil
 }
@@ -87,23 +89,28 @@ func (d *database) failed() error {
 // checkHistory is called for each value that this run has submitted. Such a value follows all
 // commands of earlier runs in the log, unless the cluster has lost some.
 func (a *applier) checkHistory() {
-	a.current = true
-	if a.position < a.stored && !a.halted() {
-		a.works(fmt.Errorf("it has %d commands, and the cluster has lost the last %d: %s", a.stored,
-			a.stored-a.position, replaceAdvice))
+	a.database.current = true
+	if a.position < a.database.stored && !a.halted() {
+		a.works(fmt.Errorf("it has %d commands, and the cluster has lost the last %d: %s",
+			a.database.stored, a.database.stored-a.position, replaceAdvice))
 	}
 }
 
 // mayBeAhead reports whether the database may hold the effect of records that are yet to come.
 func (a *applier) mayBeAhead() bool {
-	return a.ahead.Load() || a.disk != nil && a.timed != nil && !a.current && a.position == a.stored
+	d := &a.database
+	mayHaveTicks := d.disk != nil && a.deadlines.timed != nil && !d.current
+	if mayHaveTicks && a.position == d.stored {
+		return true
+	}
+	return d.ahead.Load()
 }
 
 const replaceAdvice = "if another replica has the state, start this one with an empty database"
 
 // sync syncs the database, and returns its position. That must be at least the applier's.
 func (a *applier) sync() (position uint64, ok bool) {
-	position, err := a.disk.Sync()
+	position, err := a.database.disk.Sync()
 	if err == nil && position < a.position {
 		err = fmt.Errorf("Sync returns position %d: store Command.Position+1 in each Apply, and "+
 			"carry it in Checkpoint and Restore", position)
@@ -114,16 +121,16 @@ func (a *applier) sync() (position uint64, ok bool) {
 // restoreDisk gives the database a state, unless a start finds it far enough. A checkpoint that
 // omits the state gets here only in that case: see Lacks.
 func (a *applier) restoreDisk(r io.Reader) error {
-	a.current = false
-	if !a.starting || a.stored < a.position {
-		err := a.disk.Restore(r)
-		if !a.works(a.disk.Err()) || err != nil {
-			return cmp.Or(a.failed(), err)
+	a.database.current = false
+	if !a.database.starting || a.database.stored < a.position {
+		err := a.database.disk.Restore(r)
+		if !a.works(a.database.disk.Err()) || err != nil {
+			return cmp.Or(a.database.failed(), err)
 		}
-		a.stored, _ = a.sync()
+		a.database.stored, _ = a.sync()
 	}
-	a.ahead.Store(a.position < a.stored)
-	return a.failed()
+	a.database.ahead.Store(a.position < a.database.stored)
+	return a.database.failed()
 }
 
 // omission begins a checkpoint that leaves the state to the database. To a program without
@@ -148,7 +155,7 @@ type diskState struct{ *feeder }
 var _ storage.DiskState = diskState{}
 
 // Ahead implements storage.DiskState.
-func (s diskState) Ahead() bool { return s.to.ahead.Load() }
+func (s diskState) Ahead() bool { return s.to.database.ahead.Load() }
 
 // Sync implements storage.DiskState.
 func (s diskState) Sync() (write func(io.Writer) error) {
@@ -167,22 +174,23 @@ func (s diskState) Sync() (write func(io.Writer) error) {
 // Lacks implements storage.DiskState.
 func (s diskState) Lacks(checkpoint io.Reader) error {
 	position, _, omitted, err := readPosition(checkpoint)
-	if err != nil || !omitted || position <= s.to.stored {
+	if err != nil || !omitted || position <= s.to.database.stored {
 		return nil
 	}
-	s.to.checkpointed = position
+	s.to.database.checkpointed = position
 	return fmt.Errorf(storage.DatabaseLoss+" %d commands, and had synced %d",
-		s.to.stored, position)
+		s.to.database.stored, position)
 }
 
 // Replayed implements storage.DiskState.
 func (s diskState) Replayed(known bool) error {
 	return s.call(func() error {
-		s.to.starting = false
-		if logged := max(s.to.position, s.to.checkpointed); !known && s.to.stored > logged {
+		s.to.database.starting = false
+		logged := max(s.to.position, s.to.database.checkpointed)
+		if !known && s.to.database.stored > logged {
 			return fmt.Errorf("the database has %d commands, and the state directory has never "+
 				"been used with it and accounts for %d: name the directory that belongs to it; "+
-				"or, %s", s.to.stored, logged, replaceAdvice)
+				"or, %s", s.to.database.stored, logged, replaceAdvice)
 		}
 		return nil
 	})()

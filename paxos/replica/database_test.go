@@ -310,7 +310,7 @@ func TestDatabaseRestore(t *testing.T) {
 	}{{true, 1, 1}, {true, 2, 0}, {true, 3, 0}, {false, 3, 1}} {
 		m := &ledger{}
 		c, _ := started(t, m, m, k.has)
-		c.applier.starting = k.starting
+		c.applier.database.starting = k.starting
 		must(t, c.applier.restore(bytes.NewReader(checkpoint.Bytes())))
 		c.applier.execute(Command{Data: []byte("c")})
 		c.applier.execute(Command{Data: []byte("d")})
@@ -327,7 +327,8 @@ func TestDatabaseOfLostHistory(t *testing.T) {
 	c.queue.requests[0].Store(newRead(func() {}))
 	c.applier.feeder.put(record{recordValue, 0, []byte{kindRead}})
 	c.applier.drain()
-	if err := c.applier.failed(); err == nil || !strings.Contains(err.Error(), "lost the last 2") {
+	err := c.applier.database.failed()
+	if err == nil || !strings.Contains(err.Error(), "lost the last 2") {
 		t.Errorf("the failure is %v", err)
 	}
 }

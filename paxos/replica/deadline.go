@@ -94,37 +94,37 @@ type deadlines struct {
 
 // openDeadlines asks a DeadlineMachine for its first deadline. Call it before anything runs.
 func (a *applier) openDeadlines() {
-	a.timed, _ = a.machine.(DeadlineMachine)
+	a.deadlines.timed, _ = a.machine.(DeadlineMachine)
 	a.askDeadline()
 }
 
 // askDeadline follows each change of the state.
 func (a *applier) askDeadline() {
-	if a.timed == nil || a.failed() != nil {
+	if a.deadlines.timed == nil || a.database.failed() != nil {
 		return
 	}
 	at := never
-	a.deadline = time.Duration(never)
-	if deadline, ok := a.timed.Deadline(); ok {
-		a.deadline = deadline
+	a.deadlines.deadline = time.Duration(never)
+	if deadline, ok := a.deadlines.timed.Deadline(); ok {
+		a.deadlines.deadline = deadline
 		at = min(max(int64(deadline), 0), never/2) // so that no sum overflows
 		at = (at+2*paxos.Tick-1)/paxos.Tick*paxos.Tick - a.skipped
 	}
-	before := a.expireAt.Load()
+	before := a.deadlines.expireAt.Load()
 	if at == before {
 		return
 	}
 	if !a.overdue() {
-		a.nextShift.Store(0)
+		a.deadlines.nextShift.Store(0)
 	}
-	a.expireAt.Store(at)
+	a.deadlines.expireAt.Store(at)
 	if at < min(before, a.metadata.time+clockInterval) { // the ticker finds a later one in time
 		a.promptTicker()
 	}
 }
 
 func (a *applier) promptTicker() {
-	if prompt := a.wakeUp.Load(); prompt != nil {
+	if prompt := a.share.wakeUp.Load(); prompt != nil {
 		(*prompt)()
 	}
 }
@@ -134,7 +134,9 @@ func (a *applier) now() Tick {
 	return Tick{time.Duration(a.metadata.time + a.skipped), a.metadata.level}
 }
 
-func (a *applier) overdue() bool { return a.timed != nil && a.now().Passed(a.deadline) }
+func (a *applier) overdue() bool {
+	return a.deadlines.timed != nil && a.now().Passed(a.deadlines.deadline)
+}
 
 // expire calls Expire if the deadline has passed. It reports false if the database has failed.
 //
@@ -144,16 +146,16 @@ func (a *applier) expire() bool {
 	if !a.overdue() {
 		return true
 	}
-	a.timed.Expire(a.now())
-	if a.disk != nil && !a.works(a.disk.Err()) {
+	a.deadlines.timed.Expire(a.now())
+	if a.database.disk != nil && !a.works(a.database.disk.Err()) {
 		return false
 	}
-	before := a.deadline
+	before := a.deadlines.deadline
 	a.askDeadline()
-	a.calls++
-	if a.deadline != before {
-		a.calls, a.ticks = 0, 0
-		a.backoff.Store(0)
+	a.deadlines.calls++
+	if a.deadlines.deadline != before {
+		a.deadlines.calls, a.deadlines.ticks = 0, 0
+		a.deadlines.backoff.Store(0)
 	}
 	return true
 }
@@ -161,7 +163,7 @@ func (a *applier) expire() bool {
 // expireRepeatedly calls Expire up to 2^shift times, and plans the next tick. That makes twice or
 // half as many calls, so that it takes up to tickWork.
 func (a *applier) expireRepeatedly(shift int) {
-	began := a.clock()
+	began := a.share.clock()
 	for n := 1 << shift; n > 0 && a.overdue(); n-- {
 		if !a.expire() {
 			return
@@ -170,23 +172,23 @@ func (a *applier) expireRepeatedly(shift int) {
 	if !a.overdue() {
 		return
 	}
-	took := a.clock() - began
+	took := a.share.clock() - began
 	if took < tickWork/2 {
 		shift = min(shift+1, maxTickShift)
 	} else if took > tickWork {
 		shift = max(shift-1, 0)
 	}
-	a.nextShift.Store(int32(shift))
-	a.ticks++
-	if a.calls > stuckAfterCalls || a.ticks > stuckAfterTicks {
-		a.backoff.Store(min(a.backoff.Load()+tickBackoff, clockInterval))
+	a.deadlines.nextShift.Store(int32(shift))
+	a.deadlines.ticks++
+	if a.deadlines.calls > stuckAfterCalls || a.deadlines.ticks > stuckAfterTicks {
+		a.deadlines.backoff.Store(min(a.deadlines.backoff.Load()+tickBackoff, clockInterval))
 	}
 }
 
 // applyTick applies a tick. r is nil unless this replica has submitted it.
 func (a *applier) applyTick(r *request, shift int) {
 	a.enter()
-	if a.position >= a.stored {
+	if a.position >= a.database.stored {
 		a.expireRepeatedly(shift)
 	}
 	if r != nil {
@@ -214,7 +216,9 @@ type ticker struct {
 }
 
 func (t *ticker) init() {
-	t.leads, t.applied.prompt, t.ahead = func() bool { return false }, func() {}, -never
+	t.leads = func() bool { return false }
+	t.applied.prompt = func() {}
+	t.ahead = -never
 	copy(t.value[:], tickValue)
 }
 
@@ -253,7 +257,9 @@ func (t *ticker) step(now, logged, grace paxos.Time, level uint32, d *deadlines,
 		r.value = append(r.value, byte(shift))
 	}
 	q.append(r, r) // add would wake the loop, and that takes a lock
-	t.inFlight, t.sentAt, t.sentFor = true, now, at
+	t.inFlight = true
+	t.sentAt = now
+	t.sentFor = at
 	return now
 }
 

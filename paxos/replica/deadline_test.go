@@ -24,7 +24,9 @@ type alarms struct {
 }
 
 func (m *alarms) Apply(c Command) []byte {
-	m.History, m.Position, m.Time = append(m.History, string(c.Data)), c.Position+1, c.Time
+	m.History = append(m.History, string(c.Data))
+	m.Position = c.Position + 1
+	m.Time = c.Time
 	if d, err := time.ParseDuration(string(c.Data)); err == nil {
 		m.Set = append(m.Set, c.Time+d)
 		slices.Sort(m.Set)
@@ -216,7 +218,8 @@ func TestAdvanceClock(t *testing.T) {
 	}
 	_, err := all[0].Submit(ctx, []byte("1ms"))
 	must(t, err)
-	if at := time.Duration(all[0].applier.expireAt.Load()); at > time.Hour && int64(at) != never {
+	at := time.Duration(all[0].applier.deadlines.expireAt.Load())
+	if at > time.Hour && int64(at) != never {
 		t.Errorf("the tick is planned for %v on the leader's clock", at)
 	}
 	until(t, "the alarm rings alike", func() bool {

@@ -30,7 +30,9 @@ var _ replica.DeadlineMachine = (*locks)(nil)
 func (s *locks) Apply(c replica.Command) []byte {
 	var words [4]string // missing ones stay empty
 	copy(words[:], strings.Fields(string(c.Data)))
-	verb, name, owner := words[0], words[1], words[2]
+	verb := words[0]
+	name := words[1]
+	owner := words[2]
 	ttl, _ := time.ParseDuration(words[3])
 	l, held := s.held[name]
 	switch {

@@ -30,7 +30,7 @@ func (f *feeder) deliver(kind recordKind, slot int, d *paxos.Delivery) {
 	if !f.live {
 		f.waitForSpace(len(value))
 	}
-	if place := storage.PlaceOf(d.Position); f.to.disk != nil && f.expect(kind, place) {
+	if place := storage.PlaceOf(d.Position); f.to.database.disk != nil && f.expect(kind, place) {
 		var b [8]byte
 		binary.LittleEndian.PutUint64(b[:], uint64(place))
 		f.put(record{kind: recordPlace, value: b[:]})
@@ -64,8 +64,10 @@ func (f *feeder) putCalls(head, each recordKind, value []byte) {
 // announce wakes the goroutine for new records if necessary. byLoop means that the loop added them,
 // and may apply them itself.
 func (f *feeder) announce(byLoop bool) {
-	if !byLoop || !f.to.shared && !f.to.handed.Load() {
-		f.to.handOver()
+	s := &f.to.share
+	needsWake := !s.shared && !s.handed.Load()
+	if !byLoop || needsWake {
+		s.handOver()
 	}
 }
 
@@ -78,7 +80,7 @@ func (f *feeder) call(fn func() error) (wait func() error) {
 	f.add(&task{fn: func() { err = fn() }, done: done})
 	return func() error {
 		<-done
-		return cmp.Or(f.to.failed(), err)
+		return cmp.Or(f.to.database.failed(), err)
 	}
 }
 
@@ -120,5 +122,5 @@ func (f *feeder) Restore(r io.Reader) error {
 // ApplyTime estimates the time spent applying from the samples. The journal asks for it: a restart
 // repeats that work, unless a checkpoint follows.
 func (f *feeder) ApplyTime() paxos.Time {
-	return f.to.busy.Load() * samplePause.Nanoseconds()
+	return f.to.progress.busy.Load() * samplePause.Nanoseconds()
 }

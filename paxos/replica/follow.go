@@ -33,6 +33,6 @@ func (f *Follower) Takes(n int) bool { return f.applier.feeder.takes(n) }
 
 // Stop returns once everything that was delivered is applied. The learner must have ended.
 func (f *Follower) Stop() {
-	f.applier.stop()
+	f.applier.share.stop()
 	f.running.Wait()
 }

@@ -88,7 +88,8 @@ func claimDirectory(c *Config) (release func(), err error) {
 			first, claimed = kept.Charter, true
 		}
 	}
-	if missing == nil || claimed && isAnother(list, first) {
+	isTaken := claimed && isAnother(list, first)
+	if missing == nil || isTaken {
 		c.StateDir = own
 		return func() {}, nil
 	}

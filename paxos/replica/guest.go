@@ -45,7 +45,7 @@ func (j *Job) begin(a *applier, kind byte, data []byte) *request {
 		j.result = nil
 	}
 	j.request = request{value: append(append(j.value[:0], kind), data...), result: j.result[:0],
-		job: j, settled: &a.settled}
+		job: j, settled: &a.share.settled}
 	return &j.request
 }
 
@@ -60,18 +60,19 @@ func (j *Job) GiveUp() error {
 
 // loopHook is the replica's own event-loop hook. It implements node.Guest.
 type loopHook struct {
-	*applier
-	guest node.Guest // of the application; may be nil
+	applier *applier
+	guest   node.Guest // of the application; may be nil
 }
 
 func (r loopHook) Cycle(now int64) (work int) {
-	if r.owners.loop.Load() == 0 { // its first cycle
-		r.owners.loop.Store(goroutineID())
+	s := &r.applier.share
+	if s.owners.loop.Load() == 0 { // its first cycle
+		s.owners.loop.Store(goroutineID())
 	}
-	work = r.turn(now)
-	for r.settled.collect(); r.settled.first != nil; work++ {
-		q := r.settled.first
-		r.settled.drop()
+	work = r.applier.turn(now)
+	for s.settled.collect(); s.settled.first != nil; work++ {
+		q := s.settled.first
+		s.settled.drop()
 		if !q.job.abandoned {
 			q.job.Done(q.result, q.err)
 		}
@@ -84,7 +85,7 @@ func (r loopHook) Cycle(now int64) (work int) {
 
 func (r loopHook) Deadline() int64 {
 	switch {
-	case r.due() || r.settled.arrived.Load() != nil:
+	case r.applier.due() || r.applier.share.settled.arrived.Load() != nil:
 		return 0
 	case r.guest != nil:
 		return r.guest.Deadline()

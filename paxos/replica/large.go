@@ -100,9 +100,7 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	a := p.open[i]
 	a.have += len(value) - partHeader
 	a.last = p.values
-	if a.joined == nil && (a.have >= a.size ||
-		(a.size <= joinAtOnce || a.have >= a.size/joinFrom) &&
-			p.joinedBytes()+a.size <= maxPartsBytes) {
+	if a.joined == nil && p.mayJoin(a) {
 		a.join()
 	}
 	a.add(part{p.values, [partHeader]byte(value), value[partHeader:]})
@@ -113,6 +111,15 @@ func (p *parts) keep(value []byte) (command []byte, whole bool) {
 	p.drop(i)
 	p.shared = a.frozen
 	return a.joined, a.have == a.size
+}
+
+// mayJoin reports whether a command gets its reassembly buffer now.
+func (p *parts) mayJoin(a *assembly) bool {
+	if a.have >= a.size {
+		return true
+	}
+	isJustified := a.size <= joinAtOnce || a.have >= a.size/joinFrom
+	return isJustified && p.joinedBytes()+a.size <= maxPartsBytes
 }
 
 func (p *parts) joinedBytes() (sum int) {

@@ -19,7 +19,9 @@ import (
 // seconds for the megabytes in its rings. With a much shorter leader timeout no leader lasts.
 func withoutHurry(c *Config) {
 	t := &c.File.Timing
-	t.Retry, t.ClientRetry, t.LeaderTimeout = time.Second, 5*time.Second, 20*time.Second
+	t.Retry = time.Second
+	t.ClientRetry = 5 * time.Second
+	t.LeaderTimeout = 20 * time.Second
 	t.Lease, t.SlowAfter = time.Minute, time.Minute
 }
 

@@ -144,7 +144,8 @@ func (m *members) ask() {
 	query := found.Write(make([]byte, found.FrameSize),
 		found.Header{Nonce: m.nonce, Group: paxos.Group(m.file.Group)}, nil, m.guard)
 	for i := range m.peers {
-		if i == c.caller.Via() || flags&call.Leads == 0 && m.peers[i] != (dataplane.Addr{}) {
+		mayKnowLeader := flags&call.Leads == 0 && m.peers[i] != (dataplane.Addr{})
+		if i == c.caller.Via() || mayKnowLeader {
 			c.send(i, query)
 		}
 	}

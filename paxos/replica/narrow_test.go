@@ -27,7 +27,10 @@ func (echo) Restore(io.Reader) error           { return nil }
 func openOnVeth(t *testing.T, fileMTU int, mtus [2]int) (all []*Replica) {
 	vethtest.New(t, 1)
 	f := cluster.New()
-	f.MTU, f.Window, f.ValueBytes, f.Idle = fileMTU, 1<<10, 1<<20, cluster.IdleBlock
+	f.MTU = fileMTU
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
+	f.Idle = cluster.IdleBlock
 	dirs := []string{t.TempDir(), t.TempDir()}
 	for i, name := range []string{vethtest.A, vethtest.B} {
 		link := vethtest.Link(t, name)

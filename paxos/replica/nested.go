@@ -21,11 +21,11 @@ type owners struct{ applier, loop atomic.Uint64 }
 // a goroutine's id only in a stack trace, which takes microseconds, so two cheaper tests come
 // first. The id is still needed, since a state machine may call a replica of another cluster.
 func (a *applier) isCaller() bool {
-	if !a.pending() || !isApplying() {
+	if !a.ring.pending() || !isApplying() {
 		return false
 	}
 	id := goroutineID()
-	return id == a.owners.applier.Load() || id == a.owners.loop.Load()
+	return id == a.share.owners.applier.Load() || id == a.share.owners.loop.Load()
 }
 
 // isApplying reports whether applier.takeWhile is on the caller's stack.

@@ -63,7 +63,9 @@ func TestNestedCallsAreRefused(t *testing.T) {
 
 // A state machine may call a replica of another cluster, also while that one applies.
 func TestCallOfAnotherClusterIsNotNested(t *testing.T) {
-	ctx, entered, release := within(t, time.Minute), make(chan bool), make(chan bool)
+	ctx := within(t, time.Minute)
+	entered := make(chan bool)
+	release := make(chan bool)
 	other := startNester(t, &nester{inner: func(command string) {
 		if command == "hold" {
 			close(entered)

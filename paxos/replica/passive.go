@@ -28,7 +28,7 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 	value []byte)) *Passive {
 	p := &Passive{}
 	p.init(f, m)
-	p.applier.clock = func() int64 { return 0 } // its owner has the time: see Share
+	p.applier.share.clock = func() int64 { return 0 } // its owner has the time: see Share
 	p.applier.openDeadlines()
 	p.begin(func() {})
 	p.queue.onSend, p.digests.start = sent, func(digest func()) { digest() }
@@ -46,7 +46,7 @@ func (p *Passive) Deliver(d *paxos.Delivery) { p.deliver(0, d) }
 // Apply applies what was delivered, and runs the reads that may run. It reports whether there was
 // anything.
 func (p *Passive) Apply() bool {
-	pending := p.applier.pending()
+	pending := p.applier.ring.pending()
 	p.applier.drain()
 	return pending
 }
@@ -56,8 +56,8 @@ func (p *Passive) Apply() bool {
 // Assist in place of Apply. clock limits how long the loop applies, and wake wakes the loop.
 func (p *Passive) Share(clock func() int64, wake func()) node.Guest {
 	p.applier.shareWithLoop()
-	p.applier.clock = clock
-	p.applier.wakeUp.Store(&wake)
+	p.applier.share.clock = clock
+	p.applier.share.wakeUp.Store(&wake)
 	return loopHook{applier: &p.applier}
 }
 
@@ -72,7 +72,7 @@ func (p *Passive) Assist() {
 // newCall returns the request of a Submit or Read. If p is shared, every second one is a Job.
 func (p *Passive) newCall(plain *request) *request {
 	p.calls++
-	if !p.applier.shared || p.calls%2 == 0 {
+	if !p.applier.share.shared || p.calls%2 == 0 {
 		return plain
 	}
 	j := &Job{Done: func([]byte, error) { close(plain.done) }}
@@ -83,10 +83,10 @@ func (p *Passive) newCall(plain *request) *request {
 
 // Pending reports whether Apply has anything to do, or after Share whether Assist has.
 func (p *Passive) Pending() bool {
-	if p.applier.shared {
-		return p.applier.phase != sleeping || len(p.applier.wake) > 0
+	if p.applier.share.shared {
+		return p.applier.share.phase != sleeping || len(p.applier.share.wake) > 0
 	}
-	return p.applier.pending()
+	return p.applier.ring.pending()
 }
 
 // Checkpoint implements node.State.

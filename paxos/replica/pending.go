@@ -49,7 +49,9 @@ var pendings = sync.Pool{New: func() any { return new(pending) }}
 func (c *Client) prepare(ctx context.Context, kind call.Kind, command []byte,
 	done func([]byte, error)) *pending {
 	p := pendings.Get().(*pending)
-	p.ctx, p.done, p.calls = ctx, done, p.one[:]
+	p.ctx = ctx
+	p.done = done
+	p.calls = p.one[:]
 	p.one[0] = call.Call{Owner: p, Kind: kind, Data: p.one[0].Data[:0]}
 	limit := MaxCommand
 	if kind != call.Command {
@@ -81,11 +83,13 @@ func (c *Client) prepare(ctx context.Context, kind call.Kind, command []byte,
 func (p *pending) collect(c *Client, k *call.Call) (ended bool) {
 	switch {
 	case k.Status == call.Result:
-		p.result, p.err, p.whole = k.Result, nil, true
+		p.result = k.Result
+		p.err = nil
+		p.whole = true
 	case k.Status == call.Partial || p.whole || errors.Is(p.err, ErrNotApplied):
 	case k.Kind != call.Command:
 		p.err = p.failure(c, k, ErrNotApplied)
-	case k.Applied || k.Status == call.Lost && len(p.calls) == 1:
+	case k.Applied, k.Status == call.Lost && len(p.calls) == 1:
 		p.err, p.whole = p.failure(c, k, ErrResultLost), true
 	case k.Sent:
 		p.err = p.failure(c, k, ErrUnknown)

@@ -59,7 +59,7 @@ func (c *callee) putQueries(value []byte) bool {
 	}
 	a.feeder.putCalls(recordQueryHead, recordQuery, value)
 	a.feeder.announce(true)
-	c.expected = a.shared
+	c.expected = a.share.shared
 	return true
 }
 
@@ -123,7 +123,7 @@ func (c *callee) awaitBarrier(now, deadline, passed paxos.Time) (due paxos.Time)
 // applyQuery runs a record of putQueries.
 func (a *applier) applyQuery(kind recordKind, value []byte) {
 	c := &a.callers
-	a.publish(0)
+	a.progress.publish(0)
 	switch {
 	case a.halted():
 	case kind == recordQueryHead:

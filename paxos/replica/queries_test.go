@@ -285,7 +285,7 @@ func TestQueriesLeaveTheRingToARestore(t *testing.T) {
 		}
 		f.step()
 		f.callee.Query(callsOf(1, "a")[:call.HeadSize], true)
-		if f.applier.pending() {
+		if f.applier.ring.pending() {
 			t.Errorf("with the refusal %v, the loop has written to the ring", refusal)
 		}
 		var restore sync.WaitGroup

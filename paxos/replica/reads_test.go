@@ -26,7 +26,9 @@ func newFeedReads() *feedReads {
 	f.l = paxos.NewLearner(paxos.LearnerConfig{ID: 2, Members: members, Window: 16,
 		ValueBytes: 1 << 14, MTU: 536, Lease: 1e9, Retry: 10e6, Repair: 2e6, Seed: 7,
 		Links: &f.links}, f.now)
-	f.queue, f.applier, f.retry = &queue{}, &applier{}, 10e6
+	f.queue = &queue{}
+	f.applier = &applier{}
+	f.retry = 10e6
 	f.prompt, f.queue.prompt = func() {}, func() { panic("the loop would wait for a lock") }
 	f.applier.init(&journal{}, f.queue)
 	return f

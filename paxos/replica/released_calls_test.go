@@ -34,7 +34,9 @@ func TestLongCallsAcrossReleases(t *testing.T) {
 			for _, n := range newDurable(t).file.Nodes {
 				addresses = append(addresses, fmt.Sprint(n.IP, ":", n.Port))
 			}
-			peers, key, ctx := strings.Join(addresses, ","), newKeyFile(t), within(t, 5*time.Minute)
+			peers := strings.Join(addresses, ",")
+			key := newKeyFile(t)
+			ctx := within(t, 5*time.Minute)
 			for i, program := range c.programs {
 				server := exec.CommandContext(ctx, program, peers, key, fmt.Sprint(i+1),
 					t.TempDir())

@@ -47,7 +47,9 @@ func (j *journal) Apply(c Command) []byte {
 }
 
 func (j *journal) Checkpoint() func(io.Writer) error {
-	lines, times, levels := slices.Clip(j.lines), slices.Clip(j.times), slices.Clip(j.levels)
+	lines := slices.Clip(j.lines)
+	times := slices.Clip(j.times)
+	levels := slices.Clip(j.levels)
 	return func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		return errors.Join(e.Encode(lines), e.Encode(times), e.Encode(levels))

@@ -39,9 +39,9 @@ const turnNs = 500_000
 
 // shareWithLoop allows the loop to apply commands. Call it before anything runs.
 func (a *applier) shareWithLoop() {
-	a.shared = true
-	a.short, _ = a.machine.(ShortMachine)
-	a.settled.prompt = a.wakeLoop
+	a.share.shared = true
+	a.share.short, _ = a.machine.(ShortMachine)
+	a.share.settled.prompt = a.share.wakeLoop
 }
 
 func (s *share) wakeLoop() {
@@ -62,12 +62,12 @@ func (a *applier) isShort(r record) bool {
 	case recordQuery:
 		return a.isShortQuery(r.value)
 	}
-	return a.short != nil && r.value[0] == kindCommand && !a.overdue() &&
-		a.short.IsShort(r.value[kindSize:])
+	return a.share.short != nil && r.value[0] == kindCommand && !a.overdue() &&
+		a.share.short.IsShort(r.value[kindSize:])
 }
 
 // due reports whether turn has something to do.
-func (a *applier) due() bool { return a.pending() && !a.handed.Load() }
+func (a *applier) due() bool { return a.ring.pending() && !a.share.handed.Load() }
 
 // turn applies short records on the loop, and returns how many.
 func (a *applier) turn(now int64) (applied int) {
@@ -75,13 +75,13 @@ func (a *applier) turn(now int64) (applied int) {
 		return 0
 	}
 	if !a.using.TryLock() {
-		a.handOver()
+		a.share.handOver()
 		return 0
 	}
-	a.onLoop.Store(true)
+	a.share.onLoop.Store(true)
 	long := false
 	a.takeWhile(func(r record) bool {
-		if applied > 1 && a.clock()-now > turnNs {
+		if applied > 1 && a.share.clock()-now > turnNs {
 			return false
 		}
 		long = !a.isShort(r)
@@ -92,10 +92,10 @@ func (a *applier) turn(now int64) (applied int) {
 		applied++
 		return true
 	})
-	a.onLoop.Store(false)
+	a.share.onLoop.Store(false)
 	a.using.Unlock()
 	if long {
-		a.handOver()
+		a.share.handOver()
 	}
 	return applied
 }
@@ -119,8 +119,8 @@ const (
 // run is the goroutine. It ends after stop, once it has applied what was in the ring then.
 func (a *applier) run() {
 	defer a.endDigest()
-	a.owners.applier.Store(goroutineID())
-	for a.phase != stopped {
+	a.share.owners.applier.Store(goroutineID())
+	for a.share.phase != stopped {
 		a.step()
 	}
 }
@@ -133,26 +133,26 @@ func (s *share) stop() {
 
 // step takes one step of the goroutine. The simulator runs the loop between two of them.
 func (a *applier) step() {
-	switch a.phase {
+	switch a.share.phase {
 	case sleeping:
-		<-a.wake
+		<-a.share.wake
 		a.using.Lock()
-		a.phase = applying
+		a.share.phase = applying
 	case applying:
-		stopping := a.stopping.Load()
+		stopping := a.share.stopping.Load()
 		long := a.drain()
 		a.using.Unlock() // Peek gets its turn
 		switch {
 		case stopping:
-			a.phase = stopped
+			a.share.phase = stopped
 		case long:
 			a.using.Lock()
 		default:
-			a.phase = handingBack
+			a.share.phase = handingBack
 		}
 	case handingBack:
 		a.handBack()
-		a.phase = sleeping
+		a.share.phase = sleeping
 	}
 }
 
@@ -169,12 +169,12 @@ func (a *applier) drain() (long bool) {
 // handBack returns the ring to the loop. The loop publishes records before it reads handed, so
 // either the loop or this goroutine sees any remaining record.
 func (a *applier) handBack() {
-	a.handed.Store(false)
+	a.share.handed.Store(false)
 	switch {
-	case !a.pending():
-	case a.shared:
-		a.wakeLoop()
+	case !a.ring.pending():
+	case a.share.shared:
+		a.share.wakeLoop()
 	default:
-		a.handOver()
+		a.share.handOver()
 	}
 }

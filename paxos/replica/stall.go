@@ -30,7 +30,7 @@ type progress struct {
 
 // enter publishes the instance of the next command. That costs an atomic store for each instance,
 // not for each command.
-func (a *applier) enter() { a.publish(uint64(a.metadata.instance) + 1) }
+func (a *applier) enter() { a.progress.publish(uint64(a.metadata.instance) + 1) }
 
 func (p *progress) publish(applying uint64) {
 	if p.shown != applying {
@@ -44,9 +44,9 @@ func (p *progress) publish(applying uint64) {
 //
 //go:noinline
 func (a *applier) takeWhile(fn func(record) bool) (any bool) {
-	defer a.namePanic()
-	any = a.consumer.takeWhile(fn)
-	a.publish(0)
+	defer a.progress.namePanic()
+	any = a.ring.takeWhile(fn)
+	a.progress.publish(0)
 	return any
 }
 
@@ -111,7 +111,7 @@ type watchdog struct {
 
 func (w *watchdog) init(c *Config, a *applier) {
 	w.config, w.applier = c, a
-	if a.disk != nil {
+	if a.database.disk != nil {
 		w.stuck.open(c)
 	}
 	var loggedAt time.Time
@@ -121,7 +121,7 @@ func (w *watchdog) init(c *Config, a *applier) {
 			w.warn("a query panics, and this replica goes on: %v\n%s", why, debug.Stack())
 		}
 	}
-	a.panicked = func(i paxos.Instance) {
+	a.progress.panicked = func(i paxos.Instance) {
 		w.noteStuck(i)
 		w.saveStuck()
 		w.warn("a command of instance %d panics: restart this replica; only if all replicas panic "+
@@ -147,21 +147,22 @@ func (w *watchdog) run(ended <-chan struct{}) {
 // current returns the stall whose command is still being applied, or nil.
 func (w *watchdog) current() *stall {
 	s := w.stall.Load()
-	if s == nil || w.applier.applying.Load() == 0 || w.applier.taken.Load() != s.taken {
+	a := w.applier
+	if s == nil || a.progress.applying.Load() == 0 || a.ring.taken.Load() != s.taken {
 		return nil
 	}
 	return s
 }
 
 func (w *watchdog) sample() {
-	applying, taken := w.applier.applying.Load(), w.applier.taken.Load()
+	applying, taken := w.applier.progress.applying.Load(), w.applier.ring.taken.Load()
 	if applying != 0 {
-		w.applier.busy.Add(1)
+		w.applier.progress.busy.Add(1)
 	}
 	w.forgetStuck()
 	w.lags.Store(taken < w.published[0])
 	copy(w.published[:], w.published[1:])
-	w.published[lagSamples-1] = w.applier.published.Load()
+	w.published[lagSamples-1] = w.applier.ring.published.Load()
 	if applying != 0 && applying == w.applying && taken == w.taken {
 		w.repeats++
 		if w.repeats == stallSamples {
@@ -169,7 +170,10 @@ func (w *watchdog) sample() {
 		}
 		return
 	}
-	w.applying, w.taken, w.since, w.repeats = applying, taken, time.Now(), 0
+	w.applying = applying
+	w.taken = taken
+	w.since = time.Now()
+	w.repeats = 0
 	if s := w.stall.Swap(nil); s != nil {
 		w.warn("the command of instance %d has ended after %v", s.instance,
 			time.Since(s.since).Round(time.Second))
@@ -220,7 +224,7 @@ func (w *watchdog) warn(format string, args ...any) {
 
 // status answers for the replica's loop, also if the command that stalls is on that loop.
 func (w *watchdog) status(l *host.Loop) (*control.Status, error) {
-	holdsLoop := func() bool { return w.current() != nil && w.applier.onLoop.Load() }
+	holdsLoop := func() bool { return w.current() != nil && w.applier.share.onLoop.Load() }
 	if holdsLoop() {
 		return w.bareStatus(), nil
 	}
@@ -250,7 +254,7 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 		to.Unready = append(to.Unready, fmt.Sprintf(
 			"the state machine is more than %v behind the log", lagSamples*samplePause))
 	}
-	if err := w.applier.failed(); err != nil {
+	if err := w.applier.database.failed(); err != nil {
 		to.Trouble, to.Unready = append(to.Trouble, err.Error()), append(to.Unready, err.Error())
 	}
 	to.IgnoredValues = w.applier.ignored.Load()

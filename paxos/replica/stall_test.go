@@ -89,7 +89,10 @@ func (r *reports) awaitStall(t *testing.T, socket string) (s control.Status) {
 
 // watched returns an applier that the test steps, and its watchdog.
 func watched(m Machine) (*applier, *watchdog, *reports) {
-	a, w, told, c := &applier{}, &watchdog{}, &reports{}, &Config{File: cluster.New()}
+	a := &applier{}
+	w := &watchdog{}
+	told := &reports{}
+	c := &Config{File: cluster.New()}
 	a.init(m, &queue{})
 	told.attach(c)
 	w.init(c, a)
@@ -203,7 +206,9 @@ func TestStall(t *testing.T) {
 	for _, onLoop := range []bool{false, true} {
 		t.Run(fmt.Sprint("on the loop: ", onLoop), func(t *testing.T) {
 			t.Parallel()
-			m, told, socket := newWedging(), &reports{}, filepath.Join(t.TempDir(), "s")
+			m := newWedging()
+			told := &reports{}
+			socket := filepath.Join(t.TempDir(), "s")
 			defer close(m.gate)
 			all, err := LocalWith(1, func(c *Config) {
 				c.Machine, c.Control = m, socket
@@ -253,7 +258,9 @@ func TestStallInReplay(t *testing.T) {
 		}
 	}
 	d.close(0)
-	m, told, socket := newWedging(), &reports{}, filepath.Join(t.TempDir(), "s")
+	m := newWedging()
+	told := &reports{}
+	socket := filepath.Join(t.TempDir(), "s")
 	c := Config{File: d.file, Node: 1, StateDir: d.dirs[0], Machine: m, Control: socket}
 	told.attach(&c)
 	opened := make(chan error)

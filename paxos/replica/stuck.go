@@ -58,13 +58,14 @@ func (f *stuckFile) open(c *Config) {
 
 // noteStuck sets the content for the command that is being applied. saveStuck must follow.
 func (w *watchdog) noteStuck(i paxos.Instance) {
-	w.stuck.content.Store(&storage.Stuck{Instance: i, Place: storage.Place(w.applier.place.Load())})
+	place := storage.Place(w.applier.cursor.place.Load())
+	w.stuck.content.Store(&storage.Stuck{Instance: i, Place: place})
 }
 
 // forgetStuck removes the file once the applier is past its command.
 func (w *watchdog) forgetStuck() {
 	s := w.stuck.content.Load()
-	if s != nil && storage.Place(w.applier.place.Load()) > s.Place &&
+	if s != nil && storage.Place(w.applier.cursor.place.Load()) > s.Place &&
 		w.stuck.content.CompareAndSwap(s, nil) {
 		go w.saveStuck()
 	}

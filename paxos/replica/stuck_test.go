@@ -32,7 +32,10 @@ func TestStuckCommandIsRecorded(t *testing.T) {
 			return func() bool {
 				content, _ := os.ReadFile(w.stuck.path)
 				got := storage.ParseStuck(content)
-				return got == want || got != nil && want != nil && *got == *want
+				if got == nil || want == nil {
+					return got == want
+				}
+				return *got == *want
 			}
 		}
 		want := &storage.Stuck{Instance: 7, Place: storage.PlaceOf(44)}
@@ -77,11 +80,12 @@ func TestPlaceOfCalls(t *testing.T) {
 	calls = append(calls, 2, 0, 0, 0, kindCommand, 'x', 2, 0, 1, 0, kindCommand, 'y')
 	c.applier.feeder.deliver(recordCallHead, notOurs, &paxos.Delivery{Position: 5, Data: calls})
 	c.applier.drain()
-	within := storage.Place(c.applier.place.Load())
+	within := storage.Place(c.applier.cursor.place.Load())
 	c.applier.feeder.deliver(recordValue, notOurs,
 		&paxos.Delivery{Position: 6, Data: []byte{kindCommand, 'z'}})
 	c.applier.drain()
-	if after := storage.Place(c.applier.place.Load()); within.Value() != 5 || within.Calls() != 2 ||
+	after := storage.Place(c.applier.cursor.place.Load())
+	if within.Value() != 5 || within.Calls() != 2 ||
 		after != storage.PlaceOf(7) {
 		t.Errorf("the places are %x and %x", within, after)
 	}

@@ -33,7 +33,10 @@ func (w *waitlist) collect() (first *request) {
 		return nil
 	}
 	for r := newest; r != nil; {
-		r, r.next, first = r.next, first, r
+		older := r.next
+		r.next = first
+		first = r
+		r = older
 	}
 	w.append(first, newest)
 	return first

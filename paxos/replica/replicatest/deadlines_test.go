@@ -21,7 +21,9 @@ type timers struct {
 }
 
 func (m *timers) Apply(c replica.Command) []byte {
-	m.Due, m.Position, m.armed = append(m.Due, c.Time+time.Hour), c.Position+1, true
+	m.Due = append(m.Due, c.Time+time.Hour)
+	m.Position = c.Position + 1
+	m.armed = true
 	if m.slip == "relies on Expire" && m.Due[0] < c.Time {
 		panic("a command came before Expire")
 	}
@@ -29,7 +31,8 @@ func (m *timers) Apply(c replica.Command) []byte {
 }
 
 func (m *timers) Deadline() (time.Duration, bool) {
-	if len(m.Due) == 0 || m.slip == "forgets" && !m.armed {
+	forgot := m.slip == "forgets" && !m.armed
+	if len(m.Due) == 0 || forgot {
 		return 0, false
 	}
 	return m.Due[0], true

@@ -60,9 +60,13 @@ func (h *history) run(ctx context.Context, t *testing.T, id int, c *replica.Clie
 	var seen uint64
 	for i := id; ; i++ {
 		h.mu.Lock()
-		call, floor, writes := c.Query, h.highest, i%4 == 0
+		call := c.Query
+		floor := h.highest
+		writes := i%4 == 0
 		if writes {
-			call, floor, h.begun = c.Submit, floor+1, h.begun+1
+			call = c.Submit
+			floor++
+			h.begun++
 		} else if i%4 == 1 {
 			call, floor = c.QueryStale, seen
 		}
@@ -76,7 +80,8 @@ func (h *history) run(ctx context.Context, t *testing.T, id int, c *replica.Clie
 		}
 		n := binary.BigEndian.Uint64(result)
 		h.mu.Lock()
-		if n < floor || n > h.begun || writes && h.taken[n] {
+		isRepeated := writes && h.taken[n]
+		if n < floor || n > h.begun || isRepeated {
 			t.Errorf("call %d of client %d has %d, want %d to %d, and a command a new number",
 				i, id, n, floor, h.begun)
 		}
