@@ -16,15 +16,15 @@ func (c *Costs) PerMillion(n float64) float64 {
 
 // text writes the costs as a table: in all, and for a million values.
 func (c *Costs) text(b *strings.Builder) {
-	fmt.Fprintf(b, "costs of all processes    %14s %14s\n", "in all", "per million")
+	fmt.Fprintf(b, "costs of all processes    %14s %14s\n", "total", "per million")
 	fmt.Fprintf(b, "  %-22s  %14s %14s\n", "values", grouped(float64(c.Values)), "1,000,000")
 	fmt.Fprintf(b, "  %-22s  %14.2f %14s\n", "CPU time (s)", c.CPUS, seconds(c.PerMillion(c.CPUS)))
 	for _, row := range []struct {
 		name string
 		n    int64
 	}{
-		{"loops waited", c.LoopVoluntary}, {"loops were kept away", c.LoopInvoluntary},
 		{"context switches", sum(c.Voluntary, c.Involuntary)},
+		{"  loops, voluntary", c.LoopVoluntary}, {"  loops, involuntary", c.LoopInvoluntary},
 		{"system calls of ports", c.Syscalls}, {"heap objects", c.Allocations},
 		{"heap bytes", c.AllocatedBytes}, {"GC cycles", c.GCCycles},
 		{"frames", c.Frames}, {"bytes of frames", c.FrameBytes}, {"retries", c.Retries},
@@ -33,9 +33,7 @@ func (c *Costs) text(b *strings.Builder) {
 		fmt.Fprintf(b, "  %-22s  %14s %14s\n", row.name, counted(float64(row.n)),
 			counted(c.PerMillion(float64(row.n))))
 	}
-	b.WriteString(
-		"  loops waited: voluntary context switches; were kept away: involuntary ones\n")
-	b.WriteString("  context switches: of all threads, those that measure included\n\n")
+	b.WriteString("  The total of context switches includes the threads that measure.\n\n")
 }
 
 // sum adds two counts; -1 if one of them was not counted.

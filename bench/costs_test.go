@@ -27,7 +27,7 @@ func TestCostsText(t *testing.T) {
 		"heap objects                         3           1.20",
 		"heap bytes                           -              -",
 		"GC cycles                            0              0",
-		"loops were kept away                20              8",
+		"  loops, involuntary                20              8",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, b.String())

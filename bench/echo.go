@@ -98,7 +98,7 @@ func NewEcho(cfg EchoConfig, port dataplane.Port, peer dataplane.Peer, done func
 	case cfg.Size < leastEcho:
 		return nil, fmt.Errorf("bench: frames of %d bytes, want at least %d", cfg.Size, leastEcho)
 	case cfg.UnderWay < 1 || cfg.UnderWay > MaxUnderWay:
-		return nil, fmt.Errorf("bench: %d frames under way, want 1 to %d",
+		return nil, fmt.Errorf("bench: %d frames in flight, want 1 to %d",
 			cfg.UnderWay, MaxUnderWay)
 	case cfg.WarmupNs < 0 || cfg.HopNs <= 0 || cfg.RateNs <= 0:
 		return nil, fmt.Errorf("bench: an echo of %d, %d and %d ns: want positive times",

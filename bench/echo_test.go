@@ -159,8 +159,8 @@ func TestNewEchoSaysWhatIsWrong(t *testing.T) {
 	defer far.Close()
 	for want, change := range map[string]func(*EchoConfig){
 		"frames of 15 bytes":        func(c *EchoConfig) { c.Size = 15 },
-		"0 frames under way":        func(c *EchoConfig) { c.UnderWay = 0 },
-		"1025 frames under way":     func(c *EchoConfig) { c.UnderWay = MaxUnderWay + 1 },
+		"0 frames in flight":        func(c *EchoConfig) { c.UnderWay = 0 },
+		"1025 frames in flight":     func(c *EchoConfig) { c.UnderWay = MaxUnderWay + 1 },
 		"an echo of 0, 0 and 1 ns":  func(c *EchoConfig) { c.HopNs = 0 },
 		"an echo of -1, 1 and 1 ns": func(c *EchoConfig) { c.WarmupNs = -1 },
 	} {

@@ -51,12 +51,12 @@ func StealSince(from CPUTimes) float64 {
 // minStealPercent is the steal time from which stops of the machine can decide a 99th percentile.
 const minStealPercent = 1
 
-// stoodStill returns the remark that follows a 99th percentile, or "" if there was little steal.
-func stoodStill(stealPercent float64) string {
+// stealRemark returns the remark that follows a 99th percentile, or "" if there was little steal.
+func stealRemark(stealPercent float64) string {
 	if stealPercent < minStealPercent {
 		return ""
 	}
-	return "; machine stood still " + percent(stealPercent/100)
+	return "; steal time " + percent(stealPercent/100)
 }
 
 // ReadMachine asks the kernel and the binary. Fields that they do not know stay empty.

@@ -200,7 +200,7 @@ func aimGrid(aims []Aim) [][]string {
 		}
 		if a.Measured.N > 0 {
 			cell = fmt.Sprintf("%s (%s %s) %s%s", format(a.Measured.Median), sign,
-				format(a.Bound), cell, stoodStill(a.StealPercent))
+				format(a.Bound), cell, stealRemark(a.StealPercent))
 		}
 		rows[len(rows)-1][1+slices.Index(sizes, a.ValueSize)] = cell
 	}

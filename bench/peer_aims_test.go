@@ -122,9 +122,9 @@ func TestAimsOfTheOpenLoop(t *testing.T) {
 		"both are": {func(afxdp, udp, _ *Run) { afxdp.Behind, udp.Behind = 11, 11 },
 			"afxdp and udp did not keep up", "afxdp and udp did not keep up", "afxdp did not"},
 		"we stood still": {func(_, udp, _ *Run) { udp.StealPercent = 19 },
-			held, missed + "; machine stood still 19 %", ""},
+			held, missed + "; steal time 19 %", ""},
 		"etcd stood still": {func(_, _, etcd *Run) { etcd.StealPercent = 2 },
-			held, missed + "; machine stood still 2 %", ""},
+			held, missed + "; steal time 2 %", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Scenario{Name: "peers-open"}
@@ -156,7 +156,7 @@ func TestAimsOfTheOpenLoop(t *testing.T) {
 }
 
 func TestRunSaysThatTheMachineStoodStill(t *testing.T) {
-	for steal, want := range map[float64]string{0.9: "µs", 19: "µs; machine stood still 19 %"} {
+	for steal, want := range map[float64]string{0.9: "µs", 19: "µs; steal time 19 %"} {
 		r := Run{DurationS: 1, StealPercent: steal}
 		if !strings.HasSuffix(r.Line(), want) {
 			t.Errorf("steal %v %%: %s", steal, r.Line())

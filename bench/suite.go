@@ -339,5 +339,5 @@ func (r *Run) Line() string {
 		return strings.Join(list, "  ")
 	}
 	return fmt.Sprintf("%9s/s  p50 %s  p99 %s µs", grouped(r.ValuesPerS), decimals(r.LatencyUs.P50),
-		decimals(r.LatencyUs.P99)) + stoodStill(r.StealPercent)
+		decimals(r.LatencyUs.P99)) + stealRemark(r.StealPercent)
 }

@@ -111,10 +111,8 @@ func (r *Report) conditions(b *strings.Builder) {
 	list(b, named("kernel", r.Kernel), count(r.CPUs, "CPU"), r.Go)
 	list(b, r.CPU)
 	if r.StealPercent >= minStealPercent {
-		list(b,
-			fmt.Sprintf(
-				"the host gave %.0f %% of the CPU time to other machines: take the figures for what they are",
-				r.StealPercent))
+		list(b, fmt.Sprintf("steal time %.0f %%: it lengthens the tail, so repeat the run",
+			r.StealPercent))
 	}
 	list(b, named("wirepaxos", r.Version), named("commit", r.Commit))
 	for _, c := range r.Cores {
@@ -199,7 +197,7 @@ func (r *Report) amounts(b *strings.Builder) {
 	if w := r.Wire; w != nil {
 		fmt.Fprintf(b, "floor      %14s   µs: %g hops of an echo at %s µs; the median is %.2f x\n",
 			hundredths(w.FloorUs), w.Hops, decimals(w.HopUs), w.RatioFloor)
-		fmt.Fprintf(b, "echo       %14s   frames/s of the echo with as many under way\n",
+		fmt.Fprintf(b, "echo       %14s   frames/s of the echo with as many in flight\n",
 			grouped(w.EchoPerS))
 	}
 	if r.Transport != "relay" {
@@ -240,7 +238,7 @@ func (r *Report) latencies(b *strings.Builder) {
 	} else {
 		fmt.Fprintf(b, "* for coordinated omission, with one answer expected every %s µs\n",
 			decimals(r.CorrectedIntervalUs))
-		b.WriteString("  on each outstanding place; measured: what this closed loop saw\n")
+		b.WriteString("  for each value in flight; measured: what this closed loop saw\n")
 	}
 	if r.LatencyClamped > 0 {
 		fmt.Fprintf(b, "  %d answers came later than a minute and count as one minute\n",

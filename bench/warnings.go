@@ -52,7 +52,7 @@ var causes = []cause{
 			return s.BusyPoll != "prefer" && s.DeferralNs > 0,
 				fmt.Sprint("packets wait up to ", time.Duration(s.DeferralNs))
 		})},
-	{"Busy polling was asked for in vain by",
+	{"Busy polling was requested but did not work on",
 		"the figures are those of interrupts, unless you remove that cause",
 		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
 			return s.BusyPoll == "without effect" || s.BusyPoll == "stalled", s.Note

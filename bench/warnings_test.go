@@ -34,7 +34,7 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 		"generic mode":     func(s survey) { s.Setup.Mode = "generic" },
 		"copy mode":        func(s survey) { s.Setup.Mode = "copy" },
 		"wait up to 200µs": func(s survey) { s.Setup.BusyPoll = "" },
-		"in vain": func(s survey) {
+		"did not work": func(s survey) {
 			s.Setup.BusyPoll, s.Setup.DeferralNs = "stalled", 0
 		},
 		"tune eth1 --defer":  func(s survey) { s.Setup.BusyPoll = "" },

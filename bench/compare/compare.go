@@ -215,8 +215,7 @@ func unlike(a, b *bench.Suite) []string {
 	}
 	if a.StealPercent >= busyHostPercent || b.StealPercent >= busyHostPercent {
 		lines = append(lines, fmt.Sprintf(
-			"steal: the host took %.1f %% of the CPU time of A, %.1f %% of that of B",
-			a.StealPercent, b.StealPercent))
+			"steal time: A %.1f %%, B %.1f %%", a.StealPercent, b.StealPercent))
 	}
 	if a.Quick || b.Quick {
 		lines = append(lines, "quick: some runs were short: repeat without --quick before you decide")

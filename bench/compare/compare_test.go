@@ -115,7 +115,7 @@ func TestUnlikeMachinesAreNamed(t *testing.T) {
 	b.Quick = true
 	all := strings.Join(Suites(a, b).Unlike, "\n")
 	for _, want := range []string{"kernel: A 6.1, B 6.2", "CPUs: A 2, B 4",
-		"commit: A abc, B (not known)", "steal: the host took 12.5 %", "quick:"} {
+		"commit: A abc, B (not known)", "steal time: A 12.5 %", "quick:"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no %q in\n%s", want, all)
 		}

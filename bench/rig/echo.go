@@ -41,7 +41,7 @@ func (e *EchoResult) Text(t cluster.Transport) string {
 	}
 	rate := "not measured"
 	if e.PerS > 0 {
-		rate = fmt.Sprintf("%.0f frames/s with %d under way", e.PerS, e.UnderWay)
+		rate = fmt.Sprintf("%.0f frames/s with %d in flight", e.PerS, e.UnderWay)
 	}
 	return fmt.Sprintf(`%s, frames of %d bytes
 round trip  p50 %.2f µs, p99 %.2f µs, min %.2f µs, of %d

@@ -42,7 +42,7 @@ deployed, mtu1500 and busy, unless --rows names others. Its runs take 3s after
 adds the floor at 64 outstanding, and an open loop that offers both systems half
 of etcd/raft's peak. A system that does not keep up is named and not compared.
 In memory with 4,096 bytes it holds AF_XDP to that transport's own floor.
-From 1 % of steal time, a 99th percentile is marked "machine stood still".
+From 1 % of steal time, a 99th percentile is marked "steal time".
 
 As root every process has a network namespace of its own, on veth links with the
 same MTU and offloads. Otherwise all are on the loopback, without AF_XDP. On a

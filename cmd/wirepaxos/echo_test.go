@@ -46,7 +46,7 @@ func TestBenchEcho(t *testing.T) {
 				"afxdp")]; e.Mode != mode {
 				t.Errorf("mode %q, want %q", e.Mode, mode)
 			}
-			for _, want := range []string{"round trip", "hop ", "frames/s with 16 under way"} {
+			for _, want := range []string{"round trip", "hop ", "frames/s with 16 in flight"} {
 				if !strings.Contains(stdout, want) {
 					t.Errorf("%q is missing in:\n%s", want, stdout)
 				}

@@ -32,9 +32,9 @@ func TestLongQueueSettings(t *testing.T) {
 		want := struct {
 			cell           int
 			busyPoll, line string
-		}{2048, "off", "cells of 2048 bytes in "}
+		}{2048, "off", "UMEM chunks of 2048 bytes in "}
 		if strings.Contains(flags, "4096") {
-			want.cell, want.line = 4096, "cells of 4096 bytes in "
+			want.cell, want.line = 4096, "UMEM chunks of 4096 bytes in "
 		}
 		if strings.Contains(flags, "prefer") {
 			want.busyPoll = "without effect"

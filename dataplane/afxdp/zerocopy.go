@@ -61,7 +61,7 @@ func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refus
 		return unix.XDP_COPY, "", nil
 	case n.mtu > n.largestMTU(c.CellSize):
 		if n.features&netdev.XSKZeroCopy != 0 {
-			note = fmt.Sprintf("no zero-copy: packets of MTU %d do not fit cells of %d bytes",
+			note = fmt.Sprintf("no zero-copy: packets of MTU %d do not fit UMEM chunks of %d bytes",
 				n.mtu, c.CellSize)
 		}
 		return unix.XDP_COPY, note, nil
@@ -93,8 +93,8 @@ func (n *nic) explainZeroCopy(errno unix.Errno, cellSize int) *Error {
 	case errno == unix.EINVAL && n.mtu > n.largestMTU(cellSize):
 		return n.mtuTooLarge(cellSize, errno)
 	case errno == unix.EINVAL:
-		return fault(ErrNoZeroCopy, errno, "%s refuses the queue, the ring sizes, or cells of %d "+
-			"bytes: use cells (chunk) of %d bytes, or mode %q or %q; `dmesg` may say more",
+		return fault(ErrNoZeroCopy, errno, "%s refuses the queue, the ring sizes, or UMEM "+
+			"chunks of %d bytes: use chunk = %d, or mode %q or %q; `dmesg` may say more",
 			n.driverName(), cellSize, SmallCell+LargeCell-cellSize, ModeAuto, ModeCopy)
 	}
 	return fault(ErrNoZeroCopy, errno,
@@ -133,10 +133,11 @@ func (n *nic) mtuTooLarge(cellSize int, cause error) *Error {
 	limit := n.largestMTU(cellSize)
 	advice := fmt.Sprintf("run `ip link set dev %s mtu %d`", n.name, limit)
 	if cellSize < LargeCell && n.mtu <= n.largestMTU(LargeCell) {
-		advice = fmt.Sprintf("use cells (chunk) of %d bytes, or %s", LargeCell, advice)
+		advice = fmt.Sprintf("use chunk = %d, or %s", LargeCell, advice)
 	}
-	return fault(ErrNoZeroCopy, cause, "packets of MTU %d do not fit cells of %d bytes, which take "+
-		"%d: %s, or use mode %q or %q", n.mtu, cellSize, limit, advice, ModeAuto, ModeCopy)
+	return fault(ErrNoZeroCopy, cause, "packets of MTU %d do not fit UMEM chunks of %d bytes, "+
+		"which take %d: %s, or use mode %q or %q", n.mtu, cellSize, limit, advice, ModeAuto,
+		ModeCopy)
 }
 
 // whyCopy returns why "auto" got copy mode from a driver that has zero-copy, or "" if the driver

@@ -106,7 +106,7 @@ func TestCellsOf82599(t *testing.T) {
 		t.Errorf("flags %#x, note %q, %v", flags, note, err)
 	}
 	expectRefusal(t, "small cells", n.checkZeroCopy(SmallCell),
-		[]string{"MTU 1500", "take 1006", "cells (chunk) of 4096"})
+		[]string{"MTU 1500", "take 1006", "chunk = 4096"})
 	if e := n.checkZeroCopy(LargeCell); e != nil {
 		t.Error(e)
 	}
@@ -174,7 +174,7 @@ func TestCheckZeroCopy(t *testing.T) {
 			[]string{"MTU 2000", "1774", "4096", "ip link set dev eth1 mtu 1774"}},
 		"MTU 9000": {func(n *nic) { n.mtu = 9000 }, SmallCell, []string{"MTU 9000", "mtu 1774"}},
 		"MTU 9000, large cells": {func(n *nic) { n.mtu = 9000 }, LargeCell,
-			[]string{"cells of 4096", "mtu 3822"}},
+			[]string{"UMEM chunks of 4096", "mtu 3822"}},
 	} {
 		expectRefusal(t, name, virtio(c.change).checkZeroCopy(c.cell), c.texts)
 	}
@@ -201,7 +201,7 @@ func TestExplainZeroCopy(t *testing.T) {
 		"an old mlx5": {func(n *nic) { n.driver, n.hasFeatures = "mlx5_core", false }, unix.EINVAL,
 			SmallCell, "6.0.9", []string{"mlx5_core has zero-copy from kernel 6.1 on"}},
 		"nothing is missing": {func(*nic) {}, unix.EINVAL, SmallCell, "7.3",
-			[]string{"virtio_net refuses the queue", "cells of 2048 bytes", "dmesg"}},
+			[]string{"virtio_net refuses the queue", "UMEM chunks of 2048 bytes", "dmesg"}},
 		"another driver": {func(n *nic) { n.driver, n.hasFeatures = "e1000", false },
 			unix.EOPNOTSUPP, SmallCell, "7.3", []string{"e1000 has no zero-copy"}},
 		"a driver that has it": {func(n *nic) { n.driver = "mlx5_core" }, unix.EOPNOTSUPP,
@@ -209,7 +209,7 @@ func TestExplainZeroCopy(t *testing.T) {
 		"MTU 3000": {func(n *nic) { n.driver, n.mtu = "ice", 3000 }, unix.EINVAL, SmallCell, "7.3",
 			[]string{"MTU 3000"}},
 		"large cells": {func(n *nic) { n.driver = "ice" }, unix.EINVAL, LargeCell, "7.3",
-			[]string{"cells of 4096", "of 2048 bytes"}},
+			[]string{"UMEM chunks of 4096", "chunk = 2048"}},
 	} {
 		onKernel(t, c.release)
 		e := explainBind(c.errno, virtio(c.change), &Config{Mode: ModeZeroCopy, CellSize: c.cell})

@@ -77,6 +77,6 @@ func (e *exam) steal() {
 		e.green(what, found)
 		return
 	}
-	e.yellow(what, found+", and loops stood still meanwhile",
+	e.yellow(what, found+", during which no loop could run",
 		"get CPUs that the host does not share, or a machine without a hypervisor")
 }

@@ -17,8 +17,8 @@ const baseMTU = 1200
 func (e *exam) mtu(n *NIC, i *seen) {
 	what, cell := n.Interface+" MTU", e.cell(n)
 	limit := afxdp.LargestMTUBy(cell, i.RxStep)
-	tooLong := fmt.Sprintf("%d: no zero-copy, for packets do not fit cells of %d bytes", i.MTU,
-		cell)
+	tooLong := fmt.Sprintf("%d: no zero-copy, for packets do not fit UMEM chunks of %d bytes",
+		i.MTU, cell)
 	fix := fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface)
 	several := slices.Contains(i.XDP.Features, netdev.RxSG.Names()[0])
 	nativeMTU := netdev.NativeMTU(i.Driver)
@@ -48,8 +48,8 @@ func (e *exam) mtu(n *NIC, i *seen) {
 		bad(what, tooLong, fix)
 	case cell > e.need.cellFor(n):
 		small := e.need.cell()
-		e.green(what, fmt.Sprintf("%d, with cells of %d bytes: with %d this NIC would drop packets "+
-			"beyond an MTU of %d", i.MTU, cell, small, afxdp.LargestMTUBy(small, i.RxStep)))
+		e.green(what, fmt.Sprintf("%d, with UMEM chunks of %d bytes: with %d this NIC would drop "+
+			"packets beyond an MTU of %d", i.MTU, cell, small, afxdp.LargestMTUBy(small, i.RxStep)))
 	case i.MTU > nativeMTU:
 		e.green(what, fmt.Sprintf("%d: %s takes packets in several buffers", i.MTU, i.Driver))
 	default:

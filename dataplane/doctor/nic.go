@@ -136,7 +136,7 @@ func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 		if holdsMaxMTU(afxdp.LargeCell, i) {
 			fix = fmt.Sprintf("chunk = %d or %s", afxdp.LargeCell, fix)
 		}
-		return fmt.Sprintf("%s has zero-copy only if a cell holds the device's maximum MTU of %d",
+		return fmt.Sprintf("%s has zero-copy only if a chunk holds the device's maximum MTU of %d",
 			i.Driver, i.maxMTU), fix
 	case i.Driver == "gve":
 		return "gve has no zero-copy in this device's queue format", gveAdvice

@@ -230,7 +230,7 @@ var nicFindings = []nicFinding{
 		"eth1 MTU", Yellow, "no zero-copy", "chunk = 4096"},
 	{"MTU too large for zero-copy, which is required", func(i *nic.Interface, _ *Settings, n *NIC) {
 		i.MTU, n.Mode = 2000, "zerocopy"
-	}, "eth1 MTU", Red, "cells of 2048 bytes", "mtu 1500, or chunk = 4096"},
+	}, "eth1 MTU", Red, "UMEM chunks of 2048 bytes", "mtu 1500, or chunk = 4096"},
 	{"MTU too large for zero-copy, copy mode", func(i *nic.Interface, _ *Settings, n *NIC) {
 		i.MTU, i.XDP, n.Mode = 2000, copyOnly, "copy"
 	}, "eth1 MTU", Green, "2000", ""},
@@ -395,7 +395,7 @@ func TestDriverFindings(t *testing.T) {
 			m.nic.Driver, m.nic.MTU, n.Cell, n.NICs[0].Mode = "igb", 3050, 4096, "zerocopy"
 		}, "eth1 MTU", Red, "beyond 3046", "mtu 1500"},
 		{"82599", func(m *machine, _ *Need) { m.nic.Driver, m.settings.RxStep = "ixgbe", 1024 },
-			"eth1 MTU", Green, "with cells of 4096 bytes: with 2048 this NIC would drop " +
+			"eth1 MTU", Green, "with UMEM chunks of 4096 bytes: with 2048 this NIC would drop " +
 				"packets beyond an MTU of 1006", ""},
 		{"82599, copy mode", func(m *machine, n *Need) {
 			m.nic.XDP, m.settings.RxStep, n.NICs[0].Mode = copyOnly, 1024, "copy"
@@ -403,7 +403,7 @@ func TestDriverFindings(t *testing.T) {
 		{"82599, MTU too large", func(m *machine, n *Need) {
 			m.nic.Driver, m.nic.MTU, m.settings.RxStep, n.Cell = "ixgbe", 3100, 1024, 4096
 			m.nic.XDP.Features = []string{"rx-sg"} // else native XDP ends first
-		}, "eth1 MTU", Yellow, "cells of 4096 bytes", "ip link set dev eth1 mtu 1500"},
+		}, "eth1 MTU", Yellow, "UMEM chunks of 4096 bytes", "ip link set dev eth1 mtu 1500"},
 		{"82599, little locked memory", func(m *machine, _ *Need) {
 			m.settings.RxStep = 1024
 			m.files["/proc/self/status"] = "CapEff:\t000001ffffffbfff\n" // no CAP_IPC_LOCK

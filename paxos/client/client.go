@@ -240,6 +240,7 @@ func checkMaxValue(cfg *Config) error {
 			"of %d bytes, unless the cluster file sets max_value, %d at most",
 			cfg.MaxValue, limit, cfg.MTU, paxos.MaxValueBytes)
 	}
-	return fmt.Errorf("client: values of %d bytes, want at most %d: that is max_value of the "+
-		"cluster file", cfg.MaxValue, limit)
+	return fmt.Errorf("client: values of %d bytes, want at most %d: that is max_value, by "+
+		"default what fits one frame. Give all nodes of a new cluster a larger one, %d at most",
+		cfg.MaxValue, limit, paxos.MaxValueBytes)
 }

@@ -236,7 +236,8 @@ func DescribePort(p *PortStatus) string {
 		line += ", " + p.Interface
 	}
 	if p.Interface != "" && p.Transport == "afxdp" {
-		line += fmt.Sprintf(" queue %d, cells of %d bytes in %s pages", p.Queue, p.Cell, p.Pages)
+		line += fmt.Sprintf(" queue %d, UMEM chunks of %d bytes in %s pages", p.Queue, p.Cell,
+			p.Pages)
 		if p.Node != "" {
 			line += " on NUMA node " + p.Node
 		}
