@@ -303,7 +303,10 @@ func (a *Acceptor) accept(m *Message, out *Outbox) {
 // outdated reports whether m's ballot is below the promised one, or promised to another
 // incarnation.
 func (a *Acceptor) outdated(m *Message) bool {
-	return m.Ballot < a.promised || m.Ballot == a.promised && m.FromIncarnation != a.promisedTo
+	if m.Ballot == a.promised {
+		return m.FromIncarnation != a.promisedTo
+	}
+	return m.Ballot < a.promised
 }
 
 // preempt refuses m because its ballot is outdated. Only the first fragment of a value is answered.
@@ -312,7 +315,9 @@ func (a *Acceptor) preempt(m *Message, out *Outbox) {
 		return
 	}
 	p := out.Send(KindPreempted, m.From)
-	p.Ballot, p.Promised, p.Instance = m.Ballot, a.promised, m.Instance
+	p.Ballot = m.Ballot
+	p.Promised = a.promised
+	p.Instance = m.Instance
 }
 
 // refuse refuses m for any other reason. Only the first fragment of a value is answered.
@@ -321,7 +326,9 @@ func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
 		return
 	}
 	r := out.Send(KindRefused, m.From)
-	r.Ballot, r.Instance, r.Reason = m.Ballot, m.Instance, reason
+	r.Ballot = m.Ballot
+	r.Instance = m.Instance
+	r.Reason = reason
 	wire.SetAcceptorIdentity(r, a.cfg.Identity)
 }
 

@@ -83,8 +83,14 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 		last = true
 		p.Flags |= FlagLast
 	}
-	p.Ballot, p.Instance, p.Until, p.Low, p.Data = m.Ballot, from, next, a.low, list[:n]
-	p.Epoch, p.Promised, p.Age = a.members.Epoch, a.clock.Ballot, a.clock.Read(now)
+	p.Ballot = m.Ballot
+	p.Instance = from
+	p.Until = next
+	p.Low = a.low
+	p.Data = list[:n]
+	p.Epoch = a.members.Epoch
+	p.Promised = a.clock.Ballot
+	p.Age = a.clock.Read(now)
 	if from == max(m.Instance, a.low) {
 		p.Instance = m.Instance
 	}
@@ -190,8 +196,12 @@ func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbo
 	for k, first := 0, wire.FirstFragment(n, a.Counters.Repeated); k < n; k++ {
 		at := (first + k) % n * size
 		r := outbox.SendAfter(out, KindStored, to)
-		r.Ballot, r.Instance, r.Low = s.ballot, i, a.low
-		r.Offset, r.Total, r.Data = uint32(at), s.length, value[at:min(at+size, len(value))]
+		r.Ballot = s.ballot
+		r.Instance = i
+		r.Low = a.low
+		r.Offset = uint32(at)
+		r.Total = s.length
+		r.Data = value[at:min(at+size, len(value))]
 	}
 	return true
 }
@@ -206,7 +216,9 @@ func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
 		return // a progress report for the leader on this node
 	}
 	ok := out.Send(KindOK, m.From)
-	ok.Low, ok.High, ok.Question = a.low, a.high, challenge
+	ok.Low = a.low
+	ok.High = a.high
+	ok.Question = challenge
 }
 
 // readers holds each learner's latest read index request of this step. See package reads.

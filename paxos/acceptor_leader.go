@@ -71,7 +71,9 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 		a.settleDoubt(m)
 	}
 	h := outbox.SendAfter(out, KindHeard, m.From)
-	h.Ballot, h.Sent, h.Flags = m.Ballot, m.Sent, wire.FlagIdle
+	h.Ballot = m.Ballot
+	h.Sent = m.Sent
+	h.Flags = wire.FlagIdle
 	wire.SetAcceptorIdentity(h, a.cfg.Identity)
 }
 
@@ -91,7 +93,9 @@ func (a *Acceptor) onPreVote(now Time, m *Message, out *Outbox) {
 	p.Ballot, p.Promised = a.heard.leader, a.promised
 	p.Sent, p.Age = m.Sent, a.HeardFor(now)
 	if h := &a.heard; h.candidate != 0 {
-		p.Flags, p.Ballot, p.Age = wire.FlagCandidate, h.candidate, max(0, now-h.candidateAt)
+		p.Flags = wire.FlagCandidate
+		p.Ballot = h.candidate
+		p.Age = max(0, now-h.candidateAt)
 	} else if h.idle && h.leader >= a.promised {
 		p.Flags, p.Age = wire.FlagWake, a.wakeLeader(now, out)
 	}

@@ -79,9 +79,13 @@ func (a *Acceptor) Holds(i Instance, batch []byte) bool {
 // Restore makes a new acceptor continue from its log. Replay follows for each record, and then the
 // first step.
 func (a *Acceptor) Restore(s LogState) {
-	a.promised, a.promisedTo, a.low = s.Promised, s.PromisedTo, max(a.low, s.Low)
+	a.promised = s.Promised
+	a.promisedTo = s.PromisedTo
+	a.low = max(a.low, s.Low)
 	a.high = a.low
-	a.joinEpoch, a.members, a.cfg.Identity = s.Seat, s.Members, s.Identity
+	a.joinEpoch = s.Seat
+	a.members = s.Members
+	a.cfg.Identity = s.Identity
 	a.clock.Restore(s.Clock, s.Time)
 	a.wal.restored, a.wal.changing = true, a.low < a.members.From
 }

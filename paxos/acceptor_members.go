@@ -48,7 +48,9 @@ func (a *Acceptor) onMembers(m *Message, out *Outbox) {
 func (a *Acceptor) retract(out *Outbox) {
 	a.votes.flush(a, out)
 	out.Dropped += uint64(len(out.Now) + len(out.After))
-	out.Now, out.After, a.readers.asked = out.Now[:0], out.After[:0], 0
+	out.Now = out.Now[:0]
+	out.After = out.After[:0]
+	a.readers.asked = 0
 }
 
 // saveMembers logs the membership again once the low watermark has reached Membership.From. The old

@@ -57,7 +57,10 @@ func (a *Acceptor) Recall(log uint64, retry Time) {
 // have voted under its id meanwhile.
 func (a *Acceptor) RecallAgain(retry Time) {
 	r, m := &a.rollback, &a.cfg.Members
-	r.asks, r.answered, r.until, r.retry = true, 0, 0, retry
+	r.asks = true
+	r.answered = 0
+	r.until = 0
+	r.retry = retry
 	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
 	r.waits = (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
 	r.follow(&a.members)
@@ -86,7 +89,8 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 			}
 		}
 	}
-	if !r.asks || r.waits == 0 || now >= r.until && r.quorate(a.cfg.ID) {
+	waitedEnough := now >= r.until && r.quorate(a.cfg.ID)
+	if !r.asks || r.waits == 0 || waitedEnough {
 		if r.asks {
 			r.waits, r.next = r.waits&r.counting, now+recallRetries*r.retry
 		}

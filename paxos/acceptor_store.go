@@ -63,7 +63,9 @@ func (a *Acceptor) keep(s *acceptorSlot, m *Message) {
 		a.stored++
 	}
 	// Assigning a literal would copy it.
-	s.instance, s.ballot, s.length = m.Instance, m.Ballot, uint32(len(m.Data))
+	s.instance = m.Instance
+	s.ballot = m.Ballot
+	s.length = uint32(len(m.Data))
 	s.at = a.values.Put(m.Instance, m.Data)
 	if m.Instance >= a.high {
 		a.high = m.Instance + 1
@@ -119,7 +121,8 @@ func (a *Acceptor) compact() {
 		}
 	}
 	dead := a.values.Used() - living
-	if dead == 0 || dead < a.values.Size()/8 && !a.fullAtLow {
+	pays := dead >= a.values.Size()/8 || a.fullAtLow
+	if dead == 0 || !pays {
 		return
 	}
 	a.values.Compact(a.position)

@@ -40,7 +40,9 @@ func (h *Held) Hold(list []Message, position uint64) {
 	if len(h.messages)+len(list) > cap(h.messages) {
 		n := copy(h.messages, h.messages[h.first:])
 		copy(h.waits, h.waits[h.first:])
-		h.messages, h.waits, h.first = h.messages[:n], h.waits[:n], 0
+		h.messages = h.messages[:n]
+		h.waits = h.waits[:n]
+		h.first = 0
 	}
 	var original, kept []byte // Data of the previous message, and its copy
 	for i := range list {

@@ -160,7 +160,9 @@ func NewLearner(cfg LearnerConfig, now Time) *Learner {
 		replies:   session.NewReplies(cfg.MTU),
 		deliverAt: wire.Never,
 	}
-	g, w, c := &l.group, &l.window, &l.Counters
+	g := &l.group
+	w := &l.window
+	c := &l.Counters
 	l.group = group.NewView(cfg.ID, &cfg.Members, cfg.Links, cfg.Seed,
 		group.Timers{Retry: cfg.Retry, LeaderTimeout: cfg.LeaderTimeout, Lease: cfg.Lease})
 	l.window = votes.New(g, cfg.Window, ring.NewIn(cfg.Memory, cfg.ValueBytes).WithPool(cfg.Pool),
@@ -327,7 +329,11 @@ func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
 // onHi registers a client's node, which then gets replies. A lagging learner does not answer a
 // client on another host, so that it turns to a learner that answers sooner.
 func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
-	if m.Flags&FlagClient == 0 || l.register.Lagging() && l.group.Link(m.From).RTT > 0 {
+	if m.Flags&FlagClient == 0 {
+		return
+	}
+	isRemote := l.group.Link(m.From).RTT > 0
+	if isRemote && l.register.Lagging() {
 		return
 	}
 	l.okClient(m.From, l.clients.Renew(now, m, out), out)
@@ -336,7 +342,10 @@ func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
 // okClient acknowledges a client's registration and names the leader.
 func (l *Learner) okClient(id NodeID, challenge uint32, out *Outbox) {
 	ok := out.Send(KindOK, id)
-	ok.Flags, ok.Low, ok.Leader, ok.Question = FlagClient, l.window.Next(), l.Leader(), challenge
+	ok.Flags = FlagClient
+	ok.Low = l.window.Next()
+	ok.Leader = l.Leader()
+	ok.Question = challenge
 }
 
 // Read requests a read index and returns the request's number. The read may run once Readable

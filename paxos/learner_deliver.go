@@ -33,9 +33,15 @@ func (l *Learner) deliver(now Time, out *Outbox) {
 // mayDeliver appends the next instance to the journal before its delivery. It reports false if the
 // journal or the application is full; delivery then waits.
 func (l *Learner) mayDeliver(batch []byte, out *Outbox) bool {
-	return l.level.Admits(batch) && (l.cfg.Takes == nil || l.cfg.Takes(len(batch))) &&
-		(!l.group.Durable && !l.copied ||
-			outbox.Log(out, Record{Kind: RecordAccept, Instance: l.window.Next(), Data: batch}))
+	switch {
+	case !l.level.Admits(batch):
+		return false
+	case l.cfg.Takes != nil && !l.cfg.Takes(len(batch)):
+		return false
+	case l.group.Durable || l.copied:
+		return outbox.Log(out, Record{Kind: RecordAccept, Instance: l.window.Next(), Data: batch})
+	}
+	return true
 }
 
 // deliverBatch delivers the values of a batch that were not delivered before. It hashes them in
@@ -128,9 +134,15 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 	switch {
 	case fresh:
 		d := &l.delivery
-		d.Instance, d.Position, d.Time, d.Level = i, l.history.Count(), l.time.Now, l.Level()
-		d.Client, d.Sequence, d.Node, d.Data, d.Generation =
-			v.Client, v.Sequence, v.Node, v.Data, v.Generation
+		d.Instance = i
+		d.Position = l.history.Count()
+		d.Time = l.time.Now
+		d.Level = l.Level()
+		d.Client = v.Client
+		d.Sequence = v.Sequence
+		d.Node = v.Node
+		d.Data = v.Data
+		d.Generation = v.Generation
 		l.Counters.Delivered++
 		if l.cfg.Deliver != nil {
 			l.cfg.Deliver(d)
@@ -159,7 +171,9 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 		return
 	}
 	m := out.Send(KindSession, v.Node)
-	m.Client, m.Status, m.Generation = v.Client, a.Status, a.Generation
+	m.Client = v.Client
+	m.Status = a.Status
+	m.Generation = a.Generation
 	wire.SetNextSequence(m, a.Next)
 	wire.SetOpenToken(m, a.Token)
 }

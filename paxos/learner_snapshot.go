@@ -76,7 +76,8 @@ func (l *Learner) Quarantined() bool { return l.snapshot.quarantined }
 // is not ahead of this learner, is unreadable, or comes from a log that has forked.
 func (l *Learner) Freeze(s *LearnerState) error {
 	next, t := l.window.Next(), &l.snapshot
-	if s.Instance < next || s.Instance == next && !t.quarantined { // it would deliver twice
+	replacesWrongState := s.Instance == next && t.quarantined
+	if s.Instance <= next && !replacesWrongState { // it would deliver twice
 		return errors.New("the checkpoint is older than this learner's state")
 	}
 	var err error
@@ -155,4 +156,7 @@ func (l *Learner) Alone(alone bool, out *Outbox) {
 func (l *Learner) Frozen() bool { return l.snapshot.frozen }
 
 // Stuck reports whether delivery has stopped: no other learner answers, or it has ended.
-func (l *Learner) Stuck() bool { return l.Behind() && l.snapshot.stuck || l.Ended() }
+func (l *Learner) Stuck() bool {
+	lacksSnapshot := l.Behind() && l.snapshot.stuck
+	return lacksSnapshot || l.Ended()
+}

@@ -239,8 +239,10 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 
 // begin measures the time since the last step, and frees ring space.
 func (p *Proposer) begin(now Time) {
-	p.gap, p.stepped, p.clients.backlog =
-		now-max(p.stepped, min(now, p.election.Idle.Until)), now, !p.clients.queue.Empty()
+	awakeSince := max(p.stepped, min(now, p.election.Idle.Until)) // a planned pause is no stall
+	p.gap = now - awakeSince
+	p.stepped = now
+	p.clients.backlog = !p.clients.queue.Empty()
 	if p.wasStalled() {
 		p.learners.Leases.Extend(p.gap)
 	}

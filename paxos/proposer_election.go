@@ -40,8 +40,11 @@ func (p *Proposer) SetLearner(l *Learner) {
 // onHeartbeat follows the sender if its ballot is higher than this proposer's.
 func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	b := m.Ballot
-	if p.group.Proposer.Of(m.From) < 0 || b.Proposer() != m.From || m.From == p.cfg.ID ||
-		b < p.election.Highest || p.phase != following && b < p.window.Ballot() {
+	if p.group.Proposer.Of(m.From) < 0 || b.Proposer() != m.From || m.From == p.cfg.ID {
+		return
+	}
+	belowOwn := p.phase != following && b < p.window.Ballot()
+	if b < p.election.Highest || belowOwn {
 		return
 	}
 	if p.phase != following {
@@ -84,8 +87,11 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 				outbox.SendMembers(&p.group.Membership, id, out)
 			}
 			m := out.Send(KindHeartbeat, id)
-			m.Ballot, m.Low, m.High, m.Sent, m.Epoch =
-				w.Ballot(), w.Low(), w.Next(), now, p.group.Membership.Epoch
+			m.Ballot = w.Ballot()
+			m.Low = w.Low()
+			m.High = w.Next()
+			m.Sent = now
+			m.Epoch = p.group.Membership.Epoch
 			m.Age, m.Flags = now+p.clock.Ahead, flags
 			if p.followers.Lagging.Has(id) { // it gets no votes
 				m.Flags, m.High = flags|FlagTail, p.recovery.ChosenByBallot()

@@ -80,8 +80,9 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	if p.heartbeats.WaitsForDisks(now) {
 		return // so does repair, and so would phase 1
 	}
-	if now < p.gapAt ||
-		now-g.since < p.cfg.Lease && (costly || p.votersAnswer(now, m.Instance, m.From)) {
+	mayBeSlow := costly || p.votersAnswer(now, m.Instance, m.From)
+	awaitsRepair := mayBeSlow && now-g.since < p.cfg.Lease
+	if now < p.gapAt || awaitsRepair {
 		return
 	}
 	if p.prepare(now, election.Reason{Cause: CauseGap, Node: m.From}, out) {
@@ -93,9 +94,12 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 // recently. The learner's own node counts as heard.
 func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 	s := p.window.Slot(i)
+	if s == nil {
+		return false
+	}
 	for k, id := range p.group.Acceptors {
-		if s == nil || s.Voted(k) &&
-			(p.acceptors.LostVote(k) || id != learner && !p.heartbeats.Answers(now, k)) {
+		heard := id == learner || p.heartbeats.Answers(now, k)
+		if s.Voted(k) && (p.acceptors.LostVote(k) || !heard) {
 			return false
 		}
 	}

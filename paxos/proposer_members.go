@@ -113,8 +113,10 @@ func (p *Proposer) Voting(now Time, id NodeID) bool {
 // the membership gives it.
 func (p *Proposer) Standing(now Time, id NodeID) (answers, lost bool) {
 	k := p.group.Acceptor.Of(id)
-	return k >= 0 && p.heartbeats.Answers(now, k), k >= 0 && p.acceptors.MissesEpoch(k,
-		p.group.Current[k])
+	if k < 0 {
+		return false, false
+	}
+	return p.heartbeats.Answers(now, k), p.acceptors.MissesEpoch(k, p.group.Current[k])
 }
 
 // Redundancy returns how many more machines may fail before the cluster stops, for lack of votes or

@@ -14,7 +14,9 @@ func (p *Proposer) prepare(now Time, why election.Reason, out *Outbox) bool {
 	if !ok {
 		return false
 	}
-	p.phase, p.giveUp, p.nextScan = preparing, now+p.election.Phase1Timeout(), now+p.cfg.Retry
+	p.phase = preparing
+	p.giveUp = now + p.election.Phase1Timeout()
+	p.nextScan = now + p.cfg.Retry
 	p.Counters.Prepares++
 	p.recovery.Witness.EndBallot(p.window.Ballot(), p.window.Next())
 	p.window.Restart(b)
@@ -90,7 +92,9 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 		p.election.PreVoteAt(now + p.election.RandomTimeout())
 		return
 	}
-	p.phase, p.nextScan, p.giveUp = leading, now+p.cfg.Retry/2, now+p.group.RecoveryTimeout()
+	p.phase = leading
+	p.nextScan = now + p.cfg.Retry/2
+	p.giveUp = now + p.group.RecoveryTimeout()
 	p.raisedAt = 0
 	p.clock.Begin(now)
 	p.election.Lead(now, p.window.Ballot())

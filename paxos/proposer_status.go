@@ -13,7 +13,8 @@ func (p *Proposer) Leading() (Ballot, bool) { return p.window.Ballot(), p.phase 
 
 // HasLeader reports whether this proposer leads, or has heard a leader within some time.
 func (p *Proposer) HasLeader(now, within Time) bool {
-	return p.phase == leading || p.election.Highest != 0 && now-p.election.HeardAt < within
+	heard := p.election.Highest != 0 && now-p.election.HeardAt < within
+	return p.phase == leading || heard
 }
 
 // Took returns the histogram of commit latency: from an instance's proposal until it was chosen.

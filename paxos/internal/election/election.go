@@ -105,13 +105,19 @@ func (el *Election) Campaign(now wire.Time, why Reason, out *outbox.Outbox) (wir
 	el.rounds.next = b.Round() + 1
 	el.History.record(outbox.Leadership{Ballot: el.Highest, Since: now, Cause: why.Cause,
 		Node: why.Node, For: why.Lasted})
-	el.Known, el.Leader, el.likelyLeader, el.Why, el.began = b, 0, 0, why, now
+	el.Known = b
+	el.Leader = 0
+	el.likelyLeader = 0
+	el.Why = why
+	el.began = now
 	return b, true
 }
 
 // Lead records that this proposer has won phase 1 with ballot b.
 func (el *Election) Lead(now wire.Time, b wire.Ballot) {
-	el.Highest, el.failures, el.timedOut = b, 0, 0
+	el.Highest = b
+	el.failures = 0
+	el.timedOut = 0
 	el.setLeader(now, el.group.ID, b, el.Why)
 	el.requestRounds()
 }

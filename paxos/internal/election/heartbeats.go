@@ -46,7 +46,9 @@ func (hb *Heartbeats) Lead(now wire.Time) {
 		hb.Acked[k] = now - 1 // a quorum has just promised, but heard no heartbeat yet
 		hb.lag[k] = now - hb.election.began
 	}
-	hb.Next, hb.ProgressAt, hb.beatAt = now, now, [wire.MaxNodes]wire.Time{}
+	hb.Next = now
+	hb.ProgressAt = now
+	hb.beatAt = [wire.MaxNodes]wire.Time{}
 }
 
 // Schedule sets the time of the next heartbeat. The interval grows once the activity counter, mark,

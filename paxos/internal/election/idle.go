@@ -32,7 +32,11 @@ type Idle struct {
 }
 
 // end ends the pause.
-func (i *Idle) end(now wire.Time) { i.On, i.announced, i.Until = false, 0, min(i.Until, now) }
+func (i *Idle) end(now wire.Time) {
+	i.On = false
+	i.announced = 0
+	i.Until = min(i.Until, now)
+}
 
 // SilentSince returns since when an acceptor counts as unresponsive, given the time of its last
 // message. A heartbeat pause that it acknowledged is excluded.
@@ -69,7 +73,9 @@ func (hb *Heartbeats) TryPause() {
 		}
 	}
 	i.Until = i.announced + IdlePause(hb.group.LeaderTimeout)
-	i.Agreed, i.announced, hb.Next = i.announced, 0, max(hb.Next, i.Until)
+	i.Agreed = i.announced
+	i.announced = 0
+	hb.Next = max(hb.Next, i.Until)
 }
 
 // Wake puts off the next idle pause, and ends the current one if this proposer leads.

@@ -80,7 +80,9 @@ func (el *Election) Tick(now wire.Time, stalled bool, out *outbox.Outbox) (began
 	for _, id := range el.group.Acceptors {
 		outbox.SendMembers(&el.group.Membership, id, out)
 		m := out.Send(wire.KindProbe, id)
-		m.Ballot, m.Sent, m.Epoch = el.Known, now, el.group.Membership.Epoch
+		m.Ballot = el.Known
+		m.Sent = now
+		m.Epoch = el.group.Membership.Epoch
 	}
 	return began
 }
@@ -110,7 +112,11 @@ func (el *Election) TakeAnswer(now wire.Time, k int, m *wire.Message) bool {
 	if !e.valid || m.Sent > e.asked { // a duplicate does not renew the answer
 		e.came = now
 	}
-	e.valid, e.joinEpoch, e.asked, e.leader, e.age = true, m.FromSeat, m.Sent, m.Ballot, m.Age
+	e.valid = true
+	e.joinEpoch = m.FromSeat
+	e.asked = m.Sent
+	e.leader = m.Ballot
+	e.age = m.Age
 	e.waking, e.candidate = m.Flags&wire.FlagWake != 0, m.Flags&wire.FlagCandidate != 0
 	return true
 }
@@ -231,7 +237,11 @@ func (el *Election) follow(now wire.Time, b wire.Ballot, cause outbox.Cause, out
 		return
 	}
 	el.Known = max(el.Known, b)
-	el.Highest, el.HeardAt, el.likelyLeader, el.failures, el.timedOut = b, now, 0, 0, 0
+	el.Highest = b
+	el.HeardAt = now
+	el.likelyLeader = 0
+	el.failures = 0
+	el.timedOut = 0
 	el.requestRounds()
 	if last := el.History.Last(); last.Leader == leader && last.Ballot == b {
 		el.Leader = leader
@@ -245,7 +255,9 @@ func (el *Election) follow(now wire.Time, b wire.Ballot, cause outbox.Cause, out
 
 // HearLeader follows the sender of a heartbeat and restarts the election timer.
 func (el *Election) HearLeader(now wire.Time, m *wire.Message, out *outbox.Outbox) {
-	el.preVote.on, el.grace, el.cutFrom = false, false, 0
+	el.preVote.on = false
+	el.grace = false
+	el.cutFrom = 0
 	el.follow(now, m.Ballot, outbox.CauseHeard, out)
 	el.timer = now + el.RandomTimeout()
 	el.hearPause(now, m)

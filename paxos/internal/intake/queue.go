@@ -95,7 +95,8 @@ func (q *Queue) CopyBorrowed() {
 func (q *Queue) peekBorrowed(limit int, several bool) (batch []byte, end int) {
 	for ; q.first < len(q.borrowed); q.first++ {
 		b := q.borrowed[q.first]
-		fits := several && len(b.batch) <= limit || wire.ValueSize(b.batch) == len(b.batch)
+		shares := several && len(b.batch) <= limit
+		fits := shares || wire.ValueSize(b.batch) == len(b.batch)
 		alone := fits && (!several || len(b.batch) > limit/2 || len(b.batch) == q.head-q.tail)
 		switch {
 		case alone && b.at == q.tail:

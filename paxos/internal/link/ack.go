@@ -84,7 +84,9 @@ func (p *Peer) Received(now int64, number uint64, data int) {
 		p.LossAt = now
 	}
 	if number == in.next && in.bitmap == math.MaxUint64 && in.run < math.MaxUint32 {
-		in.next, in.run, in.arrivedAt = number+1, in.run+1, now // as add, while nothing is lost
+		in.next++ // as add, while nothing is lost
+		in.run++
+		in.arrivedAt = now
 	} else if in.add(number) {
 		in.arrivedAt = now
 	}
@@ -101,7 +103,8 @@ func (p *Peer) Received(now int64, number uint64, data int) {
 		in.due = in.ackedAt + ackDelay
 	}
 	lost := in.bitmap>>minReorder&1 == 0 && in.next > minReorder
-	if lost || data > 0 && p.PeerRepeats {
+	awaited := data > 0 && p.PeerRepeats
+	if lost || awaited {
 		in.urgent = true
 		p.wake(now)
 	}
@@ -120,10 +123,16 @@ func (p *Peer) Ack(now int64, b *[AckSize]byte, length int) {
 	in := &p.inbound
 	flags := uint32(0)
 	if p.request && length <= BaseMTU { // a longer frame may exceed the path MTU
-		flags, p.request, p.flight.requested = flagRequest, false, p.InFlight
+		flags = flagRequest
+		p.request = false
+		p.flight.requested = p.InFlight
 	}
 	p.encodeAck(now, b, flags)
-	in.ackedAt, in.due, in.data, in.urgent, in.toldRepeats = now, never, 0, false, p.Repeats
+	in.ackedAt = now
+	in.due = never
+	in.data = 0
+	in.urgent = false
+	in.toldRepeats = p.Repeats
 }
 
 func (p *Peer) encodeAck(now int64, b *[AckSize]byte, flags uint32) {
@@ -147,7 +156,9 @@ func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 		return false
 	}
 	if !p.acks {
-		p.acks, p.Tracked, p.trackedAt = true, !p.cfg.Multicast, now
+		p.acks = true
+		p.Tracked = !p.cfg.Multicast
+		p.trackedAt = now
 		p.startWindow()
 		p.searchMTU(now)
 	}

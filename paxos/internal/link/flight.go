@@ -65,7 +65,10 @@ func (p *Peer) SentLong(now int64, packets, length int, content Content) {
 		content = Control
 	}
 	r, kept := f.at(f.next), f.kept
-	r.sentAt, r.length, r.kept, r.content = now, int32(length), kept, content
+	r.sentAt = now
+	r.length = int32(length)
+	r.kept = kept
+	r.content = content
 	r.packets = uint8(packets)
 	f.next++
 	f.kept = [2]int32{}
@@ -75,7 +78,9 @@ func (p *Peer) SentLong(now int64, packets, length int, content Content) {
 		f.progressAt = now
 		p.pace(now, r.size())
 		// A one-way flow has no return traffic to piggyback acknowledgements on.
-		p.request = p.request || !p.Repeats && p.InFlight-f.requested >= p.Window/2
+		if !p.Repeats && p.InFlight-f.requested >= p.Window/2 {
+			p.request = true
+		}
 		if p.request {
 			p.wake(now)
 		} else if kept != [2]int32{} || p.Budget() <= 0 {
@@ -166,7 +171,8 @@ func (p *Peer) lossDelay() int64 {
 // frames. Where roles retransmit data themselves, only a full window needs one.
 func (p *Peer) tailDeadline() int64 {
 	kept := p.queues[lostData].holds() || p.queues[newData].holds()
-	if p.InFlight == 0 || !kept && p.Budget() > 0 {
+	needsProbe := kept || p.Budget() <= 0
+	if p.InFlight == 0 || !needsProbe {
 		return never
 	}
 	// A stall of the peer may have raised the PTO, and only an answer lowers it again.

@@ -33,7 +33,9 @@ func (p *Peer) sampleHealth(now int64) {
 	if f.acked.next != h.acked || h.sent <= h.acked {
 		h.stale = 0
 	}
-	h.sampledAt, h.sent, h.acked = now, f.next, f.acked.next
+	h.sampledAt = now
+	h.sent = f.next
+	h.acked = f.acked.next
 	frames := f.oldest - h.resolved
 	if frames >= lossFrames {
 		h.loss += (float64(p.Counters.Lost-h.lost)/float64(frames) - h.loss) / lossWeight

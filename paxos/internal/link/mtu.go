@@ -69,7 +69,7 @@ func (p *Peer) notePath(now int64, f *frame, arrived bool) {
 		} else if f.content == GSOProbe {
 			m.gso = max(m.gso, length)
 		}
-	case f.content == Data || f.content == Control && length > BaseMTU:
+	case f.content == Data, f.content == Control && length > BaseMTU:
 		m.losses++
 		if m.losses == 1 {
 			m.shortest = length
@@ -105,7 +105,9 @@ func (p *Peer) Probes(now int64, list []int) (singles []int, gso int) {
 		gso = max(m.single, p.baseMTU())
 	}
 	m.rounds++
-	m.single, m.gso, m.gsoSent = 0, 0, gso
+	m.single = 0
+	m.gso = 0
+	m.gsoSent = gso
 	m.due = now + max(2*p.PTO, p.cfg.Interval/8)
 	if p.PTO == 0 {
 		m.due = now + p.cfg.Interval
@@ -125,7 +127,9 @@ func (p *Peer) endRound(now int64) bool {
 	if !proven && m.rounds < searchRounds {
 		return false
 	}
-	m.rounds, m.due, m.narrow = 0, never, m.proven < p.cfg.MTU
+	m.rounds = 0
+	m.due = never
+	m.narrow = m.proven < p.cfg.MTU
 	m.blocked = m.single == 0 && m.proven == p.baseMTU() && p.rtt.sampledAt > now-p.cfg.Interval
 	if m.narrow {
 		m.due = now + searchAgain*p.cfg.Interval

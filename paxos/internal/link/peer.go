@@ -91,9 +91,16 @@ func NewPeer(c Config) *Peer {
 // acknowledgements.
 func (p *Peer) Restart(incarnation uint64) {
 	p.forget()
-	p.acks, p.requests, p.Window, p.Repeats, p.PeerRepeats = false, 0, 0, false, false
+	p.acks = false
+	p.requests = 0
+	p.Window = 0
+	p.Repeats = false
+	p.PeerRepeats = false
 	p.Tracked = false
-	p.quietUntil, p.lengths, p.Batch, p.Takes = math.MinInt64, lengths{clean: maxClean}, 0, 0
+	p.quietUntil = math.MinInt64
+	p.lengths = lengths{clean: maxClean}
+	p.Batch = 0
+	p.Takes = 0
 	p.inbound = inbound{incarnation: uint32(incarnation), due: never}
 	p.control, p.flight.reorder = congestion{}, minReorder
 	p.health = health{sampledAt: longAgo, resolved: p.flight.oldest, lost: p.Counters.Lost}
@@ -108,7 +115,9 @@ func (p *Peer) forget() {
 		p.queues[i] = queue{buf: p.queues[i].buf}
 	}
 	p.flight.oldest, p.flight.kept = p.flight.next, [2]int32{}
-	p.InFlight, p.Queued, p.flight.requested = 0, 0, 0
+	p.InFlight = 0
+	p.Queued = 0
+	p.flight.requested = 0
 }
 
 // Acks reports whether the peer acknowledges frames. If not, the link limits nothing.
@@ -123,7 +132,11 @@ func (p *Peer) Clear() bool { return !p.control.lossy && p.Direct() }
 func (p *Peer) Direct() bool { return !p.Repeats && p.Queued == 0 && p.Budget() > 0 }
 
 // Heard notes that a frame of the peer arrived.
-func (p *Peer) Heard(now int64) { p.heardAt, p.unanswered, p.Silent = now, 0, false }
+func (p *Peer) Heard(now int64) {
+	p.heardAt = now
+	p.unanswered = 0
+	p.Silent = false
+}
 
 // Dropped notes that a message to the peer was dropped before it was in a frame.
 func (p *Peer) Dropped(now int64) { p.LossAt = now }

@@ -73,7 +73,9 @@ const (
 
 func (q *queue) push(size int) []byte {
 	if q.head == q.tail {
-		q.tail, q.unsent, q.head = 0, 0, 0
+		q.tail = 0
+		q.unsent = 0
+		q.head = 0
 	}
 	need := entryHeader + size
 	switch {

@@ -42,7 +42,9 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	if delay <= elapsed/8 {
 		r.min, r.periodMin = min(r.min, elapsed), min(r.periodMin, elapsed)
 		if now-r.periodAt >= minRTTPeriod {
-			r.min, r.periodMin, r.periodAt = r.periodMin, elapsed, now
+			r.min = r.periodMin
+			r.periodMin = elapsed
+			r.periodAt = now
 		}
 	}
 	sample := max(elapsed-delay, min(r.min, elapsed))

@@ -108,7 +108,9 @@ func (p *Peer) shrink(now int64, f *frame) {
 		return
 	}
 	c := &p.control
-	c.lostAt, c.lossy, c.keptRate = now, true, 0
+	c.lostAt = now
+	c.lossy = true
+	c.keptRate = 0
 	window, floor := p.Window-f.size(), min(p.Window, p.lossFloor())
 	if f.sentAt > c.cutAt {
 		c.cutAt, c.threshold = now, p.Window/2
@@ -143,7 +145,8 @@ func (c *congestion) beginCurve(frames int, share float64) {
 func (p *Peer) classify(now int64) {
 	c := &p.control
 	c.lossy = c.lossy && now-c.lostAt < max(lossyFor, quietRounds*p.RTT)
-	p.Repeats = p.rtt.min >= farRTT || c.lossy && p.RTT >= farRTT
+	congested := c.lossy && p.RTT >= farRTT
+	p.Repeats = p.rtt.min >= farRTT || congested
 }
 
 // sendingTime returns how long the pacer takes for size bytes: it sends at 1.25 windows a round

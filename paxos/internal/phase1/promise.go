@@ -49,7 +49,9 @@ func (r *promise) cover(from, until wire.Instance, last bool) {
 		if e.from > until || e.until < from {
 			kept = append(kept, e)
 		} else {
-			from, until, last = min(from, e.from), max(until, e.until), last || e.last
+			from = min(from, e.from)
+			until = max(until, e.until)
+			last = last || e.last
 		}
 	}
 	if from <= r.next {
@@ -64,7 +66,10 @@ func (r *promise) isDone() bool { return r.done }
 
 // Start sends a Prepare with the window's ballot to every acceptor.
 func (rc *Recovery) Start(now wire.Time, out *outbox.Outbox) {
-	rc.from, rc.Reported, rc.Next, rc.Fetches = rc.window.Low(), rc.window.Low(), rc.window.Low(), 0
+	rc.from = rc.window.Low()
+	rc.Reported = rc.window.Low()
+	rc.Next = rc.window.Low()
+	rc.Fetches = 0
 	rc.Furthest.asked = rc.Furthest.Instance
 	rc.Restart.Missing, rc.began = 0, now
 	for k := range rc.group.Acceptors {
@@ -79,7 +84,9 @@ func (rc *Recovery) ResetPromise(k int) { rc.promises[k] = promise{next: rc.from
 // askPromise asks an acceptor for its promise from the first missing page on.
 func (rc *Recovery) askPromise(now wire.Time, k int, out *outbox.Outbox) {
 	r := &rc.promises[k]
-	r.ahead, r.extra, r.activeAt = r.next, 0, now
+	r.ahead = r.next
+	r.extra = 0
+	r.activeAt = now
 	rc.askPages(k, out)
 }
 
@@ -93,7 +100,9 @@ func (rc *Recovery) askPages(k int, out *outbox.Outbox) {
 	for r.ahead = max(r.ahead, r.next); r.ahead <=
 		r.next+wire.Instance(r.extra)*span; r.ahead += span {
 		m := out.Send(wire.KindPrepare, id)
-		m.Ballot, m.Instance, m.Epoch = rc.window.Ballot(), r.ahead, rc.group.Membership.Epoch
+		m.Ballot = rc.window.Ballot()
+		m.Instance = r.ahead
+		m.Epoch = rc.group.Membership.Epoch
 	}
 }
 
@@ -115,7 +124,8 @@ func (rc *Recovery) RetryPrepares(now wire.Time, out *outbox.Outbox) {
 	paging := rc.Restart.Missing|rc.Doubt.Missing != 0
 	for k, id := range rc.group.Acceptors {
 		r := &rc.promises[k]
-		paging = paging || !r.done && r.next > rc.from
+		partial := !r.done && r.next > rc.from
+		paging = paging || partial
 		if !r.done && now-r.activeAt >= group.FarPTO(rc.group.Links, id) {
 			rc.askPromise(now, k, out)
 		}
@@ -132,7 +142,9 @@ func (rc *Recovery) keepPromised(out *outbox.Outbox) {
 		if r := &rc.promises[k]; r.done {
 			r.next++
 			m := out.Send(wire.KindPrepare, id)
-			m.Ballot, m.Instance, m.Epoch = rc.window.Ballot(), r.next, rc.group.Membership.Epoch
+			m.Ballot = rc.window.Ballot()
+			m.Instance = r.next
+			m.Epoch = rc.group.Membership.Epoch
 		}
 	}
 }

@@ -45,7 +45,10 @@ func (rc *Recovery) Reorder(m *group.Move) { group.Reorder(m, &rc.promises) }
 func (rc *Recovery) Lead(skip wire.Instance) {
 	rc.noteCuts()
 	rc.Reported = max(rc.Reported, rc.window.Low())
-	rc.Skipped, rc.Next, rc.Fetches, rc.end = skip, skip, 0, rc.Reported
+	rc.Skipped = skip
+	rc.Next = skip
+	rc.Fetches = 0
+	rc.end = rc.Reported
 	rc.window.Lead(skip, rc.Reported)
 }
 
@@ -60,7 +63,9 @@ func (rc *Recovery) RecoverSkipped(from wire.Instance) bool {
 		return false
 	}
 	rc.window.Reopen(from, rc.Skipped)
-	rc.Next, rc.Reported, rc.Skipped = from, rc.Skipped, from
+	rc.Next = from
+	rc.Reported = rc.Skipped
+	rc.Skipped = from
 	return true
 }
 
@@ -89,7 +94,9 @@ func (rc *Recovery) Fetch(now wire.Time, s *window.Slot, out *outbox.Outbox) {
 	}
 	if k, ok := s.Request(now, far, g.Random.Below); ok {
 		m := out.Send(wire.KindRepeat, g.Acceptors[k])
-		m.Flags, m.Instance, m.Until = wire.FlagValues, s.Instance(), s.Instance()+1
+		m.Flags = wire.FlagValues
+		m.Instance = s.Instance()
+		m.Until = s.Instance() + 1
 	}
 }
 

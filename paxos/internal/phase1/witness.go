@@ -100,7 +100,8 @@ func (rc *Recovery) excused(missing wire.NodeSet) (ids wire.NodeSet) {
 	if rc.wentOnUnseen() {
 		return 0
 	}
-	if w.own.ballot == w.leader && rc.covers(w.own) || rc.coversCuts() {
+	coversOwnTerm := w.own.ballot == w.leader && rc.covers(w.own)
+	if coversOwnTerm || rc.coversCuts() {
 		return missing
 	}
 	for ; missing != 0; missing &= missing - 1 {
@@ -120,7 +121,9 @@ func (rc *Recovery) wentOnUnseen() bool {
 		if r.leader > rc.Witness.leader {
 			return true
 		}
-		reached = reached || r.done && !r.doubt && r.high >= rc.window.Low()
+		if r.done && !r.doubt && r.high >= rc.window.Low() {
+			reached = true
+		}
 	}
 	return !reached
 }

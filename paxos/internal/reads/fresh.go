@@ -21,7 +21,9 @@ func (f *Freshness) Note(now wire.Time, b wire.Ballot, end, next wire.Instance) 
 		f.known, f.asOf = true, f.heard
 	}
 	if reached || f.ballot != b { // the log of a new leader may be shorter
-		f.end, f.ballot, f.heard = end, b, now
+		f.end = end
+		f.ballot = b
+		f.heard = now
 	}
 }
 

@@ -89,9 +89,15 @@ func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
 		r.n = 0 // the old voters may not know what the new ones have accepted
 	}
 	r.request++
-	r.early, r.unsure, r.doubtful = !r.restart.Over(), false, 0
-	r.asking, r.wanted, r.epoch = true, false, r.group.Membership.Epoch
-	r.joinEpochs, r.high, r.wait = [wire.MaxAcceptors]wire.Epoch{}, 0, r.group.Retry
+	r.early = !r.restart.Over()
+	r.unsure = false
+	r.doubtful = 0
+	r.asking = true
+	r.wanted = false
+	r.epoch = r.group.Membership.Epoch
+	r.joinEpochs = [wire.MaxAcceptors]wire.Epoch{}
+	r.high = 0
+	r.wait = r.group.Retry
 	if probe, _ := r.register.Probe(); probe > 0 {
 		r.wait = min(probe, r.wait)
 	}
@@ -122,7 +128,9 @@ func (r *Index) Count(k int, m *wire.Message) {
 	r.joinEpochs[k] = max(r.joinEpochs[k], m.FromSeat)
 	r.restart.Note(m)
 	r.doubtful = wire.With(r.doubtful, m.From, m.Flags&wire.FlagDoubt != 0)
-	r.unsure = r.unsure || r.early && m.Flags&wire.FlagRestarted != 0
+	if r.early && m.Flags&wire.FlagRestarted != 0 {
+		r.unsure = true
+	}
 	r.high = max(r.high, m.High)
 	r.window.NoteHigh(m.High)
 }
@@ -146,7 +154,9 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 		r.begin(now, out)
 	case r.hasQuorum() && !r.awaitsVoters(now):
 		r.note(result{r.request, r.high})
-		r.asking, r.due, r.answered = false, wire.Never, r.request
+		r.asking = false
+		r.due = wire.Never
+		r.answered = r.request
 		if r.wanted {
 			r.begin(now, out)
 		}
@@ -158,7 +168,8 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 // hasQuorum reports whether a quorum has answered in each membership that may govern an undelivered
 // instance.
 func (r *Index) hasQuorum() bool {
-	g, before, now := r.group, 0, 0
+	g := r.group
+	var before, now int
 	for k, joinEpoch := range r.joinEpochs {
 		if joinEpoch == 0 {
 			continue

@@ -42,7 +42,11 @@ func New(g *group.View, w *window.Window, a *tracker.Acceptors, l *tracker.Learn
 
 // Lead begins a ballot, after the window has. A request for a membership outlasts a new phase 1.
 func (p *Planner) Lead() {
-	p.at, p.passed, p.ended, p.roster, p.rosterAt = 0, 0, false, nil, p.window.Next()
+	p.at = 0
+	p.passed = 0
+	p.ended = false
+	p.roster = nil
+	p.rosterAt = p.window.Next()
 }
 
 // Cancel drops the request for a membership, when the leader or the membership changes.

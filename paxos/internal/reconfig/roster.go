@@ -25,8 +25,10 @@ func (p *Planner) knowsRoster() bool {
 
 // changesRoster reports whether a change of the roster is requested, or may be under way.
 func (p *Planner) changesRoster() bool {
-	return p.roster != nil ||
-		p.learner != nil && p.learner.Roster().Version != 0 && !p.knowsRoster()
+	if p.roster != nil {
+		return true
+	}
+	return p.learner != nil && p.learner.Roster().Version != 0 && !p.knowsRoster()
 }
 
 // RequestRoster asks for next to follow the learner's roster, and reports whether it took the

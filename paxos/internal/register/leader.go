@@ -20,7 +20,9 @@ func (r *Registration) HearLeader(now wire.Time, m *wire.Message) bool {
 	if m.Ballot < l.ballot {
 		return false
 	}
-	l.ballot, l.heardAt, l.idle = m.Ballot, now, m.Flags&wire.FlagIdle != 0
+	l.ballot = m.Ballot
+	l.heardAt = now
+	l.idle = m.Flags&wire.FlagIdle != 0
 	r.window.NoteLow(m.Low)
 	return true
 }

@@ -121,9 +121,12 @@ func (r *Registration) RenewNow() { r.renewal, r.next = 0, 0 }
 
 // Tick sends the reports and renewals that are due.
 func (r *Registration) Tick(now wire.Time, out *outbox.Outbox) {
-	g, leader, wasIsolated := r.group, r.Leader.ID(), r.isolated
+	g := r.group
+	leader := r.Leader.ID()
+	wasIsolated := r.isolated
 	r.isolated = !r.Leader.heardWithin(g, now, isolatedAfter)
-	if leader != 0 && (r.owesReport(now) || wasIsolated && !r.isolated) {
+	reconnected := wasIsolated && !r.isolated
+	if leader != 0 && (r.owesReport(now) || reconnected) {
 		r.noteReport(now)
 		r.hi(leader, wire.FlagUpdate, out)
 		if g.ID != leader && g.Proposer.Of(g.ID) >= 0 &&
@@ -158,12 +161,21 @@ func (r *Registration) Tick(now wire.Time, out *outbox.Outbox) {
 // waits for.
 func (r *Registration) owesReport(now wire.Time) bool {
 	ahead := r.watermark() - r.reported
-	return ahead > r.maxAhead || r.bytes > r.maxBytes || now >= r.reportAt && (ahead > 0 ||
-		r.window.Next() < r.window.High() && r.Leader.heardWithin(r.group, now, quietAfter))
+	switch {
+	case ahead > r.maxAhead || r.bytes > r.maxBytes:
+		return true
+	case now < r.reportAt:
+		return false
+	case ahead > 0:
+		return true
+	}
+	return r.window.Next() < r.window.High() && r.Leader.heardWithin(r.group, now, quietAfter)
 }
 
 func (r *Registration) noteReport(now wire.Time) {
-	r.reported, r.bytes, r.reportAt = r.watermark(), 0, now+r.group.Retry
+	r.reported = r.watermark()
+	r.bytes = 0
+	r.reportAt = now + r.group.Retry
 }
 
 // hi sends a lease request with the watermark.
@@ -172,7 +184,9 @@ func (r *Registration) hi(to wire.NodeID, flags uint8, out *outbox.Outbox) *wire
 	if r.isolated {
 		flags |= wire.FlagAway
 	}
-	m.Flags, m.Instance, m.LeaseMs = flags|r.flags, r.watermark(), uint32(r.group.Lease/1e6)
+	m.Flags = flags | r.flags
+	m.Instance = r.watermark()
+	m.LeaseMs = uint32(r.group.Lease / 1e6)
 	m.Epoch = r.group.Membership.Epoch
 	wire.SetSupportedLevel(m, r.level.Claimed())
 	wire.SetLevelInForce(m, r.level.InForce())
@@ -183,7 +197,8 @@ func (r *Registration) hi(to wire.NodeID, flags uint8, out *outbox.Outbox) *wire
 // reveal missing instances at the end of the log, even without a leader. It ignores a client's OK.
 func (r *Registration) OnOK(now wire.Time, m *wire.Message, out *outbox.Outbox) {
 	k := r.group.Acceptor.Of(m.From)
-	if m.Flags&wire.FlagClient != 0 || k < 0 && r.group.Proposer.Of(m.From) < 0 {
+	registers := k >= 0 || r.group.Proposer.Of(m.From) >= 0
+	if m.Flags&wire.FlagClient != 0 || !registers {
 		return
 	}
 	if m.Question == 0 {

@@ -105,13 +105,21 @@ func (r *Repair) Deadline() wire.Time {
 func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 	next := r.window.Next()
 	if next >= r.window.High() {
-		r.active, r.caughtUp, r.next, r.failures, r.quick = false, true, next, 0, 0
+		r.active = false
+		r.caughtUp = true
+		r.next = next
+		r.failures = 0
+		r.quick = 0
 		return
 	}
 	r.links, r.patient = r.linkWait(), 0
 	// A missing instance may still be in flight. A ready one only waits for backpressure to end.
 	if r.caughtUp || next != r.next || r.window.Ready(next) {
-		r.caughtUp, r.since, r.next, r.failures, r.quick = false, now, next, 0, 0
+		r.caughtUp = false
+		r.since = now
+		r.next = next
+		r.failures = 0
+		r.quick = 0
 		if !r.active {
 			return
 		}
@@ -139,7 +147,11 @@ func (r *Repair) Tick(now wire.Time, out *outbox.Outbox) {
 // beginRound starts a round with the next acceptor, after a wait without progress.
 func (r *Repair) beginRound(now, waited wire.Time, out *outbox.Outbox) {
 	hears := r.register.Leader.HeardAfter(r.since)
-	r.active, r.since, r.asked, r.end, r.ahead = true, now, r.window.Next(), r.roundEnd(), minAhead
+	r.active = true
+	r.since = now
+	r.asked = r.window.Next()
+	r.end = r.roundEnd()
+	r.ahead = minAhead
 	r.nextSource()
 	if waited < r.cfg.Wait {
 		r.quick++
@@ -199,7 +211,10 @@ func (r *Repair) paced() bool {
 // ask asks for the missing instances within reach that it has not asked for yet. Unless the link
 // paces them, about maxAhead frames are in flight at most.
 func (r *Repair) ask(out *outbox.Outbox) {
-	w, next, paced, reach := r.window, r.window.Next(), r.paced(), r.ahead
+	w := r.window
+	next := r.window.Next()
+	paced := r.paced()
+	reach := r.ahead
 	r.asked = max(r.asked, next)
 	if !paced && r.weight > weightUnit {
 		reach = min(reach, max(1, wire.Instance(maxAhead*weightUnit/r.weight)))

@@ -33,8 +33,8 @@ func (r *Repair) OnHeartbeat(now wire.Time, m *wire.Message, behind bool) (end w
 	t.checkAt = min(t.checkAt, next)
 	if now >= t.checkAt {
 		// Compare with the previous check: under steady load repair always trails by a few RTTs.
-		r.register.SetLagging(r.group.Link(m.From).Window > 0 &&
-			(behind || t.on && r.window.Next() < t.mark))
+		trails := t.on && r.window.Next() < t.mark
+		r.register.SetLagging(r.group.Link(m.From).Window > 0 && (behind || trails))
 		t.mark, t.checkAt = end, next
 	}
 	return end

@@ -36,7 +36,8 @@ func (r *Repair) slowWait() wire.Time {
 func (r *Repair) seemsSlow(now wire.Time) bool {
 	g := r.group
 	_, value := r.window.Has()
-	if r.active || r.tail.on || r.overtaken() || !value && r.newest > r.window.Next() ||
+	missedAccept := !value && r.newest > r.window.Next()
+	if r.active || r.tail.on || r.overtaken() || missedAccept ||
 		!g.Intact(r.register.Leader.ID(), now, r.since) {
 		return false
 	}
@@ -66,7 +67,8 @@ func (r *Repair) heldUp() wire.Time {
 func (r *Repair) overtaken() bool {
 	next := r.window.Next()
 	chosen, _ := r.window.Has()
-	return r.window.Ready(next+1) || r.newest > next && chosen && !r.window.Ready(next)
+	missedValue := r.newest > next && chosen && !r.window.Ready(next)
+	return r.window.Ready(next+1) || missedValue
 }
 
 // linkWait returns how long a value or its votes may be queued or in retransmission on the links to

@@ -13,7 +13,9 @@ func (f *Followers) BatchLimit() int {
 		return f.window.MaxBatch()
 	}
 	f.updateDests()
-	g, dests, limit := f.group, wire.SetOfAll(f.Dests), wire.MaxValueBytes
+	g := f.group
+	dests := wire.SetOfAll(f.Dests)
+	limit := wire.MaxValueBytes
 	for rest := f.all | wire.SetOfAll(g.Proposers); rest != 0; rest &= rest - 1 {
 		id := rest.Least()
 		switch l, k := g.Link(id), g.Acceptor.Of(id); {

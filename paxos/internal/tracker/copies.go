@@ -39,8 +39,8 @@ func (c *Copies) note(m *wire.Message, overtaken bool) {
 	// sender has FlagPlain and may have raised the level itself.
 	raised := wire.LevelInForce(m).Application > 0 && (anyLevel || !flagged)
 	c.witnesses = wire.With(c.witnesses, m.From, holds || raised)
-	c.Excused = wire.With(c.Excused, m.From, m.Flags&wire.FlagAway != 0 ||
-		overtaken && c.Excused.Has(m.From))
+	staysExcused := overtaken && c.Excused.Has(m.From)
+	c.Excused = wire.With(c.Excused, m.From, m.Flags&wire.FlagAway != 0 || staysExcused)
 }
 
 // holders returns the learners that can send a complete snapshot. If there is an application, it

@@ -59,7 +59,9 @@ func NewFollowers(a *Acceptors, l *Learners, retries *uint64) Followers {
 // Relist follows a change of the group's lists. Call it after Learners.Relist.
 func (f *Followers) Relist(m *group.Move) {
 	f.all = wire.SetOfAll(f.group.Acceptors) | f.learners.Copies.all
-	f.draining, f.Lagging, f.stalled = f.draining&f.all, f.Lagging&f.all, f.stalled&f.all
+	f.draining &= f.all
+	f.Lagging &= f.all
+	f.stalled &= f.all
 	group.Reorder(m, &f.pausedAt)
 	f.buildDests()
 }
@@ -128,7 +130,9 @@ func (f *Followers) trackLightLoad(waiting int) bool {
 			return false
 		}
 	}
-	f.Budget, f.OnLinks, f.Reliable = budget, 0, false
+	f.Budget = budget
+	f.OnLinks = 0
+	f.Reliable = false
 	return true
 }
 
@@ -142,7 +146,8 @@ func (f *Followers) findLagging(nodes wire.NodeSet) {
 		} else if l.Budget() > 0 {
 			f.draining &^= wire.SetOf(id)
 		}
-		if f.draining.Has(id) || f.learners.Leases.Of[id].Lagging && l.Window > 0 {
+		catchesUp := f.learners.Leases.Of[id].Lagging && l.Window > 0
+		if f.draining.Has(id) || catchesUp {
 			f.Lagging |= wire.SetOf(id)
 		}
 	}

@@ -36,7 +36,9 @@ func NewLearners(g *group.View, w *window.Window, policy EvictionPolicy) Learner
 // Relist follows a change of the group's lists: it forgets the learners that have left.
 func (t *Learners) Relist() {
 	c, all := &t.Copies, wire.SetOfAll(t.group.Learners)
-	c.all, c.plain, c.noSnapshot = all, c.plain&all, c.noSnapshot&all
+	c.all = all
+	c.plain &= all
+	c.noSnapshot &= all
 	c.witnesses, c.Excused = c.witnesses&all, c.Excused&all
 	t.Leases.Retain(all)
 }
@@ -105,7 +107,7 @@ func (t *Learners) WatchSlow(now wire.Time, lagging wire.NodeSet, out *outbox.Ou
 	switch {
 	case w.since == 0 && behind < size && !refused:
 		return
-	case t.window.Chosen() == t.window.Low() || !refused && behind <= size/8*7:
+	case t.window.Chosen() == t.window.Low(), !refused && behind <= size/8*7:
 		w.since, w.Node = 0, 0 // no stall, or one for lack of a quorum
 		return
 	case w.since == 0:
@@ -161,9 +163,11 @@ func (t *Learners) watchLag(now wire.Time, lagging wire.NodeSet, out *outbox.Out
 	slowest, minimum := t.Leases.slowest()
 	s := t.window.Slot(max(minimum, t.window.Low()))
 	if slowest == 0 || s == nil || s.Instance() >= t.window.Chosen() ||
-		t.Copies.noSnapshot.Has(slowest) ||
-		!lagging.Has(slowest) &&
-			now-s.Sent() < t.policy.SlowAfter/4+t.group.Link(slowest).Timeout() {
+		t.Copies.noSnapshot.Has(slowest) {
+		return
+	}
+	grace := t.policy.SlowAfter/4 + t.group.Link(slowest).Timeout()
+	if !lagging.Has(slowest) && now-s.Sent() < grace {
 		return
 	}
 	ahead := t.Leases.counting(s.Instance() + (t.window.Next()-s.Instance())/2 + 1)

@@ -69,7 +69,9 @@ func (l *Leases) Renew(now wire.Time, m *wire.Message, out *outbox.Outbox) (chal
 	if e.Live && same {
 		delivered = max(delivered, e.Delivered) // a newer renewal may have overtaken this one
 	} else {
-		e.Evicted, e.returnBy, e.nextWait = false, 0, 0
+		e.Evicted = false
+		e.returnBy = 0
+		e.nextWait = 0
 	}
 	brief := m.Flags&(wire.FlagClient|wire.FlagLast) == wire.FlagClient|wire.FlagLast
 	if !brief && (!e.Live || !same || e.brief) {
@@ -78,8 +80,12 @@ func (l *Leases) Renew(now wire.Time, m *wire.Message, out *outbox.Outbox) (chal
 	if !e.Live {
 		l.enlist(m.From)
 	}
-	e.Live, e.Incarnation, e.Delivered, e.until, e.heard, e.extended = true, m.FromIncarnation,
-		delivered, until, now, 0
+	e.Live = true
+	e.Incarnation = m.FromIncarnation
+	e.Delivered = delivered
+	e.until = until
+	e.heard = now
+	e.extended = 0
 	e.Lagging, e.brief = m.Flags&wire.FlagTail != 0, brief
 	l.Next = min(l.Next, until)
 	return 0
@@ -103,7 +109,10 @@ func (l *Leases) Grant(id wire.NodeID, now, until wire.Time) {
 		*e = Lease{Live: true, until: until}
 		l.Next = min(l.Next, until)
 	}
-	e.heard, e.Evicted, e.returnBy, e.nextWait = now, false, 0, 0
+	e.heard = now
+	e.Evicted = false
+	e.returnBy = 0
+	e.nextWait = 0
 }
 
 // Remove handles a Delete. It ignores one from another incarnation.
@@ -141,7 +150,9 @@ func (l *Leases) drop(id wire.NodeID) {
 func (l *Leases) Extend(gap wire.Time) {
 	for _, id := range l.list[:l.n] {
 		if e := &l.Of[id]; e.extended < e.until-e.heard {
-			e.until, e.heard, e.extended = e.until+gap, e.heard+gap, e.extended+gap
+			e.until += gap
+			e.heard += gap
+			e.extended += gap
 		}
 	}
 }

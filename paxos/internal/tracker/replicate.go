@@ -32,8 +32,10 @@ func (f *Followers) sendAccept(to []wire.NodeID, s *window.Slot, out *outbox.Out
 	}
 	for _, id := range to {
 		m := out.Send(wire.KindAccept, id)
-		m.Ballot, m.Instance, m.Low, m.Epoch =
-			f.window.Ballot(), s.Instance(), f.window.Low(), f.group.Membership.Epoch
+		m.Ballot = f.window.Ballot()
+		m.Instance = s.Instance()
+		m.Low = f.window.Low()
+		m.Epoch = f.group.Membership.Epoch
 		m.Total, m.Data = uint32(len(value)), value
 	}
 	return true
@@ -48,8 +50,10 @@ func (f *Followers) sendFragments(to []wire.NodeID, s *window.Slot, n int, out *
 		at := (first + i) % n * size
 		for _, id := range to {
 			m := out.Send(wire.KindAccept, id)
-			m.Ballot, m.Instance, m.Low, m.Epoch =
-				f.window.Ballot(), s.Instance(), f.window.Low(), f.group.Membership.Epoch
+			m.Ballot = f.window.Ballot()
+			m.Instance = s.Instance()
+			m.Low = f.window.Low()
+			m.Epoch = f.group.Membership.Epoch
 			m.Offset, m.Total = uint32(at), uint32(len(value))
 			m.Data = value[at:min(at+size, len(value))]
 		}

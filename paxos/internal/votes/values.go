@@ -33,7 +33,9 @@ func (w *Window) Hold(now wire.Time, m *wire.Message) (wanted, held bool) {
 		*w.drops.StoreFull++
 		return true, false
 	}
-	s.ballot, s.length, s.at = m.Ballot, uint32(len(value)), w.values.Put(m.Instance, value)
+	s.ballot = m.Ballot
+	s.length = uint32(len(value))
+	s.at = w.values.Put(m.Instance, value)
 	return true, true
 }
 

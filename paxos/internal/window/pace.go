@@ -33,7 +33,12 @@ const (
 func newPacer(maximum int) Pacer { return Pacer{maxFlight: maximum, flight: maximum} }
 
 // reset begins a new ballot.
-func (p *Pacer) reset() { p.flight, p.grown, p.backoff, p.link = p.maxFlight, 0, 0, 0 }
+func (p *Pacer) reset() {
+	p.flight = p.maxFlight
+	p.grown = 0
+	p.backoff = 0
+	p.link = 0
+}
 
 // Flight returns how many frames of unchosen instances may be in flight.
 func (p *Pacer) Flight() int { return p.flight }
@@ -63,7 +68,8 @@ func (p *Pacer) chosen(frames int, rtt wire.Time) {
 	p.link = 0
 	// An RTT sample resets the backoff (RFC 6298, section 5). So does a value of several frames:
 	// under loss such values are retransmitted, and yield no sample.
-	if rtt > 0 || frames > 1 && p.RTT() > 0 {
+	fragmented := frames > 1 && p.RTT() > 0
+	if rtt > 0 || fragmented {
 		p.backoff = 0
 	}
 	if rtt > 0 {

@@ -53,7 +53,11 @@ func (s *Slot) ProposedAt() wire.Time {
 }
 
 // SendAgain records a retransmission.
-func (s *Slot) SendAgain(now wire.Time) { s.first, s.sent, s.resent = s.ProposedAt(), now, true }
+func (s *Slot) SendAgain(now wire.Time) {
+	s.first = s.ProposedAt()
+	s.sent = now
+	s.resent = true
+}
 
 // FirstFragment returns with which of n fragments its Accept begins. Retransmissions vary that.
 func (s *Slot) FirstFragment(n int, retries uint64) int {
@@ -100,5 +104,8 @@ type LastVote struct {
 
 // Overtook reports whether that Accept was sent after the one of s.
 func (v *LastVote) Overtook(s *Slot) bool {
-	return v.sent > s.sent || v.sent == s.sent && v.instance > s.instance
+	if v.sent == s.sent {
+		return v.instance > s.instance
+	}
+	return v.sent > s.sent
 }

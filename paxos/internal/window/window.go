@@ -117,7 +117,11 @@ func (w *Window) Reorder(m *group.Move, end wire.Instance) {
 
 // Restart empties the window for phase 1 of a new ballot.
 func (w *Window) Restart(b wire.Ballot) {
-	w.ballot, w.next, w.chosen, w.unchosen, w.extraFrames = b, w.low, w.low, 0, 0
+	w.ballot = b
+	w.next = w.low
+	w.chosen = w.low
+	w.unchosen = 0
+	w.extraFrames = 0
 }
 
 // ReportLow takes the low watermark of a promise.
@@ -141,7 +145,10 @@ func (w *Window) Report(k int, e wire.PromiseEntry) {
 // earlier ballot no longer counts.
 func (w *Window) Lead(chosen, next wire.Instance) {
 	w.chosen, w.next = chosen, next
-	w.unchosen, w.extraFrames, w.logBytes, w.fullAt = int(next-chosen), 0, 0, 0
+	w.unchosen = int(next - chosen)
+	w.extraFrames = 0
+	w.logBytes = 0
+	w.fullAt = 0
 	w.Pacer.reset()
 }
 
@@ -156,8 +163,13 @@ func (w *Window) Reopen(from, until wire.Instance) {
 func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64) *Slot {
 	s := &w.slots[i&w.mask]
 	*s = Slot{} // then field by field: a literal would be built elsewhere and copied
-	s.instance, s.ballot, s.state, s.sent = i, w.ballot, proposed, now
-	s.length, s.at, s.taken = uint32(len(value)), w.values.Put(i, value), taken
+	s.instance = i
+	s.ballot = w.ballot
+	s.state = proposed
+	s.sent = now
+	s.length = uint32(len(value))
+	s.at = w.values.Put(i, value)
+	s.taken = taken
 	if i >= w.next { // the instances below were counted when the recovery began
 		w.unchosen++
 		w.next++
@@ -273,7 +285,10 @@ func (w *Window) SettleBelow(low wire.Instance, taken uint64) {
 		}
 		w.unchosen--
 		s := &w.slots[i&w.mask]
-		s.instance, s.ballot, s.state, s.taken = i, w.ballot, chosen, taken
+		s.instance = i
+		s.ballot = w.ballot
+		s.state = chosen
+		s.taken = taken
 	}
 }
 
@@ -282,6 +297,8 @@ func (w *Window) Trim(low wire.Instance) {
 	if w.AcceptorFull() {
 		w.Pacer.resetBackoff()
 	}
-	w.low, w.chosen, w.next = low, max(w.chosen, low), max(w.next, low)
+	w.low = low
+	w.chosen = max(w.chosen, low)
+	w.next = max(w.next, low)
 	w.Advance()
 }
