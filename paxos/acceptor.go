@@ -289,6 +289,7 @@ func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 
 // accept stores a whole value and votes for it. The caller has checked the ballot (P2).
 func (a *Acceptor) accept(m *Message, out *Outbox) {
+	a.checkVote(m)
 	if a.wal.durable && !a.logFits(len(m.Data), m.Instance == a.low, out) {
 		return
 	}
@@ -298,6 +299,20 @@ func (a *Acceptor) accept(m *Message, out *Outbox) {
 	}
 	a.promised, a.promisedTo = m.Ballot, m.FromIncarnation
 	a.votes.add(a, everyone, m.Ballot, m.Instance, out)
+}
+
+// checkVote panics if a vote for m would break a promise (P2), or overwrite an instance that is not
+// trimmed (P5).
+func (a *Acceptor) checkVote(m *Message) {
+	if m.Ballot < a.promised || m.Instance-a.low > a.mask {
+		a.panicOnVote(m)
+	}
+}
+
+func (a *Acceptor) panicOnVote(m *Message) {
+	panic(fmt.Sprintf("paxos: acceptor %d would vote in instance %d at ballot %v, but has "+
+		"promised %v and holds %d instances from %d on",
+		a.cfg.ID, m.Instance, m.Ballot, a.promised, a.cfg.Window, a.low))
 }
 
 // outdated reports whether m's ballot is below the promised one, or promised to another

@@ -5,6 +5,7 @@
 package window
 
 import (
+	"fmt"
 	"math/bits"
 
 	"wirepaxos/paxos/internal/group"
@@ -145,6 +146,7 @@ func (w *Window) Report(k int, e wire.PromiseEntry) {
 // earlier ballot no longer counts.
 func (w *Window) Lead(chosen, next wire.Instance) {
 	w.chosen, w.next = chosen, next
+	w.checkOrder()
 	w.unchosen = int(next - chosen)
 	w.extraFrames = 0
 	w.logBytes = 0
@@ -156,11 +158,32 @@ func (w *Window) Lead(chosen, next wire.Instance) {
 func (w *Window) Reopen(from, until wire.Instance) {
 	w.unchosen += int(until - from)
 	w.chosen = from
+	w.checkOrder()
+}
+
+// checkOrder panics unless Low <= Chosen <= Next.
+func (w *Window) checkOrder() {
+	if w.chosen < w.low || w.next < w.chosen {
+		panic(fmt.Sprintf("paxos: the window of ballot %v is out of order: low %d, chosen %d, next %d",
+			w.ballot, w.low, w.chosen, w.next))
+	}
+}
+
+// checkProposal panics if a proposal for instance i would be this ballot's second in it, would
+// leave a hole, or lies outside the window.
+func (w *Window) checkProposal(i wire.Instance) {
+	s := w.Slot(i)
+	isSecond := s != nil && s.state >= proposed
+	if isSecond || i > w.next || i-w.low > w.mask {
+		panic(fmt.Sprintf("paxos: ballot %v must not propose in instance %d: low %d, next %d, "+
+			"proposed before: %v", w.ballot, i, w.low, w.next, isSecond))
+	}
 }
 
 // Put stores a proposal for Next or for an instance that is being recovered, after Fits. taken is
 // the offset of the client queue.
 func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64) *Slot {
+	w.checkProposal(i)
 	s := &w.slots[i&w.mask]
 	*s = Slot{} // then field by field: a literal would be built elsewhere and copied
 	s.instance = i
