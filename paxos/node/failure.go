@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -86,4 +87,35 @@ func (n *Node) trust() []paxos.NodeID {
 		}
 	}
 	return ids
+}
+
+// diskFault is what is wrong with the disk of a log.
+type diskFault uint8
+
+const (
+	diskWorks  diskFault = iota
+	diskFull             // the next segment cannot be created
+	diskHangs            // a write has been pending for more than a second
+	diskFailed           // a write has failed: the log writes nothing any more
+)
+
+func diskFaultOf(s *wal.Stats) diskFault {
+	switch {
+	case s.Failed != "":
+		return diskFailed
+	case s.HangNs > 0:
+		return diskHangs
+	case s.Full != "":
+		return diskFull
+	}
+	return diskWorks
+}
+
+// reportedDisk returns the fault that Process.reportDisks has seen last. It takes no lock.
+func (s *localRole) reportedDisk() diskFault { return diskFault(s.reported.Load()) }
+
+// sharesLog reports whether a role is a learner whose log an acceptor writes too, and warns of.
+func (n *Node) sharesLog(r *localRole) bool {
+	return r.kind == cluster.Learner && slices.ContainsFunc(n.rolesWithLog,
+		func(o *localRole) bool { return o != r && o.log() == r.log() })
 }

@@ -95,8 +95,12 @@ func TestTrustEndsADoubt(t *testing.T) {
 	r.receive("p", r.frame(proposer9, acceptor1, r.walPosition(0)))
 	local := r.roleOf(acceptor1, cluster.Acceptor)
 	a := local.owner.acceptor
+	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: paxos.KindHeartbeat,
+		Ballot: paxos.MakeBallot(1, proposer9), Sent: 1}))
 	a.Doubt()
-	unready := func() bool { return len(r.node.acceptorUnready(a, r.now, true)) > 0 }
+	unready := func() bool {
+		return strings.Contains(strings.Join(r.node.Unready(r.now), "\n"), "acceptor 1 ")
+	}
 	if !unready() {
 		t.Error("a doubtful acceptor is ready")
 	}

@@ -95,20 +95,26 @@ const diskCheckInterval = time.Second
 
 // reportDisks logs each change in the health of a log's disk.
 func (p *Process) reportDisks() {
-	for _, s := range p.node.rolesWithLog {
-		stats := s.log().WAL.Health(dataplane.Now())
-		now := diskFaultOf(&stats)
-		if now == diskFault(s.reported.Swap(uint32(now))) || p.node.sharesLog(s) {
-			continue
-		}
-		if now == diskWorks {
-			p.spec.warn("%v %d: its log in %s works again", s.kind, s.node, s.state.Dir())
-			continue
-		}
-		for _, warning := range diskWarnings(s, &stats) {
-			p.spec.warn("%s", warning)
+	for _, r := range p.node.rolesWithLog {
+		s := p.node.subjectOf(r, dataplane.Now())
+		before := diskFault(r.reported.Swap(uint32(s.disk)))
+		switch {
+		case s.disk == before || p.node.sharesLog(r):
+		case s.disk == diskWorks:
+			p.spec.warn("%v %d: its log in %s works again", r.kind, r.node, r.state.Dir())
+		default:
+			p.spec.warn("%s", diskWarning(s))
 		}
 	}
+}
+
+// FullDisk returns the first health warning whose cause is a full disk, or "". It waits for the
+// loop as Status does.
+func (p *Process) FullDisk() (warning string, err error) {
+	if err := p.inspectOnce(func() { warning = p.node.fullDisk(dataplane.Now()) }); err != nil {
+		return "", err
+	}
+	return warning, nil
 }
 
 // AnswerTrust answers the request "trust-log": the acceptors of this process end their doubt about

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -271,7 +272,7 @@ func (h *healing) wait(ctx context.Context, rewrite, checkpoint bool) (err error
 		switch {
 		case checkpoint && j.Loss.Pending():
 			err = errors.New("its learner still fetches a part of its state")
-		case j.Saving() && j.Warning() == "":
+		case j.Saving() && j.CheckpointWork().Err() == nil:
 			h.deadline = time.Now().Add(healTimeout)
 		}
 	})
@@ -326,4 +327,10 @@ func (p *Process) diskStatus() (all []control.DiskStatus) {
 		all = append(all, one)
 	}
 	return all
+}
+
+// damageWarning is the warning for damage that a scrub has found.
+func damageWarning(id paxos.NodeID, what string) string {
+	return fmt.Sprintf("node %d: %s. The node heals that from memory: keep it running until then",
+		id, what)
 }

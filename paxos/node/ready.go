@@ -1,8 +1,6 @@
 package node
 
 import (
-	"cmp"
-
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/health"
@@ -21,77 +19,50 @@ func (n *Node) Unready(now paxos.Time) []string {
 	if why := n.exclusion(); why != nil { // it explains all else
 		return []string{why.Error()}
 	}
-	var t warnings
-	var roles cluster.Roles
-	for _, local := range n.localRoles {
-		roles |= local.kind
-	}
-	silence := n.leaderSilence()
-	for _, l := range n.nodes {
-		if r := l.client; r != nil && !roles.Has(cluster.Learner) { // a learner says more
-			if text := r.Trouble(now); text != "" {
-				t.add("client %d: %s", l.id, text)
-			}
-		}
-		if r := l.proposer; r != nil && !r.HasLeader(now, silence) {
-			t.add("proposer %d knows no leader: most acceptors must run and vote", l.id)
-		} else if r != nil && r.Stopped() {
-			t.add("proposer %d takes no values: most acceptors have lost their votes", l.id)
-		}
-		if r := l.acceptor; r != nil {
-			hasOtherRoles := roles&(cluster.Proposer|cluster.Learner) != 0
-			if m := r.Members(); m.Has(l.id) || !hasOtherRoles { // a spare replica needs no vote
-				t = append(t, n.acceptorUnready(r, now, r.HeardFor(now) < silence)...)
-			}
-		}
-		if l.learner != nil {
-			t = append(t, learnerUnready(l.learner, now)...)
+	var lines []string
+	for _, r := range n.localRoles {
+		if n.countsForReadiness(r) {
+			faults := n.subjectOf(r, now).faults(roleFaults(r.kind), storageFaults)
+			lines = append(lines, unreadyLines(faults)...)
 		}
 	}
-	if len(t) == 0 && n.isCutOff() { // its roles hear the leader, but are not heard
-		t.add("%v", health.ErrCutOff)
+	if len(lines) == 0 && n.isCutOff() { // its roles hear the leader, but are not heard
+		return []string{health.ErrCutOff.Error()}
 	}
-	return t
+	return lines
 }
 
-func (n *Node) acceptorUnready(r *acceptorRole, now paxos.Time, hearsLeader bool) (t warnings) {
-	id, m := r.node, r.Members()
-	switch why := n.whyNoVote(r); {
-	case why != "":
-		t.add("acceptor %d does not vote: %s", id, why)
-	case !hearsLeader:
-		t.add("acceptor %d hears no leader", id)
-	case r.Doubts():
-		t.add("acceptor %d may lack its last write, until a leader has recovered the log", id)
-	case r.Low() < m.From: // until then a quorum of the earlier acceptors is needed too
-		t.add("acceptor %d waits for epoch %d of the membership: %d instances to go", id, m.Epoch,
-			m.From-r.Low())
+// countsForReadiness reports whether a role's faults can make the node unready.
+func (n *Node) countsForReadiness(r *localRole) bool {
+	switch r.kind {
+	case cluster.Client:
+		return len(n.learners) == 0 // a learner says more
+	case cluster.Acceptor:
+		hasOtherRoles := len(n.proposers)+len(n.learners) > 0
+		return r.owner.acceptor.isMember() || !hasOtherRoles // a spare replica needs no vote
 	}
-	return append(t, r.stateWarnings(now)...)
+	return true
 }
 
-func learnerUnready(r *learnerRole, now paxos.Time) warnings {
-	t, id := verifyWarnings(r), r.node
-	watermark, _, _ := r.Delivered()
-	switch {
-	case r.Outdated() != nil:
-		t.add("learner %d: %v", id, r.Outdated())
-	case r.Stuck():
-		t.add("learner %d has stopped delivering: `wirepaxos status` says why", id)
-	case r.Behind():
-		t.add("learner %d waits for a snapshot", id)
-	case !r.journal.Complete(r.Learner):
-		t.add("learner %d is no copy of the state until it has written a checkpoint", id)
-	case r.Fresh(now):
-	case watermark < r.High():
-		t.add("learner %d is %d instances behind", id, r.High()-watermark)
-	default:
-		t.add("learner %d hears no leader", id)
-	}
-	if len(t) > 0 && r.journal != nil { // the disk may be the cause
-		if text := cmp.Or(r.transfer.Trouble(), r.journal.Warning()); text != "" {
-			t = append(t, text)
+// unreadyLines says which of a role's faults keep it from serving.
+func unreadyLines(faults []fault) (lines []string) {
+	for _, f := range faults {
+		isListed := false
+		switch f.row.ready {
+		case unready:
+			isListed = true
+		case acceptorUnready:
+			isListed = f.kind == cluster.Acceptor
+		case explainsUnready:
+			isListed = len(lines) > 0
+		}
+		switch {
+		case !isListed:
+		case f.row.reason != nil:
+			lines = append(lines, f.row.reason(f.subject))
+		default:
+			lines = append(lines, f.String())
 		}
 	}
-	return t
+	return lines
 }

@@ -6,7 +6,6 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/health"
-	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -239,13 +238,16 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 			r.Voters = wire.With(r.Voters, v.Node, v.Now)
 		}
 	}
-	for _, s := range n.localRoles {
-		if s.owner != l {
+	for _, role := range n.localRoles {
+		if role.owner != l {
 			continue
 		}
-		r.State = max(r.State, diskFault(s.reported.Load()).state())
-		if s.stateWrite != nil && s.stateWrite.Err() != nil {
-			r.State = max(r.State, health.Unready)
+		s := subject{localRole: role, n: n, now: now, disk: role.reportedDisk()}
+		state := s.worstState(roleFaults(role.kind))
+		r.State = max(r.State, state, s.worstState(storageFaults))
+		if role.kind == cluster.Acceptor {
+			r.Votes = l.acceptor.Seat() != 0 && state != health.NoVote &&
+				state != health.Starting && l.acceptor.canLog(s.disk)
 		}
 	}
 	if role := l.proposer; role != nil {
@@ -258,10 +260,6 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 	}
 	if role := l.acceptor; role != nil {
 		know(role.Members())
-		state := n.acceptorState(role)
-		r.State = max(r.State, state)
-		r.Votes = role.Seat() != 0 && state != health.NoVote && state != health.Starting &&
-			role.canLog(diskFault(role.reported.Load()))
 		if l.proposer == nil && role.HeardFor(now) < n.leaderSilence() {
 			r.Leader = role.Heard().Proposer()
 		}
@@ -269,8 +267,7 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 	if role := l.learner; role != nil {
 		know(role.Members())
 		r.Delivered, _, _ = role.Delivered()
-		r.Behind = max(role.High(), r.Delivered) - r.Delivered
-		r.State = max(r.State, learnerState(now, role))
+		r.Behind = role.undelivered()
 		r.Refuses = role.RefusesSessions(n.reports.clocks[l.id].age(now, role.Time()))
 		if l.proposer == nil && r.Leader == 0 {
 			r.Leader = role.Leader()
@@ -286,39 +283,4 @@ func (r *acceptorRole) canLog(fault diskFault) bool {
 		r.refusedBefore = r.Counters.LogFull
 	}
 	return fault <= diskFull && r.Counters.LogFull == r.refusedBefore
-}
-
-// acceptorState is whyNoVote and acceptorUnready without their texts.
-func (n *Node) acceptorState(r *acceptorRole) health.State {
-	switch m := r.Members(); {
-	case n.fence.Rival() != 0, r.durable != nil && r.durable.NodeLog.IsHeld():
-		return health.NoVote
-	case r.Asks():
-		return health.Starting
-	case !m.Has(r.node): // a spare
-		return health.OK
-	case r.Seat() == 0:
-		return health.NoVote
-	case r.Doubts():
-		return health.Doubtful
-	case r.Low() < m.From:
-		return health.Changing
-	}
-	return health.OK
-}
-
-// learnerState is learnerUnready without its texts.
-func learnerState(now paxos.Time, r *learnerRole) health.State {
-	application, mayStall := r.reader.(stallable)
-	switch {
-	case r.Ended() || r.Stuck() || r.verifier.Record().Health != verify.Healthy:
-		return health.Halted
-	case mayStall && application.Stalled():
-		return health.Stalled
-	case r.Behind() || !r.journal.Complete(r.Learner):
-		return health.CatchingUp
-	case r.Fresh(now):
-		return health.OK
-	}
-	return health.Leaderless
 }

@@ -83,7 +83,7 @@ func (r *acceptorRole) begin(c *paxos.AcceptorConfig) {
 }
 
 func (r *acceptorRole) before(n *Node) bool {
-	if r.durable != nil && r.durable.NodeLog.IsHeld() {
+	if r.isHeld() {
 		r.durable.NodeLog.Hear(r.inbox, n.leaderTimeout)
 		return false
 	}
@@ -174,9 +174,18 @@ func (r *acceptorRole) whyNoVote() string {
 	return ""
 }
 
+// isMember reports whether the acceptor is in the latest membership that it knows, and so no spare.
+func (r *acceptorRole) isMember() bool {
+	m := r.Members()
+	return m.Has(r.node)
+}
+
+// isHeld reports whether the acceptor waits for blocks of its log that cannot be read.
+func (r *acceptorRole) isHeld() bool { return r.durable != nil && r.durable.NodeLog.IsHeld() }
+
 // heldBy says why the acceptor waits for blocks of its log that cannot be read, or returns "".
 func (r *acceptorRole) heldBy() string {
-	if r.durable == nil || !r.durable.NodeLog.IsHeld() {
+	if !r.isHeld() {
 		return ""
 	}
 	return r.durable.NodeLog.HeldBy()

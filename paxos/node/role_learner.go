@@ -152,3 +152,9 @@ func (r *learnerRole) after(n *Node) bool {
 	r.Away(r.transfer.Away() || r.Quarantined() || j != nil && j.Lagging(), r.out)
 	return false
 }
+
+// undelivered returns how many instances the learner has heard of above its watermark.
+func (r *learnerRole) undelivered() paxos.Instance {
+	watermark, _, _ := r.Delivered()
+	return max(r.High(), watermark) - watermark
+}

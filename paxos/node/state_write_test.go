@@ -94,6 +94,9 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		r.node.setNow(r.now)
 		r.node.stepRole(r.now, s)
 	}
+	warnings := func() []string {
+		return warningTexts(r.node.subjectOf(s, r.now).faults(storageFaults))
+	}
 	step(10e9)
 	step(grace)
 	if _, want := p.WantRounds(); !want || disk.tries != 1 {
@@ -103,13 +106,13 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		step(1000)
 	}
 	step(wal.RetryWork)
-	if disk.tries != 2 || len(s.stateWarnings(r.now)) != 1 {
-		t.Errorf("%d tries, trouble %q", disk.tries, s.stateWarnings(r.now))
+	if disk.tries != 2 || len(warnings()) != 1 {
+		t.Errorf("%d tries, trouble %q", disk.tries, warnings())
 	}
 	disk.full = false
 	step(wal.RetryWork)
-	if _, want := p.WantRounds(); want || len(s.stateWarnings(r.now)) != 0 {
-		t.Errorf("wants rounds: %v, trouble %q", want, s.stateWarnings(r.now))
+	if _, want := p.WantRounds(); want || len(warnings()) != 0 {
+		t.Errorf("wants rounds: %v, trouble %q", want, warnings())
 	}
 	const want = "proposer 4 cannot lead: no space left on device; it keeps trying\n" +
 		"proposer 4: the state directory can be written again\n"

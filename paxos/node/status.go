@@ -25,18 +25,13 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 	for _, port := range n.ports {
 		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})
 	}
-	var effects []string
 	for _, r := range n.localRoles {
-		if n.sharesLog(r) && diskFault(r.reported.Load()) != diskWorks {
-			effects = append(effects, r.stateWarnings(now)...)
-		} else {
-			s.Trouble = append(s.Trouble, r.stateWarnings(now)...)
-		}
-		effects = append(effects, n.readRole(s, r, now)...)
+		n.readRole(s, r, now)
 	}
-	s.Trouble = append(s.Trouble, n.roster.Warnings(now)...)
-	s.Trouble = append(s.Trouble, effects...)
-	n.readHealth(s, endpoints, now, effects)
+	own, effects := n.warnings(now)
+	effectTexts := warningTexts(effects)
+	s.Trouble = slices.Concat(s.Trouble, warningTexts(own), effectTexts)
+	n.readHealth(s, endpoints, now, effectTexts)
 	s.Unready = n.Unready(now)
 	if why := n.exclusion(); why != nil { // it explains all else
 		s.Trouble, s.Effects = []string{why.Error()}, nil
@@ -46,34 +41,17 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 	}
 }
 
-// readRole adds a role and its own faults to a status. It returns its warnings of a stall, which
-// another member may have caused.
-func (n *Node) readRole(s *control.Status, local *localRole, now paxos.Time) (stalls []string) {
+// readRole adds a role to a status.
+func (n *Node) readRole(s *control.Status, local *localRole, now paxos.Time) {
 	id := local.node
 	switch local.kind {
 	case cluster.Acceptor:
-		r := local.owner.acceptor
-		one := n.acceptorStatus(r, now)
-		if m := r.Members(); r.Asks() && m.Has(id) {
-			stalls = append(stalls, one.Silence())
-		} else if one.Why != "" && m.Has(id) { // else it is a spare
-			s.Trouble = append(s.Trouble, one.Silence())
-		}
-		if r.Doubts() {
-			s.Trouble = append(s.Trouble, n.withLinkFaults(now, doubtWarning(id, r.durable.Doubt)))
-		}
-		s.Acceptors = append(s.Acceptors, one)
+		s.Acceptors = append(s.Acceptors, n.acceptorStatus(local.owner.acceptor, now))
 	case cluster.Proposer:
 		r := local.owner.proposer
-		evicted := n.evicted(r.Proposer)
-		one := proposerStatus(id, r.Proposer, now, evicted)
+		one := proposerStatus(id, r.Proposer, now, n.evicted(r.Proposer))
 		one.Members = n.membersStatus(r.Proposer, now)
 		s.Proposers = append(s.Proposers, one)
-		if text := r.Trouble(now); text != "" {
-			stalls = append(stalls, n.withLinkFaults(now, text))
-		}
-		stalls = append(stalls, absenceWarnings(r.Proposer, evicted)...)
-		s.Trouble = append(s.Trouble, proposerWarnings(r.Proposer)...)
 	case cluster.Learner:
 		r := local.owner.learner
 		watermark, values, hash := r.Delivered()
@@ -87,22 +65,13 @@ func (n *Node) readRole(s *control.Status, local *localRole, now paxos.Time) (st
 			l.Log = &control.LogStatus{Stats: j.Log().WAL.Stats(now), Saved: r.SavedBelow()}
 		}
 		s.Learners = append(s.Learners, l)
-		s.Trouble = append(s.Trouble, learnerWarnings(id, r.Learner)...)
-		s.Trouble = append(s.Trouble, verifyWarnings(r)...)
-		if text := r.transfer.Trouble(); text != "" {
-			s.Trouble = append(s.Trouble, text)
-		}
 	case cluster.Client:
 		r := local.owner.client
 		s.Clients = append(s.Clients, control.ClientStatus{
 			ID: id, Proposer: r.Proposer(), Learner: r.Learner(), Stopped: r.Stopped(),
 			Counters: r.Counters,
 		})
-		if text := r.Trouble(now); text != "" {
-			stalls = append(stalls, n.withLinkFaults(now, text))
-		}
 	}
-	return stalls
 }
 
 func (n *Node) acceptorStatus(r *acceptorRole, now paxos.Time) control.AcceptorStatus {

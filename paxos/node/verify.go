@@ -135,23 +135,6 @@ func (v *verifier) status() *control.VerifyStatus {
 		Mismatches: v.Counters.Mismatches, Repairs: v.Counters.Repairs}
 }
 
-// verifyWarnings says why a learner's application does not serve.
-func verifyWarnings(r *learnerRole) (t warnings) {
-	v, id := r.verifier, r.node
-	if r.Forked() {
-		t.add("learner %d: %v", id, r.Fork())
-	}
-	if v.Record().Health != verify.Healthy {
-		t.add("learner %d %v", id, v.Event())
-	}
-	for _, text := range []string{v.save.Trouble(), v.evidence.Warning()} {
-		if text != "" {
-			t = append(t, text)
-		}
-	}
-	return t
-}
-
 // beginCheck starts a consistency check, and returns an exclusive lower bound for its id.
 func (n *Node) beginCheck(r *learnerRole, keeps bool, keep uint64) (after uint64, err error) {
 	learners := n.currentFile().Members().Learners
@@ -175,7 +158,7 @@ func (n *Node) readVerification(to *control.Verification, r *learnerRole) {
 	if found {
 		to.Instance, to.Final, to.Differ = result.Instance, result.Final, result.Differ
 	} else if r.Ended() || r.Quarantined() && r.Stuck() {
-		to.Trouble = append(learnerWarnings(to.Node, r.Learner), verifyWarnings(r)...)
+		to.Trouble = warningTexts(n.subjectOf(r.localRole, n.now).faults(learnerFaults))
 	}
 	for _, id := range n.currentFile().Members().Learners {
 		one := control.VerifiedLearner{ID: id, Agreed: r.Agreed(id), State: stateIn(&result, id),

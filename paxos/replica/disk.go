@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -26,18 +24,10 @@ func (r *Replica) FullDisk() string {
 	if time.Since(d.at) < fullDiskTTL {
 		return d.text
 	}
-	s, err := r.process.Status()
+	text, err := r.process.FullDisk()
 	d.at = time.Now()
-	if err != nil {
-		return d.text
-	}
-	d.text = ""
-	for _, line := range s.Trouble {
-		if strings.Contains(line, syscall.ENOSPC.Error()) ||
-			strings.Contains(line, syscall.EDQUOT.Error()) {
-			d.text = line
-			break
-		}
+	if err == nil {
+		d.text = text
 	}
 	return d.text
 }

@@ -21,7 +21,6 @@
 package transfer
 
 import (
-	"cmp"
 	"io"
 	"slices"
 
@@ -137,11 +136,16 @@ func (x *Transfer) Taking() bool { return x.receiver.stage != resting }
 func (x *Transfer) Taken() uint64 { return x.receiver.length + x.receiver.in.have }
 
 // Trouble returns a health warning if an incoming snapshot cannot be written or installed, or "".
-func (x *Transfer) Trouble() string {
-	if !x.Taking() {
-		return ""
+func (x *Transfer) Trouble() string { return x.FailedWork().Trouble() }
+
+// FailedWork returns the work whose failure Trouble describes, or nil.
+func (x *Transfer) FailedWork() *wal.Work {
+	for _, w := range [...]*wal.Work{x.receiver.exchange, x.receiver.restore} {
+		if x.Taking() && w != nil && w.Err() != nil {
+			return w
+		}
 	}
-	return cmp.Or(x.receiver.exchange.Trouble(), x.receiver.restore.Trouble())
+	return nil
 }
 
 // MayCheckpoint reports whether the journal may have a checkpoint of learner and application now.

@@ -183,6 +183,9 @@ func TestFullDisk(t *testing.T) {
 		m.disk.full = true
 		m.until(func() bool { return m.log.Stats(m.now).Full != "" })
 		m.settle()
+		if !m.log.Health(m.now).LacksSpace {
+			t.Fatalf("seed %d: the full disk is not the cause", seed)
+		}
 		if room := m.log.Room(); room != paxos.LogSize(m.cfg.Largest) {
 			t.Fatalf("seed %d: room for %d bytes", seed, room)
 		}
@@ -198,7 +201,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		m.log.Append(nil, m.state.Low+modelWindow)
 		m.settle()
-		if s := m.log.Stats(m.now); s.Full != "" || m.log.Room() != m.cfg.Memory {
+		if s := m.log.Stats(m.now); s.Full != "" || s.LacksSpace || m.log.Room() != m.cfg.Memory {
 			t.Fatalf("seed %d: it does not go on: %+v", seed, s)
 		}
 	}

@@ -26,6 +26,8 @@ type Stats struct {
 
 	Full   string `json:"full,omitempty"`   // the error, while the log cannot grow
 	Failed string `json:"failed,omitempty"` // why the log writes nothing any more
+
+	LacksSpace bool `json:"-"` // a full disk is the cause of Full
 }
 
 // meter collects the statistics.
@@ -53,6 +55,7 @@ func (l *Log) count(op *Op, now int64, err error) {
 	case op.data == nil && err == nil, op.discard:
 	case op.data == nil && op.end == nil, isFull(err):
 		s.Full = err.Error()
+		s.LacksSpace = isFull(err)
 	case err != nil:
 		s.Failed = err.Error()
 	default:
@@ -78,7 +81,7 @@ func (l *Log) Stats(now int64) Stats {
 	return s
 }
 
-// Health returns only the disk's part of Stats: Hangs, HangNs, Full and Failed.
+// Health returns only the disk's part of Stats: Hangs, HangNs, Full, Failed and LacksSpace.
 func (l *Log) Health(now int64) Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()

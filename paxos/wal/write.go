@@ -265,6 +265,7 @@ func (l *Log) publish() {
 	}
 	if l.creation.retryAt == 0 && l.blockedUntil() == 0 {
 		l.meter.stats.Full = ""
+		l.meter.stats.LacksSpace = false
 	}
 	l.usage.inUse.Store(int64(len(l.live)) * int64(l.cfg.Segment))
 	l.usage.pinned.Store(int64(len(l.live)+len(l.kept)) * int64(l.cfg.Segment))

@@ -81,8 +81,8 @@ func (e *Evidence) Enable(id uint16, s *cluster.State) {
 		})
 }
 
-// Warning says why the diverged state cannot be saved, or returns "".
-func (e *Evidence) Warning() string { return e.work.Trouble() }
+// Work returns the write of the diverged state, for its last outcome; nil: e is disabled.
+func (e *Evidence) Work() *wal.Work { return e.work }
 
 // IsMissing reports whether the replica has diverged and its state is not preserved on disk yet.
 func (e *Evidence) IsMissing(r verify.Record) bool {

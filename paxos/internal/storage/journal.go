@@ -248,8 +248,8 @@ func (j *Journal) Saving() bool { return j.save.active }
 // Lagging reports whether the cluster should stop waiting for this learner's disk.
 func (j *Journal) Lagging() bool { return j.stall.lagging }
 
-// Warning says why the checkpoint cannot be written, or returns "".
-func (j *Journal) Warning() string { return j.save.work.Trouble() }
+// CheckpointWork returns the write of checkpoints, for its last outcome.
+func (j *Journal) CheckpointWork() *wal.Work { return j.save.work }
 
 // Poll advances the checkpoint in progress and updates Lagging. start runs work off the loop.
 func (j *Journal) Poll(now paxos.Time, l *paxos.Learner, start func(*wal.Work)) {

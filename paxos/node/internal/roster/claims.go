@@ -66,12 +66,13 @@ func (m *Tracker) logConflict() error {
 	return nil
 }
 
-// Warnings returns a health warning while another cluster shares an address with this one (F9).
-func (m *Tracker) Warnings(now paxos.Time) []string {
+// Conflict returns a health warning while another cluster shares an address with this one (F9), or
+// else "".
+func (m *Tracker) Conflict(now paxos.Time) string {
 	if m == nil || m.claims.Conflict(now) == nil {
-		return nil
+		return ""
 	}
-	return []string{m.view.Load().status.DescribeConflict(m.claims.Conflict(now))}
+	return m.view.Load().status.DescribeConflict(m.claims.Conflict(now))
 }
 
 // HasRival reports whether such a cluster has the same past as this one.

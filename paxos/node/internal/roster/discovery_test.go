@@ -145,8 +145,8 @@ func TestConflictIsOnlyAWarning(t *testing.T) {
 		p.hear(found.Header{Answer: true, Leadership: found.Led}, otherCluster(originAt(t, 5)), nil,
 			dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")})
 	}
-	if p.View().IsClaimed() || logged != 1 || len(p.Warnings(2)) != 1 || p.Warnings(9e9) != nil {
-		t.Errorf("claimed: %v; %d lines; warnings %q", p.View().IsClaimed(), logged, p.Warnings(2))
+	if p.View().IsClaimed() || logged != 1 || p.Conflict(2) == "" || p.Conflict(9e9) != "" {
+		t.Errorf("claimed: %v; %d lines; warning %q", p.View().IsClaimed(), logged, p.Conflict(2))
 	}
 }
 
