@@ -23,7 +23,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 .PHONY: demo
-demo: build ## run a cluster on this machine for ten seconds and measure it
+demo: $(BINARY) ## run a cluster on this machine for ten seconds and measure it
 	$(BINARY) demo
 
 .PHONY: check
@@ -50,13 +50,15 @@ soak: ## run real clusters under faults for SOAK (10m); SEED repeats the faults 
 # A static binary also runs in a virtual machine's initramfs. Reports name its commit, unless git
 # cannot read it. The variables let git read the checkout of another user, whose Makefile runs anyway.
 VCS = $(if $(shell git -c safe.directory='*' rev-parse HEAD 2>/dev/null),auto,false)
-build: export GIT_CONFIG_COUNT := 1
-build: export GIT_CONFIG_KEY_0 := safe.directory
-build: export GIT_CONFIG_VALUE_0 := *
+$(BINARY) $(STORE): export GIT_CONFIG_COUNT := 1
+$(BINARY) $(STORE): export GIT_CONFIG_KEY_0 := safe.directory
+$(BINARY) $(STORE): export GIT_CONFIG_VALUE_0 := *
+.PHONY: $(BINARY) $(STORE) # the go command knows whether they are up to date
+$(BINARY) $(STORE):
+	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -o $@ ./cmd/$(notdir $@)
+
 .PHONY: build
-build: ## build bin/wirepaxos and bin/paxoskv
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -o $(BINARY) ./cmd/wirepaxos
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=$(VCS) -o $(STORE) ./cmd/paxoskv
+build: $(BINARY) $(STORE) ## build bin/wirepaxos and bin/paxoskv
 
 # `sudo make install` often finds no go, and takes what `make build` has built.
 SHARE = $(DESTDIR)$(PREFIX)/share
@@ -105,7 +107,7 @@ api: ## check that the exported API of the last release still works
 	$(SHARED) $(GO) -C tools/apidiff run . ../.. $(RELEASE)
 
 .PHONY: sim
-sim: build ## simulate SEEDS (2000) clusters under every kind of fault and check each
+sim: $(BINARY) ## simulate SEEDS (2000) clusters under every kind of fault and check each
 	$(BINARY) sim --profile chaos --seeds $(SEEDS)
 
 # The go command fuzzes one target at a time. The default is a count, because Go 1.26 can report the
@@ -149,9 +151,9 @@ bench-check: ## compare counts with bench/counts.txt; UPDATE=1 rewrites it
 	@$(SHARED) $(GO) run ./tools/counts $(if $(filter 1,$(UPDATE)),-update)
 
 .PHONY: lab-up
-lab-up: build ## build the lab: a namespace and a link for each node, and a switch
+lab-up: $(BINARY) ## build the lab: a namespace and a link for each node, and a switch
 	$(BINARY) lab up
 
 .PHONY: lab-down
-lab-down: build ## tear the lab down
+lab-down: $(BINARY) ## tear the lab down
 	$(BINARY) lab down

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var bitmapCommands = []Command{
+var bitmapCommands = []commandRow{
 	{"bitcount", -2, Reads, 1, 1, 1, countBits},
 	{"bitfield", -2, Writes | MayGrow, 1, 1, 1, bitField},
 	{"bitfield_ro", -2, Reads | Fast, 1, 1, 1, bitField},

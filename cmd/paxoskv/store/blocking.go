@@ -67,7 +67,8 @@ func (command *Command) Awaited(args [][]byte) (kind string, group *string) {
 
 // Pin replaces each "$" among the ids of XREAD by the last id of its stream. So the command waits
 // for the same entries each time that it runs.
-func (s *Store) Pin(database int, args [][]byte) {
+func (store *Store) Pin(database int, args [][]byte) {
+	s := datasetOf(store)
 	o, _ := parseStreamRead(args, false)
 	for i, id := range o.ids {
 		if string(id) != "$" {
@@ -83,7 +84,8 @@ func (s *Store) Pin(database int, args [][]byte) {
 
 // Unread returns how many new entries a stream has for a group, up to limit. If the group is gone
 // it returns limit, since all waiters must wake up for an error.
-func (s *Store) Unread(database int, key, group string, limit int) int {
+func (store *Store) Unread(database int, key, group string, limit int) int {
+	s := datasetOf(store)
 	found := s.stream(database, key)
 	if found == nil || found.group(group) == nil {
 		return limit
@@ -94,7 +96,7 @@ func (s *Store) Unread(database int, key, group string, limit int) int {
 }
 
 // stream returns the stream of a key, or nil.
-func (s *Store) stream(database int, key string) (found *stream) {
+func (s *dataset) stream(database int, key string) (found *stream) {
 	if e := s.databases[database].keys.get(key).entry(); e != nil {
 		found, _ = e.value.(*stream)
 	}
@@ -102,14 +104,14 @@ func (s *Store) stream(database int, key string) (found *stream) {
 }
 
 // wake signals the clients blocked on a key.
-func (s *Store) wake(database int, key string) {
+func (s *dataset) wake(database int, key string) {
 	s.waiters.signal(database, key)
 	if s.Ready != nil {
 		s.Ready(database, key)
 	}
 }
 
-func (s *Store) wakeAll(database int) {
+func (s *dataset) wakeAll(database int) {
 	s.waiters.replaced[database], s.waiters.due = true, true
 	if s.AllReady != nil {
 		s.AllReady(database)

@@ -145,7 +145,7 @@ func (c *call) perform() (err error) {
 	}
 	c.before = c.spent
 	c.spend(argSteps*len(c.args)+2*length, bytes)
-	err = c.command.run(c)
+	err = c.command.handler.(handler)(c)
 	if c.extended && c.refusal == nil { // leave some budget for later commands
 		left := c.spent.plus(c.budget.little())
 		c.extended = false

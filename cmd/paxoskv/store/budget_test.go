@@ -225,7 +225,7 @@ func TestSubscribersDecideNothing(t *testing.T) {
 		for i, receivers := range []int{1, 1e9} {
 			c := newClient(t)
 			c.maxReplies = limit
-			c.Store.Publish = func(bool, []byte, []byte) int { return receivers }
+			c.dataset.Publish = func(bool, []byte, []byte) int { return receivers }
 			c.do("SET a " + strings.Repeat("x", 29))
 			c.request(burst("PUBLISH b c", "GET a", "SET a 1"))
 			states[i] = c.state()
@@ -240,7 +240,7 @@ func TestSubscribersDecideNothing(t *testing.T) {
 // loads checkpoints, answers reads, has subscribers, and may keep the requests.
 func TestReplicasPayAlike(t *testing.T) {
 	h := history{random: rand.New(rand.NewPCG(4, 2))}
-	plain, busy := New(), New()
+	plain, busy := newDataset(), newDataset()
 	busy.Publish = func(bool, []byte, []byte) int { return 0 }
 	refused := 0
 	for i := range 4000 {
@@ -275,7 +275,7 @@ func TestReplicasPayAlike(t *testing.T) {
 		}
 		refused += bytes.Count(want, []byte(" budget of "))
 	}
-	if (&client{Store: plain, t: t}).state() != (&client{Store: busy, t: t}).state() {
+	if (&client{dataset: plain, t: t}).state() != (&client{dataset: busy, t: t}).state() {
 		t.Error("the states differ")
 	}
 	if refused < 100 {

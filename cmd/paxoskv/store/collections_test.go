@@ -92,7 +92,7 @@ func collectionHistory(t *testing.T, level uint32, seed uint64, steps int, resto
 		c.database = 0
 		fmt.Fprintln(digest, reply, c.call.spent, c.Bytes(), c.changes)
 		if step%50 == 0 {
-			_ = c.Store.state().write(digest)
+			_ = c.dataset.state().write(digest)
 		}
 		if restores && step%7 == 0 {
 			var saved bytes.Buffer

@@ -16,7 +16,12 @@ import (
 
 // Defragmenter copies all keys of a store once, in small steps.
 type Defragmenter struct {
-	store    *Store
+	step func() (more bool)
+}
+
+// defragPass is the progress of a Defragmenter.
+type defragPass struct {
+	store    *dataset
 	database int
 	cursor   uint64   // of the next keys
 	scanned  bool     // the database has no keys behind queued
@@ -32,11 +37,18 @@ const (
 )
 
 // NewDefragmenter returns a Defragmenter that has not touched the store yet.
-func (s *Store) NewDefragmenter() *Defragmenter { return &Defragmenter{store: s} }
+//
+//go:noinline
+func (store *Store) NewDefragmenter() *Defragmenter {
+	pass := &defragPass{store: datasetOf(store)}
+	return &Defragmenter{step: pass.step}
+}
 
 // Step copies at most some hundred keys or elements, and reports whether there are more. Call it
 // between two requests. The store may change in any way between two steps.
-func (f *Defragmenter) Step() (more bool) {
+func (f *Defragmenter) Step() (more bool) { return f.step() }
+
+func (f *defragPass) step() (more bool) {
 	for f.budget = defragStep; f.budget > 0 && f.database < Databases; {
 		switch d := &f.store.databases[f.database]; {
 		case len(f.queued) > 0:
@@ -52,7 +64,7 @@ func (f *Defragmenter) Step() (more bool) {
 	return f.database < Databases
 }
 
-func (f *Defragmenter) queueKeys(d *database) {
+func (f *defragPass) queueKeys(d *database) {
 	if f.cursor == 0 { // the nodes of both indexes move when their keys do
 		d.keys.freeze()
 		d.deadlines = d.deadlines.Copy()
@@ -64,7 +76,7 @@ func (f *Defragmenter) queueKeys(d *database) {
 
 // moveKey copies a key and as much of its value as the budget allows. It reports whether that was
 // the rest.
-func (f *Defragmenter) moveKey(d *database, s slot) (done bool) {
+func (f *defragPass) moveKey(d *database, s slot) (done bool) {
 	f.budget -= defragObject + s.capacity()
 	if !s.exists() {
 		return true
@@ -88,7 +100,7 @@ func (f *Defragmenter) moveKey(d *database, s slot) (done bool) {
 }
 
 // moveElements copies elements of a writable value. The groups of a stream stay in their place.
-func (f *Defragmenter) moveElements(v value) {
+func (f *defragPass) moveElements(v value) {
 	switch v := v.(type) {
 	case *hash:
 		moveItems(f, v.fields.tree, func(i item[string]) item[string] {
@@ -117,7 +129,7 @@ func (f *Defragmenter) moveElements(v value) {
 }
 
 // moveItems replaces at least one item of a tree, which is nil for a small collection.
-func moveItems[T any](f *Defragmenter, tree *btree.BTreeG[T], move func(T) T) {
+func moveItems[T any](f *defragPass, tree *btree.BTreeG[T], move func(T) T) {
 	if tree == nil {
 		f.elements, f.budget = 0, f.budget-maxSmallBytes // for its clone
 		return
@@ -133,7 +145,7 @@ func moveItems[T any](f *Defragmenter, tree *btree.BTreeG[T], move func(T) T) {
 }
 
 // moveString charges for a long string too, since a key or a member is hashed and compared.
-func (f *Defragmenter) moveString(s string) string {
+func (f *defragPass) moveString(s string) string {
 	f.budget -= defragObject + len(s)
 	if len(s) > maxMoved {
 		return s
@@ -141,7 +153,7 @@ func (f *Defragmenter) moveString(s string) string {
 	return strings.Clone(s)
 }
 
-func (f *Defragmenter) moveBytes(b []byte) []byte {
+func (f *defragPass) moveBytes(b []byte) []byte {
 	if len(b) > maxMoved {
 		f.budget -= defragObject
 		return b

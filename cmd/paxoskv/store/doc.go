@@ -48,7 +48,10 @@
 // Rollback: during a script or transaction, older keys are also copy-on-write. So the undo log only
 // has to record each replaced slot.
 //
-// A package that names Store, Replies or Command, also through the fields or methods of another
-// type, compiles all B-trees of this package again. That takes about ten seconds, so a package that
-// needs only a few methods takes an interface.
+// # Compile time
+//
+// The compiler instantiates a generic type again in every package that can reach it from a name it
+// uses: through fields, the signatures of methods, or inlined code. For the B-trees of this package
+// that takes ten seconds each time. So the exported types hold the store's data and the commands'
+// handlers behind interfaces. TestOnlyStoreCompilesTrees checks the importers.
 package store

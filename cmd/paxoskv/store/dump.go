@@ -11,7 +11,7 @@ import (
 	"wirepaxos/cmd/paxoskv/rdb"
 )
 
-var dumpCommands = []Command{
+var dumpCommands = []commandRow{
 	{"dump", 2, Reads, 1, 1, 1, dumpKey},
 	{"restore", -4, Writes | MayGrow, 1, 1, 1, restoreKey},
 }
@@ -170,10 +170,13 @@ func Footprint(k *rdb.Key, level uint32) (bytes int, err error) {
 
 // Export takes a snapshot as Checkpoint does. write encodes it as an RDB file, and may run
 // concurrently with the store.
-func (s *Store) Export() (write func(io.Writer) error) { return s.ExportUnder(0) }
+func (store *Store) Export() (write func(io.Writer) error) { return store.ExportUnder(0) }
 
 // ExportUnder is Export for a server with a Request.MaxMemory. The file names the effective limit.
-func (s *Store) ExportUnder(maxMemory uint64) (write func(io.Writer) error) {
+//
+//go:noinline
+func (store *Store) ExportUnder(maxMemory uint64) (write func(io.Writer) error) {
+	s := datasetOf(store)
 	f := s.freeze()
 	return func(out io.Writer) error { return f.export(out, f.settings.MaxMemory(maxMemory)) }
 }

@@ -71,7 +71,7 @@ type event struct {
 }
 
 // emit publishes an event if its class is enabled. Scripts and transactions defer it to their end.
-func (s *Store) emit(e event, database int, key string) {
+func (s *dataset) emit(e event, database int, key string) {
 	on := s.settings.Events
 	if on&e.class == 0 {
 		return
@@ -105,7 +105,7 @@ func (c *call) notify(name string, key []byte) {
 }
 
 // emitLifecycle emits the events "expired" and "new". old is the key's slot before the change.
-func (s *Store) emitLifecycle(database int, key string, old slot) {
+func (s *dataset) emitLifecycle(database int, key string, old slot) {
 	if old.exists() {
 		if ends := old.expiry().deadline; ends == 0 || ends > lastExpired(s.now, s.level) {
 			return

@@ -13,7 +13,7 @@ import (
 // listen turns events on. received returns the messages since its last call.
 func (c *client) listen(classes string) (received func() string) {
 	var messages []string
-	c.Store.Publish = func(_ bool, channel, text []byte) int {
+	c.dataset.Publish = func(_ bool, channel, text []byte) int {
 		messages = append(messages, strings.TrimPrefix(string(channel), "__key")+" "+string(text))
 		return 1
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var expiryCommands = []Command{
+var expiryCommands = []commandRow{
 	{"expire", -3, Writes | Fast, 1, 1, 1, expireIn(1000, false)},
 	{"expireat", -3, Writes | Fast, 1, 1, 1, expireIn(1000, true)},
 	{"expiretime", 2, Reads | Fast, 1, 1, 1, timeLeft(1000, true)},

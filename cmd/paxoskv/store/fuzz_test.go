@@ -26,7 +26,7 @@ func FuzzCommands(f *testing.F) {
 		if large.MatchString(script) {
 			t.Skip("takes too much memory")
 		}
-		s := New()
+		s := newDataset()
 		r := Request{Protocol: 2 + len(script)%2}
 		for line := range strings.Lines(script) {
 			if args := words(line); len(args) > 0 {

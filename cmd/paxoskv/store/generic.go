@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var keyCommands = []Command{
+var keyCommands = []commandRow{
 	{"copy", -3, Writes | MayGrow, 1, 2, 1, copyKey},
 	{"dbsize", 1, Reads | Fast, 0, 0, 0, countKeys},
 	{"del", -2, Writes, 1, -1, 1, deleteKeys},
@@ -246,7 +246,7 @@ func flushDatabase(c *call) error {
 }
 
 // flush removes all keys of a database.
-func (s *Store) flush(i int) {
+func (s *dataset) flush(i int) {
 	d := &s.databases[i]
 	if d.keys.len() == 0 {
 		return

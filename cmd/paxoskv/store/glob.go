@@ -6,6 +6,8 @@ import "strings"
 // any byte, [a-cx] is one of these, [^a-cx] is none of them, and a backslash takes the next byte as
 // it is. The time is linear in both lengths, except that a part of the pattern between two stars
 // may be compared at each byte of the text.
+//
+//go:noinline
 func Match(pattern, text []byte) bool { return match(borrow(pattern), borrow(text), nil) }
 
 // match is like Match, but charges the work to c's budget unless c is nil.

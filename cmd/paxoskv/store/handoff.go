@@ -99,9 +99,9 @@ func (c *call) park(ticket Ticket) bool {
 
 // serveWaiters serves the waiters of the keys that have changed. It runs between two commands, and
 // leaves the current request unchanged.
-func (s *Store) serveWaiters(wall time.Duration) {
+func (s *dataset) serveWaiters(wall time.Duration) {
 	outer, request, c, q := s.call, s.request, &s.call, &s.waiters
-	s.request, s.call = Request{Waited: true, Wall: wall}, call{Store: s, mayGrow: true}
+	s.request, s.call = Request{Waited: true, Wall: wall}, call{dataset: s, mayGrow: true}
 	for database, replaced := range q.replaced {
 		if replaced {
 			first := queueEntry{databaseKey: databaseKey{database: database}}
@@ -171,14 +171,14 @@ func (c *call) serve(w waiter, key []byte) {
 	c.waiters.add(&w)
 }
 
-func (s *Store) unparked(t Ticket) {
+func (s *dataset) unparked(t Ticket) {
 	if s.Unparked != nil {
 		s.Unparked(t)
 	}
 }
 
 // notifyRestored wakes blocked clients after Restore. before lists the old state's waiters.
-func (s *Store) notifyRestored(before []Ticket) {
+func (s *dataset) notifyRestored(before []Ticket) {
 	for _, t := range before {
 		if w, ok := s.waiters.all.Get(t); !ok || w.isServed() {
 			s.unparked(t)

@@ -227,7 +227,7 @@ func TestWaitersAreAlikeOnAllReplicas(t *testing.T) {
 		}
 		if i%100 == 0 {
 			var state bytes.Buffer
-			err := b.Store.state().write(&state)
+			err := b.dataset.state().write(&state)
 			if err != nil || !bytes.Equal(a.checkpointed(), state.Bytes()) {
 				t.Fatalf("the states differ after %d requests", i)
 			}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-var hashCommands = []Command{
+var hashCommands = []commandRow{
 	{"hdel", -3, Writes | Fast, 1, 1, 1, removeElements[*hash]},
 	{"hexists", 3, Reads | Fast, 1, 1, 1, hasField},
 	{"hget", 3, Reads | Fast, 1, 1, 1, getField},

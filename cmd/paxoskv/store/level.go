@@ -22,7 +22,12 @@ import (
 const Level = 8
 
 // AppliedLevel returns the feature level of the last request.
-func (s *Store) AppliedLevel() uint32 { return s.level }
+//
+//go:noinline
+func (store *Store) AppliedLevel() uint32 {
+	s := datasetOf(store)
+	return s.level
+}
 
 // since maps a command to the feature level that introduced it. Below that level it is unknown, as
 // it is to older versions.
@@ -30,7 +35,7 @@ var since = map[string]uint32{"dump": 2, "restore": 2}
 
 func init() {
 	for _, command := range slices.Concat(streamCommands, settingCommands) {
-		since[command.Name] = 2
+		since[command.name] = 2
 	}
 }
 
@@ -45,7 +50,7 @@ func lastExpired(now time.Duration, level uint32) int64 {
 }
 
 // lookup is Lookup for a request that all replicas run.
-func (s *Store) lookup(name []byte) *Command {
+func (s *dataset) lookup(name []byte) *Command {
 	command := Lookup(name)
 	if command != nil && s.level < Level && since[command.Name] > s.level {
 		s.call.volatile = true // the feature level may have risen since the last request

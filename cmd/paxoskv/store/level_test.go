@@ -19,10 +19,10 @@ import (
 // state.
 func TestTwoLevels(t *testing.T) {
 	old, later := commands, maps.Clone(commands)
-	later["twice"] = &Command{Name: "twice", Arity: 2, Flags: Writes, run: func(c *call) error {
+	later["twice"] = commandRow{name: "twice", arity: 2, flags: Writes, run: func(c *call) error {
 		c.args = append(c.args[:2:2], []byte("twice"))
 		return appendString(c)
-	}}
+	}}.command()
 	since["twice"] = 1
 	defer func() { commands = old; delete(since, "twice") }()
 	for seed := range uint64(50) {
@@ -47,7 +47,7 @@ func TestTwoLevels(t *testing.T) {
 func runLog(t *testing.T, log [][]byte, rise, saved, upgraded int,
 	old, later map[string]*Command) (replies, state []byte) {
 	t.Helper()
-	s, checkpoint := New(), bytes.Buffer{}
+	s, checkpoint := newDataset(), bytes.Buffer{}
 	all := make([][]byte, len(log))
 	apply := func(from, to int) {
 		for i := from; i < to; i++ {
@@ -68,7 +68,7 @@ func runLog(t *testing.T, log [][]byte, rise, saved, upgraded int,
 		t.Fatal(err)
 	}
 	apply(saved, upgraded)
-	commands, s = later, New()
+	commands, s = later, newDataset()
 	if err := s.Restore(&checkpoint); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestLevelIsRestored(t *testing.T) {
 	since["strlen"] = 1
 	defer delete(since, "strlen")
 	var checkpoint bytes.Buffer
-	before, after := New(), New()
+	before, after := newDataset(), newDataset()
 	set := Request{Protocol: 2, Commands: [][][]byte{words("SET a xyz")}}
 	before.Apply(replica.Command{Data: set.Append(nil), Level: 1})
 	if err := before.Checkpoint()(&checkpoint); err != nil {
@@ -152,7 +152,7 @@ func TestRepliesByLevel(t *testing.T) {
 func TestNotes(t *testing.T) {
 	for level, want := range []string{":7 :0 -ERR unknown command", `:7 :0 noted ["a" "b"] [7]`} {
 		c, noted := atLevel(t, uint32(level)), ""
-		c.Store.Publish = func(bool, []byte, []byte) int { return 7 }
+		c.dataset.Publish = func(bool, []byte, []byte) int { return 7 }
 		c.Noted = func(words [][]byte, receivers []int) {
 			noted += fmt.Sprintf(" noted %q %v", words, receivers)
 		}

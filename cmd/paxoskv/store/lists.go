@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-var listCommands = []Command{
+var listCommands = []commandRow{
 	{"blmove", 6, Writes | MayGrow | NoScript | Blocks, 1, 2, 1, moveElement},
 	{"blmpop", -5, Writes | Blocks | Movable, 0, 0, 0, popFromFirst[*list]},
 	{"blpop", -3, Writes | NoScript | Blocks, 1, -2, 1, popOrWait[*list]},

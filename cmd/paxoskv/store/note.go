@@ -9,7 +9,7 @@ const noteCommand = "paxoskv:note"
 func Note(words ...[]byte) [][]byte { return append([][]byte{[]byte(noteCommand)}, words...) }
 
 // takeNote removes the current request's control message and returns its arguments, or nil.
-func (s *Store) takeNote() [][]byte {
+func (s *dataset) takeNote() [][]byte {
 	all := s.request.Commands
 	if s.level < 1 || len(all) == 0 || string(all[len(all)-1][0]) != noteCommand {
 		return nil
@@ -20,4 +20,9 @@ func (s *Store) takeNote() [][]byte {
 
 // FromClient reports whether the current request came from a client rather than a server. Only
 // client requests have a Wall time. It is meant for the Publish callback.
-func (s *Store) FromClient() bool { return s.request.Wall != 0 }
+//
+//go:noinline
+func (store *Store) FromClient() bool {
+	s := datasetOf(store)
+	return s.request.Wall != 0
+}

@@ -40,7 +40,7 @@ func clientOf(words [][]byte) uint64 {
 	return 0
 }
 
-func (s *Store) notifyReplaced() {
+func (s *dataset) notifyReplaced() {
 	if s.Observer != nil {
 		s.Observer.Replaced()
 	}

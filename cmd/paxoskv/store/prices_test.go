@@ -243,12 +243,12 @@ func withCounters(t *testing.T, name string) []byte {
 
 // measure runs a transaction. It returns the turns and the allocated bytes as work.
 func (c *client) measure(commands ...[][]byte) (reply string, done work) {
-	c.Store.request = Request{Protocol: 2, Atomic: true, Commands: commands}
-	c.call.begin(c.Store, 0)
+	c.dataset.request = Request{Protocol: 2, Atomic: true, Commands: commands}
+	c.call.begin(c.dataset, 0)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	turns = 0
-	replies := c.Store.run(nil)
+	replies := c.dataset.run(nil)
 	done.steps = turns
 	runtime.ReadMemStats(&after)
 	done.bytes = int(after.TotalAlloc - before.TotalAlloc)
@@ -307,7 +307,7 @@ func TestLongBudgetIsAllOrNothing(t *testing.T) {
 		full, short, restored := l.store(form), l.store(form), newClient(t)
 		before := short.state()
 		var saved bytes.Buffer
-		if short.Store.state().write(&saved) != nil || restored.Restore(&saved) != nil {
+		if short.dataset.state().write(&saved) != nil || restored.Restore(&saved) != nil {
 			t.Fatal("a checkpoint does not load")
 		}
 		restored.position = full.position

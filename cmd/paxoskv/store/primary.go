@@ -45,7 +45,7 @@ func (p *Primary) request() *Request {
 }
 
 // claim applies the current request if it is a claim, and reports whether it is one.
-func (s *Store) claim() bool {
+func (s *dataset) claim() bool {
 	all := s.request.Commands
 	if s.level < 1 || len(all) != 1 || len(all[0]) != 2 || string(all[0][0]) != claimCommand {
 		return false
@@ -66,7 +66,7 @@ func (s *Store) claim() bool {
 	return true
 }
 
-func (s *Store) setPrimary(p Primary) {
+func (s *dataset) setPrimary(p Primary) {
 	s.primary = p
 	if s.Claimed != nil {
 		s.Claimed(p, max(p.Ends-s.now, 0))

@@ -34,8 +34,8 @@ func TestClaims(t *testing.T) {
 	}
 	for _, restores := range []bool{false, true} {
 		var told Primary
-		fresh := func() *Store {
-			store := New()
+		fresh := func() *dataset {
+			store := newDataset()
 			told, store.Claimed = Primary{}, func(p Primary, _ time.Duration) { told = p }
 			return store
 		}
@@ -67,7 +67,7 @@ func TestClientsCannotClaim(t *testing.T) {
 	if _, err := Check(Claim(0, 1, "a").Commands[0]); err == nil {
 		t.Error("the server would take a claim from a client")
 	}
-	s := New()
+	s := newDataset()
 	s.Claimed = func(p Primary, _ time.Duration) { t.Errorf("a script has claimed: %v", p) }
 	claim := Claim(0, 1, "a").Commands[0]
 	args := append(words("EVAL return(redis.call(unpack(ARGV))) 0"), claim...)
@@ -89,7 +89,7 @@ func TestHandOver(t *testing.T) {
 		{5, 1, Primary{2, 2, "b", 0}},
 		{5, 0, Primary{1, 1, "a", 0}},
 	} {
-		s := New()
+		s := newDataset()
 		for _, r := range []*Request{Claim(0, 1, "a"), HandOver(test.epoch, 2, "b")} {
 			s.Apply(replica.Command{Level: test.level, Data: r.Append(nil)})
 		}

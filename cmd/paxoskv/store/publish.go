@@ -3,7 +3,7 @@ package store
 import "encoding/binary"
 
 // Messages go through the log, so subscribers on all replicas receive them in the same order.
-var publishCommands = []Command{
+var publishCommands = []commandRow{
 	{"publish", 3, Fast, 0, 0, 0, func(c *call) error { return c.publish(false) }},
 	{"spublish", 3, Fast, 1, 1, 1, func(c *call) error { return c.publish(true) }},
 }

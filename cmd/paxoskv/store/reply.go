@@ -14,7 +14,19 @@ type Replies struct {
 
 	limit  int   // size of Buffer beyond which strings are omitted; 0: no limit
 	isFull bool  // a string was omitted
-	payer  *call // charged for each string; may be nil
+	payer  payer // charged for each string; may be nil
+}
+
+// payer is a call, as its replies see it.
+type payer interface {
+	spend(steps, bytes int)
+}
+
+// charge makes the payer, if there is one, pay for work.
+func (r *Replies) charge(steps, bytes int) {
+	if r.payer != nil {
+		r.payer.spend(steps, bytes)
+	}
 }
 
 // holds reports whether length more bytes fit within the limit.
@@ -26,12 +38,10 @@ func (r *Replies) holds(length int) bool {
 // fits reports whether a string fits within the limit, and charges for it.
 func (r *Replies) fits(length int) bool {
 	if !r.holds(length) {
-		r.payer.spendAny(visitSteps)
+		r.charge(visitSteps, 0)
 		return false
 	}
-	if r.payer != nil {
-		r.payer.spend(visitSteps+length/2, length+8)
-	}
+	r.charge(visitSteps+length/2, length+8)
 	if needed := len(r.Buffer) + length + 64; needed > cap(r.Buffer) && needed > minRecycled {
 		r.grow(needed)
 	}
@@ -187,7 +197,7 @@ func (r *Replies) Push(n int) {
 
 // Double writes a floating-point number. To RESP2 it is a byte string.
 func (r *Replies) Double(f float64) {
-	r.payer.spendAny(doubleSteps)
+	r.charge(doubleSteps, 0)
 	if r.Protocol == 3 {
 		r.line(',', formatDouble(f))
 	} else {

@@ -57,7 +57,7 @@ func (c *call) index(start int) {
 }
 
 // appendIndex completes a result.
-func (s *Store) appendIndex(b []byte) []byte {
+func (s *dataset) appendIndex(b []byte) []byte {
 	if !s.Indexed {
 		return b
 	}

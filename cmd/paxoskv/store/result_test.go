@@ -7,7 +7,7 @@ import (
 )
 
 func TestResultSplitsReplies(t *testing.T) {
-	s := New()
+	s := newDataset()
 	s.Indexed, s.Publish = true, func(bool, []byte, []byte) int { return 123 }
 	r := requestOf("PUBLISH a b; NOSUCH; MGET a b")
 	for _, r.Atomic = range []bool{false, true} {
@@ -22,7 +22,7 @@ func TestResultSplitsReplies(t *testing.T) {
 
 // Only the Apply that follows IsShort reuses its work. A changed protocol shows which one decodes.
 func TestDecodesOnce(t *testing.T) {
-	s, data := New(), requestOf("GET a").Append(nil)
+	s, data := newDataset(), requestOf("GET a").Append(nil)
 	s.IsShort(data)
 	s.Read(requestOf("EXISTS b"))
 	data[0] = 3 << 2

@@ -30,7 +30,7 @@ func (s *scripts) pin(script *knownScript) {
 }
 
 // evictScripts drops evictable scripts while the store is above maxmemory.
-func (s *Store) evictScripts() {
+func (s *dataset) evictScripts() {
 	limit, all := s.settings.MaxMemory(s.request.MaxMemory), &s.scripts
 	spared := int(min(maxSpared, limit/16))
 	for limit != 0 && all.evictableBytes > spared && uint64(s.Bytes()) > limit {

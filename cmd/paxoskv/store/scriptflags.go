@@ -50,7 +50,8 @@ func parseShebang(text string, level uint32) (f scriptFlags, body string, err er
 }
 
 // MayWrite reports whether a command is neither read-only nor a script with the flag no-writes.
-func (s *Store) MayWrite(args [][]byte) bool {
+func (store *Store) MayWrite(args [][]byte) bool {
+	s := datasetOf(store)
 	command, err := Check(args)
 	if err != nil {
 		return true

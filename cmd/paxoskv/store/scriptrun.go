@@ -144,24 +144,24 @@ const notInScripts = " acl auth bgrewriteaof bgsave client cluster config debug 
 
 // onlyInScripts are commands that the server answers when they are not called from a script.
 var onlyInScripts = map[string]*Command{
-	"echo": {"echo", 2, Reads | Fast, 0, 0, 0, func(c *call) error {
+	"echo": commandRow{"echo", 2, Reads | Fast, 0, 0, 0, func(c *call) error {
 		c.out.Bulk(c.args[1])
 		return nil
-	}},
-	"ping": {"ping", -1, Reads | Fast, 0, 0, 0, func(c *call) error {
+	}}.command(),
+	"ping": commandRow{"ping", -1, Reads | Fast, 0, 0, 0, func(c *call) error {
 		c.out.Simple("PONG")
 		if len(c.args) > 1 {
 			c.out.Buffer = c.out.Buffer[:0]
 			c.out.Bulk(c.args[1])
 		}
 		return nil
-	}},
-	"time": {"time", 1, Reads | Fast, 0, 0, 0, func(c *call) error {
+	}}.command(),
+	"time": commandRow{"time", 1, Reads | Fast, 0, 0, 0, func(c *call) error {
 		c.out.Array(2)
 		c.out.Text(fmt.Sprint(int64(c.request.Wall.Seconds())))
 		c.out.Text(fmt.Sprint(c.request.Wall.Microseconds() % 1e6))
 		return nil
-	}},
+	}}.command(),
 }
 
 // command runs a command for a script, and returns its reply as it is on the wire.

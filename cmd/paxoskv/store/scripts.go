@@ -12,7 +12,7 @@ import (
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
-var scriptCommands = []Command{
+var scriptCommands = []commandRow{
 	{"eval", -3, NoScript | Movable, 0, 0, 0, eval(false, false)},
 	{"eval_ro", -3, Reads | NoScript | Movable, 0, 0, 0, eval(false, true)},
 	{"evalsha", -3, NoScript | Movable, 0, 0, 0, eval(true, false)},

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var setCommands = []Command{
+var setCommands = []commandRow{
 	{"sadd", -3, Writes | MayGrow | Fast, 1, 1, 1, addMembers},
 	{"scard", 2, Reads | Fast, 1, 1, 1, countElements[*set]},
 	{"sdiff", -2, Reads, 1, -1, 1, combineSets},

@@ -11,7 +11,7 @@ import (
 
 // The server answers CONFIG. It submits a CONFIG SET with the settings that can change, so they
 // hold for all replicas.
-var settingCommands = []Command{
+var settingCommands = []commandRow{
 	{"config", -2, 0, 0, 0, 0, configure},
 	{"memory", -2, Reads, 0, 0, 0, subcommands{sub("usage", -3, 0, memoryUsage,
 		"<key> [SAMPLES <n>]: the bytes that a key counts towards maxmemory.")}.run},
@@ -25,7 +25,12 @@ type Settings struct {
 }
 
 // Settings returns the current settings.
-func (s *Store) Settings() Settings { return s.settings }
+//
+//go:noinline
+func (store *Store) Settings() Settings {
+	s := datasetOf(store)
+	return s.settings
+}
 
 // MaxMemory returns the effective limit. CONFIG SET overrides Request.MaxMemory.
 func (s *Settings) MaxMemory(ofRequest uint64) uint64 {
@@ -106,7 +111,8 @@ func loadSettings(d *decoder) (s Settings) {
 
 // NextExpiry returns the replicated clock and the log time at which the next key expires. isOn
 // reports whether the "expired" notification is enabled.
-func (s *Store) NextExpiry() (now, at time.Duration, isOn bool) {
+func (store *Store) NextExpiry() (now, at time.Duration, isOn bool) {
+	s := datasetOf(store)
 	const far = math.MaxInt64 / int64(time.Millisecond)
 	first := far
 	for i := range s.databases {

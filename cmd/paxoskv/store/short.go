@@ -79,12 +79,15 @@ const shortBytes = 256 << 10
 // IsShort implements replica.ShortMachine. It is false while keyspace notifications are on, since
 // they cost as much as PUBLISH. The caller must not modify request before Apply, which reuses the
 // decoded form.
-func (s *Store) IsShort(request []byte) bool {
+//
+//go:noinline
+func (store *Store) IsShort(request []byte) bool {
+	s := datasetOf(store)
 	return s.settings.Events&(toKeyspace|toKeyevent) == 0 && len(request) <= shortBytes &&
 		s.decode(request) == nil && s.isShort(&s.request)
 }
 
-func (s *Store) isShort(r *Request) bool {
+func (s *dataset) isShort(r *Request) bool {
 	if r.Atomic { // a transaction's undo log may copy values
 		return false
 	}
@@ -121,13 +124,13 @@ func (s *Store) isShort(r *Request) bool {
 }
 
 // readsNoValue reports whether a command's running time depends only on the size of its arguments.
-func (s *Store) readsNoValue(database int, c commonCommand, args [][]byte) bool {
+func (s *dataset) readsNoValue(database int, c commonCommand, args [][]byte) bool {
 	return c.cost == costsNothing || c.Name == "set" && len(args) == 3 ||
 		c.Name == "xadd" && (string(args[2]) == "*" || s.trimsLittle(database, args))
 }
 
 // measure returns how many bytes of values a command may touch.
-func (s *Store) measure(database int, c commonCommand, args [][]byte) (bytes int) {
+func (s *dataset) measure(database int, c commonCommand, args [][]byte) (bytes int) {
 	last := c.Last
 	if last < 0 {
 		last += len(args)
@@ -170,7 +173,8 @@ const (
 
 // ReadShort is Read for the event loop. It appends the replies without the leading database byte,
 // since a short request contains no SELECT.
-func (s *Store) ReadShort(to []byte, r *Request) ([]byte, Outcome) {
+func (store *Store) ReadShort(to []byte, r *Request) ([]byte, Outcome) {
+	s := datasetOf(store)
 	if !s.isShort(r) {
 		return to, TooLong
 	}

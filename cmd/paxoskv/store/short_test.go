@@ -98,7 +98,7 @@ func TestGivenRequest(t *testing.T) {
 
 // Results share allocations, and stay as they are.
 func TestResultsStay(t *testing.T) {
-	s := New()
+	s := newDataset()
 	command := replica.Command{Data: requestOf("INCR n").Append(nil)}
 	first := append(s.Apply(command), "more"...)
 	second := s.Apply(command)

@@ -104,7 +104,7 @@ func (v *view) showCollection(p packed) value {
 }
 
 // packCollections packs the collections that a request has left in entries.
-func (s *Store) packCollections() {
+func (s *dataset) packCollections() {
 	for i := range s.databases {
 		d := &s.databases[i]
 		if len(d.unpacked) == 0 {

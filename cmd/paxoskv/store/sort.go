@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-var sortCommands = []Command{
+var sortCommands = []commandRow{
 	{"sort", -2, Writes | MayGrow | Movable, 1, 1, 1, sortElements},
 	{"sort_ro", -2, Reads | Movable, 1, 1, 1, sortElements},
 }

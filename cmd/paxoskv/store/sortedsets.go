@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-var sortedSetCommands = []Command{
+var sortedSetCommands = []commandRow{
 	{"bzmpop", -5, Writes | Blocks | Movable, 0, 0, 0, popFromFirst[*zset]},
 	{"bzpopmax", -3, Writes | NoScript | Blocks | Fast, 1, -2, 1, popOrWait[*zset]},
 	{"bzpopmin", -3, Writes | NoScript | Blocks | Fast, 1, -2, 1, popOrWait[*zset]},

@@ -12,7 +12,7 @@ import (
 
 // client runs commands on a store as a connection would.
 type client struct {
-	*Store
+	*dataset
 	t        *testing.T
 	position uint64
 	time     time.Duration
@@ -25,7 +25,7 @@ type client struct {
 func newClient(t *testing.T) *client { return atLevel(t, Level) }
 
 func atLevel(t *testing.T, level uint32) *client {
-	return &client{Store: New(), t: t, protocol: 2, applies: level}
+	return &client{dataset: newDataset(), t: t, protocol: 2, applies: level}
 }
 
 // do runs a command, whose words are split at spaces, and returns the reply as it is on the wire
@@ -143,7 +143,7 @@ func TestPublish(t *testing.T) {
 	c := newClient(t)
 	c.expect("PUBLISH news hello => :0")
 	var receivers []string
-	c.Store.Publish = func(sharded bool, channel, message []byte) int {
+	c.dataset.Publish = func(sharded bool, channel, message []byte) int {
 		receivers = append(receivers, fmt.Sprintf("%v %s %s", sharded, channel, message))
 		return 7
 	}
@@ -158,7 +158,7 @@ func TestPublishInFullReply(t *testing.T) {
 	for _, receivers := range []int{1, 1e9} {
 		c := newClient(t)
 		c.maxReplies = 40
-		c.Store.Publish = func(bool, []byte, []byte) int { return receivers }
+		c.dataset.Publish = func(bool, []byte, []byte) int { return receivers }
 		c.do("SET a " + strings.Repeat("x", 29))
 		c.request(Request{Protocol: 2, Commands: [][][]byte{words("GET a"), words("PUBLISH b c"),
 			words("SET a 1")}})

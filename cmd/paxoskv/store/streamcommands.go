@@ -10,7 +10,7 @@ import (
 
 // Unlike in Redis, XADD, XCLAIM and XAUTOCLAIM are not Fast: their arguments bound neither the
 // number of entries trimmed nor the size of those claimed.
-var streamCommands = []Command{
+var streamCommands = []commandRow{
 	{"xack", -4, Writes | Fast, 1, 1, 1, acknowledgeEntries},
 	{"xadd", -5, Writes | MayGrow, 1, 1, 1, addEntry},
 	{"xautoclaim", -6, Writes, 1, 1, 1, claimIdle},
@@ -193,13 +193,13 @@ func getEntries(c *call) error {
 	case count <= 0:
 		c.out.NullArray()
 	default:
-		c.out.entries(s, first, last, reversed, count)
+		s.writeEntries(&c.out, first, last, reversed, count)
 	}
 	return err
 }
 
-// entries writes an array of up to count entries.
-func (r *Replies) entries(s *stream, first, last streamID, reversed bool, count int64) {
+// writeEntries writes an array of up to count entries.
+func (s *stream) writeEntries(r *Replies, first, last streamID, reversed bool, count int64) {
 	start, n := len(r.Buffer), 0
 	s.each(first, last, reversed, func(e streamEntry) bool {
 		r.entry(e)

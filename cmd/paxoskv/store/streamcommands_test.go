@@ -38,8 +38,8 @@ func TestStreamIDs(t *testing.T) {
 func TestStreamsByLevel(t *testing.T) {
 	c := atLevel(t, 1)
 	for _, command := range streamCommands {
-		if got := c.do(command.Name + " a b c d e f"); !strings.HasPrefix(got, "-ERR unknown command") {
-			t.Errorf("%s: %s", command.Name, got)
+		if got := c.do(command.name + " a b c d e f"); !strings.HasPrefix(got, "-ERR unknown command") {
+			t.Errorf("%s: %s", command.name, got)
 		}
 	}
 	c.expect("EVAL return(redis.pcall('xlen','s')) 0 => -" + errScriptUnknown.Error())

@@ -42,14 +42,14 @@ func describeGroups(c *call) error {
 		c.out.named("name").Text(g.name)
 		c.out.named("consumers").Int(int64(g.consumers.Len()))
 		c.out.named("pending").Int(int64(g.pending.Len()))
-		c.out.progress(s, g, c.level)
+		s.writeProgress(&c.out, g, c.level)
 		return true
 	})
 	return nil
 }
 
-// progress writes three pairs of a map: how far a group has read.
-func (r *Replies) progress(s *stream, g *group, level uint32) {
+// writeProgress writes three pairs of a map: how far a group has read.
+func (s *stream) writeProgress(r *Replies, g *group, level uint32) {
 	count := func(name string, n int64, isKnown bool) {
 		r.Text(name)
 		if isKnown {
@@ -106,10 +106,10 @@ func describeStream(c *call) error {
 	out.named("entries-added").Int(s.added)
 	out.named("recorded-first-entry-id").id(s.firstID())
 	if isFull {
-		out.named("entries").entries(s, streamID{}, highestID, false, count)
+		s.writeEntries(out.named("entries"), streamID{}, highestID, false, count)
 		out.named("groups").Array(s.groups.Len())
 		s.groups.Scan(func(g *group) bool {
-			out.wholeGroup(s, g, count, c.level)
+			s.writeGroup(out, g, count, c.level)
 			return true
 		})
 		return nil
@@ -125,8 +125,8 @@ func describeStream(c *call) error {
 	return nil
 }
 
-// wholeGroup writes a group for XINFO STREAM FULL.
-func (r *Replies) wholeGroup(s *stream, g *group, count int64, level uint32) {
+// writeGroup writes a group for XINFO STREAM FULL.
+func (s *stream) writeGroup(r *Replies, g *group, count int64, level uint32) {
 	// list begins a list of pending entries, and returns the function that writes them.
 	list := func(length int, withConsumer bool) func(pending) bool {
 		left := min(int64(length), count)
@@ -149,7 +149,7 @@ func (r *Replies) wholeGroup(s *stream, g *group, count int64, level uint32) {
 	}
 	r.Map(7)
 	r.named("name").Text(g.name)
-	r.progress(s, g, level)
+	s.writeProgress(r, g, level)
 	g.pending.Scan(list(g.pending.Len(), true))
 	r.named("consumers").Array(g.consumers.Len())
 	g.consumers.Scan(func(one consumer) bool {

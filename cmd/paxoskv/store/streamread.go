@@ -134,7 +134,7 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 		if o.hasGroup {
 			c.readAsGroup(o, key, after[i], start)
 		} else {
-			c.out.entries(s, from.next(), highestID, false, o.count)
+			s.writeEntries(&c.out, from.next(), highestID, false, o.count)
 		}
 	}
 	switch {

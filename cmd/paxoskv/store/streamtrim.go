@@ -144,7 +144,7 @@ func trimStream(c *call) error {
 }
 
 // trimsLittle reports whether an XADD removes few entries of its stream, however long that is.
-func (s *Store) trimsLittle(database int, args [][]byte) bool {
+func (s *dataset) trimsLittle(database int, args [][]byte) bool {
 	t, _, _, _, _ := parseAdd(args[2:])
 	found := s.stream(database, borrow(args[1]))
 	if found == nil || !t.byLength && !t.byID {

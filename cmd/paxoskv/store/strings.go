@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-var stringCommands = []Command{
+var stringCommands = []commandRow{
 	{"append", 3, Writes | MayGrow | Fast, 1, 1, 1, appendString},
 	{"decr", 2, Writes | MayGrow | Fast, 1, 1, 1, func(c *call) error { return c.add(-1) }},
 	{"decrby", 3, Writes | MayGrow | Fast, 1, 1, 1, decrementBy},

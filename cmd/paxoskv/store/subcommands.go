@@ -7,15 +7,16 @@ import (
 
 // subcommand is what the second word of a command calls.
 type subcommand struct {
-	Command        // its name, its arity, whether it MayGrow, and its function
+	Command // its name, its arity, and whether it MayGrow
+	run     handler
 	usage   string // for HELP
 }
 
 // subcommands are those of one command. HELP is made from them.
 type subcommands []subcommand
 
-func sub(name string, arity int, flags Flags, run func(*call) error, usage string) subcommand {
-	return subcommand{Command{Name: name, Arity: arity, Flags: flags, run: run}, usage}
+func sub(name string, arity int, flags Flags, run handler, usage string) subcommand {
+	return subcommand{Command{Name: name, Arity: arity, Flags: flags}, run, usage}
 }
 
 func (all subcommands) run(c *call) error {

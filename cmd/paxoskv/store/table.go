@@ -17,7 +17,24 @@ type Command struct {
 	// Last counts from the end. All are 0 if no key has a fixed position: see Keys.
 	First, Last, Step int
 
-	run func(c *call) error // an error is the reply, and nothing may have changed
+	handler any // a handler, whose type must not show here: see the package comment
+}
+
+// handler runs a command. An error is the reply, and nothing may have changed.
+type handler func(c *call) error
+
+// commandRow is a Command as the tables write it.
+type commandRow struct {
+	name              string
+	arity             int
+	flags             Flags
+	first, last, step int
+	run               handler
+}
+
+func (r commandRow) command() *Command {
+	return &Command{Name: r.name, Arity: r.arity, Flags: r.flags, First: r.first, Last: r.last,
+		Step: r.step, handler: r.run}
 }
 
 // Flags says what a command does.
@@ -38,13 +55,13 @@ const (
 var commands = map[string]*Command{}
 
 func init() {
-	for _, table := range [][]Command{
+	for _, table := range [][]commandRow{
 		stringCommands, bitmapCommands, keyCommands, expiryCommands, sortCommands,
 		hashCommands, listCommands, setCommands, sortedSetCommands, streamCommands,
 		publishCommands, scriptCommands, dumpCommands, settingCommands,
 	} {
-		for i := range table {
-			commands[table[i].Name] = &table[i]
+		for _, row := range table {
+			commands[row.name] = row.command()
 		}
 	}
 	noteCosts()

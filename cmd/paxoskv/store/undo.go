@@ -72,7 +72,7 @@ func (u *undo) recordsSlot(s slot) bool {
 func (u *undo) add(step func()) { u.steps = append(u.steps, step) }
 
 // keepKey adds an undo record that restores a key's old slot, or its absence. It retains key.
-func (s *Store) keepKey(database int, key string, old slot) {
+func (s *dataset) keepKey(database int, key string, old slot) {
 	d := &s.databases[database]
 	if !s.undo.records(d.made) || old.exists() && !s.undo.recordsSlot(old) {
 		return
@@ -90,7 +90,7 @@ func (s *Store) keepKey(database int, key string, old slot) {
 }
 
 // keepRemoval records what noteRemoval is about to change.
-func (s *Store) keepRemoval(d *database, key string) {
+func (s *dataset) keepRemoval(d *database, key string) {
 	switch {
 	case !s.undo.records(d.made):
 	case d.removed == nil:
@@ -103,7 +103,7 @@ func (s *Store) keepRemoval(d *database, key string) {
 }
 
 // keepDatabase records a database that is about to be replaced.
-func (s *Store) keepDatabase(d *database) {
+func (s *dataset) keepDatabase(d *database) {
 	if s.undo.records(d.made) {
 		old := *d
 		s.undo.untouched -= d.bytes

@@ -18,7 +18,7 @@ func (c *client) state() string {
 	c.t.Helper()
 	var b bytes.Buffer
 	// After a Checkpoint, commands would change nothing in place.
-	if err := c.Store.state().write(&b); err != nil {
+	if err := c.dataset.state().write(&b); err != nil {
 		c.t.Fatal(err)
 	}
 	for _, d := range c.databases {
@@ -85,7 +85,7 @@ func TestScriptsAreAllOrNothing(t *testing.T) {
 			plain.position++
 			c.eval(run, lines)
 			plain.eval(run, lines)
-			plain.Store.level = 1
+			plain.dataset.level = 1
 			if c.state() != plain.state() {
 				t.Fatalf("seed %d: the levels differ after %.2000s", seed, lines)
 			}
@@ -110,7 +110,7 @@ func TestLimitsOfScripts(t *testing.T) {
 		for level := range uint32(2) {
 			c, sent := atLevel(t, level), 0
 			c.maxReplies = 1000
-			c.Store.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
+			c.dataset.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
 			got := c.request(Request{Protocol: 2, MaxMemory: 10_000,
 				Commands: [][][]byte{{[]byte("eval"), []byte(begin + test.end), []byte("0")}}})
 			stays := test.stays || level == 0
@@ -133,7 +133,7 @@ func TestLimitsOfTransactions(t *testing.T) {
 		for level := range uint32(2) {
 			c, sent := atLevel(t, level), 0
 			c.maxReplies = 1000
-			c.Store.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
+			c.dataset.Publish = func(bool, []byte, []byte) int { sent++; return 1 }
 			known := "EVALSHA " + hashScript([]byte("return(ARGV[1])")) + " 0 "
 			c.do("EVAL return(ARGV[1]) 0 x")
 			r := Request{Protocol: 2, Atomic: true, MaxMemory: 10_000}
@@ -160,7 +160,7 @@ func TestLimitsOfTransactions(t *testing.T) {
 // A transaction's messages are sent in order at its end, and its replies count the received.
 func TestMessagesOfTransactions(t *testing.T) {
 	c, sent := atLevel(t, 1), ""
-	c.Store.Publish = func(_ bool, channel, _ []byte) int {
+	c.dataset.Publish = func(_ bool, channel, _ []byte) int {
 		sent += string(channel)
 		return map[string]int{"a": 12, "b": 5, "d": 345}[string(channel)]
 	}
@@ -222,7 +222,7 @@ func TestLargeStringsAreShared(t *testing.T) {
 func BenchmarkScript(b *testing.B) {
 	for level := range uint32(2) {
 		b.Run(fmt.Sprint("level ", level), func(b *testing.B) {
-			c := &client{Store: New(), t: new(testing.T), protocol: 2, applies: level}
+			c := &client{dataset: newDataset(), t: new(testing.T), protocol: 2, applies: level}
 			c.eval(pushes, "1 l 10000")
 			for b.Loop() {
 				c.eval("redis.call('rpush', 'l', redis.call('lpop', 'l')) redis.call('incr', 'n')", "0")

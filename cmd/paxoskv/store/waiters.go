@@ -164,7 +164,10 @@ func (q *waiters) areFedBy(database int, name string, args [][]byte) (fed bool) 
 
 // Parked yields each blocked command's ticket and sequence number. The number is 0 for a waiting
 // command, and increases in the order of serving.
-func (s *Store) Parked() iter.Seq2[Ticket, uint64] {
+//
+//go:noinline
+func (store *Store) Parked() iter.Seq2[Ticket, uint64] {
+	s := datasetOf(store)
 	return func(yield func(Ticket, uint64) bool) {
 		s.waiters.all.Scan(func(t Ticket, w *waiter) bool {
 			if w.isServed() {
