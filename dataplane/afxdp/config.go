@@ -124,7 +124,7 @@ type Config struct {
 
 	// Tell is an optional log callback. It is called when the interface goes down, disappears or
 	// comes back, when its MTU becomes too small, when busy polling fails, and when a next hop does
-	// not answer ARP. It is not called on the loop's goroutine, may be called concurrently, and may
+	// not answer. It is not called on the loop's goroutine, may be called concurrently, and may
 	// block.
 	Tell func(line string) `json:"-"`
 

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/nexthop"
 )
 
 // On a udp4 link the kernel resolves the MAC of each peer's next hop. It sees none of our packets,
@@ -78,7 +78,7 @@ type resolver struct {
 	watch   *watch
 	shared  *neighbours
 	events  *os.File
-	message [256]byte // the beginning of the last event
+	event   nexthop.Event // the last one
 	running sync.WaitGroup
 
 	macs macTable            // as last passed to the loop
@@ -89,7 +89,7 @@ type resolver struct {
 // startResolver passes the MACs that the kernel has already to the loop, and starts the resolver.
 // The calling thread must be in the interface's network namespace.
 func (w *watch) startResolver() error {
-	events, err := subscribe(unix.RTMGRP_NEIGH | unix.RTMGRP_IPV4_ROUTE)
+	events, err := subscribe(nexthop.Groups)
 	if err != nil {
 		return err
 	}
@@ -127,16 +127,14 @@ func (r *resolver) run() {
 
 // takeEvent waits for an event. It returns false when the pause is over or the port is closed.
 func (r *resolver) takeEvent() bool {
-	// The first attribute of an entry is its address (neigh_fill_info in net/core/neighbour.c).
-	const typeAt, addressAt = 4, unix.SizeofNlMsghdr + unix.SizeofNdMsg + unix.SizeofRtAttr
-	_, err := r.events.Read(r.message[:])
+	_, err := r.events.Read(r.event[:])
 	if errors.Is(err, os.ErrDeadlineExceeded) || r.watch.stop.Load() {
 		return false
 	}
-	kind := binary.NativeEndian.Uint16(r.message[typeAt:])
-	_, isHop := r.hops[netip.AddrFrom4([4]byte(r.message[addressAt:]))]
+	neighbour, isEntry := r.event.Neighbour()
+	_, isHop := r.hops[neighbour]
 	switch {
-	case err != nil, kind == unix.RTM_NEWROUTE, kind == unix.RTM_DELROUTE: // err: some were lost
+	case err != nil, !isEntry: // err: some events were lost
 		r.due = true
 	case isHop:
 		r.refresh(false)
@@ -151,20 +149,22 @@ func (r *resolver) refresh(ask bool) {
 	if len(ips) == 0 {
 		return
 	}
-	table, err := readARPTable(r.watch.config.Interface, r.watch.port.link.IP)
+	table, err := nexthop.Read(r.watch.config.Interface, r.watch.port.link.IP)
 	if err != nil {
 		r.due = true // the interface is away, or the table changed while it was read
 		return
 	}
 	macs, hops := macTable{}, map[netip.Addr]bool{}
+	behind := map[netip.Addr]netip.Addr{} // a peer, by its next hop
 	for _, ip := range ips {
-		hop, err := table.nextHop(ip)
+		hop, err := table.NextHop(ip)
 		if err != nil {
 			r.due = true
 			continue
 		}
 		hops[hop] = r.hops[hop]
-		mac, ok := table.mac(hop)
+		behind[hop] = ip
+		mac, ok := table.MAC(hop)
 		if ok {
 			macs[ip], hops[hop] = mac, false
 		}
@@ -174,31 +174,54 @@ func (r *resolver) refresh(ask bool) {
 	}
 	first := r.hops == nil // on the first refresh, failed entries predate our request
 	r.macs, r.hops = macs, hops
-	for hop := range hops {
-		r.verify(table, hop, ask, first)
+	for hop, peer := range behind {
+		r.verify(table, hop, peer, ask, first)
 	}
 }
 
 // verify solicits a next hop whose entry is missing or stale, and logs once if it does not answer.
-func (r *resolver) verify(table *arpTable, hop netip.Addr, ask, quiet bool) {
+func (r *resolver) verify(table *nexthop.Table, hop, peer netip.Addr, ask, quiet bool) {
 	var err error
-	switch table.entries[hop].State {
+	switch table.State(hop) {
 	case netlink.NUD_FAILED:
 		err = errors.New("it does not answer ARP")
+		if hop.Is6() {
+			err = errors.New("it does not answer neighbour solicitations")
+		}
 	case netlink.NUD_NONE, netlink.NUD_STALE:
 	default:
 		return // verified, or resolution is in progress
 	}
 	r.due = true
 	if ask {
-		refused := table.solicit(hop)
+		refused := table.Solicit(hop, peer)
 		if refused != nil {
-			err = fmt.Errorf("cannot send to its UDP port %d: %w", discardPort, refused)
+			err = fmt.Errorf("cannot send to its UDP port %d: %w", nexthop.DiscardPort, refused)
 		}
 	}
-	_, known := table.mac(hop)
+	_, known := table.MAC(hop)
 	if err != nil && !known && !quiet && !r.hops[hop] {
 		r.hops[hop] = true
 		r.watch.tell("%v does not resolve, and is asked again until it does: %v", hop, err)
 	}
+}
+
+// checkRoutes refuses peers that the kernel could not resolve even if they were up.
+func (p *Port) checkRoutes(name string) *Error {
+	ips := p.neighbours.wantedIPs()
+	if len(ips) == 0 {
+		return nil
+	}
+	table, err := nexthop.Read(name, p.link.IP)
+	if table == nil {
+		return fault(ErrNoNeighbour, err, "check that netlink works for this process")
+	}
+	for _, ip := range ips {
+		_, err := table.NextHop(ip)
+		if err != nil {
+			return fault(ErrNoNeighbour, err,
+				"there is no route to %v on %s: add one, or give the peer's MAC", ip, name)
+		}
+	}
+	return nil
 }

@@ -3,9 +3,12 @@
 package afxdp
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +19,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/nexthop"
 	"wirepaxos/dataplane/vethtest"
 )
 
@@ -183,6 +187,84 @@ func TestNeighbourIsAGateway(t *testing.T) {
 	awaitMAC(t, a, 0, macC)
 }
 
+// ip runs commands of iproute2, since package netlink has no nexthop objects. IF is end A.
+func ip(t *testing.T, commands string) {
+	t.Helper()
+	c := exec.Command("ip", "-batch", "-")
+	c.Stdin = strings.NewReader(strings.NewReplacer("IF", nameA, "; ", "\n").Replace(commands))
+	out, err := c.CombinedOutput()
+	if errors.Is(err, exec.ErrNotFound) {
+		t.Skip("needs iproute2")
+	}
+	if err != nil {
+		t.Fatalf("ip %s: %v: %s", commands, err, out)
+	}
+}
+
+// newRoutedNet returns a configuration with the peer ipFar. End B is a router with the addresses
+// ipB, fe80::b and fd00::b. The addresses ipC and fe80::c have the fixed entry macC.
+func newRoutedNet(t *testing.T) (*arpHost, Config) {
+	host, c := newARPNet(t, PeerAddr{IP: ipFar})
+	err := os.WriteFile("/proc/sys/net/ipv6/conf/"+nameA+"/disable_ipv6", []byte("0"), 0o644)
+	if err != nil {
+		t.Skipf("needs IPv6: %v", err)
+	}
+	host.answerFor(t, ipB)
+	for _, address := range []string{"fe80::b/64", "fd00::b/64"} {
+		a, err := netlink.ParseAddr(address)
+		must(t, err)
+		a.Flags = unix.IFA_F_NODAD
+		must(t, host.AddrAdd(host.link, a))
+	}
+	ip(t, "link set lo up; address add fe80::a/64 dev IF nodad")
+	setEntry(t, ipC, macC)
+	setEntry(t, netip.MustParseAddr("fe80::c"), macC)
+	return host, c
+}
+
+func TestNeighbourOfEveryKindOfRoute(t *testing.T) {
+	const to = "route add 10.77.0.0/16 "
+	const other = "link add x type veth peer name y; link set x up; link set y up; "
+	for name, commands := range map[string]string{
+		"IPv6 gateway":        to + "via inet6 fe80::b dev IF",
+		"onlink IPv6 gateway": to + "via inet6 fd00::b dev IF onlink",
+		"onlink IPv4 gateway": "route del 10.99.0.0/24; " + to + "via 10.99.0.2 dev IF onlink",
+		"nexthop object":      "nexthop add id 1 via fe80::b dev IF; " + to + "nhid 1",
+		"nexthop group": other + "nexthop add id 1 via 10.98.0.1 dev x onlink; " +
+			"nexthop add id 2 via fe80::b dev IF; nexthop add id 3 group 1/2; " + to + "nhid 3",
+		"multipath over two interfaces": other + to +
+			"nexthop via 10.98.0.1 dev x onlink weight 256 nexthop via inet6 fe80::b dev IF",
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, c := newRoutedNet(t)
+			ip(t, commands)
+			awaitMAC(t, openPort(t, c), 0, macB)
+		})
+	}
+}
+
+// With this sysctl the kernel avoids the paths whose gateway does not answer.
+func TestNeighbourOfAMultipathRouteIsAlive(t *testing.T) {
+	_, c := newRoutedNet(t)
+	must(t, os.WriteFile("/proc/sys/net/ipv4/fib_multipath_use_neigh", []byte("1"), 0o644))
+	ip(t, "route add 10.77.0.0/16 nexthop via 10.99.0.9 weight 256 nexthop via 10.99.0.2")
+	awaitMAC(t, openPort(t, c), 0, macB)
+}
+
+func TestNeighbourFollowsANexthopObject(t *testing.T) {
+	_, c := newRoutedNet(t)
+	// Routing daemons turn off the events for the routes of a changed object.
+	must(t, os.WriteFile("/proc/sys/net/ipv4/nexthop_compat_mode", []byte("0"), 0o644))
+	ip(t, "nexthop add id 1 via fe80::c dev IF; route add 10.77.0.0/16 nhid 1")
+	a := openPort(t, c)
+	awaitMAC(t, a, 0, macC)
+	time.Sleep(10 * resolvePause) // until only an event makes the resolver look
+	setEntry(t, netip.MustParseAddr("fe80::c"), macD)
+	awaitMAC(t, a, 0, macD)
+	ip(t, "nexthop replace id 1 via fe80::b dev IF")
+	awaitMAC(t, a, 0, macB)
+}
+
 func TestNeighbourOfAPeerThatMoved(t *testing.T) {
 	host, c := newARPNet(t, PeerAddr{IP: ipB, MAC: macD[:]})
 	a := openPort(t, c)
@@ -245,16 +327,16 @@ func TestNeighbourNeedsNoAdministrator(t *testing.T) {
 	few[0].Effective, few[1].Effective = 1<<unix.CAP_NET_RAW, 0
 	must(t, unix.Capset(&thread, &few[0]))
 	defer func() { must(t, unix.Capset(&thread, &all[0])) }()
-	events, err := subscribe(unix.RTMGRP_NEIGH | unix.RTMGRP_IPV4_ROUTE)
+	events, err := subscribe(nexthop.Groups)
 	must(t, err)
 	defer events.Close()
 	eventually(t, "the entry", func() bool {
-		table, err := readARPTable(nameA, ipA)
+		table, err := nexthop.Read(nameA, ipA)
 		must(t, err)
-		hop, err := table.nextHop(ipB)
+		hop, err := table.NextHop(ipB)
 		must(t, err)
-		must(t, table.solicit(hop))
-		mac, _ := table.mac(hop)
+		must(t, table.Solicit(hop, ipB))
+		mac, _ := table.MAC(hop)
 		return mac == macB
 	})
 }

@@ -48,6 +48,7 @@ type NIC struct {
 	Port      uint16 // UDP destination port of packets with them
 	IP        netip.Addr
 	MAC       net.HardwareAddr // that peers send to; nil: unknown
+	Routed    []netip.Addr     // peers whose MAC the kernel must resolve
 	MTU       int              // largest payload, in bytes
 	VLAN      int              // tag of every packet; 0: none
 	BusyPoll  bool             // the socket prefers busy polling

@@ -52,6 +52,7 @@ func (e *exam) nic(n NIC) {
 			"wirepaxos nic tune "+n.Interface+" --coalesce-usecs 0")
 	}
 	e.address(&n, i)
+	e.routes(&n)
 }
 
 func (e *exam) queue(n *NIC, i *seen) {

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -49,6 +50,28 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestRoutes(t *testing.T) {
+	vethtest.New(t, 1)
+	a, b := vethtest.Link(t, veth), vethtest.Link(t, vethtest.B)
+	own, err := netlink.ParseAddr("10.99.0.1/24")
+	must(t, err)
+	must(t, netlink.AddrAdd(a, own))
+	far, err := netlink.ParseIPNet("10.77.0.0/16")
+	must(t, err)
+	n := NIC{UDP: true, MTU: 1400, IP: netip.MustParseAddr("10.99.0.1"),
+		Routed: []netip.Addr{netip.MustParseAddr("10.99.0.2"), netip.MustParseAddr("10.77.0.1")}}
+	const what = veth + " routes"
+	expect(t, lookAt(n), what, Red, "no next hop for 10.77.0.1", "ip route add 10.77.0.1 via")
+
+	route := &netlink.Route{Dst: far, LinkIndex: b.Attrs().Index}
+	must(t, netlink.RouteAdd(route))
+	expect(t, lookAt(n), what, Red, "routes it through "+vethtest.B)
+
+	route.LinkIndex, route.Gw = a.Attrs().Index, []byte{10, 99, 0, 9}
+	must(t, netlink.RouteReplace(route))
+	expect(t, lookAt(n), what, Green, "10.99.0.2 on the link", "10.77.0.1 via 10.99.0.9")
 }
 
 // Faults of a real interface are found, and gone once they are put right.

@@ -87,7 +87,21 @@ func nicOf(f *cluster.File, e *cluster.Endpoint, name string) doctor.NIC {
 	if !e.MAC.IsZero() {
 		n.MAC = net.HardwareAddr(slices.Clone(e.MAC[:]))
 	}
+	if n.UDP {
+		n.Routed = routedPeers(f, e)
+	}
 	return n
+}
+
+// routedPeers returns the IP addresses on other hosts for which the file has no MAC.
+func routedPeers(f *cluster.File, e *cluster.Endpoint) (ips []netip.Addr) {
+	for _, peer := range f.Endpoints() {
+		isRouted := peer.IP.IsValid() && peer.MAC.IsZero() && !cluster.SameHost(peer, *e)
+		if isRouted && !slices.Contains(ips, peer.IP) {
+			ips = append(ips, peer.IP)
+		}
+	}
+	return ips
 }
 
 // EndpointsHere returns the endpoints whose address an interface of this network namespace has.
