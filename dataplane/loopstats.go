@@ -6,6 +6,7 @@ import "runtime/metrics"
 type LoopStats struct {
 	Cycles     uint64
 	BusyCycles uint64 // cycles that found work
+	BusyNs     int64  // time in those cycles, as in LoopTimes
 	Work       uint64 // sum of the cycles' work counts
 	Yields     uint64 // yields by the idle strategy
 	Naps       uint64 // sleeps
@@ -57,7 +58,11 @@ func (l *Loop) ReadStats() LoopStats {
 
 // readStats must run on the loop's own thread.
 func (l *Loop) readStats() LoopStats {
+	if l.times.from != 0 { // else a driver with its own clock calls Turn
+		l.times.count(Now(), l.stats.BusyCycles)
+	}
 	stats := l.stats
+	stats.BusyNs = l.times.busyNs
 	stats.LongestGapNs = max(stats.LongestGapNs, l.times.earlierGapNs)
 	stats.Yields, stats.Naps = l.idle.yields, l.idle.naps
 	if l.monitor != nil {

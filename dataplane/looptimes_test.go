@@ -36,3 +36,16 @@ func TestLoopTimes(t *testing.T) {
 		loop.Stop()
 	}
 }
+
+// A saturated loop has no empty cycle, after which it would add up its busy time.
+func TestStatsOfASaturatedLoop(t *testing.T) {
+	task := &countingTask{}
+	task.each = func(int64) { task.work = 1 }
+	loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleSpin}, task)
+	task.awaitCycles(t, 3)
+	stats, err := loop.Stats()
+	if err != nil || stats.BusyNs <= 0 {
+		t.Errorf("%v: %+v", err, stats)
+	}
+	loop.Stop()
+}

@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"wirepaxos/paxos"
@@ -25,8 +26,18 @@ type Cluster struct {
 	Members int          `json:"members"` // acceptors that should vote
 	Values  float64      `json:"values_per_s"`
 
+	// Commit is nil if the leader has committed nothing since the earlier answers.
+	Commit *Commit `json:"commit,omitempty"`
+
 	Nodes []Node `json:"nodes"`
 	Links []Link `json:"links,omitempty"`
+}
+
+// Commit is the commit latency at the leader: from the proposal of an instance until it is chosen.
+type Commit struct {
+	MeanS float64 `json:"mean_s"`
+	// P99BelowS is an upper bound on the 99th percentile, and at most twice that.
+	P99BelowS float64 `json:"p99_below_s"`
 }
 
 // Link is the link from a process to one that it has sent frames to.
@@ -50,10 +61,14 @@ type Node struct {
 	Behind paxos.Instance `json:"behind"` // instances above that it knows of
 	Rate   float64        `json:"per_s"`  // instances chosen or accepted, values delivered
 
-	Source string  `json:"source"`
-	Busy   float64 `json:"busy"`  // share of the time in which the loop worked
-	Cores  float64 `json:"cores"` // that the process used
-	Drops  float64 `json:"drops_per_s"`
+	Source string `json:"source"`
+	// Busy estimates the share of a core that the loop's work took.
+	Busy float64 `json:"busy"`
+	// BusyTime is the share of the time in cycles that found work, as in the result of a run. It
+	// includes the time for which the loop waited for its core in those cycles.
+	BusyTime float64 `json:"busy_time"`
+	Cores    float64 `json:"cores"` // that the process used
+	Drops    float64 `json:"drops_per_s"`
 }
 
 // Clusters aggregates answers, one Cluster for each group. Rates are those since earlier answers of
@@ -135,6 +150,10 @@ func (c *Cluster) add(a *control.ProcessAnswer, before *control.Status) {
 		one.Busy = float64(s.Loop.BusyCycles-before.Loop.BusyCycles) / float64(cycles) *
 			min(1, one.Cores)
 	}
+	one.BusyTime = min(1, rate(uint64(s.Loop.BusyNs), uint64(before.Loop.BusyNs))/1e9)
+	if s.Loop.BusyNs == 0 { // earlier releases do not report it
+		one.BusyTime = one.Busy
+	}
 	put := func(id paxos.NodeID, role, state string, at, high paxos.Instance, rate float64) {
 		one.ID, one.Role, one.State, one.Rate = id, role, state, rate
 		one.At, one.Behind = at, max(at, high)-at
@@ -145,7 +164,7 @@ func (c *Cluster) add(a *control.ProcessAnswer, before *control.Status) {
 			rate(r.Counters.Accepts, before.Acceptors[i].Counters.Accepts))
 	}
 	for i, r := range s.Proposers {
-		c.lead(&r)
+		c.lead(&r, &before.Proposers[i])
 		state := fmt.Sprintf("follows %d", r.Leader)
 		if r.Leads || r.Leader == 0 {
 			state = choose(r.Leads, "leads", "finds no leader")
@@ -173,7 +192,7 @@ func choose(first bool, a, b string) string {
 }
 
 // lead notes who leads. Of two proposers that say so, the one that began last is right.
-func (c *Cluster) lead(p *control.ProposerStatus) {
+func (c *Cluster) lead(p, before *control.ProposerStatus) {
 	if c.Leader != 0 && (!p.Leads || p.SinceS > c.SinceS) {
 		return
 	}
@@ -181,7 +200,9 @@ func (c *Cluster) lead(p *control.ProposerStatus) {
 	if !p.Leads {
 		return
 	}
-	c.Leader, c.Ballot, c.Voting, c.Members = p.ID, p.Ballot, 0, 0
+	c.Leader, c.Ballot = p.ID, p.Ballot
+	c.Voting, c.Members = 0, 0
+	c.Commit = commitSince(before, p)
 	for _, m := range p.Members.Acceptors {
 		if m.Votes {
 			c.Voting++
@@ -190,4 +211,26 @@ func (c *Cluster) lead(p *control.ProposerStatus) {
 			c.Members++
 		}
 	}
+}
+
+// commitSince returns the latency of the instances that a proposer has committed between two
+// answers, or nil if there are none.
+func commitSince(before, now *control.ProposerStatus) *Commit {
+	var count uint64
+	for below, n := range now.Took {
+		count += n - before.Took[below]
+	}
+	if count == 0 {
+		return nil
+	}
+	c := &Commit{MeanS: float64(now.TookSum-before.TookSum) / float64(count) / 1e9}
+	var faster uint64
+	for _, below := range slices.Sorted(maps.Keys(now.Took)) {
+		faster += now.Took[below] - before.Took[below]
+		if 100*faster >= 99*count {
+			c.P99BelowS = float64(below) / 1e9
+			break
+		}
+	}
+	return c
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"wirepaxos/paxos/control"
 )
@@ -43,6 +44,63 @@ func TestClusters(t *testing.T) {
 		if n.Source == "/run/a" && n.Role == "learner" && (n.Behind != 20 || n.Rate != 250 ||
 			n.Busy != 0.125 || n.Cores != 0.5) {
 			t.Errorf("%+v", n)
+		}
+	}
+}
+
+// Only the commits between the two answers count, and only those of the leader.
+func TestCommitLatency(t *testing.T) {
+	earlier, now := pictures()
+	before, after := &earlier[0].Status.Proposers[0], &now[1].Status.Proposers[0]
+	before.Took, before.TookSum = map[uint64]uint64{1 << 30: 50}, 40e9
+	after.Took = map[uint64]uint64{1 << 15: 190, 1 << 17: 8, 1 << 20: 2, 1 << 30: 50}
+	after.TookSum = 40e9 + 200*30_000
+	var screen strings.Builder
+	Clusters(earlier, now)[1].text(&screen)
+	const want = "commit latency: mean 30µs, 99% below 131µs\n"
+	if !strings.Contains(screen.String(), want) {
+		t.Errorf("%q is not in:\n%s", want, &screen)
+	}
+	*before = *after
+	if c := Clusters(earlier, now)[1].Commit; c != nil {
+		t.Errorf("an idle leader has the latency %+v", c)
+	}
+}
+
+// A loop on a shared core has work nearly always, although it gets little CPU time.
+func TestBusyIsTimeWithWork(t *testing.T) {
+	for busyNs, want := range map[int64]string{1.86e9: " 93% ", 0: " 12% "} {
+		earlier, now := pictures()
+		now[1].Status.Loop.BusyNs = busyNs
+		var screen strings.Builder
+		c := Clusters(earlier, now[1:2])[0]
+		c.text(&screen)
+		if !strings.Contains(screen.String(), want) || c.Nodes[0].Busy != 0.125 {
+			t.Errorf("want %q, and 0.125 in the JSON, which has %v:\n%s", want, c.Nodes[0].Busy,
+				&screen)
+		}
+	}
+}
+
+func TestScreenFits80Columns(t *testing.T) {
+	const source = "/tmp/wirepaxos-0/paxoskv-12-abcdef.sock"
+	c := Cluster{Cluster: "0x123456789abcdef0", Leader: 63, Ballot: "123456.63", SinceS: 1e7,
+		Values: 12e6, Commit: &Commit{MeanS: 0.12345, P99BelowS: 0.26843},
+		Nodes: []Node{{ID: 63, Role: "proposer", State: "does not vote", At: 1e9, Behind: 1e9,
+			Rate: 12e6, BusyTime: 1, Cores: 1, Drops: 1e6, Source: source}},
+		Links: []Link{{source, control.PeerStatus{Node: 63, RTTNs: 123_450_000,
+			MinRTTNs: 123_450_000, Window: 1 << 30, InFlight: 1 << 30, Queued: 1 << 30, Loss: 1,
+			MTU: 65535}}}}
+	var screen strings.Builder
+	c.text(&screen)
+	for line := range strings.SplitSeq(screen.String(), "\n") {
+		if utf8.RuneCountInString(line) > 80 {
+			t.Errorf("this line is too long:\n%s", line)
+		}
+	}
+	for n, want := range map[float64]string{99_999: "99999", 1_234_567: "1235k", 12e6: "12M"} {
+		if got := brief(n); got != want {
+			t.Errorf("%v is written as %s", n, got)
 		}
 	}
 }

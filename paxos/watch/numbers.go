@@ -47,7 +47,7 @@ var (
 	// counts overrides the default: a plain uint64 is a counter, and any other number a gauge.
 	counts = map[string]bool{
 		"Usage.CPUNs": true, "Usage.Voluntary": true, "Usage.Involuntary": true,
-		"LoopStats.InspectedNs": true, "Health.AwayS": true,
+		"LoopStats.BusyNs": true, "LoopStats.InspectedNs": true, "Health.AwayS": true,
 		"Stats.Waiting": false, "LearnerStatus.Delivered": false,
 	}
 

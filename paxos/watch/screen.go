@@ -94,34 +94,71 @@ func (c *Cluster) text(b *strings.Builder) {
 	if c.Cluster == "" {
 		return
 	}
-	if c.Leader == 0 {
-		fmt.Fprintf(b, "none of these processes leads\n\n")
-	} else {
-		fmt.Fprintf(b, "node %d leads by ballot %s for %v, %d of %d acceptors vote, "+
-			"%.0f values/s\n\n", c.Leader, c.Ballot, control.Span(c.SinceS), c.Voting, c.Members,
-			c.Values)
+	c.writeLeader(b)
+	c.writeNodes(b)
+	if len(c.Links) > 0 {
+		c.writeLinks(b)
 	}
-	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "node\trole\tstate\tinstance\tbehind\tper s\tbusy\tcores\tdrops/s\t  process")
+}
+
+func (c *Cluster) writeLeader(b *strings.Builder) {
+	if c.Leader == 0 {
+		b.WriteString("none of these processes leads\n\n")
+		return
+	}
+	fmt.Fprintf(b, "node %d leads by ballot %s for %v, %d of %d acceptors vote\n", c.Leader,
+		c.Ballot, control.Span(c.SinceS), c.Voting, c.Members)
+	fmt.Fprintf(b, "%.0f values/s", c.Values)
+	if c.Commit != nil {
+		fmt.Fprintf(b, ", commit latency: mean %v, 99%% below %v", control.Span(c.Commit.MeanS),
+			control.Span(max(c.Commit.P99BelowS, 1e-6)))
+	}
+	b.WriteString("\n\n")
+}
+
+// newTable returns a writer for rows of right-aligned cells, each of which ends with a tab. The
+// process follows as free text, so that a narrow terminal cuts only its name.
+func newTable(b *strings.Builder) *tabwriter.Writer {
+	return tabwriter.NewWriter(b, 0, 0, 1, ' ', tabwriter.AlignRight)
+}
+
+func (c *Cluster) writeNodes(b *strings.Builder) {
+	w := newTable(b)
+	fmt.Fprintln(w, "node\trole\tstate\tinstance\tbehind\tper s\tbusy\tcores\tdrops\t process")
 	for _, n := range c.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%.0f\t%.0f%%\t%.2f\t%.0f\t  %s\n", n.ID, n.Role,
-			n.State, n.At, n.Behind, n.Rate, 100*n.Busy, n.Cores, n.Drops, short(n.Source))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%s\t%.0f%%\t%.2f\t%s\t %s\n", n.ID, n.Role, n.State,
+			n.At, brief(float64(n.Behind)), brief(n.Rate), 100*n.BusyTime, n.Cores, brief(n.Drops),
+			short(n.Source))
 	}
 	w.Flush()
 	b.WriteByte('\n')
-	if len(c.Links) == 0 {
-		return
-	}
-	fmt.Fprintln(w, "to node\tlink\trtt\tmin rtt\twindow\tin flight\tqueued\tloss\tmtu\t  process")
+}
+
+func (c *Cluster) writeLinks(b *strings.Builder) {
+	w := newTable(b)
+	fmt.Fprintln(w, "to\tlink\trtt\tmin rtt\twindow\tflight\tqueued\tloss\tmtu\t process")
 	for _, l := range c.Links {
 		fault, _ := l.Fault()
 		state := cmp.Or(fault, choose(l.Narrow, "narrow", choose(l.Acks, "ok", "no acks")))
-		fmt.Fprintf(w, "%d\t%s\t%v\t%v\t%d\t%d\t%d\t%.1f%%\t%d\t  %s\n", l.Node, state,
-			control.Span(float64(l.RTTNs)/1e9), control.Span(float64(l.MinRTTNs)/1e9), l.Window,
-			l.InFlight, l.Queued, 100*l.Loss, l.MTU, short(l.Source))
+		fmt.Fprintf(w, "%d\t%s\t%v\t%v\t%s\t%s\t%s\t%.1f%%\t%d\t %s\n", l.Node, state,
+			control.Span(float64(l.RTTNs)/1e9), control.Span(float64(l.MinRTTNs)/1e9),
+			brief(float64(l.Window)), brief(float64(l.InFlight)), brief(float64(l.Queued)),
+			100*l.Loss, l.MTU, short(l.Source))
 	}
 	w.Flush()
 	b.WriteByte('\n')
+}
+
+// brief writes a count in at most five columns: 99999, 100k, 1235k, 12M.
+func brief(n float64) string {
+	if n < 99_999.5 {
+		return fmt.Sprintf("%.0f", n)
+	}
+	prefixes := "kMGTPE"
+	for n /= 1000; n >= 9999.5; n /= 1000 {
+		prefixes = prefixes[1:]
+	}
+	return fmt.Sprintf("%.0f%c", n, prefixes[0])
 }
 
 // hashOfSocket matches the end of a default socket's name.

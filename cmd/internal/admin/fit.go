@@ -26,8 +26,8 @@ type line struct {
 	header bool // of a table
 }
 
-// parse returns the warnings of a picture, and its other lines.
-func parse(picture string) (warnings []string, rest []line) {
+// parse returns the warnings of a picture, and its other lines. It wraps those outside the tables.
+func parse(picture string, columns int) (warnings []string, rest []line) {
 	table := summaryPart
 	for text := range strings.Lines(strings.TrimRight(picture, "\n")) {
 		text = strings.Map(printable, strings.TrimSuffix(text, "\n"))
@@ -40,10 +40,17 @@ func parse(picture string) (warnings []string, rest []line) {
 			table, l.part = summaryPart, blankPart
 		case strings.HasPrefix(words, "node role "):
 			table, l.part, l.header = rolePart, rolePart, true
-		case strings.HasPrefix(words, "to node link "):
+		case strings.HasPrefix(words, "to link "):
 			table, l.part, l.header = linkPart, linkPart, true
 		}
-		rest = append(rest, l)
+		if l.part != summaryPart {
+			rest = append(rest, l)
+			continue
+		}
+		rows, _ := wrap(text, columns, len(text))
+		for _, row := range rows {
+			rest = append(rest, line{part: summaryPart, text: row})
+		}
 	}
 	return warnings, rest
 }
@@ -58,7 +65,7 @@ func printable(r rune) rune {
 // fit returns the rows of a screen of this size. The warnings come first, and the last row says
 // what is left out.
 func fit(picture string, rows, columns int) (screen []string) {
-	warnings, rest := parse(picture)
+	warnings, rest := parse(picture, columns)
 	free := max(1, rows-1)
 	// Long warnings are shortened so that all roles fit, but they may take a third of the screen.
 	spare := free

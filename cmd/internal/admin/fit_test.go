@@ -17,7 +17,7 @@ func picture(warnings int) string {
 	}
 	return text + "\nnode 1 leads\n" +
 		"\n  node  role  state\n" + strings.Repeat("  1  acceptor\n", 12) +
-		"\n  to node  link  rtt\n" + strings.Repeat("  2  ok  1µs\n", 6) + "\n"
+		"\n  to  link  rtt\n" + strings.Repeat("  2  ok  1µs\n", 6) + "\n"
 }
 
 func TestEveryPictureFitsEverySize(t *testing.T) {
@@ -38,16 +38,23 @@ func TestEveryPictureFitsEverySize(t *testing.T) {
 	}
 }
 
+func TestVerdictIsWrapped(t *testing.T) {
+	text := strings.Join(fit("degraded: "+strings.Repeat("word ", 20)+"end\n", 24, 80), "\n")
+	if !strings.Contains(text, "word end") || strings.Contains(text, "left out") {
+		t.Errorf("the verdict is cut:\n%s", text)
+	}
+}
+
 func TestWhatIsLeftOut(t *testing.T) {
 	for _, c := range []struct {
 		warnings, rows     int
 		has, lacks, footer string
 	}{
 		{2, 40, "end1\ncluster 0x1, group 1\n\n", ">", "q quits"},
-		{0, 23, "to node", "\n\n", "q quits"},
+		{0, 23, "to  link", "\n\n", "q quits"},
 		{1, 24, "end0", ">", "q quits; left out: 2 links; --once shows all"},
 		{3, 24, "! n2", "end2", "q quits; left out: 5 links, line ends; --once shows all"},
-		{9, 24, "! n8", "to node",
+		{9, 24, "! n8", "to  link",
 			"q quits; left out: 1 role, 6 links, line ends; --once shows all"},
 		{30, 24, "! n22", "leads",
 			"q quits; left out: 7 warnings, 2 lines, 12 roles, 6 links, line ends; --once sh>"},
