@@ -39,8 +39,8 @@ var libpaxosPrograms = []string{"replica", "client"}
 func libpaxosMissing() string {
 	for _, name := range libpaxosPrograms {
 		if _, err := exec.LookPath(name); err != nil {
-			return fmt.Sprintf("libpaxos' sample program %q is not on PATH: `wirepaxos bench peers "+
-				"--help` says how to build it", name)
+			return fmt.Sprintf("libpaxos' sample program %q is not on PATH: bench/peers/README.md "+
+				"says how to build it", name)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), answerBound)

@@ -32,7 +32,7 @@ const microParts = 10
 func micro() *Scenario {
 	return &Scenario{
 		Name: "micro", Title: "what the hot functions cost, one at a time",
-		Short: "The Go benchmarks of the hot functions: ns, bytes and allocations an operation",
+		Short: "The Go benchmarks of the hot functions: time and allocations",
 		Long: `Compiles the Go benchmarks of the data plane and the protocol, and runs those of each package in turn.
 Each gets a tenth of --duration at a time. It needs the go command, and the sources of wirepaxos in a
 folder above the working directory or above the program. Without them there is nothing to run, and it

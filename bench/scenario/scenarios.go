@@ -222,7 +222,7 @@ func hops() *Scenario {
 		Title: "who shares a process, and how many acceptors: hops and frames of a value, " +
 			"and its latency",
 		x: "acceptors", rounds: 3,
-		Short: "What layouts and acceptors cost: hops, frames and latency of one value",
+		Short: "What layouts and acceptors cost: hops, frames and latency",
 		Long: `One client has one value of 64 bytes in flight, with 1 to 7 acceptors in each layout: packed;
 proposers-apart (client and proposer have a process each); process-per-role; shared-nic (two processes
 behind one MAC, AF_XDP only). Hops are the frames in a row from the client and back to it; frames are
@@ -292,7 +292,7 @@ poll.`,
 func loss() *Scenario {
 	return &Scenario{
 		Name: "loss", Title: "what lost frames cost", x: "drop_percent",
-		Short: "What lost frames cost: values/s and latency with up to a fifth of the frames dropped",
+		Short: "What it costs if up to a fifth of the frames are lost",
 		Long: `One client has 1 and 64 values of 64 bytes in flight in the packed layout, while the lab's switch
 drops 0, 0.1, 1, 5 and 20 % of all frames. With one value in flight the mean latency is the inverse of
 the rate. Without root there is no switch, and nothing to measure.`,

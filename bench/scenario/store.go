@@ -18,15 +18,16 @@ func store() *Scenario {
 	return &Scenario{
 		Name:  "store",
 		Title: "paxoskv with three local replicas beside Redis, and what its parts cost",
-		Short: "The replicated store paxoskv beside Redis with two replicas, " +
-			"and beside Redis alone",
+		Short: "The store paxoskv beside Redis, with replicas and alone",
 		Long: `Starts three replicas of paxoskv, a Redis server with two replicas, ` +
 			`and a Redis server alone, one after
 the other, round by round. Values have 64 bytes. To Redis with replicas ` +
 			`each burst of commands ends with
 WAIT 1, since without it an answered write may be on one machine only. ` +
 			`It ends with the figures against
-the aims, each the median over the rounds. --rows chooses among these:
+the aims, each the median over the rounds.
+
+--rows chooses among these:
 
   set, get     50 clients and one, with bursts of 1 and 16 commands
   machine      what a state machine costs a cluster over memory

@@ -22,13 +22,7 @@ import (
 	"wirepaxos/internal/logs"
 )
 
-func newLocal() *cobra.Command {
-	o := local.Config{Out: logs.Stderr}
-	var background, stop bool
-	c := &cobra.Command{
-		Use:   "local",
-		Short: "Run three replicas on this machine, and restart those that die",
-		Long: `Runs three replicas, a process each, on three ports in a row. Clients may use any
+const localText = `Runs three replicas, a process each, on three consecutive ports. Clients may use any
 of them. A replica that dies or cannot start is started again, while the others
 go on. Ctrl-C ends all of them.
 
@@ -36,9 +30,21 @@ Each replica is a Sentinel too, on its port and on one for nothing else.
 
 The data stays in the state directory, and the next start goes on with it.
 
-With --background the command returns as soon as the replicas take commands.
---stop, with the same --port or --state-dir, ends them and waits for that.`,
-		Args: cobra.NoArgs,
+With --background the command returns as soon as the replicas accept commands.
+--stop, with the same --port or --state-dir, ends them and waits for that.`
+
+func newLocal() *cobra.Command {
+	o := local.Config{Out: logs.Stderr}
+	var background, stop bool
+	c := &cobra.Command{
+		Use:   "local",
+		Short: "Run three replicas on this machine, and restart those that die",
+		Long:  localText,
+		Args:  cobra.NoArgs,
+		Example: `  paxoskv local
+  paxoskv local --port 6379 --background
+  paxoskv local --port 6379 --stop
+  paxoskv local --host 0.0.0.0 --password-file secret`,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			if stop {
 				return stopLocal(o)
@@ -78,7 +84,7 @@ With --background the command returns as soon as the replicas take commands.
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password for clients")
 	f.IntVar(&o.SentinelPort, "sentinel-port", 0,
 		"port of the first Sentinel (default: 10000 above --port, or any that is free)")
-	f.BoolVar(&background, "background", false, "return when the replicas take commands, and let them run")
+	f.BoolVar(&background, "background", false, "return when the replicas accept commands, and let them run")
 	f.BoolVar(&stop, "stop", false, "end the replicas of this --port or --state-dir")
 	c.MarkFlagsMutuallyExclusive("background", "stop")
 	f.StringVar(&o.JSON, "json", "", "file that always says which replicas run where, for programs")
@@ -86,6 +92,8 @@ With --background the command returns as soon as the replicas take commands.
 		"~/.local/state/paxoskv)")
 	f.BoolVar(&o.Forget, "memory", false, "keep the data in memory: it survives dead processes, but not "+
 		"the end of this command")
+	usage.GroupFlags(c, "Common", "port state-dir memory background stop json")
+	usage.GroupFlags(c, "Clients", "host password-file sentinel-port announce-host")
 	return c
 }
 

@@ -46,12 +46,11 @@ func newRoot() *cobra.Command {
 		Use:   programName,
 		Short: "A replicated store for Redis clients that loses no answered write",
 		Long: `paxoskv keeps what Redis clients write on several replicas. A write is answered
-once a majority of them has it. Clients may use any replica.
-
-  paxoskv local          three replicas on this machine
-  paxoskv admin status   the health of the cluster
-  paxoskv import         data from a Redis or its files
-  paxoskv export         a backup, which Redis loads too`,
+once a majority of them has it. Clients may use any replica.`,
+		Example: `  paxoskv local             # three replicas on this machine
+  paxoskv admin status      # the health of the cluster
+  paxoskv import dump.rdb   # data from Redis or its files
+  paxoskv export dump.rdb   # a backup, which Redis loads too`,
 	}
 	root.AddCommand(newServe(), newLocal(), newImport(), newExport(), newWait())
 	admin.Add(root)

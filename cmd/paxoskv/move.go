@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/paxoskv/move"
+	"wirepaxos/cmd/usage"
 )
 
 const aboutAddresses = `An address is host:port, redis://[[user:]password@]host[:port], the same with
@@ -50,7 +51,7 @@ func newImport() *cobra.Command {
 	i := move.Import{Source: move.Server{Flags: "--source-"}, Out: os.Stdout, Warn: warn}
 	c := &cobra.Command{
 		Use:   "import SOURCE",
-		Short: "Fill an empty store from a running Redis, an RDB file or an append-only file",
+		Short: "Fill an empty store from a running Redis, or from its files",
 		Long: `Copies the keys of all databases, with their deadlines, into a store that runs.
 Keep the store's clients away until the command says "done". SOURCE is one of:
 
@@ -61,22 +62,22 @@ Keep the store's clients away until the command says "done". SOURCE is one of:
   -                standard input
   redis://host     a running server
 
-Files may be compressed with gzip or zstd. They are checked before the store gets
+A server is copied as its replica would copy it, and then its writes are
+followed. When the command says "in step", stop the server's clients and press
+Ctrl-C. It takes the last writes and says when to switch the clients over. No
+key of the store expires before that.` + usage.More +
+			`Files may be compressed with gzip or zstd. They are checked before the store gets
 anything of them, and --flush deletes nothing before the source is known to be
 whole and to fit in maxmemory. For that a pipe's data or a server's keys are kept
 in $TMPDIR.
-
-A server is copied as its replica would copy it, and then its writes are followed.
-When the command says "in step", stop the server's clients and press Ctrl-C. It
-takes the last writes and says when to switch the clients over. No key of the
-store expires before that.
 
 A server that refuses PSYNC, as hosted ones do, is copied with SCAN and DUMP. That
 follows no writes: stop its clients first.
 
 ` + aboutAddresses,
 		Example: `  paxoskv import dump.rdb --to 127.0.0.1:7001
-  paxoskv import redis://10.0.0.9:6379 --source-password-file old --password-file secret`,
+  paxoskv import redis://10.0.0.9:6379 --source-password-file old \
+      --password-file secret`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			i.Source.Address = args[0]
@@ -94,6 +95,8 @@ follows no writes: stop its clients first.
 	f.BoolVar(&i.Skip, "skip", false,
 		"leave out keys and commands that the store cannot take, and name each")
 	f.BoolVar(&i.Once, "once", false, "end by itself when the copy of a server has caught up")
+	usage.GroupFlags(c, "Common", "to password-file source-password-file flush skip once")
+	usage.GroupFlags(c, "TLS", "tls-ca source-tls-ca source-tls-cert source-tls-key")
 	return c
 }
 

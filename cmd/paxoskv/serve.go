@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
@@ -29,9 +30,14 @@ func newServe() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve --peers LIST|--id N [flags]",
 		Short: "Run a replica and serve Redis clients",
-		Long:  "Runs a replica and serves Redis clients.\n\n" + peers.Help,
-		Example: `  paxoskv serve --peers kv1.example,kv2.example,kv3.example --key cluster.key
-  paxoskv serve --config cluster.toml --id 1 --listen :6379 --password-file secret`,
+		Long: `Runs a replica and serves Redis clients. With --peers a cluster needs no file:
+run the same line on every machine and at every start. The cluster bootstraps
+once all peers have started. Without --password-file only clients on this
+machine are served.` + usage.More + peers.Help,
+		Example: `  paxoskv serve --peers kv1.example,kv2.example,kv3.example \
+      --key cluster.key --listen :6379 --password-file secret
+  paxoskv serve --config cluster.toml --id 1
+  paxoskv serve --peers MAC1,MAC2,MAC3 -i eth1 --queue 0 --core 2   # AF_XDP`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			o.MaxMemory, err = parseBytes(memory)
@@ -68,7 +74,7 @@ func newServe() *cobra.Command {
 		"file with the clients' password, read again on SIGHUP; without it only this machine "+
 			"is served")
 	f.StringVar(&o.KeyFile, "key", "",
-		"key file to seal and encrypt the replicas' frames, read again on SIGHUP: "+
+		"key file to authenticate and encrypt the replicas' frames, read again on SIGHUP: "+
 			"see \"paxoskv key\"")
 	f.StringVar(&o.Cert, "tls-cert", "",
 		"PEM file with the certificate to serve clients over TLS, read again on SIGHUP")
@@ -106,5 +112,16 @@ func withLimits(c *cobra.Command, o *server.Options) *cobra.Command {
 		c.Flags().Func(flag[0], flag[2], func(value string) error { return o.Set(name, value) })
 		c.Flags().Lookup(flag[0]).DefValue = flag[1]
 	}
+	groupServeFlags(c)
 	return c
+}
+
+func groupServeFlags(c *cobra.Command) {
+	usage.GroupFlags(c, "Common", "peers key listen password-file state-dir max-memory http")
+	usage.GroupFlags(c, "Cluster", "config id storage set join no-found hold-level verify-every")
+	usage.GroupFlags(c, "Network between replicas", "interface queue core bind shared-memory")
+	usage.GroupFlags(c, "Clients", `tls-cert tls-key maxclients idle-timeout maxmemory-clients
+		client-output-buffer-limit client-query-buffer-limit`)
+	usage.GroupFlags(c, "Sentinel", "sentinel-listen read-only-listen announce master-name")
+	usage.GroupFlags(c, "Monitoring", "control log slowlog-log-slower-than slowlog-max-len")
 }

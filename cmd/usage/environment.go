@@ -20,6 +20,10 @@ func variable(root *cobra.Command, flag string) string {
 	return strings.ToUpper(root.Name() + "_" + strings.ReplaceAll(flag, "-", "_"))
 }
 
+func environmentHint(root *cobra.Command) string {
+	return "Each flag is also a variable: --state-dir is " + variable(root, "state-dir") + ".\n"
+}
+
 func environmentText(root *cobra.Command) string {
 	return "Each flag is also read from the environment, such as --state-dir from\n" +
 		variable(root, "state-dir") + ". The command line wins. An empty variable is ignored.\n" +

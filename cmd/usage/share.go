@@ -59,20 +59,10 @@ func page(c *cobra.Command) string {
 	name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 	fmt.Fprintf(&b, ".TH %q 1 \"\" wirepaxos\n.SH NAME\n%s \\- %s\n", strings.ToUpper(name),
 		escape(name), escape(c.Short))
-	commands := ""
-	for _, below := range c.Commands() {
-		if below.IsAvailableCommand() {
-			commands += fmt.Sprintf("  %-11s %s\n", below.Name(), below.Short)
-		}
-	}
-	c.InitDefaultHelpFlag()
-	synopsis := "  " + c.UseLine()
-	if commands != "" {
-		synopsis += "\n  " + c.CommandPath() + " COMMAND"
-	}
+	summary, details := describe(c)
 	for _, s := range []struct{ title, text string }{
-		{"SYNOPSIS", synopsis}, {"DESCRIPTION", c.Long}, {"COMMANDS", commands},
-		{"OPTIONS", c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages()},
+		{"SYNOPSIS", synopsis(c)}, {"DESCRIPTION", joinParts(summary, details)},
+		{"COMMANDS", commandList(c)}, {"OPTIONS", flagList(c, columns)},
 		{"ENVIRONMENT", environmentText(c.Root())}, {"EXAMPLES", c.Example},
 	} {
 		if text := strings.Trim(s.text, "\n"); text != "" {

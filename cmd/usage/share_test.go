@@ -9,7 +9,47 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"wirepaxos/cmd/internal/helptest"
 )
+
+// --help has the summary. The command "help" and the manual page have the details too.
+func TestSummaryAndDetails(t *testing.T) {
+	newRoot := func() *cobra.Command {
+		root := &cobra.Command{Use: "x"}
+		y := &cobra.Command{Use: "y", Long: "Summary." + More + strings.Repeat("detail ", 20),
+			Run: func(*cobra.Command, []string) {}}
+		for _, name := range []string{"a", "b", "c", "d"} {
+			y.Flags().Bool(name, false, "text")
+		}
+		GroupFlags(y, "Common", "c a")
+		GroupFlags(y, "Empty", "a missing")
+		GroupFlags(y, "Rare", "a b")
+		root.AddCommand(y)
+		Complete(root)
+		return root
+	}
+	const flags = " Common: --c text --a text Rare: --b text Other: --d text -h, --help"
+	y, _, _ := newRoot().Find([]string{"y"})
+	for _, c := range []struct {
+		name, text string
+		hasDetails bool
+	}{
+		{"--help", helptest.Output(t, newRoot(), "y", "--help"), false},
+		{"help", helptest.Output(t, newRoot(), "help", "y"), true},
+		{"page", strings.ReplaceAll(page(y), `\-`, "-"), true},
+	} {
+		words := strings.Join(strings.Fields(c.text), " ")
+		if !strings.Contains(words, "Summary.") || !strings.Contains(words, flags) {
+			t.Errorf("%s lacks the summary or the groups:\n%s", c.name, c.text)
+		}
+		hasDetails := strings.Contains(c.text, "detail\ndetail")
+		hasPointer := strings.Contains(words, "details: x help y")
+		if hasDetails != c.hasDetails || hasPointer == c.hasDetails {
+			t.Errorf("%s: want details %v, else a pointer:\n%s", c.name, c.hasDetails, c.text)
+		}
+	}
+}
 
 // A manual page has what the command tells, and roff does not take its text for requests.
 func TestPage(t *testing.T) {

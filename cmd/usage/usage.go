@@ -1,5 +1,5 @@
-// Package usage serves only the programs of this module. It gives their commands usage errors,
-// flags from the environment, manual pages and shell completions.
+// Package usage serves only the programs of this module. It gives their commands help texts, usage
+// errors, flags from the environment, manual pages and shell completions.
 package usage
 
 import (
@@ -24,7 +24,7 @@ func Complete(root *cobra.Command) {
 	})
 	explainArgs(root)
 	root.PersistentPreRunE = readEnvironment
-	root.SetUsageTemplate(root.UsageTemplate() + "\n" + environmentText(root))
+	root.SetHelpFunc(showHelp)
 }
 
 // Group lists the named subcommands under the next heading of the help.
@@ -71,8 +71,9 @@ func noSuchCommand(c *cobra.Command, args []string) error {
 // howTo says how a command is called, with its first example.
 func howTo(c *cobra.Command) string {
 	text := fmt.Sprintf("want `%s`", c.UseLine())
-	for line := range strings.Lines(c.Example) {
-		line = strings.TrimSpace(line)
+	for line := range strings.Lines(strings.ReplaceAll(c.Example, "\\\n", "")) {
+		line, _, _ = strings.Cut(line, " # ")
+		line = strings.Join(strings.Fields(line), " ")
 		if strings.HasPrefix(line, c.CommandPath()) {
 			text += fmt.Sprintf(", such as `%s`", line)
 			break

@@ -16,6 +16,7 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -23,15 +24,27 @@ func newBench() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure a cluster on this machine, or on others by ssh",
+		Long: `These commands measure latency and throughput, and draw the results. "hosts" and
+"floor" are for real NICs. The other measurements build a cluster on this
+machine and remove it again. They need root for AF_XDP.`,
+		Example: `  wirepaxos bench hosts a,b,c,d --interface eth1
+  wirepaxos bench paper
+  wirepaxos bench latency --out results && wirepaxos bench report results`,
 	}
 	c.AddCommand(newBenchAll(), newBenchFailover(), newBenchEcho(), newBenchFloor(),
 		newBenchPeers(), newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(),
 		newBenchCore(), newBenchPaper(), newNeighbour(), newBenchHosts(), newHostsAgent())
+	scenarios := []string{"all", "core", "echo", "failover"}
 	for _, s := range scenario.All() {
 		if s.Short != "" { // the others have a command with its own flags
 			c.AddCommand(newScenario(s))
+			scenarios = append(scenarios, s.Name)
 		}
 	}
+	usage.Group(c, "Real machines", "hosts", "floor")
+	usage.Group(c, "Comparisons with other systems", "paper", "peers", "links")
+	usage.Group(c, "Results", "report", "compare")
+	usage.Group(c, "Scenarios", scenarios...)
 	return c
 }
 
@@ -43,6 +56,9 @@ alike. The final table has the median, minimum and maximum of each point. Points
 that need AF_XDP are skipped if it is unavailable. Ctrl-C keeps the runs that
 have ended. Exit status 1: it was interrupted, or a run failed, or lost,
 duplicated or reordered a value.`
+
+// scenarioFlags are the common flags of a scenario.
+const scenarioFlags = "only rows quick points transport out json"
 
 // addScenario adds the flags that scenarios share.
 func addScenario(f *pflag.FlagSet, o *scenario.Options, list ...*scenario.Scenario) {
@@ -116,15 +132,18 @@ func commandFor(f *pflag.FlagSet, name string) string {
 // newScenario is the command of one scenario.
 func newScenario(s *scenario.Scenario) *cobra.Command {
 	o := scenario.Options{}
+	summary, details, _ := strings.Cut(s.Long, "\n\n")
 	var c *cobra.Command
 	c = &cobra.Command{
-		Use: s.Name, Short: s.Short, Long: s.Long + benchMethod, Example: s.Example,
+		Use: s.Name, Short: s.Short, Example: s.Example,
+		Long: summary + usage.More + details + benchMethod,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			return runScenarios(ctx, c.Flags(), o, []*scenario.Scenario{s})
 		}),
 	}
 	addScenario(c.Flags(), &o, s)
+	groupRunFlags(c, scenarioFlags)
 	return c
 }
 
@@ -172,9 +191,8 @@ func newBenchAll() *cobra.Command {
 		Use:   "all",
 		Short: "Run all scenarios and write one result",
 		Long: `Runs all scenarios. That takes about forty minutes on two CPUs, or six with
---quick. The output files are updated after each scenario.
-
-` + strings.Join(lines, "\n") + benchMethod,
+--quick. The output files are updated after each scenario. "wirepaxos bench
+--help" lists the scenarios.` + usage.More + strings.Join(lines, "\n") + benchMethod,
 		Example: "  wirepaxos bench all --quick --out quick\n" +
 			"  wirepaxos bench all --out results && wirepaxos bench report results\n" +
 			"  wirepaxos bench all --only latency,peak --transport afxdp,udp",
@@ -194,6 +212,7 @@ func newBenchAll() *cobra.Command {
 	}
 	addScenario(c.Flags(), &o, list...)
 	c.Flags().StringSliceVar(&only, "only", nil, "only these scenarios, with commas")
+	groupRunFlags(c, scenarioFlags)
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/bench"
 	comparison "wirepaxos/bench/compare"
+	"wirepaxos/cmd/usage"
 )
 
 func newBenchCompare() *cobra.Command {
@@ -21,17 +22,17 @@ files or directories, as for "bench report". Points match by scenario, series
 and configuration. For values/s, p50 and p99 it shows the median and range of
 the runs, the change in percent, and a verdict:
 
-  better, worse   the ranges of the runs do not overlap; the figure is how far they lie apart at least
+  better, worse   the ranges of the runs do not overlap; the figure is their
+                  minimum distance
   within noise    they do
-  no verdict      one of them has one run alone
-
-The file of a client has one run of each load. To get a verdict, measure several
+  no verdict      one of them has one run alone` + usage.More +
+			`The file of a client has one run of each load. To get a verdict, measure several
 times, and give each side as a directory of sweeps, or as files with commas.
 Files with the same settings count as runs of one set-up.
 
 Go benchmarks are compared by ns/op. Runs that failed the check are left out.
 The exit status is 0 whatever the verdicts are.`,
-		Example: `  wirepaxos bench peak --rounds 10 --json before.json    # then change something
+		Example: `  wirepaxos bench peak --rounds 10 --json before.json   # then make a change
   wirepaxos bench peak --rounds 10 --json after.json
   wirepaxos bench compare before.json after.json
   wirepaxos bench compare a1.json,a2.json b1.json,b2.json`,

@@ -20,11 +20,11 @@ func newBenchCore() *cobra.Command {
 ideal zero-copy ports. Only their own cycles are timed. This is a model: no NIC,
 driver or system call takes part. It needs no root, and takes a few seconds.
 
-It prints ns and packets a value and Gbit/s for leader, follower and client. A
-time is the lower quartile of many short rounds. Beside them is the floor: one
-AES-GCM decryption and one encryption of a value's bytes. The aim is a leader
-within twice the floor, at 1000 bytes with a key. With -o 1 it also times a lone
-value on its three hops, and an empty cycle.
+It prints ns and packets a value and Gbit/s for leader, follower and client.` + usage.More +
+			`A time is the lower quartile of many short rounds. Beside them is the baseline,
+"floor": one AES-GCM decryption and one encryption of a value's bytes. The aim
+is a leader within twice the floor, at 1000 bytes with a key. With -o 1 it also
+times a lone value on its three hops, and an empty cycle.
 
 The samples of --cpuprofile have the labels size, key and role. The roles are
 leader, follower, client, nic, floor and setup.

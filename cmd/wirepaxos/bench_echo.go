@@ -25,7 +25,7 @@ func newBenchEcho() *cobra.Command {
 	var c *cobra.Command
 	c = &cobra.Command{
 		Use:   "echo",
-		Short: "Measure the baseline latency: an echo between two loops, with no protocol",
+		Short: "Measure the baseline latency: an echo between two loops",
 		Long: `Runs two loops with the demo's ports, pinning and network. One sends frames as
 long as an Accept with a value of --size bytes, and the other echoes them. The
 first part has one frame in flight and measures a hop: half a round trip. The

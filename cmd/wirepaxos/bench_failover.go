@@ -13,6 +13,7 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -27,9 +28,9 @@ func newBenchFailover() *cobra.Command {
 		Short: "Measure failover time by killing the leader repeatedly",
 		Long: `Runs a cluster under load, with each proposer in its own process. It kills the
 leader with -9, waits until values are delivered again, restarts it, and waits
-until it follows the new leader. It repeats that --kills times.
-
-It reports three times, all counted from just before the signal: until another
+until it follows the new leader. It repeats that --kills times, and prints a
+histogram of the outages.` + usage.More +
+			`It reports three times, all counted from just before the signal: until another
 proposer leads; until the client's first reply after that, which the histogram
 shows; and until the end of the longest outage that begins within a second,
 whatever its cause. Replies to values that were chosen before the kill end none
@@ -38,7 +39,7 @@ of these; first_ms in the JSON has the first such reply.
 It ends with the histogram and the check of the demo: nothing lost, doubled or reordered. Exit status 0
 only if that holds. Ctrl-C keeps the failovers so far, and the exit status is then 1.`,
 		Example: `  wirepaxos bench failover
-  wirepaxos bench failover --transport udp --leader-timeout 50ms --json failover.json`,
+  wirepaxos bench failover --transport udp --leader-timeout 50ms --json f.json`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			if err := checkResultFiles(c.Flags()); err != nil {
@@ -65,6 +66,7 @@ only if that holds. Ctrl-C keeps the failovers so far, and the exit status is th
 		"write the histogram of the times to the next delivered value to "+
 			"this file, in HdrHistogram's percentile format")
 	f.BoolVar(&verbose, "verbose", false, "show the log of every process")
+	groupRunFlags(c, "kills leader-timeout heartbeat transport storage json")
 	return c
 }
 

@@ -12,24 +12,32 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
 )
 
-const floorText = `The floor is a fan-out of a load's bytes with no protocol. The client sends them
+const floorText = `The floor is the network's baseline: a fan-out of a load's bytes with no protocol. The client sends them
 to the first replica, which sends as many to each other one. Those acknowledge
 to the client. Nothing is ordered, stored, checked, encrypted or sent again.
 
 Run "bench floor replica" in place of each replica, and "bench floor client" in
 place of the client. They take the cluster file or --peers line of the roles,
-and open the same ports, those of one group. Flags of the roles that are not
-listed have no effect, such as --key: use it on a network that you trust.`
+and open the same ports, those of one group. --key has no effect: use them on a
+network that you trust.` + usage.More + "The other flags of the roles that are not listed have no effect either."
+
+const (
+	floorReplicaExample = "  wirepaxos bench floor replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2"
+	floorClientExample  = `  wirepaxos bench floor client --peers MAC1,MAC2,MAC3 -i eth1 --core 2 \
+      --id 1 --sweep clients --json floor.json`
+)
 
 func newBenchFloor() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "floor",
-		Short: "The limit between real machines: a fan-out of the same bytes, with no protocol",
-		Long:  floorText,
+		Use:     "floor",
+		Short:   "Measure the network's baseline: the same bytes with no protocol",
+		Long:    floorText,
+		Example: floorReplicaExample + "\n" + floorClientExample,
 	}
 	c.AddCommand(newFloorReplica(), newFloorClient())
 	return c
@@ -42,7 +50,7 @@ func newFloorReplica() *cobra.Command {
 		Use:     "replica --peers LIST|--id N [flags]",
 		Short:   "Forward or acknowledge the bytes of one client at a time",
 		Long:    floorText,
-		Example: "  wirepaxos bench floor replica --interface eth1 --peers MAC1,MAC2,MAC3 --core 2",
+		Example: floorReplicaExample,
 		Args:    cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			e, err := o.openFloor(ctx, cluster.Acceptor)
@@ -67,6 +75,8 @@ func newFloorReplica() *cobra.Command {
 		"acknowledge bytes after a synchronous write of as many to a temporary file in --state-dir")
 	hideFromFloor(c)
 	c.Flags().Lookup("state-dir").Hidden = false
+	usage.GroupFlags(c, "Common", placeFlags+" durable once")
+	groupNodeFlags(c)
 	return c
 }
 
@@ -75,12 +85,11 @@ func newFloorClient() *cobra.Command {
 	var l loadFlags
 	load := rig.NewLoad()
 	c := &cobra.Command{
-		Use:   "client --id N [flags]",
-		Short: "Load the floor and measure: values/s, CPU time and a latency histogram",
-		Long:  floorText,
-		Example: "  wirepaxos bench floor client --interface eth1 --peers MAC1,MAC2,MAC3 " +
-			"--id 4 -o 64",
-		Args: cobra.NoArgs,
+		Use:     "client --id N [flags]",
+		Short:   "Load the floor, and measure values/s, CPU time and latency",
+		Long:    floorText,
+		Example: floorClientExample,
+		Args:    cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			if load.Rate != 0 || load.Values != 0 || l.sweep == "rate" {
 				return errors.New("--rate, --values: the floor is a closed loop that ends by " +
@@ -109,6 +118,7 @@ func newFloorClient() *cobra.Command {
 	l.add(c.Flags(), &load)
 	l.addSweep(c, "clients")
 	hideFromFloor(c)
+	groupClientFlags(c)
 	return c
 }
 

@@ -25,8 +25,8 @@ acceptors, a proposer, a learner and a client, in that order.
 The hosts need Linux 5.10 or later, and a NIC in one Ethernet segment with the
 others. ssh must log in without a question, as root or as a user whom "sudo -n"
 allows. Nothing is installed: this program is copied to a temporary directory.
-
-It checks all hosts first, and says what it will change. Then it tunes the NICs,
+The command tunes the NICs, and restores them at the end.` + usage.More +
+	`It checks all hosts first, and says what it will change. Then it tunes the NICs,
 pins a loop on each host, and sweeps these set-ups in turn, in several rounds:
 
   afxdp       AF_XDP with interrupts
@@ -53,11 +53,11 @@ func newBenchHosts() *cobra.Command {
 	var core int
 	c := &cobra.Command{
 		Use:   "hosts A,B,C,D --interface NIC [flags]",
-		Short: "Measure real machines over ssh: AF_XDP, UDP and the floor, in one plot",
+		Short: "Measure AF_XDP, UDP and the baseline on real machines, over ssh",
 		Long:  hostsText,
 		Example: `  wirepaxos bench hosts a,b,c,d --interface eth1
   wirepaxos bench hosts a,b,c,d --interface eth1 --dry-run
-  wirepaxos bench hosts a,b,c,d,e,f -i eth1 --size 1024 --storage wal --encrypted`,
+  wirepaxos bench hosts a,b,c,d,e,f -i eth1 --size 1024 --storage wal`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			config.Hosts, config.SSH = strings.Split(args[0], ","), strings.Fields(ssh)
@@ -83,6 +83,7 @@ func newBenchHosts() *cobra.Command {
 	f.StringVar(&out, "out", "", "directory for suite.json, the histograms and the report "+
 		`(default: "`+defaultHostsOut+`", with a number if that exists)`)
 	addHostsLoad(c, &config)
+	groupRunFlags(c, "interface dry-run out setups size storage link ssh program force")
 	return c
 }
 

@@ -18,22 +18,22 @@ func newBenchLinks() *cobra.Command {
 		Use:   "links",
 		Short: "Far, slow and narrow links, beside etcd/raft",
 		Long: `Runs three replicas with default settings over emulated links, and etcd/raft over the same ones if
-the program wirepaxos-peers is there. The client is behind the leader's link. It needs root.
+the program wirepaxos-peers is there. The client is behind the leader's link. It needs root. --rows chooses among these:
 
   rtt          latency and elections at round trips of 1, 30, 80 and 300 ms
-  failover     from SIGSTOP of the leader to the next value, at those round trips
+  failover     from SIGSTOP of the leader to the next value, at the same RTTs
   repeats      messages that are sent again at 80 ms without loss
-  rate         20, 100 and 1000 Mbit/s, shallow and deep queues, values of 1 and 64 KiB
+  rate         20, 100 and 1000 Mbit/s, shallow and deep queues, 1 and 64 KiB
   cubic        a TCP flow shares the leader's link of 100 Mbit/s
   follower     one follower's link carries a tenth of the load
-  snapshot     a replica restarts without its state behind 100 Mbit/s, also under writes
+  snapshot     a replica restarts empty behind 100 Mbit/s, also under writes
   mtu          the path MTU is 1280, or shrinks to that under load, without ICMP
   outstanding  16 to 1024 outstanding values of 4 KiB, on links without a limit
 
 The last table has each figure beside its aim. Exit status 1 if a run failed or lost, doubled or
 reordered a value. A missed aim is no failure.`,
 		Example: `  wirepaxos bench links --quick
-  wirepaxos bench links --rows follower,mtu --transport afxdp,udp --json links.json
+  wirepaxos bench links --rows follower,mtu --transport afxdp,udp --out links
   wirepaxos bench links --points rtt-300ms --duration 1m`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
@@ -51,5 +51,6 @@ reordered a value. A missed aim is no failure.`,
 	f.DurationVar(&o.Warmup, "warmup", 0, "how long its load runs before "+defaultsText("1s", "300ms"))
 	f.StringVar(&peers, "binary", "", "the program wirepaxos-peers (default: beside this program)")
 	addFiles(f, &o.JSON, &o.Out)
+	groupRunFlags(c, scenarioFlags)
 	return c
 }

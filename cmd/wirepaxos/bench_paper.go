@@ -13,6 +13,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 )
 
 const paperText = `Repeats the experiment of the Kernel Paxos paper on this machine, within
@@ -22,25 +23,24 @@ clients are added. Each client has one value in flight. It measures:
   wirepaxos  over AF_XDP and over kernel UDP, as pinned roles and as 3 replicas
   the floor  the replicas' bytes over both transports, with no protocol
   etcd/raft  3 replicas, if wirepaxos-peers is there or can be built
-  libpaxos   3 replicas, if it is installed too: see "bench peers --help"
+  libpaxos   3 replicas, if it is installed too: see bench/peers/README.md
 
-With six cores, each acceptor, the proposer, the learner and the client are a
+It prints a table, and writes a report with the plot into --out.` + usage.More +
+	`With six cores, each acceptor, the proposer, the learner and the client are a
 process that spins on a core of its own. With fewer, the roles are packed into
 two such processes, and a value takes two hops in place of four. The replicas
 are pinned from four cores on. Loops take isolated cores first, then others that
-taskset allows. The output names them.
-
-It prints a table, and writes a report with the plot into --out.`
+taskset allows. The output names them.`
 
 func newBenchPaper() *cobra.Command {
 	var o scenario.PaperOptions
 	var c *cobra.Command
 	c = &cobra.Command{
 		Use:   "paper",
-		Short: "The Kernel Paxos experiment: latency against throughput, with its plot",
+		Short: "The experiment of Kernel Paxos: latency against throughput",
 		Long:  paperText + benchMethod,
 		Example: `  wirepaxos bench paper
-  taskset -c 2-7 wirepaxos bench paper --size 1000 --batch off --out unbatched`,
+  taskset -c 2-7 wirepaxos bench paper --size 1000 --batch off --out plain`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			if err := checkZeros(c.Flags(), &o.Options); err != nil {
@@ -63,6 +63,7 @@ func newBenchPaper() *cobra.Command {
 	f.StringVar(&o.Batch, "batch", "instance",
 		"batching of wirepaxos: instance, frame, or off as in the paper")
 	addPeersBinary(f, &o.Binary)
+	groupRunFlags(c, "quick size batch clients out json")
 	return c
 }
 

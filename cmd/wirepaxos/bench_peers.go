@@ -17,24 +17,26 @@ func newBenchPeers() *cobra.Command {
 	o := scenario.PeersOptions{Command: commandLine(), Output: os.Stdout}
 	c := &cobra.Command{
 		Use:   "peers",
-		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos on this machine",
-		Long: `Runs wirepaxos and other systems that replicate values among three nodes, one
-after the other, in shuffled rounds. Each has three processes, and a client
-process with the same closed loop. wirepaxos runs over AF_XDP and over kernel
-UDP, as three replicas and in the layout packed. It writes and checks the bytes
-of one value in 16. The floor of each transport runs too: a fan-out of the same
-bytes with no protocol.
+		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos",
+		Long: `Runs wirepaxos and other systems that replicate values among three nodes, with
+the same load. It prints a table for each size: values/s, median and 99th
+percentile of the latency, and CPU time a value. The other systems are in the
+program wirepaxos-peers, which "make peers" builds. --rows selects set-ups:
 
-At most 4 MiB of values are outstanding. It prints a table for each size:
-values/s, median and 99th percentile of the latency, CPU time a value and our
-share of the floor, as medians over the rounds. The last tables have our ratios
-to etcd/raft and to the floor, each with its aim. --rows selects set-ups:
-
-  deployed   --durable --encrypted --mtu 1500, in runs of 4s after 1s, so that checkpoints run
-  slow-disk  the same on an emulated disk that takes 1 ms for a write; wirepaxos alone
+  deployed   --durable --encrypted --mtu 1500
+  slow-disk  the same on an emulated disk with writes of 1 ms; wirepaxos alone
   mtu1500    in memory, with --mtu 1500
   busy       the same, beside a busy process on each core
-  memory     in memory, with the MTU of --mtu
+  memory     in memory, with the MTU of --mtu` + usage.More +
+			`The systems run one after the other, in shuffled rounds. Each has three
+processes, and a client process with the same closed loop. wirepaxos runs over
+AF_XDP and over kernel UDP, as three replicas and in the layout packed. It
+writes and checks the bytes of one value in 16. The floor of each transport runs
+too: a fan-out of the same bytes with no protocol.
+
+At most 4 MiB of values are outstanding. Runs as deployed take 4s after 1s, so
+that checkpoints run. The figures are medians over the rounds. The last tables
+have our ratios to etcd/raft and to the floor, each with its aim.
 
 --aims runs only the points that have an aim, on two cores. Its rows are
 deployed, mtu1500 and busy, unless --rows names others. Its runs take 3s after
@@ -49,24 +51,17 @@ same MTU and offloads. Otherwise all are on the loopback, without AF_XDP. On a
 machine with four cores or more everything but --aims runs twice: on all cores,
 where each of our loops has one, and on two.
 
-The others are a program of their own, wirepaxos-peers. How each is set up is
-written below the tables. The program is looked for beside this one (make peers
-builds it); where there are only its sources and go is on PATH, it is built in
-the user's cache directory. libpaxos takes part if its sample programs "replica"
-and "client" are on PATH. It needs cmake, libevent and msgpack:
-
-  git clone https://bitbucket.org/sciascid/libpaxos.git
-  mkdir libpaxos/build && cd libpaxos/build && cmake -DCMAKE_BUILD_TYPE=Release .. && make
-  export PATH=$PWD/sample:$PATH
+How each system is set up is written below the tables. wirepaxos-peers is looked
+for beside this program; where there are only its sources and go is on PATH, it
+is built in the user's cache directory. libpaxos takes part if it is installed:
+see bench/peers/README.md.
 
 With --durable every system syncs its log to the temporary directory before it
 answers. Exit status 1 if a run failed or is implausible. A ratio that misses
 its aim is only reported.`,
 		Example: `  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
-  wirepaxos bench peers --aims --rows deployed
-  wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64 --points udp
-  wirepaxos bench peers --aims --rows memory,slow-disk
-  wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --mtu 1500 --rounds 3`,
+  wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64
+  wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --rounds 3`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			return flaggedRun(scenario.Peers(ctx, o))
@@ -75,6 +70,7 @@ its aim is only reported.`,
 	addPeers(c.Flags(), &o)
 	usage.OnlyFromCommandLine(c, "peers") // the variable lists a role's replicas
 	usage.OnlyFromCommandLine(c, "mtu")   // the variable is a role's largest payload
+	groupRunFlags(c, "aims rows peers size outstanding quick out json")
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/page"
+	"wirepaxos/cmd/usage"
 )
 
 func newBenchReport() *cobra.Command {
@@ -17,22 +18,20 @@ func newBenchReport() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "report DIR|FILE...",
 		Short: "Render results as a page with findings, tables and plots",
-		Long: `Reads the output of the bench commands (--json or --out). Writes a
-self-contained index.html, with up to five findings and then each scenario's
-tables and plots, and each plot as an SVG file in plots/. In a directory it
-reads every suite in *.json and *.json.gz.
-
-It also takes the --json files of single runs: of client, demo and bench floor
-client. It draws their latencies together, in plots/runs-histogram.svg and
+		Long: `Draws results as a self-contained index.html, with findings, tables and plots.
+Each plot is also an SVG file in plots/. It reads the output of the bench
+commands (--json or --out), and the --json files of client, demo and bench floor
+client. It prints what spoiled a run.` + usage.More +
+			`In a directory it reads every suite in *.json and *.json.gz. The latencies of
+single runs are drawn together, in plots/runs-histogram.svg and
 plots/runs-percentiles.svg. The files of --sweep are drawn together too, as
-latency against throughput, in plots/sweep-curve.svg. It prints what spoiled a
-run, and the page has the figures of every node.
+latency against throughput, in plots/sweep-curve.svg. The page has the figures
+of every node.
 
 If bench peers has measured the deployed layout (a log on disk and a key), the
 page leads with it, and draws its latency histogram beside that of etcd/raft.`,
-		Example: `  wirepaxos bench all --quick --out measured && wirepaxos bench report measured
-  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
-  wirepaxos client --id 6 --json run.json && wirepaxos bench report run.json
+		Example: `  wirepaxos bench report afxdp.json udp.json floor.json
+  wirepaxos bench all --quick --out measured && wirepaxos bench report measured
   wirepaxos bench report all.json peers.json --out page`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return writeReport(args, out) },

@@ -13,19 +13,25 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 )
 
-const clientText = `A client submits values to the leader, and counts a value when a learner answers
-that it was delivered. It is a closed loop: --clients sessions have
---outstanding values each in flight. An unanswered value is sent again, and is
-still delivered only once. At a terminal the client shows its progress and a
-summary with a latency histogram. With --verbose, or into a pipe, it prints a
-line a second and the full report.
+const clientText = `A client submits values to the leader, and measures the time until a learner has
+delivered each. --clients sessions have --outstanding values each in flight, and
+--rate makes that an open loop. --sweep doubles the load until the cluster is
+saturated. The run ends with values/s and a latency histogram, and "wirepaxos
+bench report" plots its --json file.
+
+Give the client the same cluster file or --peers as the nodes, and --experiment,
+--transport and --batch if they have them.` + usage.More +
+	`An unanswered value is sent again, and is still delivered only once. At a
+terminal the client shows its progress and a summary. With --verbose, or into a
+pipe, it prints a line a second and the full report.
 
 A cluster that runs an application, such as paxoskv, ignores these values. Do
-not load one whose feature level is still that of release 0.3.0 or earlier
-(upgrading.md): it may mistake some values for commands.
+not load an upgraded one whose library level is still 0 (upgrading.md): it may
+mistake some values for commands.
 
 With --rate it is an open loop: each value is due at a time of its own, and its
 latency counts from then, even if it has to wait because --outstanding values
@@ -45,11 +51,10 @@ that step with more clients. Ctrl-C keeps the finished steps.
 
 Before and after the measured time the client asks every node for its set-up and
 its counters. It labels the result with their settings, and warns of what
-spoiled the run. "wirepaxos bench report FILE..." plots the histograms and
-curves of --json files.
+spoiled the run.
 
 With --session-file the sessions outlive the run. The next run with the same
-file resumes them, even if this one was killed, and shuts out any other client
+file resumes them, even if this one was killed, and locks out any other client
 that still uses them.
 
 With --peers the client learns the cluster from a majority of the replicas. Each
@@ -78,10 +83,13 @@ func newClient() *cobra.Command {
 		Use:   "client --id N|--via relay [flags]",
 		Short: "Load a cluster and measure: values/s and a latency histogram",
 		Long:  clientText,
-		Example: `  wirepaxos client --id 6 --outstanding 64 --duration 10s --json result.json
+		Example: `  # Latency against throughput over AF_XDP, as node 6 of cluster.toml.
+  wirepaxos client --id 6 --sweep clients --json curve.json \
+      -i eth1 --queue 0 --core 2 --busy-poll prefer --experiment
+
+  wirepaxos client --peers MAC1,MAC2,MAC3 --id 1 -i eth1 --experiment
+  wirepaxos client --id 6 --outstanding 64 --duration 10s --json result.json
   wirepaxos client --id 6 --rate 200000 --duration 30s --csv latency.csv
-  wirepaxos client --id 6 --sweep clients --json curve.json
-  wirepaxos client --interface eth1 --peers MAC1,MAC2,MAC3 --id 4
   wirepaxos client --via 127.0.0.1:6380 --clients 50`,
 		Args: cobra.NoArgs,
 		RunE: func(command *cobra.Command, args []string) (err error) {
@@ -119,6 +127,7 @@ func newClient() *cobra.Command {
 		"keep running after the measurement, until a signal")
 	_ = f.MarkHidden("linger") // it exists
 	command.MarkFlagsMutuallyExclusive("via", "id")
+	groupClientFlags(command)
 	return command
 }
 

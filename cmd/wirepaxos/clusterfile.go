@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
@@ -20,7 +21,7 @@ func newCluster() *cobra.Command {
 		Long: `A cluster file names the nodes of a cluster. All machines have the same file.
 
 "wirepaxos cluster new" prints one, with a comment on the values of each
-setting. Each node is a [[node]] with these keys:
+setting.` + usage.More + `Each node is a [[node]] with these keys:
 
   id          1 to 63
   roles       list of acceptor, proposer, learner and client, or of replica,
@@ -40,6 +41,9 @@ setting. Each node is a [[node]] with these keys:
 
 Nodes with the same address run in one process: the same ip and port, or over
 AF_XDP the same mac (link = "udp4": ip) and queue.`,
+		Example: `  wirepaxos cluster new --local 3 > cluster.toml
+  wirepaxos cluster check cluster.toml
+  wirepaxos cluster convert paxos.conf > cluster.toml`,
 	}
 	c.AddCommand(newClusterNew(), newClusterConvert(), newClusterCheck())
 	return c
@@ -48,9 +52,13 @@ AF_XDP the same mac (link = "udp4": ip) and queue.`,
 const newClusterText = `Prints a cluster.toml to fill in: 3 replicas and a client over AF_XDP. Each
 replica needs an identity: run "wirepaxos acceptor init" on its machine.
 
-With --peers it prints the file that is equivalent to that flag of the other
+  --local N   a complete file for N replicas on this machine, without root
+  --peers     the file that is equivalent to that flag of the other commands
+  --groups N  a file with several consensus groups
+  --from      disaster recovery, which can lose answered writes: see RUNBOOK.md` + usage.More +
+	`With --peers it prints the file that is equivalent to that flag of the other
 commands, with only what differs from the defaults. It needs no identities: the
-replicas found the cluster at their first start. Add to it what flags cannot
+replicas bootstrap the cluster at their first start. Add to it what flags cannot
 say. A cluster may change between the flag and this file at any restart.
 
 With --local N it prints a complete file instead: N replicas and a client on
@@ -129,6 +137,8 @@ func newClusterNew() *cobra.Command {
 		c.MarkFlagsMutuallyExclusive(name, "from")
 		c.MarkFlagsMutuallyExclusive(name, "local")
 	}
+	usage.GroupFlags(c, "Common", "local peers storage set groups")
+	usage.GroupFlags(c, "Disaster recovery", "from state keep before drill")
 	return c
 }
 
@@ -151,9 +161,10 @@ func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.F
 
 func newClusterConvert() *cobra.Command {
 	return &cobra.Command{
-		Use:   "convert FILE",
-		Short: "Print a paxos.conf of Kernel Paxos or libpaxos as a cluster.toml",
-		Args:  cobra.ExactArgs(1),
+		Use:     "convert FILE",
+		Short:   "Print a paxos.conf of Kernel Paxos or libpaxos as a cluster.toml",
+		Args:    cobra.ExactArgs(1),
+		Example: "  wirepaxos cluster convert paxos.conf > cluster.toml",
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := loadFile(args[0])
 			if err != nil {
@@ -167,9 +178,10 @@ func newClusterConvert() *cobra.Command {
 
 func newClusterCheck() *cobra.Command {
 	return &cobra.Command{
-		Use:   "check FILE",
-		Short: "Check a cluster file and print its processes, and how they reach each other",
-		Args:  cobra.ExactArgs(1),
+		Use:     "check FILE",
+		Short:   "Check a cluster file, and print its processes and their links",
+		Args:    cobra.ExactArgs(1),
+		Example: "  wirepaxos cluster check cluster.toml",
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := loadFile(args[0])
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -29,14 +30,17 @@ func newDemo() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a whole cluster on this machine and measure it",
-		Long: `Builds a network of veth pairs in namespaces of its own and runs a cluster in it
-over AF_XDP: three replicas and a client, each a process on a host of its own. Where there are
-cores enough, each role has a process and a core instead. It measures for --duration and ends with
-the latency histogram and a check: every learner delivered the same sequence, with nothing lost,
-doubled or reordered. Everything is taken down at the end. A terminal gets a summary; --verbose, or
-a pipe, gets the full report. Ctrl-C ends the load early: ` +
-			`what was measured is still checked, printed
-and saved, and the exit status is 1.
+		Long: `Runs three replicas and a client over AF_XDP, on veth pairs in namespaces of
+their own, and removes everything at the end. It measures for --duration, prints
+the latency histogram, and checks that every learner delivered the same
+sequence. The exit status is 0 only if that check passes.
+
+If AF_XDP is unavailable, as without root, the demo falls back to kernel UDP and
+then to memory in one process, and says why.` + usage.More +
+			`Where there are cores enough, each role has a process and a core. A terminal
+gets a summary; --verbose, or a pipe, gets the full report. Ctrl-C ends the load
+early: what was measured is still checked, printed and saved, and the exit
+status is 1.
 
 With --kill-leader-every the process of the replica that leads is killed with -9 every so often
 and started again. The report tells for how long no values were delivered each time.
@@ -45,23 +49,15 @@ them vote again. With --hang-disk-every a disk hangs, which costs no more than t
 node that waits for it.
 
 --rtt, --link-rate and --path-mtu put every host behind an emulated link, or with --link-node only
-one. The client has a host too: its way to the cluster and back adds to the latency.
-
-If AF_XDP is unavailable, as without root, the demo falls back to kernel UDP and
-then to memory in one process, and says why. Exit status 0 only if the check
-passes.`,
-		Example: `  wirepaxos demo --outstanding 256
+one. The client has a host too: its way to the cluster and back adds to the latency.`,
+		Example: `  wirepaxos demo                        # the latency of one value at a time
+  wirepaxos demo --outstanding 256      # throughput
   wirepaxos demo --rate 100000 --csv latency.csv
-  wirepaxos demo --floor --stages 100
   wirepaxos demo --transport udp
-  wirepaxos demo --groups 2 --link udp4
-  wirepaxos demo --layout process-per-role --acceptors 5 --learners 3 --drop 0.05 --dup 0.05
-  wirepaxos demo --rtt 30ms --link-rate 100Mbit --path-mtu 1400
-  wirepaxos demo --link-rate 20Mbit --link-node 3 --size 1024 --rate 5000
-  wirepaxos demo --layout packed --outstanding 256
+  wirepaxos demo --floor --stages 100   # where the time goes
   wirepaxos demo --kill-leader-every 1s --drop 0.05 --duration 20s
   wirepaxos demo --storage wal --kill-acceptor-every 1s
-  wirepaxos demo --storage wal --learners 3 --hang-disk-every 2s`,
+  wirepaxos demo --rtt 30ms --link-rate 100Mbit --path-mtu 1400`,
 		Args: cobra.NoArgs,
 		RunE: cli.Interruptible(o.run),
 	}
@@ -85,6 +81,7 @@ passes.`,
 		"trace one value in this many from role to role, for a latency breakdown; 0: none")
 	f.BoolVar(&o.verbose, "verbose", false,
 		"print the full report, the log of every process, and why AF_XDP cannot run")
+	groupRunFlags(c, "outstanding size rate duration transport storage json verbose")
 	return c
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/peers"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
@@ -43,18 +44,18 @@ type doctorFlags struct {
 func newDoctor() *cobra.Command {
 	var o doctorFlags
 	c := &cobra.Command{
-		Use:   "doctor [--config FILE|--peers LIST] [--id N] [--interface IF]",
+		Use:   "doctor [--config FILE|--peers LIST] [--id N] [flags]",
 		Short: "Check this machine's set-up and suggest fixes",
 		Long: `Checks kernel, privileges, memory, cores and NICs, and prints a line for each
 finding. Green is good, yellow costs speed or adds jitter, and red prevents a
 node from starting or working. Each yellow or red line is followed by a fix,
-usually a command. doctor changes nothing: as root it tries an AF_XDP port on a
-link of its own, and it says what it could not try.
+usually a command. doctor changes nothing.
 
-With --config or --peers the page is about what the nodes of a cluster need. --id chooses the nodes;
-without it they are those whose MAC or IP this machine has. --interface adds an interface. With
-neither, the page is about the machine in general. Give the flags that a role would get
-(--state-dir, --core, --mode and so on): the page is then about what they need.
+Give it the flags that a role would get, and it checks what that role needs.` + usage.More +
+			`With --config or --peers, --id chooses the nodes; without it they are those
+whose MAC or IP this machine has. --interface adds an interface. With neither,
+the page is about the machine in general. As root doctor tries an AF_XDP port on
+a link of its own, and it says what it could not try.
 
 --json prints one object. New fields may be added:
   grade                 the worst of the lines: "green", "yellow" or "red"
@@ -67,8 +68,8 @@ neither, the page is about the machine in general. Give the flags that a role wo
 Exit status: 0 nothing is red; 1 something is; 2 it could not look. A role with --strict starts only
 if all lines about it are green.`,
 		Example: `  wirepaxos doctor
-  wirepaxos doctor --config cluster.toml --id 1
-  wirepaxos doctor --interface eth1 --json`,
+  wirepaxos doctor --interface eth1 --core 2
+  wirepaxos doctor --config cluster.toml --id 1 --json`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}
@@ -89,6 +90,8 @@ if all lines about it are green.`,
 	o.command, o.flags = c, flags
 	o.hold.add(flags)
 	o.rings.add(flags)
+	usage.GroupFlags(c, "Common", placeFlags+" json strict")
+	groupNodeFlags(c)
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -14,15 +15,16 @@ func newInit(role string) *cobra.Command {
 	var state string
 	c := &cobra.Command{
 		Use:   "init",
-		Short: "Generate the identity of this machine's acceptor, once, for the cluster file",
+		Short: "Generate the identity of this machine's acceptor, once",
 		Long: `An acceptor votes only if its state directory holds the identity that the
 cluster file names for it. This command generates an identity of 64 random bits,
 stores it in the state directory, and prints the line for the cluster file.
 
 Run it once for each acceptor, on its machine, before the cluster's first start.
 Write the line under the acceptor's [[node]], and give all machines the same
-file. Disaster recovery ("wirepaxos cluster new --from") keeps the identities.
-With a paxos.conf, which cannot name them, any identity in the directory counts.
+file.` + usage.More +
+			`Disaster recovery ("wirepaxos cluster new --from") keeps the identities. With a
+paxos.conf, which cannot name them, any identity in the directory counts.
 
 Never start a node on a copy of a state directory, such as a backup or an image:
 an acceptor that votes twice can lose chosen values. A copy needs a disaster

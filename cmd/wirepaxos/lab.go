@@ -33,7 +33,7 @@ type labFlags struct {
 func (o *labFlags) add(f *pflag.FlagSet) {
 	o.Config = rig.NewConfig()
 	o.Layout, o.ClientApart = rig.LayoutProcessPerRole, true
-	f.StringVar(&o.name, "name", "lab",
+	f.StringVar(&o.name, "name", defaultLab,
 		"name of the lab; labs of different names live side by side")
 	f.StringVar((*string)(&o.Transport), "transport", "afxdp", "afxdp or udp")
 	addCluster(f, &o.Config)
@@ -45,20 +45,23 @@ func (o *labFlags) add(f *pflag.FlagSet) {
 	f.DurationVar(&o.delay, "delay", time.Millisecond, "how long --late frames are held back")
 }
 
+const (
+	defaultLab     = "lab" // its name
+	labCommonFlags = "name layout transport link drop duration"
+)
+
 func newLab() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lab",
-		Short: "A network of veth pairs on this machine, and a cluster in it",
+		Short: "Build a network of veth pairs on this machine, for a cluster",
 		Long: `A lab has a network namespace for each host and one for the switch, joined by
 veth pairs. The switch forwards by MAC address in XDP, and can drop, duplicate
 and delay frames. A lab needs root, and does not touch the machine's own
-interfaces.
-
-  lab up       build one and leave it; it says where the cluster file is and how to start each role
-  lab run      start the servers of the cluster in it, until Ctrl-C; builds the lab if there is none, and removes it then
-  lab exec     run a command on one of its hosts: a client, say
-  lab status   list all labs
-  lab down     end what runs in one and remove it`,
+interfaces.`,
+		Example: `  wirepaxos lab up
+  wirepaxos lab exec h1 -- wirepaxos doctor --interface wp0
+  wirepaxos lab run
+  wirepaxos lab down`,
 	}
 	c.AddCommand(newLabUp(), newLabRun(), newLabExec(), newLabStatus(), newLabDown(), newLabServe())
 	return c
@@ -93,6 +96,10 @@ func newLabUp() *cobra.Command {
 		Use:   "up",
 		Short: "Build a lab and leave it",
 		Args:  cobra.NoArgs,
+		Long: `Builds a lab that stays until "wirepaxos lab down", and writes a cluster file
+for it. It prints the commands that start the nodes and measure them.`,
+		Example: `  wirepaxos lab up
+  wirepaxos lab up --name lossy --layout replicas --drop 0.01`,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			lab, err := o.build(ctx)
 			if err != nil {
@@ -106,11 +113,11 @@ func newLabUp() *cobra.Command {
 					return errors.Join(err, lab.Down(), rig.Sweep(labDir(o.name)))
 				}
 			}
-			o.explain(lab)
-			return lab.Close()
+			return errors.Join(o.explain(lab), lab.Close())
 		}),
 	}
 	o.add(c.Flags())
+	groupRunFlags(c, labCommonFlags)
 	return c
 }
 
@@ -128,21 +135,6 @@ func serveInBackground(name string) error {
 	return cmd.Process.Release()
 }
 
-// explain prints the lab and the commands that use it.
-func (o *labFlags) explain(lab *netlab.Lab) {
-	fmt.Printf("lab %s is up:\n", o.name)
-	for _, h := range lab.Hosts() {
-		fmt.Printf("  host %-4s  namespace %s  %s  %v  %v\n", h.Name, h.Namespace,
-			h.Interface, h.MAC, h.IP)
-	}
-	fmt.Printf("cluster file: %s\n", rig.FileIn(labDir(o.name)))
-	fmt.Printf("Start the servers: wirepaxos lab run --name %s\n", o.name)
-	fmt.Printf(
-		"Or one by one, say: wirepaxos lab exec --name %s h1 -- wirepaxos acceptor --config %s/cluster.toml --id 1 --state-dir %s/state%s\n",
-		o.name, labDir(o.name), labDir(o.name), rig.KeyFlag(labDir(o.name), false))
-	fmt.Printf("Remove it: wirepaxos lab down --name %s\n", o.name)
-}
-
 func newLabRun() *cobra.Command {
 	var o labFlags
 	var duration time.Duration
@@ -154,6 +146,8 @@ func newLabRun() *cobra.Command {
 client's. Prints the leader and the learners' progress every two seconds. If the
 lab does not exist, it is built from the flags and removed at the end.`,
 		Args: cobra.NoArgs,
+		Example: `  wirepaxos lab run
+  wirepaxos lab run --name lossy --drop 0.01 --duration 1m`,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
 			if duration > 0 {
 				bounded, cancel := context.WithTimeout(ctx, duration)
@@ -166,6 +160,7 @@ lab does not exist, it is built from the flags and removed at the end.`,
 	o.add(c.Flags())
 	c.Flags().DurationVar(&duration, "duration", 0, "end after this time; 0: at Ctrl-C")
 	c.Flags().BoolVar(&verbose, "verbose", false, "show the log of every process")
+	groupRunFlags(c, labCommonFlags)
 	return c
 }
 
@@ -208,9 +203,10 @@ func (o *labFlags) run(ctx context.Context, verbose bool) (err error) {
 func newLabExec() *cobra.Command {
 	var name string
 	c := &cobra.Command{
-		Use:   "exec HOST -- COMMAND [ARGUMENT...]",
-		Short: "Run a command on a host of a lab",
-		Args:  cobra.MinimumNArgs(2),
+		Use:     "exec HOST -- COMMAND [ARGUMENT...]",
+		Short:   "Run a command on a host of a lab",
+		Args:    cobra.MinimumNArgs(2),
+		Example: "  wirepaxos lab exec h1 -- wirepaxos doctor --interface wp0",
 		RunE: func(_ *cobra.Command, args []string) error {
 			lab, err := netlab.Open(name)
 			if err != nil {
@@ -244,16 +240,17 @@ func newLabExec() *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVar(&name, "name", "lab", "name of the lab")
+	c.Flags().StringVar(&name, "name", defaultLab, "name of the lab")
 	return c
 }
 
 func newLabStatus() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use:   "status",
-		Short: "List the labs on this machine",
-		Args:  cobra.NoArgs,
+		Use:     "status",
+		Short:   "List the labs on this machine",
+		Args:    cobra.NoArgs,
+		Example: "  wirepaxos lab status",
 		RunE: func(*cobra.Command, []string) error {
 			labs, err := netlab.List()
 			if asJSON {
@@ -276,9 +273,10 @@ func newLabDown() *cobra.Command {
 	var name string
 	var all bool
 	c := &cobra.Command{
-		Use:   "down",
-		Short: "Stop a lab's processes and remove it",
-		Args:  cobra.NoArgs,
+		Use:     "down",
+		Short:   "Stop a lab's processes and remove it",
+		Args:    cobra.NoArgs,
+		Example: "  wirepaxos lab down\n  wirepaxos lab down --all",
 		RunE: func(*cobra.Command, []string) error {
 			names := []string{name}
 			if all {
@@ -303,7 +301,7 @@ func newLabDown() *cobra.Command {
 			return errors.Join(errs...)
 		},
 	}
-	c.Flags().StringVar(&name, "name", "lab", "name of the lab")
+	c.Flags().StringVar(&name, "name", defaultLab, "name of the lab")
 	c.Flags().BoolVar(&all, "all", false, "all labs on this machine")
 	return c
 }
@@ -321,6 +319,6 @@ func newLabServe() *cobra.Command {
 			return netlab.Serve(ctx, name)
 		},
 	}
-	c.Flags().StringVar(&name, "name", "lab", "name of the lab")
+	c.Flags().StringVar(&name, "name", defaultLab, "name of the lab")
 	return c
 }

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"wirepaxos/bench/netlab"
@@ -26,6 +28,41 @@ func labStatus(t *testing.T, name string) *netlab.Status {
 		}
 	}
 	return nil
+}
+
+// The lines that `lab up` prints start a cluster, and measure it.
+func TestLabPrintsCommandsThatWork(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	netlab.Need(t)
+	name := fmt.Sprint("guide", os.Getpid())
+	t.Cleanup(func() { runProgram(t, "lab", "down", "--name", name) })
+	status, out, said := runProgram(t, "lab", "up", "--name", name, "--encrypted")
+	var nodes, clients [][]string
+	for line := range strings.Lines(out) {
+		switch words := strings.Fields(line); {
+		case !strings.Contains(line, " --experiment"):
+		case strings.Contains(line, "wirepaxos client "):
+			clients = append(clients, words[1:])
+		default:
+			nodes = append(nodes, words[1:])
+		}
+	}
+	floor := strings.Count(out, "floor replica")
+	if status != 0 || len(nodes) != 5 || len(clients) != 1 || floor != 3 {
+		t.Fatalf("status %d, want five nodes, a client and the floor:\n%s%s", status, out, said)
+	}
+	for _, args := range nodes {
+		p := launch(t, append(args, "--idle", "block")...)
+		defer p.status()
+		defer p.signal(syscall.SIGTERM)
+	}
+	result := filepath.Join(t.TempDir(), "result.json")
+	status, out, said = runProgram(t, append(clients[0], "--idle", "block", "--steps", "1",
+		"--warmup", "0s", "--duration", "200ms", "--json", result)...)
+	if _, err := os.Stat(result); status != 0 || err != nil {
+		t.Errorf("the client has status %d, %v:\n%s%s", status, err, out, said)
+	}
 }
 
 // A lab outlasts the command that built it. Commands run on its hosts, and `lab down` leaves

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/wal"
@@ -17,15 +18,14 @@ func newLog() *cobra.Command {
 		Short: "Inspect the write-ahead logs of stopped nodes",
 		Long: `With storage = "wal" a node keeps a log in its state directory: its acceptor's
 promises and votes, and what its learner has delivered since the checkpoint.
-In a directory of release 0.3.0 or earlier, the learner has a log of its own,
-NAME.learner. These commands read all logs in a directory and change nothing.
-End the nodes first: a log that is being written may look damaged.
-"admin verify" checks a running node.
-
-For each damage they name file and offset, and say what the next start does. A
+These commands read all logs in a directory and change nothing. End the nodes
+first: a log that is being written may look damaged. "wirepaxos admin verify"
+checks a running node.` + usage.More +
+			`For each damage they name file and offset, and say what the next start does. A
 learner fetches lost state from another node. An acceptor that has lost votes
 rejoins, provided that the others are a majority. Damage to data that no start
 needs has no effect. The state record (NAME.state-1 and -2) is not checked.`,
+		Example: "  wirepaxos log verify " + defaultState,
 	}
 	c.AddCommand(
 		newLogReader("inspect", "Show what each node has promised, accepted and delivered",
@@ -39,7 +39,7 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 	var asJSON bool
 	c := &cobra.Command{
 		Use: name + " DIR", Short: short, Args: cobra.ExactArgs(1),
-		Long:    short + ".\n\nExit status 1: one has damage that a start cannot ignore.",
+		Long:    short + ".\n\nThe exit status is 1 if a log has damage that a start cannot ignore.",
 		Example: "  wirepaxos log " + name + " " + defaultState,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := readLogs(args[0])

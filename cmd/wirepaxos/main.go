@@ -58,12 +58,14 @@ func newRoot() *cobra.Command {
 		Use:   programName,
 		Short: "Multi-Paxos in user space over AF_XDP: consensus at the speed of the NIC's rings",
 		Long: `wirepaxos runs Multi-Paxos over UDP or, for the lowest latency, over AF_XDP: a
-process then binds a queue of a NIC, and polls it from a pinned thread.
+process then binds a queue of a NIC, and polls it from a pinned thread.`,
+		Example: `  wirepaxos demo                          # measure a cluster on this machine
+  wirepaxos bench hosts a,b,c,d -i eth1   # measure four machines, over ssh
 
-  wirepaxos demo                    a whole cluster on this machine, measured
-  wirepaxos cluster new --local 3   a cluster to start by hand on this machine
-  wirepaxos replica --peers A,B,C   a cluster of three machines: run it on each
-  wirepaxos admin status            the health of the cluster`,
+  # The same by hand: a replica on each of three machines, a client on a fourth.
+  wirepaxos replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment
+  wirepaxos client --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment --id 1
+  wirepaxos admin status                  # the health of the cluster`,
 	}
 	root.AddCommand(
 		newRole("acceptor"), newRole("proposer"), newRole("learner"),

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"wirepaxos/cmd/usage"
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/paxos/cluster"
@@ -22,14 +23,7 @@ func newNIC() *cobra.Command {
 		Short: "Show network interfaces, and set one up for roles",
 		Long: `A NIC stays a Linux interface: roles use queues of it, and all other traffic goes to the kernel.
 
-  nic list      driver, queues, NUMA node, XDP and zero-copy support, XDP program, who holds a queue
-  nic steer     make a group's frames arrive on its queue
-  nic tune      queues, rings, coalescing, busy polling, interrupts
-  nic restore   undo steer and tune
-  nic attach    keep our XDP program attached while no role runs
-  nic detach    undo attach
-
-All but list need root, print each change before they make it, and refuse an interface that carries
+All commands but list need root, print each change before they make it, and refuse an interface that carries
 the default route unless --force is given. --dry-run only prints. No change survives a reboot.`,
 		Example: `  wirepaxos nic list
   wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --busy-poll
@@ -112,8 +106,8 @@ packets over all queues by a hash.
 
 steer adds an ntuple rule, as ethtool -N does: for raw Ethernet frames by EtherType, for UDP by
 destination port. If the NIC has no such rules, --by rss sends all IP packets to the queue; raw
-Ethernet then works only on queue 0. An Intel X710 spreads raw Ethernet like IP, and --by rss steers
-both.`,
+Ethernet then works only on queue 0.` + usage.More +
+			"An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.",
 		Example: `  wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
   wirepaxos nic steer eth1 --udp-port 7000 --queue 2
   wirepaxos nic steer eth1 --udp-port 7000 --queue 0 --by rss`,
@@ -149,14 +143,16 @@ func newNICTune() *cobra.Command {
 	var busyPoll string
 	c := nicCommand(&cobra.Command{
 		Use: "tune", Short: "Set an interface up for poll loops",
-		Long: `Changes only what is asked for. Settings that the driver does not have are skipped. Most drivers
-refuse another number of queues while a role holds one.
-
---busy-poll defers interrupts only if a loop can poll the queue, and otherwise says why not. It adds
+		Long: `Sets the queues, rings and interrupts of an interface for poll loops, until
+"wirepaxos nic restore" or a reboot. It changes only what is asked for. Settings that the driver does not have are skipped. Most drivers
+refuse another number of queues while a role holds one.` + usage.More +
+			`--busy-poll defers interrupts only if a loop can poll the queue, and otherwise says why not. It adds
 queues if the driver needs more for that. A role that runs as root ends this deferral if it does not
 poll, and makes it again if it does. It leaves a deferral alone that was set without --busy-poll.`,
-		Example: `  wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --coalesce-usecs 0 --busy-poll
-  wirepaxos nic tune eth1 --busy-poll --queue 1 --coalesce-usecs 0 --loop-cores 2,3
+		Example: `  wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --coalesce-usecs 0 \
+      --busy-poll
+  wirepaxos nic tune eth1 --busy-poll --queue 1 --loop-cores 2,3
+  wirepaxos nic tune eth1 --busy-poll=off
   wirepaxos nic tune eth1 --rx-ring 4096 --tx-ring 4096 --dry-run`,
 	}, func(o nic.Options, name string) error {
 		if err := tuneForPolling(&t, busyPoll); err != nil {
@@ -172,6 +168,9 @@ poll, and makes it again if it does. It leaves a deferral alone that was set wit
 		return cobra.ExactArgs(1)(c, args)
 	}
 	addTuningFlags(c.Flags(), &t, &busyPoll)
+	usage.GroupFlags(c, "Common", "loop-queue loop-cores coalesce-usecs busy-poll dry-run force")
+	usage.GroupFlags(c, "Interrupt deferral", "queue defer-hard-irqs gro-flush-timeout")
+	usage.GroupFlags(c, "Queues and offloads", "queues rx-ring tx-ring keep-vlan-tags")
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/dataplane/nic"
 )
 
@@ -14,12 +15,14 @@ func newNICList() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list [INTERFACE...]",
 		Short: "Show interfaces as a poll-mode program sees them",
-		Long: `Shows the named interfaces, or all of this network namespace but the loopback.
+		Long: `Shows the named interfaces, or all of this network namespace but the loopback:
+their driver, queues, NUMA node, XDP and zero-copy support, and who holds a
+queue.
 
-XDP and zero-copy support are what the driver claims; a role reports the mode that it got. Kernels
-with CONFIG_XDP_SOCKETS_DIAG say exactly who holds a queue; for others, list names the candidates.
-
---json prints an array of objects with these fields. All are always there; new ones may be added.
+XDP and zero-copy support are what the driver claims; a role reports the mode
+that it got. Kernels with CONFIG_XDP_SOCKETS_DIAG say exactly who holds a queue;
+for others, list names the candidates.` + usage.More +
+			`--json prints an array of objects with these fields. All are always there; new ones may be added.
 ` + nic.InterfaceFields,
 		Example: `  wirepaxos nic list
   wirepaxos nic list eth1 --json`,

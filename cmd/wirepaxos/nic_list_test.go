@@ -30,7 +30,7 @@ func TestNICListFields(t *testing.T) {
 		t.Errorf("documented:\n%s\nthere:\n%s", strings.Join(documented, "\n"),
 			strings.Join(fields, "\n"))
 	}
-	status, text, _ := runProgram(t, "nic", "list", "--help")
+	status, text, _ := runProgram(t, "help", "nic", "list")
 	if status != 0 || !strings.Contains(text, nic.InterfaceFields) {
 		t.Errorf("status %d, and the fields are not in the help:\n%s", status, text)
 	}

@@ -17,9 +17,9 @@ var queueFlagNames = []string{"mode", "chunk", "hugepages", "busy-poll"}
 
 func (q *queueFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&q.mode, "mode", "", "AF_XDP mode: auto, copy, or zerocopy (or fail)")
-	flags.IntVar(&q.chunk, "chunk", 0, "AF_XDP: bytes of memory for a packet, 2048, or 4096 for an "+
+	flags.IntVar(&q.chunk, "chunk", 0, "AF_XDP: bytes of a UMEM chunk: 2048, or 4096 for an "+
 		"MTU of more than 1500; the same on all nodes")
-	flags.StringVar(&q.hugepages, "hugepages", "", "AF_XDP: that memory lies in reserved hugepages: "+
+	flags.StringVar(&q.hugepages, "hugepages", "", "AF_XDP: whether the UMEM lies in reserved hugepages: "+
 		"auto (if there are enough), on (or fail), off")
 	flags.StringVar(&q.busyPoll, "busy-poll", "", "AF_XDP: off, or prefer: the loop runs the NIC's "+
 		"driver; needs --core and \"wirepaxos nic tune --busy-poll\"")

@@ -59,7 +59,7 @@ func newRelay() *cobra.Command {
 	var o relay.Config
 	c := &cobra.Command{
 		Use:   "relay --ring RING",
-		Short: "Serve the log of a learner of this machine to Redis clients, as a stream",
+		Short: "Serve a local learner's log to Redis clients, as a stream",
 		Long: `Serves what a learner or replica publishes with --ring RING as the Redis stream
 "log", to clients of any language:
 

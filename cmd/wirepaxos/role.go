@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/logs"
@@ -24,39 +23,6 @@ import (
 	"wirepaxos/paxos/watch"
 )
 
-// restartText explains the effect of a restart, for the help of the voting roles.
-const restartText = `With storage = "memory" an acceptor that restarts has lost its promises. It
-rejoins automatically if the others are a majority. If too many restart at once,
-the cluster stops: force a new one with "wirepaxos cluster new --from
-cluster.toml". With storage = "wal" all of them may restart. To repeat a
-measurement in memory, use --experiment.`
-
-var roleTexts = map[string]struct{ short, long string }{
-	"acceptor": {"Run an acceptor",
-		`An acceptor votes: it answers Prepare with Promise, and Accept with Accepted.
-
-It may vote if its state directory holds the identity that the cluster file
-names for it: "wirepaxos acceptor init" generates one.
-
-` + restartText},
-	"proposer": {"Run a proposer",
-		`A proposer that leads proposes the values of clients. The others tell clients
-who leads, and one of them takes over if the leader is silent.
-
-It may be restarted at any time. It reserves ballots in the state directory, and
-never uses one twice.`},
-	"learner": {"Run a learner",
-		`A learner delivers the chosen values in the order of instances, each once, and
-answers clients.
-
-It may be restarted at any time while another learner runs, which sends it a
-snapshot.`},
-	"replica": {"Run a replica: proposer, acceptor and learner in one",
-		`A replica is proposer, acceptor and learner on one loop.
-
-` + restartText},
-}
-
 // newRole returns the command that runs nodes of a role.
 func newRole(name string) *cobra.Command {
 	var o nodeFlags
@@ -66,20 +32,11 @@ func newRole(name string) *cobra.Command {
 		panic(err)
 	}
 	c := &cobra.Command{
-		Use:   name + " --peers LIST|--id N [flags]",
-		Short: roleTexts[name].short,
-		Long: roleTexts[name].long + "\n\n" + peers.Help + `
-
-The processes of a cluster may be started in any order. Nodes with the same
-address in the cluster file run in one process: --id 1,2 names them all, one of
-this role first. If the file has several groups, the process runs all of them,
-each on a loop with its own queue, UDP port and core; --group runs one alone.
-
-On Ctrl-C or SIGTERM the process transfers leadership and shuts down gracefully.
-A second signal ends it at once.`,
-		Example: "  wirepaxos " + name + " --config cluster.toml --id 1\n" +
-			"  wirepaxos replica --peers node1.example,node2.example,node3.example --key cluster.key",
-		Args: cobra.NoArgs,
+		Use:     name + " --peers LIST|--id N [flags]",
+		Short:   roleTexts[name].short,
+		Long:    roleHelp(name),
+		Example: roleExamples(name),
+		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			open := o.open
 			if check || o.stages > 0 {
@@ -111,6 +68,7 @@ A second signal ends it at once.`,
 			"during an upgrade, keep the feature level from rising, so that you can go back")
 		c.MarkFlagsMutuallyExclusive("ring", "check")
 	}
+	groupRoleFlags(c)
 	return c
 }
 

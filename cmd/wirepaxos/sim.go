@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/bench"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/sim"
 )
 
@@ -37,12 +38,11 @@ func newSim() *cobra.Command {
 with simulated clocks and disks. Faults happen for about a second; then the cluster must
 serve every client again and bring all learners to the same state.
 
-Checkers see every step, and share only types and a few helpers with the protocol. They
+A seed always gives the same run, to the byte. For a seed that fails, the command that
+replays it is printed, and the exit status is 1.` + usage.More +
+			`Checkers see every step, and share only types and a few helpers with the protocol. They
 check agreement, order, exactly-once delivery, acknowledged values, ballots, promises,
 trimming and linearizability.
-
-A seed always gives the same run, to the byte. For a seed that fails, the command that
-replays it is printed, and the exit status is 1.
 
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos
@@ -59,7 +59,7 @@ Profiles:` + profiles.String(),
 	f := c.Flags()
 	f.Uint64Var(&o.seed, "seed", 1, "first seed")
 	f.Uint64Var(&o.seeds, "seeds", 1, "number of seeds, counted up from the first")
-	f.StringVar(&o.profile, "profile", "chaos", "kinds of faults, see the list above")
+	f.StringVar(&o.profile, "profile", "chaos", "kinds of faults; \"wirepaxos help sim\" lists them")
 	f.BoolVar(&o.trace, "trace", false, "print a line for everything that happens; with one seed")
 	f.StringVar(&o.jsonPath, "json", "", "file to write the results to, as JSON")
 	f.IntVar(&o.workers, "workers", 0, "seeds to run at once; 0: one a core")

@@ -7,16 +7,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/control"
 )
 
 func newAdmin() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admin",
-		Short: "Show leader and voters, transfer leadership, change members, compare replicas",
-		Long: `These commands talk to running nodes through their control sockets.
-
-` + finderHelp,
+		Short: "Show health, transfer leadership, change members, compare replicas",
+		Long:  withFinderHelp("These commands talk to nodes through their control sockets."),
+		Example: `  wirepaxos admin status
+  wirepaxos admin members list`,
 	}
 	c.AddCommand(newAdminStatus(), newAdminHandover(), newAdminMembers(), newAdminVerify(),
 		newAdminTrust())
@@ -54,15 +55,15 @@ func newAdminTrust() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trust-log [SOCKET]",
 		Short: "Go on without a node that may have the last write",
-		Long: `A node that starts with a torn or damaged last write cannot tell whether that
-write was answered. If only a bare majority runs, such as two nodes of three,
-the cluster may have to wait. Start any one of the missing nodes with its disk
-if you can: then nothing is lost (RUNBOOK.md, "A doubtful last write").
-
-If those disks are lost for good, run this on the node with the bad write. The
-cluster goes on at once. After a power failure that write was most likely never
-answered. If it was, it is lost, and a missing node that has it must come back
-with an empty state directory.`,
+		Long: `Makes a node trust its log after a torn or damaged last write. This can lose an
+answered write. Run it on that node, and only if the cluster waits for nodes
+whose disks are lost for good. If you can, start one of those with its disk
+instead: then nothing is lost (RUNBOOK.md, "A doubtful last write").` + usage.More +
+			`A node that starts with such a write cannot tell whether it was answered. If
+only a bare majority runs, such as two nodes of three, the cluster may have to
+wait. After this command it goes on at once. After a power failure that write
+was most likely never answered. If it was, it is lost, and a missing node that
+has it must come back with an empty state directory.`,
 		Example: "  wirepaxos admin trust-log",
 		Args:    cobra.MaximumNArgs(1),
 	}

@@ -19,9 +19,8 @@ func NewCapture() *cobra.Command {
 	var o capture.Options
 	c := &cobra.Command{
 		Use: "capture [SOCKET]", Args: cobra.MaximumNArgs(1),
-		Short: "Record the packets of a running process for Wireshark: tcpdump sees none of AF_XDP",
-		Long: `Asks a node for the packets that its
-ports send and receive, and writes them as pcapng. Wireshark and tshark show all
+		Short: "Record a node's packets for Wireshark; tcpdump sees none of AF_XDP",
+		Long: `Asks a node for the packets that its ports send and receive, and writes them as pcapng. Wireshark and tshark show all
 fields with tools/dissector/wirepaxos.lua. Ctrl-C ends it early. Packets are
 recorded as they are on the wire: of an encrypted one only the header is shown.
 

@@ -20,10 +20,16 @@ import (
 	"wirepaxos/paxos/watch"
 )
 
-// finderHelp ends the description of the commands that have a finder.
-const finderHelp = `Without a SOCKET the command finds the node that runs on this machine. If there
-are several it lists them, and --id chooses one. Root finds those of all users.
-A node with a --control socket outside /run/wirepaxos is not found: name it.`
+// withFinderHelp adds to a command's description how it finds its node.
+func withFinderHelp(long string) string {
+	summary, details, _ := strings.Cut(long, usage.More)
+	return summary + "\n\nWithout a SOCKET it asks the node that runs on this machine." +
+		usage.More + details + `
+
+If several nodes run here, the command lists them, and --id chooses one. Root
+finds those of all users. A node with a --control socket outside /run/wirepaxos
+is not found: name it.`
+}
 
 // finder gives a command the sockets to ask.
 type finder struct {
@@ -36,7 +42,7 @@ func addFinder(c *cobra.Command) *finder {
 	f := &finder{command: c}
 	c.Flags().Uint16Var(&f.id, "id", 0, "node to ask, if several run on this machine")
 	usage.OnlyFromCommandLine(c, "id") // the variable is for the node, and may be any of its ids
-	c.Long = cmp.Or(c.Long, c.Short+".") + "\n\n" + finderHelp
+	c.Long = withFinderHelp(cmp.Or(c.Long, c.Short+"."))
 	return f
 }
 

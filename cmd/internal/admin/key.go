@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/seal"
@@ -21,6 +22,8 @@ func newKey() *cobra.Command {
 		seal.Keys.ForCallers)
 	client.Flags().Uint8Var(&id, "id", 0,
 		"node id of the client, which has no other role; with --peers, client N is node 50+N")
+	client.Example = "  wirepaxos key client --id 54 cluster.key > client4.key"
+	caller.Example = "  wirepaxos key caller cluster.key > caller.key"
 	c := &cobra.Command{
 		Use:   "key",
 		Short: "Manage the keys that authenticate and encrypt traffic",
@@ -29,9 +32,8 @@ drop forged, altered and replayed ones. The file has a line "send KEY", and up
 to two lines "take KEY" for other accepted keys. KEY may be the word plain. Key
 rotation, also to or from plain, has three steps: accept the new key too; send
 with it and still accept the old one; drop the old one. For each step edit and
-reload the files on all machines.
-
-A key also encrypts the frames if the cluster file says encrypt = true, as new
+reload the files on all machines.` + usage.More +
+			`A key also encrypts the frames if the cluster file says encrypt = true, as new
 ones and --peers do. Otherwise see upgrading.md, "Encrypting an older cluster".`,
 		Example: `  wirepaxos key new cluster.key
   wirepaxos key client --id 54 cluster.key > client4.key
@@ -39,7 +41,8 @@ ones and --peers do. Otherwise see upgrading.md, "Encrypting an older cluster".`
 	}
 	c.AddCommand(client, caller, &cobra.Command{
 		Use: "new [FILE]", Short: "Write a key file with a new key, or print it",
-		Args: cobra.MaximumNArgs(1),
+		Example: "  wirepaxos key new cluster.key",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			to := os.Stdout
 			if len(args) > 0 {
@@ -72,7 +75,8 @@ func newKeyDerive(use, short string, derive func(seal.Keys) (seal.Keys, error)) 
 }
 
 func newKeyReload() *cobra.Command {
-	c := &cobra.Command{Use: "reload [SOCKET...]", Short: "Have nodes read their key files again"}
+	c := &cobra.Command{Use: "reload [SOCKET...]", Short: "Have nodes read their key files again",
+		Example: "  wirepaxos key reload"}
 	addFinder(c).run(0, func(sockets, _ []string) (err error) {
 		for _, s := range sockets {
 			err = errors.Join(err, control.Ask(s, "reload", new(any)))
@@ -85,7 +89,8 @@ func newKeyReload() *cobra.Command {
 
 func newKeyStatus() *cobra.Command {
 	c := &cobra.Command{Use: "status [SOCKET...]",
-		Short: "Show the keys that nodes and callers use, and which can be dropped"}
+		Short:   "Show the keys that nodes and callers use, and which can be dropped",
+		Example: "  wirepaxos key status"}
 	addFinder(c).run(0, func(sockets, _ []string) error {
 		if !control.PrintKeys(stdout, control.AskProcesses(sockets, 0)) {
 			return control.Failed("not every process answered")

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/control"
 )
 
@@ -12,16 +13,15 @@ func newAdminMembers() *cobra.Command {
 	var group uint16
 	c := &cobra.Command{
 		Use:   "members",
-		Short: "See the members, and add, remove or replace them while the cluster runs",
-		Long: `These commands work at any member, which passes the request on to the
+		Short: "List, add, remove or replace members while the cluster runs",
+		Long: withFinderHelp(`These commands work at any member, which passes the request on to the
 leader. NODE is an id; with --peers it may also be an ADDRESS or ID=ADDRESS.
 
 With --peers, "add" and "replace" take the address of a new machine, and print
 the flags for its start. It then catches up and becomes a voter by itself, and
 the one that it replaces leaves. No other node restarts. An address that cannot
-work is refused, and so is one to remove or replace that is no member's.
-
-With a cluster file, write a new acceptor into the file with spare = true. Then
+work is refused, and so is one to remove or replace that is no member's.` + usage.More +
+			`With a cluster file, write a new acceptor into the file with spare = true. Then
 restart every process with that file, one at a time. Before each, wait until all
 acceptors vote. Last, start the new one, and add it by its id.
 
@@ -30,17 +30,16 @@ voters then has the state. Until then keep the leaving acceptor running, and
 with storage = "memory" also the joining one. It is safe to repeat a command.
 
 An acceptor that has lost its disk needs none of these: start it as before, and
-it rejoins automatically if the others are a majority.
-
-` + finderHelp,
+it rejoins automatically if the others are a majority.`),
 		Example: `  wirepaxos admin members list
   wirepaxos admin members add kv4.example
   wirepaxos admin members replace 2 kv5.example
   wirepaxos admin members remove 3`,
 	}
 	list := &cobra.Command{
-		Use:   "list [SOCKET...]",
-		Short: "Show each acceptor's state, and any change in progress",
+		Use:     "list [SOCKET...]",
+		Short:   "Show each acceptor's state, and any change in progress",
+		Example: "  wirepaxos admin members list",
 	}
 	addFinder(list).run(0, func(sockets, _ []string) error {
 		m, err := control.AskMembers(sockets, group)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos/control"
 
 	"github.com/spf13/cobra"
@@ -12,14 +13,16 @@ func NewStatus() *cobra.Command {
 	var group uint16
 	c := &cobra.Command{
 		Use:   "status [SOCKET]",
-		Short: "Print a process's status: roles, leader, watermarks, ports, drops by reason",
-		Long: `Prints the status of a node's process as one JSON object: each
-role's state (leader, ballot, watermarks, voting, snapshot progress), each
-port's mode and counters, and drops by reason. "trouble" has the health
-warnings. "peers" has the link to each process on another host: round trip,
-congestion window, loss and path MTU. "encrypted" says whether this process, or
-a peer, encrypts its frames. "ignored_values" counts delivered values that an
-application dropped because none of its replicas submitted them.
+		Short: "Print a process's status as JSON: roles, leader, ports, drops",
+		Long: `Prints the status of a node's process as one JSON object, for programs. It has
+each role's state (leader, ballot, watermarks, voting, snapshot progress), each
+port's mode and counters, and drops by reason. "wirepaxos admin status" and
+"wirepaxos top" are for people.` + usage.More +
+			`"trouble" has the health warnings. "peers" has the link to each process on
+another host: round trip, congestion window, loss and path MTU. "encrypted" says
+whether this process, or a peer, encrypts its frames. "ignored_values" counts
+delivered values that an application dropped because none of its replicas
+submitted them.
 
 A process with several groups answers with an array of such objects. --group
 picks one.`,

@@ -26,7 +26,7 @@ func newAdminStatus() *cobra.Command {
 	var o statusFlags
 	c := &cobra.Command{
 		Use:   "status [SOCKET|ADDRESS...]",
-		Short: "Show whether the cluster is well, and the state of each member",
+		Short: "Show whether the cluster is healthy, and the state of each member",
 		Long: `Prints a verdict, a row for each member, how many more machines may fail, and the
 cause of each fault. Any member can answer, and adds its own health warnings
 (operations.md, "The status"). ADDRESS is a member's --http address.

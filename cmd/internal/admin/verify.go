@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 )
@@ -22,20 +23,20 @@ func newAdminVerify() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify [SOCKET]",
 		Short: "Compare all replicas now, and scrub the files of one",
-		Long: `Asks a replica to put a marker into the log. Each replica digests its state at
-that marker while it goes on serving, and the digests are compared. Where the
-application has no digest, the logs alone are compared.
+		Long: `Compares the states of all replicas while they go on serving, and scrubs the log
+and the checkpoint of the node that is asked. A replica that differs from the
+majority is repaired from a snapshot. The exit status is 0 only if all replicas
+answered and are the same, and no damage is left on this node.` + usage.More +
+			`The command puts a marker into the log. Each replica digests its state at that
+marker, and the digests are compared. Where the application has no digest, the
+logs alone are compared.
 
 A replica that differs from a majority refuses its clients, keeps its files in a
 subdirectory of its state directory, and installs a snapshot. If no state has a
 majority, the replicas refuse their clients and nothing is replaced. --keep then
 says whose state is right: every replica with another one installs it.
 
-The process that is asked also scrubs its log and checkpoint, and heals damage
-from memory. A process without a learner does only that.
-
-The exit status is 0 only if all replicas answered and are the same, and no
-damage is left on this node.`,
+The scrub heals damage from memory. A process without a learner only scrubs.`,
 		Example: "  wirepaxos admin verify",
 		Args:    cobra.MaximumNArgs(1),
 	}

@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/sockets"
+	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
@@ -49,13 +50,33 @@ func newTop() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "top [SOCKET|URL...]",
 		Short: "Show a running cluster on one screen, health warnings first",
-		Long: `Asks nodes once a second, and shows why something does not work, who leads, and
-what each node does. Without an argument it asks all nodes that it finds on this
-machine. A URL is the --http address of a node, or that of "wirepaxos metrics".
+		Long: `Asks the nodes of this machine, or the named ones, once a second; q ends it. It
+shows health warnings, the leader, the commit latency, and a row for each role.
+The commit latency runs from the leader's proposal of an instance until a quorum
+has accepted it. Rates and latencies are those of the last second.
 
-In a terminal it shows what fits, and q ends it. --once prints everything.
+  instance  the instance that the role has reached; behind: how many it lacks
+  per s     instances of acceptors and proposers, values of learners and clients
+  busy      share of the time in which the loop had work, as in a run's result
+  cores     CPU time of the whole process; a loop that spins uses 1.00
+  drops     frames a second that the process dropped
 
-Exit status 1: a process did not answer the last time.`,
+A second table has a row for each link from a process to another node:
+
+  rtt       smoothed round-trip time; min rtt is the shortest
+  window    congestion window in bytes (0: none); flight: unacknowledged bytes
+  queued    bytes that wait for the window
+  loss      share of the recent frames that were lost; mtu is the path MTU` + usage.More +
+			`On a shared core, busy includes the time for which the loop waits for its turn,
+so it may exceed cores. The 99th percentile of the commit latency is rounded up
+to a power of two of nanoseconds.
+
+A URL is the --http address of a node, or that of "wirepaxos metrics". In a
+terminal top shows what fits, and --once prints everything. The exit status is 1
+if a process did not answer the last time.
+
+With --json, the column busy is the field "busy_time". The field "busy"
+estimates the share of a core that the loop's work took.`,
 		Example: `  wirepaxos top
   wirepaxos top http://node1:9464 http://node2:9464 --once`,
 		RunE: func(c *cobra.Command, args []string) (err error) {

@@ -12,11 +12,11 @@ import (
 )
 
 // Help explains --peers, for the description of a command.
-const Help = `With --peers a cluster needs no file. Run the same line on every machine and at
-every start. MACs mean raw Ethernet over AF_XDP. Host names and IP addresses,
-each with an optional port, mean UDP. Ids count from 1; ID=ADDRESS sets one. A
-node finds itself by its MAC, its address or its host name, and needs --id where
-none is in the list. Storage is "wal" unless --storage says otherwise.
+const Help = `In the list of --peers, MACs mean raw Ethernet over AF_XDP. Host names and IP
+addresses, each with an optional port, mean UDP. Ids count from 1; ID=ADDRESS
+sets one. A node finds itself by its MAC, its address or its host name, and
+needs --id where none is in the list. So all machines run the same line, at
+every start. Storage is "wal" unless --storage says otherwise.
 
 The cluster bootstraps once all peers have started. From then on it keeps its
 members itself ("wirepaxos admin members"), and the list only says where to look

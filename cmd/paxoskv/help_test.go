@@ -1,0 +1,9 @@
+package main
+
+import (
+	"testing"
+
+	"wirepaxos/cmd/internal/helptest"
+)
+
+func TestHelp(t *testing.T) { helptest.Check(t, newRoot) }

@@ -1,0 +1,54 @@
+package usage
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// flagGroups is the annotation of a command that has a line "HEADING:FLAG FLAG" for each group.
+const flagGroups = "flag_groups"
+
+// GroupFlags lists flags under the next heading of a command's help, in the order of names, which
+// blanks separate. It skips the flags that the command does not have, or has in an earlier group.
+// So commands that share flags can share groups.
+func GroupFlags(c *cobra.Command, heading, names string) {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[flagGroups] += heading + ":" + strings.Join(strings.Fields(names), " ") + "\n"
+}
+
+// flagList lists the flags of a command by group, and then those in no group. It wraps their texts
+// at width, unless that is 0.
+func flagList(c *cobra.Command, width int) string {
+	c.InitDefaultHelpFlag()
+	all := pflag.NewFlagSet("", pflag.ContinueOnError)
+	all.AddFlagSet(c.LocalFlags())
+	all.AddFlagSet(c.InheritedFlags())
+	listed := map[string]bool{}
+	list := func(names []string) string {
+		group := pflag.NewFlagSet("", pflag.ContinueOnError)
+		group.SortFlags = false
+		for _, name := range names {
+			if all.Lookup(name) != nil && !listed[name] {
+				listed[name] = true
+				group.AddFlag(all.Lookup(name))
+			}
+		}
+		return group.FlagUsagesWrapped(width)
+	}
+	var parts []string
+	for line := range strings.Lines(c.Annotations[flagGroups]) {
+		heading, names, _ := strings.Cut(line, ":")
+		parts = append(parts, titled(" "+heading, list(strings.Fields(names))))
+	}
+	var names []string
+	all.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	rest := list(names)
+	if parts != nil {
+		rest = titled(" Other", rest)
+	}
+	return joinParts(append(parts, rest)...)
+}

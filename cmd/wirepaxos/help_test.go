@@ -1,0 +1,29 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"wirepaxos/cmd/internal/helptest"
+)
+
+func TestHelp(t *testing.T) { helptest.Check(t, newRoot) }
+
+// The flags that put a role on a NIC are in one example, and among the first flags.
+func TestHelpOfRolesBeginsWithTheNIC(t *testing.T) {
+	example := regexp.MustCompile(`-i \S+ --queue \S+ --core \S+ --busy-poll \S+ --experiment`)
+	for _, role := range []string{"acceptor", "proposer", "learner", "replica", "client"} {
+		help := helptest.Output(t, newRoot(), role, "--help")
+		if !example.MatchString(help) {
+			t.Errorf("%s: no example matches %v", role, example)
+		}
+		_, common, _ := strings.Cut(help, " Common:\n")
+		common, _, _ = strings.Cut(common, "\n\n")
+		for _, flag := range []string{"interface", "queue", "core", "busy-poll", "experiment"} {
+			if !regexp.MustCompile(`(?m)^ +(-., )?--` + flag + " ").MatchString(common) {
+				t.Errorf("%s: --%s is not among the common flags", role, flag)
+			}
+		}
+	}
+}
