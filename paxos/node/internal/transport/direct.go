@@ -13,8 +13,14 @@ import (
 // Bootstrap frames and call frames are direct: they have no stream and no link, and bypass the open
 // frames. Their source or destination need not be a peer.
 
+// directKinds says which direct frames NextFrame returns.
+type directKinds struct {
+	bootstraps bool
+	calls      bool
+}
+
 // AcceptBootstrap makes NextFrame return bootstrap frames. Until then they are dropped.
-func (t *Transport) AcceptBootstrap() { t.bootstraps = true }
+func (t *Transport) AcceptBootstrap() { t.direct.bootstraps = true }
 
 // AcceptCalls makes NextFrame return the calls that arrive on the first port. It returns the
 // maximum length of a frame to a caller, or 0 if that port cannot answer unknown addresses.
@@ -22,12 +28,15 @@ func (t *Transport) AcceptCalls() (mtu int) {
 	if len(t.ports) == 0 || t.ports[0].roamer == nil {
 		return 0
 	}
-	t.calls = true
+	t.direct.calls = true
 	return t.ports[0].mtu
 }
 
 func (t *Transport) isDirect(pt *port, f *dataplane.Frame) bool {
-	return t.bootstraps && found.Is(f.Data) || t.calls && pt == t.ports[0] && call.Is(f.Data)
+	if found.Is(f.Data) {
+		return t.direct.bootstraps
+	}
+	return t.direct.calls && pt == t.ports[0] && call.Is(f.Data)
 }
 
 // readDirect is NextFrame for a direct frame.

@@ -29,7 +29,7 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 		h.routes[3].link.candidate.addr = fakeport.Addr(challenge)
 		for len(h.ports[0].tx) < int(seed%2)*burst {
 			h.Send(0, &paxos.Message{Kind: paxos.KindTrimmed, To: 3})
-			h.closeFrame(&h.builders[0][3])
+			h.closeFrame(&h.tx.builders[0][3])
 		}
 		sends := []func(){
 			func() { h.challenge(h.routes[3].link, nil) },

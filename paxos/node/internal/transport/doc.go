@@ -12,6 +12,7 @@
 //     Push may send the frames that are due before the cycle ends.
 //  4. Flush closes the open frames, transmits them, flushes each port once, and frees the received
 //     frames. Messages that nobody waits for may stay in an open frame, to share it with more.
+//     Package thrifty says which ones.
 //
 // A received message points into its frame, so it is valid until Flush. A sent message is copied
 // before Send returns, unless it lies in the loop's buffer pool. A value or batch of 512 bytes or

@@ -35,9 +35,10 @@ func (t *Transport) TakeDrops() (list []Drops) {
 	for _, pt := range t.ports {
 		add := func(from dataplane.Peer, why string, count uint64) {
 			if count > 0 {
+				isStranger := from == pt.unknown && from != dataplane.NoPeer
 				list = append(list, Drops{Why: why, Count: count, Nodes: t.nodesAt(pt, from),
 					Port: pt.device.Info(), ByPort: from == dataplane.NoPeer,
-					Unknown: why == unknownPeer || from == pt.unknown && from != dataplane.NoPeer})
+					Unknown: why == unknownPeer || isStranger})
 			}
 		}
 		for from := range pt.dropped {

@@ -12,18 +12,18 @@ import (
 // that process died, the others would miss the frame and every retry.
 
 // SharesFrames reports whether a frame may be for several nodes, as SendMany needs.
-func (t *Transport) SharesFrames() bool { return t.fanouts != nil }
+func (t *Transport) SharesFrames() bool { return t.tx.fanouts != nil }
 
 // SendMany is Send to several nodes of other processes. It overwrites m.To. It may clear the lowest
 // bit of a heartbeat's time, so local nodes must get the message afterwards.
 func (t *Transport) SendMany(sender int, m *paxos.Message, nodes paxos.NodeSet) {
-	beat := t.reach.auto && m.Kind == paxos.KindHeartbeat
+	beat := t.tx.reach.auto && m.Kind == paxos.KindHeartbeat
 	if beat {
 		m.Sent &^= multicastBeat
 	}
 	alone := nodes
 	if nodes.Len() > 1 {
-		f := t.fanoutTo(sender, nodes, t.reach.nodesFor(m)&^t.links.unicast)
+		f := t.fanoutTo(sender, nodes, t.tx.reach.nodesFor(m)&^t.links.unicast)
 		for i := range f.ways {
 			t.appendMessage(&f.ways[i], m)
 		}
@@ -64,7 +64,7 @@ func newFanouts(locals int) [][fanoutsKept]fanout {
 // fanoutTo returns the routes from a local node to nodes. Those in multicast may be reached by
 // multicast. A cache miss evicts the oldest entry.
 func (t *Transport) fanoutTo(sender int, nodes, multicast paxos.NodeSet) *fanout {
-	fanouts := &t.fanouts[sender]
+	fanouts := &t.tx.fanouts[sender]
 	multicast &= nodes
 	for i := range fanouts {
 		if fanouts[i].nodes == nodes && fanouts[i].multicast == multicast {
@@ -78,7 +78,7 @@ func (t *Transport) fanoutTo(sender int, nodes, multicast paxos.NodeSet) *fanout
 			t.closeFrame(&f.ways[i])
 		}
 	}
-	f.nodes, f.multicast, f.ways, f.alone = nodes, multicast, f.ways[:0], 0
+	f = fanout{nodes: nodes, multicast: multicast, ways: f.ways[:0]}
 	for rest := nodes; rest != 0; {
 		rest &^= t.addBuilder(&f, sender, rest)
 	}
@@ -90,7 +90,10 @@ func (t *Transport) fanoutTo(sender int, nodes, multicast paxos.NodeSet) *fanout
 func (t *Transport) addBuilder(f *fanout, sender int, nodes paxos.NodeSet) paxos.NodeSet {
 	first := nodes.Least()
 	r := &t.routes[first]
-	to, peer, roles, stream := paxos.SetOf(first), r.peer, t.roles[first], &t.streams[r.process]
+	to := paxos.SetOf(first)
+	peer := r.peer
+	roles := t.roles[first]
+	stream := &t.streams[r.process]
 	for rest := nodes & (nodes - 1); rest != 0 && r.port != nil; rest &= rest - 1 {
 		id := rest.Least()
 		q := &t.routes[id]

@@ -208,7 +208,7 @@ func TestMoreSetsThanRemembered(t *testing.T) {
 			}
 		}
 		noted := map[*builder]bool{}
-		for _, b := range m.openFrames {
+		for _, b := range m.tx.open {
 			if noted[b] {
 				t.Fatalf("round %d: the frame to %s is noted twice", round, idsOf(b.nodes))
 			}
@@ -231,8 +231,8 @@ func TestMoreSetsThanRemembered(t *testing.T) {
 			t.Errorf("%s: %d times, and nobody said it", what, n)
 		}
 	}
-	if cap(m.openFrames) != len(m.local)*paxos.MaxNodes*(1+fanoutsKept) {
-		t.Errorf("the list of open frames grew to %d", cap(m.openFrames))
+	if cap(m.tx.open) != len(m.local)*paxos.MaxNodes*(1+fanoutsKept) {
+		t.Errorf("the list of open frames grew to %d", cap(m.tx.open))
 	}
 	m.noLeaks()
 }

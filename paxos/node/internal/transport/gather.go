@@ -27,7 +27,7 @@ func (t *Transport) addPool() {
 			continue
 		}
 		own, minTail := g.Gather(func(sent []byte) { t.pool.ReleaseBytes(sent) })
-		if minTail == 0 || own != nil && memory != nil {
+		if minTail == 0 || (own != nil && memory != nil) { // the pool can lie in only one port
 			continue
 		}
 		pt.gatherer, pt.minTail = g, minTail
@@ -47,7 +47,8 @@ func (t *Transport) place(m *paxos.Message) {
 
 // write appends m to the open frame, and reports whether it fitted.
 func (t *Transport) write(b *builder, m *paxos.Message) bool {
-	if b.tail.data == nil && !t.pool.Takes(len(m.Data)) || !isData(m) {
+	mayMeetTail := b.tail.data != nil || t.pool.Takes(len(m.Data))
+	if !mayMeetTail || !isData(m) {
 		return b.w.Append(m)
 	}
 	if b.w.Len()+paxos.EncodedSize(m) > len(b.frame.Data) {
@@ -60,7 +61,7 @@ func (t *Transport) write(b *builder, m *paxos.Message) bool {
 		return b.w.Append(m)
 	}
 	t.pool.Hold(m.Data)
-	last := &t.lastTail // the same bytes go to several nodes in a row
+	last := &t.tx.lastTail // the same bytes go to several nodes in a row
 	if !isSame(last.data, m.Data) {
 		last.data = m.Data
 		if t.guard == nil {

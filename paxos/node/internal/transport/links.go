@@ -59,7 +59,7 @@ const (
 func (t *Transport) addPeer(r *route, nodes paxos.NodeSet, roles cluster.Roles) *peer {
 	lc := link.Config{Incarnation: uint64(t.id.incarnation), MTU: r.port.mtu,
 		RingFrames: ringFrames, Interval: t.leaderTimeout, Due: &t.links.due,
-		Memory: t.config.Memory, Joins: t.joiner != nil, TakesBatch: t.config.LongBatch,
+		Memory: t.config.Memory, Joins: t.long.joiner != nil, TakesBatch: t.config.LongBatch,
 		SendsBatch: t.sentBatch(),
 		Multicast:  t.config.File.Multicast || t.config.File.Casting == cluster.CastingAuto}
 	var long []byte
@@ -175,7 +175,9 @@ func (t *Transport) divert(b *builder, m *paxos.Message) bool {
 		p.Request(t.now)
 		t.dropped(b)
 		return true
-	case !isData(m) || p.Direct() && !isPart(m):
+	case !isData(m):
+		return false
+	case p.Direct() && !isPart(m):
 		return false
 	case b.roles == cluster.Client: // fragments of a Reply: a link to clients has no queue
 		return false
@@ -210,7 +212,7 @@ func (t *Transport) dequeue(queued []byte, m *paxos.Message) *builder {
 	case drop != paxos.DropNone || joinEpoch != t.joinEpochs[sender]:
 		return nil
 	case nodes.Len() == 1:
-		return &t.builders[sender][nodes.Least()]
+		return &t.tx.builders[sender][nodes.Least()]
 	}
 	return &t.fanoutTo(sender, nodes, 0).ways[0]
 }
@@ -243,7 +245,7 @@ func (t *Transport) drain(p *peer) {
 			t.written(b, &m)
 			p.Take()
 			filling = b
-			if t.oneMessage {
+			if t.limits.oneMessage {
 				t.closeFrame(b)
 			}
 		case b.open && b.w.Messages > 0:
@@ -269,7 +271,10 @@ func (t *Transport) drain(p *peer) {
 // writeQueued is write for a queued message. The path MTU may have shrunk since the frame began.
 func (t *Transport) writeQueued(b *builder, m *paxos.Message) bool {
 	fits := b.packet != nil || b.w.Len()+paxos.EncodedSize(m) <= b.link.MTU()
-	return fits && t.write(b, m) || t.lengthen(b, m) && t.write(b, m)
+	if fits && t.write(b, m) {
+		return true
+	}
+	return t.lengthen(b, m) && t.write(b, m)
 }
 
 // queueFragments splits a queued message that exceeds the path MTU.
@@ -308,7 +313,7 @@ func (t *Transport) serveLinks() {
 		if p.builder.open && p.MustAck() {
 			t.closeFrame(p.builder)
 		}
-		if p.MustAck() && t.openFrame(p.builder, min(link.BaseMTU, t.mtu)) {
+		if p.MustAck() && t.openFrame(p.builder, min(link.BaseMTU, t.limits.mtu)) {
 			t.closeFrame(p.builder)
 		}
 		due = min(due, p.Deadline())

@@ -79,7 +79,10 @@ func (t *Transport) isUnheard(p *peer, now paxos.Time) bool {
 // announces its new address itself.
 func (t *Transport) returnToListed(p *peer, now paxos.Time) {
 	lost := func(p *peer) bool {
-		return t.hasLeft(p) || t.guard == nil && t.isUnheard(p, now) && p.addr() != p.listed
+		if t.hasLeft(p) {
+			return true
+		}
+		return t.guard == nil && t.isUnheard(p, now) && p.addr() != p.listed
 	}
 	if p.listed == (dataplane.Addr{}) || p.listed == p.addr() || !lost(p) {
 		return

@@ -14,6 +14,12 @@ import (
 // closingRoom is what closeFrame may still append.
 const closingRoom = ackLength
 
+// reassembly joins the packets of long frames.
+type reassembly struct {
+	joiner *longframe.Joiner // nil: this process takes no long frames
+	joined []joinedFrame     // in this cycle
+}
+
 // joinedFrame is a received packet whose place in the burst has the frame that it completed.
 type joinedFrame struct {
 	in     *dataplane.Frame
@@ -33,15 +39,15 @@ func (t *Transport) addJoiner() {
 		}
 	}
 	if senders > 0 {
-		t.joiner = longframe.NewJoiner(senders, gsoBurst, t.config.Memory)
-		t.joined = make([]joinedFrame, 0, len(t.ports)*gsoBurst)
+		t.long.joiner = longframe.NewJoiner(senders, gsoBurst, t.config.Memory)
+		t.long.joined = make([]joinedFrame, 0, len(t.ports)*gsoBurst)
 	}
 }
 
 // sentBatch returns the longest batch that the local roles may send in one message. Multicast has
 // no link, and so no long frames.
 func (t *Transport) sentBatch() int {
-	if t.config.File.Multicast || t.oneMessage {
+	if t.config.File.Multicast || t.limits.oneMessage {
 		return 0
 	}
 	return t.config.LongBatch
@@ -67,7 +73,9 @@ func (t *Transport) lengthen(b *builder, m *paxos.Message) bool {
 	if b.tail.data != nil {
 		t.copyTail(b)
 	}
-	b.packet, b.frame.Data, p.longUser = b.frame.Data, p.long[:limit], b
+	b.packet = b.frame.Data
+	b.frame.Data = p.long[:limit]
+	p.longUser = b
 	wire.MoveFrame(&b.w, b.frame.Data)
 	return true
 }
@@ -75,11 +83,16 @@ func (t *Transport) lengthen(b *builder, m *paxos.Message) bool {
 // closeLong is the end of closeFrame for a long frame. It sends what finish has returned.
 func (t *Transport) closeLong(b *builder, number uint64, frame, rest []byte) {
 	p := b.link
+	if p.longUser != b {
+		panic("transport: two frames were written into the long buffer of one link")
+	}
 	h := longframe.Header{Start: longframe.StartOf(t.id.incarnation), Number: uint32(number),
 		Sender: t.id.process, Length: uint16(b.w.Len()), Count: longframe.Count(b.w.Len(), p.MTU())}
 	p.SentLong(t.now, int(h.Count), longframe.HeaderSize+h.Share(), b.content)
 	t.counters.Cut++
-	b.frame.Data, p.longUser, b.packet = b.packet, nil, nil
+	b.frame.Data = b.packet
+	b.packet = nil
+	p.longUser = nil
 	t.cut(b, &h, frame, rest)
 }
 
@@ -119,10 +132,10 @@ func (t *Transport) join(pt *port, f *dataplane.Frame) bool {
 		return false
 	}
 	t.counters.JoinedPackets++
-	frame := t.joiner.Add(&packet)
+	frame := t.long.joiner.Add(&packet)
 	if frame != nil {
 		t.counters.Joined++
-		t.joined = append(t.joined, joinedFrame{f, f.Data})
+		t.long.joined = append(t.long.joined, joinedFrame{f, f.Data})
 		f.Data = frame
 	}
 	return frame != nil
@@ -143,7 +156,7 @@ func (t *Transport) admitPacket(pt *port, f *dataplane.Frame, sender paxos.NodeI
 
 // isJoined reports whether the current frame is a long one, and so lies in a buffer of the joiner.
 func (t *Transport) isJoined(f *dataplane.Frame) bool {
-	return len(t.joined) > 0 && t.joined[len(t.joined)-1].in == f
+	return len(t.long.joined) > 0 && t.long.joined[len(t.long.joined)-1].in == f
 }
 
 // sourceOf returns the source address of the current frame. A port knows only its own packets.
@@ -152,7 +165,7 @@ func (t *Transport) sourceOf(pt *port, f *dataplane.Frame) dataplane.Addr {
 		return pt.roamer.Source(f)
 	}
 	frame := f.Data
-	f.Data = t.joined[len(t.joined)-1].packet
+	f.Data = t.long.joined[len(t.long.joined)-1].packet
 	from := pt.roamer.Source(f)
 	f.Data = frame
 	return from
@@ -160,9 +173,9 @@ func (t *Transport) sourceOf(pt *port, f *dataplane.Frame) dataplane.Addr {
 
 // releaseJoined gives the packets of this cycle their own data back, for the ports to free.
 func (t *Transport) releaseJoined() {
-	for _, j := range t.joined {
+	for _, j := range t.long.joined {
 		j.in.Data = j.packet
 	}
-	t.joined = t.joined[:0]
-	t.joiner.Release()
+	t.long.joined = t.long.joined[:0]
+	t.long.joiner.Release()
 }

@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"cmp"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/link"
@@ -45,9 +47,11 @@ func newReach(f *cluster.File) (r reach) {
 // nodesFor returns the nodes to which m may go by multicast. Multicast frames are not acknowledged,
 // so a large Accept is retransmitted by unicast: only that detects a reduced path MTU.
 func (r *reach) nodesFor(m *paxos.Message) paxos.NodeSet {
-	accept := m.Kind == paxos.KindAccept
-	if r.auto && !accept || accept && !r.isNew(m) &&
-		(r.auto || paxos.FrameHeaderSize+paxos.EncodedSize(m) > link.BaseMTU) {
+	switch {
+	case m.Kind == paxos.KindAccept && r.isNew(m):
+	case r.auto:
+		return 0
+	case m.Kind == paxos.KindAccept && paxos.FrameHeaderSize+paxos.EncodedSize(m) > link.BaseMTU:
 		return 0
 	}
 	return r.nodes
@@ -56,20 +60,23 @@ func (r *reach) nodesFor(m *paxos.Message) paxos.NodeSet {
 // isNew reports whether an accept, or a fragment of one, is sent for the first time. A proposer
 // sends new ones in order.
 func (r *reach) isNew(m *paxos.Message) bool {
-	if m.Ballot < r.ballot || m.Ballot == r.ballot &&
-		(m.Instance < r.instance || m.Instance == r.instance && m.Offset <= r.offset) {
+	order := cmp.Or(cmp.Compare(m.Ballot, r.ballot), cmp.Compare(m.Instance, r.instance),
+		cmp.Compare(m.Offset, r.offset))
+	if order <= 0 {
 		return false
 	}
-	r.ballot, r.instance, r.offset = m.Ballot, m.Instance, m.Offset
+	r.ballot = m.Ballot
+	r.instance = m.Instance
+	r.offset = m.Offset
 	return true
 }
 
 // multicastHeartbeat sends the copy of a heartbeat, and forgets the nodes that did not answer the
 // last ones.
 func (t *Transport) multicastHeartbeat(sender int, m *paxos.Message, nodes paxos.NodeSet) {
-	for rest := t.reach.nodes; rest != 0; rest &= rest - 1 {
-		if id := rest.Least(); t.now-t.reach.answered[id] > t.reach.validFor {
-			t.reach.nodes &^= paxos.SetOf(id)
+	for rest := t.tx.reach.nodes; rest != 0; rest &= rest - 1 {
+		if id := rest.Least(); t.now-t.tx.reach.answered[id] > t.tx.reach.validFor {
+			t.tx.reach.nodes &^= paxos.SetOf(id)
 		}
 	}
 	m.Sent |= multicastBeat
@@ -86,8 +93,8 @@ func (t *Transport) multicastHeartbeat(sender int, m *paxos.Message, nodes paxos
 func (t *Transport) noteReached(from paxos.NodeID) {
 	for id := range t.routes {
 		if r := &t.routes[id]; r.port != nil && r.process == t.routes[from].process {
-			t.reach.answered[id] = t.now
-			t.reach.nodes |= paxos.SetOf(paxos.NodeID(id))
+			t.tx.reach.answered[id] = t.now
+			t.tx.reach.nodes |= paxos.SetOf(paxos.NodeID(id))
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestFramesAreShortUntilTheFirstAck(t *testing.T) {
 	m := newProcess(t, "m", func(_ *cluster.File, c *Config) {
 		c.MTU, c.Ports[0] = 9000, jumboPort{&fakeport.Port{}}
 	})
-	message, b := accept(1), &m.builders[proposer4][3]
+	message, b := accept(1), &m.tx.builders[proposer4][3]
 	if limit := m.frameLimit(b, &message); limit != paths.ShortMTU {
 		t.Errorf("a short message begins a frame of %d bytes", limit)
 	}

@@ -105,7 +105,9 @@ func (t *Transport) addToBurst(pt *port, f *dataplane.Frame) {
 	}
 	pt.tx = pt.tx[:len(pt.tx)+1]
 	last := &pt.tx[len(pt.tx)-1] // field by field: wider loads would wait for the stores to f
-	last.Data, last.Peer, last.Cell = f.Data, f.Peer, f.Cell
+	last.Data = f.Data
+	last.Peer = f.Peer
+	last.Cell = f.Cell
 }
 
 func (t *Transport) flushPort(pt *port) {

@@ -62,13 +62,16 @@ func (t *Transport) Poll(port int) int {
 // NextMessage until it reports false.
 func (t *Transport) NextFrame(in *Input) Kind {
 	c := &t.rx
-	pt, f, h := c.port, &c.port.rx[c.next], &c.header
-	c.frame, c.next = f, c.next+1
+	pt := c.port
+	f := &pt.rx[c.next]
+	h := &c.header
+	c.frame = f
+	c.next++
 	rest, drop := wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
 	if drop == paxos.DropFrameKind && t.isDirect(pt, f) {
 		return t.readDirect(pt, f, in)
 	}
-	if drop == paxos.DropFrameKind && t.joiner != nil && longframe.Is(f.Data) {
+	if drop == paxos.DropFrameKind && t.long.joiner != nil && longframe.Is(f.Data) {
 		if !t.join(pt, f) {
 			return Nothing
 		}
@@ -95,7 +98,9 @@ func (t *Transport) NextFrame(in *Input) Kind {
 		return Nothing
 	}
 	m, p := &in.Message, t.routes[h.Sender].link
-	m.From, m.FromIncarnation, m.FromSeat = h.Sender, h.Incarnation, h.Seat
+	m.From = h.Sender
+	m.FromIncarnation = h.Incarnation
+	m.FromSeat = h.Seat
 	c.rest, c.link = rest, p
 	if p != nil {
 		c.blocked, c.hasData = p.Budget() <= 0, false
@@ -176,8 +181,8 @@ func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, m
 	if why == paxos.DropCluster || why == paxos.DropFrameKind {
 		t.noteForeign(pt, f)
 	}
-	if why == paxos.DropSeal || why == paxos.DropPlain ||
-		why == paxos.DropFrameKind && paxos.IsSealed(f.Data) {
+	needsKey := why == paxos.DropFrameKind && paxos.IsSealed(f.Data)
+	if why == paxos.DropSeal || why == paxos.DropPlain || needsKey {
 		t.noteBadKey(pt, f.Peer)
 	}
 	return false
@@ -220,7 +225,7 @@ func (t *Transport) handlePath(m *paxos.Message) {
 	switch {
 	case m.Flags&paxos.FlagLast != 0:
 		t.handlePathAnswer(m)
-	case probe <= uint64(t.mtu) || probe >= paths.Challenge:
+	case probe <= uint64(t.limits.mtu) || probe >= paths.Challenge:
 		t.links.response = t.answerChallenge(m) // m keeps the sender for the rest of its frame
 		t.Send(0, &t.links.response)
 	}

@@ -163,8 +163,7 @@ func (t *Transport) handleResponse(p, owner *peer, s Standing) bool {
 	c := &p.candidate
 	same := c.incarnation == t.senders[p.nodes.Least()].incarnation
 	succeeds := same || t.hasLeft(p)
-	isFree := owner == nil || !owner.pinned && t.hasLeft(owner)
-	if t.mayFollow(p) && !s.Yielded && succeeds && isFree {
+	if t.mayFollow(p) && !s.Yielded && succeeds && t.isFreeOf(owner) {
 		t.move(p, c.addr)
 		p.Heard(t.now)
 		return true
@@ -178,6 +177,14 @@ func (t *Transport) handleResponse(p, owner *peer, s Standing) bool {
 	return false
 }
 
+// isFreeOf reports whether a peer may take over the address that owner has; nil: nobody has it.
+func (t *Transport) isFreeOf(owner *peer) bool {
+	if owner == nil {
+		return true
+	}
+	return !owner.pinned && t.hasLeft(owner)
+}
+
 // holdTime is how long a peer keeps an address that does not answer.
 func (t *Transport) holdTime(p *peer) paxos.Time { return max(t.leaderTimeout, 3*p.challengePTO()) }
 
@@ -186,8 +193,10 @@ func (p *peer) challengePTO() paxos.Time { return min(p.PTO, maxChallengePTO) }
 // hasLeft reports whether nobody answers at a peer's address.
 func (t *Transport) hasLeft(p *peer) bool {
 	heardAt, _ := p.HeardAt()
-	return p.isMissing() ||
-		heardAt < p.askedAt && p.unanswered >= minUnanswered && t.now-p.askedAt >= t.holdTime(p)
+	if p.isMissing() {
+		return true
+	}
+	return heardAt < p.askedAt && p.unanswered >= minUnanswered && t.now-p.askedAt >= t.holdTime(p)
 }
 
 func (p *peer) hasDuplicate(now paxos.Time) bool {
@@ -239,7 +248,7 @@ func (t *Transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
 	if b.open {
 		t.closeFrame(b)
 	}
-	if !t.openFrame(b, min(link.BaseMTU, t.mtu)) {
+	if !t.openFrame(b, min(link.BaseMTU, t.limits.mtu)) {
 		return
 	}
 	b.frame.Peer, b.content = to, link.Probe // its loss is no congestion
@@ -271,5 +280,7 @@ func (t *Transport) move(p *peer, to dataplane.Addr) {
 		p.duplicate = dataplane.Addr{}
 	}
 	p.roamed = p.addr() != p.listed // to may have a MAC that the port does not keep
-	p.source, p.candidate, p.unanswered = dataplane.Addr{}, candidate{}, 0
+	p.source = dataplane.Addr{}
+	p.candidate = candidate{}
+	p.unanswered = 0
 }

@@ -8,7 +8,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/thrifty"
 )
 
 // route says how a node is reached.
@@ -79,22 +78,23 @@ func (t *Transport) makeBuilders() {
 	for i := range t.streams {
 		t.streams[i].id = uint32(i)
 	}
-	t.builders = make([][paxos.MaxNodes]builder, len(t.local))
-	for sender := range t.builders {
-		for id := range t.builders[sender] {
+	t.tx.builders = make([][paxos.MaxNodes]builder, len(t.local))
+	for sender := range t.tx.builders {
+		for id := range t.tx.builders[sender] {
 			r := &t.routes[id]
-			t.builders[sender][id] = builder{port: r.port, peer: r.peer,
+			t.tx.builders[sender][id] = builder{port: r.port, peer: r.peer,
 				stream: &t.streams[r.process], nodes: paxos.SetOf(paxos.NodeID(id)),
 				roles: t.roles[id], sender: sender, ring: r.ring, link: r.link}
 		}
 	}
 	for _, p := range t.links.peers {
-		p.builder = &t.builders[0][p.nodes.Least()]
+		p.builder = &t.tx.builders[0][p.nodes.Least()]
 	}
-	if f.Multicast || f.Batch != cluster.BatchOff && f.Casting != cluster.CastingApart {
-		t.fanouts, t.reach = newFanouts(len(t.local)), newReach(f)
+	packs := f.Batch != cluster.BatchOff && f.Casting != cluster.CastingApart
+	if f.Multicast || packs {
+		t.tx.fanouts, t.tx.reach = newFanouts(len(t.local)), newReach(f)
 	}
-	t.openFrames = make([]*builder, 0, len(t.local)*paxos.MaxNodes*(1+fanoutsKept))
+	t.tx.open = make([]*builder, 0, len(t.local)*paxos.MaxNodes*(1+fanoutsKept))
 }
 
 // Roles returns the roles of a node, as the file or the last Relist has them; 0: it is unknown.
@@ -117,7 +117,8 @@ func (t *Transport) Reachable() (servers, clients paxos.NodeSet) {
 	for id := range t.routes {
 		r := &t.routes[id]
 		switch {
-		case r.port == nil || r.link != nil && !r.link.isReachable():
+		case r.port == nil:
+		case r.link != nil && !r.link.isReachable():
 		case t.roles[id] != cluster.Client:
 			servers |= paxos.SetOf(paxos.NodeID(id))
 		case r.link != nil && !r.link.Silent:
@@ -133,7 +134,7 @@ func (t *Transport) Reachable() (servers, clients paxos.NodeSet) {
 // The first port has a spare peer for each replica that there may be. A node id keeps its stream
 // and its link for the life of the process, so that no frame number is used twice.
 func (t *Transport) Relist(all paxos.NodeSet, endpoints []cluster.Endpoint) {
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		if b.open {
 			t.closeFrame(b)
 		}
@@ -141,9 +142,9 @@ func (t *Transport) Relist(all paxos.NodeSet, endpoints []cluster.Endpoint) {
 	for _, pt := range t.ports {
 		t.flushPort(pt) // before addresses change
 	}
-	for i := range t.fanouts {
-		for k := range t.fanouts[i] {
-			t.fanouts[i][k].nodes = 0
+	for i := range t.tx.fanouts {
+		for k := range t.tx.fanouts[i] {
+			t.tx.fanouts[i][k].nodes = 0
 		}
 	}
 	for _, p := range slices.Clone(t.links.peers) {
@@ -156,7 +157,7 @@ func (t *Transport) Relist(all paxos.NodeSet, endpoints []cluster.Endpoint) {
 			t.connectTo(e)
 		}
 	}
-	t.thrifty = thrifty.New(all, all, t.here, t.thrifty.Delay, t.links.table)
+	t.policy.SetReplicas(all)
 	t.links.due = 0
 }
 
@@ -168,17 +169,20 @@ func (t *Transport) disconnect(p *peer) {
 		t.links.spare = append(t.links.spare, Way{Peer: b.peer, Multicast: true})
 	}
 	t.links.peers = slices.DeleteFunc(t.links.peers, func(o *peer) bool { return o == p })
-	t.links.table[id], t.roles[id], t.routes[id] = nil, 0, route{}
-	t.senders[id], b.port = sender{}, nil
-	if t.joiner != nil {
-		t.joiner.Forget(id)
+	t.links.table[id] = nil
+	t.roles[id] = 0
+	t.routes[id] = route{}
+	t.senders[id] = sender{}
+	b.port = nil
+	if t.long.joiner != nil {
+		t.long.joiner.Forget(id)
 	}
 }
 
 // connectTo makes or updates the route to the replica of an endpoint.
 func (t *Transport) connectTo(e *cluster.Endpoint) {
 	id, roles := paxos.NodeID(e.Nodes[0].ID), e.Nodes[0].Roles
-	r, b := &t.routes[id], &t.builders[0][id]
+	r, b := &t.routes[id], &t.tx.builders[0][id]
 	if r.port == nil {
 		way, ok := t.config.Ways[e.Key]
 		if last := len(t.links.spare) - 1; t.ports[0].roamer != nil && last >= 0 {

@@ -10,20 +10,30 @@ import (
 	"wirepaxos/paxos/paths"
 )
 
+// sending holds the frames that are being written.
+type sending struct {
+	builders [][paxos.MaxNodes]builder // by index of the sender in local, and by destination
+	fanouts  [][fanoutsKept]fanout     // by index of the sender; nil: nodes share no frames
+	open     []*builder                // all open ones, and some that were closed in this cycle
+	reach    reach
+	lastTail tail
+	shared   sharedPart
+}
+
 // Send sends a message of a local node to the node m.To of another process. Delivery is not
 // reliable: a message that cannot be sent is counted, and the roles retransmit.
 func (t *Transport) Send(sender int, m *paxos.Message) {
-	if m.To >= paxos.MaxNodes || t.builders[sender][m.To].port == nil {
+	if m.To >= paxos.MaxNodes || t.tx.builders[sender][m.To].port == nil {
 		t.counters.NoRoute++
 		return
 	}
-	t.appendMessage(&t.builders[sender][m.To], m)
+	t.appendMessage(&t.tx.builders[sender][m.To], m)
 }
 
 // SetJoinEpoch sets the join epoch in a local node's frames. It first closes the open ones, which
 // carry the old epoch. Messages of the old epoch that wait in a link's queue are dropped.
 func (t *Transport) SetJoinEpoch(sender int, epoch paxos.Epoch) {
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		if b.open && b.sender == sender {
 			t.closeFrame(b)
 		}
@@ -32,7 +42,7 @@ func (t *Transport) SetJoinEpoch(sender int, epoch paxos.Epoch) {
 }
 
 // builder writes the frames from one local node to one destination: a node, several nodes of a
-// process, or a multicast address. An open builder is always in Transport.openFrames, once, so
+// process, or a multicast address. An open builder is always in Transport.tx.open, once, so
 // Flush finds every frame, and that list never grows beyond its capacity.
 type builder struct {
 	port   *port // nil: there is no route
@@ -49,9 +59,9 @@ type builder struct {
 	w       paxos.FrameWriter
 	tail    tail // scatter-gather payload; the builder holds a pool reference to it
 	open    bool // frame is being written
-	listed  bool // in Transport.openFrames
+	listed  bool // in Transport.tx.open
 	content link.Content
-	votes   int        // instances that the votes in the frame name
+	waiting thrifty.Frame
 	due     paxos.Time // the frame leaves at the end of the first cycle at or after due
 }
 
@@ -60,12 +70,12 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 	if b.link != nil && !b.link.Clear() && t.divert(b, m) {
 		return
 	}
-	if b.open && b.votes > 0 && wire.ExtendVotes(&b.w, m) {
+	if b.open && b.waiting.HasVotes() && wire.ExtendVotes(&b.w, m) {
 		t.written(b, m)
 		t.counters.Sent-- // the receiver reads one message, as after a burst
 		return
 	}
-	if b.open && (t.write(b, m) || t.lengthen(b, m) && t.write(b, m)) {
+	if b.open && t.writeGrowing(b, m) {
 		t.written(b, m)
 		return
 	}
@@ -88,14 +98,22 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 		t.dropped(b)
 		return
 	}
-	if !t.write(b, m) && !(t.lengthen(b, m) && t.write(b, m)) {
+	if !t.writeGrowing(b, m) {
 		t.counters.TooLong++ // the empty frame stays open for the next message
 		return
 	}
 	t.written(b, m)
-	if t.oneMessage {
+	if t.limits.oneMessage {
 		t.closeFrame(b)
 	}
+}
+
+// writeGrowing is write, in a long frame if m does not fit the packet.
+func (t *Transport) writeGrowing(b *builder, m *paxos.Message) bool {
+	if t.write(b, m) {
+		return true
+	}
+	return t.lengthen(b, m) && t.write(b, m)
 }
 
 // frameLimit returns the maximum length of a packet with a frame that starts with m, or 0 if m must
@@ -107,7 +125,7 @@ func (t *Transport) frameLimit(b *builder, m *paxos.Message) int {
 	} else if limit > ethernetMTU && need < limit && t.awaitsFirstAck(b.nodes) {
 		return max(paths.ShortMTU, need)
 	}
-	if need > limit && need <= t.longest && limit >= link.BaseMTU && !b.goesLong(m) {
+	if need > limit && need <= t.limits.longest && limit >= link.BaseMTU && !b.goesLong(m) {
 		return 0
 	}
 	return limit
@@ -137,33 +155,16 @@ func (t *Transport) sendFragments(b *builder, m *paxos.Message) {
 	}
 }
 
-// maxDelayedVotes limits vote coalescing: a proposer whose window is nearly full needs the votes.
-const maxDelayedVotes = 16
-
 // written accounts for m in the open frame. The frame is sent at the end of this cycle, unless all
-// its messages may be delayed: non-urgent ones (package thrifty), or votes for a proposer. Votes
-// may wait for voteDelay, since learners answer clients without the proposer. The proposer needs
-// them only to free its window, and gets them long before it would retry. So may the votes between
-// the followers of three replicas, except with a log: the leader's disk may be the slowest.
+// its messages may wait.
 func (t *Transport) written(b *builder, m *paxos.Message) {
 	t.counters.Sent++
 	if isData(m) {
 		b.content = link.Data
 	}
-	if m.Kind == paxos.KindReply {
-		t.answersUntil = t.now + thrifty.Recent
+	if !t.policy.MayWait(t.now, m, b.nodes, &b.waiting) {
+		b.due = 0
 	}
-	if t.voteDelay > 0 && m.Kind == paxos.KindAccepted && (!b.roles.Has(cluster.Learner) ||
-		!t.durable && t.thrifty.IsThirdVote(m, b.nodes)) {
-		b.votes += paxos.CountAccepted(m.Data)
-		if b.votes < maxDelayedVotes {
-			return
-		}
-	}
-	if t.thrifty.Delay > 0 && t.thrifty.MayDelay(t.now, m, b.nodes) {
-		return
-	}
-	b.due = 0
 }
 
 // openFrame starts a frame of at most limit bytes. It reports false if the port has none left.
@@ -172,18 +173,26 @@ func (t *Transport) openFrame(b *builder, limit int) bool {
 	if f == nil {
 		return false
 	}
-	b.frame.Data, b.frame.Peer, b.frame.Cell = f.Data[:min(cap(f.Data), limit)], b.peer, f.Cell
-	b.open, b.content = true, link.Control
-	b.votes, b.due = 0, t.now+max(t.voteDelay, t.thrifty.Delay)
+	b.frame.Data = f.Data[:min(cap(f.Data), limit)]
+	b.frame.Peer = b.peer
+	b.frame.Cell = f.Cell
+	b.open = true
+	b.content = link.Control
+	b.waiting = thrifty.Frame{ToLearner: b.roles.Has(cluster.Learner)}
+	b.due = t.now + t.policy.MaxWait()
 	var h paxos.FrameHeader // field by field: a literal would be copied
-	h.Cluster, h.Incarnation, h.Group, h.Settings = t.id.cluster, t.id.incarnation, t.id.group,
-		t.id.settings
-	h.Sender, h.Seat, h.Stream = t.local[b.sender], t.joinEpochs[b.sender], b.stream.id
+	h.Cluster = t.id.cluster
+	h.Incarnation = t.id.incarnation
+	h.Group = t.id.group
+	h.Settings = t.id.settings
+	h.Sender = t.local[b.sender]
+	h.Seat = t.joinEpochs[b.sender]
+	h.Stream = b.stream.id
 	h.SetNodes(b.nodes)
 	wire.StartFrame(&b.w, b.frame.Data, &h)
 	if !b.listed {
 		b.listed = true
-		t.openFrames = append(t.openFrames, b)
+		t.tx.open = append(t.tx.open, b)
 	}
 	return true
 }
@@ -244,24 +253,6 @@ func (t *Transport) finish(b *builder) (length int, rest []byte) {
 	return t.guard.Finish(&b.w, b.frame.Data, t.local[b.sender], b.nodes), nil
 }
 
-// BehindReply returns the nodes whose votes may follow the Reply to a value: all, if this process
-// has lately answered a client of another.
-func (t *Transport) BehindReply() paxos.NodeSet {
-	if t.now >= t.answersUntil {
-		return 0
-	}
-	return ^t.here
-}
-
-// BehindFollower returns the nodes that may get the value of a Submit after the follower that
-// answers it. There are none if one multicast frame may reach both.
-func (t *Transport) BehindFollower(submit *paxos.Message) paxos.NodeSet {
-	if !t.thrifty.DecidesAlone(submit.Leader) || t.reach.nodes.Has(submit.Leader) {
-		return 0
-	}
-	return ^(t.here | paxos.SetOf(submit.Leader))
-}
-
 // Push sends the frames that are due in the middle of a cycle, and reports whether there were any.
 // The links' timers wait for Flush.
 func (t *Transport) Push() (sent bool) {
@@ -277,7 +268,7 @@ func (t *Transport) Push() (sent bool) {
 
 // FlushAll is Flush before the process ends: delayed messages leave too.
 func (t *Transport) FlushAll() {
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		b.due = 0
 	}
 	t.Flush()
@@ -288,7 +279,7 @@ func (t *Transport) FlushAll() {
 //
 // Frames to clients go first: in copy mode each earlier frame delays them by about a microsecond.
 func (t *Transport) Flush() {
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		if b.open && b.roles == cluster.Client {
 			t.closeFrame(b)
 		}
@@ -301,7 +292,7 @@ func (t *Transport) Flush() {
 		t.serveLinks()
 		t.closeDue()
 	}
-	if len(t.joined) > 0 {
+	if len(t.long.joined) > 0 {
 		t.releaseJoined()
 	}
 	for _, pt := range t.ports {
@@ -312,17 +303,17 @@ func (t *Transport) Flush() {
 		}
 	}
 	t.pieces.Release()
-	t.lastTail.data = nil // its block may be recycled
+	t.tx.lastTail.data = nil // its block may be recycled
 	t.forgetShared()
 }
 
 // closeDue closes the open frames that are due.
 func (t *Transport) closeDue() {
 	kept := 0
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		switch {
 		case b.open && b.due > t.now:
-			t.openFrames[kept] = b
+			t.tx.open[kept] = b
 			kept++
 			continue
 		case b.open:
@@ -330,5 +321,5 @@ func (t *Transport) closeDue() {
 		}
 		b.listed = false
 	}
-	t.openFrames = t.openFrames[:kept]
+	t.tx.open = t.tx.open[:kept]
 }

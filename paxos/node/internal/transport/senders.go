@@ -48,8 +48,10 @@ func (t *Transport) admit(pt *port, from dataplane.Peer, h *paxos.FrameHeader) p
 // another host by a process that shares this one's NIC.
 func (t *Transport) comesFrom(pt *port, from dataplane.Peer, id paxos.NodeID) bool {
 	r := &t.routes[id]
-	return r.port == pt && r.peer == from ||
-		pt.forwarders>>from&1 != 0 && r.port != nil && !r.forward
+	if r.port == pt && r.peer == from {
+		return true
+	}
+	return pt.forwarders>>from&1 != 0 && r.port != nil && !r.forward
 }
 
 // count counts a frame and the gap before it. A reordered frame counts as lost until it arrives.

@@ -25,13 +25,14 @@ type sharedPart struct {
 // addSharing allocates the buffer of the shared part, if this process may send Accepts with a key.
 func (t *Transport) addSharing() {
 	if t.guard != nil && t.pool != nil && t.here&nodeSet(t.config.File.Proposers()) != 0 {
-		t.shared.sealed = pool.Memory(t.config.Memory).Bytes(max(t.mtu, longframe.MaxLength))
+		size := max(t.limits.mtu, longframe.MaxLength)
+		t.tx.shared.sealed = pool.Memory(t.config.Memory).Bytes(size)
 	}
 }
 
 // shares reports whether frames of a builder may have a shared part.
 func (t *Transport) shares(b *builder) bool {
-	return t.shared.sealed != nil && b.link != nil && b.link.TakesShared() &&
+	return t.tx.shared.sealed != nil && b.link != nil && b.link.TakesShared() &&
 		b.roles != cluster.Client && t.guard.Encrypts()
 }
 
@@ -51,12 +52,16 @@ func (b *builder) fitsTrailer() bool {
 
 // finishShared is finish for a frame whose tail becomes its shared part.
 func (t *Transport) finishShared(b *builder) (length int, rest []byte) {
-	s, data, from := &t.shared, b.tail.data, t.local[b.sender]
+	s := &t.tx.shared
+	data := b.tail.data
+	from := t.local[b.sender]
 	if s.sender == b.sender && isSame(s.data, data) {
 		t.pool.ReleaseBytes(data)
 	} else {
 		t.forgetShared()
-		s.data, s.sender, s.sealed = data, b.sender, t.guard.Share(s.sealed, data, from)
+		s.data = data
+		s.sender = b.sender
+		s.sealed = t.guard.Share(s.sealed, data, from)
 	}
 	b.tail.data = nil
 	return t.guard.FinishShared(&b.w, b.frame.Data, s.sealed, from), s.sealed
@@ -64,8 +69,8 @@ func (t *Transport) finishShared(b *builder) (length int, rest []byte) {
 
 // forgetShared releases the tail that was encrypted last.
 func (t *Transport) forgetShared() {
-	if t.shared.data != nil {
-		t.pool.ReleaseBytes(t.shared.data)
-		t.shared.data = nil
+	if t.tx.shared.data != nil {
+		t.pool.ReleaseBytes(t.tx.shared.data)
+		t.tx.shared.data = nil
 	}
 }

@@ -17,7 +17,7 @@ func (t *Transport) ReadStatus(s *control.Status, endpoints []cluster.Endpoint, 
 	for _, p := range t.links.peers {
 		s.Peers = append(s.Peers, t.peerStatus(p, now))
 	}
-	for rest := t.reach.nodes; t.reach.auto && rest != 0; rest &= rest - 1 {
+	for rest := t.tx.reach.nodes; t.tx.reach.auto && rest != 0; rest &= rest - 1 {
 		s.Reached = append(s.Reached, rest.Least())
 	}
 	if t.guard != nil {

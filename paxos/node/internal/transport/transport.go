@@ -36,8 +36,7 @@ type Config struct {
 	Now  paxos.Time
 	Draw func() uint64 // returns random bits
 
-	VoteDelay     paxos.Time // maximum delay of votes that no client waits for; 0: none
-	CoalesceDelay paxos.Time // maximum delay of non-urgent messages (package thrifty); 0: none
+	VoteDelay, CoalesceDelay paxos.Time // as in thrifty.Config
 
 	QueueBytes int                // capacity of the queue of a link to a server
 	Memory     func(n int) []byte // allocates the queues of the first links; nil: the heap
@@ -79,20 +78,14 @@ type Way struct {
 type Transport struct {
 	id            identity
 	now           paxos.Time // of this cycle
-	mtu           int
-	longest       int  // a frame with the longest message of a role
-	oneMessage    bool // a frame has one message
-	durable       bool // votes wait for a log
-	voteDelay     paxos.Time
+	limits        limits
 	leaderTimeout paxos.Time // of the cluster file
-	thrifty       thrifty.Policy
-	answersUntil  paxos.Time // see BehindReply
+	policy        thrifty.Policy
 
 	local      []paxos.NodeID
 	joinEpochs []paxos.Epoch // of the local nodes' acceptors
 	here       paxos.NodeSet // the local nodes
 	ports      []*port
-	rx         cursor
 
 	// By node.
 	roles  [paxos.MaxNodes]cluster.Roles
@@ -103,22 +96,23 @@ type Transport struct {
 	senders [paxos.MaxNodes]sender
 	links   linkSet
 
-	builders   [][paxos.MaxNodes]builder // by index of the sender in local, and by destination
-	fanouts    [][fanoutsKept]fanout     // by index of the sender; nil: nodes share no frames
-	reach      reach
-	pieces     paths.Pieces
-	joiner     *longframe.Joiner // nil: this process takes no long frames
-	joined     []joinedFrame     // in this cycle
-	openFrames []*builder
-	pool       *pool.Pool // may be nil
-	lastTail   tail
-	shared     sharedPart
-	guard      *seal.Guard // nil: frames are not authenticated
+	rx     cursor
+	tx     sending
+	long   reassembly
+	direct directKinds
+	pieces paths.Pieces
+	pool   *pool.Pool  // may be nil
+	guard  *seal.Guard // nil: frames are not authenticated
 
-	bootstraps bool // see AcceptBootstrap
-	calls      bool // see AcceptCalls
-	counters   *control.Counters
-	config     Config
+	counters *control.Counters
+	config   Config
+}
+
+// limits bound what a frame holds.
+type limits struct {
+	mtu        int
+	longest    int  // a frame with the longest message of a role
+	oneMessage bool // a frame has one message
 }
 
 // identity identifies this process in frame headers.
@@ -139,19 +133,19 @@ func New(c Config) *Transport {
 	t := &Transport{
 		id: identity{cluster: paxos.Cluster(f.Cluster), group: paxos.Group(f.Group),
 			settings: paxos.Settings(f.Settings()), incarnation: c.Incarnation},
-		now: c.Now, mtu: c.MTU, longest: longest, oneMessage: f.Batch == cluster.BatchOff,
-		voteDelay: c.VoteDelay, leaderTimeout: paxos.Time(f.Timing.LeaderTimeout),
+		now: c.Now, leaderTimeout: paxos.Time(f.Timing.LeaderTimeout),
+		limits: limits{mtu: c.MTU, longest: longest, oneMessage: f.Batch == cluster.BatchOff},
 		links: linkSet{table: c.Links, spare: spareWays(&c), due: math.MaxInt64,
 			probe: make([]byte, c.MTU), resume: c.Resume},
 		pieces:   paths.NewPieces(longest),
-		durable:  f.Storage == cluster.StorageWAL,
 		counters: c.Counters, config: c,
 	}
 	for _, device := range c.Ports {
 		t.ports = append(t.ports, newPort(device, c.MTU))
 	}
 	for _, id := range c.Nodes {
-		t.local, t.joinEpochs = append(t.local, paxos.NodeID(id)), append(t.joinEpochs, 0)
+		t.local = append(t.local, paxos.NodeID(id))
+		t.joinEpochs = append(t.joinEpochs, 0)
 		t.here |= paxos.SetOf(paxos.NodeID(id))
 		c.Links[id] = &link.State{Batch: t.sentBatch(), Takes: c.LongBatch}
 	}
@@ -162,10 +156,12 @@ func New(c Config) *Transport {
 	t.addPool()
 	t.addSharing()
 	delay := c.CoalesceDelay
-	if t.oneMessage {
+	if t.limits.oneMessage {
 		delay = 0
 	}
-	t.thrifty = thrifty.New(nodeSet(f.Acceptors()), nodeSet(f.Learners()), t.here, delay, c.Links)
+	t.policy = thrifty.New(thrifty.Config{Acceptors: nodeSet(f.Acceptors()),
+		Learners: nodeSet(f.Learners()), Local: t.here, Durable: f.Storage == cluster.StorageWAL,
+		Links: c.Links, CoalesceDelay: delay, VoteDelay: c.VoteDelay})
 	t.addJoiner()
 	t.fillRoutes()
 	t.makeBuilders()
@@ -192,7 +188,7 @@ func (t *Transport) SetNow(now paxos.Time) { t.now = now }
 // Deadline returns when the next timer expires or a delayed frame is due. Flush serves both.
 func (t *Transport) Deadline() paxos.Time {
 	due := t.links.due
-	for _, b := range t.openFrames {
+	for _, b := range t.tx.open {
 		due = min(due, b.due)
 	}
 	return due
@@ -201,20 +197,24 @@ func (t *Transport) Deadline() paxos.Time {
 // Observe shows the transport a message that a local node takes, from any sender. Votes and
 // submissions decide which messages may be delayed, and echoes of heartbeats who gets multicast.
 func (t *Transport) Observe(m *paxos.Message) {
-	if m.Kind == paxos.KindHeard || t.thrifty.Delay > 0 {
+	if m.Kind == paxos.KindHeard || t.policy.CoalesceDelay() > 0 {
 		t.observe(m)
 	}
 }
 
 func (t *Transport) observe(m *paxos.Message) {
-	if m.Kind == paxos.KindHeard && m.Sent&multicastBeat != 0 && t.reach.auto {
+	if m.Kind == paxos.KindHeard && m.Sent&multicastBeat != 0 && t.tx.reach.auto {
 		t.noteReached(m.From)
 	}
-	t.thrifty.Observe(t.now, m)
+	t.policy.Observe(t.now, m)
 }
 
-// CoalesceDelay returns how long non-urgent messages may wait in this process; 0: not at all.
-func (t *Transport) CoalesceDelay() paxos.Time { return t.thrifty.Delay }
+// The following methods answer for the transport's thrifty.Policy, whose methods describe them.
 
-// ClientReplicas returns client.Config.Replicas for the clients of this process.
-func (t *Transport) ClientReplicas() paxos.NodeSet { return t.thrifty.ClientReplicas }
+func (t *Transport) CoalesceDelay() paxos.Time     { return t.policy.CoalesceDelay() }
+func (t *Transport) ClientReplicas() paxos.NodeSet { return t.policy.ClientReplicas() }
+func (t *Transport) BehindReply() paxos.NodeSet    { return t.policy.BehindReply(t.now) }
+
+func (t *Transport) BehindFollower(submit *paxos.Message) paxos.NodeSet {
+	return t.policy.BehindFollower(submit, t.tx.reach.nodes)
+}
