@@ -30,14 +30,14 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	bytes := uint64(0)
 	for i := range k {
 		d := p.rx.at(i)
-		d.Addr = plainAddress(d.Addr)
 		cell := p.cells.receivedIn(d.Addr)
 		if p.cells.state[cell] != inKernel {
 			p.skipDuplicate(d)
 			continue
 		}
 		if d.Options|p.gathered.parts != 0 { // a fragment of a multi-buffer packet
-			d, cell = p.join(d)
+			d = p.gather(d)
+			cell = p.gathered.cell
 			if d.Len == 0 {
 				continue
 			}
@@ -127,13 +127,9 @@ func (p *Port) refill() {
 	if n <= 0 {
 		return
 	}
-	if p.cells.adjacent {
-		n = p.refillAdjacent(n)
-	} else {
-		shift := p.cells.shift & 63
-		for range n {
-			p.fill.put(uint64(p.cells.pop(&p.cells.pool, inKernel)) << shift)
-		}
+	shift := p.cells.shift & 63
+	for range n {
+		p.fill.put(uint64(p.cells.pop(&p.cells.pool, inKernel)) << shift)
 	}
 	p.cells.filled += n
 	p.cells.incoming += n

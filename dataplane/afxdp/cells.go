@@ -7,14 +7,12 @@ import (
 
 // States of a cell (UMEM chunk).
 const (
-	inPool       = iota
-	inKernel     // in the fill ring, the driver or the RX ring; or being copied into
-	joining      // a fragment that waits in place for the rest of its packet
-	received     // with the caller, from RxBurst
-	receivedPart // the same, and the packet begins in an earlier cell
-	empty        // with the caller, from Alloc
-	sending      // in the TX ring, the driver or the completion ring
-	sendingPart  // the same, and the packet goes on in the next cell
+	inPool      = iota
+	inKernel    // in the fill ring, the driver or the RX ring; or being copied into
+	received    // with the caller, from RxBurst
+	empty       // with the caller, from Alloc
+	sending     // in the TX ring, the driver or the completion ring
+	sendingPart // the same, and the packet goes on in the next cell
 )
 
 // cells tracks the owner of every cell (UMEM chunk).
@@ -27,13 +25,8 @@ type cells struct {
 	firstLong uint32   // first cell of the jumbo buffers
 	parts     int      // maximum descriptors per packet
 
-	// Adjacent cells go to the fill ring in order (adjacent.go). Only len(pool) is used then.
-	adjacent bool
-	next     uint32 // next cell for the fill ring
-	refilled int    // value of filled after the last refill
-
 	filled   int // cells inKernel
-	incoming int // cells inKernel, joining or received
+	incoming int // cells inKernel or received
 	outgoing int // cells empty or sending
 
 	fillTarget  int // target for filled
@@ -76,17 +69,14 @@ func (c *cells) push(cell uint32) {
 	c.pool = append(c.pool, cell) // never allocates: the capacity covers all cells
 }
 
-// drop returns the cells of a received packet to the pool.
+// drop returns the cell of a received packet to the pool.
 func (c *cells) drop(cell uint32) {
-	for {
-		c.incoming--
-		c.push(cell)
-		cell++
-		if !c.adjacent || c.state[cell] != receivedPart {
-			return
-		}
-	}
+	c.incoming--
+	c.push(cell)
 }
+
+// receivedIn returns the cell of an RX address.
+func (c *cells) receivedIn(addr uint64) uint32 { return uint32(addr >> (c.shift & 63)) }
 
 // bytes returns the size of all cells.
 func (c *cells) bytes() int { return len(c.state) << (c.shift & 63) }
@@ -132,10 +122,9 @@ func (c *cells) owned(cell uint64) bool {
 // reclaim returns all cells to the pool that the caller does not own.
 func (c *cells) reclaim() {
 	c.pool, c.long, c.filled, c.incoming, c.outgoing = c.pool[:0], c.long[:0], 0, 0, 0
-	c.next = 0
 	for i := len(c.state) - 1; i >= 0; i-- {
 		switch {
-		case c.state[i] == received, c.state[i] == receivedPart:
+		case c.state[i] == received:
 			c.incoming++
 		case c.state[i] == empty:
 			c.outgoing++

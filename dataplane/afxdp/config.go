@@ -147,9 +147,8 @@ type Config struct {
 	// per packet. Otherwise TailBytes is ignored.
 	TailBytes int
 
-	adjacent bool   // RX cells overlap (adjacent.go)
-	memory   []byte // an existing UMEM; nil: Open makes one
-	long     bool   // multi-buffer packets are enabled
+	memory []byte // an existing UMEM; nil: Open makes one
+	long   bool   // multi-buffer packets are enabled
 
 	unstableNAPI bool // the port has replaced its socket maxRebinds times in a row
 

@@ -98,33 +98,29 @@ func TestCreditAfterRestart(t *testing.T) {
 func TestCellDeliveredTwice(t *testing.T) {
 	lengths := []int{100, jumbo, 200, 300}
 	packetOf := []int{0, 1, 1, 1, 2} // by descriptor
-	for _, adjacent := range []bool{false, true} {
-		for second := range packetOf {
-			for first := range second {
-				c := newCells(2*fakeRing, LargeCell, fakeRing)
-				c.divide()
-				c.adjacent = adjacent
-				p, k := newFakeOf(t, c, jumbo)
-				var want [][]byte
-				for i, length := range lengths {
-					k.deliver(packet(t, payload(length)))
-					if i != packetOf[second] {
-						want = append(want, payload(length))
-					}
+	for second := range packetOf {
+		for first := range second {
+			c := newCells(2*fakeRing, LargeCell, fakeRing)
+			c.divide()
+			p, k := newFakeOf(t, c, jumbo)
+			var want [][]byte
+			for i, length := range lengths {
+				k.deliver(packet(t, payload(length)))
+				if i != packetOf[second] {
+					want = append(want, payload(length))
 				}
-				p.rx.descriptors[second].Addr = p.rx.descriptors[first].Addr
-				var frames [8]dataplane.Frame
-				n := p.RxBurst(frames[:])
-				ok := n == len(want) && p.counters.RxMalformed == 1
-				for i := range want {
-					ok = ok && bytes.Equal(frames[i].Data, want[i])
-				}
-				p.Free(frames[:n])
-				filled := bytes.Count(p.cells.state, []byte{inKernel})
-				if !ok || p.cells.filled != filled || p.cells.incoming != filled {
-					t.Errorf("adjacent %v, %d repeats %d: %d frames, %+v", adjacent, second, first,
-						n, p.cells)
-				}
+			}
+			p.rx.descriptors[second].Addr = p.rx.descriptors[first].Addr
+			var frames [8]dataplane.Frame
+			n := p.RxBurst(frames[:])
+			ok := n == len(want) && p.counters.RxMalformed == 1
+			for i := range want {
+				ok = ok && bytes.Equal(frames[i].Data, want[i])
+			}
+			p.Free(frames[:n])
+			filled := bytes.Count(p.cells.state, []byte{inKernel})
+			if !ok || p.cells.filled != filled || p.cells.incoming != filled {
+				t.Errorf("%d repeats %d: %d frames, %+v", second, first, n, p.cells)
 			}
 		}
 	}

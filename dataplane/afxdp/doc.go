@@ -29,8 +29,7 @@
 // The kernel writes a received packet XDP_PACKET_HEADROOM bytes into its cell.
 //
 // A multi-buffer port can send the end of a frame from shared memory after the cells
-// (scatter-gather, tails.go). In copy mode it receives a packet's fragments contiguously
-// (adjacent.go); in zero-copy mode it reassembles them by copying. layout.go decides both.
+// (scatter-gather, tails.go). layout.go decides whether it does.
 //
 // Packets that arrive on another queue go to the kernel. A packet socket receives them there, and
 // RxBurst copies them into cells of the pool (slowpath.go). So a port works on a NIC that was not

@@ -87,7 +87,7 @@ func bindOver(index int, memory []byte, c *Config, flags uint16) (*bound, error)
 
 // bind registers the UMEM ("XDP_UMEM_REG setsockopt"), creates the rings and binds.
 func (b *bound) bind(index int, c *Config, flags uint16) error {
-	err := registerUMEM(b.fd, b.umem, c.CellSize, c.adjacent)
+	err := registerUMEM(b.fd, b.umem, c.CellSize)
 	switch {
 	case errors.Is(err, unix.EFAULT), errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOMEM):
 		return fmt.Errorf("%w: %w", errNoUMEM, err)

@@ -12,20 +12,19 @@ import (
 // mayLockAll is dataplane.MayLockAll. Tests replace it.
 var mayLockAll = dataplane.MayLockAll
 
-// layOut decides whether a new UMEM has overlapping RX cells and scatter-gather memory (tails). It
-// returns the bind(2) flags. An existing UMEM keeps its layout, even if that requires copy mode.
+// layOut decides whether a new UMEM has scatter-gather memory (tails). It returns the bind(2)
+// flags. An existing UMEM keeps its layout, even if that requires copy mode.
 func (c *Config) layOut(n *nic, flags uint16) uint16 {
 	copies := flags == unix.XDP_COPY || n.hasFeatures && n.features&netdev.XSKZeroCopy == 0
 	gathers := copies || n.segments >= tailParts
 	if c.memory == nil {
-		c.adjacent = c.long && copies
 		c.TailBytes = (c.TailBytes + LargeCell - 1) &^ (LargeCell - 1)
 		// The locked-memory limit is per user, so tails must not use up what other ports need.
 		if !c.long || !gathers || !mayLockAll() {
 			c.TailBytes = 0
 		}
 	}
-	if c.adjacent || c.TailBytes > 0 && !gathers {
+	if c.TailBytes > 0 && !gathers {
 		return unix.XDP_COPY
 	}
 	return flags
@@ -34,8 +33,8 @@ func (c *Config) layOut(n *nic, flags uint16) uint16 {
 // umemBytes returns the size of the UMEM: its cells plus the scatter-gather memory.
 func (c *Config) umemBytes() int { return c.Cells*c.CellSize + c.TailBytes }
 
-// bindOwnPages binds a socket over ordinary pages that it maps itself: asavie/xdp has neither
-// unaligned chunks nor extra UMEM space after the chunks.
+// bindOwnPages binds a socket over ordinary pages that it maps itself: asavie/xdp has no extra
+// UMEM space after the chunks.
 func bindOwnPages(index int, c *Config, flags uint16) (*bound, error) {
 	memory, err := unix.Mmap(-1, 0, c.umemBytes(), unix.PROT_READ|unix.PROT_WRITE,
 		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)

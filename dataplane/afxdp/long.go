@@ -13,8 +13,7 @@ import (
 // buffer ("long cell") is longParts consecutive cells.
 //
 // TX frames use jumbo buffers, so their payload is contiguous. A received packet that fits one cell
-// is returned in place. The fragments of a longer one are copied to a jumbo buffer, unless they
-// arrive contiguously (adjacent.go).
+// is returned in place. The fragments of a longer one are copied to a jumbo buffer.
 
 // longParts is the number of cells in a jumbo buffer. The kernel allows 18 fragments per packet,
 // and zero-copy drivers fewer.
@@ -73,9 +72,6 @@ type gathered struct {
 	cell   uint32 // jumbo buffer that the fragments are copied to
 	length int    // of the packet so far
 	lost   bool   // no jumbo buffer was free, or a fragment was skipped
-
-	inPlace bool   // nothing was copied: the parts are contiguous from cell on
-	start   uint64 // their address
 }
 
 // gather copies a fragment to a jumbo buffer and frees its cell. After the last fragment it returns
@@ -125,9 +121,6 @@ func (p *Port) beginGathering() {
 // skipFragment discards the packet that d belongs to, but leaves the cell of d alone.
 func (p *Port) skipFragment(d descriptor) {
 	g := &p.gathered
-	if g.inPlace {
-		p.gatherEarlierParts()
-	}
 	if g.parts > 0 && !g.lost {
 		p.cells.drop(g.cell)
 	}

@@ -85,7 +85,7 @@ func Open(config Config) (*Port, error) {
 		config.Cells = len(p.cells.state)
 		config.FillRing, config.RxRing = int(p.fill.mask)+1, max(p.maxBacklog, minRing)
 		config.long = p.cells.long != nil
-		config.adjacent, config.TailBytes = p.cells.adjacent, len(p.umem)-p.cells.bytes()
+		config.TailBytes = len(p.umem) - p.cells.bytes()
 		p.openSlowPath()
 		err = p.attend(config)
 	}
@@ -145,7 +145,6 @@ func open(config Config) (*Port, *Error) {
 		p.cells = newCells(c.Cells, c.CellSize, c.FillRing)
 		if c.long {
 			p.cells.divide()
-			p.cells.adjacent = c.adjacent
 		}
 	}
 	if err := p.start(n, &c, joinNotes(refused, note, tooSmall)); err != nil {

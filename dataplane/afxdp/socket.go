@@ -94,7 +94,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16) (*socket, *Error) {
 	}
 	ordinary := func() (*socket, *Error) {
 		return bindQueue(n, c, func() (*bound, error) {
-			if c.adjacent || c.TailBytes > 0 {
+			if c.TailBytes > 0 {
 				return bindOwnPages(n.index, c, flags)
 			}
 			return bindOrdinary(n.index, c, flags)

@@ -97,10 +97,7 @@ func (p *Port) putWithTail(f *dataplane.Frame, payload uint64) {
 	p.putParts(start, p.headerLen+len(f.Data))
 	at := offsetIn(p.umem, t.bytes)
 	for left := len(t.bytes); left > 0; t.parts++ {
-		n := min(left, LargeCell)
-		if !p.cells.adjacent { // a descriptor cannot cross an aligned chunk
-			n = min(left, LargeCell-int(at%LargeCell))
-		}
+		n := min(left, LargeCell-int(at%LargeCell)) // a descriptor cannot cross a chunk
 		p.tx.descriptors[(p.tx.next-1)&p.tx.mask].Options = unix.XDP_PKT_CONTD
 		p.tx.put(at, n)
 		at, left = at+uint64(n), left-n

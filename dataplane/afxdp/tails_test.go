@@ -87,8 +87,8 @@ func TestTailsAcrossReopening(t *testing.T) {
 	a.TxBurst(held)
 	eventually(t, "the frame", func() bool { a.Flush(); return b.RxBurst(held) == 1 })
 	eventually(t, "its tail", func() bool { a.Flush(); return done == 2 })
-	if !bytes.Equal(held[0].Data, payload(jumbo)) || held[0].Cell >= uint64(b.cells.firstLong) {
-		t.Errorf("the frame changed, or was copied to cell %d", held[0].Cell)
+	if !bytes.Equal(held[0].Data, payload(jumbo)) {
+		t.Error("the frame changed")
 	}
 }
 
@@ -108,20 +108,18 @@ func TestTailsRefused(t *testing.T) {
 func TestLayOut(t *testing.T) {
 	t.Cleanup(func() { mayLockAll = dataplane.MayLockAll })
 	for name, c := range map[string]struct {
-		config          Config
-		segments        int // 0: the driver has no zero-copy
-		limited         bool
-		adjacent, tails bool
-		flags           uint16
+		config   Config
+		segments int // 0: the driver has no zero-copy
+		limited  bool
+		tails    bool
+		flags    uint16
 	}{
-		"short packets":  {Config{}, 0, false, false, false, 0},
-		"copy":           {Config{long: true}, 0, false, true, true, unix.XDP_COPY},
-		"limited memory": {Config{long: true}, 0, true, true, false, unix.XDP_COPY},
-		"zero-copy":      {Config{long: true}, 5, false, false, true, 0},
-		"few buffers":    {Config{long: true}, 4, false, false, false, 0},
-		"back with few":  {Config{memory: []byte{}}, 4, false, false, true, unix.XDP_COPY},
-		"back with zero-copy": {Config{memory: []byte{}, adjacent: true}, 5, false, true, true,
-			unix.XDP_COPY},
+		"short packets":  {Config{}, 0, false, false, 0},
+		"copy":           {Config{long: true}, 0, false, true, 0},
+		"limited memory": {Config{long: true}, 0, true, false, 0},
+		"zero-copy":      {Config{long: true}, 5, false, true, 0},
+		"few buffers":    {Config{long: true}, 4, false, false, 0},
+		"back with few":  {Config{memory: []byte{}}, 4, false, true, unix.XDP_COPY},
 	} {
 		mayLockAll = func() bool { return !c.limited }
 		n := nic{hasFeatures: true, segments: c.segments}
@@ -131,9 +129,8 @@ func TestLayOut(t *testing.T) {
 		got := c.config
 		got.TailBytes = LargeCell
 		flags := got.layOut(&n, 0)
-		if flags != c.flags || got.adjacent != c.adjacent || (got.TailBytes > 0) != c.tails {
-			t.Errorf("%s: flags %d, adjacent %t, %d bytes", name, flags, got.adjacent,
-				got.TailBytes)
+		if flags != c.flags || (got.TailBytes > 0) != c.tails {
+			t.Errorf("%s: flags %d, %d bytes", name, flags, got.TailBytes)
 		}
 	}
 }

@@ -95,12 +95,9 @@ func remapOrdinary(part []byte) error {
 //
 // Sound because the kernel copies the struct during the call, memory is not on the Go heap and so
 // does not move, and the kernel holds its pages until the socket is closed, also after an unmap.
-func registerUMEM(fd int, memory []byte, cellSize int, unaligned bool) error {
+func registerUMEM(fd int, memory []byte, cellSize int) error {
 	r := unix.XDPUmemReg{Addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))),
 		Len: uint64(len(memory)), Size: uint32(cellSize)}
-	if unaligned {
-		r.Flags = unix.XDP_UMEM_UNALIGNED_CHUNK_FLAG
-	}
 	_, _, errno := unix.Syscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_XDP, unix.XDP_UMEM_REG,
 		uintptr(unsafe.Pointer(&r)), unsafe.Sizeof(r), 0)
 	if errno != 0 {
