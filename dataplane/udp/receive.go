@@ -42,13 +42,8 @@ func (p *Port) RxBurst(frames []dataplane.Frame) int {
 	return n
 }
 
-// receive reports whether anything arrived. After a short read it skips one system call, so that an
-// idle loop sleeps sooner.
+// receive reports whether anything arrived.
 func (p *Port) receive(limit int) bool {
-	if p.drained {
-		p.drained = false
-		return false
-	}
 	want := min(limit, rxVector, len(p.rxFree))
 	if want == 0 {
 		return false
@@ -60,7 +55,6 @@ func (p *Port) receive(limit int) bool {
 		p.counters.TxErrors++ // a peer's host refused a datagram that was sent earlier
 	}
 	p.arrived.entry, p.arrived.end = 0, got
-	p.drained = got > 0 && got < want
 	return got > 0
 }
 

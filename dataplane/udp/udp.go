@@ -88,7 +88,6 @@ type Port struct {
 	buffers     buffers
 	rx          rxVectors
 	arrived     arrived
-	drained     bool // the last recvmmsg was a short read
 	queue       queue
 	tx          txVectors
 	gso         gso
