@@ -84,7 +84,7 @@ func sleepsUntil(t *testing.T, give func(c *LoopConfig, fd int)) {
 
 func TestNoSleepWhileAPortHasSomething(t *testing.T) {
 	ports := []Port{&pipePort{fd: -1}, &pipePort{fd: -1, pending: true}}
-	i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: ports}, -1)
+	i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: ports}, -1, new(ownThread))
 	if i.rest(Now(), &countingTask{}, true) != polled || i.naps != 0 {
 		t.Error("it slept although a port had something to receive")
 	}
@@ -128,7 +128,7 @@ func TestDeadlineEndsASleep(t *testing.T) {
 }
 
 func TestBackoffSpinsThenYieldsThenSleepsLonger(t *testing.T) {
-	i := newIdler(&LoopConfig{Idle: IdleBackoff, MaxNapNs: 4 * firstNapNs}, -1)
+	i := newIdler(&LoopConfig{Idle: IdleBackoff, MaxNapNs: 4 * firstNapNs}, -1, new(ownThread))
 	i.fds = nil // nothing wakes it
 	task := &countingTask{}
 	for round := range 2 {
@@ -171,7 +171,7 @@ func TestYieldOffersTheCore(t *testing.T) {
 }
 
 func TestSpinNeverLeavesTheCore(t *testing.T) {
-	i := newIdler(&LoopConfig{Idle: IdleSpin}, -1)
+	i := newIdler(&LoopConfig{Idle: IdleSpin}, -1, new(ownThread))
 	for range 10_000 {
 		if i.rest(0, &countingTask{}, true) != polled {
 			t.Fatal("it left the core")
@@ -184,7 +184,7 @@ func TestSpinNeverLeavesTheCore(t *testing.T) {
 
 // The runtime knows of a sleep only if the loop's P could be the only one.
 func TestWhichSleepsAreHidden(t *testing.T) {
-	i := newIdler(&LoopConfig{Idle: IdleBlock}, -1)
+	i := newIdler(&LoopConfig{Idle: IdleBlock}, -1, new(ownThread))
 	task := &countingTask{deadline: func() int64 { return Now() + 10*firstNapNs }}
 	for hide, want := range map[bool]pause{false: known, true: hidden} {
 		if got := i.rest(Now(), task, hide); got != want {

@@ -104,7 +104,7 @@ func TestLingersUnderLoad(t *testing.T) {
 func TestBlockLingers(t *testing.T) {
 	for _, hide := range []bool{true, false} {
 		port := &pipePort{fd: -1, pending: true}
-		i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: []Port{port}}, -1)
+		i := newIdler(&LoopConfig{Idle: IdleBlock, Ports: []Port{port}}, -1, new(ownThread))
 		i.linger.short = briskPauses
 		i.rest(Now(), &countingTask{}, hide)
 		if (i.yields == 1) != hide || (port.arms == 0) != hide {
@@ -126,7 +126,7 @@ func TestWakerHidesNoSleep(t *testing.T) {
 func TestNoLingerWhileTheTaskWaits(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		i := newIdler(&LoopConfig{Idle: IdleBlock, MaxNapNs: 2 * minNapNs,
-			Waits: func() bool { return waits }}, -1)
+			Waits: func() bool { return waits }}, -1, new(ownThread))
 		i.linger.short = briskPauses
 		i.rest(Now(), unhurried{}, true)
 		if slept := i.naps == 1 && i.yields == 0; slept != waits {

@@ -16,7 +16,8 @@ type ownThread struct {
 	gaps  gapTracker
 	slack int // timer slack before take, in ns
 
-	slice sys.Slice // to request; while held, the one to restore; 0 ns: none
+	short bool      // it has the short time slice
+	other sys.Slice // the slice that it does not have; 0 ns: it keeps its slice
 }
 
 // take locks the calling goroutine to its thread. It turns timer slack off, which would delay every
@@ -24,22 +25,28 @@ type ownThread struct {
 func (t *ownThread) take() {
 	runtime.LockOSThread()
 	t.held, t.slack = true, swapTimerSlack(1)
-	t.swapSlice()
 	t.gaps.open()
 }
 
 // leave undoes take.
 func (t *ownThread) leave() {
 	t.gaps.close()
+	t.setShortSlice(false)
 	t.held = false
 	swapTimerSlack(t.slack)
-	t.swapSlice()
 	runtime.UnlockOSThread()
 }
 
-func (t *ownThread) swapSlice() {
-	if t.slice.Ns != 0 {
-		t.slice.Swap()
+// setShortSlice chooses the thread's time slice. A loop takes the short one before it sleeps, so
+// that its wake-up preempts a busy thread. It takes the usual one before it yields: loops that
+// share a core hand it to each other more slowly with short slices.
+func (t *ownThread) setShortSlice(short bool) {
+	if short == t.short || t.other.Ns == 0 || !t.held {
+		return
+	}
+	t.short = short
+	if !t.other.Swap() {
+		t.other.Ns = 0
 	}
 }
 

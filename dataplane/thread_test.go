@@ -9,6 +9,7 @@ import (
 	"wirepaxos/internal/sys"
 )
 
+// A loop has the short slice while it sleeps, and the usual one while it yields.
 func TestSliceOfALoop(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -29,10 +30,19 @@ func TestSliceOfALoop(t *testing.T) {
 		{LoopConfig{Idle: IdleSpin}, before.Runtime},
 	} {
 		c.cfg.Core = NoCore
-		restore, err := (&Loop{cfg: c.cfg}).setUpThread()
+		l := &Loop{cfg: c.cfg}
+		restore, err := l.setUpThread()
 		if err != nil {
 			t.Fatal(err)
 		}
+		i := newIdler(&LoopConfig{Idle: IdleBlock, MaxNapNs: 2 * minNapNs}, -1, &l.thread)
+		i.block(1, unhurried{}, true)
+		i.linger.short = briskPauses
+		i.block(2, unhurried{}, true)
+		if yielding := read(); yielding != before || i.yields != 1 {
+			t.Errorf("%+v: %+v after %d yields", c.cfg, yielding, i.yields)
+		}
+		i.block(2*lingerNs, unhurried{}, true)
 		during := read()
 		restore()
 		after := read()

@@ -159,11 +159,9 @@ func (c *Client) drive(ended func() bool) {
 			c.spinner.yield()
 			c.mu.Lock()
 		default:
-			c.spinner.end()
 			c.sleep(now)
 		}
 	}
-	c.spinner.end()
 	c.driven = false
 	c.released.Broadcast()
 	c.alert()
@@ -177,7 +175,6 @@ func (c *Client) gather() {
 	if c.waking.Load() == 0 {
 		return
 	}
-	c.spinner.end()
 	c.mu.Unlock()
 	for end := dataplane.Now() + gatherNs; c.waking.Load() > 0 && dataplane.Now() < end; {
 		runtime.Gosched()
@@ -212,7 +209,6 @@ func (c *Client) finish() (calls int) {
 	clear(c.caller.Ended)
 	c.caller.Ended = c.caller.Ended[:0]
 	if len(c.ended) > 0 {
-		c.spinner.end()
 		c.mu.Unlock()
 		for _, p := range c.ended {
 			c.report(p)

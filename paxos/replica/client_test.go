@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -171,26 +169,6 @@ func TestClient(t *testing.T) {
 		t.Errorf("a command whose last parts have not left: %v", err)
 	}
 	fails(ctx, nil, ErrNotApplied, ErrClosed)
-}
-
-// A driver that has spun on a shared core leaves its caller's thread as it was.
-func TestDriverRestoresTheTimeSlice(t *testing.T) {
-	port, err := cluster.FreePorts(1)
-	must(t, err)
-	c, err := newClient(ClientConfig{Peers: fmt.Sprint("127.0.0.1:", port), KeyFile: newKeyFile(t)})
-	must(t, err)
-	defer c.Close()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	before, err := unix.SchedGetAttr(0, 0)
-	must(t, err)
-	c.mu.Lock()
-	c.spinner.shorten()
-	c.drive(func() bool { return true })
-	c.mu.Unlock()
-	if after, _ := unix.SchedGetAttr(0, 0); *after != *before {
-		t.Errorf("the thread has %+v, and had %+v", after, before)
-	}
 }
 
 func TestDialSaysWhy(t *testing.T) {
