@@ -62,7 +62,8 @@ func (n *Node) readCall(in *transport.Input) {
 			kind == call.StaleQuery && head.Since <= delivered && !s.learner.Frozen())
 		return
 	}
-	s.callee.Submit(value)
+	s.callee.Submit(value, s.Server)
+	s.net.FlushCalls()
 	// The replica that answers must get the value without a coalescing delay.
 	n.net.Observe(&paxos.Message{Kind: paxos.KindSubmit, Leader: head.Answerer})
 }

@@ -77,7 +77,7 @@ func (c *callee) Limit(now paxos.Time) (bytes int, flags call.Flags) {
 		flags |= call.Queries
 	}
 	hearsNoQuorum := c.unansweredAt != 0 && now >= c.unansweredAt
-	if c.standsStill(now) || hearsNoQuorum || c.applier.queue.cutOff.Load() {
+	if c.standsStill(now) || hearsNoQuorum || c.applier.queue.cutOff.Load() || c.backlog().lags() {
 		flags |= call.Stalled
 	}
 	return c.limit, flags
@@ -95,15 +95,52 @@ func (c *callee) standsStill(now paxos.Time) bool {
 	return at != 0 && now-c.stoodSince >= stalledNs
 }
 
-func (c *callee) Submit(value []byte) {
-	if r := c.copyOf(value); r != nil {
-		c.applier.queue.push(r)
+// backlog returns the backlog as it is now.
+func (c *callee) backlog() *backlog {
+	c.reclaim()
+	b := &c.applier.queue.backlog
+	b.update()
+	return b
+}
+
+// reclaim collects the requests that were delivered or lost.
+func (c *callee) reclaim() {
+	if c.free.arrived.Load() == nil {
+		return
 	}
+	for r := c.free.collect(); r != nil; r = r.next {
+		c.applier.queue.backlog.admitted[fromRemote] -= r.commands
+	}
+}
+
+// Submit queues as many of the calls as the backlog has room for.
+func (c *callee) Submit(value []byte, s *call.Server) {
+	r := c.copyOf(value)
+	if r == nil {
+		return
+	}
+	b := c.backlog()
+	r.value = s.Filter(r.value, func(data []byte) bool {
+		if !completesCommand(data) {
+			return true
+		}
+		if !b.hasRoom(fromRemote) {
+			return false
+		}
+		b.admitted[fromRemote]++
+		r.commands++
+		return true
+	})
+	if len(r.value) == call.HeadSize && len(value) > call.HeadSize {
+		c.free.push(r) // all were declined
+		return
+	}
+	c.applier.queue.push(r)
 }
 
 // copyOf returns the value as a Job that ends in the list of free requests, or nil.
 func (c *callee) copyOf(value []byte) *request {
-	c.free.collect()
+	c.reclaim()
 	r := c.free.first
 	switch {
 	case len(value) > c.limit:
@@ -132,7 +169,7 @@ func (c *core) deliverCalls(slot int, d *paxos.Delivery) {
 	if e := c.reads.callee; e != nil && call.HeadOf(d.Data).Answerer == c.applier.callers.node {
 		e.expected = c.applier.share.shared
 	}
-	c.applier.feeder.deliver(recordCallHead, notOurs, d)
+	c.applier.feeder.deliver(recordCallHead, slot, d)
 }
 
 func (a *applier) isShortCall(r call.Record) bool {

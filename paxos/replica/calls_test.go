@@ -145,13 +145,13 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 	c := newCallee(&journal{})
 	for range 2 {
 		for range 2 * maxCallValues {
-			c.reads.callee.Submit(callsOf(1, "a"))
+			c.reads.callee.Submit(callsOf(1, ""), nil)
 		}
 		var waiting []*request
 		for r := c.queue.collect(); r != nil; r = r.next {
 			waiting = append(waiting, r)
 		}
-		if len(waiting) != maxCallValues || !slices.Equal(waiting[0].value, callsOf(1, "a")) {
+		if len(waiting) != maxCallValues || !slices.Equal(waiting[0].value, callsOf(1, "")) {
 			t.Fatalf("%d frames wait", len(waiting))
 		}
 		c.queue.fail(ErrClosed)

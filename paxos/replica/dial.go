@@ -221,6 +221,8 @@ func (c *Client) diagnosis() string {
 		return "no replica that answers is ready: see `wirepaxos status`"
 	case flags&call.Leads == 0:
 		return "no replica that answers leads"
+	case c.caller.Throttled() && flags&call.Stalled != 0:
+		return overloaded
 	}
 	return ""
 }

@@ -24,7 +24,7 @@ type feeder struct {
 }
 
 // deliver queues a value, preceded by its metadata if that changed. kind is recordValue or
-// recordCallHead.
+// recordCallHead. slot is the value's place in the queue, or notOurs.
 func (f *feeder) deliver(kind recordKind, slot int, d *paxos.Delivery) {
 	value, c := d.Data, metadata{d.Time, d.Level.Application, d.Instance}
 	if !f.live {
@@ -44,20 +44,39 @@ func (f *feeder) deliver(kind recordKind, slot int, d *paxos.Delivery) {
 		f.put(record{kind: recordMetadata, value: b[:]})
 	}
 	if kind == recordCallHead {
-		f.putCalls(recordCallHead, recordCall, value)
+		f.putCalls(recordCallHead, recordCall, value, originOf(slot, fromRemote))
 	} else {
 		f.put(record{kind, int16(slot), value})
+		f.count(value, originOf(slot, fromLocal))
 	}
 	f.announce(f.live)
 }
 
+// originOf returns own, unless another replica has submitted the value.
+func originOf(slot int, own origin) origin {
+	if slot == notOurs {
+		return fromPeer
+	}
+	return own
+}
+
+// count adds the last record to the backlog, if it leads to Apply.
+func (f *feeder) count(value []byte, from origin) {
+	if completesCommand(value) {
+		f.to.queue.backlog.add(from, f.head)
+	}
+}
+
 // putCalls gives each call a record of the ring, so that the loop can hand over between two.
-func (f *feeder) putCalls(head, each recordKind, value []byte) {
+func (f *feeder) putCalls(head, each recordKind, value []byte, from origin) {
 	f.put(record{kind: head, value: value[:call.HeadSize]})
 	for rest := value[call.HeadSize:]; len(rest) > 0; {
 		var r call.Record
 		r, rest = call.Cut(rest)
 		f.put(record{kind: each, value: r})
+		if each == recordCall {
+			f.count(r.Data(), from)
+		}
 	}
 }
 

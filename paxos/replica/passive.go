@@ -29,6 +29,7 @@ func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, seque
 	p := &Passive{}
 	p.init(f, m)
 	p.applier.share.clock = func() int64 { return 0 } // its owner has the time: see Share
+	p.applier.pace.clock = p.applier.share.clock
 	p.applier.openDeadlines()
 	p.begin(func() {})
 	p.queue.onSend, p.digests.start = sent, func(digest func()) { digest() }
@@ -80,6 +81,25 @@ func (p *Passive) newCall(plain *request) *request {
 	r.read, r.done = plain.read, plain.done
 	return r
 }
+
+// ApplyWhile is Passive.Apply for a state machine that takes virtual time. clock shows the time
+// that it has used, and it gets records while goesOn reports true. The simulator calls it on
+// Passive.Reader.
+func (w *reads) ApplyWhile(clock func() int64, goesOn func() bool) {
+	a := w.applier
+	a.pace.clock = clock
+	a.takeWhile(func(r record) bool {
+		if !goesOn() {
+			return false
+		}
+		a.apply(r)
+		return true
+	})
+}
+
+// SetDeadline tells a new call of Passive.Submit when it will be given up, as a context would. The
+// simulator calls it on Passive.Reader.
+func (w *reads) SetDeadline(c Call, at paxos.Time) { c.request.deadline = at }
 
 // Pending reports whether Apply has anything to do, or after Share whether Assist has.
 func (p *Passive) Pending() bool {

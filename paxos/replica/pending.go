@@ -52,7 +52,7 @@ func (c *Client) prepare(ctx context.Context, kind call.Kind, command []byte,
 	p.ctx = ctx
 	p.done = done
 	p.calls = p.one[:]
-	p.one[0] = call.Call{Owner: p, Kind: kind, Data: p.one[0].Data[:0]}
+	p.one[0] = call.Call{Owner: p, Kind: kind, Data: p.one[0].Data[:0], Deadline: deadlineOf(ctx)}
 	limit := MaxCommand
 	if kind != call.Command {
 		limit = MaxQuery

@@ -57,7 +57,7 @@ func (c *callee) putQueries(value []byte) bool {
 	if !a.feeder.takes(ringBytes / 2 / growth) {
 		return false
 	}
-	a.feeder.putCalls(recordQueryHead, recordQuery, value)
+	a.feeder.putCalls(recordQueryHead, recordQuery, value, fromRemote)
 	a.feeder.announce(true)
 	c.expected = a.share.shared
 	return true

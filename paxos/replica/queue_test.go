@@ -21,7 +21,13 @@ type feed struct {
 }
 
 func newFeed(t *testing.T) *feed {
-	f := &feed{t: t, q: &queue{}, out: paxos.NewOutbox(), now: 1e9}
+	c := newCallee(&journal{})
+	c.applier.pace.cost.Store(1)
+	return newFeedOf(t, &c.queue)
+}
+
+func newFeedOf(t *testing.T, q *queue) *feed {
+	f := &feed{t: t, q: q, out: paxos.NewOutbox(), now: 1e9}
 	f.q.prompt = func() {}
 	f.q.caughtUp.Store(true)
 	var err error

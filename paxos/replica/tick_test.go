@@ -11,9 +11,9 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// backlog is a DeadlineMachine whose deadline needs a number of calls of Expire. Any command moves
-// the deadline to a second after it.
-type backlog struct {
+// dueTimers is a DeadlineMachine whose deadline needs a number of calls of Expire. Any command
+// moves the deadline to a second after it.
+type dueTimers struct {
 	alarms
 	at    time.Duration
 	left  int           // calls
@@ -21,14 +21,14 @@ type backlog struct {
 	spent time.Duration
 }
 
-func (m *backlog) Apply(c Command) []byte {
+func (m *dueTimers) Apply(c Command) []byte {
 	m.at = c.Time + time.Second
 	return nil
 }
 
-func (m *backlog) Deadline() (time.Duration, bool) { return m.at, m.left > 0 }
+func (m *dueTimers) Deadline() (time.Duration, bool) { return m.at, m.left > 0 }
 
-func (m *backlog) Expire(Tick) {
+func (m *dueTimers) Expire(Tick) {
 	m.left--
 	m.spent += m.cost
 }
@@ -36,7 +36,7 @@ func (m *backlog) Expire(Tick) {
 // tickerRig runs a replica's ticker and applier in virtual time. A tick is delivered at once.
 type tickerRig struct {
 	*Passive
-	machine backlog
+	machine dueTimers
 	leads   bool
 	level   uint32
 	lost    time.Duration // by the leader's clock, after the start
@@ -48,7 +48,7 @@ type tickerRig struct {
 // rigStart is the local time at which the log's clock shows 0.
 const rigStart = time.Hour
 
-func newTickerRig(m backlog) *tickerRig {
+func newTickerRig(m dueTimers) *tickerRig {
 	c := &tickerRig{machine: m, leads: true, level: wire.LevelLongTicks}
 	c.machine.at -= time.Millisecond // so that it has passed at m.at
 	c.Passive = NewPassive(cluster.New(), &c.machine, nil)
@@ -100,7 +100,7 @@ func TestTickTimes(t *testing.T) {
 		{leads: true, at: 7 * s, calls: 1, want: "[3s 6s 7s]"},
 		{leads: true, at: 2 * s, calls: 1, lost: s, want: "[2s 3s]"},
 	} {
-		rig := newTickerRig(backlog{at: c.at, left: c.calls})
+		rig := newTickerRig(dueTimers{at: c.at, left: c.calls})
 		rig.leads, rig.lost = c.leads, c.lost
 		if got := fmt.Sprint(rig.run(time.Minute)); got != c.want {
 			t.Errorf("%+v: ticks at %.100s", c, got)
@@ -111,7 +111,7 @@ func TestTickTimes(t *testing.T) {
 // The time for one deadline is linear in its work, whatever the portion. Commands wait only for a
 // few milliseconds, or for one call.
 func TestPortionsTakeLinearTime(t *testing.T) {
-	for _, c := range []backlog{
+	for _, c := range []dueTimers{
 		{left: 1_000_000, cost: time.Microsecond},
 		{left: 100_000, cost: 30 * time.Microsecond},
 		{left: 1000, cost: 100 * time.Microsecond},
@@ -129,7 +129,7 @@ func TestPortionsTakeLinearTime(t *testing.T) {
 
 // Ticks get shorter when calls get slower, and those of the next deadline begin with one call.
 func TestTicksFollowTheCost(t *testing.T) {
-	rig := newTickerRig(backlog{left: math.MaxInt, cost: 10 * time.Microsecond})
+	rig := newTickerRig(dueTimers{left: math.MaxInt, cost: 10 * time.Microsecond})
 	rig.run(time.Second)
 	rig.machine.cost = time.Millisecond
 	rig.run(time.Second)
@@ -152,7 +152,7 @@ func TestTicksFollowTheCost(t *testing.T) {
 // them for reads. Plain ticks still follow each other without a backoff.
 func TestTicksOfSeveralCallsNeedTheirLevel(t *testing.T) {
 	const calls = 1000
-	rig := newTickerRig(backlog{left: calls})
+	rig := newTickerRig(dueTimers{left: calls})
 	rig.level = wire.LevelLongTicks - 1
 	rig.apply([]byte(tickValue + "\x03"))
 	if n := len(rig.run(calls * time.Duration(minTickPause))); n != calls || rig.machine.left > 0 {
@@ -161,7 +161,7 @@ func TestTicksOfSeveralCallsNeedTheirLevel(t *testing.T) {
 	for tick, want := range map[string]int{
 		"": 1, "\x00": 1, "\x03": 8, "\x0e": 16384, "\xff": 16384, "\x03\x00": 0,
 	} {
-		rig := newTickerRig(backlog{left: math.MaxInt})
+		rig := newTickerRig(dueTimers{left: math.MaxInt})
 		rig.apply([]byte(tickValue + tick))
 		if got := math.MaxInt - rig.machine.left; got != want {
 			t.Errorf("a tick with %q makes %d calls, want %d", tick, got, want)
@@ -173,7 +173,7 @@ func TestTicksOfSeveralCallsNeedTheirLevel(t *testing.T) {
 // deadline. That is so for one that waits for its feature level.
 func TestStuckMachine(t *testing.T) {
 	for cost, firstMinute := range map[time.Duration]int{0: 400, time.Millisecond: 2200} {
-		rig := newTickerRig(backlog{left: math.MaxInt, cost: cost})
+		rig := newTickerRig(dueTimers{left: math.MaxInt, cost: cost})
 		first := len(rig.run(time.Minute))
 		hour := first + len(rig.run(59*time.Minute))
 		if first > firstMinute || hour > 3600 {
@@ -202,7 +202,7 @@ const tickSlack = 2 * time.Millisecond
 
 // Ticks allocate nothing on the loop.
 func TestTickerDoesNotAllocate(t *testing.T) {
-	rig := newTickerRig(backlog{left: math.MaxInt})
+	rig := newTickerRig(dueTimers{left: math.MaxInt})
 	rig.apply([]byte(tickValue))
 	now, ticks := int64(0), 0
 	allocations := testing.AllocsPerRun(100, func() {

@@ -46,11 +46,12 @@ type promise struct {
 	mustSee uint64 // writes
 }
 
-// playCallers is the whole run.
-func (h *history) playCallers() {
-	h.keys, h.places, h.hashes = h.w.faults.keysAt(0), map[uint64]int{}, []uint64{0}
+// addCallers makes the remote clients, which have yet to dial. Call it before any server starts.
+func (h *history) addCallers() (callers []*caller) {
+	h.keys = h.w.faults.keysAt(0)
+	h.places = map[uint64]int{}
+	h.hashes = []uint64{0}
 	h.runs = map[uint64]int{}
-	var callers []*caller
 	for i := range callerMachines {
 		m := newMachine(h.w, historyMachines+i, cluster.Endpoint{}, &h.random)
 		m.name = fmt.Sprint("caller ", i+1)
@@ -58,6 +59,12 @@ func (h *history) playCallers() {
 		h.w.machines, h.w.turnAt = append(h.w.machines, m), append(h.w.turnAt, never)
 		callers = append(callers, &caller{machine: m, h: h})
 	}
+	return callers
+}
+
+// playCallers is the whole run.
+func (h *history) playCallers() {
+	callers := h.addCallers()
 	h.tick()
 	h.found(pick(&h.random, 3, 3, 5))
 	for _, c := range callers {
@@ -203,6 +210,10 @@ func (h *history) noteQuery(query []byte) int64 {
 func (c *caller) check(k *call.Call) {
 	h, p := c.h, k.Owner.(*promise)
 	kind := [...]string{remoteWrites, remoteQueries, staleQueries}[k.Kind]
+	if k.Status == 0 && k.Deadline != 0 { // it was given up: see overload.go
+		c.open--
+		return
+	}
 	if k.Status != call.Result {
 		c.w.suite.Fail("answered", "one of the %s of %s has status %d", kind, c.name, k.Status)
 		return

@@ -22,7 +22,8 @@
 // The profile "history" has a run of its own: servers found a cluster from their command lines, and
 // live through changes of the members and what follows them (history.go). Throughout, a majority
 // must serve, and every member's status must be true (history_service.go). The profile "callers"
-// adds remote clients to it (callers.go).
+// adds remote clients to it (callers.go), and "overload" more commands than the state machines can
+// apply (overload.go).
 //
 // In the profile "disks", disks fail and fill (episodes.go), and only a supervisor helps
 // (supervisor.go). The error sweep checks the same promise systematically: it fails each file

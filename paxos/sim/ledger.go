@@ -28,6 +28,7 @@ type ledger struct {
 	startedAt  int64
 	untrueNs   int64 // see checkVerdict
 	busyUntil  int64 // a slow query keeps the applier until then
+	costNs     int64 // of a command; 0: none, and tick applies them
 }
 
 // newLedger makes the application of a process that starts with c.
@@ -50,6 +51,9 @@ func newLedger(v *server, c *node.Config) *ledger {
 		r.Reader.(interface{ ServeCalls(paxos.NodeID, int) }).ServeCalls(paxos.NodeID(c.Nodes[0]),
 			callerValue)
 	}
+	if v.w.profile.overload {
+		c.Client.Outstanding = overloadOutstanding
+	}
 	return l
 }
 
@@ -62,6 +66,9 @@ func (l *ledger) Apply(c replica.Command) []byte {
 	l.hashes = append(l.hashes, splitmix.Next(&hash))
 	if l.v.w.profile.callers {
 		l.v.h.checkWrite(l.v, binary.LittleEndian.Uint64(c.Data), l.hashes)
+	}
+	if l.costNs != 0 {
+		l.spend(c.Data)
 	}
 	return l.result(c.Data)
 }
@@ -106,7 +113,7 @@ const readyServesNs = 10 * s
 // tick applies what was delivered, checks the call that has ended, and begins the next.
 func (l *ledger) tick() {
 	v, now := l.v, l.v.w.now
-	if now >= l.busyUntil {
+	if now >= l.busyUntil && l.costNs == 0 {
 		l.replica.Apply()
 	}
 	l.readySince = min(l.readySince, now)

@@ -81,6 +81,7 @@ type Profile struct {
 	roster       bool     // deployed, with the members in the log: see roster.go
 	history      bool     // servers found the cluster themselves: see history.go
 	callers      bool     // a history with remote clients: see callers.go
+	overload     bool     // such a history whose commands take time: see overload.go
 	duplicates   bool     // a history with copies of its members: see history_duplicates.go
 	rots         bool     // deployed, with damaged disks in place of its faults: see rot.go
 	disks        bool     // deployed, with disks that fail and fill in their place: see episodes.go
@@ -204,6 +205,9 @@ var Profiles = []*Profile{
 	{Name: "callers",
 		Help:   "remote clients call over bad links while members change, stall and are cut off",
 		skewed: true, history: true, callers: true, lossPPM: 30_000, duplicatePPM: 10_000},
+	{Name: "overload", Help: "clients with deadlines submit more than the state machines can apply",
+		skewed: true, history: true, callers: true, overload: true,
+		lossPPM: 10_000, duplicatePPM: 10_000},
 	{Name: "copies", Help: "backups are started beside their members, which then restart",
 		skewed: true, history: true, duplicates: true, lossPPM: 10_000, duplicatePPM: 10_000},
 	{Name: "rot", Help: "3 or 5 replicas whose logs and checkpoints are damaged, several at once",

@@ -61,6 +61,9 @@ func (t Tally) Counts() []Count {
 
 func play(cfg *Config) (w *world) {
 	switch {
+	case cfg.Profile.overload:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed).playOverload()
 	case cfg.Profile.callers:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed).playCallers()

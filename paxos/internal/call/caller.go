@@ -14,6 +14,10 @@ type Call struct {
 	Kind  Kind
 	Owner any // for the owner of the Caller
 
+	// Deadline is when the owner will give the call up; 0: that is not known. It only orders the
+	// commands that wait in an overload.
+	Deadline paxos.Time
+
 	Status  Status // 0: the call was given up
 	Result  []byte // valid if Status is Result
 	Sent    bool
@@ -22,6 +26,7 @@ type Call struct {
 	since    paxos.Instance
 	sentAt   paxos.Time
 	weight   int  // in the window; 0: the call is not in flight
+	requests int  // that were sent for it
 	repeated bool // the last request was sent more than once
 	fetched  int  // the offset of the last request
 
@@ -99,7 +104,7 @@ func NewCaller(cfg Config) *Caller {
 	for kind := range c.lanes {
 		first := uint64(kind) << laneShift
 		c.lanes[kind] = lane{c: c, kind: Kind(kind), oldest: first, next: first, span: 1,
-			window: firstWindow}
+			window: firstWindow, quota: quota{calls: Span}}
 	}
 	return c
 }

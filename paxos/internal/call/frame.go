@@ -11,6 +11,8 @@
 //     result until the caller has acknowledged it.
 //  4. The Server of the replica that the caller has named sends the result.
 //
+// A replica with a long backlog declines commands, and they wait at the caller (quota.go).
+//
 // A query goes to one replica, and not into the log (queries.go). That replica runs it after a read
 // index (runner.go).
 //
@@ -92,7 +94,7 @@ const (
 // The flags of a caller's frame. With takesParts, State.Limit is its credit.
 const (
 	takesParts   Flags = 1 << iota // it knows the statuses from Failed on
-	wantsReceipt                   // the frame repeats a query
+	wantsReceipt                   // the frame repeats a query, or has commands
 	congested                      // it asks even for results that fit a frame: see minStored
 )
 

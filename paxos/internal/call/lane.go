@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -48,6 +49,7 @@ type lane struct {
 	backoff, timeouts int        // since the last latency sample, and since the last answer
 	checkAt           paxos.Time // no call times out before
 	stalls            rtt.StallFilter
+	quota             quota
 }
 
 func (l *lane) timeout() paxos.Time {
@@ -65,7 +67,10 @@ func (l *lane) admit() {
 	if l.kind == Command && l.c.now-l.c.askedAt > staleNs+2*l.latency {
 		return
 	}
-	for ; l.first < len(l.waiting) && l.hasSpan(); l.first++ {
+	for ; l.first < len(l.waiting) && l.hasSpan() && l.open < l.quota.calls; l.first++ {
+		if l.isThrottled() {
+			l.preferTimely()
+		}
 		call := l.waiting[l.first]
 		call.since, l.calls[l.next%Span] = l.c.delivered, call
 		l.next++
@@ -128,13 +133,14 @@ func (l *lane) send(call *Call, sequence uint64) {
 	}
 	call.repeated = call.Sent && call.fetched == len(call.Result)
 	call.Sent, call.fetched = true, len(call.Result)
+	call.requests++
 	if call.fetched > 0 {
 		l.launch(call, Burst)
 	} else {
 		l.launch(call, recordHeader+len(data))
 	}
 	l.add(call.peer, typeOfKind[l.kind], sequence, data)
-	if call.repeated && l.kind != Command {
+	if call.repeated || l.kind == Command {
 		l.c.draft.flags |= wantsReceipt
 	}
 }
@@ -266,6 +272,9 @@ func (l *lane) end(sequence uint64, s Status) {
 	call.Status, l.c.Ended = s, append(l.c.Ended, call)
 	l.release(call, sequence)
 	l.retire(sequence)
+	if s != 0 {
+		l.raiseQuota()
+	}
 }
 
 // retire frees a sequence.
@@ -281,7 +290,7 @@ func (l *lane) retire(sequence uint64) {
 // resend has the calls sent again that left up to some time. It reports whether there are any,
 // and whether the last request of one got no receipt.
 func (l *lane) resend(upTo paxos.Time) (found, lost bool) {
-	l.checkAt = math.MaxInt64
+	l.checkAt = cmp.Or(l.quota.pauseEnds, math.MaxInt64)
 	for s := l.oldest; s < l.next; s++ {
 		switch call := l.calls[s%Span]; {
 		case call == nil || call.weight == 0:
@@ -307,6 +316,7 @@ func (l *lane) land(sequence uint64) {
 // once, and any replica the second time. A reader that sends receipts is judged by those instead.
 func (l *lane) checkTimeouts() {
 	c := l.c
+	l.checkPause()
 	found, lost := l.resend(c.now - l.timeout())
 	if found {
 		l.backoff = min(l.backoff+1, maxBackoff)

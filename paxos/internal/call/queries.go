@@ -84,7 +84,13 @@ func (c *Caller) readerOf(call *Call) int {
 // takeReceipt keeps a query with its replica, or moves it on at once if a better one is known.
 func (l *lane) takeReceipt(call *Call, a *Answer, peer int) {
 	c := l.c
-	if l.kind == Command || peer != call.peer || call.weight == 0 {
+	if peer != call.peer || call.weight == 0 {
+		return
+	}
+	if l.kind == Command {
+		if a.Status == declined {
+			l.takeDecline(call, a.Sequence)
+		}
 		return
 	}
 	call.held, call.timeouts = a.Status == held, 0

@@ -32,6 +32,8 @@ type rig struct {
 	line     *line  // may be nil
 	flying   []packet
 	seen     []packet // all that were sent
+
+	takes func(data []byte) bool // for Server.Filter; nil: the replicas take all commands
 }
 
 type packet struct {
@@ -203,6 +205,8 @@ func (r *rig) arrive(p packet) {
 		case kind == StaleQuery && HeadOf(value).Since <= f.State().Delivered,
 			kind != Command && !f.cut:
 			f.query(slices.Clone(value))
+		case !f.cut && r.takes != nil:
+			r.choose(f.Filter(slices.Clone(value), r.takes))
 		case !f.cut:
 			r.choose(slices.Clone(value))
 		}

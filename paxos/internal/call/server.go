@@ -16,8 +16,9 @@ type Callee interface {
 	Limit(now paxos.Time) (bytes int, flags Flags)
 	// Store returns the store of its long results and queries.
 	Store() *Store
-	// Submit copies a valid value, for the log. It may drop the value: callers retry.
-	Submit(value []byte)
+	// Submit copies a valid value, for the log. It may drop the value: callers retry. It may
+	// also decline some of the calls, by Server.Filter.
+	Submit(value []byte, s *Server)
 	// Query copies a valid value with queries, or drops it. current says that they need no read
 	// index, and that the learner is not frozen.
 	Query(value []byte, current bool)

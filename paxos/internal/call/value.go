@@ -88,7 +88,7 @@ const (
 	resultPart // a part of a long result; Offset is its index
 	gone       // the Store does not have the result
 	held       // a receipt: the query waits or runs
-	declined   // a receipt: another replica may answer sooner
+	declined   // a receipt: the call was dropped, and another replica may answer sooner
 	taken      // the part of a query with the index Offset has arrived
 	full       // there is no space for a long query now
 

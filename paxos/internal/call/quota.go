@@ -1,0 +1,128 @@
+package call
+
+import (
+	"slices"
+
+	"wirepaxos/paxos"
+)
+
+// A replica whose state machine has enough work declines further commands. They wait at the caller,
+// where they can still be given up. PROTOCOL.md, "Overload", has the rules.
+
+// maxPauseDoublings bounds the backoff of a lane that gets only declines.
+const maxPauseDoublings = 3
+
+// quota bounds the open calls of a lane after a decline.
+type quota struct {
+	calls     int        // Span: there is no bound
+	pauseEnds paxos.Time // 0: there is no pause
+	doublings int        // of the pause, since the last answer
+	deferred  bool       // declined calls have kept their sequences, and wait to be sent again
+}
+
+// Filter removes the calls that takes refuses from the value of the last Receive, or from a copy of
+// it. It declines them if the caller wants receipts. Any other caller repeats them after a timeout.
+func (s *Server) Filter(value []byte, takes func(data []byte) bool) []byte {
+	head := HeadOf(value)
+	kept := HeadSize
+	var c *served // nil: all calls so far were taken
+	for rest := value[HeadSize:]; len(rest) > 0; {
+		var r Record
+		r, rest = Cut(rest)
+		switch {
+		case !takes(r.Data()):
+			if c == nil {
+				c = s.byCaller[head.Caller]
+				s.begin(c) // even a frame without receipts tells the state
+			}
+			if c.flags&wantsReceipt != 0 {
+				s.reply(c, Answer{Sequence: r.sequence(&head), Status: declined})
+			}
+		case c == nil:
+			kept += len(r)
+		default:
+			kept += copy(value[kept:], r)
+		}
+	}
+	if c != nil {
+		s.Flush()
+	}
+	return value[:kept]
+}
+
+// takeDecline has a command wait for the next answer, or for a pause.
+//
+// A command that was sent only once is in no log, so it gives its sequence up and counts as unsent.
+// Any other may have been applied, and must keep its sequence.
+func (l *lane) takeDecline(call *Call, sequence uint64) {
+	if call.requests == 1 {
+		l.retire(sequence)
+		*call = Call{Data: call.Data, Owner: call.Owner, Deadline: call.Deadline}
+		l.putBack(call)
+	} else {
+		l.inFlight -= call.weight
+		call.weight = 0
+		l.quota.deferred = true
+	}
+	l.quota.calls = min(l.open, Span-1)
+	l.quota.pauseEnds = l.c.now + l.c.cfg.Retry<<l.quota.doublings
+	l.checkAt = min(l.checkAt, l.quota.pauseEnds)
+}
+
+// putBack makes a call the first one that waits.
+func (l *lane) putBack(call *Call) {
+	if l.first == 0 {
+		l.waiting = slices.Insert(l.waiting, 0, call)
+		return
+	}
+	l.first--
+	l.waiting[l.first] = call
+}
+
+// raiseQuota follows an answer. Two calls replace the one that has ended, so the quota doubles in a
+// round trip until the next decline.
+func (l *lane) raiseQuota() {
+	l.quota.doublings = 0
+	l.resume(l.quota.calls + 1)
+}
+
+// checkPause lets one more call try after a pause, since no answer may be on its way.
+func (l *lane) checkPause() {
+	if q := &l.quota; q.pauseEnds != 0 && l.c.now >= q.pauseEnds {
+		q.doublings = min(q.doublings+1, maxPauseDoublings)
+		l.resume(max(q.calls, l.open+1))
+	}
+}
+
+func (l *lane) resume(calls int) {
+	l.quota.pauseEnds = 0
+	l.quota.calls = min(calls, Span)
+	if l.quota.deferred {
+		l.quota.deferred = false
+		l.unsent = l.oldest
+	}
+}
+
+func (l *lane) isThrottled() bool { return l.quota.calls < Span }
+
+// Throttled reports whether commands wait because a replica has lately declined one.
+func (c *Caller) Throttled() bool { return c.lanes[Command].isThrottled() }
+
+// preferTimely moves the best call to the head of those that wait: the oldest one with time for an
+// answer, or else the one with the most time. In an overload the oldest of all is about to be given
+// up, so the order of arrival would leave nobody answered.
+func (l *lane) preferTimely() {
+	waiting := l.waiting[l.first:]
+	answeredBy := l.c.now + 2*l.latency
+	best := 0
+	for i, call := range waiting {
+		if call.Deadline == 0 || call.Deadline >= answeredBy {
+			best = i
+			break
+		}
+		if call.Deadline > waiting[best].Deadline {
+			best = i
+		}
+	}
+	waiting[0], waiting[best] = waiting[best], waiting[0]
+}

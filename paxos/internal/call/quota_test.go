@@ -1,0 +1,92 @@
+package call
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// admit makes all replicas together take only so many more commands.
+func (r *rig) admit(n int) {
+	r.takes = func([]byte) bool {
+		n--
+		return n >= 0
+	}
+}
+
+// Declined commands wait at the caller as if they were never sent, and only a few try again.
+func TestDeclinedCommandsWait(t *testing.T) {
+	r := newRig(t, 1)
+	c := r.callers[0]
+	c.lanes[Command].span = Span
+	r.admit(5)
+	var calls []*Call
+	for i := range 100 {
+		calls = append(calls, r.start(c, fmt.Sprint("call ", i)))
+	}
+	r.run(100)
+	tries := 0
+	r.takes = func([]byte) bool {
+		tries++
+		return false
+	}
+	r.run(probeNs / stepNs)
+	if len(r.applied) != 5 || tries < 5 || tries > 20 || !c.Throttled() {
+		t.Errorf("%d are applied, and %d tried in a second", len(r.applied), tries)
+	}
+	c.GiveUp(func(k *Call) bool { return k == calls[5] })
+	if calls[5].Sent {
+		t.Error("a declined command may have been applied")
+	}
+	r.takes = nil
+	r.check(t, slices.Delete(calls, 5, 6)...)
+	if len(r.applied) != 99 {
+		t.Errorf("%d commands are applied", len(r.applied))
+	}
+}
+
+// A decline may be late, or be for a copy of a command that was applied.
+func TestDeclinesApplyNothingTwice(t *testing.T) {
+	r := newRig(t, 2)
+	r.lossy = true
+	r.takes = func([]byte) bool { return r.random.IntN(3) > 0 }
+	var calls []*Call
+	for i := range 400 {
+		calls = append(calls, r.start(r.callers[i%2], fmt.Sprint("call ", i)))
+	}
+	r.check(t, calls...)
+}
+
+// In an overload the oldest command with time for an answer goes first, and else the newest.
+func TestTimelyCommandsGoFirst(t *testing.T) {
+	r := newRig(t, 1)
+	c := r.callers[0]
+	r.admit(0)
+	for i, deadline := range []int64{1, 3, 2, r.now + 9e9, 0, r.now + 8e9} {
+		r.start(c, fmt.Sprint(i)).Deadline = deadline
+	}
+	r.run(5)
+	r.takes = nil
+	r.finish(t)
+	if want := []string{"3", "4", "5", "1", "2", "0"}; !slices.Equal(r.applied, want) {
+		t.Errorf("the order is %q, want %q", r.applied, want)
+	}
+}
+
+// A caller that wants no receipts learns only the replica's state.
+func TestOldCallersGetNoDeclines(t *testing.T) {
+	r := newRig(t, 1)
+	r.takes = func([]byte) bool {
+		for _, f := range r.replicas {
+			f.byCaller[r.callers[0].id].flags = 0
+		}
+		return false
+	}
+	k := r.start(r.callers[0], "call")
+	r.run(5)
+	if !k.Sent || r.callers[0].Throttled() {
+		t.Error("the command was declined")
+	}
+	r.takes = nil
+	r.check(t, k)
+}
