@@ -145,8 +145,9 @@ func TestFastMachineIsNotHeldBack(t *testing.T) {
 	a := &l.core.applier
 	var checkpoint bytes.Buffer
 	must(t, a.freeze()(&checkpoint))
-	a.feeder.do(func() { must(t, a.restore(&checkpoint)) })
+	restored := a.feeder.call(func() error { return a.restore(&checkpoint) })
 	a.drain()
+	must(t, restored())
 	l.reads = 0
 	if sent := l.round(outstanding, 0); sent != outstanding || l.reads > outstanding/6 {
 		t.Errorf("%d commands are sent at once, with %d readings of the clock", sent, l.reads)

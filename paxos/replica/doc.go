@@ -108,6 +108,26 @@
 // and "wirepaxos status" name its instance after a second (stall.go). "wirepaxos cluster new
 // --before" recovers the cluster up to the instance before.
 //
+// # Ending
+//
+// Close, and an OpenContext whose context ends, do not wait for long work. The applier gets no
+// further commands, the writer of a checkpoint fails, and so does the reader of Restore. Nothing is
+// lost: the previous checkpoint and the log stay, and the next start goes on from them as after a
+// crash. But a Restore that was cut leaves a part of a state, which the program must not serve or
+// save. A DiskMachine must then keep its old state, or none.
+//
+// If Close returns nil, nothing runs in the state machine any more. The same holds if OpenContext
+// returns just the error of its context. Two errors say that something is left running:
+//
+//   - A command "has been applying" for over a second: Apply or Expire runs. If it had
+//     Command.More, one more Apply follows.
+//   - The state machine "has not returned" after five seconds: Checkpoint, Digest, one of their
+//     write functions, Restore or Sync runs. Its stream fails from then on.
+//
+// A write function that was due still runs once, with a writer that fails. The program may exit at
+// once. It must not close or reuse the state machine before that work has returned. After Close the
+// state directory also stays locked until then. (halt.go)
+//
 // # Values of other clients
 //
 // Submit commands only through a Replica or a Client. A value of package client or of "wirepaxos

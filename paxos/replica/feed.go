@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"time"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
@@ -27,8 +28,8 @@ type feeder struct {
 // recordCallHead. slot is the value's place in the queue, or notOurs.
 func (f *feeder) deliver(kind recordKind, slot int, d *paxos.Delivery) {
 	value, c := d.Data, metadata{d.Time, d.Level.Application, d.Instance}
-	if !f.live {
-		f.waitForSpace(len(value))
+	if !f.live && !f.waitForSpace(len(value)) {
+		return
 	}
 	if place := storage.PlaceOf(d.Position); f.to.database.disk != nil && f.expect(kind, place) {
 		var b [8]byte
@@ -50,6 +51,17 @@ func (f *feeder) deliver(kind recordKind, slot int, d *paxos.Delivery) {
 		f.count(value, originOf(slot, fromLocal))
 	}
 	f.announce(f.live)
+}
+
+// waitForSpace blocks until a batch of n bytes fits. It reports false if Open is canceled first.
+func (f *feeder) waitForSpace(n int) bool {
+	for !f.takes(n) {
+		if f.Canceled() != nil {
+			return false
+		}
+		time.Sleep(100 * time.Microsecond)
+	}
+	return true
 }
 
 // originOf returns own, unless another replica has submitted the value.
@@ -91,15 +103,25 @@ func (f *feeder) announce(byLoop bool) {
 }
 
 // do runs fn on the applier's goroutine, after all that was delivered before.
-func (f *feeder) do(fn func()) { f.add(&task{fn: fn}) }
+func (f *feeder) do(fn func()) {
+	f.call(func() error {
+		fn()
+		return nil
+	})
+}
 
-// call is do for a caller that waits. wait returns the error of fn, or why fn did not run.
+// call is do for a caller that waits. wait returns the error of fn, or why fn did not run. It does
+// not wait for fn once Open is canceled.
 func (f *feeder) call(fn func() error) (wait func() error) {
-	err, done := ErrClosed, make(chan struct{})
-	f.add(&task{fn: func() { err = fn() }, done: done})
+	err, done := errHalted, make(chan struct{})
+	f.add(&task{fn: func() { err = f.to.interruptible(fn) }, done: done})
 	return func() error {
-		<-done
-		return cmp.Or(f.to.database.failed(), err)
+		select {
+		case <-done:
+			return cmp.Or(f.to.database.failed(), err)
+		case <-f.to.canceled:
+			return errHalted
+		}
 	}
 }
 

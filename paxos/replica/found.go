@@ -20,8 +20,10 @@ import (
 	"wirepaxos/paxos/node"
 )
 
-// OpenContext is Open with a limit on the wait for the cluster's bootstrap. ctx has no effect once
-// OpenContext has returned.
+// OpenContext is Open with a limit on the wait for the cluster's bootstrap, and for the recovery of
+// the state from disk. If ctx ends, it returns an error that wraps that of ctx, and the state
+// machine may hold a part of the state: see "Ending" in the package's description. ctx has no
+// effect once OpenContext has returned.
 //
 // With a File of cluster.FromPeers, the first start waits for all other replicas. A start with an
 // empty state directory waits until they have sent it the configuration. Warn or Log reports the
@@ -48,7 +50,7 @@ func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 		return nil, err
 	}
 	c.File, c.Node = s.File, s.Nodes[0]
-	return open(c, node.Spec{}, nil)
+	return open(ctx, c, node.Spec{}, nil)
 }
 
 // opening has the clusters that this program is opening, by state directory. Their bootstrap state

@@ -110,7 +110,7 @@ func openLocal(f *cluster.File, complete func(*Config)) (all []*Replica, keyFile
 		err := os.Mkdir(c.StateDir, 0o700)
 		if err == nil {
 			complete(&c)
-			r, err = open(c, node.Spec{Links: links[i]}, l)
+			r, err = open(context.Background(), c, node.Spec{Links: links[i]}, l)
 		}
 		if err != nil {
 			for _, r := range all {

@@ -23,6 +23,7 @@ type progress struct {
 	applying atomic.Uint64 // the instance whose values are being applied, plus 1; 0: none
 	shown    uint64        // copy of applying; guarded by applier.using
 	busy     atomic.Int64  // samples that found an instance being applied
+	long     atomic.Int32  // calls of applier.interruptible that run
 
 	// panicked gets the instance in which Apply panics. It may be nil.
 	panicked func(paxos.Instance)
@@ -63,7 +64,6 @@ const (
 	samplePause  = 250 * time.Millisecond
 	stallSamples = 4 // after the first
 	lagSamples   = 8 // a replica is not ready while a value has waited for this many
-	closeSamples = 4 // Close applies what is delivered for this many
 )
 
 // stall is a command that has been applying for over a second.
@@ -262,23 +262,4 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 		w.config.Status(to)
 	}
 	return to
-}
-
-// await waits until done is closed, or returns the error of a stall. It halts an applier that takes
-// long.
-func (w *watchdog) await(done <-chan struct{}) error {
-	for samples := 1; ; samples++ {
-		select {
-		case <-done:
-			return nil
-		case <-time.After(samplePause):
-		}
-		if samples == closeSamples {
-			w.applier.halting.Store(true)
-		}
-		if s := w.current(); s != nil {
-			w.applier.halting.Store(true)
-			return s
-		}
-	}
 }

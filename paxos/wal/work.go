@@ -1,10 +1,12 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/frozen"
 )
 
 // Work is a background disk operation that a role waits for. Another goroutine calls Do while the
@@ -46,7 +48,7 @@ func (w *Work) Tell(warn func(format string, args ...any)) {
 	failed := w.failed
 	err := w.do()
 	w.failed = err != nil
-	if err != nil && !failed {
+	if err != nil && !failed && !errors.Is(err, frozen.ErrEnded) {
 		warn("%s %s: %v; it keeps trying", w.role, w.effect, err)
 	} else if err == nil && failed {
 		warn("%s: the state directory can be written again", w.role)

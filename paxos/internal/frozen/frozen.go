@@ -7,6 +7,10 @@ import (
 	"io"
 )
 
+// ErrEnded is in the error of work on a state that was cut short because its process ends. Nothing
+// is wrong then, and nothing is retried.
+var ErrEnded = errors.New("the process ends")
+
 // Write writes a frozen state.
 type Write = func(io.Writer) error
 

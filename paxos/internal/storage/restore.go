@@ -23,6 +23,21 @@ type JournalConfig struct {
 	Now      paxos.Time
 }
 
+// Cancelable is an application whose start may be canceled.
+type Cancelable interface {
+	// Canceled returns an error once the start should end. OpenJournal then fails, and records no
+	// loss.
+	Canceled() error
+}
+
+// canceled is Cancelable.Canceled for any application, or for nil.
+func canceled(app transfer.State) error {
+	if c, ok := app.(Cancelable); ok {
+		return c.Canceled()
+	}
+	return nil
+}
+
 // OpenJournal restores a learner and its application from their checkpoint and the log.
 func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	j, s := newJournal(c), c.Log.Dir
@@ -132,7 +147,7 @@ type Checkpoint struct {
 // be nil. same is the result of s.SameSessions.
 func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app transfer.State,
 	same bool) (c Checkpoint, err error) {
-	size, fault, err := verifyCheckpoint(s)
+	size, fault, err := verifyCheckpoint(s, app)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return c, nil
@@ -175,7 +190,7 @@ func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) error {
 			return SettingsMismatch(c.File)
 		}
 		l.Redeliver(record, out)
-		return nil
+		return canceled(j.State)
 	}
 	log, found := j.nodeLog.WAL, j.nodeLog.found
 	log.NoteCheckpoint(j.last.at)

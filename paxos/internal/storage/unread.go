@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
@@ -91,8 +92,8 @@ func (l *NodeLog) Hear(in []paxos.Message, leaderTimeout paxos.Time) {
 func (l *NodeLog) IsHeld() bool { return l.wasPaused && l.WAL.Growth() == 0 }
 
 // verifyCheckpoint reads a node's checkpoint to its end, and returns its size. A second try is
-// cheaper than a start without it.
-func verifyCheckpoint(s *cluster.State) (size int64, fault, err error) {
+// cheaper than a start without it. app may cancel that, and may be nil.
+func verifyCheckpoint(s *cluster.State, app transfer.State) (size int64, fault, err error) {
 	for range 2 {
 		var file io.ReadCloser
 		file, err = s.Open(CheckpointFile)
@@ -100,13 +101,26 @@ func verifyCheckpoint(s *cluster.State) (size int64, fault, err error) {
 			return 0, nil, withRemedy(checkpointPath(s), err)
 		}
 		var n atomic.Int64
-		fault = wal.VerifyCheckpoint(io.TeeReader(file, countingWriter{io.Discard, &n}))
+		fault = wal.VerifyCheckpoint(io.TeeReader(file, countingWriter{untilCanceled{app}, &n}))
 		file.Close()
+		if err := canceled(app); err != nil {
+			return 0, nil, err
+		}
 		if size = n.Load(); !isUnread(fault) {
 			break
 		}
 	}
 	return size, fault, nil
+}
+
+// untilCanceled discards what is written, until the start of an application is canceled.
+type untilCanceled struct{ app transfer.State }
+
+func (u untilCanceled) Write(b []byte) (int, error) {
+	if err := canceled(u.app); err != nil {
+		return 0, err
+	}
+	return len(b), nil
 }
 
 // withRemedy adds advice to an error of a file operation. It returns nil for nil.
@@ -127,7 +141,7 @@ func isUnread(err error) bool { return err != nil && !errors.Is(err, wal.ErrChec
 // keepUnread starts a learner without a checkpoint that cannot be read now.
 func (j *Journal) keepUnread(cause error) error {
 	j.nodeLog.addUnread(cause, func() error {
-		_, fault, err := verifyCheckpoint(j.nodeLog.Dir)
+		_, fault, err := verifyCheckpoint(j.nodeLog.Dir, nil)
 		if err == nil && isUnread(fault) {
 			return cause
 		}
