@@ -32,6 +32,17 @@
 //
 // Leading is for work that only one replica should do.
 //
+// # Overload
+//
+// A command in the log must be applied, even if its caller has given up. So a replica measures how
+// long Apply takes, and admits about 100 ms of work from its own callers, and as much from remote
+// clients. Further commands wait where their context can still cancel them, with ErrNotApplied.
+// Those with enough time left for an answer go first. So a service keeps answering in an overload,
+// and is back to normal a moment after it. (backlog.go, pace.go; paxos/PROTOCOL.md, "Overload")
+//
+// The limit follows the mean of the latest commands. A sudden burst of far slower ones is admitted
+// once. The commit after a batch (Command.More) does not count.
+//
 // # Deadlines
 //
 // A state machine's only clock is the replicated one, Command.Time, which moves with the entries of

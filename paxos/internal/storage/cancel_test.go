@@ -25,10 +25,9 @@ func (c *canceling) Canceled() error {
 // A start may be canceled at any point of its reading, and that is no loss.
 func TestCanceledStartLosesNothing(t *testing.T) {
 	x := newTestLearner(t)
-	x.deliver("a")
-	x.checkpoint()
-	x.deliver("b", "c")
-	want := x.l.SavedBelow()
+	x.settle()
+	x.fill("after the checkpoint", 3)
+	want, _, _ := x.l.Delivered()
 	canceled := 0
 	for ; ; canceled++ {
 		x.app = &canceling{left: canceled}
