@@ -59,13 +59,16 @@ type backlog struct {
 
 	stretches   [maxStretches]stretch // of the queued commands
 	first, next uint64                // in stretches, modulo its length
+	spare       int64                 // commands that the last stretch still takes
 }
 
 // completesCommand reports whether a value, or the data of a call, costs a call of Apply. Of a
 // large command only the last part counts.
-func completesCommand(value []byte) bool {
+func completesCommand(value []byte) bool { return value[0] == kindCommand || isLastPart(value) }
+
+func isLastPart(value []byte) bool {
 	if value[0] != kindPart || len(value) < partHeader {
-		return value[0] == kindCommand
+		return false
 	}
 	size := binary.LittleEndian.Uint32(value[kindSize+8:])
 	offset := binary.LittleEndian.Uint32(value[kindSize+12:])
@@ -74,20 +77,27 @@ func completesCommand(value []byte) bool {
 
 // add counts a command that ends at a position in the ring.
 func (b *backlog) add(from origin, end uint64) {
-	if b.next-b.first == maxStretches {
-		b.update() // a replica without callers has no other reason to
+	if b.spare == 0 || b.first == b.next {
+		b.beginStretch()
 	}
+	b.spare--
 	last := &b.stretches[(b.next-1)%maxStretches]
-	n := last.commands.sum()
-	isLong := n >= stretchCommands || n*b.cost >= stretchNs
-	if b.first == b.next || (isLong && b.next-b.first < maxStretches) {
-		last = &b.stretches[b.next%maxStretches]
-		last.commands = tally{}
-		b.next++
-	}
 	last.end = end
 	last.commands[from]++
 	b.queued[from]++
+}
+
+// beginStretch lets the last stretch go on if there is no place for another.
+func (b *backlog) beginStretch() {
+	b.update() // a replica without callers has no other reason to
+	b.spare = stretchCommands
+	if b.cost > stretchNs/stretchCommands {
+		b.spare = 1 + stretchNs/b.cost
+	}
+	if b.next-b.first < maxStretches {
+		b.stretches[b.next%maxStretches].commands = tally{}
+		b.next++
+	}
 }
 
 // update takes note of what the applier has done since the last call.

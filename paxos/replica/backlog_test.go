@@ -149,7 +149,7 @@ func TestFastMachineIsNotHeldBack(t *testing.T) {
 	a.drain()
 	must(t, restored())
 	l.reads = 0
-	if sent := l.round(outstanding, 0); sent != outstanding || l.reads > outstanding/6 {
+	if sent := l.round(outstanding, 0); sent != outstanding || l.reads > outstanding/25 {
 		t.Errorf("%d commands are sent at once, with %d readings of the clock", sent, l.reads)
 	}
 }

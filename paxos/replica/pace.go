@@ -16,7 +16,7 @@ const (
 	// Two readings of the clock would slow a state machine whose cost is below fastCost, so only
 	// one command in fastStride is timed then. Few patterns of commands repeat at a prime.
 	fastCost   = 10_000
-	fastStride = 13
+	fastStride = 61
 
 	// batchMemory is for how many commands after Command.More the state machine counts as batching.
 	batchMemory = 16
@@ -70,14 +70,10 @@ func (p *pace) add(took paxos.Time) {
 	}
 }
 
-// applyTimed calls Apply, and measures it if a sample is due.
-func (a *applier) applyTimed(c Command) []byte {
-	p := &a.pace
-	if !p.wantsSample(c.More, a.share.onLoop.Load()) {
-		return a.machine.Apply(c)
-	}
+// measure calls Apply, and takes its time as a sample.
+func (p *pace) measure(m Machine, c Command) []byte {
 	began := p.clock()
-	result := a.machine.Apply(c)
+	result := m.Apply(c)
 	p.add(p.clock() - began)
 	return result
 }
