@@ -1,6 +1,10 @@
 package dataplane
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/portcap"
+)
 
 // Peer is an index into the table of peers that a port was opened with. A peer is one link address:
 // a MAC, an IP address and UDP port, the other end of a ring.
@@ -74,11 +78,11 @@ type Port interface {
 	Close() error
 }
 
-// PollFDs returns all descriptors to sleep on for a port: FD, and that of its slow path if it has a
-// method SlowFD. It is empty if the port has no descriptor.
+// PollFDs returns all descriptors to sleep on for a port: FD, and that of its slow path if it has
+// one, as an AF_XDP port may. It is empty if the port has no descriptor.
 func PollFDs(p Port) (fds []unix.PollFd) {
 	all := []int{p.FD()}
-	if slow, ok := p.(interface{ SlowFD() int }); ok {
+	if slow, ok := p.(portcap.SlowPolled); ok {
 		all = append(all, slow.SlowFD())
 	}
 	for _, fd := range all {

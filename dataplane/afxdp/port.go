@@ -14,6 +14,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/portcap"
 )
 
 // Offsets in a cell (UMEM chunk).
@@ -74,7 +75,14 @@ type Port struct {
 // sockets and of countDrops, and the invalid TX descriptors of the current socket.
 type driverCounters struct{ invalidTx, rxDropped uint64 }
 
-var _ dataplane.Port = (*Port)(nil)
+var (
+	_ dataplane.Port                  = (*Port)(nil)
+	_ portcap.Sized                   = (*Port)(nil)
+	_ portcap.Headed[dataplane.Frame] = (*Port)(nil)
+	_ portcap.Refresher               = (*Port)(nil)
+	_ portcap.SlowPolled              = (*Port)(nil)
+	_ portcap.Slow                    = (*Port)(nil)
+)
 
 // Open opens a queue of an interface in the network namespace of the calling thread. If it fails it
 // returns an *Error and leaves nothing behind.

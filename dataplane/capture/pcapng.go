@@ -12,6 +12,7 @@ import (
 	"github.com/gopacket/gopacket/pcapgo"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
 )
 
 // LinkTypeOwn is the link type of packets without link headers, as between processes of one host:
@@ -35,7 +36,7 @@ type Source struct {
 func NewStart(ports []dataplane.Port, o Options) *Start {
 	s := &Start{Clock: time.Now().UnixNano() - dataplane.Now(), Snap: o.Snap}
 	for _, p := range ports {
-		_, has := p.(headed)
+		_, has := p.(portcap.Headed[dataplane.Frame])
 		s.Ports = append(s.Ports, Source{Info: p.Info(), Headers: has})
 	}
 	return s

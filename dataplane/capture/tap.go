@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
 )
 
 // Tap is a port whose packets are recorded. It belongs to the loop that owns the port.
@@ -11,15 +12,8 @@ type Tap struct {
 	dataplane.Port
 	ring    *Ring
 	number  uint16
-	headers headed // nil: its packets have no link headers
+	headers portcap.Headed[dataplane.Frame] // nil: its packets have no link headers
 	count   Count
-}
-
-// headed is a port that knows the link headers of its packets.
-type headed interface {
-	// Headers returns the headers of a frame that the port has received, or has queued and not yet
-	// flushed. They are valid until the next call.
-	Headers(f *dataplane.Frame, sent bool) []byte
 }
 
 // Count holds a port's capture statistics.
@@ -41,7 +35,7 @@ func (c Count) String() string {
 // Tap wraps a port of the ring's loop. number names it in the records.
 func (r *Ring) Tap(port dataplane.Port, number int) *Tap {
 	t := &Tap{Port: port, ring: r, number: uint16(number)}
-	t.headers, _ = port.(headed)
+	t.headers, _ = port.(portcap.Headed[dataplane.Frame])
 	return t
 }
 

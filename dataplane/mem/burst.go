@@ -1,6 +1,9 @@
 package mem
 
-import "wirepaxos/dataplane"
+import (
+	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
+)
 
 // cellState records the owner of one of this side's cells (packet buffers). The peer cannot write
 // it, and returned cells are checked against it.
@@ -40,7 +43,10 @@ type Port struct {
 	_ [lineBytes]byte
 }
 
-var _ dataplane.Port = (*Port)(nil)
+var (
+	_ dataplane.Port = (*Port)(nil)
+	_ portcap.Sized  = (*Port)(nil)
+)
 
 // RxBurst returns what the peer has flushed.
 func (p *Port) RxBurst(frames []dataplane.Frame) int {

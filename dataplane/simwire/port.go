@@ -1,6 +1,9 @@
 package simwire
 
-import "wirepaxos/dataplane"
+import (
+	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
+)
 
 // Port is a port of the network. It implements dataplane.Port.
 type Port struct {
@@ -19,7 +22,10 @@ type Port struct {
 	closed      bool
 }
 
-var _ dataplane.Port = (*Port)(nil)
+var (
+	_ dataplane.Port = (*Port)(nil)
+	_ portcap.Sized  = (*Port)(nil)
+)
 
 // Address returns the port's address.
 func (p *Port) Address() Address { return p.self }

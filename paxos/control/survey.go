@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/portcap"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/version"
 )
@@ -94,7 +95,7 @@ func (s *Survey) ReadLoop(loop *dataplane.Loop, ports ...dataplane.Port) {
 		s.Activity.OthersNs = minStalledNs(away.Others)
 	}
 	for _, port := range ports {
-		if r, ok := port.(interface{ RefreshDriverCounters() error }); ok {
+		if r, ok := port.(portcap.Refresher); ok {
 			_ = r.RefreshDriverCounters() // on an error the last ones stay
 		}
 		c := port.Counters()

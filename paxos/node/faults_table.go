@@ -197,10 +197,7 @@ var learnerFaults = []faultKind{{
 	write: func(s subject) *wal.Work { return s.learner().verifier.evidence.Work() },
 	warns: always, ready: unready,
 }, {
-	holds: func(s subject) bool { // the application adds the text to a status
-		application, mayStall := s.learner().reader.(stallable)
-		return mayStall && application.Stalled()
-	},
+	holds: func(s subject) bool { return s.learner().member.Stalled() }, // it warns by itself
 	state: health.Stalled,
 }, {
 	holds:  func(s subject) bool { return s.learner().Stuck() },

@@ -10,12 +10,6 @@ import (
 	"wirepaxos/paxos/wal"
 )
 
-// excludable is a Reader whose application refuses its clients while the node serves nothing.
-type excludable interface {
-	// Exclude gets the reason, or nil when the node is a member again. It must not block.
-	Exclude(why error)
-}
-
 // addRoster makes the node follow the roster, if its cluster bootstrapped itself.
 func (n *Node) addRoster(c *Config, state *cluster.State) (err error) {
 	if c.File.Charter == nil {
@@ -88,9 +82,7 @@ func (n *Node) exclude(v *roster.View) {
 // tellExclusion tells the application whether the node serves.
 func (n *Node) tellExclusion() {
 	for _, r := range n.learners {
-		if application, ok := r.reader.(excludable); ok {
-			application.Exclude(n.exclusion())
-		}
+		r.member.Exclude(n.exclusion())
 	}
 }
 

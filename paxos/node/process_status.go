@@ -22,6 +22,8 @@ type watched interface {
 	Trouble() []string
 }
 
+var _ watched = (*afxdp.Port)(nil)
+
 // Status reads the state of the process, between two cycles of its loop.
 func (p *Process) Status() (*control.Status, error) {
 	f := p.file()

@@ -40,18 +40,6 @@ func (c *clockReading) age(now, shows paxos.Time) paxos.Time {
 	return max(0, now-c.since)
 }
 
-// stallable is a Reader whose application can hang while the loop runs.
-type stallable interface {
-	// Stalled reports whether it is far behind its learner. It must not block.
-	Stalled() bool
-}
-
-// redirecting is a Reader whose application can send its clients to other members.
-type redirecting interface {
-	// SetCutOff says whether the node is cut off from the leader. It must not block.
-	SetCutOff(bool)
-}
-
 // addReporter starts the reports, unless all local nodes are clients.
 func (n *Node) addReporter(c *Config) {
 	if !c.Reports || n.servers()&n.here == 0 {
@@ -90,9 +78,7 @@ func (n *Node) tickReports() {
 		r.CheckQuorum(n.now)
 	}
 	for _, l := range n.learners {
-		if application, ok := l.reader.(redirecting); ok {
-			application.SetCutOff(n.isCutOff())
-		}
+		l.member.SetCutOff(n.isCutOff())
 	}
 	n.sendReports(n.servers(), false)
 }

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/internal/wire"
@@ -29,8 +30,9 @@ type learnerRole struct {
 	journal  *storage.Journal // log of delivered values; nil: storage is "memory"
 	transfer *transfer.Transfer
 	verifier *verifier
-	reader   Reader // nil: its application does not read
-	taken    uint64 // transfer.Taken at the last Node.reread
+	reader   Reader     // nil: its application does not read
+	member   app.Member // that reader, or app.Indifferent
+	taken    uint64     // transfer.Taken at the last Node.reread
 }
 
 func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
@@ -50,9 +52,12 @@ func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
 		lc.TakesAll = lc.NoGaps && state != nil
 	}
 	lc.Plain = !lc.TakesAll
-	r := &learnerRole{Learner: paxos.NewLearner(lc, c.Now)}
+	r := &learnerRole{Learner: paxos.NewLearner(lc, c.Now), member: app.Indifferent{}}
 	if c.Readers != nil {
 		r.reader = c.Readers(l.id)
+	}
+	if member, ok := r.reader.(app.Member); ok {
+		r.member = member
 	}
 	whole := state
 	if !lc.TakesAll {

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -166,15 +167,12 @@ func (n *Node) readHealth(s *control.Status, endpoints []cluster.Endpoint, now p
 	}
 }
 
-// refresher is a port that reads the driver's counters only when asked.
-type refresher interface{ RefreshDriverCounters() error }
-
 // readUsage reads what the loop and its ports have used. It also works after the loop's end.
 func (n *Node) readUsage(u *control.Usage, stats *dataplane.LoopStats, now paxos.Time) {
 	u.LoopVoluntary, u.LoopInvoluntary = stats.VoluntarySwitches, stats.InvoluntarySwitches
 	u.Drops = n.Counters.Lost()
 	for _, port := range n.ports {
-		if r, ok := port.(refresher); ok {
+		if r, ok := port.(portcap.Refresher); ok {
 			_ = r.RefreshDriverCounters() // on an error the last ones stay
 		}
 		c := port.Counters()

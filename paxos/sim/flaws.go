@@ -21,6 +21,8 @@ type checked struct {
 	refusedAt int64
 }
 
+var _ verify.Application = (*host)(nil)
+
 // Verified implements verify.Application.
 func (h *host) Verified() verify.Machine {
 	h.checked = checked{Machine: h.replica.Reader.(verify.Application).Verified(), h: h}

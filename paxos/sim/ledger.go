@@ -7,6 +7,7 @@ import (
 	"wirepaxos/internal/splitmix"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/replica"
 )
@@ -48,8 +49,7 @@ func newLedger(v *server, c *node.Config) *ledger {
 		MaxValue: minPartValue, Reopen: true, Patient: true, Commands: true}
 	if v.w.profile.callers {
 		c.Client.MaxValue = callerValue
-		r.Reader.(interface{ ServeCalls(paxos.NodeID, int) }).ServeCalls(paxos.NodeID(c.Nodes[0]),
-			callerValue)
+		r.Reader.(app.CallServer).ServeCalls(paxos.NodeID(c.Nodes[0]), callerValue)
 	}
 	if v.w.profile.overload {
 		c.Client.Outstanding = overloadOutstanding

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
@@ -57,7 +58,7 @@ func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == n
 // canFreeze reports whether the application has the state at the learner's position. After a start
 // a database may have a later one: see storage.DiskState.
 func (g *sender) canFreeze() bool {
-	database, ok := g.state.(interface{ Ahead() bool })
+	database, ok := g.state.(app.Database)
 	return g.state != nil && !(ok && database.Ahead())
 }
 

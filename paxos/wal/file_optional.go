@@ -106,3 +106,14 @@ func (f *Files) WriteEnd(b []byte) error {
 	}
 	return nil
 }
+
+// pathStore is a Store whose segments have names for messages.
+type pathStore interface{ Path(segment int) string }
+
+// A log finds these methods of its Store by type assertion.
+var (
+	_ endStore   = (*Files)(nil)
+	_ filler     = (*Files)(nil)
+	_ pathStore  = (*Files)(nil)
+	_ spaceStore = (*Files)(nil)
+)

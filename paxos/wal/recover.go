@@ -339,7 +339,7 @@ func damageAt(s Store, at place, sequence uint64) error {
 
 // nameOf names a segment in messages.
 func nameOf(s Store, segment int) string {
-	if files, ok := s.(interface{ Path(segment int) string }); ok {
+	if files, ok := s.(pathStore); ok {
 		return files.Path(segment)
 	}
 	return fmt.Sprint("segment ", segment)

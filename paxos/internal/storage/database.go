@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/wal"
 )
@@ -20,8 +21,7 @@ type DiskState interface {
 	// Replayed ends a start. Unless the database is known to this directory, it returns an error if
 	// that has more than checkpoint and log.
 	Replayed(known bool) error
-	// Ahead reports whether the database may have more than the learner has delivered.
-	Ahead() bool
+	app.Database
 }
 
 // Omission begins the application's part of a checkpoint that leaves the state to the database.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -24,8 +25,8 @@ type Journal struct {
 
 	nodeLog *NodeLog
 	voted   func(*paxos.Record) bool
-	disk    DiskState  // State, or nil
-	timed   timedState // likewise
+	disk    DiskState // State, or nil
+	timed   app.Timed // likewise
 
 	marks     []mark // in the order of the log
 	gaps      uint64 // so far
@@ -69,7 +70,7 @@ type triggers struct {
 
 	// As of the beginning of the last checkpoint.
 	growth  int64       // of the node's log
-	applied paxos.Time  // timedState.ApplyTime
+	applied paxos.Time  // app.Timed.ApplyTime
 	level   paxos.Level // the cluster version
 }
 
@@ -225,12 +226,6 @@ func (j *Journal) logLimit(size int64) int64 {
 func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
 	h = j.nodeLog.WAL.History(j.nodeLog.Store, from)
 	return h, h != nil && (from >= j.last.at || h.Bytes() <= j.last.size || j.disk != nil)
-}
-
-// timedState is an application that measures its work.
-type timedState interface {
-	// ApplyTime returns the time spent applying values since the start, replay included.
-	ApplyTime() paxos.Time
 }
 
 // replayIsLong reports whether a restart would repeat much more work than a checkpoint costs.

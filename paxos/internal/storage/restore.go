@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/app"
 	"wirepaxos/paxos/internal/frozen"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -99,7 +100,7 @@ func newJournal(c *JournalConfig) *Journal {
 	}
 	j.disk, _ = c.State.(DiskState)
 	if j.disk == nil { // a replay skips what the database has
-		j.timed, _ = c.State.(timedState)
+		j.timed, _ = c.State.(app.Timed)
 	}
 	a := c.Acceptor
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }

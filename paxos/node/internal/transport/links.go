@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/health"
@@ -67,7 +68,7 @@ func (t *Transport) addPeer(r *route, nodes paxos.NodeSet, roles cluster.Roles) 
 		lc.QueueBytes = max(t.config.QueueBytes, minLinkQueue)
 		long = pool.Memory(t.config.Memory).Bytes(longframe.BufferSize)
 	}
-	if device, ok := r.port.device.(interface{ RxCapacity() int }); ok {
+	if device, ok := r.port.device.(portcap.Sized); ok {
 		lc.RingFrames = device.RxCapacity() // the peer's is probably alike
 	}
 	udp := r.port.udp

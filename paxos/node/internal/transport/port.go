@@ -2,6 +2,7 @@ package transport
 
 import (
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
 )
@@ -65,17 +66,10 @@ func newPort(p dataplane.Port, mtu int) *port {
 	}
 }
 
-// slowPort also receives the frames that arrive on queues without a socket: see afxdp.Port.
-type slowPort interface{ BurstWasSlow() bool }
-
-// udpPort controls segmentation offload (GSO) and IP fragmentation on a UDP socket.
-type udpPort interface {
-	Segmenting() bool
-	SetSegmenting(on bool)
-	SetFragmenting(peer dataplane.Peer, on bool)
-	SetPadding(peer dataplane.Peer, on bool)
-	UnfragmentedMTU() int
-}
+type (
+	slowPort = portcap.Slow
+	udpPort  = portcap.UDP[dataplane.Peer]
+)
 
 // allocFrame returns an empty frame, which is valid until the next call, or nil. If the port has
 // none, it first transmits what is closed.

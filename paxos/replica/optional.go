@@ -1,0 +1,16 @@
+package replica
+
+import (
+	"wirepaxos/paxos/internal/app"
+	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/verify"
+)
+
+// The node finds these methods of its Reader and its State by type assertion.
+var (
+	_ app.Member         = (*reads)(nil)
+	_ app.CallServer     = (*reads)(nil)
+	_ call.Application   = (*reads)(nil)
+	_ verify.Application = (*reads)(nil)
+	_ app.Timed          = (*feeder)(nil)
+)
