@@ -23,6 +23,17 @@ func Printf(q *Queue, f func(string, ...any)) func(string, ...any) {
 	return func(format string, args ...any) { write(fmt.Sprintf(format, args...)) }
 }
 
+// Warner returns where warnings go: to l, or else to warn, or else nowhere.
+func Warner(l *slog.Logger, warn func(string, ...any)) func(string, ...any) {
+	switch {
+	case l != nil:
+		return func(format string, args ...any) { l.Warn(fmt.Sprintf(format, args...)) }
+	case warn != nil:
+		return warn
+	}
+	return func(string, ...any) {}
+}
+
 // Logger is Func for a logger.
 func Logger(q *Queue, l *slog.Logger) *slog.Logger {
 	if l == nil {

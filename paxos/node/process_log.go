@@ -19,7 +19,7 @@ const defaultDropInterval = 10 * time.Second
 func (p *Process) report() {
 	drops := time.NewTicker(p.dropInterval)
 	defer drops.Stop()
-	var told toldChanges
+	tell := p.eventSink()
 	var disks <-chan time.Time
 	if len(p.node.rolesWithLog) > 0 {
 		t := time.NewTicker(diskCheckInterval)
@@ -29,25 +29,37 @@ func (p *Process) report() {
 	for {
 		select {
 		case n, ok := <-p.notices:
-			if ok && p.spec.Info != nil && p.spec.Log == nil {
-				p.tellChange(&n, &told)
-			}
-			switch {
-			case !ok:
+			if !ok {
 				p.logDrops(func(read func()) error { read(); return nil }) // the loop has ended
 				return
-			case p.spec.Log != nil:
-				logNotice(p.spec.Log, &n)
-			case p.spec.Notice != nil:
-				p.spec.Notice(n)
-			case slices.Contains(availabilityEvents, n.Event.Kind):
-				p.spec.warn("%v %d: %v", n.Role, n.Node, n.Event)
 			}
+			tell(n)
 		case <-drops.C:
 			p.sampleFaults(p.loop.Inspect)
 			p.logDrops(p.loop.Inspect)
 		case <-disks:
 			p.reportDisks()
+		}
+	}
+}
+
+// eventSink returns where events go. This is the ranking that Spec.Log describes; logs.Warner has
+// that of warnings.
+func (p *Process) eventSink() func(Notice) {
+	s := &p.spec
+	if s.Log != nil {
+		return func(n Notice) { logNotice(s.Log, &n) }
+	}
+	var told toldChanges
+	return func(n Notice) {
+		if s.Info != nil {
+			p.tellChange(&n, &told)
+		}
+		switch {
+		case s.Notice != nil:
+			s.Notice(n)
+		case slices.Contains(availabilityEvents, n.Event.Kind):
+			s.warn("%v %d: %v", n.Role, n.Node, n.Event)
 		}
 	}
 }

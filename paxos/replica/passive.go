@@ -14,6 +14,8 @@ import (
 // machine should run. The simulator does that. One goroutine calls everything here.
 //
 // Reader, Source, Takes and Deliver go into node.Config. Passive is also the learner's node.State.
+//
+// Deprecated: Only the simulator needs it. Use Open, and test a machine with package replicatest.
 type Passive struct {
 	core
 	Reader node.Reader
@@ -24,6 +26,8 @@ type Passive struct {
 
 // NewPassive makes a replica for one run of a node. sent gets each value that the client
 // takes, before it leaves.
+//
+// Deprecated: Only the simulator needs it: see Passive.
 func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, sequence uint64,
 	value []byte)) *Passive {
 	p := &Passive{}
@@ -122,7 +126,9 @@ func (p *Passive) Restore(r io.Reader) error {
 	return p.applier.restore(r)
 }
 
-// Call is a call of Submit or Read.
+// Call is a call of Passive.Submit or Passive.Read.
+//
+// Deprecated: Only the simulator needs it: see Passive.
 type Call struct {
 	request *request    // nil: it goes in parts
 	parts   *submission // else nil

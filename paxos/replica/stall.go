@@ -214,12 +214,12 @@ func (w *watchdog) notify(why error) {
 }
 
 func (w *watchdog) warn(format string, args ...any) {
-	switch c := w.config; {
-	case c.Log != nil:
-		logs.Logger(&w.log, c.Log).Warn(fmt.Sprintf(format, args...), "group", c.File.Group)
-	case c.Warn != nil:
-		logs.Printf(&w.log, c.Warn)(format, args...)
+	c := w.config
+	log := logs.Logger(&w.log, c.Log)
+	if log != nil {
+		log = log.With("group", c.File.Group)
 	}
+	logs.Warner(log, logs.Printf(&w.log, c.Warn))(format, args...)
 }
 
 // status answers for the replica's loop, also if the command that stalls is on that loop.
