@@ -17,7 +17,7 @@ import (
 // between two cycles.
 
 func (n *Node) refreshDeadlines() {
-	for _, s := range n.localRoles {
+	for _, s := range n.roles.all {
 		s.due = min(s.due, s.role.Deadline())
 	}
 }
@@ -54,7 +54,7 @@ func (n *Node) parseTarget(text string) (t roster.Target, err error) {
 		return t, fmt.Errorf("%q is no node id: want the number of an acceptor", text)
 	case err != nil:
 		return n.roster.View().ParseAddress(text)
-	case number == 0 || n.roster != nil && number < paxos.MaxNodes:
+	case number == 0, n.roster != nil && number < paxos.MaxNodes:
 		return roster.Target{ID: paxos.NodeID(number)}, nil
 	}
 	acceptor, err := n.currentFile().Find(cluster.Acceptor, uint16(number))
@@ -141,7 +141,7 @@ func (n *Node) membersStatus(r *paxos.Proposer, now paxos.Time) *control.Members
 
 // leadingProposer returns the local proposer that leads, or else any local proposer, or nil.
 func (n *Node) leadingProposer() (id paxos.NodeID, r *paxos.Proposer) {
-	for _, one := range n.proposers {
+	for _, one := range n.roles.proposers {
 		if _, leads := one.Leading(); leads || r == nil {
 			id, r = one.node, one.Proposer
 		}

@@ -17,8 +17,8 @@ func (s *site) refuses(at *started, leaves, joins, text string) {
 	s.t.Helper()
 	s.until("the leader says "+text, func() bool {
 		answer, err := at.process.AnswerMembers([]string{leaves, joins})
-		return err != nil && strings.Contains(err.Error(), text) ||
-			err == nil && strings.Contains(answer.(*control.MembersAnswer).Refused, text)
+		return (err != nil && strings.Contains(err.Error(), text)) ||
+			(err == nil && strings.Contains(answer.(*control.MembersAnswer).Refused, text))
 	})
 }
 

@@ -45,7 +45,9 @@ func HostDirs(names []string) *StateDirs { return recovery.HostDirs(names) }
 // are unchanged.
 func BeginAnew(f *cluster.File, id uint64, dirs []string, output io.Writer) error {
 	if len(dirs) == 0 {
-		f.Cluster, f.First, f.Firsts = id, 0, nil
+		f.Cluster = id
+		f.First = 0
+		f.Firsts = nil
 		return nil
 	}
 	_, err := HostDirs(dirs).BeginAnew(f, id, output)

@@ -17,7 +17,10 @@ import (
 func benchFile(b *testing.B, batch cluster.Batch) *cluster.File {
 	b.Helper()
 	f := cluster.New()
-	f.Transport, f.Batch, f.Window, f.ValueBytes = cluster.TransportMem, batch, 1<<14, 1<<22
+	f.Transport = cluster.TransportMem
+	f.Batch = batch
+	f.Window = 1 << 14
+	f.ValueBytes = 1 << 22
 	for _, n := range []struct {
 		roles    cluster.Roles
 		endpoint string
@@ -240,7 +243,7 @@ func BenchmarkReceive(b *testing.B) {
 				}
 			}
 			port.frame = data[:w.Finish()]
-			inbox, left := &n.localRoles[0].inbox, n.net.Poll(0)
+			inbox, left := &n.roles.all[0].inbox, n.net.Poll(0)
 			b.ReportAllocs()
 			for b.Loop() {
 				if left == 0 {
@@ -270,15 +273,17 @@ func BenchmarkTransmit(b *testing.B) {
 			}
 			n := newBenchNode(b, f, "near", port, nil, 0)
 			value := make([]byte, paxos.ValueOverhead+64)
-			s := n.localRoles[0]
+			s := n.roles.all[0]
 			b.ReportAllocs()
 			for b.Loop() {
 				s.out.Reset()
 				for i := range messages {
 					for to := paxos.NodeID(1); to <= 4; to++ {
 						m := s.out.Send(paxos.KindAccept, to)
-						m.Ballot, m.Instance, m.Total, m.Data = paxos.MakeBallot(1, 5),
-							paxos.Instance(i), uint32(len(value)), value
+						m.Ballot = paxos.MakeBallot(1, 5)
+						m.Instance = paxos.Instance(i)
+						m.Total = uint32(len(value))
+						m.Data = value
 					}
 				}
 				before := port.counters.TxFrames

@@ -25,10 +25,10 @@ func (n *Node) addCalls(c *Config) {
 		return
 	}
 	s := &calls{node: n, net: n.net}
-	for _, r := range n.proposers {
+	for _, r := range n.roles.proposers {
 		s.proposer = r
 	}
-	for _, r := range n.learners {
+	for _, r := range n.roles.learners {
 		if a, ok := r.reader.(call.Application); ok {
 			s.callee, s.learner = a.Callee(), r
 		}
@@ -58,8 +58,9 @@ func (n *Node) readCall(in *transport.Input) {
 	head := call.HeadOf(value)
 	if kind != call.Command {
 		delivered, _, _ := s.learner.Delivered()
-		s.callee.Query(value, len(value) == call.HeadSize || // it only ends earlier queries
-			kind == call.StaleQuery && head.Since <= delivered && !s.learner.Frozen())
+		onlyEnds := len(value) == call.HeadSize // it only ends earlier queries
+		mayBeStale := kind == call.StaleQuery && head.Since <= delivered && !s.learner.Frozen()
+		s.callee.Query(value, onlyEnds || mayBeStale)
 		return
 	}
 	s.callee.Submit(value, s.Server)

@@ -12,7 +12,9 @@ import (
 // newReplicaRig is replica 1 of three, on a loop that sleeps. Client 4 is elsewhere.
 func newReplicaRig(t *testing.T) *rig {
 	f := cluster.New()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportMem, 1<<12, 1<<20
+	f.Transport = cluster.TransportMem
+	f.Window = 1 << 12
+	f.ValueBytes = 1 << 20
 	for id, endpoint := range []string{"a", "b", "c", "client"} {
 		n := cluster.NewNode(uint16(id+1), cluster.Replica)
 		if endpoint == "client" {

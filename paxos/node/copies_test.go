@@ -18,7 +18,11 @@ func TestHiTellsWhatALearnerHolds(t *testing.T) {
 	}{
 		"no application": {nil, paxos.FlagPlain},
 		"no state":       {func(s *Spec) { s.Deliver = deliver }, paxos.FlagPlain | paxos.FlagLast},
-		"gaps": {func(s *Spec) { s.Deliver, s.States, s.AllowGaps = deliver, states, true },
+		"gaps": {func(s *Spec) {
+			s.Deliver = deliver
+			s.States = states
+			s.AllowGaps = true
+		},
 			paxos.FlagPlain},
 		"a replica": {func(s *Spec) { s.Deliver, s.States = deliver, states }, paxos.FlagValues},
 	} {

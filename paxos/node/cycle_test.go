@@ -44,7 +44,10 @@ type packed struct {
 func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding int) *packed {
 	t.Helper()
 	f := cluster.New()
-	f.Transport, f.Batch, f.Window, f.ValueBytes = cluster.TransportMem, batch, 1<<14, 1<<22
+	f.Transport = cluster.TransportMem
+	f.Batch = batch
+	f.Window = 1 << 14
+	f.ValueBytes = 1 << 22
 	if err := f.SetMulticast(multicast); err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +78,10 @@ func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding 
 				Source: p.source},
 			Deliver: func(paxos.NodeID, *paxos.Delivery) {}},
 	} {
-		s.File, s.StateDir, s.Core, s.Idle = f, t.TempDir(), CoreOfFile, cluster.IdleYield
+		s.File = f
+		s.StateDir = t.TempDir()
+		s.Core = CoreOfFile
+		s.Idle = cluster.IdleYield
 		if err := f.KeepIdentities(s.StateDir); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +89,7 @@ func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding 
 		if err != nil {
 			t.Fatal(err)
 		}
-		process.node.startWrite = atOnce
+		process.node.disk.startWrite = atOnce
 		t.Cleanup(process.Close)
 		p.processes, p.now = append(p.processes, process), process.node.now
 	}

@@ -37,7 +37,7 @@ func TestDamagedLogsOfAnAcceptorAreKept(t *testing.T) {
 	if a.Seat() != 0 || !strings.Contains(a.noVoteReason, path) {
 		t.Errorf("join epoch %d: %s", a.Seat(), a.noVoteReason)
 	}
-	r.node.wakeWriter = func(*wal.Log) {}
+	r.node.disk.wakeWriter = func(*wal.Log) {}
 	r.answerRecall()
 	readmit, beat := r.readmit(), heartbeat
 	binary.LittleEndian.PutUint64(readmit.Data, uint64(a.Identity()))

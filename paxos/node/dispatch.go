@@ -50,7 +50,7 @@ func (n *Node) readFrame() {
 // It reports whether there is such a role.
 func (n *Node) enqueue(m *paxos.Message, nodes paxos.NodeSet, to cluster.Roles) (found bool) {
 	n.net.Observe(m)
-	for _, s := range n.localRoles {
+	for _, s := range n.roles.all {
 		if to&s.kind == 0 || nodes&s.set == 0 {
 			continue
 		}
@@ -77,7 +77,7 @@ func (n *Node) sendOutbox(s *localRole) {
 		n.send(s, s.out.After)
 	}
 	for _, e := range s.out.Events {
-		n.notice(Notice{Node: s.node, Role: s.kind, Event: e})
+		n.hooks.notice(Notice{Node: s.node, Role: s.kind, Event: e})
 	}
 }
 

@@ -101,7 +101,7 @@ func (r *rig) border(endpoint string, frame []byte) map[cluster.Roles]int {
 	port.In = append(port.In, frame)
 	r.node.receive(slices.Index(r.Process.ports, dataplane.Port(port)))
 	got := map[cluster.Roles]int{}
-	for _, s := range r.node.localRoles {
+	for _, s := range r.node.roles.all {
 		got[s.kind] += len(s.inbox)
 		s.inbox = s.inbox[:0]
 	}
@@ -185,7 +185,9 @@ func TestUnknownKindIsSkipped(t *testing.T) {
 			w.Append(&m)
 		}
 		second := b[paxos.FrameHeaderSize+paxos.EncodedSize(&m):]
-		second[0], second[2], second[3] = 0xfe, byte(size), byte(size>>8)
+		second[0] = 0xfe
+		second[2] = byte(size)
+		second[3] = byte(size >> 8)
 		before := r.node.Counters.Dropped[paxos.DropKind]
 		got := r.border("a", b[:w.Finish()])[cluster.Proposer]
 		dropped := r.node.Counters.Dropped[paxos.DropKind] - before

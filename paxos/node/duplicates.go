@@ -60,11 +60,11 @@ func (n *Node) addDuplicates(c *Config) error {
 		}
 		return nil
 	})
-	if len(n.acceptors) == 0 {
+	if len(n.roles.acceptors) == 0 {
 		return nil
 	}
-	state := n.acceptors[0].state
-	d.hadVote = n.acceptors[0].Seat() != 0
+	state := n.roles.acceptors[0].state
+	d.hadVote = n.roles.acceptors[0].Seat() != 0
 	d.why = yieldedError(name, state)
 	d.mark = wal.NewWork(name, "cannot mark its state directory as a copy", func() error {
 		return state.Replace(yieldedEnding, func(w io.Writer) error {
@@ -96,10 +96,10 @@ func yieldedError(name string, state *cluster.State) error {
 // standing returns what the process says of itself in the response to a challenge.
 func (n *Node) standing() transport.Standing {
 	d := &n.duplicates
-	if len(n.acceptors) == 0 || d.yielded.Load() {
+	if len(n.roles.acceptors) == 0 || d.yielded.Load() {
 		return transport.Standing{Yielded: d.yielded.Load()}
 	}
-	r := n.acceptors[0]
+	r := n.roles.acceptors[0]
 	d.confirmed = d.confirmed || !r.Asks()
 	return transport.Standing{JoinEpoch: r.Seat(), Promised: r.Promised(), High: r.High(),
 		Confirmed: d.confirmed}
@@ -142,7 +142,7 @@ func (n *Node) noteDuplicate(found transport.Duplicate) {
 func (n *Node) yield() {
 	n.duplicates.yielded.Store(true)
 	n.audible = 0
-	for _, s := range n.localRoles {
+	for _, s := range n.roles.all {
 		s.inbox = s.inbox[:0]
 	}
 	n.tellExclusion()
@@ -151,14 +151,14 @@ func (n *Node) yield() {
 // tickDuplicates writes the mark and the log lines, off the loop.
 func (n *Node) tickDuplicates() {
 	d := &n.duplicates
-	if d.yielded.Load() && d.mark != nil && d.mark.Poll(n.now, n.startWrite) {
+	if d.yielded.Load() && d.mark != nil && d.mark.Poll(n.now, n.disk.startWrite) {
 		d.mark = nil
 	}
 	d.tell.Ended(n.now)
 	if d.untold != 0 && d.tell.Idle(n.now) {
 		d.telling = d.seen[d.untold.Least()].Duplicate
 		d.untold &= d.untold - 1
-		d.tell.Begin(n.startWrite)
+		d.tell.Begin(n.disk.startWrite)
 	}
 	d.due = math.MaxInt64
 	unmarked := d.yielded.Load() && d.mark != nil

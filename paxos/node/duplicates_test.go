@@ -193,11 +193,11 @@ func TestYieldedProcessIsMute(t *testing.T) {
 	h := w.h[3]
 	h.node.yield()
 	w.Run(100)
-	high := h.node.acceptors[0].High()
+	high := h.node.roles.acceptors[0].High()
 	clear(w.h[1].stepped)
 	w.awaitValues(w.h[1], w.h[2])
 	w.awaitVerdict(control.Degraded, w.h[1], w.h[2])
-	if w.h[1].stepped[h.node.incarnation] || h.node.acceptors[0].High() != high {
+	if w.h[1].stepped[h.node.incarnation] || h.node.roles.acceptors[0].High() != high {
 		t.Error("its roles still take part")
 	}
 }

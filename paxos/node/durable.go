@@ -78,21 +78,24 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 		Among: among})
 }
 
-// logOf returns the log of a node. Its first role opens it.
+// logOf returns the log of a node. Its first role opens it, and its other roles follow at once.
 func (n *Node) logOf(c *Config, id uint16, s *cluster.State) *storage.NodeLog {
-	if last := len(n.nodeLogs) - 1; last >= 0 && n.nodeLogs[last].Dir == s {
-		return n.nodeLogs[last]
+	if last := len(n.disk.logs) - 1; last >= 0 && n.disk.logs[last].Dir == s {
+		return n.disk.logs[last]
 	}
-	n.nodeLogs = append(n.nodeLogs,
+	if slices.ContainsFunc(n.disk.logs, func(l *storage.NodeLog) bool { return l.Dir == s }) {
+		panic(fmt.Sprintf("node %d: its log would get two writers", id))
+	}
+	n.disk.logs = append(n.disk.logs,
 		&storage.NodeLog{Dir: s, Config: c.logConfig(id), OpenStore: c.LogStore})
-	return n.nodeLogs[len(n.nodeLogs)-1]
+	return n.disk.logs[len(n.disk.logs)-1]
 }
 
 // finishLogs ends the start of the logs that are written, and drops what was read of them.
 func (n *Node) finishLogs() error {
-	n.nodeLogs = slices.DeleteFunc(n.nodeLogs,
+	n.disk.logs = slices.DeleteFunc(n.disk.logs,
 		func(h *storage.NodeLog) bool { return h.WAL == nil })
-	for _, nodeLog := range n.nodeLogs {
+	for _, nodeLog := range n.disk.logs {
 		if err := nodeLog.Convert(0); err != nil { // a node with a learner has done so
 			return fmt.Errorf("acceptor %d: %w", nodeLog.Config.Identity.Node, err)
 		}
@@ -104,13 +107,13 @@ func (n *Node) finishLogs() error {
 
 // sendHeld sends the promises and votes whose WAL records are synced.
 func (n *Node) sendHeld() (sent int) {
-	for _, r := range n.durableAcceptors {
+	for _, r := range n.roles.durableAcceptors {
 		if !r.durable.CanRelease() {
 			continue
 		}
 		list := r.durable.Release()
-		if n.onReleased != nil {
-			n.onReleased(r.node, list)
+		if n.hooks.released != nil {
+			n.hooks.released(r.node, list)
 		}
 		n.send(r.localRole, list)
 		sent += len(list)
@@ -120,16 +123,16 @@ func (n *Node) sendHeld() (sent int) {
 
 // startWriting wakes the WAL writers that have a group commit to make.
 func (n *Node) startWriting() {
-	for _, l := range n.nodeLogs {
+	for _, l := range n.disk.logs {
 		if l.TakeWakeup(n.now) {
-			n.wakeWriter(l.WAL)
+			n.disk.wakeWriter(l.WAL)
 		}
 	}
 }
 
 // waitsForDisk reports whether a vote or a promise waits for its group commit.
 func (n *Node) waitsForDisk() bool {
-	for _, r := range n.acceptors {
+	for _, r := range n.roles.acceptors {
 		if r.durable != nil && r.durable.Held.Len() > 0 {
 			return true
 		}
@@ -139,7 +142,7 @@ func (n *Node) waitsForDisk() bool {
 
 // Logs calls visit with each WAL of the local nodes. The caller runs their writers.
 func (n *Node) Logs(visit func(l *wal.Log, s wal.Store)) {
-	for _, l := range n.nodeLogs {
+	for _, l := range n.disk.logs {
 		visit(l.WAL, l.Store)
 	}
 }
@@ -154,7 +157,7 @@ func (c *Config) logConfig(id uint16) wal.Config {
 // recallAgain makes the durable acceptors repeat their rollback check. It drops the promises and
 // votes that wait for the disk.
 func (n *Node) recallAgain() {
-	for _, r := range n.durableAcceptors {
+	for _, r := range n.roles.durableAcceptors {
 		r.RecallAgain(paxos.Time(n.file.Timing.Retry))
 		r.durable.Held.Take(math.MaxUint64)
 		r.due = 0

@@ -28,19 +28,21 @@ type postponed struct {
 // planEarlyFlush decides whether the node flushes early. Only a loop that spins has the time for a
 // second flush; any other shares its core. With a log, votes wait for the disk anyway.
 func (n *Node) planEarlyFlush(c *Config) {
-	if c.VoteDelay == 0 || len(n.nodeLogs) > 0 || len(n.acceptors) == 0 || len(n.learners) == 0 {
+	acceptors, learners := n.roles.acceptors, n.roles.learners
+	if c.VoteDelay == 0 || len(n.disk.logs) > 0 || len(acceptors) == 0 || len(learners) == 0 {
 		return
 	}
 	n.early.possible = true
-	n.acceptors[len(n.acceptors)-1].pushes, n.learners[len(n.learners)-1].pushes = true, true
+	acceptors[len(acceptors)-1].pushes = true
+	learners[len(learners)-1].pushes = true
 }
 
 // whoMayWait returns the nodes that are not on the way of the value which has just arrived.
 func (n *Node) whoMayWait() paxos.NodeSet {
-	if in := n.acceptors[0].inbox; len(in) > 0 && in[0].Kind == paxos.KindAccept {
+	if in := n.roles.acceptors[0].inbox; len(in) > 0 && in[0].Kind == paxos.KindAccept {
 		return n.net.BehindReply()
 	}
-	for _, p := range n.proposers {
+	for _, p := range n.roles.proposers {
 		if len(p.inbox) > 0 && p.inbox[0].Kind == paxos.KindSubmit {
 			return n.net.BehindFollower(&p.inbox[0])
 		}

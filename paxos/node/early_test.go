@@ -72,14 +72,18 @@ func (p *lonePath) Fill(_ paxos.Time, c *client.Client) {
 // newLonePath returns a cluster in which a follower answers the client.
 func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 	f := cluster.New()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportMem, 1<<10, 1<<20
+	f.Transport = cluster.TransportMem
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
 	for i, roles := range []cluster.Roles{cluster.Replica, cluster.Replica, cluster.Replica,
 		cluster.Client} {
 		n := cluster.NewNode(uint16(i+1), roles)
 		n.Endpoint = fmt.Sprint(n.ID)
 		f.Nodes = append(f.Nodes, n)
 	}
-	p, dir, random := &lonePath{now: 1e9, wanted: 20}, t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	p := &lonePath{now: 1e9, wanted: 20}
+	dir := t.TempDir()
+	random := rand.New(rand.NewPCG(1, 2))
 	for _, node := range f.Nodes {
 		p.ports[node.ID] = &tracedPort{path: p, id: dataplane.Peer(node.ID)}
 		c := Config{File: f, Nodes: []uint16{node.ID}, Ports: []dataplane.Port{p.ports[node.ID]},
@@ -109,7 +113,7 @@ func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 		}
 	}
 	p.settle()
-	c, byID := p.nodes[4].clients[0], p.nodes
+	c, byID := p.nodes[4].roles.clients[0], p.nodes
 	if c.Proposer() == c.Learner() {
 		t.Fatal("the leader answers")
 	}
@@ -204,10 +208,10 @@ func TestPostponedKeepTheirOrder(t *testing.T) {
 			Ballot: paxos.MakeBallot(1, 1)}), append(want, i)
 	}
 	n.early.later = paxos.SetOf(to)
-	n.send(n.proposers[0].localRole, list)
+	n.send(n.roles.proposers[0].localRole, list)
 	p.cycle(1)
 	p.nodes[3].receive(0)
-	for _, m := range p.nodes[3].acceptors[0].inbox {
+	for _, m := range p.nodes[3].roles.acceptors[0].inbox {
 		got = append(got, m.Instance)
 	}
 	if !slices.Equal(got, want) {
@@ -219,7 +223,7 @@ func TestPostponedKeepTheirOrder(t *testing.T) {
 func TestPostponedKeepTheirJoinEpoch(t *testing.T) {
 	p := newLonePath(t, func(*Config) {})
 	n, leader := p.nodes[2], p.nodes[1]
-	a, to := n.acceptors[0], leader.here.Least()
+	a, to := n.roles.acceptors[0], leader.here.Least()
 	castIn := a.Seat() + 1
 	n.net.SetJoinEpoch(a.index, castIn)
 	n.early.later = leader.here
@@ -228,7 +232,7 @@ func TestPostponedKeepTheirJoinEpoch(t *testing.T) {
 	n.setJoinEpoch(a)
 	p.cycle(2)
 	leader.receive(0)
-	if in := leader.proposers[0].inbox; len(in) != 1 || in[0].FromSeat != castIn {
+	if in := leader.roles.proposers[0].inbox; len(in) != 1 || in[0].FromSeat != castIn {
 		t.Errorf("the leader gets %+v, want one vote of epoch %d", in, castIn)
 	}
 }
@@ -238,9 +242,9 @@ func TestPostponedKeepTheirJoinEpoch(t *testing.T) {
 func TestLeftMessagesAreReadFirst(t *testing.T) {
 	p := newLonePath(t, func(*Config) {})
 	n := p.nodes[1]
-	proposer, acceptor := n.proposers[0].localRole, n.acceptors[0].localRole
+	proposer, acceptor := n.roles.proposers[0].localRole, n.roles.acceptors[0].localRole
 	give := func(s *localRole) { s.inbox = append(s.inbox, paxos.Message{}) }
-	n.observe = func(s Stepped) { // the two answer each other without end
+	n.hooks.observe = func(s Stepped) { // the two answer each other without end
 		switch s.Role {
 		case cluster.Proposer:
 			give(acceptor)

@@ -37,8 +37,8 @@ func newHeld(t *testing.T, works *bool) (*rig, *acceptorRole) {
 			return badBlocks{files, works}
 		}
 	})
-	r.node.wakeWriter = func(*wal.Log) {}
-	r.node.startWrite = func(w *wal.Work) { _ = w.Do() }
+	r.node.disk.wakeWriter = func(*wal.Log) {}
+	r.node.disk.startWrite = func(w *wal.Work) { _ = w.Do() }
 	return r, r.roleOf(acceptor1, cluster.Acceptor).owner.acceptor
 }
 
@@ -76,7 +76,7 @@ func TestNodeEndsWhenItsVotesCanBeRead(t *testing.T) {
 func TestNodeEndsAfterAFailedWrite(t *testing.T) {
 	t.Parallel()
 	r := newRestored(t)
-	log := r.node.nodeLogs[0].WAL
+	log := r.node.disk.logs[0].WAL
 	log.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: leaderBallot}}, 0)
 	if _, ok := log.Next(r.now); !ok || r.checkDisks() != nil {
 		t.Fatalf("nothing is written, or the node ends: %v", r.checkDisks())

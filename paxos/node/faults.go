@@ -176,7 +176,7 @@ func (s subject) worstState(table []faultKind) health.State {
 // from a fault of another member.
 func (n *Node) warnings(now paxos.Time) (own, effects []fault) {
 	var all []fault
-	for _, r := range n.localRoles {
+	for _, r := range n.roles.all {
 		all = append(all, n.subjectOf(r, now).faults(storageFaults, roleFaults(r.kind))...)
 	}
 	all = append(all, subject{n: n, now: now}.faults(nodeFaults)...)

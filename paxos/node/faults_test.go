@@ -28,6 +28,8 @@ func TestRowsAreComplete(t *testing.T) {
 				t.Errorf("%s row %d has %d conditions", name, i, len(conditions))
 			case needsText != hasText:
 				t.Errorf("%s row %d needs a text: %v, has one: %v", name, i, needsText, hasText)
+			case k.state > health.Unready:
+				t.Errorf("%s row %d has a state that no report can carry", name, i)
 			case !needsText && k.state == health.OK:
 				t.Errorf("%s row %d is in no view", name, i)
 			}
@@ -50,8 +52,8 @@ func TestOneFaultInAllViews(t *testing.T) {
 		cluster.Proposer: true} {
 		o := newOutage(t, 1, false)
 		n := o.first.node
-		i := slices.IndexFunc(n.localRoles, func(r *localRole) bool { return r.kind == kind })
-		failStateWrite(t, n.localRoles[i], syscall.EIO)
+		i := slices.IndexFunc(n.roles.all, func(r *localRole) bool { return r.kind == kind })
+		failStateWrite(t, n.roles.all[i], syscall.EIO)
 		want := []string{fmt.Sprintf("%v is stuck: %v", kind, syscall.EIO)}
 		s := o.status(o.first)
 		if !slices.Equal(s.Trouble, want) {
@@ -77,7 +79,7 @@ func TestOnlyTheFirstStepIsAFault(t *testing.T) {
 	o.Stop(o.leader)
 	o.Stop(o.second)
 	o.Run(3000)
-	o.first.node.acceptors[0].Doubt()
+	o.first.node.roles.acceptors[0].Doubt()
 	s := o.status(o.first)
 	id := o.first.id
 	want := []string{

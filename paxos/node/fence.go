@@ -15,7 +15,7 @@ func (n *Node) addFence(c *Config) {
 	if err != nil || !self.IsRecovered() {
 		return
 	}
-	for _, r := range n.acceptors {
+	for _, r := range n.roles.acceptors {
 		n.fence, n.fenced = found.NewFence(self, c.Draw), r.localRole
 	}
 }
@@ -25,14 +25,14 @@ func (n *Node) tickFence() {
 	s, before := n.fenced, n.fence.Rival()
 	n.fence.Tick(n.now, n.voters(), func(h found.Header) { n.net.SendBootstrap(h, nil) })
 	if n.fence.Rival() != before {
-		n.notice(Notice{Node: s.node, Role: s.kind,
+		n.hooks.notice(Notice{Node: s.node, Role: s.kind,
 			Event: paxos.Event{Kind: paxos.EventFenced, Node: n.fence.Rival()}})
 	}
 }
 
 // voters returns the size of the membership, or 0 if no local acceptor is in it.
 func (n *Node) voters() int {
-	for _, r := range n.acceptors {
+	for _, r := range n.roles.acceptors {
 		if m := r.Members(); m.Has(r.node) {
 			return m.Size()
 		}
@@ -43,7 +43,7 @@ func (n *Node) voters() int {
 // votersIfVoting is voters for the answers to other clusters' fences: it returns 0 for a member
 // that has lost its vote. An acceptor in its rollback check has not, and may vote at any moment.
 func (n *Node) votersIfVoting() int {
-	for _, r := range n.acceptors {
+	for _, r := range n.roles.acceptors {
 		if r.Seat() != 0 {
 			return n.voters()
 		}

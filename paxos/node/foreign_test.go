@@ -17,7 +17,9 @@ import (
 
 // startForeign starts a node of cluster 0xf at its listed address.
 func (w *internet) startForeign(id uint16, keys seal.Keys) *roamingHost {
-	file, own, other := w.File, w.Keys, *w.File
+	file := w.File
+	own := w.Keys
+	other := *w.File
 	other.Cluster = 0xf
 	w.File, w.Keys = &other, keys
 	defer func() { w.File, w.Keys = file, own }()
@@ -32,7 +34,7 @@ func TestForeignPeerIsNamed(t *testing.T) {
 		w.awaitValues(h[1:4]...)
 		w.Stop(h[3])
 		logged := 0
-		h[1].node.notice = func(n Notice) {
+		h[1].node.hooks.notice = func(n Notice) {
 			if n.Event == (paxos.Event{Kind: paxos.EventForeign, Node: 3}) {
 				logged++
 			}
@@ -164,7 +166,7 @@ func TestFenceLetsTheRollbackCheckPass(t *testing.T) {
 		s.inbox = append(s.inbox, paxos.Message{Kind: k, From: proposer9})
 	}
 	var got []paxos.Message
-	n.observe = func(step Stepped) { got = step.In }
+	n.hooks.observe = func(step Stepped) { got = step.In }
 	n.stepRole(r.now, s)
 	if len(got) != 1 || got[0].Kind != paxos.KindWord {
 		t.Errorf("the acceptor got %v", got)

@@ -37,7 +37,9 @@ func newMesh(t testing.TB, mtu, size int, change func(*Config)) *mesh {
 		r.pattern = binary.LittleEndian.AppendUint32(r.pattern, uint32(len(r.pattern))*0x9e3779b1)
 	}
 	f := cluster.New()
-	f.Transport, f.MTU, f.MaxValue = cluster.TransportMem, mtu, paxos.MaxValueBytes
+	f.Transport = cluster.TransportMem
+	f.MTU = mtu
+	f.MaxValue = paxos.MaxValueBytes
 	f.Window, f.ValueBytes = 1<<12, 1<<24
 	const replica = cluster.Acceptor | cluster.Proposer | cluster.Learner
 	for i, roles := range []cluster.Roles{replica, replica, replica, cluster.Client} {

@@ -36,8 +36,13 @@ type roamingHost struct {
 
 func newInternet(t *testing.T, seed uint64, keyed bool, link cluster.Link) *internet {
 	f := cluster.New()
-	f.Cluster, f.Link, f.Storage = seed, link, cluster.StorageWAL
-	f.Window, f.ValueBytes, f.MaxValue, f.Sessions = 1<<10, 1<<18, 4000, 16
+	f.Cluster = seed
+	f.Link = link
+	f.Storage = cluster.StorageWAL
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 18
+	f.MaxValue = 4000
+	f.Sessions = 16
 	w := &internet{Internet: fakeport.NewInternet[*roamingHost](t, f, keyed)}
 	w.Cycle = w.cycle
 	w.Describe = func(h *roamingHost) string {

@@ -20,7 +20,7 @@ func newRestored(t *testing.T) *rig {
 		}
 	}
 	r := newRig(t, f, "a", nil)
-	r.node.wakeWriter = func(*wal.Log) {} // writeLogs writes
+	r.node.disk.wakeWriter = func(*wal.Log) {} // writeLogs writes
 	return r
 }
 

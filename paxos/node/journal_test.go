@@ -109,7 +109,7 @@ func TestLoopEndsThePauseOfAJournal(t *testing.T) {
 		x.choose(0, 7)
 		x.pass(7)
 		told, end := 0, j.WAL.PauseEnds()
-		n.wakeWriter = func(*wal.Log) { told++ }
+		n.disk.wakeWriter = func(*wal.Log) { told++ }
 		if due := n.Deadline(); inMemory && due > end {
 			t.Errorf("it sleeps until %d, and the pause ends at %d", due, end)
 		}

@@ -53,7 +53,9 @@ func keyFile(t *testing.T, keys seal.Keys) string {
 // With a key the incarnation begins with a restart counter. It is at least the Unix time,
 // for nodes that lost their disk. A wrong clock does not exhaust it.
 func TestStartsAreCounted(t *testing.T) {
-	f, dir, path := rigFile(t), t.TempDir(), keyFile(t, testKeys)
+	f := rigFile(t)
+	dir := t.TempDir()
+	path := keyFile(t, testKeys)
 	last := paxos.Incarnation(time.Now().Unix())<<8 - 1
 	for range 3 {
 		r := newRig(t, f, "m", func(s *Spec) { s.StateDir, s.KeyFile = dir, path })
@@ -78,7 +80,9 @@ func TestEmptyStartsInOneSecondAreOrdered(t *testing.T) {
 	var last paxos.Incarnation
 	for i, ms := range []int64{0, 5, 500, 999} {
 		m := openNode(t, func(_ *cluster.File, c *Config) {
-			c.Keys, c.Started, c.startedAt = testKeys, 1000, time.Unix(1000, ms*1e6)
+			c.Keys = testKeys
+			c.Started = 1000
+			c.startedAt = time.Unix(1000, ms*1e6)
 			c.Draw = func() uint64 { return ^uint64(i) }
 		})
 		got := m.node.incarnation
@@ -96,7 +100,9 @@ func TestEmptyStartFollowsQuickRestarts(t *testing.T) {
 	for i, dir := range []string{kept, kept, kept, t.TempDir()} {
 		var opened []*cluster.State
 		m := openNode(t, func(f *cluster.File, c *Config) {
-			c.Keys, c.Started, c.startedAt = testKeys, 1000, time.Unix(1000, int64(i)*10e6)
+			c.Keys = testKeys
+			c.Started = 1000
+			c.startedAt = time.Unix(1000, int64(i)*10e6)
 			f.Cluster = 7 // names the state files
 			c.State = func(id uint16) (*cluster.State, error) {
 				s, err := cluster.OpenState(dir, f.Cluster, f.Group, id)

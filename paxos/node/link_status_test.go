@@ -34,14 +34,19 @@ func (b *bulky) Fill(_ paxos.Time, c *client.Client) {
 
 func newTrio(t *testing.T) *trio {
 	f := cluster.New()
-	f.Transport, f.Window, f.ValueBytes, f.MaxValue = cluster.TransportMem, 1<<10, 1<<20, 4000
+	f.Transport = cluster.TransportMem
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
+	f.MaxValue = 4000
 	for i, roles := range []cluster.Roles{cluster.Replica | cluster.Client, cluster.Replica,
 		cluster.Replica, cluster.Client} {
 		n := cluster.NewNode(uint16(i+1), roles)
 		n.Endpoint = fmt.Sprint(n.ID)
 		f.Nodes = append(f.Nodes, n)
 	}
-	c, dir, random := &trio{}, t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	c := &trio{}
+	dir := t.TempDir()
+	random := rand.New(rand.NewPCG(1, 2))
 	for i := range c.rigs {
 		r := &rig{t: t, ports: map[string]*fakeport.Port{}, now: 1e9}
 		cfg := Config{File: f, Nodes: []uint16{uint16(i + 1)}, Ways: map[string]Way{},
@@ -151,10 +156,12 @@ func TestFreedLinkWakesTheRoles(t *testing.T) {
 	for n.links.Of(2).Budget() > 0 {
 		n.net.Send(0, &paxos.Message{Kind: paxos.KindStatePart, To: 2, Data: make([]byte, 1000)})
 	}
-	n.localRoles = []*localRole{client.localRole} // the others would send more
-	n.fromAcceptor = nil
+	n.roles.all = []*localRole{client.localRole} // the others would send more
+	n.passes.fromAcceptor = nil
 	woken := false
-	n.observe = func(s Stepped) { woken = woken || len(s.In) == 0 && n.links.Of(2).Budget() > 0 }
+	n.hooks.observe = func(s Stepped) {
+		woken = woken || (len(s.In) == 0 && n.links.Of(2).Budget() > 0)
+	}
 	for range 20 {
 		client.due = math.MaxInt64
 		c.run(1)
@@ -202,7 +209,7 @@ func TestLinkFaultsAreNamed(t *testing.T) {
 			all.run(3000)
 			s, warning := all.status()
 			if !strings.Contains(warning, c.want) ||
-				c.want == "" && strings.Contains(warning, "node ") {
+				(c.want == "" && strings.Contains(warning, "node ")) {
 				t.Errorf("want %q:\n%s\n%+v", c.want, warning, s.Peers)
 			}
 			if c.name == "narrow" && !s.Senders[0].Narrow {

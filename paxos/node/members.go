@@ -18,7 +18,7 @@ func (n *Node) addRoster(c *Config, state *cluster.State) (err error) {
 	rc := roster.Config{File: c.File, Node: paxos.NodeID(c.Nodes[0]), State: state, Net: n.net,
 		Keyed: c.Keys != nil, Join: c.join, Fence: n.fence, LeaderSilence: n.leaderSilence(),
 		Draw: c.Draw, Wake: n.wakeRoles, Warn: c.warnf, Voters: n.votersIfVoting,
-		Start:   func(w *wal.Work) { n.startWrite(w) },
+		Start:   func(w *wal.Work) { n.disk.startWrite(w) },
 		Request: func(text string) { n.toAdmin(adminMessage{text: text}) }}
 	for _, l := range n.nodes {
 		if l.learner != nil {
@@ -45,7 +45,7 @@ func (n *Node) tickRoster() {
 		n.exclude(v)
 		n.wakeRoles()
 	}
-	n.roster.Tick(n.now, n.recordWork == nil)
+	n.roster.Tick(n.now, n.disk.recordWork == nil)
 }
 
 // setMembers gives the roles of a local node the members of a new view.
@@ -71,7 +71,7 @@ func (n *Node) setMembers(l *localNode, m paxos.Members) {
 // exclude makes the node serve or not, as a view says. A node of a second cluster also stops
 // voting: it may be a quorum by itself, and have remote clients.
 func (n *Node) exclude(v *roster.View) {
-	for _, r := range n.acceptors {
+	for _, r := range n.roles.acceptors {
 		if v.IsClaimed() {
 			n.fenced = r.localRole
 		}
@@ -81,7 +81,7 @@ func (n *Node) exclude(v *roster.View) {
 
 // tellExclusion tells the application whether the node serves.
 func (n *Node) tellExclusion() {
-	for _, r := range n.learners {
+	for _, r := range n.roles.learners {
 		r.member.Exclude(n.exclusion())
 	}
 }

@@ -18,10 +18,10 @@ func beginRole(int) {}
 
 // roleOf returns 0 for the leader, 1 for a follower and 2 for a client.
 func roleOf(n *Node) int {
-	if len(n.proposers) == 0 {
+	if len(n.roles.proposers) == 0 {
 		return 2
 	}
-	if _, leads := n.proposers[0].Leading(); leads {
+	if _, leads := n.roles.proposers[0].Leading(); leads {
 		return 0
 	}
 	return 1
@@ -54,7 +54,9 @@ func BenchmarkDeployed(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			var r *mesh
 			r = newMesh(b, ethernetPayload, size, func(c *Config) {
-				c.Keys, c.File.Encrypt, c.File.Storage = keys, true, cluster.StorageWAL
+				c.Keys = keys
+				c.File.Encrypt = true
+				c.File.Storage = cluster.StorageWAL
 				c.States = func(paxos.NodeID) State { return voidState{} }
 				c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
 					return voidStore{}, nil

@@ -46,8 +46,8 @@ func TestFramesTooSmall(t *testing.T) {
 		want  string
 	}{{255, 1 << 20, "too small"}, {1500, 4096, "value_bytes"}, {1500, 1 << 20, ""}} {
 		f.ValueBytes = c.bytes
-		if err := f.CheckMTU(c.mtu); (err == nil) != (c.want == "") || err != nil &&
-			!strings.Contains(err.Error(), c.want) {
+		if err := f.CheckMTU(c.mtu); (err == nil) != (c.want == "") || (err != nil &&
+			!strings.Contains(err.Error(), c.want)) {
 			t.Errorf("frames of %d bytes, %d bytes of values: %v, want an error with %q", c.mtu,
 				c.bytes, err, c.want)
 		}

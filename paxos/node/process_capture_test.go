@@ -77,7 +77,9 @@ func TestCapture(t *testing.T) {
 // capturePorts captures for a time, checks the file, and returns how many ports have frames in it.
 // With early it asks for an hour, and stops waiting.
 func (r *rig) capturePorts(socket string, wait time.Duration, early bool) int {
-	t, length, timeout := r.t, wait, time.Hour
+	t := r.t
+	length := wait
+	timeout := time.Hour
 	if early {
 		length, timeout = time.Hour, 2*wait
 	}

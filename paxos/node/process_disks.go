@@ -13,7 +13,7 @@ import (
 // Resumed reports whether all learners of the process started from state on disk, and no part of it
 // was lost. It is safe for concurrent use.
 func (p *Process) Resumed() bool {
-	for _, r := range p.node.learners {
+	for _, r := range p.node.roles.learners {
 		if r.journal == nil || !r.journal.Resumed {
 			return false
 		}
@@ -67,7 +67,7 @@ func (p *Process) checkDisks() error {
 			return err
 		}
 	}
-	for _, nodeLog := range p.node.nodeLogs {
+	for _, nodeLog := range p.node.disk.logs {
 		// The space may be what another group's checkpoint needs.
 		if nodeLog.PollSurplus() || nodeLog.WAL.IsShort(nodeLog.Store) {
 			nodeLog.WAL.Shrink()
@@ -81,7 +81,7 @@ func (p *Process) checkDisks() error {
 // RequestCheckpoint makes a checkpoint due for each learner with a log. It waits for the loop.
 func (p *Process) RequestCheckpoint() {
 	p.Inspect(func() {
-		for _, r := range p.node.learners {
+		for _, r := range p.node.roles.learners {
 			if r.journal != nil {
 				r.journal.RequestCheckpoint()
 			}
@@ -95,7 +95,7 @@ const diskCheckInterval = time.Second
 
 // reportDisks logs each change in the health of a log's disk.
 func (p *Process) reportDisks() {
-	for _, r := range p.node.rolesWithLog {
+	for _, r := range p.node.roles.withLog {
 		s := p.node.subjectOf(r, dataplane.Now())
 		before := diskFault(r.reported.Swap(uint32(s.disk)))
 		switch {

@@ -118,7 +118,9 @@ func TestFoundWaitsForNames(t *testing.T) {
 		spec := s.spec(machine, 1, 2)
 		for i := range 2 {
 			n := &spec.File.Nodes[i]
-			n.IP, n.Address, n.Bind = netip.Addr{}, fmt.Sprintf("kv%d.test", n.ID), "127.0.0.1"
+			n.IP = netip.Addr{}
+			n.Address = fmt.Sprintf("kv%d.test", n.ID)
+			n.Bind = "127.0.0.1"
 		}
 		all = append(all, s.start(spec, false))
 	}

@@ -47,8 +47,12 @@ func (s *site) writeKey(keys seal.Keys) {
 // spec describes a machine that is started with a list of machines, whose ids are their places.
 func (s *site) spec(machine int, list ...int) Spec {
 	f := cluster.New()
-	f.Cluster, f.Transport, f.Storage = 0, cluster.TransportUDP, cluster.StorageWAL
-	f.Window, f.ValueBytes, f.Sessions = 64, 1<<16, 64
+	f.Cluster = 0
+	f.Transport = cluster.TransportUDP
+	f.Storage = cluster.StorageWAL
+	f.Window = 64
+	f.ValueBytes = 1 << 16
+	f.Sessions = 64
 	f.Timing.Heartbeat, f.Timing.LeaderTimeout = 10*time.Millisecond, 200*time.Millisecond
 	for i, m := range append(slices.Clone(list), siteClient) {
 		n := cluster.NewNode(uint16(i+1), cluster.Replica|cluster.Client)

@@ -21,7 +21,7 @@ func (p *Process) report() {
 	defer drops.Stop()
 	tell := p.eventSink()
 	var disks <-chan time.Time
-	if len(p.node.rolesWithLog) > 0 {
+	if len(p.node.roles.withLog) > 0 {
 		t := time.NewTicker(diskCheckInterval)
 		defer t.Stop()
 		disks = t.C
@@ -89,7 +89,7 @@ func (p *Process) tellChange(n *Notice, told *toldChanges) {
 	case paxos.EventMembers:
 		var voters []paxos.NodeID
 		_ = p.loop.Inspect(func() { // a loop that does not answer has worse to report
-			for _, r := range p.node.proposers {
+			for _, r := range p.node.roles.proposers {
 				m := r.Members()
 				for id := range paxos.NodeID(paxos.MaxNodes) {
 					if r.node == n.Node && m.Has(id) {
@@ -122,7 +122,9 @@ var availabilityEvents = []paxos.EventKind{paxos.EventNoState, paxos.EventMissed
 
 // logNotice writes an event as a record, without the fields that are 0.
 func logNotice(l *slog.Logger, n *Notice) {
-	e, level, count := &n.Event, slog.LevelInfo, "count"
+	e := &n.Event
+	level := slog.LevelInfo
+	count := "count"
 	if slices.Contains(warningEvents, e.Kind) {
 		level = slog.LevelWarn
 	}

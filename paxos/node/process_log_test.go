@@ -132,7 +132,7 @@ func TestProcessTellsItsLog(t *testing.T) {
 	}
 	r.spec.warn("disk %d is slow", 7)
 	expect(`"level":"WARN","msg":"disk 7 is slow","group":1}`)
-	r.node.notice(Notice{Node: 4, Role: cluster.Proposer,
+	r.node.hooks.notice(Notice{Node: 4, Role: cluster.Proposer,
 		Event: paxos.Event{Kind: paxos.EventLeading}})
 	r.receive("a", []byte("short"))
 	r.dropInterval = time.Millisecond
@@ -156,9 +156,9 @@ func TestProcessWarnsOfNoDelivery(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", func(s *Spec) {
 		s.Warn = func(format string, args ...any) { told <- fmt.Sprintf(format, args...) }
 	})
-	r.node.notice(Notice{Node: 4, Role: cluster.Proposer,
+	r.node.hooks.notice(Notice{Node: 4, Role: cluster.Proposer,
 		Event: paxos.Event{Kind: paxos.EventLetGo}})
-	r.node.notice(Notice{Node: 7, Role: cluster.Learner,
+	r.node.hooks.notice(Notice{Node: 7, Role: cluster.Learner,
 		Event: paxos.Event{Kind: paxos.EventOutdated}})
 	r.Stop()
 	if err := r.Run(); err != nil {

@@ -72,8 +72,12 @@ func describeStatus(p *Process) string {
 // A name that does not resolve is a silent peer. One that moves is found again, without a key. The
 // replica there has an empty disk, and gets a vote again.
 func TestNamesAreLookedUpAgain(t *testing.T) {
-	dns, f, dir := newFakeDNS(t), cluster.New(), t.TempDir()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportUDP, 1<<10, 1<<20
+	dns := newFakeDNS(t)
+	f := cluster.New()
+	dir := t.TempDir()
+	f.Transport = cluster.TransportUDP
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
 	f.Storage, f.UDPPort = cluster.StorageWAL, freePorts(t, 1)
 	for id := range uint16(3) {
 		n := cluster.NewNode(id+1, cluster.Replica)
@@ -106,8 +110,12 @@ func TestNamesAreLookedUpAgain(t *testing.T) {
 // Replicas on wildcard sockets hear each other without a key, though the kernel would send from
 // 127.0.0.1.
 func TestWildcardSendsFromTheListedAddress(t *testing.T) {
-	dns, f, dir := newFakeDNS(t), cluster.New(), t.TempDir()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportUDP, 1<<10, 1<<20
+	dns := newFakeDNS(t)
+	f := cluster.New()
+	dir := t.TempDir()
+	f.Transport = cluster.TransportUDP
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
 	base, err := cluster.FreePorts(2)
 	if err != nil {
 		t.Fatal(err)

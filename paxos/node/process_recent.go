@@ -65,10 +65,10 @@ func (p *Process) sampleFaults(inspect func(read func()) error) {
 		}
 		s.Seals = p.node.net.AppendSeals(s.Seals[:0], endpoints)
 		s.Proposers, s.Learners = s.Proposers[:0], s.Learners[:0]
-		for _, r := range p.node.proposers {
+		for _, r := range p.node.roles.proposers {
 			s.Proposers = append(s.Proposers, control.ProposerStatus{Counters: r.Counters})
 		}
-		for _, r := range p.node.learners {
+		for _, r := range p.node.roles.learners {
 			s.Learners = append(s.Learners, control.LearnerStatus{Counters: r.Counters})
 		}
 	})

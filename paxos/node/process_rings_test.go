@@ -10,7 +10,10 @@ import (
 
 func TestRestartAfterTheRingsWereRemoved(t *testing.T) {
 	f, dir := cluster.New(), t.TempDir()
-	f.Transport, f.Window, f.ValueBytes, f.RingFrames = cluster.TransportMem, 1<<10, 1<<20, 256
+	f.Transport = cluster.TransportMem
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
+	f.RingFrames = 256
 	for id := range uint16(2) {
 		n := cluster.NewNode(id+1, cluster.Replica)
 		n.Identity, n.Queue = uint64(id+1), int(id)

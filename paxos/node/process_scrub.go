@@ -52,7 +52,7 @@ type loss struct {
 }
 
 func (p *Process) addScrubbers() {
-	for _, nodeLog := range p.node.nodeLogs {
+	for _, nodeLog := range p.node.disk.logs {
 		id := paxos.NodeID(nodeLog.Config.Identity.Node)
 		s := &scrubber{p: p, nodeLog: nodeLog, requested: make(chan struct{}, 1),
 			endedAt: p.started,
@@ -260,7 +260,12 @@ func (h *healing) wait(ctx context.Context, rewrite, checkpoint bool) (err error
 	stopped := h.onLoop(ctx, func() {
 		h.p.node.wakeRoles() // an idle role takes no step
 		a := h.acceptor
-		h.rewrite = rewrite && (h.rewrite || a != nil && a.durable.Rewrite(a.Acceptor))
+		switch {
+		case !rewrite:
+			h.rewrite = false
+		case !h.rewrite && a != nil:
+			h.rewrite = a.durable.Rewrite(a.Acceptor)
+		}
 		if h.learner == nil {
 			return
 		}

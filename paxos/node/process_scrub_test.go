@@ -41,8 +41,10 @@ const soloValue = "a value that the test looks for"
 
 func newSolo(t *testing.T, roles ...cluster.Roles) *solo {
 	f := cluster.New()
-	f.Transport, f.Storage, f.Window, f.ValueBytes = cluster.TransportMem, cluster.StorageWAL,
-		1<<10, 1<<20
+	f.Transport = cluster.TransportMem
+	f.Storage = cluster.StorageWAL
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
 	x := &solo{t: t}
 	x.spec = Spec{File: f, StateDir: t.TempDir(), Core: dataplane.NoCore, Preemptible: true,
 		Client: &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 64, Source: x},
@@ -129,7 +131,7 @@ func (x *solo) write(n int) {
 }
 
 func (x *solo) checkpoint() {
-	j := x.node.learners[0].journal
+	j := x.node.roles.learners[0].journal
 	x.Inspect(j.RequestCheckpoint)
 	x.await("a checkpoint", func(*control.Status) (done bool) {
 		x.Inspect(func() { done = !j.CheckpointPending() })
@@ -280,7 +282,7 @@ func TestScrubKeepsUntrimmedVotes(t *testing.T) {
 	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: paxos.KindAccept,
 		Ballot: leaderBallot, Total: uint32(len(soloValue)), Data: []byte(soloValue)}))
 	r.writeLogs()
-	r.node.wakeWriter = r.logs.Wake
+	r.node.disk.wakeWriter = r.logs.Wake
 	x := &solo{t: t, spec: r.spec}
 	x.run(r.Process)
 	path, at := x.find("*n1.log-?", soloValue)

@@ -34,5 +34,7 @@ func readProcessUsage(u *control.Usage) {
 	}
 	m := sys.Metrics("/gc/heap/allocs:objects", "/gc/heap/tiny/allocs:objects",
 		"/gc/heap/allocs:bytes", "/gc/cycles/total:gc-cycles")
-	u.Allocations, u.AllocatedBytes, u.GCCycles = m[0]+m[1], m[2], m[3]
+	u.Allocations = m[0] + m[1]
+	u.AllocatedBytes = m[2]
+	u.GCCycles = m[3]
 }

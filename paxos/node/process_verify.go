@@ -16,7 +16,8 @@ import (
 func (p *Process) AnswerVerify(args []string) (any, error) {
 	name, text, _ := strings.Cut(strings.Join(args, " "), "=")
 	number, err := strconv.ParseUint(text, 10, 64)
-	if name != "" && (err != nil || name != "keep" && name != "after") {
+	isKnown := name == "keep" || name == "after"
+	if name != "" && (err != nil || !isKnown) {
 		return nil, fmt.Errorf("verify %s: want keep=NODE, after=NUMBER or nothing",
 			strings.Join(args, " "))
 	}
@@ -50,7 +51,7 @@ func (p *Process) AnswerVerify(args []string) (any, error) {
 
 // verifiedLearner returns a local learner, if possible one whose application has a digest.
 func (p *Process) verifiedLearner() (id paxos.NodeID, found *learnerRole) {
-	for _, r := range p.node.learners {
+	for _, r := range p.node.roles.learners {
 		if found == nil || r.verifier.machine != nil {
 			id, found = r.node, r
 		}

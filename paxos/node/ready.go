@@ -20,7 +20,7 @@ func (n *Node) Unready(now paxos.Time) []string {
 		return []string{why.Error()}
 	}
 	var lines []string
-	for _, r := range n.localRoles {
+	for _, r := range n.roles.all {
 		if n.countsForReadiness(r) {
 			faults := n.subjectOf(r, now).faults(roleFaults(r.kind), storageFaults)
 			lines = append(lines, unreadyLines(faults)...)
@@ -36,9 +36,9 @@ func (n *Node) Unready(now paxos.Time) []string {
 func (n *Node) countsForReadiness(r *localRole) bool {
 	switch r.kind {
 	case cluster.Client:
-		return len(n.learners) == 0 // a learner says more
+		return len(n.roles.learners) == 0 // a learner says more
 	case cluster.Acceptor:
-		hasOtherRoles := len(n.proposers)+len(n.learners) > 0
+		hasOtherRoles := len(n.roles.proposers)+len(n.roles.learners) > 0
 		return r.owner.acceptor.isMember() || !hasOtherRoles // a spare replica needs no vote
 	}
 	return true

@@ -40,7 +40,7 @@ func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
 		return node.Roles != cluster.Client && slices.Contains(c.Nodes, node.ID)
 	})
 	if serves && upgrade() != nil {
-		n.recordWork = wal.NewWork(fmt.Sprint("node ", c.Nodes[0]),
+		n.disk.recordWork = wal.NewWork(fmt.Sprint("node ", c.Nodes[0]),
 			"cannot write its state record", upgrade)
 	}
 	return nil

@@ -52,9 +52,9 @@ func (n *Node) addReporter(c *Config) {
 	self := (n.servers() & n.here).Least()
 	role := n.net.Roles(self) & cluster.Replica
 	patience := int((n.leaderSilence() + health.Interval - 1) / health.Interval)
+	emit := func(e paxos.Event) { n.hooks.notice(Notice{Node: self, Role: role, Event: e}) }
 	n.reports = &reporter{window: paxos.Instance(c.File.Window), patience: patience,
-		Table: health.New(health.Config{Copies: copies, Patience: patience,
-			Emit: func(e paxos.Event) { n.notice(Notice{Node: self, Role: role, Event: e}) }})}
+		Table: health.New(health.Config{Copies: copies, Patience: patience, Emit: emit})}
 	copy(n.reports.version[:], version.Library())
 }
 
@@ -77,7 +77,7 @@ func (n *Node) tickReports() {
 	if n.exclusion() == nil {
 		r.CheckQuorum(n.now)
 	}
-	for _, l := range n.learners {
+	for _, l := range n.roles.learners {
 		l.member.SetCutOff(n.isCutOff())
 	}
 	n.sendReports(n.servers(), false)
@@ -177,7 +177,8 @@ func (n *Node) sendReports(to paxos.NodeSet, stopped bool) {
 			id := rest.Least()
 			process := n.net.ProcessOf(id)
 			// Nobody empties the ring of a process that is down. It reports first when it is back.
-			if process == 0 || sent.Has(process) || n.net.IsBehindRing(id) && r.IsAbsent(id) {
+			isUnread := n.net.IsBehindRing(id) && r.IsAbsent(id)
+			if process == 0 || sent.Has(process) || isUnread {
 				continue
 			}
 			sent |= paxos.SetOf(process)
@@ -224,7 +225,7 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 			r.Voters = wire.With(r.Voters, v.Node, v.Now)
 		}
 	}
-	for _, role := range n.localRoles {
+	for _, role := range n.roles.all {
 		if role.owner != l {
 			continue
 		}

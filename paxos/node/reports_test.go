@@ -44,7 +44,9 @@ func newOutage(t *testing.T, seed uint64, keyed bool) *outage {
 	o.Run(1500)
 	o.expect("well, 1 may fail: ok, ok, ok", o.h[1:4]...)
 	id := o.status(o.h[1]).Health.Leader
-	o.leader, o.first, o.second = o.h[id], o.h[id%3+1], o.h[(id+1)%3+1]
+	o.leader = o.h[id]
+	o.first = o.h[id%3+1]
+	o.second = o.h[(id+1)%3+1]
 	clear(o.told)
 	return o
 }
@@ -221,7 +223,7 @@ func TestPauseBlamesNobody(t *testing.T) {
 func TestFullDisksShowAtEveryMember(t *testing.T) {
 	o := newOutage(t, 1, false)
 	fill := func(h *roamingHost) {
-		for _, r := range h.node.rolesWithLog {
+		for _, r := range h.node.roles.withLog {
 			r.reported.Store(uint32(diskFull))
 		}
 		o.Run(3000)
@@ -272,7 +274,7 @@ func TestWaitForADoubtIsAnOutage(t *testing.T) {
 		o.Stop(h)
 	}
 	a, b := o.start(o.copyOf(o.leader), o.leader.id), o.start(o.copyOf(o.first), o.first.id)
-	a.node.acceptors[0].Doubt()
+	a.node.roles.acceptors[0].Doubt()
 	for range 100 {
 		o.Run(100)
 		for _, h := range []*roamingHost{a, b} {

@@ -49,7 +49,9 @@ var rigNodes = []struct {
 func rigFile(t *testing.T) *cluster.File {
 	t.Helper()
 	f := cluster.New()
-	f.Transport, f.Window, f.ValueBytes = cluster.TransportMem, 1<<12, 1<<20
+	f.Transport = cluster.TransportMem
+	f.Window = 1 << 12
+	f.ValueBytes = 1 << 20
 	for _, r := range rigNodes {
 		n := cluster.NewNode(uint16(r.id), r.roles)
 		n.Endpoint = r.endpoint
@@ -101,7 +103,7 @@ func newRig(t *testing.T, f *cluster.File, endpoint string, change func(*Spec)) 
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
-	p.node.startWrite = atOnce
+	p.node.disk.startWrite = atOnce
 	r.Process, r.now = p, p.node.now // the roles' start, however long Open took
 	return r
 }
@@ -143,7 +145,7 @@ func (r *rig) cycle() {
 
 // roleOf returns a role of a local node.
 func (r *rig) roleOf(id paxos.NodeID, kind cluster.Roles) *localRole {
-	for _, s := range r.node.localRoles {
+	for _, s := range r.node.roles.all {
 		if s.node == id && s.kind == kind {
 			return s
 		}
@@ -197,7 +199,9 @@ func (n *Node) parse(frame []byte) (paxos.FrameHeader, []byte, paxos.Drop) {
 // openNode makes the node of the rig's endpoint "m", without ports.
 func openNode(t *testing.T, change func(f *cluster.File, c *Config)) *rig {
 	t.Helper()
-	f, dir, drawn := rigFile(t), t.TempDir(), uint64(0)
+	f := rigFile(t)
+	dir := t.TempDir()
+	drawn := uint64(0)
 	c := Config{File: f, Nodes: []uint16{3, 4, 5, 6}, MTU: fakeport.MTU, Now: 1, Memory: offHeap(t),
 		Draw: func() uint64 { drawn++; return drawn }, WriteState: atOnce, Sizes: UsualSizes(),
 		Notice: func(Notice) {}, OneProgram: true,

@@ -60,11 +60,12 @@ func (n *Node) addAcceptor(c *Config, l *localNode, s *cluster.State) error {
 	if err != nil {
 		return fmt.Errorf("acceptor %d: %w", id, err)
 	}
-	l.acceptor, n.acceptors = r, append(n.acceptors, r)
+	l.acceptor = r
+	n.roles.acceptors = append(n.roles.acceptors, r)
 	r.localRole = n.addRole(c, l, cluster.Acceptor, r, s)
 	n.setJoinEpoch(r)
 	if r.durable != nil {
-		n.durableAcceptors = append(n.durableAcceptors, r)
+		n.roles.durableAcceptors = append(n.roles.durableAcceptors, r)
 	}
 	if r.noVoteReason == "" && (r.durable == nil || !r.votedBefore) {
 		r.unmarked, r.early = true, make([]paxos.Message, 0, paxos.MaxNodes)
@@ -109,7 +110,7 @@ func (r *acceptorRole) after(n *Node) (held bool) {
 	r.due = min(r.due, r.RewriteDue(n.now))
 	// The lost votes are obsolete once all instances from before the readmission are trimmed.
 	if r.durable.Loss.Pending() && r.Seat() != 0 && r.Low() >= r.Members().From {
-		r.durable.Loss.Resolve(n.now, n.startWrite)
+		r.durable.Loss.Resolve(n.now, n.disk.startWrite)
 	}
 	return held
 }
@@ -131,7 +132,7 @@ func (n *Node) setJoinEpoch(r *acceptorRole) {
 // may still fail. Registrations are kept: a learner does not repeat one that this node's proposer
 // answered.
 func (n *Node) markVoter(r *acceptorRole) bool {
-	r.unmarked = len(r.inbox) == 0 || !r.stateWrite.Poll(n.now, n.startWrite)
+	r.unmarked = len(r.inbox) == 0 || !r.stateWrite.Poll(n.now, n.disk.startWrite)
 	if !r.unmarked {
 		r.inbox = append(r.inbox, r.early[:min(len(r.early), cap(r.inbox)-len(r.inbox))]...)
 		return true

@@ -69,7 +69,7 @@ func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 		}
 	}
 	resume := spec.Resume
-	if len(n.clients) > 0 {
+	if len(n.roles.clients) > 0 {
 		resume = nil // the first client node resumes them
 	}
 	if err := n.checkResumed(l.id, resume); err != nil {
@@ -91,7 +91,7 @@ func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 	if err != nil {
 		return err
 	}
-	n.clients = append(n.clients, r)
+	n.roles.clients = append(n.roles.clients, r)
 	l.client = &clientRole{Client: r, source: spec.Source}
 	l.client.localRole = n.addRole(c, l, cluster.Client, l.client, s)
 	if spec.Clock != nil {

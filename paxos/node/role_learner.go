@@ -38,8 +38,12 @@ type learnerRole struct {
 func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
 	id := uint16(l.id)
 	lc := config.Learner(c.File, id, n.mtu)
-	lc.Seed, lc.Level.Library, lc.Patience = c.Draw(), c.Level.Library, n.net.CoalesceDelay()
-	lc.Links, lc.Pool, lc.HoldLevel = &n.links, n.pool, c.HoldLevel
+	lc.Seed = c.Draw()
+	lc.Level.Library = c.Level.Library
+	lc.Patience = n.net.CoalesceDelay()
+	lc.Links = &n.links
+	lc.Pool = n.pool
+	lc.HoldLevel = c.HoldLevel
 	lc.Memory = c.Memory
 	var state State
 	if c.States != nil {
@@ -83,7 +87,8 @@ func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
 	if err != nil {
 		return err
 	}
-	l.learner, n.learners = r, append(n.learners, r)
+	l.learner = r
+	n.roles.learners = append(n.roles.learners, r)
 	r.localRole = n.addRole(c, l, cluster.Learner, r, s)
 	if l.proposer != nil {
 		l.proposer.SetLearner(r.Learner)
@@ -98,7 +103,7 @@ func (n *Node) newTransfer(c *Config, id uint16, state State,
 	tc := transfer.Config{Learner: paxos.NodeID(id), State: state, Scratch: c.Scratch,
 		Token: c.Draw(), MTU: n.mtu, Retry: int64(c.File.Timing.Retry),
 		Links: &n.links,
-		Lease: int64(c.File.Timing.Lease), Start: func(w *wal.Work) { n.startWrite(w) }}
+		Lease: int64(c.File.Timing.Lease), Start: func(w *wal.Work) { n.disk.startWrite(w) }}
 	if j != nil {
 		tc.History, tc.Scratch = j.History, j.CountScratch(c.Scratch)
 	}
@@ -148,13 +153,14 @@ func (r *learnerRole) after(n *Node) bool {
 			j.WantsCheckpoint(r.Learner) {
 			j.BeginCheckpoint(r.Learner)
 		}
-		j.Poll(n.now, r.Learner, n.startWrite)
+		j.Poll(n.now, r.Learner, n.disk.startWrite)
 	}
 	if n.roster != nil {
 		n.roster.NoteLearner()
 	}
 	// The cluster does not wait for a learner that installs a snapshot or has a stalled disk.
-	r.Away(r.transfer.Away() || r.Quarantined() || j != nil && j.Lagging(), r.out)
+	diskLags := j != nil && j.Lagging()
+	r.Away(r.transfer.Away() || r.Quarantined() || diskLags, r.out)
 	return false
 }
 

@@ -57,7 +57,8 @@ func (n *Node) addProposer(c *Config, l *localNode, s *cluster.State) error {
 	if err := firstRounds(r.Proposer, s, c.Sizes.Rounds); err != nil {
 		return fmt.Errorf("proposer %d cannot lead: %w", l.id, err)
 	}
-	l.proposer, n.proposers = r, append(n.proposers, r)
+	l.proposer = r
+	n.roles.proposers = append(n.roles.proposers, r)
 	r.localRole = n.addRole(c, l, cluster.Proposer, r, s)
 	block := c.Sizes.Rounds
 	r.stateWrite = wal.NewWork(fmt.Sprintf("proposer %d", l.id), "cannot lead", func() (err error) {
@@ -95,7 +96,12 @@ func (n *Node) grantRounds(r *proposerRole) {
 	if !r.stateWrite.Running() {
 		r.rounds.atLeast = atLeast
 	}
-	if r.stateWrite.Poll(n.now, n.startWrite) {
-		r.GrantRounds(r.rounds.first, r.rounds.limit)
+	if !r.stateWrite.Poll(n.now, n.disk.startWrite) {
+		return
 	}
+	if r.rounds.first < r.rounds.atLeast {
+		panic(fmt.Sprintf("proposer %d: round %d is reserved, but those below %d may be in use",
+			r.node, r.rounds.first, r.rounds.atLeast))
+	}
+	r.GrantRounds(r.rounds.first, r.rounds.limit)
 }

@@ -268,7 +268,8 @@ func TestQuestionsAllocateNothing(t *testing.T) {
 	}
 	defer p.Close()
 	n, buffer := p.node, make([]byte, found.FrameSize)
-	n.startWrite = func(*wal.Work) {} // its log may have a later roster, whose view would allocate
+	// Its log may have a later roster, whose view would allocate.
+	n.disk.startWrite = func(*wal.Work) {}
 	other, guard := s.listen(2), seal.New(seal.Config{Keys: keys})
 	allocs := testing.AllocsPerRun(100, func() {
 		n.now += 1e9 // the next round of questions is due

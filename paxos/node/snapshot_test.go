@@ -79,7 +79,10 @@ type delayedFrame struct {
 func newExchange(t *testing.T, storage cluster.Storage,
 	applications ...func(id paxos.NodeID, s *Spec)) *exchange {
 	f := cluster.New()
-	f.Transport, f.Storage, f.Window, f.ValueBytes = cluster.TransportMem, storage, 1<<10, 1<<20
+	f.Transport = cluster.TransportMem
+	f.Storage = storage
+	f.Window = 1 << 10
+	f.ValueBytes = 1 << 20
 	for id, roles := range []cluster.Roles{cluster.Acceptor, cluster.Acceptor, cluster.Acceptor,
 		cluster.Proposer, cluster.Learner, cluster.Learner, cluster.Learner} {
 		n := cluster.NewNode(uint16(id+1), roles)
@@ -111,7 +114,7 @@ func (x *exchange) start(id paxos.NodeID, f *cluster.File,
 			change(id, s)
 		}
 	})
-	x.learners[id].node.wakeWriter = func(*wal.Log) {} // pass writes
+	x.learners[id].node.disk.wakeWriter = func(*wal.Log) {} // pass writes
 	x.now = max(x.now, x.learners[id].now)
 }
 
@@ -303,7 +306,9 @@ func TestStateOverABadNetwork(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			x := newExchange(t, c.storage)
-			x.kept, x.doubled, x.shuffled = c.kept, c.doubled, c.shuffled
+			x.kept = c.kept
+			x.doubled = c.doubled
+			x.shuffled = c.shuffled
 			x.takesState(5)
 			x.check(5)
 			if n := x.diaries[5].frozen; n != 1 {
@@ -330,7 +335,7 @@ func TestTailOnASlowDisk(t *testing.T) {
 	x := newExchange(t, cluster.StorageMemory)
 	r := x.learners[7]
 	writes := map[*wal.Work]paxos.Time{}
-	r.node.startWrite = func(w *wal.Work) { writes[w] = x.now + 5e6 }
+	r.node.disk.startWrite = func(w *wal.Work) { writes[w] = x.now + 5e6 }
 	x.trims(5)
 	for taker := x.roleOf(7).transfer; ; {
 		for w, due := range writes {
@@ -512,7 +517,7 @@ func TestOneFrozenState(t *testing.T) {
 		x.pass(5)
 	}
 	r, began := x.learners[5], []*wal.Work(nil)
-	r.node.startWrite = func(w *wal.Work) { began = append(began, w) }
+	r.node.disk.startWrite = func(w *wal.Work) { began = append(began, w) }
 	x.roleOf(5).journal.BeginCheckpoint(x.learner(5))
 	x.choose(300, 5, 7)
 	for range 2000 {
@@ -521,7 +526,7 @@ func TestOneFrozenState(t *testing.T) {
 	if n := x.diaries[5].frozen; n != 1 || len(began) != 1 {
 		t.Errorf("%d states are frozen, and %d writes began", n, len(began))
 	}
-	r.node.startWrite = atOnce
+	r.node.disk.startWrite = atOnce
 	for _, w := range began {
 		atOnce(w)
 	}

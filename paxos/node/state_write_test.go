@@ -46,7 +46,7 @@ func TestRightToVote(t *testing.T) {
 				s.Acceptors[0].Votes != votes {
 				t.Errorf("promised: %v, votes: %v", promised, s.Acceptors[0].Votes)
 			}
-			if !strings.Contains(told, c.says) || votes && told != "" {
+			if !strings.Contains(told, c.says) || (votes && told != "") {
 				t.Errorf("told %q", told)
 			}
 		})
@@ -84,7 +84,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 		return reserve.Do()
 	})
 	var told strings.Builder
-	r.node.startWrite = func(w *wal.Work) {
+	r.node.disk.startWrite = func(w *wal.Work) {
 		w.Tell(func(format string, args ...any) { fmt.Fprintf(&told, format+"\n", args...) })
 	}
 	p.GrantRounds(1, 1)                                  // there are none
@@ -131,7 +131,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 func TestAcceptorWaitsForItsMarker(t *testing.T) {
 	r := newRig(t, rigFile(t), "a", nil)
 	var out []*wal.Work
-	r.node.startWrite = func(w *wal.Work) { out = append(out, w) }
+	r.node.disk.startWrite = func(w *wal.Work) { out = append(out, w) }
 	prepare := func() int {
 		r.receive("m", r.frame(proposer4, acceptor1, paxos.Message{Kind: paxos.KindPrepare,
 			Ballot: paxos.MakeBallot(1, proposer4)}))

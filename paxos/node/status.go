@@ -26,7 +26,7 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 	for _, port := range n.ports {
 		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})
 	}
-	for _, r := range n.localRoles {
+	for _, r := range n.roles.all {
 		n.readRole(s, r, now)
 	}
 	own, effects := n.warnings(now)
@@ -181,10 +181,10 @@ func (n *Node) readUsage(u *control.Usage, stats *dataplane.LoopStats, now paxos
 		u.FrameBytes += c.TxBytes + c.TxFrames*uint64(linkHeaders(port.Info(), n.file))
 		u.Drops += c.RxDropped + c.RxMalformed + c.TxErrors
 	}
-	for _, r := range n.durableAcceptors {
+	for _, r := range n.roles.durableAcceptors {
 		u.LogBytes += r.durable.WAL.Stats(now).Bytes
 	}
-	for _, c := range n.clients {
+	for _, c := range n.roles.clients {
 		u.Values += c.Counters.Delivered
 		u.Retries += c.Counters.Retries
 	}

@@ -12,6 +12,14 @@ import (
 // rest waits for the next cycle.
 const passes = 8
 
+// passState is what step keeps between passes and cycles.
+type passState struct {
+	order        []*localRole // all roles, or fromAcceptor
+	fromAcceptor []*localRole // all roles, rotated to the first acceptor
+	unfinished   bool         // the last cycle has used all its passes
+	clockRead    paxos.Time   // see timeOfStep; 0: a value may have arrived since
+}
+
 // step steps each role that has messages or whose deadline has come, and again while they send
 // messages to each other. frames is the length of this cycle's bursts.
 //
@@ -19,20 +27,20 @@ const passes = 8
 // acceptor, so its learner answers the client before its proposer reads the votes. Messages that
 // the last cycle has left keep the order as it was: see localRole.
 func (n *Node) step(now paxos.Time, frames int) (work int) {
-	if !n.unfinished {
-		n.order = n.localRoles
-		if len(n.fromAcceptor) > 0 && len(n.fromAcceptor[0].inbox) > 0 {
-			n.order = n.fromAcceptor
+	if !n.passes.unfinished {
+		n.passes.order = n.roles.all
+		if len(n.passes.fromAcceptor) > 0 && len(n.passes.fromAcceptor[0].inbox) > 0 {
+			n.passes.order = n.passes.fromAcceptor
 		}
 	}
-	n.clockRead = 0
+	n.passes.clockRead = 0
 	early := n.early.possible && frames <= 1
 	if early && frames == 1 {
 		n.early.later = n.whoMayWait()
 	}
 	for pass := range passes {
 		stepped := false
-		for _, s := range n.order {
+		for _, s := range n.passes.order {
 			if len(s.inbox) == 0 && (pass > 0 || now < s.due) {
 				continue
 			}
@@ -47,19 +55,19 @@ func (n *Node) step(now paxos.Time, frames int) (work int) {
 			n.sendPostponed()
 		}
 		if !stepped {
-			n.unfinished = false
+			n.passes.unfinished = false
 			return work
 		}
 	}
-	n.unfinished = true
+	n.passes.unfinished = true
 	return work
 }
 
 // planOrder prepares the order of a pass that begins at the first acceptor.
 func (n *Node) planOrder() {
-	if len(n.acceptors) > 0 {
-		at := slices.Index(n.localRoles, n.acceptors[0].localRole)
-		n.fromAcceptor = slices.Concat(n.localRoles[at:], n.localRoles[:at])
+	if len(n.roles.acceptors) > 0 {
+		at := slices.Index(n.roles.all, n.roles.acceptors[0].localRole)
+		n.passes.fromAcceptor = slices.Concat(n.roles.all[at:], n.roles.all[:at])
 	}
 }
 
@@ -81,8 +89,9 @@ func (n *Node) stepRole(now paxos.Time, s *localRole) {
 	}
 	s.role.Step(now, s.inbox, out)
 	held := s.role.after(n)
-	if n.observe != nil {
-		n.observe(Stepped{Now: now, Node: s.node, Role: s.kind, In: s.inbox, Out: out, Held: held})
+	if n.hooks.observe != nil {
+		n.hooks.observe(Stepped{Now: now, Node: s.node, Role: s.kind, In: s.inbox, Out: out,
+			Held: held})
 	}
 	s.inbox = s.inbox[:0]
 	if held {
@@ -96,20 +105,20 @@ func (n *Node) stepRole(now paxos.Time, s *localRole) {
 // acceptors get a time from after the bursts and the last step of a client. PROTOCOL.md, "Time".
 func (n *Node) timeOfStep(s *localRole) paxos.Time {
 	if s.kind == cluster.Client {
-		n.clockRead = 0
+		n.passes.clockRead = 0
 	}
 	if len(s.inbox) == 0 || s.kind&(cluster.Proposer|cluster.Acceptor) == 0 {
 		return n.now
 	}
-	if n.clockRead == 0 {
-		n.clockRead = n.clock()
+	if n.passes.clockRead == 0 {
+		n.passes.clockRead = n.clock()
 	}
-	return n.clockRead
+	return n.passes.clockRead
 }
 
 // wakeRoles makes all roles step in the next pass.
 func (n *Node) wakeRoles() {
-	for _, s := range n.localRoles {
+	for _, s := range n.roles.all {
 		s.due = 0
 	}
 }

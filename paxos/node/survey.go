@@ -26,14 +26,14 @@ func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
 	for _, peer := range links.Peers {
 		a.Retransmissions += peer.Lost
 	}
-	for _, c := range n.clients {
+	for _, c := range n.roles.clients {
 		a.Retransmissions += c.Counters.Retries
 	}
-	for _, r := range n.proposers {
+	for _, r := range n.roles.proposers {
 		a.Retransmissions += r.Counters.Retries
 		a.IgnoredVotes += r.Counters.Reborn
 	}
-	for _, r := range n.learners {
+	for _, r := range n.roles.learners {
 		a.Retransmissions += r.Counters.Repeats
 		a.IgnoredVotes += r.Counters.Reborn
 	}
@@ -41,7 +41,7 @@ func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
 
 // readProtocol adds whether a local proposer leads, and what protects the frames.
 func (n *Node) readProtocol(s *control.Survey) {
-	for _, r := range n.proposers {
+	for _, r := range n.roles.proposers {
 		if ballot, leads := r.Leading(); leads {
 			s.Ballot = uint64(ballot)
 		}

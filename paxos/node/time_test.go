@@ -15,7 +15,7 @@ func TestTimeOfALoopThatHangs(t *testing.T) {
 	p.until(10)
 	leads := p.processes[1].node
 	var learner *paxos.Learner
-	for _, l := range leads.learners {
+	for _, l := range leads.roles.learners {
 		learner = l.Learner
 	}
 	before := learner.Time()

@@ -60,7 +60,9 @@ func (b *book) deliver(d *paxos.Delivery) {
 
 func (b *book) Checkpoint() func(io.Writer) error {
 	b.epoch++
-	next, pages, epoch := b.next, slices.Clone(b.pages), b.epoch
+	next := b.next
+	pages := slices.Clone(b.pages)
+	epoch := b.epoch
 	b.newest.Store(epoch)
 	return func(w io.Writer) error { // it may never be called
 		b.writes.Store(true)
@@ -204,7 +206,9 @@ func TestEmptyLearnerCatchesUp(t *testing.T) {
 				return answered
 			})
 			await(t, "all are level", func() bool {
-				a, b, c := members[0].learner(t), members[1].learner(t), late.learner(t)
+				a := members[0].learner(t)
+				b := members[1].learner(t)
+				c := late.learner(t)
 				return a.Watermark == b.Watermark && a.Watermark == c.Watermark &&
 					a.Hash == b.Hash && a.Hash == c.Hash
 			})

@@ -86,7 +86,7 @@ func (n *Node) verifyStep(r *learnerRole) (due paxos.Time) {
 		if !v.save.Running() {
 			v.saving = v.wanted
 		}
-		if v.save.Poll(n.now, n.startWrite) {
+		if v.save.Poll(n.now, n.disk.startWrite) {
 			v.onDisk = v.saving
 		}
 		due = min(due, n.now+diskPollNs)
@@ -95,7 +95,7 @@ func (n *Node) verifyStep(r *learnerRole) (due paxos.Time) {
 		if !r.journal.Saving() && !r.transfer.Writing() {
 			v.evidence.Freeze(record.Instance, r.Learner, r.journal.State)
 		}
-		v.evidence.Poll(n.now, n.startWrite)
+		v.evidence.Poll(n.now, n.disk.startWrite)
 		due = min(due, n.now+diskPollNs)
 	}
 	return due
@@ -107,7 +107,10 @@ const diskPollNs = 1_000_000
 // recorded reports whether the current verify.Record is on disk. It must mark the state as copied
 // before a snapshot reaches the disk. After a failed write the record on disk is unknown.
 func (v *verifier) recorded() bool {
-	return v.save == nil || v.wanted == v.onDisk && !v.save.Running() && v.save.Err() == nil
+	if v.save == nil {
+		return true
+	}
+	return v.wanted == v.onDisk && !v.save.Running() && v.save.Err() == nil
 }
 
 // flush writes a record that still waits for an earlier write or for a retry. Call it after the
@@ -121,8 +124,8 @@ func (v *verifier) flush(warn func(format string, args ...any)) {
 
 // snapshotMustWait reports whether taking or installing a snapshot must wait.
 func (r *learnerRole) snapshotMustWait() bool {
-	return r.journal != nil && r.journal.Saving() ||
-		r.verifier.evidence.IsMissing(r.verifier.Record())
+	isSaving := r.journal != nil && r.journal.Saving()
+	return isSaving || r.verifier.evidence.IsMissing(r.verifier.Record())
 }
 
 func (v *verifier) status() *control.VerifyStatus {
@@ -155,9 +158,12 @@ func (n *Node) beginCheck(r *learnerRole, keeps bool, keep uint64) (after uint64
 func (n *Node) readVerification(to *control.Verification, r *learnerRole) {
 	to.Watermark, _, _ = r.Delivered()
 	result, found := r.verifier.ResultAfter(to.After)
+	cannotCheck := r.Ended() || (r.Quarantined() && r.Stuck())
 	if found {
-		to.Instance, to.Final, to.Differ = result.Instance, result.Final, result.Differ
-	} else if r.Ended() || r.Quarantined() && r.Stuck() {
+		to.Instance = result.Instance
+		to.Final = result.Final
+		to.Differ = result.Differ
+	} else if cannotCheck {
 		to.Trouble = warningTexts(n.subjectOf(r.localRole, n.now).faults(learnerFaults))
 	}
 	for _, id := range n.currentFile().Members().Learners {
@@ -179,7 +185,7 @@ func stateIn(r *verify.Result, id paxos.NodeID) control.VerifiedState {
 		return control.StateNotCompared
 	case !r.Voted.Has(id):
 		return control.StateMissing
-	case r.Matched.Has(id) || r.Matched == 0 && !r.Differ:
+	case r.Matched.Has(id), r.Matched == 0 && !r.Differ:
 		return control.StateMatches
 	case r.Matched != 0:
 		return control.StateDiffers

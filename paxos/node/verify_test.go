@@ -32,7 +32,7 @@ func TestCopyIsKnownAfterARestart(t *testing.T) {
 			s.States = func(paxos.NodeID) State { return &diary{} }
 			s.Readers = func(paxos.NodeID) Reader { return digested{} }
 		})
-		learner := r.node.learners[0]
+		learner := r.node.roles.learners[0]
 		if got := learner.verifier.status().Copied; got != want {
 			t.Errorf("the state counts as a copy: %v, want %v", got, want)
 		}

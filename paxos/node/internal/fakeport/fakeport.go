@@ -94,7 +94,9 @@ func (p *Roamer) Take(carry func(frame []byte, to dataplane.Addr)) {
 	for i, frame := range p.Sent {
 		carry(frame, p.Targets[i])
 	}
-	p.Sent, p.Peers, p.Targets = nil, nil, nil
+	p.Sent = nil
+	p.Peers = nil
+	p.Targets = nil
 }
 
 func (p *Roamer) RxBurst(frames []dataplane.Frame) int {

@@ -58,7 +58,9 @@ func NewInternet[H Host](t *testing.T, f *cluster.File, keyed bool) Internet[H] 
 		nonces: map[paxos.FrameHeader]bool{}}
 	for id := range uint16(3) {
 		n, a := cluster.NewNode(id+1, cluster.Replica), Addr(id+1)
-		n.MAC, n.IP, n.Identity = a.MAC, a.IP.Addr(), uint64(id+1)
+		n.MAC = a.MAC
+		n.IP = a.IP.Addr()
+		n.Identity = uint64(id + 1)
 		f.Nodes = append(f.Nodes, n)
 	}
 	f.Nodes = append(f.Nodes, cluster.NewNode(4, cluster.Client))

@@ -102,12 +102,13 @@ func (m *Tracker) Change(now paxos.Time, a *control.MembersAnswer, leaves, joins
 // changeWithoutRoster is changeRoster before the first roster: only votes can change.
 func (m *Tracker) changeWithoutRoster(now paxos.Time, a *control.MembersAnswer, leaves,
 	joins Target) {
-	level, byID := m.learner.Level().Library, leaves.Address+joins.Address == ""
+	level := m.learner.Level().Library
+	byID := leaves.Address+joins.Address == ""
 	if byID {
 		a.Refused, a.Waits = ChangeVoters(m.proposer, now, leaves.ID, joins.ID)
 	}
 	switch {
-	case a.Refused+a.Waits != "" || byID && leaves.ID == 0:
+	case a.Refused+a.Waits != "", byID && leaves.ID == 0:
 	case level >= wire.LevelRoster:
 		a.Waits = "the leader records the addresses of the members"
 	case !byID:
@@ -119,8 +120,11 @@ func (m *Tracker) changeWithoutRoster(now paxos.Time, a *control.MembersAnswer, 
 
 // changeRoster advances the change "members LEAVES JOINS" by one step, on a leader with a roster.
 func (m *Tracker) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves, joins Target) {
-	r, roster, v := m.proposer, m.learner.Roster(), m.view.Load()
-	voters, byAddress := r.Members(), joins.Address != ""
+	r := m.proposer
+	roster := m.learner.Roster()
+	v := m.view.Load()
+	voters := r.Members()
+	byAddress := joins.Address != ""
 	if leaves.Address != "" {
 		id := cmp.Or(roster.At(leaves.Address).Node, v.status.Roster.At(leaves.Address).Node)
 		a.Refused, a.NoMember = v.checkLeaving(leaves, id, joins, roster)
@@ -140,13 +144,15 @@ func (m *Tracker) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves,
 		joins.ID = roster.At(joins.Address).Node
 	}
 	if byAddress && (!voters.Has(joins.ID) || leaves.ID == joins.ID || leaves.ID == 0) {
-		a.Added, a.Peers, a.FewFounders = joins.ID, peersText(roster), v.fewFounders(roster)
+		a.Added = joins.ID
+		a.Peers = peersText(roster)
+		a.FewFounders = v.fewFounders(roster)
 		return
 	}
 	a.Refused, a.Waits = ChangeVoters(r, now, leaves.ID, joins.ID)
 	e := roster.Of(leaves.ID)
-	if a.Refused+a.Waits != "" || leaves.ID == joins.ID ||
-		e.Node == 0 && !v.status.Roster.Has(leaves.ID) {
+	hasLeft := e.Node == 0 && !v.status.Roster.Has(leaves.ID)
+	if a.Refused+a.Waits != "" || leaves.ID == joins.ID || hasLeft {
 		return
 	}
 	a.Waits = fmt.Sprintf("the leader takes node %d off the list of members", leaves.ID)
@@ -201,7 +207,9 @@ func (v *View) fewFounders(roster paxos.Roster) (founders []paxos.NodeID) {
 // refused, or what it waits for.
 func (m *Tracker) enlist(now paxos.Time, t Target, goal wire.Goal,
 	replaces paxos.NodeID) (refused, waits string) {
-	roster, voters, v := m.learner.Roster(), m.proposer.Members(), m.view.Load()
+	roster := m.learner.Roster()
+	voters := m.proposer.Members()
+	v := m.view.Load()
 	was := roster.At(t.Address)
 	e := was
 	switch {

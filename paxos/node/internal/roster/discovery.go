@@ -63,7 +63,9 @@ func (d *discovery) enter(v *View) {
 // askPeers sends a round of questions.
 func (m *Tracker) askPeers(v *View) {
 	if m.now >= m.nonceEnds {
-		m.nonce, m.nonceEnds, m.askedBack = m.config.Draw(), m.now+askInterval, 0
+		m.nonce = m.config.Draw()
+		m.nonceEnds = m.now + askInterval
+		m.askedBack = 0
 	}
 	if v.claim != nil {
 		m.askAt = m.now + askInterval
@@ -179,7 +181,7 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	id, c := found.Peek(text)
 	own := v.status.Roster.Version
 	switch {
-	case h.Nonce != m.nonce || v.status.ID != 0 && h.Owner != 0:
+	case h.Nonce != m.nonce, v.status.ID != 0 && h.Owner != 0:
 		return
 	case c != paxos.Cluster(v.file.Cluster):
 		if !stranger || !bootstrap.IsPublic(in.Source) {
@@ -193,7 +195,9 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 		return
 	}
 	if h.Roster > max(own, m.heardVersion) {
-		m.heard, m.heardVersion, m.due = append(m.heard[:0], text...), h.Roster, 0
+		m.heard = append(m.heard[:0], text...)
+		m.heardVersion = h.Roster
+		m.due = 0
 	}
 	if h.Roster < own && in.Unknown { // a former member, whose question askWhose left unanswered
 		m.askBack(h, v)
@@ -201,7 +205,7 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	if h.Roster == own && own != 0 && !v.Removed() {
 		m.joins = false
 	}
-	if !stranger || m.net.IsTranslated(id) && v.isUnmoved(text) {
+	if !stranger || (m.net.IsTranslated(id) && v.isUnmoved(text)) {
 		m.net.ListAtSource(id)
 	}
 }

@@ -193,7 +193,10 @@ func TestFenceNeedsTheKey(t *testing.T) {
 	keys := seal.Keys{seal.NewKey()}
 	p, own := newPeer1(t, 2, keys, true), seal.New(seal.Config{Keys: keys})
 	rival, fence := p.own, p.config.Fence
-	rival.ID, rival.Identity, rival.Cluster, rival.Settings = 2, 9, 0xf, []string{"first=9"}
+	rival.ID = 2
+	rival.Identity = 9
+	rival.Cluster = 0xf
+	rival.Settings = []string{"first=9"}
 	rival.Servers = slices.Clone(rival.Servers)
 	rival.Servers[0].Identity, rival.Servers[1].Identity = 0, 9 // recovered from the second disk
 	other := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
@@ -298,7 +301,7 @@ func TestFollowsATranslatedPort(t *testing.T) {
 			}
 		})
 		p.hear(found.Header{Answer: true, From: 2, To: 1}, peer, nil, source)
-		if c.asked != slices.Equal(answers, []bool{false, true}) || !c.asked && answers != nil ||
+		if c.asked != slices.Equal(answers, []bool{false, true}) || (!c.asked && answers != nil) ||
 			c.follows != (p.port.Addrs[2] == source) {
 			t.Errorf("%+v: answers: %v; node 2 is at %v", c, answers, p.port.Addrs[2])
 		}

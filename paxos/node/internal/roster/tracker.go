@@ -131,7 +131,9 @@ func (m *Tracker) Deadline() paxos.Time { return m.due }
 func (m *Tracker) NoteLearner() {
 	r := m.learner
 	if version := r.Roster().Version; version != m.noted || r.Level().Library != m.level {
-		m.noted, m.level, m.due = version, r.Level().Library, 0
+		m.noted = version
+		m.level = r.Level().Library
+		m.due = 0
 	}
 }
 
@@ -183,7 +185,8 @@ func (m *Tracker) Tick(now paxos.Time, mayRecord bool) {
 		m.askPeers(v)
 	}
 	m.due = m.askAt
-	if m.prepare.Running() || m.save != nil && m.save.Running() || m.proposeFirstRoster(v) {
+	isSaving := m.save != nil && m.save.Running()
+	if m.prepare.Running() || isSaving || m.proposeFirstRoster(v) {
 		m.due = min(m.due, now+workPoll)
 	}
 }

@@ -55,7 +55,8 @@ func addresses(ctx context.Context, name string, timeout time.Duration) ([]netip
 	var list []netip.Addr
 	for _, a := range found {
 		a = a.Unmap()
-		if a.IsGlobalUnicast() || a.IsLoopback() || a.Is4() && a.IsLinkLocalUnicast() {
+		isLinkLocal4 := a.Is4() && a.IsLinkLocalUnicast()
+		if a.IsGlobalUnicast() || a.IsLoopback() || isLinkLocal4 {
 			list = append(list, a)
 		}
 	}

@@ -15,9 +15,11 @@ func RingPrefix(cluster uint64) string { return fmt.Sprintf("wirepaxos-%016x-", 
 // openRing opens the local side of the ring to another process of this host.
 func (w *Wiring) openRing(other cluster.Endpoint) (dataplane.Port, error) {
 	f := w.config.File
-	low, high, side := w.config.Local.Nodes[0].ID, other.Nodes[0].ID, mem.A
+	low, high := w.config.Local.Nodes[0].ID, other.Nodes[0].ID
+	side := mem.A
 	if low > high {
-		low, high, side = high, low, mem.B
+		low, high = high, low
+		side = mem.B
 	}
 	return mem.OpenShared(mem.Config{
 		Name: RingPrefix(f.Cluster) + fmt.Sprintf("%d-%d-%d", f.Group, low, high),

@@ -78,8 +78,12 @@ func TestWhereANodeListens(t *testing.T) {
 		return all
 	}
 	named := cluster.Endpoint{Address: "kv1", Port: 7, Nodes: make([]cluster.Node, 1)}
-	bound, port, client := named, named, named
-	bound.Bind, port.Bind, client.Address = "10.0.0.9", ":8", ""
+	bound := named
+	port := named
+	client := named
+	bound.Bind = "10.0.0.9"
+	port.Bind = ":8"
+	client.Address = ""
 	for name, c := range map[string]struct {
 		local      cluster.Endpoint
 		own, peers []netip.Addr
