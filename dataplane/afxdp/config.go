@@ -66,7 +66,10 @@ var (
 // 20 ms after its last socket was closed, and after seconds on a machine under load.
 const DefaultBusyRetry = 10 * time.Second
 
-const busyPause = 5 * time.Millisecond // between two tries
+const (
+	busyPause = 5 * time.Millisecond   // between two tries
+	busyGrace = 500 * time.Millisecond // a shorter wait for a queue is not logged
+)
 
 // DefaultLinkWait is how long Open waits for a link that the driver resets while the port opens.
 // Drivers of 10 Gbit/s and more need one to four seconds.
@@ -123,9 +126,9 @@ type Config struct {
 	Pins string
 
 	// Tell is an optional log callback. It is called when the interface goes down, disappears or
-	// comes back, when its MTU becomes too small, when busy polling fails, and when a next hop does
-	// not answer. It is not called on the loop's goroutine, may be called concurrently, and may
-	// block.
+	// comes back, when its MTU becomes too small, when busy polling fails, when a next hop does not
+	// answer, and when Open waits for a queue that is taken. It is not called on the loop's
+	// goroutine, may be called concurrently, and may block.
 	Tell func(line string) `json:"-"`
 
 	// Retune is an optional callback that adapts the NIC to whether the port busy-polls, as
@@ -133,6 +136,10 @@ type Config struct {
 	// of the polling. It runs in the interface's network namespace, not on the loop, and may block.
 	// name is the interface's primary name.
 	Retune func(name string, polls bool) `json:"-"`
+
+	// Holder is an optional callback that names the process with a socket on the port's queue, as
+	// nic.Holder.Who does, or returns "". index is that of the interface, which has so many queues.
+	Holder func(index, queues int) string `json:"-"`
 
 	// Sleeps says that the port's loop sleeps when it is idle. Such a port does not busy-poll.
 	Sleeps bool

@@ -4,6 +4,7 @@ package afxdp
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"strings"
@@ -103,6 +104,37 @@ func TestQueueTaken(t *testing.T) {
 	gone := time.AfterFunc(50*time.Millisecond, func() { _ = holder.Cmd.Process.Kill() })
 	defer gone.Stop()
 	exchange(t, openPort(t, ca), b)
+}
+
+// A wait for a queue names its holder once, and so does the error at its end.
+func TestHolderOfTheQueueIsNamed(t *testing.T) {
+	newNet(t, 1)
+	ca, _ := ends(LinkEthernet)
+	a := openPort(t, ca)
+	var told []string
+	ca.Tell = func(line string) { told = append(told, line) }
+	ca.Holder = func(index, queues int) string {
+		return fmt.Sprintf("the holder at %d of %d", index, queues)
+	}
+	want := ca.Holder(a.nic.index, 1)
+	tries := 0
+	ca.BusyRetry = waitTimeout
+	_, _ = bindQueue(&a.nic, &ca, func() (*bound, error) {
+		if len(told) > 0 {
+			tries++
+		}
+		if tries > 2 {
+			return nil, unix.EINVAL
+		}
+		return nil, unix.EBUSY
+	})
+	if len(told) != 1 || !contains(told[0], want) {
+		t.Errorf("while it waits it tells %q", told)
+	}
+	ca.BusyRetry = -1
+	if _, err := Open(ca); kind(t, err) != ErrQueueTaken || !contains(err.Error(), want) {
+		t.Error(err)
+	}
 }
 
 // A queue that this process holds is taken as well.

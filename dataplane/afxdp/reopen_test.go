@@ -140,8 +140,8 @@ func TestComesBackWithFewerQueues(t *testing.T) {
 	reopened(t, a, 1)
 }
 
-// If somebody detaches our program, the port notices it at its next RefreshDriverCounters and
-// attaches it again, unless there is another program.
+// If somebody detaches our program, the port notices it without being asked, and attaches it again,
+// unless there is another program.
 func TestProgramTakenOff(t *testing.T) {
 	newNet(t, 2)
 	ca, cb := ends(LinkEthernet)
@@ -150,11 +150,11 @@ func TestProgramTakenOff(t *testing.T) {
 	a, other := openPort(t, ca), openPort(t, onQueue(ca, 1))
 	b := openPort(t, cb)
 	id := attached(t, nameA)
+	if allocs := testing.AllocsPerRun(10, a.watch.checkAttached); allocs != 0 {
+		t.Errorf("a check of the program takes %v allocations", allocs)
+	}
 	must(t, TakeOff(a.nic.index, id))
 	lastUnknown := vethtest.AttachProgram(t, nameA, 0)
-	for _, p := range []*Port{a, other} {
-		refresh(t, p)
-	}
 	eventually(t, "the trouble of both", func() bool {
 		breathe(a)
 		breathe(other)

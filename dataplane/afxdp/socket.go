@@ -130,6 +130,7 @@ func bindWithUMEM(n *nic, c *Config, flags uint16) (*socket, *Error) {
 // the user's other processes have exhausted the locked-memory limit: the kernel keeps charging a
 // process's memory for a while after it exits.
 func bindQueue(n *nic, c *Config, bind func() (*bound, error)) (*socket, *Error) {
+	told := false
 	// Each try pins a whole UMEM, so the pauses grow.
 	for start := time.Now(); ; time.Sleep(max(busyPause, time.Since(start)/8)) {
 		b, err := bind()
@@ -141,11 +142,45 @@ func bindQueue(n *nic, c *Config, bind func() (*bound, error)) (*socket, *Error)
 			}
 			return s, nil
 		}
-		wait := errors.Is(err, unix.EBUSY) || errors.Is(err, unix.ENOBUFS) && mayLock(c)
+		isTaken := errors.Is(err, unix.EBUSY)
+		wait := isTaken || (errors.Is(err, unix.ENOBUFS) && mayLock(c))
 		if !wait || time.Since(start)+busyPause > c.BusyRetry {
 			return nil, explainBind(err, n, c)
 		}
+		if isTaken && !told && time.Since(start) >= busyGrace {
+			told = true
+			tellTaken(n, c)
+		}
 	}
+}
+
+// tellTaken logs who holds the queue that Open waits for. A queue without a holder is one that the
+// kernel is about to free.
+func tellTaken(n *nic, c *Config) {
+	if c.Tell == nil || c.holder(n) == "" {
+		return
+	}
+	c.Tell(fmt.Sprintf("%s queue %d is taken, and is tried for up to %v: %s", c.Interface, c.Queue,
+		c.BusyRetry, takenAdvice(n, c)))
+}
+
+func (c *Config) holder(n *nic) string {
+	if c.Holder == nil {
+		return ""
+	}
+	return c.Holder(n.index, n.queues)
+}
+
+// takenAdvice says what to do about a queue that is taken.
+func takenAdvice(n *nic, c *Config) string {
+	advice := "if this node is not running already, stop the process that holds it"
+	if who := c.holder(n); who != "" {
+		advice += ", " + who
+	}
+	if n.queues == 1 {
+		return fmt.Sprintf("%s; %s has no other queue", advice, n.name)
+	}
+	return fmt.Sprintf("%s, or use another of the queues 0 to %d", advice, n.queues-1)
 }
 
 // mayLock reports whether the UMEM alone fits the locked-memory limit, so that a retry may succeed.
@@ -196,13 +231,7 @@ func explainBind(err error, n *nic, c *Config) *Error {
 	_ = errors.As(err, &errno) // 0 if it is not from the kernel
 	switch errno {
 	case unix.EBUSY:
-		const fix = "if this node is not running already, stop the process that holds it"
-		if n.queues == 1 {
-			return fault(ErrQueueTaken, errno,
-				"%s; %s has no other queue", fix, n.name)
-		}
-		return fault(ErrQueueTaken, errno,
-			"%s, or use another of the queues 0 to %d", fix, n.queues-1)
+		return fault(ErrQueueTaken, errno, "%s", takenAdvice(n, c))
 	case unix.EPERM, unix.EACCES:
 		return noPrivilege(errno)
 	case unix.ENOBUFS:

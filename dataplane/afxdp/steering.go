@@ -23,6 +23,7 @@ import (
 // may not enumerate links.
 type steering struct {
 	link       link.Link
+	info       linkInfo // of isDetached; here, so that it does not move or allocate
 	sockets    *ebpf.Map
 	queues     *ebpf.Map
 	keys       *ebpf.Map
@@ -245,8 +246,12 @@ func (s *steering) enter(queue, fd int, l *header.Link) error {
 // isDetached reports whether somebody has detached the program, which processes that hold the link
 // cannot prevent.
 func (s *steering) isDetached() bool {
-	info, err := s.link.Info()
-	return err == nil && info.XDP() != nil && info.XDP().Ifindex == 0
+	raw, ok := s.link.(interface{ FD() int })
+	if !ok {
+		return false
+	}
+	index, err := linkInterface(raw.FD(), &s.info)
+	return err == nil && index == 0
 }
 
 // countUnsteered returns how many packets with the key of a socket arrived on another queue.

@@ -175,3 +175,27 @@ func offsetIn(memory, b []byte) uint64 {
 	return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(b))) -
 		uintptr(unsafe.Pointer(unsafe.SliceData(memory))))
 }
+
+// linkInfo is the beginning of struct bpf_link_info (linux/bpf.h) for an XDP link.
+type linkInfo struct {
+	kind, id, program, _ uint32
+	index, _             uint32 // of the interface; 0: the link is detached
+}
+
+// linkInterface returns the index of the interface that an XDP link is attached to. Unlike
+// link.Link.Info it does not allocate.
+//
+// Sound because the kernel writes at most the given length, and because info is part of a steering
+// on the heap, which does not move and which the caller keeps alive.
+func linkInterface(fd int, info *linkInfo) (index uint32, err error) {
+	attr := struct {
+		fd, length uint32
+		info       uint64
+	}{uint32(fd), uint32(unsafe.Sizeof(*info)), uint64(uintptr(unsafe.Pointer(info)))}
+	_, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_OBJ_GET_INFO_BY_FD,
+		uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr))
+	if errno != 0 {
+		return 0, errno
+	}
+	return info.index, nil
+}

@@ -49,8 +49,9 @@ type watch struct {
 	polling  pollingWatch
 
 	mu       sync.Mutex
-	program  *steering // the port's program; nil while the interface is gone
-	before   uint64    // Counters.Unsteered accumulated under earlier XDP programs
+	program  *steering   // the port's program; nil while the interface is gone
+	patrol   *time.Timer // runs checkAttached
+	before   uint64      // Counters.Unsteered accumulated under earlier XDP programs
 	health   Health
 	since    int64    // when the interface last went up or ceased to be up
 	obstacle struct { // why the port cannot be opened again
@@ -63,6 +64,8 @@ type watch struct {
 const (
 	retryPause    = 200 * time.Millisecond // between two tries to open the port again
 	handoverPause = 2 * time.Millisecond   // poll interval while the loop swaps rings
+
+	patrolPause = 500 * time.Millisecond // between two checks that our program is attached
 
 	noRetry = -1 // as Config.BusyRetry, where the watcher retries by itself
 
@@ -126,6 +129,9 @@ func (w *watch) start() (err error) {
 		close(w.done)
 		return fmt.Errorf("open the network namespace: %w", err)
 	}
+	w.mu.Lock()
+	w.patrol = time.AfterFunc(patrolPause, w.checkAttached)
+	w.mu.Unlock()
 	entered := make(chan error, 1)
 	go w.run(entered)
 	return <-entered
@@ -273,11 +279,27 @@ func (w *watch) checkProgram() error {
 		return fmt.Errorf("afxdp: %s queue %d: %w", w.config.Interface, w.config.Queue, err)
 	}
 	w.unsteered.Store(w.before + n - w.program.baseline)
-	if w.program.isDetached() {
+	w.wakeIfDetached()
+	return nil
+}
+
+// checkAttached runs periodically until the port is closed, since the kernel sends no event when a
+// program is detached. It does not allocate.
+func (w *watch) checkAttached() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.stop.Load() {
+		w.wakeIfDetached()
+		w.patrol.Reset(patrolPause)
+	}
+}
+
+// wakeIfDetached has the watcher attach a detached program again. The caller holds the lock.
+func (w *watch) wakeIfDetached() {
+	if w.program != nil && w.program.isDetached() {
 		w.detached.Store(true)
 		w.wake()
 	}
-	return nil
 }
 
 // setProgram sets the program that CheckProgram inspects. Set nil before closing the program.
@@ -285,6 +307,7 @@ func (w *watch) setProgram(s *steering) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.program, w.before = s, w.unsteered.Load()
+	w.detached.Store(false) // that was the last program
 }
 
 // refresh reads the state of the interface and acts on it.
