@@ -89,6 +89,55 @@ func pinThread(core int, dedicated bool) (restore func(), err error) {
 	}, nil
 }
 
+// Core returns the core that a pinned loop is confined to now, or NoCore if it may use several. A
+// change of its cpuset or affinity can make that differ from LoopConfig.Core, which Core returns
+// for any loop that does not run. It is safe for concurrent use, and does not interrupt the loop.
+func (l *Loop) Core() int {
+	placement.Lock()
+	defer placement.Unlock()
+	_, set, ok := l.affinity()
+	switch {
+	case !ok:
+		return l.cfg.Core
+	case set.Count() > 1:
+		return NoCore
+	}
+	core := 0
+	for core < maxCores && !set.IsSet(core) {
+		core++
+	}
+	return core
+}
+
+// Repin pins a loop again whose affinity has been widened, as a change of its cpuset does, and
+// reports whether it did. It leaves a loop alone that was moved off its core. It is safe for
+// concurrent use.
+func (l *Loop) Repin() bool {
+	placement.Lock()
+	defer placement.Unlock()
+	thread, set, ok := l.affinity()
+	if !ok || set.Count() == 1 || !set.IsSet(l.cfg.Core) {
+		return false
+	}
+	var wanted unix.CPUSet
+	wanted.Set(l.cfg.Core)
+	if unix.SchedSetaffinity(thread, &wanted) != nil {
+		return false
+	}
+	if l.cfg.dedicated {
+		placeOthers()
+	}
+	return true
+}
+
+// affinity reads the cores of a pinned loop that runs. The caller holds the lock of placement, so
+// the loop cannot give its thread back meanwhile.
+func (l *Loop) affinity() (thread int, set unix.CPUSet, ok bool) {
+	thread = int(l.pinned.Load())
+	ok = thread != 0 && unix.SchedGetaffinity(thread, &set) == nil
+	return thread, set, ok
+}
+
 // placeOthers takes the dedicated cores from the threads that are not pinned, and gives back those
 // that are no longer dedicated. Later threads inherit that, also from a loop: the runtime starts
 // those through its template thread.

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/topology"
 )
 
 const cpuDir = "/sys/devices/system/cpu/"
@@ -32,6 +33,7 @@ func (e *exam) cores() {
 				"give each loop a core of its own")
 		}
 		loops[l.Core] = l.Name
+		e.spinners(what+" threads", l.Core)
 		e.isolation(what+" isolation", l.Core)
 		e.siblings(what+" hyper-thread", l.Core)
 		e.node(what+" NUMA node", l)
@@ -94,6 +96,15 @@ func (e *exam) unpinned(l Loop) {
 	}
 	e.yellow(l.Name, "its loop spins without a core of its own and competes with everything else",
 		"choose a core with core = in the cluster file, or --core; or let it sleep (idle = \"block\")")
+}
+
+// spinners names the processes that spin on the core, if there are any.
+func (e *exam) spinners(what string, core int) {
+	if names := topology.Spinners(e.from.Root, core); len(names) > 0 {
+		e.yellow(what, "spinning there now: "+strings.Join(names, ", "),
+			"unless that is this node, end it, or choose another core with core = in the cluster "+
+				"file, or --core")
+	}
 }
 
 func (e *exam) isolation(what string, core int) {

@@ -153,6 +153,11 @@ var findings = []finding{
 		Red, "0-7", "--core"},
 	{"two loops on one core", func(_ *machine, n *Need) { n.Loops[1].Core = 2 }, "core 2", Yellow,
 		"node 1 and node 2", "a core of its own"},
+	{"another process that spins there", func(m *machine, n *Need) {
+		write("/proc/4194305/comm", "miner\n")(m, n)
+		write("/proc/4194305/task/9/status",
+			"Name:\tx\nState:\tR (running)\nVmSize:\t4 kB\nCpus_allowed_list:\t2\n")(m, n)
+	}, "core 2 threads", Yellow, "miner (pid 4194305)", "--core"},
 	{"not isolated", write("/sys/devices/system/cpu/isolated", "3\n"), "core 2 isolation", Yellow,
 		"none", "isolcpus=2-3 "},
 	{"with a tick", func(m *machine, n *Need) {

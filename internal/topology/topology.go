@@ -1,5 +1,6 @@
 // Package topology chooses the cores of loops for the demo and the benchmarks. Read describes a
-// machine's cores, and Choose puts them into the order in which loops take them.
+// machine's cores, and Choose puts them into the order in which loops take them. Spinners
+// finds the processes that have taken a core already.
 package topology
 
 import (
