@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -60,6 +61,8 @@ type clientLoop struct {
 	events   uint64     // the load's event count at the last poll
 	began    paxos.Time // as in bench.Phase
 	over     bool
+	told     string          // the last warning of the present stall
+	warned   map[string]bool // the warnings of the present stall: see isNews
 
 	names         map[paxos.NodeID]string // see namesOf
 	before, after survey
@@ -268,7 +271,9 @@ func (c *clients) line(n int) bool {
 			return false
 		}
 		each, parts = append(each, i), append(parts, l.progress)
-		if warning := l.warning(); i.Values == 0 && warning != "" {
+		if i.Values > 0 {
+			l.told, l.warned = "", nil
+		} else if symptom, warning := l.diagnose(); l.isNews(symptom, warning) {
 			group := ""
 			if len(c.loops) > 1 {
 				group = fmt.Sprintf("group %d: ", l.group)
@@ -292,16 +297,37 @@ func (c *clients) keep() (err error) {
 }
 
 // warning explains why the client makes no progress, or returns "".
-func (l *clientLoop) warning() (text string) {
+func (l *clientLoop) warning() string {
+	_, warning := l.diagnose()
+	return cmp.Or(warning, l.told) // a client that has given up has no symptom any more
+}
+
+// diagnose returns what the client sees, and the warning that also has what its links know.
+func (l *clientLoop) diagnose() (symptom, warning string) {
 	_ = l.process.Loop().Inspect(func() { // a stopped loop has no warning
 		for _, c := range l.process.Clients() {
-			text = c.Trouble(dataplane.Now())
-			if text != "" {
-				text = l.process.WithLinkFaults(dataplane.Now(), text)
-			}
+			symptom = c.Trouble(dataplane.Now())
+		}
+		if symptom != "" {
+			warning = l.process.WithLinkFaults(dataplane.Now(), symptom)
 		}
 	})
-	return text
+	return symptom, warning
+}
+
+// isNews reports whether the present stall has had neither this symptom nor this warning. The
+// warning alone would not do: it counts the seconds for which a peer has been silent.
+func (l *clientLoop) isNews(symptom, warning string) bool {
+	if warning == "" || l.warned[symptom] || l.warned[warning] {
+		return false
+	}
+	if l.warned == nil {
+		l.warned = map[string]bool{}
+	}
+	l.warned[symptom] = true
+	l.warned[warning] = true
+	l.told = warning
+	return true
 }
 
 // answer registers the client's control socket handlers.

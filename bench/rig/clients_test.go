@@ -71,3 +71,26 @@ func TestSweepKeepsItsStepsApart(t *testing.T) {
 		}
 	}
 }
+
+// A stall is told once, although its warning counts seconds, and a known cause once, although the
+// symptom changes.
+func TestWarningIsNotRepeated(t *testing.T) {
+	var l clientLoop
+	for i, c := range []struct {
+		symptom, warning string
+		isNews           bool
+	}{
+		{"", "", false},
+		{"no answer", "no answer (silent for 1s)", true},
+		{"no answer", "no answer (silent for 2s)", false},
+		{"no leader", "another cluster", true},
+		{"refused", "another cluster", false},
+	} {
+		if l.isNews(c.symptom, c.warning) != c.isNews {
+			t.Errorf("warning %d is news: %v", i, !c.isNews)
+		}
+	}
+	if l.told != "another cluster" {
+		t.Errorf("the final error would give %q", l.told)
+	}
+}

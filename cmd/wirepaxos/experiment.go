@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/spf13/pflag"
 
+	"wirepaxos/internal/experiment"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -35,7 +35,7 @@ func asExperiment(f *cluster.File, flags *pflag.FlagSet) error {
 	case f.Cluster == 0:
 		return nil
 	}
-	f.Cluster = xxhash.Sum64String(fmt.Sprint("experiment ", f.Cluster)) | 1
+	f.Cluster = experiment.ID(f.Cluster)
 	for i := range f.Nodes {
 		if n := &f.Nodes[i]; n.Roles.Has(cluster.Acceptor) {
 			n.Identity = uint64(n.ID)

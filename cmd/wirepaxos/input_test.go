@@ -27,6 +27,10 @@ func (p *program) refuses(words ...string) {
 	p.t.Helper()
 	status, stderr := p.status(), p.Stderr.String()
 	p.leavesNothing()
+	// A wait for a queue is announced before its error, if the kernel says who holds it.
+	if first, rest, _ := strings.Cut(stderr, "\n"); strings.Contains(first, "is tried for up to") {
+		stderr = rest
+	}
 	if status != 2 || strings.Count(stderr, "\n") != 1 ||
 		!strings.HasPrefix(stderr, "wirepaxos: ") {
 		p.t.Errorf("%v: status %d: %q", p.Cmd.Args[1:], status, stderr)

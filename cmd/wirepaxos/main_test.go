@@ -170,9 +170,10 @@ func runProgram(t *testing.T, args ...string) (status int, stdout, stderr string
 }
 
 // stall is what a client says after a second without an answer. On a busy machine that happens
-// also to a sound cluster. It matches the warning of a machine with a CPU quota too.
+// also to a sound cluster. It matches the warnings of a CPU quota and of a taken core too.
 var stall = regexp.MustCompile(
 	`(?m)^wirepaxos: (group \d+: )?` +
-		`(nobody answers|no leader is|the (proposer refuses|learner does not|CPU limit is)).*\n`)
+		`(nobody answers|no leader is|the (proposer refuses|learner does not|CPU limit is)|` +
+		`core \d+ is taken).*\n`)
 
 var eventually = stalltest.Poll{Pause: 40 * time.Millisecond}.Await

@@ -279,7 +279,8 @@ func (c *Client) Trouble(now paxos.Time) string {
 	case c.route.reason != paxos.ReasonNone:
 		return "the proposer refuses: " + c.route.reason.String()
 	case !c.lease.registered && now-c.lease.heard >= c.learnerTimeout():
-		return "the learner does not answer: check that it runs, and that its link is up"
+		return "the learner does not answer: start it, or check its link. If it runs, " +
+			"`wirepaxos admin status` on its machine says why"
 	}
 	return "nobody answers: check that the proposer and a quorum of acceptors run, and their links"
 }

@@ -26,6 +26,9 @@ type PeerStatus struct {
 	// Foreign says that only frames of another cluster come from its address. Cluster is their id.
 	Foreign bool   `json:"foreign"`
 	Cluster string `json:"cluster,omitempty"`
+	// Experiment is "peer" or "self" if the two clusters differ only in that this side runs with
+	// --experiment.
+	Experiment string `json:"experiment,omitempty"`
 	// OtherKey says that only frames that fail authentication come from its address.
 	OtherKey bool `json:"other_key"`
 
@@ -56,6 +59,8 @@ const heavyLoss = 0.5
 // a fault.
 func (p *PeerStatus) Fault() (word, text string) {
 	switch {
+	case p.Experiment != "":
+		return "foreign", fmt.Sprintf("node %d differs in --experiment", p.Node)
 	case p.Foreign:
 		return "foreign", fmt.Sprintf("node %d belongs to another cluster, %s", p.Node, p.Cluster)
 	case p.OtherKey:
@@ -87,6 +92,8 @@ func peerWarnings(s *Status) (t warnings) {
 		}
 		_, fault := p.Fault()
 		switch {
+		case p.Experiment != "":
+			t.add("%v", outbox.Foreign(p.Node, outbox.Experiment(p.Experiment)))
 		case p.Foreign:
 			t.add("%s, and this node to %s: %s", fault, s.Cluster, outbox.ForeignAdvice)
 		case p.OtherKey:

@@ -28,7 +28,7 @@ type Status struct {
 
 	MTU        int                 `json:"mtu"`
 	Idle       string              `json:"idle"`
-	Core       int                 `json:"core"` // -1: not pinned
+	Core       int                 `json:"core"` // as it is now; -1: not pinned
 	Ports      []PortStatus        `json:"ports"`
 	Acceptors  []AcceptorStatus    `json:"acceptors,omitempty"`
 	Proposers  []ProposerStatus    `json:"proposers,omitempty"`

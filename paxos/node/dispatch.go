@@ -3,6 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/node/internal/transport"
 )
@@ -77,8 +78,31 @@ func (n *Node) sendOutbox(s *localRole) {
 		n.send(s, s.out.After)
 	}
 	for _, e := range s.out.Events {
-		n.hooks.notice(Notice{Node: s.node, Role: s.kind, Event: e})
+		n.tellEvent(s, e)
 	}
+}
+
+// tellEvent passes an event of a role on. The role does not know that it is the only learner, and
+// so expects a snapshot that cannot come.
+func (n *Node) tellEvent(s *localRole, e paxos.Event) {
+	switch {
+	case e.Kind == paxos.EventBehind && n.hasOnlyLearner():
+		return // EventNoState follows
+	case e.Kind == paxos.EventNoState:
+		e = outbox.NoState(e.Instance, n.hasOnlyLearner())
+	}
+	n.hooks.notice(Notice{Node: s.node, Role: s.kind, Event: e})
+}
+
+// hasOnlyLearner reports whether the cluster has a single learner.
+func (n *Node) hasOnlyLearner() bool {
+	learners := 0
+	for id := range paxos.NodeID(paxos.MaxNodes) {
+		if n.net.Roles(id).Has(cluster.Learner) {
+			learners++
+		}
+	}
+	return learners == 1
 }
 
 // send sends a role's messages. Consecutive messages that differ only in their destination are sent

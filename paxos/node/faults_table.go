@@ -6,6 +6,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/verify"
 	"wirepaxos/paxos/wal"
 )
@@ -171,6 +172,14 @@ var learnerFaults = []faultKind{{
 		return fmt.Sprintf("learner %d: %v", s.node, s.learner().Outdated())
 	},
 	isStep: true, warns: always, ready: unready,
+}, {
+	holds: func(s subject) bool { return s.learner().Stuck() && !s.learner().Ended() },
+	text: func(s subject) string {
+		watermark, _, _ := s.learner().Delivered()
+		noState := outbox.NoState(watermark, s.n.hasOnlyLearner())
+		return fmt.Sprintf("learner %d: %v", s.node, noState)
+	},
+	warns: always,
 }, {
 	holds: func(s subject) bool { return s.learner().HoldsLevel() },
 	text: func(s subject) string {

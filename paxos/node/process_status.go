@@ -32,7 +32,7 @@ func (p *Process) Status() (*control.Status, error) {
 		Cluster: fmt.Sprintf("0x%016x", f.Cluster), Group: f.Group,
 		Incarnation: uint64(p.node.incarnation), Transport: string(f.Transport),
 		Batch: string(f.Batch), Multicast: f.Multicast, Casting: f.Casting,
-		MTU: p.node.mtu, Idle: p.idle.String(), Core: p.endpoint.Core,
+		MTU: p.node.mtu, Idle: p.idle.String(), Core: p.loop.Core(),
 	}
 	p.checkPrograms()
 	endpoints := f.Endpoints()
@@ -46,6 +46,9 @@ func (p *Process) Status() (*control.Status, error) {
 	readProcessUsage(&s.Usage)
 	s.LogLinesDropped = logs.Dropped()
 	s.HeapAllocs, s.GC = sys.Metrics("/gc/heap/allocs:objects")[0], readGC(s.Usage.GCCycles)
+	if warning := p.lostCoreWarning(s.Core); warning != "" {
+		s.Trouble = append(s.Trouble, warning)
+	}
 	p.explain(s)
 	for reason, n := range s.Border.Dropped {
 		if n > 0 {
@@ -69,16 +72,7 @@ func (p *Process) checkPrograms() {
 
 // explain derives health warnings from a status, off the loop.
 func (p *Process) explain(s *control.Status) {
-	for i, port := range p.ports {
-		if w, ok := port.(watched); ok {
-			h := w.Health()
-			s.Ports[i].Health = &h
-			s.Trouble = append(s.Trouble, w.Trouble()...)
-		}
-		if warning := wiring.DeferralWarning(s.Ports[i].Info); warning != "" {
-			s.Trouble = append(s.Trouble, warning)
-		}
-	}
+	p.explainPorts(s)
 	s.Disks = p.diskStatus()
 	for _, d := range s.Disks {
 		for _, damage := range d.Damages {
@@ -92,6 +86,33 @@ func (p *Process) explain(s *control.Status) {
 	s.Trouble = append(s.Trouble, control.Trouble(p.file(), p.spec.KeyFile, recent)...)
 }
 
+// explainPorts adds the faults of the ports. If one keeps the process from hearing its peers, their
+// silence is an effect, and the advice about them would mislead.
+func (p *Process) explainPorts(s *control.Status) {
+	isDeaf := false
+	for i, port := range p.ports {
+		if w, ok := port.(watched); ok {
+			h := w.Health()
+			s.Ports[i].Health = &h
+			s.Trouble = append(s.Trouble, w.Trouble()...)
+			isDeaf = isDeaf || h.State != afxdp.LinkUp
+			if warning := macWarning(p.endpoint); warning != "" {
+				s.Trouble = append(s.Trouble, warning)
+				isDeaf = true
+			}
+		}
+		if warning := wiring.DeferralWarning(s.Ports[i].Info); warning != "" {
+			s.Trouble = append(s.Trouble, warning)
+		}
+	}
+	if isDeaf && s.Health != nil && s.Health.Verdict == control.Down {
+		s.Health.Causes = nil
+	}
+}
+
+// macWarning is a variable so that tests can replace it.
+var macWarning = wiring.MACWarning
+
 // readGC reads how the garbage collector is set.
 func readGC(cycles uint64) control.GCStatus {
 	m := sys.Metrics("/gc/gogc:percent", "/gc/gomemlimit:bytes")
@@ -103,7 +124,8 @@ func readGC(cycles uint64) control.GCStatus {
 }
 
 // WithLinkFaults appends the faults of the links to servers to text, which explains a stall and may
-// be empty. Call it on the loop.
+// be empty. If they keep a process of clients from all servers, it returns that cause instead. Call
+// it on the loop.
 func (p *Process) WithLinkFaults(now paxos.Time, text string) string {
 	return p.node.withLinkFaults(now, text)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
@@ -87,10 +86,7 @@ func (p *Process) serveSurveys(ctx context.Context) {
 // readSurvey reads the figures of this process for a node. It returns nil if the loop does not run.
 func (p *Process) readSurvey(asker paxos.NodeID) *control.Survey {
 	s := &control.Survey{Incarnation: uint64(p.node.incarnation),
-		Setup: control.Setup{Core: dataplane.NoCore, Idle: p.idle.String()}}
-	if cores := coresOf(&p.spec, p.endpoint); cores != nil {
-		s.Setup.Core = cores[0]
-	}
+		Setup: control.Setup{Core: p.loop.Core(), Idle: p.idle.String()}}
 	p.checkPrograms()
 	if p.loop.Inspect(func() {
 		s.ReadLoop(p.loop, p.ports...)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"wirepaxos/dataplane"
@@ -138,16 +137,6 @@ func (n *Node) evicted(r *paxos.Proposer) (ids []paxos.NodeID) {
 		}
 	}
 	return ids
-}
-
-// withLinkFaults appends the faults of the links to servers to text, which explains a stall and may
-// be empty.
-func (n *Node) withLinkFaults(now paxos.Time, text string) string {
-	all := strings.Join(n.net.LinkFaults(now), "; ")
-	if text == "" || all == "" {
-		return text + all
-	}
-	return text + " (" + all + ")"
 }
 
 // readHealth adds the state of the cluster to a status. effects are those of its

@@ -86,6 +86,8 @@ type Event struct {
 
 	Leadership Leadership
 	Level      wire.Level
+
+	cause cause
 }
 
 // lastResort is advice that can destroy data. Only a node that has seen a quorum lose its promises
@@ -98,6 +100,13 @@ const ForeignAdvice = "that node or this one has the wrong state directory, peer
 	`file, or was left out of a disaster recovery: see RUNBOOK.md, "WirepaxosForeignPeer"`
 
 func (e Event) String() string {
+	if e.cause != unknownCause {
+		return e.causeText()
+	}
+	return e.kindText()
+}
+
+func (e Event) kindText() string {
 	switch e.Kind {
 	case EventLeading:
 		return fmt.Sprintf("leads by ballot %v from instance %d on", e.Ballot, e.Instance)

@@ -2,7 +2,9 @@ package transport
 
 import (
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/experiment"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/wire"
 )
 
@@ -20,7 +22,7 @@ const (
 type foreignRun struct {
 	cluster     paxos.Cluster
 	first, last paxos.Time
-	confirmed   bool // it has lasted for foreignAfterNs
+	confirmed   bool // it has lasted for foreignAfterNs, or its cause is known
 }
 
 func (p *peer) inForeignRun(now paxos.Time) bool {
@@ -50,8 +52,39 @@ func (t *Transport) noteForeign(pt *port, f *dataplane.Frame) {
 	run.cluster, run.last = h.Cluster, t.now
 	// A member's answer to this probe ends the run. The probe also alerts a foreign node.
 	p.Request(t.now)
-	if !run.confirmed && t.now-run.first >= foreignAfterNs {
-		run.confirmed = true
-		t.config.Notice(paxos.Event{Kind: paxos.EventForeign, Node: p.nodes.Least()})
+	if run.confirmed {
+		return
 	}
+	_, wasMember := p.HeardAt()
+	who := t.whoExperiments(h.Cluster)
+	isSlip := who != "" && !wasMember // no answer as a member is to be expected
+	if !isSlip && t.now-run.first < foreignAfterNs {
+		return
+	}
+	isTold := isSlip && t.knowsForeign(h.Cluster) // by another peer
+	run.confirmed = true
+	if !isTold {
+		t.config.Notice(outbox.Foreign(p.nodes.Least(), who))
+	}
+}
+
+// knowsForeign reports whether any peer counts as a member of that other cluster.
+func (t *Transport) knowsForeign(other paxos.Cluster) bool {
+	for _, p := range t.links.peers {
+		if p.isForeign(t.now) && p.foreign.cluster == other {
+			return true
+		}
+	}
+	return false
+}
+
+// whoExperiments tells whether another cluster differs from this one only by --experiment.
+func (t *Transport) whoExperiments(other paxos.Cluster) outbox.Experiment {
+	switch {
+	case uint64(other) == experiment.ID(uint64(t.id.cluster)):
+		return outbox.PeerExperiments
+	case uint64(t.id.cluster) == experiment.ID(uint64(other)):
+		return outbox.SelfExperiments
+	}
+	return ""
 }

@@ -32,8 +32,8 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		Link: string(f.LinkLayer()), EtherType: f.EtherType, VLAN: f.VLAN,
 		UDPPort: local.Port, LocalIP: local.IP, Cores: w.config.Cores,
 		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages), TailBytes: umemTailBytes,
-		Sleeps: w.config.Sleeps,
-		Tell:   func(line string) { w.config.Warn("%s", line) },
+		Sleeps: w.config.Sleeps, Holder: w.holder,
+		Tell: func(line string) { w.config.Warn("%s", line) },
 	}
 	if !w.config.Brief {
 		c.BusyPoll.Prefer = f.BusyPoll == cluster.BusyPollPrefer
@@ -41,8 +41,8 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	}
 	if !local.MAC.IsZero() {
 		c.LocalMAC = slices.Clone(local.MAC[:])
-		if link, err := net.InterfaceByName(local.Interface); err == nil { // else Open says why
-			w.checkMAC(link)
+		if warning := MACWarning(local); warning != "" {
+			w.config.Warn("%s", warning)
 		}
 	}
 	for _, e := range far {
@@ -68,6 +68,17 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	return afxdp.Open(c)
 }
 
+// holder names the process that has the local queue, or returns "".
+func (w *Wiring) holder(index, queues int) string {
+	holders, _ := nic.Holders(index, queues) // none if the kernel does not tell
+	for _, h := range holders {
+		if h.Queue == w.config.Local.Queue {
+			return h.Who()
+		}
+	}
+	return ""
+}
+
 // retune keeps the settings of `wirepaxos nic tune` true for the port. A process that may not
 // change them says nothing here: the port warns of a deferral that does not suit it.
 func (w *Wiring) retune(name string, polls bool) {
@@ -79,17 +90,27 @@ func (w *Wiring) retune(name string, polls bool) {
 	}
 }
 
-// checkMAC warns if the node will send from an address that is not its NIC's. A copy of a node on
-// another machine does so, and the peers cannot tell the two apart.
-func (w *Wiring) checkMAC(link *net.Interface) {
-	local := w.config.Local
-	if link.Flags&net.FlagUp == 0 || len(link.HardwareAddr) == 0 ||
-		slices.Equal(link.HardwareAddr, local.MAC[:]) {
-		return
+// MACWarning returns a warning if an AF_XDP endpoint is listed with an address that is not its
+// NIC's, or "". It asks the kernel, since an operator can correct the NIC at any time.
+func MACWarning(local cluster.Endpoint) string {
+	link, err := net.InterfaceByName(local.Interface)
+	if err != nil { // the port says why
+		return ""
 	}
-	w.config.Warn("node %d is listed with the address %v, but %s has %v: if that node runs on "+
-		"another machine, stop this process now", local.Nodes[0].ID, local.MAC, link.Name,
-		link.HardwareAddr)
+	return macWarning(local, link)
+}
+
+// macWarning has advice for a slip in the file, and for a copy of a node on another machine. The
+// peers cannot tell such a copy from that node.
+func macWarning(local cluster.Endpoint, link *net.Interface) string {
+	hasAddress := link.Flags&net.FlagUp != 0 && len(link.HardwareAddr) > 0
+	if !hasAddress || local.MAC.IsZero() || slices.Equal(link.HardwareAddr, local.MAC[:]) {
+		return ""
+	}
+	return fmt.Sprintf("node %d is listed with the address %v, but %s has %v, so the NIC drops "+
+		"what peers send: write mac = \"%[4]v\" into the cluster file of all nodes, and restart "+
+		"them. If that node runs on another machine, stop this process now", local.Nodes[0].ID,
+		local.MAC, link.Name, link.HardwareAddr)
 }
 
 // listensToMulticast reports whether an endpoint receives frames to the group's multicast address:
