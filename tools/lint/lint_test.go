@@ -66,11 +66,13 @@ var ruleTests = []struct {
 		"cmd/paxoskv/bench.go":    "package main\n\nimport _ \"wirepaxos/bench/rig\"\n",
 		"cmd/wirepaxos/bench.go":  "package main\n\nimport _ \"wirepaxos/bench/rig\"\n",
 		"tools/a.go":              "package tools\n\nimport _ \"wirepaxos/cmd\"\n",
+		"internal/a/a.go":         "package a\n\nimport _ \"wirepaxos/paxos\"\n",
 	}, []string{
 		"cmd/a.go:3: imports wirepaxos/tools: cmd builds on nothing in tools",
 		"cmd/paxoskv/bench.go:3: imports wirepaxos/bench/rig: what runs a cluster needs nothing that " +
 			"measures",
 		"dataplane/udp/a.go:3: imports wirepaxos/paxos/node: dataplane builds on nothing in paxos",
+		"internal/a/a.go:3: imports wirepaxos/paxos: internal builds on nothing in paxos",
 	}},
 	{"protocol is pure", map[string]string{
 		"paxos/a.go":      "package paxos\n\nimport _ \"sync/atomic\"\nimport _ \"net\"\nimport _ \"timer\"\n",

@@ -166,8 +166,9 @@ func checkImports(s *source) []fault {
 		isImpure := func(p string) bool { return isWithin(imported, p) }
 		switch {
 		case isOurs && layerOf(name) > own:
+			top, _, _ := strings.Cut(s.folder, "/") // internal lies below all layers
 			faults = append(faults, s.faultAt(spec.Pos(), "imports %s: %s builds on nothing in %s",
-				imported, layers[own], layers[layerOf(name)]))
+				imported, top, layers[layerOf(name)]))
 		case isWithin(name, "bench") && isWithin(s.folder, "cmd") && !measuring.MatchString(s.path):
 			faults = append(faults, s.faultAt(spec.Pos(),
 				"imports %s: what runs a cluster needs nothing that measures", imported))
