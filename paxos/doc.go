@@ -4,13 +4,15 @@
 // The life of a value:
 //
 //  1. A client sends it in the batch of a Submit, or in fragments if it is larger than a frame. The
-//     leading Proposer queues it; any other proposer answers Busy.
-//  2. When the window has room, the leader gives queued values the next instance. It keeps them
-//     until they are chosen, and sends an Accept to every acceptor and learner.
-//  3. An Acceptor stores the value and votes: once a burst, in ranges of instances, to the leader
-//     and the learners. It keeps the value until the low watermark has passed it.
+//     leading Proposer queues it (onSubmit); any other proposer answers Busy.
+//  2. At the end of that step, or when the window has room, the leader gives queued values the next
+//     instance (proposeQueued). It keeps them until they are chosen, and sends an Accept to every
+//     acceptor and learner (Replicate in package tracker).
+//  3. An Acceptor stores the value and votes (accept): once a burst, in ranges of instances, to the
+//     leader and the learners. It keeps the value until the low watermark has passed it.
 //  4. A Learner keeps the value too, counts votes, and delivers in order what a quorum accepted at
-//     the ballot that the value came with. Deliver gets a view that is valid during the call.
+//     the ballot that the value came with (deliver). Deliver gets a view that is valid during the
+//     call. The learner then replies to the client.
 //  5. Learners report how far they have delivered. The minimum is the low watermark: below
 //     it everyone frees instances.
 //
@@ -35,10 +37,14 @@
 //	logclock  the replicated clock
 //	group     roles, voters, quorums and timeouts
 //	window    a proposer's instances in flight; congestion control
-//	tracker   followers' progress: leases, flow control, loss recovery, eviction, the trim point
+//	tracker   sends the Accepts; followers' leases, flow control, loss recovery and trim point
 //	phase1    promises, and the values that a new leader must propose again
 //	election  failure detection, pre-vote, heartbeats, leadership transfer
-//	thrifty   which quorum gets a value at once; package node delays the other copies
+//	votes     a learner's instances, with their values and votes
+//	repair    a learner's requests for what it has missed
+//	register  a learner's lease and its reports of progress
+//	reads     the read index
+//	thrifty   which messages may wait; the transport of package node delays them
 //
 // Each rule of the protocol has a script under testdata. bench_test.go runs whole groups on a
 // network that loses, duplicates and reorders messages, with a checker that shares no code with the

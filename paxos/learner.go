@@ -264,7 +264,7 @@ func (l *Learner) Tick(now Time, out *Outbox) {
 	l.repair.Tick(now, out)
 }
 
-// Deadline returns when the next Tick is due if no message comes.
+// Deadline returns when the next Step or Tick is due if no message comes.
 func (l *Learner) Deadline() Time {
 	if l.Ended() {
 		return wire.Never

@@ -275,7 +275,7 @@ func (p *Proposer) tick(now Time, news bool, out *Outbox) {
 	}
 }
 
-// Deadline returns when the next Tick is due if no message arrives.
+// Deadline returns when the next Step or Tick is due if no message arrives.
 func (p *Proposer) Deadline() Time {
 	switch p.phase {
 	case following:

@@ -111,7 +111,7 @@ func (n *Node) send(s *localRole, list []paxos.Message) {
 	for len(list) > 0 {
 		m := &list[0]
 		m.From, m.FromIncarnation = s.node, n.incarnation
-		m.FromSeat = s.owner.joinEpoch
+		m.FromSeat = s.owner.joinEpoch // the API calls a join epoch a seat
 		nodes, copies := paxos.SetOf(m.To), 1
 		if len(list) > 1 && n.net.SharesFrames() {
 			nodes, copies = wire.Destinations(list)

@@ -13,7 +13,8 @@ import (
 //
 // To add a fault, add one row to the table of its role. The row has the condition and the text, and
 // says which views show it. Lines appear in the order of the rows. The condition runs on the loop,
-// so a fault that takes a system call to find belongs into Process.explain instead.
+// so a fault that takes a system call to find belongs into Process.explain instead. Warnings
+// about the counters of a status, which decide nothing, are in control.Trouble.
 
 // faultKind is a row of a table. Its zero values keep the fault out of a view.
 type faultKind struct {
