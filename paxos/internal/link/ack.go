@@ -28,6 +28,9 @@ const (
 
 var le = binary.LittleEndian
 
+// bitmapFrames is the number of frames that an acknowledgement names one by one.
+const bitmapFrames = 64
+
 // arrivals says which frames of a stream have arrived.
 type arrivals struct {
 	next   uint64 // highest number received plus one; 0: none
@@ -38,10 +41,10 @@ type arrivals struct {
 // has reports whether a frame below next is known to have arrived.
 func (a *arrivals) has(number uint64) bool {
 	k := a.next - 1 - number
-	if k < 64 {
+	if k < bitmapFrames {
 		return a.bitmap>>k&1 != 0
 	}
-	return k-64 < uint64(a.run)
+	return k-bitmapFrames < uint64(a.run)
 }
 
 // add notes a frame, and reports whether it is the highest so far.
@@ -51,10 +54,10 @@ func (a *arrivals) add(number uint64) bool {
 		return false
 	}
 	shift := number + 1 - a.next
-	if shift > 64 {
+	if shift > bitmapFrames {
 		a.run = 0
 	} else {
-		arrived := uint64(bits.TrailingZeros64(^(a.bitmap >> (64 - shift))))
+		arrived := uint64(bits.TrailingZeros64(^(a.bitmap >> (bitmapFrames - shift))))
 		if arrived == shift {
 			arrived += uint64(a.run)
 		}

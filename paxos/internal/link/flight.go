@@ -101,6 +101,9 @@ func (p *Peer) acknowledged(now, arrived int64, a arrivals, delay int64) {
 	if f.lastLost != 0 && a.has(f.lastLost-1) {
 		f.reorder, f.lastLost = min(2*f.reorder, maxReorder), 0
 	}
+	if p.undo.end != 0 {
+		p.reviewLoss(&a)
+	}
 	f.acked, f.tailProbes = a, 0
 	p.resolve(now)
 }
@@ -120,7 +123,10 @@ func (p *Peer) resolve(now int64) {
 		case !arrived && r.content <= Data:
 			p.Counters.Lost++
 			f.lastLost, p.LossAt = f.oldest+1, now
-			p.shrink(now, r)
+			if p.signalsCongestion(r) {
+				p.doubtLoss(f.oldest)
+				p.shrink(now, r)
+			}
 		}
 		p.notePath(now, r, arrived)
 		p.lengths.note(r, arrived)

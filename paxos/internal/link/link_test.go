@@ -237,10 +237,13 @@ func TestLossCutsTheWindowOnlyBehindAQueue(t *testing.T) {
 			w.oneWay *= 2
 		}
 		w.run(200*millisecond, w.saturate)
-		before, least := w.a.Window, w.a.Window
+		peak, kept := w.a.Window, 100
 		w.lose = func(p *packet) bool { return w.dropped == 0 }
-		w.run(100*millisecond, func() { least = min(least, w.a.Window); w.saturate() })
-		kept := 100 * least / before
+		w.run(100*millisecond, func() {
+			peak = max(peak, w.a.Window)
+			kept = min(kept, 100*w.a.Window/peak)
+			w.saturate()
+		})
 		if queued && (kept < 69 || kept > 75) || !queued && kept < 98 {
 			t.Errorf("queue %v: one loss leaves %d %% of the window", queued, kept)
 		}

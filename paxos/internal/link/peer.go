@@ -46,6 +46,7 @@ type Peer struct {
 	acks    bool // the peer has sent an acknowledgement since its start
 	rtt     roundTrip
 	control congestion
+	undo    undo
 	flight  flight
 	queues  [2]queue // lost data, and new data
 	path    pathMTU
@@ -102,7 +103,8 @@ func (p *Peer) Restart(incarnation uint64) {
 	p.Batch = 0
 	p.Takes = 0
 	p.inbound = inbound{incarnation: uint32(incarnation), due: never}
-	p.control, p.flight.reorder = congestion{}, minReorder
+	p.control, p.undo = congestion{}, undo{}
+	p.flight.reorder = minReorder
 	p.health = health{sampledAt: longAgo, resolved: p.flight.oldest, lost: p.Counters.Lost}
 	p.path = pathMTU{proven: p.baseMTU(), due: never}
 	// It may be on another host: the next sample replaces the estimate.

@@ -14,6 +14,9 @@ const (
 	// staleFactor is how far a sample has to be below the estimate to replace it.
 	staleFactor = 8
 
+	// minDrain is what a full packet takes on a link of 3 Mbit/s.
+	minDrain = 4 * millisecond
+
 	// minRTTPeriod is the shortest lifetime of a minimum RTT. It expires because routes change.
 	minRTTPeriod = 5000 * millisecond
 )
@@ -38,6 +41,7 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	if r.min == 0 {
 		*r = roundTrip{min: elapsed, periodMin: never, periodAt: now}
 		r.Restart(elapsed)
+		p.BestRTT = elapsed
 	}
 	if delay <= elapsed/8 {
 		r.min, r.periodMin = min(r.min, elapsed), min(r.periodMin, elapsed)
@@ -49,6 +53,9 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	}
 	sample := max(elapsed-delay, min(r.min, elapsed))
 	p.Recent = min(sample, cmp.Or(r.latest, sample))
+	if sample < r.latest-minDrain {
+		p.DrainedAt = now
+	}
 	r.latest, r.sampledAt = sample, now
 	if sample < r.Smoothed()/staleFactor { // a past stall or queue has inflated the estimate
 		r.Restart(2 * sample)
@@ -56,6 +63,7 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	r.Add(sample)
 	p.RTT, p.PTO = r.Smoothed(), r.Timeout(millisecond)
 	p.QueueDelay = p.RTT - r.min
+	p.BestRTT = min(p.BestRTT, r.min)
 }
 
 // MinRTT returns the round trip without queues; 0: not measured.

@@ -15,6 +15,13 @@ type State struct {
 	Recent int64 // the shorter of the last two RTT samples; 0: use RTT
 
 	QueueDelay int64 // the part of RTT above the minimum round trip
+	// BestRTT is the shortest sample since the other end started. The minimum round trip expires,
+	// and then includes a standing queue.
+	BestRTT int64
+
+	// DrainedAt is when an RTT sample was last minDrain below the one before. The queue of a narrow
+	// link does that again and again, and a changed route at most once.
+	DrainedAt int64
 
 	Reached int64 // when the newest acknowledged data left: the peer has heard this process since
 
@@ -58,6 +65,13 @@ func (s *State) Budget() int {
 func (s *State) Intact(now, sent int64) bool {
 	return s.Tracked && !s.Silent && max(s.LossAt, s.trackedAt) < sent &&
 		(s.Reached >= sent || now-s.LossAt >= lossyFor)
+}
+
+// Congested reports whether the other end answers, but retransmits over a path that has a long
+// queue or has just lost a frame. Its data may then take far longer than a round trip.
+func (s *State) Congested(now int64) bool {
+	const longQueue = 20 * millisecond
+	return !s.Silent && s.PeerRepeats && (s.QueueDelay >= longQueue || now-s.LossAt < lossyFor)
 }
 
 // Timeout returns how long the answer to data that is sent now may take, if the link loses nothing

@@ -44,6 +44,8 @@ type congestion struct {
 	age       float64 // t - K of RFC 9438: seconds of use since the window was back at its peak
 	steepness float64 // C of this curve
 	keptRate  float64 // bytes/ns; the window grows to sustain this rate until the next loss
+
+	alarm alarm
 }
 
 // unit returns the bytes per frame for the window constants above.
@@ -76,13 +78,7 @@ func (p *Peer) grow(now int64, f *frame) {
 	if f.sentAt <= c.cutAt || p.InFlight+p.Queued < p.Window/4 {
 		return
 	}
-	queue := p.loadedRTT()-p.rtt.min > max(farRTT, p.rtt.min/16)
-	if queue && c.threshold == Unlimited {
-		c.keptRate = maxCut * float64(p.InFlight) / float64(p.RTT)
-	}
-	if queue {
-		c.threshold = min(c.threshold, p.Window)
-	}
+	queue := p.watchDelay(now, f)
 	switch {
 	case p.Window < c.threshold:
 		p.Window += size
@@ -101,16 +97,19 @@ func (p *Peer) grow(now int64, f *frame) {
 	p.Window = min(p.Window, p.maxWindow())
 }
 
-// shrink shrinks the window for a lost frame. On a saturated high-RTT path a lost control frame
-// counts too: heartbeats need space in the same queue.
+// signalsCongestion reports whether the loss of a frame shrinks the window. On a saturated high-RTT
+// path a lost control frame counts too: heartbeats need space in the same queue.
+func (p *Peer) signalsCongestion(f *frame) bool {
+	return f.content == Data || (p.rtt.min >= farRTT && p.Queued != 0)
+}
+
+// shrink shrinks the window for a lost frame.
 func (p *Peer) shrink(now int64, f *frame) {
-	if f.content != Data && (p.rtt.min < farRTT || p.Queued == 0) {
-		return
-	}
 	c := &p.control
 	c.lostAt = now
 	c.lossy = true
 	c.keptRate = 0
+	c.alarm = alarm{}
 	window, floor := p.Window-f.size(), min(p.Window, p.lossFloor())
 	if f.sentAt > c.cutAt {
 		c.cutAt, c.threshold = now, p.Window/2
