@@ -1,6 +1,10 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/link"
+)
 
 // The heartbeats of a new leader that has skipped instances end at the low watermark.
 func TestNewLeaderMakesNoLaggingLearnerFresh(t *testing.T) {
@@ -12,5 +16,46 @@ func TestNewLeaderMakesNoLaggingLearnerFresh(t *testing.T) {
 	l.Step(100, []Message{old, beat, beat}, NewOutbox())
 	if l.Fresh(100) {
 		t.Error("it is missing chosen values, and says that it is fresh")
+	}
+}
+
+// A learner that gets no Accepts has a backlog only while a leader shows that the cluster serves.
+func TestBacklogNeedsALeader(t *testing.T) {
+	ids := []NodeID{1, 2, 3}
+	l := NewLearner(LearnerConfig{ID: 1, Window: 1024, ValueBytes: 1 << 16, MTU: 1472, Retry: 10,
+		Repair: 10, Lease: 1e9, LeaderTimeout: 100,
+		Members: Members{Acceptors: ids, Proposers: ids, Learners: ids}}, 0)
+	beat := Message{Kind: KindHeartbeat, From: 2, Ballot: MakeBallot(1, 2), High: 9}
+	l.Step(100, []Message{beat}, NewOutbox())
+	if n := l.Backlog(); n != 0 {
+		t.Errorf("a backlog of %d instances, which may never be chosen", n)
+	}
+	beat.Flags = FlagTail
+	l.Step(100, []Message{beat}, NewOutbox())
+	if n := l.Backlog(); n != 9 {
+		t.Errorf("a backlog of %d instances, want 9", n)
+	}
+	l.Tick(1000, NewOutbox())
+	if n := l.Backlog(); n != 0 {
+		t.Errorf("a backlog of %d instances without a leader", n)
+	}
+}
+
+// A queue of a second lengthens the timeouts, but does not make a learner with a backlog fresh.
+func TestBacklogBehindAQueueIsNotFresh(t *testing.T) {
+	const second = Time(1e9)
+	for flags, want := range map[uint8]bool{0: true, FlagTail: false} {
+		ids := []NodeID{1, 2, 3}
+		l := NewLearner(LearnerConfig{ID: 1, Window: 1024, ValueBytes: 1 << 16, MTU: 1472,
+			Retry: 1e7, Repair: 1e7, Lease: 2 * second, LeaderTimeout: second / 5,
+			Members: Members{Acceptors: ids, Proposers: ids, Learners: ids},
+			Links:   &link.Table{2: {RTT: second, PTO: second}}}, 0)
+		beat := Message{Kind: KindHeartbeat, From: 2, Ballot: MakeBallot(1, 2)}
+		l.Step(second, []Message{beat, beat}, NewOutbox())
+		beat.Flags, beat.High = flags, 9
+		l.Step(4*second, []Message{beat}, NewOutbox())
+		if l.Fresh(4*second) != want {
+			t.Errorf("after a heartbeat with the flags %d it is fresh: %v", flags, !want)
+		}
 	}
 }

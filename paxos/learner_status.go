@@ -14,6 +14,15 @@ func (l *Learner) Delivered() (watermark Instance, values, hash uint64) {
 // High returns the instance above the highest that the learner has heard of.
 func (l *Learner) High() Instance { return l.window.High() }
 
+// Backlog returns how many chosen instances the learner has yet to fetch, because it could not keep
+// up with the leader. It is 0 while no leader is heard: the cluster may be down then.
+func (l *Learner) Backlog() Instance {
+	if l.register.Isolated() {
+		return 0
+	}
+	return max(l.repair.Vouched(), l.window.Next()) - l.window.Next()
+}
+
 // Leader returns the proposer that leads, as far as this learner knows; 0: none.
 func (l *Learner) Leader() NodeID { return l.register.Leader.ID() }
 
@@ -52,7 +61,11 @@ func (l *Learner) PathTimeout() Time { return l.group.PathTimeout(l.Leader()) }
 // or four leader timeouts ago if that is longer. It is for health checks and does not make a read
 // linearizable.
 func (l *Learner) Fresh(now Time) bool {
-	return l.fresh.Covers(now - max(election.MaxStaleness, 4*l.group.Timeout(l.Leader())))
+	timeout := l.group.Timeout(l.Leader())
+	if l.Backlog() > 0 { // its own backlog fills the path's queue, so that is no excuse
+		timeout = l.group.LeaderTimeout
+	}
+	return l.fresh.Covers(now - max(election.MaxStaleness, 4*timeout))
 }
 
 // Level returns the feature level that is in force in the next instance.

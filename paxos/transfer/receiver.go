@@ -299,7 +299,7 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	}
 	again := in.have < in.end
 	t.asked = now
-	l.Alone(t.unanswered > 4*triesPerLearner*max(1, len(t.others)), out)
+	l.Alone(t.unanswered > 4*triesPerLearner*max(1, len(t.others)) && !t.awaitsLink(x), out)
 	if len(t.others) == 0 {
 		in.end = 1 // nobody can answer
 		return
@@ -319,6 +319,13 @@ func (t *receiver) ask(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
 	if again {
 		t.twice = bytes
 	}
+}
+
+// awaitsLink reports whether an answer may be held up by a congested link to a learner that runs.
+func (t *receiver) awaitsLink(x *Transfer) bool {
+	return slices.ContainsFunc(t.others, func(id paxos.NodeID) bool {
+		return x.link(id).Congested(x.now)
+	})
 }
 
 // request asks for what is missing of the window from an offset on, and returns how much that is.

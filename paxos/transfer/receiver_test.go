@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/wal"
 )
 
@@ -45,6 +46,36 @@ func TestInstalledSnapshotFreesItsFile(t *testing.T) {
 		x.receiver.stage = s
 		if x.receiver.look(x, nil, nil); (closed == 1) != (s == following) {
 			t.Errorf("in stage %d the file was closed %d times", s, closed)
+		}
+	}
+}
+
+// A learner has not stopped delivering while the answers to its requests wait for a narrow link.
+func TestCongestedLinkIsNoMissingSender(t *testing.T) {
+	const now, longAgo = 10e9, 1
+	for name, c := range map[string]struct {
+		link  link.State
+		stuck bool
+	}{
+		"clear":  {link.State{LossAt: longAgo}, true},
+		"far":    {link.State{PeerRepeats: true, LossAt: longAgo}, true},
+		"silent": {link.State{PeerRepeats: true, LossAt: now, Silent: true}, true},
+		"lossy":  {link.State{PeerRepeats: true, LossAt: now}, false},
+		"queued": {link.State{PeerRepeats: true, LossAt: longAgo, QueueDelay: 1e9}, false},
+	} {
+		members := paxos.Members{Acceptors: []paxos.NodeID{1}, Proposers: []paxos.NodeID{1}}
+		l := paxos.NewLearner(paxos.LearnerConfig{ID: 5, Members: members, Window: 16,
+			ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: 100, Retry: 1}, 0)
+		x := New(Config{Learner: 5, Others: []paxos.NodeID{1}, MTU: 536, Retry: 1, Lease: 100,
+			Links: &link.Table{1: &c.link}})
+		l.Quarantine()
+		out := paxos.NewOutbox()
+		for passed := range paxos.Time(1000) {
+			out.Reset()
+			x.Step(now+passed, l, nil, out, Disk{Saved: true})
+		}
+		if l.Stuck() != c.stuck {
+			t.Errorf("over a link that is %s it has stopped: %v", name, l.Stuck())
 		}
 	}
 }

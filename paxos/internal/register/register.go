@@ -116,6 +116,9 @@ func (r *Registration) watermark() wire.Instance {
 // Deadline returns when Tick is due.
 func (r *Registration) Deadline() wire.Time { return r.next }
 
+// Isolated reports whether the learner has heard no leader for several leader timeouts.
+func (r *Registration) Isolated() bool { return r.isolated }
+
 // RenewNow makes the next Tick report to all nodes.
 func (r *Registration) RenewNow() { r.renewal, r.next = 0, 0 }
 

@@ -13,6 +13,10 @@ type tail struct {
 	checkAt wire.Time
 }
 
+// Vouched returns the instance below which a leader has said that all are chosen, while it sent
+// this learner no Accepts.
+func (r *Repair) Vouched() wire.Instance { return r.tail.vouched }
+
 // OnHeartbeat handles a heartbeat of the leader, and returns how far the log reaches. With
 // FlagTail, all instances in [Low, High) are chosen at its ballot. behind says that the learner
 // needs a snapshot.
