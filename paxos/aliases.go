@@ -106,6 +106,7 @@ const (
 	EventPeerRestarted   = outbox.EventPeerRestarted
 	EventQuorumLost      = outbox.EventQuorumLost
 	EventQuorumBack      = outbox.EventQuorumBack
+	EventGivesWay        = outbox.EventGivesWay
 	NumEvents            = outbox.NumEvents
 )
 

@@ -106,6 +106,7 @@ type Proposer struct {
 	acceptors  tracker.Acceptors   // each acceptor's liveness and right to vote
 	learners   tracker.Learners    // leases, the trim point, eviction
 	followers  tracker.Followers   // flow control and retransmission
+	bottleneck tracker.Bottleneck  // whether its own links hold the leader up
 	recovery   phase1.Recovery     // promises, and the values that they reported
 	election   election.Election   // who leads, pre-vote, ballots
 	heartbeats election.Heartbeats // a leader's heartbeats, quorum check and handover
@@ -169,6 +170,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 		OnEvict: p.onEvict, HeldBack: &p.Counters.HeldBack, TakenBack: &p.Counters.TakenBack,
 	})
 	p.followers = tracker.NewFollowers(&p.acceptors, &p.learners, &p.Counters.Retries)
+	p.bottleneck = tracker.NewBottleneck(g)
 	p.recovery = phase1.New(g, w, &p.acceptors, cfg.MTU,
 		ring.NewReassembler(wire.MinPeerMTU(cfg.MTU, stored), largest))
 	p.election = election.New(now, g, &p.learners.Leases.Of[cfg.ID])
@@ -310,6 +312,7 @@ func (p *Proposer) tickLeading(now Time, news bool, out *Outbox) {
 		}
 		p.tickMembers(now, out)
 		p.tickLevel(now, out)
+		p.tickBottleneck(now, out)
 		p.sendHeartbeats(now, out)
 	}
 	if p.recovery.Active() {

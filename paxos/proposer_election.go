@@ -147,6 +147,29 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	return true
 }
 
+// tickBottleneck hands over if this leader's links are narrow, and the others are a quorum without
+// it. Otherwise every leader would wait for the same links.
+func (p *Proposer) tickBottleneck(now Time, out *Outbox) {
+	if s := p.window.Proposed(p.window.Chosen()); s != nil {
+		p.bottleneck.NoteUnchosen(now, now-s.ProposedAt(), p.followers.Budget <= 0)
+	}
+	p.bottleneck.Tick(now)
+	if !p.bottleneck.ShouldGiveWay(now) || p.HandoverTo() != 0 {
+		return
+	}
+	var asker NodeID
+	if p.election.Why.Cause == CauseAsked {
+		asker = p.election.Why.Node
+	}
+	to := p.bottleneck.Successor(now, asker, func(except NodeSet) NodeID {
+		return p.Successor(now, wire.SetOf(p.cfg.ID), except)
+	})
+	if to != 0 {
+		outbox.Emit(out, Event{Kind: EventGivesWay, Node: to, Ballot: p.window.Ballot()})
+		p.heartbeats.BeginHandover(now, to)
+	}
+}
+
 // resign steps down without having seen a higher ballot. The proposer may lead again after a
 // pre-vote.
 func (p *Proposer) resign(now Time, why election.Reason, out *Outbox) {

@@ -102,6 +102,7 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	p.recovery.Lead(p.skippable())
 	p.change.Lead()
 	p.followers.Lead()
+	p.bottleneck.Lead(now)
 	p.learners.Lead(now)
 	p.levels.Lead(now)
 	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot(),

@@ -73,6 +73,7 @@ func (p *Proposer) propose(now Time, i Instance, value []byte, out *Outbox) bool
 	p.heartbeats.BeatSoon(now)
 	s := p.window.Put(now, i, value, p.clients.queue.Taken())
 	p.Counters.Proposed++
+	p.bottleneck.NoteProposed(len(value))
 	p.followers.Replicate(s, out)
 	return true
 }
@@ -90,6 +91,7 @@ func (p *Proposer) onAccepted(now Time, m *Message, out *Outbox) {
 	p.followers.Unstall(m.From)
 	budget, last := w.Size(), &p.acceptors.Of[k].LastVote
 	first, until := p.group.Span(k, m.FromSeat)
+	chosenBefore := p.Counters.Chosen
 	for list := m.Data; len(list) >= wire.AcceptedEntrySize; list = list[wire.AcceptedEntrySize:] {
 		r, ok := wire.AcceptedRangeAt(list)
 		if !ok {
@@ -106,6 +108,9 @@ func (p *Proposer) onAccepted(now Time, m *Message, out *Outbox) {
 		}
 	}
 	w.Advance()
+	if p.Counters.Chosen != chosenBefore {
+		p.bottleneck.NoteChosen(now, m.From, p.clients.backlog && p.followers.Budget <= 0)
+	}
 }
 
 // setLow raises the low watermark. Everything below was delivered, so it was chosen, even if this

@@ -71,6 +71,15 @@ func (p *Proposer) Slow() (node NodeID, behind Instance) {
 	return p.learners.Slow.Node, p.learners.Slow.By
 }
 
+// NarrowLink returns the node at the other end of the link that completes this leader's quorums, if
+// values have been waiting for that link for seconds. Otherwise it returns 0.
+func (p *Proposer) NarrowLink(now Time) NodeID {
+	if p.phase != leading {
+		return 0
+	}
+	return p.bottleneck.Link(now)
+}
+
 // WasLetGo reports whether a learner was evicted and has not caught up yet.
 func (p *Proposer) WasLetGo(id NodeID) bool {
 	return p.phase == leading && id < MaxNodes && p.learners.Leases.Of[id].Evicted

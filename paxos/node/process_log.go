@@ -113,6 +113,7 @@ var warningEvents = []paxos.EventKind{
 	paxos.EventWentBack, paxos.EventForgotten, paxos.EventOutdated, paxos.EventForked,
 	paxos.EventDiverged, paxos.EventDisputed, paxos.EventGroupsLost, paxos.EventForeign,
 	paxos.EventFenced, paxos.EventPeerLost, paxos.EventPeerKey, paxos.EventQuorumLost,
+	paxos.EventGivesWay,
 }
 
 // availabilityEvents lists the events after which an application cannot serve, or can again.

@@ -244,6 +244,7 @@ func (n *Node) readRoles(now paxos.Time, l *localNode) (r health.Report) {
 		}
 		r.Blocked = r.Leader == l.id && n.reports.stuck >= n.reports.patience &&
 			n.reports.isStuck(role.Proposer)
+		r.Narrow = role.NarrowLink(now)
 	}
 	if role := l.acceptor; role != nil {
 		know(role.Members())

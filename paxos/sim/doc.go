@@ -33,6 +33,9 @@
 // also after a link was cut for long while clocks drifted (longcut.go). The first of them sends as
 // loops that spin do (spin.go).
 //
+// The profiles "choked" and "jitter" check rates: that a leader behind a narrow link gives way
+// (choked.go), and that a delay without a queue does not slow a new load down (jitter.go).
+//
 // A seed always gives the same run, to the byte: a run reads no clock and no random source, does
 // not depend on the order of a map, and has one goroutine. Result.Trace, a hash of everything that
 // happened, shows it. Seeds runs many seeds at once (seeds.go).

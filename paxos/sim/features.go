@@ -30,6 +30,7 @@ const (
 	handoversRefused = "handovers refused"
 	handoversDone    = "handovers done"
 	handoversFailed  = "handovers failed"
+	leadersGaveWay   = "leaders that gave way"
 	changesAsked     = "changes of the acceptors asked for"
 	changesRefused   = "changes of the acceptors refused"
 	multicastFrames  = "frames to a group"
@@ -80,6 +81,7 @@ var eventFeature = map[paxos.EventKind]string{
 	paxos.EventHeldBack: heldBack, paxos.EventLetGo: learnersDropped,
 	paxos.EventHandoverFailed: handoversFailed, paxos.EventRestored: statesTaken,
 	paxos.EventLevel: levelsRaised, paxos.EventOutdated: learnersOutdated,
+	paxos.EventGivesWay: leadersGaveWay,
 }
 
 // countDelivered updates the coverage counters for a delivered value.

@@ -88,6 +88,8 @@ type Profile struct {
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames exceed every path's MTU from the start
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
+	chokes       bool     // links of a healthy cluster become narrow: see choked.go
+	jitters      bool     // a load starts on links whose delay has changed: see jitter.go
 	fixed        func(p *plan)
 	tricks       []stranger.Trick // the attacks; nil: all
 }
@@ -188,6 +190,10 @@ var Profiles = []*Profile{
 		linesNs: 200 * ms, rttNs: 120 * ms, rates: true, mtus: true, replicas: true,
 		lossPPM: 20_000, partitionNs: 500 * ms, pauseNs: 500 * ms, crashNs: 300 * ms,
 		powerNs: 1000 * ms, clientNs: 400 * ms, handoverNs: 300 * ms, behindNs: 800 * ms},
+	{Name: "choked", Help: "the leader's link, or every link, lets heartbeats pass but few values",
+		runNs: [2]int64{200 * ms, 400 * ms}, chokes: true, fixed: (*plan).choked},
+	{Name: "jitter", Help: "a load starts on far links whose delay varies or has grown",
+		jitters: true, fixed: (*plan).jittery},
 	{Name: "deployed",
 		Help:  "3, 5 or 7 replicas with logs, a key and slow snapshots lose a minority",
 		runNs: [2]int64{1000 * ms, 2500 * ms}, skewed: true, durable: true, replicas: true,

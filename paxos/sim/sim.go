@@ -73,6 +73,9 @@ func play(cfg *Config) (w *world) {
 	case cfg.Profile.history:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed).play()
+	case cfg.Profile.jitters:
+		w = newWorld(cfg)
+		w.playJitter()
 	case cfg.Profile.disks:
 		w = newWorld(cfg)
 		w.playDisks()

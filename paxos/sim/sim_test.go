@@ -20,7 +20,7 @@ var seedRounds = flag.Uint64("rounds", 1, "how many rounds of seeds the long tes
 // of which isQuick chooses those for the default tests. `make sim` runs thousands.
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
-	"spin": 3, "leases": 2,
+	"spin": 3, "leases": 2, "choked": 3, "jitter": 2,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
 	"deployed": 7, "roster": 5, "history": 6, "callers": 4, "rot": 7, "disks": 4,
 	"overload": 4,

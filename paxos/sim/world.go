@@ -166,6 +166,9 @@ func (w *world) play() {
 		w.halfAlive()
 		w.stallAllDisks()
 	}
+	if w.profile.chokes {
+		w.choke()
+	}
 	w.checkRecovery()
 	if w.profile.deployed {
 		w.readBack()

@@ -198,3 +198,28 @@ func TestFullSessionTableIsNotWell(t *testing.T) {
 		}
 	}
 }
+
+// A follower's verdict names the leader's narrow link. An earlier release does not tell.
+func TestNarrowLeaderIsNotWell(t *testing.T) {
+	for size, want := range map[int]control.Verdict{ReportSize: control.Degraded,
+		offNarrow: control.Well} {
+		table := New(Config{Patience: 4, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0x6)
+		table.Observe(1, 1, Contact{Local: true, Acceptor: true, Learner: true})
+		table.Observe(1, 2, Contact{Proposer: true})
+		report := Report{Hears: 0x6, Voters: 0x2, Epoch: 1, Leader: 2, Votes: true}
+		table.Take(1, 1, 1, &report)
+		var b [ReportSize]byte
+		report.Narrow = 1
+		report.Encode(&b)
+		report, _ = Decode(b[:size])
+		table.Take(1, 2, 1, &report)
+		h, _ := table.Status(2, func(wire.NodeID) string { return "" })
+		causes := strings.Join(h.Causes, "\n")
+		names := strings.Contains(causes, "node 2 leads, and values wait for its link to node 1") &&
+			strings.Contains(causes, "admin handover")
+		if h.Verdict != want || names != (want == control.Degraded) {
+			t.Errorf("after a report of %d bytes: %v, %q", size, h.Verdict, h.Causes)
+		}
+	}
+}

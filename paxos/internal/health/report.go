@@ -33,15 +33,18 @@ type Report struct {
 	Blocked   bool     // it leads, but gets no value chosen
 	Refuses   bool     // its learner would give a new client no session
 	Version   [48]byte // of the program, padded with zeros
+
+	Narrow wire.NodeID // it leads, and values wait for its link to this node; 0: they do not
 }
 
 // ReportSize is the length of an encoded Report. A later release may append to it.
-const ReportSize = offRefuses + 1
+const ReportSize = offNarrow + 1
 
 const (
 	offBehind, offHears, offVoters, offEpoch  = 8, 16, 24, 32
 	offLeader, offState, offVotes, offBlocked = 36, 37, 38, 39
-	offVersion, offRefuses                    = 40, 88 // earlier releases end before the last
+	offVersion                                = 40
+	offRefuses, offNarrow                     = 88, 89 // earlier releases end before one of these
 )
 
 var le = binary.LittleEndian
@@ -63,6 +66,7 @@ func (r *Report) Encode(b *[ReportSize]byte) {
 	if r.Refuses {
 		b[offRefuses] = 1
 	}
+	b[offNarrow] = uint8(r.Narrow)
 	copy(b[offVersion:], r.Version[:])
 }
 
@@ -79,6 +83,9 @@ func Decode(b []byte) (r Report, ok bool) {
 		Epoch:  wire.Epoch(le.Uint32(b[offEpoch:])), Leader: wire.NodeID(b[offLeader]),
 		State: min(State(b[offState]), Unready), Votes: b[offVotes] != 0,
 		Blocked: b[offBlocked] != 0, Refuses: len(b) > offRefuses && b[offRefuses] != 0}
+	if len(b) > offNarrow && b[offNarrow] < wire.MaxNodes {
+		r.Narrow = wire.NodeID(b[offNarrow])
+	}
 	for i, c := range b[offVersion:offRefuses] {
 		if c <= ' ' || c > '~' {
 			break

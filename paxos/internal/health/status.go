@@ -49,7 +49,7 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 	case v.leader == 0 || excluded || v.isBlocked() || v.misses(v.leader) ||
 		v.where(func(m *member, s State) bool { return m.Learner && s.delivers() }) == 0:
 		h.Verdict, h.MayFail = control.Down, 0
-	case faulty != 0 || v.refusesClients():
+	case faulty != 0 || v.refusesClients() || v.narrowLink() != 0:
 		h.Verdict = control.Degraded
 	}
 	if !excluded { // else it has no routes, and hears nobody
@@ -85,6 +85,14 @@ func (v *view) refusesClients() bool {
 // isBlocked reports whether the leader says that it gets no value chosen.
 func (v *view) isBlocked() bool {
 	return v.reporting().Has(v.leader) && v.Table.members[v.leader].report.Blocked
+}
+
+// narrowLink returns the node at the other end of a link that holds the leader's values up, or 0.
+func (v *view) narrowLink() wire.NodeID {
+	if !v.reporting().Has(v.leader) {
+		return 0
+	}
+	return v.Table.members[v.leader].report.Narrow
 }
 
 // state returns the state of a member. It is cut off unless all deciders that are in order hear it:
@@ -197,6 +205,12 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 	}
 	if final {
 		return list
+	}
+	if to := v.narrowLink(); to != 0 {
+		list = append(list, fmt.Sprintf("node %d leads, and values wait for its link to node %d, "+
+			"its best way to a quorum: if another member has faster links, move the leader there "+
+			"with `admin handover NODE`; otherwise lower the load, or check the network",
+			v.leader, to))
 	}
 	if v.refusesClients() {
 		list = append(list, fmt.Sprintf("new clients are refused, since the table of sessions is "+

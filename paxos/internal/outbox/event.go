@@ -55,6 +55,7 @@ const (
 	EventPeerRestarted                        // Node has restarted before it was missed
 	EventQuorumLost                           // Count voters are missing; Node led last, or is 0
 	EventQuorumBack                           // Node leads, after Count milliseconds without quorum
+	EventGivesWay                             // its links are narrow, so it hands over to Node
 	NumEvents
 )
 
@@ -65,7 +66,7 @@ var eventNames = [NumEvents]string{
 	"resigned", "handover-failed", "few-learners", "went-back", "forgotten",
 	"level", "outdated", "forked", "diverged", "disputed", "serving", "groups-lost",
 	"foreign", "fenced", "caught-up", "peer-lost", "peer-stopped", "peer-key", "peer-back",
-	"peer-restarted", "quorum-lost", "quorum-back",
+	"peer-restarted", "quorum-lost", "quorum-back", "gives-way",
 }
 
 func (k EventKind) String() string {
@@ -168,11 +169,20 @@ func (e Event) kindText() string {
 		return e.backText()
 	case EventLevel, EventOutdated:
 		return e.levelText()
-	case EventHandoverFailed:
-		return fmt.Sprintf("still leads by ballot %v: node %d did not take over in time; check "+
-			"that it runs and follows this node", e.Ballot, e.Node)
+	case EventGivesWay, EventHandoverFailed:
+		return e.handoverText()
 	}
 	return e.checkText()
+}
+
+// handoverText returns the text of an event about a handover.
+func (e Event) handoverText() string {
+	if e.Kind == EventGivesWay {
+		return fmt.Sprintf("hands over to node %d, since values have been waiting for the links "+
+			"of this node for seconds: check its network", e.Node)
+	}
+	return fmt.Sprintf("still leads by ballot %v: node %d did not take over in time; check "+
+		"that it runs and follows this node", e.Ballot, e.Node)
 }
 
 // transferText returns the text of an event about a learner below the low watermark.
