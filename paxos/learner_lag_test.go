@@ -19,24 +19,30 @@ func TestNewLeaderMakesNoLaggingLearnerFresh(t *testing.T) {
 	}
 }
 
-// A learner that gets no Accepts has a backlog only while a leader shows that the cluster serves.
+// A learner that cannot keep up has a backlog only while a leader shows that the cluster serves.
 func TestBacklogNeedsALeader(t *testing.T) {
 	ids := []NodeID{1, 2, 3}
+	var toLeader link.State
 	l := NewLearner(LearnerConfig{ID: 1, Window: 1024, ValueBytes: 1 << 16, MTU: 1472, Retry: 10,
-		Repair: 10, Lease: 1e9, LeaderTimeout: 100,
+		Repair: 10, Lease: 1e9, LeaderTimeout: 100, Links: &link.Table{2: &toLeader},
 		Members: Members{Acceptors: ids, Proposers: ids, Learners: ids}}, 0)
 	beat := Message{Kind: KindHeartbeat, From: 2, Ballot: MakeBallot(1, 2), High: 9}
 	l.Step(100, []Message{beat}, NewOutbox())
-	if n := l.Backlog(); n != 0 {
+	if n := l.Backlog(100); n != 0 {
 		t.Errorf("a backlog of %d instances, which may never be chosen", n)
 	}
+	toLeader.RTT = 1e9
+	if n := l.Backlog(100); n != 9 {
+		t.Errorf("a backlog of %d instances behind a queue, want 9", n)
+	}
+	toLeader.RTT = 0
 	beat.Flags = FlagTail
 	l.Step(100, []Message{beat}, NewOutbox())
-	if n := l.Backlog(); n != 9 {
+	if n := l.Backlog(100); n != 9 {
 		t.Errorf("a backlog of %d instances, want 9", n)
 	}
 	l.Tick(1000, NewOutbox())
-	if n := l.Backlog(); n != 0 {
+	if n := l.Backlog(100); n != 0 {
 		t.Errorf("a backlog of %d instances without a leader", n)
 	}
 }

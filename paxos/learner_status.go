@@ -14,13 +14,16 @@ func (l *Learner) Delivered() (watermark Instance, values, hash uint64) {
 // High returns the instance above the highest that the learner has heard of.
 func (l *Learner) High() Instance { return l.window.High() }
 
-// Backlog returns how many chosen instances the learner has yet to fetch, because it could not keep
-// up with the leader. It is 0 while no leader is heard: the cluster may be down then.
-func (l *Learner) Backlog() Instance {
-	if l.register.Isolated() {
+// Backlog returns how many instances the learner is behind because it cannot keep up with the
+// leader: it gets no Accepts, or its link to the leader is congested. It is 0 while no leader is
+// heard, since the cluster may be down then.
+func (l *Learner) Backlog(now Time) Instance {
+	next := l.window.Next()
+	keepsUp := l.repair.Vouched() <= next && !l.group.Link(l.Leader()).Congested(now)
+	if keepsUp || l.register.Isolated() {
 		return 0
 	}
-	return max(l.repair.Vouched(), l.window.Next()) - l.window.Next()
+	return max(l.window.High(), next) - next
 }
 
 // Leader returns the proposer that leads, as far as this learner knows; 0: none.
@@ -62,7 +65,7 @@ func (l *Learner) PathTimeout() Time { return l.group.PathTimeout(l.Leader()) }
 // linearizable.
 func (l *Learner) Fresh(now Time) bool {
 	timeout := l.group.Timeout(l.Leader())
-	if l.Backlog() > 0 { // its own backlog fills the path's queue, so that is no excuse
+	if l.repair.Vouched() > l.window.Next() { // a queue that its backlog fills is no excuse
 		timeout = l.group.LeaderTimeout
 	}
 	return l.fresh.Covers(now - max(election.MaxStaleness, 4*timeout))

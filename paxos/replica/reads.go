@@ -26,7 +26,7 @@ type reads struct {
 	verified verify.Machine // nil: the state machine has no digest
 	callee   *callee        // nil: the replica has no key
 	behind   bool           // the learner needs a snapshot
-	backlog  paxos.Instance // chosen instances that it has yet to fetch
+	backlog  paxos.Instance // by which it cannot keep up with the leader
 	ended    bool           // the learner has stopped for good
 }
 
@@ -53,7 +53,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		w.quorum.Store(int64(paxos.Quorum(members.Size())))
 	}
 	w.advance.note(l, w.queue.returned)
-	w.behind, w.backlog = l.Behind(), l.Backlog()
+	w.behind, w.backlog = l.Behind(), l.Backlog(now)
 	if w.callee != nil {
 		w.callee.frozen = l.Frozen()
 	}

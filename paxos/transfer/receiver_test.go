@@ -61,7 +61,7 @@ func TestCongestedLinkIsNoMissingSender(t *testing.T) {
 		"far":    {link.State{PeerRepeats: true, LossAt: longAgo}, true},
 		"silent": {link.State{PeerRepeats: true, LossAt: now, Silent: true}, true},
 		"lossy":  {link.State{PeerRepeats: true, LossAt: now}, false},
-		"queued": {link.State{PeerRepeats: true, LossAt: longAgo, QueueDelay: 1e9}, false},
+		"queued": {link.State{LossAt: longAgo, RTT: 1e9}, false},
 	} {
 		members := paxos.Members{Acceptors: []paxos.NodeID{1}, Proposers: []paxos.NodeID{1}}
 		l := paxos.NewLearner(paxos.LearnerConfig{ID: 5, Members: members, Window: 16,

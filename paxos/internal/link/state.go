@@ -67,11 +67,12 @@ func (s *State) Intact(now, sent int64) bool {
 		(s.Reached >= sent || now-s.LossAt >= lossyFor)
 }
 
-// Congested reports whether the other end answers, but retransmits over a path that has a long
-// queue or has just lost a frame. Its data may then take far longer than a round trip.
+// Congested reports whether the other end answers, but over a path that has a long queue, or on
+// which it retransmits what was just lost. Its data may then take far longer than a round trip.
 func (s *State) Congested(now int64) bool {
 	const longQueue = 20 * millisecond
-	return !s.Silent && s.PeerRepeats && (s.QueueDelay >= longQueue || now-s.LossAt < lossyFor)
+	retransmits := s.PeerRepeats && now-s.LossAt < lossyFor
+	return !s.Silent && (s.RTT-s.BestRTT >= longQueue || retransmits)
 }
 
 // Timeout returns how long the answer to data that is sent now may take, if the link loses nothing
