@@ -64,7 +64,7 @@ func Judge(group []ProcessAnswer) (Verdict, string) {
 	if s == nil {
 		return Unknown, ""
 	}
-	return s.verdict(), s.headline()
+	return s.verdict(), s.headlineAmong(group)
 }
 
 // worstStatus returns the status with the worst verdict, or nil if none has one.
@@ -85,7 +85,7 @@ func printGroup(to io.Writer, group []ProcessAnswer) Verdict {
 		printUnknown(to, group)
 		return Unknown
 	}
-	fmt.Fprintf(to, "%v: %s\n", s.verdict(), s.headline())
+	fmt.Fprintf(to, "%v: %s\n", s.verdict(), s.headlineAmong(group))
 	if !s.Health.isExcluded() {
 		fmt.Fprintln(to)
 		s.Health.printMembers(to)
@@ -169,6 +169,25 @@ func (s *Status) headline() string {
 		return "nobody leads, and clients get no answer"
 	}
 	return fmt.Sprintf("node %d leads, but clients get no answer here", h.Leader)
+}
+
+// headlineAmong is headline for the worst status of a group. A node that is cut off must not speak
+// for a cluster in which others serve.
+func (s *Status) headlineAmong(group []ProcessAnswer) string {
+	serves := func(a ProcessAnswer) bool {
+		o := a.Status
+		return o != nil && o.Health != nil && (o.verdict() == Well || o.verdict() == Degraded)
+	}
+	if s.verdict() != Down || !slices.ContainsFunc(group, serves) {
+		return s.headline()
+	}
+	for _, m := range s.Health.Members {
+		if m.Local {
+			return fmt.Sprintf("node %d cannot serve, but others do. It says: %s", m.ID,
+				s.headline())
+		}
+	}
+	return s.headline()
 }
 
 // isExcluded reports whether the node that answers is no member, and so hears none.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/wait"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 )
 
@@ -136,17 +137,28 @@ func (c *Cluster) writeNodes(b *strings.Builder) {
 
 func (c *Cluster) writeLinks(b *strings.Builder) {
 	w := newTable(b)
-	fmt.Fprintln(w, "to\tlink\trtt\tmin rtt\twindow\tflight\tqueued\tloss\tmtu\t process")
+	fmt.Fprintln(w, "from\tto\tlink\trtt\tmin rtt\twindow\tflight\tqueued\tloss\tmtu\t process")
 	for _, l := range c.Links {
 		fault, _ := l.Fault()
 		state := cmp.Or(fault, choose(l.Narrow, "narrow", choose(l.Acks, "ok", "no acks")))
-		fmt.Fprintf(w, "%d\t%s\t%v\t%v\t%s\t%s\t%s\t%.1f%%\t%d\t %s\n", l.Node, state,
+		fmt.Fprintf(w, "%d\t%d\t%s\t%v\t%v\t%s\t%s\t%s\t%.1f%%\t%d\t %s\n",
+			c.firstNodeOf(l.Source), l.Node, state,
 			control.Span(float64(l.RTTNs)/1e9), control.Span(float64(l.MinRTTNs)/1e9),
 			brief(float64(l.Window)), brief(float64(l.InFlight)), brief(float64(l.Queued)),
 			100*l.Loss, l.MTU, short(l.Source))
 	}
 	w.Flush()
 	b.WriteByte('\n')
+}
+
+// firstNodeOf returns the lowest node id of a process.
+func (c *Cluster) firstNodeOf(source string) paxos.NodeID {
+	for _, n := range c.Nodes {
+		if n.Source == source {
+			return n.ID
+		}
+	}
+	return 0
 }
 
 // brief writes a count in at most five columns: 99999, 100k, 1235k, 12M.
