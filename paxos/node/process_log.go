@@ -79,6 +79,8 @@ func (p *Process) tellChange(n *Notice, told *toldChanges) {
 			told.leader = leader
 			p.spec.Info(fmt.Sprintf("node %d leads", leader))
 		}
+	case paxos.EventGivesWay:
+		p.spec.warn("node %d %v", n.Node, e)
 	case paxos.EventPeerLost, paxos.EventPeerKey, paxos.EventQuorumLost:
 		p.spec.warn("%v", e)
 	case paxos.EventPeerStopped, paxos.EventPeerBack, paxos.EventPeerRestarted:
@@ -132,6 +134,8 @@ func logNotice(l *slog.Logger, n *Notice) {
 	switch e.Kind {
 	case paxos.EventMembers, paxos.EventLetIn:
 		count = "epoch"
+	case paxos.EventPeerLost:
+		count = "never_heard"
 	case paxos.EventChanging:
 		count = "replaces"
 	case paxos.EventPeerBack, paxos.EventQuorumBack:

@@ -173,3 +173,20 @@ func TestProcessWarnsOfNoDelivery(t *testing.T) {
 		t.Error("it does not warn")
 	}
 }
+
+func TestPlainLogNamesCauses(t *testing.T) {
+	for want, e := range map[string]paxos.Event{
+		"node 4 hands over to node 2, since": {Kind: paxos.EventGivesWay, Node: 2},
+		"the same --transport":               {Kind: paxos.EventPeerLost, Node: 2, Count: 1},
+		"cut off":                            {Kind: paxos.EventPeerLost, Node: 2},
+	} {
+		var line string
+		r := newRig(t, rigFile(t), "m", func(s *Spec) {
+			s.Warn = func(format string, args ...any) { line = fmt.Sprintf(format, args...) }
+		})
+		r.tellChange(&Notice{Node: 4, Event: e}, &toldChanges{})
+		if !strings.Contains(line, want) {
+			t.Errorf("%v: it warns %q, want %q", e.Kind, line, want)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func (p *Process) explainPorts(s *control.Status) {
 			s.Ports[i].Health = &h
 			s.Trouble = append(s.Trouble, w.Trouble()...)
 			isDeaf = isDeaf || h.State != afxdp.LinkUp
-			if warning := macWarning(p.endpoint); warning != "" {
+			if warning := macWarning(p.spec.File, p.endpoint); warning != "" {
 				s.Trouble = append(s.Trouble, warning)
 				isDeaf = true
 			}

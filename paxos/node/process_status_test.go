@@ -22,7 +22,7 @@ func (p watchedPort) Health() afxdp.Health { return afxdp.Health{State: p.state}
 
 // A node that knows why it hears nobody does not blame its peers.
 func TestDeafNodeBlamesNoPeer(t *testing.T) {
-	defer func(old func(cluster.Endpoint) string) { macWarning = old }(macWarning)
+	defer func(old func(*cluster.File, cluster.Endpoint) string) { macWarning = old }(macWarning)
 	for _, c := range []struct {
 		state, mac string
 		blames     bool
@@ -31,7 +31,7 @@ func TestDeafNodeBlamesNoPeer(t *testing.T) {
 		{afxdp.LinkUp, "the address is wrong", false},
 		{afxdp.LinkNoProgram, "", false},
 	} {
-		macWarning = func(cluster.Endpoint) string { return c.mac }
+		macWarning = func(*cluster.File, cluster.Endpoint) string { return c.mac }
 		p := &Process{ports: []dataplane.Port{watchedPort{state: c.state}}}
 		s := &control.Status{Ports: make([]control.PortStatus, 1),
 			Health: &control.ClusterHealth{Verdict: control.Down, Causes: []string{"a peer"}}}

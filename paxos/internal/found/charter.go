@@ -191,7 +191,12 @@ func (c Charter) difference(other Charter) string {
 	if slices.Equal(c.Settings, other.Settings) {
 		return ""
 	}
-	return fmt.Sprintf("it has %s, and this node has %s", other.Beyond(c), c.Beyond(other))
+	text := fmt.Sprintf("it has %s, and this node has %s", other.Beyond(c), c.Beyond(other))
+	const inMemory = `storage="memory"`
+	if slices.Contains(c.Settings, inMemory) != slices.Contains(other.Settings, inMemory) {
+		text += " (--experiment implies " + inMemory + ")"
+	}
+	return text
 }
 
 // Beyond returns the settings that c has and other does not, or "".

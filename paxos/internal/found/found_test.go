@@ -150,7 +150,10 @@ func TestOneServerAnswersForOne(t *testing.T) {
 func TestConflicts(t *testing.T) {
 	other := listOf("a", "b", "c")
 	other.Settings = []string{"window=128"}
+	experiment := listOf("a", "b", "c")
+	experiment.Settings = []string{`storage="memory"`}
 	for text, list := range map[string]Charter{
+		"--experiment implies":                           experiment,
 		"it has window=128, and this node has window=64": other,
 		"node 1 is b there, and a here":                  listOf("b", "a", "c"),
 		"node 4 is d there, and not listed here":         listOf("a", "b", "c", "d"),

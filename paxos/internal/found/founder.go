@@ -404,8 +404,9 @@ func (f *Founder) Conflict() error {
 	}
 	for i, a := range f.answers {
 		if a != nil && f.List.difference(a.Charter) != "" {
-			return fmt.Errorf("%s would found another cluster: %s: start all founders with the same "+
-				"list and settings", f.List.Servers[i].Address, f.List.difference(a.Charter))
+			return fmt.Errorf("this node ends, since %s would found another cluster: %s: start all "+
+				"founders with the same list and settings",
+				f.List.Servers[i].Address, f.List.difference(a.Charter))
 		}
 	}
 	return nil

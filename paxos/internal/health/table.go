@@ -101,7 +101,11 @@ func (t *Table) Observe(now wire.Time, id wire.NodeID, c Contact) {
 		t.cfg.Emit(outbox.Event{Kind: outbox.EventPeerKey, Node: id})
 	case !m.told && !m.isSpare(voters.Has(id)) && (m.heardAt != 0 || voters.Has(id)):
 		m.told = true
-		t.cfg.Emit(outbox.Event{Kind: outbox.EventPeerLost, Node: id})
+		e := outbox.Event{Kind: outbox.EventPeerLost, Node: id}
+		if m.heardAt == 0 {
+			e.Count = 1
+		}
+		t.cfg.Emit(e)
 	}
 }
 

@@ -48,7 +48,7 @@ const (
 	EventForeign                              // the listed peer Node belongs to another cluster
 	EventFenced                               // it yields to the cluster of Node; 0: no longer
 	EventCaughtUp                             // it took the log of Node up to Instance
-	EventPeerLost                             // the member Node does not answer
+	EventPeerLost                             // Node does not answer; Count 1: it never has
 	EventPeerStopped                          // the member Node has shut down
 	EventPeerKey                              // the frames of the member Node fail authentication
 	EventPeerBack                             // Node answers again, after Count milliseconds
@@ -268,6 +268,10 @@ func (e *Event) outageText() string {
 	took := fmt.Sprintf("%.1fs", float64(e.Count)/1e3)
 	switch e.Kind {
 	case EventPeerLost:
+		if e.Count != 0 {
+			return fmt.Sprintf("node %d does not answer, and never has: start it, or check the "+
+				"network, and that both have the same --transport and --link", e.Node)
+		}
 		return fmt.Sprintf("node %d does not answer: it is down, or cut off from this node", e.Node)
 	case EventPeerStopped:
 		return fmt.Sprintf("node %d has shut down", e.Node)

@@ -41,7 +41,7 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 	}
 	if !local.MAC.IsZero() {
 		c.LocalMAC = slices.Clone(local.MAC[:])
-		if warning := MACWarning(local); warning != "" {
+		if warning := MACWarning(w.config.File, local); warning != "" {
 			w.config.Warn("%s", warning)
 		}
 	}
@@ -92,20 +92,27 @@ func (w *Wiring) retune(name string, polls bool) {
 
 // MACWarning returns a warning if an AF_XDP endpoint is listed with an address that is not its
 // NIC's, or "". It asks the kernel, since an operator can correct the NIC at any time.
-func MACWarning(local cluster.Endpoint) string {
+func MACWarning(f *cluster.File, local cluster.Endpoint) string {
 	link, err := net.InterfaceByName(local.Interface)
 	if err != nil { // the port says why
 		return ""
 	}
-	return macWarning(local, link)
+	return macWarning(f, local, link)
 }
 
-// macWarning has advice for a slip in the file, and for a copy of a node on another machine. The
-// peers cannot tell such a copy from that node.
-func macWarning(local cluster.Endpoint, link *net.Interface) string {
+// macWarning has advice for a wrong id, for a slip in the file, and for a copy of a node on another
+// machine. The peers cannot tell such a copy from that node.
+func macWarning(f *cluster.File, local cluster.Endpoint, link *net.Interface) string {
 	hasAddress := link.Flags&net.FlagUp != 0 && len(link.HardwareAddr) > 0
 	if !hasAddress || local.MAC.IsZero() || slices.Equal(link.HardwareAddr, local.MAC[:]) {
 		return ""
+	}
+	for _, e := range f.Endpoints() {
+		if slices.Equal(link.HardwareAddr, e.MAC[:]) {
+			return fmt.Sprintf("node %d runs on %s, whose address %v is that of node %d, so the NIC "+
+				"drops what peers send: start this process with --id %[4]d, or on the other machine",
+				local.Nodes[0].ID, link.Name, e.MAC, e.Nodes[0].ID)
+		}
 	}
 	return fmt.Sprintf("node %d is listed with the address %v, but %s has %v, so the NIC drops "+
 		"what peers send: write mac = \"%[4]v\" into the cluster file of all nodes, and restart "+
