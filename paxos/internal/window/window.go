@@ -169,22 +169,25 @@ func (w *Window) checkOrder() {
 	}
 }
 
-// checkProposal panics if a proposal for instance i would be this ballot's second in it, would
-// leave a hole, or lies outside the window.
-func (w *Window) checkProposal(i wire.Instance) {
-	s := w.Slot(i)
-	isSecond := s != nil && s.state >= proposed
-	if isSecond || i > w.next || i-w.low > w.mask {
-		panic(fmt.Sprintf("paxos: ballot %v must not propose in instance %d: low %d, next %d, "+
-			"proposed before: %v", w.ballot, i, w.low, w.next, isSecond))
-	}
+// mayPropose reports false if a proposal for instance i, whose place is s, would be this ballot's
+// second in it, would leave a hole, or lies outside the window.
+func (w *Window) mayPropose(s *Slot, i wire.Instance) bool {
+	isSecond := s.instance == i && s.ballot == w.ballot && s.state >= proposed
+	return !isSecond && i <= w.next && i-w.low <= w.mask
+}
+
+func (w *Window) panicOnProposal(i wire.Instance) {
+	panic(fmt.Sprintf("paxos: ballot %v must not propose in instance %d: low %d, next %d",
+		w.ballot, i, w.low, w.next))
 }
 
 // Put stores a proposal for Next or for an instance that is being recovered, after Fits. taken is
 // the offset of the client queue.
 func (w *Window) Put(now wire.Time, i wire.Instance, value []byte, taken uint64) *Slot {
-	w.checkProposal(i)
 	s := &w.slots[i&w.mask]
+	if !w.mayPropose(s, i) {
+		w.panicOnProposal(i)
+	}
 	*s = Slot{} // then field by field: a literal would be built elsewhere and copied
 	s.instance = i
 	s.ballot = w.ballot
