@@ -38,7 +38,8 @@ type Config struct {
 
 // Policy is the state of one process. It is not safe for concurrent use.
 type Policy struct {
-	cfg Config
+	cfg   Config
+	kinds uint64 // a bit for each kind of message that a rule in force looks at
 
 	replicas wire.NodeSet // the remote nodes that are both acceptor and learner
 	needed   int          // votes that form a majority with the leader's own
@@ -65,7 +66,14 @@ func New(c Config) Policy {
 	if (replicas & c.Local).Len() != 1 {
 		c.CoalesceDelay = 0
 	}
-	return Policy{cfg: c, replicas: replicas &^ c.Local, needed: c.Acceptors.Len() / 2}
+	p := Policy{cfg: c, replicas: replicas &^ c.Local, needed: c.Acceptors.Len() / 2}
+	if c.CoalesceDelay > 0 {
+		p.kinds |= 1<<wire.KindAccept | 1<<wire.KindAccepted
+	}
+	if c.VoteDelay > 0 {
+		p.kinds |= 1<<wire.KindAccepted | 1<<wire.KindReply
+	}
+	return p
 }
 
 // SetReplicas changes the cluster to these replicas, and forgets their activity.
@@ -116,6 +124,10 @@ func (f *Frame) HasVotes() bool { return f.votes > 0 }
 // MayWait reports whether m may wait in its frame to the given nodes. Call it once with each
 // message that is sent.
 func (p *Policy) MayWait(now wire.Time, m *wire.Message, to wire.NodeSet, f *Frame) bool {
+	return p.kinds>>(m.Kind%64)&1 != 0 && p.mayWait(now, m, to, f) // short enough to be inlined
+}
+
+func (p *Policy) mayWait(now wire.Time, m *wire.Message, to wire.NodeSet, f *Frame) bool {
 	if m.Kind == wire.KindReply {
 		p.answersUntil = now + Recent
 	}
@@ -154,7 +166,7 @@ func (p *Policy) mayCoalesce(now wire.Time, m *wire.Message, to wire.NodeSet) bo
 }
 
 // BehindReply returns the nodes whose votes may follow the Reply to a value: all, if this process
-// has lately answered a client of another.
+// has lately answered a client of another. It needs Config.VoteDelay.
 func (p *Policy) BehindReply(now wire.Time) wire.NodeSet {
 	if now >= p.answersUntil {
 		return 0

@@ -69,7 +69,7 @@ func TestWhoWaitsForHowLong(t *testing.T) {
 
 func TestVotesFollowOnlyARecentReply(t *testing.T) {
 	const three, now = wire.NodeSet(0b1110), 10 * Recent
-	p := New(Config{Acceptors: three, Learners: three, Local: wire.SetOf(2)})
+	p := New(Config{Acceptors: three, Learners: three, Local: wire.SetOf(2), VoteDelay: 50})
 	p.MayWait(now, &wire.Message{Kind: wire.KindReply}, wire.SetOf(9), &Frame{})
 	p.SetReplicas(three)
 	if got := p.BehindReply(now + Recent - 1); !got.Has(1) || got.Has(2) {
