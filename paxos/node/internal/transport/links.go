@@ -275,7 +275,7 @@ func (t *Transport) writeQueued(b *builder, m *paxos.Message) bool {
 	if fits && t.write(b, m) {
 		return true
 	}
-	return t.lengthen(b, m) && t.write(b, m)
+	return t.writeLong(b, m)
 }
 
 // queueFragments splits a queued message that exceeds the path MTU.

@@ -75,7 +75,7 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 		t.counters.Sent-- // the receiver reads one message, as after a burst
 		return
 	}
-	if b.open && t.writeGrowing(b, m) {
+	if b.open && (t.write(b, m) || t.writeLong(b, m)) {
 		t.written(b, m)
 		return
 	}
@@ -98,7 +98,7 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 		t.dropped(b)
 		return
 	}
-	if !t.writeGrowing(b, m) {
+	if !t.write(b, m) && !t.writeLong(b, m) {
 		t.counters.TooLong++ // the empty frame stays open for the next message
 		return
 	}
@@ -108,11 +108,8 @@ func (t *Transport) appendMessage(b *builder, m *paxos.Message) {
 	}
 }
 
-// writeGrowing is write, in a long frame if m does not fit the packet.
-func (t *Transport) writeGrowing(b *builder, m *paxos.Message) bool {
-	if t.write(b, m) {
-		return true
-	}
+// writeLong is write for a message that fits only if the frame becomes a long one.
+func (t *Transport) writeLong(b *builder, m *paxos.Message) bool {
 	return t.lengthen(b, m) && t.write(b, m)
 }
 
