@@ -26,7 +26,7 @@ const (
 
 	// A leader that has given way stays for firstHold if it leads again. That doubles each time.
 	firstHold    wire.Time = 60e9
-	maxDoublings           = 6
+	maxDoublings int       = 6
 )
 
 // Bottleneck finds out whether a leader's links to every quorum hold its values up, and decides
