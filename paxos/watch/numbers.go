@@ -132,7 +132,7 @@ func (w *walk) fields(v reflect.Value, at number) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		key := v.Type().Name() + "." + f.Name
-		if !f.IsExported() || skipped[key] || isID(f) {
+		if !f.IsExported() || f.Tag.Get("json") == "-" || skipped[key] || isID(f) {
 			continue
 		}
 		one := at
