@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/header"
+	_ "wirepaxos/internal/linuxonly"
 )
 
 // Table is a copy of the kernel's ARP and NDP entries of one interface.
