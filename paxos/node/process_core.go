@@ -17,7 +17,7 @@ import (
 var spinners = topology.Spinners
 
 // watchCore warns of each change in the loop's pinning until ctx ends, and pins the loop again when
-// it may. It looks for other spinning threads once, when loops that started with this one run too.
+// it may.
 func (p *Process) watchCore(ctx context.Context) {
 	if p.core == dataplane.NoCore {
 		return
@@ -25,14 +25,11 @@ func (p *Process) watchCore(ctx context.Context) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	wasLost := false
-	for isFirst := true; ; isFirst = false {
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		}
-		if isFirst {
-			p.warnOfTakenCore()
 		}
 		repinned := p.loop.Repin()
 		actual := p.loop.Core()
@@ -49,9 +46,10 @@ func (p *Process) watchCore(ctx context.Context) {
 	}
 }
 
-// warnOfTakenCore warns if this loop and another process both spin on one core.
+// warnOfTakenCore warns if this loop and another process both spin on one core. It reads the
+// status of every thread of the machine, so it runs before the loop, and not into a measurement.
 func (p *Process) warnOfTakenCore() {
-	if p.idle != dataplane.IdleSpin {
+	if p.idle != dataplane.IdleSpin || p.core == dataplane.NoCore {
 		return
 	}
 	if others := spinners("/", p.core); len(others) > 0 {
