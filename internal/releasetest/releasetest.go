@@ -23,6 +23,7 @@ var releases = []release{
 	{"0.4.0", "80bd905fed25436f4bf49c75cfef3faea3544b58"},
 	{"0.5.0", "60a9acec42404a480e27ac777242c40940a48e7c"},
 	{"0.6.0", "ae7a0c49bb63def5ca7dbfe2fd8a9ad55eafae94"},
+	{"0.7.0", "9d05dc21a8f667dc7d4bead004ff907cc867dd30"},
 }
 
 // Build builds a program of the last release, "wirepaxos" or "paxoskv", and returns its path. The
