@@ -237,21 +237,10 @@ func (e *EchoEnd) open() (dataplane.Port, error) {
 	return afxdp.Open(c)
 }
 
-// idleOn resolves cluster.IdleAuto.
-func idleOn(core int, idle cluster.Idle) cluster.Idle {
-	switch {
-	case idle != cluster.IdleAuto:
-		return idle
-	case core == dataplane.NoCore:
-		return cluster.IdleBlock
-	}
-	return cluster.IdleSpin
-}
-
 // newLoop runs a task over a port as a node's loop would.
 func newLoop(name string, idle cluster.Idle, core int, port dataplane.Port,
 	task dataplane.Task) (*dataplane.Loop, error) {
-	kind, err := dataplane.ParseIdle(string(idleOn(core, idle)))
+	kind, err := dataplane.ParseIdle(string(idle.Resolve(core != dataplane.NoCore)))
 	if err != nil {
 		return nil, err
 	}

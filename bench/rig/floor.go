@@ -115,7 +115,8 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 	}
 	e.roles = append(e.roles, nameOf(&local, paxos.NodeID(s.Nodes[0])))
 	e.port, e.replicas = port, peers[:len(replicas)]
-	e.setup = control.Setup{Core: local.Core, Idle: string(idleOn(local.Core, local.Idle)),
+	idle := local.Idle.Resolve(local.Core != dataplane.NoCore)
+	e.setup = control.Setup{Core: local.Core, Idle: string(idle),
 		Interface: port.Info().Interface, Queue: port.Info().Queue}
 	e.setup.ReadMachine()
 	return e, nil

@@ -90,19 +90,23 @@ func (p *Process) explain(s *control.Status) {
 // silence is an effect, and the advice about them would mislead.
 func (p *Process) explainPorts(s *control.Status) {
 	isDeaf := false
+	usesAFXDP := false
 	for i, port := range p.ports {
 		if w, ok := port.(watched); ok {
+			usesAFXDP = true
 			h := w.Health()
 			s.Ports[i].Health = &h
 			s.Trouble = append(s.Trouble, w.Trouble()...)
 			isDeaf = isDeaf || h.State != afxdp.LinkUp
-			if warning := macWarning(p.spec.File, p.endpoint); warning != "" {
-				s.Trouble = append(s.Trouble, warning)
-				isDeaf = true
-			}
 		}
 		if warning := wiring.DeferralWarning(s.Ports[i].Info); warning != "" {
 			s.Trouble = append(s.Trouble, warning)
+		}
+	}
+	if usesAFXDP {
+		if warning := macWarning(p.spec.File, p.endpoint); warning != "" {
+			s.Trouble = append(s.Trouble, warning)
+			isDeaf = true
 		}
 	}
 	if isDeaf && s.Health != nil && s.Health.Verdict == control.Down {

@@ -25,17 +25,17 @@ type Experiment string
 
 // The values of control.PeerStatus.Experiment.
 const (
-	PeerExperiments Experiment = "peer"
-	SelfExperiments Experiment = "self"
+	ExperimentAtPeer Experiment = "peer"
+	ExperimentAtSelf Experiment = "self"
 )
 
 // Foreign returns the event for a listed peer that belongs to another cluster.
 func Foreign(peer wire.NodeID, who Experiment) Event {
 	e := Event{Kind: EventForeign, Node: peer}
 	switch who {
-	case PeerExperiments:
+	case ExperimentAtPeer:
 		e.cause = peerInExperiment
-	case SelfExperiments:
+	case ExperimentAtSelf:
 		e.cause = selfInExperiment
 	}
 	return e

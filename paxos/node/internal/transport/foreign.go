@@ -56,7 +56,7 @@ func (t *Transport) noteForeign(pt *port, f *dataplane.Frame) {
 		return
 	}
 	_, wasMember := p.HeardAt()
-	who := t.whoExperiments(h.Cluster)
+	who := t.experimentMismatch(h.Cluster)
 	isSlip := who != "" && !wasMember // no answer as a member is to be expected
 	if !isSlip && t.now-run.first < foreignAfterNs {
 		return
@@ -78,13 +78,13 @@ func (t *Transport) knowsForeign(other paxos.Cluster) bool {
 	return false
 }
 
-// whoExperiments tells whether another cluster differs from this one only by --experiment.
-func (t *Transport) whoExperiments(other paxos.Cluster) outbox.Experiment {
+// experimentMismatch tells whether another cluster differs from this one only by --experiment.
+func (t *Transport) experimentMismatch(other paxos.Cluster) outbox.Experiment {
 	switch {
 	case uint64(other) == experiment.ID(uint64(t.id.cluster)):
-		return outbox.PeerExperiments
+		return outbox.ExperimentAtPeer
 	case uint64(t.id.cluster) == experiment.ID(uint64(other)):
-		return outbox.SelfExperiments
+		return outbox.ExperimentAtSelf
 	}
 	return ""
 }

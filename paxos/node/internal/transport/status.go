@@ -52,7 +52,7 @@ func (t *Transport) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 	s.OtherKey = p.hasOtherKey(now) && !p.isForeign(now)
 	if p.isForeign(now) {
 		s.Foreign, s.Cluster = true, fmt.Sprintf("0x%016x", uint64(p.foreign.cluster))
-		s.Experiment = string(t.whoExperiments(p.foreign.cluster))
+		s.Experiment = string(t.experimentMismatch(p.foreign.cluster))
 	}
 	if at, ok := p.HeardAt(); ok {
 		s.Heard, s.HeardS = true, time.Duration(now-at).Seconds()
