@@ -26,23 +26,30 @@ func TestBacklogNeedsALeader(t *testing.T) {
 	l := NewLearner(LearnerConfig{ID: 1, Window: 1024, ValueBytes: 1 << 16, MTU: 1472, Retry: 10,
 		Repair: 10, Lease: 1e9, LeaderTimeout: 100, Links: &link.Table{2: &toLeader},
 		Members: Members{Acceptors: ids, Proposers: ids, Learners: ids}}, 0)
-	beat := Message{Kind: KindHeartbeat, From: 2, Ballot: MakeBallot(1, 2), High: 9}
+	beat := Message{Kind: KindHeartbeat, From: 2, Ballot: MakeBallot(1, 2)}
 	l.Step(100, []Message{beat}, NewOutbox())
-	if n := l.Backlog(100); n != 0 {
+	toLeader.RTT = 1e9
+	if _, lags := l.Backlog(100); !lags {
+		t.Error("it keeps up, although news of later instances may wait in a queue")
+	}
+	toLeader.RTT = 0
+	beat.High = 9
+	l.Step(100, []Message{beat}, NewOutbox())
+	if n, lags := l.Backlog(100); lags {
 		t.Errorf("a backlog of %d instances, which may never be chosen", n)
 	}
 	toLeader.RTT = 1e9
-	if n := l.Backlog(100); n != 9 {
+	if n, _ := l.Backlog(100); n != 9 {
 		t.Errorf("a backlog of %d instances behind a queue, want 9", n)
 	}
 	toLeader.RTT = 0
 	beat.Flags = FlagTail
 	l.Step(100, []Message{beat}, NewOutbox())
-	if n := l.Backlog(100); n != 9 {
+	if n, _ := l.Backlog(100); n != 9 {
 		t.Errorf("a backlog of %d instances, want 9", n)
 	}
 	l.Tick(1000, NewOutbox())
-	if n := l.Backlog(100); n != 0 {
+	if n, lags := l.Backlog(100); lags {
 		t.Errorf("a backlog of %d instances without a leader", n)
 	}
 }

@@ -14,16 +14,17 @@ func (l *Learner) Delivered() (watermark Instance, values, hash uint64) {
 // High returns the instance above the highest that the learner has heard of.
 func (l *Learner) High() Instance { return l.window.High() }
 
-// Backlog returns how many instances the learner is behind because it cannot keep up with the
-// leader: it gets no Accepts, or its link to the leader is congested. It is 0 while no leader is
-// heard, since the cluster may be down then.
-func (l *Learner) Backlog(now Time) Instance {
+// Backlog reports whether the learner cannot keep up with the leader, since it gets no Accepts or
+// its link to the leader is congested. It also returns how many instances it is known to be behind.
+// That may be 0, because news of later instances waits in the link's queue too. There is no backlog
+// while no leader is heard, since the cluster may be down then.
+func (l *Learner) Backlog(now Time) (known Instance, lags bool) {
 	next := l.window.Next()
 	keepsUp := l.repair.Vouched() <= next && !l.group.Link(l.Leader()).Congested(now)
 	if keepsUp || l.register.Isolated() {
-		return 0
+		return 0, false
 	}
-	return max(l.window.High(), next) - next
+	return max(l.window.High(), next) - next, true
 }
 
 // Leader returns the proposer that leads, as far as this learner knows; 0: none.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"wirepaxos/paxos"
@@ -26,7 +27,8 @@ type reads struct {
 	verified verify.Machine // nil: the state machine has no digest
 	callee   *callee        // nil: the replica has no key
 	behind   bool           // the learner needs a snapshot
-	backlog  paxos.Instance // by which it cannot keep up with the leader
+	lags     bool           // it cannot keep up with the leader
+	backlog  paxos.Instance // by which it is known to lag
 	ended    bool           // the learner has stopped for good
 }
 
@@ -44,6 +46,23 @@ func (w *reads) Stalled() bool {
 	return w.watchdog != nil && (w.watchdog.current() != nil || w.watchdog.lags.Load())
 }
 
+// explain returns why a command or a read gets no answer. trouble is the client's warning, which
+// would blame the cluster for this replica's own lag.
+func (w *reads) explain(trouble string) string {
+	switch {
+	case w.behind:
+		return "it is catching up, and waits for a snapshot"
+	case w.backlog > 0:
+		return fmt.Sprintf("it is catching up, and is %d instances behind: use another replica",
+			w.backlog)
+	case trouble == "" && w.queue.held.first != nil && w.queue.backlog.queued.sum() > 0:
+		return overloaded
+	case w.lags:
+		return "it is behind a congested link to the leader: use another replica"
+	}
+	return trouble
+}
+
 // Read implements node.Reader.
 func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due paxos.Time) {
 	if now >= w.measureAt {
@@ -53,7 +72,8 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		w.quorum.Store(int64(paxos.Quorum(members.Size())))
 	}
 	w.advance.note(l, w.queue.returned)
-	w.behind, w.backlog = l.Behind(), l.Backlog(now)
+	w.behind = l.Behind()
+	w.backlog, w.lags = l.Backlog(now)
 	if w.callee != nil {
 		w.callee.frozen = l.Frozen()
 	}

@@ -141,3 +141,23 @@ func TestReadWaitsForAFarQuorum(t *testing.T) {
 		t.Errorf("%d reads ran, and one is among the commands: %v", ran, f.queue.first != nil)
 	}
 }
+
+// A replica behind a congested link does not blame the cluster, even before it has heard of any
+// instance that it lacks.
+func TestCongestedReplicaBlamesItsLink(t *testing.T) {
+	const trouble = "nobody answers"
+	var toLeader link.State
+	f := newFeedReads()
+	f.links[1] = &toLeader
+	f.step(paxos.Message{Kind: paxos.KindHeartbeat, From: 1, Ballot: paxos.MakeBallot(1, 1)})
+	if text := f.explain(trouble); text != trouble {
+		t.Errorf("over a clear link it says %q", text)
+	}
+	toLeader.RTT = 1e9
+	f.step()
+	for _, trouble := range []string{trouble, ""} { // a long round trip delays the client's warning
+		if text := f.explain(trouble); !strings.Contains(text, "congested link") {
+			t.Errorf("behind a queue of a second it says %q", text)
+		}
+	}
+}
