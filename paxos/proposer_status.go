@@ -85,6 +85,19 @@ func (p *Proposer) WasLetGo(id NodeID) bool {
 	return p.phase == leading && id < MaxNodes && p.learners.Leases.Of[id].Evicted
 }
 
+// Progress returns the delivered watermark that a node has reported to this leader, and the highest
+// of any learner. Both are 0 unless this proposer leads and the node has a learner.
+func (p *Proposer) Progress(id NodeID) (reported, highest Instance) {
+	if p.phase != leading || p.group.Learner.Of(id) < 0 {
+		return 0, 0
+	}
+	leases := &p.learners.Leases
+	for _, learner := range leases.Live() {
+		highest = max(highest, leases.Of[learner].Delivered)
+	}
+	return leases.Of[id].Delivered, highest
+}
+
 // FewHolders returns how many learners of a leader's cluster run the application, if they are too
 // few to keep its state on two disks although the cluster file names enough learners. Else it is 0.
 func (p *Proposer) FewHolders() int {

@@ -58,6 +58,7 @@ func (p *Process) membersHere(args []string) (any, error) {
 const (
 	handoverWait = control.Bound * 3 / 4 // shorter than the control client's timeout
 	handoverPoll = 500 * time.Microsecond
+	catchUpWait  = 3 * time.Second // for the target of a handover: ten round trips of a far link
 )
 
 // AnswerHandover handles the leadership transfer "handover NODE": the leader asks proposer NODE to
@@ -99,6 +100,11 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 		return nil, p.node.noProposer()
 	}
 	began := time.Now()
+	if missing := p.awaitCatchUp(r, to); missing > 0 {
+		return nil, fmt.Errorf("node %d is %d instances behind, and as the leader would hold up all "+
+			"writes until it has caught up. Node %d still leads: choose a member that is \"ok\" in "+
+			"`wirepaxos admin status`", to, missing, from)
+	}
 	var err error
 	p.command(func() { err = r.Handover(dataplane.Now(), to) })
 	if err != nil {
@@ -132,6 +138,23 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 		}
 		time.Sleep(handoverPoll)
 	}
+}
+
+// awaitCatchUp waits until a node has delivered as much as any learner had at the call. It returns
+// how many instances the node is behind if that takes longer than catchUpWait, and otherwise 0.
+func (p *Process) awaitCatchUp(r *paxos.Proposer, id paxos.NodeID) (missing paxos.Instance) {
+	var reported, highest paxos.Instance
+	p.Inspect(func() { reported, highest = r.Progress(id) })
+	mark := highest
+	deadline := time.Now().Add(catchUpWait)
+	for reported < min(mark, highest) { // highest is 0 once the proposer no longer leads
+		if time.Now().After(deadline) {
+			return highest - reported
+		}
+		time.Sleep(handoverPoll)
+		p.Inspect(func() { reported, highest = r.Progress(id) })
+	}
+	return 0
 }
 
 // leadingProposer is Node.leadingProposer for any goroutine.

@@ -213,6 +213,25 @@ func TestStaleListBringsNobodyBack(t *testing.T) {
 	s.awaitVoters(all[0], "1, 2")
 }
 
+// A leader that has to catch up first would hold up all writes.
+func TestHandoverWaitsForItsTarget(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	all := s.foundThree()
+	s.awaitVoters(all[0], "1, 2, 3", 1, 2, 3)
+	all[2].stop()
+	s.submits(all[0])
+	s.until("a node that is behind is refused", func() bool {
+		_, err := all[0].process.AnswerHandover([]string{"3"})
+		return err != nil && strings.Contains(err.Error(), "instances behind")
+	})
+	s.serves(s.start(s.spec(3, 1, 2, 3), true))
+	s.until("it leads once it has caught up", func() bool {
+		_, _ = all[0].process.AnswerHandover([]string{"3"})
+		return s.members(all[0], "0", "0").Node == 3
+	})
+}
+
 // A follower passes requests on to the leader, and its refusals back.
 func TestAdminAtAFollower(t *testing.T) {
 	t.Parallel()

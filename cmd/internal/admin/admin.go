@@ -32,8 +32,8 @@ func newAdminHandover() *cobra.Command {
 		Long: `Asks the leader to hand over to proposer NODE (in a paxos.conf, its number
 there) and waits for the outcome. It works at any member. The leader goes
 on until the other one has taken over, so clients notice only a redirect. If the
-handover fails, the leader goes on. If the process runs several groups, --group
-picks one.`,
+handover fails, the leader goes on. It refuses a node that is behind and does
+not catch up within 3 s. If the process runs several groups, --group picks one.`,
 		Example: "  wirepaxos admin handover 5\n  wirepaxos admin handover 5 --group 2",
 		Args:    cobra.RangeArgs(1, 2),
 	}
