@@ -181,27 +181,19 @@ func (s *Status) headlineAmong(group []ProcessAnswer) string {
 	if s.verdict() != Down || !slices.ContainsFunc(group, serves) {
 		return s.headline()
 	}
-	local, isListed := s.Health.local()
-	if !isListed {
-		return s.headline()
-	}
-	return fmt.Sprintf("node %d cannot serve, but others do. It says: %s", local.ID, s.headline())
-}
-
-// local returns the member that is the node that answers.
-func (h *ClusterHealth) local() (member MemberHealth, isListed bool) {
-	for _, m := range h.Members {
+	for _, m := range s.Health.Members {
 		if m.Local {
-			return m, true
+			return fmt.Sprintf("node %d cannot serve, but others do. It says: %s", m.ID,
+				s.headline())
 		}
 	}
-	return MemberHealth{}, false
+	return s.headline()
 }
 
 // isExcluded reports whether the node that answers is no member, and so hears none.
 func (h *ClusterHealth) isExcluded() bool {
-	local, _ := h.local()
-	return local.State == "excluded"
+	return slices.ContainsFunc(h.Members,
+		func(m MemberHealth) bool { return m.Local && m.State == "excluded" })
 }
 
 func (h *ClusterHealth) redundancy() string {
