@@ -101,9 +101,9 @@ func (p *Process) handOver(to paxos.NodeID) (*control.Handover, error) {
 	}
 	began := time.Now()
 	if missing := p.awaitCatchUp(r, to); missing > 0 {
-		return nil, fmt.Errorf("node %d is %d instances behind, and as the leader would hold up all "+
-			"writes until it has caught up. Node %d still leads: choose a member that is \"ok\" in "+
-			"`wirepaxos admin status`", to, missing, from)
+		return nil, fmt.Errorf("node %d is %d instances behind, and as the leader would hold up "+
+			"all writes until it has caught up. Node %d still leads: choose a member that is "+
+			"\"ok\" in `wirepaxos admin status`", to, missing, from)
 	}
 	var err error
 	p.command(func() { err = r.Handover(dataplane.Now(), to) })

@@ -78,7 +78,7 @@ func (t *Transport) knowsForeign(other paxos.Cluster) bool {
 	return false
 }
 
-// experimentMismatch tells whether another cluster differs from this one only by --experiment.
+// experimentMismatch returns which side runs with --experiment if the ids differ only by that.
 func (t *Transport) experimentMismatch(other paxos.Cluster) outbox.Experiment {
 	switch {
 	case uint64(other) == experiment.ID(uint64(t.id.cluster)):
