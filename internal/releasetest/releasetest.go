@@ -24,6 +24,7 @@ var releases = []release{
 	{"0.5.0", "60a9acec42404a480e27ac777242c40940a48e7c"},
 	{"0.6.0", "ae7a0c49bb63def5ca7dbfe2fd8a9ad55eafae94"},
 	{"0.7.0", "9d05dc21a8f667dc7d4bead004ff907cc867dd30"},
+	{"0.8.0", "8e898bd44b1b7d3d020b9403199addc26a255a82"},
 }
 
 // Build builds a program of the last release, "wirepaxos" or "paxoskv", and returns its path. The
