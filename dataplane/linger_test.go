@@ -27,6 +27,7 @@ func TestLinger(t *testing.T) {
 		{"after a short pause", 0, 20_000, 0},
 		{"after two", 0, 20_000, 0},
 		{"after three", 0, 20_000, 20_000},
+		{"in a round trip under load", 0, 450_000, 450_000},
 		{"in a long pause", 0, 1e6, lingerNs},
 		{"after a long pause", 0, 20_000, 0},
 		{"and a short one", 0, 20_000, 0},
@@ -48,7 +49,7 @@ func TestLinger(t *testing.T) {
 }
 
 func TestLingerKeepsAnAccount(t *testing.T) {
-	const slow, full = lingerNs + 2_000, maxCreditNs / earnedNs
+	const slow, full = lingerNs + earnedNs, maxCreditNs / earnedNs
 	g, now := linger{}, int64(1e9)
 	for i, c := range []struct{ quick, slowNs, want int64 }{
 		{0, slow, 1}, {0, slow, 4}, {slow / earnedNs, slow, 0}, {slow/earnedNs - 1, slow, 16},
@@ -75,14 +76,15 @@ func TestLingerKeepsAnAccount(t *testing.T) {
 	}
 }
 
-// A follower under load waits for its core, and polls on. One beside a busy thread does not,
-// nor one that waits long for its next frame. Loops that take equally long turns poll on.
+// A follower under load waits for its core while a leader works on a burst, and polls on. One
+// beside a busy thread does not, even with Linux's shortest default time slice. Nor does one that
+// gets fewer than 2,000 frames a second. Loops that take equally long turns poll on.
 func TestLingersUnderLoad(t *testing.T) {
 	for _, c := range []struct {
 		yieldNs, restNs, workNs int64
 		want                    bool
 	}{
-		{200_000, 0, 0, true}, {400_000, 0, 0, false}, {0, 1e6, 0, false},
+		{450_000, 0, 0, true}, {700_000, 0, 0, false}, {0, 550_000, 0, false},
 		{1_400_000, 0, 1_400_000, true}, {1_400_000, 0, 700_000, false},
 	} {
 		g := linger{short: briskPauses, creditNs: maxCreditNs}
