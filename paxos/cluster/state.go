@@ -96,6 +96,9 @@ func makeDir(dir string) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, fs.ErrExist): // although Stat has found nothing
+		return fmt.Errorf("state directory %s: a symbolic link in its path leads nowhere: mount "+
+			"the disk that it points to, or correct the link", dir)
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), sys.IsBadBlock(err):
 		return fmt.Errorf("state directory %s: %w", dir, withRemedy(dir, err))
 	}

@@ -156,11 +156,17 @@ func TestOpenStateErrors(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(filepath.Join(dir, "unmounted"), link); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		dir     string
 		cluster uint64
 		want    string
 	}{
+		{link, 7, "symbolic link in its path leads nowhere"},
+		{filepath.Join(link, "below"), 7, "symbolic link in its path leads nowhere"},
 		{file, 7, "not a directory: name one"},
 		{filepath.Join(file, "below"), 7, "not a directory: name one"},
 		{"", 7, "is missing: name one"},
