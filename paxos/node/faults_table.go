@@ -81,8 +81,8 @@ var proposerFaults = []faultKind{{
 }, {
 	each: func(s subject) []paxos.NodeID { return s.n.evicted(s.proposer().Proposer) },
 	text: func(s subject) string {
-		return fmt.Sprintf("learner %d was evicted, since it fell behind: it counts again when it "+
-			"has caught up. Start it if it is down", s.other)
+		return fmt.Sprintf("learner %d was evicted, since it or its log fell behind: it counts "+
+			"again when it has caught up. Start it if it is down, or else check its disk", s.other)
 	},
 	warns: asEffect,
 }, {
@@ -220,6 +220,12 @@ var learnerFaults = []faultKind{{
 	holds:  func(s subject) bool { return !s.learner().journal.Complete(s.learner().Learner) },
 	text:   ofRole("is no copy of the state until it has written a checkpoint"),
 	isStep: true, ready: unready, state: health.CatchingUp,
+}, {
+	holds: func(s subject) bool { // storageFaults has the warning
+		j := s.learner().journal
+		return !j.Complete(s.learner().Learner) && j.CheckpointWork().LacksSpace()
+	},
+	state: health.DiskFull,
 }, {
 	holds: func(s subject) bool { return !s.learner().Fresh(s.now) },
 	text: func(s subject) string {
