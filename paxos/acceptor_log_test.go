@@ -59,8 +59,12 @@ func (d *durable) same(t *testing.T, a *Acceptor) {
 	t.Helper()
 	for i := d.low; i <= d.low+d.mask; i++ {
 		old, s := d.slot(i), a.slot(i)
-		if (old == nil) != (s == nil) || s != nil && (old.ballot != s.ballot ||
-			!bytes.Equal(d.values.Get(old.at, old.length), a.values.Get(s.at, s.length))) {
+		same := old == nil && s == nil
+		if old != nil && s != nil {
+			same = old.ballot == s.ballot &&
+				bytes.Equal(d.values.Get(old.at, old.length), a.values.Get(s.at, s.length))
+		}
+		if !same {
 			t.Fatalf("instance %d: %+v after the restart, %+v before", i, s, old)
 		}
 	}
@@ -160,7 +164,9 @@ func TestFullLogIsALostMessage(t *testing.T) {
 		{"a promise in the reserve", RecordOverhead, Message{Kind: KindPrepare, From: 4,
 			Ballot: b + 1<<16}, true},
 	} {
-		full, promised, stored := d.Counters.LogFull, d.promised, d.stored
+		full := d.Counters.LogFull
+		promised := d.promised
+		stored := d.stored
 		d.step(c.room, c.m)
 		taken := d.promised != promised || d.stored != stored
 		if taken != c.taken || taken != (len(d.out.Log) == 1) || taken != (len(d.out.After) > 0) ||

@@ -37,8 +37,8 @@ func numberOf(c ClientID, sequence uint64) uint64 {
 func (b *bench) client(in []Message) {
 	for _, m := range in {
 		if m.Kind == KindSession {
-			if m.Status != StatusOpened || b.opened[m.Client] != 0 &&
-				b.opened[m.Client] != m.Generation {
+			reopened := b.opened[m.Client] != 0 && b.opened[m.Client] != m.Generation
+			if m.Status != StatusOpened || reopened {
 				b.fatalf("session %d: %v in generation %d, was %d", m.Client, m.Status,
 					m.Generation, b.opened[m.Client])
 			}

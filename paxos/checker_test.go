@@ -83,7 +83,7 @@ func (c *checker) piece(from NodeID, at ballotAt, m *Message) {
 		p = &pieces{value: make([]byte, m.Total), sent: make([]bool, m.Total), left: int(m.Total)}
 		c.pieces[at] = p
 	}
-	if len(p.value) != int(m.Total) || c.values[at] == nil && m.Kind == KindStored {
+	if len(p.value) != int(m.Total) || (c.values[at] == nil && m.Kind == KindStored) {
 		c.b.fatalf("node %d: %v of %d bytes for ballot %v, instance %d, where %d were proposed",
 			from, m.Kind, m.Total, at.ballot, at.instance, len(p.value))
 	}

@@ -87,7 +87,7 @@ func trouble(t *testing.T, seed int64) {
 			one, other := b.any(b.members.Proposers),
 				b.any(slices.Concat(b.members.Proposers, b.members.Acceptors))
 			b.drops = func(from NodeID, m *Message) bool {
-				return from == one && m.To == other || from == other && m.To == one
+				return (from == one && m.To == other) || (from == other && m.To == one)
 			}
 		}
 	})
@@ -99,7 +99,7 @@ func (b *bench) any(ids []NodeID) NodeID { return ids[b.rng.Intn(len(ids))] }
 // force makes a proposer begin phase 1 for no reason.
 func (b *bench) force(id NodeID) {
 	least, want := b.proposers[id].WantRounds()
-	if b.paused[id] > b.now || want && least == 1 { // it was never granted a round
+	if b.paused[id] > b.now || (want && least == 1) { // it was never granted a round
 		return
 	}
 	out := b.outs[id]

@@ -339,8 +339,10 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 		s.now += d
 		for k := range in {
 			in[k] = m
-			in[k].Kind, in[k].From, in[k].FromIncarnation, in[k].Ballot = kind, NodeID(k+1),
-				p.acceptors.Of[k].Incarnation, p.window.Ballot()
+			in[k].Kind = kind
+			in[k].From = NodeID(k + 1)
+			in[k].FromIncarnation = p.acceptors.Of[k].Incarnation
+			in[k].Ballot = p.window.Ballot()
 			in[k].FromSeat = FirstEpoch
 		}
 		p.Step(s.now, in, out)

@@ -131,7 +131,9 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 	for i := range Instance(2) {
 		for at := 0; at < size; at += piece {
 			m := pieceOf(batch, at, min(piece, size-at))
-			m.From, m.Ballot, m.Instance = 4, MakeBallot(1, 4), i
+			m.From = 4
+			m.Ballot = MakeBallot(1, 4)
+			m.Instance = i
 			out.Reset()
 			a.Step(0, []Message{*m}, out)
 		}
@@ -201,7 +203,9 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 			out.Reset()
 			a.Step(now, asks, out)
 			for _, m := range out.After {
-				m.From, m.FromSeat, m.Data = NodeID(k+1), FirstEpoch, bytes.Clone(m.Data)
+				m.From = NodeID(k + 1)
+				m.FromSeat = FirstEpoch
+				m.Data = bytes.Clone(m.Data)
 				in = append(in, m)
 			}
 		}
@@ -237,7 +241,9 @@ func TestInterleavedValuesAreAccepted(t *testing.T) {
 		for at := 0; at < size; at += 1408 {
 			for i := range values {
 				m := pieceOf(batch, at, min(1408, size-at))
-				m.From, m.Ballot, m.Instance = 4, MakeBallot(1, 4), Instance(i)
+				m.From = 4
+				m.Ballot = MakeBallot(1, 4)
+				m.Instance = Instance(i)
 				out.Reset()
 				a.Step(now, []Message{*m}, out)
 				now += 2000

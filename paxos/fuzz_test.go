@@ -70,7 +70,9 @@ func fragmentSamples() (all []Message) {
 			m := Message{Kind: k, Offset: uint32(at), Total: uint32(len(batch)),
 				Data: batch[at:min(at+384, len(batch))]}
 			if m.Kind == KindSubmitPart {
-				m.Client, m.Sequence, m.Generation = 9, 1, 1
+				m.Client = 9
+				m.Sequence = 1
+				m.Generation = 1
 			} else {
 				m.Ballot = MakeBallot(3, 4)
 			}
@@ -161,7 +163,9 @@ func FuzzRoles(f *testing.F) {
 	seed(fragmentSamples()...)
 	members := Members{Acceptors: []NodeID{1, 2, 3}, Proposers: []NodeID{4, 5},
 		Learners: []NodeID{6, 7}}
-	acceptorOut, proposerOut, learnerOut := NewOutbox(), NewOutbox(), NewOutbox()
+	acceptorOut := NewOutbox()
+	proposerOut := NewOutbox()
+	learnerOut := NewOutbox()
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a := NewAcceptor(AcceptorConfig{ID: 1, Members: members, Window: 8, ValueBytes: 4096,
 			MTU: 512, MaxValue: 900, Aggregate: true, Seat: FirstEpoch, Identity: 1})

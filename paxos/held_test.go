@@ -37,7 +37,9 @@ func TestHeldMessages(t *testing.T) {
 				want = append(want, kept{m, position})
 			}
 		} else { // all or some of them: begin again
-			h, want, lost = NewHeld(50, 1<<12), nil, 0
+			h = NewHeld(50, 1<<12)
+			want = nil
+			lost = 0
 		}
 		written = max(written, position-min(position, r.Uint64N(6)))
 		for _, m := range h.Take(written) {
@@ -49,7 +51,7 @@ func TestHeldMessages(t *testing.T) {
 			}
 			left++
 		}
-		if len(want) != h.Len() || len(want) > 0 && want[0].position != h.Position() {
+		if len(want) != h.Len() || (len(want) > 0 && want[0].position != h.Position()) {
 			t.Fatalf("%d wait, want %d", h.Len(), len(want))
 		}
 	}

@@ -164,7 +164,11 @@ func TestNoRoomIsNoGap(t *testing.T) {
 
 // An acceptor whose values are trimmed soon reuses the start of its ring, and keeps the live ones.
 func TestAcceptorKeepsItsRingWarm(t *testing.T) {
-	const live, size, header = 20, 300, 16
+	const (
+		live   = 20
+		size   = 300
+		header = 16
+	)
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: speedMembers, Window: 64,
 		ValueBytes: 1 << 20, MTU: 512})
 	batch := func(i Instance) []byte { return batchOf(uint64(i)+1, size, byte('a'+i%26)) }

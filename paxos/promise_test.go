@@ -39,7 +39,9 @@ func longPhase1(t *testing.T, loseEach int) (trips, pages int) {
 	p.GrantRounds(2, 9)
 	out.Reset()
 	p.prepare(0, election.Reason{}, out)
-	now, answers, arriving := Time(0), NewOutbox(), map[Time][]Message{}
+	now := Time(0)
+	answers := NewOutbox()
+	arriving := map[Time][]Message{}
 	for ; p.phase == preparing; p.Step(now, arriving[now], out) {
 		for i := range out.Now {
 			out.Now[i].From = 4
@@ -47,7 +49,10 @@ func longPhase1(t *testing.T, loseEach int) (trips, pages int) {
 		answers.Reset()
 		a.Step(now, out.Now, answers)
 		for _, m := range answers.After {
-			m.From, m.FromIncarnation, m.FromSeat, m.Data = 1, 1, FirstEpoch, bytes.Clone(m.Data)
+			m.From = 1
+			m.FromIncarnation = 1
+			m.FromSeat = FirstEpoch
+			m.Data = bytes.Clone(m.Data)
 			if pages++; pages%loseEach != 0 {
 				arriving[now+rtt] = append(arriving[now+rtt], m)
 			}

@@ -14,9 +14,11 @@ import (
 func TestRequestOfAnEarlierMembership(t *testing.T) {
 	members := single
 	members.Acceptors = []NodeID{1, 2, 3}
-	p, out, now := NewProposer(ProposerConfig{ID: 4, Members: members, Window: 16, ValueBytes: 8192,
+	p := NewProposer(ProposerConfig{ID: 4, Members: members, Window: 16, ValueBytes: 8192,
 		QueueBytes: 8192, InFlight: 8, MTU: 512, Heartbeat: 1e6, Retry: 1e7, LeaderTimeout: 5e7,
-		Lease: 1e9}, 0), NewOutbox(), Time(5e7)
+		Lease: 1e9}, 0)
+	out := NewOutbox()
+	now := Time(5e7)
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
 	steps := func(n int) {

@@ -12,7 +12,9 @@ import (
 // An acceptor counts the instances of its window that hold a value, with holes and without, however
 // far it is trimmed at once.
 func TestAcceptorCountsStoredInstances(t *testing.T) {
-	rng, out, most := rand.New(rand.NewSource(3)), NewOutbox(), uint64(0)
+	rng := rand.New(rand.NewSource(3))
+	out := NewOutbox()
+	most := uint64(0)
 	for round := range 40 {
 		a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: single, Window: 64,
 			ValueBytes: 1 << 14, MTU: 280})

@@ -87,8 +87,10 @@ func voteOf(id NodeID, b Ballot, i Instance) []Message {
 // A vote that is repeated after its acceptor has moved in the list still counts once.
 func TestLearnerCountsVotesAcrossANewList(t *testing.T) {
 	before, after := shrinking()
-	l, out, b := NewLearner(LearnerConfig{ID: 6, Members: before, Window: 64, ValueBytes: 1 << 20,
-		MTU: 512, Lease: 1e9, Retry: 1e6, Repair: 1e6}, 0), NewOutbox(), MakeBallot(1, 4)
+	l := NewLearner(LearnerConfig{ID: 6, Members: before, Window: 64, ValueBytes: 1 << 20,
+		MTU: 512, Lease: 1e9, Retry: 1e6, Repair: 1e6}, 0)
+	out := NewOutbox()
+	b := MakeBallot(1, 4)
 	l.Step(1, voteOf(2, b, 0), out)
 	l.SetMembers(after)
 	for _, c := range []struct {

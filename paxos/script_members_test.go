@@ -35,7 +35,9 @@ func parseChange(parts []string) Value {
 	c := Change{Epoch: Epoch(nodeOf(parts[0]))}
 	out, in, _ := strings.Cut(parts[2], "/")
 	in, identity, _ := strings.Cut(in, "#")
-	c.Out, c.In, c.Identity = nodeOf(out), nodeOf(in), Incarnation(nodeOf(identity))
+	c.Out = nodeOf(out)
+	c.In = nodeOf(in)
+	c.Identity = Incarnation(nodeOf(identity))
 	v := Value{Data: make([]byte, wire.ChangeSize)}
 	wire.EncodeChange(&c, v.Data)
 	return v

@@ -31,7 +31,9 @@ func parseMessage(line string) (m Message, err error) {
 		return m, fmt.Errorf("want: NODE KIND [field=…]")
 	}
 	from, incarnation, _ := strings.Cut(words[0], "#")
-	m.From, m.FromIncarnation, m.FromSeat = nodeOf(from), 1, FirstEpoch
+	m.From = nodeOf(from)
+	m.FromIncarnation = 1
+	m.FromSeat = FirstEpoch
 	if incarnation != "" {
 		m.FromIncarnation = Incarnation(nodeOf(incarnation))
 	}
@@ -78,7 +80,9 @@ func cutPiece(m *Message, text string) error {
 	if m.Kind == KindSubmitPart {
 		var v Value
 		NextValue(m.Data, &v)
-		m.Client, m.Sequence, m.Generation = v.Client, v.Sequence, v.Generation
+		m.Client = v.Client
+		m.Sequence = v.Sequence
+		m.Generation = v.Generation
 	}
 	m.Offset, m.Data = uint32(at), m.Data[at:at+n]
 	if lies {
@@ -328,7 +332,9 @@ func formatMessage(m *Message) string {
 	}
 	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
 	if m.Kind == KindPromise || m.Kind == KindReadMark || m.Kind == KindHeartbeat {
-		names[1], names[2], names[4] = "new", "restarted", "doubt"
+		names[1] = "new"
+		names[2] = "restarted"
+		names[4] = "doubt"
 	}
 	if m.Kind == KindProbed {
 		names[6] = "candidate"

@@ -7,7 +7,11 @@ import "testing"
 // longest time in which the leader proposed nothing.
 func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Proposer,
 	stalled Time) {
-	c.acceptors, c.proposers, c.learners, c.batch, c.maxValue = 3, 1, 2, BatchFrame, 5000
+	c.acceptors = 3
+	c.proposers = 1
+	c.learners = 2
+	c.batch = BatchFrame
+	c.maxValue = 5000
 	b = newBench(t, 9, c)
 	b.drive(20, 60e9, nil)
 	slow := b.members.Learners[1]
@@ -18,7 +22,9 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 		return m.To == slow && (m.Kind == KindAccept || m.Kind == KindStored)
 	}
 	leader = b.proposers[b.members.Proposers[0]]
-	until, since, next := b.now+90e6, b.now, leader.window.Next()
+	until := b.now + 90e6
+	since := b.now
+	next := leader.window.Next()
 	for n := uint64(21); b.now < until; n++ {
 		b.submit(n)
 		b.run(1e6, func() bool { return false })

@@ -93,7 +93,10 @@ func speedDecode(b *testing.B, in []Message, frame []byte) []Message {
 	for len(rest) > 0 && drop == DropNone {
 		in = in[:len(in)+1]
 		m := &in[len(in)-1]
-		m.From, m.To, m.FromIncarnation, m.FromSeat = h.Sender, h.Destination, h.Incarnation, h.Seat
+		m.From = h.Sender
+		m.To = h.Destination
+		m.FromIncarnation = h.Incarnation
+		m.FromSeat = h.Seat
 		rest, drop = wire.Decode(rest, m)
 	}
 	if drop != DropNone {
@@ -175,8 +178,10 @@ func BenchmarkAccept(b *testing.B) {
 				ID: 1, Seat: FirstEpoch, Members: speedMembers, Window: speedRound,
 				ValueBytes: 1 << 17, MTU: speedMTU, Aggregate: c.burst == 1 || c.perFrame > 1,
 			})
-			fresh, frames, out, w := *a, speedAccepts(1, c.perFrame), NewOutbox(),
-				newSpeedWriter(c.perFrame == 1, c.burst)
+			fresh := *a
+			frames := speedAccepts(1, c.perFrame)
+			out := NewOutbox()
+			w := newSpeedWriter(c.perFrame == 1, c.burst)
 			in := make([]Message, c.burst)
 			b.ReportAllocs()
 			cpu := startCPU()

@@ -79,7 +79,9 @@ func (s *steady) route(from NodeID) {
 	for _, list := range [2][]Message{out.Now, out.After} {
 		for i := range list {
 			if m := &list[i]; m.To <= 5 {
-				m.From, m.FromIncarnation, m.FromSeat = from, 1, 1
+				m.From = from
+				m.FromIncarnation = 1
+				m.FromSeat = 1
 				s.inbox[m.To] = append(s.inbox[m.To], *m)
 			}
 		}
@@ -100,7 +102,9 @@ func (s *steady) fill() {
 			s.parts.SendParts(4, 1500, &v, s.submit, 0)
 			for i := range s.parts.Now {
 				m := s.parts.Now[i]
-				m.From, m.FromIncarnation, m.FromSeat = 6, 1, 1
+				m.From = 6
+				m.FromIncarnation = 1
+				m.FromSeat = 1
 				s.tell(4, m)
 			}
 			return

@@ -112,7 +112,9 @@ func TestClockOfANewCluster(t *testing.T) {
 // Before the low watermark reaches a new membership, a quorum has to answer once more: after that
 // nobody asks the old voters. PROTOCOL.md, T4.
 func TestClockIsKeptBeforeFrom(t *testing.T) {
-	p, out, now := pairProposer(0), NewOutbox(), Time(5e7)
+	p := pairProposer(0)
+	out := NewOutbox()
+	now := Time(5e7)
 	step := func(in ...Message) {
 		now += 1e6
 		out.Reset()

@@ -8,7 +8,9 @@ import (
 
 // A leader measures an instance from its first Accept on, also if it had to send it again.
 func TestTimeUntilChosen(t *testing.T) {
-	p, out, now := pairProposer(0), NewOutbox(), Time(5e7)
+	p := pairProposer(0)
+	out := NewOutbox()
+	now := Time(5e7)
 	step := func(after Time, in ...Message) {
 		now += after
 		out.Reset()

@@ -14,7 +14,12 @@ import (
 // Challenges, bootstrap frames and calls share one peer of the port. In whatever order a cycle
 // sends them, and however full the burst is, each reaches its own address.
 func TestUnknownAddressesShareOnePeer(t *testing.T) {
-	const challenge, question, reply, result = 13, 14, 15, 16
+	const (
+		challenge = 13
+		question  = 14
+		reply     = 15
+		result    = 16
+	)
 	for seed := range uint64(40) {
 		w := newInternet(t, 1, true, cluster.LinkUDP4)
 		h := w.startAll()[1]

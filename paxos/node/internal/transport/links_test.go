@@ -80,7 +80,9 @@ func (l *linked) turns(n int) {
 				there.pull(1, 0, b)
 			}
 		}
-		l.udp.Sent, l.udp.Peers, l.udp.flushed = nil, nil, nil
+		l.udp.Sent = nil
+		l.udp.Peers = nil
+		l.udp.flushed = nil
 		for _, in := range there.got {
 			l.got = append(l.got, in.Message)
 		}
@@ -97,7 +99,9 @@ func (l *linked) turns(n int) {
 func values(kind paxos.Kind, n, size int) (list []paxos.Message) {
 	for i := range n {
 		m := accept(paxos.Instance(i))
-		m.Kind, m.Data, m.Total = kind, make([]byte, size), uint32(size)
+		m.Kind = kind
+		m.Data = make([]byte, size)
+		m.Total = uint32(size)
 		list = append(list, m)
 	}
 	return list
@@ -155,7 +159,9 @@ func TestOnlyTheLostFragmentIsSentAgain(t *testing.T) {
 	l := newLinked(t, nil)
 	fragments := values(paxos.KindAccept, 12, 1024)
 	for i := range fragments {
-		fragments[i].Instance, fragments[i].Offset, fragments[i].Total = 0, uint32(i)*1024, 12*1024
+		fragments[i].Instance = 0
+		fragments[i].Offset = uint32(i) * 1024
+		fragments[i].Total = 12 * 1024
 	}
 	for _, want := range []int{11, 12} { // a path without losses keeps no copy
 		l.got = nil

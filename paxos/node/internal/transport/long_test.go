@@ -48,7 +48,10 @@ func (j *joining) turns(n int) {
 	for range n {
 		here.Flush()
 		out, in := here.ports[0], there.ports[0]
-		in.In, in.From, out.Sent, out.Peers = out.Sent, 10, nil, nil
+		in.In = out.Sent
+		in.From = 10
+		out.Sent = nil
+		out.Peers = nil
 		if j.carry != nil {
 			sent := in.In
 			in.In = nil
@@ -117,7 +120,8 @@ func TestBurstSharesLongFrames(t *testing.T) {
 			got := j.send(numbered(c.n, c.size))
 			now := j.here.counters
 			frames, packets := now.Cut-before.Cut, now.CutPackets-before.CutPackets
-			if got != c.n || int(packets) != c.packets || packets > 0 && int(frames) != c.frames {
+			framesDiffer := packets > 0 && int(frames) != c.frames
+			if got != c.n || int(packets) != c.packets || framesDiffer {
 				t.Errorf("%+v: %d came, in %d long frames of %d packets", c, got, frames, packets)
 			}
 		}

@@ -144,7 +144,9 @@ func configOf(f *cluster.File, e cluster.Endpoint) Config {
 func newProcess(t *testing.T, endpoint string, change func(f *cluster.File, c *Config)) *process {
 	t.Helper()
 	f := cluster.New()
-	f.Cluster, f.Transport, f.Multicast = 7, cluster.TransportMem, true
+	f.Cluster = 7
+	f.Transport = cluster.TransportMem
+	f.Multicast = true
 	for _, r := range manyNodes {
 		n := cluster.NewNode(r.id, r.roles)
 		n.Endpoint = r.endpoint

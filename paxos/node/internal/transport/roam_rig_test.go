@@ -66,8 +66,12 @@ func (w *internet) start(id, at uint16) *host {
 	local, _ := w.File.EndpointOf(id) // the file has it
 	c := configOf(w.File, local)
 	w.starts++
-	c.Incarnation, c.Now, c.Draw = paxos.Incarnation(w.starts<<32), w.Now, w.Random.Uint64
-	c.Keys, c.Confined, c.Ports = w.Keys, paxos.SetOf(4), []dataplane.Port{&h.Port}
+	c.Incarnation = paxos.Incarnation(w.starts << 32)
+	c.Now = w.Now
+	c.Draw = w.Random.Uint64
+	c.Keys = w.Keys
+	c.Confined = paxos.SetOf(4)
+	c.Ports = []dataplane.Port{&h.Port}
 	c.QueueBytes, c.Superseded = 0, func() { h.superseded++ }
 	for _, e := range w.File.Endpoints() {
 		if !e.Has(id) {

@@ -29,7 +29,9 @@ func TestLostFramesAreCounted(t *testing.T) {
 		{2, here, 50, 1, 0},           // started again
 	} {
 		h := m.header(setOfNodes(4))
-		h.Incarnation, h.Stream, h.Number = step.incarnation, step.stream, step.number
+		h.Incarnation = step.incarnation
+		h.Stream = step.stream
+		h.Number = step.number
 		m.receive(frameOf(h, accept(1)))
 		got := m.status().Senders
 		if len(got) != 1 || m.IncarnationOf(9) != step.incarnation ||

@@ -117,7 +117,9 @@ func TestOlderPeerGetsNoSharedPart(t *testing.T) {
 
 // sharedFrame returns a frame of an incarnation of node 9 that ends with a shared part.
 func (m *process) sharedFrame(start paxos.Incarnation, to paxos.NodeSet) []byte {
-	h, buf, last := m.header(to), make([]byte, 1400), numbered(1, 600)[0]
+	h := m.header(to)
+	buf := make([]byte, 1400)
+	last := numbered(1, 600)[0]
 	h.Incarnation = start
 	g := seal.New(seal.Config{Cluster: h.Cluster, Group: h.Group, Incarnation: start,
 		Keys: testKeys})
