@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/offheap"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/wal"
 )
@@ -59,13 +61,11 @@ func (d *floorDisk) want(n int64) {
 func (d *floorDisk) run(files *wal.Files, wake func()) error {
 	dataplane.HoldProc()
 	defer dataplane.ReleaseProc()
-	data, err := unix.Mmap(-1, 0, floorMaxWrite, unix.PROT_READ|unix.PROT_WRITE,
-		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS) // aligned, for O_DIRECT
-	if err != nil {
-		return err
-	}
-	defer unix.Munmap(data)
-	FillPattern(data, 0, 0) // a virtual disk may skip zeros
+	memory := new(offheap.Arena)
+	defer runtime.KeepAlive(memory)
+	data := memory.HugeBytes(floorMaxWrite) // as a log's buffer
+	FillPattern(data, 0, 0)                 // a virtual disk may skip zeros
+	var err error
 	for at, count := int64(0), make([]byte, 8); err == nil; {
 		n := min(d.wanted.Load()-d.written.Load(), floorMaxWrite, floorSegment-at)
 		if n < 0 {

@@ -13,10 +13,6 @@ import (
 	"wirepaxos/internal/sys"
 )
 
-// hugePage is the size of the kernel's transparent huge pages on amd64, and on arm64 with pages of
-// 4 KiB.
-const hugePage = 2 << 20
-
 // PopulateMemory prefaults all memory that this process has allocated (madvise(2),
 // MADV_POPULATE_WRITE), with huge pages where possible (MADV_HUGEPAGE). Call it once everything is
 // allocated, before it is used. Otherwise the first use of each page causes a page fault on the hot
@@ -78,7 +74,8 @@ func anonymousMemory(maps io.Reader) (list []span) {
 			&mode, &offset, &device, &inode); n != 6 {
 			continue
 		}
-		r.from, r.to = (r.from+hugePage-1)&^(hugePage-1), r.to&^(hugePage-1)
+		r.from = (r.from + offheap.HugePage - 1) &^ (offheap.HugePage - 1)
+		r.to &^= offheap.HugePage - 1
 		if mode == "rw-p" && inode == 0 && r.from < r.to {
 			list = append(list, r)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/offheap"
 	"wirepaxos/internal/tier"
 )
 
@@ -51,7 +52,7 @@ func TestPopulateMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The ends of the block may share a huge page with other memory of the runtime.
-	if all, least := resident(), (len(block)-2*hugePage)/os.Getpagesize(); all < least {
+	if all, least := resident(), (len(block)-2*offheap.HugePage)/os.Getpagesize(); all < least {
 		t.Errorf("%d of %d pages are there, before %d: want at least %d", all,
 			len(block)/os.Getpagesize(), before, least)
 	}

@@ -8,6 +8,7 @@ package offheap
 import (
 	"runtime"
 	"sync"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -16,6 +17,10 @@ import (
 
 // minBytes is the size below which a buffer stays on the heap.
 const minBytes = 1 << 20
+
+// HugePage is the size of the kernel's transparent huge pages on amd64, and on arm64 with pages of
+// 4 KiB.
+const HugePage = 2 << 20
 
 // Arena owns buffers. Make it with new.
 type Arena struct {
@@ -33,6 +38,18 @@ func (a *Arena) Bytes(n int) []byte {
 		}
 	}
 	return make([]byte, n)
+}
+
+// HugeBytes returns n zero bytes that begin at a multiple of HugePage. The kernel backs them with
+// transparent huge pages if it has any, and they are physically contiguous then. The first access
+// to such a page may wait for the kernel to compact memory, so a loop must not make it.
+func (a *Arena) HugeBytes(n int) []byte {
+	whole := (n + HugePage - 1) &^ (HugePage - 1)
+	b := a.Bytes(whole + HugePage)
+	skip := -int(uintptr(unsafe.Pointer(&b[0]))) & (HugePage - 1)
+	b = b[skip : skip+whole]
+	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // ordinary pages work too
+	return b[:n:n]
 }
 
 var unmapping sync.Mutex

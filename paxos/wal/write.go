@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/paced"
 )
@@ -19,6 +20,7 @@ const (
 type write struct {
 	op      Op
 	buf     []byte
+	memory  *offheap.Arena // keeps buf mapped; nil: it is on the heap
 	header  header
 	adds    contents
 	end     uint64 // position behind its records
@@ -306,6 +308,18 @@ func (l *Log) pauses() bool {
 // sizeAt returns the size of the record at a position.
 func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
 
+// largestWrite returns how many bytes a group commit has at most: see compose.
+func (l *Log) largestWrite() int {
+	return roundUp(headerSize2 + len(l.ring)/2 + paxos.LogSize(l.cfg.Largest))
+}
+
+// useHugePages makes the log compose its group commits in physically contiguous memory. O_DIRECT
+// then gives the disk one DMA segment for a write, instead of one for each block.
+func (l *Log) useHugePages() {
+	l.write.memory = new(offheap.Arena)
+	l.write.buf = l.write.memory.HugeBytes(l.largestWrite())
+}
+
 // compose builds the next group commit from as many pending records as fit. It ends after half of
 // the ring, so that records wait for a second group commit in the simulator's small logs as in real
 // ones.
@@ -318,7 +332,7 @@ func (l *Log) compose(appended uint64) {
 	}
 	w := &l.write
 	if w.buf == nil {
-		w.buf = alignedBytes(roundUp(headerSize2 + len(l.ring)/2 + paxos.LogSize(l.cfg.Largest)))
+		w.buf = alignedBytes(l.largestWrite())
 	}
 	w.adds = noContents
 	for end < appended && int(end-from)+l.sizeAt(end) <= maxBytes {

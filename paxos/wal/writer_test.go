@@ -10,10 +10,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 )
 
@@ -31,6 +33,31 @@ func vote(i paxos.Instance, data []byte) []paxos.Record {
 func TestLoopAndWriter(t *testing.T) {
 	t.Run("disk", func(t *testing.T) { loopAndWriter(t, false) })
 	t.Run("memory", func(t *testing.T) { loopAndWriter(t, true) })
+}
+
+// A disk gets each group commit from the start of a huge page, which stays mapped.
+func TestWriterUsesHugePages(t *testing.T) {
+	disk := newMemory(largeConfig.Segment)
+	l, err := New(disk, largeConfig, paxos.LogState{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checked := &checkedStore{memory: disk, check: func(b []byte) {
+		if at := uintptr(unsafe.Pointer(&b[0])); at%offheap.HugePage != 0 {
+			t.Errorf("a group commit is at %#x", at)
+		}
+	}}
+	w := Start(l, checked, false, func() {})
+	for i := range paxos.Instance(5) {
+		runtime.GC()
+		time.Sleep(time.Millisecond) // for the runtime's cleanups
+		l.Append(vote(i, make([]byte, 100)), 0)
+		w.Wake()
+	}
+	w.Stop()
+	if l.Written() != l.Appended() {
+		t.Errorf("%d of %d bytes are written", l.Written(), l.Appended())
+	}
 }
 
 // awaitRoom waits until the log takes a value of n bytes. One that has failed never does. It
