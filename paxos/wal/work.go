@@ -23,6 +23,7 @@ type Work struct {
 	running bool // Do was asked for
 	retryAt paxos.Time
 	lastErr error
+	full    bool // of lastErr; errors.Is allocates now and then, for a cache of the runtime
 }
 
 // RetryWork is the time between two tries.
@@ -79,7 +80,7 @@ func (w *Work) Poll(now paxos.Time, start func(*Work)) bool {
 }
 
 // LacksSpace reports whether the last attempt has failed on a full disk.
-func (w *Work) LacksSpace() bool { return isFull(w.lastErr) }
+func (w *Work) LacksSpace() bool { return w.full }
 
 // Idle reports whether the write may begin: it is not under way, and has not just failed.
 func (w *Work) Idle(now paxos.Time) bool { return !w.running && now >= w.retryAt }
@@ -101,6 +102,7 @@ func (w *Work) Ended(now paxos.Time) bool {
 	w.running = false
 	w.finished.Store(false)
 	w.lastErr = w.err
+	w.full = isFull(w.err)
 	if w.lastErr != nil {
 		w.retryAt = now + RetryWork
 	}
