@@ -221,10 +221,7 @@ var learnerFaults = []faultKind{{
 	text:   ofRole("is no copy of the state until it has written a checkpoint"),
 	isStep: true, ready: unready, state: health.CatchingUp,
 }, {
-	holds: func(s subject) bool { // storageFaults has the warning
-		j := s.learner().journal
-		return !j.Complete(s.learner().Learner) && j.CheckpointWork().LacksSpace()
-	},
+	holds: func(s subject) bool { return s.learner().awaitsSpace() }, // the write's row warns
 	state: health.DiskFull,
 }, {
 	holds: func(s subject) bool { return !s.learner().Fresh(s.now) },

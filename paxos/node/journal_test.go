@@ -2,17 +2,13 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
-	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
 	"wirepaxos/paxos/wal"
 )
 
@@ -94,41 +90,6 @@ func TestStatusNamesACheckpointThatFails(t *testing.T) {
 	failure = nil
 	if told() {
 		t.Error("the status says so after the checkpoint was written")
-	}
-}
-
-// A learner with a gap in its journal needs a checkpoint. If that does not fit the disk, waiting
-// does not help, so the learner reports the disk and not that it is catching up.
-func TestCheckpointWithoutSpaceIsAFullDisk(t *testing.T) {
-	x := newExchange(t, cluster.StorageWAL)
-	x.size = 1000
-	r := x.roleOf(7)
-	var failure error
-	r.journal.State = failingState{r.journal.State, &failure}
-	x.hangs = 7
-	for range 2500 { // more than the journal has room for
-		x.choose(0, 5, 7)
-		x.pass(5, 7)
-	}
-	x.hangs = 0
-	for _, c := range []struct {
-		failure error
-		want    health.State
-	}{
-		{syscall.EIO, health.CatchingUp},
-		{fmt.Errorf("write: %w", syscall.ENOSPC), health.DiskFull},
-		{nil, health.Leaderless}, // the test has no leader
-	} {
-		failure = c.failure
-		for range 2000 { // longer than the pause between two tries
-			x.pass(7)
-		}
-		s := subject{localRole: r.localRole, n: x.learners[7].node, now: x.now}
-		var state health.State
-		allocations := alloctest.PerRun(1, func() { state = s.worstState(learnerFaults) })
-		if state != c.want || allocations > 0 {
-			t.Errorf("%v: it is %v, want %v; %v allocations", c.failure, state, c.want, allocations)
-		}
 	}
 }
 

@@ -169,3 +169,12 @@ func (r *learnerRole) undelivered() paxos.Instance {
 	watermark, _, _ := r.Delivered()
 	return max(r.High(), watermark) - watermark
 }
+
+// awaitsSpace reports whether a full disk keeps the learner from catching up: it refuses the
+// incoming snapshot, or the checkpoint that closes a gap in the journal.
+func (r *learnerRole) awaitsSpace() bool {
+	if w := r.transfer.FailedWork(); w != nil && w.LacksSpace() {
+		return true
+	}
+	return !r.journal.Complete(r.Learner) && r.journal.CheckpointWork().LacksSpace()
+}

@@ -47,6 +47,8 @@ type receiver struct {
 	restore    *wal.Work   // gives it to the application
 	backoff    paxos.Time  // after the last Restore; 0: it succeeded
 	restartAt  paxos.Time  // when that backoff ends
+	writePause paxos.Time  // after the last write; 0: it succeeded
+	writeAt    paxos.Time  // when that pause ends
 
 	at      uint64         // where the last transfer ended in the tail
 	dry     bool           // the received part of the tail has no further whole record
@@ -76,6 +78,7 @@ const (
 	followRecords   = 1 << 8
 	tailPollNs      = 2e6  // polling interval at the end of the tail
 	maxBackoffNs    = 30e9 // after a failed Restore
+	maxWritePauseNs = 1e9  // after a failed write
 )
 
 func (t *receiver) init(id paxos.NodeID) {

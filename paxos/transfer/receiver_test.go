@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"syscall"
 	"testing"
 
 	"wirepaxos/paxos"
@@ -77,5 +78,55 @@ func TestCongestedLinkIsNoMissingSender(t *testing.T) {
 		if l.Stuck() != c.stuck {
 			t.Errorf("over a link that is %s it has stopped: %v", name, l.Stuck())
 		}
+	}
+}
+
+// A learner that goes on from a sender's log needs no file, so an earlier failure to write one is
+// no fault any more.
+func TestTailForgetsAFailedWrite(t *testing.T) {
+	x := New(Config{Learner: 5, MTU: 536,
+		Scratch: func() (Scratch, error) { return nil, syscall.ENOSPC }})
+	write := x.receiver.exchange
+	write.Poll(0, func(w *wal.Work) { _ = w.Do() })
+	for s, want := range map[stage]*wal.Work{fetching: write, following: nil, resting: nil} {
+		x.receiver.stage = s
+		if got := x.FailedWork(); got != want {
+			t.Errorf("stage %d: the warning is %q, want %q", s, got.Trouble(), want.Trouble())
+		}
+	}
+}
+
+// A disk that stays full gets a write about once a second, and space is noticed within a second.
+func TestFailingWriteBacksOff(t *testing.T) {
+	const ms, second = 1e6, 1e9
+	dir := t.TempDir()
+	tries := 0
+	var failure error = syscall.ENOSPC
+	x := New(Config{Learner: 5, MTU: 536, Start: func(w *wal.Work) { _ = w.Do() },
+		Scratch: func() (Scratch, error) {
+			tries++
+			if failure != nil {
+				return nil, failure
+			}
+			return OpenScratch(dir)
+		}})
+	defer x.Close()
+	r := &x.receiver
+	r.stage = fetching
+	r.in.add(&paxos.Message{Data: []byte("state")})
+	pass := func(d paxos.Time) {
+		for end := x.now + d; x.now < end; x.now += ms {
+			r.look(x, nil, nil)
+			r.work(x, nil, false)
+		}
+	}
+	pass(20 * second)
+	if tries < 20 || tries > 25 {
+		t.Errorf("%d tries in 20 s", tries)
+	}
+	failure = nil
+	pass(second + 2*ms)
+	if r.in.stored != r.in.have {
+		t.Errorf("%d of %d bytes are stored", r.in.stored, r.in.have)
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // look collects finished file I/O.
 func (t *receiver) look(x *Transfer, l *paxos.Learner, out *paxos.Outbox) {
-	if t.exchange.Ended(x.now) && t.exchange.Err() == nil {
-		t.in.wrote()
+	if t.exchange.Ended(x.now) {
+		t.wrote(x.now)
 	}
 	if t.check.Ended(x.now) {
 		t.checked(x.now, l)
@@ -46,7 +46,7 @@ func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 		t.stage, t.askAt = checking, x.now
 		t.check.Begin(x.start)
 	}
-	if t.exchange.Idle(x.now) && t.in.prepare() {
+	if t.exchange.Idle(x.now) && x.now >= t.writeAt && t.in.prepare() {
 		t.exchange.Begin(x.start)
 	}
 }
@@ -80,6 +80,18 @@ func (t unlessEnded) ReadAt(b []byte, at int64) (int, error) {
 		return 0, errOver
 	}
 	return t.checkpoint.ReadAt(b, at)
+}
+
+// wrote continues after a write of received bytes. A retry writes all of them again, to a disk that
+// may also have votes to write, so the receiver backs off.
+func (t *receiver) wrote(now paxos.Time) {
+	if t.exchange.Err() != nil {
+		t.writePause = min(max(2*t.writePause, wal.RetryWork), maxWritePauseNs)
+		t.writeAt = now + t.writePause
+		return
+	}
+	t.writePause = 0
+	t.in.wrote()
 }
 
 // checked continues after the checkpoint was verified.

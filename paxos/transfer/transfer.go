@@ -140,8 +140,11 @@ func (x *Transfer) Trouble() string { return x.FailedWork().Trouble() }
 
 // FailedWork returns the work whose failure Trouble describes, or nil.
 func (x *Transfer) FailedWork() *wal.Work {
+	if !x.Taking() || x.receiver.stage == following { // a tail needs neither of these
+		return nil
+	}
 	for _, w := range [...]*wal.Work{x.receiver.exchange, x.receiver.restore} {
-		if x.Taking() && w != nil && w.Err() != nil {
+		if w != nil && w.Err() != nil {
 			return w
 		}
 	}
