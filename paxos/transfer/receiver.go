@@ -45,10 +45,8 @@ type receiver struct {
 	exchange   *wal.Work   // writes the received bytes of the checkpoint
 	check      *wal.Work   // verifies the checkpoint
 	restore    *wal.Work   // gives it to the application
-	backoff    paxos.Time  // after the last Restore; 0: it succeeded
-	restartAt  paxos.Time  // when that backoff ends
-	writePause paxos.Time  // after the last write; 0: it succeeded
-	writeAt    paxos.Time  // when that pause ends
+	restarts   backoff     // of the next transfer, after Restore has failed
+	writes     backoff     // of exchange
 
 	at      uint64         // where the last transfer ended in the tail
 	dry     bool           // the received part of the tail has no further whole record

@@ -32,7 +32,7 @@ func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 	case t.stage == abandoning:
 		if !t.busy() {
 			t.discard(x)
-			if x.now >= t.restartAt {
+			if t.restarts.isOver(x.now) {
 				t.restart(x.now, l)
 			}
 		}
@@ -46,7 +46,7 @@ func (t *receiver) work(x *Transfer, l *paxos.Learner, mayRestore bool) {
 		t.stage, t.askAt = checking, x.now
 		t.check.Begin(x.start)
 	}
-	if t.exchange.Idle(x.now) && x.now >= t.writeAt && t.in.prepare() {
+	if t.exchange.Idle(x.now) && t.writes.isOver(x.now) && t.in.prepare() {
 		t.exchange.Begin(x.start)
 	}
 }
@@ -86,11 +86,10 @@ func (t unlessEnded) ReadAt(b []byte, at int64) (int, error) {
 // may also have votes to write, so the receiver backs off.
 func (t *receiver) wrote(now paxos.Time) {
 	if t.exchange.Err() != nil {
-		t.writePause = min(max(2*t.writePause, wal.RetryWork), maxWritePauseNs)
-		t.writeAt = now + t.writePause
+		t.writes.fail(now, wal.RetryWork, maxWritePauseNs)
 		return
 	}
-	t.writePause = 0
+	t.writes.reset()
 	t.in.wrote()
 }
 
@@ -113,12 +112,13 @@ func (t *receiver) checked(now paxos.Time, l *paxos.Learner) {
 // so the receiver backs off.
 func (t *receiver) restored(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) {
 	if t.restore.Err() != nil {
-		t.backoff = min(max(2*t.backoff, longestWait*t.retry), maxBackoffNs)
-		t.stage, t.bad, t.restartAt = abandoning, t.token, now+t.backoff
+		t.restarts.fail(now, longestWait*t.retry, maxBackoffNs)
+		t.stage, t.bad = abandoning, t.token
 		return
 	}
 	l.Thaw(&t.learner, t.others[t.sender], out)
-	t.stage, t.heard, t.backoff = following, now, 0
+	t.restarts.reset()
+	t.stage, t.heard = following, now
 }
 
 // follow delivers the next records of the tail: the log after the checkpoint.
