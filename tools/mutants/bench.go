@@ -22,7 +22,34 @@ type bench struct {
 	dir     string // for all files that it writes
 	timeout time.Duration
 
-	unchanged string // the simulator without a mutant
+	schemata  string          // their overlay
+	shared    map[string]bool // the mutants that the schemata contain
+	unchanged string          // the simulator of the schemata, with no mutant selected
+}
+
+// share writes the schemata of the mutants.
+func (b *bench) share(all []mutant) error {
+	s, err := combine(os.DirFS("."), all)
+	if err != nil {
+		return err
+	}
+	b.shared = s.contains
+	b.schemata, err = b.writeOverlay(s.files)
+	return err
+}
+
+// flags returns the flags with which the go command builds a mutant.
+func (b *bench) flags(m *mutant) ([]string, error) {
+	if b.shared[m.name] {
+		selection := fmt.Sprintf("-ldflags=-w -X %s.Name=%s", selectorPackage, m.name)
+		return []string{"-overlay", b.schemata, selection}, nil
+	}
+	files, err := m.apply(os.DirFS("."))
+	if err != nil {
+		return nil, err
+	}
+	overlay, err := b.writeOverlay(files)
+	return []string{"-overlay", overlay}, err
 }
 
 // outcome is what the simulator found in the seeds of a mutant.
@@ -58,7 +85,7 @@ func (b *bench) judge(ctx context.Context, m *mutant) (outcome, error) {
 	}
 	var control outcome
 	if m.test.name != "" {
-		control, err = b.runTest(ctx, m.test)
+		control, err = b.runTest(ctx, m.test, "-overlay", b.schemata)
 	} else {
 		control, err = b.simulate(ctx, b.unchanged, o.profile, o.seed, o.seed)
 	}
@@ -70,16 +97,16 @@ func (b *bench) judge(ctx context.Context, m *mutant) (outcome, error) {
 
 // runMutant builds a mutant and runs its profiles in turn until one catches it.
 func (b *bench) runMutant(ctx context.Context, m *mutant) (total outcome, err error) {
-	overlay, err := b.writeOverlay(m)
+	flags, err := b.flags(m)
 	if err != nil {
 		return total, err
 	}
 	if m.test.name != "" {
-		return b.runTest(ctx, m.test, "-overlay", overlay)
+		return b.runTest(ctx, m.test, flags...)
 	}
-	binary := filepath.Join(b.dir, m.name, "wirepaxos")
+	binary := filepath.Join(b.dir, m.name+".sim")
 	defer os.Remove(binary) // 70 of them would fill the disk
-	if err := build(ctx, "-overlay", overlay, "-o", binary, simulator); err != nil {
+	if err := build(ctx, append(flags, "-o", binary, simulator)...); err != nil {
 		return total, fmt.Errorf("mutant %s: %w", m.name, err)
 	}
 	for _, profile := range m.profiles {
@@ -112,11 +139,11 @@ func (b *bench) runTest(ctx context.Context, t test, flags ...string) (o outcome
 
 // check compiles the packages that a mutant changes.
 func (b *bench) check(ctx context.Context, m *mutant) error {
-	overlay, err := b.writeOverlay(m)
+	args, err := b.flags(m)
 	if err != nil {
 		return err
 	}
-	args := []string{"-overlay", overlay, "-o", os.DevNull}
+	args = append(args, "-o", os.DevNull)
 	for _, e := range m.edits {
 		if p := "./" + path.Dir(e.path); !slices.Contains(args, p) {
 			args = append(args, p)
@@ -128,14 +155,10 @@ func (b *bench) check(ctx context.Context, m *mutant) error {
 	return nil
 }
 
-// writeOverlay writes the changed files of a mutant, and the list of them for -overlay.
-func (b *bench) writeOverlay(m *mutant) (list string, err error) {
-	files, err := m.apply(os.DirFS("."))
+// writeOverlay writes changed files, and the list of them for -overlay.
+func (b *bench) writeOverlay(files map[string]string) (list string, err error) {
+	dir, err := os.MkdirTemp(b.dir, "overlay")
 	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(b.dir, m.name)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
 	replace := map[string]string{}

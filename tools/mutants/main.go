@@ -7,6 +7,9 @@
 // checker. A mutant whose case the simulator cannot reach names a test that must fail. The
 // unchanged program must pass the seed or test that has caught a mutant.
 //
+// Compiling a mutant takes longer than catching it. So those that change only the bodies of
+// functions are compiled together, as mutant schemata, and the linker selects one of them.
+//
 // The last line is "N caught, N survived". The exit status is 1 if a mutant survived, and 2 after
 // any other error.
 package main
@@ -94,14 +97,13 @@ func run(ctx context.Context, o options) (survived int, err error) {
 		}
 		return 0, err
 	}
-	for i := range all { // fail now rather than after an hour
-		if _, err := all[i].apply(os.DirFS(".")); err != nil {
-			return 0, err
-		}
-	}
-	if err := build(ctx, "-o", b.unchanged, simulator); err != nil {
+	if err := b.share(all); err != nil {
 		return 0, err
 	}
+	if err := build(ctx, "-overlay", b.schemata, "-o", b.unchanged, simulator); err != nil {
+		return 0, fmt.Errorf("%w\n-build names the mutants that do not build", err)
+	}
+	fmt.Printf("%d mutants, of which %d share one compilation\n", len(all), len(b.shared))
 	outcomes := make([]outcome, len(all))
 	err = parallel(o.workers, len(all), func(i int) (err error) {
 		outcomes[i], err = b.judge(ctx, &all[i])

@@ -1,5 +1,5 @@
 // Command seeds is the part of `wirepaxos sim` that mutants need. It builds in a fraction of the
-// time, which matters because each mutant is built separately.
+// time, which matters because each mutant is linked separately.
 //
 // It prints "seed N" before each seed, so that a panic has one too, and "failed RULE" after the
 // first that fails.
