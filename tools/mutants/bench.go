@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -137,22 +138,35 @@ func (b *bench) runTest(ctx context.Context, t test, flags ...string) (o outcome
 	return o, err
 }
 
-// check compiles the packages that a mutant changes.
-func (b *bench) check(ctx context.Context, m *mutant) error {
-	args, err := b.flags(m)
-	if err != nil {
-		return err
-	}
-	args = append(args, "-o", os.DevNull)
-	for _, e := range m.edits {
-		if p := "./" + path.Dir(e.path); !slices.Contains(args, p) {
-			args = append(args, p)
+// check compiles the schemata, and each mutant that they lack.
+func (b *bench) check(ctx context.Context, all []mutant) error {
+	errs := []error{compile(ctx, []string{"-overlay", b.schemata}, all...)}
+	for _, m := range all {
+		if b.shared[m.name] {
+			continue
+		}
+		flags, err := b.flags(&m)
+		if err != nil {
+			return err
+		}
+		if err := compile(ctx, flags, m); err != nil {
+			errs = append(errs, fmt.Errorf("mutant %s: %w", m.name, err))
 		}
 	}
-	if err := build(ctx, args...); err != nil {
-		return fmt.Errorf("mutant %s: %w", m.name, err)
+	return errors.Join(errs...)
+}
+
+// compile builds the packages that the mutants change.
+func compile(ctx context.Context, flags []string, all ...mutant) error {
+	args := append(flags, "-o", os.DevNull)
+	for _, m := range all {
+		for _, e := range m.edits {
+			if p := "./" + path.Dir(e.path); !slices.Contains(args, p) {
+				args = append(args, p)
+			}
+		}
 	}
-	return nil
+	return build(ctx, args...)
 }
 
 // writeOverlay writes changed files, and the list of them for -overlay.

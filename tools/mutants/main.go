@@ -90,18 +90,18 @@ func run(ctx context.Context, o options) (survived int, err error) {
 	}
 	defer os.RemoveAll(dir)
 	b := &bench{dir: dir, timeout: o.timeout, unchanged: filepath.Join(dir, "unchanged")}
+	if err := b.share(all); err != nil {
+		return 0, err
+	}
 	if o.buildOnly {
-		err := parallel(o.workers, len(all), func(i int) error { return b.check(ctx, &all[i]) })
+		err := b.check(ctx, all)
 		if err == nil {
 			fmt.Printf("%d mutants build\n", len(all))
 		}
 		return 0, err
 	}
-	if err := b.share(all); err != nil {
-		return 0, err
-	}
 	if err := build(ctx, "-overlay", b.schemata, "-o", b.unchanged, simulator); err != nil {
-		return 0, fmt.Errorf("%w\n-build names the mutants that do not build", err)
+		return 0, err
 	}
 	fmt.Printf("%d mutants, of which %d share one compilation\n", len(all), len(b.shared))
 	outcomes := make([]outcome, len(all))

@@ -23,7 +23,7 @@ func mustLoad(t *testing.T) []mutant {
 	return all
 }
 
-// Every mutant fits the current code. (`make mutants` checks that it builds and is caught.)
+// Every mutant fits the current code. (`make mutants` checks that it is caught.)
 func TestMutantsApply(t *testing.T) {
 	all := mustLoad(t)
 	if len(all) < 20 {

@@ -105,8 +105,9 @@ func divert(was, is source, mutant, suffix string) (list []insertion) {
 			return nil
 		}
 		guard := fmt.Sprintf(" if selectedmutant.Name == %q { %s };", mutant, call)
+		origin := fmt.Sprintf("\n//line %s:1\n", mutant) // so that the compiler's errors name it
 		list = append(list, insertion{was.offset(original.Body.Lbrace) + 1, guard},
-			insertion{len(was.text), "\n" + head + suffix + rest + "\n"})
+			insertion{len(was.text), origin + head + suffix + rest + "\n"})
 	}
 	return list
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
+
+	"wirepaxos/internal/tier"
 )
 
 const subject = `package m
@@ -87,5 +89,14 @@ func TestSchemata(t *testing.T) {
 		if err != nil || (o.caughtBy != "") != c.caught || b.shared[c.name] != c.contained {
 			t.Errorf("%s: %v, in the schemata: %v, error: %v", c.name, &o, b.shared[c.name], err)
 		}
+	}
+}
+
+// CI runs only a sample, which would seldom have the mutant that a change has broken.
+func TestLongMutantsBuild(t *testing.T) {
+	tier.Long(t)
+	t.Chdir(root)
+	if _, err := run(t.Context(), options{buildOnly: true}); err != nil {
+		t.Error(err)
 	}
 }
