@@ -215,7 +215,29 @@ func deleteLeader() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []string{leader}, run("kubectl delete pod " + leader)
+	return []string{leader}, recreate("pod/"+leader, leader)
+}
+
+// recreate deletes resources, and waits until the StatefulSet has replaced the named pods. The wait
+// of kubectl 1.34 can take a new object for the old one, and hang (kubernetes/kubernetes#135562).
+func recreate(resources string, names ...string) error {
+	identify := "kubectl get pod -o jsonpath={..metadata.uid} " + strings.Join(names, " ")
+	old, err := output(identify)
+	if err != nil {
+		return err
+	}
+	if err := run("kubectl delete --wait=false " + resources); err != nil {
+		return err
+	}
+	return eventually(func() error {
+		now, err := output(identify)
+		for uid := range strings.FieldsSeq(old) {
+			if strings.Contains(now, uid) {
+				return fmt.Errorf("the pod %s still exists", uid)
+			}
+		}
+		return err
+	})
 }
 
 func restartAll() ([]string, error) {
@@ -224,7 +246,7 @@ func restartAll() ([]string, error) {
 
 // deleteVolume wipes the pod that a rollout restarts last, so the next rollout needs its vote.
 func deleteVolume() ([]string, error) {
-	return pods[:1], run("kubectl delete pvc/data-" + pods[0] + " pod/" + pods[0])
+	return pods[:1], recreate("pvc/data-"+pods[0]+" pod/"+pods[0], pods[0])
 }
 
 func (t *trial) upgrade() ([]string, error) {
@@ -283,7 +305,7 @@ func awaitVoters(replicas int) error {
 // loseAllVolumes checks that pods do not bootstrap an empty store: the chart must set --no-found.
 func loseAllVolumes() error {
 	say("delete all volumes: no empty store may begin")
-	err := run("kubectl delete pvc,pods --all")
+	err := recreate("pvc,pods --all", pods...)
 	if err != nil {
 		return err
 	}
