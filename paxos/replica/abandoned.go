@@ -97,3 +97,14 @@ func (a *attempt) noteAnswer() {
 	a.interrupted = a.interrupted || now-a.answeredAt >= partsTimeout/2
 	a.answeredAt = now
 }
+
+// keepAlive makes a queued part urgent if its command would otherwise expire. On a slow link the
+// windows of other commands can take that long.
+func (r *request) keepAlive(now paxos.Time) {
+	if s := r.partOf; s != nil && s.renewedAt != 0 && now-s.renewedAt > partsTimeout/3 {
+		s.renewedAt = now
+		r.urgent = true
+	}
+}
+
+func (r *request) isRepeated() bool { return r.partOf != nil && r.partOf.repeated }

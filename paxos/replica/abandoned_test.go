@@ -179,6 +179,41 @@ func TestRepeatedCommandPassesOtherParts(t *testing.T) {
 	}
 }
 
+// On a slow link the windows of the other commands take longer than the timeout.
+func TestQueuedCommandsDoNotExpire(t *testing.T) {
+	const commands, partsEach = 8, 100
+	const partBytes = 50_000
+	const perPart = 100e6 // 4 Mbit/s
+	f := newFeed(t)
+	id := f.open(1)
+	sentAt := map[uint64]paxos.Time{}
+	f.q.onSend = func(_ client.SessionID, _ uint64, value []byte) {
+		key := commandOf(value)
+		if last, begun := sentAt[key]; begun && f.now-last >= partsTimeout {
+			t.Fatalf("command %d has sent no part for %v", key, time.Duration(f.now-last))
+		}
+		sentAt[key] = f.now
+	}
+	var all [commands]submission
+	for i := range all {
+		all[i] = submission{queue: f.q, command: make([]byte, partsEach*partBytes), key: uint64(i),
+			partBytes: partBytes}
+		all[i].next()
+	}
+	f.step()
+	for sequence := uint64(1); sequence <= commands*partsEach; sequence++ {
+		r := f.deliver(id, sequence)
+		if r == nil || r != all[commandOf(r.value)].next() {
+			t.Fatalf("value %d is not the next part of a command", sequence)
+		}
+		s := &all[commandOf(r.value)]
+		s.answered(nil)
+		s.next()
+		f.now += perPart
+		f.step(reply(id, sequence, 1, paxos.StatusDelivered))
+	}
+}
+
 // The last part of a command that has expired does not wait for the backlog again.
 func TestRepeatedCommandIsNotHeld(t *testing.T) {
 	for _, repeated := range []bool{false, true} {

@@ -239,7 +239,9 @@ type submission struct {
 	waiting   []*request
 	result    []byte
 	whole     bool // the command was applied
-	repeated  bool // as in request
+	repeated  bool // the command has expired once: see repeatParts
+
+	renewedAt paxos.Time // when a part was last sent or made urgent, or 0; it belongs to the loop
 }
 
 // partBuffers has the memory of parts that were applied.
@@ -252,7 +254,8 @@ func (s *submission) next() *request {
 		value := slices.Grow((*partBuffers.Get().(*[]byte))[:0], partHeader+n)
 		value = appendPartHeader(value, s.key, len(s.command), s.at)
 		q := &request{value: append(value, s.command[s.at:s.at+n]...), done: make(chan struct{})}
-		q.repeated = s.repeated
+		q.partOf = s
+		q.urgent = s.repeated
 		s.queue.add(q)
 		s.waiting, s.at = append(s.waiting, q), s.at+n
 	}
