@@ -38,9 +38,10 @@ func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *dis
 }
 
 // works reports whether a write that began within lifetime has succeeded. It begins the next write
-// early enough that a working disk passes without a gap.
+// early enough that a working disk passes without a gap. A full disk passes too, since the
+// acceptor goes on voting in the segments that its log already has.
 func (p *diskProbe) works(now, lifetime paxos.Time) bool {
-	if p.write.Ended(now) && p.write.Err() == nil {
+	if p.write.Ended(now) && (p.write.Err() == nil || p.write.LacksSpace()) {
 		p.workedAt = p.begunAt
 	}
 	isDue := p.begunAt == 0 || now-p.begunAt >= lifetime/4

@@ -2,6 +2,7 @@ package node
 
 import (
 	"os"
+	"syscall"
 	"testing"
 
 	"wirepaxos/paxos"
@@ -44,4 +45,8 @@ func TestDiskProbe(t *testing.T) {
 	}
 	now += lifetime
 	expect(false, "after the loss of the directory")
+	p.write = wal.NewWork("node 1", "has a full disk", func() error { return syscall.ENOSPC })
+	now += lifetime
+	p.works(now, lifetime)
+	expect(true, "on a full disk")
 }
