@@ -30,6 +30,15 @@ the program wirepaxos-peers is there. The client is behind the leader's link. It
   mtu          the path MTU is 1280, or shrinks to that under load, without ICMP
   outstanding  16 to 1024 outstanding values of 4 KiB, on links without a limit
 
+A thread of the measuring process emulates the links, for AF_XDP, UDP and TCP
+alike. At 1,000 Mbit/s the emulation may need more cores than the machine has.
+Judge such a run by its ratio to etcd/raft, not by the link's rate.
+
+The emulation delays each direction by half the round trip, and limits its rate
+with a tail-drop queue. Of two hosts' round trips the longer one counts. The
+thread's wake-ups add to the delay, which is noticeable at 1 ms. Frames above
+the path MTU vanish without ICMP.
+
 The last table has each figure beside its aim. Exit status 1 if a run failed or lost, doubled or
 reordered a value. A missed aim is no failure.`,
 		Example: `  wirepaxos bench links --quick

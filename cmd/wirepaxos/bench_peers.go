@@ -14,26 +14,12 @@ import (
 	"wirepaxos/internal/ratio"
 )
 
-func newBenchPeers() *cobra.Command {
-	o := scenario.PeersOptions{Command: commandLine(), Output: os.Stdout}
-	c := &cobra.Command{
-		Use:   "peers",
-		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos",
-		Long: `Runs wirepaxos and other systems that replicate values among three nodes, with
-the same load. It prints a table for each size: values/s, median and 99th
-percentile of the latency, and CPU time a value. The other systems are in the
-program wirepaxos-peers, which "make peers" builds. --rows selects set-ups:
-
-  deployed   --durable --encrypted --mtu 1500
-  slow-disk  the same on an emulated disk with writes of 1 ms; wirepaxos alone
-  mtu1500    in memory, with --mtu 1500
-  busy       the same, beside a busy process on each core
-  memory     in memory, with the MTU of --mtu` + usage.More +
-			`The systems run one after the other, in shuffled rounds. Each has three
-processes, and a client process with the same closed loop. wirepaxos runs over
-AF_XDP and over kernel UDP, as three replicas and in the layout packed. It
-writes and checks the bytes of one value in 16. The floor of each transport runs
-too: a fan-out of the same bytes with no protocol.
+const benchPeersDetails = `The systems run one after the other, in shuffled rounds. Each
+has three processes, and a client process with the same closed loop. wirepaxos
+runs over AF_XDP and over kernel UDP, as three replicas and in the layout
+packed. It writes and checks the bytes of one value in 16, which the other
+systems do not. The floor of each transport runs too: a fan-out of the same
+bytes with no protocol.
 
 At most 4 MiB of values are outstanding. Runs as deployed take 4s after 1s, so
 that checkpoints run. The figures are medians over the rounds. A second table
@@ -59,9 +45,41 @@ for beside this program; where there are only its sources and go is on PATH, it
 is built in the user's cache directory. libpaxos takes part if it is installed:
 see bench/peers/README.md.
 
-With --durable every system syncs its log to the temporary directory before it
-answers. Exit status 1 if a run failed or is implausible. A ratio that misses
-its aim is only reported.`,
+An open loop offers all systems the same rate. A system is not compared if, in
+any round, it delivers less than 95 % of that rate or is behind by over 1 % of
+its values.
+
+wirepaxos has its default settings, except mtu and max_value.
+
+The Raft libraries come without a client. The benchmark gives them one that
+pipelines values over one TCP connection (Reno) to a front end in the leader,
+which proposes and answers in batches.
+
+With --durable every system syncs its log to $TMPDIR, which must be on a disk,
+before it answers. Only wirepaxos writes checkpoints. Under a light load it also
+fills the segments of a new log with zeros, and short runs include that work.
+
+hashicorp/raft and dragonboat keep all values of a run in memory: keep runs of
+large values short.
+
+Exit status 1 if a run failed or is implausible. A ratio that misses its aim
+is only reported.`
+
+func newBenchPeers() *cobra.Command {
+	o := scenario.PeersOptions{Command: commandLine(), Output: os.Stdout}
+	c := &cobra.Command{
+		Use:   "peers",
+		Short: "Compare with etcd/raft, hashicorp/raft, dragonboat and libpaxos",
+		Long: `Runs wirepaxos and other systems that replicate values among three nodes, with
+the same load. It prints a table for each size: values/s, median and 99th
+percentile of the latency, and CPU time a value. The other systems are in the
+program wirepaxos-peers, which "make peers" builds. --rows selects set-ups:
+
+  deployed   --durable --encrypted --mtu 1500
+  slow-disk  the same on an emulated disk with writes of 1 ms; wirepaxos alone
+  mtu1500    in memory, with --mtu 1500
+  busy       the same, beside a busy process on each core
+  memory     in memory, with the MTU of --mtu` + usage.More + benchPeersDetails,
 		Example: `  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
   wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --rounds 3`,

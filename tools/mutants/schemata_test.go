@@ -62,7 +62,8 @@ func TestSchemata(t *testing.T) {
 		{"function", "\ts.add(a, b)", "s.add(a)", true, true},
 		{"constant", "const start = 0", "const start = 1", false, true},
 		{"declaration", "const start = 0", "const start = 0\nconst other = 1", false, false},
-		{"signature", "func double(a, b int) (n int) {", "func double(b, a int) int {", false, false},
+		{"signature", "func double(a, b int) (n int) {", "func double(b, a int) int {",
+			false, false},
 		{"blank", "\treturn a", "return -a", false, true},
 		{"deferred", "\trecover()", "_ = recover()", false, false},
 	}
