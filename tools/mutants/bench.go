@@ -23,7 +23,7 @@ type bench struct {
 	dir     string // for all files that it writes
 	timeout time.Duration
 
-	schemata  string          // their overlay
+	schemata  string          // the path of their overlay
 	shared    map[string]bool // the mutants that the schemata contain
 	unchanged string          // the simulator of the schemata, with no mutant selected
 }
