@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/usage"
 )
 
 func newBenchLinks() *cobra.Command {
@@ -34,13 +35,12 @@ A thread of the measuring process emulates the links, for AF_XDP, UDP and TCP
 alike. At 1,000 Mbit/s the emulation may need more cores than the machine has.
 Judge such a run by its ratio to etcd/raft, not by the link's rate.
 
-The emulation delays each direction by half the round trip, and limits its rate
+The last table has each figure beside its aim. Exit status 1 if a run failed or lost, doubled or
+reordered a value. A missed aim is no failure.` + usage.More +
+			`The emulation delays each direction by half the round trip, and limits its rate
 with a tail-drop queue. Of two hosts' round trips the longer one counts. The
 thread's wake-ups add to the delay, which is noticeable at 1 ms. Frames above
-the path MTU vanish without ICMP.
-
-The last table has each figure beside its aim. Exit status 1 if a run failed or lost, doubled or
-reordered a value. A missed aim is no failure.`,
+the path MTU vanish without ICMP.`,
 		Example: `  wirepaxos bench links --quick
   wirepaxos bench links --rows follower,mtu --transport afxdp,udp --out links
   wirepaxos bench links --points rtt-300ms --duration 1m`,
