@@ -21,7 +21,13 @@ most.
 
 Redis 8.8 and Valkey 9 misread a stream entry that has a field of exactly
 16,378 or 2,097,146 bytes, just as they do in a file that Redis 7.0 wrote.
-export names any such entry.`
+export names any such entry.
+
+An export stores expiry times as wall-clock times. If a key has lived past its
+wall-clock expiry time in the store, it expires when the export is loaded.
+
+"redis-cli --rdb" makes an export too. A Redis server cannot be a replica of the
+store.`
 
 func newExport() *cobra.Command {
 	e := move.Export{Out: os.Stdout, Warn: warn}
@@ -59,8 +65,16 @@ anything of them, and --flush deletes nothing before the source is known to be
 whole and to fit in maxmemory. For that a pipe's data or a server's keys are kept
 in $TMPDIR.
 
-A server that refuses PSYNC, as hosted ones do, is copied with SCAN and DUMP. That
-follows no writes: stop its clients first.
+To be followed, a server must allow INFO, PING, REPLCONF and PSYNC. One that
+refuses PSYNC, as hosted ones do, is copied with SCAN and DUMP, without its
+functions. That follows no writes: stop its clients first. If the server's INFO
+shows writes during the copy, nothing is imported. With --once, such writes
+cause only a warning.
+
+These newer commands are translated: MSETEX, HSETEX without an expiry time,
+HGETDEL, XACKDEL, XDELEX, and stream trims with DELREF or ACKED. If such a trim
+skips a pending entry, it raises the stream's max-deleted-entry-id. The BITOP
+operators of Redis 8, AGGREGATE COUNT, XNACK and IDMP are not translated.
 
 While import replays commands, no key expires: until import prints "done",
 TTL shows thousands of years. The import ends with a pass over all keys that

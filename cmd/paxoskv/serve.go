@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/paxoskv/server"
 	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/wait"
@@ -21,14 +20,6 @@ import (
 // ringFrames sizes the shared-memory rings for a leader's values in flight, at 16 MB per replica.
 const ringFrames = 1024
 
-const passwordHelp = `In the file of --password-file, a line "take OLD" names a further password
-that the replica accepts. Apart from that, the password is the one line of the
-file that is neither blank nor a comment (#), without surrounding whitespace or
-a byte order mark. If the file's literal text differs from that, the replica
-warns and accepts the text too, because clients may send "$(cat FILE)". If no
-line or several lines could be the password, or if the file is binary, PEM or
-JSON, it warns and accepts only the literal text.`
-
 func newServe() *cobra.Command {
 	o := server.Options{Warn: warn, Info: func(line string) { slog.Info(line) }}
 	o.Version, _ = host.ReadBuild()
@@ -38,10 +29,7 @@ func newServe() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve --peers LIST|--id N [flags]",
 		Short: "Run a replica and serve Redis clients",
-		Long: `Runs a replica and serves Redis clients. With --peers a cluster needs no file:
-run the same line on every machine and at every start. The cluster bootstraps
-once all peers have started. Without --password-file only clients on this
-machine are served.` + usage.More + peers.Help + "\n\n" + passwordHelp,
+		Long:  serveText,
 		Example: `  paxoskv serve --peers kv1.example,kv2.example,kv3.example \
       --key cluster.key --listen :6379 --password-file secret
   paxoskv serve --config cluster.toml --id 1

@@ -24,7 +24,14 @@ to the client. Nothing is ordered, stored, checked, encrypted or sent again.
 Run "bench floor replica" in place of each replica, and "bench floor client" in
 place of the client. They take the cluster file or --peers line of the roles,
 and open the same ports, those of one group. --key has no effect: use them on a
-network that you trust.` + usage.More + "The other flags of the roles that are not listed have no effect either."
+network that you trust.` + usage.More +
+	`The floor does not read the payload. With --durable each machine syncs as many
+bytes as it has received before it acknowledges them.
+
+The floor has no congestion control. A run that loses over 1 % of its bytes
+fails.
+
+The other flags of the roles that are not listed have no effect either.`
 
 const (
 	floorReplicaExample = "  wirepaxos bench floor replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2"

@@ -28,6 +28,8 @@ allows. Nothing is installed: this program is copied to a temporary directory.
 The command tunes the NICs, and restores them at the end.` + usage.More +
 	`A host is [USER@]HOST[:PORT], or an alias of ssh. The command runs only on Linux:
 from a Mac, copy it to the last host, and run it there after "ssh -A".
+Without CGO_ENABLED=0, Go on Linux may link the program dynamically. The command
+says so, since such a program starts only on hosts with a matching C library.
 
 It checks all hosts first, and lets them exchange packets on the NICs. If raw
 frames are dropped, as in clouds, AF_XDP takes the link udp4. It says what it
@@ -41,7 +43,13 @@ loop on each host, and sweeps these set-ups in turn, in several rounds:
 
 A sweep doubles the clients until the cluster is saturated. The run takes some
 minutes. It ends with a table, the figures of Kernel Paxos, and the flags of the
-set-up with the lowest latency. Ctrl-C keeps the finished steps.
+set-up with the lowest latency.
+
+A sweep begins when every node answers, and a step that a node misses is left
+out of the figures. Ctrl-C and a failure keep the finished steps in the result,
+except those of a sweep whose client was lost. A set-up also fails if one of its
+nodes never answers. The result calls a set-up that failed or was cut short
+"incomplete", and does not rank it.
 
 Each host ends its processes, restores its NIC and removes its files when its
 connection ends or is silent for 15 s, also if this command is killed.

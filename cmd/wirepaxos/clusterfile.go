@@ -157,10 +157,22 @@ func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.F
 	return f, source.Apply(f)
 }
 
+const convertText = `Prints a paxos.conf of Kernel Paxos or libpaxos as a cluster.toml. The roles also
+read such a file as it is.` + usage.More +
+	`The options verbosity and proposer-timeout set verbosity and timing.retry. With
+"storage-backend lmdb" or "bdb" the log is on disk, in --state-dir. Existing
+databases are not read.
+
+The file is refused if an option may change the quorums or the members, such as
+quorum-1, cluster_size or any with an address. It is also refused for a probable
+misspelling of a known option, or an unknown word without a value. Any other
+option has no effect, and a warning names its line.`
+
 func newClusterConvert() *cobra.Command {
 	return &cobra.Command{
 		Use:     "convert FILE",
 		Short:   "Print a paxos.conf of Kernel Paxos or libpaxos as a cluster.toml",
+		Long:    convertText,
 		Args:    cobra.ExactArgs(1),
 		Example: "  wirepaxos cluster convert paxos.conf > cluster.toml",
 		RunE: func(_ *cobra.Command, args []string) error {

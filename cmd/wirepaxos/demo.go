@@ -26,22 +26,18 @@ type demoFlags struct {
 	floor bool
 }
 
-func newDemo() *cobra.Command {
-	o := demoFlags{Config: rig.NewConfig()}
-	c := &cobra.Command{
-		Use:   "demo",
-		Short: "Run a whole cluster on this machine and measure it",
-		Long: `Runs three replicas and a client over AF_XDP, on veth pairs in namespaces of
+const demoText = `Runs three replicas and a client over AF_XDP, on veth pairs in namespaces of
 their own, and removes everything at the end. It measures for --duration, prints
 the latency histogram, and checks that every learner delivered the same
 sequence. The exit status is 0 only if that check passes.
 
 If AF_XDP is unavailable, as without root, the demo falls back to kernel UDP and
 then to memory in one process, and says why.` + usage.More +
-			`Where there are cores enough, each role has a process and a core. The demo
+	`Where there are cores enough, each role has a process and a core. The demo
 prints a summary, and with --verbose the full report. Ctrl-C ends the load
 early: what was measured is still checked, printed and saved, and the exit
-status is 1.
+status is 1. If the replicas do not answer at all, the demo ends with an error
+and no report.
 
 With --kill-leader-every the process of the replica that leads is killed with -9 every so often
 and started again. The report tells for how long no values were delivered each time.
@@ -50,7 +46,36 @@ them vote again. With --hang-disk-every a disk hangs, which costs no more than t
 node that waits for it.
 
 --rtt, --link-rate and --path-mtu put every host behind an emulated link, or with --link-node only
-one. The client has a host too: its way to the cluster and back adds to the latency.`,
+one. The client has a host too: its way to the cluster and back adds to the latency.
+For example, "--link-rate 20Mbit --link-queue deep --link-node 3" slows only the host of node 3.
+
+--layout says which roles share a process:
+
+  replicas          Each process has all three roles and a host of its own, as
+                    in production. The client has its own host too.
+  packed            The acceptors and the learner share one process, and the
+                    proposer and the client share another. Each acceptor still
+                    gets a frame of its own, unless multicast is on.
+  proposers-apart   Like packed, but each proposer and the client have a process
+                    of their own.
+  process-per-role  Each role has a process. On two cores, wake-ups dominate the
+                    latency.
+
+demo, "lab up" and the benchmarks pin their loops if there is a core for each. A
+log on disk needs one more. They prefer isolated cores (isolcpus), avoid core 0,
+use second hyper-threads last, and stay on one NUMA node, in that order of
+priority. taskset limits the choice, but if its list has no isolated core, all
+isolated cores stay available.
+
+Unpinned threads stay off isolated cores, and so do the other systems of a
+comparison. The report says so.`
+
+func newDemo() *cobra.Command {
+	o := demoFlags{Config: rig.NewConfig()}
+	c := &cobra.Command{
+		Use:   "demo",
+		Short: "Run a whole cluster on this machine and measure it",
+		Long:  demoText,
 		Example: `  wirepaxos demo                        # the latency of one value at a time
   wirepaxos demo --outstanding 256      # throughput
   wirepaxos demo --rate 100000 --csv latency.csv

@@ -55,7 +55,17 @@ Give it the flags that a role would get, and it checks what that role needs.` + 
 			`With --config or --peers, --id chooses the nodes; without it they are those
 whose MAC or IP this machine has. --interface adds an interface. With neither,
 the page is about the machine in general. As root doctor tries an AF_XDP port on
-a link of its own, and it says what it could not try.
+a link of its own, and it says what it could not try. It binds no queue of your
+NIC, since that can reset the link. A queue that a running node uses does not
+count as a problem.
+
+A spinning loop can use up the CPU quota of its cgroup or a parent, and the
+kernel then stops the process until the quota's period ends. doctor and the node
+warn of a quota that does not cover all cores of the process.
+
+With --fifo the kernel still reserves a share of each core for ordinary threads,
+so you can kill a loop that hangs. "doctor --fifo" prints that share. If the
+share is zero, a node refuses --fifo.
 
 --json prints one object. New fields may be added:
   grade                 the worst of the lines: "green", "yellow" or "red"

@@ -24,7 +24,8 @@ func newNIC() *cobra.Command {
 		Long: `A NIC stays a Linux interface: roles use queues of it, and all other traffic goes to the kernel.
 
 All commands but list need root, print each change before they make it, and refuse an interface that carries
-the default route unless --force is given. --dry-run only prints. No change survives a reboot.`,
+the default route unless --force is given. --dry-run only prints. No change survives a reboot.` +
+			usage.More + nicDetails,
 		Example: `  wirepaxos nic list
   wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --busy-poll
   wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
@@ -65,7 +66,12 @@ detaches it when the last one ends. Some NICs reset their link each time.
 attach pins the program and its maps in a bpffs on /run/wirepaxos/bpf. Roles that start later use
 them. While no role runs, all packets go to the kernel.
 
---user gives the pins to a user. Roles of that user need no capability but CAP_NET_RAW.`,
+--user gives the pins to a user. Roles of that user need no capability but CAP_NET_RAW.` +
+			usage.More + `If the interface is unplugged, run the command again for the new interface.
+
+An interface can have only one XDP program. There is also a conflict if this
+interface belongs to a bond or VLAN interface that has an XDP program. In that
+case, run the nodes on the bond or VLAN interface, or detach its program.`,
 		Example: "  wirepaxos nic attach eth1 --user wirepaxos\n  wirepaxos nic attach eth1 --replace --dry-run",
 	}, func(o nic.Options, name string) error {
 		o.Replace, o.User = replace, user
@@ -159,6 +165,15 @@ any other AF_XDP socket of the network namespace counts.
 If a deferral stays without a polling loop, the node's log, "admin status" and a run's result give
 the command that turns it off. A node over UDP never polls and never changes the NIC, so it only
 warns.
+
+An IRQ that was bound to the cores of --loop-cores alone goes to the
+non-isolated cores, if possible on the NIC's NUMA node.
+
+--loop-queue leaves the first entry of the RSS table, in case the NIC looks raw
+frames up there. i40e and iavf spread raw frames like IP packets, so there all
+traffic goes to the node's queue. If the table was the driver's default, "nic
+restore" gives it back as the kernel's default. On igb that is the same even
+spread in another order.
 
 Attaching the XDP program resets the coalescing of i40e and the RSS table of ixgbe. The node, and
 "nic attach", set the values of "nic tune" and "nic steer" again. Adaptive coalescing, an even table

@@ -67,7 +67,8 @@ process runs all of them, each on a loop with its own queue, UDP port and core;
 --group runs one alone.
 
 On Ctrl-C or SIGTERM the process transfers leadership and shuts down gracefully.
-A second signal ends it at once.`
+
+` + peers.NodeDetails
 }
 
 func roleExamples(name string) string {

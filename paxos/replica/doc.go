@@ -98,7 +98,8 @@
 //
 // If many deadlines pass at once, Expire may handle a portion of any size. It is called again at
 // once, and commands get their turn about every 5 ms. If it leaves one deadline for 2,048 ticks or
-// four million calls, it counts as stuck: ticks then slow down to one in three seconds.
+// four million calls, it counts as stuck: ticks then slow down to one in three seconds. Below
+// library level 7, each call of Expire needs an entry of the log.
 //
 // While a deadline is pending, the log gets an entry every three seconds. So a crash of all
 // replicas delays a deadline by about that much at most, plus the time for which they were down.

@@ -3,6 +3,8 @@ package helptest
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,6 +44,28 @@ func Check(t *testing.T, newRoot func() *cobra.Command) {
 		}
 	}
 	visit(newRoot())
+	checkReferences(t, newRoot())
+}
+
+// checkReferences checks that each command exists to whose help the manual sends its reader.
+func checkReferences(t *testing.T, root *cobra.Command) {
+	pages, _ := filepath.Glob("../../docs/*.md")
+	if len(pages) == 0 {
+		t.Fatal("the manual is not in ../../docs")
+	}
+	reference := regexp.MustCompile("`" + root.Name() + `\s+help\s+([a-z\s-]+)` + "`")
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range reference.FindAllStringSubmatch(string(text), -1) {
+			_, rest, err := root.Find(strings.Fields(match[1]))
+			if err != nil || len(rest) > 0 {
+				t.Errorf("%s: %s names no command", page, match[0])
+			}
+		}
+	}
 }
 
 // Output returns the help that a program prints for these arguments.
