@@ -223,3 +223,32 @@ func TestNarrowLeaderIsNotWell(t *testing.T) {
 		}
 	}
 }
+
+// In a rolling restart, node 3 stops when node 2 has its vote back, but has not reported that yet.
+func TestOneStaleReportLosesNoQuorum(t *testing.T) {
+	for ticksWithoutVote, wantLost := range map[int]bool{1: false, 2: true} {
+		lost := false
+		table := New(Config{Patience: 4, Copies: 1, Emit: func(e outbox.Event) {
+			lost = lost || e.Kind == outbox.EventQuorumLost
+		}})
+		table.Keep(0xe)
+		voting := Report{Hears: 0xe, Voters: 0xe, Epoch: 1, Leader: 1, Votes: true}
+		for id := wire.NodeID(1); id <= 3; id++ {
+			table.Take(1, id, 1, &voting)
+		}
+		table.CheckQuorum(Interval)
+
+		table.Take(Interval, 3, 1, &Report{State: Stopped})
+		for tick := range 4 {
+			now := wire.Time(tick+2) * Interval
+			restarted := voting
+			restarted.Votes = tick >= ticksWithoutVote
+			table.Take(now, 1, 1, &voting)
+			table.Take(now, 2, 2, &restarted)
+			table.CheckQuorum(now)
+		}
+		if lost != wantLost {
+			t.Errorf("%d ticks without a vote: the quorum is lost: %v", ticksWithoutVote, lost)
+		}
+	}
+}

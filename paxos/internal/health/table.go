@@ -218,9 +218,12 @@ func (t *Table) CheckQuorum(now wire.Time) {
 		t.lostAt = t.lastLoss(now, voters)
 	}
 	t.without++
+	// A member that answers may have got its vote since its last report, so it waits for the next.
+	tooFewAnswer := (t.Hears() & voters).Len() < wire.Quorum(voters.Len())
+	confirmed := tooFewAnswer || t.without > 1
 	// Without a known cause it waits until a voter that has died would be down, so that the log has
 	// the cause before the effect.
-	known := missing > 0 && t.lastLeader != 0
+	known := missing > 0 && confirmed && t.lastLeader != 0
 	if !t.lost && (known || t.without > t.cfg.Patience+1) {
 		t.lost = true
 		t.cfg.Emit(outbox.Event{Kind: outbox.EventQuorumLost, Node: t.lastLeader, Count: missing})
