@@ -35,6 +35,8 @@ With --background the command returns as soon as the replicas accept commands.
 	`For scripts, --json FILE lists each replica's id, addr, sentinel and latest pid,
 and whether it is running.
 
+Large values:
+
 A small command waits for the parts of large values that are ahead of it in the
 log. These replicas have more of them in flight than those of "serve", since
 shared memory has no congestion window. They can also overflow the 2 MiB that

@@ -31,7 +31,7 @@ bytes as it has received before it acknowledges them.
 The floor has no congestion control. A run that loses over 1 % of its bytes
 fails.
 
-The other flags of the roles that are not listed have no effect either.`
+Flags of the roles that these commands do not list have no effect.`
 
 const (
 	floorReplicaExample = "  wirepaxos bench floor replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2"

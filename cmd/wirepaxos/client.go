@@ -72,7 +72,7 @@ floor client" include its warm-up. These are the figures of a node:
   slow path   frames that came through the kernel (nic.md, "Several queues")
 
 The client warns if "max pause" or "core taken" exceeds 1 % of the run, or if
-one of the last three exceeds 0.1 % of the node's received frames.
+"drops", "resent" or "slow path" exceeds 0.1 % of the node's received frames.
 
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and locks out any other client

@@ -34,10 +34,11 @@ with a file needs that file as --from, and goes on with the file of --out.
 The command also reads the files that a node has set aside, lost-* and
 *.damaged, so leave them as they are.
 
-If your service keeps its state in a database (replica.DiskMachine), --before
-keeps the commands of that instance that are ahead of the bad one. If the
-recovery says that the databases may have later commands, start one replica,
-wait until it names the instance, and stop it. Then run the recovery again.
+--before drops the named instance and all later ones. But if your service keeps
+its state in a database (replica.DiskMachine), it keeps those commands of that
+instance that are ahead of the one that never ends. If the recovery says that
+the databases may have later commands, start one replica, wait until it names
+the instance, and stop it. Then run the recovery again.
 
 With storage = "memory" there is nothing to recover. "wirepaxos cluster new
 --from FILE" prints the file of an empty cluster with the same nodes.`

@@ -160,8 +160,8 @@ func (s *branch) follow(h *timeline, t *logTail, limit paxos.Instance) {
 			isMajority := len(voters)-unsure >= paxos.Quorum(len(voters))
 			if !isMajority && doubt == "" {
 				h.Known = i
-				doubt = fmt.Sprintf("what was delivered from instance %d on may be missing: its "+
-					"acceptors were %v, and what %v had accepted is not here", i, voters, absent)
+				doubt = fmt.Sprintf("writes from instance %d on may be missing: its acceptors "+
+					"were %v, and the votes of %v are not here", i, voters, absent)
 			}
 			if !voted && (!isMajority || i < t.delivered) {
 				break

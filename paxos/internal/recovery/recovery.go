@@ -183,8 +183,9 @@ func (d *StateDirs) nextSteps(members pins, old uint64) string {
 
 const onceText = `
 Recovery is run ONCE, for all survivors together. Do not repeat it on another
-machine: each run makes a cluster of its own. If a surviving directory was left
-out, start no node: copy it here, and run this again with a --state for each.
+machine: each run makes a cluster of its own. The exception is a surviving
+directory that was left out. Then start no node: copy that directory here, and
+run this again with a --state for each.
 `
 
 const nextStepsText = `
