@@ -246,7 +246,7 @@ func TestLongBeginsAnewWithItsState(t *testing.T) {
 		b.loseState(id)
 	}
 	told := b.beginAnew("--state", b.state())
-	if !strings.Contains(told, "its acceptors were [1 2 3], and what [1 2] had accepted") {
+	if !strings.Contains(told, "its acceptors were [1 2 3], and the votes of [1 2] are not") {
 		t.Errorf("people are told %q", told)
 	}
 	b.goesOn("a new beginning")

@@ -31,10 +31,11 @@ listed address whenever the machine has that. Otherwise the kernel chooses the
 source address. --bind sets both addresses. If the peers mix IPv4 and IPv6, bind
 to ::.
 
-Containers with published ports may start in any order. A stale conntrack entry
-can hide such a port, and make the container send from another one. The other
-replicas then use that port. Without a key that needs --peers and private
-addresses.
+Without a key, a peer's frames must also come from its listed port, with one
+exception. Containers with published ports may start in any order. A stale
+conntrack entry can hide such a port, and make the container send from another
+one. The other replicas then use that port. Without a key that needs --peers and
+private addresses.
 
 Signals, output and connections:
 

@@ -162,7 +162,8 @@ func TestBeginAnew(t *testing.T) {
 		values int
 		told   string
 	}{
-		{"no acceptor is left", func(*ended) {}, 20, 19, "its acceptors were [1 2 3], and what [1 2 3] had"},
+		{"no acceptor is left", func(*ended) {}, 20, 19,
+			"its acceptors were [1 2 3], and the votes of [1 2 3] are not"},
 		{"an acceptor has more, with a hole", func(e *ended) {
 			e.leaves(acceptor1, cluster.Acceptor, 5, append(records(5, 23, ballot4),
 				record(24, ballot4))...)
