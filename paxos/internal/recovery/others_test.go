@@ -15,9 +15,8 @@ import (
 	"wirepaxos/paxos/internal/storage"
 )
 
-// recoveredOnce returns the cluster that a recovery has made of replica 1, and the file of the old
-// cluster, which had bootstrapped itself. The new cluster begins at instance 10.
-func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
+// bootstrapped returns a cluster of three that has bootstrapped itself, and the state of replica 1.
+func bootstrapped(t *testing.T) (*ended, found.Status) {
 	e := newEnded(t)
 	given, err := cluster.FromPeers("10.0.0.1,10.0.0.2,10.0.0.3")
 	if err != nil {
@@ -38,6 +37,13 @@ func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
 	if e.file, err = config.Complete(given, list, status); err != nil {
 		t.Fatal(err)
 	}
+	return e, status
+}
+
+// recoveredOnce returns the cluster that a recovery has made of replica 1, and the file of the old
+// cluster, which had bootstrapped itself. The new cluster begins at instance 10.
+func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
+	e, status := bootstrapped(t)
 	e.pins(status)
 	e.leaves(1, cluster.Learner, 0, records(0, 10, 0)...)
 	old := *e.file
@@ -148,6 +154,33 @@ func TestTwoDirectoriesOfANode(t *testing.T) {
 			strings.Count(told, "never from") != 1 {
 			t.Errorf("the report is\n%s", told)
 		}
+	}
+}
+
+// Node 4 has joined after the file was written, and only its directory has the last values (N5).
+func TestDirectoryThatTheFileDoesNotName(t *testing.T) {
+	e, status := bootstrapped(t)
+	first := e.dir
+	e.pins(status)
+	e.leaves(1, cluster.Learner, 0, records(0, 10, 0)...)
+
+	joined := status.Servers[2]
+	joined.ID = 4
+	joined.Identity = 104
+	joined.Address = "10.0.0.4:7471"
+	status.Servers = append(status.Servers, joined)
+	status.ID = joined.ID
+	status.Identity = joined.Identity
+	e.dir = t.TempDir()
+	e.pins(status)
+	e.leaves(4, cluster.Learner, 0, records(0, 12, 0)...)
+
+	d := e.dirs()
+	d.Names = []string{first, e.dir}
+	_, err := d.BeginAnew(e.file, 88, &e.told)
+	e.must(err)
+	if e.file.First != 12 {
+		t.Errorf("the new cluster begins at %d, and the report is\n%s", e.file.First, &e.told)
 	}
 }
 
