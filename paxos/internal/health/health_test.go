@@ -242,7 +242,10 @@ func TestOneStaleReportLosesNoQuorum(t *testing.T) {
 		for tick := range 4 {
 			now := wire.Time(tick+2) * Interval
 			restarted := voting
-			restarted.Votes = tick >= ticksWithoutVote
+			if tick < ticksWithoutVote {
+				restarted.Votes = false
+				restarted.State = Starting
+			}
 			table.Take(now, 1, 1, &voting)
 			table.Take(now, 2, 2, &restarted)
 			table.CheckQuorum(now)

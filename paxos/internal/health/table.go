@@ -198,6 +198,16 @@ func (t *Table) working(voters wire.NodeSet) (ids wire.NodeSet) {
 	return ids
 }
 
+// starting returns the voters that are heard, and that wait for their vote after a start.
+func (t *Table) starting(voters wire.NodeSet) (ids wire.NodeSet) {
+	for rest := t.Hears() & voters &^ t.working(voters); rest != 0; rest &= rest - 1 {
+		if t.members[rest.Least()].report.State <= Doubtful {
+			ids |= wire.SetOf(rest.Least())
+		}
+	}
+	return ids
+}
+
 // CheckQuorum tells of a quorum that is lost or back. Call it once in each Interval.
 func (t *Table) CheckQuorum(now wire.Time) {
 	voters, leader := t.voters(), t.leader()
@@ -218,9 +228,8 @@ func (t *Table) CheckQuorum(now wire.Time) {
 		t.lostAt = t.lastLoss(now, voters)
 	}
 	t.without++
-	// A member that answers may have got its vote since its last report, so it waits for the next.
-	tooFewAnswer := (t.Hears() & voters).Len() < wire.Quorum(voters.Len())
-	confirmed := tooFewAnswer || t.without > 1
+	// A voter that was starting may have got its vote since its last report, so wait for the next.
+	confirmed := missing > t.starting(voters).Len() || t.without > 1
 	// Without a known cause it waits until a voter that has died would be down, so that the log has
 	// the cause before the effect.
 	known := missing > 0 && confirmed && t.lastLeader != 0
