@@ -28,7 +28,7 @@ type Acceptor struct {
 	Identity    wire.Incarnation // in its last heartbeat response or refusal
 	Heard       wire.Time        // when it was heard last
 	LastVote    window.LastVote  // for loss detection
-	refusedAt   wire.Time        // when it last refused a message; 0: never
+	refusedAt   wire.Time        // when it last refused or dropped a message; 0: never
 }
 
 // NewAcceptors returns a tracker that has heard from no acceptor.
@@ -66,7 +66,7 @@ func (a *Acceptors) Identify(k int, m *wire.Message) {
 	a.Of[k].Identity = wire.AcceptorIdentity(m)
 }
 
-// NoteRefusal records that acceptor k has refused a message.
+// NoteRefusal records that acceptor k has refused a message, or seems to have dropped one.
 func (a *Acceptors) NoteRefusal(now wire.Time, k int) { a.Of[k].refusedAt = now }
 
 // LostVote reports whether acceptor k is a member but has restarted without its promises.

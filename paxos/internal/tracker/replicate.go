@@ -177,6 +177,9 @@ func (f *Followers) Retransmit(now wire.Time, s *window.Slot, out *outbox.Outbox
 	for k, id := range f.group.Acceptors {
 		if !s.Voted(k) && f.group.Votes(k) && f.mayRetransmit(now, id, s) && !f.isSlow(now, k, s) {
 			to = append(to, id)
+			if f.isOverdue(now, s) { // it has probably dropped the Accepts after this one too
+				f.acceptors.NoteRefusal(now, k)
+			}
 		}
 	}
 	acceptors := len(to)
@@ -212,7 +215,12 @@ func (f *Followers) mayRetransmit(now wire.Time, id wire.NodeID, s *window.Slot)
 func (f *Followers) isSlow(now wire.Time, k int, s *window.Slot) bool {
 	g, a := f.group, &f.acceptors.Of[k]
 	return g.Intact(g.Acceptors[k], now, s.ProposedAt()) && a.refusedAt < s.ProposedAt() &&
-		!a.LastVote.Overtook(s) && f.window.Waited(now, s) < g.LeaderTimeout+g.Retry
+		!a.LastVote.Overtook(s) && !f.isOverdue(now, s)
+}
+
+// isOverdue reports whether the votes for s have taken longer than slow ones may.
+func (f *Followers) isOverdue(now wire.Time, s *window.Slot) bool {
+	return f.window.Waited(now, s) >= f.group.LeaderTimeout+f.group.Retry
 }
 
 // Covered reports whether the links' windows are the congestion control of all Accepts.
