@@ -208,7 +208,7 @@ func (f *finder) choose(all []localNode) ([]string, error) {
 	case f.id == 0:
 		return nil, errors.New("several nodes run on this machine: " + advice)
 	case len(chosen) == 0:
-		return nil, fmt.Errorf("--id %d: no such node runs on this machine, only those above", f.id)
+		return nil, fmt.Errorf("--id %d: no such node runs on this machine: %s", f.id, advice)
 	}
 	return nil, fmt.Errorf("--id %d: several nodes have that id: name a socket instead", f.id)
 }
