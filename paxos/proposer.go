@@ -242,11 +242,15 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 // begin measures the time since the last step, and frees ring space.
 func (p *Proposer) begin(now Time) {
 	awakeSince := max(p.stepped, min(now, p.election.Idle.Until)) // a planned pause is no stall
+	paused := awakeSince > p.stepped
 	p.gap = now - awakeSince
 	p.stepped = now
 	p.clients.backlog = !p.clients.queue.Empty()
 	if p.wasStalled() {
 		p.learners.Leases.Extend(p.gap)
+	}
+	if paused && now >= p.learners.Leases.Next {
+		p.learners.Leases.Postpone(now, now+p.cfg.Retry)
 	}
 	p.window.BeginStep(&p.clients.submits)
 }

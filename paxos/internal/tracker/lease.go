@@ -24,6 +24,7 @@ type Lease struct {
 	until       wire.Time
 	heard       wire.Time     // when the last lease request arrived
 	extended    wire.Time     // total extension since then: see Extend
+	postponed   bool          // its end was postponed since then: see Postpone
 	Delivered   wire.Instance // the highest delivered watermark reported
 	Lagging     bool          // the learner is catching up, and wants neither Accepts nor votes
 	brief       bool          // a client is trying or leaving this learner: emit no events
@@ -86,6 +87,7 @@ func (l *Leases) Renew(now wire.Time, m *wire.Message, out *outbox.Outbox) (chal
 	e.until = until
 	e.heard = now
 	e.extended = 0
+	e.postponed = false
 	e.Lagging, e.brief = m.Flags&wire.FlagTail != 0, brief
 	l.Next = min(l.Next, until)
 	return 0
@@ -153,6 +155,17 @@ func (l *Leases) Extend(gap wire.Time) {
 			e.until += gap
 			e.heard += gap
 			e.extended += gap
+		}
+	}
+}
+
+// Postpone lets the leases that have ended last until a later time, once between two renewals. A
+// loop cannot tell whether it was stalled during a planned pause, with renewals in its port.
+func (l *Leases) Postpone(now, until wire.Time) {
+	for _, id := range l.list[:l.n] {
+		if e := &l.Of[id]; now >= e.until && !e.postponed {
+			e.postponed = true
+			e.until = until
 		}
 	}
 }
