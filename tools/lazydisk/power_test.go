@@ -22,7 +22,7 @@ import (
 
 const (
 	powerCuts  = 30
-	powerBound = 5 * time.Minute // of a test, on a machine that is slow and shared
+	powerBound = 5 * time.Minute // from one cut to the next, on a machine that is slow and shared
 )
 
 // The power of all machines but the client's fails again and again under load. Nothing is lost,
@@ -57,6 +57,7 @@ type machines struct {
 	*rig.Cluster
 	t       *testing.T
 	ctx     context.Context
+	stuck   *time.Timer // ends ctx
 	disk    *program
 	client  *rig.Process
 	powered []*rig.Process // all but the client: those that lose power
@@ -72,9 +73,11 @@ func startMachines(t *testing.T) *machines {
 	// A signal ends the test as a failure does, which leaves nothing behind.
 	ctx, forget := signal.NotifyContext(context.Background(), os.Interrupt, unix.SIGTERM)
 	t.Cleanup(forget)
-	ctx, cancel := context.WithTimeoutCause(ctx, powerBound,
-		fmt.Errorf("it takes longer than %v", powerBound))
-	t.Cleanup(cancel)
+	ctx, cancel := context.WithCancelCause(ctx)
+	m.stuck = time.AfterFunc(powerBound, func() {
+		cancel(fmt.Errorf("the test has made no progress for %v", powerBound))
+	})
+	t.Cleanup(func() { m.stuck.Stop() })
 	m.ctx = ctx
 
 	c := rig.NewConfig()
@@ -135,6 +138,7 @@ func (m *machines) outlive(cuts int) error {
 		for _, p := range m.powered {
 			m.must(p.Start())
 		}
+		m.stuck.Reset(powerBound)
 	}
 	return m.check()
 }
