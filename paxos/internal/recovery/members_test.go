@@ -50,7 +50,8 @@ func TestBeginAnewCountsTheMajorityOfEachInstance(t *testing.T) {
 		told  string
 	}{
 		{"the former majority", []paxos.NodeID{acceptor2, acceptor3}, 101,
-			"from instance 101 on may be missing: its acceptors were [1 3 10], and the votes of [1 10]"},
+			"from instance 101 on may be missing: its acceptors were [1 3 10], " +
+				"and the votes of [1 10]"},
 		{"the present majority", []paxos.NodeID{acceptor1, spare10}, 103, nothingMissing},
 	} {
 		t.Run(c.name, func(t *testing.T) {
