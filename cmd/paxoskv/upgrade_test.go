@@ -26,8 +26,8 @@ var level = paxos.Level{Library: paxos.LibraryLevel, Application: store.Level}
 // higher, and its learners send messages of a kind that is unknown here, in front of others. The
 // rest is in testdata/next_store.go.
 var nextVersion = []struct{ path, was, is string }{
-	{"cmd/paxoskv/store/level.go", fmt.Sprint("const Level = ", store.Level),
-		fmt.Sprint("const Level = ", store.Level+1)},
+	{"cmd/paxoskv/internal/feature/feature.go", fmt.Sprint("const Highest = ", store.Level),
+		fmt.Sprint("const Highest = ", store.Level+1)},
 	{"paxos/internal/wire/level.go", fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel),
 		fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel+1)},
 	{"paxos/internal/wire/message.go", "\tNumKinds\n", "\tKindNext\n\tNumKinds\n"},

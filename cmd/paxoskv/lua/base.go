@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // baseFunctions are the global functions. As in Redis, there are none that read files or change a
@@ -284,7 +286,8 @@ const maxChunkName = 60
 func (c Call) load(source, name string) []Value {
 	c.Spend(1000 + 40*len(source))
 	c.charge(30*len(source) + len(name)/scannedPerStep) // for the parser's stack, and closures
-	if c.Level >= strictLevel && len(name) > maxChunkName && (name[0] == '=' || name[0] == '@') {
+	isLong := len(name) > maxChunkName && (name[0] == '=' || name[0] == '@')
+	if isLong && c.Level >= feature.LuaCosts {
 		name = name[:maxChunkName]
 	}
 	f, err := c.env.Compile(source, name)

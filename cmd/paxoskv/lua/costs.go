@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // Extra costs from feature level 4 on. A step is at most some tens of nanoseconds, or 4 retained
@@ -17,9 +19,9 @@ const (
 	fractionSteps  = 8  // for formatting a non-integer
 )
 
-// charge calls Spend from feature level 4 (strictLevel) on, and does nothing at lower levels.
+// charge calls Spend from feature.LuaCosts on, and does nothing at lower levels.
 func (r *Run) charge(steps int) {
-	if r.Level >= strictLevel {
+	if r.Level >= feature.LuaCosts {
 		r.Spend(steps)
 	}
 }

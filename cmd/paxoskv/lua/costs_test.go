@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/internal/tier"
 )
 
@@ -201,7 +202,7 @@ func TestLongWorkIsPaidFor(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // measure collects between scripts
-	c := newCostly(t, strictLevel, large)
+	c := newCostly(t, feature.LuaCosts, large)
 	for _, operation := range c.operations {
 		steps := 300_000
 		if strings.Contains(operation, "$source") {
@@ -216,7 +217,7 @@ func TestLongWorkIsPaidFor(t *testing.T) {
 }
 
 func TestEveryFunctionHasACostlyCase(t *testing.T) {
-	c := newCostly(t, strictLevel, small)
+	c := newCostly(t, feature.LuaCosts, small)
 	all := strings.Join(c.operations, "\n")
 	var check func(prefix string, library *Table)
 	check = func(prefix string, library *Table) {
@@ -247,7 +248,7 @@ func TestMemoryIsPaidFor(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
-	c := newCostly(t, strictLevel, large)
+	c := newCostly(t, feature.LuaCosts, large)
 	for _, expression := range c.kinds["$kept"] {
 		f := c.evaluate("local t, f = {}, " + expression +
 			" return function() for i = 1, 1e9 do t[i] = f(i) end end").(*Function)

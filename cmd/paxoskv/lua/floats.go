@@ -3,15 +3,16 @@ package lua
 import (
 	"math"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/lua/internal/libm"
 )
 
 // elementary returns a function of the "math" library. The version from Go's package math differs
-// between CPUs, and is kept only for log entries below feature level 4 (strictLevel).
+// between CPUs, and is kept only for log entries below feature.LuaFloats.
 func elementary(portable, before func(x float64) float64) Native {
 	return func(c Call) []Value {
 		x := c.number(1)
-		if c.Level < strictLevel {
+		if c.Level < feature.LuaFloats {
 			return c.one(number(before(x)))
 		}
 		c.Spend(elementarySteps)
@@ -38,7 +39,7 @@ var (
 )
 
 func (r *Run) atan2(y, x float64) float64 {
-	if r.Level < strictLevel {
+	if r.Level < feature.LuaFloats {
 		return math.Atan2(y, x)
 	}
 	r.Spend(elementarySteps)
@@ -46,7 +47,7 @@ func (r *Run) atan2(y, x float64) float64 {
 }
 
 func (r *Run) pow(x, y float64) float64 {
-	if r.Level < strictLevel {
+	if r.Level < feature.LuaFloats {
 		return math.Pow(x, y)
 	}
 	r.Spend(elementarySteps)
@@ -56,7 +57,7 @@ func (r *Run) pow(x, y float64) float64 {
 // floatBits returns a number as an IEEE 754 value of 4 or 8 bytes. Nothing else shows a script the
 // sign and payload of a NaN, which differ between CPUs. So every NaN becomes 0/0 of x86.
 func (r *Run) floatBits(f float64, size int) uint64 {
-	canonical := math.IsNaN(f) && r.Level >= strictLevel
+	canonical := math.IsNaN(f) && r.Level >= feature.LuaFloats
 	switch {
 	case size == 4 && canonical:
 		return 0xffc0_0000

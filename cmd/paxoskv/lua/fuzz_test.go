@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // FuzzScript looks for scripts that panic, hang or are not deterministic.
@@ -19,13 +21,13 @@ func FuzzScript(f *testing.F) {
 		}
 	}
 	env := NewEnvironment()
-	run := &Run{env: env, Level: strictLevel}
+	run := &Run{env: env, Level: feature.Highest}
 	f.Fuzz(func(t *testing.T, text string) {
 		first := doSteps(env, run, text, 20_000)
 		if strings.Contains(first, "internal error") {
 			t.Fatal(first)
 		}
-		again := doSteps(env, &Run{env: env, Level: strictLevel}, text, 20_000)
+		again := doSteps(env, &Run{env: env, Level: feature.Highest}, text, 20_000)
 		if again != first {
 			t.Fatalf("%q, then %q", first, again)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/internal/tier"
 )
 
@@ -57,7 +58,7 @@ func TestScripts(t *testing.T) { atLevels(t, testScripts) }
 
 // atLevels runs a test at the first and at the latest level.
 func atLevels(t *testing.T, test func(t *testing.T, level uint32)) {
-	for _, level := range []uint32{0, strictLevel} {
+	for _, level := range []uint32{0, feature.Highest} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { test(t, level) })
 	}
 }

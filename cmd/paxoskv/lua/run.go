@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // Run is the execution state of a script. It can be reused for one script after another.
@@ -58,10 +60,6 @@ const (
 	maxResults  = 7990     // of a native function, at feature level 0
 	chunkValues = 4096     // of Run.free
 )
-
-// strictLevel is the feature level from which floating point is the same on every CPU (floats.go),
-// and all work is paid for (costs.go).
-const strictLevel = 4
 
 // Error is a value that a script raised and did not catch.
 type Error struct {
@@ -148,7 +146,7 @@ func (r *Run) take(n int) []Value {
 // resultLimit returns how many values a native function may return, given the number of other
 // values on its stack in Redis.
 func (r *Run) resultLimit(others int) int {
-	if r.Level < 1 {
+	if r.Level < feature.LuaResults {
 		return maxResults
 	}
 	return maxValues - others

@@ -3,6 +3,8 @@ package lua
 import (
 	"slices"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var stringFunctions = map[string]Native{
@@ -188,7 +190,7 @@ func (m *matcher) isPlain() bool {
 // findPlain is a metered strings.Index. A long needle may be compared in full at many offsets, so
 // findPlain searches for a prefix of it, and charges for each full comparison.
 func (r *Run) findPlain(text, needle string) int {
-	if len(needle) <= scannedPerStep || r.Level < strictLevel {
+	if len(needle) <= scannedPerStep || r.Level < feature.LuaCosts {
 		return strings.Index(text, needle)
 	}
 	for at := 0; len(text)-at >= len(needle); at++ {

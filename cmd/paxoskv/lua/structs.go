@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var structFunctions = map[string]Native{
@@ -196,7 +198,7 @@ func structUnpack(c Call) []Value {
 			if !ok {
 				c.Fail("format 'c0' needs a previous size")
 			}
-			if math.IsNaN(size) && c.Level >= strictLevel {
+			if math.IsNaN(size) && c.Level >= feature.LuaFloats {
 				size = -1 // as an integer it is negative on amd64, and 0 on arm64
 			}
 			values, next.size = values[:len(values)-1], int(math.Max(-1, math.Min(size, 1<<40)))

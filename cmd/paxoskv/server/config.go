@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/store"
 )
 
@@ -84,7 +85,7 @@ func configSet(c *conn, args [][]byte) error {
 		switch {
 		case err != nil:
 			return err
-		case result.Level < 2:
+		case result.Level < feature.Settings:
 			return errors.New("ERR CONFIG SET needs the store's level 2: upgrade all replicas")
 		case bytes.HasPrefix(result.Replies, []byte("-")):
 			c.out.Buffer = append(c.out.Buffer, result.Replies...)

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/store"
 )
 
@@ -23,7 +24,7 @@ func (s *Server) expireKeys() {
 			now, at, _ = s.Store.NextExpiry()
 			level = s.Store.AppliedLevel()
 		})
-		if level >= 8 {
+		if level >= feature.ExpiryTicks {
 			return
 		}
 		if now != before || since.IsZero() {

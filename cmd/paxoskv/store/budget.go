@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/bits"
 	"runtime"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // From feature level 4 on, each command, script or transaction has a work budget, and is charged
@@ -82,7 +84,7 @@ func (c *call) refill() {
 	}
 }
 
-func (c *call) isMetered() bool { return c.level >= 4 || c.reading }
+func (c *call) isMetered() bool { return c.level >= feature.Budget || c.reading }
 
 // spend charges for work that the command is about to do. Over budget, it panics with overBudget.
 //
@@ -140,8 +142,8 @@ func (c *call) perform() (err error) {
 	bytes := 0
 	if c.command.Flags&Reads == 0 {
 		bytes = length + argBytes*max(len(c.args)-2, 0)
-	} else if c.inScript && c.level >= 7 { // no request bounds them, and the command may copy them
-		bytes = length
+	} else if c.inScript && c.level >= feature.ScriptBytes {
+		bytes = length // no request bounds them, and the command may copy them
 	}
 	c.before = c.spent
 	c.spend(argSteps*len(c.args)+2*length, bytes)
@@ -241,7 +243,7 @@ func (c *call) payForRecord(old *entry, v value) {
 	}
 	nodes := nodeBytes(v)
 	first := min(nodes, 2*pathBytes) // the path from the root
-	if _, ok := v.(collection); ok && c.level >= 7 {
+	if _, ok := v.(collection); ok && c.level >= feature.PackedCollections {
 		// The small form is copied whole.
 		first = max(first, min(v.size(), maxSmallBytes))
 		if saving := savingOf(v); saving > 0 {

@@ -24,7 +24,7 @@
 // (short.go).
 //
 // Commands are deterministic: they depend only on the state, the request and the cluster's feature
-// level (level.go). Time is the replicated clock, and the log position seeds random numbers.
+// level (package feature). Time is the replicated clock, and the log position seeds random numbers.
 // Commands are grouped by data type: strings.go, hashes.go, and so on. Keyspace notifications
 // (events.go) and cache invalidations (observe.go) are derived from a command's changes. Servers
 // also use the log for control messages (note.go) and to choose Sentinel's master (primary.go).

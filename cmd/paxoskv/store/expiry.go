@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var expiryCommands = []commandRow{
@@ -82,7 +84,8 @@ func expireIn(unit int64, absolute bool) func(c *call) error {
 			at += c.wall()
 		}
 		e := c.entry(key)
-		if e == nil || !o.hold(e.expiry, c.expireAt(at), absolute || c.level < 8) {
+		byWall := absolute || c.level < feature.ExpireByClock
+		if e == nil || !o.hold(e.expiry, c.expireAt(at), byWall) {
 			c.out.Bool(false)
 			return nil
 		}

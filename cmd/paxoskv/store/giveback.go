@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // took records an element popped for a blocked command, so that it can be put back on cancellation.
@@ -119,7 +121,7 @@ func (c *call) giveBackEntries(w *waiter) {
 // hasNew reports whether the id ">" has entries for a group.
 func (c *call) hasNew(s *stream, g *group) bool {
 	found := s.unread(g.lastID, 1) > 0
-	if !found && c.level >= 6 {
+	if !found && c.level >= feature.SharedWaiters {
 		g.eachHeld(undelivered, streamID{}, func(p pending) bool {
 			c.spend(entrySteps, 0)
 			_, found = s.get(p.id)
@@ -133,7 +135,7 @@ func (c *call) hasNew(s *stream, g *group) bool {
 // deliver does. The group must be writable.
 func (c *call) takeUndelivered(s *stream, g *group, deliver func(streamEntry) bool) (more bool) {
 	holder, ok := g.consumer(undelivered)
-	if !ok || c.level < 6 {
+	if !ok || c.level < feature.SharedWaiters {
 		return true
 	}
 	var id streamID

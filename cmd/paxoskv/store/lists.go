@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var listCommands = []commandRow{
@@ -147,7 +149,7 @@ func insertElement(c *call) error {
 		return nil
 	}
 	paths := 1 + place*argBytes/pathBytes // the elements before it may be renumbered
-	if c.level < 7 {                      // one insertion in 20 renumbered all
+	if c.level < feature.InsertCost {     // one insertion in 20 renumbered all
 		paths = 1
 		c.spend(l.len()*findSteps(l.len(), 0)/16, l.len()*argBytes/16)
 	}

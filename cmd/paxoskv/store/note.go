@@ -1,5 +1,7 @@
 package store
 
+import "wirepaxos/cmd/paxoskv/internal/feature"
+
 // A note is a control message that a server broadcasts through the log, from feature level 1 on. It
 // does not change the store. It is the last command of a request, and its name is not in the
 // command table, so clients and scripts cannot send one. Below level 1 it is an unknown command.
@@ -11,7 +13,7 @@ func Note(words ...[]byte) [][]byte { return append([][]byte{[]byte(noteCommand)
 // takeNote removes the current request's control message and returns its arguments, or nil.
 func (s *dataset) takeNote() [][]byte {
 	all := s.request.Commands
-	if s.level < 1 || len(all) == 0 || string(all[len(all)-1][0]) != noteCommand {
+	if s.level < feature.Notes || len(all) == 0 || string(all[len(all)-1][0]) != noteCommand {
 		return nil
 	}
 	s.request.Commands = all[:len(all)-1]

@@ -6,6 +6,8 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // maxIntLen is the length of the longest integer.
@@ -60,7 +62,7 @@ func floatSteps(number string) int {
 func (c *call) parseScore(b []byte) (float64, error) {
 	c.spend(floatSteps(borrow(b)), 0)
 	f, err := parseFloat(b)
-	if err == nil && f == 0 && c.level >= 1 && !isZero(floatText(b)) {
+	if err == nil && f == 0 && c.level >= feature.RedisFloats && !isZero(floatText(b)) {
 		return 0, errFloat
 	}
 	return f, err
@@ -110,7 +112,8 @@ func (c *call) parseExtended(b []byte) (*big.Float, error) {
 	if err != nil || !f.IsInf() && f.MantExp(nil) > extendedLimit {
 		return nil, errFloat
 	}
-	if c.level >= 1 && (f.MantExp(nil) < extendedMin || f.Sign() == 0 && !isZero(text)) {
+	underflows := f.MantExp(nil) < extendedMin || (f.Sign() == 0 && !isZero(text))
+	if underflows && c.level >= feature.RedisFloats {
 		return nil, errFloat
 	}
 	return f.SetPrec(extendedBits), nil
@@ -128,7 +131,7 @@ func (c *call) addExtended(a, b *big.Float) ([]byte, error) {
 	exponent := sum.MantExp(nil) // math/big writes digits in quadratic time
 	c.spend(exponent*exponent/16+16*max(exponent, -exponent), max(exponent, 0)/3)
 	text := strings.TrimSuffix(strings.TrimRight(sum.Text('f', 17), "0"), ".")
-	if text == "-0" && c.level >= 1 {
+	if text == "-0" && c.level >= feature.RedisFloats {
 		text = "0"
 	}
 	return []byte(text), nil

@@ -1,6 +1,10 @@
 package store
 
-import "time"
+import (
+	"time"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
+)
 
 // Primary is the replica that all Sentinels advertise as the master. It has no other privilege.
 // From feature level 1 on, replicas agree on it by writing claims to the log:
@@ -47,7 +51,8 @@ func (p *Primary) request() *Request {
 // claim applies the current request if it is a claim, and reports whether it is one.
 func (s *dataset) claim() bool {
 	all := s.request.Commands
-	if s.level < 1 || len(all) != 1 || len(all[0]) != 2 || string(all[0][0]) != claimCommand {
+	isClaim := len(all) == 1 && len(all[0]) == 2 && string(all[0][0]) == claimCommand
+	if !isClaim || s.level < feature.Claims {
 		return false
 	}
 	d := decoder{data: all[0][1]}
@@ -57,7 +62,7 @@ func (s *dataset) claim() bool {
 	case p.Epoch != 0 && claim.Node == p.Node && claim.Address == p.Address:
 		p.Ends = 0
 	case p.Epoch == 0 || claim.Node == p.Node || p.Ends != 0 && s.now >= p.Ends ||
-		claim.Ends != 0 && s.level >= 5:
+		claim.Ends != 0 && s.level >= feature.Handover:
 		p = Primary{Epoch: p.Epoch + 1, Node: claim.Node, Address: claim.Address}
 	case p.Ends == 0:
 		p.Ends = s.now + Grace

@@ -1,6 +1,10 @@
 package store
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
+)
 
 // Messages go through the log, so subscribers on all replicas receive them in the same order.
 var publishCommands = []commandRow{
@@ -31,7 +35,7 @@ func (c *call) publish(sharded bool) error {
 		receivers = c.send(m)
 	}
 	c.out.Int(int64(receivers))
-	if !c.inScript || c.level < 4 {
+	if !c.inScript || c.level < feature.ReceiverCounts {
 		c.uncounted += len(c.out.Buffer) - before
 	}
 	return nil

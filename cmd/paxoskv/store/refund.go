@@ -1,5 +1,7 @@
 package store
 
+import "wirepaxos/cmd/paxoskv/internal/feature"
+
 // From feature level 7 on, a script or a transaction gets back the memory that it no longer holds:
 // temporary values, the replies that a script has read, and its own data that it has overwritten or
 // deleted. That memory counts as work. Older data is never given back, since the undo log holds it.
@@ -20,7 +22,7 @@ func (c *call) retain(steps, bytes int) {
 // refund follows each settled command of a script or a transaction. command is nil if it is
 // unknown, and before is the memory that was spent before it.
 func (c *call) refund(command *Command, before int) {
-	if c.level < 7 || c.refusal != nil {
+	if c.level < feature.Refunds || c.refusal != nil {
 		return
 	}
 	h, paid := &c.undo.holdings, c.spent.bytes-before

@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // scriptFlags holds the flags of a script's "#!lua flags=a,b" line, from feature level 6 on.
@@ -14,7 +16,7 @@ type scriptFlags struct {
 
 // parseShebang returns the flags of a script, and its Lua text with the same line numbers.
 func parseShebang(text string, level uint32) (f scriptFlags, body string, err error) {
-	if level < 6 || !strings.HasPrefix(text, "#!") || len(text) > maxScriptLen {
+	if level < feature.ScriptFlags || !strings.HasPrefix(text, "#!") || len(text) > maxScriptLen {
 		return f, text, nil
 	}
 	line, _, ok := strings.Cut(text, "\n")

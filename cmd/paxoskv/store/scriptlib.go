@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
@@ -75,7 +76,7 @@ func arguments(c lua.Call) (args [][]byte, err error) {
 	for i, arg := range c.Args {
 		switch arg := arg.(type) {
 		case string:
-			if i == 0 || c.Level < 7 { // else the command pays
+			if i == 0 || c.Level < feature.ScriptBytes { // else the command pays
 				c.Spend(len(arg) / 4)
 			}
 			args = append(args, bytesOf(arg))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
@@ -32,14 +33,14 @@ type scriptCall struct {
 // pay charges the script for a command.
 func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
 	steps := commandSteps + argumentSteps*args
-	if s.level >= 1 {
+	if s.level >= feature.CommandSteps {
 		s.spent += steps
 		steps = 0
 		if s.spent > commandsSteps {
 			steps = scriptSteps + 1
 		}
 	}
-	if s.level < 7 { // else scriptReader pays
+	if s.level < feature.ScriptBytes { // else scriptReader pays
 		steps += replyBytes / 4
 	}
 	run.Spend(steps)
@@ -47,7 +48,7 @@ func (s *scriptCall) pay(run *lua.Run, args, replyBytes int) {
 
 // charge charges a script for work that is free below feature level 4.
 func charge(run *lua.Run, steps int) {
-	if run.Level >= 4 {
+	if run.Level >= feature.LuaCosts {
 		run.Spend(steps)
 	}
 }
@@ -55,7 +56,7 @@ func charge(run *lua.Run, steps int) {
 // chargeNew charges a script for the bytes of a value that a command returns, from feature level 7
 // on. Below it, the script has paid for all arguments and replies.
 func chargeNew(run *lua.Run, bytes int) {
-	if run.Level >= 7 {
+	if run.Level >= feature.ScriptBytes {
 		run.Spend(bytes / 4)
 	}
 }
@@ -78,7 +79,7 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 	env.Set("ARGV", luaStrings(args))
 	run.Host, run.Random, run.Level = s, c.rand, c.level
 	steps := scriptSteps
-	if c.level < 1 {
+	if c.level < feature.CommandSteps {
 		steps = scriptStepsBefore
 	}
 	failed := run.Do(script.function, steps, func(results []lua.Value) {
@@ -190,7 +191,8 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 	s.undo.retained += max(len(s.out.Buffer)-s.longest, 0)
 	s.longest = max(s.longest, len(s.out.Buffer))
 	s.refund(command, before)
-	if s.level >= 6 && command.Flags&Writes != 0 && err != error(errMemory) {
+	wrote := command.Flags&Writes != 0 && err != error(errMemory)
+	if wrote && s.level >= feature.MemoryCheckAtStart {
 		s.mayGrow = true // after its first write a script runs to its end
 	}
 	if err != nil && len(args) > 1 { // a subcommand is a command of its own
@@ -209,7 +211,7 @@ func shortName(arg []byte) string { return string(arg[:min(len(arg), 2048)]) }
 
 // errUnknown names the command, from feature level 2 on. Redis does not.
 func (s *scriptCall) errUnknown(name string) error {
-	if s.level < 2 {
+	if s.level < feature.NamedUnknown {
 		return errScriptUnknown
 	}
 	return fmt.Errorf("%w: '%.128s'", errScriptUnknown, name)

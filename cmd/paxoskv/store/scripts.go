@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
@@ -159,14 +160,14 @@ func (c *call) eval(byHash, readOnly bool) error {
 		return nil
 	}
 	isFull := c.isFull()
-	if !known && isFull && c.level < 6 {
+	if !known && isFull && c.level < feature.MemoryCheckAtStart {
 		return errMemory
 	}
 	script, err := c.learn(hash, c.args[1])
 	if err != nil {
 		return err
 	}
-	if c.level >= 7 && !c.reading && (!known || script.used != 0) {
+	if c.level >= feature.ScriptEviction && !c.reading && (!known || script.used != 0) {
 		c.scripts.noteUse(script)
 	}
 	if err := script.flags.refusal(readOnly, isFull); err != nil {
@@ -174,7 +175,7 @@ func (c *call) eval(byHash, readOnly bool) error {
 	}
 	// As in Redis, maxmemory stops no script halfway.
 	defer func(outer bool) { c.mayGrow = outer }(c.mayGrow)
-	c.mayGrow = c.level >= 6 && (!isFull || script.flags.allowOOM)
+	c.mayGrow = c.level >= feature.MemoryCheckAtStart && (!isFull || script.flags.allowOOM)
 	return c.allOrNothing(func() error {
 		return c.runScript(script, args[:keys], args[keys:], readOnly || script.flags.noWrites)
 	})
@@ -195,7 +196,7 @@ func manageScripts(c *call) error {
 	}
 	switch name {
 	case "load":
-		if c.level < 6 && c.isFull() {
+		if c.level < feature.MemoryCheckAtStart && c.isFull() {
 			return errMemory
 		}
 		script, err := c.learn(hashScript(c.args[2]), c.args[2])

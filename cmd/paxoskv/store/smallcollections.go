@@ -1,5 +1,7 @@
 package store
 
+import "wirepaxos/cmd/paxoskv/internal/feature"
+
 // Between requests a small collection is packed with its key, as a small string is (slot.go).
 // Commands read it through a view. The first change makes an entry of it, and Apply packs that
 // again at its end. So the undo log and the budget meet the same entries whatever the form.
@@ -65,7 +67,7 @@ func savingOf(v value) int {
 // countedAt returns what maxmemory counts of some keys. Below feature level 7 that is their size in
 // trees.
 func countedAt(level uint32, bytes, saving int) int {
-	if level < 7 {
+	if level < feature.PackedCollections {
 		return bytes
 	}
 	return bytes - saving

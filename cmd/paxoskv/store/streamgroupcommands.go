@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var groupSubcommands = subcommands{
@@ -224,7 +226,7 @@ func (s *stream) addedUpTo(id streamID) int64 {
 // advance moves a group's cursor to id, the next entry of the stream.
 func (g *group) advance(s *stream, id streamID, level uint32) {
 	skips := s.hasGaps(id)
-	if level >= 6 {
+	if level >= feature.GroupLag {
 		skips = g.lastID.less(s.firstID()) || s.hasGaps(g.lastID)
 	}
 	if g.read != unknownCount && !skips {
@@ -238,7 +240,8 @@ func (g *group) advance(s *stream, id streamID, level uint32) {
 // lag returns how many entries a group has yet to read, if that is known.
 func (g *group) lag(s *stream, level uint32) (n int64, isKnown bool) {
 	first, read := s.firstID(), g.read
-	if level >= 6 && (s.length == 0 || g.lastID.less(first) && s.maxDeleted.less(first)) {
+	isAllUnread := s.length == 0 || (g.lastID.less(first) && s.maxDeleted.less(first))
+	if isAllUnread && level >= feature.GroupLag {
 		return int64(s.length), true
 	}
 	if read == unknownCount || s.added == 0 || s.hasGaps(g.lastID) {

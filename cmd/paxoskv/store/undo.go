@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // limitError means that a limit specific to this store aborted a command. Redis has no such partial
@@ -35,7 +37,7 @@ const longText = 1 << 10
 // allOrNothing calls run, and rolls back its writes and messages if it returns a limitError. In
 // nested calls the outermost one rolls back.
 func (c *call) allOrNothing(run func() error) error {
-	if c.level < 1 || c.undo.number != 0 {
+	if c.level < feature.Rollback || c.undo.number != 0 {
 		return run()
 	}
 	c.recordings++
