@@ -1,16 +1,10 @@
 package node
 
 import (
-	"io"
-	"path/filepath"
-
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/wal"
 )
-
-// probeEnding is the extension of the file that a diskProbe writes and removes.
-const probeEnding = "probe"
 
 // diskProbe finds out whether a state directory can still be written. The log does not show that
 // while the cluster is idle. It belongs to the loop.
@@ -23,25 +17,14 @@ type diskProbe struct {
 }
 
 func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *diskProbe {
-	path := filepath.Join(state.Dir(), state.Base()+"."+probeEnding)
-	write := wal.NewWork(name, "cannot write to its state directory", func() error {
-		err := state.Replace(probeEnding, func(w io.Writer) error {
-			_, err := io.WriteString(w, "This file only tests the disk.\n")
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		return state.Disk().Remove(path)
-	})
+	write := wal.NewWork(name, "cannot write to its state directory", state.Probe)
 	return &diskProbe{write: write, start: start}
 }
 
 // works reports whether a write that began within lifetime has succeeded. It begins the next write
-// early enough that a working disk passes without a gap. A full disk passes too, since the
-// acceptor goes on voting in the segments that its log already has.
+// early enough that a working disk passes without a gap.
 func (p *diskProbe) works(now, lifetime paxos.Time) bool {
-	if p.write.Ended(now) && (p.write.Err() == nil || p.write.LacksSpace()) {
+	if p.write.Ended(now) && p.write.Err() == nil {
 		p.workedAt = p.begunAt
 	}
 	isDue := p.begunAt == 0 || now-p.begunAt >= lifetime/4

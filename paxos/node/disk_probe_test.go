@@ -37,16 +37,27 @@ func TestDiskProbe(t *testing.T) {
 		t.Error("a write counts that began a lifetime ago")
 	}
 	expect(true, "on a working disk")
-	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("beside the lock, files are left: %v", files)
-	}
+	withoutDescriptors(t, func() {
+		expect(true, "without a free file descriptor")
+		expect(true, "still without one")
+	})
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
 	now += lifetime
 	expect(false, "after the loss of the directory")
-	p.write = wal.NewWork("node 1", "has a full disk", func() error { return syscall.ENOSPC })
-	now += lifetime
-	p.works(now, lifetime)
-	expect(true, "on a full disk")
+}
+
+// withoutDescriptors calls do while the process can open no file. The test must not be parallel.
+func withoutDescriptors(t *testing.T, do func()) {
+	t.Helper()
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) }()
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}); err != nil {
+		t.Fatal(err)
+	}
+	do()
 }
