@@ -133,9 +133,16 @@ func (n *Node) mayYield(own transport.Standing, found *transport.Duplicate) bool
 		// replacement that was started early, so it waits for its turn.
 		return n.duplicates.hadVote && !own.Yielded
 	}
+	acceptor := n.roles.acceptors[0]
+	members := acceptor.Members()
+	voter := members.Voter(acceptor.node)
+	isReplaced := voter != nil && voter.Seat > own.JoinEpoch
+	if !own.Confirmed || isReplaced {
+		return true
+	}
 	// Copies of several nodes can get ahead among themselves.
 	isIgnored := found.Heard != (dataplane.Addr{})
-	return !own.Confirmed || (isIgnored && !n.isHeardByQuorum(n.roles.acceptors[0].Members()))
+	return isIgnored && !n.isHeardByQuorum(members)
 }
 
 // isHeardByQuorum reports whether the voters that listen to this process make a quorum with it.

@@ -280,6 +280,23 @@ func TestEarlyReplacementWaits(t *testing.T) {
 	w.expectNoYield(next)
 }
 
+// The leader admits a replacement while the other node still listens to the old process. That one
+// yields all the same, so the replacement and the other node outlive the leader.
+func TestReplacedProcessYieldsDespiteAListener(t *testing.T) {
+	w := newTwins(t, true)
+	w.awaitValues(w.h[1:4]...)
+	id := w.status(w.h[1]).Proposers[0].Leader
+	leader, listener, old := w.h[id], w.h[id%3+1], w.h[(id+1)%3+1]
+	w.Filter = func(from, to *roamingHost, _ []byte) bool { return from != old || to != leader }
+	next := w.start(w.disk(old.id), 13)
+	w.Await("the replacement votes", func() bool { return w.status(next).Acceptors[0].Votes })
+	w.Await("the replaced process yields", old.hasYielded)
+	w.Run(3000)
+	w.Stop(leader)
+	w.awaitValues(listener, next)
+	w.expectNoYield(listener, next)
+}
+
 func TestWhoIsBehind(t *testing.T) {
 	type standing = transport.Standing
 	voter := standing{JoinEpoch: 2, Promised: 5, High: 9}
