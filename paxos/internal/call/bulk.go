@@ -6,7 +6,8 @@ import (
 )
 
 // A large command is thousands of calls. They join the lane's queue one batch at a time, so other
-// commands pass them.
+// commands pass them. Only the last one gives the state machine work, so a replica declines no
+// other, and the others are exempt from the quota of an overload.
 
 // bulkBatch is the number of calls in a batch.
 const bulkBatch = 32
@@ -30,6 +31,9 @@ func (c *Caller) StartAll(calls []Call) {
 		}
 		return
 	}
+	for i := range len(calls) - 1 {
+		calls[i].exempt = true
+	}
 	b := &c.bulk
 	class := min(bits.Len(uint(len(calls)/bulkBatch))/3, len(b.classes)-1)
 	b.classes[class] = append(b.classes[class], calls)
@@ -45,7 +49,8 @@ func (b *bulk) waits() bool {
 }
 
 // send passes batches to the lane until one has to wait there. A batch waits behind at most as many
-// other calls as it has, so a long queue does not stop a large command halfway.
+// other calls as it has, so a long queue does not stop a large command halfway. It does not wait
+// behind calls that the quota holds back, since those wait for the state machine.
 func (b *bulk) send(l *lane) {
 	for !b.waits() && b.commands > 0 {
 		var batch [bulkBatch]*Call
@@ -54,7 +59,8 @@ func (b *bulk) send(l *lane) {
 			batch[i] = &calls[i]
 		}
 		b.last = batch[len(calls)-1]
-		at := min(l.first+bulkBatch, len(l.waiting))
+		ahead := min(bulkBatch, l.quotaLeft())
+		at := min(l.first+ahead, len(l.waiting))
 		l.waiting = slices.Insert(l.waiting, at, batch[:len(calls)]...)
 		l.admit()
 		l.sendCalls()

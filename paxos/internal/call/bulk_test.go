@@ -1,10 +1,13 @@
 package call
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"wirepaxos/paxos"
 )
 
 // startLarge starts a command of n calls that each fill a frame. Their owner is the name.
@@ -60,6 +63,66 @@ func TestLargeCommandGoesOnBesideALongQueue(t *testing.T) {
 	r.check(t, calls...)
 	if last := strings.LastIndex(r.order(), "a"); last > 1500 {
 		t.Errorf("the large command ends as call %d", last)
+	}
+}
+
+// uploadRun is what has happened while a large command was on its way.
+type uploadRun struct {
+	took             paxos.Time
+	passed, declined int // other commands
+}
+
+const workNs = 10e6
+
+// uploadBeside sends a large command while others wait for a state machine that takes workNs each.
+func uploadBeside(t *testing.T, link line, others int) (u uploadRun) {
+	const parts = 3000
+	r, c := behind(t, &link)
+	r.limits = func(data []byte) bool {
+		return data[0] == 's' || bytes.HasSuffix(data, fmt.Append(nil, " ", parts-1))
+	}
+	var freeAt paxos.Time
+	r.takes = func(Turn) bool {
+		if freeAt-r.now >= 10*workNs {
+			u.declined++
+			return false
+		}
+		freeAt = max(freeAt, r.now) + workNs
+		u.passed++
+		return true
+	}
+	for i := range others {
+		r.start(c, fmt.Sprint("s", i))
+	}
+	r.run(2e9 / stepNs)
+	u = uploadRun{}
+	began, last := r.now, startLarge(c, "a", parts)[parts-1]
+	for last.Status == 0 && r.now-began < 60e9 {
+		r.run(1)
+	}
+	u.took = r.now - began
+	return u
+}
+
+// The parts of a large command do not need the state machine, so they do not wait for it. The other
+// commands go on, and the answers to parts do not make them try more often.
+func TestLargeCommandInAnOverload(t *testing.T) {
+	for name, link := range map[string]line{
+		"fast": {mbit: 1000, queueKiB: 512, rtt: 2e6},
+		"slow": {mbit: 10, queueKiB: 512, rtt: 2e6},
+		"far":  {mbit: 1000, queueKiB: 512, rtt: 100e6},
+	} {
+		alone, busy := uploadBeside(t, link, 0), uploadBeside(t, link, 10_000)
+		t.Logf("%s link: %+v alone, and %+v in an overload", name, alone, busy)
+		if busy.took > 2*alone.took+10*workNs {
+			t.Error("the large command has waited with the others")
+		}
+		if paxos.Time(busy.passed) < busy.took/workNs/4 { // parts in the link's queue delay them too
+			t.Error("the others have waited for the large command")
+		}
+		if busy.declined > 4*busy.passed {
+			t.Error("the others have tried too often")
+		}
 	}
 }
 

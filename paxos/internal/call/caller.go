@@ -25,6 +25,7 @@ type Call struct {
 	Applied bool // some of the result has arrived
 
 	arrival       uint64 // counts the calls of Start
+	exempt        bool   // from the quota: it is a part that no replica declines (bulk.go)
 	since         paxos.Instance
 	sentAt        paxos.Time
 	inFlightBytes int  // in the window; 0: the call is not in flight

@@ -38,7 +38,7 @@ type lane struct {
 	arrivals     uint64
 	calls        [Span]*Call // by sequence; nil: it has ended
 	oldest, next uint64
-	open         int    // calls between the two that have not ended
+	open         int    // calls between the two that have not ended, and are not exempt
 	result       int    // the length of the last one
 	span         uint64 // bounds next-oldest: see adjustSpan
 	unsent       uint64 // all calls below this sequence are in flight or have ended
@@ -70,15 +70,20 @@ func (l *lane) admit() {
 	if l.kind == Command && l.c.now-l.c.askedAt > staleNs+2*l.latency {
 		return
 	}
-	for ; l.first < len(l.waiting) && l.hasSpan() && l.open < l.quota.calls; l.first++ {
-		if l.isThrottled() {
+	for ; l.first < len(l.waiting) && l.hasSpan(); l.first++ {
+		if l.isThrottled() && !l.waiting[l.first].exempt {
+			if l.quotaLeft() == 0 {
+				break
+			}
 			l.preferTimely()
 		}
 		call := l.waiting[l.first]
 		call.since = l.c.delivered
 		l.calls[l.next%Span] = call
 		l.next++
-		l.open++
+		if !call.exempt {
+			l.open++
+		}
 	}
 	if 2*l.first >= len(l.waiting) {
 		l.waiting = slices.Delete(l.waiting, 0, l.first)
@@ -294,16 +299,19 @@ func (l *lane) end(sequence uint64, s Status) {
 	l.c.Ended = append(l.c.Ended, call)
 	l.release(call, sequence)
 	l.retire(sequence)
-	if s != 0 {
+	if s != 0 && !call.exempt {
 		l.raiseQuota()
 	}
 }
 
 // retire frees a sequence.
 func (l *lane) retire(sequence uint64) {
-	l.inFlight -= l.calls[sequence%Span].inFlightBytes
+	call := l.calls[sequence%Span]
+	l.inFlight -= call.inFlightBytes
 	l.calls[sequence%Span] = nil
-	l.open--
+	if !call.exempt {
+		l.open--
+	}
 	for l.oldest < l.next && l.calls[l.oldest%Span] == nil {
 		l.oldest++
 	}

@@ -80,6 +80,9 @@ func (l *lane) resume(calls int) {
 
 func (l *lane) isThrottled() bool { return l.quota.calls < Span }
 
+// quotaLeft returns how many more calls the quota lets begin.
+func (l *lane) quotaLeft() int { return max(0, l.quota.calls-l.open) }
+
 // Throttled reports whether commands wait because a replica has lately declined one.
 func (c *Caller) Throttled() bool { return c.lanes[Command].isThrottled() }
 

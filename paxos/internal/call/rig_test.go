@@ -33,7 +33,8 @@ type rig struct {
 	flying   []packet
 	seen     []packet // all that were sent
 
-	takes func(Turn) bool // for Server.Filter; nil: the replicas take all commands
+	takes  func(Turn) bool   // for Server.Filter; nil: the replicas take all commands
+	limits func([]byte) bool // the calls that takes is asked about; nil: all
 }
 
 type packet struct {
@@ -61,8 +62,8 @@ type fakeReplica struct {
 }
 
 // Limits and Admit implement Gate.
-func (r *rig) Limits([]byte) bool   { return true }
-func (r *rig) Admit(turn Turn) bool { return r.takes(turn) }
+func (r *rig) Limits(data []byte) bool { return r.limits == nil || r.limits(data) }
+func (r *rig) Admit(turn Turn) bool    { return r.takes(turn) }
 
 const stepNs = 100_000
 
