@@ -17,6 +17,7 @@ type clockBound struct {
 	asked     bool
 	latestMs  int64 // the replicated clock has not passed it; math.MaxInt64: there is no bound
 	isPrecise bool  // it is within maxTTLErrorMs of that clock
+	ttlFromMs int64 // the bound, lowered to within maxTTLErrorMs of the clock's estimate
 }
 
 // readClock returns the bound for the current read. It asks for it once, and only if it is needed.
@@ -25,13 +26,15 @@ func (c *call) readClock() *clockBound {
 	if b.asked {
 		return b
 	}
-	*b = clockBound{asked: true, latestMs: math.MaxInt64}
+	*b = clockBound{asked: true, latestMs: math.MaxInt64, ttlFromMs: c.clock()}
 	if c.ClockBound == nil {
 		return b
 	}
 	if bound, excess, ok := c.ClockBound(); ok {
+		tooHighBy := max(excess-maxTTLErrorMs*time.Millisecond, 0)
 		b.latestMs = max(bound.Milliseconds(), c.clock())
-		b.isPrecise = excess <= maxTTLErrorMs*time.Millisecond
+		b.isPrecise = tooHighBy == 0
+		b.ttlFromMs = max((bound - tooHighBy).Milliseconds(), c.clock())
 	}
 	return b
 }
@@ -45,14 +48,15 @@ func (c *call) dependOn(deadline int64) {
 }
 
 // clockForTTL returns the milliseconds from which the time left is counted. A read counts from the
-// bound, so that a key lives at least as long as the reply says.
+// bound, so that a key lives at least as long as the reply says. Under a loose bound it has to go
+// through the log. READONLY takes the reply all the same, so that time must not jump back.
 func (c *call) clockForTTL() int64 {
 	if !c.reading {
 		return c.clock()
 	}
-	if b := c.readClock(); b.isPrecise {
-		return b.latestMs
+	b := c.readClock()
+	if !b.isPrecise {
+		c.volatile = true
 	}
-	c.volatile = true
-	return c.clock()
+	return b.ttlFromMs
 }

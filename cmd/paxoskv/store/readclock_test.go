@@ -51,6 +51,26 @@ func TestReadsOfKeysThatExpire(t *testing.T) {
 	}
 }
 
+// READONLY takes a reply that should have gone through the log. While a replica submits nothing its
+// bound gets looser, but the TTL must go on falling with the clock.
+func TestStaleTTLFollowsTheClock(t *testing.T) {
+	const life = 2 * time.Hour
+	c := newClient(t)
+	c.expect("SET session v EX 7200 => +OK")
+	last := life
+	for now := time.Second; now < time.Hour; now += time.Second {
+		excess := now / 1000
+		c.ClockBound = func() (_, _ time.Duration, ok bool) { return now + excess, excess, true }
+		result, _ := c.Read(requestOf("PTTL session"))
+		ttl, err := time.ParseDuration(strings.TrimSpace(string(result[2:])) + "ms")
+		tooLowBy := life - now - ttl
+		if err != nil || ttl > last || tooLowBy < 0 || tooLowBy > maxTTLErrorMs*time.Millisecond {
+			t.Fatalf("after %v the reply is %q, and before it was %v", now, result, last)
+		}
+		last = ttl
+	}
+}
+
 // The bound differs between replicas, so a log entry must not depend on it.
 func TestApplyIgnoresClockBound(t *testing.T) {
 	c := newClient(t)
