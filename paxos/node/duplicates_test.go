@@ -286,7 +286,9 @@ func TestReplacedProcessYieldsDespiteAListener(t *testing.T) {
 	w := newTwins(t, true)
 	w.awaitValues(w.h[1:4]...)
 	id := w.status(w.h[1]).Proposers[0].Leader
-	leader, listener, old := w.h[id], w.h[id%3+1], w.h[(id+1)%3+1]
+	leader := w.h[id]
+	listener := w.h[id%3+1]
+	old := w.h[(id+1)%3+1]
 	w.Filter = func(from, to *roamingHost, _ []byte) bool { return from != old || to != leader }
 	next := w.start(w.disk(old.id), 13)
 	w.Await("the replacement votes", func() bool { return w.status(next).Acceptors[0].Votes })

@@ -117,7 +117,8 @@ func TestLargeCommandInAnOverload(t *testing.T) {
 		if busy.took > 2*alone.took+10*workNs {
 			t.Error("the large command has waited with the others")
 		}
-		if paxos.Time(busy.passed) < busy.took/workNs/4 { // parts in the link's queue delay them too
+		// The parts in the link's queue delay the others too.
+		if paxos.Time(busy.passed) < busy.took/workNs/4 {
 			t.Error("the others have waited for the large command")
 		}
 		if busy.declined > 4*busy.passed {
