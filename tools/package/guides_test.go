@@ -161,11 +161,13 @@ func (m *machines) recoverStore(auth string) {
 	m.insist(recovery[8])
 	m.expect(2, auth+"STRLEN k", ":4")
 
-	// The disk of machine 3 turns up.
+	// The recovery is run once more by mistake. Then the disk of machine 3 turns up.
 	found := m.path(3, "var/lib/lost")
 	again := manualLines(m.t, page, "### If another disk turns up", 1)[0]
 	m.do(2, recovery[0])
-	m.do(1, recovery[0], strings.NewReplacer("sudo -u wirepaxos ", "",
+	m.do(1, recovery[0], recovery[2])
+	m.do(1, strings.NewReplacer("sudo -u wirepaxos ", "",
+		"--from /mnt/found", "--from "+found,
 		"/mnt/found", found+" --state "+m.path(2, "var/lib/paxoskv")).Replace(again))
 	m.sh(3, "mv /var/lib/lost /var/lib/paxoskv")
 	for id := 1; id <= 3; id++ {

@@ -1,10 +1,13 @@
 package recovery
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -13,76 +16,112 @@ import (
 )
 
 // A directory may be pinned to another cluster than the old one, usually to the one that an earlier
-// run of this recovery made. The new pin ends that cluster, and none of its log is inherited.
+// run of this recovery made. The new pin ends that cluster. What it has chosen itself is lost, and
+// so is what the earlier run had found in directories that this one is not given (N8).
 
-// checkOthers refuses to end another cluster that may have answered clients, unless the operator
-// has accepted a loss. base is the learner to suggest for --keep.
-func (g *groupRecovery) checkOthers(base uint16) error {
-	seen := map[uint64]bool{g.old.Cluster: true}
-	for _, p := range g.pins {
+// checkOthers refuses to end another cluster with values of clients that the history h lacks,
+// unless the operator has accepted a loss.
+func (s *branch) checkOthers(h *timeline) error {
+	seen := map[uint64]bool{s.old.Cluster: true}
+	for _, p := range s.pins {
 		if seen[p.Cluster] {
 			continue
 		}
 		seen[p.Cluster] = true
-		c, err := g.countOther(p.Charter)
-		var loss string
+		isEarlierRun := p.Origin.Parent == s.old.Cluster
+		holds := fmt.Sprintf("%s holds another cluster, 0x%016x", p.file.Dir(), p.Cluster)
+		advice := fmt.Sprintf("recover that one with --from %s/founded.toml", p.file.Dir())
+		if isEarlierRun {
+			holds += ", from an earlier run of this recovery"
+			advice = "go on with that cluster, or name all directories that the earlier run had"
+		}
+		loss := describeLoss(s.countOther(p.Charter, h))
 		switch {
-		case c.ofClients > 0:
-			loss = fmt.Sprintf("to which clients have written at least %d values", c.ofClients)
-		case err != nil:
-			loss = fmt.Sprintf("which may have values of clients in an unreadable log (%v)", err)
-		case c.partial:
-			loss = "which may have values of clients where its log is trimmed"
-		default:
-			continue
+		case loss != "" && s.dirs.Keep == 0:
+			return fmt.Errorf("%s, %s, and this recovery of cluster 0x%016x would drop them: %s, "+
+				"or accept the loss with --keep %d; nothing was changed", holds, loss,
+				s.old.Cluster, advice, h.base.id)
+		case loss != "":
+			s.lose("%s, %s: they are dropped, and its files stay", holds, loss)
+		case isEarlierRun:
+			s.printf("this run replaces an earlier recovery, 0x%016x, and keeps all its writes; "+
+				"start no node from a directory that only the earlier run was given", p.Cluster)
 		}
-		loss = fmt.Sprintf("%s holds another cluster, 0x%016x, %s", p.file.Dir(), p.Cluster, loss)
-		if g.dirs.Keep == 0 {
-			return fmt.Errorf("%s, and a recovery of cluster 0x%016x would drop them: go on with "+
-				"that other cluster, or accept the loss with --keep %d; nothing was changed", loss,
-				g.old.Cluster, base)
-		}
-		g.lose("%s: they are dropped, and its files stay", loss)
 	}
 	return nil
 }
 
-// countOther counts the values that this group of another cluster has chosen itself.
-func (g *groupRecovery) countOther(c found.Charter) (count, error) {
-	f, err := config.Complete(g.old, found.Charter{Servers: config.Servers(g.old)},
+// describeLoss describes the result of countOther. It returns "" if nothing is lost.
+func describeLoss(c count, err error) string {
+	switch {
+	case c.ofClients > 0:
+		return fmt.Sprintf("to which clients have written at least %d values that would be missing",
+			c.ofClients)
+	case err != nil:
+		return fmt.Sprintf("which may have values of clients in an unreadable log (%v)", err)
+	case c.partial:
+		return "which may have values of clients where its log is trimmed"
+	}
+	return ""
+}
+
+// countOther counts the values that this group of another cluster has, and the history h lacks.
+func (s *branch) countOther(c found.Charter, h *timeline) (count, error) {
+	f, err := config.Complete(s.old, found.Charter{Servers: config.Servers(s.old)},
 		found.Status{Charter: c})
 	if err != nil {
 		return count{}, err
 	}
 	groups := f.Split()
-	k := slices.IndexFunc(groups, func(f *cluster.File) bool { return f.Group == g.old.Group })
+	k := slices.IndexFunc(groups, func(f *cluster.File) bool { return f.Group == s.old.Group })
 	if k < 0 {
-		return count{}, fmt.Errorf("it has no group %d", g.old.Group)
+		return count{}, fmt.Errorf("it has no group %d", s.old.Group)
 	}
-	other := &groupRecovery{dirs: g.dirs, old: groups[k], pins: g.pins, output: io.Discard}
+	other := &groupRecovery{dirs: s.dirs, old: groups[k], pins: s.pins, output: io.Discard}
 	defer other.close()
 	if err := other.openAll(); err != nil {
 		return count{}, err
 	}
+	first := paxos.Instance(other.old.First)
+	missingFrom := first
+	if s.dirs.Before == 0 { // else the operator has chosen where h ends
+		missingFrom = min(first, h.First)
+	}
+	isMissing := func(r *paxos.Record) bool {
+		return r.Instance >= missingFrom || s.contradicts(h, r)
+	}
 	branches, err := other.findBranches()
-	for _, s := range branches {
-		if c, err := s.countOwn(); err != nil || c.ofClients > 0 || c.partial {
+	for _, b := range branches {
+		c, err := b.countFrom(missingFrom, isMissing)
+		if err != nil || c.ofClients > 0 || c.partial {
 			return c, err
 		}
 	}
-	return count{}, err
+	return count{partial: len(branches) == 0 && missingFrom < first}, err
 }
 
-// countOwn counts the values of a branch that its cluster did not inherit.
-func (s *branch) countOwn() (count, error) {
-	first := paxos.Instance(s.old.First)
+// contradicts reports whether the history h has another batch in a record's instance.
+func (s *branch) contradicts(h *timeline, r *paxos.Record) bool {
+	tail := h.First - paxos.Instance(len(h.more))
+	switch {
+	case r.Instance >= h.First:
+		return false
+	case r.Instance >= tail:
+		return !bytes.Equal(h.more[r.Instance-tail].Data, r.Data)
+	}
+	return s.conflicts(r.Instance, xxhash.Sum64(r.Data))
+}
+
+// countFrom counts the values of a branch in the records that are selected. The count is partial
+// unless the logs have all instances from the given one on.
+func (s *branch) countFrom(from paxos.Instance, selects func(*paxos.Record) bool) (count, error) {
 	earliest := slices.MinFunc(s.learners,
 		func(x, y *survivor) int { return cmp.Compare(x.oldest, y.oldest) })
 	h, err := s.extend(earliest, noLimit)
 	if err != nil {
 		return count{}, err
 	}
-	c, err := s.count(earliest, h.more, func(r *paxos.Record) bool { return r.Instance >= first })
-	c.partial = earliest.oldest > first || h.First < h.delivered
+	c, err := s.count(earliest, h.more, selects)
+	c.partial = earliest.oldest > from || h.First < h.delivered
 	return c, err
 }

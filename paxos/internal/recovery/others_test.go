@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
@@ -119,6 +120,94 @@ func TestRepeatedRecovery(t *testing.T) {
 					old.First, told)
 			}
 		})
+	}
+}
+
+// A recovery of two directories is repeated with only one, before any start (N8).
+func TestRecoveryFromFewerDirectories(t *testing.T) {
+	hello := restarted(10, 14, "hello")
+	for _, c := range []struct {
+		name        string
+		one, two    []paxos.Record // the instances from 10 on in each directory
+		keep        uint16         // of the first run
+		before      paxos.Instance // of the second run
+		checkpoints bool           // node 2 has no journal
+		loss        string         // "": nothing is lost
+	}{
+		{name: "as long", one: records(10, 14, 0), two: records(10, 14, 0)},
+		{name: "shorter by what replicas have written", two: hello},
+		{name: "cut on purpose", two: records(10, 14, 0), before: 8},
+		{name: "shorter", two: records(10, 14, 0), loss: "at least 4 values"},
+		{name: "shorter than a checkpoint", two: records(10, 14, 0), checkpoints: true,
+			loss: "its log is trimmed"},
+		{name: "longer, but another branch", one: restarted(10, 20, "set"), two: records(10, 14, 0),
+			keep: 2, loss: "at least 4 values"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			e, status := bootstrapped(t)
+			first, old := e.dir, *e.file
+			e.pins(status)
+			e.leaves(1, cluster.Learner, 0, append(records(0, 10, 0), c.one...)...)
+			status.ID = 2
+			status.Identity = 102
+			e.dir = t.TempDir()
+			e.pins(status)
+			if all := append(records(0, 10, 0), c.two...); c.checkpoints {
+				e.leaves(2, cluster.Learner, 14)
+				e.checkpoints(2, "state", all...)
+			} else {
+				e.leaves(2, cluster.Learner, 0, all...)
+			}
+			d := e.dirs()
+			d.Names = []string{first, e.dir}
+			d.Keep = c.keep
+			_, err := d.BeginAnew(e.file, 77, &e.told)
+			e.must(err)
+
+			e.dir = first
+			d = e.dirs()
+			d.Before = c.before
+			d.Housekeeping = func(v []byte) bool { return bytes.HasPrefix(v, []byte("hello")) }
+			_, err = d.BeginAnew(&old, 88, &e.told)
+			if c.loss == "" {
+				e.must(err)
+				e.wantTold("this run replaces an earlier recovery")
+				return
+			}
+			text := fmt.Sprint(err)
+			isNamed := strings.Contains(text, "an earlier run") && strings.Contains(text, c.loss)
+			if !isNamed || e.pinned().Cluster != 77 {
+				t.Fatalf("the error is %v, and cluster %d is pinned", err, e.pinned().Cluster)
+			}
+			d.Keep = 1
+			_, err = d.BeginAnew(&old, 88, &e.told)
+			e.must(err)
+			e.wantTold("they are dropped")
+		})
+	}
+}
+
+func (e *ended) wantTold(text string) {
+	e.t.Helper()
+	if !strings.Contains(e.told.String(), text) {
+		e.t.Errorf("want %q in the report:\n%s", text, &e.told)
+	}
+}
+
+// A recovery of a recovered cluster says so, and the first cluster can still be recovered.
+func TestRecoveryOfARecoveredCluster(t *testing.T) {
+	e, old := recoveredOnce(t)
+	_, err := e.dirs().BeginAnew(e.file, 88, &e.told)
+	e.must(err)
+	e.wantTold("came from an earlier recovery")
+	name := fmt.Sprintf("founded.old-%016x.toml", old.Cluster)
+	kept, _, err := cluster.Load(filepath.Join(e.dir, name))
+	e.must(err)
+	_, err = e.dirs().BeginAnew(kept, 99, &e.told)
+	e.must(err)
+	if kept.First != 10 {
+		t.Errorf("the new cluster begins at %d, and the report is\n%s", kept.First, &e.told)
 	}
 }
 

@@ -149,6 +149,7 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	if err != nil {
 		return nil, err
 	}
+	fmt.Fprint(output, all.noteEarlierRecovery(f.Cluster))
 	fmt.Fprint(output, d.nextSteps(members, f.Cluster), all.whichToStart(members))
 	*f = next
 	return histories, nil
@@ -253,7 +254,7 @@ func (g *groupRecovery) run() error {
 	}
 	h, err := s.chooseHistory()
 	if err == nil {
-		err = g.checkOthers(h.base.id)
+		err = s.checkOthers(h)
 	}
 	if err != nil {
 		return err

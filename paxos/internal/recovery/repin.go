@@ -28,6 +28,12 @@ unless another disk of the old cluster may still turn up.
 If you only try out a backup, do none of this: recover a new copy with --drill.
 `
 
+const againText = `
+Cluster 0x%016x came from an earlier recovery, of 0x%016x.
+This run has continued it, and has not repeated that recovery. To repeat it, see
+"If another disk turns up" in RUNBOOK.md.
+`
+
 const drillText = `
 Next: start node %d on this machine, from %s,
 with --no-bootstrap and with only its new address in --peers. It is the only
@@ -131,8 +137,6 @@ func (all pins) nodes(f *cluster.File) []cluster.Node {
 //
 // The available members that voted last become the first membership, or all available members if
 // none did. The others are spares: one that returns with an empty disk needs no identity in a file.
-// The old cluster's file is kept as founded.old.toml, so that the recovery can be repeated after a
-// start has replaced founded.toml.
 //
 // After an error it calls discard, which frees space, and then restores the pins.
 func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
@@ -156,7 +160,7 @@ func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
 	}
 	next, err := relisted(f, c)
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = all[i].file.Update("old.toml", from.Encode())
+		err = all[i].keepFile(from)
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
 		if err = all[i].file.Save(all[i].in(c)); err != nil {
@@ -166,6 +170,25 @@ func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
 	}
 	*f = *next
 	return members, err
+}
+
+// keepFile keeps the old cluster's file, so that the recovery can be repeated after a start has
+// replaced founded.toml. A later recovery replaces founded.old.toml, but not the other copy.
+func (p pin) keepFile(old *cluster.File) error {
+	if err := p.file.Update(fmt.Sprintf("old-%016x.toml", old.Cluster), old.Encode()); err != nil {
+		return err
+	}
+	return p.file.Update("old.toml", old.Encode())
+}
+
+// noteEarlierRecovery returns a note if the old cluster was itself recovered, or else "".
+func (all pins) noteEarlierRecovery(old uint64) string {
+	for _, p := range all {
+		if p.Cluster == old && p.Origin.Parent != 0 {
+			return fmt.Sprintf(againText, old, p.Origin.Parent)
+		}
+	}
+	return ""
 }
 
 // origin returns the origin of a cluster that is recovered from the cluster old. The pin with the
