@@ -103,13 +103,16 @@ func TestWhenToCollect(t *testing.T) {
 		{[]int{7}, nil},
 		{[]int{10, 20, 40, 40, 49, 49, 50}, []int{3, 7}},
 		{[]int{7, 0}, nil},
-		{[]int{200, 0}, []int{1, 6, 20}},
-		{[]int{200, 180, 160, 140, 120, 100}, []int{3, 5, 10, 24}},
+		{[]int{200, 0}, []int{2, 7, 21}},
+		{[]int{200, 180, 160, 140, 120, 100}, []int{6, 11, 25}},
+		{[]int{200, 100, 100, 100, 100, 100, 90, 80, 80}, []int{2, 9, 23}},
+		{[]int{2000, 1502, 1501, 1500, 1499, 1498}, []int{3, 8, 22}}, // a slow decline
 	} {
 		var s shrinkage
 		var got []int
 		for i := range 1000 {
-			if s.poll(test.sizes[min(i, len(test.sizes)-1)] << 20) {
+			bytes := test.sizes[min(i, len(test.sizes)-1)] << 20
+			if !s.isFalling(bytes) && s.poll(bytes) {
 				got = append(got, i)
 			}
 		}
@@ -139,6 +142,7 @@ func TestCollectsAfterFlush(t *testing.T) {
 			submit(line)
 			time.Sleep(shrinkInterval + shrinkInterval/10)
 		}
+		time.Sleep(shrinkInterval) // and has seen that the deletion is over
 		return forced() > before
 	})
 }

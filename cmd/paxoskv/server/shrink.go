@@ -14,7 +14,7 @@ import (
 // This file gives the memory and the disk space of deleted data back to the system.
 
 // An idle Go process collects only every two minutes, and releases memory slowly. So the server
-// polls the store's size, and collects after a large deletion or when large growth has stopped.
+// polls the store's size, and collects when a large deletion or large growth has stopped.
 const (
 	shrinkInterval = 2 * time.Second
 	minShrink      = 8 << 20 // bytes, and a quarter of the store at least
@@ -30,6 +30,17 @@ type shrinkage struct {
 	polls int // since the last shrink, inclusive; 0 if there was none
 	last  int // bytes at the last poll
 	kept  int // bytes at the last collection
+}
+
+// isFalling reports whether a large deletion is under way, and if so notes the size. A collection
+// would then scan keys that are about to go, and keep reads waiting behind a starved deletion. A
+// slow decline does not count, so the wait ends after minutes at most.
+func (s *shrinkage) isFalling(bytes int) bool {
+	if s.last-bytes < max(minShrink/8, s.peak/256) {
+		return false
+	}
+	s.last = bytes
+	return true
 }
 
 // poll reports whether to collect now.
@@ -55,12 +66,16 @@ func (s *Server) returnSpace() {
 	collects := os.Getenv("GOGC") != "off"
 	for due := false; s.ended.Err() == nil; s.sleep(shrinkInterval) {
 		bytes, _ := s.memory()
+		if sizes.isFalling(bytes) {
+			continue
+		}
 		if s.gcScheduler.outlivedCheckpoint(bytes) {
 			s.replica.RequestCheckpoint()
 			// A replica that has caught up with a deletion may never have polled the larger size.
 			sizes.peak = math.MaxInt
 		}
-		if collects && (sizes.poll(bytes) || due) {
+		due = sizes.poll(bytes) || due
+		if due && collects {
 			due = !s.returnMemory(sizes.polls > 0)
 		}
 	}
