@@ -3,6 +3,8 @@ package server
 import (
 	"bytes"
 	"math"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +65,40 @@ func TestReadsOfLastingKeysSkipTheLog(t *testing.T) {
 				c.expect(script)
 			}
 			return all.applied.Load() == before
+		})
+	}
+}
+
+// PTTL outside the log is judged by PTTL in the entries before and after it. It never shows more
+// than the earlier one, and at most 50 ms less than the later one.
+func TestTTLOfARead(t *testing.T) {
+	const idle, maxErrorMs = 20 * time.Millisecond, 50 + 2 // with the rounding
+	all := startRising(t, 0, nil)
+	writer := all.dial(0)
+	writer.expect("SET k 1 EX 100000 => +OK")
+	left := func(c *client, line string) int64 {
+		n, err := strconv.ParseInt(strings.TrimPrefix(c.do(line), ":"), 10, 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	const logged = `EVAL "return redis.call('PTTL', 'k')" 0`
+	for i := range all.servers {
+		c := all.dial(i)
+		// A busy machine may loosen the bound, or stop the clock. So one good round is enough.
+		all.await(func() bool {
+			before := left(c, logged)
+			time.Sleep(idle)
+			position := all.applied.Load()
+			read := left(c, "PTTL k")
+			isLocal := all.applied.Load() == position
+			after := left(writer, logged)
+			if read > before {
+				t.Fatalf("replica %d shows %d ms after an entry has shown %d", i, read, before)
+			}
+			hasFallen := read <= before-idle.Milliseconds()+1
+			return isLocal && hasFallen && read >= after-maxErrorMs
 		})
 	}
 }

@@ -118,22 +118,28 @@ func TestLoopClientsKeepTheirSettings(t *testing.T) {
 	b.expect("DISCARD => +OK \n GET n => _")
 }
 
-// A client that does not read, and one that has sent half a command, hold nobody up.
+// A client that does not read, and one that has sent half a command, hold nobody up. The replies
+// of others pass through the same buffers meanwhile, and leave the slow client's as they are.
 func TestSlowLoopClients(t *testing.T) {
 	const gets = 2000
 	all := start(t, nil)
 	slow, half, other := all.loopClient(0), all.loopClient(0), all.loopClient(0)
-	value := strings.Repeat("v", 20_000)
-	other.expect("SET big " + value + " => +OK")
+	valueOf := func(key int) string { return strings.Repeat(fmt.Sprint(key), 20_000) }
+	for key := range 8 {
+		other.expect(fmt.Sprint("SET ", key, " ", valueOf(key), " => +OK"))
+	}
+	all.lodge(0, other)
 	fmt.Fprint(half, "*3\r\n$3\r\nSET\r\n$4\r\nhalf\r\n$2\r\no")
 	for range gets / 4 { // far more than the sockets take
-		slow.send("GET big\r\nGET big\r\nGET big\r\nGET big")
-		other.expect("GET half => $-1")
+		slow.send("GET 0\r\nGET 1\r\nGET 2\r\nGET 3")
+		if got := other.do("MGET half 4 5 6 7"); !strings.HasPrefix(got, "*5 $-1 $20000 444") {
+			t.Fatalf("the other client gets %.40q", got)
+		}
 	}
 	all.lodge(0, other)
 	half.expect("k => +OK \n GET half => $2 ok")
 	for i := range gets {
-		if got := slow.reply(); got != "$20000 "+value {
+		if got := slow.reply(); got != "$20000 "+valueOf(i%4) {
 			t.Fatalf("reply %d: %.40q", i, got)
 		}
 	}

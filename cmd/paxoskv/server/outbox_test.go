@@ -33,10 +33,14 @@ func (c *client) sendAll(text string) {
 // client reads anything. The replies are complete and in order.
 func TestPipelineBeforeReading(t *testing.T) {
 	const commands = 1000
-	all, pad := start(t, nil), strings.Repeat("x", 3000)
-	all.dial(0).expect("SET k " + pad + " => +OK")
+	all := start(t, nil)
+	const keys = 7 // their values differ, so that a buffer that is reused too early shows
+	valueOf := func(i int) string { return strings.Repeat(fmt.Sprint(i%keys), 3000) }
+	for i := range keys {
+		all.dial(0).expect(fmt.Sprint("SET ", i, " ", valueOf(i), " => +OK"))
+	}
 	readOnly := func(l net.Listener) net.Listener { return readOnlyListener{l} }
-	get, echo := "GET k\r\nEXISTS %s", "ECHO %s"
+	get, echo := "GET %[2]d\r\nEXISTS %[1]s", "ECHO %[1]s"
 	for _, test := range []struct {
 		name                 string
 		as                   func(net.Listener) net.Listener
@@ -47,7 +51,7 @@ func TestPipelineBeforeReading(t *testing.T) {
 		{"goroutine", plain, nil, "", echo, ""},
 		{"TLS", overTLS(t), clientTLS, "", echo, ""},
 		{"read-only", readOnly, nil, "", echo, ""},
-		{"subscribed", plain, nil, "SUBSCRIBE news", "PING %s", ""},
+		{"subscribed", plain, nil, "SUBSCRIBE news", "PING %[1]s", ""},
 		{"quits", plain, nil, "", echo, "QUIT"},
 		{"malformed", plain, nil, "", echo, "*x"},
 	} {
@@ -63,16 +67,16 @@ func TestPipelineBeforeReading(t *testing.T) {
 			}
 			var text strings.Builder
 			for i := range commands {
-				fmt.Fprintf(&text, test.command+"\r\n", fmt.Sprint(pad, i))
+				fmt.Fprintf(&text, test.command+"\r\n", fmt.Sprint(valueOf(i), i), i%keys)
 			}
 			c.sendAll(text.String())
 			if test.last != "" {
 				c.sendAll(test.last + "\r\n" + text.String())
 			}
 			for i := range commands {
-				got, want := c.reply(), fmt.Sprint(pad, i)
+				got, want := c.reply(), fmt.Sprint(valueOf(i), i)
 				if test.command == get {
-					got, want = got+c.reply(), pad+":0"
+					got, want = got+c.reply(), valueOf(i)+":0"
 				}
 				if !strings.HasSuffix(got, " "+want) {
 					t.Fatalf("reply %d is %.20q…%q", i, got, got[max(0, len(got)-10):])
@@ -90,7 +94,9 @@ func TestPipelineBeforeReading(t *testing.T) {
 // A client that ends its input gets the replies that are queued, also over TLS at any size of them.
 func TestQueuedRepliesOutliveTheInput(t *testing.T) {
 	all := start(t, nil)
-	s, value := all.servers[0], strings.Repeat("x", 40_000)
+	const size = 40_000
+	s := all.servers[0]
+	valueOf := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), size/4) }
 	for _, secure := range []*tls.Config{nil, clientTLS} {
 		as := plain
 		if secure != nil {
@@ -100,15 +106,14 @@ func TestQueuedRepliesOutliveTheInput(t *testing.T) {
 		id, sent := number([]byte(c.id())), 0
 		for own := s.clients.get(id); own.outbox.backlog().chunks == 0; sent++ {
 			before := s.stats.sent.Load()
-			c.send("ECHO " + value)
+			c.send("ECHO " + valueOf(sent))
 			all.await(func() bool {
-				return s.stats.sent.Load() >= before+int64(len(value)) ||
-					own.outbox.backlog().chunks > 0
+				return s.stats.sent.Load() >= before+size || own.outbox.backlog().chunks > 0
 			})
 		}
 		_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 		for i := range sent {
-			if got := c.reply(); got != "$40000 "+value {
+			if got := c.reply(); got != "$40000 "+valueOf(i) {
 				t.Fatalf("reply %d of %d is %.20q", i, sent, got)
 			}
 		}
