@@ -65,7 +65,7 @@ func (c *conn) pin(command *store.Command, args [][]byte) error {
 		c.server.replica.Peek(pin)
 		return nil
 	}
-	return c.server.read(pin)
+	return c.readKeys(command.Keys(args), pin)
 }
 
 // try runs the command. If there is no reply, the command is now blocked, either in the replicated

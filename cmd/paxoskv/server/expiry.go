@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
@@ -44,4 +45,29 @@ func (s *Server) expireKeys() {
 			s.sleep(expiryInterval)
 		}
 	}
+}
+
+// readKeys runs fn as a linearizable read of some keys of the connection's database. If the time of
+// one of them may be over, an empty log entry advances the replicated clock first.
+func (c *conn) readKeys(keys [][]byte, fn func()) error {
+	s := c.server
+	needsLog := false
+	err := s.read(func() {
+		needsLog = slices.ContainsFunc(keys, func(key []byte) bool {
+			return s.Store.MayHaveExpired(c.database, key)
+		})
+		if !needsLog {
+			fn()
+		}
+	})
+	if err != nil || !needsLog {
+		return err
+	}
+	_, err = s.runWatched(reads, func() (store.Result, error) {
+		return s.run(&store.Request{Protocol: 2}, writes)
+	})
+	if err != nil {
+		return err
+	}
+	return s.read(fn)
 }

@@ -149,18 +149,19 @@ func watch(c *conn, args [][]byte) error {
 	for _, w := range c.watches {
 		note(w.Database, w.Key)
 	}
-	var more []store.Watch
+	var keys [][]byte
 	for _, key := range args[1:] {
 		if note(c.database, key) {
-			more = append(more, store.Watch{Database: c.database, Key: bytes.Clone(key)})
+			keys = append(keys, bytes.Clone(key))
 		}
 	}
 	if size > maxWatched {
 		return errors.New("ERR too many keys are watched: forget them with UNWATCH")
 	}
-	err := c.server.read(func() {
-		for i := range more {
-			more[i].Version = c.server.Store.Version(c.database, more[i].Key)
+	var more []store.Watch
+	err := c.readKeys(keys, func() {
+		for _, key := range keys {
+			more = append(more, c.server.Store.Watch(c.database, key))
 		}
 	})
 	if err != nil {

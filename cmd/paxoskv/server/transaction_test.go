@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestTransactions(t *testing.T) {
@@ -87,4 +88,23 @@ func TestWatchExpiry(t *testing.T) {
 		c.expect("SET a 1 PX 1 => +OK\nWATCH a => +OK\nMULTI => +OK\nGET b => +QUEUED")
 		return c.do("EXEC") == "*-1"
 	})
+}
+
+// WATCH of a key whose time is over watches a missing key, also before the store's next log entry.
+func TestWatchAfterExpiry(t *testing.T) {
+	all := startRising(t, 0, nil)
+	c := all.dial(0)
+	const rounds = 12
+	aborted := 0
+	for range rounds {
+		c.expect("SET a 1 PX 1 => +OK")
+		time.Sleep(5 * time.Millisecond)
+		c.expect("WATCH a => +OK\nMULTI => +OK")
+		if c.do("EXEC") != "*0" {
+			aborted++
+		}
+	}
+	if aborted > rounds/3 { // on a busy machine the replicated clock may stand still
+		t.Errorf("%d of %d transactions abort", aborted, rounds)
+	}
 }

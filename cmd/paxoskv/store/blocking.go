@@ -97,7 +97,7 @@ func (store *Store) Unread(database int, key, group string, limit int) int {
 
 // stream returns the stream of a key, or nil.
 func (s *dataset) stream(database int, key string) (found *stream) {
-	if e := s.databases[database].keys.get(key).entry(); e != nil {
+	if e := s.live(database, key).entry(); e != nil {
 		found, _ = e.value.(*stream)
 	}
 	return found

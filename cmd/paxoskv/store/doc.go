@@ -39,6 +39,9 @@
 // Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
 // That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.
 //
+// Expiry: a key that has ended may wait for its removal (ended.go). Each key has a version, by
+// which a transaction tells that it was written or has ended (watch.go).
+//
 // Snapshots: Checkpoint copies the root of each table, and all existing data becomes copy-on-write.
 // The first write to a key copies the key, its value, and one segment with its path from the root.
 // Copying a tree is as cheap; copying a string or a small collection is linear in its length.

@@ -107,7 +107,7 @@ func (c *call) notify(name string, key []byte) {
 // emitLifecycle emits the events "expired" and "new". old is the key's slot before the change.
 func (s *dataset) emitLifecycle(database int, key string, old slot) {
 	if old.exists() {
-		if ends := old.expiry().deadline; ends == 0 || ends > lastExpired(s.now, s.level) {
+		if !s.hasEnded(old) {
 			return
 		}
 		s.emit(event{ofExpiry, "expired"}, database, key)

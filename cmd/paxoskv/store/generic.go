@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 var keyCommands = []commandRow{
@@ -190,6 +192,11 @@ func swapDatabases(c *call) error {
 	}
 	c.retain(0, recordBytes)
 	a, b := &c.databases[swapped[0]], &c.databases[swapped[1]]
+	if c.level >= feature.EndedKeys && a != b {
+		c.retain(2*4*removedSize, 2*8*removedSize)
+		c.touchMissing(a)
+		c.touchMissing(b)
+	}
 	swap := func() { *a, *b = *b, *a }
 	swap()
 	if c.undo.number != 0 {
@@ -257,10 +264,7 @@ func (s *dataset) flush(i int) {
 	*d = newDatabase()
 	d.made = s.undo.number
 	s.changes++
-	d.removed = new([removedSize]uint64)
-	for i := range d.removed {
-		d.removed[i] = s.changes
-	}
+	d.noteAllRemoved(s.changes)
 	s.wakeAll(i)
 }
 

@@ -127,10 +127,11 @@ func TestKeySetTwice(t *testing.T) {
 }
 
 // Replies, versions, memory counts and checkpoints must not change within a feature level. The
-// digests were recorded at commit 5a861ae8, which kept all keys in a tree.
+// digests were recorded at commit 5a861ae8, which kept all keys in a tree, and that of level 8 with
+// the store of release 0.9.0.
 func TestRecordedHistories(t *testing.T) {
-	digests := []string{"547e1b9cf361cbd0", "b9e10c93e2b04c5a"}
-	for _, level := range tier.Variants(t, 1, 1, 0) {
+	digests := map[int]string{0: "547e1b9cf361cbd0", 1: "b9e10c93e2b04c5a", 8: "e92cf341994fafbf"}
+	for _, level := range tier.Variants(t, 1, 8, 1, 0) {
 		want := digests[level]
 		digest := sha256.New()
 		h := history{client: atLevel(t, uint32(level)), random: rand.New(rand.NewPCG(1, 2)),

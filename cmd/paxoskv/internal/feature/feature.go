@@ -7,7 +7,7 @@ package feature
 
 // Highest is the highest level that this store can apply. The first change of behaviour after a
 // release raises it, and later changes share that level until the next release.
-const Highest = 8
+const Highest = 9
 
 // Level 1.
 const (
@@ -99,4 +99,11 @@ const (
 	ExpireByClock = 8
 	// ExpiryTicks lets keys expire without a request.
 	ExpiryTicks = 8
+)
+
+// Level 9.
+const (
+	// EndedKeys makes WATCH independent of when an expired key is removed. A request removes the
+	// expired keys that it looks up, and SWAPDB outdates every watch of a missing key.
+	EndedKeys = 9
 )
