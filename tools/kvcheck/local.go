@@ -24,8 +24,9 @@ type local struct {
 	again    func(io.Writer) error // writes it once more, whatever has changed since
 	request  store.Request
 	position uint64
-	heard    []reply      // see events
-	watched  *store.Watch // see watching
+	heard    []reply       // see events
+	watched  []store.Watch // see watching
+	skipped  time.Duration // see lapse
 }
 
 func (l *local) run(s session) (replies []reply, err error) {
@@ -44,6 +45,8 @@ func (l *local) run(s session) (replies []reply, err error) {
 			answer = reply{kind: '*', items: l.heard}
 		case string(c.args[0]) == watch, string(c.args[0]) == touched:
 			answer = l.watch(c.args)
+		case lapses(c.args):
+			answer = l.lapse(c.args)
 		case scans(c.args):
 			answer, err = scan(c.args, l.ask)
 		default:
@@ -59,23 +62,36 @@ func (l *local) run(s session) (replies []reply, err error) {
 
 var started = time.Now()
 
+// now returns the replicated clock.
+func (l *local) now() time.Duration { return time.Since(started) + l.skipped }
+
+var differently = reply{kind: '-', text: "the replicas reply differently"}
+
+// apply runs a request on both replicas, and reports whether their results are the same.
+func (l *local) apply(r store.Request, now time.Duration) (result []byte, same bool) {
+	l.position++
+	r.Wall = time.Duration(time.Now().UnixNano())
+	command := replica.Command{Data: r.Append(nil), Position: l.position, Time: now,
+		Level: store.Level}
+	result = l.replicas[0].Apply(command)
+	return result, bytes.Equal(result, l.replicas[1].Apply(command))
+}
+
 func (l *local) ask(args [][]byte) (answer reply, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			answer = reply{kind: '-', text: fmt.Sprintf("panic: %v\n%s", reason, debug.Stack())}
 		}
 	}()
-	now := time.Now()
-	l.position++
-	l.request.Wall = time.Duration(now.UnixNano())
+	if countsEnded(args) {
+		l.removeEnded()
+	}
 	l.request.Commands = [][][]byte{args}
 	info := store.Lookup(args[0])
 	l.request.Atomic = info != nil && info.Flags&store.Blocks != 0 // as on Redis: see talk
-	command := replica.Command{Data: l.request.Append(nil), Position: l.position,
-		Time: now.Sub(started), Level: store.Level}
-	result := l.replicas[0].Apply(command)
-	if !bytes.Equal(result, l.replicas[1].Apply(command)) {
-		return reply{kind: '-', text: "the replicas reply differently"}, nil
+	result, same := l.apply(l.request, l.now())
+	if !same {
+		return differently, nil
 	}
 	l.request.Database = int(result[0])
 	rest := bufio.NewReader(bytes.NewReader(result[1:]))

@@ -3,10 +3,12 @@
 //
 // Each data type has a file with the grammar of its commands: strings.go, and so on. A session is a
 // few hundred commands on an empty store. If replies, keyspace notifications or the effects on
-// WATCH differ, the session is minimized and printed. With -replicas, blocking clients are compared
-// first (blocking.go). Then the commands go to running replicas, randomly through the event loop or
-// a goroutine. Without redis-server, kvcheck says how to get it and succeeds. The exit status is 1
-// if replies differ.
+// WATCH differ, the session is minimized and printed. Some commands find their keys expired, but
+// not yet removed (backlog.go).
+//
+// With -replicas, blocking clients are compared first (blocking.go). Then the commands go to
+// running replicas, randomly through the event loop or a goroutine. Without redis-server, kvcheck
+// says how to get it and succeeds. The exit status is 1 if replies differ.
 package main
 
 import (

@@ -90,7 +90,8 @@ func (r *redis) run(s session) ([]reply, error) {
 		}
 		command := store.Lookup(c.args[0])
 		blocks := command != nil && command.Flags&store.Blocks != 0
-		talks := slices.Contains([]string{events, watch, touched}, string(c.args[0]))
+		talks := slices.Contains([]string{events, watch, touched, lapse, watchFirst},
+			string(c.args[0]))
 		switch {
 		case string(c.args[0]) == checkpoint, isCutOff(c.args) && r.mix == nil:
 			r.send([][]byte{[]byte("ping")})
@@ -137,6 +138,8 @@ func (r *redis) talk(args [][]byte) (reply, error) {
 		return r.events()
 	case name == watch, name == touched:
 		return r.watch(args)
+	case lapses(args):
+		return r.lapse(args)
 	}
 	if key := sortedKey(args); key != nil {
 		if _, err := r.ask([][]byte{[]byte("sort_ro"), key}); err != nil {

@@ -53,7 +53,7 @@ func (d *difference) String() string {
 	return b.String()
 }
 
-// sessionLength is the number of commands in a session, without those of watching.
+// sessionLength is the number of commands in a session, without the pseudo-commands.
 const sessionLength = 400
 
 // newSession generates a session deterministically from a seed.
@@ -62,7 +62,7 @@ func (d *generator) newSession(seed uint64) session {
 	s := session{protocol: 2 + int(seed%2)}
 	s.commands = append(s.commands, command{parse(eventsForm, nil)(d.random, nil), exact})
 	for range sessionLength - 3 {
-		s.commands = append(s.commands, d.watching(d.command())...)
+		s.commands = append(s.commands, d.withBacklog(d.command())...)
 	}
 	s.commands = append(s.commands, command{[][]byte{[]byte(events)}, sameEvents},
 		command{[][]byte{[]byte(checkpoint)}, shape})

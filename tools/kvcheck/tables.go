@@ -67,7 +67,7 @@ var words = map[string]string{
 	"INDEX":   `0|0|1|2|3|5|8|-1|-2|-3|-5|-100|100|9223372036854775807|-9223372036854775808`,
 	"COUNT":   `0|1|1|2|2|3|5|-1|-3|100`,
 	"LETTERS": `{((a|b|c)+)+}`,
-	// Deadlines are far away, so that no key expires during a session.
+	// Deadlines are far away, so that only lapse lets a key expire.
 	"SECONDS":      `1000|2000|100000|9223372036854775|9223372036854776|0`,
 	"MILLISECONDS": `1000000|2000000|9223372036854775807|9000000000000000000|-1`,
 	"SINCE1970":    `4000000000|5000000000`,

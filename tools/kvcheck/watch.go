@@ -59,11 +59,15 @@ func (r *redis) watch(args [][]byte) (_ reply, err error) {
 }
 
 func (l *local) watch(args [][]byte) reply {
-	s, w := l.replicas[0], l.watched
+	exec := store.Request{Protocol: 2, Atomic: true, Watches: l.watched}
 	l.watched = nil
 	if string(args[0]) == watch {
-		l.watched = &store.Watch{Key: args[1], Version: s.Version(0, args[1])}
+		l.watched = []store.Watch{l.replicas[0].Watch(0, args[1])}
 		return boolean(false)
 	}
-	return boolean(w != nil && s.Version(0, w.Key) != w.Version)
+	result, same := l.apply(exec, l.now())
+	if !same {
+		return differently
+	}
+	return boolean(store.IsNull(result[1:]))
 }
