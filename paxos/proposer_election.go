@@ -119,7 +119,7 @@ func (p *Proposer) onHeard(now Time, m *Message, out *Outbox) {
 	p.note(now, k, m, out)
 	p.heartbeats.Ack(now, k, m, p.wasStalled())
 	p.keepsClock(k, m)
-	p.heartbeats.TryPause()
+	p.heartbeats.TryPause(now)
 }
 
 // stillLeads reports whether the leader stays in office. It resigns if the quorum check fails,
@@ -246,12 +246,17 @@ func (p *Proposer) isIdle(now Time) bool {
 			return false
 		}
 	}
+	answering := 0
 	for k, id := range p.group.Acceptors {
-		if p.group.Current[k] != 0 && !(p.election.Idle.Able.Has(id) && p.Voting(now, id)) {
+		if p.group.Current[k] == 0 || !p.heartbeats.Answers(now, k) {
+			continue // a voter that returns wakes the leader
+		}
+		if !p.election.Idle.Able.Has(id) || !p.Voting(now, id) {
 			return false
 		}
+		answering++
 	}
-	return true
+	return answering >= p.group.QuorumNow
 }
 
 // Wake makes an idle leader resume heartbeats, and puts off their next pause. It reports whether

@@ -52,6 +52,28 @@ func TestIdleCluster(t *testing.T) {
 				time.Duration(aim))
 		})
 	}
+	linkCase(t, "one-is-down", lan, func(b started) {
+		b.asleep(s)
+		down, other := b.followers[0], b.followers[1]
+		down.crash()
+		b.asleep(2 * s)
+		frames := sum(b.asleep(2*s).framesTo) / 2
+		b.want(frames < 120, "%.0f frames a second, aim under 120", frames)
+
+		down.start()
+		began, learner := b.now, rolesOf[*paxos.Learner](down)[0].role
+		b.until(s, func() bool { return learner.Fresh(down.clock.local(b.now)) })
+		aim := int64(b.plan.file.Timing.LeaderTimeout) / 2
+		b.want(b.now-began <= aim, "it returns within %v, aim %v", time.Duration(b.now-began),
+			time.Duration(aim))
+
+		b.pass(5 * s) // it has lost its promises, and is admitted again
+		down.crash()
+		b.asleep(2 * s)
+		other.crash()
+		b.pass(s)
+		b.want(!b.leader.leads(), "a leader without a quorum resigns")
+	})
 	linkCase(t, "nobody-waits", lan, func(b started) {
 		b.asleep(s)
 		b.leader.crash()

@@ -28,7 +28,7 @@ type Idle struct {
 	// Only on the leader.
 	Able      wire.NodeSet // acceptors whose last heartbeat reply had FlagIdle
 	announced wire.Time    // when it first announced the next pause; 0: it has not
-	Agreed    wire.Time    // announcement time of the last pause, which every voter acknowledged
+	Agreed    wire.Time    // announcement time of the last pause, which a quorum acknowledged
 }
 
 // end ends the pause.
@@ -61,14 +61,14 @@ func (hb *Heartbeats) AnnouncePause(now wire.Time, idle bool) uint8 {
 	return wire.FlagIdle
 }
 
-// TryPause begins the pause once every voter has answered its announcement.
-func (hb *Heartbeats) TryPause() {
+// TryPause begins the pause once every voter that answers has answered its announcement.
+func (hb *Heartbeats) TryPause(now wire.Time) {
 	i := &hb.election.Idle
 	if i.announced == 0 {
 		return
 	}
 	for k, joinEpoch := range hb.group.Current {
-		if joinEpoch != 0 && hb.Acked[k] < i.announced {
+		if joinEpoch != 0 && hb.Acked[k] < i.announced && hb.Answers(now, k) {
 			return
 		}
 	}
