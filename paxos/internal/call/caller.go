@@ -73,6 +73,7 @@ type Caller struct {
 	submitPeer        int            // gets the commands; -1: there is none
 	replyPeer         int            // is asked to send their results
 	reader            int            // for queries; -1: there is none
+	slowUntil         paxos.Time     // until then its queries count as slow: see bestReader
 	delivered         paxos.Instance // the highest watermark of a replica
 	seen              paxos.Instance // the highest one that came with an answer
 	askedAt           paxos.Time     // the last probe that a serving replica has answered

@@ -279,6 +279,9 @@ func (l *lane) sample(call *Call) {
 		l.latency += max((c.last-l.latency)/2, (c.last-l.latency)/16)
 		l.backoff = 0
 		l.window = min(l.window+call.inFlightBytes, maxWindow)
+		if l.kind != Command {
+			c.noteQueryTime(l.latency - c.peers[call.peer].rtt)
+		}
 	}
 }
 
