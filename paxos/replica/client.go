@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,7 +17,8 @@ import (
 )
 
 // Client submits commands and queries from any host, and gets their results. It is safe for
-// concurrent use. See "Remote clients" in the package's description.
+// concurrent use, and a program should share one: its calls then share packets. See "Remote
+// clients" in the package's description.
 //
 // One goroutine at a time, the driver, polls the port. A lone Submit drives by itself, so no other
 // thread has to wake up. Otherwise a goroutine of the client does.
@@ -153,7 +155,7 @@ func (c *Client) drive(ended func() bool) {
 		switch {
 		case work > 0:
 			worked = now
-		case now-worked < spinNs && c.caller.Latency() < spinNs && now >= c.spinner.resumeAt,
+		case now-worked < spinNs && c.expectsWithin(spinNs) && now >= c.spinner.resumeAt,
 			!c.port.Arm():
 			c.mu.Unlock()
 			c.spinner.yield()
@@ -165,6 +167,13 @@ func (c *Client) drive(ended func() bool) {
 	c.driven = false
 	c.released.Broadcast()
 	c.alert()
+}
+
+// expectsWithin reports whether a user waits for the client, and the last call took less than ns.
+func (c *Client) expectsWithin(ns int64) bool {
+	latency := c.caller.Latency()
+	isAwaited := c.caller.Pending() || c.waking.Load() > 0
+	return isAwaited && latency > 0 && latency < ns
 }
 
 // gatherNs bounds the time in gather.
@@ -224,14 +233,21 @@ func (c *Client) reportEnded() {
 	clear(c.ended)
 }
 
+// blockNs is the latency of calls up to which a driver sleeps in a system call. That takes a thread,
+// but the driver wakes some microseconds sooner than from Go's netpoller.
+const blockNs = 5_000_000
+
 // sleep waits for a frame, the caller's deadline or an alert. It releases c.mu meanwhile.
 func (c *Client) sleep(now int64) {
 	fds := []unix.PollFd{{Fd: int32(c.port.FD()), Events: unix.POLLIN},
 		{Fd: int32(c.alarm), Events: unix.POLLIN}}
 	c.sleepsTo = max(c.caller.Deadline(), now)
-	nap := unix.NsecToTimespec(c.sleepsTo - now)
+	nap, blocks := c.sleepsTo-now, c.expectsWithin(blockNs)
 	c.mu.Unlock()
-	_, _ = unix.Ppoll(fds, &nap, nil) // a signal only shortens the sleep
+	if blocks || !park(fds, time.Duration(nap)) {
+		timeout := unix.NsecToTimespec(nap)
+		_, _ = unix.Ppoll(fds, &timeout, nil) // a signal only shortens the sleep
+	}
 	c.mu.Lock()
 	c.sleepsTo = 0
 	if fds[1].Revents != 0 {

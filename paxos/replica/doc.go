@@ -123,6 +123,9 @@
 // still reached if many such clients call at once, or if many calls in flight suddenly have long
 // results. Then a retry, or a result of more than 60 KiB, may end with ErrResultLost.
 //
+// Share one Client among a program's goroutines: their calls then share packets and values of the
+// log. A Client without a call holds no thread.
+//
 // Clients need no ids. The cluster remembers the 16,384 that called last: a command that waits
 // while so many other clients call ends with ErrUnknown.
 //
