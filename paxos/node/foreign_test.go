@@ -146,7 +146,7 @@ func TestRecoveredSeparately(t *testing.T) {
 	a.stop()
 	b.stop()
 	err := s.recoverFrom("founded.old.toml", 73, 0, 1, 2)
-	if !strings.Contains(fmt.Sprint(err), "clients have written at least 1 values") {
+	if !strings.Contains(fmt.Sprint(err), "at least 1 values that clients have written") {
 		t.Fatalf("a recovery that drops an acknowledged value: %v", err)
 	}
 	if err := s.recoverFrom("founded.old.toml", 73, 1, 1, 2); err != nil {

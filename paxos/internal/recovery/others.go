@@ -33,7 +33,7 @@ func (s *branch) checkOthers(h *timeline) error {
 		advice := fmt.Sprintf("recover that one with --from %s/founded.toml", p.file.Dir())
 		if isEarlierRun {
 			holds += ", from an earlier run of this recovery"
-			advice = "go on with that cluster, or name all directories that the earlier run had"
+			advice = "go on with that cluster, name any further directory that the earlier run had"
 		}
 		loss := describeLoss(s.countOther(p.Charter, h))
 		switch {
@@ -55,8 +55,7 @@ func (s *branch) checkOthers(h *timeline) error {
 func describeLoss(c count, err error) string {
 	switch {
 	case c.ofClients > 0:
-		return fmt.Sprintf("to which clients have written at least %d values that would be missing",
-			c.ofClients)
+		return fmt.Sprintf("with at least %d values that clients have written", c.ofClients)
 	case err != nil:
 		return fmt.Sprintf("which may have values of clients in an unreadable log (%v)", err)
 	case c.partial:
