@@ -233,8 +233,8 @@ func (c *Client) reportEnded() {
 	clear(c.ended)
 }
 
-// blockNs is the latency of calls up to which a driver sleeps in a system call. That takes a thread,
-// but the driver wakes some microseconds sooner than from Go's netpoller.
+// blockNs is the latency of calls up to which a driver sleeps in a system call. That takes a
+// thread, but the driver wakes some microseconds sooner than from Go's netpoller.
 const blockNs = 5_000_000
 
 // sleep waits for a frame, the caller's deadline or an alert. It releases c.mu meanwhile.
