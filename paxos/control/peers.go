@@ -87,8 +87,8 @@ func peerWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
 		if p.Duplicate {
 			t.add("node %d answers at two addresses, %s and %s, and the second is ignored: two "+
-				"processes run under its id; end one, and empty its state directory", p.Node,
-				p.Address, p.SecondAddress)
+				"processes run under its id; see \"WirepaxosDuplicateNode\" in the runbook",
+				p.Node, p.Address, p.SecondAddress)
 		}
 		_, fault := p.Fault()
 		switch {
