@@ -265,6 +265,11 @@ func TestRedisTools(t *testing.T) {
 	}
 	redistest.Load(t, file).Has(want, "active-time")
 
+	help, err := exec.Command("redis-cli", "-h", host, "-p", port, "help", "zadd").CombinedOutput()
+	if err != nil || !strings.Contains(string(help), "score member") {
+		t.Errorf("redis-cli help zadd: %v\n%s", err, help)
+	}
+
 	store.Do("XADD", "disputed", "1-1", "f", strings.Repeat("x", 16378))
 	exporting(t, file, address).succeeds(`key "disputed": entry 1-1 has a field of a length`)
 	redistest.Load(t, file).Has(store.Describe("active-time"), "active-time")

@@ -8,6 +8,8 @@ import (
 	"wirepaxos/cmd/paxoskv/store"
 )
 
+// commandCommands lacks COMMAND DOCS on purpose. After an error, redis-cli and valkey-cli take
+// their help and hints from their own tables.
 var commandCommands = []command{
 	row("command", -1, parent, func(c *conn, _ [][]byte) error {
 		all := c.allCommands()
@@ -31,7 +33,6 @@ var commandCommands = []command{
 		}
 		return nil
 	}),
-	row("command|docs", -2, 0, documents),
 	row("command|list", -2, 0, listCommands),
 	row("command|getkeys", -3, 0, getKeys),
 }
@@ -92,26 +93,6 @@ func (c *conn) describe(command *store.Command) {
 	for range 4 { // ACL categories, tips, key specifications, subcommands
 		c.out.Array(0)
 	}
-}
-
-// documents writes a minimal COMMAND DOCS reply, which redis-cli uses for completion.
-func documents(c *conn, args [][]byte) error {
-	all := c.allCommands()
-	if len(args) > 2 {
-		all = nil
-		for _, name := range args[2:] {
-			if command := c.find(name); command != nil {
-				all = append(all, command)
-			}
-		}
-	}
-	c.out.Map(len(all))
-	for _, command := range all {
-		c.out.Text(command.Name)
-		c.out.Fields("summary", "see redis.io/commands/"+strings.ToLower(command.Name),
-			"since", "1.0.0", "group", "generic")
-	}
-	return nil
 }
 
 func listCommands(c *conn, args [][]byte) error {

@@ -76,22 +76,21 @@ func TestCommandListsWhatWorks(t *testing.T) {
 		COMMAND LIST FILTERBY PATTERN config => *1 $6 config
 		COMMAND LIST FILTERBY => -ERR syntax error
 		COMMAND INFO monitor => *1 $-1
-		COMMAND DOCS monitor => *0
+		COMMAND DOCS => -ERR unknown subcommand 'DOCS'. Try COMMAND HELP.
 		COMMAND GETKEYS nosuch a => -ERR Invalid command specified
 		COMMAND GETKEYS get a b => -ERR Invalid number of arguments specified for command
 		MONITOR => -ERR this server has no MONITOR
 	`)
 }
 
-// redis-cli completes what COMMAND DOCS names, and libraries route by COMMAND.
+// Libraries route by COMMAND.
 func TestCommandDescribesAll(t *testing.T) {
 	c := start(t, nil).dial(0)
 	var n int
 	if _, err := fmt.Sscanf(c.do("COMMAND COUNT"), ":%d", &n); err != nil {
 		t.Fatal(err)
 	}
-	for line, elements := range map[string]int{"COMMAND": n, "COMMAND INFO": n, "COMMAND LIST": n,
-		"COMMAND DOCS": 2 * n, "COMMAND DOCS get nosuch": 2} {
+	for line, elements := range map[string]int{"COMMAND": n, "COMMAND INFO": n, "COMMAND LIST": n} {
 		got := c.do(line)
 		if !strings.HasPrefix(got, fmt.Sprintf("*%d ", elements)) ||
 			!strings.Contains(got, " $3 get ") {

@@ -34,7 +34,7 @@ var sentinelAllowed = strings.Fields(`auth hello ping quit info role post host:
 	subscribe psubscribe unsubscribe punsubscribe acl acl|whoami
 	client client|id client|info client|getname client|setname client|setinfo client|reply
 	client|no-evict client|tracking client|trackinginfo client|caching client|getredir
-	command command|count command|docs command|getkeys command|info command|list`)
+	command command|count command|getkeys command|info command|list`)
 
 // offers reports whether the client's port has a command, which is named as in its row.
 func (c *conn) offers(name string) bool {
