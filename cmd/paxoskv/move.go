@@ -14,7 +14,7 @@ import (
 )
 
 const aboutAddresses = `An address is host:port, redis://[[user:]password@]host[:port], the same with
-rediss:// for TLS, or unix:///path.`
+rediss:// for TLS, or unix:///path. valkey:// and valkeys:// work too.`
 
 const exportDetails = `The program that reads the output of "export -" may pause for a minute at
 most.

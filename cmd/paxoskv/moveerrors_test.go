@@ -57,7 +57,7 @@ func TestBadFiles(t *testing.T) {
 		{"", good[:len(good)-12], `in key "last" of database 1: the data is cut off`},
 		{"", good[:len(good)-3], `after key "last" of database 1: the data is cut off`},
 		{"", strings.Replace(good, "first", "First", 1), "the checksum is wrong"},
-		{"", "REDIS0015" + good[9:], "RDB version 15, and paxoskv reads up to 14"},
+		{"", "VALKEY081\x18\x03odd\x00", `key "odd": paxoskv cannot read values of type 24 in Valkey`},
 		{"", "REDIS0009\x07\x01j\x00\x00", `key "j": paxoskv has no values of the module type`},
 		{"", "", "is empty"},
 		{"", "# access denied\n", "is empty"},

@@ -13,6 +13,9 @@ var referencesScript string
 // downgrade translates a write of Redis 8 or Valkey 9 into Redis 7.0 commands, and returns other
 // writes unchanged. Only effective writes are replicated, so conditions can be dropped.
 func downgrade(args []string) (commands [][]string) {
+	if args[0] == "DELEX" && len(args) > 1 {
+		return [][]string{{"DEL", args[1]}}
+	}
 	if len(args) < 4 {
 		return [][]string{args}
 	}

@@ -55,6 +55,9 @@ func (s Server) parse() (*url.URL, error) {
 		address = "redis://" + address
 	}
 	u, err := url.Parse(address)
+	if err == nil { // valkey-cli has its own names for the same schemes
+		u.Scheme = strings.Replace(u.Scheme, "valkey", "redis", 1)
+	}
 	switch {
 	case err == nil && u.Scheme == "unix" && u.Path != "":
 		return u, nil

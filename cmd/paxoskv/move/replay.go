@@ -3,7 +3,6 @@ package move
 import (
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,7 +98,7 @@ func shape(args []string) [][]byte {
 // restore decodes a RESTORE and imports its value with put, which splits values that are too large.
 func (i *importer) restore(from origin, args []string) (err error) {
 	k := rdb.Key{Database: from.database, Name: from.key}
-	k.Value, err = rdb.Undump([]byte(args[3]), math.MaxInt64)
+	k.Value, err = rdb.UndumpAny([]byte(args[3]))
 	if err != nil {
 		return i.skip(fmt.Errorf("%v: %w", from, err))
 	}

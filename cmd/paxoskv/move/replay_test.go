@@ -31,6 +31,7 @@ func TestTranslate(t *testing.T) {
 		"HSETEX h fnx fields 1 f v KEEPTTL": "HSET h f v",
 		"HSETEX h FIELDS 1 f v PXAT 5":      "HSETEX h FIELDS 1 f v PXAT 5",
 		"HGETDEL fields FIELDS 2 f g":       "HDEL fields f g",
+		"DELEX k":                           "DEL k",
 		"XACKDEL k g IDS":                   "XACKDEL k g IDS",
 	} {
 		var all []string

@@ -21,6 +21,9 @@ type decoder struct {
 	version int
 	budget  int64 // bytes of memory that values may still take
 
+	// importing is false in the state machine, which must decode as all releases of its level do.
+	importing bool
+
 	allocate func(bytes int) // see UndumpMetered
 	parse    func(score string)
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 // ErrPayload says that a payload's checksum is wrong, or that its version is unknown.
@@ -30,17 +31,28 @@ func Undump(payload []byte, limit int64) (Value, error) {
 // before parsing a score. Either may be nil, or may panic.
 func UndumpMetered(payload []byte, limit int64, allocate func(bytes int),
 	parse func(score string)) (Value, error) {
+	return undump(payload, decoder{budget: limit, allocate: allocate, parse: parse})
+}
+
+// UndumpAny is Undump without a limit, and for a payload of any version. Its results may change
+// with each release, so the state machine must not call it.
+func UndumpAny(payload []byte) (Value, error) {
+	return undump(payload, decoder{budget: math.MaxInt64, importing: true})
+}
+
+func undump(payload []byte, d decoder) (Value, error) {
 	end := len(payload) - 2 - 8
 	if end < 0 {
 		return Value{}, ErrPayload
 	}
 	version := int(binary.LittleEndian.Uint16(payload[end:]))
 	sum := binary.LittleEndian.Uint64(payload[end+2:])
-	if !isKnown(version) || checksum(0, payload[:end+2]) != sum {
+	accepted := d.importing || isKnown(version)
+	if !accepted || checksum(0, payload[:end+2]) != sum {
 		return Value{}, ErrPayload
 	}
-	d := decoder{in: bytes.NewReader(payload[:end]), version: version, budget: limit,
-		allocate: allocate, parse: parse}
+	d.in = bytes.NewReader(payload[:end])
+	d.version = version
 	v := d.value(d.byte())
 	if d.unsupported != "" {
 		d.fail(Unsupported{d.unsupported})

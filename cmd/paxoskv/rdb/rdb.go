@@ -5,8 +5,9 @@
 // value, a version and a checksum (payload.go). A value has one of several forms (value.go). Small
 // ones are packed into a string (packed.go), and so are the entries of a stream (stream.go).
 //
-// The package reads what Redis up to 8.8 and Valkey 7 to 9 write. It writes the plain forms, in
-// the oldest version that has them: that of Redis 5, or that of Redis 7.0 for streams.
+// The package reads what Redis up to 8.8 and Valkey 7 to 9.1 write. A later version adds types and
+// opcodes, so its files are read up to the first unknown one. The package writes the plain forms,
+// in the oldest version that has them: that of Redis 5, or that of Redis 7.0 for streams.
 //
 // Input is untrusted: memory is allocated as bytes arrive, never from a declared length. Dump and
 // Undump run in the state machine, so changing their results needs a new feature level.
@@ -97,7 +98,7 @@ const (
 	plainVersion  = 9  // Redis 5
 	streamVersion = 10 // Redis 7.0
 	newestVersion = 14 // Redis 8.8
-	valkeyVersion = 80 // Valkey 9, whose forms from 22 on are its own
+	valkeyVersion = 80 // Valkey 9.0; from this version on, the forms from 22 on are Valkey's own
 )
 
 func isKnown(version int) bool { return version <= newestVersion || version == valkeyVersion }
@@ -129,11 +130,13 @@ const (
 	formTimedPack    = 25
 	formStream4      = 26 // has the ids of idempotent producers
 	formStream5      = 27 // has pending entries without a consumer
+	formArray        = 28
 )
 
-// Opcodes between keys.
+// Opcodes between keys. New ones count down, as new type bytes count up. Those below opSlot are not
+// the same to Redis and Valkey.
 const (
-	lowestOp     = 243 // unknown here, and not the same to Redis and Valkey
+	lowestOp     = 128 // an unknown byte from here on is not followed by a key's name
 	opSlot       = 244
 	opFunctions  = 245
 	opModule     = 247

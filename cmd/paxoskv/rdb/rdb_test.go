@@ -187,6 +187,47 @@ func TestForms(t *testing.T) {
 	}
 }
 
+// anArray is as Redis 8.8 writes a short string, an integer, a float and a long string.
+const anArray = "\x04\x01\x00" + "\x00\x03\x01y" + "\x01\x01" + time9 +
+	"\x02\x02\x00\x00\x00\x00\x00\x00\xf8?" + "\x03\x00\x09aaaaaaaaa"
+
+// An import takes known types of any version. RESTORE takes only what it took in earlier releases.
+func TestLaterVersions(t *testing.T) {
+	const timedHash = "\x18" + time9 + "\x01\x00\x01a\x01b"
+	valkeyHash := "\x16\x01\x01a\x01b" + strings.Repeat("\xff", 8)
+	for _, test := range []struct {
+		version    uint16
+		body, want string
+	}{
+		{15, timedHash, "[a b]"},
+		{81, valkeyHash, "[a b]"},
+		{15, valkeyHash, "values of type 22 in Redis's RDB version 15"},
+		{81, timedHash, "values of type 24 in Valkey's RDB version 81"},
+		{14, "\x1c" + anArray, "has no arrays"},
+		{81, "\x1c" + anArray, "values of type 28 in Valkey's"},
+		{14, "\x1c\x01\x00\x00\x04", "an array is malformed"},
+	} {
+		payload := withChecksum(test.version, test.body)
+		header := fmt.Sprintf("REDIS%04d", test.version)
+		if test.version >= valkeyVersion {
+			header = fmt.Sprintf("VALKEY%03d", test.version)
+		}
+		file := header + test.body[:1] + "\x01k" + test.body[1:] + "\xff\x00" + zeros
+		for _, got := range []string{fmt.Sprint(UndumpAny(payload)), fmt.Sprint(readAll([]byte(file)))} {
+			if !strings.Contains(got, test.want) {
+				t.Errorf("%d %q: got %s, want %s", test.version, test.body, got, test.want)
+			}
+		}
+		if _, err := Undump(payload, 1<<20); err == nil || errors.As(err, new(Unsupported)) {
+			t.Errorf("%d %q: RESTORE gets %v", test.version, test.body, err)
+		}
+	}
+	_, err := readAll([]byte("REDIS0015\x00\x01k\x01v\xf2\x01\x02"))
+	if !strings.Contains(fmt.Sprint(err), `after key "k": paxoskv cannot read records of type 242`) {
+		t.Errorf("an unknown opcode: %v", err)
+	}
+}
+
 // Files may have zipmaps. RESTORE refuses them on every version of the store.
 func TestZipmap(t *testing.T) {
 	for body, want := range map[string]string{
@@ -229,12 +270,13 @@ func TestReaderGoesOn(t *testing.T) {
 	r, err := NewReader(bufio.NewReader(strings.NewReader("REDIS0012" + "\xf7" + aModule +
 		"\xfa\x0erepl-stream-db\xc0\x03" + "\xf5\x0a#!lua a\nxx" + "\xfe\x02\xf4\x01\x02\x03" +
 		"\xfc" + time9 + "\x07\x01j" + aModule + "\xfc" + time9 + "\x02\x01e\x00" + "\x00\x01a\x01b" +
-		"\xfd\x02\x00\x00\x00\x00\x01c\x01d" + "\x1c\x01n")))
+		"\xfd\x02\x00\x00\x00\x00\x01c\x01d" + "\x1c\x01r" + anArray + "\x1d\x01n")))
 	must(t, err)
 	for _, want := range []string{`library "#!lua a": paxoskv has no functions`,
 		`key "j" of database 2: paxoskv has no values of the module type ReJSON-RL`,
-		"2 a 0 b", "2 c 2000 d",
-		`in key "n" of database 2: paxoskv cannot read values of type 28`} {
+		"2 a 0 b", "2 c 2000 d", `key "r" of database 2: paxoskv has no arrays`,
+		`in key "n" of database 2: paxoskv cannot read values of type 29 in Redis's RDB version 12: ` +
+			"remove such data from the source, or use a newer paxoskv"} {
 		k, err := r.Next()
 		got := fmt.Sprintf("%d %s %d %s", k.Database, k.Name, k.Deadline, k.Text)
 		if err != nil {

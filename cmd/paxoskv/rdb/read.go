@@ -28,20 +28,16 @@ func Begins(first []byte) bool {
 	return strings.HasPrefix(string(first), "REDIS") || strings.HasPrefix(string(first), "VALKEY")
 }
 
-// NewReader reads the header of a file.
+// NewReader reads the header of a file of any version.
 func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{d: decoder{in: in}}
+	r := &Reader{d: decoder{in: in, importing: true}}
 	header := r.d.fixed(9)
 	if !r.d.ok() {
 		return nil, r.d.err
 	}
 	version, err := strconv.Atoi(strings.TrimLeft(string(header), "REDISVALKY"))
-	switch {
-	case !Begins(header) || err != nil || version < 1:
+	if !Begins(header) || err != nil || version < 1 {
 		return nil, errors.New("the data is no RDB file")
-	case !isKnown(version):
-		return nil, fmt.Errorf("the data has RDB version %d, and paxoskv reads up to %d (Redis 8.8) "+
-			"and %d (Valkey 9): use a newer paxoskv", version, newestVersion, valkeyVersion)
 	}
 	r.d.version = version
 	return r, nil
@@ -113,7 +109,7 @@ func (r *Reader) between(op byte, k *Key) {
 	case opModule:
 		r.Modules = append(r.Modules, d.module())
 	default:
-		d.fail(fmt.Errorf("paxoskv cannot read records of type %d", op))
+		d.unknown("records", op)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 
 // value reads a value of some form.
 func (d *decoder) value(form byte) (v Value) {
-	if form >= formValkeyHash && (form == formValkeyHash) != (d.version == valkeyVersion) {
-		d.unknown(form)
+	if !d.knows(form) {
+		d.unknown("values", form)
 		return v
 	}
 	switch form {
@@ -31,14 +31,57 @@ func (d *decoder) value(form byte) (v Value) {
 		return Value{Kind: "stream", Stream: d.stream(form)}
 	case formModule:
 		d.unsupported = "values of the module type " + d.module()
+	case formArray:
+		d.skipArray()
+		d.unsupported = "arrays"
 	default:
-		d.unknown(form)
+		d.unknown("values", form)
 	}
 	return v
 }
 
-func (d *decoder) unknown(form byte) {
-	d.fail(fmt.Errorf("paxoskv cannot read values of type %d", form))
+// knows reports whether a type byte means to the data's writer what it means to value.
+func (d *decoder) knows(form byte) bool {
+	switch {
+	case form < formValkeyHash:
+		return true
+	case d.version >= valkeyVersion:
+		return form == formValkeyHash
+	case form == formArray:
+		return d.importing
+	}
+	return form != formValkeyHash
+}
+
+// unknown fails at a type byte or an opcode. Nothing says how long its data is.
+func (d *decoder) unknown(what string, code byte) {
+	writer := "Redis"
+	if d.version >= valkeyVersion {
+		writer = "Valkey"
+	}
+	d.fail(fmt.Errorf("paxoskv cannot read %s of type %d in %s's RDB version %d: remove such data "+
+		"from the source, or use a newer paxoskv", what, code, writer, d.version))
+}
+
+// skipArray skips an array of Redis 8.8: a count, perhaps the position of ARINSERT, and elements
+// with an index and a tag each.
+func (d *decoder) skipArray() {
+	const text, integer, float, shortText = 0, 1, 2, 3
+	n := d.number()
+	if d.number() != 0 {
+		d.number()
+	}
+	for ; n > 0 && d.ok(); n-- {
+		d.number()
+		switch d.number() {
+		case text, shortText:
+			d.bytes()
+		case integer, float:
+			d.fixed(8)
+		default:
+			d.expect(false, "an array is malformed")
+		}
+	}
 }
 
 // isEmpty reports whether a value is an empty collection, which cannot be a key.
