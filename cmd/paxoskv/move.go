@@ -71,10 +71,28 @@ functions. That follows no writes: stop its clients first. If the server's INFO
 shows writes during the copy, nothing is imported. With --once, such writes
 cause only a warning.
 
-These newer commands are translated: MSETEX, HSETEX without an expiry time,
-HGETDEL, XACKDEL, XDELEX, and stream trims with DELREF or ACKED. If such a trim
-skips a pending entry, it raises the stream's max-deleted-entry-id. The BITOP
-operators of Redis 8, AGGREGATE COUNT, XNACK and IDMP are not translated.
+If the server is a replica, import also connects to the master that it names,
+with the same password and TLS files, and asks for INFO. It advises the switch
+only if the store has reached that master's offset. It fails if the replica
+stays behind for 10 s, or has lost a master that cannot be asked. If only the
+master cannot be asked, it says how to check. So it does with --once or SCAN.
+
+A cluster of one shard is imported like any server, if it allows CLUSTER NODES.
+For several shards, import an RDB file of each master with --add. If the store
+already has a key of the file, nothing is imported and the key is named. With
+--skip the store keeps its value, and gets the file's other keys.
+
+With --skip a key is either as in the source or absent. A key that misses a
+write is deleted, and so is one that is computed from a key that is left out.
+It comes back only if the source replaces it as a whole, as by SET, or by DEL
+and new writes. The last lines count these keys, and name the first 20. The
+source may have emptied some of them since. If every key is left out, the import
+fails.
+
+These newer commands are translated: DELEX, MSETEX, HSETEX without an expiry
+time, HGETDEL, XACKDEL, XDELEX, and stream trims with DELREF or ACKED. If such a
+trim skips a pending entry, it raises the stream's max-deleted-entry-id. The
+BITOP operators of Redis 8, AGGREGATE COUNT, XNACK and IDMP are not translated.
 
 While import replays commands, no key expires: until import prints "done",
 TTL shows thousands of years. The import ends with a pass over all keys that
@@ -130,10 +148,11 @@ key of the store expires before that.` + usage.More + importDetails,
 	f.StringVar(&i.Source.KeyFile, "source-tls-key", "",
 		"PEM file with its private key (default: the same file)")
 	f.BoolVar(&i.Flush, "flush", false, "delete all keys of the store, once the source is checked")
+	f.BoolVar(&i.Add, "add", false, "add an RDB file to the store's keys, as for a cluster's shards")
 	f.BoolVar(&i.Skip, "skip", false,
 		"leave out keys and commands that the store cannot take, and name each")
 	f.BoolVar(&i.Once, "once", false, "end by itself when the copy of a server has caught up")
-	usage.GroupFlags(c, "Common", "to password-file source-password-file flush skip once")
+	usage.GroupFlags(c, "Common", "to password-file source-password-file flush add skip once")
 	usage.GroupFlags(c, "TLS", "tls-ca source-tls-ca source-tls-cert source-tls-key")
 	return c
 }

@@ -166,7 +166,8 @@ func TestLongBrokenImports(t *testing.T) {
 	from := "redis://" + source.Address
 	source.Fill(60)
 	importing(t, "redis://"+cutOff(t, source.Address, 200_000), address, "--flush").fails(
-		"has closed the connection: at byte", ` key "`, "the store has only a part")
+		"has closed the connection: at byte", ` key "`, "client-output-buffer-limit",
+		"the store has only a part")
 	store := redistest.Dial(t, address)
 	store.Must("SET precious 1")
 	before := store.Describe()

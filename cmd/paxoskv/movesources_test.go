@@ -2,7 +2,9 @@ package main
 
 import (
 	"compress/gzip"
+	"encoding/binary"
 	"fmt"
+	"hash/crc64"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/cmd/paxoskv/resp"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )
@@ -137,4 +140,23 @@ func TestNewerStreamWrites(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", lines, got, want)
 		}
 	}
+}
+
+// Ordinary keys of later releases are imported, from a file and from a payload.
+func TestLaterReleases(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	address, _ := startAlone(t)
+	source, store := redistest.Start(t, "--rdbchecksum", "no"), redistest.Dial(t, address)
+	source.Fill(36)
+	want, body := source.Describe("active-time"), string(read(t, source.Save())[9:])
+	for _, header := range []string{"REDIS0015", "VALKEY081"} {
+		piping(t, header+body, address).succeeds()
+		store.Has(want, "active-time")
+	}
+	payload := []byte("\x00\x01v\x0f\x00") // a string, in version 15
+	sum := ^crc64.Update(^uint64(0), crc64.MakeTable(0x95ac9329ac4bc9b5), payload)
+	restore := []string{"RESTORE", "k", "0", string(binary.LittleEndian.AppendUint64(payload, sum))}
+	piping(t, string(resp.Append(nil, restore...)), address).succeeds("has 1 key ")
+	importing(t, "valkey://"+source.Address, address, "--flush", "--once").succeeds("done: ")
 }

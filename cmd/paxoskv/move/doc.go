@@ -10,4 +10,9 @@
 // commands if it is large (put.go). Commands are replayed unchanged, except for expiry times and
 // newer commands (replay.go, deadlines.go, downgrade.go). All are sent in batches, and every reply
 // is checked (import.go).
+//
+// A key that the store cannot take may be left out, with all that depends on it (skip.go,
+// effect.go). The files of a cluster's shards are added to each other (add.go). A server must have
+// all keys (source.go), and the import advises the switch only once the store has its last write
+// (lastcheck.go), or that of its master (primary.go).
 package move

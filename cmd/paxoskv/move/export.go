@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/internal/atomicfile"
@@ -156,8 +157,8 @@ func (e Export) ask(l *link) (end func(size int64) error, err error) {
 
 // lostIn explains an error from an rdb.Reader on this connection.
 func (l *link) lostIn(err error) error {
-	if errors.Is(err, rdb.ErrCutOff) {
-		return fmt.Errorf("%s has closed the connection: %w", l.name, err)
+	if errors.Is(err, rdb.ErrCutOff) || errors.Is(err, syscall.ECONNRESET) {
+		return fmt.Errorf("%w: %w", l.lost(io.EOF), err)
 	}
 	return fmt.Errorf("%s: %w", l.name, err)
 }

@@ -46,11 +46,12 @@ func (i *importer) fromFiles(ctx context.Context) error {
 			}
 		}
 	}
-	return i.load(ctx, files)
+	return i.load(ctx, files, "")
 }
 
-// load reads the files twice, so that a corrupt or oversized one leaves the store untouched.
-func (i *importer) load(ctx context.Context, files []file) error {
+// load reads the files twice, so that a corrupt or oversized one leaves the store untouched. note
+// ends the last line.
+func (i *importer) load(ctx context.Context, files []file, note string) error {
 	if err := i.validate(ctx, files); err != nil {
 		return err
 	}
@@ -64,7 +65,7 @@ func (i *importer) load(ctx context.Context, files []file) error {
 	}
 	summary, err := i.finish()
 	if err == nil {
-		i.printf("done: %s", summary)
+		i.printf("done: %s%s", summary, note)
 	}
 	return err
 }
@@ -75,7 +76,12 @@ func (i *importer) validate(ctx context.Context, files []file) error {
 	if err := i.readAll(ctx, files); err != nil {
 		return err
 	}
+	if err := i.checkTaken(); err != nil {
+		return err
+	}
 	switch {
+	case i.Add:
+		return i.admitAdded()
 	case i.commands == 0:
 		i.need -= i.stale
 	case !i.edits:
@@ -157,6 +163,8 @@ func (i *importer) replayAll(ctx context.Context, in *resp.Reader, name string, 
 				name, whole))
 		case err != nil:
 			return fmt.Errorf("%s is damaged after byte %d: %w", name, whole, err)
+		case i.Add:
+			return fmt.Errorf("%s has commands, and %w", name, errAddsOnlyRDB)
 		}
 		if err := i.replay(commands); err != nil {
 			return err

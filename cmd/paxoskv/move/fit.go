@@ -53,13 +53,13 @@ func (i *importer) askRoom() error {
 
 // weigh counts a key in the validation pass. It fails if the store would refuse the value.
 func (i *importer) weigh(k *rdb.Key) error {
-	if !i.checking || i.trial != nil || i.limit == 0 && !i.replaces {
+	atStake := i.limit > 0 || i.replaces || i.Add
+	if !i.checking || i.trial != nil || !atStake {
 		return nil
 	}
 	size, err := store.Footprint(k, i.level)
 	if err != nil {
-		return i.skip(fmt.Errorf("the store refuses %v: %w", origin{"RESTORE", k.Database, k.Name},
-			err))
+		return fmt.Errorf("the store refuses %v: %w", origin{"RESTORE", k.Database, k.Name}, err)
 	}
 	i.need, i.last = i.need+int64(size), int64(min(size, i.maxCommand))
 	if k.Deadline != 0 && k.Deadline <= time.Now().UnixMilli() {
@@ -75,10 +75,7 @@ func (i *importer) try(from origin, args []string) error {
 		return i.errTooLarge("at least")
 	}
 	r := store.Request{Protocol: 2, Database: from.database,
-		Wall: time.Duration(time.Now().UnixNano()), Commands: [][][]byte{make([][]byte, len(args))}}
-	for n, arg := range args {
-		r.Commands[0][n] = []byte(arg)
-	}
+		Wall: time.Duration(time.Now().UnixNano()), Commands: [][][]byte{asBytes(args)}}
 	result := i.trial.Apply(replica.Command{Data: r.Append(nil), Level: i.level})
 	if text, refused := bytes.CutPrefix(result[1:], []byte("-")); refused {
 		return i.skip(fmt.Errorf("the store refuses %v: %s", from, bytes.TrimSpace(text)))

@@ -21,6 +21,10 @@ type follower struct {
 	control *link // for queries; nil until dialled
 	steps   chan step
 	applied int64 // the offset applied to the store
+
+	inCluster bool
+	atStart   replication // of the source
+	doubt     error       // why the source's master cannot be asked; see primary.go
 }
 
 // step is a batch of complete commands and transactions.
@@ -32,6 +36,9 @@ type step struct {
 
 // fromServer copies a server's keys, and follows its writes until ctx ends.
 func (i *importer) fromServer(ctx context.Context) (err error) {
+	if i.Add {
+		return errAddsOnlyRDB
+	}
 	if err := i.open(ctx); err != nil {
 		return err
 	}
@@ -51,7 +58,7 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 		i.Warn("%v; copying with SCAN and DUMP, which follows no writes: "+
 			"its writers must be stopped",
 			err)
-		return i.fromScan(ctx)
+		return i.fromScan(ctx, f.replicaNote())
 	} else if err != nil {
 		return err
 	}
@@ -65,29 +72,22 @@ func (i *importer) fromServer(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case lost != nil:
-		return errWhole{fmt.Errorf("%w (its log says why; if it is the limit of an output buffer, "+
-			"raise client-output-buffer-limit for replicas); %s: all up to some moment, but perhaps "+
-			"not the last writes", lost, summary)}
+		return errPartial(lost, summary)
 	case i.Once:
-		i.printf("done: %s", summary)
+		i.printf("done: %s%s", summary, f.replicaNote())
 	default:
 		return f.lastCheck(summary)
 	}
 	return nil
 }
 
-// lastCheck advises switching over only if the source has had no further writes.
-func (f *follower) lastCheck(summary string) error {
-	switch writes, err := f.stillWrites(); {
-	case err != nil:
-		return errWhole{fmt.Errorf("cannot ask %s for later writes: %w; %s, which is all if its "+
-			"clients were stopped before Ctrl-C", f.source.name, err, summary)}
-	case writes:
-		return errWhole{fmt.Errorf("clients still write to %s; %s, but not those writes: stop the "+
-			"clients, and import again with --flush", f.source.name, summary)}
+// explain adds the common cause to an error if the source has dropped the importer.
+func (f *follower) explain(err error) error {
+	if err == nil || !f.source.closed {
+		return err
 	}
-	f.printf("done: %s; switch the clients over now", summary)
-	return nil
+	return fmt.Errorf("%w (its log says why; if it is the limit of an output buffer, raise "+
+		"client-output-buffer-limit for replicas)", err)
 }
 
 func (f *follower) close() {
@@ -110,11 +110,17 @@ func (f *follower) copy(ctx, running context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	return f.explain(f.receive(ctx, running))
+}
+
+// receive imports the RDB file with which the source answers PSYNC.
+func (f *follower) receive(ctx, running context.Context) error {
 	go func() { // a source drops a replica that is silent for a minute
 		for ticks := time.Tick(time.Second); running.Err() == nil; <-ticks {
 			_, _ = f.source.Write([]byte("\n")) // reading shows an error
 		}
 	}()
+	f.tryPrimary()
 	end, err := f.source.receive()
 	if err != nil {
 		return err
@@ -130,6 +136,9 @@ func (f *follower) copy(ctx, running context.Context) error {
 			return err
 		}
 		defer checked.Close()
+		if err := f.checkTaken(); err != nil {
+			return err
+		}
 		if err := f.admit(false); err != nil { // the writes that follow need room
 			return err
 		}
@@ -158,26 +167,6 @@ func (f *follower) putFile(ctx context.Context, from io.Reader, end func(int64) 
 	}
 	f.database = r.Selected
 	f.printf("%s %s, %s, in %s", f.verb(), count(f.keys, "key"), megabytes(r.Offset()), f.took())
-	return nil
-}
-
-// checkSource refuses a server that does not have all keys, or that is a store.
-func (f *follower) checkSource() error {
-	name := f.source.name
-	info, err := f.source.info("server")
-	if err != nil {
-		return err
-	}
-	if _, ok := info["paxoskv_version"]; ok {
-		return fmt.Errorf("%s is a paxoskv: export it, and import the file", name)
-	}
-	switch cmp.Or(info["redis_mode"], info["server_mode"]) {
-	case "cluster":
-		return fmt.Errorf("%s is a node of a cluster, and has only some of its keys: move the keys "+
-			"of all nodes into one Redis first", name)
-	case "sentinel":
-		return fmt.Errorf("%s is a Sentinel: name the server that it watches", name)
-	}
 	return nil
 }
 
@@ -228,8 +217,8 @@ func (f *follower) read(running context.Context, base int64) {
 	}
 }
 
-// follow applies steps. When ctx ends it fetches the source's offset, and returns once it has
-// caught up. lost is set if the source disconnected first.
+// follow applies steps. When ctx ends it fetches the offset of the last write, and returns once it
+// has caught up. lost is set if the source disconnected or stalled first.
 func (f *follower) follow(ctx context.Context) (lost, err error) {
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
@@ -241,24 +230,31 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 				return nil, err
 			}
 			if err := f.flush(); err != nil || s.err != nil {
-				return f.source.lost(s.err), err
+				return f.explain(f.source.lost(s.err)), err
 			}
 			f.applied = s.offset
+			w.advanced = time.Now()
 		case <-ticks.C:
 			// Some sources start streaming only after the first ACK. Errors surface on the read
 			// side.
 			_ = f.source.send("REPLCONF", "ACK", strconv.FormatInt(f.applied, 10))
 			wanted := ctx.Err() != nil || f.Once // check first, or the offset could be stale
-			switch offset, err := f.offset(); {
+			switch source, err := f.ownReplication(); {
 			case err != nil:
 				if f.isDue() {
 					f.printf("the source does not say how far it is: %v", err)
 				}
 			case wanted && !ending:
-				ending, w.goal = true, offset
+				ending, w.goal = true, source.offset
+				if !f.Once {
+					w.goal = f.lastOffset(source)
+				}
+				w.advanced = time.Now()
 				f.printf("taking the last writes: the store is not ready before \"done\"")
+			case ending && f.applied >= source.offset && time.Since(w.advanced) > stallTimeout:
+				return f.errStalled(source, w.goal), nil
 			default:
-				f.report(&w, offset, ending)
+				f.report(&w, source, ending)
 			}
 		}
 	}
@@ -267,23 +263,32 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 
 // watch tracks the replication lag.
 type watch struct {
-	goal    int64 // an offset of the source
-	asked   time.Time
-	inStep  bool
-	printed int64 // commands
+	goal     int64 // an offset of the source
+	asked    time.Time
+	advanced time.Time // when the store last got a step, or the import began to end
+	inStep   bool
+	printed  int64 // commands
 }
 
 // maxLag is the highest replication lag that counts as "in step".
 const maxLag = time.Second
 
 // report prints whether the store has caught up with the source's offset.
-func (f *follower) report(w *watch, offset int64, ending bool) {
+func (f *follower) report(w *watch, source replication, ending bool) {
+	offset := source.offset
 	reached, late := f.applied >= w.goal, time.Since(w.asked) > maxLag
 	switch {
+	case source.linkDown:
+		if w.inStep || f.isDue() {
+			f.printf("%s has lost its master %s, and gets no writes", f.source.name, source.primary)
+		}
+		w.inStep = false
 	case !ending && !w.inStep && (f.applied >= offset || reached && !late):
 		w.inStep = true
 		f.printf("in step with %s: stop its clients, then press Ctrl-C here", f.source.name)
 	case !f.isDue():
+	case ending && f.applied >= offset:
+		f.printf("waiting until %s has its master's last writes", f.source.name)
 	case ending || late && f.applied < offset:
 		w.inStep = false
 		f.printf("%s behind %s", megabytes(max(offset-f.applied, 0)), f.source.name)
@@ -296,41 +301,18 @@ func (f *follower) report(w *watch, offset int64, ending bool) {
 	}
 }
 
-// offset returns the source's replication offset.
-func (f *follower) offset() (offset int64, err error) {
+// ownReplication returns the source's place in the replication stream.
+func (f *follower) ownReplication() (r replication, err error) {
 	if f.control == nil {
 		f.control, err = f.Source.dial(context.Background(), nil)
 		if err != nil {
-			return 0, err
+			return r, err
 		}
 	}
-	info, err := f.control.info("replication")
+	r, err = f.control.replication()
 	if err != nil {
 		f.control.Close()
 		f.control = nil
-		return 0, err
 	}
-	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
-}
-
-// stillWrites reports whether the source has writes that the store is missing. Deletions do not
-// count, since the source replicates one for each expired key.
-func (f *follower) stillWrites() (bool, error) {
-	goal, err := f.offset()
-	if err != nil { // the source may have closed a link that was idle
-		goal, err = f.offset()
-	}
-	for err == nil && f.applied < goal {
-		s := <-f.steps
-		for _, args := range s.commands {
-			if isWrite(args) && args[0] != "DEL" && args[0] != "UNLINK" {
-				return true, nil
-			}
-		}
-		f.applied = s.offset
-		if f.applied < goal {
-			err = s.err
-		}
-	}
-	return false, err
+	return r, err
 }

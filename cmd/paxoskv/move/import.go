@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/cmd/paxoskv/resp"
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -19,6 +18,7 @@ type Import struct {
 	Source Server // an Address without "://" is the path of a file or a directory, or "-"
 	To     Server
 	Flush  bool      // delete the store's keys first; else it must have none
+	Add    bool      // keep the store's keys, and add those of an RDB file
 	Skip   bool      // leave out what the store cannot take, and go on
 	Once   bool      // do not follow a server beyond the end of the copy
 	Out    io.Writer // for the progress
@@ -30,9 +30,11 @@ type importer struct {
 	Import
 	progress
 	room
+	skipping
+	overlap
 	target     *link
 	maxCommand int  // size limit of a command
-	replaces   bool // the store had keys
+	replaces   bool // the store had keys, which Flush deletes
 	checking   bool // validation pass: nothing is sent
 	changed    bool // the store may have been modified
 	holding    bool // see deadlines.go
@@ -40,12 +42,19 @@ type importer struct {
 	edits      bool // the source has commands other than RESTORE
 
 	batch    []byte
-	sent     []origin // of each command in batch
-	selected int      // the store's database after batch
-	database int      // of the source's next command
+	sent     []request // the commands of batch, and those that were left out between them
+	withheld int       // about the size of the latter
+	selected int       // the store's database after batch
+	database int       // of the source's next command
 
-	keys, expired, commands, skipped, hyperLogLogs int64
-	warned                                         map[string]bool
+	keys, expired, commands, hyperLogLogs int64
+}
+
+// request is a command whose outcome is not yet tracked.
+type request struct {
+	origin
+	args    []string
+	refusal error // why it is not sent, or nil
 }
 
 // origin names a command in errors.
@@ -56,8 +65,7 @@ type origin struct {
 }
 
 func (o origin) String() string {
-	return fmt.Sprintf("%.40s of %s", strings.ToUpper(o.command),
-		(&rdb.Key{Database: o.database, Name: o.key}).Where())
+	return fmt.Sprintf("%.40s of %v", strings.ToUpper(o.command), key{o.database, o.key})
 }
 
 // batchBytes is about how much is read or sent at once.
@@ -66,7 +74,12 @@ const batchBytes = 1 << 20
 // Run imports. Cancelling ctx aborts it, or finishes it cleanly once it is following a server. An
 // error is one line that describes the state of the store.
 func (o Import) Run(ctx context.Context) error {
-	i := &importer{Import: o, progress: newProgress(o.Out), warned: map[string]bool{}}
+	if o.Add && o.Flush {
+		return errors.New("--add keeps the store's keys, and --flush deletes them: give only one")
+	}
+	i := &importer{Import: o, progress: newProgress(o.Out)}
+	i.skipping = skipping{left: keySet{}, wrong: keySet{}, warned: map[string]bool{}}
+	i.duplicates = keySet{}
 	from := i.fromFiles
 	if strings.Contains(o.Source.Address, "://") {
 		from = i.fromServer
@@ -82,11 +95,14 @@ func (o Import) Run(ctx context.Context) error {
 		return errors.New("interrupted; nothing was imported")
 	case !i.changed:
 		return fmt.Errorf("%w; nothing was imported", err)
+	case o.Add:
+		return fmt.Errorf("%w; the store has only a part of this file: import the first file again "+
+			"with --flush, and add the others", err)
 	}
 	return fmt.Errorf("%w; the store has only a part: import again with --flush", err)
 }
 
-// errWhole is an error that leaves the store with a consistent copy of the source.
+// errWhole is an error after the import has finished. It says itself what the store has.
 type errWhole struct{ error }
 
 // open connects to the store and checks that it can take an import.
@@ -109,12 +125,12 @@ func (i *importer) open(ctx context.Context) (err error) {
 		return err
 	}
 	n, err := i.size()
-	i.replaces = n > 0
+	i.replaces = n > 0 && !i.Add
 	if err != nil {
 		return err
-	} else if n > 0 && !i.Flush {
-		return fmt.Errorf("the store at %s has %s: --flush deletes all of them first",
-			i.target.name, count(n, "key"))
+	} else if i.replaces && !i.Flush {
+		return fmt.Errorf("the store at %s has %s: --flush deletes all of them first, and --add "+
+			"adds an RDB file to them", i.target.name, count(n, "key"))
 	}
 	if err := i.awaitLevel(ctx); err != nil {
 		return err
@@ -169,6 +185,7 @@ func (i *importer) size() (sum int64, err error) {
 
 // begin is called once the source has been validated, or if the store is empty.
 func (i *importer) begin() (err error) {
+	i.taken = 0
 	if i.Flush {
 		i.changed = true
 		_, err = i.target.do("FLUSHALL")
@@ -178,9 +195,9 @@ func (i *importer) begin() (err error) {
 
 // add adds commands to the batch: all of them, or none if the store cannot take one.
 func (i *importer) add(from origin, commands ...[]string) error {
-	if from.database < 0 || from.database >= store.Databases {
-		return i.skip(fmt.Errorf("%v: paxoskv has only the databases 0 to %d", from,
-			store.Databases-1))
+	if !isDatabase(from.database) {
+		return i.skipWrite(from, commands[0],
+			fmt.Errorf("%v: paxoskv has only the databases 0 to %d", from, store.Databases-1))
 	}
 	for _, args := range commands {
 		size := 0
@@ -188,10 +205,12 @@ func (i *importer) add(from origin, commands ...[]string) error {
 			size += len(arg) + len("$12345678\r\n\r\n")
 		}
 		if size > i.maxCommand {
-			return i.skip(fmt.Errorf("%v is too large: it has %s in one piece, and paxoskv takes %s",
+			return i.skipWrite(from, commands[0], fmt.Errorf(
+				"%v is too large: it has %s in one piece, and paxoskv takes %s",
 				from, megabytes(int64(size)), megabytes(int64(i.maxCommand))))
 		}
 	}
+	i.taken++
 	if i.checking {
 		for _, args := range commands {
 			i.wide = i.wide || len(args) > maxForced
@@ -209,7 +228,8 @@ func (i *importer) add(from origin, commands ...[]string) error {
 		commands = append([][]string{{"SELECT", strconv.Itoa(i.selected)}}, commands...)
 	}
 	for _, args := range commands {
-		i.batch, i.sent = resp.Append(i.batch, i.forced(args)...), append(i.sent, from)
+		i.batch = resp.Append(i.batch, i.forced(args)...)
+		i.sent = append(i.sent, request{origin: from, args: args})
 		if len(i.batch) >= batchBytes {
 			if err := i.flush(); err != nil {
 				return err
@@ -230,44 +250,37 @@ func (i *importer) flush() error {
 		defer close(written)
 		_, _ = i.target.Write(i.batch) // the replies show an error
 	}()
-	for _, from := range i.sent {
-		reply, err := i.target.in.Reply()
-		if refusal, ok := reply.(resp.Error); ok {
-			if err = fmt.Errorf("the store refuses %v: %w", from, refusal); says(err, "ERR") ||
-				says(err, "WRONGTYPE") || says(err, "NOGROUP") {
-				err = i.skip(err)
-			}
-		} else if err != nil {
-			err = fmt.Errorf("%w, at %v", i.target.lost(err), from)
-		}
-		if err != nil {
+	for _, r := range i.sent {
+		if err := i.settle(r); err != nil {
 			return err // Run closes the connection, which ends the goroutine
 		}
 	}
 	<-written
 	clear(i.sent)
 	i.batch, i.sent = i.batch[:0], i.sent[:0]
-	return nil
+	i.withheld = 0
+	return i.deleteWrong()
 }
 
-// maxWarned bounds how many warnings are remembered, so that each is given once.
-const maxWarned = 1 << 16
-
-// skip handles an item that cannot be imported. It returns nil if the import continues.
-func (i *importer) skip(why error) error {
-	switch {
-	case !i.Skip:
-		return fmt.Errorf("%w (--skip leaves it out)", why)
-	case i.checking:
-		return nil
-	case !i.warned[why.Error()]:
-		i.Warn("left out: %v", why)
+// settle reads the reply to a command of the batch, if the command was sent.
+func (i *importer) settle(r request) error {
+	if r.refusal != nil {
+		return i.track(r, nil, r.refusal)
 	}
-	i.skipped++
-	if len(i.warned) < maxWarned {
-		i.warned[why.Error()] = true
+	reply, err := i.target.in.Reply()
+	if err != nil {
+		return fmt.Errorf("%w, at %v", i.target.lost(err), r.origin)
 	}
-	return nil
+	refusal, refused := reply.(resp.Error)
+	if !refused {
+		return i.track(r, reply, nil)
+	}
+	err = fmt.Errorf("the store refuses %v: %w", r.origin, refusal)
+	if says(err, "ERR") || says(err, "WRONGTYPE") || says(err, "NOGROUP") ||
+		says(err, "BUSYGROUP") {
+		return i.track(r, nil, err)
+	}
+	return err
 }
 
 // finish flushes the last batch and returns a summary for the user.
@@ -279,6 +292,9 @@ func (i *importer) finish() (summary string, err error) {
 		return "", err
 	}
 	n, err := i.size()
+	if err != nil {
+		return "", err
+	}
 	summary = fmt.Sprintf("the store has %s after %s", count(n, "key"), i.took())
 	if i.expired > 0 {
 		summary += fmt.Sprintf(", without %d that had expired", i.expired)
@@ -286,8 +302,16 @@ func (i *importer) finish() (summary string, err error) {
 	if i.hyperLogLogs > 0 {
 		summary += " (no command here reads " + count(i.hyperLogLogs, "HyperLogLog") + ")"
 	}
-	if i.skipped > 0 {
-		summary += fmt.Sprintf("; left out: %d", i.skipped)
+	left := i.left.size()
+	if left+i.skipped > 0 {
+		summary += fmt.Sprintf("; left out: %d", left+i.skipped)
 	}
-	return summary, err
+	if left == 0 {
+		return summary, nil
+	}
+	i.printf("left out %s: %v", count(left, "key"), i.left)
+	if n == 0 || i.taken == 0 {
+		return "", errWhole{fmt.Errorf("every key of the source was left out; %s", summary)}
+	}
+	return summary, nil
 }

@@ -41,6 +41,7 @@ type link struct {
 	in   resp.Reader
 
 	wantsCertificate bool // the server has asked for one
+	closed           bool // an error has said that the server has closed the connection
 }
 
 func (l *link) Read(b []byte) (int, error) {
@@ -227,6 +228,7 @@ func (l *link) lost(err error) error {
 		return fmt.Errorf("%s has been silent for %v", l.name, idleTimeout)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
 		errors.As(err, new(*net.OpError)):
+		l.closed = true
 		return fmt.Errorf("%s has closed the connection", l.name)
 	}
 	return fmt.Errorf("%s: %w", l.name, err)

@@ -3,6 +3,7 @@ package move
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error) error) error {
 	for {
 		k, err := r.Next()
+		var unsupported rdb.Unsupported
 		switch {
 		case ctx.Err() != nil:
 			return errInterrupted
@@ -25,12 +27,14 @@ func (i *importer) putAll(ctx context.Context, r *rdb.Reader, explain func(error
 					r.Modules)
 			}
 			return nil
-		case errors.As(err, new(rdb.Unsupported)):
-			err = i.skip(err)
-		case err != nil:
-			return explain(err)
-		default:
+		case err == nil:
 			err = i.put(&k)
+		case !errors.As(err, &unsupported):
+			return explain(err)
+		case unsupported.What == "functions":
+			err = i.skip(err)
+		default:
+			err = i.skipKey(&k, err)
 		}
 		if err != nil {
 			return err
@@ -55,8 +59,16 @@ func (i *importer) put(k *rdb.Key) error {
 		i.expired++
 		return nil
 	}
+	if i.Add && i.checking {
+		if err := i.lookUp(k); err != nil {
+			return err
+		}
+	} else if i.duplicates.has(key{k.Database, k.Name}) {
+		return i.skipKey(k,
+			fmt.Errorf("%s: the store already has it, and keeps its value", k.Where()))
+	}
 	if err := i.weigh(k); err != nil {
-		return err
+		return i.skipKey(k, err)
 	}
 	i.warnOfHyperLogLog(k, string(k.Text[:min(len(k.Text), hyperLogLogHeader)]))
 	first, more := split(k.Name, k.Value)

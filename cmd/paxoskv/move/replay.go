@@ -64,21 +64,27 @@ func (i *importer) replay(commands [][]string) (err error) {
 // write sends a translated command. name is the original command's name.
 func (i *importer) write(name string, args []string) error {
 	from := origin{command: name, database: i.database}
+	if name == "FLUSHALL" || name == "SWAPDB" { // the store may lack the selected database
+		from.database = 0
+	}
 	command, err := store.Check(shape(args))
 	if command != nil && command.First > 1 && command.First < len(args) {
 		from.key = args[command.First]
 	} else if args[0] == "EVAL" && len(args) > 3 {
 		from.key = args[3]
+	} else if args[0] == "XGROUP" && len(args) > 2 {
+		from.key = args[2]
 	} else if len(args) > 1 {
 		from.key = args[1]
 	}
 	switch {
 	case args[0] == "HSETEX":
-		return i.skip(fmt.Errorf("%v: paxoskv has no fields of hashes that expire", from))
+		return i.skipWrite(from, args,
+			fmt.Errorf("%v: paxoskv has no fields of hashes that expire", from))
 	case store.Lookup([]byte(args[0])) == nil:
-		return i.skip(fmt.Errorf("%v: paxoskv has no such command", from))
+		return i.skipWrite(from, args, fmt.Errorf("%v: paxoskv has no such command", from))
 	case err != nil:
-		return i.skip(fmt.Errorf("%v: %w", from, err))
+		return i.skipWrite(from, args, fmt.Errorf("%v: %w", from, err))
 	case args[0] == "RESTORE":
 		return i.restore(from, args)
 	case args[0] == "SET":
@@ -100,7 +106,7 @@ func (i *importer) restore(from origin, args []string) (err error) {
 	k := rdb.Key{Database: from.database, Name: from.key}
 	k.Value, err = rdb.UndumpAny([]byte(args[3]))
 	if err != nil {
-		return i.skip(fmt.Errorf("%v: %w", from, err))
+		return i.skipWrite(from, args, fmt.Errorf("%v: %w", from, err))
 	}
 	unit := "PX"
 	for _, option := range args[4:] {

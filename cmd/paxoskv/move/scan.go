@@ -22,14 +22,15 @@ type scanner struct {
 	read   int64  // keys
 }
 
-// fromScan copies a server that forbids replication, with SCAN and DUMP.
-func (i *importer) fromScan(ctx context.Context) error {
+// fromScan copies a server that forbids replication, with SCAN and DUMP. See load for note.
+func (i *importer) fromScan(ctx context.Context, note string) error {
 	source, err := i.Source.dial(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
 	defer context.AfterFunc(ctx, func() { source.Close() })()
+	_, _ = source.do("READONLY") // or a replica in cluster mode would redirect every read
 	s := scanner{importer: i, source: source, expiry: "PEXPIRETIME"}
 	if _, err := source.do(s.expiry, ""); err != nil { // before Redis 7
 		s.expiry = "PTTL"
@@ -47,7 +48,7 @@ func (i *importer) fromScan(ctx context.Context) error {
 		}
 		i.Warn("%s", wrote)
 	}
-	return i.load(ctx, []file{f})
+	return i.load(ctx, []file{f}, note)
 }
 
 // changes returns the source's count of writes since it last saved, or 0 if it does not tell.

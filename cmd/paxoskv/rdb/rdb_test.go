@@ -213,7 +213,8 @@ func TestLaterVersions(t *testing.T) {
 			header = fmt.Sprintf("VALKEY%03d", test.version)
 		}
 		file := header + test.body[:1] + "\x01k" + test.body[1:] + "\xff\x00" + zeros
-		for _, got := range []string{fmt.Sprint(UndumpAny(payload)), fmt.Sprint(readAll([]byte(file)))} {
+		fromFile := fmt.Sprint(readAll([]byte(file)))
+		for _, got := range []string{fmt.Sprint(UndumpAny(payload)), fromFile} {
 			if !strings.Contains(got, test.want) {
 				t.Errorf("%d %q: got %s, want %s", test.version, test.body, got, test.want)
 			}
@@ -223,7 +224,8 @@ func TestLaterVersions(t *testing.T) {
 		}
 	}
 	_, err := readAll([]byte("REDIS0015\x00\x01k\x01v\xf2\x01\x02"))
-	if !strings.Contains(fmt.Sprint(err), `after key "k": paxoskv cannot read records of type 242`) {
+	const want = `after key "k": paxoskv cannot read records of type 242`
+	if !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("an unknown opcode: %v", err)
 	}
 }
