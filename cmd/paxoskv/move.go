@@ -74,8 +74,9 @@ cause only a warning.
 If the server is a replica, import also connects to the master that it names,
 with the same password and TLS files, and asks for INFO. It advises the switch
 only if the store has reached that master's offset. It fails if the replica
-stays behind for 10 s, or has lost a master that cannot be asked. If only the
-master cannot be asked, it says how to check. So it does with --once or SCAN.
+stays behind for 10 s, or if the master no longer answers. If the master cannot
+be asked from the start, import says how to check, and fails only if the replica
+reports its link as down. With --once or SCAN it does not wait for the master.
 
 A cluster of one shard is imported like any server, if it allows CLUSTER NODES.
 For several shards, import an RDB file of each master with --add. If the store

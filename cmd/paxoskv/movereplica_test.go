@@ -59,19 +59,22 @@ func TestImportFromReplica(t *testing.T) {
 	m.succeeds("is a replica of "+replica.Address, switchOver)
 	store.Has(primary.Describe())
 
+	m = importing(t, from, address, "--flush")
+	m.awaitInStep()
 	primary.Must("CONFIG SET requirepass new") // the replica's link stays
+	m.endsWithoutSwitch(false, "may have lost its master")
+
 	m = importing(t, from, address, "--flush")
 	m.awaitInStep()
 	m.endsWithoutSwitch(true, "set a key on the master", "its master cannot be asked", "check that")
 
-	primary.Must("ACL SETUSER default nopass")
 	m = importing(t, from, address, "--flush")
 	m.awaitInStep()
-	primary.Must("CONFIG SET requirepass new", "CLIENT KILL TYPE replica", "INCR orders")
+	primary.Must("CLIENT KILL TYPE replica", "INCR orders")
 	if !m.Prints("and gets no writes") {
 		t.Error("the import does not report the lost master")
 	}
-	m.endsWithoutSwitch(false, "has lost its master, which cannot be asked", "the store has 1 key ")
+	m.endsWithoutSwitch(false, "may have lost its master", "the store has 1 key ")
 }
 
 // Another server at the master's address says nothing about the replica's stream.

@@ -22,9 +22,10 @@ type follower struct {
 	steps   chan step
 	applied int64 // the offset applied to the store
 
-	inCluster bool
-	atStart   replication // of the source
-	doubt     error       // why the source's master cannot be asked; see primary.go
+	inCluster  bool
+	atStart    replication // of the source
+	doubt      error       // why the source's master cannot be asked; see primary.go
+	forewarned bool        // doubt has been set from the start
 }
 
 // step is a batch of complete commands and transactions.

@@ -28,10 +28,10 @@ func (f *follower) lastCheck(summary string) error {
 	switch {
 	case source.primary == "" || f.doubt == nil:
 		f.printf("done: %s; switch the clients over now", summary)
-	case source.linkDown:
-		return errWhole{fmt.Errorf("the replica %s has lost its master, which cannot be asked either "+
-			"(%w); %s, but perhaps not the master's last writes: import from the master with --flush, "+
-			"or %s", name, f.doubt, summary, checkLastWrite)}
+	case source.linkDown || !f.forewarned:
+		return errWhole{fmt.Errorf("the replica %s may have lost its master, which cannot be "+
+			"asked (%w); %s, but perhaps not the master's last writes: import from the master "+
+			"with --flush, or %s", name, f.doubt, summary, checkLastWrite)}
 	default:
 		f.printf("done: %s; that is all that the replica %s has, but its master cannot be asked "+
 			"(%v): %s", summary, name, f.doubt, checkLastWrite)

@@ -44,7 +44,8 @@ const (
 // tryPrimary warns early if the last check will not be able to ask the source's master.
 func (f *follower) tryPrimary() {
 	f.lastOffset(f.atStart)
-	if f.doubt != nil {
+	f.forewarned = f.doubt != nil
+	if f.forewarned {
 		f.Warn("cannot ask the master for its last write: %v; to be sure of it, stop the clients, "+
 			"set a key on the master, and wait until the store has that key before Ctrl-C", f.doubt)
 	}
