@@ -40,10 +40,10 @@ Memory:
 
 A replica lets garbage grow to a sixth of the heap before it collects. If the
 data is in trees, garbage may grow to the size of the heap, and during a
-checkpoint it may grow further. If you set GOGC or GOMEMLIMIT, Go's own rules
-apply instead. Returning unused memory to the system takes longer if many
-millions of keys or elements remain, and pauses during a checkpoint or an
-export.
+checkpoint or a deletion it may grow further. If you set GOGC or GOMEMLIMIT,
+Go's own rules apply instead. Returning unused memory to the system takes
+longer if many millions of keys or elements remain, and pauses during a
+checkpoint or an export.
 
 The budget of a script:
 

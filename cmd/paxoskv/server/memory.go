@@ -57,10 +57,20 @@ var (
 
 // Apply implements replica.Machine.
 func (c *gcScheduler) Apply(command replica.Command) []byte {
+	c.wakeCollector()
+	return c.Store.Apply(command)
+}
+
+// Expire implements replica.DeadlineMachine.
+func (c *gcScheduler) Expire(t replica.Tick) {
+	c.wakeCollector()
+	c.Store.Expire(t)
+}
+
+func (c *gcScheduler) wakeCollector() {
 	if len(c.applying) < cap(c.applying) { // nobody else sends
 		c.applying <- c.Bytes()
 	}
-	return c.Store.Apply(command)
 }
 
 // Digest implements replica.VerifiedMachine. Like a checkpoint, it excludes collections.
@@ -100,7 +110,8 @@ func (c *gcScheduler) try(collect func(), urgent bool) bool {
 }
 
 // collectEarly calls collect whenever garbage exceeds garbageLimit, until ctx ends. It returns at
-// once if GOGC or GOMEMLIMIT is set.
+// once if GOGC or GOMEMLIMIT is set. While the store shrinks it collects only if that is urgent:
+// see shrinkage.isFalling.
 func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -108,7 +119,7 @@ func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}}
 	var live, scanned, before uint64
-	for data := 0; ctx.Err() == nil; {
+	for data, lastData := 0, 0; ctx.Err() == nil; {
 		metrics.Read(heap)
 		if heap[0].Value.Uint64() != live { // later on the scannable bytes include garbage
 			live, scanned = heap[0].Value.Uint64(), heap[1].Value.Uint64()
@@ -120,8 +131,11 @@ func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 		}
 		before = all
 		begun := time.Now()
-		if limit < live && all > live+limit {
-			c.try(collect, all > live+live/4*3) // urgent shortly before the runtime would collect
+		urgent := all > live+live/4*3 // shortly before the runtime would collect
+		mayWait := data < lastData && !urgent
+		lastData = data
+		if limit < live && all > live+limit && !mayWait {
+			c.try(collect, urgent)
 		}
 		// Collections of little garbage get a tenth of the time at most.
 		time.Sleep(min(max(writingInterval, 9*time.Since(begun)), growingInterval))

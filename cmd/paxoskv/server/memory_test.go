@@ -45,7 +45,35 @@ func TestCollectsEarly(t *testing.T) {
 	runtime.KeepAlive(more)
 }
 
-// A write wakes the collector, and tells it the size of the store.
+// Garbage stays while the store shrinks, and is collected afterwards.
+func TestEarlyCollectionWaitsForDeletion(t *testing.T) {
+	t.Setenv("GOGC", "")
+	t.Setenv("GOMEMLIMIT", "")
+	strings := make([]byte, 512<<20) // never touched, so not resident
+	runtime.GC()
+	more := make([]byte, 200<<20)
+	c := &gcScheduler{applying: make(chan int, 5)}
+	for mb := 5; mb > 0; mb-- {
+		c.applying <- mb << 20
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	var unread []int // sizes, at each collection
+	c.collectEarly(ctx, func() {
+		unread = append(unread, len(c.applying))
+		if len(c.applying) == 0 {
+			cancel()
+		}
+	})
+	// Only the second size shows that the store shrinks.
+	if !slices.Equal(slices.Compact(unread), []int{5, 4, 0}) {
+		t.Errorf("it collects with %v sizes to come", unread)
+	}
+	runtime.KeepAlive(strings)
+	runtime.KeepAlive(more)
+}
+
+// A write or a tick wakes the collector, and tells it the size of the store.
 func TestWritesWakeTheCollector(t *testing.T) {
 	c := New(Config{}).gcScheduler.applying
 	s := &gcScheduler{Store: store.New(), applying: c}
@@ -56,6 +84,10 @@ func TestWritesWakeTheCollector(t *testing.T) {
 		if len(c) != 1 || <-c != want {
 			t.Fatalf("the collector is not told of %d bytes", want)
 		}
+	}
+	s.Expire(replica.Tick{})
+	if len(c) != 1 {
+		t.Error("the collector is not told of a tick")
 	}
 }
 
