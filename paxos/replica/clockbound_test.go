@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -49,4 +50,18 @@ func TestClockBoundIsCurrent(t *testing.T) {
 	if excess < time.Second {
 		t.Errorf("a value that took a second gives an excess of %v", excess)
 	}
+}
+
+// The loop compares the bound with the log's timestamps, so a bound never passes for exact.
+func TestClockBoundKnowsItsExcess(t *testing.T) {
+	all, _ := localWith(t, 1, func(*Config) {})
+	ctx := within(t, stalltest.Timeout)
+	for range 100 {
+		_, err := all[0].Submit(ctx, []byte("x"))
+		must(t, err)
+		if bound, excess, ok := all[0].ClockBound(); ok && excess > 0 && excess <= bound {
+			return
+		}
+	}
+	t.Error("the excess is never between 0 and the bound")
 }
