@@ -44,8 +44,8 @@ func (s *branch) checkOthers(h *timeline) error {
 		case loss != "":
 			s.lose("%s, %s: they are dropped, and its files stay", holds, loss)
 		case isEarlierRun:
-			s.printf("this run replaces an earlier recovery, 0x%016x, and keeps all its writes; "+
-				"start no node from a directory that only the earlier run was given", p.Cluster)
+			s.printf("this run replaces an earlier recovery, 0x%016x: start no node from a "+
+				"directory that only the earlier run was given", p.Cluster)
 		}
 	}
 	return nil
