@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// A large command is thousands of calls. They join the lane's queue one batch at a time, so other
-// commands pass them. Only the last one gives the state machine work, so a replica declines no
-// other, and the others are exempt from the quota of an overload.
+// A large command is thousands of calls. It waits once for the commands that came before it. Its
+// calls then join the lane's queue one batch at a time, so later commands pass them. Only the last
+// call gives the state machine work, so a replica declines no other, and the others are exempt from
+// the quota of an overload.
 
 // bulkBatch is the number of calls in a batch.
 const bulkBatch = 32
@@ -31,8 +32,11 @@ func (c *Caller) StartAll(calls []Call) {
 		}
 		return
 	}
-	for i := range len(calls) - 1 {
-		calls[i].exempt = true
+	l := &c.lanes[Command]
+	l.arrivals++
+	for i := range calls {
+		calls[i].arrival = l.arrivals
+		calls[i].exempt = i < len(calls)-1
 	}
 	b := &c.bulk
 	class := min(bits.Len(uint(len(calls)/bulkBatch))/3, len(b.classes)-1)
@@ -54,7 +58,10 @@ func (b *bulk) waits() bool {
 func (b *bulk) send(l *lane) {
 	for !b.waits() && b.commands > 0 {
 		var batch [bulkBatch]*Call
-		calls := b.nextBatch()
+		calls := b.nextBatch(l)
+		if calls == nil {
+			return
+		}
 		for i := range calls {
 			batch[i] = &calls[i]
 		}
@@ -67,12 +74,13 @@ func (b *bulk) send(l *lane) {
 	}
 }
 
-// nextBatch takes a batch from the next class that has a command. There must be one.
-func (b *bulk) nextBatch() []Call {
-	for {
+// nextBatch takes a batch from the next class whose command has had its wait in the lane. It
+// returns nil if there is none.
+func (b *bulk) nextBatch(l *lane) []Call {
+	for range b.classes {
 		b.turn = (b.turn + 1) % len(b.classes)
 		queue := b.classes[b.turn]
-		if len(queue) == 0 {
+		if len(queue) == 0 || l.hasOlder(&queue[0][0]) {
 			continue
 		}
 		calls := queue[0]
@@ -85,9 +93,10 @@ func (b *bulk) nextBatch() []Call {
 		b.commands--
 		return calls
 	}
+	return nil
 }
 
-// giveUp follows that of the lane.
+// giveUp drops the queued commands that have ended. Call it after lane.giveUp.
 func (b *bulk) giveUp(c *Caller, ended func(*Call) bool) {
 	if b.waits() && ended(b.last) {
 		b.last = nil

@@ -74,7 +74,7 @@ type uploadRun struct {
 
 const workNs = 10e6
 
-// uploadBeside sends a large command while others wait for a state machine that takes workNs each.
+// uploadBeside sends a large command beside other callers, whose commands take workNs each.
 func uploadBeside(t *testing.T, link line, others int) (u uploadRun) {
 	const parts = 3000
 	r, c := behind(t, &link)
@@ -91,31 +91,43 @@ func uploadBeside(t *testing.T, link line, others int) (u uploadRun) {
 		u.passed++
 		return true
 	}
-	for i := range others {
-		r.start(c, fmt.Sprint("s", i))
+	callers := make([]*Call, others)
+	step := func() {
+		for i, k := range callers {
+			if k == nil || k.Status != 0 {
+				callers[i] = r.start(c, fmt.Sprint("s", i, "@", r.now))
+			}
+		}
+		r.run(1)
 	}
-	r.run(2e9 / stepNs)
+	for range int(2e9 / stepNs) {
+		step()
+	}
 	u = uploadRun{}
 	began, last := r.now, startLarge(c, "a", parts)[parts-1]
 	for last.Status == 0 && r.now-began < 60e9 {
-		r.run(1)
+		step()
 	}
 	u.took = r.now - began
 	return u
 }
 
-// The parts of a large command do not need the state machine, so they do not wait for it. The other
+// A large command waits in line once, since only its last part needs the state machine. The other
 // commands go on, and the answers to parts do not make them try more often.
 func TestLargeCommandInAnOverload(t *testing.T) {
+	const others, lineNs = 64, 64 * workNs
 	for name, link := range map[string]line{
 		"fast": {mbit: 1000, queueKiB: 512, rtt: 2e6},
 		"slow": {mbit: 10, queueKiB: 512, rtt: 2e6},
 		"far":  {mbit: 1000, queueKiB: 512, rtt: 100e6},
 	} {
-		alone, busy := uploadBeside(t, link, 0), uploadBeside(t, link, 10_000)
+		alone, busy := uploadBeside(t, link, 0), uploadBeside(t, link, others)
 		t.Logf("%s link: %+v alone, and %+v in an overload", name, alone, busy)
-		if busy.took > 2*alone.took+10*workNs {
-			t.Error("the large command has waited with the others")
+		if busy.took > 2*alone.took+lineNs {
+			t.Error("the large command has waited in line more than once")
+		}
+		if busy.passed < others/2 {
+			t.Error("the large command has not waited in line")
 		}
 		// The parts in the link's queue delay the others too.
 		if paxos.Time(busy.passed) < busy.took/workNs/4 {

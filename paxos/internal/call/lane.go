@@ -91,6 +91,11 @@ func (l *lane) admit() {
 	}
 }
 
+// hasOlder reports whether a call that has arrived before this one still waits for a sequence.
+func (l *lane) hasOlder(call *Call) bool {
+	return l.first < len(l.waiting) && l.waiting[l.first].arrival < call.arrival
+}
+
 // hasSpan reports whether another call may begin. A query that its replica still holds has no
 // result yet, so others pass it, as far as the sequences reach.
 func (l *lane) hasSpan() bool {
