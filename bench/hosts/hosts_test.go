@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vishvananda/netlink"
-
 	"wirepaxos/bench"
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
@@ -80,18 +78,6 @@ func TestEachLoopGetsAFreeCore(t *testing.T) {
 	chooseCores(hosts, new(0))
 	if slices.Max(cores()) != 0 || slices.Min(cores()) != 0 {
 		t.Errorf("with --core 0 the cores are %v", cores())
-	}
-}
-
-func TestPortOfABondCarriesItsVLAN(t *testing.T) {
-	links := []netlink.Link{
-		&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1, MasterIndex: 2}},
-		&netlink.Bond{LinkAttrs: netlink.LinkAttrs{Index: 2}},
-		&netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Index: 3, ParentIndex: 2, NetNsID: -1}},
-		&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Index: 4, ParentIndex: 1, NetNsID: -1}},
-	}
-	if !isBelow(links, 1, 3) || isBelow(links, 3, 1) || isBelow(links, 1, 4) {
-		t.Error("want only the port below the VLAN")
 	}
 }
 

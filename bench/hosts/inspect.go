@@ -19,6 +19,7 @@ import (
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/topology"
+	"wirepaxos/internal/uplink"
 )
 
 // need is what the measurement asks of a host.
@@ -116,7 +117,7 @@ func (a *agent) checkInterface(i *nic.Interface, f *facts) {
 	const risk = "and tuning it may cut the host off: take another interface, or add --force"
 	switch {
 	case a.need.Force:
-	case carriesSession(i.Index, a.session):
+	case uplink.OfSession(a.session)[i.Index]:
 		f.fault("%s carries this ssh connection, %s", i.Name, risk)
 	case i.DefaultRoute:
 		f.fault("%s carries the default route, %s", i.Name, risk)
@@ -139,48 +140,4 @@ func (a *agent) checkInterface(i *nic.Interface, f *facts) {
 		f.fault("%s has an AF_XDP socket on queue %d: end %s", i.Name, i.Holders[0].Queue,
 			cmp.Or(i.Holders[0].Who(), "its process"))
 	}
-}
-
-// carriesSession reports whether the packets of an ssh session cross an interface. session is
-// "CLIENT PORT SERVER PORT".
-func carriesSession(index int, session string) bool {
-	words := strings.Fields(session)
-	if len(words) != 4 {
-		return false
-	}
-	parse := func(word string) net.IP {
-		address, _, _ := strings.Cut(word, "%") // without its zone
-		return net.ParseIP(address)
-	}
-	client, server := parse(words[0]), parse(words[2])
-	var used []int
-	routes, _ := netlink.RouteGetWithOptions(client, &netlink.RouteGetOptions{SrcAddr: server})
-	for _, r := range routes {
-		used = append(used, r.LinkIndex)
-	}
-	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_ALL) // on an error, the route decides
-	for _, a := range addresses {
-		if a.IP.Equal(server) {
-			used = append(used, a.LinkIndex)
-		}
-	}
-	links, _ := netlink.LinkList() // on an error, only the interfaces themselves count
-	return slices.ContainsFunc(used, func(upper int) bool { return isBelow(links, index, upper) })
-}
-
-// isBelow reports whether an interface is another or lies below it: as a port of a bond or bridge,
-// or as the parent of a VLAN.
-func isBelow(links []netlink.Link, index, upper int) bool {
-	if index == upper || upper == 0 {
-		return index == upper
-	}
-	return slices.ContainsFunc(links, func(l netlink.Link) bool {
-		a := l.Attrs()
-		if a.MasterIndex == upper {
-			return isBelow(links, index, a.Index)
-		}
-		stacked := slices.Contains([]string{"vlan", "macvlan", "ipvlan", "macsec"}, l.Type())
-		hasParentHere := stacked && a.NetNsID < 0
-		return a.Index == upper && hasParentHere && isBelow(links, index, a.ParentIndex)
-	})
 }

@@ -36,6 +36,6 @@ const InterfaceFields = `
   holders_unknown                 the kernel does not report all holders
   unread.driver, unread.queues    why that part could not be read, or ""
   unread.program, unread.rules
-  default_route                   it carries a default route, itself or below another interface
+  default_route                   it carries a default route in use, itself or below another
   changed                         settings that nic restore would put back
   notes                           what could not be read, and why`

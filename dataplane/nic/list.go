@@ -12,6 +12,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/uplink"
 )
 
 // Interface describes a network interface. Scripts read its JSON: names and meanings of fields do
@@ -107,7 +108,7 @@ func List(d Dirs, names ...string) ([]Interface, error) {
 		}
 		links = append(links, l)
 	}
-	carriers, err := defaultRouteCarriers()
+	carriers, _, err := uplink.Defaults()
 	if err != nil {
 		return nil, err
 	}

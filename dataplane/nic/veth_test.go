@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -238,30 +237,6 @@ func TestAttachKeepsOtherProgram(t *testing.T) {
 	}
 }
 
-// A default route also uses the interfaces below the one that it names, but not the other end of a
-// veth.
-func TestLowerLayers(t *testing.T) {
-	at := func(index, above, parent int) netlink.LinkAttrs {
-		return netlink.LinkAttrs{Index: index, MasterIndex: above, ParentIndex: parent}
-	}
-	links := []netlink.Link{
-		&netlink.Device{LinkAttrs: at(2, 4, 0)}, // a port of the bond
-		&netlink.Device{LinkAttrs: at(3, 4, 0)}, // another
-		&netlink.Bond{LinkAttrs: at(4, 0, 0)},
-		&netlink.Vlan{LinkAttrs: at(5, 0, 4)}, // on the bond
-		&netlink.Veth{LinkAttrs: at(6, 0, 7)},
-		&netlink.Veth{LinkAttrs: at(7, 0, 6)},
-		&netlink.Device{LinkAttrs: at(8, 0, 0)},
-	}
-	for from, want := range map[int][]int{5: {2, 3, 4, 5}, 4: {2, 3, 4}, 2: {2}, 6: {6}, 8: {8}} {
-		carriers := map[int]bool{from: true}
-		addLower(carriers, links)
-		if got := slices.Sorted(maps.Keys(carriers)); !slices.Equal(got, want) {
-			t.Errorf("a route over %d uses %v, want %v", from, got, want)
-		}
-	}
-}
-
 // Without Force, no command changes an interface that carries a default route, itself or as the
 // parent of a VLAN.
 func TestDefaultRouteIsGuarded(t *testing.T) {
@@ -311,6 +286,36 @@ func TestDefaultRouteIsGuarded(t *testing.T) {
 		must(t, netlink.RouteDel(route))
 		reported()
 	}
+}
+
+// AWS gives a second interface a default route of a worse metric, and one in a table for its own
+// address. That interface is spare, unless the login uses it.
+func TestSpareInterfaceOfACloud(t *testing.T) {
+	o, _ := newNet(t)
+	_, all, err := net.ParseCIDR("0.0.0.0/0")
+	must(t, err)
+	own, err := netlink.ParseAddr("10.77.0.1/32")
+	must(t, err)
+	must(t, netlink.AddrAdd(vethtest.Link(t, nameB), own))
+	route := func(name string, table, metric int) {
+		must(t, netlink.RouteAdd(&netlink.Route{LinkIndex: vethtest.Link(t, name).Attrs().Index,
+			Dst: all, Scope: netlink.SCOPE_LINK, Table: table, Priority: metric}))
+	}
+	route(nameA, unix.RT_TABLE_MAIN, 100)
+	route(nameB, unix.RT_TABLE_MAIN, 200)
+	route(nameB, 101, 0)
+	rule := netlink.NewRule()
+	rule.Src, rule.Table = own.IPNet, 101
+	must(t, netlink.RuleAdd(rule))
+
+	t.Setenv("SSH_CONNECTION", "10.78.0.2 50000 10.78.0.1 22")
+	must(t, Restore(o, nameB))
+	expect(t, Restore(o, nameA), "carries the default route")
+	if list(t, o, nameB).DefaultRoute || !list(t, o, nameA).DefaultRoute {
+		t.Errorf("want the default route only on %s", nameA)
+	}
+	t.Setenv("SSH_CONNECTION", "10.78.0.2 50000 10.77.0.1 22")
+	expect(t, Restore(o, nameB), "carries this ssh connection", "--force")
 }
 
 // resetsOnAttach is a driver that resets its coalescing when it gets an XDP program, as i40e does.
