@@ -294,6 +294,9 @@ func (w *founding) waits() string {
 	if w.port.Counters().Unsteered > 0 && w.xdp.SlowFD() < 0 {
 		text += "; frames come in on other queues of the NIC: steer them (`wirepaxos nic steer`)"
 	}
+	if why := whyNoFrame(w.spec.File, w.port.Counters()); why != "" {
+		text += "; " + why
+	}
 	if w.keysErr != nil {
 		text += fmt.Sprintf("; the old keys stay: %v", w.keysErr)
 	}

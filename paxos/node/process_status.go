@@ -98,6 +98,11 @@ func (p *Process) explainPorts(s *control.Status) {
 			s.Ports[i].Health = &h
 			s.Trouble = append(s.Trouble, w.Trouble()...)
 			isDeaf = isDeaf || h.State != afxdp.LinkUp
+			isDown := s.Health != nil && s.Health.Verdict == control.Down
+			why := whyNoFrame(p.spec.File, &s.Ports[i].Counters)
+			if why != "" && isDown && !isDeaf {
+				s.Trouble = append(s.Trouble, s.Ports[i].Interface+": "+why)
+			}
 		}
 		if warning := wiring.DeferralWarning(s.Ports[i].Info); warning != "" {
 			s.Trouble = append(s.Trouble, warning)

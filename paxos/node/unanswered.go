@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/outbox"
 )
@@ -51,7 +53,24 @@ func (n *Node) whyNeverAnswered(now paxos.Time) string {
 				sender.Node)
 		}
 	}
-	return fmt.Sprintf("nobody answers over %s, and no node has ever been heard: start the nodes, "+
+	text := fmt.Sprintf("nobody answers over %s, and no node has ever been heard: start the nodes, "+
 		"or give this client their cluster file, --transport and --experiment; then check the "+
 		"links", n.file.Transport)
+	if n.file.LinkLayer() == cluster.LinkEthernet {
+		text += "; " + rawFramesAdvice
+	}
+	return text
+}
+
+// rawFramesAdvice is for a process that has never heard a peer over raw Ethernet.
+const rawFramesAdvice = "if the peers run, the network may drop raw Ethernet frames, as clouds and " +
+	"routers do: then give the nodes IP addresses, with --transport afxdp --link udp4"
+
+// whyNoFrame returns advice for a port that sends raw Ethernet frames and has received none, or "".
+func whyNoFrame(f *cluster.File, c *dataplane.Counters) string {
+	arrived := c.RxFrames + c.RxStrangers + c.Unsteered
+	if f.LinkLayer() != cluster.LinkEthernet || c.TxFrames == 0 || arrived > 0 {
+		return ""
+	}
+	return "no frame has arrived; " + rawFramesAdvice
 }

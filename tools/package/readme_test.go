@@ -31,7 +31,9 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 	for id := 1; id <= 4; id++ {
 		m.sh(id, lines[0])
 	}
-	m.says(m.start(1, "", replica), "node 3 ("+m.words.Replace("MAC3")+") does not answer")
+	alone := m.start(1, "", replica)
+	m.says(alone, "node 3 ("+m.words.Replace("MAC3")+") does not answer")
+	m.says(alone, "--link udp4")
 	must(t, m.end("wirepaxos@1", syscall.SIGTERM)) // a node that waits ends in good order
 	startAll := func() {
 		for id := 1; id <= 3; id++ {
