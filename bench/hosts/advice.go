@@ -23,6 +23,7 @@ var translations = []struct {
 }{
 	{regexp.MustCompile("`?wirepaxos nic tune \\S+ (--queues \\d+)`?"), "add $1 to this command"},
 	{regexp.MustCompile(`\w+ = in the cluster file, or (--core|--interface)`), "$1"},
+	{regexp.MustCompile(`transport = "udp" in the cluster file`), "add --setups udp to this command"},
 	{regexp.MustCompile(`idle = "(\w+)"`), "--idle $1"},
 	{regexp.MustCompile(`start a role and read the mode in its first lines`),
 		"read the mode in the result"},

@@ -106,7 +106,7 @@ func (a *agent) handle(ctx context.Context, m *message) (reply message, err erro
 	return reply, err
 }
 
-// cleanUp leaves the host as it was, and says so. The connection stays alive meanwhile.
+// cleanUp undoes all changes, and reports what still differs. The connection stays alive meanwhile.
 func (a *agent) cleanUp() error {
 	defer wait.Every(heartbeat, func(ctx context.Context) {
 		a.sendUnless(ctx, message{Kind: kindAlive})
@@ -114,7 +114,9 @@ func (a *agent) cleanUp() error {
 	if a.running != nil {
 		a.running.Kill()
 	}
-	err := errors.Join(a.home.restore(setupLayer), a.home.restore(baseLayer), a.home.remove())
+	err := errors.Join(a.home.restore(setupLayer), a.home.restore(baseLayer))
+	differences, unread := a.home.compare()
+	err = errors.Join(err, unread, a.home.remove())
 	if a.allowSleep != nil {
 		a.allowSleep()
 	}
@@ -123,7 +125,7 @@ func (a *agent) cleanUp() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), heartbeat)
 	defer cancel()
-	a.sendUnless(ctx, message{Kind: kindClean, Error: textOf(err)})
+	a.sendUnless(ctx, message{Kind: kindClean, Changes: differences, Error: textOf(err)})
 	return err
 }
 
@@ -133,6 +135,7 @@ type home string
 // Files in a home.
 const (
 	interfaceFile = "interface" // names the interface, from before its first change
+	stateFile     = "before"    // the state of the host at that time
 	logsLink      = "logs"      // points to a directory on a disk, from before that is made
 	jobDir        = "job"
 )

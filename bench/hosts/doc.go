@@ -11,8 +11,8 @@
 //  3. The agents tune their NICs (tuning.go), and report what may still cost speed (findings.go).
 //  4. For each round and set-up, Run plans a cluster with package rig (setups.go). Each agent runs
 //     one of its processes as a child. The client sweeps, and its agent returns the result.
-//  5. Run closes the connections. Each agent ends its child, restores the NIC, and removes its
-//     directory.
+//  5. Run closes the connections. Each agent ends its child, restores the NIC, compares it with
+//     its earlier state (state.go), and removes its directory.
 //
 // Step 5 needs nothing from Run: an agent also takes it when its input ends or stays silent, or
 // when it gets a signal. If the agent itself is killed, its child dies with it, and the script

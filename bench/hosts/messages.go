@@ -33,7 +33,7 @@ const (
 	kindReply  = "reply"
 	kindStep   = "step"  // Text is the client's line about a step of its sweep
 	kindExit   = "exit"  // the job has ended by itself
-	kindClean  = "clean" // the agent's last message
+	kindClean  = "clean" // the agent's last message; its Changes have outlasted the clean-up
 )
 
 // message has the fields of all kinds.

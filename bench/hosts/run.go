@@ -55,7 +55,7 @@ func (h *host) describe() bench.Host {
 		Driver: f.Driver, SpeedMbps: f.SpeedMbps, MTU: f.MTU, Mode: h.mode}
 }
 
-// Run measures the hosts, and returns when they are as they were. After an error, and when ctx
+// Run measures the hosts, and returns when they are cleaned up. After an error, and when ctx
 // ends, the result has the steps that were finished; it is nil if there are none. An error after
 // the first change is a bench.Failure.
 func Run(ctx context.Context, c Config) (*Result, error) {
@@ -88,7 +88,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if unclean := m.close(); unclean != nil {
 		err = errors.Join(err, unclean)
 	} else {
-		m.say("All hosts are as they were.")
+		m.reportState()
 	}
 	if err != nil {
 		err = bench.Failed("%w", err)

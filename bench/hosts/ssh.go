@@ -208,7 +208,7 @@ func orElse(text string, err error) string {
 }
 
 // close ends the connection, and waits until the agent has cleaned up. It returns an error unless
-// the host is known to be as it was.
+// the agent has confirmed that.
 func (c *connection) close() error {
 	c.closeInput()
 	bound := cleanBound

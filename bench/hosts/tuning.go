@@ -94,6 +94,10 @@ func (l *layer) tuneSetup(t *tuning) error {
 	if !t.AFXDP {
 		return nil
 	}
+	// Else the node would do this, and leave an undo log on the host.
+	if _, err := nic.PrepareXDP(l.Options, l.name); err != nil {
+		return err
+	}
 	settings := t.forLoop()
 	if t.BusyPoll {
 		settings.BusyPolling()
@@ -149,8 +153,7 @@ const mayStillSleep = "cores may sleep deeply, which slows the set-ups with inte
 
 // tune makes the changes that all set-ups share, and returns the findings.
 func (a *agent) tune(t *tuning) (findings []string, err error) {
-	err = os.WriteFile(a.home.path(interfaceFile), []byte(a.need.Interface), 0o600)
-	if err != nil {
+	if err := a.home.noteInterface(a.need.Interface); err != nil {
 		return nil, err
 	}
 	base := a.home.layer(baseLayer, a.need.Interface)

@@ -87,7 +87,8 @@ func newNICDetach() *cobra.Command {
 	return nicCommand(&cobra.Command{
 		Use: "detach", Short: "Undo attach",
 		Long: `Removes the pins of the interface, and those of interfaces that are gone. The program is detached
-when the last role ends.`,
+when the last role ends. If it is gone, detach turns LRO and hardware GRO on again, where a role or
+attach has turned them off.`,
 		Example: "  wirepaxos nic detach eth1",
 	}, nic.Detach)
 }
@@ -96,7 +97,8 @@ func newNICRestore() *cobra.Command {
 	return nicCommand(&cobra.Command{
 		Use: "restore", Short: "Undo steer and tune",
 		Long: `Puts every setting back that steer or tune changed, the last change first. It also works after a
-crash of those commands.`,
+crash of those commands. Once no XDP program is attached, it also turns LRO and hardware GRO on
+again, if a role or attach has turned them off.`,
 		Example: "  wirepaxos nic restore eth1 --dry-run",
 	}, nic.Restore)
 }

@@ -10,7 +10,9 @@ Memory:
 Zero-copy with an MTU above 1500 needs UMEM chunks of 4,096 bytes (chunk = 4096)
 on all nodes. A node chooses that size by itself for jumbo frames, and on
 Intel's 82576, 82599 or X520, I210 and I225. A queue then needs 16 MiB of locked
-memory, or eight hugepages.
+memory, or eight hugepages. Amazon's own ena needs that size at any MTU. A node
+chooses it there if its locked memory is unlimited, as for root, and hugepages
+is not "on". Otherwise set chunk = 4096.
 
 In zero-copy mode, an RX ring of 2,048 descriptors ("ethtool -g") doubles the
 memory of a queue, and a ring of 4,096 doubles it again. If a node cannot get

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/internal/quirk"
 	"wirepaxos/internal/sys"
 )
 
@@ -71,10 +71,11 @@ func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, err
 // attach attaches the program in native mode if that works with AF_XDP, else in generic mode.
 func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 	options := link.XDPOptions{Program: prog, Interface: n.index, Flags: link.XDPDriverMode}
-	if below := netdev.RunsBelow(n.driver); below != "" {
-		s.whyGeneric = fmt.Sprintf("%s runs native programs on %s, from where no packet reaches a "+
-			"socket", n.driver, below)
-	} else {
+	s.whyGeneric = quirk.WhyGeneric(n.driver, n.features)
+	if s.whyGeneric == "" {
+		if !quirk.PausesOffloads(n.driver) {
+			n.prepare()
+		}
 		s.link, err = s.attachNative(n, options)
 		if err == nil {
 			s.native = true
@@ -85,6 +86,12 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 		}
 	}
 	if !isTaken(err) {
+		warning, refused := n.checkFixedOffloads()
+		if refused != nil {
+			return refused
+		}
+		s.whyGeneric = joinNotes(s.whyGeneric, warning)
+		n.prepare()
 		options.Flags = link.XDPGenericMode
 		s.link, err = link.AttachXDP(options)
 	}
@@ -132,7 +139,8 @@ func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
 	if _, wordless := cause.(unix.Errno); wordless {
 		why += "; `dmesg` may say more"
 	}
-	if limit := netdev.QueuesForXDP(n.driver, n.allQueues); limit > 0 && n.queues > limit {
+	limit := quirk.QueuesForXDP(n.driver, n.allQueues, n.features.Native())
+	if limit > 0 && n.queues > limit {
 		why += fmt.Sprintf("; it needs as many free queues as it uses, and uses %d of %d: run "+
 			"`wirepaxos nic tune %s --queues %d`", n.queues, n.allQueues, n.name, limit)
 	}

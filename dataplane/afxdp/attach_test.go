@@ -7,6 +7,8 @@ import (
 
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
+
+	"wirepaxos/dataplane/netdev"
 )
 
 // pretend makes ports believe that all interfaces have another driver.
@@ -14,6 +16,114 @@ func pretend(t *testing.T, driver string) {
 	real := driverOf
 	driverOf = func(string) (string, error) { return driver, nil }
 	t.Cleanup(func() { driverOf = real })
+}
+
+// pretendFeatures makes ports believe that all drivers report these XDP features.
+func pretendFeatures(t *testing.T, f netdev.Features) {
+	real := featuresOf
+	featuresOf = func(int) (netdev.Features, int, error) { return f, 1, nil }
+	t.Cleanup(func() { featuresOf = real })
+}
+
+// ixgbevf takes a native program, and drops what it redirects.
+func TestDriverWithoutRedirect(t *testing.T) {
+	newNet(t, 1)
+	ca, cb := ends(LinkEthernet)
+	b := openPort(t, cb)
+	pretendFeatures(t, netdev.Basic)
+	a := openPort(t, ca)
+	if i := a.Info(); i.Mode != "generic" || !contains(i.Note, "drops the packets") {
+		t.Errorf("%+v", i)
+	}
+	exchange(t, a, b)
+}
+
+// The offloads go off before a program is attached, unless the driver pauses them by itself.
+func TestBeforeAttach(t *testing.T) {
+	for _, c := range []struct {
+		driver   string
+		features netdev.Features
+		calls    int
+	}{
+		{"gve", netdev.Basic | netdev.Redirect, 1},
+		{"virtio_net", netdev.Basic | netdev.Redirect, 0},
+		{"virtio_net", netdev.Basic, 1}, // in generic mode
+	} {
+		t.Run(c.driver, func(t *testing.T) {
+			newNet(t, 2)
+			pretend(t, c.driver)
+			pretendFeatures(t, c.features)
+			calls := 0
+			ca, _ := ends(LinkEthernet)
+			ca.BeforeAttach = func(name string) {
+				if !byName(t, name).Attrs().Xdp.Attached {
+					calls++
+				}
+			}
+			openPort(t, ca)
+			if calls != c.calls {
+				t.Errorf("%d calls, want %d", calls, c.calls)
+			}
+		})
+	}
+}
+
+// A generic program makes the kernel warn of an offload that is fixed on. That must not be a panic.
+func TestFixedOffload(t *testing.T) {
+	newNet(t, 1)
+	pretendFeatures(t, netdev.Basic)
+	realOffloads, realPanics := offloadsOf, panicsOnWarn
+	defer func() { offloadsOf, panicsOnWarn = realOffloads, realPanics }()
+	offloadsOf = func(string) (map[string]ethtool.FeatureState, error) {
+		return map[string]ethtool.FeatureState{"rx-gro-hw": {Active: true}}, nil
+	}
+	panicsOnWarn = func() bool { return true }
+	ca, _ := ends(LinkEthernet)
+	_, err := Open(ca)
+	if kind(t, err) != ErrProgram || !contains(err.Error(), "panic_on_warn") {
+		t.Error(err)
+	}
+	panicsOnWarn = func() bool { return false }
+	if i := openPort(t, ca).Info(); i.Mode != "generic" || !contains(i.Note, "tainted") {
+		t.Errorf("%+v", i)
+	}
+}
+
+// Amazon's own ena has zero-copy only with large cells. Copy mode needs no more memory than before.
+func TestCellsOfAmazonsENA(t *testing.T) {
+	const zeroCopy = netdev.Basic | netdev.Redirect | netdev.XSKZeroCopy
+	pretend(t, "ena")
+	defer func(real func() bool) { mayLockAll = real }(mayLockAll)
+	for name, c := range map[string]struct {
+		features        netdev.Features
+		mode, hugepages string
+		unlimited       bool
+		want            int
+	}{
+		"root":              {zeroCopy, ModeAuto, "", true, LargeCell},
+		"limited memory":    {zeroCopy, ModeAuto, "", false, SmallCell},
+		"counted hugepages": {zeroCopy, ModeAuto, HugepagesOn, true, SmallCell},
+		"zero-copy":         {zeroCopy, ModeZeroCopy, HugepagesOn, false, LargeCell},
+		"copy mode":         {zeroCopy, ModeCopy, "", true, SmallCell},
+		"the ena of Linux":  {netdev.Basic | netdev.Redirect, ModeAuto, "", true, SmallCell},
+	} {
+		mayLockAll = func() bool { return c.unlimited }
+		config := &Config{Mode: c.mode, Hugepages: c.hugepages, CellSize: SmallCell}
+		if got := config.cellOn(&nic{driver: "ena", features: c.features, mtu: 1500}); got != c.want {
+			t.Errorf("%s: %d", name, got)
+		}
+	}
+	newNet(t, 1)
+	pretendFeatures(t, zeroCopy)
+	ca, cb := ends(LinkEthernet)
+	ca.Mode, cb.Mode = ModeAuto, ModeAuto
+	mayLockAll = func() bool { return true }
+	large := openPort(t, ca).Info()
+	mayLockAll = func() bool { return false }
+	small := openPort(t, cb).Info()
+	if large.Cell != LargeCell || !contains(small.Note, "chunk = 4096") {
+		t.Errorf("%+v\n%+v", large, small)
+	}
 }
 
 // hv_netvsc and bonds run native programs on other interfaces, from where no packet reaches a
@@ -48,6 +158,7 @@ func TestDriversThatRunProgramsBelow(t *testing.T) {
 func TestTooManyQueues(t *testing.T) {
 	newNet(t, 4)
 	pretend(t, "ena")
+	pretendFeatures(t, 0)
 	refuseNative(t)
 	ca, cb := ends(LinkEthernet)
 	a := openPort(t, ca)

@@ -137,6 +137,11 @@ type Config struct {
 	// name is the interface's primary name.
 	Retune func(name string, polls bool) `json:"-"`
 
+	// BeforeAttach is an optional callback that turns LRO and hardware GRO off, as nic.PrepareXDP
+	// does. It is called before the port attaches an XDP program for which they must be off. Without
+	// it, the kernel may turn them off for good. name is the interface's primary name.
+	BeforeAttach func(name string) `json:"-"`
+
 	// Holder is an optional callback that names the process with a socket on the port's queue, as
 	// nic.Holder.Who does, or returns "". index is that of the interface, which has so many queues.
 	Holder func(index, queues int) string `json:"-"`

@@ -30,10 +30,12 @@ type nic struct {
 	pins      string // directory of the program's pins
 	long      bool   // multi-buffer is enabled, even if the MTU does not need it yet
 
+	beforeAttach func(name string) // Config.BeforeAttach
+
 	// Set by readDriver. Unreported values are zero.
 	driver        string
 	features      netdev.Features
-	hasFeatures   bool     // the kernel reports features
+	hasFeatures   bool     // the features are known
 	segments      int      // buffers that the driver takes for a zero-copy packet
 	rxStep        int      // netdev.Sysfs.RxStep; 0: 1
 	rxRing        int      // descriptors of the NIC's RX ring, if it may have zero-copy
@@ -85,6 +87,7 @@ func usableQueues(name string, allocated int) (now, all int) {
 // Tests replace these to simulate another NIC.
 var (
 	driverOf   = ethtool.DriverName
+	featuresOf = netdev.XDP
 	rxStepOf   = (*netdev.Sysfs).RxStep
 	rxRingOf   = readRxRing
 	coalesceOf = ethtool.GetCoalesce
@@ -101,7 +104,7 @@ func readRxRing(n *nic) int {
 
 // readDriver reads what driver and device report about zero-copy and NUMA.
 func (n *nic) readDriver() {
-	features, segments, err := netdev.XDP(n.index)
+	features, segments, err := featuresOf(n.index)
 	n.features, n.hasFeatures, n.segments = features, err == nil, segments
 	n.driver, _ = driverOf(n.name)
 	n.rxRing = rxRingOf(n)

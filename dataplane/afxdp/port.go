@@ -13,7 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/internal/quirk"
 	"wirepaxos/internal/portcap"
 )
 
@@ -119,11 +119,12 @@ func open(config Config) (*Port, *Error) {
 	}
 	n.readDriver()
 	n.pins = PinFolder(cmp.Or(c.Pins, PinDir), n.index)
+	n.beforeAttach = c.BeforeAttach
 	p := &Port{listener: -1, nic: *n}
 	refused := ""
 	if c.memory == nil { // a reused UMEM keeps its cell size
 		refused = c.fitMTU(n.mtu)
-		c.CellSize = CellFor(c.Mode, c.CellSize, n.mtu, n.rxStep)
+		c.CellSize = c.cellOn(n)
 	}
 	n.long = c.long
 	if err := p.address(n, &c); err != nil {
@@ -146,7 +147,7 @@ func open(config Config) (*Port, *Error) {
 		return nil, err
 	}
 	if flags == 0 && !s.zeroCopy {
-		note = n.whyCopy()
+		note = n.whyCopy(c.CellSize)
 	}
 	p.socket = *s
 	if c.memory == nil {
@@ -267,10 +268,9 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	}
 	if !native {
 		notes = append(notes, p.steering.whyGeneric)
-	} else if below := netdev.RunsBelow(n.driver); below != "" { // an older build attached it
-		notes = append(notes, fmt.Sprintf("the program was attached in the driver, which runs it on "+
-			"%s, and packets from there are lost: end all roles on %s, then run `wirepaxos nic detach "+
-			"%[2]s`", below, n.name))
+	} else if why := quirk.WhyGeneric(n.driver, n.features); why != "" { // an older build attached it
+		notes = append(notes, fmt.Sprintf("the program was attached in the driver, but %s: end all "+
+			"roles on %s, then run `wirepaxos nic detach %[2]s`", why, n.name))
 	}
 	p.info = dataplane.Info{
 		Transport: "afxdp", Mode: mode, Link: p.link.Kind.String(), Interface: n.name,

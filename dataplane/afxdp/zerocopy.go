@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/quirk"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/sys"
 )
@@ -37,6 +38,19 @@ func CellFor(mode string, size, mtu, step int) int {
 	}
 	return size
 }
+
+// cellOn is CellFor for a NIC. If its driver has zero-copy only with large cells, "auto" takes them
+// unless they could exceed the limit on locked memory or the reserved hugepages: copy mode works.
+func (c *Config) cellOn(n *nic) int {
+	canAfford := c.Mode == ModeAuto && c.Hugepages != HugepagesOn && mayLockAll()
+	isWanted := c.Mode == ModeZeroCopy || canAfford
+	if isWanted && n.needsPageChunks() && n.mtu <= LargestMTU(c.CellSize) {
+		return LargeCell
+	}
+	return CellFor(c.Mode, c.CellSize, n.mtu, n.rxStep)
+}
+
+func (n *nic) needsPageChunks() bool { return quirk.NeedsPageChunks(n.driver, n.features.ZeroCopy()) }
 
 func (n *nic) largestMTU(cellSize int) int {
 	if n.long {
@@ -142,12 +156,15 @@ func (n *nic) mtuTooLarge(cellSize int, cause error) *Error {
 
 // whyCopy returns why "auto" got copy mode from a driver that has zero-copy, or "" if the driver
 // has none. The kernel falls back without a reason.
-func (n *nic) whyCopy() string {
+func (n *nic) whyCopy(cellSize int) string {
 	switch {
 	case n.features&netdev.XSKZeroCopy == 0:
 		return ""
 	case len(n.virtioMissing) > 0:
 		return "no zero-copy: " + n.missingOptions()
+	case n.needsPageChunks() && cellSize < LargeCell:
+		return fmt.Sprintf("no zero-copy: %s needs UMEM chunks of a page: use chunk = %d",
+			n.driverName(), LargeCell)
 	}
 	return "no zero-copy: " + n.driverName() + " refused it; `dmesg` may say why"
 }

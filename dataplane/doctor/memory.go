@@ -44,7 +44,22 @@ func (e *exam) cell(n *NIC) int {
 	if i.err != nil {
 		return asked
 	}
-	return afxdp.CellFor(cmp.Or(n.Mode, afxdp.ModeAuto), asked, i.MTU, i.RxStep)
+	mode := cmp.Or(n.Mode, afxdp.ModeAuto)
+	if i.needsPageChunks() && e.takesPageChunks(mode) {
+		return afxdp.LargeCell
+	}
+	return afxdp.CellFor(mode, asked, i.MTU, i.RxStep)
+}
+
+// takesPageChunks reports whether a port in this mode doubles its UMEM for a driver's zero-copy.
+func (e *exam) takesPageChunks(mode string) bool {
+	if mode != afxdp.ModeAuto {
+		return mode == afxdp.ModeZeroCopy
+	}
+	limit, _ := e.limit("Max locked memory")
+	have, _ := e.capabilities()
+	mayLockAll := have&(1<<unix.CAP_IPC_LOCK) != 0 || limit == math.MaxUint64
+	return mayLockAll && !e.need.HugePages
 }
 
 // lockedMemory compares the limit with the UMEM of all queues: the kernel counts for the user, not

@@ -52,6 +52,9 @@ func (e *exam) mtu(n *NIC, i *seen) {
 	case i.MTU > limit && (n.Mode == afxdp.ModeZeroCopy ||
 		n.Mode != afxdp.ModeCopy && e.hasZeroCopy(n, i)):
 		bad(what, tooLong, fix)
+	case cell > e.need.cellFor(n) && i.needsPageChunks():
+		e.green(what, fmt.Sprintf("%d, with UMEM chunks of %d bytes, which %s needs for zero-copy",
+			i.MTU, cell, i.Driver))
 	case cell > e.need.cellFor(n):
 		small := e.need.cell()
 		e.green(what, fmt.Sprintf("%d, with UMEM chunks of %d bytes: with %d this NIC would drop "+

@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/quirk"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 )
@@ -133,7 +134,28 @@ const gveAdvice = "boot a recent kernel on a machine type whose queue format is 
 // hasZeroCopy reports whether the driver binds the queue in zero-copy mode. gve compares a cell
 // with the device's maximum MTU, whatever MTU is set (gve_xsk_pool_enable in gve_main.c).
 func (e *exam) hasZeroCopy(n *NIC, i *seen) bool {
-	return i.XDP.ZeroCopy && (i.Driver != "gve" || holdsMaxMTU(e.cell(n), i))
+	switch {
+	case !i.XDP.ZeroCopy, i.fixedOffload() != "":
+		return false
+	case i.needsPageChunks():
+		return e.cell(n) == afxdp.LargeCell
+	}
+	return i.Driver != "gve" || holdsMaxMTU(e.cell(n), i)
+}
+
+// needsPageChunks reports whether only the driver keeps small cells from having zero-copy.
+func (i *seen) needsPageChunks() bool {
+	fitsSmall := i.MTU <= afxdp.LargestMTU(afxdp.SmallCell)
+	return fitsSmall && quirk.NeedsPageChunks(i.Driver, i.XDP.ZeroCopy)
+}
+
+// whyGeneric is quirk.WhyGeneric.
+func (i *seen) whyGeneric() string {
+	var features netdev.Features
+	if !i.XDP.Native && slices.Contains(i.XDP.Features, netdev.Basic.Names()[0]) {
+		features = netdev.Basic
+	}
+	return quirk.WhyGeneric(i.Driver, features)
 }
 
 // holdsMaxMTU reports whether a cell holds the device's longest packet, without a VLAN tag.
@@ -148,6 +170,9 @@ func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 		return "the virtual machine's NIC lacks what zero-copy needs",
 			fmt.Sprintf("start it with -device virtio-net-pci,…,%s (QEMU), or mode = \"copy\"",
 				strings.Join(i.XDP.Lacks, ","))
+	case i.needsPageChunks():
+		return i.Driver + " has zero-copy only with UMEM chunks of a page",
+			fmt.Sprintf("chunk = %d in the cluster file", afxdp.LargeCell)
 	case i.XDP.ZeroCopy: // see hasZeroCopy
 		fix = "mode = \"copy\" in the cluster file, or --mode copy"
 		if holdsMaxMTU(afxdp.LargeCell, i) {
@@ -166,8 +191,9 @@ func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 
 // mode predicts the mode of a socket from what the driver reports.
 func (e *exam) mode(n *NIC, i *seen) {
-	what, driver, below := n.Interface+" mode", i.Driver, netdev.RunsBelow(i.Driver)
-	limit := netdev.QueuesForXDP(driver, i.Queues.All())
+	what, driver := n.Interface+" mode", i.Driver
+	whyGeneric := i.whyGeneric()
+	limit := quirk.QueuesForXDP(driver, i.Queues.All(), i.XDP.Native)
 	wantsZeroCopy, wantsCopy := n.Mode == afxdp.ModeZeroCopy, n.Mode == afxdp.ModeCopy
 	bad := e.yellow // it runs, but not as well as it could
 	if wantsZeroCopy {
@@ -182,14 +208,15 @@ func (e *exam) mode(n *NIC, i *seen) {
 		e.doubtIf(i.unread.maxMTU, netlinkAdvice)
 	}
 	switch {
-	case below != "" && i.Program != nil && i.Program.Native:
-		e.red(what, fmt.Sprintf("the program on it was attached in the driver %s, which runs it on %s: "+
-			"packets from there are lost", driver, below), fmt.Sprintf("end all roles on %s, then: "+
-			"wirepaxos nic detach %[1]s", n.Interface))
-	case below != "":
-		bad(what, fmt.Sprintf("%s runs native programs on %s, from where no packet reaches a socket: "+
-			"it works in generic mode, where every packet becomes a socket buffer first", driver,
-			below), noZeroCopyAdvice)
+	case whyGeneric != "" && i.Program != nil && i.Program.Native:
+		e.red(what, "the program on it was attached in the driver, but "+whyGeneric,
+			fmt.Sprintf("end all roles on %s, then: wirepaxos nic detach %[1]s", n.Interface))
+	case whyGeneric != "":
+		bad(what, whyGeneric+": it works in generic mode, where every packet becomes a socket buffer "+
+			"first", noZeroCopyAdvice)
+	case i.fixedOffload() != "":
+		bad(what, fmt.Sprintf("%s refuses native XDP, since %s is fixed on: every packet becomes a "+
+			"socket buffer first (generic mode)", driver, i.fixedOffload()), fixedOffloadAdvice)
 	case i.Program != nil && !i.Program.Native:
 		bad(what, "the program on it runs in generic mode: every packet becomes a socket buffer first",
 			takeOff(i.Interface))
@@ -263,47 +290,6 @@ func (e *exam) program(n *NIC, i *seen) {
 		e.red(what, fmt.Sprintf("%q (id %d) is not ours, and an interface can have only one",
 			p.Name, p.ID), takeOff(i.Interface))
 	}
-}
-
-// offloads checks the offloads that change or drop packets before the XDP program sees them.
-func (e *exam) offloads(n *NIC, i *seen) {
-	what := n.Interface + " offloads"
-	e.doubtIf(i.unread.offloads, ethtoolAdvice("-k", n.Interface))
-	var joining []string
-	for name, flag := range map[string]string{"rx-lro": "lro", "rx-gro-hw": "rx-gro-hw"} {
-		// bnxt_en turns both off while it has a program (bnxt_fix_features in bnxt.c).
-		if i.Offloads[name] && i.Driver != "bnxt_en" {
-			joining = append(joining, flag)
-		}
-	}
-	slices.Sort(joining)
-	loses := n.VLAN != 0 && e.losesTags(what, n, i)
-	if len(joining) > 0 {
-		e.yellow(what, "the NIC joins packets ("+strings.Join(joining, ", ")+"), and drivers refuse "+
-			"XDP then", "ethtool -K "+n.Interface+" "+strings.Join(joining, " off ")+" off")
-	}
-	if !loses && len(joining) == 0 {
-		e.green(what, "none that changes packets before the program sees them")
-	}
-}
-
-// losesTags adds a finding and returns true if the NIC strips VLAN tags or filters out our VLAN.
-func (e *exam) losesTags(what string, n *NIC, i *seen) bool {
-	tagged := fmt.Sprintf(", and frames of %s are tagged %d", n.Name, n.VLAN)
-	fix := "wirepaxos nic tune " + n.Interface + " --keep-vlan-tags"
-	stripped := i.Offloads["rx-vlan-hw-parse"]
-	if stripped {
-		e.red(what, "the NIC removes VLAN tags"+tagged, fix)
-	}
-	if !i.Offloads["rx-vlan-filter"] || slices.Contains(i.VLANs, n.VLAN) {
-		return stripped
-	}
-	if i.Fixed["rx-vlan-filter"] {
-		fix = fmt.Sprintf("ip link add link %s name %[1]s.%[2]d type vlan id %[2]d", n.Interface,
-			n.VLAN)
-	}
-	e.red(what, "the NIC drops VLAN tags that are not registered"+tagged, fix)
-	return true
 }
 
 // address compares the interface's MAC with the one that peers send to.

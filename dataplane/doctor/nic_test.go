@@ -235,11 +235,9 @@ var nicFindings = []nicFinding{
 		i.MTU, i.XDP, n.Mode = 2000, copyOnly, "copy"
 	}, "eth1 MTU", Green, "2000", ""},
 
-	{"LRO", func(_ *nic.Interface, s *Settings, _ *NIC) { s.Offloads["rx-lro"] = true },
-		"eth1 offloads", Yellow, "lro", "ethtool -K eth1 lro off"},
 	{"LRO and GRO in the NIC", func(_ *nic.Interface, s *Settings, _ *NIC) {
 		s.Offloads["rx-lro"], s.Offloads["rx-gro-hw"] = true, true
-	}, "eth1 offloads", Yellow, "rx-gro-hw", "ethtool -K eth1 lro off rx-gro-hw off"},
+	}, "eth1 offloads", Green, "(rx-lro, rx-gro-hw), which a node turns off", ""},
 	{"VLAN tags removed", func(_ *nic.Interface, s *Settings, n *NIC) {
 		s.Offloads["rx-vlan-hw-parse"], n.VLAN = true, 7
 	}, "eth1 offloads", Red, "tagged 7", "wirepaxos nic tune eth1 --keep-vlan-tags"},
@@ -345,9 +343,6 @@ func TestMisleadingDrivers(t *testing.T) {
 		{"another driver that allows jumbo frames", func(m *machine, _ *Need) {
 			m.settings.maxMTU = 9702
 		}, "eth1 mode", Green, "zero-copy", ""},
-		{"bnxt_en with GRO in the NIC", func(m *machine, _ *Need) {
-			m.nic.Driver, m.settings.Offloads["rx-gro-hw"] = "bnxt_en", true
-		}, "eth1 offloads", Green, "none", ""},
 	} {
 		t.Run(c.name, c.check)
 	}

@@ -89,3 +89,34 @@ func TestRxStep(t *testing.T) {
 		t.Errorf("igb without zero-copy: %d", got)
 	}
 }
+
+// Before Linux 6.3 only name and version tell what these drivers do.
+func TestAssumedFeatures(t *testing.T) {
+	const zeroCopy, unknown = Basic | Redirect | XSKZeroCopy, ^Features(0)
+	for _, c := range []struct {
+		kernel, name, version string
+		queues                uint32 // of 8
+		want                  Features
+	}{
+		{"6.1.0", "ixgbevf", "", 1, Basic},
+		{"5.15.0", "mlx4_en", "4.0-0", 8, Basic},
+		{"5.16.0", "mlx4_en", "4.0-0", 8, unknown},
+		{"6.1.0", "ena", "6.1.0", 4, unknown},
+		{"6.1.0", "ena", "2.12.3g", 4, unknown},
+		{"6.1.0", "ena", "2.13.0g", 4, zeroCopy},
+		{"6.1.0", "ena", "2.16.1g", 8, 0},
+		{"6.1.0", "ena", "2.17.1g", 8, zeroCopy | RxSG},
+		{"5.10.0", "ena", "2.17.1g", 8, zeroCopy},
+		{"6.1.0", "i40e", "2.26.8", 4, unknown},
+	} {
+		d := driverFacts{c.kernel, c.name, c.version,
+			ethtool.Channels{CombinedCount: c.queues, MaxCombined: 8}}
+		got, ok := d.features()
+		if !ok {
+			got = unknown
+		}
+		if got != c.want {
+			t.Errorf("%+v: %v", c, got.Names())
+		}
+	}
+}

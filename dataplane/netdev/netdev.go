@@ -101,9 +101,16 @@ func (f Features) Names() []string {
 }
 
 // XDP returns the XDP features of an interface's driver, and how many buffers a zero-copy packet
-// may have.
+// may have. If the kernel reports none, XDP still knows those of ixgbevf, of mlx4_en before Linux
+// 5.16, and of Amazon's own ena.
 func XDP(index int) (f Features, segments int, err error) {
 	a, err := ask(devGet, attribute{devIfindex, index})
+	if errors.Is(err, ErrNone) {
+		driver := readDriverFacts(index)
+		if assumed, ok := driver.features(); ok {
+			return assumed, 1, nil
+		}
+	}
 	return Features(number(a[devXDPFeatures])), int(number(a[devZCMaxSegs])), err
 }
 

@@ -27,6 +27,8 @@ type Polling struct {
 
 	Queues, MaxQueues int // combined channels; 0: unknown
 
+	features Features // of the driver; zero if they are unknown
+
 	// The caller sets these.
 	ZeroCopy bool // the socket is, or will be, in zero-copy mode
 	Sleeps   bool // its loop sleeps when it is idle
@@ -41,6 +43,7 @@ func ReadPolling(name string, index, queue int) Polling {
 	tx, _ := askQueue(index, queueTypeTx, queue) // empty after an error
 	p.TxNAPI = int(number(tx[queueNAPI]))
 	p.Driver, _ = ethtool.DriverName(name)
+	p.features, _, _ = XDP(index)
 	channels, _ := ethtool.GetChannels(name)
 	p.Queues = int(channels.CombinedCount)
 	p.MaxQueues = int(channels.MaxCombined)
@@ -76,6 +79,9 @@ func (p Polling) Obstacle() *Obstacle {
 	case p.Sleeps:
 		return &Obstacle{"the loop sleeps when it is idle",
 			"give it a core with --core, and leave --idle at auto or spin"}
+	case RunsBelow(p.Driver) != "": // the kernel may still name NAPI instances of the upper device
+		return &Obstacle{Cause: fmt.Sprintf("%s receives through %s, which a socket does not poll",
+			p.Driver, RunsBelow(p.Driver))}
 	case p.hasNoNAPI():
 		return &Obstacle{Cause: fmt.Sprintf("with this kernel the driver %s gives a socket no NAPI "+
 			"instance to poll", p.Driver)}
@@ -97,8 +103,18 @@ func (p Polling) hasNoNAPI() bool {
 	if p.idIsOfQueue() {
 		return p.Reported && p.RxNAPI == 0
 	}
+	if p.Driver == "ena" && p.hasZeroCopy() {
+		return false // only Amazon's own has that, and it passes the id (ena_xdp_register_rxq_info)
+	}
 	// These pass 0 to xdp_rxq_info_reg in Linux 6.12.
 	return slices.Contains([]string{"bnxt_en", "ena", "igb", "ixgbevf"}, p.Driver)
+}
+
+// hasZeroCopy reports whether the driver is known to have zero-copy. Before Linux 6.3 a caller may
+// only assume ZeroCopy.
+func (p Polling) hasZeroCopy() bool {
+	isReported := p.ZeroCopy && !sys.OlderThan(p.Kernel, "6.3")
+	return isReported || p.features.ZeroCopy()
 }
 
 // isEarlyMLX5 reports whether mlx5 passes the NAPI id 0 to xdp_rxq_info_reg. Linux 6.1 to 6.3 do

@@ -56,6 +56,12 @@ func TestObstacle(t *testing.T) {
 			func(p *Polling) { p.Queues = 8 }), split},
 		"the interface is down": {with(reported("ice", 0, 0),
 			func(p *Polling) { p.Reported = false }), ""},
+		"a virtual function":         {reported("hv_netvsc", 9, 9), "its virtual function"},
+		"the ena of Linux":           {Polling{Kernel: "6.12", Driver: "ena"}, noNAPI},
+		"ena with assumed zero-copy": {Polling{Kernel: "6.1", Driver: "ena", ZeroCopy: true}, noNAPI},
+		"ena in zero-copy mode":      {old("ena", 0, 0), ""},
+		"Amazon's ena in copy mode": {Polling{Kernel: "6.1", Driver: "ena",
+			features: Basic | Redirect | XSKZeroCopy}, ""},
 		"a loop that sleeps": {with(reported("ice", 9, 9),
 			func(p *Polling) { p.Sleeps = true }), "sleeps"},
 	} {

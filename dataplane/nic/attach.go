@@ -19,7 +19,7 @@ const linkTimeout = 60 * time.Second
 
 // Attach pins our XDP program and its maps for an interface. They persist while no node runs, and
 // nodes that open a port on the interface use them. It keeps the NIC's interrupt coalescing, the
-// RSS table of Tune and Steer, and the interrupts off the cores of loops.
+// RSS table of Tune and Steer, and the interrupts off the cores of loops. It calls PrepareXDP.
 func Attach(o Options, name string) error {
 	owner, err := o.owner()
 	if err != nil {
@@ -55,14 +55,28 @@ func Attach(o Options, name string) error {
 	if o.User != "" {
 		o.Logf("%s: give the pins to user %s, whose roles then need CAP_NET_RAW only", name, o.User)
 	}
+	if _, err := PrepareXDP(o, name); err != nil {
+		o.Logf("%v", err) // a generic program still works
+	}
 	if o.DryRun {
 		return nil
 	}
+	return o.keepingTuning(link, func() error {
+		err := o.attach(link, replace, folder, owner)
+		if err != nil {
+			_ = o.cleanPins() // keep the original error
+		}
+		return err
+	})
+}
+
+// keepingTuning runs attach in the host's mounts, and then sets again what the driver has reset.
+func (o *Options) keepingTuning(link netlink.Link, attach func() error) error {
 	return o.locked(func() error {
 		// The tuning only saves time, so a failure to keep it must not keep nodes from starting.
 		if d, done, err := openDriver(link.Attrs()); err == nil {
 			defer done()
-			j := &job{Options: o, link: link, driver: d}
+			j := &job{Options: *o, link: link, driver: d}
 			coalesceAgain := j.keepCoalescing()
 			defer func() {
 				coalesceAgain()
@@ -71,13 +85,7 @@ func Attach(o Options, name string) error {
 				}
 			}()
 		}
-		return o.inHostMounts(func() error {
-			err := o.attach(link, replace, folder, owner)
-			if err != nil {
-				_ = o.cleanPins() // keep the original error
-			}
-			return err
-		})
+		return o.inHostMounts(attach)
 	})
 }
 
@@ -122,6 +130,7 @@ func (o *Options) attach(l netlink.Link, replace *afxdp.Program, folder string, 
 }
 
 // Detach removes an interface's bpffs pins. The program is detached once no process uses it.
+// If it is gone, Detach also undoes PrepareXDP.
 func Detach(o Options, name string) error {
 	link, err := findToChange(name, o.Force)
 	if err != nil {
@@ -148,7 +157,12 @@ func Detach(o Options, name string) error {
 		}
 		return o.reportRemaining(name, index)
 	}
-	return o.locked(func() error { return o.inHostMounts(detach) })
+	return o.locked(func() error {
+		if err := o.inHostMounts(detach); err != nil || o.DryRun {
+			return err
+		}
+		return newOffloadJob(o, link).restoreOffloads()
+	})
 }
 
 // reportRemaining reports a program that stays attached because processes use it. The kernel takes

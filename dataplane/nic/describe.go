@@ -69,7 +69,7 @@ func (x *XDP) String() string {
 	case !x.Known:
 		return "unknown"
 	case !x.Native:
-		return "generic only: the driver reports no XDP"
+		return "generic only: the driver reports no XDP for sockets"
 	case x.ZeroCopy:
 		return "native, zero-copy" + features
 	case len(x.Lacks) > 0:

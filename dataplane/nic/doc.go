@@ -9,7 +9,8 @@
 //   - Tune sets queues, rings, coalescing and what busy polling needs, and keeps the NIC's
 //     interrupts off the cores of loops.
 //   - Retune keeps that true while a node runs: drivers forget settings, and a loop may not poll.
-//   - Restore undoes Steer and Tune.
+//   - PrepareXDP turns off the offloads that an XDP program would turn off for good.
+//   - Restore undoes Steer, Tune and PrepareXDP.
 //
 // Steer and Tune write the old values to an undo log and sync it before their first change
 // (undo.go), so that Restore also works after a crash. Settings do not survive a reboot; the log
@@ -18,9 +19,9 @@
 // A setting that the driver does not have is reported and skipped. If the driver refuses a change,
 // the command reports it, makes the others and returns ErrPartly.
 //
-// Every change is reported before it is made. An interface that carries the default route is
+// Every change is reported before it is made. An interface whose default route is in use is
 // changed only with Options.Force.
 //
-// Tested on veth, and on virtio_net and igb in QEMU. Rules, and the quirks of other drivers, were
-// tested against fakes only.
+// Tested on veth, and on virtio_net, igb, e1000e and vmxnet3 in QEMU. Rules, and the quirks of
+// other drivers, were tested against fakes only.
 package nic

@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/uplink"
 )
 
 // driver reads and changes one interface. Tests have a fake.
@@ -39,6 +40,8 @@ type driver interface {
 	polling(queue int) netdev.Polling // for a socket in zero-copy mode, if the driver has that
 	holders() ([]Holder, error)
 	hasOtherSockets() bool
+	hasProgram() bool // any XDP program
+	below() []string  // the interfaces below this one
 
 	interrupts() []int // of the interface's device
 	affinity(irq int) (cores string, err error)
@@ -125,6 +128,13 @@ func (k *kernel) polling(queue int) netdev.Polling {
 func (k *kernel) holders() ([]Holder, error) { return Holders(k.link.Index, k.link.NumRxQueues) }
 
 func (*kernel) hasOtherSockets() bool { return hasOtherSockets() }
+
+func (k *kernel) hasProgram() bool {
+	link, err := netlink.LinkByIndex(k.link.Index)
+	return err == nil && link.Attrs().Xdp != nil && link.Attrs().Xdp.Attached
+}
+
+func (k *kernel) below() []string { return uplink.Below(k.link.Index) }
 
 func (k *kernel) interrupts() []int {
 	if all := k.sysfs.Interrupts(); len(all) > 0 {

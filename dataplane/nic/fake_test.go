@@ -46,6 +46,9 @@ type fake struct {
 	size     uint32           // of the table of rules
 	chooses  bool             // the driver chooses places, and refuses a given one
 
+	lowers map[string]*fake // the interfaces below it
+
+	program      bool // it has an XDP program
 	otherSockets bool // the network namespace has them
 	tableIsUsers bool // IFF_RXFH_CONFIGURED
 
@@ -122,11 +125,23 @@ func (f *fake) SetCoalesce(_ string, c ethtool.Coalesce) (ethtool.Coalesce, erro
 	return c, err
 }
 
-func (f *fake) FeaturesWithState(string) (map[string]ethtool.FeatureState, error) {
+func (f *fake) FeaturesWithState(name string) (map[string]ethtool.FeatureState, error) {
+	if lower, ok := f.lowers[name]; ok {
+		if lower == nil {
+			return nil, unix.ENODEV
+		}
+		return lower.features, nil
+	}
 	return f.features, nil
 }
 
-func (f *fake) Change(_ string, features map[string]bool) error {
+func (f *fake) Change(name string, features map[string]bool) error {
+	if lower := f.lowers[name]; lower != nil {
+		if features[lro.feature] && !f.features[lro.feature].Active {
+			return nil // netdev_sync_upper_features in net/core/dev.c
+		}
+		f = lower
+	}
 	err := f.change("feature", true)
 	for name, on := range features {
 		if state := f.features[name]; err == nil && state.Available {
@@ -187,6 +202,9 @@ func (f *fake) polling(int) netdev.Polling {
 func (f *fake) holders() ([]Holder, error) { return f.bound, f.refuses["holders"] }
 
 func (f *fake) hasOtherSockets() bool { return f.otherSockets }
+
+func (f *fake) hasProgram() bool { return f.program }
+func (f *fake) below() []string  { return slices.Sorted(maps.Keys(f.lowers)) }
 
 func (f *fake) interrupts() []int { return slices.Sorted(maps.Keys(f.irqs)) }
 

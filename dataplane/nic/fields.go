@@ -15,7 +15,7 @@ const InterfaceFields = `
   queues.max_combined             the maximum that the driver supports
   queues.max_rx, queues.max_tx
   queues.from_driver              false: the driver does not say, and the kernel allocated these
-  xdp.known                       false: the kernel does not say, and the other fields mean nothing
+  xdp.known                       false: the driver's features are unknown; ignore the other fields
   xdp.native                      a program can run in the driver
   xdp.zero_copy                   the driver has it; MTU, queues or settings may still prevent it
   xdp.lacks                       options that a virtual machine's NIC lacks for zero-copy (QEMU)

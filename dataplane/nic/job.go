@@ -199,8 +199,9 @@ func (j *job) result() error {
 		j.name(), ErrPartly, j.refused, j.name())
 }
 
-// Restore puts back every setting that Steer and Tune changed, the last change first. What the
-// driver refuses stays in the log for the next try.
+// Restore puts back every setting that Steer, Tune and PrepareXDP changed, the last change first.
+// What the driver refuses stays in the log for the next try. So do LRO and hardware GRO while an
+// XDP program is attached, which is no error.
 func Restore(o Options, name string) error { return run(o, name, (*job).restore) }
 
 func (j *job) restore() error {
@@ -215,9 +216,10 @@ func (j *job) restore() error {
 		}
 		return removeFile(j.undoPath(j.name()))
 	}
+	held := j.holdBack(undo)
 	var left []oldValue
 	for _, o := range slices.Backward(j.toPutBack(undo)) {
-		if j.putBack(o) != nil {
+		if !slices.Contains(held, o) && j.putBack(o) != nil {
 			left = append(left, o)
 		}
 	}
@@ -234,7 +236,7 @@ func (j *job) restore() error {
 		return nil
 	}
 	slices.Reverse(left)
-	undo.Old = left
+	undo.Old = append(left, held...)
 	undo.lasting = lasting{}
 	if err := j.writeUndoLog(undo); err != nil || len(left) == 0 {
 		return err

@@ -78,7 +78,7 @@ func (q *Queues) All() int {
 
 // XDP is what the driver claims to support. It may still refuse because of MTU, queues or settings.
 type XDP struct {
-	Known       bool     `json:"known"` // the kernel reports it (netdev family)
+	Known       bool     `json:"known"` // netdev.XDP knows it
 	Native      bool     `json:"native"`
 	ZeroCopy    bool     `json:"zero_copy"`
 	Lacks       []string `json:"lacks"` // missing virtio options for zero-copy

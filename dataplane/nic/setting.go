@@ -3,10 +3,12 @@
 package nic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -37,14 +39,15 @@ var (
 		func(c *ethtool.Coalesce) *uint32 { return &c.UseAdaptiveRxCoalesce })
 	adaptiveTx = coalesce("coalesce/adaptive-tx",
 		func(c *ethtool.Coalesce) *uint32 { return &c.UseAdaptiveTxCoalesce })
-	ntuple       = featureSetting{"ntuple", "rx-ntuple-filter"}
-	stripTags    = featureSetting{"rx-vlan-offload", "rx-vlan-hw-parse"}
-	vlanFilter   = featureSetting{"rx-vlan-filter", "rx-vlan-filter"}
+	ntuple       = featureSetting{text: "ntuple", feature: "rx-ntuple-filter"}
+	stripTags    = featureSetting{text: "rx-vlan-offload", feature: "rx-vlan-hw-parse"}
+	vlanFilter   = featureSetting{text: "rx-vlan-filter", feature: "rx-vlan-filter"}
 	deferIRQs    = deferralSetting("napi_defer_hard_irqs")
 	flushTimeout = deferralSetting("gro_flush_timeout")
 
 	settings = []setting{queuesSetting{}, ringRx, ringTx, coalesceRx, coalesceTx, adaptiveRx,
-		adaptiveTx, ntuple, stripTags, vlanFilter, deferIRQs, flushTimeout, indirectionSetting{}}
+		adaptiveTx, ntuple, stripTags, vlanFilter, deferIRQs, flushTimeout, indirectionSetting{},
+		lro, hardwareGRO}
 )
 
 // settingOf returns the setting with a name from an undo log.
@@ -53,6 +56,9 @@ func settingOf(name string) (setting, error) {
 		if s.name() == name {
 			return s, nil
 		}
+	}
+	if below, ok := strings.CutPrefix(name, lro.text+"/"); ok {
+		return lroBelow(below), nil
 	}
 	var irq irqSetting
 	if n, _ := fmt.Sscanf(name, "irq/%d", &irq); n == 1 && irq >= 0 && irq.name() == name {
@@ -149,13 +155,24 @@ func queuesFor(d driver, n uint32) (value string, limit uint32) {
 }
 
 // featureSetting is an offload that is on or off.
-type featureSetting struct{ text, feature string } // our name and the kernel's
+type featureSetting struct {
+	text, feature string // our name and the kernel's
+	below         string // the interface that has it; "": the driver's own
+}
 
 func (s featureSetting) name() string { return s.text }
 
+func (s featureSetting) state(d driver) (ethtool.FeatureState, error) {
+	all, err := d.FeaturesWithState(cmp.Or(s.below, d.name()))
+	if s.below != "" && errors.Is(err, unix.ENODEV) { // a virtual function comes and goes
+		err = os.ErrNotExist
+	}
+	return all[s.feature], err
+}
+
 func (s featureSetting) get(d driver) (string, error) {
-	all, err := d.FeaturesWithState(d.name())
-	if all[s.feature].Active {
+	f, err := s.state(d)
+	if f.Active {
 		return "on", err
 	}
 	return "off", err
@@ -164,14 +181,14 @@ func (s featureSetting) get(d driver) (string, error) {
 // set asks first whether the feature can be changed: the kernel ignores a change of one that
 // cannot.
 func (s featureSetting) set(d driver, value string) error {
-	all, err := d.FeaturesWithState(d.name())
+	f, err := s.state(d)
 	if err != nil {
 		return err
 	}
-	if f := all[s.feature]; !f.Available || f.NeverChanged {
+	if !f.Available || f.NeverChanged {
 		return fmt.Errorf("%w: it is fixed", unix.EOPNOTSUPP)
 	}
-	return d.Change(d.name(), map[string]bool{s.feature: value == "on"})
+	return d.Change(cmp.Or(s.below, d.name()), map[string]bool{s.feature: value == "on"})
 }
 
 // irqSetting is the list of cores that may serve an interrupt.

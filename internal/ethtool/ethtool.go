@@ -35,6 +35,12 @@ func Driver(name string) (driver, bus string, err error) {
 	return unix.ByteSliceToString(info.Driver[:]), unix.ByteSliceToString(info.Bus_info[:]), err
 }
 
+// DriverVersion returns the name of an interface's driver, and its version.
+func DriverVersion(name string) (driver, version string, err error) {
+	info, err := exchange(name, unix.EthtoolDrvinfo{Cmd: unix.ETHTOOL_GDRVINFO})
+	return unix.ByteSliceToString(info.Driver[:]), unix.ByteSliceToString(info.Version[:]), err
+}
+
 // DriverName returns the name of an interface's driver.
 func DriverName(name string) (string, error) {
 	driver, _, err := Driver(name)

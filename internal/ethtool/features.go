@@ -14,6 +14,12 @@ import (
 // FeatureState is the state of an offload.
 type FeatureState = ethtool.FeatureState
 
+// The kernel's names of the offloads that join received packets in the NIC.
+const (
+	LRO         = "rx-lro"
+	HardwareGRO = "rx-gro-hw"
+)
+
 const (
 	featureSet = 4  // ETH_SS_FEATURES
 	nameBytes  = 32 // ETH_GSTRING_LEN

@@ -32,7 +32,7 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		Link: string(f.LinkLayer()), EtherType: f.EtherType, VLAN: f.VLAN,
 		UDPPort: local.Port, LocalIP: local.IP, Cores: w.config.Cores,
 		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages), TailBytes: umemTailBytes,
-		Sleeps: w.config.Sleeps, Holder: w.holder,
+		Sleeps: w.config.Sleeps, Holder: w.holder, BeforeAttach: w.prepareXDP,
 		Tell: func(line string) { w.config.Warn("%s", line) },
 	}
 	if !w.config.Brief {
@@ -87,6 +87,19 @@ func (w *Wiring) retune(name string, polls bool) {
 	isForbidden := errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
 	if err != nil && !isForbidden {
 		w.config.Warn("the tuning of %s could not be kept up: %v", name, err)
+	}
+}
+
+// prepareXDP turns off the offloads that join packets, so that `wirepaxos nic restore` knows them.
+func (w *Wiring) prepareXDP(name string) {
+	options := nic.Options{Dirs: nic.DefaultDirs(), Logf: w.config.Warn}
+	changed, err := nic.PrepareXDP(options, name)
+	if changed {
+		w.config.Warn("%s: an XDP program needs the packets unjoined; when no node runs, "+
+			"`wirepaxos nic restore %[1]s` undoes this", name)
+	} else if err != nil {
+		w.config.Warn("%s: the XDP program may turn LRO and hardware GRO off until the next boot, "+
+			"since they could not be recorded: %v", name, err)
 	}
 }
 
