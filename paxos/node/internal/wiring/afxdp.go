@@ -95,8 +95,8 @@ func (w *Wiring) prepareXDP(name string) {
 	options := nic.Options{Dirs: nic.DefaultDirs(), Logf: w.config.Warn}
 	changed, err := nic.PrepareXDP(options, name)
 	if changed {
-		w.config.Warn("%s: an XDP program needs the packets unjoined; when no node runs, "+
-			"`wirepaxos nic restore %[1]s` undoes this", name)
+		w.config.Warn("%s: XDP does not work with LRO or hardware GRO. When no node runs, "+
+			"`wirepaxos nic restore %[1]s` turns them on again", name)
 	} else if err != nil {
 		w.config.Warn("%s: the XDP program may turn LRO and hardware GRO off until the next boot, "+
 			"since they could not be recorded: %v", name, err)
