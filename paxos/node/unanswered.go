@@ -69,7 +69,7 @@ const rawFramesAdvice = "if the peers run, the network may drop raw Ethernet fra
 // whyNoFrame returns advice for a port that sends raw Ethernet frames and has received none, or "".
 func whyNoFrame(f *cluster.File, c *dataplane.Counters) string {
 	arrived := c.RxFrames + c.RxStrangers + c.Unsteered
-	if f.LinkLayer() != cluster.LinkEthernet || c.TxFrames == 0 || arrived > 0 {
+	if c.TxFrames == 0 || arrived > 0 || f.LinkLayer() != cluster.LinkEthernet {
 		return ""
 	}
 	return "no frame has arrived; " + rawFramesAdvice
