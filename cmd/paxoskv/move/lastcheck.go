@@ -30,8 +30,8 @@ func (f *follower) lastCheck(summary string) error {
 		f.printf("done: %s; switch the clients over now", summary)
 	case source.linkDown || !f.forewarned:
 		return errWhole{fmt.Errorf("the replica %s may have lost its master, which cannot be "+
-			"asked (%w); %s, but perhaps not the master's last writes: import from the master "+
-			"with --flush, or %s", name, f.doubt, summary, checkLastWrite)}
+			"asked (%w); %s, but perhaps not the master's last writes: %s; %s", name,
+			f.doubt, summary, checkLastWrite, importAgain)}
 	default:
 		f.printf("done: %s; that is all that the replica %s has, but its master cannot be asked "+
 			"(%v): %s", summary, name, f.doubt, checkLastWrite)

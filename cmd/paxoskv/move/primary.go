@@ -107,10 +107,14 @@ func (s Server) replication(ctx context.Context) (replication, error) {
 
 // errStalled says that the source does not get the end of its master's stream.
 func (f *follower) errStalled(source replication, goal int64) error {
-	return fmt.Errorf("the replica %s is %s behind its master %s, and has made no progress for %v: "+
-		"import from the master, with --flush", f.source.name, count(goal-f.applied, "byte"),
-		source.primary, stallTimeout)
+	return fmt.Errorf("the replica %s is %s behind its master %s, and has made no progress for "+
+		"%v: %s", f.source.name, count(goal-f.applied, "byte"), source.primary, stallTimeout,
+		importAgain)
 }
+
+// importAgain is the advice if the master has more. The store may now be the last copy.
+const importAgain = "to get more, keep a `paxoskv export` of the store, since a restarted " +
+	"master may be empty, and then import from the master with --flush"
 
 // checkLastWrite is the advice if the store may lack writes of the source's master.
 const checkLastWrite = "check that the store has the last write of your clients before they use it"

@@ -3,7 +3,6 @@ package move
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,7 +37,13 @@ func readWhole(in *resp.Reader, to [][]string) ([][]string, error) {
 
 // isWrite reports whether a replicated command modifies keys.
 func isWrite(args []string) bool {
-	return !slices.Contains([]string{"PING", "REPLCONF", "SELECT", "PUBLISH", "SPUBLISH"}, args[0])
+	switch args[0] {
+	case "PING", "REPLCONF", "SELECT", "PUBLISH", "SPUBLISH":
+		return false
+	case "CLUSTER": // Valkey replicates SETSLOT; lastCheck notices a slot that has moved
+		return false
+	}
+	return true
 }
 
 // replay applies the source's commands to the store.

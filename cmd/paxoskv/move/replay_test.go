@@ -7,6 +7,15 @@ import (
 	"time"
 )
 
+// Its argument would be taken for a key that the store must leave out.
+func TestClusterCommandIsNoWrite(t *testing.T) {
+	i := &importer{}
+	err := i.replay([][]string{{"CLUSTER", "SETSLOT", "5", "STABLE"}})
+	if err != nil || i.commands != 0 {
+		t.Errorf("%d commands were replayed, with the error %v", i.commands, err)
+	}
+}
+
 // Commands as servers of various versions replicate them.
 func TestTranslate(t *testing.T) {
 	i := &importer{holding: true}
