@@ -86,6 +86,10 @@ func (l *lab) readKit(folder string) (*kit, error) {
 		return nil, fmt.Errorf("%s is of another vmlab", folder)
 	}
 	k.folder = folder
+	// That guest's kernel has none of its drivers built in.
+	if l.name == igbLab.name && len(k.modulesIn(folder+"/modules", filepath.Base)) < len(l.modules) {
+		return nil, fmt.Errorf("%s lacks a module", folder)
+	}
 	if _, err := findQEMU(k); err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@
 // A second guest has Linux's igb driver on an emulated Intel 82576. It runs the lines for a NIC of
 // README.md, which busy-poll. It also runs a cluster on NICs that nobody has tuned, counts the
 // kicks, and pings a machine whose replica is stopped. It needs a newer QEMU and another kernel.
+// A third guest has VMware's vmxnet3. Each driver's NIC must be as it was after `nic restore`.
 //
 // With -kernel the guest has a stock kernel of Debian, a disk and no NIC (stock.go). It runs
 // doctor, the ports' conformance tests, the README's lines on a veth, the demo and a durable store.
@@ -70,7 +71,7 @@ func main() {
 		"longest time for one step of the virtual machine")
 	flag.DurationVar(&o.fetch, "fetch-timeout", 10*time.Minute,
 		"longest time to fetch the packages")
-	flag.BoolVar(&o.igb, "igb", true, "also boot the guest with igb NICs")
+	flag.BoolVar(&o.igb, "igb", true, "also boot the guests with igb and vmxnet3 NICs")
 	flag.StringVar(&o.kernel, "kernel", "", "test a stock kernel in place of zero-copy: "+
 		"5.10, 6.1, 6.12, all, or the oldest that can be fetched")
 	flag.StringVar(&o.shape, "shape", "small", "with -kernel, a list of machines: small (2 cores), "+
@@ -110,9 +111,9 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 	if o.kernel != "" {
 		return o.checkStock(ctx, steps, out)
 	}
-	for _, l := range []*lab{virtioLab, igbLab} {
+	for _, l := range []*lab{virtioLab, igbLab, vmxnet3Lab} {
 		own := slices.DeleteFunc(slices.Clone(steps),
-			func(s script.Step) bool { return s.IGB != (l == igbLab) })
+			func(s script.Step) bool { return labOf(&s) != l })
 		if len(own) > 0 && err == nil {
 			err = o.checkIn(ctx, l, own, out)
 		}

@@ -57,7 +57,8 @@ var (
 	// interface comes up.
 	igbLab = &lab{name: "vmlab_igb", flavour: "-amd64", newQEMU: true, shape: "triple",
 		modules: []string{"drivers/dca/dca", "drivers/i2c/algos/i2c-algo-bit",
-			"drivers/net/ethernet/intel/igb/igb", "drivers/net/ethernet/intel/e1000e/e1000e"},
+			"drivers/net/ethernet/intel/igb/igb", "drivers/net/ethernet/intel/e1000e/e1000e",
+			"drivers/net/vmxnet3/vmxnet3"},
 		nics: []machineNIC{
 			{"igb-1", "02:00:00:00:00:01", plugHubs + 1, ""},
 			{"igb-2", "02:00:00:00:00:02", plugHubs + 1, ""},
@@ -66,6 +67,10 @@ var (
 			{"e1000e-1", "02:00:00:00:00:05", plugHubs + 2, ""},
 			{"e1000e-2", "02:00:00:00:00:06", plugHubs + 2, ""},
 		}}
+	// vmxnet3Lab has VMware's NIC, the only emulated one with LRO. It shares the kit of igbLab.
+	vmxnet3Lab = &lab{name: igbLab.name, flavour: igbLab.flavour, newQEMU: true,
+		modules: igbLab.modules,
+		nics:    []machineNIC{{"vmxnet3-1", "02:00:00:00:00:07", plugHubs + 1, ""}}}
 )
 
 // nics are the NICs of virtioLab.
@@ -92,7 +97,7 @@ func (l *lab) nicArguments(folder string, t *taps) (args []string, files []*os.F
 	for i, n := range l.present(t) {
 		device := fmt.Sprintf("virtio-net-pci,netdev=n%d,mac=%s,romfile=,disable-legacy=on%s", i,
 			n.mac, n.flags)
-		if l == igbLab { // on one bus their virtual functions would collide
+		if l.name == igbLab.name { // on one bus their virtual functions would collide
 			args = append(args, "-device", fmt.Sprintf("pcie-root-port,id=p%d,chassis=%[1]d", i))
 			model := n.name[:strings.LastIndex(n.name, "-")]
 			device = fmt.Sprintf("%s,bus=p%d,netdev=n%[2]d,mac=%s,romfile=", model, i, n.mac)

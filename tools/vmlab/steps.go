@@ -22,6 +22,26 @@ func nicStep(nics, name, title, pattern string, env ...string) script.Step {
 
 const readme = "WIREPAXOS_README=/etc/README.md"
 
+// unchangedStep returns the step that compares a NIC before and after its use.
+func unchangedStep(nic, driver string) script.Step {
+	return nicStep(nic, "unchanged-"+driver,
+		"after `nic restore`, ethtool and ip link show what they showed before", "TestNICIsAsItWas",
+		readme)
+}
+
+var vmxnet3Step = unchangedStep("vmxnet3-1", "vmxnet3")
+
+// labOf returns the guest that does one of allSteps.
+func labOf(s *script.Step) *lab {
+	switch {
+	case s.Name == vmxnet3Step.Name:
+		return vmxnet3Lab
+	case s.IGB:
+		return igbLab
+	}
+	return virtioLab
+}
+
 // allSteps returns what the guest does.
 func allSteps() []script.Step {
 	const wire, hub, pair = "wire0,wire1", "hub0,hub1", "pair0,pair1"
@@ -64,11 +84,12 @@ func allSteps() []script.Step {
 			"TestLinkDown|TestUnplugged"),
 		nicStep(hub, "tools", "wirepaxos doctor, and nic list, tune, steer and restore",
 			"TestDoctor|TestNICList|TestNICTune", program, plain),
+		unchangedStep("hub0", "virtio_net"),
 	)
 	return append(steps, igbSteps()...)
 }
 
-// igbSteps returns what the guest with Intel's NICs does.
+// igbSteps returns what the guests with Intel's and VMware's NICs do.
 func igbSteps() []script.Step {
 	const igb = "igb-1,igb-2,igb-3,igb-4"
 	steps := []script.Step{
@@ -84,6 +105,9 @@ func igbSteps() []script.Step {
 			"TestUntunedOverUDP4", readme),
 		nicStep(igb, "igb-stopped", "a machine answers pings while its replica is stopped, and "+
 			"the RX ring never fills", "TestStoppedReplica", readme),
+		unchangedStep("igb-1", "igb"),
+		unchangedStep("e1000e-1", "e1000e"),
+		vmxnet3Step,
 	}
 	for i := range steps {
 		steps[i].IGB = true

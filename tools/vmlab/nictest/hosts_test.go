@@ -70,7 +70,7 @@ func (h *host) takeNIC() {
 		must(t, errors.Join(h.ns.Close(), home.Close()))
 	})
 	h.inside(func() {
-		if h.link().Type() != "veth" {
+		if driver, _ := ethtool.DriverName(h.nic); driver == "igb" || driver == "virtio_net" {
 			channels, err := ethtool.GetChannels(h.nic)
 			must(t, err)
 			channels.CombinedCount = min(hostQueues, channels.MaxCombined)
