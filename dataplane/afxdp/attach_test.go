@@ -109,7 +109,8 @@ func TestCellsOfAmazonsENA(t *testing.T) {
 	} {
 		mayLockAll = func() bool { return c.unlimited }
 		config := &Config{Mode: c.mode, Hugepages: c.hugepages, CellSize: SmallCell}
-		if got := config.cellOn(&nic{driver: "ena", features: c.features, mtu: 1500}); got != c.want {
+		got := config.cellOn(&nic{driver: "ena", features: c.features, mtu: 1500})
+		if got != c.want {
 			t.Errorf("%s: %d", name, got)
 		}
 	}

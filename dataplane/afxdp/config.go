@@ -138,8 +138,8 @@ type Config struct {
 	Retune func(name string, polls bool) `json:"-"`
 
 	// BeforeAttach is an optional callback that turns LRO and hardware GRO off, as nic.PrepareXDP
-	// does. It is called before the port attaches an XDP program for which they must be off. Without
-	// it, the kernel may turn them off for good. name is the interface's primary name.
+	// does. It is called before the port attaches an XDP program for which they must be off.
+	// Without it, the kernel may turn them off for good. name is the interface's primary name.
 	BeforeAttach func(name string) `json:"-"`
 
 	// Holder is an optional callback that names the process with a socket on the port's queue, as

@@ -268,7 +268,8 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	}
 	if !native {
 		notes = append(notes, p.steering.whyGeneric)
-	} else if why := quirk.WhyGeneric(n.driver, n.features); why != "" { // an older build attached it
+	} else if why := quirk.WhyGeneric(n.driver, n.features); why != "" {
+		// An older build has attached it.
 		notes = append(notes, fmt.Sprintf("the program was attached in the driver, but %s: end all "+
 			"roles on %s, then run `wirepaxos nic detach %[2]s`", why, n.name))
 	}

@@ -50,7 +50,9 @@ func (c *Config) cellOn(n *nic) int {
 	return CellFor(c.Mode, c.CellSize, n.mtu, n.rxStep)
 }
 
-func (n *nic) needsPageChunks() bool { return quirk.NeedsPageChunks(n.driver, n.features.ZeroCopy()) }
+func (n *nic) needsPageChunks() bool {
+	return quirk.NeedsPageChunks(n.driver, n.features.ZeroCopy())
+}
 
 func (n *nic) largestMTU(cellSize int) int {
 	if n.long {

@@ -245,7 +245,8 @@ func TestWhyCopy(t *testing.T) {
 		{func(n *nic) { n.driver = "ice" }, "the driver ice refused it"},
 		{func(n *nic) { n.features = netdev.Basic }, ""},
 	} {
-		if got := virtio(c.change).whyCopy(SmallCell); !contains(got, c.want) || (got == "") != (c.want == "") {
+		got := virtio(c.change).whyCopy(SmallCell)
+		if !contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

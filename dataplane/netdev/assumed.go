@@ -55,5 +55,6 @@ func (d *driverFacts) features() (f Features, ok bool) {
 // isAmazonENA reports whether the driver is Amazon's own ena, of that release or a later one. It
 // has a version like "2.17.1g". The ena of Linux has that of the kernel.
 func (d *driverFacts) isAmazonENA(release string) bool {
-	return d.name == "ena" && strings.HasPrefix(d.version, "2.") && !sys.OlderThan(d.version, release)
+	isAmazons := d.name == "ena" && strings.HasPrefix(d.version, "2.")
+	return isAmazons && !sys.OlderThan(d.version, release)
 }

@@ -56,7 +56,8 @@ func (j *job) prepareXDP() (changed bool, err error) {
 	if len(j.planOffloads()) == 0 {
 		return false, nil
 	}
-	apply := func() error { return j.apply(j.planOffloads()) } // another process may have been first
+	// It plans again under the lock, since another process may have been first.
+	apply := func() error { return j.apply(j.planOffloads()) }
 	if j.DryRun {
 		return true, apply()
 	}

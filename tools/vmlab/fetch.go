@@ -86,8 +86,8 @@ func (l *lab) readKit(folder string) (*kit, error) {
 		return nil, fmt.Errorf("%s is of another vmlab", folder)
 	}
 	k.folder = folder
-	// That guest's kernel has none of its drivers built in.
-	if l.name == igbLab.name && len(k.modulesIn(folder+"/modules", filepath.Base)) < len(l.modules) {
+	modules := k.modulesIn(folder+"/modules", filepath.Base)
+	if l.name == igbLab.name && len(modules) < len(l.modules) { // that kernel has none built in
 		return nil, fmt.Errorf("%s lacks a module", folder)
 	}
 	if _, err := findQEMU(k); err != nil {

@@ -91,7 +91,8 @@ func (v view) addLink(t *testing.T, index int) {
 			unix.IFLA_CARRIER_UP_COUNT, unix.IFLA_CARRIER_DOWN_COUNT:
 			continue
 		case unix.IFLA_AF_SPEC: // it has counters and timers, and ip shows only this
-			value = attributesIn(t, attributesIn(t, value)[unix.AF_INET6])[unix.IFLA_INET6_ADDR_GEN_MODE]
+			ipv6 := attributesIn(t, value)[unix.AF_INET6]
+			value = attributesIn(t, ipv6)[unix.IFLA_INET6_ADDR_GEN_MODE]
 		}
 		v[fmt.Sprint("ip link, attribute ", kind)] = fmt.Sprintf("%x", value)
 	}
@@ -105,7 +106,8 @@ func (v view) addEthtool(t *testing.T, index int) {
 		header.AddRtAttr(unix.ETHTOOL_A_HEADER_DEV_INDEX, nl.Uint32Attr(uint32(index)))
 		header.AddRtAttr(unix.ETHTOOL_A_HEADER_FLAGS, nl.Uint32Attr(ethtoolCompact))
 		r := nl.NewNetlinkRequest(int(family.ID), 0)
-		r.AddRawData(append([]byte{command, unix.ETHTOOL_GENL_VERSION, 0, 0}, header.Serialize()...))
+		generic := []byte{command, unix.ETHTOOL_GENL_VERSION, 0, 0}
+		r.AddRawData(append(generic, header.Serialize()...))
 		answers, err := r.Execute(unix.NETLINK_GENERIC, 0)
 		if err != nil { // the driver lacks it
 			v["ethtool "+flag] = err.Error()
