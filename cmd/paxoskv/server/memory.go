@@ -110,7 +110,7 @@ func (c *gcScheduler) try(collect func(), urgent bool) bool {
 }
 
 // collectEarly calls collect whenever garbage exceeds garbageLimit, until ctx ends. It returns at
-// once if GOGC or GOMEMLIMIT is set. While the store shrinks it collects only if that is urgent:
+// once if GOGC or GOMEMLIMIT is set. During a large deletion it collects only if that is urgent:
 // see shrinkage.isFalling.
 func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
@@ -129,11 +129,12 @@ func (c *gcScheduler) collectEarly(ctx context.Context, collect func()) {
 		if limit < live && all > before+minGarbage/20 {
 			pause = growingInterval
 		}
-		before = all
+		// A store that shrinks slowly beside many writes makes garbage as any other does.
+		isDeleting := 4*(lastData-data) > max(0, int(all)-int(before))
+		before, lastData = all, data
 		begun := time.Now()
 		urgent := all > live+live/4*3 // shortly before the runtime would collect
-		mayWait := data < lastData && !urgent
-		lastData = data
+		mayWait := isDeleting && !urgent
 		if limit < live && all > live+limit && !mayWait {
 			c.try(collect, urgent)
 		}

@@ -73,6 +73,29 @@ func TestEarlyCollectionWaitsForDeletion(t *testing.T) {
 	runtime.KeepAlive(more)
 }
 
+// A queue that drains beside many other writes is no large deletion.
+func TestEarlyCollectionBesideASlowDecline(t *testing.T) {
+	t.Setenv("GOGC", "")
+	t.Setenv("GOMEMLIMIT", "")
+	kept := [][]byte{make([]byte, 512<<20)} // never touched, so not resident
+	runtime.GC()
+	c := &gcScheduler{applying: make(chan int)}
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	go c.collectEarly(ctx, cancel)
+	const writeBytes, urgentAt = 4 << 20, 300 << 20
+	for size := 256 << 20; ctx.Err() == nil && len(kept)*writeBytes < urgentAt; size -= 100 {
+		select {
+		case c.applying <- size:
+		case <-ctx.Done():
+		}
+		kept = append(kept, make([]byte, writeBytes))
+	}
+	if ctx.Err() != context.Canceled {
+		t.Errorf("there is no collection after %d MB of garbage", len(kept)*writeBytes>>20)
+	}
+}
+
 // A write or a tick wakes the collector, and tells it the size of the store.
 func TestWritesWakeTheCollector(t *testing.T) {
 	c := New(Config{}).gcScheduler.applying
