@@ -54,6 +54,8 @@ func TestSkippedKeys(t *testing.T) {
 	}
 	file := writeFile(t, "a", appendOnly("SET a 1", "SWAPDB 0 16"))
 	importing(t, file, address, "--flush", "--skip").fails("SWAPDB", "for a whole database")
+	file = writeFile(t, "b", appendOnly("SET a 1", "SELECT 17", "SET b 1", "SWAPDB 17 18"))
+	importing(t, file, address, "--flush", "--skip").succeeds(`key "b" of database 18`)
 }
 
 func sortedKeys(c *redistest.Client) string {

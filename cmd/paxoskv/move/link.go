@@ -29,6 +29,8 @@ type Server struct {
 	Flags        string // prefix of the flags for these files, for error messages
 	CertFile     string // with the client's certificate; "": none
 	KeyFile      string // with its private key; "": CertFile has it
+
+	guessed bool // the user has not written Address, so its port may expect TLS
 }
 
 // idleTimeout is how long a server may be silent. Redis pings its replicas every ten seconds.
@@ -161,6 +163,13 @@ func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, err
 // greet authenticates, trying each password in turn, and waits while the server is loading or
 // running a long script.
 func (s Server) greet(l *link, user string, passwords []string) (err error) {
+	if s.guessed { // a password goes in clear text only to a server that has answered in clear text
+		_, err = l.do("PING")
+		if err != nil && !errors.As(err, new(resp.Error)) {
+			return err
+		}
+		err = nil
+	}
 	for _, p := range passwords {
 		switch {
 		case p != "" && user != "":

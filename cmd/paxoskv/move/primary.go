@@ -43,6 +43,9 @@ const (
 
 // tryPrimary warns early if the last check will not be able to ask the source's master.
 func (f *follower) tryPrimary() {
+	if f.Once { // there is no last check
+		return
+	}
 	f.lastOffset(f.atStart)
 	f.forewarned = f.doubt != nil
 	if f.forewarned {
@@ -92,6 +95,7 @@ func (s Server) at(address string) Server {
 	}
 	u.Host = net.JoinHostPort(host, port)
 	s.Address = u.String()
+	s.guessed = true
 	return s
 }
 

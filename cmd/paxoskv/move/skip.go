@@ -142,7 +142,13 @@ func (i *importer) trackMoved(old key, moved bool, refusal error) {
 // trackDatabases handles a command for whole databases. One that the store has missed cannot be
 // left out, since the importer does not know the keys that it concerns.
 func (i *importer) trackDatabases(r request, refusal error) error {
-	if refusal != nil && isDatabase(r.database) {
+	databases := []int{r.database}
+	if r.args[0] == "SWAPDB" && len(r.args) == 3 {
+		a, _ := strconv.Atoi(r.args[1])
+		b, _ := strconv.Atoi(r.args[2])
+		databases = []int{a, b}
+	}
+	if refusal != nil && slices.ContainsFunc(databases, isDatabase) {
 		return fmt.Errorf("%w, and --skip cannot leave out a command for a whole database", refusal)
 	}
 	for _, set := range []keySet{i.left, i.wrong} {
@@ -152,11 +158,7 @@ func (i *importer) trackDatabases(r request, refusal error) error {
 		case "FLUSHDB":
 			delete(set, r.database)
 		case "SWAPDB":
-			if refusal == nil {
-				a, _ := strconv.Atoi(r.args[1])
-				b, _ := strconv.Atoi(r.args[2])
-				set.swap(a, b)
-			}
+			set.swap(databases[0], databases[1])
 		}
 	}
 	return nil
