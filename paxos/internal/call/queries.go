@@ -34,8 +34,9 @@ func (c *Caller) needs(call *Call) Flags {
 }
 
 // bestReader returns the nearest replica with some flags, or -1. Among near ones it prefers the one
-// that answers commands, since the leader never delays its values. But slow queries would hold up
-// those answers, so callers spread them over the other replicas that are about as near.
+// that answers commands, since the leader never delays its values. But callers spread slow queries
+// over the followers that are about as near. The leader stays free for commands: it answers far
+// callers, and those that have waited too long for a follower.
 func (c *Caller) bestReader(needs Flags) int {
 	nearest := c.lowestRanked(needs, func(i int) paxos.Time {
 		if i == c.replyPeer && c.peers[i].rtt <= nearNs {
@@ -50,7 +51,7 @@ func (c *Caller) bestReader(needs Flags) int {
 		switch p := &c.peers[i]; {
 		case p.rtt > c.peers[nearest].rtt+nearNs:
 			return probeNs
-		case i == c.replyPeer:
+		case p.Flags&Leads != 0:
 			return 0
 		default: // rendezvous hashing: a replica that leaves or returns moves only its own callers
 			return -1 - paxos.Time(splitmix.Mix(c.id+uint64(p.Node)*splitmix.Golden)>>2)

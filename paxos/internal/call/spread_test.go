@@ -51,7 +51,7 @@ func TestSlowQueriesAreSpread(t *testing.T) {
 		t.Errorf("the replicas get %v quick queries", n)
 	}
 	_, readers := spread(t)
-	if n := callersOf(readers); n[0] == 0 || n[1] != 0 || n[2] == 0 {
+	if n := callersOf(readers); n[0] != 0 || n[1] == 0 || n[2] == 0 {
 		t.Errorf("the replicas get %v slow queries", n)
 	}
 }
@@ -79,7 +79,7 @@ func TestSlowQueriesAvoidAStalledReplica(t *testing.T) {
 	r, first := spread(t)
 	r.replicas[2].stalled = true
 	r.run(probeNs / stepNs)
-	if n := callersOf(r.askAll(t, 2*slowQueryNs)); n[0] != 24 {
+	if n := callersOf(r.askAll(t, 2*slowQueryNs)); n[1] != 24 {
 		t.Errorf("the replicas get %v queries", n)
 	}
 	r.replicas[2].stalled = false
@@ -95,9 +95,8 @@ func TestSlowQueriesAvoidAFarReplica(t *testing.T) {
 		rtt  [3]paxos.Time
 		gets [3]bool
 	}{
-		{[3]paxos.Time{ms / 10, ms / 10, 5 * ms}, [3]bool{true, false, false}},
-		{[3]paxos.Time{5 * ms, ms / 10, 5 * ms}, [3]bool{false, true, false}},
-		// The callers are far from all, so the leader answers their commands.
+		{[3]paxos.Time{ms / 10, ms / 10, 5 * ms}, [3]bool{false, true, false}},
+		{[3]paxos.Time{ms / 10, 5 * ms, 5 * ms}, [3]bool{true, false, false}},
 		{[3]paxos.Time{5 * ms, 5 * ms, 5*ms + ms/2}, [3]bool{false, true, true}},
 	} {
 		r, _ := spread(t)
