@@ -155,7 +155,7 @@ func (c *Client) drive(ended func() bool) {
 		switch {
 		case work > 0:
 			worked = now
-		case now-worked < spinNs && c.expectsWithin(spinNs) && now >= c.spinner.resumeAt,
+		case now-worked < spinNs && c.isQuick() && now >= c.spinner.resumeAt,
 			!c.port.Arm():
 			c.mu.Unlock()
 			c.spinner.yield()
@@ -169,11 +169,13 @@ func (c *Client) drive(ended func() bool) {
 	c.alert()
 }
 
-// expectsWithin reports whether a user waits for the client, and the last call took less than ns.
-func (c *Client) expectsWithin(ns int64) bool {
+// isAwaited reports whether a user has a call, or is about to make the next.
+func (c *Client) isAwaited() bool { return c.caller.Pending() || c.waking.Load() > 0 }
+
+// isQuick reports whether a user waits, and the last call that was measured ended within a spin.
+func (c *Client) isQuick() bool {
 	latency := c.caller.Latency()
-	isAwaited := c.caller.Pending() || c.waking.Load() > 0
-	return isAwaited && latency > 0 && latency < ns
+	return latency > 0 && latency < spinNs && c.isAwaited()
 }
 
 // gatherNs bounds the time in gather.
@@ -233,21 +235,14 @@ func (c *Client) reportEnded() {
 	clear(c.ended)
 }
 
-// blockNs is the latency of calls up to which a driver sleeps in a system call. That takes a
-// thread, but the driver wakes some microseconds sooner than from Go's netpoller.
-const blockNs = 5_000_000
-
 // sleep waits for a frame, the caller's deadline or an alert. It releases c.mu meanwhile.
 func (c *Client) sleep(now int64) {
 	fds := []unix.PollFd{{Fd: int32(c.port.FD()), Events: unix.POLLIN},
 		{Fd: int32(c.alarm), Events: unix.POLLIN}}
 	c.sleepsTo = max(c.caller.Deadline(), now)
-	nap, blocks := c.sleepsTo-now, c.expectsWithin(blockNs)
+	nap, isAwaited := time.Duration(c.sleepsTo-now), c.isAwaited()
 	c.mu.Unlock()
-	if blocks || !park(fds, time.Duration(nap)) {
-		timeout := unix.NsecToTimespec(nap)
-		_, _ = unix.Ppoll(fds, &timeout, nil) // a signal only shortens the sleep
-	}
+	poll(fds, nap, isAwaited)
 	c.mu.Lock()
 	c.sleepsTo = 0
 	if fds[1].Revents != 0 {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,17 +14,17 @@ import (
 	"wirepaxos/internal/stalltest"
 )
 
-// hasParkedDriver reports whether a goroutine of the test waits in the netpoller as a driver.
-func hasParkedDriver(t *testing.T) bool {
+// countParked returns how many goroutines of the test wait in park.
+func countParked(t *testing.T) (n int) {
 	buffer := make([]byte, 1<<22)
 	stacks := string(buffer[:runtime.Stack(buffer, true)])
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
-		isDriver := strings.Contains(stack, "(*Client).sleep") && strings.Contains(stack, t.Name())
-		if isDriver && strings.Contains(stack, "[IO wait") {
-			return true
+		isParked := strings.Contains(stack, "replica.park(") && strings.Contains(stack, "[IO wait")
+		if isParked && strings.Contains(stack, t.Name()) {
+			n++
 		}
 	}
-	return false
+	return n
 }
 
 // A client waits for the answer to its probe of a replica that is down. That takes no thread.
@@ -39,7 +40,7 @@ func TestIdleClientHoldsNoThread(t *testing.T) {
 		defer c.mu.Unlock()
 		c.drive(func() bool { return false })
 	}()
-	stalltest.Await(t, "the driver parks", func() bool { return hasParkedDriver(t) })
+	stalltest.Await(t, "the driver parks", func() bool { return countParked(t) == 1 })
 }
 
 func TestParkEndsWithAnEventOrItsTime(t *testing.T) {
@@ -60,4 +61,23 @@ func TestParkEndsWithAnEventOrItsTime(t *testing.T) {
 	if park([]unix.PollFd{{Fd: -1}}, time.Hour) {
 		t.Error("it has waited for an invalid descriptor")
 	}
+}
+
+func TestManyDriversShareThreads(t *testing.T) {
+	const more = 8
+	var pipe [2]int
+	must(t, unix.Pipe2(pipe[:], unix.O_CLOEXEC))
+	var drivers sync.WaitGroup
+	defer unix.Close(pipe[0])
+	defer drivers.Wait()
+	defer unix.Close(pipe[1])
+	for range maxBlocked + more {
+		drivers.Go(func() {
+			fds := []unix.PollFd{{Fd: int32(pipe[0]), Events: unix.POLLIN}}
+			for fds[0].Revents == 0 {
+				poll(fds, time.Hour, true)
+			}
+		})
+	}
+	stalltest.Await(t, "the last drivers park", func() bool { return countParked(t) >= more })
 }
