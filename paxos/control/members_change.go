@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/election"
 )
 
 // A request names the desired membership, not the next step, so it is idempotent. The caller may
@@ -74,7 +75,8 @@ func ChangeMembers(sockets []string, group uint16, leaves, joins string,
 		case err == nil && a.Waits == "":
 			return a, nil
 		case err == nil:
-			begun, led = true, time.Now()
+			begun = begun || a.Waits != election.WakingText
+			led = time.Now()
 		case !begun && a == nil || time.Since(led) > membersWait:
 			return nil, err
 		default:

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/election"
 )
 
 // answering returns the socket of a leader that gives these answers, and counts the requests.
@@ -46,6 +47,14 @@ func TestChangeOutlastsALateAcceptor(t *testing.T) {
 		if _, err := ChangeMembers(sockets, 0, "0", "4", func(string) {}); (err != nil) != refused {
 			t.Fatalf("after %d answers: %v", asked.Load(), err)
 		}
+	}
+}
+
+// An idle leader has not looked at the change yet, so its next refusal is final.
+func TestRefusalAfterAnIdleLeaderIsFinal(t *testing.T) {
+	sockets, _ := answering(t, []MembersAnswer{{Waits: election.WakingText}, {Refused: "no"}, {}}...)
+	if _, err := ChangeMembers(sockets, 0, "2", "0", func(string) {}); err == nil {
+		t.Error("it has asked again")
 	}
 }
 

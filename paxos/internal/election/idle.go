@@ -78,6 +78,10 @@ func (hb *Heartbeats) TryPause(now wire.Time) {
 	hb.Next = max(hb.Next, i.Until)
 }
 
+// WakingText tells an operator why a change of members has not begun. Programs of other releases
+// compare it.
+const WakingText = "the leader was idle, and checks which acceptors answer"
+
 // Wake puts off the next idle pause, and ends the current one if this proposer leads.
 func (hb *Heartbeats) Wake(now wire.Time, leads bool) {
 	hb.Quiet = min(hb.Quiet, QuietAfterBeats)

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/election"
 	"wirepaxos/paxos/internal/tracker"
 )
 
@@ -20,7 +21,7 @@ func ChangeVoters(r *paxos.Proposer, now paxos.Time, leaves, joins paxos.NodeID)
 	switch {
 	case leaves|joins == 0:
 	case !r.Wake(now):
-		waits = "the leader was idle, and checks which acceptors answer"
+		waits = election.WakingText
 	case r.Changing():
 		waits = "the leader waits until a quorum knows of the last change"
 		if m.From > r.Low() {
