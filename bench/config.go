@@ -64,5 +64,8 @@ func (c *Config) sockets() string {
 	if c.MTU != 0 {
 		text += fmt.Sprintf(" (joined %s, MTU %d)", c.Joined, c.MTU)
 	}
+	if c.Segmented {
+		text += ", segmented"
+	}
 	return text
 }

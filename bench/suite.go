@@ -131,6 +131,8 @@ type Config struct {
 	// In a comparison with other systems: the MTU of the lab's links, and what joins them.
 	MTU    int    `json:"mtu,omitempty"`
 	Joined string `json:"joined,omitempty"`
+	// Segmented says that the links cut batches of segmentation offload into packets of the MTU.
+	Segmented bool `json:"segmented,omitempty"`
 	// busy processes that compete with the cluster, one on each core
 	Neighbours int `json:"neighbours,omitempty"`
 }

@@ -206,6 +206,52 @@ func TestBridge(t *testing.T) {
 	}
 }
 
+// A batch of UDP segmentation offload reaches a host as one packet, unless the lab is segmented.
+func TestSegmented(t *testing.T) {
+	systemtest.NeedKernel(t, "5.14", "veth's offloads")
+	const segments, length = 10, 1000
+	for name, c := range map[string]struct {
+		spec Spec
+		want uint64
+	}{
+		"whole":  {Spec{Hosts: hostsNamed("a", "b", "c"), Bridge: true}, 1},
+		"bridge": {Spec{Hosts: hostsNamed("a", "b", "c"), Bridge: true, Segmented: true}, segments},
+		"direct": {Spec{Hosts: hostsNamed("a", "b"), Bridge: true, Segmented: true}, segments},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lab := up(t, c.spec)
+			a, b := listen(t, lab, "a"), listen(t, lab, "b")
+			raw, err := a.SyscallConn()
+			must(t, err)
+			must(t, raw.Control(func(fd uintptr) {
+				must(t, unix.SetsockoptInt(int(fd), unix.SOL_UDP, unix.UDP_SEGMENT, length))
+			}))
+			const batches = 100 // the links have a few other packets
+			buffer := make([]byte, segments*length)
+			for range batches {
+				_, err = a.WriteTo(buffer, b.LocalAddr())
+				must(t, err)
+				for range segments {
+					_, err := b.Read(buffer)
+					must(t, err)
+				}
+			}
+			must(t, lab.Do("b", func() error {
+				link, err := netlink.LinkByName(Interface)
+				if err == nil && link.Attrs().Statistics.RxPackets/batches != c.want {
+					t.Errorf("%d batches came in %d packets, want %d each", batches,
+						link.Attrs().Statistics.RxPackets, c.want)
+				}
+				return err
+			}))
+		})
+	}
+	spec := Spec{Name: "cut", Hosts: hostsNamed("a", "b", "c"), Segmented: true}
+	if err := spec.validate(); err == nil {
+		t.Error("a segmented lab without a bridge is taken")
+	}
+}
+
 func TestDirectOrSwitch(t *testing.T) {
 	cases := map[string]struct {
 		spec   Spec
@@ -415,5 +461,12 @@ func TestDetachOpenServe(t *testing.T) {
 	}
 	if _, err := unix.Write(a.fd, a.frameTo(b.host.MAC, 3)); err == nil {
 		t.Error("the interface is still there")
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -61,10 +61,22 @@ func (v veth) add() error {
 func plainFrames(name string) error {
 	return setFeatures(name, func(feature string) (on, touch bool) {
 		return false, feature == "rx-gro" || feature == "rx-gro-list" ||
-			feature == "rx-udp-gro-forwarding" || feature == "tx-gso-list" ||
-			strings.HasPrefix(feature, "tx-checksum-") ||
-			strings.HasSuffix(feature, "-hw-insert") ||
-			strings.HasPrefix(feature, "tx-") && strings.HasSuffix(feature, "-segmentation")
+			feature == "rx-udp-gro-forwarding" || strings.HasPrefix(feature, "tx-checksum-") ||
+			strings.HasSuffix(feature, "-hw-insert") || isSegmentation(feature)
+	})
+}
+
+// isSegmentation reports whether a feature lets a link take a batch of packets as one.
+func isSegmentation(feature string) bool {
+	isOffload := strings.HasPrefix(feature, "tx-") && strings.HasSuffix(feature, "-segmentation")
+	return isOffload || feature == "tx-gso-list"
+}
+
+// cutBatches makes the kernel cut batches into packets before it sends them on a link. Generic
+// segmentation stays on, so that a batch still passes the stack as one.
+func cutBatches(name string) error {
+	return setFeatures(name, func(feature string) (on, touch bool) {
+		return false, isSegmentation(feature) && feature != "tx-generic-segmentation"
 	})
 }
 

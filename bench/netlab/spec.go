@@ -58,6 +58,9 @@ type Spec struct {
 	// A bridge of the kernel takes the place of the switch. The links keep their offloads; there
 	// are no faults, and each host has one queue.
 	Bridge bool
+	// With Bridge, a host gets only packets of the MTU, as from a wire. The batches of segmentation
+	// offload are cut on the way, on the sender's CPU, and the host joins the packets again (GRO).
+	Segmented bool
 }
 
 // HostSpec is one host.
@@ -144,6 +147,9 @@ func (s *Spec) validate() error {
 	}
 	if err := s.Faults.validate(); err != nil {
 		return fmt.Errorf("lab %s: %w", s.Name, err)
+	}
+	if s.Segmented && !s.Bridge {
+		return fmt.Errorf("lab %s: Segmented needs Bridge: a switch carries no batches", s.Name)
 	}
 	hosts := make([]HostSpec, len(s.Hosts))
 	seen := make(map[string]bool)

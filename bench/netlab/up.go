@@ -112,6 +112,11 @@ func (l *Lab) build(ctx context.Context, spec *Spec) error {
 			return fmt.Errorf("host %s: %w", h.Name, err)
 		}
 	}
+	if spec.Segmented {
+		if err := l.segment(); err != nil {
+			return err
+		}
+	}
 	if l.direct {
 		return nil
 	}
@@ -128,6 +133,25 @@ func (l *Lab) build(ctx context.Context, spec *Spec) error {
 	}
 	l.server, err = serveDelays(l.name, l.tables, len(l.hosts))
 	return err
+}
+
+// segment implements Spec.Segmented. The end that sends to a host cuts the batches: a port of the
+// bridge, or the other host.
+func (l *Lab) segment() error {
+	for slot, h := range l.hosts {
+		namespace, sender := namespaceOf(l.name, switchName), endName(slot)
+		if l.direct {
+			namespace, sender = h.Namespace, h.Interface
+		}
+		err := inNamespace(namespace, func() error { return cutBatches(sender) })
+		if err == nil {
+			err = inNamespace(h.Namespace, func() error { return pollRedirected(h.Interface) })
+		}
+		if err != nil {
+			return fmt.Errorf("host %s: %w", h.Name, err)
+		}
+	}
+	return nil
 }
 
 func (l *Lab) joinDirectly(spec *Spec) error {

@@ -26,6 +26,7 @@ type runConfig struct {
 	encrypted bool
 	dir       string // parent of the nodes' directories
 	mtu       int    // of the lab's links; 0: there is no lab
+	segmented bool   // as in netlab.Spec
 
 	links *wan.Net // emulated by the lab's switch; nil: a bridge joins the hosts
 }

@@ -81,6 +81,8 @@ func newFlags(cfg *runConfig, out io.Writer) *flag.FlagSet {
 	flags.DurationVar(&cfg.Warmup, "warmup", 500*time.Millisecond, "length of the load before it")
 	flags.IntVar(&cfg.mtu, "mtu", 0,
 		"run in network namespaces, over links with this MTU; needs root (default: on the loopback)")
+	flags.BoolVar(&cfg.segmented, "segmented", false,
+		"with --mtu, cut TCP's batches into packets of the MTU")
 	flags.Func("links", "emulated links, as the `JSON` that wirepaxos bench links passes; needs root",
 		func(text string) error {
 			cfg.mtu = cmp.Or(cfg.mtu, netlab.DefaultMTU)
@@ -107,6 +109,8 @@ func (c *runConfig) check(rest []string) error {
 		return fmt.Errorf("--rate: %w", bench.CheckArrivals(c.Rate, bench.ArrivalsPoisson))
 	case c.Size < minSize || c.Size > maxSize:
 		return fmt.Errorf("--size %d: want %d to %d", c.Size, minSize, maxSize)
+	case c.segmented && c.mtu == 0:
+		return errors.New("--segmented needs --mtu: the loopback cuts nothing")
 	case c.Duration <= 0 || c.Warmup < 0:
 		return fmt.Errorf("--duration %v, --warmup %v: want positive times", c.Duration, c.Warmup)
 	}

@@ -31,7 +31,8 @@ func newNetwork(ctx context.Context, cfg *runConfig) (*network, error) {
 	if mtu == 0 {
 		return onLoopback(nodes)
 	}
-	spec := netlab.Spec{Name: fmt.Sprintf("peers%d", os.Getpid()), MTU: mtu, Bridge: links == nil}
+	spec := netlab.Spec{Name: fmt.Sprintf("peers%d", os.Getpid()), MTU: mtu, Bridge: links == nil,
+		Segmented: cfg.segmented}
 	for id := 1; id <= nodes+1; id++ {
 		spec.Hosts = append(spec.Hosts, netlab.HostSpec{Name: hostName(id)})
 	}
@@ -112,6 +113,7 @@ func (c *runConfig) config(system, storage string) bench.Config {
 	}
 	if c.mtu != 0 {
 		config.Driver, config.Joined, config.MTU = "veth", bench.JoinedByBridge, c.mtu
+		config.Segmented = c.segmented
 	}
 	if c.links != nil {
 		config.Joined, config.MTU = "", 0

@@ -129,7 +129,8 @@ func (p *Plan) Build(ctx context.Context) (_ *Cluster, err error) {
 	default:
 		name := fmt.Sprintf("rig%d_%d", os.Getpid(), clusters.Add(1))
 		c.Lab, err = netlab.Up(ctx, netlab.Spec{Name: name, Hosts: p.hosts, MTU: p.Config.MTU,
-			Bridge: p.Config.Bridge, Faults: p.Config.Faults(), ForceSwitch: p.Config.shaped()})
+			Bridge: p.Config.Bridge, Segmented: p.Config.Segmented, Faults: p.Config.Faults(),
+			ForceSwitch: p.Config.shaped()})
 		if err != nil {
 			return nil, err
 		}

@@ -75,6 +75,8 @@ type Config struct {
 	Bridge bool  // more than two hosts are joined by the kernel's bridge, as in netlab.Spec
 	Cores  []int // that loops take, in this order; nil: all usable ones, isolated ones first
 
+	Segmented bool // with Bridge, hosts get only packets of the MTU, as in netlab.Spec
+
 	ClientApart bool // the client has a process and a host of its own in every layout
 	Loopback    bool // over UDP: on 127.0.0.1, also where a lab can be built
 	OwnProcess  bool // over memory: in a process of its own, with nothing else on its heap

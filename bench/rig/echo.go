@@ -124,7 +124,8 @@ func (p *Plan) echo(ctx context.Context, c bench.EchoConfig,
 		hosts = append(hosts, netlab.HostSpec{Name: fmt.Sprintf("h%d", i+1)})
 	}
 	lab, err := netlab.Up(context.WithoutCancel(ctx), netlab.Spec{Hosts: hosts,
-		Name: fmt.Sprintf("echo%d", os.Getpid()), MTU: p.Config.MTU, Bridge: p.Config.Bridge})
+		Name: fmt.Sprintf("echo%d", os.Getpid()), MTU: p.Config.MTU, Bridge: p.Config.Bridge,
+		Segmented: p.Config.Segmented})
 	if err != nil {
 		return nil, err
 	}

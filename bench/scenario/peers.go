@@ -9,6 +9,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"wirepaxos/bench"
@@ -74,6 +75,7 @@ type peerRow struct {
 	durable, encrypted, busy bool
 	mtu                      int           // 0: PeersOptions.MTU
 	writeTime                time.Duration // of an emulated disk, which only wirepaxos has
+	segmented                bool          // as in netlab.Spec
 }
 
 var peerRows = []peerRow{
@@ -84,6 +86,9 @@ var peerRows = []peerRow{
 	{name: "mtu1500", title: "in memory", mtu: minPeersMTU},
 	{name: "busy", title: "in memory, beside busy processes", busy: true, mtu: minPeersMTU},
 	{name: "memory", title: "in memory"},
+	{name: "segmented", title: "in memory, segmented", mtu: minPeersMTU, segmented: true},
+	{name: "deployed-segmented", title: "on disk, with a key, segmented", durable: true,
+		encrypted: true, mtu: minPeersMTU, segmented: true},
 }
 
 // aimsRows are the default rows of PeersOptions.Aims.
@@ -99,7 +104,7 @@ func (o *PeersOptions) rows() (rows []peerRow, err error) {
 		at := slices.IndexFunc(peerRows, func(r peerRow) bool { return r.name == name })
 		if at < 0 {
 			return nil, fmt.Errorf("rows %s does not exist: deployed, slow-disk, mtu1500, busy, "+
-				"memory", name)
+				"memory, segmented, deployed-segmented", name)
 		}
 		rows = append(rows, peerRows[at])
 	}
@@ -126,7 +131,7 @@ func (o *PeersOptions) times(row peerRow) (duration, warmup time.Duration) {
 		duration, warmup = PeersQuickDuration, PeersQuickWarmup
 	case row.name == "deployed" && o.Aims:
 		duration, warmup = aimsDeployedDuration, deployedWarmup
-	case row.name == "deployed":
+	case strings.HasPrefix(row.name, "deployed"):
 		duration, warmup = deployedDuration, deployedWarmup
 	case !row.durable:
 		duration, warmup = memoryDuration, PeersQuickWarmup

@@ -36,6 +36,10 @@ const linksNote = "Every process has a network namespace and a veth pair of its 
 	"client; the two processes of packed share one pair. CPU time is that of all processes, the " +
 	"client included."
 
+const segmentedNote = "In the rows that are segmented, the batches of TCP and UDP are cut into " +
+	"packets of the MTU on their way, and the receiver joins them again (GRO). That charges " +
+	"the sender for work that a NIC with segmentation offload does for free."
+
 const floorNote = "The floor is a fan-out of the same bytes with no protocol and no key, over " +
 	"the ports and links of the replicas. Packed sends fewer bytes, and can exceed it."
 
@@ -78,6 +82,12 @@ func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, e
 				}
 				c.note("the aims on disk are left out: --%v", err)
 				continue
+			}
+			if c.row.segmented && c.lab != nil {
+				return nil, fmt.Errorf("rows %s: it needs links of its own: %w", c.row.name, c.lab)
+			}
+			if c.row.segmented {
+				c.note(segmentedNote)
 			}
 			if err := c.choose(list); err != nil {
 				return nil, err
@@ -296,6 +306,9 @@ func (c *comparison) points(size int, loads []int) (points []*point) {
 		if c.lab == nil {
 			y.flags = []string{"--mtu", fmt.Sprint(cmp.Or(c.row.mtu, c.MTU))}
 		}
+		if c.row.segmented {
+			y.flags = append(y.flags, "--segmented")
+		}
 		add(p.Name, p.Title, y, bench.Config{System: p.System})
 	}
 	return points
@@ -311,6 +324,7 @@ func (c *comparison) trial(transport, layout string, outstanding, size int) tria
 	t.Load.Size, t.Load.Sampled, t.Acceptors = size, true, cmp.Or(c.Acceptors, 3)
 	t.MTU, t.Bridge, t.Cores = cmp.Or(c.row.mtu, c.MTU), true, c.cores.cores
 	t.Encrypted, t.WriteTime, t.neighbours = c.row.encrypted, c.row.writeTime, c.row.busy
+	t.Segmented = c.row.segmented
 	if c.row.durable {
 		t.Storage = cluster.StorageWAL
 	}
@@ -342,6 +356,7 @@ func (floorSystem) load(ctx context.Context, p *point) (*bench.Point, error) {
 	one.Runs[0].StealPercent = bench.StealSince(cpu)
 	if rig.NoLab() == nil {
 		c.MTU, c.Joined = p.trial.MTU, bench.JoinedByBridge
+		c.Segmented = p.trial.Segmented
 	}
 	return one, nil
 }

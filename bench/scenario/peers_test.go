@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -76,6 +77,32 @@ func TestPointsOfTheAims(t *testing.T) {
 		}
 		if len(first) != 2 { // the two with the least load
 			t.Errorf("%q: rounds begin with %v", k, first)
+		}
+	}
+}
+
+// In a segmented row every system has such links, and in no other row.
+func TestSegmentedRows(t *testing.T) {
+	for row, want := range map[string]bool{"segmented": true, "mtu1500": false} {
+		c := comparison{only: regexp.MustCompile(""), PeersOptions: &PeersOptions{Acceptors: 3,
+			Rows: []string{row}, Outstanding: []int{64}, Sizes: []int{4096}}}
+		peers := []listedPeer{{Name: "etcd", Title: etcdSeries}}
+		list, err := c.plan(peers, []coreSet{{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range list[0].points(nil) {
+			got := p.trial.Segmented
+			if peer, ok := p.system.(*peerSystem); ok {
+				got = slices.Contains(peer.flags, "--segmented")
+			}
+			if got != want {
+				t.Errorf("row %s: %s is segmented: %v", row, p.name, got)
+			}
+		}
+		c.lab = errors.New("no root")
+		if _, err := c.plan(peers, []coreSet{{}}); (err != nil) != want {
+			t.Errorf("row %s on the loopback: %v", row, err)
 		}
 	}
 }

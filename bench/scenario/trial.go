@@ -159,6 +159,7 @@ func (y *clusters) load(_ context.Context, p *point) (one *bench.Point, err erro
 	one.Config.Driver = y.all[0].Driver()
 	if lab := y.all[0].Lab; lab != nil && t.Bridge {
 		one.Config.MTU, one.Config.Joined = t.MTU, bench.JoinedByBridge
+		one.Config.Segmented = t.Segmented
 		if lab.Direct() {
 			one.Config.Joined = bench.JoinedDirectly
 		}

@@ -40,6 +40,10 @@ same MTU and offloads. Otherwise all are on the loopback, without AF_XDP. On a
 machine with four cores or more everything but --aims runs twice: on all cores,
 where each of our loops has one, and on two.
 
+veth passes a batch of TCP or UDP of up to 64 KiB as one packet, but each frame
+of AF_XDP alone. The segmented rows cut those batches, and so charge TCP and UDP
+for work that a NIC with segmentation offload does for free.
+
 How each system is set up is written below the tables. wirepaxos-peers is looked
 for beside this program; where there are only its sources and go is on PATH, it
 is built in the user's cache directory. libpaxos takes part if it is installed:
@@ -79,7 +83,9 @@ program wirepaxos-peers, which "make peers" builds. --rows selects set-ups:
   slow-disk  the same on an emulated disk with writes of 1 ms; wirepaxos alone
   mtu1500    in memory, with --mtu 1500
   busy       the same, beside a busy process on each core
-  memory     in memory, with the MTU of --mtu` + usage.More + benchPeersDetails,
+  memory     in memory, with the MTU of --mtu
+  segmented  mtu1500, but TCP and UDP too arrive in packets of the MTU;
+             deployed-segmented is the same for deployed. Both need root.` + usage.More + benchPeersDetails,
 		Example: `  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
   wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --rounds 3`,
@@ -101,7 +107,8 @@ func addPeers(f *pflag.FlagSet, o *scenario.PeersOptions) {
 	f.BoolVar(&o.Aims, "aims", false,
 		"only what the aims need, in 3 rounds; some ten minutes on an idle machine")
 	f.StringSliceVar(&o.Rows, "rows", nil,
-		"set-ups to run, with commas: deployed, slow-disk, mtu1500, busy, memory")
+		"set-ups to run, with commas: deployed, slow-disk, mtu1500, busy, memory, segmented, "+
+			"deployed-segmented")
 	f.BoolVar(&o.Open, "open", false,
 		"an open loop too: the same rate for all systems, half of the slowest one's peak "+
 			"(with --aims, of etcd/raft's)")
