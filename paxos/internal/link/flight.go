@@ -48,6 +48,7 @@ type flight struct {
 	requested    int    // bytes in flight for which an acknowledgement was requested
 	progressAt   int64  // when data or a tail probe was sent last
 	tailProbes   int    // since the last acknowledgement
+	listens      bool   // a frame has arrived at this incarnation of the peer
 }
 
 func (f *flight) at(number uint64) *frame { return &f.frames[number&uint64(len(f.frames)-1)] }
@@ -119,11 +120,17 @@ func (p *Peer) resolve(now int64) {
 		if !arrived && f.acked.next-1-f.oldest < f.reorder && now < p.lossDeadline() {
 			break
 		}
+		f.listens = f.listens || arrived
 		switch {
 		case arrived && r.content == Data:
 			p.Reached = r.sentAt
 			p.grow(now, r)
-		case !arrived && r.content <= Data:
+		case arrived || r.content > Data:
+		case !f.listens:
+			// The peer was not up yet, or was validating this process's address. The roles must
+			// send the messages again, but the path has lost nothing.
+			p.LossAt = now
+		default:
 			p.Counters.Lost++
 			f.lastLost, p.LossAt = f.oldest+1, now
 			if p.signalsCongestion(r) {
@@ -132,7 +139,9 @@ func (p *Peer) resolve(now int64) {
 			}
 		}
 		p.notePath(now, r, arrived)
-		p.lengths.note(r, arrived)
+		if f.listens {
+			p.lengths.note(r, arrived)
+		}
 		p.release(!arrived)
 	}
 	p.classify(now)

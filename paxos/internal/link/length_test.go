@@ -76,3 +76,23 @@ func TestLongFrameCountsAsItsPackets(t *testing.T) {
 		t.Errorf("%d bytes in flight, and an MTU of %d", w.a.InFlight, w.a.MTU())
 	}
 }
+
+// A peer drops the frames of a process whose new address it is still validating.
+func TestFramesBeforeThePeerListensAreNoLoss(t *testing.T) {
+	w := newWire(t, nearRTT, withLongFrames)
+	for range 2 {
+		w.lose = func(*packet) bool { return true }
+		for range 70 {
+			w.send(&w.a, packet{length: 100})
+		}
+		w.lose = nil
+		w.now += interval // the next request is due
+		began := w.now
+		w.connect()
+		if w.a.Counters.Lost != 0 || w.a.FrameLimit() == 0 || w.a.LossAt < began {
+			t.Fatalf("%d frames count as lost, and frames have %d bytes: %+v", w.a.Counters.Lost,
+				w.a.FrameLimit(), w.a.State)
+		}
+		w.a.Restart(2) // the same holds for the peer's next incarnation
+	}
+}

@@ -106,6 +106,7 @@ func (p *Peer) Restart(incarnation uint64) {
 	p.inbound = inbound{incarnation: uint32(incarnation), due: never}
 	p.control, p.undo = congestion{}, undo{}
 	p.flight.reorder = minReorder
+	p.flight.listens = false
 	p.health = health{sampledAt: longAgo, resolved: p.flight.oldest, lost: p.Counters.Lost}
 	p.path = pathMTU{proven: p.baseMTU(), due: never}
 	// It may be on another host: the next sample replaces the estimate.
