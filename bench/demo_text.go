@@ -74,19 +74,29 @@ func demoTable(setups [][]*Point) [][]string {
 	return rows
 }
 
+const (
+	udpWins    = "UDP wins"
+	whyUDPWins = "  (Unlike a wire, veth takes UDP's packets in batches, but AF_XDP's one by one.)\n"
+)
+
 // demoVerdicts says for each set-up which transport has won.
 func demoVerdicts(b *strings.Builder, setups [][]*Point) {
 	b.WriteString("  * context switches for each value, in all processes\n\n")
 	var lines []string
+	end := "\n"
 	for _, points := range setups {
-		if len(points) == 2 {
-			lines = append(lines, fmt.Sprintf("  %-26s  %s\n", points[0].Series,
-				demoVerdict(points[0], points[1])))
+		if len(points) != 2 {
+			continue
+		}
+		verdict := demoVerdict(points[0], points[1])
+		lines = append(lines, fmt.Sprintf("  %-26s  %s\n", points[0].Series, verdict))
+		if strings.HasSuffix(verdict, udpWins) && points[0].Config.Outstanding > 1 {
+			end = whyUDPWins // in place of the empty line, since the screen is full
 		}
 	}
 	if lines != nil {
 		b.WriteString("AF_XDP divided by UDP within each round: median (95 % confidence interval)\n")
-		b.WriteString(strings.Join(lines, "") + "\n")
+		b.WriteString(strings.Join(lines, "") + end)
 	}
 }
 
@@ -100,7 +110,7 @@ func demoVerdict(afxdp, udp *Point) string {
 		e = ratio.Of(RoundRatios(afxdp, udp, (*Run).Rate))
 		wins = e.Median > 1
 	}
-	verdict := "UDP wins"
+	verdict := udpWins
 	switch {
 	case e.Rounds < ratio.MinRounds:
 		verdict = "too few rounds to tell"

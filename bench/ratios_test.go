@@ -70,3 +70,25 @@ func TestDemoNamesTheWinner(t *testing.T) {
 		}}, want)
 	}
 }
+
+// veth's batches explain a higher rate of UDP, and no other verdict.
+func TestDemoSaysWhyUDPWins(t *testing.T) {
+	for _, c := range []struct {
+		outstanding int
+		udpUs       float64
+		want        bool
+	}{{64, 5, true}, {64, 20, false}, {1, 5, false}} {
+		var b strings.Builder
+		afxdp := drifting("set-up", replicasOver("afxdp", c.outstanding), 10)
+		udp := drifting("set-up", replicasOver("udp", c.outstanding), c.udpUs)
+		demoVerdicts(&b, [][]*Point{{&afxdp, &udp}})
+		text := b.String()
+		if strings.Contains(text, "UDP wins\n  (Unlike a wire") != c.want ||
+			strings.Count(text, "\n") != 5 {
+			t.Errorf("%+v:\n%s", c, text)
+		}
+	}
+	if len(whyUDPWins) > screenWidth+1 {
+		t.Errorf("the reason has %d columns", len(whyUDPWins)-1)
+	}
+}
