@@ -361,16 +361,25 @@ func (p *Port) Free(frames []dataplane.Frame) {
 
 // Arm prepares for poll(2): it sends what is queued, takes back completed cells, fills the fill
 // ring and wakes the driver if it sleeps. It returns false if packets are waiting to be received,
-// or to be sent over an interface that is up. poll(2) itself keeps sending what is in the TX ring.
+// or need the loop to be sent over an interface that is up. poll(2) itself kicks the driver.
 func (p *Port) Arm() bool {
 	p.Flush()
 	p.reap()
 	p.refill()
 	p.wakeDriver()
-	if p.txPending && !p.cannotSend() {
+	if p.txPending && !p.driverSends() && !p.cannotSend() {
 		return false
 	}
 	return p.rx.ready(1) == 0 && !p.slow.waiting()
+}
+
+// driverSends reports whether the driver will drain the TX ring without the loop. After a kick in
+// zero-copy mode it does so at its next interrupt, which may be coalesced for 100 µs or more. If
+// nothing has been completed for long, the loop stays awake, and so finds a stall soon.
+func (p *Port) driverSends() bool {
+	kicked := p.lastKick == 0 && p.stall.waits < waitsPerCheck
+	fits := p.outstanding() <= p.comp.mask // a driver stops at a full completion ring
+	return p.zeroCopy && !p.busyPoll && kicked && fits
 }
 
 // cannotSend reports whether the interface is down, gone or without carrier. A kick does not report

@@ -142,6 +142,33 @@ func TestKicksBackOff(t *testing.T) {
 	}
 }
 
+// A loop need not spin until the interrupt at which a zero-copy driver takes its packets.
+func TestSleepsWhileTheDriverSends(t *testing.T) {
+	for name, change := range map[string]func(*stalling){
+		"":                func(*stalling) {},
+		"copy mode":       func(s *stalling) { s.p.zeroCopy = false },
+		"busy polling":    func(s *stalling) { s.p.busyPoll = true },
+		"a failed kick":   func(s *stalling) { s.p.lastKick = unix.EAGAIN },
+		"no completion":   func(s *stalling) { s.p.stall.waits = waitsPerCheck },
+		"a ring too full": func(s *stalling) { s.p.comp.mask = 1 },
+	} {
+		s := newStalling(t)
+		s.p.busyPoll = false
+		s.p.tx.flags.Store(0) // the fake's kicks would fail
+		send(t, s.p, 3)
+		change(s)
+		if s.p.busyPoll {
+			s.p.Flush()
+			s.p.lastKick = 0
+			if s.p.driverSends() {
+				t.Error("a busy-polled driver is expected to send by itself")
+			}
+		} else if got := s.p.Arm(); got != (name == "") {
+			t.Errorf("%q: Arm returns %v", name, got)
+		}
+	}
+}
+
 func TestCoalescingIsNoted(t *testing.T) {
 	real := coalesceOf
 	t.Cleanup(func() { coalesceOf = real })
