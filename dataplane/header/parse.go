@@ -30,8 +30,9 @@ func (l *Link) Parse(packet []byte) (begin, end int, key uint64, fault Fault) {
 		return 0, 0, 0, Short
 	}
 	ether := Ethernet(packet)
-	dst, src := ether.Dst(), ether.Src()
-	if dst != l.MAC && !dst.IsGroup() || src.IsGroup() {
+	dst, src := keyAt(ether), keyAt(ether[len(MAC{}):])
+	isForeign := dst != keyAt(l.MAC[:]) && dst&groupBit == 0
+	if isForeign || src&groupBit != 0 {
 		return 0, 0, 0, BadAddress
 	}
 	begin = EthernetLen
@@ -57,7 +58,7 @@ func (l *Link) Parse(packet []byte) (begin, end int, key uint64, fault Fault) {
 	if len(packet) == begin {
 		return 0, 0, 0, Short
 	}
-	return begin, len(packet), src.Key(), OK
+	return begin, len(packet), src, OK
 }
 
 // parseUDP4 checks the IPv4 and UDP headers, which begin at at.

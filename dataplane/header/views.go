@@ -42,9 +42,16 @@ func ParseMAC(a net.HardwareAddr) (MAC, error) {
 }
 
 // Key returns the address as a number, which is not 0 for an address that can send.
-func (m MAC) Key() uint64 {
-	return uint64(binary.BigEndian.Uint16(m[:]))<<32 | uint64(binary.BigEndian.Uint32(m[2:]))
+func (m MAC) Key() uint64 { return keyAt(m[:]) }
+
+// keyAt returns the Key of the address that begins b. It reads the address in place: the compiler
+// keeps a copy of an array in memory, not in a register.
+func keyAt(b []byte) uint64 {
+	return uint64(binary.BigEndian.Uint16(b))<<32 | uint64(binary.BigEndian.Uint32(b[2:]))
 }
+
+// groupBit is the bit of a Key that IsGroup tests.
+const groupBit = 1 << 40
 
 // IsGroup reports whether m is a multicast or broadcast address (IEEE 802, the I/G bit).
 func (m MAC) IsGroup() bool { return m[0]&1 != 0 }

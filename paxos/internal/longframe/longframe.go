@@ -57,7 +57,10 @@ func Count(length, mtu int) uint8 {
 
 // Share returns how many bytes of the frame each packet carries. The last may have fewer. Equal
 // lengths let a UDP port send the packets of several frames in one GSO batch.
-func (h *Header) Share() int { return (int(h.Length) + int(h.Count) - 1) / int(h.Count) }
+func (h *Header) Share() int {
+	count := uint32(h.Count) // an unsigned division of 32 bits is the cheapest
+	return int((uint32(h.Length) + count - 1) / count)
+}
 
 // Append appends packet number index of a frame to buf.
 func (h *Header) Append(buf, frame []byte, index int) []byte {
@@ -96,8 +99,11 @@ func (p *Packet) Parse(packet []byte) bool {
 	if !Is(packet) {
 		return false
 	}
-	p.Header = Header{Start: le.Uint32(packet[4:]), Number: le.Uint32(packet[8:]) << 8 >> 8,
-		Sender: wire.NodeID(packet[11]), Length: le.Uint16(packet[12:]), Count: packet[15]}
+	p.Start = le.Uint32(packet[4:]) // field by field: a literal would be copied
+	p.Number = le.Uint32(packet[8:]) << 8 >> 8
+	p.Sender = wire.NodeID(packet[11])
+	p.Length = le.Uint16(packet[12:])
+	p.Count = packet[15]
 	p.Index = int(packet[14])
 	if p.Sender >= wire.MaxNodes || p.Length > MaxLength || p.Count < 2 || p.Count > maxPackets ||
 		p.Index >= int(p.Count) {

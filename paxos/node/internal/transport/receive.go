@@ -67,15 +67,13 @@ func (t *Transport) NextFrame(in *Input) Kind {
 	h := &c.header
 	c.frame = f
 	c.next++
-	rest, drop := wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
-	if drop == paxos.DropFrameKind && t.isDirect(pt, f) {
-		return t.readDirect(pt, f, in)
+	isLong := longframe.Is(f.Data) && t.long.joiner != nil
+	if isLong && !t.join(pt, f) {
+		return Nothing
 	}
-	if drop == paxos.DropFrameKind && t.long.joiner != nil && longframe.Is(f.Data) {
-		if !t.join(pt, f) {
-			return Nothing
-		}
-		rest, drop = wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
+	rest, drop := wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
+	if drop == paxos.DropFrameKind && !isLong && t.isDirect(pt, f) {
+		return t.readDirect(pt, f, in)
 	}
 	if t.guard != nil {
 		rest, drop = t.authenticate(pt, f, h, rest, drop)
