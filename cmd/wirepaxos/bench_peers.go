@@ -85,7 +85,8 @@ program wirepaxos-peers, which "make peers" builds. --rows selects set-ups:
   busy       the same, beside a busy process on each core
   memory     in memory, with the MTU of --mtu
   segmented  mtu1500, but TCP and UDP too arrive in packets of the MTU;
-             deployed-segmented is the same for deployed. Both need root.` + usage.More + benchPeersDetails,
+             deployed-segmented is the same for deployed. Both need root.` +
+			usage.More + benchPeersDetails,
 		Example: `  wirepaxos bench peers --aims --out aims && wirepaxos bench report aims
   wirepaxos bench peers --aims --rows deployed --size 4096 --outstanding 64
   wirepaxos bench peers --peers etcd --outstanding 1,64 --size 1000 --rounds 3`,
