@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/wiring"
 )
@@ -19,7 +18,8 @@ func (p *Process) followNames(ctx context.Context) {
 	for p.names != nil && ctx.Err() == nil {
 		round, stop := context.WithCancel(ctx)
 		var lookups sync.WaitGroup
-		lookups.Go(func() { p.namesNow().Run(round, p.needsLookup, p.takeLookup) })
+		names := p.names.WithHosts(p.node.namedHosts())
+		lookups.Go(func() { names.Run(round, p.needsLookup, p.takeLookup) })
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -29,46 +29,15 @@ func (p *Process) followNames(ctx context.Context) {
 	}
 }
 
-// namesNow returns a resolver for the present names. A host's peer is its node id, or MaxNodes plus
-// the position of a seed.
-func (p *Process) namesNow() *wiring.Resolver {
-	var hosts []wiring.Host
-	for _, e := range p.file().Endpoints() {
-		if e.Address != "" && !e.Has(p.spec.Nodes[0]) {
-			hosts = append(hosts,
-				wiring.Host{Peer: dataplane.Peer(e.Nodes[0].ID), Name: e.Address, Port: e.Port})
-		}
-	}
-	if p.node.roster != nil {
-		p.node.roster.View().NamedSeeds(func(index int, name string, port uint16) {
-			hosts = append(hosts, wiring.Host{Peer: dataplane.Peer(paxos.MaxNodes + index),
-				Name: name, Port: port, Quiet: true})
-		})
-	}
-	return p.names.WithHosts(hosts)
-}
-
-// needsLookup reports whether a host of namesNow may have another address.
+// needsLookup is Node.needsLookup on the loop. If that does not respond, the next round retries.
 func (p *Process) needsLookup(host dataplane.Peer) (needs bool) {
-	_ = p.loop.Inspect(func() { // if the loop does not respond, the next round retries
-		if host >= paxos.MaxNodes {
-			needs = p.node.roster.NeedsLookup(int(host - paxos.MaxNodes))
-		} else {
-			needs = p.node.net.IsUnheard(paxos.NodeID(host), dataplane.Now())
-		}
-	})
+	_ = p.loop.Inspect(func() { needs = p.node.needsLookup(dataplane.Now(), host) })
 	return needs
 }
 
-// takeLookup gives the loop the address of a host of namesNow.
+// takeLookup is Node.takeLookup on the loop, likewise.
 func (p *Process) takeLookup(host dataplane.Peer, a dataplane.Addr) {
-	_ = p.loop.Inspect(func() { // as above
-		if host >= paxos.MaxNodes {
-			p.node.roster.SetSeedAddr(int(host-paxos.MaxNodes), a)
-		} else {
-			p.node.net.SetListed(paxos.NodeID(host), a, dataplane.Now())
-		}
-	})
+	_ = p.loop.Inspect(func() { p.node.takeLookup(dataplane.Now(), host, a) })
 }
 
 // serveNeighbours gives a replica's bootstrap status to the processes on its NIC, if it has any.
