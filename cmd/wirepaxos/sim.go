@@ -44,9 +44,13 @@ replays it is printed, and the exit status is 1.` + usage.More +
 check agreement, order, exactly-once delivery, acknowledged values, ballots, promises,
 trimming and linearizability.
 
+The profiles "ordinary" and "copies" compose small steps, and check docs/guarantees.md. They
+shrink a history that fails, and print its steps, which can be repeated with real processes.
+
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos
   wirepaxos sim --seed 193 --profile chaos --trace | less
+  wirepaxos sim --seeds 200 --profile ordinary
   wirepaxos sim --profile idle`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

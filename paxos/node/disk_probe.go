@@ -12,8 +12,7 @@ type diskProbe struct {
 	write *wal.Work
 	start func(*wal.Work)
 
-	begunAt  paxos.Time // of the last write; 0: there was none
-	workedAt paxos.Time // when the last write began that has succeeded; 0: none has
+	until paxos.Time // the last success counts until then
 }
 
 func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *diskProbe {
@@ -21,16 +20,19 @@ func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *dis
 	return &diskProbe{write: write, start: start}
 }
 
-// works reports whether a write that began within lifetime has succeeded. It begins the next write
-// early enough that a working disk passes without a gap.
-func (p *diskProbe) works(now, lifetime paxos.Time) bool {
-	if p.write.Ended(now) && p.write.Err() == nil {
-		p.workedAt = p.begunAt
+// works reports whether a write has succeeded since the previous call, and begins the next. So a
+// disk that stops is reported from the second call on, however well it has worked before. A success
+// also counts for the calls of the next grace period, since several peers ask at once.
+func (p *diskProbe) works(now, grace paxos.Time) bool {
+	if now < p.until {
+		return true
 	}
-	isDue := p.begunAt == 0 || now-p.begunAt >= lifetime/4
-	if isDue && p.write.Idle(now) {
-		p.begunAt = now
+	worked := p.write.Ended(now) && p.write.Err() == nil
+	if worked {
+		p.until = now + grace
+	}
+	if p.write.Idle(now) {
 		p.write.Begin(p.start)
 	}
-	return p.workedAt != 0 && now-p.workedAt < lifetime
+	return worked
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestDiskProbe(t *testing.T) {
-	const lifetime, step = 2e9, 1e8
+	const grace, step = 25e7, 1e8
 	dir := t.TempDir()
 	state, err := cluster.OpenState(dir, 1, 1, 1)
 	if err != nil {
@@ -21,11 +21,11 @@ func TestDiskProbe(t *testing.T) {
 	var hung *wal.Work
 	p := newDiskProbe("node 1", state, func(w *wal.Work) { hung = w })
 	now := paxos.Time(1e9)
-	// expect asks at each step for a lifetime.
+	// expect asks at each step for a second.
 	expect := func(want bool, when string) {
 		t.Helper()
-		for end := now + lifetime; now < end; now += step {
-			if p.works(now, lifetime) != want {
+		for end := now + 1e9; now < end; now += step {
+			if p.works(now, grace) != want {
 				t.Fatalf("%s the probe does not report %v", when, want)
 			}
 		}
@@ -33,18 +33,26 @@ func TestDiskProbe(t *testing.T) {
 	expect(false, "while the first write hangs")
 	p.start = atOnce
 	atOnce(hung)
-	if p.works(now, lifetime) {
-		t.Error("a write counts that began a lifetime ago")
-	}
 	expect(true, "on a working disk")
 	withoutDescriptors(t, func() {
 		expect(true, "without a free file descriptor")
 		expect(true, "still without one")
 	})
+
+	// skip lets the success of the last write pass.
+	skip := func() {
+		now += grace
+		p.works(now, grace)
+		now += grace
+	}
+	p.start = func(w *wal.Work) { hung = w }
+	skip()
+	expect(false, "soon after the disk has stopped")
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	now += lifetime
+	p.start = atOnce
+	atOnce(hung)
 	expect(false, "after the loss of the directory")
 }
 

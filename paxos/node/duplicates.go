@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -120,7 +121,7 @@ func (n *Node) noteConfirmed() {
 // may have moved to the other one, so it claims a vote only if it has just written that disk (B1).
 func (n *Node) answerChallenge() transport.Standing {
 	s, probe := n.standing(), n.duplicates.probe
-	if s.JoinEpoch != 0 && probe != nil && !probe.works(n.now, n.leaderSilence()) {
+	if s.JoinEpoch != 0 && probe != nil && !probe.works(n.now, n.leaderTimeout/4) {
 		return transport.Standing{}
 	}
 	return s
@@ -133,29 +134,24 @@ func (n *Node) mayYield(own transport.Standing, found *transport.Duplicate) bool
 		// replacement that was started early, so it waits for its turn.
 		return n.duplicates.hadVote && !own.Yielded
 	}
+	// A voter stays while it is heard: copies of several nodes can get ahead among themselves.
 	acceptor := n.roles.acceptors[0]
 	members := acceptor.Members()
-	voter := members.Voter(acceptor.node)
-	isReplaced := voter != nil && voter.Seat > own.JoinEpoch
-	if !own.Confirmed || isReplaced {
-		return true
-	}
-	// Copies of several nodes can get ahead among themselves.
+	backers := n.backers(&members)
+	isVoter := own.Confirmed && backers.Has(acceptor.node)
 	isIgnored := found.Heard != (dataplane.Addr{})
-	return isIgnored && !n.isHeardByQuorum(members)
+	return !isVoter || (isIgnored && backers.Len() < paxos.Quorum(members.Size()))
 }
 
-// isHeardByQuorum reports whether the voters that listen to this process make a quorum with it.
-// Fewer prove nothing: two processes that were replaced still listen to each other.
-func (n *Node) isHeardByQuorum(members paxos.Membership) bool {
-	listeners := n.net.Listeners(n.now-n.leaderSilence()) | n.here
-	count := 0
+// backers returns the voters that listen to this process, and its own. Each counts only under the
+// join epoch that the membership gives it: a process that was replaced or restored backs nobody.
+func (n *Node) backers(members *paxos.Membership) (backers paxos.NodeSet) {
 	for _, v := range members.Voters() {
-		if v.Now && listeners.Has(v.Node) {
-			count++
+		if v.Now && n.net.Listens(v.Node, v.Seat, n.now-n.leaderSilence()) {
+			backers |= paxos.SetOf(v.Node)
 		}
 	}
-	return count >= paxos.Quorum(members.Size())
+	return backers
 }
 
 // isBehind reports whether a process is behind another one of its node (B2). No two
@@ -217,22 +213,24 @@ func (n *Node) tickDuplicates() {
 	}
 }
 
-// describeDuplicate returns the health warning about a duplicate. Any goroutine may call it.
+// describeDuplicate returns the health warning about a duplicate. It calls a process a copy only if
+// that one has yielded: one that is merely ignored may have the node's only disk. Any goroutine may
+// call it.
 func (n *Node) describeDuplicate(d *transport.Duplicate) string {
 	const advice = `see "WirepaxosDuplicateNode" in the runbook`
 	switch none := (dataplane.Addr{}); {
 	case !n.here.Has(d.Node):
-		return fmt.Sprintf("node %d runs twice: at %v, and as a copy at %v, which is ignored. Stop "+
-			"the copy: %s", d.Node, d.Heard, d.Ignored, advice)
+		return fmt.Sprintf("node %d runs twice: at %v, and at %v, which is ignored. Stop one of "+
+			"them: %s", d.Node, d.Heard, d.Ignored, advice)
 	case n.duplicates.yielded.Load():
-		other := d.Heard
-		if other == none {
-			other = d.Ignored
-		}
-		return fmt.Sprintf("%v. The other process is at %v", n.duplicates.why, other)
-	case d.Heard == none:
+		return fmt.Sprintf("%v. The other process is at %v", n.duplicates.why,
+			cmp.Or(d.Heard, d.Ignored))
+	case d.Other.Yielded:
 		return fmt.Sprintf("node %d runs twice: here, and as a copy at %v, which is ignored. Stop "+
-			"the copy: %s", d.Node, d.Ignored, advice)
+			"the copy: %s", d.Node, cmp.Or(d.Heard, d.Ignored), advice)
+	case d.Heard == none:
+		return fmt.Sprintf("node %d runs twice: here, and at %v, which is ignored as long as this "+
+			"process answers. Stop one of them: %s", d.Node, d.Ignored, advice)
 	}
 	return fmt.Sprintf("node %d runs twice, and its peers ignore this process as long as the one "+
 		"at %v answers. Stop one of them: %s", d.Node, d.Heard, advice)

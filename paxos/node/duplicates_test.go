@@ -87,8 +87,9 @@ func TestCopyYields(t *testing.T) {
 			w.Run(6000)
 			w.awaitVerdict(control.Degraded, h[1:4]...)
 			at := second.At.String()
-			w.expectText(w.logs[1].String(), "node 3 runs twice: at 10.0.0.3:7471, and as a copy at "+at)
-			w.expectText(original.String(), "node 3 runs twice: here, and as a copy at "+at)
+			w.expectText(w.logs[1].String(), "node 3 runs twice: at 10.0.0.3:7471, and at "+at)
+			w.expectText(original.String(), "node 3 runs twice: here, and ", at)
+			w.expectText(fmt.Sprint(h[3].node.Health(w.Now).Causes), "as a copy at "+at)
 			w.expectText(w.logs[3].String(), "it is a copy", "The other process is at 10.0.0.3:7471")
 			if says := w.status(second).Trouble; len(says) != 1 || !strings.Contains(says[0], ".yielded") {
 				t.Errorf("the copy says %q", says)
@@ -199,6 +200,10 @@ func TestMovedDiskDoesNotYield(t *testing.T) {
 	w.awaitVerdict(control.Degraded, w.h[1], w.h[2])
 	w.Run(3000)
 	w.expectNoYield(next, old)
+	says := fmt.Sprint(old.node.Health(w.Now).Causes, w.logs[1])
+	if strings.Contains(says, "copy") || !strings.Contains(says, "Stop one of them") {
+		t.Errorf("the process with the only disk is called a copy: %s", says)
+	}
 	w.Stop(old)
 	w.Await("it votes", func() bool { return w.status(next).Acceptors[0].Votes })
 	if seat := w.status(next).Acceptors[0].Seat; seat != 1 {
@@ -229,20 +234,19 @@ func TestVoterWithAListenerDoesNotYield(t *testing.T) {
 	}
 }
 
-// Two of five members were replaced, and go on. They listen to each other, and must yield anyway.
-func TestListenerShortOfAQuorumDoesNotCount(t *testing.T) {
+// A peer backs a process only while it listens, and only under its present join epoch.
+func TestOnlyVotersThatListenCount(t *testing.T) {
 	w := newTwins(t, true)
 	n := w.h[3].node
 	w.Filter = func(from, _ *roamingHost, _ []byte) bool { return from != w.h[1] }
 	w.Run(3000)
-	members := paxos.Members{Acceptors: []paxos.NodeID{1, 2, 3, 5, 6}}
-	for _, c := range []struct {
-		members paxos.Membership
-		want    bool
-	}{{n.roles.acceptors[0].Members(), true}, {members.FirstMembership(), false}} {
-		if n.isHeardByQuorum(c.members) != c.want {
-			t.Errorf("one listener among %d voters is a quorum: %v", c.members.Size(), !c.want)
-		}
+	members := n.roles.acceptors[0].Members()
+	if got := n.backers(&members); got != paxos.SetOf(2)|paxos.SetOf(3) {
+		t.Errorf("the backers are %b", got)
+	}
+	members.Voter(2).Seat++
+	if got := n.backers(&members); got != paxos.SetOf(3) {
+		t.Errorf("with node 2 replaced, the backers are %b", got)
 	}
 }
 

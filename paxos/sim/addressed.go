@@ -13,6 +13,7 @@ import (
 // dataplane.Roamer.
 type addressedPort struct {
 	*simwire.Port
+	far   []cluster.Endpoint
 	wire  []dataplane.Addr          // of the simwire port's peers
 	peers []dataplane.Addr          // the last is that of AcceptUnknown
 	from  map[uint64]dataplane.Addr // of the last burst, by cell
@@ -26,14 +27,24 @@ func (m *machine) address() netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(m.index + 1)}), 7471)
 }
 
+// addressOf returns the address at which the machine expects an endpoint, or zero.
+func (m *machine) addressOf(e cluster.Endpoint) dataplane.Addr {
+	ip := e.IP
+	if e.Address != "" && m.resolve != nil {
+		ip = m.resolve(e.Address)
+	}
+	if !ip.IsValid() {
+		return dataplane.Addr{}
+	}
+	return dataplane.Addr{IP: netip.AddrPortFrom(ip, e.Port)}
+}
+
 // openAddressed opens a port with a peer for each endpoint.
 func (m *machine) openAddressed(far []cluster.Endpoint) *addressedPort {
-	p := &addressedPort{peers: make([]dataplane.Addr, len(far)+1),
+	p := &addressedPort{far: far, peers: make([]dataplane.Addr, len(far)+1),
 		from: map[uint64]dataplane.Addr{}}
 	for i, e := range far {
-		if e.IP.IsValid() {
-			p.peers[i].IP = netip.AddrPortFrom(e.IP, e.Port)
-		}
+		p.peers[i] = m.addressOf(e)
 	}
 	var others []simwire.Address
 	for _, other := range m.w.machines {

@@ -28,6 +28,7 @@ type disk struct {
 	isGone    bool   // every operation fails
 	latest    *inode // the segment that was written last
 	lagNs     int64
+	hangs     bool // no operation of a running process ends
 	space
 
 	failing diskError
@@ -67,7 +68,11 @@ func newDisk() *disk { return &disk{stepsLeft: forever} }
 
 func (d *disk) works() bool { return !d.isFull && !d.isGone }
 
+// isImpaired reports whether a process may be unable to use the disk.
+func (d *disk) isImpaired() bool { return !d.works() || d.hangs || d.failing.verbs != 0 }
+
 func (d *disk) repair() {
+	d.hangs = false
 	d.isFull, d.copies, d.isGone, d.lagNs = false, false, false, 0
 	d.failing, d.foreign = diskError{}, 0
 }

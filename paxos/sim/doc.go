@@ -25,6 +25,9 @@
 // adds remote clients to it (callers.go), and "overload" more commands than the state machines can
 // apply (overload.go).
 //
+// The profile "ordinary" draws a history from small steps that overlap, judges it by a model of the
+// documented guarantees, and shrinks it if it fails (ordinary.go).
+//
 // In the profile "disks", disks fail and fill (episodes.go), and only a supervisor helps
 // (supervisor.go). The error sweep checks the same promise systematically: it fails each file
 // operation of one scripted life in turn (sweep_test.go).

@@ -59,9 +59,12 @@ type history struct {
 // historyMachines is enough to replace five founders and grow to the limit.
 const historyMachines = 12
 
-func newHistoryPlan(seed uint64) *plan {
+func newHistoryPlan(seed uint64, profile *Profile) *plan {
 	r := newRandom(seed, "cluster")
 	timeout := pick(&r, 50, 50, 200, 1000)
+	if profile.ordinary { // its links get longer, and fewer heartbeats make a seed cheap
+		timeout = max(timeout, 200)
+	}
 	p := &plan{queue: 1024, cells: 512, coalesceNs: pick(&r, 0, 1*ms),
 		delayNs: r.between(2*us, 2*ms), jitterNs: r.between(0, 200*us), turnNs: 1 * us, workNs: 200,
 		sizes: node.Sizes{Inbox: 1024, Outbox: 1024, Arena: 1 << 17, Queue: 1 << 16,
@@ -70,6 +73,13 @@ func newHistoryPlan(seed uint64) *plan {
 			"value_bytes=262144", "sessions=1024", "encrypt=false", "retry=20ms",
 			fmt.Sprint("window=", pick(&r, 64, 256)), fmt.Sprintf("heartbeat=%dms", timeout/4),
 			fmt.Sprintf("leader_timeout=%dms", timeout), "lease=" + pick(&r, "1s", "2s")}}
+	if profile.ordinary { // its load is light, and the memory of new processes is costly
+		p.sizes = node.Sizes{Inbox: 256, Outbox: 256, Arena: 1 << 15, Queue: 1 << 14,
+			ProposerBytes: 1 << 15, Rounds: 64}
+		p.set("value_bytes", "65536")
+		p.set("sessions", "256")
+		p.set("window", "64")
+	}
 	var err error
 	p.file, err = cluster.FromPeers("10.0.0.1", p.settings...)
 	if err != nil {
@@ -79,7 +89,13 @@ func newHistoryPlan(seed uint64) *plan {
 	return p
 }
 
-func newHistory(w *world, seed uint64) *history {
+// set changes one of the settings of a history.
+func (c *plan) set(key, value string) {
+	i := slices.IndexFunc(c.settings, func(s string) bool { return strings.HasPrefix(s, key+"=") })
+	c.settings[i] = key + "=" + value
+}
+
+func newHistory(w *world, seed uint64, machines int) *history {
 	h := &history{w: w, random: newRandom(seed, "history"), split: split{}}
 	h.visitRandom = newRandom(seed, "visitors")
 	w.faults = newFaults(w, seed)
@@ -89,7 +105,7 @@ func newHistory(w *world, seed uint64) *history {
 	if h.random.percent(60) {
 		h.keys = w.faults.keysAt(0)
 	}
-	for i := range historyMachines {
+	for i := range machines {
 		m := newMachine(w, i, cluster.Endpoint{}, &h.random)
 		m.name = m.address().Addr().String()
 		w.net.Address(m.name)

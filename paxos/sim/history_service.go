@@ -48,7 +48,7 @@ func (h *history) watchService() {
 	}
 	h.checkSplit()
 	for _, v := range h.members {
-		if v.up() && !v.astray && !v.app.rests && !slices.Contains(h.cut, v) {
+		if v.up() && !v.astray && !slices.Contains(h.cut, v) {
 			h.checkVerdict(v)
 		}
 	}

@@ -21,7 +21,6 @@ type ledger struct {
 	replica *replica.Passive
 	hashes  []uint64
 
-	rests      bool          // it begins no call
 	call       *replica.Call // nil: none is under way
 	mustSee    int           // the writes that had been answered when that call began
 	seen       int           // the writes that it has seen, with its own
@@ -130,7 +129,7 @@ func (l *ledger) tick() {
 		v.w.suite.Fail("ready", "%v says that it is ready, and has not served for %d s: %s", v,
 			readyServesNs/s, v.w.describe())
 	}
-	if l.call == nil && !v.w.quiet && !l.rests && v.random.percent(25) {
+	if l.call == nil && !v.w.quiet && v.random.percent(25) {
 		l.begin()
 	}
 	v.node.Prompt()

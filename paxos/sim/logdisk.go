@@ -71,15 +71,12 @@ func (m *machine) writeLog(l *wal.Log) {
 
 // startOp starts an operation of a log's writer.
 func (m *machine) startOp(w *logWriter, op wal.Op) {
-	start, o := m.starts, &logOp{op, m.w.now + m.random.between(20*us, 500*us) + m.disk.lagNs}
+	o := &logOp{op, m.w.now + m.random.between(20*us, 500*us) + m.disk.lagNs}
 	if m.fragile.rewrite { // the disk has more to do
 		o.until += m.random.below(3 * ms)
 	}
 	w.ops = append(w.ops, o)
-	m.w.events.Add(o.until, func() {
-		if !m.up() || m.starts != start {
-			return
-		}
+	m.afterDisk(o.until, func() {
 		err := o.Do(w.store)
 		w.ops = slices.DeleteFunc(w.ops, func(other *logOp) bool { return other == o })
 		w.log.Finish(o.Op, m.clock.local(m.w.now), err)

@@ -42,7 +42,8 @@ type machine struct {
 	isGone   bool        // switched off permanently
 	level    paxos.Level // feature level of its program, from the next start on
 
-	published netip.AddrPort // of a container: a port of another machine's address
+	published netip.AddrPort               // of a container: a port of another machine's address
+	resolve   func(name string) netip.Addr // nil: its peers have no host names
 
 	isSupervised bool // see supervise
 	isHeldOff    bool // its supervisor starts nothing for now
@@ -252,18 +253,29 @@ func (m *machine) state(id uint16) (*cluster.State, error) {
 // writeLater does a write of the node after a while, as a disk does.
 func (m *machine) writeLater(e *wal.Work) {
 	m.writes = append(m.writes, e)
-	start := m.starts
 	delay := m.random.between(50*us, 5*ms) + m.w.faults.delayWrite(m) + m.snapshotDelay()
-	m.w.events.Add(m.w.now+delay, func() {
-		if !m.up() || m.starts != start {
-			return
-		}
+	m.afterDisk(m.w.now+delay, func() {
 		m.writes = slices.DeleteFunc(m.writes,
 			func(other *wal.Work) bool { return other == e })
 		if err := e.Do(); err != nil {
 			m.w.trace.event(m, "cannot write: %v", err)
 		}
 		m.wake(m.w.now)
+	})
+}
+
+// afterDisk ends an operation of the running process at a time, or later if the disk hangs. It does
+// nothing if the process has ended by then.
+func (m *machine) afterDisk(at int64, end func()) {
+	start := m.starts
+	m.w.events.Add(at, func() {
+		switch {
+		case !m.up() || m.starts != start:
+		case m.disk.hangs:
+			m.afterDisk(m.w.now+100*ms, end)
+		default:
+			end()
+		}
 	})
 }
 

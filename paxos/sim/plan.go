@@ -55,7 +55,7 @@ type plan struct {
 
 func newPlan(seed uint64, p *Profile) *plan {
 	if p.history {
-		return newHistoryPlan(seed)
+		return newHistoryPlan(seed, p)
 	}
 	return drawPlan(seed, p)
 }

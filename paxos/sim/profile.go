@@ -82,7 +82,8 @@ type Profile struct {
 	history      bool     // servers found the cluster themselves: see history.go
 	callers      bool     // a history with remote clients: see callers.go
 	overload     bool     // such a history whose commands take time: see overload.go
-	duplicates   bool     // a history with copies of its members: see history_duplicates.go
+	ordinary     bool     // a history of small steps that overlap: see ordinary.go
+	duplicates   bool     // such a history that always has second processes of its members
 	rots         bool     // deployed, with damaged disks in place of its faults: see rot.go
 	disks        bool     // deployed, with disks that fail and fill in their place: see episodes.go
 	tears        bool     // leaders change in the middle of values in fragments
@@ -214,8 +215,12 @@ var Profiles = []*Profile{
 	{Name: "overload", Help: "clients with deadlines submit more than the state machines can apply",
 		skewed: true, history: true, callers: true, overload: true,
 		lossPPM: 10_000, duplicatePPM: 10_000},
-	{Name: "copies", Help: "backups are started beside their members, which then restart",
-		skewed: true, history: true, duplicates: true, lossPPM: 10_000, duplicatePPM: 10_000},
+	{Name: "ordinary",
+		Help:   "restarts, backups, moves, bad disks and links, and changes of members overlap",
+		skewed: true, history: true, ordinary: true, lossPPM: 10_000, duplicatePPM: 10_000},
+	{Name: "copies", Help: "the same, always with backups and new machines beside their members",
+		skewed: true, history: true, ordinary: true, duplicates: true,
+		lossPPM: 10_000, duplicatePPM: 10_000},
 	{Name: "rot", Help: "3 or 5 replicas whose logs and checkpoints are damaged, several at once",
 		runNs: [2]int64{500 * ms, 1000 * ms}, skewed: true, durable: true, replicas: true,
 		lossPPM: 10_000, partitionNs: 2000 * ms, pauseNs: 1500 * ms, powerNs: 2000 * ms,

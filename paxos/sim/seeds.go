@@ -43,7 +43,8 @@ func (s *Seeds) Run(ctx context.Context) *Report {
 				if i >= s.N {
 					return
 				}
-				results <- Run(Config{Seed: s.First + i, Profile: s.Profile, Trace: s.Trace})
+				cfg := Config{Seed: s.First + i, Profile: s.Profile, Trace: s.Trace}
+				results <- runAndShrink(cfg)
 			}
 		})
 	}
@@ -152,6 +153,9 @@ func (r *Report) finish(real, cpu time.Duration) {
 func printFailure(w io.Writer, f *Result) {
 	fmt.Fprintf(w, "seed %d FAILED: %s\n", f.Seed, f.Violation)
 	fmt.Fprintf(w, "  cluster: %s\n  faults:  %s\n", f.Cluster, countsText(f.Faults))
+	for _, sentence := range f.History {
+		fmt.Fprintf(w, "  %s\n", sentence)
+	}
 	fmt.Fprintf(w, "  replay:  wirepaxos sim --profile %s --seed %d --trace\n", f.Profile, f.Seed)
 }
 
@@ -162,6 +166,7 @@ func (r *Report) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "faults:  %s\n", countsText(r.Faults))
 	fmt.Fprintf(w, "used:    %s (number of seeds)\n", countsText(r.Features))
+	r.printPromise(w)
 	fmt.Fprintf(w,
 		"speed:   %.1f virtual s in %.1f s; a second of CPU time: %.0f virtual s, %.0f messages\n",
 		r.VirtualS, r.RealS, r.VirtualPerCPU, r.MessagesPerCPU)
@@ -174,6 +179,16 @@ func (r *Report) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "seeds:   %d to %d, profile %s: %d failed\n", r.Seed, r.Seed+r.Seeds-1,
 		r.Profile, len(r.Failed))
+}
+
+// printPromise prints the share of the histories that were judged to their end.
+func (r *Report) printPromise(w io.Writer) {
+	for _, c := range r.Features {
+		if c.Name == insidePromise {
+			fmt.Fprintf(w, "promise: %d of %d histories stayed inside it (%d %%); the others "+
+				"were judged until they left it\n", c.N, r.Seeds, 100*c.N/r.Seeds)
+		}
+	}
 }
 
 func countsText(list []Count) string {

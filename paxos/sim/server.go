@@ -27,6 +27,8 @@ type server struct {
 	astray   bool           // it runs another cluster than the members do
 
 	votedWith *disk // the disk that it had when it was last seen to vote
+
+	observe func(node.Stepped) // as in node.Config
 }
 
 // commandLine is the flags of a server. The zero value is that of a machine that is not installed.
@@ -40,7 +42,7 @@ func (v *server) String() string { return v.name }
 
 func (v *server) isOff() bool { return !v.up() && v.founding == nil }
 
-// boot starts the process, unless it runs. No start may fail.
+// boot starts the process, unless it runs. A start may fail only on a faulty disk.
 func (v *server) boot() {
 	if !v.isOff() || v.w.over() {
 		return
@@ -74,7 +76,11 @@ func (v *server) founded() *cluster.State {
 func (v *server) draw() uint64 { return max(1, v.random.next()) }
 
 func (v *server) checkStart(err error) {
-	if err != nil {
+	switch {
+	case err == nil:
+	case v.disk.isImpaired():
+		v.halt()
+	default:
 		v.w.suite.Fail("start", "%v does not start: %v", v, err)
 	}
 }
@@ -108,13 +114,20 @@ func (v *server) stepFounding(r *bootstrap.Run) {
 	if v.founding != r {
 		return
 	}
-	_, err := r.Step(v.clock.local(v.w.now))
+	var err error
+	if v.pausedUntil <= v.w.now {
+		_, err = r.Step(v.clock.local(v.w.now))
+	}
 	if err == nil && r.Done() {
 		v.halt()
 		err = v.open(r)
 	}
 	v.checkStart(err)
-	v.w.events.Add(v.w.now+v.random.between(1*ms, 4*ms), func() { v.stepFounding(r) })
+	pause := v.random.between(1*ms, 4*ms)
+	if v.w.profile.ordinary { // an empty node may wait for most of such a run
+		pause *= 5
+	}
+	v.w.events.Add(v.w.now+pause, func() { v.stepFounding(r) })
 }
 
 // open starts the roles, as node.Open does.
@@ -140,7 +153,7 @@ func (v *server) open(r *bootstrap.Run) error {
 		WriteState: v.writeLater, LogStore: v.logStore, LogWaits: v.writeLog,
 		Scratch: v.disk.scratch, Sizes: v.w.plan.sizes, Memory: v.w.memory.Bytes,
 		Patience: v.w.plan.coalesceNs, Level: paxos.Level{Library: paxos.LibraryLevel},
-		Notice: v.onNotice, Reports: true,
+		Notice: v.onNotice, Observe: v.observe, Reports: true,
 	}
 	if v.visit != nil {
 		c.Client = v.visit.spec()
@@ -172,6 +185,28 @@ func (v *server) halt() {
 	} else if v.founding != nil {
 		v.waitsOn.Close()
 		v.founding = nil
+	}
+}
+
+// kill ends the process as SIGKILL does. The machine keeps its power, so no write is torn.
+func (v *server) kill() {
+	if !v.up() {
+		v.halt()
+		return
+	}
+	v.w.trace.event(v.machine, "is killed")
+	v.logs, v.disk.scratches = v.logs[:0], nil
+	v.release()
+}
+
+// lookUpNames resolves the names of the peers again, as node.Process does.
+func (v *server) lookUpNames() {
+	if v.up() {
+		v.node.LookUpNames(v.clock.local(v.w.now), v.resolve)
+		return
+	}
+	for i, e := range v.waitsOn.far {
+		v.waitsOn.SetPeerAddr(dataplane.Peer(i), v.addressOf(e))
 	}
 }
 

@@ -15,6 +15,8 @@ type Config struct {
 	Seed    uint64
 	Profile *Profile
 	Trace   io.Writer // gets a line for each event; may be nil
+
+	steps []step // of the profile "ordinary", in place of those that the seed draws
 }
 
 // Result is the outcome of a run.
@@ -36,6 +38,10 @@ type Result struct {
 	Late      uint64           `json:"late_leaders"` // of them after the end of the faults
 	Faults    []Count          `json:"faults"`       // by kind
 	Features  []Count          `json:"features"`     // parts of the protocol that the run used
+
+	// History has the numbered steps that lead to the violation, in the profiles that shrink them.
+	History []string `json:"history,omitempty"`
+	steps   []step
 }
 
 // Count is a number with a name.
@@ -63,16 +69,22 @@ func play(cfg *Config) (w *world) {
 	switch {
 	case cfg.Profile.overload:
 		w = emptyWorld(cfg)
-		newHistory(w, cfg.Seed).playOverload()
+		newHistory(w, cfg.Seed, historyMachines).playOverload()
 	case cfg.Profile.callers:
 		w = emptyWorld(cfg)
-		newHistory(w, cfg.Seed).playCallers()
-	case cfg.Profile.duplicates:
+		newHistory(w, cfg.Seed, historyMachines).playCallers()
+	case cfg.Profile.ordinary:
 		w = emptyWorld(cfg)
-		newHistory(w, cfg.Seed).playDuplicates()
+		o := newOrdinary(w, cfg.Seed)
+		if cfg.steps != nil {
+			o.replay(cfg.steps)
+		} else {
+			o.playOrdinary(cfg.Seed)
+		}
+		o.conclude()
 	case cfg.Profile.history:
 		w = emptyWorld(cfg)
-		newHistory(w, cfg.Seed).play()
+		newHistory(w, cfg.Seed, historyMachines).play()
 	case cfg.Profile.jitters:
 		w = newWorld(cfg)
 		w.playJitter()
@@ -112,7 +124,7 @@ func Run(cfg Config) Result {
 		BoundNs: w.plan.recoveryBoundNs(),
 		Turns:   w.turns, Frames: w.net.Counts()[simwire.Sent],
 		Leaders: w.leaders, Late: w.leaders - w.leadersInFaults,
-		Faults: w.faults.tally.Counts(),
+		Faults: w.faults.tally.Counts(), steps: w.steps,
 	}
 	for _, m := range w.machines {
 		if m.up() {

@@ -47,6 +47,9 @@ type world struct {
 	quietAt   int64 // when the last load ended
 	settledAt int64 // when all learners had caught up after it
 
+	steps     []step // of the profile "ordinary"
+	isOutside bool   // they have left the promise, which ends the run
+
 	upgraded     bool  // while it runs: see levels.go
 	missingAfter int64 // as in node.Config
 
@@ -209,7 +212,7 @@ func (w *world) run(until int64, stop func() bool) {
 func (w *world) hasCome(at int64) bool { return at <= w.now }
 
 // over reports whether an invariant is violated or the run cannot go on.
-func (w *world) over() bool { return w.failure != "" || w.suite.Violation() != nil }
+func (w *world) over() bool { return w.failure != "" || w.isOutside || w.suite.Violation() != nil }
 
 // advance moves time to a moment and wakes the machines at which frames arrive.
 func (w *world) advance(to int64) {

@@ -229,13 +229,11 @@ func (t *Transport) handleNotice(b []byte) {
 	t.config.Duplicate(d)
 }
 
-// Listeners returns the nodes that have acknowledged a new frame of this process since some time. A
-// peer that follows another process of this node acknowledges only that one's frames.
-func (t *Transport) Listeners(since paxos.Time) (nodes paxos.NodeSet) {
-	for _, p := range t.links.peers {
-		if p.AckedAt() >= since {
-			nodes |= p.nodes
-		}
-	}
-	return nodes
+// Listens reports whether a node has a join epoch, and is local or has acknowledged a new frame of
+// this process since some time. A peer that follows another process of this node acknowledges only
+// that one's frames.
+func (t *Transport) Listens(id paxos.NodeID, joinEpoch paxos.Epoch, since paxos.Time) bool {
+	p := t.routes[id].link
+	hasAcked := p != nil && p.AckedAt() >= since
+	return t.epochs[id] == joinEpoch && (t.here.Has(id) || hasAcked)
 }

@@ -39,6 +39,7 @@ func (t *Transport) SetJoinEpoch(sender int, epoch paxos.Epoch) {
 		}
 	}
 	t.joinEpochs[sender] = epoch
+	t.epochs[t.local[sender]] = epoch
 }
 
 // builder writes the frames from one local node to one destination: a node, several nodes of a

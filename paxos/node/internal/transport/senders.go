@@ -40,6 +40,7 @@ func (t *Transport) admit(pt *port, from dataplane.Peer, h *paxos.FrameHeader) p
 		*s = sender{incarnation: h.Incarnation}
 		t.restartLink(h)
 	}
+	t.epochs[h.Sender] = h.Seat
 	s.count(h, uint32(t.id.process))
 	return paxos.DropNone
 }

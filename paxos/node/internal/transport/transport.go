@@ -89,6 +89,7 @@ type Transport struct {
 
 	// By node.
 	roles  [paxos.MaxNodes]cluster.Roles
+	epochs [paxos.MaxNodes]paxos.Epoch // the join epoch that its frames name
 	routes [paxos.MaxNodes]route
 
 	// By process; multicastStream is the stream to the multicast address.

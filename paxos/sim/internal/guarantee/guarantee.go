@@ -1,0 +1,177 @@
+// Package guarantee says what docs/guarantees.md promises at a moment of a simulated history.
+//
+// The simulator tells a Model what its steps did: which processes run, with which directories, and
+// who reaches whom. It also tells it each vote and each membership, so that the model knows which
+// directory holds a member's newest votes. Advance then decides whether the history is still inside
+// the promise, and Owed lists the processes that must serve.
+//
+// The model imports nothing of the product. It never learns which process a peer listens to, or
+// which one is fenced. Where the steps leave that open, it promises nothing.
+package guarantee
+
+import "slices"
+
+// Network is the reachability of machines, which have the simulator's numbers.
+type Network interface {
+	// Linked reports whether frames pass between two machines in both directions.
+	Linked(a, b int) bool
+	// Finds reports whether a member's name leads from one machine to another.
+	Finds(from, member, to int) bool
+	// Named returns the machines to which any name may lead from a machine.
+	Named(from int) []int
+}
+
+// Voter is a member under one join epoch.
+type Voter struct{ Member, JoinEpoch int }
+
+// Directory is a state directory. A copy of the value is a backup.
+type Directory struct {
+	Voter      // JoinEpoch is 0 while it has no vote
+	vote  int  // the number of its last vote
+	twin  bool // it was started beside an equal directory
+
+	// Noticed says that it has run for long enough beside the member's valid directory. It must
+	// never take that one's place.
+	Noticed bool
+	// Apart says that it has run among copies of a majority, which may have a log of their own.
+	Apart bool
+}
+
+// Process is one start of a member.
+type Process struct {
+	Machine, Member int
+	Directory       *Directory // nil: its disk has moved away
+	Paused          bool
+	Impaired        bool // its disk is full or hangs, or it has no free file descriptors
+	Hangs           bool // its disk does
+
+	// IsSeen says that it has old votes, and has been running beside the valid directory for long
+	// enough. Advance sets it.
+	IsSeen bool
+
+	hadVote  bool
+	isNew    bool              // Advance has not seen it yet
+	heard    map[int]int       // by member: the number of the last vote that it has received
+	settled  map[*Process]bool // peers that it has found before any other process of their member
+	knows    map[int]bool      // machines to which a name has led it
+	besideAt int64             // since when it has run beside the valid directory
+}
+
+// Model is the state of one history.
+type Model struct {
+	Network  Network
+	Keyed    bool  // members follow each other to any address
+	NoticeNs int64 // how long a copy must run beside its original to be noticed
+
+	// Left says why the history has left the promise; "": it is inside.
+	Left string
+
+	processes []*Process // in the order of their starts
+	votes     int
+	newest    map[Voter]int // the number of each voter's last vote
+	epoch     int
+	voters    []Voter
+	former    []Voter // of the previous membership, until the change has ended
+	minQuorum int     // of all memberships so far
+}
+
+// The ways to leave the promise. Each is a row of "Faults that it does not survive".
+const (
+	LostMajority   = "a majority has lost its disks"
+	UnseenRestore  = "a backup runs, and no node that it reaches remembers the later votes"
+	SplitCopies    = "two copies of a directory run, and a member may follow either"
+	CopiedMajority = "copies of a majority reach the cluster while it is not whole"
+)
+
+// Start records that a process has started.
+func (m *Model) Start(machine int, d *Directory) *Process {
+	p := &Process{Machine: machine, Member: d.Member, Directory: d, isNew: true,
+		heard: map[int]int{}, settled: map[*Process]bool{}, knows: map[int]bool{}}
+	m.processes = append(m.processes, p)
+	return p
+}
+
+// End records that a process has ended.
+func (m *Model) End(p *Process) {
+	m.processes = slices.DeleteFunc(m.processes, func(other *Process) bool { return other == p })
+}
+
+// SetJoinEpoch records the join epoch under which a process's directory votes, or 0.
+func (m *Model) SetJoinEpoch(p *Process, epoch int) {
+	p.hadVote = p.hadVote || epoch != 0
+	if d := p.Directory; d != nil && d.JoinEpoch != epoch {
+		d.JoinEpoch, d.vote = epoch, 0
+	}
+}
+
+// Voted records a promise or vote of a process.
+func (m *Model) Voted(p *Process) {
+	d := p.Directory
+	if d == nil || d.Apart {
+		return
+	}
+	if m.newest == nil {
+		m.newest = map[Voter]int{}
+	}
+	m.votes++
+	m.newest[d.Voter] = m.votes
+	d.vote, d.twin = m.votes, false
+}
+
+// Heard records that a process has received the last promise or vote of another.
+func (m *Model) Heard(p, from *Process) {
+	if d := from.Directory; d != nil {
+		p.heard[d.Member] = max(p.heard[d.Member], d.vote)
+	}
+}
+
+// SetMembers records a membership, unless a later one is known. former is nil once the change to
+// it has ended.
+func (m *Model) SetMembers(epoch int, voters, former []Voter) {
+	switch {
+	case epoch > m.epoch:
+		m.epoch = epoch
+		m.voters, m.former = voters, former
+		if m.minQuorum == 0 || quorum(voters) < m.minQuorum {
+			m.minQuorum = quorum(voters)
+		}
+	case epoch == m.epoch && former == nil:
+		m.former = nil
+	}
+}
+
+// Voters returns the latest membership.
+func (m *Model) Voters() []Voter { return m.voters }
+
+func quorum(voters []Voter) int { return len(voters)/2 + 1 }
+
+// IsValid reports whether a directory holds the newest votes of a present voter. d may be nil.
+func (m *Model) IsValid(d *Directory) bool {
+	return m.isComplete(d) && slices.Contains(m.voters, d.Voter)
+}
+
+// isComplete reports whether a directory holds all votes of its join epoch, which may have ended.
+func (m *Model) isComplete(d *Directory) bool {
+	return d != nil && d.JoinEpoch != 0 && !d.Apart && !d.twin && d.vote == m.newest[d.Voter]
+}
+
+// original returns the first process that runs with a member's valid directory, or nil.
+func (m *Model) original(member int) *Process {
+	for _, p := range m.processes {
+		if p.Member == member && m.IsValid(p.Directory) {
+			return p
+		}
+	}
+	return nil
+}
+
+func (p *Process) isNoticed() bool { return p.Directory != nil && p.Directory.Noticed }
+func (p *Process) isApart() bool   { return p.Directory != nil && p.Directory.Apart }
+
+// hasVotes reports whether a process has votes, new or old, that may come to count.
+func (p *Process) hasVotes() bool {
+	return p.Directory != nil && p.Directory.JoinEpoch != 0 && !p.Directory.Noticed
+}
+
+// isStale reports whether a process lacks votes of its own join epoch.
+func (m *Model) isStale(p *Process) bool { return p.hasVotes() && !m.isComplete(p.Directory) }

@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/sim/check"
+)
+
+func ordinaryProfile(t testing.TB) *Profile {
+	p, err := FindProfile("ordinary")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func has(counts []Count, name string) bool {
+	return slices.ContainsFunc(counts, func(c Count) bool { return c.Name == name })
+}
+
+// Short forms of histories that the generator has found, and that few seeds draw. The seed gives
+// the cluster: 368 has three members and no key, and 658 five members and a key.
+var shrunkHistories = []struct {
+	name  string
+	seed  uint64
+	steps []step
+}{
+	{"a listener without a vote", 368, []step{
+		{verb: handOver, member: 3},
+		{verb: burstLoad, at: 2},
+		{afterMs: 1000, verb: stopProcess, at: 0},
+		{verb: moveName, at: 3, member: 3},
+		{verb: startBackup, at: 0, member: 1},
+		{afterMs: 1000, verb: startBackup, at: 3, member: 3},
+		{afterMs: 5000, verb: killProcess, at: 2},
+		{verb: keepQuiet}}},
+	{"a disk that moves just after its probe", 368, []step{
+		{verb: stopLoad},
+		{afterMs: 1000, verb: startBackup, at: 4, member: 2},
+		{afterMs: 1000, verb: killProcess, at: 4},
+		{verb: moveDisk, at: 1, to: 3},
+		{verb: moveName, at: 3, member: 2},
+		{verb: startProcess, at: 3},
+		{verb: keepQuiet}}},
+	{"a replaced machine that lingers", 368, []step{
+		{verb: handOver, member: 3},
+		{afterMs: 1000, verb: cutBothWays, at: 1, to: 2},
+		{verb: moveName, at: 3, member: 2},
+		{verb: startEmpty, at: 3, member: 2},
+		{afterMs: 2000, verb: repairLinks, at: 1},
+		{afterMs: 5000, verb: killProcess, at: 2},
+		{verb: startProcess, at: 2},
+		{verb: keepQuiet}}},
+	{"two replaced machines that hear each other", 658, []step{
+		{verb: isolate, at: 3},
+		{verb: isolate, at: 4},
+		{verb: moveName, at: 5, member: 4},
+		{verb: startEmpty, at: 5, member: 4},
+		{verb: moveName, at: 6, member: 5},
+		{verb: startEmpty, at: 6, member: 5},
+		{afterMs: 8000, verb: repairLinks, at: 3},
+		{verb: repairLinks, at: 4},
+		{afterMs: 5000, verb: killProcess, at: 5},
+		{verb: keepQuiet}}},
+	{"the advice of a process whose disk has moved", 368, []step{
+		{verb: moveDisk, at: 1, to: 3},
+		{verb: startProcess, at: 3},
+		{afterMs: 10000, verb: keepQuiet}}},
+}
+
+func TestShrunkHistories(t *testing.T) {
+	for _, c := range shrunkHistories {
+		r := Run(Config{Seed: c.seed, Profile: ordinaryProfile(t), steps: c.steps})
+		if r.Violation != nil {
+			t.Errorf("%s: %v", c.name, r.Violation)
+		} else if !has(r.Features, insidePromise) {
+			t.Errorf("%s was not judged: %v", c.name, r.Features)
+		}
+	}
+}
+
+// The recorded steps of a seed give the same run, so a shrunk history begins as the failure did.
+func TestRecordedStepsRepeatTheRun(t *testing.T) {
+	p := ordinaryProfile(t)
+	first := outcome(p, 2)
+	again := Run(Config{Seed: 2, Profile: p, steps: first.steps})
+	if len(first.steps) == 0 || !slices.Equal(first.steps, again.steps) {
+		t.Errorf("the steps were %v, and then %v", first.steps, again.steps)
+	}
+	if has(first.Features, insidePromise) && first.Trace != again.Trace {
+		t.Error("the same steps give another run")
+	}
+}
+
+func TestShrinkKeepsTheStepsThatMatter(t *testing.T) {
+	// The fault needs a backup, and a kill at least a second later. A pause breaks another rule.
+	run := func(steps []step) (r Result) {
+		sinceBackup := int64(-1 << 40)
+		for i, st := range steps {
+			sinceBackup += st.afterMs
+			switch {
+			case st.verb == takeBackup:
+				sinceBackup = 0
+			case st.verb == killProcess && sinceBackup >= 1000:
+				return Result{Violation: &check.Violation{Rule: "copy"}, steps: steps[:i+1]}
+			case st.verb == pauseProcess && sinceBackup < 0:
+				return Result{Violation: &check.Violation{Rule: "serves"}, steps: steps[:i+1]}
+			}
+		}
+		return r
+	}
+	steps := slices.Repeat([]step{{afterMs: 700, verb: stopLoad}}, 20)
+	steps[5] = step{afterMs: 30, verb: takeBackup, at: firstContainer + 1}
+	steps[9].verb = pauseProcess
+	steps[19] = step{verb: killProcess, at: firstTestHost}
+	r := shrink(run(steps), run)
+	var text strings.Builder
+	printFailure(&text, &r)
+	const want = "\n  1. At once, take a backup of the directory on the container on host 2.\n" +
+		"  2. After 1 s, kill the process on test host 1 (SIGKILL).\n  replay:"
+	if !strings.Contains(text.String(), want) {
+		t.Errorf("want %q in %q", want, text.String())
+	}
+}
+
+// Most histories are judged to their end, and the seeds draw every kind of step.
+func TestLongOrdinaryStepsHappen(t *testing.T) {
+	tier.Long(t)
+	p := ordinaryProfile(t)
+	lacks := []verb{startProcess, stopProcess, killProcess, pauseProcess, resumeProcess, takeBackup,
+		startBackup, startEmpty, moveName, moveDisk, fillDisk, hangDisk, limitFiles, repairDisk,
+		cutOneWay, cutBothWays, isolate, lengthenLinks, repairLinks, closeFirewall, openFirewall,
+		addMember, replaceMember, handOver, stopLoad, resumeLoad, burstLoad, keepQuiet}
+	report := newReport(p.Name, 1)
+	for seed := range 5 * seedCounts[p.Name] {
+		r := outcome(p, 1+seed)
+		report.add(&r)
+		lacks = slices.DeleteFunc(lacks, func(v verb) bool { return has(r.Faults, v.kind()) })
+	}
+	if len(lacks) > 0 {
+		t.Errorf("no seed has the steps %q", lacks)
+	}
+	report.finish(0, 0)
+	var text strings.Builder
+	report.Print(&text)
+	inside := report.features[insidePromise]
+	if 2*inside <= report.Seeds || !strings.Contains(text.String(), "histories stayed inside") {
+		t.Errorf("%d histories stay inside the promise: %s", inside, text.String())
+	}
+}
+
+func BenchmarkOrdinary(b *testing.B) {
+	p := ordinaryProfile(b)
+	for i := range b.N {
+		Run(Config{Seed: uint64(i + 1), Profile: p})
+	}
+}
