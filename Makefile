@@ -118,6 +118,7 @@ newest-go: ## check that the newest release of Go leaves pinned loops alone (fet
 .PHONY: sim
 sim: $(BINARY) ## simulate SEEDS (2000) clusters under every kind of fault and check each
 	$(BINARY) sim --profile chaos --seeds $(SEEDS)
+	$(BINARY) sim --profile ordinary --seeds $(SEEDS)
 
 # The go command fuzzes one target at a time. The default is a count, because Go 1.26 can report the
 # end of a time as the failure "context deadline exceeded".
