@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"os"
@@ -66,6 +67,7 @@ type machine struct {
 	tried    []Attempt
 	held     error
 	copies   string // the file system, if it copies on write
+	user     string // "": wirepaxos
 }
 
 var mac = net.HardwareAddr{2, 0, 0, 0, 0, 1}
@@ -112,7 +114,7 @@ func (m *machine) source(t *testing.T) *Source {
 		Open:       func(string) error { return m.held },
 		Cores:      []int{0, 1, 2, 3, 4, 5, 6, 7},
 		Program:    "/usr/bin/wirepaxos",
-		User:       "wirepaxos",
+		User:       cmp.Or(m.user, "wirepaxos"),
 		CopiesOnWrite: func(string) (string, string) {
 			if m.copies == "" {
 				return "", ""

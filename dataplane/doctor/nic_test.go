@@ -237,7 +237,7 @@ var nicFindings = []nicFinding{
 
 	{"LRO and GRO in the NIC", func(_ *nic.Interface, s *Settings, _ *NIC) {
 		s.Offloads["rx-lro"], s.Offloads["rx-gro-hw"] = true, true
-	}, "eth1 offloads", Green, "(rx-lro, rx-gro-hw), which a node turns off", ""},
+	}, "eth1 offloads", Yellow, "(rx-lro, rx-gro-hw), which only root", "nic attach eth1"},
 	{"VLAN tags removed", func(_ *nic.Interface, s *Settings, n *NIC) {
 		s.Offloads["rx-vlan-hw-parse"], n.VLAN = true, 7
 	}, "eth1 offloads", Red, "tagged 7", "wirepaxos nic tune eth1 --keep-vlan-tags"},
@@ -340,6 +340,10 @@ func TestMisleadingDrivers(t *testing.T) {
 		{"gve that needs large cells", gve(1779, 0, "auto"), "eth1 mode", Yellow, "copies",
 			"chunk = 4096"},
 		{"gve with large cells", gve(1779, 4096, "auto"), "eth1 mode", Green, "zero-copy", ""},
+		{"LRO, and a node of root", func(m *machine, _ *Need) {
+			m.user = "root"
+			m.settings.Offloads["rx-lro"] = true
+		}, "eth1 offloads", Green, "which a node turns off", ""},
 		{"another driver that allows jumbo frames", func(m *machine, _ *Need) {
 			m.settings.maxMTU = 9702
 		}, "eth1 mode", Green, "zero-copy", ""},

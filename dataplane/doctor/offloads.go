@@ -37,6 +37,7 @@ func (e *exam) offloads(n *NIC, i *seen) {
 	e.doubtIf(i.unread.offloads, ethtoolAdvice("-k", n.Interface))
 	loses := n.VLAN != 0 && e.losesTags(what, n, i)
 	warns := i.fixedOffload() + " is fixed on, so a generic XDP program makes the kernel warn"
+	joins := "the NIC joins packets (" + strings.Join(i.joining(), ", ") + ")"
 	panics, _ := e.number("/proc/sys/kernel/panic_on_warn")
 	switch {
 	case i.fixedOffload() != "" && panics != 0:
@@ -44,9 +45,11 @@ func (e *exam) offloads(n *NIC, i *seen) {
 	case i.fixedOffload() != "":
 		e.yellow(what, warns+", which taints it until the next boot", fixedOffloadAdvice)
 	case loses:
+	case len(i.joining()) > 0 && e.from.User == "root":
+		e.green(what, joins+", which a node turns off for its XDP program")
 	case len(i.joining()) > 0:
-		e.green(what, "the NIC joins packets ("+strings.Join(i.joining(), ", ")+"), which a node "+
-			"turns off for its XDP program")
+		e.yellow(what, joins+", which only root can turn off for an XDP program",
+			e.attachFor(n.Interface))
 	default:
 		e.green(what, "none that changes packets before the program sees them")
 	}
