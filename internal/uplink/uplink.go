@@ -5,6 +5,7 @@ package uplink
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -20,6 +21,10 @@ type Set map[int]bool
 // whose route the machine takes for its own traffic, and standby those with any other. Clouds give
 // every further interface two such others: one of a worse metric, and one for its own address.
 func Defaults() (used, standby Set, err error) {
+	links, err := netlink.LinkList()
+	if err != nil {
+		return nil, nil, fmt.Errorf("list interfaces: %w", err)
+	}
 	used, standby = Set{}, Set{}
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
 		routes, err := netlink.RouteListFiltered(family,
@@ -29,21 +34,35 @@ func Defaults() (used, standby Set, err error) {
 		}
 		routes = slices.DeleteFunc(routes, func(r netlink.Route) bool { return !isDefault(&r) })
 		rules, _ := netlink.RuleList(family) // without rules every table counts
-		for _, r := range routes {
-			if isOutranked(&r, routes) || isForSources(r.Table, rules) {
-				standby.addRoute(&r)
-			} else {
-				used.addRoute(&r)
-			}
-		}
+		taken, others := classify(routes, rules, links)
+		maps.Copy(used, taken)
+		maps.Copy(standby, others)
 	}
-	links, err := netlink.LinkList()
-	if err != nil {
-		return nil, nil, fmt.Errorf("list interfaces: %w", err)
+	return used, standby, nil
+}
+
+// classify divides the default routes of one address family. They are all in use unless one of
+// those that the machine takes is over a NIC: a tunnel needs one of the others to reach its end.
+func classify(routes []netlink.Route, rules []netlink.Rule, links []netlink.Link) (used,
+	standby Set) {
+	used, standby = Set{}, Set{}
+	for _, r := range routes {
+		if isOutranked(&r, routes) || isForSources(r.Table, rules) {
+			standby.addRoute(&r)
+		} else {
+			used.addRoute(&r)
+		}
 	}
 	used.AddLower(links)
 	standby.AddLower(links)
-	return used, standby, nil
+	usesNIC := slices.ContainsFunc(links, func(l netlink.Link) bool {
+		isNIC := l.Type() == "device" || l.Type() == "veth"
+		return isNIC && l.Attrs().EncapType == "ether" && used[l.Attrs().Index]
+	})
+	if !usesNIC {
+		maps.Copy(used, standby)
+	}
+	return used, standby
 }
 
 func isDefault(r *netlink.Route) bool {

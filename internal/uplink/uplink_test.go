@@ -40,6 +40,21 @@ func TestLowerLayers(t *testing.T) {
 	}
 }
 
+// A NIC is spare only beside another NIC, and not below a tunnel that has the better route.
+func TestOnlyANICMakesAnotherSpare(t *testing.T) {
+	at := func(index int) netlink.LinkAttrs {
+		return netlink.LinkAttrs{Index: index, EncapType: "ether"}
+	}
+	routes := []netlink.Route{{LinkIndex: 2, Priority: 100}, {LinkIndex: 3, Priority: 50}}
+	for _, better := range []netlink.Link{&netlink.Device{LinkAttrs: at(3)},
+		&netlink.Vxlan{LinkAttrs: at(3)}, &netlink.Tuntap{LinkAttrs: at(3)}} {
+		used, _ := classify(routes, nil, []netlink.Link{&netlink.Device{LinkAttrs: at(2)}, better})
+		if isSpare := !used[2]; isSpare != (better.Type() == "device") {
+			t.Errorf("beside a %s the NIC is spare: %v", better.Type(), isSpare)
+		}
+	}
+}
+
 func TestRouteWithoutLinkOutranksNone(t *testing.T) {
 	for flags, want := range map[int]bool{0: true, unix.RTNH_F_LINKDOWN: false} {
 		routes := []netlink.Route{{Priority: 100, Flags: flags}, {Priority: 200}}

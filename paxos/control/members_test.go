@@ -52,7 +52,8 @@ func TestChangeOutlastsALateAcceptor(t *testing.T) {
 
 // An idle leader has not looked at the change yet, so its next refusal is final.
 func TestRefusalAfterAnIdleLeaderIsFinal(t *testing.T) {
-	sockets, _ := answering(t, []MembersAnswer{{Waits: election.WakingText}, {Refused: "no"}, {}}...)
+	sockets, _ := answering(t,
+		[]MembersAnswer{{Waits: election.WakingText}, {Refused: "no"}, {}}...)
 	if _, err := ChangeMembers(sockets, 0, "2", "0", func(string) {}); err == nil {
 		t.Error("it has asked again")
 	}
