@@ -132,6 +132,8 @@ func logNotice(l *slog.Logger, n *Notice) {
 		level = slog.LevelWarn
 	}
 	switch e.Kind {
+	case paxos.EventRegistered: // every role reports every peer
+		level = slog.LevelDebug
 	case paxos.EventMembers, paxos.EventLetIn:
 		count = "epoch"
 	case paxos.EventPeerLost:
@@ -159,7 +161,27 @@ func logNotice(l *slog.Logger, n *Notice) {
 			fields = append(fields, f.name, f.value)
 		}
 	}
-	l.Log(context.Background(), level, e.String(), fields...)
+	l.Log(context.Background(), level, recordMessage(e), fields...)
+}
+
+// recordMessage returns the message of an event's record. Many texts of events have no subject,
+// since they are written to follow the name of a role. In a record that name is only a field.
+func recordMessage(e *paxos.Event) string {
+	switch e.Kind {
+	case paxos.EventLeading:
+		return "this node became leader"
+	case paxos.EventLetIn:
+		return "this node became a voter"
+	case paxos.EventMembers:
+		return "the membership changed"
+	case paxos.EventPreempted, paxos.EventFollowing, paxos.EventResigned, paxos.EventGivesWay,
+		paxos.EventHandoverFailed, paxos.EventRoundsUsedUp, paxos.EventChanging, paxos.EventLevel,
+		paxos.EventBehind, paxos.EventCaughtUp, paxos.EventRestored, paxos.EventWentBack,
+		paxos.EventForgotten, paxos.EventDiverged, paxos.EventDisputed, paxos.EventServing,
+		paxos.EventFenced, paxos.EventGroupsLost:
+		return "this node " + e.String()
+	}
+	return e.String()
 }
 
 // logDrops logs the frames dropped since the last call. inspect runs a function on the loop.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -95,9 +96,24 @@ func TestEventsAreRecords(t *testing.T) {
 		if k := c.event.Kind; k == paxos.EventStoreFull || k == paxos.EventHeldBack {
 			level = "WARN"
 		}
-		text, _ := json.Marshal(c.event.String())
+		text, _ := json.Marshal(recordMessage(&c.event))
 		told.expect(t, fmt.Sprintf(`{"level":%q,"msg":%s,"node":4,"role":"proposer",%s}`, level,
 			text, c.want))
+	}
+}
+
+// The message of every record begins with its subject. Registrations are only for debugging.
+func TestRecordsHaveSubjects(t *testing.T) {
+	subject := regexp.MustCompile(
+		`"msg":"((node|acceptor|learner) \d|(this node|the|there is|no quorum|delivery) )`)
+	for kind := paxos.EventLeading; kind.String() != "?"; kind++ {
+		var told toldLog
+		logNotice(told.log(), &Notice{Node: 4, Event: paxos.Event{Kind: kind}})
+		if kind == paxos.EventRegistered {
+			told.expect(t)
+		} else if !subject.Match(told.Bytes()) {
+			t.Errorf("the record has no subject: %s", told.String())
+		}
 	}
 }
 
