@@ -37,7 +37,7 @@ func Listen(address string) (*Service, error) {
 	}
 	l, err := forksafe.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("%w: write a free address, such as :9464", err)
+		return nil, fmt.Errorf("%w: write a free address, as HOST:PORT or :PORT", err)
 	}
 	host, _ := os.Hostname() // the port alone will do
 	s := &Service{name: fmt.Sprintf("%s:%d", host, l.Addr().(*net.TCPAddr).Port)}
