@@ -171,6 +171,19 @@ func TestClient(t *testing.T) {
 	fails(ctx, nil, ErrNotApplied, ErrClosed)
 }
 
+// A cluster that has never had a quorum is below the level of calls, but that is not the cause.
+func TestDialNamesMissingQuorum(t *testing.T) {
+	defer func(l time.Duration) { levelGrace = l }(levelGrace)
+	levelGrace = 20 * time.Millisecond
+	d := newDurable(t)
+	d.keyFile = newKeyFile(t)
+	d.open(0)
+	_, err := Dial(t.Context(), ClientConfig{File: d.file, KeyFile: d.keyFile})
+	if err == nil || !strings.HasPrefix(err.Error(), "replica: dial: there is no quorum") {
+		t.Errorf("with one of three replicas: %v", err)
+	}
+}
+
 func TestDialSaysWhy(t *testing.T) {
 	defer func(l, k time.Duration) { levelGrace, keyGrace = l, k }(levelGrace, keyGrace)
 	levelGrace, keyGrace = 20*time.Millisecond, 20*time.Millisecond

@@ -204,6 +204,7 @@ func (c *Client) trim() {
 func (c *Client) diagnosis() string {
 	flags, answers := c.caller.Heard()
 	refused, _ := c.caller.Refusals()
+	lowLevel := flags&call.LowLevel != 0
 	switch {
 	case !answers && c.caller.Foreign():
 		return "a replica answers, but it belongs to another cluster: check the addresses, and " +
@@ -214,7 +215,11 @@ func (c *Client) diagnosis() string {
 	case !answers:
 		return "no replica answers: check that the replicas run at these addresses, with a key " +
 			"and release 0.4.0 or later"
-	case flags&call.Serves == 0 && flags&call.LowLevel != 0:
+	case flags&(call.Serves|call.Leads) == 0 && flags&call.Stalled != 0 && lowLevel:
+		// A new cluster needs a quorum to raise its level.
+		return fmt.Sprintf("there is no quorum: start a majority of the replicas. Calls also need "+
+			"library level %d, which follows if you do not hold the level", wire.LevelCalls)
+	case flags&call.Serves == 0 && lowLevel:
 		return fmt.Sprintf("calls need library level %d, and the cluster is below it: start and "+
 			"upgrade all replicas, and do not hold the level", wire.LevelCalls)
 	case flags&call.Serves == 0:
